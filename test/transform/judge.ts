@@ -20,6 +20,7 @@ import { asNamespaces, grow, HOST, REWRITES, topologyOf } from "./rewrites.ts";
 export interface Essence {
   readonly verdict: string;
   readonly cause?: string | undefined;
+  readonly certainty?: string | undefined;
   readonly effects?: string;
 }
 
@@ -32,7 +33,7 @@ export const FOR_FAULTS = [...Object.keys(REWRITES), "grow", "library", "dumps"]
 export function differenceOf(plain: Essence, other: Essence, transformation: string): string {
   if (other.verdict === "true" && plain.verdict !== "true") return "wrong pass";
   if (["dumps", "outside"].includes(transformation) && other.verdict === "undecided") return "same";
-  const keys = ["verdict", "cause", "effects"] as const;
+  const keys = ["verdict", "cause", "effects", "certainty"] as const;
   return keys.find((key) => other[key] !== undefined && other[key] !== plain[key]) ?? "same";
 }
 
@@ -118,6 +119,7 @@ export const aboutMistake =
         : line === undefined
           ? "no line"
           : plain[line - 1 - lines.length + plain.length],
+      certainty: transformation === "dumps" ? undefined : causes.at(0)?.certainty,
       effects: working(run(lines, fix?.verified ? fix.commands : [])),
     };
   };

@@ -16,6 +16,7 @@ import {
   placementOf,
 } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { actsAsHost } from "../../lab/network/named-hosts.ts";
 import { isRouter } from "../../lab/network/underlay.ts";
 import { lists, mayMatch, onlyValue, tests } from "../../lab/rules/conditions.ts";
 import {
@@ -55,13 +56,14 @@ export const everyRule = (ns: NetNs): RuleView[] =>
   );
 
 /** Reports whether a rule is where an orchestrator writes its own. */
-export function isManaged({ orchestrators }: Lab, { ns, table, chain }: RuleView): boolean {
+export function isManaged(lab: Lab, { ns, table, chain }: RuleView): boolean {
+  const { orchestrators } = lab;
   const isPublishers = orchestrators.conventions.some(
     ({ publishing }) =>
       publishing !== undefined && chain.startsWith(publishing.natChain) && chain !== publishing.userChain,
   );
   return (
-    ns.name !== "host" ||
+    !actsAsHost(lab, ns) ||
     isPublishers ||
     orchestrators.managesRules(table) ||
     orchestrators.managesRules(chain)

@@ -22,6 +22,7 @@ import { bridgeLink, ipLink, run, step, sysctl } from "../../inspect/fix/remedy.
 import { wordsOf } from "../../inspect/fix/shell-line.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import { isBalancer } from "../../lab/inventory.ts";
+import { actsAsHost } from "../../lab/network/named-hosts.ts";
 import {
   attachmentsIn,
   familiesIn,
@@ -71,10 +72,10 @@ function parameterEdit({ lab, ns, peers, fresh }: Site, name: string): Edit | []
     );
   if (FORWARDING.test(name)) {
     const isImplied = name !== forwardingName(0) && ns.sysctl.get(forwardingName(0)) === "0";
-    const forwards = ns.name === "host" || isBalancer(lab.orchestrators.roleOf(ns.name));
+    const forwards = actsAsHost(lab, ns) || isBalancer(lab.orchestrators.roleOf(ns.name));
     // A host with one interface can relay packets that a wrong route sends to it, but was hardly meant to.
     const isRouting = lab.spec.machines.some((one) => one.name === ns.kernel.name && one.forward);
-    const rank = ns.name === "host" && !isRouting && attachmentsIn(ns).length === 1 ? "ordinary" : "unusual";
+    const rank = actsAsHost(lab, ns) && !isRouting && attachmentsIn(ns).length === 1 ? "ordinary" : "unusual";
     return value === "0" && forwards && !isImplied ? change("forwarding-off", rank, "1") : [];
   }
   const [usual, initial] = [peers.flatMap((peer) => valueIn(peer) ?? []), valueIn(fresh)];

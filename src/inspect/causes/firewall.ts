@@ -10,6 +10,7 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { formatIp, ipFamily, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
+import { actsAsHost } from "../../lab/network/named-hosts.ts";
 import {
   type Attachment,
   addressesIn,
@@ -162,8 +163,8 @@ function isForService(failure: Failure): boolean {
 }
 
 /** Returns the remedy for a policy in a container whose firewall admits nothing of its own, and so was not designed. */
-function policyRemedies({ nodes, machine, wire }: Failure, rule: RuleView | undefined): Remedy[] {
-  if (rule?.number !== 0 || rule.origin.tool !== "iptables" || rule.ns.name === "host") return [];
+function policyRemedies({ lab, nodes, machine, wire }: Failure, rule: RuleView | undefined): Remedy[] {
+  if (rule?.number !== 0 || rule.origin.tool !== "iptables" || actsAsHost(lab, rule.ns)) return [];
   const own = addressesIn(rule.ns).map(({ addr }) => addr);
   // An orchestrator's rules in a container are about one of its addresses.
   const isUsers = (other: RuleView): boolean =>
@@ -210,7 +211,7 @@ function betweenContainers(failure: Failure, rule: RuleView | undefined): Traffi
 /** Reports whether a router has forwarded a port of one interface for a client on another. ufw and firewalld cannot match that. */
 function isHairpin({ lab, ns, journey }: Failure, rule: RuleView | undefined): boolean {
   const hop = journey.hops.at(-1)!;
-  if (ns?.name !== "host" || rule === undefined || isFirewallds(rule) || isUfws(rule)) return false;
+  if (!ns || !actsAsHost(lab, ns) || rule === undefined || isFirewallds(rule) || isUfws(rule)) return false;
   const forward = ruleAt(hop, "DNAT");
   const called = interfacesWith(lab, parseIp(hop.before.dst)!).find(({ dev }) => dev.ns === ns);
   const isOwn = forward !== undefined && !lab.orchestrators.managesRules(forward.chain);

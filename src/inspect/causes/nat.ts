@@ -7,6 +7,7 @@ import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import { formatIp, formatIpPrefix, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
 import { listensAt } from "../../lab/listeners.ts";
+import { hostWith, isNamedHost } from "../../lab/network/named-hosts.ts";
 import {
   type Attachment,
   attachmentsLike,
@@ -36,7 +37,7 @@ import {
   rulesOf,
   specText,
 } from "../../lab/rules/view.ts";
-import { type Failure, type Fault, fault } from "../failure/failure.ts";
+import { type Failure, type Fault, fault, placeText } from "../failure/failure.ts";
 import { dnatTargets, hasDecision } from "../failure/nat-rules.ts";
 import { objectAt, ruleObject } from "../failure/object.ts";
 import { hasUnexpectedSource } from "../failure/outcome.ts";
@@ -58,12 +59,12 @@ import { intendedHosts, portForward } from "./port-forward.ts";
 /** Returns the rule that makes a server's replies to a client return through the gateway. Null stands for every client. */
 function masquerade(
   { lab, connection }: Failure,
-  gateway: string,
+  gateway: string | NetNs,
   client: string | null,
   server: string,
   port?: number,
 ): Step[] {
-  const owner = client === null ? undefined : ownerOf(lab, parseIp(client)!);
+  const owner = client === null ? undefined : hostWith(lab, parseIp(client)!);
   const sources = client === null ? [] : [owner === undefined ? client : subnetText(owner)];
   const traffic = {
     sources,
@@ -91,18 +92,21 @@ function returnRoute({ lab }: Failure, { machine, netns, after }: Hop, server: A
 function bypassed(failure: Failure, gateway: Hop, effect: string): Fault {
   const { connection } = failure;
   const { src, dst, dport } = gateway.after;
-  const server = ownerOf(failure.lab, parseIp(dst)!);
+  const server = hostWith(failure.lab, parseIp(dst)!);
+  const ns = namespaceOf(failure.lab, gateway.machine, gateway.netns);
+  const isNamed = ns !== undefined && isNamedHost(failure.lab, ns);
+  const [host, name] = isNamed ? [ns, placeText(gateway)] : [gateway.machine, gateway.machine];
   const isHairpin = server === undefined ? isPrivate(parseIp(src)!) : contains(server, parseIp(src)!);
   // IPVS bypasses the nat table unless it is told to use conntrack, and then it translates without DNAT.
   const isIpvs = hasDecision(gateway, "ipvs");
-  const tracking = isIpvs ? sysctl(gateway.machine, "net.ipv4.vs.conntrack", 1) : [];
+  const tracking = isIpvs ? sysctl(host, "net.ipv4.vs.conntrack", 1) : [];
   // The replies to all clients on the internet take the same route.
   const client = isHairpin || isPrivate(parseIp(src)!) ? src : null;
   const forIpvs = `-I POSTROUTING -m ipvs --vaddr ${gateway.before.dst} --vport ${connection.dport} -j MASQUERADE`;
   const rule = isIpvs
-    ? iptables(gateway.machine, "nat", forIpvs, connection.address)
-    : masquerade(failure, gateway.machine, client, dst, dport);
-  const cause = `${gateway.machine} translates the destination ${connection.target} but not the source, so ${effect}`;
+    ? iptables(host, "nat", forIpvs, connection.address)
+    : masquerade(failure, host, client, dst, dport);
+  const cause = `${name} translates the destination ${connection.target} but not the source, so ${effect}`;
   if (isHairpin)
     return fault("hairpin", objectAt(gateway, "source-nat", dst), `Hairpin NAT: ${cause}`, [
       remedy(tracking, rule),

@@ -104,10 +104,15 @@ export function missingRouteFault(context: DiagnosisContext, ns: NetNs, address:
   const present = matchingRoute(ns, address);
   const type = CLOSED_ROUTES.get(present?.type ?? 0);
   const routes = ns.name === "host" ? routeRemedies(context, machine, address) : [];
-  const known =
-    firstResult(context.diagnoses, (one) => one.missingRouteFault?.(ns, address)) ??
-    discardingRuleFault(ns, address);
+  const known = firstResult(context.diagnoses, (one) => one.missingRouteFault?.(ns, address));
   if (known !== null) return known;
+  // Only a cluster states which traffic it needs.
+  const asBlock = (found: Fault): Fault =>
+    lab.orchestrators.nodes().length > 0
+      ? found
+      : { ...found, isBlock: true, doubt: "the block may be intended" };
+  const discarding = discardingRuleFault(ns, address);
+  if (discarding !== null) return asBlock(discarding);
   if (present !== undefined && type !== undefined) {
     const route = `${type} ${formatIpPrefix(present.dst, present.prefixLen, present.family)}`;
     const message = `${place} discards packets for ${formatIp(address)}: it has the route \`${route}\``;
@@ -115,11 +120,13 @@ export function missingRouteFault(context: DiagnosisContext, ns: NetNs, address:
     const hasReplacedLink = attachmentsLike(ns, address).some(
       (own) => own.prefixLen === present.prefixLen && contains(own, address),
     );
-    return fault(
-      "no-route",
-      routeFor(lab, ns, address),
-      message,
-      hasReplacedLink ? [...routes, removal] : [removal, ...routes],
+    return asBlock(
+      fault(
+        "no-route",
+        routeFor(lab, ns, address),
+        message,
+        hasReplacedLink ? [...routes, removal] : [removal, ...routes],
+      ),
     );
   }
   return (

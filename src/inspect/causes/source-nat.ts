@@ -9,6 +9,7 @@ import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import { formatIp, ipFamily, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { actsAsHost, actsAsRouter, hostWith } from "../../lab/network/named-hosts.ts";
 import {
   attachmentsLike,
   contains,
@@ -26,7 +27,7 @@ import {
 } from "../../lab/network/underlay.ts";
 import { lists, tests } from "../../lab/rules/conditions.ts";
 import { isSourceNat, type RuleView, ruleAt, rulesAt, rulesOf, specText } from "../../lab/rules/view.ts";
-import { type Failure, type Fault, fault } from "../failure/failure.ts";
+import { type Failure, type Fault, fault, placeText } from "../failure/failure.ts";
 import { deleteEntryCommand, usesOldEntry } from "../failure/nat-rules.ts";
 import { objectAt, ruleObject } from "../failure/object.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";
@@ -48,16 +49,11 @@ function lacksWayBack({ packet, reason, ns, wire }: Failure): boolean {
 /** A UDP flow keeps its conntrack entry, and so would not meet a new rule. */
 const entryRemoval = (ns: NetNs, hop: Hop, protocol: string): Step[] =>
   protocol === "udp" && conntrackCount(ns) > 0
-    ? step("entry", hop.machine, "conntrack", deleteEntryCommand(hop, protocol))
+    ? step("entry", ns, "conntrack", deleteEntryCommand(hop, protocol))
     : [];
 
-const masquerading = (lab: Lab, machine: string, subnet: string, output: string, like: number): Step[] =>
-  newNatRule(
-    lab,
-    machine,
-    { traffic: { sources: [subnet], output }, action: "masquerade", isLast: true },
-    like,
-  );
+const masquerading = (lab: Lab, ns: NetNs, subnet: string, output: string, like: number): Step[] =>
+  newNatRule(lab, ns, { traffic: { sources: [subnet], output }, action: "masquerade", isLast: true }, like);
 
 /** Reports whether the reply was lost where no route to a private network belongs: on a public host, or across the internet. */
 function isUnroutable(failure: Failure): boolean {
@@ -101,17 +97,17 @@ function hopFault(failure: Failure, hop: Hop, ns: NetNs): Fault | null {
   const servesOthers =
     !isExempt && rulesOf(ns, "nat", ipFamily(source)).filter(isSourceNat).some(isForSubnet);
   const isEdge =
-    isRouter(lab, machine) &&
+    actsAsRouter(lab, ns) &&
     gatewayOn(lab, machine) === null &&
     isPrivate(source) &&
     (servesOthers || ![outside.addr, destination].some(isPrivate));
-  const inside = bridge ?? (isEdge ? ownerOf(lab, source) : undefined);
+  const inside = bridge ?? (isEdge ? hostWith(lab, source) : undefined);
   if (inside === undefined) return null;
   const subnet = subnetText(inside);
   const effect = `so they leave ${outside.dev.name} with the source ${after.src}, which replies cannot reach`;
   const forget = entryRemoval(ns, hop, protocol);
   const isOld = forget.length > 0 && usesOldEntry(hop);
-  const message = `${machine} does not masquerade the packets of ${subnet}, ${effect}${isOld ? ". Their conntrack entry may be older than the rule" : ""}`;
+  const message = `${placeText(hop)} does not masquerade the packets of ${subnet}, ${effect}${isOld ? ". Their conntrack entry may be older than the rule" : ""}`;
   const first = isOld ? [remedy(forget)] : [];
   const isFlushed = bridge && lab.orchestrators.isContainerBridge(bridge.dev) && !rulesOf(ns, "nat").length;
   const hint = isFlushed ? ". Its nat table is empty: after a flush, restart the container engine" : "";
@@ -119,16 +115,19 @@ function hopFault(failure: Failure, hop: Hop, ns: NetNs): Fault | null {
     return fault("firewall", objectAt(machine, "source-nat", subnet), message + hint, [
       ...first,
       remedy(
-        iptables(machine, "nat", `-A POSTROUTING -s ${subnet} ! -o ${bridge.dev.name} -j MASQUERADE`, source),
+        iptables(ns, "nat", `-A POSTROUTING -s ${subnet} ! -o ${bridge.dev.name} -j MASQUERADE`, source),
         forget,
       ),
     ]);
-  const remedies = [...first, remedy(masquerading(lab, machine, subnet, outside.dev.name, source), forget)];
-  const found = fault("nat-no-mapping", objectAt(machine, "source-nat", subnet), message, remedies);
+  const remedies = [...first, remedy(masquerading(lab, ns, subnet, outside.dev.name, source), forget)];
+  const found = fault("nat-no-mapping", objectAt(ns, "source-nat", subnet), message, remedies);
   if ([0, source].some((like) => isNatGateway(lab, machine, like)) && !isPrivate(destination)) return found;
   // Nothing shows that the router is meant to translate. Still, a public host cannot be given routes to private networks.
   if (!servesOthers && !isUnroutable(failure)) return null;
-  return { ...found, doubt: `the fault may instead be that ${failure.machine} has no route to ${subnet}` };
+  return {
+    ...found,
+    doubt: `the fault may instead be that ${placeText(failure.journey.fate)} has no route to ${subnet}`,
+  };
 }
 
 /** Finds an SNAT rule whose address no machine has, such as a public address that has since changed. */
@@ -168,7 +167,7 @@ function privateEndpointFault(failure: Failure): Fault | null {
   const { machine, dev } = outside;
   if (isNatGateway(lab, machine, wire.daddr) || routingFault(failure)?.remedies.length) return null;
   const subnet = subnetText(caller);
-  const rule = masquerading(lab, machine, subnet, dev.name, wire.daddr);
+  const rule = masquerading(lab, dev.ns, subnet, dev.name, wire.daddr);
   const forget = `conntrack -D -p udp --orig-src ${formatIp(wire.daddr)} --orig-port-dst ${wire.sport}`;
   const message = `${machine} does not masquerade the packets of ${subnet}, so WireGuard on ${callee.machine} replies to ${formatIp(wire.daddr)}, which it cannot reach`;
   return fault("nat-no-mapping", objectAt(machine, "source-nat", subnet), message, [
@@ -186,7 +185,7 @@ export function sourceNatFault(failure: Failure): Fault | null {
   const { src } = request.hops.at(-1)!.before;
   for (const hop of request.hops.slice(1, -1)) {
     const ns = namespaceOf(lab, hop.machine, hop.netns);
-    if (ns?.name !== "host" || transitOf(hop) !== undefined || hop.before.src !== src) continue;
+    if (!ns || !actsAsHost(lab, ns) || transitOf(hop) !== undefined || hop.before.src !== src) continue;
     const found = hopFault(failure, hop, ns);
     if (found !== null) return found;
   }

@@ -1,6 +1,7 @@
 /** Adds a NAT rule with the tool in which a host keeps its own. Saving and restoring iptables would erase a native table `nat`. */
 
 import { NF_INET_FORWARD, NF_INET_POST_ROUTING, NF_INET_PRE_ROUTING } from "../../engine/core/hooks.ts";
+import type { NetNs } from "../../engine/core/net-ns.ts";
 import { type NftTable, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { type IpAddr, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -19,8 +20,8 @@ export interface NatRule {
 }
 
 /** Returns the native tables that the user may edit. */
-const userTables = (lab: Lab, machine: string, like: IpAddr): NftTable[] =>
-  nftOf(lab.machine(machine).hostNs).tables.filter(
+const userTables = (lab: Lab, ns: NetNs, like: IpAddr): NftTable[] =>
+  nftOf(ns).tables.filter(
     ({ family, name, flags }) =>
       (family === "inet" || family === (isIp6(like) ? "ip6" : "ip")) &&
       !lab.orchestrators.managesRules(name) &&
@@ -29,17 +30,16 @@ const userTables = (lab: Lab, machine: string, like: IpAddr): NftTable[] =>
   );
 
 /** Returns the user's native table that translates, unless iptables does so too. */
-function nativeTable(lab: Lab, machine: string, like: IpAddr): NftTable | undefined {
-  const { hostNs } = lab.machine(machine);
+function nativeTable(lab: Lab, hostNs: NetNs, like: IpAddr): NftTable | undefined {
   if (rulesOf(hostNs, "nat", ipFamily(like)).some(({ origin }) => origin.tool === "iptables"))
     return undefined;
-  return userTables(lab, machine, like).find(({ chains }) => chains.some(({ base }) => base?.type === "nat"));
+  return userTables(lab, hostNs, like).find(({ chains }) => chains.some(({ base }) => base?.type === "nat"));
 }
 
 /** Lets the IPv4 packets of a new NAT rule pass each forward chain of a host, since any one of them can drop a packet. */
 export function forwardAdmission(lab: Lab, machine: string, traffic: Traffic): Step[] {
   const { hostNs } = lab.machine(machine);
-  const tables = userTables(lab, machine, 0);
+  const tables = userTables(lab, hostNs, 0);
   const text = [...nftMatch(traffic), "accept"].join(" ");
   const native = tables.flatMap(({ family, name, chains }) =>
     chains
@@ -53,11 +53,11 @@ export function forwardAdmission(lab: Lab, machine: string, traffic: Traffic): S
 }
 
 /** `like` is an address of the rule's family. */
-export function newNatRule(lab: Lab, machine: string, rule: NatRule, like: IpAddr = 0): Step[] {
+export function newNatRule(lab: Lab, at: string | NetNs, rule: NatRule, like: IpAddr = 0): Step[] {
   const { traffic, action, to, isLast = false } = rule;
-  const { hostNs } = lab.machine(machine);
+  const hostNs = typeof at === "string" ? lab.machine(at).hostNs : at;
   const hookName = action === "dnat" ? "prerouting" : "postrouting";
-  const table = nativeTable(lab, machine, like);
+  const table = nativeTable(lab, hostNs, like);
   if (table === undefined) {
     const target = to === undefined ? [] : [action === "dnat" ? "--to-destination" : "--to-source", to];
     const start = [isLast ? "-A" : "-I", hookName.toUpperCase()];

@@ -2,12 +2,33 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Lab, LabSpec } from "../lab.ts";
-import { addressesIn, contains } from "./underlay.ts";
+import {
+  type Attachment,
+  addressesIn,
+  contains,
+  forwardingName,
+  interfacesWith,
+  isRouter,
+  ownerOf,
+} from "./underlay.ts";
 
 /** Reports whether `ip netns add` has made a namespace. A CNI plugin puts those of its pods into the same directory. */
 export const isNamedHost = (lab: Lab, ns: NetNs): boolean =>
   /^(\/var)?\/run\/netns\//.test(ns.path) &&
   !lab.orchestrators.containers(lab.machine(ns.kernel.name)).some((one) => one.ns === ns);
+
+/** Reports whether a namespace is a machine's own, or stands for a machine. */
+export const actsAsHost = (lab: Lab, ns: NetNs): boolean => ns.name === "host" || isNamedHost(lab, ns);
+
+/** Returns the interface of a machine or of a named namespace that has an address. */
+export const hostWith = (lab: Lab, address: number): Attachment | undefined =>
+  ownerOf(lab, address) ?? interfacesWith(lab, address).find(({ dev }) => isNamedHost(lab, dev.ns));
+
+/** Reports whether a machine or a named namespace is meant to forward between networks. */
+export const actsAsRouter = (lab: Lab, ns: NetNs): boolean =>
+  isNamedHost(lab, ns)
+    ? new Set(addressesIn(ns).map(({ dev }) => dev)).size > 1 || ns.sysctl.get(forwardingName(0)) === "1"
+    : isRouter(lab, ns.kernel.name);
 
 /** Returns the named namespace that a bare name stands for. A machine's name comes first, and it must be unique. */
 export function namedHost(lab: Lab, name: string): NetNs | undefined {

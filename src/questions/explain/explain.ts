@@ -83,7 +83,7 @@ function searchFix(
   const patch = search.fix?.moves.length ? goal.patcher.editFor(search.fix, search.baseline) : undefined;
   const describe = (one: Fault): Fault =>
     patch?.cause && one === search.fix!.moves[0].fault
-      ? { ...one, file: patch.cause.file, line: patch.cause.line }
+      ? { ...withClosestRule(lab, one), file: patch.cause.file, line: patch.cause.line }
       : withSourceLine(loaded, lab, withClosestRule(lab, one));
   const bans = search.fix?.moves.some(({ fault }) => !fault.correction)
     ? []

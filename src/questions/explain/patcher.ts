@@ -15,7 +15,7 @@ import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.t
 import { indexBy } from "../../util/group-by.ts";
 import { unixText } from "../../util/plain-text.ts";
 import { type Baseline, type Failing, settledTrial } from "../repair/baseline.ts";
-import type { Effects, Move } from "../repair/goal.ts";
+import { type Effects, type Move, stepsOf } from "../repair/goal.ts";
 import { lineChanges } from "../repair/line-changes.ts";
 import type { Tried } from "../repair/search.ts";
 import { candidateEdits, isListingOf, listedIn, makersOfFault } from "../repair/source-line.ts";
@@ -131,16 +131,10 @@ export class Patcher {
     const { loaded, lab } = this.failing;
     const [{ fault, remedy }] = moves;
     // An exception leaves the lines as they are, and the fresh runs of a cluster cost too much.
-    if (
-      !this.isEditable ||
-      moves.length > 1 ||
-      remedy.effect === "admits" ||
-      lab.orchestrators.nodes().length > 0
-    )
-      return;
+    if (!this.isEditable || remedy.effect === "admits" || lab.orchestrators.nodes().length > 0) return;
     if (makersOfFault(lab, fault).length === 0) return;
     const trial = settledTrial(loaded);
-    trial.apply(remedy.steps);
+    trial.apply(stepsOf(moves));
     const listingOf = (one: Lab): string =>
       namespacesOf(one)
         .flatMap((ns) => listedIn(one, ns, fault).map(({ text }) => text))

@@ -128,6 +128,7 @@ function isLost(lab: Lab, change: ReachChange, moves: readonly Move[]): boolean 
 
 /** Reports whether a move changes rules or ports with which the user keeps traffic out. */
 function editsFilter({ fault, remedy: { steps, effect } }: Move): boolean {
+  if (fault.isBlock) return true;
   if (effect === "reconnects") return false;
   if ((effect === "corrects" || effect === "completes") && fault.doubt === undefined) return false;
   return steps
@@ -259,7 +260,7 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
       : changes,
   );
   const reachesAnother = (change: ReachChange) =>
-    change.before.every(isKeptOut) &&
+    (change.before.every(isKeptOut) || moves.some(({ fault }) => fault.isBlock)) &&
     change.after.some((now) => reachesSocket(now) && !wanted.has(endText(now)));
   // All services behind a tunnel or a cluster come back with it, and the rules for one are limited to its port.
   const isJudged =

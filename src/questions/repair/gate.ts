@@ -3,7 +3,6 @@
  * before and after the fix, so it does not depend on how a command is written.
  */
 
-import { everyRule } from "../../check/search/rules.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { neighbourDump, neighbourHasAddress } from "../../engine/ctl/neighbour.ts";
@@ -11,7 +10,7 @@ import { routeDump } from "../../engine/ctl/route.ts";
 import type { FibAlias } from "../../engine/inet/fib.ts";
 import { hopsOf } from "../../engine/ipv6/fib6.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
-import { type IpAddr, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
+import { type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
 import { leaksPrivate } from "../../inspect/failure/internet.ts";
 import { thirdPartyAdvice, thirdPartyOf } from "../../inspect/failure/machine-owner.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
@@ -24,7 +23,6 @@ import {
 } from "../../inspect/fix/interface-guards.ts";
 import type { Step } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { isNamedHost } from "../../lab/network/named-hosts.ts";
 import {
   interfacesWith,
   isPrivate,
@@ -197,28 +195,8 @@ export function overreach(candidate: Candidate): string | undefined {
   if (foreign !== undefined)
     return `it changes ${foreign}, which seems to belong to a third party; ${thirdPartyAdvice(foreign)}`;
   const [weakening] = weakeningsOf(candidate);
-  if (weakening === undefined) return inwardRoute(candidate);
+  if (weakening === undefined) return undefined;
   const { key, others, now } = weakening;
   const where = others[0] === "default" ? "new interfaces" : others[0];
   return `it also weakens ${key} on ${where} of ${now.kernel.name}`;
-}
-
-/** A namespace has no owner. One with a public address beyond a NAT router stands for the internet, which routes no private client. */
-function inwardRoute({ before, moves }: Candidate): string | undefined {
-  const hops = moves[0]?.fault.trails?.[0]?.request.hops ?? [];
-  const path = hops.flatMap(({ machine, netns }) => namespaceOf(before, machine, netns) ?? []);
-  const server = path.at(-1);
-  if (server === undefined || !isNamedHost(before, server)) return undefined;
-  const { src, dst } = hops.at(-1)!.before;
-  const isOutbound = isPrivate(parseIp(src)!) && !isPrivate(parseIp(dst)!);
-  const isRerouted = stepsOf(moves).some(
-    ({ kind, machine, netns }) => kind === "route" && machine === server.kernel.name && netns === server.path,
-  );
-  const router =
-    isOutbound &&
-    isRerouted &&
-    path.slice(0, -1).find((ns) => everyRule(ns).some(({ stage }) => stage === "nat"));
-  return router
-    ? `it routes the private address ${src} from a public host, where ${router.name} may have to translate it`
-    : undefined;
 }

@@ -112,9 +112,9 @@ test("another fix follows the last block that configures anything", () => {
 test("a public namespace gets no route in place of source NAT", () => {
   const { causes, fix } = labOf(`ip -n client route del default
 ip netns exec client whoami --port 80 &
-iptables -t nat -A POSTROUTING -o client -j ACCEPT`).explain({ from: "web", to: "client:80" });
+`).explain({ from: "web", to: "client:80" });
   expect(JSON.stringify(fix)).not.toContain("ip route");
-  expect(causes.flatMap(({ evidence }) => evidence).join()).toContain("from a public host");
+  expect(causes[0].message).not.toContain("It lacks");
 });
 
 test("a failed command and a removed namespace have their lines", () => {
@@ -160,4 +160,45 @@ test("a line with a key is not edited", () => {
   const answer = explain(`S=10.1.0.11 PrivateKey=${key} # wg\n${DNAT} $S`);
   expect(answer.fix!.edits!.map(({ line }) => line)).toEqual([3]);
   expect(JSON.stringify(answer)).not.toContain(key);
+});
+
+/** The same network, with its router in the namespace `gw`. */
+const inNamespace = (script: string, from = "client", to = "10.1.0.10:80") =>
+  createLab({
+    file: "up.sh",
+    source: "ip netns add gw\nip netns exec gw bash gw.sh\n",
+    files: { "gw.sh": `${NETWORK}ip netns exec web whoami --port 22 &\n${script}\n` },
+  }).explain({ from, to });
+
+test.each([
+  "iptables -P FORWARD DROP",
+  "iptables -A FORWARD -i client -p tcp --dport 80 -j REJECT",
+])("`%s` in a namespace is only suspected, and gets an exception", (block) => {
+  const { causes, fix } = inNamespace(block);
+  expect(causes[0].certainty).toBe("suspected");
+  expect(fix!.commands[0].command).toMatch(/-s 203.0.113.10 .*--dport 80 -j ACCEPT/);
+});
+
+test.each([
+  "ip rule add to 10.1.0.10 prohibit",
+  "ip route add blackhole 10.1.0.10",
+])("`%s` stays if it guards another port", (block) => {
+  expect(inNamespace(block)).toMatchObject({ causes: [{ certainty: "suspected" }], fix: null });
+});
+
+test("a router in a namespace gets its missing source NAT", () => {
+  const { fix } = inNamespace(
+    "ip -n client route del default\nip netns exec client whoami --port 80 &",
+    "web",
+    "client:80",
+  );
+  expect(fix!.commands).toMatchObject([
+    { command: expect.stringMatching(/netns.gw .*-s 10.1.0.0.24 -o client -j MASQUERADE/) },
+  ]);
+});
+
+test("one wrong next hop does not renumber the router", () => {
+  expect(inNamespace("ip -n web route replace default via 10.1.0.254").fix!.edits).toMatchObject([
+    { text: "ip -n web route replace default via 10.1.0.1" },
+  ]);
 });

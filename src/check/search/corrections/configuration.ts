@@ -13,7 +13,7 @@ import { isPublicLink } from "../../../inspect/failure/internet.ts";
 import { namespacesOf } from "../../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { type Listener, listenersOf, realListenersOf } from "../../../lab/listeners.ts";
-import { isNamedHost } from "../../../lab/network/named-hosts.ts";
+import { actsAsHost } from "../../../lab/network/named-hosts.ts";
 import {
   type Attachment,
   addressesIn,
@@ -56,7 +56,7 @@ function isOperators(lab: Lab, ns: NetNs): boolean {
   const machine = spec.machines.find(({ name }) => name === ns.kernel.name);
   if (machine === undefined || machine.isInvented || gateways.has(machine.name) || isInternet(machine.name))
     return false;
-  return ns.name === "host" || isNamedHost(lab, ns);
+  return actsAsHost(lab, ns);
 }
 
 export function covers(value: string, address: number): boolean {

@@ -64,7 +64,10 @@ function isComplete(config: Configuration, rule: RuleView, later: readonly Setti
     later.some((one) => isDrop(one.rule!)) ||
     hasDropPolicy(rule) ||
     callersOf(config, rule).some((one) => denies(config, one.rule!));
-  return (isDrop(rule) && !deniesAnyway) || (rule.action !== "DROP" && rule.conditions.length === 0);
+  return (
+    (isDrop(rule) && !deniesAnyway) ||
+    (rule.action !== "DROP" && rule.action !== "chain" && rule.conditions.length === 0)
+  );
 }
 
 /** An earlier rule of its chain has decided. That is a mistake if it always does, or if the later one is an exception to nothing. */

@@ -7,11 +7,12 @@ import { RT_TABLE_MAIN } from "../../../engine/inet/fib.ts";
 import { parseIp } from "../../../engine/wire/ip-address.ts";
 import { objectAt } from "../../../inspect/failure/object.ts";
 import { ipRoute, ipRule, iptables } from "../../../inspect/fix/remedy.ts";
+import { actsAsRouter } from "../../../lab/network/named-hosts.ts";
 import {
   attachmentsLike,
   contains,
   hopText,
-  isRouter,
+  isPrivate,
   isTunnelDevice,
   matchingRoute,
   routeTo,
@@ -39,7 +40,7 @@ const unpaired = (config: Configuration, ns: NetNs, role: Role, other: Role): st
 
 /** Returns the tunnels of a namespace, and the routers on its links, as next hops. */
 function nextHops({ lab, addresses }: Configuration, ns: NetNs, like: number): string[] {
-  const routers = addresses.filter(({ dev, machine }) => dev.ns !== ns && isRouter(lab, machine));
+  const routers = addresses.filter(({ dev }) => dev.ns !== ns && actsAsRouter(lab, dev.ns));
   return attachmentsLike(ns, like).flatMap((own) =>
     isTunnelDevice(own.dev) && (own.dev.flags & IFF_NOARP) !== 0
       ? hopText(own.dev, 0)
@@ -85,22 +86,30 @@ const routesOfTables: Finder = ({ config }, { ns, after }) =>
     });
 
 /** A namespace has a link to another that could forward its packets, and no route through it. */
-const routesOfNamespaces: Finder = ({ config }, { ns, before, after }) =>
+const routesOfNamespaces: Finder = ({ config }, { ns, before, after, isReply }) =>
   [after.dst, before.src].flatMap((text) => {
     const address = parseIp(text ?? "");
     if (ns.name === "host" || address === null || routeTo(ns, address) !== null) return [];
-    return attachmentsLike(ns, address).flatMap((own) =>
-      config.addresses
-        .filter(({ dev, addr, machine }) => dev.ns !== ns && machine === own.machine && contains(own, addr))
-        .map(({ addr }) =>
-          completion(
-            objectAt(ns, "route", "default"),
-            "no-route",
-            `has no route to ${text}`,
-            ipRoute(ns, "add", "default", hopText(own.dev, addr)),
+    // A public server has no route to private clients. Their router must translate them.
+    const isPrivateClient = isPrivate(address) && isReply === (text === after.dst);
+    return attachmentsLike(ns, address)
+      .filter((own) => isPrivate(own.addr) || !isPrivateClient)
+      .flatMap((own) =>
+        config.addresses
+          .filter(({ dev, addr, machine }) => dev.ns !== ns && machine === own.machine && contains(own, addr))
+          .map(({ addr }) =>
+            completion(
+              objectAt(ns, "route", "default"),
+              "no-route",
+              `has no route to ${text}`,
+              ipRoute(ns, "add", "default", hopText(own.dev, addr)),
+              // One of its other routes may be mistyped.
+              addedRoutes(ns).length === 0
+                ? undefined
+                : { cost: COSTS.omitted + 2 * COSTS.unlike, doubt: "a narrower route may be meant" },
+            ),
           ),
-        ),
-    );
+      );
   });
 
 /** No policy rule selects a table, or tests a mark. */

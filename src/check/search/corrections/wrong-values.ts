@@ -12,11 +12,14 @@ import {
   parseIp,
   parseIpPrefix,
 } from "../../../engine/wire/ip-address.ts";
+import { textOf } from "../../../inspect/causes/container-wiring.ts";
+import { placeText } from "../../../inspect/failure/failure.ts";
 import { isSameRule } from "../../../inspect/failure/object.ts";
 import { WIREGUARD_PORT } from "../../../kube/node/flannel-wireguard.ts";
 import { dumpedNetns } from "../../../lab/dumped-netns.ts";
 import { unansweredOf } from "../../../lab/import/shared-links.ts";
 import { listenersOf } from "../../../lab/listeners.ts";
+import { actsAsRouter } from "../../../lab/network/named-hosts.ts";
 import {
   type Attachment,
   addressesIn,
@@ -25,7 +28,6 @@ import {
   forwardingName,
   hasAddress,
   isNatGateway,
-  isRouter,
   isTunnelDevice,
   segmentOf,
   subnetText,
@@ -91,7 +93,7 @@ function addressAmong(
   const values = textsOf(fitting.filter(({ addr }) => ipFamily(addr) === ipFamily(address)));
   const [owner] = config.within(field.value);
   if (owner !== undefined)
-    return { problem: `${owner.machine} ${lack}`, values, likelihood: doubtful(owner.machine) };
+    return { problem: `${textOf(owner.dev.ns)} ${lack}`, values, likelihood: doubtful(textOf(owner.dev.ns)) };
   // A machine that is off, or has lost its address, is a fault of its own.
   if (config.lab.spec.machines.some(({ nics }) => nics.some((nic) => hasAddress(nic, address)))) return null;
   // Dumps lack most machines. A next hop is absent only if it has failed to answer, and another address only if it looks mistyped.
@@ -208,7 +210,7 @@ function likelyPorts({ config, field }: Doubted, { protocol, before, after }: Se
       isTypo(called, port) || isExpected(port) || isKept(port) || isLost(port) || twins.includes(port),
   );
   return {
-    problem: `${owner.machine} has no server on ${called}/${protocol}`,
+    problem: `${textOf(owner.dev.ns)} has no server on ${called}/${protocol}`,
     values,
     likelihood: {
       ...doubtful("a server that has stopped"),
@@ -255,7 +257,7 @@ function gateway(doubted: Doubted): DeadEnd | null {
     ({ dev: { ns }, addr }) =>
       ns !== setting.ns &&
       links.some((link) => contains(link, addr)) &&
-      (isRouter(config.lab, ns.kernel.name) || ns.sysctl.get(forwardingName(addr)) === "1"),
+      (actsAsRouter(config.lab, ns) || ns.sysctl.get(forwardingName(addr)) === "1"),
   );
   return addressAmong(doubted, routers, "is no router");
 }
@@ -296,7 +298,7 @@ function sharedValue({ config, setting, field }: Doubted): DeadEnd | null {
   const isStandard =
     [VXLAN_PORT, WIREGUARD_PORT].includes(Number(field.value)) || setting.dev!.name.endsWith(field.value);
   return {
-    problem: `${ends[0].object.machine} has ${values[0]}`,
+    problem: `${placeText(ends[0].object)} has ${values[0]}`,
     values,
     likelihood: { cost: COSTS.useless + (isStandard ? COSTS.agreement : 0) },
   };
@@ -319,7 +321,11 @@ function address({ config, packets, setting, field }: Doubted): DeadEnd | null {
     return {
       problem: `nothing has ${unowned[0]}, which is called`,
       values: unowned.map((one) => `${one}/${own.prefixLen}`),
-      likelihood: config.agreeing(field, unowned[0]).length > 0 ? USELESS : doubtful("other clients"),
+      // A single caller may have the typo itself.
+      likelihood:
+        config.agreeing(field, unowned[0]).length > (isTypo(formatIp(own.addr), unowned[0]) ? 0 : 1)
+          ? USELESS
+          : { ...doubtful("other clients"), cost: COSTS.doubtful + 1 },
     };
   const others = config.addresses.filter(
     ({ dev, addr }) => dev !== setting.dev && ipFamily(addr) === own.family,
