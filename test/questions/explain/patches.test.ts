@@ -202,3 +202,10 @@ test("one wrong next hop does not renumber the router", () => {
     { text: "ip -n web route replace default via 10.1.0.1" },
   ]);
 });
+
+test("a wrong MTU that the request does not meet hides no correction", () => {
+  const { fix } = explain(
+    `ip link set web mtu 1000\niptables -A OUTPUT -p icmp -j DROP\n${DNAT.replace("80", "81")} 10.1.0.10`,
+  );
+  expect(fix!.edits).toMatchObject([{ line: 4, text: `${DNAT} 10.1.0.10` }]);
+});
