@@ -107,12 +107,9 @@ export function missingRouteFault(context: DiagnosisContext, ns: NetNs, address:
   const known = firstResult(context.diagnoses, (one) => one.missingRouteFault?.(ns, address));
   if (known !== null) return known;
   // Only a cluster states which traffic it needs.
-  const asBlock = (found: Fault): Fault =>
-    lab.orchestrators.nodes().length > 0
-      ? found
-      : { ...found, isBlock: true, doubt: "the block may be intended" };
+  const doubt = lab.orchestrators.nodes().length === 0 ? "the block may be intended" : undefined;
   const discarding = discardingRuleFault(ns, address);
-  if (discarding !== null) return asBlock(discarding);
+  if (discarding !== null) return doubt === undefined ? discarding : { ...discarding, doubt, isBlock: true };
   if (present !== undefined && type !== undefined) {
     const route = `${type} ${formatIpPrefix(present.dst, present.prefixLen, present.family)}`;
     const message = `${place} discards packets for ${formatIp(address)}: it has the route \`${route}\``;
@@ -120,14 +117,8 @@ export function missingRouteFault(context: DiagnosisContext, ns: NetNs, address:
     const hasReplacedLink = attachmentsLike(ns, address).some(
       (own) => own.prefixLen === present.prefixLen && contains(own, address),
     );
-    return asBlock(
-      fault(
-        "no-route",
-        routeFor(lab, ns, address),
-        message,
-        hasReplacedLink ? [...routes, removal] : [removal, ...routes],
-      ),
-    );
+    const remedies = hasReplacedLink ? [...routes, removal] : [removal, ...routes];
+    return { ...fault("no-route", routeFor(lab, ns, address), message, remedies), doubt };
   }
   return (
     interfaceFault(context, ns, address) ??

@@ -48,7 +48,7 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly awaitsChecks?: true;
   /** Why a remedy that works would not prove that this is the root cause. */
   readonly doubt?: string | undefined;
-  /** A route or a policy rule discards the packets, as a firewall would. */
+  /** A policy rule discards the packets, as a firewall would. */
   readonly isBlock?: true;
   /** It was read from an orchestrator's own state, so its remedies are tried before any experiment. */
   readonly isFromCluster?: true;

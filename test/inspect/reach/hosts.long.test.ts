@@ -486,6 +486,12 @@ test("a host without a route back is still behind its dumped gateway", () => {
     }),
     dump([device(4, "eth0", inet("10.1.0.10", 24))], { route: [] }),
   );
-  const { rows } = reach(lab, { from, source: "198.51.100.7", to: "10.1.0.10:80" });
+  const { rows } = reach(lab, {
+    from,
+    source: "198.51.100.7",
+    to: "10.1.0.10",
+    ports: "80",
+    protocol: "tcp",
+  });
   expect(rows).toMatchObject([{ outcomes: [{ reason: "NETFILTER_DROP" }] }]);
 });

@@ -105,7 +105,7 @@ const BOTH: Record<string, Row> = {
       "gw$ iptables -t nat -A POSTROUTING -s 10.7.0.0/24 -o eth1 -j MASQUERADE",
     ],
     "nat-no-mapping gw",
-    `${IPTABLES} -t nat <-R POSTROUTING 1|-A POSTROUTING> -s ${LAN}`,
+    `<-f1)"|ip6tables -t nat -A POSTROUTING> -s ${LAN}`,
   ],
   "hairpin NAT": [
     [

@@ -180,10 +180,10 @@ test.each([
 });
 
 test.each([
-  "ip rule add to 10.1.0.10 prohibit",
-  "ip route add blackhole 10.1.0.10",
-])("`%s` stays if it guards another port", (block) => {
-  expect(inNamespace(block)).toMatchObject({ causes: [{ certainty: "suspected" }], fix: null });
+  ["ip rule add to 10.1.0.10 prohibit", null],
+  ["ip route add blackhole 10.1.0.10", { verified: true }],
+])("`%s` may be intended, and only a policy rule counts as a filter", (block, fix) => {
+  expect(inNamespace(block)).toMatchObject({ causes: [{ certainty: "suspected" }], fix });
 });
 
 test("a router in a namespace gets its missing source NAT", () => {

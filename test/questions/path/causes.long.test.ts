@@ -36,8 +36,8 @@ test.each([
   expect([isRefuted, doubts.map(({ what }) => what)]).toEqual([false, expected]);
 });
 
-test("a policy that drops all is the confirmed cause", () => {
-  const [cause] = check("far:80", "-P FORWARD DROP").result.faults;
+test("a lone rule that drops all is the confirmed cause", () => {
+  const [cause] = check("far:80", "-A FORWARD -j DROP").result.faults;
   expect(certaintyOf(cause)).toBe("confirmed");
 });
 
