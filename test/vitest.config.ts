@@ -59,9 +59,8 @@ export default defineConfig(({ mode }) => ({
     // Starting a program copies the page tables of its parent, which threads would share and make larger.
     pool: "forks",
     execArgv: V8_FLAGS,
-    // The default leaves one core free. Each worker compiles the code again, so an extra one pays off only while
-    // others wait for the programs of long tests.
-    maxWorkers: availableParallelism() + (mode === "short" || mode === "unit" ? 0 : 1),
+    // The default leaves one core free. A further worker would compile all the code again.
+    maxWorkers: availableParallelism(),
     // Test files share a worker's modules: labs are independent, and reloading the library doubles the run time.
     isolate: false,
     // Node.js imports the sources itself. Vite's runner turns each use of an import into a getter call, which

@@ -114,7 +114,7 @@ test.each(
       [`${LB} ip route del 10.0.1.0/24`, /lacks the route/],
       [`${IN_TASK} iptables -t nat -F DOCKER_OUTPUT`, /Queries miss/],
     ],
-    2,
+    4,
   ),
 )("a request and check have the same cause after %s", (line, message) => {
   const live = mutate(swarm(), line);

@@ -132,11 +132,9 @@ const CHECKED = oneOfEach(
   (name) => `${codeOf(ANSWERS[name][0])} ${CAUSE_FROM_PLAN.includes(name)}`,
 );
 const CHECKED_AFTER_FIX = sampled(CHECKED, 3);
-/** Its explanation takes half a minute, and `inspect/diagnosis/state.long.test.ts` exhausts a smaller range of ports. */
+/** Each question about it takes ten seconds or more, and `inspect/diagnosis/state.long.test.ts` exhausts a smaller range of ports. */
 const SLOWEST = "snat-ports-exhausted";
-const EXPLAINED = oneOfEach(sampled(Object.keys(PROBLEMS), 3), (name) => codeOf(PROBLEMS[name][2])).filter(
-  (name) => runsAll() || name !== SLOWEST,
-);
+const EXPLAINED = oneOfEach(sampled(Object.keys(PROBLEMS), 3), (name) => codeOf(PROBLEMS[name][2]));
 
 describe.each(Object.keys(ANSWERS))("%s", (name) => {
   test("prints its expected output", () => {
@@ -151,20 +149,21 @@ describe.each(Object.keys(ANSWERS))("%s", (name) => {
   });
 
   const [before, after = WORKS] = ANSWERS[name];
+  const isQuick = runsAll() || name !== SLOWEST;
 
-  if (CHECKED.includes(name))
+  if (CHECKED.includes(name) && isQuick)
     test("is checked before the fix", () => {
       const text = read(name);
       const [symptom, fix] = text.split(/^## Fix/m);
       expect(answerOf(name, subjectOfSource(fix.includes("```console") ? symptom : text))).toBe(before);
     });
 
-  if (CHECKED_AFTER_FIX.includes(name))
+  if (CHECKED_AFTER_FIX.includes(name) && isQuick)
     test("is checked after the fix", () => {
       expect(answerOf(name, subjectOfSource(read(name)))).toBe(after);
     });
 
-  if (EXPLAINED.includes(name))
+  if (EXPLAINED.includes(name) && isQuick)
     test("is explained", () => {
       expect(explainProblem(name)).toBe(PROBLEMS[name][2]);
     });

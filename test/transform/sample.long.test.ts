@@ -1,8 +1,8 @@
 /** A seeded sample of the transformations. `main.ts` runs any number. */
 import { expect, test } from "vitest";
-
 import { draw } from "../questions/explain/mistakes/mutants.ts";
 import { readSetUps } from "../questions/explain/mistakes/set-up.ts";
+import { sampled } from "../support/sample.ts";
 import { aboutMistake, differences, FOR_MISTAKES } from "./judge.ts";
 
 /** Dumps have other clients than the lab. The finders do not join the conditions of a jump with the target in its chain. */
@@ -10,7 +10,7 @@ const KNOWN: Record<string, string> = { dumps: "effects", goto: "cause" };
 
 const mutants = draw(readSetUps("set-ups"), 1);
 
-test.each(FOR_MISTAKES)("a mistake keeps its answer after the transformation %s", (name) => {
+test.each(sampled(FOR_MISTAKES, 3, 2))("a mistake keeps its answer after the transformation %s", (name) => {
   let difference: string | undefined;
   // A transformation skips a lab that has nothing for it to rewrite.
   while (difference === undefined)

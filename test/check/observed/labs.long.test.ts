@@ -7,6 +7,7 @@ import { answer } from "../../../src/questions/question.ts";
 import { subjectOf } from "../../../src/questions/start.ts";
 import { natSource, start } from "../../lab/import/behind-nat.ts";
 import { type ClusterOptions, startCluster } from "../../support/cluster.ts";
+import { sampled } from "../../support/sample.ts";
 import { checkDumps, PROBE_SCRIPT, probeNodes } from "./probed.ts";
 
 const cluster = (command: string, options: ClusterOptions = {}) =>
@@ -72,11 +73,16 @@ test.each([
   expect(checkDumps(probeNodes(build())).causes).toEqual([expect.stringMatching(cause)]);
 });
 
-test.each([
-  "n2$ iptables -A INPUT -p udp --dport 4789 -j DROP",
-  "n2$ iptables -N slow; iptables -A slow -m limit --limit 50/s -j RETURN; iptables -A slow -j DROP; iptables -A INPUT -p udp --dport 4789 -j slow",
-  "n1$ iptables -A INPUT -p tcp --dport 2377 -j DROP\nlab$ wait 60s",
-])("failed probes do not spoil the plan for %j", (command) => {
+test.each(
+  sampled(
+    [
+      "n2$ iptables -A INPUT -p udp --dport 4789 -j DROP",
+      "n2$ iptables -N slow; iptables -A slow -m limit --limit 50/s -j RETURN; iptables -A slow -j DROP; iptables -A INPUT -p udp --dport 4789 -j slow",
+      "n1$ iptables -A INPUT -p tcp --dport 2377 -j DROP\nlab$ wait 60s",
+    ],
+    3,
+  ),
+)("failed probes do not spoil the plan for %j", (command) => {
   const loaded = loadDumps(probeNodes(cluster(command)), null);
   expect(answer(CHECK, subjectOf(loaded, { err() {}, progress() {} }), {})).toMatchObject({
     reasons: [{ code: "firewall" }],

@@ -5,6 +5,7 @@ import { createLab } from "../../../src/index.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
+import { sampled } from "../../support/sample.ts";
 import { dumpsOf, labFileOf, MODES, type Mode, recordingOf } from "../../truth/kubernetes/recording.ts";
 
 /** The cause of each recorded fault, a part of its message, and the start of its fix. */
@@ -91,12 +92,17 @@ describe.each(MODES)("%s mode", (mode) => {
     expect(fix!.persistence).toHaveLength(1);
   });
 
-  test.each([
-    ["empty-from-pod", "has no endpoints"],
-    ["itp-local-without-pod", "internalTrafficPolicy is Local"],
-    ["lb-denied", "loadBalancerSourceRanges"],
-    ["wrong-port", "has only 80/tcp"],
-  ])("explain names kube-proxy's intent for %s, and proposes no rule around it", (id, message) => {
+  test.each(
+    sampled(
+      [
+        ["empty-from-pod", "has no endpoints"],
+        ["itp-local-without-pod", "internalTrafficPolicy is Local"],
+        ["lb-denied", "loadBalancerSourceRanges"],
+        ["wrong-port", "has only 80/tcp"],
+      ],
+      2,
+    ),
+  )("explain names kube-proxy's intent for %s, and proposes no rule around it", (id, message) => {
     const { causes, fix } = explain(mode, id);
     expect(causes.map((cause) => cause.message)).toEqual([expect.stringContaining(message)]);
     expect(fix).toBeNull();

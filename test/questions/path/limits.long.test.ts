@@ -1,7 +1,7 @@
 /** Paths whose limits are not simply the values of their settings, and the labs of known problems. */
 import { expect, test } from "vitest";
 import { createLab, type PathCheck, type PathOptions } from "../../../src/index.ts";
-import { oneOfEach, withFurther } from "../../support/sample.ts";
+import { oneOfEach, runsAll, sampled, withFurther } from "../../support/sample.ts";
 import { chain, MASQUERADE, problem, SERVER, timeout } from "./labs.ts";
 
 const check = (source: string, options: Partial<PathOptions> = {}): PathCheck =>
@@ -77,11 +77,16 @@ test.each(
 });
 
 const LIMIT = "rate over 10/second burst 3000 packets";
-test.each([
-  ["meter", "", `meter m { ip saddr limit ${LIMIT} }`],
-  ["set", "add set ip f s { type ipv4_addr; flags dynamic; };", `update @s { ip saddr limit ${LIMIT} }`],
-  ["named limit", `add limit ip f l { ${LIMIT}; };`, 'limit name "l"'],
-])("the burst of an nftables %s does not hide its rate", (_, declaration, match) => {
+test.each(
+  sampled(
+    [
+      ["meter", "", `meter m { ip saddr limit ${LIMIT} }`],
+      ["set", "add set ip f s { type ipv4_addr; flags dynamic; };", `update @s { ip saddr limit ${LIMIT} }`],
+      ["named limit", `add limit ip f l { ${LIMIT}; };`, 'limit name "l"'],
+    ],
+    3,
+  ),
+)("the burst of an nftables %s does not hide its rate", (_, declaration, match) => {
   const source = chain([
     `srv$ nft 'add table ip f; ${declaration} add chain ip f i { type filter hook input priority 0; }'`,
     `srv$ nft 'add rule ip f i ct state new ${match} drop'`,
@@ -176,7 +181,7 @@ test("a server that ends during the check leaves it undecided", () => {
   expect(result.path!.undecided).toContain("serverFirst");
 });
 
-test("names the router whose ports other clients used up in snat-ports-exhausted", () => {
+test.runIf(runsAll())("names the router whose ports other clients used up in snat-ports-exhausted", () => {
   const { warnings } = check(problem("snat-ports-exhausted"), { from: "n3", to: "203.0.113.80:80" });
   expect(warnings.join()).toContain("r refused connections before the check: no source port is free");
 });

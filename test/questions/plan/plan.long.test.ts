@@ -231,7 +231,7 @@ test.runIf(runsAll())("a node that has yet to join becomes the entrance", () => 
   expect(checkSource(withPlan(source, commands)).plan!.status).toBe("not-needed");
 });
 
-test("the hub becomes the entrance if no gateway can", () => {
+test.runIf(runsAll())("the hub becomes the entrance if no gateway can", () => {
   const source = sites("cgnat", "client: { net: 203.0.113.250 }\n  vps");
   const { commands } = checkSource(source).plan!;
   const { plan, mesh } = checkSource(withPlan(source, commands));

@@ -200,10 +200,9 @@ test("a rule that admits only the probes of check does not meet its goal", () =>
   });
 });
 
-test.each([
-  "",
-  ", owner: provider",
-])("explain blames a router%s that sends no ICMP, and not the MTU of a node", (keys) => {
+test.each(
+  sampled(["", ", owner: provider"], 2),
+)("explain blames a router%s that sends no ICMP, and not the MTU of a node", (keys) => {
   const lines = [
     "router$ ip link set eth1 mtu 1400; iptables -A OUTPUT -p icmp -j DROP",
     "n1$ whoami --port 81 &",

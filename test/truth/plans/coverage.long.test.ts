@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { checkSource } from "../../questions/plan/judge.ts";
 import { generateLab } from "../../questions/plan/labs.ts";
 import { passes } from "../../rig/plan/transcript.ts";
-import { withFurther } from "../../support/sample.ts";
+import { sampled, withFurther } from "../../support/sample.ts";
 import { kindsOf } from "./step-kinds.ts";
 import { RECORDINGS } from "./transcripts.ts";
 
@@ -41,7 +41,9 @@ test("the kinds of a command are those of its programs, also inside loops", () =
   ]);
 });
 
-test.each(LABS)("each step of the plan for $name has run, or is marked as unproven", ({ source }) => {
+test.each(sampled(LABS, 4, 2))("each step of the plan for $name has run, or is marked as unproven", ({
+  source,
+}) => {
   const { status, steps } = checkSource(source).plan!;
   expect(status).toBe("verified");
   const kinds = steps.flatMap(({ commands, unproven }) =>
