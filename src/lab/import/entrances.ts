@@ -19,8 +19,13 @@ import { vlanDevOf } from "../../engine/drivers/vlan-dev.ts";
 import type { FibAlias } from "../../engine/inet/fib.ts";
 import { inetOf } from "../../engine/inet/inet-net.ts";
 import { type IpFamily, ipInPrefix, ipNeedsZone } from "../../engine/wire/ip-address.ts";
-import { FAMILIES, familyOfNumber, type IpNumber } from "../../engine/wire/ip-number.ts";
-import { has, routeRange } from "../rules/ranges.ts";
+import {
+  FAMILIES,
+  familyOfNumber,
+  type IpNumber,
+  ipNumber,
+  prefixSpan,
+} from "../../engine/wire/ip-number.ts";
 import { familiesOf, routableAddresses } from "./families.ts";
 
 type Tag = Pick<VlanDev, "protocol" | "id">;
@@ -98,7 +103,12 @@ export const isDefault = ({ prefixLen, family }: FibAlias): boolean => prefixLen
 
 /** Returns the most specific of the routes that cover an address. */
 const longestMatch = (routes: readonly FibAlias[], address: IpNumber): FibAlias | undefined =>
-  routes.filter((one) => has(routeRange(one), address)).sort((a, b) => b.prefixLen - a.prefixLen)[0];
+  routes
+    .filter(({ dst, prefixLen, family }) => {
+      const [first, last] = prefixSpan(ipNumber(dst, family), prefixLen);
+      return first <= address && address <= last;
+    })
+    .sort((a, b) => b.prefixLen - a.prefixLen)[0];
 
 const sharesSubnet = (a: NetDevice, b: NetDevice, family: IpFamily): boolean =>
   routableAddresses(a, family).some(({ local, prefixLen }) =>

@@ -495,3 +495,11 @@ test("a host without a route back is still behind its dumped gateway", () => {
   });
   expect(rows).toMatchObject([{ outcomes: [{ reason: "NETFILTER_DROP" }] }]);
 });
+
+test.each([
+  ["FAILED", "undecided"],
+  ["STALE", "true"],
+])("behind a %s gateway, a remote client's open port is %s", (state, verdict) => {
+  const neigh = JSON.stringify([{ dst: "203.0.113.1", dev: "eth0", state: [state] }]);
+  expect(ask(dump([ETH0], { neigh }), { open: "80/tcp", source: "198.51.100.7" }).verdict).toBe(verdict);
+});

@@ -8,10 +8,11 @@ import { opaqueOf } from "../../../engine/drivers/opaque.ts";
 import { ipv4Of } from "../../../engine/ipv4/ipv4-net.ts";
 import { ipRouteOutput } from "../../../engine/ipv4/route/route.ts";
 import { ipv6Of } from "../../../engine/ipv6/ipv6-net.ts";
-import { ipNeedsZone } from "../../../engine/wire/ip-address.ts";
+import { formatIp, ipNeedsZone } from "../../../engine/wire/ip-address.ts";
 import { ALL_ADDRESSES } from "../../../engine/wire/ip-number.ts";
 import { isDefault, nextHopsOf } from "../../../lab/import/entrances.ts";
 import { routableAddresses } from "../../../lab/import/families.ts";
+import { unansweredOf } from "../../../lab/import/shared-links.ts";
 import {
   addressTexts,
   type Box,
@@ -33,7 +34,7 @@ import {
 } from "../../../lab/rules/ranges.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
 import { parseAddresses, parsePorts, type Scope } from "../query.ts";
-import type { ReachCoverage, ReachOptions, ReachQuery } from "../types.ts";
+import type { ReachCoverage, ReachOptions } from "../types.ts";
 import { ownAddresses } from "../watch/routes.ts";
 import { shortList } from "../wording.ts";
 import { dumpedLinks } from "./dumps.ts";
@@ -220,10 +221,23 @@ function entranceDoubts(surface: Surface): Doubt[] {
   ];
 }
 
+/** A probe counts as answered once its reply leaves the entrance. A remote client also needs the next hop. */
+const silentGateways = (surface: Surface): Doubt[] =>
+  surface.exposed.flatMap(({ ns, uplinks }) => {
+    const [dump, route] = [surface.dumps.namespaces.get(ns), uplinks[0]?.routes.find(isDefault)];
+    return dump && route && unansweredOf(dump).includes(route.gateway)
+      ? {
+          kind: "skipped",
+          what: `${ns.kernel.name} got no answer from its default gateway ${formatIp(route.gateway)}`,
+          remedy: "correct the route or the gateway, and collect the dump again",
+        }
+      : [];
+  });
+
 /** Returns the doubts about what the probes missed: an entrance, or an entry of `--to` that no host has or routes inwards. */
 export function coverageDoubts(
   { surfaces, privateOf, boxes }: HostScope,
-  { to = "any" }: ReachQuery,
+  { to = "any", open, source }: ReachOptions,
 ): Doubt[] {
   const known = [...surfaces.values()].flatMap(({ exposed }) =>
     exposed.flatMap(({ ns, routed, uplinks, entrances, family }) => {
@@ -248,6 +262,7 @@ export function coverageDoubts(
   });
   return [
     ...entrances,
+    ...(open === undefined || source === undefined ? [] : [...surfaces.values()].flatMap(silentGateways)),
     ...(boxes.length === 0 && entrances.length === 0
       ? [
           {
