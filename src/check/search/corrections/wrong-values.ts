@@ -317,15 +317,16 @@ function address({ config, packets, setting, field }: Doubted): DeadEnd | null {
       config.within(one).length === 0 &&
       (isTypo(formatIp(own.addr), one) || covers(field.value, parseIp(one)!)),
   );
+  const callers = config.agreeing(field, unowned[0]).length;
   if (unowned.length > 0 && !called.includes(formatIp(own.addr)))
     return {
       problem: `nothing has ${unowned[0]}, which is called`,
       values: unowned.map((one) => `${one}/${own.prefixLen}`),
-      // A single caller may have the typo itself.
+      // A single caller of an unlike address may have the mistake itself.
       likelihood:
-        config.agreeing(field, unowned[0]).length > (isTypo(formatIp(own.addr), unowned[0]) ? 0 : 1)
+        callers > (isTypo(formatIp(own.addr), unowned[0]) ? 0 : 1)
           ? USELESS
-          : { ...doubtful("other clients"), cost: COSTS.doubtful + 1 },
+          : { ...doubtful("other clients"), isInUse: callers === 1 },
     };
   const others = config.addresses.filter(
     ({ dev, addr }) => dev !== setting.dev && ipFamily(addr) === own.family,

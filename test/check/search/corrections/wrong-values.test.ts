@@ -101,9 +101,9 @@ test.each<Row>([
       "0.75 certain: -A PREROUTING -p tcp -m tcp --dport 8000 -j DNAT --to-destination 10.1.0.21:8080 (no machine has that address)",
       "2.25 certain: -A PREROUTING -p tcp -m tcp --dport 8000 -j DNAT --to-destination 10.1.0.122:8080 (no machine has that address)",
       "0.75 certain: 10.1.0.2/24 dev eth0 (nothing has 10.1.0.2, which is called)",
-      "2.25 certain: 10.1.0.2/24 dev eth0 (nothing has 10.1.0.2, which is called)",
-      "2.25 certain: 10.1.0.2/24 dev eth0 (nothing has 10.1.0.2, which is called)",
-      "2.25 certain: 10.1.0.2/24 dev eth0 (nothing has 10.1.0.2, which is called)",
+      "7.25 in use: 10.1.0.2/24 dev eth0 (nothing has 10.1.0.2, which is called)",
+      "7.25 in use: 10.1.0.2/24 dev eth0 (nothing has 10.1.0.2, which is called)",
+      "7.25 in use: 10.1.0.2/24 dev eth0 (nothing has 10.1.0.2, which is called)",
     ],
   ],
   [

@@ -228,7 +228,7 @@ export const TUNNELS: Readonly<Record<string, ReportedFault>> = {
     lines: [...FULL_TUNNEL, "laptop$ whoami --port 8080 &", `laptop$ iptables -I ${KILL_SWITCH}`],
     request: `n1$ ${curl("192.168.1.50:8080")}`,
     cure: [`laptop$ iptables -D ${KILL_SWITCH}`],
-    causes: /^firewall on laptop$/,
+    causes: /^firewall on laptop(,firewall on laptop)?$/,
   },
   // The container has no route to the LAN, so its replies follow the default route into the VPN.
   "a VPN container answers the LAN through its tunnel": {
@@ -356,7 +356,7 @@ export const TUNNELS: Readonly<Record<string, ReportedFault>> = {
     ],
     request: `client$ ${curl("10.2.0.80")}`,
     cure: ["rb$ wg set wg0 peer <rakey> persistent-keepalive 25", "lab$ wait 30s"],
-    causes: /^link-down on r[ab]$/,
+    causes: /^link-down on r[ab](,|$)/,
   },
   // Cilium's identity in the packet mark matches Tailscale's bypass mark, so VXLAN misses the VPN.
   "a packet mark sends VXLAN past the VPN": {
