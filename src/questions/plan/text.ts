@@ -96,7 +96,7 @@ function changeLines(steps: readonly PlanItem[]): string[] {
   if (changes.length === 0 || changes.length === steps.length) return stepLines(steps, 0);
   return [
     ...changes.flatMap((one) => numbered(steps.indexOf(one), one.title)),
-    `  (and ${plural(steps.length - changes.length, "step")} for tests and progress records)`,
+    "  (and steps for tests and progress records)",
   ];
 }
 

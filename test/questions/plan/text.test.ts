@@ -180,7 +180,7 @@ test.each([
   [
     { ...typing(13), steps: [{ title: "Test", machines: [], commands: [] }, ...typing(13).steps] },
     {},
-    /nothing\) 2. Do. \(and 1 step for tests/,
+    /nothing\) 2. Do. \(and steps for tests/,
     /1. Test. 2. Do/,
   ],
   [{ notes: [..."ABC"] }, {}, /A B \(1 more;/, /A B C$/],
