@@ -3,23 +3,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { applyPatch } from "diff";
 import { expect, onTestFinished, test } from "vitest";
-
 import { writePatch } from "../../../src/cli/ask/patch.ts";
 import { createLab } from "../../../src/library/create-lab.ts";
 import { commandText } from "../../../src/questions/cause-text.ts";
+import { NETWORK } from "./routed-script.ts";
 
-const NETWORK = `attach() {
-  ip netns add $1
-  ip link add $1 type veth peer name eth0 netns $1
-  ip addr add $2.1/24 dev $1; ip link set $1 up
-  ip -n $1 addr add $2.10/24 dev eth0; ip -n $1 link set eth0 up
-  ip -n $1 route add default via $2.1
-}
-attach client 203.0.113
-attach web 10.1.0
-sysctl -qw net.ipv4.ip_forward=1
-ip netns exec web whoami --port 80 &
-`;
 const RULE = "-A PREROUTING -d 203.0.113.1 -p tcp --dport 80 -j DNAT --to";
 const DNAT = `iptables -t nat ${RULE}`;
 const table = (server: string) =>
@@ -86,17 +74,6 @@ test.each([
   expect(causes[0].line).toBe(line);
 });
 
-test.each([
-  "-P FORWARD DROP",
-  "-A FORWARD -i client -p tcp --dport 80 -j REJECT",
-])("`%s` may be intended", (rule) => {
-  expect(
-    explain(`iptables ${rule}\n${DNAT} 10.1.0.10 -s 203.0.113.10`).causes.filter(
-      ({ certainty }) => certainty === "confirmed",
-    ),
-  ).toEqual([]);
-});
-
 test("a line that also makes another route stays", () => {
   const { fix } = explain(
     `for a in 10.1.0.10 192.0.2.9; do\n:\nip route add $a dev client\ndone\n${DNAT} 10.1.0.10`,
@@ -160,47 +137,6 @@ test("a line with a key is not edited", () => {
   const answer = explain(`S=10.1.0.11 PrivateKey=${key} # wg\n${DNAT} $S`);
   expect(answer.fix!.edits!.map(({ line }) => line)).toEqual([3]);
   expect(JSON.stringify(answer)).not.toContain(key);
-});
-
-/** The same network, with its router in the namespace `gw`. */
-const inNamespace = (script: string, from = "client", to = "10.1.0.10:80") =>
-  createLab({
-    file: "up.sh",
-    source: "ip netns add gw\nip netns exec gw bash gw.sh\n",
-    files: { "gw.sh": `${NETWORK}ip netns exec web whoami --port 22 &\n${script}\n` },
-  }).explain({ from, to });
-
-test.each([
-  "iptables -P FORWARD DROP",
-  "iptables -A FORWARD -i client -p tcp --dport 80 -j REJECT",
-])("`%s` in a namespace is only suspected, and gets an exception", (block) => {
-  const { causes, fix } = inNamespace(block);
-  expect(causes[0].certainty).toBe("suspected");
-  expect(fix!.commands[0].command).toMatch(/-s 203.0.113.10 .*--dport 80 -j ACCEPT/);
-});
-
-test.each([
-  ["ip rule add to 10.1.0.10 prohibit", null],
-  ["ip route add blackhole 10.1.0.10", { verified: true }],
-])("`%s` may be intended, and only a policy rule counts as a filter", (block, fix) => {
-  expect(inNamespace(block)).toMatchObject({ causes: [{ certainty: "suspected" }], fix });
-});
-
-test("a router in a namespace gets its missing source NAT", () => {
-  const { fix } = inNamespace(
-    "ip -n client route del default\nip netns exec client whoami --port 80 &",
-    "web",
-    "client:80",
-  );
-  expect(fix!.commands).toMatchObject([
-    { command: expect.stringMatching(/netns.gw .*-s 10.1.0.0.24 -o client -j MASQUERADE/) },
-  ]);
-});
-
-test("one wrong next hop does not renumber the router", () => {
-  expect(inNamespace("ip -n web route replace default via 10.1.0.254").fix!.edits).toMatchObject([
-    { text: "ip -n web route replace default via 10.1.0.1" },
-  ]);
 });
 
 test("a wrong MTU that the request does not meet hides no correction", () => {

@@ -1,0 +1,44 @@
+/** A router in a named namespace gets the answers of a machine. */
+import { expect, test } from "vitest";
+import { createLab } from "../../../src/library/create-lab.ts";
+import { NETWORK } from "./routed-script.ts";
+
+const inNamespace = (script: string, from = "client", to = "10.1.0.10:80") =>
+  createLab({
+    file: "up.sh",
+    source: "ip netns add gw\nip netns exec gw bash gw.sh\n",
+    files: { "gw.sh": `${NETWORK}ip netns exec web whoami --port 22 &\n${script}\n` },
+  }).explain({ from, to });
+
+test.each([
+  "iptables -P FORWARD DROP",
+  "iptables -A FORWARD -i client -p tcp --dport 80 -j REJECT",
+])("`%s` in a namespace is only suspected, and gets an exception", (block) => {
+  const { causes, fix } = inNamespace(block);
+  expect(causes[0].certainty).toBe("suspected");
+  expect(fix!.commands[0].command).toMatch(/-s 203.0.113.10 .*--dport 80 -j ACCEPT/);
+});
+
+test.each([
+  ["ip rule add to 10.1.0.10 prohibit", null],
+  ["ip route add blackhole 10.1.0.10", { verified: true }],
+])("`%s` may be intended, and only a policy rule counts as a filter", (block, fix) => {
+  expect(inNamespace(block)).toMatchObject({ causes: [{ certainty: "suspected" }], fix });
+});
+
+test("a router in a namespace gets its missing source NAT", () => {
+  const { fix } = inNamespace(
+    "ip -n client route del default\nip netns exec client whoami --port 80 &",
+    "web",
+    "client:80",
+  );
+  expect(fix!.commands).toMatchObject([
+    { command: expect.stringMatching(/netns.gw .*-s 10.1.0.0.24 -o client -j MASQUERADE/) },
+  ]);
+});
+
+test("one wrong next hop does not renumber the router", () => {
+  expect(inNamespace("ip -n web route replace default via 10.1.0.254").fix!.edits).toMatchObject([
+    { text: "ip -n web route replace default via 10.1.0.1" },
+  ]);
+});
