@@ -501,5 +501,7 @@ test.each([
   ["STALE", "true"],
 ])("behind a %s gateway, a remote client's open port is %s", (state, verdict) => {
   const neigh = JSON.stringify([{ dst: "203.0.113.1", dev: "eth0", state: [state] }]);
-  expect(ask(dump([ETH0], { neigh }), { open: "80/tcp", source: "198.51.100.7" }).verdict).toBe(verdict);
+  expect(
+    ask(dump([ETH0], { neigh }), { open: "80/tcp", onlyOpen: "80/tcp", source: "198.51.100.7" }).verdict,
+  ).toBe(verdict);
 });
