@@ -14,6 +14,7 @@ import { type PacketPath, packetPaths } from "../../engine/trace/packet-paths.ts
 import { ipTotLen } from "../../engine/wire/inet.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { sum } from "../../util/sum.ts";
 import { devicesOf, type Link, linksAt, linksOf } from "../conditions/links.ts";
 import type { Conditions, LinkCondition } from "../conditions/types.ts";
 import { steadyLink, withLinks } from "../path/conditions.ts";
@@ -235,5 +236,13 @@ export function worstFigures(paths: readonly BackendPath[]): PathFigures {
   };
 }
 
-export const mostDistant = (paths: readonly BackendPath[]): BackendPath =>
-  paths.reduce((far, other) => (other.requestNs > far.requestNs ? other : far));
+/** Among equally distant backends, the slowest link decides, so that their order does not. */
+export function mostDistant<Path extends Pick<BackendPath, "requestNs" | "links">>(
+  paths: readonly Path[],
+): Path {
+  const lossOf = ({ links }: Path): number => sum(links, ({ loss }) => loss);
+  return paths.toSorted(
+    (a, b) =>
+      b.requestNs - a.requestNs || slowestRate(a.links) - slowestRate(b.links) || lossOf(b) - lossOf(a),
+  )[0];
+}

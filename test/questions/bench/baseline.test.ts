@@ -10,6 +10,7 @@ import {
   readBaseline,
 } from "../../../src/questions/bench/baseline.ts";
 import { faultOf, type SetUpFigures } from "../../../src/questions/bench/figures.ts";
+import { mostDistant } from "../../../src/questions/bench/path.ts";
 import { runsOf } from "./runs.ts";
 
 const [PLAIN] = runsOf("a", [100]);
@@ -134,4 +135,25 @@ test.each([
   expect(changesOf(runWith(20, 10e6), runWith(ms, rate), 5)).toEqual(
     expected.map((text) => ({ isWorse: true, text })),
   );
+});
+
+test.each([
+  [
+    [9, 40, 0],
+    [5, 10, 1],
+  ],
+  [
+    [5, 10, 0],
+    [5, 40, 1],
+  ],
+  [
+    [5, 10, 1],
+    [5, 10, 0],
+  ],
+])("the goodput is that of the backend with the delay, rate and loss %j, and not %j, in any order", (...rows) => {
+  const paths = rows.map(([requestNs, bitsPerSecond, loss]) => ({
+    requestNs,
+    links: [{ bitsPerSecond, loss } as never],
+  }));
+  expect([mostDistant(paths), mostDistant(paths.toReversed())]).toEqual([paths[0], paths[0]]);
 });
