@@ -145,3 +145,8 @@ test("a wrong MTU that the request does not meet hides no correction", () => {
   );
   expect(fix!.edits).toMatchObject([{ line: 4, text: `${DNAT} 10.1.0.10` }]);
 });
+
+test("a stray line stays if it also sets a policy", () => {
+  const { fix } = explain(`ip route add 10.1.0.10 dev client; iptables -P OUTPUT DROP\n${DNAT} 10.1.0.10`);
+  expect(fix!.edits).toMatchObject([{ line: 3 }]);
+});

@@ -1,0 +1,69 @@
+/** Derives the edits of a script from the states before and after a fix. */
+import { expect, test } from "vitest";
+import { settingsIn } from "../../../src/check/search/corrections/configuration.ts";
+import { fault } from "../../../src/inspect/failure/failure.ts";
+import { objectAt } from "../../../src/inspect/failure/object.ts";
+import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { lineChanges } from "../../../src/questions/repair/line-changes.ts";
+import { withSourceLine } from "../../../src/questions/repair/source-line.ts";
+import { Trial } from "../../../src/questions/repair/trial.ts";
+
+const DROP = "iptables -A INPUT -j DROP";
+const ACCEPT = "iptables -A INPUT -i eth0 -j ACCEPT";
+const DELETE = "iptables -D INPUT -j DROP";
+
+/** The fault is the rule that drops, or else the MTU of eth0. */
+function start(lines: string[]) {
+  const loaded = loadLabFile("up.sh", `${lines.join("\n")}\n`);
+  const { lab } = new Trial(loaded);
+  const ns = lab.machine("host").hostNs;
+  const drop = settingsIn(lab, ns).find(({ text }) => text.endsWith("DROP"));
+  return { loaded, lab, found: fault("firewall", drop?.object ?? objectAt(ns, "mtu", "eth0"), "", []) };
+}
+
+test.each([
+  [["M=900", "ip link set eth0 mtu $M"], "ip link set eth0 mtu 1400", [[1, "M=1400"]]],
+  [
+    ["iptables -A INPUT \\", "-j DROP"],
+    DELETE,
+    [
+      [1, ""],
+      [2, ""],
+    ],
+  ],
+  [
+    [DROP, ACCEPT, "iptables -A OUTPUT -j ACCEPT"],
+    `${DELETE}; ${DROP}`,
+    [
+      [1, ""],
+      [2, `${ACCEPT}\n${DROP}`],
+    ],
+  ],
+  [
+    [ACCEPT, DROP],
+    `${DELETE}; iptables -I INPUT -j DROP`,
+    [
+      [2, ""],
+      [1, `${DROP}\n${ACCEPT}`],
+    ],
+  ],
+  [[`${DROP}; ${ACCEPT}`], `${DELETE}; ${DROP}`, undefined],
+  [[DROP], `${DELETE}; ${DROP}`, undefined],
+  [[DROP], `${DELETE}; ${ACCEPT}`, undefined],
+  [[DROP, ACCEPT], `${DELETE}; ${DROP}; ${ACCEPT}`, undefined],
+])("the first edits of %j for `%s`", (lines, fix, expected) => {
+  const { loaded, lab, found } = start(lines);
+  const after = new Trial(loaded);
+  after.run.live.shell("host", fix);
+  expect(lineChanges(loaded, lab, after.lab, found)[0]?.map(({ line, text }) => [line, text])).toEqual(
+    expected,
+  );
+});
+
+test("a cause without a patch cites the definition of its wrong word", () => {
+  const { loaded, lab, found } = start(["C=INPUT", "DEV=eth7", "iptables -A $C -i $DEV -j DROP"]);
+  const [present, working] = ["eth7", "eth0"].map((name) => `-A INPUT -i ${name} -j DROP`);
+  expect(withSourceLine(loaded, lab, { ...found, correction: { reason: "", present, working } }).line).toBe(
+    2,
+  );
+});
