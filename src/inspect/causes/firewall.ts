@@ -208,14 +208,16 @@ function betweenContainers(failure: Failure, rule: RuleView | undefined): Traffi
   return isAnyPort(failure) || !isAimed(rule, ipFamily(wire.daddr)) ? containerSubnets(failure) : [];
 }
 
-/** Reports whether a router has forwarded a port of one interface for a client on another. ufw and firewalld cannot match that. */
-function isHairpin({ lab, ns, journey }: Failure, rule: RuleView | undefined): boolean {
+/** Reports whether an exception must admit only what the router has translated. ufw and firewalld cannot match that. */
+function isOnlyForwarded({ lab, nodes, ns, journey }: Failure, rule: RuleView | undefined): boolean {
   const hop = journey.hops.at(-1)!;
   if (!ns || !actsAsHost(lab, ns) || rule === undefined || isFirewallds(rule) || isUfws(rule)) return false;
   const forward = ruleAt(hop, "DNAT");
   const called = interfacesWith(lab, parseIp(hop.before.dst)!).find(({ dev }) => dev.ns === ns);
   const isOwn = forward !== undefined && !lab.orchestrators.managesRules(forward.chain);
-  return isOwn && called !== undefined && called.dev.name !== hop.interfaces[0];
+  const isHairpin = called !== undefined && called.dev.name !== hop.interfaces[0];
+  // The nodes of a cluster also call each other without that forward.
+  return isOwn && (isHairpin || nodes.length === 0);
 }
 
 /** Returns matches from the narrowest to the widest. A wider one is needed if the client's address varies. */
@@ -229,7 +231,7 @@ function matchesOf(failure: Failure): Traffic[] {
     ? tests(rule, "protocol") && { protocol }
     : { protocol, ...port, calledPort: calledPortOf(failure) };
   // Without the state, the rule would also admit the client to the server's own address.
-  const state: Traffic = isHairpin(failure, rule) ? { kind: "translated" } : {};
+  const state: Traffic = isOnlyForwarded(failure, rule) ? { kind: "translated" } : {};
   const match = { ...addressesToAccept(failure), ...service, ...state };
   // `established` repairs the replies to all connections, and admits no new one. It has no effect on untracked packets.
   if (field === "sport" && precedesConntrack(rule)) return [...fromBridge(failure), match];

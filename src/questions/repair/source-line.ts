@@ -34,11 +34,22 @@ export const listedIn = (lab: Lab, ns: NetNs, { object }: Fault): Listed[] => [
 export const isListingOf = ({ object, correction }: Fault, one: Listed): boolean =>
   isSameObject(one.object, object) && (correction === undefined || one.text === correction.present);
 
+/** A fault names the parameter of `all` for that of any interface. Among several, the one that is turned on has the effect. */
+function writtenParameters(lab: Lab, { object: { machine, netns, key } }: Fault): string[] {
+  const ns = namespaceOf(lab, machine, netns);
+  if (ns === undefined) return [];
+  const scopes = ["all", "default", ...ns.devices().map(({ name }) => name.replaceAll(".", "/"))];
+  const written = distinct(scopes.map((scope) => key.replace(".all.", `.${scope}.`))).filter(
+    (name) => makersOf(ns.sysctl, name).length > 0,
+  );
+  return written.length > 1 ? written.filter((name) => ns.sysctl.get(name) !== "0") : written;
+}
+
 export function makersOfFault(lab: Lab, found: Fault): readonly Passage[] {
   const { machine, netns, kind, key } = found.object;
   const ns = namespaceOf(lab, machine, netns);
   if (ns === undefined) return [];
-  if (kind === "parameter") return makersOf(ns.sysctl, key).slice(0, 1);
+  if (kind === "parameter") return writtenParameters(lab, found).map((name) => makersOf(ns.sysctl, name)[0]);
   if (kind === "mtu") return makersOf(ns.device(key) ?? ns, "mtu").slice(0, 1);
   return listedIn(lab, ns, found).find((one) => isListingOf(found, one))?.makers ?? [];
 }
@@ -95,7 +106,9 @@ export function withSourceLine(loaded: LoadedLabFile, lab: Lab, found: Fault): F
   const makers = makersOfFault(lab, found);
   const commands = makers.map(writtenAt);
   const words =
-    found.object.kind === "parameter" ? [found.object.key] : changesOf(found).map(({ old }) => old);
+    found.object.kind === "parameter"
+      ? writtenParameters(lab, found)
+      : changesOf(found).map(({ old }) => old);
   const hasWord = ({ old }: Line): boolean => atomsOf(old).some((one) => words.includes(one));
   const starts = commands.map((one) => ({ ...one, last: one.first }));
   const [place] =

@@ -82,9 +82,13 @@ function variants(line: string, pattern: RegExp, replace: (word: string) => stri
 export function withReplacement(line: string, change: WordChange): string[] {
   const { old, now } = change;
   if (old === "") return [];
-  return /^[\w.+-]+$/.test(old)
-    ? variants(line, LITERAL, (word) => respelled(word, change))
-    : variants(line, new RegExp(escapeRegex(old), "g"), () => now);
+  if (!/^[\w.+-]+$/.test(old)) return variants(line, new RegExp(escapeRegex(old), "g"), () => now);
+  // A mark and its mask have the same word.
+  const everywhere =
+    codeOf(line).replace(LITERAL, (word) => (word === old ? now : word)) + line.slice(codeOf(line).length);
+  return distinct([...variants(line, LITERAL, (word) => respelled(word, change)), everywhere]).filter(
+    (one) => one !== line,
+  );
 }
 
 /** Returns a line for each place at which new words can belong. */

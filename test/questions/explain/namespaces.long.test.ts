@@ -42,3 +42,9 @@ test("one wrong next hop does not renumber the router", () => {
     { text: "ip -n web route replace default via 10.1.0.1" },
   ]);
 });
+
+test("an exception for a forwarded port keeps the server's own address closed", () => {
+  const rules = `iptables -t nat -A PREROUTING -d 203.0.113.1 -j DNAT --to 10.1.0.10
+iptables -A FORWARD -s 203.0.113.0/24 -p tcp --dport 80 -j REJECT`;
+  expect(inNamespace(rules, "client", "203.0.113.1:80").fix).toMatchObject({ verified: true, opens: [] });
+});

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { settingsIn } from "../../../src/check/search/corrections/configuration.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
-import { objectAt } from "../../../src/inspect/failure/object.ts";
+import { objectAt, parameterObject } from "../../../src/inspect/failure/object.ts";
 import { loadLabFile } from "../../../src/lab/file/run.ts";
 import { lineChanges } from "../../../src/questions/repair/line-changes.ts";
 import { withSourceLine } from "../../../src/questions/repair/source-line.ts";
@@ -66,4 +66,12 @@ test("a cause without a patch cites the definition of its wrong word", () => {
   expect(withSourceLine(loaded, lab, { ...found, correction: { reason: "", present, working } }).line).toBe(
     2,
   );
+});
+
+test("a parameter has the line that turns it on", () => {
+  const { loaded, lab } = start(
+    ["all.rp_filter=0", "eth0.rp_filter=1"].map((one) => `sysctl -w net.ipv4.conf.${one}`),
+  );
+  const object = parameterObject(lab.machine("host").hostNs, "net.ipv4.conf.eth0.rp_filter");
+  expect(withSourceLine(loaded, lab, fault("rp-filter", object, "", [])).line).toBe(2);
 });

@@ -154,11 +154,13 @@ function addresses(miss: Miss): Proposal[] {
   if (isUnused && isBeside) return [[moved, purpose]];
   // Nothing in the lab or in the object tells which clients the author has meant.
   if (isAdmission && !isAlike && !miss.packet.isOuter) return [];
-  if (isUseless(config, setting)) return [[moved, USELESS]];
+  const isOwn = field.owner.text === setting.text;
+  // A rule that contradicts its set does not show which of them is wrong.
+  if (isUseless(config, setting))
+    return [[moved, isOwn ? USELESS : { ...purpose, isInUse: members.length > 0 }]];
   // With an unlike server, such a rule would open all its ports to everybody.
   if (!isAlike && setting.rule?.stage === "filter" && !tests(setting.rule, "dport", "sport", "src"))
     return [];
-  const isOwn = field.owner.text === setting.text;
   if (isUnused)
     return isOwn && (setting.dev === undefined || sharesMost(field.value, moved)) ? [[moved, purpose]] : [];
   return isAlike && isOwn && others.length === 0 ? [[moved, { ...purpose, isInUse: true }]] : [];
