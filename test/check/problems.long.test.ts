@@ -131,7 +131,7 @@ const CHECKED = oneOfEach(
   Object.keys(ANSWERS),
   (name) => `${codeOf(ANSWERS[name][0])} ${CAUSE_FROM_PLAN.includes(name)}`,
 );
-const CHECKED_AFTER_FIX = sampled(CHECKED, 3);
+const CHECKED_AFTER_FIX = sampled(CHECKED, 6, 1);
 /** Each question about it takes ten seconds or more, and `inspect/diagnosis/state.long.test.ts` exhausts a smaller range of ports. */
 const SLOWEST = "snat-ports-exhausted";
 const EXPLAINED = oneOfEach(sampled(Object.keys(PROBLEMS), 3), (name) => codeOf(PROBLEMS[name][2]));

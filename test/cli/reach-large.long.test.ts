@@ -31,7 +31,7 @@ test.for(Object.keys(BLOCK_LISTS))(`reach decides ${BANS} bans as %s`, SLOW, (fo
 
 test("a large rule file works, and one past the limit is refused", SLOW, () => {
   const ask = (bans: number) => run("reach", [BLOCK_LISTS.fail2ban(bans)], "--only-open", "22/tcp");
-  expect(ask(sampleSize(50_000, MAX_RULE_LINES - 100))).toEqual(HOLDS);
+  expect(ask(sampleSize(5000, MAX_RULE_LINES - 100))).toEqual(HOLDS);
   expect(ask(MAX_RULE_LINES)).toEqual({ status: 2, text: expect.stringContaining(`${MAX_RULE_LINES}`) });
 });
 

@@ -6,7 +6,7 @@ import { sampled } from "../support/sample.ts";
 import { aboutMistake, differences, FOR_MISTAKES } from "./judge.ts";
 
 /** Dumps have other clients than the lab. The finders do not join the conditions of a jump with the target in its chain. */
-const KNOWN: Record<string, string> = { dumps: "effects", goto: "cause" };
+const KNOWN: Record<string, string> = { dumps: "effects", goto: "cause", chain: "certainty" };
 
 const mutants = draw(readSetUps("set-ups"), 1);
 

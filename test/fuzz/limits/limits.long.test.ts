@@ -10,6 +10,6 @@ const SLOW =
 
 const quick = LIMIT_CASES.filter(({ name }) => !SLOW.test(name));
 
-test.for(sampled(quick, 4))("$name", { timeout: 2 * TIME_CAP_MS }, (limitCase) => {
+test.for(sampled(quick, 6, 1))("$name", { timeout: 2 * TIME_CAP_MS }, (limitCase) => {
   expect(limitProblem(limitCase)).toBe("");
 });
