@@ -12,6 +12,8 @@ const EARLY = [
 ];
 
 function rankOf({ moduleId }: TestSpecification): number {
+  // These register the matchers of the built package, which would replace those of the sources for the worker's later files.
+  if (moduleId.includes("/src/docs/examples/")) return EARLY.length + 1;
   const index = EARLY.findIndex((pattern) => pattern.test(moduleId));
   return index < 0 ? EARLY.length : index;
 }
