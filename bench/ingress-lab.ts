@@ -24,7 +24,8 @@ import {
   udp,
 } from "../src/engine/index.ts";
 import { NetworkCapture } from "../src/engine/network-capture.ts";
-import { LabFileRun, loadLabFile } from "../src/lab/file/run.ts";
+import { loadLabFile } from "../src/lab/file/load.ts";
+import { LabFileRun } from "../src/lab/file/run.ts";
 import type { Lab } from "../src/lab/lab.ts";
 import type { LiveLab } from "../src/lab/live/live-lab.ts";
 

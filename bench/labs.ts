@@ -1,7 +1,8 @@
 /** Measures whole lab files, from parsing to the last command. */
 import { readFileSync } from "node:fs";
 import { cpuNs } from "../src/cli/bench/cpu-time.ts";
-import { LabFileRun, loadLabFile } from "../src/lab/file/run.ts";
+import { loadLabFile } from "../src/lab/file/load.ts";
+import { LabFileRun } from "../src/lab/file/run.ts";
 import { bestInTurns, type Row } from "./measure.ts";
 
 /** Benchmarks run in the root of the checkout. */

@@ -2,8 +2,8 @@
 
 import { existsSync } from "node:fs";
 import { isKnownCommand } from "../lab/file/check-commands.ts";
+import type { LoadedLabFile } from "../lab/file/load.ts";
 import type { Declarations, ParameterValues } from "../lab/file/parameters.ts";
-import type { LoadedLabFile } from "../lab/file/run.ts";
 import { parseValue } from "../lab/file/value-range.ts";
 import { setUpText, variedNames } from "../questions/set-ups.ts";
 import { comparedRuns } from "../questions/sweep/plan.ts";

@@ -3,7 +3,7 @@
 import { noteAbsentInterfaces } from "../lab/absent-interfaces.ts";
 import type { Claim } from "../lab/claims.ts";
 import type { CommandResult } from "../lab/file/command-result.ts";
-import type { LoadedLabFile } from "../lab/file/run.ts";
+import type { LoadedLabFile } from "../lab/file/load.ts";
 import type { Lab } from "../lab/lab.ts";
 import type { LiveLab } from "../lab/live/live-lab.ts";
 import { mayNameHost, namedHost } from "../lab/network/named-hosts.ts";

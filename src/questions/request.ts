@@ -1,7 +1,7 @@
 /** The options of `trace` and `explain`, which run one command, and the command that `--to` stands for. */
 
 import { formatIp, formatIpPort } from "../engine/wire/ip-address.ts";
-import type { LoadedLabFile } from "../lab/file/run.ts";
+import type { LoadedLabFile } from "../lab/file/load.ts";
 import { isReserved } from "../lab/listeners.ts";
 import { parseSender, type Sender, senderOf } from "../lab/sender.ts";
 import { SURROUNDINGS, withClient, withSurroundings } from "./dump-request.ts";

@@ -2,7 +2,8 @@
 
 import { awaitWorkloads } from "../check/verdict/check-lab.ts";
 import { MS, SEC } from "../engine/sim/sim.ts";
-import { LabFileRun, type LoadedLabFile } from "../lab/file/run.ts";
+import type { LoadedLabFile } from "../lab/file/load.ts";
+import { LabFileRun } from "../lab/file/run.ts";
 import type { Lab } from "../lab/lab.ts";
 import type { LiveLab } from "../lab/live/live-lab.ts";
 import { printNote } from "./output.ts";

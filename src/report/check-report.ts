@@ -1,6 +1,6 @@
 /** Builds the report of `meshwire check`: its answer, and the map of the lab before the plan. */
 
-import type { LoadedLabFile } from "../lab/file/run.ts";
+import type { LoadedLabFile } from "../lab/file/load.ts";
 import { headingOf } from "../lab/file/title.ts";
 import type { Lab } from "../lab/lab.ts";
 import { boundedCapture } from "../lab/live/bounded-capture.ts";

@@ -3,7 +3,8 @@ import { expect, test } from "vitest";
 import { conversationLines, tableLines } from "../../src/analysis/trace/conversation-text.ts";
 import { conversations } from "../../src/engine/trace/conversations.ts";
 import { packetPaths } from "../../src/engine/trace/packet-paths.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 
 const PLAIN = { dim: (text: string) => text, bad: (text: string) => text };
 const SOURCE = `---

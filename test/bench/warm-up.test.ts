@@ -2,7 +2,8 @@
 import { expect, test } from "vitest";
 import { networkView } from "../../src/engine/api/network.ts";
 import { MS } from "../../src/engine/sim/sim.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 
 const LAB = `---
 segments:

@@ -10,7 +10,7 @@ import { readLabText } from "../../src/cli/io/files.ts";
 import * as engine from "../../src/engine/index.ts";
 import * as main from "../../src/index.ts";
 import { iptables, step } from "../../src/inspect/fix/remedy.ts";
-import { loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
 import * as pcap from "../../src/pcap.ts";
 import { Journal } from "../../src/questions/plan/journal.ts";
 import { Trial } from "../../src/questions/repair/trial.ts";

@@ -3,7 +3,8 @@
  * files. The labs in `captures/problems/` have no capture files. It also redraws the figures of the NAT matrix.
  */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import { withActualOutput } from "../../src/lab/file/update.ts";
 import { natMatrixFigures } from "./nat-matrix-figures.ts";
 import { CAPTURES_DIR, capturesOf, LABS, runShipped, shippedFiles } from "./shipped.ts";

@@ -1,6 +1,7 @@
 /** Runs the labs in `captures/` and lists their capture files, which are named `LAB-CAPTURE.pcapng`. */
 import { readdirSync, readFileSync } from "node:fs";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 
 export const CAPTURES_DIR = new URL("../../captures/", import.meta.url);
 

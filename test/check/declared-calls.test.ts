@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
-import { loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
 import { meshwire } from "../cli/in-process.ts";
 import { tempDirectory } from "../cli/program.ts";
 import { type ClusterOptions, clusterText, startCluster } from "../support/cluster.ts";

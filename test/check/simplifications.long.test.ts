@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { shortened } from "../../src/check/exchange/shortened.ts";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
-import { loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
 import { createLab } from "../../src/library/create-lab.ts";
 import { rootFindings } from "../../src/questions/plan/reasons.ts";
 import { Trial } from "../../src/questions/repair/trial.ts";

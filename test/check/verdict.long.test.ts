@@ -4,7 +4,8 @@ import { checkLab } from "../../src/check/verdict/check-lab.ts";
 import { checkExposure } from "../../src/check/verdict/exposure.ts";
 import type { IpFamily } from "../../src/engine/wire/ip-address.ts";
 import { loadDumps } from "../../src/lab/file/dumps.ts";
-import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../src/lab/file/run.ts";
+import { type LoadedLabFile, loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import { convertDumps } from "../lab/import/convert.ts";
 import { block, COLLECT } from "../lab/import/round-trip/collect.ts";
 

@@ -14,7 +14,8 @@ import {
 import { KernelTwin } from "../../src/cli/bench/kernel/twin.ts";
 import { TcpTraffic } from "../../src/cli/bench/tcp-traffic.ts";
 import { UdpTraffic } from "../../src/cli/bench/udp-traffic.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import { endpoints } from "../support/endpoints.ts";
 import { programPath, requires } from "../support/requires.ts";
 

@@ -10,7 +10,8 @@ import { PipeOutput } from "../../src/cli/capture/pipe-output.ts";
 import type { Terminal } from "../../src/cli/io/terminal.ts";
 import { readCapture } from "../../src/engine/pcap/read-capture.ts";
 import { writePcap } from "../../src/engine/pcap/write-capture.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import { BIN, meshwire, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();

@@ -10,7 +10,8 @@ import { runTerminalPrompt } from "../../src/cli/prompt/terminal-prompt.ts";
 import { Transcript } from "../../src/cli/prompt/transcript.ts";
 import { NODE_WALL_CLOCK } from "../../src/cli/wall-clock.ts";
 import { SEC } from "../../src/engine/sim/sim.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import { Dispatcher } from "../../src/prompt/dispatcher.ts";
 import { oneLine } from "../../src/prompt/one-line.ts";
 

@@ -7,7 +7,8 @@ import { nicOf, nicReceive } from "../../src/engine/drivers/nic.ts";
 import { inDevOf } from "../../src/engine/ipv4/in-device.ts";
 import { ipvsOf } from "../../src/engine/ipvs/ip-vs.ts";
 import { conntrackOf } from "../../src/engine/netfilter/conntrack/conntrack.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 import { type Corpus, type Mutation, mutate } from "./frame.ts";
 

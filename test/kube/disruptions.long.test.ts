@@ -1,7 +1,8 @@
 /** Volumes and disruption budgets can keep a pod on its node. */
 import { expect, test } from "vitest";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import { ClusterLab, service, workload } from "./cluster-lab.ts";
 import { sitesLab, sitesSource } from "./sites-lab.ts";
 

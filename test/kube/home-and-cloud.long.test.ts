@@ -3,7 +3,8 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
 import { createLab } from "../../src/index.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import { conclusionsOf } from "../../src/questions/load/comparison.ts";
 import { sampled } from "../support/sample.ts";
 

@@ -2,7 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 
 const SOURCE = `---
 kubernetes: { control-plane: server, ingress: traefik }

@@ -4,7 +4,8 @@ import { describe, expect, test } from "vitest";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
 import { createLab, type LoadOptions, type LoadResult } from "../../src/index.ts";
 import { evidenceText } from "../../src/inspect/failure/mismatch.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import { type Sites, sitesLab, sitesSource, tolerating } from "./sites-lab.ts";
 
 const FAULT_SEC = 5;

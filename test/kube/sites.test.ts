@@ -4,7 +4,7 @@ import { SEC } from "../../src/engine/sim/sim.ts";
 import type { Pod } from "../../src/kube/api/pod.ts";
 import { NodeLifecycle } from "../../src/kube/control/node-lifecycle.ts";
 import { ZONE_LABEL } from "../../src/kube/control/topology.ts";
-import { loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
 import { ClusterLab, pod, workload } from "./cluster-lab.ts";
 import { sitesLab, sitesSource } from "./sites-lab.ts";
 

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 
 const SOURCE = `---
 segments: { lan: { subnet: 10.0.0.0/24 } }

@@ -2,7 +2,8 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { connectionLine, tcpConnections } from "../../src/inspect/diagnosis/summary.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 
 function runLabFile(path: string): LabFileRun {
   const text = readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");

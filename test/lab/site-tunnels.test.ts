@@ -3,7 +3,8 @@
 import { describe, expect, test } from "vitest";
 import { PRESET_NAMES } from "../../src/engine/nat-gateway/presets.ts";
 import { createLab, type LabHandle } from "../../src/index.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import { tunnelsOf } from "../../src/report/map-tunnels.ts";
 import { withFurther } from "../support/sample.ts";
 

@@ -1,6 +1,7 @@
 /** Tests the console command `skip` against `wait`. */
 import { describe, expect, test } from "vitest";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 
 const HOUR_NS = 3600e9;

@@ -1,6 +1,7 @@
 /** Lab files with common faults, for the tests of the report. */
 
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import type { Report } from "../../src/report/model.ts";
 import { ReportBuilder } from "../../src/report/report.ts";
 

@@ -3,7 +3,8 @@
 import { describe, expect, test } from "vitest";
 import type { Kernel } from "../../src/engine/core/kernel.ts";
 import { conntrackList } from "../../src/engine/ctl/conntrack.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import { sampled } from "../support/sample.ts";
 import { encryptVxlan } from "./change-topologies.ts";
 

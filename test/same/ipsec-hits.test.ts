@@ -1,6 +1,7 @@
 /** Each form of IPsec stays on the fast path, also with VXLAN inside it. */
 import { describe, expect, test } from "vitest";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import { IPSEC_KINDS, ipsecPage, protectedAddress } from "./ipsec-site.ts";
 
 const STATUS = "ip -s xfrm state; ip -s xfrm policy; ip -s link; nstat -as; iptables-save -c";

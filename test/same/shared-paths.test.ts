@@ -6,7 +6,8 @@ import { MS } from "../../src/engine/sim/sim.ts";
 import { CommentCache } from "../../src/engine/trace/frame-comment.ts";
 import { indexedFrames } from "../../src/engine/trace/merge.ts";
 import { snapshotOf } from "../../src/inspect/sandbox/sandbox.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 
 const LAB = `---
 segments:

@@ -3,7 +3,8 @@
  * machine faults applied to it. The seed determines everything.
  */
 
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import type { Lab } from "../../src/lab/lab.ts";
 import type { ShellResult } from "../../src/lab/live/results.ts";
 import { SysError, UsageError } from "../../src/util/errors.ts";

@@ -6,7 +6,8 @@
  *     expect(live.shell("client", `curl -m 2 ${nodeAddress(2, 2)}:${PUBLISHED_PORT}`).status).toBe(28);
  */
 import { stringify } from "yaml";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 import { UNRECORDED } from "../../src/questions/start.ts";
 

@@ -3,7 +3,8 @@ import { describe, expect, test } from "vitest";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
 import { parseIp6 } from "../../src/engine/wire/ip-address.ts";
 import { createLab } from "../../src/index.ts";
-import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import { buildSpi } from "../../src/swarm/network/encryption.ts";
 
 /** Returns a lab with the Docker hosts `a` and `b` and the client `c`, and a shell for each. */

@@ -3,7 +3,8 @@ import { describe, expect, it } from "vitest";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
 import { commandsOf } from "../../src/inspect/fix/remedy.ts";
 import { loadDumps } from "../../src/lab/file/dumps.ts";
-import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../src/lab/file/run.ts";
+import { type LoadedLabFile, loadLabFile } from "../../src/lab/file/load.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 import { COLLECT } from "../lab/import/round-trip/collect.ts";
 

@@ -1,7 +1,7 @@
 /** Asks the same question about a broken lab and about its transformations, and names what differs. */
 
 import { labFileOfDumps, loadDumps } from "../../src/lab/file/dumps.ts";
-import { loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
 import { createLab, type LabHandle } from "../../src/library/create-lab.ts";
 import { withSurroundings } from "../../src/questions/dump-request.ts";
 import { explainRequest } from "../../src/questions/explain/explain.ts";

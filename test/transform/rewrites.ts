@@ -1,7 +1,7 @@
 /** Changes of a lab file that keep its network's behaviour. A command keeps its distance from the end of the file. */
 
 import { parse } from "yaml";
-import { loadLabFile } from "../../src/lab/file/run.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
 import { createLab } from "../../src/library/create-lab.ts";
 import type { Prng } from "../../src/util/prng.ts";
 import { RESPELLINGS } from "./respell.ts";

@@ -1,7 +1,7 @@
 /** Asks a question about a lab file or dumps: starts the lab, prints the answer, and writes its JSON. */
 
 import { runsScript } from "../../lab/file/check-commands.ts";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { withClearControl } from "../../lab/file/unread-traffic.ts";
 import { mayNameHost } from "../../lab/network/named-hosts.ts";
 import { VERDICT_STATUS, type Verdict } from "../../lab/verdict.ts";

@@ -1,7 +1,7 @@
 /** Writes the file of `check --script`. */
 
 import { chmodSync, existsSync, statSync } from "node:fs";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { Assessed } from "../../questions/plan/assess.ts";
 import { scriptOf } from "../../questions/plan/script.ts";

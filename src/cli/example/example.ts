@@ -3,7 +3,8 @@
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
-import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
+import { LabFileRun } from "../../lab/file/run.ts";
 import { OUTSIDE } from "../../lab/import/outside.ts";
 import { isRuleFile } from "../../lab/import/rule-file/rule-file.ts";
 import type { Lab } from "../../lab/lab.ts";

@@ -19,9 +19,9 @@ import {
 import { dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import type { FileReader } from "../../host/fs/machine-files.ts";
 import { loadWithGivenKeys } from "../../lab/file/given-keys.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { dumpsOnly } from "../../lab/file/parse.ts";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
 import { isDumpText } from "../../lab/import/saved-dump.ts";
 import { SysError } from "../../util/errors.ts";
 import { FileError, withFileErrors } from "../../util/file-error.ts";

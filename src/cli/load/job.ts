@@ -2,7 +2,8 @@
 
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import { fillWildcards } from "../../lab/file/expectation.ts";
-import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
+import { LabFileRun } from "../../lab/file/run.ts";
 import { withClearControl } from "../../lab/file/unread-traffic.ts";
 import { FAILURE_MS, type LoadRun, runName } from "../../questions/load/comparison.ts";
 import { PathWatch } from "../../questions/load/path-watch.ts";

@@ -19,7 +19,8 @@ import { type Flow, type Place, Traffic } from "../../generate/dumps/traffic.ts"
 import { type Section, sh } from "../../generate/plan.ts";
 import { type Network, prefixText } from "../../lab/file/around/network.ts";
 import { buildNetwork } from "../../lab/file/around/sites.ts";
-import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../lab/file/run.ts";
+import { type LoadedLabFile, loadLabFile } from "../../lab/file/load.ts";
+import { LabFileRun } from "../../lab/file/run.ts";
 import { type Doubt, formatDoubts } from "../../lab/verdict.ts";
 import { UNRECORDED } from "../../questions/start.ts";
 import { type StitchOptions, stitch } from "../../questions/stitch/stitch.ts";

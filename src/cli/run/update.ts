@@ -1,7 +1,8 @@
 /** Writes the result of `meshwire run --update` to the lab file. */
 
+import { loadLabFile } from "../../lab/file/load.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
-import { type LabFileRun, loadLabFile } from "../../lab/file/run.ts";
+import type { LabFileRun } from "../../lab/file/run.ts";
 import { withActualOutput } from "../../lab/file/update.ts";
 import { ScenarioError } from "../../util/errors.ts";
 import { FileError } from "../../util/file-error.ts";

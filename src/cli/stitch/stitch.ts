@@ -4,7 +4,7 @@ import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join, relative, sep } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { loadDumps } from "../../lab/file/dumps.ts";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { VERDICT_STATUS } from "../../lab/verdict.ts";
 import { checkOptions } from "../../questions/options.ts";
 import type { Answer } from "../../questions/question.ts";

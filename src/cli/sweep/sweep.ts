@@ -3,8 +3,8 @@
 import { existsSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { FileReader } from "../../host/fs/machine-files.ts";
+import { loadLabFile } from "../../lab/file/load.ts";
 import { RESULT_COLUMNS } from "../../lab/file/parameters.ts";
-import { loadLabFile } from "../../lab/file/run.ts";
 import { formatDoubts, type Judgement, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
 import { type CommonKeys, commonKeys } from "../../questions/question.ts";
 import { sweepCsv } from "../../questions/sweep/csv.ts";

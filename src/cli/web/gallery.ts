@@ -1,7 +1,7 @@
 /** Reads the labs of the gallery from the package: the tutorials, the examples and the known problems. */
 import { readdirSync } from "node:fs";
 import { basename, join } from "node:path";
-import { loadLabFile } from "../../lab/file/run.ts";
+import { loadLabFile } from "../../lab/file/load.ts";
 import type { GalleryLab } from "../../web/site.ts";
 import { newWork, titleOf } from "../../web/work.ts";
 import { readText } from "../io/files.ts";

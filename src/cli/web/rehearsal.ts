@@ -1,8 +1,9 @@
 /** Trial runs of a lab, which show the files that it opens and whether placeholders change its results. */
 import { runInNewContext } from "node:vm";
 import { PLACEHOLDER } from "../../generate/allowlist/placeholders.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { LabFileCommand } from "../../lab/file/parse.ts";
-import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
+import { LabFileRun } from "../../lab/file/run.ts";
 
 export const REHEARSAL_MS = 10_000;
 /** A status line, or a status that curl prints alone. */

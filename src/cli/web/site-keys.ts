@@ -1,5 +1,5 @@
 /** Runs a lab whose keys have substitutes, to find the keys that it still holds and the results that have changed. */
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { LabSource } from "../../web/work.ts";
 import { loadSource } from "../../web/worker/lab-source.ts";
 import { type Outcome, REHEARSAL_MS, rehearse } from "./rehearsal.ts";

@@ -1,6 +1,7 @@
 /** The allowed arguments of network tools. The parser of a tool's model decides which ones it reads. */
 import { isDeepStrictEqual } from "node:util";
-import { LabFileRun, loadLabFile } from "../../lab/file/run.ts";
+import { loadLabFile } from "../../lab/file/load.ts";
+import { LabFileRun } from "../../lab/file/run.ts";
 import type { ToolContext } from "../../userland/command/tool.ts";
 import { ADDRESS_TYPES } from "../../userland/net/socat/address.ts";
 import { TOOLS } from "../../userland/registry.ts";

@@ -5,7 +5,7 @@ import { isControlTraffic } from "../../inspect/diagnosis/diagnoser.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import type { Namespace } from "../../lab/file/around/dumped-host.ts";
 import type { Machine, Network } from "../../lab/file/around/network.ts";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { strayOf } from "../../lab/import/stray-frame.ts";
 import { attemptAfter } from "../../questions/explain/attempt.ts";
 import { sh } from "../plan.ts";

@@ -7,8 +7,8 @@ import { DumpedHost, subnets6Of } from "./around/dumped-host.ts";
 import type { Network } from "./around/network.ts";
 import { buildNetwork } from "./around/sites.ts";
 import { standInOf, topologyOf } from "./around/topology.ts";
+import { type LoadedLabFile, loadLabFile } from "./load.ts";
 import { PORT_HOLDERS } from "./machine-import.ts";
-import { type LoadedLabFile, loadLabFile } from "./run.ts";
 
 export interface DumpFile {
   readonly name: string;

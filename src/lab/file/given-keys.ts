@@ -4,7 +4,8 @@
  */
 import type { FileReader } from "../../host/fs/machine-files.ts";
 import { ScenarioError, SysError } from "../../util/errors.ts";
-import { LabFileRun, type LoadedLabFile, loadLabFile } from "./run.ts";
+import { type LoadedLabFile, loadLabFile } from "./load.ts";
+import { LabFileRun } from "./run.ts";
 
 const TAKES_KEYS = /\bxfrm\b|\bwg(?:-quick)? +(?:set|addconf|syncconf|pubkey|up)/;
 /** An algorithm of IPsec whose key is not written after it. */

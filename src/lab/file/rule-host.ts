@@ -42,7 +42,8 @@ import {
 import { positionText, type RuleView } from "../rules/view.ts";
 import type { Doubt } from "../verdict.ts";
 import { addOutside, type DumpFile } from "./dumps.ts";
-import { LabFileRun, type LoadedLabFile, loadLabFile } from "./run.ts";
+import { type LoadedLabFile, loadLabFile } from "./load.ts";
+import { LabFileRun } from "./run.ts";
 
 const COLLECT = "meshwire collect | sudo sh";
 const MAX_INTERFACES = 250;

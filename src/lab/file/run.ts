@@ -2,31 +2,26 @@
 
 import type { Omission } from "../../engine/core/notes.ts";
 import { stepOmission } from "../../engine/core/notes.ts";
-import { type WrittenTexts, writtenTextsOf } from "../../engine/core/provenance.ts";
-import type { FileReader } from "../../host/fs/machine-files.ts";
+import { writtenTextsOf } from "../../engine/core/provenance.ts";
 import { LimitError } from "../../userland/command/limits.ts";
 import { withoutProgress } from "../../userland/net/curl/progress.ts";
 import type { InnerShell } from "../../userland/shell/runtime/tty.ts";
 import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
-import { plainText } from "../../util/plain-text.ts";
 import { plural } from "../../util/plural.ts";
 import { absentInterfaces, noteAbsentInterfaces } from "../absent-interfaces.ts";
-import { type LabSpec, ParameterError } from "../lab.ts";
 import { limitedWait, waitProblem } from "../limits.ts";
 import { isFailedNetworkChange } from "../live/failed-step.ts";
-import { LiveLab } from "../live/live-lab.ts";
+import type { LiveLab } from "../live/live-lab.ts";
 import type { ShellResult } from "../live/results.ts";
 import { scriptWatcher } from "../live/script-end.ts";
 import { programsOf } from "../live/terminal.ts";
 import type { ControlPlaneCapture, Transcript } from "../orchestrator.ts";
 import { SHELL_COMMANDS } from "../registry.ts";
-import { SCRIPT_HOST } from "../sender.ts";
-import { TunnelError } from "../tunnels.ts";
 import { type Doubt, type Judgement, judge } from "../verdict.ts";
 import { diffLines, partialBindings } from "./alignment.ts";
-import { applyParameters } from "./apply-parameters.ts";
 import { trimBlank, withoutLeadingBlanks, withoutRemarks } from "./block.ts";
-import { checkCommands, commandError, isPasted, runsScript } from "./check-commands.ts";
+import { buildLab } from "./build.ts";
+import { commandError, isPasted, runsScript } from "./check-commands.ts";
 import type { CommandResult } from "./command-result.ts";
 import {
   argumentDoubts,
@@ -41,173 +36,15 @@ import {
 import { agreesWithExcerpt, EXCERPT_NOTE } from "./excerpt.ts";
 import { type Bindings, fillWildcards, matchLines } from "./expectation.ts";
 import { refusedCopyDoubts } from "./filtered-copies.ts";
-import {
-  type FrontMatterLocations,
-  type ParsedFrontMatter,
-  parseFrontMatter,
-  type Replacement,
-} from "./front-matter.ts";
-import { labSpec, paceOf, promptNames } from "./front-matter-check.ts";
 import { isLegacyStatus } from "./legacy-status.ts";
-import type { LineEdit } from "./line-edit.ts";
 import { MatchLimitError } from "./line-pattern.ts";
-import type { Declarations, ParameterValues } from "./parameters.ts";
-import { type LabFile, type LabFileCommand, parseLabFile, type ShellCall } from "./parse.ts";
+import type { LoadedLabFile } from "./load.ts";
+import type { LabFile, LabFileCommand, ShellCall } from "./parse.ts";
 import { expectedPlaceholders, placeholderDoubts } from "./placeholder-responses.ts";
 import { commandAfterUnknownPrompt } from "./prompt.ts";
-import { resolvePrompts } from "./prompt-machine.ts";
-import {
-  conversionDoubts,
-  hiddenByteNotes,
-  machineText,
-  readFileDoubts,
-  runsAsSaved,
-  scriptNotes,
-} from "./saved-form.ts";
-import {
-  checkScriptParameters,
-  isShellScript,
-  mayCreateUplink,
-  SCRIPT_DECLARATIONS,
-  SPARE_UPLINK,
-  USUAL_UPLINK,
-  withInternet,
-  withScript,
-  wrapperOf,
-} from "./script-lab.ts";
-import { LabSecrets } from "./secrets.ts";
 import { repeatCall } from "./shell-calls.ts";
-import { SourceText } from "./source-text.ts";
 import { describeTypography } from "./typography.ts";
-import { editedText, editingReader, noteAdjacent, noteEmbedded, wholePassage } from "./user-files.ts";
-
-export interface LoadedLabFile {
-  readonly labFile: LabFile;
-  readonly spec: LabSpec;
-  readonly locations: FrontMatterLocations;
-  /** The line numbers of blocks that are skipped because their commands have no prompt. */
-  readonly skipped: readonly number[];
-  /** The lines of the commands outside fences that do not run. */
-  readonly examples?: readonly number[];
-  /** The pasted commands that failed validation, with their errors. */
-  readonly invalid: ReadonlyMap<LabFileCommand, ScenarioError>;
-  readonly readAdjacent: FileReader;
-  /** The keys that substitutes replace in the lab file and in the files that it reads. */
-  readonly secrets: LabSecrets;
-  /** The delay between commands. */
-  readonly paceNs: number;
-  /** The doubts that the front matter declares. */
-  readonly undecided: readonly Doubt[];
-  readonly replaced: readonly Replacement[];
-  readonly declarations: Declarations;
-  /** The values of the parameters, which expected output can also use. */
-  readonly parameters: Bindings;
-  /** Loads the lab again, as if its files had these edits. Throws ScenarioError. */
-  withEdits(edits: readonly LineEdit[]): LoadedLabFile;
-  /** Set by `withClearControl`. */
-  readonly skipsControlCipher?: boolean;
-}
-
-const declaredDoubts = ({ undecided = [] }: ParsedFrontMatter["data"]): Doubt[] =>
-  undecided.flatMap(({ what, remedy, machine, "may-cause-failures": mayCauseFailures }) =>
-    machine === undefined
-      ? { kind: "skipped" as const, what, remedy, ...(mayCauseFailures && { mayCauseFailures }) }
-      : [],
-  );
-
-/**
- * Parses and validates a lab file or a shell script. Throws ScenarioError for the first error. `readFile` reads the dumps that
- * the front matter names, unless they are embedded. `readAdjacent` reads the files that commands open. `overrides`
- * replaces the defaults of parameters; one that is not declared is a UsageError. `givenKeys` are known to be secret.
- */
-export function loadLabFile(
-  file: string,
-  text: string,
-  seed: number | null = null,
-  readFile: FileReader = () => null,
-  readAdjacent: FileReader = readFile,
-  overrides: ParameterValues = {},
-  givenKeys: readonly Uint8Array[] = [],
-): LoadedLabFile {
-  const input = { file, text, seed, readFile, readAdjacent, overrides, givenKeys };
-  if (!isShellScript(file, text)) return load(input, null);
-  checkScriptParameters(overrides);
-  const mayCollide = !("uplink" in overrides) && mayCreateUplink(`${text}\n${overrides["args"] ?? ""}`);
-  const spare = mayCollide ? load(input, SPARE_UPLINK) : null;
-  return spare !== null && createsUsualUplink(spare) ? spare : load(input, USUAL_UPLINK);
-}
-
-/** Only a run shows the names that a script computes. */
-function createsUsualUplink(loaded: LoadedLabFile): boolean {
-  const run = new LabFileRun(loaded, { traces: false, recordRun: false });
-  const { hostNs } = run.live.lab.machine(SCRIPT_HOST);
-  hostNs.mentionDevice(USUAL_UPLINK);
-  try {
-    run.runNext();
-  } catch (error) {
-    // The real run reports the error.
-    if (!(error instanceof ScenarioError)) throw error;
-  }
-  return hostNs.mentionedDevices!.get(USUAL_UPLINK)!;
-}
-
-interface LabInput {
-  readonly file: string;
-  readonly text: string;
-  readonly seed: number | null;
-  readonly readFile: FileReader;
-  readonly readAdjacent: FileReader;
-  readonly overrides: ParameterValues;
-  readonly givenKeys: readonly Uint8Array[];
-}
-
-/** `uplink` is the default name of a script's NIC, and null for a lab file. */
-function load(input: LabInput, uplink: string | null): LoadedLabFile {
-  const { file, text, seed, readFile, readAdjacent, overrides, givenKeys } = input;
-  const secrets = new LabSecrets(text, givenKeys);
-  const source = new SourceText(file, secrets.replacedLabText);
-  const given = Object.entries(overrides).map(([name, value]) => [
-    name,
-    typeof value === "string" ? secrets.replace(value) : value,
-  ]);
-  const written = parseLabFile(uplink === null ? source : wrapperOf(source, uplink));
-  const frontMatter = parseFrontMatter(written.source, ...written.frontMatter, Object.fromEntries(given));
-  const { data, locations: places } = frontMatter;
-  const parsed = applyParameters(written, frontMatter);
-  const dumps = (name: string) => parsed.files.get(name) ?? plain(secrets.reader(readFile)(name));
-  const declared = labSpec(data, places, seed, dumps);
-  const spec = uplink === null ? declared : withInternet(declared, source, "uplink" in overrides);
-  const { commands, skipped, examples } = resolvePrompts(parsed, promptNames(data, places));
-  const resolved = { ...parsed, commands };
-  const labFile = written.source === source ? resolved : withScript(resolved, source);
-  const invalid = checkCommands(labFile, spec);
-  const prompts = new Set(commands.map(({ machine }) => machine));
-  const machines = spec.machines.map((one) => (prompts.has(one.name) ? { ...one, hasCommands: true } : one));
-  return {
-    labFile: labFile,
-    spec: { ...spec, machines },
-    locations: places,
-    skipped,
-    examples,
-    invalid,
-    readAdjacent: secrets.reader(readAdjacent),
-    secrets,
-    withEdits: (edits) => {
-      const read = editingReader(labFile, readAdjacent, edits);
-      return load({ ...input, text: editedText(file, text, edits), readAdjacent: read }, uplink);
-    },
-    paceNs: paceOf(data, places),
-    replaced: data.replaced ?? [],
-    undecided:
-      labFile.isScript && source.isFromWindows ? conversionDoubts(file, source.text) : declaredDoubts(data),
-    declarations: uplink === null ? frontMatter.declarations : SCRIPT_DECLARATIONS,
-    parameters: new Map(
-      [...frontMatter.values]
-        .filter(([name]) => name !== "profile")
-        .map(([name, value]) => [name, String(value)]),
-    ),
-  };
-}
+import { wholePassage } from "./user-files.ts";
 
 /** The terminal's echo of Ctrl-C. In expected output, it interrupts the command. */
 const INTERRUPT = "^C";
@@ -284,7 +121,7 @@ export class LabFileRun {
     this.labFile = labFile;
     this.bindings = loaded.parameters;
     this.doubts = [...loaded.undecided];
-    this.live = build(loaded, options);
+    this.live = buildLab(loaded, options);
     this.live.lab.sim.keys.substitutes = loaded.secrets.substitutes;
     this.live.lab.sim.keys.skipsControlCipher = loaded.skipsControlCipher === true;
     this.live.lab.notes.failSteps(loaded.undecided);
@@ -676,46 +513,6 @@ function usageErrorText(message: string, command: string): string {
   const typographic = describeTypography(command);
   if (typographic !== null) return `${first} (the command contains ${typographic})`;
   return `${first} (if this error is expected, add it below the command as expected output)`;
-}
-
-const plain = (text: string | null): string | null => (text === null ? null : plainText(text));
-
-function build(
-  { labFile, spec, locations, readAdjacent }: LoadedLabFile,
-  { traces, flowCache }: LabFileRunOptions,
-): LiveLab {
-  try {
-    let texts: WrittenTexts | undefined;
-    const live: LiveLab = new LiveLab({ ...spec, flowCache }, labFile.files, traces, (name) => {
-      const saved = readAdjacent(name, runsAsSaved(labFile));
-      if (saved === null || name.endsWith("/")) return saved;
-      const text = machineText(labFile, saved);
-      if (texts === undefined) return text;
-      noteAdjacent(texts, labFile, name, text);
-      if (runsAsSaved(labFile)) for (const note of hiddenByteNotes(name, text)) live.lab.notes.add(note);
-      if (labFile.isScript) live.lab.notes.failSteps(readFileDoubts(labFile.source, name, saved));
-      return text;
-    });
-    if (labFile.isScript) for (const note of scriptNotes(labFile.source)) live.lab.notes.add(note);
-    texts = writtenTextsOf(live.lab.sim);
-    texts.citesLines = labFile.isScript === true;
-    noteEmbedded(texts, labFile);
-    return live;
-  } catch (error) {
-    if (error instanceof TunnelError) throw locations.errorAtKey(error.path, error.message);
-    if (!(error instanceof ParameterError)) throw error;
-    const [from] = labFile.frontMatter;
-    const machine = labFile.source.text.indexOf(`${error.machine}:`, from);
-    const { parameter, code } = error;
-    const value = spec.machines
-      .find(({ name }) => name === error.machine)
-      ?.sysctl.find(([name]) => name === parameter)?.[1];
-    const message =
-      code === "ENOENT"
-        ? `unknown sysctl \`${parameter}\``
-        : `invalid value \`${value}\` for sysctl \`${parameter}\``;
-    throw labFile.source.errorAt(labFile.source.text.indexOf(parameter, machine), message);
-  }
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 import { SysError } from "../../util/errors.ts";
 import { withScripts } from "./given-keys.ts";
-import type { LoadedLabFile } from "./run.ts";
+import type { LoadedLabFile } from "./load.ts";
 
 /** The programs that print payloads, and the rules and qdiscs that match or change them. */
 const READS_PAYLOAD = /tcpdump|\b(?:nc|ncat|netcat|socat|u32|bpf|string|corrupt)\b|@(?:ll|[nti]h)\b/;

@@ -4,8 +4,8 @@ import { type Passage, passageAt, type WrittenTexts } from "../../engine/core/pr
 import type { FileReader } from "../../host/fs/machine-files.ts";
 import { BYTE_ORDER_MARK, hasOnlyCrlf } from "../../util/plain-text.ts";
 import type { LineEdit } from "./line-edit.ts";
+import type { LoadedLabFile } from "./load.ts";
 import type { LabFile } from "./parse.ts";
-import type { LoadedLabFile } from "./run.ts";
 import { SourceText } from "./source-text.ts";
 
 const directoryOf = ({ source }: LabFile): string => source.file.replace(/[^/\\]*$/, "");

@@ -5,7 +5,7 @@ import { branchesIn, branchesText, onBranch } from "../../check/exchange/branche
 import { type Diagnosis, Observation } from "../../inspect/command/observation.ts";
 import { isKnown } from "../../inspect/failure/failure.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
 import { withVisits } from "../../lab/rules/visits.ts";

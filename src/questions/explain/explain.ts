@@ -7,7 +7,7 @@ import { isMistyped } from "../../inspect/diagnosis/command-line.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { factsOf, isBroadcast } from "../../inspect/failure/trail.ts";
 import { commandsOf } from "../../inspect/fix/remedy.ts";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { gapsOf, gapText } from "../../lab/import/gaps.ts";
 import { type Doubt, judge, RECOLLECT, skipped } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";

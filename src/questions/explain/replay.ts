@@ -8,7 +8,8 @@ import { clientsOf, hidesFailure, ranClient } from "../../inspect/diagnosis/comm
 import type { Observed } from "../../inspect/diagnosis/diagnoser.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
-import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
+import { LabFileRun } from "../../lab/file/run.ts";
 import { endedCommand } from "../repair/ended-command.ts";
 
 /** The most commands of one run that are diagnosed in a copy. */

@@ -5,7 +5,7 @@ import { formatIp } from "../../engine/wire/ip-address.ts";
 import { WIREGUARD_OVERHEAD } from "../../inspect/causes/mtu.ts";
 import { CONVERGE_S, wait } from "../../inspect/fix/remedy.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { addressesIn } from "../../lab/network/underlay.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";

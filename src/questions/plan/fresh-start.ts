@@ -1,6 +1,6 @@
 /** Points from a lab of `meshwire new --site` to the command that builds the same sites with a tunnel from the start. */
 
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { COLUMNS } from "../../util/wrap.ts";
 
 const ORIGIN = "# Written by meshwire new with:";

@@ -2,7 +2,7 @@
 
 import type { Change, Flow } from "../../check/deployment/deployment.ts";
 import { isKind, RULE_KINDS, type Step } from "../../inspect/fix/remedy.ts";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { failUsage } from "../ends.ts";
 import { UNTESTED_OVERLAY } from "../repair/search.ts";

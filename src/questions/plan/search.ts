@@ -1,6 +1,6 @@
 /** Searches for the plan of a cluster, and says why if there is none. */
 
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { plural } from "../../util/plural.ts";
 import { Baseline } from "../repair/baseline.ts";

@@ -12,7 +12,7 @@ import { distinctFaults, type Fault, fault } from "../../inspect/failure/failure
 import { ownRemedies } from "../../inspect/failure/machine-owner.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Assumption, judge } from "../../lab/verdict.ts";
 import { distinct } from "../../util/group-by.ts";

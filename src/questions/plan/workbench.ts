@@ -4,7 +4,7 @@ import type { Flow } from "../../check/deployment/deployment.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { objectId } from "../../inspect/failure/object.ts";
 import type { PlanStep } from "../../inspect/fix/remedy.ts";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { Trial } from "../repair/trial.ts";

@@ -6,7 +6,7 @@ import type { Setting } from "../../check/search/corrections/setting.ts";
 import { writtenAt } from "../../engine/core/provenance.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import type { LineEdit } from "../../lab/file/line-edit.ts";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { candidateEdits, isListingOf, type Line, linesIn } from "./source-line.ts";

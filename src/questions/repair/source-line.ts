@@ -8,7 +8,7 @@ import { makersOf, type Passage, passagesBehind, writtenAt } from "../../engine/
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { isSameObject } from "../../inspect/failure/object.ts";
 import type { LineEdit } from "../../lab/file/line-edit.ts";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { userLines } from "../../lab/file/user-files.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";

@@ -8,8 +8,9 @@ import { commandsOf, isKind, type PlanStep, type Remedy, trialCommandsOf } from 
 import type { FixCommand } from "../../inspect/types.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
 import { fillWildcards } from "../../lab/file/expectation.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { LabFileCommand } from "../../lab/file/parse.ts";
-import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
+import { LabFileRun } from "../../lab/file/run.ts";
 import { withSubstituteKeys } from "../../lab/import/invented-values.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { programsOf } from "../../lab/live/terminal.ts";

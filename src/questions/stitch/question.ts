@@ -1,6 +1,6 @@
 /** `stitch`: follows packets through the captures of real machines. */
 
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { aList, aSwitch, aText } from "../options.ts";
 import type { Question } from "../question.ts";
 import type { Source } from "./frames.ts";

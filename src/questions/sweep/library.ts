@@ -1,7 +1,7 @@
 /** Sweeps for the library. They run on the calling thread, without a time or memory limit. */
 
+import { loadLabFile } from "../../lab/file/load.ts";
 import type { Declarations } from "../../lab/file/parameters.ts";
-import { loadLabFile } from "../../lab/file/run.ts";
 import { parseRange, type Value, type Values } from "../../lab/file/value-range.ts";
 import {
   anInteger,

@@ -1,6 +1,6 @@
 /** Repeats the commands of a journal: in a running lab, or as a lab file. */
 import { SEC } from "../../engine/sim/sim.ts";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
 import type { JournalEntry } from "../work.ts";

@@ -1,6 +1,6 @@
 /** Loads a lab file whose adjacent files are in memory. */
 import { memoryReader } from "../../host/fs/machine-files.ts";
-import { type LoadedLabFile, loadLabFile } from "../../lab/file/run.ts";
+import { type LoadedLabFile, loadLabFile } from "../../lab/file/load.ts";
 import { ScenarioError } from "../../util/errors.ts";
 import type { LabFileProblem } from "../messages.ts";
 import type { LabSource } from "../work.ts";

@@ -1,7 +1,7 @@
 /** Asks `check` about a specimen as the program does, and types the commands that it prints. */
 
 import { labFileOfDumps } from "../../../src/lab/file/dumps.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import type { ClusterCheck, PlanCommand } from "../../../src/questions/plan/types.ts";

@@ -1,6 +1,7 @@
 /** Draws a cluster and changes for a seed, and establishes by requests whether it works. */
 
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
 import { Prng } from "../../../src/util/prng.ts";
 import { block } from "../../lab/import/round-trip/collect.ts";

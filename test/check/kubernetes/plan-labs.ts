@@ -1,7 +1,8 @@
 /** Labs of k3s in a cloud and other sites, and a judge of their plans that uses only the commands of the machines. */
 
 import { expect } from "vitest";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { UNRECORDED } from "../../../src/questions/start.ts";
 import { checkSource, failedRequest, withPlan } from "../../questions/plan/judge.ts";
 

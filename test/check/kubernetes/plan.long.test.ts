@@ -1,7 +1,8 @@
 /** Tests that the plans for k3s last, and keep what the cluster had. */
 
 import { expect, test } from "vitest";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { UNRECORDED } from "../../../src/questions/start.ts";
 import { checkSource } from "../../questions/plan/judge.ts";
 import { runsAll } from "../../support/sample.ts";

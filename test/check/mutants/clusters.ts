@@ -1,6 +1,7 @@
 /** Starts labs, and calls the services of a real swarm. */
 
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { linesOf, type Shell } from "../faults/shell.ts";
 

@@ -1,7 +1,7 @@
 /** `collect --probe` on emulated clusters, whose routers are not dumped. */
 import { expect, test } from "vitest";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { answer } from "../../../src/questions/question.ts";
 import { subjectOf } from "../../../src/questions/start.ts";

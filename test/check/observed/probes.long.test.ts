@@ -2,7 +2,7 @@
 import { beforeAll, expect, test } from "vitest";
 import { coverageText } from "../../../src/check/observed/wording.ts";
 import { type DumpFile, loadDumps } from "../../../src/lab/file/dumps.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { natSource, start } from "../../lab/import/behind-nat.ts";
 import { checkDumps, probeNodes } from "./probed.ts";
 

@@ -4,7 +4,8 @@ import { expect, test } from "vitest";
 import { causesOfRequest } from "../../../src/check/search/request.ts";
 import { parseIp } from "../../../src/engine/wire/ip-address.ts";
 import { certaintyOf } from "../../../src/inspect/failure/failure.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { createLab } from "../../../src/library/create-lab.ts";
 
 const labOf = (commands: string) => `---

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { Listing } from "../../../src/check/search/listing.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { attemptAfter } from "../../../src/questions/explain/attempt.ts";
 
 const pod = (name: string, address: string): string[] => [

@@ -4,7 +4,8 @@ import { expect, test } from "vitest";
 import { causesOfRequest } from "../../../src/check/search/request.ts";
 import { parseIp4 } from "../../../src/engine/wire/address.ts";
 import { commandsOf } from "../../../src/inspect/fix/remedy.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 
 function start(commands: readonly string[], seed = 1) {
   const text = `---

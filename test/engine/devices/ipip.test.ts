@@ -9,7 +9,8 @@ import { Recorder } from "../../../src/engine/pcap/recorder.ts";
 import { IP_PMTUDISC_DO, IP_PMTUDISC_DONT } from "../../../src/engine/socket/sock.ts";
 import { UdpSock } from "../../../src/engine/socket/udp-sock.ts";
 import { parseIp4 } from "../../../src/engine/wire/address.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { SysError } from "../../../src/util/errors.ts";
 
 const LAB_FILE = `---

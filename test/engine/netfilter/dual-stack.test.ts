@@ -6,7 +6,8 @@ import type { Skb } from "../../../src/engine/core/skb.ts";
 import { nicPlug, nicReceive } from "../../../src/engine/drivers/nic.ts";
 import { ipv6Of } from "../../../src/engine/ipv6/ipv6-net.ts";
 import { SELECTORS } from "../../../src/engine/netfilter/nft/nft-selector.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { addLink } from "../ipv6/static-network.ts";
 
 interface Recording {

@@ -3,7 +3,8 @@ import { expect, it } from "vitest";
 import type { Recorder } from "../../../src/engine/pcap/recorder.ts";
 import { frameComments } from "../../../src/engine/trace/merge.ts";
 import { formatIp4 } from "../../../src/engine/wire/address.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 
 const SOURCE = `---
 seed: 45

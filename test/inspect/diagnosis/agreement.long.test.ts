@@ -3,7 +3,8 @@
 import { expect, test } from "vitest";
 import { createLab, sweep } from "../../../src/index.ts";
 import { tcpConnections } from "../../../src/inspect/diagnosis/summary.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { CommandTrace } from "../../../src/questions/command-trace.ts";
 import { attemptAfter } from "../../../src/questions/explain/attempt.ts";
 import { failedRequests } from "../../../src/questions/explain/replay.ts";

@@ -3,7 +3,8 @@
 import { diagnoseCommand } from "../../../src/inspect/command/observation.ts";
 import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import { commandsOf, type Remedy, trialCommandsOf } from "../../../src/inspect/fix/remedy.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 
 export type Live = LabFileRun["live"];
 

@@ -14,7 +14,8 @@ import {
   polled,
   printLines,
 } from "../../../src/inspect/fix/shell-line.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { commandText } from "../../../src/questions/cause-text.ts";
 import { requires } from "../../support/requires.ts";
 

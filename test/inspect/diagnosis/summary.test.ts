@@ -1,7 +1,8 @@
 /** The summary line of a captured connection: its outcome, and where and why packets were dropped. */
 import { expect, test } from "vitest";
 import { connectionLine, tcpConnections } from "../../../src/inspect/diagnosis/summary.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { failedRequests } from "../../../src/questions/explain/replay.ts";
 
 const TWO_OFFICES = `---

@@ -6,7 +6,8 @@ import { hopText } from "../../../src/engine/trace/hop-text.ts";
 import { hopsOf } from "../../../src/engine/trace/hops.ts";
 import { packetPaths } from "../../../src/engine/trace/packet-paths.ts";
 import { createLab } from "../../../src/index.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { complete } from "../../../src/prompt/complete.ts";
 import { sampleSize } from "../../support/sample.ts";
 

@@ -3,7 +3,8 @@ import { expect, test } from "vitest";
 import { checkLab } from "../../../src/check/verdict/check-lab.ts";
 import { createLab } from "../../../src/index.ts";
 import { decisionText } from "../../../src/inspect/reach/text.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 
 const apply = (kind: string, name: string, spec: string) =>
   `n1$ echo '{ apiVersion: networking.k8s.io/v1, kind: ${kind}, metadata: { name: ${name} }, spec: { ${spec} } }' | kubectl apply -f -`;

@@ -3,8 +3,9 @@ import { expect, test } from "vitest";
 import { diffReach } from "../../../src/inspect/reach/diff.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
 import { reachText } from "../../../src/inspect/reach/text.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { loadRuleFiles } from "../../../src/lab/file/rule-host.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { parseDump } from "../../../src/lab/import/dump.ts";
 import { dumpText, ETH0 } from "../../lab/import/dump-text.ts";
 

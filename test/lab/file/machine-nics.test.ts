@@ -1,7 +1,8 @@
 /** The NICs of a machine in the front matter. */
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 
 const SOURCE = `---
 segments:

@@ -1,6 +1,7 @@
 /** A lab file does not pass if one of its commands met something that is not modelled. */
 import { expect, test } from "vitest";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 
 function ran(commands: string): LabFileRun {
   const source = `---

@@ -1,7 +1,8 @@
 /** Lab files with pasted prompts, and with various fences and line endings. */
 import { describe, expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { SourceText } from "../../../src/lab/file/source-text.ts";
 import { withActualOutput } from "../../../src/lab/file/update.ts";
 

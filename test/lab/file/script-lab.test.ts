@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import type { ParameterValues } from "../../../src/lab/file/parameters.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
 import { isShellScript } from "../../../src/lab/file/script-lab.ts";
 import { createLab } from "../../../src/library/create-lab.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
 import { agreesWithExcerpt } from "../../../src/lab/file/excerpt.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 
 const HEAD =
   "---\nprompt: a\nsegments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { a: { lan: 10.0.0.1 }, b: { lan: 10.0.0.2 } }\n---\n";

@@ -3,7 +3,8 @@
 import { describe, expect, test } from "vitest";
 import { ControlCipher } from "../../../src/host/control-cipher.ts";
 import { memoryReader } from "../../../src/host/fs/machine-files.ts";
-import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../../src/lab/file/run.ts";
+import { type LoadedLabFile, loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
 
 const HEAD = `---

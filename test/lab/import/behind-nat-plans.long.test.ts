@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { answer } from "../../../src/questions/question.ts";

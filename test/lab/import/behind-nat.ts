@@ -2,7 +2,8 @@
 
 import { checkLab } from "../../../src/check/verdict/check-lab.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
-import { LabFileRun, type LoadedLabFile } from "../../../src/lab/file/run.ts";
+import type { LoadedLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { rootFindings } from "../../../src/questions/plan/reasons.ts";
 import { block, COLLECT } from "./round-trip/collect.ts";

@@ -1,6 +1,7 @@
 /** Captures on selected interfaces, which can be added and removed while the capture runs. */
 import { expect, test } from "vitest";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 
 const HEAD = `---
 seed: 1

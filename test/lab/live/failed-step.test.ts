@@ -2,7 +2,8 @@
 import { expect, test } from "vitest";
 import { clientsOf, hidesFailure } from "../../../src/inspect/diagnosis/command-line.ts";
 import { commandDoubts } from "../../../src/lab/file/doubts.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { plannedInText } from "../../../src/userland/shell/runtime/planned-programs.ts";
 import { roleOf } from "../../../src/userland/shell/runtime/program-roles.ts";
 

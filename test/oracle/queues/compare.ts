@@ -2,7 +2,8 @@
 
 import { readFileSync } from "node:fs";
 import { SEC } from "../../../src/engine/sim/sim.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { Connector } from "../../../src/questions/bench/connection.ts";
 import { loadClientOf } from "../../../src/questions/bench/load-plan.ts";
 import { measureUnderLoad } from "../../../src/questions/bench/loaded.ts";

@@ -2,7 +2,8 @@
 import { expect, test } from "vitest";
 import { MS, SEC } from "../../../src/engine/sim/sim.ts";
 import { parseIp } from "../../../src/engine/wire/ip-address.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { Connector, pollUntil } from "../../../src/questions/bench/connection.ts";
 import { defaultTarget } from "../../../src/questions/bench/defaults.ts";
 import { dropCountJson, lossText, traceDelivery } from "../../../src/questions/bench/delivery.ts";

@@ -1,6 +1,7 @@
 /** Requests stop early only where nothing could treat later ones differently. */
 import { expect, test } from "vitest";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { Connector } from "../../../src/questions/bench/connection.ts";
 import { tracePaths } from "../../../src/questions/bench/path.ts";
 import { ROUND, willRepeat } from "../../../src/questions/bench/repeats.ts";

@@ -2,7 +2,8 @@
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
 import { diagnoseCommand } from "../../../src/inspect/command/observation.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { block } from "../../lab/import/round-trip/collect.ts";
 
 const sourceOf = (...lines: string[]) => `---

@@ -2,7 +2,8 @@
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
 import { diagnoseCommand } from "../../../src/inspect/command/observation.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { ClusterLab, pod } from "../../kube/cluster-lab.ts";
 import { runsAll } from "../../support/sample.ts";
 import { chain, SERVER } from "./labs.ts";

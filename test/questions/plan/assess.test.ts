@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { step, sysctl, wait } from "../../../src/inspect/fix/remedy.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
 import { assess } from "../../../src/questions/plan/assess.ts";
 import { ClusterGoal, isOfDesign } from "../../../src/questions/plan/goal.ts";

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import type { Change, Deployment, Layout } from "../../../src/check/deployment/deployment.ts";
 import { parseIp4 } from "../../../src/engine/wire/address.ts";
 import { recreateOverlay } from "../../../src/inspect/swarm/recreate-overlay.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { guarded } from "../../../src/questions/plan/guarded.ts";
 import { presentLayout } from "../../../src/questions/plan/layouts.ts";
 import { connected, dataPortTest, pingTest, vpnChange } from "../../../src/questions/plan/wg-quick.ts";

@@ -1,7 +1,8 @@
 /** Judges the plan of `check` for a generated lab by requests in a fresh run, and by what its commands touch. */
 
 import type { FixCommand } from "../../../src/inspect/types.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { needsScript } from "../../../src/questions/plan/plain.ts";

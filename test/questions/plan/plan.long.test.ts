@@ -1,7 +1,7 @@
 /** Tests the plan of `check` by requests: on generated labs, and on sites that need a special answer. */
 
 import { describe, expect, test } from "vitest";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
 import { colours } from "../../../src/questions/output.ts";

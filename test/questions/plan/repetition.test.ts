@@ -12,7 +12,7 @@ import {
   step,
   sysctl,
 } from "../../../src/inspect/fix/remedy.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { onlyFrom } from "../../../src/questions/plan/host-rules.ts";
 import { Journal } from "../../../src/questions/plan/journal.ts";
 import { followersOf, repetitionOf } from "../../../src/questions/plan/repetition.ts";

@@ -5,7 +5,7 @@ import type { Change, Flow } from "../../../src/check/deployment/deployment.ts";
 import { awaitLeader } from "../../../src/check/swarm/plan/node-steps.ts";
 import { parseIp4 } from "../../../src/engine/wire/address.ts";
 import { step, sysctl, withStandIn } from "../../../src/inspect/fix/remedy.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
 import { withGuards } from "../../../src/questions/plan/guarded.ts";
 import { retests } from "../../../src/questions/plan/retests.ts";

@@ -5,7 +5,7 @@ import type { Change, Deployment, Layout } from "../../../src/check/deployment/d
 import { parseIp4 } from "../../../src/engine/wire/address.ts";
 import { waitUntil } from "../../../src/inspect/fix/remedy.ts";
 import { recreateOverlay } from "../../../src/inspect/swarm/recreate-overlay.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { presentLayout } from "../../../src/questions/plan/layouts.ts";
 import { disruptionText } from "../../../src/questions/plan/table.ts";
 import { Trial } from "../../../src/questions/repair/trial.ts";

@@ -6,7 +6,7 @@ import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { step } from "../../../src/inspect/fix/remedy.ts";
 import type { CauseCode } from "../../../src/inspect/types.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { colours, type Output } from "../../../src/questions/output.ts";
 import { freshStartCommand, originLines } from "../../../src/questions/plan/fresh-start.ts";
 import { reasonsOf, rootFindings, suspectedReasons } from "../../../src/questions/plan/reasons.ts";

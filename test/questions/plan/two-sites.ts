@@ -5,7 +5,7 @@
 import type { Change, Deployment, Flow } from "../../../src/check/deployment/deployment.ts";
 import { parseIp4 } from "../../../src/engine/wire/address.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
-import { type LoadedLabFile, loadLabFile } from "../../../src/lab/file/run.ts";
+import { type LoadedLabFile, loadLabFile } from "../../../src/lab/file/load.ts";
 import { Designer } from "../../../src/questions/plan/designs.ts";
 import { movedMembers } from "../../../src/questions/plan/layouts.ts";
 import { positionsOf } from "../../../src/questions/plan/sites.ts";

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { checkLab } from "../../../src/check/verdict/check-lab.ts";
 import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import { iptables, type Remedy, remedy, type Step, step, wait } from "../../../src/inspect/fix/remedy.ts";
-import type { LoadedLabFile } from "../../../src/lab/file/run.ts";
+import type { LoadedLabFile } from "../../../src/lab/file/load.ts";
 import { Baseline, type Measured, settledTrial } from "../../../src/questions/repair/baseline.ts";
 import type { Examination, Goal, Move } from "../../../src/questions/repair/goal.ts";
 import { restartCluster } from "../../../src/questions/repair/restarts.ts";

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { clusterLab, ENTRANCE } from "../../../bench/clusters.ts";
 import { createLab } from "../../../src/index.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
 import { sampled } from "../../support/sample.ts";
 

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { settingsIn } from "../../../src/check/search/corrections/configuration.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt, parameterObject } from "../../../src/inspect/failure/object.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { lineChanges } from "../../../src/questions/repair/line-changes.ts";
 import { withSourceLine } from "../../../src/questions/repair/source-line.ts";
 import { Trial } from "../../../src/questions/repair/trial.ts";

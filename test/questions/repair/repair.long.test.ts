@@ -4,7 +4,7 @@ import type { Change } from "../../../src/check/deployment/deployment.ts";
 import { createLab, type FixCommand } from "../../../src/index.ts";
 import { iptables, step } from "../../../src/inspect/fix/remedy.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
-import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { ClusterGoal } from "../../../src/questions/plan/goal.ts";
 import { moveOf } from "../../../src/questions/plan/items.ts";

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { findImage, type ImageDecl, imageTable, registryImage } from "../../../src/host/images/images.ts";
 import { parseFrontMatter } from "../../../src/lab/file/front-matter.ts";
-import { type LoadedLabFile, loadLabFile } from "../../../src/lab/file/run.ts";
+import { type LoadedLabFile, loadLabFile } from "../../../src/lab/file/load.ts";
 import type { LabSpec } from "../../../src/lab/lab.ts";
 import { parseLabCommand } from "../../../src/lab/live/lab-command.ts";
 import { UsageError } from "../../../src/util/errors.ts";

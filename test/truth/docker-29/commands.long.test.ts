@@ -4,7 +4,8 @@ import { expect, test } from "vitest";
 import { diffReach } from "../../../src/inspect/reach/diff.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
-import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../../src/lab/file/run.ts";
+import { type LoadedLabFile, loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
 
 const DUMP = readFileSync(`${import.meta.dirname}/worker.dump`, "utf8");

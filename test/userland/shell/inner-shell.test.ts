@@ -1,7 +1,8 @@
 /** Nested interactive shells receive the following commands until `exit` or end of input. */
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 
 const PAGE = `---
 seed: 1

@@ -3,7 +3,8 @@
  * real one does.
  */
 import { describe, expect, test } from "vitest";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 
 function run(commands: string) {
   const text = `---

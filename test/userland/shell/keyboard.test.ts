@@ -1,7 +1,8 @@
 /** At an interactive terminal, programs that read input wait for it. All other programs must not wait. */
 import { expect, test } from "vitest";
 import { SEC } from "../../../src/engine/sim/sim.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 
 const PAGE = `---
 segments: { lan: { subnet: 192.168.200.0/24 } }

@@ -1,6 +1,7 @@
 /** Relative paths start at the working directory, for builtins, child processes and Docker. */
 import { expect, test } from "vitest";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 
 const PAGE = `---
 segments:

@@ -1,7 +1,8 @@
 /** Tutorials install the tools that they use, which a lab already has. */
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 
 const HEAD =
   "---\nsegments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { a: { lan: 10.0.0.1, docker: true } }\n---\n";

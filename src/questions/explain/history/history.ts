@@ -20,7 +20,7 @@ const CONFIGURES =
 
 import { parseIp } from "../../../engine/wire/ip-address.ts";
 import { namespacesOf } from "../../../inspect/sandbox/sandbox.ts";
-import type { LoadedLabFile } from "../../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../../lab/file/load.ts";
 import { Trial } from "../../repair/trial.ts";
 
 const MAX_CLAUSES = 3;

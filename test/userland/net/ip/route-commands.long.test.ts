@@ -4,7 +4,8 @@
 
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { LabFileRun, loadLabFile } from "../../../../src/lab/file/run.ts";
+import { loadLabFile } from "../../../../src/lab/file/load.ts";
+import { LabFileRun } from "../../../../src/lab/file/run.ts";
 import { maskUsage } from "../mask-usage.ts";
 
 const SOURCE = `---

@@ -1,0 +1,49 @@
+/** Builds the machines of a loaded lab file, and gives them the user's files. */
+
+import { type WrittenTexts, writtenTextsOf } from "../../engine/core/provenance.ts";
+import { ParameterError } from "../lab.ts";
+import { LiveLab } from "../live/live-lab.ts";
+import { TunnelError } from "../tunnels.ts";
+import type { LoadedLabFile } from "./load.ts";
+import type { LabFileRunOptions } from "./run.ts";
+import { hiddenByteNotes, machineText, readFileDoubts, runsAsSaved, scriptNotes } from "./saved-form.ts";
+import { noteAdjacent, noteEmbedded } from "./user-files.ts";
+
+/** Throws ScenarioError if a kernel rejects a sysctl or a tunnel of the front matter. */
+export function buildLab(
+  { labFile, spec, locations, readAdjacent }: LoadedLabFile,
+  { traces, flowCache }: LabFileRunOptions,
+): LiveLab {
+  try {
+    let texts: WrittenTexts | undefined;
+    const live: LiveLab = new LiveLab({ ...spec, flowCache }, labFile.files, traces, (name) => {
+      const saved = readAdjacent(name, runsAsSaved(labFile));
+      if (saved === null || name.endsWith("/")) return saved;
+      const text = machineText(labFile, saved);
+      if (texts === undefined) return text;
+      noteAdjacent(texts, labFile, name, text);
+      if (runsAsSaved(labFile)) for (const note of hiddenByteNotes(name, text)) live.lab.notes.add(note);
+      if (labFile.isScript) live.lab.notes.failSteps(readFileDoubts(labFile.source, name, saved));
+      return text;
+    });
+    if (labFile.isScript) for (const note of scriptNotes(labFile.source)) live.lab.notes.add(note);
+    texts = writtenTextsOf(live.lab.sim);
+    texts.citesLines = labFile.isScript === true;
+    noteEmbedded(texts, labFile);
+    return live;
+  } catch (error) {
+    if (error instanceof TunnelError) throw locations.errorAtKey(error.path, error.message);
+    if (!(error instanceof ParameterError)) throw error;
+    const [from] = labFile.frontMatter;
+    const machine = labFile.source.text.indexOf(`${error.machine}:`, from);
+    const { parameter, code } = error;
+    const value = spec.machines
+      .find(({ name }) => name === error.machine)
+      ?.sysctl.find(([name]) => name === parameter)?.[1];
+    const message =
+      code === "ENOENT"
+        ? `unknown sysctl \`${parameter}\``
+        : `invalid value \`${value}\` for sysctl \`${parameter}\``;
+    throw labFile.source.errorAt(labFile.source.text.indexOf(parameter, machine), message);
+  }
+}

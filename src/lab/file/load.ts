@@ -1,0 +1,168 @@
+/** Parses and validates a lab file or a shell script, with the values of its parameters. */
+
+import type { FileReader } from "../../host/fs/machine-files.ts";
+import { ScenarioError } from "../../util/errors.ts";
+import { plainText } from "../../util/plain-text.ts";
+import type { LabSpec } from "../lab.ts";
+import { SCRIPT_HOST } from "../sender.ts";
+import type { Doubt } from "../verdict.ts";
+import { applyParameters } from "./apply-parameters.ts";
+import { checkCommands } from "./check-commands.ts";
+import type { Bindings } from "./expectation.ts";
+import {
+  type FrontMatterLocations,
+  type ParsedFrontMatter,
+  parseFrontMatter,
+  type Replacement,
+} from "./front-matter.ts";
+import { labSpec, paceOf, promptNames } from "./front-matter-check.ts";
+import type { LineEdit } from "./line-edit.ts";
+import type { Declarations, ParameterValues } from "./parameters.ts";
+import { type LabFile, type LabFileCommand, parseLabFile } from "./parse.ts";
+import { resolvePrompts } from "./prompt-machine.ts";
+import { LabFileRun } from "./run.ts";
+import { conversionDoubts } from "./saved-form.ts";
+import {
+  checkScriptParameters,
+  isShellScript,
+  mayCreateUplink,
+  SCRIPT_DECLARATIONS,
+  SPARE_UPLINK,
+  USUAL_UPLINK,
+  withInternet,
+  withScript,
+  wrapperOf,
+} from "./script-lab.ts";
+import { LabSecrets } from "./secrets.ts";
+import { SourceText } from "./source-text.ts";
+import { editedText, editingReader } from "./user-files.ts";
+
+export interface LoadedLabFile {
+  readonly labFile: LabFile;
+  readonly spec: LabSpec;
+  readonly locations: FrontMatterLocations;
+  /** The line numbers of blocks that are skipped because their commands have no prompt. */
+  readonly skipped: readonly number[];
+  /** The lines of the commands outside fences that do not run. */
+  readonly examples?: readonly number[];
+  /** The pasted commands that failed validation, with their errors. */
+  readonly invalid: ReadonlyMap<LabFileCommand, ScenarioError>;
+  readonly readAdjacent: FileReader;
+  /** The keys that substitutes replace in the lab file and in the files that it reads. */
+  readonly secrets: LabSecrets;
+  /** The delay between commands. */
+  readonly paceNs: number;
+  /** The doubts that the front matter declares. */
+  readonly undecided: readonly Doubt[];
+  readonly replaced: readonly Replacement[];
+  readonly declarations: Declarations;
+  /** The values of the parameters, which expected output can also use. */
+  readonly parameters: Bindings;
+  /** Loads the lab again, as if its files had these edits. Throws ScenarioError. */
+  withEdits(edits: readonly LineEdit[]): LoadedLabFile;
+  /** Set by `withClearControl`. */
+  readonly skipsControlCipher?: boolean;
+}
+
+const declaredDoubts = ({ undecided = [] }: ParsedFrontMatter["data"]): Doubt[] =>
+  undecided.flatMap(({ what, remedy, machine, "may-cause-failures": mayCauseFailures }) =>
+    machine === undefined
+      ? { kind: "skipped" as const, what, remedy, ...(mayCauseFailures && { mayCauseFailures }) }
+      : [],
+  );
+
+/**
+ * Parses and validates a lab file or a shell script. Throws ScenarioError for the first error. `readFile` reads the dumps that
+ * the front matter names, unless they are embedded. `readAdjacent` reads the files that commands open. `overrides`
+ * replaces the defaults of parameters; one that is not declared is a UsageError. `givenKeys` are known to be secret.
+ */
+export function loadLabFile(
+  file: string,
+  text: string,
+  seed: number | null = null,
+  readFile: FileReader = () => null,
+  readAdjacent: FileReader = readFile,
+  overrides: ParameterValues = {},
+  givenKeys: readonly Uint8Array[] = [],
+): LoadedLabFile {
+  const input = { file, text, seed, readFile, readAdjacent, overrides, givenKeys };
+  if (!isShellScript(file, text)) return load(input, null);
+  checkScriptParameters(overrides);
+  const mayCollide = !("uplink" in overrides) && mayCreateUplink(`${text}\n${overrides["args"] ?? ""}`);
+  const spare = mayCollide ? load(input, SPARE_UPLINK) : null;
+  return spare !== null && createsUsualUplink(spare) ? spare : load(input, USUAL_UPLINK);
+}
+
+/** Only a run shows the names that a script computes. */
+function createsUsualUplink(loaded: LoadedLabFile): boolean {
+  const run = new LabFileRun(loaded, { traces: false, recordRun: false });
+  const { hostNs } = run.live.lab.machine(SCRIPT_HOST);
+  hostNs.mentionDevice(USUAL_UPLINK);
+  try {
+    run.runNext();
+  } catch (error) {
+    // The real run reports the error.
+    if (!(error instanceof ScenarioError)) throw error;
+  }
+  return hostNs.mentionedDevices!.get(USUAL_UPLINK)!;
+}
+
+interface LabInput {
+  readonly file: string;
+  readonly text: string;
+  readonly seed: number | null;
+  readonly readFile: FileReader;
+  readonly readAdjacent: FileReader;
+  readonly overrides: ParameterValues;
+  readonly givenKeys: readonly Uint8Array[];
+}
+
+/** `uplink` is the default name of a script's NIC, and null for a lab file. */
+function load(input: LabInput, uplink: string | null): LoadedLabFile {
+  const { file, text, seed, readFile, readAdjacent, overrides, givenKeys } = input;
+  const secrets = new LabSecrets(text, givenKeys);
+  const source = new SourceText(file, secrets.replacedLabText);
+  const given = Object.entries(overrides).map(([name, value]) => [
+    name,
+    typeof value === "string" ? secrets.replace(value) : value,
+  ]);
+  const written = parseLabFile(uplink === null ? source : wrapperOf(source, uplink));
+  const frontMatter = parseFrontMatter(written.source, ...written.frontMatter, Object.fromEntries(given));
+  const { data, locations: places } = frontMatter;
+  const parsed = applyParameters(written, frontMatter);
+  const dumps = (name: string) => parsed.files.get(name) ?? plain(secrets.reader(readFile)(name));
+  const declared = labSpec(data, places, seed, dumps);
+  const spec = uplink === null ? declared : withInternet(declared, source, "uplink" in overrides);
+  const { commands, skipped, examples } = resolvePrompts(parsed, promptNames(data, places));
+  const resolved = { ...parsed, commands };
+  const labFile = written.source === source ? resolved : withScript(resolved, source);
+  const invalid = checkCommands(labFile, spec);
+  const prompts = new Set(commands.map(({ machine }) => machine));
+  const machines = spec.machines.map((one) => (prompts.has(one.name) ? { ...one, hasCommands: true } : one));
+  return {
+    labFile: labFile,
+    spec: { ...spec, machines },
+    locations: places,
+    skipped,
+    examples,
+    invalid,
+    readAdjacent: secrets.reader(readAdjacent),
+    secrets,
+    withEdits: (edits) => {
+      const read = editingReader(labFile, readAdjacent, edits);
+      return load({ ...input, text: editedText(file, text, edits), readAdjacent: read }, uplink);
+    },
+    paceNs: paceOf(data, places),
+    replaced: data.replaced ?? [],
+    undecided:
+      labFile.isScript && source.isFromWindows ? conversionDoubts(file, source.text) : declaredDoubts(data),
+    declarations: uplink === null ? frontMatter.declarations : SCRIPT_DECLARATIONS,
+    parameters: new Map(
+      [...frontMatter.values]
+        .filter(([name]) => name !== "profile")
+        .map(([name, value]) => [name, String(value)]),
+    ),
+  };
+}
+
+const plain = (text: string | null): string | null => (text === null ? null : plainText(text));
