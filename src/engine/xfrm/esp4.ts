@@ -156,7 +156,8 @@ export function espInput(x: XfrmState, skb: Skb): DropReason {
   skb.transOff = text;
   skb.data = text;
   setPayloadProtocol(view, ip, next);
-  // In transport mode, NAT has changed addresses that the encrypted checksum covers (RFC 3948 3.1.2).
-  if (x.encap !== null) skb.csumLevel = x.isTunnel ? 0 : 1;
+  // Only a packet with a valid checksum gets a flow ID. In transport mode behind NAT, Linux trusts the checksum,
+  // because NAT has changed addresses that it covers (RFC 3948 3.1.2).
+  skb.csumLevel = (x.isTunnel ? skb.hasFlowId : x.encap !== null) ? 1 : 0;
   return 0;
 }
