@@ -12,6 +12,7 @@ import { SysError } from "../util/errors.ts";
 import type { Prng } from "../util/prng.ts";
 import { Cpu } from "./cpu.ts";
 import { FileSystem } from "./fs/file-system.ts";
+import { alternativeOf } from "./fs/paths.ts";
 import { Journal } from "./journal.ts";
 import { MachinePins } from "./machine-pins.ts";
 import { moduleBlock } from "./modprobe-config.ts";
@@ -99,10 +100,13 @@ export class Machine {
     this.name = name;
     this.kernel = kernel;
     this.cpu = new Cpu(kernel.sim, kernel.owner);
-    this.connectModprobe();
+    this.connectFiles();
   }
 
-  private connectModprobe(): void {
+  /** Lets the kernel see the choices that the machine's files make for it. */
+  private connectFiles(): void {
+    this.kernel.usesNfTables = () =>
+      this.files.symlinks.get(alternativeOf("iptables"))?.endsWith("-nft") === true;
     this.kernel.modules.blockOf = (name, obeysBlacklist) => moduleBlock(this.files, name, obeysBlacklist);
   }
 
@@ -198,7 +202,7 @@ export class Machine {
   powerOn(kernel: Kernel): void {
     for (const name of this.kernel.modules.missing) kernel.modules.missing.add(name);
     this.kernel = kernel;
-    this.connectModprobe();
+    this.connectFiles();
     this.cpu.owner = kernel.owner;
     this.isOn = true;
     this.activeUnits.clear();

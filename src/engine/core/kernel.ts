@@ -83,6 +83,8 @@ export class Kernel {
   natReusesClosedPorts = false;
   /** Whether an expected connection gets the helper of its master, as in the recorded Linux 6.1 but not in 6.12. */
   inheritsHelpers = true;
+  /** Reports whether the machine's iptables and ip6tables keep their rules in nf_tables. */
+  usesNfTables: () => boolean = () => false;
   /** The maximum hit count of the `recent` match. It is 65535 since Linux 6.11. */
   recentMaxHits = 255;
   /** Whether a dump of IPsec states includes their time of last use, as in Linux 6.12. */

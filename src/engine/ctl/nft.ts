@@ -30,6 +30,7 @@ import {
 } from "../netfilter/nft/nft-table.ts";
 import { NftFib } from "../netfilter/nft/nft-test.ts";
 import { synproxyEnable } from "../netfilter/synproxy.ts";
+import { NFT_JUMP_STACK_SIZE } from "../netfilter/xt-check.ts";
 
 /** The part of a request that an error refers to. */
 export type NftErrorLocation =
@@ -70,7 +71,6 @@ const IN = 1 << NF_INET_LOCAL_IN;
 const FWD = 1 << NF_INET_FORWARD;
 const OUT = 1 << NF_INET_LOCAL_OUT;
 const POST = 1 << NF_INET_POST_ROUTING;
-const NFT_JUMP_STACK_SIZE = 16;
 const DYNAMIC_SIZE = 0xffff;
 
 /** The hooks at which each NAT statement is valid. */

@@ -132,6 +132,8 @@ export class Chain {
   rules: Rule[] = [];
   /** A bit mask of the hooks that reach it, as of the last validation (`comefrom`). */
   comeFrom = 0;
+  /** The most jumps that lead to it from a hook, likewise, up to the limit of nf_tables. */
+  depth = 0;
   /** Whether single rules were added since a program last wrote the whole chain. */
   isEdited = false;
   /** Index of the policy's counters in the table, or -1 for a user-defined chain. */

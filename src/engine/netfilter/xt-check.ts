@@ -11,7 +11,10 @@ import { forbidHooks, rejectRule, requireTable } from "./xt/checks.ts";
 import type { RuleContext } from "./xt/extension.ts";
 import { matchOf, modelledRule, targetOf } from "./xt/find.ts";
 
-/** Validates a new rule of a valid table, and the chains that it connects to further hooks. Throws EINVAL or ELOOP. */
+/** The number of nested jumps that nf_tables rejects. The legacy variant has no limit. */
+export const NFT_JUMP_STACK_SIZE = 16;
+
+/** Validates a new rule of a valid table, and the chains that it connects to further hooks. Throws EINVAL, ELOOP or EMLINK. */
 export function checkRule({ chain, spec }: Rule): void {
   const { table } = chain;
   const next = jumpTarget(table, spec);
@@ -28,11 +31,12 @@ export function checkRule({ chain, spec }: Rule): void {
       reached.comeFrom |= hooks;
       for (const rule of reached.rules) checkSpec(rule.spec, table, reached.comeFrom);
     }
+    markDepth(next, chain.depth + 1);
   }
   checkSpec(spec, table, hooks);
 }
 
-/** Validates all rules and the jumps between chains. Throws EINVAL or ELOOP. */
+/** Validates all rules and the jumps between chains. Throws EINVAL, ELOOP or EMLINK. */
 export function checkTable(table: Table): void {
   markSourceChains(table);
   for (const chain of table.chains)
@@ -62,11 +66,27 @@ function chainsFrom(first: Chain): Iterable<Chain> {
   return isOnPath.keys();
 }
 
-/** Sets `comeFrom` of each chain. Throws ELOOP if the jumps form a cycle. */
+/** Sets the `depth` of a chain and of those behind it. Throws EMLINK if nf_tables rejects it (nft_chain_validate). */
+function markDepth(chain: Chain, depth: number): void {
+  if (depth === NFT_JUMP_STACK_SIZE) {
+    if (chain.table.ns.kernel.usesNfTables()) throw new SysError("EMLINK", chain.name);
+    return;
+  }
+  chain.depth = Math.max(chain.depth, depth);
+  for (const { spec } of chain.rules) {
+    const next = jumpTarget(chain.table, spec);
+    if (next !== undefined && next.depth <= depth) markDepth(next, depth + 1);
+  }
+}
+
+/** Sets `comeFrom` and `depth` of each chain. Throws ELOOP if the jumps form a cycle, and EMLINK if they are too deep. */
 function markSourceChains({ chains }: Table): void {
-  for (const chain of chains) chain.comeFrom = 0;
-  for (const chain of chains)
-    if (chain.hook !== -1) for (const reached of chainsFrom(chain)) reached.comeFrom |= 1 << chain.hook;
+  for (const chain of chains) chain.comeFrom = chain.depth = 0;
+  for (const chain of chains) {
+    if (chain.hook === -1) continue;
+    for (const reached of chainsFrom(chain)) reached.comeFrom |= 1 << chain.hook;
+    markDepth(chain, 0);
+  }
 }
 
 function checkSpec(spec: RuleSpec, table: Table, hooks: number): void {

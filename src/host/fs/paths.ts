@@ -88,3 +88,6 @@ export function plainName(name: string): string {
   const path = name.replace(/\/{2,}/g, "/").replace(/^(?:\.\/)+(?=.)/, "");
   return path.startsWith(`${HOME}/`) ? path.slice(HOME.length + 1) : path;
 }
+
+/** Returns the link with which update-alternatives(1) selects the variant of a program. */
+export const alternativeOf = (program: string): string => `/etc/alternatives/${program}`;

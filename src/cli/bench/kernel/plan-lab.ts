@@ -5,7 +5,6 @@ import { natGatewayOf } from "../../../engine/nat-gateway/gateway.ts";
 import { usesRules } from "../../../engine/nat-gateway/linux-rules.ts";
 import type { LiveLab } from "../../../lab/live/live-lab.ts";
 import { namespaceName } from "../../../questions/ends.ts";
-import { usesNfTables } from "../../../userland/net/iptables/backend.ts";
 import { type Gap, type NamespacePlan, type Plan, type RelayPort, TwinError } from "./plan.ts";
 import { type LinkJson, planLinks } from "./plan-links.ts";
 import { withNatRules, withoutNfacct } from "./rule-text.ts";
@@ -141,7 +140,7 @@ class LabPlanner {
   /** Returns the plan of a namespace without its links and its `ip` commands. */
   tablesOf(ns: NetNs): NamespacePlan {
     const ask = this.askIn(ns);
-    const isNft = usesNfTables(this.live.lab.machine(ns.kernel.name));
+    const isNft = ns.kernel.usesNfTables();
     const tables = entriesOf(ask("nft list tables")).filter(
       (table) => !(isNft && IPTABLES_TABLE.test(table)),
     );

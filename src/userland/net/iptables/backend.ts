@@ -6,19 +6,11 @@
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { type Table, xtOf } from "../../../engine/netfilter/x-tables.ts";
-import { canonicalPath } from "../../../host/fs/paths.ts";
-import type { Machine } from "../../../host/machine.ts";
+import { alternativeOf } from "../../../host/fs/paths.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { Tool, ToolOutput } from "../../command/tool.ts";
 
 export type Variant = "legacy" | "nft";
-
-const linkOf = (program: string): string => canonicalPath(`/etc/alternatives/${program}`);
-
-/** Reports whether a machine's iptables and ip6tables keep their rules in nf_tables. */
-export function usesNfTables({ files }: Machine): boolean {
-  return files.symlinks.get(linkOf("iptables"))?.endsWith("-nft") === true;
-}
 
 type Family = Table["family"];
 
@@ -54,7 +46,7 @@ function variantOf(tool: Tool, variant: Variant): [alias: string, tool: Tool] {
   const alias = tool.name.replace("tables", `tables-${variant}`);
   const dumped = (ns: NetNs) => dumpedVariants.get(ns)?.[tool.name.startsWith("ip6") ? "ip6" : "ip"];
   const parse: Tool["parse"] = (argv, context) => {
-    if (dumped(context.ns) || usesNfTables(context.machine) === (variant === "nft"))
+    if (dumped(context.ns) || context.ns.kernel.usesNfTables() === (variant === "nft"))
       return tool.parse(argv, context);
     throw new NotModelledError(`${alias} beside the other variant (select it with update-alternatives)`);
   };
@@ -91,7 +83,7 @@ export const updateAlternatives: Tool<Selection, void> = {
     return { program, path };
   },
   run({ program, path }, { machine }) {
-    machine.files.symlinks.set(linkOf(program), path);
+    machine.files.symlinks.set(alternativeOf(program), path);
   },
   render: (_, { program, path }): ToolOutput => ({
     stdout: `update-alternatives: using ${path} to provide /usr/sbin/${program} (${program}) in manual mode\n`,

@@ -11,7 +11,6 @@ import { NoTableError, runCommand } from "../../../engine/iptables-cli/run-comma
 import { type Family, programOf } from "../../../engine/libxtables/options.ts";
 import { SysError, UsageError } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
-import { usesNfTables } from "./backend.ts";
 
 function failure(error: Error, program: string, warnings: string): ToolOutput | null {
   const failed = errorOutput(error, program);
@@ -44,7 +43,7 @@ function run(command: IptablesCommand, { ns, machine }: ToolContext): Outcome {
   const printed: string[] = [];
   let failed: SysError | null = null;
   try {
-    const variant = usesNfTables(machine) ? "nf_tables" : "legacy";
+    const variant = ns.kernel.usesNfTables() ? "nf_tables" : "legacy";
     runCommand(ns, command, (text) => printed.push(text), { ...machine.versions.iptables, variant });
   } catch (error) {
     if (!(error instanceof SysError)) throw error;

@@ -35,7 +35,6 @@ import { NFT_EGRESS, type NftTable, nftOf } from "../../../engine/netfilter/nft/
 import { WorkingFiles } from "../../../host/fs/working-files.ts";
 import { NotModelledError, strerror, UsageError } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
-import { usesNfTables } from "../iptables/backend.ts";
 import { CHAIN_END, type NftCommand } from "./command.ts";
 import type { Includes } from "./definitions.ts";
 import { IptablesTables } from "./iptables-tables.ts";
@@ -159,7 +158,7 @@ function run(args: NftArgs, { ns, machine }: ToolContext): Outcome {
   const parser = new CommandParser(ns, args.text, args.includes);
   const commands = parser.parse();
   const errors: NftTextError[] = [...parser.errors];
-  const iptables = new IptablesTables(ns, usesNfTables(machine));
+  const iptables = new IptablesTables(ns, machine.kernel.usesNfTables());
   const attempt = (command: NftCommand): void => {
     try {
       const native = (): string => execute({ ns, handles, numeric, stateless }, command);
