@@ -28,8 +28,9 @@ const pairOf = (flow: Flow): string =>
     ? `${[flow.from, flow.to].sort()} ${flow.use}`
     : `${flow.from},${flow.to} ${portLabel(flow)}`;
 
+/** A firewall that was opened for a translated source drops the flow again once that NAT is repaired. */
 const needKey = (need: Need): string =>
-  `${pairOf(need.flow)} ${need.kind} ${need.machine} ${need.kind === "accept" ? need.rule.chain : ""} ${need.kind === "remedy" ? objectId(need.fault.object) : ""}`;
+  `${pairOf(need.flow)} ${need.kind} ${need.machine} ${need.kind === "accept" ? `${need.rule.chain} ${need.source}` : ""} ${need.kind === "remedy" ? objectId(need.fault.object) : ""}`;
 
 export class Workbench {
   private trial: Trial | null = null;
