@@ -100,3 +100,29 @@ test("a fix says that it has put only one direction into the tunnel", () => {
     "The replies from 10.2.0.20:80 still travel in cleartext, outside the tunnel.",
   );
 });
+
+test("a server beside its VPN gateway gets a route to the other site, and keeps its default gateway", () => {
+  const source = `---
+segments:
+  c: {subnet: 10.2.0.0/24}
+  h: {subnet: 10.1.0.0/24}
+  wan: {subnet: 203.0.113.0/24}
+machines:
+  vpc: {c: 10.2.0.1, wan: 203.0.113.2, nat: {like: aws-sg, public: {gb: 203.0.113.11}, open: {51820/udp: gb}}}
+  ga: {h: 10.1.0.1, wan: 203.0.113.1, nat: home}
+  gb: {c: 10.2.0.5}
+  a: {h: 10.1.0.10}
+  b: {c: 10.2.0.10}
+tunnels:
+  vpn:
+    type: wireguard
+    peers: {ga: 10.99.0.1/24, gb: 10.99.0.2/24}
+    endpoints: {gb: "203.0.113.11:51820"}
+    routes: {ga: 10.1.0.0/24, gb: 10.2.0.0/24}
+---
+${block(["b$ whoami --port 80 &"])}`;
+  const { fix } = createLab({ source, run: false }).explain("a", "curl -m 2 10.2.0.10");
+  expect(fix!.commands.map(({ command }) => command)).toEqual([
+    "ip route add 10.1.0.0/24 via 10.2.0.5 dev eth0",
+  ]);
+});

@@ -13,6 +13,7 @@ import {
   contains,
   hopText,
   interfacesWith,
+  isPrivate,
   matchingRoute,
   overlaps,
   ownerOf,
@@ -131,12 +132,16 @@ function otherWayBack(visit: Visit): Suspect[] {
   const keepLocal = `from ${source} lookup main suppress_prefixlength 0 priority ${priority - 1}`;
   const keepsLocal = isForwarded && matchingRoute(ns, address)?.prefixLen === 0;
   // A rule for the source address repairs the replies to all clients.
-  const undo = [
+  const bySource = [
     ...ipRoute(ns, "add", subnetText(own), `dev ${own.dev.name} table ${table}`),
     ...ipRoute(ns, "add", "default", `${back} table ${table}`),
     ...(keepsLocal ? ipRule(ns, "rules", keepLocal, address) : []),
     ...ipRule(ns, "rules", `from ${source} lookup ${table} priority ${priority}`, address),
   ];
+  // On one interface, that rule would also divert the replies to the clients of the default gateway.
+  const isBesideDefault = own.dev.name === taken.dev && matchingRoute(ns, address)?.prefixLen === 0;
+  const site = isBesideDefault && isPrivate(address) ? ownerOf(lab, address) : undefined;
+  const undo = site === undefined ? bySource : ipRoute(ns, "add", subnetText(site), back);
   // Routing the reply by hand works around almost any fault of the way back.
   return [
     {
