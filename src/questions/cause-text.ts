@@ -4,7 +4,7 @@ import { certaintyOf, type Fault, placeOfCause } from "../inspect/failure/failur
 import { thirdPartyAdvice } from "../inspect/failure/machine-owner.ts";
 import { commandsOf, notesOf, type Remedy } from "../inspect/fix/remedy.ts";
 import type { Cause, FixCommand } from "../inspect/types.ts";
-import { senderText } from "../lab/sender.ts";
+import { placeText } from "../util/place-text.ts";
 import { COLUMNS, wrap } from "../util/wrap.ts";
 import type { Output } from "./output.ts";
 
@@ -19,7 +19,7 @@ export function printCause(
   const mark = code === "unknown" ? "" : ` (${certainty})`;
   const place = file === undefined ? "" : `${file}:${line}: `;
   output.out(
-    `${place}${output.red(`${heading}: ${code} on ${senderText({ machine, netns })}${mark}`)}\n${wrap(`  ${correction?.reason ?? message}.`)}\n`,
+    `${place}${output.red(`${heading}: ${code} on ${placeText({ machine, netns })}${mark}`)}\n${wrap(`  ${correction?.reason ?? message}.`)}\n`,
   );
   if (correction === undefined) return;
   const listing = (label: string, text: string): void =>

@@ -1,6 +1,7 @@
 /** Names the destination of a connection. Every node has the same addresses on `docker_gwbridge`, and sites may share a subnet. */
 
-import { CONTAINER_PREFIX, type MapDevice, type NetworkMap } from "./model.ts";
+import { placeText } from "../util/place-text.ts";
+import type { MapDevice, NetworkMap } from "./model.ts";
 
 /**
  * Returns the owner of an address: a service for a virtual IP, otherwise a machine or container. `path` has the devices
@@ -23,7 +24,5 @@ export function targetName(map: NetworkMap, address: string, path: readonly numb
   const nearest = nearestFirst.map((isNear) => owners.filter(isNear)).find(({ length }) => length > 0) ?? [];
   if (new Set(nearest.map(({ namespace }) => namespace)).size !== 1) return "";
   const { name, machine } = namespaces[nearest[0].namespace];
-  return name === "host"
-    ? machines[machine].name
-    : `${name.replace(CONTAINER_PREFIX, "")} on ${machines[machine].name}`;
+  return placeText({ machine: machines[machine].name, netns: name });
 }

@@ -162,9 +162,9 @@ test.each(
       ],
       ["iptables -t raw -A PREROUTING -s 172.16.0.0/12 -j DROP", /drops replies from 8001/],
       ["iptables -t raw -A PREROUTING -j NOTRACK", /tracking off for 8001/],
-      [`${INGRESS} ip link set eth1 down`, /eth1 of ingress_sbox on n2 is down/],
-      [inOverlays("ip link set br0 down"), /br0 of ovl-ingress on n2 is down/],
-      [inOverlays("ip link set vxlan0 nomaster"), /vxlan0 in ovl-ingress on n2 is no port of br0/],
+      [`${INGRESS} ip link set eth1 down`, /eth1 of n2\/ingress_sbox is down/],
+      [inOverlays("ip link set br0 down"), /br0 of n2\/ovl-ingress is down/],
+      [inOverlays("ip link set vxlan0 nomaster"), /vxlan0 in n2\/ovl-ingress is no port of br0/],
       [
         "for port in $(ip -br link show master docker_gwbridge | cut -d @ -f 1); do ip link set $port nomaster; done",
         /ingress_sbox.* is no port of docker_gwbridge/,

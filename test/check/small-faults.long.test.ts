@@ -18,7 +18,7 @@ test("a task that has left its overlay's bridge is no stale real server", () => 
   const overlay = "/var/run/docker/netns/1-$(docker network ls -q -f name=app | cut -c1-10)";
   const { lab } = startCluster({ commands: [`n2$ nsenter --net=${overlay} ip link set veth1 nomaster`] });
   const messages = new Set(checkLab(lab).findings.map(({ cause }) => cause.message));
-  expect([...messages]).toEqual([expect.stringMatching(/^veth1, .* on n2, is no port of br0/)]);
+  expect([...messages]).toEqual([expect.stringMatching(/^veth1, .* n2\/\S+, is no port of br0/)]);
 });
 
 const VPN = "ip link add vpn up type dummy; ip route add 0.0.0.0/1 dev vpn; ip route add 128.0.0.0/1 dev vpn";

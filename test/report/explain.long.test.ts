@@ -138,7 +138,7 @@ test.each([
     ],
     [
       "n1 has forgotten the idle connection",
-      "In lb-app on n1, the IPVS connection expired after 900 s idle (ipvsadm --set tcp). The connection was idle for 950 s.",
+      "In n1/lb-app, the IPVS connection expired after 900 s idle (ipvsadm --set tcp). The connection was idle for 950 s.",
     ],
   ],
   [
@@ -170,7 +170,7 @@ test.each([
     ],
     [
       "A route is missing or wrong on n1",
-      "10.0.2.77 is in the network two, and frontend on n1 is not attached to it.",
+      "10.0.2.77 is in the network two, and n1/ctr-frontend is not attached to it.",
     ],
   ],
 ])("explains %s", (_, commands, expected) => {

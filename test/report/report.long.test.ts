@@ -123,7 +123,7 @@ test("an address that every node has is named after the node that the request re
     .filter(({ target }) => target.startsWith("172.18.0.2"))
     .filter(({ protocol }) => protocol === "icmp")
     .map(({ targetName }) => targetName);
-  expect(names).toEqual(["ingress_sbox on n1", "ingress_sbox on n2", ""]);
+  expect(names).toEqual(["n1/ingress_sbox", "n2/ingress_sbox", ""]);
 });
 
 test("the DNS queries of a restarting dockerd are background traffic", () => {

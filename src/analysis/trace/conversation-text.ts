@@ -9,11 +9,11 @@ import { changedBy } from "../../engine/trace/hop-text.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
 import { type Endpoints, endText, PROTO_ARP } from "../../engine/trace/inner-packet.ts";
 import { summaryOf } from "../../engine/trace/journey-of.ts";
-import { placeText } from "../../engine/trace/journey-text.ts";
 import type { PacketPath, Stop } from "../../engine/trace/packet-paths.ts";
 import { COLUMNS, clip, endLines, pathLines, titleLine } from "../../engine/trace/path-text.ts";
 import { TUNNEL_TYPES } from "../../engine/trace/tunnels.ts";
 import { ICMP_REDIRECT } from "../../engine/wire/icmp.ts";
+import { placeText } from "../../util/place-text.ts";
 import { packetText, payloadBytes } from "./packet-text.ts";
 
 export interface TextStyles {

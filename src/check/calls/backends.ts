@@ -3,13 +3,13 @@
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { tryWith } from "../../inspect/causes/rule-trial.ts";
-import { placeText } from "../../inspect/failure/failure.ts";
 import { hasDecision } from "../../inspect/failure/nat-rules.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { isOpen } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
+import { placeText } from "../../util/place-text.ts";
 
 /** A random choice misses a given backend in this many requests for each backend with a probability below 1%. */
 const REPEATS_PER_BACKEND = 5;

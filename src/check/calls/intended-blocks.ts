@@ -2,7 +2,7 @@
 
 import { NF_INET_FORWARD } from "../../engine/core/hooks.ts";
 import { formatIp, ipFamily } from "../../engine/wire/ip-address.ts";
-import { type Fault, fault, isKnown, placeText } from "../../inspect/failure/failure.ts";
+import { type Fault, fault, isKnown } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { newNatRule } from "../../inspect/fix/new-nat-rule.ts";
 import { remedy } from "../../inspect/fix/remedy.ts";
@@ -13,6 +13,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { addressesIn, contains, isRouter, ownerOf, subnetText } from "../../lab/network/underlay.ts";
 import { conditionsOn, hasUnread, lists, tests } from "../../lab/rules/conditions.ts";
 import { dropsByChance, type RuleView } from "../../lab/rules/view.ts";
+import { placeText } from "../../util/place-text.ts";
 import type { Exit } from "../exchange/internet.ts";
 import { type Loss, lossText } from "../exchange/loss.ts";
 import { listensOn } from "../invariants/servers.ts";

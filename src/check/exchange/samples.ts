@@ -1,8 +1,8 @@
 /** Repeats exchanges for `--captures`. Each gets its own capture, because a testbed turns its clock back. */
 
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
-import { placeText } from "../../inspect/failure/failure.ts";
 import { type Caption, RANK, sampled, takesSamples } from "../../lab/samples.ts";
+import { placeText } from "../../util/place-text.ts";
 import { type Exchange, type FailedConnection, runExchanges } from "./exchange.ts";
 import { isInternet } from "./internet.ts";
 import type { Testbed } from "./testbed.ts";

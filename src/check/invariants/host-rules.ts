@@ -3,13 +3,13 @@
 import { formatIp, type IpAddr, type IpFamily, ipFamily } from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { bridgesOf, type References, RuleComparison } from "../../inspect/causes/lost-rules.ts";
-import { placeText } from "../../inspect/failure/failure.ts";
 import { REMOTE } from "../../inspect/probe/probe.ts";
 import { chainText, keysIn } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { addressesIn, contains, isPrivate, underlayOf } from "../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import type { Doubt } from "../../util/doubt.ts";
+import { placeText } from "../../util/place-text.ts";
 import type { CheckResult, Finding } from "../duties/finding.ts";
 import { REMOTE6 } from "./tunnel-leaks.ts";
 

@@ -5,7 +5,6 @@ import { formatIp4 } from "../../engine/wire/address.ts";
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import { DNS_PORT } from "../../inspect/causes/dns.ts";
-import { placeText } from "../../inspect/failure/failure.ts";
 import type { LinkFault } from "../../inspect/failure/mismatch.ts";
 import {
   type ClusterState,
@@ -24,6 +23,7 @@ import { SPARE_PORT } from "../../lab/network/wire-packet.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { skipped } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
+import { placeText } from "../../util/place-text.ts";
 import { type Call, type Exemption, type PublishedPort, partnersOf, withServer } from "../calls/calls.ts";
 import { singledOutIn, withOwnRules } from "../calls/singled-out.ts";
 import { isLarge } from "../duties/focus.ts";

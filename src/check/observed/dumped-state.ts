@@ -2,7 +2,7 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Hop, Journey } from "../../engine/trace/journey.ts";
-import { fault, placeText } from "../../inspect/failure/failure.ts";
+import { fault } from "../../inspect/failure/failure.ts";
 import { hasDecision } from "../../inspect/failure/nat-rules.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { type Remedy, remedy, sysctl } from "../../inspect/fix/remedy.ts";
@@ -13,6 +13,7 @@ import { dropCountersOf, kernelMessagesOf } from "../../lab/import/state/past-dr
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
+import { placeText } from "../../util/place-text.ts";
 import type { Finding } from "../duties/finding.ts";
 import { probeDoubts } from "./observations.ts";
 

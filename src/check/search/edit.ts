@@ -3,13 +3,14 @@
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import type { Cidr } from "../../engine/wire/address.ts";
-import { type Fault, fault, placeText } from "../../inspect/failure/failure.ts";
+import { type Fault, fault } from "../../inspect/failure/failure.ts";
 import type { FaultObject } from "../../inspect/failure/object.ts";
 import type { Step } from "../../inspect/fix/remedy.ts";
 import type { WrittenRules } from "../../inspect/state/missing-rules.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
+import { placeText } from "../../util/place-text.ts";
 
 /**
  * How likely an object is to be a mistake, the likeliest first.

@@ -5,6 +5,7 @@
 
 import { UsageError } from "../../util/errors.ts";
 import { mix32 } from "../../util/hash.ts";
+import { placeText } from "../../util/place-text.ts";
 import { DROP } from "../core/drop-reason.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { Skb } from "../core/skb.ts";
@@ -101,8 +102,7 @@ function roundOf(last: Pass): BridgePort[] {
   return path.filter(({ bytes }) => bytes < inner + MIN_TUNNEL_BYTES).map(({ port }) => port);
 }
 
-const placeOf = ({ ns }: NetDevice): string =>
-  ns.id === 0 ? ns.kernel.name : `${ns.kernel.name}/${ns.name}`;
+const placeOf = ({ ns }: NetDevice): string => placeText({ machine: ns.kernel.name, netns: ns.name });
 
 function loopText(ports: readonly BridgePort[]): string {
   const entries = ports.map(({ dev, br }) => `${br.dev.name} on ${placeOf(dev)} through ${dev.name}`);

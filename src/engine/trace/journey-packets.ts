@@ -1,5 +1,7 @@
 /** Reads the bytes behind a journey: its packet at one place, and all its frames. */
+
 import { aString, badArgument } from "../../util/arguments.ts";
+import { placeText } from "../../util/place-text.ts";
 import { decode, viewOf } from "../packet/decode.ts";
 import { walkHeaders } from "../packet/headers.ts";
 import type { Ip6Packet, IpPacket } from "../packet/packet.ts";
@@ -11,7 +13,7 @@ import { conversationKey, innermostIp } from "./inner-packet.ts";
 import type { Hop, Journey } from "./journey.ts";
 import { placeIn } from "./journey-places.ts";
 import { type JourneySource, sourceOf } from "./journey-source.ts";
-import { aJourney, placeText } from "./journey-text.ts";
+import { aJourney } from "./journey-text.ts";
 import { indexedFrames } from "./merge.ts";
 import { frameEndpoints, headerBytes } from "./packet-paths.ts";
 

@@ -1,15 +1,12 @@
 /** Formats journeys for people. */
 
 import { type Check, check } from "../../util/arguments.ts";
+import { placeText } from "../../util/place-text.ts";
 import { wrap } from "../../util/wrap.ts";
 import { wrapped } from "./hop-text.ts";
 import type { Fate, Headers, Hop, Journey, PacketSummary } from "./journey.ts";
 import { sourceOf } from "./journey-source.ts";
 import { endLines, hopColumns, pathLines, titleLine } from "./path-text.ts";
-
-/** Returns `MACHINE`, or `MACHINE/NETNS` outside the initial namespace. */
-export const placeText = ({ machine, netns }: Pick<Fate, "machine" | "netns">): string =>
-  netns === "host" ? machine : `${machine}/${netns}`;
 
 function isJourney(value: unknown): value is Journey {
   const { packet, hops, fate, replies } = (value ?? {}) as Partial<Journey>;

@@ -3,7 +3,8 @@
 import type { Hop } from "../../engine/trace/journey.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { attachmentsIn, contains, isTunnelDevice, namespaceOf, routeTo } from "../../lab/network/underlay.ts";
-import { type Failure, type Fault, fault, placeText } from "../failure/failure.ts";
+import { placeText } from "../../util/place-text.ts";
+import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { hasDecision } from "../failure/nat-rules.ts";
 import { objectAt } from "../failure/object.ts";
 import { ipAddr, ipLink, ipRoute, remedy, run, sysctl } from "../fix/remedy.ts";

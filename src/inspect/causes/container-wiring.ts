@@ -15,7 +15,8 @@ import {
   matchingRoute,
   subnetText,
 } from "../../lab/network/underlay.ts";
-import { type Fault, fault, placeText } from "../failure/failure.ts";
+import { placeText } from "../../util/place-text.ts";
+import { type Fault, fault } from "../failure/failure.ts";
 import { objectAt, routeObject } from "../failure/object.ts";
 import { disruptive, ipAddr, ipLink, ipRoute, restoration } from "../fix/remedy.ts";
 import { downLinkFault } from "./link.ts";

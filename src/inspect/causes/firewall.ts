@@ -48,7 +48,8 @@ import {
   ruleAt,
   rulesOf,
 } from "../../lab/rules/view.ts";
-import { type Failure, type Fault, fault, placeText } from "../failure/failure.ts";
+import { placeText } from "../../util/place-text.ts";
+import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { dnatTargets, hasDecision } from "../failure/nat-rules.ts";
 import { dropObject } from "../failure/object.ts";
 import { isFirewallds } from "../fix/firewalld.ts";

@@ -15,7 +15,8 @@ import {
   segmentOf,
   underlayOf,
 } from "../../lab/network/underlay.ts";
-import { type Failure, type Fault, fault, placeText } from "../failure/failure.ts";
+import { placeText } from "../../util/place-text.ts";
+import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt, parameterObject } from "../failure/object.ts";
 import {
   CONVERGE_S,

@@ -37,7 +37,8 @@ import {
   rulesOf,
   specText,
 } from "../../lab/rules/view.ts";
-import { type Failure, type Fault, fault, placeText } from "../failure/failure.ts";
+import { placeText } from "../../util/place-text.ts";
+import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { dnatTargets, hasDecision } from "../failure/nat-rules.ts";
 import { objectAt, ruleObject } from "../failure/object.ts";
 import { hasUnexpectedSource } from "../failure/outcome.ts";

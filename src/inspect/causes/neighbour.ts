@@ -22,7 +22,8 @@ import {
 } from "../../lab/network/underlay.ts";
 import { ruleAt } from "../../lab/rules/view.ts";
 import { SysError } from "../../util/errors.ts";
-import { type Failure, type Fault, fault, placeText } from "../failure/failure.ts";
+import { placeText } from "../../util/place-text.ts";
+import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt, parameterObject } from "../failure/object.ts";
 import { effectiveValue } from "../fix/interface-guards.ts";
 import {

@@ -4,7 +4,8 @@ import { type IpFamily, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts"
 import { type Listener, listenersOf, listenerText, realListenersOf } from "../../lab/listeners.ts";
 import { portText, protocolOf } from "../../lab/network/wire-packet.ts";
 import { rulesAt, specText } from "../../lab/rules/view.ts";
-import { type Failure, type Fault, fault, placeText } from "../failure/failure.ts";
+import { placeText } from "../../util/place-text.ts";
+import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 
 const accepts = ({ protocol, addr }: Listener, { wire }: Failure): boolean =>

@@ -3,7 +3,8 @@
 import { connList, serviceList } from "../../engine/ctl/ipvs.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
-import { type Failure, type Fault, fault, placeText } from "../failure/failure.ts";
+import { placeText } from "../../util/place-text.ts";
+import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { parameterObject } from "../failure/object.ts";
 import { remedy, sysctl } from "../fix/remedy.ts";
 

@@ -32,7 +32,8 @@ import {
   subnetText,
 } from "../../lab/network/underlay.ts";
 import { firstResult } from "../../util/first-result.ts";
-import { type DiagnosisContext, type Failure, type Fault, fault, placeText } from "../failure/failure.ts";
+import { placeText } from "../../util/place-text.ts";
+import { type DiagnosisContext, type Failure, type Fault, fault } from "../failure/failure.ts";
 import { leaksPrivate } from "../failure/internet.ts";
 import { objectAt, parameterObject } from "../failure/object.ts";
 import { effectiveValue, setOnlyOn } from "../fix/interface-guards.ts";

@@ -27,7 +27,8 @@ import {
 } from "../../lab/network/underlay.ts";
 import { lists, tests } from "../../lab/rules/conditions.ts";
 import { isSourceNat, type RuleView, ruleAt, rulesAt, rulesOf, specText } from "../../lab/rules/view.ts";
-import { type Failure, type Fault, fault, placeText } from "../failure/failure.ts";
+import { placeText } from "../../util/place-text.ts";
+import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { deleteEntryCommand, usesOldEntry } from "../failure/nat-rules.ts";
 import { objectAt, ruleObject } from "../failure/object.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";

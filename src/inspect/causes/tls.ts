@@ -4,7 +4,8 @@ import { CertificateError } from "../../host/tls/client.ts";
 import { ALERTS } from "../../host/tls/connection.ts";
 import type { HandshakeFailure } from "../../host/tls/failures.ts";
 import { CHAIN_PROBLEMS } from "../../host/tls/trust.ts";
-import { type Failure, type Fault, fault, placeText } from "../failure/failure.ts";
+import { placeText } from "../../util/place-text.ts";
+import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 import { refusalOf, refusalText } from "./proxy-refusal.ts";
 

@@ -14,6 +14,7 @@ import { namespaceOf, routeTo } from "../../lab/network/underlay.ts";
 import { VXLAN_PORT, wirePacketOf, withPort } from "../../lab/network/wire-packet.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { firstResult } from "../../util/first-result.ts";
+import { placeText } from "../../util/place-text.ts";
 import { macvlanFault, missingVipFault } from "../causes/address-owner.ts";
 import { checksumFault } from "../causes/checksum.ts";
 import {
@@ -61,7 +62,6 @@ import {
   forRealHosts,
   ip4Only,
   type Nics,
-  placeText,
 } from "../failure/failure.ts";
 import { ownSideFirst } from "../failure/internet.ts";
 import { objectAt } from "../failure/object.ts";

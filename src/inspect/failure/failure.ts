@@ -4,7 +4,7 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { StateEvent } from "../../engine/core/state-history.ts";
 import type { Recorder } from "../../engine/pcap/recorder.ts";
-import type { Hop, Journey } from "../../engine/trace/journey.ts";
+import type { Journey } from "../../engine/trace/journey.ts";
 import { isIp6 } from "../../engine/wire/ip-address.ts";
 import { inventedValue, withRealKeys } from "../../lab/import/invented-values.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -190,9 +190,7 @@ export function joinedCause(faults: readonly Fault[]): Fault {
 export const isSameFault = (a: Fault, b: Fault): boolean =>
   isSameCause(a, b) && a.code === b.code && a.drop === b.drop;
 
-/** Names a namespace for people: `n1`, or `web.1 on n1`. */
-export const placeText = ({ machine, netns }: Pick<Hop, "machine" | "netns">): string =>
-  netns === "host" ? machine : `${netns.replace(/^(?:ctr|pod)-/, "")} on ${machine}`;
+export { placeText } from "../../util/place-text.ts";
 
 /** The segment of each NIC, which may be that of a machine that has since crashed. The newest come last. */
 export type Nics = ReadonlyMap<NetDevice, string>;

@@ -7,8 +7,9 @@ import type { Journey } from "../../engine/trace/journey.ts";
 import type { PacketDrop } from "../../engine/trace/packet-fate.ts";
 import { ruleStepOf } from "../../engine/trace/rule-step.ts";
 import { TUNNEL_TYPES } from "../../engine/trace/tunnels.ts";
+import { placeText } from "../../util/place-text.ts";
 import type { Symptom } from "../types.ts";
-import { type Failure, placeText } from "./failure.ts";
+import type { Failure } from "./failure.ts";
 import { type MarkedPacket, wasLost } from "./outcome.ts";
 
 /** A failed connection, with the packet that shows the failure and its journey. */

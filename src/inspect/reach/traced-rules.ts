@@ -5,7 +5,7 @@ import type { TraceRecord } from "../../engine/core/trace.ts";
 import type { NftChain } from "../../engine/netfilter/nft/nft-table.ts";
 import { type Chain, Rule } from "../../engine/netfilter/x-tables.ts";
 import { eventOf, kindOf, type TraceEvent } from "../../engine/trace/events.ts";
-import { placeText } from "../../engine/trace/journey-text.ts";
+import { placeText } from "../../util/place-text.ts";
 import type { ReachRule } from "./types.ts";
 import { policyName } from "./wording.ts";
 

@@ -11,6 +11,7 @@ import type { Headers, Hop, Journey } from "../../engine/trace/journey.ts";
 import { formatIp4, isPrivateIp4, parseIp4 } from "../../engine/wire/address.ts";
 import { ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
+import { placeText } from "../../util/place-text.ts";
 import type { Doubt } from "../verdict.ts";
 import { DumpedNetwork, type ImportedLab, isOnLink } from "./dumped-network.ts";
 import { gapsOf, gapText, ipv6Gaps, reasonOfGap } from "./gaps.ts";
@@ -51,7 +52,6 @@ const FIRST_EPHEMERAL_PORT = 32768;
 const DNS_PORT = 53;
 
 const guessed = (what: string, remedy: string): Doubt => ({ kind: "guessed", what, remedy });
-const placeText = ({ machine, netns }: Place): string => (netns === "host" ? machine : `${machine}/${netns}`);
 const endText = (address: string, port?: number): string =>
   port ? `${address.includes(":") ? `[${address}]` : address}:${port}` : address;
 /** Names from a dump appear in commands that the user pastes. */
@@ -179,7 +179,7 @@ export class DumpEvidence {
 
   private whereIs(place: Place): string {
     if (this.dumped.isInvented(place.machine)) return "on the real client";
-    return `${place.netns === "host" ? "" : `in ${place.netns} `}on ${place.machine}`;
+    return `${place.netns === "host" ? "on" : "in"} ${placeText(place)}`;
   }
 
   private commandAt(place: Place, command: string): string {

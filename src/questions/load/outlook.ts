@@ -1,16 +1,23 @@
 /** Finds the tables, port ranges and firewall limits that would run out if the last seconds of a load went on. */
 
+import type { NetNs } from "../../engine/core/net-ns.ts";
 import { SEC } from "../../engine/sim/sim.ts";
-import { placeText } from "../../inspect/failure/failure.ts";
 import { type RuleAllowance, readAllowances, usedUpAfterNs } from "../../inspect/state/allowances.ts";
 import { forecast } from "../../inspect/state/forecast.ts";
 import { ipvsPools, type Pool, readPools, realNamespaces } from "../../inspect/state/pools.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { positionText } from "../../lab/rules/view.ts";
 import { groupBy } from "../../util/group-by.ts";
+import { placeText } from "../../util/place-text.ts";
+import { jsonNameOf } from "./json-name.ts";
 import { type LoadPlan, startNsOf } from "./plan.ts";
 import { msOf, RECOVERY_NS } from "./tally.ts";
 import type { Exhaustion } from "./types.ts";
+
+function placeKeys({ kernel, name }: NetNs): Pick<Exhaustion, "at" | "place"> {
+  const at = placeText({ machine: kernel.name, netns: name });
+  return { at, place: jsonNameOf(at) };
+}
 
 /** The period covers a recovery, and enough requests for a round robin to reach every backend. */
 const PERIOD_REQUESTS = 20;
@@ -53,7 +60,7 @@ export class Outlook {
       const { rule, unit, size } = last;
       return {
         kind: `rule-${unit}`,
-        place: placeText({ machine: rule.ns.kernel.name, netns: rule.ns.name }),
+        ...placeKeys(rule.ns),
         setting: `rule ${positionText(rule)}`,
         limit: Math.round(size),
         atMs: Math.round(msOf(startNsOf(requests - 1, rate) + afterNs)),
@@ -70,7 +77,7 @@ export class Outlook {
     const all = forecast(this.first, pools, { endNs: lab.sim.now, lengthNs, requests }).map(
       ({ pool: { kind, ns, setting, limit, gatewayKey }, afterNs }): Exhaustion => ({
         kind,
-        place: placeText({ machine: ns.kernel.name, netns: ns.name }),
+        ...placeKeys(ns),
         setting,
         limit,
         atMs: Math.round(msOf(plan.durationNs + afterNs)),

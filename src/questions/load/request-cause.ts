@@ -7,10 +7,11 @@ import { Diagnoser, isControlTraffic, type Observed } from "../../inspect/diagno
 import { isLookup } from "../../inspect/diagnosis/no-connection.ts";
 import { receiverOf, withUpstreams } from "../../inspect/diagnosis/ownership.ts";
 import { type Caller, requestFaults } from "../../inspect/diagnosis/request.ts";
-import { type Fault, fault, type Nics, placeText } from "../../inspect/failure/failure.ts";
+import { type Fault, fault, type Nics } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
+import { placeText } from "../../util/place-text.ts";
 import type { Request } from "./client.ts";
 import type { LoadPlan } from "./plan.ts";
 

@@ -1,8 +1,10 @@
 /** Turns finished requests into outages, percentiles and a timeline. It keeps one number for each request. */
+
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import type { Cause } from "../../inspect/types.ts";
 import { RECOVERY_MS } from "./chance.ts";
 import type { Request } from "./client.ts";
+import { jsonNameOf } from "./json-name.ts";
 import { type LoadPlan, startNsOf } from "./plan.ts";
 import type { LoadResult, Outage, RequestFailure, RequestTimes } from "./types.ts";
 
@@ -96,12 +98,13 @@ export class Tally {
     const { perInterval } = this;
     const tookNs = this.tookNs.subarray(0, count);
     const endNs = count < this.plan.requests ? this.timeOf(count) : this.plan.durationNs;
-    const served = [...this.served].sort(([a], [b]) => (a < b ? -1 : 1));
+    const served = [...this.served].sort(([a], [b]) => (jsonNameOf(a) < jsonNameOf(b) ? -1 : 1));
     return {
       ...summaryOf(tookNs),
       outages: this.streaks.map((streak) => this.outageOf(streak, endNs)),
-      backends: served.map(([name, counts]) => ({
-        name,
+      backends: served.map(([at, counts]) => ({
+        name: jsonNameOf(at),
+        at,
         requests: counts.reduce((sum, count) => sum + count),
       })),
       timeline: Array.from({ length: Math.ceil(tookNs.length / perInterval) }, (_, i) => ({

@@ -22,6 +22,7 @@ import {
   timeOf,
 } from "../../questions/load/wording.ts";
 import { aligned } from "../../util/aligned.ts";
+import { placeText } from "../../util/place-text.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import type { Output } from "../output.ts";
@@ -37,7 +38,7 @@ export function headingOf(
   { rate, durationNs, timeoutNs, machine, netns, keepAlive, host }: LoadPlan,
 ): string {
   const target = host === undefined ? url : `${url} (${host})`;
-  const from = netns === "host" ? machine : `${machine}/${netns}`;
+  const from = placeText({ machine, netns });
   return `GET ${target} from ${from}, ${rate}/s for ${goDuration(durationNs)}, timeout ${goDuration(timeoutNs)}${keepAlive ? ", keep-alive" : ""}`;
 }
 
@@ -72,7 +73,7 @@ function runParagraphs(run: LoadRun, output: Output): string[][] {
   const latency = (["p50", "p95", "p99"] as const).map((key) => `${key} ${latencyText(run, key)}`);
   const shares = backends
     .slice(0, MAX_LISTED)
-    .map(({ name, requests }) => [name, `${requests}`, percentText(requests, sent - failed)]);
+    .map(({ at, requests }) => [at, `${requests}`, percentText(requests, sent - failed)]);
   return [
     [
       `${failed} of ${plural(sent, "request")} failed${failed === 0 ? "" : ` (${percentText(failed, sent)}), in ${plural(outages.length, "outage")}`}.`,

@@ -97,7 +97,9 @@ export interface Exhaustion {
   /** Present if these ports of a NAT gateway have already run out during the load. */
   readonly isRepeated?: true;
   readonly kind: "conntrack" | "local-ports" | "nat-ports" | "ipvs" | "rule-packets" | "rule-bytes";
-  /** A machine, or a namespace such as `web.1 on n1`. */
+  /** `MACHINE` or `MACHINE/NETNS`. */
+  readonly at: string;
+  /** The same place, with a namespace written as `web.1 on n1`. */
   readonly place: string;
   /** The sysctl, gateway key or rule that sets the limit. */
   readonly setting: string;
@@ -134,7 +136,7 @@ export interface LoadResult extends Judgement {
   readonly conditions: Conditions;
   /** The commands, and the first 1,000 reactions. */
   readonly events: readonly LoadEvent[];
-  /** The servers that answered the successful requests, behind any proxies. */
-  readonly backends: readonly { readonly name: string; readonly requests: number }[];
+  /** The servers that answered the successful requests, behind any proxies. `at` is `MACHINE:PORT` or `MACHINE/NETNS`. */
+  readonly backends: readonly { readonly name: string; readonly at: string; readonly requests: number }[];
   readonly timeline: readonly LoadInterval[];
 }

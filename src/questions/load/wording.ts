@@ -37,8 +37,8 @@ const POOL_NOUNS: Readonly<Record<Exhaustion["kind"], string>> = {
   "rule-bytes": "bytes allowed by the firewall",
 };
 
-export const poolText = ({ kind, limit, place }: Exhaustion): string =>
-  `the ${limit} ${POOL_NOUNS[kind]} of ${place}`;
+export const poolText = ({ kind, limit, at }: Exhaustion): string =>
+  `the ${limit} ${POOL_NOUNS[kind]} of ${at}`;
 
 const exhaustionText = (one: Exhaustion): string =>
   `At this rate, ${poolText(one)} run out${one.isRepeated ? " again" : ""} after about ${Math.round(one.atMs / 1000)} s (limit: ${one.setting}).`;

@@ -1,4 +1,5 @@
 /** A route is a backend, and the namespaces that keep state on the way to it. Every experiment covers all routes. */
+
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { Sock } from "../../engine/socket/sock.ts";
@@ -6,7 +7,6 @@ import { UdpSock } from "../../engine/socket/udp-sock.ts";
 import { eventsOf } from "../../engine/trace/events.ts";
 import { hopsOf, type PathHop } from "../../engine/trace/hops.ts";
 import type { Endpoints } from "../../engine/trace/inner-packet.ts";
-import { placeText } from "../../engine/trace/journey-text.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
@@ -15,6 +15,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { SysError } from "../../util/errors.ts";
 import { indexBy } from "../../util/group-by.ts";
+import { placeText } from "../../util/place-text.ts";
 import { type Entry, endpoint, entriesOf, Footprint } from "./entries.ts";
 import type { Probe, Side } from "./probe.ts";
 import { type Prober, Unfinished } from "./prober.ts";

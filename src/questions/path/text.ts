@@ -1,9 +1,9 @@
 /** Words the limits of a path. */
 
-import { placeText } from "../../engine/trace/journey-text.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import { formatDoubts } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
+import { placeText } from "../../util/place-text.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
 import { dependenciesText } from "../check-text.ts";

@@ -137,7 +137,7 @@ export function withPlan(
 function untriedAdvice(lab: Lab, survey: Survey, findings: readonly Finding[]): string {
   const remedies = findings.flatMap(({ cause }) => cause.remedies);
   if (remedies.some((remedy) => needsDaemon(lab, remedy)))
-    return "A fix that needs a daemon cannot be tried, because dumps have none.";
+    return "A fix that needs a daemon cannot be verified, because dumps have none.";
   if (hasDumpedNodes(lab, survey)) return "No command on the dumped machines is known to remove every fault.";
   return survey.deployment === null
     ? "No manager is running."
@@ -175,7 +175,7 @@ export function withoutPlan(
   const { completed: moves, breaks, opens, disruptions = [] } = partial;
   const notes = [...disruptions.map((clause) => `A fix ${clause}.`), ...partial.notes];
   const remedies = moves.map(({ remedy }) => remedy);
-  const plan = withoutCommands(status, `The tried fixes remove only some of the faults. ${text}`);
+  const plan = withoutCommands(status, `The verified fixes remove only some of the faults. ${text}`);
   return {
     plan: { ...plan, breaks, opens, notes: [...caveatsOf(moves), ...persistenceOf(remedies), ...notes] },
     reasons,
@@ -228,7 +228,7 @@ export function assess(examined: Examined, survey: Survey, progress: (text: stri
     const plan =
       verdict === "true"
         ? withoutCommands("not-needed", null)
-        : withoutCommands("not-found", "The check is undecided, so no plan was tried.");
+        : withoutCommands("not-found", "The check is undecided, so no plan can be verified.");
     const warnings = [...check.warnings, ...(survey.lacksDoor ? [NO_DOOR] : []), ...exposure];
     const reasons = suspectedReasons(findings.map((one) => withoutRejected(examined.lab, one)));
     return { ...check, mesh, plan, reasons, warnings };

@@ -1,4 +1,5 @@
 /** The phrases that the text, the frame comments and the report share. */
+
 import { protoHasPorts } from "../../engine/netfilter/conntrack/tuple.ts";
 import type { Translation } from "../../engine/trace/events.ts";
 import { endText } from "../../engine/trace/inner-packet.ts";
@@ -7,6 +8,7 @@ import { translationName, tunnelName } from "../../engine/trace/step-name.ts";
 import { tunnelText } from "../../engine/trace/tunnels.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { durationText } from "../../util/duration-text.ts";
+import { placeText } from "../../util/place-text.ts";
 import { plural } from "../../util/plural.ts";
 import type { Form, Place } from "./frames.ts";
 import { isSameTunnel } from "./outer.ts";
@@ -102,7 +104,7 @@ function translationText({ reply, field, from, to, before, after }: TunnelTransl
 }
 
 function predictionText({ kind, machine, netns, message }: Fate): string {
-  const where = netns === "host" ? machine : `${netns} on ${machine}`;
+  const where = placeText({ machine, netns });
   if (kind === "arrived")
     return `The dump does not explain the loss: in the emulator, the packet arrives at ${where}.`;
   return `The dump predicts that the packet ends at ${where}: ${message}.`;

@@ -65,7 +65,7 @@ class Columns {
       for (const { device } of view.data.packets[number].steps) places.add(view.placeText(device));
     this.places = [...places];
     this.view = view;
-    const lengths = this.places.flatMap((place) => place.split(" on ")).map(({ length }) => length);
+    const lengths = this.places.flatMap((place) => place.split("/")).map(({ length }) => length);
     const narrowest = Math.max(MIN_COLUMN, Math.max(...lengths) * HEAD_CHAR_WIDTH + 8);
     const room = available - TIME_WIDTH;
     // If the diagram must scroll, whole columns fill the visible width, so that no heading is cut.
@@ -221,14 +221,14 @@ function ColumnHeadings({ columns, width, left }: { columns: Columns; width: num
       aria-label="Namespaces"
     >
       {columns.places.map((place, i) => {
-        const [name, machine] = place.split(" on ");
+        const [machine, netns = "host"] = place.split("/");
         return (
           <g key={place} class="lifeline">
             <text x={columns.middle(i)} y={14} text-anchor="middle">
-              {machine ?? name}
+              {machine}
             </text>
             <text x={columns.middle(i)} y={28} text-anchor="middle" class="netns">
-              {machine === undefined ? "host" : name}
+              {netns}
             </text>
           </g>
         );

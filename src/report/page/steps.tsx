@@ -2,12 +2,14 @@
  * Lists a packet's journey hop by hop: each frame with the decisions after it, and the headers and bytes of
  * the selected one.
  */
+
 import { useEffect, useRef } from "preact/hooks";
 import type { Decision } from "../../engine/trace/journey.ts";
+import { placeText } from "../../util/place-text.ts";
 import { dropOf, dropRule, shortMessage } from "../drop.ts";
 import type { Packet, Step } from "../model.ts";
 import { changesBetween, layersOf } from "./headers.ts";
-import { type CaptureView, countText, decisionsAt, durationText, locationText } from "./view.ts";
+import { type CaptureView, countText, decisionsAt, durationText } from "./view.ts";
 
 interface StepsProps {
   readonly view: CaptureView;
@@ -38,7 +40,7 @@ export function Steps({ view, packet, step, onStep }: StepsProps) {
           <li key={i} class={stateOf(packet, i, step)}>
             {startsHop && (
               <h4>
-                <span class="hop-number">{each.hop + 1}</span> {locationText(packet.journey.hops[each.hop])}
+                <span class="hop-number">{each.hop + 1}</span> {placeText(packet.journey.hops[each.hop])}
               </h4>
             )}
             <button
@@ -109,7 +111,7 @@ export function FateLine({ packet: { journey, isLastSeen } }: { packet: Packet }
   const verb = fate.kind === "pending" ? "Pending" : fate.byReceiver ? "Rejected" : "Dropped";
   return (
     <p class="fate">
-      <strong>{verb}</strong> at {locationText(fate)}: {shortMessage(fate)}
+      <strong>{verb}</strong> at {placeText(fate)}: {shortMessage(fate)}
     </p>
   );
 }

@@ -1,5 +1,7 @@
 /** Accessors and formatters for the data of a capture: locations, frame bytes, steps and times. */
+
 import type { Decision, Hop } from "../../engine/trace/journey.ts";
+import { placeText } from "../../util/place-text.ts";
 import type { Connection, MapDevice, MapNamespace, Packet, ReportCapture } from "../model.ts";
 import { CONTAINER_PREFIX, FRAME_UNCAPTURED } from "../model.ts";
 
@@ -71,7 +73,7 @@ export class CaptureView {
     };
   }
 
-  /** Formats the namespace of a device; see {@link locationText}. */
+  /** Formats the namespace of a device. */
   placeText(device: number): string {
     const namespace = this.data.map.devices[device]?.namespace;
     return namespace === undefined ? "an unknown location" : this.namespaceText(namespace);
@@ -79,7 +81,7 @@ export class CaptureView {
 
   namespaceText(namespace: number): string {
     const { name, machine } = this.data.map.namespaces[namespace];
-    return locationText({ machine: this.data.map.machines[machine].name, netns: name });
+    return placeText({ machine: this.data.map.machines[machine].name, netns: name });
   }
 
   /** Returns the device that has the address, or -1. */
@@ -108,11 +110,6 @@ export class CaptureView {
     );
     return timeline.sort((a, b) => a.timeNs - b.timeNs || a.packet - b.packet || a.step - b.step);
   }
-}
-
-/** Formats a namespace as `web.1 on swarm-worker1`, or as the machine's name for its host namespace. */
-export function locationText({ machine, netns }: Pick<Hop, "machine" | "netns">): string {
-  return netns === "host" ? machine : `${netnsText(netns)} on ${machine}`;
 }
 
 /** Returns the name of a namespace without its prefix, or "" for the host namespace. */

@@ -265,7 +265,7 @@ test("the stale tables of a node recover once its control traffic passes", () =>
 
 test.each([
   ["true", []],
-  ["iptables -t nat -F POSTROUTING", [/^n2: .* on n2 does not reach 192.168.1.1/]],
+  ["iptables -t nat -F POSTROUTING", [/^n2: n2\/\S+ does not reach 192.168.1.1/]],
   ["iptables -t nat -F OUTPUT", [/^n2 lacks the rules that .* writes in nat OUTPUT, as/]],
 ])("as a single host, n2 after `%s`", (line, expected) => {
   const { findings, doubts } = changed(lab, `n2$ ${line}`, () =>

@@ -56,7 +56,7 @@ machines: { n1: { lan: 10.1.0.10, docker: true } }
     ["n1/ctr-web", call(5432, "10.1.0.77"), {}, /^undecided the packet for 10.1.0.77:5432 leaves n1/],
     ["n1/ctr-web", "ping -c 1 db", {}, /^undecided .*DNS lookup/],
     ["n1/ctr-web", call(80, "db"), {}, /^undecided .*DNS lookup/],
-    ["n1/ctr-web", "curl db", {}, /^undecided .*`getent hosts NAME` in ctr-web on n1/],
+    ["n1/ctr-web", "curl db", {}, /^undecided .*`getent hosts NAME` in n1\/ctr-web/],
     ["n1/ctr-web", "curl -m 5 172.17.0.99", {}, /^false no-neighbour on n1$/],
     ["n1", "curl 127.0.0.1:8080 | grep 'Hostname: web'", {}, /^true$/],
     ["n1", "curl 127.0.0.1:8081", {}, /^false no-listener on n1$/],

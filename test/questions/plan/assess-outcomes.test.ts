@@ -164,7 +164,7 @@ test.each<[Lab, Remedy, boolean, string, boolean]>([
     "No command on the dumped machines is known to remove every fault.",
     false,
   ],
-  [dumped, RESTART, false, "A fix that needs a daemon cannot be tried, because dumps have none.", true],
+  [dumped, RESTART, false, "A fix that needs a daemon cannot be verified, because dumps have none.", true],
 ])("without a plan, only a remedy that no trial can run is offered (%#)", (lab, remedy, hasManager, advice, isOffered) => {
   const survey = surveyOf(
     { findings: [curable({ steps: SETTING }, remedy)] },
@@ -218,7 +218,7 @@ test("a partial repair confirms its own cause, and leaves the others suspected",
     ...NO_COMMANDS,
     ...effects,
     status: "not-found",
-    advice: "The tried fixes remove only some of the faults. Ask.",
+    advice: "The verified fixes remove only some of the faults. Ask.",
     notes: ["Remainder.", PERSISTENCE, "A fix cuts a off.", "Measured."],
   });
   expect(reasons).toMatchObject([

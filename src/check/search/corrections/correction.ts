@@ -1,10 +1,11 @@
 /** What the finders of mistakes are given, and the edits that they return. */
 
-import { fault, placeText } from "../../../inspect/failure/failure.ts";
+import { fault } from "../../../inspect/failure/failure.ts";
 import type { FaultObject } from "../../../inspect/failure/object.ts";
 import type { Step } from "../../../inspect/fix/remedy.ts";
 import type { CauseCode, Correction } from "../../../inspect/types.ts";
 import type { Role } from "../../../lab/rules/clause.ts";
+import { placeText } from "../../../util/place-text.ts";
 import { editDistance } from "../../../util/suggestion.ts";
 import type { Edit } from "../edit.ts";
 import { bare, type Configuration } from "./configuration.ts";

@@ -13,7 +13,6 @@ import {
   parseIpPrefix,
 } from "../../../engine/wire/ip-address.ts";
 import { textOf } from "../../../inspect/causes/container-wiring.ts";
-import { placeText } from "../../../inspect/failure/failure.ts";
 import { isSameRule } from "../../../inspect/failure/object.ts";
 import { WIREGUARD_PORT } from "../../../kube/node/flannel-wireguard.ts";
 import { dumpedNetns } from "../../../lab/dumped-netns.ts";
@@ -37,6 +36,7 @@ import type { Role } from "../../../lab/rules/clause.ts";
 import { tests } from "../../../lab/rules/conditions.ts";
 import { tableFamilyOf } from "../../../lab/rules/view.ts";
 import { distinct } from "../../../util/group-by.ts";
+import { placeText } from "../../../util/place-text.ts";
 import { editDistance } from "../../../util/suggestion.ts";
 import type { Edit } from "../edit.ts";
 import { isDrop } from "../rules.ts";

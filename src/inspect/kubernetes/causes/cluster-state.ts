@@ -15,7 +15,7 @@ import type { Lab } from "../../../lab/lab.ts";
 import { type Attachment, attachmentsIn, contains, subnetText } from "../../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
 import { indexBy } from "../../../util/group-by.ts";
-import { placeText } from "../../failure/failure.ts";
+import { placeText } from "../../../util/place-text.ts";
 import { type Remedy, restoration, step } from "../../fix/remedy.ts";
 
 /** The length of a node's pod subnet, unless its bridge tells otherwise. */
@@ -128,7 +128,9 @@ export class ClusterState {
 
 /** Names a pod as traces do, or by its address if a dump has no name for it. */
 export const podText = ({ machine, dev: { ns }, addr }: Attachment): string =>
-  placeText({ machine, netns: ns.name.startsWith("pod-") ? ns.name : `the pod ${formatIp4(addr)}` });
+  ns.name.startsWith("pod-")
+    ? placeText({ machine, netns: ns.name })
+    : `the pod ${formatIp4(addr)} on ${machine}`;
 
 /** Formats a frontend, such as `10.96.0.20:80/tcp` or `node port 30080/tcp`. */
 export const frontendText = ({ address, port, protocol }: Frontend): string =>

@@ -14,9 +14,10 @@ import { keepsFailing } from "../../../swarm/dockerd/container/health.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { fitsConstraints } from "../../../swarm/manager/scheduler/constraint.ts";
+import { placeText } from "../../../util/place-text.ts";
 import { stoppedMachineFault } from "../../causes/link.ts";
 import { EXPIRE_CONNECTIONS } from "../../causes/real-server.ts";
-import { type DiagnosisContext, type Failure, type Fault, fault, placeText } from "../../failure/failure.ts";
+import { type DiagnosisContext, type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt, parameterObject } from "../../failure/object.ts";
 import type { FailedStart } from "../../failure/orchestrator.ts";
 import { CONVERGE_S, disruptive, type Remedy, remedy, run, sysctl, wait } from "../../fix/remedy.ts";
@@ -286,7 +287,7 @@ function unbalancedFault(failure: Failure): Fault | null {
 
 /** Describes a load balancer that keeps flows on a real server which it no longer has. */
 export function tiedFlowFault(ns: NetNs): Fault {
-  const message = `The load balancer (IPVS) in ${ns.name} on ${ns.kernel.name} keeps the client's address and port tied to a task that was removed`;
+  const message = `The load balancer (IPVS) in ${placeText({ machine: ns.kernel.name, netns: ns.name })} keeps the client's address and port tied to a task that was removed`;
   return fault("no-backend", parameterObject(ns, EXPIRE_CONNECTIONS), message, [
     remedy(sysctl(ns, EXPIRE_CONNECTIONS, 1)),
   ]);

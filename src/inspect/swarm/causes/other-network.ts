@@ -6,7 +6,8 @@ import type { Lab } from "../../../lab/lab.ts";
 import { ownerOf } from "../../../lab/network/underlay.ts";
 import { TASK_LABEL } from "../../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
-import { type Failure, type Fault, fault, placeText } from "../../failure/failure.ts";
+import { placeText } from "../../../util/place-text.ts";
+import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
 import { attachRemedy, containersOn } from "../state.ts";
 

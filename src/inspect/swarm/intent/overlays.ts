@@ -9,6 +9,7 @@ import { formatIp4 } from "../../../engine/wire/address.ts";
 import { formatIp, formatIpPrefix, ipInPrefix } from "../../../engine/wire/ip-address.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
 import { DOCKER_MAC_HI } from "../../../swarm/network/types.ts";
+import { placeText } from "../../../util/place-text.ts";
 import { fault } from "../../failure/failure.ts";
 import type { Mismatch } from "../../failure/mismatch.ts";
 import { objectAt } from "../../failure/object.ts";
@@ -76,7 +77,7 @@ export function overlaysOf(nodes: readonly ClusterNode[]): Overlay[] {
 }
 
 export const endpointText = ({ ip, ns, node }: Endpoint): string =>
-  `${formatIp(ip)} (${ns.name} on ${node.name})`;
+  `${formatIp(ip)} (${placeText({ machine: node.name, netns: ns.name })})`;
 
 export function checkDuplicates({ vni, endpoints }: Overlay): Mismatch[] {
   return endpoints.flatMap((one, i): Mismatch | Mismatch[] => {

@@ -4,13 +4,14 @@
  */
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
-import { type Fault, fault, placeText } from "../../../inspect/failure/failure.ts";
+import { type Fault, fault } from "../../../inspect/failure/failure.ts";
 import type { Trail } from "../../../inspect/failure/trail.ts";
 import { remedy, type Step } from "../../../inspect/fix/remedy.ts";
 import { ownAddresses, routesOf } from "../../../inspect/reach/watch/routes.ts";
 import type { LabFileCommand } from "../../../lab/file/parse.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { addressesIn, contains, interfacesWith, namespaceOf } from "../../../lab/network/underlay.ts";
+import { placeText } from "../../../util/place-text.ts";
 import type { Suspect } from "../suspects/visit.ts";
 import { hostEntries, parameterSetting, parametersOf, type Setting, settingsOf } from "./settings.ts";
 

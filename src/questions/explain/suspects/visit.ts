@@ -2,12 +2,13 @@
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
-import { type Fault, fault, placeText } from "../../../inspect/failure/failure.ts";
+import { type Fault, fault } from "../../../inspect/failure/failure.ts";
 import type { FaultObject } from "../../../inspect/failure/object.ts";
 import type { Trail } from "../../../inspect/failure/trail.ts";
 import type { Step } from "../../../inspect/fix/remedy.ts";
 import type { CauseCode } from "../../../inspect/types.ts";
 import type { Lab } from "../../../lab/lab.ts";
+import { placeText } from "../../../util/place-text.ts";
 
 /** A packet of a failed connection in one namespace. */
 export interface Visit {

@@ -58,8 +58,8 @@ function Figures({ run }: { run: LoadRun }): JSX.Element {
 }
 
 function Plots({ run, width }: { run: LoadRun; width: number }): JSX.Element {
-  const backends: Legend = run.backends.map(({ name, requests }, i) => [
-    `${name} (${percentText(requests, run.sent - run.failed)})`,
+  const backends: Legend = run.backends.map(({ at, requests }, i) => [
+    `${at} (${percentText(requests, run.sent - run.failed)})`,
     backendColour(i),
   ]);
   const plots = [

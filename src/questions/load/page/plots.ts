@@ -134,7 +134,7 @@ export const backendPlot = (run: LoadResult, width: number): Element =>
     [
       stack(
         pooled(run.timeline),
-        run.backends.map(({ name }, i) => [name, backendColour(i)]),
+        run.backends.map(({ at }, i) => [at, backendColour(i)]),
         ({ backends }) => backends,
         ({ sent }) => sent / 100,
       ),
