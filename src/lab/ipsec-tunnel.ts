@@ -117,10 +117,7 @@ export class IpsecEnd {
     this.ifId = ifId;
     this.dev = linkAdd(ns, { kind: "xfrm", name: tunnel.name, ifId, lower: null });
     this.sock = own.endpoint?.port === 0 ? null : this.openSocket();
-    this.keepalive = new Timer(ns.kernel.sim, () => {
-      this.sendKeepalives(false);
-      this.keepalive.armIn(tunnel.keepaliveSec * SEC);
-    });
+    this.keepalive = new Timer(ns.kernel.sim, () => this.sendKeepalives(false));
     for (const [index, peer] of directPeers(tunnel, own).entries()) {
       const session: Session = {
         peer,
@@ -151,10 +148,12 @@ export class IpsecEnd {
 
   /**
    * Refreshes the NAT mappings towards the endpoints, unless keepalives or the device are off. A silent peer may have lost the mapping,
-   * so it also gets a liveness message. With `isPeerInDoubt`, each one does.
+   * so it also gets a liveness message. With `isPeerInDoubt`, each one does. The next keepalives follow by themselves.
    */
   sendKeepalives(isPeerInDoubt: boolean): void {
-    if (this.tunnel.keepaliveSec === 0 || !this.dev.isUp) return;
+    if (this.tunnel.keepaliveSec === 0) return;
+    this.keepalive.armIn(this.tunnel.keepaliveSec * SEC);
+    if (!this.dev.isUp) return;
     for (const session of this.sessions.values()) {
       if (session.peer.endpoint === undefined) continue;
       if (inetAddrType(this.ns, session.local) !== RTN_LOCAL) this.moveToEndpoint(session);

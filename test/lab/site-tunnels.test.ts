@@ -109,6 +109,12 @@ describe.each(["ipsec", "wireguard"])("%s", (type) => {
     ).toEqual(["g1,g2", "g1,g3"]);
   });
 
+  test("keepalives hold a short mapping between the connections of an experiment", () => {
+    const commands = "```console\nh2$ whoami --port 80 &\n```";
+    const source = page({ type, others: "{ like: home, udp: 3s }", more: "keepalive: 2s" }) + commands;
+    expect(createLab({ source, run: false }).explain("h1", "curl 10.2.0.200").dependencies).not.toBeNull();
+  });
+
   test("the preset keeps a port closed", () => {
     expect(call(start({ type, first: "home" }), 2, 1)).toBeUndefined();
   });
