@@ -56,11 +56,9 @@ function appliesTo(name: string, { interfaces }: Hop): boolean {
 }
 
 function parameterEdit({ lab, ns, peers, fresh }: Site, name: string): Edit | [] {
-  const general = name.replace(/\.(conf|neigh)\.(?!all\.)[^.]+/, ".$1.default");
-  const valueIn = (other: NetNs): string | undefined => {
-    const key = [name, general].find((one) => other.sysctl.has(one));
-    return key && other.sysctl.get(key).replaceAll("\t", " ");
-  };
+  const general = (): string => name.replace(/\.(conf|neigh)\.(?!all\.)[^.]+/, ".$1.default");
+  const valueIn = ({ sysctl: table }: NetNs): string | undefined =>
+    (table.find(name) ?? table.find(general()))?.replaceAll("\t", " ");
   const value = valueIn(ns)!;
   const change = (code: CauseCode, rank: Rank, wanted: string): Edit =>
     edit(

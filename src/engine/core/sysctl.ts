@@ -43,16 +43,23 @@ export class SysctlTable {
   }
 
   has(name: string): boolean {
-    return this.providers.some((provider) => provider.get(name) !== undefined);
+    return this.find(name) !== undefined;
   }
 
-  /** Returns a value. Throws ENOENT for an unknown name. */
-  get(name: string): string {
+  /** Returns a value, or undefined for an unknown name. */
+  find(name: string): string | undefined {
     for (const provider of this.providers) {
       const value = provider.get(name);
       if (value !== undefined) return value;
     }
-    throw new SysError("ENOENT", name);
+    return undefined;
+  }
+
+  /** Returns a value. Throws ENOENT for an unknown name. */
+  get(name: string): string {
+    const value = this.find(name);
+    if (value === undefined) throw new SysError("ENOENT", name);
+    return value;
   }
 
   /**
