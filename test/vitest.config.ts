@@ -61,6 +61,8 @@ export default defineConfig(({ mode }) => ({
     execArgv: V8_FLAGS,
     // The default leaves one core free. A further worker would compile all the code again.
     maxWorkers: availableParallelism(),
+    // More scripts at once would miss their timeouts in the real kernel.
+    maxConcurrency: 3,
     // Test files share a worker's modules: labs are independent, and reloading the library doubles the run time.
     isolate: false,
     // Node.js imports the sources itself. Vite's runner turns each use of an import into a getter call, which

@@ -1,10 +1,12 @@
-/** Tests the output and exit statuses of the program, run as a child process. */
+/** Tests the output and exit statuses of the program. */
+
 import { spawnSync } from "node:child_process";
 import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Journey } from "../../src/engine/trace/journey.ts";
 import { requires } from "../support/requires.ts";
+import { meshwire as inProcess } from "./in-process.ts";
 import { BIN, meshwire as start, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
@@ -35,12 +37,12 @@ describe("run", () => {
     expect(status).toBe(0);
   });
 
-  test("prints each hint once, in addition to the command's own error", () => {
+  test("prints each hint once, in addition to the command's own error", async () => {
     const name = labFile(
       "forgotten.md",
       "a$ docker ps\na$ docker ps\na$ docker swarm join --token <token> 192.168.200.10:2377\na$ cat </no/such\n",
     );
-    const { stdout, stderr } = meshwire(["run", name]);
+    const { stdout, stderr } = await inProcess(directory, ["run", name]);
     expect(stdout).toContain(
       "a$ docker ps\nCannot connect to the Docker daemon at unix:///var/run/docker.sock.",
     );
@@ -51,22 +53,22 @@ describe("run", () => {
     );
   });
 
-  test("exits with 1 on a mismatch, and prints only the diff with --quiet", () => {
+  test("exits with 1 on a mismatch, and prints only the diff with --quiet", async () => {
     const name = labFile("bad.md", "a$ echo one; echo two\none\nthree\na$ echo ok\nok\n");
-    const { status, stdout } = meshwire(["run", name, "--quiet"]);
+    const { status, stdout } = await inProcess(directory, ["run", name, "--quiet"]);
     expect(stdout).toBe("bad.md:11:1: not as expected: a$ echo one; echo two\n  one\n- three\n+ two\n");
     expect(status).toBe(1);
   });
 
-  test("--update writes the actual output to the lab file, which then passes", () => {
+  test("--update writes the actual output to the lab file, which then passes", async () => {
     const name = labFile("old.md", "a$ date +%s; echo 2\n<now>\n1\n\na$ false\n[9]\na$ echo x\n");
-    expect(meshwire(["run", name, "--update", "--quiet"]).status).toBe(0);
+    expect((await inProcess(directory, ["run", name, "--update", "--quiet"])).status).toBe(0);
     const text = readFileSync(join(directory, name), "utf8");
     expect(text).toContain("a$ date +%s; echo 2\n<now>\n2\n\na$ false\n[1]\na$ echo x\n```\n");
-    expect(meshwire(["run", name]).status).toBe(0);
+    expect((await inProcess(directory, ["run", name])).status).toBe(0);
   });
 
-  test("exits with 2 and a one-line error for invalid input", () => {
+  test("exits with 2 and a one-line error for invalid input", async () => {
     const cases: [string, string][] = [
       [labFile("m.md", "c$ true\n"), "m.md:11:1: unknown machine `c`; available: a, b, lab\n"],
       [labFile("s.md", "a$ echo 'x\n"), "s.md:11:9: bash: unexpected EOF while looking for matching `''\n"],
@@ -87,7 +89,7 @@ describe("run", () => {
       ["nosuch.md", "meshwire: nosuch.md: No such file or directory\n"],
     ];
     for (const [name, message] of cases) {
-      const { status, stderr } = meshwire(["run", name]);
+      const { status, stderr } = await inProcess(directory, ["run", name]);
       expect(stderr).toBe(message);
       expect(status).toBe(2);
     }
@@ -168,30 +170,32 @@ describe("the other commands", () => {
     expect(piped).toMatchObject({ status, stdout, stderr: expect.stringMatching(/^reading from file -,/) });
   });
 
-  test("pcap exits with 2 for a damaged file", () => {
+  test("pcap exits with 2 for a damaged file", async () => {
     writeFileSync(join(directory, "x.pcap"), "not a capture");
-    expect(meshwire(["pcap", "x.pcap"]).status).toBe(2);
+    expect((await inProcess(directory, ["pcap", "x.pcap"])).status).toBe(2);
   });
 
-  test("trace prints the path, every frame with -v, and a table with --table", () => {
+  test("trace prints the path, every frame with -v, and a table with --table", async () => {
     const args = ["trace", labFile("t.md", "a$ true\n"), "--from", "a", "ping -c 1 192.168.200.10"];
-    const { status, stdout } = meshwire(args);
+    const { status, stdout } = await inProcess(directory, args);
     expect(stdout).toMatch(
       /\na 192\.168\.200\.1 -> 192\.168\.200\.10 {2}ICMP echo request, .*\n {2}a +route dev eth0\n {2}b +arrived\n/,
     );
     expect(status).toBe(0);
-    const verbose = meshwire([...args, "-v"]).stdout;
+    const verbose = (await inProcess(directory, [...args, "-v"])).stdout;
     expect(verbose).toMatch(/out a\/host\/eth0 .*ICMP echo request/);
     expect(verbose).toMatch(/in {2}b\/host\/eth0 .*ICMP echo request/);
-    expect(meshwire([...args, "--table"]).stdout).toMatch(
+    expect((await inProcess(directory, [...args, "--table"])).stdout).toMatch(
       /\nHOP +DEVICE +SOURCE +DESTINATION +TTL\n1 +a\/host\n +eth0 /,
     );
   });
 
-  test("trace --json writes the command's result and the journeys of its packets", () => {
+  test("trace --json writes the command's result and the journeys of its packets", async () => {
     const lab = labFile("json.md", "b$ iptables -A INPUT -p tcp --dport 81 -j DROP\n");
     const command = "ping -c 1 192.168.200.10 | grep -c ttl=; echo oops >&2; nc -z -w 1 192.168.200.10 81";
-    expect(meshwire(["trace", lab, "--from", "a", command, "--json", "trace.json"]).status).toBe(0);
+    expect(
+      (await inProcess(directory, ["trace", lab, "--from", "a", command, "--json", "trace.json"])).status,
+    ).toBe(0);
     const { journeys, causes, ...result } = JSON.parse(readFileSync(join(directory, "trace.json"), "utf8"));
     expect(result).toMatchObject({
       version: 1,
@@ -216,16 +220,21 @@ describe("the other commands", () => {
     });
   });
 
-  test("trace accepts a lab file that has a capture named trace", () => {
+  test("trace accepts a lab file that has a capture named trace", async () => {
     const lab = labFile("named.md", "lab$ capture start trace\n");
-    expect(meshwire(["trace", lab, "--from", "a", "true"])).toMatchObject({ status: 0, stderr: "" });
+    expect(await inProcess(directory, ["trace", lab, "--from", "a", "true"])).toMatchObject({
+      status: 0,
+      stderr: "",
+    });
   });
 
-  test("trace exits with 2 for a mistyped command, but not for a failed request", () => {
+  test("trace exits with 2 for a mistyped command, but not for a failed request", async () => {
     const lab = labFile("mistyped.md", "a$ true\n");
-    expect(meshwire(["trace", lab, "--from", "a", "crul 192.168.200.10"]).status).toBe(2);
-    expect(meshwire(["trace", lab, "--from", "a", "curl --nosuch 192.168.200.10"]).status).toBe(2);
-    expect(meshwire(["trace", lab, "--from", "a", "curl 192.168.200.10"]).status).toBe(0);
+    expect((await inProcess(directory, ["trace", lab, "--from", "a", "crul 192.168.200.10"])).status).toBe(2);
+    expect(
+      (await inProcess(directory, ["trace", lab, "--from", "a", "curl --nosuch 192.168.200.10"])).status,
+    ).toBe(2);
+    expect((await inProcess(directory, ["trace", lab, "--from", "a", "curl 192.168.200.10"])).status).toBe(0);
   });
 
   test("a closed pipe does not change the exit status", requires("bash", "coreutils"), () => {

@@ -1,4 +1,4 @@
 /** Starts the built program with each command. */
 import { testEveryCommand } from "./every-command.ts";
 
-testEveryCommand(() => true);
+testEveryCommand("long");

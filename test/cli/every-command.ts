@@ -46,8 +46,13 @@ const RUNS: Record<string, [args: string[], status: number, output: string | Reg
   pcap: [[PCAP], 0, "> 10.1.0.2.80: Flags [S]"],
 };
 
-/** Declares the tests. `startsProgram` selects the commands that get a process of their own. */
-export function testEveryCommand(startsProgram: (name: string) => boolean): void {
+/** These need standard input, an outside program or threads, so the short tests already start the program for them. */
+const NEED_PROCESS = ["shell", "wireshark", "sweep"];
+
+/** Declares the tests. The long ones start the program for each command that the short ones run in their own process. */
+export function testEveryCommand(kind: "short" | "long"): void {
+  const names = buildProgram().commands.map((command) => command.name());
+  const startsProgram = (name: string): boolean => NEED_PROCESS.includes(name) === (kind === "short");
   const cwd = tempDirectory();
 
   beforeAll(async () => {
@@ -55,7 +60,7 @@ export function testEveryCommand(startsProgram: (name: string) => boolean): void
     expect(await inProcess(cwd, ["run", "lab.md", "--captures", "out"])).toMatchObject({ status: 0 });
   });
 
-  for (const name of buildProgram().commands.map((command) => command.name()))
+  for (const name of kind === "short" ? names : names.filter(startsProgram))
     test(`meshwire ${name}`, name === "wireshark" ? requires("tshark") : {}, async () => {
       expect(RUNS).toHaveProperty(name);
       const [args, expected, output] = RUNS[name];

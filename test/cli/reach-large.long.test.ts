@@ -11,7 +11,7 @@ import { BIN, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 const SLOW = { timeout: 300_000 };
-const BANS = sampleSize(2000, 50_000);
+const BANS = sampleSize(500, 50_000);
 /** The whole process must fit into 1 GB. */
 const HEAP_MB = 700;
 

@@ -20,6 +20,9 @@ export function installInto(project: string): void {
 
 /** Creates a directory that has the shipped lab files at the paths that they have in a clone. */
 export function addDirectory(directory: string): void {
+  // vitest leaves an installed package to Node.js, but would spend 20 s on transforming a linked one.
+  const config = "export default { test: { server: { deps: { external: [/\\/dist\\//] } } } };";
+  writeFileSync(join(directory, "vitest.config.js"), config);
   for (const path of findPaths("captures/**/*.md", "captures/*.pcap"))
     cpSync(join(ROOT, path), join(directory, path));
 }

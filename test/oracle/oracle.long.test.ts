@@ -1,8 +1,10 @@
 /** Compares meshwire with the host's kernel on regression cases and a few random ones. */
+
 import { readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it, type TestContext } from "vitest";
 import { IS_CI, type Missing, requires } from "../support/requires.ts";
+import { withFurther } from "../support/sample.ts";
 import type { Case } from "./case.ts";
 import { generateCase, IPV6_TOPOLOGY_NAMES, TOPOLOGY_NAMES } from "./generate/generate.ts";
 import { CASES, comparablePart, hostDifferences, leftOutLines, readCase } from "./host-kernel.ts";
@@ -10,7 +12,8 @@ import { namespacePool, REQUIREMENTS } from "./real-side.ts";
 import { runCase } from "./run-case.ts";
 import { NotComparedError } from "./side.ts";
 
-const SEEDS = [9000, 9001, 9002];
+/** `recorded/frames.test.ts` replays eight other seeds of each topology. */
+const SEEDS = withFurther([9000], [9001, 9002]);
 
 /** The pauses before further attempts at a case. A burst of load from another test file ends within seconds. */
 const RETRY_PAUSES_MS = IS_CI ? [500, 2000, 5000] : [];

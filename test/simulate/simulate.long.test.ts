@@ -1,7 +1,12 @@
 /** A short run of `npm run simulate`: small swarms under random commands and faults. */
+
 import { expect, it } from "vitest";
+import { runsAll } from "../support/sample.ts";
 import { hurry } from "./hurry.ts";
 import { simulate } from "./simulate.ts";
+
+/** Five idle minutes are a quarter of a run, so CI spends them on one swarm of each kind. */
+const idles = (seed: number): boolean => runsAll() || [115, 35131, 80204].includes(seed);
 
 // 777011: a certificate is renewed.
 // 1224086: a task restarts while an update replaces its slot.
@@ -10,7 +15,7 @@ import { simulate } from "./simulate.ts";
 it.each([
   6, 115, 777011, 1224086, 7400064, 65000042,
 ])("swarm %i keeps its invariants and recovers", (seed) => {
-  expect(simulate(seed).violations).toEqual([]);
+  expect(simulate(seed, "calm", idles(seed)).violations).toEqual([]);
 });
 
 // 36: a node leaves while a service binding is being enabled.
@@ -31,12 +36,12 @@ it.each([36, 210, 477])("swarm %i survives commands without pauses", (seed) => {
 it.each([
   25011, 25154, 35131, 40025, 40121, 41139, 50187, 82162, 91086,
 ])("swarm %i recovers from commands with short pauses", (seed) => {
-  expect(simulate(seed, "restless").violations).toEqual([]);
+  expect(simulate(seed, "restless", idles(seed)).violations).toEqual([]);
 });
 
 // 80047: a node cannot change its load balancer address.
 // 80083: systemd stops restarting a daemon.
 // 80204: two managers demote each other.
 it.each([80047, 80083, 80204])("swarm %i recovers with stacks, configs and background clients", (seed) => {
-  expect(simulate(seed, "busy").violations).toEqual([]);
+  expect(simulate(seed, "busy", idles(seed)).violations).toEqual([]);
 });

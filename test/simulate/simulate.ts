@@ -37,20 +37,20 @@ export interface Outcome {
 
 /**
  * Simulates one seed. Restless and busy users take more steps, usually before the previous one has taken
- * effect.
+ * effect. Without `alwaysIdles`, a recovered swarm runs on only while it holds a packet buffer.
  */
-export function simulate(seed: number, users: Users = "calm"): Outcome {
+export function simulate(seed: number, users: Users = "calm", alwaysIdles = true): Outcome {
   const world = new World(seed, users);
   let violations: readonly string[];
   try {
-    violations = findViolations(world, users === "calm" ? STEPS : RESTLESS_STEPS);
+    violations = findViolations(world, users === "calm" ? STEPS : RESTLESS_STEPS, alwaysIdles);
   } catch (error) {
     violations = [error instanceof Error ? (error.stack ?? error.message) : String(error)];
   }
   return { violations, story: world.story };
 }
 
-function findViolations(world: World, steps: number): readonly string[] {
+function findViolations(world: World, steps: number, alwaysIdles: boolean): readonly string[] {
   const checker = new InvariantChecker(world);
   for (let i = 0; i < steps; i++) {
     world.step();
@@ -70,7 +70,7 @@ function findViolations(world: World, steps: number): readonly string[] {
     if (differences.length > 0) return differences.map((one) => `after three minutes ${one}`);
   }
   if (violations.length > 0) return violations;
-  let leaked = Number.POSITIVE_INFINITY;
+  let leaked = alwaysIdles ? Number.POSITIVE_INFINITY : world.lab.pool.outstanding;
   for (let i = 0; i < IDLE_PERIODS * SAMPLES && leaked > 0; i++) {
     // A connection opened in the first idle period can retransmit its FIN for minutes, to a router that has
     // no state for it.

@@ -12,7 +12,6 @@ import { LabFileRun } from "../../src/lab/file/run.ts";
 import { newWork, parseWork } from "../../src/web/work.ts";
 import { QUIET } from "../package/browser.ts";
 import { programPath, requires } from "../support/requires.ts";
-import { sampled } from "../support/sample.ts";
 import { labFile, START_PAGE_FILES } from "./labs.ts";
 
 const AXE = readFileSync(fileURLToPath(import.meta.resolve("axe-core/axe.min.js")), "utf8");
@@ -117,9 +116,7 @@ describe("the site in a browser", requires("chromium"), () => {
     await see("main", "nc -zv -w 1 10.0.0.3 80");
   });
 
-  test.each(
-    sampled(["paste", "drop"], 2),
-  )("a rule file from a %s gives its ports and their paths", async (kind) => {
+  test.each(["paste", "drop"])("a rule file from a %s gives its ports and their paths", async (kind) => {
     await open();
     await see(".host-input", "Nothing leaves your browser");
     const text = JSON.stringify(

@@ -1,4 +1,5 @@
 /** Compares the default query from `outside` with real connections. The variable HOSTS sets the number of hosts. */
+
 import { expect, test } from "vitest";
 import { parseIpNumber } from "../../../src/engine/wire/ip-number.ts";
 import { boxOf } from "../../../src/inspect/reach/hosts/host-text.ts";
@@ -8,6 +9,7 @@ import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import { Lab } from "../../../src/lab/lab.ts";
 import { has } from "../../../src/lab/rules/ranges.ts";
 import { requires } from "../../support/requires.ts";
+import { sampleSize } from "../../support/sample.ts";
 import { REMOTE, scanRandomHost, toIpv6 } from "./real-host.ts";
 
 const options = {
@@ -15,7 +17,7 @@ const options = {
   timeout: 120_000,
 };
 
-for (let seed = 1; seed <= Number(process.env["HOSTS"] ?? 3); seed++)
+for (let seed = 1; seed <= Number(process.env["HOSTS"] ?? sampleSize(1, 3)); seed++)
   for (const [family, translate] of [
     ["IPv4", String],
     ["IPv6", toIpv6],

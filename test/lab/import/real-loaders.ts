@@ -9,6 +9,9 @@ import { loadRuleFiles } from "../../../src/lab/file/rule-host.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { ScenarioError, UsageError } from "../../../src/util/errors.ts";
 
+/** A load mostly waits for the kernel, so several run at once. */
+const LANES = 4;
+
 /** Loads each file in a new namespace. Returns the kernel's listing, or null if the loader rejects the file. */
 export function realListings(files: readonly DumpFile[], backend = "nft"): (string | null)[] {
   const cwd = mkdtempSync(join(tmpdir(), "meshwire-rules-"));
@@ -23,10 +26,11 @@ export function realListings(files: readonly DumpFile[], backend = "nft"): (stri
         : `${program}-restore --wait < rules > /dev/null && ${program}-save`;
       return `unshare -n sh -c 'cd ${i} && ${script}' < /dev/null > ${i}.out && echo ${i}`;
     });
+    const lanes = Array.from({ length: LANES }, (_, lane) => lines.filter((_, i) => i % LANES === lane));
     // A shell starts a program much faster than this large process does.
     const { stdout } = spawnSync("sh", {
       cwd,
-      input: lines.join("\n"),
+      input: `${lanes.map((own) => `(:\n${own.join("\n")}\n) &`).join("\n")} wait`,
       encoding: "utf8",
       stdio: ["pipe", "pipe", "ignore"],
     });

@@ -1,4 +1,5 @@
 /** Compares the limits of `check --to` with those of the same random path in real network namespaces. */
+
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -7,9 +8,10 @@ import { createLab } from "../../../src/index.ts";
 import { Prng } from "../../../src/util/prng.ts";
 import { MASQUERADE, timeout } from "../../questions/path/labs.ts";
 import { requires, SYSTEM_PATH } from "../../support/requires.ts";
+import { sampleSize } from "../../support/sample.ts";
 
 const FIRST_SEED = Number(process.env["MESHWIRE_PATH_SEED"] ?? 1);
-const PATHS = 6;
+const PATHS = sampleSize(3, 6);
 const REAL_PATH = fileURLToPath(new URL("real-path.ts", import.meta.url));
 /** The real side tells the first two apart with 2 s to spare. The last is beyond the examined time. */
 const TIMEOUTS_SEC = [3, 7, 9000];
@@ -89,9 +91,10 @@ test("random paths of NAT and firewalls have the limits that Linux has", {
   timeout: 240_000,
 }, async () => {
   const paths = Array.from({ length: PATHS }, (_, i) => randomPath(FIRST_SEED + i));
-  const measured = await Promise.all(paths.map(real));
+  // The emulation runs while the real paths wait for their timeouts.
+  const running = Promise.all(paths.map(real));
+  const predicted = paths.map(emulated);
+  const measured = await running;
   for (const [i, scripts] of paths.entries())
-    expect
-      .soft(emulated(scripts), `seed ${FIRST_SEED + i}:\n${scripts.flat().join("\n")}`)
-      .toEqual(measured[i]);
+    expect.soft(predicted[i], `seed ${FIRST_SEED + i}:\n${scripts.flat().join("\n")}`).toEqual(measured[i]);
 });

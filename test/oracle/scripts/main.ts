@@ -20,7 +20,7 @@ const first = Number(values.seed);
 for (let seed = first; seed < first + Number(values.count); seed++)
   for (const kind of kinds) {
     const script = generate(kind, seed);
-    const difference = firstDifference(script);
+    const difference = await firstDifference(script);
     console.log(`${kind}, seed ${seed}: ${difference === null ? "equal" : "different"}`);
     if (difference === null) continue;
     console.log(differenceText(script, difference));

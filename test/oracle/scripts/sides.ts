@@ -2,7 +2,8 @@
  * Runs one shell script on the host's kernel and on an emulated machine, and compares what each step prints. Unlike the
  * frames of the other oracles, a script can change the network while real sockets use it.
  */
-import { execFileSync } from "node:child_process";
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
 import { createLab } from "../../../src/index.ts";
 import { SYSTEM_PATH } from "../../support/requires.ts";
 
@@ -55,13 +56,13 @@ const outputsOf = (text: string): string[] =>
     .map((output) => output.replace(/[ \t]+$/gm, ""));
 
 /** Returns the output of each step. The namespaces and programs end with the script's own PID and mount namespaces. */
-export function runReal(script: Script): string[] {
+async function runReal(script: Script): Promise<string[]> {
   const input = `mount -t tmpfs none /run || exit\n${textOf(script)}\nexit 0`;
   const args = ["--net", "--mount", "--pid", "--mount-proc", "--kill-child", "sh", "-c", input];
   const env = { ...process.env, PATH: SYSTEM_PATH, LC_ALL: "C" };
-  return outputsOf(
-    execFileSync("unshare", args, { env, encoding: "utf8", timeout: LIMIT_MS, killSignal: "SIGKILL" }),
-  );
+  const running = promisify(execFile)("unshare", args, { env, timeout: LIMIT_MS, killSignal: "SIGKILL" });
+  running.child.stdin!.end();
+  return outputsOf((await running).stdout);
 }
 
 /** Returns the output of each step on Linux 6.12, the modelled kernel that is closest to a current host's. */
@@ -86,11 +87,14 @@ export interface Difference {
 const ATTEMPTS = 3;
 
 /** Returns the first step whose output differs, or null. */
-export function firstDifference(script: Script, emulated = runEmulated(script)): Difference | null {
+export async function firstDifference(
+  script: Script,
+  emulated = runEmulated(script),
+): Promise<Difference | null> {
   let steps = [...script.keys()];
   let real: string[] = [];
   for (let attempt = 0; attempt < ATTEMPTS && steps.length > 0; attempt++) {
-    real = runReal(script);
+    real = await runReal(script);
     steps = steps.filter((step) => real[step] !== emulated[step]);
   }
   const [step] = steps;
