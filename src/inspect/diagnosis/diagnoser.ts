@@ -108,7 +108,7 @@ function recordedFault(failure: Failure): Fault | null {
 }
 
 /** Root causes come before the drops that they lead to: a dropped fragment is an MTU fault, not a firewall fault. */
-const DETECTORS: readonly Detector[] = [
+export const DETECTORS: readonly Detector[] = [
   recordedFault,
   clusterFault,
   mtuFault,
