@@ -48,7 +48,7 @@ export function absentInterfaces(lab: Lab, spec: MachineSpec): string[] {
         if (ns === hostNs && lab.spec.uplink?.isNameKnown === false && !VIRTUAL_NAME.test(pattern))
           return `${spec.name} ${fact} If it is the NIC of your computer, add \`--set uplink=${pattern.replace("+", "0")}\`.`;
         return ns === hostNs
-          ? `${spec.name} ${fact}${presentText(spec, pattern)}`
+          ? `${spec.name} ${fact}${lab.spec.uplink ? "" : presentText(spec, pattern)}`
           : `${spec.name}/${ns.name} ${fact}`;
       }),
   );

@@ -41,7 +41,7 @@ export function senderOf(lab: Lab, text: string): NetNs {
   const [removal] = makersOf(kernel, `removal of ${netns}`);
   if (removal !== undefined)
     throw new EndpointError(
-      `${removal.file}:${removal.first}: this line removes the namespace ${netns} again; disable it, so that the question can use the namespace`,
+      `${removal.file}:${removal.first}: this line removes the namespace ${netns} again; disable it and the rest of the teardown, so that the question can use the namespace`,
     );
   const failed = lab.spec.uplink && lab.doubts("delivered").find(({ kind }) => kind === "failed");
   if (failed) throw new UsageError(`${failed.what}, and there is no namespace ${netns}; ${failed.remedy}`, 2);

@@ -9,14 +9,16 @@ import type { IfAddr } from "../engine/ipv4/in-device.ts";
 import { inetAddrType } from "../engine/ipv4/route/route.ts";
 import { isPrivateIp4, parseIp4 } from "../engine/wire/address.ts";
 import { DNS_A, DNS_CLASS_IN, DNS_NOERROR, DNS_NXDOMAIN, DNS_RA } from "../engine/wire/dns.ts";
-import { ipNetwork, isIp6, parseIpPrefix } from "../engine/wire/ip-address.ts";
+import { formatIp, ipNetwork, isIp6, parseIpPrefix } from "../engine/wire/ip-address.ts";
 import type { Machine } from "../host/machine.ts";
 import { type LookUp, nameServer } from "../host/name-server.ts";
 import { whoami } from "../host/whoami.ts";
 import { succeeds } from "./import/problems.ts";
 import { PRIVATE_RANGES } from "./import/stand-in-router.ts";
 import type { Lab } from "./lab.ts";
+import { addressesIn, contains } from "./network/underlay.ts";
 import { SCRIPT_HOST } from "./sender.ts";
+import type { Doubt } from "./verdict.ts";
 
 export const INTERNET = "the-internet";
 
@@ -27,7 +29,7 @@ export const UPLINK = {
   address: "198.19.255.2",
 } as const;
 /** The address of every public name. Filters for reserved ranges do not match it. */
-const NAMED_SERVER = "198.52.0.80";
+export const NAMED_SERVER = "198.52.0.80";
 /** Matches the addresses above, and the prefixes that a fix could derive from them. */
 const INVENTED_ADDRESS = /\b198\.(?:19\.255|52\.0)\.\d+/;
 const NAME_SERVER = parseIp4("8.8.8.8")!;
@@ -42,9 +44,9 @@ const NOT_PUBLIC = [
   "224.0.0.0/3",
 ];
 /** A name in any other domain is probably meant for a server of the script. */
-const PUBLIC_NAME = /^(?!tasks\.).+\.(?:com|net|org|edu|gov|info|dev|app|one|google|[a-z]{2})\.?$/i;
+export const PUBLIC_NAME = /^(?!tasks\.).+\.(?:com|net|org|edu|gov|info|dev|app|one|google|[a-z]{2})\.?$/i;
 
-const NOTE = `\`${INTERNET}\` is a stand-in behind the uplink. It answers ping, HTTP, HTTPS and DNS at the public addresses that the script does not use, and has no route to private addresses.`;
+const NOTE = `\`${INTERNET}\` is a stand-in behind the uplink. It answers ping, HTTP, HTTPS and DNS at the public IPv4 addresses that the script does not use, and has no route to private addresses.`;
 
 export interface UplinkSpec {
   /** The name of the NIC. */
@@ -109,17 +111,27 @@ export function inventedNic(lab: Lab): string | undefined {
 export const hasInventedAddress = ({ spec }: Lab, text: string): boolean =>
   spec.uplink !== undefined && INVENTED_ADDRESS.test(text);
 
-const DEFAULT_NIC = `"$(ip route show default | awk '{print $5; exit}')"`;
+/** Reports whether an address is on the IPv6 internet. Scripts use the prefix for documentation for their own networks. */
+export const isOnInternet6 = (lab: Lab, address: number): boolean =>
+  /^(?!2001:db8:)[23][\da-f]{3}:/.test(formatIp(address)) &&
+  !lab
+    .machine(SCRIPT_HOST)
+    .kernel.namespaces.flatMap(addressesIn)
+    .some((own) => contains(own, address));
 
-/** Makes a command for a script find the uplink on the user's computer, where it has another name. */
-export function withRealNic(lab: Lab, command: string): string {
-  const name = inventedNic(lab);
-  if (name === undefined || /^(?:ip (?:-n|netns)|nsenter) /.test(command)) return command;
-  return command.replace(new RegExp(`(?<=[ "])${name}(?![\\w.-])`, "g"), (_, at: number) => {
-    const isQuoted = command.slice(0, at).split("'").length % 2 === 0;
-    return isQuoted ? `'${DEFAULT_NIC}'` : DEFAULT_NIC;
-  });
-}
+/** Reports whether the words of a command ask for the IPv6 address of a name. */
+export const selectsIp6 = (words: readonly string[]): boolean =>
+  words.some((word) =>
+    /^(?:-[a-z]*6[a-z]+\d*|-[sfvnqlk]*6|--ipv6|--inet6-only|(?:ping|traceroute)6|(?:-\w+=)?aaaa)$/i.test(
+      word,
+    ),
+  );
+
+export const NO_INTERNET6: Doubt = {
+  kind: "not-modelled",
+  what: "the internet over IPv6 is not modelled for a script",
+  remedy: "ask over IPv4, or run the script from a lab file that has an IPv6 router and server",
+};
 
 /** Completes either machine of a script's lab after it has booted. */
 export function connectUplink(lab: Lab, machine: Machine, spec: UplinkSpec): void {

@@ -59,8 +59,8 @@ export function addInputOf(passage: Passage | null, input: Passage | null | unde
 export class WrittenTexts {
   /** The latest command that has made an object. */
   latest: Passage | null = null;
-  /** Traces cite the lines of rules. Lab files cannot have that, because their expected output includes traces. */
-  citesLines = false;
+  /** The lab is a script, so traces cite the lines of rules. Lab files cannot have that, because their expected output includes traces. */
+  isScript = false;
   /** The files of the lab, by name. */
   readonly files = new Map<string, Origin>();
   /** Null for a text that the user has written in several places. */
@@ -184,7 +184,7 @@ export function noteMade(object: object, part: string = ""): void {
   const known = parts.get(part) ?? parts.set(part, []).get(part)!;
   if (known.length === MAX_MAKERS) known.shift();
   if (known.at(-1) !== running.passage) known.push(running.passage);
-  if (running.texts.citesLines) cited.add(object);
+  if (running.texts.isScript) cited.add(object);
   running.texts.latest = running.passage;
 }
 

@@ -13,12 +13,22 @@ import {
   subnetText,
 } from "../../lab/network/underlay.ts";
 import { SCRIPT_HOST } from "../../lab/sender.ts";
-import { hasInventedAddress, INTERNET, isOnInternet, UPLINK } from "../../lab/uplink.ts";
+import {
+  hasInventedAddress,
+  INTERNET,
+  isOnInternet,
+  isOnInternet6,
+  NO_INTERNET6,
+  PUBLIC_NAME,
+  selectsIp6,
+  UPLINK,
+} from "../../lab/uplink.ts";
+import { causeWithUplinkRoles, withRealNic } from "../../lab/uplink-names.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 import { type Failure, type Fault, fault, placeText } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";
-import { remedy } from "../fix/remedy.ts";
+import { remedy, type Step } from "../fix/remedy.ts";
 import { downLinkFault } from "./link.ts";
 import { routeFor } from "./policy-rule.ts";
 import { entryRemoval } from "./source-nat.ts";
@@ -79,9 +89,27 @@ const guessed = (
   remedy = "describe that network in a lab file, and run the script from it",
 ): Doubt => ({ kind: "guessed", what, remedy });
 
-/** Returns a doubt if a fault depends on the real network behind a script's uplink. */
-export function uplinkDoubt(lab: Lab, { machine, code, trails: [trail] = [] }: Fault): Doubt | null {
-  if (lab.spec.uplink === undefined || trail === undefined) return null;
+/** Reports whether a request has failed only where the uplink would need IPv6: at the host's route, or for want of an AAAA record. */
+function needsInternet6(
+  lab: Lab,
+  { code, object, unrouted, trails: [trail] = [] }: Fault,
+  command: string,
+): boolean {
+  if (code === "dns") return PUBLIC_NAME.test(object.key) && selectsIp6(command.split(/\s+/));
+  const address = unrouted ?? trail?.connection.address;
+  if (address === undefined || !isOnInternet6(lab, address)) return false;
+  if (trail === undefined) return object.netns === "host";
+  const { fate } = trail.request;
+  const isOnUplink = fate.nextHop !== undefined && interfacesWith(lab, parseIp(fate.nextHop)!).length === 0;
+  return fate.netns === "host" && (code === "no-route" || fate.machine === INTERNET || isOnUplink);
+}
+
+/** Returns a doubt if the fault of a command depends on the real network behind a script's uplink. */
+export function uplinkDoubt(lab: Lab, found: Fault, command: string): Doubt | null {
+  if (lab.spec.uplink === undefined) return null;
+  if (needsInternet6(lab, found, command)) return NO_INTERNET6;
+  const { machine, trails: [trail] = [] } = found;
+  if (trail === undefined) return null;
   const { request, lost, connection } = trail;
   const { address } = connection;
   const isForeign = (one: number | null): boolean => one !== null && interfacesWith(lab, one).length === 0;
@@ -89,8 +117,6 @@ export function uplinkDoubt(lab: Lab, { machine, code, trails: [trail] = [] }: F
   const nic = passesHost && isOnInternet(lab, address) ? absentUplink(lab) : undefined;
   if (nic !== undefined)
     return guessed(`the script names the NIC ${nic}, which ${SCRIPT_HOST} lacks`, uplinkRemedy(nic));
-  if (passesHost && code === "no-route" && isGlobalIp6(address) && isForeign(address))
-    return guessed("the stand-in for the internet has no IPv6");
   if (isForeign(parseIp(lost?.fate.nextHop ?? "")) && sharesLink(lab))
     return guessed(`${lost!.fate.nextHop} may be a host on the real network of the uplink`);
   if (machine !== INTERNET) return null;
@@ -103,5 +129,10 @@ export function uplinkDoubt(lab: Lab, { machine, code, trails: [trail] = [] }: F
     : guessed(`the request leaves with the source ${source}, which may be the address of your computer`);
 }
 
-/** Scripts use the prefix for documentation for their own networks. */
-const isGlobalIp6 = (address: number): boolean => /^(?!2001:db8:)[23][\da-f]{3}:/.test(formatIp(address));
+/** Words a script's fault and its remedies for the user's computer, whose uplink differs from the lab's. */
+export function forRealUplink(lab: Lab, found: Fault): Fault {
+  const real = (step: Step): Step =>
+    step.netns === null ? { ...step, line: withRealNic(lab, step.line) } : step;
+  const remedies = found.remedies.map((one) => ({ ...one, steps: one.steps.map(real) }));
+  return { ...causeWithUplinkRoles(lab, found), remedies };
+}

@@ -120,7 +120,7 @@ export function vetted(lab: Lab, faults: Fault[], client: Client): Fault[] {
   const doubts = faults.map(
     (fault) =>
       failedSetUp(lab, fault) ??
-      uplinkDoubt(lab, fault) ??
+      uplinkDoubt(lab, fault, text) ??
       guessedPortDoubt(lab, fault) ??
       evidence?.ofCommand(claimOf(lab, fault), { machine, netns }, text) ??
       null,

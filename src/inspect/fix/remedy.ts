@@ -3,6 +3,7 @@
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { type IpAddr, type IpFamily, isIp6 } from "../../engine/wire/ip-address.ts";
+import { deviceArguments } from "../../userland/net/ip/link-args.ts";
 import { iptablesProgram } from "../../userland/net/iptables/backend.ts";
 import { distinct } from "../../util/group-by.ts";
 import type { FixCommand } from "../types.ts";
@@ -216,7 +217,7 @@ export const ipRoute = (at: NetNs | string, verb: string, prefix: string, hop = 
   );
 
 export const ipLink = (at: NetNs | string, dev: string, setting: string): Step[] =>
-  run("interface", at, dev, "ip", "link", "set", dev, ...wordsOf(setting));
+  run("interface", at, dev, "ip", "link", "set", ...deviceArguments(dev), ...wordsOf(setting));
 
 export const bridgeLink = ({ ns, name }: NetDevice, setting: string): Step[] =>
   run("interface", ns, name, "bridge", "link", "set", "dev", name, ...wordsOf(setting));

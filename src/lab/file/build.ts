@@ -28,7 +28,7 @@ export function buildLab(
     });
     if (labFile.isScript) for (const note of scriptNotes(labFile.source)) live.lab.notes.add(note);
     texts = writtenTextsOf(live.lab.sim);
-    texts.citesLines = labFile.isScript === true;
+    texts.isScript = labFile.isScript === true;
     noteEmbedded(texts, labFile);
     return live;
   } catch (error) {

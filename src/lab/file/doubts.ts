@@ -1,6 +1,7 @@
 /** Finds the commands of a lab file that did not do what their author meant. */
 
 import { writtenAt, writtenTextsOf } from "../../engine/core/provenance.ts";
+import { parseIp } from "../../engine/wire/ip-address.ts";
 import { absentUplink, uplinkRemedy } from "../absent-interfaces.ts";
 import type { Lab } from "../lab.ts";
 import {
@@ -14,6 +15,7 @@ import {
 } from "../live/failed-step.ts";
 import type { ShellResult } from "../live/results.ts";
 import { programsOf } from "../live/terminal.ts";
+import { isOnInternet6, NO_INTERNET6, PUBLIC_NAME, selectsIp6 } from "../uplink.ts";
 import type { Doubt } from "../verdict.ts";
 import type { CommandResult } from "./command-result.ts";
 import type { LabFileCommand } from "./parse.ts";
@@ -141,4 +143,19 @@ export function scriptDoubts(file: string, result: ShellResult, lab: Lab): Doubt
       remedy: needsNic ? uplinkRemedy(nic) : "correct the command, or append `|| true` if it may fail",
     },
   ];
+}
+
+/** Returns a doubt if a script has failed with a request for the internet over IPv6. */
+export function internet6Doubts(result: ShellResult, lab: Lab): Doubt[] {
+  const last = programsOf(result).findLast(({ role, status }) => role === "client" && status !== "skipped");
+  if (lab.spec.uplink === undefined || result.status === 0 || last === undefined || last.status === 0)
+    return [];
+  const isRemote = (word: string): boolean => {
+    const host = word.replace(/^(?:@|\w+:\/\/)?\[?|[\]/].*/g, "");
+    const address = parseIp(host);
+    return address === null
+      ? PUBLIC_NAME.test(host) && selectsIp6([last.name, ...last.args])
+      : isOnInternet6(lab, address);
+  };
+  return last.args.some(isRemote) ? [NO_INTERNET6] : [];
 }

@@ -26,6 +26,7 @@ import type { CommandResult } from "./command-result.ts";
 import {
   argumentDoubts,
   commandDoubts,
+  internet6Doubts,
   notFoundDoubts,
   scriptDoubts,
   skippedBlockDoubt,
@@ -104,9 +105,9 @@ export class LabFileRun {
   private readonly shownPlaceholders = new Set<Omission>();
   /** Whether a command of the lab file, or the pause before it, is running. */
   private isInCommand = false;
-  /** Whether a command missed its expectation before anything that is not modelled could explain that. */
   /** An outside influence on the run, after which neither a match nor a mismatch proves anything. */
   disturbance: Doubt | null = null;
+  /** Whether a command missed its expectation before anything that is not modelled could explain that. */
   private isRefuted = false;
   private areTunnelsConnected = false;
   private callDoubts: (() => Doubt[]) | null = null;
@@ -222,10 +223,12 @@ export class LabFileRun {
         ? features.map(skippedInCallDoubt)
         : skippedFeatureDoubts(file, command, features);
       const refusals = refusedCopyDoubts(this.labFile, result);
-      if (result.ok === false) this.isRefuted ||= lab.doubts("failed").length + refusals.length === 0;
+      const unserved = internet6Doubts(result.result, lab);
+      if (result.ok === false)
+        this.isRefuted ||= lab.doubts("failed").length + refusals.length + unserved.length === 0;
       for (const shown of expectedPlaceholders(result, lab.notes, since)) this.shownPlaceholders.add(shown);
       const own = [...skipped, ...refusals, ...notFoundDoubts(file, result)];
-      this.doubts.push(...own);
+      this.doubts.push(...own, ...unserved);
       const unconfigured = programs.some(isFailedNetworkChange) && { unconfigured: command.machine };
       lab.notes.failSteps(
         (own.length > 0 ? own : this.stepDoubts(result)).map((one) => ({ ...one, ...unconfigured })),

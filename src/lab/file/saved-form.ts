@@ -39,33 +39,32 @@ export const scriptNotes = ({ file, text, isFromWindows }: SourceText): string[]
       ]
     : hiddenByteNotes(file, text);
 
-/** A blank after a backslash outlasts the conversion of a file from Windows, so bash would still run other commands. */
+/** The trailing blanks that change what runs. They outlast the conversion of a file from Windows. */
+const SIGNIFICANT_BLANKS: readonly (readonly [RegExp, string])[] = [
+  [BROKEN_CONTINUATION, "a blank follows the backslash, so bash ends the command there"],
+  [/^\t*[A-Z_]+[ \t]+\r?$/, "a blank follows the word, so it does not end its table or here-document"],
+];
+
 export function conversionDoubts(file: string, saved: string): Doubt[] {
-  const index = saved.includes("\0")
-    ? -1
-    : saved.split("\n").findIndex((line) => BROKEN_CONTINUATION.test(line));
-  const what = `${file}:${index + 1}: a blank follows the backslash, so bash ends the command there`;
-  return index < 0 ? [] : [{ kind: "guessed", what, remedy: "remove the blank" }];
+  const lines = saved.includes("\0") ? [] : saved.split("\n");
+  return SIGNIFICANT_BLANKS.flatMap(([pattern, problem]): Doubt[] => {
+    const index = lines.findIndex((line) => pattern.test(line));
+    return index < 0
+      ? []
+      : [{ kind: "guessed", what: `${file}:${index + 1}: ${problem}`, remedy: "remove the blank" }];
+  });
 }
 
-/**
- * Returns the doubts about a file that a script reads. The lab's tools may skip a byte order mark before a value, which
- * real ones reject. Bash also runs on after the mark of a script with LF, and then reads its files unconverted.
- */
-export function readFileDoubts({ isFromWindows, text }: SourceText, file: string, saved: string): Doubt[] {
-  // `while read` skips a last line without a line break, which the conversion would complete.
-  const losesLine = /\bwhile\b.*\bread\b/.test(text) && /[^\n]$/.test(saved) && !saved.includes("\0");
-  if (losesLine && isFromWindows && !hasOnlyCrlf(text))
-    return [
-      {
-        kind: "guessed",
-        what: `\`read\` may skip the last line of ${file}`,
-        remedy: "end it with a line break",
-      },
-    ];
-  const isMisread = /^\ufeff[^#\s]/m.test(saved) || (isFromWindows && saved.includes("\r\n"));
-  if (!isMisread || hasOnlyCrlf(text) || saved.includes("\0"))
-    return isFromWindows ? conversionDoubts(file, saved) : [];
-  const what = `${file} has a byte order mark or CR, which bash reads as part of a word`;
-  return [{ kind: "guessed", what, remedy: "save it as UTF-8 with LF and without that mark" }];
+/** Returns the doubts about a file that a script reads. */
+export function readFileDoubts(script: SourceText, file: string, saved: string): Doubt[] {
+  if (saved.includes("\0") || hasOnlyCrlf(script.text)) return conversionDoubts(file, saved);
+  // The lab's tools may skip a byte order mark before a value, which real ones reject.
+  if (/^\ufeff[^#\s]/m.test(saved)) {
+    const what = `${file} has a byte order mark, which bash reads as part of a word`;
+    return [{ kind: "guessed", what, remedy: "save it as UTF-8 without that mark" }];
+  }
+  // Bash runs on after the mark of a script with LF, and then reads its files unconverted.
+  if (!script.isFromWindows || plainText(saved) === saved.replace(/^\ufeff/, "")) return [];
+  const what = `meshwire has changed the ends of lines in ${file}, but bash reads them as they are`;
+  return [{ kind: "guessed", what, remedy: `save ${script.file} without its byte order mark` }];
 }

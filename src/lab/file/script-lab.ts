@@ -80,7 +80,7 @@ segments:
 machines:
   ${SCRIPT_HOST}: { uplink: { address: ${UPLINK.address}, name: <uplink> }${engines} }
   ${INTERNET}: { uplink: ${UPLINK.gateway}, forward: true }
-${/\bip6tables|[ \t]-6[ \t]|[\da-f]::/.test(code) ? "ipv6: true" : ""}
+${/\bip6tables|\bping6|[ \t]-6[ \t]|[\da-f]::/.test(code) ? "ipv6: true" : ""}
 ---
 \`\`\`console
 ${SCRIPT_HOST}$ ${quotedWord(`./${name}`)} <args>

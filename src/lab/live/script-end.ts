@@ -1,5 +1,6 @@
 /** Decides whether a script that is still running has finished its work, or will never end. */
 
+import type { Passage } from "../../engine/core/provenance.ts";
 import type { Process } from "../../host/process.ts";
 import { LimitError } from "../../userland/command/limits.ts";
 import {
@@ -9,11 +10,12 @@ import {
   type RunningLoop,
 } from "../../userland/shell/runtime/activity.ts";
 import { type Invocation, roleOf } from "../../userland/shell/runtime/program-roles.ts";
-import { sleepers, upcomingPrograms } from "../../userland/shell/runtime/upcoming.ts";
+import { shellStateOf, sleepers, upcomingPrograms } from "../../userland/shell/runtime/upcoming.ts";
 import type { Lab } from "../lab.ts";
 import { type Doubt, skipped } from "../verdict.ts";
 import { IDLE_NS, isPassive } from "./endless.ts";
 import { NETWORK_TOOLS } from "./failed-step.ts";
+import { precedesTeardown } from "./teardown.ts";
 import { COMMAND_LIMIT_HOURS, COMMAND_LIMIT_NS, type Watcher } from "./terminal.ts";
 
 const loopsOf = (process: Process): RunningLoop[] =>
@@ -22,15 +24,24 @@ const loopsOf = (process: Process): RunningLoop[] =>
 const childrenOf = (process: Process): Process[] =>
   process.machine.processes.filter(({ parent, exitStatus }) => parent === process && exitStatus === null);
 
-const sleepsForever = (one: Activity): boolean =>
-  one.kind === "loop"
-    ? one.classify() === "idle"
-    : one.kind === "sleep" && one.durationNs >= COMMAND_LIMIT_NS;
+const isYoung = ({ machine, startedNs }: Process): boolean => machine.kernel.sim.now - startedNs < IDLE_NS;
+
+function sleepsForever(one: Activity): boolean {
+  if (one.kind === "loop") return one.classify() === "idle";
+  if (one.kind !== "pipeline") return one.kind === "sleep" && one.durationNs >= COMMAND_LIMIT_NS;
+  // A reader such as `head` soon ends even a `ping`.
+  const [source] = one.writers;
+  return (
+    source?.exitStatus === null && !isYoung(source) && awaitedLoops(source).length === 0 && isSettled(source)
+  );
+}
 
 /** Reports whether a job has no end, and nothing left to set up. */
 function isSettled(process: Process): boolean {
   if (process.comm === "timeout") return false;
-  const repeats = loopsOf(process).some((loop) => loop.iterations > 1 && loop.classify() === "endless");
+  const repeats = loopsOf(process).some(
+    (loop) => loop.progress.iterations > 1 && loop.classify() === "endless",
+  );
   if (repeats || activitiesOf(process).some(sleepsForever)) return true;
   if (sleepers.has(process)) return false;
   const children = childrenOf(process);
@@ -60,35 +71,41 @@ function finalWait(foreground: readonly Process[], isLast: boolean): Activity | 
   const wait = forever ?? activities.find(({ kind }) => kind === "wait");
   if (wait === undefined) return undefined;
   if (isLast) return forever ?? (activities.length === 1 ? wait : undefined);
-  const jobs = foreground.flatMap(childrenOf).filter((one) => !foreground.includes(one));
+  const own = wait.kind === "pipeline" ? [...foreground, ...wait.writers] : foreground;
+  const jobs = foreground.flatMap(childrenOf).filter((one) => !own.includes(one));
   // A server can have a timeout of its own, after which the script goes on.
   const mayGoOn = forever === undefined && foreground.flatMap(upcomingPrograms).length > 0;
-  const isYoung = ({ machine, startedNs }: Process): boolean => machine.kernel.sim.now - startedNs < IDLE_NS;
   const isOwnSleep = (job: Process): boolean => wait.kind === "loop" && job.argv?.[0] === "sleep";
   return jobs.every((job) => isOwnSleep(job) || (isSettled(job) && !(mayGoOn && isYoung(job))))
     ? wait
     : undefined;
 }
 
+const placeText = (passage?: Passage | null): string => (passage ? `${passage.file}:${passage.first}: ` : "");
+
 /** What follows a final wait should only clean up. */
 function unreachedDoubts(foreground: readonly Process[], { passage }: Activity): Doubt[] {
   const setsUp = (one: Invocation): boolean =>
     NETWORK_TOOLS.test(one.name) && roleOf(one) === "change" && !one.args.includes("down");
   const next = foreground.flatMap(upcomingPrograms).find((one) => roleOf(one) === "client" || setsUp(one));
-  if (next === undefined) return [];
-  const place = passage === null ? "" : `${passage.file}:${passage.first}: `;
+  if (next === undefined || precedesTeardown(foreground, "Ctrl-D")) return [];
   return [
     skipped(
-      `${place}the script waits here forever, so a later \`${next.name}\` does not run`,
+      `${placeText(passage)}the script waits here forever, so a later \`${next.name}\` does not run`,
       "move the wait to the end of the script",
     ),
   ];
 }
 
 /** Returns the watcher of a script. It throws LimitError for a script that keeps working without an end. */
-export const scriptWatcher =
-  ({ notes }: Lab): Watcher =>
-  (foreground, isLast) => {
+export const scriptWatcher = ({ notes }: Lab): Watcher => ({
+  withholds(foreground, key) {
+    if (foreground.flatMap(loopsOf).length > 0 || !precedesTeardown(foreground, key)) return false;
+    const passage = foreground.flatMap((one) => shellStateOf(one)?.position.command ?? []).at(-1);
+    notes.add(`${placeText(passage)}the script waits here for ${key}, so its teardown has not run`);
+    return true;
+  },
+  onlyWaits(foreground, isLast) {
     const wait = finalWait(foreground, isLast);
     if (wait !== undefined) {
       notes.failSteps(unreachedDoubts(foreground, wait));
@@ -99,7 +116,9 @@ export const scriptWatcher =
     if (isLast)
       stop(
         `the script has not ended after ${COMMAND_LIMIT_HOURS} hours of virtual time`,
-        loops.toSorted((a, b) => b.iterations - a.iterations)[0] ?? foreground.flatMap(activitiesOf).at(-1),
+        loops.toSorted((a, b) => b.progress.iterations - a.progress.iterations)[0] ??
+          foreground.flatMap(activitiesOf).at(-1),
       );
     return false;
-  };
+  },
+});

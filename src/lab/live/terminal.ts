@@ -8,7 +8,7 @@ import { ProgramLog, type ProgramRun } from "../../userland/shell/runtime/progra
 import type { ShellState } from "../../userland/shell/runtime/state.ts";
 import type { Io, Sink } from "../../userland/shell/runtime/streams.ts";
 import { checkOutput, MAX_OUTPUT } from "../../userland/shell/runtime/streams.ts";
-import type { Tty } from "../../userland/shell/runtime/tty.ts";
+import type { AwaitedKey, Tty } from "../../userland/shell/runtime/tty.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { joinedText } from "../../util/utf8.ts";
 import type { Lab } from "../lab.ts";
@@ -24,8 +24,13 @@ export const COMMAND_LIMIT_NS = COMMAND_LIMIT_HOURS * 3600 * SEC;
 /** How long the reader of a tutorial watches a program. It ends between two pings. */
 const PATIENCE_NS = 5.5 * SEC;
 
-/** Examines the foreground processes, innermost last, and reports whether they only wait. `isLast` marks the time limit. */
-export type Watcher = (foreground: readonly Process[], isLast: boolean) => boolean;
+/** Examines the foreground processes of a script, innermost last. */
+export interface Watcher {
+  /** Reports whether they only wait. `isLast` marks the time limit. */
+  onlyWaits(foreground: readonly Process[], isLast: boolean): boolean;
+  /** Reports whether the key for which they wait is never pressed. */
+  withholds(foreground: readonly Process[], key: AwaitedKey): boolean;
+}
 
 /** Kept beside the results, because the library returns those as plain data. */
 const programsByResult = new WeakMap<ShellResult, readonly ProgramRun[]>();
@@ -217,16 +222,28 @@ export class RunningCommand {
 
   /** Advances until the command needs its reader. Returns null if it has ended, or has reached a limit. */
   awaitReader(watch?: Watcher): Reaction | null {
+    const { tty } = this.machineConsole;
+    if (watch !== undefined)
+      tty.withholds = (process, key) => this.running.includes(process) && watch.withholds(this.running, key);
+    try {
+      return this.nextReaction(watch);
+    } finally {
+      tty.withholds = null;
+    }
+  }
+
+  private nextReaction(watch: Watcher | undefined): Reaction | null {
     const { sim } = this.lab;
     const ended = (): boolean => this.isDone || this.machineConsole.tty.limit !== null;
     for (let dueNs = sim.now + PATIENCE_NS; dueNs < this.startNs + COMMAND_LIMIT_NS; dueNs += PATIENCE_NS) {
       if (this.runUntil(ended, dueNs - sim.now)) break;
       sim.runUntil(dueNs);
       const { running } = this;
-      if (watch?.(running, dueNs + PATIENCE_NS >= this.startNs + COMMAND_LIMIT_NS)) return "leave";
+      if (watch?.onlyWaits(running, dueNs + PATIENCE_NS >= this.startNs + COMMAND_LIMIT_NS)) return "leave";
       // A script may have only just started the program.
       const isSettled = running.every(({ startedNs }) => sim.now - startedNs > SEC / 4);
       const reaction = isSettled ? reactionTo(this.lab, running) : null;
+      if (reaction === "interrupt" && watch?.withholds(running, "Ctrl-C")) return "leave";
       if (reaction !== null) return reaction;
     }
     return null;

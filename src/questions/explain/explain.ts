@@ -9,6 +9,7 @@ import { factsOf, isBroadcast } from "../../inspect/failure/trail.ts";
 import { commandsOf } from "../../inspect/fix/remedy.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { gapsOf, gapText } from "../../lab/import/gaps.ts";
+import { NO_INTERNET6 } from "../../lab/uplink.ts";
 import { type Doubt, judge, RECOLLECT, skipped } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
 import { slownessWarnings } from "../account/request.ts";
@@ -25,6 +26,7 @@ import { designsFor } from "./designs.ts";
 import { RequestGoal } from "./goal.ts";
 import { conclude } from "./rank.ts";
 import { tryRivals } from "./rivals.ts";
+import { inScriptTerms } from "./script-terms.ts";
 import { simplify } from "./simplify.ts";
 import type { ExplainProgress, Explanation, Fix, Request } from "./types.ts";
 
@@ -122,7 +124,8 @@ export function explainRequest(
   const { result, faults, doubts, time } = attempt;
   for (const note of trial.notes) onNote(note);
   const { status, text: output } = result;
-  if (isMistyped(result)) throw new UsageError((result.misuse ?? output).trim().split("\n")[0], 2);
+  if (isMistyped(result) && faults[0]?.undecided !== NO_INTERNET6)
+    throw new UsageError((result.misuse ?? output).trim().split("\n")[0], 2);
   const isObserved = faults.length > 0 && trial.lab.doubts("failed", since).length === 0;
   const isRefuted = isObserved && faults[0].undecided === undefined;
   const hasDumps = loaded.spec.machines.some(({ imported }) => imported);
@@ -150,6 +153,8 @@ export function explainRequest(
     ...(time && { time }),
     dependencies,
   };
-  if (!isRefuted) return { ...observed, causes: [], fix: null, status, output, tries: 0 };
-  return { ...observed, ...searchFix(goal, onProgress, onPlanning, onNote), status, output };
+  const found = isRefuted
+    ? searchFix(goal, onProgress, onPlanning, onNote)
+    : { causes: [], fix: null, tries: 0 };
+  return inScriptTerms(trial.lab, { ...observed, ...found, status, output });
 }

@@ -10,7 +10,7 @@ import type { LineEdit } from "../../lab/file/line-edit.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { programsOf } from "../../lab/live/terminal.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
-import { withRealNic } from "../../lab/uplink.ts";
+import { withRealNic } from "../../lab/uplink-names.ts";
 import { parseProgram } from "../../userland/shell/syntax/parser.ts";
 import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
 import { indexBy } from "../../util/group-by.ts";

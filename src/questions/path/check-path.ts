@@ -11,6 +11,7 @@ import {
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { formatIpPort, isIp6 } from "../../engine/wire/ip-address.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
+import { forRealUplink } from "../../inspect/causes/uplink.ts";
 import { vetted } from "../../inspect/command/observation.ts";
 import { type Fault, fault } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
@@ -321,7 +322,7 @@ export const PATH_CHECK: Omit<Question<typeof PATH_OPTIONS, PathResult>, "help">
         from: placeOf(from),
         to: `${to}/${server.protocol}`,
         ...result,
-        faults: faults.map((one) => withDefaultDoubted(lab, one)),
+        faults: faults.map((one) => forRealUplink(lab, withDefaultDoubted(lab, one))),
         conditions,
         dependencies: found.isRefuted ? null : dependencies,
         warnings,

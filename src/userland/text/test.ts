@@ -217,7 +217,10 @@ class Test {
     if (op === "-a") return a !== "" && b !== "";
     if (op === "-o") return a !== "" || b !== "";
     if (op in BY_TIME || op === "-ef") return compareFiles(op, a, b, this.context.mtimeNs);
-    return op in TEXTS ? TEXTS[op](a, b) : NUMBERS[op](this.number(a), this.number(b));
+    if (op in TEXTS) return TEXTS[op](a, b);
+    const [x, y] = [this.number(a), this.number(b)];
+    this.context.onCompare?.(op, x - y);
+    return NUMBERS[op](x, y);
   }
 
   private number(text: string): bigint {

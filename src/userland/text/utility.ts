@@ -9,6 +9,8 @@ import { LimitError, MAX_TEXT } from "../command/limits.ts";
 import type { FileKind, ToolOutput } from "../command/tool.ts";
 
 export interface UtilityContext {
+  /** Receives each comparison of two integers. */
+  onCompare?(operator: string, difference: bigint): void;
   /** All of standard input. */
   readonly stdin: string;
   /** Returns the contents of a file, or standard input for `-`. Throws SysError. */

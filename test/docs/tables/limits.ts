@@ -31,8 +31,8 @@ import { MAX_FRAMES } from "../../../src/questions/stitch/decode.ts";
 import { MAX_FILES } from "../../../src/questions/stitch/stitch.ts";
 import { MAX_CONTAINERS, MAX_PUBLISHED_PORTS, MAX_REPLICAS } from "../../../src/swarm/dockerd/limits.ts";
 import { MAX_NESTING, MAX_PROCESSES, MAX_TEXT, MAX_WORDS } from "../../../src/userland/command/limits.ts";
-import { MAX_ITERATIONS } from "../../../src/userland/shell/exec/compound.ts";
 import { MAX_SCRIPT_ITERATIONS } from "../../../src/userland/shell/runtime/activity.ts";
+import { MAX_ITERATIONS } from "../../../src/userland/shell/runtime/loop-progress.ts";
 import { MAX_OUTPUT } from "../../../src/userland/shell/runtime/streams.ts";
 import { MAX_DIGITS } from "../../../src/userland/text/bc.ts";
 import { MAX_COMPARED_PAIRS } from "../../../src/userland/text/diff.ts";
@@ -103,7 +103,7 @@ const GROUPS: Readonly<Record<string, readonly (readonly [resource: string, limi
     ["Nested commands", count(MAX_NESTING)],
     ["Iterations of a loop", count(MAX_ITERATIONS)],
     [
-      "In a script that is a lab: of a foreground loop that neither reads nor counts",
+      "In a script that is a lab: of a foreground loop that neither reads nor counts towards a limit",
       count(MAX_SCRIPT_ITERATIONS.conditional),
     ],
     ["The same, if the loop has no condition and no `break`", count(MAX_SCRIPT_ITERATIONS.endless)],

@@ -16,7 +16,7 @@ import {
 } from "../../../src/questions/load/plan.ts";
 import { MAX_CONTAINERS, MAX_PUBLISHED_PORTS, MAX_REPLICAS } from "../../../src/swarm/dockerd/limits.ts";
 import { MAX_NESTING, MAX_PROCESSES, MAX_TEXT, MAX_WORDS } from "../../../src/userland/command/limits.ts";
-import { MAX_ITERATIONS } from "../../../src/userland/shell/exec/compound.ts";
+import { MAX_ITERATIONS } from "../../../src/userland/shell/runtime/loop-progress.ts";
 import { MAX_OUTPUT } from "../../../src/userland/shell/runtime/streams.ts";
 import { MAX_DIGITS } from "../../../src/userland/text/bc.ts";
 import { MAX_COMPARED_PAIRS } from "../../../src/userland/text/diff.ts";

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import type { ParameterValues } from "../../../src/lab/file/parameters.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { isShellScript } from "../../../src/lab/file/script-lab.ts";
 import { createLab } from "../../../src/library/create-lab.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
@@ -72,11 +73,9 @@ test.each([
   [`${nat("eth0")}; VIP=203.0.113.1`, "ping -c1 203.0.113.1", /no route/],
   [nat("eth0"), "ping -c1 10.9.9.9", /no route/],
 ])("after `%s`, the cause for `%s` names nothing invented", (script, command, cause) => {
-  const { causes, fix } = ask(script, command);
+  const { causes, fix, facts } = ask(script, command);
   expect(causes[0].message).toMatch(cause);
-  expect(JSON.stringify([causes.map(({ message, machine }) => [message, machine]), fix?.edits])).not.toMatch(
-    /198\.|internet|eth0/,
-  );
+  expect(JSON.stringify([causes, facts, fix])).not.toMatch(/198\.|the-internet|eth0/);
   expect(fix?.edits !== undefined).toBe(script === "");
 });
 
@@ -135,6 +134,7 @@ test.each([
 
 test.each([
   "while true; do\ni=$((i+1))\ndone",
+  "for ((i = 1; i > 0; i++)); do\n:\ndone",
   "until [ -f /ready ]; do\nsleep 60\ndone",
   "for i in $(seq 1000001); do :; done",
   "f() { f; }; f",
@@ -166,6 +166,10 @@ test.each([
   ["for i in $(seq 99); do echo $(mktemp -u XXXXXX); done | sort -u | wc -l", "99\n"],
   ["printf 'netns\\nnetns exec box echo hi' | ip -b /dev/stdin", "box (id: 0)\nhi\n"],
   ["ip link add v0 type veth peer link v1 2>&1", 'Cannot find device "v1"\n'],
+  ["ip link add b type bridge 2>&1", '"type" is invalid lladdr.\n'],
+  ["ip link add name b type bridge; ip link set b up 2>&1", '"up" is invalid lladdr.\n'],
+  ["ip link add h type bridge; echo $?", "255\n"],
+  ["ip link add 'a|b' type bridge; echo $?", "0\n"],
   ["ip link add br type bridge 2>&1", '"type" is invalid lladdr.\n'],
 ])("`%s` prints what Debian does", (command, output) => {
   expect(labOf("").shell("host", command).stdout).toBe(output);
@@ -207,9 +211,18 @@ test.each([
   ["", "\ufeff80\n", false],
   ["\ufeff", "80\r\n", false],
   ["\ufeff", "80", false],
+  ["\ufeff", "80 \n", false],
+  ["\ufeff", "80\n", true],
 ])("after the mark %j, the port list %j passes: %s", (mark, v, passes) => {
   const source = `${mark}${BOX}\n${SERVER}\nwhile read p; do ${DROP} -p tcp --dport $p; done <v\n`;
   expect(labOf("", { source, files: { v } }).reach({ from: "box", onlyOpen: "none" }).ok).toBe(passes);
+});
+
+test("a script from Windows with a blank after COMMIT never passes", () => {
+  const source = `\ufeff${BOX}\niptables-restore <<E\n*filter\n-A INPUT -j DROP\nCOMMIT \nE\n`;
+  expect(labOf("", { source }).reach({ from: "box", onlyOpen: "none" }).doubts[0].what).toMatch(
+    /^up.sh:5: a blank/,
+  );
 });
 
 test("a server that outlives the name of its namespace leaves closed ports undecided", () => {
@@ -219,4 +232,72 @@ test("a server that outlives the name of its namespace leaves closed ports undec
 
 test("a script that makes no namespace may need arguments", () => {
   expect(() => ask("", PING, { source: "echo help\n" })).toThrow("--set args=");
+});
+
+const DOWN = "ip netns del box";
+
+test.each([
+  [`ping 10.7.0.5\n${DOWN}`, "box"],
+  [`ping 10.7.0.5 | tee /log\n${DOWN}`, "box"],
+  [`down() { ip link set to-box down; ${DOWN}; }; trap down INT; ping 10.7.0.5`, "box"],
+  [`trap '${DOWN}' EXIT; ip netns exec box bash`, "box"],
+  ["IP=ip; read -p Done; $IP netns del box", "box"],
+  [`sudo bash; ip netns add two; read; ${DOWN}`, "box two"],
+  [`for n in two three; do ip netns add $n; read; done; ${DOWN}`, "box three two"],
+  [`while [ "$n" != xx ]; do n=x$n; read; ip netns list; done; ${DOWN}`, ""],
+  [`ping 10.7.0.5; ${DOWN}; ip netns add two`, "two"],
+  [`read; hostname h; ${DOWN}`, ""],
+  [`read -t 1; ${DOWN}`, ""],
+])("after %j, a question sees the namespaces %j", (script, names) => {
+  const { stdout } = labOf(script).shell("host", "ip netns | cut -d' ' -f1 | sort | xargs");
+  expect(stdout.trim()).toBe(names);
+});
+
+test("a rule that a script removes after a prompt is gone", () => {
+  expect(labOf(`${DROP}; read; iptables -F`).shell("host", "iptables -S").stdout).not.toContain("DROP");
+});
+
+test.each([
+  "[ $i -lt 2100 ]",
+  "[[ $i -ne 2100 ]]",
+  "((i < 2100))",
+  "((2100 - i))",
+  "read",
+])("a loop outlasts the limit while `%s` nears its end", (condition) => {
+  const script = `seq 2100 >/n; i=0; (set -e; while :; do ${condition}; unset x; ((++i % 2050)) || sleep 6; done </n); touch /done`;
+  expect(labOf(script).shell("host", "ls /done").status).toBe(0);
+});
+
+const SIX =
+  "ip addr add fd00::1/64 dev to-box nodad; ip -n box addr add fd00::5/64 dev wire nodad; sysctl -qw net.ipv6.conf.all.forwarding=1";
+const ROUTE6 = "ip -n box -6 route add default via fd00::1";
+
+test.each([
+  [ROUTE6, "box", "ping -c1 2606:4700::1111", "undecided"],
+  ["", "host", "ping -c1 2606:4700::1111", "undecided"],
+  ["", "host", "ping -6 -c1 a.com", "undecided"],
+  ["ip -6 route add default via fe80::1 dev eth0", "host", "ping -c1 2606:4700::1111", "undecided"],
+  ["", "box", "ping -c1 2606:4700::1111", "false"],
+  ["ip -n box addr add 2a00::5/64 dev wire", "host", "ping -c1 2a00::5", "false"],
+])("with IPv6 and `%s`, %s gets for `%s` the verdict %s", (script, from, command, verdict) => {
+  const answer = labOf(`${SIX}\n${script}`).explain({ from, command });
+  expect([answer.verdict, JSON.stringify(answer.doubts).includes("over IPv6")]).toEqual([
+    verdict,
+    verdict === "undecided",
+  ]);
+});
+
+test.each([
+  ["ping -c1 2606:4700::1111", "undecided"],
+  ["curl -6 http://a.com/", "undecided"],
+  ["ping -c1 fd01::1", "false"],
+])("the run of a script that ends with `%s` is %s", (command, verdict) => {
+  const run = new LabFileRun(loadLabFile("up.sh", `${command}\n`), { traces: false, recordRun: false });
+  run.run();
+  expect(run.judgement.verdict).toBe(verdict);
+});
+
+test("a fix selects a device with `dev` if its name abbreviates a keyword", () => {
+  const { fix } = ask("ip link set to-box down; ip link set to-box name b", "ping -c1 10.7.0.1");
+  expect(fix?.commands[0].command).toBe("ip link set dev b up");
 });

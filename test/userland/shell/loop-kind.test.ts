@@ -1,21 +1,31 @@
 import { expect, test } from "vitest";
-import { loopClassifier, type OpenLoop } from "../../../src/userland/shell/exec/loop-kind.ts";
+import { loopKind, type OpenLoop } from "../../../src/userland/shell/exec/loop-kind.ts";
+import { LoopProgress } from "../../../src/userland/shell/runtime/loop-progress.ts";
 import { ShellState } from "../../../src/userland/shell/runtime/state.ts";
 import { parseShell } from "../../../src/userland/shell/syntax/parser.ts";
 
 test.each([
-  ["until false; do sleep 1; done", "idle", "idle"],
-  ["for ((;;)); do ping a; sleep 1; done", "endless", "endless"],
-  ["while true; do ping a && break; done", "conditional", "conditional"],
-  ["while [ $i -ne 3 ]; do i=$((i+2)); done", "conditional", "conditional"],
-  ["while [ $i -lt 3 ]; do :; done", "conditional", "bounded"],
-  ["while ((i < 3)); do :; done", "conditional", "bounded"],
-  ["while [ $SECONDS -lt 3 ]; do :; done", "bounded", "bounded"],
-  ["while read a; do :; done", "bounded", "bounded"],
-])("`%s` is %s, and %s once a variable changes", (text, before, after) => {
-  const state = new ShellState([]);
-  const classify = loopClassifier(parseShell(text).lists[0].items[0].pipeline.commands[0] as OpenLoop, state);
-  expect(classify()).toBe(before);
-  state.set("i", "1");
-  expect(classify()).toBe(after);
+  ["until false; do sleep 1; done", "idle"],
+  ["for ((;;)); do ping a; sleep 1; done", "endless"],
+  ["while true; do ping a && break; done", "conditional"],
+  ["while [ $i -lt 3 ]; do :; done", "conditional"],
+])("`%s` is %s", (text, kind) => {
+  const [loop] = parseShell(text).lists[0].items[0].pipeline.commands;
+  expect(loopKind(loop as OpenLoop, new ShellState([]))).toBe(kind);
+});
+
+test.each<[string, number, (i: number) => number[]]>([
+  ["approaches its limit", 0, (i) => [i - 65_535]],
+  ["stays", 10, () => [-3]],
+  ["runs away", 10, (i) => [i]],
+  ["steps over its limit", 8, (i) => [2 * i - 3]],
+  ["is too slow for its limit", 10, (i) => [i - 1e9]],
+  ["shares its line with a remainder", 0, (i) => [i % 2, i - 99]],
+])("a counter that %s leaves %i of 10 iterations futile", (_, futile, differences) => {
+  const progress = new LoopProgress();
+  for (let i = 0; i < 10; i++) {
+    progress.startIteration();
+    for (const difference of differences(i)) progress.compare(1, "<", BigInt(difference));
+  }
+  expect(progress.futileIterations).toBe(futile);
 });

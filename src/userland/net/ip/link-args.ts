@@ -12,6 +12,7 @@ import {
   type NetDevice,
 } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { writtenTextsOf } from "../../../engine/core/provenance.ts";
 import type { MacSpec } from "../../../engine/ctl/link.ts";
 import { requireIp6 } from "../../../host/ipv6.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
@@ -52,10 +53,11 @@ export interface LinkRequest {
 const IFNAMSIZ = 16;
 
 /**
- * Parses the options up to `type KIND`. iproute2 reads even `a` as `address`. Here, a single letter is a device's name,
- * which is the more likely intent, unless the line also has another name.
+ * Parses the options up to `type KIND`. iproute2 reads even `a` as `address`. Released lab files use single letters
+ * as names of devices, so only a script that is a lab, or a line with another name, gets that reading.
  */
 export function parseLinkRequest(reader: ArgReader, context: ToolContext): LinkRequest {
+  if (writtenTextsOf(context.machine.kernel.sim).isScript) return parseWithAbbreviations(1, reader, context);
   const start = reader.at;
   try {
     const request = parseWithAbbreviations(2, reader, context);
@@ -67,6 +69,16 @@ export function parseLinkRequest(reader: ArgReader, context: ToolContext): LinkR
   reader.at = start;
   return parseWithAbbreviations(1, reader, context);
 }
+
+/** The keywords that `ip link` accepts in any abbreviation, even in place of a device's name. */
+const ABBREVIATED =
+  "link-netnsid address addrgenmode alias broadcast brd dynamic help master nomaster numrxqueues numtxqueues txqueuelen txqlen type".split(
+    " ",
+  );
+
+/** Returns the arguments that select a device. A name such as `br` needs `dev`. */
+export const deviceArguments = (name: string): string[] =>
+  isCommand(name, ...ABBREVIATED) ? ["dev", name] : [name];
 
 class SecondName extends UsageError {}
 
@@ -91,6 +103,11 @@ function parseWithAbbreviations(shortest: number, reader: ArgReader, context: To
   };
   while (!reader.done && request.kind === "") {
     const option = reader.next();
+    if (shortest === 1 && isCommand(option, "help"))
+      throw new UsageError(
+        formatUsage("ip link { add | set | delete } [dev] NAME [OPTION [VALUE]]...", {}),
+        255,
+      );
     if (
       !parseExactOption(option, reader, request, context) &&
       (option.length < shortest || !parseAbbreviatedOption(option, reader, request, context))

@@ -74,11 +74,13 @@ const read: Builtin = function* (shell, argv, io) {
   if (values.has("p") && input instanceof TerminalInput && input.readable !== null)
     io.err.write(values.get("p")!);
   if (values.has("t") && !(yield* waitReadable(input, Number(values.get("t")) * SEC))) return TIMED_OUT;
+  if (input instanceof TerminalInput && !values.has("t")) yield* input.tty.awaitKey(shell, "Enter");
   const count = values.get("N") ?? values.get("n");
   const found: ReadResult | null =
     count === undefined
       ? yield* readLine(input, delimiter === "" ? "\0" : delimiter[0], isRaw)
       : yield* readCharacters(input, Number(count), values.has("N") ? "" : delimiter[0]);
+  if (found?.ended) state.loop?.advance();
   const line = isRaw ? (found?.text ?? "") : (found?.text ?? "").replace(/\\(.)/gs, "$1");
   addInputOf(state.position.command, input.origin?.place);
   const ifs = state.get("IFS") ?? DEFAULT_IFS;

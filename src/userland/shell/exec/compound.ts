@@ -4,17 +4,16 @@ import type { Coroutine } from "../../../host/process.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { CountError, LimitError } from "../../command/limits.ts";
 import { patternMatches } from "../../text/pattern.ts";
-import { during, type RunningLoop } from "../runtime/activity.ts";
+import { during, type LoopKind, type RunningLoop } from "../runtime/activity.ts";
 import { ShellFlow } from "../runtime/context.ts";
+import { LoopProgress, MAX_ITERATIONS } from "../runtime/loop-progress.ts";
 import { FileSink, type Io } from "../runtime/streams.ts";
+import { followedBy } from "../runtime/upcoming.ts";
 import type { Command, Script, SimpleCommand, Word } from "../syntax/ast.ts";
 import { evaluateCondition } from "./conditions.ts";
-import { loopClassifier, type OpenLoop } from "./loop-kind.ts";
+import { loopKind, type OpenLoop } from "./loop-kind.ts";
 import { pollingPause } from "./polling.ts";
 import type { Shell } from "./shell.ts";
-
-/** Limits iterations, because a loop that never blocks would stop virtual time. */
-export const MAX_ITERATIONS = 1_000_000;
 
 type Compound = Exclude<Command, SimpleCommand>;
 
@@ -29,7 +28,8 @@ export function* runCompound(shell: Shell, command: Compound, io: Io): Coroutine
       return yield* openLoop(shell, command, io);
     case "if":
       for (const branch of command.branches)
-        if (yield* shell.test(branch.condition, io)) return yield* shell.script(branch.body, io);
+        if (yield* followedBy(shell, branch.body.lists, shell.test(branch.condition, io)))
+          return yield* shell.script(branch.body, io);
       // In the else branch, `$?` is the status of the condition.
       if (command.otherwise !== null) return yield* shell.script(command.otherwise, io);
       shell.state.status = 0;
@@ -53,7 +53,9 @@ function* arithmeticCommand(shell: Shell, word: Word): Coroutine<bigint> {
   const text = yield* shell.expander.text(word);
   shell.trace(`((${text}))`.replace(/^\(\((?! )(.*)\)\)$/s, "(( $1 ))"));
   try {
-    return shell.state.number(text);
+    const value = shell.state.number(text);
+    shell.state.noteComparison("((", value);
+    return value;
   } catch (error) {
     if (!(error instanceof UsageError) || error instanceof LimitError) throw error;
     throw new UsageError(error.message.replace(/^bash: /, "bash: ((: "), error.status);
@@ -74,11 +76,12 @@ function* forLoop(shell: Shell, command: Loop<"for">, io: Io): Coroutine<number>
   const words = yield* wordsOf(shell, command);
   const head = state.position.command;
   state.status = 0;
-  for (const word of words) {
+  for (const [at, word] of words.entries()) {
     state.position.command = head;
     shell.trace(command.head);
     state.set(command.name, word);
-    if (!(yield* runIteration(shell, command.body, io))) break;
+    const repeated = at < words.length - 1 ? command.body.lists : [];
+    if (!(yield* followedBy(shell, repeated, runIteration(shell, command.body, io)))) break;
   }
   return state.status;
 }
@@ -107,20 +110,27 @@ function* selectLoop(shell: Shell, command: Loop<"select">, io: Io): Coroutine<n
   }
 }
 
-function openLoop(shell: Shell, command: OpenLoop, io: Io): Coroutine<number> {
+function* openLoop(shell: Shell, command: OpenLoop, io: Io): Coroutine<number> {
   const { state, process } = shell;
+  let kind: LoopKind | undefined;
   const loop: RunningLoop = {
     kind: "loop",
     passage: state.position.command,
     isInJob: state.isJob,
-    iterations: 0,
-    classify: loopClassifier(command, state),
+    progress: new LoopProgress(),
+    classify: () => (kind ??= loopKind(command, state)),
   };
-  return during(
-    process,
-    loop,
-    command.kind === "cfor" ? cFor(shell, command, io, loop) : whileLoop(shell, command, io, loop),
-  );
+  const outer = state.loop;
+  state.loop = loop.progress;
+  try {
+    return yield* during(
+      process,
+      loop,
+      command.kind === "cfor" ? cFor(shell, command, io, loop) : whileLoop(shell, command, io, loop),
+    );
+  } finally {
+    state.loop = outer;
+  }
 }
 
 function* cFor(shell: Shell, command: Loop<"cfor">, io: Io, loop: RunningLoop): Coroutine<number> {
@@ -161,7 +171,8 @@ function* whileLoop(shell: Shell, command: Loop<"while">, io: Io, loop: RunningL
 }
 
 function countIteration({ state }: Shell, loop: RunningLoop): void {
-  if (loop.iterations++ < MAX_ITERATIONS) return;
+  loop.progress.startIteration();
+  if (loop.progress.iterations <= MAX_ITERATIONS) return;
   state.position.command = loop.passage;
   const what = `a loop of more than ${MAX_ITERATIONS} iterations`;
   throw new CountError(what, `bash: ${what} was stopped`);

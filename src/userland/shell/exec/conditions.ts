@@ -59,6 +59,7 @@ function* compare(
   if (op === "-nt" || op === "-ot" || op === "-ef")
     return compareFiles(op, a, b, (path) => shell.fileView.mtimeNs(path));
   const [x, y] = [state.number(a), state.number(b)];
+  state.noteComparison(op, x - y);
   switch (op) {
     case "-eq":
       return x === y;

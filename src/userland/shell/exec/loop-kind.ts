@@ -1,7 +1,7 @@
 /** Reads from the syntax of a `while` loop, or of a `for ((...))` loop, whether it can end. */
 
 import type { LoopKind } from "../runtime/activity.ts";
-import { plannedIn, UNKNOWN_TEXT } from "../runtime/planned-programs.ts";
+import { plannedIn, UNKNOWN_TEXT, withFunctionBodies } from "../runtime/planned-programs.ts";
 import type { ShellState } from "../runtime/state.ts";
 import type { Command } from "../syntax/ast.ts";
 
@@ -20,41 +20,10 @@ function isUnconditional(loop: OpenLoop): boolean {
   return other === undefined && test?.kind === "simple" && constant.test(test.text);
 }
 
-function kindOf(loop: OpenLoop, { functions }: ShellState): LoopKind {
+export function loopKind(loop: OpenLoop, { functions }: ShellState): LoopKind {
   const scripts = loop.kind === "while" ? [loop.condition, loop.body] : [loop.body];
-  const names = new Set(scripts.flatMap(plannedIn).map(({ name }) => name));
-  for (const name of names) {
-    const body = functions.get(name)?.body;
-    if (body?.kind === "group") for (const inner of plannedIn(body.body)) names.add(inner.name);
-  }
-  if (loop.kind === "while" && plannedIn(loop.condition).some(({ name }) => name === "read"))
-    return "bounded";
+  const names = new Set(withFunctionBodies(scripts.flatMap(plannedIn), functions).map(({ name }) => name));
   const mayLeave = [...names].some((name) => LEAVING.includes(name) || name.includes(UNKNOWN_TEXT));
   if (mayLeave || !isUnconditional(loop)) return "conditional";
   return names.has("sleep") && [...names].every((name) => IDLING.includes(name)) ? "idle" : "endless";
-}
-
-/** Matches the syntax tree as JSON, without the text of the whole script that each command refers to. */
-export const mentions = (syntax: object, words: RegExp): boolean =>
-  words.test(
-    JSON.stringify(syntax, (key, value) => (key === "source" || key === "document" ? undefined : value)),
-  );
-
-export const snapshot = ({ variables, positional }: ShellState): string =>
-  JSON.stringify([variables, positional], (_, value) => (value instanceof Map ? [...value] : value));
-
-const COMPARES = /"-[lg][te]"|"read"|"kind":"cfor"|"commands":\[\{"kind":"arithmetic"/;
-const READS_CLOCK = /\b(?:date|SECONDS|EPOCH\w+)\b/;
-
-/** Returns the function that classifies a running loop. A counter shows only if it has changed since the first call. */
-export function loopClassifier(loop: OpenLoop, state: ShellState): () => LoopKind {
-  let kind: LoopKind | undefined;
-  let variables: string | undefined;
-  return () => {
-    kind ??= kindOf(loop, state);
-    if (kind !== "conditional" || !mentions(loop, COMPARES)) return kind;
-    variables ??= snapshot(state);
-    if (variables !== snapshot(state) || mentions(loop, READS_CLOCK)) kind = "bounded";
-    return kind;
-  };
 }

@@ -5,6 +5,7 @@
 
 import { WAKEUP_NS } from "../../../engine/core/kthread.ts";
 import { type Coroutine, KilledError, sleep } from "../../../host/process.ts";
+import { during } from "../runtime/activity.ts";
 import { type Child, waitChild } from "../runtime/context.ts";
 import { Pipe } from "../runtime/pipe.ts";
 import { plainWords } from "../runtime/process-rows.ts";
@@ -30,7 +31,13 @@ export function* runPipeline(shell: Shell, commands: readonly Command[], io: Io)
     input = new Input("", pipe);
   }
   try {
-    const status = yield* runLastStage(shell, commands[last], { ...io, input });
+    const writers = stages.map(({ child }) => child.process);
+    const activity = { kind: "pipeline", passage: null, writers } as const;
+    const status = yield* during(
+      shell.process,
+      activity,
+      runLastStage(shell, commands[last], { ...io, input }),
+    );
     const statuses: number[] = [];
     for (const stage of stages) {
       yield* waitChild(stage.child);

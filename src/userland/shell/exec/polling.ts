@@ -8,9 +8,9 @@ import { type Coroutine, sleep } from "../../../host/process.ts";
 import { exceededIterations, type RunningLoop } from "../runtime/activity.ts";
 import type { RunningShell } from "../runtime/context.ts";
 import { Pipe } from "../runtime/pipe.ts";
+import type { ShellState } from "../runtime/state.ts";
 import { type Io, underlyingSink } from "../runtime/streams.ts";
 import type { Script, Word } from "../syntax/ast.ts";
-import { mentions, snapshot } from "./loop-kind.ts";
 
 /** A loop is examined after this many iterations at one instant. */
 const STALLED_ITERATIONS = 1000;
@@ -22,6 +22,15 @@ const MAX_PAUSE_NS = 5 * MS;
 const PROBE =
   /\b(?:date|SECONDS|EPOCH\w+|kill|jobs|pgrep|pidof|ps|cat|grep|ls|stat|mkdir|flock)\b|"-[defsrS]"/;
 const LEAVES = /"(?:break|exit|return)"/;
+
+/** Matches the syntax tree as JSON, without the text of the whole script that each command refers to. */
+const mentions = (syntax: object, words: RegExp): boolean =>
+  words.test(
+    JSON.stringify(syntax, (key, value) => (key === "source" || key === "document" ? undefined : value)),
+  );
+
+const snapshot = ({ variables, positional }: ShellState): string =>
+  JSON.stringify([variables, positional], (_, value) => (value instanceof Map ? [...value] : value));
 
 /** Returns the coroutine that a loop runs before each iteration. */
 export function pollingPause(

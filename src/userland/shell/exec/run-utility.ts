@@ -68,6 +68,7 @@ function utilityContext(
     filesUnder: (dir) => filesBelow(shell, dir),
     isBusybox: isBusybox(shell.context),
     dialect: shell.state.dialect,
+    onCompare: (operator, difference) => shell.state.noteComparison(operator, difference),
     isSet: (name) => isSet(shell.state, name),
     get env() {
       return shell.state.environment();

@@ -156,7 +156,7 @@ export class Shell implements RunningShell, ParameterContext {
     for (const list of script.lists) {
       // `set -n`: the rest is parsed but not run.
       if (this.state.options.has("n") && !this.isInteractive) break;
-      const upcoming = pushUpcoming(this.process, () => script.lists.slice(script.lists.indexOf(list) + 1));
+      const upcoming = pushUpcoming(this, () => script.lists.slice(script.lists.indexOf(list) + 1));
       try {
         if (list.background) this.background(list, io);
         else yield* this.andOr(list, io);
@@ -268,7 +268,7 @@ export class Shell implements RunningShell, ParameterContext {
       if (when === "failure") programs?.guard(first, "||");
       const tested = i < last || pipeline.negated;
       if (tested) this.tested++;
-      const upcoming = pushUpcoming(this.process, () => [{ ...list, items: list.items.slice(i + 1) }]);
+      const upcoming = pushUpcoming(this, () => [{ ...list, items: list.items.slice(i + 1) }]);
       try {
         this.state.status = yield* this.pipeline(pipeline, io);
         if (this.state.caught.length > 0) yield* runCaught(this, io);

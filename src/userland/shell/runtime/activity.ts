@@ -2,24 +2,23 @@
 
 import type { Passage } from "../../../engine/core/provenance.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
+import type { LoopProgress } from "./loop-progress.ts";
 
-/**
- * - `idle` never ends, and only sleeps and prints. `endless` never ends, and does other work.
- * - `bounded` reads its input, or compares a counter or the clock with a limit. `conditional` is any other loop.
- */
-export type LoopKind = "idle" | "endless" | "bounded" | "conditional";
+/** An `idle` loop never ends, and only sleeps and prints. An `endless` one does other work. A `conditional` one may end. */
+export type LoopKind = "idle" | "endless" | "conditional";
 
 export interface RunningLoop {
   readonly kind: "loop";
   readonly passage: Passage | null;
   readonly isInJob: boolean;
-  iterations: number;
+  readonly progress: LoopProgress;
   /** Reads the loop's syntax, which is too slow to do for every loop. */
   classify(): LoopKind;
 }
 
 export type Activity =
   | RunningLoop
+  | { readonly kind: "pipeline"; readonly passage: Passage | null; readonly writers: readonly Process[] }
   | { readonly kind: "wait"; readonly passage: Passage | null }
   | { readonly kind: "sleep"; readonly passage: Passage | null; readonly durationNs: number };
 
@@ -38,12 +37,15 @@ export function* during<T>(process: Process, activity: Activity, work: Coroutine
   }
 }
 
-/** The iterations after which a script's foreground loop is stopped. Even an `endless` one can end through `set -e`. */
+/** The iterations without progress after which a script's foreground loop is stopped. Even an `endless` one can end through `set -e`. */
 export const MAX_SCRIPT_ITERATIONS = { endless: 2000, conditional: 20_000 } as const;
 
 /** Returns the one of those limits that a loop has exceeded, or null. */
 export function exceededIterations(loop: RunningLoop): number | null {
-  const kind = loop.iterations > MAX_SCRIPT_ITERATIONS.endless ? loop.classify() : null;
-  if (kind !== "endless" && kind !== "conditional") return null;
-  return loop.iterations > MAX_SCRIPT_ITERATIONS[kind] ? MAX_SCRIPT_ITERATIONS[kind] : null;
+  const { futileIterations } = loop.progress;
+  if (futileIterations <= MAX_SCRIPT_ITERATIONS.endless) return null;
+  const kind = loop.classify();
+  return kind !== "idle" && futileIterations > MAX_SCRIPT_ITERATIONS[kind]
+    ? MAX_SCRIPT_ITERATIONS[kind]
+    : null;
 }

@@ -13,6 +13,7 @@ export interface ArithmeticVariables {
   /** Reports whether an array's indices are strings rather than expressions. */
   isAssociative(name: string): boolean;
   set(name: string, index: string | null, value: string): void;
+  onCompare?(operator: string, difference: bigint): void;
 }
 
 const TOKEN =
@@ -29,6 +30,7 @@ const LEVELS: readonly (readonly string[])[] = [
   ["+", "-"],
   ["*", "/", "%"],
 ];
+const COMPARISON = /^(?:[<>]=?|[=!]=)$/;
 const ASSIGN: ReadonlySet<string> = new Set([
   "=",
   "+=",
@@ -248,6 +250,7 @@ class Evaluator {
       if (this.skipDepth > 0) return 0n;
       this.fail("division by 0", this.tokens[this.at - 1]?.text ?? "0");
     }
+    if (COMPARISON.test(op)) this.variables.onCompare?.(op, a - b);
     return BigInt.asIntN(64, binary(op, a, b));
   }
 

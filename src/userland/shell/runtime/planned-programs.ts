@@ -5,6 +5,7 @@ import type { Script, Word } from "../syntax/ast.ts";
 import { commandWords } from "../syntax/command-words.ts";
 import { parseShell } from "../syntax/parser.ts";
 import { hasFlag, type Invocation, invocationOf } from "./program-roles.ts";
+import type { ShellState } from "./state.ts";
 
 /** Stands for the result of an expansion. */
 export const UNKNOWN_TEXT = "$";
@@ -93,6 +94,20 @@ export function plannedIn(script: Script): Invocation[] {
       .flatMap(({ parts }) => parts)
       .flatMap((part) => ("script" in part ? plannedIn(part.script) : []));
     return [...substituted, ...programsOfWords(words.map(textOf))];
+  });
+}
+
+/** Replaces the first call of each function with the programs in its body, and omits its later calls. */
+export function withFunctionBodies(
+  programs: readonly Invocation[],
+  functions: ShellState["functions"],
+  called = new Set<string>(),
+): Invocation[] {
+  return programs.flatMap((program) => {
+    const body = functions.get(program.name)?.body;
+    if (body?.kind !== "group" || program.isWrapped) return [program];
+    if (called.has(program.name)) return [];
+    return withFunctionBodies(plannedIn(body.body), functions, called.add(program.name));
   });
 }
 

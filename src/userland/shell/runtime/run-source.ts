@@ -25,7 +25,7 @@ export function* runLines(shell: RunningShell, { lists }: Script, io: Io, text =
     // Errors of a compound command report the last line read (bash's line_number).
     if (state.dialect === "bash" && state.trapped !== "error") state.line = lists[end - 1].line;
     show(lists[end - 1].readTo ?? text.length);
-    const upcoming = pushUpcoming(shell.process, () => lists.slice(end));
+    const upcoming = pushUpcoming(shell, () => lists.slice(end));
     try {
       yield* shell.script({ lists: lists.slice(at, end) }, io);
     } catch (flow) {

@@ -8,6 +8,7 @@ import type { Dialect } from "../../command/dialect.ts";
 import { checkText } from "../../command/limits.ts";
 import type { ShellFunction } from "../syntax/ast.ts";
 import { arithmetic } from "./arithmetic.ts";
+import type { LoopProgress } from "./loop-progress.ts";
 import { ShellPosition } from "./position.ts";
 import type { Limits } from "./ulimit.ts";
 
@@ -67,6 +68,8 @@ export class ShellState {
   readonly caught: number[] = [];
   /** True while the `wait` builtin runs. */
   isWaiting = false;
+  /** The innermost `while`, `until` or `for ((...))` loop that is running. */
+  loop: LoopProgress | null = null;
   /** Trap commands by signal or pseudo-signal name. */
   readonly traps = new Map<string, string>();
   /** `$0`, `$1`, … */
@@ -308,7 +311,13 @@ export class ShellState {
       isPosix: this.dialect === "dash",
       isAssociative: (name) => this.associative.has(name),
       set: (name, index, value) => this.set(name, value, index),
+      onCompare: (operator, difference) => this.noteComparison(operator, difference),
     });
+  }
+
+  /** Reports a comparison of two integers to the running loop. */
+  noteComparison(operator: string, difference: bigint): void {
+    this.loop?.compare(this.line, operator, difference);
   }
 
   /** Returns the next `$RANDOM`, using bash's generator (lib/sh/random.c) with a fixed seed. */

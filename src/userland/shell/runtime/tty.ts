@@ -10,6 +10,7 @@ import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { LimitError } from "../../command/limits.ts";
 import type { Source } from "../../command/tool.ts";
 import type { Script } from "../syntax/ast.ts";
+import { during } from "./activity.ts";
 import { type Child, type RunningShell, waitChild } from "./context.ts";
 import { Input, type Io } from "./streams.ts";
 
@@ -18,6 +19,13 @@ export interface InnerShell {
   readonly prompt: string;
   readonly hostname: string;
   readonly user: string;
+}
+
+/** The key for which a script waits: at `read`, in an interactive shell, or in a program such as `ping`. */
+export type AwaitedKey = "Enter" | "Ctrl-D" | "Ctrl-C";
+
+function* forever(): Coroutine<void> {
+  for (;;) yield { queues: [] };
 }
 
 /** Terminal input for a shell: a command, or Ctrl-D on an empty line. */
@@ -89,6 +97,8 @@ export class Tty {
   readonly limited = (error: LimitError): void => {
     this.limit ??= error;
   };
+  /** Stands for the user of a script that is a lab, and reports whether that user withholds a key from a process. */
+  withholds: ((process: Process, key: AwaitedKey) => boolean) | null = null;
   /** The exception that ended the last command without an exit status. */
   private error: unknown = null;
   private typed: Typed | null = null;
@@ -112,8 +122,17 @@ export class Tty {
     return error;
   }
 
+  /** Never returns if the user of a script withholds the key. */
+  *awaitKey({ process, state }: RunningShell, key: AwaitedKey): Coroutine<void> {
+    if (!this.withholds?.(process, key)) return;
+    const passage = state.position.command;
+    yield* during(process, { kind: "sleep", passage, durationNs: Number.POSITIVE_INFINITY }, forever());
+  }
+
   /** Runs typed commands in `shell` until it exits, and returns its exit status. */
   *serve(shell: RunningShell, inner: InnerShell, io: Io): Coroutine<number> {
+    yield* this.awaitKey(shell, "Ctrl-D");
+    if (this.withholds !== null) this.type("end");
     this.shells.push(inner);
     const { state, context } = shell;
     try {

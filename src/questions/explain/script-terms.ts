@@ -1,0 +1,22 @@
+/** Words the explanation of a script for the user's computer, whose uplink differs from the lab's. */
+
+import type { Lab } from "../../lab/lab.ts";
+import { causeWithUplinkRoles, withRealNic, withUplinkRoles } from "../../lab/uplink-names.ts";
+import type { Explanation } from "./types.ts";
+
+export function inScriptTerms(lab: Lab, explanation: Explanation): Explanation {
+  const { facts, repeated, rivals, causes, fix } = explanation;
+  const reworded = (lines: readonly string[]): string[] => lines.map((line) => withUplinkRoles(lab, line));
+  return {
+    ...explanation,
+    facts: reworded(facts),
+    ...(repeated && { repeated: reworded(repeated) }),
+    ...(rivals && { rivals: reworded(rivals) }),
+    causes: causes.map((cause) => causeWithUplinkRoles(lab, cause)),
+    fix: fix && {
+      ...fix,
+      commands: fix.commands.map((one) => ({ ...one, command: withRealNic(lab, one.command) })),
+      notes: reworded(fix.notes),
+    },
+  };
+}
