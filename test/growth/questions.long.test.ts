@@ -1,7 +1,6 @@
 /** Grows a lab fourfold in one dimension, and compares the work of each question. */
 import { expect, test } from "vitest";
 import { createLab, type LabHandle } from "../../src/library/create-lab.ts";
-import { withFurther } from "../support/sample.ts";
 import { DIMENSIONS, type Dimension, SERVER } from "./labs.ts";
 import { countCalls, WORK } from "./work.ts";
 
@@ -45,38 +44,34 @@ const LINEAR = { events: 1, packets: 1, probes: 1 };
 const MESH = { events: 2, packets: 2, probes: 1, trials: 1 };
 
 /** Each count grows at most with this power of the size. The default is 0. */
-const ROWS = withFurther<Row>(
-  [
-    ["reach", "nodes", MESH],
-    ["reach", "ports", LINEAR],
-    ["reach", "namespaces", LINEAR],
-    ["reach", "rules", LINEAR],
-    ["reach", "routes", LINEAR],
-    ["diff", "ports", LINEAR],
-    ["diff", "namespaces", LINEAR],
-    // The gate measures from each namespace to each other one, until its limit on pairs.
-    ["explain", "namespaces", { events: 1, packets: 2, probes: 2, listings: 1 }],
-    ["explain", "rules", LINEAR],
-    ["explain", "routes", LINEAR],
-    ["check", "ports", LINEAR],
-    ["bench", "rules", {}],
-  ],
-  [
-    ["diff", "nodes", MESH],
-    ["diff", "rules", LINEAR],
-    ["diff", "routes", LINEAR],
-    ["explain", "nodes", MESH],
-    ["explain", "ports", LINEAR],
-    ["check", "nodes", MESH],
-    ["check", "namespaces", {}],
-    ["check", "rules", {}],
-    ["check", "routes", {}],
-    ["bench", "nodes", { events: 1, packets: 1 }],
-    ["bench", "ports", {}],
-    ["bench", "namespaces", {}],
-    ["bench", "routes", {}],
-  ],
-);
+const ROWS: Row[] = [
+  ["reach", "nodes", MESH],
+  ["reach", "ports", LINEAR],
+  ["reach", "namespaces", LINEAR],
+  ["reach", "rules", LINEAR],
+  ["reach", "routes", LINEAR],
+  ["diff", "ports", LINEAR],
+  ["diff", "namespaces", LINEAR],
+  // The gate measures from each namespace to each other one, until its limit on pairs.
+  ["explain", "namespaces", { events: 1, packets: 2, probes: 2, listings: 1 }],
+  ["explain", "rules", LINEAR],
+  ["explain", "routes", LINEAR],
+  ["check", "ports", LINEAR],
+  ["bench", "rules", {}],
+  ["diff", "nodes", MESH],
+  ["diff", "rules", LINEAR],
+  ["diff", "routes", LINEAR],
+  ["explain", "nodes", MESH],
+  ["explain", "ports", LINEAR],
+  ["check", "nodes", MESH],
+  ["check", "namespaces", {}],
+  ["check", "rules", {}],
+  ["check", "routes", {}],
+  ["bench", "nodes", { events: 1, packets: 1 }],
+  ["bench", "ports", {}],
+  ["bench", "namespaces", {}],
+  ["bench", "routes", {}],
+];
 
 test.each(ROWS)("the work of %s grows with the %s by the powers %j", (question, name, powers) => {
   const dimension: Dimension = DIMENSIONS[name];
