@@ -7,6 +7,8 @@ import { numberText } from "../util/number-text.ts";
 
 /** The part of a transfer's time from which the limit gets a note. */
 const NOTED_FRACTION = 0.25;
+/** A transfer that is shorter than a burst gets the note if the limit held for this part of its time, and for so many bytes. */
+const SHORT = { fraction: 0.6, bytes: 250_000 };
 
 const limits = new WeakMap<Sock, ProgramLimit>();
 
@@ -24,6 +26,7 @@ export class ProgramLimit {
   /** The time since the program last waited for the network, and the sum of the long ones among earlier such times. */
   private streakNs = 0;
   private limitedNs = 0;
+  private longestNs = 0;
 
   /** Starts a transfer on at least one socket. Up to `burstBytes` without a pause may only fill or empty a buffer. */
   constructor(sockets: readonly Sock[], nsPerByte: number, burstBytes: number) {
@@ -43,7 +46,9 @@ export class ProgramLimit {
 
   /** The limit as a noun phrase; null unless it has held for much of the transfer. */
   get text(): string | null {
-    if (this.totalNs <= NOTED_FRACTION * (this.lastNs - this.startNs)) return null;
+    const tookNs = this.lastNs - this.startNs;
+    const isThroughout = this.longestNs >= Math.max(SHORT.fraction * tookNs, SHORT.bytes * this.nsPerByte);
+    if (!isThroughout && this.totalNs <= NOTED_FRACTION * tookNs) return null;
     const gbps = 8 / this.nsPerByte;
     const rate = gbps < 1 ? `${numberText(1000 * gbps)} Mbit/s` : `${numberText(gbps)} Gbit/s`;
     return `the built-in limit of meshwire's ${this.program} (${rate})`;
@@ -58,6 +63,7 @@ export class ProgramLimit {
     const { now } = this.sk.ns.kernel.sim;
     if (!isBehind) this.limitedNs = this.totalNs;
     this.streakNs = isBehind ? this.streakNs + now - this.lastNs : 0;
+    this.longestNs = Math.max(this.longestNs, this.streakNs);
     this.lastNs = now;
   }
 

@@ -11,6 +11,7 @@ machines: { a: { lan: 10.1.0.1, offloads: true }, b: { lan: 10.1.0.2, offloads: 
 ~~~console
 b$ iperf3 -s >/dev/null &
 b$ whoami --port 80 &
+b$ echo 'events {} http { server { listen 443 ssl; ssl_certificate /c; ssl_certificate_key /k; location / { proxy_pass http://127.0.0.1; } } }' >/n; nginx -c /n
 lab$ wait 1s
 ~~~
 `,
@@ -19,7 +20,12 @@ lab$ wait 1s
 test.each([
   ["10Gbit", "iperf3 -c b -n 3M -R", /^b: .* iperf3 \(1.05 Gbit\/s\)/],
   ["10Gbit", "iperf3 -c b -n 3M -u -b 0", /^a: .* iperf3/],
-  ["10Gbit", "iperf3 -c b -n 8M -b 900M", /^$/],
+  ["10Gbit", "iperf3 -c b -n 2M -b 900M", /^$/],
+  ["10Gbit", "iperf3 -c b -n 1M -b 900M -P 2", /^a: .* iperf3/],
+  ["10Gbit", "iperf3 -c b -n 512K", /^a: .* iperf3/],
+  ["100Mbit", "iperf3 -c b -n 128K", /^$/],
+  ["10Gbit", "curl -kso /dev/null https://b/data?size=1000000", /^a: .* curl/],
+  ["500Mbit", "curl -kso /dev/null https://b/data?size=1000000", /^$/],
   ["1Gbit", "iperf3 -c b -n 4M", /^$/],
   ["1Gbit", "iperf3 -c b -n 4M -u -b 0", /^$/],
   ["500Mbit", "sysctl -w net.ipv4.tcp_wmem='4096 8000000 8000000'; iperf3 -c b -n 3M", /^$/],
@@ -28,7 +34,7 @@ test.each([
 ])("at %s, `%s` has the note %s", (bandwidth, command, note) => {
   const lab = labOf(bandwidth);
   expect(lab.shell("a", command).status).toBe(0);
-  expect(lab.notes.join()).toMatch(note);
+  expect(lab.notes.filter((one) => !one.includes("certificate")).join()).toMatch(note);
 });
 
 test.each([

@@ -10,8 +10,8 @@ import { NS_PER_BYTE, type Stream } from "./stream.ts";
 
 /** Interval at which a rate-limited sender checks whether it may continue. */
 const PACING_NS = 1_000_000;
-/** At 1 Gbit/s, a sender has a backlog or pauses within this many bytes. Only its pauses show a `-b` just below the limit. */
-const BURST_BYTES = { unpaced: 2_500_000, paced: 6_000_000 };
+/** At 1 Gbit/s, a sender has a backlog or pauses within this many bytes. */
+const BURST_BYTES = 2_500_000;
 
 export interface Test {
   readonly streams: readonly Stream[];
@@ -45,8 +45,9 @@ export function* transmit(test: Test, rate: number): Coroutine<void> {
   const limit = new ProgramLimit(
     streams.map(({ sk }) => sk),
     NS_PER_BYTE,
-    rate === 0 ? BURST_BYTES.unpaced : BURST_BYTES.paced,
+    BURST_BYTES,
   );
+  const isPacedBelowLimit = rate > 0 && rate * streams.length * NS_PER_BYTE < 8 * SEC;
   while (!isOver(test, fromBytes)) {
     let idle = true;
     let untilNs = test.endNs;
@@ -61,7 +62,7 @@ export function* transmit(test: Test, rate: number): Coroutine<void> {
     }
     meter.tick(Math.min(sim.now, test.endNs));
     if (idle) yield* waitUntil(test, Math.min(untilNs, meter.nextNs));
-    limit.advance(!idle && !streams.some(hadBacklog));
+    limit.advance(!idle && !isPacedBelowLimit && !streams.some(hadBacklog));
   }
   limit.end();
 }
