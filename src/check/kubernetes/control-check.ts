@@ -9,6 +9,7 @@ import type { KubeNode } from "../../kube/node/node.ts";
 import { PEER_PORT } from "../../kube/plane/control-plane.ts";
 import { silenceText, staleReason, staleText } from "../../lab/kubernetes/node-contact.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { placeText } from "../../util/place-text.ts";
 import type { Finding } from "../duties/finding.ts";
 
 const probeOf = (path: NodePath): NodePath & Probe => ({
@@ -35,7 +36,7 @@ export function optionalPortWarnings(lab: Lab, cluster: Cluster): string[] {
       const { node, peer } = probes[i];
       return loss === null
         ? []
-        : `${node.name} cannot reach ${port}/tcp of ${peer.name} (${loss.reason}); ${use}`;
+        : `${node.name} cannot reach ${port}/tcp of ${peer.name} (at ${placeText(loss.place)}: ${loss.reason}); ${use}`;
     });
     return warnings.slice(0, 1);
   });

@@ -1,6 +1,5 @@
 /** Describes a hop by the names of its steps, in the order in which they happened. */
 
-import { DROP } from "../core/drop-reason.ts";
 import { RTN_LOCAL } from "../core/dst.ts";
 import type { TraceRecord } from "../core/trace.ts";
 import { routeText } from "./comment.ts";
@@ -59,8 +58,7 @@ function nextStep({ records, stops }: PathHop): string {
   const route = eventsOf(records, "route").at(-1);
   if (route !== undefined) return route.dst.type === RTN_LOCAL ? "local delivery" : routeText(route);
   if (out.outgoing) return `sent on ${out.at.name}`;
-  const isOpaque = eventsOf(records, "drop").at(-1)?.reason === DROP.NOT_MODELLED;
-  return isOpaque ? `received on ${out.at.name}` : "local delivery";
+  return eventsOf(records, "drop").length > 0 ? `received on ${out.at.name}` : "local delivery";
 }
 
 /** Returns the number of tunnels that a packet is in after these hops. */

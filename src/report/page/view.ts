@@ -1,6 +1,6 @@
 /** Accessors and formatters for the data of a capture: locations, frame bytes, steps and times. */
 
-import type { Decision, Hop } from "../../engine/trace/journey.ts";
+import type { Decision } from "../../engine/trace/journey.ts";
 import { placeText } from "../../util/place-text.ts";
 import type { Connection, MapDevice, MapNamespace, Packet, ReportCapture } from "../model.ts";
 import { CONTAINER_PREFIX, FRAME_UNCAPTURED } from "../model.ts";

@@ -106,6 +106,7 @@ test.each<[Variation, RegExp]>([
     /^a -> b\nOne seed.*\n.*most distant backend. More. Use -v.*\n$/,
   ],
   [{ loaded: {}, ...LOSSY, assumed: ["encryption-cost"] }, /^a -> b\nOne seed.*\n\* .* assumed. Use -v.*\n$/],
+  [{ loaded: { requestsWithLoss: 30 } }, /^a -> b\nOne seed.*\nLoaded p99 includes retransmissions.*\n$/],
   [{ network: { failedRequests: 1000 } }, /^The path is broken.*\na -> b\ntoo few.*\n$/],
 ])("one row with %j has at most three lines of legend", (variation, text) => {
   expect(legendText(overview(runsOf("a", [9], variation)), "a -> b", ["More."])).toMatch(text);

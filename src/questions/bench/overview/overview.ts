@@ -65,6 +65,15 @@ function marksOf(setUps: readonly Repeats[], columns: readonly OverviewColumn[])
     const meaning = "± is how far chance can move a figure.";
     entries.push([`${meaning} Do not rank rows that overlap.`, meaning]);
   }
+  // A timeout of a second or more hides the wait in any queue, so a longer queue can leave p99 unchanged.
+  if (
+    setUps.some(({ runs }) =>
+      runs.some(({ loaded }) => loaded && loaded.requestsWithLoss > loaded.requests / P99_REQUESTS),
+    )
+  ) {
+    const loss = "Requests lost packets under load, so p99 includes retransmissions.";
+    entries.push([loss, "Loaded p99 includes retransmissions."]);
+  }
   return entries;
 }
 
