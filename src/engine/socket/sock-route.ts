@@ -6,6 +6,7 @@
 import { SysError } from "../../util/errors.ts";
 import { type Dst, RTN_BROADCAST, RTN_LOCAL, RTN_MULTICAST } from "../core/dst.ts";
 import type { Flowi } from "../core/flowi.ts";
+import type { NetNs } from "../core/net-ns.ts";
 import { IPSKB_IGNORE_DF, IPSKB_PMTU_PROBE, type Skb } from "../core/skb.ts";
 import { MIB, snmpInc } from "../core/snmp.ts";
 import { inetOfAddr } from "../inet/inet-net.ts";
@@ -131,6 +132,17 @@ export function skBuildHeader(
   ipBuildHeader(skb, source, daddr, sk.protocol, sk.tos, ttl, df, id, sk.opt === null ? 0 : sk.opt.optlen);
 }
 
+interface Unrouted {
+  readonly daddr: IpAddr;
+  readonly dport: number;
+  readonly timeNs: number;
+}
+
+const unrouted = new WeakMap<NetNs, Unrouted>();
+
+/** Returns the last destination for which a socket found no route. No packet or trace shows that failure. */
+export const lastUnroutedIn = (ns: NetNs): Unrouted | undefined => unrouted.get(ns);
+
 /**
  * Returns the route from a socket to `daddr`. Throws the routing errno, or EACCES for a broadcast address
  * unless `broadcast` is set.
@@ -140,6 +152,7 @@ export function skRouteDst(sk: Sock, daddr: number, broadcast: boolean, dport: n
   const dst = ipRouteOutputKey(ipv4Of(sk.ns), fl4);
   if (dst === null) {
     if (fl4.error === "ENETUNREACH") snmpInc(inetOfAddr(sk.ns, daddr), MIB.IpOutNoRoutes);
+    unrouted.set(sk.ns, { daddr, dport, timeNs: sk.ns.kernel.sim.now });
     throw new SysError(fl4.error);
   }
   if (dst.type === RTN_BROADCAST && !broadcast) throw new SysError("EACCES");

@@ -13,6 +13,7 @@ import {
 import { isLookup } from "../diagnosis/no-connection.ts";
 import { hasBackgroundClient, ownConnections, withUpstreams } from "../diagnosis/ownership.ts";
 import { MAX_CONNECTIONS, requestFaults } from "../diagnosis/request.ts";
+import { withStrayReplies } from "../diagnosis/udp-replies.ts";
 import { isSyn } from "../failure/connections.ts";
 import { type Fault, type FinishedCommand, fault, isKnown, placeOfCause } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
@@ -50,7 +51,7 @@ export function serverErrorFaults(
 
 /** Returns the first connections of a command, and those of the proxies that it called. Lookups are left out. */
 export function commandConnections({ lab, observed }: Diagnoser, command: FinishedCommand): Observed[] {
-  const started = observed.filter(
+  const started = withStrayReplies(observed).filter(
     (one) => startedDuring(one, command) && !isControlTraffic(lab, one.connection) && !isLookup(lab, one),
   );
   return withUpstreams(lab, ownConnections(lab, started, command), started).slice(0, MAX_CONNECTIONS);
@@ -86,7 +87,7 @@ export function commandFaults(diagnoserOf: () => Diagnoser, command: FinishedCom
     ({ port, usedBy }) => usedBy?.test(text) || new RegExp(`\\b${port}\\b`).test(text),
   );
   const isOwn = ({ connection }: Observed) => connection.at.machine === machine;
-  const during = diagnoser.observed.filter(
+  const during = withStrayReplies(diagnoser.observed).filter(
     (one) =>
       startedDuring(one, command) &&
       (!isControlTraffic(lab, one.connection) || (usesControlPort && isOwn(one))),

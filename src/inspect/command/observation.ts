@@ -5,7 +5,7 @@
  */
 
 import { NetworkCapture } from "../../engine/network-capture.ts";
-import { SEC } from "../../engine/sim/sim.ts";
+import { MS, SEC } from "../../engine/sim/sim.ts";
 import { ip6IsLinkLocal, parseIp } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ICMPV6 } from "../../engine/wire/ipv4.ts";
 import { mayListenOn, portGuesses } from "../../host/images/guessed-ports.ts";
@@ -19,8 +19,9 @@ import type { Doubt } from "../../lab/verdict.ts";
 import { DNS_PORT } from "../causes/dns.ts";
 import { repeatLostCalls } from "../causes/tunnel-call.ts";
 import { uplinkDoubt } from "../causes/uplink.ts";
-import { clientsOf, namesClient } from "../diagnosis/command-line.ts";
+import { clientsOf, namesClient, sendsDatagrams } from "../diagnosis/command-line.ts";
 import { Diagnoser, isControlTraffic, unroutedFault } from "../diagnosis/diagnoser.ts";
+import { isOneWayUdp } from "../diagnosis/udp-replies.ts";
 import type { Connection } from "../failure/connections.ts";
 import { type Fault, type FinishedCommand, failedSetUp, fault, isKnown } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
@@ -34,6 +35,9 @@ import { commandConnections, commandFaults, misdirectionFaults, serverErrorFault
  */
 export const LISTEN_NS = 24 * SEC;
 const LISTEN_STEP_NS = 4 * SEC;
+
+/** The pauses in which datagrams can arrive after their sender's exit. Together they outlast ARP's three attempts. */
+const FOLLOW_STEPS_NS = [10 * MS, 200 * MS, SEC, 3 * SEC, 6 * SEC];
 
 const NOT_PROBED = "control traffic between the nodes was not probed; `meshwire explain` does that";
 
@@ -161,6 +165,22 @@ export class Observation {
     this.lab = lab;
     this.capture = capture ?? new NetworkCapture(lab, "diagnosis", { promiscuous: false, traces: true });
     if (capture === null) this.capture.streamAndSelect();
+  }
+
+  /** Lets time pass until the datagrams of a command have arrived or are lost. Their sender's status 0 shows neither. */
+  followDatagrams(ended: EndedCommand): EndedCommand {
+    const { sim } = this.lab;
+    const [clients, exitNs] = [clientsOf(ended.result), sim.now];
+    if (ended.result.status !== 0 || !clients.some(sendsDatagrams)) return ended;
+    for (const stepNs of FOLLOW_STEPS_NS) {
+      this.lab.wait(stepNs);
+      const diagnoser = this.diagnoser();
+      const command = this.placed({ startNs: this.capture.startedNs, ...ended, clients, endNs: sim.now });
+      const sent = commandConnections(diagnoser, command);
+      // No capture sees a packet in its sender's own queue, so silence must last.
+      if (sent.length > 0 && !sent.some((one) => isOneWayUdp(one) || diagnoser.isUnderWay(one))) break;
+    }
+    return { ...ended, exitNs };
   }
 
   /** Diagnoses a command at its end, before the lab changes. No packet is sent and no time passes. */

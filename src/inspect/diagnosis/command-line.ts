@@ -23,11 +23,11 @@ export const namesClient = (text: string): boolean =>
 export const isRequest = ({ orchestrators }: Lab, text: string): boolean =>
   namesClient(text) || orchestrators.controlPorts.some(({ usedBy }) => usedBy?.test(text));
 
-const isNetcat = ({ name }: Invocation): boolean => name === "nc" || name === "netcat";
+const isNetcat = ({ name }: Invocation): boolean => ["nc", "ncat", "netcat"].includes(name);
 
 /** A UDP sender does not learn that its datagram was lost. */
-function sendsDatagrams(client: Invocation): boolean {
-  if (isNetcat(client)) return hasFlag(client.args, "u");
+export function sendsDatagrams(client: Invocation): boolean {
+  if (isNetcat(client)) return hasFlag(client.args, "u") || client.args.includes("--udp");
   return client.args.some(
     (arg) => (client.name === "socat" && /^udp/i.test(arg)) || arg.startsWith("/dev/udp/"),
   );

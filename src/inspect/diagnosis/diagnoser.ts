@@ -276,6 +276,11 @@ export class Diagnoser implements DiagnosisContext {
     };
   }
 
+  /** Reports whether a packet of a connection is on a link or in a queue, or waits for ARP. */
+  isUnderWay({ packets }: Observed): boolean {
+    return packets.some(({ path }) => !path.arrived && journeyOf(path, this.live).fate.kind === "pending");
+  }
+
   underlayFault(machine: string, address: number, port: number): Fault | null {
     const sent = this.observed.findLast(
       ({ connection }) =>

@@ -1,8 +1,7 @@
 /** The one chain that finds why a request failed, once its connections are known. Commands and `load` select those. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { protoName } from "../../engine/trace/comment.ts";
-import { formatIpPort, type IpAddr } from "../../engine/wire/ip-address.ts";
+import type { IpAddr } from "../../engine/wire/ip-address.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import { staleEntryFault } from "../causes/conntrack.ts";
@@ -11,13 +10,20 @@ import { proxyProtocolFault } from "../causes/proxy-protocol.ts";
 import { unroutedRequestFault } from "../causes/proxy-refusal.ts";
 import { congestionFault } from "../causes/switch.ts";
 import { tlsFault } from "../causes/tls.ts";
-import { type Fault, fault, isKnown } from "../failure/failure.ts";
-import { objectAt } from "../failure/object.ts";
+import { type Fault, isKnown } from "../failure/failure.ts";
 import { verdictOfFailed } from "../failure/outcome.ts";
 import { clusterFault, type Diagnoser, type Observed, stage } from "./diagnoser.ts";
 import { localPortFault, nameFault, unsentFault } from "./no-connection.ts";
 import { backendFailureOf, withUpstreams } from "./ownership.ts";
 import { proxyBackendFault } from "./proxy-backend.ts";
+import {
+  asFollowed,
+  hasWaited,
+  lateReplyFault,
+  relaysOf,
+  replySourceFault,
+  unsentReplyFault,
+} from "./udp-replies.ts";
 
 /** The program that made a request, and what it knows of the result. */
 export interface Caller {
@@ -26,6 +32,8 @@ export interface Caller {
   readonly ns: NetNs | undefined;
   readonly startNs: number;
   readonly endNs: number;
+  /** When it exited, if its datagrams were then followed until `endNs`. */
+  readonly exitNs?: number | undefined;
   /** It reported a failure. Otherwise the request has failed only if a connection did so outright. */
   readonly hasFailed: boolean;
   /** A lack of source ports may have stopped it. */
@@ -75,8 +83,15 @@ function failedConnections(
   const isConclusive = (one: Observed) => isFailed(one) && one.outcome !== "lossy";
   const revised = own.map((one) => ({ ...one, ...verdictOfFailed(one.packets, one) }));
   if (!client.hasFailed) {
-    const failed = own.map((one, i) => (one.outcome === "one-way" ? revised[i] : one)).filter(isConclusive);
-    if (failed.length > 0 || !own.some(awaitsResponse)) return failed;
+    const failedOf = (all: readonly Observed[]): Observed[] =>
+      all
+        .map((one) => (one.outcome === "one-way" ? { ...one, ...verdictOfFailed(one.packets, one) } : one))
+        .map((one) => asFollowed(one, client))
+        .filter(isConclusive);
+    const failed = failedOf(own);
+    if (failed.length > 0) return failed;
+    // A UDP relay tells its client nothing.
+    if (!own.some(awaitsResponse)) return failedOf(relaysOf(own, requests));
     // A TCP proxy that loses its server closes the client's connection normally, or leaves it open.
     return requests.filter(({ outcome }) => outcome === "stalled");
   }
@@ -107,42 +122,25 @@ function upstreamFault(
     .find(isKnown);
 }
 
-/** Finds a datagram for the client's port that came from another address than the client called, and was discarded. */
-function strayReplyFault(diagnoser: Diagnoser, request: Observed): Fault | null {
-  const { protocol, sport, dport, target, at } = request.connection;
-  const reply = diagnoser.observed
-    .map(({ packets }) => packets[0].path)
-    .find(({ stops: [{ ends }], end }) => {
-      const isMirrored = protoName(ends.proto) === protocol && ends.sport === dport && ends.dport === sport;
-      return (
-        isMirrored &&
-        end?.cause === "NO_SOCKET" &&
-        end.place?.machine === at.machine &&
-        end.place.netns === at.netns
-      );
-    })?.stops[0];
-  if (reply === undefined) return null;
-  const message = `${placeText(reply.at)} replies from ${formatIpPort(reply.ends.saddr, dport)}, but the client called ${target} and discards the reply. The route chooses the source for a socket that is bound to no address, so bind or publish the server on the address that clients call`;
-  return diagnoser.faultOfDelivered(request, () =>
-    fault("hairpin", objectAt(reply.at, "socket", `${dport}/udp`), message),
-  );
-}
-
 /** Finds a request that lost no packet, but reached the wrong socket or a server that rejects its first bytes. */
-function deliveredFault(
-  diagnoser: Diagnoser,
-  requests: readonly Observed[],
-  { machine, hasFailed }: Caller,
-): Fault | null {
+function deliveredFault(diagnoser: Diagnoser, requests: readonly Observed[], client: Caller): Fault | null {
+  const { machine, hasFailed } = client;
   const isOwn = ({ connection }: Observed) => connection.at.machine === machine;
   if (!requests.some(isOwn)) return null;
   for (const one of requests.slice(0, MAX_CONNECTIONS)) {
+    const missed =
+      one.connection.protocol === "udp" && hasWaited(one, client)
+        ? diagnoser.faultOfDelivered(
+            one,
+            (failure) => unsentReplyFault(failure) ?? lateReplyFault(failure, client),
+          )
+        : null;
+    if (missed !== null) return missed;
     const isUnanswered = one.outcome === "one-way" && isOwn(one);
     if (!isUnanswered && !hasFailed) continue;
     const found =
       (isUnanswered ? diagnoser.faultOfDelivered(one, clusterFault) : null) ??
-      diagnoser.faultOfDelivered(one, isUnanswered ? staleEntryFault : proxyProtocolFault) ??
-      (isUnanswered ? strayReplyFault(diagnoser, one) : null);
+      diagnoser.faultOfDelivered(one, isUnanswered ? staleEntryFault : proxyProtocolFault);
     if (found !== null) return found;
   }
   // An unexpected PROXY header on a later connection also breaks a handshake, so TLS comes last.
@@ -165,13 +163,7 @@ export function requestFaults(diagnoser: Diagnoser, { client, own, earlier, othe
   const { lab } = diagnoser;
   const requests = withUpstreams(lab, own, others);
   const failed = failedConnections(own, requests, client).slice(0, MAX_CONNECTIONS);
-  const faults = failed.map((one) => diagnoser.faultOf(one));
-  // A reply from another address finds no socket, and looks like a request of its own.
-  if (faults.every(({ code }) => code === "no-listener"))
-    for (const request of requests.slice(0, MAX_CONNECTIONS)) {
-      const stray = request.connection.at.machine === client.machine && strayReplyFault(diagnoser, request);
-      if (stray) return [stray];
-    }
+  const faults = failed.map((one) => diagnoser.faultOf(one, replySourceFault));
   const known = groupBy(faults.filter(isKnown), (one) => `${one.code} ${one.machine}`);
   if (known.length > 0) return known.map(([one]) => one);
   // A proxy passes on the error of the next one, so the last record is the nearest to the cause.

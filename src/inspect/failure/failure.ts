@@ -114,6 +114,8 @@ export interface FinishedCommand {
   /** Connections that started outside this time span belong to other commands. */
   readonly startNs: number;
   readonly endNs: number;
+  /** When it exited, if its datagrams were then followed until `endNs`. */
+  readonly exitNs?: number | undefined;
 }
 
 /** Recognizes one family of causes. Returns null if the failure is not of that family. */

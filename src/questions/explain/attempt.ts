@@ -49,7 +49,8 @@ export function attempt(trial: Trial, request: Request): Attempt {
 function observed({ lab, run }: Trial, { machine, netns, command }: Request): Attempt {
   const observation = new Observation(lab);
   const result = withVisits(lab, () => run.live.shell(machine, command, netns));
-  const diagnosis = observation.probe(observation.diagnose({ machine, netns, text: command, result }));
+  const ended = observation.followDatagrams({ machine, netns, text: command, result });
+  const diagnosis = observation.probe(observation.diagnose(ended));
   observation.stop();
   const suspects = suspectsOf(lab, diagnosis.faults);
   return {

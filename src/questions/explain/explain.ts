@@ -12,6 +12,7 @@ import { gapsOf, gapText } from "../../lab/import/gaps.ts";
 import { NO_INTERNET6 } from "../../lab/uplink.ts";
 import { type Doubt, judge, RECOLLECT, skipped } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
+import { placeText } from "../../util/place-text.ts";
 import { slownessWarnings } from "../account/request.ts";
 import { caveatsOf, lossClauses, planItems } from "../plan/items.ts";
 import { Baseline } from "../repair/baseline.ts";
@@ -37,6 +38,19 @@ const firewallGaps = ({ spec }: LoadedLabFile): Doubt[] =>
       .filter(({ section }) => section === "iptables" || section === "nft")
       .map((gap) => skipped(`the dump of ${name} lacks its ${gapText(gap)}`, RECOLLECT)),
   );
+
+/** A pass says nothing about the path back if the client of a datagram has received nothing. */
+const withoutReply = (trails: readonly Trail[]): string[] =>
+  trails
+    .filter(
+      ({ connection, request, reply }) =>
+        connection.protocol === "udp" && request.fate.kind === "arrived" && reply?.fate.kind !== "arrived",
+    )
+    .slice(0, 1)
+    .map(
+      ({ connection, request }) =>
+        `the datagram for ${connection.target} arrived at ${placeText(request.fate)}, but its sender received no reply`,
+    );
 
 function fixOf(tried: Tried<Attempt>): Fix {
   const { completed: moves, applied, verified, breaks, opens, notes, faults } = tried;
@@ -143,6 +157,7 @@ export function explainRequest(
   const trails = isObserved ? faults[0].trails?.filter((trail) => !isBroadcast(trail)) : [];
   const working = faults.length === 0 ? attempt.ownTrails() : [];
   const dependencies = dependenciesOfTrails(trial.lab, working);
+  warnings.push(...withoutReply(working));
   if (dependencies === null) warnings.push(...failedRepetitions(trial.lab, working));
   const observed = {
     ok: faults.length === 0,

@@ -54,9 +54,15 @@ function* connect(shell: Shell, protocol: string, addr: number, port: number): C
     };
   }
   const sk = openUdp(process, 0, 0);
+  try {
+    sk.connect(addr, port);
+  } catch (error) {
+    closeSocket(process, sk);
+    throw error;
+  }
   return {
     *send(text) {
-      sk.send(utf8Encode(text), addr, port);
+      sk.send(utf8Encode(text));
       yield { timeoutNs: 0 };
     },
     *receive() {
