@@ -12,6 +12,7 @@ import type { NetDevice } from "./core/net-device.ts";
 import type { DeviceListener, NetNs } from "./core/net-ns.ts";
 import { Notes } from "./core/notes.ts";
 import { SkbPool } from "./core/skb-pool.ts";
+import { tunnelKinds } from "./core/tunnel-kinds.ts";
 import { addressAdd } from "./ctl/address.ts";
 import { linkSetUp, randomMac } from "./ctl/link.ts";
 import { xfrmInit } from "./ctl/xfrm.ts";
@@ -48,7 +49,11 @@ const PERNET: readonly PernetInit[] = [
 ];
 
 /** The kinds of devices whose addresses identify a machine. */
-const UPLINK_KINDS: readonly string[] = ["nic", "vlan", "wireguard", "gre", "ipip", "xfrm"];
+const UPLINK_KINDS: readonly string[] = [
+  "nic",
+  "vlan",
+  ...tunnelKinds(({ payload }) => payload === "packets"),
+];
 
 const MAC_PREFIX_HI = 0x5254;
 const MIN_UPTIME_MS = 60_000;

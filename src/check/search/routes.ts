@@ -1,6 +1,7 @@
 /** Lists the edits of routing: policy rules, routes and addresses. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import { tunnelKinds } from "../../engine/core/tunnel-kinds.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
 import { ruleDump } from "../../engine/ctl/rule.ts";
 import { type FibAlias, RT_TABLE_MAIN, RTPROT_KERNEL } from "../../engine/inet/fib.ts";
@@ -40,7 +41,7 @@ import {
 } from "../../lab/network/underlay.ts";
 import { type Edit, edit, metBy, type Rank, type Site } from "./edit.ts";
 
-const PLAIN_TUNNELS = /^(gre|ipip)$/;
+const PLAIN_TUNNELS = tunnelKinds(({ payload, isEncrypted }) => payload === "packets" && !isEncrypted);
 
 const prefixOf = ({ dst, prefixLen }: FibAlias): string => formatIpPrefix(dst, prefixLen);
 const hasRoute = (ns: NetNs, prefix: string): boolean =>
@@ -110,7 +111,7 @@ function routeEdits(site: Site, route: FibAlias): Edit[] {
   );
   // Without its route into a tunnel, traffic may still arrive, but in cleartext.
   const isTunnelled =
-    dev !== null && isTunnelDevice(dev) && !(isOfOwnLink && PLAIN_TUNNELS.test(dev.ops.kind));
+    dev !== null && isTunnelDevice(dev) && !(isOfOwnLink && PLAIN_TUNNELS.includes(dev.ops.kind));
   const rank = isTunnelled ? "ordinary" : isForwarded || hasMtu ? "plausible" : "unusual";
   // Another site's router is no way to the internet.
   const isUplink = prefixLen === 0 && via !== undefined && !isPrivate(gateway);

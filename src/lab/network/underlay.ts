@@ -2,6 +2,7 @@
 
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import { TUNNEL_KINDS } from "../../engine/core/tunnel-kinds.ts";
 import { addresses6Of, addressesOf } from "../../engine/ctl/address.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
 import { EMPTY_ROUTE_QUERY, type RouteResult, routeGet } from "../../engine/ctl/route-get.ts";
@@ -93,11 +94,16 @@ export const interfacesWith = (lab: Lab, address: number): Attachment[] =>
     .flatMap(({ isOn, kernel }) => (isOn ? kernel.namespaces.flatMap(allAddresses) : []))
     .filter(({ addr }) => addr === address);
 
-export const isTunnelDevice = ({ ops }: NetDevice): boolean =>
-  /^(wireguard|vxlan|gre|gretap|ipip|xfrm)$/.test(ops.kind);
+export const isTunnelDevice = ({ ops }: NetDevice): boolean => TUNNEL_KINDS.has(ops.kind);
 
 export const segmentOf = (lab: Lab, dev: NetDevice): Segment | undefined =>
   [...lab.segments.values()].find(({ ports }) => ports.some((port) => port.dev === dev));
+
+/** Returns the namespace of `MACHINE` or `MACHINE/NETNS`, or undefined if it no longer exists. */
+export function namespaceAt(lab: Lab, place: string): NetNs | undefined {
+  const [machine, netns = "host"] = place.split("/");
+  return namespaceOf(lab, machine, netns);
+}
 
 /** Returns a namespace by name, or undefined if it no longer exists. */
 export function namespaceOf(lab: Lab, machine: string, netns: string): NetNs | undefined {

@@ -1,5 +1,6 @@
 /** Lets hours pass. The heartbeats of a cluster would take most of a check's time, so they pause where that is safe. */
 
+import { tunnelKinds } from "../../engine/core/tunnel-kinds.ts";
 import { conntrackCount } from "../../engine/ctl/conntrack.ts";
 import { xfrmStateDump } from "../../engine/ctl/xfrm.ts";
 import { SEC } from "../../engine/sim/sim.ts";
@@ -16,7 +17,7 @@ const ROUTINE_EVENTS = 200;
 /** The events above that rate, in all idle trials of a check. */
 const MAX_BACKGROUND_EVENTS = 2_000_000;
 
-const SHARED_TUNNELS: readonly string[] = ["wireguard", "gre", "gretap", "ipip"];
+const SHARED_TUNNELS: readonly string[] = tunnelKinds(({ hasFlowPorts }) => !hasFlowPorts);
 
 const hasSharedTunnel = (lab: Lab): boolean =>
   lab.devices().some(({ ops, isUp }) => isUp && SHARED_TUNNELS.includes(ops.kind)) ||

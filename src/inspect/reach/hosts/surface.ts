@@ -3,6 +3,7 @@
 import { RTN_BROADCAST, RTN_LOCAL, RTN_UNICAST } from "../../../engine/core/dst.ts";
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { TUNNEL_KINDS, tunnelKinds } from "../../../engine/core/tunnel-kinds.ts";
 import { opaqueOf } from "../../../engine/drivers/opaque.ts";
 import type { FibAlias } from "../../../engine/inet/fib.ts";
 import { inDevOf } from "../../../engine/ipv4/in-device.ts";
@@ -66,8 +67,8 @@ export const PRIVATE = rangesOf([
 ]);
 
 /** The kinds of tunnels that providers use to deliver public addresses. */
-const PLAIN_TUNNELS = ["ipip", "gre", "gretap"];
-export const TUNNELS = [...PLAIN_TUNNELS, "wireguard", "vxlan", "opaque"];
+const PLAIN_TUNNELS = tunnelKinds(({ isEncrypted, hasFlowPorts }) => !isEncrypted && !hasFlowPorts);
+export const TUNNELS = [...TUNNEL_KINDS.keys(), "opaque"];
 
 export const setOf = (values: readonly IpNumber[]): Ranges => rangesOf(values.map(single));
 const prefixesOf = (routes: readonly FibAlias[]): Ranges => rangesOf(routes.map(routeRange));

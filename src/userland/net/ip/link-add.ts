@@ -3,6 +3,7 @@
 import { BRIDGE_OPTIONS } from "../../../engine/bridge/bridge-options.ts";
 import { IFF_ALLMULTI, IFF_PROMISC, type NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { TUNNEL_KINDS } from "../../../engine/core/tunnel-kinds.ts";
 import {
   type LinkSpec,
   linkAdd,
@@ -64,7 +65,7 @@ export function addLink(argv: readonly string[], family: IpFamily | 0, context: 
   if (given !== null && !isIfname(given))
     throw new SysError("EINVAL", "Error: Attribute failed policy validation.");
   // A tunnel's underlay stays in the namespace where it was created, so create it here and then move it.
-  const movesAfterCreation = ["vxlan", "ipip", "gre", "gretap", "wireguard", "xfrm"].includes(kind);
+  const movesAfterCreation = TUNNEL_KINDS.has(kind);
   const name = given ?? freeName(kind, request.netns ?? context.ns);
   const spec = { ...typeOptions, ...commonSpec(request), name, kind } as unknown as LinkSpec;
   const dev = linkAdd(movesAfterCreation ? context.ns : (request.netns ?? context.ns), spec);
