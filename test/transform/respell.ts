@@ -51,6 +51,19 @@ const eachBan = (labels: (not: string, name: string) => string[]) =>
     return `${ban}; iptables -t raw -I PREROUTING -s ${prefix} ${label}`;
   });
 
+/** The drop no longer names the banned source. `admits` returns the rules of a chain that accepts all others before it. */
+const eachAdmission = (admits: (banned: string, others: string) => string[]) =>
+  eachRule(({ program, place, match, target, name }) => {
+    const [option = "", not, side, prefix] = ADDRESS.exec(match) ?? [];
+    if (side !== "s" || !/^(DROP|REJECT)/.test(target)) return null;
+    const rest = match.replace(option, "");
+    const pair = [name, target].map((one) => `${place} ${rest} -j ${one}`);
+    const rules = admits(option, `${not ? "" : "! "}-s ${prefix}`).map((one) => `-A ${name} ${one}`);
+    return [`-N ${name}`, ...rules, ...(place.startsWith("-I") ? pair.reverse() : pair)]
+      .map((one) => program + one)
+      .join("; ");
+  });
+
 const byEitherPort = eachRule(({ program, place, match, target }) => {
   const respelled = match.replace(/(?<!! )--dport /, "-m multiport --ports ");
   return respelled === match ? null : `${program}${place} ${respelled} -j ${target}`;
@@ -131,5 +144,7 @@ export const RESPELLINGS = {
     `-m recent --name ${name} ${not}--rcheck`,
   ]),
   marked: eachBan((not) => ["-j MARK --or-mark 0x100000", `-m mark ${not}--mark 0x100000/0x100000`]),
+  returned: eachAdmission((banned) => [`${banned} -j RETURN`, "-j ACCEPT"]),
+  negated: eachAdmission((_, others) => [`${others} -j ACCEPT`]),
   ports: byEitherPort,
 };

@@ -10,6 +10,7 @@ import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { LabFileCommand } from "../../lab/file/parse.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { settle } from "../start.ts";
+import { liftedBan } from "./bans.ts";
 import { comparing, type Exposure, exposureOf, newlyAdmitted } from "./exposure.ts";
 import { type Candidate, overreach } from "./gate.ts";
 import { type Effects, type Examination, type Goal, type Move, stepsOf } from "./goal.ts";
@@ -70,7 +71,10 @@ export class Baseline {
     const [exposure, exposed] = comparing(this.lab, trial.lab, () => {
       const measured = exposureOf(this.lab, trial.lab, moves, client);
       const harm = measured.exposes ? measured.harm() : measured.harm() && this.lastingHarm(trial, moves);
-      return [measured, harm ?? strangerHarm(this.lab, trial.lab, moves)] as const;
+      return [
+        measured,
+        harm ?? strangerHarm(this.lab, trial.lab, moves) ?? this.banHarm(trial, moves),
+      ] as const;
     });
     const { remaining = [], added = [] } = this.goal.clusterFaults?.(trial, moves) ?? {};
     const found =
@@ -101,6 +105,23 @@ export class Baseline {
       added,
       harm: found ?? reopened,
     };
+  }
+
+  /** The checks of a cluster have told bans from faults already. */
+  private banHarm({ lab }: Trial, moves: readonly Move[]): Effects["harm"] {
+    if (this.goal.client === null) return undefined;
+    for (const move of moves) {
+      const harm = liftedBan(() => this.labAfter(moves.filter((one) => one !== move)), lab, move);
+      if (harm !== undefined) return harm;
+    }
+    return undefined;
+  }
+
+  /** Another fault can stop all sources, and so hide a ban until its own move has run. A cluster's fresh run costs too much. */
+  private labAfter(moves: readonly Move[]): Lab {
+    if (moves.length === 0 || this.lab.orchestrators.nodes().length > 0) return this.lab;
+    const trial = settledTrial(this.loaded);
+    return trial.apply(stepsOf(moves)) === null ? trial.lab : this.lab;
   }
 
   /** A boot script can put a rule at another place than the plan did. `earlier` was measured before the restarts. */

@@ -30,13 +30,13 @@ import {
 import { addressTexts, has, portTexts, type Ranges, single, subtract } from "../../lab/rules/ranges.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import { accessEffects } from "./access.ts";
-import { liftedBan } from "./bans.ts";
 import { blockedPath, correctionHarm, isGuess, rangeText } from "./correction-gate.ts";
 import { hasDesign, type Move, type Outcome, stepsOf } from "./goal.ts";
 import { SKIPPED_SENDERS, UNMEASURED_NOTE } from "./opened-text.ts";
 import { lostPing } from "./pings.ts";
 import { isFiltered } from "./ssh-probes.ts";
 import { clusterPorts, isAtNode, machineOf, STRANGER } from "./strangers.ts";
+import { lostUdpReply } from "./udp-replies.ts";
 
 /** The most machines besides the client to measure from, and the most classes of packets from each. */
 const MAX_OUTSIDERS = 32;
@@ -354,7 +354,7 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
           tunnelLeak(before, after, rerouted, trails) ??
           divertedNetwork(before, after, rerouted, trails) ??
           lostPath(before, after, moves, diffs) ??
-          (origin === null ? undefined : liftedBan(before, after, moves, { from: origin, onProgress })) ??
+          lostUdpReply(before, after, clients) ??
           (origin === null || isCorrected ? undefined : lostReply(after, origin, trails[0]))),
     notes: [...access.notes, ...searchNotes(diffs, skipped)],
   };

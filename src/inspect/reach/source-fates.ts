@@ -1,0 +1,97 @@
+/** Sends one request from every source address, to learn how the network treats a client and its neighbours. */
+
+import { formatIp, type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
+import { ipNumber, ipOfNumber, plus, prefixSpan } from "../../engine/wire/ip-number.ts";
+import type { Lab } from "../../lab/lab.ts";
+import {
+  intersect,
+  type Range,
+  type Ranges,
+  single,
+  sizeOf,
+  subtract,
+  union,
+} from "../../lab/rules/ranges.ts";
+import { echoOutcomes } from "./echo.ts";
+import { parseAddresses } from "./query.ts";
+import { reach } from "./reach.ts";
+import type { ReachOutcome } from "./types.ts";
+
+/** The most classes of packets for one request. */
+const MAX_CLASSES = 2000;
+
+export interface SourceRequest {
+  /** `MACHINE` or `MACHINE/NETNS`. */
+  readonly from: string;
+  readonly source: IpAddr;
+  readonly address: IpAddr;
+  /** A ping stands for any protocol without ports. */
+  readonly protocol: string;
+  readonly port: number;
+}
+
+/** The end of the request from some sources. The lab may lack those hosts, so their replies do not count. */
+export interface SourceFate {
+  readonly sources: Ranges;
+  readonly end: "arrives" | "filtered" | "lost";
+  readonly at: string;
+  /** Identifies the rule that dropped the request, or else those that accepted it. */
+  readonly rules: string;
+}
+
+function endOf({ verdict, reason }: ReachOutcome): SourceFate["end"] {
+  if (verdict === "dropped") return reason === "NETFILTER_DROP" ? "filtered" : "lost";
+  return verdict === "rejected" ? "filtered" : "arrives";
+}
+
+function fateOf(sources: Ranges, outcomes: readonly ReachOutcome[]): SourceFate[] {
+  const outcome = outcomes.find((one) => endOf(one) === "filtered") ?? outcomes.at(0);
+  if (outcome === undefined) return [];
+  const { at, rules, reason } = outcome;
+  const end = endOf(outcome);
+  // The last rule of an unanswered request has dropped its reply.
+  const accepting = reason === "NETFILTER_DROP" ? rules.slice(0, -1) : rules;
+  const deciding = end === "filtered" ? rules.slice(-1) : accepting;
+  return [
+    { sources, end, at, rules: deciding.map((one) => `${one.at} ${one.chain} ${one.spec}`).join("\n") },
+  ];
+}
+
+/** Returns the prefixes that hold an address, from the address itself to its whole family. */
+function prefixesAround(address: IpAddr): Range[] {
+  const bits = ipFamily(address) === 4 ? 32 : 128;
+  return Array.from({ length: bits + 1 }, (_, i) => prefixSpan(ipNumber(address), bits - i));
+}
+
+/** `reach` sends no pings. Of each prefix around the client, one address stands for the half that lacks the client. */
+function pingFates(lab: Lab, { from, source, address }: SourceRequest): SourceFate[] {
+  const prefixes = prefixesAround(source);
+  const groups = [single(source), ...prefixes.slice(1).map((prefix, i) => subtract(prefix, prefixes[i]))];
+  // Routers and broadcasts have the addresses at both ends.
+  const samples = groups.map((group) => ipOfNumber(plus(group[0], Math.floor(sizeOf(group) / 2))));
+  return echoOutcomes(lab, from, samples, address).flatMap((outcomes, i) => fateOf(groups[i], outcomes));
+}
+
+/** Leaves the lab as it was. The sources that were not explored have no fate. */
+export function sourceFates(lab: Lab, request: SourceRequest): SourceFate[] {
+  const { from, protocol, address, port } = request;
+  if (protocol !== "tcp" && protocol !== "udp") return pingFates(lab, request);
+  const { rows } = reach(lab, {
+    from,
+    source: "any",
+    to: formatIp(address),
+    protocol,
+    ports: `${port}`,
+    onProgress: (classes) => classes < MAX_CLASSES,
+  });
+  return rows.flatMap(({ sources, outcomes }) => fateOf(parseAddresses(sources.join(), ""), outcomes));
+}
+
+export const sourcesWith = (fates: readonly SourceFate[], test: (fate: SourceFate) => boolean): Ranges =>
+  union(fates.filter(test).map(({ sources }) => sources));
+
+/** Reports whether a client is an exception among its neighbours: some prefix around it has more `admitted` than `refused` sources. */
+export const isSingledOut = (client: IpAddr, admitted: Ranges, refused: Ranges): boolean =>
+  prefixesAround(client).some(
+    (prefix) => sizeOf(intersect(admitted, prefix)) > sizeOf(intersect(refused, prefix)),
+  );

@@ -1,0 +1,50 @@
+/** However a ban is written, the only fix for its client is an exception. */
+
+import { expect, test } from "vitest";
+import { createLab } from "../../src/library/create-lab.ts";
+import { NETWORK } from "../questions/explain/routed-script.ts";
+import { RESPELLINGS } from "./respell.ts";
+
+const [CONNECT, PING] = ["nc -z -w 1 10.1.0.10 80", "ping -c 1 -W 1 10.1.0.10"];
+const EXCEPTION = /^iptables -[AI] .*-s 203.0.113.10 -d 10.1.0.10 .*ACCEPT$/;
+const FORWARD = "iptables -A FORWARD";
+const STATEFUL = `iptables -P FORWARD DROP; ${FORWARD} -m state --state ESTABLISHED -j ACCEPT`;
+
+function fixOf(script: string, command = CONNECT): string[] {
+  const lab = createLab({ file: "up.sh", source: `${NETWORK}${STATEFUL}\n${script}\n` });
+  return lab.explain("host", command, { netns: "client" }).fix?.commands.map((one) => one.command) ?? [];
+}
+
+test.each([
+  ["returned", "203.0.113.10", CONNECT],
+  ["negated", "203.0.113.10", CONNECT],
+  ["negated", "203.0.113.8/29", PING],
+  ["marked", "203.0.113.10", CONNECT],
+] as const)("the %s ban of %s gets an exception for `%s`", (spelling, banned, command) => {
+  const protocol = command === PING ? "icmp" : "tcp --dport 80";
+  const [ban] = RESPELLINGS[spelling]([`host$ ${FORWARD} -s ${banned} -p ${protocol} -j DROP`]);
+  const script = `${ban.replace("host$ ", "")}\n${FORWARD} -p ${protocol} -j ACCEPT`;
+  expect(fixOf(script, command)).toEqual([expect.stringMatching(EXCEPTION)]);
+});
+
+const guarded = (match: string, port = 80): string =>
+  `iptables -N web; iptables -A web ${match} -j RETURN; iptables -A web -j ACCEPT
+${FORWARD} -s 203.0.113.0/24 -p tcp --dport ${port} -j web`;
+
+test.each([
+  ["of half a subnet", guarded("-s 203.0.113.0/25")],
+  ["of all other clients", `${FORWARD} ! -s 203.0.113.2 -j DROP; ${FORWARD} -p tcp --dport 80 -j ACCEPT`],
+  [
+    "of one of the client's addresses",
+    `ip -n client addr add 203.0.113.11/24 dev eth0; ${FORWARD} -s 203.0.113.11 -p tcp --dport 80 -j ACCEPT`,
+  ],
+])("a ban %s stays", (_, script) => {
+  expect(fixOf(script)).toEqual([expect.stringMatching(EXCEPTION)]);
+});
+
+test.each([
+  ["beside a ban", guarded("-s 203.0.113.11", 81)],
+  ["in the list of clients", `${FORWARD} -s 203.0.113.11 -p tcp --dport 80 -j ACCEPT`],
+])("a typo %s is corrected", (_, script) => {
+  expect(fixOf(script)).toEqual([expect.stringContaining("iptables -R FORWARD")]);
+});
