@@ -2,16 +2,20 @@
 
 import { NF_INET_FORWARD } from "../../engine/core/hooks.ts";
 import { formatIp, ipFamily } from "../../engine/wire/ip-address.ts";
+import { ipNumber } from "../../engine/wire/ip-number.ts";
 import { type Fault, fault, isKnown } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { newNatRule } from "../../inspect/fix/new-nat-rule.ts";
 import { remedy } from "../../inspect/fix/remedy.ts";
 import { serviceMatch, type Traffic } from "../../inspect/fix/traffic.ts";
+import { isSingledOut, sourceFates, sourcesWith } from "../../inspect/reach/source-fates.ts";
+import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import { isAimed } from "../../inspect/state/rule-aim.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { addressesIn, contains, isRouter, ownerOf, subnetText } from "../../lab/network/underlay.ts";
 import { conditionsOn, hasUnread, lists, tests } from "../../lab/rules/conditions.ts";
+import { has } from "../../lab/rules/ranges.ts";
 import { dropsByChance, type RuleView } from "../../lab/rules/view.ts";
 import { placeText } from "../../util/place-text.ts";
 import type { Exit } from "../exchange/internet.ts";
@@ -34,7 +38,7 @@ export interface Block {
   readonly worksElsewhere: boolean;
   /** A gateway forwards the port to the node, which serves it to its neighbours. */
   readonly isEntrance?: boolean;
-  /** The rule names the outside host's address, and the lab file has no request of that host. */
+  /** The rules single out the outside host, and the lab file has no request of that host. */
   readonly isBan?: boolean;
   /** Another host of the lab reaches the same port of that node. */
   readonly servesOthers?: boolean;
@@ -225,15 +229,9 @@ export class IntendedBlocks {
   }
 
   /** A rule that names outside sources is a ban. Only a request of that host in the lab file says that it must get through. */
-  private isBan(
-    {
-      exchange: { option, from, servers, to, address, port, protocol },
-      place,
-      isAtStart,
-      isReply,
-    }: Loss<Call>,
-    rule: RuleView,
-  ): boolean {
+  private isBan(loss: Loss<Call>, rule: RuleView): boolean {
+    const { exchange, place, isAtStart, isReply } = loss;
+    const { option, from, servers, to, address, port, protocol } = exchange;
     const outsider =
       option === "visit" && isAtStart ? from : option === "egress" && isReply ? servers[0] : undefined;
     if (outsider === undefined || this.lab.requesters.has(outsider.kernel.name)) return false;
@@ -241,10 +239,25 @@ export class IntendedBlocks {
     const holds = (test: (one: RuleView) => boolean): boolean =>
       test(rule) || (!isDefaultDeny(rule) && isAimed(rule, ipFamily(address), test));
     if (holds((one) => conditionsOn(one, "src").some(({ isNegated }) => !isNegated))) return true;
-    // An unread condition selects clients if the node serves another at that port.
+    // Other rules can select clients only if the node serves another at that port.
     const isAlike = (other: Call): boolean =>
       other.to === to && other.port === port && other.protocol === protocol && other.from.kernel.name !== to;
-    return holds(hasUnread) && option === "visit" && place.machine === to && this.working.some(isAlike);
+    if (option !== "visit" || !this.working.some(isAlike)) return false;
+    return (holds(hasUnread) && place.machine === to) || this.admitsNeighbours(loss);
+  }
+
+  /** The rule that drops a banned host need not name it, as after a RETURN or an ACCEPT with a negation. */
+  private admitsNeighbours({
+    exchange: { from, address, protocol, port, exit },
+    request,
+  }: Loss<Call>): boolean {
+    const source = request.at(0)?.before.saddr;
+    if (exit !== undefined || source === undefined) return false;
+    const fates = sourceFates(this.lab, { from: placeOf(from), source, address, protocol, port });
+    const [admitted, refused] = ["arrives", "filtered"].map((one) =>
+      sourcesWith(fates, ({ end }) => end === one),
+    );
+    return has(refused, ipNumber(source)) && isSingledOut(source, admitted, refused);
   }
 
   private block(loss: Loss<Call>, option: Block["option"]): Exemption | null {

@@ -4,6 +4,7 @@
  */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import { UdpSock } from "../../engine/socket/udp-sock.ts";
 import { formatIp, type IpAddr } from "../../engine/wire/ip-address.ts";
 import { reach } from "../../inspect/reach/reach.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
@@ -17,7 +18,7 @@ import { clusterPorts } from "./strangers.ts";
 /** Tunnels choose their own source, and the checks of a cluster judge its ports. */
 const wildcardPorts = (lab: Lab, ns: NetNs): number[] =>
   udpSockets(ns)
-    .filter(({ rcvSaddr, encapRcv }) => rcvSaddr === 0 && encapRcv === null)
+    .filter((sock) => sock instanceof UdpSock && sock.rcvSaddr === 0 && sock.encapRcv === null)
     .map(({ sport }) => sport)
     .filter((port) => !clusterPorts(lab).includes(`${port}/udp`));
 

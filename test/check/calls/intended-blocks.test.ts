@@ -11,7 +11,7 @@ import { type Fault, fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { override } from "../../../src/inspect/sandbox/sandbox.ts";
 import { attachmentsIn } from "../../../src/lab/network/underlay.ts";
-import { fixesOf, hostOf, ip, startLab } from "../labs.ts";
+import { changed, fixesOf, hostOf, ip, startLab } from "../labs.ts";
 
 /** The rules of n1, by what they select. A loss may name one for any machine. */
 const RULES = {
@@ -474,4 +474,17 @@ test.each<[keyof typeof RULES, string, Call[], boolean]>([
 ])("whether the rule `%s` on %s is a ban", (by, at, working, isBan) => {
   const blocks = new IntendedBlocks(lab, [...ELSEWHERE, ...working]);
   expect(blocks.exemption(loss(VISIT, at, by)) !== null).toBe(isBan);
+});
+
+test.each([
+  ["! -s 10.2.0.9", true],
+  ["-s 10.2.0.8", false],
+  ["-s 10.2.0.0/24", false],
+])("a drop after an ACCEPT for `%s` is a ban: %s", (match, isBan) => {
+  const lost = loss(VISIT, "n1", "port", {
+    request: [{ before: { saddr: ip("10.2.0.9") }, after: {} }] as never,
+  });
+  const blocks = new IntendedBlocks(lab, [...ELSEWHERE, ASKED]);
+  const rules = `n1$ iptables -t mangle -I PREROUTING ${match} -j ACCEPT; iptables -F INPUT`;
+  expect(changed(lab, rules, () => blocks.exemption(lost)) !== null).toBe(isBan);
 });

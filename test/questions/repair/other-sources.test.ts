@@ -1,0 +1,61 @@
+/** The gate protects the sources that no default probe has: absent clients, and the address of a UDP reply. */
+
+import { expect, test } from "vitest";
+import { liftedBan } from "../../../src/questions/repair/bans.ts";
+import { exposureOf } from "../../../src/questions/repair/exposure.ts";
+import { changed, ip, ROUTED, startLab, stepsFrom } from "../../check/labs.ts";
+import { faultNamed, moveOf } from "./moves.ts";
+
+const [before, after] = [0, 1].map(
+  () =>
+    startLab(
+      `ipv6: true${ROUTED}`,
+      "app$ ip addr add fd00::10/64 dev eth0 nodad",
+      "r1$ ip addr add fd00::1/64 dev eth0 nodad",
+      "db$ ip addr add 10.2.0.20/24 dev eth0; socat UDP-RECVFROM:5000,fork PIPE & sleep 1",
+    ).lab,
+);
+
+/** Replaces the INPUT rules of r1, which app pings. */
+function harmOf(old: string[], now: string[], [tool, src, dst] = ["iptables", "10.1.0.10", "10.1.0.1"]) {
+  const [was, is] = [old, now].map((rules) => rules.map((rule) => `r1$ ${tool} -A INPUT ${rule}`));
+  const trail = {
+    connection: { protocol: "icmp", address: ip(dst) },
+    request: { hops: [{ machine: "app", netns: "host", before: { src } }] },
+    lost: null,
+  } as never;
+  const move = moveOf(stepsFrom("iptables", ...is), { fault: { ...faultNamed("a"), trails: [trail] } });
+  return changed(before, was, () => changed(after, is, () => liftedBan(() => before, after, move)));
+}
+
+const [BAN, OTHER, ALL] = ["-s 10.1.0.10 -j DROP", "-s 10.1.0.11 -j DROP", "-j DROP"];
+const [OWN, PINGS] = ["-s 10.1.0.10 -j ACCEPT", "-p icmp -j ACCEPT"];
+const LIFTS = "it lifts what may be a ban of 10.1.0.10";
+
+test.each([
+  [[BAN, OWN, ALL], [OWN, ALL], LIFTS],
+  [["-p icmp -j DROP", OWN, ALL], [OWN, ALL], undefined],
+  [["-p udp -j ACCEPT", BAN], [PINGS, BAN], LIFTS],
+  [[`-p udp ${OWN}`, BAN], [`-p icmp ${OWN}`, BAN], undefined],
+  [[BAN, OWN], [OWN, BAN], undefined],
+  [[OTHER, ALL, PINGS], [PINGS, OTHER, ALL], "it also lifts the ban of 10.1.0.11"],
+  [[OTHER, ALL], [PINGS, OTHER, ALL], "it also lifts the ban of 10.1.0.11"],
+  [[OTHER, ALL, PINGS], [OTHER, PINGS, ALL], undefined],
+  [["-p udp -j ACCEPT", OTHER, ALL], [PINGS, OTHER, ALL], undefined],
+])("%j becomes %j: %s", (old, now, harm) => {
+  expect(harmOf(old, now)).toBe(harm);
+});
+
+test("a ban of IPv6 pings stays", () => {
+  const [old, now] = ["-s", "-d"].map((side) => [`${side} fd00::10 -p icmpv6 --icmpv6-type 128 -j DROP`]);
+  expect(harmOf(old, now, ["ip6tables", "fd00::10", "fd00::1"])).toContain("a ban of fd00::10");
+});
+
+test.each([
+  ["10.2.0.10", undefined],
+  ["10.2.0.20", "it closes 5000/udp of 10.2.0.10 from 10.1.0.10, whose replies then come from 10.2.0.20"],
+])("a UDP server gets a route with the source %s", (source, harm) => {
+  const line = `db$ ip route add 10.1.0.10 via 10.2.0.1 src ${source}`;
+  const moves = [moveOf(stepsFrom("route", line))];
+  expect(changed(after, line, () => exposureOf(before, after, moves, "app").harm())).toBe(harm);
+});
