@@ -13,15 +13,6 @@ export interface Sender {
   readonly netns: string;
 }
 
-/** Returns the form that {@link parseSender} reads. */
-export const senderText = ({
-  machine,
-  netns = "host",
-}: {
-  machine: string;
-  netns?: string | undefined;
-}): string => (netns === "host" ? machine : `${machine}/${netns}`);
-
 /** Throws EndpointError for an unknown machine. The namespace may not exist until the lab file has run. */
 export function parseSender({ machines, uplink }: LabSpec, text: string): Sender {
   const [machine, netns = "host"] = text.split(/\/(.*)/s);
