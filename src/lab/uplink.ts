@@ -9,14 +9,13 @@ import type { IfAddr } from "../engine/ipv4/in-device.ts";
 import { inetAddrType } from "../engine/ipv4/route/route.ts";
 import { isPrivateIp4, parseIp4 } from "../engine/wire/address.ts";
 import { DNS_A, DNS_CLASS_IN, DNS_NOERROR, DNS_NXDOMAIN, DNS_RA } from "../engine/wire/dns.ts";
-import { formatIp, ipNetwork, isIp6, parseIpPrefix } from "../engine/wire/ip-address.ts";
+import { ipNetwork, isIp6, parseIpPrefix } from "../engine/wire/ip-address.ts";
 import type { Machine } from "../host/machine.ts";
 import { type LookUp, nameServer } from "../host/name-server.ts";
 import { whoami } from "../host/whoami.ts";
 import { succeeds } from "./import/problems.ts";
 import { PRIVATE_RANGES } from "./import/stand-in-router.ts";
 import type { Lab } from "./lab.ts";
-import { addressesIn, contains } from "./network/underlay.ts";
 import { SCRIPT_HOST } from "./sender.ts";
 import type { Doubt } from "./verdict.ts";
 
@@ -47,6 +46,12 @@ const NOT_PUBLIC = [
 export const PUBLIC_NAME = /^(?!tasks\.).+\.(?:com|net|org|edu|gov|info|dev|app|one|google|[a-z]{2})\.?$/i;
 
 const NOTE = `\`${INTERNET}\` is a stand-in behind the uplink. It answers ping, HTTP, HTTPS and DNS at the public IPv4 addresses that the script does not use, and has no route to private addresses.`;
+
+export const NO_INTERNET6: Doubt = {
+  kind: "not-modelled",
+  what: "the internet over IPv6 is not modelled for a script",
+  remedy: "ask over IPv4, or run the script from a lab file that has an IPv6 router and server",
+};
 
 export interface UplinkSpec {
   /** The name of the NIC. */
@@ -110,28 +115,6 @@ export function inventedNic(lab: Lab): string | undefined {
 /** Reports whether a command or listing has an address that the user's computer lacks. */
 export const hasInventedAddress = ({ spec }: Lab, text: string): boolean =>
   spec.uplink !== undefined && INVENTED_ADDRESS.test(text);
-
-/** Reports whether an address is on the IPv6 internet. Scripts use the prefix for documentation for their own networks. */
-export const isOnInternet6 = (lab: Lab, address: number): boolean =>
-  /^(?!2001:db8:)[23][\da-f]{3}:/.test(formatIp(address)) &&
-  !lab
-    .machine(SCRIPT_HOST)
-    .kernel.namespaces.flatMap(addressesIn)
-    .some((own) => contains(own, address));
-
-/** Reports whether the words of a command ask for the IPv6 address of a name. */
-export const selectsIp6 = (words: readonly string[]): boolean =>
-  words.some((word) =>
-    /^(?:-[a-z]*6[a-z]+\d*|-[sfvnqlk]*6|--ipv6|--inet6-only|(?:ping|traceroute)6|(?:-\w+=)?aaaa)$/i.test(
-      word,
-    ),
-  );
-
-export const NO_INTERNET6: Doubt = {
-  kind: "not-modelled",
-  what: "the internet over IPv6 is not modelled for a script",
-  remedy: "ask over IPv4, or run the script from a lab file that has an IPv6 router and server",
-};
 
 /** Completes either machine of a script's lab after it has booted. */
 export function connectUplink(lab: Lab, machine: Machine, spec: UplinkSpec): void {

@@ -5,6 +5,7 @@ import type { Hop, Journey } from "../../engine/trace/journey.ts";
 import { formatIp, parseIp } from "../../engine/wire/ip-address.ts";
 import { absentUplink, uplinkRemedy } from "../../lab/absent-interfaces.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { isOnInternet6, selectsIp6 } from "../../lab/network/internet6.ts";
 import {
   addressesIn,
   contains,
@@ -17,10 +18,8 @@ import {
   hasInventedAddress,
   INTERNET,
   isOnInternet,
-  isOnInternet6,
   NO_INTERNET6,
   PUBLIC_NAME,
-  selectsIp6,
   UPLINK,
 } from "../../lab/uplink.ts";
 import { causeWithUplinkRoles, withRealNic } from "../../lab/uplink-names.ts";

@@ -15,7 +15,8 @@ import {
 } from "../live/failed-step.ts";
 import type { ShellResult } from "../live/results.ts";
 import { programsOf } from "../live/terminal.ts";
-import { isOnInternet6, NO_INTERNET6, PUBLIC_NAME, selectsIp6 } from "../uplink.ts";
+import { isOnInternet6, selectsIp6 } from "../network/internet6.ts";
+import { NO_INTERNET6, PUBLIC_NAME } from "../uplink.ts";
 import type { Doubt } from "../verdict.ts";
 import type { CommandResult } from "./command-result.ts";
 import type { LabFileCommand } from "./parse.ts";

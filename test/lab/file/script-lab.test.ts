@@ -166,10 +166,6 @@ test.each([
   ["for i in $(seq 99); do echo $(mktemp -u XXXXXX); done | sort -u | wc -l", "99\n"],
   ["printf 'netns\\nnetns exec box echo hi' | ip -b /dev/stdin", "box (id: 0)\nhi\n"],
   ["ip link add v0 type veth peer link v1 2>&1", 'Cannot find device "v1"\n'],
-  ["ip link add b type bridge 2>&1", '"type" is invalid lladdr.\n'],
-  ["ip link add name b type bridge; ip link set b up 2>&1", '"up" is invalid lladdr.\n'],
-  ["ip link add h type bridge; echo $?", "255\n"],
-  ["ip link add 'a|b' type bridge; echo $?", "0\n"],
   ["ip link add br type bridge 2>&1", '"type" is invalid lladdr.\n'],
 ])("`%s` prints what Debian does", (command, output) => {
   expect(labOf("").shell("host", command).stdout).toBe(output);
@@ -232,6 +228,15 @@ test("a server that outlives the name of its namespace leaves closed ports undec
 
 test("a script that makes no namespace may need arguments", () => {
   expect(() => ask("", PING, { source: "echo help\n" })).toThrow("--set args=");
+});
+
+test.each([
+  ["ip link add b type bridge", "undecided"],
+  ["ip link add name b type bridge; ip link set b up", "undecided"],
+  ["ip link add dev b type bridge; ip link set dev b up", "true"],
+  ["ip link add 'a|b' type bridge; ip link add c type bridge", "true"],
+])("a script with `%s` gets the verdict %s", (script, verdict) => {
+  expect(labOf(script).reach({ from: "box", onlyOpen: "none" }).verdict).toBe(verdict);
 });
 
 const DOWN = "ip netns del box";

@@ -27,6 +27,7 @@ import {
 import { type Clause, option, spanText } from "../../../lab/rules/clause.ts";
 import { DEFAULT_IP_OPTIONS } from "../../../userland/net/ip/ip-options.ts";
 import { prefixText } from "../../../userland/net/ip/ip-rule.ts";
+import { deviceArguments } from "../../../userland/net/ip/link-args.ts";
 import { destination } from "../../../userland/net/ip/route-format.ts";
 import { byAddress, FORWARD_OPTION, renderRules } from "../../../userland/net/ipvsadm/render.ts";
 import { settingOf } from "./clauses.ts";
@@ -174,7 +175,7 @@ export const portSettings = (lab: Lab, ns: NetNs): Setting[] =>
     .filter(({ master }) => master !== null && !lab.orchestrators.isInternalDevice(master))
     .map((dev) => {
       const replace = (text: string): Step[] =>
-        run("interface", ns, dev.name, "ip", "link", "set", ...wordsOf(text));
+        run("interface", ns, dev.name, "ip", "link", "set", ...deviceArguments(...wordsOf(text)));
       const [object, text] = [objectAt(ns, "interface", dev.name), `${dev.name} master ${dev.master!.name}`];
       const makers = makersOf(dev, "master");
       const listed: Listed = { ns, object, code: "link-down", title: "A bridge port", makers, text, replace };

@@ -20,6 +20,7 @@ import { wordsOf } from "../../../inspect/fix/shell-line.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { addressesIn, familiesIn } from "../../../lab/network/underlay.ts";
 import { type Clause, clauseOf, option, type Role } from "../../../lab/rules/clause.ts";
+import { deviceArguments } from "../../../userland/net/ip/link-args.ts";
 import { FALLBACK_DEVICES } from "../settings.ts";
 import { settingOf } from "./clauses.ts";
 import { addedRoutes } from "./network-settings.ts";
@@ -111,8 +112,8 @@ function recreation(dev: NetDevice, text: string): Step[] {
     .flatMap((family) => neighbourDump(ns, family))
     .filter((one) => one.dev === dev && one.nudState === NUD_PERMANENT);
   return [
-    ...ip(`link del ${name}`),
-    ...ip(`link add ${text}`),
+    ...ip(`link del ${deviceArguments(name).join(" ")}`),
+    ...ip(`link add ${deviceArguments(...text.split(" ")).join(" ")}`),
     ...ipLink(ns, name, optionsOf({ address, mtu, master: master?.name, up: isUp })),
     ...addressesIn(ns).flatMap((one) =>
       one.dev === dev ? ipAddr(ns, "add", formatIpPrefix(one.addr, one.prefixLen), name) : [],

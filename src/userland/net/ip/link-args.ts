@@ -25,6 +25,8 @@ export interface LinkRequest {
   /** `name` is the new name and `dev` selects the device. When creating a device, either one names it. */
   name: string | null;
   dev: string | null;
+  /** The name in `dev` follows no keyword. */
+  isBare: boolean;
   /** Name of the lower device. */
   link: string | null;
   index: number;
@@ -53,16 +55,18 @@ export interface LinkRequest {
 const IFNAMSIZ = 16;
 
 /**
- * Parses the options up to `type KIND`. iproute2 reads even `a` as `address`. Released lab files use single letters
- * as names of devices, so only a script that is a lab, or a line with another name, gets that reading.
+ * Parses the options up to `type KIND`. iproute2 reads even `a` as `address`. Labs of earlier releases use single letters
+ * as names of devices, so a letter is a name here, unless the line also has another name.
  */
 export function parseLinkRequest(reader: ArgReader, context: ToolContext): LinkRequest {
-  if (writtenTextsOf(context.machine.kernel.sim).isScript) return parseWithAbbreviations(1, reader, context);
   const start = reader.at;
   try {
     const request = parseWithAbbreviations(2, reader, context);
     const { dev, name } = request;
-    if (dev === null || name === null || dev === name || context.ns.device(dev) !== undefined) return request;
+    if (dev === null || name === null || dev === name || context.ns.device(dev) !== undefined) {
+      if (request.isBare) doubtAbbreviation(dev!, context);
+      return request;
+    }
   } catch (error) {
     if (!(error instanceof SecondName)) throw error;
   }
@@ -76,9 +80,20 @@ const ABBREVIATED =
     " ",
   );
 
-/** Returns the arguments that select a device. A name such as `br` needs `dev`. */
-export const deviceArguments = (name: string): string[] =>
-  isCommand(name, ...ABBREVIATED) ? ["dev", name] : [name];
+/** Puts `dev` before arguments that start with a device's name, if that name needs it, as `br` does. */
+export const deviceArguments = (...words: string[]): string[] =>
+  isCommand(words[0], ...ABBREVIATED) ? ["dev", ...words] : words;
+
+/** A script is meant for real Linux, so it must not pass with a command that only the lab accepts. */
+function doubtAbbreviation(name: string, { machine: { kernel } }: ToolContext): void {
+  if (!writtenTextsOf(kernel.sim).isScript || !isCommand(name, ...ABBREVIATED)) return;
+  const what = `the real \`ip link\` fails for the device \`${name}\`, because it reads that name as an abbreviated keyword`;
+  const remedy = `write \`dev ${name}\`, or use a longer name`;
+  const note = `${what}; ${remedy}`;
+  if ([...kernel.notes.lines].includes(note)) return;
+  kernel.notes.add(note);
+  kernel.notes.failSteps([{ kind: "skipped", what, remedy }]);
+}
 
 class SecondName extends UsageError {}
 
@@ -86,6 +101,7 @@ function parseWithAbbreviations(shortest: number, reader: ArgReader, context: To
   const request: LinkRequest = {
     name: null,
     dev: null,
+    isBare: false,
     link: null,
     index: 0,
     netns: null,
@@ -103,11 +119,6 @@ function parseWithAbbreviations(shortest: number, reader: ArgReader, context: To
   };
   while (!reader.done && request.kind === "") {
     const option = reader.next();
-    if (shortest === 1 && isCommand(option, "help"))
-      throw new UsageError(
-        formatUsage("ip link { add | set | delete } [dev] NAME [OPTION [VALUE]]...", {}),
-        255,
-      );
     if (
       !parseExactOption(option, reader, request, context) &&
       (option.length < shortest || !parseAbbreviatedOption(option, reader, request, context))
@@ -203,6 +214,7 @@ function parseDeviceName(option: string, reader: ArgReader, request: LinkRequest
   const name = option === "dev" ? reader.next() : option;
   if (request.dev !== request.name) throw new SecondName(garbage("dev", name).message, 255);
   request.dev = name;
+  request.isBare = option !== "dev";
 }
 
 function duplicate(option: string, text: string): UsageError {

@@ -150,9 +150,9 @@ test.each<[string, string, string, string[]]>([
     GRE,
     [
       "The tunnel t: link-down, tunnel",
-      "gw$ ip link del t",
-      "gw$ ip link add t type gre remote 192.0.2.7",
-      "gw$ ip link set t mtu 1476 up",
+      "gw$ ip link del dev t",
+      "gw$ ip link add dev t type gre remote 192.0.2.7",
+      "gw$ ip link set dev t mtu 1476 up",
     ],
   ],
   [
@@ -253,7 +253,7 @@ test.each<[string, string, string, string[]]>([
     "master a",
     "master b",
     "ip link add a type bridge; ip link add d master a type dummy",
-    ["A bridge port: link-down, interface", "gw$ ip link set d master b"],
+    ["A bridge port: link-down, interface", "gw$ ip link set dev d master b"],
   ],
   [
     "-A -t",

@@ -19,7 +19,7 @@ test.each<Row>([
     "a bare device beside a bridge",
     `${BRIDGE}; ${DUMMY}`,
     null,
-    ["3 certain: ip link set d master b", "gw has d without an address, and in no bridge"],
+    ["3 certain: ip link set dev d master b", "gw has d without an address, and in no bridge"],
   ],
   ["a port of a bridge", `${BRIDGE}; ${DUMMY}; ip link set d master b`, null, []],
   ["a device with an address", `${BRIDGE}; ${DUMMY}; ip addr add 172.16.0.1/24 dev d`, null, []],
