@@ -170,7 +170,7 @@ test.each([
     ],
     [
       "A route is missing or wrong on n1",
-      "10.0.2.77 is in the network two, and n1/ctr-frontend is not attached to it.",
+      "10.0.2.77 is in the network two, and n1/frontend is not attached to it.",
     ],
   ],
 ])("explains %s", (_, commands, expected) => {

@@ -48,7 +48,7 @@ test.each([
 test("the advice for a container names it, and the address of a machine", () => {
   const source = sourceOf("app$ docker run -d --name shop nicolaka/netshoot sleep 1d");
   const [{ remedies }] = faultsOf(source, `${QUERY} | socat - TCP:${SERVER}:5432`, "shop");
-  expect(remedies.map(({ persistence }) => persistence).join()).toMatch(/shop on app .*--sysctl/);
+  expect(remedies.map(({ persistence }) => persistence).join()).toMatch(/app\/shop .*--sysctl/);
   expect(faultsOf(source, "curl -sS srv:5432", "shop")[0].message).toContain(`so use ${SERVER}`);
 });
 

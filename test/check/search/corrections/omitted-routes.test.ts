@@ -166,7 +166,7 @@ test.each<Row>([
     NAMESPACE,
     IN_BOX,
     [
-      "no-route, route: box on gw has no route to 192.0.2.70. It lacks `ip route add default via 10.9.0.1 dev e`",
+      "no-route, route: gw/box has no route to 192.0.2.70. It lacks `ip route add default via 10.9.0.1 dev e`",
     ],
   ],
   [
