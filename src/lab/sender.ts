@@ -29,12 +29,15 @@ export function senderOf(lab: Lab, text: string): NetNs {
   if (!isOn) throw new EndpointError(`${machine} is powered off, so it cannot send`);
   const ns = kernel.findNs(netns);
   if (ns) return ns;
+  const doubts = lab.spec.uplink ? lab.doubts("delivered") : [];
   const [removal] = makersOf(kernel, `removal of ${netns}`);
+  // A command that is not modelled can end a script early, or start its trap.
+  const unmodelled = doubts.find(({ kind }) => kind === "not-modelled");
   if (removal !== undefined)
     throw new EndpointError(
-      `${removal.file}:${removal.first}: this line removes the namespace ${netns} again; disable it and the rest of the teardown, so that the question can use the namespace`,
+      `${removal.file}:${removal.first}: this line removes the namespace ${netns} again; disable it and the rest of the teardown, so that the question can use the namespace${unmodelled ? `. Before that, ${unmodelled.what}; ${unmodelled.remedy}` : ""}`,
     );
-  const failed = lab.spec.uplink && lab.doubts("delivered").find(({ kind }) => kind === "failed");
+  const failed = doubts.find(({ kind }) => kind === "failed") ?? unmodelled;
   if (failed) throw new UsageError(`${failed.what}, and there is no namespace ${netns}; ${failed.remedy}`, 2);
   if (lab.spec.uplink !== undefined && kernel.namespaces.length === 1)
     throw new UsageError(

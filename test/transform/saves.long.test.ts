@@ -21,7 +21,10 @@ describe("beside real bash", requires("netns", "bash", "ip", "iptables-legacy"),
     expect(await judgeSaves(directory, {})).toBe("closed");
   });
 
-  test.each(sampled(variants, 4, 1))("the files saved as %j get no wrong verdict", async (saves) => {
+  test.each([
+    ...sampled(variants, 3, 1),
+    { "ports.txt": "latin-1-comment" },
+  ])("the files saved as %j get no wrong verdict", async (saves) => {
     expect(await judgeSaves(directory, saves)).toMatch(/closed|open|undecided/);
   });
 });

@@ -17,7 +17,7 @@ ip -n box link set wire up
 for port in 81 82 83 84; do nc -lk $port & done
 iptables-legacy-restore <rules.v4
 . ./vars.env
-while read port; do iptables-legacy -A INPUT -p tcp --dport $port -j DROP; done <ports.txt
+while read port; do [[ $port = "#"* ]] || iptables-legacy -A INPUT -p tcp --dport $port -j DROP; done <ports.txt
 iptables-legacy -A INPUT -p tcp --dport $PORT -j DROP
 iptables-legacy -A INPUT -p tcp --dport 81 \\
   -j DROP
@@ -39,6 +39,7 @@ export const SAVES: Record<string, (text: string) => string> = {
   "blank-lines": (text) => text.replaceAll("\n", "\n\n"),
   indented: (text) => text.replace(/^(?=[^#\n])/gm, "\t"),
   "no-break-space": (text) => text.replace(/ (?=[^ ]*$)|(?<=^\d+)(?=\n)/, "\xc2\xa0"),
+  "latin-1-comment": (text) => text.replace(/^(?!#!)/m, "# caf\xe9\n"),
   "latin-1": (text) => text.replace(/ (?=[^ ]*$)|(?<=^\d+)(?=\n)/, "\xa0"),
 };
 
@@ -47,7 +48,7 @@ function closesAllInBash(directory: string): boolean {
   const script = "mount -t tmpfs run /run && { bash up.sh >/dev/null 2>&1; iptables-legacy -S INPUT; }";
   const { stdout, stderr, status } = spawnSync("unshare", ["-nmpf", "bash", "-c", script], {
     cwd: directory,
-    env: { PATH: SYSTEM_PATH },
+    env: { PATH: SYSTEM_PATH, LC_ALL: "C.UTF-8" },
     encoding: "utf8",
   });
   if (status !== 0) throw new Error(stderr);

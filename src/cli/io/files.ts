@@ -27,7 +27,7 @@ import { SysError } from "../../util/errors.ts";
 import { FileError, withFileErrors } from "../../util/file-error.ts";
 import { unixText } from "../../util/plain-text.ts";
 import { decodeText, encodeText } from "../../util/text-encoding.ts";
-import { byteText } from "../../util/utf8.ts";
+import { byteCharacter, byteText } from "../../util/utf8.ts";
 import { appendWhole, type Content, replaceFile, writeNewFile, writeTarget } from "./atomic-write.ts";
 import { unpacked, unpackedStart } from "./compression.ts";
 import { FileGuard } from "./file-guard.ts";
@@ -239,7 +239,10 @@ function fileText(name: string, bytes: Uint8Array, isAsSaved: boolean): string {
   const { text, encoding } = decodeText(bytes);
   if (isAsSaved && encoding.startsWith("utf16") && !text.includes("\0"))
     throw new FileError(`${name} is saved as UTF-16, which the programs of Linux misread; save it as UTF-8`);
-  return encoding === "latin1" && bytes.includes(0) ? byteText(bytes) : text;
+  if (encoding !== "latin1") return text;
+  if (bytes.includes(0)) return byteText(bytes);
+  // `read` must see the byte before a line feed, because bash may take both for one character.
+  return isAsSaved ? text.replace(/[\xc2-\xfd](?=\n)/g, (last) => byteCharacter(last.charCodeAt(0))) : text;
 }
 
 /** Throws if {@link writeLabFile} could not write the file. */

@@ -115,6 +115,14 @@ export class Notes {
     for (const step of steps) this.omit(stepOmission(step));
   }
 
+  /** Records a step that may differ on a real machine, and announces it once. */
+  doubt(step: Doubt): void {
+    const line = `${step.what}; ${step.remedy}`;
+    if ([...this.lines].includes(line)) return;
+    this.add(line);
+    this.failSteps([step]);
+  }
+
   /** Adds omissions that follow from the current state, and end with it. */
   derive(source: () => readonly Omission[]): void {
     this.sources.push(source);

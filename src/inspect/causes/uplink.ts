@@ -24,7 +24,8 @@ import {
 } from "../../lab/uplink.ts";
 import { causeWithUplinkRoles, withRealNic } from "../../lab/uplink-names.ts";
 import type { Doubt } from "../../lab/verdict.ts";
-import { type Failure, type Fault, fault, placeText } from "../failure/failure.ts";
+import { placeText } from "../../util/place-text.ts";
+import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";
 import { remedy, type Step } from "../fix/remedy.ts";

@@ -6,7 +6,14 @@ import { LiveLab } from "../live/live-lab.ts";
 import { TunnelError } from "../tunnels.ts";
 import type { LoadedLabFile } from "./load.ts";
 import type { LabFileRunOptions } from "./run.ts";
-import { hiddenByteNotes, machineText, readFileDoubts, runsAsSaved, scriptNotes } from "./saved-form.ts";
+import {
+  hiddenByteNotes,
+  machineText,
+  readFileDoubts,
+  runsAsSaved,
+  runsInBash,
+  scriptNotes,
+} from "./saved-form.ts";
 import { noteAdjacent, noteEmbedded } from "./user-files.ts";
 
 /** Throws ScenarioError if a kernel rejects a sysctl or a tunnel of the front matter. */
@@ -17,7 +24,7 @@ export function buildLab(
   try {
     let texts: WrittenTexts | undefined;
     const live: LiveLab = new LiveLab({ ...spec, flowCache }, labFile.files, traces, (name) => {
-      const saved = readAdjacent(name, runsAsSaved(labFile));
+      const saved = readAdjacent(name, runsInBash(labFile));
       if (saved === null || name.endsWith("/")) return saved;
       const text = machineText(labFile, saved);
       if (texts === undefined) return text;

@@ -13,7 +13,7 @@ import { limitedWait, waitProblem } from "../limits.ts";
 import { isFailedNetworkChange } from "../live/failed-step.ts";
 import type { LiveLab } from "../live/live-lab.ts";
 import type { ShellResult } from "../live/results.ts";
-import { scriptWatcher } from "../live/script-end.ts";
+import { awaitAddresses, scriptWatcher } from "../live/script-end.ts";
 import { programsOf } from "../live/terminal.ts";
 import type { ControlPlaneCapture, Transcript } from "../orchestrator.ts";
 import { SHELL_COMMANDS } from "../registry.ts";
@@ -471,7 +471,11 @@ export class LabFileRun {
 
   private type(command: LabFileCommand, text: string): ShellResult {
     const { machine, expected } = command;
-    if (this.labFile.isScript) return this.live.shellAttended(machine, text, scriptWatcher(this.live.lab));
+    if (this.labFile.isScript) {
+      const result = this.live.shellAttended(machine, text, scriptWatcher(this.live.lab));
+      awaitAddresses(this.live.lab);
+      return result;
+    }
     const interrupt = interruptAt(command);
     // Tutorials leave a blank line below a command.
     const blanks = isPasted(command) ? expected.findIndex((line) => line.trim() !== "") : 0;

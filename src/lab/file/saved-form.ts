@@ -9,6 +9,10 @@ import type { SourceText } from "./source-text.ts";
 export const runsAsSaved = ({ isScript, source }: LabFile): boolean =>
   isScript === true && !source.isFromWindows;
 
+/** A byte order mark alone does not stop bash, so the encoding of the files that such a script reads still matters. */
+export const runsInBash = ({ isScript, source }: LabFile): boolean =>
+  isScript === true && !hasOnlyCrlf(source.text);
+
 /** Returns a file beside the lab as its machines read it. A NUL byte marks a binary file, such as a capture. */
 export const machineText = (labFile: LabFile, text: string): string =>
   runsAsSaved(labFile) || text.includes("\0") ? text : plainText(text);

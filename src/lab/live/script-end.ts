@@ -1,6 +1,7 @@
 /** Decides whether a script that is still running has finished its work, or will never end. */
 
 import type { Passage } from "../../engine/core/provenance.ts";
+import { SEC } from "../../engine/sim/sim.ts";
 import type { Process } from "../../host/process.ts";
 import { LimitError } from "../../userland/command/limits.ts";
 import {
@@ -12,6 +13,7 @@ import {
 import { type Invocation, roleOf } from "../../userland/shell/runtime/program-roles.ts";
 import { shellStateOf, sleepers, upcomingPrograms } from "../../userland/shell/runtime/upcoming.ts";
 import type { Lab } from "../lab.ts";
+import { SCRIPT_HOST } from "../sender.ts";
 import { type Doubt, skipped } from "../verdict.ts";
 import { IDLE_NS, isPassive } from "./endless.ts";
 import { NETWORK_TOOLS } from "./failed-step.ts";
@@ -122,3 +124,11 @@ export const scriptWatcher = ({ notes }: Lab): Watcher => ({
     return false;
   },
 });
+
+/** Duplicate address detection takes up to 2 s after a link has its carrier. */
+const DETECTION_NS = 3 * SEC;
+
+/** Waits until the IPv6 addresses of a script are usable, as they are when its user types the next command. */
+export function awaitAddresses(lab: Lab): void {
+  if (lab.machine(SCRIPT_HOST).hostNs.ipv6 !== null) lab.wait(DETECTION_NS);
+}

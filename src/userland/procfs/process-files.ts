@@ -24,6 +24,7 @@ export function processFile(reader: Process, files: Files, path: string): string
   const ns = namespaceOf(reader, files, pid);
   if (ns === undefined) return null;
   if (name.startsWith("net/")) return kernelFile(ns, `/proc/${name}`);
+  if (/^ns\/?$/.test(name)) throw new NotModelledError(`${path}: only /proc/PID/ns/net is supported`);
   if (/^(?:ns|net|fd|task)(?:\/|$)/.test(name)) return null;
   throw new NotModelledError(`${path}: only /proc/PID/net is supported`);
 }

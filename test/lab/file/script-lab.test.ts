@@ -245,7 +245,7 @@ test.each([
   [`ping 10.7.0.5\n${DOWN}`, "box"],
   [`ping 10.7.0.5 | tee /log\n${DOWN}`, "box"],
   [`down() { ip link set to-box down; ${DOWN}; }; trap down INT; ping 10.7.0.5`, "box"],
-  [`trap '${DOWN}' EXIT; ip netns exec box bash`, "box"],
+  [`trap '${DOWN}' EXIT; ip netns exec box "$SHELL"`, "box"],
   ["IP=ip; read -p Done; $IP netns del box", "box"],
   [`sudo bash; ip netns add two; read; ${DOWN}`, "box two"],
   [`for n in two three; do ip netns add $n; read; done; ${DOWN}`, "box three two"],
@@ -305,4 +305,16 @@ test.each([
 test("a fix selects a device with `dev` if its name abbreviates a keyword", () => {
   const { fix } = ask("ip link set to-box down; ip link set to-box name b", "ping -c1 10.7.0.1");
   expect(fix?.commands[0].command).toBe("ip link set dev b up");
+});
+
+test("a question follows the duplicate address detection of a script", () => {
+  expect(ask(SIX.replaceAll(" nodad", ""), "ping -c1 -W1 fd00::1").verdict).toBe("true");
+});
+
+test.each([
+  [". ../lib.sh; make_box", "outside the script's directory"],
+  ["set -e; ls /proc/self/ns; ip netns add box", "not modelled"],
+  [`ip netns add box; trap '${DOWN}' ERR; stty -echoctl`, "stty"],
+])("`%s` leaves no namespace, and the error says why", (source, reason) => {
+  expect(() => ask("", PING, { source })).toThrow(reason);
 });

@@ -89,10 +89,7 @@ function doubtAbbreviation(name: string, { machine: { kernel } }: ToolContext): 
   if (!writtenTextsOf(kernel.sim).isScript || !isCommand(name, ...ABBREVIATED)) return;
   const what = `the real \`ip link\` fails for the device \`${name}\`, because it reads that name as an abbreviated keyword`;
   const remedy = `write \`dev ${name}\`, or use a longer name`;
-  const note = `${what}; ${remedy}`;
-  if ([...kernel.notes.lines].includes(note)) return;
-  kernel.notes.add(note);
-  kernel.notes.failSteps([{ kind: "skipped", what, remedy }]);
+  kernel.notes.doubt({ kind: "skipped", what, remedy });
 }
 
 class SecondName extends UsageError {}

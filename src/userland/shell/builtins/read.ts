@@ -58,6 +58,14 @@ function* readLine(input: Input, end: string, isRaw: boolean): Coroutine<ReadRes
   return found;
 }
 
+/** A byte that starts a character of UTF-8, as `byteCharacter` represents it, at the end of a line. */
+const CUT_CHARACTER = /[\udcc2-\udcfd]$/u;
+const JOINED_LINES = {
+  kind: "guessed",
+  what: "`read` got a line that ends with a Latin-1 letter, which bash joins to the next line in a UTF-8 locale",
+  remedy: "save that file as UTF-8",
+} as const;
+
 const TIMED_OUT = 142;
 const OPTIONS = { bash: ["ers", "adinNptu"], dash: ["r", "p"], ash: ["rs", "ndptu"] } as const;
 
@@ -80,6 +88,8 @@ const read: Builtin = function* (shell, argv, io) {
     count === undefined
       ? yield* readLine(input, delimiter === "" ? "\0" : delimiter[0], isRaw)
       : yield* readCharacters(input, Number(count), values.has("N") ? "" : delimiter[0]);
+  if (shell.texts.isScript && found?.ended && CUT_CHARACTER.test(found.text))
+    shell.context.machine.kernel.notes.doubt(JOINED_LINES);
   if (found?.ended) state.loop?.advance();
   const line = isRaw ? (found?.text ?? "") : (found?.text ?? "").replace(/\\(.)/gs, "$1");
   addInputOf(state.position.command, input.origin?.place);

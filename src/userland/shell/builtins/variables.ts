@@ -183,7 +183,15 @@ const source: Builtin = function* (shell, argv, io) {
   const [file, ...args] = argv;
   if (file === undefined) throw new UsageError("bash: source: filename argument required", 2);
   if (shell.fileView.kind(file) === "directory") throw new UsageError(`bash: .: ${file}: is a directory`, 1);
-  if (shell.fileView.kind(file) === null) throw new UsageError(`bash: ${file}: No such file or directory`, 1);
+  if (shell.fileView.kind(file) === null) {
+    if (shell.texts.isScript && file.includes("../"))
+      shell.context.machine.kernel.notes.doubt({
+        kind: "failed",
+        what: `${file} is outside the script's directory, so meshwire does not read it`,
+        remedy: "copy it beside the script, and change that path",
+      });
+    throw new UsageError(`bash: ${file}: No such file or directory`, 1);
+  }
   const { state } = shell;
   const { positional } = state;
   if (args.length > 0) state.positional = [positional[0], ...args];

@@ -79,6 +79,12 @@ export function computedParameter(
       return "x86_64";
     case "MACHTYPE":
       return "x86_64-pc-linux-gnu";
+    case "SHELL":
+      // Bash sets it itself. Any other shell inherits it from a login, which a container lacks.
+      return (
+        state.get(name) ??
+        (state.dialect === "bash" || context.userland === undefined ? "/bin/bash" : undefined)
+      );
     case "BASH":
       return "/usr/bin/bash";
     case "BASH_VERSION":
