@@ -94,6 +94,19 @@ describe("a recorded download", () => {
     expect(notes).toEqual([]);
   });
 
+  test.each([
+    ["reads nothing", "ACCEPT", "receive window is full"],
+    ["cannot reply", "DROP", "no SYN-ACK"],
+  ])("has a note if the server %s", (_, policy, note) => {
+    const { net, router, server } = routed();
+    server.sysctl("net.ipv4.tcp_rmem", "4096 8192 8192");
+    server.iptables.run(`-P OUTPUT ${policy}`);
+    server.listenTcp(80);
+    const data = Array.from({ length: 20 }, (_, i) => segment("A", 2 + 1000 * i, 1, "x".repeat(1000)));
+    router.interface("eth0").replay(fileOf(...START, ...data));
+    expect(net.notes).toEqual([expect.stringContaining(note)]);
+  });
+
   test("has a note if the server closes before a request", () => {
     expect(replayed("two requests", 10, true).notes).toEqual([
       expect.stringContaining("frame 8: the server closed"),

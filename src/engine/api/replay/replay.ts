@@ -118,11 +118,6 @@ export function replay(
           formatIp(ends.saddr),
         );
       const maxBytes = Math.min(servers.adapt(packet, clients.length > 0), receiver.mtu);
-      if (servers.isAfterClose(packet))
-        note(
-          "the server closed before this data, and may reset it; keep its socket open",
-          `frame ${packet.number}`,
-        );
       // A packet that was already on the wire keeps its size, whatever the MSS.
       const isFinal = !isOffloaded && packet.bytes.length <= receiver.mtu;
       for (const segment of isFinal ? [packet.bytes] : segmentsOf(packet, maxBytes, network.pool)) {
@@ -132,6 +127,8 @@ export function replay(
             `frame ${packet.number}`,
           );
         servers.awaitWindow(packet, segment);
+        const obstacle = servers.obstacleTo(packet);
+        if (obstacle !== null) note(obstacle, `frame ${packet.number}`);
         const skb = frameFor(receiver, segment);
         probe.track(skb);
         receiveFrame(receiver, skb);

@@ -13,6 +13,7 @@ import {
   TCP_CHECK,
   TCP_FIN,
   TCP_HLEN,
+  TCP_RST,
   TCP_SYN,
   tcpAckSeq,
   tcpDoff,
@@ -62,6 +63,9 @@ class Replies {
   sent = 0;
   windowEnd = 0;
   hasFin = false;
+  hasAny = false;
+  /** The latest window is too small for a full segment. */
+  isFull = false;
 
   add(view: DataView, ip: number, tcp: number): void {
     const flags = tcpFlags(view, tcp);
@@ -74,6 +78,8 @@ class Replies {
     // Each router may clamp the MSS, so the last frame counts.
     if (isSyn) parseTcpOptions(view, tcp, this.synOptions);
     if ((flags & TCP_FIN) !== 0) this.hasFin = true;
+    this.hasAny = true;
+    this.isFull = (flags & TCP_RST) === 0 && window < this.synOptions.mss;
     if (isFirst) this.first = next;
     if (isFirst || ((next - this.sent) | 0) > 0) this.sent = next;
     if (isFirst || ((windowEnd - this.windowEnd) | 0) > 0) this.windowEnd = windowEnd;
@@ -167,13 +173,17 @@ export class TcpServers {
     if (!this.waitUntil(() => ((replies.windowEnd - end) | 0) >= 0)) connection.stalledAt = replies.windowEnd;
   }
 
-  /** Reports whether a segment has data for a server that has already sent its FIN. */
-  isAfterClose({ view, ip, tcp }: Recorded): boolean {
-    return (
-      tcp >= 0 &&
-      dataBytes(view, ip, tcp) > 0 &&
-      this.connections.get(flowOf(endpointsAt(view, ip)))?.anywhere.hasFin === true
-    );
+  /** Returns why the server will reject a segment, if the segment's own journey cannot show that. */
+  obstacleTo({ view, ip, tcp }: Recorded): string | null {
+    const connection = tcp < 0 ? undefined : this.connections.get(flowOf(endpointsAt(view, ip)));
+    if (connection === undefined || dataBytes(view, ip, tcp) === 0) return null;
+    const { anywhere, replies, recorded, stalledAt } = connection;
+    if (anywhere.hasFin) return "the server closed before this data, and may reset it; keep its socket open";
+    if (anywhere.isFull && stalledAt === replies.windowEnd)
+      return "the server's receive window is full, so it drops this data; read its socket with `onData`";
+    return recorded !== undefined && !anywhere.hasAny
+      ? "no SYN-ACK was sent before this data; if the SYN arrived, check the server's route and OUTPUT rules for the client"
+      : null;
   }
 
   /** Waits until the server has sent `bytes` in all. `seq` is the client's sequence number. */
