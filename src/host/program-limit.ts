@@ -54,6 +54,11 @@ export class ProgramLimit {
     return `the built-in limit of meshwire's ${this.program} (${rate})`;
   }
 
+  /** The time for which the limit has held. */
+  get heldNs(): number {
+    return Math.max(this.totalNs, this.longestNs);
+  }
+
   private get totalNs(): number {
     return this.limitedNs + (this.streakNs >= this.minStreakNs ? this.streakNs : 0);
   }

@@ -29,12 +29,14 @@ import { crossedEsp, lastVni } from "../../lab/network/wire-packet.ts";
 import { tests } from "../../lab/rules/conditions.ts";
 import { dropRule, dropText } from "../../lab/rules/view.ts";
 import { firstResult } from "../../util/first-result.ts";
+import { placeText } from "../../util/place-text.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { isRemote } from "../failure/internet.ts";
 import { dropObject, objectAt } from "../failure/object.ts";
 import { type MarkedPacket, wasLost } from "../failure/outcome.ts";
 import { ipLink, iptables, type Remedy, remedy, run } from "../fix/remedy.ts";
 import { mtuRemoval, routeSpec } from "../fix/route-edits.ts";
+import { textOf } from "./container-wiring.ts";
 import { acceptBeforeDrop, addressesToAccept } from "./firewall.ts";
 import { gatewaySetting } from "./gateway.ts";
 
@@ -139,11 +141,10 @@ function widerRoute(
 
 function linkText({ lab }: Failure, { dev, mtu, route, ipsec }: Bottleneck): string {
   if (ipsec !== undefined) return `the MTU ${mtu} of ${ipsecTunnelText(ipsec)}`;
-  if (route !== undefined)
-    return `the MTU of the route \`${routeSpec(dev.ns, route)}\` on ${dev.ns.kernel.name}`;
-  if (dev.mtu > mtu) return `the path MTU ${mtu} beyond ${dev.name} on ${dev.ns.kernel.name}`;
+  if (route !== undefined) return `the MTU of the route \`${routeSpec(dev.ns, route)}\` on ${textOf(dev.ns)}`;
+  if (dev.mtu > mtu) return `the path MTU ${mtu} beyond ${dev.name} on ${textOf(dev.ns)}`;
   const segment = segmentOf(lab, dev);
-  return `the MTU ${mtu} of ${dev.name} on ${dev.ns.kernel.name}${segment === undefined ? "" : ` (segment ${segment.name})`}`;
+  return `the MTU ${mtu} of ${dev.name} on ${textOf(dev.ns)}${segment === undefined ? "" : ` (segment ${segment.name})`}`;
 }
 
 /** IPsec fragments before or after it has added its headers, so that length would not compare with the tunnel's MTU. */
@@ -326,7 +327,7 @@ function fragmentFault(failure: Failure): Fault | null {
   const bottleneck = bottleneckOf(failure, fragmented.dev, fragmented.mtu);
   const [advice, smaller] = innerPart(failure, bottleneck);
   const kind = isIp6(failure.wire.daddr) ? "fragment6" : "fragment";
-  const message = `${excessText(failure, bottleneck, fragmented.lengthBytes)}, and ${machine} drops their fragments${advice}`;
+  const message = `${excessText(failure, bottleneck, fragmented.lengthBytes)}, and ${placeText(failure.journey.fate)} drops their fragments${advice}`;
   return fault("mtu", dropObject(failure), message, [
     ...widerRoute(failure, bottleneck, fragmented.lengthBytes),
     ...smaller,
@@ -352,7 +353,7 @@ function tooBigFault(failure: Failure): Fault | null {
   const dropper = error.path.end!.place?.machine ?? machine;
   const is6 = error.summary.family === "ipv6";
   const accept = acceptBeforeDrop(error.path, { kind: is6 ? "packet-too-big" : "fragmentation-needed" });
-  const message = `${start}, and ${dropper} drops the ${is6 ? 'ICMPv6 "packet too big"' : 'ICMP "fragmentation needed"'} error (${dropText(error.path)})`;
+  const message = `${start}, and ${placeText(error.path.end!.place ?? { machine })} drops the ${is6 ? 'ICMPv6 "packet too big"' : 'ICMP "fragmentation needed"'} error (${dropText(error.path)})`;
   return fault("mtu", dropObject({ packet: error!, machine: dropper }), message + advice, [
     ...accept,
     ...others,
@@ -383,7 +384,7 @@ function oversizedFrameFault(failure: Failure): Fault | null {
   if (dev === undefined) return null;
   const segment = segmentOf(lab, dev);
   if (segment === undefined) {
-    const message = `A packet of ${journey.packet.length} bytes exceeds the MTU of the link at ${dev.name} on ${machine}`;
+    const message = `A packet of ${journey.packet.length} bytes exceeds the MTU of the link at ${dev.name} on ${textOf(dev.ns)}`;
     return fault("mtu", objectAt(dev.ns, "mtu", dev.name), message, mssClamp(failure, { dev, mtu: dev.mtu }));
   }
   const { mtu } = segment.options;

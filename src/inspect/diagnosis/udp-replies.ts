@@ -7,6 +7,7 @@ import { RTN_LOCAL } from "../../engine/core/dst.ts";
 import { viewOf } from "../../engine/packet/decode.ts";
 import { MS } from "../../engine/sim/sim.ts";
 import { lastUnroutedIn } from "../../engine/socket/sock-route.ts";
+import { kindOf } from "../../engine/trace/events.ts";
 import { hopsOf, type PathHop } from "../../engine/trace/hops.ts";
 import { ipHeaderLen } from "../../engine/wire/inet.ts";
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
@@ -34,6 +35,8 @@ export function deliveryOf({ packets }: Pick<Observed, "packets">): PathHop | un
 /** Identifies the socket that sent a request, as its receiver sees it. Returns null unless the request lacks a reply. */
 function senderKey({ connection, packets }: Observed): string | null {
   if (connection.protocol !== "udp" || packets.some(({ isReply }) => isReply)) return null;
+  // A tunnel accepts the response to its handshake from any source, and has detectors of its own.
+  if (kindOf(packets[0].path.trace.records[0]) === "tunnel") return null;
   const hop = deliveryOf({ packets });
   return hop === undefined ? null : `${placeText(hop)} ${hop.after.saddr} ${hop.after.sport}`;
 }
@@ -41,13 +44,6 @@ function senderKey({ connection, packets }: Observed): string | null {
 function addresseeKey({ packets: [{ path }] }: Observed): string {
   const [hop] = hopsOf(path);
   return `${placeText(hop)} ${hop.before.daddr} ${hop.before.dport}`;
-}
-
-/** The messages of a tunnel are separate connections too, but their tuples mirror each other. */
-function hasOtherSource(request: Observed, reply: Observed): boolean {
-  const { daddr, dport } = deliveryOf(request)!.after;
-  const { saddr, sport } = hopsOf(reply.packets[0].path)[0].before;
-  return saddr !== daddr || sport !== dport;
 }
 
 function joined(request: Observed, { packets: strays }: Observed): Observed {
@@ -67,7 +63,7 @@ export function withStrayReplies(all: readonly Observed[]): Observed[] {
   for (const one of all) {
     const addressee = waiting.size > 0 && one.connection.protocol === "udp" ? addresseeKey(one) : "";
     const index = waiting.get(addressee);
-    if (index !== undefined && hasOtherSource(result[index], one)) {
+    if (index !== undefined) {
       result[index] = joined(result[index], one);
       waiting.delete(addressee);
       continue;

@@ -62,6 +62,7 @@ function fateText({ fate }: Journey, { cause, verdict }: PacketDrop): string {
     case "CABLE_LOSS":
       return `was lost on the link after ${at}`;
     case "PKT_TOO_BIG":
+      return `exceeded the MTU at ${at}`;
     case "MTU":
       return `exceeded the MTU of the link after ${at}`;
     case "TTL_EXPIRED":

@@ -96,7 +96,7 @@ function causeOf(wait: Wait, { senders, drops }: Recording): Pick<TimePart, "mac
     return {
       machine: limit.sk.ns.kernel.name,
       label: "built-in limit",
-      cause: `the programs, with ${limit.text}`,
+      cause: `the programs, with ${numberText(limit.heldNs / MS)} ms at ${limit.text}`,
     };
   if (wait === "application")
     return {

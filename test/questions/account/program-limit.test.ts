@@ -45,3 +45,9 @@ test.each([
   expect(limit).toMatchObject({ machine: "a", cause: expect.stringContaining("built-in limit") });
   expect(limit.share).toBeGreaterThan(0.7);
 });
+
+test("explain separates a short time at the limit from the program's other time", () => {
+  expect(labOf("10Gbit").explain("a", "iperf3 -c b -n 512K").time!.account[0].cause).toMatch(
+    /with [34][.\d]* ms at the built-in/,
+  );
+});
