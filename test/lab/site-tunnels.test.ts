@@ -150,6 +150,24 @@ test.each(["home", "linux", "pfsense", "aws-sg"])("plain ESP joins %s gateways",
   expect(lab.shell("g1", "ip xfrm state").stdout).not.toContain("encap");
 });
 
+test("a gateway that gets its route to the endpoint later joins, and its keepalives end at the socket", () => {
+  const source = page({
+    first: "linux",
+    others: "linux, gateway: none",
+    endpoints: 'g1: "198.51.100.1:4500"',
+  });
+  const lab = createLab({ source });
+  lab.shell("g1", "ip addr add 198.51.100.1 dev lo");
+  lab.shell("g2", "ip route add 198.51.100.1 via 203.0.113.11");
+  const capture = lab.startCapture("idle");
+  lab.wait("30s");
+  const keepalives = capture.journeys().filter(({ hops }) => hops[0].before.dport === 4500);
+  expect(new Set(keepalives.map(({ hops }) => hops.at(-1)!.decisions.at(-1)!.kind))).toEqual(
+    new Set(["deliver"]),
+  );
+  expect(lab.shell("h2", "ping -c 1 10.1.0.200").status).toBe(0);
+});
+
 test("plain ESP passes once a gateway opens it", () => {
   const lab = start({ first: "home", endpoints: allEndpoints("") });
   expect(call(lab, 2, 1)).toBeUndefined();

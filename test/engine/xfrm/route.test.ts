@@ -78,3 +78,40 @@ test("a full packet of IPVS is fragmented despite DF if SNAT brings it under a p
   lab.shell("c", "head -c 1472 /dev/zero | socat -u - UDP:10.0.0.1:7; sleep 1");
   expect(lab.shell("b", "iptables-save -c").stdout).toContain("[2:1576] -A PREROUTING");
 });
+
+const onLan = (machines: Record<string, { lan: string }>) =>
+  createLab({ topology: { segments: { lan: { subnet: "10.0.0.0/24" } }, machines } });
+
+test("the advertised MSS follows the path MTU that ESP has learned", () => {
+  const lab = onLan({ a: { lan: "10.0.0.1" }, r: { lan: "10.0.0.2" } });
+  const ends = ENDS.replace("10.0.0.2", "10.7.0.2");
+  lab.shell(
+    "r",
+    "sysctl -w net.ipv4.ip_forward=1; ip link add wan up mtu 1300 type dummy; ip route add 10.7.0.2 dev wan",
+  );
+  const { stdout } = lab.shell(
+    "a",
+    `ip route replace default via 10.0.0.2; ${STATE.replace(ENDS, ends)}
+    ip xfrm policy add dst 10.9.0.9 dir out tmpl ${ends} mode tunnel
+    iptables -A OUTPUT -p tcp -m tcpmss --mss 1260
+    ping -c 1 -W 1 -s 1400 -M do 10.9.0.9; curl -m 0.5 10.9.0.9; iptables-save -c`,
+  );
+  expect(stdout).toContain("[1:60] -A OUTPUT");
+});
+
+test.each([
+  ["its own", "", "[1:"],
+  ["another", "ip netns exec lb", "[0:"],
+])("an xfrm interface in %s namespace keeps the flag of IPVS only within it", (_, inside, counter) => {
+  const { stdout, stderr } = onLan({ a: { lan: "10.0.0.1" } }).shell(
+    "a",
+    `${STATE} if_id 1; ip xfrm policy add dst 10.9.0.9 dir out if_id 1 tmpl ${ENDS} mode tunnel
+    iptables -A OUTPUT -p esp -m ipvs --ipvs; iptables -A OUTPUT -p esp
+    ip netns add lb; ip link add vpn type xfrm if_id 1; ip -br link show type xfrm
+    ${inside && "ip link set vpn netns lb"}
+    ${inside} sh -c 'ip link set lo up; ip link set vpn up; ip addr add 10.9.0.1/24 dev vpn
+      ipvsadm -A -u 10.9.0.1:7 -s rr; ipvsadm -a -u 10.9.0.1:7 -r 10.9.0.9 -m; echo | socat -u - UDP:10.9.0.1:7'
+    iptables-save -c | grep esp`,
+  );
+  expect([stderr, stdout.match(/^.../gm)]).toEqual(["", ["vpn", counter, "[1:"]]);
+});
