@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { attemptAfter } from "../../src/questions/explain/attempt.ts";
+import { REPORTED } from "../questions/explain/hit-rate.ts";
 import { sampled } from "../support/sample.ts";
 import { CLIENTS, FAULTS, type Form, judgeDatagram, sourceWith, TARGETS } from "./datagrams.ts";
 
@@ -38,4 +41,19 @@ test.each([
   const lab = createLab({ source: sourceWith(`s$ socat -u UDP-RECV:514 /dev/null & ${others}`) });
   const answer = lab.explain("c", `echo hello | ${client}`);
   expect([answer.verdict, answer.warnings]).toEqual(["true", warnings]);
+});
+
+test.each([
+  ["&", "undecided"],
+  [";", "false"],
+])("a closed port after a script's `socat EXEC %s` is %s", (end, verdict) => {
+  const source = sourceWith(`s$ echo 'socat UDP-RECVFROM:8,fork EXEC:cat ${end} sleep 1' >up.sh; bash up.sh`);
+  expect(createLab({ source }).explain("c", "echo hello | nc -u -w1 s 8").verdict).toBe(verdict);
+});
+
+test("a tunnel that responds from another address gets no advice to bind a server", () => {
+  const { topology, lines } = REPORTED["a WireGuard server with two uplinks replies through the wrong one"];
+  const loaded = loadLabFile("lab.md", `---\n${topology}\n---\n~~~console\n${lines.join("\n")}\n~~~\n`);
+  const { faults } = attemptAfter(loaded, { machine: "client", command: "curl -m 5 10.9.0.1" });
+  expect(faults.map(({ code }) => code === "hairpin")).toEqual([false]);
 });

@@ -36,7 +36,7 @@ export function optionalPortWarnings(lab: Lab, cluster: Cluster): string[] {
       const { node, peer } = probes[i];
       return loss === null
         ? []
-        : `${node.name} cannot reach ${port}/tcp of ${peer.name} (at ${placeText(loss.place)}: ${loss.reason}); ${use}`;
+        : `${node.name} cannot reach ${port}/tcp of ${peer.name} (${loss.place === null ? "" : `at ${placeText(loss.place)}: `}${loss.reason}); ${use}`;
     });
     return warnings.slice(0, 1);
   });

@@ -21,6 +21,8 @@ export interface Omission {
   readonly isOpaque?: true;
   /** A script continued without it. The run of a lab file decides whether that is a failed step. */
   readonly isSkipped?: true;
+  /** It has ended a program in the background, so a closed port proves nothing. */
+  readonly mayBeServer?: boolean;
   /** A proxy answered with status 501 in its place. The run of a lab file decides whether that was meant. */
   readonly hasPlaceholderResponse?: true;
   /** Present if it counts only for the traffic that meets it. */

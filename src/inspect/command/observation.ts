@@ -117,6 +117,17 @@ function guessedPortDoubt(lab: Lab, { code, trails }: Fault): Doubt | null {
   };
 }
 
+/** Returns a doubt if nothing listens, and a program that is not modelled may have been the server. */
+function unmodelledServerDoubt({ notes }: Lab, { code }: Fault): Doubt | null {
+  const job = code === "no-listener" ? notes.omissions().find(({ mayBeServer }) => mayBeServer) : undefined;
+  if (job === undefined) return null;
+  return {
+    kind: "not-modelled",
+    what: `nothing listens, but a background job that is not modelled (${job.what}) may be the server`,
+    remedy: "replace or remove that job",
+  };
+}
+
 /** Returns the faults that rest on neither a guessed image nor a gap in the dumps or, if there are none, the others as undecided. */
 export function vetted(lab: Lab, faults: Fault[], client: Client): Fault[] {
   const { machine, netns = "host", text = "" } = client;
@@ -126,6 +137,7 @@ export function vetted(lab: Lab, faults: Fault[], client: Client): Fault[] {
       failedSetUp(lab, fault) ??
       uplinkDoubt(lab, fault, text) ??
       guessedPortDoubt(lab, fault) ??
+      unmodelledServerDoubt(lab, fault) ??
       evidence?.ofCommand(claimOf(lab, fault), { machine, netns }, text) ??
       null,
   );

@@ -192,8 +192,6 @@ export function joinedCause(faults: readonly Fault[]): Fault {
 export const isSameFault = (a: Fault, b: Fault): boolean =>
   isSameCause(a, b) && a.code === b.code && a.drop === b.drop;
 
-export { placeText } from "../../util/place-text.ts";
-
 /** The segment of each NIC, which may be that of a machine that has since crashed. The newest come last. */
 export type Nics = ReadonlyMap<NetDevice, string>;
 

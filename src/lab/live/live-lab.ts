@@ -161,7 +161,7 @@ export class LiveLab {
   /** Adds a note for a background job or a container whose program is not modelled. */
   noteBackgroundError({ what }: NotModelledError): void {
     this.lab.notes.add(`not modelled: ${what}, in a background job or a container`);
-    this.lab.notes.omit({ what, effect: "any" });
+    this.lab.notes.omit({ what, effect: "any", mayBeServer: true });
   }
 
   /** Advances until the programs that have only just started have read their arguments. */

@@ -5,7 +5,7 @@ import { dumpedStateOn } from "../../check/observed/dumped-state.ts";
 import { banOf, withClosestRule } from "../../check/search/corrections/index.ts";
 import { isMistyped } from "../../inspect/diagnosis/command-line.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
-import { factsOf, isBroadcast } from "../../inspect/failure/trail.ts";
+import { factsOf, isBroadcast, type Trail } from "../../inspect/failure/trail.ts";
 import { commandsOf } from "../../inspect/fix/remedy.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { gapsOf, gapText } from "../../lab/import/gaps.ts";

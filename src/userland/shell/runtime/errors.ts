@@ -57,7 +57,9 @@ export function reportError(
   if (!(error instanceof UsageError || missing)) throw error;
   if (missing && state.isJob) context.onNotModelled?.(error);
   else if (missing)
-    context.machine.kernel.notes.omitIfMet({ what: error.what, effect: "none", isSkipped: true }).meet();
+    context.machine.kernel.notes
+      .omitIfMet({ what: error.what, effect: "none", isSkipped: true, mayBeServer: state.isInBackground })
+      .meet();
   context.onUsageError?.(error.message);
   // Lab files match the line that a script prints, so the advice goes into a note.
   const hasAdvice = missing && error.advice !== undefined;

@@ -99,6 +99,8 @@ export class ShellState {
   lenient = false;
   /** True in a background job of a shell that is not lenient. Nothing waits for its exceptions. */
   isJob = false;
+  /** True in any background job. */
+  isInBackground = false;
   line = 0;
   /**
    * The kind of trap that is running. `$BASH_COMMAND` is frozen during any trap, and the line number during
@@ -166,6 +168,7 @@ export class ShellState {
     state.position = this.position.copy();
     state.level = this.level + 1;
     state.lenient = this.lenient;
+    state.isInBackground = this.isInBackground;
     state.umask = this.umask;
     state.limits = this.limits;
     return state;
@@ -211,6 +214,7 @@ export class ShellState {
     copy.level = this.level;
     copy.depth = this.depth;
     copy.lenient = this.lenient;
+    copy.isInBackground = isJob || this.isInBackground;
     copy.isJob = isJob && !this.lenient;
     copy.line = this.line;
     copy.trapped = this.trapped;
