@@ -244,7 +244,7 @@ const DOWN = "ip netns del box";
 test.each([
   [`ping 10.7.0.5\n${DOWN}`, "box"],
   [`ping 10.7.0.5 | tee /log\n${DOWN}`, "box"],
-  [`down() { ip link set to-box down; ${DOWN}; }; trap down INT; ping 10.7.0.5`, "box"],
+  [`down() { ip link set to-box down; ${DOWN}; }; trap down INT; ip monitor`, "box"],
   [`trap '${DOWN}' EXIT; ip netns exec box "$SHELL"`, "box"],
   ["IP=ip; read -p Done; $IP netns del box", "box"],
   [`sudo bash; ip netns add two; read; ${DOWN}`, "box two"],
@@ -269,7 +269,7 @@ test.each([
   "((2100 - i))",
   "read",
 ])("a loop outlasts the limit while `%s` nears its end", (condition) => {
-  const script = `seq 2100 >/n; i=0; (set -e; while :; do ${condition}; unset x; ((++i % 2050)) || sleep 6; done </n); touch /done`;
+  const script = `seq 2100 >/n; i=0; (set -e; while :; do ${condition}; i=$((i+1)); [ $i != 2050 ] || sleep 6; done </n); touch /done`;
   expect(labOf(script).shell("host", "ls /done").status).toBe(0);
 });
 
