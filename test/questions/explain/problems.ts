@@ -129,11 +129,17 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
   "wrong-advertise-address": ["client", curl("203.0.113.13:8080"), "node-address on n1, fixed"],
 };
 
+/** Returns the part of a problem's lab file after which its request shows the symptom. */
+export function problemSource(name: string): string {
+  const [, , , end, last = ""] = PROBLEMS[name];
+  const text = readFileSync(`captures/problems/${name}.md`, "utf8");
+  return end === undefined ? text.split(/^## Fix/m)[0] : `${text.split(end)[0]}${last}\n\`\`\`\n`;
+}
+
 /** Explains the request of a known problem, and returns the result in the form of {@link PROBLEMS}. */
 export function explainProblem(name: string): string {
-  const [machine, command, , end, last = ""] = PROBLEMS[name];
-  const text = readFileSync(`captures/problems/${name}.md`, "utf8");
-  const source = end === undefined ? text.split(/^## Fix/m)[0] : `${text.split(end)[0]}${last}\n\`\`\`\n`;
+  const [machine, command] = PROBLEMS[name];
+  const source = problemSource(name);
   const { ok, causes, fix } = createLab({ source, run: false }).explain(machine, command);
   return ok ? "works" : `${causes[0].code} on ${causes[0].machine}${fix?.verified ? ", fixed" : ""}`;
 }
