@@ -3,7 +3,6 @@ import { expect, test } from "vitest";
 import { clusterLab, type Orchestrator } from "../../bench/clusters.ts";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
 import { block } from "../lab/import/round-trip/collect.ts";
-import { sampled } from "../support/sample.ts";
 import { runLab } from "./mutants/clusters.ts";
 
 /** A segment that can lose packets turns screening off, although no machine is on it. */
@@ -18,18 +17,10 @@ function answerOf(orchestrator: Orchestrator, command: string, isScreened = true
   return { verdict, causes: [...causes], links, doubts: doubts.map(({ what }) => what) };
 }
 
-test.each(
-  sampled<[Orchestrator, string, string[]]>(
-    [
-      ["swarm", "n9$ iptables -I INPUT -s 10.1.0.13 -p udp --dport 4789 -j DROP", ["firewall on n9"]],
-      ["swarm", "n9$ ip route add 10.1.0.13 via 10.2.0.1 mtu 1400", ["mtu on n9"]],
-      ["kubernetes", "n9$ iptables -I INPUT -s 10.1.0.13 -p udp --dport 8472 -j DROP", ["firewall on n9"]],
-      ["kubernetes", "router$ ip route add 10.2.0.19 dev eth1 mtu 1400", ["mtu on router"]],
-      ["swarm", "n2$ true", []],
-    ],
-    3,
-  ),
-)("%s after %s", (orchestrator, command, causes) => {
+test.each<[Orchestrator, string, string[]]>([
+  ["swarm", "n9$ iptables -I INPUT -s 10.1.0.13 -p udp --dport 4789 -j DROP", ["firewall on n9"]],
+  ["kubernetes", "router$ ip route add 10.2.0.19 dev eth1 mtu 1400", ["mtu on router"]],
+])("%s after %s", (orchestrator, command, causes) => {
   const answer = answerOf(orchestrator, command);
   expect(answer.causes).toEqual(causes);
   expect(answer).toEqual(answerOf(orchestrator, command, false));

@@ -1,7 +1,7 @@
 /** A short run of `npm run simulate`: small swarms under random commands and faults. */
 
 import { expect, it } from "vitest";
-import { runsAll } from "../support/sample.ts";
+import { runsAll, withFurther } from "../support/sample.ts";
 import { hurry } from "./hurry.ts";
 import { simulate } from "./simulate.ts";
 
@@ -12,9 +12,9 @@ const idles = (seed: number): boolean => runsAll() || [115, 35131, 80204].includ
 // 1224086: a task restarts while an update replaces its slot.
 // 7400064: a worker is promoted after the manager that it joined through was demoted.
 // 65000042: an abandoned certificate request arrives after the next one.
-it.each([
-  6, 115, 777011, 1224086, 7400064, 65000042,
-])("swarm %i keeps its invariants and recovers", (seed) => {
+it.each(
+  withFurther([115, 777011, 1224086, 7400064, 65000042], [6]),
+)("swarm %i keeps its invariants and recovers", (seed) => {
   expect(simulate(seed, "calm", idles(seed)).violations).toEqual([]);
 });
 

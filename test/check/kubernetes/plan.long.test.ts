@@ -5,52 +5,15 @@ import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { UNRECORDED } from "../../../src/questions/start.ts";
 import { checkSource } from "../../questions/plan/judge.ts";
-import { runsAll } from "../../support/sample.ts";
 import { expectLastingPlan, type Shape, sourceOf } from "./plan-labs.ts";
 
 const [CLOUD, HIDDEN, HOME] = [{ site: "a" }, { site: "b" }, { site: "c" }] as const;
 const OPEN = ["6443/tcp", "8472/udp"];
 const PAIR: Shape = { nodes: [CLOUD, HOME], cluster: "control-plane: n1", open: OPEN };
 
-// `deployment.test.ts` tests these steps without the search.
-test.runIf(runsAll())(
-  "three servers enter a tunnel with their node IPs, and the agent gets their new URL",
-  () => {
-    const commands = expectLastingPlan({
-      nodes: [CLOUD, CLOUD, CLOUD, HIDDEN],
-      cluster: "control-plane: [n1, n2, n3]",
-      open: ["51820/udp"],
-      tunnels: `tunnels: { wg0: { type: wireguard, endpoints: { n1: "203.0.113.11:51820" },
-      peers: { n1: 10.99.0.1/24, n2: 10.99.0.2/24, n3: 10.99.0.3/24, n4: 10.99.0.4/24 } } }`,
-    });
-    expect(commands).toContainEqual(expect.stringMatching(/^n4\$ .*server: https:\/\/10\.99\.0\.1:6443/));
-    const afterRestarts = commands.filter((_, i) => commands[i - 1]?.endsWith("restart k3s)"));
-    expect(afterRestarts).toEqual(
-      ["n1", "n2", "n3"].map((name) => expect.stringContaining(`kubectl get node ${name} |`)),
-    );
-  },
-);
-
 test("a server behind NAT joins etcd through a new tunnel, at the node IPs", () => {
   const shape = { nodes: [CLOUD, CLOUD, HIDDEN], cluster: "control-plane: [n1, n2, n3]", open: OPEN };
   expect(expectLastingPlan(shape).join("\n")).toMatch(/AllowedIPs = [^']*10\.2\.0\.13\/32/);
-});
-
-// `deployment.test.ts` tests these steps without the search.
-test.runIf(runsAll())("a narrow link gets a new flannel.1, and pods with volumes are not replaced", () => {
-  const commands = expectLastingPlan({ ...PAIR, mtu: 1400 }).join("\n");
-  expect(commands).toMatch(/n2\$ .*ip link del flannel\.1.*\nn2\$ .*systemctl restart k3s-agent/);
-  expect(commands.match(/(?<=rollout restart )[^\s)]+/g)?.sort()).toEqual([
-    "daemonset/web",
-    "deployment/api",
-  ]);
-});
-
-// `deployment.test.ts` tests these steps without the search.
-test.runIf(runsAll())("without servers in the lab, no node gets an option of servers", () => {
-  const commands = expectLastingPlan({ ...PAIR, cluster: "" }).join("\n");
-  expect(commands).toContain("public-ip-overwrite=203.0.113.4");
-  expect(commands).not.toMatch(/flannel-external-ip|advertise-address/);
 });
 
 test("the commands stop at a flag or a file that only the real machine has", () => {

@@ -1,12 +1,14 @@
 /** Compares damaged rule files with real loads. `--test` and `--check` would miss some errors of the kernel. */
+
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { Prng } from "../../../src/util/prng.ts";
 import { mutatedText } from "../../fuzz/mutate.ts";
 import { requires } from "../../support/requires.ts";
+import { sampleSize } from "../../support/sample.ts";
 import { openPorts, realListings } from "./real-loaders.ts";
 
-const MUTANTS_PER_FILE = 25;
+const MUTANTS_PER_FILE = sampleSize(12, 25);
 const DIRECTORY = new URL("rule-files/", import.meta.url);
 const files = readdirSync(DIRECTORY).map((name) => ({
   name,
@@ -40,8 +42,8 @@ test(
     const changed = accepted.filter(
       (file) => openPorts(file) !== openPorts({ ...file, text: file.listing! }),
     );
-    expect(rejected.length).toBeGreaterThan(400);
-    expect(accepted.length).toBeGreaterThan(60);
+    expect(rejected.length).toBeGreaterThan(16 * MUTANTS_PER_FILE);
+    expect(accepted.length).toBeGreaterThan(2.4 * MUTANTS_PER_FILE);
     expect(passed.length / rejected.length, JSON.stringify(passed)).toBeLessThanOrEqual(0.01);
     expect(changed.length / accepted.length, JSON.stringify(changed)).toBeLessThanOrEqual(0.05);
   },

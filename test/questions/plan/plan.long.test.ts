@@ -5,7 +5,7 @@ import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
 import { colours } from "../../../src/questions/output.ts";
-import { runsAll, withFurther } from "../../support/sample.ts";
+import { withFurther } from "../../support/sample.ts";
 import { checkSource, failedRequest, judgeLab, subjectOfSource, withPlan } from "./judge.ts";
 import { generateLab } from "./labs.ts";
 
@@ -77,21 +77,6 @@ test("a public server becomes the hub, and the answer fits one screen", () => {
   expect(text).toMatch(/vps\s+is\s+the\s+hub/);
   expect(text.split("\n").length).toBeLessThanOrEqual(46);
   expect(text.split("\n").filter(({ length }) => length > 80)).toEqual([]);
-});
-
-// `swarm-steps.long.test.ts` tests this move without the search.
-test.runIf(runsAll())("a plan that moves the first manager keeps the others, and their labels", () => {
-  const source = sites("home", "vps")
-    .replace("  n2:", "  n3: { west: 10.1.0.11, docker: true }\n  n2:")
-    .replace(
-      "-q worker\n<token>\n",
-      "-q manager\n<token>\nn3$ docker swarm join --token <token> 10.1.0.10\nn1$ docker node update --label-add db=1 n3\n",
-    );
-  const { plan } = checkSource(source);
-  expect(plan!.commands.map(({ command }) => command).join()).toContain(
-    "for_node n3 docker node update --label-add db=1",
-  );
-  expect(failedRequest({ ...PAIR, nodes: ["n1", "n2", "n3"] }, withPlan(source, plan!.commands))).toBeNull();
 });
 
 test("explain gives the causes and the plan of check", () => {
@@ -196,16 +181,11 @@ n1$ docker service create -d --name web --network app -p 30080:80 --mode global 
     ]);
   });
 
-  test("gets WireGuard, which loses nothing", () => {
-    const { plan } = checkSource(dropping("4789"));
-    expect(JSON.stringify(plan!.commands)).toContain("wg-quick");
-    expect(JSON.stringify(plan!.commands)).not.toContain("--data-path-port");
-  });
-
-  // `designs.test.ts` tests the choice of the port.
-  test.runIf(runsAll())("gets WireGuard at another port if the usual one is dropped too", () => {
+  test("gets WireGuard at another port if the usual one is dropped too", () => {
     const { plan, reasons } = checkSource(dropping("4789,51820"));
     expect(JSON.stringify(plan!.commands)).toContain("ListenPort = 41820");
+    expect(JSON.stringify(plan!.commands)).toContain("wg-quick");
+    expect(JSON.stringify(plan!.commands)).not.toContain("--data-path-port");
     expect(reasons![0].message.match(/drops 4789/g)).toHaveLength(1);
   });
 });
@@ -222,21 +202,4 @@ test("a standalone container on a node that joins again is connected again", () 
     machine: "n2",
     command: expect.stringContaining("docker network connect app solo"),
   });
-});
-
-// `entrances.test.ts` tests the choice of the entrance.
-test.runIf(runsAll())("a node that has yet to join becomes the entrance", () => {
-  const source = sites("cgnat", "client").replace("203.0.113.3, nat: cgnat", "203.0.113.3, nat: home");
-  const { commands } = checkSource(source).plan!;
-  expect(checkSource(withPlan(source, commands)).plan!.status).toBe("not-needed");
-});
-
-test.runIf(runsAll())("the hub becomes the entrance if no gateway can", () => {
-  const source = sites("cgnat", "client: { net: 203.0.113.250 }\n  vps");
-  const { commands } = checkSource(source).plan!;
-  const { plan, mesh } = checkSource(withPlan(source, commands));
-  expect(plan!.status).toBe("not-needed");
-  expect(mesh!.entrances).toContainEqual(expect.objectContaining({ address: "203.0.113.9", isOpen: true }));
-  const meshOnly = commands.filter(({ command }) => !command.includes("-j DNAT"));
-  expect(checkSource(withPlan(source, meshOnly)).plan!.status).toBe("verified");
 });

@@ -6,12 +6,15 @@ import { Operator } from "../../rig/plan/operator.ts";
 import { clusterText } from "../../support/cluster.ts";
 import { requires } from "../../support/requires.ts";
 import { sampleSize } from "../../support/sample.ts";
+import { expectProven } from "../../truth/plans/proven.ts";
 import { expectRepaired, LABS, starter, storedLab } from "./scripts.ts";
 
 const STATE = "find /var/lib/meshwire; iptables -S; iptables -t mangle -S; docker ps -q";
 
 describe.each(LABS)("the script for %s", (name) => {
   const start = starter(storedLab(name));
+
+  test("has only steps that have run, or are marked as unproven", () => expectProven(start().steps));
 
   test("passes shellcheck", requires("shellcheck"), () => {
     expect(spawnSync("shellcheck", ["-"], { input: start().script, encoding: "utf8" })).toMatchObject({

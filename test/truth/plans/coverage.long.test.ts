@@ -5,21 +5,10 @@ import { basename } from "node:path";
 import { expect, test } from "vitest";
 import { checkSource } from "../../questions/plan/judge.ts";
 import { generateLab } from "../../questions/plan/labs.ts";
-import { passes } from "../../rig/plan/transcript.ts";
+import { LABS as SCRIPTED } from "../../questions/plan/scripts.ts";
 import { sampled, withFurther } from "../../support/sample.ts";
+import { expectProven, SUCCESSES } from "./proven.ts";
 import { kindsOf } from "./step-kinds.ts";
-import { RECORDINGS } from "./transcripts.ts";
-
-const SUCCESSES = RECORDINGS.filter(({ transcript: { phases } }) => passes(phases.at(-1)!));
-const SCRIPTED = SUCCESSES.flatMap(({ transcript }) => [
-  ...(transcript.scripted?.script ?? "").matchAll(/<<'END'\n(.*?)\nEND\n| "(docker [^"]*)"/gs),
-]).flatMap(([, lines, argument]) => kindsOf({ machine: "", command: lines ?? argument }));
-const PROVEN = new Set(
-  SUCCESSES.flatMap(({ transcript }) => transcript.phases)
-    .filter(({ name }) => name !== "before")
-    .flatMap(({ commands }) => commands.filter(({ machine }) => machine !== "operator").flatMap(kindsOf))
-    .concat(SCRIPTED),
-);
 
 const LABS = [
   ...SUCCESSES.filter(({ transcript }) => transcript.phases[1].commands.length > 0).map(({ labPath }) => ({
@@ -41,16 +30,11 @@ test("the kinds of a command are those of its programs, also inside loops", () =
   ]);
 });
 
-test.each(sampled(LABS, 4, 2))("each step of the plan for $name has run, or is marked as unproven", ({
-  source,
-}) => {
+// `questions/plan/script.long.test.ts` has the plans of the others already.
+const UNSCRIPTED = sampled(LABS, 4, 2).filter(({ name }) => !SCRIPTED.includes(basename(name, ".md")));
+
+test.each(UNSCRIPTED)("each step of the plan for $name has run, or is marked as unproven", ({ source }) => {
   const { status, steps } = checkSource(source).plan!;
   expect(status).toBe("verified");
-  const kinds = steps.flatMap(({ commands, unproven }) =>
-    unproven === undefined ? commands.flatMap(kindsOf) : [],
-  );
-  expect(
-    [...new Set(kinds)].filter((kind) => !PROVEN.has(kind)),
-    "record these with `lab plan`, or set Change.unproven",
-  ).toEqual([]);
+  expectProven(steps);
 });
