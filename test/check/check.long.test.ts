@@ -9,7 +9,6 @@ import { loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 import { convertDumps } from "../lab/import/convert.ts";
-import { sampled } from "../support/sample.ts";
 
 const FENCE = "```";
 
@@ -262,21 +261,13 @@ ${FENCE}
   ]);
 });
 
-test.each(
-  sampled(
-    [
-      ["encrypted-overlay-other-port", /^n1 -> n2: 5789\/udp \(overlay network with VNI \d+\): .*--pol none/],
-      ["encrypted-overlay-through-nat", /^n1 -> n2: ESP .*rw has translated it/],
-      ["cut-link-in-a-triangle", /^n2 -> n3: 7946\/tcp \(gossip\): .*; fix: lab\$ heal bc rb/],
-      ["two-nodes-one-address", /^n1, n2: duplicate address 10\.0\.0\.2 in VNI 4096/],
-      [
-        "forward-policy-drop",
-        /^client -> n1: 8080\/tcp \(published port\): .*filter FORWARD: -i eth0 -j DROP/,
-      ],
-    ],
-    3,
-  ),
-)("diagnoses the lab file of a known problem before its fix: %s", (name, line) => {
+test.each([
+  ["encrypted-overlay-other-port", /^n1 -> n2: 5789\/udp \(overlay network with VNI \d+\): .*--pol none/],
+  ["encrypted-overlay-through-nat", /^n1 -> n2: ESP .*rw has translated it/],
+  ["cut-link-in-a-triangle", /^n2 -> n3: 7946\/tcp \(gossip\): .*; fix: lab\$ heal bc rb/],
+  ["two-nodes-one-address", /^n1, n2: duplicate address 10\.0\.0\.2 in VNI 4096/],
+  ["forward-policy-drop", /^client -> n1: 8080\/tcp \(published port\): .*filter FORWARD: -i eth0 -j DROP/],
+])("diagnoses the lab file of a known problem before its fix: %s", (name, line) => {
   const source = readFileSync(new URL(`../../captures/problems/${name}.md`, import.meta.url), "utf8");
   const [beforeFix] = source.split(/^## Fix/m);
   expect(findings(runLab(beforeFix))[0]).toMatch(line);

@@ -7,7 +7,7 @@ import { commandsOf } from "../../src/inspect/fix/remedy.ts";
 import { labFileOfDumps } from "../../src/lab/file/dumps.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 import { block, COLLECT } from "../lab/import/round-trip/collect.ts";
-import { sampled, withFurther } from "../support/sample.ts";
+import { withFurther } from "../support/sample.ts";
 import { runLab } from "./mutants/clusters.ts";
 import { dumpedLab } from "./mutants/judge.ts";
 
@@ -71,21 +71,16 @@ test("a healthy swarm passes, and so do its dumps", () => {
     expect(checkLab(lab)).toMatchObject({ verdict: "true", findings: [], warnings: [] });
 });
 
-test.each(
-  sampled(
-    [
-      ["a task of another service", copyServer(LB, SHOP, API), /VIP .* of api to .*shop/],
-      [
-        "such a task behind a port",
-        copyServer(INGRESS, mark(INGRESS, "8002"), mark(INGRESS, "8001")),
-        /port 8001\/tcp of api to .*shop/,
-      ],
-      ["a missing MARK rule", UNMARK, /no MARK rule for the VIP 10.0.1.2 of api/],
-      ["a missing VIP", `${LB} ip addr del 10.0.1.2/32 dev eth0`, /no address for the VIP/],
-    ],
-    2,
-  ),
-)("finds %s, and its fix works", (_, line, message) => {
+test.each([
+  ["a task of another service", copyServer(LB, SHOP, API), /VIP .* of api to .*shop/],
+  [
+    "such a task behind a port",
+    copyServer(INGRESS, mark(INGRESS, "8002"), mark(INGRESS, "8001")),
+    /port 8001\/tcp of api to .*shop/,
+  ],
+  ["a missing MARK rule", UNMARK, /no MARK rule for the VIP 10.0.1.2 of api/],
+  ["a missing VIP", `${LB} ip addr del 10.0.1.2/32 dev eth0`, /no address for the VIP/],
+])("finds %s, and its fix works", (_, line, message) => {
   const live = mutate(swarm(), line);
   expectCause(dumpsOf(live), message);
   const [{ cause }] = expectCause(live, message);
@@ -93,20 +88,15 @@ test.each(
   expect(checkLab(live.lab).verdict).toBe("true");
 });
 
-test.each(
-  sampled(
-    [
-      [
-        "the mark of another service",
-        `${LB} iptables -t mangle -A INPUT -d 10.0.1.2 -j MARK --set-mark ${SHOP}`,
-        /mark \d+ of shop/,
-      ],
-      ["a load balancer without SNAT", `${LB} iptables -t nat -F POSTROUTING`, /./],
-      ["a rule in a load balancer", `${LB} iptables -A INPUT -d 10.0.1.2 -j DROP`, /drops/],
-    ],
-    3,
-  ),
-)("finds %s", (_, line, message) => {
+test.each([
+  [
+    "the mark of another service",
+    `${LB} iptables -t mangle -A INPUT -d 10.0.1.2 -j MARK --set-mark ${SHOP}`,
+    /mark \d+ of shop/,
+  ],
+  ["a load balancer without SNAT", `${LB} iptables -t nat -F POSTROUTING`, /./],
+  ["a rule in a load balancer", `${LB} iptables -A INPUT -d 10.0.1.2 -j DROP`, /drops/],
+])("finds %s", (_, line, message) => {
   const live = mutate(swarm(), line);
   for (const one of withFurther([dumpsOf(live)], [live])) expectCause(one, message);
 });
@@ -115,18 +105,13 @@ const IN_TASK =
   "nsenter --net=$(docker inspect -f '{{.NetworkSettings.SandboxKey}}' $(docker ps -qf name=api))";
 const CALL_API = "docker exec $(docker ps -qf name=api) curl -sS -m 3 api";
 
-test.each(
-  sampled(
-    [
-      [copyServer(LB, SHOP, API), /outside that service/],
-      [UNMARK, /no MARK rule/],
-      [`${LB} iptables -t nat -F POSTROUTING`, /lacks a rule .* SNAT/],
-      [`${LB} ip route del 10.0.1.0/24`, /lacks the route/],
-      [`${IN_TASK} iptables -t nat -F DOCKER_OUTPUT`, /Queries miss/],
-    ],
-    4,
-  ),
-)("a request and check have the same cause after %s", (line, message) => {
+test.each([
+  [copyServer(LB, SHOP, API), /outside that service/],
+  [UNMARK, /no MARK rule/],
+  [`${LB} iptables -t nat -F POSTROUTING`, /lacks a rule .* SNAT/],
+  [`${LB} ip route del 10.0.1.0/24`, /lacks the route/],
+  [`${IN_TASK} iptables -t nat -F DOCKER_OUTPUT`, /Queries miss/],
+])("a request and check have the same cause after %s", (line, message) => {
   const live = mutate(swarm(), line);
   const { faults } = diagnoseCommand(live.lab, () => ({
     machine: "n2",
@@ -152,28 +137,23 @@ test("the fix for a published port admits every client", () => {
 const inOverlays = (line: string) =>
   `for ns in /var/run/docker/netns/1-*; do nsenter --net=$ns ${line}; done`;
 
-test.each(
-  sampled(
-    [
-      ["iptables -I DOCKER-USER -j DROP", /drops 8001/],
-      [
-        "nft add table inet f; nft add chain inet f fw '{ type filter hook forward priority 0; policy drop; }'",
-        /drops 8001/,
-      ],
-      ["iptables -t raw -A PREROUTING -s 172.16.0.0/12 -j DROP", /drops replies from 8001/],
-      ["iptables -t raw -A PREROUTING -j NOTRACK", /tracking off for 8001/],
-      [`${INGRESS} ip link set eth1 down`, /eth1 of n2\/ingress_sbox is down/],
-      [inOverlays("ip link set br0 down"), /br0 of n2\/ovl-ingress is down/],
-      [inOverlays("ip link set vxlan0 nomaster"), /vxlan0 in n2\/ovl-ingress is no port of br0/],
-      [
-        "for port in $(ip -br link show master docker_gwbridge | cut -d @ -f 1); do ip link set $port nomaster; done",
-        /ingress_sbox.* is no port of docker_gwbridge/,
-      ],
-      ["ip addr flush dev docker_gwbridge", /docker_gwbridge on n2 has lost its address 172.18.0.1\/16/],
-    ],
-    3,
-  ),
-)("the fix for %s restores requests and replies", (line, message) => {
+test.each([
+  ["iptables -I DOCKER-USER -j DROP", /drops 8001/],
+  [
+    "nft add table inet f; nft add chain inet f fw '{ type filter hook forward priority 0; policy drop; }'",
+    /drops 8001/,
+  ],
+  ["iptables -t raw -A PREROUTING -s 172.16.0.0/12 -j DROP", /drops replies from 8001/],
+  ["iptables -t raw -A PREROUTING -j NOTRACK", /tracking off for 8001/],
+  [`${INGRESS} ip link set eth1 down`, /eth1 of n2\/ingress_sbox is down/],
+  [inOverlays("ip link set br0 down"), /br0 of n2\/ovl-ingress is down/],
+  [inOverlays("ip link set vxlan0 nomaster"), /vxlan0 in n2\/ovl-ingress is no port of br0/],
+  [
+    "for port in $(ip -br link show master docker_gwbridge | cut -d @ -f 1); do ip link set $port nomaster; done",
+    /ingress_sbox.* is no port of docker_gwbridge/,
+  ],
+  ["ip addr flush dev docker_gwbridge", /docker_gwbridge on n2 has lost its address 172.18.0.1\/16/],
+])("the fix for %s restores requests and replies", (line, message) => {
   const live = mutate(swarm(), line);
   applyFixOfDumps(live, message);
   expect(live.shell("n1", "curl -m 3 192.168.10.12:8001").status).toBe(0);
@@ -188,26 +168,21 @@ test("the fix for cleartext on an encrypted overlay restores the sender's encryp
   expect(checkLab(live.lab).verdict).toBe("true");
 });
 
-test.each(
-  sampled(
-    [
-      [
-        "iptables -t mangle -A OUTPUT -p udp -j MARK --set-mark 16",
-        /cleartext.*rule 2 of mangle OUTPUT replaces the mark/,
-      ],
-      [
-        "iptables -t mangle -A OUTPUT -j CONNMARK --restore-mark",
-        /cleartext.*rule 2 of mangle OUTPUT replaces the mark/,
-      ],
-      [
-        "nft 'add table ip vpn; add chain ip vpn out { type route hook output priority 0; }; add rule ip vpn out meta mark set 7'",
-        /cleartext.*chain ip vpn out replaces the mark/,
-      ],
-      ["sysctl -w net.ipv4.conf.eth0.disable_xfrm=1", /cleartext.*eth0.disable_xfrm is 1/],
-    ],
-    4,
-  ),
-)("`%s` is the cause of cleartext", (change, message) => {
+test.each([
+  [
+    "iptables -t mangle -A OUTPUT -p udp -j MARK --set-mark 16",
+    /cleartext.*rule 2 of mangle OUTPUT replaces the mark/,
+  ],
+  [
+    "iptables -t mangle -A OUTPUT -j CONNMARK --restore-mark",
+    /cleartext.*rule 2 of mangle OUTPUT replaces the mark/,
+  ],
+  [
+    "nft 'add table ip vpn; add chain ip vpn out { type route hook output priority 0; }; add rule ip vpn out meta mark set 7'",
+    /cleartext.*chain ip vpn out replaces the mark/,
+  ],
+  ["sysctl -w net.ipv4.conf.eth0.disable_xfrm=1", /cleartext.*eth0.disable_xfrm is 1/],
+])("`%s` is the cause of cleartext", (change, message) => {
   const live = mutate(swarm("--opt encrypted"), change);
   applyFixOfDumps(live, message);
   expect(checkLab(live.lab).verdict).toBe("true");
@@ -261,16 +236,11 @@ test("dumps show that a node has lost its IPsec states", () => {
 
 const TWO_PORTS = "docker run -d -p 7001:80 -h one whoami; docker run -d -p 7002:80 -h two whoami; sleep 2";
 
-test.each(
-  sampled(
-    [
-      "-I DOCKER -p tcp --dport 7001 -j DNAT --to 172.17.0.3:80",
-      "-R DOCKER 3 ! -i docker0 -p tcp --dport 7001 -j DNAT --to 172.17.0.3:80",
-      "-I DOCKER-INGRESS -p tcp --dport 8001 -j DNAT --to 172.18.0.2:8002",
-    ],
-    3,
-  ),
-)("finds a published port that reaches another service after %s", (rule) => {
+test.each([
+  "-I DOCKER -p tcp --dport 7001 -j DNAT --to 172.17.0.3:80",
+  "-R DOCKER 3 ! -i docker0 -p tcp --dport 7001 -j DNAT --to 172.17.0.3:80",
+  "-I DOCKER-INGRESS -p tcp --dport 8001 -j DNAT --to 172.18.0.2:8002",
+])("finds a published port that reaches another service after %s", (rule) => {
   const live = mutate(swarm(), `${TWO_PORTS}; iptables -t nat ${rule}`);
   expectCause(live, /but it belongs to/);
   applyFixOfDumps(live, /but it belongs to/);
@@ -301,19 +271,14 @@ test.each([
 const SEND = "while true; do echo x | nc -u -w 1 -p 5000 192.168.10.12 514; sleep 1; done >/tmp/replies &";
 const PUBLISH = "docker service create -d --name echo -p 514:514/udp syslog; sleep 15";
 
-test.each(
-  sampled(
-    [
-      [
-        "IPVS",
-        [PUBLISH, SEND, "sleep 2; docker service update -d --force echo; sleep 30"],
-        /task that was removed/,
-      ],
-      ["conntrack", [SEND, PUBLISH], /older than the DNAT rule/],
-    ],
-    2,
-  ),
-)("finds a UDP flow that %s holds on a backend that is gone", (_, lines, message) => {
+test.each([
+  [
+    "IPVS",
+    [PUBLISH, SEND, "sleep 2; docker service update -d --force echo; sleep 30"],
+    /task that was removed/,
+  ],
+  ["conntrack", [SEND, PUBLISH], /older than the DNAT rule/],
+])("finds a UDP flow that %s holds on a backend that is gone", (_, lines, message) => {
   const live = swarm();
   for (const line of lines) live.shell("n1", line);
   expectCause(live, message);
@@ -350,18 +315,13 @@ test("a datagram that ends at the socket of dockerd is a failed request", () => 
 
 const CALL_N1 = "docker exec $(docker ps -qf name=api) curl -sS -m 3 192.168.10.11:8001";
 
-test.each(
-  sampled(
-    [
-      [
-        "iptables -I DOCKER-USER -i eth0 -j DROP; iptables -I DOCKER-USER -p tcp -m multiport --dports 8001,8002 -d 172.18.0.2 -j ACCEPT",
-        /drops replies/,
-      ],
-      [`${IN_TASK} ip link set eth2 down`, /eth2 of api.* is down/],
-    ],
-    2,
-  ),
-)("a task must reach the ports of other nodes, also after %s", (line, message) => {
+test.each([
+  [
+    "iptables -I DOCKER-USER -i eth0 -j DROP; iptables -I DOCKER-USER -p tcp -m multiport --dports 8001,8002 -d 172.18.0.2 -j ACCEPT",
+    /drops replies/,
+  ],
+  [`${IN_TASK} ip link set eth2 down`, /eth2 of n2\/ctr-api.* is down/],
+])("a task must reach the ports of other nodes, also after %s", (line, message) => {
   const live = mutate(swarm(), line);
   expect(live.shell("n2", CALL_N1).status).not.toBe(0);
   applyFixOfDumps(live, message);

@@ -3,7 +3,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { sampled } from "../support/sample.ts";
 import { meshwire as inProcess } from "./in-process.ts";
 import { meshwire, tempDirectory } from "./program.ts";
 
@@ -27,15 +26,10 @@ b$ nc -k -l -u -p <port> > /dev/null &
 const words = (options: string) => `bench lab.md --from a --to 10.1.0.2:9/udp ${options}`.split(" ");
 const bench = (options: string) => meshwire(directory, words(options));
 
-test.each(
-  sampled(
-    [
-      ["the table and the notes", "seed=1..3", 2, /^Undecided: lab.md:7: /],
-      ["the causes of dead paths", "port=9..11", 1, /^Undecided: lab.md:7: /],
-    ],
-    2,
-  ),
-)("threads do not change %s", async (_, values, status, stderr) => {
+test.each([
+  ["the table and the notes", "seed=1..3", 2, /^Undecided: lab.md:7: /],
+  ["the causes of dead paths", "port=9..11", 1, /^Undecided: lab.md:7: /],
+])("threads do not change %s", async (_, values, status, stderr) => {
   const result = bench(`--set ${values} --jobs 2`);
   expect(result).toMatchObject({ status, stderr: expect.stringMatching(stderr) });
   expect(result).toEqual(await inProcess(directory, words(`--set ${values} --jobs 1`)));

@@ -6,7 +6,6 @@ import { createLab } from "../../src/index.ts";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
 import { conclusionsOf } from "../../src/questions/load/comparison.ts";
-import { sampled } from "../support/sample.ts";
 
 const PAGE = readFileSync(new URL("../../captures/plan-k3s.md", import.meta.url), "utf8");
 const HEALTHY = PAGE.replace(/client\$ curl.*\n.*\n/, "");
@@ -37,15 +36,10 @@ test("an established tunnel does not hide a closed port", () => {
   expect(causesOf(after("server$ ufw allow 6443/tcp; ufw --force enable"))).toContain("firewall on server");
 });
 
-test.each(
-  sampled(
-    [
-      ["flannel: wireguard", "flannel: vxlan", "Set `flannel: wireguard`"],
-      ["{ public-ip: 203.0.113.10 }", "true", "--node-external-ip"],
-    ],
-    2,
-  ),
-)("without %s, check gives advice in place of port forwards", (from, to, advice) => {
+test.each([
+  ["flannel: wireguard", "flannel: vxlan", "Set `flannel: wireguard`"],
+  ["{ public-ip: 203.0.113.10 }", "true", "--node-external-ip"],
+])("without %s, check gives advice in place of port forwards", (from, to, advice) => {
   const { findings } = check(HEALTHY.replace(from, to));
   const found = findings.find(({ cause }) => cause.code === "node-address")!;
   expect(found.advice).toContain(advice);

@@ -7,7 +7,6 @@ import { answer } from "../../../src/questions/question.ts";
 import { subjectOf } from "../../../src/questions/start.ts";
 import { natSource, start } from "../../lab/import/behind-nat.ts";
 import { type ClusterOptions, startCluster } from "../../support/cluster.ts";
-import { sampled } from "../../support/sample.ts";
 import { checkDumps, PROBE_SCRIPT, probeNodes } from "./probed.ts";
 
 const cluster = (command: string, options: ClusterOptions = {}) =>
@@ -15,79 +14,69 @@ const cluster = (command: string, options: ClusterOptions = {}) =>
 
 const AFTER_16_KB = "-m connbytes --connbytes 16000 --connbytes-dir both --connbytes-mode bytes";
 
-test.each(
-  sampled(
-    [
-      [
-        /^node-address: .* n2 at 192.168.1.12, but none/,
-        () => cluster("n2$ ip address flush dev eth0", { sites: 1 }),
-      ],
-      [
-        /^node-address: n2 .*192.168.2.50/,
-        () =>
-          cluster(
-            "n2$ ip addr add 192.168.2.50/24 dev eth0; ip route replace default via 192.168.2.1 src 192.168.2.50",
-          ),
-      ],
-      [
-        /^no-neighbour: n2 .* 192.168.2.77/,
-        () => cluster("n2$ ip route replace default via 192.168.2.77\nlab$ wait 4s"),
-      ],
-      [
-        /^node-address: .* from n2 to n1 the source 192.168.1.1/,
-        () => cluster("router$ iptables -t nat -A POSTROUTING -o eth0 -j MASQUERADE"),
-      ],
-      [
-        /^node-address: b1 advertises 10.2.0.11/,
-        () => start(loadLabFile("lab.md", natSource({ isSwarm: true, isPrivate: true }))),
-      ],
-      [
-        /^node-address: b1 advertises 198.51.100.3, .* to 198.51.100.77/,
-        () => {
-          const after = [
-            "gw-b$ ip addr flush dev eth1; ip addr add 198.51.100.77/24 dev eth1; ip route add default via 198.51.100.1",
-            "b1$ systemctl restart docker",
-            "lab$ wait 60s",
-          ];
-          return start(loadLabFile("lab.md", natSource({ isSwarm: true, after })));
-        },
-      ],
-      [
-        /^firewall: .* 51820\/udp/,
-        () =>
-          cluster("router$ iptables -A FORWARD -p udp -j DROP", {
-            orchestrator: "kubernetes",
-            settings: { kubernetes: { flannel: "wireguard" } },
-          }),
-      ],
-      [
-        /^loss: .* a part of (a burst of )?4789\/udp/,
-        () =>
-          cluster(
-            "router$ iptables -A FORWARD -p udp -m limit --limit 50/s --limit-burst 50 -j ACCEPT\nrouter$ iptables -A FORWARD -p udp -j DROP",
-          ),
-      ],
-      [
-        /^loss: .* a part of 4789\/udp/,
-        () => cluster(`router$ iptables -A FORWARD -p udp --dport 4789 ${AFTER_16_KB} -j DROP`),
-      ],
-    ],
-    2,
-  ),
-)("the one cause is %s", (cause, build) => {
+test.each([
+  [
+    /^node-address: .* n2 at 192.168.1.12, but none/,
+    () => cluster("n2$ ip address flush dev eth0", { sites: 1 }),
+  ],
+  [
+    /^node-address: n2 .*192.168.2.50/,
+    () =>
+      cluster(
+        "n2$ ip addr add 192.168.2.50/24 dev eth0; ip route replace default via 192.168.2.1 src 192.168.2.50",
+      ),
+  ],
+  [
+    /^no-neighbour: n2 .* 192.168.2.77/,
+    () => cluster("n2$ ip route replace default via 192.168.2.77\nlab$ wait 4s"),
+  ],
+  [
+    /^node-address: .* from n2 to n1 the source 192.168.1.1/,
+    () => cluster("router$ iptables -t nat -A POSTROUTING -o eth0 -j MASQUERADE"),
+  ],
+  [
+    /^node-address: b1 advertises 10.2.0.11/,
+    () => start(loadLabFile("lab.md", natSource({ isSwarm: true, isPrivate: true }))),
+  ],
+  [
+    /^node-address: b1 advertises 198.51.100.3, .* to 198.51.100.77/,
+    () => {
+      const after = [
+        "gw-b$ ip addr flush dev eth1; ip addr add 198.51.100.77/24 dev eth1; ip route add default via 198.51.100.1",
+        "b1$ systemctl restart docker",
+        "lab$ wait 60s",
+      ];
+      return start(loadLabFile("lab.md", natSource({ isSwarm: true, after })));
+    },
+  ],
+  [
+    /^firewall: .* 51820\/udp/,
+    () =>
+      cluster("router$ iptables -A FORWARD -p udp -j DROP", {
+        orchestrator: "kubernetes",
+        settings: { kubernetes: { flannel: "wireguard" } },
+      }),
+  ],
+  [
+    /^loss: .* a part of (a burst of )?4789\/udp/,
+    () =>
+      cluster(
+        "router$ iptables -A FORWARD -p udp -m limit --limit 50/s --limit-burst 50 -j ACCEPT\nrouter$ iptables -A FORWARD -p udp -j DROP",
+      ),
+  ],
+  [
+    /^loss: .* a part of 4789\/udp/,
+    () => cluster(`router$ iptables -A FORWARD -p udp --dport 4789 ${AFTER_16_KB} -j DROP`),
+  ],
+])("the one cause is %s", (cause, build) => {
   expect(checkDumps(probeNodes(build())).causes).toEqual([expect.stringMatching(cause)]);
 });
 
-test.each(
-  sampled(
-    [
-      "n2$ iptables -A INPUT -p udp --dport 4789 -j DROP",
-      "n2$ iptables -N slow; iptables -A slow -m limit --limit 50/s -j RETURN; iptables -A slow -j DROP; iptables -A INPUT -p udp --dport 4789 -j slow",
-      "n1$ iptables -A INPUT -p tcp --dport 2377 -j DROP\nlab$ wait 60s",
-    ],
-    3,
-  ),
-)("failed probes do not spoil the plan for %j", (command) => {
+test.each([
+  "n2$ iptables -A INPUT -p udp --dport 4789 -j DROP",
+  "n2$ iptables -N slow; iptables -A slow -m limit --limit 50/s -j RETURN; iptables -A slow -j DROP; iptables -A INPUT -p udp --dport 4789 -j slow",
+  "n1$ iptables -A INPUT -p tcp --dport 2377 -j DROP\nlab$ wait 60s",
+])("failed probes do not spoil the plan for %j", (command) => {
   const loaded = loadDumps(probeNodes(cluster(command)), null);
   expect(answer(CHECK, subjectOf(loaded, { err() {}, progress() {} }), {})).toMatchObject({
     reasons: [{ code: "firewall" }],

@@ -6,7 +6,6 @@ import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
-import { sampled } from "../../support/sample.ts";
 import { dumpsOf, labFileOf, MODES, type Mode, recordingOf } from "../../truth/kubernetes/recording.ts";
 
 /** The cause of each recorded fault, a part of its message, and the start of its fix. */
@@ -94,7 +93,7 @@ describe.each(MODES)("%s mode", (mode) => {
   });
 
   test.each(
-    sampled(
+    share(
       [
         ["empty-from-pod", "has no endpoints"],
         ["itp-local-without-pod", "internalTrafficPolicy is Local"],

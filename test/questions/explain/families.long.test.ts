@@ -202,7 +202,7 @@ describe.each([4, 6])("IPv%i", (family) => {
   // The families take turns, so each fault is in the sample of one.
   const cases = [
     ...sampled(Object.entries(BOTH), 2, family / 2),
-    ...(family === 6 ? sampled(Object.entries(IPV6_ONLY), 2) : []),
+    ...(family === 6 ? Object.entries(IPV6_ONLY) : []),
   ];
 
   it.each(cases)("%s", (_, [lines, expected, part, extras]) => {
