@@ -27,6 +27,7 @@ test.each<[...Form, string | undefined]>([
   ["no route back", "primary", "socat -u", undefined],
   ["wrong MAC", "primary", "socat -u", "no-neighbour"],
   ["client's queue", "primary", "nc", "unknown"],
+  ["delay", "relay", "nc", "unknown"],
   ["delay", "primary", "socat -u", undefined],
 ])("%s, %s address, %s: the cause is %s", (fault, target, client, cause) => {
   expect(judgeDatagram(fault, target, client)).toEqual({ works: cause === undefined, cause });
@@ -56,4 +57,12 @@ test("a tunnel that responds from another address gets no advice to bind a serve
   const loaded = loadLabFile("lab.md", `---\n${topology}\n---\n~~~console\n${lines.join("\n")}\n~~~\n`);
   const { faults } = attemptAfter(loaded, { machine: "client", command: "curl -m 5 10.9.0.1" });
   expect(faults.map(({ code }) => code === "hairpin")).toEqual([false]);
+});
+
+test.each([
+  ["r$ true", "echo hello >/dev/udp/10.1.0.10/7; sleep 1", []],
+  ["s$ ip route add blackhole 10.9.9.9; ping -c1 10.9.9.9 || true", "echo hello | nc -u -w1 s 7 | cat", []],
+])("after `%s`, `%s` has the causes %j", (line, command, codes) => {
+  const { faults } = attemptAfter(loadLabFile("lab.md", sourceWith(line)), { machine: "c", command });
+  expect(faults.map(({ code }) => code)).toEqual(codes);
 });

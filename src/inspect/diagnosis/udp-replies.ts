@@ -3,7 +3,6 @@
  * healthy, so each way to lose one is looked for: another source, no route, a relay, or a delay.
  */
 
-import { RTN_LOCAL } from "../../engine/core/dst.ts";
 import { viewOf } from "../../engine/packet/decode.ts";
 import { MS } from "../../engine/sim/sim.ts";
 import { lastUnroutedIn } from "../../engine/socket/sock-route.ts";
@@ -12,7 +11,6 @@ import { hopsOf, type PathHop } from "../../engine/trace/hops.ts";
 import { ipHeaderLen } from "../../engine/wire/inet.ts";
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
-import { namespaceOf, routeTo } from "../../lab/network/underlay.ts";
 import { placeText } from "../../util/place-text.ts";
 import { missingRouteFault } from "../causes/routing.ts";
 import { type Detector, type Failure, type Fault, fault } from "../failure/failure.ts";
@@ -76,16 +74,13 @@ export function withStrayReplies(all: readonly Observed[]): Observed[] {
 }
 
 /** Blames the server's source address. A stateful firewall, a NAT and the client are all right to drop such a reply. */
-export const replySourceFault: Detector = ({ lab, connection, packets, packet, reason }) => {
+export const replySourceFault: Detector = ({ connection, packets, packet, reason }) => {
   if (connection.protocol !== "udp" || !packet.isReply || packet.summary.icmp !== undefined) return null;
   const [received, sent] = [deliveryOf({ packets }), hopsOf(packet.path)[0]];
   if (received === undefined) return null;
   const { daddr, dport } = received.after;
   const { saddr, sport } = sent.before;
   if (placeText(received) !== placeText(sent) || saddr === daddr) return null;
-  const ns = namespaceOf(lab, sent.machine, sent.netns);
-  // The reply to a broadcast or multicast always has another source.
-  if (ns === undefined || routeTo(ns, daddr)?.dst.type !== RTN_LOCAL) return null;
   const message = `${placeText(sent)} replies from ${formatIpPort(saddr, sport)}, but the client called ${connection.target}${reason === "NO_SOCKET" ? " and discards the reply" : ", so the reply belongs to no connection"}. The route chooses the source for a socket that is bound to no address, so bind or publish the server on each address that clients call`;
   return fault("hairpin", objectAt(sent, "socket", `${dport}/udp`), message);
 };

@@ -20,7 +20,7 @@ lab$ wait 1s
 test.each([
   ["10Gbit", "iperf3 -c b -n 3M -R", /^b: .* iperf3 \(1.05 Gbit\/s\)/],
   ["10Gbit", "iperf3 -c b -n 3M -u -b 0", /^a: .* iperf3/],
-  ["10Gbit", "iperf3 -c b -n 2M -b 900M", /^$/],
+  ["10Gbit", "iperf3 -c b -n 1M -b 1000M", /^$/],
   ["10Gbit", "iperf3 -c b -n 1M -b 900M -P 2", /^a: .* iperf3/],
   ["10Gbit", "iperf3 -c b -n 512K", /^a: .* iperf3/],
   ["100Mbit", "iperf3 -c b -n 128K", /^$/],
