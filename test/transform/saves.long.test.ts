@@ -22,8 +22,9 @@ describe("beside real bash", requires("netns", "bash", "ip", "iptables-legacy"),
   });
 
   test.each([
-    ...sampled(variants, 3, 1),
+    ...sampled(variants, 2, 1),
     { "ports.txt": "latin-1-comment" },
+    { "up.sh": "bom-one-crlf" },
   ])("the files saved as %j get no wrong verdict", async (saves) => {
     expect(await judgeSaves(directory, saves)).toMatch(/closed|open|undecided/);
   });

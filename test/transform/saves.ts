@@ -33,6 +33,7 @@ export const SAVES: Record<string, (text: string) => string> = {
   "one-crlf": (text) => text.replace(/\n$/, "\r\n"),
   cr: (text) => text.replaceAll("\n", "\r"),
   bom: (text) => `\xef\xbb\xbf${text}`,
+  "bom-one-crlf": (text) => SAVES["bom"](SAVES["one-crlf"](text)),
   "utf-16": (text) => Buffer.from(`\ufeff${text}`, "utf16le").toString("latin1"),
   "no-final-newline": (text) => text.trimEnd(),
   "trailing-blanks": (text) => text.replaceAll("\n", " \n"),

@@ -72,7 +72,9 @@ export function leakedPacketFault({ lab, journey, wire }: Failure): Fault | null
   if (down !== undefined) return downLinkFault(down.dev);
   const [owner] = interfacesWith(lab, wire.daddr);
   const where =
-    owner === undefined ? "No namespace has that address" : `That address is in ${owner.dev.ns.name}`;
+    owner === undefined
+      ? "No namespace has that address"
+      : `That address is in ${owner.dev.ns.name || "a namespace without a name"}`;
   const message = `${placeText(hop)} has no route to ${formatIp(wire.daddr)} except through the uplink. ${where}`;
   return fault("no-route", routeFor(lab, ns, wire.daddr), message);
 }

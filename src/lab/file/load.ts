@@ -21,7 +21,7 @@ import type { Declarations, ParameterValues } from "./parameters.ts";
 import { type LabFile, type LabFileCommand, parseLabFile } from "./parse.ts";
 import { resolvePrompts } from "./prompt-machine.ts";
 import { LabFileRun } from "./run.ts";
-import { conversionDoubts } from "./saved-form.ts";
+import { convertedScriptDoubts } from "./saved-form.ts";
 import {
   checkScriptParameters,
   isShellScript,
@@ -155,7 +155,7 @@ function load(input: LabInput, uplink: string | null): LoadedLabFile {
     paceNs: paceOf(data, places),
     replaced: data.replaced ?? [],
     undecided:
-      labFile.isScript && source.isFromWindows ? conversionDoubts(file, source.text) : declaredDoubts(data),
+      labFile.isScript && source.isFromWindows ? convertedScriptDoubts(source) : declaredDoubts(data),
     declarations: uplink === null ? frontMatter.declarations : SCRIPT_DECLARATIONS,
     parameters: new Map(
       [...frontMatter.values]

@@ -49,7 +49,7 @@ const SIGNIFICANT_BLANKS: readonly (readonly [RegExp, string])[] = [
   [/^\t*[A-Z_]+[ \t]+\r?$/, "a blank follows the word, so it does not end its table or here-document"],
 ];
 
-export function conversionDoubts(file: string, saved: string): Doubt[] {
+function conversionDoubts(file: string, saved: string): Doubt[] {
   const lines = saved.includes("\0") ? [] : saved.split("\n");
   return SIGNIFICANT_BLANKS.flatMap(([pattern, problem]): Doubt[] => {
     const index = lines.findIndex((line) => pattern.test(line));
@@ -57,6 +57,15 @@ export function conversionDoubts(file: string, saved: string): Doubt[] {
       ? []
       : [{ kind: "guessed", what: `${file}:${index + 1}: ${problem}`, remedy: "remove the blank" }];
   });
+}
+
+/** Returns the doubts about a script from Windows. With any LF line, bash runs it and keeps what the conversion removes. */
+export function convertedScriptDoubts({ file, text }: SourceText): Doubt[] {
+  const lines = hasOnlyCrlf(text) ? [] : text.replace(/^\ufeff/, "").split("\n");
+  const index = lines.findIndex((line) => /^[ \t]*[^#\s].*\r$|^\ufeff[^#]/.test(line));
+  if (index < 0) return conversionDoubts(file, text);
+  const what = `${file}:${index + 1}: the line has a CR or a byte order mark, which bash reads as part of a word`;
+  return [{ kind: "guessed", what, remedy: "save the script as UTF-8 with LF and without that mark" }];
 }
 
 /** Returns the doubts about a file that a script reads. */

@@ -58,12 +58,13 @@ function parse(argv: readonly string[]): Args {
   if (name === undefined) throw new UsageError(USAGE, 1);
   const command = COMMANDS[name];
   if (command === undefined) throw new UsageError(`never heard of command [${name}]\n${USAGE}`, 1);
-  if (operands.length < command.min || operands.length > command.max)
+  if (operands.length < command.min)
     throw new UsageError(
       `Incorrect number of arguments for command\nUsage: brctl ${name} ${command.usage}\n`,
       1,
     );
-  return { name, operands };
+  // bridge-utils ignores further arguments.
+  return { name, operands: operands.slice(0, command.max) };
 }
 
 function fail(text: string): never {

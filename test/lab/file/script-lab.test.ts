@@ -24,6 +24,7 @@ test.each([
   ["CR in a test", `. ./v; [ $ON -eq 1 ] && ${DROP}`, "ON=1\r\n", false],
   ["CR in arithmetic", `. ./v; ((ON)) && ${DROP}`, "ON=1\r\n", false],
   ["CR in a `#!` line", "./v", `#!/bin/sh\r\n${DROP}\n`, false],
+  ["a blank after its interpreter", "./v", `#!/bin/sh \n${DROP}\n`, true],
   ["CR for xargs", "xargs iptables -A INPUT -j <v", "DROP\r\n", false],
   ["no final newline", `while read x; do ${DROP}; done <v`, "a", false],
   ["a byte order mark", ". ./v", `\ufeff${DROP}\n`, false],
@@ -166,6 +167,7 @@ test.each([
   ["for i in $(seq 99); do echo $(mktemp -u XXXXXX); done | sort -u | wc -l", "99\n"],
   ["printf 'netns\\nnetns exec box echo hi' | ip -b /dev/stdin", "box (id: 0)\nhi\n"],
   ["ip link add v0 type veth peer link v1 2>&1", 'Cannot find device "v1"\n'],
+  ["brctl addbr br0 more words; echo $?", "0\n"],
   ["ip link add br type bridge 2>&1", '"type" is invalid lladdr.\n'],
 ])("`%s` prints what Debian does", (command, output) => {
   expect(labOf("").shell("host", command).stdout).toBe(output);

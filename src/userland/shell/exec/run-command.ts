@@ -188,7 +188,7 @@ function runFile(shell: RunningShell, words: readonly string[], io: Io): Corouti
     /^#![ \t]*([^ \t\n]+)(?:[ \t]+([^\n]*?))?[ \t]*(?:\n|$)/.exec(fileView.read(file)) ?? [];
   if (program === undefined) return BUILTINS.get("bash")!(shell, words, io, runWords);
   if (!isProgram(shell.context, program)) return fail("cannot execute: required file not found", 127);
-  return runProgram(shell, [program, ...(option === undefined ? [] : [option]), file, ...args], io);
+  return runProgram(shell, [program, ...(option ? [option] : []), file, ...args], io);
 }
 
 // biome-ignore lint/correctness/useYield: a command is a coroutine even if it never blocks
