@@ -44,7 +44,21 @@ test.each([
 
 test.each([
   ["beside a ban", guarded("-s 203.0.113.11", 81)],
+  [
+    "in a prefix length",
+    `ip addr add 203.0.113.9/24 dev client; ${FORWARD} -s 203.0.113.0/29 -p tcp --dport 80 -j ACCEPT`,
+  ],
   ["in the list of clients", `${FORWARD} -s 203.0.113.11 -p tcp --dport 80 -j ACCEPT`],
 ])("a typo %s is corrected", (_, script) => {
   expect(fixOf(script)).toEqual([expect.stringContaining("iptables -R FORWARD")]);
+});
+
+const NAT = "iptables -t nat -A PREROUTING";
+
+test.each([
+  RESPELLINGS.blackholed([`host$ ${FORWARD} -s 203.0.113.8/29 -j DROP`])[0].replace("host$ ", ""),
+  `${NAT} -s 203.0.113.8/29 -j RETURN`,
+])("no fix gets a port forward past `%s`", (ban) => {
+  const script = `${ban}\n${NAT} -p tcp --dport 80 -j DNAT --to 10.1.0.10\n${FORWARD} -j ACCEPT`;
+  expect(fixOf(script, "nc -z -w 1 203.0.113.1 80")).toEqual([]);
 });

@@ -64,6 +64,12 @@ const eachAdmission = (admits: (banned: string, others: string) => string[]) =>
       .join("; ");
   });
 
+/** Routing discards all traffic of a banned source. The judge skips a lab in which that source has other requests. */
+const byRouting = eachRule(({ match, target }) => {
+  const [, not, side, prefix] = ADDRESS.exec(match) ?? [];
+  return side === "s" && !not && /^(DROP|REJECT)/.test(target) ? `ip route add blackhole ${prefix}` : null;
+});
+
 const byEitherPort = eachRule(({ program, place, match, target }) => {
   const respelled = match.replace(/(?<!! )--dport /, "-m multiport --ports ");
   return respelled === match ? null : `${program}${place} ${respelled} -j ${target}`;
@@ -146,5 +152,6 @@ export const RESPELLINGS = {
   marked: eachBan((not) => ["-j MARK --or-mark 0x100000", `-m mark ${not}--mark 0x100000/0x100000`]),
   returned: eachAdmission((banned) => [`${banned} -j RETURN`, "-j ACCEPT"]),
   negated: eachAdmission((_, others) => [`${others} -j ACCEPT`]),
+  blackholed: byRouting,
   ports: byEitherPort,
 };

@@ -10,10 +10,18 @@ import { remedy } from "../../inspect/fix/remedy.ts";
 import { serviceMatch, type Traffic } from "../../inspect/fix/traffic.ts";
 import { isSingledOut, sourceFates, sourcesWith } from "../../inspect/reach/source-fates.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
+import { routingBans } from "../../inspect/state/routing-bans.ts";
 import { isAimed } from "../../inspect/state/rule-aim.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { addressesIn, contains, isRouter, ownerOf, subnetText } from "../../lab/network/underlay.ts";
+import {
+  addressesIn,
+  contains,
+  isRouter,
+  namespaceOf,
+  ownerOf,
+  subnetText,
+} from "../../lab/network/underlay.ts";
 import { conditionsOn, hasUnread, lists, tests } from "../../lab/rules/conditions.ts";
 import { has } from "../../lab/rules/ranges.ts";
 import { dropsByChance, type RuleView } from "../../lab/rules/view.ts";
@@ -125,7 +133,9 @@ export class IntendedBlocks {
       };
     // A security group can also stand between the neighbours on a link.
     if (option === undefined) return loss.exchange.duty === "published-ports" ? this.offPath(loss) : null;
-    return this.offPath(loss) ?? this.floatingSource(loss) ?? this.block(loss, option);
+    return (
+      this.offPath(loss) ?? this.floatingSource(loss) ?? this.routingBan(loss) ?? this.block(loss, option)
+    );
   }
 
   /** Reports whether an edit shows a mistake. A path that nobody may want could also be made to work by building it. */
@@ -257,7 +267,20 @@ export class IntendedBlocks {
     const [admitted, refused] = ["arrives", "filtered"].map((one) =>
       sourcesWith(fates, ({ end }) => end === one),
     );
-    return has(refused, ipNumber(source)) && isSingledOut(source, admitted, refused);
+    return has(refused, ipNumber(source)) && isSingledOut(source, admitted);
+  }
+
+  private routingBan({ exchange, request, suspicion: { object } }: Loss<Call>): Exemption | null {
+    const { option, exit, from, servers, address } = exchange;
+    const [outsider, client] =
+      option === "visit" ? [from, request.at(0)?.before.saddr] : [servers[0], address];
+    const ns = namespaceOf(this.lab, object.machine, object.netns);
+    if (exit !== undefined || client === undefined || ns === undefined) return null;
+    const [prefix] = routingBans(this.lab, ns, client);
+    if (prefix === undefined || this.lab.requesters.has(outsider.kernel.name)) return null;
+    return {
+      warning: `the routing of ${placeOf(ns)} discards ${prefix}, which keeps ${outsider.kernel.name} out`,
+    };
   }
 
   private block(loss: Loss<Call>, option: Block["option"]): Exemption | null {

@@ -90,8 +90,6 @@ export function sourceFates(lab: Lab, request: SourceRequest): SourceFate[] {
 export const sourcesWith = (fates: readonly SourceFate[], test: (fate: SourceFate) => boolean): Ranges =>
   union(fates.filter(test).map(({ sources }) => sources));
 
-/** Reports whether a client is an exception among its neighbours: some prefix around it has more `admitted` than `refused` sources. */
-export const isSingledOut = (client: IpAddr, admitted: Ranges, refused: Ranges): boolean =>
-  prefixesAround(client).some(
-    (prefix) => sizeOf(intersect(admitted, prefix)) > sizeOf(intersect(refused, prefix)),
-  );
+/** Reports whether a refused client is an exception among its neighbours: most of some prefix around it is `admitted`. */
+export const isSingledOut = (client: IpAddr, admitted: Ranges): boolean =>
+  prefixesAround(client).some((prefix) => 2 * sizeOf(intersect(admitted, prefix)) > sizeOf(prefix));

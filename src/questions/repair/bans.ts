@@ -20,8 +20,9 @@ import {
 } from "../../inspect/reach/source-fates.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
+import { routingBans } from "../../inspect/state/routing-bans.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { addressesIn, namespaceAt, namespaceOf } from "../../lab/network/underlay.ts";
+import { addressesIn, interfacesWith, namespaceAt, namespaceOf } from "../../lab/network/underlay.ts";
 import { conditionsOn, hasUnread } from "../../lab/rules/conditions.ts";
 import {
   addressTexts,
@@ -64,8 +65,7 @@ interface Comparison {
   /** The fates without the move, and the client's among them. */
   readonly fates: readonly SourceFate[];
   readonly own: SourceFate;
-  /** The sources that a rule kept from the server, and those among them that now reach it. */
-  readonly refused: Ranges;
+  /** The sources that a rule kept from the server, and that now reach it. */
   readonly freed: Ranges;
   /** The sources that reached the server, unless unchanged rules of their own still accept them. */
   readonly peers: Ranges;
@@ -80,8 +80,10 @@ function compare(before: Lab, after: Lab, request: SourceRequest): Comparison | 
   );
   if (own === undefined || cured?.end !== "arrives") return null;
   const isServed = ({ end, at }: SourceFate): boolean => end === "arrives" && at === cured.at;
-  // A source that a port forward leaves out arrives at the router instead.
-  const isRefused = (fate: SourceFate): boolean => fate.end !== "lost" && !isServed(fate);
+  // A source that a port forward leaves out arrives at the router that has the called address.
+  const called = interfacesWith(before, request.address).map(({ dev }) => placeOf(dev.ns));
+  const isRefused = (fate: SourceFate): boolean =>
+    fate.end === "filtered" || (fate.end === "arrives" && called.includes(fate.at) && !isServed(fate));
   const [ns, twin] = [before, after].map((lab) => namespaceAt(lab, own.at));
   if (!isRefused(own) || ns === undefined || twin === undefined) return null;
   const [served, refused] = [isServed, isRefused].map((test) => sourcesWith(old, test));
@@ -96,7 +98,6 @@ function compare(before: Lab, after: Lab, request: SourceRequest): Comparison | 
     change: ruleChange(ns, twin),
     fates: old,
     own,
-    refused,
     freed: intersect(refused, sourcesWith(now, isServed)),
     peers: subtract(served, union(apart)),
     shutOut: intersect(served, sourcesWith(now, isRefused)),
@@ -120,12 +121,11 @@ function forgetsClient({ client, change }: Comparison): boolean {
 
 /** Reports whether the rules told the client from other sources on purpose, and no longer do. */
 function erasesDistinction(comparison: Comparison): boolean {
-  const { client, change, fates, own, refused, freed, peers } = comparison;
-  const isException = isSingledOut(client, peers, refused);
+  const { client, change, fates, freed, peers } = comparison;
+  const isException = isSingledOut(client, peers);
   // A route or a translation elsewhere may have led only this client into the firewall.
   if (change.kind === "none") return isException && subtract(freed, single(client)).length > 0;
   if (change.added.length > 0) return isException || (peers.length > 0 && forgetsClient(comparison));
-  if (own.end !== "filtered") return false;
   if (peers.length > 0) return true;
   // A later rule may drop all other sources, so that none shows a better fate.
   const judged = sourcesWith(fates, ({ end }) => end !== "lost");
@@ -187,4 +187,20 @@ export function liftedBan(without: () => Lab, after: Lab, move: Move): string | 
   if (others !== undefined) return `it also lifts the ban of ${addressTexts(others)[0]}`;
   const second = addressesIn(sender).find(({ addr }) => has(comparison.shutOut, ipNumber(addr)));
   return second && `it shuts out ${formatIp(second.addr)}, another address of the client`;
+}
+
+/** Describes, as a clause, a ban by routing that the path of a move's request no longer has. */
+export function liftedRoutingBan(before: Lab, after: Lab, { fault }: Move): string | undefined {
+  const trail = fault.trails?.at(0);
+  const client = parseIp(trail?.request.hops[0].before.src ?? "");
+  if (trail === undefined || client === null || trail.isCarrier) return undefined;
+  for (const { machine, netns } of [...trail.request.hops, ...(trail.reply?.hops ?? [])]) {
+    const [old, now] = [before, after].map((lab) => {
+      const ns = namespaceOf(lab, machine, netns);
+      return ns === undefined ? [] : routingBans(before, ns, client);
+    });
+    const lifted = old.find((prefix) => !now.includes(prefix));
+    if (lifted !== undefined) return `it lifts what may be a ban of ${lifted}`;
+  }
+  return undefined;
 }

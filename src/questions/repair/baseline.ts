@@ -10,7 +10,7 @@ import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { LabFileCommand } from "../../lab/file/parse.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { settle } from "../start.ts";
-import { liftedBan } from "./bans.ts";
+import { liftedBan, liftedRoutingBan } from "./bans.ts";
 import { comparing, type Exposure, exposureOf, newlyAdmitted } from "./exposure.ts";
 import { type Candidate, overreach } from "./gate.ts";
 import { type Effects, type Examination, type Goal, type Move, stepsOf } from "./goal.ts";
@@ -111,7 +111,9 @@ export class Baseline {
   private banHarm({ lab }: Trial, moves: readonly Move[]): Effects["harm"] {
     if (this.goal.client === null) return undefined;
     for (const move of moves) {
-      const harm = liftedBan(() => this.labAfter(moves.filter((one) => one !== move)), lab, move);
+      const harm =
+        liftedRoutingBan(this.lab, lab, move) ??
+        liftedBan(() => this.labAfter(moves.filter((one) => one !== move)), lab, move);
       if (harm !== undefined) return harm;
     }
     return undefined;

@@ -488,3 +488,18 @@ test.each([
   const rules = `n1$ iptables -t mangle -I PREROUTING ${match} -j ACCEPT; iptables -F INPUT`;
   expect(changed(lab, rules, () => blocks.exemption(lost)) !== null).toBe(isBan);
 });
+
+test.each([
+  ["route add blackhole 10.2.0.9", true, VISIT],
+  ["rule add from 10.2.0.8/30 prohibit", true, VISIT],
+  ["route add blackhole 10.2.0.0/24", false, VISIT],
+  ["route add blackhole 10.2.0.7", false, VISIT],
+  ["route add blackhole 10.2.0.8/30", false, ASKED],
+])("`ip %s` is a ban: %s", (command, isBan, call) => {
+  const lost = loss(call, "n1", undefined, {
+    request: [{ before: { saddr: ip("10.2.0.9") }, after: {} }] as never,
+  });
+  expect(changed(lab, `n1$ ip ${command}`, () => new IntendedBlocks(lab, []).exemption(lost)) !== null).toBe(
+    isBan,
+  );
+});

@@ -19,6 +19,8 @@ import {
   subnetText,
 } from "../../../lab/network/underlay.ts";
 import type { Role } from "../../../lab/rules/clause.ts";
+import { mayMatch } from "../../../lab/rules/conditions.ts";
+import { isSourceNat } from "../../../lab/rules/view.ts";
 import { distinct } from "../../../util/group-by.ts";
 import type { Edit } from "../edit.ts";
 import { type Configuration, valuesIn } from "./configuration.ts";
@@ -92,6 +94,10 @@ const routesOfNamespaces: Finder = ({ config }, { ns, before, after, isReply }) 
     if (ns.name === "host" || address === null || routeTo(ns, address) !== null) return [];
     // A public server has no route to private clients. Their router must translate them.
     const isPrivateClient = isPrivate(address) && isReply === (text === after.dst);
+    const mayLackNat =
+      isPrivateClient &&
+      config.settings.some(({ rule }) => rule && isSourceNat(rule) && mayMatch(rule, { src: address }));
+    const doubt = mayLackNat ? "a source NAT rule may be meant for this request instead" : undefined;
     return attachmentsLike(ns, address)
       .filter((own) => isPrivate(own.addr) || !isPrivateClient)
       .flatMap((own) =>
@@ -105,7 +111,7 @@ const routesOfNamespaces: Finder = ({ config }, { ns, before, after, isReply }) 
               ipRoute(ns, "add", "default", hopText(own.dev, addr)),
               // One of its other routes may be mistyped.
               addedRoutes(ns).length === 0
-                ? undefined
+                ? { cost: COSTS.omitted, doubt }
                 : { cost: COSTS.omitted + 2 * COSTS.unlike, doubt: "a narrower route may be meant" },
             ),
           ),
