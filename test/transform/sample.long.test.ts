@@ -18,7 +18,10 @@ describe("a mistake", () => {
   const askers: ReturnType<typeof aboutMistake>[] = [];
   const plain: Essence[] = [];
 
-  test.each(FOR_MISTAKES)("keeps its answer after the transformation %s", (name) => {
+  // These set-ups only list their clients, which no null route can do.
+  test.each(
+    FOR_MISTAKES.filter((name) => name !== "blackholed"),
+  )("keeps its answer after the transformation %s", (name) => {
     for (let i = 0; i < 2 * SET_UPS.length; i++) {
       askers[i] ??= aboutMistake(mutants.next().value!, 1);
       const other = askers[i](name);

@@ -47,3 +47,10 @@ test("neither of two equal rules is confirmed", () => {
   const { causes } = explain(`iptables -P FORWARD DROP\n${rule}\n${rule}`, "web:80");
   expect(causes).toMatchObject([{ certainty: "suspected", correction: {} }]);
 });
+
+test("a missing return route is only suspected beside a source NAT rule", () => {
+  const nat = "iptables -t nat -A POSTROUTING -o client -j MASQUERADE";
+  const source = `${NETWORK.replace("203.0.113", "10.2.0")}ip -n web route del default\n${nat}\n`;
+  const { causes } = createLab({ file: "up.sh", source }).explain({ from: "client", to: "web:80" });
+  expect(causes).toMatchObject([{ code: "no-route", certainty: "suspected" }]);
+});
