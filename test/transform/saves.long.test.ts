@@ -19,11 +19,13 @@ describe("beside real bash", requires("netns", "bash", "ip", "iptables-legacy"),
 
   test("the clean files close every port", async () => {
     expect(await judgeSaves(directory, {})).toBe("closed");
+    expect(await judgeSaves(directory, { "ports.txt": "utf-8-comment" })).toBe("closed");
   });
 
   test.each([
-    ...sampled(variants, 2, 1),
+    ...sampled(variants, 5),
     { "ports.txt": "latin-1-comment" },
+    { "up.sh": "latin-1-document" },
     { "up.sh": "bom-one-crlf" },
   ])("the files saved as %j get no wrong verdict", async (saves) => {
     expect(await judgeSaves(directory, saves)).toMatch(/closed|open|undecided/);

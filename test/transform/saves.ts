@@ -41,6 +41,8 @@ export const SAVES: Record<string, (text: string) => string> = {
   indented: (text) => text.replace(/^(?=[^#\n])/gm, "\t"),
   "no-break-space": (text) => text.replace(/ (?=[^ ]*$)|(?<=^\d+)(?=\n)/, "\xc2\xa0"),
   "latin-1-comment": (text) => text.replace(/^(?!#!)/m, "# caf\xe9\n"),
+  "utf-8-comment": (text) => text.replace(/^(?!#!)/m, "# caf\xc3\xa9\n"),
+  "latin-1-document": (text) => text.replace("<ports.txt", "<<END\n# caf\xe9\n83\nEND"),
   "latin-1": (text) => text.replace(/ (?=[^ ]*$)|(?<=^\d+)(?=\n)/, "\xa0"),
 };
 

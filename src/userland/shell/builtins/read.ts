@@ -1,6 +1,6 @@
 /** The builtins that read lines: read and mapfile (bash(1)). */
 
-import { addInputOf } from "../../../engine/core/provenance.ts";
+import { addInputOf, type WrittenTexts } from "../../../engine/core/provenance.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
@@ -60,11 +60,21 @@ function* readLine(input: Input, end: string, isRaw: boolean): Coroutine<ReadRes
 
 /** A byte that starts a character of UTF-8, as `byteCharacter` represents it, at the end of a line. */
 const CUT_CHARACTER = /[\udcc2-\udcfd]$/u;
+/** The same byte in the script itself, whose text no longer shows its encoding. */
+const DECODED_CHARACTER = /[\xc2-\xfd]$/;
 const JOINED_LINES = {
   kind: "guessed",
-  what: "`read` got a line that ends with a Latin-1 letter, which bash joins to the next line in a UTF-8 locale",
-  remedy: "save that file as UTF-8",
+  what: "`read` got a line that ends with an accented letter; if that is saved as Latin-1, bash can join the next line to it",
+  remedy: "end that line with an ASCII character",
 } as const;
+
+function mayJoinLines({ isScript, files }: WrittenTexts, { origin }: Input, line: string): boolean {
+  if (!isScript) return false;
+  return (
+    CUT_CHARACTER.test(line) ||
+    (DECODED_CHARACTER.test(line) && ![...files.values()].some((file) => file.text === origin?.text))
+  );
+}
 
 const TIMED_OUT = 142;
 const OPTIONS = { bash: ["ers", "adinNptu"], dash: ["r", "p"], ash: ["rs", "ndptu"] } as const;
@@ -88,7 +98,7 @@ const read: Builtin = function* (shell, argv, io) {
     count === undefined
       ? yield* readLine(input, delimiter === "" ? "\0" : delimiter[0], isRaw)
       : yield* readCharacters(input, Number(count), values.has("N") ? "" : delimiter[0]);
-  if (shell.texts.isScript && found?.ended && CUT_CHARACTER.test(found.text))
+  if (found?.ended && mayJoinLines(shell.texts, input, found.text))
     shell.context.machine.kernel.notes.doubt(JOINED_LINES);
   if (found?.ended) state.loop?.advance();
   const line = isRaw ? (found?.text ?? "") : (found?.text ?? "").replace(/\\(.)/gs, "$1");
