@@ -53,6 +53,13 @@ test.each([
   expect(fixOf(script)).toEqual([expect.stringContaining("iptables -R FORWARD")]);
 });
 
+test("a mark for one MAC address stays", () => {
+  const script = `M=02:00:00:00:00:09; ip -n client link set eth0 address $M
+iptables -t mangle -A PREROUTING -m mac --mac-source $M -j MARK --set-mark 6
+${FORWARD} -m mark --mark 6 -j DROP; ${FORWARD} -p icmp -j ACCEPT`;
+  expect(fixOf(script, PING)).toEqual([expect.stringMatching(EXCEPTION)]);
+});
+
 const NAT = "iptables -t nat -A PREROUTING";
 
 test.each([

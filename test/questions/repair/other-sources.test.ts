@@ -2,8 +2,10 @@
 
 import { expect, test } from "vitest";
 import { liftedBan } from "../../../src/questions/repair/bans.ts";
+import { Baseline, settledTrial } from "../../../src/questions/repair/baseline.ts";
 import { exposureOf } from "../../../src/questions/repair/exposure.ts";
-import { changed, ip, ROUTED, startLab, stepsFrom } from "../../check/labs.ts";
+import { stepsOf } from "../../../src/questions/repair/goal.ts";
+import { changed, ip, load, ROUTED, startLab, stepsFrom } from "../../check/labs.ts";
 import { faultNamed, moveOf } from "./moves.ts";
 
 const [before, after] = [0, 1].map(
@@ -16,15 +18,20 @@ const [before, after] = [0, 1].map(
     ).lab,
 );
 
-/** Replaces the INPUT rules of r1, which app pings. */
-function harmOf(old: string[], now: string[], [tool, src, dst] = ["iptables", "10.1.0.10", "10.1.0.1"]) {
-  const [was, is] = [old, now].map((rules) => rules.map((rule) => `r1$ ${tool} -A INPUT ${rule}`));
+/** Returns a move for a ping of app. */
+function moveFor(lines: string[], src = "10.1.0.10", dst = "10.1.0.1") {
   const trail = {
     connection: { protocol: "icmp", address: ip(dst) },
     request: { hops: [{ machine: "app", netns: "host", before: { src } }] },
     lost: null,
   } as never;
-  const move = moveOf(stepsFrom("iptables", ...is), { fault: { ...faultNamed("a"), trails: [trail] } });
+  return moveOf(stepsFrom("iptables", ...lines), { fault: { ...faultNamed("a"), trails: [trail] } });
+}
+
+/** Replaces the INPUT rules of r1. */
+function harmOf(old: string[], now: string[], [tool, src, dst]: string[] = ["iptables"]) {
+  const [was, is] = [old, now].map((rules) => rules.map((rule) => `r1$ ${tool} -A INPUT ${rule}`));
+  const move = moveFor(is, src, dst);
   return changed(before, was, () => changed(after, is, () => liftedBan(() => before, after, move)));
 }
 
@@ -44,6 +51,33 @@ test.each([
   [["-p udp -j ACCEPT", OTHER, ALL], [PINGS, OTHER, ALL], undefined],
 ])("%j becomes %j: %s", (old, now, harm) => {
   expect(harmOf(old, now)).toBe(harm);
+});
+
+test.each([
+  ["10.1.0.8/30", LIFTS],
+  ["10.1.0.10", undefined],
+])("source NAT leads around a drop of %s: %s", (banned, harm) => {
+  const ban = `db$ iptables -A INPUT -s ${banned} -j DROP`;
+  const nat = "r1$ iptables -t nat -A POSTROUTING -j MASQUERADE";
+  const move = moveFor([nat], "10.1.0.10", "10.2.0.10");
+  expect(
+    changed(before, ban, () => changed(after, [ban, nat], () => liftedBan(() => before, after, move))),
+  ).toBe(harm);
+});
+
+test("a fault that stops all sources hides no ban", () => {
+  const rules = [`INPUT ${BAN}`, "PREROUTING -t raw -p icmp -j DROP"];
+  const loaded = load(ROUTED, ...rules.map((rule) => `r1$ iptables -A ${rule}`));
+  const moves = rules.map((rule) => moveFor([`r1$ iptables -D ${rule}`]));
+  const [{ lab }, trial] = [settledTrial(loaded), settledTrial(loaded)];
+  trial.apply(stepsOf(moves));
+  const baseline = new Baseline(
+    { loaded, lab, checks: [], deployment: () => null },
+    { client: "app", isSymptom: () => false },
+  );
+  expect(baseline.measure(trial, { before: lab, after: trial.lab, moves, trails: () => [] }).harm).toBe(
+    LIFTS,
+  );
 });
 
 test("a ban of IPv6 pings stays", () => {
