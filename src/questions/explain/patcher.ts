@@ -11,7 +11,6 @@ import type { Lab } from "../../lab/lab.ts";
 import { programsOf } from "../../lab/live/terminal.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { withRealNic } from "../../lab/uplink-names.ts";
-import { parseProgram } from "../../userland/shell/syntax/parser.ts";
 import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { unixText } from "../../util/plain-text.ts";
@@ -23,6 +22,7 @@ import { candidateEdits, isListingOf, listedIn, makersOfFault } from "../repair/
 import { Trial } from "../repair/trial.ts";
 import { atomsOf } from "../repair/word-edits.ts";
 import { settle } from "../start.ts";
+import { lineAfter } from "./added-lines.ts";
 import { type Attempt, attemptAll } from "./attempt.ts";
 import type { Request } from "./types.ts";
 
@@ -165,18 +165,10 @@ export class Patcher {
     const added = commands
       .filter(({ machine }) => machine !== "lab")
       .map(({ command }) => withRealNic(this.failing.lab, command));
-    let outermost = this.latest;
-    while (outermost?.caller) outermost = outermost.caller;
-    if (!labFile.isScript || !this.isEditable || outermost === null || added.length === 0) return undefined;
+    if (!labFile.isScript || !this.isEditable || this.latest === null || added.length === 0) return undefined;
     const { file, lines, text } = labFile.source;
-    const plain = unixText(text);
-    const list = parseProgram(plain, "bash").script.lists.find(
-      (one) => one.endsLine && one.line >= outermost.last,
-    );
-    const line = plain
-      .slice(0, list?.readTo ?? undefined)
-      .trimEnd()
-      .split("\n").length;
+    const line = lineAfter(file, unixText(text), this.latest);
+    if (line === undefined) return undefined;
     const old = lines[line - 1];
     return secrets.isSubstituted(old) ? undefined : { file, line, old, text: [old, ...added].join("\n") };
   }

@@ -76,9 +76,15 @@ test("a line that also makes another route stays", () => {
   expect(fix!.edits).toMatchObject([{ line: 6 }]);
 });
 
-test("another fix follows the last block that configures anything", () => {
-  const { fix } = explain(`ip -n web route del default\nif true; then\n${DNAT} 10.1.0.10\nfi\nexit`);
-  expect(fix!.edits).toMatchObject([{ line: 5, text: expect.stringMatching(/^fi\n.*ip route add/) }]);
+test.each([
+  ["for i in 1; do\nRULE\ndone\nexit", "done"],
+  ["if false; then\n:\nelse\nRULE # here\nfi", "# here"],
+  ["case up in\ndown) : ;;\nup)\nRULE # here\n;;\nesac", "# here"],
+  ["up() {\nRULE # here\n}\nmain() {\ncase up in\nup) up ;;\nesac\n}\nmain", "# here"],
+  ["case up in\nup) RULE ;;\nesac", undefined],
+])("another fix for %j follows %j", (script, end) => {
+  const { fix } = explain(`ip -n web route del default\n${script.replace("RULE", `${DNAT} 10.1.0.10`)}`);
+  expect(fix!.edits?.at(0)?.text).toEqual(end && expect.stringMatching(`${end}\n.*ip route add`));
 });
 
 test("a public namespace gets no route in place of source NAT", () => {
