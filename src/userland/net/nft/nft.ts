@@ -151,14 +151,14 @@ interface Outcome {
   readonly stderr: string;
 }
 
-function run(args: NftArgs, { ns, machine }: ToolContext): Outcome {
+function run(args: NftArgs, { ns }: ToolContext): Outcome {
   if (args.version) return { stdout: "nftables v1.0.6 (Lester Gooch #5)\n", stderr: "" };
   const { handles, numeric, stateless } = args;
   const printed: string[] = [];
   const parser = new CommandParser(ns, args.text, args.includes);
   const commands = parser.parse();
   const errors: NftTextError[] = [...parser.errors];
-  const iptables = new IptablesTables(ns, machine.kernel.usesNfTables());
+  const iptables = new IptablesTables(ns, ns.kernel.usesNfTables());
   const attempt = (command: NftCommand): void => {
     try {
       const native = (): string => execute({ ns, handles, numeric, stateless }, command);

@@ -211,6 +211,8 @@ export class FileView {
   /** Returns the errno for a missing path: ENOTDIR if its parent is a regular file. */
   private missing(path: string): "ENOENT" | "ENOTDIR" {
     const dir = path.replace(/\/[^/]*$/, "");
+    // Reading this directory is not modelled, but its link `net` is.
+    if (/^\/proc\/[^/]+\/ns$/.test(dir)) return "ENOENT";
     return dir !== path && dir !== "" && this.tryRead(dir) !== null ? "ENOTDIR" : "ENOENT";
   }
 
