@@ -27,13 +27,15 @@ const VIRTUAL_NAME = /^(?:v-?eth|br|tun|tap|wg|vxlan)|[\s_-]/;
 export function absentUplink(lab: Lab): string | undefined {
   if (inventedNic(lab) === undefined) return undefined;
   const { hostNs } = lab.machine(SCRIPT_HOST);
-  return absentFrom(hostNs)
-    .find((name) => NIC_NAME.test(name))
-    ?.replace("+", "0");
+  return absentFrom(hostNs).find((name) => NIC_NAME.test(name));
 }
 
+/** A fix would repeat an invented name for a pattern such as `wl+`. */
+const uplinkOption = (pattern: string): string =>
+  pattern.endsWith("+") ? "`--set uplink=NAME` with its full name" : `\`--set uplink=${pattern}\``;
+
 export const uplinkRemedy = (name: string): string =>
-  `add \`--set uplink=${name}\` if that is the NIC of your computer`;
+  `add ${uplinkOption(name)} if that is the NIC of your computer`;
 
 /** Returns a message for each absent interface of a machine. */
 export function absentInterfaces(lab: Lab, spec: MachineSpec): string[] {
@@ -46,7 +48,7 @@ export function absentInterfaces(lab: Lab, spec: MachineSpec): string[] {
       .map((pattern) => {
         const fact = `has no interface ${pattern}, which a rule or command names.`;
         if (ns === hostNs && lab.spec.uplink?.isNameKnown === false && !VIRTUAL_NAME.test(pattern))
-          return `${spec.name} ${fact} If it is the NIC of your computer, add \`--set uplink=${pattern.replace("+", "0")}\`.`;
+          return `${spec.name} ${fact} If it is the NIC of your computer, add ${uplinkOption(pattern)}.`;
         return ns === hostNs
           ? `${spec.name} ${fact}${lab.spec.uplink ? "" : presentText(spec, pattern)}`
           : `${spec.name}/${ns.name} ${fact}`;

@@ -320,3 +320,9 @@ test.each([
 ])("`%s` leaves no namespace, and the error says why", (source, reason) => {
   expect(() => ask("", PING, { source })).toThrow(reason);
 });
+
+test("a pattern of NICs gets a hint without an invented name", () => {
+  const answer = JSON.stringify(ask(nat("wl+"), PING));
+  expect(answer).toContain("`--set uplink=NAME` with its full name");
+  expect(answer).not.toContain("wl0");
+});
