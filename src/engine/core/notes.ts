@@ -3,6 +3,7 @@
 import type { Doubt } from "../../util/doubt.ts";
 import type { Effect } from "../../util/setting-table.ts";
 import type { NetNs } from "./net-ns.ts";
+import type { Passage } from "./provenance.ts";
 
 /** Something that is not modelled, or a step of the set-up that did not happen. */
 export interface Omission {
@@ -21,6 +22,8 @@ export interface Omission {
   readonly isOpaque?: true;
   /** A script continued without it. The run of a lab file decides whether that is a failed step. */
   readonly isSkipped?: true;
+  /** The first command in the user's files that was skipped for it. */
+  readonly passage?: Passage | null;
   /** It has ended a program in the background, so a closed port proves nothing. */
   readonly mayBeServer?: boolean;
   /** A proxy answered with status 501 in its place. The run of a lab file decides whether that was meant. */
@@ -137,9 +140,9 @@ export class Notes {
   }
 
   /** Returns the features that scripts have continued without since a mark. */
-  skippedSince(mark: number): string[] {
+  skippedSince(mark: number): Omission[] {
     const skipped = [...this.recorded.values()].filter(({ isSkipped }) => isSkipped);
-    return skipped.filter(({ meetings }) => meetings?.isMetSince(mark)).map(({ what }) => what);
+    return skipped.filter(({ meetings }) => meetings?.isMetSince(mark));
   }
 
   /** Returns all entries, except those that wait for traffic and have met none since a mark. */

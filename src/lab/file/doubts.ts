@@ -1,5 +1,6 @@
 /** Finds the commands of a lab file that did not do what their author meant. */
 
+import type { Omission } from "../../engine/core/notes.ts";
 import { writtenAt, writtenTextsOf } from "../../engine/core/provenance.ts";
 import { parseIp } from "../../engine/wire/ip-address.ts";
 import { absentUplink, uplinkRemedy } from "../absent-interfaces.ts";
@@ -32,10 +33,10 @@ export const skippedBlockDoubt = (file: string, line: number): Doubt => ({
 export function skippedFeatureDoubts(
   file: string,
   { line, text, expected }: LabFileCommand,
-  features: readonly string[],
+  features: readonly Omission[],
 ): Doubt[] {
   if (expected.some((row) => row.includes("not modelled"))) return [];
-  return features.map((feature) => ({
+  return features.map(({ what: feature }) => ({
     kind: "not-modelled",
     line,
     what: `${file}:${line}: \`${text.split("\n")[0]}\` continued after something that is not modelled (${feature})`,
@@ -43,11 +44,15 @@ export function skippedFeatureDoubts(
   }));
 }
 
-export const skippedInCallDoubt = (feature: string): Doubt => ({
-  kind: "not-modelled",
-  what: `a script continued after something that is not modelled (${feature})`,
-  remedy: "remove that part",
-});
+export function skippedInCallDoubt({ what, passage }: Omission): Doubt {
+  const written = passage && writtenAt(passage);
+  const place = written ? `${written.file}:${written.first}: ` : "";
+  return {
+    kind: "not-modelled",
+    what: `${place}a script continued after something that is not modelled (${what})`,
+    remedy: "remove that part",
+  };
+}
 
 /** Returns a doubt if an unchecked command called a script or a program that its machine lacks. */
 export function notFoundDoubts(file: string, { command, result, ok }: CommandResult): Doubt[] {

@@ -326,3 +326,8 @@ test("a pattern of NICs gets a hint without an invented name", () => {
   expect(answer).toContain("`--set uplink=NAME` with its full name");
   expect(answer).not.toContain("wl0");
 });
+
+test("a command that is not modelled is cited by its line", () => {
+  const answer = JSON.stringify(ask("", PING, { source: `true\nlsns\n${BOX}` }));
+  expect(answer).toContain("up.sh:2: a script continued after something that is not modelled (lsns");
+});

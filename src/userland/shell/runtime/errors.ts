@@ -58,7 +58,13 @@ export function reportError(
   if (missing && state.isJob) context.onNotModelled?.(error);
   else if (missing)
     context.machine.kernel.notes
-      .omitIfMet({ what: error.what, effect: "none", isSkipped: true, mayBeServer: state.isInBackground })
+      .omitIfMet({
+        what: error.what,
+        effect: "none",
+        isSkipped: true,
+        mayBeServer: state.isInBackground,
+        passage: state.position.command,
+      })
       .meet();
   context.onUsageError?.(error.message);
   // Lab files match the line that a script prints, so the advice goes into a note.
