@@ -32,6 +32,11 @@ const guarded = (match: string, port = 80): string =>
 ${FORWARD} -s 203.0.113.0/24 -p tcp --dport ${port} -j web`;
 
 test.each([
+  [
+    "before an ACCEPT for the same prefix",
+    `iptables -N ban; iptables -A ban -j DROP; ${FORWARD} -s 192.0.2.0/24,203.0.113.0/24 -j ban
+${FORWARD} -s 203.0.113.0/24 -p tcp --dport 80 -j ACCEPT`,
+  ],
   ["of half a subnet", guarded("-s 203.0.113.0/25")],
   ["of all other clients", `${FORWARD} ! -s 203.0.113.2 -j DROP; ${FORWARD} -p tcp --dport 80 -j ACCEPT`],
   [
@@ -58,6 +63,15 @@ test("a mark for one MAC address stays", () => {
 iptables -t mangle -A PREROUTING -m mac --mac-source $M -j MARK --set-mark 6
 ${FORWARD} -m mark --mark 6 -j DROP; ${FORWARD} -p icmp -j ACCEPT`;
   expect(fixOf(script, PING)).toEqual([expect.stringMatching(EXCEPTION)]);
+});
+
+test("no policy rule overtakes one that bans the client", () => {
+  expect(fixOf(`ip rule add from 203.0.113.8/29 prohibit; ${FORWARD} -j ACCEPT`, PING)).toEqual([]);
+});
+
+test("an exception moves before its ban", () => {
+  const script = `${FORWARD} -s 203.0.113.0/24 -j DROP; ${FORWARD} -s 203.0.113.8/29 -p tcp -j ACCEPT`;
+  expect(fixOf(script).join()).toMatch(/-I FORWARD .*-s 203.0.113.8\/29/);
 });
 
 const NAT = "iptables -t nat -A PREROUTING";

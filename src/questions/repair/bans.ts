@@ -28,6 +28,7 @@ import {
   addressTexts,
   has,
   intersect,
+  pairsOf,
   type Ranges,
   rangesOf,
   single,
@@ -129,7 +130,11 @@ function erasesDistinction(comparison: Comparison): boolean {
   if (peers.length > 0) return true;
   // A later rule may drop all other sources, so that none shows a better fate.
   const judged = sourcesWith(fates, ({ end }) => end !== "lost");
-  return change.kind === "removal" && 2 * sizeOf(fellowsOf(comparison)) < sizeOf(judged);
+  const fellows = fellowsOf(comparison);
+  // A moved rule that frees only a part of the client's range is an exception, which belongs before its ban.
+  const range = pairsOf(fellows).find((one) => has(one, ipNumber(client)))!;
+  const freesAll = change.kind === "removal" || subtract(range, freed).length === 0;
+  return freesAll && 2 * sizeOf(fellows) < sizeOf(judged);
 }
 
 /** Returns the freed sources of a narrower drop than the client's. A filter rule in a new position has overtaken that drop. */
@@ -189,7 +194,7 @@ export function liftedBan(without: () => Lab, after: Lab, move: Move): string | 
   return second && `it shuts out ${formatIp(second.addr)}, another address of the client`;
 }
 
-/** Describes, as a clause, a ban by routing that the path of a move's request no longer has. */
+/** Describes, as a clause, a ban by routing that no longer stops the request of a move. */
 export function liftedRoutingBan(before: Lab, after: Lab, { fault }: Move): string | undefined {
   const trail = fault.trails?.at(0);
   const client = parseIp(trail?.request.hops[0].before.src ?? "");
@@ -199,7 +204,10 @@ export function liftedRoutingBan(before: Lab, after: Lab, { fault }: Move): stri
       const ns = namespaceOf(lab, machine, netns);
       return ns === undefined ? [] : routingBans(before, ns, client);
     });
-    const lifted = old.find((prefix) => !now.includes(prefix));
+    // Another route or policy rule can lead the packet past a ban that remains.
+    const fate = trail.lost?.fate;
+    const wasDiscarded = fate?.reason === "IP_NOROUTE" && fate.machine === machine && fate.netns === netns;
+    const lifted = old.find((prefix) => wasDiscarded || !now.includes(prefix));
     if (lifted !== undefined) return `it lifts what may be a ban of ${lifted}`;
   }
   return undefined;
