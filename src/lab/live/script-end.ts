@@ -99,14 +99,29 @@ function unreachedDoubts(foreground: readonly Process[], { passage }: Activity):
   ];
 }
 
+const passageOf = (foreground: readonly Process[]): Passage | undefined =>
+  foreground.flatMap((one) => shellStateOf(one)?.position.command ?? []).at(-1);
+
+/** A server such as `nc -l` ends with its first client, and the real script then goes on. */
+function serverDoubts(foreground: readonly Process[]): Doubt[] {
+  const next = foreground
+    .flatMap(upcomingPrograms)
+    .find((one) => NETWORK_TOOLS.test(one.name) && ["change", "removal"].includes(roleOf(one)));
+  if (next === undefined || precedesTeardown(foreground, "Enter")) return [];
+  const what = `${placeText(passageOf(foreground))}a server runs in the foreground, so a later \`${next.name}\` has not run`;
+  return [skipped(what, "append `&` to the server, or remove what follows it")];
+}
+
 /** Returns the watcher of a script. It throws LimitError for a script that keeps working without an end. */
 export const scriptWatcher = ({ notes }: Lab): Watcher => ({
   withholds(foreground, key) {
     if (foreground.flatMap(loopsOf).length > 0 || !precedesTeardown(foreground, key)) return false;
-    const passage = foreground.flatMap((one) => shellStateOf(one)?.position.command ?? []).at(-1);
-    notes.add(`${placeText(passage)}the script waits here for ${key}, so its teardown has not run`);
+    notes.add(
+      `${placeText(passageOf(foreground))}the script waits here for ${key}, so its teardown has not run`,
+    );
     return true;
   },
+  onServer: (foreground) => notes.failSteps(serverDoubts(foreground)),
   onlyWaits(foreground, isLast) {
     const wait = finalWait(foreground, isLast);
     if (wait !== undefined) {

@@ -30,6 +30,8 @@ export interface Watcher {
   onlyWaits(foreground: readonly Process[], isLast: boolean): boolean;
   /** Reports whether the key for which they wait is never pressed. */
   withholds(foreground: readonly Process[], key: AwaitedKey): boolean;
+  /** Learns that they stay in a server. */
+  onServer(foreground: readonly Process[]): void;
 }
 
 /** Kept beside the results, because the library returns those as plain data. */
@@ -244,6 +246,7 @@ export class RunningCommand {
       const isSettled = running.every(({ startedNs }) => sim.now - startedNs > SEC / 4);
       const reaction = isSettled ? reactionTo(this.lab, running) : null;
       if (reaction === "interrupt" && watch?.withholds(running, "Ctrl-C")) return "leave";
+      if (reaction === "leave") watch?.onServer(running);
       if (reaction !== null) return reaction;
     }
     return null;

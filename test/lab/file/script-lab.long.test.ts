@@ -128,6 +128,8 @@ test.each([
   [`(sleep 20; ${DROP}) & wait`, "false"],
   [`sleep 200 & wait $!; ${DROP}; sleep 1d`, "false"],
   [`wait; ${DROP}`, "undecided"],
+  [`nc -l -p 23; ${DROP}`, "undecided"],
+  ["nc -l -p 23; ip netns del box", "true"],
 ])("a script that ends with `%s` gets the verdict %s", (end, verdict) => {
   const lab = labOf(`trap 'ip netns del box' EXIT INT\n${SERVER}\n${end}`);
   expect(lab.explain({ from: "box", to: "10.7.0.1:80" }).verdict).toBe(verdict);
