@@ -4,13 +4,16 @@ import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
 import { clusterText } from "../support/cluster.ts";
 
+/** Without a request of the client, a null route for it would be a ban. */
+const REQUEST = "client$ ping -c 1 192.168.1.1";
+
 test.each([
   ["swarm", "n2$ iptables -t raw -I PREROUTING -i eth0 -p tcp --tcp-flags ACK ACK -j NOTRACK", /NOTRACK/],
   ["kubernetes", "router$ sysctl -w net.ipv4.ip_forward=0", /ip_forward/],
   ["kubernetes", "n2$ ip route add blackhole 192.168.1.2", /blackhole 192.168.1.2/],
 ] as const)("%s after `%s`", (orchestrator, command, object) => {
   const { causes, plan } = createLab({
-    source: clusterText({ orchestrator, sites: 2, commands: [command] }),
+    source: clusterText({ orchestrator, sites: 2, commands: [command, REQUEST] }),
   }).check();
   expect(causes).toMatchObject([{ machine: command.split("$")[0], message: expect.stringMatching(object) }]);
   expect(plan).toMatchObject({ status: "verified", disruptions: [] });
