@@ -131,9 +131,9 @@ function erasesDistinction(comparison: Comparison): boolean {
   // A later rule may drop all other sources, so that none shows a better fate.
   const judged = sourcesWith(fates, ({ end }) => end !== "lost");
   const fellows = fellowsOf(comparison);
-  // A moved rule that frees only a part of the client's range is an exception, which belongs before its ban.
+  // A moved rule that frees only the client, or a part of its range, is an exception, which belongs before its ban.
   const range = pairsOf(fellows).find((one) => has(one, ipNumber(client)))!;
-  const freesAll = change.kind === "removal" || subtract(range, freed).length === 0;
+  const freesAll = change.kind === "removal" || (sizeOf(range) > 1 && subtract(range, freed).length === 0);
   return freesAll && 2 * sizeOf(fellows) < sizeOf(judged);
 }
 
