@@ -286,7 +286,7 @@ const LINUX: Record<string, BrokenLab> = {
     "10.2.0.2",
   ),
   "the call of a tunnel's peer is lost": labOf(`${HOME}\n${TUNNEL}`, "server$ ping -c 1 -W 1 10.9.0.1"),
-  "the cable of a known neighbour is cut": labOf(
+  "the link of a known neighbour is down": labOf(
     TWO_HOSTS,
     SERVER,
     TO_SERVER,

@@ -39,7 +39,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
   staleEntryFault: [
     "a UDP flow sticks to a removed pod",
     "nat-no-mapping on gw",
-    "the cable of a known neighbour is cut",
+    "the link of a known neighbour is down",
   ],
   untrackedFault: [
     "NOTRACK for a published port",
@@ -139,7 +139,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
     "a catch-all DNAT rule captures outbound requests",
   ],
   switchDropFault: [
-    "the cable of a known neighbour is cut",
+    "the link of a known neighbour is down",
     "link-down on server",
     "a client speaks TLS to a plain server",
   ],
