@@ -5,7 +5,8 @@
  *
  * A directory stands for its source files, or for its short tests.
  * Without a FILE, it takes the lines of `src/` that differ from COMMIT, which is HEAD by default. Without a TEST_FILE, it
- * runs the nearest short tests. The exit status is 1 if a mutant survives, and 2 if the mutants could not be tested.
+ * runs the nearest short tests. A sample has equal shares of each source argument, and of the lines that differ from COMMIT.
+ * The exit status is 1 if a mutant survives, and 2 if the mutants could not be tested.
  */
 import { execFileSync } from "node:child_process";
 import {
@@ -21,7 +22,7 @@ import {
 import { join, relative } from "node:path";
 import { parseArgs } from "node:util";
 import { Stryker } from "@stryker-mutator/core";
-import { randomLines, type Sample } from "./sample.ts";
+import { lineOf, linesOf, type Sample, sampleOf } from "./sample.ts";
 import { canKill, changedRanges, nearestTests, type TextFile } from "./selection.ts";
 
 type Mutant = Awaited<ReturnType<Stryker["runMutationTest"]>>[number];
@@ -90,7 +91,7 @@ async function testMutants(
   process.env["MUTATE_TESTS"] = JSON.stringify(tests);
   process.env["MUTATE_SAMPLE"] = JSON.stringify(sample);
   const mutants = await new Stryker({
-    mutate: sample === null ? targets : randomLines(targets.map(read), sample),
+    mutate: targets,
     appendPlugins: [join(import.meta.dirname, "sample.ts")],
     checkers: sample === null ? [] : ["sample"],
     inPlace: true,
@@ -141,30 +142,37 @@ async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
-      base: { type: "string", default: "HEAD" },
+      base: { type: "string" },
       workers: { type: "string", default: "1" },
       sample: { type: "string" },
       seed: { type: "string", default: "1" },
     },
   });
   const workers = positiveInteger("workers", values.workers);
+  const base = values.base ?? "HEAD";
+  const files = positionals.map((argument) => filesOf(argument).map(checkedTarget));
+  const groups = files.filter((group) => !group.some(isTest));
+  if (groups.length === 0 || values.base !== undefined) groups.push(changedTargets(base));
+  const [given, targets] = [files.flat(), groups.flat()];
+  if (targets.length === 0) {
+    console.log(`No source line differs from ${base}. Give FILE:FROM-TO or --base COMMIT.`);
+    return 0;
+  }
   const sample =
     values.sample === undefined
       ? null
-      : { size: positiveInteger("sample", values.sample), seed: positiveInteger("seed", values.seed) };
-  const given = positionals.flatMap(filesOf).map(checkedTarget);
-  const targets = given.every(isTest) ? changedTargets(values.base) : given.filter((path) => !isTest(path));
-  if (targets.length === 0) {
-    console.log(`No source line differs from ${values.base}. Give FILE:FROM-TO or --base COMMIT.`);
-    return 0;
-  }
-  if (sample !== null && targets.some((target) => target !== fileOf(target)))
-    throw new Error("--sample needs directories or whole files");
+      : sampleOf(
+          groups.map((group) => group.flatMap((target) => linesOf(target, read))),
+          positiveInteger("sample", values.sample),
+          positiveInteger("seed", values.seed),
+        );
   const tests = given.some(isTest) ? given.filter(isTest) : testsNear(targets);
   console.log(["Tests:", ...tests].join("\n  "));
   enterSandbox();
   try {
-    return report(await testMutants(targets, tests, workers, sample)) > 0 ? 1 : 0;
+    const mutants = await testMutants(sample?.groups.flat() ?? targets, tests, workers, sample);
+    const shares = sample?.groups.map((lines) => mutants.filter((one) => lines.includes(lineOf(one, 1))));
+    return (shares ?? [mutants]).map(report).some((survivors) => survivors > 0) ? 1 : 0;
   } finally {
     process.chdir(ROOT);
     rmSync(SANDBOX, { recursive: true });

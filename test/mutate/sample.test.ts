@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
-import { randomLines, randomMutants } from "./sample.ts";
+import { linesOf, randomMutants, sampleOf } from "./sample.ts";
 
-test("draws distinct lines of all files, which the seed selects", () => {
-  const sources = [
-    { path: "a.ts", text: "x\n".repeat(3) },
-    { path: "b.ts", text: "x\n".repeat(2) },
-  ];
-  const lines = (size: number, seed: number) => randomLines(sources, { size, seed });
-  expect(lines(9, 1).sort()).toEqual(["a.ts:1-1", "a.ts:2-2", "a.ts:3-3", "b.ts:1-1", "b.ts:2-2"]);
-  expect(new Set(lines(1, 1)).size).toBe(4);
-  expect(lines(1, 1)).toEqual(lines(1, 1));
-  expect(lines(1, 1)).not.toEqual(lines(1, 2));
+const read = (path: string) => ({ path, text: "x\n".repeat(40) });
+
+test("draws equally many distinct lines of each group, which the seed selects", () => {
+  expect(linesOf("a.ts:2-3", read)).toEqual(["a.ts:2-2", "a.ts:3-3"]);
+  const groups = ["a.ts", "b.ts:11-20"].map((target) => linesOf(target, read));
+  const lines = (size: number, seed: number) => sampleOf(groups, size, seed).groups;
+  expect(lines(99, 1).map((group) => new Set(group).size)).toEqual([40, 10]);
+  expect(lines(2, 1).map((group) => new Set(group).size)).toEqual([6, 6]);
+  expect(lines(2, 1)).toEqual(lines(2, 1));
+  expect(lines(2, 1)).not.toEqual(lines(2, 2));
 });
 
 test("draws at most one mutant of a line, in whatever order Stryker lists them", () => {
@@ -18,10 +18,11 @@ test("draws at most one mutant of a line, in whatever order Stryker lists them",
     id: `${id}`,
     place,
     fileName: place[0],
-    location: { start: { line: Number(place[2]) } },
+    location: { start: { line: Number(place[2]) - 1 } },
   }));
-  const drawn = randomMutants(mutants, { size: 9, seed: 1 });
-  expect(drawn.map(({ place }) => place).sort()).toEqual(["a:1", "a:2", "b:1"]);
-  expect(randomMutants(mutants.toReversed(), { size: 9, seed: 1 })).toEqual(drawn);
-  expect(randomMutants(mutants, { size: 2, seed: 1 })).toHaveLength(2);
+  const sample = { share: 9, seed: 1, groups: [["a:3-3", "a:1-1", "a:2-2"], ["b:1-1"]] };
+  const drawn = randomMutants(mutants, sample);
+  expect(drawn.map(({ place }) => place)).toEqual(["a:1", "a:2", "b:1"]);
+  expect(randomMutants(mutants.toReversed(), sample)).toEqual(drawn);
+  expect(randomMutants(mutants, { ...sample, share: 1 }).map(({ place }) => place)).toEqual(["a:1", "b:1"]);
 });

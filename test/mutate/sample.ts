@@ -1,13 +1,17 @@
 /** Draws a random sample of one-line mutants, which measures the strength of the tests. */
+import { relative } from "node:path";
 import { Prng } from "../../src/util/prng.ts";
 import type { TextFile } from "./selection.ts";
 
 /** Under half of all lines have a mutant, so Stryker gets this many lines for each mutant of the sample. */
-const LINES_PER_MUTANT = 4;
+const LINES_PER_MUTANT = 6;
 
 export interface Sample {
-  readonly size: number;
+  /** The number of mutants from each group. */
+  readonly share: number;
   readonly seed: number;
+  /** Lines in a random order, as `FILE:LINE-LINE`. */
+  readonly groups: readonly (readonly string[])[];
 }
 
 interface Mutant {
@@ -24,26 +28,36 @@ function draw<T>(items: readonly T[], count: number, random: Prng): T[] {
   );
 }
 
-/** Returns `FILE:LINE-LINE` for enough random lines to fill the sample. */
-export function randomLines(sources: readonly TextFile[], { size, seed }: Sample): string[] {
-  const lines = sources.flatMap(({ path, text }) =>
-    text
-      .trimEnd()
-      .split("\n")
-      .map((_, i) => `${path}:${i + 1}-${i + 1}`),
-  );
-  return draw(lines, size * LINES_PER_MUTANT, new Prng(seed, "lines"));
+/** Returns `FILE:LINE-LINE` for each line of `FILE` or `FILE:FROM-TO`. */
+export function linesOf(target: string, read: (path: string) => TextFile): string[] {
+  const [path, range] = target.split(":");
+  const [from, to] = range?.split("-").map(Number) ?? [1, read(path).text.trimEnd().split("\n").length];
+  return Array.from({ length: to - from + 1 }, (_, i) => `${path}:${from + i}-${from + i}`);
 }
 
-/** Returns one mutant of each of `size` lines, so that a line with many mutants counts no more than another. */
-export function randomMutants<M extends Mutant>(mutants: readonly M[], { size, seed }: Sample): M[] {
+/** Draws enough lines of each group to fill an equal share of `size` mutants. */
+export function sampleOf(groups: readonly (readonly string[])[], size: number, seed: number): Sample {
+  const [share, random] = [Math.ceil(size / groups.length), new Prng(seed, "lines")];
+  return { share, seed, groups: groups.map((lines) => draw(lines, share * LINES_PER_MUTANT, random)) };
+}
+
+export const lineOf = ({ fileName, location: { start } }: Mutant, firstLine: 0 | 1): string => {
+  const line = start.line + 1 - firstLine;
+  return `${relative(".", fileName)}:${line}-${line}`;
+};
+
+/** Returns at most one mutant of a line, so that a line with many mutants counts no more than another. */
+export function randomMutants<M extends Mutant>(mutants: readonly M[], { share, seed, groups }: Sample): M[] {
   const random = new Prng(seed, "mutants");
-  const lines = new Map<string, M[]>();
-  for (const mutant of [...mutants].sort((a, b) => Number(a.id) - Number(b.id))) {
-    const line = `${mutant.fileName}:${mutant.location.start.line}`;
-    lines.set(line, [...(lines.get(line) ?? []), mutant]);
-  }
-  return draw([...lines.values()], size, random).map((ofLine) => random.pick(ofLine));
+  const sorted = mutants.toSorted((a, b) => Number(a.id) - Number(b.id));
+  // A checker gets line numbers from 0, and a report from 1.
+  const byLine = Map.groupBy(sorted, (mutant) => lineOf(mutant, 0));
+  return groups.flatMap((lines) =>
+    lines
+      .filter((line) => byLine.has(line))
+      .slice(0, share)
+      .map((line) => random.pick(byLine.get(line)!)),
+  );
 }
 
 /** Stryker cannot sample. It skips the mutants that a checker rejects, so this checker rejects all outside the sample. */
