@@ -87,9 +87,26 @@ export function packetPaths(
     if (!origins.has(packet.trace.origin)) paths.push(unseenPath(packet, fates.of(packet.trace)));
     origins.add(packet.trace.origin);
   }
-  // An uncaptured packet must precede the ICMP error that it causes at the same instant.
-  const isCaptured = (path: PacketPath) => Number(path.frames.length > 0);
-  return paths.sort((a, b) => a.stops[0].timeNs - b.stops[0].timeNs || isCaptured(a) - isCaptured(b));
+  return inOrder(paths);
+}
+
+/**
+ * Sorts captured packets, followed by uncaptured ones. Within an instant, an uncaptured packet follows the request that it
+ * answers. Otherwise it comes first, because it must precede the error that it causes.
+ */
+function inOrder(paths: PacketPath[]): PacketPath[] {
+  const requests = new Map<string, number>();
+  const ranks = new Map<PacketPath, number>();
+  if (paths.at(-1)?.frames.length === 0)
+    for (const [i, path] of paths.entries()) {
+      const [{ timeNs, at, ends }, last] = [path.stops[0], path.stops.at(-1)!];
+      const isCaptured = path.frames.length > 0;
+      if (isCaptured && (at.machine !== last.at.machine || at.netns !== last.at.netns))
+        requests.set(`${timeNs} ${last.ends.saddr} ${last.ends.sport}`, i);
+      ranks.set(path, isCaptured ? i : (requests.get(`${timeNs} ${ends.daddr} ${ends.dport}`) ?? -1));
+    }
+  const rankOf = (path: PacketPath): number => ranks.get(path) ?? 0;
+  return paths.sort((a, b) => a.stops[0].timeNs - b.stops[0].timeNs || rankOf(a) - rankOf(b));
 }
 
 /** Returns the packets that still wait for ARP in their sender, and that no capture has seen yet. */
