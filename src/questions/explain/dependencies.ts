@@ -9,6 +9,8 @@ import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { addressesIn, namespaceOf } from "../../lab/network/underlay.ts";
 import { DISCARD_PORT } from "../../lab/network/wire-packet.ts";
+import { skipped } from "../../lab/verdict.ts";
+import type { Doubt } from "../../util/doubt.ts";
 import { distinct } from "../../util/group-by.ts";
 
 /** Returns null if no exchange can stand for the connection, or if its client or server is gone. */
@@ -34,15 +36,17 @@ export function dependenciesOfTrails(lab: Lab, trails: readonly Trail[]): Depend
   return dependenciesOfRequest(lab, distinct(wanted, keyOf));
 }
 
-/** Call it if no exchange has worked. A command can pass with a mere handshake, and would then look cleaner than a healthy one. */
-export const failedRepetitions = (lab: Lab, trails: readonly Trail[]): string[] =>
+/** Call it if no exchange has worked. A command can pass with a mere handshake, whose last packet may even be lost. */
+export const failedRepetitions = (lab: Lab, trails: readonly Trail[]): Doubt[] =>
   trails
     .filter(
       (trail) =>
         trail.connection.protocol === "tcp" && trail.reply !== null && exchangeLike(lab, trail) !== null,
     )
     .slice(0, 1)
-    .map(
-      ({ connection: { target } }) =>
-        `further connections to ${target} with more data fail; \`meshwire check --to ${target}\` looks for the cause`,
+    .map(({ connection: { target } }) =>
+      skipped(
+        `further connections to ${target} with more data fail`,
+        "ask `meshwire check` with --from and --to for the cause",
+      ),
     );

@@ -148,17 +148,19 @@ export function explainRequest(
   // Beside a proven cause, a full table is a second problem.
   const warnings = [...(isRefuted ? state.doubts.map(({ what }) => what) : []), ...state.warnings];
   if (time) warnings.push(...slownessWarnings(time));
-  const judgement = judge(isRefuted, [
+  const known = [
     ...state.doubts,
     ...doubts,
     ...trial.lab.doubts("delivered", since),
     ...firewallGaps(loaded),
-  ]);
+  ];
   const trails = isObserved ? faults[0].trails?.filter((trail) => !isBroadcast(trail)) : [];
   const working = faults.length === 0 ? attempt.ownTrails() : [];
   const dependencies = dependenciesOfTrails(trial.lab, working);
+  const failed = dependencies === null ? failedRepetitions(trial.lab, working) : [];
   warnings.push(...withoutReply(working));
-  if (dependencies === null) warnings.push(...failedRepetitions(trial.lab, working));
+  if (!request.isForPath) warnings.push(...failed.map(({ what, remedy }) => `${what}; ${remedy}`));
+  const judgement = judge(isRefuted, request.isForPath ? [...known, ...failed] : known);
   const observed = {
     ok: faults.length === 0,
     ...judgement,

@@ -54,7 +54,7 @@ export const EXPLAIN: Question<typeof OPTIONS, Explanation & Pick<Request, "mach
     if (subject.watchSamples) sampleRequest(subject.loaded!, request, subject.watchSamples);
     const explanation = explainRequest(
       subject.loaded!,
-      request,
+      { ...request, isForPath: options.to !== undefined },
       options.onProgress ?? ((step) => progress(progressText(step))),
       (text) => {
         notes.push(text);

@@ -14,6 +14,8 @@ export interface Request {
   /** The network namespace to run it in. Default: the host's. */
   readonly netns?: string | undefined;
   readonly command: string;
+  /** The command only stands for `--to`, so its handshake does not suffice for a pass. */
+  readonly isForPath?: boolean;
 }
 
 export interface Fix {
