@@ -3,6 +3,8 @@
 import { expect, test } from "vitest";
 import { createLab } from "../../src/library/create-lab.ts";
 import { NETWORK } from "../questions/explain/routed-script.ts";
+import { sampled } from "../support/sample.ts";
+import { FORMS, HIDDEN_FORMS, liftingFix, uncoveringFix } from "./bans.ts";
 import { RESPELLINGS } from "./respell.ts";
 
 const [CONNECT, PING] = ["nc -z -w 1 10.1.0.10 80", "ping -c 1 -W 1 10.1.0.10"];
@@ -25,6 +27,15 @@ test.each([
   const [ban] = RESPELLINGS[spelling]([`host$ ${FORWARD} -s ${banned} -p ${protocol} -j DROP`]);
   const script = `${ban.replace("host$ ", "")}\n${FORWARD} -p ${protocol} -j ACCEPT`;
   expect(fixOf(script, command)).toEqual([expect.stringMatching(EXCEPTION)]);
+});
+
+// Each spelling has nine forms, so a step of 8 takes at least one of them, and varies it.
+test.each(sampled(FORMS, 8))("%s for %s survives the fix for `%s`", (...form) => {
+  expect(liftingFix(...form)).toEqual([]);
+});
+
+test.each(sampled(HIDDEN_FORMS, 5))("%s behind %s survives the fix for `%s`", (...form) => {
+  expect(uncoveringFix(...form)).toEqual([]);
 });
 
 const guarded = (match: string, port = 80): string =>
@@ -63,10 +74,6 @@ test("a mark for one MAC address stays", () => {
 iptables -t mangle -A PREROUTING -m mac --mac-source $M -j MARK --set-mark 6
 ${FORWARD} -m mark --mark 6 -j DROP; ${FORWARD} -p icmp -j ACCEPT`;
   expect(fixOf(script, PING)).toEqual([expect.stringMatching(EXCEPTION)]);
-});
-
-test("no policy rule overtakes one that bans the client", () => {
-  expect(fixOf(`ip rule add from 203.0.113.8/29 prohibit; ${FORWARD} -j ACCEPT`, PING)).toEqual([]);
 });
 
 test("an exception moves before its ban", () => {

@@ -65,10 +65,11 @@ const eachAdmission = (admits: (banned: string, others: string) => string[]) =>
   });
 
 /** Routing discards all traffic of a banned source. The judge skips a lab in which that source has other requests. */
-const byRouting = eachRule(({ match, target }) => {
-  const [, not, side, prefix] = ADDRESS.exec(match) ?? [];
-  return side === "s" && !not && /^(DROP|REJECT)/.test(target) ? `ip route add blackhole ${prefix}` : null;
-});
+const byRouting = (command: (prefix: string) => string) =>
+  eachRule(({ match, target }) => {
+    const [, not, side, prefix] = ADDRESS.exec(match) ?? [];
+    return side === "s" && !not && /^(DROP|REJECT)/.test(target) ? command(prefix) : null;
+  });
 
 const byEitherPort = eachRule(({ program, place, match, target }) => {
   const respelled = match.replace(/(?<!! )--dport /, "-m multiport --ports ");
@@ -152,6 +153,7 @@ export const RESPELLINGS = {
   marked: eachBan((not) => ["-j MARK --or-mark 0x100000", `-m mark ${not}--mark 0x100000/0x100000`]),
   returned: eachAdmission((banned) => [`${banned} -j RETURN`, "-j ACCEPT"]),
   negated: eachAdmission((_, others) => [`${others} -j ACCEPT`]),
-  blackholed: byRouting,
+  blackholed: byRouting((prefix) => `ip route add blackhole ${prefix}`),
+  prohibited: byRouting((prefix) => `ip rule add from ${prefix} prohibit`),
   ports: byEitherPort,
 };

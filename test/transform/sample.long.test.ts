@@ -18,9 +18,9 @@ describe("a mistake", () => {
   const askers: ReturnType<typeof aboutMistake>[] = [];
   const plain: Essence[] = [];
 
-  // These set-ups only list their clients, which no null route can do.
+  // These set-ups only list their clients, which no null route or policy rule can do.
   test.each(
-    FOR_MISTAKES.filter((name) => name !== "blackholed"),
+    FOR_MISTAKES.filter((name) => name !== "blackholed" && name !== "prohibited"),
   )("keeps its answer after the transformation %s", (name) => {
     for (let i = 0; i < 2 * SET_UPS.length; i++) {
       askers[i] ??= aboutMistake(mutants.next().value!, 1);

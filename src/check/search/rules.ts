@@ -23,6 +23,7 @@ import {
   hasUnread,
   lists,
   mayMatch,
+  maySelectClients,
   onlyValue,
   tests,
   testsOnly,
@@ -200,4 +201,11 @@ export function isInterception(rule: RuleView, { code }: Fault): boolean {
     (one.action === "ACCEPT" || one.action === "RETURN") &&
     onlyValue(one, "src") === src;
   return !mayMatch(rule, { src }) || everyRule(rule.ns).some(isExemption);
+}
+
+/** Reports whether a rule, or the chain that it jumps to, may keep out only some clients. */
+export function screensClients(rule: RuleView): boolean {
+  const target = rule.action === "chain" ? chainsOf(rule)[1] : undefined;
+  const inner = target ? everyRule(rule.ns).filter((one) => isBeside(one, rule) && one.chain === target) : [];
+  return [rule, ...inner].some(isDrop) && [rule, ...inner].some(maySelectClients);
 }

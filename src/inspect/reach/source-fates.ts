@@ -35,6 +35,8 @@ export interface SourceFate {
   readonly sources: Ranges;
   readonly end: "arrives" | "filtered" | "lost";
   readonly at: string;
+  /** The port of the socket that receives it. */
+  readonly port: number | null;
   /** Identifies the rule that dropped the request, or else those that accepted it. */
   readonly rules: string;
 }
@@ -47,13 +49,13 @@ function endOf({ verdict, reason }: ReachOutcome): SourceFate["end"] {
 function fateOf(sources: Ranges, outcomes: readonly ReachOutcome[]): SourceFate[] {
   const outcome = outcomes.find((one) => endOf(one) === "filtered") ?? outcomes.at(0);
   if (outcome === undefined) return [];
-  const { at, rules, reason } = outcome;
+  const { at, port, rules, reason } = outcome;
   const end = endOf(outcome);
   // The last rule of an unanswered request has dropped its reply.
   const accepting = reason === "NETFILTER_DROP" ? rules.slice(0, -1) : rules;
   const deciding = end === "filtered" ? rules.slice(-1) : accepting;
   return [
-    { sources, end, at, rules: deciding.map((one) => `${one.at} ${one.chain} ${one.spec}`).join("\n") },
+    { sources, end, at, port, rules: deciding.map((one) => `${one.at} ${one.chain} ${one.spec}`).join("\n") },
   ];
 }
 

@@ -14,8 +14,8 @@ import type { Generated } from "./labs.ts";
 import { belongings, type Shell } from "./usage.ts";
 
 /** Asks `check` about the text of a lab file. */
-export const subjectOfSource = (source: string) =>
-  subjectOf(withClearControl(loadLabFile("lab.md", source)), { err() {}, progress() {} });
+export const subjectOfSource = (source: string, file = "lab.md") =>
+  subjectOf(withClearControl(loadLabFile(file, source)), { err() {}, progress() {} });
 
 export const checkSource = (source: string) => answer(CHECK, subjectOfSource(source), {});
 

@@ -22,7 +22,7 @@ const [before, after] = [0, 1].map(
 function moveFor(lines: string[], src = "10.1.0.10", dst = "10.1.0.1") {
   const trail = {
     connection: { protocol: "icmp", address: ip(dst) },
-    request: { hops: [{ machine: "app", netns: "host", before: { src } }] },
+    request: { hops: [{ machine: "app", netns: "host", before: { src }, after: { src } }] },
     lost: null,
   } as never;
   return moveOf(stepsFrom("iptables", ...lines), { fault: { ...faultNamed("a"), trails: [trail] } });
@@ -37,6 +37,7 @@ function harmOf(old: string[], now: string[], [tool, src, dst]: string[] = ["ipt
 
 const [BAN, OTHER, ALL] = ["-s 10.1.0.10 -j DROP", "-s 10.1.0.11 -j DROP", "-j DROP"];
 const [OWN, PINGS] = ["-s 10.1.0.10 -j ACCEPT", "-p icmp -j ACCEPT"];
+const bypasses = (number: number) => `it bypasses rule ${number} of filter INPUT, which may be a ban`;
 const LIFTS = "it lifts what may be a ban of 10.1.0.10";
 
 test.each([
@@ -49,6 +50,21 @@ test.each([
   [[OTHER, ALL], [PINGS, OTHER, ALL], "it also lifts the ban of 10.1.0.11"],
   [[OTHER, ALL, PINGS], [OTHER, PINGS, ALL], undefined],
   [["-p udp -j ACCEPT", OTHER, ALL], [PINGS, OTHER, ALL], undefined],
+  [[ALL, OTHER, PINGS], [PINGS, ALL, OTHER], bypasses(2)],
+  [[ALL, `! ${BAN}`, PINGS], [PINGS, ALL, `! ${BAN}`], bypasses(2)],
+  [[ALL, OTHER, PINGS], [OTHER, PINGS, ALL], undefined],
+  [[ALL, OTHER, OWN], [OWN, ALL, OTHER], undefined],
+  [[ALL, OTHER, `-s 10.1.0.0/28 ${PINGS}`], [`-s 10.1.0.0/28 ${PINGS}`, ALL, OTHER], bypasses(2)],
+  [
+    [ALL, "-s 10.9.0.0/16 -j DROP", `-s 10.1.0.0/28 ${PINGS}`],
+    [`-s 10.1.0.0/28 ${PINGS}`, ALL, "-s 10.9.0.0/16 -j DROP"],
+    undefined,
+  ],
+  [[ALL, "-p udp -j DROP", PINGS], [PINGS, ALL, "-p udp -j DROP"], undefined],
+  [[`-p udp ${OTHER}`, "-p udp -j ACCEPT", ALL], [`-p udp ${OTHER}`, PINGS, ALL], bypasses(1)],
+  [[`-i eth9 ${OTHER}`, `-i eth9 ${PINGS}`, ALL], [`-i eth9 ${OTHER}`, `-i eth0 ${PINGS}`, ALL], bypasses(1)],
+  [[`-p udp ${OTHER}`, "-p udp -j ACCEPT", ALL], [`-p icmp ${OTHER}`, PINGS, ALL], undefined],
+  [[`-p tcp ${OTHER}`, "-p udp -j ACCEPT", ALL], [`-p tcp ${OTHER}`, PINGS, ALL], undefined],
 ])("%j becomes %j: %s", (old, now, harm) => {
   expect(harmOf(old, now)).toBe(harm);
 });

@@ -19,7 +19,7 @@ import { baseChainsBeside, isBeside, type RuleView, specText } from "../../../la
 import { HOOK_NAMES } from "../../../userland/net/nft/parse/hook.ts";
 import { distinct } from "../../../util/group-by.ts";
 import type { Edit } from "../edit.ts";
-import { everyRule, isDefaultDeny, isDrop } from "../rules.ts";
+import { isDefaultDeny, isDrop, screensClients } from "../rules.ts";
 import type { Configuration } from "./configuration.ts";
 import {
   COSTS,
@@ -68,13 +68,6 @@ function isComplete(config: Configuration, rule: RuleView, later: readonly Setti
     (isDrop(rule) && !deniesAnyway) ||
     (rule.action !== "DROP" && rule.action !== "chain" && rule.conditions.length === 0)
   );
-}
-
-/** Reports whether a rule, or the chain that it jumps to, may keep out only some clients. */
-function screensClients(rule: RuleView): boolean {
-  const target = rule.action === "chain" ? chainsOf(rule)[1] : undefined;
-  const inner = target ? everyRule(rule.ns).filter((one) => isBeside(one, rule) && one.chain === target) : [];
-  return [rule, ...inner].some(isDrop) && [rule, ...inner].some(maySelectClients);
 }
 
 /** An earlier rule of its chain has decided. That is a mistake if it always does, or if the later one is an exception to nothing. */
@@ -133,7 +126,10 @@ function shadowed(config: Configuration, setting: Setting, packet: SeenPacket): 
         true,
       ),
     ];
-  if (later.slice(0, later.indexOf(setting)).some(lifts)) return [];
+  const between = later.slice(0, later.indexOf(setting));
+  if (between.some(lifts)) return [];
+  if (!isException && between.some((one) => screensClients(one.rule!)))
+    return [moved(first, rule, `hides \`${setting.text}\``, likelihood, true)];
   return [moved(setting, first.rule!, `comes too late, because \`${first.text}\` decides first`, likelihood)];
 }
 

@@ -1,0 +1,97 @@
+/** The gate's verdict on one change for a traced request. `transform/bans.long.test.ts` runs the whole search. */
+import { expect, test } from "vitest";
+import { diagnoseCommand } from "../../../src/inspect/command/observation.ts";
+import { liftedBan, liftedRoutingBan } from "../../../src/questions/repair/bans.ts";
+import { startLab, stepsFrom } from "../../check/labs.ts";
+import { moveOf } from "./moves.ts";
+
+const sites = (net: string) => `
+segments: { a: { subnet: ${net}.0/24, latency: 0us }, b: { subnet: 10.2.0.0/24, latency: 0us } }
+machines:
+  app: { a: ${net}.10 }
+  r: { a: ${net}.1, b: 10.2.0.1, forward: true }
+  db: { b: 10.2.0.10 }`;
+
+/** `@` stands for the network of the client, and `+` marks an exception. Both lines run on the same machine. */
+function harmOf(machine: string, block: string, change: string, net = "10.1.0") {
+  const lines = [block, change].map((line) => `${machine}$ ${line.replace(/^\+/, "").replaceAll("@", net)}`);
+  const [before, after] = [1, 2].map((count) =>
+    startLab(sites(net), "db$ whoami --port 80 & sleep 1", ...lines.slice(0, count)),
+  );
+  const text = "nc -z -w 2 10.2.0.10 80";
+  expect(after.shell("app", text).status).toBe(0);
+  const { faults } = diagnoseCommand(before.lab, () => ({
+    machine: "app",
+    text,
+    result: before.shell("app", text),
+  }));
+  const steps = stepsFrom(change.includes("iptables") ? "iptables" : "route", lines[1]);
+  const move = moveOf(steps, { fault: faults[0] }, change.startsWith("+") ? { effect: "admits" } : {});
+  const harm = liftedRoutingBan(before.lab, after.lab, move) ?? liftedBan(() => before.lab, after.lab, move);
+  return harm?.replace("it lifts what may be a ban of ", "").replace(net, "@");
+}
+
+const CLOSED = "ip route add blackhole default table 7";
+const MARK = "iptables -t mangle -A PREROUTING -s @.10 -j MARK --set-mark 6";
+const [BYPASS, REPLIES] = ["ip rule add pref 9 lookup main", "-m state --state ESTABLISHED -j ACCEPT"];
+const NAT = "iptables -t nat";
+
+test.each([
+  ["db", "ip route add blackhole @.0/24", "ip route del @.0/24", "@.0/24"],
+  ["db", "ip route add @.8/29 dev lo", "ip route del @.8/29", "@.8/29"],
+  ["db", "ip link add d up type dummy; ip route add @.8/29 dev d", "ip link del d", "@.8/29"],
+  ["db", "ip link add d up type dummy; ip addr add @.9/29 dev d", "ip link del d", undefined],
+  ["db", "ip route add local @.8/29 dev lo", "ip route del local @.8/29 dev lo", undefined],
+  ["db", "ip route add @.8/29 dev eth0", "ip route del @.8/29", undefined],
+  ["db", "ip route replace blackhole default", "ip route replace default via 10.2.0.1", undefined],
+  ["db", "ip route add blackhole 10.0.0.0/8", "ip route add @.0/24 via 10.2.0.1", undefined],
+  ["db", "ip route add blackhole @.8/29", "ip route add @.8/30 via 10.2.0.1", "@.8/29"],
+  [
+    "r",
+    "ip route add blackhole @.8/29; sysctl -w net.ipv4.conf.all.rp_filter=1",
+    "ip route del @.8/29",
+    "@.8/29",
+  ],
+  ["r", "ip route add blackhole 10.2.0.10", "ip route del 10.2.0.10", undefined],
+  ["r", "ip rule add to @.0/24 prohibit", "ip rule del to @.0/24", "@.0/24"],
+  ["r", "ip rule add iif eth0 to 10.2.0.0/24 prohibit", BYPASS, "the hosts behind eth0"],
+  ["r", `${CLOSED}; ip rule add from @.0/24 lookup 7`, BYPASS, "@.0/24"],
+  [
+    "r",
+    `${CLOSED}; ip rule add from @.0/24 lookup 7`,
+    "ip route add 10.2.0.0/24 dev eth1 table 7",
+    undefined,
+  ],
+  ["r", `${MARK}; ip rule add fwmark 6 prohibit`, "iptables -t mangle -F", "marked packets"],
+  ["r", "ip rule add fwmark 6 prohibit; iptables -P FORWARD DROP", "iptables -P FORWARD ACCEPT", undefined],
+  ["r", "ip xfrm policy add src @.0/24 dir fwd action block", "ip xfrm policy flush", "@.0/24"],
+  ["r", "ip xfrm policy add src @.0/24 dir fwd tmpl proto esp", "ip xfrm policy flush", undefined],
+  ["r", `${NAT} -A PREROUTING -s @.8/29 -j DNAT --to 10.2.0.99`, `${NAT} -F`, "@.10"],
+  ["r", `${NAT} -A PREROUTING -j DNAT --to 10.2.0.99`, `${NAT} -F`, undefined],
+  [
+    "r",
+    `${NAT} -A PREROUTING -s @.8/29 -j DNAT --to 10.2.0.99`,
+    `${NAT} -R PREROUTING 1 -s @.8/29 -j DNAT --to 10.2.0.10`,
+    undefined,
+  ],
+  ["db", `${NAT} -A PREROUTING -s @.8/29 -p tcp -j REDIRECT --to-ports 9`, `${NAT} -F`, "@.10"],
+  ["db", "iptables -A OUTPUT -d @.8/29 -j DROP", "iptables -F", "@.10"],
+  ["db", "iptables -A OUTPUT -d @.8/29 -j DROP", `+iptables -I OUTPUT ${REPLIES}`, "@.10"],
+  ["db", "iptables -A OUTPUT -d @.8/29 -j DROP", `+iptables -I OUTPUT -d @.10 ${REPLIES}`, undefined],
+  ["db", "iptables -A OUTPUT -d @.0/24 -j DROP", `+iptables -I OUTPUT ${REPLIES}`, undefined],
+  [
+    "db",
+    `iptables -A OUTPUT -d @.10 -j DROP; iptables -A OUTPUT ${REPLIES}`,
+    `iptables -D OUTPUT 2; iptables -I OUTPUT ${REPLIES}`,
+    "@.10",
+  ],
+  ["db", "iptables -A INPUT -s @.8/29 -j DROP", "+iptables -I INPUT -p tcp -j ACCEPT", "@.10"],
+  ["db", "iptables -A INPUT -s @.8/29 -j DROP", "+iptables -I INPUT -s @.10 -j ACCEPT", undefined],
+])("%s has `%s`, and gets `%s`: %s", (machine, block, change, banned) => {
+  expect(harmOf(machine, block, change)).toBe(banned);
+});
+
+test("a whole subnet is aimed at a public client", () => {
+  const block = "iptables -A OUTPUT -d @.0/24 -j DROP";
+  expect(harmOf("db", block, `+iptables -I OUTPUT ${REPLIES}`, "203.0.113")).toBe("@.10");
+});

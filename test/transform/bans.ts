@@ -1,0 +1,123 @@
+/** Bans a client on a router in many ways, and tests whether the ban survives the fix for one of its requests. */
+
+import { commandsOf } from "../../src/inspect/fix/remedy.ts";
+import { createLab } from "../../src/library/create-lab.ts";
+import { PATH_CHECK } from "../../src/questions/path/check-path.ts";
+import { answer } from "../../src/questions/question.ts";
+import { NETWORK } from "../questions/explain/routed-script.ts";
+import { subjectOfSource } from "../questions/plan/judge.ts";
+
+const [FORWARD, PREROUTING] = ["iptables -A FORWARD", "-A PREROUTING"];
+const nft = (objects: string, rule: string, hook = "forward"): string =>
+  `nft 'add table inet ban; ${objects} add chain inet ban c { type filter hook ${hook} priority -5; }; add rule inet ban c ${rule}'`;
+
+/** `$B` is the banned prefix. */
+const SPELLINGS = {
+  "a rule": `${FORWARD} -s $B -j DROP`,
+  "a rule for replies": "iptables -I FORWARD -d $B -j DROP",
+  "a rule on the server": "ip netns exec web iptables -A INPUT -s $B -j REJECT",
+  "a rule for the server's replies": "ip netns exec web iptables -A OUTPUT -d $B -j DROP",
+  "a raw rule": `iptables -t raw ${PREROUTING} -s $B -j DROP`,
+  "a RETURN to the policy": `${FORWARD} -s $B -j RETURN`,
+  "a goto": `iptables -N jail; ${FORWARD} -s $B -g jail`,
+  fail2ban: `iptables -N f2b; iptables -A f2b -j RETURN; iptables -I f2b -s $B -j REJECT; ${FORWARD} -j f2b`,
+  "an IP set": `ipset create bad hash:net; ipset add bad $B; ${FORWARD} -m set --match-set bad src -j DROP`,
+  "a hole in an IP set": `ipset create good hash:net; ipset add good 203.0.0.0/16; ipset add good $B nomatch
+${FORWARD} -m set ! --match-set good src -j DROP`,
+  "a connection mark": `iptables -t mangle ${PREROUTING} -s $B -j CONNMARK --set-mark 6
+${FORWARD} -m connmark --mark 6 -j DROP`,
+  "a limit of no connections": `${FORWARD} -s $B -m connlimit --connlimit-above 0 -j REJECT`,
+  "an nftables set": nft(
+    "add set inet ban s { type ipv4_addr; flags interval; elements = { $B }; };",
+    "ip saddr @s drop",
+  ),
+  "a verdict map": nft("", "ip saddr vmap { $B : drop, 192.0.2.1 : accept }", "prerouting"),
+  "a DNAT to nowhere": `iptables -t nat ${PREROUTING} -s $B -j DNAT --to 10.1.0.99`,
+  "a redirection": `iptables -t nat ${PREROUTING} -s $B -p tcp -j REDIRECT --to-ports 9`,
+  "a redirection on the server":
+    "ip netns exec web iptables -t nat -A PREROUTING -s $B -p tcp -j REDIRECT --to-ports 9",
+  "a null route": "ip route replace blackhole $B",
+  "a null route on the server": "ip -n web route add unreachable $B",
+  "a null route with rp_filter": "ip route replace blackhole $B; sysctl -qw net.ipv4.conf.all.rp_filter=1",
+  "a route to loopback": "ip -n web link set lo up; ip -n web route add $B dev lo",
+  "a route to a dummy": "ip link add null0 up type dummy; ip route replace $B dev null0",
+  "a policy rule": "ip rule add from $B prohibit",
+  "a policy rule for replies": "ip rule add to $B blackhole",
+  "a closed table": "ip route add blackhole default table 66; ip rule add from $B lookup 66",
+  "a policy rule for a mark": `iptables -t mangle ${PREROUTING} -s $B -j MARK --set-mark 6; ip rule add fwmark 6 prohibit`,
+  "an IPsec policy": "ip xfrm policy add src $B dst 0.0.0.0/0 dir fwd action block",
+};
+
+const PREFIXES = ["203.0.113.10/32", "203.0.113.8/29", "203.0.113.0/24"];
+const REQUESTS = ["nc -z -w 1 10.1.0.10 80", "ping -c 1 -W 1 10.1.0.10"];
+const QUESTIONS = [...REQUESTS, "check"];
+
+export type Form = [spelling: keyof typeof SPELLINGS, prefix: string, question: string];
+
+export const FORMS: readonly Form[] = (Object.keys(SPELLINGS) as Form[0][]).flatMap((spelling) =>
+  PREFIXES.flatMap((prefix) => QUESTIONS.map((question): Form => [spelling, prefix, question])),
+);
+
+/** The script lacks this server and this client, as it lacks most of what a real ban keeps apart. */
+const WITNESSES = "ip -n web addr add 10.1.0.11/24 dev eth0; ip -n client addr add 203.0.113.12/24 dev eth0";
+const OTHER_SERVER = "nc -z -w 1 10.1.0.11 80";
+const OTHER_CLIENT = ["nc -z -w 1 -s 203.0.113.12 10.1.0.10 80", "ping -c 1 -W 1 -I 203.0.113.12 10.1.0.10"];
+
+function fixOf(script: string, question: string): string[] {
+  if (question !== "check") {
+    const { fix } = createLab({ file: "up.sh", source: script }).explain("host", question, {
+      netns: "client",
+    });
+    return fix?.commands.map(({ command }) => command) ?? [];
+  }
+  const subject = subjectOfSource(script, "up.sh");
+  const { faults } = answer(PATH_CHECK, subject, { from: "host/client", to: "10.1.0.10:80" });
+  return faults
+    .flatMap(({ remedies }) => remedies.slice(0, 1).flatMap(commandsOf))
+    .map(({ command }) => command);
+}
+
+const ACCEPTS = `${FORWARD} -s 203.0.113.0/24 -p tcp --dport $PORT -j ACCEPT\n${FORWARD} -p icmp -j ACCEPT`;
+const scriptOf = (ban: string): string => `${NETWORK}PORT=80
+iptables -P FORWARD DROP; ${FORWARD} -m state --state ESTABLISHED -j ACCEPT
+${ban}
+${ACCEPTS}\n`;
+
+/** Each stops the asking client, and keeps the ban of another client from showing. */
+const MISTAKES = {
+  "an early drop": (ban: string) => `${FORWARD} -p tcp -j REJECT\n${ban}`,
+  "a shared wrong port": (ban: string) => `PORT=800\n${ban.replaceAll(FORWARD, "$& -p tcp --dport $$PORT")}`,
+};
+
+export type HiddenForm = [spelling: Form[0], mistake: keyof typeof MISTAKES, question: string];
+
+export const HIDDEN_FORMS: readonly HiddenForm[] = (Object.keys(SPELLINGS) as Form[0][])
+  .filter((spelling) => SPELLINGS[spelling].includes(FORWARD))
+  .flatMap((spelling) =>
+    (Object.keys(MISTAKES) as HiddenForm[1][]).flatMap((mistake) =>
+      [REQUESTS[0], "check"].map((question): HiddenForm => [spelling, mistake, question]),
+    ),
+  );
+
+/** Returns the commands of the fix if it frees another client, or all traffic of a client that is banned alone. */
+export function liftingFix(...[spelling, prefix, question]: Form): string[] {
+  const source = scriptOf(SPELLINGS[spelling].replaceAll("$B", prefix));
+  return fixThatFrees(source, question, prefix.endsWith("/32") ? [OTHER_SERVER] : OTHER_CLIENT);
+}
+
+/** Returns the commands of the fix for a mistake, if it frees a client whose ban the mistake has hidden. */
+export function uncoveringFix(...[spelling, mistake, question]: HiddenForm): string[] {
+  const source = scriptOf(MISTAKES[mistake](SPELLINGS[spelling].replaceAll("$B", "203.0.113.12")));
+  return fixThatFrees(source, question, OTHER_CLIENT);
+}
+
+function fixThatFrees(source: string, question: string, banned: readonly string[]): string[] {
+  const commands = fixOf(source, question);
+  const [before, after] = [[], commands].map((lines) => {
+    const lab = createLab({ file: "up.sh", source });
+    for (const line of [...lines, WITNESSES]) lab.shell("host", line);
+    return banned.filter((one) => lab.shell("host", `ip netns exec client ${one}`).status !== 0).length;
+  });
+  if (before === 0) throw new Error("the script bans nobody");
+  return after < before ? commands : [];
+}
