@@ -105,6 +105,8 @@ async function testMutants(
     disableTypeChecks: false,
     // A timeout counts as a kill, so a busy machine must not cause one.
     timeoutMS: 60_000,
+    // One worker needs more than the default of five minutes for all short tests.
+    dryRunTimeoutMinutes: 30,
     reporters: process.stdout.isTTY ? ["progress"] : [],
     logLevel: "error" as Options["logLevel"],
   }).runMutationTest();
