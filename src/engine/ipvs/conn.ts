@@ -41,6 +41,8 @@ export interface ConnParams {
 export class ConnTable implements OwnerTable, TimedTable<IpvsConn> {
   private readonly net: IpvsNet;
   private readonly index = new HashIndex(64);
+  /** Has the bit `port % 32` for each port that a reply may come from. Every request is first looked up as a reply. */
+  private replyPorts = 0;
   private readonly records: ConnRecords;
   private readonly timers: TimerBuckets<IpvsConn>;
   private readonly key: number;
@@ -98,6 +100,7 @@ export class ConnTable implements OwnerTable, TimedTable<IpvsConn> {
    * Returns the newest connection that matches a reply from `saddr:sport` to the client (ip_vs_conn_out_get).
    */
   findOut(protocol: number, saddr: number, sport: number, caddr: number, cport: number): IpvsConn | null {
+    if ((this.replyPorts & (1 << sport)) === 0) return null;
     const hash = this.hashOf(protocol, caddr, cport);
     let found: IpvsConn | null = null;
     for (let slot = this.index.first(hash); slot >= 0; slot = this.index.next(slot, hash)) {
@@ -142,6 +145,7 @@ export class ConnTable implements OwnerTable, TimedTable<IpvsConn> {
   createUnbound(params: ConnParams, daddr: number): IpvsConn {
     if (rec !== null) rec.abort("a new connection");
     const conn = this.records.allocate(params, daddr);
+    this.replyPorts |= (1 << params.vport) | (1 << params.dport);
     conn.timeout = INITIAL_TIMEOUT;
     conn.nfct = this.net.sysctl.conntrack !== 0;
     conn.serial = ++this.serial;
