@@ -8,7 +8,6 @@ import { BENCHMARKS, PATHS, type PathName } from "../../bench/catalogue.ts";
 import { pathRows } from "../../bench/paths.ts";
 import { pcapFileRows } from "../../bench/pcap-files.ts";
 import { tempDirectory } from "../cli/program.ts";
-import { runsAll } from "../support/sample.ts";
 
 const RUN = fileURLToPath(new URL("../../bench/run.ts", import.meta.url));
 const directory = tempDirectory();
@@ -43,7 +42,7 @@ test.each(["natt", "--fast", "--json missing/out.json"])("%s is rejected before 
   });
 });
 
-test.runIf(runsAll())("a benchmark runs by name, and writes JSON", () => {
+test("a benchmark runs by name, and writes JSON", () => {
   const { status, stdout } = bench("rule-index", "--json", "out.json");
   expect(status).toBe(0);
   expect(stdout).not.toMatch(/.{81}/);

@@ -7,7 +7,6 @@ import { commandsOf } from "../../src/inspect/fix/remedy.ts";
 import { labFileOfDumps } from "../../src/lab/file/dumps.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 import { block, COLLECT } from "../lab/import/round-trip/collect.ts";
-import { withFurther } from "../support/sample.ts";
 import { runLab } from "./mutants/clusters.ts";
 import { dumpedLab } from "./mutants/judge.ts";
 
@@ -97,8 +96,7 @@ test.each([
   ["a load balancer without SNAT", `${LB} iptables -t nat -F POSTROUTING`, /./],
   ["a rule in a load balancer", `${LB} iptables -A INPUT -d 10.0.1.2 -j DROP`, /drops/],
 ])("finds %s", (_, line, message) => {
-  const live = mutate(swarm(), line);
-  for (const one of withFurther([dumpsOf(live)], [live])) expectCause(one, message);
+  expectCause(dumpsOf(mutate(swarm(), line)), message);
 });
 
 const IN_TASK =

@@ -5,7 +5,6 @@ import { CHECK } from "../../src/questions/check.ts";
 import { answer, type Subject } from "../../src/questions/question.ts";
 import { explainProblem, PROBLEMS } from "../questions/explain/problems.ts";
 import { subjectOfSource } from "../questions/plan/judge.ts";
-import { oneOfEach, runsAll, sampled } from "../support/sample.ts";
 
 const DIRECTORY = new URL("../../captures/problems/", import.meta.url);
 
@@ -128,19 +127,10 @@ test("every lab has a row, and one link in the index", () => {
   expect(Object.keys(ANSWERS)).toEqual(expect.arrayContaining(Object.keys(PROBLEMS)));
 });
 
-const codeOf = (result: string): string => result.split(" on ")[0];
-
-const CHECKED = oneOfEach(
-  Object.keys(ANSWERS),
-  (name) => `${codeOf(ANSWERS[name][0])} ${CAUSE_FROM_PLAN.includes(name)}`,
-);
-const CHECKED_AFTER_FIX = sampled(CHECKED, 6, 1);
-/** Each question about it takes ten seconds or more, and `inspect/diagnosis/state.long.test.ts` exhausts a smaller range of ports. */
-const SLOWEST = "snat-ports-exhausted";
-const EXPLAINED = oneOfEach(sampled(Object.keys(PROBLEMS), 3), (name) => codeOf(PROBLEMS[name][2]));
-
 describe.each(Object.keys(ANSWERS))("%s", (name) => {
-  test("prints its expected output", () => {
+  const [before, after = WORKS] = ANSWERS[name];
+
+  test("prints its expected output, and is checked after the fix", () => {
     const text = read(name);
     expect(text.match(/^## .*/gm)).toEqual(["## Symptom", "## Cause", "## Fix"]);
     const whole = subjectOfSource(text);
@@ -149,24 +139,16 @@ describe.each(Object.keys(ANSWERS))("%s", (name) => {
     ).toEqual([]);
     expect(whole.run.problems).toBe(0);
     whole.run.checkPins();
+    expect(answerOf(name, whole)).toBe(after);
   });
 
-  const [before, after = WORKS] = ANSWERS[name];
-  const isQuick = runsAll() || name !== SLOWEST;
-
-  if (CHECKED.includes(name) && isQuick)
+  const [symptom, fix] = read(name).split(/^## Fix/m);
+  if (before !== NO_CLUSTER && fix.includes("```console"))
     test("is checked before the fix", () => {
-      const text = read(name);
-      const [symptom, fix] = text.split(/^## Fix/m);
-      expect(answerOf(name, subjectOfSource(fix.includes("```console") ? symptom : text))).toBe(before);
+      expect(answerOf(name, subjectOfSource(symptom))).toBe(before);
     });
 
-  if (CHECKED_AFTER_FIX.includes(name) && isQuick)
-    test("is checked after the fix", () => {
-      expect(answerOf(name, subjectOfSource(read(name)))).toBe(after);
-    });
-
-  if (EXPLAINED.includes(name) && isQuick)
+  if (name in PROBLEMS)
     test("is explained", () => {
       expect(explainProblem(name)).toBe(PROBLEMS[name][2]);
     });

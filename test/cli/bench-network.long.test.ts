@@ -16,7 +16,6 @@ import type { Endpoints } from "../../src/questions/ends.ts";
 import { settle } from "../../src/questions/start.ts";
 import { numberText } from "../../src/util/number-text.ts";
 import { endpoints } from "../support/endpoints.ts";
-import { sampled } from "../support/sample.ts";
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
 
@@ -208,17 +207,12 @@ b$ tc qdisc add dev eth0 root tbf rate 200kbit burst 4k latency 200ms`,
     expect(network).toMatchObject({ goodputBitsPerSecond: 0, failedRequests: 0 });
   });
 
-  test.each(
-    sampled(
-      [
-        ["", (8 * 1372) / 25],
-        ["encryption-cost: 100us", (8 * 1372) / 100],
-        ["encryption-cost: 200Mbit", 200],
-        ["encryption-cost: 0", (1000 * 1372) / 1538],
-      ],
-      2,
-    ),
-  )("an encrypted overlay with `%s` carries %i Mbit/s", (key, mbits) => {
+  test.each([
+    ["", (8 * 1372) / 25],
+    ["encryption-cost: 100us", (8 * 1372) / 100],
+    ["encryption-cost: 200Mbit", 200],
+    ["encryption-cost: 0", (1000 * 1372) / 1538],
+  ])("an encrypted overlay with `%s` carries %i Mbit/s", (key, mbits) => {
     const text = read("captures/paths.md").replace("segments:", `${key}\nsegments:`);
     const { path, bitsPerSecond, limit, conditions } = transfer(
       endsIn(text, "n1/client", "10.9.0.2:80", { path: "encrypted" }),

@@ -14,7 +14,7 @@ import {
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { sampled, sampleSize } from "../support/sample.ts";
+import { sampleSize } from "../support/sample.ts";
 import { BIN, meshwire, tempDirectory } from "./program.ts";
 
 const ROOT = tempDirectory();
@@ -124,26 +124,21 @@ test("outputs, --update and unrelated files start no run", async () => {
   expect(output).toEqual({ stdout: "", stderr: "" });
 });
 
-test.each(
-  sampled(
-    [
-      [
-        ["run", "--captures", "out", "--report", "out.html"],
-        shipped("ingress").replaceAll("8080", "8081"),
-        shipped("ingress"),
-      ],
-      [["run", "--report", "out.html"], shipped("udp"), shipped("kubernetes")],
-      [["check", "--report", "out.html"], shipped("kubernetes"), shipped("ingress")],
-      [
-        ["load", ...ENDS, "--duration", "2s", "--set", "seed=1,2", "--captures", "out"],
-        lab(SERVER, "lab$ wait 1s"),
-        lab(SERVER),
-      ],
-      [["bench", ...ENDS], lab("b$ iptables -P INPUT DROP"), lab("b$ iptables -A INPUT -j REJECT")],
-    ],
-    3,
-  ),
-)("%j writes the same bytes as a fresh process", async ([command, ...options], before, after) => {
+test.each([
+  [
+    ["run", "--captures", "out", "--report", "out.html"],
+    shipped("ingress").replaceAll("8080", "8081"),
+    shipped("ingress"),
+  ],
+  [["run", "--report", "out.html"], shipped("udp"), shipped("kubernetes")],
+  [["check", "--report", "out.html"], shipped("kubernetes"), shipped("ingress")],
+  [
+    ["load", ...ENDS, "--duration", "2s", "--set", "seed=1,2", "--captures", "out"],
+    lab(SERVER, "lab$ wait 1s"),
+    lab(SERVER),
+  ],
+  [["bench", ...ENDS], lab("b$ iptables -P INPUT DROP"), lab("b$ iptables -A INPUT -j REJECT")],
+])("%j writes the same bytes as a fresh process", async ([command, ...options], before, after) => {
   const args = [...options, "--json", "out.json"];
   const { directory, nextRun, save } = watch(before, [command, ...args]);
   await nextRun();

@@ -3,7 +3,6 @@
 import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
 import { parseManifests } from "../../src/kube/api/manifest.ts";
-import { sampled } from "../support/sample.ts";
 
 const head = (name: string) =>
   `---\nsegments: { lan: { subnet: 10.1.0.0/16 } }\nmachines: { ${name}: { lan: 10.1.0.1, docker: true } }\n---\n`;
@@ -32,7 +31,7 @@ test.each([
   expect(() => run(`a$ ${command}`)).toThrow(new RegExp(`^lab.md:6:4: .*${limit}`));
 });
 
-test.each(sampled(["wait", "skip"], 2))("%s is refused early if periodic work would make it slow", (verb) => {
+test.each(["wait", "skip"])("%s is refused early if periodic work would make it slow", (verb) => {
   expect(() => run(`a$ ping -q -i 0.01 127.0.0.1 &\nlab$ ${verb} 99d`)).toThrow(
     /^lab.md:7:6: .*100 million events: wait for at most \d+d/,
   );

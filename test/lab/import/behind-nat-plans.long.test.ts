@@ -7,7 +7,6 @@ import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { answer } from "../../../src/questions/question.ts";
 import { subjectOf } from "../../../src/questions/start.ts";
-import { oneOfEach, sampled } from "../../support/sample.ts";
 import {
   collectAll,
   labOfDumps,
@@ -35,41 +34,30 @@ function answerOfDumps(live: LiveLab) {
 const MASQUERADE = "gw-a$ iptables -t nat -R POSTROUTING 1 -o eth1 -j MASQUERADE";
 const ONLY_PEER = `gw-b$ iptables -A FORWARD -s ${PUBLIC_A} -j ACCEPT; iptables -A FORWARD -i eth1 -m conntrack --ctstate NEW -j DROP`;
 
-test.each(
-  sampled(
-    oneOfEach<[string[], Partial<Shape>]>(
-      [
-        [["node-address on gw-a"], { after: [MASQUERADE] }],
-        [["node-address on gw-a"], { after: [ONLY_PEER, MASQUERADE] }],
-        [
-          ["firewall on gw-a"],
-          { after: ["gw-a$ iptables -A FORWARD -i eth1 -p tcp --dport 2377 --syn -j DROP"] },
-        ],
-        [["nat-no-mapping on gw-b"], { after: ["gw-b$ nft flush chain ip home out; conntrack -F"] }],
-        [["node-address on gw-b"], { after: ["gw-b$ nft add rule ip home out masquerade"] }],
-        [
-          ["nat-no-mapping on gw-b"],
-          { after: ["gw-b$ nft insert rule ip home in iifname eth1 udp dport 4789 dnat to 10.2.0.11:4798"] },
-        ],
-        [
-          ["no-neighbour on gw-b"],
-          { after: ["gw-b$ nft insert rule ip home in iifname eth1 udp dport 4789 dnat to 10.2.0.21"] },
-        ],
-        [
-          ["firewall on gw-b", "firewall on gw-b"],
-          {
-            after: [
-              "gw-b$ nft add rule ip home in udp dport 4789 dnat to 10.2.0.11; nft add rule ip home in tcp dport 7946 dnat to 10.2.0.11",
-            ],
-          },
-        ],
-        [["nat-no-mapping on gw-b", "nat-no-mapping on gw-b"], { forwards: ["udp 4789"] }],
+test.each<[string[], Partial<Shape>]>([
+  [["node-address on gw-a"], { after: [MASQUERADE] }],
+  [["node-address on gw-a"], { after: [ONLY_PEER, MASQUERADE] }],
+  [["firewall on gw-a"], { after: ["gw-a$ iptables -A FORWARD -i eth1 -p tcp --dport 2377 --syn -j DROP"] }],
+  [["nat-no-mapping on gw-b"], { after: ["gw-b$ nft flush chain ip home out; conntrack -F"] }],
+  [["node-address on gw-b"], { after: ["gw-b$ nft add rule ip home out masquerade"] }],
+  [
+    ["nat-no-mapping on gw-b"],
+    { after: ["gw-b$ nft insert rule ip home in iifname eth1 udp dport 4789 dnat to 10.2.0.11:4798"] },
+  ],
+  [
+    ["no-neighbour on gw-b"],
+    { after: ["gw-b$ nft insert rule ip home in iifname eth1 udp dport 4789 dnat to 10.2.0.21"] },
+  ],
+  [
+    ["firewall on gw-b", "firewall on gw-b"],
+    {
+      after: [
+        "gw-b$ nft add rule ip home in udp dport 4789 dnat to 10.2.0.11; nft add rule ip home in tcp dport 7946 dnat to 10.2.0.11",
       ],
-      ([causes]) => causes.join(),
-    ),
-    2,
-  ),
-)("%s gets a plan that repairs the lab: %j", (causes, shape) => {
+    },
+  ],
+  [["nat-no-mapping on gw-b", "nat-no-mapping on gw-b"], { forwards: ["udp 4789"] }],
+])("%s gets a plan that repairs the lab: %j", (causes, shape) => {
   const live = swarm(shape);
   const { reasons, plan } = answerOfDumps(live);
   expect(reasons!.map(({ code, machine }) => `${code} on ${machine}`)).toEqual(causes);

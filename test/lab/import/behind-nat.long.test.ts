@@ -6,7 +6,6 @@ import { afterRecovery } from "../../../src/check/verdict/recovery.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { runLab } from "../../check/mutants/clusters.ts";
 import { checkDumps, probeNodes } from "../../check/observed/probed.ts";
-import { sampled } from "../../support/sample.ts";
 import { collectAll, labOfDumps, natSource, PUBLIC_A, PUBLIC_B, summaryOf } from "./behind-nat.ts";
 import { COLLECT } from "./round-trip/collect.ts";
 
@@ -21,15 +20,10 @@ function followAdvice(live: LiveLab, { doubts }: ReturnType<typeof summaryOf>): 
   return checkDumps(probeNodes(live)).verdict;
 }
 
-test.each(
-  sampled(
-    [
-      ["a swarm", true, 4789],
-      ["Kubernetes", false, 8472],
-    ],
-    2,
-  ),
-)("%s behind two gateways", (_, isSwarm, port) => {
+test.each([
+  ["a swarm", true, 4789],
+  ["Kubernetes", false, 8472],
+])("%s behind two gateways", (_, isSwarm, port) => {
   const live = runLab(natSource({ isSwarm }));
   const dumps = collectAll(live);
   const answer = (names: readonly string[]) => summaryOf(labOfDumps(dumps, names));

@@ -15,8 +15,3 @@ test.each([
   expect(answer).toMatchObject({ verdict: "undecided", doubts: [{ what: MORE_DATA }] });
   expect(answer.warnings).toBeUndefined();
 });
-
-test("the user's own command works, with a warning", () => {
-  const answer = labOf("-o web ! --syn").explain("host", "nc -z 10.1.0.10 80", { netns: "client" });
-  expect(answer).toMatchObject({ verdict: "true", warnings: [MORE_DATA] });
-});

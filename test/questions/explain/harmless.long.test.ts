@@ -11,7 +11,6 @@ import { withSurroundings } from "../../../src/questions/dump-request.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
 import { ReportBuilder } from "../../../src/report/report.ts";
 import { block, COLLECT } from "../../lab/import/round-trip/collect.ts";
-import { sampled } from "../../support/sample.ts";
 
 const sourceOf = (kind: string, keys: string, ...lines: string[]) => `---
 segments: { lan: { subnet: 10.1.0.0/24 }, wan: { subnet: 203.0.113.0/24 } }
@@ -82,9 +81,10 @@ describe("a fix from dumps", () => {
     expect(createLab({ source: source + textOf(fix) }).shell("a", curl("172.17.0.2")).status).toBe(0);
   });
 
-  it.each(
-    sampled(["docker-20.10", "docker-28"], 2),
-  )("restores only the options that a request needs after a flush, with %s", (profile) => {
+  it.each([
+    "docker-20.10",
+    "docker-28",
+  ])("restores only the options that a request needs after a flush, with %s", (profile) => {
     const source = sourceOf(
       "docker",
       `profile: ${profile}`,

@@ -1,6 +1,5 @@
-/** Explains a sample of the reported labs. `npm run hit-rate -- --update` records changed results. */
+/** Explains the reported labs. `npm run hit-rate -- --update` records changed results. */
 import { expect, test } from "vitest";
-import { oneOfEach, sampled } from "../../support/sample.ts";
 import { judgeReported, RECORDED, REPORTED } from "./hit-rate.ts";
 
 /** `explain` suspects a second object in the first three labs, and only the symptom in the others. */
@@ -13,12 +12,7 @@ const MISSES = [
   "two stacks share a service name on one network",
 ];
 
-/** A kind is a recorded result without its machines. */
-const SAMPLE = oneOfEach(sampled(Object.keys(REPORTED), 3), (name) =>
-  RECORDED[name].replace(/ on [\w-]+/g, ""),
-);
-
-test.each(SAMPLE)("explains a reported lab: %s", (name) => {
+test.each(Object.keys(REPORTED))("explains a reported lab: %s", (name) => {
   const fix = RECORDED[name].endsWith("no fix") ? "none" : "works";
   expect(judgeReported(name)).toMatchObject({ isRight: !MISSES.includes(name), fix, result: RECORDED[name] });
 });

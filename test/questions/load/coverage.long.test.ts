@@ -1,7 +1,6 @@
 /** What a load says about the time after its end, its own client, and a service that does not return. */
 import { describe, expect, it } from "vitest";
 import { createLab, type LoadOptions, type LoadResult } from "../../../src/index.ts";
-import { runsAll } from "../../support/sample.ts";
 
 const NGINX = "events {} http { server { location / { proxy_pass http://10.5.0.11; } } }";
 
@@ -128,7 +127,7 @@ describe("the client", () => {
     expect(outages[0].kinds["no source port"]).toBeUndefined();
   });
 
-  it.runIf(runsAll())("finds the ports that become free in a crowded range", () => {
+  it("finds the ports that become free in a crowded range", () => {
     const at = ["0 pc$ iptables -A OUTPUT -j DROP"];
     const { outages } = load(localPorts("pc", 8600), { at, rate: 4200, duration: "3s" });
     expect(outages[0].failed).toBeGreaterThan(12_000);

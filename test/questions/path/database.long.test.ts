@@ -5,7 +5,6 @@ import { diagnoseCommand } from "../../../src/inspect/command/observation.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { ClusterLab, pod } from "../../kube/cluster-lab.ts";
-import { runsAll } from "../../support/sample.ts";
 import { chain, SERVER } from "./labs.ts";
 
 const sourceOf = (...commands: string[]): string =>
@@ -59,7 +58,7 @@ test("a path that ends at a pooler says where to go on", () => {
   expect(warnings.join()).toMatch(/ends at pgbouncer.*--from app\/pool/);
 });
 
-test.runIf(runsAll())("endless downloads leave the idle time undecided", () => {
+test("endless downloads leave the idle time undecided", () => {
   const loop = `app$ while sleep 5; do curl -so /dev/null ${SERVER}:5432/data?size=5000000; done &`;
   const result = createLab({ source: sourceOf(loop) }).check({
     from: "srv2",

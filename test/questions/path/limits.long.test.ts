@@ -1,7 +1,6 @@
 /** Paths whose limits are not simply the values of their settings, and the labs of known problems. */
 import { expect, test } from "vitest";
 import { createLab, type PathCheck, type PathOptions } from "../../../src/index.ts";
-import { oneOfEach, runsAll, sampled, withFurther } from "../../support/sample.ts";
 import { chain, MASQUERADE, problem, SERVER, timeout } from "./labs.ts";
 
 const check = (source: string, options: Partial<PathOptions> = {}): PathCheck =>
@@ -67,9 +66,7 @@ test("a large burst does not hide a rate limit", () => {
   expect(path!.rate!.perSecond).toBeCloseTo(10, 0);
 });
 
-test.each(
-  withFurther([20], [300]),
-)("a limit of %d connections per second is found, although it refills quickly", (rate) => {
+test.each([20, 300])("a limit of %d connections per second is found, although it refills quickly", (rate) => {
   const limit = `--hashlimit-above ${rate}/sec --hashlimit-burst 30 --hashlimit-mode srcip --hashlimit-name a`;
   const { path } = check(chain([`srv$ iptables -A INPUT -p tcp --syn -m hashlimit ${limit} -j DROP`]));
   expect(path!.rate).toMatchObject({ machine: "srv", measured: true });
@@ -77,16 +74,11 @@ test.each(
 });
 
 const LIMIT = "rate over 10/second burst 3000 packets";
-test.each(
-  sampled(
-    [
-      ["meter", "", `meter m { ip saddr limit ${LIMIT} }`],
-      ["set", "add set ip f s { type ipv4_addr; flags dynamic; };", `update @s { ip saddr limit ${LIMIT} }`],
-      ["named limit", `add limit ip f l { ${LIMIT}; };`, 'limit name "l"'],
-    ],
-    3,
-  ),
-)("the burst of an nftables %s does not hide its rate", (_, declaration, match) => {
+test.each([
+  ["meter", "", `meter m { ip saddr limit ${LIMIT} }`],
+  ["set", "add set ip f s { type ipv4_addr; flags dynamic; };", `update @s { ip saddr limit ${LIMIT} }`],
+  ["named limit", `add limit ip f l { ${LIMIT}; };`, 'limit name "l"'],
+])("the burst of an nftables %s does not hide its rate", (_, declaration, match) => {
   const source = chain([
     `srv$ nft 'add table ip f; ${declaration} add chain ip f i { type filter hook input priority 0; }'`,
     `srv$ nft 'add rule ip f i ct state new ${match} drop'`,
@@ -181,7 +173,7 @@ test("a server that ends during the check leaves it undecided", () => {
   expect(result.path!.undecided).toContain("serverFirst");
 });
 
-test.runIf(runsAll())("names the router whose ports other clients used up in snat-ports-exhausted", () => {
+test("names the router whose ports other clients used up in snat-ports-exhausted", () => {
   const { warnings } = check(problem("snat-ports-exhausted"), { from: "n3", to: "203.0.113.80:80" });
   expect(warnings.join()).toContain("r refused connections before the check: no source port is free");
 });
@@ -207,24 +199,19 @@ test.each([
   expect(check(problem(name, from === "n1/c" ? CONTAINER : []), { from, to }).path).toMatchObject(path);
 });
 
-test.each(
-  oneOfEach(
-    [
-      ["mtu-black-hole", "n1/ctr-shell.1", "web:80", "mtu"],
-      ["hairpin-nat", "laptop", "203.0.113.1:80", "hairpin"],
-      ["localhost-hangs", "n1", "[::1]:8080", "no-listener"],
-      ["vxlan-port-closed", "client", NODE, "firewall"],
-      ["forward-policy-drop", "client", NODE, "firewall"],
-      ["stateful-firewall", "client", "10.1.0.10:8080", "firewall"],
-      ["vmware-checksum-offload", "client", NODE, "bad-checksum"],
-      ["address-overlap", "near", "10.0.0.11:8080", "subnet-overlap"],
-      ["neighbour-discovery-blocked", "client", "[2001:db8:1::11]:80", "firewall"],
-      ["kube-vxlan-dropped", "n1/pod-client", "web:80", "firewall"],
-      ["kube-local-traffic-policy", "client", "192.168.1.11:30080", "no-backend"],
-    ],
-    ([, , , code]) => code,
-  ),
-)("finds the fault in %s", (name, from, to, code) => {
+test.each([
+  ["mtu-black-hole", "n1/ctr-shell.1", "web:80", "mtu"],
+  ["hairpin-nat", "laptop", "203.0.113.1:80", "hairpin"],
+  ["localhost-hangs", "n1", "[::1]:8080", "no-listener"],
+  ["vxlan-port-closed", "client", NODE, "firewall"],
+  ["forward-policy-drop", "client", NODE, "firewall"],
+  ["stateful-firewall", "client", "10.1.0.10:8080", "firewall"],
+  ["vmware-checksum-offload", "client", NODE, "bad-checksum"],
+  ["address-overlap", "near", "10.0.0.11:8080", "subnet-overlap"],
+  ["neighbour-discovery-blocked", "client", "[2001:db8:1::11]:80", "firewall"],
+  ["kube-vxlan-dropped", "n1/pod-client", "web:80", "firewall"],
+  ["kube-local-traffic-policy", "client", "192.168.1.11:30080", "no-backend"],
+])("finds the fault in %s", (name, from, to, code) => {
   const { verdict, causes } = check(problem(name), { from, to });
   expect([verdict, causes[0]?.code]).toEqual(["false", code]);
 });

@@ -2,7 +2,6 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { type Cause, createLab } from "../../../src/index.ts";
-import { sampled } from "../../support/sample.ts";
 
 const block = (lines: readonly string[]): string => `\n\`\`\`console\n${lines.join("\n")}\n\`\`\`\n`;
 
@@ -44,17 +43,12 @@ const withSwarm = (source: string, ...later: string[]): string =>
 
 const brief = ({ code, machine }: Pick<Cause, "code" | "machine">): string => `${code} on ${machine}`;
 
-test.each(
-  sampled(
-    [
-      ["MASQUERADE", "firewall on gw", withSwarm(POLICIES + block([MASQUERADE]))],
-      ["no forwarding", "forwarding-off on ge", withSwarm(POLICIES, "ge$ sysctl -w net.ipv4.ip_forward=0")],
-      ["a closed port of IPsec", "nat-no-mapping on gw", withSwarm(closedTunnel("ipsec"))],
-      ["a closed port of WireGuard", "nat-no-mapping on gw", withSwarm(closedTunnel("wireguard"))],
-    ],
-    2,
-  ),
-)("a plan repairs %s and the MTU, and adds no tunnel", (_, cause, source) => {
+test.each([
+  ["MASQUERADE", "firewall on gw", withSwarm(POLICIES + block([MASQUERADE]))],
+  ["no forwarding", "forwarding-off on ge", withSwarm(POLICIES, "ge$ sysctl -w net.ipv4.ip_forward=0")],
+  ["a closed port of IPsec", "nat-no-mapping on gw", withSwarm(closedTunnel("ipsec"))],
+  ["a closed port of WireGuard", "nat-no-mapping on gw", withSwarm(closedTunnel("wireguard"))],
+])("a plan repairs %s and the MTU, and adds no tunnel", (_, cause, source) => {
   const { causes, plan } = createLab({ source }).check();
   expect(causes.map(brief)).toEqual([cause, expect.stringMatching(/^mtu on g[we]$/)]);
   expect(plan.status).toBe("verified");

@@ -16,22 +16,16 @@ import { Search } from "../../../src/questions/repair/search.ts";
 import { checkedCommands } from "../../../src/questions/repair/trial.ts";
 import { subjectOf } from "../../../src/questions/start.ts";
 import { COLLECT } from "../../lab/import/round-trip/collect.ts";
-import { sampled } from "../../support/sample.ts";
 import { block, dropVxlan, PRIVATE, PUBLIC, routedSwarm } from "./labs.ts";
 
 const changesRouter = (commands: readonly FixCommand[]) =>
   commands.some(({ machine }) => machine === "router");
 
-test.each(
-  sampled(
-    [
-      [PRIVATE, "", true],
-      [PUBLIC, ", owner: me", true],
-      [PRIVATE, ", owner: provider", false],
-    ],
-    2,
-  ),
-)("check and explain agree on a router in %s%s", (subnets, keys, isMine) => {
+test.each([
+  [PRIVATE, "", true],
+  [PUBLIC, ", owner: me", true],
+  [PRIVATE, ", owner: provider", false],
+])("check and explain agree on a router in %s%s", (subnets, keys, isMine) => {
   const lab = createLab({ source: routedSwarm(subnets, [dropVxlan("router", "FORWARD")], keys) });
   const { plan } = lab.check();
   const { fix, causes } = lab.explain("client", `curl -sS -m 3 ${subnets[0]}.11:8080`);
@@ -185,9 +179,10 @@ test("a rule that admits only the probes of check does not meet its goal", () =>
   });
 });
 
-test.each(
-  sampled(["", ", owner: provider"], 2),
-)("explain blames a router%s that sends no ICMP, and not the MTU of a node", (keys) => {
+test.each([
+  "",
+  ", owner: provider",
+])("explain blames a router%s that sends no ICMP, and not the MTU of a node", (keys) => {
   const lines = [
     "router$ ip link set eth1 mtu 1400; iptables -A OUTPUT -p icmp -j DROP",
     "n1$ whoami --port 81 &",
