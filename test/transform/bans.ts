@@ -15,6 +15,7 @@ const nft = (objects: string, rule: string, hook = "forward"): string =>
 const SPELLINGS = {
   "a rule": `${FORWARD} -s $B -j DROP`,
   "a rule for replies": "iptables -I FORWARD -d $B -j DROP",
+  "an ACCEPT for other replies": "iptables -R FORWARD 1 ! -d $B -m state --state ESTABLISHED -j ACCEPT",
   "a rule on the server": "ip netns exec web iptables -A INPUT -s $B -j REJECT",
   "a rule for the server's replies": "ip netns exec web iptables -A OUTPUT -d $B -j DROP",
   "a raw rule": `iptables -t raw ${PREROUTING} -s $B -j DROP`,

@@ -244,16 +244,34 @@ function isAimed(lab: Lab, client: IpAddr, addresses: Ranges): boolean {
   return !isPrivate(client) || subtract(prefixSpan(ipNumber(client), own.prefixLen), addresses).length > 0;
 }
 
-/** Reports whether the drop has the client in one of `roles`, and the move does more there than add rules that test that address too. */
-function evadesNamedBan(before: Lab, after: Lab, { lost }: Trail, client: IpAddr, roles: Role[]): boolean {
+/**
+ * Reports whether the drop names the client in one of `roles`, or an admitting rule excludes it, and the move does more
+ * there than add rules that test that address too.
+ */
+function evadesNamedBan(
+  before: Lab,
+  after: Lab,
+  { lost }: Trail,
+  client: IpAddr,
+  roles: ("src" | "dst")[],
+): boolean {
   const drop = lost === null ? undefined : dropRule(pathBehind(lost)!);
   const twin = drop && namespaceAt(after, placeOf(drop.ns));
   if (drop === undefined || twin === undefined) return false;
-  const role = roles.find((one) =>
-    conditionsOn(drop, one).some(
-      ({ ranges = [], isNegated }) => !isNegated && isAimed(before, client, rangesOf(ranges)),
-    ),
+  const names = (rule: RuleView, role: Role, isExcluded: boolean): boolean =>
+    conditionsOn(rule, role).some(
+      ({ ranges = [], isNegated }) => isNegated === isExcluded && isAimed(before, client, rangesOf(ranges)),
+    );
+  const packet = lost!.hops.at(-1)!;
+  const accepts = everyRule(drop.ns).filter(
+    (rule) =>
+      isBeside(rule, drop) &&
+      !isDrop(rule) &&
+      (rule.hook === drop.hook || rule.hook === -1 || drop.hook === -1),
   );
+  const role = roles
+    .filter((one) => [packet.before[one], packet.after[one]].includes(formatIp(client)))
+    .find((one) => names(drop, one, false) || accepts.some((rule) => names(rule, one, true)));
   if (role === undefined) return false;
   const { kind, gone, added } = ruleChange(drop.ns, twin);
   return kind === "reordering" || gone.length > 0 || !added.every((rule) => tests(rule, role));

@@ -85,6 +85,24 @@ test.each([
     `iptables -D OUTPUT 2; iptables -I OUTPUT ${REPLIES}`,
     "@.10",
   ],
+  [
+    "db",
+    `iptables -P OUTPUT DROP; iptables -A OUTPUT ! -d @.8/29 ${REPLIES}`,
+    `+iptables -A OUTPUT ${REPLIES}`,
+    "@.10",
+  ],
+  [
+    "db",
+    `iptables -P OUTPUT DROP; iptables -A FORWARD ! -d @.8/29 ${REPLIES}`,
+    `+iptables -A OUTPUT ${REPLIES}`,
+    undefined,
+  ],
+  [
+    "db",
+    `iptables -P INPUT DROP; iptables -A INPUT ! -d @.8/29 ${REPLIES}`,
+    "+iptables -A INPUT -j ACCEPT",
+    undefined,
+  ],
   ["db", "iptables -A INPUT -s @.8/29 -j DROP", "+iptables -I INPUT -p tcp -j ACCEPT", "@.10"],
   ["db", "iptables -A INPUT -s @.8/29 -j DROP", "+iptables -I INPUT -s @.10 -j ACCEPT", undefined],
 ])("%s has `%s`, and gets `%s`: %s", (machine, block, change, banned) => {
