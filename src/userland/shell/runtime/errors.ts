@@ -66,7 +66,8 @@ export function reportError(
         passage: state.position.command,
       })
       .meet();
-  context.onUsageError?.(error.message);
+  // A server may start late, and its note must not become the error of the command that runs then.
+  if (!(missing && state.isInBackground)) context.onUsageError?.(error.message);
   // Lab files match the line that a script prints, so the advice goes into a note.
   const hasAdvice = missing && error.advice !== undefined;
   if (hasAdvice) context.machine.kernel.notes.add(`not modelled: ${error.what}; ${error.advice}`);
