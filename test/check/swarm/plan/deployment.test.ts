@@ -537,6 +537,19 @@ describe("the premises", () => {
     ]);
   });
 
+  test("include the replicas of a service only if a plan stops it without asking for them", () => {
+    const replaced = (object: string) => step("workload", "n1", object, "true");
+    const count = (...steps: Change["steps"]) =>
+      premises([{ title: "", steps: [...replaced("app"), ...steps] }]).cluster.facts.length;
+    const [db] = replaced("db");
+    const counts = [
+      count(db),
+      count({ ...db, binds: "replicas-db" }),
+      count(...replaced("web"), ...replaced("files")),
+    ];
+    expect(counts.map((one) => one - count())).toEqual([1, 0, 0]);
+  });
+
   test("list stopped containers only for the networks that a plan replaces", () => {
     const deployment = deploymentAfter();
     const lists = (changes: Change[]) =>
