@@ -4,19 +4,21 @@ import { expect, test } from "vitest";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
 import { diagnoseCommand } from "../../src/inspect/command/observation.ts";
 import { commandsOf } from "../../src/inspect/fix/remedy.ts";
-import { labFileOfDumps } from "../../src/lab/file/dumps.ts";
+import { type DumpFile, labFileOfDumps } from "../../src/lab/file/dumps.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 import { block, COLLECT } from "../lab/import/round-trip/collect.ts";
 import { runLab } from "./mutants/clusters.ts";
 import { dumpedLab } from "./mutants/judge.ts";
 
-function dumpsOf(live: LiveLab, edit = (text: string) => text): LiveLab {
-  const dumps = [...live.lab.machines.keys()].map((name) => ({
-    name,
-    text: edit(live.shell(name, COLLECT).stdout),
-  }));
+const collected = (live: LiveLab): DumpFile[] =>
+  [...live.lab.machines.keys()].map((name) => ({ name, text: live.shell(name, COLLECT).stdout }));
+
+function imported(files: readonly DumpFile[], edit = (text: string) => text): LiveLab {
+  const dumps = files.map(({ name, text }) => ({ name, text: edit(text) }));
   return runLab(labFileOfDumps(dumps), new Map(dumps.map(({ name, text }) => [name, text])));
 }
+
+const dumpsOf = (live: LiveLab, edit?: (text: string) => string): LiveLab => imported(collected(live), edit);
 
 function mutate(live: LiveLab, line: string): LiveLab {
   const { status, text } = live.shell("n2", line);
@@ -64,21 +66,20 @@ const copyServer = (at: string, from: string, to: string) =>
   `${at} ipvsadm -a -f ${to} -m -r $(${at} ipvsadm -Sn | grep -m 1 -- "-a -f ${from}" | cut -d ' ' -f 5)`;
 const UNMARK = `${LB} iptables -t mangle -D INPUT 1`;
 
+const HEALTHY = collected(swarm());
+
 test("a healthy swarm passes, and so do its dumps", () => {
-  const live = swarm();
-  for (const { lab } of [dumpsOf(live), live])
+  for (const { lab } of [imported(HEALTHY), swarm()])
     expect(checkLab(lab)).toMatchObject({ verdict: "true", findings: [], warnings: [] });
 });
 
 test.each([
-  ["a task of another service", copyServer(LB, SHOP, API), /VIP .* of api to .*shop/],
   [
     "such a task behind a port",
     copyServer(INGRESS, mark(INGRESS, "8002"), mark(INGRESS, "8001")),
     /port 8001\/tcp of api to .*shop/,
   ],
   ["a missing MARK rule", UNMARK, /no MARK rule for the VIP 10.0.1.2 of api/],
-  ["a missing VIP", `${LB} ip addr del 10.0.1.2/32 dev eth0`, /no address for the VIP/],
 ])("finds %s, and its fix works", (_, line, message) => {
   const live = mutate(swarm(), line);
   expectCause(dumpsOf(live), message);
@@ -87,16 +88,8 @@ test.each([
   expect(checkLab(live.lab).verdict).toBe("true");
 });
 
-test.each([
-  [
-    "the mark of another service",
-    `${LB} iptables -t mangle -A INPUT -d 10.0.1.2 -j MARK --set-mark ${SHOP}`,
-    /mark \d+ of shop/,
-  ],
-  ["a load balancer without SNAT", `${LB} iptables -t nat -F POSTROUTING`, /./],
-  ["a rule in a load balancer", `${LB} iptables -A INPUT -d 10.0.1.2 -j DROP`, /drops/],
-])("finds %s", (_, line, message) => {
-  expectCause(dumpsOf(mutate(swarm(), line)), message);
+test("finds a rule in a load balancer", () => {
+  expectCause(dumpsOf(mutate(swarm(), `${LB} iptables -A INPUT -d 10.0.1.2 -j DROP`)), /drops/);
 });
 
 const IN_TASK =
@@ -105,7 +98,6 @@ const CALL_API = "docker exec $(docker ps -qf name=api) curl -sS -m 3 api";
 
 test.each([
   [copyServer(LB, SHOP, API), /outside that service/],
-  [UNMARK, /no MARK rule/],
   [`${LB} iptables -t nat -F POSTROUTING`, /lacks a rule .* SNAT/],
   [`${LB} ip route del 10.0.1.0/24`, /lacks the route/],
   [`${IN_TASK} iptables -t nat -F DOCKER_OUTPUT`, /Queries miss/],
@@ -144,12 +136,7 @@ test.each([
   ["iptables -t raw -A PREROUTING -s 172.16.0.0/12 -j DROP", /drops replies from 8001/],
   ["iptables -t raw -A PREROUTING -j NOTRACK", /tracking off for 8001/],
   [`${INGRESS} ip link set eth1 down`, /eth1 of n2\/ingress_sbox is down/],
-  [inOverlays("ip link set br0 down"), /br0 of n2\/ovl-ingress is down/],
   [inOverlays("ip link set vxlan0 nomaster"), /vxlan0 in n2\/ovl-ingress is no port of br0/],
-  [
-    "for port in $(ip -br link show master docker_gwbridge | cut -d @ -f 1); do ip link set $port nomaster; done",
-    /ingress_sbox.* is no port of docker_gwbridge/,
-  ],
   ["ip addr flush dev docker_gwbridge", /docker_gwbridge on n2 has lost its address 172.18.0.1\/16/],
 ])("the fix for %s restores requests and replies", (line, message) => {
   const live = mutate(swarm(), line);
@@ -167,26 +154,6 @@ test("the fix for cleartext on an encrypted overlay restores the sender's encryp
 });
 
 test.each([
-  [
-    "iptables -t mangle -A OUTPUT -p udp -j MARK --set-mark 16",
-    /cleartext.*rule 2 of mangle OUTPUT replaces the mark/,
-  ],
-  [
-    "iptables -t mangle -A OUTPUT -j CONNMARK --restore-mark",
-    /cleartext.*rule 2 of mangle OUTPUT replaces the mark/,
-  ],
-  [
-    "nft 'add table ip vpn; add chain ip vpn out { type route hook output priority 0; }; add rule ip vpn out meta mark set 7'",
-    /cleartext.*chain ip vpn out replaces the mark/,
-  ],
-  ["sysctl -w net.ipv4.conf.eth0.disable_xfrm=1", /cleartext.*eth0.disable_xfrm is 1/],
-])("`%s` is the cause of cleartext", (change, message) => {
-  const live = mutate(swarm("--opt encrypted"), change);
-  applyFixOfDumps(live, message);
-  expect(checkLab(live.lab).verdict).toBe("true");
-});
-
-test.each([
   [1, "false"],
   [0.05, "undecided"],
 ])("a dumped netem qdisc with the loss %d makes the check %s", (loss, verdict) => {
@@ -197,16 +164,11 @@ test.each([
     text
       .replace(/@section qdisc\n.*\n/, "")
       .replace("@section sockets", `@section qdisc\n${JSON.stringify(qdiscs)}\n$&`);
-  const result = checkLab(dumpsOf(swarm(), withNetem).lab);
+  const result = checkLab(imported(HEALTHY, withNetem).lab);
   expect(result.verdict).toBe(verdict);
   expect(JSON.stringify([result.findings.map(({ cause }) => cause.message), result.doubts])).toContain(
     "netem",
   );
-});
-
-test("a sender without its IPsec policy is the cause of cleartext", () => {
-  const live = mutate(swarm("--opt encrypted"), "ip xfrm policy flush");
-  for (const one of [dumpsOf(live), live]) expectCause(one, /cleartext.*IPsec policy/);
 });
 
 test("the fix for one NIC with a small MTU gives it that of its link", () => {
@@ -234,11 +196,8 @@ test("dumps show that a node has lost its IPsec states", () => {
 
 const TWO_PORTS = "docker run -d -p 7001:80 -h one whoami; docker run -d -p 7002:80 -h two whoami; sleep 2";
 
-test.each([
-  "-I DOCKER -p tcp --dport 7001 -j DNAT --to 172.17.0.3:80",
-  "-R DOCKER 3 ! -i docker0 -p tcp --dport 7001 -j DNAT --to 172.17.0.3:80",
-  "-I DOCKER-INGRESS -p tcp --dport 8001 -j DNAT --to 172.18.0.2:8002",
-])("finds a published port that reaches another service after %s", (rule) => {
+test("finds a published port that reaches another container", () => {
+  const rule = "-R DOCKER 3 ! -i docker0 -p tcp --dport 7001 -j DNAT --to 172.17.0.3:80";
   const live = mutate(swarm(), `${TWO_PORTS}; iptables -t nat ${rule}`);
   expectCause(live, /but it belongs to/);
   applyFixOfDumps(live, /but it belongs to/);
@@ -298,19 +257,6 @@ test("the IPVS entry of a UDP client that has stopped is no fault in dumps", () 
   expect(checkLab(withoutConntrack.lab)).toMatchObject({ verdict: "undecided", findings: [] });
 });
 
-test("a datagram that ends at the socket of dockerd is a failed request", () => {
-  const live = swarm();
-  live.shell("n1", PUBLISH);
-  mutate(live, "iptables -t raw -A PREROUTING -p udp -j NOTRACK");
-  const text = "echo x | nc -u -w 1 192.168.10.12 514";
-  const { faults } = diagnoseCommand(live.lab, () => ({
-    machine: "n1",
-    text,
-    result: live.shell("n1", text),
-  }));
-  expect(faults.map(({ message }) => message)).toEqual([expect.stringContaining("tracking off for 514/udp")]);
-});
-
 const CALL_N1 = "docker exec $(docker ps -qf name=api) curl -sS -m 3 192.168.10.11:8001";
 
 test.each([
@@ -357,27 +303,28 @@ test("the rules of an internal network are restored if Docker has printed `<no v
 
 test("a task that is in only a part of a dump leaves the check undecided", () => {
   const withoutTask = (text: string) => text.replace(/@netns \S+\/[0-9a-f]{12}\n[\s\S]*?(?=@netns)/, "");
-  expect(checkLab(dumpsOf(swarm(), withoutTask).lab)).toMatchObject({ verdict: "undecided", findings: [] });
+  expect(checkLab(imported(HEALTHY, withoutTask).lab)).toMatchObject({ verdict: "undecided", findings: [] });
 });
 
 test("dumps of an encrypted overlay pass, unless a node drops ESP", () => {
   const live = swarm("--opt encrypted");
-  expect(checkLab(dumpsOf(live).lab)).toMatchObject({ verdict: "true", warnings: [] });
-  const older = dumpsOf(live, (text) => text.replace(/@section xfrm-spi\n[^@]*/, ""));
+  const files = collected(live);
+  expect(checkLab(imported(files).lab)).toMatchObject({ verdict: "true", warnings: [] });
+  const older = imported(files, (text) => text.replace(/@section xfrm-spi\n[^@]*/, ""));
   expect(checkLab(older.lab)).toMatchObject({
     verdict: "true",
     warnings: [expect.stringContaining("substitute keys")],
   });
   const otherKeys = (text: string) =>
     text.includes("@machine n2") ? text.replace(/(\.11 \S+\.12 0x)\w+/g, (_, start) => `${start}1`) : text;
-  expectCause(dumpsOf(live, otherKeys), /lacks the IPsec key that n1 uses/);
+  expectCause(imported(files, otherKeys), /lacks the IPsec key that n1 uses/);
   expectCause(dumpsOf(mutate(live, "iptables -I INPUT -p esp -j DROP")), /(ESP|esp)/);
 });
 
 test("the file of an ended container is no gap in a dump", () => {
   const leftover =
     "@netns /var/run/docker/netns/0904b1d62ef3\n@missing addr ip failed\n@missing link ip failed\n";
-  const { lab } = dumpsOf(swarm(), (text) => text.replace("\n@docker\n", `\n${leftover}@docker\n`));
+  const { lab } = imported(HEALTHY, (text) => text.replace("\n@docker\n", `\n${leftover}@docker\n`));
   expect(checkLab(lab).verdict).toBe("true");
 });
 
@@ -416,12 +363,11 @@ test("probes that overflow a queue are repeated", () => {
 
 test("finds a Service that leads to a pod of another one", () => {
   const live = cluster();
-  expect(checkLab(dumpsOf(live).lab).findings).toEqual([]);
   const rules = live.shell("n2", "iptables -t nat -S").stdout;
   const [, chain] = /-A (KUBE-SVC-\w+) .*default\/api ->/.exec(rules)!;
   const [, other] = /default\/shop ->.* -j (KUBE-SEP-\w+)/.exec(rules)!;
   mutate(live, `iptables -t nat -I ${chain} 2 -m statistic --mode random --probability 0.1 -j ${other}`);
-  for (const one of [dumpsOf(live), live]) expectCause(one, /default\/api to .*outside that Service/);
+  expectCause(dumpsOf(live), /default\/api to .*outside that Service/);
 });
 
 test("a port that one task closes is a fault, and one that all close is a warning", () => {

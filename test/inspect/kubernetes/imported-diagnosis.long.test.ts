@@ -8,29 +8,26 @@ import { LabFileRun } from "../../../src/lab/file/run.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
 import { dumpsOf, labFileOf, MODES, type Mode, recordingOf } from "../../truth/kubernetes/recording.ts";
 
-/** The cause of each recorded fault, a part of its message, and the start of its fix. */
-const RECORDED: Readonly<Record<string, readonly [cause: string, message: string, fix: string]>> = {
-  "vxlan-blocked": ["firewall on node2", "8472/udp (VXLAN)", "iptables -I INPUT 1 -s 192.168.50.11"],
-  "bridge-nf-off": ["bridge-netfilter on node1", "bridge-nf-call-iptables is 0", "sysctl -w net.bridge"],
-  "hairpin-off": ["hairpin on node1", "Hairpin mode is off", "bridge link set dev veth"],
-  "forward-drop": ["firewall on node2", "lacks a rule that flanneld writes", "-j FLANNEL-FWD"],
-  "route-lost": ["no-route on node2", "flannel's route to 10.244.0.0/24", "ip route replace 10.244.0.0/24"],
-  "stale-vtep": ["overlay-state on node1", "stale neighbour entry", "ip neigh replace 10.244.1.0"],
-  "underlay-mtu": ["mtu on node1", "MTU 1400", "ip link set"],
+/** The cause of each recorded fault. */
+const RECORDED: Readonly<Record<string, string>> = {
+  "vxlan-blocked": "firewall on node2",
+  "bridge-nf-off": "bridge-netfilter on node1",
+  "hairpin-off": "hairpin on node1",
+  "forward-drop": "firewall on node2",
+  "route-lost": "no-route on node2",
+  "stale-vtep": "overlay-state on node1",
+  "underlay-mtu": "mtu on node1",
 };
 
-/** Other faults, with their only cause. */
-const OTHERS: readonly (readonly [machine: string, command: string, cause: string])[] = [
-  ["node2", "sysctl -w net.ipv4.ip_forward=0", "forwarding-off on node2"],
-  ["node1", "bridge fdb del 6a:10:00:00:00:02 dev flannel.1", "overlay-state on node1"],
-  [
-    "node1",
-    "bridge fdb replace 6a:10:00:00:00:02 dev flannel.1 dst 192.168.50.77 self",
-    "overlay-state on node1",
+/** `requests.test.ts` has the messages and fixes of the other faults. */
+const EXPLAINED: Readonly<Record<Mode, readonly (readonly [id: string, message: string, fix: string])[]>> = {
+  iptables: [["stale-vtep", "stale neighbour entry", "ip neigh replace 10.244.1.0"]],
+  nftables: [
+    ["underlay-mtu", "MTU 1400", "ip link set"],
+    ["vxlan-blocked", "8472/udp (VXLAN)", "iptables -I INPUT 1 -s 192.168.50.11"],
   ],
-  ["node2", "ip link set flannel.1 down", "link-down on node2"],
-  ["node2", "ip link set cni0 down", "link-down on node2"],
-];
+  ipvs: [["bridge-nf-off", "bridge-nf-call-iptables is 0", "sysctl -w net.bridge"]],
+};
 
 const sourceOf = (mode: Mode, setup: readonly (readonly string[])[] = []) =>
   `${labFileOf(recordingOf(mode), true)}\`\`\`console\n${setup.map((step) => `${step.join("$ ")}\n`).join("")}\`\`\`\n`;
@@ -73,18 +70,13 @@ describe.each(MODES)("%s mode", (mode) => {
   });
 
   test.each(share(recordingOf(mode).faults, 0))("check finds $id and nothing else", ({ id, setup }) => {
-    expect(causesOf(labOf(mode, setup))).toEqual([RECORDED[id][0]]);
+    expect(causesOf(labOf(mode, setup))).toEqual([RECORDED[id]]);
   });
 
-  test.each(share(OTHERS, 0))("check finds %s$ %s", (machine, command, cause) => {
-    expect(causesOf(labOf(mode, [[machine, command]]))).toEqual([cause]);
-  });
-
-  test.each(share(Object.keys(RECORDED), 1))("explain confirms and fixes %s", (id) => {
+  test.each(EXPLAINED[mode])("explain confirms and fixes %s", (id, message, command) => {
     const { causes, fix } = explain(mode, id);
-    const [cause, message, command] = RECORDED[id];
     expect(causes.map(({ code, machine, certainty }) => `${code} on ${machine} ${certainty}`)).toEqual([
-      `${cause} confirmed`,
+      `${RECORDED[id]} confirmed`,
     ]);
     expect(causes[0].message).toContain(message);
     expect(fix!.verified).toBe(true);
@@ -98,7 +90,6 @@ describe.each(MODES)("%s mode", (mode) => {
         ["empty-from-pod", "has no endpoints"],
         ["itp-local-without-pod", "internalTrafficPolicy is Local"],
         ["lb-denied", "loadBalancerSourceRanges"],
-        ["wrong-port", "has only 80/tcp"],
       ],
       2,
     ),
@@ -120,6 +111,12 @@ describe.each(MODES)("%s mode", (mode) => {
     });
     expect(notes.join()).toContain("8472/udp");
   });
+});
+
+test("check finds a node that does not forward", () => {
+  expect(causesOf(labOf("iptables", [["node2", "sysctl -w net.ipv4.ip_forward=0"]]))).toEqual([
+    "forwarding-off on node2",
+  ]);
 });
 
 test("check blames only forwarding in IPVS mode, where requests pass and replies do not", () => {
