@@ -112,14 +112,6 @@ describe("the forecast", () => {
 });
 
 describe("the client", () => {
-  it("reads /etc/hosts", () => {
-    expect(load("pc$ echo 10.5.0.11 shop.example >>/etc/hosts", { url: "shop.example" }).failed).toBe(0);
-  });
-
-  it("leaves TIME-WAIT to the server", () => {
-    expect(load(localPorts("pc", 20), { maxFailed: 0 }).verdict).toBe("true");
-  });
-
   it("does not prolong an outage with the connections that it abandons", () => {
     const at = ["2s a$ iptables -A INPUT -p tcp ! --syn -j DROP", "30s a$ iptables -F"];
     const { outages } = load(localPorts("pc", 20), { at });

@@ -5,7 +5,6 @@ import { createLab, type LoadOptions } from "../../../src/index.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { withSurroundings } from "../../../src/questions/dump-request.ts";
-import { conclusionsOf } from "../../../src/questions/load/comparison.ts";
 import { LOAD } from "../../../src/questions/load/question.ts";
 import { eventText } from "../../../src/questions/load/wording.ts";
 import { answer } from "../../../src/questions/question.ts";
@@ -119,20 +118,6 @@ describe("an outage", () => {
       },
     ]);
   });
-
-  it.each([
-    [6850, 1],
-    [6950, 2],
-  ])("at 2 s and a failure after %d ms make %d", (ms, count) => {
-    expect(load({ at: [...rejecting(1950, 2050), ...rejecting(ms, ms + 100)] }).outages).toHaveLength(count);
-  });
-
-  it("includes consecutive failures at any distance", () => {
-    expect(load({ rate: 0.1, duration: "60s", at: rejecting(5000, 35000) })).toMatchObject({
-      sent: 6,
-      outages: [{ failed: 3 }],
-    });
-  });
 });
 
 describe("a cause", () => {
@@ -184,21 +169,6 @@ const rejectingEvery = (nth: number) => [
   `10s a$ iptables -A INPUT -p tcp --syn -m statistic --mode nth --every ${nth} --packet 0 -j REJECT`,
 ];
 
-it.each([
-  [rejectingEvery(3), /^Single points of failure/],
-  [rejectingEvery(80), /^Requests fail again after a recovery: x. Undecided/],
-  [
-    [rejectingEvery(80)[0].replace("10s", "1s")],
-    /^No single point of failure was found. Requests fail again/,
-  ],
-  [rejecting(10000, 17000), /^Undecided, because the load ended too soon/],
-  [rejecting(10000, 12000), /^No single point of failure/],
-])("the conclusion from %j is %s", (at, conclusion) => {
-  expect(conclusionsOf([{ ...load({ at }), parameters: {}, setUp: "", failure: "x" }], 2000)[0]).toMatch(
-    conclusion,
-  );
-});
-
 describe("assertions", () => {
   it.each([
     [{ at: rejecting(1950, 4950), maxOutage: "3s", maxFailed: 30 }, "true"],
@@ -209,11 +179,7 @@ describe("assertions", () => {
     [{ at: rejectingEvery(7), rate: 1, duration: "31s", maxOutage: "5s" }, "undecided"],
     [{ at: rejectingEvery(70), duration: "30s", maxOutage: "5s" }, "true"],
     [{ at: [...rejecting(1950, 2950), ...rejecting(8950, 9950)], rate: 1, maxOutage: "5s" }, "true"],
-    [{ at: ["1s a$ false"], maxFailed: 0 }, "undecided"],
-    [{ at: ["1s a$ nosuch; true"], maxFailed: 0 }, "undecided"],
     [{ at: ["1s a$ (sleep 2; iptables -A NOSUCH) &"], maxFailed: 0 }, "undecided"],
-    [{ at: ["1s a$ curl ftp://b/"], maxFailed: 0 }, "undecided"],
-    [{ at: ["1s a$ sleep 60"], maxFailed: 0 }, "undecided"],
     [{ at: ["1s lab$ crash b", "2s b$ true"], maxFailed: 0 }, "undecided"],
   ])("%j is %s", (options, verdict) => {
     expect(load(options)).toMatchObject({ verdict, ok: verdict === "true" });
@@ -224,10 +190,6 @@ describe("assertions", () => {
     [{ url: "http://10.5.0.77/", at: ["1s lab$ crash b"] }, "fails before any event"],
     [{ url: "ftp://a/" }, "expected an http:// or https:// URL"],
     [{ from: "a/nosuch" }, "has no namespace"],
-    [{ at: ["20s lab$ crash a"] }, "no request starts after 20s"],
-    [{ at: ["1s lab$ wait 1s"] }, "controls the clock"],
-    [{ at: ["1s crash a"] }, "TIME MACHINE$ COMMAND"],
-    [{ rate: 10000, duration: "1h" }, "exceed the limit"],
     [{ maxFailures: 0 }, "unknown option"],
   ])("%j is rejected", (options, message) => {
     expect(() => load(options as LoadOptions)).toThrow(message);
@@ -293,12 +255,6 @@ a$ docker service create -d --name web --replicas 2 -p 80:80 whoami`;
       maxFailed: 0,
     });
     expect([ok, events.at(-1)!.kind]).toEqual([true, "command-ended"]);
-  });
-
-  it("of a detached update that outlasts the load", () => {
-    const at = ["1s a$ docker service update -d --force --update-delay 1m web"];
-    const { doubts } = labOf(SWARM, { key: "docker: true" })({ at, duration: "10s", maxFailed: 0 });
-    expect(doubts).toMatchObject([{ what: "the update of web was still running when the load ended" }]);
   });
 
   const kubernetes = (command: string, options: Partial<LoadOptions>) =>

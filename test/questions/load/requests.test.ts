@@ -1,0 +1,144 @@
+/** Loads of a few requests: their failures, causes, commands and forecasts. */
+import { expect, test } from "vitest";
+import { skipped } from "../../../src/lab/verdict.ts";
+import { LOAD } from "../../../src/questions/load/question.ts";
+import type { Given } from "../../../src/questions/options.ts";
+import { answer } from "../../../src/questions/question.ts";
+import { startLab } from "../../check/labs.ts";
+import { HOME } from "./runs.ts";
+
+const DEFAULTS = { url: "10.5.0.11", from: "pc", rate: 1, duration: "3s", timeout: "900ms" };
+const start = (...lines: string[]) => startLab(HOME, "web$ whoami --port 80 & sleep 1", ...lines);
+const load = (options: Given, ...lines: string[]) =>
+  answer(LOAD, { live: start(...lines) }, { ...DEFAULTS, ...options });
+const RESET = "web$ iptables -A INPUT -p tcp -j REJECT --reject-with tcp-reset";
+const DROP = "web$ iptables -A INPUT -j DROP";
+const UNNOTICED = "no backend was removed and no address moved before the load ended";
+const NO_ENTRANCE = "the URL leads only to web, and nothing takes over its address";
+
+test.each([
+  [RESET, false, { refused: 2 }, ["firewall"], UNNOTICED],
+  [RESET, true, { reset: 1, refused: 1 }, ["firewall"], UNNOTICED],
+  [DROP, true, { "response timeout": 1, "connect timeout": 1 }, ["firewall"], UNNOTICED],
+  ["web$ pkill whoami", true, { refused: 2 }, ["no-listener"], UNNOTICED],
+  ["pc$ ip route del default", false, { unreachable: 2 }, ["no-route"], UNNOTICED],
+  ["lab$ crash pc", true, { "client down": 2 }, [], UNNOTICED],
+  ["lab$ cut lan web", false, { "connect timeout": 2 }, ["link-down"], NO_ENTRANCE],
+])("after `%s`, with keep-alive %s, requests fail as %j", (command, keepAlive, kinds, codes, obstacle) => {
+  const result = load({ at: [`500ms ${command}`], keepAlive });
+  expect(result).toMatchObject({
+    verdict: "true",
+    connections: 1,
+    backends: [{ at: "web:80", requests: 1 }],
+    outages: [{ startMs: 1000, kinds }],
+    obstacles: [obstacle],
+    exhaustions: [],
+  });
+  expect([...new Set(result.outages[0].causes.map(({ code }) => code))]).toEqual(codes);
+  expect(result).not.toHaveProperty("evictionMs");
+});
+
+test.each([
+  [{ url: "web:81", duration: "1m" }, { refused: 10 }],
+  [{ url: "web:81", duration: "1m", rate: 0.1 }, { refused: 3 }],
+  [{ url: "web:81", at: ["2s pc$ true"] }, { refused: 2 }],
+  [{ url: "nowhere.example" }, { dns: 3 }],
+  [{ url: "https://web:80" }, { tls: 3 }],
+  [{ url: "web/wait?s=5" }, { "response timeout": 3 }],
+])("%j is dead after %j", (options, kinds) => {
+  expect(load(options)).toMatchObject({
+    verdict: "false",
+    failsFromStart: true,
+    obstacles: [],
+    exhaustions: [],
+    outages: [{ kinds, causes: [{ message: expect.stringMatching(/\w/) }] }],
+  });
+});
+
+test.each([
+  ["HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 400 Bad\r\nContent-Length: 0\r\n\r\n", "status 400"],
+  ["HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhalf", "closed"],
+  ["SSH-2.0\r\n\r\n", "invalid response"],
+])("the response %j fails as %s", (response, kind) => {
+  const live = start(`web$ printf ${JSON.stringify(response)} | nc -N -l -p 81 >seen & sleep 1`);
+  const { outages } = answer(LOAD, { live }, { ...DEFAULTS, url: "web:81/a", duration: "1s" });
+  expect(outages[0].kinds).toEqual({ [kind]: 1 });
+  expect(live.shell("web", "cat seen").stdout).toContain(
+    "GET /a HTTP/1.1\r\nHost: web:81\r\nUser-Agent: meshwire\r\nConnection: close\r\n",
+  );
+});
+
+test("a cause is found although it was undone before the timeout, and a later outage has its own", () => {
+  const at = ["500ms lab$ crash gw", "1500ms lab$ boot gw", `7500ms ${DROP}`, "8500ms web$ iptables -F"];
+  expect(load({ at, duration: "14s" })).toMatchObject({
+    obstacles: [],
+    outages: [{ causes: [{ message: "gw is powered off" }] }, { causes: [{ code: "firewall" }] }],
+  });
+});
+
+test("a failure without a command starts tracing", () => {
+  const { outages, obstacles } = load({ rate: 5, duration: "4s" }, "web$ (sleep 3; pkill whoami) &");
+  expect([outages[0].causes[0].code, obstacles]).toEqual(["no-listener", []]);
+});
+
+test("a dead address of a name fails, although the client tries the next", () => {
+  const hosts = "pc$ printf '10.5.0.2 shop\\n10.5.0.11 shop\\n' >>/etc/hosts";
+  expect(load({ url: undefined, to: "shop:80" }, hosts)).toMatchObject({
+    failed: 0,
+    ok: false,
+    verdict: "false",
+    violations: [expect.stringMatching(/^an address of shop fails\. \w/)],
+  });
+});
+
+test("commands that fail or do not end are doubts", () => {
+  const at = ["false", "nosuch; true", "cat /no", "curl ftp://web/", "sleep 9", "sleep 1", "true"].map(
+    (text) => `1s pc$ ${text}`,
+  );
+  const { doubts, events } = load({ at, duration: "4s", maxFailed: 0 });
+  expect(doubts.at(-1)).toEqual(
+    skipped(
+      "`pc$ sleep 9` at 1s was still running when the load ended",
+      "use a longer duration, or start a server with `&`",
+    ),
+  );
+  expect(
+    doubts.slice(0, -1).map(({ kind, what, remedy }) => `${kind}: ${what}; ${remedy}`),
+  ).toMatchSnapshot();
+  expect(events.slice(at.length - 1)).toMatchObject([
+    { kind: "command", atMs: 1000, source: "pc", machines: [] },
+    { kind: "command-ended", subject: "sleep 1" },
+  ]);
+});
+
+const FEW_PORTS = 'pc$ sysctl -w net.ipv4.ip_local_port_range="40000 40007"';
+
+test("the client leaves TIME-WAIT to the server, and says so if that matters", () => {
+  expect(load({ duration: "12s" }, FEW_PORTS)).toMatchObject({
+    failed: 0,
+    connections: 12,
+    exhaustions: [],
+    notes: [expect.stringContaining("can use up its 8 source ports")],
+  });
+  expect(load({ keepAlive: true }, FEW_PORTS)).toMatchObject({ failed: 0, connections: 1, notes: [] });
+  expect(load({ rate: 0.1 }, FEW_PORTS).notes).toEqual([]);
+});
+
+test("the client frees the ports of the connections that it abandons", () => {
+  const at = ["500ms web$ iptables -A INPUT -p tcp ! --syn -j DROP"];
+  expect(load({ at, duration: "13s" }, FEW_PORTS).outages[0].kinds).not.toHaveProperty("no source port");
+});
+
+test("the forecast has the first quota of each machine, the earliest first", () => {
+  const quota = (chain: string, seconds: number): string =>
+    `iptables -A ${chain} -p tcp --syn -m quota ! --quota ${600 * seconds} -j DROP`;
+  const { exhaustions } = load(
+    { duration: "6s", rate: 10 },
+    `web$ ${quota("INPUT", 90)}; ${quota("INPUT", 80)}`,
+    `gw$ ${quota("FORWARD", 20)}`,
+  );
+  expect(exhaustions).toMatchObject([
+    { at: "gw", atMs: 20_000 },
+    { kind: "rule-bytes", at: "web", setting: "rule 2 of filter INPUT", limit: 48_000, atMs: 80_000 },
+  ]);
+});
