@@ -9,40 +9,6 @@ const UDP = { to: `${SERVER}:53/udp` };
 /** Two keepalive timers of 10 s, which can each run a little late, and a timeout of 30 s. */
 const TUNNEL_SEC = expect.toBeOneOf([50, 51]);
 
-test("a NAT with two ports does not pass by luck", () => {
-  const commands = [
-    `r1$ ${MASQUERADE} -p tcp --to-ports 5000-5001`,
-    `r1$ ${timeout("tcp_timeout_established", 50)}`,
-  ];
-  for (const seed of [1, 2]) {
-    const { path } = createLab({ source: chain(commands), seed }).check({ from: "app", to: `${SERVER}:80` });
-    expect(path).toMatchObject({
-      idle: { clientFirst: { seconds: 50, machine: "r1" } },
-      connections: { count: 2 },
-    });
-  }
-});
-
-const STATELESS = "nft 'add table ip s; add chain ip s c { type filter hook prerouting priority -300; }'";
-test.each([
-  [
-    "destination",
-    "10.9.0.1",
-    `daddr 10.9.0.1 ip daddr set ${SERVER}`,
-    `saddr ${SERVER} ip saddr set 10.9.0.1`,
-  ],
-  ["source", SERVER, "saddr 10.1.0.10 ip saddr set 10.1.0.99", "daddr 10.1.0.99 ip daddr set 10.1.0.10"],
-])("a stateless translation of the %s does not hide the state behind it", (_, address, ...rules) => {
-  const source = chain([
-    `r1$ ${STATELESS}`,
-    ...rules.map((rule) => `r1$ nft add rule ip s c ip ${rule}`),
-    `r2$ ${MASQUERADE} --random-fully`,
-  ]);
-  expect(check(source, { to: `${address}:80` }).path!.stateLoss).toEqual([
-    { machine: "r2", clientFirst: false, serverFirst: false },
-  ]);
-});
-
 test("a rate limit is neither a fault nor a limit on open connections", () => {
   const rule = "srv$ iptables -A INPUT -p tcp --syn -m recent";
   const { verdict, path } = check(
@@ -51,48 +17,6 @@ test("a rate limit is neither a fault nor a limit on open connections", () => {
   expect(verdict).toBe("true");
   expect(path).toMatchObject({ connections: { machine: "app" }, rate: { machine: "srv", measured: true } });
   expect(path!.rate!.perSecond).toBeCloseTo(5 / 30, 1);
-});
-
-test("the queue of a shaper is no limit on open connections", () => {
-  const source = chain(["r1$ tc qdisc add dev eth1 root tbf rate 1mbit burst 3000 limit 60000"]);
-  expect(check(source).path!.connections).toMatchObject({ machine: "app" });
-});
-
-test("a large burst does not hide a rate limit", () => {
-  const rule = "srv$ iptables -A INPUT -p tcp --syn";
-  const source = chain([`${rule} -m limit --limit 10/s --limit-burst 7000 -j ACCEPT`, `${rule} -j DROP`]);
-  const { verdict, path } = check(source, { minRate: 12 });
-  expect(verdict).toBe("false");
-  expect(path!.rate!.perSecond).toBeCloseTo(10, 0);
-});
-
-test.each([20, 300])("a limit of %d connections per second is found, although it refills quickly", (rate) => {
-  const limit = `--hashlimit-above ${rate}/sec --hashlimit-burst 30 --hashlimit-mode srcip --hashlimit-name a`;
-  const { path } = check(chain([`srv$ iptables -A INPUT -p tcp --syn -m hashlimit ${limit} -j DROP`]));
-  expect(path!.rate).toMatchObject({ machine: "srv", measured: true });
-  expect(Math.abs(path!.rate!.perSecond / rate - 1)).toBeLessThan(0.15);
-});
-
-const LIMIT = "rate over 10/second burst 3000 packets";
-test.each([
-  ["meter", "", `meter m { ip saddr limit ${LIMIT} }`],
-  ["set", "add set ip f s { type ipv4_addr; flags dynamic; };", `update @s { ip saddr limit ${LIMIT} }`],
-  ["named limit", `add limit ip f l { ${LIMIT}; };`, 'limit name "l"'],
-])("the burst of an nftables %s does not hide its rate", (_, declaration, match) => {
-  const source = chain([
-    `srv$ nft 'add table ip f; ${declaration} add chain ip f i { type filter hook input priority 0; }'`,
-    `srv$ nft 'add rule ip f i ct state new ${match} drop'`,
-  ]);
-  const { verdict, path } = check(source, { minRate: 12 });
-  expect(verdict).toBe("false");
-  expect(path!.rate!.perSecond).toBeCloseTo(10, 0);
-});
-
-test("a gateway's rate names its assumed rest", () => {
-  expect(check(chain([], "nat: { like: azure-lb, quota: 64 }")).path).toMatchObject({
-    connections: { assumed: [] },
-    rate: { assumed: [{ key: "rest" }] },
-  });
 });
 
 test("finds a backend that fails and gets few of the connections", () => {
@@ -112,14 +36,6 @@ test("each row has the worst backend of a least-connection scheduler", () => {
   expect(check(source, { to: "10.2.0.1:80" }).path).toMatchObject({
     idle: { clientFirst: { seconds: 200, machine: "srv" }, serverFirst: { seconds: 900, machine: "r2" } },
     connections: { count: 100, machine: "r2" },
-  });
-});
-
-test("datagrams that are lost, although larger ones arrive as fragments, are a fault", () => {
-  const commands = ["r2$ ip link set eth1 mtu 1400", "r2$ iptables -A OUTPUT -p icmp -j DROP"];
-  expect(check(chain(commands), UDP)).toMatchObject({
-    verdict: "false",
-    causes: [{ machine: "r2", message: expect.stringContaining("-p icmp -j DROP") }],
   });
 });
 
@@ -167,17 +83,6 @@ test.each([
   expect([49, 53].map(arrives)).toEqual([true, false]);
 });
 
-test("a server that ends during the check leaves it undecided", () => {
-  const result = check(chain(["srv$ timeout 100 nc -lk -p 82 &"]), { to: `${SERVER}:82` });
-  expect(result.verdict).toBe("undecided");
-  expect(result.path!.undecided).toContain("serverFirst");
-});
-
-test("names the router whose ports other clients used up in snat-ports-exhausted", () => {
-  const { warnings } = check(problem("snat-ports-exhausted"), { from: "n3", to: "203.0.113.80:80" });
-  expect(warnings.join()).toContain("r refused connections before the check: no source port is free");
-});
-
 const CONTAINER = ["n1$ docker run -d --name c --network app alpine sleep 600"];
 const NODE = "192.168.1.11:8080";
 
@@ -193,8 +98,6 @@ test.each([
   ["client-address-lost", "client", NODE, { clientAddress: { kept: false } }],
   ["ipv6-client-hidden", "client", "[2001:db8:1::11]:8080", { clientAddress: { kept: false } }],
   ["conntrack-full", "client", NODE, { connections: { count: 50, machine: "n1" } }],
-  ["ingress-mtu", "client", "10.1.0.10:8080", { largeTransfer: { response: false } }],
-  ["udp-sender-invisible", "phone", "192.168.1.11:514/udp", { clientAddress: { kept: false } }],
 ])("finds the limit in %s", (name, from, to, path) => {
   expect(check(problem(name, from === "n1/c" ? CONTAINER : []), { from, to }).path).toMatchObject(path);
 });

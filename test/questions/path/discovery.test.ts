@@ -1,0 +1,79 @@
+/** The backends of a path, the address that they see, and those that fail. */
+import { expect, test } from "vitest";
+import { backendName, onEachRoute, openAll } from "../../../src/questions/path/routes.ts";
+import { MASQUERADE } from "./labs.ts";
+import { balancer, probed, site, TCP, UDP, VIP } from "./probed.ts";
+
+const BOTH = ["srv2:80", "srv:80"];
+const RECENT = "srv$ iptables -A INPUT -p tcp --syn -m recent";
+const RARE =
+  "r$ iptables -t nat -A PREROUTING -d 10.2.0.80 -m statistic --mode nth --every 30 --packet 25 -j DNAT --to 10.2.0.81";
+
+test.each([
+  ["round robin", balancer("rr"), VIP, { backends: BOTH }],
+  [
+    "a rare backend that fails",
+    [RARE, "srv2$ iptables -A INPUT -j REJECT"],
+    TCP,
+    { faults: ["firewall srv2"] },
+  ],
+  [
+    "a rate limit",
+    [`${RECENT} --set`, `${RECENT} --update --seconds 1 --hitcount 6 -j REJECT`],
+    TCP,
+    { pauseNs: 1.1e9 },
+  ],
+])("with %s", (_, lines, to, expected) => {
+  const { prober, routes, faults, doubts } = probed(lines, to);
+  expect({
+    backends: routes.map(({ backend }) => backendName(backend)).sort(),
+    faults: faults.map(({ code, machine }) => `${code} ${machine}`),
+    doubts,
+    warnings: [...prober.warnings],
+    keepsOthersOpen: prober.keepsOthersOpen,
+    pauseNs: prober.pauseNs,
+  }).toEqual({
+    backends: ["srv:80"],
+    faults: [],
+    doubts: [],
+    warnings: [],
+    keepsOthersOpen: false,
+    pauseNs: 0,
+    ...expected,
+  });
+});
+
+test.each([
+  [[], ["10.1.0.10", true], []],
+  [[`r$ ${MASQUERADE}`], ["10.2.0.1", false], ["r"]],
+])("after %j, a UDP server sees %j", (lines, address, changedBy) => {
+  const { seen, routes } = probed(lines, UDP);
+  expect([...seen]).toEqual([address]);
+  expect(routes).toMatchObject([{ changedBy, changesPort: false, gateways: [], outer: [] }]);
+});
+
+test("ports that are used up from the start are a fault, and earlier refusals are a warning", () => {
+  const { faults, prober } = probed(
+    ["app$ nc -z srv 80; ! nc -z -w 1 srv 80"],
+    TCP,
+    site("nat: { like: gcp-nat, quota: 1 }"),
+  );
+  expect(faults).toMatchObject([
+    { code: "ports-exhausted", message: expect.stringMatching(/^New connections already fail on r: /) },
+  ]);
+  expect([...prober.warnings]).toEqual([expect.stringMatching(/^r refused connections before the check: /)]);
+});
+
+test("experiments get probes on the routes that they ask for, while those work", () => {
+  const { live, prober, routes } = probed(balancer("rr"), VIP);
+  expect(openAll(prober, [routes[0]], 2)!.map(({ backend }) => backend === routes[0].backend)).toEqual([
+    true,
+    true,
+  ]);
+  expect(onEachRoute(prober, routes, (probes) => probes.length)).toBe(2);
+  live.shell("r", "iptables -A INPUT -j REJECT");
+  expect(openAll(prober, routes, 1)).toBeNull();
+  expect(() => onEachRoute(prober, routes, () => null)).toThrow("new connections no longer reach srv");
+  live.runConsole("crash srv");
+  expect(() => onEachRoute(prober, routes, () => null)).toThrow("srv ended during the check");
+});

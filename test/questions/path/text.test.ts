@@ -1,0 +1,182 @@
+/** The text of `check --to`. It starts with the assertions that fail, and advises only on those. */
+import { expect, test } from "vitest";
+import { fault } from "../../../src/inspect/failure/failure.ts";
+import { objectAt } from "../../../src/inspect/failure/object.ts";
+import { RANK } from "../../../src/lab/samples.ts";
+import { skipped } from "../../../src/lab/verdict.ts";
+import {
+  connectionCaption,
+  datagramCaption,
+  lookupCaption,
+  silenceCaption,
+  stateLossCaption,
+  transferCaption,
+} from "../../../src/questions/path/captions.ts";
+import type { PathResult } from "../../../src/questions/path/check-path.ts";
+import { conclusionText, limitsText, pathColumn } from "../../../src/questions/path/text.ts";
+import type { PathLimits } from "../../../src/questions/path/types.ts";
+import type { Answer } from "../../../src/questions/question.ts";
+import { CONDITIONS } from "../load/runs.ts";
+
+type Result = Answer<PathResult>;
+
+const FAULT = fault("mtu", objectAt("gw", "unknown"), "");
+const ASSUMED = ["tcp", "rest"].map((key) => ({ machine: "gw", preset: "home", key, value: "9s" }));
+const GATEWAY = {
+  machine: "gw",
+  netns: "host",
+  setting: "`tcp` of home",
+  assumed: [],
+  symptom: "reset",
+} as const;
+const PORTS = {
+  ...GATEWAY,
+  machine: "app",
+  setting: "net.ipv4.ip_local_port_range",
+  symptom: "error",
+  measured: false,
+} as const;
+const FREE = {
+  backends: ["db:80"],
+  clientAddress: { kept: true, seen: ["10.0.0.1"], changedBy: [] },
+  largeTransfer: { request: true, response: true, fragmentedBy: [] },
+  idle: { clientFirst: null, serverFirst: null, examinedSeconds: 9000 },
+  halfClosed: null,
+  connections: { ...PORTS, count: 28_232 },
+  rate: { ...PORTS, perSecond: 470 },
+  stateLoss: [],
+  undecided: [],
+} satisfies PathLimits;
+
+const resultOf = (path: Partial<PathLimits>, fields: Partial<Result> = {}): Result => ({
+  version: 1,
+  ok: true,
+  verdict: "true",
+  doubts: [],
+  notes: [],
+  from: "app",
+  to: "db:80/tcp",
+  path: { ...FREE, ...path },
+  faults: [],
+  assertions: [],
+  endsAtProxy: false,
+  assumed: [],
+  conditions: CONDITIONS,
+  dependencies: null,
+  warnings: [],
+  ...fields,
+});
+const failing = (...names: string[]) => ({ assertions: names.map((name) => ({ name, holds: false })) });
+const ALL_FAIL = failing("--keeps-address", "--min-idle 3600s", "--min-connections 99", "--min-rate 5");
+const textOf = (result: Result): string => limitsText(result) + conclusionText(result);
+
+const LIMITED: Partial<PathLimits> = {
+  backends: ["a:80", "b:80"],
+  clientAddress: { kept: false, seen: ["10.0.0.2"], changedBy: ["gw"] },
+  idle: {
+    ...FREE.idle,
+    clientFirst: { ...GATEWAY, seconds: 1200, assumed: [ASSUMED[0]] },
+    serverFirst: { ...GATEWAY, seconds: 90, timeoutSeconds: 70 },
+    keepaliveSeconds: 600,
+  },
+  halfClosed: { ...GATEWAY, machine: "", setting: "cause unknown", seconds: 60 },
+  connections: { ...GATEWAY, count: 64, measured: true },
+  rate: { ...GATEWAY, perSecond: 0.0556, measured: false, assumed: ASSUMED },
+  stateLoss: [0, 1, 2, 3].map((i) => ({ machine: `r${i}`, clientFirst: i > 1, serverFirst: i % 2 === 1 })),
+};
+
+test.each([
+  ["a free path", resultOf({}, { assertions: [{ name: "--min-rate 5", holds: true }] })],
+  ["a limited path", resultOf(LIMITED, { ...ALL_FAIL, assumed: ASSUMED })],
+  [
+    "UDP with a fault",
+    resultOf(
+      { idle: { ...FREE.idle, stream: null }, connections: null, rate: null, undecided: ["stateLoss"] },
+      {
+        to: "db:53/udp",
+        faults: [FAULT],
+        endsAtProxy: true,
+        warnings: ["a proxy"],
+        doubts: [skipped("it ended", "retry")],
+        assertions: [
+          { name: "--keeps-address", holds: true },
+          { name: "--min-rate 5", holds: null },
+          ...failing("--min-idle 9s", "--min-connections 9").assertions,
+        ],
+      },
+    ),
+  ],
+  ["a dead path", resultOf({}, { path: null, verdict: "false" })],
+  ["an undecided path", resultOf({}, { path: null, verdict: "undecided" })],
+])("%s", (_, result) => {
+  const { heading, cells, details } = pathColumn(result, "Causes\n");
+  expect(textOf(result)).toMatchSnapshot("text");
+  expect([...heading, ...[...cells].map((cell) => cell.join(": ")), ...details].join("\n")).toMatchSnapshot(
+    "column",
+  );
+});
+
+const SIZES = { datagramBytes: { request: 1472, response: 972 }, fragmentedBy: ["gw"] };
+
+test.each([
+  [{ fragmentedBy: ["gw"] }, "fragmented", "pass in both directions; fragmented by gw"],
+  [{ request: false }, "stall", "requests stall, responses pass"],
+  [{ response: false }, "stall", "responses stall, requests pass"],
+  [{ request: false, response: false }, "stall", "stall in both directions"],
+  [SIZES, "972 bytes", "datagrams up to 1,472 bytes, replies up to 972; fragmented by gw"],
+  [
+    { ...SIZES, lostAt: PORTS },
+    "972 bytes",
+    "datagrams up to 1,472 bytes, replies up to 972; the next size is lost at app (ip_local_port_range)",
+  ],
+])("the transfers %j are `%s`", (fields, brief, text) => {
+  const { cells, details } = pathColumn(
+    resultOf({ largeTransfer: { ...FREE.largeTransfer, ...fields } }),
+    "",
+  );
+  expect([cells.get("Large transfers"), details[1].replace(/\s+/g, " ")]).toEqual([
+    brief,
+    `Large transfers ${text}`,
+  ]);
+});
+
+test.each([
+  [{}, null],
+  [failing("--min-idle 3600s"), ["Send keepalives"]],
+  [failing("--min-rate 5"), ["The limit is", "reuse connections"]],
+  [{ ...failing("--min-rate 5"), faults: [FAULT] }, ["reuse connections"]],
+  [failing("--keeps-address"), ["avoid SNAT"]],
+])("the advice for %j is %j", (fields, expected) => {
+  expect(
+    textOf(resultOf(LIMITED, fields)).match(/The limit is|Send keepalives|reuse connections|avoid SNAT/g),
+  ).toEqual(expected);
+});
+
+const FIGURES = ["ip_local_port_range", "ip_local_port_range", "TIME-WAIT"];
+
+test.each([
+  [{}, { from: "another" }, FIGURES],
+  [{}, { from: "another", to: "db:53/udp" }, FIGURES.slice(0, 2)],
+  [{}, failing("--min-rate 500"), FIGURES],
+  [{}, failing("--keeps-address", "--min-connections 30000"), FIGURES],
+  [{}, failing("--keeps-address"), ["sets no limit", "sets no limit"]],
+  [{ connections: { ...FREE.connections, measured: true } }, {}, FIGURES],
+  [{ rate: { ...FREE.rate, setting: "nf_conntrack_max" } }, {}, ["sets no limit"]],
+])("the client's own port range is shown only if something has reached it: %#", (path, fields, phrases) => {
+  expect(textOf(resultOf(path, fields)).match(/sets no limit|ip_local_port_range|TIME-WAIT/g)).toEqual(
+    phrases,
+  );
+});
+
+test.each([
+  ["the failing lookup of the name", lookupCaption({ targets: [], fault: FAULT }), RANK.failure],
+  ["a connection that fails", connectionCaption(true), RANK.failure],
+  ["the first connection", connectionCaption(false), RANK.main],
+  ["a transfer that stalls", transferCaption(true), RANK.failure],
+  ["a transfer that passes", transferCaption(false), RANK.routine],
+  ["a connection that is dead after 98 s of silence", silenceCaption(98, false), RANK.limit + 0.01],
+  ["a lost datagram of 100 bytes", datagramCaption(100), RANK.weakness + 0.01],
+  ["a connection that is dead after gw has lost its state", stateLossCaption("gw"), RANK.weakness],
+])("a sample has the caption `%s`", (text, caption, rank) => {
+  expect(caption).toEqual({ text, rank });
+});
