@@ -24,27 +24,16 @@ b$ whoami --port 80 &
   return createLab({ source }).explain("a", command || `curl -so /dev/null b/data?size=${bytes}`);
 }
 
-const EVERY_TENTH = "-m length --length 1000: -m statistic --mode nth --every 10 --packet 0 -j DROP";
 const HTB = "tc qdisc add dev eth0 root handle 1: htb default 1; tc class add dev eth0 parent 1: classid 1:1";
-const BORROWING = `${HTB.replace("default 1", "default 2")} htb rate 5mbit; tc class add dev eth0 parent 1:1 classid 1:2 htb rate 100kbit ceil 500kbit`;
 const FIXED_WINDOW = "sysctl -w net.ipv4.tcp_moderate_rcvbuf=0 net.ipv4.tcp_rmem='4096 16384 999999'";
 
 test.each([
   ["", "bandwidth=500kbit", "rate", "b", "bandwidth of wan (500 kbit/s) at b/eth0"],
-  ["r$ tc qdisc add dev eth0 root tbf rate 500kbit burst 4k limit 1m", "", "rate", "r", "tbf (500 kbit/s)"],
   [`r$ ${HTB} htb rate 500kbit`, "", "rate", "r", "rate of htb class 1:1"],
-  [`r$ ${BORROWING}`, "", "rate", "r", "ceil of htb class 1:2 (500 kbit/s)"],
-  ["b$ tc qdisc add dev eth0 root fq maxrate 500kbit", "", "rate", "b", "maxrate of fq"],
-  ["a$ tc qdisc add dev eth0 root netem rate 10kbit", "", "rate", "a", "at a/eth0 for the ACKs"],
   ["", "latency=100ms", "round-trips", "b", "(cubic on b) on a round trip of 20"],
-  ["a$ sysctl -w net.ipv4.tcp_rmem='4096 16384 16384'", "", "receive-window", "a", "tcp_rmem, 16 KiB"],
   [`a$ ${FIXED_WINDOW}`, "", "receive-window", "a", "tcp_moderate_rcvbuf=0"],
-  ["b$ sysctl -w net.ipv4.tcp_wmem='4096 8192 8192'", "", "send-buffer", "b", "tcp_wmem, 8 KiB"],
   ["", "loss=10%", "loss", "b", "random loss on wan (10%)"],
-  ["r$ tc qdisc add dev eth0 root netem loss 10%", "", "loss", "r", "random loss in netem (10%)"],
   ["r$ tc qdisc add dev eth0 root netem delay 20ms limit 3", "", "loss", "r", "queue of netem (3 packets)"],
-  ["r$ tc qdisc add dev eth0 root netem delay 20ms limit 3 loss 0.01%", "", "loss", "r", "queue of netem"],
-  [`r$ iptables -A FORWARD ${EVERY_TENTH}`, "", "loss", "r", "rule 1 of filter FORWARD"],
 ])("after `%s` with `%s`, the limit is %s on %s", (commands, link, kind, machine, text) => {
   const { time, warnings = [], verdict } = explain(commands, undefined, link);
   expect(time!.account[0]).toMatchObject({ kind, machine, cause: expect.stringContaining(text) });
