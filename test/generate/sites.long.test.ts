@@ -109,10 +109,3 @@ test.each([
   expect(stderr).toContain(message);
   expect([status, existsSync(join(directory, "bad.md"))]).toEqual([2, false]);
 });
-
-test.each([
-  ["public,home", "--site public has none"],
-  ["cgnat,aws-nat", "needs a gateway that the others can call"],
-])("%s cannot have IPsec between gateways", (sites, message) => {
-  expect(() => sitesLab("lab", { site: [sites], cluster: "swarm", connect: "ipsec" })).toThrow(message);
-});

@@ -104,9 +104,9 @@ describe.each(["ipsec", "wireguard"])("%s", (type) => {
     const devices = lab.devices();
     expect(
       tunnelsOf(lab, devices)
-        .map(({ ends }) => ends.map((end) => devices[end].ns.kernel.name).join())
+        .map((one) => `${one.type} ${one.ends.map((end) => devices[end].ns.kernel.name)}`)
         .sort(),
-    ).toEqual(["g1,g2", "g1,g3"]);
+    ).toEqual(["g1,g2", "g1,g3"].map((ends) => `${type === "ipsec" ? "esp" : type} ${ends}`));
   });
 
   test("keepalives hold a short mapping between the connections of an experiment", () => {
@@ -179,10 +179,15 @@ test.each<[Sites, string]>([
   [{ routes: "g1: 10.1.0.0/24, g2: 10.0.0.0/14" }, "10.0.0.0/14 overlaps 10.1.0.0/24 behind `g1`"],
   [{ routes: "g1: 10.0.0.0/8" }, "overlaps `vpn` (10.99.0.0/24)"],
   [{ routes: "g1: 10.2.0.0/24" }, "overlaps `s2` (10.2.0.0/24), to which `g2` is attached"],
-  [{ routes: "g1: 10.7.0.0/24" }, "`g1` cannot reach 10.7.0.0/24"],
+  [
+    { routes: "g1: 10.7.0.0/24" },
+    "`g1` cannot reach 10.7.0.0/24: list a segment behind it. It is attached to `s1` (10.1.0.0/24), `wan` (203.0.113.0/24)",
+  ],
   [{ routes: "g1: 10.2.0.0/16" }, "`g1` cannot reach 10.2.0.0/16"],
   [{ routes: "g1: 203.0.0.0/16" }, "contains the endpoint of `g1`"],
   [{ routes: "g1: 10.1.0.1/24" }, "write 10.1.0.0/24"],
+  [{ routes: "g1: 10.1.0.0" }, "invalid subnet `10.1.0.0`"],
+  [{ endpoints: "g1: west" }, 'such as "203.0.113.9:4500"'],
   [{ routes: "g1: west" }, "invalid subnet `west`"],
   [{ routes: 'g1: "fd01::/64"' }, "is IPv6"],
   [{ routes: "h1: 10.1.0.0/24" }, "`h1` is not in `peers`"],
@@ -190,5 +195,11 @@ test.each<[Sites, string]>([
   [{ endpoints: "g1: 203.0.113.11", type: "wireguard" }, "expected an address and a port"],
   [{ endpoints: 'g1: "[2001:db8::1]:4500"' }, "IPv6 is not modelled"],
 ])("%o is an error", (sites, message) => {
+  const line = page(sites)
+    .split("\n")
+    .findIndex((one) =>
+      one.includes(message.includes("not modelled") ? "type:" : `${Object.keys(sites)[0]}:`),
+    );
   expect(() => start(sites)).toThrow(message);
+  expect(() => start(sites)).toThrow(`:${line + 1}:`);
 });

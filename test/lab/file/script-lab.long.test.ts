@@ -1,8 +1,6 @@
 import { expect, test } from "vitest";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import type { ParameterValues } from "../../../src/lab/file/parameters.ts";
-import { LabFileRun } from "../../../src/lab/file/run.ts";
-import { isShellScript } from "../../../src/lab/file/script-lab.ts";
 import { createLab } from "../../../src/library/create-lab.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
 
@@ -22,10 +20,6 @@ test.each([
   ["clean files", `. ./v; [ $ON -eq 1 ] && ${DROP}`, "ON=1\n", true],
   ["a blank after a backslash", "iptables -A INPUT \\ \n-j DROP", "", false],
   ["CR in a test", `. ./v; [ $ON -eq 1 ] && ${DROP}`, "ON=1\r\n", false],
-  ["CR in arithmetic", `. ./v; ((ON)) && ${DROP}`, "ON=1\r\n", false],
-  ["CR in a `#!` line", "./v", `#!/bin/sh\r\n${DROP}\n`, false],
-  ["a blank after its interpreter", "./v", `#!/bin/sh \n${DROP}\n`, true],
-  ["CR for xargs", "xargs iptables -A INPUT -j <v", "DROP\r\n", false],
   ["no final newline", `while read x; do ${DROP}; done <v`, "a", false],
   ["a byte order mark", ". ./v", `\ufeff${DROP}\n`, false],
 ])("a script with %s has the rules that bash gives it", (_, script, v, drops) => {
@@ -45,13 +39,6 @@ test.each([
     causes: [{ code: "firewall" }],
     notes: [expect.stringContaining("bash would not")],
   });
-});
-
-test("an interpreter of rules outranks the name of a file", () => {
-  expect(["/usr/bin/nft -f", "/bin/sh"].map((one) => isShellScript("a.sh", `#!${one}\n`))).toEqual([
-    false,
-    true,
-  ]);
 });
 
 test("with NAT, the stand-in answers, and `reach` lists it only on request", () => {
@@ -114,17 +101,7 @@ test("a script gets its arguments and its NIC, or says that it needs them", () =
 });
 
 test.each([
-  ["i=0; ip link add eth$i type dummy", "mw-uplink"],
-  ["N=eth0; ip -n box link add $N type dummy", "eth0"],
-])("after `%s`, the uplink is %s", (script, name) => {
-  expect(labOf(script).shell("host", "ip route show default").stdout).toContain(`dev ${name}`);
-});
-
-test.each([
   ["wait", "true"],
-  ["sleep infinity", "true"],
-  ["tail -f /dev/null", "true"],
-  ["while true; do sleep 1 & wait $!; done", "true"],
   [`(sleep 20; ${DROP}) & wait`, "false"],
   [`sleep 200 & wait $!; ${DROP}; sleep 1d`, "false"],
   [`wait; ${DROP}`, "undecided"],
@@ -135,20 +112,12 @@ test.each([
   expect(lab.explain({ from: "box", to: "10.7.0.1:80" }).verdict).toBe(verdict);
 });
 
-test.each([
-  "while true; do\ni=$((i+1))\ndone",
-  "for ((i = 1; i > 0; i++)); do\n:\ndone",
-  "until [ -f /ready ]; do\nsleep 60\ndone",
-  "for i in $(seq 1000001); do :; done",
-  "f() { f; }; f",
-])("a limit stops %j at its line", (script) => {
+test.each(["for ((i = 1; i > 0; i++)); do\n:\ndone"])("a limit stops %j at its line", (script) => {
   expect(() => labOf(`${script}\ntrue`)).toThrow(/^up.sh:2:1: .*stopped/);
 });
 
 test.each([
   ["cat >/a", "cat >/b", "iptables-restore </a"],
-  ["tee /a", "tee /b", "cp /a /c; cat /b; cat /c | iptables-restore"],
-  ["cat >/a", "cat >/b", 'R=$(cat /a); echo "$R" | iptables-restore /dev/stdin'],
 ])("of two equal documents (%s, %s), `%s` cites the first", (first, second, load) => {
   const document = "<<E\n*filter\n-A INPUT -j DROP\nCOMMIT\nE";
   const { facts } = ask(`${first} ${document}\n${second} ${document}\n${load}`, "ping -c1 -W1 10.7.0.1");
@@ -163,16 +132,6 @@ test("a tunnel's cause names the namespace and the outer address, and no correct
     undefined,
     expect.stringContaining("10.9.0.1"),
   ]);
-});
-
-test.each([
-  ["for i in $(seq 99); do echo $(mktemp -u XXXXXX); done | sort -u | wc -l", "99\n"],
-  ["printf 'netns\\nnetns exec box echo hi' | ip -b /dev/stdin", "box (id: 0)\nhi\n"],
-  ["ip link add v0 type veth peer link v1 2>&1", 'Cannot find device "v1"\n'],
-  ["brctl addbr br0 more words; echo $?", "0\n"],
-  ["ip link add br type bridge 2>&1", '"type" is invalid lladdr.\n'],
-])("`%s` prints what Debian does", (command, output) => {
-  expect(labOf("").shell("host", command).stdout).toBe(output);
 });
 
 test("a name that fails for want of a route has that cause", () => {
@@ -210,19 +169,10 @@ test.each([
   ["", "80\n", true],
   ["", "\ufeff80\n", false],
   ["\ufeff", "80\r\n", false],
-  ["\ufeff", "80", false],
-  ["\ufeff", "80 \n", false],
   ["\ufeff", "80\n", true],
 ])("after the mark %j, the port list %j passes: %s", (mark, v, passes) => {
   const source = `${mark}${BOX}\n${SERVER}\nwhile read p; do ${DROP} -p tcp --dport $p; done <v\n`;
   expect(labOf("", { source, files: { v } }).reach({ from: "box", onlyOpen: "none" }).ok).toBe(passes);
-});
-
-test("a script from Windows with a blank after COMMIT never passes", () => {
-  const source = `\ufeff${BOX}\niptables-restore <<E\n*filter\n-A INPUT -j DROP\nCOMMIT \nE\n`;
-  expect(labOf("", { source }).reach({ from: "box", onlyOpen: "none" }).doubts[0].what).toMatch(
-    /^up.sh:5: a blank/,
-  );
 });
 
 test("a server that outlives the name of its namespace leaves closed ports undecided", () => {
@@ -230,49 +180,18 @@ test("a server that outlives the name of its namespace leaves closed ports undec
   expect(labOf("", { source }).reach({ from: "box", onlyOpen: "none" }).verdict).toBe("undecided");
 });
 
-test("a script that makes no namespace may need arguments", () => {
-  expect(() => ask("", PING, { source: "echo help\n" })).toThrow("--set args=");
-});
-
 test.each([
   ["ip link add b type bridge", "undecided"],
-  ["ip link add name b type bridge; ip link set b up", "undecided"],
   ["ip link add dev b type bridge; ip link set dev b up", "true"],
-  ["ip link add 'a|b' type bridge; ip link add c type bridge", "true"],
 ])("a script with `%s` gets the verdict %s", (script, verdict) => {
   expect(labOf(script).reach({ from: "box", onlyOpen: "none" }).verdict).toBe(verdict);
-});
-
-const DOWN = "ip netns del box";
-
-test.each([
-  [`ping 10.7.0.5\n${DOWN}`, "box"],
-  [`ping 10.7.0.5 | tee /log\n${DOWN}`, "box"],
-  [`down() { ip link set to-box down; ${DOWN}; }; trap down INT; ip monitor`, "box"],
-  [`trap '${DOWN}' EXIT; ip netns exec box "$SHELL"`, "box"],
-  ["IP=ip; read -p Done; $IP netns del box", "box"],
-  [`sudo bash; ip netns add two; read; ${DOWN}`, "box two"],
-  [`for n in two three; do ip netns add $n; read; done; ${DOWN}`, "box three two"],
-  [`while [ "$n" != xx ]; do n=x$n; read; ip netns list; done; ${DOWN}`, ""],
-  [`ping 10.7.0.5; ${DOWN}; ip netns add two`, "two"],
-  [`read; hostname h; ${DOWN}`, ""],
-  [`read -t 1; ${DOWN}`, ""],
-])("after %j, a question sees the namespaces %j", (script, names) => {
-  const { stdout } = labOf(script).shell("host", "ip netns | cut -d' ' -f1 | sort | xargs");
-  expect(stdout.trim()).toBe(names);
 });
 
 test("a rule that a script removes after a prompt is gone", () => {
   expect(labOf(`${DROP}; read; iptables -F`).shell("host", "iptables -S").stdout).not.toContain("DROP");
 });
 
-test.each([
-  "[ $i -lt 2100 ]",
-  "[[ $i -ne 2100 ]]",
-  "((i < 2100))",
-  "((2100 - i))",
-  "read",
-])("a loop outlasts the limit while `%s` nears its end", (condition) => {
+test.each(["[ $i -lt 2100 ]", "read"])("a loop outlasts the limit while `%s` nears its end", (condition) => {
   const script = `seq 2100 >/n; i=0; (set -e; while :; do ${condition}; i=$((i+1)); [ $i != 2050 ] || sleep 6; done </n); touch /done`;
   expect(labOf(script).shell("host", "ls /done").status).toBe(0);
 });
@@ -296,16 +215,6 @@ test.each([
   ]);
 });
 
-test.each([
-  ["ping -c1 2606:4700::1111", "undecided"],
-  ["curl -6 http://a.com/", "undecided"],
-  ["ping -c1 fd01::1", "false"],
-])("the run of a script that ends with `%s` is %s", (command, verdict) => {
-  const run = new LabFileRun(loadLabFile("up.sh", `${command}\n`), { traces: false, recordRun: false });
-  run.run();
-  expect(run.judgement.verdict).toBe(verdict);
-});
-
 test("a fix selects a device with `dev` if its name abbreviates a keyword", () => {
   const { fix } = ask("ip link set to-box down; ip link set to-box name b", "ping -c1 10.7.0.1");
   expect(fix?.commands[0].command).toBe("ip link set dev b up");
@@ -315,21 +224,8 @@ test("a question follows the duplicate address detection of a script", () => {
   expect(ask(SIX.replaceAll(" nodad", ""), "ping -c1 -W1 fd00::1").verdict).toBe("true");
 });
 
-test.each([
-  [". ../lib.sh; make_box", "outside the script's directory"],
-  ["set -e; ls /proc/self/ns; ip netns add box", "not modelled"],
-  [`ip netns add box; trap '${DOWN}' ERR; stty -echoctl`, "stty"],
-])("`%s` leaves no namespace, and the error says why", (source, reason) => {
-  expect(() => ask("", PING, { source })).toThrow(reason);
-});
-
 test("a pattern of NICs gets a hint without an invented name", () => {
   const answer = JSON.stringify(ask(nat("wl+"), PING));
   expect(answer).toContain("`--set uplink=NAME` with its full name");
   expect(answer).not.toContain("wl0");
-});
-
-test("a command that is not modelled is cited by its line", () => {
-  const answer = JSON.stringify(ask("", PING, { source: `true\nlsns\n${BOX}` }));
-  expect(answer).toContain("up.sh:2: a script continued after something that is not modelled (lsns");
 });

@@ -8,6 +8,18 @@ test.each([
   ["until false; do sleep 1; done", "idle"],
   ["for ((;;)); do ping a; sleep 1; done", "endless"],
   ["while true; do ping a && break; done", "conditional"],
+  ["while sleep 0.5; do wait; echo; printf a; date; true; :; done", "idle"],
+  ["for (( ; ; )); do sleep 1; done", "idle"],
+  ["while [ 1 ]; do echo; done", "endless"],
+  ["for ((; i; )); do :; done", "conditional"],
+  ["for ((; $i; )); do :; done", "conditional"],
+  ["until true; do :; done", "conditional"],
+  ["while true && ping a; do :; done", "conditional"],
+  ["while grep true; do :; done", "conditional"],
+  ...["exit", "return", "kill 1", "source a", ". a", "$run"].map((one) => [
+    `while :; do ${one}; done`,
+    "conditional",
+  ]),
   ["while [ $i -lt 3 ]; do :; done", "conditional"],
 ])("`%s` is %s", (text, kind) => {
   const [loop] = parseShell(text).lists[0].items[0].pipeline.commands;

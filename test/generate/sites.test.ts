@@ -1,0 +1,26 @@
+/** Tests the text of `meshwire new --site`. The long tests run it. */
+import { expect, test } from "vitest";
+import { sitesLab } from "../../src/generate/sites/lab-text.ts";
+
+/** The lines of the commands that depend on how the sites are connected. */
+const DECIDED = /^## |agents join|-addr |:2377$|mtu|^\w+\$ iptables|^> .*--dport/;
+
+test.each([
+  ["swarm", "direct", "aws-sg:2,pfsense:2,public"],
+  ["swarm", "wireguard", "pfsense:2,public"],
+  ["swarm", "ipsec", "aws-sg,cgnat"],
+  ["k3s", "direct", "home,public"],
+  ["k3s", "wireguard", "cgnat,aws-nat"],
+  ["k3s", "ipsec", "home,home"],
+] as const)("%s, %s across %s", (cluster, connect, sites) => {
+  const [head, ...sections] = sitesLab("lab", { site: [sites], cluster, connect }).split(/^(?=## )/m);
+  const lines = sections.flatMap((section) => section.split("\n")).filter((line) => DECIDED.test(line));
+  expect(head + lines.join("\n")).toMatchSnapshot();
+});
+
+test.each([
+  ["public,home", "--site public has none"],
+  ["cgnat,aws-nat", "needs a gateway that the others can call"],
+])("%s cannot have IPsec between gateways", (sites, message) => {
+  expect(() => sitesLab("lab", { site: [sites], cluster: "swarm", connect: "ipsec" })).toThrow(message);
+});

@@ -1,0 +1,22 @@
+/** Tests the parts of the front matter that reach the running lab as errors or doubts. */
+import { expect, test } from "vitest";
+import { load, ROUTED, startLab } from "../../check/labs.ts";
+
+test.each([
+  ["machines: { a: { lan: 10.0.0.1, sysctl: { net.none: 1 } } }", "3:43: unknown sysctl `net.none`"],
+  [
+    "machines:\n  a: { lan: 10.0.0.1, sysctl: { net.ipv4.ip_default_ttl: 9 } }\n  b: { lan: 10.0.0.2, sysctl: { net.ipv4.ip_forward: 1, net.ipv4.ip_default_ttl: 999 } }",
+    "5:57: invalid value `999` for sysctl `net.ipv4.ip_default_ttl`",
+  ],
+])("a kernel that rejects a sysctl gives its place in %j", (machines, error) => {
+  expect(() => startLab(`segments: { lan: { subnet: 10.0.0.0/24 } }\n${machines}`)).toThrow(error);
+});
+
+test("a declared doubt without a machine is one of the whole lab", () => {
+  const doubts =
+    "{ what: a, remedy: b }, { what: c, remedy: d, may-cause-failures: true }, { what: e, remedy: f, machine: db }";
+  expect(load(`${ROUTED}\nundecided: [${doubts}]`).undecided).toEqual([
+    { kind: "skipped", what: "a", remedy: "b" },
+    { kind: "skipped", what: "c", remedy: "d", mayCauseFailures: true },
+  ]);
+});
