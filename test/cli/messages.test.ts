@@ -1,0 +1,44 @@
+/** Tests the summaries and errors of commands that need little or no emulation. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { buildProgram } from "../../src/cli/commands/index.ts";
+import { processTerminal } from "../../src/cli/io/terminal.ts";
+import { meshwire } from "./in-process.ts";
+import { tempDirectory } from "./program.ts";
+
+const directory = tempDirectory();
+const lab = (commands: string) =>
+  `---\nsegments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { m: { lan: 10.0.0.1 } }\n---\n~~~console\n${commands}m$ echo a\na\n~~~\n`;
+const FILES = {
+  "once.md": lab("m$ mkdir /a/b\n"),
+  "twice.md": lab("m$ mkdir /a/b\nm$ mkdir /a/b\n"),
+  "up.sh": '[ -z "$1" ] || read a <"$1"\n',
+  "old.diff": "",
+  "utf,16": Buffer.from("\ufeff80\n", "utf16le"),
+  latin1: Buffer.from("caf\xe9\n", "latin1"),
+};
+for (const [name, content] of Object.entries(FILES)) writeFileSync(join(directory, name), content);
+
+test.each([
+  ["run once.md", "stdout", /1 unchecked command failed \(line 6\)(?!.*as expected)/],
+  ["run twice.md", "stdout", "2 unchecked commands failed (first on line 6)"],
+  ["explain up.sh true --set args=utf,16", "stderr", "utf,16 is saved as UTF-16"],
+  ["explain up.sh true --set args=latin1", "stdout", "accented letter"],
+  ["explain up.sh true --patch - --json -", "stderr", "--patch and --json both name standard output"],
+  ["explain up.sh true --patch -", "stderr", /The command works.*no patch was written\.\n$/s],
+  ["explain up.sh true --patch old.diff", "stdout", "no patch was written. old.diff is from before.\n"],
+  ["pcap up.sh - tcp", "stderr", "tcp: No such file or directory; pcap takes only files"],
+  ["pcap none tcp", "stderr", /none: No such file or directory\n/],
+  ["new a.md --connect gre", "stderr", "direct, wireguard, ipsec"],
+] as const)("`%s` prints to %s: %s", async (line, stream, text) => {
+  expect((await meshwire(directory, line.split(" ")))[stream]).toMatch(text);
+});
+
+test("the help of bench groups its options", () => {
+  const { commands } = buildProgram({ terminal: processTerminal(), status: 0, seed: null });
+  const help = commands.find((command) => command.name() === "bench")!.helpInformation();
+  expect(help.match(/^[\w ]+:$|(?<=^ {2}(?:-\w, )?)--[\w-]+/gm)!.join(" ")).toContain(
+    "Main options: --from --to --set --report --verbose The load: --streams --direction --rate --duration Stored results: --json --csv --baseline --tolerance CPU time: --kernel --flows --bytes --capture-cost Options:",
+  );
+});
