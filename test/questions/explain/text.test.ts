@@ -1,0 +1,139 @@
+/** Tests the text of each kind of explanation. */
+import { expect, test } from "vitest";
+import type { ReachChange } from "../../../src/inspect/reach/types.ts";
+import type { Cause } from "../../../src/inspect/types.ts";
+import { skipped } from "../../../src/lab/verdict.ts";
+import { inScriptTerms } from "../../../src/questions/explain/script-terms.ts";
+import { printExplanation, withoutSearchLog } from "../../../src/questions/explain/text.ts";
+import type { Explanation, Fix } from "../../../src/questions/explain/types.ts";
+import { colours } from "../../../src/questions/output.ts";
+import { runScript } from "../../lab/file/scripts.ts";
+
+const LONG = "word ".repeat(17).trim();
+const CAUSE: Cause = {
+  code: "firewall",
+  machine: "b",
+  message: "b drops it",
+  evidence: [],
+  certainty: "confirmed",
+};
+const CORRECTED: Cause = { ...CAUSE, correction: { reason: "wrong port", present: "81", working: "80" } };
+const FIX: Fix = {
+  commands: [{ machine: "b", command: "repair" }],
+  verified: true,
+  disruptions: [],
+  breaks: [],
+  opens: [],
+  notes: [],
+  persistence: [],
+};
+const FAILED: Explanation = {
+  ok: false,
+  verdict: "false",
+  doubts: [],
+  facts: [],
+  dependencies: null,
+  causes: [],
+  fix: null,
+  status: 7,
+  output: "output\n",
+  tries: 0,
+};
+const WORKS = { ok: true, verdict: "true" } as const;
+const UNDECIDED = {
+  verdict: "undecided",
+  doubts: [skipped("a step is missing", "add it")],
+  facts: ["a fact"],
+} as const;
+const edit = (text: string) => ({ file: "up.sh", line: 3, old: " old", text });
+
+function textOf(fields: Partial<Explanation>, hasDumps = false): string {
+  let text = "";
+  const out = (part: string): void => void (text += part);
+  printExplanation("a$ curl b", { ...FAILED, ...fields }, hasDumps, { out, err: out, ...colours(false) });
+  return text;
+}
+
+test.each<[string, Partial<Explanation>]>([
+  ["a pass", { ...WORKS, output: "1\r2\n \n3\n", warnings: ["it is slow"] }],
+  ["a pass in doubt", { ...WORKS, ...UNDECIDED }],
+  ["a failure in doubt", UNDECIDED],
+  ["long output", { output: `1\n2\n3\n${LONG.repeat(3)}`, tries: 2 }],
+  [
+    "two causes",
+    {
+      causes: [{ ...CAUSE, evidence: [LONG] }, CAUSE],
+      facts: ["Lost. No route here", "Late. Slow link", "  b: no route", "    here"],
+    },
+  ],
+  ["a correction", { causes: [CORRECTED], facts: ["a fact"], fix: FIX }],
+  ["a correction without facts", { causes: [CORRECTED] }],
+  ["a correction with status 0", { causes: [CORRECTED], facts: ["a fact"], status: 0 }],
+  ["edits", { fix: { ...FIX, edits: [" new", " old\nnew", "new\n old"].map(edit) } }],
+  ["only a removed line", { fix: { ...FIX, commands: [], edits: [edit("")] } }],
+  [
+    "a partial fix with side effects",
+    {
+      fix: {
+        ...FIX,
+        verified: false,
+        disruptions: ["restarts a", "stops b"],
+        breaks: [{ machine: "c", command: "ping b" }],
+        notes: [LONG],
+        persistence: ["Save it."],
+      },
+    },
+  ],
+])("%s", (_, fields) => {
+  expect(textOf(fields)).toMatchSnapshot();
+});
+
+test.each([WORKS, UNDECIDED])("dumps with the verdict $verdict", (fields) => {
+  expect(textOf(fields, true)).toMatchSnapshot();
+});
+
+test.each([
+  [6, /It also opens:\n( {2}\d\/tcp .*\n){6}$/],
+  [8, /It also opens:\n( {2}\d\/tcp .*\n){6} {2}and 2 more; --json lists them\n$/],
+])("a fix that opens %i ports lists six", (length, expected) => {
+  const opened = (port: number): Partial<ReachChange> => ({
+    protocol: "tcp",
+    ports: [`${port}`],
+    sources: ["10.0.0.1"],
+    destinations: ["10.0.0.2"],
+    after: [],
+  });
+  const opens = Array.from({ length }, (_, i) => opened(i + 1) as ReachChange);
+  expect(textOf({ fix: { ...FIX, opens } })).toMatch(expected);
+});
+
+test.each([
+  [CAUSE, ["end", "hop"]],
+  [CORRECTED, ["end"]],
+])("the short form omits the log of the search (%#)", (cause, facts) => {
+  const causes = [{ ...cause, evidence: ["rival", "own", "hop"] }];
+  expect(
+    withoutSearchLog({
+      ...FAILED,
+      causes,
+      tries: 3,
+      facts: ["end", "hop"],
+      rivals: ["rival"],
+      repeated: ["hop"],
+    }),
+  ).toMatchObject({ tries: 0, facts, causes: [{ evidence: ["own"] }] });
+});
+
+test("no part of a script's explanation names the invented uplink", () => {
+  const naming = (nic: string, command: string): Explanation => ({
+    ...FAILED,
+    facts: [nic],
+    repeated: [nic],
+    rivals: [nic],
+    causes: [{ ...CAUSE, message: nic }],
+    fix: { ...FIX, notes: [nic], commands: [{ machine: "host", command }] },
+  });
+  expect(inScriptTerms(runScript("true").live.lab, naming("eth0", "ifup eth0"))).toEqual(
+    naming("<uplink>", expect.stringContaining('ifup "$(ip route')),
+  );
+});
