@@ -1,5 +1,6 @@
 /** Each detector finds its fault, and ignores a similar one. The snapshots hold the words and fixes; `vitest -u` renews them. */
 import { expect, test } from "vitest";
+import { faultText } from "../fault-text.ts";
 import { DETECTOR_NAMES, diagnose, reportOf } from "./diagnose.ts";
 import { LABS } from "./labs.ts";
 import { isShort, ROWS } from "./rows.ts";
@@ -21,5 +22,5 @@ test.for(Object.keys(LABS).filter(isShort))("%s", (name) => {
     );
     expect(reported && `${reported.code} on ${reported.machine}`, detector).toBe(cause);
   }
-  expect(reportOf(diagnosed)).toMatchSnapshot();
+  expect(reportOf(diagnosed, faultText)).toMatchSnapshot();
 });

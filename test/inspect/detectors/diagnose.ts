@@ -73,7 +73,7 @@ export function diagnose(name: string): Diagnosed {
 }
 
 /** Returns the cause, its object, its words and the commands of each remedy. */
-function faultText({ code, object, message, evidence, doubt, advice, remedies }: Fault): string {
+function briefText({ code, object, message, evidence, doubt, advice, remedies }: Fault): string {
   return [
     `${code}: ${Object.values(object)
       .filter((part) => typeof part === "string")
@@ -87,4 +87,5 @@ function faultText({ code, object, message, evidence, doubt, advice, remedies }:
   ].join("\n");
 }
 
-export const reportOf = ({ faults }: Diagnosed): string => faults.map(faultText).join("\n\n") || "works";
+export const reportOf = ({ faults }: Diagnosed, textOf: (fault: Fault) => string = briefText): string =>
+  faults.map(textOf).join("\n\n") || "works";
