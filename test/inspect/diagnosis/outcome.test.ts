@@ -1,7 +1,12 @@
 /** A connection is answered if it lost only its close. */
 import { expect, test } from "vitest";
 import type { Connection } from "../../../src/inspect/failure/connections.ts";
-import { type MarkedPacket, verdictOf, verdictOfFailed } from "../../../src/inspect/failure/outcome.ts";
+import {
+  type MarkedPacket,
+  markPackets,
+  verdictOf,
+  verdictOfFailed,
+} from "../../../src/inspect/failure/outcome.ts";
 
 const STOPS = [{ at: { machine: "a", netns: "host" }, outgoing: true }];
 
@@ -40,4 +45,26 @@ test.each([
 test("a lost close can explain a command that failed", () => {
   const { packets, verdict } = verdictAfter(`${DATA}, < AF 51 11 0 lost`);
   expect([verdict.outcome, verdictOfFailed(packets, verdict).outcome]).toEqual(["answered", "lossy"]);
+});
+
+test.each([
+  ["> A 1 1 10 lost, > A 1 1 10", "lossy", 2],
+  ["> A 1 1 10 lost, > A 1 1 10 lost", "stalled", 3],
+  ["> A 1 1 10, > A 11 1 10 lost, > A 1 1 10", "stalled", 3],
+  ["> A 1 1 10 lost, > A 11 1 0, < A 1 1 50", "stalled", 2],
+  [DATA, "answered", -1],
+])("%s is %s, as packet %i shows", (texts, outcome, keyPacket) => {
+  expect(verdictAfter(texts).verdict).toEqual({ outcome, keyPacket });
+});
+
+test.each([
+  ["> S 0 0 0, > S 0 0 0, < SA 0 1 0, > A 1 1 5", ["", "retransmission", "", ""]],
+  [
+    "> S 0 0 0, > A 1 1 5 lost, > A 6 1 5 lost, > A 11 1 5, > A 1 1 5, > A 16 1 5",
+    ["", "", "", "gap", "retransmission", ""],
+  ],
+  ["> A 1 1 0, > A 1 1 0, > AF 1 1 0, > AF 1 1 0, < R 1 0 0", ["", "", "", "retransmission", "reset"]],
+])("%s has the marks %j", (texts, marks) => {
+  const connection = { packets: texts.split(", ").map(packetOf) } as unknown as Connection;
+  expect(markPackets(connection).map(({ mark }) => mark)).toEqual(marks);
 });

@@ -42,19 +42,6 @@ test.each([PLAIN, SWARM, KUBERNETES])("names a flush in $name", (layout) => {
   );
 });
 
-test("blames no short timeout for a packet that a new rule drops", () => {
-  const setup = [
-    "n2$ iptables -A OUTPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT",
-    "n2$ sysctl -w net.netfilter.nf_conntrack_tcp_timeout_established=2",
-    "n2$ (sleep 1; iptables -I OUTPUT -p tcp -j DROP) &",
-  ];
-  const { causes } = createLab({ source: sourceOf(PLAIN, setup), run: false }).explain(
-    "pc",
-    "curl -sS -m 9 10.1.0.1:30080/wait?s=5",
-  );
-  expect(causes[0]).toMatchObject({ code: "firewall", machine: "n2" });
-});
-
 test.each(["pc", "n1"])("blames no background traffic of %s", (machine) => {
   const setup = [`${machine}$ (while true; do curl -s -m 1 10.1.0.77; sleep 0.2; done) &`, "lab$ wait 1s"];
   expect(messages(PLAIN, setup, "curl -sS -m 5 10.1.0.1:30080/wait?s=9")).toMatch(
@@ -78,15 +65,9 @@ describe("a proxy's own reason", () => {
     );
 
   test.each([
-    ["silent for 2 s (timeout server)", haproxy("http", "10.2.0.2:80")],
     ["silent for 2 s (timeout server)", haproxy("tcp", "10.2.0.2:80")],
     ["Nothing listens on 82/tcp of n2", haproxy("http", "10.2.0.2:80 check port 82")],
-    ["failed its health checks (Layer4", haproxy("http", "10.2.0.2:82 check inter 100s")],
     ["silent for 2 s (proxy_read_timeout)", http("server 10.2.0.2;")],
-    [
-      "max_fails=1 fail_timeout=10s",
-      [...http("server 10.2.0.2:82; server 10.2.0.2:83;"), "pc$ curl -s 10.1.0.1:81"],
-    ],
     [
       "silent for 2 s (proxy_timeout)",
       nginx("stream { server { listen 81; proxy_pass 10.2.0.2:80; proxy_timeout 2s; } }"),

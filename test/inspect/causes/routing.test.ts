@@ -1,0 +1,155 @@
+/** Routes and policy rules that lose a packet. */
+import { curl, edge, ping, ROUTED, ROUTED6, testCauses } from "../cause-table.ts";
+
+const TO_B = ping("10.2.0.20");
+const DUMMY = "r$ ip link add d up type dummy";
+const rule = (spec: string): string => `r$ ip rule add ${spec}`;
+
+testCauses(
+  ROUTED,
+  [],
+  [
+    ["the server has no route back", "no-route on b", "b$ ip route del default", TO_B],
+    ["a null route covers the server", "no-route on r", "r$ ip route add blackhole 10.2.0.16/28", TO_B],
+    [
+      "a null route has replaced that of the link",
+      "no-route on r",
+      "r$ ip route replace prohibit 10.2.0.0/24",
+      TO_B,
+    ],
+    [
+      "a rule leads to a dummy device",
+      "no-route on r",
+      DUMMY,
+      "r$ ip route add default dev d table 7",
+      rule("lookup 6 priority 8"),
+      rule("lookup 7 priority 9"),
+      TO_B,
+    ],
+    ["a route leads back to the client", "no-route on r", "r$ ip route add 10.2.0.20 via 10.1.0.10", TO_B],
+    [
+      "the router's exit is down",
+      "link-down on r",
+      "r$ ip link set eth1 down; ip route add default via 10.1.0.10",
+      TO_B,
+    ],
+    [
+      "two routers form a loop",
+      "no-route on b",
+      "r$ ip route add default via 10.2.0.20",
+      "b$ sysctl -w net.ipv4.ip_forward=1",
+      ping("-t 10 10.7.0.1"),
+    ],
+    ["the default TTL is too low", "no-route on a", "a$ sysctl -w net.ipv4.ip_default_ttl=1", TO_B],
+    [
+      "only the request's TTL is too low",
+      "unknown on r",
+      "a$ sysctl -w net.ipv4.ip_default_ttl=2",
+      ping("-t 1 10.2.0.20"),
+    ],
+    [
+      "a rule discards a destination",
+      "no-route on r",
+      rule("to 10.7.0.0/24 prohibit priority 5"),
+      rule("fwmark 1 prohibit priority 6"),
+      rule("iif lo prohibit priority 7"),
+      rule("nop priority 8"),
+      rule("to 10.2.0.20 blackhole priority 9"),
+      TO_B,
+    ],
+    [
+      "a rule discards a protocol",
+      "no-route on r",
+      rule("ipproto tcp prohibit priority 9"),
+      rule("prohibit priority 40000"),
+      curl("10.2.0.20"),
+    ],
+    [
+      "a rule discards a source",
+      "no-route on r",
+      rule("iif eth1 lookup main priority 8"),
+      rule("from 10.1.0.10 ipproto tcp prohibit priority 9"),
+      curl("10.2.0.20"),
+    ],
+    [
+      "a rule discards all other destinations",
+      "no-route on r",
+      rule("not to 10.2.0.0/24 iif eth7 lookup 9 priority 8"),
+      rule("not to 10.1.0.0/24 prohibit priority 9"),
+      TO_B,
+    ],
+    [
+      "a kill switch has no exemption for the default route",
+      "no-route on a",
+      "a$ ip route add unreachable default table 7; ip rule add not fwmark 1 lookup 7; ip rule add lookup main suppress_prefixlength 0",
+      TO_B,
+    ],
+    [
+      "a narrow route fails the reverse path filter",
+      "rp-filter on b",
+      "b$ sysctl -w net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.eth0.rp_filter=1; ip link add d up type dummy; ip route add 10.1.0.0/24 dev d",
+      TO_B,
+    ],
+  ],
+);
+
+testCauses(
+  ROUTED6,
+  ["lab$ wait 3s"],
+  [
+    [
+      "a router does not forward IPv6",
+      "forwarding-off on r",
+      "r$ sysctl -w net.ipv6.conf.all.forwarding=0",
+      ping("fd02::20"),
+    ],
+    [
+      "the hop limit is too low",
+      "no-route on a",
+      "a$ sysctl -w net.ipv6.conf.eth0.hop_limit=1",
+      ping("fd02::20"),
+    ],
+    ["the client has no IPv6 route", "no-route on a", "a$ ip -6 route del default", ping("-6 b")],
+    ["a rule discards IPv6", "no-route on r", "r$ ip -6 rule add to fd02::20 prohibit", ping("fd02::20")],
+  ],
+);
+
+testCauses(
+  ROUTED6.replace("west: {", "$& ra: true,"),
+  ["lab$ wait 5s", "a$ ip -6 route flush default"],
+  [
+    [
+      "advertisements are ignored",
+      "no-route on a",
+      "a$ sysctl -w net.ipv6.conf.eth0.accept_ra=0",
+      ping("fd02::20"),
+    ],
+    [
+      "forwarding ignores advertisements",
+      "no-route on a",
+      "a$ sysctl -w net.ipv6.conf.all.forwarding=1",
+      ping("fd02::20"),
+    ],
+    ["an advertised route is missing", "no-route on a", ping("fd02::20")],
+  ],
+);
+
+testCauses(
+  edge(),
+  [],
+  [
+    [
+      "the gateway is a plain host",
+      "no-route on a",
+      "a$ ip route replace default via 10.1.0.30",
+      ping("203.0.113.20"),
+    ],
+    ["no private route crosses the internet", "no-route on b", ping("10.1.0.10", "b")],
+    [
+      "a private route crosses a leased line",
+      "no-route on b",
+      "b$ ip route add 10.7.0.0/24 via 203.0.113.1",
+      ping("10.1.0.10", "b"),
+    ],
+  ],
+);

@@ -1,0 +1,145 @@
+/** The packets arrive, but a name server, a listener or a proxy fails the request. */
+import { readFileSync } from "node:fs";
+import { curl, PAIR, ping, ROUTED6, serve, testCauses } from "../cause-table.ts";
+
+const TO_B = curl("10.1.0.20");
+const nginx = (config: string): string =>
+  `b$ echo 'events {} http { ${config} }' >/etc/nginx/nginx.conf; nginx`;
+const haproxy = (machine: string, ...lines: string[]): string =>
+  `${machine}$ printf 'listen web\\n mode http\\n timeout connect 1s\\n timeout client 9s\\n timeout server 500ms\\n ${lines.join("\\n ")}\\n' >h.cfg; haproxy -f h.cfg & sleep 0.1`;
+const resolver = (address: string): string => `a$ echo nameserver ${address} >/etc/resolv.conf`;
+
+testCauses(
+  PAIR,
+  [],
+  [
+    ["other ports are open", "no-listener on b", serve("b", 81), serve("b", 82), TO_B],
+    [
+      "a redirect leads to a closed port",
+      "no-listener on b",
+      "b$ iptables -t nat -A PREROUTING -p tcp -j REDIRECT --to-ports 81",
+      TO_B,
+    ],
+    [
+      "the name server does not exist",
+      "dns on a",
+      resolver("10.1.0.77"),
+      "b$ nc -u -l -p 53 & sleep 0.1",
+      ping("b.example"),
+    ],
+    ["the name server does not run", "dns on a", resolver("10.1.0.20"), curl("db.example")],
+    [
+      "the name server is filtered",
+      "firewall on b",
+      resolver("10.1.0.20"),
+      "b$ iptables -P INPUT DROP",
+      curl("db.example"),
+    ],
+    [
+      "a namespace has no route to its name server",
+      "no-route on a",
+      resolver("10.1.0.20"),
+      "a$ ip netns add n",
+      "a$ ip netns exec n curl -s db.example",
+    ],
+    [
+      "nginx expects a PROXY header",
+      "no-listener on b",
+      nginx("server { listen 80 proxy_protocol; }"),
+      haproxy("a", "bind :81", "server b 10.1.0.20:80"),
+      curl("10.1.0.10:81"),
+    ],
+    [
+      "HAProxy expects no PROXY header",
+      "no-listener on b",
+      haproxy("b", "bind :80"),
+      haproxy("a", "bind :81", "server b 10.1.0.20:80 send-proxy"),
+      curl("-f 10.1.0.10:81"),
+    ],
+    [
+      "a proxy's server is slow",
+      "no-backend on b",
+      serve("a"),
+      haproxy("b", "bind :80", "server a 10.1.0.10:80"),
+      `${TO_B}/wait?s=2`,
+    ],
+    [
+      "a proxy's server speaks no HTTP",
+      "no-backend on b",
+      "a$ echo hello | nc -l -p 80 &",
+      haproxy("b", "bind :80", "server a 10.1.0.10:80"),
+      TO_B,
+    ],
+    [
+      "a proxy's server closes",
+      "no-backend on b",
+      "a$ sleep 0.3 | nc -N -l -p 80 &",
+      haproxy("b", "bind :80", "server a 10.1.0.10:80"),
+      TO_B,
+    ],
+    [
+      "a proxy has no route to its server",
+      "no-backend on b",
+      "b$ ip route del default",
+      nginx("server { location / { proxy_pass http://10.7.0.1; } }"),
+      TO_B,
+    ],
+    [
+      "a health check finds a closed port",
+      "no-listener on a",
+      haproxy("b", "bind :80", "server a 10.1.0.10:80 check"),
+      "lab$ wait 0.5s",
+      TO_B,
+    ],
+    [
+      "the next health check is far off",
+      "no-backend on b",
+      haproxy("b", "bind :80", "server a 10.1.0.10:80 check inter 100s"),
+      "lab$ wait 10s",
+      TO_B,
+    ],
+    [
+      "four servers are out of rotation",
+      "no-backend on b",
+      nginx(
+        `upstream u { ${[1, 2, 3, 4].map((port) => `server 10.1.0.10:${port};`).join(" ")} } server { location / { proxy_pass http://u; } }`,
+      ),
+      TO_B,
+      TO_B,
+    ],
+    ["a server returns an error of its own", "unknown on a", nginx("server { return 500; }"), TO_B],
+  ],
+);
+
+const SELF_SIGNED = readFileSync(new URL("../../https/recorded/a.crt", import.meta.url), "utf8");
+const tls = (more = ""): string =>
+  nginx(`server { listen 443 ssl; ssl_certificate /tmp/cert; ssl_certificate_key /tmp/key; ${more} }`);
+
+testCauses(
+  PAIR,
+  [`b$ echo '${SELF_SIGNED}' >/tmp/cert; touch /tmp/key`],
+  [
+    ["a certificate is self-signed", "tls on b", tls(), curl("https://b")],
+    ["a certificate has another name", "tls on b", tls(), curl("--cacert /tmp/cert https://10.1.0.20", "b")],
+    ["a client sends plain text to TLS", "tls on b", tls(), curl("-f b:443")],
+    [
+      "a server rejects the handshake",
+      "tls on b",
+      tls("ssl_reject_handshake on;"),
+      curl("https://10.1.0.20"),
+    ],
+  ],
+);
+
+testCauses(
+  ROUTED6,
+  ["lab$ wait 3s"],
+  [
+    [
+      "a server listens only over IPv4",
+      "no-listener on b",
+      nginx("server { listen 80; }"),
+      curl("[fd02::20]"),
+    ],
+  ],
+);
