@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { diffReach } from "../../../src/inspect/reach/diff.ts";
 import { parseAddresses, parsePorts } from "../../../src/inspect/reach/query.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
-import { addressList, essenceOf, INCOMPLETE_NOTE, isOpen } from "../../../src/inspect/reach/wording.ts";
+import { essenceOf, INCOMPLETE_NOTE, isOpen } from "../../../src/inspect/reach/wording.ts";
 import { has, overlaps } from "../../../src/lab/rules/ranges.ts";
 import { openedText, UNMEASURED_NOTE } from "../../../src/questions/repair/opened-text.ts";
 import { Prng } from "../../../src/util/prng.ts";
@@ -46,44 +46,6 @@ test.each([
   const open = rows.filter(({ outcomes }) => outcomes.some(isOpen));
   expect(open.flatMap(({ destinations }) => destinations)).toEqual(expected);
   expect(verdict).toBe(`${expected.length === 0}`);
-});
-
-test("addresses that nothing serves are listed only on request, and fail no diff", () => {
-  const after = startLab(
-    ROUTED,
-    "db$ whoami --port 22 &",
-    "app$ iptables -A OUTPUT -d 192.0.2.4 -j REJECT",
-    "lab$ wait 1s",
-  ).lab;
-  const lists = (all: boolean) =>
-    JSON.stringify(reach(after, { from: "app", all }).rows).includes("192.0.2.4");
-  expect([false, true].map(lists)).toEqual([false, true]);
-  const diffs = [{}, { all: true }, { to: "any" }].map((options) =>
-    diffReach(lab, after, { from: "app", ...options }),
-  );
-  expect(diffs.map(({ ok, changes }) => `${ok} ${changes.length}`)).toEqual(["true 0", "true 2", "false 2"]);
-});
-
-test("a port that is open only from another source port gets a warning", () => {
-  const [closed, open] = ["", "! --sport 443"].map(
-    (exception) =>
-      startLab(
-        ROUTED,
-        "db$ whoami --port 22 &",
-        `db$ iptables -A INPUT -p tcp ${exception} -j DROP`,
-        "lab$ wait 1s",
-      ).lab,
-  );
-  const query = { from: "app", onlyOpen: "none" };
-  const warning = (verb: string) => [
-    `22/tcp of 10.2.0.10 ${verb} only from source port 443. That counts with --source-ports any.`,
-  ];
-  expect(reach(open, query)).toMatchObject({ ok: true, notes: warning("reaches a socket") });
-  expect(diffReach(closed, open, query)).toMatchObject({ ok: true, notes: warning("opens") });
-  expect(diffReach(open, closed, query)).toMatchObject({ ok: true, notes: warning("closes") });
-  expect(reach(open, { ...query, sourcePorts: "any" })).toMatchObject({ ok: false, notes: [] });
-  const split = changed(lab, "db$ iptables -A INPUT -p tcp --sport 443 -j ACCEPT", () => reach(lab, query));
-  expect(split.notes).toEqual([]);
 });
 
 test("a search that stops has examined the lab's own addresses, and supports no claim", () => {
@@ -187,32 +149,4 @@ test.each([
     "lab$ wait 1s",
   );
   expect(reach(lab, { from: "app", to, onlyOpen: "22/tcp" }).verdict).toBe(verdict);
-});
-
-test("a list that is too long keeps its public addresses", () => {
-  const texts = ["10.0.0.1", "10.0.0.3-10.0.0.4", "10.0.0.6", "192.168.0.1", "203.0.113.1"];
-  expect(addressList(texts)).toBe("203.0.113.1, 10.0.0.1, 10.0.0.3-10.0.0.4 and 2 more");
-  expect(addressList(texts.slice(1))).toBe(texts.slice(1).join(", "));
-});
-
-test("diff tells the hosts behind a folding NETMAP apart", () => {
-  const [closed, open, logged] = [
-    "-d 10.2.0.77 -j DROP",
-    "-j ACCEPT",
-    "-m conntrack --ctorigdst 172.16.5.77 -j LOG",
-  ].map(
-    (rule) =>
-      startLab(
-        ROUTED,
-        "db$ ip addr add 10.2.0.77/24 dev eth0; whoami --port 22 &",
-        HIDDEN,
-        `r1$ ${nat("-d 172.16.0.0/16 -j NETMAP --to 10.2.0.0/24")}; iptables -A FORWARD ${rule}`,
-        "lab$ wait 1s",
-      ).lab,
-  );
-  const query = { from: "app" };
-  expect(diffReach(closed, open, query).changes.filter(({ change }) => change === "opened")).toMatchObject([
-    { destinations: ["172.16.0.77"] },
-  ]);
-  expect(diffReach(open, logged, query).changes).toEqual([]);
 });

@@ -1,72 +1,27 @@
 /** Tests queries from `outside` on small dumps. */
 import { expect, test } from "vitest";
 import { checkExposure } from "../../../src/check/verdict/exposure.ts";
-import { formatCidr, parseIp4, prefixToMask } from "../../../src/engine/wire/address.ts";
 import { diffReach } from "../../../src/inspect/reach/diff.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
 import { reachText } from "../../../src/inspect/reach/text.ts";
 import type { ReachOptions } from "../../../src/inspect/reach/types.ts";
-import { loadDumps } from "../../../src/lab/file/dumps.ts";
-import { LabFileRun } from "../../../src/lab/file/run.ts";
-import { ip4Addresses, type LinkJson } from "../../../src/lab/import/link-json.ts";
-import { device, dumpText, inet } from "../../lab/import/dump-text.ts";
+import { device, inet } from "../../lab/import/dump-text.ts";
+import {
+  ADDRESS,
+  dualStack,
+  dump,
+  ETH0,
+  kind,
+  localRoute,
+  only,
+  ROUTE6,
+  sockets,
+  start,
+  table,
+  via,
+} from "./small-dumps.ts";
 
-const ADDRESS = inet("203.0.113.10", 24);
-const ETH0 = device(2, "eth0", ADDRESS);
-const RULES = JSON.stringify(
-  ["local", "main"].map((table, i) => ({ priority: 32766 * i, src: "all", table })),
-);
 const from = "outside";
-const kind = (info_kind: string, info_data = {}) => ({ linkinfo: { info_kind, info_data } });
-const sockets = (...bound: string[]) => bound.map((one) => `tcp LISTEN 0 1 ${one} *:*`).join("\n");
-const via = (dev: string, gateway?: string): object[] => [
-  { dst: "default", gateway, dev, flags: gateway === undefined ? [] : ["onlink"] },
-];
-const localRoute = (dst: string, dev = "lo") => ({
-  type: "local",
-  dst,
-  dev,
-  table: "local",
-  scope: "host",
-  flags: [],
-});
-const kernelRoutes = (link: LinkJson) =>
-  ip4Addresses(link).flatMap(({ local, prefixlen }) => {
-    const dst = formatCidr(parseIp4(local)! & prefixToMask(prefixlen), prefixlen);
-    return [
-      localRoute(local, link.ifname),
-      ...(prefixlen < 32 ? [{ dst, dev: link.ifname, scope: "link", flags: [] }] : []),
-    ];
-  });
-const table = (name: string, ...rules: string[]) =>
-  `*${name}\n${rules.map((rule) => `-A ${rule}\n`).join("")}COMMIT\n`;
-const only = (match: string) => table("filter", `INPUT ${match} -j ACCEPT`, "INPUT -j DROP");
-const dump = (
-  devices: object[],
-  { route = via("eth0", "203.0.113.1"), ...sections }: { route?: object[]; [name: string]: unknown } = {},
-) =>
-  dumpText(devices, {
-    route: JSON.stringify([
-      localRoute("127.0.0.0/8"),
-      ...(devices as LinkJson[]).flatMap(kernelRoutes),
-      ...route,
-    ]),
-    rule: RULES,
-    neigh: "",
-    fdb: "",
-    sysctl: "",
-    iptables: "",
-    sockets: sockets("0.0.0.0:80"),
-    ...sections,
-  });
-
-function start(...texts: string[]) {
-  const files = texts.map((text, i) => ({ name: `${i}.dump`, text }));
-  const { live } = new LabFileRun(loadDumps(files, null, true), { traces: false, recordRun: false });
-  live.lab.wait(1e8);
-  return live;
-}
-
 const ask = (text: string, options: Partial<ReachOptions> = {}) =>
   reach(start(text).lab, { from, onlyOpen: "none", ...options });
 const failures = (...args: Parameters<typeof ask>) => ask(...args).assertions!.failed.join("\n");
@@ -99,21 +54,6 @@ test.each([
   expect(failures(text)).toBe("--only-open: 80/tcp of 203.0.113.10 is open at n:80");
   expect(ask(text, { onlyOpen: "80", open: "80/tcp" })).toMatchObject({ verdict: "true", doubts: [] });
   expect(start(text).shell(from, "curl -sS -m 2 203.0.113.10").text).toContain("Hostname: n");
-});
-
-test.each([
-  ["-p tcp --sport 53", "from source port 53"],
-  ["-p tcp ! --sport 0:1023", "except from source ports 1-1023"],
-  ["-i eth1", "neighbours on eth1 only"],
-  ["-i eth0 ! -s 203.0.113.0/24", "remote clients only"],
-  ["-s 203.0.113.0/25", null],
-  ["-s 198.51.100.0/24", null],
-])("the condition of %s", (match, condition) => {
-  const result = ask(dump([ETH0, device(3, "eth1", inet("10.0.0.2", 24))], { iptables: only(match) }));
-  expect(result.ok).toBe(condition === null);
-  expect(reachText(result)).toContain(
-    condition === null ? "Not covered: sources that rules name" : `, ${condition}\nPORTS`,
-  );
 });
 
 test("a block list does not hide a port from the default clients", () => {
@@ -215,27 +155,6 @@ test("a machine behind a router is undecided unless the router protects it", () 
     return ask(dump([ETH0, device(3, "eth1", inet("10.0.0.2", 24))], sections), { to: "10.0.0.9" }).verdict;
   });
   expect(verdicts).toEqual(["undecided", "true"]);
-});
-
-test("the first lines say who reaches each port", () => {
-  const rules = ["--dport 80", "--dport 82 -s 203.0.113.0/24", "--dport 84 --sport 53"].map(
-    (match) => `INPUT -p tcp ${match} -j ACCEPT`,
-  );
-  const text = dump([ETH0], {
-    iptables: table("filter", ...rules, "INPUT -j DROP"),
-    sockets: sockets("*:80", "*:82", "*:84"),
-  });
-  expect(reachText(ask(text, { onlyOpen: undefined })).split("\n", 3)).toEqual([
-    "Open: 80/tcp.",
-    "Open to neighbours: 82/tcp.",
-    "Open from some source ports: 84/tcp.",
-  ]);
-});
-
-test("an unknown match is reported with its line, and only where something listens", () => {
-  const text = reachText(ask(dump([ETH0], { iptables: only("-m geoip --src-cc DE") })));
-  expect(text).toMatch(/^Undecided: .*0\.dump:\d+.*^May be open: 80\/tcp\.$/ms);
-  expect(text).not.toContain("may be open");
 });
 
 test("a condition leaves out the sources that every host rejects", () => {
@@ -352,37 +271,6 @@ test.each([
   expect(doubts[0].what).toMatch(/\(0\.dump:\d+\)/);
 });
 
-test("diff does not pass an edit that locks out a named source", () => {
-  const [before, after] = [7, 8].map((n) => start(dump([ETH0], { iptables: only(`-s 192.0.2.${n}`) })).lab);
-  expect(diffReach(before, after, { from }).doubts).toMatchObject([
-    { what: "80/tcp changed for sources that the rules name" },
-  ]);
-});
-
-const ROUTE6 = [
-  { dst: "2001:db8::/64", dev: "eth0" },
-  { dst: "default", gateway: "fe80::1", dev: "eth0", pref: "medium", expires: 9 },
-];
-const dualStack = (sections = {}) =>
-  dump(
-    [
-      device(2, "eth0", {
-        addr_info: [
-          { family: "inet", local: "203.0.113.10", prefixlen: 24 },
-          { family: "inet6", local: "2001:db8::10", prefixlen: 64, scope: "global" },
-          { family: "inet6", local: "fe80::10", prefixlen: 64, scope: "link" },
-        ],
-      }),
-    ],
-    {
-      route6: JSON.stringify(ROUTE6),
-      iptables: only("-p icmp"),
-      ip6tables: "",
-      sockets: sockets("*:80", "[::1]:25", "0.0.0.0:26"),
-      ...sections,
-    },
-  );
-
 test("a port that only the IPv4 firewall closes fails the assertion, with a note", () => {
   const result = ask(dualStack());
   expect(result.assertions!.failed).toEqual(["--only-open: 80/tcp of 2001:db8::10 is open at n:80"]);
@@ -441,21 +329,6 @@ test("outside sends as an IPv6 neighbour, and the text leaves out forged sources
   ]);
 });
 
-test("an address that only a mark selects is tried, and a rule for all addresses adds none", () => {
-  const redirect = (match: string) =>
-    dump([ETH0], {
-      iptables:
-        table("mangle", "PREROUTING -d 192.0.2.64/28 -j MARK --set-mark 7") +
-        table("nat", `PREROUTING ${match} -p tcp --dport 2222 -j REDIRECT --to-ports 80`),
-    });
-  expect(failures(redirect("-m mark --mark 7"), { onlyOpen: "80/tcp" })).toContain(
-    "2222/tcp of 192.0.2.64-192.0.2.79",
-  );
-  expect([...new Set(ask(redirect("")).rows.flatMap(({ destinations }) => destinations))]).toEqual([
-    "203.0.113.10",
-  ]);
-});
-
 test("the clients of a dumped gateway reach the host behind it only through its firewall", () => {
   const [closed, open] = ["DROP", "ACCEPT"].map(
     (verdict) =>
@@ -494,14 +367,4 @@ test("a host without a route back is still behind its dumped gateway", () => {
     protocol: "tcp",
   });
   expect(rows).toMatchObject([{ outcomes: [{ reason: "NETFILTER_DROP" }] }]);
-});
-
-test.each([
-  ["FAILED", "undecided"],
-  ["STALE", "true"],
-])("behind a %s gateway, a remote client's open port is %s", (state, verdict) => {
-  const neigh = JSON.stringify([{ dst: "203.0.113.1", dev: "eth0", state: [state] }]);
-  expect(
-    ask(dump([ETH0], { neigh }), { open: "80/tcp", onlyOpen: "80/tcp", source: "198.51.100.7" }).verdict,
-  ).toBe(verdict);
 });

@@ -116,17 +116,6 @@ test("a port for private sources passes if it is listed, or open to one machine"
   expect(diffReach(before, after, { from }).verdict).toBe("undecided");
 });
 
-test("each port has its own rule", () => {
-  const text = filter(...[22, 80].map((port) => `INPUT -p tcp --dport ${port} -j ACCEPT`));
-  expect(reachText(ask(text))).toMatch(/^22\/tcp .*INPUT #1\n80\/tcp .*INPUT #2$/m);
-});
-
-test("the text names the interface and the assumptions", () => {
-  expect(reachText(ask(web("-i ens3")))).toMatch(
-    /Open on ens3: 80\/tcp.*on ens3 only.*Assumed: every port listens/s,
-  );
-});
-
 test.each([
   ["true", web("-i a0"), web("-i a0 -m tcp")],
   ["false", web("-i a0"), web("-i b0")],

@@ -4,6 +4,7 @@ import { reach } from "../../../src/inspect/reach/reach.ts";
 import { reachText } from "../../../src/inspect/reach/text.ts";
 import type { ReachOptions } from "../../../src/inspect/reach/types.ts";
 import { ruleLabs, table } from "./large-hosts.ts";
+import { doubtText } from "./rows.ts";
 
 const ask = (text: string, options: Partial<ReachOptions> = {}) =>
   reach(ruleLabs(text)[0], { from: "outside", onlyOpen: "22/tcp", ...options });
@@ -27,10 +28,29 @@ test.each([
   ["admit 83/tcp to a container over IPv6", admitting("-d fd00:1::/64 --dport 83")],
   ["admit 84/tcp to", admitting("--dport 84") + table("nat", [], ["POSTROUTING -j MASQUERADE"])],
   ["admit 86/tcp to", admitting("--dport 80 -m conntrack --ctorigdstport 86")],
+  ["admit 87/udp to", user("-p udp --dport 80 -m conntrack --ctorigdstport 87 -j RETURN", "-j DROP")],
+  [
+    "admit 88/tcp to",
+    table(
+      "filter",
+      ["DOCKER-USER", "web"],
+      ["DOCKER-USER -j web", "DOCKER-USER -j DROP", "web -d 10.9.0.5 -p tcp --dport 88 -j ACCEPT"],
+    ),
+  ],
+  [
+    "admit 89/tcp to",
+    nft(
+      "ip",
+      "chain web {\nip daddr 10.9.0.5 tcp dport 89 accept\n}\nchain DOCKER-USER {\njump web\ndrop\n}\n",
+    ),
+  ],
   ["admit 1-21/tcp", user("-o docker0 -j DROP")],
   ["admit 85/tcp to", nft("ip", "chain DOCKER-USER {\ntcp dport 85 return\ndrop\n}\n")],
 ])("a gap is reported as `%s`", (what, text) => {
-  expect(ask(text)).toMatchObject({
+  const result = ask(text);
+  if (/IPv|81/.test(what)) expect(result.doubts.map(doubtText).join("\n")).toMatchSnapshot();
+  expect(result).toMatchObject({
+    notes: expect.not.arrayContaining([expect.stringContaining(what)]),
     verdict: "undecided",
     doubts: [{ what: expect.stringContaining(what) }],
   });

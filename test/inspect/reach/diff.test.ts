@@ -1,0 +1,134 @@
+/** Tests the changes, doubts and notes of `diff`, also for other source ports and behind NETMAP. */
+import { expect, test } from "vitest";
+import { diffReach } from "../../../src/inspect/reach/diff.ts";
+import { reach } from "../../../src/inspect/reach/reach.ts";
+import type { DiffOptions } from "../../../src/inspect/reach/types.ts";
+import { changed, paused, startLab } from "../../check/labs.ts";
+import { outcomesText } from "./rows.ts";
+
+const [before, after] = [0, 1].map(
+  () =>
+    paused(
+      startLab(
+        "segments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { app: { lan: 10.0.0.1 }, db: { lan: 10.0.0.2 } }",
+        "app$ ip route add default via 10.0.0.2",
+        "db$ ip addr add 10.0.0.3/24 dev eth0; nc -lk 80 & sleep 1",
+      ),
+    ).lab,
+);
+const QUERY = { from: "app", to: "10.0.0.2", protocol: "tcp", ports: "80" } as const;
+const diff = (was: string[], is: string[], options: Partial<Parameters<typeof diffReach>[2]> = {}) =>
+  changed(before, was, () => changed(after, is, () => diffReach(before, after, { ...QUERY, ...options })));
+const input = (...rules: string[]) => rules.map((rule) => `db$ iptables -A INPUT -p tcp ${rule}`);
+const DROP = input("-j DROP");
+const hours = (start: string) => input(`-m time --timestart ${start} --timestop 18:00 -j ACCEPT`, "-j DROP");
+const CONNLIMIT = input("-m connlimit --connlimit-above 9 -j DROP");
+const STRAY = ["app$ iptables -A OUTPUT -d 192.0.2.4 -j REJECT"];
+
+test.each<[string, string[], string[], Partial<DiffOptions>, verdict: string, changes: string[]]>([
+  ["a new rule", [], DROP, {}, "false", ["lost 10.0.0.1"]],
+  ["another kind of refusal", DROP, input("-j REJECT"), {}, "false", ["changed 10.0.0.1"]],
+  [
+    "a random loss",
+    [],
+    input("-m statistic --mode random --probability 0.5 -j DROP"),
+    {},
+    "false",
+    ["changed 10.0.0.1"],
+  ],
+  [
+    "one source",
+    input("-s 10.0.0.1 -j DROP"),
+    [],
+    { source: "10.0.0.1,10.0.0.9" },
+    "false",
+    ["opened 10.0.0.1"],
+  ],
+  [
+    "a renumbered client",
+    DROP,
+    ["app$ ip addr flush eth0; ip addr add 10.0.0.9/24 dev eth0"],
+    {},
+    "false",
+    ["opened 10.0.0.9"],
+  ],
+  ["the same hours", hours("08:00"), hours("08:00"), {}, "true", []],
+  ["other hours", hours("08:00"), hours("09:00"), {}, "undecided", []],
+  ["other hours without a listener", hours("08:00"), hours("09:00"), { ports: "81" }, "true", []],
+  ["the same connection limit", CONNLIMIT, CONNLIMIT, {}, "true", []],
+  ["a new connection limit", [], CONNLIMIT, {}, "undecided", []],
+  ["a removed connection limit", CONNLIMIT, [], {}, "undecided", []],
+  ["an address that nobody has", [], [], { to: "10.0.0.9" }, "undecided", []],
+  ["an address that nothing serves", [], STRAY, { to: undefined }, "true", []],
+  ["such an address, if it is named", [], STRAY, { to: "192.0.2.4" }, "false", ["changed 10.0.0.1"]],
+  ["such an address, on request", [], STRAY, { to: undefined, all: true }, "true", ["changed 10.0.0.1"]],
+])("%s", (_, was, is, options, verdict, changes) => {
+  const result = diff(was, is, options);
+  expect([
+    result.verdict,
+    result.ok,
+    result.changes.map(({ change, sources }) => `${change} ${sources}`),
+  ]).toEqual([verdict, verdict === "true", changes]);
+  if (verdict !== "undecided") expect([...result.notes, ...result.doubts]).toEqual([]);
+});
+
+test("a note names the approximations, except rate limits", () => {
+  expect(diff([...input("-m recent --rcheck -j DROP"), ...CONNLIMIT], hours("00:00")).notes).toEqual([
+    "Some outcomes are approximate (connlimit, time), so a change may be missing.",
+  ]);
+});
+
+test("masquerading is a change only on request", () => {
+  const snat = ["db$ iptables -t nat -A INPUT -j SNAT --to 10.0.0.3"];
+  expect([false, true].map((tellsSource) => diff([], snat, { tellsSource }).changes)).toMatchObject([
+    [],
+    [{ after: [{ masqueraded: true }] }],
+  ]);
+});
+
+test("a port that is open only from another source port gets a warning", () => {
+  const hole = (ports: string) => input(`! --sport ${ports} -j DROP`);
+  const warning = (text: string) => ({
+    ok: true,
+    notes: [`80/tcp of 10.0.0.2 ${text}. That counts with --source-ports any.`],
+  });
+  const ask = (lines: string[]) => changed(after, lines, () => reach(after, { ...QUERY, onlyOpen: "none" }));
+  expect(diff(DROP, hole("443"))).toMatchObject(warning("opens only from source port 443"));
+  expect(diff(hole("1:9"), DROP)).toMatchObject(warning("closes only from source ports 1-9"));
+  expect(ask(hole("443"))).toMatchObject(warning("reaches a socket only from source port 443"));
+  expect(ask(input("--sport 443 -j ACCEPT")).notes).toEqual([]);
+});
+
+const netmap = (prefix: string) =>
+  `db$ iptables -t nat -A PREROUTING -d ${prefix} -j NETMAP --to 10.0.0.2/31`;
+const ONE_HOST = input("-d 10.0.0.3 -j DROP");
+
+test.each([
+  ["172.16.0.0/30", ["172.16.0.0,172.16.0.2: open db:80", "172.16.0.1,172.16.0.3: dropped db"]],
+  ["172.16.0.0/24", ["172.16.0.0-172.16.0.255: open db:80, dropped db"]],
+])("NETMAP of %s has the rows %j", (prefix, expected) => {
+  const lines = [netmap(prefix), "db$ iptables -t raw -A PREROUTING -d 10.0.0.0/24 -j DROP", ...ONE_HOST];
+  const { rows } = changed(after, lines, () => reach(after, { ...QUERY, to: undefined }));
+  expect(
+    rows.slice(1).map(({ destinations, outcomes }) => `${destinations}: ${outcomesText(outcomes)}`),
+  ).toEqual(expected);
+});
+
+test("diff tells the hosts behind a folding NETMAP apart", () => {
+  const folding = [netmap("172.16.0.0/24")];
+  expect(diff([...folding, ...ONE_HOST], folding, { to: undefined })).toMatchObject({
+    changes: [{ change: "opened", destinations: ["10.0.0.3", "172.16.0.1"] }],
+    notes: [
+      "NETMAP maps many prefixes to the same hosts. A change of one host is listed for the first prefix only.",
+    ],
+  });
+  expect(diff(folding, folding, { to: undefined })).toMatchObject({ changes: [], notes: [] });
+  expect(diff([], folding, { to: undefined }).changes).toMatchObject([
+    { change: "opened", destinations: ["172.16.0.0-172.16.0.255"] },
+  ]);
+});
+
+test.each([false, true])("reach lists the addresses that nothing serves only with all: %s", (all) => {
+  const { rows } = changed(after, STRAY, () => reach(after, { ...QUERY, to: undefined, all }));
+  expect(rows.some(({ destinations }) => destinations.includes("192.0.2.4"))).toBe(all);
+});

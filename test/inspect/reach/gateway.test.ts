@@ -1,0 +1,25 @@
+/** A NAT gateway divides the packets by its open ports and its mappings. */
+import { expect, test } from "vitest";
+import { reach } from "../../../src/inspect/reach/reach.ts";
+import { startLab } from "../../check/labs.ts";
+
+test.each([
+  ["{ open: { 53/udp: pc, 54/tcp: pc } }", "true", ["203.0.113.4-203.0.113.15 53"]],
+  ["{ open: { 53/udp: { to: [pc], from: [203.0.113.8/31] } } }", "true", ["203.0.113.8-203.0.113.9 53"]],
+  ["{ filtering: address }", "echo | nc -u -w 1 -p 40000 203.0.113.9 9", ["203.0.113.9 40000"]],
+])("the gateway %s admits, after `%s`, %j", (nat, line, expected) => {
+  const { lab } = startLab(
+    `segments: { lan: { subnet: 10.1.0.0/24 }, wan: { subnet: 203.0.113.0/24 } }
+machines: { gw: { lan: 10.1.0.1, wan: 203.0.113.1, nat: ${nat} }, pc: { lan: 10.1.0.2 }, vps: { wan: 203.0.113.2 } }`,
+    `pc$ ${line}`,
+  );
+  const { rows } = reach(lab, {
+    from: "vps",
+    to: "203.0.113.1",
+    protocol: "udp",
+    source: "203.0.113.4-203.0.113.15",
+  });
+  expect(
+    rows.filter(({ outcomes }) => outcomes[0].at === "pc").map(({ sources, ports }) => `${sources} ${ports}`),
+  ).toEqual(expected);
+});

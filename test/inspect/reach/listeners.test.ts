@@ -1,0 +1,88 @@
+/** Tests which ports are in doubt because their server is guessed, late or not running. */
+import { expect, test } from "vitest";
+import { rowDoubts } from "../../../src/inspect/reach/doubts.ts";
+import { markListeners, withoutDetails } from "../../../src/inspect/reach/listeners.ts";
+import type { ReachOutcome } from "../../../src/inspect/reach/types.ts";
+import { PORT, portTexts } from "../../../src/lab/rules/ranges.ts";
+import { startLab } from "../../check/labs.ts";
+import { box, doubtText, outcome, rule, tcpRow } from "./rows.ts";
+
+const { lab } = startLab(
+  `segments: { lan: { subnet: 10.5.0.0/24 } }
+machines:
+  late: { lan: 10.5.0.1 }
+  script: { lan: 10.5.0.2 }
+  guess: { lan: 10.5.0.3, docker: true }
+  idle: { lan: 10.5.0.4, docker: true }
+  api: { lan: 10.5.0.5, docker: true }`,
+  "late$ (sleep 600; touch a; date; nc -lk 10.5.0.1 80) &",
+  "script$ sleep 600 && iptables -F &",
+  "guess$ docker run -d --name pg -e PGPORT=81 postgres; docker run -d --network host redis --bind 127.0.0.1; docker run -d --name web -p 8080:80 -p 8081:81 whoami",
+  "idle$ docker run -d --name crash -p 10.5.0.4:80:1 -p 127.0.0.1:81:1 -p 82:1/udp alpine false; docker swarm init",
+  "idle$ docker service create -d --name none --replicas 0 -p mode=host,published=90,target=1 whoami; docker service create -d --name due -p 95:1 unknown",
+  `api$ echo '{"hosts":["tcp://0.0.0.0:2375"]}' > /etc/docker/daemon.json; systemctl restart docker`,
+  "lab$ wait 1s",
+);
+const closed = (at: string) => outcome("closed", { at });
+const open = (at: string, port: number) => outcome("open", { at, port });
+const dropped = (at: string, chain = "INPUT") =>
+  outcome("dropped", { at, reason: "NETFILTER_DROP", rules: [rule(), rule(), rule({ chain })] });
+const IDLE = ["80 not started", "90 no task", "95 not started"];
+
+const CASES: [to: string, ReachOutcome, marks: string[]][] = [
+  ["10.5.0.1", closed("late"), ["80 starting"]],
+  ["10.5.0.9", closed("late"), ["1-99 starting"]],
+  ["10.5.0.1", dropped("late"), []],
+  ["10.5.0.2", dropped("script"), ["1-99 starting"]],
+  ["10.5.0.2", dropped("script/inner"), ["1-99 starting"]],
+  ["172.17.0.2", closed("guess/pg"), ["81 guessed ports"]],
+  ["10.5.0.3", closed("guess/pg"), ["1-99 guessed ports"]],
+  ["10.5.0.3", open("guess/pg", 5432), ["1-99 guessed ports"]],
+  ["10.5.0.3", open("guess/pg", 8081), []],
+  ["10.5.0.9", closed("guess"), []],
+  ["10.5.0.3", open("guess", 6379), ["1-99 guessed ports local"]],
+  ["10.5.0.3", open("guess", 8080), []],
+  ["10.5.0.3", open("guess", 8081), ["1-99 guessed ports"]],
+  ["10.5.0.4", dropped("idle"), IDLE],
+  ["10.5.0.4", closed("idle/ingress_sbox"), IDLE],
+  ["10.5.0.9", closed("idle"), []],
+  ["10.5.0.4", dropped("idle", "prerouting"), []],
+  ["10.5.0.4", open("idle", 80), []],
+  ["10.5.0.5", closed("api"), ["1-99 guessed ports"]],
+  ["10.5.0.5", dropped("api"), []],
+];
+const marked = (to: string, end: ReachOutcome, ports = "1-99") =>
+  markListeners(lab, [tcpRow(box(to, ports), end)]).filter(({ facts }) => facts.approximate.length > 0);
+
+test.each(CASES)("a request to %s that ends as %j has the marks %j", (to, end, marks) => {
+  const texts = marked(to, end).map(
+    ({ box, facts }) =>
+      `${portTexts(box[PORT])} ${facts.approximate}${facts.causes![0].mayBeLocal ? " local" : ""}`,
+  );
+  expect(texts.sort()).toEqual(marks);
+});
+
+test("a gateway may translate a single port to an idle one", () => {
+  const marks = ["10.5.0.1", "10.5.0.4"].map((to) =>
+    marked(to, closed("idle"), "7").flatMap(({ facts }) => facts.approximate),
+  );
+  expect(marks).toEqual([["no task", "not started"], []]);
+});
+
+test("each mark has its reason and remedy", () => {
+  const rows = CASES.flatMap(([to, end]) => marked(to, end)).map((row) => ({
+    ...row,
+    facts: row.facts.causes!,
+  }));
+  expect(rowDoubts(rows).map(doubtText).join("\n")).toMatchSnapshot();
+});
+
+test.each([
+  [["time"], true, true],
+  [["time"], false, undefined],
+  [["time", "mac"], true, undefined],
+  [[], true, undefined],
+])("a row with the causes %j, from outside: %s, is harmless: %s", (approximate, isOutside, harmless) => {
+  const row = { ...tcpRow(box("10.5.0.1")), facts: { outcomes: [], approximate, harmless: ["time"] } };
+  expect(withoutDetails(row, isOutside).facts).toEqual({ outcomes: [], approximate, harmless });
+});

@@ -1,0 +1,66 @@
+/** Tests pings in the sandbox, and the fates of one request from all sources. */
+import { expect, test } from "vitest";
+import { answeredPings } from "../../../src/inspect/reach/echo.ts";
+import { isSingledOut, sourceFates, sourcesWith } from "../../../src/inspect/reach/source-fates.ts";
+import { addressTexts, overlaps } from "../../../src/lab/rules/ranges.ts";
+import { ip, startLab } from "../../check/labs.ts";
+import { addresses } from "./rows.ts";
+
+const tunnel = (own: number, peer: number) =>
+  `ip link add vx up type vxlan id 1 remote 10.0.0.${peer} dstport 4789; ip addr add 10.9.0.${own}/24 dev vx`;
+const { lab } = startLab(
+  `segments: { lan: { subnet: 10.0.0.0/24, subnet6: "fd00::/64" } }
+machines: { app: { lan: { address: 10.0.0.1, address6: "fd00::1" } }, db: { lan: { address: 10.0.0.2, address6: "fd00::2" } } }`,
+  `app$ ${tunnel(1, 2)}; iptables -A OUTPUT -s 10.0.0.4/30 -j ACCEPT`,
+  `db$ ${tunnel(2, 1)}; nc -lk 80 & sleep 1`,
+  "db$ iptables -A INPUT -s 10.0.0.4/30 -j REJECT; iptables -A INPUT -s 10.0.0.16/28 -j DROP; iptables -A INPUT -j ACCEPT; iptables -A OUTPUT -d 10.0.0.8/29 -j DROP",
+  "db$ ip6tables -A INPUT -s fd00::4/126 -j DROP",
+);
+const fatesOf = (protocol: string, source = "10.0.0.1", address = "10.0.0.2") =>
+  sourceFates(lab, { from: "app", source: ip(source), address: ip(address), protocol, port: 80 });
+
+test("pings get replies in both families and through a tunnel, but not without a host or a route", () => {
+  const pings = ["10.0.0.2", "fd00::2", "10.9.0.2", "10.0.0.9", "16.0.0.1"].map((text) => ({
+    from: "app",
+    address: ip(text),
+  }));
+  expect(answeredPings(lab, pings)).toEqual(pings.slice(0, 3));
+  expect(answeredPings(lab, [])).toEqual([]);
+});
+
+test.each([
+  ["tcp", 80],
+  ["udp", null],
+  ["icmp", null],
+])("the fate of a request of %s does not depend on its reply", (protocol, port) => {
+  const fates = fatesOf(protocol);
+  const of = (source: string) => fates.find(({ sources }) => overlaps(sources, addresses(source)));
+  const arrives = { end: "arrives", at: "db", port, rules: "db INPUT -A INPUT -j ACCEPT" };
+  expect(["10.0.0.1", "10.0.0.9", "10.0.0.4"].map(of)).toMatchObject([
+    arrives,
+    arrives,
+    {
+      end: "filtered",
+      port: null,
+      rules: "db INPUT -A INPUT -s 10.0.0.4/30 -j REJECT --reject-with icmp-port-unreachable",
+    },
+  ]);
+  expect(addressTexts(sourcesWith(fates, ({ end }) => end === "filtered"))).toEqual([
+    "10.0.0.4-10.0.0.7",
+    "10.0.0.16-10.0.0.31",
+  ]);
+  if (protocol !== "icmp") expect(of("224.0.0.1")?.end).toBe("lost");
+});
+
+test("pings find the IPv6 sources that a rule drops", () => {
+  expect(
+    addressTexts(sourcesWith(fatesOf("icmp", "fd00::1", "fd00::2"), ({ end }) => end === "filtered")),
+  ).toEqual(["fd00::4-fd00::7"]);
+});
+
+test.each([
+  ["10.0.0.2-10.0.0.3", false],
+  ["10.0.0.1-10.0.0.3", true],
+])("if %s are admitted, 10.0.0.0 is singled out: %s", (admitted, expected) => {
+  expect(isSingledOut(ip("10.0.0.0"), addresses(admitted))).toBe(expected);
+});

@@ -1,0 +1,251 @@
+/** Each kind of rule, target and route divides the packets exactly, or names what else it reads. */
+import { expect, test } from "vitest";
+import { translatedAddresses } from "../../../src/inspect/reach/hosts/translated.ts";
+import { reach } from "../../../src/inspect/reach/reach.ts";
+import type { ReachOptions } from "../../../src/inspect/reach/types.ts";
+import { addressTexts } from "../../../src/lab/rules/ranges.ts";
+import { changed, hostOf, paused, startLab } from "../../check/labs.ts";
+
+const { lab } = paused(
+  startLab(
+    `segments: { lan: { subnet: 10.0.0.0/24 } }
+machines: { app: { lan: 10.0.0.1 }, db: { lan: 10.0.0.2 } }`,
+    "db$ ip route add default via 10.0.0.1; ip addr add 10.0.0.3/24 dev eth0; nc -lk 10.0.0.2 80 & sleep 1",
+  ),
+);
+const QUERY = {
+  from: "app",
+  to: "10.0.0.2",
+  protocol: "tcp",
+  source: "16.0.0.0-16.0.0.255",
+  sourcePorts: "2000-2009",
+  ports: "20-29",
+} as const;
+const ask = (line: string, options: Partial<ReachOptions> = {}) =>
+  changed(lab, line.startsWith("app$") ? line.split("\n") : `db$ ${line}`, () =>
+    reach(lab, { ...QUERY, ...options }),
+  );
+
+/** Lists the rows that are not simply closed, with the ranges that are narrower than the query. */
+const notable = (line: string, options: Partial<ReachOptions> = {}): string =>
+  ask(line, options)
+    .rows.filter(
+      ({ outcomes, approximate }) =>
+        approximate.length > 0 || outcomes.some(({ verdict }) => verdict !== "closed"),
+    )
+    .map(({ sources, sourcePorts, ports, outcomes, approximate }) =>
+      [
+        ...[sources, sourcePorts, ports]
+          .map(String)
+          .filter((text) => !Object.values<unknown>({ ...QUERY, ...options }).includes(text)),
+        outcomes.map(({ verdict }) => verdict),
+        ...approximate,
+      ].join(" "),
+    )
+    .join("; ");
+
+const input = (rule: string) => `iptables -A INPUT -p tcp ${rule}`;
+const drop = (match: string) => input(`${match} -j DROP`);
+const nat = (rule: string) => `iptables -t nat -A PREROUTING -p tcp ${rule}`;
+const nft = (rule: string, objects = "", hook = "filter hook input") =>
+  `nft 'table ip t { ${objects} chain c { type ${hook} priority 0; ${rule}; }; }'`;
+const nftNat = (rule: string, objects = "") => nft(rule, objects, "nat hook prerouting");
+/** Compares a word of the payload. That at offset 4 is the VNI. */
+const bpf = (offset: number) =>
+  `-m bpf --bytecode '7,32 0 0 4294963252,7 0 0 0,64 0 0 ${offset},116 0 0 8,21 1 0 4098,6 0 0 0,6 0 0 4294967295'`;
+const ipset = (type: string, ...members: string[]) =>
+  [`ipset create s ${type}`, ...members.map((one) => `ipset add s ${one}`)].join(" && ");
+const ipvs = (options: string, second = "") =>
+  `ipvsadm -A -t 10.0.0.2:22 ${options} && ipvsadm -a -t 10.0.0.2:22 -r 10.0.0.2:80 -m && ipvsadm -a -t 10.0.0.2:22 -r 10.0.0.3:81 -m ${second}`;
+
+test.each([
+  [drop("-m multiport --ports 22"), "22 dropped"],
+  [drop("-m multiport --ports 2003"), "2003 dropped"],
+  [drop("-m conntrack --ctorigsrc 16.0.0.4/31"), "16.0.0.4-16.0.0.5 dropped"],
+  [drop("-m conntrack --ctrepldst 16.0.0.4"), "16.0.0.4 dropped"],
+  [drop("-m conntrack --ctreplsrcport 22"), "22 dropped"],
+  [drop("-s 0.0.0.1/0.0.0.1"), "closed mask"],
+  [drop("! -s 0.0.0.1/0.0.0.1"), "closed,dropped mask"],
+  [drop("-d 0.0.0.2/0.0.0.3"), "dropped"],
+  [drop("-m u32 --u32 '0>>22&0x3c@12&0xffffff00=0x100200'"), ""],
+  [drop(bpf(4)), ""],
+  [drop(bpf(8)), "closed bpf"],
+  [input(`${bpf(4)} -j REJECT`), "closed bpf"],
+  [drop("--dport 22 --tcp-option 8"), "22 closed tcp option"],
+  [drop("-m statistic --mode nth --every 1 --packet 0"), "dropped"],
+  [drop("-m statistic --mode nth --every 2 --packet 0"), "closed,dropped"],
+  [drop("-m statistic --mode random --probability 1"), "dropped"],
+  [drop("-m statistic --mode random --probability 0"), ""],
+  [drop("-m recent --set -m multiport --dports 22"), "22 dropped"],
+  [`${input("-m recent --set -m multiport --dports 22")} && ${drop("-m recent --rcheck")}`, "dropped"],
+  [`${input("-m recent --set --rdest")} && ${drop("-m recent --rcheck")}`, "closed recent"],
+  [
+    `${input("-m recent --set")} && ${input("-m recent --remove")} && ${drop("-m recent --rcheck")}`,
+    "closed recent",
+  ],
+  [
+    `${input("-m recent --set")} && ${input("-m recent --update")} && ${drop("-m recent --rcheck --hitcount 2")}`,
+    "dropped",
+  ],
+  [
+    `iptables -N l && iptables -A l -j LOG && ${input("--dport 22 -g l")} && ${drop("")}`,
+    "20-21,23-29 dropped",
+  ],
+  [
+    `${ipset("hash:net", "16.0.0.8/29", "16.0.0.12/30 nomatch", "16.0.0.15")} && ${drop("-m set --match-set s src")}`,
+    "16.0.0.8-16.0.0.11,16.0.0.15 dropped",
+  ],
+  [
+    `${ipset("hash:ip,port", "16.0.0.4,22", "16.0.0.5,23", "16.0.0.6,udp:22")} && ${drop("-m set --match-set s src,dst")}`,
+    "16.0.0.4 22 dropped; 16.0.0.5 23 dropped",
+  ],
+  [
+    `${ipset("hash:ip netmask 30", "16.0.0.4")} && ipset create l list:set && ipset add l s && ${drop("-m set --match-set l src")}`,
+    "16.0.0.4-16.0.0.7 dropped",
+  ],
+  [
+    `${ipset("hash:ip")} && ${input("-j SET --del-set s src")} && ${drop("-m set --match-set s src")}`,
+    "closed dynamic set",
+  ],
+  [nft("ip saddr != 16.0.0.0/25 tcp dport { 22, 24 } reject"), "16.0.0.128-16.0.0.255 22,24 rejected"],
+  [nft("tcp sport 2003 tcp dport 22 drop"), "2003 22 dropped"],
+  [nft("counter tcp sport 2003 tcp dport 22-23 drop"), "2003 22-23 dropped"],
+  [nft("ct original proto-dst 22 drop"), "22 dropped"],
+  [nft("tcp dport != @s drop", "set s { type inet_service; elements = { 22 }; };"), "20-21,23-29 dropped"],
+  [
+    nft("ip saddr . tcp dport { 16.0.0.4 . 22, 16.0.0.5 . 23 } drop"),
+    "16.0.0.4 22 dropped; 16.0.0.5 23 dropped",
+  ],
+  [
+    nft(`ip saddr . tcp dport { ${Array.from({ length: 40 }, (_, i) => `16.0.0.4 . ${28 + i}`)} } drop`),
+    "16.0.0.4 28-29 dropped",
+  ],
+  [nft("tcp dport vmap { 22 : drop, 23 : jump r }", "chain r { reject; };"), "22 dropped; 23 rejected"],
+  [nft("jump r", "chain r { tcp dport != 22 return; counter drop; };"), "22 dropped"],
+  [nft("meta mark & 1 == 0 tcp dport 22 drop"), "22 dropped"],
+  [nft("numgen inc mod 2 offset 5 == 6 drop"), "closed,dropped"],
+  [
+    nft("ip saddr @s drop; add @s { ip saddr }", "set s { type ipv4_addr; flags dynamic; };"),
+    "closed dynamic set",
+  ],
+  [nft("fib daddr type local tcp dport 22 drop"), "22 dropped"],
+  [nftNat("dnat to tcp dport map { 22 : 10.0.0.2 . 80 }"), "22 open"],
+  [nat("--dport 22 -j DNAT --to 10.0.0.2-10.0.0.3:80"), "22 closed,open hash"],
+  [nat("--dport 22 -j REDIRECT --to-ports 80-81"), "22 closed,open"],
+  [nat("--dport 22 -j REDIRECT --to-ports 100-164"), "22 closed random port"],
+  [nat("-j REDIRECT --to-ports 20-80"), ""],
+  [nat("-j DNAT --to 10.0.0.2:78-87/20"), "22 open"],
+  [ipvs("-s rr"), "22 closed,open"],
+  [ipvs("-s rr -p 60", "-w 0"), "22 open"],
+  [ipvs("-s sh"), "22 closed,open hash"],
+  [ipvs("-s sh -b sh-fallback", "-w 0"), "22 open"],
+  ["app$ ip rule add ipproto tcp dport 22-23 blackhole", "22-23 dropped"],
+  ["app$ ip rule add ipproto tcp sport 2003 blackhole", "2003 dropped"],
+  ["ip xfrm policy add src 16.0.0.4/31 dst 10.0.0.2 dir in action block", "16.0.0.4-16.0.0.5 dropped"],
+  ["app$ tc qdisc add dev eth0 root netem loss 99% delay 1s", ""],
+  ["app$ tc qdisc add dev eth0 root netem loss 100%", "dropped"],
+  [
+    "app$ tc qdisc add dev eth0 root handle 1: prio && tc qdisc add dev eth0 parent 1:3 netem loss 100%",
+    "closed tc",
+  ],
+])("after `%s`: %s", (line, expected) => {
+  expect(notable(line)).toBe(expected);
+});
+
+test.each([
+  ["--to-ports 3000-3999", "3999", "closed random port"],
+  ["--to-ports 3000-3999", "3000:3999", "dropped"],
+  ["--to-ports 3000-3999", "4000", ""],
+  ["--random", "1024", "closed random port"],
+  ["--random", "1023", ""],
+])("MASQUERADE %s before a rule for the source ports %s: %s", (option, ports, expected) => {
+  expect(
+    notable(
+      `app$ iptables -t nat -A POSTROUTING -p tcp -j MASQUERADE ${option}\ndb$ ${drop(`--sport ${ports}`)}`,
+    ),
+  ).toBe(expected);
+});
+
+test.each([
+  ["-s dh", 1],
+  ["-s sh", 1],
+  ["-s sh -b sh-port", 2],
+])("with %s, one client has %i backends", (options, count) => {
+  expect(ask(ipvs(options), { source: "16.0.0.1", ports: "22" }).rows[0].outcomes).toHaveLength(count);
+});
+
+test("IPVS leaves out the source port of FTP data", () => {
+  expect(ask(ipvs("-s rr", "-w 0"), { sourcePorts: "19-21" }).notes).toEqual([
+    "IPVS never balances connections from source port 20, which it takes for FTP data.",
+  ]);
+});
+
+test("the socket match divides the ports by their listeners", () => {
+  expect(notable(drop("-m socket"), { ports: "79-81" })).toBe("80 dropped");
+});
+
+test.each([
+  [
+    [
+      "",
+      "-i eth0",
+      "! -i eth0",
+      "-p udp",
+      "! -p udp",
+      "-f",
+      "! -f",
+      "-p tcp --syn",
+      "-p tcp ! --syn",
+      "-m mark --mark 1",
+      "-m ttl --ttl-eq 1",
+      "-m recent --set",
+    ]
+      .map((match) => `iptables -A INPUT ${match} -j DROP`)
+      .join(" && "),
+    [2, 5, 7, 8],
+  ],
+  [
+    nft(
+      "tcp dport 22 drop; iifname eth0 tcp dport 22 accept; iifname lo accept; tcp dport 22 ip ttl 1 accept; tcp dport 22 counter; tcp dport 22-23 drop",
+    ),
+    [2, 5],
+  ],
+])("`%s` shadows the rules %j", (line, numbers) => {
+  expect(ask(line, { shadowed: true }).shadowed!.map(({ rule }) => rule)).toEqual(numbers);
+});
+
+test.each([
+  [nft("tcp dport 22 accept"), { table: "t", chain: "c", rule: 1, spec: "tcp dport 22 accept" }],
+  [nft("policy drop"), { table: "t", chain: "c", rule: null, spec: "policy drop" }],
+  [
+    `${nftNat("accept")} && ${nat("-j ACCEPT")} && ${input("-j MARK --set-mark 1")} && ${input("-j ACCEPT")}`,
+    { table: "filter", chain: "INPUT", rule: 2, spec: "-A INPUT -p tcp -j ACCEPT" },
+  ],
+  ["iptables -P INPUT DROP", { table: "filter", chain: "INPUT", rule: null, spec: "-P INPUT DROP" }],
+])("after `%s`, one rule decides", (line, rule) => {
+  expect(ask(line, { ports: "22" }).rows[0].outcomes[0].rules).toEqual([{ at: "db", ...rule }]);
+});
+
+test.each([
+  [
+    [
+      "iptables -t nat -N n",
+      nat("-d 1.0.0.1 -j n"),
+      "iptables -t nat -A n -d 1.0.0.2 -j DNAT --to 10.0.0.2",
+      nat("-m iprange --src-range 2.0.0.1-2.0.0.2 --dst-range 1.0.0.3-1.0.0.5 -j REDIRECT"),
+      nat("! -d 2.0.0.3 -j REDIRECT"),
+      nat("-d 2.0.0.4 -j ACCEPT"),
+      nat("-d 2.0.0.0/7 -j REDIRECT"),
+    ].join(" && "),
+  ],
+  [
+    nftNat(
+      "ip daddr 1.0.0.1 jump a; ip daddr vmap { 1.0.0.2 : jump b }; ip saddr 2.0.0.1 ip daddr 1.0.0.3 redirect; ip daddr != 2.0.0.2 redirect; ip daddr 2.0.0.3 accept",
+      "chain e { }; chain a { ip daddr 1.0.0.4 jump e; }; chain b { dnat to ip daddr map { 1.0.0.5 : 10.0.0.2 }; ip daddr 2.0.0.4 jump e; };",
+    ),
+  ],
+])("only the destinations that lead to NAT count as translated in `%s`", (line) => {
+  expect(changed(lab, `db$ ${line}`, () => addressTexts(translatedAddresses(hostOf(lab, "db"), 4)))).toEqual([
+    "1.0.0.1-1.0.0.5",
+  ]);
+});
