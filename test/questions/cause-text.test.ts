@@ -1,0 +1,131 @@
+/** Tests the text of causes, fixes and duties. */
+import { expect, test } from "vitest";
+import type { Finding } from "../../src/check/duties/finding.ts";
+import { type Fault, fault } from "../../src/inspect/failure/failure.ts";
+import type { Remedy } from "../../src/inspect/fix/remedy.ts";
+import { commandText, printCause, printFaults } from "../../src/questions/cause-text.ts";
+import {
+  dependenciesText,
+  printDuties,
+  printProbes,
+  printProblems,
+  printWarnings,
+} from "../../src/questions/check-text.ts";
+import { colours, type Output, printNote } from "../../src/questions/output.ts";
+import { stepsFrom } from "../check/labs.ts";
+import { printed } from "./printed.ts";
+
+const LONG = "this sentence is so long that it cannot fit into the eighty columns of one line";
+const FIX: Remedy = { steps: stepsFrom("entry", "db$ ip link set eth0 up") };
+const cause = (key: string, ...remedies: Remedy[]): Fault =>
+  fault(
+    "no-route",
+    { machine: "db", netns: "host", kind: "route", key },
+    `Route ${key} is missing`,
+    remedies,
+  );
+const finding = (found: Fault, more: Partial<Finding> = {}): Finding => ({
+  ends: ["app", "db"],
+  problem: "no reply",
+  cause: found,
+  ...more,
+});
+
+test.each<[string, (output: Output) => void]>([
+  [
+    "faults with their first remedy",
+    (output) =>
+      printFaults(
+        [
+          {
+            ...cause("a", FIX),
+            file: "lab.md",
+            line: 7,
+            netns: "web",
+            correction: { reason: "A typo", present: "old", working: LONG },
+          },
+          {
+            ...cause("b", {
+              ...FIX,
+              disruption: "interrupts all connections of the machine for a while",
+              remainder: LONG,
+            }),
+            proof: "a probe",
+            isVerified: true,
+          },
+          cause("c", { ...FIX, thirdParty: "isp" }, FIX),
+          { ...cause("d"), code: "unknown", correction: { reason: "A gap", present: null, working: "new" } },
+        ],
+        output,
+      ),
+  ],
+  ["a cause without a certainty", (output) => printCause(cause("a"), "Also", output)],
+  [
+    "problems, with each fix once",
+    (output) =>
+      printProblems(
+        [
+          finding(cause("a", FIX)),
+          finding(cause("b", FIX)),
+          finding(cause("a", FIX), { problem: LONG }),
+          finding(cause("c"), { advice: LONG }),
+          finding(cause("d")),
+        ],
+        output,
+      ),
+  ],
+  ["probes without fixes", (output) => printProbes([finding(cause("a", FIX))], output)],
+  [
+    "duties",
+    (output) =>
+      printDuties(
+        [
+          { id: "calls", state: "works", what: LONG },
+          { id: "calls", state: "not-examined", what: "calls" },
+        ],
+        output,
+      ),
+  ],
+  ["warnings", (output) => printWarnings([LONG], output)],
+  ["a note", (output) => printNote("a note", output)],
+  [
+    "dependencies",
+    (output) =>
+      output.out(
+        dependenciesText([LONG, "short"].map((message) => ({ kind: "icmp", place: "db", message }))),
+      ),
+  ],
+])("prints %s", (_, print) => {
+  expect(printed(print)).toMatchSnapshot();
+});
+
+test("no dependencies have no heading", () => {
+  expect([null, []].map(dependenciesText)).toEqual(["", ""]);
+});
+
+test("colours are escape sequences, if they are enabled", () => {
+  expect([colours(true).red("a"), colours(false).red("a")]).toEqual(["\x1b[31ma\x1b[0m", "a"]);
+});
+
+const [A, B] = ["a", "b"].map((letter) => letter.repeat(40));
+const x = (count: number) => "x".repeat(count);
+test.each([
+  ["db", `ip ${x(71)}`, [`db$ ip ${x(71)}`]],
+  ["db", `ip ${x(72)}`, ["db$ ip \\", `    ${x(72)}`]],
+  ["db", `sh '${A} ${B}'`, ["db$ sh \\", `    '${A} ${B}'`]],
+  ["db", `nft '${A} ${B}'`, [`db$ nft '${A}' \\`, `    '${B}'`]],
+  ["db", `nft '${A} ${x(31)}'`, ["db$ nft \\", `    '${A} ${x(31)}'`]],
+  ["db", `nft '${A} ${x(32)}'`, [`db$ nft '${A}' \\`, `    '${x(32)}'`]],
+  ["db", `nft '"${A} ${B}"'`, ["db$ nft \\", `    '"${A} ${B}"'`]],
+  ["db", `nft '${A}${B}'`, ["db$ nft \\", `    '${A}${B}'`]],
+  [
+    "db",
+    `nft "$(awk '${A} ${B}' f)" '${A} ${B}'`,
+    ['db$ nft "$(awk \\', `    '${A} ${B}' \\`, `    f)" '${A}' \\`, `    '${B}'`],
+  ],
+  ["lab", `set gw open=${A},${x(22)}`, [`lab$ set gw open=${A},${x(22)}`]],
+  ["lab", `set gw open=${A},${B}`, [`lab$ set gw open=${A}`, `lab$ set gw open=${B}`]],
+  ["lab", `set gw open=${A},${B} c=d`, [`lab$ set gw open=${A},${B} c=d`]],
+])("command %# is broken only where it can still be pasted", (machine, command, lines) => {
+  expect(commandText({ machine, command }, "").split("\n")).toEqual(lines);
+});

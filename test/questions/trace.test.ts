@@ -1,0 +1,81 @@
+/** Tests the start of a lab for a question, and the text and JSON of `trace`. */
+import { expect, test } from "vitest";
+import { answer } from "../../src/questions/question.ts";
+import { subjectOf } from "../../src/questions/start.ts";
+import { TRACE } from "../../src/questions/trace.ts";
+import { load, startLab } from "../check/labs.ts";
+import { printed } from "./printed.ts";
+
+const LAN =
+  "segments: { lan: { subnet: 10.0.0.0/24, latency: 1ms } }\nmachines: { app: { lan: 10.0.0.1 }, db: { lan: 10.0.0.2 } }";
+const subjectWith = (...lines: string[]) => ({
+  live: startLab(LAN, "app$ ping -c 1 db", ...lines),
+  client: "app",
+});
+const PING = "ping -c 1 db > /dev/null";
+
+test.each([
+  ["printf hello", {}],
+  ["nonsense", {}],
+  [PING, {}],
+  [PING, { verbose: true }],
+  [PING, { table: true }],
+  [`${PING}; ${PING}`, { table: true }],
+  ["nc -z db 80", {}],
+])("prints `%s` with %j", (command, format) => {
+  const subject = subjectWith();
+  const result = answer(TRACE, subject, { command });
+  expect(printed((output) => TRACE.print!(result, output, format, subject))).toMatchSnapshot();
+});
+
+test("the trace of a failed request is a valid answer", () => {
+  expect(TRACE.json!(answer(TRACE, subjectWith(), { to: "db:80" }))).toMatchObject({
+    ok: true,
+    machine: "app",
+    command: "nc -zv -w 5 10.0.0.2 80",
+    status: 1,
+    stdout: "",
+    doubts: [],
+    notes: [],
+    causes: [{ machine: "db" }],
+    journeys: [{}],
+  });
+});
+
+const STREAM = [
+  "db$ nc -lk 80 > /dev/null &",
+  "lab$ set lan latency=20ms",
+  "app$ while true; do echo; sleep 0.03; done | nc db 80 & sleep 0.3",
+];
+test.each([
+  [PING, "ICMP"],
+  ["sleep 0.05", "TCP"],
+])("beside an earlier connection, `%s` shows only %s", (command, protocol) => {
+  const { trace } = answer(TRACE, subjectWith(...STREAM), { command });
+  const text = printed((output) => trace.print({}, [], output));
+  expect([text.includes("echo request"), text.includes("10.0.0.2:80")]).toEqual([
+    protocol === "ICMP",
+    protocol === "TCP",
+  ]);
+  expect(text.match(/10\.0\.0\.\d/)![0]).toBe("10.0.0.1");
+});
+
+test.each([
+  [{}, "trace: give a command in quotes after the files"],
+  [{ command: "true", to: "db:80" }, "trace: give either a command or --to"],
+])("rejects %j", (options, message) => {
+  expect(() => answer(TRACE, subjectWith(), options)).toThrow(message);
+});
+
+test("a lab starts once, when a question first needs it, and reports its commands", () => {
+  const events: string[] = [];
+  const report = (text: string) => events.push(text);
+  const subject = subjectOf(load(LAN, "app$ true", "db$ true"), { err: report, progress: report }, () =>
+    report("watched"),
+  );
+  expect(events).toEqual([]);
+  expect(subject.results).toHaveLength(2);
+  subject.live.lab.notes.add("later");
+  expect(events).toEqual(["[1/2] app$ true", "[2/2] db$ true", "watched", "note: later\n"]);
+  expect(subject.live.lab.sim.now / 1e9).toBeCloseTo(0.1);
+});
