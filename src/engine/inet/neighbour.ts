@@ -120,12 +120,15 @@ export function neighLookup(ns: NetNs, dev: NetDevice, ip: number): Neighbour | 
  */
 export function neighCreate(ns: NetNs, dev: NetDevice, ip: number, isPermanent = false): Neighbour | null {
   const table = inetOfAddr(ns, ip).neighbours;
-  const known = table.find(dev, ip);
-  if (known !== null) return known;
+  return table.find(dev, ip) ?? neighAlloc(table, dev, ip, isPermanent);
+}
+
+/** It stands apart so that the lookup is inlined: the hosts of one subnet share a route, and so miss `Dst.neigh`. */
+function neighAlloc(table: NeighTable, dev: NetDevice, ip: number, isPermanent: boolean): Neighbour | null {
   const inDev = inetDevOf(dev, table.ops.family);
   if (inDev === null) return null;
   const n = new Neighbour(table, dev, ip, inDev.neighParms);
-  table.ops.construct(ns, n);
+  table.ops.construct(dev.ns, n);
   return table.insert(n, isPermanent) ? n : null;
 }
 

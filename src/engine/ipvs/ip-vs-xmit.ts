@@ -73,20 +73,23 @@ const IPV4_MIN_MTU = 68;
 
 /** Sends a request by its connection's forwarding method. The caller keeps the packet only on NF_ACCEPT. */
 export function ipVsXmit(ns: NetNs, skb: Skb, conn: IpvsConn): Verdict {
-  if (conn.method === IP_VS_CONN_F_LOCALNODE) return sendOrCont(ns, skb, conn, null);
-  if (conn.method === IP_VS_CONN_F_TUNNEL) return tunnelXmit(ns, skb, conn, 0);
-  return conn.method === IP_VS_CONN_F_DROUTE ? directRouteXmit(ns, skb, conn) : natXmit(ns, skb, conn);
+  const { method } = conn;
+  if (method === IP_VS_CONN_F_LOCALNODE) return sendOrCont(ns, skb, conn, null);
+  if (method === IP_VS_CONN_F_TUNNEL) return tunnelXmit(ns, skb, conn, 0);
+  return method === IP_VS_CONN_F_DROUTE ? directRouteXmit(ns, skb, conn) : natXmit(ns, skb, conn);
 }
 
 /** NAT: rewrites the destination address and port to those of the real server (ip_vs_nat_xmit). */
 function natXmit(ns: NetNs, skb: Skb, conn: IpvsConn): Verdict {
   const dst = routeToServer(ns, skb, conn, RT_MODE_LOCAL | RT_MODE_NON_LOCAL | RT_MODE_RDR);
   if (dst === null || dropIfMartian(skb, conn, dst)) return NF_STOLEN;
+  // Each read of a connection's field is a call, once V8 has used up its budget for inlining.
+  const { daddr, protocol } = conn;
   const l4Off = skb.netOff + ipHeaderLen(skb.view, skb.netOff);
-  const from = rewriteAddress(skb.view, skb.netOff, false, conn.daddr);
+  const from = rewriteAddress(skb.view, skb.netOff, false, daddr);
   ipSendCheck(skb);
-  skb.ensureWritable(l4Off, l4Off + (conn.protocol === IPPROTO_TCP ? TCP_HLEN : UDP_HLEN));
-  rewriteTransport(skb.view, skb.tail, conn.protocol, l4Off, false, from, conn.daddr, conn.dport);
+  skb.ensureWritable(l4Off, l4Off + (protocol === IPPROTO_TCP ? TCP_HLEN : UDP_HLEN));
+  rewriteTransport(skb.view, skb.tail, protocol, l4Off, false, from, daddr, conn.dport);
   skbChecksumRefresh(skb, skb.netOff);
   return natSendOrCont(ns, skb, conn, dst);
 }
@@ -171,7 +174,8 @@ export function natIcmp(skb: Skb, conn: IpvsConn, toClient: boolean): void {
  */
 function routeToServer(ns: NetNs, skb: Skb, conn: IpvsConn, mode: number): Dst | null {
   const { view, netOff } = skb;
-  const dst = ipRouteOutput(ns, conn.daddr, 0, 0, 0, 0);
+  const { daddr } = conn;
+  const dst = ipRouteOutput(ns, daddr, 0, 0, 0, 0);
   if (dst === null) {
     if (conn.dest !== null) conn.dest.route = null;
     sendError(ns, skb, NO_HOST, 0);
@@ -192,13 +196,13 @@ function routeToServer(ns: NetNs, skb: Skb, conn: IpvsConn, mode: number): Dst |
   if ((mode & RT_MODE_NON_LOCAL) === 0 || isLoopback(ipSaddr(view, netOff)))
     return dropWith(skb, DROP.IP_NOROUTE);
   if (ipTtl(view, netOff) <= 1) {
-    snmpInc(isIp6(conn.daddr) ? ipv6Of(ns) : ns, MIB.IpInHdrErrors);
+    snmpInc(isIp6(daddr) ? ipv6Of(ns) : ns, MIB.IpInHdrErrors);
     sendError(ns, skb, EXPIRED, 0);
     return dropWith(skb, DROP.IPVS_TTL);
   }
   ipDecreaseTtl(view, netOff);
   if (skb.trace !== null) skb.trace.add(TRACE_FORWARD, ipTtl(view, netOff), 0, null);
-  let mtu = dstMtu(ns, dst, conn.daddr);
+  let mtu = dstMtu(ns, dst, daddr);
   if ((mode & RT_MODE_TUNNEL) !== 0) {
     mtu -= IP_HLEN;
     if (dest === null || mtu < IPV4_MIN_MTU) return dropWith(skb, DROP.PKT_TOO_BIG);
