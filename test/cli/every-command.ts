@@ -46,13 +46,12 @@ const RUNS: Record<string, [args: string[], status: number, output: string | Reg
   pcap: [[PCAP], 0, "> 10.1.0.2.80: Flags [S]"],
 };
 
-/** These need standard input, an outside program or threads, so the short tests already start the program for them. */
+/** These need standard input, an outside program or threads, so only the long tests run them. */
 const NEED_PROCESS = ["shell", "wireshark", "sweep"];
 
-/** Declares the tests. The long ones start the program for each command that the short ones run in their own process. */
+/** Declares the tests. The long ones start the program, and the short ones run it in their own process. */
 export function testEveryCommand(kind: "short" | "long"): void {
   const names = buildProgram().commands.map((command) => command.name());
-  const startsProgram = (name: string): boolean => NEED_PROCESS.includes(name) === (kind === "short");
   const cwd = tempDirectory();
 
   beforeAll(async () => {
@@ -60,13 +59,14 @@ export function testEveryCommand(kind: "short" | "long"): void {
     expect(await inProcess(cwd, ["run", "lab.md", "--captures", "out"])).toMatchObject({ status: 0 });
   });
 
-  for (const name of kind === "short" ? names : names.filter(startsProgram))
+  for (const name of names.filter((one) => kind === "long" || !NEED_PROCESS.includes(one)))
     test(`meshwire ${name}`, name === "wireshark" ? requires("tshark") : {}, async () => {
       expect(RUNS).toHaveProperty(name);
       const [args, expected, output] = RUNS[name];
-      const { status, stdout, stderr } = startsProgram(name)
-        ? meshwire(cwd, [name, ...args], name === "shell" ? "ip address\n" : "")
-        : await inProcess(cwd, [name, ...args]);
+      const { status, stdout, stderr } =
+        kind === "long"
+          ? meshwire(cwd, [name, ...args], name === "shell" ? "ip address\n" : "")
+          : await inProcess(cwd, [name, ...args]);
       expect(stdout + stderr).toMatch(output);
       expect(status).toBe(expected);
     });

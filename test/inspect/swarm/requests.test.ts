@@ -233,7 +233,7 @@ describe("without a manager", () => {
         ...dumpedServices({ ...own, owners: new Map([...own.owners].filter(([, name]) => name !== "api")) }),
       };
     });
-    expect(network.strayVips.map(formatIp)).toEqual([api.vip]);
+    expect(network.strayVips.map((one) => formatIp(one))).toEqual([api.vip]);
     expect(strayDoubts(network)).toMatchSnapshot();
   });
 });

@@ -1,0 +1,3 @@
+import { testScenarios } from "./replay.ts";
+
+testScenarios("long");
