@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { CHECK } from "../../src/questions/check.ts";
 import { answer, type Subject } from "../../src/questions/question.ts";
-import { explainProblem, PROBLEMS } from "../questions/explain/problems.ts";
+import { EXPLAINED, explainProblem, PROBLEMS } from "../questions/explain/problems.ts";
 import { subjectOfSource } from "../questions/plan/judge.ts";
 
 const DIRECTORY = new URL("../../captures/problems/", import.meta.url);
@@ -142,13 +142,13 @@ describe.each(Object.keys(ANSWERS))("%s", (name) => {
     expect(answerOf(name, whole)).toBe(after);
   });
 
-  const [symptom, fix] = read(name).split(/^## Fix/m);
-  if (before !== NO_CLUSTER && fix.includes("```console"))
+  if (before !== after || before === WORKS)
     test("is checked before the fix", () => {
+      const [symptom] = read(name).split(/^## Fix/m);
       expect(answerOf(name, subjectOfSource(symptom))).toBe(before);
     });
 
-  if (name in PROBLEMS)
+  if (EXPLAINED.includes(name))
     test("is explained", () => {
       expect(explainProblem(name)).toBe(PROBLEMS[name][2]);
     });

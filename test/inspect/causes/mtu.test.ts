@@ -3,6 +3,7 @@
 import { fragmentationFault } from "../../../src/inspect/causes/mtu.ts";
 import type { OrchestratorDiagnosis } from "../../../src/inspect/failure/orchestrator.ts";
 import { remedy, step } from "../../../src/inspect/fix/remedy.ts";
+import { SWARM } from "../../../src/lab/swarm/kind.ts";
 import {
   asNodes,
   curl,
@@ -125,7 +126,7 @@ testCauses(
 );
 
 const overlays: OrchestratorDiagnosis = {
-  kind: "swarm",
+  kind: SWARM,
   detectors: {},
   fitOverlay: (vni, mtu) => ({
     setting: `mtu=${mtu}`,

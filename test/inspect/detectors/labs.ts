@@ -309,9 +309,6 @@ const LINUX: Record<string, BrokenLab> = {
   ),
 };
 
-/** `../diagnosis/state.long.test.ts` exhausts a smaller range of ports. */
-const SLOWEST = "snat-ports-exhausted";
-
 export const LABS: Readonly<Record<string, BrokenLab>> = Object.fromEntries([
   ...Object.entries({ ...KUBERNETES, ...SWARM, ...LINUX }),
   ...Object.entries(REPORTED).map(([name, { topology, lines, request }]) => [
@@ -322,10 +319,8 @@ export const LABS: Readonly<Record<string, BrokenLab>> = Object.fromEntries([
     const { text, machine, command } = generateLab(name, (items) => items[0]);
     return [name, { source: text, request: `${machine}$ ${command}` }];
   }),
-  ...Object.entries(PROBLEMS)
-    .filter(([name]) => name !== SLOWEST)
-    .map(([name, [machine, command]]) => [
-      name,
-      { source: problemSource(name), request: `${machine}$ ${command}` },
-    ]),
+  ...Object.entries(PROBLEMS).map(([name, [machine, command]]) => [
+    name,
+    { source: problemSource(name), request: `${machine}$ ${command}` },
+  ]),
 ]);

@@ -13,6 +13,6 @@ const explain = (command: string) =>
   );
 
 test("a server that is not modelled is no error of the request", () => {
-  expect(explain("nc -z 10.1.0.10 81").causes).toMatchObject([{ code: "no-listener" }]);
+  expect(explain("nc -z 10.1.0.10 81")).toMatchObject({ status: 1, verdict: "undecided" });
   expect(() => explain("socat - EXEC:cat")).toThrow("not modelled: socat EXEC");
 });

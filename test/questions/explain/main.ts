@@ -11,7 +11,7 @@ import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { FAULT_NAMES } from "./faults.ts";
 import { judge, judgeReported, RECORDED, REPORTED, RESULTS_FILE } from "./hit-rate.ts";
-import { explainProblem, PROBLEMS } from "./problems.ts";
+import { EXPLAINED, explainProblem, PROBLEMS } from "./problems.ts";
 
 const { values } = parseArgs({
   options: {
@@ -52,7 +52,7 @@ if (values.update) {
   writeFileSync(RESULTS_FILE, `${JSON.stringify(results, null, 2)}\n`);
 }
 const harmful = reported.filter(({ isFaulty, isRight, fix }) => fix === "false" || (!isFaulty && !isRight));
-const unexplained = Object.keys(PROBLEMS).filter((name) => explainProblem(name) !== PROBLEMS[name][2]);
+const unexplained = EXPLAINED.filter((name) => explainProblem(name) !== PROBLEMS[name][2]);
 console.log(`known problems with another result than expected: ${unexplained.join(", ") || "none"}`);
 const failures = [...falseAlarms, ...harmful, ...unexplained, ...(values.update ? [] : changed)];
 process.exitCode = falseFixes + failures.length > 0 ? 1 : 0;

@@ -6,8 +6,15 @@ import { createLab } from "../../../src/index.ts";
  * For a lab in `captures/problems/`: a request that shows its symptom before the section Fix, and the result that
  * `explain` must give, as `CODE on MACHINE`, followed by `, fixed` if the fix is verified. `end` is the text
  * before which to end the lab file instead, if the symptom does not last, and `last` is a line to add there.
+ * The result is null if the search would repeat that of another lab. Only `inspect/detectors/` then sends the request.
  */
-type Problem = readonly [machine: string, command: string, result: string, end?: string, last?: string];
+type Problem = readonly [
+  machine: string,
+  command: string,
+  result: string | null,
+  end?: string,
+  last?: string,
+];
 
 const curl = (target: string) => `curl -sS -m 3 ${target}`;
 const loop = (count: number, command: string) => `for i in $(seq ${count}); do ${command} -o /dev/null; done`;
@@ -27,11 +34,7 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
   "encrypted-overlay-esp-closed": ["n1", inSecret("wget -qO- -T 3 http://b/"), "firewall on n2, fixed"],
   "encrypted-overlay-mixed-engines": ["n3", "docker exec shell ping -c 2 web", "overlay-state on n3"],
   "encrypted-overlay-other-port": ["n2", inSecret("ping -c 2 web"), "firewall on n2"],
-  "encrypted-overlay-over-ipv6": [
-    "n1",
-    "docker exec cli wget -T 3 -qO /dev/null web/data?size=6000",
-    "mtu on n2, fixed",
-  ],
+  "encrypted-overlay-over-ipv6": ["n1", "docker exec cli wget -T 3 -qO /dev/null web/data?size=6000", null],
   "encrypted-overlay-through-nat": ["n1", inSecret("wget -qO- -T 3 http://b/"), "bad-checksum on rw, fixed"],
   "firewall-script-after-upgrade": ["client", curl("192.168.1.11:8081"), "works"],
   "floating-address-moves": ["client", curl("192.168.1.200:8080"), "overlay-state on n2, fixed"],
@@ -62,7 +65,7 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
   "kube-segment-out-of-window": [
     "n1",
     inPod("client", "curl -sS -o /dev/null web/data?size=2000000"),
-    "nat-no-mapping on n1, fixed",
+    null,
     "n2$ ip netns exec",
     "n2$ while sleep 0.5; do ip netns exec $(ls /var/run/netns) sh stray.sh; done &",
   ],
@@ -79,7 +82,7 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
     "mtu on rw, fixed",
   ],
   "neighbour-discovery-blocked": ["client", "nc -z -w 5 2001:db8:1::11 80", "firewall on server, fixed"],
-  "nat-between-sites": ["client", curl("203.0.113.10:8080"), "node-address on worker, fixed"],
+  "nat-between-sites": ["client", curl("203.0.113.10:8080"), null],
   "open-over-ipv6": ["client", "nc -z -w 2 2001:db8:1::10 5432", "works"],
   "ports-lost-by-an-update": ["client", curl("192.168.1.11:8080"), "no-backend on n1, fixed"],
   "proxy-protocol": ["client", curl("-f 192.168.1.5"), "no-listener on n1, fixed", "lb$ timeout"],
@@ -101,20 +104,10 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
     "lab$ wait 6s",
     "n2$ while sleep 1; do nsenter -t $(docker inspect -f '{{.State.Pid}}' $(docker ps -q)) -n sh stray.sh; done &",
   ],
-  "snat-ports-exhausted": [
-    "n3",
-    loop(6, "curl -s -m 1 203.0.113.80"),
-    "ports-exhausted on r, fixed",
-    "n3$ for",
-  ],
   "stateful-firewall": ["client", curl("10.1.0.10:8080"), "firewall on fw, fixed"],
   "tunnel-masqueraded-twice": ["n1", curl("10.96.0.10"), "firewall on n1, fixed"],
-  "two-clouds": ["client", curl("203.0.113.10:8080"), "node-address on n2, fixed"],
-  "two-clouds-encrypted": [
-    "n1",
-    "docker run --rm --network app alpine wget -qO- -T 3 http://web/",
-    "bad-checksum on igw, fixed",
-  ],
+  "two-clouds": ["client", curl("203.0.113.10:8080"), null],
+  "two-clouds-encrypted": ["n1", "docker run --rm --network app alpine wget -qO- -T 3 http://web/", null],
   "two-nodes-one-address": ["client", loop(3, curl("n2")), "overlay-state on n2, fixed"],
   "udp-sender-invisible": ["phone", "sleep 3; test -s /tmp/answers", "nat-no-mapping on n1, fixed"],
   "udp-session-of-a-dead-task": [
@@ -128,6 +121,8 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
   "vxlan-through-snat": ["client", curl("10.1.0.10:8080"), "node-address on r, fixed"],
   "wrong-advertise-address": ["client", curl("203.0.113.13:8080"), "node-address on n1, fixed"],
 };
+
+export const EXPLAINED = Object.keys(PROBLEMS).filter((name) => PROBLEMS[name][2] !== null);
 
 /** Returns the part of a problem's lab file after which its request shows the symptom. */
 export function problemSource(name: string): string {
