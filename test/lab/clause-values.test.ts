@@ -220,3 +220,10 @@ test.each([
     { interfaces: ["b"] },
   ]);
 });
+
+test("the index of a deleted interface has no name", () => {
+  type(live, "m$ ip link add gone type dummy; nft add rule inet t c iif gone oif eth0; ip link del gone");
+  const [{ clauses }] = everyRule(hostOf(live.lab, "m"));
+  type(live, "m$ nft flush chain inet t c");
+  expect(clauses.map(({ names }) => names)).toEqual([[""], ["eth0"]]);
+});

@@ -74,3 +74,19 @@ test.each([
   type(live, "lab$ wait 100ms");
   expect(counts()).toEqual(keepalives === 0 ? [0, 0] : [keepalives + 1, messages + 1]);
 });
+
+const NAT = "nat: { like: home, outside: wan }";
+
+test.each([
+  ["its own endpoint", "forward: true", "10.1.0.1", "10.0.0.2", "10.1.0.1"],
+  ["the route's source, if the endpoint is not local", "forward: true", "10.0.0.9", "10.0.0.2", "10.0.0.1"],
+  ["the last NIC, without a route", "gateway: none", "10.0.0.9", "10.8.0.2", "10.2.0.1"],
+  ["the inside of a gateway, for plain ESP", NAT, "10.0.0.1", "10.0.0.2", "10.1.0.1"],
+  ["the endpoint of a gateway, for ESP in UDP", NAT, "10.0.0.1:4500", "10.0.0.2:4500", "10.0.0.1"],
+])("the local address of an end is %s", (_, keys, own, remote, local) => {
+  const live = startLab(`
+segments: { wan: { subnet: 10.0.0.0/24 }, lan: { subnet: 10.1.0.0/24 }, dmz: { subnet: 10.2.0.0/24 } }
+machines: { a: { wan: 10.0.0.1, lan: 10.1.0.1, dmz: 10.2.0.1, ${keys} }, b: { wan: 10.0.0.2 } }
+tunnels: { t: { type: ipsec, peers: { a: 10.9.0.1/24, b: 10.9.0.2/24 }, endpoints: { a: "${own}", b: "${remote}" } } }`);
+  expect(live.shell("a", "ip xfrm state").stdout).toContain(`src ${local} dst ${remote.split(":")[0]}\n`);
+});

@@ -1,6 +1,6 @@
 /** Linux 6.12.122 dropped the stack of the second row. */
 import { expect, test } from "vitest";
-import { createLab } from "../../../src/index.ts";
+import { hostOf, startLab } from "../../check/labs.ts";
 
 test.each([
   ["docker-28", "vxlan gre vxlan", 0],
@@ -8,16 +8,19 @@ test.each([
   ["docker-28", "vxlan gretap vxlan macvlan", 0],
   ["docker-20.10", "vxlan gre vxlan macvlan", 0],
 ] as const)("with %s, a ping through `%s` has the status %i", (profile, kinds, status) => {
-  const machines = { m1: { lan: "10.0.0.1" }, m2: { lan: "10.0.0.2" } };
-  const lab = createLab({ topology: { profile, segments: { lan: { subnet: "10.0.0.0/24" } }, machines } });
+  const live = startLab(`profile: ${profile}
+segments: { lan: { subnet: 10.0.0.0/24 } }
+machines: { m1: { lan: 10.0.0.1 }, m2: { lan: 10.0.0.2 } }`);
   const layers = kinds.split(" ");
   for (const own of [1, 2])
     for (const [i, kind] of layers.entries()) {
       const tunnel = `type ${kind} remote 10.0.${i}.${3 - own} ${kind === "vxlan" ? `id ${i} dstport 4789` : ""}`;
       const type = kind === "macvlan" ? `link t${i - 1} type macvlan` : tunnel;
-      lab.shell(`m${own}`, `ip link add t${i} up ${type}; ip addr add 10.0.${i + 1}.${own}/24 dev t${i}`);
+      live.shell(`m${own}`, `ip link add t${i} up ${type}; ip addr add 10.0.${i + 1}.${own}/24 dev t${i}`);
     }
   // Frames that have waited for ARP leave at a lower depth.
   const ping = `ping -c 1 -W 1 10.0.${layers.length}.2`;
-  expect(lab.shell("m1", `${ping}; ${ping}; ${ping}`).status).toBe(status);
+  expect(live.shell("m1", `${ping}; ${ping}; ${ping}`).status).toBe(status);
+  // A level that is not given back would change the limit for later packets.
+  expect(hostOf(live.lab, "m1").kernel.tunnelRecursion).toBe(0);
 });

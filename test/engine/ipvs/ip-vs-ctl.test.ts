@@ -171,3 +171,16 @@ test("a removed connection releases its template and its server, and its record 
   expect([template.controlled, conn.dest, conn.isUsed]).toEqual([0, null, false]);
   expect(connect(2)).toMatchObject({ id: conn.id, cport: 2, timeout: 3 * HZ });
 });
+
+test("the deletion of a service leaves the others, and a mark overrides the address and port", () => {
+  const { net, service } = balancer();
+  for (const other of [{ port: 81 }, { protocol: 17 }, { fwmark: 7 }]) {
+    const key = { ...KEY, ...other };
+    const added = addService(net, key, SERVICE);
+    expect(net.find(key)).toBe(added);
+    deleteService(net, key);
+    expect(net.find(key)?.key).toBeUndefined();
+    expect(net.find(KEY)).toBe(service);
+    expect(net.services.map((one) => one.key)).toEqual([KEY]);
+  }
+});

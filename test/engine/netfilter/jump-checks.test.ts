@@ -1,6 +1,8 @@
 /** A rule in a user's chain is checked against the hooks that reach it, in whichever order the jumps were added. */
-import { expect, test } from "vitest";
-import { startLab } from "../../check/labs.ts";
+import { expect, test, vi } from "vitest";
+import { xtOf } from "../../../src/engine/netfilter/x-tables.ts";
+import { checkTable } from "../../../src/engine/netfilter/xt-check.ts";
+import { hostOf, startLab, type } from "../../check/labs.ts";
 
 const live = startLab("segments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { m: { lan: 10.0.0.1 } }");
 const ONLY_OUTPUT = "-A b -m owner --uid-owner 0";
@@ -17,4 +19,17 @@ test.each([
   const marked = (command: string) =>
     live.shell("m", `iptables ${command}`).status === 0 ? command : `!${command}`;
   expect(commands.replaceAll("!", "").split("; ").map(marked).join("; ")).toBe(commands);
+});
+
+test("the check of a table does not walk each of the 1,024 paths to a chain", () => {
+  type(
+    live,
+    "m$ iptables -F; iptables -N c0; iptables -A INPUT -j c0",
+    "m$ for i in 1 2 3 4 5; do iptables -N c$i; for _ in 1 2 3 4; do iptables -A c$((i-1)) -j c$i; done; done",
+  );
+  const table = xtOf(hostOf(live.lab, "m")).tables.find((one) => one.chain("c0"))!;
+  const lookUp = vi.spyOn(table, "chain");
+  checkTable(table);
+  expect(lookUp.mock.calls.length).toBeLessThan(100);
+  lookUp.mockRestore();
 });

@@ -1,6 +1,9 @@
 /** The cases of the route's IPsec state, and of its neighbours in the output path, that the recorded stacks lack. */
 import { expect, test } from "vitest";
+import { UdpSock } from "../../../src/engine/socket/udp-sock.ts";
 import { createLab } from "../../../src/index.ts";
+import { hostOf, ip, startLab } from "../../check/labs.ts";
+import { PAIR } from "../../inspect/cause-table.ts";
 
 const ENDS = "src 10.0.0.1 dst 10.0.0.2 proto esp";
 const STATE = `ip xfrm state add ${ENDS} spi 1 mode tunnel aead 'rfc4106(gcm(aes))' 0x${"11".repeat(20)} 128`;
@@ -114,4 +117,32 @@ test.each([
     iptables-save -c | grep esp`,
   );
   expect([stderr, stdout.match(/^.../gm)]).toEqual(["", ["vpn", counter, "[1:"]]);
+});
+
+test("a policy that blocks a port fails the connect of a UDP socket", () => {
+  const { lab } = startLab(
+    PAIR,
+    "a$ ip xfrm policy add dst 10.1.0.20 proto udp dport 7 dir out action block",
+  );
+  const sock = new UdpSock(hostOf(lab, "a"));
+  const peer = ip("10.1.0.20");
+  expect(() => sock.connect(peer, 7)).toThrow(expect.objectContaining({ code: "EPERM" }));
+  expect(sock).toMatchObject({ saddr: 0, sport: 0, daddr: 0, dport: 0 });
+  sock.connect(peer, 8);
+  expect(sock).toMatchObject({ saddr: ip("10.1.0.10"), rcvSaddr: ip("10.1.0.10"), daddr: peer, dport: 8 });
+  expect(sock.sport).toBeGreaterThan(0);
+});
+
+test("an IPv6 packet is encrypted only if its source after SNAT has a policy", () => {
+  const ends = "src fd00::9 dst fd00::2 proto esp";
+  const live = startLab(
+    `ipv6: true\n${PAIR}`,
+    "b$ ip addr add fd00::2/64 dev eth0 nodad; for p in esp udp; do ip6tables -A INPUT -p $p -j DROP; done",
+    "a$ ip addr add fd00::1/64 dev eth0 nodad",
+    `a$ ${STATE.replace(ENDS, ends).replace("tunnel", "transport")}`,
+    `a$ ip xfrm policy add src fd00::9 dst fd00::2 dir out tmpl ${ends} mode transport`,
+    "a$ ip6tables -t nat -A POSTROUTING -p udp --dport 7 -j SNAT --to fd00::9",
+    "a$ for port in 7 8 9; do echo | nc -u -w 1 fd00::2 $port; done",
+  );
+  expect(live.shell("b", "ip6tables-save -c").stdout).toMatch(/\[1:.* -p esp.*\n\[2:.* -p udp/);
 });

@@ -76,6 +76,8 @@ test.each([
   [`while [ "$n" != xx ]; do n=x$n; read; ip netns list; done; ${DOWN}`, "", null],
   [`${PING}; ${DOWN}; ${MORE}`, "two", null],
   [`${PING}; echo`, "box", null],
+  [`read; ipset create s hash:ip; ${DOWN}`, "", null],
+  [`read; setsid hostname h; ${DOWN}`, "", null],
   [`read; hostname h; ${DOWN}`, "", null],
   [`read; ${DOWN}; ping -c1 127.0.0.1`, "", null],
   [`read; ${DOWN}; read`, "", null],
