@@ -246,3 +246,16 @@ test("of two ends with different MTUs, the smaller one is the likely mistake", (
     "unusual: ip link set v1 mtu 1500",
   ]);
 });
+
+test.each([
+  [["r2"], MAC, 2],
+  [["r2"], "02:00:00:00:00:02", 0],
+  [["db"], MAC, 0],
+  [["r1", "r2"], MAC, 0],
+])("for a loopback address of %j, a neighbour entry with %s gives %i edits", (owners, mac, count) => {
+  const lines = [
+    ...owners.map((name) => `${name}$ ip addr add 10.1.0.9/32 dev lo`),
+    `app$ ip neigh add 10.1.0.9 dev eth0 lladdr ${mac}`,
+  ];
+  expect(changed(lab, lines, () => editsOf(wrongNeighbours, lab, "app").map(editText))).toHaveLength(count);
+});

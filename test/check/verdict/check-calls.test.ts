@@ -1,10 +1,11 @@
 /** How failed calls become findings and warnings, and how they join those of the invariants. */
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { type Call, type ClusterTraffic, withServer } from "../../../src/check/calls/calls.ts";
 import type { Duty } from "../../../src/check/duties/duty-list.ts";
 import type { CheckResult, Finding } from "../../../src/check/duties/finding.ts";
 import type { Loss } from "../../../src/check/exchange/loss.ts";
+import { CauseSearch } from "../../../src/check/search/search.ts";
 import { withCalls } from "../../../src/check/verdict/check-calls.ts";
 import { type Fault, fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
@@ -269,4 +270,12 @@ test.each([
     expected,
     lines.length > 0 ? "part" : "whole",
   ]);
+});
+
+test.each([true, false])("a search that stops at its limit (%s) gets a warning", (isAtLimit) => {
+  const limit = vi.spyOn(CauseSearch.prototype, "isAtLimit", "get").mockReturnValue(isAtLimit);
+  onTestFinished(() => limit.mockRestore());
+  expect(checked([DROP], [call()]).warnings).toEqual(
+    isAtLimit ? [expect.stringContaining("the search for causes stopped at its limit")] : [],
+  );
 });

@@ -95,3 +95,17 @@ testCauses(
     ],
   ],
 );
+
+testCauses(
+  ROUTED6.replace("machines: {", 'machines: { c: { west: "fd01::30" },'),
+  ["lab$ wait 3s"],
+  [
+    [
+      "another host answers for an IPv6 address",
+      "no-neighbour on c",
+      "c$ ip addr add fd01::1/64 dev eth0 nodad; ping -c 1 -I fd01::1 fd01::10",
+      serve("r"),
+      curl("[fd01::1]"),
+    ],
+  ],
+);

@@ -9,6 +9,7 @@ import {
   curl,
   edge,
   MASQUERADE,
+  PAIR,
   ping,
   ROUTED,
   ROUTED6,
@@ -193,3 +194,20 @@ for (const kind of ["wireguard", "ipsec"])
     ],
     probing(),
   );
+
+testCauses(
+  `${PAIR}
+tunnels:
+  wg0: { type: wireguard, peers: { a: 10.8.0.1/24, b: 10.8.0.2/24 }, endpoints: { b: "10.1.0.20:51820" } }
+  wg1: { type: wireguard, peers: { a: 10.9.0.1/24, b: 10.9.0.2/24 }, endpoints: { b: "10.1.0.20:51821" } }`,
+  [],
+  [
+    [
+      "the ends of the second WireGuard tunnel differ",
+      "mtu on b",
+      "a$ ip link set wg1 mtu 1300",
+      NO_FRAGMENTS,
+      large("10.9.0.2"),
+    ],
+  ],
+);

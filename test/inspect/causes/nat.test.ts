@@ -1,5 +1,19 @@
 /** The NAT rules and the IPVS services of a Linux router. */
-import { curl, datagram, edge, MASQUERADE, ping, ROUTED, serve, testCauses } from "../cause-table.ts";
+
+import { expect, test } from "vitest";
+import { morePorts } from "../../../src/inspect/causes/nat.ts";
+import { startLab } from "../../check/labs.ts";
+import {
+  curl,
+  datagram,
+  edge,
+  failureOf,
+  MASQUERADE,
+  ping,
+  ROUTED,
+  serve,
+  testCauses,
+} from "../cause-table.ts";
 
 const dnat = (match: string, to = "10.1.0.10"): string =>
   `r$ iptables -t nat -A PREROUTING ${match} -p tcp --dport 80 -j DNAT --to ${to}`;
@@ -140,3 +154,15 @@ testCauses(
     ],
   ],
 );
+
+test("source NAT by a map has no port range to widen, so it gets a second address", () => {
+  const live = startLab(
+    edge(),
+    "r$ nft 'add table t; add chain t c { type nat hook postrouting priority 100; }'",
+    "r$ nft 'add rule t c snat to ip saddr map { 10.1.0.10 : 203.0.113.1 }'",
+    "r$ nft 'add chain t last { type filter hook postrouting priority 200; policy drop; }'",
+  );
+  expect(morePorts(failureOf(live, OUTWARD)).map(({ steps }) => steps[0].line)).toEqual([
+    expect.stringMatching(/^ip addr add 203.0.113.\d+\/24 dev eth1$/),
+  ]);
+});

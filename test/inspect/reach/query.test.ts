@@ -168,3 +168,11 @@ test.each([
     assertionsOf(lab, scopeOf(query, [lab]), query, false)!([tcpRow(box("10.0.0.7", "80"), end)]).failed,
   ).toHaveLength(count);
 });
+
+test("the only machine of a lab needs a destination", () => {
+  const labs = [
+    startLab("segments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { a: { lan: 10.0.0.1 } }").lab,
+  ];
+  expect(() => scopeOf({ from: "a" }, labs)).toThrow("the lab has no address besides those of a: use --to");
+  expect(addressTexts(scopeOf({ from: "a", to: DB }, labs).destinations)).toEqual([DB]);
+});

@@ -1,9 +1,11 @@
 /** The searches end, and their shortcuts change no answer. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { everyRule } from "../../../src/check/search/rules.ts";
+import { skipSourceNat } from "../../../src/inspect/reach/hosts/shortcuts.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
 import { has, Partition, type Range } from "../../../src/lab/rules/ranges.ts";
-import { changed, paused, ROUTED, startLab, type } from "../../check/labs.ts";
+import { changed, hostOf, paused, ROUTED, startLab, type } from "../../check/labs.ts";
 
 test("two values share a cell if they lie in the same ranges", () => {
   const range = fc.tuple(fc.nat(12), fc.nat(12));
@@ -86,4 +88,24 @@ tunnels:
       .some(({ flows }) => flows > 0),
   ).toBe(true);
   expect(reach(lab, { from: "vps", to: "10.9.0.2", open: "80/tcp" }).verdict).toBe("true");
+});
+
+const postrouting = (target: string): string => `iptables -t nat -A POSTROUTING -j ${target}`;
+const MASQUERADE = postrouting("MASQUERADE");
+const nftChain = (hook: string, policy: string, rule: string): string =>
+  `nft 'add table t; add chain t c { type nat hook ${hook} priority 0; policy ${policy}; }; add rule t c ${rule}'`;
+
+test.each([
+  [postrouting("SNAT --to 10.1.0.9"), 0],
+  [`${postrouting("RETURN")}; ${MASQUERADE}`, 2],
+  ["printf '*nat\\n:POSTROUTING DROP [0:0]\\nCOMMIT\\n' | iptables-restore -n", 1],
+  [nftChain("postrouting", "accept", "ip saddr 10.3.0.1 counter masquerade"), 0],
+  [nftChain("postrouting", "accept", "counter drop"), 2],
+  [nftChain("postrouting", "drop", "masquerade"), 2],
+  [nftChain("prerouting", "accept", "drop"), 1],
+])("skipping the source NAT of MASQUERADE and `%s` leaves %i rules", (line, count) => {
+  changed(lab, `r1$ ${MASQUERADE}; ${line}`, () => {
+    skipSourceNat(hostOf(lab, "r1"));
+    expect(everyRule(hostOf(lab, "r1")).length).toBe(count);
+  });
 });

@@ -1,9 +1,10 @@
 /** Tests the isolation of the sandbox, and the temporary client on a bridge. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { ipv4Of } from "../../../src/engine/ipv4/ipv4-net.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { attachClient, removeClient, spareAddress } from "../../../src/inspect/sandbox/probe-client.ts";
 import { inSandbox, namespacesOf, override } from "../../../src/inspect/sandbox/sandbox.ts";
-import { hostOf, ip, startLab } from "../../check/labs.ts";
+import { hostOf, ip, startLab, withFields } from "../../check/labs.ts";
 
 const live = startLab(
   "ipv6: true\nsegments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { a: { lan: 10.0.0.1 }, off: { lan: 10.0.0.2 } }",
@@ -46,4 +47,16 @@ test("a client gets the highest free address, and routes through its bridge", ()
   expect(live.shell("a", "ping -c 1 10.0.0.1", "client0").status).toBe(0);
   clients.forEach(removeClient);
   expect(namespacesOf(lab).map(({ kernel, name }) => `${kernel.name}/${name}`)).toEqual(["a/host"]);
+});
+
+test("raw sockets and listeners are detached until the work ends", () => {
+  const net = ipv4Of(host);
+  const observer = vi.fn();
+  const observers = () => [net.rawDeliver, net.rawErr, host.onRulesChanged];
+  withFields(net, { rawDeliver: observer, rawErr: observer }, () =>
+    withFields(host, { onRulesChanged: observer }, () => {
+      expect(inSandbox(lab, observers)).toEqual([null, null, null]);
+      expect(observers()).toEqual([observer, observer, observer]);
+    }),
+  );
 });

@@ -47,3 +47,18 @@ test("a table that would fill later leaves an assertion undecided, unless the du
   expect(load({ maxFailed: 0 }, conntrackMax(200))).toMatchObject({ failed: 0, verdict: "undecided" });
   expect(load({ maxFailed: 0, duration: "20s" }, conntrackMax(200)).verdict).toBe("true");
 });
+
+test("a load that ends between two health checks finds out why they fail", () => {
+  const config =
+    "listen web\\n mode http\\n bind :80\\n server web 10.5.0.11:80 check port 81 inter 10s fall 1\\n";
+  const { sent, outages } = load(
+    {
+      url: "http://192.168.1.1/",
+      duration: "12s",
+      at: ["0.1s web$ iptables -A INPUT -p tcp --dport 81 -j REJECT"],
+    },
+    `web$ whoami --port 81 &\ngw$ printf '${config}' > /h.cfg; haproxy -D -f /h.cfg; sleep 1`,
+  );
+  expect(sent).toBe(24);
+  expect(outages).toMatchObject([{ recovered: false, causes: [{ code: "firewall", machine: "web" }] }]);
+});

@@ -1,8 +1,12 @@
 /** The backends of a path, the address that they see, and those that fail. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { parseDestination, resolve } from "../../../src/questions/ends.ts";
+import { findFaults } from "../../../src/questions/path/check-path.ts";
+import { Prober } from "../../../src/questions/path/prober.ts";
 import { backendName, onEachRoute, openAll } from "../../../src/questions/path/routes.ts";
+import { hostOf } from "../../check/labs.ts";
 import { MASQUERADE } from "./labs.ts";
-import { balancer, probed, site, TCP, UDP, VIP } from "./probed.ts";
+import { balancer, probed, site, startSite, TCP, UDP, VIP } from "./probed.ts";
 
 const BOTH = ["srv2:80", "srv:80"];
 const RECENT = "srv$ iptables -A INPUT -p tcp --syn -m recent";
@@ -76,4 +80,15 @@ test("experiments get probes on the routes that they ask for, while those work",
   expect(() => onEachRoute(prober, routes, () => null)).toThrow("new connections no longer reach srv");
   live.runConsole("crash srv");
   expect(() => onEachRoute(prober, routes, () => null)).toThrow("srv ended during the check");
+});
+
+test("a server accepts its own connections again after the search for faults", () => {
+  const live = startSite(["srv$ whoami --port 81 & sleep 1"]);
+  const from = hostOf(live.lab, "app");
+  const { targets } = resolve(live, from, parseDestination("10.2.0.80:81"));
+  const stop = vi.spyOn(Prober.prototype, "stop");
+  onTestFinished(() => stop.mockRestore());
+  expect(findFaults(live.lab, from, targets)).toEqual([]);
+  expect(stop).toHaveBeenCalledOnce();
+  expect(live.shell("app", "curl -m 1 10.2.0.80:81").status).toBe(0);
 });

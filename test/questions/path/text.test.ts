@@ -180,3 +180,12 @@ test.each([
 ])("a sample has the caption `%s`", (text, caption, rank) => {
   expect(caption).toEqual({ text, rank });
 });
+
+test.each([
+  ["net.ipv4.tcp_fin_timeout", "tcp_fin_timeout"],
+  ["net.netfilter.nf_conntrack_max", "nf_conntrack_max"],
+  ["IPVS, net.ipv4.vs.conn_reuse_mode", "IPVS, net.ipv4.vs.conn_reuse_mode"],
+])("the setting `%s` appears as `%s`", (setting, shown) => {
+  const text = limitsText(resultOf({ connections: { ...FREE.connections, setting } }));
+  expect(text.replace(/\s+/g, " ")).toContain(`app (${shown}`);
+});

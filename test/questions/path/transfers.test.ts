@@ -46,6 +46,8 @@ test.each([
 ])("to %s after %j", (to, lines, expected) => {
   const { prober, routes } = probed(lines, to);
   expect(checkTransfers(prober, routes)).toMatchObject(expected);
+  // The captures of the diagnosis have stopped.
+  expect(prober.from.device("eth0")!.tap === null).toBe(true);
   expect([...prober.warnings]).toEqual([]);
 });
 

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { admittingEntry, closingEntry, forwardOf, holderOf } from "../../../src/questions/plan/forwards.ts";
 import { type Position, positionsOf, publicHosts } from "../../../src/questions/plan/sites.ts";
-import { ip, startLab } from "../../check/labs.ts";
+import { ip, ROUTED, startLab } from "../../check/labs.ts";
 import { A, B, C, flowOf, GATEWAY, MASQUERADE, type Setup, start, TUNNEL } from "./two-sites.ts";
 
 const positionText = ({ site, uplink, crossings, publicAddress, closedAt }: Position): string =>
@@ -120,4 +120,10 @@ test.each([
   expect(admittingEntry(lab, crossing, FLOW, [ip(A)])).toBe(entry);
   expect(admittingEntry(lab, crossing, FLOW, null)).toBe("80/tcp:b");
   expect(closingEntry(lab, { ...crossing, inside: ip("10.2.0.99") }, FLOW)).toBe("80/tcp:10.2.0.99@none");
+});
+
+test("the uplink is the NIC of the default route, or else the first", () => {
+  const { lab } = startLab(ROUTED, "r1$ ip route replace default via 10.2.0.2", "r2$ ip route flush default");
+  const positions = positionsOf(lab);
+  expect(["r1", "r2"].map((name) => positions.get(name)!.site)).toEqual(["east", "west"]);
 });

@@ -172,6 +172,7 @@ test.each([
   ],
   [NONE, reasons(1, { advice: "Ask." }), /R0. Fix \(not verified\): Ask.$/],
   [{ ...NONE, advice: "Ask." }, {}, /^No plan was found. Ask.$/],
+  [{ ...NONE, advice: "Ask.", nextCommand: "meshwire new" }, {}, /^No plan was found. Ask. meshwire new$/],
   [{ status: "impossible", advice: "Ask." }, {}, /^No plan can work. Ask.$/],
   [
     { ...NONE, advice: "Ask." },

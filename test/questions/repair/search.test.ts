@@ -321,3 +321,13 @@ test.each([
 ])("with %i tries for three remedies, the search stops at its limit: %s", (maxTries, isAtLimit) => {
   expect(run({ faults: ["abc"], goal: { maxTries } }).search.isAtLimit).toBe(isAtLimit);
 });
+
+test.each([
+  ["abcdefgh", false],
+  ["abcdefghi", true],
+])("if the faults %s appear one by one, the search stops at its depth: %s", (names, isAtLimit) => {
+  const left = Object.fromEntries(
+    [...names].map((_, i) => [names.slice(0, i + 1), [...names.slice(i + 1, i + 2)]]),
+  );
+  expect(run({ faults: ["a"], left, goal: { maxTries: 99 } }).search.isAtLimit).toBe(isAtLimit);
+});

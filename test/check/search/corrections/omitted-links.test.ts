@@ -151,3 +151,9 @@ test.each<Row>([
     [],
   ],
 ])("WireGuard with %s", check);
+
+test("a missing bridge port counts as an interface that is down", () => {
+  expect(inScene(`${BRIDGE}; ${DUMMY}`, null, omittedLinks)).toMatchObject([
+    { fault: { code: "link-down", object: { kind: "interface" } } },
+  ]);
+});
