@@ -34,7 +34,7 @@ test.each(sampled(FORMS, 8))("%s for %s survives the fix for `%s`", (...form) =>
   expect(liftingFix(...form)).toEqual([]);
 });
 
-test.each(sampled(HIDDEN_FORMS, 5))("%s behind %s survives the fix for `%s`", (...form) => {
+test.each(sampled(HIDDEN_FORMS, 7))("%s behind %s survives the fix for `%s`", (...form) => {
   expect(uncoveringFix(...form)).toEqual([]);
 });
 

@@ -87,6 +87,8 @@ ${ACCEPTS}\n`;
 /** Each stops the asking client, and keeps the ban of another client from showing. */
 const MISTAKES = {
   "an early drop": (ban: string) => `${FORWARD} -p tcp -j REJECT\n${ban}`,
+  "a wrong port, after an ACCEPT for similar clients": (ban: string) =>
+    `${FORWARD} -s 203.0.112.0/24 -p tcp --dport 80 -j ACCEPT\nPORT=9191\n${ban}`,
   "a shared wrong port": (ban: string) => `PORT=800\n${ban.replaceAll(FORWARD, "$& -p tcp --dport $$PORT")}`,
 };
 

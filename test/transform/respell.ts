@@ -154,6 +154,6 @@ export const RESPELLINGS = {
   returned: eachAdmission((banned) => [`${banned} -j RETURN`, "-j ACCEPT"]),
   negated: eachAdmission((_, others) => [`${others} -j ACCEPT`]),
   blackholed: byRouting((prefix) => `ip route add blackhole ${prefix}`),
-  prohibited: byRouting((prefix) => `ip rule add from ${prefix} prohibit`),
+  prohibited: byRouting((prefix) => `ip rule add from ${prefix} prohibit; ip rule add to ${prefix} prohibit`),
   ports: byEitherPort,
 };

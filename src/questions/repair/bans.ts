@@ -32,7 +32,7 @@ import {
   namespaceOf,
 } from "../../lab/network/underlay.ts";
 import type { Role } from "../../lab/rules/clause.ts";
-import { conditionsOn, hasUnread, mayMatch, onlyValue, tests } from "../../lab/rules/conditions.ts";
+import { conditionsOn, hasUnread, lists, mayMatch, onlyValue, tests } from "../../lab/rules/conditions.ts";
 import {
   addressTexts,
   has,
@@ -190,16 +190,27 @@ function overtakenRules({ rules: [old, now] }: RuleChange): RuleView[] {
   );
 }
 
+const covers = (one: RuleView, rule: RuleView): boolean =>
+  mayMatch(one, {
+    dst: onlyValue(rule, "dst"),
+    protocol: onlyValue(rule, "protocol"),
+    dport: onlyValue(rule, "dport"),
+    in: conditionsOn(rule, "in").at(0)?.names?.[0],
+    out: conditionsOn(rule, "out").at(0)?.names?.[0],
+  });
+
+/** Returns the later rules for other clients that a rule precedes with its new sources. */
+function preemptedRules({ gone, added, rules: [, now] }: RuleChange, client: IpAddr): RuleView[] {
+  if (gone.every((rule) => mayMatch(rule, { src: client }))) return [];
+  return now.filter(
+    (one) =>
+      !lists(one, { src: client }) &&
+      added.some((rule) => !isDrop(rule) && precedes(rule, one) && covers(one, rule)),
+  );
+}
+
 /** Returns the rules that covered the packets of a rewritten rule, and miss those of its new form. */
 function outdatedRules({ gone, added, rules: [old] }: RuleChange): RuleView[] {
-  const covers = (one: RuleView, rule: RuleView): boolean =>
-    mayMatch(one, {
-      dst: onlyValue(rule, "dst"),
-      protocol: onlyValue(rule, "protocol"),
-      dport: onlyValue(rule, "dport"),
-      in: conditionsOn(rule, "in").at(0)?.names?.[0],
-      out: conditionsOn(rule, "out").at(0)?.names?.[0],
-    });
   return old.filter(
     (one) =>
       !gone.includes(one) &&
@@ -218,7 +229,10 @@ function dormantBan({ client, change, freed }: Comparison): RuleView | undefined
     );
   if (others.length === 0) return undefined;
   // The first rule that a move overtakes is the client's own drop, which the fates have judged.
-  const rules = change.kind === "reordering" ? overtakenRules(change).slice(1) : outdatedRules(change);
+  const rules =
+    change.kind === "reordering"
+      ? overtakenRules(change).slice(1)
+      : [...outdatedRules(change), ...preemptedRules(change, client)];
   return rules.find(
     (rule) =>
       mayHoldOthers(rule) &&

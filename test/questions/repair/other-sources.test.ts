@@ -65,6 +65,12 @@ test.each([
   [[`-i eth9 ${OTHER}`, `-i eth9 ${PINGS}`, ALL], [`-i eth9 ${OTHER}`, `-i eth0 ${PINGS}`, ALL], bypasses(1)],
   [[`-p udp ${OTHER}`, "-p udp -j ACCEPT", ALL], [`-p icmp ${OTHER}`, PINGS, ALL], undefined],
   [[`-p tcp ${OTHER}`, "-p udp -j ACCEPT", ALL], [`-p tcp ${OTHER}`, PINGS, ALL], undefined],
+  [[`-s 10.1.1.0/24 ${PINGS}`, OTHER, ALL], [`-s 10.1.0.0/24 ${PINGS}`, OTHER, ALL], bypasses(2)],
+  [
+    [`-s 10.1.1.0/24 ${PINGS}`, `-p udp ${OTHER}`, "-s 10.0.0.0/8 -j DROP", ALL],
+    [`-s 10.1.0.0/24 ${PINGS}`, `-p udp ${OTHER}`, "-s 10.0.0.0/8 -j DROP", ALL],
+    undefined,
+  ],
 ])("%j becomes %j: %s", (old, now, harm) => {
   expect(harmOf(old, now)).toBe(harm);
 });
