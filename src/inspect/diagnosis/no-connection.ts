@@ -3,7 +3,7 @@
 import { packetText } from "../../analysis/trace/packet-text.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { viewOf } from "../../engine/packet/decode.ts";
-import { ipHeaderLen } from "../../engine/wire/ipv4.ts";
+import { ipHeaderLen, ipTotLen } from "../../engine/wire/ipv4.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { resolverOf } from "../../lab/live/live-lab.ts";
@@ -20,9 +20,25 @@ import type { Caller } from "./request.ts";
 /** The offset of the number of answers in a DNS header (RFC 1035, 4.1.1). */
 const ANCOUNT = 6;
 
+const DNS_HLEN = 12;
+
+/** The probe of `--to` is shorter than any query. */
+const isTooShort = ({
+  packets: [
+    {
+      summary,
+      path: { bytes },
+    },
+  ],
+}: Observed): boolean =>
+  summary.protocol === "udp" &&
+  ipTotLen(viewOf(bytes), 0) < ipHeaderLen(viewOf(bytes), 0) + UDP_HLEN + DNS_HLEN;
+
 /** An embedded DNS server listens on a random port, to which a DNAT rule sends the queries. */
-export const isLookup = (lab: Lab, { connection: { dport, address } }: Observed): boolean =>
-  dport === DNS_PORT || lab.orchestrators.isEmbeddedDns(address);
+export function isLookup(lab: Lab, observed: Observed): boolean {
+  const { dport, address } = observed.connection;
+  return (dport === DNS_PORT && !isTooShort(observed)) || lab.orchestrators.isEmbeddedDns(address);
+}
 
 const nameOf = ({ packets }: Observed) => /\? (\S+?)\.? /.exec(packetText(packets[0].path.bytes))?.[1] ?? "";
 

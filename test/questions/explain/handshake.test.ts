@@ -1,4 +1,4 @@
-/** A client's handshake can succeed while the server never gets its last packet, or any data. */
+/** What the probe of `--to` proves. Its handshake can succeed while the server never gets the last packet, or any data. */
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/library/create-lab.ts";
 import { NETWORK } from "./routed-script.ts";
@@ -14,4 +14,10 @@ test.each([
   const answer = labOf(match).explain({ from: "client", to: "10.1.0.10:80" });
   expect(answer).toMatchObject({ verdict: "undecided", doubts: [{ what: MORE_DATA }] });
   expect(answer.warnings).toBeUndefined();
+});
+
+test("a datagram for port 53 is no failed lookup", () => {
+  const source = `${NETWORK}ip netns exec web socat UDP-RECVFROM:53,fork PIPE &\nsleep 1\n`;
+  const lab = createLab({ file: "up.sh", source });
+  expect(lab.explain({ from: "client", to: "10.1.0.10:53/udp" }).verdict).toBe("true");
 });
