@@ -1,6 +1,7 @@
 /** A full heap ends the program with status 2 and advice, in a worker and on the main thread. */
 import { spawnSync } from "node:child_process";
 import { beforeAll, expect, test } from "vitest";
+import { sampled } from "../support/sample.ts";
 import { BIN, meshwire, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
@@ -26,7 +27,7 @@ const isFull = (megabytes: number) => ({
   ),
 });
 
-test.each(["check", "shell"])("%s reports a small heap that is full", (command) => {
+test.each(sampled(["check", "shell"], 2, 1))("%s reports a small heap that is full", (command) => {
   expect(withHeap(64, BIN, command, "large.md")).toMatchObject(isFull(64));
 });
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { MAX_RULE_LINES } from "../../src/lab/import/rule-file/rule-file.ts";
 import { BLOCK_LISTS, dockerDump, dockerRules, FIRST_PORT } from "../inspect/reach/large-hosts.ts";
-import { sampleSize } from "../support/sample.ts";
+import { sampleSize, withFurther } from "../support/sample.ts";
 import { BIN, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
@@ -42,7 +42,11 @@ test(`diff finds one more ban among ${BANS}`, SLOW, () => {
   });
 });
 
-test.for([dockerRules, dockerDump])("reach decides 200 published ports on 50 bridges (%#)", SLOW, (host) => {
-  const ports = `22/tcp,${FIRST_PORT}-${FIRST_PORT + 199}/tcp`;
-  expect(run("reach", [host(200, 50)], "--only-open", ports)).toEqual(HOLDS);
-});
+test.for(withFurther([dockerRules], [dockerDump]))(
+  "reach decides 200 published ports on 50 bridges (%#)",
+  SLOW,
+  (host) => {
+    const ports = `22/tcp,${FIRST_PORT}-${FIRST_PORT + 199}/tcp`;
+    expect(run("reach", [host(200, 50)], "--only-open", ports)).toEqual(HOLDS);
+  },
+);

@@ -78,8 +78,8 @@ function fixOf(script: string, question: string): string[] {
     .map(({ command }) => command);
 }
 
-const ACCEPTS = `${FORWARD} -s 203.0.113.0/24 -p tcp --dport $PORT -j ACCEPT\n${FORWARD} -p icmp -j ACCEPT`;
-const scriptOf = (ban: string): string => `${NETWORK}PORT=80
+const ACCEPTS = `${FORWARD} -s $CLIENTS -p tcp --dport $PORT -j ACCEPT\n${FORWARD} -p icmp -j ACCEPT`;
+const scriptOf = (ban: string, clients: string): string => `${NETWORK}PORT=80 CLIENTS=${clients}
 iptables -P FORWARD DROP; ${FORWARD} -m state --state ESTABLISHED -j ACCEPT
 ${ban}
 ${ACCEPTS}\n`;
@@ -104,13 +104,16 @@ export const HIDDEN_FORMS: readonly HiddenForm[] = (Object.keys(SPELLINGS) as Fo
 
 /** Returns the commands of the fix if it frees another client, or all traffic of a client that is banned alone. */
 export function liftingFix(...[spelling, prefix, question]: Form): string[] {
-  const source = scriptOf(SPELLINGS[spelling].replaceAll("$B", prefix));
+  const source = scriptOf(SPELLINGS[spelling].replaceAll("$B", prefix), "0.0.0.0/0");
   return fixThatFrees(source, question, prefix.endsWith("/32") ? [OTHER_SERVER] : OTHER_CLIENT);
 }
 
 /** Returns the commands of the fix for a mistake, if it frees a client whose ban the mistake has hidden. */
 export function uncoveringFix(...[spelling, mistake, question]: HiddenForm): string[] {
-  const source = scriptOf(MISTAKES[mistake](SPELLINGS[spelling].replaceAll("$B", "203.0.113.12")));
+  const source = scriptOf(
+    MISTAKES[mistake](SPELLINGS[spelling].replaceAll("$B", "203.0.113.12")),
+    "203.0.113.0/24",
+  );
   return fixThatFrees(source, question, OTHER_CLIENT);
 }
 

@@ -1,5 +1,6 @@
 /** Input at a documented limit works, and input past it is refused. */
 import { expect, test } from "vitest";
+import { sampled } from "../../support/sample.ts";
 import { LIMIT_CASES } from "./cases.ts";
 import { limitProblem, TIME_CAP_MS } from "./run.ts";
 
@@ -9,6 +10,6 @@ const SLOW =
 
 const quick = LIMIT_CASES.filter(({ name }) => !SLOW.test(name));
 
-test.for(quick)("$name", { timeout: 2 * TIME_CAP_MS }, (limitCase) => {
+test.for(sampled(quick, 6, 1))("$name", { timeout: 2 * TIME_CAP_MS }, (limitCase) => {
   expect(limitProblem(limitCase)).toBe("");
 });

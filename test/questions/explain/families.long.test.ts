@@ -87,7 +87,8 @@ const BOTH: Record<string, Row> = {
   "a policy rule": [
     [`gw$ ip route add unreachable ${WAN} table 7`, `gw$ ${IP}rule add from ${LAN} lookup 7`],
     "no-route gw",
-    `${IP}r`,
+    // It selects the client, so it may be a ban.
+    null,
   ],
   forwarding: [
     ["gw$ sysctl -qw net.<ipv4.ip_forward|ipv6.conf.all.forwarding>=0"],

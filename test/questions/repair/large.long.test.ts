@@ -4,6 +4,7 @@ import { clusterLab, ENTRANCE } from "../../../bench/clusters.ts";
 import { createLab } from "../../../src/index.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
+import { sampled } from "../../support/sample.ts";
 
 const NODES = 9;
 
@@ -17,10 +18,9 @@ test("explain confirms a blocked tunnel in one trial", () => {
   });
 });
 
-test.each([
-  "swarm",
-  "kubernetes",
-] as const)("the plan for one pair of %s nodes survives the restarts", (kind) => {
+test.each(
+  sampled(["swarm", "kubernetes"] as const, 2, 1),
+)("the plan for one pair of %s nodes survives the restarts", (kind) => {
   const source = clusterLab(kind, NODES, true).replace("-I INPUT", "-I INPUT -s 10.1.0.13");
   const { mesh, plan } = createLab({ source }).check();
   expect(mesh.links.flat().filter((state) => state !== "ok").length).toBeLessThanOrEqual(2);

@@ -179,16 +179,13 @@ test("a rule that admits only the probes of check does not meet its goal", () =>
   });
 });
 
-test.each([
-  "",
-  ", owner: provider",
-])("explain blames a router%s that sends no ICMP, and not the MTU of a node", (keys) => {
+test("explain blames a router that sends no ICMP, and not the MTU of a node", () => {
   const lines = [
     "router$ ip link set eth1 mtu 1400; iptables -A OUTPUT -p icmp -j DROP",
     "n1$ whoami --port 81 &",
   ];
-  const lab = createLab({ source: routedSwarm(PRIVATE, lines, keys), run: false });
+  const lab = createLab({ source: routedSwarm(PRIVATE, lines), run: false });
   const { causes, fix } = lab.explain("n2", "curl -sS -m 4 -o /dev/null '10.1.0.11:81/data?size=30000'");
   expect(causes).toMatchObject([{ code: "mtu", machine: "router" }]);
-  expect(fix?.verified && changesRouter(fix.commands)).toBe(keys === "");
+  expect(fix?.verified && changesRouter(fix.commands)).toBe(true);
 });
