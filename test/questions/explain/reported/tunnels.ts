@@ -72,6 +72,8 @@ export const TUNNELS: Readonly<Record<string, ReportedFault>> = {
     lines: [
       UDP_SERVER,
       ...IPSEC,
+      // Without these, the fix would cut the client off from the far gateway, and the gate would refuse it.
+      ...IPSEC.filter((line) => line.includes("dir fwd")).map((line) => line.replace("dir fwd", "dir in")),
       "ra$ iptables -t nat -A POSTROUTING -o eth1 -j MASQUERADE",
       "rb$ iptables -A FORWARD -i eth1 -m policy --dir in --pol none -m conntrack --ctstate NEW -j DROP",
     ],
