@@ -1,4 +1,5 @@
 /** Mistakes in Services, and in the names that pods look up. */
+
 import { expect, test } from "vitest";
 import { ClusterState } from "../../../src/inspect/kubernetes/causes/cluster-state.ts";
 import { serviceNameFault } from "../../../src/inspect/kubernetes/causes/names.ts";
@@ -8,8 +9,10 @@ import {
   manifestOf,
   servedPort,
 } from "../../../src/inspect/kubernetes/causes/services.ts";
+import { builtCluster } from "../../../src/lab/kubernetes/built.ts";
 import { ip, linesOf, type } from "../../check/labs.ts";
 import { contextOf, expectFaults, inside, namespaceAt } from "../rules/faults.ts";
+import { set, variantsOf } from "../rules/variants.ts";
 import { object, pod, service, startNodes } from "./objects.ts";
 
 const HEADLESS = "clusterIP: None";
@@ -149,3 +152,82 @@ test("the Services explain neither a node's lookup nor a silent name server", ()
   for (const name of ["web", "down.set"])
     expect(lookUp(name, ip("192.168.1.1"))!.message).not.toContain("Service");
 });
+
+const { testFault } = variantsOf(live);
+const cluster = builtCluster(lab)!;
+const podOf = (name: string) => cluster.pods.find((one) => one.name === name)!;
+const specOf = (name: string) => cluster.store.get("Service", "default", name)!.spec;
+const sick = podOf("sick");
+const LEAVING = set(sick, { isTerminating: true, isLost: true });
+const labelled = (name: string, labels?: Record<string, string>) =>
+  set(podOf(name).object.metadata, { labels });
+const selecting = (selector?: Record<string, string>) => set(specOf("unready"), { selector });
+
+testFault("a selector", () => emptyFault(state, n1, frontend("unready")), [
+  ["is absent", /it has no selector/, selecting()],
+  ["matches a lost pod", /none of its pods is ready; sick is lost$/, LEAVING],
+  [
+    "matches one in another namespace",
+    /matches no pod$/,
+    LEAVING,
+    set(sick, { namespace: "other" }),
+    set(sick.object.metadata, { namespace: "other" }),
+  ],
+  ["does not match the lost pod", /matches no pod$/, LEAVING, labelled("sick")],
+  ["is too short for a typo", /matches no pod$/, selecting({ app: "db" }), labelled("bare", { app: "dbs" })],
+  [
+    "is nearest to a later pod",
+    /; bare has the labels/,
+    selecting({ tier: "back", zone: "east", track: "beta" }),
+    labelled("bare", { tier: "back", zone: "east" }),
+  ],
+]);
+
+const [named] = specOf("port-name").ports!;
+
+testFault("a named target port", () => emptyFault(state, n1, frontend("port-name")), [
+  ["exists", /has endpoints, but none in the rules/, set(named, { targetPort: "http" })],
+  ["belongs to another port", /has endpoints, but none in the rules/, set(named, { port: 81 })],
+  ["belongs to another protocol", /has endpoints, but none in the rules/, set(named, { protocol: "UDP" })],
+  [
+    "is looked up in a selected pod",
+    /declare no TCP port$/,
+    set(specOf("port-name"), { selector: { app: "shop1" } }),
+  ],
+  [
+    "is looked up in a pod that stays",
+    /declare no TCP port$/,
+    labelled("bare", { app: "frontend" }),
+    set(podOf("frontend"), { isTerminating: true }),
+  ],
+  [
+    "is looked up in a ready pod",
+    /declare no TCP port$/,
+    labelled("bare", { app: "frontend" }),
+    set(podOf("frontend"), { isLost: true }),
+  ],
+]);
+
+test("a port that the Service lacks gets no new target", () => {
+  expect(manifestOf(state, n1, frontend("web"))!.retarget({ ...frontend("web"), port: 81 }, 80)).toEqual([]);
+});
+
+const NOT_A_MEMBER = /^(?!.*headless).*down\.set/;
+
+testFault("a member of a headless Service", () => lookUp("down.set"), [
+  ["is published anyway", NOT_A_MEMBER, set(specOf("set"), { publishNotReadyAddresses: true })],
+  ["has another subdomain", NOT_A_MEMBER, set(sick.spec, { subdomain: "other" })],
+  ["is not selected", NOT_A_MEMBER, labelled("sick")],
+  ["is terminating", /has the status Terminating$/, set(sick, { isReady: true, isTerminating: true })],
+  ["has no node", /has the status Pending$/, set(sick, { nodeName: null, status: "Pending" })],
+  [
+    "is on a node that is not ready",
+    /only ready pods\. The pod sick is on n1, and n1 is NotReady$/,
+    set(cluster.nodes[0], { isReady: false }),
+  ],
+  ["is on a stopped node", /and n1 is not running$/, set(cluster.nodes[0], { isReady: false, isUp: false })],
+]);
+
+testFault("a headless Service", () => lookUp("set"), [
+  ["has no fix for an unready pod", /has no ready pod: none of its pods is ready.*$/, labelled("frontend")],
+]);

@@ -1,12 +1,17 @@
 /** The cause of a request after one change to the kernels of a cluster. The pod `cli` runs on n1, and `web` on n2. */
+
 import { describe, expect, test } from "vitest";
+import type { Failure } from "../../../src/inspect/failure/failure.ts";
 import { portMtuFault } from "../../../src/inspect/kubernetes/causes/bridge.ts";
 import { ClusterState } from "../../../src/inspect/kubernetes/causes/cluster-state.ts";
 import { fitFlannel, misledEntryFaults } from "../../../src/inspect/kubernetes/causes/flannel.ts";
+import { sharedEndpointFault } from "../../../src/inspect/kubernetes/causes/shared-endpoint.ts";
 import { checkEndpoints, isLeftover, unprogrammedFault } from "../../../src/inspect/kubernetes/intent.ts";
+import { builtCluster } from "../../../src/lab/kubernetes/built.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
-import { changed, dumpsOf, paused, startDumps } from "../../check/labs.ts";
+import { changed, dumpsOf, ip, paused, startDumps } from "../../check/labs.ts";
 import { connect, expectFaults, faultsAfter, inside, type Row, remedyText } from "../rules/faults.ts";
+import { set, variantsOf } from "../rules/variants.ts";
 import { pod, service, startNodes } from "./objects.ts";
 
 const WEB = [
@@ -149,6 +154,34 @@ describe("with nftables and WireGuard", () => {
     ["the route is lost", "no-route on n1", "n1$ ip route del 10.244.0.0/16", request],
     ["the route back is lost", "no-route on n2", "n2$ ip route del 10.244.0.0/16", request],
   ])("%s", ([, cause, ...lines]) => expectFaults(faultsAfter(live, lines), cause));
+
+  const { lost, testDetector } = variantsOf(live);
+  const [first, second] = builtCluster(live.lab)!.nodes;
+  const state = stateOf(live);
+  const SHARED = set(first.lease, { publicIp: second.lease.publicIp });
+  const waiting = (
+    stop: object = {},
+    reason: Failure["reason"] = "WIREGUARD_NO_SESSION",
+    machine = "n1",
+  ): Failure => ({
+    ...lost(reason, [`${machine} 10.244.0.2 10.244.1.2:80`]),
+    packet: {
+      path: {
+        stops: [{ at: { name: "flannel-wg" }, outgoing: true, ends: { daddr: ip("10.244.1.2") }, ...stop }],
+      },
+    } as never,
+  });
+
+  testDetector("a shared endpoint", (failure) => sharedEndpointFault(state, failure), [
+    ["gets no session", "nat-no-mapping on n1", waiting(), SHARED],
+    ["is not shared", "", waiting()],
+    ["is that of other nodes", "", waiting(), SHARED, set(first, { name: "n3" })],
+    ["the packet has arrived", "", waiting({}, ""), SHARED],
+    ["the machine is no node", "", waiting({}, "WIREGUARD_NO_SESSION", "client"), SHARED],
+    ["the packet is incoming", "", waiting({ outgoing: false }), SHARED],
+    ["the packet is in another tunnel", "", waiting({ at: { name: "wg0" } }), SHARED],
+    ["no peer has the address", "", waiting({ ends: { daddr: ip("10.244.9.2") } }), SHARED],
+  ]);
 });
 
 describe.each([
