@@ -1,10 +1,15 @@
 /** The commands that replace overlay networks, and those that keep tasks with their data meanwhile. */
+
 import { expect, test } from "vitest";
 import type { PlanStep } from "../../../src/inspect/fix/remedy.ts";
 import { canBeHeld, isLocal, isPinned, pinSteps } from "../../../src/inspect/swarm/local-data.ts";
 import { recreateOverlay, recreation } from "../../../src/inspect/swarm/recreate-overlay.ts";
-import { servicesCalled, swarmStateOf } from "../../../src/inspect/swarm/state.ts";
+import { containersOn, servicesCalled, swarmStateOf, tasksOf } from "../../../src/inspect/swarm/state.ts";
+import { VXLAN_ID_LIST } from "../../../src/swarm/api/network-extras.ts";
+import type { NetworkObject } from "../../../src/swarm/api/objects.ts";
+import { ip } from "../../check/labs.ts";
 import { startCluster } from "../../support/cluster.ts";
+import { set, variantsOf } from "../rules/variants.ts";
 
 const create = (options: string) => `n1$ docker service create -d --name ${options} whoami`;
 const DATA = "--mount source=data,target=/data";
@@ -19,7 +24,7 @@ const MOUNTS: readonly (readonly [string, boolean])[] = [
   ["source=c,volume-opt=type=nfs", false],
   ["type=volume", false],
 ];
-const { lab } = startCluster({
+const live = startCluster({
   overlay: "--subnet 10.7.0.0/24 --gateway 10.7.0.254 --ip-range 10.7.0.0/25 --label a=b",
   commands: [
     create("api --network name=app,alias=a,driver-opt=k=v"),
@@ -35,6 +40,7 @@ const { lab } = startCluster({
     "n1$ sleep 3; docker node update --availability pause n2",
   ],
 });
+const { lab } = live;
 const swarm = swarmStateOf(lab)!;
 const serviceOf = (name: string) => servicesCalled(swarm, name)[0];
 const overlays = [...swarm.replica.networks.values()].filter(({ driver }) => driver === "overlay");
@@ -117,4 +123,118 @@ test.each([
       .map(stepText)
       .join(),
   ).toMatchSnapshot();
+});
+
+const { testValue } = variantsOf(live);
+const [ingress, app] = overlays;
+const [, n2] = swarm.replica.nodes.values();
+const [single, pair, eager, limited] = ["single", "pair", "eager", "limited"].map(serviceOf);
+const [task] = tasksOf(swarm, single);
+const stepsFor = ({ vni }: NetworkObject, pattern: RegExp) =>
+  recreateOverlay(lab, vni, {})[0].steps.filter(({ line }) => pattern.test(line));
+const [free] = containersOn(lab, "n1").find(({ name }) => name === "free")!.requests;
+
+testValue("a network keeps", () => stepsFor(app, /network create/)[0].line.replace(/.*10\.7\.0\.254 /, ""), [
+  [
+    "its IPv6 pools",
+    "--ipv6 --subnet fd01::/64 --gateway fd01::9 --subnet fd02::/64 --label a=b app",
+    set(app, {
+      extras: {
+        ipv6: true,
+        pools6: new Map([
+          ["fd01::/64", "fd01::9"],
+          ["fd02::/64", ""],
+        ]),
+      },
+    }),
+  ],
+  [
+    "its options, except the VNI",
+    "--config-from base --opt encrypted --label a=b app",
+    set(app, {
+      extras: { configFrom: "base" },
+      options: new Map([
+        [VXLAN_ID_LIST, "4097"],
+        ["encrypted", ""],
+      ]),
+    }),
+  ],
+]);
+
+testValue(
+  "containers are connected again",
+  () => stepsFor(app, /network connect/).map(({ machine }) => machine),
+  [
+    ["only on running machines", ["n1"], set(lab.machine("n2"), { isOn: false })],
+    ["also if they gave the network's ID", ["n2", "n1"], set(free, { target: app.id, networkId: app.id })],
+    ["in their order if all addresses are fixed", ["n1", "n2"], set(free, { addr: ip("10.7.0.98") })],
+  ],
+);
+
+testValue(
+  "the mode of an update, and the nodes that wait for its end",
+  () => [
+    stepsFor(ingress, /--publish-rm .* single/)[0].line.split(" ")[3],
+    ...stepsFor(ingress, /len .Containers/).map(({ machine }) => machine),
+  ],
+  [
+    [
+      "with an old task that failed",
+      ["-q"],
+      set(task, { desired: "shutdown" }),
+      set(task.status, { state: "failed" }),
+    ],
+    ["with a task between restarts", ["-d", "n1", "n2"], set(task, { desired: "ready" })],
+    ["if new tasks start first", ["-q", "n1", "n2"], set(single.spec.update, { order: "start-first" })],
+    ["with a node that is down", ["-q", "n2"], set(n2, { state: "down" })],
+  ],
+);
+
+const onN2 = [...swarm.replica.tasks.values()].filter(({ nodeId }) => nodeId === n2.id);
+const UNWANTED = onN2.map((one) => set(one, { desired: "shutdown" }));
+
+testValue("a paused node is activated", () => stepsFor(ingress, /--availability active/).length, [
+  ["while old tasks run", 1, ...UNWANTED],
+  ["not after their end", 0, ...UNWANTED, ...onN2.map(({ status }) => set(status, { state: "shutdown" }))],
+]);
+
+const withCopy = (driver: string) =>
+  set(swarm.replica, {
+    networks: new Map([...swarm.replica.networks, ["copy", { ...app, name: "copy", driver }]]),
+  });
+
+testValue("the remaining networks", () => recreateOverlay(lab, 4096, { mtu: 1400 })[0].remainder, [
+  ["are all overlays", expect.stringMatching(/until app.* copy have that/), withCopy("overlay")],
+  ["are no bridges", expect.stringContaining("until app has that"), withCopy("bridge")],
+]);
+
+testValue(
+  "the options that hold a pair",
+  () => pinSteps(swarm, pair).map(({ line }) => line.split(" ").slice(4, -1).join(" ")),
+  [
+    [
+      "name their common node",
+      ["--constraint-add node.hostname==n2"],
+      ...tasksOf(swarm, pair).map((one) => set(one, { nodeId: n2.id })),
+    ],
+    ["ignore old tasks", [], ...tasksOf(swarm, pair).map((one) => set(one, { desired: "shutdown" }))],
+    ["do not apply to a job", [], set(pair.spec, { job: serviceOf("job").spec.job })],
+  ],
+);
+
+testValue("a limit for each node", () => [isPinned(swarm, limited), canBeHeld(swarm, limited)], [
+  ["holds tasks that start first", [true, true], set(limited.spec, { update: eager.spec.update })],
+  [
+    "does not hold a volume for each slot",
+    [false, false],
+    set(limited.spec.task.mounts![0], { source: "data{{.Task.Slot}}" }),
+  ],
+]);
+
+test("plain commands omit the guards of a script", () => {
+  const { replace, attach } = recreation(lab, swarm, [app], { asksCluster: true });
+  expect(replace[0].done?.plain).toBe("! docker network inspect app >/dev/null 2>&1");
+  expect(attach.filter(({ plain }) => plain === null).map(({ present }) => present)).toEqual([
+    expect.stringMatching(/ api \| grep -qvx 0$/),
+  ]);
 });

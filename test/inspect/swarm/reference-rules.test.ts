@@ -1,5 +1,6 @@
 /** The rules that a host is compared with must be those that its dockerd wrote, also if only a dump shows them. */
-import { expect, test } from "vitest";
+
+import { describe, expect, test } from "vitest";
 import type { NetNs } from "../../../src/engine/core/net-ns.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { hostPortsOf } from "../../../src/inspect/swarm/intent/host-ports.ts";
@@ -7,6 +8,8 @@ import { meshRuleTest } from "../../../src/inspect/swarm/mesh-rules.ts";
 import { dockerReferences } from "../../../src/inspect/swarm/reference-rules.ts";
 import { rulesOf, specText } from "../../../src/lab/rules/view.ts";
 import { changed, dumpsOf, hostOf, paused, startDumps, startLab } from "../../check/labs.ts";
+import { PAIR } from "../cause-table.ts";
+import { set, variantsOf } from "../rules/variants.ts";
 
 const OPTION = "-o com.docker.network.bridge";
 const textsOf = (ns: NetNs): string[] =>
@@ -88,4 +91,115 @@ test("a rule of the mesh keeps a port that the ingress sandbox marks", () => {
     () => rulesOf(host, "nat").map(meshRuleTest(host)),
   );
   expect(found).toEqual([true, false, false, true, false]);
+});
+
+describe("a dump of Docker 29.8", () => {
+  const recent = startLab(
+    "profile: docker-29\nipv6: true\nsegments: { lan: { subnet: 192.168.1.0/24 } }\nmachines: { n1: { lan: 192.168.1.11, docker: 29.8.0 } }",
+    "n1$ docker swarm init; docker service create -d -p 81:80 -p 81:80/udp -p 82:80 whoami",
+    `n1$ docker network create --ipv6 ${OPTION}.gateway_mode_ipv6=routed routed; docker run -d --network routed whoami; sleep 3`,
+  );
+  const { given, dumped, testValue } = variantsOf(recent);
+  const own = textsOf(hostOf(recent.lab, "n1"));
+  const NO_DAEMON = set(recent.lab.machine("n1"), { dockerd: null });
+  const references = () => given([NO_DAEMON], () => dockerReferences(recent.lab, "n1"));
+  const mesh = own.filter((text) => /^4 nat .*DNAT/.test(text));
+  const NO_DNAT = mesh.map((text) => text.replace("4 nat -A", () => "n1$ iptables -t nat -D"));
+  const oldChain = (table: string) => `n1$ iptables -t ${table} -N DOCKER-INGRESS`;
+  const proxy = (port: number) =>
+    dumped("n1", { sockets: `tcp LISTEN 0 0 *:${port} *:* users:(("docker-proxy",pid=1,fd=3))` });
+
+  testValue(
+    "its rules",
+    () =>
+      references()
+        .slice(0, 1)
+        .flatMap(({ ns }) => textsOf(ns)),
+    [
+      ["include a lost port of the mesh", own, NO_DNAT[0], oldChain("nat"), dumped("n1")],
+      ["are unknown without the dump", []],
+    ],
+  );
+
+  testValue("its mesh has ordinary ports", () => textsOf(references()[0].ns).includes(mesh[0]), [
+    ["if the old chains are absent", true, ...NO_DNAT, dumped("n1")],
+    ["if docker-proxy serves one", true, ...NO_DNAT, oldChain("nat"), proxy(82)],
+    ["not with the old nat chain", false, ...NO_DNAT, oldChain("nat"), proxy(83)],
+    ["not with the old filter chain", false, ...NO_DNAT, oldChain("filter"), dumped("n1")],
+  ]);
+
+  test("does not guess a rule that turns icc off", () => {
+    const [{ applies }] = given([dumped("n1")], references);
+    const rules = ["docker0 -j DROP", "docker0 -j ACCEPT", "eth0 -j DROP"].map(
+      (rule) => `n1$ iptables -t mangle -A FORWARD -i docker0 -o ${rule}`,
+    );
+    expect(
+      given(rules, () =>
+        rulesOf(hostOf(recent.lab, "n1"), "mangle")
+          .filter(({ chain }) => chain === "FORWARD")
+          .map((rule) => applies!(rule)),
+      ),
+    ).toEqual([false, true, true]);
+  });
+});
+
+describe("a dump with docker0 and few chains", () => {
+  const plain = startLab(
+    `ipv6: true\n${PAIR}`,
+    "a$ ip link add docker0 up type bridge; ip addr add 172.17.0.1/16 dev docker0",
+  );
+  const { given, dumped, testValue } = variantsOf(plain);
+  const CHAIN = "a$ iptables -t nat -N DOCKER";
+  const rules = () => textsOf(given([dumped("a")], () => dockerReferences(plain.lab, "a"))[0].ns);
+
+  testValue(
+    "its rules for local clients",
+    () =>
+      rules()
+        .filter((text) => text.includes("-A OUTPUT"))
+        .map((text) => text.split(" -m")[0]),
+    [
+      ["are none without a chain", []],
+      ["leave localhost to docker-proxy", ["4 nat -A OUTPUT ! -d 127.0.0.0/8"], CHAIN],
+      [
+        "include localhost with hairpin NAT",
+        ["4 nat -A OUTPUT"],
+        CHAIN,
+        "a$ iptables -t nat -A POSTROUTING -o docker0 -m addrtype --src-type LOCAL -j MASQUERADE",
+      ],
+      [
+        "include IPv6 if its nat chain exists",
+        ["4 nat -A OUTPUT ! -d 127.0.0.0/8", "6 nat -A OUTPUT ! -d ::1/128"],
+        "a$ iptables -N DOCKER-FORWARD",
+        "a$ ip6tables -t nat -N DOCKER",
+      ],
+    ],
+  );
+
+  const IP6 = [
+    "a$ iptables -N DOCKER-FORWARD",
+    "a$ iptables -N DOCKER-ISOLATION-STAGE-1",
+    "a$ ip addr add fd01::1/64 dev docker0 nodad",
+    "a$ ip6tables -t nat -N DOCKER",
+    "a$ ip6tables -t nat -A DOCKER -i docker0 -j RETURN",
+  ];
+
+  testValue(
+    "its IPv6 subnet is routed",
+    () => rules().some((text) => /^6 filter -A DOCKER .*icmp/.test(text)),
+    [
+      ["if it only skips DNAT", true, ...IP6],
+      [
+        "not if the filter shows another mode",
+        false,
+        ...IP6,
+        "a$ ip6tables -N DOCKER",
+        "a$ ip6tables -A DOCKER -o docker0 -j DROP",
+      ],
+    ],
+  );
+
+  test("has no mesh", () => {
+    expect(rulesOf(hostOf(live.lab, "n1"), "nat").filter(meshRuleTest(hostOf(plain.lab, "a")))).toEqual([]);
+  });
 });

@@ -1,4 +1,5 @@
 /** Services and containers that do not serve a port or a name, although the network works. */
+
 import { expect, test } from "vitest";
 import { dockerCommandFault } from "../../../src/inspect/swarm/causes/address-pool.ts";
 import {
@@ -9,11 +10,26 @@ import {
 } from "../../../src/inspect/swarm/causes/backend.ts";
 import { dockerNameFault } from "../../../src/inspect/swarm/causes/names.ts";
 import { internalNetworkFault } from "../../../src/inspect/swarm/causes/other-network.ts";
-import { servicesCalled, swarmStateOf } from "../../../src/inspect/swarm/state.ts";
+import { containerConfigFiles } from "../../../src/inspect/swarm/config-files.ts";
+import {
+  attachRemedy,
+  containersOn,
+  servicesCalled,
+  swarmStateOf,
+} from "../../../src/inspect/swarm/state.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
 import { fixesOf, ip, startLab, type } from "../../check/labs.ts";
 import { startCluster } from "../../support/cluster.ts";
-import { connect, contextOf, expectFaults, faultsOf, inside, namespaceAt } from "../rules/faults.ts";
+import {
+  connect,
+  contextOf,
+  expectFaults,
+  faultsOf,
+  inside,
+  namespaceAt,
+  remedyText,
+} from "../rules/faults.ts";
+import { set, variantsOf } from "../rules/variants.ts";
 
 const create = (options: string, image = "whoami") =>
   `n1$ docker service create -d --name ${options} ${image}`;
@@ -143,4 +159,65 @@ test("a service follows the state of the only node that fits", () => {
   expectFaults(after("n1$ sleep 25"), "no-backend on n1");
   expectFaults(after("n2$ systemctl stop docker"), "no-backend on n2");
   expectFaults(after("lab$ crash n2"), "link-down on n2");
+});
+
+const { given, testFault } = variantsOf(live);
+const state = swarmStateOf(lab)!;
+const [apart, db] = ["apart", "db"].map((name) => servicesCalled(state, name)[0]);
+const containerOf = (prefix: string) => containersOn(lab, "n1").find(({ name }) => name.startsWith(prefix))!;
+const AS_TASK = set(containerOf("box").options, { labels: containerOf("apart").options.labels });
+
+testFault("a proxy has exited", () => failedStart(lab, state, apart)?.cause ?? null, [
+  ["and is scaled to 0", "", set(apart.spec, { replicas: 0 })],
+  [
+    "and now shares a network",
+    "",
+    set(apart.spec.task, { networks: [...apart.spec.task.networks, ...db.spec.task.networks] }),
+  ],
+  ["and another task serves", "", AS_TASK],
+  [
+    "and another task does not listen",
+    /exit at startup/,
+    AS_TASK,
+    set(containerOf("box"), { ns: namespaceAt(lab, "n1", "lb-front") }),
+  ],
+]);
+
+const sick = containersOn(lab, "n1").filter(({ name }) => name.startsWith("sick"));
+const STARTING = [...state.replica.tasks.values()].flatMap((task) => [
+  set(task, { desired: "running" }),
+  set(task.status, { state: "preparing", err: "" }),
+]);
+
+testFault("a health check fails", () => given(STARTING, () => taskFault(lab, "sick")), [
+  ["for the last time", /exit status 1\nn1\$ .* --no-healthcheck/],
+  [
+    "with retries left",
+    /exit status 1\nlab\$ wait 30s\n/,
+    ...sick.map(({ options }) => set(options.settings.healthcheck!, { retries: 9 })),
+  ],
+]);
+
+test("joining a network exposes others only if it has a second server", () => {
+  const effects = ["back", "front"].map(
+    (network) => attachRemedy(lab, "n1", containerOf("jail"), network).effect,
+  );
+  expect(effects).toEqual([undefined, "exposes"]);
+});
+
+test("a container's bind mounts can be edited, and its configs only read", () => {
+  const box = containerOf("box");
+  type(live, "n1$ echo old >/tmp/site.conf");
+  const mounts = (["bind", "volume"] as const).map((type) => ({
+    type,
+    source: "/tmp/site.conf",
+    target: "/a",
+    readOnly: false,
+  }));
+  const files = given([set(box.options, { mounts, files: containerOf("apart").options.files })], () =>
+    containerConfigFiles(lab, box.ns!),
+  );
+  expect(
+    files.map(({ text, edit }) => text + edit("s/old/new/").map(remedyText)).join("\n"),
+  ).toMatchSnapshot();
 });
