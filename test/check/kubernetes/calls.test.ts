@@ -9,6 +9,7 @@ import { distinct } from "../../../src/util/group-by.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { placeName } from "../calls/call-text.ts";
 import { changed, ip } from "../labs.ts";
+import { frontend, stateOf } from "./two-sites.ts";
 
 const ADDRESSES = { node: "192.168.1.11", host: "192.168.1.2", nobody: "198.51.100.7", pod: "10.244.0.77" };
 const apply = (kind: string, rest: object) =>
@@ -86,4 +87,23 @@ test("a probe has the largest MTU of its node's pods", () => {
     return pod.dev.mtu;
   };
   expect([mtuWith(1300, 1400), mtuWith()]).toEqual([1400, 1450]);
+});
+
+test.each([
+  [4, 8, 9],
+  [3, 8, 0],
+])("a node port that the API lacks, and that %i of %i programmed nodes have, is called on %i", (having, programmed, count) => {
+  const frontends = [
+    frontend("0.0.0.0:30001", ["10.244.0.2:80"], { kind: "node-port", service: "default/gone" }),
+  ];
+  const state = stateOf(
+    lab,
+    Object.fromEntries([
+      ...members.slice(0, having).map(({ name }) => [name, { frontends }]),
+      ...members.slice(programmed).map(({ name }) => [name, { frontends: [] }]),
+    ]),
+  );
+  expect(
+    new ClusterCalls(state, state.nodes, []).publishedPorts().filter(({ port }) => port === 30001).length,
+  ).toBe(count);
 });

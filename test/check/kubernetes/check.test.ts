@@ -7,7 +7,11 @@ import type { Duty } from "../../../src/check/duties/duty-list.ts";
 import { runExchanges } from "../../../src/check/exchange/exchange.ts";
 import { ClusterCalls } from "../../../src/check/kubernetes/calls.ts";
 import { checkCluster } from "../../../src/check/kubernetes/check.ts";
-import { checkControlPlane, etcdAddressWarnings } from "../../../src/check/kubernetes/control-check.ts";
+import {
+  checkControlPlane,
+  etcdAddressWarnings,
+  optionalPortWarnings,
+} from "../../../src/check/kubernetes/control-check.ts";
 import { checkPodNetwork, POLICY_WARNING } from "../../../src/check/kubernetes/pod-network.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { ClusterState } from "../../../src/inspect/kubernetes/causes/cluster-state.ts";
@@ -39,7 +43,12 @@ const CLEARED = {
 
 test.each([
   ["n1$ true", [], [], []],
-  [drop("-p tcp --dport 10250"), [/^warning: n1 cannot reach 10250\/tcp of n2 .*metrics-server/], [], []],
+  [
+    drop("-p tcp --dport 10250"),
+    [/^warning: n1 cannot reach 10250\/tcp of n2 \(at router: .*DROP.*\); metrics-server/],
+    [],
+    [],
+  ],
   [
     drop("-p tcp"),
     [/^control n2 -> n1: 6443\/tcp: .*firewall on router/],
@@ -287,7 +296,16 @@ describe("the calls", () => {
     [{ purpose: "declared" }, null],
     [{ option: "egress" }, {}],
     [{ purpose: "sender" }, { warning: "a network policy keeps n1 from the call" }],
-    [{ duty: "published-ports" }, { doubt: expect.anything() }],
+    [
+      { duty: "published-ports" },
+      {
+        doubt: {
+          kind: "skipped",
+          what: "a network policy rejects the probes of the call",
+          remedy: "run `meshwire explain` with a request from a real client",
+        },
+      },
+    ],
   ])("with %j may meet a network policy", (keys, expected) => {
     expect(callsOf().exemption(loss(keys, { rule: { chain: "KUBE-POD-FW-A" } }))).toEqual(expected);
     expect(callsOf().exemption(loss(keys, { rule: { chain: "FORWARD" } }))).toBeNull();
@@ -306,4 +324,89 @@ describe("the calls", () => {
       warning: expect.stringContaining("call leads to 192.168.1.11"),
     });
   });
+});
+
+test.each([
+  [
+    [true, true],
+    [/^n1 cannot reach 2379\/tcp of n2 .*embedded etcd$/, /^n1 cannot reach 10250/, /^n1 reaches 2380/],
+  ],
+  [[true, false], []],
+])("the optional ports are probed only between servers that run: %j", (running, expected) => {
+  const nodes = builtCluster(lab)!.nodes.map((node, i) =>
+    Object.create(node, { isRunning: { value: running[i] }, peerAddress: { value: ip("203.0.113.12") } }),
+  );
+  const cluster = { nodes, members: nodes } as never;
+  expect(
+    changed(lab, drop("-p tcp"), () => [
+      ...optionalPortWarnings(lab, cluster),
+      ...etcdAddressWarnings(lab, cluster),
+    ]),
+  ).toEqual(matching(expected));
+});
+
+test("a control plane without a majority is blamed on its first member, if all run", () => {
+  const built = builtCluster(lab)!;
+  const plane = Object.create(built.plane, { outage: { value: "etcd has no quorum" } });
+  expect(
+    changed(lab, [], () => checkControlPlane(lab, Object.create(built, { plane: { value: plane } }))),
+  ).toMatchObject([
+    {
+      ends: ["n1"],
+      problem: "etcd has no quorum",
+      cause: { message: "No node gets updates, because etcd has no quorum" },
+      advice: "Start and connect a majority of its members, and wait 15 s.",
+    },
+  ]);
+});
+
+test.each([
+  ["203.0.113.12", ["n2"], "part"],
+  ["192.168.2.12", [], "whole"],
+])("NAT that the lab lacks, at %s, leaves %j unprobed", (address, unprobed, overlay) => {
+  const [n1, n2] = lab.orchestrators.nodes();
+  const result = changed(lab, [], () =>
+    checkCluster(lab, [n1, { ...n2, isTranslated: true, dataPath: ip(address) }]),
+  );
+  expect([result.unprobed, result.cleared!.overlay]).toEqual([unprobed, overlay]);
+});
+
+test("a node without a bridge needs a pod", () => {
+  const { doubts, workload } = changed(lab, [`${IN_POD} ip link del eth0`, "n2$ ip link del cni0"], () =>
+    check(lab),
+  );
+  expect(doubts).toContainEqual({
+    kind: "skipped",
+    what: "n2 has no pod to send probes from",
+    remedy: "start a pod on it",
+  });
+  expect(workload!.bridges.map(({ machine }) => machine)).toEqual(["n1"]);
+});
+
+test("the ingress controller calls the pods of each rule, and a rule without a Service gets a warning", () => {
+  const paths = ["web", "gone"].map((name) => ({
+    path: `/${name}`,
+    pathType: "Prefix",
+    backend: { service: { name, port: { number: 80 } } },
+  }));
+  const ingress = {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "Ingress",
+    metadata: { name: "shop" },
+    spec: { rules: [{ http: { paths } }] },
+  };
+  const { lab } = startCluster({
+    orchestrator: "kubernetes",
+    nodes: 1,
+    settings: { kubernetes: { ingress: "traefik" } },
+    commands: [`n1$ echo '${JSON.stringify(ingress)}' | kubectl apply -f -`],
+  });
+  const result = check(lab);
+  expect(remarks(result)).toEqual(matching([/^warning: Traefik skips a rule of the Ingress shop: .*gone/]));
+  expect(
+    result
+      .workload!.calls([])
+      .filter(({ purpose }) => purpose === "declared")
+      .map((one) => `${one.duty} ${routeOfCall(one)}: ${one.what}`),
+  ).toEqual(matching([/^services traefik@n1 > web@n1 80\/tcp: Ingress shop to n1\/pod-web/]));
 });

@@ -2,7 +2,12 @@
 
 import { describe, expect, test } from "vitest";
 import type { Change, Deployment, Layout } from "../../../src/check/deployment/deployment.ts";
-import { declaredVariables, servicesCalled } from "../../../src/check/kubernetes/applications.ts";
+import { listen } from "../../../src/check/exchange/exchange.ts";
+import {
+  declaredVariables,
+  kubernetesApplications,
+  servicesCalled,
+} from "../../../src/check/kubernetes/applications.ts";
 import { contentsOf, workloadsOf } from "../../../src/check/kubernetes/contents.ts";
 import { k3sDeployment } from "../../../src/check/kubernetes/deployment.ts";
 import { addressOptions } from "../../../src/check/kubernetes/k3s-options.ts";
@@ -10,7 +15,9 @@ import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { builtCluster } from "../../../src/lab/kubernetes/built.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
 import { startCluster } from "../../support/cluster.ts";
-import { ip, linesOf, withFields } from "../labs.ts";
+import { placeName } from "../calls/call-text.ts";
+import { changed, hostOf, ip, linesOf, type, withFields } from "../labs.ts";
+import { planText } from "../plan-text.ts";
 
 const start = (settings: object, ...commands: string[]) =>
   startCluster({ orchestrator: "kubernetes", nodes: 3, settings: { kubernetes: settings }, commands }).lab;
@@ -18,6 +25,7 @@ const deploymentIn = (lab: Lab) => k3sDeployment(lab, builtCluster(lab))!;
 const lab = start(
   { "control-plane": ["n2", "n3"] },
   "n1$ ip link add vpn up type dummy; ip addr add 10.9.0.1/24 dev vpn; ip addr add 10.9.0.2/24 dev vpn",
+  "n2$ mkdir -p /etc/rancher/k3s/config.yaml.d; touch /etc/rancher/k3s/config.yaml.d/a.yaml",
   "n3$ mkdir -p /etc/rancher/k3s/config.yaml.d; cd /etc/rancher/k3s/config.yaml.d; touch zzz.yml a.yaml",
 );
 
@@ -155,6 +163,33 @@ describe("a move", () => {
     );
   });
 
+  test.each<[Record<string, string>, true | undefined]>([
+    [{ n1: "203.0.113.1" }, undefined],
+    [{ n1: "203.0.113.1", n3: "203.0.113.3" }, true],
+    [{}, undefined],
+  ])("to %j needs the script: %s", (moved, expected) => {
+    expect(new Set(move(moved, 1)[1].steps.map(({ needsScript }) => needsScript))).toEqual(
+      new Set([expected]),
+    );
+  });
+
+  test("names all its goals, and has no advice about roles in a lab with servers", () => {
+    expect(move({ n1: "10.9.0.1" }, 1)[1]).toMatchObject({
+      title: "In the options of k3s, switch flannel to wireguard-native, and let n1 announce 10.9.0.1",
+      note: expect.stringMatching(/etcd-snapshot save`\.$/),
+    });
+  });
+
+  test("overrides an external address that would come into force", () => {
+    const [n1] = builtCluster(lab)!.nodes;
+    const [, change] = withFields(n1, { config: { ...n1.config, externalIp: ip("203.0.113.1") } }, () =>
+      move({ n2: "203.0.113.2" }),
+    );
+    expect(summary(change)).toContain(
+      "n1 sets node-external-ip: 192.168.1.11, server: https://203.0.113.2:6443",
+    );
+  });
+
   test("to WireGuard deletes each VXLAN device", () => {
     const [, change] = move({}, 1);
     const deleting = (name: string, restart: string[]) =>
@@ -170,8 +205,11 @@ describe("a move", () => {
   });
 
   test("uses an annotation if the servers are outside the lab", () => {
-    const deployment = deploymentIn(start({}));
+    const deployment = deploymentIn(
+      start({}, "n1$ ip link add vpn up type dummy; ip addr add 10.9.0.1/24 dev vpn"),
+    );
     expect(deployment.transports).toHaveLength(1);
+    expect(planText(move({ n1: "10.9.0.1" }, 0, deployment))).toMatchSnapshot();
     expect(move({ n2: "203.0.113.2" }, 0, deployment).map(summary)).toEqual([
       ["n2 tests k3s"],
       [
@@ -269,7 +307,7 @@ describe("the workloads", () => {
     orchestrator: "kubernetes",
     nodes: 1,
     commands: [
-      workload("Deployment", "plain"),
+      workload("Deployment", "plain", {}, { volumes: [{ name: "conf", configMap: { name: "open" } }] }),
       workload("Deployment", "none", { replicas: 0 }),
       workload("Deployment", "host", {}, { hostNetwork: true }),
       workload("ReplicaSet", "set"),
@@ -278,6 +316,14 @@ describe("the workloads", () => {
       workload("Deployment", "scratch", {}, { volumes: [{ name: "v", emptyDir: {} }] }),
       workload("Deployment", "files", {}, { volumes: [{ name: "v", hostPath: { path: "/srv" } }] }),
       workload("Deployment", "pending", {}, { nodeSelector: { disk: "ssd" } }),
+      workload(
+        "StatefulSet",
+        "store",
+        { serviceName: "db" },
+        { volumes: [{ name: "v", hostPath: { path: "/srv" } }] },
+      ),
+      apply("Pod", "lone", { spec: { containers: [{ name: "lone", image: "traefik/whoami" }] } }),
+      apply("Endpoints", "db", { subsets: [] }),
       apply("ConfigMap", "open", { data: { HOST: "db" } }),
       apply("Secret", "hidden", { stringData: { KEY: "fish" } }),
       apply("Service", "db", { spec: { clusterIP: "None", ports: [{ port: 80 }] } }),
@@ -292,17 +338,84 @@ describe("the workloads", () => {
     const { replaceable, kept } = workloadsOf(cluster);
     expect([replaceable, kept].map(names)).toEqual([
       ["plain", "web"],
-      ["files", "manual", "pending", "port", "scratch", "set"],
+      ["files", "manual", "pending", "port", "scratch", "set", "store"],
     ]);
+  });
+
+  const pod = cluster.pods.find(({ workloadName }) => workloadName === "plain")!;
+  const plain = cluster.store.get("Deployment", "default", "plain")!;
+  /** Calls `work` while the pod of `plain` is the only one, and has another state. */
+  const withPod = <T>(state: object, work: (one: typeof cluster) => T): T =>
+    work(
+      Object.create(cluster, {
+        pods: { value: [Object.create(pod, Object.getOwnPropertyDescriptors(state))] },
+      }),
+    );
+
+  test.each([
+    [{ isReady: false }, [], ["plain"]],
+    [{ isReady: false, isLost: true }, ["plain"], []],
+    [{ isTerminating: true }, [], []],
+  ])("with the pod %j, %j are replaced and %j stay", (state, ...expected) => {
+    const { replaceable, kept } = withPod(state, workloadsOf);
+    expect([replaceable, kept].map(names)).toEqual(expected);
+  });
+
+  test.each([true, false])("must keep a pod without an owner, unless it terminates: %s", (isTerminating) => {
+    const keys = [...withPod({ owner: "", isTerminating }, contentsOf).keys()];
+    expect(keys.some((key) => key.startsWith("the pod plain"))).toBe(!isTerminating);
+  });
+
+  test("need no item if none has a pod", () => {
+    const deployment = withPod({ isTerminating: true }, (one) => k3sDeployment(lab, one)!);
+    expect(deployment.fit({ ...layoutOf(deployment), newTunnel: "wg0" }, 1400)).toEqual([]);
+  });
+
+  test("stay while their rollout is paused", () => {
+    expect(withFields(plain.spec, { paused: true }, () => names(workloadsOf(cluster).replaceable))).toEqual([
+      "web",
+    ]);
+  });
+
+  test("that stay are named, and the volumes of the others are premises", () => {
+    const deployment = deploymentIn(lab);
+    const changes = deployment.fit(layoutOf(deployment), 1400);
+    expect(planText(changes)).toMatchSnapshot();
+    expect(deployment.premises(changes).cluster).toMatchSnapshot();
+  });
+
+  test("are applications while their machine runs", () => {
+    const { containers, servicesCalled, frontendAt } = kubernetesApplications(lab)!;
+    const counts = [{}, { isOn: false }, { isFrozen: true }].map((state) =>
+      withFields(
+        cluster.nodes[0],
+        { machine: { isOn: true, ...state } as never },
+        () => containers().filter(({ workload }) => workload === "plain").length,
+      ),
+    );
+    expect(counts).toEqual([1, 0, 0]);
+    expect(["web", "db"].map(servicesCalled)).toEqual([["web"], []]);
+    const { servers, ports } = frontendAt(
+      ip(cluster.store.get("Service", "default", "web")!.spec.clusterIP!),
+    )!;
+    expect([servers.map(placeName), ports]).toEqual([["web@n1"], [{ port: 80, protocol: "tcp" }]]);
+    expect(frontendAt(ip("10.96.0.10"))!.ports).toContainEqual({ port: 53, protocol: "udp" });
   });
 
   test("must keep their objects and the places of their data", () => {
     const contents = contentsOf(cluster);
     expect(
       [...contents.keys()]
-        .filter((key) => /volume|files|none|secret|pod|endpoint.*kubernetes/.test(key))
+        .filter((key) => /volume|files|none|secret|pod|endpoint.*kubernetes|endpoints db/.test(key))
         .sort(),
-    ).toEqual(["the deployment files", "the secret hidden", "the volume of files on n1"]);
+    ).toEqual([
+      "the deployment files",
+      "the endpoints db",
+      "the pod lone",
+      "the secret hidden",
+      "the volume of files on n1",
+      "the volume of store-0 on n1",
+    ]);
     expect(contents.get("the deployment files")).toContain("/srv");
   });
 
@@ -334,4 +447,94 @@ describe("the workloads", () => {
   ])("call %s, which is %j", (host, expected) => {
     expect(names(servicesCalled(cluster.store, host))).toEqual(expected);
   });
+});
+
+test.each([
+  [51820, ["vxlan"]],
+  [51821, ["vxlan", "wireguard"]],
+])("beside a server on %i/udp, flannel can use %j", (port, expected) => {
+  changed(lab, [], () => {
+    listen(hostOf(lab, "n1"), "udp", port);
+    expect(deploymentIn(lab).transports.map(({ protocol }) => protocol)).toEqual(expected);
+  });
+});
+
+test("another backend needs new pods, even if the packets fit", () => {
+  const deployment = deploymentIn(lab);
+  expect(deployment.fit(layoutOf(deployment, {}, 1), 1500).map(({ disruption }) => disruption)).toEqual([
+    "replaces the pods",
+  ]);
+});
+
+test("an interface that fits already stays as it is, also behind NAT", () => {
+  const deployment = deploymentIn(lab);
+  const lines = ["n1", "n2", "n3"].map((name) => `${name}$ ip link set eth0 mtu 1400`);
+  const [change] = changed(lab, lines, () =>
+    deployment.fit(layoutOf(deployment, { n1: "203.0.113.1" }, 1), 1400),
+  );
+  expect([summary(change), change.note]).toEqual([
+    ["n2 tests n2, n3, n1", ...["n2", "n3"].flatMap(restartServer), ...RESTART_AGENT],
+    undefined,
+  ]);
+});
+
+test("a cluster with WireGuard keeps it, and its members are the machines that run", () => {
+  const live = startCluster({
+    orchestrator: "kubernetes",
+    settings: { kubernetes: { flannel: "wireguard", "control-plane": "n1" } },
+  });
+  const states = () => deploymentIn(live.lab)?.members.map(({ state }) => state);
+  const cluster = builtCluster(live.lab)!;
+  expect(deploymentIn(live.lab)).toMatchObject({
+    transports: [{ protocol: "wireguard" }],
+    packetBytes: 1500,
+    unproven: "any plan for k3s",
+    plainNetworks: ["the pod network"],
+  });
+  expect(withFields(cluster.nodes[1], { isReady: false }, states)).toEqual(["ready", "lost"]);
+  expect(withFields(cluster.plane, { isRegistered: ({ name }) => name === "n1" }, states)).toEqual([
+    "ready",
+    "absent",
+  ]);
+  type(live, "lab$ crash n1");
+  expect([states(), deploymentIn(live.lab).premises([]).isLate]).toEqual([["ready"], true]);
+  type(live, "lab$ crash n2");
+  expect(deploymentIn(live.lab)).toBeNull();
+});
+
+test("a new interface ties etcd to the InternalIP, and a new data path alone is a move", () => {
+  const deployment = deploymentIn(lab);
+  const layout = layoutOf(deployment);
+  const etcd = deployment
+    .flows({ ...layoutOf(deployment, { n2: "10.8.0.2" }), newTunnel: "wg0" })
+    .find(({ to, port }) => to === "n2" && port === 2380)!;
+  expect(formatIp(etcd.address)).toBe("192.168.1.12");
+  const addresses = new Map(layout.addresses).set("n1", {
+    address: ip("192.168.1.11"),
+    dataPath: ip("10.9.0.1"),
+  });
+  expect(deployment.move({ ...layout, addresses }, () => true)[1].title).toMatch(/let n1 announce 10.9.0.1$/);
+});
+
+test("a node that announces another address needs an option to return to its own", () => {
+  const [n1] = builtCluster(lab)!.nodes;
+  const layout = layoutOf(deploymentIn(lab));
+  expect(
+    withFields(n1.lease, { publicIp: ip("203.0.113.1") }, () => addressOptions(n1, layout, false)),
+  ).toEqual({ "node-external-ip": "192.168.1.11" });
+});
+
+test("the pods of another namespace are replaced there", () => {
+  const { lab } = startCluster({
+    orchestrator: "kubernetes",
+    nodes: 1,
+    commands: [
+      "n1$ kubectl create namespace shop; kubectl create deployment db -n shop --image traefik/whoami",
+      "lab$ wait 5s",
+    ],
+  });
+  const deployment = deploymentIn(lab);
+  expect(linesOf(deployment.fit(layoutOf(deployment), 1400)[1].steps)).toContain(
+    "n1$ kubectl rollout restart deployment/db -n shop",
+  );
 });

@@ -56,3 +56,33 @@ test.each([
     expected.map((one) => expect.stringMatching(one)),
   );
 });
+
+test("a node with 1:1 NAT does not compete for the port forward", () => {
+  const { lab } = startLab(`
+segments: { lan: { subnet: 10.1.0.0/24 }, wan: { subnet: 203.0.113.0/24 } }
+machines:
+  gw: { lan: 10.1.0.1, wan: 203.0.113.1, nat: { like: aws-nat, public: { n2: 203.0.113.12 } } }
+  n1: { wan: 203.0.113.11, kubernetes: true }
+  n2: { lan: 10.1.0.12, kubernetes: true }
+  n3: { lan: 10.1.0.13, kubernetes: true }
+  n4: { lan: 10.1.0.14, kubernetes: true }`);
+  const cluster = builtCluster(lab)!;
+  const advised = (count: number) =>
+    withNatFindings(
+      lab,
+      Object.create(cluster, { nodes: { value: cluster.nodes.slice(0, count) } }),
+      [],
+      ["n2", "n3"].map((name) => findingOn(name, "node-address")),
+    ).map(({ advice }) => advice);
+  expect([advised(3), advised(4)]).toEqual([
+    [undefined, undefined],
+    [undefined, expect.stringContaining("one of its 2 nodes")],
+  ]);
+});
+
+test("a handshake that finds no route is a finding, unless its node is off", () => {
+  const lab = start("flannel: wireguard", "gw$ ip route add blackhole 203.0.113.11", "lab$ crash n3");
+  expect(withNatFindings(lab, builtCluster(lab)!, [], []).map(({ link }) => link)).toEqual([
+    { from: "n2", to: "n1", state: "fails" },
+  ]);
+});

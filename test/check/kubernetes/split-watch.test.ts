@@ -29,6 +29,8 @@ test.each([
     0,
     false,
   ],
+  [["lab$ set site2 loss=100%"], 0, true],
+  [["lab$ freeze router"], 0, true],
   [["lab$ crash n2"], 60, false],
   [[FILTER], 60, true],
   [[FILTER], 5, false],
@@ -39,7 +41,17 @@ test.each([
   const watch = new SplitWatch(live.lab, builtCluster(live.lab)!);
   type(live, ...lines);
   watch.stop();
-  expect(watch.unknownReaction(seconds * SEC)?.doubt.what).toEqual(
-    isUnknown ? expect.stringContaining("n1 and n2") : undefined,
+  expect([...live.lab.notes.lines]).toContainEqual(expect.stringContaining("assumed to be outside the lab"));
+  expect(watch.unknownReaction(seconds * SEC)).toEqual(
+    isUnknown
+      ? {
+          afterNs: 40 * SEC,
+          doubt: {
+            kind: "not-modelled",
+            what: expect.stringContaining("n1 and n2"),
+            remedy: expect.stringContaining("control-plane: NODE"),
+          },
+        }
+      : null,
   );
 });
