@@ -3,9 +3,10 @@
 import { expect, test } from "vitest";
 import { portText } from "../../../src/check/calls/calls.ts";
 import { listen, runExchanges } from "../../../src/check/exchange/exchange.ts";
+import { listensOn } from "../../../src/check/invariants/servers.ts";
 import { settingsIn } from "../../../src/check/search/corrections/configuration.ts";
 import { swarmApplications } from "../../../src/check/swarm/applications.ts";
-import { serviceCalls, unservedPortExcuse } from "../../../src/check/swarm/calls.ts";
+import { possibleTasks, serviceCalls, unservedPortExcuse } from "../../../src/check/swarm/calls.ts";
 import { checkSwarm } from "../../../src/check/swarm/check-swarm.ts";
 import { checkFullSize } from "../../../src/check/swarm/full-size.ts";
 import { checkIpsecPort } from "../../../src/check/swarm/ipsec-port.ts";
@@ -16,8 +17,10 @@ import { checkSources } from "../../../src/check/swarm/sources.ts";
 import { checkRoutedNetworks, checkSubnets } from "../../../src/check/swarm/subnets.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
+import type { IntendedNetwork } from "../../../src/inspect/swarm/intent/intent.ts";
 import { intendedNetworks } from "../../../src/inspect/swarm/intent/intent.ts";
 import { overlaysOf } from "../../../src/inspect/swarm/intent/overlays.ts";
+import { containersOn, swarmStateOf } from "../../../src/inspect/swarm/state.ts";
 import { namespaceOf, subnetText } from "../../../src/lab/network/underlay.ts";
 import { dockerdOf } from "../../../src/swarm/dockerd/dockerd.ts";
 import { startCluster } from "../../support/cluster.ts";
@@ -387,4 +390,151 @@ test("a focus on another node leaves no call", () => {
     const { calls, publishedPorts, bridges } = checkSwarm(lab, nodes, undefined, new Set(["n3"])).workload!;
     expect([calls([]), publishedPorts, bridges]).toEqual([[], [], []]);
   });
+});
+
+test.each([
+  [
+    ["n1$ iptables -t mangle -A PREROUTING -s 10.9.0.1 -p tcp --dport 30080 -j DROP"],
+    ["1 of mangle PREROUTING on n1 selects the clients of 30080/tcp"],
+  ],
+  [["n2$ iptables -t mangle -A PREROUTING -s 10.9.0.1 -p tcp --dport 80 -j DROP"], []],
+  [["n1$ iptables -t mangle -A FORWARD -s 10.9.0.1 -j ACCEPT; iptables -A FORWARD -j DROP"], []],
+  [["n1$ iptables -I DOCKER-USER -j DROP"], []],
+  [
+    [
+      "n1$ ipset create bad hash:ip; ipset add bad 10.9.0.1; iptables -I FORWARD -m set --match-set bad src -j DROP",
+    ],
+    ["1 of filter FORWARD on n1 selects the clients of 30080/tcp"],
+  ],
+  [
+    nodes.map(({ name }) => `${name}$ iptables -I FORWARD ! -s 192.168.2.12 -p tcp --dport 30080 -j DROP`),
+    nodes.map(({ name }) => `1 of filter FORWARD on ${name} selects the clients of 30080/tcp`),
+  ],
+])("the warnings about sources after %j", (lines, expected) => {
+  expect(changed(lab, lines, () => checkSources(lab, nodes))).toEqual({
+    doubts: [],
+    warnings: expected.map((one) => `rule ${one} by address; \`meshwire reach\` lists them`),
+  });
+});
+
+test("a network of one node needs neither ESP nor large packets", () => {
+  const local = networks().map((one) => ({ ...one, nodes: nodes.slice(0, 1) }));
+  const parts = overlays.map((one) => ({ ...one, parts: one.parts.slice(0, 1) }));
+  changed(lab, ["router$ iptables -A FORWARD -p esp -j DROP"], () => {
+    expect(checkReach(lab, nodes, parts, local, null)).toEqual([]);
+    expect(checkFullSize(lab, nodes, local, [], null)).toEqual([]);
+  });
+});
+
+test("an overlay without endpoints has no subnet or MTU to check", () => {
+  const empty = overlays.map((one) => ({ ...one, endpoints: [] }));
+  const found = usableNetworks(lab, nodes, empty).slice(0, 2);
+  expect(found.map(({ mtu, subnet }) => [mtu, subnet])).toEqual([
+    [0, null],
+    [0, null],
+  ]);
+  changed(lab, drop(""), () => {
+    expect([
+      ...checkSubnets(lab, nodes, empty, found),
+      ...checkFullSize(lab, nodes, found, [], null),
+    ]).toEqual([]);
+  });
+});
+
+const { replica } = swarmStateOf(lab)!;
+const networkNamed = (name: string) => [...replica.networks.values()].find((one) => one.name === name)!;
+
+test.each<object>([
+  { driver: "macvlan" },
+  { vni: 0 },
+  ...["1300b", "-1"].map((mtu) => ({ options: new Map([["com.docker.network.driver.mtu", mtu]]) })),
+])("an idle network with %o is not usable", (fields) => {
+  expect(withFields(networkNamed("idle"), fields, networks).map(({ vni }) => vni)).toEqual([4096, 4097]);
+});
+
+test.each([
+  [true, ["n1", "n2"]],
+  [false, ["n2"]],
+])("a network of workers that is attachable (%s) is usable on %j", (attachable, expected) => {
+  const [web] = replica.services.values();
+  const found = withFields(web.spec.task, { constraints: ["node.role==worker"] }, () =>
+    withFields(networkNamed("app"), { attachable }, () => usableNetworks(lab, nodes, [])),
+  );
+  expect(found[1].nodes.map(({ name }) => name)).toEqual(expected);
+});
+
+test("a task that has exited is no application", () => {
+  const task = containersOn(lab, "n2").find(({ name }) => name.startsWith("web"))!;
+  expect(
+    withFields(task, { state: "exited" }, swarmApplications(lab)!.containers).map(({ ns }) => placeName(ns)),
+  ).toEqual(["web@n1"]);
+});
+
+test.each<[string, number, string[]]>([
+  ["web", 1, ["web@n1 80/tcp", "lone@n1 9/tcp"]],
+  ["", 1, ["web@n1 80/tcp", "lone@n1 9/tcp", "web@n2 80/tcp"]],
+  ["web", 0, ["web@n1 80/tcp", "lone@n1 9/tcp", "web@n2 80/tcp"]],
+  ["", 0, ["web@n1 80/tcp", "lone@n1 9/tcp", "web@n2 80/tcp"]],
+])("if the service %j lists %i tasks, the targets are %j", (name, count, expected) => {
+  const [, app] = intendedNetworks(lab, overlays);
+  const [web] = app.services;
+  const tasks = web.tasks.filter(({ node }) => node.name === "n1").slice(0, count);
+  const network: IntendedNetwork = { ...app, services: [{ ...web, name, tasks }] };
+  const targets = serviceCalls(lab, [network], [])
+    .filter(({ port }) => port !== 53)
+    .map((one) => `${one.servers.map(placeName)} ${portText(one)}`);
+  expect(new Set(targets)).toEqual(new Set(expected));
+});
+
+test("a reply must come from the address that was called", () => {
+  const line =
+    "router$ nft 'add table ip t; add chain ip t c { type filter hook forward priority 0; }; add rule ip t c ip saddr 192.168.2.12 tcp sport 7946 ip saddr set 192.168.2.99'";
+  expect(changed(lab, line, () => checkReach(lab, nodes, [], [], null)).map(findingText)).toEqual(
+    matching(["^n1 -> n2: 7946/tcp .*source address is 192.168.2.99, but the request went to 192.168.2.12"]),
+  );
+});
+
+test("a container without a known owner may be a task, and gets a server for the calls", () => {
+  const [, app] = intendedNetworks(lab, overlays);
+  const unnamed = { ...app, owners: new Map() };
+  expect([app, unnamed].map((one) => possibleTasks(one, "web").map(placeName))).toEqual([
+    ["web@n1", "web@n2"],
+    ["web@n1", "lone@n1", "web@n2"],
+  ]);
+  changed(lab, [], () => {
+    serviceCalls(lab, [unnamed], [])[0].prepare!();
+    expect(listensOn(lab, possibleTasks(unnamed, "web")[1], "tcp", 80)).toBe(true);
+  });
+});
+
+test.each([
+  ["", true],
+  ["web", false],
+])("the VIP of the service %j without real servers is called: %s", (name, expected) => {
+  const [, app] = intendedNetworks(lab, overlays);
+  const [web] = app.services;
+  const balancers = app.balancers.with(
+    0,
+    Object.create(app.balancers[0], { serviceOf: { value: () => ({ dests: [] }) } }),
+  );
+  const calls = serviceCalls(lab, [{ ...app, balancers, services: [{ ...web, name, tasks: [] }] }], []);
+  expect(calls.some(({ address }) => address === web.vip)).toBe(expected);
+});
+
+test("the tasks of a frozen machine are no applications", () => {
+  expect(
+    withFields(lab.machine("n2"), { isFrozen: true }, swarmApplications(lab)!.containers).map(({ ns }) =>
+      placeName(ns),
+    ),
+  ).toEqual(["web@n1"]);
+});
+
+test("DNAT breaks ESP too", () => {
+  const moved = [nodes[0], { ...nodes[1], dataPath: ip("203.0.113.2") }];
+  const line = "router$ iptables -t nat -A PREROUTING -d 203.0.113.2 -j DNAT --to 192.168.2.12";
+  expect(
+    changed(lab, line, () => checkReach(lab, moved, [], usableNetworks(lab, moved, []), null)).map(
+      findingText,
+    ),
+  ).toContainEqual(expect.stringMatching(/^n1 -> n2: ESP .*router has translated it/));
 });

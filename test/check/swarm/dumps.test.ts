@@ -5,10 +5,13 @@ import type { Finding } from "../../../src/check/duties/finding.ts";
 import { checkHostRules } from "../../../src/check/invariants/host-rules.ts";
 import { listensOn } from "../../../src/check/invariants/servers.ts";
 import { checkStaticNeighbours } from "../../../src/check/invariants/static-neighbours.ts";
+import { swarmApplications } from "../../../src/check/swarm/applications.ts";
 import { checkSwarm } from "../../../src/check/swarm/check-swarm.ts";
 import { withGossipSplit } from "../../../src/check/swarm/gossip-split.ts";
 import { checkIpsecKeys } from "../../../src/check/swarm/ipsec-keys.ts";
 import { usableNetworks } from "../../../src/check/swarm/networks.ts";
+import { overlayEnds } from "../../../src/check/swarm/plan/deployment.ts";
+import { checkSandboxes } from "../../../src/check/swarm/sandboxes.ts";
 import { checkFlows } from "../../../src/check/swarm/stale-flows.ts";
 import { withinTornDumps } from "../../../src/check/swarm/torn-dumps.ts";
 import { afterRecovery } from "../../../src/check/verdict/recovery.ts";
@@ -16,14 +19,26 @@ import type { NetNs } from "../../../src/engine/core/net-ns.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
+import { remedy, wait } from "../../../src/inspect/fix/remedy.ts";
 import { override } from "../../../src/inspect/sandbox/sandbox.ts";
 import { intendedNetworks } from "../../../src/inspect/swarm/intent/intent.ts";
 import { overlaysOf } from "../../../src/inspect/swarm/intent/overlays.ts";
 import { dockerReferences } from "../../../src/inspect/swarm/reference-rules.ts";
 import { dumpedNetns } from "../../../src/lab/dumped-netns.ts";
 import { namespaceOf } from "../../../src/lab/network/underlay.ts";
+import { dumpOf } from "../../../src/lab/swarm/nodes.ts";
 import { startCluster } from "../../support/cluster.ts";
-import { changed, dumpsOf, findingText, fixesOf, ip, paused, startDumps, stepsFrom } from "../labs.ts";
+import {
+  changed,
+  dumpsOf,
+  findingText,
+  fixesOf,
+  ip,
+  paused,
+  startDumps,
+  stepsFrom,
+  withFields,
+} from "../labs.ts";
 
 const live = startCluster({ overlay: "--opt encrypted" });
 const { lab } = paused(startDumps(dumpsOf(live, "n1", "n2")));
@@ -67,6 +82,13 @@ test("healthy dumps clear their tables and paths", () => {
   });
   const [revised] = result.workload!.revise!({ ...result, findings: [staleOn("n2")] }).findings;
   expect(revised.advice).toMatch(/^restart dockerd on n2/);
+  const backend = {
+    ...staleOn("n2"),
+    cause: fault("no-backend", objectAt("n2", "ipvs"), "", [remedy(wait(1))]),
+  };
+  expect(result.workload!.revise!({ ...result, findings: [backend] }).findings).toMatchObject([
+    { advice: revised.advice, cause: { remedies: [] } },
+  ]);
   const repairable = {
     ...staleOn("n2"),
     cause: { ...staleOn("n2").cause, remedies: [{ steps: stepsFrom("entry", "n2$ true") }] },
@@ -91,6 +113,7 @@ describe("gossip", () => {
 
   test.each([
     ["10.9.0.1", "overlay-state", /^Gossip between n2 and n1 has split/, /7946\/tcp and 7946\/udp/],
+    ["192.168.1.11", "overlay-state", /^Gossip between n2 and n1 has split/, /7946\/tcp/],
     ["192.168.1.12", "no-neighbour", /^n1 gets no ARP reply from n2 at 192.168.1.12/, /VLAN/],
     [
       "192.168.1.77",
@@ -136,6 +159,35 @@ describe("gossip", () => {
       machine: "n1",
       message: expect.stringContaining("n1 seems to advertise its private address 192.168.1.11"),
     });
+  });
+
+  test("has not split without stale tables, or for a network that n1 does not use", () => {
+    changed(lab, [forget("ovl-app"), forget("ovl-ingress")], () => {
+      const unused = overlaysOf(nodes).map((one) => ({ ...one, parts: one.parts.slice(1) }));
+      expect(withGossipSplit(lab, nodes, overlaysOf(nodes), [TABLES[2]])).toEqual([TABLES[2]]);
+      expect(withGossipSplit(lab, nodes, unused, TABLES)).toEqual(TABLES);
+    });
+  });
+
+  test("has probably split for a private address, if a known gateway translates the public one", () => {
+    const apart = [nodes[0], { ...nodes[1], address: ip("203.0.113.2") }];
+    const lines = [
+      forget("ovl-app"),
+      forget("ovl-ingress"),
+      "n2$ ip route replace default via 192.168.1.11",
+      "n1$ iptables -t nat -A POSTROUTING -j MASQUERADE",
+    ];
+    const [{ cause, advice }] = changed(lab, lines, () =>
+      withFields(lab.spec.machines[0], { forward: true }, () =>
+        withGossipSplit(lab, apart, overlaysOf(apart), TABLES),
+      ),
+    );
+    expect([`${cause.code} on ${cause.machine}: ${cause.message}`, advice]).toEqual(
+      matching([
+        /^node-address on n2: .*Its ports are open at 203.0.113.2, so n2 or a peer/,
+        /such as 203.0.113.2 for n2$/,
+      ]),
+    );
   });
 
   test("has not split if n1 knows some", () => {
@@ -234,7 +286,11 @@ test.each([
 test("a port without its container turns the findings about tables into a doubt", () => {
   const other = { ...staleOn("n1"), cause: fault("firewall", objectAt("n1", "rule"), "") };
   const result = changed(lab, `${enter("n2", "ovl-app")} ip link del veth1`, () =>
-    withinTornDumps(lab, overlaysOf(nodes), { nodes: [], doubts: [], findings: [other, staleOn("n1")] }),
+    withinTornDumps(lab, overlaysOf(nodes), {
+      nodes: [],
+      doubts: [],
+      findings: [other, staleOn("n1"), { ...other, cause: { ...other.cause, code: "no-backend" } }],
+    }),
   );
   expect(result).toMatchObject({
     findings: [other],
@@ -316,4 +372,101 @@ test("a task that no node lists gets a warning", () => {
   expect(changed(lab, lines, () => checkSwarm(lab, nodes)).warnings).toEqual(
     matching([/^no node sends requests to .*web/]),
   );
+});
+
+test("the keys of a node without a dump are not compared", () => {
+  expect(checkIpsecKeys(lab, nodes.slice(0, 1))).toEqual({ findings: [], warnings: [] });
+});
+
+test("a node whose dump lacks its FDB is neither compared nor probed", () => {
+  changed(lab, [forget("ovl-app", "n2"), `${enter("n2", "ingress_sbox")} ipvsadm -C`], () => {
+    const { unprobed, cleared, findings, workload } = withFields(
+      dumpedNetns(lab, n2)!,
+      { missing: new Map([["fdb", "bridge failed"]]) },
+      () => checkSwarm(lab, nodes),
+    );
+    expect([unprobed, findings, workload!.isComplete, workload!.publishedPorts.length]).toEqual([
+      ["n2"],
+      [],
+      false,
+      0,
+    ]);
+    expect(cleared).toMatchObject({ control: "part", services: "part", egress: "part" });
+    expect(workload!.calls([]).some(({ to }) => to === "n2")).toBe(false);
+  });
+});
+
+const withoutNamespaces = <T>(absent: RegExp, work: () => T): T =>
+  withFields(n2.kernel, { namespaces: n2.kernel.namespaces.filter(({ name }) => !absent.test(name)) }, work);
+
+test("a missing namespace replaces the findings about tables, and dumps do not wait for gossip", () => {
+  changed(lab, [], () => {
+    const startNs = lab.sim.now;
+    const { findings } = withoutNamespaces(/^lb-app/, () => checkSwarm(lab, nodes));
+    expect(findings.map(findingText)).toEqual([
+      "n2: Docker's namespace lb-app is missing [overlay-state on n2]",
+    ]);
+    expect(lab.sim.now - startNs).toBeLessThan(90e9);
+  });
+});
+
+test.each([
+  ["true", 1],
+  ["iptables -t nat -D DOCKER-INGRESS 1", 0],
+])("the ingress sandbox is needed only for a published port: `%s`", (line, count) => {
+  expect(
+    changed(
+      lab,
+      nodes.map(({ name }) => `${name}$ ${line}`),
+      () => withoutNamespaces(/ingress_sbox/, () => checkSandboxes(lab, nodes)),
+    ).findings,
+  ).toHaveLength(count);
+});
+
+test("a task without its namespace shows a torn dump", () => {
+  const overlays = overlaysOf(nodes);
+  expect(
+    withoutNamespaces(/^ctr-/, () =>
+      withinTornDumps(lab, overlays, { nodes: [], doubts: [], findings: [staleOn("n1")] }),
+    ),
+  ).toMatchObject({
+    findings: [],
+    doubts: [{ remedy: "collect all dumps again while no service is being updated" }],
+  });
+});
+
+test("dumps have no manager that knows the applications and the networks", () => {
+  expect(swarmApplications(lab)).toBeNull();
+  expect(overlayEnds(lab).networks).toContain("lb_*");
+});
+
+test("a dump without Docker's own sections names no containers, and needs no namespaces", () => {
+  changed(lab, [], () =>
+    withFields(dumpOf(lab, "n2")!, { runtime: new Map() }, () => {
+      expect(withoutNamespaces(/^lb-app/, () => checkSandboxes(lab, nodes))).toEqual({
+        findings: [],
+        doubts: [],
+      });
+      expect(checkSwarm(lab, nodes).warnings).toEqual([
+        "the dumps do not name all containers, so the services of some were not checked",
+      ]);
+    }),
+  );
+});
+
+test.each([
+  ["192.168.1.77", false],
+  ["203.0.113.2", true],
+])("a node at the foreign address %s is unprobed", (address, isTranslated) => {
+  const all = [nodes[0], { ...nodes[1], dataPath: ip(address), isTranslated }];
+  expect(changed(lab, [], () => checkSwarm(lab, all)).unprobed).toEqual(["n2"]);
+});
+
+test("a DNAT rule for another address does not make a flow stale", () => {
+  const line = "n1$ iptables -t nat -A DOCKER -d 127.0.0.1 -p udp --dport 53 -j DNAT --to 172.17.0.2";
+  expect(
+    withText(n1, "udp-conntrack", "192.168.1.11 53 172.17.0.9", () =>
+      changed(lab, line, () => checkFlows(lab, nodes, [])),
+    ).findings,
+  ).toEqual([]);
 });

@@ -3,8 +3,10 @@
 import { expect, test } from "vitest";
 import { listen } from "../../../src/check/exchange/exchange.ts";
 import { serviceCalls } from "../../../src/check/swarm/calls.ts";
+import { checkSwarm } from "../../../src/check/swarm/check-swarm.ts";
 import { usableNetworks } from "../../../src/check/swarm/networks.ts";
 import { ip4Of, publishedOn } from "../../../src/check/swarm/published.ts";
+import { checkSources } from "../../../src/check/swarm/sources.ts";
 import { checkFlows } from "../../../src/check/swarm/stale-flows.ts";
 import { formatIp, type IpFamily } from "../../../src/engine/wire/ip-address.ts";
 import { intendedNetworks } from "../../../src/inspect/swarm/intent/intent.ts";
@@ -12,8 +14,8 @@ import { overlaysOf } from "../../../src/inspect/swarm/intent/overlays.ts";
 import { namespaceOf } from "../../../src/lab/network/underlay.ts";
 import { groupBy } from "../../../src/util/group-by.ts";
 import { startCluster } from "../../support/cluster.ts";
-import { placeName } from "../calls/call-text.ts";
-import { changed, ip, paused } from "../labs.ts";
+import { placeName, routeOfCall } from "../calls/call-text.ts";
+import { changed, hostOf, ip, paused } from "../labs.ts";
 
 const { lab } = paused(
   startCluster({
@@ -121,4 +123,86 @@ test("beyond 150 pairs the containers take turns, unless one has rules of its ow
   expect(counts(51, `n1$ nsenter --net=${task.path} iptables -A OUTPUT -p udp -j DROP`)).toEqual([
     51, 17, 17,
   ]);
+});
+
+test.each<[IpFamily, string, string]>([
+  [4, "n1$ iptables -t nat -F DOCKER", "81/tcp (published port)"],
+  [6, "n1$ true", "81/tcp (published port over IPv6)"],
+])("over IPv%i, docker-proxy relays a port of the mesh to the ingress sandbox", (family, line, what) => {
+  const ingress = networks().find(({ isIngress }) => isIngress)!;
+  const web = ingress.services.find(({ name }) => name === "web")!;
+  const services = [{ ...web, ports: [{ ...web.ports[0], port: 81 }] }];
+  const { publishedPorts, relays } = changed(lab, line, () =>
+    publishedOn(lab, nodes, nodes, { ...ingress, services }, family),
+  );
+  const cut = [line, "n1$ ip addr flush dev docker_gwbridge"];
+  expect(
+    changed(lab, cut, () => publishedOn(lab, nodes, nodes, { ...ingress, services }, family)).relays.length,
+  ).toBe(0);
+  expect(
+    publishedPorts.filter(({ port }) => port === 81).map((one) => [one.what, placeName(one.servers[0])]),
+  ).toEqual([[what, "n1"]]);
+  expect(relays.map((one) => [one.duty, routeOfCall(one), formatIp(one.address), one.what])).toEqual([
+    ["published-ports", "n1 > web@n1 81/tcp", "172.18.0.2", "81/tcp (published port, behind docker-proxy)"],
+  ]);
+});
+
+test.each([
+  ["DOCKER -p tcp --dport 90", ["90/tcp (host-mode port over IPv6)"]],
+  ["DOCKER -d fd01::12 -p tcp --dport 90", []],
+  ["PREROUTING -p tcp --dport 90", []],
+  ["DOCKER -p tcp", []],
+  ["DOCKER", []],
+])("DNAT in `%s` publishes %j without docker-proxy", (match, expected) => {
+  const { publishedPorts } = changed(lab, `n1$ ip6tables -t nat -A ${match} -j DNAT --to fd02::2`, () =>
+    published(6),
+  );
+  expect(
+    publishedPorts.filter(({ servers }) => !servers.includes(hostOf(lab, "n1"))).map(({ what }) => what),
+  ).toEqual(expected);
+});
+
+test("a node without an IPv4 address leaves its published ports open", () => {
+  const { doubts, workload } = changed(lab, "n1$ ip -4 addr flush dev eth0", () =>
+    checkSwarm(lab, [{ ...nodes[0], address: ip("fd01::11") }]),
+  );
+  expect(doubts.map(({ what, remedy }) => `${what}; ${remedy}`)).toEqual([
+    "n1 has no IPv4 address on the interface that it advertises, so published ports were not checked; send a request to each port",
+    "the service idle has no running task behind its published ports; start a task, or remove the service",
+  ]);
+  expect(workload!.publishedPorts.length).toBe(0);
+});
+
+test("a rule for UDP selects only the clients of UDP ports", () => {
+  const line = "n1$ iptables -I DOCKER-USER -s 10.9.0.1 -p udp -j DROP";
+  expect(changed(lab, line, () => checkSources(lab, nodes)).warnings).toEqual([
+    expect.stringContaining("clients of 53/udp by"),
+  ]);
+});
+
+test("a flow from a random port is a fault while that port is open", () => {
+  const lines = [
+    "n1$ iptables -t nat -I PREROUTING -j DNAT --to 172.17.0.3; iptables -I FORWARD -j ACCEPT",
+    "client$ echo a | nc -u -w 1 -p 40000 192.168.1.11 53; true",
+  ];
+  changed(lab, lines, () => {
+    listen(hostOf(lab, "client"), "udp", 40000);
+    expect(checkFlows(lab, nodes, []).findings.map(({ problem }) => problem)).toEqual([
+      "a UDP flow for 192.168.1.11:53 still leads to 172.17.0.3",
+    ]);
+  });
+});
+
+test.each([
+  ["", true],
+  ["web", false],
+])("the port of the service %j without tasks is called: %s", (name, expected) => {
+  const ingress = networks().find(({ isIngress }) => isIngress)!;
+  const web = ingress.services.find((one) => one.name === "web")!;
+  const services = [{ ...web, name, tasks: [], ports: [{ ...web.ports[0], port: 99 }] }];
+  expect(
+    publishedOn(lab, nodes, nodes, { ...ingress, services }, 4).publishedPorts.some(
+      ({ port }) => port === 99,
+    ),
+  ).toBe(expected);
 });

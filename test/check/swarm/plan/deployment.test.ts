@@ -11,17 +11,20 @@ import type {
 import type { Assumed } from "../../../../src/check/deployment/facts.ts";
 import { contentsOf } from "../../../../src/check/swarm/plan/contents.ts";
 import { overlayEnds, swarmDeployment } from "../../../../src/check/swarm/plan/deployment.ts";
+import { raftAddressOf } from "../../../../src/check/swarm/plan/members.ts";
 import { Move } from "../../../../src/check/swarm/plan/move.ts";
 import { creationsOf, newSwarmObstacle } from "../../../../src/check/swarm/plan/new-swarm.ts";
-import { NodeSteps } from "../../../../src/check/swarm/plan/node-steps.ts";
+import { NodeSteps, raftBackups } from "../../../../src/check/swarm/plan/node-steps.ts";
 import { premisesOf } from "../../../../src/check/swarm/plan/premises.ts";
 import { taskData } from "../../../../src/check/swarm/plan/task-data.ts";
 import { formatIp } from "../../../../src/engine/wire/ip-address.ts";
 import { step, subshell } from "../../../../src/inspect/fix/remedy.ts";
-import { swarmStateOf } from "../../../../src/inspect/swarm/state.ts";
+import { containersOn, swarmStateOf } from "../../../../src/inspect/swarm/state.ts";
+import { dockerdOf } from "../../../../src/swarm/dockerd/dockerd.ts";
 import { distinct } from "../../../../src/util/group-by.ts";
 import { nodeAddress, startCluster } from "../../../support/cluster.ts";
-import { ip, type, withFields } from "../../labs.ts";
+import { changed, ip, type, withFields } from "../../labs.ts";
+import { planText } from "../../plan-text.ts";
 
 const create = (rest: string) => `n1$ docker service create -d --name ${rest}`;
 const live = startCluster({
@@ -107,6 +110,18 @@ test.each<[PastCommand[], [boolean, string, string][]]>([
     [[false, "10.9.0.3", "10.2.0.3"]],
   ],
   [[join("--token a", "invalid join token")], []],
+  [
+    [
+      past("", {
+        failures: [{ machine: "n3", argv: ["docker", "swarm", "join-token"], error: "unavailable" }],
+      }),
+    ],
+    [],
+  ],
+  [
+    [join("--token a", "DeadlineExceeded"), past("docker info", { machine: "n3" })],
+    [[false, "192.168.1.13", "192.168.1.13"]],
+  ],
   [[join("--token a"), past("docker  swarm  leave", { machine: "n3" })], []],
 ])("a machine is a member if only the network has stopped its join: %#", (history, absent) => {
   const { members, stoppedJoins } = deploymentAfter(...history);
@@ -622,6 +637,327 @@ describe("the premises", () => {
   });
 });
 
+const serviceNamed = (name: string) =>
+  [...swarm.replica.services.values()].find(({ spec }) => spec.name === name)!;
+const [ingress, app] = ["ingress", "app"].map(
+  (name) => [...swarm.replica.networks.values()].find((one) => one.name === name)!,
+);
+const [record1, record2] = swarm.replica.nodes.values();
+const membershipOf = (name: string) => dockerdOf(lab.machine(name))!.membership!;
+const stepsFor = (...moved: string[]) =>
+  new NodeSteps(lab, swarm, layoutOf(deploymentAfter(AS_MANAGER), moved));
+
+test.each<[string, () => readonly Change[]]>([
+  ["the move of the only manager", () => move(["n1"], { passes: false })],
+  [
+    "a new swarm",
+    () =>
+      move([], { history: [AS_MANAGER, past("docker service create whoami")], transport: 1 }).filter(
+        ({ title }) => !title.includes("containers"),
+      ),
+  ],
+  ["the prelude", () => deploymentAfter(AS_MANAGER).prelude],
+  ["the copy of a volume", () => deploymentAfter().safeguards!([deploymentAfter().restart(["n2"])])],
+  [
+    "new networks, without their steps",
+    () => {
+      const deployment = deploymentAfter();
+      return deployment.fit(layoutOf(deployment), 1400).map((one) => ({ ...one, steps: [] }));
+    },
+  ],
+])("the text of %s", (_, changes) => {
+  expect(planText(changes())).toMatchSnapshot();
+});
+
+describe("a member", () => {
+  const [n1, n2, n3] = deploymentAfter(AS_MANAGER).members;
+
+  test("with several records is removed by their IDs", () => {
+    const { plain } = withFields(record1, { hostname: "n2" }, () => stepsFor().remove(n2, n1, "worker")).at(
+      -1,
+    )!;
+    expect(plain).toBe(
+      "docker node ls --format '{{.ID}} {{.Hostname}}' | awk -v name=n2 '$2 == name { print $1 }' | xargs -r -n 1 docker node rm --force",
+    );
+  });
+
+  test("that is absent has nothing to save, and leaves only after it has joined", () => {
+    const steps = stepsFor();
+    const removal = () => summary({ title: "", steps: steps.remove(n3, n1, "manager") });
+    expect([removal(), raftBackups([n3]).steps]).toEqual([[], []]);
+    steps.join(n3, n1, "manager");
+    expect(removal()).toEqual(leave("n3", "n1"));
+  });
+
+  test("that is drained stays so", () => {
+    withFields(record2, { availability: "drain" }, () => {
+      expect(summary({ title: "", steps: stepsFor().demote(n2, n1) })).toEqual(demote("n2", "n1"));
+      expect(stepsFor().flags(n2).slice(2)).toEqual(["--availability", "drain"]);
+    });
+  });
+
+  test("that is down is lost", () => {
+    expect(withFields(record2, { state: "down" }, () => deploymentAfter().members[1].state)).toBe("lost");
+  });
+
+  test("that listens on another address joins again", () => {
+    withFields(membershipOf("n2").listen, { addr: ip("10.2.0.2") }, () => {
+      expect(deploymentAfter().members[1].misfit).toBe(
+        "n2 advertises 192.168.1.12, but listens only on 10.2.0.2",
+      );
+      expect(titles(move([]))).toContain("Join n2 again, advertising 192.168.1.12");
+    });
+  });
+
+  test("must advertise its address in Raft", () => {
+    const { manager, nodeId } = membershipOf("n1");
+    expect(
+      withFields(
+        manager!.group.memberOf(nodeId)!,
+        { addr: "10.2.0.1:2377" },
+        () => deploymentAfter().members[0].misfit,
+      ),
+    ).toBe("n1 advertises 192.168.1.11, but the other nodes call 10.2.0.1, its address in Raft");
+  });
+
+  test("joins again for another data path, which needs no redirection", () => {
+    const deployment = deploymentAfter();
+    const { addresses, transport } = layoutOf(deployment);
+    const changes = deployment.move(
+      { transport, addresses: new Map(addresses).set("n1", { ...n1, dataPath: ip("10.2.0.1") }) },
+      () => false,
+    );
+    expect(changes[0].title).toMatch(/^Test that/);
+    expect(planText(changes)).toContain(
+      `is_elsewhere '"AdvertiseAddr":"192.168.1.11:2377","DataPathAddr":"10.2.0.1"'`,
+    );
+  });
+
+  test("that already has its options is not tested for them", () => {
+    const [{ needs }] = stepsFor().entering(n1, step("workload", "n1", "", "true"), {
+      AdvertiseAddr: "192.168.1.11:2377",
+    });
+    expect(needs).toEqual([]);
+  });
+
+  test("without standalone containers needs no steps for them", () => {
+    expect(stepsFor().keepingContainers([n1], [])).toEqual([]);
+  });
+
+  test("needs Docker, and a withdrawn join counts if it has joined later", () => {
+    const failed = (machine: string) => past("", { failures: [{ ...AS_MANAGER.failures[0], machine }] });
+    expect(deploymentAfter(failed("client")).members).toHaveLength(2);
+    expect(deploymentAfter(failed("n2"), past("docker swarm leave", { machine: "n2" })).stoppedJoins).toEqual(
+      [7],
+    );
+  });
+
+  test("is unlocked only if it is a manager", () => {
+    expect(
+      withFields(swarm.replica.cluster!, { unlockKey: "key" }, () =>
+        ["n1", "n2"].map((name) => deploymentAfter().afterBoot(name).length),
+      ),
+    ).toEqual([1, 0]);
+  });
+
+  test("without a hostname is neither kept nor compared", () => {
+    withFields(record2, { hostname: "" }, () => {
+      expect([...contentsOf(lab, swarm).keys()].filter((key) => key.startsWith("the node"))).toEqual([
+        "the node n1",
+      ]);
+      expect(deploymentAfter().premises([]).cluster.facts[0].lines).toEqual(["the manager n1 (active)"]);
+    });
+  });
+});
+
+test("only a constraint with the ID of a node that moves is replaced", () => {
+  const constraints = [
+    "nonsense",
+    `node.id==${record1.id}`,
+    `Node.ID!=${record2.id}`,
+    `node.labels.twin==${record2.id}`,
+  ];
+  const [, { steps }] = withFields(serviceNamed("db").spec.task, { constraints }, () => move(["n2"]));
+  expect(steps.map(({ line }) => line)).toEqual([
+    expect.stringMatching(/-rm .?Node.ID!=.*-add 'node.hostname!=n2' db$/),
+  ]);
+});
+
+test("without a leader, the task of a stack is tied to its data once there is one", () => {
+  const { spec } = serviceNamed("files");
+  const loose = { labels: app.labels, task: { ...spec.task, constraints: [] } };
+  withFields(spec, loose, () => {
+    const manager = Object.create(membershipOf("n1").manager, { hasJoinedRaft: { value: false } });
+    const deployment = withFields(membershipOf("n1"), { manager }, deploymentAfter);
+    const [pin] = deployment.move(layoutOf(deployment), () => true);
+    expect([deployment.prelude, summary(pin)[0]]).toEqual([[], "n1: a leader"]);
+    expect(pin.note).toMatch(/its data\. Add it to the file of the stack shop\.$/);
+    expect(newSwarmObstacle(swarm, [])).toBe("the tasks of files could then start away from their data");
+  });
+});
+
+test("the file of a stack names a network without its prefix", () => {
+  const deployment = deploymentAfter();
+  expect(
+    withFields(app, { name: "shop_back" }, () => deployment.fit(layoutOf(deployment), 1400))[1].note,
+  ).toMatch(/ network back\.$/);
+});
+
+test.each([
+  [0, [4789, 7789, 24789]],
+  [7789, [7789, 24789]],
+])("a swarm with the data path port %i can use %j, and a new one needs no stand-in", (dataPathPort, ports) => {
+  const deployment = withFields(swarm.replica.cluster!, { dataPathPort }, deploymentAfter);
+  expect(deployment.transports).toEqual(ports.map((port) => ({ protocol: "vxlan", port })));
+  expect(deployment.flows(layoutOf(deployment, ["n1"], 1)).filter(({ isTemporary }) => isTemporary)).toEqual(
+    [],
+  );
+});
+
+test("without an ingress network, the overlays are tested in their load balancers", () => {
+  expect(
+    withFields(app, { options: new Map() }, () =>
+      withFields(ingress, { ingress: false }, () => overlayEnds(lab)),
+    ),
+  ).toEqual({
+    networks: "ingress_sbox /var/run/docker/netns/lb_*",
+    enter: `nsenter --net=/var/run/docker/netns/\${net##*/} `,
+    device: "eth0",
+  });
+});
+
+test.each<[string, object, object, RegExp, string[]]>([
+  ["a job", serviceNamed("db").spec, { job: {} }, /replica.* db$/, ["the replicated job service db"]],
+  [
+    "options of an attachment",
+    serviceNamed("db").spec.task,
+    {
+      networkOptions: new Map([
+        [
+          app.id,
+          new Map([
+            ["b", "2"],
+            ["a", "1"],
+          ]),
+        ],
+      ]),
+    },
+    /network.* db$/,
+    ["the network app,alias=sql,a=1,b=2 of db"],
+  ],
+  [
+    "a digest",
+    serviceNamed("db").spec.task,
+    { image: "postgres:latest@sha256:ab" },
+    /image.* db$/,
+    ["the image postgres of db"],
+  ],
+  [
+    "a network with IPv6",
+    app,
+    { extras: { ipv6: true } },
+    /network app -/,
+    ["the network app --attachable --ipv6"],
+  ],
+  [
+    "a chosen VNI",
+    app,
+    { options: new Map([["com.docker.network.driver.overlay.vxlanid_list", "7"]]) },
+    /option/,
+    [],
+  ],
+  ["a network that is no overlay", app, { driver: "macvlan" }, /network/, ["the network ingress"]],
+])("the premises of a new swarm with %s", (_, object, fields, subject, expected) => {
+  const changes = move([], { transport: 1 });
+  const { facts } = withFields(object, fields, () => deploymentAfter().premises(changes)).cluster;
+  expect(facts.flatMap(({ lines }) => lines).filter((line) => subject.test(line))).toEqual(expected);
+});
+
+test.each([
+  ["app", ["the container lone on app"]],
+  ["ingress", []],
+])("a stopped container is a premise if its network is replaced: %s", (network, expected) => {
+  const lone = containersOn(lab, "n2").find(({ name }) => name === "lone")!;
+  const { nodes } = withFields(lone, { state: "exited" }, () =>
+    deploymentAfter().premises([{ title: "", steps: step("workload", "n1", network, "true") }]),
+  );
+  expect(nodes[1].facts.at(-1)!.lines).toEqual(expected);
+});
+
+test.each([
+  ["postgres:17", "pg", "/var/lib/postgresql/data", [null]],
+  ["postgres:17", "pg", "/var/lib/postgresql/data2", [null, "task"]],
+  ["postgres:17", "pg", "/var/lib/postgresql", [null, "task"]],
+  ["postgres:18", "pg", "/var/lib/postgresql/18", [null]],
+  ["whoami", "{{.Task.Name}}", "/a", ["task"]],
+  ["whoami", "{{.Nonsense}}", "/a", []],
+])("the data of %s with the volume %s at %s ends with %j", (image, source, target, expected) => {
+  const service = serviceNamed("db");
+  const task = [...swarm.replica.tasks.values()].find(({ serviceId }) => serviceId === service.id)!;
+  const mounts = [{ ...serviceNamed("files").spec.task.mounts![0], source, target }];
+  const data = withFields(task.spec, { image, mounts }, () => taskData(lab, swarm));
+  expect(data.filter((one) => one.service === service).map(({ endsWith }) => endsWith)).toEqual(expected);
+});
+
+test("the data of a job is not kept", () => {
+  expect(
+    withFields(serviceNamed("files").spec, { job: {} as never }, () => taskData(lab, swarm)).map(
+      ({ service }) => service.spec.name,
+    ),
+  ).toEqual(["db"]);
+});
+
+test("a machine that is off is no member, and has no containers or volumes to keep", () => {
+  const deployment = deploymentAfter();
+  const off = <T>(name: string, work: () => T): T => withFields(lab.machine(name), { isOn: false }, work);
+  expect(off("n3", () => deploymentAfter(AS_MANAGER)).members).toHaveLength(2);
+  expect(off("n2", () => deployment.contents()).has("the container lone on n2")).toBe(false);
+  expect(off("n2", () => deployment.safeguards!([deployment.restart(["n2"])]))).toEqual([]);
+});
+
+test("a machine without a route to the manager would join with its first address", () => {
+  expect(
+    changed(lab, "n3$ ip addr flush dev eth0", () =>
+      formatIp(deploymentAfter(AS_MANAGER).members[2].address),
+    ),
+  ).toBe("10.2.0.3");
+  expect(raftAddressOf(lab, swarm, "n3")).toBeUndefined();
+});
+
+test("behind NAT, a node with one NIC or with --listen-addr needs no further flag", () => {
+  const {
+    members: [lead],
+    transports: [transport],
+  } = deploymentAfter();
+  const address = ip("203.0.113.1");
+  const flags = () =>
+    new NodeSteps(lab, swarm, { transport, addresses: new Map([["n1", { address, dataPath: address }]]) })
+      .initFlags(lead)
+      .slice(2);
+  expect(withFields(membershipOf("n1").listen, { addr: ip("10.2.0.1") }, flags)).toEqual([
+    "--listen-addr",
+    "10.2.0.1",
+  ]);
+  expect(
+    changed(
+      lab,
+      "n1$ ip addr flush dev eth1; ip link add gre1 up type gre remote 192.168.1.2; ip addr add 10.9.0.1/24 dev gre1",
+      flags,
+    ),
+  ).toEqual([]);
+});
+
+test("a network may get another VNI", () => {
+  const text = () => contentsOf(lab, swarm).get("the network app");
+  expect(
+    withFields(
+      app,
+      { options: new Map(app.options).set("com.docker.network.driver.overlay.vxlanid_list", "7") },
+      text,
+    ),
+  ).toBe(text());
+});
+
 // This test changes the swarm, so it comes last.
 test("the contents show each change, except a constraint to a node", () => {
   const changesOf = (line: string) => {
@@ -644,6 +980,12 @@ test("the contents show each change, except a constraint to a node", () => {
   expect(changesOf("n1$ docker service update -d --replicas-max-per-node 1 files")).toEqual([
     "the service files",
   ]);
+  changesOf(
+    "n2$ docker run -d --name kept -v old:/a alpine sleep 999; docker run -d --rm --name brief alpine sleep 999",
+  );
+  expect(
+    changesOf("n2$ docker rm -f kept brief; docker run -d --name kept -v new:/a alpine sleep 999"),
+  ).toEqual(["the container kept on n2"]);
   const create = (options: string) =>
     `n1$ docker network rm spare; docker network create -d overlay --subnet 10.8.0.0/24 ${options} spare`;
   changesOf(create(""));

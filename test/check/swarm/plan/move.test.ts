@@ -11,6 +11,7 @@ import { swarmStateOf } from "../../../../src/inspect/swarm/state.ts";
 import { membership } from "../../../../src/inspect/swarm/subjects.ts";
 import { distinct } from "../../../../src/util/group-by.ts";
 import { ip, linesOf, startLab, type } from "../../labs.ts";
+import { planText } from "../../plan-text.ts";
 
 const live = startLab(
   `
@@ -145,6 +146,8 @@ test("a restart saves the data on each node that may have it, and lists the task
       (name) => `${name}$ docker ps -f label=com.docker.swarm.service.name=shard --format '{{.Names}}' >&2`,
     ),
   );
+  expect(planText(records)).toMatchSnapshot();
+  expect(deployment.safeguards!([])).toEqual([]);
   expect(deployment.unpinned()).toEqual(
     expect.arrayContaining([
       ...backup.loses!,
@@ -208,4 +211,25 @@ test("a new swarm gets the settings and the managers of the old one", () => {
   ]);
   expect([cluster.outages, rest]).toEqual([["all services"], []]);
   expect(deployment.refusal!(other)).toMatch(/--data-path-port 24789.*unlock key/);
+});
+
+test("the other manager stays while the leader moves, and has no rule to remove before that", () => {
+  const { deployment, layout } = planFor("n1");
+  expect(
+    deployment
+      .move(layout, () => false)
+      .slice(1)
+      .map(({ title }) => title),
+  ).toEqual(["Join n1 again as a manager, advertising 10.2.0.1", "Remove the redirection"]);
+  const [, second] = deployment.move(planFor("n1", "n2").layout, () => false);
+  expect(second.steps.filter(({ kind }) => kind === "iptables")).toEqual([]);
+});
+
+test("before a new swarm, a reset is enough from a manager that does not yet listen at its address", () => {
+  const { deployment, layout } = planFor("n1");
+  expect(
+    statementsOf(newSwarm(lab, swarm, deployment.members, layout, [])[0]).filter((one) =>
+      one.includes("await"),
+    ),
+  ).toEqual(["n2$ await_answer 10.2.0.1 2377", "n1$ await_answer 10.1.0.2 2377"]);
 });
