@@ -1,9 +1,11 @@
 /** The addresses of dumped nodes that another machine has too, that are gone, or that only an unseen gateway can serve. */
 import { describe, expect, test } from "vitest";
 import type { Finding } from "../../../src/check/duties/finding.ts";
+import { checkDumpedPaths as checkKubernetesPaths } from "../../../src/check/kubernetes/dumped-paths.ts";
 import type { Comparison } from "../../../src/check/observed/compare.ts";
 import { checkDuplicateAddresses } from "../../../src/check/observed/duplicate-addresses.ts";
 import { checkGateways, isMisaddressed, publicPeerOf } from "../../../src/check/observed/unseen-gateways.ts";
+import { COLLECT_PROBES } from "../../../src/check/observed/wording.ts";
 import { checkDumpedPaths } from "../../../src/check/swarm/dumped-paths.ts";
 import { assumptionsOf } from "../../../src/check/verdict/assumptions.ts";
 import type { ClusterNode } from "../../../src/lab/orchestrator.ts";
@@ -310,4 +312,61 @@ test.each<[string, ClusterNode[], Comparison[], string[], string[]]>([
 ])("the routers that are assumed between nodes %s", (_, nodes, probes, lines, expected) => {
   const assumed = () => withFields(lab.orchestrators, { nodes: () => nodes }, () => assumptionsOf(lab));
   expect(changed(lab, lines, () => withProbes(probes, assumed)).map(({ what }) => what)).toEqual(expected);
+});
+
+const invented = lab.spec.machines.find(({ name }) => name === "between-the-nodes")!;
+
+test.each([
+  ["a", `${COLLECT_PROBES}, or `],
+  ["far", ""],
+])("after a probe from b to %s, the remedy starts with %j", (to, start) => {
+  const nodes = [node("b"), node("far")];
+  const [, remedy] = withFields(lab.orchestrators, { nodes: () => nodes }, () =>
+    gateways(nodes, { probes: decided(to).slice(0, 1) }),
+  );
+  expect(remedy).toBe(`${start}add the dumps of the routers`);
+});
+
+test("only the nodes that an invented gateway translates are unproven", () => {
+  const standIn = { translations: [{ machine: "b", address: ip(PUBLIC) }] } as never;
+  expect(
+    withFields(invented, { standIn }, () => gateways([node("a"), node("b", PUBLIC)], {})).slice(2),
+  ).toEqual(["b is unproven"]);
+});
+
+test.each<[string, ClusterNode[], string[], string | undefined]>([
+  ["a public peer", [node("b"), node("far")], [], undefined],
+  [
+    "a former public address",
+    [node("b", PUBLIC)],
+    [],
+    "The other nodes call b at 198.51.100.7, but its gateway between-the-nodes has the public address 203.0.113.1",
+  ],
+  [
+    "a translated one",
+    [node("b", PUBLIC)],
+    [`iptables -t nat -A PREROUTING -d ${PUBLIC} -j DNAT --to ${ADDRESSES.b}`],
+    undefined,
+  ],
+  ["a private one", [node("b", "10.7.0.7")], [], undefined],
+])("behind a known gateway, a node has %s", (_, nodes, commands, message) => {
+  const lines = [
+    "ip route replace default via 203.0.113.2",
+    "iptables -t nat -A POSTROUTING -j MASQUERADE",
+    ...commands,
+  ].map((one) => `${invented.name}$ ${one}`);
+  expect(withFields(invented, { isInvented: false }, () => gateways(nodes, { lines }))[1]).toBe(message);
+});
+
+test("Kubernetes has no gossip that could confirm a stale ARP entry, or a path through NAT", () => {
+  const sections = { "a neigh": neighbours(`${ADDRESSES.b} STALE 02:00:00:00:00:99`) };
+  const paths = (member: ClusterNode) => checkKubernetesPaths({ lab, nodes: [{ member }] } as never);
+  expect(withSections(sections, () => paths(node("b")))).toMatchObject({
+    findings: [],
+    warnings: { length: 1 },
+  });
+  expect(paths(TRANSLATED)).toMatchObject({
+    unprobed: ["b"],
+    doubts: [{ what: expect.not.stringContaining("gossip") }],
+  });
 });

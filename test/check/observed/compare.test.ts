@@ -1,11 +1,11 @@
 /** The repetition of real probes in the lab of their dumps. */
 import { expect, test } from "vitest";
 import { listen } from "../../../src/check/exchange/exchange.ts";
-import { observedIn } from "../../../src/check/observed/compare.ts";
+import { isDescribed, observedIn } from "../../../src/check/observed/compare.ts";
 import { type Probe, replay } from "../../../src/check/observed/replay.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { ADDRESSES, dumps, lab } from "../dumped-hosts.ts";
-import { changed, hostOf, ip, startDumps } from "../labs.ts";
+import { changed, hostOf, ip, startDumps, withFields, withSection } from "../labs.ts";
 
 const [a, b] = [hostOf(lab, "a"), hostOf(lab, "b")];
 const TCP: Probe = { from: a, protocol: "tcp", address: ip(ADDRESSES.b), port: 80, bytes: 0 };
@@ -122,4 +122,76 @@ test("each probe of a dump gets its machines, its outcome, and what the receiver
     ["a", "b"],
     ["a", ""],
   ]);
+});
+
+test("without membership, a peer is found by its address, and only probes that can be repeated count", () => {
+  const host = /^@netns (\S+)/m.exec(dumps[0].text)![1];
+  const rows = [
+    "flows 198.51.100.7 81",
+    `probe control ${host} ${ADDRESSES.b} tcp 81 1 0`,
+    `probe control /run/netns/gone ${ADDRESSES.b} tcp 81 1 0`,
+    `probe gossip ${host} ${ADDRESSES.b} udp 7946 1 0`,
+    `probe gossip ${host} 10.1.0.77 udp 7946 1 0`,
+    `probe full-size ${host} ${ADDRESSES.b} icmp 1500 10 5`,
+  ];
+  const rules =
+    "*filter\n-A INPUT -p icmp -j ACCEPT\n-A INPUT -p udp -m limit --limit 1/sec -j ACCEPT\nCOMMIT";
+  const text = dumps[0].text.replace(
+    /^(@docker\n.*)?@end/ms,
+    `@docker\n@section probes\nversion 1\n${rows.join("\n")}\n@end`,
+  );
+  const { comparisons } = observedIn(
+    startDumps([{ ...dumps[0], text }, withSection(dumps[1], "iptables", rules)]).lab,
+  );
+  expect(comparisons).toMatchObject(
+    ["tcp", "icmp"].map((protocol) => ({
+      observation: { protocol },
+      from: "a",
+      to: "b",
+      outcome: "only-real-fails",
+      stranger: undefined,
+      hasArrived: false,
+    })),
+  );
+});
+
+test.each([
+  [{ nat: {} }, true],
+  [{ forward: true }, true],
+  [{}, false],
+  [{ forward: true, imported: {} }, false],
+])("the machine %j describes the network between dumps: %s", (machine, expected) => {
+  expect(isDescribed({ machines: [{}, machine] } as never)).toBe(expected);
+});
+
+test("a described router is a part of the model, and a probe that it diverts proves nothing", () => {
+  const host = /^@netns (\S+)/m.exec(dumps[0].text)![1];
+  const rows = [81, 82, 83].map((port) => `probe control ${host} ${ADDRESSES.far} tcp ${port} 1 0`);
+  const text = dumps[0].text.replace(
+    /^(@docker\n.*)?@end/ms,
+    `@docker\n@section probes\nversion 1\n${rows.join("\n")}\n@end`,
+  );
+  const { lab } = startDumps(
+    [{ ...dumps[0], text }, dumps[2]],
+    "between-the-nodes$ iptables -A FORWARD -p tcp --dport 81 -j DROP",
+    "between-the-nodes$ iptables -t nat -A PREROUTING -p tcp --dport 82 -j REDIRECT",
+  );
+  const router = lab.spec.machines.find(({ name }) => name === "between-the-nodes")!;
+  expect(
+    withFields(router, { isInvented: false }, () => observedIn(lab)).comparisons.map(
+      ({ outcome }) => outcome,
+    ),
+  ).toEqual(["both-fail", "untested", "only-real-fails"]);
+});
+
+test("the outer packet of a probe through a tunnel is that of the tunnel", () => {
+  const line = `a$ ip link add gre1 up type gre remote ${ADDRESSES.b}; ip addr add 10.9.0.1/24 dev gre1`;
+  const [{ outer }] = changed(lab, line, () => replay(lab, [{ ...TCP, address: ip("10.9.0.2") }]));
+  expect(outer).toMatchObject({
+    isTunnel: true,
+    proto: 47,
+    daddr: ip(ADDRESSES.b),
+    bytes: 84,
+    device: "eth0",
+  });
 });

@@ -182,3 +182,9 @@ test.each([
     }),
   );
 });
+
+test("a client in a container does not use the ports of its host", () => {
+  const journey = request("a b");
+  const hops = journey.hops.map((hop) => ({ ...hop, netns: "ctr-web" }));
+  expect(withLimits(ports(100), () => dumpedStateOn(lab, [{ ...journey, hops }])).doubts).toEqual([]);
+});

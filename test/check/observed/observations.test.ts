@@ -2,15 +2,25 @@
 import { expect, test } from "vitest";
 import type { CheckResult, Finding } from "../../../src/check/duties/finding.ts";
 import type { Comparison } from "../../../src/check/observed/compare.ts";
-import { dumpedMembers } from "../../../src/check/observed/dumped-members.ts";
+import { observedIn } from "../../../src/check/observed/compare.ts";
+import { dumpedMembers, uncheckedNodeDoubts } from "../../../src/check/observed/dumped-members.ts";
 import { pairEvidence } from "../../../src/check/observed/inference.ts";
 import { coverageOf, withObservations } from "../../../src/check/observed/observations.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import type { CauseCode } from "../../../src/inspect/types.ts";
-import { ADDRESSES, lab, neighbours, type Sections, withProbes, withSections } from "../dumped-hosts.ts";
+import { skipped } from "../../../src/lab/verdict.ts";
+import {
+  ADDRESSES,
+  lab,
+  neighbours,
+  node,
+  type Sections,
+  withProbes,
+  withSections,
+} from "../dumped-hosts.ts";
 import { ip, withFields } from "../labs.ts";
-import { probe } from "./comparisons.ts";
+import { probe, runOf } from "./comparisons.ts";
 
 const EMPTY: CheckResult = { nodes: ["a", "b"], findings: [], doubts: [] };
 const LINK = { from: "a", to: "b", state: "fails" } as const;
@@ -243,4 +253,52 @@ test("only a cluster with two dumped nodes has a coverage", () => {
   expect(coverage([probe(TCP)], ["a", "far"])).toMatchObject({
     observed: { probedBy: ["a"], untested: { length: 3 } },
   });
+});
+
+const UNANSWERED = "the probe of 10.0.0.3:9/tcp on a got no answer";
+test.each<[string, Comparison["outcome"] | null, object]>([
+  [NO_TCP, null, { doubts: [skipped(UNANSWERED, "add the dump of the machine with that address")] }],
+  [
+    NO_TCP,
+    "untested",
+    { warnings: [expect.stringContaining(`${UNANSWERED}, and the dumps do not show why; `)] },
+  ],
+  [NO_TCP, "both-fail", {}],
+  [TCP, null, {}],
+  ["overlay icmp 84 10 0", null, {}],
+])("the probe `%s` with the outcome %s leads to no finding", (row, outcome, expected) => {
+  const one = probe(row);
+  const runs = new Map([["a", { ...runOf(), observations: [one.observation] }]]);
+  const comparisons = outcome === null ? [] : [{ ...one, outcome }];
+  withFields(observedIn(lab), { runs, comparisons }, () => {
+    expect(withObservations(lab, EMPTY)).toMatchObject({
+      findings: [],
+      doubts: [],
+      warnings: [],
+      ...expected,
+    });
+    const doubts = [skipped("earlier", "")];
+    expect(withObservations(lab, { ...EMPTY, doubts })).toMatchObject({ doubts, warnings: [] });
+  });
+});
+
+test.each([
+  ["1 ready active 10.9.9.9 other", []],
+  ["2 ready active 10.9.9.9 b", []],
+  [`2 ready active ${ADDRESSES.b} other`, []],
+  ["2 down active 10.9.9.9 other", []],
+  ["2 ready active 10.9.9.9 other", ["other"]],
+  ["2 ready active 10.9.9.9 a", ["a"]],
+])("the listed node `%s` leaves %j unchecked", (row, names) => {
+  const members = withSections({ "a membership": `self 1 ${ADDRESSES.a}\nnode ${row}` }, () =>
+    dumpedMembers(lab.spec, ["a", "b"]),
+  );
+  expect(uncheckedNodeDoubts(members, [node("a"), node("b")])).toEqual(
+    names.map((name) =>
+      skipped(
+        `the control plane lists ${name}, but no dump shows such a node`,
+        "collect a dump of every node while it runs",
+      ),
+    ),
+  );
 });

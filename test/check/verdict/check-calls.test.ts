@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type Call, type ClusterTraffic, withServer } from "../../../src/check/calls/calls.ts";
+import { IntendedBlocks } from "../../../src/check/calls/intended-blocks.ts";
 import type { Duty } from "../../../src/check/duties/duty-list.ts";
 import type { CheckResult, Finding } from "../../../src/check/duties/finding.ts";
 import type { Loss } from "../../../src/check/exchange/loss.ts";
@@ -60,6 +61,12 @@ function checked(
   );
 }
 
+/** Lets the search find no cure, which saves its trials. */
+function skipSearch(): void {
+  const run = vi.spyOn(CauseSearch.prototype, "run").mockImplementation((losses) => [...losses]);
+  onTestFinished(() => run.mockRestore());
+}
+
 const DROP = "db$ iptables -A INPUT -p tcp --dport 80 -j DROP";
 const LINK = { from: "app", to: "db", state: "fails" } as const;
 const finding = (keys: Partial<Finding> = {}): Finding => ({
@@ -113,6 +120,7 @@ test.each([
   ["services", 4],
   ["overlay", 5],
 ] as const)("of five failed calls for %s, %i are listed", (duty, count) => {
+  skipSearch();
   expect(
     checked(
       [DROP],
@@ -167,9 +175,11 @@ test.each<[string, Duty, number]>([
   [DROP, "services", 0],
   ["db$ iptables -P INPUT DROP; iptables -A INPUT -p tcp --dport 81 -j ACCEPT", "services", 0],
   [DROP, "calls", 1],
+  ["db$ iptables -A OUTPUT -p tcp --sport 80 -j DROP", "services", 1],
   [`${DROP} ! --syn`, "services", 1],
   ["r1$ iptables -A FORWARD -p tcp --dport 80 -j DROP", "services", 1],
 ])("while another port works, `%s` gives the duty %s %i faults", (line, duty, count) => {
+  skipSearch();
   expect(checked([line], [call({ duty }), call({ duty, port: 81 })])).toMatchObject({
     findings: { length: count },
     warnings: count === 0 ? ["the containers behind call close 80/tcp with their own rules"] : [],
@@ -180,6 +190,7 @@ test.each([
   ["10/min", 0],
   ["1/hour", 1],
 ])("a limit of %s on new connections gives %i faults", (rate, count) => {
+  skipSearch();
   const line = `db$ iptables -A INPUT -p tcp --syn -m limit --limit ${rate} --limit-burst 1 -j ACCEPT; iptables -A INPUT -p tcp --syn -j REJECT --reject-with tcp-reset`;
   expect(
     checked([line], [call({ servers: [...SERVERS, hostOf(lab, "r2")], maxConnections: 3 })]).findings,
@@ -201,6 +212,7 @@ test.each([
   ["! -s 10.244.0.0/16", "r1", [], 1, 0],
   ["-s 10.2.0.1", "r1", [], 1, 0],
 ])("a published port drops %s, and %s calls it", (match, client, admitted, faults, doubts) => {
+  skipSearch();
   const published = call({ duty: "published-ports", from: hostOf(lab, client) });
   const result = changed(lab, [], () => {
     published.prepare!();
@@ -238,6 +250,7 @@ test.each<[string, Partial<Finding>, Fault["code"], boolean]>([
   ],
   ["another fault of its machine", { cause: fault("mtu", objectAt("db", "mtu"), "") }, "no-route", false],
 ])("%#: beside %s, a suspected fault of the cluster is a consequence or not", (_, keys, code, isConsequence) => {
+  skipSearch();
   const exemption = (loss: Loss<Call>) => {
     override(loss, { suspicion: { ...fault(code, objectAt("db", "node"), ""), isFromCluster: true } });
     return null;
@@ -250,6 +263,7 @@ test.each<[string, Partial<Finding>, Fault["code"], boolean]>([
 });
 
 test("of more than 120 failed calls, those of later batches are traced too, and leave their duties open", () => {
+  skipSearch();
   const calls = Array.from({ length: 121 }, (_, i) =>
     unserved({ protocol: "udp", port: 1000 + i, duty: i === 0 ? "api" : "services" }),
   );
@@ -278,4 +292,107 @@ test.each([true, false])("a search that stops at its limit (%s) gets a warning",
   expect(checked([DROP], [call()]).warnings).toEqual(
     isAtLimit ? [expect.stringContaining("the search for causes stopped at its limit")] : [],
   );
+});
+
+test("a search that reaches its limit with the last cure gets no warning", () => {
+  const spies = [
+    vi.spyOn(CauseSearch.prototype, "isAtLimit", "get").mockReturnValue(true),
+    vi.spyOn(CauseSearch.prototype, "run").mockReturnValue([]),
+  ];
+  for (const spy of spies) onTestFinished(() => spy.mockRestore());
+  expect(checked([], [unserved()]).warnings).toEqual([]);
+});
+
+const SUSPICION = fault("no-listener", objectAt("db", "node"), "");
+const IN_CONTAINER = { machine: "db", netns: "ctr-db", name: "eth0" };
+test.each<[string, object, number]>([
+  ["a closed port of a container", {}, 1],
+  ["the same in a tunnel", { isTunnelled: true }, 0],
+  ["a cause that needs probes", { suspicion: { ...SUSPICION, needsProbes: true } }, 0],
+  ["another cause", { suspicion: { ...SUSPICION, code: "no-route" } }, 0],
+  ["another drop reason", { cause: "IP_NOROUTE" }, 0],
+])("in an incomplete cluster, a loss is a finding or not: %s", (_, keys, count) => {
+  skipSearch();
+  const exemption = (loss: Loss<Call>) => {
+    Object.assign(loss, { place: IN_CONTAINER, suspicion: SUSPICION }, keys);
+    return null;
+  };
+  expect(checked([], [unserved()], { traffic: { exemption, isComplete: false } }).findings).toHaveLength(
+    count,
+  );
+});
+
+test("a loss without a cause is omitted beside one that has one", () => {
+  skipSearch();
+  const exemption = (loss: Loss<Call>) => {
+    if (loss.exchange.duty === "api")
+      override(loss, { suspicion: fault("unknown", objectAt("r1", "node"), "") });
+    return null;
+  };
+  expect(outline(checked([], [unserved({ duty: "api" }), unserved()], { traffic: { exemption } }))).toEqual([
+    "services no-listener",
+  ]);
+});
+
+test.each([
+  [SUSPICION, true, ["egress no-listener"], [], "part"],
+  [{ warning: "blocked" }, true, [], ["blocked"], "unused"],
+  [{ warning: "blocked" }, false, [], [], "unused"],
+])("%#: an optional call without a cure is judged by the operator's intent", (judgement, isComplete, ...expected) => {
+  skipSearch();
+  const spies = [
+    vi.spyOn(IntendedBlocks.prototype, "exemption").mockReturnValue(null),
+    vi.spyOn(IntendedBlocks.prototype, "unexplained").mockReturnValue(judgement),
+  ];
+  for (const spy of spies) onTestFinished(() => spy.mockRestore());
+  const result = checked([], [unserved({ duty: "egress", option: "egress" })], { traffic: { isComplete } });
+  expect([outline(result), result.warnings, result.cleared!.egress]).toEqual(expected);
+});
+
+test.each<[string, Partial<Call>]>([
+  ["another service", { port: 81, servers: [...SERVERS] }],
+  ["another protocol", { protocol: "udp" }],
+])("a closed port is a fault if only %s works", (_, keys) => {
+  skipSearch();
+  expect(outline(checked([DROP], [call(), call(keys)]))).toEqual(["services firewall"]);
+});
+
+test("blocked control traffic is listed beside its broken path, unless its cause is stale state", () => {
+  const calls = [call({ duty: "control" })];
+  const result = checked([DROP], calls, { known: [finding({ link: LINK })] });
+  expect(outline(result)).toEqual(["subnets firewall", "control firewall"]);
+  const known = [
+    finding({ blocksControl: true }),
+    finding({ duty: "tables", isStaleState: true, cause: result.findings[1].cause }),
+  ];
+  expect(outline(checked([DROP], calls, { known }))).toEqual(["subnets mtu", "tables firewall"]);
+});
+
+test.each([
+  "r1$ iptables -A FORWARD -p tcp --dport 80 ! -s 10.7.0.0/24 -j DROP",
+  `${DROP} ! --syn ! -s 10.7.0.0/24`,
+])("`%s` is no allow list of the node", (line) => {
+  skipSearch();
+  const intent = vi.spyOn(IntendedBlocks.prototype, "exemption").mockReturnValue(null);
+  onTestFinished(() => intent.mockRestore());
+  expect(checked([line], [call({ duty: "published-ports" })])).toMatchObject({
+    findings: { length: 1 },
+    warnings: [],
+  });
+});
+
+test("a container that blocks its own call has not closed a port", () => {
+  skipSearch();
+  expect(
+    outline(checked([DROP.replace("INPUT", "OUTPUT")], [call({ from: SERVERS[0] }), call({ port: 81 })])),
+  ).toEqual(["services firewall"]);
+});
+
+test("a large cluster whose calls work keeps the findings of its invariants", () => {
+  const node = { name: "r2", machine: lab.machine("r2"), dataPath: ip("10.1.0.2") };
+  expect(
+    withFields(lab.orchestrators, { nodes: () => Array(9).fill(node) }, () =>
+      outline(checked([], [call()], { known: [finding()] })),
+    ),
+  ).toEqual(["subnets mtu"]);
 });
