@@ -1,12 +1,14 @@
 /** `check` selects the check of a cluster, of dumped hosts or of one path. */
 import { expect, test } from "vitest";
+import { fault } from "../../src/inspect/failure/failure.ts";
+import { objectAt } from "../../src/inspect/failure/object.ts";
 import { loadDumps } from "../../src/lab/file/dumps.ts";
 import type { LoadedLabFile } from "../../src/lab/file/load.ts";
 import { CHECK, isAboutCluster } from "../../src/questions/check.ts";
 import { checkOptions, type Given } from "../../src/questions/options.ts";
 import { answer, combined, judged } from "../../src/questions/question.ts";
 import { subjectOf } from "../../src/questions/start.ts";
-import { load, startLab } from "../check/labs.ts";
+import { load, startLab, stepsFrom, withFields } from "../check/labs.ts";
 import { dump, ETH0 } from "../inspect/reach/small-dumps.ts";
 import { printed } from "./printed.ts";
 
@@ -94,6 +96,15 @@ test("the text of a cluster is the same if its start is printed early", () => {
     ),
   );
   expect(late).toMatchSnapshot();
+  const result = answer(CHECK, subject, {});
+  const text = (keys: object, verbose: boolean) =>
+    printed((output) => CHECK.print!({ ...result, ...keys }, output, { verbose }, subject));
+  expect([true, false].map((verbose) => text({}, verbose).includes("What the cluster must do"))).toEqual([
+    true,
+    false,
+  ]);
+  expect(text({ verdict: "undecided" }, false)).not.toContain(suggestPath());
+  expect(CHECK.column!(result, {} as never)).toBeNull();
   expect([early, steps[0]]).toEqual([late, "probing the cluster"]);
 });
 
@@ -112,4 +123,59 @@ test.each([
     notes: ["a"],
     doubts: doubts.map((what) => ({ what })),
   });
+});
+
+const STEPS = stepsFrom("entry", "db$ true");
+test.each([
+  [[], null],
+  [[{ steps: STEPS, thirdParty: "isp" }], null],
+  [[{ steps: STEPS }], { commands: [{ machine: "db", command: "true" }], verified: false }],
+])("%#: the JSON of a path has only a fix that the user can apply", (remedies, fix) => {
+  const faults = [fault("firewall", objectAt("db", "rule"), "", remedies as never)];
+  expect(CHECK.json!({ limits: { faults } } as never)).toMatchObject({ causes: [{ fix }] });
+});
+
+test.each([
+  ["failed", "undecided"],
+  ["closed", "false"],
+])("a failure beside a doubt about %s requests is %s", (doubted, verdict) => {
+  const live = startLab(LAN);
+  live.lab.doubts = (claim) =>
+    [doubted, "delivered"].includes(claim) ? [{ kind: "skipped", what: "a filter", remedy: "" }] : [];
+  const ask = () => ({ result: {}, isRefuted: true, doubts: [] });
+  expect(answer({ name: "", options: {}, claim: "delivered", ask }, { live }, {}).verdict).toBe(verdict);
+});
+
+test.each([{ isNode: true }, { standIns: undefined }])("a dump with %o is about a cluster", (keys) => {
+  const { spec } = host();
+  expect(withFields<object, boolean>(spec.machines[0].imported!, keys, () => isAboutCluster(spec, {}))).toBe(
+    true,
+  );
+});
+
+test("without its file, a host gets a fix that is not verified", () => {
+  const full = host("net.netfilter.nf_conntrack_max = 64\nnet.netfilter.nf_conntrack_count = 64");
+  const { live } = subjectOf(CHECK.prepare!(full, {}), { err() {}, progress() {} });
+  expect(printed((output) => CHECK.print!(answer(CHECK, { live }, {}), output, {}, { live }))).toContain(
+    "fix (not verified)",
+  );
+});
+
+test("a declared call that fails explains the failed requests of the lab file, and no other doubt", () => {
+  const file = load(
+    `${LAN}\ncalls: [{ from: web, to: "web:81" }]`,
+    "db$ docker swarm init; docker network create -d overlay back; docker service create --name web --network back whoami",
+    "app$ nc -z db 81",
+    "db$ docker start web",
+    "db$ docker start other",
+  );
+  const { live, results = [] } = subjectOf(file, { err() {}, progress() {} });
+  const doubts = results.map(
+    ({ command: { line } }, i) => ({ kind: "failed", what: `command ${i}`, remedy: "", line }) as const,
+  );
+  live.lab.doubts = (claim) => (claim === "delivered" ? doubts : []);
+  expect(answer(CHECK, { live, results }, {}).doubts.map(({ what }) => what)).toEqual([
+    "command 0",
+    "command 3",
+  ]);
 });

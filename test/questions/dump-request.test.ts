@@ -46,3 +46,27 @@ test("the surroundings know the request, and the other clients that a port admit
     [],
   ]);
 });
+
+const beside = (name: string) => ({
+  ...dumped,
+  spec: {
+    ...dumped.spec,
+    machines: [...dumped.spec.machines, declared.spec.machines.find((one) => one.name === name)!],
+  },
+});
+
+test.each([
+  ["app", false],
+  ["r1", true],
+])("beside the declared machine %s, dumps get a client: %s", (name, expected) => {
+  expect(withClient(beside(name)).spec.machines.some(({ isOutside }) => isOutside)).toBe(expected);
+});
+
+test("the routers of a lab file replace the surroundings, unless a host has a public address", () => {
+  const { machines, surroundings } = withSurroundings(beside("r1"), "n", "true").spec;
+  expect([machines.length, surroundings]).toEqual([beside("r1").spec.machines.length, undefined]);
+  expect(machines[0].imported!.standIns).toEqual({ except: [], choose: expect.any(Function) });
+  expect(
+    withSurroundings(beside("r1"), "n", "true", { publicAddress: "192.0.2.1" }).spec.surroundings,
+  ).toMatchObject({ isFromOutside: false, publicAddress: "192.0.2.1" });
+});

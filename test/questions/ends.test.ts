@@ -1,11 +1,22 @@
 /** Tests how the questions read `--from` and `--to`. */
 import { expect, test } from "vitest";
 import { formatIp } from "../../src/engine/wire/ip-address.ts";
-import { addressesOf, clientOf, parseDestination, resolve, targetText } from "../../src/questions/ends.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import {
+  addressesOf,
+  clientOf,
+  lookUp,
+  machineAddress,
+  outcomesOf,
+  parseDestination,
+  resolve,
+  targetText,
+} from "../../src/questions/ends.ts";
 import { answer } from "../../src/questions/question.ts";
 import { DIFF, REACH } from "../../src/questions/reach.ts";
 import { requestOf } from "../../src/questions/request.ts";
-import { hostOf, load, ROUTED, startLab } from "../check/labs.ts";
+import { subjectOf } from "../../src/questions/start.ts";
+import { changed, hostOf, ip, load, ROUTED, startLab, type, withFields } from "../check/labs.ts";
 import { printed } from "./printed.ts";
 
 test.each([
@@ -144,5 +155,73 @@ test("reach and diff print their answers", () => {
   ).toMatch(/^From app \(10.0.0.1\) to db \(10.0.0.2\)\n.*\n82\/tcp +closed/);
   expect(printed((output) => DIFF.print!(answer(DIFF, subject, options), output, options, subject))).toBe(
     "Nothing changes for connections from app.\n",
+  );
+});
+
+test("a script's lab asks the internet only for names with a domain", () => {
+  const { live } = subjectOf(loadLabFile("a.sh", "#!/bin/sh\nip netns add red\n"), {
+    err() {},
+    progress() {},
+  });
+  const [{ name, hostNs }] = live.lab.machines.values();
+  const asks = (host: string) => {
+    const startNs = live.lab.sim.now;
+    lookUp(live.lab, hostNs, host);
+    return live.lab.sim.now > startNs;
+  };
+  expect(["red", "example.com"].map(asks)).toEqual([false, true]);
+  type(live, `${name}$ echo nameserver 10.9.9.9 >> /etc/resolv.conf`);
+  expect(asks("red")).toBe(true);
+});
+
+test("the name of a namespace needs no name server, and can be the client", () => {
+  const live = startLab(
+    ROUTED,
+    "app$ echo nameserver 10.1.0.1 > /etc/resolv.conf; ip netns add red; ip link add v0 up type veth peer name v1 netns red",
+    "app$ ip -n red addr add 10.7.0.2/24 dev v1; ip -n red link set v1 up",
+  );
+  const resolved = (to: string) => resolve(live, hostOf(live.lab, "app"), parseDestination(to));
+  expect(resolved("red:80").targets.map(targetText)).toEqual(["10.7.0.2:80"]);
+  expect(resolved("blue:80")).toMatchObject({ targets: [], fault: { code: "dns" } });
+  expect(() => answer(REACH, { live }, { from: "blue" })).toThrow("blue");
+  expect(() => resolved("[fd00::1]:80")).toThrow("no machine of the lab has an IPv6 address");
+  expect(answer(REACH, { live }, { from: "red", to: "10.7.0.2:80" }).from).toBe("app/red");
+});
+
+test.each([
+  ["db", true],
+  ["db.shop", true],
+  ["shop_db", true],
+  ["mydb", false],
+])("beside the service %s, a failed lookup of the machine db is a fault: %s", (name, isFault) => {
+  const { fault } = withFields(
+    lab.orchestrators.all[0],
+    { services: () => [{ name, vips: [], ports: [], hostPorts: [], tasks: [] } as never] },
+    () => resolve(live, hostOf(lab, "lost"), parseDestination("db:80")),
+  );
+  expect(fault !== null).toBe(isFault);
+});
+
+test("a machine without IPv4 stands for its IPv6 address", () => {
+  const nics = [{ address: 0 }, { address: 0, address6: 6 }];
+  expect(machineAddress({ spec: { machines: [{ name: "db", nics }] } } as never, "db", "app")).toBe(6);
+});
+
+test("a family that drops the port stays, and an address without a route has no outcome", () => {
+  const from = hostOf(lab, "app");
+  const { targets } = changed(lab, "db$ ip6tables -A INPUT -p tcp -j DROP", () =>
+    resolve(live, from, parseDestination("dual:80")),
+  );
+  expect(targets.map(targetText)).toEqual(["10.0.0.2:80", "[fd00::2]:80"]);
+  expect(outcomesOf({ lab, from, target: { ...targets[0], addr: ip("192.0.2.1") } })).toEqual([]);
+});
+
+test("a port that dockerd only reserves needs a request", () => {
+  const live = startLab(
+    ROUTED.replace("10.2.0.10 }", "10.2.0.10, docker: true }"),
+    "db$ docker swarm init; docker service create -d -p 80:80 whoami; sleep 3; iptables -t nat -F",
+  );
+  expect(requestOf("trace", { live }, { to: parseDestination("db:80") }).command).toBe(
+    "curl -sS -m 5 -o /dev/null 10.2.0.10:80",
   );
 });

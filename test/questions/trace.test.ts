@@ -1,9 +1,10 @@
 /** Tests the start of a lab for a question, and the text and JSON of `trace`. */
 import { expect, test } from "vitest";
+import { skipped } from "../../src/lab/verdict.ts";
 import { answer } from "../../src/questions/question.ts";
-import { subjectOf } from "../../src/questions/start.ts";
+import { settle, subjectOf } from "../../src/questions/start.ts";
 import { TRACE } from "../../src/questions/trace.ts";
-import { load, startLab } from "../check/labs.ts";
+import { load, startLab, withFields } from "../check/labs.ts";
 import { printed } from "./printed.ts";
 
 const LAN =
@@ -78,4 +79,79 @@ test("a lab starts once, when a question first needs it, and reports its command
   subject.live.lab.notes.add("later");
   expect(events).toEqual(["[1/2] app$ true", "[2/2] db$ true", "watched", "note: later\n"]);
   expect(subject.live.lab.sim.now / 1e9).toBeCloseTo(0.1);
+});
+
+test("prints the ARP request for which a packet has waited in vain", () => {
+  const { trace } = answer(
+    TRACE,
+    subjectWith(
+      "app$ ip link add vx up type vxlan id 7 remote 10.0.0.2 dstport 4789; ip addr add 10.7.0.1/24 dev vx",
+    ),
+    { command: "ping -c 1 10.7.0.2" },
+  );
+  const paragraphs = printed((output) => trace.print({}, [], output)).split("\n\n");
+  expect(paragraphs.filter((one) => one.startsWith("arp"))).toMatchSnapshot();
+});
+
+test.each(["isHealthCheck", "isControlPort"])("omits the traffic for which %s holds", (key) => {
+  const subject = subjectWith();
+  const { trace } = answer(TRACE, subject, { command: "nc -z db 80" });
+  expect(
+    withFields<object, unknown>(
+      subject.live.lab.orchestrators,
+      { [key]: (port: number) => port !== 80 },
+      () => trace.journeys(),
+    ),
+  ).toEqual([]);
+});
+
+test("names no cause if the packets have met a setting that is not modelled", () => {
+  const subject = subjectWith();
+  const doubts = [skipped("a BPF program", "remove it")];
+  const result = withFields(subject.live.lab, { doubts: (claim) => (claim === "failed" ? doubts : []) }, () =>
+    answer(TRACE, subject, { to: "db:80" }),
+  );
+  expect([result.causes, result.doubts]).toEqual([[], doubts]);
+  result.trace.doubts = doubts;
+  expect(printed((output) => result.trace.print({}, [], output))).toMatch(/\n\n.*a BPF program/);
+});
+
+test("a machine that only acknowledges an earlier connection sends no request", () => {
+  expect(
+    answer(TRACE, subjectWith(...STREAM), { from: "db", command: "sleep 0.05" }).trace.journeys(),
+  ).toEqual([]);
+});
+
+test("an earlier UDP flow is shown from its next datagram", () => {
+  const subject = subjectWith(...STREAM.map((line) => line.replace("nc ", "nc -u ")));
+  expect(
+    answer(TRACE, subject, { from: "db", command: "sleep 0.05" }).trace.journeys().length,
+  ).toBeGreaterThan(0);
+});
+
+test.each([
+  [false, true, 3.1],
+  [true, false, 3.1],
+  [true, true, 0.1],
+])("with keepsUpdate %s and an update %s, a lab settles in %d s", (keepsUpdate, isUpdating, seconds) => {
+  const sim = { now: 0 };
+  const held: boolean[] = [];
+  const services = () => [];
+  const busy = {
+    services,
+    isUpdating: () => isUpdating,
+    isChanging: () => sim.now < 1e9,
+    holdUpkeep: (isHeld: boolean) => held.push(isHeld),
+  };
+  settle(
+    {
+      sim,
+      wait(ns: number) {
+        sim.now += ns;
+      },
+      orchestrators: { all: [{ services }, busy] },
+    } as never,
+    keepsUpdate,
+  );
+  expect([sim.now / 1e9, held]).toEqual([seconds, [!keepsUpdate]]);
 });
