@@ -1,7 +1,23 @@
 /** The policies and states at the two ends of IPsec disagree. */
 
-import { checksumFault } from "../../../src/inspect/causes/checksum.ts";
-import { asNodes, curl, datagram, edge, MASQUERADE, ping, ROUTED, testCauses } from "../cause-table.ts";
+import { expect, test } from "vitest";
+import { checksumFault, natOfEspFault } from "../../../src/inspect/causes/checksum.ts";
+import { firewallFault } from "../../../src/inspect/causes/firewall.ts";
+import { blockedSocketFault, ipsecFault } from "../../../src/inspect/causes/ipsec.ts";
+import { wrongSourceFault } from "../../../src/inspect/causes/node-address.ts";
+import { hostOf, startLab } from "../../check/labs.ts";
+import {
+  asNodes,
+  curl,
+  datagram,
+  edge,
+  MASQUERADE,
+  ping,
+  ROUTED,
+  testCauses,
+  vxlan,
+} from "../cause-table.ts";
+import { PROBE, testDetector } from "./scene.ts";
 
 const ENDS = "src 10.1.0.10 dst 10.2.0.20";
 const TO_B = ping("10.2.0.20");
@@ -66,3 +82,163 @@ testCauses(
   [["two nodes can do without the NAT of ESP", "bad-checksum on r", datagram("10.2.0.20 99")]],
   asNodes({ a: "10.1.0.10", b: "10.2.0.20" }, {}, checksumFault),
 );
+
+const NODES = { nodes: { a: "10.1.0.10", b: "10.2.0.20" } };
+const onRouter = (line: string): string => line.replace("a$", "r$").replace("10.1.0.10", "10.2.0.1");
+const OVERLAY = [vxlan("a", 1, "10.2.0.20"), "a$ ip link set vx arp off"];
+
+testDetector(
+  ipsecFault,
+  ROUTED,
+  [],
+  [
+    [
+      "the sender's policies are for other packets",
+      "firewall on a",
+      IN,
+      OUT.replace("tmpl", "if_id 5 tmpl"),
+      OUT.replace("10.2.0.0/24", "10.3.0.0/24"),
+      TO_B,
+    ],
+    ["the sender has got its policy since", "none", IN, TO_B, { later: OUT }],
+    [
+      "the sender has lost its policy since",
+      "none",
+      OUT,
+      state("a"),
+      state("b"),
+      TO_B,
+      { later: "a$ ip xfrm policy flush" },
+    ],
+    ["no machine is the expected sender", "none", IN.replace("10.1.0.10", "10.1.0.77"), TO_B],
+    [
+      "the policy for an overlay is missing",
+      "firewall on a",
+      IN,
+      ...OVERLAY,
+      vxlan("b", 2, "10.1.0.10"),
+      ping("10.9.0.2"),
+    ],
+    [
+      "the sender's address is gone",
+      "link-down on b",
+      OUT,
+      state("a"),
+      state("b", "spi 8"),
+      TO_B,
+      { later: "a$ ip addr flush dev eth0" },
+    ],
+    [
+      "the only state leads elsewhere",
+      "link-down on a",
+      OUT,
+      state("a").replace("10.2.0.20", "10.2.0.21"),
+      TO_B,
+    ],
+    [
+      "no state has the SPI and the address of ESP in UDP",
+      "none",
+      OUT,
+      state("a", IN_UDP),
+      state("b", "spi 8"),
+      state("b").replace("10.2.0.20", "10.2.0.21"),
+      TO_B,
+    ],
+    [
+      "the translated packet has a policy too",
+      "none",
+      MASQUERADE,
+      ...[OUT, state("a")].map(onRouter),
+      TO_B,
+      { later: onRouter(OUT).replace("10.1.0.0/24", "10.2.0.1") },
+    ],
+  ],
+);
+testDetector(
+  wrongSourceFault,
+  ROUTED,
+  [NODES],
+  [
+    [
+      "NAT takes the packets of nodes out of their VPN",
+      "firewall on r",
+      MASQUERADE,
+      ...[OUT, state("a")].map(onRouter),
+      datagram("10.2.0.20 4789"),
+    ],
+  ],
+);
+testDetector(
+  firewallFault,
+  ROUTED,
+  [NODES, PROBE, "b$ iptables -P INPUT DROP"],
+  [
+    ["a node drops the ESP of a tunnel", "firewall on b", OUT, state("a"), datagram("10.2.0.20 9")],
+    [
+      "a node drops the ESP of an overlay",
+      "firewall on b",
+      ...[OUT, state("a")].map(inTransport),
+      datagram("10.2.0.20 9"),
+    ],
+  ],
+);
+testDetector(
+  natOfEspFault,
+  ROUTED,
+  [],
+  [
+    ["NAT does no harm in tunnel mode", "none", OUT, state("a"), MASQUERADE, TO_B],
+    [
+      "DNAT changes the checksum too",
+      "bad-checksum on r",
+      ...[OUT, state("a")].map(inTransport),
+      "r$ iptables -t nat -A PREROUTING -j DNAT --to 10.2.0.21",
+      "b$ ip addr add 10.2.0.21/24 dev eth0",
+      datagram("10.2.0.20 99"),
+    ],
+  ],
+);
+testDetector(
+  checksumFault,
+  ROUTED,
+  [...TRANSLATED, datagram("10.2.0.20 99"), { invented: "r" }],
+  [
+    [
+      "a node's foreign address proves a guessed NAT",
+      "bad-checksum on a",
+      { nodes: { r: "10.7.0.1", b: "10.2.0.20", a: "10.2.0.1" } },
+    ],
+    ["a third node needs the guessed NAT", "bad-checksum on r", { nodes: { ...NODES.nodes, r: "10.7.0.1" } }],
+  ],
+);
+
+const reversed = (line: string): string => line.replace(/src (\S+) dst (\S+)/g, "src $2 dst $1");
+const answering = (port: number): string[] =>
+  [policy("b", "out"), state("b", `spi 8 encap espinudp 4500 ${port} 0.0.0.0`)].map(reversed);
+
+// The declared tunnel only opens the socket for ESP in UDP.
+testDetector(
+  ipsecFault,
+  ROUTED + TUNNEL.replace("203.0.113.20", "10.2.0.20").replace("type:", "keepalive: off, type:"),
+  [
+    OUT,
+    IN.replace("dir", "proto icmp dir"),
+    state("a", IN_UDP),
+    state("b", IN_UDP),
+    "a$ iptables -P INPUT DROP",
+  ],
+  [
+    ["replies in UDP go to an old port", "nat-no-mapping on b", ...answering(4501), TO_B],
+    ["replies in UDP go to an old address", "nat-no-mapping on b", ...answering(4500), MASQUERADE, TO_B],
+    ["replies in UDP go to the sender", "none", ...answering(4500), TO_B],
+  ],
+);
+
+test("only an outbound block refuses a socket", () => {
+  const { lab } = startLab(
+    ROUTED,
+    "a$ ip xfrm policy add dst 10.2.0.20 dir out; ip xfrm policy add src 10.2.0.20 dir in action block",
+    `${TO_B} || true`,
+  );
+  expect(blockedSocketFault(hostOf(lab, "a"), 0)).toBeNull();
+});

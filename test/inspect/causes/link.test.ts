@@ -1,5 +1,18 @@
 /** Links, machines and neighbours that do not answer. */
-import { curl, edge, PAIR, ping, ROUTED6, serve, testCauses } from "../cause-table.ts";
+
+import { expect, test } from "vitest";
+import { macvlanFault } from "../../../src/inspect/causes/address-owner.ts";
+import { linkFault, lostAddressFault } from "../../../src/inspect/causes/link.ts";
+import {
+  duplicateAddressFault,
+  neighbourFault,
+  staleNeighbourFault,
+} from "../../../src/inspect/causes/neighbour.ts";
+import { switchDropFault } from "../../../src/inspect/causes/switch.ts";
+import { ownerOf } from "../../../src/lab/network/underlay.ts";
+import { fixesOf, hostOf, ip, startLab } from "../../check/labs.ts";
+import { curl, edge, PAIR, ping, ROUTED, ROUTED6, serve, testCauses } from "../cause-table.ts";
+import { testDetector } from "./scene.ts";
 
 const TO_B = ping("10.1.0.20");
 const STATIC = "a$ ip neigh replace 10.1.0.20 lladdr 02:00:00:00:00:99 dev eth0 nud";
@@ -109,3 +122,143 @@ testCauses(
     ],
   ],
 );
+
+const VETH =
+  "a$ ip link add v up type veth peer name w; ip link set v arp off; ip addr add 10.7.0.1/24 dev v";
+
+testDetector(
+  linkFault,
+  PAIR,
+  [],
+  [
+    ["the peer of a veth is down", "link-down on a", VETH, ping("10.7.0.2")],
+    ["that peer has come up since", "none", VETH, ping("10.7.0.2"), { later: "a$ ip link set w up" }],
+    [
+      "a veth with a queue has no carrier",
+      "link-down on a",
+      VETH,
+      "a$ tc qdisc add dev v root pfifo",
+      ping("10.7.0.2"),
+    ],
+    [
+      "the queue of a link is full",
+      "loss on a",
+      TO_B,
+      "lab$ set lan bandwidth=100kbit queue=2000",
+      ping("-s 8000 10.1.0.20"),
+    ],
+  ],
+);
+testDetector(
+  switchDropFault,
+  PAIR,
+  [TO_B],
+  [["a partition has healed", "unknown on b", "lab$ partition a | b", TO_B, { later: "lab$ heal lan" }]],
+);
+testDetector(
+  neighbourFault,
+  PAIR,
+  [],
+  [
+    [
+      "a silent neighbour has no known cause",
+      "no-neighbour on b",
+      "a$ tc qdisc add dev eth0 root pfifo",
+      "b$ ip link set eth0 arp off",
+      TO_B,
+      { later: "b$ ip link set eth0 arp on" },
+    ],
+    [
+      "the address of a stand-in was a guess",
+      "no-neighbour on a",
+      "b$ ip addr flush dev eth0",
+      TO_B,
+      { invented: "b", dumps: { a: "" } },
+    ],
+    [
+      "ARP announces the address of the link",
+      "rp-filter on b",
+      "a$ ip addr add 10.7.0.1/32 dev lo; sysctl -w net.ipv4.conf.all.arp_announce=2",
+      "b$ sysctl -w net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.eth0.rp_filter=1; ip link add d up type dummy; ip route add 10.1.0.10 dev d",
+      ping("-I 10.7.0.1 10.1.0.20"),
+    ],
+  ],
+);
+testDetector(
+  neighbourFault,
+  ROUTED,
+  [],
+  [
+    [
+      "a policy rule selects the wrong link",
+      "no-neighbour on a",
+      "a$ ip route add default dev eth0 table 7; ip rule add lookup 7 priority 9",
+      ping("10.2.0.20"),
+    ],
+  ],
+);
+testDetector(
+  macvlanFault,
+  PAIR,
+  [MACVLAN],
+  [
+    ["a host with a macvlan device calls an unused address", "none", ping("10.1.0.78")],
+    [
+      "a qdisc drops the packet for a macvlan device",
+      "none",
+      "a$ ip link set eth0 arp off; tc qdisc add dev eth0 root netem loss 100%",
+      ping("10.1.0.77"),
+    ],
+  ],
+);
+
+const pinned = (address: string): string[] => [
+  "c$ ip link set eth0 address 02:00:00:00:00:30",
+  `r$ ip neigh add ${address} dev eth0 lladdr 02:00:00:00:00:30`,
+  serve("r"),
+];
+
+testDetector(
+  duplicateAddressFault,
+  edge(),
+  [],
+  [
+    [
+      "another host takes the client's replies",
+      "no-neighbour on c",
+      ...pinned("10.1.0.10"),
+      "c$ ip addr add 10.1.0.10/32 dev eth0",
+      curl("10.1.0.1"),
+    ],
+    [
+      "the client binds to another host's address",
+      "no-neighbour on a",
+      ...pinned("10.1.0.30"),
+      "a$ ip addr add 10.1.0.30/24 dev eth0",
+      curl("--interface 10.1.0.30 10.1.0.1"),
+    ],
+    [
+      "the same address is on another link",
+      "none",
+      "b$ ip addr add 10.1.0.30/32 dev eth0",
+      "r$ ip route add 10.1.0.30 dev eth1",
+      curl("10.1.0.30", "r"),
+    ],
+  ],
+);
+
+test.each(["a", "b"])("a permanent entry is only corrected if %s has no ARP", (name) => {
+  const { lab } = startLab(
+    PAIR,
+    "b$ ip link set eth0 address 02:00:00:00:00:20",
+    `${name}$ ip link set eth0 arp off`,
+    `${STATIC} permanent`,
+  );
+  const found = staleNeighbourFault(hostOf(lab, "a").device("eth0")!, ownerOf(lab, ip("10.1.0.20"))!);
+  expect(fixesOf(found!)).toEqual([[`${STATIC.replace(":99", ":20")} permanent`]]);
+});
+
+test("an interface that is down has lost its IPv6 address", () => {
+  const { lab } = startLab(ROUTED6, "b$ ip link set eth0 down");
+  expect(lostAddressFault(lab, ip("fd02::20"))?.message).toBe("The interface eth0 of b is down");
+});

@@ -1,6 +1,6 @@
 /** Packets that do not fit a link, a route or a tunnel. */
 
-import { fragmentationFault } from "../../../src/inspect/causes/mtu.ts";
+import { fragmentationFault, mtuFault } from "../../../src/inspect/causes/mtu.ts";
 import type { OrchestratorDiagnosis } from "../../../src/inspect/failure/orchestrator.ts";
 import { remedy, step } from "../../../src/inspect/fix/remedy.ts";
 import { SWARM } from "../../../src/lab/swarm/kind.ts";
@@ -17,6 +17,7 @@ import {
   testCauses,
   vxlan,
 } from "../cause-table.ts";
+import { bridge, tenant, testDetector, within } from "./scene.ts";
 
 const large = (target: string, df = "dont"): string => ping(`-M ${df} -s 1372 ${target}`);
 const upload = (target: string): string => curl(`${target} -d ${"x".repeat(1500)}`);
@@ -211,3 +212,138 @@ tunnels:
     ],
   ],
 );
+
+const SMALL_SEGMENT = [serve("b"), "lab$ set east mtu=1300", upload("10.2.0.20")];
+const ONE_WAY = [vxlan("a", 1, "10.2.0.20"), "a$ ip link set vx arp off"];
+
+testDetector(
+  mtuFault,
+  ROUTED,
+  [],
+  [
+    [
+      "dumped hosts adapt to a guessed router's link",
+      "mtu on r",
+      ...SMALL_SEGMENT,
+      { invented: "r", dumps: { a: "", b: "" } },
+    ],
+    ["a known router adapts to its link", "mtu on r", ...SMALL_SEGMENT, { invented: "a", dumps: { b: "" } }],
+    [
+      "a probe's smaller packets are known to pass",
+      "mtu on b",
+      NARROW,
+      "b$ iptables -A INPUT -j DROP",
+      large("10.2.0.20"),
+      { fields: { vni: 7 } },
+    ],
+    [
+      "a route limits the outer packet",
+      "mtu on b",
+      ...ONE_WAY,
+      NARROW_ROUTE,
+      NO_FRAGMENTS,
+      large("10.9.0.2"),
+    ],
+    [
+      "a router sends no error for its link",
+      "mtu on r",
+      NARROW,
+      "r$ ip route add blackhole 10.1.0.10",
+      large("10.2.0.20", "do"),
+    ],
+    [
+      "a router sends no error",
+      "mtu on r",
+      NARROW_ROUTE,
+      "r$ ip route add blackhole 10.1.0.10",
+      large("10.2.0.20", "do"),
+    ],
+    [
+      "a container's bridge is as wide as its uplink",
+      "mtu on r",
+      bridge("a"),
+      tenant("a"),
+      "a$ iptables -t nat -A POSTROUTING -j MASQUERADE",
+      NARROW,
+      within("web", large("10.2.0.20", "do")),
+    ],
+  ],
+);
+
+const SMALL_NIC = ["a$ ip link set eth0 mtu 1300", { nodes: { a: "10.1.0.10" } }];
+
+testDetector(
+  fragmentationFault,
+  ROUTED,
+  [],
+  [
+    [
+      "an invented router shows no usual MTU",
+      "mtu on a",
+      ...SMALL_NIC,
+      large("10.2.0.20"),
+      { invented: "r" },
+    ],
+    [
+      "the usual MTU is one byte short",
+      "mtu on a",
+      ...SMALL_NIC,
+      "r$ ip link set eth0 mtu 1399",
+      large("10.2.0.20"),
+    ],
+    [
+      "a router repeats the fragments of a learned MTU",
+      "mtu on r",
+      NARROW,
+      `${large("10.2.0.20", "do")} || true`,
+      "r$ iptables -A FORWARD -m conntrack --ctstate NEW",
+      large("10.2.0.20", "want"),
+    ],
+  ],
+);
+
+const joinedBy = (name: string, kind: string): string =>
+  `${ROUTED}\ntunnels: { ${name}: { type: ${kind}, peers: { a: 10.9.0.1/24, b: 10.9.0.2/24 }, endpoints: { b: "10.2.0.20:4500" } } }`;
+
+testDetector(
+  mtuFault,
+  joinedBy("flannel-wg", "wireguard"),
+  [ping("10.9.0.2")],
+  [
+    [
+      "the WireGuard devices of pods share only their name",
+      "mtu on b",
+      NARROW,
+      NO_FRAGMENTS,
+      large("10.9.0.2"),
+      { later: "b$ ip addr flush dev flannel-wg; ip addr add 10.8.0.2/32 dev flannel-wg" },
+    ],
+  ],
+);
+
+const IPSEC = [
+  `r$ ip xfrm state add src 10.2.0.1 dst 10.2.0.20 proto esp spi 7 mode tunnel aead 'rfc4106(gcm(aes))' 0x${"1".repeat(40)} 128`,
+  "r$ ip xfrm policy add src 10.1.0.10 dir out tmpl src 10.2.0.1 dst 10.2.0.20 proto esp mode tunnel",
+];
+
+// ESP leaves 1446 bytes of that link.
+testDetector(fragmentationFault, ROUTED, IPSEC, [
+  [
+    "the sender has learned the MTU of IPsec",
+    "mtu on r",
+    `${ping("-M do -s 1450 10.2.0.20")} || true`,
+    ping("-s 1450 10.2.0.20"),
+  ],
+  [
+    "the sender's NIC is as narrow as IPsec",
+    "mtu on a",
+    "a$ ip link set eth0 mtu 1446",
+    ping("-s 1450 10.2.0.20"),
+  ],
+  [
+    "the sender's route is as narrow as IPsec",
+    "mtu on a",
+    "a$ ip route add 10.2.0.20 via 10.1.0.1 mtu 1446",
+    ping("-s 1450 10.2.0.20"),
+  ],
+]);

@@ -1,19 +1,26 @@
 /** The NAT rules and the IPVS services of a Linux router. */
 
 import { expect, test } from "vitest";
-import { morePorts } from "../../../src/inspect/causes/nat.ts";
-import { startLab } from "../../check/labs.ts";
+import { missingVipFault } from "../../../src/inspect/causes/address-owner.ts";
+import { untrackedFault, untranslatedFault } from "../../../src/inspect/causes/conntrack.ts";
+import { lostStateFault } from "../../../src/inspect/causes/lost-state.ts";
+import { morePorts, natFault } from "../../../src/inspect/causes/nat.ts";
+import { drainedServerFault } from "../../../src/inspect/causes/real-server.ts";
+import { objectAt } from "../../../src/inspect/failure/object.ts";
+import { startLab, withFields } from "../../check/labs.ts";
 import {
   curl,
   datagram,
   edge,
   failureOf,
   MASQUERADE,
+  PAIR,
   ping,
   ROUTED,
   serve,
   testCauses,
 } from "../cause-table.ts";
+import { bridge, markImported, nftTable, tenant, testDetector, within } from "./scene.ts";
 
 const dnat = (match: string, to = "10.1.0.10"): string =>
   `r$ iptables -t nat -A PREROUTING ${match} -p tcp --dport 80 -j DNAT --to ${to}`;
@@ -165,4 +172,215 @@ test("source NAT by a map has no port range to widen, so it gets a second addres
   expect(morePorts(failureOf(live, OUTWARD)).map(({ steps }) => steps[0].line)).toEqual([
     expect.stringMatching(/^ip addr add 203.0.113.\d+\/24 dev eth1$/),
   ]);
+});
+
+const forwardMap = (map: string): string =>
+  nftTable(
+    "r",
+    `ip t { chain c { type nat hook prerouting priority -100; iifname eth1 dnat ip to ${map}; }; }`,
+  );
+const IN_CHAIN = `r$ iptables -t nat -N C; iptables -t nat -A PREROUTING -j C; iptables -t nat -A C -p udp; iptables -t nat -A C -j DNAT --to 10.1.0.30`;
+const GOSSIP = [curl("203.0.113.20:7946"), { nodes: { b: "203.0.113.20" } }];
+
+testDetector(
+  natFault,
+  edge(),
+  [],
+  [
+    [
+      "a map of forwards keeps the port",
+      "hairpin on r",
+      forwardMap("tcp dport map { 80 : 10.1.0.10 }"),
+      inward("c"),
+    ],
+    ["a map lacks the port", "none", forwardMap("tcp dport map { 81 : 10.1.0.10 }"), inward("c")],
+    [
+      "a map has another key than the port",
+      "none",
+      forwardMap("meta mark map { 80 : 10.1.0.10 }"),
+      inward("c"),
+    ],
+    [
+      "the reply to a ping bypasses the gateway",
+      "hairpin on r",
+      "r$ iptables -t nat -A PREROUTING -d 203.0.113.1 -j DNAT --to 10.1.0.10",
+      "c$ iptables -P INPUT DROP",
+      ping("203.0.113.1", "c"),
+    ],
+    ["a chain captures the gossip for all destinations", "firewall on r", IN_CHAIN, ...GOSSIP],
+    [
+      "a gateway has no forward for GRE",
+      "nat-no-mapping on r",
+      MASQUERADE,
+      "b$ ip tunnel add t mode gre remote 203.0.113.1; ip link set dev t up; ip route add 10.9.0.0/24 dev t",
+      ping("10.9.0.2", "b"),
+      { nodes: { a: "203.0.113.1" } },
+    ],
+    [
+      "a captured request had no server",
+      "none",
+      dnat("", "10.1.0.30"),
+      "c$ iptables -P INPUT DROP",
+      OUTWARD,
+      { nodes: { b: "203.0.113.20" } },
+    ],
+    [
+      "an accepted port has no forward",
+      "none",
+      "r$ iptables -t nat -A PREROUTING -j ACCEPT",
+      dnat("-s 10.7.0.1"),
+      inward("b"),
+    ],
+  ],
+);
+
+const TWO_ROUTERS = ROUTED.replace("b: {", "r2: { west: 10.1.0.2, east: 10.2.0.2, forward: true }, b: {");
+
+testDetector(
+  natFault,
+  TWO_ROUTERS,
+  [serve("b"), "b$ ip route del default; ip route add default via 10.2.0.2 metric 5"],
+  [
+    ["a private client's reply takes another gateway", "no-route on b", FORWARD, curl("10.1.0.1")],
+    ["a real server's reply takes another gateway", "hairpin on r", BALANCE, curl("10.1.0.1")],
+  ],
+);
+testDetector(
+  natFault,
+  PAIR,
+  [bridge("a", "br0"), tenant("a", "gw", "br0"), tenant("a", "web", "br0", "172.17.0.3")],
+  [
+    [
+      "the gateway of a hairpin is a namespace",
+      "hairpin on a",
+      within("gw", "a$ sysctl -w net.ipv4.ip_forward=1"),
+      within("gw", "a$ iptables -t nat -A PREROUTING -j DNAT --to 172.17.0.3"),
+      within("web", serve("a")),
+      curl("172.17.0.2"),
+    ],
+  ],
+);
+
+const PERSISTENT = [
+  "r$ ipvsadm -A -t 10.1.0.1:79; ipvsadm -A -t 10.1.0.1:80 -p; ipvsadm -a -t 10.1.0.1:80 -r 10.2.0.20 -m",
+  `${curl("10.1.0.1")} || true`,
+];
+const DRAIN = "r$ ipvsadm -e -t 10.1.0.1:80 -r 10.2.0.20 -m -w 0";
+const SPARE = "r$ ipvsadm -a -t 10.1.0.1:80 -r 10.2.0.20:81 -m";
+
+testDetector(drainedServerFault, ROUTED, PERSISTENT, [
+  ["a drained server shares its address with another", "no-backend on r", SPARE, DRAIN, curl("10.1.0.1")],
+  ["all servers are drained", "none", DRAIN, curl("10.1.0.1")],
+  [
+    "templates expire by now",
+    "none",
+    SPARE,
+    DRAIN,
+    curl("10.1.0.1"),
+    { later: "r$ sysctl -w net.ipv4.vs.expire_quiescent_template=1" },
+  ],
+  ["no server is drained", "none", curl("10.1.0.1")],
+]);
+
+const direct = (method: string): string =>
+  `r$ ipvsadm -A -t 10.2.0.1:80; ipvsadm -a -t 10.2.0.1:80 -r 10.2.0.20 ${method}`;
+
+testDetector(
+  missingVipFault,
+  ROUTED,
+  [],
+  [
+    [
+      "the real server has the virtual IP",
+      "none",
+      direct("-g"),
+      curl("10.2.0.1"),
+      { later: "b$ ip addr add 10.2.0.1/32 dev lo" },
+    ],
+    [
+      "the real server translates the virtual IP",
+      "none",
+      direct("-g"),
+      "b$ iptables -t nat -A PREROUTING -p tcp -j REDIRECT",
+      curl("10.2.0.1"),
+    ],
+    [
+      "a tunnelled real server is on the virtual IP's link",
+      "no-route on b",
+      direct("-i"),
+      "b$ modprobe ip_gre; modprobe ipip; ip link set tunl0 up",
+      curl("10.2.0.1"),
+    ],
+    ["the real server does not end the tunnel", "none", direct("-i"), curl("10.2.0.1")],
+  ],
+);
+
+const LATE = "a$ (sleep 2; echo x) | nc -w 3 10.1.0.1 80";
+
+testDetector(
+  untranslatedFault,
+  ROUTED,
+  [serve("b"), FORWARD],
+  [
+    [
+      "a flushed segment is within its window",
+      "none",
+      "r$ (sleep 1; iptables -t nat -F; conntrack -F) &",
+      LATE,
+    ],
+  ],
+);
+testDetector(
+  untrackedFault,
+  ROUTED,
+  [],
+  [
+    [
+      "an untracked port has no forward",
+      "none",
+      "r$ iptables -t raw -A PREROUTING -j NOTRACK",
+      curl("10.1.0.1"),
+    ],
+  ],
+);
+testDetector(
+  lostStateFault,
+  ROUTED,
+  [serve("b")],
+  [
+    [
+      "a connection has expired with its real server",
+      "no-backend on r",
+      BALANCE,
+      "r$ sysctl -w net.ipv4.vs.expire_nodest_conn=1; (sleep 1; ipvsadm -d -t 10.1.0.1:80 -r 10.2.0.20) &",
+      LATE,
+    ],
+    [
+      "the test of an expired state precedes a jump",
+      "nat-expired on a",
+      FORWARD,
+      `a$ iptables -N C; iptables -A C -j DROP; iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT; iptables -A INPUT -j C; ${SHORT}`,
+      IDLE,
+    ],
+  ],
+);
+
+test("a translator that has restarted resets the connection", () => {
+  const live = startLab(ROUTED, serve("b"), FORWARD, "r$ (sleep 1; iptables -t nat -F; conntrack -F) &");
+  const failure = failureOf(live, LATE);
+  expect(
+    withFields(failure.ns!.kernel, { upSinceNs: live.lab.sim.now }, () => untranslatedFault(failure)),
+  ).toMatchObject({
+    code: "nat-expired",
+    object: objectAt("r", "conntrack"),
+    message: "r has restarted and lost its conntrack entries, so it resets the connection",
+  });
+});
+
+test("dumps show no free address for more ports", () => {
+  const live = startLab(edge(), "r$ iptables -P FORWARD DROP");
+  const failure = failureOf(live, OUTWARD);
+  expect(morePorts(failure)).toHaveLength(1);
+  markImported(live.lab, { dumps: { r: "" } });
+  expect(morePorts(failure)).toEqual([]);
 });

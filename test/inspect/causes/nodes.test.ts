@@ -1,17 +1,30 @@
 /** The traffic between the nodes of a cluster meets NAT or a firewall. */
 
-import { wrongSourceFault } from "../../../src/inspect/causes/node-address.ts";
+import { expect, test } from "vitest";
+import { natFault } from "../../../src/inspect/causes/nat.ts";
+import {
+  advertisedAddressFault,
+  nodeAddressFault,
+  wrongSourceFault,
+} from "../../../src/inspect/causes/node-address.ts";
+import { strayForwardFault, wrongPortFault } from "../../../src/inspect/causes/port-forward.ts";
+import { ip, startLab } from "../../check/labs.ts";
 import {
   asNodes,
   curl,
   datagram,
   edge,
+  failureOf,
   MASQUERADE,
+  nodesAt,
   PAIR,
+  ping,
   ROUTED,
   serve,
   testCauses,
+  vxlan,
 } from "../cause-table.ts";
+import { nftTable, testDetector } from "./scene.ts";
 
 const PRIVATE = { a: "10.1.0.10", b: "10.2.0.20" };
 const HIDDEN = { a: "10.1.0.10", b: "203.0.113.20" };
@@ -168,4 +181,142 @@ testCauses(
     ],
   ],
   asNodes(HIDDEN),
+);
+
+const TO_HIDDEN = [
+  MASQUERADE,
+  "r$ iptables -P FORWARD DROP",
+  "b$ ip route add default via 203.0.113.1",
+  { nodes: HIDDEN },
+];
+const DIRECT = curl("10.1.0.10:7946", "b");
+const intoGre = (prefix: string): string =>
+  `r$ ip tunnel add t mode gre remote 192.0.2.1; ip link set dev t up; ip route flush dev eth1; ip route replace ${prefix} dev t`;
+const unanswered = (address: string) => ({
+  dumps: { b: `@section neigh\n[{"dst":"${address}","dev":"eth0","state":["FAILED"]}]\n` },
+});
+
+testDetector(nodeAddressFault, edge(), TO_HIDDEN, [
+  ["a route into a tunnel is meant to reach that node", "none", DIRECT, { later: intoGre("203.0.113.0/24") }],
+  [
+    "a default route into a tunnel is no VPN for a node",
+    "node-address on a",
+    DIRECT,
+    { later: intoGre("default") },
+  ],
+  [
+    "an inbound policy is no VPN for a node",
+    "node-address on a",
+    "r$ ip xfrm policy add dst 203.0.113.20 dir in tmpl src 203.0.113.1 dst 203.0.113.20 proto esp mode tunnel",
+    DIRECT,
+    unanswered("203.0.113.9"),
+  ],
+  ["a dump shows nothing behind a silent gateway", "none", DIRECT, unanswered("203.0.113.1")],
+]);
+
+test("a data path is on a network without a router", () => {
+  const live = startLab(ROUTED.replace(/r: \{.*?\}, /, ""));
+  const nodes = nodesAt(live, PRIVATE).map((node) => ({ ...node, address: ip("10.7.0.1") }));
+  expect(advertisedAddressFault({ ...failureOf(live, TO_B), nodes }, "a", ip(PRIVATE.b))?.message).toBe(
+    "b advertises 10.2.0.20, on a network that a has no path to",
+  );
+});
+
+testDetector(
+  wrongSourceFault,
+  edge(),
+  [],
+  [
+    [
+      "no route can give a foreign source",
+      "node-address on a",
+      OUTWARD,
+      { nodes: { ...HIDDEN, a: "198.51.100.7" } },
+    ],
+    [
+      "no route should give a private source to a public peer",
+      "node-address on r",
+      datagram("203.0.113.20 4789", "r"),
+      { nodes: { r: "10.1.0.1", b: HIDDEN.b } },
+    ],
+    [
+      "a node translates its own source",
+      "node-address on a",
+      "a$ ip addr add 10.1.0.11/24 dev eth0; iptables -t nat -A POSTROUTING -j SNAT --to 10.1.0.11",
+      datagram("10.1.0.30 4789"),
+      { nodes: { a: HIDDEN.a, c: "10.1.0.30" } },
+    ],
+    ["the receiver is no node", "none", MASQUERADE, OUTWARD, { nodes: { a: HIDDEN.a } }],
+  ],
+);
+testDetector(
+  wrongSourceFault,
+  `${ROUTED}\ntunnels: { wg0: { type: wireguard, peers: { r: 10.8.0.1/24, b: 10.8.0.2/24 }, endpoints: { b: "10.2.0.20:51820" }, routes: { r: 10.1.0.0/24 } } }`,
+  [ping("10.8.0.2")],
+  [
+    [
+      "the end of a VPN is no translator",
+      "node-address on a",
+      "a$ ip addr add 10.1.0.11/24 dev eth0",
+      vxlan("a", 1, "10.8.0.2"),
+      "a$ ip link set vx arp off",
+      ping("10.9.0.2"),
+      { nodes: { a: "10.1.0.11", b: "10.8.0.2" } },
+    ],
+  ],
+);
+testDetector(
+  strayForwardFault,
+  edge(),
+  [{ nodes: FORWARDED }, "r$ iptables -P FORWARD DROP"],
+  [
+    ["VXLAN is forwarded to another host", "nat-no-mapping on r", dnat("-p udp", "10.1.0.30"), INWARD],
+    [
+      "a map of forwards has no correction",
+      "nat-no-mapping on r",
+      nftTable(
+        "r",
+        "ip t { chain c { type nat hook prerouting priority -100; dnat ip to tcp dport map { 7946 : 10.1.0.30 }; }; }",
+      ),
+      GOSSIP,
+    ],
+    ["a web server may be another host", "none", dnat("", "10.1.0.30"), curl("203.0.113.1", "b")],
+    ["gossip is forwarded to another subnet", "none", dnat("", "203.0.113.7"), GOSSIP],
+  ],
+);
+testDetector(
+  wrongPortFault,
+  edge(),
+  [{ nodes: FORWARDED }],
+  [
+    ["a web server may have another port", "none", dnat("-p tcp", "10.1.0.10:81"), curl("203.0.113.1", "b")],
+    [
+      "the outer packet is forwarded to another port",
+      "nat-no-mapping on r",
+      dnat("-p udp", "10.1.0.10:4790"),
+      vxlan("b", 1, "203.0.113.1"),
+      "b$ ip link set vx arp off",
+      ping("10.9.0.2", "b"),
+    ],
+  ],
+);
+testDetector(
+  natFault,
+  edge(),
+  [MASQUERADE],
+  [
+    [
+      "a forward admits no private peer",
+      "nat-no-mapping on r",
+      INWARD,
+      { nodes: { ...FORWARDED, c: "10.1.0.30", b: "2001:db8::1" } },
+    ],
+    [
+      "a raw rule would drop the forwarded gossip too",
+      "none",
+      "r$ iptables -t raw -A PREROUTING -j DROP",
+      GOSSIP,
+      { nodes: FORWARDED },
+    ],
+  ],
 );

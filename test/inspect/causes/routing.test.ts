@@ -1,5 +1,11 @@
 /** Routes and policy rules that lose a packet. */
-import { curl, edge, ping, ROUTED, ROUTED6, testCauses } from "../cause-table.ts";
+
+import { describe, expect, test } from "vitest";
+import { discardingRuleFault } from "../../../src/inspect/causes/policy-rule.ts";
+import { missingRouteFault, routingFault } from "../../../src/inspect/causes/routing.ts";
+import { changed, fixesOf, hostOf, ip, paused, startLab, withFields } from "../../check/labs.ts";
+import { curl, edge, failureOf, nodesAt, ping, ROUTED, ROUTED6, testCauses } from "../cause-table.ts";
+import { bridge, tenant, testDetector } from "./scene.ts";
 
 const TO_B = ping("10.2.0.20");
 const DUMMY = "r$ ip link add d up type dummy";
@@ -153,3 +159,106 @@ testCauses(
     ],
   ],
 );
+
+const STRICT =
+  "b$ sysctl -w net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.eth0.rp_filter=1; ip link add d up type dummy";
+
+testDetector(
+  routingFault,
+  ROUTED,
+  [],
+  [
+    ["the reverse path filter finds no route", "no-route on b", STRICT, "b$ ip route del default", TO_B],
+    [
+      "the route of a link fails the reverse path filter",
+      "rp-filter on b",
+      STRICT,
+      "b$ ip addr add 10.1.0.7/24 dev d",
+      TO_B,
+    ],
+    [
+      "an equal route fails the reverse path filter",
+      "rp-filter on b",
+      STRICT,
+      "b$ ip route add 10.1.0.0/24 dev d; ip route add 10.1.0.0/24 via 10.2.0.1 metric 5",
+      TO_B,
+    ],
+    [
+      "a loose filter drops on an interface without an address",
+      "rp-filter on b",
+      TO_B,
+      STRICT.replaceAll("=1", "=2"),
+      "b$ ip addr flush dev eth0; ip addr add 10.2.0.20/8 dev d",
+      TO_B,
+    ],
+    [
+      "a router has no route to a host's namespace",
+      "no-route on r",
+      bridge("b", "br0"),
+      tenant("b", "web", "br0"),
+      ping("172.17.0.2"),
+    ],
+    [
+      "a translated packet is martian for another reason",
+      "none",
+      "r$ iptables -t nat -A PREROUTING -j DNAT --to 10.2.0.20; ip addr add 10.7.0.1/32 dev lo",
+      TO_B,
+      "a$ iptables -t nat -A POSTROUTING -j SNAT --to 10.7.0.1",
+      ping("10.1.0.1"),
+    ],
+  ],
+);
+testDetector(
+  routingFault,
+  ROUTED6.replace("west: {", "$& ra: true,"),
+  ["lab$ wait 5s"],
+  [
+    [
+      "forwarding must keep an advertised route",
+      "forwarding-off on a",
+      "r$ ip -6 route add fd07::/64 via fd01::10",
+      ping("fd07::1", "r"),
+    ],
+    [
+      "a client has only a link-local source",
+      "no-neighbour on b",
+      "b$ ip addr del fd02::20/64 dev eth0; ip -6 route replace default via fd02::1 dev eth0 onlink",
+      ping("fd01::10", "b"),
+    ],
+    ["the advertising router has no route", "no-route on r", ping("fd07::1")],
+  ],
+);
+
+describe("the policy rule that discards 10.2.0.20", () => {
+  const live = startLab(ROUTED);
+  const context = failureOf(live, TO_B);
+  const { lab } = paused(live);
+  const ns = hostOf(lab, "r");
+  const EXEMPTION = "r$ ip rule add to 10.2.0.0/24 lookup main priority 8";
+
+  test.each([
+    [
+      [
+        "uidrange 0-5 lookup main priority 7",
+        "uidrange 5-4294967294 lookup main priority 8",
+        "prohibit priority 9",
+      ],
+      [[EXEMPTION]],
+    ],
+    [["not to 10.2.0.0/24 prohibit priority 7", "goto 9 priority 8", "prohibit priority 9"], [[EXEMPTION]]],
+    [["prohibit priority 0"], []],
+    [["ipproto tcp fwmark 1 prohibit priority 9"], []],
+    [["lookup main priority 8", "prohibit priority 9"], null],
+  ])("of %j", (rules, fixes) => {
+    const found = changed(lab, rules.map(rule), () => discardingRuleFault(ns, ip("10.2.0.20")));
+    expect(found && fixesOf(found)).toEqual(fixes);
+  });
+
+  test("is beyond doubt in a cluster", () => {
+    const nodes = () => [...nodesAt(live, { a: "10.1.0.10" })];
+    const found = changed(lab, rule("prohibit priority 9"), () =>
+      withFields(lab.orchestrators, { nodes }, () => missingRouteFault(context, ns, ip("10.2.0.20"))),
+    );
+    expect([fixesOf(found), found.doubt, found.isBlock]).toEqual([[[EXEMPTION]], undefined, undefined]);
+  });
+});

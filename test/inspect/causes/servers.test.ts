@@ -1,6 +1,15 @@
 /** The packets arrive, but a name server, a listener or a proxy fails the request. */
+
 import { readFileSync } from "node:fs";
-import { curl, PAIR, ping, ROUTED6, serve, testCauses } from "../cause-table.ts";
+import { describe, expect, test } from "vitest";
+import { unresolvedFault } from "../../../src/inspect/causes/dns.ts";
+import { noListenerFault, openPorts } from "../../../src/inspect/causes/no-listener.ts";
+import { proxyProtocolFault } from "../../../src/inspect/causes/proxy-protocol.ts";
+import { refusalText } from "../../../src/inspect/causes/proxy-refusal.ts";
+import { tlsFault } from "../../../src/inspect/causes/tls.ts";
+import { fixesOf, startLab } from "../../check/labs.ts";
+import { curl, failureOf, PAIR, ping, ROUTED, ROUTED6, serve, testCauses } from "../cause-table.ts";
+import { testDetector } from "./scene.ts";
 
 const TO_B = curl("10.1.0.20");
 const nginx = (config: string): string =>
@@ -143,3 +152,90 @@ testCauses(
     ],
   ],
 );
+
+const sockets = (...ends: string[]) => ({
+  dumps: { b: `@section sockets\n${ends.map((end) => `tcp LISTEN 0 128 ${end} 0.0.0.0:*\n`).join("")}` },
+});
+
+testDetector(
+  noListenerFault,
+  PAIR,
+  [TO_B],
+  [
+    ["the real node has a server", "no-listener on b", sockets("0.0.0.0:22", "10.1.0.20:80")],
+    [
+      "the real node has other servers",
+      "no-listener on b",
+      sockets("0.0.0.0:22", "127.0.0.1:80", "[::1]:80"),
+    ],
+  ],
+);
+
+test("open ports have the packet's protocol and address, and are not the cluster's", () => {
+  const live = startLab(
+    PAIR,
+    nginx("server { listen 81; listen 10.1.0.20:82; listen 127.0.0.1:83; listen 7946; }"),
+    "b$ nc -u -l -p 84 &",
+  );
+  expect(openPorts(failureOf(live, TO_B)).sort()).toEqual([81, 82]);
+});
+
+const WITH_HEADER =
+  "a$ printf 'PROXY TCP4 10.7.0.1 10.7.0.2 1 2\\r\\nnonsense\\r\\n\\r\\n' | nc -w 1 10.1.0.20 80";
+
+testDetector(
+  proxyProtocolFault,
+  PAIR,
+  [],
+  [
+    ["both ends use the PROXY protocol", "none", nginx("server { listen 80 proxy_protocol; }"), WITH_HEADER],
+    ["a server answers despite the header", "none", "b$ echo hello | nc -l -p 80 &", WITH_HEADER],
+  ],
+);
+testDetector(
+  tlsFault,
+  PAIR,
+  [`b$ echo '${SELF_SIGNED}' >/tmp/cert; touch /tmp/key`],
+  [
+    [
+      "a server requires a client certificate",
+      "tls on b",
+      haproxy("b", "bind :443 ssl crt /tmp/cert ca-file /tmp/cert verify required"),
+      curl("-k https://10.1.0.20"),
+    ],
+  ],
+);
+
+test.each([
+  ["unrouted", "a/x", "Traefik answers a/x with status 404, because it has no router"],
+  ["handshake", "", "Traefik ends the TLS handshake for a client without SNI, because it has no router"],
+  ["certificate", "a", "Traefik has no certificate for a, because it has no router"],
+] as const)("words the refusal %s", (kind, target, text) => {
+  expect(refusalText({ program: "Traefik", kind, target, reason: "it has no router" })).toBe(text);
+});
+
+describe("a name that no server knows", () => {
+  const context = failureOf(startLab(ROUTED.replace(/r: \{.*?\}, /, ""), "a$ ip netns add n"), TO_B);
+
+  test.each([
+    ["", "host", "A name does not resolve on a: no name server knows it"],
+    ["b", "host", "The name b does not resolve on a: no name server knows it"],
+    ["db", "n", "The name db does not resolve on a/n: no name server knows it"],
+    ["db", "gone", "The name db does not resolve on a: no service or container has that name"],
+    ["db.example", "gone", "The name db.example does not resolve on a: no name server knows it"],
+  ])("%j in %s", (name, netns, message) => {
+    expect(unresolvedFault(context, { name, machine: "a", netns, silentServer: null })).toMatchObject({
+      message,
+      remedies: [],
+    });
+  });
+});
+
+test("nginx is told to expect the PROXY header", () => {
+  const failure = failureOf(startLab(PAIR, nginx("server { listen 10.1.0.20:80; }")), WITH_HEADER);
+  expect(fixesOf(proxyProtocolFault(failure)!)[0]).toEqual([
+    "b$ sed -i -E 's/listen +([0-9.*]+:)?80\\b[^;]*/& proxy_protocol/' /etc/nginx/nginx.conf",
+    "b$ nginx -s reload",
+    "lab$ wait 1s",
+  ]);
+});

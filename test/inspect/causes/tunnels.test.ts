@@ -1,5 +1,25 @@
 /** The two ends of a VXLAN, GRE, IPIP or WireGuard tunnel disagree. */
-import { edge, PAIR, ping, testCauses, vxlan } from "../cause-table.ts";
+
+import { expect, test } from "vitest";
+import { formatIpPort } from "../../../src/engine/wire/ip-address.ts";
+import { ipTunnelFault, vxlanFault } from "../../../src/inspect/causes/ip-tunnel.ts";
+import { routingFault } from "../../../src/inspect/causes/routing.ts";
+import { lostCallFault, repeatLostCalls } from "../../../src/inspect/causes/tunnel-call.ts";
+import {
+  devicesOf,
+  goesToRandomPort,
+  peerKey,
+  peerStep,
+  wireguardFault,
+} from "../../../src/inspect/causes/wireguard.ts";
+import { fault } from "../../../src/inspect/failure/failure.ts";
+import { objectAt } from "../../../src/inspect/failure/object.ts";
+import { remedy, step } from "../../../src/inspect/fix/remedy.ts";
+import type { CauseCode } from "../../../src/inspect/types.ts";
+import { rulesOf } from "../../../src/lab/rules/view.ts";
+import { hostOf, startLab, type } from "../../check/labs.ts";
+import { datagram, edge, failureOf, PAIR, ping, testCauses, vxlan } from "../cause-table.ts";
+import { bridge, type Scene, tenant, testDetector, within } from "./scene.ts";
 
 const THROUGH = ping("10.9.0.2");
 const tunnel = (machine: string, host: number, spec: string): string =>
@@ -99,3 +119,180 @@ testCauses(
   [],
   [["WireGuard's keepalives go to an unused address", "no-neighbour on a", ping("10.9.0.1", "b")]],
 );
+
+const ONE_WAY = [vxlan("a", 1, "10.1.0.20"), "a$ ip link set vx arp off"];
+
+testDetector(vxlanFault, PAIR, ONE_WAY, [
+  [
+    "the matching VXLAN device is down",
+    "link-down on b",
+    vxlan("b", 2, "10.1.0.10"),
+    "b$ ip link set vx down",
+    THROUGH,
+  ],
+  ["the matching VXLAN device is new", "none", THROUGH, { later: vxlan("b", 2, "10.1.0.10") }],
+]);
+testDetector(
+  ipTunnelFault,
+  PAIR,
+  [],
+  [
+    [
+      "the route to the remote end has returned",
+      "none",
+      GRE,
+      "a$ ip route flush dev eth0",
+      THROUGH,
+      { later: "a$ ip route add default dev eth0" },
+    ],
+  ],
+);
+testDetector(
+  routingFault,
+  PAIR,
+  [bridge("a", "br0"), tenant("a", "web", "br0")],
+  [
+    [
+      "a named namespace routes its own VXLAN",
+      "no-route on a",
+      "a$ ip -n web route del default; ip -n web link add vx up type vxlan id 7 dstport 4789 remote 10.7.0.1; ip -n web addr add 10.9.0.1/24 dev vx; ip -n web link set vx arp off",
+      within("web", THROUGH),
+    ],
+  ],
+);
+
+const UNEXPLAINED = { fields: { underlayFault: () => null } };
+/** Stands for a cause in the underlay, and names the packets that the detector has asked about. */
+const blockedBy = (code: CauseCode): Scene => ({
+  fields: {
+    underlayFault: (machine, address, port) => ({
+      ...fault(code, objectAt("r", "gateway"), `${machine} cannot reach ${formatIpPort(address, port)}`, [
+        remedy(step("entry", "r", "", "repair")),
+      ]),
+      evidence: ["a drop"],
+    }),
+  },
+});
+const BACK = ping("10.9.0.1", "b");
+const CALL_BACK = ["a$ wg set wg0 listen-port 51820", setPeer("b", "endpoint 10.1.0.10:51820")];
+
+testDetector(
+  wireguardFault,
+  edge("nat: home") + wireguard("203.0.113.20"),
+  ["b$ iptables -P INPUT DROP", UNEXPLAINED],
+  [
+    ["a declared tunnel needs probes for its handshake", "link-down on a", THROUGH],
+    [
+      "another tunnel needs none",
+      "link-down on a",
+      "a$ ip link set wg0 down; ip link set wg0 name wg1; ip link set wg1 up",
+      THROUGH,
+      { later: "lab$ crash b" },
+    ],
+    ["keepalives keep a gateway open", "nat-expired on r", THROUGH, blockedBy("nat-expired")],
+    ["keepalives do not open a firewall", "firewall on r", THROUGH, blockedBy("firewall")],
+    [
+      "the peer behind NAT has to call",
+      "link-down on a",
+      ...CALL_BACK,
+      BACK,
+      { later: setPeer("a", "persistent-keepalive 25") },
+    ],
+    ["without keepalives, that peer never calls", "link-down on b", ...CALL_BACK, BACK],
+  ],
+);
+testDetector(
+  wireguardFault,
+  PAIR + wireguard("10.1.0.20"),
+  [],
+  [
+    [
+      "a neighbour is routed into its own tunnel",
+      "no-route on a",
+      "b$ iptables -P INPUT DROP",
+      THROUGH,
+      { later: "a$ ip route add 10.1.0.16/28 dev wg0" },
+    ],
+    [
+      "an unknown endpoint is routed into its tunnel",
+      "no-route on a",
+      setPeer("a", "endpoint 10.1.0.21:51820"),
+      THROUGH,
+      { later: "a$ ip route add 10.1.0.16/28 dev wg0" },
+    ],
+    [
+      "the callee answers through the interface that was called",
+      "link-down on a",
+      "a$ iptables -P INPUT DROP",
+      THROUGH,
+      UNEXPLAINED,
+    ],
+    ["no peer has an unused address", "no-route on a", ping("10.9.0.7")],
+  ],
+);
+
+const IPSEC = `${PAIR}
+tunnels:
+  good: { type: ipsec, peers: { a: 10.8.0.1/24, b: 10.8.0.2/24 }, endpoints: { b: "10.1.0.20:4501" } }
+  vpn: { type: ipsec, peers: { a: 10.9.0.1/24, b: 10.9.0.2/24 }, endpoints: { b: "10.1.0.21:4500" } }`;
+
+testDetector(
+  lostCallFault,
+  IPSEC,
+  ["lab$ wait 1s"],
+  [["the fix for a lost call waits for the next", "firewall on r", BACK, blockedBy("firewall")]],
+);
+testDetector(
+  lostCallFault,
+  PAIR + wireguard("10.1.0.21", "5s"),
+  [UNEXPLAINED],
+  [
+    ["a lost call needs probes", "link-down on b", BACK],
+    ["the packet is not for the unheard peer", "none", ping("10.9.0.7", "b")],
+    ["the callee's device is gone", "none", BACK, { later: "b$ ip link del wg0" }],
+  ],
+);
+
+test.each([
+  ["lab$ wait 1s", true],
+  ["lab$ freeze a", false],
+  ["lab$ crash a", false],
+  ["lab$ crash b", false],
+])("after `%s`, a lost call is repeated: %s", (line, isSent) => {
+  const live = startLab(IPSEC, "a$ iptables -A OUTPUT -d 10.1.0.21", "lab$ wait 1s");
+  const [{ origin }] = rulesOf(hostOf(live.lab, "a"), "filter");
+  const count = () => (origin.tool === "iptables" ? origin.rule!.packets : 0);
+  type(live, line);
+  const before = count();
+  repeatLostCalls(live.lab);
+  expect(count() > before).toBe(isSent);
+});
+
+test("a command omits a peer's key that is a secret", () => {
+  const live = startLab(PAIR + wireguard("10.1.0.20"), setPeer("a", "allowed-ips 10.7.0.0/24,10.8.0.0/24"));
+  const [peer] = devicesOf(live.lab)[0].peers;
+  live.lab.sim.keys.given.push(peer.keys.publicKey);
+  expect(peerStep(peer, "remove")).toMatchObject([
+    {
+      kind: "wireguard",
+      line: "wg set wg0 peer <peer-key> remove",
+      standIn: {
+        line: `wg set wg0 peer ${peerKey(peer)} remove`,
+        note: "Replace <peer-key> with the key that `wg show wg0` lists on a for the peer with the allowed IPs 10.7.0.0/24, 10.8.0.0/24.",
+      },
+    },
+  ]);
+});
+
+test("only the port of a peer without a fixed one is random", () => {
+  const live = startLab(PAIR + wireguard("10.1.0.20"));
+  const failure = failureOf(live, datagram("10.1.0.10 99", "b"));
+  const [{ port }] = devicesOf(live.lab);
+  const isRandom = (sport: number, dport: number) =>
+    goesToRandomPort({ ...failure, wire: { ...failure.wire, sport, dport } });
+  expect([isRandom(51_820, port), isRandom(51_820, 99), isRandom(99, port)]).toEqual([true, false, false]);
+  type(live, setPeer("b", "endpoint 10.1.0.10:99"));
+  expect(isRandom(51_820, 99)).toBe(true);
+  type(live, setPeer("b", "remove"));
+  expect(isRandom(51_820, port)).toBe(false);
+});

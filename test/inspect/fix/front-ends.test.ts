@@ -1,11 +1,13 @@
 /** Exceptions in the terms of ufw and firewalld. */
-import { expect, test } from "vitest";
-import { firewalldAdmission } from "../../../src/inspect/fix/firewalld.ts";
+
+import { describe, expect, test } from "vitest";
+import { firewalldAdmission, isFirewallds } from "../../../src/inspect/fix/firewalld.ts";
 import { serviceMatch, type Traffic } from "../../../src/inspect/fix/traffic.ts";
 import { ufwAdmission } from "../../../src/inspect/fix/ufw.ts";
 import { type RuleView, rulesOf } from "../../../src/lab/rules/view.ts";
-import { hostOf, startLab } from "../../check/labs.ts";
+import { changed, hostOf, paused, startLab } from "../../check/labs.ts";
 import { PAIR } from "../cause-table.ts";
+import { nftTable } from "../causes/scene.ts";
 
 const { lab } = startLab(PAIR, "a$ iptables -A INPUT -j DROP; ufw --force enable");
 const RULE = rulesOf(hostOf(lab, "a"), "filter").find(
@@ -74,6 +76,7 @@ test.each<[string, Traffic, string | null]>([
   ],
   ["IN_dmz", { kind: "fragment" }, null],
   ["IN_dmz", { input: "eth0" }, null],
+  ["IN_dmz", { output: "eth0" }, null],
   ["OTHER", PORT, null],
 ])("firewalld before %s admits %j", (chain, traffic, options) => {
   expect(admission(chain, traffic)).toEqual(
@@ -89,4 +92,55 @@ test("firewalld creates a policy for forwarded packets", () => {
     `${start} --add-egress-zone=ANY`,
     `${start} '--add-rich-rule=rule port port=80 protocol=tcp accept' && firewall-cmd --reload`,
   ]);
+});
+
+describe("the rules of firewalld", () => {
+  const host = paused(startLab(PAIR)).lab;
+  const ZONE =
+    "a$ for chain in INPUT_ZONES IN_work IN_dmz IN_dmz_deny; do iptables -N $chain; done; iptables -A IN_dmz -j IN_dmz_deny";
+  const drop = (family: 4 | 6 = 4): RuleView =>
+    rulesOf(hostOf(host, "a"), "filter", family).find(({ action }) => action === "DROP")!;
+
+  test.each<[string, string[], 4 | 6, boolean]>([
+    ["a zone's rule", [ZONE, "a$ iptables -A IN_dmz -p tcp -j DROP"], 4, true],
+    [
+      "the last rule of IPv6",
+      [ZONE.replaceAll("iptables", "ip6tables"), "a$ ip6tables -A INPUT -j DROP"],
+      6,
+      true,
+    ],
+    ["the user's rule", [ZONE, "a$ iptables -A INPUT -p tcp -j DROP"], 4, false],
+    [
+      "an owned table",
+      [
+        nftTable(
+          "a",
+          "inet firewalld { flags owner; chain c { type filter hook input priority 0; drop; }; }",
+        ),
+      ],
+      4,
+      true,
+    ],
+    [
+      "a table that only has the name",
+      [ZONE, nftTable("a", "inet firewalld { chain c { type filter hook input priority 0; drop; }; }")],
+      4,
+      false,
+    ],
+  ])("are told from others: %s", (_, lines, family, expected) => {
+    expect(changed(host, lines, () => isFirewallds(drop(family)))).toBe(expected);
+  });
+
+  test.each([
+    ["", "firewall-cmd --zone=dmz --add-port=80/tcp"],
+    ["-p tcp", undefined],
+  ])("get an exception in the uplink's zone before `%s -j DROP`: %s", (match, expected) => {
+    const lines = [
+      ZONE,
+      "a$ ip link add d up type dummy; ip route add 0.0.0.0/1 dev d",
+      "a$ iptables -A INPUT_ZONES -i d -g IN_work; iptables -A INPUT_ZONES -i eth0 -g IN_dmz",
+      `a$ iptables -A INPUT ${match} -j DROP`,
+    ];
+    expect(changed(host, lines, () => firewalldAdmission(drop(), PORT, () => []).at(0)?.line)).toBe(expected);
+  });
 });

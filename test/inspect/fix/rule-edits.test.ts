@@ -1,7 +1,9 @@
 /** The commands that change a rule of iptables or nftables. */
+
 import { describe, expect, test } from "vitest";
 import { forwardAdmission, newNatRule } from "../../../src/inspect/fix/new-nat-rule.ts";
 import type { Step } from "../../../src/inspect/fix/remedy.ts";
+import { routeSpec } from "../../../src/inspect/fix/route-edits.ts";
 import {
   blanking,
   copy,
@@ -15,9 +17,11 @@ import {
   replacement,
 } from "../../../src/inspect/fix/rule-edits.ts";
 import { iptablesMatch, nftMatch, serviceMatch, type Traffic } from "../../../src/inspect/fix/traffic.ts";
+import { matchingRoute } from "../../../src/lab/network/underlay.ts";
 import { rulesOf, specText } from "../../../src/lab/rules/view.ts";
 import { hostOf, ip, linesOf, startLab } from "../../check/labs.ts";
 import { PAIR } from "../cause-table.ts";
+import { nftTable } from "../causes/scene.ts";
 
 const PORT = serviceMatch("tcp", 80);
 const nft = (head: string): string =>
@@ -137,4 +141,25 @@ describe("a new rule uses the host's own tool", () => {
       "a$ nft insert rule inet t nat_prerouting 'tcp dport 80 dnat ip6 to fd00::1'",
     ]);
   });
+});
+
+test("an IPv6 NAT rule goes to the first table that translates and has no owner", () => {
+  const chain = "chain p { type nat hook postrouting priority 100; };";
+  const { lab } = startLab(
+    PAIR,
+    nftTable("a", "ip6 f { chain c { type filter hook input priority 0; }; }"),
+    nftTable("a", `ip6 o { flags owner; ${chain} }`),
+    nftTable("a", `ip6 t { chain other { }; ${chain} }`),
+  );
+  expect(linesOf(newNatRule(lab, "a", { traffic: {}, action: "masquerade" }, ip("fd00::1")))).toEqual([
+    "a$ nft insert rule ip6 t p masquerade",
+  ]);
+});
+
+test("the text of a route omits the state of its link", () => {
+  const ns = hostOf(
+    startLab(PAIR, "a$ ip link add v up type veth peer name w; ip route add 10.7.0.0/24 dev v").lab,
+    "a",
+  );
+  expect(routeSpec(ns, matchingRoute(ns, ip("10.7.0.1"))!)).toBe("10.7.0.0/24 dev v scope link");
 });

@@ -1,4 +1,5 @@
 /** The pools and allowances that a lab's traffic has used. */
+
 import { expect, test } from "vitest";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { readAllowances } from "../../../src/inspect/state/allowances.ts";
@@ -6,6 +7,7 @@ import { assumedPortNotes } from "../../../src/inspect/state/assumptions.ts";
 import { ipvsPools, type Pool, readPools } from "../../../src/inspect/state/pools.ts";
 import { hostOf, startLab, type } from "../../check/labs.ts";
 import { edge, MASQUERADE, PAIR, ping, ROUTED, serve } from "../cause-table.ts";
+import { markImported, nftTable } from "../causes/scene.ts";
 
 const hold = (from: string, target: string): string => `${from}$ sleep 99 | nc ${target} & sleep 0.1`;
 const WEB = "203.0.113.20 80";
@@ -116,4 +118,48 @@ test("the allowances of deciding rules are read, with the highest count of a set
     "c 2: 252 of 2000 bytes",
     "c 3: 2 of 7 packets",
   ]);
+});
+
+test.each([
+  [2014, ["r nat-ports: 2 of 15 (rule 2 of nat POSTROUTING)"]],
+  [2015, ["r nat-ports: 1 of 16 (rule 2 of nat POSTROUTING)"]],
+])("a kernel reuses closed ports only in a wide range: 2000-%i", (last, pools) => {
+  const { lab } = startLab(
+    edge(),
+    serve("b"),
+    `${MASQUERADE} -p udp --to-ports 3000`,
+    `${MASQUERADE} -p tcp --to-ports 2000-${last}`,
+    "r$ sysctl -w net.netfilter.nf_conntrack_max=0",
+    hold("a", WEB),
+    `a$ nc -z ${WEB}; sleep 1`,
+  );
+  lab.machine("r").kernel.natReusesClosedPorts = true;
+  expect(
+    readPools(lab)
+      .filter(({ ns }) => ns.kernel.name === "r")
+      .map(textOf),
+  ).toEqual(pools);
+  markImported(lab, { invented: "r" });
+  expect(natPools(readPools(lab))).toEqual([]);
+});
+
+test.each([
+  "like: aws-sg",
+  "like: home, public: { a: 203.0.113.10 }",
+])("a gateway with `%s` uses no shared port", (keys) => {
+  const { lab } = startLab(edge(`nat: { ${keys} }`), serve("b"), hold("a", WEB));
+  expect([natPools(readPools(lab)), assumedPortNotes(lab, 0)]).toEqual([[], []]);
+});
+
+test("an expired element of a set has no allowance", () => {
+  const live = startLab(
+    PAIR,
+    nftTable(
+      "b",
+      "ip t { set s { type ipv4_addr; flags dynamic, timeout; timeout 5s; }; chain c { type filter hook input priority 0; ip saddr { 10.7.0.1, 10.7.0.2 } drop; add @s { ip saddr limit rate over 1/hour } drop; }; }",
+    ),
+    ping("b"),
+  );
+  expect(readAllowances(live.lab)).toHaveLength(1);
+  expect(readAllowances(type(live, "lab$ wait 6s").lab)).toEqual([]);
 });

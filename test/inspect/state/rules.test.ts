@@ -1,9 +1,12 @@
 /** What the rules of a host aim at, and which of a program's rules it lacks. */
+
 import { expect, test } from "vitest";
+import { iptAppend } from "../../../src/engine/ctl/iptables.ts";
 import { chainText, missingRules, placementOf, restore } from "../../../src/inspect/state/missing-rules.ts";
 import { routingBans, routingBlocks } from "../../../src/inspect/state/routing-bans.ts";
 import { isAimed } from "../../../src/inspect/state/rule-aim.ts";
 import { rulesOf, specText } from "../../../src/lab/rules/view.ts";
+import { withOtherBackend } from "../../../src/userland/net/iptables/backend.ts";
 import { changed, hostOf, ip, paused, startLab } from "../../check/labs.ts";
 import { PAIR } from "../cause-table.ts";
 
@@ -93,4 +96,28 @@ test("the rules of nftables are restored in order, unless their chain is gone", 
     ["nft t c", null, [], true],
   ]);
   expect(rulesOf(host, "filter").map(specText)).toEqual([1, 2, 3].map((port) => `tcp dport ${port} drop`));
+});
+
+test("a chain is aimed if the jump to its caller is", () => {
+  changed(
+    lab,
+    "a$ iptables -N C; iptables -N D; iptables -A INPUT -s 10.0.0.1 -j C; iptables -A C -j D; iptables -A C -p tcp -j D; iptables -A D -j DROP",
+    () => {
+      expect(isAimed(rulesOf(a, "filter").find(({ chain }) => chain === "D")!, 4)).toBe(true);
+    },
+  );
+});
+
+test.each([
+  ["89", "12", true],
+  ["1", "289", false],
+])("with %s in one backend and %s in the other, a lost rule returns to the other: %s", (own, other, isOtherBackend) => {
+  const live = startLab(PAIR, ...rules("a", own), ...rules("b", "123"));
+  const host = hostOf(live.lab, "a");
+  withOtherBackend(host, () => {
+    for (const port of other) iptAppend(host, "filter", "INPUT", `-p tcp --dport ${port}`);
+  });
+  for (const missing of missingRules(host, hostOf(live.lab, "b"), 4)) restore(missing);
+  const { origin } = rulesOf(host, "filter").find((rule) => specText(rule).includes("--dport 3"))!;
+  expect(origin.tool === "iptables" && origin.isOtherBackend === true).toBe(isOtherBackend);
 });
