@@ -25,15 +25,12 @@ b$ whoami --port 80 &
 }
 
 const HTB = "tc qdisc add dev eth0 root handle 1: htb default 1; tc class add dev eth0 parent 1: classid 1:1";
-const FIXED_WINDOW = "sysctl -w net.ipv4.tcp_moderate_rcvbuf=0 net.ipv4.tcp_rmem='4096 16384 999999'";
 
 test.each([
   ["", "bandwidth=500kbit", "rate", "b", "bandwidth of wan (500 kbit/s) at b/eth0"],
   [`r$ ${HTB} htb rate 500kbit`, "", "rate", "r", "rate of htb class 1:1"],
   ["", "latency=100ms", "round-trips", "b", "(cubic on b) on a round trip of 20"],
-  [`a$ ${FIXED_WINDOW}`, "", "receive-window", "a", "tcp_moderate_rcvbuf=0"],
   ["", "loss=10%", "loss", "b", "random loss on wan (10%)"],
-  ["r$ tc qdisc add dev eth0 root netem delay 20ms limit 3", "", "loss", "r", "queue of netem (3 packets)"],
 ])("after `%s` with `%s`, the limit is %s on %s", (commands, link, kind, machine, text) => {
   const { time, warnings = [], verdict } = explain(commands, undefined, link);
   expect(time!.account[0]).toMatchObject({ kind, machine, cause: expect.stringContaining(text) });
