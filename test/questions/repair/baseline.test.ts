@@ -268,3 +268,10 @@ describe("the restarts after a plan", () => {
     expect([harm, breaks.length]).toEqual([undefined, 1]);
   });
 });
+
+test("each check is compared with its own earlier result", () => {
+  const loaded = load(PAIR, "app$ nc -z db 9", "[0]", `app$ ${PING}`, "[0]");
+  expect(measured(loaded, moveOf(onDb("-A INPUT -p icmp -j DROP"))).breaks).toEqual([
+    { machine: "app", command: PING },
+  ]);
+});

@@ -13,7 +13,14 @@ import {
   wait,
 } from "../../../src/inspect/fix/remedy.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
-import { comparing, exposureOf, newlyAdmitted, senderLimit } from "../../../src/questions/repair/exposure.ts";
+import {
+  comparing,
+  exposureOf,
+  isOpened,
+  newlyAdmitted,
+  onProgress,
+  senderLimit,
+} from "../../../src/questions/repair/exposure.ts";
 import type { Move } from "../../../src/questions/repair/goal.ts";
 import { openedText } from "../../../src/questions/repair/opened-text.ts";
 import { strangerHarm } from "../../../src/questions/repair/strangers.ts";
@@ -28,6 +35,7 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
       startLab(
         "segments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { app: { lan: 10.1.0.10 }, db: { lan: 10.1.0.20 } }",
         ...[80, 81, 82].map((port) => `db$ whoami --port ${port} &`),
+        "db$ nc -lu 7 &",
         "db$ iptables -A INPUT -p tcp --dport 80:81 -j DROP",
         "lab$ wait 1s",
       ).lab,
@@ -89,6 +97,55 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
     expect(measured("-F", {}, { basis: "design" }).harm).toBeUndefined();
     expect(measured("-F", {}, { fault: cause({ isCarrier: true }) }).harm).toBeUndefined();
     expect(measured("-F", {}, {}, null)).toMatchObject({ harm: undefined, ports: ["80", "81"], notes: [] });
+  });
+
+  test("the removal of a block is judged, whatever its effect", () => {
+    expect(measured("-F", { effect: "reconnects" }, { fault: { ...cause(), isBlock: true } }).harm).toBe(
+      EXPOSES,
+    );
+  });
+
+  test("a port that leads to another server is opened", () => {
+    const found = measured("-t nat -A PREROUTING -p tcp --dport 83 -j REDIRECT --to-ports 82");
+    expect(found).toMatchObject({ ports: ["83"], harm: EXPOSES.replace("81", "83") });
+    const [change] = found.opens;
+    const from = (port: number) =>
+      isOpened({ ...change, change: "changed", before: [{ ...change.after[0], port }] });
+    expect([81, 82].map(from)).toEqual([true, false]);
+  });
+
+  test("a design may close only the ports of a cluster", () => {
+    expect(measured(CLOSE, {}, { basis: "design" }).harm).toBe(CLOSES);
+  });
+
+  test.each([
+    ["firewall", "old", "it blocks 83/tcp of 10.1.0.20 from 10.1.0.10"],
+    ["firewall", null, undefined],
+    ["no-route", "old", undefined],
+  ] as const)("only a guess that rewrites a rule must keep a port without a server: %s, %s", (code, present, harm) => {
+    const fault = {
+      ...cause(),
+      code,
+      doubt: "it may be right",
+      correction: { reason: "", present, working: "new" },
+    };
+    expect(measured(CLOSE.replace("82", "83"), { effect: "corrects" }, { fault }).harm).toBe(harm);
+  });
+
+  test.each([
+    ["firewall", "it stops the pings from app to 10.1.0.20"],
+    ["nat-no-mapping", undefined],
+  ] as const)("only a new port forward may stop the pings to its address: %s", (code, harm) => {
+    const rule = "-A INPUT -p icmp --icmp-type echo-request -j DROP";
+    expect(measured(rule, { effect: "corrects" }, { fault: { ...cause(), code } }).harm).toBe(harm);
+  });
+
+  test.each([
+    ["7/udp:db", undefined],
+    ["8/udp:db", "it closes 7/udp of 10.1.0.20 from 10.1.0.10"],
+  ])("a gateway's LAN may lose only the UDP port that it opens for itself: %s", (port, harm) => {
+    const steps = [...wait(1), ...setGateway("db", "open", port)];
+    expect(measured("-A INPUT -p udp -j DROP", { steps, effect: "corrects" }).harm).toBe(harm);
   });
 
   test("a correction may not close a connection either", () => {
@@ -208,17 +265,12 @@ machines: { gw: { lan: 10.1.0.1, wan: 203.0.113.2, ${keys} }, host: { lan: 10.1.
 });
 
 test("a repair is measured from one host of each segment first, and from routers last", () => {
-  const [before, after] = [0, 1].map(
-    () =>
-      startLab(
-        ROUTED.replace(
-          "  r1:",
-          `${Array.from({ length: 31 }, (_, i) => `  pc${i + 1}: { west: 10.1.0.${100 + i} }\n`).join("")}  r1:`,
-        ),
-      ).lab,
-  );
+  const hosts = [1, 2, 3].map((i) => `  pc${i}: { west: 10.1.0.${100 + i} }\n`).join("");
+  // Beside a cluster, there are only four senders.
+  const topology = `${ROUTED.replace("  r1:", `${hosts}  r1:`)}\n  node: { east: 10.2.0.20, kubernetes: true }`;
+  const [before, after] = [0, 1].map(() => startLab(topology, "lab$ wait 30s").lab);
   expect(exposureOf(before, after, [moveOf([])], null).notes).toEqual([
-    "The fix was not measured from pc31, r1, r2.",
+    "The fix was not measured from pc3, r1, r2.",
   ]);
 });
 
@@ -252,4 +304,8 @@ test("both labs have the new quota of a gateway, but only during a comparison", 
 test("a larger lab has fewer senders, which bounds the pairs", () => {
   const { lab } = startLab(ROUTED);
   expect([0, 64, 200, 2000].map((count) => senderLimit(lab, count))).toEqual([32, 32, 10, 4]);
+});
+
+test("a search stops at 2000 classes of packets", () => {
+  expect([1999, 2000].map(onProgress)).toEqual([true, false]);
 });

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { confName, restoration, step, sysctl } from "../../../src/inspect/fix/remedy.ts";
 import { type Candidate, isPossible, narrowed, overreach } from "../../../src/questions/repair/gate.ts";
 import type { Move } from "../../../src/questions/repair/goal.ts";
-import { changed, linesOf, startLab } from "../../check/labs.ts";
+import { changed, linesOf, startLab, stepsFrom } from "../../check/labs.ts";
 import { faultNamed, itemOf, moveOf } from "./moves.ts";
 
 const [before, after] = [0, 1].map(
@@ -43,6 +43,7 @@ test.each([
   ["ip route del 10.7.0.0/24", false],
   ["ip route del 10.7.0.0/24; ip route del default", true],
   ["ip route del 198.51.100.0/24", true],
+  ["ip route add 10.8.0.0/24 via 10.1.0.77; ip neigh add 10.1.0.77 dev eth0 nud failed", false],
 ])("`%s` is possible: %s", (line, expected) => {
   const steps = step("route", "gw", "", line);
   expect(judged(isPossible, moveOf(steps))).toBe(expected);
@@ -101,4 +102,15 @@ test("a dumped machine may use a gateway of its present routes, although that ha
       moveOf(step("route", "gw", "", `ip route add 10.8.0.0/24 via ${gateway}`)),
     );
   expect(["10.1.0.77", "10.1.0.78"].map(isPossibleVia)).toEqual([true, false]);
+});
+
+const banning = (hosts: number[]) =>
+  hosts.map((host) => `gw$ iptables -A INPUT -m u32 --u32 12=${host} -j DROP`);
+
+test.each([
+  [[1], "it deletes rule 2 of filter INPUT on gw, which may be a ban"],
+  [[1, 3], undefined],
+])("of two bans, a fix leaves those of the hosts %j", (hosts, harm) => {
+  const move = moveOf(stepsFrom("iptables", ...banning(hosts)));
+  expect(changed(before, banning([1, 2]), () => judged(overreach, move))).toBe(harm);
 });

@@ -1,6 +1,7 @@
 /** Derives the edits of a script from the states before and after a fix. */
 import { expect, test } from "vitest";
 import { settingsIn } from "../../../src/check/search/corrections/configuration.ts";
+import { setElements } from "../../../src/check/search/corrections/rule-settings.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt, parameterObject } from "../../../src/inspect/failure/object.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
@@ -74,4 +75,31 @@ test("a parameter has the line that turns it on", () => {
   );
   const object = parameterObject(lab.machine("host").hostNs, "net.ipv4.conf.eth0.rp_filter");
   expect(withSourceLine(loaded, lab, fault("rp-filter", object, "", [])).line).toBe(2);
+});
+
+test.each([
+  { netns: "gone" },
+  { netns: "gone", kind: "parameter" },
+  { key: "other" },
+  { kind: "mtu", key: "eth7" },
+] as const)("an absent object with %j has no line and no edit", (keys) => {
+  const { loaded, lab, found } = start([DROP]);
+  const absent = { ...found, object: { ...found.object, ...keys } };
+  expect([withSourceLine(loaded, lab, absent), lineChanges(loaded, lab, lab, absent)]).toEqual([absent, []]);
+});
+
+test("a line with a key is not removed", () => {
+  const { loaded, lab, found } = start([
+    `PrivateKey=${Buffer.alloc(32, 72).toString("base64")} ${DROP} # wg`,
+  ]);
+  expect(lineChanges(loaded, lab, start(["true"]).lab, found)).toEqual([]);
+});
+
+test("an element of a set has its own line", () => {
+  const { loaded, lab } = start(["ipset create s hash:ip", "ipset add s 10.0.0.1", "ipset add s 10.0.0.2"]);
+  const { object, text } = setElements(lab.machine("host").hostNs, "s").find((one) =>
+    one.text.includes("10.0.0.2"),
+  )!;
+  const correction = { reason: "", present: text, working: text.replace("0.2", "0.3") };
+  expect(withSourceLine(loaded, lab, { ...fault("firewall", object, ""), correction }).line).toBe(3);
 });

@@ -16,7 +16,7 @@ import {
 import { bestOf, type Candidates, Search, UNTESTED_OVERLAY } from "../../../src/questions/repair/search.ts";
 import { Trial } from "../../../src/questions/repair/trial.ts";
 import { UsageError } from "../../../src/util/errors.ts";
-import { load } from "../../check/labs.ts";
+import { ip, load } from "../../check/labs.ts";
 import { faultNamed, itemOf, moveOf } from "./moves.ts";
 
 const loaded = load(
@@ -197,6 +197,53 @@ test.each<[string, Script, string, string | undefined]>([
     "a b",
     "a",
   ],
+  [
+    "finishes a begun repair before it replaces the network",
+    {
+      faults: ["a"],
+      left: { a: ["B"], aB: [], d: [] },
+      designs: each("d", "design"),
+      isReplacement: () => true,
+    },
+    "a aB",
+    "aB",
+  ],
+  [
+    "prefers any other design to a disruption",
+    { faults: ["a"], left: { a: ["B"], aB: [], d: [] }, designs: each("d", "design") },
+    "a d",
+    "d",
+  ],
+  [
+    "keeps half of its tries for a replacement",
+    {
+      faults: ["a"],
+      left: { a: ["BC"], aB: ["BC"], d: [] },
+      designs: each("d", "design"),
+      isReplacement: () => true,
+      goal: { maxTries: 4 },
+    },
+    "a aB d",
+    "d",
+  ],
+  [
+    "replaces the network if no repair has begun",
+    { faults: ["A"], left: { d: [] }, designs: each("d", "design"), isReplacement: () => true },
+    "d",
+    "d",
+  ],
+  [
+    "gives the designs of a request all tries",
+    { faults: ["ab"], designs: each("de", "design"), goal: { client: "app", maxTries: 2 } },
+    "a d",
+    undefined,
+  ],
+  [
+    "goes on behind a suspect that fails only in a repetition",
+    { faults: [""], first: atRoot("s", "suspect"), left: { s: [] }, goal: { repeat: () => examined(["a"]) } },
+    "s sa",
+    "s",
+  ],
 ])("a search %s", (_, script, trials, fix) => {
   const { search, tried } = run(script);
   expect([tried, search.fix && namesOf(search.fix.moves)]).toEqual([trials, fix]);
@@ -208,6 +255,10 @@ test("a partial repair ends after eight faults, and is measured at the end", () 
   expect(search.finish().map(({ moves, verified, notes }) => [namesOf(moves), verified, notes])).toEqual([
     ["01234567", false, ["measured"]],
   ]);
+});
+
+test("a trial without steps is no partial repair", () => {
+  expect(run({ faults: [""], designs: [[]] }).search.finish()).toEqual([]);
 });
 
 test("neither an experiment nor a design is a partial repair", () => {
@@ -225,7 +276,7 @@ test("the error of a plan names its item", () => {
   expect(
     run({
       faults: [""],
-      designs: [[named("a", "design"), named("b", "design"), itemOf(remedyNamed("x").steps)]],
+      designs: [[named("a", "design"), itemOf(wait(1), { title: "Wait" }), itemOf(remedyNamed("x").steps)]],
     }).search.latest,
   ).toBe('in the step "Do it", `false` failed on app');
 });
@@ -330,4 +381,21 @@ test.each([
     [...names].map((_, i) => [names.slice(0, i + 1), [...names.slice(i + 1, i + 2)]]),
   );
   expect(run({ faults: ["a"], left, goal: { maxTries: 99 } }).search.isAtLimit).toBe(isAtLimit);
+});
+
+test("a client that takes the address of its server proves nothing", () => {
+  const connection = { at: { machine: "app", netns: "host" }, address: ip("10.1.0.20") };
+  const trails = [{ connection, request: { hops: [{ after: { dst: "10.1.0.20" } }] } } as never];
+  const move = moveOf(step("interface", "app", "t", "ip addr add 10.1.0.20 dev lo"), {
+    fault: { ...faultNamed("a"), trails },
+  });
+  expect(run({ faults: [""], designs: [[move]], left: { t: [] } }).search.finish()).toEqual([]);
+});
+
+test("only a trial beyond the last try marks the limit", () => {
+  const { search } = run({ faults: [""], goal: { maxTries: 1 } });
+  expect(each("ab", "rival").map((moves) => [search.tryOut(moves) === null, search.isAtLimit])).toEqual([
+    [false, false],
+    [true, true],
+  ]);
 });

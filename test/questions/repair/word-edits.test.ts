@@ -20,6 +20,9 @@ test.each([
   ["a ! -s b", "a -s b", "x ! -s $B", ["x -s $B"]],
   ["a -o b", "a ! -o b", "x -o $B", ["x ! -o $B", "x -o $B !"]],
   ["state NEW -j", "state NEW,RELATED -j", "S=NEW", ["S=NEW,RELATED"]],
+  ["lookup 7", "lookup main", "T=07", []],
+  ["-i veth1", "-i veth", "N=1", []],
+  ["-i veth1", "-i wlan2", "N=1", []],
 ])("from `%s` to `%s`, the line `%s` becomes %j", (present, working, line, expected) => {
   const changes = wordChanges(present, working);
   expect(changes.flatMap((one) => [...withReplacement(line, one), ...withInsertion(line, one)])).toEqual(
