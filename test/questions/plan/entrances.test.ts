@@ -1,7 +1,19 @@
 /** Where clients outside the cluster can call its published ports. */
 import { expect, test } from "vitest";
 import { entrancesOf } from "../../../src/questions/plan/entrances.ts";
-import { A, B, C, changeLines, flowOf, GATEWAY, type Setup, start, TUNNEL, TUNNEL_B } from "./two-sites.ts";
+import {
+  A,
+  B,
+  C,
+  changeLines,
+  flowOf,
+  GATEWAY,
+  MASQUERADE,
+  type Setup,
+  start,
+  TUNNEL,
+  TUNNEL_B,
+} from "./two-sites.ts";
 
 interface Case extends Setup {
   readonly names?: string[];
@@ -79,6 +91,23 @@ test.each<[string, Case, string[], ("missing" | "lacks a door")?]>([
       ],
     },
     [CLOSED, `80/tcp ${A} b open`],
+  ],
+  ["a forwarded port beside the published one", forwarding("80/tcp: b, 81/tcp: b"), [CLOSED]],
+  [
+    "a private node beside a public one",
+    { gateway: "forward: true", names: ["a", "b", "absent"] },
+    [`80/tcp ${A} a closed`],
+  ],
+  [
+    "a site whose nodes only a node elsewhere can test",
+    { ...forwarding("80/tcp: b", ...TO_CONTAINER), names: ["b", "c", "a"] },
+    [OPEN, `80/tcp ${A} a closed`],
+  ],
+  [
+    "a Linux router without the forward",
+    { gateway: "forward: true", commands: [MASQUERADE] },
+    [CLOSED],
+    "missing",
   ],
 ])("the entrances of %s", (_, setUp, expected, state) => {
   const { entrances, missing, lacksDoor, relay } = found(setUp);

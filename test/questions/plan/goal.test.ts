@@ -4,6 +4,7 @@ import type { Deployment, Member } from "../../../src/check/deployment/deploymen
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { type Remedy, type StepKind, step } from "../../../src/inspect/fix/remedy.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
+import { skipped } from "../../../src/lab/verdict.ts";
 import { ClusterGoal } from "../../../src/questions/plan/goal.ts";
 import { remedyMove } from "../../../src/questions/plan/items.ts";
 import { startLab } from "../../check/labs.ts";
@@ -121,5 +122,19 @@ test("the machines with stale tables restart together", () => {
   const goal = new ClusterGoal(lab, surveyOf({ findings }), deployment);
   expect(goal.further(goal.initial, [])).toMatchObject([
     [{ basis: "detector", fault: { message: "no-backend on b" }, changes: [{ title: "Restart b,a" }] }],
+  ]);
+});
+
+test("only a new doubt keeps a plan from being verified, and not that of dumps", () => {
+  const doubt = skipped("a step is missing", "add it");
+  const trial = { lab: Object.assign(labOf(9), { doubts: () => [doubt] }), deployment: () => deployment };
+  const faultsBeside = (doubts: (typeof doubt)[], designed: Deployment | null) =>
+    new ClusterGoal(lab, surveyOf({ doubts }), designed)
+      .examine(trial as never, [earlierMove(RULE)])
+      .faults.map(({ message }) => message);
+  expect([faultsBeside([], deployment), faultsBeside([doubt], deployment), faultsBeside([], null)]).toEqual([
+    [doubt.what],
+    [],
+    [],
   ]);
 });

@@ -13,6 +13,7 @@ const USUAL = {
   code: "node-address",
   status: "not-found",
   imported: true,
+  verified: false,
 };
 type Case = Setup & Partial<typeof USUAL>;
 
@@ -47,7 +48,10 @@ function textFor(one: Case): string {
     spec: { value: { machines } },
     orchestrators: { value: orchestrators },
   });
-  const answer = { plan: { status, advice: "None." }, reasons: [{ code, fix: null }] };
+  const answer = {
+    plan: { status, advice: "None." },
+    reasons: [{ code, fix: one.verified ? { verified: true } : null }],
+  };
   const plan = withNextStep(dumped, surveyOf({ verdict: "false" }, { positions }), answer as never);
   return [plan.advice, plan.nextCommand].join(" ");
 }
@@ -72,4 +76,33 @@ test.each<[Case, RegExp]>([
   [{ more: TUNNEL, nodes: { a: TUNNEL_A, b: TUNNEL_B } }, /--from DIRECTORY$/],
   [{ status: "verified" }, /^None. $/],
   [{ imported: false }, /^None. $/],
+  [
+    {
+      invented: "gw",
+      more: "  d: { home: 10.2.0.12 }",
+      nodes: { a: A, b: GATEWAY, c: "198.51.100.7", d: "10.2.0.12" },
+    },
+    /home:3$/,
+  ],
+  [{ gateway: "forward: true" }, /gateway of b, so its kind is a guess/],
+  [{ commands: ["b$ ip addr flush dev eth0"] }, /--from DIRECTORY$/],
+  [
+    {
+      more: "  a1: { cloud: 203.0.113.7 }\n  b1: { line: 198.51.100.7 }",
+      nodes: { a1: "203.0.113.7", b1: "198.51.100.7" },
+    },
+    /specifications\. The command below writes a lab of such sites\. Add your .*public:1 --site public:1$/,
+  ],
+  [
+    {
+      gateway: CLOSED,
+      manager: "",
+      commands: ["a$ ip addr flush dev eth0; ip addr add 10.9.0.2/24 dev eth0"],
+      nodes: { a: "10.9.0.2", b: B },
+    },
+    /^None. No site is known to admit.*cgnat:1 --site cgnat:1$/,
+  ],
+  [{ code: "bad-checksum" }, /direct design/],
+  [{ code: "nat-no-mapping" }, /direct design/],
+  [{ verified: true }, /^None. Remove the causes above.*--from DIRECTORY$/],
 ])("the next step for %j", (one, text) => expect(textFor(one)).toMatch(text));

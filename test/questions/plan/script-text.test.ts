@@ -59,3 +59,17 @@ test.each([
   const { status, stdout } = sh(`MESHWIRE_SSH='${ssh}'\n${SCRIPT.replace(/plan\n$/, "is_openssh")}`);
   expect([status === 0, stdout.includes("ufw limit")]).toEqual([shares, !shares]);
 });
+
+test("a script ends with the files that it leaves on each machine", requires("coreutils", "grep"), () => {
+  const leftovers = { heading: "These remain:", machines: ["n1", "n2"], listing: "list" };
+  const items = [{ title: "Compare", steps: step("condition", "n1", "", "true"), leftovers }];
+  const text = scriptText({ machines: ["n1"], plan: "plan", disruptions: [], notes: [], items });
+  const ssh = `ssh() { if [ -n "$(grep -x list)" ]; then echo Welcome; echo /saved; else echo new; fi; }`;
+  expect(sh(`${ssh}\n${text}`)).toMatchObject({
+    status: 0,
+    stderr: "",
+    stdout: expect.stringMatching(
+      /The plan is complete.\n\nThese remain:\n {2}n1:\/saved\n {2}n2:\/saved\n$/,
+    ),
+  });
+});

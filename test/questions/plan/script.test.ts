@@ -4,19 +4,23 @@ import { expect, test } from "vitest";
 import type { Change, Flow } from "../../../src/check/deployment/deployment.ts";
 import { awaitLeader } from "../../../src/check/swarm/plan/node-steps.ts";
 import { parseIp4 } from "../../../src/engine/wire/address.ts";
+import type { Step } from "../../../src/inspect/fix/remedy.ts";
 import { step, sysctl, withStandIn } from "../../../src/inspect/fix/remedy.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
 import { withGuards } from "../../../src/questions/plan/guarded.ts";
+import { portTests } from "../../../src/questions/plan/port-test.ts";
 import { retests } from "../../../src/questions/plan/retests.ts";
 import { scriptOf } from "../../../src/questions/plan/script.ts";
 import { scriptText } from "../../../src/questions/plan/script-text.ts";
+import { UNTESTED_OVERLAY } from "../../../src/questions/repair/search.ts";
 import { Trial } from "../../../src/questions/repair/trial.ts";
-import { startLab } from "../../check/labs.ts";
+import { ip, startLab } from "../../check/labs.ts";
 import { Operator } from "../../rig/plan/operator.ts";
 import { clusterText, nodeAddress } from "../../support/cluster.ts";
 import { requires } from "../../support/requires.ts";
 import { emulatedMachines } from "../../truth/plans/emulated.ts";
+import { labFile } from "./two-sites.ts";
 
 const NODES = ["n1", "n2"];
 const loaded = withClearControl(loadLabFile("lab.md", clusterText()));
@@ -137,7 +141,7 @@ test("a script tests a manual change after the settings that follow it", () => {
 
 test("a script stops at a step that fails in its trial", () => {
   expect(() => scriptFor({ title: "", steps: step("file", "n1", "", "false") })).toThrow(
-    "failed in its own trial",
+    "check: the script failed in its own trial, so type the commands of --json instead: `false` failed on n1",
   );
 });
 
@@ -180,5 +184,99 @@ test("a wait for a leader prints Docker's error only once", () => {
   expect(live.shell("a", awaitLeader("a")[0].line)).toMatchObject({
     status: 1,
     stderr: expect.stringMatching(/^Error response from daemon: .*\nThe swarm has no leader\..*\n$/),
+  });
+});
+
+/** A trial in which the steps that match `failing` fail, and nothing runs. */
+const dryTrial = (failing: RegExp, more: object = {}): Trial =>
+  ({
+    lab: trial.lab,
+    deployment: () => trial.deployment(),
+    apply: (steps: Step[]) =>
+      steps.some(({ machine, code }) => failing.test(`${machine} ${code?.statements.join()}`))
+        ? "failed"
+        : null,
+    ...more,
+  }) as never;
+const DUMPED = {
+  deployment: () => null,
+  lab: Object.create(trial.lab, {
+    spec: {
+      value: {
+        ...trial.lab.spec,
+        machines: trial.lab.spec.machines.map((one) => ({ ...one, imported: {} })),
+      },
+    },
+  }),
+};
+
+test.each([
+  ["published-ports", /count/, {}, "n1 n2", /^Only nodes/],
+  [
+    "published-ports",
+    /count|1\.11/,
+    {},
+    "n1",
+    /^This script has tested only in part that published ports work on each node. Only/,
+  ],
+  [
+    "published-ports",
+    /./,
+    {},
+    "",
+    /^This script has not tested that published ports work on each node. Test/,
+  ],
+  ["control", /udp|await/, {}, "n2 n2", /^This script has tested only in part that nodes reach/],
+  ["control", /^$/, DUMPED, "", /^This script has not tested that nodes reach/],
+  ["workloads", /^$/, DUMPED, "", /^This script has not tested that each task/],
+])("the tests of %s, if those with %s fail in the trial (%#)", (id, failing, more, machines, note) => {
+  const findings = [
+    { duty: id, link: { from: "n2", to: "n1" }, cause: { machine: "n2" } },
+    { duty: id, link: { from: "n1", to: "n3" }, cause: { machine: "n3" } },
+    { duty: "overlay", link: { from: "n1", to: "n2" }, cause: { machine: "n1" } },
+  ];
+  const duties = [{ id, state: id === "published-ports" ? "works" : "fails" }];
+  const { changes, notes } = retests(dryTrial(failing, more), { findings, duties } as never, NODES);
+  expect(changes.flatMap(({ steps }) => steps.map(({ machine }) => machine)).join(" ")).toBe(machines);
+  expect(notes.join(" ")).toMatch(note);
+});
+
+test("a script tests 24 ports, over IPv4 and on its own machines", () => {
+  const others = [
+    { ...flow, address: ip("fd00::1") },
+    { ...flow, to: "client" },
+  ];
+  expect(portTests(dryTrial(/^$/), [...others, ...Array(23).fill(flow)], NODES)).toEqual({
+    tests: Array(22).fill(flow),
+    untested: [...others, flow],
+  });
+});
+
+test("a guarded plan loses a final test that fails, and can end with a manual change", () => {
+  const guards = [
+    { title: "Compare", steps: step("condition", "a", "", "true") },
+    { title: "Record", steps: [], opensJournal: "id" },
+  ];
+  const final = { title: "Ping", steps: [{ ...step("condition", "a", "", "false")[0], isFinal: true }] };
+  const manual = { title: "Open", steps: step("hardware", "gw", "", "wait 1s"), admits: [flow] };
+  const changes = [...guards, final, manual, { title: "Forget", steps: [], endsJournal: true }];
+  const answer = {
+    changes,
+    mesh: { nodes: [{ name: "n1" }] },
+    plan: { disruptions: [], notes: [] },
+    findings: [],
+    duties: [],
+  };
+  const handed = { ...manual, handover: { tests: [], untested: ["Open"] } };
+  expect(scriptOf(labFile({}), trial.lab, answer as never)).toEqual({
+    machines: ["a"],
+    plan: "id",
+    items: [...guards, handed],
+    disruptions: [],
+    notes: [UNTESTED_OVERLAY],
+  });
+  expect(scriptOf(labFile({}), DUMPED.lab, answer as never)).toMatchObject({
+    items: [...guards, final, handed],
+    notes: [],
   });
 });

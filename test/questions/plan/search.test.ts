@@ -1,7 +1,7 @@
 /** When the search goes on to another design, and what it says if it has found no plan. */
 import { expect, test } from "vitest";
 import type { Designer } from "../../../src/questions/plan/designs.ts";
-import { presentLayout } from "../../../src/questions/plan/layouts.ts";
+import { presentLayout, replacesNetwork } from "../../../src/questions/plan/layouts.ts";
 import type { Obstacle } from "../../../src/questions/plan/needs.ts";
 import {
   designsOf,
@@ -11,7 +11,7 @@ import {
 } from "../../../src/questions/plan/search.ts";
 import { faultNamed, moveOf } from "../repair/moves.ts";
 import { checkOf, findingOf, outcomeOf, surveyOf } from "./answers.ts";
-import { A, flowOf, GATEWAY, stubCluster } from "./two-sites.ts";
+import { A, B, flowOf, GATEWAY, stubCluster } from "./two-sites.ts";
 
 const FAILED = { verified: false, faults: [faultNamed("It fails")] };
 const failedAdvice = (failure: string): string => `The best plan failed in a fresh run: ${failure}.`;
@@ -167,4 +167,19 @@ test.each([
   expect(
     withLimit({ status: "impossible", reason: null, advice: "Obtain one." }, search as never),
   ).toMatchObject({ status, advice: expect.stringMatching(advice) });
+});
+
+test("the limit can be the only advice", () => {
+  expect(withLimit({ status: "not-found", reason: null }, { isAtLimit: true } as never).advice).toBe(
+    "The search for a fix stopped at its limit, so an untried change may work.",
+  );
+});
+
+test("another transport or address replaces the network", () => {
+  const deployment = stubCluster({});
+  const { addresses } = presentLayout(stubCluster({ nodes: { a: A, b: B } }));
+  const changes = [{}, { addresses }, { transport: { protocol: "vxlan", port: 7789 } }] as const;
+  expect(changes.map((one) => replacesNetwork(deployment, { ...presentLayout(deployment), ...one }))).toEqual(
+    [false, true, true],
+  );
 });

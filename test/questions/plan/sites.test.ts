@@ -36,6 +36,12 @@ test.each<[Setup, string]>([
   [router(dnat(`-d ${GATEWAY}`, B), dnat(`-d ${PUBLIC}`, C), dnat("-p tcp", B)), SHARED],
   [router(dnat("-p tcp", B), dnat(`-d ${PUBLIC}`, B)), DEDICATED],
   [router("gw$ ip route del default"), SHARED],
+  [
+    router(
+      "gw$ ip addr flush dev eth1; ip addr add 10.9.0.1/24 dev eth1; ip link add t0 up type ipip remote 10.9.0.2; ip addr add 192.0.2.1 dev t0",
+    ),
+    "gw shares 10.9.0.1, private",
+  ],
 ])("the position of b with %j", (setup, expected) => {
   expect(positionText(start(setup).positions.get("b")!)).toBe(`home ${B}, ${expected}`);
 });
@@ -126,4 +132,29 @@ test("the uplink is the NIC of the default route, or else the first", () => {
   const { lab } = startLab(ROUTED, "r1$ ip route replace default via 10.2.0.2", "r2$ ip route flush default");
   const positions = positionsOf(lab);
   expect(["r1", "r2"].map((name) => positions.get(name)!.site)).toEqual(["east", "west"]);
+});
+
+test.each([
+  ["b", SHARED],
+  ["gw", "private"],
+])("if %s advertises the address of a router without NAT, b has: %s", (name, expected) => {
+  const { lab } = start({ gateway: "forward: true" });
+  lab.orchestrators.nodes = () => [{ name, address: ip(GATEWAY) }] as never;
+  expect(positionText(positionsOf(lab).get("b")!)).toBe(`home ${B}, ${expected}`);
+});
+
+test("a node gives up only a port of its cluster", () => {
+  const { lab, positions } = start(preset("80/tcp: c", ...serving("c", "whoami --port 80")));
+  const holderBeside = (name: string, controlPort: number) => {
+    Object.assign(lab.orchestrators, {
+      nodes: () => [{ name }],
+      isControlPort: (port: number) => port === controlPort,
+    });
+    return holderOf(lab, positions.get("b")!.crossings[0], FLOW);
+  };
+  expect([holderBeside("c", 80), holderBeside("c", 81), holderBeside("b", 80)]).toEqual([
+    undefined,
+    "c",
+    "c",
+  ]);
 });

@@ -11,7 +11,13 @@ import { colours, type Output } from "../../../src/questions/output.ts";
 import { freshStartCommand, originLines } from "../../../src/questions/plan/fresh-start.ts";
 import { reasonsOf, rootFindings, suspectedReasons } from "../../../src/questions/plan/reasons.ts";
 import { remedyRepair } from "../../../src/questions/plan/repairs.ts";
-import { disruptionText, entranceLines, headlineOf, tableOf } from "../../../src/questions/plan/table.ts";
+import {
+  disruptionText,
+  entranceLines,
+  headlineOf,
+  pairsText,
+  tableOf,
+} from "../../../src/questions/plan/table.ts";
 import { printAssessment, printMesh, stepLines } from "../../../src/questions/plan/text.ts";
 import type { LinkState, Mesh } from "../../../src/questions/plan/types.ts";
 
@@ -145,7 +151,15 @@ const reasons = (count: number, more = {}) => ({
 });
 const fix = (verified: boolean) => ({ fix: { commands: commandsOf(1), verified } });
 const opening = (...ports: string[]) => ({
-  opens: [{ protocol: "tcp", ports, sources: ["s"], destinations: ["d"], after: [] }],
+  opens: [
+    {
+      protocol: "tcp",
+      ports,
+      sources: ["s"],
+      destinations: ["d"],
+      after: [{ verdict: "open", at: "n0", port: 22 }],
+    },
+  ],
 });
 const DOUBTS = times(3, (i) => ({ what: `d${i}`, remedy: "look" }));
 
@@ -180,6 +194,33 @@ test.each([
     /^Undecided: d0.*d2. To decide, look.$/,
   ],
   [NONE, { warnings: [..."abcd"] }, /^warning: a.* d$/],
+  [
+    {
+      steps: [
+        itemOf(1),
+        itemOf(0, { commands: ["h", "lab"].map((machine) => ({ machine, command: "c", plain: "c" })) }),
+      ],
+    },
+    {},
+    /lab\$ c On real machines, do the steps with lab\$ by hand.$/,
+  ],
+  [typing(50), { findings: [finding("mtu")] }, /writes. -v shows its commands. -v lists each probe.$/],
+  [NONE, reasons(1, { fix: { commands: commandsOf(24) } }), /c23$/],
+  [
+    NONE,
+    { ...reasons(1, { fix: { commands: commandsOf(25) } }), findings: [finding("mtu")] },
+    /c22 \(2 more commands; -v prints all\) -v lists each probe.$/,
+  ],
+  [
+    NONE,
+    { ...reasons(1, { ...fix(true), notes: times(50, String) }), findings: [finding("mtu")] },
+    /^Why 1. R0. -v prints every command, and lists each probe.$/,
+  ],
+  // The table and the entrances leave 47 lines, of which three frame the commands.
+  [typing(44), {}, /c43$/],
+  [typing(45), {}, /1. Do. Apply/],
+  [typing(1, { isForBoot: true, note: "Note." }), {}, /1. Do. Note. h\$ c0$/],
+  [typing(41), { warnings: [..."abcd"] }, /c40 warning: c warning: d \(2 more warnings; -v prints all\)$/],
 ])("answer %#", (plan, more, text) => expect(textOf(plan, more, false)).toMatch(text));
 
 test.each([
@@ -275,4 +316,58 @@ test.each([
     `npx meshwire new wireguard.md ${"--site home:2 ".repeat(count)}${option}--connect wireguard`,
   );
   expect(commandOf([])).toBeNull();
+});
+
+test.each([
+  [
+    { ...NONE, advice: "Ask.", nextCommand: "meshwire new" },
+    reasons(1, { ...fix(false), notes: ["word ".repeat(20).trim()], advice: "word ".repeat(15).trim() }),
+  ],
+  [
+    {
+      ...typing(1, { note: "word ".repeat(20).trim() }),
+      ...opening("22"),
+      freshStart: `new${" --site public:1".repeat(6)}`,
+      disruptions: ["stops a", "loses b"],
+      breaks: commandsOf(1),
+      notes: [..."ABC"],
+    },
+    { ...reasons(1), warnings: ["word ".repeat(20).trim()] },
+  ],
+])("the layout of answer %#", (plan, more) => {
+  const answer = { ...ANSWER, ...more, plan: { ...PLAN, ...plan } };
+  expect(printed((output) => printAssessment(answer as never, false, output))).toMatchSnapshot();
+});
+
+const CORRECTION = { correction: { reason: "", present: "old", working: "new" } };
+
+test.each([
+  [CORRECTION, "suspected"],
+  [{ ...CORRECTION, proof: "proof" }, "confirmed"],
+  [{ drop: "80/tcp", doubt: "it may be a ban" }, "suspected"],
+])("in a verified plan, a cause with %j is %s", (more, certainty) => {
+  expect(reasonsOf([{ ...finding("mtu").cause, ...more }], [], [[]])[0].certainty).toBe(certainty);
+});
+
+test.each([
+  [
+    { observed: { probedBy: [], untested: [] } },
+    /^No problems found on n0, n1: the nodes are configured correctly. The path between them is untested/,
+  ],
+  [
+    { observed: { probedBy: ["n0"], untested: [] } },
+    /between n0, n1. Real probes confirm the path between them.$/,
+  ],
+  [{ assumed: [{ what: "NAT is off" } as never] }, /between n0, n1. This assumes that NAT is off.$/],
+])("the headline of a pass with %j", (more, text) => {
+  expect(headlineOf(meshOf(2), { verdict: "true", findings: [], ...more })).toMatch(text);
+});
+
+test.each([
+  [7, "ok", null],
+  [7, "unchecked", null],
+  [6, "fragments", null],
+  [7, "fragments", "Packets are fragmented from n0 to n1."],
+] as const)("the pairs among %i nodes with a link that is %s", (count, state, text) => {
+  expect(pairsText(meshOf(count, state))).toBe(text);
 });
