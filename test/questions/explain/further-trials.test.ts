@@ -89,10 +89,29 @@ test.each<[string, Move[], string, string]>([
   ["a proof", [move(X, "proven")], "", ""],
   ["a correction", [move(X, "correction")], "", ""],
   ["a design", [move(X, "design")], "", ""],
+  ["a full table", [move({ ...X, state: {} as never })], "", ""],
+  ["another drop by a suspected rule", [move({ ...X, drop: "replies" })], "", "r! s z x y! t"],
+  [
+    "a route that needs a rule too",
+    [move(route("q"), "detector", { steps: [route("q"), X].flatMap(({ remedies }) => remedies[0].steps) })],
+    "",
+    "r s z x y t",
+  ],
 ])("the rivals after %s", (_, moves, cures, expected) => {
   const { search, tried } = searchAfter(moves, cures);
   tryRivals(search, GOAL);
   expect(tried.map(([{ fault, basis }]) => fault.message + (basis === "rival" ? "" : "!")).join(" ")).toBe(
     expected,
   );
+});
+
+test("a part of a line that works alone replaces the whole, and a revert without commands gets no trial", () => {
+  const outcomes = new Set<ReturnType<typeof trial>>();
+  const tryOut = (moves: Move[]) => [...outcomes.add(trial(...moves))].at(-1);
+  const reverts = () => [
+    revert({ ...X, remedies: [] }, 6),
+    revert(route("r"), 5, revert(Y, 5), revert(Z, 5)),
+  ];
+  tryRivals({ outcomes, tryOut } as never, { ...GOAL, history: { reverts } } as never);
+  expect([...outcomes].map(({ moves }) => moves[0].fault.message)).toEqual(["y"]);
 });

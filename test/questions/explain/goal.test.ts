@@ -1,11 +1,17 @@
 /** Tests the first run of a request, and the moves that its goal proposes. */
 import { expect, test } from "vitest";
+import { MIB } from "../../../src/engine/core/snmp.ts";
 import type { Fault } from "../../../src/inspect/failure/failure.ts";
-import { repeat } from "../../../src/questions/explain/attempt.ts";
+import { loadDumps } from "../../../src/lab/file/dumps.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import type { Lab } from "../../../src/lab/lab.ts";
+import { NO_INTERNET6 } from "../../../src/lab/uplink.ts";
+import { repeat, sampleRequest } from "../../../src/questions/explain/attempt.ts";
+import { designsFor } from "../../../src/questions/explain/designs.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
 import { RequestGoal } from "../../../src/questions/explain/goal.ts";
 import type { Move } from "../../../src/questions/repair/goal.ts";
-import { load, ROUTED, withFields } from "../../check/labs.ts";
+import { dumpsOf, hostOf, load, ROUTED, startLab, withFields, withSection } from "../../check/labs.ts";
 import { move, rule } from "./moves.ts";
 
 const REQUEST = { machine: "app", command: "nc -z -w1 10.2.0.10 80" };
@@ -84,4 +90,119 @@ test("a datagram without a reply passes with a warning", () => {
 
 test("a mistyped command is an error of one line", () => {
   expect(() => explainRequest(load(ROUTED), { machine: "app", command: "curl" })).toThrow(/^curl: .*$/);
+});
+
+test("only the client's own fault is a symptom", () => {
+  const isSymptom = (machine: string, ...faults: Fault[]) =>
+    goal.isSymptom({ command: { machine }, faults } as never);
+  expect([isSymptom("app", rule("x"), drop), isSymptom("app", rule("x")), isSymptom("r1", drop)]).toEqual([
+    true,
+    false,
+    false,
+  ]);
+});
+
+test("the request itself is no check of its fix", () => {
+  const others = [`r1$ ${REQUEST.command}`, "app$ ping -c1 db"];
+  const { checks } = goalOf(
+    ...[`app$ ${REQUEST.command}`, ...others].flatMap((line) => [line, "[0]"]),
+  ).failing;
+  expect(checks.map(({ machine, text }) => `${machine}$ ${text}`)).toEqual(others);
+});
+
+test("nothing is proven for a full table, or without a TCP or UDP connection", () => {
+  const [{ connection }] = goal.trails;
+  const proven = () => goal.proven([], false);
+  expect([
+    withFields(drop, { state: {} as never }, proven),
+    withFields(goal, { trails: [] }, proven),
+    withFields(connection, { protocol: "icmp" }, proven),
+    withFields(connection, { at: { ...connection.at, netns: "gone" } }, proven),
+  ]).toEqual([[], [], [], []]);
+});
+
+test("a correction for a ping is found in a fresh run, before any other move", () => {
+  const pinging = new RequestGoal(load(ROUTED, "app$ ip route replace default via 10.1.0.11"), {
+    machine: "app",
+    command: "ping -c1 -W4 10.2.0.10",
+  });
+  const [first] = pinging.corrections([], () => false);
+  expect(first).toMatchObject([
+    {
+      basis: "correction",
+      fault: { evidence: [], correction: { working: expect.stringContaining("via 10.1.0.1 ") } },
+    },
+  ]);
+  expect(first[0].remedy.steps.map(({ kind }) => kind)).not.toContain("wait");
+  expect([...pinging.corrections([], () => true), ...pinging.corrections(first, () => false)]).toEqual([]);
+  expect(pinging.isAtLimit).toBe(false);
+});
+
+test("a partial fix has its commands, and each try is announced", () => {
+  const loaded = load(ROUTED, "r1$ sysctl -w net.ipv4.ip_forward=0");
+  const [progress, notes]: [unknown[], string[]] = [[], []];
+  const { fix, causes, tries } = explainRequest(
+    loaded,
+    REQUEST,
+    (one) => progress.push(one),
+    (note) => notes.push(note),
+  );
+  const commands = [{ machine: "r1", command: "sysctl -w net.ipv4.ip_forward=1" }];
+  expect(fix).toEqual({
+    commands,
+    verified: false,
+    disruptions: [],
+    breaks: [],
+    opens: [],
+    notes: [],
+    persistence: [
+      "A restart of r1 undoes the kernel parameter. Make it permanent in a file in /etc/sysctl.d.",
+    ],
+  });
+  expect(causes.map(({ code }) => code)).toEqual(["forwarding-off", "no-listener"]);
+  expect([progress[0], progress.length, notes]).toEqual([{ tries: 1, maxTries: 72, commands }, tries, []]);
+});
+
+test("the internet over IPv6 is undecided for a script", () => {
+  expect(
+    explainRequest(loadLabFile("up.sh", "ip -6 addr add fd00::1/64 dev lo\n"), {
+      machine: "host",
+      command: "ping -6 -c1 example.com",
+    }),
+  ).toMatchObject({ verdict: "undecided", facts: [], causes: [], doubts: [NO_INTERNET6] });
+});
+
+test("a fault that only the repaired cluster has counts as added", () => {
+  const { lab } = startLab(ROUTED, "db$ ip neigh replace 10.2.0.1 dev eth0 lladdr 02:00:00:00:00:99");
+  lab.orchestrators.nodes = () => [{ name: "db", machine: lab.machine("db") }] as never;
+  const faults = [{ code: "no-neighbour", machine: "db" }];
+  expect(goal.clusterFaults({ lab } as never, [move(drop)])).toMatchObject({
+    remaining: faults,
+    added: faults,
+  });
+});
+
+test("a lab without a cluster between its sites gets no design", () => {
+  const deployment = () => ({}) as never;
+  // Without its file, any fresh run would throw.
+  expect(
+    withFields(goal.failing, { deployment, loaded: null as never }, () => [...designsFor(goal, () => {})]),
+  ).toEqual([]);
+});
+
+test("a watcher gets the lab before the request", () => {
+  const opened = (lab: Lab): number => hostOf(lab, "app").mib[MIB.TcpActiveOpens];
+  const seen: [Lab, number][] = [];
+  sampleRequest(load(ROUTED, "db$ whoami --port 80 &"), REQUEST, (lab) => seen.push([lab, opened(lab)]));
+  expect(seen.map(([lab, earlier]) => [earlier, opened(lab)])).toEqual([[0, 1]]);
+});
+
+test("a pass through a dump without its firewall rules is undecided", () => {
+  const [dump] = dumpsOf(startLab(ROUTED), "db");
+  const loaded = loadDumps([withSection(dump, "iptables", null)], null);
+  expect(explainRequest(loaded, { machine: "db", command: "ping -c1 10.2.0.10" })).toMatchObject({
+    ok: true,
+    verdict: "undecided",
+    doubts: [{ what: expect.stringMatching(/^the dump of db lacks its .*iptables/) }],
+  });
 });

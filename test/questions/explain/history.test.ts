@@ -11,6 +11,7 @@ const PAIR =
 const KEY = `${"A".repeat(42)}E=`;
 const MAC = "02:00:00:00:00:09";
 const SET_UP = [
+  `ip link add wg1 up type wireguard; wg set wg1 peer ${KEY} allowed-ips 10.1.0.0/24`,
   "ip link add sw up type bridge; ip link add vx up type vxlan id 1 dstport 4789; ip link add wg0 up type wireguard",
   "for i in 1 2 3 4 5; do ip link add d$i up address 02:00:00:00:00:0$i type dummy; done; ip link set d1 master sw; ip link set d2 master sw",
   "for i in 3 4 5 6; do ip addr add 10.$i.0.1/24 dev d3; done; ip route add 10.7.0.0/24 dev d3; ip rule add pref 8 lookup 8",
@@ -117,6 +118,12 @@ const CHANGES = [
     `wg set wg0 peer ${KEY} remove`,
   ],
   [
+    `wg set wg1 peer ${KEY} allowed-ips 10.1.0.0/24,10.2.0.0/24`,
+    "no-route tunnel",
+    "has a WireGuard peer of wg1 with the allowed IPs 10.1.0.0/24,10.2.0.0/24 instead of a WireGuard peer of wg1 with the allowed IPs 10.1.0.0/24",
+    `wg set wg1 peer ${KEY} allowed-ips 10.1.0.0/24`,
+  ],
+  [
     "printf '10.0.0.7  db\\n# 10.0.0.8 old\\n' >/etc/hosts",
     "dns name",
     "has the entry `10.0.0.7 db` in /etc/hosts",
@@ -212,4 +219,13 @@ test("the latest changes on the path come first, and those that cannot matter ar
       [0, expect.any(Number), undefined],
     ],
   );
+});
+
+test.each([
+  ["ip link set eth0 up", "ip route del 10.0.0.0/24", "ip route add 10.0.0.0/24 dev eth0 proto kernel"],
+  ["ip route add 10.7.0.0/24 dev eth0", "ip route del 10.7.0.0/24", "ip route add 10.7.0.0/24 dev eth0"],
+  ["true", "true", "sysctl -w net.ipv4.ip_default_ttl=64; ip link add d0 up type dummy"],
+  ["true", "true", "ip route add fd07::/64 dev eth0 proto ra"],
+])("after `%s; %s`, `%s` is no change", (...commands) => {
+  expect(new History(load(PAIR, ...commands.map((one) => `a$ ${one}`))).reverts([])).toEqual([]);
 });

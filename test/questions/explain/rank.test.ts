@@ -65,6 +65,32 @@ test.each<[string, Outcome[], string, number]>([
   ["one rule twice", [trial(move(RULE), move(drop("x", "replies")))], "firewall", 0],
   ["a fault of the fix itself", [trial(move(REJOIN), move(DETACHED))], "node-address", 0],
   ["a fault behind a disruptive move", [trial(move(REJOIN), move(RULE))], "node-address firewall", 0],
+  ["a fault that hides an unseen one", [trial(move({ ...RULE, needsProbes: true }))], "firewall?", 0],
+  [
+    "an unseen fault behind a move",
+    [trial(move(RULE), move({ ...ROUTE, needsProbes: true }))],
+    "firewall",
+    0,
+  ],
+  [
+    "a fault that a wait reveals",
+    [{ ...partial, moves: [], faults: [ROUTE, { ...DETACHED, needsProbes: true }] }],
+    "no-route?",
+    -1,
+  ],
+  ["a harmful wait", [{ ...harmful, moves: [] }], "firewall?", -1],
+  [
+    "two nodes that must join again",
+    [trial(move(REJOIN), move({ ...REJOIN, object: objectAt("b", "node-address") }))],
+    "node-address node-address",
+    0,
+  ],
+  [
+    "harmful corrections",
+    [...[ROUTE, DETACHED, ROUTE].map((one) => ({ ...harmful, moves: [move(one, "correction")] })), plain],
+    "firewall no-route? dns?",
+    3,
+  ],
 ])("%s", (_, outcomes, expected, offered) => {
   const { causes, fix } = conclude([RULE], outcomes);
   expect(causes.map(({ code, certainty }) => code + (certainty === "suspected" ? "?" : "")).join(" ")).toBe(

@@ -4,7 +4,7 @@ import { namespaceOf } from "../../../src/lab/network/underlay.ts";
 import { attemptAfter } from "../../../src/questions/explain/attempt.ts";
 import { ADDRESS_FINDERS } from "../../../src/questions/explain/suspects/addresses.ts";
 import { suspectsOf } from "../../../src/questions/explain/suspects/index.ts";
-import { ROUTE_FINDERS } from "../../../src/questions/explain/suspects/routes.ts";
+import { ROUTE_FINDERS, routeOf } from "../../../src/questions/explain/suspects/routes.ts";
 import { ruleSuspects } from "../../../src/questions/explain/suspects/rules.ts";
 import type { Suspect, Visit } from "../../../src/questions/explain/suspects/visit.ts";
 import { fixesOf, ip, load, ROUTED } from "../../check/labs.ts";
@@ -167,6 +167,65 @@ test.each<[name: string, ranks: string, find: Finder, lines: string[], to?: stri
       "r1$ for t in 'MARK --set-mark 1' 'TTL --ttl-set 9' ACCEPT; do iptables -t mangle -A FORWARD -i eth1 -j $t; done",
     ],
   ],
+  [
+    "a source that IPsec selects",
+    "",
+    source,
+    [`${SECOND}; ${policy("src 10.1.0.10", "10.1.0.1")} level use`],
+  ],
+  [
+    "IPsec that covers the gateway's own address",
+    "",
+    wideSelector,
+    [`r1$ ${policy("dst 10.2.0.0/24", "10.1.0.2")}`],
+    "10.2.0.1",
+  ],
+  [
+    "source NAT of loopback",
+    "unusual",
+    ruleSuspects,
+    ["app$ iptables -t nat -A POSTROUTING -j SNAT --to 10.1.0.10"],
+    "127.0.0.1",
+  ],
+  [
+    "source NAT of a container",
+    "",
+    ruleSuspects,
+    [BEHIND_APP, exit("r1"), "r1$ sysctl -w net.ipv4.conf.all.rp_filter=2", nat("POSTROUTING -j MASQUERADE")],
+    "203.0.113.9",
+  ],
+  [
+    "two rules that hide a subnet",
+    "unusual",
+    policyRule,
+    [
+      table("r1", "10.2.0.0/24 via 10.1.0.2"),
+      "r1$ ip rule add pref 60 lookup 100; ip rule add pref 40 fwmark 1 lookup main",
+    ],
+  ],
+  [
+    "a reply beside the request's tunnel",
+    "",
+    otherWayBack,
+    [
+      "app$ ip link add t0 up type ipip remote 10.2.0.10; ip route add 10.6.0.1 dev t0 src 10.1.0.10; ip route replace default via 10.1.0.2",
+      "db$ ip link add t0 up type ipip remote 10.1.0.10; ip addr add 10.6.0.1 dev t0",
+    ],
+    "10.6.0.1",
+  ],
+  [
+    "a reply beside a specific route",
+    "routine",
+    otherWayBack,
+    [BEHIND_APP, "r1$ ip route add 10.5.0.0/24 via 10.1.0.2"],
+  ],
+  [
+    "source NAT of a container's forwarded request",
+    "routine",
+    ruleSuspects,
+    [BEHIND_APP, exit("r1"), nat("PREROUTING -j DNAT --to 10.2.0.10"), nat("POSTROUTING -j MASQUERADE")],
+    "10.2.0.1",
+  ],
 ])("%s: %s", (_, ranks, find, lines, to) => {
   const found = suspects(find, lines, to);
   expect(found.map(rankOf).join(" ")).toBe(ranks);
@@ -180,7 +239,21 @@ test("each suspect is listed once, and none gets around an orchestrator", () => 
   } = request([SECOND, nat("POSTROUTING -j MASQUERADE"), "db$ iptables -A INPUT -j DROP"]);
   const ranks = (...faults: (typeof fault)[]) =>
     suspectsOf(lab, faults).map((one) => `${one.machine} ${rankOf(one)}`);
+  expect(ranks({ ...fault, state: {} as never })).toEqual([]);
   expect(ranks(fault, fault)).toEqual(["app routine", "r1 unusual"]);
   expect(ranks({ ...fault, isFromCluster: true, drop: "" })).toEqual(["app routine", "r1 plain"]);
   expect(ranks(fault, { ...fault, isFromCluster: true })).toEqual([]);
+});
+
+test.each([
+  ["first second", "second"],
+  ["inner encap outer", "inner"],
+  ["outer decap inner encap next", "inner"],
+  ["outer decap", undefined],
+  ["encap handshake", "handshake"],
+])("among the decisions `%s`, the packet's own route is %s", (words, dev) => {
+  const decisions = words
+    .split(" ")
+    .map((word) => (word.endsWith("cap") ? { kind: "tunnel", action: word } : { kind: "route", dev: word }));
+  expect(routeOf({ decisions } as never)?.dev).toBe(dev);
 });

@@ -3,11 +3,13 @@ import { expect, test } from "vitest";
 import type { ReachChange } from "../../../src/inspect/reach/types.ts";
 import type { Cause } from "../../../src/inspect/types.ts";
 import { skipped } from "../../../src/lab/verdict.ts";
+import { EXPLAIN } from "../../../src/questions/explain/question.ts";
 import { inScriptTerms } from "../../../src/questions/explain/script-terms.ts";
 import { printExplanation, withoutSearchLog } from "../../../src/questions/explain/text.ts";
 import type { Explanation, Fix } from "../../../src/questions/explain/types.ts";
 import { colours } from "../../../src/questions/output.ts";
 import { runScript } from "../../lab/file/scripts.ts";
+import { printed } from "../printed.ts";
 
 const LONG = "word ".repeat(17).trim();
 const CAUSE: Cause = {
@@ -136,4 +138,71 @@ test("no part of a script's explanation names the invented uplink", () => {
   expect(inScriptTerms(runScript("true").live.lab, naming("eth0", "ifup eth0"))).toEqual(
     naming("<uplink>", expect.stringContaining('ifup "$(ip route')),
   );
+});
+
+test.each([
+  [{}, "repair", ""],
+  [{}, "guard; repair", "For a live cluster, write a plan with `meshwire check --script FILE`.\n"],
+  [
+    { needsScript: true },
+    "repair",
+    "These commands are for reading, because they lack the guards and waits.\n",
+  ],
+] as const)("the steps of a design with %j and `%s`", (keys, command, hint) => {
+  const steps = [
+    {
+      number: 1,
+      title: "Do",
+      machines: ["b"],
+      commands: [{ machine: "b", command, plain: "repair" }],
+      ...keys,
+    },
+  ];
+  expect(textOf({ fix: { ...FIX, steps } })).toContain(
+    `run):\n  1. Do.\n       b$ repair\n${hint}With the lab's`,
+  );
+});
+
+test("a slow command gets its account", () => {
+  const time = {
+    durationMs: 100_000,
+    bytes: 1,
+    account: [{ kind: "rate", share: 1, machine: "", label: "", cause: LONG }],
+  } as const;
+  expect(textOf({ ...WORKS, time })).toMatch(
+    /works.\n\nIts connections took 100 s. That time went to:\n 100% ( word)+\n {6}( word)+\n$/,
+  );
+});
+
+test.each([
+  ["a command of a lab file", {}, false, ["a$ curl", "b$ repair", "Save it."]],
+  ["another line", { commands: [{ line: 2 }] }, false, ["a$ curl", "+ new"]],
+  ["another file", { source: { file: "lab.md" } }, false, ["a$ curl", "+ new"]],
+  ["a script", { isScript: true }, false, ["web$ curl", "+ new"]],
+  ["a command, with -v", {}, true, ["a$ curl", "+ new", "b$ repair", "Save it."]],
+])("the printed form of an edit of %s", (_, keys, verbose, parts) => {
+  const labFile = { source: { file: "up.sh" }, commands: [{ line: 1 }, { line: 3 }], ...keys };
+  const answer = {
+    ...FAILED,
+    machine: "a",
+    command: "curl",
+    fix: { ...FIX, edits: [edit("new")], persistence: ["Save it."] },
+  };
+  const text = printed((output) =>
+    EXPLAIN.print!(
+      answer as never,
+      output,
+      { verbose, from: "web" } as never,
+      { loaded: { labFile, spec: { machines: [] } } } as never,
+    ),
+  );
+  expect(text.match(/\w+\$ \w+|\+ new|Save it\./g)).toEqual(parts);
+});
+
+test.each([undefined, {}])("a pass speaks of dumps only if a machine has one: %j", (imported) => {
+  const subject = { loaded: { labFile: {}, spec: { machines: [{}, { imported }] } } };
+  const text = printed((output) =>
+    EXPLAIN.print!({ ...FAILED, ...WORKS } as never, output, {} as never, subject as never),
+  );
+  expect(text).toContain(imported ? "<green>The dumped rules" : "<green>The command works.");
 });

@@ -1,0 +1,35 @@
+/** The connections of a working command for which an exchange can stand. */
+import { expect, test } from "vitest";
+import type { Trail } from "../../../src/inspect/failure/trail.ts";
+import { attemptAfter } from "../../../src/questions/explain/attempt.ts";
+import { dependenciesOfTrails, failedRepetitions } from "../../../src/questions/explain/dependencies.ts";
+import { load, ROUTED } from "../../check/labs.ts";
+
+const { lab, trails } = attemptAfter(load(ROUTED, "db$ nc -l 80 &"), {
+  machine: "app",
+  command: "nc -z 10.2.0.10 80",
+});
+const trail = trails("app").find(({ connection }) => connection.protocol === "tcp")!;
+const connecting = (fields: object): Trail => ({ ...trail, connection: { ...trail.connection, ...fields } });
+const ending = (fields: object): Trail => ({
+  ...trail,
+  request: { ...trail.request, fate: { ...trail.request.fate, ...fields } },
+});
+const DOUBT = {
+  what: "further connections to 10.2.0.10:80 with more data fail",
+  remedy: "ask `meshwire check` with --from and --to for the cause",
+};
+
+test.each<[string, Trail, boolean, object[]]>([
+  ["TCP", trail, true, [DOUBT]],
+  ["TCP without a reply", { ...trail, reply: null }, true, []],
+  ["UDP", connecting({ protocol: "udp" }), true, []],
+  ["a ping", connecting({ protocol: "icmp6" }), true, []],
+  ["GRE", connecting({ protocol: "gre" }), false, []],
+  ["a client that is gone", connecting({ at: { machine: "app", netns: "gone" } }), false, []],
+  ["a server that is gone", ending({ netns: "gone" }), false, []],
+  ["a dropped request", ending({ kind: "dropped" }), false, []],
+])("the repetition of %s", (_, one, isRepeated, doubts) => {
+  expect(dependenciesOfTrails(lab, [one, one]) !== null).toBe(isRepeated);
+  expect(failedRepetitions(lab, [one, one])).toMatchObject(doubts);
+});

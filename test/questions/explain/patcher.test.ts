@@ -1,0 +1,94 @@
+/** The edits of a script for a verified fix. The gate is a stub. */
+import { expect, test } from "vitest";
+import { settingsIn } from "../../../src/check/search/corrections/configuration.ts";
+import type { Fault } from "../../../src/inspect/failure/failure.ts";
+import { commandsOf, type Remedy } from "../../../src/inspect/fix/remedy.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { Patcher } from "../../../src/questions/explain/patcher.ts";
+import { settledTrial } from "../../../src/questions/repair/baseline.ts";
+import type { Effects, Move } from "../../../src/questions/repair/goal.ts";
+import { hostOf, stepsFrom } from "../../check/labs.ts";
+import { move, rule, trial } from "./moves.ts";
+
+const listing = (port: number): string => `-A INPUT -p tcp -m tcp --dport ${port} -j DROP`;
+const DROP = `iptables ${listing(80)}`;
+const CORRECTION = { correction: { reason: "", present: listing(80), working: listing(81) } };
+const FLUSH = "iptables -F";
+const HARM = { harm: "it closes a port" };
+
+interface Case {
+  readonly script?: string;
+  readonly fault?: Partial<Fault>;
+  readonly remedy?: Partial<Remedy>;
+  readonly later?: Move[];
+  readonly effects?: Partial<Effects>;
+  readonly isDumped?: true;
+}
+
+function editsFor({ script = DROP, fault, remedy, later = [], effects, isDumped }: Case) {
+  const loaded = loadLabFile("up.sh", `nc -lk 80 &\n${script}\n`);
+  const { lab, results } = settledTrial(loaded);
+  const { object } = settingsIn(lab, hostOf(lab, "host")).find(({ text }) => text === listing(80))!;
+  const first = move(rule("x", { object, ...fault }), "detector", {
+    steps: stepsFrom("iptables", `host$ ${FLUSH}`),
+    ...remedy,
+  });
+  const commands = [...commandsOf(first.remedy), { machine: "lab", command: "wait 1s" }];
+  const spec = isDumped ? { machines: [{}, { imported: {} }] } : loaded.spec;
+  const patcher = new Patcher(
+    { loaded: { ...loaded, spec }, lab } as never,
+    { machine: "host", command: "nc -z -w1 127.0.0.1 80" },
+    results,
+  );
+  const patch = patcher.editFor(
+    { ...trial(first, ...later), applied: new Map(commands.entries()) } as never,
+    { lab, measure: () => ({ ...trial(), ...effects }) } as never,
+  );
+  return patch && [patch.cause?.line, ...patch.edits.map(({ line, text }) => `${line}: ${text}`)];
+}
+
+// The result is the line of the cause, and the edits.
+test.each<[string, Case, (number | string | undefined)[]?]>([
+  [
+    "a corrected command, which needs no second gate",
+    { fault: CORRECTION, effects: HARM },
+    [2, `2: iptables ${listing(81)}`],
+  ],
+  [
+    "one of two moves, which does",
+    { fault: CORRECTION, effects: HARM, later: [move(rule("y"), "check", { steps: [] })] },
+  ],
+  ["a removed rule", {}, [2, "2: "]],
+  ["a removal beside a command that fails", { script: `ip link set nope up\n${DROP}` }, [3, "3: "]],
+  ["a removal that breaks a check", { effects: { breaks: [{ machine: "host", command: "curl" }] } }],
+  ["an exception", { remedy: { effect: "admits" } }, [undefined, `2: ${DROP}\n${FLUSH}`]],
+  [
+    "a line that makes more",
+    { script: `${DROP}; ip rule add lookup 7` },
+    [undefined, `2: ${DROP}; ip rule add lookup 7\n${FLUSH}`],
+  ],
+  [
+    "a line that its block needs",
+    { script: `if true; then\n${DROP}\nfi` },
+    [undefined, `3: ${DROP}\n${FLUSH}`],
+  ],
+  ["a branch without room", { script: `case a in\na) ${DROP} ;;\nesac`, remedy: { effect: "admits" } }],
+  ["a line with a key", { script: `PrivateKey=${Buffer.alloc(32, 72).toString("base64")} ${DROP} # wg` }],
+  ["a lab with a dump", { fault: CORRECTION, isDumped: true }],
+  [
+    "a line without which a later change fails",
+    { script: `${DROP} && DEV=lo\nip link set "$DEV" up` },
+    [undefined, `2: ${DROP} && DEV=lo\n${FLUSH}`],
+  ],
+  ["a fix that only waits", { remedy: { steps: [] } }],
+  [
+    "a definition that changes another word",
+    {
+      script: `P=80\niptables -A INPUT -p tcp --dport $P -j $([ $P = 80 ] && echo DROP || echo LOG)`,
+      fault: CORRECTION,
+    },
+    [3, "3: iptables -A INPUT -p tcp --dport 81 -j $([ $P = 80 ] && echo DROP || echo LOG)"],
+  ],
+])("the patch for %s", (_, one, expected) => {
+  expect(editsFor(one)).toEqual(expected);
+});
