@@ -219,6 +219,14 @@ describe("with given edits", () => {
     ]);
   });
 
+  test("an address takes the routes through its interface, in its own namespace", () => {
+    const address = { ...route("db", "lo"), device: "eth0" };
+    const inner = { ...OWN, steps: OWN.steps.map((one) => ({ ...one, netns: "/run/netns/box" })) };
+    expect(causesOf([address, OWN, inner], {}).map(({ remedies }) => remedies[0].steps.length)).toEqual([
+      2, 1,
+    ]);
+  });
+
   test.each<[Edit, Partial<Fault>, string]>([
     [OWN, {}, "no-route: db lacks a route. The result: reply dropped at r1: lost"],
     [OWN, { drop: "80/tcp" }, "no-route: db lacks a route. Seen"],
@@ -248,4 +256,12 @@ describe("with given edits", () => {
       "db$ restart",
     ]);
   });
+});
+
+test.each([
+  [false, 1],
+  [true, 0],
+])("only a search with a gate corrects a rule that is in use (for probes: %s)", (isProbe, count) => {
+  const lines = ["db$ iptables -P INPUT DROP; iptables -A INPUT -p tcp --dport 81 -j ACCEPT"];
+  expect(search(lines, { isProbe, onlyCorrects: true, counts: undefined }).cures).toHaveLength(count);
 });

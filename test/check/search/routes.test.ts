@@ -9,7 +9,7 @@ import {
   presentRoutes,
 } from "../../../src/check/search/routes.ts";
 import { startCluster } from "../../support/cluster.ts";
-import { changed, hostOf, paused, ROUTED, startLab } from "../labs.ts";
+import { changed, hostOf, ip, paused, ROUTED, startLab, withFields } from "../labs.ts";
 import { causeText, editsOf, editText, type Lister } from "./edits.ts";
 
 const { lab } = paused(startLab(ROUTED));
@@ -111,8 +111,15 @@ test.each<[string, Lister]>([
   [`${BRIDGE}; ip link set eth0 master br0; ip addr add 10.1.0.11/24 dev br0`, addresses],
   [`${VETH}; ip addr add 10.2.0.99/32 dev v0`, addresses],
   [`${VETH}; ip addr add 10.9.0.1/24 dev v0`, addresses],
+  ["ip addr flush dev eth0; ip link set eth0 down; ip link set eth0 name lan", absentAddresses],
 ])("`%s` gives no edit", (line, list) => {
   expect(listed(list, line)).toEqual([]);
+});
+
+const { lab: cluster } = startCluster({
+  orchestrator: "kubernetes",
+  sites: 2,
+  commands: [`n2$ ${NO_DEFAULT}`, `client$ ${NO_DEFAULT}`],
 });
 
 test.each([
@@ -121,12 +128,9 @@ test.each([
   ["n1", "n1", []],
   ["client", "n1", []],
 ])("only a node needs the default route of its peer: %s beside %s", (machine, peer, expected) => {
-  const { lab } = startCluster({
-    orchestrator: "kubernetes",
-    sites: 2,
-    commands: [`n2$ ${NO_DEFAULT}`, `client$ ${NO_DEFAULT}`],
-  });
-  expect(editsOf(absentRoutes, lab, machine, { peers: [hostOf(lab, peer)] }).map(editText)).toEqual(expected);
+  expect(editsOf(absentRoutes, cluster, machine, { peers: [hostOf(cluster, peer)] }).map(editText)).toEqual(
+    expected,
+  );
 });
 
 test.each([
@@ -144,4 +148,47 @@ test.each([
       after: { dst },
     } as never),
   ).toBe(rank);
+});
+
+test.each([
+  ["from 10.1.0.0/24 to 10.2.0.10", { addr: ip("10.1.0.0"), prefixLen: 24 }],
+  ["to 10.2.0.10", { addr: ip("10.2.0.10"), prefixLen: 32 }],
+  ["not to 10.2.0.10", undefined],
+])("the addresses of the policy rule `%s`", (selector, prefix) => {
+  expect(listed(policyRules, `ip rule add ${selector} prohibit`)[0].prefix).toEqual(prefix);
+});
+
+test("a route that hides no wider one is not removed", () => {
+  const edits = listed(
+    presentRoutes,
+    `${NO_DEFAULT}; ${GRE}; ip route add 10.2.0.0/16 dev gre1; ip route add 10.2.0.0/24 dev gre1`,
+  );
+  expect(edits.map(({ prefix }) => prefix!.prefixLen)).toEqual([24]);
+});
+
+test("IPv6 has its own first address, and its routes are only removed", () => {
+  const line = `${NO_DEFAULT}; ip addr add fd00::1/64 dev eth0 nodad; ip route add fd00::/80 dev eth0 proto ra; ip route add fd00::/96 dev eth0`;
+  const { lab } = startLab(`ipv6: true${ROUTED}`, `app$ ${line}`);
+  expect([addresses, presentRoutes].flatMap((list) => editsOf(list, lab, "app")).map(editText)).toEqual([
+    expect.stringMatching(/^unusual: ip .*route del fd00::\/96 /),
+  ]);
+});
+
+test.each([
+  [undefined, ""],
+  ["10.2.0.1", ""],
+  ["10.1.0.2", ""],
+  ["10.2.0.2", "; ip route add default via 10.2.0.2 dev eth1"],
+])("the second address of a machine with the gateway %s returns with `%s`", (gateway, route) => {
+  const machines = lab.spec.machines.map((one) => ({
+    ...one,
+    forward: false,
+    ...(gateway && { gateway: ip(gateway) }),
+  }));
+  const edits = changed(lab, "r1$ ip addr flush dev eth1", () =>
+    withFields(lab, { spec: { ...lab.spec, machines } }, () => editsOf(absentAddresses, lab, "r1")),
+  );
+  expect(edits.map((one) => [one.device, editText(one)])).toEqual([
+    ["eth1", `unusual: ip addr add 10.2.0.1/24 dev eth1${route}`],
+  ]);
 });

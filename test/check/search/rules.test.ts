@@ -3,10 +3,20 @@
 import { expect, test } from "vitest";
 import type { Site } from "../../../src/check/search/edit.ts";
 import { Listing, sampleOf } from "../../../src/check/search/listing.ts";
-import { absentRules, presentRules, replacedRules } from "../../../src/check/search/rules.ts";
+import {
+  absentRules,
+  everyRule,
+  isInterception,
+  mayBeBan,
+  presentRules,
+  replacedRules,
+  screensClients,
+} from "../../../src/check/search/rules.ts";
+import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import type { WrittenRules } from "../../../src/inspect/state/missing-rules.ts";
+import type { RuleView } from "../../../src/lab/rules/view.ts";
 import { startCluster } from "../../support/cluster.ts";
-import { changed, hostOf, paused } from "../labs.ts";
+import { changed, hostOf, paused, withFields } from "../labs.ts";
 import { causeText, editsOf, type Lister } from "./edits.ts";
 
 const { lab } = paused(
@@ -121,4 +131,84 @@ test("a namespace is compared with those of the same role", () => {
     "container 1": ["n1", "n1"],
   });
   expect(sampleOf([1, 2, 3, 4, 5, 6, 7], 3)).toEqual([1, 4, 7]);
+});
+
+const withRules = <T>(rules: string[], work: (all: RuleView[]) => T): T =>
+  changed(lab, on("peer", rules), () => work(everyRule(peer)));
+const PROXY = "-t nat -A PREROUTING -j DNAT --to 10.0.0.9";
+const exempt = (target: string, source = "10.0.0.9", place = "nat -A PREROUTING") =>
+  `-t ${place} -s ${source} -j ${target}`;
+
+test.each([
+  [[PROXY.replace("-j", "! -s 10.0.0.9 -j")], true],
+  [[exempt("ACCEPT"), PROXY], true],
+  [[exempt("RETURN"), PROXY], true],
+  [
+    [
+      exempt("LOG"),
+      exempt("ACCEPT", "10.0.0.8"),
+      PROXY,
+      exempt("ACCEPT"),
+      exempt("ACCEPT", "10.0.0.9", "nat -A OUTPUT"),
+      exempt("ACCEPT", "10.0.0.9", "raw -A PREROUTING"),
+    ],
+    false,
+  ],
+  [["-t nat -A POSTROUTING ! -s 10.0.0.9 -j SNAT --to 10.0.0.9"], false],
+])("%j are the rules of a transparent proxy: %s", (rules, expected) => {
+  expect(
+    withRules(rules, (all) =>
+      ["hairpin", "firewall"].map((code) => all.some((one) => isInterception(one, { code } as Fault))),
+    ),
+  ).toEqual([expected, false]);
+});
+
+test.each([
+  [["-A own -s 10.0.0.9 -j RETURN", "-A own -j DROP"], true],
+  [["-A own -s 10.0.0.9 -j RETURN", "-A OUTPUT -j DROP", "-t raw -N own", "-t raw -A own -j DROP"], false],
+  [["-A own -p udp -j DROP"], false],
+])("a jump to %j screens clients: %s", (rules, expected) => {
+  expect(
+    withRules([...JUMP, ...rules], (all) => screensClients(all.find(({ chain }) => chain === "INPUT")!)),
+  ).toBe(expected);
+});
+
+const byVni = (port: number) =>
+  `-A INPUT -p udp --dport ${port} -m u32 --u32 '0>>22&0x3C@12&0xFFFFFF00=256' -j DROP`;
+
+test.each([
+  [["-A INPUT -m mark --mark 1 -j DROP"], true, 1],
+  [["-A INPUT -m mark --mark 1 -j RETURN"], false, 1],
+  [[MANAGED[0], "-A KUBE-FORWARD -m mark --mark 1 -j DROP"], false, 0],
+  [[byVni(53)], true, 1],
+  [[byVni(8472)], false, 0],
+  [["-N own", "-A own -j LOG", "-A own -j DROP", "-A INPUT -j own"], false, 1],
+])("%j may hide a ban: %s; they have %i removals", (rules, ...expected) => {
+  expect(
+    withRules(rules, (all) => [
+      all.some((one) => mayBeBan(lab, one)),
+      editsOf(presentRules, lab, "peer").length,
+    ]),
+  ).toEqual(expected);
+});
+
+test.each([
+  { enforcesPolicy: (chain: string) => chain === "INPUT" },
+  { managesRules: (table: string) => table === "mangle" },
+])("an orchestrator's policy or table gets no removal: %#", (claims) => {
+  const edits = withRules([MARK, "-A OUTPUT -j DROP"], () =>
+    withFields(lab.orchestrators, claims, () => editsOf(presentRules, lab, "peer")),
+  );
+  expect(edits.map(({ rule }) => rule!.chain)).toEqual(["OUTPUT"]);
+});
+
+test("a foreign rule of another chain replaces nothing", () => {
+  expect(
+    listed(
+      replacedRules,
+      ["-N KUBE-SERVICES", "-A KUBE-SERVICES -j ACCEPT", MANAGED[0]],
+      [MANAGED[0], "-A KUBE-FORWARD -j ACCEPT"],
+      asWritten(),
+    ),
+  ).toEqual([]);
 });

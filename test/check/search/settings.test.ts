@@ -259,3 +259,12 @@ test.each([
   ];
   expect(changed(lab, lines, () => editsOf(wrongNeighbours, lab, "app").map(editText))).toHaveLength(count);
 });
+
+test("an FDB entry is the port's own only if the whole address is equal", () => {
+  expect(
+    listed(
+      bridgeEntries,
+      `${PORT}; ip link set v0 address 02:00:00:00:00:08; bridge fdb add ${MAC} dev v0 master static`,
+    ).map(editText),
+  ).toContain(`unusual: bridge fdb del ${MAC} dev v0 master`);
+});

@@ -1,6 +1,6 @@
 /** The order and the limits of the search's experiments, in a testbed whose outcomes a table dictates. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Exchange } from "../../../src/check/exchange/exchange.ts";
 import type { Loss } from "../../../src/check/exchange/loss.ts";
 import type { Testbed } from "../../../src/check/exchange/testbed.ts";
@@ -69,6 +69,7 @@ class ScriptedSearch extends CauseSearch<Exchange> {
       suspicion: first,
       place: { machine: "db" },
       machines: [],
+      request: [],
       addresses: [],
       matched: new Set(),
       ...this.loss,
@@ -193,4 +194,76 @@ test("a refused correction is known by its machine and its line", () => {
   expect(
     [correction("a", "x"), correction("a", "y")].map((one) => isRefused({ fault: one } as Edit, refused)),
   ).toEqual([true, false]);
+});
+
+test("an exchange that fails only among the others needs no cure", () => {
+  const losses = new ScriptedSearch(chain("a"), {}).observe([EXCHANGE], []);
+  const search = new ScriptedSearch([], {});
+  expect([search.run(losses), search.cures]).toEqual([[], []]);
+});
+
+test.each([
+  ["db", [["a"]]],
+  ["elsewhere", []],
+])("a difference from the intended state on %s gives %j", (machine, expected) => {
+  expect(
+    withEdits(silent("a"), [], { differences: [suspicion("no-route", "a", { machine })] }).result(),
+  ).toEqual(expected);
+});
+
+test.each<[string, string, string[], [string, Rank, number][], string[][]]>([
+  [
+    "a useless object's correction leads on to the next",
+    "ab",
+    [],
+    [
+      ["a", "unusual", 1],
+      ["b", "plausible", 3],
+    ],
+    [["a", "b"]],
+  ],
+  [
+    "a doubtful one does not",
+    "ab",
+    [],
+    [
+      ["a", "plausible", 3],
+      ["b", "plausible", 3],
+    ],
+    [],
+  ],
+  ["after a removal, a certain correction counts", "ab", ["a unusual"], [["b", "unusual", 3]], [["a", "b"]]],
+  ["a doubted one does not", "ab", ["a unusual"], [["b", "plausible", 3]], []],
+])("%s", (_, names, edits, corrections, expected) => {
+  const own = corrections.map(
+    ([name, rank, cost]): Edit => ({
+      fault: suspicion("no-route", name, { correction: { reason: "", present: "", working: name } }),
+      steps: stepsFrom("route", `db$ ${name}`),
+      rank,
+      cost,
+    }),
+  );
+  const search = withEdits(silent(names), edits);
+  Object.assign(search, { correctionsFor: () => own });
+  expect(search.result()).toEqual(expected);
+});
+
+test("of two edits that leave the same exchanges, the first wins", () => {
+  const search = withEdits(silent("a"), ["a unusual", "all unusual"]);
+  const { failing } = search.testbed;
+  search.testbed.failing = (all, steps) =>
+    all.filter((one) => one.port === 81 || failing([one], steps).length > 0);
+  expect(search.result([EXCHANGE, { ...EXCHANGE, port: 81 }])).toEqual([["a"]]);
+});
+
+test.each([
+  [1, 2],
+  [100, 3],
+])("with a limit of %i trials, a correction that does not cure leads to %i traces", (maxTrials, count) => {
+  const search = withEdits(silent("a"), [], { maxTrials });
+  const correction = { fault: silent("x")[0], steps: stepsFrom("route", "db$ x"), cost: 1 };
+  Object.assign(search, { correctionsFor: () => [correction] });
+  const observe = vi.spyOn(search, "observe");
+  search.result();
+  expect(observe).toHaveBeenCalledTimes(count);
 });

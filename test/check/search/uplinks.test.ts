@@ -7,7 +7,11 @@ import {
   absentTunnelAddresses,
   blockingPolicies,
 } from "../../../src/check/search/tunnels.ts";
-import { absentForwardedAddresses, absentSourceNat } from "../../../src/check/search/uplinks.ts";
+import {
+  absentForwardedAddresses,
+  absentSiteRoutes,
+  absentSourceNat,
+} from "../../../src/check/search/uplinks.ts";
 import { changed, paused, startLab } from "../labs.ts";
 import { causeText, editsOf, editText, type Lister } from "./edits.ts";
 
@@ -66,6 +70,12 @@ test.each([
       `unusual: iptables -t nat -I POSTROUTING ${MASQUERADE}`,
     ],
   ]),
+  [["ip route add 10.7.0.0/24 via 203.0.113.9"], []],
+  [
+    ["ip xfrm policy add dst 10.7.0.0/24 dir out tmpl src 203.0.113.2 dst 203.0.113.9 proto esp mode tunnel"],
+    [],
+  ],
+  [["ip addr flush dev eth0"], []],
 ])("the source NAT after %j", (lines, expected) => {
   expect(listed(absentSourceNat, ...lines)).toEqual(expected);
 });
@@ -81,6 +91,7 @@ test.each([
   ["-d 203.0.113.11 -j ACCEPT", []],
   ["-d 203.0.113.9 -j DNAT --to 10.1.0.11", []],
   ["-d 198.51.100.9 -j DNAT --to 10.1.0.11", []],
+  ["-j DNAT --to 10.1.0.11", []],
 ])("the address for the rule %s", (rule, expected) => {
   expect(listed(absentForwardedAddresses, `iptables -t nat -A PREROUTING ${rule}`)).toEqual(expected);
 });
@@ -94,6 +105,13 @@ test.each([
       expect.stringMatching(
         /^unusual: wg set wg0 peer \S+ allowed-ips 10.7.0.0\/24,10.8.0.0\/24,10.99.0.2\/32$/,
       ),
+    ],
+  ],
+  [
+    "''",
+    [
+      "no-route, allowed-ips: gw has the allowed IPs (none) for the WireGuard peer far on wg0, without 10.99.0.2/32",
+      expect.stringMatching(/ allowed-ips 10.99.0.2\/32$/),
     ],
   ],
 ])("the allowed IPs %s", (allowed, expected) => {
@@ -120,4 +138,31 @@ test.each<[string, Lister, string]>([
   ],
 ])("the cause after `%s`", (line, list, text) => {
   expect(listed(list, line)).toEqual([text, expect.stringMatching(/^unusual: /)]);
+});
+
+const NO_PEER = "gw$ wg set wg0 peer $(wg show wg0 peers) remove";
+
+test.each<[string[], Lister, string[]]>([
+  [
+    [NO_PEER, "far$ ip addr add 10.7.0.1/24 dev eth0", "gw$ ip route add 10.7.0.0/24 dev wg0"],
+    absentPeers,
+    ["10.7.0.0/24,10.99.0.2/32 endpoint 203.0.113.9:51820"],
+  ],
+  [
+    [NO_PEER, "far$ key=$(wg show wg0 peers); wg set wg0 peer $key remove; wg set wg0 peer $key"],
+    absentPeers,
+    ["10.99.0.2/32"],
+  ],
+  [[NO_PEER, "gw$ wg set wg0 peer $(wg genkey | wg pubkey)"], absentPeers, []],
+  [[NO_PEER, "gw$ ip addr flush dev wg0"], absentPeers, []],
+  [["far$ ip addr flush dev wg0"], absentAllowedIps, []],
+  [["gw$ ip link del wg0"], absentTunnelAddresses, []],
+  [["gw$ ip route del 10.1.0.0/24"], absentSiteRoutes, []],
+  [["gw$ ip addr flush dev eth0"], absentSiteRoutes, []],
+])("the gateway's missing settings after %j", (lines, list, expected) => {
+  expect(
+    changed(lab, lines, () => editsOf(list, lab, "gw")).map((one) =>
+      editText(one).replace(/.*allowed-ips /, ""),
+    ),
+  ).toEqual(expected);
 });

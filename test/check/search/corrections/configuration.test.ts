@@ -2,7 +2,8 @@
 
 import { expect, test } from "vitest";
 import { isUplink } from "../../../../src/check/search/corrections/configuration.ts";
-import { admits, missedClauses } from "../../../../src/check/search/corrections/packets.ts";
+import { admits, isRead, missedClauses } from "../../../../src/check/search/corrections/packets.ts";
+import { setElements } from "../../../../src/check/search/corrections/rule-settings.ts";
 import type { Setting } from "../../../../src/check/search/corrections/setting.ts";
 import type { Role } from "../../../../src/lab/rules/clause.ts";
 import { hostOf, linesOf } from "../../labs.ts";
@@ -92,6 +93,24 @@ test.each<[string, string[]]>([
     ["tunnel-port=500", "peer=10.8.0.0/24|peer=10.9.0.0/24", "remote=192.0.2.70+tunnel-port=501"],
   ],
   [wireguard("gw", "", "allowed-ips 10.8.0.0/24"), ["", "peer=10.8.0.0/24"]],
+  [
+    "ip rule add to 10.2.0.0/24 oif eth2 sport 10-20 dport 80-90 lookup 7",
+    ["src=all dst=10.2.0.0/24 out=eth2 sport=10-20 dport=80-90 table=7"],
+  ],
+  [
+    "ip route add 172.16.0.0/12 table 7 nexthop via 10.1.0.20 nexthop via 10.2.0.30",
+    ["dst=172.16.0.0/12 in-table=7 gateway=10.1.0.20 device=eth1 gateway=10.2.0.30 device=eth2"],
+  ],
+  ["ip route add fd00::/64 dev eth1 proto ra", []],
+  ["ipvsadm -A -f 7", ["mark=7"]],
+  [
+    "ip link add v type vxlan id 7 group 239.0.0.1 local 192.0.2.1 dev eth0 dstport 4789",
+    ["id=7 id=239.0.0.1 source=192.0.2.1 device=eth0 tunnel-port=4789"],
+  ],
+  [
+    "ip link add v type vxlan id 7 remote 192.0.2.70 dstport 4789; bridge fdb add 00:00:00:00:00:09 dev v dst 192.0.2.70 port 4790 vni 9; bridge fdb add 02:00:00:00:00:08 dev v dst 192.0.2.71 dynamic",
+    ["id=7 remote=192.0.2.70 tunnel-port=4789", "remote=192.0.2.70 tunnel-port=4790 id=9"],
+  ],
 ])("the fields after `%s`", (commands, expected) => {
   expect(inScene(commands, null, ({ config }) => config.settings.map(fieldsText))).toEqual(expected);
 });
@@ -366,4 +385,34 @@ test("an uplink has a public address or a default route", () => {
     ["eth0", "eth1", "eth2", "eth3"].filter((name) => isUplink(hostOf(lab, "gw"), name)),
   );
   expect(uplinks).toEqual(["eth0", "eth2"]);
+});
+
+test.each([
+  [mark("-s 10.1.0.20 -m mark --mark 2"), true],
+  [allow("-s 10.1.0.20 -m limit --limit 1/s"), false],
+])("the values alone decide `%s`: %s", (commands, expected) => {
+  expect(inScene(commands, FORWARDED, ({ config, packets }) => isRead(config.settings[0], packets[0]))).toBe(
+    expected,
+  );
+});
+
+test.each([
+  ["ipset create s hash:net; ipset add s 10.0.0.0/8; ipset add s 10.1.0.0/16 nomatch", ["10.0.0.0/8"]],
+  [named("set ip t s { type ipv4_addr;elements = { 10.0.0.1 };}"), ["10.0.0.1"]],
+  [named("set ip t other { type ipv4_addr;elements = { 10.0.0.1 };}"), []],
+  [
+    `${named("set ip t s { type ipv4_addr;flags dynamic;elements = { 10.0.0.1 };}")}; ${filter("add @s { ip saddr }")}`,
+    [],
+  ],
+])("the operator's elements after `%s`", (commands, expected) => {
+  expect(inScene(commands, null, () => setElements(hostOf(lab, "gw"), "s").map(({ text }) => text))).toEqual(
+    expected,
+  );
+});
+
+test("no device leads to a discarded prefix, or to a value that is no prefix", () => {
+  const devices = inScene("ip route add blackhole 172.16.0.0/12", null, ({ config }) =>
+    ["172.16.0.9", "all", "10.0.0.0/8"].map((value) => config.devicesToward(hostOf(lab, "gw"), value)),
+  );
+  expect(devices).toEqual([[], [], ["eth1", "eth2"]]);
 });

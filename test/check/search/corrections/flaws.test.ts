@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { includes, isContradictory, isUseless } from "../../../../src/check/search/corrections/flaws.ts";
-import { allow, dnat, inScene, mark, masquerade } from "./scenes.ts";
+import { allow, dnat, inScene, mark, masquerade, nft } from "./scenes.ts";
 
 const BRIDGE = "ip link add b up type bridge; ip link add p up master b type dummy";
 
@@ -43,6 +43,9 @@ test.each([
   [allow("-d 10.1.0.20", "INPUT"), true],
   [allow("-d 172.16.0.1", "INPUT"), false],
   ["ip route add 172.16.0.0/12 dev eth1", false],
+  [allow("-i eth1 -o eth1 -m conntrack --ctorigdst 192.0.2.1"), false],
+  [allow("-i eth1 -o eth1 -m conntrack --ctdir ORIGINAL"), false],
+  [allow("-i eth1 -m conntrack --ctorigsrc 192.0.2.70"), false],
 ])("`%s` is contradictory: %s", (commands, expected) => {
   expect(inScene(commands, null, ({ config }) => isContradictory(config, config.settings[0]))).toBe(expected);
 });
@@ -58,6 +61,8 @@ test.each([
   ["-p tcp -m multiport --dports 80,443", "-p tcp --dport 443", true],
   ["-p tcp --dport 443", "-p tcp -m multiport --dports 80,443", false],
   ["-i eth0 -m limit --limit 1/s", "-i eth0", false],
+  ["-m conntrack --ctorigdst 10.1.0.20", "-d 10.1.0.20", false],
+  ["-m iprange --src-range 10.1.0.1-10.1.0.9", "-s 10.1.0.20", false],
 ])("`%s` includes `%s`: %s", (wide, narrow, expected) => {
   expect(
     inScene(`${allow(wide)}; ${allow(narrow)}`, null, ({ config: { settings } }) =>
@@ -86,5 +91,14 @@ test("two marks for the same packets both act", () => {
     inScene(`${mark("-i eth0")}; ${mark("-i eth0", "2")}`, null, ({ config }) =>
       isUseless(config, config.settings[0]),
     ),
+  ).toBe(false);
+});
+
+test("a concatenation does not include the rule for its first field", () => {
+  const rules = ["ip saddr . ip daddr { 10.1.0.20 . 10.2.0.30 }", "ip saddr 10.1.0.20"].map((match) =>
+    nft("filter hook forward", `${match} accept`),
+  );
+  expect(
+    inScene(rules.join("; "), null, ({ config: { settings } }) => includes(settings[0], settings[1])),
   ).toBe(false);
 });

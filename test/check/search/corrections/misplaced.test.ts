@@ -441,3 +441,104 @@ test.each<Row>([
 ])("the text and the commands for %s", (_, commands, packet, expected) => {
   expect(inScene(commands, packet, misplaced).flatMap(longForm)).toEqual(expected);
 });
+
+const TO_WEB = "-p tcp -m tcp --dport 8080 -j ACCEPT";
+const BAN = drop("-s 198.51.100.9");
+const OF_CLIENT = `${drop("-i eth0")}; ${BAN}; ${allow(`-i eth0 -s 192.0.2.70 ${WEB}`)}`;
+
+test.each<Row>([
+  [
+    "a ban in between",
+    `${drop("-i eth0")}; ${BAN}; ${allow("-p udp")}; ${allow(`-i eth0 ${WEB}`)}`,
+    FIRST,
+    [],
+  ],
+  [
+    "the same, and a rule for one client",
+    OF_CLIENT,
+    FIRST,
+    ["1 doubted: -A FORWARD -i eth0 -j DROP  # at the end of FORWARD"],
+  ],
+  [
+    "the same, and a rule for replies",
+    `${drop("-i eth1")}; ${BAN}; ${allow(REPLIES)}`,
+    dropped(REPLY, "FORWARD 1"),
+    [`1 certain: -A FORWARD ${REPLIES} -j ACCEPT  # at position 1 of FORWARD`],
+  ],
+  [
+    "a caller that drops anyway",
+    `-N c; -A FORWARD -j c; ${drop()}; ${drop("-i eth0", "c")}; ${allow(`-i eth0 ${WEB}`, "c")}`,
+    dropped(INBOUND, "c 1"),
+    [`1 doubted: -A c -i eth0 ${TO_WEB}  # at position 1 of c`],
+  ],
+  [
+    "a caller that does not",
+    `-N c; -A FORWARD -j c; ${drop("-i eth0", "c")}; ${allow(`-i eth0 ${WEB}`, "c")}`,
+    dropped(INBOUND, "c 1"),
+    [`1 certain: -A c -i eth0 ${TO_WEB}  # at position 1 of c`],
+  ],
+  [
+    "a final REJECT beside a policy",
+    `-P FORWARD DROP; -A FORWARD -j REJECT; ${allow(WEB)}`,
+    FIRST,
+    [`1 certain: -A FORWARD ${TO_WEB}  # at position 1 of FORWARD`],
+  ],
+  [
+    "a drop of nftables",
+    ["drop", "tcp dport 8080 accept"].map((one) => nft("filter hook forward", one)).join("; "),
+    dropped(INBOUND, "c 1"),
+    ["1 certain: tcp dport 8080 accept  # at position 1 of c"],
+  ],
+  [
+    "a rule that only counts in between",
+    `${drop()}; -A FORWARD -p udp; ${allow(WEB)}`,
+    FIRST,
+    ["1 certain: -A FORWARD -j DROP  # at the end of FORWARD"],
+  ],
+  [
+    "a policy rule of the other family",
+    "ip -6 rule add pref 5 lookup 7; ip -6 rule add pref 6 iif eth0 lookup 8",
+    INBOUND,
+    [],
+  ],
+  [
+    "an nftables chain without a hook",
+    "nft 'add table ip t;add chain ip t c;add rule ip t c dnat to 10.1.0.20'",
+    LOCAL,
+    [],
+  ],
+  [
+    "another port in between",
+    `${drop("-i eth0")}; ${allow("-p udp")}; ${allow(`-i eth0 ${WEB}`)}`,
+    FIRST,
+    [`1 certain: -A FORWARD -i eth0 ${TO_WEB}  # at position 1 of FORWARD`],
+  ],
+  [
+    "a jump to a chain that ends with a drop",
+    `-N c; ${allow("-p udp", "c")}; ${drop("", "c")}; -A FORWARD -j c; ${allow(WEB)}`,
+    dropped(INBOUND, "c 2"),
+    [
+      `1 doubted: -A FORWARD ${TO_WEB}  # at position 1 of FORWARD`,
+      `6 in use +control: -A c ${TO_WEB}  # at position 2 of c`,
+    ],
+  ],
+])("the move with %s", check);
+
+test("a drop that moves behind a ban names the rule that it hides", () => {
+  expect(inScene(OF_CLIENT, FIRST, misplaced)[0].fault.correction!.reason).toBe(
+    `Rule 1 of filter FORWARD on gw hides \`-A FORWARD -s 192.0.2.70/32 -i eth0 ${TO_WEB}\``,
+  );
+});
+
+test.each([
+  ["nat hook postrouting", true],
+  ["filter hook prerouting", true],
+  ["nat hook prerouting", false],
+])("beside a chain of the type `%s`, a port forward in output gets another hook: %s", (base, expected) => {
+  const commands = `${nft("nat hook output", "dnat to 10.1.0.20")}; nft 'add chain ip t d { type ${base} priority 0;}'`;
+  expect(
+    inScene(commands, LOCAL, misplaced)
+      .map(shortForm)
+      .includes("3 doubted: dnat to 10.1.0.20  # with hook prerouting"),
+  ).toBe(expected);
+});

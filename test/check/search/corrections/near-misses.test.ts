@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { closestRules, nearMisses } from "../../../../src/check/search/corrections/near-misses.ts";
+import { withFields } from "../../labs.ts";
 import {
   allow,
   dnat,
@@ -13,6 +14,7 @@ import {
   inScene,
   ipset,
   LOCAL,
+  lab,
   longForm,
   mark,
   masquerade,
@@ -786,4 +788,110 @@ test.each<Row>([
   ["ICMP", allow("-p icmp"), dropped(INBOUND), []],
 ])("the closest rule: %s", (_, commands, packet, expected) => {
   expect(inScene(commands, packet, closestRules)).toEqual(expected);
+});
+
+test.each<Row>([
+  ["a range that is no prefix", allow("-m iprange --src-range 192.0.2.7-192.0.2.9"), dropped(INBOUND), []],
+  [
+    "a port of conntrack's tuple",
+    allow("-p tcp -m conntrack --ctorigdstport 8001"),
+    dropped(FORWARDED),
+    ["3 doubted +control: -A FORWARD -p tcp -m conntrack --ctorigdstport 8000 -j ACCEPT"],
+  ],
+  [
+    "a table for both families",
+    nft("filter hook forward", "tcp sport 8080 accept", "inet"),
+    dropped(INBOUND),
+    ["0.5 certain +control: tcp dport 8080 accept"],
+  ],
+  [
+    "a mark in a filter that has dropped nothing",
+    "-A FORWARD -p tcp --sport 8080 -j MARK --set-mark 1",
+    INBOUND,
+    ["0.5 certain +control: -A FORWARD -p tcp -m tcp --dport 8080 -j MARK --set-xmark 0x1/0xffffffff"],
+  ],
+  [
+    "a concatenation with two wrong fields",
+    nft("filter hook forward", "ip saddr . tcp dport { 192.0.2.7 . 8081 } accept"),
+    dropped(INBOUND),
+    [],
+  ],
+  [
+    "a map with a wrong key",
+    nft("nat hook prerouting", "dnat ip to tcp dport map { 8001 : 10.1.0.20 . 8080 }"),
+    LOCAL,
+    ["3 doubted +control: dnat ip to tcp dport map { 8000 : 10.1.0.20 . 8080 }"],
+  ],
+  [
+    "a policy rule for a part of the subnet",
+    "ip rule add pref 9 from 10.1.0.0/28 lookup 7",
+    OUTBOUND,
+    ["3 doubted +control: priority 9 from 10.1.0.0/24 lookup 7"],
+  ],
+  [
+    "a prefix that another rule has in full",
+    `${allow("-s 192.0.2.0/26")}; ${allow("-s 192.0.2.0/23", "INPUT")}; ${allow("-s 192.0.2.0/25", "INPUT")}`,
+    dropped(INBOUND),
+    ["2.75 doubted +control: -A FORWARD -s 192.0.2.0/25 -j ACCEPT"],
+  ],
+  [
+    "source NAT for the site as a destination",
+    masquerade("-d 10.1.0.0/24 -o eth0"),
+    OUTBOUND,
+    [
+      "2.5 certain: -A POSTROUTING -d 192.0.2.0/24 -o eth0 -j MASQUERADE",
+      "0.5 certain: -A POSTROUTING -s 10.1.0.0/24 -o eth0 -j MASQUERADE",
+    ],
+  ],
+  [
+    "a set that contradicts its rule",
+    `${ipset("10.2.0.30")}; ${allow("-o eth1 -m set --match-set s dst")}`,
+    dropped(INBOUND),
+    ["7.5 in use: 10.1.0.20"],
+  ],
+  [
+    "the same, with an absent host",
+    `${ipset("10.2.0.77")}; ${allow("-o eth1 -m set --match-set s dst")}`,
+    dropped(INBOUND),
+    ["4.5 doubted: 10.1.0.20"],
+  ],
+  [
+    "source NAT for the port from before DNAT, which the server also has",
+    masquerade("-p tcp --dport 6379"),
+    { ...FORWARDED, to: "192.0.2.1 6379" },
+    [],
+  ],
+  [
+    "source NAT for a part of a subnet that has no host there",
+    `${WIDE_LINK}; ${masquerade("-s 172.16.0.0/24")}`,
+    from("172.16.7.7", INTERNAL),
+    ["4.5 doubted +control: -A POSTROUTING -s 172.16.0.0/16 -j MASQUERADE"],
+  ],
+  [
+    "a source port for replies that have it as their destination",
+    allow("-p tcp --sport 40000"),
+    dropped(REPLY),
+    ["6 in use +control: -A FORWARD -p tcp -m tcp --dport 40000 -j ACCEPT"],
+  ],
+])("the correction of %s", check);
+
+test.each([
+  ["s src", 0],
+  ["s dst", 1],
+  ["other src", 1],
+])("beside a lookup of `%s`, a lookup of `s src` gets %i reversals", (lookup, count) => {
+  const commands = `${ipset("10.1.0.20")}; ipset create other hash:net; ${BY_SET}; ${allow(`-p udp -m set --match-set ${lookup}`, "INPUT")}`;
+  expect(inScene(commands, dropped(INTERNAL), nearMisses)).toHaveLength(count);
+});
+
+test.each([
+  ["eth1", 0],
+  ["eth2", 1],
+])("if %s is a bridge of containers, a rule gets %i corrections to eth1", (bridge, count) => {
+  const edits = inScene(allow("-o eth2"), dropped(INBOUND), (scene) =>
+    withFields(lab.orchestrators, { isContainerBridge: ({ name }) => name === bridge }, () =>
+      nearMisses(scene),
+    ),
+  );
+  expect(edits).toHaveLength(count);
 });

@@ -157,3 +157,39 @@ test("a missing bridge port counts as an interface that is down", () => {
     { fault: { code: "link-down", object: { kind: "interface" } } },
   ]);
 });
+
+test.each<Row>([
+  [
+    "a third end",
+    `${PEER}; ${vxlan("gw")}; ${flooding("gw", "192.0.2.70")}; ${vxlan("db", "remote 10.2.0.1")}`,
+    null,
+    ["bridge fdb append 00:00:00:00:00:00 dev v dst 10.2.0.30"],
+  ],
+  [
+    "GRE beside VXLAN",
+    `${vxlan("gw")}; ${flooding("gw", "192.0.2.70")}; ip link add t type gre local 192.0.2.1; ${gre("out", "remote 192.0.2.1")}`,
+    null,
+    ["t type gre local 192.0.2.1 remote 192.0.2.70"],
+  ],
+  [
+    "a NAT gateway without a tunnel",
+    `${vxlan("gw")}; out$ sysctl -w net.ipv4.ip_forward=1; out$ -t nat -A POSTROUTING -j MASQUERADE`,
+    null,
+    [],
+  ],
+  [
+    "a WireGuard device that lacks this peer",
+    `${wireguard("gw", "", "")}; ${wireguard("out", "listen-port 500", "remove")}`,
+    null,
+    [],
+  ],
+  [
+    "a WireGuard peer with an inner address",
+    `${wireguard("gw", "", "")}; ${wireguard("out", "listen-port 500", "")}; out$ ip addr add 10.9.0.2/24 dev w`,
+    null,
+    [expect.stringMatching(/ endpoint 192.0.2.70:500$/)],
+  ],
+])("the gateway's missing peers, with %s", (_, commands, packet, expected) => {
+  const own = inScene(commands, packet, omittedLinks).filter(({ fault }) => fault.machine === "gw");
+  expect(own.map(({ fault }) => fault.correction!.working)).toEqual(expected);
+});

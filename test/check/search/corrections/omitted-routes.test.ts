@@ -2,7 +2,21 @@
 
 import { expect, test } from "vitest";
 import { omittedRoutes } from "../../../../src/check/search/corrections/omitted-routes.ts";
-import { GRE, inScene, LOCAL, longForm, mark, OUTBOUND, PING, REPLY, type Row, shortForm } from "./scenes.ts";
+import {
+  allow,
+  GRE,
+  inScene,
+  LOCAL,
+  longForm,
+  mark,
+  masquerade,
+  OUTBOUND,
+  type Packet,
+  PING,
+  REPLY,
+  type Row,
+  shortForm,
+} from "./scenes.ts";
 
 const check = (...[, commands, packet, expected]: Row) =>
   expect(inScene(commands, packet, omittedRoutes).map(shortForm)).toEqual(expected);
@@ -52,6 +66,12 @@ test.each<Row>([
   ],
   ["a namespace that has one", `${NAMESPACE}; ip -n box route add default via 10.9.0.1`, IN_BOX, []],
   ["the host of a namespace", NAMESPACE, TO_REMOTE, []],
+  [
+    "an empty table beside a tunnel that needs ARP",
+    `ip link add t up type gretap remote 192.0.2.70; ip addr add 10.9.0.1/24 dev t; ${RULE}`,
+    TO_REMOTE,
+    [],
+  ],
 ])("a route for %s", check);
 
 const USED = `${DEFAULT}; ip rule add iif eth2 lookup 7`;
@@ -187,4 +207,40 @@ test.each<Row>([
   ],
 ])("the text for %s", (_, commands, packet, expected) => {
   expect(inScene(commands, packet, omittedRoutes).map((one) => longForm(one)[0])).toEqual(expected);
+});
+
+const FROM_LAN = { ...IN_BOX, from: "10.1.0.20 40000", to: "10.9.0.2 80" };
+const PUBLIC_BOX = NAMESPACE.replaceAll("10.9.0.", "203.0.113.");
+
+test.each<[string, string, Packet, unknown[]]>([
+  [
+    "source NAT for its client",
+    `${NAMESPACE}; ${masquerade("-s 10.1.0.0/24")}`,
+    FROM_LAN,
+    [3, "a source NAT rule may be meant for this request instead"],
+  ],
+  ["other rules", `${NAMESPACE}; ${masquerade("-s 10.2.0.0/24")}; ${allow("")}`, FROM_LAN, [3, undefined]],
+  [
+    "source NAT and a private server",
+    `${NAMESPACE}; ${masquerade("")}`,
+    { ...IN_BOX, to: "10.1.0.20 80" },
+    [3, undefined],
+  ],
+  [
+    "another route",
+    `${NAMESPACE}; ip -n box route add 10.7.0.0/24 dev e`,
+    IN_BOX,
+    [6, "a narrower route may be meant"],
+  ],
+  ["a public address and a private client", PUBLIC_BOX, { ...FROM_LAN, to: "203.0.113.2 80" }, []],
+  [
+    "a public address and a public server",
+    PUBLIC_BOX,
+    { ...IN_BOX, from: "203.0.113.2 40000" },
+    [3, undefined],
+  ],
+])("the cost and the doubt of a default route for a namespace with %s", (_, commands, packet, expected) => {
+  expect(inScene(commands, packet, omittedRoutes).flatMap(({ cost, fault }) => [cost, fault.doubt])).toEqual(
+    expected,
+  );
 });

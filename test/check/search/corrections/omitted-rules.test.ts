@@ -433,3 +433,60 @@ test("remote logins, file shares and databases get no admission for everybody", 
   );
   expect(admitted).toEqual([80]);
 });
+
+const NFT_SET = "nft 'add table ip t;add set ip t s { type ipv4_addr;elements = { 192.0.2.70 };}'";
+const inForward = (...rules: string[]) => rules.map((one) => nft("filter hook forward", one)).join("; ");
+const UNCALLED = `-N c; ${allow(`-s 192.0.2.70 ${WEB}`, "c")}; -N d; -A INPUT -i eth1 -j d`;
+const FOR_ALL = "the new rule admits every client that the port forward accepts";
+
+test.each<Row>([
+  [
+    "a list of clients on one interface",
+    `${ipset()}; ${UNLISTED} -i eth0 -j DROP`,
+    dropped(INBOUND, "FORWARD 1"),
+    ["set s"],
+  ],
+  [
+    "an unused set of nftables",
+    `${NFT_SET}; ${inForward("udp dport 53 accept", "drop")}`,
+    dropped(INBOUND, "c 2"),
+    ["set s: the set may be meant for another purpose, such as a ban"],
+  ],
+  [
+    "a used one",
+    `${NFT_SET}; ${inForward("ip saddr @s udp dport 53 accept", "drop")}`,
+    dropped(INBOUND, "c 2"),
+    [],
+  ],
+  ["a chain beside one jump", UNCALLED, dropped(INBOUND), ["rule c"]],
+  [
+    "a chain beside two equal jumps",
+    `${UNCALLED}; -A INPUT -i eth2 -j d`,
+    dropped(INBOUND),
+    ["rule c: two rules jump to another chain, and one of them may be meant for this one"],
+  ],
+  [
+    "a second port forward",
+    `${dnat("-d 192.0.2.9")}; ${FORWARD}`,
+    { ...TRANSLATED, met: ["PREROUTING 2"] },
+    [`forward 10.1.0.20 8080: ${FOR_ALL}`],
+  ],
+  [
+    "a port forward beside a table without sets",
+    `${FORWARD}; nft add table ip t`,
+    TRANSLATED,
+    [`forward 10.1.0.20 8080: ${FOR_ALL}`],
+  ],
+  [
+    "a rule of another tool and family",
+    "nft 'add table ip t;add chain ip t FORWARD { type filter hook forward priority 0;};add rule ip t FORWARD tcp dport 8080 accept'",
+    dropped(IPV6),
+    [],
+  ],
+])("the missing object and its doubt, for %s", (_, commands, packet, expected) => {
+  expect(
+    inScene(commands, packet, omittedRules).map(
+      ({ fault: { object, doubt } }) => `${object.kind} ${object.key}${doubt ? `: ${doubt}` : ""}`,
+    ),
+  ).toEqual(expected);
+});

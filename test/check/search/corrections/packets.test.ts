@@ -1,24 +1,10 @@
-/** The packets of a failed connection as each machine saw them, and the corrections that follow from them. */
+/** The packets of a failed connection as each machine saw them. */
 
 import { expect, test } from "vitest";
-import { listen } from "../../../../src/check/exchange/exchange.ts";
-import { lossesOf } from "../../../../src/check/exchange/loss.ts";
-import { correctionsOf, withClosestRule } from "../../../../src/check/search/corrections/index.ts";
-import { packetsOf, type SeenPacket } from "../../../../src/check/search/corrections/packets.ts";
-import type { Fault } from "../../../../src/inspect/failure/failure.ts";
+import { settingsIn } from "../../../../src/check/search/corrections/configuration.ts";
+import { packetsOf, type SeenPacket, seenValue } from "../../../../src/check/search/corrections/packets.ts";
 import { distinct } from "../../../../src/util/group-by.ts";
-import { changed, hostOf, ip, ROUTED, startLab } from "../../labs.ts";
-
-const { lab } = startLab(ROUTED);
-
-/** Calls `work` with the suspected cause of a failed call from `app` to `db`. */
-const afterCall = <T>(lines: string[], address: string, work: (found: Fault) => T): T =>
-  changed(lab, lines, (testbed) => {
-    const [from, db] = [hostOf(lab, "app"), hostOf(lab, "db")];
-    listen(db, "udp", 80);
-    const exchange = { from, protocol: "udp", address: ip(address), port: 80, servers: [db] } as const;
-    return work(lossesOf(testbed, [exchange], [], false)[0].suspicion);
-  });
+import { afterCall, lab } from "./failed-call.ts";
 
 /** Returns `MACHINE IN>OUT KIND PROTOCOL DESTINATION`, the rules that have acted, and the drop. `?` is no route. */
 function packetText({
@@ -165,50 +151,33 @@ test.each<[string, string[], string, string[]]>([
   );
 });
 
-const POLICY = "r1$ iptables -P FORWARD DROP";
-const rule = (rest: string) => `r1$ iptables ${rest}`;
-const MISSING = "the firewall drops all that it does not admit, so an earlier rule may be missing";
-const OTHER = "-d 10.7.0.7 -j";
-
-test.each<[string[], string | undefined]>([
-  [[POLICY], MISSING],
-  [[rule(`-A FORWARD ${OTHER} ACCEPT`), rule("-A FORWARD -j DROP")], MISSING],
-  [[rule("-A FORWARD -j DROP")], undefined],
-  [[rule("-A FORWARD -d 10.2.0.10 -j DROP")], expect.stringContaining("may be intended")],
-  [
-    [rule(`-A FORWARD ${OTHER} ACCEPT`), rule("-A FORWARD -s 10.1.0.10 -j DROP")],
-    expect.stringContaining("may be intended"),
-  ],
-  [
-    [POLICY, rule("-A FORWARD -p udp --dport 7777 -j ACCEPT")],
-    expect.stringMatching(/^the rule .*--dport 7777/),
-  ],
-])("the doubt about the drop after %j", (lines, expected) => {
-  const [alone, added] = afterCall(lines, "10.2.0.10", (found) =>
-    [undefined, "earlier"].map((doubt) => withClosestRule(lab, { ...found, doubt }).doubt),
-  );
-  expect([alone, added]).toEqual([expected, alone ? `earlier; ${alone}` : "earlier"]);
-});
-
-test("the corrections are sorted by cost, and none explains the cluster's state or an undecided loss", () => {
+test("a carried tunnel keeps its own protocol, inside its carrier and after it", () => {
   const lines = [
-    POLICY,
-    rule("-A FORWARD -p udp --dport 81 -j ACCEPT"),
-    rule("-A FORWARD -p udp --sport 80 -j ACCEPT"),
+    tunnel("r1", "t", "gre remote 10.2.0.2", "10.9.0.1"),
+    tunnel("r2", "t", "gre remote 10.2.0.1", "10.9.0.2"),
+    tunnel("app", "v", "ipip remote 10.2.0.10", "10.8.0.1"),
+    "r1$ ip route add 10.2.0.10 dev t",
+    "db$ iptables -P INPUT DROP",
   ];
-  afterCall(lines, "10.2.0.10", (found) => {
-    const costs = (keys: object) => correctionsOf(lab, { ...found, ...keys }).map(({ cost }) => cost);
-    expect(costs({})).toEqual([0.5, 2.75]);
-    expect(costs({ isFromCluster: true, drop: undefined })).toEqual([0.5, 2.75]);
-    for (const keys of [{ state: {} }, { undecided: {} }, { isFromCluster: true }, { trails: [] }])
-      expect(costs(keys)).toEqual([]);
-  });
+  const seen = afterCall(lines, "10.8.0.2", (found) =>
+    packetsOf(lab, found).map(({ ns, protocol }) => `${ns.kernel.name} ${protocol}`),
+  );
+  expect(distinct(seen).join(", ")).toBe("app udp, app ipip, r1 ipip, r1 gre, r2 ipip, r2 gre, db ipip");
 });
 
-test("a correction for an address that nobody answers for has the code of that fault", () => {
-  const codes = (machine: string) =>
-    afterCall(["app$ ip route add 10.2.0.0/24 via 10.1.0.11"], "10.2.0.10", (found) =>
-      distinct(correctionsOf(lab, { ...found, machine }).map(({ fault }) => fault.code)),
-    );
-  expect([codes("app"), codes("db")]).toEqual([["no-neighbour"], ["no-route"]]);
+test.each([
+  ["PREROUTING", "10.1.0.1"],
+  ["FORWARD", "10.2.0.10"],
+])("a chain that %s calls sees the destination %s, and conntrack's tuple has the first", (chain, expected) => {
+  const lines = [
+    `r1$ iptables -t mangle -N c; iptables -t mangle -A c -d 10.7.0.7; iptables -t mangle -A ${chain} -j c`,
+    "r1$ iptables -t nat -A PREROUTING -j DNAT --to 10.2.0.10; iptables -P FORWARD DROP",
+  ];
+  afterCall(lines, "10.1.0.1", (found) => {
+    const [, packet] = packetsOf(lab, found);
+    const setting = settingsIn(lab, packet.ns).find(({ rule }) => rule?.chain === "c")!;
+    expect(seenValue(setting, packet, "dst")).toBe(expected);
+    expect(seenValue(setting, packet, "dst", true)).toBe("10.1.0.1");
+    expect(seenValue(setting, { ...packet, isReply: true }, "dst", true)).toBeUndefined();
+  });
 });

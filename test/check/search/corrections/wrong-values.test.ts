@@ -15,6 +15,7 @@ import {
   mark,
   nft,
   OUTBOUND,
+  PING,
   type Row,
   shortForm,
   wireguard,
@@ -651,4 +652,99 @@ test.each<Row>([
   ],
 ])("the text and the commands for %s", (_, commands, packet, expected) => {
   expect(inScene(commands, packet, wrongValues).flatMap(longForm)).toEqual(expected);
+});
+
+const dnatTo = (port: number, server: string) =>
+  `-A PREROUTING -p tcp -m tcp --dport ${port} -j DNAT --to-destination ${server}`;
+
+test.each<Row>([
+  [
+    "the server of a ping",
+    dnat("", "10.1.0.200"),
+    { ...PING, to: "192.0.2.1", translated: "10.1.0.200" },
+    ["10.1.0.20", "10.2.0.30", "192.0.2.70"].map((one) => `-A PREROUTING -j DNAT --to-destination ${one}`),
+  ],
+  [
+    "a server that would become the called address",
+    forward("10.1.0.200:8080"),
+    { ...sentTo("10.1.0.200 8080"), to: "10.1.0.20 8000" },
+    [],
+  ],
+  [
+    "a port that the server drops, or admits for UDP",
+    `${forward("10.1.0.20:8081")}; web$ -A INPUT -p tcp --dport 8081 -j DROP; web$ ${dnat("-p udp --dport 8081")}`,
+    sentTo("10.1.0.20 8081"),
+    [dnatTo(8000, "10.1.0.20:8080")],
+  ],
+  [
+    "a port that contains the server's",
+    forward("10.1.0.20:16379", 16379),
+    sentTo("10.1.0.20 16379", 16379),
+    ["6379", "8080"].map((port) => dnatTo(16379, `10.1.0.20:${port}`)),
+  ],
+  [
+    "the port of a real server",
+    "ipvsadm -A -t 192.0.2.1:8000; ipvsadm -a -t 192.0.2.1:8000 -r 10.1.0.20:77 -m; ipvsadm -a -t 192.0.2.1:8000 -r 10.1.0.21:8080 -m",
+    sentTo("10.1.0.20 77"),
+    ["-a -t 192.0.2.1:8000 -r 10.1.0.20:8080 -m -w 1"],
+  ],
+  ["a route's source on its own link", "ip route add 192.0.2.70 dev eth0 src 192.0.2.1", OUTBOUND, []],
+  [
+    "the local address of a lone tunnel",
+    "web$ ip link add t type gre local 10.1.0.200; web$ ip addr add 10.9.0.1/24 dev t; web$ -A INPUT -d 10.1.0.20",
+    null,
+    ["t type gre local 10.1.0.20"],
+  ],
+  [
+    "a remote address behind NAT",
+    "out$ ip link add t type gre remote 192.0.2.11; -t nat -A POSTROUTING -j MASQUERADE",
+    null,
+    ["192.0.2.1", "10.1.0.1", "10.2.0.1"].map((one) => `t type gre remote ${one}`),
+  ],
+  [
+    "a source beside an address of IPv6",
+    "ip addr add fd00::1/64 dev eth0 nodad; -t nat -A POSTROUTING -j SNAT --to 192.0.2.111",
+    OUTBOUND,
+    ["-A POSTROUTING -j SNAT --to-source 192.0.2.1"],
+  ],
+  [
+    "two unlike subnets of IPv6",
+    "ip addr add fd00::1/64 dev eth0 nodad; out$ ip addr add fd01::2/64 dev eth0 nodad",
+    null,
+    [],
+  ],
+  [
+    "a host's only address, without its subnet",
+    "web$ ip addr flush dev eth0; web$ ip addr add 10.1.0.21/32 dev eth0",
+    null,
+    ["10.1.0.21/24 dev eth0"],
+  ],
+  [
+    "marks with separate masks",
+    `${mark("", "0x100/0xff00")}; ip rule add fwmark 1/0xff lookup main to 192.0.2.70`,
+    OUTBOUND,
+    [],
+  ],
+  [
+    "a test beside a cleared mark",
+    `${mark("", "0")}; ip rule add fwmark 1 lookup main to 192.0.2.70`,
+    OUTBOUND,
+    [],
+  ],
+  [
+    "the address of a bridge port",
+    "web$ ip link add b up type bridge; web$ ip addr add 172.16.0.1/24 dev b; web$ ip link add d up master b type dummy; web$ ip addr add 192.168.7.1/24 dev d",
+    null,
+    ["192.168.7.1/24 dev b"],
+  ],
+  [
+    "a map whose other element has the server",
+    nft("nat hook prerouting", "dnat to tcp dport map { 80 : 10.1.0.20, 8080 : 10.1.0.200 }"),
+    sentTo("10.1.0.200 8080", 8080),
+    ["dnat to tcp dport map { 80 : 10.1.0.20, 8080 : 10.1.0.20 }"],
+  ],
+])("the proposals for %s", (_, commands, packet, expected) => {
+  expect(inScene(commands, packet, wrongValues).map(({ fault }) => fault.correction!.working)).toEqual(
+    expected,
+  );
 });

@@ -372,3 +372,13 @@ test.each([
   const [{ remedies }] = inScene(commands, packet, lostOptions).map(({ fault }) => fault);
   expect(remedies.map((one) => [one.effect, one.remainder])).toEqual([[effect, remainder]]);
 });
+
+test("the key of a map gets no negation", () => {
+  expect(
+    inScene(
+      nft("nat hook postrouting", "snat to ip daddr map { 10.2.0.30 : 10.2.0.1 }"),
+      OUTBOUND,
+      lostOptions,
+    ),
+  ).toEqual([]);
+});
