@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { focusAfter } from "../../src/check/duties/focus.ts";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
-import { step, sysctl } from "../../src/inspect/fix/remedy.ts";
+import { step, sysctl, wait } from "../../src/inspect/fix/remedy.ts";
 import { runLab } from "./mutants/clusters.ts";
 
 const start = () =>
@@ -20,6 +20,9 @@ test("the focus is a changed node, a node of each site for a router, and everyth
   expect(focusAfter(lab, sysctl("n2", "net.ipv4.ip_forward", 1), [])).toEqual(new Set(["n2"]));
   expect(focusAfter(lab, sysctl("router", "net.ipv4.ip_forward", 1), ["n2"])).toEqual(new Set(["n2", "n3"]));
   expect(focusAfter(lab, step("daemon", "n2", "k3s", "systemctl restart k3s"), [])).toBeNull();
+  expect(focusAfter(lab, wait(5), ["n2"])).toEqual(new Set(["n2"]));
+  for (const kind of ["workload", "file", "hardware"] as const)
+    expect(focusAfter(lab, step(kind, "n2", "", "true"), [])).toBeNull();
 });
 
 test("a check probes only the pairs with a node of its focus", () => {

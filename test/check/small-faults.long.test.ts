@@ -1,18 +1,8 @@
 /** Faults that exchanges alone would miss or misplace. */
 
 import { expect, test } from "vitest";
-import { checkConntrackRoom } from "../../src/check/invariants/conntrack-room.ts";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
 import { startCluster } from "../support/cluster.ts";
-
-test("a conntrack table must hold the connections of one TIME_WAIT at one per second", () => {
-  const live = startCluster({ nodes: 1 });
-  const counts = [0, 119, 120].map((limit) => {
-    live.shell("n1", `sysctl -w net.netfilter.nf_conntrack_max=${limit}`);
-    return checkConntrackRoom(live.lab, []).length;
-  });
-  expect(counts).toEqual([0, 1, 0]);
-});
 
 test("a task that has left its overlay's bridge is no stale real server", () => {
   const overlay = "/var/run/docker/netns/1-$(docker network ls -q -f name=app | cut -c1-10)";

@@ -207,6 +207,7 @@ describe("the other backends of a request", () => {
     ],
     ["the client has exited", [], [trail("client", {}, "gone")], 16],
     ["a proxy has relayed it", [], [trail("client"), trail("router", {}, "host", "192.168.1.11")], 16],
+    ["the request was UDP, which none serves", [DROP], [trail("client", { protocol: "udp" })], 0],
   ])("if %s", (_, lines, trails, repeats) => {
     expect(changed(lab, lines, () => otherBackends(lab, "client", trails))).toMatchObject({
       repeats,

@@ -1,19 +1,20 @@
 /** How each declared call becomes an exchange, a finding or a warning. */
 
 import { expect, test } from "vitest";
-import type { Applications } from "../../../src/check/calls/applications.ts";
+import type { Applications, RunningContainer } from "../../../src/check/calls/applications.ts";
 import { projectEvidence, withDeclaredCalls } from "../../../src/check/calls/declared-calls.ts";
 import type { Scope } from "../../../src/check/duties/duties.ts";
 import type { Finding } from "../../../src/check/duties/finding.ts";
 import { kubernetesApplications } from "../../../src/check/kubernetes/applications.ts";
 import type { NetNs } from "../../../src/engine/core/net-ns.ts";
+import type { ImageSpec } from "../../../src/host/images/image-spec.ts";
 import { type Fault, fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { override } from "../../../src/inspect/sandbox/sandbox.ts";
 import type { ListedCall } from "../../../src/lab/lab.ts";
 import { skipped } from "../../../src/lab/verdict.ts";
 import { startCluster } from "../../support/cluster.ts";
-import { changed, findingText } from "../labs.ts";
+import { changed, findingText, startLab, withFields } from "../labs.ts";
 import { routeOfCall } from "./call-text.ts";
 
 const { lab } = startCluster({
@@ -168,4 +169,121 @@ test("a caller that ends during the check leaves a doubt", () => {
   expect(declared({}, { containers: () => lists.pop() ?? [] }).texts).toEqual([
     "a container of web ended before its calls were made",
   ]);
+});
+
+const applications = kubernetesApplications(lab)!;
+const server = applications.containers().find(({ workload }) => workload === "web")!;
+const withImage = (keys: Partial<ImageSpec>) => ({
+  options: { ...server.options, spec: { ...server.options.spec, ...keys } },
+});
+const withEnv = (name: string, value: string) => ({ env: new Map([[name, value]]) });
+const API = withEnv("API_URL", "http://web:80");
+const NGINX = "events {} http { server { listen 80; location / { proxy_pass http://web:80; } } }";
+
+test.each<[string, Partial<RunningContainer>[], string[]]>([
+  ["a variable", [API], ["a calls web:80 (API_URL)"]],
+  ["a variable of the service itself", [{ ...API, ns: web }], []],
+  ["a variable that two workloads share", [API, { ...API, ns: web }], ["perhaps a calls web:80 (API_URL)"]],
+  ["a command", [{ argv: ["curl", "http://web:80"] }, {}], ["a calls web:80 (the command)"]],
+  [
+    "a command that may fail",
+    [{ argv: ["sh", "-c", "curl http://web:80 || true"] }],
+    ["perhaps a calls web:80 (the command)"],
+  ],
+  [
+    "a proxy's file",
+    [{ ...withImage({ runs: "nginx" }), files: () => new Map([["/etc/nginx/nginx.conf", NGINX]]) as never }],
+    ["a calls web:80 (nginx.conf)"],
+  ],
+])("the calls that %s declares", (_, settings, expected) => {
+  const containers = () => [
+    server,
+    ...settings.map((keys, i) => ({ ...server, ns: dns, workload: "ab"[i], ...keys })),
+  ];
+  const { workload } = withFields(lab, { spec: { ...lab.spec, calls: undefined } }, () =>
+    withDeclaredCalls(
+      lab,
+      orchestrator,
+      { ...applications, containers },
+      () => ({ workload: { calls: () => [] } }) as never,
+    ),
+  );
+  expect(workload!.calls([]).map(({ what, isOptional }) => (isOptional ? `perhaps ${what}` : what))).toEqual(
+    expected,
+  );
+});
+
+test.each<[Partial<ImageSpec>, boolean]>([
+  [{ tcp: [] }, false],
+  [{ tcp: [], runs: "nginx" }, true],
+  [{ tcp: [80] }, true],
+])("a port that the stand-in for the image %j lacks is closed: %s", (keys, isClosed) => {
+  const containers = () => [{ ...server, argv: ["--port", "81"], ...withImage({ quiet: true, ...keys }) }];
+  expect(declared({ host: "127.0.0.1", port: 81 }, { containers }).texts).toEqual(
+    isClosed
+      ? [expect.stringContaining("the port is closed")]
+      : [
+          "calls declared web@n1 > web@n1 81/tcp",
+          expect.stringMatching(/^the stand-in for .*; the real server is assumed to listen there$/),
+        ],
+  );
+});
+
+test.each([
+  [false, 1],
+  [true, 0],
+])("a workload that does not run, with an optional call: %s", (isOptional, count) => {
+  const calls = [{ from: "gone", host: "web", port: 80, protocol: "tcp", origin: "", isOptional } as const];
+  const result = { nodes: [], findings: [], doubts: [] };
+  withFields(lab, { spec: { ...lab.spec, calls } }, () => {
+    const { workload } = withDeclaredCalls(lab, orchestrator, applications, () => ({
+      ...result,
+      workload: {} as never,
+    }));
+    expect(workload!.revise?.(result).doubts ?? []).toHaveLength(count);
+    expect(withDeclaredCalls(lab, orchestrator, applications, () => result)).toBe(result);
+  });
+});
+
+test("without a list of calls, each failed start is a finding, and other workloads still call", () => {
+  const failedStarts = () => [{ workload: "proxy", host: "api", cause: findingAt(web, "dns").cause }];
+  const containers = () => [server, { ...server, ...API, ns: dns, workload: "a" }];
+  const result = { nodes: [], findings: [], doubts: [], workload: { calls: () => [] } as never };
+  const { workload } = withFields(lab, { spec: { ...lab.spec, calls: undefined } }, () =>
+    withDeclaredCalls(lab, orchestrator, { ...applications, containers, failedStarts }, () => result),
+  );
+  expect(workload!.revise!(result).findings.map(({ problem }) => problem)).toEqual([
+    "proxy calls api: the name does not resolve",
+  ]);
+  expect(workload!.calls([])).toHaveLength(1);
+});
+
+test("of seven equal nodes, the first four and the last make a workload's calls", () => {
+  const { lab } = startLab(
+    `segments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { ${[..."abcdefg"].map((name, i) => `${name}: { lan: 10.1.0.1${i} }`)} }`,
+  );
+  const nodes = [...lab.machines.values()].map((machine) => ({ name: machine.name, machine }));
+  const call: ListedCall = {
+    from: "web",
+    host: "10.1.0.10",
+    port: null,
+    protocol: "tcp",
+    origin: "",
+    isOptional: false,
+  };
+  override(lab, { spec: { ...lab.spec, calls: [call] } });
+  override(lab.orchestrators, { nodes: () => nodes as never });
+  const containers = () => nodes.map(({ machine }) => ({ ...server, ns: machine.hostNs }));
+  const { workload } = withDeclaredCalls(
+    lab,
+    orchestrator,
+    { ...applications, containers },
+    () => ({ workload: { calls: () => [] } }) as never,
+  );
+  expect(
+    workload!
+      .calls([])
+      .map(({ to }) => to)
+      .join(""),
+  ).toBe("abcdg");
 });

@@ -11,7 +11,7 @@ import { type Fault, fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { override } from "../../../src/inspect/sandbox/sandbox.ts";
 import { attachmentsIn } from "../../../src/lab/network/underlay.ts";
-import { changed, fixesOf, hostOf, ip, startLab } from "../labs.ts";
+import { changed, fixesOf, hostOf, ip, startLab, withFields } from "../labs.ts";
 
 /** The rules of n1, by what they select. A loss may name one for any machine. */
 const RULES = {
@@ -333,6 +333,35 @@ test.each<[string, Loss<Call>, Call[], object | null]>([
   ["a floating source behind a router", loss(EGRESS, "known", undefined, leaving("198.51.100.7")), [], null],
   ["a floating source towards a host", loss(TO_HOST, "known", undefined, leaving("198.51.100.7")), [], null],
   ["a foreign source of the link", loss(UNROUTED, "known", undefined, leaving("10.1.0.77")), [], null],
+  [
+    "a ban that the cluster's diagnosis has seen",
+    loss(VISIT, "n1", "source", suspecting("firewall", "n1", { isFromCluster: true, drop: "80/tcp" })),
+    [],
+    keeps("n1", "pc from 80/tcp of n1"),
+  ],
+  ["a reply to a visitor from the internet", loss(STRANGER, "n1", "source", REPLY), [], null],
+  [
+    "a forwarded port that the container closes",
+    loss(FORWARDED, "n1/task", "port"),
+    [REQUIRED],
+    keeps("n1/task", "known from 80/tcp of n1"),
+  ],
+  ["a host's reply, by a mark", loss(TO_HOST, "n1", "mark", REPLY), [REQUIRED], null],
+  [
+    "a mark, while only UDP works",
+    loss(VISIT, "n1", "mark"),
+    [...ELSEWHERE, { ...REQUIRED, protocol: "udp" }],
+    null,
+  ],
+  [
+    "a namespace that has ended",
+    loss(VISIT, "n1", undefined, {
+      ...leaving("10.2.0.9"),
+      ...suspecting("no-route", "n1", { object: { ...objectAt("n1", "route"), netns: "gone" } }),
+    }),
+    [],
+    null,
+  ],
 ])("the exemption of %s", (_, found, working, expected) => {
   expect(new IntendedBlocks(lab, working).exemption(found)).toEqual(expected);
 });
@@ -452,6 +481,10 @@ test.each<[Loss<Call>, object | undefined]>([
   [loss(EGRESS, "n1"), undefined],
   [loss(TO_HOST, "n1", "all"), undefined],
   [loss(STRANGER, "n1", "all"), undefined],
+  [
+    loss(EGRESS, "n1", "all", { rule: { ...rule("early"), stage: "filter" } }),
+    { sources: ["172.18.0.0/16"] },
+  ],
 ])("the exception for a container's call of the internet: %#", (found, expected) => {
   expect(egressTraffic(found)).toEqual(expected);
 });
@@ -502,4 +535,62 @@ test.each([
   expect(changed(lab, `n1$ ip ${command}`, () => new IntendedBlocks(lab, []).exemption(lost)) !== null).toBe(
     isBan,
   );
+});
+
+const FROM_PC = { request: [{ before: { saddr: ip("10.2.0.9") }, after: {} }] as never };
+
+test("a discarded route bans a host in both directions, but no stand-in", () => {
+  const calls = [VISIT, { ...TO_HOST, address: ip("10.2.0.9") }, { ...VISIT, exit: exit() }];
+  const ban = {
+    warning: expect.stringMatching(/^the routing of n1 discards 10.2.0.9(\/32)?, which keeps pc out$/),
+  };
+  const blocks = new IntendedBlocks(lab, []);
+  expect(
+    changed(lab, "n1$ ip route add blackhole 10.2.0.9", () =>
+      calls.map((call) =>
+        blocks.exemption(loss(call, "n1", undefined, call.option === "visit" ? FROM_PC : {})),
+      ),
+    ),
+  ).toEqual([ban, ban, null]);
+});
+
+test("an ACCEPT with a negation bans no stand-in", () => {
+  const lost = loss({ ...VISIT, exit: exit() }, "router", "port", FROM_PC);
+  const rules = "n1$ iptables -t mangle -I PREROUTING ! -s 10.2.0.9 -j ACCEPT; iptables -F INPUT";
+  expect(
+    changed(lab, rules, () => new IntendedBlocks(lab, [...ELSEWHERE, REQUIRED]).exemption(lost)),
+  ).toBeNull();
+});
+
+describe("in a dump without sockets, behind an invented router", () => {
+  const imported = { namespaces: [{ name: "host" }], dump: { namespaces: [{ sections: new Map() }] } };
+  const keys: Record<string, object> = { n1: { imported }, router: { isInvented: true } };
+  const spec = { ...lab.spec, machines: lab.spec.machines.map((one) => ({ ...one, ...keys[one.name] })) };
+  const blocks = new IntendedBlocks(lab, []);
+
+  test.each<[string, Partial<Loss<Call>>, string | undefined]>([
+    ["n1", {}, "the dump does not show whether n1 listens on 81/tcp"],
+    ["n1", { isAtStart: false }, undefined],
+    ["n1", { cause: "NETFILTER_DROP" }, undefined],
+    ["n1/task", {}, undefined],
+    ["n2", {}, undefined],
+  ])("the doubt about a closed port of %s, with %j", (at, more, what) => {
+    const request = [80, 80, 81].map((dport) => ({ after: { dport } })) as never;
+    const lost = loss(REQUIRED, at, undefined, { cause: "NO_SOCKET", request, ...more });
+    expect(withFields(lab, { spec }, () => blocks.exemption(lost))?.doubt?.what).toBe(what);
+  });
+
+  test("a container's own source is a doubt", () => {
+    expect(
+      withFields(lab, { spec }, () =>
+        blocks.unexplained(loss(EGRESS, "known", undefined, leaving("172.18.0.2"))),
+      ),
+    ).toEqual({
+      doubt: {
+        kind: "guessed",
+        what: "containers call the outside with their own addresses, and the dumps do not show whether the routers route those back",
+        remedy: "call a host outside the cluster from a container, or add the dump of the nodes' router",
+      },
+    });
+  });
 });

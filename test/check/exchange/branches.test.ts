@@ -10,6 +10,7 @@ import {
 import { listen, runExchanges } from "../../../src/check/exchange/exchange.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { routeTo } from "../../../src/lab/network/underlay.ts";
+import type { Doubt } from "../../../src/util/doubt.ts";
 import { distinct } from "../../../src/util/group-by.ts";
 import { changed, hostOf, ip, paused, ROUTED, startLab } from "../labs.ts";
 
@@ -46,6 +47,15 @@ test.each<[string[], BranchOptions, string[]]>([
   ],
   [[2, 3, 4, 5].map(multipath), {}, expect.objectContaining({ length: 16 })],
   [[numgen("mod 15")], {}, ["0", "2", "4", "6", "8", "10", "12", "14"]],
+  [["app$ ip link add d up type dummy", `${multipath(2)} nexthop dev d; ip link set d down`], {}, ["1", "2"]],
+  [["r1$ nft 'table ip t { chain c { tcp dport 80 reject; }; }'"], {}, [""]],
+  [
+    [
+      "r1$ nft 'table ip t { chain c { meta mark { 3, 5 } meta mark set numgen inc mod 15 offset 2 map { 1 : 1, 7 : 1 }; }; }'",
+    ],
+    {},
+    ["2", "4", "6", "8", "10", "12", "14", "16", "7"],
+  ],
 ])("the branches after %j with %j", (lines, options, expected) => {
   const lastWord = (text: string) => text.replace(" dev eth0", "").split(/[ .]/).at(-1);
   expect(
@@ -105,5 +115,47 @@ test("failing branches are described by their common choices", () => {
     "2 of 4 paths: a, c",
     "2 of 4 paths",
     "",
+  ]);
+});
+
+test("a branch of numgen draws its value for each packet", () => {
+  const db = hostOf(lab, "db");
+  const call = {
+    from: hostOf(lab, "app"),
+    protocol: "udp",
+    address: ip("10.2.0.10"),
+    port: 53,
+    servers: [db],
+  } as const;
+  changed(
+    lab,
+    "r1$ nft 'table ip t { chain c { type filter hook forward priority 0; numgen inc mod 2 == 1 reject; }; }'",
+    () => {
+      listen(db, "udp", 53);
+      expect(
+        branchesIn(lab).map((one) => [
+          one[0].text,
+          onBranch(one, () => runExchanges(lab, [call]))[0] === null,
+        ]),
+      ).toEqual([
+        [expect.stringMatching(/^rule 1 of .* on r1 draws 0$/), true],
+        [expect.stringMatching(/ draws 1$/), false],
+      ]);
+    },
+  );
+});
+
+test("the choices beyond the limit leave a doubt", () => {
+  const doubts: Doubt[] = [];
+  changed(
+    lab,
+    Array.from({ length: 17 }, (_, i) => multipath(i + 2)),
+    () => branchesIn(lab, {}, doubts),
+  );
+  expect(doubts).toMatchObject([
+    {
+      what: "only 16 separate choices of routes and rules were tested, and not app via 10.1.0.2 dev eth0",
+      remedy: "test those with `meshwire check --to`",
+    },
   ]);
 });

@@ -3,9 +3,11 @@
 import { describe, expect, test } from "vitest";
 import {
   type Exchange,
+  inKernel,
   listen,
   POLITE_PAUSE_NS,
   runExchanges,
+  tagOf,
 } from "../../../src/check/exchange/exchange.ts";
 import { lossesOf, lossText } from "../../../src/check/exchange/loss.ts";
 import { inTestbed, isForKernel, lossDoubts } from "../../../src/check/exchange/testbed.ts";
@@ -249,4 +251,30 @@ describe("a testbed", () => {
       expect.stringContaining("wan loses 10%"),
     ]);
   });
+});
+
+test("a datagram survives path MTU discovery", () => {
+  expect(changed(lab, "r1$ ip link set eth1 mtu 1000", () => runExchanges(lab, [exchange(UDP)]))).toEqual([
+    null,
+  ]);
+});
+
+test("a foreign datagram has no tag", () => {
+  expect(tagOf(new Uint8Array(44), undefined)).toBe("");
+});
+
+test("only the errors of system calls are results, and a frozen machine runs none", () => {
+  const { lab } = startLab(ROUTED, "lab$ freeze app");
+  const from = hostOf(lab, "app");
+  const bug = () => {
+    throw new TypeError("bug");
+  };
+  expect(inKernel(from, bug)).toBeNull();
+  expect(runExchanges(lab, [exchange({ from, prepare: undefined })])).toEqual([null]);
+  expect(() => inKernel(hostOf(lab, "db"), bug)).toThrow("bug");
+});
+
+test("a loss does not name the stand-in for the internet", () => {
+  const loss = { place: { machine: "the-internet-1" }, cause: null, reason: "why", isAtStart: true };
+  expect(lossText(loss as never)).toBe("ends at a host outside: why");
 });

@@ -6,7 +6,7 @@ import { INTERNET_ADDRESSES, Internet, isInternet } from "../../../src/check/exc
 import { inTestbed } from "../../../src/check/exchange/testbed.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { attachmentsIn } from "../../../src/lab/network/underlay.ts";
-import { changed, hostOf, ip, startLab } from "../labs.ts";
+import { changed, hostOf, ip, startLab, withFields } from "../labs.ts";
 
 const topology = (...machines: string[]) => `
 segments: { lan: { subnet: 10.1.0.0/24 }, wan: { subnet: 203.0.113.0/24 } }
@@ -63,4 +63,50 @@ test.each([
   const { lab } = startLab(topology(router(WAN)));
   const app = hostOf(lab, "app");
   expect(changed(lab, line, () => new Internet(lab, [app]).exitOf(app)?.routers)).toBeUndefined();
+});
+
+const TWO_ROUTERS = [router(`${WAN}, gateway: 203.0.113.9`), "isp: { wan: 203.0.113.9, forward: true }"];
+
+test.each([
+  ["an invented first router", TWO_ROUTERS, "gw", "true", true],
+  ["an invented second router", TWO_ROUTERS, "isp", "true", false],
+  ["a public link that is down", [router(WAN)], "", "ip link set eth1 down", true],
+  [
+    "a public link without room",
+    [router(WAN)],
+    "",
+    "ip addr flush dev eth1; ip addr add 203.0.113.1/30 dev eth1",
+    true,
+  ],
+  [
+    "a public address on no link",
+    [router("")],
+    "",
+    "ip link add d up type dummy; ip addr add 203.0.113.2/24 dev d",
+    true,
+  ],
+  ["a discarded prefix", [router(WAN)], "", "ip route add blackhole 10.7.0.0/24", false],
+])("whether the gateway needs a spare link, with %s", (_, others, invented, line, isOnSpareLink) => {
+  const { lab } = startLab(topology(...others), `gw$ ${line}`);
+  const app = hostOf(lab, "app");
+  const machines = lab.spec.machines.map((one) =>
+    one.name === invented ? { ...one, isInvented: true as const } : one,
+  );
+  const exit = withFields(lab, { spec: { ...lab.spec, machines } }, () =>
+    new Internet(lab, [app]).exitOf(app),
+  )!;
+  expect([exit.routers, exit.isOnSpareLink]).toEqual([["gw"], isOnSpareLink]);
+});
+
+test("a neighbour needs a segment and a free address", () => {
+  const { lab } = startLab(
+    topology(),
+    "app$ ip addr add 10.7.0.1/30 dev eth0; ip link add d up type dummy; ip addr add 10.8.0.1/24 dev d",
+  );
+  const internet = new Internet(lab, []);
+  expect(attachmentsIn(hostOf(lab, "app")).map((own) => internet.neighbourOf(own)?.kernel.name)).toEqual([
+    "the-internet-1",
+    undefined,
+    undefined,
+  ]);
 });

@@ -84,7 +84,8 @@ test("each cause shows one call, and so does each place at which other required 
 test.each([
   [2, ["request 3: app -> 10.2.0.10:80/tcp, which fails"]],
   [1, []],
-])("a request that fails after two messages, if %i are allowed", (maxEchoes, expected) => {
+  [undefined, ["request 3: app -> 10.2.0.10:80/tcp, which fails"]],
+])("a request that fails after two messages, with the limit %s", (maxEchoes, expected) => {
   const wanted = { from: app, protocol: "tcp", address: ip("10.2.0.10"), port: 80 } as const;
   expect(samples(() => sampleFailingRequest(lab, [wanted, wanted], "request", 3, maxEchoes))).toEqual(
     expected,

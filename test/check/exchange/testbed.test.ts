@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { type Exchange, listen } from "../../../src/check/exchange/exchange.ts";
 import { inTestbed } from "../../../src/check/exchange/testbed.ts";
 import { everyRule } from "../../../src/check/search/rules.ts";
+import { DROP } from "../../../src/engine/core/drop-reason.ts";
 import { neighbourDump } from "../../../src/engine/ctl/neighbour.ts";
 import { ipvsOf } from "../../../src/engine/ipvs/ip-vs.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
@@ -108,4 +109,21 @@ test("it restores the IPVS connections of a deleted namespace together with thei
   };
   const trial = () => inTestbed(lab, {}, () => sizeAfter(200));
   expect([sizeAfter(3), trial(), conns.size]).toEqual([1, 0, 1]);
+});
+
+test("an exchange fails if a frame has met a bridge loop meanwhile", () => {
+  const own = call(lab);
+  const looping = { ...own, prepare: () => void lab.pool.drops[DROP.BRIDGE_LOOP]++ };
+  expect(
+    inTestbed(lab, {}, (testbed) => [own, looping, own].map((one) => testbed.failing([one]).length)),
+  ).toEqual([0, 1, 0]);
+});
+
+test("a bridge loop ends the run only if no command of the trial can have closed it", () => {
+  inTestbed(lab, {}, (testbed) => {
+    testbed.reset(stepsFrom("entry", "app$ true"));
+    expect(lab.pool.endsAtLoop).toBe(false);
+    testbed.reset();
+    expect(lab.pool.endsAtLoop).toBe(true);
+  });
 });

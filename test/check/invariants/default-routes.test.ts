@@ -73,6 +73,24 @@ test.each([
     [`${THROUGH_VPN} reverse path filter drops the requests of outside clients on eth0`],
   ],
   [[VPN, "a$ ip route replace default via 10.1.0.78"], []],
+  [
+    ["b$ ip route add blackhole 128.0.0.0/1"],
+    [NO_ROUTE, expect.stringContaining("blackhole 128.0.0.0/1"), "b$ ip route del blackhole 128.0.0.0/1"],
+  ],
+  [
+    ["b$ ip route del default", "a$ ip route replace default nexthop via 10.1.0.77 nexthop via 10.1.0.1"],
+    expect.arrayContaining([NO_ROUTE, FIX]),
+  ],
+  [
+    ["c$ ip route del default; ip addr add 10.1.0.13/24 dev eth0"],
+    ["c has no route to the outside, unlike a"],
+  ],
+  [
+    [
+      "b$ ip link add d up type dummy; ip route replace default nexthop via 10.1.0.1 nexthop via 10.9.0.1 dev d onlink; ip link set d down",
+    ],
+    [],
+  ],
 ])("in a lab, after %j", (lines, expected) => {
   expect(changed(live.lab, lines, () => checked(live.lab, ["a", "b", "c"]))).toEqual(expected);
 });

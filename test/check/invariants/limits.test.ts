@@ -58,6 +58,7 @@ test.each([
     null,
   ],
   [["-N own", `-A own ${LIMIT} -j RETURN`, "-A own -j DROP"], MANY],
+  [["-N own", `-A own ${LIMIT} -j RETURN`, "-A INPUT -p udp -j DROP", "-A INPUT -j DROP"], null],
 ])("the rules %j: %s", (rules, expected) => {
   const warnings = changed(lab, onRouter(rules), () => limitWarnings(lab));
   expect(warnings.map((one) => /^rule 1 of \w+ \w+ on router (.*?),/.exec(one)?.[1])).toEqual(
@@ -172,4 +173,47 @@ test.each([
   expect(changed(lab, onRouter([`-A FORWARD -m ${match} -j DROP`]), () => limitWarnings(lab))).toHaveLength(
     1,
   );
+});
+
+test.each([
+  [[22, 81], ["81/tcp"]],
+  [[22], []],
+])("a limit in a chain that is called for the ports %j concerns %j", (ports, expected) => {
+  const rules = [
+    "-N own",
+    `-A own ${LIMIT} -j DROP`,
+    ...ports.map((port) => `-A FORWARD -p tcp --dport ${port} -j own`),
+  ];
+  expect(changed(lab, onRouter(rules), () => limitWarnings(lab))).toEqual(
+    expected.map(
+      (one) =>
+        `rule 1 of filter own on router may stop many connections at ${one}, which no probe tests; \`meshwire check --to\` measures one path`,
+    ),
+  );
+});
+
+test.each([
+  [0, []],
+  [
+    119,
+    [
+      "parameter: n1 has net.netfilter.nf_conntrack_max = 119. A closed connection keeps its entry for 120 s, so one connection per second fills the table",
+    ],
+  ],
+  [120, []],
+])("a conntrack table of %i entries must hold the connections of one TIME_WAIT", (limit, expected) => {
+  const findings = changed(lab, `n1$ sysctl -w net.netfilter.nf_conntrack_max=${limit}`, () =>
+    checkConntrackRoom(lab, []),
+  );
+  expect(findings.map(({ cause }) => `${cause.object.kind}: ${cause.message}`)).toEqual(expected);
+});
+
+test("a closed tunnel is left to the other checks", () => {
+  const rules = onRouter([`-A FORWARD ${LIMIT}`, "-A FORWARD -j DROP"]);
+  expect(changed(lab, rules, () => checkTunnelRate(lab, lab.orchestrators.nodes())).findings).toEqual([]);
+});
+
+test("a rule that counts, and drops nothing, is no limit", () => {
+  const rules = onRouter([`-A FORWARD -i eth0 ${LIMIT}`]);
+  expect(changed(lab, rules, () => checkTunnelRate(lab, lab.orchestrators.nodes())).findings).toEqual([]);
 });

@@ -1,7 +1,13 @@
 /** The servers behind host ports, and the ports of host programs that no probe calls. */
 
 import { expect, test } from "vitest";
-import { checkHostPorts, hostProgramWarnings } from "../../../src/check/invariants/servers.ts";
+import {
+  checkHostPorts,
+  hostProgramWarnings,
+  idleDoubts,
+  listensOn,
+} from "../../../src/check/invariants/servers.ts";
+import { portGuesses } from "../../../src/host/images/guessed-ports.ts";
 import { dumpedNetns } from "../../../src/lab/dumped-netns.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
 import { lab as dumped } from "../dumped-hosts.ts";
@@ -47,4 +53,53 @@ test.each([
     conventions: [{}, { programs }],
   };
   expect(withFields(lab, { orchestrators } as never, () => hostProgramWarnings(lab))).toEqual(expected);
+});
+
+test("a server with guessed ports is known only on those that it keeps", () => {
+  const { lab } = startLab(
+    ROUTED,
+    "db$ ip netns add box",
+    "db$ whoami --port 80 &",
+    "db$ whoami --port 81 &",
+    "lab$ wait 1s",
+  );
+  const { processes, kernel } = lab.machine("db");
+  const [host, box] = kernel.namespaces;
+  portGuesses.set(processes[0], {
+    named: [],
+    hasConfigFile: false,
+    isLocal: false,
+    replaced: [81],
+    hasDefaults: true,
+  });
+  const doubt = (port: number) => ({
+    kind: "guessed",
+    what: `the defaults of its image do not show whether db listens on ${port}/tcp`,
+    remedy: "declare the image's ports under `images:` in the lab file",
+  });
+  expect([80, 81, 82].map((port) => listensOn(lab, host, "tcp", port))).toEqual([true, doubt(81), doubt(82)]);
+  expect(listensOn(lab, box, "tcp", 82)).toBe(false);
+});
+
+test("an idle workload is a doubt only if it should serve a port", () => {
+  const services = () => [
+    { name: "both", ports: [80], vips: [1] },
+    { name: "inner", ports: [], vips: [1] },
+    { name: "job", ports: [], vips: [] },
+  ];
+  const idleWorkloads = () =>
+    ["both", "inner", "job", "host"].map((what) => ({
+      what,
+      services: [what],
+      published: what === "host" ? [80] : [],
+    }));
+  expect(
+    idleDoubts({ orchestrators: { all: [{ services }, { services, idleWorkloads }] } } as never),
+  ).toEqual(
+    ["both", "inner", "host"].map((name) => ({
+      kind: "failed",
+      what: `${name}, so its ports were not checked`,
+      remedy: "correct it, declare an unknown image under `images:`, or let the lab wait longer",
+    })),
+  );
 });

@@ -1,9 +1,10 @@
 /** Tunnels that could not start again, and changes of routes that take traffic off its path. */
 
 import { describe, expect, test } from "vitest";
-import { divertedNetwork, tunnelLeak } from "../../../src/check/invariants/tunnel-leaks.ts";
+import { divertedNetwork, halfEncrypted, tunnelLeak } from "../../../src/check/invariants/tunnel-leaks.ts";
 import { checkTunnels } from "../../../src/check/invariants/tunnels.ts";
-import { changed, findingText, ip, ROUTED, startLab } from "../labs.ts";
+import type { TunnelPeer } from "../../../src/lab/tunnel-spec.ts";
+import { changed, findingText, ip, paused, ROUTED, startLab, withFields } from "../labs.ts";
 
 const cluster = (key: string) =>
   startLab(`
@@ -33,11 +34,11 @@ test.each([
 
 describe("a change of routes on r1", () => {
   const setUp = [
-    "r1$ ip link add gre1 up type gre remote 10.8.0.2; ip route add default via 10.2.0.2",
+    "r1$ ip link add tun1 up type gre remote 10.8.0.2; ip route add default via 10.2.0.2",
     "r2$ ip addr add 10.8.0.2/24 dev eth1",
     "db$ ip addr add 10.9.0.10/24 dev eth0",
   ];
-  const [old, now] = [0, 1].map(() => startLab(ROUTED, ...setUp).lab);
+  const [old, now] = [0, 1].map(() => paused(startLab(ROUTED, ...setUp)).lab);
   const trailTo = (dst: string) =>
     ({
       connection: { address: ip(dst) },
@@ -47,7 +48,9 @@ describe("a change of routes on r1", () => {
     changed(old, `r1$ ${was}`, () =>
       changed(now, `r1$ ${is}`, () => compare(old, now, [machine], called.map(trailTo))),
     );
-  const INTO = "ip route add 10.9.0.0/24 dev gre1";
+  const INTO = "ip route add 10.9.0.0/24 dev tun1";
+  const wireguard = (endpoint: string) =>
+    `ip link del tun1; ip link add tun1 up type wireguard; wg set tun1 peer $(wg genkey | wg pubkey) endpoint ${endpoint}:500; ${INTO}`;
 
   test.each([
     [INTO, "true", [], "r1"],
@@ -57,17 +60,28 @@ describe("a change of routes on r1", () => {
     [INTO, "ip route del default", [], null],
     [INTO, "true", ["10.2.0.10", "10.9.0.77"], null],
     // These tunnels have swallowed their own endpoint, a local network, and a routed one.
-    ["ip route add 10.8.0.2 dev gre1", "true", [], null],
-    ["ip route add 10.1.0.10 dev gre1", "true", [], null],
+    ["ip route add 10.8.0.2 dev tun1", "true", [], null],
+    ["ip route add 10.1.0.10 dev tun1", "true", [], null],
     [`${INTO} table 7; ip rule add lookup 7; ip route add 10.9.0.0/24 via 10.2.0.10`, "true", [], null],
+    ["ip addr add 10.9.0.1/24 dev tun1", "true", [], "r1"],
+    [`ip route del default; ${INTO} table 7; ip rule add lookup 7`, "true", [], "r1"],
+    [wireguard("10.8.0.2"), "true", [], "r1"],
+    [wireguard("10.9.0.10"), "true", [], null],
+    ["ip netns add gone", "true", [], null],
+    [
+      `ip link add br0 up type bridge; ip link add vx up master br0 type vxlan id 1 dstport 4789; ip route add 10.9.0.0/24 dev vx`,
+      "ip link add br0 up type bridge; ip route add 10.9.0.0/24 dev br0",
+      [],
+      null,
+    ],
   ])("from `%s` to `%s`, for %j, leaks the traffic of %s", (was, is, called, source) => {
     expect(compared(tunnelLeak, was, is, called) ?? null).toBe(
-      source && `it takes the traffic from ${source} to 10.9.0.10 out of gre1`,
+      source && `it takes the traffic from ${source} to 10.9.0.10 out of tun1`,
     );
     expect(compared(tunnelLeak, was, is, called, "r2")).toBeUndefined();
   });
 
-  const DIVERT = "ip rule add from 10.1.0.10 to 10.2.0.0/24 lookup 7; ip route add default dev gre1 table 7";
+  const DIVERT = "ip rule add from 10.1.0.10 to 10.2.0.0/24 lookup 7; ip route add default dev tun1 table 7";
 
   test.each([
     ["true", DIVERT, ["10.9.0.10"], "it cuts 10.1.0.10 off from 10.2.0.0/24"],
@@ -83,4 +97,53 @@ describe("a change of routes on r1", () => {
   ])("from `%s` to `%s`, for %j: %s", (was, is, called, expected) => {
     expect(compared(divertedNetwork, was, is, called)).toBe(expected);
   });
+});
+
+test.each<[string, (peer: TunnelPeer) => Partial<TunnelPeer>, string[]]>([
+  [
+    "only that peer has an endpoint",
+    ({ machine }) => (machine === "n1" ? { endpoint: undefined } : {}),
+    ["allow 51820/udp"],
+  ],
+  ["the endpoints have no ports", ({ endpoint }) => ({ endpoint: { ...endpoint!, port: 0 } }), []],
+])("a peer drops all UDP, and %s", (_, change, remedies) => {
+  const lab = cluster("true");
+  const tunnels = lab.spec.tunnels!.map((one) => ({
+    ...one,
+    peers: one.peers.map((peer) => ({ ...peer, ...change(peer) })),
+  }));
+  const { doubts } = changed(
+    lab,
+    ["INPUT", "OUTPUT"].map((chain) => `n2$ iptables -I ${chain} -p udp -j DROP`),
+    () => withFields(lab, { spec: { ...lab.spec, tunnels } }, () => checkTunnels(lab)),
+  );
+  expect(doubts.map(({ remedy }) => remedy)).toEqual(remedies);
+});
+
+test.each([
+  ["esp", "gre", "arrived", "replies from"],
+  ["vxlan", "wireguard", "arrived", "requests to"],
+  ["esp", "wireguard", "arrived", null],
+  ["gre", "vxlan", "arrived", null],
+  ["esp", "gre", "dropped", null],
+])("a request in %s, whose reply in %s has %s, leaves in cleartext: %s", (out, back, kind, subject) => {
+  const [request, reply] = [out, back].map((type) => ({
+    hops: [{ decisions: [] }, { decisions: [{ kind: "route" }, { kind: "tunnel", type }] }],
+    fate: { kind },
+  }));
+  const trail = { request, reply, connection: { target: "db:80" } };
+  expect(halfEncrypted([{ request }, trail, trail] as never)).toEqual(
+    subject ? [`The ${subject} db:80 still travel in cleartext, outside the tunnel.`] : [],
+  );
+});
+
+test("the way to the internet can leave a tunnel for IPv6 alone", () => {
+  const [old, now] = ["wg0", "eth0"].map(
+    (dev) =>
+      startLab(
+        `ipv6: true${ROUTED}`,
+        `r1$ ip link add wg0 up type wireguard; ip addr add fd00::1/64 dev eth0 nodad; ip -6 route add default dev ${dev}`,
+      ).lab,
+  );
+  expect(tunnelLeak(old, now, ["r1"], [])).toBe("it takes the traffic from r1 to 3fff::1 out of wg0");
 });
