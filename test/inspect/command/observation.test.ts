@@ -1,15 +1,25 @@
 /** What an observation reports about a command and its connections. */
+
 import { describe, expect, test } from "vitest";
+import { MS, SEC } from "../../../src/engine/sim/sim.ts";
+import { portGuesses } from "../../../src/host/images/guessed-ports.ts";
 import { callerOf } from "../../../src/inspect/command/command-caller.ts";
-import { type EndedCommand, Observation } from "../../../src/inspect/command/observation.ts";
+import {
+  type EndedCommand,
+  Observation,
+  probedFaults,
+  vetted,
+} from "../../../src/inspect/command/observation.ts";
 import {
   clientsOf,
   hidesFailure,
   isMistyped,
   sendsDatagrams,
 } from "../../../src/inspect/diagnosis/command-line.ts";
+import { fault } from "../../../src/inspect/failure/failure.ts";
+import { objectAt } from "../../../src/inspect/failure/object.ts";
 import type { Trail } from "../../../src/inspect/failure/trail.ts";
-import { startLab } from "../../check/labs.ts";
+import { startLab, withFields } from "../../check/labs.ts";
 import { diagnosed, PAIR, serve } from "../cause-table.ts";
 
 function observed(text: string, fields: Partial<EndedCommand> = {}, ...lines: string[]) {
@@ -57,6 +67,7 @@ test.each([
 ])("the trails of `%s` lead to %s", (text, target) => {
   const { live, observation, command } = observed(text);
   live.shell("b", "curl a; curl a:7946");
+  live.shell("a", "curl b:81");
   expect(targetsOf(observation.ownTrails(command)())).toEqual([target]);
   expect(observation.ownTrails({ ...command, machine: "lab" })()).toEqual([]);
   expect(targetsOf(observation.trailsFrom("b"))).toEqual(["10.1.0.10:80"]);
@@ -84,6 +95,8 @@ describe("a command line", () => {
     ["nc -z b 80; true", false],
     ["wget -qO- b | cat", false],
     ["nc -w 1 b 80 </dev/null; true", true],
+    ["wget -qO- b; true", false],
+    ["curl b:81 || ! curl b:82; true", true],
     ["curl b:81 || true", true],
     ["curl b:81 || curl b; true", false],
     ["curl b:81; curl b; true", true],
@@ -94,6 +107,7 @@ describe("a command line", () => {
   });
   test.each([
     ["crul b", true],
+    ["curl --nonsense b; true", false],
     ["curl --nonsense b", true],
     ["curl b:81", false],
     ["ping db.example", false],
@@ -124,4 +138,84 @@ test("a job that is not modelled leaves only a closed port undecided", () => {
     },
   ]);
   expect(diagnosed(live, "a$ ping -c 1 10.1.0.77")[0].code).toBe("no-neighbour");
+});
+
+test("a command of the lab has no fault", () => {
+  expect(observed("curl b:81", { machine: "lab" }).faults).toEqual([]);
+});
+
+test("a command ran elsewhere if `kubectl exec` started during it", () => {
+  const { live, observation, command } = observed("curl b");
+  const { startNs, endNs } = command;
+  const counts = [startNs - 1, startNs, endNs].map((timeNs) => {
+    const first = (() => ({ machine: "a", timeNs })) as Lab["orchestrators"]["first"];
+    return withFields(live.lab.orchestrators, { first }, () =>
+      observation.ownTrails({ ...command, machine: "b" }),
+    )().length;
+  });
+  expect(counts).toEqual([0, 1, 0]);
+});
+
+test("a connection whose reply may still arrive has no fault", () => {
+  const { observation } = observed("echo x | nc -u -w 1 b 53", {}, "b$ nc -ulk 53 & sleep 0.1");
+  expect(observation.connectionFault(() => true)).toBeNull();
+});
+
+describe("following datagrams", () => {
+  const live = startLab(PAIR, "b$ whoami --udp 99 & nc -ulk 98 & sleep 0.1");
+  test.each([
+    ["curl b", 0],
+    ["nc -uz b 99; false", 0],
+    ["curl b; echo x | nc -u -w 1 b 99", 10],
+    ["curl b; echo x | nc -u -w 1 b 98", 10_210],
+    ["echo x >/dev/udp/10.1.0.77/99", 4210],
+    ["nc -u -w 1 b 99 </dev/null", 10_210],
+  ])("after `%s` takes %i ms", (text, ms) => {
+    const observation = new Observation(live.lab);
+    const result = live.shell("a", text);
+    const { now } = live.lab.sim;
+    const { exitNs } = observation.followDatagrams({ machine: "a", text, result });
+    observation.stop();
+    expect([(live.lab.sim.now - now) / MS, exitNs]).toEqual([ms, ms === 0 ? undefined : now]);
+  });
+});
+
+test("a guessed server leaves its port undecided while it runs, unless another fault is certain", () => {
+  const {
+    live: { lab },
+    faults: [closed],
+    command,
+  } = observed("curl b:81");
+  const server = lab.machine("b").processes.find(({ comm }) => comm === "whoami")!;
+  portGuesses.set(server, {
+    named: [81],
+    replaced: [],
+    hasConfigFile: false,
+    isLocal: false,
+    hasDefaults: true,
+  });
+  const messages = (...faults: Fault[]) => vetted(lab, faults, command).map(({ message }) => message);
+  expect(messages(closed)).toEqual([
+    "The lab cannot decide: the defaults of its image do not show whether whoami on b listens on port 81",
+  ]);
+  expect(messages(closed, { ...closed, code: "mtu", message: "Certain" })).toEqual(["Certain"]);
+  expect(withFields(server, { exitStatus: 0 }, () => messages(closed))).toEqual([closed.message]);
+});
+
+describe("probing", () => {
+  const { lab } = startLab(PAIR);
+  const root = fault("firewall", objectAt("a", "rule"), "");
+  const symptom: Fault = { ...root, needsProbes: true };
+  test.each<[string, Fault[], boolean, number]>([
+    ["a root cause", [root], true, 0],
+    ["nothing", [], false, 0],
+    ["an unknown cause", [root, { ...root, code: "unknown" }], false, 0],
+    ["the symptom again", [root, symptom], false, 24],
+  ])("finds %s", (_, faults, isFound, seconds) => {
+    const { now } = lab.sim;
+    expect([probedFaults(lab, [symptom], () => faults), (lab.sim.now - now) / SEC]).toEqual([
+      isFound ? faults : null,
+      seconds,
+    ]);
+  });
 });

@@ -1,4 +1,5 @@
 /** How certain a fault is, and when two faults are one. */
+
 import { expect, test } from "vitest";
 import {
   caveatsOfCause,
@@ -7,12 +8,17 @@ import {
   type Fault,
   failedSetUp,
   fault,
+  forRealHosts,
+  joinedCause,
   placeOfCause,
 } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
+import { remedy, step } from "../../../src/inspect/fix/remedy.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
+import { UPLINK } from "../../../src/lab/uplink.ts";
 import { startLab, withFields } from "../../check/labs.ts";
-import { diagnosed, edge, ping } from "../cause-table.ts";
+import { diagnosed, edge, PAIR, ping } from "../cause-table.ts";
+import { dump, ETH0, start } from "../reach/small-dumps.ts";
 
 const BASE = fault("firewall", objectAt("a", "rule", 1), "A rule drops");
 const correction = {} as NonNullable<Fault["correction"]>;
@@ -55,4 +61,52 @@ test("a failed command of the set-up explains the faults whose path it is on", (
     ["a", "b", "r"],
     ["a"],
   ]);
+});
+
+test("an unproven rule gets the exceptions of all its faults", () => {
+  const dropping = (drop: string, effect: "admits" | "removes"): Fault => ({
+    ...BASE,
+    drop,
+    remedies: [{ effect, steps: step("entry", "a", drop, `echo ${drop}`) }],
+  });
+  const [web, dns, esp] = [dropping("80", "admits"), dropping("53", "admits"), dropping("ESP", "removes")];
+  const proven = { ...dns, proof: "a trial" };
+  expect(
+    [
+      [web, BASE, esp, dns],
+      [esp, web],
+      [web, web],
+      [web, proven],
+      [BASE, web, dns],
+    ].map(joinedCause),
+  ).toEqual([
+    {
+      ...web,
+      message: "A rule drops. It also stops ESP, 53",
+      remedies: [{ effect: "admits", steps: [web, dns].flatMap(({ remedies }) => remedies[0].steps) }],
+    },
+    { ...esp, message: "A rule drops. It also stops 80" },
+    web,
+    proven,
+    BASE,
+  ]);
+});
+
+test("a remedy for a dumped host needs steps, and no invented address", () => {
+  const { lab } = start(dump([ETH0]));
+  const route = (gateway: string) => step("route", "n", "", `ip route add default via ${gateway}`);
+  const real = remedy(route("203.0.113.1"));
+  const remedies = [remedy(), remedy(real.steps, route("203.0.113.254")), real];
+  expect(forRealHosts(lab, { ...BASE, remedies }).remedies).toEqual([real]);
+});
+
+test.each([
+  [undefined, 1],
+  [{} as UplinkSpec, 0],
+])("with the invented uplink %j, %i remedies may name its gateway", (uplink, count) => {
+  const { lab } = startLab(PAIR);
+  const remedies = [remedy(step("route", "a", "", `ip route add default via ${UPLINK.gateway}`))];
+  expect(
+    withFields(lab.spec, { uplink }, () => forRealHosts(lab, { ...BASE, remedies }).remedies),
+  ).toHaveLength(count);
 });

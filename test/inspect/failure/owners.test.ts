@@ -1,16 +1,18 @@
 /** Who owns a machine, and which remedies the operator can apply. */
+
 import { expect, test } from "vitest";
-import { remoteMachines } from "../../../src/inspect/failure/internet.ts";
+import { isRemote, remoteMachines } from "../../../src/inspect/failure/internet.ts";
 import {
   mayConfigure,
   mayOpen,
   ownerOfMachine,
   ownRemedies,
   ownRemedy,
+  thirdPartyOf,
   withThirdParties,
 } from "../../../src/inspect/failure/machine-owner.ts";
 import { remedy, type StepKind, step, sysctl, wait } from "../../../src/inspect/fix/remedy.ts";
-import { ip, startLab } from "../../check/labs.ts";
+import { ip, startLab, type, withFields } from "../../check/labs.ts";
 import { edge, serve, vxlan } from "../cause-table.ts";
 
 const { lab } = startLab(
@@ -79,4 +81,35 @@ test("a public machine is remote for a private client, if its kernel changes", (
     ),
   ];
   expect([remoteMachines(lab, steps, "a"), remoteMachines(lab, steps, "client")]).toEqual([["hub"], []]);
+});
+
+test("beside a cluster, a spare host is the operator's, and a node is never remote", () => {
+  const nodes = () => [{ name: "web" } as ClusterNode];
+  withFields(lab.orchestrators, { nodes }, () => {
+    expect(["b", "internet"].map((name) => ownerOfMachine(lab, name))).toEqual(["me", "provider"]);
+    expect(["b", "web"].map((name) => isRemote(lab, name, "a"))).toEqual([true, false]);
+  });
+});
+
+test("a lab without private addresses belongs to the operator", () => {
+  const machines = lab.spec.machines.filter(({ name }) => name === "b");
+  expect(withFields(lab, { spec: { ...lab.spec, machines } }, () => ownerOfMachine(lab, "b"))).toBe("me");
+});
+
+test("a public router is the operator's while it masquerades", () => {
+  const live = startLab(
+    `${edge()}\n  nat: { wan: 203.0.113.6, forward: true }`,
+    "nat$ iptables -t nat -A POSTROUTING -j MASQUERADE",
+  );
+  expect(ownerOfMachine(live.lab, "nat")).toBe("me");
+  expect(ownerOfMachine(type(live, "lab$ crash nat").lab, "nat")).toBe("provider");
+});
+
+test("a gateway that is declared as the provider's opens no port", () => {
+  const cloud = lab.spec.machines.find(({ name }) => name === "cloud")!;
+  expect(
+    withFields(cloud, { owner: "provider" }, () =>
+      thirdPartyOf(lab, step("gateway", "cloud", "open", "true")),
+    ),
+  ).toBe("cloud");
 });

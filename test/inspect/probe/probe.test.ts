@@ -1,20 +1,28 @@
 /** Probes from `a` to `b`: the screening without traces, and the diagnosis of those that are lost. */
-import { expect, test } from "vitest";
+
+import { describe, expect, test, vi } from "vitest";
+import { routeCacheDump } from "../../../src/engine/ctl/route.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { IPPROTO_ESP, IPPROTO_TCP, IPPROTO_UDP } from "../../../src/engine/wire/ipv4.ts";
+import { Arrivals, isComplete } from "../../../src/inspect/probe/arrivals.ts";
 import {
+  endOf,
+  forgetEsp,
   type Probe,
   type ProbeLoss,
   runProbes,
   sendProbes,
   takeUnexplainedLosses,
+  traceOnce,
   unanswered,
 } from "../../../src/inspect/probe/probe.ts";
-import { takeIds } from "../../../src/inspect/probe/probe-packet.ts";
+import { sendProbe, takeIds } from "../../../src/inspect/probe/probe-packet.ts";
 import { isScreenable, type Screened, screen } from "../../../src/inspect/probe/screen.ts";
+import { override } from "../../../src/inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
+import { setSampler } from "../../../src/lab/samples.ts";
 import { hostOf, ip, startLab } from "../../check/labs.ts";
-import { MASQUERADE, PAIR, ping, ROUTED, ROUTED6, serve } from "../cause-table.ts";
+import { MASQUERADE, PAIR, ping, ROUTED, ROUTED6, serve, vxlan } from "../cause-table.ts";
 
 const UDP = { proto: IPPROTO_UDP };
 const FULL = { ...UDP, vni: 7, lengthBytes: 1400 };
@@ -107,7 +115,7 @@ test.each([
     "lab$ wait 3s",
     `b$ ${tool} -A INPUT -p esp -m length --length 200 -j DROP`,
   );
-  const probes = [100, 200, 100].map((lengthBytes) =>
+  const probes = [100, 200, 2000].map((lengthBytes) =>
     probeIn(lab, { proto: IPPROTO_ESP, port: 0, address: ip(target), lengthBytes }),
   );
   expect(runProbes(lab, probes).map(textOf)).toEqual([
@@ -167,4 +175,107 @@ test.each([
 test("IDs move on, and start again before the node ports", () => {
   const { lab } = startLab(PAIR);
   expect([5, 15_995, 1].map((count) => takeIds(lab, count))).toEqual([11_000, 11_005, 11_000]);
+});
+
+test("a probe is lost if IPsec encrypts it for a receiver without the state", () => {
+  const ends = "src 10.1.0.10 dst 10.2.0.20";
+  const { lab } = startLab(
+    ROUTED,
+    ...["a", "b"].map(
+      (name, i) =>
+        `${name}$ ip xfrm state add ${ends} proto esp spi ${7 + i} aead 'rfc4106(gcm(aes))' 0x${"11".repeat(20)} 128`,
+    ),
+    `a$ ip xfrm policy add ${ends} dir out tmpl ${ends} proto esp`,
+  );
+  const probes = [UDP, { ...UDP, port: 4500 }, { proto: IPPROTO_ESP, port: 0 }].map((one) =>
+    probeIn(lab, one),
+  );
+  expect(sendProbes(lab, probes).map((loss) => loss?.cause)).toEqual(["XFRM_STATE", undefined, undefined]);
+});
+
+test("a probe that leaves no trace is a doubt", () => {
+  const { lab } = startLab(PAIR, "lab$ crash b");
+  forgetEsp(lab);
+  expect(traceOnce(lab, [probeIn(lab, { proto: IPPROTO_ESP, port: 0 })], () => [null])).toEqual([
+    { loss: null, isComplete: false },
+  ]);
+  expect(takeUnexplainedLosses(lab)).toMatchObject([{ what: "a probe from a to 10.2.0.20 left no trace" }]);
+});
+
+test("a route's MTU fragments only the full-size probes", () => {
+  const { lab } = startLab(ROUTED, "r$ ip route add 10.2.0.20 dev eth1 mtu lock 1300");
+  const probes = [UDP, FULL].map((one) => probeIn(lab, one));
+  expect(screen(lab, probes)).toEqual(["passed", "unclear"]);
+  expect(sendProbes(lab, probes).map((loss) => loss?.reason)).toEqual([
+    undefined,
+    "it exceeds the path MTU 1300",
+  ]);
+});
+
+test.each([
+  [0, 1],
+  [1e-9, 151],
+])("with a loss of %d on a link, %i probes are traced", (loss, count) => {
+  const { lab } = startLab(ROUTED, ping("b"));
+  override(lab.segments.get("east")!.options, { loss });
+  const judge = vi.fn(() => null);
+  const probe = probeIn(lab, { ...UDP, expect: judge });
+  sendProbes(lab, [...Array(150).fill(probe), { ...probe, passes: undefined }]);
+  expect(judge).toHaveBeenCalledTimes(count);
+});
+
+describe("the arrivals", () => {
+  const { lab } = startLab(ROUTED);
+  test.each<[string, Partial<Probe>, sent: Partial<Probe>, ProbeState]>([
+    ["the probe itself", {}, {}, "passed"],
+    ["another protocol", {}, UDP, "sent"],
+    ["another payload", UDP, { ...UDP, vni: 7 }, "sent"],
+    ["a reply to another namespace", { from: hostOf(lab, "r") }, {}, "awaits-reply"],
+    ["a reply from another address", { address: ip("10.2.0.1") }, {}, "unusual"],
+    ["a reply from another port", { port: 81 }, {}, "unusual"],
+  ])("tell a probe from %s", (_, watched, sent, state) => {
+    const [id, { now }] = [takeIds(lab, 1), lab.sim];
+    const arrivals = new Arrivals(lab, [probeIn(lab, watched)], id);
+    sendProbe(probeIn(lab, sent), id);
+    const waitedNs = arrivals.wait(SEC);
+    arrivals.stop();
+    expect([arrivals.states, waitedNs, waitedNs === SEC, lab.pool.witness]).toEqual([
+      [state],
+      lab.sim.now - now,
+      !isComplete(state),
+      null,
+    ]);
+  });
+});
+
+test.each<[string, Partial<Probe>, boolean]>([
+  ["dropped", { port: 81 }, true],
+  ["fragmented", FULL, true],
+  ["only unexpected", { ...UDP, expect: (observed) => endOf(observed, 0) }, false],
+])("a sample of probes of which one is %s", (_, fields, isKept) => {
+  const { lab } = startLab(ROUTED, NARROW, `${DROP} -p tcp --dport 81`);
+  const end = vi.fn();
+  const sampler = vi.fn<Sampler>(() => ({ end }) as unknown as ReturnType<Sampler>);
+  setSampler(lab, sampler);
+  sendProbes(lab, [probeIn(lab), probeIn(lab, fields)]);
+  expect([sampler.mock.calls[0][0], end.mock.calls[0][0]?.text]).toEqual([
+    "lost-probes",
+    isKept ? "single packets, of which some are dropped or fragmented" : undefined,
+  ]);
+});
+
+test("screening leaves no learned path MTU behind", () => {
+  const { lab } = startLab(ROUTED, NARROW, vxlan("a", 1, "10.2.0.20 df set"), "a$ ip link set vx arp off");
+  expect(screen(lab, [probeIn(lab, { ...FULL, address: ip("10.9.0.2") })])).toEqual(["lost"]);
+  expect(routeCacheDump(hostOf(lab, "a"))).toEqual([]);
+});
+
+test("any probe that WireGuard carries must arrive without fragments", () => {
+  const { lab } = startLab(
+    `${PAIR}\ntunnels: { wg0: { type: wireguard, peers: { a: 10.9.0.1/24, b: 10.9.0.2/24 }, endpoints: { b: "10.1.0.20:51820" } } }`,
+    "a$ ip link set eth0 mtu 1300",
+  );
+  expect(
+    sendProbes(lab, [probeIn(lab, { ...UDP, address: ip("10.9.0.2"), lengthBytes: 1400 })]),
+  ).toMatchObject([{ cause: "FRAGMENTED" }]);
 });
