@@ -1,9 +1,10 @@
 /** Tests which rules of a chain form an address list, and the other shortcuts for large hosts. */
+
 import { expect, test } from "vitest";
 import { nftOf } from "../../../src/engine/netfilter/nft/nft-table.ts";
 import { xtOf } from "../../../src/engine/netfilter/x-tables.ts";
 import { search } from "../../../src/inspect/reach/hosts/search.ts";
-import { skipSourceNat, sourceCellsOf } from "../../../src/inspect/reach/hosts/shortcuts.ts";
+import { namedAddresses, skipSourceNat, sourceCellsOf } from "../../../src/inspect/reach/hosts/shortcuts.ts";
 import { scopeOf } from "../../../src/inspect/reach/scope.ts";
 import {
   listsByRule,
@@ -12,7 +13,7 @@ import {
 } from "../../../src/inspect/reach/watch/address-lists.ts";
 import { addressTexts, DESTINATION, isSingle, PORT, SOURCE } from "../../../src/lab/rules/ranges.ts";
 import { changed, hostOf, paused, startLab } from "../../check/labs.ts";
-import { addresses } from "./rows.ts";
+import { addresses, box } from "./rows.ts";
 
 const ban = (first: number, last = first, more: Partial<PlainRule> = {}): PlainRule => ({
   term: [{ field: SOURCE, set: [first, last] }],
@@ -37,6 +38,13 @@ test.each<[string, RuleKind, string]>([
   ["an exception to earlier bans", ban(2, 4, ACCEPT), "xxxx.xxxx"],
   ["an exception to a later ban", ban(4, 5, ACCEPT), "........."],
   ["a jump for a later ban", ban(5, 5, { action: "jump", isFinal: false }), "........."],
+  [
+    "an exception around later bans",
+    ban(0, 0, { ...ACCEPT, term: [{ field: SOURCE, set: [0, 0, 9, 9] }] }),
+    "xxxx.xxxx",
+  ],
+  ["a rule for no address", ban(0, 0, { term: [{ field: SOURCE, set: [] }] }), "........."],
+  ["a ban that covers later ones", ban(5, 6), "xxxxxxxxx"],
   ["a banned destination", ban(9, 9, TO), "xxxx.xxxx"],
   ["an accepted destination", ban(9, 9, { ...TO, ...ACCEPT }), "........."],
   ["a spared address", ban(99), "xxxx.xxxx"],
@@ -68,6 +76,10 @@ test.each([
   [iptables("-p tcp --dport 22 -j DROP", "-s 16.0.0.9 -p tcp --dport 22 -j ACCEPT"), 8],
   [iptables("-j DROP", "-s 16.0.0.9 -j MARK --set-mark 1"), null],
   [iptables("-j DROP", "-s 16.0.0.9 -m limit -j DROP"), null],
+  [iptables("-j DROP", "-s 0.0.0.9/0.0.0.255 -j ACCEPT"), null],
+  [iptables("-j DROP", "-s 16.0.0.9 -m recent --set"), null],
+  [iptables("-j DROP", "-j LOG").replace(/-s (\S+)/g, "-m iprange --src-range $1-$1"), 8],
+  [nft("drop", "ip saddr 16.0.0.9 ip ttl 1 drop"), null],
   [nft("counter drop", "log"), 8],
   [nft("reject", "ip saddr 16.0.0.9 log reject"), 9],
   [nft("iifname eth0 drop", "ip saddr 16.0.0.9 iifname lo drop"), 8],
@@ -93,7 +105,7 @@ test.each([
 test.each([
   ["iptables -A INPUT -m limit", false],
   ["iptables -t raw -A PREROUTING -m limit -m rpfilter", true],
-  [chain("filter hook prerouting", "fib daddr type local accept"), false],
+  [chain("filter hook prerouting", "limit rate 1/second fib daddr type local accept"), false],
   [chain("filter hook prerouting", "counter; fib saddr . iif oif missing drop"), true],
 ])("after `%s`, a route to one client sets it apart: %s", (line, expected) => {
   const cells = changed(lab, `db$ ip route add 16.0.0.1 dev eth0 && ${line}`, () => sourceCellsOf(host));
@@ -112,4 +124,18 @@ test.each([
     const chains = [xtOf(host).find("nat")!.chain("POSTROUTING")!, nftOf(host).tables[0].chains[0]];
     expect(chains.map(({ rules }) => rules.length)).toEqual(expected);
   });
+});
+
+test.each([
+  [6000, null],
+  [6001, ["16.0.0.0-16.0.15.255"]],
+])("with %i rules, a result names those of the addresses %j", (count, expected) => {
+  const named = changed(lab, "db$ iptables -A INPUT -j DROP", () => {
+    const input = xtOf(host).find("filter")!.chain("INPUT")!;
+    input.rules = Array(count).fill(input.rules[0]);
+    return namedAddresses(lab, [
+      { protocol: "tcp", box: box("17.0.0.0-17.0.16.0", "80", "16.0.0.0/20"), entries: [] },
+    ]);
+  });
+  expect(named && addressTexts(named)).toEqual(expected);
 });

@@ -1,9 +1,12 @@
 /** Tests how a class of packets shrinks, and how its uncertain outcomes are weighed. */
+
 import { expect, test } from "vitest";
 import { mayBeServed } from "../../../src/inspect/reach/defaults.ts";
 import { causesOf, mayBeOpen } from "../../../src/inspect/reach/doubts.ts";
+import { sampleOf } from "../../../src/inspect/reach/folds.ts";
 import { PacketClass } from "../../../src/inspect/reach/packet-class.ts";
 import { combined } from "../../../src/inspect/reach/prober.ts";
+import { mergeRows } from "../../../src/inspect/reach/rows.ts";
 import type { ReachOutcome, ReachVerdict } from "../../../src/inspect/reach/types.ts";
 import { branchesOf, weigh } from "../../../src/inspect/reach/variants.ts";
 import type { Uncertainty } from "../../../src/inspect/reach/watch/watcher.ts";
@@ -17,6 +20,7 @@ import {
   SOURCE,
   SOURCE_PORT,
 } from "../../../src/lab/rules/ranges.ts";
+import { INTERNET } from "../../../src/lab/uplink.ts";
 import { box, doubtText, outcome, rule, tcpRow } from "./rows.ts";
 
 const WIDE = [1, 999];
@@ -163,4 +167,74 @@ test("each cause except a rate limit has a remedy", () => {
   expect(
     causesOf({ outcomes: [], approximate }).map((one) => `(${one.name}) ${doubtText(one)}`),
   ).toMatchSnapshot();
+});
+
+test("a class follows three images of its destination, and later routes divide them", () => {
+  const found = [
+    [32, 64, 96],
+    [32, 64, 96, 128],
+  ].map((firsts) => {
+    const packets = new PacketClass([[2001, 2009], WIDE, WIDE, WIDE], []);
+    for (const first of firsts) packets.shift(DESTINATION, [first, first + 15]);
+    packets.confineImages(new Partition([[104, 111]]));
+    return packets.finish()[DESTINATION];
+  });
+  expect(found).toEqual([[1, 7], ONE]);
+});
+
+test("the sample of several folds has their longest period", () => {
+  expect(
+    sampleOf(
+      [16, 99],
+      [1, 7, 3].map((last) => ({ block: [0, last], parts: [] })),
+    ),
+  ).toEqual([16, 23]);
+});
+
+test("a match that leads to another socket adds an outcome", () => {
+  const outcomes = [outcome("open"), outcome("open", { port: 81 }), outcome("open", { at: "app" })];
+  const variants = outcomes.map((one, i) => ({
+    outcome: one,
+    decisions: [],
+    reversed: i === 0 ? [] : [{ cause: "m", reads: "clock" as const }],
+  }));
+  expect(weigh(variants).outcomes).toEqual(outcomes);
+});
+
+test.each([
+  [[INTERNET, `${INTERNET}/web`], false],
+  [[INTERNET, "db"], true],
+])("sockets at %j serve the lab: %s", (places, expected) => {
+  const facts = { outcomes: places.map((at) => outcome("open", { at })), approximate: [], bypassed: null };
+  expect(mayBeServed({ ...tcpRow(box("16.0.0.1")), isServed: true, facts })).toBe(expected);
+});
+
+test("each cause has its own details", () => {
+  const causes = causesOf({ outcomes: [], approximate: ["a"] });
+  const found = causesOf({
+    outcomes: [],
+    approximate: ["a", "b", "c"],
+    causes,
+    matches: [{ name: "c", what: "line 3" }],
+  });
+  expect(found.map(({ name, located }) => [name, located])).toEqual([
+    ["a", undefined],
+    ["b", undefined],
+    ["c", "line 3 is not modelled"],
+  ]);
+});
+
+test("rows merge until none can, and are sorted by family, protocol, destination, port and source", () => {
+  const sorted: Row<number>[] = [
+    box("10.0.0.1", "1", "16.0.0.1", "1"),
+    box("10.0.0.1", "1", "16.0.0.1", "2"),
+    box("10.0.0.1", "1", "16.0.0.2"),
+    box("10.0.0.1", "2", "16.0.0.1"),
+    box("10.0.0.2", "1"),
+    box("10.0.0.1", "1"),
+    box("::2", "1", "::3"),
+  ].map((packets, i) => ({ protocol: i === 5 ? "udp" : "tcp", box: packets, facts: i }));
+  const parts = [box("10.0.0.1", "1"), box("10.0.0.2", "1"), box("10.0.0.1-10.0.0.2", "2")];
+  expect(mergeRows(sorted.toReversed())).toEqual(sorted);
+  expect(mergeRows(parts.map((part) => tcpRow(part)))).toEqual([tcpRow(box("10.0.0.1-10.0.0.2", "1-2"))]);
 });

@@ -1,8 +1,10 @@
 /** Tests the changes, doubts and notes of `diff`, also for other source ports and behind NETMAP. */
+
 import { expect, test } from "vitest";
 import { diffReach } from "../../../src/inspect/reach/diff.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
 import type { DiffOptions } from "../../../src/inspect/reach/types.ts";
+import { INCOMPLETE_NOTE } from "../../../src/inspect/reach/wording.ts";
 import { changed, paused, startLab } from "../../check/labs.ts";
 import { outcomesText } from "./rows.ts";
 
@@ -131,4 +133,11 @@ test("diff tells the hosts behind a folding NETMAP apart", () => {
 test.each([false, true])("reach lists the addresses that nothing serves only with all: %s", (all) => {
   const { rows } = changed(after, STRAY, () => reach(after, { ...QUERY, to: undefined, all }));
   expect(rows.some(({ destinations }) => destinations.includes("192.0.2.4"))).toBe(all);
+});
+
+test("a search that has stopped decides nothing", () => {
+  const rules = ["app$ for p in $(seq 64); do iptables -A OUTPUT -p tcp --dport $p -j DROP; done"];
+  expect(
+    diff(rules, ["app$ iptables -P OUTPUT DROP"], { ports: "1-64", onProgress: () => false }),
+  ).toMatchObject({ verdict: "undecided", changes: [], notes: [INCOMPLETE_NOTE] });
 });

@@ -1,7 +1,9 @@
 /** A NAT gateway divides the packets by its open ports and its mappings. */
+
 import { expect, test } from "vitest";
 import { reach } from "../../../src/inspect/reach/reach.ts";
 import { startLab } from "../../check/labs.ts";
+import { edge } from "../cause-table.ts";
 
 test.each([
   ["{ open: { 53/udp: pc, 54/tcp: pc } }", "true", ["203.0.113.4-203.0.113.15 53"]],
@@ -22,4 +24,17 @@ machines: { gw: { lan: 10.1.0.1, wan: 203.0.113.1, nat: ${nat} }, pc: { lan: 10.
   expect(
     rows.filter(({ outcomes }) => outcomes[0].at === "pc").map(({ sources, ports }) => `${sources} ${ports}`),
   ).toEqual(expected);
+});
+
+test("a security group that filters its members divides their packets", () => {
+  const { lab } = startLab(
+    edge(
+      "nat: { filtering: port, members: filtered, public: { a: 203.0.113.10, c: 203.0.113.30 }, open: { 53/udp: c } }",
+    ),
+  );
+  const { rows } = reach(lab, { from: "a", to: "10.1.0.30", protocol: "udp", ports: "50-59" });
+  expect(rows.map(({ ports, outcomes }) => `${ports} ${outcomes[0].verdict}`)).toEqual([
+    "50-52,54-59 dropped",
+    "53 closed",
+  ]);
 });

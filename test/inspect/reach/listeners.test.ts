@@ -1,10 +1,13 @@
 /** Tests which ports are in doubt because their server is guessed, late or not running. */
-import { expect, test } from "vitest";
+
+import { describe, expect, test } from "vitest";
+import { portGuesses } from "../../../src/host/images/guessed-ports.ts";
 import { rowDoubts } from "../../../src/inspect/reach/doubts.ts";
 import { markListeners, withoutDetails } from "../../../src/inspect/reach/listeners.ts";
+import { coverageNotes } from "../../../src/inspect/reach/notes.ts";
 import type { ReachOutcome } from "../../../src/inspect/reach/types.ts";
 import { PORT, portTexts } from "../../../src/lab/rules/ranges.ts";
-import { startLab } from "../../check/labs.ts";
+import { ip, startLab, withFields } from "../../check/labs.ts";
 import { box, doubtText, outcome, rule, tcpRow } from "./rows.ts";
 
 const { lab } = startLab(
@@ -17,7 +20,7 @@ machines:
   api: { lan: 10.5.0.5, docker: true }`,
   "late$ (sleep 600; touch a; date; nc -lk 10.5.0.1 80) &",
   "script$ sleep 600 && iptables -F &",
-  "guess$ docker run -d --name pg -e PGPORT=81 postgres; docker run -d --network host redis --bind 127.0.0.1; docker run -d --name web -p 8080:80 -p 8081:81 whoami",
+  "guess$ docker run -d --name pg -e PGPORT=81 postgres; docker run -d --network host redis --bind 127.0.0.1; docker run -d --name web -p 8080:80 -p 8081:81 -p 8082:80/udp whoami",
   "idle$ docker run -d --name crash -p 10.5.0.4:80:1 -p 127.0.0.1:81:1 -p 82:1/udp alpine false; docker swarm init",
   "idle$ docker service create -d --name none --replicas 0 -p mode=host,published=90,target=1 whoami; docker service create -d --name due -p 95:1 unknown",
   `api$ echo '{"hosts":["tcp://0.0.0.0:2375"]}' > /etc/docker/daemon.json; systemctl restart docker`,
@@ -39,6 +42,7 @@ const CASES: [to: string, ReachOutcome, marks: string[]][] = [
   ["10.5.0.3", closed("guess/pg"), ["1-99 guessed ports"]],
   ["10.5.0.3", open("guess/pg", 5432), ["1-99 guessed ports"]],
   ["10.5.0.3", open("guess/pg", 8081), []],
+  ["10.5.0.3", dropped("guess/pg"), []],
   ["10.5.0.9", closed("guess"), []],
   ["10.5.0.3", open("guess", 6379), ["1-99 guessed ports local"]],
   ["10.5.0.3", open("guess", 8080), []],
@@ -85,4 +89,85 @@ test.each([
 ])("a row with the causes %j, from outside: %s, is harmless: %s", (approximate, isOutside, harmless) => {
   const row = { ...tcpRow(box("10.5.0.1")), facts: { outcomes: [], approximate, harmless: ["time"] } };
   expect(withoutDetails(row, isOutside).facts).toEqual({ outcomes: [], approximate, harmless });
+});
+
+describe("an orchestrator's idle workload", () => {
+  const orchestrator = lab.orchestrators.all.find((one) => one.nodes().length > 0)!;
+  const [service] = orchestrator.services();
+  const portsOf = (to: string, end: ReachOutcome) =>
+    marked(to, end)
+      .map(({ box }) => portTexts(box[PORT]))
+      .join();
+
+  test.each<[Partial<IdleWorkload>, ReachOutcome, string]>([
+    [{ published: ["0->80/tcp"] }, dropped("idle"), "1-99"],
+    [{ usesHostNetwork: true }, closed("idle"), "1-99"],
+    [{ usesHostNetwork: true }, closed("idle/web"), ""],
+    [{ usesHostNetwork: true }, dropped("idle"), ""],
+  ])("with %j puts, after %j, the ports %j in doubt", (fields, end, ports) => {
+    const idleWorkloads = () => [
+      { what: "", machines: ["idle"], published: [], usesHostNetwork: false, services: [], ...fields },
+    ];
+    expect(
+      withFields(orchestrator, { idleWorkloads, services: () => [] }, () => portsOf("10.5.0.4", end)),
+    ).toBe(ports);
+  });
+
+  test.each([
+    ["10.96.0.1 (external)", "rejected", "1-99"],
+    ["10.96.0.1 (external)", "dropped", ""],
+    ["10.96.0.1", "rejected", ""],
+  ] as const)("with the virtual IP %s, which is %s, puts the ports %j in doubt", (vip, verdict, ports) => {
+    const services = () => [{ ...service, name: "web", vips: [vip] }];
+    expect(
+      withFields(orchestrator, { services }, () => portsOf("10.96.0.1", outcome(verdict, { at: "idle" }))),
+    ).toBe(ports);
+  });
+});
+
+test("a virtual IP suggests a listener only if it forwards a single port", () => {
+  const virtualAddresses = () => [ip("10.96.0.1")];
+  expect(
+    withFields(lab.orchestrators, { virtualAddresses }, () =>
+      ["7", "7-8"].map((ports) => marked("10.96.0.1", closed("guess/pg"), ports).length),
+    ),
+  ).toEqual([1, 0]);
+});
+
+test("a file may select any port of a guessed server, until that exits", () => {
+  const server = lab.machine("guess").processes.find((one) => portGuesses.get(one)?.named.includes(81))!;
+  const count = () => marked("172.17.0.2", closed("guess/pg"), "7").length;
+  expect(
+    withFields(portGuesses.get(server)!, { hasConfigFile: true }, () => [
+      count(),
+      withFields(server, { exitStatus: 0 }, count),
+    ]),
+  ).toEqual([1, 0]);
+});
+
+test("a proxy for TCP says nothing about UDP", () => {
+  const rows = [{ ...tcpRow(box("10.5.0.3"), open("guess", 8081)), protocol: "udp" as const }];
+  expect(markListeners(lab, rows)).toEqual(rows);
+});
+
+test("a listener for TCP does not serve a proxy for UDP", () => {
+  expect(
+    markListeners(lab, [{ ...tcpRow(box("10.5.0.3"), open("guess", 8082)), protocol: "udp" }])[0].facts
+      .approximate,
+  ).toEqual(["guessed ports"]);
+});
+
+test.each([
+  ["Running 2 s", 0],
+  ["Not running", 1],
+])("a service whose task is `%s` gets %i marks and notes", (state, count) => {
+  const orchestrator = lab.orchestrators.all.find((one) => one.nodes().length > 0)!;
+  const service = orchestrator.services().find(({ name }) => name === "none")!;
+  const services = () => [{ ...service, tasks: [{ state: "Failed" }, { state }] as MapTask[] }];
+  withFields(orchestrator, { services }, () => {
+    expect([marked("10.5.0.4", closed("idle"), "90").length, coverageNotes(lab, "late").length]).toEqual([
+      count,
+      count,
+    ]);
+  });
 });

@@ -1,14 +1,17 @@
 /** Tests which outcomes get a note. */
+
 import { expect, test } from "vitest";
+import { assertionsOf } from "../../../src/inspect/reach/assertions.ts";
 import { ftpDataNotes, notesOf, proxyNotes } from "../../../src/inspect/reach/notes.ts";
 import type { Probed } from "../../../src/inspect/reach/prober.ts";
+import { scopeOf } from "../../../src/inspect/reach/scope.ts";
 import type { ReachProtocol } from "../../../src/inspect/reach/types.ts";
 import { startLab } from "../../check/labs.ts";
 import { box, outcome, rule, tcpRow } from "./rows.ts";
 
 const { lab } = startLab(
   "segments: { lan: { subnet: 10.5.0.0/24 } }\nmachines: { app: { lan: 10.5.0.1 }, db: { lan: 10.5.0.2, docker: true } }",
-  "db$ docker swarm init; docker run -d --network host nginx; ipvsadm -A -t 10.5.0.2:9; iptables -A INPUT -j DROP; sleep 1",
+  "db$ docker swarm init; docker run -d --network host nginx; docker service create -q -p 95:80 whoami; ipvsadm -A -t 10.5.0.2:9; iptables -A INPUT -j DROP; sleep 1",
 );
 const open = (port: number, at = "db") => ({ outcomes: [outcome("open", { port, at })] });
 const PARTLY = { outcomes: [outcome("open"), outcome("leaves")] };
@@ -67,4 +70,22 @@ test.each([
   ["21", 0],
 ])("the source ports %s get %i notes on FTP data", (ports, count) => {
   expect(ftpDataNotes([lab], [tcpRow(box("10.5.0.2", "9", "10.5.0.1", ports))])).toHaveLength(count);
+});
+
+test.each<[Partial<ReachOptions>, ReachProtocol, string[], string[]]>([
+  [
+    { open: "95" },
+    "tcp",
+    [],
+    ["--open: 95/tcp of 10.5.0.2 hangs at db:95, where a daemon only reserves the port"],
+  ],
+  [{ open: "95" }, "tcp", ["time"], []],
+  [{ open: "95" }, "udp", [], []],
+  [{ onlyOpen: "none" }, "tcp", [], ["--only-open: 95/tcp of 10.5.0.2 is open at db:95"]],
+])("%j for the port that dockerd reserves, over %s with the causes %j", (options, protocol, approximate, failed) => {
+  const query = { from: "app", ...options };
+  const check = assertionsOf(lab, scopeOf(query, [lab]), query, false)!;
+  expect(
+    check([{ protocol, box: box("10.5.0.2", "95"), facts: { ...open(95), approximate } }]).failed,
+  ).toEqual(failed);
 });

@@ -1,15 +1,23 @@
 /** Tests the options of a query, and the doubts and failures of its assertions. */
+
 import { expect, test } from "vitest";
 import { assertionsOf } from "../../../src/inspect/reach/assertions.ts";
+import { labAddresses, sourcePortWarnings } from "../../../src/inspect/reach/defaults.ts";
+import { forwardedAway } from "../../../src/inspect/reach/doubts.ts";
 import type { Facts } from "../../../src/inspect/reach/listeners.ts";
 import { missedTargets } from "../../../src/inspect/reach/missed-targets.ts";
+import { ftpDataNotes } from "../../../src/inspect/reach/notes.ts";
 import { parseAddresses, parseServices } from "../../../src/inspect/reach/query.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
+import { rangeKeys } from "../../../src/inspect/reach/rows.ts";
 import { scopeOf } from "../../../src/inspect/reach/scope.ts";
+import { heading } from "../../../src/inspect/reach/text.ts";
 import type { ReachOptions, ReachOutcome } from "../../../src/inspect/reach/types.ts";
 import { addressTexts } from "../../../src/lab/rules/ranges.ts";
-import { startLab } from "../../check/labs.ts";
-import { box, doubtText, outcome, tcpRow } from "./rows.ts";
+import { INTERNET } from "../../../src/lab/uplink.ts";
+import { startLab, withFields } from "../../check/labs.ts";
+import { PAIR } from "../cause-table.ts";
+import { addresses, box, doubtText, outcome, tcpRow } from "./rows.ts";
 
 /** Two sites have the same private subnet. */
 const { lab } =
@@ -37,6 +45,7 @@ test.each([
   ["vm", "peer/host", ["10.0.0.7"]],
   ["vm", "", ["10.0.0.7"]],
   ["vm", "router", ["10.0.0.7", "203.0.113.7"]],
+  ["gateway", "app", ["203.0.113.2", "203.0.113.7"]],
   ["twin", "db", ["10.0.0.7"]],
   ["peer", "app", ["10.0.0.8"]],
 ])("%s has, for `%s`, the addresses %j", (name, from, expected) => {
@@ -138,6 +147,8 @@ test.each<
   [NONE, OPEN, { causes: [{ ...GUESS, mayBeLocal: true }] }, null, "a guess"],
   [{ ...NONE, to: DB }, outcome("leaves"), {}, null, `db forwards 80/tcp of ${DB} to a machine`],
   [{ ...NONE, to: DB }, outcome("leaves", { at: "router" }), {}, null, null],
+  [{ ...NONE, to: DB }, outcome("leaves"), harmless("time"), null, null],
+  [{ ...NONE, to: DB }, outcome("leaves", { at: "db/web" }), {}, null, null],
   [WEB, outcome("leaves"), {}, "leaves the lab at db", null],
   [WEB, OPEN, harmless("connlimit"), null, null],
   [WEB, OPEN, harmless("time"), null, "--open: 80/tcp"],
@@ -174,5 +185,71 @@ test("the only machine of a lab needs a destination", () => {
     startLab("segments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { a: { lan: 10.0.0.1 } }").lab,
   ];
   expect(() => scopeOf({ from: "a" }, labs)).toThrow("the lab has no address besides those of a: use --to");
+  const query = { from: "a", ...WEB };
+  expect(() => assertionsOf(labs[0], scopeOf({ ...query, to: DB }, labs), query, false)).toThrow(
+    "--open: name the addresses with --to",
+  );
   expect(addressTexts(scopeOf({ from: "a", to: DB }, labs).destinations)).toEqual([DB]);
+});
+
+test("a named namespace stands for its addresses, except loopback", () => {
+  const { lab } = startLab(
+    PAIR,
+    "a$ ip netns add h; ip -n h link set lo up; ip -n h addr add 10.7.0.1/32 dev lo",
+  );
+  expect(addressTexts(parseAddresses("h", "--to", [lab]))).toEqual(["10.7.0.1"]);
+});
+
+test("the stand-in for the internet has none of the lab's addresses", () => {
+  const { kernel } = lab.machine("db");
+  expect(
+    ["db", INTERNET].map((name) =>
+      withFields(kernel, { name }, () => addressTexts(labAddresses(lab)).includes(DB)),
+    ),
+  ).toEqual([true, false]);
+});
+
+test("a request for a named machine without a dump is forwarded away", () => {
+  expect(
+    forwardedAway(lab, [tcpRow(box("16.0.0.1", "80"), outcome("leaves"))], addresses("16.0.0.1")).map(
+      doubtText,
+    ),
+  ).toEqual([
+    "skipped: db forwards 80/tcp of 16.0.0.1 to a machine that is not in the lab => add that machine, or list the port in --only-open of `reach`",
+  ]);
+});
+
+test.each([
+  ["tcp", "opens", 0],
+  ["udp", "opens", 1],
+  ["tcp", "closes", 1],
+] as const)("beside a usual client for which %s %s, another source port gets %i warnings", (protocol, facts, count) => {
+  const rows: Row<string>[] = [
+    { protocol, facts, box: box(DB, "80", "10.0.0.2", "40000") },
+    { protocol: "tcp", facts: "opens", box: box(DB, "80", "10.0.0.2", "53") },
+  ];
+  expect(sourcePortWarnings(scopeOf({ from: "app" }, [lab]), rows)).toHaveLength(count);
+});
+
+test("a listing notes the doubts about its lab", () => {
+  const doubts: Lab["doubts"] = (claim) => (claim === "closed" ? [GUESS] : []);
+  expect(
+    withFields(lab, { doubts }, () => reach(lab, { from: "app", to: "twin", protocol: "tcp" })),
+  ).toMatchObject({ ok: true, notes: ["a guess."] });
+});
+
+test("a lab without IPVS gets no note on FTP data", () => {
+  expect(ftpDataNotes([lab], [tcpRow(box(DB, "9", DB, "19,21"))])).toEqual([]);
+});
+
+test.each([
+  ["app,peer,db", "app, peer, db (10.0.0.2, 10.0.0.8, 203.0.113.9)"],
+  ["app,vm,db", "10.0.0.2, 10.0.0.7, 203.0.113.9"],
+])("a heading names at most three machines: %s", (to, text) => {
+  const group = {
+    destinations: parseAddresses(to, "", [lab]),
+    rows: [rangeKeys(tcpRow(box(DB)))],
+    varying: [],
+  };
+  expect(heading("x", group, [lab])).toBe(`From x (192.0.2.1) to ${text}`);
 });

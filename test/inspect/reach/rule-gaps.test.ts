@@ -44,6 +44,19 @@ test.each([
       "chain web {\nip daddr 10.9.0.5 tcp dport 89 accept\n}\nchain DOCKER-USER {\njump web\ndrop\n}\n",
     ),
   ],
+  [
+    "admit 90/tcp to a container over",
+    admitting("-d fd00:1::/64 --dport 80 -m conntrack --ctorigdstport 90"),
+  ],
+  ["admit any port to", user(...Array.from({ length: 65 }, (_, i) => `-d 10.9.0.${i + 1} -j DROP`))],
+  ["admit 91/tcp to", admitting("--dport 91 -m conntrack --ctorigdstport 90:91 -m comment --comment web")],
+  [
+    "admit 92/tcp to",
+    nft(
+      "ip",
+      "chain DOCKER-USER {\ntcp dport 92 return\ndrop\n}\nchain FORWARD {\ntype filter hook forward priority 0; policy drop;\n}\n",
+    ) + nft("ip6"),
+  ],
   ["admit 1-21/tcp", user("-o docker0 -j DROP")],
   ["admit 85/tcp to", nft("ip", "chain DOCKER-USER {\ntcp dport 85 return\ndrop\n}\n")],
 ])("a gap is reported as `%s`", (what, text) => {
@@ -60,9 +73,11 @@ test.each<[string, string, Partial<ReachOptions>]>([
   ["the query is for IPv4", FLUSHED, { family: "ipv4" }],
   ["the source has IPv4", FLUSHED, { source: "198.51.100.1" }],
   ["only open ports are asserted", FLUSHED, { onlyOpen: undefined, open: "22/tcp" }],
+  ["every examined port is listed", FLUSHED, { ports: "22", protocol: "tcp" }],
   ["nothing is flushed", nft("ip"), {}],
   ["the admitted port is listed", admitting("--dport 81"), { onlyOpen: "81/tcp" }],
   ["the entrance is closed", user("-i eth0 -j DROP"), { entrance: "eth0" }],
+  ["all bridges are closed", user("-o docker0 -j DROP", "-o br-+ -j DROP"), { protocol: "tcp" }],
   ["only containers are admitted", admitting("-i docker0"), {}],
   ["the containers' subnets are closed", user("-d 172.16.0.0/12 -j DROP"), {}],
   ["Docker publishes nothing", user() + table("nat", ["DOCKER"], []), {}],

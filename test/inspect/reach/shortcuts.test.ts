@@ -97,6 +97,7 @@ const nftChain = (hook: string, policy: string, rule: string): string =>
 
 test.each([
   [postrouting("SNAT --to 10.1.0.9"), 0],
+  ["iptables -t nat -A POSTROUTING", 2],
   [`${postrouting("RETURN")}; ${MASQUERADE}`, 2],
   ["printf '*nat\\n:POSTROUTING DROP [0:0]\\nCOMMIT\\n' | iptables-restore -n", 1],
   [nftChain("postrouting", "accept", "ip saddr 10.3.0.1 counter masquerade"), 0],

@@ -1,7 +1,9 @@
 /** Tests the text of `reach` and `diff` on given results. */
+
 import { expect, test } from "vitest";
 import { referredToReach, withoutOptionAdvice } from "../../../src/inspect/reach/advice.ts";
 import { conditionText } from "../../../src/inspect/reach/hosts/coverage.ts";
+import { answerLines, bySocket, coverageLines } from "../../../src/inspect/reach/hosts/host-text.ts";
 import { rangeKeys } from "../../../src/inspect/reach/rows.ts";
 import { decisionText, diffText, reachText } from "../../../src/inspect/reach/text.ts";
 import type {
@@ -195,4 +197,25 @@ test.each<[string, Partial<ReachDiff> & Pick<ReachDiff, "changes">, boolean | un
   ["all changes", { changes: CHANGES }, true],
 ])("diff prints %s", (_, result, all) => {
   expect(diffText({ ...BASE, ...result }, { all })).toMatchSnapshot();
+});
+
+test.each<[string, ReachRow, Partial<ReachCoverage> | null]>([
+  ["Open: 80/tcp.", row(box(DB, "80"), [OPEN]), null],
+  ["Open: 80/tcp.", row(box(DB, "80", "192.0.2.1", "53"), [OPEN]), { sourcePorts: ["53"] }],
+  ["May be open: 80/tcp.", row(box(DB, "80"), [], "unexplored"), {}],
+  ["May be open: 80/tcp.", row(box(DB, "80"), [OPEN], "neighbour discovery"), {}],
+  ["May be open: 80/tcp.", row(box(DB, "80"), [outcome("unanswered")], "time"), {}],
+])("the answer is `%s`: %#", (text, one, coverage) => {
+  expect(answerLines([one], coverage === null ? undefined : { ...COVERAGE, ...coverage })).toEqual([text]);
+});
+
+test("merged source ports are harmless only if all of them are", () => {
+  const most: ReachRow = { ...BY_RULES[1], approximate: ["quota"], harmless: true };
+  expect(
+    ["limit", "time"].map((cause) => bySocket([most, { ...BY_RULES[0], approximate: [cause] }])[0].harmless),
+  ).toEqual([true, undefined]);
+});
+
+test("a coverage without sources names no clients", () => {
+  expect(coverageLines({ ...COVERAGE, sources: [] })).toEqual(["Not covered: other sources; other ports."]);
 });

@@ -1,10 +1,18 @@
 /** Each kind of rule, target and route divides the packets exactly, or names what else it reads. */
+
 import { expect, test } from "vitest";
+import { NF_ACCEPT, NF_INET_LOCAL_IN } from "../../../src/engine/core/hooks.ts";
+import { nicsBelow } from "../../../src/inspect/reach/entry.ts";
+import { search } from "../../../src/inspect/reach/hosts/search.ts";
 import { translatedAddresses } from "../../../src/inspect/reach/hosts/translated.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
+import { scopeOf } from "../../../src/inspect/reach/scope.ts";
 import type { ReachOptions } from "../../../src/inspect/reach/types.ts";
-import { addressTexts } from "../../../src/lab/rules/ranges.ts";
+import { override } from "../../../src/inspect/sandbox/sandbox.ts";
+import { addressTexts, portTexts, SOURCE_PORT } from "../../../src/lab/rules/ranges.ts";
+import { tcpSockets } from "../../../src/userland/net/socket-table.ts";
 import { changed, hostOf, paused, startLab } from "../../check/labs.ts";
+import { curl, PAIR, serve } from "../cause-table.ts";
 
 const { lab } = paused(
   startLab(
@@ -55,6 +63,8 @@ const bpf = (offset: number) =>
   `-m bpf --bytecode '7,32 0 0 4294963252,7 0 0 0,64 0 0 ${offset},116 0 0 8,21 1 0 4098,6 0 0 0,6 0 0 4294967295'`;
 const ipset = (type: string, ...members: string[]) =>
   [`ipset create s ${type}`, ...members.map((one) => `ipset add s ${one}`)].join(" && ");
+const FILLED_SET = `${ipset("hash:ip")} && ${input("-j SET --add-set s src")}`;
+const MARKED_REPLIES = `${input("-j MARK --set-mark 1")} && iptables -A OUTPUT -m mark --mark 1 -j DROP`;
 const ipvs = (options: string, second = "") =>
   `ipvsadm -A -t 10.0.0.2:22 ${options} && ipvsadm -a -t 10.0.0.2:22 -r 10.0.0.2:80 -m && ipvsadm -a -t 10.0.0.2:22 -r 10.0.0.3:81 -m ${second}`;
 
@@ -107,6 +117,38 @@ test.each([
     `${ipset("hash:ip")} && ${input("-j SET --del-set s src")} && ${drop("-m set --match-set s src")}`,
     "closed dynamic set",
   ],
+  [drop("! --syn --tcp-option 8"), ""],
+  [`${input("-m recent --set -m mark --mark 1")} && ${drop("-m recent --rcheck")}`, "dropped"],
+  [`${input("-m ttl --ttl-eq 1 -m recent --set")} && ${drop("-m recent --rcheck")}`, "closed recent"],
+  [
+    `${ipset("hash:net,iface", "16.0.0.4,eth0", "16.0.0.5,lo")} && ${drop("-m set --match-set s src,src")}`,
+    "16.0.0.4 dropped",
+  ],
+  [`${FILLED_SET} && ipset create o hash:ip && ${drop("-m set --match-set o src")}`, ""],
+  [
+    `${FILLED_SET} && ipset create l list:set && ipset add l s && ${drop("-m set --match-set l src")}`,
+    "closed dynamic set",
+  ],
+  [nft("ip id & 1 == 1 drop"), "closed ip id"],
+  [nft("meter m { ip saddr limit rate over 1/second } drop"), "closed limit"],
+  [nft("counter ct original ip saddr 16.0.0.4 drop"), "16.0.0.4 dropped"],
+  [`${input("-m recent ! --update")} && ${drop("-m recent --rcheck")}`, "closed recent"],
+  [
+    "app$ ip link add d type dummy; ip link set d up; ip route add 10.0.0.2 nexthop dev d nexthop dev eth0; ip link set d down",
+    "",
+  ],
+  [nft("ip ttl vmap { 1 : drop }"), "closed ip ttl"],
+  [nft("tcp dport @s drop", "set s { type inet_service; counter; elements = { 22 }; };"), "22 dropped"],
+  [
+    nft("tcp dport @s drop", "set s { type inet_service; limit rate 1/second; elements = { 22 }; };"),
+    "20-21,23-29 closed dynamic set; 22 closed,dropped dynamic set",
+  ],
+  [
+    nft(
+      `ip saddr . ct original proto-dst { ${Array.from({ length: 40 }, (_, i) => `16.0.0.4 . ${28 + i}`)} } drop`,
+    ),
+    "16.0.0.4 28-29 dropped",
+  ],
   [nft("ip saddr != 16.0.0.0/25 tcp dport { 22, 24 } reject"), "16.0.0.128-16.0.0.255 22,24 rejected"],
   [nft("tcp sport 2003 tcp dport 22 drop"), "2003 22 dropped"],
   [nft("counter tcp sport 2003 tcp dport 22-23 drop"), "2003 22-23 dropped"],
@@ -135,6 +177,30 @@ test.each([
   [nat("--dport 22 -j REDIRECT --to-ports 100-164"), "22 closed random port"],
   [nat("-j REDIRECT --to-ports 20-80"), ""],
   [nat("-j DNAT --to 10.0.0.2:78-87/20"), "22 open"],
+  [`${nat("--dport 22 -j NETMAP --to 10.0.0.3/32")} && ${drop("-d 10.0.0.3")}`, "22 dropped"],
+  [nat("--dport 22 -j DNAT --to 10.7.0.1-10.7.0.65"), "22 dropped hash"],
+  [
+    `${nat("--dport 22 -j REDIRECT --to-ports 22-23 --random")} && ${drop("--dport 23")}`,
+    "22 closed,dropped; 23 dropped",
+  ],
+  [
+    `app$ iptables -t nat -A POSTROUTING -j SNAT --to 16.0.0.0-16.0.0.255\ndb$ ${drop("-s 16.0.0.4")}`,
+    "16.0.0.4 dropped",
+  ],
+  [`${nat("--dport 22 -j REDIRECT --to-ports 80")} && ${MARKED_REPLIES}`, "22 open"],
+  [
+    `${nat("--dport 22 -j REDIRECT --to-ports 80")} && ${MARKED_REPLIES} && sysctl -w net.ipv4.tcp_fwmark_accept=1`,
+    "22 unanswered",
+  ],
+  [
+    `iptables -t raw -A PREROUTING -p tcp --dport 22 -j NOTRACK && ${drop("-m conntrack --ctorigdstport 22:23")}`,
+    "23 dropped",
+  ],
+  [
+    `iptables -t raw -A PREROUTING -j CT --zone 1 && ${drop("--dport 22 -m conntrack --ctstate NEW")}`,
+    "22 dropped",
+  ],
+  [ipvs("-s fo", "-w 2"), ""],
   [ipvs("-s rr"), "22 closed,open"],
   [ipvs("-s rr -p 60", "-w 0"), "22 open"],
   [ipvs("-s sh"), "22 closed,open hash"],
@@ -210,12 +276,14 @@ test.each([
     ),
     [2, 5],
   ],
+  [nft("jump l; drop; oifname != eth0 accept", "chain l { return; log; };"), [2, 3]],
 ])("`%s` shadows the rules %j", (line, numbers) => {
   expect(ask(line, { shadowed: true }).shadowed!.map(({ rule }) => rule)).toEqual(numbers);
 });
 
 test.each([
   [nft("tcp dport 22 accept"), { table: "t", chain: "c", rule: 1, spec: "tcp dport 22 accept" }],
+  [nft("jump ACCEPT", "chain ACCEPT { accept; };"), { table: "t", chain: "ACCEPT", rule: 1, spec: "accept" }],
   [nft("policy drop"), { table: "t", chain: "c", rule: null, spec: "policy drop" }],
   [
     `${nftNat("accept")} && ${nat("-j ACCEPT")} && ${input("-j MARK --set-mark 1")} && ${input("-j ACCEPT")}`,
@@ -234,6 +302,8 @@ test.each([
       "iptables -t nat -A n -d 1.0.0.2 -j DNAT --to 10.0.0.2",
       nat("-m iprange --src-range 2.0.0.1-2.0.0.2 --dst-range 1.0.0.3-1.0.0.5 -j REDIRECT"),
       nat("! -d 2.0.0.3 -j REDIRECT"),
+      nat("-d 2.0.0.5"),
+      nat("-d 0.0.0.1/0.0.0.1 -j REDIRECT"),
       nat("-d 2.0.0.4 -j ACCEPT"),
       nat("-d 2.0.0.0/7 -j REDIRECT"),
     ].join(" && "),
@@ -244,8 +314,120 @@ test.each([
       "chain e { }; chain a { ip daddr 1.0.0.4 jump e; }; chain b { dnat to ip daddr map { 1.0.0.5 : 10.0.0.2 }; ip daddr 2.0.0.4 jump e; };",
     ),
   ],
+  [
+    nftNat(
+      "ip daddr . tcp dport { 1.0.0.1 . 22 } redirect; tcp dport . ip daddr { 22 . 1.0.0.2 } redirect; ip daddr 1.0.0.3-1.0.0.5 redirect",
+      "chain o { type nat hook output priority 0; ip daddr 2.0.0.1 redirect; };",
+    ),
+  ],
 ])("only the destinations that lead to NAT count as translated in `%s`", (line) => {
   expect(changed(lab, `db$ ${line}`, () => addressTexts(translatedAddresses(hostOf(lab, "db"), 4)))).toEqual([
     "1.0.0.1-1.0.0.5",
   ]);
+});
+
+const MARKED = "iptables -t mangle -A PREROUTING -j MARK --set-mark 1";
+test.each<[string, Partial<ReachOptions>, string]>([
+  [
+    `${MARKED} && ${ipvs("-s dh").replaceAll("-t 10.0.0.2:22", "-f 1")} && ip route add local 10.0.0.8/30 dev lo`,
+    { source: "16.0.0.1", to: "10.0.0.8/30" },
+    "closed,open hash",
+  ],
+  [
+    `ipvsadm -A -t 10.0.0.2:21 -p 60 && ipvsadm -a -t 10.0.0.2:21 -r 10.0.0.9 -g`,
+    { ports: "19-1025" },
+    "20-21,1024-1025 leaves; 80 open",
+  ],
+  ["ipvsadm -A -t 10.0.0.2:0 -p 60", {}, "dropped"],
+  [
+    `app$ iptables -t nat -A POSTROUTING -j MASQUERADE --random\ndb$ ${drop("--sport 1023")}`,
+    { sourcePorts: "700" },
+    "closed random port",
+  ],
+  [nft("socket wildcard 0 drop"), { ports: "79-81" }, "80 dropped"],
+  [
+    `iptables -t mangle -A PREROUTING -m recent --set && ${nat("-j REDIRECT")} && ${input("-m recent --set")} && ${drop("-m recent --rcheck --hitcount 3")} && ${input("-m recent --rcheck --hitcount 2 -j REJECT")}`,
+    {},
+    "rejected recent",
+  ],
+])("after `%s`, %j has the rows %s", (line, options, expected) => {
+  expect(notable(line, options)).toBe(expected);
+});
+
+test("a driver or a hook that does not declare what it reads is approximate", () => {
+  const { rows } = changed(lab, [], () => {
+    const dev = hostOf(lab, "app").device("eth0")!;
+    override(dev, { ops: { ...dev.ops, kind: "driver", reads: undefined } });
+    hostOf(lab, "db").hooks.register({
+      name: "hook",
+      hook: NF_INET_LOCAL_IN,
+      priority: 0,
+      fn: () => NF_ACCEPT,
+    });
+    return reach(lab, QUERY);
+  });
+  expect(rows).toMatchObject([{ approximate: ["driver", "hook"], outcomes: [{ verdict: "closed" }] }]);
+});
+
+test("a packet with more than 1,024 paths is approximate", () => {
+  expect(notable(`app$ ${nft("numgen inc mod 2000 == 0 accept; drop", "", "filter hook output")}`)).toBe(
+    "closed,dropped alternatives",
+  );
+});
+
+test("the clients of a persistent service keep their backend", () => {
+  const { lab } = startLab(
+    PAIR,
+    serve("b"),
+    "b$ ipvsadm -A -t 10.1.0.20:22 -s rr -p 60 -M 255.255.255.252; ipvsadm -a -t 10.1.0.20:22 -r 10.1.0.20:80 -m",
+    curl("b:22"),
+    "b$ ipvsadm -a -t 10.1.0.20:22 -r 10.1.0.20:81 -m",
+  );
+  const { rows } = reach(lab, {
+    from: "a",
+    to: "b",
+    protocol: "tcp",
+    ports: "22",
+    source: "10.1.0.4-10.1.0.15",
+  });
+  expect(rows.flatMap(({ sources, outcomes }) => (outcomes.length === 1 ? sources : []))).toEqual([
+    "10.1.0.8-10.1.0.11",
+  ]);
+});
+
+test.each([
+  ["80", ["32768-60999"]],
+  ["81", ["32768-60999", "1-32767,61000-65535"]],
+])("port %s is tried from the source ports %j", (ports, expected) => {
+  const query = { ...QUERY, ports, sourcePorts: undefined };
+  const { classes } = changed(lab, `db$ ${input("--sport 32768:60999 -j ACCEPT")}`, () =>
+    search(lab, scopeOf(query, [lab]), query),
+  );
+  expect(classes.map(({ box }) => `${portTexts(box[SOURCE_PORT])}`)).toEqual(expected);
+});
+
+test("a device sends through the NICs below it", () => {
+  const line =
+    "db$ ip link add v link eth0 type vlan id 7; ip link add m link v type macvlan; ip link add x type vxlan id 1 dstport 9 dev eth0";
+  expect(
+    changed(lab, line, () =>
+      ["v", "m", "x"].map((name) => nicsBelow(hostOf(lab, "db").device(name)!).map((dev) => dev.name)),
+    ),
+  ).toEqual([["eth0"], ["eth0"], []]);
+});
+
+test("a policy rule for source ports meets a random one", () => {
+  expect(
+    notable(
+      "app$ iptables -t nat -A POSTROUTING -j MASQUERADE --random\ndb$ ip rule add sport 3000 blackhole",
+    ),
+  ).toBe("closed random port");
+});
+
+test("the reply has the mark of its socket", () => {
+  const { rows } = changed(lab, "db$ iptables -A OUTPUT -m mark --mark 1 -j DROP", () => {
+    tcpSockets(hostOf(lab, "db"))[0].mark = 1;
+    return reach(lab, { ...QUERY, ports: "80" });
+  });
+  expect(rows).toMatchObject([{ outcomes: [{ verdict: "unanswered" }] }]);
 });
