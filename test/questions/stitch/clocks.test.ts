@@ -16,6 +16,7 @@ test.each([
   ["one direction", [12, 13, 14], [], 12, 100, null, false],
   ["the other direction", [], [12, 13, 14], -12, -100, null, false],
   ["an impossible drift", [0, 50, 100], [], 0, 0, null, false],
+  ["an impossible drift backwards", [100, 50, 0], [], 0, 0, null, false],
   ["an outlier", [12, -90, 12], [-8], 10, 0, 2, false],
   ["an outlier on the return path", [12], [-8, -90, -8], 10, 0, 2, false],
   ["a small contradiction", [0], [-10], 5, 0, 5, false],

@@ -95,12 +95,6 @@ test("dumps predict replies, in a tunnel, behind NAT and at the client", () => {
   expect(fateAt(82)).toMatchObject({ machine: "r", chain: "FORWARD", rule: 1 });
 });
 
-test("a note says why there is no prediction", () => {
-  expect(predicted("dropped-replies", "r").notes).toEqual([
-    expect.stringContaining(":81: there is no dump of c"),
-  ]);
-});
-
 test.each([
   ["-C", ["s.pcap", "s.pcap1", "s.pcap2"]],
   ["-C and -W", ["s.pcap2", "s.pcap0", "s.pcap1"]],

@@ -15,6 +15,7 @@ function datagram(text: string, sec: number) {
 test.each([
   ["an echo", "1:99>2:7 2:7>1:99", [[0], [1]]],
   ["an echo between equal ports", "1:7>2:7 2:7>1:7", [[0], [1]]],
+  ["an echo whose reply comes first", "2:7>1:99 1:99>2:7 3:98>4:7", [[0], [1, 2]]],
   ["NAT of both ends", "1:99>2:7 3:5>4:7", [[0, 1]]],
   [
     "an echo through such NAT",
