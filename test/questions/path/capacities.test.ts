@@ -1,5 +1,6 @@
 /** The limits on open and new connections. Rates are per hour, so that a trial needs few connections. */
 import { expect, test } from "vitest";
+import { closeAndBudget, poolsById } from "../../../src/questions/path/budgets.ts";
 import { type Holding, holdConnections } from "../../../src/questions/path/connections.ts";
 import { countLimits, mayLimitRate } from "../../../src/questions/path/meters.ts";
 import { RateSearch } from "../../../src/questions/path/rate.ts";
@@ -17,6 +18,7 @@ const { lab } = startSite([]);
 test.each([
   [limit("1/s", 1), true, []],
   [`srv$ ${SYN} -m connlimit --connlimit-above 7`, false, [7]],
+  [nft("limit rate over 1/second"), true, []],
   [nft("ct count over 8"), false, [8]],
   [nft("meter m { ip saddr ct count over 9 }"), expect.any(Boolean), [9]],
   ["srv$ iptables -t nat -A PREROUTING -m recent --set", true, []],
@@ -141,4 +143,71 @@ test.each([
 test("a burst that outlasts every trial leaves the rate undecided", () => {
   const search = searchAfter(nft("limit rate over 10/hour burst 120000 packets"));
   expect(() => search.sustains(2)).toThrow("more than 100000 connections");
+});
+
+test("connections are kept alive while a rate limit admits more, up to a limit on their number", () => {
+  const { live, prober, routes } = probed([]);
+  type(
+    live,
+    `srv$ ${SYN} -m connlimit --connlimit-above 4 -j REJECT --reject-with tcp-reset`,
+    limit("1/min", 2),
+    "srv$ sysctl -w net.netfilter.nf_conntrack_tcp_timeout_established=100",
+  );
+  expect(holdConnections(prober, routes, 0, 100).limit).toMatchObject({
+    count: 4,
+    machine: "srv",
+    setting: expect.stringContaining("rule 1"),
+    symptom: "error",
+  });
+});
+
+test("a rate limit that admits connections for hours does not limit their number", () => {
+  const { live, prober, routes } = probed([]);
+  type(live, limit("6/hour", 2));
+  expect(holdConnections(prober, routes, 0, 7440)).toMatchObject({
+    held: 15,
+    wasRefused: true,
+    limit: { count: 28_232, machine: "app", measured: false },
+  });
+  type(live, "r$ iptables -A FORWARD -j DROP");
+  expect(() => holdConnections(prober, routes, 0, 7440)).toThrow(
+    "new connections no longer reach the server",
+  );
+});
+
+test("without a pool that can fill, there is no rate", () => {
+  const { prober, routes } = probed([]);
+  expect(
+    new RateSearch(prober, routes, { limit: null, held: 1, wasRefused: false, budgets: [] }).limit(),
+  ).toBeNull();
+});
+
+test("a gateway that rejects connections gives an error, and keeps the ports of earlier ones", () => {
+  const { prober, routes } = probed(
+    ["app$ nc -z srv 80"],
+    TCP,
+    site("nat: { like: gcp-nat, quota: 5, exhausted: reject }"),
+  );
+  expect(holdConnections(prober, routes, 0, 100).budgets[0]).toMatchObject({
+    count: 4,
+    lingerSec: 120,
+    capacity: { machine: "r", symptom: "error" },
+  });
+});
+
+test("a conntrack table sets no rate for UDP, and one beside the path no limit", () => {
+  const track = (name: string): string =>
+    `${name}$ iptables -A INPUT -m conntrack --ctstate NEW; sysctl -w net.netfilter.nf_conntrack_max=50`;
+  const { prober } = probed([track("srv"), track("srv2"), "r$ ping -c 1 srv2"], UDP);
+  const before = poolsById(prober);
+  expect(
+    closeAndBudget(prober, [prober.open()], before).map(({ capacity, count, perSecond }) => [
+      capacity.machine,
+      count,
+      perSecond,
+    ]),
+  ).toEqual([
+    ["srv", 50, Infinity],
+    ["app", 28_232, Infinity],
+  ]);
 });

@@ -33,7 +33,6 @@ test("finds each limit behind two NATs, where the shortest timeout holds for one
 test.each([
   ["no-listener", [], `${SERVER}:81`],
   ["no-listener", [], `${SERVER}:81/udp`],
-  ["firewall", ["r1$ iptables -P FORWARD DROP"], ENDS.to],
   ["no-route", ["app$ ip route del default"], ENDS.to],
   ["loss", ["lab$ set c loss=100%"], ENDS.to],
 ])("a path that fails has the cause %s and no limits", (code, commands, to) => {
@@ -45,6 +44,8 @@ test.each([
 test.each([
   [{ minIdle: "8d" }, "expected a duration up to 7d"],
   [{ minConnections: 1.5 }, "expected an integer"],
+  [{ minIdle: "soon" }, "expected a duration up to 7d"],
+  [{ minRate: 1_000_001 }, "expected a number above 0, up to 1000000"],
   [{ minRate: 0 }, "expected a number above 0"],
   [{ minIdel: "1s" }, "minIdel"],
   [{ from: "nobody" }, "unknown machine nobody"],

@@ -1,6 +1,9 @@
 /** The backends of a path, the address that they see, and those that fail. */
 import { expect, onTestFinished, test, vi } from "vitest";
+import { fault } from "../../../src/inspect/failure/failure.ts";
+import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { parseDestination, resolve } from "../../../src/questions/ends.ts";
+import { rootFaults } from "../../../src/questions/path/causes.ts";
 import { findFaults } from "../../../src/questions/path/check-path.ts";
 import { Prober } from "../../../src/questions/path/prober.ts";
 import { backendName, onEachRoute, openAll } from "../../../src/questions/path/routes.ts";
@@ -14,6 +17,32 @@ const RARE =
   "r$ iptables -t nat -A PREROUTING -d 10.2.0.80 -m statistic --mode nth --every 30 --packet 25 -j DNAT --to 10.2.0.81";
 
 test.each([
+  [
+    "a scheduler that counts active connections",
+    balancer("sed"),
+    VIP,
+    { backends: BOTH, keepsOthersOpen: true },
+  ],
+  [
+    "a full conntrack table",
+    [`r$ ${MASQUERADE}; sysctl -w net.netfilter.nf_conntrack_max=1`, "app$ nc -z srv 80"],
+    TCP,
+    { faults: ["conntrack-full r"] },
+  ],
+  [
+    "a NAT without a free port",
+    [`r$ ${MASQUERADE} -p tcp --to-ports 5000`, "app$ sleep 20 | nc -q 0 srv 80 & sleep 1"],
+    TCP,
+    { faults: ["ports-exhausted r"] },
+  ],
+  [
+    "a rule that drops the second message",
+    [
+      "r$ iptables -A FORWARD -p tcp --tcp-flags PSH PSH -m connbytes --connbytes 4: --connbytes-dir original --connbytes-mode packets -j DROP",
+    ],
+    TCP,
+    { backends: [], faults: ["firewall r"] },
+  ],
   ["round robin", balancer("rr"), VIP, { backends: BOTH }],
   [
     "a rare backend that fails",
@@ -91,4 +120,80 @@ test("a server accepts its own connections again after the search for faults", (
   expect(findFaults(live.lab, from, targets)).toEqual([]);
   expect(stop).toHaveBeenCalledOnce();
   expect(live.shell("app", "curl -m 1 10.2.0.80:81").status).toBe(0);
+});
+
+test("backends that no connection meets are a warning if they work, and otherwise a doubt", () => {
+  const never = (to: string): string =>
+    `r$ iptables -t nat -A PREROUTING -p tcp -m statistic --mode nth --every 9999 --packet 9000 -j DNAT --to ${to}`;
+  const { prober, doubts } = probed(["10.2.0.81:80", "10.2.0.81:81"].map(never));
+  expect([prober.keepsOthersOpen, ...prober.warnings]).toEqual([
+    false,
+    "the load balancer never chose 1 other backend for this client",
+  ]);
+  expect(doubts).toMatchObject([
+    {
+      what: "no probe took the path that ends at srv2 (closed)",
+      remedy: "run `meshwire reach` for this address",
+    },
+  ]);
+});
+
+test("below a rate limit, each route gets its own experiment", () => {
+  const { prober, routes } = probed(balancer("rr"), VIP);
+  const counts: number[] = [];
+  prober.pauseNs = 1;
+  onEachRoute(prober, routes, ({ length }) => {
+    counts.push(length);
+    return null;
+  });
+  expect(counts).toEqual([1, 1]);
+  for (const route of [routes[0], routes[0]])
+    expect(onEachRoute(prober, [route], ([probe]) => probe.backend === route.backend)).toBe(true);
+});
+
+test.each([
+  [3, true],
+  [4, false],
+])("a probe whose first %i datagrams are lost is answered: %s", (count, expected) => {
+  const { live, prober } = probed([], UDP);
+  live.shell("r", `iptables -A FORWARD -m limit --limit 1/hour --limit-burst ${count} -j DROP`);
+  expect(prober.open().isAnswered).toBe(expected);
+});
+
+test.each([
+  ["10.1.0.11:80", true],
+  ["127.0.0.1:80", false],
+])("the route to %s passes the client's security group: %s", (to, expected) => {
+  const topology = `${site("nat: { like: aws-sg, outside: b, members: filtered, open: { 80/tcp: peer }, public: { app: 10.2.0.10, peer: 10.2.0.11 } }")}\n  peer: { a: 10.1.0.11 }`;
+  const { routes } = probed(
+    ["app", "peer"].map((name) => `${name}$ nc -lk -p 80 & sleep 1`),
+    to,
+    topology,
+  );
+  expect(routes[0].namespaces.some(({ kernel }) => kernel.name === "r")).toBe(expected);
+});
+
+test("a correction does not hide a rule that bans the request", () => {
+  const { live, faults } = probed(["r$ iptables -A FORWARD -p tcp --dport 80 -j REJECT"]);
+  const [ban] = faults;
+  const plain = fault("no-route", objectAt("app", "unknown"), "No route");
+  const correction = { reason: "A typo" };
+  const roots = (...causes: object[]) =>
+    rootFaults(
+      live.lab,
+      {
+        losses: [],
+        paths: "",
+        isComplete: true,
+        isAtLimit: false,
+        proven: causes.map((cause) => ({ cause }) as never),
+      },
+      faults,
+    ).map((one) => [one.message, one.correction?.reason]);
+  expect(roots()).toEqual([[ban.message, undefined]]);
+  expect(roots(plain, { ...plain, correction }, { ...ban, correction })).toEqual([
+    ["No route", undefined],
+    [`No route. ${ban.message}`, `A typo. ${ban.message}`],
+    [ban.message, "A typo"],
+  ]);
 });

@@ -1,11 +1,12 @@
 /** The silences and the losses of state that a connection survives. */
 import { expect, test } from "vitest";
+import { entriesOf } from "../../../src/questions/path/entries.ts";
 import { IdleSearch } from "../../../src/questions/path/idle.ts";
 import { shareSilence } from "../../../src/questions/path/shared-silence.ts";
 import { canPause, checkBackground } from "../../../src/questions/path/silence.ts";
 import { checkStateLoss } from "../../../src/questions/path/state-loss.ts";
 import { MASQUERADE, timeout } from "./labs.ts";
-import { balancer, probed, site, TCP, TUNNELLED, VIP } from "./probed.ts";
+import { balancer, localPorts, probed, site, TCP, TUNNELLED, UDP, VIP } from "./probed.ts";
 
 const established = (seconds: number, machine = "r"): string =>
   `${machine}$ ${timeout("tcp_timeout_established", seconds)}`;
@@ -125,4 +126,49 @@ test("other traffic may cause two million events", () => {
   checkBackground(prober);
   prober.backgroundEvents++;
   expect(() => checkBackground(prober)).toThrow("too much other traffic");
+});
+
+test("a UDP client that gets a new port after an expiry is a warning", () => {
+  const { prober, routes } = probed([`r$ ${MASQUERADE} --random-fully`], UDP);
+  const search = new IdleSearch(prober, routes, "clientFirst", 100);
+  expect([search.trial(20), ...prober.warnings]).toEqual([null]);
+  expect([search.trial(40), ...prober.warnings]).toEqual([
+    null,
+    expect.stringContaining("arrive from a new port"),
+  ]);
+});
+
+test("a limit that no entry explains names the rule, and the state of the ends is not lost", () => {
+  const { prober, routes } = probed(
+    [
+      "--syn -m recent --set",
+      "-m conntrack --ctstate ESTABLISHED -m recent ! --rcheck --seconds 5 -j DROP",
+    ].map((rule) => `srv$ iptables -A INPUT -p tcp ${rule}`),
+  );
+  expect(new IdleSearch(prober, routes, "clientFirst", 20).limit()).toMatchObject({
+    seconds: 5,
+    machine: "srv",
+    setting: expect.stringContaining("rule 2"),
+    symptom: "silence",
+  });
+  expect(checkStateLoss(prober, routes)).toEqual([]);
+});
+
+test.each([
+  ["a rate limit", "srv$ iptables -A INPUT -m limit --limit 9/s", "kubernetes: true"],
+  ["too few ports", localPorts(1), "kubernetes: true"],
+  ["daemons that can pause", "srv2$ docker swarm init", "docker: true"],
+])("with %s, trials share no silence", (_, line, key) => {
+  const { prober, routes } = probed([line], TCP, site().replace("10.2.0.81", `$&, ${key}`));
+  const searches = [5, 6].map((seconds) => new IdleSearch(prober, routes, "clientFirst", seconds));
+  shareSilence(prober, routes, searches);
+  expect(searches[0].passes.size).toBe(0);
+});
+
+test("the template of a persistent service is no entry of a connection", () => {
+  const { prober } = probed(balancer("rr -p 99").slice(0, 2), VIP);
+  prober.open();
+  expect(
+    [6, 17].map((proto) => [...entriesOf(prober.lab, proto)].flatMap((one) => one.timeoutsSec())),
+  ).toEqual([[900], []]);
 });

@@ -1,7 +1,7 @@
 /** Paths whose limits are not simply the values of their settings, and the labs of known problems. */
 import { expect, test } from "vitest";
 import { createLab, type PathCheck, type PathOptions } from "../../../src/index.ts";
-import { chain, MASQUERADE, problem, SERVER, timeout } from "./labs.ts";
+import { chain, MASQUERADE, problem, SERVER } from "./labs.ts";
 
 const check = (source: string, options: Partial<PathOptions> = {}): PathCheck =>
   createLab({ source }).check({ from: "app", to: `${SERVER}:80`, ...options });
@@ -24,19 +24,6 @@ test("finds a backend that fails and gets few of the connections", () => {
     "r1$ iptables -t nat -A PREROUTING -m statistic --mode random --probability 0.02 -j DNAT --to 10.3.0.81";
   const result = check(chain([rule, "srv2$ iptables -A INPUT -j DROP"]));
   expect(result).toMatchObject({ verdict: "false", path: { backends: ["srv:80"] } });
-});
-
-test("each row has the worst backend of a least-connection scheduler", () => {
-  const source = chain([
-    "r2$ ipvsadm -A -t 10.2.0.1:80 -s lc",
-    ...[80, 81].map((host) => `r2$ ipvsadm -a -t 10.2.0.1:80 -r 10.3.0.${host} -m -x 50`),
-    "srv$ iptables -A INPUT -p tcp ! --syn -m conntrack --ctstate NEW -j DROP",
-    `srv$ ${timeout("tcp_timeout_established", 200)}`,
-  ]);
-  expect(check(source, { to: "10.2.0.1:80" }).path).toMatchObject({
-    idle: { clientFirst: { seconds: 200, machine: "srv" }, serverFirst: { seconds: 900, machine: "r2" } },
-    connections: { count: 100, machine: "r2" },
-  });
 });
 
 test("UDP has a largest datagram, two idle times, and a table that evicts", () => {

@@ -12,11 +12,12 @@ import {
   stateLossCaption,
   transferCaption,
 } from "../../../src/questions/path/captions.ts";
-import type { PathResult } from "../../../src/questions/path/check-path.ts";
+import { PATH_CHECK, type PathResult } from "../../../src/questions/path/check-path.ts";
 import { conclusionText, limitsText, pathColumn } from "../../../src/questions/path/text.ts";
 import type { PathLimits } from "../../../src/questions/path/types.ts";
 import type { Answer } from "../../../src/questions/question.ts";
 import { CONDITIONS } from "../load/runs.ts";
+import { printed } from "../printed.ts";
 
 type Result = Answer<PathResult>;
 
@@ -188,4 +189,27 @@ test.each([
 ])("the setting `%s` appears as `%s`", (setting, shown) => {
   const text = limitsText(resultOf({ connections: { ...FREE.connections, setting } }));
   expect(text.replace(/\s+/g, " ")).toContain(`app (${shown}`);
+});
+
+test("UDP gets no advice on SO_KEEPALIVE, and a limit of one second half of it", () => {
+  const idle = { ...FREE.idle, serverFirst: { ...GATEWAY, seconds: 1 } };
+  const text = textOf(resultOf({ idle, rate: null }, failing("--min-idle 5s", "--min-rate 5")));
+  expect(text).toContain("Send keepalives at least every 0.5 s.\n");
+  expect(text).toContain("Assertion --min-rate 5 fails.\n");
+});
+
+test.each([
+  [true, "harmless"],
+  [false, "breaks"],
+])("a column has its faults, and a loss of state that the server survives (%s) as %s", (serverFirst, brief) => {
+  const result = resultOf(
+    { stateLoss: [{ machine: "gw", clientFirst: true, serverFirst }] },
+    { faults: [{ ...FAULT, message: "Too large" }] },
+  );
+  const text = printed((output) => {
+    const { cells, details } = PATH_CHECK.column!(result, output);
+    expect(cells.get("Loss of state")).toBe(brief);
+    expect(details.at(-1)).toContain("Too large");
+  });
+  expect(text).toBe("");
 });

@@ -9,6 +9,11 @@ const narrow = (subnet: number): string =>
 const BLACK_HOLE = [{ machine: "r", message: expect.stringContaining("-p icmp -j DROP") }];
 
 test.each([
+  [
+    TCP,
+    [narrow(1), narrow(2), NO_ICMP],
+    { request: false, response: false, faults: [...BLACK_HOLE, ...BLACK_HOLE] },
+  ],
   [TCP, [narrow(1), NO_ICMP], { request: true, response: false, fragmentedBy: [], faults: BLACK_HOLE }],
   [
     UDP,
