@@ -77,6 +77,7 @@ test.each([
   [{ to: "web:80" }, []],
   [{ address: "10.0.0.3:80" }, []],
   [{ to: "web:80", address: "10.0.0.3:80" }, ["to web:80"]],
+  [{ to: "10.0.0.2:80/tcp", address: undefined, parameters: undefined }, []],
   [{ from: "c/host" }, ["from c/host"]],
   [{ lab: { file: "b.md", machines: ["a"] } }, []],
   [{ lab: { file: "a.md", machines: ["b"] } }, []],
@@ -122,6 +123,7 @@ test.each([
 test.each([
   [21, 10e6, []],
   [30, 10e6, ["Another backend, p50: 21 ms -> 30 ms (+42.9%)"]],
+  [22, 9.6e6, []],
   [15, 20e6, []],
   [20, 5e6, ["Slowest link to a backend: 10 Mbit/s -> 5 Mbit/s (-50%)"]],
 ])("a backend with %d ms and %d bit/s that decides no figure", (ms, rate, expected) => {
@@ -156,4 +158,41 @@ test.each([
     links: [{ bitsPerSecond, loss } as never],
   }));
   expect([mostDistant(paths), mostDistant(paths.toReversed())]).toEqual([paths[0], paths[0]]);
+});
+
+const [LAN] = RUN.conditions.links;
+const queued = (
+  queueMs: number,
+  link: object,
+  conditions: object = {},
+  loaded: object = {},
+): SetUpFigures => ({
+  ...runsOf("a", [100], { loaded: { queueMs, ...loaded } })[0],
+  conditions: { ...RUN.conditions, links: [{ ...LAN, ...link }], ...conditions },
+});
+const [SHORT, LONG] = [{ queueBytes: 1000 }, { queueBytes: 2000 }];
+const LONGER = "a longer queue on lan";
+
+test.each<[string, SetUpFigures, SetUpFigures, string | null]>([
+  ["more bytes", queued(10, SHORT), queued(20, LONG), LONGER],
+  ["more packets", queued(10, { queuePackets: 1 }), queued(20, { queuePackets: 2 }), LONGER],
+  ["another kind of queue", queued(10, SHORT, { queues: ["fq"] }), queued(20, LONG), `${LONGER} and no fq`],
+  [
+    "a baseline without a direction",
+    queued(10, SHORT, {}, { direction: undefined }),
+    queued(20, LONG),
+    LONGER,
+  ],
+  ["the same queue", queued(10, SHORT, { queues: ["fq"] }), queued(20, SHORT, { queues: ["fq"] }), null],
+  ["a rise by half", queued(10, SHORT), queued(15, LONG), null],
+  ["another link", queued(10, SHORT), queued(20, { ...LONG, name: "wan" }), null],
+  ["another kind of link", queued(10, SHORT), queued(20, { ...LONG, kind: "tbf" }), null],
+  ["a baseline without links", queued(10, SHORT, { links: undefined }), queued(20, LONG), null],
+  ["a baseline with a damaged link", queued(10, SHORT, { links: [null] }), queued(20, LONG), null],
+  ["another load", queued(10, SHORT), queued(20, LONG, {}, { direction: "down" }), null],
+  ["no load", queued(10, SHORT), PLAIN, null],
+])("a longer wait with %s", (_, before, now, cause) => {
+  const text = `Wait in a queue under load: 10 ms -> 20 ms (+100%), with ${cause}`;
+  expect(changesOf(before, now, 5)).toEqual(cause === null ? [] : [{ isWorse: true, text }]);
+  expect(changesOf(before, now, 101)).toEqual([]);
 });

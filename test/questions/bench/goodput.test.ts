@@ -4,6 +4,7 @@ import { MS, SEC } from "../../../src/engine/sim/sim.ts";
 import { type Method, measureGoodput, withBbrPauses } from "../../../src/questions/bench/goodput.ts";
 import { withLostAcks } from "../../../src/questions/bench/network.ts";
 import { tracePaths, traceResponses } from "../../../src/questions/bench/path.ts";
+import { withFields } from "../../check/labs.ts";
 import { pair } from "./pair.ts";
 
 const SLOW = "bandwidth: 100kbit, latency: 5ms";
@@ -97,4 +98,26 @@ test.each([
   })!;
   expect(bitsPerSecond / 20_000).toBeCloseTo(protocol === "tcp" ? 1448 / 1514 : 1200 / 1242, 1);
   expect(account[0]).toMatchObject({ kind: "rate", machine: "b" });
+});
+
+test("a cluster keeps the limited window", () => {
+  const { lab, ends, connect } = pair("tcp", SLOW);
+  const paced = { bitsPerSecond: 1, account: [{ carriesAcks: true }] } as never;
+  const machines = lab.spec.machines.map((one) => ({ ...one, orchestrator: "kubernetes" as const }));
+  expect(
+    withFields(lab, { spec: { ...lab.spec, machines } }, () =>
+      withLostAcks(paced, ends, connect, [], { isReversed: false, method: "steady" }),
+    ),
+  ).toBe(paced);
+});
+
+test("a server that no longer accepts connections has no goodput", () => {
+  const { live, lab, ends, connect } = pair("tcp", SLOW);
+  const paths = tracePaths(lab, connect);
+  live.shell("b", "pkill whoami");
+  expect(measureGoodput(ends, connect, paths, { isReversed: false, method: "steady" })).toEqual({
+    bitsPerSecond: 0,
+    account: [],
+    interval: null,
+  });
 });

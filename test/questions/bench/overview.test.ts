@@ -11,6 +11,7 @@ import {
   tablesText,
 } from "../../../src/questions/bench/overview/text.ts";
 import type { Overview } from "../../../src/questions/bench/page/data.ts";
+import { mainPlotsOf } from "../../../src/questions/bench/plots.ts";
 import { summarize } from "../../../src/questions/bench/summary.ts";
 import { limitedBy, runsOf, type Variation } from "./runs.ts";
 
@@ -234,4 +235,40 @@ test.each([
   [[100, Infinity, 0.01], true],
 ])("a backend with %j is unequal: %s", (properties, expected) => {
   expect(areUnequal([[100, Infinity, 0], properties])).toBe(expected);
+});
+
+test("several rows get all remarks, and a long subject leaves one row no hints", () => {
+  const runs = runsOf("a", [9], LOSSY);
+  const table = overview(runs, runsOf("b", [9]));
+  expect(legendText(table, "a -> b", ["More."])).toBe(
+    `${remarksText(table)}a -> b\nMore. Use -v for all figures.\n`,
+  );
+  expect(legendText(overview(runs), "a\nb\nc", ["More."])).toBe("a\nb\nc\nUse -v for all figures.\n");
+});
+
+test("a cost of encryption that the lab gives needs no hint", () => {
+  const [run] = runsOf("a", [9]);
+  expect(overview([{ ...run, conditions: { ...run.conditions, encryptionNs: 1000 } }]).hints).toEqual([]);
+});
+
+test.each([
+  "loaded.goodputBitsPerSecond",
+  "network.goodputBitsPerSecond",
+])("five seeds do not decide %s against one", (key) => {
+  const runs = [
+    ...runsOf("a", [100], { ...LOSSY, loaded: {} }),
+    ...runsOf("b", Array(5).fill(105), { loaded: {} }),
+  ];
+  expect(summarize(runs)[1].figures[key].differs).toBeNull();
+});
+
+test.each([
+  [null, null, "20"],
+  [2, null, "20 (2.00x undecided)"],
+  [2, true, "20 (2.00x)"],
+])("a CPU time with the factor %s, which differs (%s), is %s", (ratio, differs, cell) => {
+  const kernel = { "kernel.nsPerPacket": { median: 2e4, min: 0, max: 1e6, ratio, differs } };
+  const setUps = summarize([...runsOf("a", [9]), ...runsOf("b", [9])], [kernel, kernel]);
+  expect(cellsOf(overviewOf(setUps))["CPU µs per packet"]).toBe(`20|${cell}`);
+  expect(mainPlotsOf(setUps).at(-1)!.points[0]).toMatchObject({ min: 20, median: 20, max: 20 });
 });

@@ -3,6 +3,8 @@ import { expect, test } from "vitest";
 import { Connector } from "../../../src/questions/bench/connection.ts";
 import { mostDistant, tracePaths, traceResponses, worstFigures } from "../../../src/questions/bench/path.ts";
 import { hostOf, ip, startLab } from "../../check/labs.ts";
+import { startSite } from "../path/probed.ts";
+import { pair } from "./pair.ts";
 
 const { lab } = startLab(
   `
@@ -75,4 +77,59 @@ test("responses meet the client's rules instead of those for NAT, and only a bac
     [NEAR, FAR].map((figures) => ({ ...figures, ...rules })),
   );
   expect(traceResponses(lab, connect, [{ ...paths[0], requestNs: Infinity }])).toEqual([]);
+});
+
+test.each([
+  [0.4, 0.4],
+  [0.6, 0],
+])("a request that takes %d s longer than before counts as %d s longer", (delaySec, expected) => {
+  const delayed = () => {
+    lab.wait(delaySec * 1e9);
+    return connect();
+  };
+  for (const path of [paths[0], paths[0]])
+    expect(
+      traceResponses(lab, delayed, [path]).map(({ requestNs }) => (requestNs - path.requestNs) / 1e9),
+    ).toEqual([expect.closeTo(expected)]);
+});
+
+test("the MSS follows the MTU that a bridged tunnel reports", () => {
+  const tunnel = (own: number): string =>
+    `ip link add vx type vxlan id 1 remote 10.0.0.${3 - own} dstport 4789; ip link set vx mtu 1500 up; ip link add br0 type bridge; ip link set vx master br0; ip link set br0 up; ip addr add 10.9.0.${own}/24 dev br0`;
+  const { lab, ends } = pair("tcp", "latency: 1ms", `a$ ${tunnel(1)}`, `b$ ${tunnel(2)}`);
+  const own = new Connector(lab, "tcp");
+  expect(
+    tracePaths(lab, () => own.connect({ ...ends, target: { ...ends.target, addr: ip("10.9.0.2") } })).map(
+      ({ figures }) => figures,
+    ),
+  ).toMatchObject([{ overheadBytes: 50, mssBytes: 1398, fragmented: false }]);
+});
+
+test("the search for a path back ends if the backend no longer answers", () => {
+  const { live, lab, connect } = pair("udp", "latency: 1ms");
+  const forth = tracePaths(lab, connect);
+  live.shell("a", "iptables -A INPUT -j DROP");
+  expect(traceResponses(lab, connect, forth)).toEqual([]);
+  expect(tracePaths(lab, connect).map(({ requestNs }) => requestNs)).toEqual([Infinity]);
+});
+
+test("the fragments of a router lower the payload rate by their headers", () => {
+  const { lab } = startSite(["app$ sysctl -w net.ipv4.ip_no_pmtu_disc=1", "r$ ip link set eth1 mtu 1000"]);
+  lab.segments.get("a")!.options.bitsPerSecond = 0;
+  lab.segments.get("b")!.options.bitsPerSecond = 1e6;
+  const own = new Connector(lab, "tcp");
+  const [path] = tracePaths(lab, () =>
+    own.connect({
+      lab,
+      from: hostOf(lab, "app"),
+      target: { addr: ip("10.2.0.80"), port: 80, protocol: "tcp" },
+    }),
+  );
+  // A second fragment adds 20 bytes of IP and 38 of Ethernet.
+  expect(path.fragmentedRate).toBeCloseTo((1e6 * 1448) / (1538 + 58));
+  expect([path.bitsPerSecond, ...path.links.map(({ bitsPerSecond }) => bitsPerSecond)]).toEqual([
+    1e6,
+    null,
+    1e6,
+  ]);
 });

@@ -1,7 +1,8 @@
 /** The whole of `bench` on cheap paths: its ends, its faults and its notes. */
 import { expect, test } from "vitest";
-import { BENCH } from "../../../src/questions/bench/question.ts";
+import { BENCH, benchEnds } from "../../../src/questions/bench/question.ts";
 import { answer } from "../../../src/questions/question.ts";
+import { startLab } from "../../check/labs.ts";
 import { pair } from "./pair.ts";
 
 const SLOW = "bandwidth: 50kbit, latency: 5ms";
@@ -86,4 +87,39 @@ test("a transfer that stalls refutes the path, and the queues of an older method
     figures!.network.goodputBitsPerSecond,
     lab.segments.get("lan")!.options.queueBytes,
   ]).toEqual(["false", 0, 1e6]);
+});
+
+test.each([
+  ["a", "web:80"],
+  ["b,a", "10.0.0.2:80"],
+])("a name that a client of %s cannot resolve is the fault", (from, address) => {
+  expect(
+    bench(
+      { from, to: "web:80" },
+      SLOW,
+      "b$ echo 10.0.0.2 web >>/etc/hosts",
+      "a$ echo nameserver 10.0.0.2 >/etc/resolv.conf",
+    ),
+  ).toMatchObject({ verdict: "false", address, figures: null, clients: [], faults: [{ code: "dns" }] });
+});
+
+test("the default server is the only published port", () => {
+  const live = startLab(
+    "segments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { a: { lan: 10.0.0.1 }, b: { lan: 10.0.0.2, docker: true } }",
+  );
+  const server = () => benchEnds(live, {}).to;
+  expect(server).toThrow("no port is published at the end of the lab file");
+  live.shell("b", "docker run -d -p 81:80 whoami");
+  expect(server()).toBe("10.0.0.2:81");
+  live.shell("b", "docker run -d -p 82:80 whoami");
+  expect(server).toThrow(/choose one with --to: 10.0.0.2:8[12], 10.0.0.2:8[12]$/);
+});
+
+test("UDP needs no path back", () => {
+  const { live } = pair("udp", SLOW, "b$ iptables -A INPUT -p udp --sport 80 -j DROP");
+  expect(answer(BENCH, { live }, { from: "b", to: "10.0.0.2:80/udp" })).toMatchObject({
+    verdict: "true",
+    faults: [],
+    figures: { responsePath: null, network: { failedRequests: 1000, responseBitsPerSecond: null } },
+  });
 });

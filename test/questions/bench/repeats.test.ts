@@ -62,6 +62,11 @@ test.each([
   // Each of 1000 requests may advance the source port by 16.
   ["a$ sysctl -w net.ipv4.ip_local_port_range='40000 55999'", true],
   ["a$ sysctl -w net.ipv4.ip_local_port_range='40000 55998'", false],
+  [
+    "a$ tc qdisc add dev eth0 root handle 1: htb default 1; tc class add dev eth0 parent 1: classid 1:1 htb rate 1mbit",
+    false,
+  ],
+  ["b$ sh -c 'sleep 100; true' &", false],
   ["lab$ set lan loss=0.01%", false],
 ])("after `%s`: %s", (commands, expected) => {
   expect(repeats(commands)).toBe(expected);

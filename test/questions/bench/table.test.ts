@@ -215,3 +215,26 @@ describe("the files", () => {
     ]);
   });
 });
+
+test("a name with several addresses stays a name, and a given cost has no mark", () => {
+  const [a, b] = ["a", "b"].map((mode, i) =>
+    runsOf(mode, [9]).map((run) => ({
+      ...run,
+      to: "web:80",
+      address: `10.0.0.${i}:80`,
+      conditions: { ...run.conditions, encryptionNs: 1000 },
+    })),
+  );
+  expect(textOf(a, b)).toMatch(/^a\/host -> web:80\n/);
+  expect(textOf(a)).toMatch(/^[^*\n]*1 µs/m);
+});
+
+test.each([
+  [[], "\nTitle\n"],
+  [[{ label: "n", cells: [{ value: "1" }, { value: "2" }] }], "\nTitle\nmode a b\nn 1 2\n"],
+])("a section with the rows %j lists none as equal", (rows, text) => {
+  const table = tableOf(summarize([...runsOf("a", [9]), ...runsOf("b", [9])]));
+  expect(sectionText(table, { kind: "Path", title: "Title", rows, remarks: [] }).replace(/ +/g, " ")).toBe(
+    text,
+  );
+});

@@ -160,3 +160,23 @@ test.each([
         },
   );
 });
+
+test.each([
+  ["web", "lab$ crash web", 60, "undecided"],
+  ["web", "lab$ crash web", 20, "false"],
+  ["web", "web$ true", 60, "false"],
+  ["gw", "lab$ crash web", 60, "false"],
+])("with a dump of %s and `%s`, an outage of the node web until %i s is %s", (dumped, command, endSec, verdict) => {
+  const machines = lab.spec.machines.map((one) =>
+    one.name === dumped ? { ...one, imported: {} as never } : one,
+  );
+  const result = withFields(lab, { spec: { ...lab.spec, machines } }, () =>
+    withFields(lab.orchestrators, { nodes: () => [{ name: "web" } as never] }, () =>
+      judged({ ...LIMIT, at: [`10s ${command}`] }, [outage(10, endSec)]),
+    ),
+  );
+  expect([result.verdict, result.doubts.map(({ remedy }) => remedy)]).toEqual([
+    verdict,
+    verdict === "false" ? [] : ["build the cluster in a lab file"],
+  ]);
+});

@@ -8,7 +8,7 @@ import { ServiceWatch } from "../../../src/questions/load/other-service.ts";
 import { PathWatch } from "../../../src/questions/load/path-watch.ts";
 import { watchPlacements } from "../../../src/questions/load/placements.ts";
 import type { Given } from "../../../src/questions/options.ts";
-import { startLab } from "../../check/labs.ts";
+import { startLab, type } from "../../check/labs.ts";
 import { nodeAddress, PUBLISHED_PORT, startCluster } from "../../support/cluster.ts";
 import { HOME, planOf, request } from "./runs.ts";
 
@@ -53,6 +53,16 @@ test.each([
   ]);
 });
 
+test.each([
+  ["n3$ echo a | nc -u -w 1 n1 9", ["n2"]],
+  ["n3$ printf %2000s a | nc -u -w 1 n1 7946", ["n2", "n3"]],
+])("`%s` leaves the bystanders %j", (line, bystanders) => {
+  const watch = new PathWatch(swarm.lab, "client");
+  type(swarm, `${line}; true`);
+  watch.stop();
+  expect(watch.bystanders()).toEqual(bystanders);
+});
+
 test("equal decisions within a second are one event, which names the node", () => {
   const log = new EventLog(swarm.lab);
   const down = { kind: "node-down", source: "gossip", subject: nodeAddress(2) } as const;
@@ -70,6 +80,24 @@ test("equal decisions within a second are one event, which names the node", () =
   ]);
   for (let i = 0; i < 1000; i++) log.addReaction({ ...down, subject: `${i}` }, null);
   expect(log.events).toHaveLength(1000);
+});
+
+test.each([
+  [1, "undecided"],
+  [0, "false"],
+])("after one failure, the responses of another service make a limit of %i %s", (maxFailed, verdict) => {
+  const divert = (action: string, port: number): string =>
+    `client$ iptables -t nat ${action} -p tcp -j DNAT --to :${port}`;
+  const result = load(swarm, {
+    at: [`500ms ${divert("-A OUTPUT", 9)}`, `1500ms ${divert("-R OUTPUT 1", 81)}`],
+    maxFailed,
+  });
+  swarm.shell("client", "iptables -t nat -F");
+  expect(result).toMatchObject({
+    verdict,
+    outages: [{ kinds: { refused: 1, "other service": 1 } }],
+    doubts: [{ kind: "guessed" }],
+  });
 });
 
 // It changes the shared swarm, so it is the last test on it.

@@ -134,3 +134,14 @@ test.each([
     failures,
   );
 });
+
+test.each(["isInvented", "isOutside"])("a machine with %s is in no site, and does not fail", (key) => {
+  const marked = {
+    ...spec,
+    machines: spec.machines.map((one) => (one.name === "c1" ? { ...one, [key]: true } : one)),
+  };
+  expect(sitesBySegment(marked, "pc").map(({ name }) => name)).toEqual(["a", "b"]);
+  expect(
+    [spec, marked].map((one) => singleFailures(one, planOf()).some(({ machine }) => machine === "c1")),
+  ).toEqual([true, false]);
+});

@@ -5,7 +5,7 @@ import { LOAD } from "../../../src/questions/load/question.ts";
 import type { Given } from "../../../src/questions/options.ts";
 import { answer } from "../../../src/questions/question.ts";
 import { startLab } from "../../check/labs.ts";
-import { HOME } from "./runs.ts";
+import { HOME, planOf } from "./runs.ts";
 
 const DEFAULTS = { url: "10.5.0.11", from: "pc", rate: 1, duration: "3s", timeout: "900ms" };
 const start = (...lines: string[]) => startLab(HOME, "web$ whoami --port 80 & sleep 1", ...lines);
@@ -141,4 +141,86 @@ test("the forecast has the first quota of each machine, the earliest first", () 
     { at: "gw", atMs: 20_000 },
     { kind: "rule-bytes", at: "web", setting: "rule 2 of filter INPUT", limit: 48_000, atMs: 80_000 },
   ]);
+});
+
+test("a server can be named by its machine, which the client cannot resolve", () => {
+  expect(
+    load({ url: undefined, to: "web:80" }, "pc$ : >/etc/hosts; echo nameserver 10.5.0.11 >/etc/resolv.conf"),
+  ).toMatchObject({ failed: 0, backends: [{ at: "web:80", requests: 3 }] });
+});
+
+test.each([
+  ["10.5.0.11/wait?s=5", [], undefined],
+  ["10.5.0.11", [DROP], true],
+])("a request for %s after %j that is open at the first command fails from the start: %s", (url, lines, expected) => {
+  expect(load({ url, timeout: "2s", at: ["500ms pc$ true"] }, ...lines).failsFromStart).toBe(expected);
+});
+
+test("a request that only waits for its server during a command has no cause", () => {
+  const { failed, outages } = load({
+    url: "10.5.0.11/wait?s=1",
+    timeout: "2s",
+    at: ["500ms pc$ true", "1500ms pc$ true"],
+  });
+  expect([failed, outages]).toEqual([0, []]);
+});
+
+test("a client without a free port leaves an assertion undecided", () => {
+  const { verdict, outages } = load(
+    { url: "10.5.0.11/wait?s=1", timeout: "2s", duration: "1s", rate: 12, maxFailed: 0 },
+    FEW_PORTS,
+  );
+  expect([verdict, outages[0].kinds, outages[0].causes[0].code]).toEqual([
+    "undecided",
+    { "no source port": 4 },
+    "ports-exhausted",
+  ]);
+});
+
+test("a gateway that has already refused connections will do so again", () => {
+  const live = startLab(
+    HOME.replace("nat: linux", "nat: { like: gcp-nat, quota: 30 }"),
+    "web$ whoami --port 80 & sleep 1",
+  );
+  expect(
+    answer(LOAD, { live }, { ...DEFAULTS, duration: "110s", rate: 0.5, at: ["65s lab$ nat gw flush"] })
+      .exhaustions,
+  ).toMatchObject([{ at: "gw", limit: 30, isRepeated: true }]);
+});
+
+test.each([
+  [{ url: undefined }, "give a URL after the files"],
+  [{ url: "web", to: "web:80" }, "give either a URL or --to"],
+  [{ url: undefined, to: "web:80/udp" }, "--to web:80/udp: load sends HTTP over TCP"],
+  [{ timeout: "soon" }, "a duration from 1ms to 24h"],
+])("%j is rejected", (options, message) => {
+  expect(() => planOf(options)).toThrow(message);
+});
+
+test.each([
+  ["lab$ boot web", /could not run \(.*web/],
+  ["pc$ ls -7", /failed with status 2 \(ls: invalid option/],
+])("the doubt about `%s` has its error", (command, what) => {
+  expect(load({ at: [`1s ${command}`] }).doubts).toMatchObject([
+    { kind: "failed", what: expect.stringMatching(what) },
+  ]);
+});
+
+test.each([
+  ["400ms", 80],
+  ["2s", 81],
+])("a load of %s forecasts nothing for a quota on port %i", (duration, port) => {
+  expect(
+    load(
+      { duration, rate: 10 },
+      `web$ iptables -A INPUT -p tcp --dport ${port} -m quota ! --quota 99999 -j DROP`,
+    ).exhaustions,
+  ).toEqual([]);
+});
+
+test("a name whose addresses are all dead has one violation", () => {
+  expect(
+    load({ url: undefined, to: "shop:81" }, "pc$ printf '10.5.0.2 shop\\n10.5.0.11 shop\\n' >>/etc/hosts")
+      .violations,
+  ).toEqual(["http://shop:81/ fails from the start (refused)"]);
 });

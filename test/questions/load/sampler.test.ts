@@ -4,7 +4,7 @@ import { NetworkCapture } from "../../../src/engine/network-capture.ts";
 import { Recorder } from "../../../src/engine/pcap/recorder.ts";
 import { Sampler } from "../../../src/questions/load/sampler.ts";
 import { startLab } from "../../check/labs.ts";
-import { HOME, planOf } from "./runs.ts";
+import { cause, HOME, planOf, request } from "./runs.ts";
 
 const { lab } = startLab(HOME);
 afterEach(() => {
@@ -24,4 +24,54 @@ test.each([
   expect(stop).toHaveBeenCalledTimes(stops);
   sampler.release(Infinity);
   expect(stop).toHaveBeenCalledOnce();
+});
+
+test.each([
+  ["backend-removed", "nginx", true],
+  ["backend-removed", "HAProxy", false],
+  ["backend-added", "nginx", false],
+] as const)("after %s by %s, a failure is expected for 65 s: %s", (kind, source, expected) => {
+  const sampler = new Sampler(lab, planOf());
+  sampler.afterReaction({ kind, source, subject: "web" });
+  lab.wait(64e9);
+  expect(sampler.expectsFailure).toBe(expected);
+  lab.wait(1e9);
+  expect(sampler.expectsFailure).toBe(false);
+});
+
+test.each([
+  [2, false, 1],
+  [3, false, 3],
+  [3, true, 30],
+])("reactions every %i s, with releases (%s), start %i captures", (seconds, releases, count) => {
+  const sampler = new Sampler(lab, planOf());
+  const stop = vi.spyOn(NetworkCapture.prototype, "stop");
+  for (let i = 0; i < 32; i++) {
+    sampler.anticipate();
+    lab.wait(seconds * 1e9);
+    if (releases) sampler.release(lab.sim.now);
+  }
+  sampler.release(Infinity);
+  expect(stop).toHaveBeenCalledTimes(count);
+});
+
+test("a failure without a cause is diagnosed three times, and again a second after a backend was added", () => {
+  const sampler = new Sampler(lab, planOf());
+  // The capture has no packets, so a diagnosis clears the cause.
+  const isDiagnosed = (): boolean => {
+    const failed = request(0, {
+      startNs: lab.sim.now,
+      endNs: lab.sim.now,
+      failure: "closed",
+      cause: cause("dns"),
+    });
+    sampler.examine(failed);
+    return failed.cause === null;
+  };
+  expect(Array.from({ length: 5 }, isDiagnosed)).toEqual([false, true, true, true, false]);
+  sampler.afterReaction({ kind: "backend-added", source: "nginx", subject: "web" });
+  expect(isDiagnosed()).toBe(false);
+  lab.wait(1e9);
+  expect(Array.from({ length: 4 }, isDiagnosed)).toEqual([true, true, true, false]);
+  sampler.release(Infinity);
 });

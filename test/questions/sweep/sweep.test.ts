@@ -184,3 +184,52 @@ test.each([
     ["fail", "firewall"],
   ]);
 });
+
+test.each([
+  ["[3, 1, 2]", "<n> -lt 3", 2, 3],
+  ["[b, c, a]", "<n> = b", "b", "c"],
+  ["[1, 2, 3]", "<n> = 0", null, 1],
+])("the boundary of %s for `test %s` lies between %s and %s", (values, condition, pass, fail) => {
+  expect(
+    bisect({
+      source: lab(`parameters: { n: ${values} }`, `a$ test ${condition} && echo ok\nok`),
+      parameter: "n",
+    }),
+  ).toMatchObject({ pass, fail });
+});
+
+test("shrinking drops a profile, and keeps a value without which another line fails", () => {
+  const twoChecks = lab("parameters: { n: [1, 2] }", "a$ echo <n>\n1\na$ echo a\nb");
+  expect(shrink({ source: twoChecks, set: { n: 2, profile: "docker-28" } }).parameters).toEqual({ n: 2 });
+});
+
+test.each([
+  ["5..1", "the range starts at 5"],
+  [{}, "a number, a string or a boolean"],
+])("the value %j is rejected", (n, message) => {
+  expect(() => sweep({ source, set: { n: n as string } })).toThrow(message);
+});
+
+test.each([
+  ["a$ seq 14\n1", { verdict: "fail", message: expect.stringMatching(/^(\+ ?\d+\n){12}\.\.\.$/) }],
+  [
+    "a$ iptables -A OUTPUT -m cgroup --path a -j ACCEPT -p icmp; ping -c 1 a\nok",
+    {
+      verdict: "error",
+      line: 7,
+      command: expect.stringMatching(/^a\$ iptables/),
+      message: expect.stringContaining("cgroup"),
+    },
+  ],
+  [
+    "a$ iptables -A OUTPUT -m cgroup --path a -j DROP; ping -c 1 a",
+    { verdict: "pass", doubts: [{ kind: "not-modelled" }], notes: [expect.stringContaining("cgroup")] },
+  ],
+])("a run of %j has the result %j", (commands, result) => {
+  expect(sweep({ source: lab("", commands) })).toMatchObject([result]);
+});
+
+test("a request before the previous check is not the cause", () => {
+  const [{ verdict, cause }] = sweep({ source: lab("", "a$ curl a\na$ echo a\na\na$ echo a\nb") });
+  expect([verdict, cause]).toEqual(["fail", undefined]);
+});
