@@ -90,7 +90,9 @@ describe("a recorded download", () => {
   ] as const)("with %s arrives if the server sends %i bytes, and closes: %s", (name, bytes, closes) => {
     const { journeys, notes } = replayed(name, bytes, closes);
     for (const journey of journeys) expect(journey).toArriveAt("server");
-    expect(journeys.at(-1)!.hops[0].timeNs).toBeLessThan(2100 * MS);
+    // Each response that is shorter than the recorded one costs a second, unless the server has closed.
+    const waits = name === "two requests" && bytes < 4000 ? 2 : 0;
+    expect(Math.round(journeys.at(-1)!.hops[0].timeNs / (1000 * MS))).toBe(waits);
     expect(notes).toEqual([]);
   });
 
@@ -105,6 +107,12 @@ describe("a recorded download", () => {
     const data = Array.from({ length: 20 }, (_, i) => segment("A", 2 + 1000 * i, 1, "x".repeat(1000)));
     router.interface("eth0").replay(fileOf(...START, ...data));
     expect(net.notes).toEqual([expect.stringContaining(note)]);
+  });
+
+  test("has no note about data in a SYN, or about a server that resets the connection", () => {
+    const { net, router } = routed();
+    router.interface("eth0").replay(fileOf(segment("S", 0, 0, "a"), segment("PA", 2, 1, "b")));
+    expect(net.notes).toEqual([]);
   });
 
   test("has a note if the server closes before a request", () => {

@@ -24,3 +24,21 @@ machines: { m1: { lan: 10.0.0.1 }, m2: { lan: 10.0.0.2 } }`);
   // A level that is not given back would change the limit for later packets.
   expect(hostOf(live.lab, "m1").kernel.tunnelRecursion).toBe(0);
 });
+
+test("the nesting starts again below WireGuard", () => {
+  const live = startLab(`profile: docker-28
+segments: { lan: { subnet: 10.9.0.0/24 } }
+machines: { m1: { lan: 10.9.0.1 }, m2: { lan: 10.9.0.2 } }
+tunnels: { wg0: { type: wireguard, peers: { m1: 10.0.0.1/24, m2: 10.0.0.2/24 }, endpoints: { m2: "10.9.0.2:51820" } } }`);
+  for (const own of [1, 2])
+    live.shell(
+      `m${own}`,
+      `for i in 1 2 3; do ip link add t$i up type ipip remote 10.0.$((i - 1)).${3 - own}; ip addr add 10.0.$i.${own}/24 dev t$i; done
+ip link add low up type ipip remote 10.9.0.${3 - own}; ip addr add 10.8.0.${own}/24 dev low`,
+    );
+  expect(
+    live.shell("m1", "wg set wg0 peer $(wg show wg0 peers) endpoint 10.8.0.2:51820 && ping -c 1 10.0.3.2")
+      .status,
+  ).toBe(0);
+  expect(hostOf(live.lab, "m1").kernel.tunnelRecursion).toBe(0);
+});

@@ -14,6 +14,8 @@ test.each([
   `-A INPUT -j a; -A OUTPUT -j b; -A a -j b; !${ONLY_OUTPUT}; !${ONLY_OUTPUT}; -D a 1; ${ONLY_OUTPUT}`,
   "-A a -j b; -A b -j a; !-A INPUT -j a; -F b; -A INPUT -j a; !-A b -j a",
   "-A a -j b; -A a -j b; -A INPUT -j a; !-A b -j OUTPUT",
+  `-A INPUT -j b; !${ONLY_OUTPUT}; -A a; -R INPUT 1 -j a; ${ONLY_OUTPUT}`,
+  `-A INPUT -j b; -D INPUT 1; !-A INPUT -m owner --uid-owner 0; ${ONLY_OUTPUT}`,
 ])("%s", (commands) => {
   live.shell("m", "iptables -F; iptables -X; iptables -N a; iptables -N b");
   const marked = (command: string) =>

@@ -1,6 +1,7 @@
 /** Tests the counters of an xfrm interface and of a policy. */
 import { expect, test } from "vitest";
 import { xfrmiOf } from "../../../src/engine/drivers/xfrm-interface.ts";
+import { createLab, ip, udp } from "../../../src/index.ts";
 import { hostOf, startLab } from "../../check/labs.ts";
 
 const PAIR =
@@ -62,4 +63,20 @@ test("a policy that blocks UDP stops ping, unless it is given its source", () =>
   expect(["", "-I 10.0.0.1"].map((option) => live.shell("a", `ping -c1 ${option} 10.0.0.2`).status)).toEqual([
     2, 0,
   ]);
+});
+
+test("a policy also applies to a crafted packet", () => {
+  const lab = createLab({ source: `---\n${PAIR}\n---\n` });
+  lab.shell("a", "ip xfrm policy add dst 10.0.0.2 dir out action block");
+  lab.at("a").send(ip({ src: "10.0.0.1", dst: "10.0.0.2" }, udp({ dport: 7 })));
+  expect(lab.drops()).toEqual({ XFRM_POLICY: 1 });
+});
+
+test("of the datagrams with one byte, ESP in UDP hides only a keepalive from its program", () => {
+  const live = startLab(
+    PAIR,
+    "b$ socat -u UDP-RECV:4500,setsockopt-listen=17:100:2 - >log & sleep 1",
+    "a$ for data in '\\377' a '\\377b'; do printf $data | socat -u - UDP:10.0.0.2:4500; done; sleep 1",
+  );
+  expect(live.shell("b", "wc -c <log").stdout).toBe("3\n");
 });
