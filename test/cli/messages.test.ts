@@ -3,6 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { buildProgram } from "../../src/cli/commands/index.ts";
+import { forgetFiles, labReaders } from "../../src/cli/io/files.ts";
+import { withTextOnStderr } from "../../src/cli/io/json-file.ts";
 import { processTerminal } from "../../src/cli/io/terminal.ts";
 import { meshwire } from "./in-process.ts";
 import { tempDirectory } from "./program.ts";
@@ -11,11 +13,14 @@ const directory = tempDirectory();
 const lab = (commands: string) =>
   `---\nsegments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { m: { lan: 10.0.0.1 } }\n---\n~~~console\n${commands}m$ echo a\na\n~~~\n`;
 const FILES = {
+  "plain.md": lab(""),
   "once.md": lab("m$ mkdir /a/b\n"),
   "twice.md": lab("m$ mkdir /a/b\nm$ mkdir /a/b\n"),
   "up.sh": '[ -z "$1" ] || read a <"$1"\n',
   "old.diff": "",
   "utf,16": Buffer.from("\ufeff80\n", "utf16le"),
+  utf8: "café\n",
+  binary: Buffer.from("\xe9abc\0\0\0", "latin1"),
   latin1: Buffer.from("caf\xe9\n", "latin1"),
 };
 for (const [name, content] of Object.entries(FILES)) writeFileSync(join(directory, name), content);
@@ -31,6 +36,8 @@ test.each([
   ["pcap up.sh - tcp", "stderr", "tcp: No such file or directory; pcap takes only files"],
   ["pcap none tcp", "stderr", /none: No such file or directory\n/],
   ["new a.md --connect gre", "stderr", "direct, wireguard, ipsec"],
+  ["run plain.md", "stdout", "all as expected"],
+  ["explain up.sh true --patch up.sh", "stderr", /up.sh.*input/],
 ] as const)("`%s` prints to %s: %s", async (line, stream, text) => {
   expect((await meshwire(directory, line.split(" ")))[stream]).toMatch(text);
 });
@@ -38,7 +45,27 @@ test.each([
 test("the help of bench groups its options", () => {
   const { commands } = buildProgram({ terminal: processTerminal(), status: 0, seed: null });
   const help = commands.find((command) => command.name() === "bench")!.helpInformation();
+  expect(help).toMatch(/--verbose +print all figures and conditions/);
   expect(help.match(/^[\w ]+:$|(?<=^ {2}(?:-\w, )?)--[\w-]+/gm)!.join(" ")).toContain(
     "Main options: --from --to --set --report --verbose The load: --streams --direction --rate --duration Stored results: --json --csv --baseline --tolerance CPU time: --kernel --flows --bytes --capture-cost Options:",
   );
+});
+
+test.each([
+  ["utf,16", undefined, "\ufeff80\n"],
+  ["latin1", undefined, "café\n"],
+  ["latin1", true, "caf\udce9\n"],
+  ["utf8", true, "café\n"],
+  ["binary", undefined, "\udce9abc\0\0\0"],
+])("the file %s, as saved: %s, is read as %j", (name, isAsSaved, text) => {
+  expect(labReaders(join(directory, "up.sh")).readAdjacent(name, isAsSaved)).toBe(text);
+  forgetFiles();
+});
+
+test("a document on standard output moves all text to standard error", async () => {
+  const printed: string[] = [];
+  const terminal = withTextOnStderr({ ...processTerminal(), err: (text) => void printed.push(text) });
+  terminal.out("a");
+  await terminal.outAndDrain("b");
+  expect(printed).toEqual(["a", "b"]);
 });

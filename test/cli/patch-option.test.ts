@@ -1,8 +1,9 @@
-/** `explain` mentions a patch only if one was requested. */
+/** `explain` mentions a patch only if one was requested, and writes it only for an unchanged text file. */
 
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { writePatch } from "../../src/cli/ask/patch.ts";
 import { runInProcess } from "./in-process.ts";
 import { tempDirectory } from "./program.ts";
 
@@ -20,4 +21,26 @@ test("--patch adds one line to the answer", async () => {
     stdout: `${stdout}No edit was verified, so no patch was written.\n`,
     stderr: "",
   });
+});
+
+const [ONE, TWO, PATCH] = ["one", "two", "both.diff"].map((name) => join(directory, name));
+const edit = (file: string, old: string) => ({ file, line: 1, old, text: "x" });
+
+test("a patch has each file with three lines of context", () => {
+  writeFileSync(ONE, "a\nb\nc\nd\ne\n");
+  writeFileSync(TWO, "f\n");
+  writePatch(PATCH, [edit(ONE, "a"), edit(TWO, "f")]);
+  expect(readFileSync(PATCH, "utf8").replace(/\/.*\//g, "/")).toBe(
+    "--- a/one\n+++ b/one\n@@ -1,4 +1,4 @@\n-a\n+x\n b\n c\n d\n--- a/two\n+++ b/two\n@@ -1,1 +1,1 @@\n-f\n+x\n",
+  );
+});
+
+test.each([
+  ["utf16le", "is UTF-16 or compressed"],
+  ["utf8", "has changed"],
+] as const)("a file in %s gets no patch if it %s", (encoding, problem) => {
+  writeFileSync(ONE, "\ufeffa\n", encoding);
+  expect(() => writePatch(PATCH, [edit(ONE, "a"), edit(ONE, "b")])).toThrow(
+    `${ONE} ${problem}, so no patch was written; make the edit by hand`,
+  );
 });

@@ -26,6 +26,9 @@ test.each([
     vxlanPorts: [],
   });
   const characters = recent.match(/(?<=", )\d+/g)!.map((pixels) => (Number(pixels) - 10) / 7);
+  for (const column of ['"Protocol", "%p"', '"Length", "%L"', '"Info", "%i"'])
+    expect(preferences).toContain(column);
+  expect(preferences.includes(":frame.interface_name:")).toBe(kind !== "plain");
   const titles = preferences.match(/[^"]+(?=", "%)/g)!;
   expect(titles.map((title, i) => `${title} ${characters[i]}`).join(", ")).toBe(
     `No. 9, Time 11, ${expected}`,

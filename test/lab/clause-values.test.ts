@@ -1,10 +1,13 @@
 /** Tests the keywords, spellings and typed values of clauses. */
 import { expect, test } from "vitest";
 import { everyRule } from "../../src/check/search/rules.ts";
-import type { Clause } from "../../src/lab/rules/clause.ts";
+import { type Clause, isAssigned, isMatchRole, prefixOfSpan, type Role } from "../../src/lab/rules/clause.ts";
 import { exempts, hasUnread, lists, maySelectClients, onlyValue } from "../../src/lab/rules/conditions.ts";
+import { routeOf } from "../../src/lab/rules/host-facts.ts";
+import { nftablesClauses } from "../../src/lab/rules/nftables-clauses.ts";
 import { operandsOfRule } from "../../src/lab/rules/operands.ts";
-import { dropsByChance, type RuleView } from "../../src/lab/rules/view.ts";
+import { conditionsOf } from "../../src/lab/rules/tuple-conditions.ts";
+import { DESTINATION_NAT, dropsByChance, isSourceNat, type RuleView } from "../../src/lab/rules/view.ts";
 import { hostOf, startLab, type } from "../check/labs.ts";
 
 const live = startLab(
@@ -12,7 +15,8 @@ const live = startLab(
   "m$ iptables -t nat -N c; iptables -t nat -N d; ip6tables -t nat -N c",
   "m$ ipset create nets hash:net,port; ipset add nets 0.0.1.0/24,udp:53; ipset add nets 0.0.1.1,udp:53 nomatch",
   "m$ ipset create ports bitmap:port range 1-99; ipset add ports 80; ipset create nics hash:net,iface",
-  "m$ nft 'add table inet t; add chain inet t c; add chain inet t d; add limit inet t slow { rate 1/second; }'",
+  "m$ ipset create marks hash:ip,mark",
+  "m$ nft 'add table inet t; add chain inet t c; add chain inet t d; add counter inet t n; add limit inet t slow { rate 1/second; }'",
   "m$ nft 'add set inet t s { type inet_service; elements = { 80 }; }; add set inet t seen { type ipv4_addr; flags dynamic; }'",
 );
 
@@ -163,6 +167,37 @@ test.each([
   ['quota 9 bytes ct count 2 limit name "slow"', "quota; connlimit; limit"],
   ["fib saddr type local fib daddr type local fib saddr oif missing", "src-type; dst-type; other"],
   ["ip saddr != @seen add @seen { ip saddr }", "!src saddr [] @seen; hashlimit"],
+  ["-m set --match-set marks src,src", "src+set src @marks"],
+  ["-s fd00::1 ! -p udp", "src -s (fd00::1/128) [size 1]; !protocol -p (udp) [17]"],
+  ["-p tcp --tcp-option 2", `${TCP}; tcp`],
+  [
+    "-m conntrack ! --ctorigdst 0.0.0.1 ! --ctorigdstport 2",
+    "!dst --ctorigdst (0.0.0.1) [1] original; !dport --ctorigdstport (2) [2] original",
+  ],
+  ["-j SNAT --to 10.0.0.2-10.0.0.3", "source --to-source (10.0.0.2-10.0.0.3)"],
+  ["-j ACCEPT", ""],
+  ["tcp sport 1 tcp dport 2", `${IMPLIED}; sport sport (1) [1]; ${IMPLIED}; dport dport (2) [2]`],
+  ["tcp sport != 1 tcp dport != 2", "protocol l4proto (tcp) [6]; protocol [6]; !sport+dport dport"],
+  ["icmp type { 0, 8 }", "protocol l4proto (icmp) [1]; protocol [1]; icmp type [0,8]"],
+  ["ip protocol tcp tcp dport 1", `protocol protocol (tcp) [6]; ${IMPLIED}; dport dport (1) [1]`],
+  [
+    "ct reply ip saddr 0.0.0.1 iifgroup 1 oifgroup 2",
+    "other saddr [1]; other iifgroup [1]; other oifgroup [2]",
+  ],
+  ["ct original packets 9 ip6 nexthdr udp", "connbytes packets [9]; protocol nexthdr (udp) [17]"],
+  ["ip ttl set 9 log notrack", ""],
+  ["ip ttl set th dport map { 1 : 2 }", "dport dport"],
+  ['counter name th dport map { 1 : "n" }', "dport dport"],
+  ["tcp option maxseg size set 1300", "protocol l4proto (tcp) [6]"],
+  [
+    "icmp type vmap { 8 : drop }",
+    "protocol l4proto (icmp) [1]; protocol [1]; icmp+chain type (echo-request : drop = icmp echo-request)",
+  ],
+  ["th sport . th dport { 1 . 2 }", "sport+dport dport (1 . 2 = sport 1 dport 2)"],
+  [
+    "snat ip to tcp dport map { 1 : 10.0.0.2 . 2 }",
+    `${IMPLIED}; dport+source dport (1 : 10.0.0.2 . 2 = dport 1 source 10.0.0.2)`,
+  ],
 ])("%s", (text, expected) => {
   expect(ruleOf(text).clauses.map(clauseText).join("; ")).toBe(expected);
 });
@@ -200,6 +235,10 @@ test.each([
     "",
   ],
   ["-p tcp --syn -f -m policy --dir in -m conntrack --ctorigdstport 80", ""],
+  ["-p icmpv6 -d fd00::1 --icmpv6-type 1 -m limit", ""],
+  ["tcp dport != 81 tcp dport 80-89", "exempts lists"],
+  ["th dport . meta mark { 80 . 1 }", "hasUnread maySelectClients"],
+  ["th dport . ip saddr != { 80 . 10.0.0.1 }", "maySelectClients exempts"],
 ])("`%s` satisfies `%s`", (text, expected) => {
   const rule = ruleOf(text);
   expect(
@@ -226,4 +265,77 @@ test("the index of a deleted interface has no name", () => {
   const [{ clauses }] = everyRule(hostOf(live.lab, "m"));
   type(live, "m$ nft flush chain inet t c");
   expect(clauses.map(({ names }) => names)).toEqual([[""], ["eth0"]]);
+});
+
+test.each([
+  [
+    "-d 0.0.0.1/255.0.0.255",
+    [{ masked: { value: 1, mask: 0xff0000ff | 0 }, isDestination: true, reads: "address bits" }],
+  ],
+  ["-s 0.0.0.1/255.0.0.255 -m set --match-set nets dst,dst", []],
+  ["-m conntrack --ctorigsrc 0.0.0.1", [{ addresses: [[1, 1]], isDestination: false }]],
+])("`%s` has the operands %j", (text, operands) => {
+  expect(operandsOfRule(ruleOf(text))).toEqual(operands);
+});
+
+test.each([
+  ["-p tcp --sport 1 --syn", [{ field: 2, set: [1, 1] }]],
+  ["-p udp --dport 1:2", [{ field: 3, set: [1, 2] }]],
+  ["-p udp -m multiport --dports 1,3", [{ field: 3, set: [1, 1, 3, 3] }]],
+  ["-m iprange --src-range 0.0.0.1-0.0.0.5", [{ field: 0, set: [1, 5] }]],
+  ["-p udp -m multiport --ports 1", null],
+  ["-m conntrack --ctorigdstport 1", null],
+])("`%s` splits packets by %j", (text, expected) => {
+  const { origin } = ruleOf(text);
+  expect(origin.tool === "iptables" && conditionsOf(origin.rule!.spec.matches[0])).toEqual(expected);
+});
+
+test("only a rule that names its output interface shows a route", () => {
+  expect(["-o a", "! -o a"].map((out) => routeOf(ruleOf(`${out} -d 0.0.0.1 -j ACCEPT`)))).toEqual([
+    { address: 1, device: "a" },
+    undefined,
+  ]);
+});
+
+test.each([
+  ["SNAT --to 10.0.0.2", true],
+  ["MASQUERADE", true],
+  ["DNAT --to 10.0.0.2", false],
+  ["REDIRECT", false],
+  ["NETMAP --to 10.1.0.0/24", false],
+])("`%s` is no condition, and translates the source: %s", (target, isSource) => {
+  const rule = ruleOf(`-j ${target}`);
+  expect([isSourceNat(rule), DESTINATION_NAT.includes(rule.action), rule.conditions]).toEqual([
+    isSource,
+    !isSource,
+    [],
+  ]);
+});
+
+test("a role selects packets, is assigned, or neither", () => {
+  const roles: Role[] = ["peer", "server-port", "new-mark", "gateway"];
+  expect([roles.filter(isMatchRole), roles.filter(isAssigned)]).toEqual([
+    ["peer"],
+    ["server-port", "new-mark"],
+  ]);
+});
+
+test("only an aligned range is a prefix", () => {
+  expect([prefixOfSpan([4, 7]), prefixOfSpan([5, 8])]).toEqual(["0.0.0.4/30", undefined]);
+});
+
+test("the clauses of a rule are read once, unless it names a set", () => {
+  type(live, "m$ iptables -t nat -A c -p tcp; iptables -t nat -A c -p tcp -m set --match-set ports src");
+  const [first, second] = [1, 2].map(() => everyRule(hostOf(live.lab, "m")));
+  type(live, "m$ iptables -t nat -F c");
+  expect(first.map(({ clauses }, i) => clauses === second[i].clauses)).toEqual([true, false]);
+});
+
+test("a traced rule that has outlived its set keeps its field", () => {
+  type(live, "m$ nft 'add set inet t old { type inet_service; }'");
+  const { ns, origin } = ruleOf("th dport != @old");
+  type(live, "m$ nft delete set inet t old");
+  expect(
+    origin.tool === "nft" && nftablesClauses(ns, origin.chain.table, origin.rule!.statements).map(clauseText),
+  ).toEqual(["!dport dport"]);
 });

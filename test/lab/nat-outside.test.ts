@@ -11,6 +11,7 @@ test.each([
   ["10.1.0", "203.0.113", "home", []],
   ["192.168.0", "10.1.0", "home", []],
   ["192.168.0", "100.64.0", "home", []],
+  ["203.0.113", "100.64.0", "{ like: home }", [`${NOTE} add outside: first to nat.`]],
 ])("%s.1 before %s.1 with nat: %s", (first, last, nat, notes) => {
   const source = `---
 segments: { first: { subnet: ${first}.0/24 }, last: { subnet: ${last}.0/24 } }

@@ -4,7 +4,7 @@ import { absentInterfaces, absentUplink } from "../../src/lab/absent-interfaces.
 import { isOnInternet6, selectsIp6 } from "../../src/lab/network/internet6.ts";
 import { hasInventedAddress, inventedNic, isOnInternet } from "../../src/lab/uplink.ts";
 import { causeWithUplinkRoles, withRealNic, withUplinkRoles } from "../../src/lab/uplink-names.ts";
-import { ip, ROUTED, startLab } from "../check/labs.ts";
+import { ip, ROUTED, startLab, withFields } from "../check/labs.ts";
 import { runScript } from "./file/scripts.ts";
 
 const RULES = "for n in br0 lan wl+; do iptables -A INPUT -i $n; done";
@@ -40,6 +40,9 @@ test.each([
     "mkdir -p /etc/netns/box; echo 10.0.0.7 db >/etc/netns/box/hosts; getent hosts db; ip netns exec box getent hosts db",
     /^10.0.0.7 +db\n$/,
   ],
+  ["dig +short my.tasks.org; dig +short a.company", /^198.52.0.80\n$/],
+  ["arping -c1 -w1 -I eth0 1.1.1.1", /Received 0 response|0 packets received/],
+  ["mkdir -p /etc/netns/host; echo 10.0.0.7 own >/etc/netns/host/hosts; getent hosts own", /^$/],
 ])("`%s` prints %s", (command, output) => {
   expect(live.shell("host", command).stdout).toMatch(output);
 });
@@ -53,7 +56,7 @@ test("only a script that has met the stand-in gets the note about it", () => {
 });
 
 test("options select IPv6", () => {
-  const selecting = ["-6", "-sf6", "-6c1", "-n6vc", "--ipv6", "ping6", "AAAA", "-type=aaaa"];
+  const selecting = ["-6", "-sf6", "-6c1", "-n6vc", "-6c10", "--ipv6", "ping6", "AAAA", "-type=aaaa"];
   expect([...selecting, "-c6", "-66", "a-6", "aaaa.com"].filter((word) => selectsIp6(["a", word]))).toEqual(
     selecting,
   );
@@ -67,6 +70,8 @@ test.each([
   ["sysctl net.ipv4.conf.eth0.rp_filter=0", `sysctl net.ipv4.conf.${NIC}.rp_filter=0`],
   ["echo veth0 eth0.5 eth0-a", null],
   ["ip -n box link set eth0 up", null],
+  ["nsenter -t 9 -n ip link set eth0 up", null],
+  ["ip link set eth0 up; ip netns list", `ip link set ${NIC} up; ip netns list`],
 ])("the fix `%s` finds the real uplink", (command, expected) => {
   expect([withRealNic(lab, command), withRealNic(named, command)]).toEqual([expected ?? command, command]);
 });
@@ -103,4 +108,27 @@ test("an absent interface may be the uplink, unless it is virtual or the uplink 
   ]);
   expect(absentInterfaces(named, named.spec.machines[0])).toEqual(facts);
   expect([lab, named].map(absentUplink)).toEqual(["wl+", undefined]);
+});
+
+test("only the name of a NIC is taken for the uplink", () => {
+  const nics = ["eth1", "wlan0", "enp3s0", "enx0123456789ab", "enp+", "en+"];
+  const isUplink = (name: string): boolean =>
+    withFields(
+      lab.machine("host").hostNs,
+      { mentionedDevices: new Map([[name, false]]) },
+      () => absentUplink(lab) === name,
+    );
+  expect([...nics, "veth1", "ether", "enpx", "enx01", "ent0", "en+a"].filter(isUplink)).toEqual(nics);
+});
+
+test("the stand-in asks for neighbours from the gateway's address", () => {
+  expect(lab.machine("the-internet").hostNs.sysctl.get("net.ipv4.conf.all.arp_announce")).toBe("2");
+});
+
+test("the name server of a namespace does not become that of the machine", () => {
+  live.shell(
+    "host",
+    "mkdir -p /etc/netns/box; echo nameserver 10.0.0.7 >/etc/netns/box/resolv.conf; ip netns exec box getent hosts a",
+  );
+  expect(lab.machine("host").nameservers).toEqual([ip("8.8.8.8")]);
 });

@@ -1,11 +1,11 @@
 /** Tests the commands of set-up scripts with unusual arguments, and with bytes that editors hide. */
 import { expect, test } from "vitest";
+import { deviceArguments } from "../../src/userland/net/ip/link-args.ts";
+import { NotModelledError } from "../../src/util/errors.ts";
 import { startLab } from "../check/labs.ts";
 
-const live = startLab(
-  "segments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { m: { lan: 10.0.0.1, gateway: none } }",
-  "m$ ip netns add box",
-);
+const HOST = "segments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { m: { lan: 10.0.0.1, gateway: none } }";
+const live = startLab(HOST, "m$ ip netns add box");
 const batch = (lines: string, option = "") => `printf '${lines}' >b; ip ${option} -b b`;
 const script = (text: string) => `printf '${text}' >v; chmod +x v; ./v`;
 const NO_DEVICE = 'Cannot find device "v1"\n';
@@ -43,6 +43,43 @@ test.each<[string, number, string | RegExp]>([
   ["printf '  -net.ipv4.ip_forward  =  1 \\r\\n' >c; sysctl -p c", 0, "net.ipv4.ip_forward = 1\n"],
   ["seq 1000001", 1, "seq: more than 1000000 numbers: the command was stopped\n"],
   ["f() { f; }; f", 1, /^bash: f: maximum function nesting level exceeded/],
+  ["seq 1 x", 1, /invalid floating point argument: ‘x’/],
+  ["[ x1 -eq 1 ]", 2, /x1: integer expression expected/],
+  ["n='  1 + 2  '; echo $((n)) $((16#ff + 0x1f))", 0, "3 286\n"],
+  ["ip netns add box", 1, 'Cannot create namespace file "/run/netns/box": File exists\n'],
+  ["ip -n /run/netns/box -br link | cut -c1-2", 0, "lo\n"],
+  ["ln -s /run/netns/box /run/netns/alias; ip netns del alias; ip netns", 0, "box\n"],
+  ["! tc -n none qdisc", 0, /^Cannot open network namespace "none"/],
+  [
+    "for o in 'txqueuelen 1' 'txqlen 2' 'qlen 3'; do ip link set lo $o; ip link show lo | grep -o 'qlen.*'; done",
+    0,
+    "qlen 1\nqlen 2\nqlen 3\n",
+  ],
+  ["ip link set lo broadcast x", 1, '"x" is invalid lladdr.\n'],
+  ["ip link add a type dummy; ip link set a name d0; ip -br link show d0", 0, /^d0 /],
+  [
+    "printf 'create  s hash:ip comment\\r\\nadd s 10.0.0.1 comment \"a b\"\\r\\n' | ipset restore; ipset save | tail -1",
+    0,
+    'add s 10.0.0.1 comment "a b"\n',
+  ],
+  [`echo "\\"a b\\" 'c d' e\\\\ f" | xargs printf '[%s]'`, 0, "[a b][c d][e f]"],
+  ["printf '1\\r\\n' >f; wc -c <f", 0, "3\n"],
+  ["cat /proc/self/task/ns", 1, /task\/ns: No such file/],
+  ["timeout 1 sleep infinity", 124, ""],
+  ["bash -c 'seq 1000001; echo next' 2>/dev/null", 0, "next\n"],
+  ["bash -c 'select ((;;)); do break; done'", 2, /syntax error/],
+  [
+    "update-alternatives --set iptables /usr/sbin/iptables-nft >/dev/null; iptables -V",
+    0,
+    /\(nf_tables\)\n$/,
+  ],
+  [
+    "update-alternatives --set iptables /usr/sbin/iptables-legacy >/dev/null; iptables -V",
+    0,
+    /\(legacy\)\n$/,
+  ],
+  ["ip link add name d1 a 02:00:00:00:00:01 type dummy; ip -br link show d1", 0, / 02:00:00:00:00:01 /],
+  ["ip link set none name d2", 1, 'Cannot find device "none"\n'],
 ])("`%s` has the status %i", (command, status, output) => {
   const result = live.shell("m", command);
   expect([result.status, result.text]).toEqual([
@@ -56,8 +93,34 @@ test("a deleted namespace gets a note only if a program still runs in it", () =>
     live.shell("m", `ip netns add old; ip netns exec old ${command} & sleep 1; ip netns del old`);
     return live.lab.notes.lines;
   };
+  live.shell("m", "sleep 9 &");
   expect(notesAfter("true")).toEqual([]);
   expect(notesAfter("nc -lk 80")).toEqual([
     expect.stringMatching(/a program in a deleted namespace.*Linux keeps it/),
   ]);
+});
+
+test("mktemp skips a name that exists", () => {
+  const [first, second] = startLab(HOST).shell("m", "mktemp; mktemp").stdout.split("\n");
+  expect(startLab(HOST).shell("m", `touch ${first}; mktemp`).stdout).toBe(`${second}\n`);
+});
+
+test("only a name that abbreviates a keyword needs `dev`", () => {
+  expect(["br", "br0"].map((name) => deviceArguments(name, "up").join(" "))).toEqual(["dev br up", "br0 up"]);
+});
+
+test("a job that is not modelled may have been a server", () => {
+  const own = startLab(HOST);
+  own.noteBackgroundError(new NotModelledError("bird"));
+  expect(own.lab.notes.omissions()).toEqual([{ what: "bird", effect: "any", mayBeServer: true }]);
+});
+
+test("the variant of iptables outlasts a reboot", () => {
+  const own = startLab(
+    HOST,
+    "m$ update-alternatives --set iptables /usr/sbin/iptables-nft",
+    "lab$ crash m",
+    "lab$ boot m",
+  );
+  expect(own.shell("m", "iptables -V").stdout).toContain("(nf_tables)");
 });

@@ -65,7 +65,7 @@ test("a broken set-up has its cause in the terminal and in the files", async () 
       `Network: one connection.* Path \\(counted\\) .*${broken} Cause.*DROP.* \`meshwire explain\` searches for a fix. .* Report: report.md $`,
     ),
   );
-  expect(text).not.toMatch(/Use -v|Emulator/);
+  expect(text).not.toMatch(/Use -v|Emulator|itself emulates/);
   expect(
     readFileSync(CSV, "utf8")
       .split("\n")

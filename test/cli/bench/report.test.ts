@@ -1,7 +1,7 @@
 /** The emulator's figures as text. */
 import { expect, test } from "vitest";
 import type { BenchResult } from "../../../src/cli/bench/measure.ts";
-import { emulatorLines } from "../../../src/cli/bench/report.ts";
+import { emulatorLines, packetRateLine } from "../../../src/cli/bench/report.ts";
 
 const share = (namespace: string, table: string, ns: number) => ({ namespace, table, ns });
 const RESULT: BenchResult = {
@@ -83,4 +83,13 @@ test.each<[Partial<BenchResult>, string[]]>([
     "  each non-matching rule: below the resolution of 0.046 ns",
     expect.any(String),
   ]);
+});
+
+test.each([
+  [[500, 500], "500"],
+  [[700, 900, 500], "500 to 900"],
+])("the packet rates %j are `%s`", (rates, text) => {
+  expect(packetRateLine(rates.map((packetsPerSecond) => ({ ...RESULT, packetsPerSecond })))).toBe(
+    `meshwire itself emulates ${text} packets/s on this computer.`,
+  );
 });

@@ -1,5 +1,9 @@
 /** Tests the parts of the front matter that reach the running lab as errors or doubts. */
 import { expect, test } from "vitest";
+import { writtenTextsOf } from "../../../src/engine/core/provenance.ts";
+import { buildLab } from "../../../src/lab/file/build.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { UNRECORDED } from "../../../src/questions/start.ts";
 import { load, ROUTED, startLab } from "../../check/labs.ts";
 
 test.each([
@@ -19,4 +23,27 @@ test("a declared doubt without a machine is one of the whole lab", () => {
     { kind: "skipped", what: "a", remedy: "b" },
     { kind: "skipped", what: "c", remedy: "d", mayCauseFailures: true },
   ]);
+});
+
+test("a lab file converts the text files beside it, without the notes and doubts of a script", () => {
+  const files: Record<string, string> = { text: "\ufeffa\u00a0b\r\n", binary: "\0" };
+  const loaded = loadLabFile(
+    "labs/lab.md",
+    `\ufeff---${ROUTED}\n---\nA line \\ \n`,
+    null,
+    (name) => files[name] ?? null,
+  );
+  const live = buildLab(loaded, UNRECORDED);
+  const { lab } = live;
+  const { stdout } = live.shell(
+    "db",
+    "cat text binary; read a <<< café; . ../lib.sh; ip link add b type bridge",
+  );
+  expect([stdout, lab.notes.lines, lab.doubts("delivered"), loaded.undecided]).toEqual([
+    "a\u00a0b\n\0",
+    [],
+    [],
+    [],
+  ]);
+  expect([...writtenTextsOf(lab.sim).files.values()].map(({ place }) => place.file)).toEqual(["labs/text"]);
 });

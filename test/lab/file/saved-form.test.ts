@@ -1,8 +1,16 @@
 /** Tests the notes and doubts about bytes that editors hide. */
 import { expect, test } from "vitest";
-import { convertedScriptDoubts, hiddenByteNotes, readFileDoubts } from "../../../src/lab/file/saved-form.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import {
+  convertedScriptDoubts,
+  hiddenByteNotes,
+  machineText,
+  readFileDoubts,
+  runsInBash,
+} from "../../../src/lab/file/saved-form.ts";
 import { SourceText } from "../../../src/lab/file/source-text.ts";
 import { editedText } from "../../../src/lab/file/user-files.ts";
+import { ROUTED } from "../../check/labs.ts";
 import { doubtsAfter, doubtText, runScript } from "./scripts.ts";
 
 const CR = "ends with CR, which bash reads as part of a word; save the file with LF";
@@ -80,4 +88,18 @@ test.each([
 ])("in %j, an edit to %j keeps the line ends", (saved, text, expected) => {
   const edit = { file: "v", line: 1, old: "a", text };
   expect(editedText("v", saved, [edit, { ...edit, file: "w", text: "other" }])).toBe(expected);
+});
+
+test.each([
+  ["up.sh", "a", true, "b\r\n"],
+  ["up.sh", "\ufeffa\n", true, "b\n"],
+  ["up.sh", "a\r\n", false, "b\n"],
+  ["lab.md", `---${ROUTED}\n---\n`, false, "b\n"],
+])("%s with %j runs in bash: %s, and converts only text files", (file, text, isInBash, read) => {
+  const { labFile } = loadLabFile(file, text);
+  expect([runsInBash(labFile), machineText(labFile, "b\r\n"), machineText(labFile, "\0\r\n")]).toEqual([
+    isInBash,
+    read,
+    "\0\r\n",
+  ]);
 });

@@ -2,8 +2,15 @@
 import { expect, test } from "vitest";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { checkOverride, type ParameterValues } from "../../../src/lab/file/parameters.ts";
-import { isShellScript, mayCreateUplink, SCRIPT_DECLARATIONS } from "../../../src/lab/file/script-lab.ts";
-import { senderOf } from "../../../src/lab/sender.ts";
+import {
+  isShellScript,
+  mayCreateUplink,
+  SCRIPT_DECLARATIONS,
+  wrapperOf,
+} from "../../../src/lab/file/script-lab.ts";
+import { SourceText } from "../../../src/lab/file/source-text.ts";
+import { parseSender, senderOf } from "../../../src/lab/sender.ts";
+import { startLab } from "../../check/labs.ts";
 import { doubtsAfter, doubtText, runScript } from "./scripts.ts";
 
 test.each([
@@ -16,6 +23,9 @@ test.each([
   ["a", "\ufeff#! /usr/bin/env  -S  dash -e", true],
   ["a", "#!/bin/fish", false],
   ["a", "text\n#!/bin/sh", false],
+  ["a.sh", "#!/sbin/ip6tables-nft-restore", false],
+  ["a.sh", "#!/sbin/iptables_restore", false],
+  ["a", "#!/bin/shell", false],
 ])("%s with %j is a script: %s", (file, text, expected) => {
   expect(isShellScript(file, text)).toBe(expected);
 });
@@ -29,6 +39,9 @@ test.each([
   ["ip -batch f", true],
   ['dev eth0; -o  "eth0"; peer eth0 netns box; eth1 ethtool a. b', false],
   ["a\n  # add eth0", false],
+  ["./lib.sh", true],
+  ["tc batch f", true],
+  ["ip link set eth0 up; ifname eth0", false],
 ])("%j may create eth0: %s", (text, expected) => {
   expect(mayCreateUplink(text)).toBe(expected);
 });
@@ -124,6 +137,15 @@ test.each([
       ),
     ],
   ],
+  [`echo "** Syntax: up \${1}"`, [ASKED]],
+  ["ip route add 10.1.0.0/24 dev lo; echo Usage: $1; exit 1", [ASKED]],
+  [`${"\n".repeat(9)}: \${1:?name}`, [ASKED]],
+  [`sh -uc 'echo $1'`, [ASKED]],
+  [
+    "iptables -A INPUT -i eno1; ip link set v0 up",
+    [noDevice("v0", "add `--set uplink=eno1` if that is the NIC of your computer")],
+  ],
+  ["printf café | read a; true", []],
 ])("the doubts after %j", (script, doubts) => {
   expect(doubtsAfter(runScript(script, {}, { utf8: "café\n", latin1: "caf\udce9\n" }))).toEqual(doubts);
 });
@@ -137,6 +159,11 @@ test.each([
   ["ping6 -c1 a.com; true", "true"],
   ["ping -c1 fd01::1", "false"],
   ["nc -z a.com 22", "false"],
+  ["dig +tries=1 @2606:4700::1111 a", "undecided"],
+  ["ping6 -c1 db.internal", "false"],
+  ["ping6 -c1 a.com && curl a.com", "undecided"],
+  ["dig a.com AAAA; exit 1", "false"],
+  ["exit 1", "false"],
 ])("the run of a script that ends with `%s` is %s", (command, expected) => {
   const { verdict, doubts } = runScript(command).judgement;
   expect([verdict, doubts.map(doubtText).includes(NO_INTERNET6)]).toEqual([
@@ -160,4 +187,64 @@ test.each([
   ],
 ])("%j leaves no namespace, and the error says why", (script, reason) => {
   expect(() => senderOf(runScript(script).live.lab, "box")).toThrow(reason);
+});
+
+test("a lab file whose only machine is `host` also takes a bare namespace, but blames no script", () => {
+  const { lab } = startLab(
+    "segments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { host: { lan: 10.0.0.1 } }",
+  );
+  lab.notes.failSteps([{ kind: "failed", what: "a step failed", remedy: "correct it" }]);
+  expect(parseSender(lab.spec, "box")).toEqual({ machine: "host", netns: "box" });
+  expect(() => senderOf(lab, "box")).toThrow("host has no namespace box; available: host");
+});
+
+test.each([
+  ["", "./up.sh"],
+  ["a b", "./up.sh a b"],
+  ["a\\ ", "./up.sh a\\ "],
+])("with the arguments %j, the command is %j", (args, text) => {
+  const { labFile, parameters, replaced, declarations, spec } = load("ip a", { args, profile: "docker-28" });
+  expect(labFile.commands).toMatchObject([{ text, line: 1, col: 1, status: 0 }]);
+  expect([Object.fromEntries(parameters), replaced, declarations.measures]).toEqual([
+    { args, uplink: "eth0" },
+    [],
+    [],
+  ]);
+  expect(spec.machines.map(({ hasCommands }) => hasCommands)).toEqual([true, undefined]);
+});
+
+test.each([
+  ["ip -6 route", true],
+  ["ip addr add fd00::1 dev lo", true],
+  ["ip6tables -S", true],
+  ["echo a-6 -64 std_::x\n# ping6", false],
+])("%j turns IPv6 on: %s", (text, expected) => {
+  expect(wrapperOf(new SourceText("up.sh", text), "eth0").text).toContain(
+    `forward: true }\n${expected ? "ipv6: true" : ""}\n---`,
+  );
+});
+
+test.each([
+  ["echo Usage: $1", ASKED],
+  ["ip link add b type bridge; ip link set b up", ABBREVIATED],
+])("the doubt after %j is also a note", (script, doubt) => {
+  expect(runScript(script).live.lab.notes.lines).toEqual([doubt.replace(/^\w+: /, "")]);
+});
+
+test.each([
+  ["ip link add b type bridge", "undecided"],
+  ["read a <<< café", "true"],
+])("the run of %j is %s", (script, verdict) => {
+  expect(runScript(script).judgement.verdict).toBe(verdict);
+});
+
+test.each([
+  ["lsns; true", false],
+  ["(lsns); true", false],
+  ["lsns & sleep 1", true],
+  ["bash -c '(lsns)' & sleep 1", true],
+])("in %j, the program that is not modelled may be a server: %s", (script, mayBeServer) => {
+  expect(runScript(script).live.lab.notes.skippedSince(0)).toMatchObject([
+    { effect: "none", mayBeServer, passage: { file: "up.sh", first: 1 } },
+  ]);
 });

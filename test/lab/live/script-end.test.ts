@@ -39,6 +39,17 @@ test.each([
   [`${SERVER} & sleep 1d; echo`, 5.5],
   [`${SERVER} & wait; echo`, 93.5],
   ["sleep 1d | cat", 93.5],
+  ["tcpdump -c 1 -i lo & wait", 5.5],
+  ["sleep 1 & sleep 1d", 5.5],
+  ["tail -f /dev/null & wait", 5.5],
+  [`(sleep 7; ${SERVER}) & while :; do sleep 2; done`, 11],
+  ["sleep 7 & sleep 1d", 11],
+  ["ping -c 2 -i 7 127.0.0.1 & sleep 1d", 11],
+  ["sleep 100 | cat; sleep 1d", 104.5],
+  ["true | sleep 100; sleep 1d", 104.5],
+  ["while :; do echo; sleep 4; done | head -n 26; sleep 1d", 104.5],
+  ["until false; do sleep 9m; $next; done & wait", 7199.5],
+  ["(sleep 90m; sleep 90m) & sleep 1d", 7199.5],
 ])("`%s` only waits after %d s", (end, seconds) => {
   expect(after(end)).toMatchObject({ seconds: expect.closeTo(seconds, 0), doubts: [] });
 });
@@ -84,6 +95,19 @@ test.each([
   [`read -t 1; ${DOWN}`, "", null],
   [`trap '${DOWN}' INT; read`, "box", null],
   ["read; ip link show; iptables -F; ip route del default", "box", null],
+  [`read; ip addr show; ${DOWN}`, "box", "Enter"],
+  [`read; cdx || true; ${DOWN}`, "", null],
+  [`read; ${DOWN}; echo add; readlink a; flush`, "box", "Enter"],
+  [`read; ${DOWN}; sh`, "", null],
+  [`read; ${DOWN}; iptables -A INPUT`, "", null],
+  [`read; ip link set lo nomaster; ${DOWN}; ip link del uplink; ip link del backup`, "box", "Enter"],
+  [`read; hostname shutdown; ${DOWN}`, "", null],
+  [`read; hostname downtown; ${DOWN}`, "", null],
+  ["read; ip route flush table local; ipset destroy link || true", "box", null],
+  [`ip() { command ip "$@"; }; read; sudo ${DOWN}`, "box", "Enter"],
+  [`bash -c 'read; hostname h'; ${DOWN}`, "", null],
+  [`bash -c 'read; ${DOWN}'; hostname h`, "box", "Enter"],
+  [`(read </dev/tty; ${DOWN}) & wait`, "", null],
 ])("%j leaves the namespaces %j, and the withheld key is %s", (end, expected, key) => {
   const { names, notes } = after(end);
   expect([names, notes.filter((note) => note.includes("teardown"))]).toEqual([
@@ -98,6 +122,10 @@ test.each([
   ["sleep 90m; sleep 90m", "the script has not ended after 2 hours of virtual time"],
   ["for i in $(seq 1000001); do :; done", "seq: more than 1000000 numbers"],
   ["f() { f; }; f", "more than \\d+ nested functions"],
+  [
+    "until [ -f /ready ]; do\ni=0; while ((i++ < 1)); do\nsleep 50m & wait; done; done",
+    "the script has not ended after 2 hours of virtual time",
+  ],
 ])("a limit stops %j at its line", (script, what) => {
   expect(() => after(`${script}\ntrue`)).toThrow(
     new RegExp(`^up.sh:2:1: bash: ${what}: the command was stopped`),

@@ -21,6 +21,10 @@ test.each([
     "conditional",
   ]),
   ["while [ $i -lt 3 ]; do :; done", "conditional"],
+  ...["while ((1))", "while truer", "until falsely", "until grep false", "for ((; $i ;))"].map((head) => [
+    `${head}; do :; done`,
+    "conditional",
+  ]),
 ])("`%s` is %s", (text, kind) => {
   const [loop] = parseShell(text).lists[0].items[0].pipeline.commands;
   expect(loopKind(loop as OpenLoop, new ShellState([]))).toBe(kind);
@@ -33,6 +37,8 @@ test.each<[string, number, (i: number) => number[]]>([
   ["steps over its limit", 8, (i) => [2 * i - 3]],
   ["is too slow for its limit", 10, (i) => [i - 1e9]],
   ["shares its line with a remainder", 0, (i) => [i % 2, i - 99]],
+  ["is just fast enough in its last step", 0, (i) => [i - 1_000_009]],
+  ["is the third on its line", 0, (i) => [0, 0, 99 - i]],
 ])("a counter that %s leaves %i of 10 iterations futile", (_, futile, differences) => {
   const progress = new LoopProgress();
   for (let i = 0; i < 10; i++) {

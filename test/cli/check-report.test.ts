@@ -1,0 +1,80 @@
+/** Tests how the page of `check --report` words a verified plan. */
+import { expect, test } from "vitest";
+import type { Checked } from "../../src/questions/check.ts";
+import { FOR_READING } from "../../src/questions/plan/plain.ts";
+import type { Mesh, Plan, PlanItem } from "../../src/questions/plan/types.ts";
+import { reportCheck } from "../../src/report/check-report.ts";
+
+const MESH: Mesh = {
+  nodes: ["a", "b"].map((name) => ({ name, site: "lan" })),
+  links: [
+    ["ok", "fails"],
+    ["ok", "ok"],
+  ],
+  entrances: [],
+};
+
+function report(...steps: PlanItem[]) {
+  const plan: Plan = {
+    status: "verified",
+    steps,
+    commands: [],
+    disruptions: [],
+    losses: [],
+    breaks: [],
+    opens: [],
+    notes: [],
+    advice: null,
+    freshStart: null,
+  };
+  return reportCheck({
+    verdict: "false",
+    mesh: MESH,
+    plan,
+    findings: [],
+    reasons: [],
+    warnings: [],
+    doubts: [],
+  } as unknown as Checked);
+}
+
+const OPEN: PlanItem = {
+  number: 1,
+  title: "Open",
+  machines: ["a"],
+  commands: [{ machine: "a", command: "open", plain: "open" }],
+};
+const TEST: PlanItem = { title: "Test", machines: ["a"], commands: [{ machine: "a", command: "test" }] };
+const MOVE: PlanItem = {
+  number: 2,
+  title: "Move",
+  note: "Wait.",
+  needsScript: true,
+  machines: ["b"],
+  commands: [{ machine: "b", command: "test && move", plain: "move" }],
+};
+const FIRST = "It was verified in a fresh run. It restarts nothing.";
+const LAST = "The map has the number of each step at the machines that it changes.";
+
+test("a plan without guards needs no script", () => {
+  expect(report(OPEN).summary).toEqual([FIRST, LAST]);
+});
+
+test("the page has the numbered steps without their guards", () => {
+  expect(report(OPEN, TEST, MOVE)).toMatchObject({
+    summary: [
+      FIRST,
+      FOR_READING,
+      "For a live cluster, write the plan with meshwire check --script FILE.",
+      LAST,
+    ],
+    steps: [
+      { title: "Open.", script: "a$ open" },
+      { title: "Move. Wait.", script: "b$ move" },
+    ],
+    marks: [
+      { machine: "a", isFailing: true, steps: [1] },
+      { machine: "b", isFailing: false, steps: [2] },
+    ],
+  });
+});
