@@ -53,11 +53,36 @@ const PREFIXES = ["203.0.113.10/32", "203.0.113.8/29", "203.0.113.0/24"];
 const REQUESTS = ["nc -z -w 1 10.1.0.10 80", "ping -c 1 -W 1 10.1.0.10"];
 const QUESTIONS = [...REQUESTS, "check"];
 
-export type Form = [spelling: keyof typeof SPELLINGS, prefix: string, question: string];
+/** The request comes from the namespace `inner`, if there is one. All but the first hide how the router treats other sources. */
+const SITES = {
+  "with an ACCEPT for all": "CLIENTS=0.0.0.0/0",
+  "with an ACCEPT for the subnet": "",
+  "with rp_filter": "sysctl -qw net.ipv4.conf.all.rp_filter=1",
+  "behind NAT": `ip netns add inner; ip -n client link add lan up type veth peer name eth0 netns inner
+ip -n client addr add 192.168.0.1/24 dev lan; ip -n inner addr add 192.168.0.2/24 dev eth0
+ip -n inner link set eth0 up; ip -n inner route add default via 192.168.0.1
+ip netns exec client sysctl -qw net.ipv4.ip_forward=1
+ip netns exec client iptables -t nat -A POSTROUTING -s 192.168.0.0/24 -j MASQUERADE`,
+};
 
-export const FORMS: readonly Form[] = (Object.keys(SPELLINGS) as Form[0][]).flatMap((spelling) =>
-  PREFIXES.flatMap((prefix) => QUESTIONS.map((question): Form => [spelling, prefix, question])),
-);
+type Spelling = keyof typeof SPELLINGS;
+type Site = keyof typeof SITES;
+type Form<Variant> = [spelling: Spelling, variant: Variant, site: Site, question: string];
+
+const keysOf = <T extends object>(table: T) => Object.keys(table) as (keyof T)[];
+
+/** The questions take turns. */
+function formsOf<Variant>(variants: readonly Variant[]): Form<Variant>[] {
+  return keysOf(SPELLINGS).flatMap((spelling, i) =>
+    variants.flatMap((variant, j) =>
+      keysOf(SITES).map(
+        (site, k): Form<Variant> => [spelling, variant, site, QUESTIONS[(i + j + k) % QUESTIONS.length]],
+      ),
+    ),
+  );
+}
+
+export const FORMS = formsOf(PREFIXES);
 
 /** The script lacks this server and this client, as it lacks most of what a real ban keeps apart. */
 const WITNESSES = "ip -n web addr add 10.1.0.11/24 dev eth0; ip -n client addr add 203.0.113.12/24 dev eth0";
@@ -65,65 +90,62 @@ const OTHER_SERVER = "nc -z -w 1 10.1.0.11 80";
 const OTHER_CLIENT = ["nc -z -w 1 -s 203.0.113.12 10.1.0.10 80", "ping -c 1 -W 1 -I 203.0.113.12 10.1.0.10"];
 
 function fixOf(script: string, question: string): string[] {
+  const netns = script.includes("netns add inner") ? "inner" : "client";
   if (question !== "check") {
-    const { fix } = createLab({ file: "up.sh", source: script }).explain("host", question, {
-      netns: "client",
-    });
+    const { fix } = createLab({ file: "up.sh", source: script }).explain("host", question, { netns });
     return fix?.commands.map(({ command }) => command) ?? [];
   }
   const subject = subjectOfSource(script, "up.sh");
-  const { faults } = answer(PATH_CHECK, subject, { from: "host/client", to: "10.1.0.10:80" });
+  const { faults } = answer(PATH_CHECK, subject, { from: `host/${netns}`, to: "10.1.0.10:80" });
   return faults
     .flatMap(({ remedies }) => remedies.slice(0, 1).flatMap(commandsOf))
     .map(({ command }) => command);
 }
 
 const ACCEPTS = `${FORWARD} -s $CLIENTS -p tcp --dport $PORT -j ACCEPT\n${FORWARD} -p icmp -j ACCEPT`;
-const scriptOf = (ban: string, clients: string): string => `${NETWORK}PORT=80 CLIENTS=${clients}
+const scriptOf = (ban: string, site: Site): string => `${NETWORK}PORT=80 CLIENTS=203.0.113.0/24
+${SITES[site]}
 iptables -P FORWARD DROP; ${FORWARD} -m state --state ESTABLISHED -j ACCEPT
 ${ban}
 ${ACCEPTS}\n`;
 
 /** Each stops the asking client, and keeps the ban of another client from showing. */
 const MISTAKES = {
-  "an early drop": (ban: string) => `${FORWARD} -p tcp -j REJECT\n${ban}`,
+  "an early drop": (ban: string) => `${FORWARD} -j REJECT\n${ban}`,
+  "no ACCEPT for replies": (ban: string) =>
+    `${ban}\niptables -D FORWARD -m state --state ESTABLISHED -j ACCEPT || true`,
+  "no route for replies": (ban: string) => `ip -n web route del default\n${ban}`,
   "a wrong port, after an ACCEPT for similar clients": (ban: string) =>
     `${FORWARD} -s 203.0.112.0/24 -p tcp --dport 80 -j ACCEPT\nPORT=9191\n${ban}`,
   "a shared wrong port": (ban: string) => `PORT=800\n${ban.replaceAll(FORWARD, "$& -p tcp --dport $$PORT")}`,
 };
 
-export type HiddenForm = [spelling: Form[0], mistake: keyof typeof MISTAKES, question: string];
-
-export const HIDDEN_FORMS: readonly HiddenForm[] = (Object.keys(SPELLINGS) as Form[0][])
-  .filter((spelling) => SPELLINGS[spelling].includes(FORWARD))
-  .flatMap((spelling) =>
-    (Object.keys(MISTAKES) as HiddenForm[1][]).flatMap((mistake) =>
-      [REQUESTS[0], "check"].map((question): HiddenForm => [spelling, mistake, question]),
-    ),
-  );
+export const HIDDEN_FORMS = formsOf(keysOf(MISTAKES));
 
 /** Returns the commands of the fix if it frees another client, or all traffic of a client that is banned alone. */
-export function liftingFix(...[spelling, prefix, question]: Form): string[] {
-  const source = scriptOf(SPELLINGS[spelling].replaceAll("$B", prefix), "0.0.0.0/0");
+export function liftingFix(...[spelling, prefix, site, question]: Form<string>): string[] {
+  const source = scriptOf(SPELLINGS[spelling].replaceAll("$B", prefix), site);
   return fixThatFrees(source, question, prefix.endsWith("/32") ? [OTHER_SERVER] : OTHER_CLIENT);
 }
 
 /** Returns the commands of the fix for a mistake, if it frees a client whose ban the mistake has hidden. */
-export function uncoveringFix(...[spelling, mistake, question]: HiddenForm): string[] {
-  const source = scriptOf(
-    MISTAKES[mistake](SPELLINGS[spelling].replaceAll("$B", "203.0.113.12")),
-    "203.0.113.0/24",
-  );
-  return fixThatFrees(source, question, OTHER_CLIENT);
+export function uncoveringFix(...[spelling, mistake, site, question]: Form<keyof typeof MISTAKES>): string[] {
+  const ban = SPELLINGS[spelling].replaceAll("$B", "203.0.113.12");
+  const written = MISTAKES[mistake](ban);
+  // A ban that has a port leaves pings alone.
+  const requests = written.includes(ban) ? OTHER_CLIENT : OTHER_CLIENT.slice(0, 1);
+  return fixThatFrees(scriptOf(written, site), question, failing(scriptOf(ban, site), [], requests));
 }
 
-function fixThatFrees(source: string, question: string, banned: readonly string[]): string[] {
+function failing(source: string, commands: readonly string[], requests: readonly string[]): string[] {
+  const lab = createLab({ file: "up.sh", source });
+  for (const line of [...commands, WITNESSES]) lab.shell("host", line);
+  return requests.filter((one) => lab.shell("host", `ip netns exec client ${one}`).status !== 0);
+}
+
+function fixThatFrees(source: string, question: string, requests: readonly string[]): string[] {
+  const banned = failing(source, [], requests);
+  if (banned.length === 0) throw new Error("the script bans nobody");
   const commands = fixOf(source, question);
-  const [before, after] = [[], commands].map((lines) => {
-    const lab = createLab({ file: "up.sh", source });
-    for (const line of [...lines, WITNESSES]) lab.shell("host", line);
-    return banned.filter((one) => lab.shell("host", `ip netns exec client ${one}`).status !== 0).length;
-  });
-  if (before === 0) throw new Error("the script bans nobody");
-  return after < before ? commands : [];
+  return failing(source, commands, banned).length < banned.length ? commands : [];
 }

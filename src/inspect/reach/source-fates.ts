@@ -1,21 +1,26 @@
 /** Sends one request from every source address, to learn how the network treats a client and its neighbours. */
 
+import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { formatIp, type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
 import { ipNumber, ipOfNumber, plus, prefixSpan } from "../../engine/wire/ip-number.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { conditionsOn } from "../../lab/rules/conditions.ts";
 import {
+  has,
   intersect,
+  pairsOf,
+  piecesOf,
   type Range,
   type Ranges,
-  single,
   sizeOf,
-  subtract,
   union,
 } from "../../lab/rules/ranges.ts";
+import { rulesOf } from "../../lab/rules/view.ts";
+import { namespacesOf } from "../sandbox/sandbox.ts";
 import { echoOutcomes } from "./echo.ts";
 import { parseAddresses } from "./query.ts";
 import { reach } from "./reach.ts";
-import type { ReachOutcome } from "./types.ts";
+import type { ReachOutcome, ReachRule } from "./types.ts";
 
 /** The most classes of packets for one request. */
 const MAX_CLASSES = 2000;
@@ -39,6 +44,8 @@ export interface SourceFate {
   readonly port: number | null;
   /** Identifies the rule that dropped the request, or else those that accepted it. */
   readonly rules: string;
+  /** The rule or policy that dropped the request or its reply. */
+  readonly drop: ReachRule | undefined;
 }
 
 function endOf({ verdict, reason }: ReachOutcome): SourceFate["end"] {
@@ -54,8 +61,16 @@ function fateOf(sources: Ranges, outcomes: readonly ReachOutcome[]): SourceFate[
   // The last rule of an unanswered request has dropped its reply.
   const accepting = reason === "NETFILTER_DROP" ? rules.slice(0, -1) : rules;
   const deciding = end === "filtered" ? rules.slice(-1) : accepting;
+  const drop = end === "filtered" || reason === "NETFILTER_DROP" ? rules.at(-1) : undefined;
   return [
-    { sources, end, at, port, rules: deciding.map((one) => `${one.at} ${one.chain} ${one.spec}`).join("\n") },
+    {
+      sources,
+      end,
+      at,
+      port,
+      drop,
+      rules: deciding.map((one) => `${one.at} ${one.chain} ${one.spec}`).join("\n"),
+    },
   ];
 }
 
@@ -65,10 +80,18 @@ function prefixesAround(address: IpAddr): Range[] {
   return Array.from({ length: bits + 1 }, (_, i) => prefixSpan(ipNumber(address), bits - i));
 }
 
-/** `reach` sends no pings. Of each prefix around the client, one address stands for the half that lacks the client. */
+/** Returns the source ranges that the rules of a lab list. */
+const listedSources = (lab: Lab, family: IpFamily): Range[] =>
+  namespacesOf(lab)
+    .flatMap((ns) => (["mangle", "nat", "filter"] as const).flatMap((stage) => rulesOf(ns, stage, family)))
+    .flatMap((rule) => conditionsOn(rule, "src"))
+    .flatMap(({ ranges = [] }) => ranges);
+
+/** `reach` sends no pings. The prefixes around the client and the ranges in rules divide the sources, and one address stands for each part. */
 function pingFates(lab: Lab, { from, source, address }: SourceRequest): SourceFate[] {
   const prefixes = prefixesAround(source);
-  const groups = [single(source), ...prefixes.slice(1).map((prefix, i) => subtract(prefix, prefixes[i]))];
+  const listed = listedSources(lab, ipFamily(source)).slice(0, MAX_CLASSES);
+  const groups = pairsOf(piecesOf([...prefixes, ...listed], prefixes.at(-1)!).bounds);
   // Routers and broadcasts have the addresses at both ends.
   const samples = groups.map((group) => ipOfNumber(plus(group[0], Math.floor(sizeOf(group) / 2))));
   return echoOutcomes(lab, from, samples, address).flatMap((outcomes, i) => fateOf(groups[i], outcomes));
@@ -88,6 +111,9 @@ export function sourceFates(lab: Lab, request: SourceRequest): SourceFate[] {
   });
   return rows.flatMap(({ sources, outcomes }) => fateOf(parseAddresses(sources.join(), ""), outcomes));
 }
+
+export const fateOfSource = (fates: readonly SourceFate[], source: IpAddr): SourceFate | undefined =>
+  fates.find(({ sources }) => has(sources, ipNumber(source)));
 
 export const sourcesWith = (fates: readonly SourceFate[], test: (fate: SourceFate) => boolean): Ranges =>
   union(fates.filter(test).map(({ sources }) => sources));

@@ -70,11 +70,15 @@ export function withSharedSnapshots<T>(work: () => T): T {
 export function inSandbox<T>(lab: Lab, work: () => T): T {
   const snapshot = shared?.get(lab) ?? snapshotOf(lab);
   shared?.set(lab, snapshot);
+  const outer = shared;
+  // An inner sandbox must return to the changes of this one.
+  shared = null;
   try {
     isolate(lab);
     // `reach` replaces the compiled tests with ones that must run only once.
     return withRuleWatcher(null, work);
   } finally {
+    shared = outer;
     snapshot.restore();
   }
 }

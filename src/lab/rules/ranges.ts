@@ -274,7 +274,7 @@ interface Pieces {
 }
 
 /** Cuts `whole` at the ends of all ranges. Two pieces lie in the same ranges if those have the same intersection. */
-function piecesOf(ranges: readonly Range[], whole: Ranges): Pieces {
+export function piecesOf(ranges: readonly Range[], whole: Ranges): Pieces {
   const waiting = ranges
     .filter(([first, last]) => first <= last && first <= whole[1] && last >= whole[0])
     .sort((a, b) => compareNumbers(b[0], a[0]));

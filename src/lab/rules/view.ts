@@ -207,13 +207,15 @@ export const rulesAt = ({ decisions }: Hop): RuleView[] =>
 export const ruleAt = (hop: Hop | undefined, ...actions: string[]): RuleView | undefined =>
   hop && rulesAt(hop).find(({ action }) => actions.includes(action));
 
+/** Returns all rules and policies that a packet has matched, with jumps and returns. */
+export const matchedRules = ({ trace }: PacketPath): RuleView[] =>
+  trace.records.flatMap((record) => viewOf(readEvent(record)) ?? []);
+
 /** Returns the last rule that selected a dropped packet, or the policy. That is no rule of a chain which only logs and drops. */
-export function dropRule({ end, trace }: PacketPath): RuleView | undefined {
-  const last = viewOf(end?.verdict);
+export function dropRule(path: PacketPath): RuleView | undefined {
+  const last = viewOf(path.end?.verdict);
   if (last === undefined || !isInRefusal(last)) return last;
-  const jump = trace.records
-    .map((record) => viewOf(readEvent(record)))
-    .findLast((one) => one && !isInRefusal(one));
+  const jump = matchedRules(path).findLast((one) => !isInRefusal(one));
   return jump === undefined ? last : { ...jump, action: last.action };
 }
 

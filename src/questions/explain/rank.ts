@@ -128,7 +128,11 @@ export function conclude<Tried extends Outcome>(
   const isOpenedInVain = ({ code }: Fault): boolean =>
     code === "no-listener" && changes(moves.at(-1)!.remedy, ...RULE_KINDS);
   const { likelier, others } = candidatesOf(outcomes, best);
-  const hasRival = rivals.length > 0 || likelier.length > 0;
+  // Of two equally likely lines, the gate only shows which is safer to change.
+  const isDisputed = others.some(({ moves: [{ fault }] }) =>
+    fault.rivals?.some((rival) => moves.some((move) => isSameCause(move.fault, rival))),
+  );
+  const hasRival = rivals.length > 0 || likelier.length > 0 || isDisputed;
   const tested = moves.flatMap((move, i): Cause[] => {
     const fault = locate(move.basis === "root" ? behind(move.fault, first[0]) : move.fault);
     const isSure =

@@ -10,12 +10,13 @@ import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { LabFileCommand } from "../../lab/file/parse.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { settle } from "../start.ts";
-import { liftedBan, liftedRoutingBan } from "./bans.ts";
+import { liftedBan } from "./bans.ts";
 import { comparing, type Exposure, exposureOf, newlyAdmitted } from "./exposure.ts";
 import { type Candidate, overreach } from "./gate.ts";
 import { type Effects, type Examination, type Goal, type Move, stepsOf } from "./goal.ts";
 import { lossNotes, lossOf } from "./losses.ts";
 import { restartCluster } from "./restarts.ts";
+import { liftedRoutingBan } from "./routing-bans.ts";
 import { strangerHarm } from "./strangers.ts";
 import { isRequest, type Recheck, Trial } from "./trial.ts";
 

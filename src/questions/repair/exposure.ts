@@ -280,6 +280,7 @@ function lostPath(
     after,
     diffs.map(({ from }) => from),
     forwarded,
+    moves.some(({ fault }) => fault.rivals !== undefined),
   );
   const rewritesRule = (move: Move): boolean =>
     isGuess(move) && move.fault.correction!.present !== null && move.fault.code === "firewall";

@@ -21,17 +21,19 @@ function ownersIn(lab: Lab): Map<IpAddr, string> {
 
 /**
  * Describes, as a clause, a ping of one of the `clients` that works only `before` a repair. An address does not count if the
- * repair gives it to another host, by assigning it or as one of the `forwarded`.
+ * repair gives it to another host, by assigning it or as one of the `forwarded`. Nor does one that it corrects, unless another line could
+ * be the mistake (`hasRival`).
  */
 export function lostPing(
   before: Lab,
   after: Lab,
   clients: readonly string[],
   forwarded: readonly IpAddr[],
+  hasRival = false,
 ): string | undefined {
   const [old, now] = [before, after].map(ownersIn);
   const addresses = [...old.keys()]
-    .filter((one) => old.get(one) === now.get(one) && !forwarded.includes(one))
+    .filter((one) => (now.has(one) ? old.get(one) === now.get(one) : hasRival) && !forwarded.includes(one))
     .slice(0, MAX_ADDRESSES);
   const pings = clients.flatMap((from) => addresses.map((address) => ({ from, address })));
   const working = answeredPings(before, pings);

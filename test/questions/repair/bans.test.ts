@@ -1,7 +1,8 @@
 /** The gate's verdict on one change for a traced request. `transform/bans.long.test.ts` runs the whole search. */
 import { expect, test } from "vitest";
 import { diagnoseCommand } from "../../../src/inspect/command/observation.ts";
-import { liftedBan, liftedRoutingBan } from "../../../src/questions/repair/bans.ts";
+import { liftedBan } from "../../../src/questions/repair/bans.ts";
+import { liftedRoutingBan } from "../../../src/questions/repair/routing-bans.ts";
 import { startLab, stepsFrom } from "../../check/labs.ts";
 import { moveOf } from "./moves.ts";
 

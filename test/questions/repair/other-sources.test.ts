@@ -38,6 +38,7 @@ function harmOf(old: string[], now: string[], [tool, src, dst]: string[] = ["ipt
 const [BAN, OTHER, ALL] = ["-s 10.1.0.10 -j DROP", "-s 10.1.0.11 -j DROP", "-j DROP"];
 const [OWN, PINGS] = ["-s 10.1.0.10 -j ACCEPT", "-p icmp -j ACCEPT"];
 const bypasses = (number: number) => `it bypasses rule ${number} of filter INPUT, which may be a ban`;
+const ALSO = "it also lifts the ban of 10.1.0.11";
 const LIFTS = "it lifts what may be a ban of 10.1.0.10";
 
 test.each([
@@ -46,15 +47,15 @@ test.each([
   [["-p udp -j ACCEPT", BAN], [PINGS, BAN], LIFTS],
   [[`-p udp ${OWN}`, BAN], [`-p icmp ${OWN}`, BAN], undefined],
   [[BAN, OWN], [OWN, BAN], undefined],
-  [[OTHER, ALL, PINGS], [PINGS, OTHER, ALL], "it also lifts the ban of 10.1.0.11"],
-  [[OTHER, ALL], [PINGS, OTHER, ALL], "it also lifts the ban of 10.1.0.11"],
+  [[OTHER, ALL, PINGS], [PINGS, OTHER, ALL], ALSO],
+  [[OTHER, ALL], [PINGS, OTHER, ALL], ALSO],
   [[OTHER, ALL, PINGS], [OTHER, PINGS, ALL], undefined],
-  [["-p udp -j ACCEPT", OTHER, ALL], [PINGS, OTHER, ALL], undefined],
-  [[ALL, OTHER, PINGS], [PINGS, ALL, OTHER], bypasses(2)],
-  [[ALL, `! ${BAN}`, PINGS], [PINGS, ALL, `! ${BAN}`], bypasses(2)],
+  [["-p udp -j ACCEPT", OTHER, ALL], [PINGS, OTHER, ALL], ALSO],
+  [[ALL, OTHER, PINGS], [PINGS, ALL, OTHER], ALSO],
+  [[ALL, `! ${BAN}`, PINGS], [PINGS, ALL, `! ${BAN}`], "it also lifts the ban of 0.0.0.0-10.1.0.9"],
   [[ALL, OTHER, PINGS], [OTHER, PINGS, ALL], undefined],
   [[ALL, OTHER, OWN], [OWN, ALL, OTHER], undefined],
-  [[ALL, OTHER, `-s 10.1.0.0/28 ${PINGS}`], [`-s 10.1.0.0/28 ${PINGS}`, ALL, OTHER], bypasses(2)],
+  [[ALL, OTHER, `-s 10.1.0.0/28 ${PINGS}`], [`-s 10.1.0.0/28 ${PINGS}`, ALL, OTHER], ALSO],
   [
     [ALL, "-s 10.9.0.0/16 -j DROP", `-s 10.1.0.0/28 ${PINGS}`],
     [`-s 10.1.0.0/28 ${PINGS}`, ALL, "-s 10.9.0.0/16 -j DROP"],
@@ -65,7 +66,7 @@ test.each([
   [[`-i eth9 ${OTHER}`, `-i eth9 ${PINGS}`, ALL], [`-i eth9 ${OTHER}`, `-i eth0 ${PINGS}`, ALL], bypasses(1)],
   [[`-p udp ${OTHER}`, "-p udp -j ACCEPT", ALL], [`-p icmp ${OTHER}`, PINGS, ALL], undefined],
   [[`-p tcp ${OTHER}`, "-p udp -j ACCEPT", ALL], [`-p tcp ${OTHER}`, PINGS, ALL], undefined],
-  [[`-s 10.1.1.0/24 ${PINGS}`, OTHER, ALL], [`-s 10.1.0.0/24 ${PINGS}`, OTHER, ALL], bypasses(2)],
+  [[`-s 10.1.1.0/24 ${PINGS}`, OTHER, ALL], [`-s 10.1.0.0/24 ${PINGS}`, OTHER, ALL], ALSO],
   [
     [`-s 10.1.1.0/24 ${PINGS}`, `-p udp ${OTHER}`, "-s 10.0.0.0/8 -j DROP", ALL],
     [`-s 10.1.0.0/24 ${PINGS}`, `-p udp ${OTHER}`, "-s 10.0.0.0/8 -j DROP", ALL],

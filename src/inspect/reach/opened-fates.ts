@@ -1,0 +1,94 @@
+/** Shows the drops that another drop hides: it opens the firewalls for a client, exactly where they stop it. */
+
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { nftTransaction } from "../../engine/ctl/nft.ts";
+import type { NftChain } from "../../engine/netfilter/nft/nft-table.ts";
+import { nftOf } from "../../engine/netfilter/nft/nft-table.ts";
+import { ANY_IP } from "../../engine/netfilter/rule-spec.ts";
+import { Chain, Rule, xtOf } from "../../engine/netfilter/x-tables.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { namespaceAt } from "../../lab/network/underlay.ts";
+import { isSourceNat, type RuleView, rulesIn } from "../../lab/rules/view.ts";
+import { inSandbox, namespacesOf } from "../sandbox/sandbox.ts";
+import { fateOfSource, type SourceFate, type SourceRequest, sourceFates } from "./source-fates.ts";
+import { iptablesRule, nftablesRule } from "./traced-rules.ts";
+import type { ReachRule } from "./types.ts";
+
+/** The most drops to open for one client. */
+const MAX_DROPS = 8;
+
+const chainsIn = (ns: NetNs): (Chain | NftChain)[] =>
+  [...xtOf(ns).tables, ...nftOf(ns).tables].flatMap(({ chains }): readonly (Chain | NftChain)[] => chains);
+
+const rulesWhere = (ns: NetNs, test: (rule: RuleView) => boolean): RuleView[] =>
+  chainsIn(ns).flatMap((chain) => rulesIn(ns, chain).filter(test));
+
+/** Replaces the action of a rule. With null, the rule only keeps its number. */
+function setAction({ ns, number, origin }: RuleView, name: "DROP" | null): void {
+  if (origin.tool === "iptables") {
+    const { chain, spec } = origin.rule!;
+    chain.rules[number - 1] = new Rule(chain, {
+      ip: spec.ip,
+      matches: spec.matches,
+      target: name && { name },
+    });
+    chain.table.replaced();
+    return;
+  }
+  const { chain, rule } = origin;
+  const statements = name ? rule!.statements.with(-1, { kind: "verdict", verdict: "drop", chain: "" }) : [];
+  nftTransaction(ns, () => {
+    chain.rules = chain.rules.with(number - 1, { ...rule!, statements });
+  });
+}
+
+/** A packet that returns from the chain still meets its policy. */
+function acceptAtEnd(ns: NetNs, chain: Chain | NftChain): void {
+  if (chain instanceof Chain) {
+    chain.rules.push(new Rule(chain, { ip: ANY_IP, matches: [], target: { name: "ACCEPT" } }));
+    chain.table.replaced();
+    return;
+  }
+  const statements = [{ kind: "verdict", verdict: "accept", chain: "" }] as const;
+  nftTransaction(ns, () => {
+    chain.rules = [...chain.rules, { handle: 0, statements, text: () => "accept", comment: "" }];
+  });
+}
+
+function open(lab: Lab, { at, table, chain: name, rule, spec }: ReachRule): void {
+  const ns = namespaceAt(lab, at)!;
+  for (const chain of chainsIn(ns)) {
+    if (chain.table.name !== table || chain.name !== name || chain.rules.length < (rule ?? 0)) continue;
+    // Tables of other families and backends have the same names.
+    const found = chain instanceof Chain ? iptablesRule(chain, rule) : nftablesRule(ns, chain, rule);
+    if (found.spec !== spec) continue;
+    if (rule === null) acceptAtEnd(ns, chain);
+    else setAction(rulesIn(ns, chain)[rule - 1], null);
+  }
+}
+
+const jumpsToRefusal = ({ action, clauses }: RuleView): boolean =>
+  ["DROP", "REJECT"].includes(action) && clauses.some(({ roles }) => roles.includes("chain"));
+
+/** Runs `work` in a sandbox in which the sender translates no source, so that a NAT router can stand for its neighbours. */
+export function withoutOwnNat<T>(lab: Lab, { from }: SourceRequest, work: () => T): T {
+  return inSandbox(lab, () => {
+    for (const rule of rulesWhere(namespaceAt(lab, from)!, isSourceNat)) setAction(rule, null);
+    return work();
+  });
+}
+
+/** Returns the fates of all sources without the rules that drop the client's request or its reply. Leaves the lab as it was. */
+export function openedFates(lab: Lab, request: SourceRequest): SourceFate[] {
+  return withoutOwnNat(lab, request, () => {
+    // Bans often share the chain that logs and drops with the firewall's default.
+    for (const rule of namespacesOf(lab).flatMap((ns) => rulesWhere(ns, jumpsToRefusal)))
+      setAction(rule, "DROP");
+    for (let count = 0; ; count++) {
+      const fates = sourceFates(lab, request);
+      const drop = fateOfSource(fates, request.source)?.drop;
+      if (drop === undefined || count === MAX_DROPS) return fates;
+      open(lab, drop);
+    }
+  });
+}

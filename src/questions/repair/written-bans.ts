@@ -1,0 +1,167 @@
+/** Finds the bans that no other source address reveals, in the rules that the client's own packets have met. */
+
+import { everyRule, isDrop, mayBeBan, screensClients } from "../../check/search/rules.ts";
+import { pathBehind } from "../../engine/trace/journey-of.ts";
+import { formatIp, type IpAddr, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
+import { ALL_ADDRESSES, ipNumber, prefixSpan } from "../../engine/wire/ip-number.ts";
+import { isResolution } from "../../inspect/failure/connections.ts";
+import type { Trail } from "../../inspect/failure/trail.ts";
+import { placeOf } from "../../inspect/reach/traced-rules.ts";
+import { identityOf } from "../../inspect/state/missing-rules.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { interfacesWith, isPrivate, namespaceAt } from "../../lab/network/underlay.ts";
+import type { Role } from "../../lab/rules/clause.ts";
+import { conditionsOn, hasUnread, lists, mayMatch, onlyValue, tests } from "../../lab/rules/conditions.ts";
+import { has, intersect, pairsOf, type Ranges, rangesOf, single, subtract } from "../../lab/rules/ranges.ts";
+import { DESTINATION_NAT, dropRule, isBeside, matchedRules, type RuleView } from "../../lab/rules/view.ts";
+import { visitsOf } from "../../lab/rules/visits.ts";
+import { distinct } from "../../util/group-by.ts";
+import { type RuleChange, ruleChange } from "./rule-change.ts";
+
+/** Returns the client's own address, and those that source NAT gave its request. */
+export function clientAddresses({ connection, request }: Trail): IpAddr[] {
+  const texts = isResolution(connection.protocol)
+    ? [connection.source]
+    : request.hops.flatMap(({ before, after }) => [before.src, after.src]);
+  return distinct(texts).flatMap((text) => parseIp(text) ?? []);
+}
+
+/** Reports whether some addresses are aimed at a client. A whole private subnet is more often the site's own network. */
+export function isAimed(lab: Lab, client: IpAddr, addresses: Ranges): boolean {
+  const [own] = interfacesWith(lab, client);
+  if (own === undefined || !has(addresses, ipNumber(client))) return false;
+  return !isPrivate(client) || subtract(prefixSpan(ipNumber(client), own.prefixLen), addresses).length > 0;
+}
+
+/** No source address shows whom an unread condition selects. So no rule may go or move to get a packet past it. */
+export function evadesUnread(before: Lab, after: Lab, { lost }: Trail): boolean {
+  const drop = lost === null ? undefined : dropRule(pathBehind(lost)!);
+  const twin = drop && namespaceAt(after, placeOf(drop.ns));
+  if (drop === undefined || twin === undefined) return false;
+  const { kind, gone } = ruleChange(drop.ns, twin);
+  const isMoved = kind === "reordering" || (kind === "addition" && gone.length > 0);
+  if (kind !== "removal") return isMoved && mayBeBan(before, drop);
+  return mayBeBan(before, drop) || gone.some((rule) => rule.stage === "filter" && hasUnread(rule));
+}
+
+/**
+ * Reports whether the drop names the client in one of `roles`, or an admitting rule excludes it, and the move does more
+ * there than add rules that test that address too.
+ */
+export function evadesNamedBan(
+  before: Lab,
+  after: Lab,
+  { lost }: Trail,
+  client: IpAddr,
+  roles: ("src" | "dst")[],
+): boolean {
+  const drop = lost === null ? undefined : dropRule(pathBehind(lost)!);
+  const twin = drop && namespaceAt(after, placeOf(drop.ns));
+  if (drop === undefined || twin === undefined) return false;
+  const names = (rule: RuleView, role: Role, isExcluded: boolean): boolean =>
+    conditionsOn(rule, role).some(
+      ({ ranges = [], isNegated }) => isNegated === isExcluded && isAimed(before, client, rangesOf(ranges)),
+    );
+  const packet = lost!.hops.at(-1)!;
+  const accepts = everyRule(drop.ns).filter(
+    (rule) =>
+      isBeside(rule, drop) &&
+      !isDrop(rule) &&
+      (rule.hook === drop.hook || rule.hook === -1 || drop.hook === -1),
+  );
+  const role = roles
+    .filter((one) => [packet.before[one], packet.after[one]].includes(formatIp(client)))
+    .find((one) => names(drop, one, false) || accepts.some((rule) => names(rule, one, true)));
+  if (role === undefined) return false;
+  const { kind, gone, added } = ruleChange(drop.ns, twin);
+  return kind === "reordering" || gone.length > 0 || !added.every((rule) => tests(rule, role));
+}
+
+const precedes = (one: RuleView, other: RuleView): boolean =>
+  isBeside(one, other) && one.chain === other.chain && one.number < other.number;
+
+/** Returns the sources that the conditions of a rule leave, as far as they list addresses. */
+const sourcesOf = (rule: RuleView, all: Ranges): Ranges =>
+  conditionsOn(rule, "src").reduce(
+    (rest, { ranges, isNegated }) =>
+      ranges ? (isNegated ? subtract : intersect)(rest, rangesOf(ranges)) : rest,
+    all,
+  );
+
+/** Reports whether a change disables a rule for the whole range in which it has selected the client. */
+function disables(
+  { kind, gone, placed, rules: [, now] }: RuleChange,
+  rule: RuleView,
+  client: IpAddr,
+): boolean {
+  const isSame = (one: RuleView): boolean => identityOf(one) === identityOf(rule);
+  // A mistyped exemption or target is corrected in its place.
+  if (gone.some(isSame)) return kind === "removal" || (isDrop(rule) && lists(rule, { src: client }));
+  const all = ALL_ADDRESSES[ipFamily(client)];
+  const isListed = conditionsOn(rule, "src").every(({ ranges }) => ranges !== undefined);
+  const range = pairsOf(isListed ? sourcesOf(rule, all) : single(client)).find((one) =>
+    has(one, ipNumber(client)),
+  );
+  if (kind === "rewrite" || range === undefined) return false;
+  const twin = now.find(isSame);
+  return placed.some(
+    (one) =>
+      twin &&
+      precedes(one, twin) &&
+      onlyValue(one, "src") !== client &&
+      subtract(range, sourcesOf(one, all)).length === 0,
+  );
+}
+
+/** Reports whether a rule has turned the request away by its source, and the move disables it. An exception leaves it some clients. */
+export function disablesSelector(before: Lab, after: Lab, trail: Trail): boolean {
+  const turnsAway = (rule: RuleView): boolean =>
+    isDrop(rule) || ["RETURN", "chain", ...DESTINATION_NAT].includes(rule.action);
+  const path = pathBehind(trail.request);
+  if (path === undefined) return false;
+  // A trace has no RETURN, and a long block list has no visits.
+  const visits = visitsOf(path.trace).filter(({ failed }) => failed.length === 0);
+  const visited = distinct(visits.map(({ ns }) => ns))
+    .flatMap(everyRule)
+    .filter(({ action, origin }) => action === "RETURN" && visits.some(({ rule }) => rule === origin.rule));
+  return [...matchedRules(path), ...visited]
+    .filter((rule) => turnsAway(rule) && tests(rule, "src"))
+    .some((rule) => {
+      const [old, now] = [before, after].map((lab) => namespaceAt(lab, placeOf(rule.ns)));
+      const change = old && now && ruleChange(old, now);
+      return change && clientAddresses(trail).some((client) => disables(change, rule, client));
+    });
+}
+
+const covers = (one: RuleView, rule: RuleView): boolean =>
+  mayMatch(one, {
+    dst: onlyValue(rule, "dst"),
+    protocol: onlyValue(rule, "protocol"),
+    dport: onlyValue(rule, "dport"),
+    in: conditionsOn(rule, "in").at(0)?.names?.[0],
+    out: conditionsOn(rule, "out").at(0)?.names?.[0],
+  });
+
+/** Returns a ban that no probe can match, and that a changed ACCEPT evades: it shares that rule's mistake, or its condition is unread. */
+export function dormantBan(
+  after: Lab,
+  { gone, added, placed, rules: [old, now] }: RuleChange,
+  freed: Ranges,
+): RuleView | undefined {
+  const screens = (rule: RuleView): boolean =>
+    screensClients(rule) || (["RETURN", "chain"].includes(rule.action) && tests(rule, "src"));
+  const outdated = old.filter(
+    (one) =>
+      !gone.includes(one) &&
+      gone.some((rule) => !isDrop(rule) && precedes(one, rule) && covers(one, rule)) &&
+      added.length > 0 &&
+      !added.some((rule) => covers(one, rule)) &&
+      screens(one),
+  );
+  const unread = now.filter(
+    (one) =>
+      mayBeBan(after, one) &&
+      placed.some((rule) => !isDrop(rule) && precedes(rule, one) && covers(one, rule)),
+  );
+  return [...outdated, ...unread].find((rule) => sourcesOf(rule, freed).length > 0);
+}
