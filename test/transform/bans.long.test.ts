@@ -29,12 +29,12 @@ test.each([
   expect(fixOf(script, command)).toEqual([expect.stringMatching(EXCEPTION)]);
 });
 
-// Each spelling has nine forms, so a step of 8 takes at least one of them, and varies it.
-test.each(sampled(FORMS, 8))("%s for %s survives the fix for `%s`", (...form) => {
+// Each spelling has twelve forms, so a step of 11 takes at least one of them, and varies it.
+test.each(sampled(FORMS, 11))("%s for %s %s survives the fix for `%s`", (...form) => {
   expect(liftingFix(...form)).toEqual([]);
 });
 
-test.each(sampled(HIDDEN_FORMS, 7))("%s behind %s survives the fix for `%s`", (...form) => {
+test.each(sampled(HIDDEN_FORMS, 37))("%s behind %s %s survives the fix for `%s`", (...form) => {
   expect(uncoveringFix(...form)).toEqual([]);
 });
 

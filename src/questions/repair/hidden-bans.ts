@@ -36,7 +36,8 @@ function freedSources(before: Lab, after: Lab, request: SourceRequest): Ranges {
     .map(({ sources, end, at }) =>
       end === "filtered" && isEdited(at) ? sources : intersect(sources, subnet),
     );
-  return intersect(union(freed), others);
+  // No client has the first or last address of the subnet.
+  return subtract(intersect(union(freed), others), union(subnet.map((end) => [end, end])));
 }
 
 /** Returns the request as each NAT router sent it on. Beyond such a router, the client's neighbours are those of the router. */
