@@ -321,12 +321,12 @@ export interface GeneratedLab {
   readonly cause: { readonly code: CauseCode; readonly machine: string } | null;
 }
 
-/** Returns a lab with the named fault, or a healthy one for null. */
-export function generateLab(name: string | null, pick: Pick): GeneratedLab {
+/** Returns a lab with the named fault, or a healthy one for null. With `isSmall`, it has only the sites that the fault needs. */
+export function generateLab(name: string | null, pick: Pick, isSmall = false): GeneratedLab {
   const [least, inject] = name === null ? [1, null] : FAULTS[name];
   // A NAT preset on r1 would also cut the swarm off from its other sites.
   const isBehindNat = /port forward|idle connection|port quota/.test(name ?? "");
-  const sites = isBehindNat ? 1 : pick([1, 2, 3].filter((count) => count >= least));
+  const sites = isBehindNat || isSmall ? least : pick([1, 2, 3].filter((count) => count >= least));
   const taskAddress = sites === 1 ? "10.1.0.11" : `10.${sites}.0.10`;
   const world = {
     sites,

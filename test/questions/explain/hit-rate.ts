@@ -24,9 +24,13 @@ export interface Verdict {
 }
 
 /** `fault` is one of FAULT_NAMES, or null for a healthy lab. */
-export function judge(fault: string | null, seed: number): Verdict {
+export function judge(fault: string | null, seed: number, isSmall = false): Verdict {
   const prng = new Prng(seed, fault ?? "healthy");
-  const { text, machine, command, cause } = generateLab(fault, (items) => items[prng.below(items.length)]);
+  const { text, machine, command, cause } = generateLab(
+    fault,
+    (items) => items[prng.below(items.length)],
+    isSmall,
+  );
   const expected = cause === null ? /^$/ : new RegExp(`^${cause.code} on ${cause.machine}(,|$)`);
   return judgeLab(`${fault ?? "healthy"}, seed ${seed}`, text, { machine, command }, expected);
 }
