@@ -85,9 +85,9 @@ test.each([
     findings: [{ cause: { message: lacking(module) } }],
   });
   const [{ cause }] = findings;
-  expect(JSON.stringify(createLab({ source: text }).explain("n2", `curl -m 3 ${target}`))).toContain(
-    cause.message,
-  );
+  expect(
+    JSON.stringify(createLab({ source: text, run: false }).explain("n2", `curl -m 3 ${target}`)),
+  ).toContain(cause.message);
   for (const { machine, command } of commandsOf(cause.remedies[0]))
     expect(live.shell(machine, command).status).toBe(0);
   expect(checkLab(live.lab).verdict).toBe("true");
@@ -95,7 +95,7 @@ test.each([
 
 test("a task that calls a VIP gets the same cause", () => {
   const command = "docker exec $(docker ps -q) wget -T 5 -O - api";
-  expect(JSON.stringify(createLab({ source: swarm("ip_vs") }).explain("n2", command))).toContain(
+  expect(JSON.stringify(createLab({ source: swarm("ip_vs"), run: false }).explain("n2", command))).toContain(
     "n2 cannot load",
   );
 });

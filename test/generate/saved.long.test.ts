@@ -7,6 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { stringify } from "yaml";
 import { PACKAGE_ROOT } from "../../src/cli/package-root.ts";
 import { parseEnvFile } from "../../src/generate/stack/env-file.ts";
+import { meshwire } from "../cli/in-process.ts";
 import { runLabFrom } from "./new-lab.ts";
 
 type Save = (text: string) => string | Buffer;
@@ -122,10 +123,13 @@ test.each([
 test.each([
   ["-", "services:\n  web: { image: traefik/whoami, ports: ['80:80'] }\n"],
   ["/dev/stdin", list(WEB, service("web"))["app.yml"]],
-])("--from %s reads standard input", (from, input) => {
+])("--from %s reads standard input", async (from, input) => {
   const cwd = scratch();
   const bin = join(PACKAGE_ROOT, "src/cli/bin.js");
   execFileSync(process.execPath, [bin, "new", "lab.md", "--from", from], { cwd, input });
   expect(readFileSync(join(cwd, "lab.md"), "utf8")).toContain("traefik/whoami");
-  expect(String(execFileSync(process.execPath, [bin, "run", "lab.md"], { cwd }))).toContain("RemoteAddr");
+  expect(await meshwire(cwd, ["run", "lab.md"])).toMatchObject({
+    status: 0,
+    stdout: expect.stringContaining("RemoteAddr"),
+  });
 });

@@ -3,6 +3,8 @@
 import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
 import { parseManifests } from "../../src/kube/api/manifest.ts";
+import { runLab } from "../check/mutants/clusters.ts";
+import { keepBusy } from "./busy.ts";
 
 const head = (name: string) =>
   `---\nsegments: { lan: { subnet: 10.1.0.0/16 } }\nmachines: { ${name}: { lan: 10.1.0.1, docker: true } }\n---\n`;
@@ -48,12 +50,20 @@ tunnels:
   expect(() => createLab({ source }).shell("lab", "wait 99d")).toThrow("100 million events");
 });
 
+/** Waits for 99 days beside a job, and beside further events in the first seconds. */
+function waitBeside(job: string, perSecond: number, seconds: number) {
+  const live = runLab(`${head("a")}~~~\na$ ${job} &\n~~~\n`);
+  keepBusy(live.lab.sim, perSecond, seconds);
+  return live.shell("lab", "wait 99d");
+}
+
 test("a burst of work does not refuse a long wait", () => {
-  expect(run("a$ ping -q -i 0.002 -c 100000 127.0.0.1 &\nlab$ wait 99d").results).toHaveLength(2);
+  expect(waitBeside("true", 500, 700).status).toBe(0);
 });
 
 test("a job that ends does not refuse a long wait", () => {
-  expect(run("a$ ping -q -i 0.01 -c 300000 127.0.0.1 &\nlab$ wait 99d").results).toHaveLength(2);
+  expect(waitBeside("ping -q -c 3000 127.0.0.1", 400, 3000).status).toBe(0);
+  expect(() => waitBeside("ping -q 127.0.0.1", 400, 3000)).toThrow("100 million events");
 });
 
 test("manifests are limited in size, objects and aliases", () => {

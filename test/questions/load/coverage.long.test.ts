@@ -4,11 +4,7 @@ import { createLab, type LoadOptions, type LoadResult } from "../../../src/index
 
 const NGINX = "events {} http { server { location / { proxy_pass http://10.5.0.11; } } }";
 
-function load(
-  commands: string,
-  options: Partial<LoadOptions>,
-  { nat = "linux", key = "", conf = NGINX } = {},
-): LoadResult {
+function labOf(commands: string, { nat = "linux", key = "", conf = NGINX } = {}) {
   const source = `---
 segments:
   lan: { subnet: 10.5.0.0/24 }
@@ -26,8 +22,16 @@ ${commands}
 lab$ wait 20s
 \`\`\`
 `;
-  return createLab({ source, files: { conf } }).load({ url: "http://a/", from: "pc", rate: 2, ...options });
+  return createLab({ source, files: { conf } });
 }
+
+const REQUESTS = { url: "http://a/", from: "pc", rate: 2 };
+
+const load = (
+  commands: string,
+  options: Partial<LoadOptions>,
+  settings?: Parameters<typeof labOf>[1],
+): LoadResult => labOf(commands, settings).load({ ...REQUESTS, ...options });
 
 const localPorts = (machine: string, count: number): string =>
   `${machine}$ sysctl -w net.ipv4.ip_local_port_range="40000 ${39999 + count}"`;
@@ -120,9 +124,13 @@ describe("the client", () => {
   });
 
   it("finds the ports that become free in a crowded range", () => {
+    const lab = labOf("pc$ iptables -A OUTPUT -d 10.5.0.12 -j DROP");
+    // The search remembers taken ports once a host has 8192 connections, to any peers.
+    for (let i = 0; i < 8200; i++) lab.at("pc").connectTcp("10.5.0.12", 80);
+    lab.shell("pc", 'sysctl -w net.ipv4.ip_local_port_range="2000 2085"');
     const at = ["0 pc$ iptables -A OUTPUT -j DROP"];
-    const { outages } = load(localPorts("pc", 8600), { at, rate: 4200, duration: "3s" });
-    expect(outages[0].failed).toBeGreaterThan(12_000);
+    const { outages } = lab.load({ ...REQUESTS, at, rate: 42, duration: "3s" });
+    expect(outages[0].failed).toBeGreaterThan(120);
     expect(outages[0].kinds["no source port"]).toBeUndefined();
   });
 

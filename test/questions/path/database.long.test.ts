@@ -4,7 +4,11 @@ import { createLab } from "../../../src/index.ts";
 import { diagnoseCommand } from "../../../src/inspect/command/observation.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
+import { PATH_CHECK } from "../../../src/questions/path/check-path.ts";
+import { answer } from "../../../src/questions/question.ts";
 import { ClusterLab, pod } from "../../kube/cluster-lab.ts";
+import { keepBusy } from "../../lab/busy.ts";
+import { subjectOfSource } from "../plan/judge.ts";
 import { chain, SERVER } from "./labs.ts";
 
 const sourceOf = (...commands: string[]): string =>
@@ -58,13 +62,10 @@ test("a path that ends at a pooler says where to go on", () => {
   expect(warnings.join()).toMatch(/ends at pgbouncer.*--from app\/pool/);
 });
 
-test("endless downloads leave the idle time undecided", () => {
-  const loop = `app$ while sleep 5; do curl -so /dev/null ${SERVER}:5432/data?size=5000000; done &`;
-  const result = createLab({ source: sourceOf(loop) }).check({
-    from: "srv2",
-    to: `${SERVER}:80`,
-    minIdle: "1h",
-  });
+test("endless background work leaves the idle time undecided", () => {
+  const subject = subjectOfSource(sourceOf());
+  keepBusy(subject.live.lab.sim, 10_000);
+  const result = answer(PATH_CHECK, subject, { from: "srv2", to: `${SERVER}:80`, minIdle: "1h" });
   expect(result.assertions).toMatchObject([{ holds: null }]);
   expect(result.doubts).toMatchObject([{ what: expect.stringContaining("too much other traffic") }]);
 });
