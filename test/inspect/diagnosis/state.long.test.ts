@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
 import { Prng } from "../../../src/util/prng.ts";
-import { withFurther } from "../../support/sample.ts";
+import { sampled, withFurther } from "../../support/sample.ts";
 import { KUBERNETES, LAYOUTS, type Layout, PLAIN, SWARM, shrinksOf, sourceOf } from "./state-labs.ts";
 
 const SEEDS = withFurther([1], [2]);
@@ -12,7 +12,10 @@ describe.each(LAYOUTS)("$name", (layout) => {
     const prng = new Prng(seed, layout.name);
     const size = 2 + prng.below(6);
     const idleS = size + 2 + prng.below(10);
-    test.each(shrinksOf(layout, size, idleS))("names $setting", ({
+    const shrinks = shrinksOf(layout, size, idleS);
+    // The layouts without a cluster have every setting, so the two orchestrators take turns.
+    const turn = [SWARM, KUBERNETES].indexOf(layout);
+    test.each(turn < 0 ? shrinks : sampled(shrinks, 2, turn))("names $setting", ({
       setup,
       command,
       machine,

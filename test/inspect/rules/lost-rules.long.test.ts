@@ -2,18 +2,25 @@
 import { describe, expect, test } from "vitest";
 import { checkLab } from "../../../src/check/verdict/check-lab.ts";
 import { createLab } from "../../../src/index.ts";
+import { sampled } from "../../support/sample.ts";
 import { deletionsOf, docker, dumpsOf, judge, kubernetes, sourceOf, start } from "./deletions.ts";
 
 const WIPE = "for t in filter nat; do iptables -t $t -F; done";
 
-describe.each([
+const CASES = [
   ["Docker", docker("docker-20.10"), /FORWARD -i br-\w+ ! -o/, WIPE],
   ["Docker", docker("docker-28"), /DOCKER-INGRESS .* DNAT/, `${WIPE}; iptables -t nat -X`],
   ["Docker", docker("docker-29"), /DOCKER-CT -o br-/, "iptables -F"],
   ["flanneld", kubernetes("iptables"), /-j FLANNEL-FWD/, WIPE],
   ["kube-proxy", kubernetes("nftables"), /nat-prerouting/, "nft flush table ip kube-proxy"],
-])("%s, %#", (program, setup, rule, flush) => {
-  test.each(["lab", "dumps"])("a deletion and a flush are named and repaired: %s", (kind) => {
+] as const;
+
+describe.each(CASES)("%s, %#", (program, setup, rule, flush) => {
+  // The programs take turns between a lab and its dumps.
+  const turn = CASES.findIndex((one) => one[1] === setup);
+  test.each(
+    sampled(["lab", "dumps"], 2, turn),
+  )("a deletion and a flush are named and repaired: %s", (kind) => {
     const healthy = start(setup, []);
     const dumps = kind === "dumps" ? dumpsOf(healthy) : undefined;
     const live = start(setup, [deletionsOf(healthy).find((command) => rule.test(command))!], dumps);

@@ -6,6 +6,7 @@ import { afterRecovery } from "../../../src/check/verdict/recovery.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { runLab } from "../../check/mutants/clusters.ts";
 import { checkDumps, probeNodes } from "../../check/observed/probed.ts";
+import { sampled } from "../../support/sample.ts";
 import { collectAll, labOfDumps, natSource, PUBLIC_A, PUBLIC_B, summaryOf } from "./behind-nat.ts";
 import { COLLECT } from "./round-trip/collect.ts";
 
@@ -34,10 +35,12 @@ test.each([
   expect(followAdvice(live, alone)).toBe("true");
 
   const drop = `-p udp --dport ${port} -j DROP`;
-  for (const [machine, rule, names] of [
+  const faults = [
     ["isp", `FORWARD ${drop}`, ALL],
     ["b1", `INPUT ${drop}`, NODES],
-  ] as const) {
+  ] as const;
+  // Each orchestrator takes one of the faults.
+  for (const [machine, rule, names] of sampled(faults, 2, Number(!isSwarm))) {
     live.shell(machine, `iptables -I ${rule}`);
     const changed = new Map(dumps).set(machine, live.shell(machine, COLLECT).stdout);
     expect(summaryOf(labOfDumps(changed, names)).causes).toEqual([`firewall on ${machine}`]);

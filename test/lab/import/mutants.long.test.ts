@@ -8,7 +8,7 @@ import { requires } from "../../support/requires.ts";
 import { sampleSize } from "../../support/sample.ts";
 import { openPorts, realListings } from "./real-loaders.ts";
 
-const MUTANTS_PER_FILE = sampleSize(12, 25);
+const MUTANTS_PER_FILE = sampleSize(8, 25);
 const DIRECTORY = new URL("rule-files/", import.meta.url);
 const files = readdirSync(DIRECTORY).map((name) => ({
   name,

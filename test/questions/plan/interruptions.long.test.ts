@@ -29,10 +29,10 @@ test(
   },
 );
 
-const FURTHER_LABS = LABS.filter((name) => name !== "missing-forward");
+const FURTHER_LABS = LABS.filter((name) => name !== "slow-update");
 
 // A new cluster for each step would repeat the whole plan each time, so one cluster gets a disturbance after every step.
-describe.each(withFurther(["missing-forward"], FURTHER_LABS))("the plan for %s", (name) => {
+describe.each(withFurther(["slow-update"], FURTHER_LABS))("the plan for %s", (name) => {
   const start = starter(storedLab(name));
 
   test.for(
