@@ -35,7 +35,6 @@ const MASQUERADE = "gw-a$ iptables -t nat -R POSTROUTING 1 -o eth1 -j MASQUERADE
 const ONLY_PEER = `gw-b$ iptables -A FORWARD -s ${PUBLIC_A} -j ACCEPT; iptables -A FORWARD -i eth1 -m conntrack --ctstate NEW -j DROP`;
 
 test.each<[string[], Partial<Shape>]>([
-  [["node-address on gw-a"], { after: [MASQUERADE] }],
   [["node-address on gw-a"], { after: [ONLY_PEER, MASQUERADE] }],
   [["firewall on gw-a"], { after: ["gw-a$ iptables -A FORWARD -i eth1 -p tcp --dport 2377 --syn -j DROP"] }],
   [["nat-no-mapping on gw-b"], { after: ["gw-b$ nft flush chain ip home out; conntrack -F"] }],

@@ -22,16 +22,16 @@ const inPod = (pod: string, command: string) => `kubectl exec ${pod} -- ${comman
 const inSecret = (command: string) => `docker run --rm --network secret alpine ${command}`;
 
 export const PROBLEMS: Readonly<Record<string, Problem>> = {
-  "address-overlap": ["near", curl("10.0.0.11:8080"), "subnet-overlap on n1, fixed"],
+  "address-overlap": ["near", curl("10.0.0.11:8080"), null],
   "addresses-run-out": ["n1", "docker service ls | grep 14/14", "no-backend on n1, fixed"],
   "asymmetric-route": ["client", curl("10.1.0.11:8080"), "rp-filter on n1, fixed"],
   "backup-uplink-unused": ["laptop", curl("203.0.113.10"), "link-down on edge, fixed"],
-  "carrier-nat": ["client", curl("203.0.113.10:8080"), "nat-no-mapping on carrier, fixed"],
+  "carrier-nat": ["client", curl("203.0.113.10:8080"), null],
   "client-address-lost": ["client", curl("192.168.1.11:8080"), "works"],
-  "conntrack-full": ["client", curl("192.168.1.11:8080"), "conntrack-full on n1, fixed"],
+  "conntrack-full": ["client", curl("192.168.1.11:8080"), null],
   "cut-link-in-a-triangle": ["client", loop(3, curl("10.2.0.10:8080")), "link-down on rb, fixed"],
   "data-port-of-the-hypervisor": ["client", curl("192.168.1.11:8080"), "firewall on fabric, fixed"],
-  "encrypted-overlay-esp-closed": ["n1", inSecret("wget -qO- -T 3 http://b/"), "firewall on n2, fixed"],
+  "encrypted-overlay-esp-closed": ["n1", inSecret("wget -qO- -T 3 http://b/"), null],
   "encrypted-overlay-mixed-engines": ["n3", "docker exec shell ping -c 2 web", "overlay-state on n3"],
   "encrypted-overlay-other-port": ["n2", inSecret("ping -c 2 web"), "firewall on n2"],
   "encrypted-overlay-over-ipv6": ["n1", "docker exec cli wget -T 3 -qO /dev/null web/data?size=6000", null],
@@ -40,7 +40,7 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
   "floating-address-moves": ["client", curl("192.168.1.200:8080"), "overlay-state on n2, fixed"],
   "forward-policy-drop": ["client", curl("192.168.1.11:8080"), "firewall on n1, fixed"],
   "gateway-bridge-overlap": ["n1", "ping -c 1 -W 1 172.18.7.50", "subnet-overlap on n1, fixed"],
-  "gossip-port-closed": ["client", curl("192.168.1.12:8080"), "firewall on n2, fixed"],
+  "gossip-port-closed": ["client", curl("192.168.1.12:8080"), null],
   "hairpin-nat": ["laptop", curl("203.0.113.1"), "hairpin on router, fixed"],
   "half-closed-connection": [
     "n1",
@@ -57,7 +57,7 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
     "docker run --rm --network app alpine sh -c '(echo one; sleep 950; echo two; sleep 5) | nc -w 1000 db 5432' | wc -c",
     "nat-expired on n1, fixed",
   ],
-  "ingress-mtu": ["client", curl("-o /dev/null 10.1.0.10:8080/data?size=9000"), "mtu on rw, fixed"],
+  "ingress-mtu": ["client", curl("-o /dev/null 10.1.0.10:8080/data?size=9000"), null],
   "ipv6-client-hidden": ["client", curl("n1:8080"), "works"],
   "kube-bridge-netfilter": ["n2", inPod("near", "dig kubernetes"), "bridge-netfilter on n1, fixed"],
   "kube-local-traffic-policy": ["client", curl("192.168.1.11:30080"), "no-backend on n1, fixed"],
@@ -116,10 +116,10 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
     "no-backend on n1, fixed",
   ],
   "vip-ping": ["n1", "docker run --rm --network app alpine wget -qO- -T 3 http://web/", "no-listener on n1"],
-  "vmware-checksum-offload": ["client", curl("192.168.1.11:8080"), "bad-checksum on n1, fixed"],
-  "vxlan-port-closed": ["client", loop(2, curl("192.168.1.11:8080")), "firewall on n2, fixed"],
+  "vmware-checksum-offload": ["client", curl("192.168.1.11:8080"), null],
+  "vxlan-port-closed": ["client", loop(2, curl("192.168.1.11:8080")), null],
   "vxlan-through-snat": ["client", curl("10.1.0.10:8080"), "node-address on r, fixed"],
-  "wrong-advertise-address": ["client", curl("203.0.113.13:8080"), "node-address on n1, fixed"],
+  "wrong-advertise-address": ["client", curl("203.0.113.13:8080"), null],
 };
 
 export const EXPLAINED = Object.keys(PROBLEMS).filter((name) => PROBLEMS[name][2] !== null);

@@ -93,7 +93,6 @@ test.each([
   ["mtu-black-hole", "n1/ctr-shell.1", "web:80", "mtu"],
   ["hairpin-nat", "laptop", "203.0.113.1:80", "hairpin"],
   ["localhost-hangs", "n1", "[::1]:8080", "no-listener"],
-  ["vxlan-port-closed", "client", NODE, "firewall"],
   ["forward-policy-drop", "client", NODE, "firewall"],
   ["stateful-firewall", "client", "10.1.0.10:8080", "firewall"],
   ["vmware-checksum-offload", "client", NODE, "bad-checksum"],

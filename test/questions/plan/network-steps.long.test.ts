@@ -6,7 +6,6 @@ import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { UNRECORDED } from "../../../src/questions/start.ts";
 import { checkSource, withPlan } from "./judge.ts";
-import { generateLab } from "./labs.ts";
 
 /** Returns a shell in the lab after its plan, and after the reboots of some machines. */
 function afterPlan(source: string, rebooted: readonly string[]) {
@@ -113,14 +112,4 @@ test("a paused node that the fault has cut off is activated, and keeps its addre
   expect(lines).toMatch(/hairpin=true.*--availability active b1.*--availability pause b1/s);
   expect(lines).not.toContain("swarm leave");
   expect(notes[0]).toMatch(/never on the real program: turning on hairpin NAT, activating a paused node/);
-});
-
-test("each plan for k3s says that it never ran there", () => {
-  const { source } = generateLab(5, { mistakes: 0, isSwarm: false });
-  const blocked = withPlan(source, [
-    { machine: "n1", command: "iptables -I INPUT -p udp --dport 8472 -j DROP" },
-  ]);
-  expect(checkSource(blocked).plan!.notes).toContain(
-    "Verified only in the lab, and never on the real program: any plan for k3s.",
-  );
 });

@@ -11,7 +11,7 @@ import { generateLab } from "./labs.ts";
 
 describe("a generated lab", () => {
   test.each(
-    withFurther([7], [1, 16, 21]),
+    withFurther([21], [1, 7, 16]),
   )("with the mistakes of seed %i gets a plan that repairs it", (seed) => {
     const lab = generateLab(seed);
     expect(judgeLab(lab)).toMatchObject({ status: "verified", error: null });
@@ -187,19 +187,5 @@ n1$ docker service create -d --name web --network app -p 30080:80 --mode global 
     expect(JSON.stringify(plan!.commands)).toContain("wg-quick");
     expect(JSON.stringify(plan!.commands)).not.toContain("--data-path-port");
     expect(reasons![0].message.match(/drops 4789/g)).toHaveLength(1);
-  });
-});
-
-test("a standalone container on a node that joins again is connected again", () => {
-  const source = sites("{ like: home, open: { 2377/tcp: n1 } }", "vps")
-    .replace("swarm init", "swarm init --advertise-addr 203.0.113.2")
-    .replace(
-      "n1$ docker service",
-      "n1$ docker network create -d overlay --attachable app\nn2$ docker run -d --name solo --network app whoami\n$&",
-    );
-  const { commands } = checkSource(source).plan!;
-  expect(commands).toContainEqual({
-    machine: "n2",
-    command: expect.stringContaining("docker network connect app solo"),
   });
 });

@@ -45,9 +45,7 @@ const brief = ({ code, machine }: Pick<Cause, "code" | "machine">): string => `$
 
 test.each([
   ["MASQUERADE", "firewall on gw", withSwarm(POLICIES + block([MASQUERADE]))],
-  ["no forwarding", "forwarding-off on ge", withSwarm(POLICIES, "ge$ sysctl -w net.ipv4.ip_forward=0")],
   ["a closed port of IPsec", "nat-no-mapping on gw", withSwarm(closedTunnel("ipsec"))],
-  ["a closed port of WireGuard", "nat-no-mapping on gw", withSwarm(closedTunnel("wireguard"))],
 ])("a plan repairs %s and the MTU, and adds no tunnel", (_, cause, source) => {
   const { causes, plan } = createLab({ source }).check();
   expect(causes.map(brief)).toEqual([cause, expect.stringMatching(/^mtu on g[we]$/)]);

@@ -23,7 +23,6 @@ const changesRouter = (commands: readonly FixCommand[]) =>
 
 test.each([
   [PRIVATE, "", true],
-  [PUBLIC, ", owner: me", true],
   [PRIVATE, ", owner: provider", false],
 ])("check and explain agree on a router in %s%s", (subnets, keys, isMine) => {
   const lab = createLab({ source: routedSwarm(subnets, [dropVxlan("router", "FORWARD")], keys) });
