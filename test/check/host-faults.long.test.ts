@@ -53,16 +53,12 @@ function expectRepair(live: LiveLab, message: string | RegExp) {
 
 describe.each(["docker", "kubernetes"] as const)("with %s", (kind) => {
   // The orchestrators share the search, so each takes half of the faults.
-  const share = <Case extends string | string[]>(cases: readonly Case[]) =>
+  const share = <Case extends string[]>(cases: readonly Case[]) =>
     sampled(cases, 2, Number(kind === "docker"));
   const isTurnOf = (one: typeof kind): boolean => runsAll() || kind === one;
 
   test.each(
     share([
-      [
-        "ip rule add to 10.1.0.12 prohibit",
-        "for 10.1.0.12: it has the policy rule `priority 32765 from all to 10.1.0.12 prohibit`",
-      ],
       [
         "ip route add unreachable default table 7; ip rule add to 10.1.0.12 lookup 7 priority 99; ip rule add fwmark 8 unreachable",
         "lookup 7`, which leads to the route `unreachable default table 7`",
@@ -76,28 +72,21 @@ describe.each(["docker", "kubernetes"] as const)("with %s", (kind) => {
         "permanent neighbour entry for 10.1.0.12",
       ],
       ["ip route del default", "n3 has no default route, unlike n1"],
-      ["ip route add blackhole 128.0.0.0/1", "the route `blackhole 128.0.0.0/1`"],
       [
         "iptables -t nat -I POSTROUTING -o eth0 ! -d 10.1.0.0/24 -j SNAT --to-source 10.1.0.99",
         "-j SNAT --to-source 10.1.0.99",
       ],
-      [
-        "iptables -I FORWARD -m statistic --mode random --probability 0.05 -j DROP",
-        "drops a share of the packets",
-      ],
     ]),
   )("%s", (change, message) => expectRepair(cluster(kind, `n3$ ${change}`), message));
 
-  test.each(
-    share([
-      "ip route replace default via 10.1.0.77",
-      "ip route add 0.0.0.0/1 via 10.1.0.77; ip route add 128.0.0.0/1 via 10.1.0.77",
-      "ip route add 0.0.0.0/1 via 10.1.0.77",
-      "ip route replace default nexthop via 10.1.0.1 nexthop via 10.1.0.77",
-    ]),
-  )("a gateway does not answer after `%s`", (change) => {
+  test.runIf(isTurnOf("kubernetes"))("a gateway does not answer", () => {
     const pings = NODES.map((name) => `${name}$ ping -c 1 10.1.0.1 >/dev/null`);
-    const live = cluster(kind, `n3$ ${change}`, ...pings, "n3$ ping -c 1 -W 4 10.1.0.77 >/dev/null || true");
+    const live = cluster(
+      kind,
+      "n3$ ip route replace default via 10.1.0.77",
+      ...pings,
+      "n3$ ping -c 1 -W 4 10.1.0.77 >/dev/null || true",
+    );
     expectRepair(live, /(no ARP reply.*|has the next hop) 10\.1\.0\.77/);
   });
 

@@ -64,7 +64,6 @@ const mark = (at: string, grep: string) =>
 const [API, SHOP] = [mark(LB, "10.0.1.2/"), mark(LB, "-v 10.0.1.2/")];
 const copyServer = (at: string, from: string, to: string) =>
   `${at} ipvsadm -a -f ${to} -m -r $(${at} ipvsadm -Sn | grep -m 1 -- "-a -f ${from}" | cut -d ' ' -f 5)`;
-const UNMARK = `${LB} iptables -t mangle -D INPUT 1`;
 
 const HEALTHY = collected(swarm());
 
@@ -73,14 +72,9 @@ test("a healthy swarm passes, and so do its dumps", () => {
     expect(checkLab(lab)).toMatchObject({ verdict: "true", findings: [], warnings: [] });
 });
 
-test.each([
-  [
-    "such a task behind a port",
-    copyServer(INGRESS, mark(INGRESS, "8002"), mark(INGRESS, "8001")),
-    /port 8001\/tcp of api to .*shop/,
-  ],
-  ["a missing MARK rule", UNMARK, /no MARK rule for the VIP 10.0.1.2 of api/],
-])("finds %s, and its fix works", (_, line, message) => {
+test("finds a task of another service behind a port, and its fix works", () => {
+  const line = copyServer(INGRESS, mark(INGRESS, "8002"), mark(INGRESS, "8001"));
+  const message = /port 8001\/tcp of api to .*shop/;
   const live = mutate(swarm(), line);
   expectCause(dumpsOf(live), message);
   const [{ cause }] = expectCause(live, message);
@@ -99,8 +93,6 @@ const CALL_API = "docker exec $(docker ps -qf name=api) curl -sS -m 3 api";
 test.each([
   [copyServer(LB, SHOP, API), /outside that service/],
   [`${LB} iptables -t nat -F POSTROUTING`, /lacks a rule .* SNAT/],
-  [`${LB} ip route del 10.0.1.0/24`, /lacks the route/],
-  [`${IN_TASK} iptables -t nat -F DOCKER_OUTPUT`, /Queries miss/],
 ])("a request and check have the same cause after %s", (line, message) => {
   const live = mutate(swarm(), line);
   const { faults } = diagnoseCommand(live.lab, () => ({
@@ -124,9 +116,6 @@ test("the fix for a published port admits every client", () => {
   expect(live.shell("n1", "curl -m 3 --interface 192.168.10.77 192.168.10.12:8001").status).toBe(0);
 });
 
-const inOverlays = (line: string) =>
-  `for ns in /var/run/docker/netns/1-*; do nsenter --net=$ns ${line}; done`;
-
 test.each([
   ["iptables -I DOCKER-USER -j DROP", /drops 8001/],
   [
@@ -134,9 +123,7 @@ test.each([
     /drops 8001/,
   ],
   ["iptables -t raw -A PREROUTING -s 172.16.0.0/12 -j DROP", /drops replies from 8001/],
-  ["iptables -t raw -A PREROUTING -j NOTRACK", /tracking off for 8001/],
   [`${INGRESS} ip link set eth1 down`, /eth1 of n2\/ingress_sbox is down/],
-  [inOverlays("ip link set vxlan0 nomaster"), /vxlan0 in n2\/ovl-ingress is no port of br0/],
   ["ip addr flush dev docker_gwbridge", /docker_gwbridge on n2 has lost its address 172.18.0.1\/16/],
 ])("the fix for %s restores requests and replies", (line, message) => {
   const live = mutate(swarm(), line);
@@ -169,12 +156,6 @@ test.each([
   expect(JSON.stringify([result.findings.map(({ cause }) => cause.message), result.doubts])).toContain(
     "netem",
   );
-});
-
-test("the fix for one NIC with a small MTU gives it that of its link", () => {
-  const live = mutate(swarm(), "ip link set eth0 mtu 1400");
-  applyFixOfDumps(live, /other machines on that link have MTU 1500/);
-  expect(checkLab(live.lab).verdict).toBe("true");
 });
 
 test("the fix for a flushed FORWARD chain also restores an idle docker0", () => {

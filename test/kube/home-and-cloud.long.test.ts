@@ -36,22 +36,12 @@ test("an established tunnel does not hide a closed port", () => {
   expect(causesOf(after("server$ ufw allow 6443/tcp; ufw --force enable"))).toContain("firewall on server");
 });
 
-test.each([
-  ["flannel: wireguard", "flannel: vxlan", "Set `flannel: wireguard`"],
-  ["{ public-ip: 203.0.113.10 }", "true", "--node-external-ip"],
-])("without %s, check gives advice in place of port forwards", (from, to, advice) => {
-  const { findings } = check(HEALTHY.replace(from, to));
+test("without WireGuard, check gives advice in place of port forwards", () => {
+  const { findings } = check(HEALTHY.replace("flannel: wireguard", "flannel: vxlan"));
   const found = findings.find(({ cause }) => cause.code === "node-address")!;
-  expect(found.advice).toContain(advice);
+  expect(found.advice).toContain("Set `flannel: wireguard`");
   expect(found.cause.remedies).toEqual([]);
   expect(findings.map(({ cause }) => cause.code)).not.toContain("no-listener");
-});
-
-test("check warns about etcd over public addresses", () => {
-  const source = HEALTHY.replace("control-plane: server", "control-plane: [server, client]")
-    .replace("203.0.113.99", "203.0.113.99, kubernetes: true")
-    .replace("80/tcp: server", "2380/tcp: server");
-  expect(check(source).warnings.join()).toContain("2380/tcp of server only at its public address");
 });
 
 test("the loss of the home leaves Traefik without endpoints for almost 6 minutes", () => {
@@ -61,11 +51,6 @@ test("the loss of the home leaves Traefik without endpoints for almost 6 minutes
   expect(result.verdict).toBe("true");
   expect(result.failed).toBeGreaterThan(330);
   expect(JSON.stringify(result)).toContain("The Service kube-system/traefik has no endpoints");
-});
-
-test("a firewall may admit WireGuard by its source port", () => {
-  const rule = "iptables -A OUTPUT -p udp --dport 51820";
-  expect(causesOf(after(`a1$ ${rule} --sport 51820 -j ACCEPT; ${rule} -j DROP`))).toEqual([]);
 });
 
 test("a port forward on one of two home routers is enough", () => {

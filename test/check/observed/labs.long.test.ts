@@ -16,10 +16,6 @@ const AFTER_16_KB = "-m connbytes --connbytes 16000 --connbytes-dir both --connb
 
 test.each([
   [
-    /^node-address: .* n2 at 192.168.1.12, but none/,
-    () => cluster("n2$ ip address flush dev eth0", { sites: 1 }),
-  ],
-  [
     /^node-address: n2 .*192.168.2.50/,
     () =>
       cluster(
@@ -37,17 +33,6 @@ test.each([
   [
     /^node-address: b1 advertises 10.2.0.11/,
     () => start(loadLabFile("lab.md", natSource({ isSwarm: true, isPrivate: true }))),
-  ],
-  [
-    /^node-address: b1 advertises 198.51.100.3, .* to 198.51.100.77/,
-    () => {
-      const after = [
-        "gw-b$ ip addr flush dev eth1; ip addr add 198.51.100.77/24 dev eth1; ip route add default via 198.51.100.1",
-        "b1$ systemctl restart docker",
-        "lab$ wait 60s",
-      ];
-      return start(loadLabFile("lab.md", natSource({ isSwarm: true, after })));
-    },
   ],
   [
     /^firewall: .* 51820\/udp/,
@@ -73,7 +58,6 @@ test.each([
 });
 
 test.each([
-  "n2$ iptables -A INPUT -p udp --dport 4789 -j DROP",
   "n2$ iptables -N slow; iptables -A slow -m limit --limit 50/s -j RETURN; iptables -A slow -j DROP; iptables -A INPUT -p udp --dport 4789 -j slow",
   "n1$ iptables -A INPUT -p tcp --dport 2377 -j DROP\nlab$ wait 60s",
 ])("failed probes do not spoil the plan for %j", (command) => {

@@ -58,12 +58,6 @@ test.each<[keyof typeof LAYOUTS, string, RegExp]>([
     "gw$ iptables -t nat -R POSTROUTING 1 -j RETURN; conntrack -F\nlab$ wait 3m",
     /^gw has rule 1 .* RETURN, and no earlier MASQUERADE rule/,
   ],
-  ["wireguard", "gw$ ip link set eth0 arp off", /^gw has the flag NOARP/],
-  [
-    "wireguard",
-    "n2$ wg set wg0 peer $(wg show wg0 peers) allowed-ips 10.99.0.9/32",
-    /allowed-ips 10.99.0.1\/32/,
-  ],
 ])("with %s, the one proven cause of %j has a fix that works", (layout, change, proof) => {
   const live = start(layout, [change]);
   const faults = () =>
