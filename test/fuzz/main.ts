@@ -105,18 +105,22 @@ function fuzzParser(name: string): boolean {
   return findings.length === 0;
 }
 
-/** Returns whether the limit holds. */
-function checkLimit(name: string): boolean {
-  const problem = limitProblem(LIMIT_CASES.find((one) => one.name === name)!);
-  console.log(`${name}: ${problem || "ok"}`);
-  return problem === "";
+/** Returns whether each limit holds. */
+async function checkLimits(names: readonly string[]): Promise<boolean[]> {
+  const holds = [];
+  for (const name of names) {
+    const problem = await limitProblem(LIMIT_CASES.find((one) => one.name === name)!);
+    console.log(`${name}: ${problem || "ok"}`);
+    holds.push(problem === "");
+  }
+  return holds;
 }
 
-function results(): boolean[] {
+async function results(): Promise<boolean[]> {
   if (values.parsers) return selected(Object.keys(TARGETS)).map(fuzzParser);
-  if (values.limits) return selected(LIMIT_CASES.map(({ name }) => name)).map(checkLimit);
+  if (values.limits) return checkLimits(selected(LIMIT_CASES.map(({ name }) => name)));
   if (values.commands) return [fuzzCommands(Number(values.count ?? 2000))];
   return [fuzzFrames(Number(values.count ?? 100))];
 }
 
-process.exitCode = results().includes(false) ? 1 : 0;
+process.exitCode = (await results()).includes(false) ? 1 : 0;

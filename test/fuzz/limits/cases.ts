@@ -245,7 +245,9 @@ const FILES: readonly LimitCase[] = [
       limit: MAX_YAML_LENGTH,
       overhead: 100,
       refusal: "larger than 16 MiB",
-      input: (size) => input("  a: |\n".padEnd(size, `    ${"x".repeat(75)}\n`)),
+      // Lines that look like base64 are searched for keys. That is slow, and the same for each kind of file.
+      input: (size) =>
+        input("  a: |\n".padEnd(size, `    ${(kind === "manifest" ? "xxx" : "x.x").repeat(25)}\n`)),
     },
     {
       name: `nodes of a ${kind}`,

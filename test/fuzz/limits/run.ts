@@ -11,26 +11,39 @@ const HEAP_MIB = 2048;
 export const TIME_CAP_MS = 600_000;
 const SHOWN_CHARACTERS = 1000;
 
-function run({ args, files }: Input): { status: number | string | null; output: string } {
+type Runner = (
+  cwd: string,
+  args: readonly string[],
+) => Promise<{ status: number | string | null; stdout: string; stderr: string }>;
+
+export const runCapped: Runner = async (cwd, args) => {
+  const { status, signal, stdout, stderr } = spawnSync(
+    process.execPath,
+    [`--max-old-space-size=${HEAP_MIB}`, BIN, ...args],
+    { cwd, encoding: "utf8", maxBuffer: Infinity, timeout: TIME_CAP_MS, killSignal: "SIGKILL" },
+  );
+  return { status: status ?? signal, stdout, stderr };
+};
+
+async function run({ args, files }: Input, runner: Runner) {
   const cwd = mkdtempSync(join(tmpdir(), "meshwire-"));
   try {
     for (const [name, content] of Object.entries(files)) writeFileSync(join(cwd, name), content);
-    const { status, signal, stdout, stderr } = spawnSync(
-      process.execPath,
-      [`--max-old-space-size=${HEAP_MIB}`, BIN, ...args],
-      { cwd, encoding: "utf8", maxBuffer: Infinity, timeout: TIME_CAP_MS, killSignal: "SIGKILL" },
-    );
-    return { status: status ?? signal, output: (stdout + stderr).slice(-SHOWN_CHARACTERS) };
+    const { status, stdout, stderr } = await runner(cwd, args);
+    return { status, output: (stdout + stderr).slice(-SHOWN_CHARACTERS) };
   } finally {
     rmSync(cwd, { recursive: true });
   }
 }
 
 /** Returns "" if input at the limit works and input past it is refused, or else what happened. */
-export function limitProblem({ limit, overhead = 0, refusal, input }: LimitCase): string {
-  const within = run(input(limit - overhead));
+export async function limitProblem(
+  { limit, overhead = 0, refusal, input }: LimitCase,
+  runner = runCapped,
+): Promise<string> {
+  const within = await run(input(limit - overhead), runner);
   if (within.status !== 0) return `status ${within.status} at the limit:\n${within.output}`;
-  const { status, output } = run(input(limit + 1));
+  const { status, output } = await run(input(limit + 1), runner);
   // A command of the lab may report the limit itself. Its unexpected output gives status 1.
   const isRefused = (status === 1 || status === 2) && output.includes(refusal);
   return isRefused ? "" : `status ${status} past the limit, expected "${refusal}":\n${output}`;
