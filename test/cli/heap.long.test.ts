@@ -1,13 +1,13 @@
 /** A full heap ends the program with status 2 and advice, in a worker and on the main thread. */
 import { spawnSync } from "node:child_process";
 import { beforeAll, expect, test } from "vitest";
-import { sampled } from "../support/sample.ts";
-import { BIN, meshwire, tempDirectory } from "./program.ts";
+import { meshwire } from "./in-process.ts";
+import { BIN, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
-beforeAll(() => {
-  meshwire(directory, ["new", "large.md", "--site", "aws-sg:30", "--site", "home:30"]);
-  meshwire(directory, ["new", "small.md"]);
+beforeAll(async () => {
+  await meshwire(directory, ["new", "large.md", "--site", "aws-sg:30", "--site", "home:30"]);
+  await meshwire(directory, ["new", "small.md"]);
 });
 
 function withHeap(megabytes: number, ...args: string[]) {
@@ -27,18 +27,18 @@ const isFull = (megabytes: number) => ({
   ),
 });
 
-test.each(sampled(["check", "shell"], 2, 1))("%s reports a small heap that is full", (command) => {
+test.each(["check", "shell"])("%s reports a small heap that is full", (command) => {
   expect(withHeap(64, BIN, command, "large.md")).toMatchObject(isFull(64));
 });
 
-test("a command that fits into a small heap has its usual output and status", () => {
+test("a command that fits into a small heap has its usual output and status", async () => {
   const args = ["explain", "small.md", "--from", "client", "nc -z -w 1 n1 1"];
-  const usual = meshwire(directory, args);
+  const usual = await meshwire(directory, args);
   expect(usual.status).toBe(1);
   expect(withHeap(256, BIN, ...args)).toEqual(usual);
 });
 
-test("the main thread notices that a large heap fills, but not its garbage", () => {
+test("the main thread notices that a large heap fills, but not its garbage", async () => {
   const script = (keeps: number) => `
     const { heapWatcher } = await import(${JSON.stringify(new URL("../../src/cli/heap.js", import.meta.url))});
     const [watch, kept] = [heapWatcher(), []];
