@@ -1,8 +1,10 @@
 /** The command lines and stored results of earlier releases keep working. The fixtures must never be edited. */
+
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { EXACT_FIGURES, type ExactResult } from "../../src/cli/bench/exact.ts";
 import { buildProgram } from "../../src/cli/commands/index.ts";
 import { processTerminal } from "../../src/cli/io/terminal.ts";
 import { createLab } from "../../src/index.ts";
@@ -30,6 +32,19 @@ async function resultOf(commit: string, line: string) {
   return results.get(key)!;
 }
 
+const measurements = new Map<string, ExactResult>();
+
+/** Makes `bench` reuse the figures of an equal job on an equal lab during this test. They are deterministic. */
+function shareMeasurements(lab: string): void {
+  const { run } = EXACT_FIGURES;
+  const spy = vi.spyOn(EXACT_FIGURES, "run").mockImplementation((job, output) => {
+    const key = lab + JSON.stringify(job);
+    if (!measurements.has(key)) measurements.set(key, run(job, output));
+    return structuredClone(measurements.get(key)!);
+  });
+  onTestFinished(() => spy.mockRestore());
+}
+
 const storedResult = (commit: string, name: string) =>
   JSON.parse(readFileSync(join(releaseOf(commit), name), "utf8"));
 
@@ -54,6 +69,7 @@ describe.each(COMMITS)("commit %s", (commit) => {
   });
 
   test("a baseline of bench passes, and its CSV keeps every column", async () => {
+    shareMeasurements(read("lab.md").toString());
     const line =
       "bench lab.md --from client --to 10.1.0.10:8080 --set seed=1,2 --jobs 1 --baseline bench.json --tolerance 0.5";
     const csv = join(directory, "bench.csv");
