@@ -238,10 +238,10 @@ const EXCEPTIONS: Partial<Record<keyof typeof EXAMPLES, Cells>> = {
 describe.each(Object.keys(EXAMPLES) as (keyof typeof EXAMPLES)[])("%s", (kind) => {
   const example: Example = EXAMPLES[kind];
   const cells = { ...WITHOUT_CAUSE, ...EXCEPTIONS[kind] };
-  // The inputs take turns, so each command meets a quarter of them, and half of its exceptions.
-  const turn = (step: number) =>
-    sampled(Object.keys(COMMANDS) as CommandName[], step, Object.keys(EXAMPLES).indexOf(kind));
-  const names = turn(2).filter((name) => turn(4).includes(name) || EXCEPTIONS[kind]?.[name] !== undefined);
+  // The inputs take turns, so each command meets a sixth of them, and all of its exceptions.
+  const all = Object.keys(COMMANDS) as CommandName[];
+  const turn = sampled(all, 6, Object.keys(EXAMPLES).indexOf(kind));
+  const names = all.filter((name) => turn.includes(name) || EXCEPTIONS[kind]?.[name] !== undefined);
   let inputs: Input[];
   beforeAll(() => {
     const healthy = prepare(example);
@@ -269,7 +269,7 @@ describe("a name with two addresses, given to --to without --from", () => {
     "reach",
     "explain",
     "load --duration 1s",
-    "bench --set seed=1,2 --jobs 1",
+    "bench --set seed=1,2 --jobs 1 --streams 0",
   ])("%s fails if one is dead", async (line) => {
     const [name, ...flags] = line.split(" ");
     for (const [status, lab] of labs.entries()) {

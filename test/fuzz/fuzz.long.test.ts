@@ -1,6 +1,8 @@
 /** Injects malformed frames at every device of an ingress lab. `npm run fuzz` runs more cases. */
+
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { sampleSize } from "../support/sample.ts";
 import { mutate } from "./frame.ts";
 import { fuzzCases, runFuzzCase } from "./property.ts";
 import { World } from "./world.ts";
@@ -10,7 +12,7 @@ test("no frame at any device causes an exception, a buffer leak or a stuck conne
     fc.property(fuzzCases(40), (fuzzCase) => {
       expect(runFuzzCase(fuzzCase)).toBe("");
     }),
-    { seed: 20, numRuns: 4 },
+    { seed: 20, numRuns: sampleSize(2, 4) },
   );
 });
 

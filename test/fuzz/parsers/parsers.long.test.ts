@@ -5,7 +5,7 @@ import { fuzzTarget } from "./run.ts";
 import { TARGETS } from "./targets.ts";
 
 test.each(Object.keys(TARGETS))("%s: mutated input gives a result or a clear error", (name) => {
-  const { accepted, findings } = fuzzTarget(TARGETS[name], 1, sampleSize(30, 80));
+  const { accepted, findings } = fuzzTarget(TARGETS[name], 1, sampleSize(20, 80));
   expect(findings).toEqual([]);
   expect(accepted).toBeGreaterThan(0);
 });

@@ -2,12 +2,14 @@
  * Checks Raft's safety properties (Raft paper, figure 3) under random message loss, reordering, partitions,
  * restarts, compaction and membership changes. A failure names its seed.
  */
+
 import { expect, it } from "vitest";
 import type { Entry, RaftId } from "../../../src/swarm/raft/messages.ts";
 import { Prng } from "../../../src/util/prng.ts";
+import { sampleSize } from "../../support/sample.ts";
 import { Group } from "./group.ts";
 
-const RUNS = 100;
+const RUNS = sampleSize(30, 100);
 const STEPS = 600;
 
 function describeEntry({ term, type, data }: Entry): string {

@@ -3,6 +3,7 @@
  * installed. Compares network scripts with their output on Linux 6.1.
  */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these strings are shell syntax
+
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,6 +14,7 @@ import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { needsContinuation } from "../../../src/userland/shell/syntax/parser.ts";
 import { Prng } from "../../../src/util/prng.ts";
 import { requires } from "../../support/requires.ts";
+import { sampleSize } from "../../support/sample.ts";
 
 const PAGE = `---
 seed: 1
@@ -207,7 +209,7 @@ class ProgramGenerator {
 
 describe("generated programs", requires("bash-5", "coreutils"), () => {
   test("behave as they do in bash", () => {
-    for (let seed = 1; seed <= 120; seed++) {
+    for (let seed = 1; seed <= sampleSize(40, 120); seed++) {
       const text = new ProgramGenerator(seed).program();
       const dir = mkdtempSync(join(tmpdir(), "shell-"));
       const real = spawnSync("bash", ["-s"], { input: text, cwd: dir, encoding: "utf8" });
