@@ -3,8 +3,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { meshwire as inProcess } from "./in-process.ts";
-import { meshwire, tempDirectory } from "./program.ts";
+import { meshwire } from "./in-process.ts";
+import { tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 writeFileSync(join(directory, "input.txt"), "kept\n");
@@ -30,12 +30,14 @@ test.each([
   ["the table and the notes", "seed=1..3", 2, /^Undecided: lab.md:7: /],
   ["the causes of dead paths", "port=9..11", 1, /^Undecided: lab.md:7: /],
 ])("threads do not change %s", async (_, values, status, stderr) => {
-  const result = bench(`--set ${values} --jobs 2`);
+  const result = await bench(`--set ${values} --jobs 2`);
   expect(result).toMatchObject({ status, stderr: expect.stringMatching(stderr) });
-  expect(result).toEqual(await inProcess(directory, words(`--set ${values} --jobs 1`)));
+  expect(result).toEqual(await bench(`--set ${values} --jobs 1`));
 });
 
-test("no output replaces a file that a thread has read", () => {
-  expect(bench("--set seed=1,2 --jobs 2 --report input.txt").stderr).toContain("is an input of the command");
+test("no output replaces a file that a thread has read", async () => {
+  expect((await bench("--set seed=1,2 --jobs 2 --report input.txt")).stderr).toContain(
+    "is an input of the command",
+  );
   expect(readFileSync(join(directory, "input.txt"), "utf8")).toBe("kept\n");
 });

@@ -12,7 +12,8 @@ import { readCapture } from "../../src/engine/pcap/read-capture.ts";
 import { writePcap } from "../../src/engine/pcap/write-capture.ts";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
-import { BIN, meshwire, tempDirectory } from "./program.ts";
+import { meshwire } from "./in-process.ts";
+import { BIN, meshwire as runProgram, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 const at = (...names: string[]) => join(directory, ...names);
@@ -34,13 +35,13 @@ const contentsOf = (...names: string[]) =>
   );
 
 describe("--captures", () => {
-  test("removes its own old files, and keeps those that the user wrote, changed or linked", () => {
-    capture(labFile("lo.md", "a$ ping -c 1 127.0.0.1\nb$ ping -c 1 127.0.0.1"), "own");
+  test("removes its own old files, and keeps those that the user wrote, changed or linked", async () => {
+    await capture(labFile("lo.md", "a$ ping -c 1 127.0.0.1\nb$ ping -c 1 127.0.0.1"), "own");
     const mine = ["b__host__lo.pcap", "a__host__eth0.pcap", "esp_sa"];
     for (const name of mine) writeFileSync(at("own/run", name), "mine");
     writeFileSync(at("outside"), "mine");
     symlinkSync(at("outside"), at("own/run/b__host__eth0.pcap"));
-    const { status, stderr } = capture(PING, "own");
+    const { status, stderr } = await capture(PING, "own");
     expect([status, stderr]).toEqual([0, expect.stringContaining("a__host__eth0.1.pcap")]);
     const files = contentsOf("own/run");
     for (const name of [...mine, "b__host__eth0.pcap"]) expect(files[name]).toBe("mine");
@@ -48,16 +49,16 @@ describe("--captures", () => {
     expect(framesOf("own/run/a__host__eth0.1.pcap")).toHaveLength(4);
   });
 
-  test("replaces the files of a release that wrote no list", () => {
-    capture(PING, "old");
+  test("replaces the files of a release that wrote no list", async () => {
+    await capture(PING, "old");
     const before = contentsOf("old/run");
     rmSync(at("old/run/.meshwire-files"));
-    expect(capture(PING, "old").stderr).toBe("");
+    expect((await capture(PING, "old")).stderr).toBe("");
     expect(contentsOf("old/run")).toEqual(before);
   });
 
-  test("leaves the old files if a write fails", () => {
-    capture(PING, "full");
+  test("leaves the old files if a write fails", async () => {
+    await capture(PING, "full");
     const before = contentsOf("full/run");
     const big = labFile("big.md", "a$ ping -q -c 2000 -i 0.01 -s 1400 10.1.0.2");
     const limited = [
@@ -91,21 +92,23 @@ describe("--captures", () => {
 });
 
 describe("--stream", () => {
-  test("writes the frames and comments of the saved capture, and keeps text off standard output", () => {
-    capture(PING, "saved");
+  test("writes the frames and comments of the saved capture, and keeps text off standard output", async () => {
+    await capture(PING, "saved");
     const args = [BIN, "shell", PING, "--stream", "-"];
     const { stdout, stderr } = spawnSync(process.execPath, args, { cwd: directory, input: "echo hello\n" });
     expect(readCapture(stdout).frames).toEqual(framesOf("saved/run/all.pcapng"));
     expect(stderr.toString()).toBe("hello\n");
   });
 
-  test("refuses to overwrite the lab file", () => {
-    expect(meshwire(directory, ["live", PING, "--stream", PING]).stderr).toContain("an input of the command");
+  test("refuses to overwrite the lab file", async () => {
+    expect((await meshwire(directory, ["live", PING, "--stream", PING])).stderr).toContain(
+      "an input of the command",
+    );
   });
 
   test("replaces a capture, but no other file", () => {
     const stream = (name: string) =>
-      meshwire(directory, ["shell", PING, "--no-run", "--stream", name]).status;
+      runProgram(directory, ["shell", PING, "--no-run", "--stream", name]).status;
     writeFileSync(join(directory, "notes.txt"), "mine\n");
     writeFileSync(join(directory, "old.pcapng"), "\n\r\r\n");
     expect([stream("notes.txt"), stream("old.pcapng")]).toEqual([2, 0]);
@@ -128,7 +131,7 @@ describe("--stream", () => {
   });
 });
 
-test("pcap --gossip prints an IPv6 packet of a tunnel device", () => {
+test("pcap --gossip prints an IPv6 packet of a tunnel device", async () => {
   const packet = new Uint8Array(48);
   packet.set([0x60, 0, 0, 0, 0, 8, 17, 64]);
   packet.set([0, 1, 0, 2, 0, 8], 40);
@@ -137,6 +140,6 @@ test("pcap --gossip prints an IPv6 packet of a tunnel device", () => {
     at("raw/v6.pcap"),
     writePcap({ interfaces: [{ linkType: 101 }], frames: [{ bytes: packet }] }),
   );
-  const { status, stdout } = meshwire(directory, ["pcap", "--gossip", "raw/v6.pcap"]);
+  const { status, stdout } = await meshwire(directory, ["pcap", "--gossip", "raw/v6.pcap"]);
   expect([status, stdout]).toEqual([0, expect.stringContaining("UDP, length 0")]);
 });

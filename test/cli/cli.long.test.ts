@@ -139,11 +139,16 @@ describe("run", () => {
     });
   });
 
-  test("captures the whole run by default and leaves other files alone", () => {
+  test("captures the whole run by default and leaves other files alone", async () => {
     const own = join(directory, "whole", "run");
     mkdirSync(own, { recursive: true });
     for (const name of ["notes.txt", "old__host__eth0.pcap"]) writeFileSync(join(own, name), "");
-    meshwire(["run", labFile("all.md", "a$ ping -c 1 192.168.200.10\n"), "--captures", "whole"]);
+    await inProcess(directory, [
+      "run",
+      labFile("all.md", "a$ ping -c 1 192.168.200.10\n"),
+      "--captures",
+      "whole",
+    ]);
     expect(readdirSync(join(directory, "whole"))).toEqual(["run"]);
     expect(readdirSync(own).sort()).toEqual([
       ".meshwire-files",
@@ -158,9 +163,9 @@ describe("run", () => {
 });
 
 describe("the other commands", () => {
-  test("pcap prints the frames of a file or of standard input", () => {
-    meshwire(["run", labFile("p.md", "a$ ping -c 1 192.168.200.10\n"), "--captures", "p"]);
-    const { status, stdout } = meshwire(["pcap", "p/run/a__host__eth0.pcap"]);
+  test("pcap prints the frames of a file or of standard input", async () => {
+    await inProcess(directory, ["run", labFile("p.md", "a$ ping -c 1 192.168.200.10\n"), "--captures", "p"]);
+    const { status, stdout } = await inProcess(directory, ["pcap", "p/run/a__host__eth0.pcap"]);
     expect(stdout).toMatch(
       /52:54:00:c8:00:01 > ff:ff:ff:ff:ff:ff, ethertype ARP .* Request who-has 192\.168\.200\.10 tell 192\.168\.200\.1/,
     );
@@ -289,14 +294,14 @@ describe("the other commands", () => {
     expect(status).toBe(0);
   });
 
-  test("run groups connections by path if there are many", () => {
+  test("run groups connections by path if there are many", async () => {
     const many = labFile("many.md", "a$ for i in $(seq 30); do nc -z b 80; done\na$ nc -z b 81\n");
-    const { stdout } = meshwire(["run", many, "--captures", "many"]);
+    const { stdout } = await inProcess(directory, ["run", many, "--captures", "many"]);
     expect(stdout.match(/^ {2}a -> 192\.168\.200\.10:8\d /gm)).toHaveLength(2);
     expect(stdout).toContain(" (30 times)\n");
   });
 
-  test("shell writes a capture when it stops or when the shell exits", () => {
+  test("shell writes a capture when it stops or when the shell exits", async () => {
     const typed =
       "@lab capture start one\nping -c 1 b\n@lab capture stop\necho next\n@lab capture start two\nping -c 1 b\n";
     const { status, stdout } = meshwire(
@@ -306,16 +311,18 @@ describe("the other commands", () => {
     expect(stdout).toMatch(
       /\nWrote 4 files to taken.one\n.*\n.*\nnext\n[\s\S]*\nWrote 4 files to taken.two\n.*\n.*\n$/,
     );
-    expect(meshwire(["pcap", "taken/two/all.pcapng"]).stdout).toContain("ICMP echo reply");
+    expect((await inProcess(directory, ["pcap", "taken/two/all.pcapng"])).stdout).toContain(
+      "ICMP echo reply",
+    );
     expect(status).toBe(0);
   });
 
-  test("prints help and version, and rejects invalid arguments", () => {
+  test("prints help and version, and rejects invalid arguments", async () => {
     expect(meshwire(["--help"])).toMatchObject({ status: 0 });
     expect(meshwire(["run", "--help"]).stdout).toContain("--captures");
     expect(meshwire(["--version"]).stdout).toMatch(/^\d+\.\d+\.\d+\n$/);
-    expect(meshwire(["rnu"]).status).toBe(2);
-    expect(meshwire(["run"]).status).toBe(2);
-    expect(meshwire(["run", "x.md", "--seed", "y"]).status).toBe(2);
+    expect((await inProcess(directory, ["rnu"])).status).toBe(2);
+    expect((await inProcess(directory, ["run"])).status).toBe(2);
+    expect((await inProcess(directory, ["run", "x.md", "--seed", "y"])).status).toBe(2);
   });
 });

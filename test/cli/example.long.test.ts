@@ -68,7 +68,7 @@ test.each([
   ],
   ["load Al* --duration 1s http://server:81/", "--duration 1s --from pc http://server:81/"],
   ["check Al* --to server --keeps-address", "--keeps-address --from pc --to server:81"],
-  ["bench Al* --from pc --set seed=1,2", "--from pc --to 10.1.0.2:81"],
+  ["bench Al* --from pc --set seed=1,2 --jobs 1 --streams 0", "--from pc --to 10.1.0.2:81"],
   ["explain tcp.md", "--from pc 'nc -zv -w 2 10.1.0.2 5432'"],
   ["reach tcp.md --from sever", "--from server"],
   ["reach tcp.md --from pc --to sever", "--from pc --to server"],
@@ -93,21 +93,22 @@ test.each([
   expect(result.stdout).not.toMatch(/^\[\d+\]$/m);
 });
 
-test("a swarm without a service gets advice instead of its control port", () => {
-  const { stdout } = paste("meshwire check empty.md");
+test("a swarm without a service gets advice instead of its control port", async () => {
+  const { stdout } = await pasteInProcess("meshwire check empty.md");
   expect(stdout).toContain("The lab has no server.");
   expect(stdout).not.toContain("2377");
 });
 
-test("the advice for a lab without an HTTP server works", () => {
-  const { stderr } = paste("meshwire load tcp.md");
+test("the advice for a lab without an HTTP server works", async () => {
+  const { stderr } = await pasteInProcess("meshwire load tcp.md");
   expect(stderr).toContain("No HTTP server");
   writeFileSync(join(cwd, "advised.md"), lab(lan(), stderr.trim().split("\n").at(-1)!.trim()));
-  expect(paste(commandIn(paste("meshwire load advised.md --duration 1s").stderr)).status).toBe(0);
+  const advised = await pasteInProcess("meshwire load advised.md --duration 1s");
+  expect((await pasteInProcess(commandIn(advised.stderr))).status).toBe(0);
 });
 
-test("a server that failed to start is named", () => {
-  expect(paste("meshwire load broken.md").stderr).toMatch(/no HTTP server.*undeclared/s);
+test("a server that failed to start is named", async () => {
+  expect((await pasteInProcess("meshwire load broken.md")).stderr).toMatch(/no HTTP server.*undeclared/s);
 });
 
 test("a dump from a pipe is read only once", () => {

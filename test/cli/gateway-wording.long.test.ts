@@ -2,7 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { meshwire, tempDirectory } from "./program.ts";
+import { meshwire } from "./in-process.ts";
+import { tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 writeFileSync(
@@ -20,21 +21,23 @@ web$ whoami --port 80 &
 \`\`\`
 `,
 );
-const ask = (question: string, from: string): string =>
-  meshwire(directory, [question, "lab.md", "--from", from, "curl -sS -m 2 203.0.113.1"]).stdout;
+const ask = async (question: string, from: string): Promise<string> =>
+  (await meshwire(directory, [question, "lab.md", "--from", from, "curl -sS -m 2 203.0.113.1"])).stdout;
 
-test("trace names the translations", () => {
-  expect(ask("trace", "phone")).toMatch(
+test("trace names the translations", async () => {
+  expect(await ask("trace", "phone")).toMatch(
     /DNAT 203.0.113.1 -> 192.168.1.10 \(home\).*undo DNAT 192.168.1.10 -> 203.0.113.1 \(home\)/s,
   );
 });
 
-test("explain describes a hairpin once as an observation, and once as the cause", () => {
-  const text = ask("explain", "pc");
+test("explain describes a hairpin once as an observation, and once as the cause", async () => {
+  const text = await ask("explain", "pc");
   expect(text.match(/hairpin\s+NAT/gi)).toHaveLength(2);
   expect(text).toContain("\n  dropped at gw/host/eth0: hairpin");
 });
 
-test("run does not call output expected that it has not compared", () => {
-  expect(meshwire(directory, ["run", "lab.md"]).stdout).toContain("0 checked, no output was compared");
+test("run does not call output expected that it has not compared", async () => {
+  expect((await meshwire(directory, ["run", "lab.md"])).stdout).toContain(
+    "0 checked, no output was compared",
+  );
 });

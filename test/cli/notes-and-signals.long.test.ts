@@ -5,7 +5,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readCapture } from "../../src/pcap.ts";
-import { BIN, meshwire, tempDirectory } from "./program.ts";
+import { meshwire } from "./in-process.ts";
+import { BIN, meshwire as runProgram, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 writeFileSync(
@@ -27,13 +28,15 @@ test.each([
   // The benchmark itself would take seconds, so it gets a source that it rejects after the setup.
   ["bench", "--from", "a/none"],
   ["explain", "--from", "a", "true"],
-  ["sweep", "--shrink", "--set", "qdisc=cake"],
-])("%s prints notes", (command, ...args) => {
-  expect(meshwire(directory, [command, "lab.md", ...args]).stderr).toContain("note: not modelled: sysctl");
+  ["sweep", "--shrink", "--jobs", "1", "--set", "qdisc=cake"],
+])("%s prints notes", async (command, ...args) => {
+  expect((await meshwire(directory, [command, "lab.md", ...args])).stderr).toContain(
+    "note: not modelled: sysctl",
+  );
 });
 
 test("a background job that fails after the lab file adds a note", () => {
-  expect(meshwire(directory, ["shell", "lab.md"], "sleep 10\n").stderr).toContain(
+  expect(runProgram(directory, ["shell", "lab.md"], "sleep 10\n").stderr).toContain(
     "note: not modelled: ip mroute, in a background job",
   );
 });

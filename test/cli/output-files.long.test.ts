@@ -17,7 +17,8 @@ import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
 import { readOwnOutput, writeFile, writeLabFile } from "../../src/cli/io/files.ts";
 import { requires } from "../support/requires.ts";
-import { BIN, meshwire, tempDirectory } from "./program.ts";
+import { meshwire } from "./in-process.ts";
+import { BIN, meshwire as runProgram, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 const at = (name: string) => join(directory, name);
@@ -38,8 +39,8 @@ test.each([
   ["run p.md --json out --report ./out", "./out: this file is out, which is already another output"],
   ["run p.md --json out --captures out/x", "out: this file is already another output"],
   ["run p.md --quiet --json notes.txt", "notes.txt: this file is an input"],
-])("`%s` is refused", (line, message) => {
-  const { status, stdout, stderr } = meshwire(directory, line.split(" "));
+])("`%s` is refused", async (line, message) => {
+  const { status, stdout, stderr } = await meshwire(directory, line.split(" "));
   expect(stderr).toContain(message);
   expect([status, stdout, read("p.md"), read("notes.txt")]).toEqual([2, "", LAB, "notes\n"]);
 });
@@ -60,7 +61,7 @@ test("a FIFO and standard output are written as streams", requires("coreutils"),
   await once(reader, "spawn");
   writeFile(at("fifo"), "through");
   expect(await text(reader.stdout)).toBe("through");
-  const { stdout } = meshwire(directory, ["run", "p.md", "--quiet", "--json", "/dev/stdout"]);
+  const { stdout } = runProgram(directory, ["run", "p.md", "--quiet", "--json", "/dev/stdout"]);
   expect(JSON.parse(stdout).commands).toHaveLength(1);
 });
 
@@ -80,9 +81,9 @@ test("a lab file that was edited since it was read is not updated", () => {
   expect(read("edited.md")).toBe("read\nadded\n");
 });
 
-test("an update that would lose a wildcard of a later command is refused", () => {
+test("an update that would lose a wildcard of a later command is refused", async () => {
   const before = lab("echo new 7\nold <n>\na$ echo <n>");
   writeFileSync(at("wild.md"), before);
-  expect(meshwire(directory, ["run", "wild.md", "--update"]).status).toBe(2);
+  expect((await meshwire(directory, ["run", "wild.md", "--update"])).status).toBe(2);
   expect(read("wild.md")).toBe(before);
 });

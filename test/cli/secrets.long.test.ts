@@ -56,6 +56,9 @@ a$ iptables -I INPUT -p udp --dport 7946 -j DROP
 ~~~
 `;
 
+/** The same lab with a link that `bench` fills with few packets. */
+const SLOW_LINK = TUNNELS["lab.md"].replace("10.5.0.0/24", "$&, bandwidth: 500kbit, queue: 20000");
+
 /** The arguments of each run, and its standard input. Every run writes below `out`. */
 const RUNS: readonly { readonly args: readonly string[]; readonly input?: string }[] = [
   { args: words("run lab.md --captures out/run --report out/run.html --json out/run.json") },
@@ -88,7 +91,7 @@ const RUNS: readonly { readonly args: readonly string[]; readonly input?: string
   {
     args: [
       ...words(
-        `bench lab.md --to ${SERVER} --set seed=1,2 --jobs 1 --report out/bench.html --json out/bench.json --captures out/bench --csv out/bench.csv`,
+        `bench slow.md --to ${SERVER} --set seed=1,2 --jobs 1 --report out/bench.html --json out/bench.json --captures out/bench --csv out/bench.csv`,
       ),
       ...FROM,
     ],
@@ -118,8 +121,8 @@ const RUNS: readonly { readonly args: readonly string[]; readonly input?: string
   { args: words("web lab.md --export out/site") },
   { args: words("new out/new.md --from app/stack.yml") },
 ];
-/** These use standard input, signals or threads. */
-const NEED_PROCESS = ["run", "sweep", "shell", "live"];
+/** These use standard input, signals or the thread that records packets. */
+const NEED_PROCESS = ["run", "shell", "live"];
 /** The options whose files are only read. */
 const INPUTS = [
   "new --from",
@@ -154,6 +157,7 @@ describe("a lab with the user's keys", () => {
     directory = saved({
       ...TUNNELS,
       "cluster.md": CLUSTER,
+      "slow.md": SLOW_LINK,
       ...Object.fromEntries(app),
       "out/plan.sh": "old",
     });
@@ -199,12 +203,12 @@ describe("a lab with the user's keys", () => {
     expect(decrypted("esp && icmp")).toContain("Echo (ping) reply");
   });
 
-  test("--update keeps the keys of the lab file", () => {
+  test("--update keeps the keys of the lab file", async () => {
     const changed = saved({
       ...TUNNELS,
       "lab.md": TUNNELS["lab.md"].replace("\n1 received", "\n7 received"),
     });
-    meshwire(changed, ["run", "lab.md", "--update"]);
+    await inProcess(changed, ["run", "lab.md", "--update"]);
     expect(readFileSync(join(changed, "lab.md"), "utf8")).toBe(TUNNELS["lab.md"]);
   });
 });

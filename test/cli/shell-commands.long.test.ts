@@ -1,10 +1,12 @@
 /** Tests `trace`, `check` and `report` in `meshwire shell`, with piped input. */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { Transcript } from "../../src/cli/prompt/transcript.ts";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
+import { meshwire as inProcess } from "./in-process.ts";
 import { meshwire, tempDirectory } from "./program.ts";
 
 const TWO_HOSTS = `---
@@ -17,9 +19,9 @@ const directory = tempDirectory();
 const shell = (lab: string, ...lines: string[]) =>
   meshwire(directory, ["shell", lab], `${lines.join("\n")}\n`);
 
-beforeAll(() => {
+beforeAll(async () => {
   writeFileSync(join(directory, "hosts.md"), TWO_HOSTS);
-  meshwire(directory, ["new", "swarm.md"]);
+  await inProcess(directory, ["new", "swarm.md"]);
 });
 
 test("trace runs a command in the current shell and prints the path of its packets", () => {

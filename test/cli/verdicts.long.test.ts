@@ -60,7 +60,7 @@ test("a bisection is undecided after a failed set-up", async () => {
 
 test("bench is undecided after a failed set-up, and with the baseline of another path", async () => {
   // A comparison spends far less time on the emulator's speed than a single set-up.
-  const flags = ["--set", "seed=1,2", "--jobs", "1", "--from", "a", "--flows", "1", "--to"];
+  const flags = "--set seed=1,2 --jobs 1 --from a --flows 1 --streams 0 --to".split(" ");
   expect(
     (await meshwire(directory, ["bench", "good.md", ...flags, "10.1.0.2:9", "--json", "base.json"])).status,
   ).toBe(0);

@@ -1,9 +1,11 @@
 /** `meshwire wireshark` and `meshwire extcap`, judged by tshark. */
+
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import { requires } from "../support/requires.ts";
+import { meshwire as inProcess } from "./in-process.ts";
 import { BIN, meshwire, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
@@ -49,8 +51,8 @@ describe("with tshark", requires("tshark"), () => {
   const FAULTS =
     '_ws.malformed || tcp.analysis.flags || frame.comment matches "(?m)^(drop |tcp retransmission)"';
   let output = "";
-  beforeAll(() => {
-    output = meshwire(directory, ["run", "lab.md", "--captures", "out"]).stdout;
+  beforeAll(async () => {
+    output = (await inProcess(directory, ["run", "lab.md", "--captures", "out"])).stdout;
   });
 
   test("a healthy lab shows no errors, drops or retransmissions", () => {

@@ -10,7 +10,8 @@ import { paddedClientHello } from "../../src/host/tls/messages.ts";
 import { CA_BUNDLE, Pki } from "../../src/host/tls/pki.ts";
 import { createLab } from "../../src/index.ts";
 import { Prng } from "../../src/util/prng.ts";
-import { BIN, meshwire, tempDirectory } from "../cli/program.ts";
+import { meshwire } from "../cli/in-process.ts";
+import { BIN, meshwire as runProgram, tempDirectory } from "../cli/program.ts";
 import { threeMachines } from "../settings/lab.ts";
 import { requires } from "../support/requires.ts";
 
@@ -90,8 +91,8 @@ test.each([
 test.each(["all.pcapng", "https.pcapng"])(
   "tshark decrypts %s without settings",
   requires("tshark"),
-  (file) => {
-    meshwire(directory, ["run", "lab.md", "--captures", "out"]);
+  async (file) => {
+    await meshwire(directory, ["run", "lab.md", "--captures", "out"]);
     const args = ["-r", join(directory, "out/web", file), "-Y", "http || _ws.malformed"];
     const text = execFileSync("tshark", args, { encoding: "utf8", stdio: "pipe" });
     expect(text).toMatch(/GET \/path HTTP.*200 OK/s);
@@ -99,10 +100,10 @@ test.each(["all.pcapng", "https.pcapng"])(
   },
 );
 
-test("`meshwire wireshark` decrypts a merged file and a stream", requires("tshark"), () => {
-  meshwire(directory, ["run", "lab.md", "--captures", "out"]);
+test("`meshwire wireshark` decrypts a merged file and a stream", requires("tshark"), async () => {
+  await meshwire(directory, ["run", "lab.md", "--captures", "out"]);
   for (const input of ["out/web/all.pcapng", "lab.md"])
-    expect(meshwire(directory, ["wireshark", input, "--tshark", "--", "-Y", "http"]).stdout).toMatch(
+    expect(runProgram(directory, ["wireshark", input, "--tshark", "--", "-Y", "http"]).stdout).toMatch(
       /GET \/path HTTP.*200 OK/s,
     );
 });

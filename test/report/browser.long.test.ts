@@ -1,16 +1,16 @@
 /** Tests the HTML report in a locally installed browser. */
-import { spawnSync } from "node:child_process";
+
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { meshwire } from "../cli/in-process.ts";
 import { QUIET } from "../package/browser.ts";
 import { programPath, requires } from "../support/requires.ts";
 import { officesLab, SWARM, THREE_SITES } from "./labs.ts";
 
-const BIN = fileURLToPath(new URL("../../src/cli/bin.js", import.meta.url));
 const AXE = readFileSync(fileURLToPath(import.meta.resolve("axe-core/axe.min.js")), "utf8");
 const TIMEOUT_MS = 60_000;
 
@@ -36,8 +36,8 @@ describe("in a browser", requires("chromium"), () => {
   /** Runs a lab and opens its report. Console messages, errors and network requests fail the test. */
   async function open(lab: string, width = 1280): Promise<void> {
     writeFileSync(join(directory, "lab.md"), lab);
-    const args = [BIN, "run", "lab.md", "--quiet", "--report", "out/report.html"];
-    const { status, stderr } = spawnSync(process.execPath, args, { cwd: directory, encoding: "utf8" });
+    const args = ["run", "lab.md", "--quiet", "--report", "out/report.html"];
+    const { status, stderr } = await meshwire(directory, args);
     expect([status, stderr]).toEqual([0, ""]);
     page = await browser.newPage({ viewport: { width, height: 800 } });
     page.setDefaultTimeout(TIMEOUT_MS);

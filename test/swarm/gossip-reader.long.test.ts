@@ -8,7 +8,8 @@ import { parseIp4 } from "../../src/engine/wire/address.ts";
 import { createLab } from "../../src/index.ts";
 import { describeGossip, renderLines } from "../../src/swarm/decode/gossip-text.ts";
 import { encodePacket, encodeProbe, encodeUpdate } from "../../src/swarm/gossip/packets.ts";
-import { meshwire, tempDirectory } from "../cli/program.ts";
+import { meshwire } from "../cli/in-process.ts";
+import { tempDirectory } from "../cli/program.ts";
 
 const ip = parseIp4("192.168.200.10")!;
 const A = "1a2b3c4d5e6f";
@@ -112,26 +113,26 @@ describe("a capture", () => {
     ).toEqual([]);
   });
 
-  it("is printed with --gossip, also for a single-interface file next to the pcapng", () => {
-    const { stdout, status } = meshwire(dir, ["pcap", "--gossip", "one.pcap"]);
+  it("is printed with --gossip, also for a single-interface file next to the pcapng", async () => {
+    const { stdout, status } = await meshwire(dir, ["pcap", "--gossip", "one.pcap"]);
     expect(status).toBe(0);
     expect(stdout).toMatch(
       /192\.168\.200\.11\.7946: UDP, length \d+\n\tgossip encrypted\n\t {2}ping \d+ to /,
     );
-    expect(meshwire(dir, ["pcap", "one.pcap"]).stdout).not.toContain("gossip");
+    expect((await meshwire(dir, ["pcap", "one.pcap"])).stdout).not.toContain("gossip");
   });
 
-  it("reports a missing key and accepts --gossip-key", () => {
+  it("reports a missing key and accepts --gossip-key", async () => {
     const foreign = tempDirectory();
     writeFileSync(join(foreign, "one.pcap"), readFileSync(join(dir, "one.pcap")));
-    const closed = meshwire(foreign, ["pcap", "--gossip", "one.pcap"]);
+    const closed = await meshwire(foreign, ["pcap", "--gossip", "one.pcap"]);
     expect(closed.status).toBe(2);
     expect(closed.stderr).toMatch(/one\.pcap: .*--gossip-key HEX/);
     const key = /gossip key (\w+)/.exec(new TextDecoder("latin1").decode(whole))![1];
-    const open = meshwire(foreign, ["pcap", "--gossip-key", key, "one.pcap"]);
+    const open = await meshwire(foreign, ["pcap", "--gossip-key", key, "one.pcap"]);
     expect(open.status).toBe(0);
     expect(open.stdout).toMatch(/\tgossip encrypted, ack \d+\n/);
-    expect(meshwire(foreign, ["pcap", "--gossip-key", "12", "one.pcap"]).stderr).toContain(
+    expect((await meshwire(foreign, ["pcap", "--gossip-key", "12", "one.pcap"])).stderr).toContain(
       "hexadecimal digits",
     );
   });

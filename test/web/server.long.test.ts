@@ -11,7 +11,8 @@ import { serveSite } from "../../src/cli/web/server.ts";
 import { siteFiles } from "../../src/cli/web/site-files.ts";
 import { matchingLabs } from "../../src/web/site.ts";
 import { loadSource } from "../../src/web/worker/lab-source.ts";
-import { meshwire, tempDirectory } from "../cli/program.ts";
+import { meshwire } from "../cli/in-process.ts";
+import { tempDirectory } from "../cli/program.ts";
 import { labFile, START_PAGE_FILES } from "./labs.ts";
 
 const directory = tempDirectory();
@@ -139,11 +140,11 @@ test("an export without a manifest is recognised by its page", () => {
   expect(readFileSync(join(site, "site.json"), "utf8")).toBe("{}");
 });
 
-test("--export replaces an earlier export, but not another site", () => {
-  expect(meshwire(directory, ["web", "--export", "site"])).toMatchObject({ status: 0, stderr: "" });
-  expect(meshwire(directory, ["web", "--export", "site"]).status).toBe(0);
+test("--export replaces an earlier export, but not another site", async () => {
+  expect(await meshwire(directory, ["web", "--export", "site"])).toMatchObject({ status: 0, stderr: "" });
+  expect((await meshwire(directory, ["web", "--export", "site"])).status).toBe(0);
   expect(readFileSync(join(directory, "site/index.html"), "utf8")).toBe(files.get("index.html"));
   writeFileSync(join(directory, "index.html"), "mine");
-  const refused = meshwire(directory, ["web", "--export", "."]);
+  const refused = await meshwire(directory, ["web", "--export", "."]);
   expect([refused.status, readFileSync(join(directory, "index.html"), "utf8")]).toEqual([2, "mine"]);
 });

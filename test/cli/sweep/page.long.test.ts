@@ -6,7 +6,8 @@ import { chromium } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { QUIET } from "../../package/browser.ts";
 import { programPath, requires } from "../../support/requires.ts";
-import { meshwire, tempDirectory } from "../program.ts";
+import { meshwire } from "../in-process.ts";
+import { tempDirectory } from "../program.ts";
 import { LAB } from "./results.ts";
 
 const AXE = readFileSync(fileURLToPath(import.meta.resolve("axe-core/axe.min.js")), "utf8");
@@ -16,7 +17,7 @@ test(
   "the page shows pass rates as text, and a cell leads to its replay command",
   requires("chromium"),
   async () => {
-    meshwire(cwd, ["sweep", LAB, "--out", "out", "--set", "latency=1ms,</script><b>"]);
+    await meshwire(cwd, ["sweep", LAB, "--out", "out", "--jobs", "1", "--set", "latency=1ms,</script><b>"]);
     const browser = await chromium.launch({ executablePath: programPath("chromium"), args: QUIET });
     onTestFinished(() => browser.close());
     const page = await browser.newPage();

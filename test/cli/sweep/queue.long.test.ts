@@ -7,7 +7,8 @@ import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { requires } from "../../support/requires.ts";
-import { meshwire, tempDirectory } from "../program.ts";
+import { meshwire } from "../in-process.ts";
+import { meshwire as runProgram, tempDirectory } from "../program.ts";
 import { LAB, logLines, type Started, start, until } from "./results.ts";
 
 const PASSWORD = "open-sesame";
@@ -68,7 +69,7 @@ describe("with Redis", requires("redis-server"), () => {
     await kill(redis);
     redis = await startRedis();
     expect(await second.status).toBe(1);
-    meshwire(cwd, [...args, "local"]);
+    await meshwire(cwd, [...args, "local", "--jobs", "1"]);
     expect(count()).toBe(90);
     expect(logLines(join(cwd, "queued"))).toEqual(logLines(join(cwd, "local")));
     survivor.child.kill("SIGTERM");
@@ -147,7 +148,7 @@ describe("with Redis", requires("redis-server"), () => {
     [() => url.replace(PASSWORD, `${PASSWORD}x`), "cannot connect to redis://127.0.0.1:"],
     [() => url.replace("redis:", "http:"), "--queue: expected redis://"],
   ])("a bad URL is an error that does not show the password (%#)", (wrong, message) => {
-    const { status, stderr } = meshwire(cwd, ["worker", "--queue", wrong()]);
+    const { status, stderr } = runProgram(cwd, ["worker", "--queue", wrong()]);
     expect({ status, stderr }).toMatchObject({ status: 2, stderr: expect.stringContaining(message) });
     expect(stderr).not.toContain(PASSWORD);
   });

@@ -10,7 +10,8 @@ import {
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { lockDirectory } from "../../../src/cli/io/directory-lock.ts";
-import { meshwire, tempDirectory } from "../program.ts";
+import { meshwire } from "../in-process.ts";
+import { tempDirectory } from "../program.ts";
 import { LAB, logLines, start, until } from "./results.ts";
 
 const cwd = tempDirectory();
@@ -22,40 +23,44 @@ const lab = (name: string, parameters: string, commands: string) =>
     `---\nparameters: ${parameters}\nsegments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { a: { lan: 10.0.0.1 } }\n---\n\`\`\`console\n${commands}\n\`\`\`\n`,
   );
 
-test("one thread, several threads and shards give the same results, and replay commands repeat their failures", () => {
-  const { status, stdout } = run("sweep", LAB, "--out", "one", "--jobs", "1");
+test("one thread, several threads and shards give the same results, and replay commands repeat their failures", async () => {
+  const { status, stdout } = await run("sweep", LAB, "--out", "one", "--jobs", "1");
   expect(status).toBe(1);
   expect(stdout).toContain(
     "mtu   loss=0%  100%\n1500  2/2      0/2\n1400  2/2      0/2\n1300  0/2      0/2\n",
   );
-  for (const shard of ["1/2", "2/2"]) run("sweep", LAB, "--out", "shards", "--jobs", "2", "--shard", shard);
+  for (const shard of ["1/2", "2/2"])
+    await run("sweep", LAB, "--out", "shards", "--jobs", "2", "--shard", shard);
   expect(lines("one")).toHaveLength(12);
   expect(lines("shards")).toEqual(lines("one"));
-  const replays = [...stdout.matchAll(/replay: meshwire (.*)/g)].map(([, command]) =>
-    run(...command.split(" ")),
-  );
+  const replays = [...stdout.matchAll(/replay: meshwire (.*)/g)];
   expect(replays.length).toBeGreaterThan(0);
-  for (const replay of replays)
-    expect(replay).toMatchObject({ status: 1, stdout: expect.stringContaining(":21:1: not as expected") });
+  for (const [, command] of replays)
+    expect(await run(...command.split(" "))).toMatchObject({
+      status: 1,
+      stdout: expect.stringContaining(":21:1: not as expected"),
+    });
 });
 
-test("--expect accepts known failures, and --junit reports only a changed verdict", () => {
+test("--expect accepts known failures, and --junit reports only a changed verdict", async () => {
   const csv = readFileSync(join(cwd, "one/results.csv"), "utf8");
   writeFileSync(join(cwd, "same.csv"), csv);
   writeFileSync(join(cwd, "changed.csv"), csv.replace("fail", "pass"));
-  expect(run("sweep", LAB, "--out", "one", "--expect", "same.csv").status).toBe(0);
-  expect(run("sweep", LAB, "--out", "one", "--expect", "changed.csv", "--junit", "j.xml")).toMatchObject({
+  expect((await run("sweep", LAB, "--out", "one", "--jobs", "1", "--expect", "same.csv")).status).toBe(0);
+  expect(
+    await run("sweep", LAB, "--out", "one", "--jobs", "1", "--expect", "changed.csv", "--junit", "j.xml"),
+  ).toMatchObject({
     status: 1,
     stdout: expect.stringContaining("expected pass, found fail"),
   });
   expect(readFileSync(join(cwd, "j.xml"), "utf8")).toContain('tests="6" failures="1" errors="0"');
 });
 
-test.each(["results.csv", "sweep.html"])("a user's own %s is not replaced", (name) => {
+test.each(["results.csv", "sweep.html"])("a user's own %s is not replaced", async (name) => {
   const out = join(cwd, `own-${name}`);
   mkdirSync(out);
   writeFileSync(join(out, name), "mine\n");
-  const { status, stderr } = run("sweep", LAB, "--out", out);
+  const { status, stderr } = await run("sweep", LAB, "--out", out);
   expect([status, stderr]).toEqual([2, expect.stringContaining("is not the result of a sweep")]);
   expect(readFileSync(join(out, name), "utf8")).toBe("mine\n");
 });
@@ -65,7 +70,7 @@ test("a sweep locks its directory, and a killed one resumes without losing or re
   const first = start(cwd, args);
   await until(() => lines("resumed").length >= 5);
   first.child.kill("SIGSTOP");
-  const refused = run(...args);
+  const refused = await run(...args);
   first.child.kill("SIGKILL");
   expect(refused).toMatchObject({
     status: 2,
@@ -74,18 +79,18 @@ test("a sweep locks its directory, and a killed one resumes without losing or re
   await first.status;
   const before = lines("resumed");
   appendFileSync(join(cwd, "resumed/results.jsonl"), '{"parameters":{"mtu');
-  expect(run(...args).stdout).toContain(`Resuming: ${before.length} of 150 runs are done.`);
+  expect((await run(...args)).stdout).toContain(`Resuming: ${before.length} of 150 runs are done.`);
   expect(new Set(lines("resumed")).size).toBe(150);
   expect(lines("resumed")).toHaveLength(150);
 });
 
-test("runs read the files next to the lab file, and run again when one appears or changes", () => {
+test("runs read the files next to the lab file, and run again when one appears or changes", async () => {
   lab("files.md", "{ n: [1, 2] }", "a$ cat answer<n>.txt\nyes");
-  expect(run("sweep", "files.md").status).toBe(1);
+  expect((await run("sweep", "files.md", "--jobs", "1")).status).toBe(1);
   for (const n of [1, 2]) writeFileSync(join(cwd, `answer${n}.txt`), "yes\n");
-  expect(run("sweep", "files.md").status).toBe(0);
+  expect((await run("sweep", "files.md", "--jobs", "1")).status).toBe(0);
   writeFileSync(join(cwd, "answer2.txt"), "no\n");
-  const { stdout } = run("sweep", "files.md");
+  const { stdout } = await run("sweep", "files.md", "--jobs", "1");
   expect(stdout).toContain("Resuming: 1 of 2 runs");
   expect(stdout).toContain("2 runs: 1 passed, 1 failed");
   expect(readFileSync(join(cwd, "files-sweep/previous.jsonl"), "utf8")).toContain('"n":2');
@@ -102,39 +107,38 @@ test("the lock of another computer holds until it expires", async () => {
   expect(readdirSync(out)).toEqual([]);
 });
 
-test("a shard keeps the errors of another shard in results.csv", () => {
+test("a shard keeps the errors of another shard in results.csv", async () => {
   lab("errors.md", "{ kind: [geneve, dummy] }", "a$ ip link add x type <kind>\n[0]");
-  expect(
-    ["1/2", "2/2"].map((shard) => run("sweep", "errors.md", "--jobs", "1", "--shard", shard).status),
-  ).toEqual([2, 0]);
+  const sweep = (shard: string) => run("sweep", "errors.md", "--jobs", "1", "--shard", shard);
+  expect([(await sweep("1/2")).status, (await sweep("2/2")).status]).toEqual([2, 0]);
   expect(readFileSync(join(cwd, "errors-sweep/results.csv"), "utf8")).toMatch(
     /\ngeneve,1,error,.*\ndummy,1,pass,/,
   );
 });
 
-test("results of format 1 serve as --expect, and their directory is reused without loss", () => {
+test("results of format 1 serve as --expect, and their directory is reused without loss", async () => {
   const old = join(cwd, "old");
   cpSync(new URL("format-1", import.meta.url), old, { recursive: true });
   cpSync(join(old, "results.csv"), join(old, "expected.csv"));
   const log = readFileSync(join(old, "results.jsonl"), "utf8");
   const sweep = (...args: string[]) =>
     meshwire(old, ["sweep", "lab.md", "--out", ".", "--jobs", "1", "--expect", "expected.csv", ...args]);
-  expect(sweep()).toMatchObject({ status: 0, stderr: "" });
+  expect(await sweep()).toMatchObject({ status: 0, stderr: "" });
   expect(readFileSync(join(old, "previous.jsonl"), "utf8")).toBe(log);
   expect(readFileSync(join(old, "sweep.html"), "utf8")).toMatch(/^@observablehq\/plot\n\nCopyright/m);
-  expect(sweep("--set", "mtu=1500")).toMatchObject({
+  expect(await sweep("--set", "mtu=1500")).toMatchObject({
     status: 0,
     stderr: "note: expected.csv has 2 rows for no run of this sweep, such as row 4\n",
   });
 });
 
-test("a run that exceeds the time limit is a timeout, and the sweep continues", () => {
+test("a run that exceeds the time limit is a timeout, and the sweep continues", async () => {
   lab(
     "slow.md",
     "{ count: [100000000, 1] }",
     "a$ ping -q -i 0.002 -c <count> -s 60000 10.0.0.1 >/dev/null\n[0]",
   );
-  expect(run("sweep", "slow.md", "--jobs", "1", "--timeout", "4").status).toBe(2);
+  expect((await run("sweep", "slow.md", "--jobs", "1", "--timeout", "4")).status).toBe(2);
   expect(
     lines("slow-sweep")
       .map((line) => JSON.parse(line).verdict)
@@ -142,9 +146,10 @@ test("a run that exceeds the time limit is a timeout, and the sweep continues", 
   ).toEqual(["pass", "timeout"]);
 });
 
-test("--bisect writes the neighbours at the boundary", () => {
+test("--bisect writes the neighbours at the boundary", async () => {
   expect(
-    run("sweep", LAB, "--bisect", "mtu", "--set", "mtu=1500,1300", "--seed", "1", "--json", "b.json").status,
+    (await run("sweep", LAB, "--bisect", "mtu", "--set", "mtu=1500,1300", "--seed", "1", "--json", "b.json"))
+      .status,
   ).toBe(0);
   expect(JSON.parse(readFileSync(join(cwd, "b.json"), "utf8"))).toMatchObject({
     pass: 1378,
@@ -159,24 +164,28 @@ test.each([
   [["sweep", LAB, "--shard", "3/2"], "Expected I/N with I from 1 to N"],
   [["sweep", LAB, "--set", "seed=1..99999999999"], "and the limit is 1000000"],
   [["sweep", LAB, "--shrink", "--set", "mtu=1400,1300"], "give `mtu` one value, not 2"],
-])("bad input is one error (%#)", (args, message) => {
-  expect(run(...args)).toMatchObject({ status: 2, stdout: "", stderr: expect.stringContaining(message) });
+])("bad input is one error (%#)", async (args, message) => {
+  expect(await run(...args)).toMatchObject({
+    status: 2,
+    stdout: "",
+    stderr: expect.stringContaining(message),
+  });
 });
 
-test("measures are printed, and --tolerance fails if one differs from --expect by more", () => {
+test("measures are printed, and --tolerance fails if one differs from --expect by more", async () => {
   lab("rate.md", "{ n: [1000, 2500000] }\nsweep: { measure: [rate] }", "a$ echo <n>\n<rate>");
   writeFileSync(join(cwd, "rate.csv"), 'n,seed,verdict,rate\n1000,1,pass,1000\n2500000,1,pass,"2,000,000"\n');
   const sweep = (...args: string[]) =>
     run("sweep", "rate.md", "--jobs", "1", "--expect", "rate.csv", ...args);
-  const { status, stdout } = sweep();
+  const { status, stdout } = await sweep();
   expect(status).toBe(0);
   expect(stdout).toContain("Mean of rate:\nn        rate\n1000     1,000\n2500000  2,500,000\n");
   expect(stdout).toContain("n=2500000 seed=1: rate: 2000000 -> 2500000 (+25%)");
-  expect(sweep("--tolerance", "25").status).toBe(0);
-  expect(sweep("--tolerance", "24%", "--junit", "rate.xml").status).toBe(1);
+  expect((await sweep("--tolerance", "25")).status).toBe(0);
+  expect((await sweep("--tolerance", "24%", "--junit", "rate.xml")).status).toBe(1);
   expect(readFileSync(join(cwd, "rate.xml"), "utf8")).toContain("rate: 2000000 -&#62; 2500000");
   writeFileSync(join(cwd, "rate.csv"), "n,seed,verdict\n1000,1,pass\n");
-  expect(sweep("--tolerance", "5")).toMatchObject({
+  expect(await sweep("--tolerance", "5")).toMatchObject({
     status: 2,
     stderr: expect.stringContaining("no column is named `rate`"),
   });
