@@ -29,7 +29,7 @@ import { type Change, set, variantsOf } from "../rules/variants.ts";
 const live = startCluster({
   overlay: "--opt encrypted",
   commands: [
-    "n1$ docker network create --subnet 10.5.0.0/24 own; docker network create --subnet 10.6.0.0/24 idle",
+    "n1$ docker network create --subnet 10.5.0.0/24 own; docker network create --subnet 10.6.0.0/24 --internal -o com.docker.network.bridge.enable_icc=false --label 'a=b c' idle",
     "n1$ docker run -d --name one --network own whoami; docker run -d --name two --network own whoami; sleep 1",
   ],
 });
@@ -176,6 +176,9 @@ test("a bridge network is created again, with its own containers", () => {
   });
   expectFaults({ ...own, message: own.message.replace(/br-\w+/, "br-*") }, "subnet-overlap on n1");
   expect(idle.remedies.map(({ disruption }) => disruption)).toEqual([undefined]);
+  expect(idle.remedies[0].steps[1].line).toBe(
+    "docker network create --subnet 10.200.0.0/24 --internal --opt com.docker.network.bridge.enable_icc=false --label 'a=b c' idle",
+  );
 });
 
 testFault(

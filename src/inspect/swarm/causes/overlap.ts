@@ -107,7 +107,12 @@ function recreateBridge(lab: Lab, machine: string, inside: Attachment): Remedy[]
       bridge === inside.dev.name || endpoints.some(({ addr }) => addr === inside.addr),
   );
   if (network?.origin !== "user") return [];
-  const { name } = network;
+  const { name, internal, options, labels } = network;
+  const flags = [
+    ...(internal ? ["--internal"] : []),
+    ...[...options].flatMap(([key, value]) => ["--opt", `${key}=${value}`]),
+    ...[...labels].flatMap(([key, value]) => ["--label", `${key}=${value}`]),
+  ];
   const users = containersOn(lab, machine).filter(({ networkNames }) => networkNames.includes(name));
   const each = (verb: string) => users.map((one) => command("docker", "network", verb, name, one.name));
   const steps = step(
@@ -116,7 +121,7 @@ function recreateBridge(lab: Lab, machine: string, inside: Attachment): Remedy[]
     name,
     ...each("disconnect"),
     command("docker", "network", "rm", name),
-    command("docker", "network", "create", "--subnet", spareSubnet(lab, inside.prefixLen), name),
+    command("docker", "network", "create", "--subnet", spareSubnet(lab, inside.prefixLen), ...flags, name),
     ...each("connect"),
   );
   return [users.length === 0 ? remedy(steps) : disruptive(`disconnects the containers on ${name}`, steps)];
