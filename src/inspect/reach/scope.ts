@@ -88,6 +88,13 @@ function examinedFamilies(query: ReachQuery, labs: readonly Lab[]): IpFamily[] {
   return found;
 }
 
+/** Reports whether the sender has all addresses of the labs, so that a query needs `to`. */
+export function isAlone(query: ReachQuery, labs: readonly Lab[]): boolean {
+  if (isFromOutside(query, labs)) return false;
+  const others = union(labs.map((lab) => otherAddresses(lab, query.from)));
+  return !overlaps(ofFamilies(others, ...examinedFamilies(query, labs)), union(labs.map(labAddresses)));
+}
+
 /** The default destinations are those of all `labs`, so that two labs are compared on the same packets. */
 export function scopeOf(query: ReachQuery, labs: readonly Lab[]): Scope {
   const { from, to, ports = "any", protocol, source, sourcePorts } = query;

@@ -11,8 +11,9 @@ import { diffReach } from "../../inspect/reach/diff.ts";
 import { FTP_DATA_NOTE } from "../../inspect/reach/notes.ts";
 import { parseAddresses, parsePorts } from "../../inspect/reach/query.ts";
 import { reach } from "../../inspect/reach/reach.ts";
+import { isAlone } from "../../inspect/reach/scope.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
-import type { ReachChange, ReachDiff, ReachOutcome } from "../../inspect/reach/types.ts";
+import type { ReachChange, ReachDiff, ReachOutcome, ReachQuery } from "../../inspect/reach/types.ts";
 import { endText, INCOMPLETE_NOTE, isOpen, reachesSocket, shortList } from "../../inspect/reach/wording.ts";
 import { namespacesOf, withSharedSnapshots } from "../../inspect/sandbox/sandbox.ts";
 import { OUTSIDE } from "../../lab/import/outside.ts";
@@ -301,13 +302,23 @@ const searchNotes = (diffs: readonly ReachDiff[], skipped: readonly string[]): s
   ...(skipped.length === 0 ? [] : [`${SKIPPED_SENDERS} ${shortList(skipped, MAX_NAMED)}.`]),
 ];
 
+/** A search skips the sender's own addresses by default, but a lab may have no others. */
+const queryFrom = (from: string, labs: readonly Lab[]): ReachQuery =>
+  isAlone({ from }, labs) ? { from, to: "any" } : { from };
+
 /** Compares a lab before and after `moves`. `client` is the machine that ran the request, or null for a whole cluster. */
 export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], client: string | null): Exposure {
   const trails = moves.flatMap(({ fault }) => fault.trails ?? []);
   const steps = stepsOf(moves).filter(({ owner }) => owner === "user");
   const { origin, from, senders, rerouted, clients, skipped } = viewpointsOf(before, after, moves, client);
   const diffs = comparing(before, after, () =>
-    clients.map((from) => diffReach(before, after, { from, onProgress, tellsSource: moves.some(isGuess) })),
+    clients.map((from) =>
+      diffReach(before, after, {
+        ...queryFrom(from, [before, after]),
+        onProgress,
+        tellsSource: moves.some(isGuess),
+      }),
+    ),
   );
   const opened = diffs.slice(0, senders.length).map(({ changes }) => changes.filter(isOpened));
   const isAsked = (change: ReachChange): boolean => trails.some((trail) => covers(change, trail));

@@ -309,3 +309,22 @@ test("a larger lab has fewer senders, which bounds the pairs", () => {
 test("a search stops at 2000 classes of packets", () => {
   expect([1999, 2000].map(onProgress)).toEqual([true, false]);
 });
+
+describe("the only machine of a lab is measured at its own addresses", () => {
+  const [before, after] = [0, 1].map(
+    () =>
+      startLab(
+        "segments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { a: { lan: 10.1.0.10 } }",
+        "a$ iptables -A INPUT -p tcp --dport 80 -j DROP; whoami --port 80 & sleep 1",
+      ).lab,
+  );
+
+  test.each([
+    ["-F", ["80"]],
+    ["-N C", []],
+  ])("`iptables %s` opens %j", (rule, ports) => {
+    const steps = stepsFrom("iptables", `a$ iptables ${rule}`);
+    const { opens } = changed(after, linesOf(steps), () => exposureOf(before, after, [moveOf(steps)], "a"));
+    expect(distinct(opens.flatMap((one) => one.ports))).toEqual(ports);
+  });
+});
