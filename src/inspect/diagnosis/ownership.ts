@@ -3,24 +3,31 @@
 import { hopsOf } from "../../engine/trace/hops.ts";
 import type { Place } from "../../engine/trace/packet-fate.ts";
 import { formatIpPort, parseIp } from "../../engine/wire/ip-address.ts";
+import type { Process } from "../../host/process.ts";
 import type { BackendFailure } from "../../host/socket-records.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { activitiesOf } from "../../userland/shell/runtime/activity.ts";
 import { roleOf } from "../../userland/shell/runtime/program-roles.ts";
+import { sleepers } from "../../userland/shell/runtime/upcoming.ts";
 import type { FinishedCommand } from "../failure/failure.ts";
 import { hostsOf } from "./command-line.ts";
 import type { Observed } from "./diagnoser.ts";
 
+/** The builtin `sleep` runs in the process of its loop. */
+const sleepsInLoop = (job: Process): boolean =>
+  sleepers.has(job) && activitiesOf(job).some((one) => one.kind === "loop" && one.classify() !== "idle");
+
 /** Reports whether a job that is older than the command still runs a client on its machine, or sleeps between two runs. */
 export function hasBackgroundClient(lab: Lab, { machine, startNs }: FinishedCommand): boolean {
-  return lab
-    .machine(machine)
-    .processes.some(
-      ({ comm, argv, parent, exitStatus }) =>
-        exitStatus === null &&
-        parent !== null &&
-        parent.startedNs <= startNs &&
-        (comm === "sleep" || roleOf({ name: comm, args: argv?.slice(1) ?? [] }) === "client"),
-    );
+  const { processes } = lab.machine(machine);
+  if (processes.some((job) => job.startedNs <= startNs && sleepsInLoop(job))) return true;
+  return processes.some(
+    ({ comm, argv, parent, exitStatus }) =>
+      exitStatus === null &&
+      parent !== null &&
+      parent.startedNs <= startNs &&
+      (comm === "sleep" || roleOf({ name: comm, args: argv?.slice(1) ?? [] }) === "client"),
+  );
 }
 
 /** Returns the connections of a command, among those that started while it ran. */

@@ -5,7 +5,7 @@ import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { callerOf } from "../../../src/inspect/command/command-caller.ts";
 import { commandConnections, commandFaults, serverErrorFaults } from "../../../src/inspect/command/faults.ts";
 import { clientsOf, hidesFailure, isRequest } from "../../../src/inspect/diagnosis/command-line.ts";
-import { ownConnections } from "../../../src/inspect/diagnosis/ownership.ts";
+import { hasBackgroundClient, ownConnections } from "../../../src/inspect/diagnosis/ownership.ts";
 import { startLab, type, withFields } from "../../check/labs.ts";
 import { curl, PAIR, serve } from "../cause-table.ts";
 import { captured, causeText } from "../diagnosis/captured.ts";
@@ -116,4 +116,16 @@ test("beside a job, a command with status 0 is judged by its first connection", 
     expect([count("answered"), count("lossy"), count("one-way")]).toEqual([0, 0, 1]);
     expect(withFields(job, { exitStatus: 0 }, () => count("answered"))).toBe(1);
   });
+});
+
+test.each([
+  ["(while true; do curl -s b:81; sleep 0.4; done)", true],
+  ["while true; do curl -s b:81; sleep 0.4; done", true],
+  ["while true; do sleep 0.4; done", false],
+  ["while true; do whoami --port 80; done", false],
+  ["sleep 9", false],
+])("the job `%s` is a client beside later commands: %s", (job, expected) => {
+  const { lab } = startLab(PAIR, "lab$ wait 1s", `a$ ${job} & sleep 0.2`);
+  const found = [0, lab.sim.now].map((startNs) => hasBackgroundClient(lab, { ...REQUEST, startNs }));
+  expect(found).toEqual([false, expected]);
 });
