@@ -30,6 +30,7 @@ import {
   dropRule,
   isBeside,
   isSourceNat,
+  jumpsTo,
   positionText,
   type RuleView,
   ruleAt,
@@ -214,7 +215,7 @@ function unforwardedFault(failure: Failure, ns: NetNs): Fault | null {
 }
 
 /** Finds a port forward that also takes the packets which are only meant to pass through the gateway. */
-function catchAllFault({ lab, nodes, request, connection }: Failure): Fault | null {
+function catchAllFault({ lab, nodes, packets, request, connection }: Failure): Fault | null {
   const { address, dport, protocol, target } = connection;
   const server = ownerOf(lab, address);
   const hop = request.hops.find(({ before, after }) => before.dst !== after.dst);
@@ -230,10 +231,7 @@ function catchAllFault({ lab, nodes, request, connection }: Failure): Fault | nu
   const isPlain = rule.nat !== null && rule.hook === NF_INET_PRE_ROUTING;
   const isMeant = isOfCluster ? hop !== request.hops[0] : isPlain && listensAt(lab, server, protocol, dport);
   const isOpen = (one: RuleView): boolean => !tests(one, "src", "dst", "in", "dst-type");
-  const jumps = isPlain
-    ? []
-    : rulesAt(hop).filter(({ stage, action }) => stage === "nat" && action === "chain");
-  if (!isMeant || ![...jumps, rule].every(isOpen)) return null;
+  if (!isMeant || ![...jumpsTo(packets[0].path, rule), rule].every(isOpen)) return null;
   // A cluster needs several forwards, which one exemption before the first repairs.
   const first = rulesOf(rule.ns, "nat", ipFamily(address)).find(
     (one) => isBeside(one, rule) && one.chain === rule.chain && one.action === "DNAT" && isOpen(one),

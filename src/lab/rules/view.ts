@@ -13,6 +13,7 @@ import { readEvent } from "../../engine/trace/events.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import { eventBehind } from "../../engine/trace/journey-of.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
+import { ruleStepOf } from "../../engine/trace/rule-step.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { iptablesProgram } from "../../userland/net/iptables/backend.ts";
 import { type Clause, isAssigned } from "./clause.ts";
@@ -210,6 +211,17 @@ export const ruleAt = (hop: Hop | undefined, ...actions: string[]): RuleView | u
 /** Returns all rules and policies that a packet has matched, with jumps and returns. */
 export const matchedRules = ({ trace }: PacketPath): RuleView[] =>
   trace.records.flatMap((record) => viewOf(readEvent(record)) ?? []);
+
+/** Returns the jumps that led a packet to the chain of a rule, the outermost first. */
+export function jumpsTo({ trace }: PacketPath, rule: RuleView): RuleView[] {
+  const jumps: RuleView[] = [];
+  for (const event of trace.records.map(readEvent).reverse()) {
+    if (ruleStepOf(event)?.target !== (jumps[0] ?? rule).chain) continue;
+    const jump = viewOf(event);
+    if (jump?.ns === rule.ns && isBeside(jump, rule)) jumps.unshift(jump);
+  }
+  return jumps;
+}
 
 /** Returns the last rule that selected a dropped packet, or the policy. That is no rule of a chain which only logs and drops. */
 export function dropRule(path: PacketPath): RuleView | undefined {

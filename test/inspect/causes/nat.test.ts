@@ -209,6 +209,35 @@ testDetector(
     ],
     ["a chain captures the gossip for all destinations", "firewall on r", IN_CHAIN, ...GOSSIP],
     [
+      "the jump to that chain tests the interface",
+      "none",
+      IN_CHAIN.replace("-j C", "-i eth0 -j C"),
+      ...GOSSIP,
+    ],
+    [
+      "only the jump to another chain tests the interface",
+      "firewall on r",
+      "r$ iptables -t nat -N D; iptables -t nat -A PREROUTING -i eth0 -j D",
+      IN_CHAIN,
+      ...GOSSIP,
+    ],
+    [
+      "only a jump in another table tests the interface",
+      "firewall on r",
+      "r$ iptables -N C; iptables -A FORWARD -i eth0 -j C",
+      IN_CHAIN,
+      ...GOSSIP,
+    ],
+    [
+      "the first of two nftables jumps tests the interface",
+      "none",
+      nftTable(
+        "r",
+        "ip t { chain e { dnat to 10.1.0.30; }; chain d { jump e; }; chain c { type nat hook prerouting priority -100; iifname eth0 jump d; }; }",
+      ),
+      ...GOSSIP,
+    ],
+    [
       "a gateway has no forward for GRE",
       "nat-no-mapping on r",
       MASQUERADE,
