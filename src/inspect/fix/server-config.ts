@@ -2,6 +2,7 @@
 
 import { plainName } from "../../host/fs/paths.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { distinct } from "../../util/group-by.ts";
 import { type Remedy, remedy, run, wait } from "./remedy.ts";
 
 export interface ConfigFile {
@@ -35,8 +36,11 @@ export function filesAt(lab: Lab, machine: string, path: string, reload: Remedy)
 }
 
 export function hostConfigs(lab: Lab, machine: string): ConfigFile[] {
-  return lab.machine(machine).processes.flatMap(({ comm, argv, pid, ns, exitStatus }) => {
-    if (ns.name !== "host" || exitStatus !== null) return [];
+  const running = lab
+    .machine(machine)
+    .processes.filter(({ ns, exitStatus }) => ns.name === "host" && exitStatus === null);
+  // A server can have several processes.
+  return distinct(running, ({ comm, argv }) => `${comm} ${argv}`).flatMap(({ comm, argv, pid }) => {
     const after = (option: string) => argv?.find((_, i) => argv[i - 1] === option);
     const reload = (...args: string[]) => remedy(run("daemon", machine, comm, comm, ...args), wait(1));
     if (comm === "nginx") return filesAt(lab, machine, after("-c") ?? "/etc/nginx", reload("-s", "reload"));

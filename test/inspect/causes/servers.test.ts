@@ -233,9 +233,11 @@ describe("a name that no server knows", () => {
 
 test("nginx is told to expect the PROXY header", () => {
   const failure = failureOf(startLab(PAIR, nginx("server { listen 10.1.0.20:80; }")), WITH_HEADER);
-  expect(fixesOf(proxyProtocolFault(failure)!)[0]).toEqual([
-    "b$ sed -i -E 's/listen +([0-9.*]+:)?80\\b[^;]*/& proxy_protocol/' /etc/nginx/nginx.conf",
-    "b$ nginx -s reload",
-    "lab$ wait 1s",
+  expect(fixesOf(proxyProtocolFault(failure)!)).toEqual([
+    [
+      "b$ sed -i -E 's/listen +([0-9.*]+:)?80\\b[^;]*/& proxy_protocol/' /etc/nginx/nginx.conf",
+      "b$ nginx -s reload",
+      "lab$ wait 1s",
+    ],
   ]);
 });
