@@ -204,7 +204,7 @@ function endpointLoopFault({ lab }: Failure, { wg, endpoint }: WgPeer): Fault | 
     message,
     hop === undefined
       ? []
-      : [remedy(ipRoute(wg.dev.ns, "add", formatIpPrefix(endpoint.addr), hop), wait(RETRY_S))],
+      : [remedy(ipRoute(wg.dev.ns, "replace", formatIpPrefix(endpoint.addr), hop), wait(RETRY_S))],
   );
 }
 

@@ -214,6 +214,13 @@ testDetector(
       { later: "a$ ip route add 10.1.0.16/28 dev wg0" },
     ],
     [
+      "a host route leads the endpoint into its tunnel",
+      "no-route on a",
+      "b$ iptables -P INPUT DROP",
+      THROUGH,
+      { later: "a$ ip route add 10.1.0.20/32 dev wg0" },
+    ],
+    [
       "an unknown endpoint is routed into its tunnel",
       "no-route on a",
       setPeer("a", "endpoint 10.1.0.21:51820"),
