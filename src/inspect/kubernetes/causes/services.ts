@@ -238,11 +238,12 @@ function staleFlowFault({ connection }: Failure, hop: Hop, frontend: Frontend): 
   );
   if (connection.protocol !== "udp" || isCurrent || (first !== undefined && first.kind !== "tunnel"))
     return null;
-  return staleEntryFault(hop.machine, frontend, dst);
+  return staleEntryFault(hop.machine, frontend, dst, dport);
 }
 
 /** Describes the conntrack entries that send datagrams to the address `target`. The remedy deletes those of all clients. */
-export function staleEntryFault(machine: string, frontend: Frontend, target: string): Fault {
+export function staleEntryFault(machine: string, frontend: Frontend, target: string, port?: number): Fault {
+  const hasAddress = frontend.endpoints.some(({ address }) => formatIp4(address) === target);
   const filter = `--reply-src ${target}${frontend.address === 0 ? "" : ` --orig-dst ${formatIp4(frontend.address)}`}`;
   const steps = step(
     "entry",
@@ -251,7 +252,7 @@ export function staleEntryFault(machine: string, frontend: Frontend, target: str
     `conntrack -D -p udp ${filter} --orig-port-dst ${frontend.port}`,
   );
   const persistence = `kube-proxy deletes such entries when endpoints change. If they return, read its log on ${machine}.`;
-  const message = `A stale conntrack entry on ${machine} sends datagrams to ${target}, which is not an endpoint of the ${serviceText(frontend)}. NAT rules apply only to the first packet of a flow, and each datagram refreshes the entry`;
+  const message = `A stale conntrack entry on ${machine} sends datagrams to ${hasAddress ? `${target}:${port}` : target}, which is not an endpoint of the ${serviceText(frontend)}. NAT rules apply only to the first packet of a flow, and each datagram refreshes the entry`;
   return fault("nat-no-mapping", objectAt(machine, "conntrack", target), message, [{ steps, persistence }]);
 }
 
