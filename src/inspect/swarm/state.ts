@@ -87,10 +87,16 @@ function serverCount(lab: Lab, swarm: SwarmState | null, network: string): numbe
   return new Set(servers.map((server) => (swarm && serviceOfContainer(swarm, server)) ?? server)).size;
 }
 
-/** Returns the remedy that attaches a container to a network, through its service if it is a task. */
-export function attachRemedy(lab: Lab, machine: string, container: Container, network: string): Remedy {
+/** Returns the remedy that attaches a container to a network, through its service if it is a task; none if Docker would reject it. */
+export function attachRemedies(lab: Lab, machine: string, container: Container, network: string): Remedy[] {
   const swarm = swarmStateOf(lab);
   const service = swarm && serviceOfContainer(swarm, container);
+  const networks = [...(swarm?.replica.networks.values() ?? [])];
+  if (
+    !service &&
+    networks.some(({ name, driver, attachable }) => name === network && driver === "overlay" && !attachable)
+  )
+    return [];
   const attach =
     swarm && service
       ? serviceUpdate(swarm, service, `--network-add ${network}`)
@@ -98,7 +104,7 @@ export function attachRemedy(lab: Lab, machine: string, container: Container, ne
           step("workload", machine, network, `docker network connect ${network} ${container.name}`),
           wait(5),
         );
-  return serverCount(lab, swarm, network) > 1 ? { ...attach, effect: "exposes" } : attach;
+  return [serverCount(lab, swarm, network) > 1 ? { ...attach, effect: "exposes" } : attach];
 }
 
 /** Describes what a restart of dockerd disturbs on swarm nodes. A real manager took 28 s to rejoin gossip. */

@@ -12,7 +12,7 @@ import { dockerNameFault } from "../../../src/inspect/swarm/causes/names.ts";
 import { internalNetworkFault } from "../../../src/inspect/swarm/causes/other-network.ts";
 import { containerConfigFiles } from "../../../src/inspect/swarm/config-files.ts";
 import {
-  attachRemedy,
+  attachRemedies,
   containersOn,
   servicesCalled,
   swarmStateOf,
@@ -200,9 +200,19 @@ testFault("a health check fails", () => given(STARTING, () => taskFault(lab, "si
 
 test("joining a network exposes others only if it has a second server", () => {
   const effects = ["back", "front"].map(
-    (network) => attachRemedy(lab, "n1", containerOf("jail"), network).effect,
+    (network) => attachRemedies(lab, "n1", containerOf("jail"), network)[0].effect,
   );
   expect(effects).toEqual([undefined, "exposes"]);
+});
+
+test.each([
+  ["jail", "back", 1],
+  ["jail", "tiny", 0],
+  ["box", "inner", 1],
+  ["db.", "tiny", 1],
+])("the container %s has, for joining %s, %i remedies", (prefix, network, count) => {
+  const container = containersOn(lab, "n1").find(({ name }) => name.startsWith(prefix))!;
+  expect(attachRemedies(lab, "n1", container, network)).toHaveLength(count);
 });
 
 test("a container's bind mounts can be edited, and its configs only read", () => {

@@ -9,7 +9,7 @@ import type { Lookup } from "../../failure/orchestrator.ts";
 import { CONVERGE_S, type Remedy, remedy, run, wait } from "../../fix/remedy.ts";
 import { command } from "../../fix/shell-line.ts";
 import {
-  attachRemedy,
+  attachRemedies,
   containersOn,
   type SwarmState,
   servicesCalled,
@@ -36,7 +36,7 @@ function sharingRemedies(
       !own.includes(network) && (client?.networkNames.includes(network.name) ?? network.attachable),
   );
   return [
-    ...(client === undefined ? [] : own.map(({ name }) => attachRemedy(lab, machine, client, name))),
+    ...(client === undefined ? [] : own.flatMap(({ name }) => attachRemedies(lab, machine, client, name))),
     ...theirs.map(({ name }) => serviceUpdate(swarm, service, command("--network-add", name))),
   ];
 }
@@ -89,7 +89,7 @@ function containerNameFault({ lab }: DiagnosisContext, { name, machine, netns }:
   const attach = (at: string, joining: Container, { networkNames }: Container) =>
     networkNames
       .filter((network) => network !== "bridge")
-      .map((network) => attachRemedy(lab, at, joining, network));
+      .flatMap((network) => attachRemedies(lab, at, joining, network));
   const message = `The name ${name} resolves only on user-defined networks that the client shares with that container`;
   return fault(
     "dns",

@@ -9,7 +9,7 @@ import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { placeText } from "../../../util/place-text.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
-import { attachRemedy, containersOn } from "../state.ts";
+import { attachRemedies, containersOn } from "../state.ts";
 
 export function otherNetworkFault({ lab, connection: { at, address }, request }: Failure): Fault | null {
   const client = containersOn(lab, at.machine).find(({ ns }) => ns?.name === at.netns && at.netns !== "host");
@@ -33,9 +33,12 @@ export function otherNetworkFault({ lab, connection: { at, address }, request }:
   )
     return null;
   const message = `${formatIp(address)} is in the network ${network.name}, and ${placeText(at)} is not attached to it`;
-  return fault("no-route", objectAt(at, "network", network.name), message, [
-    attachRemedy(lab, at.machine, client, network.name),
-  ]);
+  return fault(
+    "no-route",
+    objectAt(at, "network", network.name),
+    message,
+    attachRemedies(lab, at.machine, client, network.name),
+  );
 }
 
 /** Finds that a container has no default route, because all its networks are internal. */
@@ -52,6 +55,6 @@ export function internalNetworkFault(lab: Lab, ns: NetNs, address: number): Faul
     "no-route",
     objectAt(ns, "network"),
     message,
-    container.options.labels.has(TASK_LABEL) ? [] : [attachRemedy(lab, machine, container, "bridge")],
+    container.options.labels.has(TASK_LABEL) ? [] : attachRemedies(lab, machine, container, "bridge"),
   );
 }
