@@ -30,7 +30,7 @@ export const podChain = ({ namespace, name }: Pod): string =>
   `KUBE-POD-FW-${nameHash(`${namespace}/${name}`)}`;
 
 /** Names policies, such as `NetworkPolicy shop/db, shop/deny-all`. */
-export const policyNames = (policies: readonly Policy[]): string =>
+const policyNames = (policies: readonly Policy[]): string =>
   `NetworkPolicy ${policies.map(({ name }) => name).join(", ")}`;
 
 const label = (text: string): string => comment(text.slice(0, MAX_COMMENT));

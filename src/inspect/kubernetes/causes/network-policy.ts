@@ -9,7 +9,7 @@ import {
   policiesOn,
   resolvePolicies,
 } from "../../../kube/control/network-policy.ts";
-import { nameHash, podChain, policyNames } from "../../../kube/node/policy-rules.ts";
+import { nameHash, podChain } from "../../../kube/node/policy-rules.ts";
 import { builtCluster } from "../../../lab/kubernetes/built.ts";
 import { dropRule } from "../../../lab/rules/view.ts";
 import { DNS_PORT } from "../../causes/dns.ts";
@@ -97,8 +97,11 @@ export function networkPolicyFault({ lab }: ClusterState, failure: Failure): Fau
   const traffic = isDns ? `DNS queries (${dport}/${protocol})` : hasPorts ? `${dport}/${protocol}` : protocol;
   const sent = journey.hops[0].before;
   const isMasqueraded = direction === "ingress" && sent.src !== src;
+  const names = policies.map(({ name }) => name).join(", ");
+  const subject =
+    policies.length === 1 ? `NetworkPolicy ${names} isolates` : `NetworkPolicies ${names} isolate`;
   const message = [
-    `The ${policyNames(policies)} ${policies.length === 1 ? "isolates" : "isolate"} the pod ${own.pod.labName}, and no ${direction} rule allows ${traffic} ${own === from ? "to" : "from"} ${endText(other)}`,
+    `The ${subject} the pod ${own.pod.labName}, and no ${direction} rule allows ${traffic} ${own === from ? "to" : "from"} ${endText(other)}`,
     isMasqueraded && `NAT replaced the client's address ${sent.src} before the policy saw it`,
     hasPorts &&
       sent.dport !== dport &&
