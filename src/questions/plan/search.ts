@@ -68,8 +68,7 @@ export function* designsOf(
 
 /** Says why no design came as far as a trial. */
 function withoutDesign(designer: Designer, reason: Unsolved["reason"]): Unsolved {
-  const { present, last, lacksHub, unsafe } = designer;
-  if (!lacksHub && unsafe !== null) return { status: "not-found", reason, advice: unsafe };
+  const { present, last, lacksHub } = designer;
   if (!lacksHub || reason === null)
     return {
       status: "not-found",
@@ -81,7 +80,7 @@ function withoutDesign(designer: Designer, reason: Unsolved["reason"]): Unsolved
     provider === undefined
       ? "No site accepts connections from the others. Obtain a public address for one node, or a small public server that can be a WireGuard hub. Add it to the lab, and check again."
       : `${provider.message}${isProviderDrop(provider) ? `, and the ports ${VPN_PORTS.slice(1).join(", ")} fail too` : ""}, so no tunnel can connect the sites either. Ask the provider to pass the cluster's ports, or one UDP port for WireGuard.`;
-  return { status: "impossible", reason, advice: unsafe === null ? advice : `${advice} ${unsafe}` };
+  return { status: "impossible", reason, advice };
 }
 
 const failedAdvice = (failure: string): string => `The best plan failed in a fresh run: ${failure}.`;

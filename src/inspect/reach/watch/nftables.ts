@@ -21,7 +21,7 @@ import { MIN_RULES } from "../../../engine/netfilter/rule-index.ts";
 import { ETH_P_IP, ETH_P_IPV6 } from "../../../engine/wire/ethernet.ts";
 import type { IpFamily } from "../../../engine/wire/ip-address.ts";
 import { ip6Number } from "../../../engine/wire/ip-number.ts";
-import { maskedRange, pairsOf, type Range, single } from "../../../lab/rules/ranges.ts";
+import { pairsOf, type Range, single } from "../../../lab/rules/ranges.ts";
 import { type Condition, conditionOf } from "../../../lab/rules/tuple-conditions.ts";
 import { CT_ORIGINAL, type Term } from "../packet-class.ts";
 import { nftablesRule } from "../traced-rules.ts";
@@ -334,12 +334,8 @@ class NftablesRule implements WatchedRule {
       const { selector } = test;
       if (isConstant(selector)) return test;
       if (selector.reads !== "tuple") return uncertain(uncertaintyOf(selector));
-      const ranges =
-        test instanceof tests.NftAddressMatch
-          ? test.ranges.map(rangeOfPart)
-          : [selector.type === "ipv4_addr" ? maskedRange(test.value, test.mask) : null];
-      if (!ranges.every((range) => range !== null)) return uncertain({ cause: "mask", reads: "content" });
-      const terms = this.comparisonTerms(selector, ranges);
+      if (!(test instanceof tests.NftAddressMatch)) return uncertain({ cause: "mask", reads: "content" });
+      const terms = this.comparisonTerms(selector, test.ranges.map(rangeOfPart));
       return {
         matches: (skb, ...rest) => {
           watcher.splitAll(skb, terms);

@@ -70,7 +70,7 @@ function ruleSuspect(visit: Visit, rule: RuleView): Suspect[] {
         : exemption(hop.before.dst);
     return isIntercepted(visit) ? [suspect(ruleObject(rule), "firewall", false, predicate, undo)] : [];
   }
-  const isExemption = rule.stage !== "filter" && (action === "ACCEPT" || action === "RETURN");
+  const isExemption = rule.stage !== "filter" && action === "ACCEPT";
   if (!isExemption && !OTHER_CHANGES.includes(action)) return [];
   const verb = isExemption
     ? `exempts the ${packetNoun(visit)} from later rules`
