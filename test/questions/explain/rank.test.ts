@@ -98,3 +98,14 @@ test.each<[string, Outcome[], string, number]>([
   );
   expect(fix).toBe(outcomes[offered] ?? null);
 });
+
+test.each([
+  [RULE, "suspected"],
+  [REJOIN, "confirmed"],
+])("the gate does not decide between two rival corrections (%#)", (rival, certainty) => {
+  const refused = {
+    ...trial(move({ ...ROUTE, rivals: [DETACHED, rival] }, "correction")),
+    harm: "it stops a ping",
+  };
+  expect(conclude([RULE], [refused, plain]).causes[0]).toMatchObject({ code: "firewall", certainty });
+});

@@ -1,6 +1,7 @@
 /** The gate's verdict on one change for a traced request. `transform/bans.long.test.ts` runs the whole search. */
 import { expect, test } from "vitest";
 import { diagnoseCommand } from "../../../src/inspect/command/observation.ts";
+import { withVisits } from "../../../src/lab/rules/visits.ts";
 import { liftedBan } from "../../../src/questions/repair/bans.ts";
 import { liftedRoutingBan } from "../../../src/questions/repair/routing-bans.ts";
 import { startLab, stepsFrom } from "../../check/labs.ts";
@@ -14,17 +15,17 @@ machines:
   db: { b: 10.2.0.10 }`;
 
 /** `@` stands for the network of the client, and `+` marks an exception. Both lines run on the same machine. */
-function harmOf(machine: string, block: string, change: string, net = "10.1.0") {
+function harmOf(machine: string, block: string, change: string, net = "10.1.0", ...setUp: string[]) {
   const lines = [block, change].map((line) => `${machine}$ ${line.replace(/^\+/, "").replaceAll("@", net)}`);
   const [before, after] = [1, 2].map((count) =>
-    startLab(sites(net), "db$ whoami --port 80 & sleep 1", ...lines.slice(0, count)),
+    startLab(sites(net), "db$ whoami --port 80 & sleep 1", ...setUp, ...lines.slice(0, count)),
   );
   const text = "nc -z -w 2 10.2.0.10 80";
   expect(after.shell("app", text).status).toBe(0);
   const { faults } = diagnoseCommand(before.lab, () => ({
     machine: "app",
     text,
-    result: before.shell("app", text),
+    result: withVisits(before.lab, () => before.shell("app", text)),
   }));
   const steps = stepsFrom(change.includes("iptables") ? "iptables" : "route", lines[1]);
   const move = moveOf(steps, { fault: faults[0] }, change.startsWith("+") ? { effect: "admits" } : {});
@@ -113,4 +114,63 @@ test.each([
 test("a whole subnet is aimed at a public client", () => {
   const block = "iptables -A OUTPUT -d @.0/24 -j DROP";
   expect(harmOf("db", block, `+iptables -I OUTPUT ${REPLIES}`, "203.0.113")).toBe("@.10");
+});
+
+const LAN = "-s @.0/24 -p tcp -j ACCEPT";
+const appended = (...rules: string[]) => rules.map((rule) => `iptables -A INPUT ${rule}`).join("; ");
+/** No source outside the client's subnet gets as far as the rules of db. */
+const ISOLATED =
+  `ip route del default; ip route add @.0/24 via 10.2.0.1; sysctl -w net.ipv4.conf.all.rp_filter=1; iptables -P INPUT DROP
+iptables -N jail; iptables -A jail -p tcp -j DROP; ipset create s hash:net; ipset add s 10.0.0.0/8; ipset add s @.0/24 nomatch`.replace(
+    "\n",
+    "; ",
+  );
+
+test.each([
+  ["-s @.0/24 -j DROP", LAN, "@.10"],
+  ["-s @.0/24 -j RETURN", LAN, "@.10"],
+  ["-s @.0/24 -j jail", LAN, "@.10"],
+  ["-m set ! --match-set s src -j DROP", LAN, "@.10"],
+  ["-p tcp -j RETURN", LAN, undefined],
+  ["-s 10.0.0.0/8 -j DROP", LAN, undefined],
+  ["! -s 10.9.0.0/16 -j DROP", LAN, undefined],
+  ["-s @.10 -j DROP", "-s @.10 -j ACCEPT", undefined],
+])("`%s` is overtaken by `%s`: %s", (ban, accept, banned) => {
+  const change = `iptables -F INPUT; ${appended(accept, ban)}`;
+  expect(harmOf("db", `${ISOLATED}; ${appended(ban, accept)}`, change)).toBe(banned);
+});
+
+test.each([
+  [["-s @.0/24 -j DROP", LAN], [LAN], "@.10"],
+  [["-s @.0/24 -j DROP", LAN], ["-s @.0/24 -p udp -j DROP", LAN], "@.10"],
+  [["! -s 10.9.0.0/24 -j DROP", LAN], ["! -s @.0/24 -j DROP", LAN], undefined],
+  [["-s @.0/24 -j jail"], [LAN], undefined],
+  [["-p udp -j ACCEPT", "-s @.0/24 -j DROP"], [LAN, "-s @.0/24 -j DROP"], undefined],
+  [["-s @.0/24 -j LOG", "-s @.0/24 -p udp -j RETURN", "-j DROP", LAN], [LAN], undefined],
+])("%j becomes %j, and no other source shows a ban: %s", (old, now, banned) => {
+  const change = `iptables -F INPUT; ${appended(...now)}`;
+  expect(harmOf("db", `${ISOLATED}; ${appended(...old)}`, change)).toBe(banned);
+});
+
+test.each([
+  ["ip route add blackhole 10.2.0.1", "ip route del 10.2.0.1", "10.2.0.1/32"],
+  [appended("-s 10.2.0.0/29 -j DROP"), "iptables -F", "@.10"],
+  [appended("-s 10.2.0.0/29 -j DROP"), "+iptables -I INPUT -j ACCEPT", "@.10"],
+  [
+    appended("-j DROP", "-s 10.2.0.7 -j DROP"),
+    "+iptables -I INPUT -j ACCEPT",
+    "it also lifts the ban of 10.2.0.7",
+  ],
+  [appended("-j DROP", "-s 10.2.0.7 -j DROP"), "+iptables -I INPUT -s 10.2.0.1 -j ACCEPT", undefined],
+])("behind NAT, the client meets `%s`, and gets `%s`: %s", (block, change, banned) => {
+  expect(harmOf("db", block, change, "10.1.0", `r$ ${NAT} -A POSTROUTING -j MASQUERADE`)).toBe(banned);
+});
+
+test.each([
+  ["@.12", "it also lifts the ban of @.12"],
+  ["@.0", undefined],
+  ["10.9.0.0/16", undefined],
+])("an ACCEPT for replies overtakes a drop of those to %s: %s", (banned, harm) => {
+  const block = `iptables -P OUTPUT DROP; iptables -A OUTPUT -d ${banned} -j DROP`;
+  expect(harmOf("db", block, `iptables -I OUTPUT ${REPLIES}`)).toBe(harm);
 });

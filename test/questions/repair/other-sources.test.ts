@@ -38,6 +38,7 @@ function harmOf(old: string[], now: string[], [tool, src, dst]: string[] = ["ipt
 const [BAN, OTHER, ALL] = ["-s 10.1.0.10 -j DROP", "-s 10.1.0.11 -j DROP", "-j DROP"];
 const [OWN, PINGS] = ["-s 10.1.0.10 -j ACCEPT", "-p icmp -j ACCEPT"];
 const bypasses = (number: number) => `it bypasses rule ${number} of filter INPUT, which may be a ban`;
+const MARKED = "-m mark --mark 6 -j DROP";
 const ALSO = "it also lifts the ban of 10.1.0.11";
 const LIFTS = "it lifts what may be a ban of 10.1.0.10";
 
@@ -52,8 +53,17 @@ test.each([
   [[OTHER, ALL, PINGS], [OTHER, PINGS, ALL], undefined],
   [["-p udp -j ACCEPT", OTHER, ALL], [PINGS, OTHER, ALL], ALSO],
   [[ALL, OTHER, PINGS], [PINGS, ALL, OTHER], ALSO],
-  [[ALL, `! ${BAN}`, PINGS], [PINGS, ALL, `! ${BAN}`], "it also lifts the ban of 0.0.0.0-10.1.0.9"],
+  [[ALL, `! ${BAN}`, PINGS], [PINGS, ALL, `! ${BAN}`], "it also lifts the ban of 0.0.0.0-10.0.255.255"],
   [[ALL, OTHER, PINGS], [OTHER, PINGS, ALL], undefined],
+  [[ALL, MARKED, PINGS], [PINGS, ALL, MARKED], bypasses(3)],
+  [[MARKED, ALL, PINGS], [MARKED, PINGS, ALL], undefined],
+  [[ALL, `-p udp ${MARKED}`, PINGS], [PINGS, ALL, `-p udp ${MARKED}`], undefined],
+  [[ALL, MARKED, OWN], [OWN, ALL, MARKED], undefined],
+  [
+    [ALL, "-s 10.9.8.7 -j DROP", PINGS],
+    [PINGS, ALL, "-s 10.9.8.7 -j DROP"],
+    "it also lifts the ban of 10.9.8.7",
+  ],
   [[ALL, OTHER, OWN], [OWN, ALL, OTHER], undefined],
   [[ALL, OTHER, `-s 10.1.0.0/28 ${PINGS}`], [`-s 10.1.0.0/28 ${PINGS}`, ALL, OTHER], ALSO],
   [

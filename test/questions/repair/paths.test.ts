@@ -81,3 +81,11 @@ test.each([
   const candidate = { before, after, moves, trails: () => ends.map(trailTo) };
   expect(changed(after, `app$ ${command}`, () => answersItself(candidate))).toBe(expected);
 });
+
+test("an address keeps its pings if another line could be the mistake", () => {
+  const line = "r1$ ip -6 addr flush dev eth0 scope global";
+  const harms = [GUESS, { ...GUESS, rivals: [GUESS] }].map((fault) =>
+    changed(after, line, () => exposureOf(before, after, [moveOf([], { fault })], "app").harm()),
+  );
+  expect(harms).toEqual([undefined, "it stops the pings from app to fd00::1"]);
+});

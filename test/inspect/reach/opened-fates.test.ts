@@ -1,0 +1,35 @@
+/** Opens a firewall for one client, and lists the sources that it still drops. */
+import { expect, test } from "vitest";
+import { openedFates } from "../../../src/inspect/reach/opened-fates.ts";
+import { type SourceFate, sourceFates, sourcesWith } from "../../../src/inspect/reach/source-fates.ts";
+import { withSharedSnapshots } from "../../../src/inspect/sandbox/sandbox.ts";
+import { addressTexts } from "../../../src/lab/rules/ranges.ts";
+import { changed, ip, ROUTED, startLab } from "../../check/labs.ts";
+
+const { lab } = startLab(ROUTED);
+const [CLIENT, BANNED] = ["10.1.0.10", "10.1.0.77"];
+const dropped = (fates: SourceFate[]) => addressTexts(sourcesWith(fates, ({ drop }) => drop !== undefined));
+const iptables = (...rules: string[]) => rules.map((rule) => `iptables ${rule}`).join("; ");
+const nft = (rules: string, family = "inet") =>
+  `nft 'table ${family} filter { chain no { log; drop; }; chain INPUT { type filter hook input priority 1; ${rules}; }; }'`;
+const repeated = (count: number) => iptables(...Array(count).fill(`-A INPUT -s ${CLIENT} -j DROP`));
+
+test.each([
+  ["tcp", iptables("-P INPUT DROP", "-A INPUT -j REJECT", `-A INPUT -s ${BANNED} -j RETURN`), [BANNED]],
+  ["icmp", iptables("-P INPUT DROP", "-A INPUT -j REJECT", `-A INPUT -s ${BANNED} -j RETURN`), [BANNED]],
+  ["icmp", iptables("-N no", "-A no -j REJECT", "-A INPUT -j no", `-A INPUT -s ${BANNED} -j no`), [BANNED]],
+  ["tcp", nft(`policy drop; jump no; ip saddr ${BANNED} jump no`), [BANNED]],
+  ["icmp", nft(`policy drop; reject; ip saddr ${BANNED} return`), [BANNED]],
+  ["icmp", `${repeated(2)}; ${nft(`ip saddr ${BANNED} drop`)}`, [BANNED]],
+  ["icmp", repeated(8), []],
+  ["icmp", repeated(9), [CLIENT]],
+])("%s meets `%s`", (protocol, line, expected) => {
+  const request = { from: "app", source: ip(CLIENT), address: ip("10.2.0.10"), protocol, port: 80 };
+  const [before, opened, after] = changed(lab, `db$ ${line}`, () =>
+    withSharedSnapshots(() =>
+      [sourceFates, openedFates, sourceFates].map((ask) => dropped(ask(lab, request))),
+    ),
+  );
+  expect(opened).toEqual(expected);
+  expect(after).toEqual(before);
+});
