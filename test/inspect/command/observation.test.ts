@@ -16,9 +16,11 @@ import {
   isMistyped,
   sendsDatagrams,
 } from "../../../src/inspect/diagnosis/command-line.ts";
+import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import type { Trail } from "../../../src/inspect/failure/trail.ts";
+import type { Lab } from "../../../src/lab/lab.ts";
 import { startLab, withFields } from "../../check/labs.ts";
 import { diagnosed, PAIR, serve } from "../cause-table.ts";
 

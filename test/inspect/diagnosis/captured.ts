@@ -1,7 +1,14 @@
 /** Captures real connections, and varies their packets. */
 
+import type { PacketDrop } from "../../../src/engine/trace/packet-fate.ts";
+import type { PacketPath, Stop } from "../../../src/engine/trace/packet-paths.ts";
 import { Observation } from "../../../src/inspect/command/observation.ts";
 import { Diagnoser } from "../../../src/inspect/diagnosis/diagnoser.ts";
+import type { Caller } from "../../../src/inspect/diagnosis/request.ts";
+import type { Fault } from "../../../src/inspect/failure/failure.ts";
+import type { MarkedPacket } from "../../../src/inspect/failure/outcome.ts";
+import type { Lab } from "../../../src/lab/lab.ts";
+import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { hostOf, stepsFrom } from "../../check/labs.ts";
 
 /** Runs lines of the form `MACHINE$ COMMAND`, which may fail. */

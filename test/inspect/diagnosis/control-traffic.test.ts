@@ -2,7 +2,9 @@
 
 import { describe, expect, test } from "vitest";
 import { Observation } from "../../../src/inspect/command/observation.ts";
+import type { Observed } from "../../../src/inspect/diagnosis/diagnoser.ts";
 import { Diagnoser } from "../../../src/inspect/diagnosis/diagnoser.ts";
+import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { fixesOf, ip, startLab, type, withFields } from "../../check/labs.ts";

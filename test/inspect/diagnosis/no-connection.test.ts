@@ -9,8 +9,11 @@ import {
   nameFault,
   unsentFault,
 } from "../../../src/inspect/diagnosis/no-connection.ts";
+import type { Caller } from "../../../src/inspect/diagnosis/request.ts";
+import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
+import type { UplinkSpec } from "../../../src/lab/uplink.ts";
 import { INTERNET } from "../../../src/lab/uplink.ts";
 import { hostOf, ip, startLab, withFields } from "../../check/labs.ts";
 import { curl, PAIR, ROUTED } from "../cause-table.ts";

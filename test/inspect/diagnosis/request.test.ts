@@ -2,8 +2,11 @@
 
 import { describe, expect, test } from "vitest";
 import { SEC } from "../../../src/engine/sim/sim.ts";
+import type { BackendProblem } from "../../../src/host/socket-records.ts";
+import type { Observed } from "../../../src/inspect/diagnosis/diagnoser.ts";
 import { proxyBackendFault } from "../../../src/inspect/diagnosis/proxy-backend.ts";
 import { requestFaults } from "../../../src/inspect/diagnosis/request.ts";
+import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { CONVERGE_S, wait } from "../../../src/inspect/fix/remedy.ts";
 import { ip, startLab, withFields } from "../../check/labs.ts";

@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { MS, SEC } from "../../../src/engine/sim/sim.ts";
 import { lastUnroutedIn } from "../../../src/engine/socket/sock-route.ts";
+import type { Observed } from "../../../src/inspect/diagnosis/diagnoser.ts";
 import {
   asFollowed,
   deliveryOf,
@@ -14,8 +15,10 @@ import {
   unsentReplyFault,
   withStrayReplies,
 } from "../../../src/inspect/diagnosis/udp-replies.ts";
+import type { Failure } from "../../../src/inspect/failure/failure.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
+import type { MarkedPacket } from "../../../src/inspect/failure/outcome.ts";
 import { startLab, withFields } from "../../check/labs.ts";
 import { curl, datagram, failureOf, PAIR, ROUTED } from "../cause-table.ts";
 import { captured, causeText, dropped, inNamespace, NO_SOCKET, vanished, withPath } from "./captured.ts";

@@ -15,6 +15,7 @@ import {
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { remedy, step } from "../../../src/inspect/fix/remedy.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
+import type { UplinkSpec } from "../../../src/lab/uplink.ts";
 import { UPLINK } from "../../../src/lab/uplink.ts";
 import { startLab, withFields } from "../../check/labs.ts";
 import { diagnosed, edge, PAIR, ping } from "../cause-table.ts";

@@ -12,6 +12,7 @@ import {
   withThirdParties,
 } from "../../../src/inspect/failure/machine-owner.ts";
 import { remedy, type StepKind, step, sysctl, wait } from "../../../src/inspect/fix/remedy.ts";
+import type { ClusterNode } from "../../../src/lab/orchestrator.ts";
 import { ip, startLab, type, withFields } from "../../check/labs.ts";
 import { edge, serve, vxlan } from "../cause-table.ts";
 

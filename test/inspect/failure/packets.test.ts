@@ -1,7 +1,10 @@
 /** The outcome, summary and symptom of a connection, for each fate of its packets. */
 
 import { expect, test } from "vitest";
+import type { StateEvent } from "../../../src/engine/core/state-history.ts";
+import type { PacketDrop } from "../../../src/engine/trace/packet-fate.ts";
 import { IPPROTO_ICMPV6, IPPROTO_TCP } from "../../../src/engine/wire/ipv4.ts";
+import type { Observed } from "../../../src/inspect/diagnosis/diagnoser.ts";
 import { observe } from "../../../src/inspect/diagnosis/diagnoser.ts";
 import { connectionLine, tcpConnections } from "../../../src/inspect/diagnosis/summary.ts";
 import {
@@ -15,6 +18,7 @@ import {
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { dnatTargets } from "../../../src/inspect/failure/nat-rules.ts";
 import { objectAt, translatorAt } from "../../../src/inspect/failure/object.ts";
+import type { MarkedPacket, Verdict } from "../../../src/inspect/failure/outcome.ts";
 import { hasUnexpectedSource, isDuplicate, verdictOfFailed } from "../../../src/inspect/failure/outcome.ts";
 import { connectionSymptom } from "../../../src/inspect/failure/symptom.ts";
 import { unanswered } from "../../../src/inspect/probe/probe.ts";

@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { packetLines } from "../../../src/analysis/trace/conversation-text.ts";
 import { pathBehind } from "../../../src/engine/trace/journey-of.ts";
+import type { Trail } from "../../../src/inspect/failure/trail.ts";
 import { factsOf, isBroadcast } from "../../../src/inspect/failure/trail.ts";
 import { startLab } from "../../check/labs.ts";
 import { ping, ROUTED, vxlan } from "../cause-table.ts";

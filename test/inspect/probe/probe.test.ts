@@ -4,6 +4,7 @@ import { describe, expect, test, vi } from "vitest";
 import { routeCacheDump } from "../../../src/engine/ctl/route.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { IPPROTO_ESP, IPPROTO_TCP, IPPROTO_UDP } from "../../../src/engine/wire/ipv4.ts";
+import type { ProbeState } from "../../../src/inspect/probe/arrivals.ts";
 import { Arrivals, isComplete } from "../../../src/inspect/probe/arrivals.ts";
 import {
   endOf,
@@ -20,6 +21,7 @@ import { sendProbe, takeIds } from "../../../src/inspect/probe/probe-packet.ts";
 import { isScreenable, type Screened, screen } from "../../../src/inspect/probe/screen.ts";
 import { override } from "../../../src/inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
+import type { Sampler } from "../../../src/lab/samples.ts";
 import { setSampler } from "../../../src/lab/samples.ts";
 import { hostOf, ip, startLab } from "../../check/labs.ts";
 import { MASQUERADE, PAIR, ping, ROUTED, ROUTED6, serve, vxlan } from "../cause-table.ts";

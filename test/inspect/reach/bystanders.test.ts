@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { bridgePortOf } from "../../../src/engine/bridge/br-private.ts";
+import type { Skb } from "../../../src/engine/core/skb.ts";
 import { viewOf } from "../../../src/engine/packet/decode.ts";
 import { spareBystanders } from "../../../src/inspect/reach/bystanders.ts";
 import { changed, hostOf, paused, startLab } from "../../check/labs.ts";

@@ -6,6 +6,7 @@ import { causesOf, mayBeOpen } from "../../../src/inspect/reach/doubts.ts";
 import { sampleOf } from "../../../src/inspect/reach/folds.ts";
 import { PacketClass } from "../../../src/inspect/reach/packet-class.ts";
 import { combined } from "../../../src/inspect/reach/prober.ts";
+import type { Row } from "../../../src/inspect/reach/rows.ts";
 import { mergeRows } from "../../../src/inspect/reach/rows.ts";
 import type { ReachOutcome, ReachVerdict } from "../../../src/inspect/reach/types.ts";
 import { branchesOf, weigh } from "../../../src/inspect/reach/variants.ts";

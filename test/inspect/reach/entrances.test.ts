@@ -2,9 +2,11 @@
 
 import { describe, expect, test } from "vitest";
 import { DROP } from "../../../src/engine/core/drop-reason.ts";
+import type { IpNumber } from "../../../src/engine/wire/ip-number.ts";
 import { formatIpNumber } from "../../../src/engine/wire/ip-number.ts";
 import { diffReach } from "../../../src/inspect/reach/diff.ts";
 import { Sender } from "../../../src/inspect/reach/entry.ts";
+import type { Drop } from "../../../src/inspect/reach/flight.ts";
 import { Flight } from "../../../src/inspect/reach/flight.ts";
 import { coverageDoubts, coverageOf } from "../../../src/inspect/reach/hosts/coverage.ts";
 import { Dumps } from "../../../src/inspect/reach/hosts/dumps.ts";
@@ -16,6 +18,9 @@ import { Surface } from "../../../src/inspect/reach/hosts/surface.ts";
 import { missedTargets } from "../../../src/inspect/reach/missed-targets.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
 import { scopeOf } from "../../../src/inspect/reach/scope.ts";
+import type { ReachOptions } from "../../../src/inspect/reach/types.ts";
+import type { RuleHost } from "../../../src/lab/import/rule-file/types.ts";
+import type { Lab } from "../../../src/lab/lab.ts";
 import { hostOf, withFields } from "../../check/labs.ts";
 import { device, inet } from "../../lab/import/dump-text.ts";
 import { ruleLabs } from "./large-hosts.ts";

@@ -6,6 +6,7 @@ import { rowDoubts } from "../../../src/inspect/reach/doubts.ts";
 import { markListeners, withoutDetails } from "../../../src/inspect/reach/listeners.ts";
 import { coverageNotes } from "../../../src/inspect/reach/notes.ts";
 import type { ReachOutcome } from "../../../src/inspect/reach/types.ts";
+import type { IdleWorkload, MapTask } from "../../../src/lab/inventory.ts";
 import { PORT, portTexts } from "../../../src/lab/rules/ranges.ts";
 import { ip, startLab, withFields } from "../../check/labs.ts";
 import { box, doubtText, outcome, rule, tcpRow } from "./rows.ts";

@@ -5,7 +5,7 @@ import { assertionsOf } from "../../../src/inspect/reach/assertions.ts";
 import { ftpDataNotes, notesOf, proxyNotes } from "../../../src/inspect/reach/notes.ts";
 import type { Probed } from "../../../src/inspect/reach/prober.ts";
 import { scopeOf } from "../../../src/inspect/reach/scope.ts";
-import type { ReachProtocol } from "../../../src/inspect/reach/types.ts";
+import type { ReachOptions, ReachProtocol } from "../../../src/inspect/reach/types.ts";
 import { startLab } from "../../check/labs.ts";
 import { box, outcome, rule, tcpRow } from "./rows.ts";
 

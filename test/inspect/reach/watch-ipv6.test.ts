@@ -7,7 +7,9 @@ import { translatedAddresses } from "../../../src/inspect/reach/hosts/translated
 import { notesOf, unfilteredIpv6Notes } from "../../../src/inspect/reach/notes.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
 import { scopeOf } from "../../../src/inspect/reach/scope.ts";
+import type { ReachOptions } from "../../../src/inspect/reach/types.ts";
 import { bindDumpedSockets } from "../../../src/inspect/reach/watch/sockets.ts";
+import type { Box } from "../../../src/lab/rules/ranges.ts";
 import { addressTexts, SOURCE } from "../../../src/lab/rules/ranges.ts";
 import { udpSockets } from "../../../src/userland/net/socket-table.ts";
 import { changed, hostOf, paused, startLab } from "../../check/labs.ts";

@@ -207,7 +207,7 @@ test.each([
     { faults: [{ ...FAULT, message: "Too large" }] },
   );
   const text = printed((output) => {
-    const { cells, details } = PATH_CHECK.column!(result, output);
+    const { cells, details } = PATH_CHECK.column!(result, output)!;
     expect(cells.get("Loss of state")).toBe(brief);
     expect(details.at(-1)).toContain("Too large");
   });
