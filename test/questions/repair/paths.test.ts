@@ -14,6 +14,7 @@ const [before, after] = [0, 1].map(
       `ipv6: true${ROUTED}`,
       "app$ ip addr add fd00::10/64 dev eth0 nodad",
       "r1$ ip addr add fd00::1/64 dev eth0 nodad; ip route replace default via 10.2.0.254",
+      "db$ ip addr add 10.2.0.20/24 dev eth0",
       "r1$ iptables -A FORWARD -p tcp --dport 80 -j DROP",
       "r1$ iptables -A FORWARD -m recent --rcheck -j DROP",
     ).lab,
@@ -83,9 +84,9 @@ test.each([
 });
 
 test("an address keeps its pings if another line could be the mistake", () => {
-  const line = "r1$ ip -6 addr flush dev eth0 scope global";
+  const line = "db$ ip addr del 10.2.0.20/24 dev eth0";
   const harms = [GUESS, { ...GUESS, rivals: [GUESS] }].map((fault) =>
     changed(after, line, () => exposureOf(before, after, [moveOf([], { fault })], "app").harm()),
   );
-  expect(harms).toEqual([undefined, "it stops the pings from app to fd00::1"]);
+  expect(harms).toEqual([undefined, "it stops the pings from app to 10.2.0.20"]);
 });
