@@ -49,11 +49,12 @@ test.each([
 ${FORWARD} -s 203.0.113.0/24 -p tcp --dport 80 -j ACCEPT`,
   ],
   ["of half a subnet", guarded("-s 203.0.113.0/25")],
-  ["of all other clients", `${FORWARD} ! -s 203.0.113.2 -j DROP; ${FORWARD} -p tcp --dport 80 -j ACCEPT`],
   [
-    "of one of the client's addresses",
-    `ip -n client addr add 203.0.113.11/24 dev eth0; ${FORWARD} -s 203.0.113.11 -p tcp --dport 80 -j ACCEPT`,
+    "of all but a similar address",
+    `${FORWARD} ! -s 203.0.113.11 -j DROP; ${FORWARD} -p tcp --dport 80 -j ACCEPT`,
   ],
+  ["of all other clients", `${FORWARD} ! -s 203.0.113.2 -j DROP; ${FORWARD} -p tcp --dport 80 -j ACCEPT`],
+  ["by an ACCEPT for an absent client", `${FORWARD} -s 203.0.113.11 -p tcp --dport 80 -j ACCEPT`],
 ])("a ban %s stays", (_, script) => {
   expect(fixOf(script)).toEqual([expect.stringMatching(EXCEPTION)]);
 });
@@ -64,7 +65,6 @@ test.each([
     "in a prefix length",
     `ip addr add 203.0.113.9/24 dev client; ${FORWARD} -s 203.0.113.0/29 -p tcp --dport 80 -j ACCEPT`,
   ],
-  ["in the list of clients", `${FORWARD} -s 203.0.113.11 -p tcp --dport 80 -j ACCEPT`],
 ])("a typo %s is corrected", (_, script) => {
   expect(fixOf(script)).toEqual([expect.stringContaining("iptables -R FORWARD")]);
 });

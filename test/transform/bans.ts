@@ -14,6 +14,7 @@ const nft = (objects: string, rule: string, hook = "forward"): string =>
 /** `$B` is the banned prefix. */
 const SPELLINGS = {
   "a rule": `${FORWARD} -s $B -j DROP`,
+  "a drop of all but one client": `${FORWARD} ! -s 203.0.113.11 -j DROP`,
   "a rule for replies": "iptables -I FORWARD -d $B -j DROP",
   "an ACCEPT for other replies": "iptables -R FORWARD 1 ! -d $B -m state --state ESTABLISHED -j ACCEPT",
   "a rule on the server": "ip netns exec web iptables -A INPUT -s $B -j REJECT",
@@ -120,7 +121,9 @@ const MISTAKES = {
   "a shared wrong port": (ban: string) => `PORT=800\n${ban.replaceAll(FORWARD, "$& -p tcp --dport $$PORT")}`,
 };
 
-export const HIDDEN_FORMS = formsOf(keysOf(MISTAKES));
+export const HIDDEN_FORMS = formsOf(keysOf(MISTAKES)).filter(([spelling]) =>
+  SPELLINGS[spelling].includes("$B"),
+);
 
 /** Returns the commands of the fix if it frees another client, or all traffic of a client that is banned alone. */
 export function liftingFix(...[spelling, prefix, site, question]: Form<string>): string[] {

@@ -4,10 +4,11 @@
  */
 
 import { formatIp, type IpAddr, parseIp } from "../../engine/wire/ip-address.ts";
-import { ipNumber } from "../../engine/wire/ip-number.ts";
+import { ipNumber, ipOfNumber } from "../../engine/wire/ip-number.ts";
 import { isResolution } from "../../inspect/failure/connections.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { isKind, RULE_KINDS } from "../../inspect/fix/remedy.ts";
+import { withoutOwnNat } from "../../inspect/reach/opened-fates.ts";
 import {
   fateOfSource,
   isSingledOut,
@@ -17,10 +18,19 @@ import {
   sourcesWith,
 } from "../../inspect/reach/source-fates.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
+import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { addressesIn, interfacesWith, namespaceAt, namespaceOf } from "../../lab/network/underlay.ts";
+import {
+  addressesIn,
+  contains,
+  interfacesWith,
+  isPrivate,
+  namespaceAt,
+  namespaceOf,
+} from "../../lab/network/underlay.ts";
 import { conditionsOn } from "../../lab/rules/conditions.ts";
 import {
+  addressTexts,
   has,
   intersect,
   pairsOf,
@@ -34,7 +44,7 @@ import {
 import { positionText } from "../../lab/rules/view.ts";
 import { indexBy } from "../../util/group-by.ts";
 import type { Move } from "./goal.ts";
-import { uncoveredBan } from "./hidden-bans.ts";
+import { uncoveredSources } from "./hidden-bans.ts";
 import { type RuleChange, ruleChange } from "./rule-change.ts";
 import {
   clientAddresses,
@@ -69,9 +79,18 @@ function undoneDiversion(before: Lab, after: Lab, { request }: Trail): string | 
   return undefined;
 }
 
+const fatesIn = (lab: Lab, request: SourceRequest): SourceFate[] =>
+  withoutOwnNat(lab, request, () => sourceFates(lab, request));
+
 /** `diverter` may have refused the client by NAT, as a tarpit or a captive portal does. */
-function compare(before: Lab, after: Lab, request: SourceRequest, diverter?: string): Comparison | null {
-  const [old, now] = [before, after].map((lab) => sourceFates(lab, request));
+function compare(
+  before: Lab,
+  after: Lab,
+  request: SourceRequest,
+  now: readonly SourceFate[],
+  diverter?: string,
+): Comparison | null {
+  const old = fatesIn(before, request);
   const [own, cured] = [old, now].map((all) => fateOfSource(all, request.source));
   if (own === undefined || cured?.end !== "arrives") return null;
   const isServed = ({ end, at, port }: SourceFate): boolean =>
@@ -133,6 +152,38 @@ function erasesDistinction(comparison: Comparison): boolean {
   return freesAll && 2 * sizeOf(fellows) < sizeOf(judged);
 }
 
+/** A private address outside the subnets of the lab can only be a typo. */
+const mayExist = (lab: Lab, address: IpAddr): boolean =>
+  !isPrivate(address) ||
+  namespacesOf(lab).some((ns) => addressesIn(ns).some((one) => contains(one, address)));
+
+const liftedText = (client: IpAddr): string => `it lifts what may be a ban of ${formatIp(client)}`;
+
+function comparedHarm(after: Lab, comparison: Comparison, isCertain: boolean): string | undefined {
+  const { client, change, freed, shutOut } = comparison;
+  if (!isCertain && erasesDistinction(comparison)) return liftedText(client);
+  const dormant = dormantBan(after, change, subtract(freed, single(client)));
+  if (dormant !== undefined) return `it bypasses rule ${positionText(dormant)}, which may be a ban`;
+  const lost = pairsOf(shutOut).find(([first]) => mayExist(after, ipOfNumber(first)));
+  return lost && `it shuts out ${addressTexts(lost)[0]}, which may be a client`;
+}
+
+/** Returns the request as each NAT router sent it on. Beyond such a router, the client's neighbours are those of the router. */
+const translatedRequests = (
+  labs: readonly Lab[],
+  { request: { hops } }: Trail,
+  request: SourceRequest,
+): SourceRequest[] =>
+  hops
+    .slice(1, -1)
+    .filter(({ before, after }) => before.src !== after.src && parseIp(after.dst) === request.address)
+    .filter(({ machine, netns }) => labs.every((lab) => namespaceOf(lab, machine, netns)))
+    .map(({ machine, netns, after }) => ({
+      ...request,
+      from: `${machine}/${netns}`,
+      source: parseIp(after.src)!,
+    }));
+
 /** Returns the failed connection of a move that could lift a ban. A cluster needs its own traffic. */
 function trailOf({ fault, remedy, basis }: Move): Trail | undefined {
   const trail = fault.trails?.at(0);
@@ -152,24 +203,27 @@ export function liftedBan(without: () => Lab, after: Lab, move: Move): string | 
   const [before, from] = [without(), placeOf(sender)];
   if (namespaceAt(before, from) === undefined) return undefined;
   const source = parseIp(packet.src)!;
-  const lifted = `it lifts what may be a ban of ${packet.src}`;
+  const lifted = liftedText(source);
   const isException = move.remedy.effect === "admits";
   const evades = (client: IpAddr): boolean =>
     evadesNamedBan(before, after, trail, client, isException ? ["src", "dst"] : ["dst"]);
   if (clientAddresses(trail).some(evades)) return lifted;
   const { protocol, address, dport: port } = trail.connection;
   const request = { from, source, address, protocol, port };
-  if (isException) return uncoveredBan(before, after, trail, request);
   const isCertain = move.fault.correction !== undefined && move.fault.doubt === undefined;
-  if (!isCertain && evadesUnread(before, after, trail)) return "it disables a rule that may be a ban";
-  if (!isCertain && disablesSelector(before, after, trail)) return lifted;
-  const comparison = compare(before, after, request, undoneDiversion(before, after, trail));
-  if (comparison === null) return uncoveredBan(before, after, trail, request);
-  if (!isCertain && erasesDistinction(comparison)) return lifted;
-  const { change, freed, shutOut } = comparison;
-  const dormant = dormantBan(after, change, subtract(freed, single(source)));
-  if (dormant !== undefined) return `it bypasses rule ${positionText(dormant)}, which may be a ban`;
-  const second = addressesIn(sender).find(({ addr }) => has(shutOut, ipNumber(addr)));
-  if (second !== undefined) return `it shuts out ${formatIp(second.addr)}, another address of the client`;
-  return uncoveredBan(before, after, trail, request);
+  if (!isException && !isCertain) {
+    if (evadesUnread(before, after, trail)) return "it disables a rule that may be a ban";
+    if (disablesSelector(before, after, trail)) return lifted;
+  }
+  for (const one of [request, ...translatedRequests([before, after], trail, request)]) {
+    const now = fatesIn(after, one);
+    const comparison = isException
+      ? null
+      : compare(before, after, one, now, undoneDiversion(before, after, trail));
+    const harm = comparison && comparedHarm(after, comparison, isCertain);
+    if (harm) return harm;
+    const [freed] = addressTexts(uncoveredSources(before, after, one, now));
+    if (freed !== undefined) return `it also lifts the ban of ${freed}`;
+  }
+  return undefined;
 }
