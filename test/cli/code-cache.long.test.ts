@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { crc32 } from "node:zlib";
 import { afterAll, expect, test } from "vitest";
 import { sampled } from "../support/sample.ts";
 import { BIN } from "./program.ts";
@@ -69,6 +70,20 @@ test.each(NODES)("a run writes the cache and replaces a corrupt or outdated one 
     expect(readFileSync(file).toString("latin1", 0, 64)).toBe(code.toString("latin1", 0, 64));
     expect(readFileSync(file).length).toBeGreaterThan(500_000);
   }
+});
+
+test("a longer run does not replace the cache with less bytecode", () => {
+  const env = { ...process.env, NODE_COMPILE_CACHE: join(directory, "flushed") };
+  const run = () => spawnSync(process.execPath, [BIN, "run", LAB_FILE], { env });
+  run();
+  const file = cacheFile(env.NODE_COMPILE_CACHE);
+  // V8 ignores what follows its data. The header gets a CPU time of 0, which each run exceeds.
+  const padded = Buffer.concat([readFileSync(file), Buffer.alloc(1 << 22)]);
+  padded.writeDoubleLE(0, 64);
+  padded.writeUInt32LE(crc32(padded.subarray(80)), 72);
+  writeFileSync(file, padded);
+  expect(run().status).toBe(0);
+  expect(readFileSync(file).length).toBe(padded.length);
 });
 
 /** Makes each thread of a pool report whether V8 accepted bytecode for the bundle. */

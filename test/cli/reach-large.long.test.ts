@@ -25,9 +25,7 @@ function saved(texts: readonly string[]): string[] {
 
 function runLimited(command: string, texts: readonly string[], ...args: string[]) {
   const argv = [`--max-old-space-size=${HEAP_MB}`, BIN, command, ...saved(texts), ...args];
-  // V8 can flush bytecode in these long runs, and their code cache would slow down every later start of the program.
-  const env = { ...process.env, NODE_COMPILE_CACHE: directory };
-  const { status, stdout, stderr } = spawnSync(process.execPath, argv, { encoding: "utf8", env });
+  const { status, stdout, stderr } = spawnSync(process.execPath, argv, { encoding: "utf8" });
   return { status, text: stdout + stderr };
 }
 

@@ -76,6 +76,7 @@ export function loadCached(path, inherited = null) {
     cachedData: code ? withCurrentFlags(code.bytecode) : undefined,
   });
   const cachedMs = script.cachedDataRejected === true ? undefined : cached?.ms;
+  const cachedBytes = cached === null || cachedMs === undefined ? 0 : cached.bytecode.length;
   const module = { exports: /** @type {CliExports} */ ({}) };
   script.runInThisContext()(module.exports, require, module, path, dirname(path));
   if (cached === null)
@@ -95,7 +96,7 @@ export function loadCached(path, inherited = null) {
     const countedMs = isRepetitive ? Math.min(ms, REPETITIVE_MS) : ms;
     const isImprovement =
       cachedMs === undefined || (cachedMs < COMPLETE_MS && countedMs >= REPLACE_FACTOR * cachedMs);
-    if (isImprovement && ms <= MAX_RUN_MS) writeCache(file, hash, countedMs, script);
+    if (isImprovement && ms <= MAX_RUN_MS) writeCache(file, hash, countedMs, script, cachedBytes);
   };
   return { exports: module.exports, saveCache };
 }
@@ -176,8 +177,9 @@ function readCache(file, hash) {
  * @param {string} hash
  * @param {number} ms
  * @param {Script} script
+ * @param {number} cachedBytes the size of the present bytecode. A run that has less has lost some to the garbage collector.
  */
-function writeCache(file, hash, ms, script) {
+function writeCache(file, hash, ms, script, cachedBytes) {
   const temporary = `${file}.${process.pid}`;
   try {
     mkdirSync(dirname(file), { recursive: true });
@@ -185,7 +187,9 @@ function writeCache(file, hash, ms, script) {
     // Serializing takes time, so it comes after the steps that fail in a read-only directory.
     const fd = openSync(temporary, "wx");
     try {
-      writeFileSync(fd, withHeader(hash, ms, script.createCachedData()));
+      const bytecode = script.createCachedData();
+      if (bytecode.length < cachedBytes) return;
+      writeFileSync(fd, withHeader(hash, ms, bytecode));
       renameSync(temporary, file);
     } finally {
       closeSync(fd);
