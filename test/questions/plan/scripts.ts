@@ -15,6 +15,7 @@ import { withFurther } from "../../support/sample.ts";
 import { emulatedMachines } from "../../truth/plans/emulated.ts";
 import { subjectOfSource } from "./judge.ts";
 
+/** CI tests the plan of each lab in `truth/plans/coverage.long.test.ts`, and interrupts only some of their scripts. */
 export const LABS = withFurther(
   ["private-manager", "missing-forward"],
   [

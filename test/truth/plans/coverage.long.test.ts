@@ -5,8 +5,8 @@ import { basename } from "node:path";
 import { expect, test } from "vitest";
 import { checkSource } from "../../questions/plan/judge.ts";
 import { generateLab } from "../../questions/plan/labs.ts";
-import { LABS as SCRIPTED } from "../../questions/plan/scripts.ts";
-import { sampled, withFurther } from "../../support/sample.ts";
+import { LABS as SCRIPTED, storedLab } from "../../questions/plan/scripts.ts";
+import { withFurther } from "../../support/sample.ts";
 import { expectProven, SUCCESSES } from "./proven.ts";
 import { kindsOf } from "./step-kinds.ts";
 
@@ -15,6 +15,7 @@ const LABS = [
     name: basename(labPath),
     source: readFileSync(labPath, "utf8"),
   })),
+  { name: "hairpin.md", source: storedLab("hairpin") },
   ...withFurther([16], [7]).map((seed) => ({
     name: `the generated lab ${seed}`,
     source: generateLab(seed).source,
@@ -31,7 +32,7 @@ test("the kinds of a command are those of its programs, also inside loops", () =
 });
 
 // `questions/plan/script.long.test.ts` has the plans of the others already.
-const UNSCRIPTED = sampled(LABS, 4, 2).filter(({ name }) => !SCRIPTED.includes(basename(name, ".md")));
+const UNSCRIPTED = LABS.filter(({ name }) => !SCRIPTED.includes(basename(name, ".md")));
 
 test.each(UNSCRIPTED)("each step of the plan for $name has run, or is marked as unproven", ({ source }) => {
   const { status, steps } = checkSource(source).plan!;
