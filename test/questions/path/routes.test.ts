@@ -1,0 +1,130 @@
+/** The entries of a route, and the probes that an experiment gets on it. */
+import { afterEach, expect, test, vi } from "vitest";
+import { SEC } from "../../../src/engine/sim/sim.ts";
+import { discover } from "../../../src/questions/path/discovery.ts";
+import {
+  despiteLuck,
+  entriesOn,
+  isRelay,
+  onEachRoute,
+  openAll,
+  outerEntriesOn,
+} from "../../../src/questions/path/routes.ts";
+import { hostOf, ip } from "../../check/labs.ts";
+import { probed, site, TCP } from "./probed.ts";
+
+const { prober, routes } = probed(
+  ["srv$ iptables -A INPUT -m conntrack --ctstate NEW"],
+  TCP,
+  site("nat: gcp-nat"),
+);
+const { lab } = prober;
+const [route] = routes;
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  Object.assign(prober, { pauseNs: 0, keepsOthersOpen: false }).clear();
+});
+
+test("a route has its backend, the places with state, and the timers of gateways", () => {
+  expect([route.key, ...route.namespaces.map(({ kernel }) => kernel.name)]).toEqual([
+    "srv:80 r srv",
+    "app",
+    "r",
+    "srv",
+  ]);
+  expect([...new Set(route.gateways.map(({ timer, isOutbound }) => `${timer} ${isOutbound}`))]).toEqual([
+    "tcp true",
+    "tcp false",
+  ]);
+});
+
+test("the discovery of one route takes 14 connections, each after its pause", () => {
+  const discard = vi.spyOn(prober, "discard");
+  const startNs = lab.sim.now;
+  Object.assign(prober, { pauseNs: SEC, rttNs: 0 });
+  discover(prober);
+  expect([discard.mock.calls.length, Math.round((lab.sim.now - startNs) / SEC)]).toEqual([14, 14]);
+  expect(prober.rttNs).toSatisfy((ns: number) => ns > 0 && ns < SEC / 1000);
+});
+
+test("the entries behind a translation are still found after it has ended", () => {
+  const left = onEachRoute(prober, routes, () => {
+    prober.run(1300 * SEC);
+    prober.run(1300 * SEC);
+    return entriesOn(prober, routes).map(({ table }) => table);
+  });
+  expect([left, entriesOn(prober, routes).length]).toEqual([["conntrack"], 0]);
+});
+
+test.each([
+  ["srv", 80, ["conntrack"]],
+  ["r", 80, ["gateway"]],
+  ["srv", 81, []],
+])("on %s, a tunnel to port %i has the entries %j", (machine, dport, tables) => {
+  prober.open();
+  const outer = [{ proto: 6, daddr: ip("10.2.0.80"), dport } as never];
+  const entries = outerEntriesOn(prober, [{ ...route, outer, namespaces: [hostOf(lab, machine)] }]);
+  expect(entries.map(({ table }) => table)).toEqual(tables);
+});
+
+test.each([
+  [false, 2],
+  [true, 0],
+])("a probe waits half a second for other routes (others stay open: %s)", (keepsOthersOpen, discarded) => {
+  prober.keepsOthersOpen = keepsOthersOpen;
+  const open = prober.open.bind(prober);
+  const limits: unknown[] = [];
+  vi.spyOn(prober, "open").mockImplementation((limitNs) => {
+    limits.push(limitNs);
+    prober.run(0.3 * SEC);
+    return open(limitNs);
+  });
+  const discard = vi.spyOn(prober, "discard");
+  expect(onEachRoute(prober, [route, { ...route, key: "rare" }], ({ length }) => length)).toBe(1);
+  expect([limits, discard.mock.calls.length]).toEqual([
+    [undefined, 2 * prober.flightNs, 2 * prober.flightNs],
+    discarded,
+  ]);
+});
+
+test("a route is given up after 24 failures, each after its pause", () => {
+  vi.spyOn(prober, "open").mockReturnValue({ isAnswered: false } as never);
+  const discard = vi.spyOn(prober, "discard").mockReturnValue();
+  const startNs = lab.sim.now;
+  Object.assign(prober, { pauseNs: SEC, keepsOthersOpen: true });
+  expect(() => onEachRoute(prober, routes, () => null)).toThrow("new connections no longer reach srv:80");
+  expect([discard.mock.calls.length, Math.round((lab.sim.now - startNs) / SEC)]).toEqual([24, 24]);
+});
+
+test("a route gets no more than its copies", () => {
+  const [first, second] = [prober.open(), prober.open()];
+  vi.spyOn(prober, "open")
+    .mockReturnValue({ isAnswered: false } as never)
+    .mockReturnValueOnce(first)
+    .mockReturnValueOnce(second);
+  const discard = vi.spyOn(prober, "discard");
+  expect(openAll(prober, [route, { ...route, key: "rare" }], 1) === null).toBe(true);
+  expect(discard.mock.calls.map(([probe]) => probe.id)).toEqual([second.id]);
+});
+
+test.each([
+  [false, "client", true, null, 8],
+  [false, "client", true, "broken", 1],
+  [true, "client", true, null, 1],
+  [false, "server", true, null, 1],
+  [false, "client", false, null, 1],
+] as const)("UDP %s, speaker %s, new port %s: the result %s takes %i trials", (isUdp, speaker, changesPort, result, count) => {
+  const trial = vi.fn(() => result);
+  const both = [false, changesPort].map((one) => ({ ...route, changesPort: one }));
+  expect(despiteLuck({ isUdp } as never, both, speaker, trial)).toBe(result);
+  expect(trial).toHaveBeenCalledTimes(count);
+});
+
+test.each([
+  [{ comm: "dockerd" }, 80, true],
+  [{ comm: "dockerd" }, 2377, false],
+  [null, 80, false],
+])("the socket of %j on port %i is a relay: %s", (owner, sport, expected) => {
+  expect(isRelay(lab, { owner, sport } as never)).toBe(expected);
+});
