@@ -18,6 +18,10 @@ test.each([
   ["up() {\na\nb\n}\ncase $1 in\nup) up ;;\nesac", [6, 2], 2],
   ["main() {\ncase $1 in\nup)\na\n;;\nesac\n}\nmain", [8, 4], 4],
   ["up() {\ncase $1 in\nx)\na\n;;\nesac\n}\nif b; then\nup\nfi", [9, 4], 9],
+  ["up() (\na\n)\ncase $1 in\nup) up ;;\nesac", [5], undefined],
+  ["up() {\nif a; then\nb\nfi\n}\nup", [6, 3], 6],
+  ["if a; then\nb\nelif c; then\nd\nfi", [4], 4],
+  ["a; b \\\nc\nd", [1], 2],
 ])("in %j, the calls %j give line %s", (text, calls, expected) => {
   const caller = calls.reduce<Passage | null>((outer, line) => passageAt("up.sh", line, line, outer), null);
   expect(lineAfter("up.sh", text, passageAt("lib.sh", 1, 1, caller))).toBe(expected);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import type { Trail } from "../../../src/inspect/failure/trail.ts";
 import { attemptAfter } from "../../../src/questions/explain/attempt.ts";
 import { dependenciesOfTrails, failedRepetitions } from "../../../src/questions/explain/dependencies.ts";
-import { load, ROUTED } from "../../check/labs.ts";
+import { changed, load, ROUTED } from "../../check/labs.ts";
 
 const { lab, trails } = attemptAfter(load(ROUTED, "db$ nc -l 80 &"), {
   machine: "app",
@@ -32,4 +32,29 @@ test.each<[string, Trail, boolean, object[]]>([
 ])("the repetition of %s", (_, one, isRepeated, doubts) => {
   expect(dependenciesOfTrails(lab, [one, one]) !== null).toBe(isRepeated);
   expect(failedRepetitions(lab, [one, one])).toMatchObject(doubts);
+});
+
+const sending = (fields: object): Trail => {
+  const hops = trail.request.hops.map((hop) => ({ ...hop, before: { ...hop.before, ...fields } }));
+  return { ...trail, request: { ...trail.request, hops } };
+};
+
+test.each([
+  [
+    "source",
+    { src: "10.1.0.11" },
+    "app$ ip addr add 10.1.0.11/24 dev eth0; iptables -A OUTPUT -s 10.1.0.10 -j REJECT",
+    [{ kind: "foreign-address", place: "app" }],
+  ],
+  [
+    "translated port",
+    { dport: 81 },
+    "db$ iptables -t raw -A PREROUTING -p tcp --dport 80 -j DROP; iptables -t nat -A PREROUTING -p tcp -j REDIRECT --to-ports 80",
+    [],
+  ],
+])("each connection is repeated with its own %s", (_, fields, line, dependencies) => {
+  const found = changed(lab, line, () =>
+    [[trail], [trail, sending(fields)]].map((all) => dependenciesOfTrails(lab, all)),
+  );
+  expect(found).toMatchObject([null, dependencies]);
 });

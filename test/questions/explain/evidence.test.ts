@@ -76,6 +76,37 @@ test.each<[string, Outcome[], string[]]>([
     [trial(move(route("r"), "design"), move(route("s"), "design"), move(route("t"), "correction"))],
     ["r", "s", "t"],
   ],
+  [
+    "an experiment before its like and another",
+    [trial(move(X, "unusual"), move(rule("y")), move(route("r")))],
+    ["x?", "y", "r"],
+  ],
+  [
+    "a rule of the user beside a provider's",
+    [harmful(move(X, "detector", { thirdParty: "a" }), move(rule("y")))],
+    ["x? a change against this cause is not offered, because it harms", "y?"],
+  ],
+  [
+    "an experiment at a provider",
+    [harmful(move(X, "suspect", { thirdParty: "a" }))],
+    ["x? a change against this cause is not offered, because it harms"],
+  ],
+  [
+    "a dispute about one of two moves",
+    [trial(move(X), move(route("r"))), harmful(corrected("y", { rivals: [X] })), harmful(corrected("z"))],
+    ["x?", "r?", REFUSED, REFUSED.replace("y", "z")],
+  ],
+  [
+    "a harmful correction that cures nothing",
+    [{ ...harmful(corrected("y")), verified: false }, trial(move(X))],
+    ["x"],
+  ],
+  [
+    "a harmful correction of the removed rule",
+    [trial(move(rule("y"))), harmful(corrected("y"))],
+    ["y", REFUSED],
+  ],
+  ["a trial that shares a move", [trial(move(X)), trial(move(route("r")), move(X))], ["x"]],
 ])("%s", (_, outcomes, causes) => {
   expect(causesOf(X, outcomes)).toEqual(causes);
 });
@@ -97,4 +128,19 @@ test("no rule is opened for a port that nothing serves", () => {
   const isOffered = (one: Fault) =>
     conclude([one], [partial(move(one), rule("l", { code: "no-listener" }))]).fix !== null;
   expect([X, route("r")].map(isOffered)).toEqual([false, true]);
+});
+
+test("a root replaces a fault of its own kind", () => {
+  const [first, root] = ["x", "y"].map((name) => rule(name, { code: "mtu" }));
+  expect(causesOf(first, [trial(move(root, "root"))])).toEqual(["y. The result: x"]);
+});
+
+test.each([
+  "no-neighbour",
+  "link-down",
+  "subnet-overlap",
+] as const)("%s is no rival of its machine's route", (code) => {
+  expect(causesOf(X, [trial(move(route("s"))), trial(move({ ...route("r"), code }, "rival"))])).toEqual([
+    "s",
+  ]);
 });

@@ -229,3 +229,41 @@ test.each([
 ])("after `%s; %s`, `%s` is no change", (...commands) => {
   expect(new History(load(PAIR, ...commands.map((one) => `a$ ${one}`))).reverts([])).toEqual([]);
 });
+
+test("a namespace is a bystander only if it is a leaf that no packet has passed or called", () => {
+  const names = ["idle", "sender", "called", "forked", "dummy"];
+  const lab = load(
+    PAIR,
+    `a$ for n in ${names.join(" ")}; do ip netns add $n; done; ip -n dummy link add v0 type dummy`,
+    "a$ for n in idle sender called forked; do ip link add $n type veth peer name v0 netns $n; done; ip -n forked link add v1 type dummy",
+    ...names.map((name, i) => `a$ ip -n ${name} addr add 10.6.0.${i + 1} dev v0`),
+    "a$ ip -n idle link set v0 mtu 1400",
+    "a$ ip route add 10.77.0.0/24 dev eth0",
+    "a$ ip route add 10.88.0.0/24 dev eth0",
+    "a$ ip route add default dev eth0 table 7",
+  );
+  const hops = [{ machine: "a", netns: "sender", before: { dst: "10.6.0.3" }, after: { dst: "10.77.0.1" } }];
+  const fault = { machine: "a", trails: [{ connection: {}, request: { hops } }] };
+  const [{ line: first }] = lab.labFile.commands;
+  expect(new History(lab).reverts([fault as never]).map(({ line }) => line - first)).toEqual([
+    10, 8, 7, 6, 5, 4, 3, 1, 0,
+  ]);
+});
+
+test("a parameter goes back to its value before the line, and an address follows its interface's new name", () => {
+  const [removal, parameter] = new History(
+    load(
+      PAIR,
+      "a$ ip link add d0 type dummy; ip addr add 10.7.0.1/24 dev d0",
+      "a$ ip link set d0 name d1",
+      "a$ sysctl -w net.ipv4.ip_local_port_range='2000 3000'; ip link add d2 up type dummy; sysctl -w net.ipv4.ip_local_port_range='2000 4000'",
+      "a$ ip addr flush dev d1",
+    ),
+  ).reverts([]);
+  expect(fixesOf(removal)).toEqual([["a$ ip addr add 10.7.0.1/24 dev d1"]]);
+  expect(parameter.message).toMatch(/set to 2000 4000 instead of \S+ set to 32768 60999$/);
+});
+
+test("no watcher of parameters outlasts its command", () => {
+  expect(hostOf(history.trial.lab, "a").sysctl.beforeWrite).toBeNull();
+});

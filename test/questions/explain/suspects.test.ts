@@ -226,6 +226,7 @@ test.each<[name: string, ranks: string, find: Finder, lines: string[], to?: stri
     [BEHIND_APP, exit("r1"), nat("PREROUTING -j DNAT --to 10.2.0.10"), nat("POSTROUTING -j MASQUERADE")],
     "10.2.0.1",
   ],
+  ["IPsec for a remote network", "", wideSelector, [`app$ ${policy("dst 10.2.0.0/24", "10.1.0.1")}`]],
 ])("%s: %s", (_, ranks, find, lines, to) => {
   const found = suspects(find, lines, to);
   expect(found.map(rankOf).join(" ")).toBe(ranks);

@@ -90,6 +90,14 @@ test.each<[string, Partial<Explanation>]>([
   expect(textOf(fields)).toMatchSnapshot();
 });
 
+test.each([
+  [["Lost. No route. Ask b", "  no route. ask b"], "Lost\n"],
+  [["Lost. No route", "No route"], "Lost. No route\n"],
+  [["  b. No route"], "  b. No route\n"],
+])("the facts %j start with %j", (facts, first) => {
+  expect(textOf({ facts })).toContain(`\n${first}`);
+});
+
 test.each([WORKS, UNDECIDED])("dumps with the verdict $verdict", (fields) => {
   expect(textOf(fields, true)).toMatchSnapshot();
 });
@@ -205,4 +213,9 @@ test.each([undefined, {}])("a pass speaks of dumps only if a machine has one: %j
     EXPLAIN.print!({ ...FAILED, ...WORKS } as never, output, {} as never, subject as never),
   );
   expect(text).toContain(imported ? "<green>The dumped rules" : "<green>The command works.");
+});
+
+test("a pass ends with what it needs from a real network", () => {
+  const dependencies: Explanation["dependencies"] = [{ kind: "icmp", place: "b", message: "It needs ICMP." }];
+  expect(textOf({ ...WORKS, dependencies })).toMatch(/still break it:\n {2}- It needs ICMP\.\n$/);
 });

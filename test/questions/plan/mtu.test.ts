@@ -78,5 +78,10 @@ test.each<[string, Setup, number, string, string[]]>([
 });
 
 test("a single node has no limit", () => {
-  expect(sizeOf(start({}).lab, [], 1500)).toMatchObject({ mtu: Infinity, machine: "", exits: [] });
+  expect(sizeOf(start({}).lab, [], 1500)).toMatchObject({
+    mtu: Infinity,
+    narrowest: "",
+    machine: "",
+    exits: [],
+  });
 });

@@ -59,6 +59,7 @@ const IPSEC = [
   `${machine}$ ip xfrm policy add dst 10.2.0.0/24 dir ${direction} tmpl ${ESP} mode tunnel`,
 ]);
 const inIpsec = (...lines: string[]): Setup => ({ gateway: "forward: true", commands: [...IPSEC, ...lines] });
+const TO_HOME = `isp$ ip route replace 10.2.0.0/24 via ${GATEWAY}`;
 const DIAGNOSED = "other a: unknown on a";
 
 test.each<[string, Setup, string, string]>([
@@ -82,6 +83,18 @@ test.each<[string, Setup, string, string]>([
     { commands: ["gw$ iptables -A FORWARD -j DROP"] },
     `a b ${GATEWAY} 4789/udp`,
     "accept gw",
+  ],
+  ["a gateway's refusal of a private address", { commands: [TO_HOME] }, TO_B, UNREACHABLE],
+  [
+    "the same beside half of a VPN",
+    {
+      commands: [
+        TO_HOME,
+        `gw$ ip xfrm policy add dst ${A} dir out tmpl src ${GATEWAY} dst ${A} proto esp mode tunnel`,
+      ],
+    },
+    TO_B,
+    DIAGNOSED,
   ],
 ])("the need after %s", (_, setup, flow, need) => {
   expect(needsOf(setup, flow)("unknown", "a")).toBe(need);

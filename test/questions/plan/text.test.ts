@@ -221,6 +221,8 @@ test.each([
   [typing(45), {}, /1. Do. Apply/],
   [typing(1, { isForBoot: true, note: "Note." }), {}, /1. Do. Note. h\$ c0$/],
   [typing(41), { warnings: [..."abcd"] }, /c40 warning: c warning: d \(2 more warnings; -v prints all\)$/],
+  [{ steps: [itemOf(1, { note: "x".repeat(90) }), itemOf(1, { isForBoot: true })] }, {}, /2. Do. h\$ c0$/],
+  [typing(1, { isForBoot: true, note: "x".repeat(75) }), {}, /x h\$ c0$/],
 ])("answer %#", (plan, more, text) => expect(textOf(plan, more, false)).toMatch(text));
 
 test.each([

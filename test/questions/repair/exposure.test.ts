@@ -58,7 +58,12 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
   ) {
     const steps = stepsFrom("iptables", `db$ iptables ${rule}`);
     return changed(after, linesOf(steps), () => {
-      const found = exposureOf(before, after, [moveOf(steps, { fault: cause(), ...keys }, remedy)], client);
+      // One move decides, whatever the others are.
+      const moves = [
+        moveOf(steps, { fault: cause(), ...keys }, remedy),
+        moveOf([], {}, { effect: "corrects" }),
+      ];
+      const found = exposureOf(before, after, moves, client);
       return { ...found, harm: found.harm(), ports: found.opens.flatMap(({ ports }) => ports) };
     });
   }
@@ -146,6 +151,22 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
   ])("a gateway's LAN may lose only the UDP port that it opens for itself: %s", (port, harm) => {
     const steps = [...wait(1), ...setGateway("db", "open", port)];
     expect(measured("-A INPUT -p udp -j DROP", { steps, effect: "corrects" }).harm).toBe(harm);
+  });
+
+  test("a design may stop pings", () => {
+    expect(
+      measured(
+        "-A INPUT -p icmp --icmp-type echo-request -j DROP",
+        { effect: "corrects" },
+        { basis: "design" },
+      ).harm,
+    ).toBeUndefined();
+  });
+
+  test("a doubtful correction is judged like a removal", () => {
+    expect(
+      measured("-F", { effect: "corrects" }, { fault: { ...cause(), doubt: "it may be right" } }).harm,
+    ).toBe(EXPOSES);
   });
 
   test("a correction may not close a connection either", () => {
@@ -327,4 +348,25 @@ describe("the only machine of a lab is measured at its own addresses", () => {
     const { opens } = changed(after, linesOf(steps), () => exposureOf(before, after, [moveOf(steps)], "a"));
     expect(distinct(opens.flatMap((one) => one.ports))).toEqual(ports);
   });
+});
+
+test("one namespace of each subnet precedes the other hosts, and neither the client nor one without an address counts", () => {
+  const lines = Object.entries({
+    client: "10.5.0.1",
+    a1: "10.6.0.1",
+    a2: "10.6.0.2",
+    b: "10.7.0.1",
+    c: "10.8.0.1",
+  }).map(
+    ([name, address]) =>
+      `app$ ip netns add ${name}; ip -n ${name} link add d0 type dummy; ip -n ${name} addr add ${address}/24 dev d0`,
+  );
+  const topology =
+    "segments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { app: { lan: 10.1.0.10 }, pc: { lan: 10.1.0.11 }, node: { lan: 10.1.0.12 } }";
+  const [before, after] = [0, 1].map(() => startLab(topology, "app$ ip netns add bare", ...lines).lab);
+  after.orchestrators.nodes = () => [{ name: "node", machine: after.machine("node") }] as never;
+  const trails = [{ request: { hops: [{ machine: "app", netns: "client" }] } } as never];
+  expect(
+    exposureOf(before, after, [moveOf([], { fault: { ...faultNamed("a"), trails } })], "app").notes,
+  ).toEqual(["The fix was not measured from pc, app/a2."]);
 });

@@ -4,6 +4,7 @@ import { settingsIn } from "../../../src/check/search/corrections/configuration.
 import { setElements } from "../../../src/check/search/corrections/rule-settings.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt, parameterObject } from "../../../src/inspect/failure/object.ts";
+import { remedy, step } from "../../../src/inspect/fix/remedy.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { lineChanges } from "../../../src/questions/repair/line-changes.ts";
 import { withSourceLine } from "../../../src/questions/repair/source-line.ts";
@@ -102,4 +103,33 @@ test("an element of a set has its own line", () => {
   )!;
   const correction = { reason: "", present: text, working: text.replace("0.2", "0.3") };
   expect(withSourceLine(loaded, lab, { ...fault("firewall", object, ""), correction }).line).toBe(3);
+});
+
+const LINKED = start([
+  "ip link add br0 up type bridge; ip link add d0 up type dummy",
+  "ip link set d0 master br0",
+  "ip addr add 10.7.0.1/24 dev br0",
+  "ip route add 10.8.0.0/24 dev br0",
+]);
+
+test.each([
+  ["interface", "master", "ip link set d0 nomaster", 2],
+  ["address", "10.7.0.1", "ip addr del 10.7.0.1/24 dev br0", 3],
+  ["route", "10.8.0.0", "ip route del 10.8.0.0/24", 4],
+] as const)("the line of the %s with %s is cited only for a correction, or for `%s`", (kind, word, removal, line) => {
+  const { loaded, lab } = LINKED;
+  const { object, text } = settingsIn(lab, lab.machine("host").hostNs).find(
+    (one) => one.object.kind === kind && one.text.includes(word),
+  )!;
+  const fixedBy = (...lines: string[]) =>
+    fault("no-route", object, "", [remedy(step("route", "host", "", ...lines))]);
+  const bare = fault("no-route", object, "");
+  const corrected = { ...bare, correction: { reason: "", present: text, working: `${text} up` } };
+  const faults = [corrected, fixedBy("true", removal), fixedBy("ip link set delta up"), bare];
+  expect(faults.map((one) => withSourceLine(loaded, lab, one).line)).toEqual([
+    line,
+    line,
+    undefined,
+    undefined,
+  ]);
 });

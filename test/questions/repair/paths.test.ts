@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import { exposureOf } from "../../../src/questions/repair/exposure.ts";
-import { answersItself, overreach } from "../../../src/questions/repair/gate.ts";
+import { overreach } from "../../../src/questions/repair/gate.ts";
 import { lostPing } from "../../../src/questions/repair/pings.ts";
 import { changed, ip, ROUTED, startLab, stepsFrom } from "../../check/labs.ts";
 import { faultNamed, moveOf } from "./moves.ts";
@@ -31,6 +31,7 @@ test.each([
   ["db$ ip addr flush dev eth0", undefined],
   ["r1$ iptables -A INPUT -m limit --limit-burst 1 -j ACCEPT; iptables -P INPUT DROP", undefined],
   ["r2$ iptables -A INPUT -d 10.1.0.2 -j DROP", undefined],
+  ["r1$ ip addr add 10.2.0.20 dev eth1; iptables -A INPUT -d 10.2.0.20 -j DROP", undefined],
 ])("`%s` stops the pings to %s", (line, address) => {
   expect(changed(after, line, () => lostPing(before, after, ["app"], [ip("10.1.0.2")]))).toBe(
     address && `it stops the pings from app to ${address}`,
@@ -38,15 +39,13 @@ test.each([
 });
 
 test.each([
-  ["-A FORWARD -p icmp -j DROP", faultNamed("a"), "it stops the pings from app"],
-  ["-A FORWARD -d 10.2.0.10 -p tcp --dport 81 -j DROP", GUESS, "it blocks 81/tcp of 10.2.0.10"],
   ["-A FORWARD ! -d 10.0.0.0/8 -p tcp --dport 81 -j REJECT", GUESS, "it blocks 81/tcp"],
   ["-A FORWARD -p udp -j DROP", GUESS, "no harm"],
   ["-R FORWARD 1 -p tcp --dport 81 -j DROP", GUESS, "no harm"],
   ["-A FORWARD -p tcp --dport 81 -j DROP", { ...GUESS, doubt: undefined }, "no harm"],
 ])("without any server, `%s` is judged", (rule, fault, expected) => {
   const line = `r1$ iptables ${rule}`;
-  const moves = [moveOf(stepsFrom("iptables", line), { fault })];
+  const moves = [moveOf([]), moveOf(stepsFrom("iptables", line), { fault })];
   expect(changed(after, line, () => exposureOf(before, after, moves, "app").harm()) ?? "no harm").toContain(
     expected,
   );
@@ -62,31 +61,10 @@ test.each([
   expect(changed(after, line, () => overreach({ before, after, moves, trails: () => [] }))).toBe(harm);
 });
 
-const TAKE = "ip addr add 10.2.0.9/32 dev eth0";
-
-test.each([
-  ["10.2.0.9", TAKE, ["app"], faultNamed("a"), true],
-  ["10.2.0.9", TAKE, [], GUESS, true],
-  ["10.2.0.9", TAKE, ["app", "db"], GUESS, false],
-  ["10.2.0.9", "true", ["app"], GUESS, true],
-  ["10.2.0.9", "true", [], GUESS, false],
-  ["10.2.0.9", "true", ["app"], faultNamed("a"), false],
-  ["10.1.0.10", "true", ["app"], GUESS, false],
-])("app calls %s after `%s`, and reaches %j", (dst, command, ends, fault, expected) => {
-  const trailTo = (machine: string) =>
-    ({
-      connection: { at: { machine: "app", netns: "host" }, address: ip(dst) },
-      request: { hops: [{ after: { dst } }], fate: { machine, netns: "host" } },
-    }) as never;
-  const moves = [moveOf([], { fault: { ...fault, trails: [trailTo("r1")] } })];
-  const candidate = { before, after, moves, trails: () => ends.map(trailTo) };
-  expect(changed(after, `app$ ${command}`, () => answersItself(candidate))).toBe(expected);
-});
-
 test("an address keeps its pings if another line could be the mistake", () => {
   const line = "db$ ip addr del 10.2.0.20/24 dev eth0";
   const harms = [GUESS, { ...GUESS, rivals: [GUESS] }].map((fault) =>
-    changed(after, line, () => exposureOf(before, after, [moveOf([], { fault })], "app").harm()),
+    changed(after, line, () => exposureOf(before, after, [moveOf([]), moveOf([], { fault })], "app").harm()),
   );
   expect(harms).toEqual([undefined, "it stops the pings from app to 10.2.0.20"]);
 });

@@ -30,7 +30,7 @@ const place = (text: string) => ({ machine: text.split("/")[0], netns: text.spli
 const trail = (from: string, to: string, called = DB, dst = called) =>
   ({
     connection: { at: place(from), address: ip(called) },
-    request: { hops: [{ after: { dst } }], fate: place(to) },
+    request: { hops: [called, called, dst].map((one) => ({ after: { dst: one } })), fate: place(to) },
   }) as never;
 const [REMOTE, LOCAL] = [trail("app", "db"), trail("app", "app")];
 const TAKE = [`app$ ip addr add ${DB} dev lo`];
