@@ -103,6 +103,7 @@ test.each([
   [["-p tcp -m length --length 0:100 -j DROP"], ["-D"]],
   [["-m state --state ESTABLISHED -j DROP"], ["-D"]],
   [["-p udp -j ACCEPT", "-j DROP"], ["-I"]],
+  [["-m mark --mark 0 -j DROP"], ["-I"]],
 ])("the rules %j get the fixes %j", (rules, verbs) => {
   const [cause] = search(rules.map((rule) => `db$ iptables -A INPUT ${rule}`)).causes;
   expect(
@@ -264,4 +265,13 @@ test.each([
 ])("only a search with a gate corrects a rule that is in use (for probes: %s)", (isProbe, count) => {
   const lines = ["db$ iptables -P INPUT DROP; iptables -A INPUT -p tcp --dport 81 -j ACCEPT"];
   expect(search(lines, { isProbe, onlyCorrects: true, counts: undefined }).cures).toHaveLength(count);
+});
+
+test("a correction is its own proof, and keeps its words", () => {
+  const lines = ["db$ iptables -P INPUT DROP; iptables -A INPUT -p tcp --sport 80 -j ACCEPT"];
+  const [{ proof, message, correction }] = search(lines, { counts: undefined }).causes;
+  expect([proof, message]).toEqual([
+    "With the correction, the connections work",
+    `${correction!.reason}: \`${correction!.present}\` must be \`${correction!.working}\``,
+  ]);
 });

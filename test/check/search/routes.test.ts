@@ -99,6 +99,12 @@ test.each<[string, Lister, string, string]>([
     "unusual: ip addr del 10.2.9.1/16 dev br0",
     "subnet-overlap, address: app has the address 10.2.9.1/16 on br0, whose subnet overlaps that of eth1 on r1",
   ],
+  [
+    "ip addr add 10.9.0.1/32 dev lo",
+    addresses,
+    "unusual: ip addr del 10.9.0.1/32 dev lo",
+    "subnet-overlap, address: app has the address 10.9.0.1/32 on lo",
+  ],
 ])("`%s` gives one edit", (line, list, ...expected) => {
   expect(listed(list, line).flatMap((one) => [editText(one), causeText(one)])).toEqual(expected);
 });
@@ -191,4 +197,23 @@ test.each([
   expect(edits.map((one) => [one.device, editText(one)])).toEqual([
     ["eth1", `unusual: ip addr add 10.2.0.1/24 dev eth1${route}`],
   ]);
+});
+
+test.each([
+  "wireguard",
+  "vxlan id 7 dstport 4789",
+])("a route into `%s` is meant even for a part of the own link", (kind) => {
+  const edits = listed(
+    presentRoutes,
+    `${NO_DEFAULT}; ip link add t0 up type ${kind}; ip route add 10.1.0.128/25 dev t0`,
+  );
+  expect(edits.map(({ rank }) => rank)).toEqual(["ordinary"]);
+});
+
+test("a route with an MTU has a cause of each kind, and hides one with a higher metric", () => {
+  const edits = listed(
+    presentRoutes,
+    `${NO_DEFAULT}; ${GRE}; ip route add 10.2.0.0/24 dev gre1 mtu 900; ip route add 10.2.0.0/24 dev gre1 metric 9 proto kernel`,
+  );
+  expect(edits.map(({ fault }) => fault.code)).toEqual(["mtu", "no-route"]);
 });

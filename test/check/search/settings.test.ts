@@ -6,8 +6,10 @@ import {
   bridgeEntries,
   bridgeNetfilter,
   devices,
+  FALLBACK_DEVICES,
   hairpinPorts,
   ipvsConntrack,
+  isSetting,
   neighbours,
   parameters,
   realServers,
@@ -149,6 +151,8 @@ test.each<[string, Lister]>([
   [balancing("-f 7", "-m"), realServers],
   [`${balancing("-f 7", "-m")}; ${DNAT}`, ipvsConntrack],
   ["iptables -t nat -A POSTROUTING -j MASQUERADE", ipvsConntrack],
+  [`ip neigh add 10.1.0.2 dev eth0 lladdr ${MAC} nud noarp`, wrongNeighbours],
+  [`${PORT}; ${DNAT}; ${filtering(1)}; bridge link set dev v0 hairpin on`, hairpinPorts],
 ])("`%s` gives no edit", (line, list) => {
   expect(listed(list, line)).toEqual([]);
 });
@@ -202,6 +206,13 @@ test.each<[string, Lister, string[], object, object[]]>([
     ["plausible", "unusual"],
     hop("eth0", "ipvs"),
     [hop("eth0")],
+  ],
+  [
+    `${PORT}; ${DNAT}; iptables -A INPUT; ${filtering(1)}`,
+    hairpinPorts,
+    ["ordinary", "plausible"],
+    hop("v0", "nat"),
+    [],
   ],
 ])("after `%s`, only a packet that meets the object ranks its edit", (line, list, ranks, meeting, others) => {
   const [{ rank, rankAt }] = listed(list, line);
@@ -267,4 +278,47 @@ test("an FDB entry is the port's own only if the whole address is equal", () => 
       `${PORT}; ip link set v0 address 02:00:00:00:00:08; bridge fdb add ${MAC} dev v0 master static`,
     ).map(editText),
   ).toContain(`unusual: bridge fdb del ${MAC} dev v0 master`);
+});
+
+test("counters, aliases and defaults are no settings", () => {
+  const settings = ["net.ipv4.conf.eth0.forwarding", "net.ipv4.conf.a_counter.rp_filter"];
+  const others = [
+    "kernel.hostname",
+    "net.netfilter.nf_conntrack_count",
+    "net.nf_conntrack_max",
+    "net.ipv4.conf.default.rp_filter",
+  ];
+  expect([...settings, ...others].filter(isSetting)).toEqual(settings);
+});
+
+test("only the exact names are fallback devices", () => {
+  expect(["gre0", "mygre0", "gre01"].filter((name) => FALLBACK_DEVICES.test(name))).toEqual(["gre0"]);
+});
+
+test.each([
+  ["ip_local_port_range='2000 3000'", "ip_local_port_range = 2000 3000 instead of 32768 60999"],
+  ["conf.d/5.arp_ignore=8", "conf.d/5.arp_ignore = 8 instead of 0"],
+])("%s is compared with a fresh kernel, and applies to a packet on d.5", (setting, text) => {
+  const edits = listed(parameters, `ip link add d.5 type dummy; sysctl -w net.ipv4.${setting}`);
+  const { rankAt } = edits.find(({ fault }) => fault.message === `app has net.ipv4.${text}`)!;
+  expect(rankAt!(hop("d.5") as never)).toBe("ordinary");
+});
+
+test("a device without a link is compared with its namesake on a peer", () => {
+  const lines = ["app$ ip link add d0 mtu 1400 type dummy", "db$ ip link add d0 type dummy"];
+  const peers = ["r1", "db"].map((name) => hostOf(lab, name));
+  expect(changed(lab, lines, () => editsOf(devices, lab, "app", { peers })).map(editText)).toEqual([
+    "unusual: ip link set d0 mtu 1500",
+  ]);
+});
+
+test("a bridge without netfilter names the parameter", () => {
+  expect(listed(bridgeNetfilter, `${PORT}; ${DNAT}; ${filtering(0)}`)[0].fault.message).toBe(
+    "app bridges replies without translating them back, because net.bridge.bridge-nf-call-iptables is not 1",
+  );
+});
+
+test("no packet ranks a real server that has a weight", () => {
+  const [{ rankAt }] = listed(realServers, balancing("-t 10.1.0.10:80", "-g"));
+  expect(rankAt!(to("10.1.0.10", 80) as never)).toBeNull();
 });

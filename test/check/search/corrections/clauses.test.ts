@@ -18,6 +18,9 @@ test.each<[string, Clause[], string[]]>([
   ["80 to http", PORT, ["other "]],
   ["to 80:http", option("to", ["sport", 80], ["dport", 81]), ["other "]],
   ["to 80", [clauseOf("dport", "to")], ["other "]],
+  ["x to 80 80", [...option("to", ["sport", 80]), ...option("", ["dport", "x"])], ["sport 5", "other "]],
+  ["to 80", [clauseOf("dport", "to", () => ["80", "81"])], ["other "]],
+  ["801 80", option("", ["dport", 80]), ["dport 4"]],
 ])("the roles and offsets in `%s`", (text, clauses, expected) => {
   expect(
     parsed(text, clauses).clauses.map(

@@ -1,12 +1,12 @@
 /** The operator's objects as settings: their listings, their fields, and the commands that replace them. */
 
 import { expect, test } from "vitest";
-import { isUplink } from "../../../../src/check/search/corrections/configuration.ts";
+import { bare, isUplink, settingsIn } from "../../../../src/check/search/corrections/configuration.ts";
 import { admits, isRead, missedClauses } from "../../../../src/check/search/corrections/packets.ts";
 import { setElements } from "../../../../src/check/search/corrections/rule-settings.ts";
 import type { Setting } from "../../../../src/check/search/corrections/setting.ts";
 import type { Role } from "../../../../src/lab/rules/clause.ts";
-import { hostOf, linesOf } from "../../labs.ts";
+import { hostOf, linesOf, withFields } from "../../labs.ts";
 import { allow, dnat, FORWARDED, GRE, inScene, lab, mark, nft, wireguard } from "./scenes.ts";
 
 /** Returns the clauses as `ROLE=VALUE`, with `!` for a negation and `|` between choices. */
@@ -111,6 +111,14 @@ test.each<[string, string[]]>([
     "ip link add v type vxlan id 7 remote 192.0.2.70 dstport 4789; bridge fdb add 00:00:00:00:00:09 dev v dst 192.0.2.70 port 4790 vni 9; bridge fdb add 02:00:00:00:00:08 dev v dst 192.0.2.71 dynamic",
     ["id=7 remote=192.0.2.70 tunnel-port=4789", "remote=192.0.2.70 tunnel-port=4790 id=9"],
   ],
+  [
+    "ip route add 10.1.0.20 via 10.1.0.20 table 7",
+    ["dst=10.1.0.20 gateway=10.1.0.20 device=eth1 in-table=7"],
+  ],
+  ["ip route add default via 192.0.2.70", ["dst=default gateway=192.0.2.70 device=eth0"]],
+  [`${GRE} key 7`, ["remote=192.0.2.70 id=7"]],
+  [wireguard("gw", "", ""), ["", ""]],
+  ["-N c; -A c -j DROP", []],
 ])("the fields after `%s`", (commands, expected) => {
   expect(inScene(commands, null, ({ config }) => config.settings.map(fieldsText))).toEqual(expected);
 });
@@ -124,6 +132,8 @@ test.each([
   "gre remote 192.0.2.70 local 192.0.2.1 dev eth0 ttl 9 tos 0x10 key 4000000000 icsum",
   "gre remote 192.0.2.70 tos inherit ikey 1 okey 2 ocsum nopmtudisc ignore-df",
   "ipip remote 192.0.2.70",
+  "vxlan id 0 dstport 4789",
+  "gre remote 192.0.2.70 key 0",
 ])("a tunnel keeps all options of `%s`", (options) => {
   expect(
     inScene(`ip link add t type ${options}`, null, ({ config }) => config.settings.map(({ text }) => text)),
@@ -315,6 +325,16 @@ test.each<[string, string, string, string[]]>([
       "gw$ nft add element ip t s '{ 10.0.0.2 }'",
     ],
   ],
+  [
+    "table 17",
+    "table 18",
+    "ip route add default dev eth0 table 17",
+    [
+      "A route: no-route, route",
+      "gw$ ip route add default dev eth0 table 18 scope link",
+      "gw$ ip route del default dev eth0 table 17 scope link",
+    ],
+  ],
 ])("%#: the object and the commands that turn `%s` into `%s`", (old, value, commands, expected) => {
   const found = inScene(commands, null, ({ config: { settings } }) => {
     const owners = settings
@@ -340,6 +360,9 @@ test.each<[Role, string, string, boolean]>([
   ["dport", "80:90", "80", true],
   ["sport", "80-90", "90", true],
   ["sport", "80-90", "91", false],
+  ["protocol", "4", "ipip", true],
+  ["protocol", "-u", "udp", true],
+  ["state", "snat", "NEW", true],
 ])("the %s %s admits %s: %s", (role, value, seen, expected) => {
   expect(admits({ role, value }, seen)).toBe(expected);
 });
@@ -415,4 +438,60 @@ test("no device leads to a discarded prefix, or to a value that is no prefix", (
     ["172.16.0.9", "all", "10.0.0.0/8"].map((value) => config.devicesToward(hostOf(lab, "gw"), value)),
   );
   expect(devices).toEqual([[], [], ["eth1", "eth2"]]);
+});
+
+test.each<[string, string[]]>([
+  [
+    "ip rule add from 10.1.0.20 to 10.1.0.20 fwmark 7 iif lo oif lo sport 7 dport 7 lookup 7",
+    ["from to fwmark iif oif sport dport lookup"],
+  ],
+  ["ip route add default via 10.1.0.20 table 7 src 10.1.0.1", [" via dev table src"]],
+  ["ip link add b type bridge; ip link set eth1 master b; ip addr add 10.9.0.1/24 dev b", [" dev", "master"]],
+  ["ipvsadm -A -f 1; ipvsadm -a -f 1 -r 10.1.0.20", ["-f", "-r "]],
+  [
+    wireguard("gw", "listen-port 5", "allowed-ips 10.8.0.0/24 endpoint 192.0.2.70:5"),
+    ["listen-port", "allowed-ips", "endpoint"],
+  ],
+])("keywords tell equal values apart after `%s`", (commands, expected) => {
+  const keywordsOf = ({ clauses }: Setting) => clauses.map(({ keyword }) => keyword).join(" ");
+  expect(inScene(commands, null, ({ config }) => config.settings.map(keywordsOf))).toEqual(expected);
+});
+
+test("a route and a policy rule can be removed", () => {
+  const commands = "ip rule add pref 9 lookup 7; ip route add 172.16.0.0/12 via 10.1.0.20";
+  expect(
+    inScene(commands, null, ({ config }) => linesOf(config.settings.flatMap((one) => one.remove!()))),
+  ).toEqual([
+    "gw$ ip rule del priority 9 from all lookup 7",
+    "gw$ ip route del 172.16.0.0/12 via 10.1.0.20 dev eth1",
+  ]);
+});
+
+test.each<[string, string[]]>([
+  [`${VXLAN}; ${FDB}; ip link add b type bridge; ip link set v master b`, ["interface v"]],
+  ["ipvsadm -A -f 1; ipvsadm -a -f 1 -r 10.1.0.20", ["ipvs 1"]],
+  ["ip link add w type wireguard", ["wireguard w"]],
+])("the steps that replace `%s` name their object", (commands, expected) => {
+  const steps = inScene(commands, null, ({ config }) =>
+    config.settings.flatMap(({ replace, text }) => replace(text)),
+  );
+  expect(
+    new Set(steps.flatMap(({ machine, kind, object }) => (machine === "gw" ? `${kind} ${object}` : []))),
+  ).toEqual(new Set(expected));
+});
+
+test("the devices of an orchestrator have no settings", () => {
+  const commands = `${VXLAN}; ${DUMMY}; ip link add b type bridge; ip link set v master b`;
+  const settings = inScene(commands, null, () =>
+    withFields(lab.orchestrators, { isInternalDevice: () => true }, () => settingsIn(lab, hostOf(lab, "gw"))),
+  );
+  expect(settings.map(({ text }) => text)).toEqual([]);
+});
+
+test("only the length of a single address is omitted", () => {
+  expect(["10.0.0.10/32", "fd00::1/128", "fd00::/32"].map((one) => bare("dst", one))).toEqual([
+    "10.0.0.10",
+    "fd00::1",
+    "fd00::/32",
+  ]);
 });

@@ -522,6 +522,21 @@ test.each<Row>([
       `6 in use +control: -A c ${TO_WEB}  # at position 2 of c`,
     ],
   ],
+  [
+    "a drop that is alone in a called chain",
+    `-N c; ${drop("", "c")}; -A FORWARD -j c; ${allow(WEB, "INPUT")}`,
+    dropped(INBOUND, "FORWARD 1"),
+    [`1 certain +control: -A FORWARD ${TO_WEB}  # at position 1 of FORWARD`],
+  ],
+  [
+    "a copied forward in OUTPUT",
+    "-t nat -A OUTPUT -d 192.0.2.1 -j DNAT --to 10.1.0.20; -t nat -A OUTPUT -d 192.0.2.1 -j DNAT --to 10.1.0.21",
+    LOCAL,
+    [20, 21].map(
+      (host) =>
+        `1 certain +control: -A PREROUTING -d 192.0.2.1/32 -j DNAT --to-destination 10.1.0.${host}  # at the end of PREROUTING`,
+    ),
+  ],
 ])("the move with %s", check);
 
 test("a drop that moves behind a ban names the rule that it hides", () => {

@@ -72,6 +72,12 @@ test.each<Row>([
     TO_REMOTE,
     [],
   ],
+  [
+    "the main table beside a router",
+    "web$ ip route del default; web$ ip rule add from 10.1.0.20 lookup main",
+    AT_WEB,
+    [],
+  ],
 ])("a route for %s", check);
 
 const USED = `${DEFAULT}; ip rule add iif eth2 lookup 7`;
@@ -112,6 +118,12 @@ test.each<Row>([
     `${DEFAULT}; ${mark("", "2")}; ip rule add not iif eth2 lookup 8`,
     OUTBOUND,
     ["3 certain: ip rule add fwmark 0x2 lookup 7"],
+  ],
+  [
+    "a mark outside a mask",
+    `${DEFAULT}; ${mark("", "2")}; ${mark("", "1")}; ip rule add fwmark 1/1 lookup 7`,
+    OUTBOUND,
+    [],
   ],
 ])("a policy rule for %s", check);
 
@@ -206,7 +218,11 @@ test.each<Row>([
     ],
   ],
 ])("the text for %s", (_, commands, packet, expected) => {
-  expect(inScene(commands, packet, omittedRoutes).map((one) => longForm(one)[0])).toEqual(expected);
+  const edits = inScene(commands, packet, omittedRoutes);
+  expect(edits.map((one) => longForm(one)[0])).toEqual(expected);
+  // The key tells apart the missing objects of one namespace.
+  const { object, correction } = edits[0].fault;
+  expect(correction!.working.split(" ")).toEqual(expect.arrayContaining(object.key.split(" ")));
 });
 
 const FROM_LAN = { ...IN_BOX, from: "10.1.0.20 40000", to: "10.9.0.2 80" };

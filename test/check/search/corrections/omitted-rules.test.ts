@@ -84,6 +84,30 @@ test.each<Row>([
   ],
   ["such a drop for another port", `${ipset()}; ${UNLISTED} -p tcp --dport 22 -j DROP`, dropped(INBOUND), []],
   ["a ban", `${ipset()}; -A FORWARD ${BY_SET} -j DROP`, dropped(INBOUND), []],
+  [
+    "a ban that holds the client",
+    `${ipset("192.0.2.70")}; -A FORWARD ${BY_SET} -j DROP`,
+    dropped(INBOUND, "FORWARD 1"),
+    [],
+  ],
+  [
+    "a set of several clients, used for servers",
+    `${ipset("192.0.2.70", "192.0.2.71")}; ${allow("-m set --match-set s dst")}`,
+    dropped(INBOUND),
+    [],
+  ],
+  [
+    "a set of clients with their ports",
+    `ipset create s hash:ip,port; ipset add s 192.0.2.70,22; ${allow(`${BY_SET},dst`)}`,
+    dropped(INBOUND),
+    ["5.5 doubted: ipset add s 192.0.2.70,tcp:8080"],
+  ],
+  [
+    "a map",
+    `nft 'add table ip t;add map ip t s { type inet_service : ipv4_addr;}'; ${nft("nat hook prerouting", "dnat to tcp dport map @s")}`,
+    INBOUND,
+    [],
+  ],
 ])("an element of %s", check);
 
 const chain = (match: string) => `-N c; ${allow(match, "c")}`;
@@ -160,6 +184,44 @@ test.each<Row>([
     dropped(INBOUND, "d 1"),
     [],
   ],
+  ["a chain for an interface", chain("-i eth0"), dropped(INBOUND), ["3 certain: iptables -A FORWARD -j c"]],
+  [
+    "a chain for a state",
+    chain("-m state --state NEW"),
+    dropped(INBOUND),
+    ["3 certain: iptables -A FORWARD -j c"],
+  ],
+  [
+    "a chain for a forwarded port",
+    chain(WEB),
+    dropped(FORWARDED),
+    ["3 certain: iptables -A FORWARD -i eth0 -o eth1 -j c"],
+  ],
+  [
+    "a chain for a forwarded server",
+    chain("-d 10.1.0.20"),
+    dropped(FORWARDED),
+    ["3 certain: iptables -A FORWARD -i eth0 -j c"],
+  ],
+  [
+    "a chain for its link",
+    chain("-o eth1"),
+    dropped(FORWARDED),
+    ["3 certain: iptables -A FORWARD -i eth0 -j c"],
+  ],
+  [
+    "a chain beside jumps of which one has no output",
+    `${zone("-i eth2 -o eth0")}; -N y; -A FORWARD -i eth1 -j y; -A FORWARD -p udp; -N x; -A INPUT -j x`,
+    dropped(INBOUND),
+    ["3 certain: iptables -A FORWARD -i eth0 -p tcp --dport 8080 -j c"],
+  ],
+  [
+    "a chain beside jumps of which one has no input",
+    `${zone("-i eth2")}; -N y; -A FORWARD -j y`,
+    dropped(INBOUND),
+    ["3 certain: iptables -A FORWARD -p tcp --dport 8080 -j c"],
+  ],
+  ["a filter that has dropped nothing", chain(WEB), INBOUND, []],
 ])("a jump to %s", check);
 
 const FORWARD = dnat("-p tcp --dport 8000");
@@ -221,6 +283,12 @@ test.each<Row>([
     TRANSLATED,
     [],
   ],
+  [
+    "a forward beside the site's replies",
+    `${FORWARD}; ${allow("-s 10.1.0.0/24 -p tcp --sport 22")}`,
+    TRANSLATED,
+    [],
+  ],
 ])("the admission of %s", check);
 
 const MAP_IN = "-t nat -A PREROUTING -d 172.16.0.0/24 -j NETMAP --to 10.1.0.0/24";
@@ -253,6 +321,19 @@ test.each<Row>([
   ["the same, with SNAT", `${ONE_TO_ONE}; -t nat -A POSTROUTING -j SNAT --to 192.0.2.1`, OUTBOUND, []],
   ["a forward of one protocol", dnat("-d 192.0.2.1 -p tcp", "10.1.0.20"), OUTBOUND, []],
   ["a forward of another machine's address", dnat("-d 192.0.2.70", "10.1.0.20"), OUTBOUND, []],
+  ["NETMAP without a prefix", "-t nat -A PREROUTING -j NETMAP --to 10.1.0.0/24", OUTBOUND, []],
+  [
+    "NETMAP in nftables",
+    nft("nat hook prerouting", "ip daddr 172.16.0.0/24 dnat ip prefix to 10.1.0.0/24"),
+    OUTBOUND,
+    [],
+  ],
+  [
+    "one-to-one NAT in nftables",
+    nft("nat hook prerouting", "ip daddr 192.0.2.1 dnat to 10.1.0.20"),
+    OUTBOUND,
+    [],
+  ],
 ])("the inverse of %s", check);
 
 const v6 = (match: string, name?: string) => `ip6tables ${allow(match, name)}`;
@@ -312,6 +393,14 @@ test.each<Row>([
   ],
   ["the requests of INPUT", allow("-m state --state NEW", "INPUT"), dropped(REPLY), []],
   ["a drop of replies", `-A INPUT ${REPLIES} -j DROP`, dropped(REPLY), []],
+  ["a port of all but one server", v6(`! -d fd00::1 ${WEB}`), dropped(INBOUND), []],
+  [
+    "the replies of IPv6",
+    v6(REPLIES),
+    dropped(REPLY),
+    [`3 doubted: -A FORWARD ${REPLIES} -j ACCEPT  # also for IPv4`],
+  ],
+  ["a counter of IPv6", `ip6tables -A FORWARD ${WEB}`, dropped(INBOUND), []],
 ])("a copy of the rule for %s", check);
 
 const UNUSED = `${ipset("192.0.2.64/28")}; ${allow("-p udp")}`;
@@ -482,6 +571,26 @@ test.each<Row>([
     "nft 'add table ip t;add chain ip t FORWARD { type filter hook forward priority 0;};add rule ip t FORWARD tcp dport 8080 accept'",
     dropped(IPV6),
     [],
+  ],
+  ["NETMAP", MAP_IN, OUTBOUND, ["rule NETMAP 172.16.0.0/24"]],
+  ["one-to-one NAT", ONE_TO_ONE, OUTBOUND, ["rule SNAT 192.0.2.1"]],
+  [
+    "replies",
+    allow("-m state --state RELATED,ESTABLISHED", "INPUT"),
+    dropped(REPLY),
+    ["rule replies FORWARD: that rule may belong in FORWARD instead"],
+  ],
+  [
+    "a port forward beside a route and an open port",
+    `${FORWARD}; ip route add default dev eth0; ${allow("-p udp --dport 53")}`,
+    TRANSLATED,
+    [`forward 10.1.0.20 8080: ${FOR_ALL}`],
+  ],
+  [
+    "a chain beside a route and a jump of another table",
+    `${UNCALLED}; -t raw -N d; -t raw -A OUTPUT -j d; ip route add default dev eth0`,
+    dropped(INBOUND),
+    ["rule c"],
   ],
 ])("the missing object and its doubt, for %s", (_, commands, packet, expected) => {
   expect(

@@ -145,6 +145,12 @@ test.each<[string, string[], string, string[]]>([
       "db eth0> outer gre 10.2.0.10",
     ],
   ],
+  [
+    "a loss on a link",
+    ["app$ ip route add 10.2.0.0/24 via 10.1.0.77"],
+    "10.2.0.10",
+    ["app >eth0 udp 10.2.0.10"],
+  ],
 ])("the packets of %s", (_, lines, address, expected) => {
   expect(afterCall(lines, address, (found) => distinct(packetsOf(lab, found).map(packetText)))).toEqual(
     expected,

@@ -743,6 +743,84 @@ test.each<Row>([
     sentTo("10.1.0.200 8080", 8080),
     ["dnat to tcp dport map { 80 : 10.1.0.20, 8080 : 10.1.0.20 }"],
   ],
+  ["a range of sources", snat("192.0.2.8-192.0.2.9"), OUTBOUND, []],
+  [
+    "direct routing across a router",
+    "db$ ip addr add 172.16.0.9/32 dev eth0; ipvsadm -A -f 1; ipvsadm -a -f 1 -r 172.16.0.9 -g",
+    LOCAL,
+    ["-i", "-m"].map((method) => `-a -f 1 -r 172.16.0.9:0 ${method} -w 1`),
+  ],
+  [
+    "masquerading across it",
+    "db$ ip addr add 172.16.0.9/32 dev eth0; ipvsadm -A -f 1; ipvsadm -a -f 1 -r 172.16.0.9 -m",
+    LOCAL,
+    [],
+  ],
+  ["direct routing on a link", "ipvsadm -A -f 1; ipvsadm -a -f 1 -r 10.1.0.20 -g", LOCAL, []],
+  [
+    "an absent server beside an admitted one",
+    all(forward("10.1.0.200:8080"), allow("-d 10.1.0.33 -p tcp --dport 8080")),
+    dropped(sentTo("10.1.0.200 8080")),
+    [dnatTo(8000, "10.1.0.20:8080")],
+  ],
+  [
+    "a server beside rules that drop, are in INPUT or miss twice",
+    all(
+      forward("10.1.0.20:8080"),
+      "-A FORWARD -d 10.1.0.33 -p tcp --dport 8080 -j DROP",
+      allow("-d 10.1.0.33 -p tcp --dport 8080", "INPUT"),
+      allow("-d 10.1.0.33 -p tcp --dport 22"),
+    ),
+    dropped(FORWARDED),
+    [],
+  ],
+  ["a chosen port that is part of the server's", forward("10.2.0.30:54"), sentTo("10.2.0.30 54"), []],
+  [
+    "a port that only another machine expects",
+    `${TO_7777}; db$ ${allow("-p tcp --dport 6379")}`,
+    AT_7777,
+    [],
+  ],
+  ["a client's address that is like its server's", alias("10.1.0.21"), { ...AT_WEB, to: "10.1.0.22 80" }, []],
+  [
+    "the same on a router",
+    alias("10.1.0.21"),
+    { ...AT_WEB, in: "eth0", to: "10.1.0.22 80" },
+    ["10.1.0.22/24 dev eth0"],
+  ],
+  ...["ip route add default via", "ip link add t type gre remote", "-t nat -A POSTROUTING -j SNAT --to"].map(
+    (start): Row => [
+      `an address that is like that of \`${start}\``,
+      `${alias("10.1.0.21")}; ${start} 10.1.0.22`,
+      null,
+      ["10.1.0.22/24 dev eth0"],
+    ],
+  ),
+  [
+    "similar subnets on one machine",
+    all("web$ ip addr add 172.16.0.1/24 dev eth0", dummy("web", "172.16.1.2/24")),
+    null,
+    [],
+  ],
+  [
+    "the main table beside rules for some packets",
+    all(
+      rule("from 10.1.0.20", "main"),
+      ...["to 10.7.0.7", "fwmark 1", "iif eth2"].map((one) => rule(one, 7)),
+      table(7),
+    ),
+    OUTBOUND,
+    ["priority 9 from 10.1.0.20 lookup 7"],
+  ],
+  [
+    "a prefix that only other rules have",
+    all(
+      "-t nat -A POSTROUTING -s 10.1.0.0/25 -j NETMAP --to 172.16.0.0/25",
+      allow("-s 172.16.1.0/25 -d 172.16.2.0/25"),
+    ),
+    OUTBOUND,
+    [1, 2].map((n) => `-A POSTROUTING -s 10.1.0.0/25 -j NETMAP --to 172.16.${n}.0/25`),
+  ],
 ])("the proposals for %s", (_, commands, packet, expected) => {
   expect(inScene(commands, packet, wrongValues).map(({ fault }) => fault.correction!.working)).toEqual(
     expected,

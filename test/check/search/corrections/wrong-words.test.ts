@@ -86,6 +86,18 @@ test.each<Row>([
   ["hairpin NAT", masquerade("-d 10.2.0.30 -p tcp --dport 81"), OUTBOUND, []],
   ["an exemption", `-t mangle ${allow("-d 10.2.0.0/24")}`, OUTBOUND, []],
   ["a filter", "-N c; -A FORWARD -i eth2 -j c", dropped(OUTBOUND), []],
+  [
+    "a mark for an own and a public network",
+    `${ipset("10.2.0.30", "198.51.100.9")}; ${mark("-m set --match-set s dst")}`,
+    OUTBOUND,
+    [],
+  ],
+  [
+    "source NAT towards both",
+    `${ipset("10.2.0.30", "198.51.100.9")}; ${masquerade("-m set --match-set s dst")}`,
+    OUTBOUND,
+    [],
+  ],
 ])("a lost negation: %s", check);
 
 const BAN = "-A INPUT -s 192.0.2.70 -p udp --dport 4789 -j DROP";
@@ -181,6 +193,18 @@ test.each<Row>([
   ["a mark in OUTPUT", mark("", "1", "OUTPUT"), REPLY, []],
   ["a drop", "-t mangle -A PREROUTING -j DROP", REPLY, []],
   ["a filter", allow(""), dropped(REPLY), []],
+  [
+    "MASQUERADE into a tunnel with the default route",
+    `${GRE}; ip route add default dev t; ${masquerade("")}`,
+    TO_TUNNEL,
+    ["3 doubted: -A POSTROUTING -o eth0 -j MASQUERADE"],
+  ],
+  [
+    "MASQUERADE into a NIC",
+    masquerade(""),
+    TO_DMZ,
+    ["3 doubted +control: -A POSTROUTING -o eth1 -j MASQUERADE"],
+  ],
 ])("a lost interface: %s", check);
 
 const list = (more: string, chain = "FORWARD") => `-A ${chain} ! -s 192.0.2.64/28 ${more} -j DROP`;
@@ -298,6 +322,18 @@ test.each<Row>([
   ["a counter in mangle", "-t mangle -A FORWARD -d 10.1.0.20", INBOUND, []],
   ["port knocking", "-A FORWARD -p tcp --dport 8080 -m recent --set", dropped(INBOUND), []],
   ["a port with a verdict", allow("-p tcp --dport 8080"), dropped(INBOUND), []],
+  [
+    "SNAT in nftables",
+    nft("filter hook forward", "ct status snat accept"),
+    dropped(FORWARDED),
+    ["3 doubted +control: ct status dnat accept"],
+  ],
+  [
+    "a counter with an unread condition",
+    nft("filter hook forward", "tcp dport 8080 iifgroup 0"),
+    dropped(INBOUND),
+    [],
+  ],
 ])("a confused word: %s", (_, commands, packet, expected) => {
   expect(inScene(commands, packet, confusions).map(shortForm)).toEqual(expected);
 });
