@@ -32,6 +32,7 @@ function linesOf(finding: Finding): string[] {
     advice,
   } = finding;
   expect([blocksControl, link]).toEqual([true, to && { from, to, state: "fails" }]);
+  expect(cause.object.kind).toBe(cause.code === "no-neighbour" ? "address" : "node-address");
   return [findingText(finding), cause.message, ...fixesOf(cause).flat(), advice ?? []].flat();
 }
 
@@ -50,6 +51,24 @@ describe("the ARP entry of a for b", () => {
     ["is right", atA("REACHABLE", MACS.b), 0, 0],
     ["is foreign", atA("REACHABLE", FOREIGN), 1, 0],
     ["is foreign and stale", atA("STALE", FOREIGN), 0, 1],
+    [
+      "is right, beside a foreign one for another address",
+      atA("REACHABLE", MACS.b, `10.1.0.9 REACHABLE ${FOREIGN}`),
+      0,
+      0,
+    ],
+    [
+      "is that of a host that is not the gateway",
+      atA("REACHABLE", FOREIGN, `10.1.0.9 REACHABLE ${FOREIGN}`),
+      1,
+      0,
+    ],
+    [
+      "is that of the gateway, and b knows a by another address",
+      { ...atA("REACHABLE", FOREIGN, GATEWAY), "b neigh": neighbours(`10.1.0.9 REACHABLE ${MACS.a}`) },
+      0,
+      0,
+    ],
     ["is permanent", atA("PERMANENT", FOREIGN), 0, 0],
     ["is foreign in both directions, as in a cloud", { ...atA("REACHABLE", FOREIGN), ...atB(FOREIGN) }, 0, 0],
     ["is that of the gateway, as with proxy ARP", atA("REACHABLE", FOREIGN, GATEWAY), 0, 0],
@@ -73,7 +92,12 @@ describe("the ARP entry of a for b", () => {
       0,
     ],
   ])("%s", (_, sections, findings, warnings) => {
-    expect(found(sections)).toMatchObject({ findings: { length: findings }, warnings: { length: warnings } });
+    expect(found(sections)).toMatchObject({
+      findings: { length: findings },
+      warnings: Array(warnings).fill(
+        expect.stringMatching(/^a: its ARP entry .*; the entry is stale, so compare it with `arping`$/),
+      ),
+    });
   });
 
   test("names an unknown machine by its MAC address, and removes the address from a known one", () => {
@@ -234,6 +258,7 @@ test.each<[Sections, boolean]>([
   [learned({ state: "permanent" }), false],
   [learned({ master: undefined }), false],
   [learned({ ifname: "veth0" }), false],
+  [learned({ ifname: "myvxlan0" }), false],
 ])("%j shows that VXLAN has arrived: %s", (sections, expected) => {
   expect(gateways([TRANSLATED], { sections })[0].includes("VXLAN has recently reached b")).toBe(expected);
 });

@@ -26,6 +26,7 @@ test.each<[string, Answer[], boolean, string]>([
   ["control tcp 2377 1 1 refused", ["refused"], false, "both-work"],
   ["full-size icmp 1450 1 0", ["answered"], false, "only-real-fails"],
   ["gossip udp 7946 1 1", ["none"], false, "untested"],
+  ["overlay tcp 9 6 0", ["answered"], false, "only-real-fails"],
 ])("%s, with %j in the lab (tunnel: %s): %s", (row, emulated, isTunnel, outcome) => {
   expect(outcomeOf(observationOf(row), emulated, isTunnel)).toBe(outcome);
 });
@@ -99,6 +100,21 @@ test.each<[string, Comparison[], string[], number?]>([
     ["checksum a-b"],
   ],
   ["the only target is a silent container", [TO_TASK], ["port a-b"]],
+  ["a closed port answers with resets", [probe("control tcp 2377 1 1 refused")], ["port a>b"]],
+  ["a probe never leaves its machine", [{ ...NO_TCP, outer: null }], []],
+  ["large and small pings are lost", [NO_PING, probe("full-size icmp 1450 1 0")], ["port a-b"]],
+  ["one of two probes is lost in part", [NO_PING, probe("overlay tcp 9 6 2")], ["chance a-b"]],
+  [
+    "only one side's pings pass, and its TCP fails",
+    [NO_PING, { ...NO_TCP, ...BACK }, { ...PING, ...BACK }],
+    ["chance a-b"],
+  ],
+  ["pings are lost while both sides have TCP", [NO_PING, TCP, { ...TCP, ...BACK }], ["chance a-b"]],
+  [
+    "random loss is at the sender",
+    [probe("overlay tcp 9 6 2", { to: "c" }), NO_CONTROL],
+    ["chance a-c, chance a-b"],
+  ],
 ])("faults if %s", (_, comparisons, expected, errors = 0) => {
   const runs = new Map([
     ["a", runOf("counter before InCsumErrors 7", `counter after InCsumErrors ${7 + errors}`)],
@@ -126,6 +142,8 @@ test.each<[string[], string, Comparison[], string, boolean]>([
   [["control ports: limit"], "ab", [TCP, LARGE], "api limit", true],
   [["UDP gossip: tool"], "ab", [TCP, LARGE], "gossip tcpdump", true],
   [["some networks: limit"], "ab", [TCP, LARGE], "overlay limit", true],
+  [["TCP: no result"], "ab", [PING, LARGE, probe("control tcp 7946 1 1")], "", false],
+  [[], "ab", [TCP, LARGE], "overlay bash", true],
 ])("untested: %j", (expected, probers, comparisons, skip, isDecided) => {
   const run = runOf(skip && `untested ${skip.replace(" ", " ns 10.0.0.3 ")}`);
   const skipped = run.skipped.map((one) => ({ ...one, from: "a", to: "b" }));
@@ -153,7 +171,13 @@ test.each([
       findings: [
         {
           ends: ["b"],
-          cause: { code: "overlay-state", machine: "b", message: "a lists the node b (10.0.0.2) as down" },
+          problem: "its heartbeats do not reach the control plane",
+          cause: {
+            object: { kind: "node" },
+            code: "overlay-state",
+            machine: "b",
+            message: "a lists the node b (10.0.0.2) as down",
+          },
           advice: "b calls a",
           duty: "control",
           link: { from: "b", to: "a", state: "fails" },
@@ -162,7 +186,17 @@ test.each([
       ],
     },
   ],
-  ["node 3 NotReady active - c", { doubts: [{ what: "a lists the node c as NotReady" }] }],
+  [
+    "node 3 NotReady active - c",
+    {
+      doubts: [
+        {
+          what: "a lists the node c as NotReady",
+          remedy: "add its dump, or remove it from the cluster if it is gone",
+        },
+      ],
+    },
+  ],
   ["node 3 down drain 10.0.0.3 c", { warnings: ["a lists the node c (10.0.0.3) as down and drained"] }],
   ["node 3 down active 10.0.0.2 b\nnode 4 ready active 10.0.0.2 b", {}],
   ["node 3 down active 10.0.0.3 c\nnode 2 ready active 10.0.0.2 b", { doubts: [{}] }],
@@ -191,4 +225,19 @@ test.each([
   ["5.7.0", "vxlan tx-checksum-ip-generic", 0],
 ])("Linux %s with %s has %i known problems", (kernel, nic, count) => {
   expect(knownProblemsOf(dumpOf(`@kernel ${kernel}\n@section nics\neth0 ${nic}`))).toHaveLength(count);
+});
+
+test("a gap names the tool that it lacks, and leaves the other nodes decided", () => {
+  const run = runOf("untested overlay ns 10.0.0.3 bash", "untested overlay ns 10.0.0.3 ping");
+  const observed = {
+    runs: new Map([..."abc"].map((name) => [name, run])),
+    comparisons: [TCP, LARGE].flatMap((one) => [one, { ...one, to: "c" }]),
+    skipped: run.skipped.map((one) => ({ ...one, from: "b", to: "c" })),
+  };
+  expect(untestedBetween(observed, [..."abc"])).toEqual([
+    { nodes: ["b", "c"], traffic: "TCP", reason: "tool", tool: "bash" },
+    { nodes: ["b", "c"], traffic: "full-size packets", reason: "tool", tool: "ping" },
+  ]);
+  expect(decidedNodes(observed, [..."abc"])).toEqual(["a"]);
+  expect(decidedNodes({ ...observed, runs: new Map() }, ["a"])).toEqual([]);
 });

@@ -108,6 +108,7 @@ test.each<[string, Sections, string[], number?]>([
   ],
 ])("a dump with %s", (_, sections, expected, max = 1000) => {
   const { findings, warnings } = withLimits(sections, () => checkDumpedState(lab), max);
+  for (const one of findings) expect([one.label, one.cause.object.kind]).toEqual(["a", "table"]);
   expect([
     ...findings
       .flatMap((one) => [findingText(one), one.cause.message, ...fixesOf(one.cause).flat(), one.advice ?? []])
@@ -187,4 +188,13 @@ test("a client in a container does not use the ports of its host", () => {
   const journey = request("a b");
   const hops = journey.hops.map((hop) => ({ ...hop, netns: "ctr-web" }));
   expect(withLimits(ports(100), () => dumpedStateOn(lab, [{ ...journey, hops }])).doubts).toEqual([]);
+});
+
+test("a request between containers gets the warnings of their host", () => {
+  const journey = request("a");
+  const hops = journey.hops.map((hop) => ({ ...hop, netns: "ctr-web" }));
+  expect(
+    withSections({ "a snmp": "Ip: ReasmFails\nIp: 3" }, () => dumpedStateOn(lab, [{ ...journey, hops }]))
+      .warnings,
+  ).toHaveLength(1);
 });

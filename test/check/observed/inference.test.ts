@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { lostNodeAdvice, rootOf } from "../../../src/check/observed/inference.ts";
 
+const LOG = "read the log of the daemon on a.";
 const THERE = {
   from: "a",
   to: "b",
@@ -30,10 +31,33 @@ test.each([
 });
 
 test.each([
-  ["all", true, /handshakes with b work/],
-  ["some", true, /^repair the path from a to b/],
-  ["unprobed", true, /daemon on a.$/],
-  ["unprobed", false, /--probe/],
+  [
+    "all",
+    true,
+    `${LOG} Its real handshakes with b work, so look at its certificate, its clock, and the MTU of that path.`,
+  ],
+  ["some", true, "repair the path from a to b, on which real handshakes fail."],
+  ["unprobed", true, LOG],
+  [
+    "unprobed",
+    false,
+    `${LOG} To test its path to b, collect the dumps of all nodes with \`meshwire collect --probe\`.`,
+  ],
 ] as const)("a lost node with %s handshakes (probed: %s)", (control, hasProbed, advice) => {
-  expect(lostNodeAdvice({ ...THERE, control }, hasProbed)).toMatch(advice);
+  expect(lostNodeAdvice({ ...THERE, control }, hasProbed)).toBe(advice);
+});
+
+test.each([
+  [
+    { silentHop: 0x0a000001 },
+    { machine: "a", kind: "neighbour", key: "10.0.0.1" },
+    "check the route to that next hop on a, and the link, switch and VLAN between them.",
+  ],
+  [
+    { seen: 0x0a000009 },
+    { machine: "b", kind: "node-address" },
+    "let b advertise an address that is forwarded to it, or run the cluster in a VPN.",
+  ],
+])("the object and the advice for %j", (evidence, object, advice) => {
+  expect(rootOf([{ ...THERE, ...evidence }])).toMatchObject({ cause: { object }, advice });
 });

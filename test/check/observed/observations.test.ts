@@ -5,7 +5,7 @@ import type { Comparison } from "../../../src/check/observed/compare.ts";
 import { observedIn } from "../../../src/check/observed/compare.ts";
 import { dumpedMembers, uncheckedNodeDoubts } from "../../../src/check/observed/dumped-members.ts";
 import { pairEvidence } from "../../../src/check/observed/inference.ts";
-import { coverageOf, withObservations } from "../../../src/check/observed/observations.ts";
+import { coverageOf, probeDoubts, withObservations } from "../../../src/check/observed/observations.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import type { CauseCode } from "../../../src/inspect/types.ts";
@@ -129,6 +129,7 @@ test.each<[string, Comparison[], Partial<Finding>, boolean]>([
   expect(doubts).toMatchObject([
     {
       kind: "guessed",
+      remedy: "collect again while nothing changes, and add the dumps of the routers",
       what: `from a to b, real TCP handshakes with 10.0.0.3:9 got replies, but the lab loses them${isRefuted ? " (the lab's cause)" : ""}, so it differs from the real network`,
     },
   ]);
@@ -140,7 +141,12 @@ test("a lost probe is only a doubt in a lab file that describes the routers", ()
     withFields(router, { isInvented: false, forward: true }, () => observed([probe(NO_TCP)])),
   ).toMatchObject({
     findings: [],
-    doubts: [{ what: expect.stringMatching(/^real probes failed that work in this lab\. The network/) }],
+    doubts: [
+      {
+        what: expect.stringMatching(/^real probes failed that work in this lab\. The network/),
+        remedy: expect.stringMatching(/^give that fault to a router of the lab, or repair it and collect/),
+      },
+    ],
     cleared: { overlay: "part" },
   });
 });
@@ -301,4 +307,53 @@ test.each([
       ),
     ),
   );
+});
+
+test("a request is in doubt only if it passes both ends of a lost probe", () => {
+  const doubts = withProbes([probe("control tcp 2377 1 0")], () =>
+    ["ab", "a", "b"].map((names) => probeDoubts(lab, [...names])),
+  );
+  expect(doubts).toEqual([
+    [
+      {
+        kind: "guessed",
+        what: "real probes failed that work in the lab. The network outside the dumps blocks 2377/tcp from a to b",
+        remedy: "run `meshwire check` on the dumps, repair that fault, and repeat the real request",
+      },
+    ],
+    [],
+    [],
+  ]);
+});
+
+test("faults of two kinds on one path have different objects", () => {
+  const { findings } = observed([probe("control tcp 2377 1 0"), probe("full-size icmp 1450 1 0")]);
+  expect(findings.map(({ cause: { object } }) => `${object.kind} ${object.key.split(" ")[0]}`)).toEqual([
+    "path port",
+    "path size",
+    "path size",
+  ]);
+});
+
+test("one known direction is enough for the advice", () => {
+  const [{ advice }] = observed([probe("control tcp 2377 1 0"), probe(NO_TCP)]).findings;
+  expect(advice).not.toContain("direction");
+});
+
+test("probes refute all findings of a cause, and keep the rest of the result", () => {
+  const findings = [known("firewall", "a", { link: LINK }), known("firewall", "a", { duty: "control" })];
+  expect(observed([PASSED], { findings, cleared: { api: "part" } })).toMatchObject({
+    findings: [],
+    links: [{ ...LINK, state: "unchecked" }],
+    cleared: { api: "part" },
+  });
+});
+
+test("a lost node gets the advice for its own handshakes", () => {
+  const { findings } = observed(
+    [probe("control tcp 2377 1 1", { from: "b", to: "a" })],
+    {},
+    membership(ADDRESSES.b, "down"),
+  );
+  expect(findings[0].advice).toContain("Its real handshakes with a work");
 });

@@ -203,3 +203,37 @@ test("without probes, the whole path is untested", () => {
     /^The path between them is untested\. .*--probe/,
   );
 });
+
+test.each<[string, Comparison[], RegExp]>([
+  [
+    "pings pass inside ESP",
+    [probe(NO_TCP, {}, ESP), probe("overlay icmp 84 10 10", {}, ESP)],
+    /Pings cross.*\nturn checksum offload off/,
+  ],
+  [
+    "ESP fails beside VXLAN",
+    [probe(NO_TCP, {}, ESP), probe(NO_TCP), probe("overlay icmp 84 10 10")],
+    /Pings cross.*\nturn checksum offload off/,
+  ],
+  [
+    "only one pair loses a burst",
+    [probe("overlay icmp 84 200 60"), probe("overlay icmp 84 10 5", { to: "c" })],
+    /145 of 210 pings/,
+  ],
+  [
+    "a ping of the lost size has passed",
+    [ping(1450, 0), ping(1450, 1), ping(1300, 1)],
+    /more than 1350 bytes/,
+  ],
+  [
+    "one pair has no smaller ping",
+    [ping(1450, 0), probe("overlay tcp 9 6 6"), ping(1450, 0, "c"), ping(1300, 1, "c")],
+    /more than 1350 bytes/,
+  ],
+])("the description if %s", (_, comparisons, text) => {
+  expect(described(comparisons, "b").join("\n")).toMatch(text);
+});
+
+test("a path that is fully tested needs no sentence", () => {
+  expect(coverageText({ probedBy: ["a"], untested: [] })).toBeNull();
+});
