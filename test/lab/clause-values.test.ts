@@ -198,6 +198,10 @@ test.each([
     "snat ip to tcp dport map { 1 : 10.0.0.2 . 2 }",
     `${IMPLIED}; dport+source dport (1 : 10.0.0.2 . 2 = dport 1 source 10.0.0.2)`,
   ],
+  [
+    "meta protocol ip icmp code 1",
+    "family protocol [2048]; protocol l4proto (icmp) [1]; protocol [1]; icmp code [1]",
+  ],
 ])("%s", (text, expected) => {
   expect(ruleOf(text).clauses.map(clauseText).join("; ")).toBe(expected);
 });

@@ -20,3 +20,12 @@ machines: { gw: { first: ${first}.1, last: ${last}.1, nat: ${nat} } }
 `;
   expect(createLab({ source }).notes).toEqual(notes);
 });
+
+test("with three segments, the note names the last one that is more public", () => {
+  const source = `---
+segments: { wan: { subnet: 192.0.2.0/24 }, first: { subnet: 203.0.113.0/24 }, last: { subnet: 10.1.0.0/24 } }
+machines: { gw: { wan: 192.0.2.1, first: 203.0.113.1, last: 10.1.0.1, nat: { like: home } } }
+---
+`;
+  expect(createLab({ source }).notes).toEqual([`${NOTE} add outside: first to nat.`]);
+});

@@ -56,7 +56,19 @@ test("only a script that has met the stand-in gets the note about it", () => {
 });
 
 test("options select IPv6", () => {
-  const selecting = ["-6", "-sf6", "-6c1", "-n6vc", "-6c10", "--ipv6", "ping6", "AAAA", "-type=aaaa"];
+  const selecting = [
+    "-6",
+    "-sf6",
+    "-6c1",
+    "-n6vc",
+    "-6c10",
+    "--ipv6",
+    "--inet6-only",
+    "traceroute6",
+    "ping6",
+    "AAAA",
+    "-type=aaaa",
+  ];
   expect([...selecting, "-c6", "-66", "a-6", "aaaa.com"].filter((word) => selectsIp6(["a", word]))).toEqual(
     selecting,
   );
@@ -131,4 +143,12 @@ test("the name server of a namespace does not become that of the machine", () =>
     "mkdir -p /etc/netns/box; echo nameserver 10.0.0.7 >/etc/netns/box/resolv.conf; ip netns exec box getent hosts a",
   );
   expect(lab.machine("host").nameservers).toEqual([ip("8.8.8.8")]);
+});
+
+test("only a name that starts like a virtual one, or has a separator, gets no hint at the uplink", () => {
+  const hasHint = (name: string): boolean =>
+    withFields(lab.machine("host").hostNs, { mentionedDevices: new Map([[name, false]]) }, () =>
+      absentInterfaces(lab, lab.spec.machines[0])[0].includes("--set uplink"),
+    );
+  expect(["veth0", "v-eth0", "to_box", "fibre0"].filter(hasHint)).toEqual(["fibre0"]);
 });

@@ -80,6 +80,16 @@ test.each<[string, number, string | RegExp]>([
   ],
   ["ip link add name d1 a 02:00:00:00:00:01 type dummy; ip -br link show d1", 0, / 02:00:00:00:00:01 /],
   ["ip link set none name d2", 1, 'Cannot find device "none"\n'],
+  [batch("netns exec box echo \\047a  b\\047 # c"), 0, "a  b\n"],
+  ["[ $'\\r\\t+12\\t\\n' -eq 12 ]", 0, ""],
+  ["n=$' \\t010\\n '; echo $((n))", 0, "8\n"],
+  [script("echo a\\n#!/bin/none\\n"), 0, "a\n"],
+  [script("#!/bin/echo a  b \\t"), 0, "a  b ./v\n"],
+  ["ip link add v2 type veth peer name v3 link lo", 0, ""],
+  ["ip link set lo txqlen x", 255, /Invalid "txqueuelen" value/],
+  ["printf '1 \\t\\n' >/proc/sys/net/ipv4/ip_forward", 0, ""],
+  ["mkdir -p /a/proc/1; touch /a/proc/1/ns; cat /a/proc/1/ns/net", 1, /Not a directory/],
+  ["cat /proc/1/ns/nets", 1, /No such file/],
 ])("`%s` has the status %i", (command, status, output) => {
   const result = live.shell("m", command);
   expect([result.status, result.text]).toEqual([

@@ -56,6 +56,7 @@ test.each<[string, string | boolean, string]>([
   ["uplink", true, NIC],
   ["uplink", "a".repeat(16), NIC],
   ["args", "a; b", "expected the script's arguments; close each quote, and quote the shell's operators"],
+  ["uplink", "1a", NIC],
 ])("%s=%s is an error", (name, value, message) => {
   expect(() => load("", { [name]: value })).toThrow(new RegExp(`${name}=${value}.*${message}`));
 });
@@ -146,8 +147,13 @@ test.each([
     [noDevice("v0", "add `--set uplink=eno1` if that is the NIC of your computer")],
   ],
   ["printf café | read a; true", []],
+  ["echo $1 usage_of up; echo use-less", []],
+  ["ip link add t type bridge", [ABBREVIATED.replaceAll("b`", "t`")]],
+  ["read a <inner", []],
 ])("the doubts after %j", (script, doubts) => {
-  expect(doubtsAfter(runScript(script, {}, { utf8: "café\n", latin1: "caf\udce9\n" }))).toEqual(doubts);
+  expect(
+    doubtsAfter(runScript(script, {}, { inner: "caf\udce9s\n", utf8: "café\n", latin1: "caf\udce9\n" })),
+  ).toEqual(doubts);
 });
 
 const NO_INTERNET6 =
@@ -247,4 +253,19 @@ test.each([
   expect(runScript(script).live.lab.notes.skippedSince(0)).toMatchObject([
     { effect: "none", mayBeServer, passage: { file: "up.sh", first: 1 } },
   ]);
+});
+
+test.each([
+  ["docker ps", true],
+  ["a;  docker  ps", true],
+  ["a\nsudo docker ps", true],
+  ["echo docker ps; docker -v; dockerd\n# a; docker ps", false],
+])("%j needs Docker: %s", (text, expected) => {
+  expect(wrapperOf(new SourceText("up.sh", text), "eth0").text).toContain(
+    `name: <uplink> }${expected ? ", docker: true" : ""} }\n`,
+  );
+});
+
+test("the command has only the harmless part of the script's name", () => {
+  expect(wrapperOf(new SourceText("a\nb/c\\<up>.sh", ""), "eth0").text).toContain("host$ ./_up_.sh <args>\n");
 });

@@ -14,6 +14,7 @@ test.each([
   ["cat >", 'R=$(cat /b); iptables-restore <<< "$R"', 8],
   ["cat >", "cat </b | cat >/c; iptables-restore /c", 8],
   ["cat >", "ip -b - <<E\nlink show\nroute add 10.1.0.0/24 dev lo\nE", 13],
+  ["cat >", "L=$'link\\nlink'; ip -b - <<E\n$L\nroute add 10.1.0.0/24 dev lo\nE", 11],
 ])("after `%s`, `%s` cites line %i", (write, load, first) => {
   const { sim } = runScript(`${write}/a ${DOCUMENT}\n${write}/b ${DOCUMENT}\n${load}`).live.lab;
   expect(writtenTextsOf(sim).latest).toMatchObject({ file: "up.sh", first });

@@ -50,6 +50,8 @@ test.each([
   ["while :; do echo; sleep 4; done | head -n 26; sleep 1d", 104.5],
   ["until false; do sleep 9m; $next; done & wait", 7199.5],
   ["(sleep 90m; sleep 90m) & sleep 1d", 7199.5],
+  ["timeout 7 sleep 1d & sleep 1d", 11],
+  ["timeout 7 sh -c 'while :; do sleep 1; done' & sleep 1d", 11],
 ])("`%s` only waits after %d s", (end, seconds) => {
   expect(after(end)).toMatchObject({ seconds: expect.closeTo(seconds, 0), doubts: [] });
 });
@@ -69,6 +71,8 @@ test.each([
   [`${SERVER}; iptables -F`, [behindServer("iptables")]],
   [`${SERVER}; ip addr show; hostname h`, []],
   [`${SERVER}; ${DOWN}`, []],
+  [`bash -c '${SERVER}'; ${MORE}`, [behindServer("ip")]],
+  ["sleep 1d; iptables -P INPUT ACCEPT; iptables -F", []],
 ])("the doubts about the rest of %j", (end, doubts) => {
   expect(after(end).doubts).toEqual(doubts);
 });
@@ -108,6 +112,10 @@ test.each([
   [`bash -c 'read; hostname h'; ${DOWN}`, "", null],
   [`bash -c 'read; ${DOWN}'; hostname h`, "box", "Enter"],
   [`(read </dev/tty; ${DOWN}) & wait`, "", null],
+  [`read; abcd || true; ${DOWN}`, "", null],
+  [`read; sysctl net.ipv4.conf.all.forwarding=00; ${DOWN}`, "box", "Enter"],
+  [`read; ${DOWN}; brctl addbr sw`, "", null],
+  ["read; ip route del default dev uplink; ip route del default dev link0", "box", null],
 ])("%j leaves the namespaces %j, and the withheld key is %s", (end, expected, key) => {
   const { names, notes } = after(end);
   expect([names, notes.filter((note) => note.includes("teardown"))]).toEqual([
