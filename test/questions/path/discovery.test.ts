@@ -125,7 +125,16 @@ test("a server accepts its own connections again after the search for faults", (
 test("backends that no connection meets are a warning if they work, and otherwise a doubt", () => {
   const never = (to: string): string =>
     `r$ iptables -t nat -A PREROUTING -p tcp -m statistic --mode nth --every 9999 --packet 9000 -j DNAT --to ${to}`;
+  const open = vi.spyOn(Prober.prototype, "open");
+  const discard = vi.spyOn(Prober.prototype, "discard");
+  onTestFinished(() => void vi.restoreAllMocks());
   const { prober, doubts } = probed(["10.2.0.81:80", "10.2.0.81:81"].map(never));
+  // The last round keeps its connections open, and ends them together.
+  expect([
+    open.mock.calls.length,
+    discard.mock.calls.length,
+    prober.footprint.follow(prober.lab).length,
+  ]).toEqual([14 + 400 + 14, 14 + 400, 0]);
   expect([prober.keepsOthersOpen, ...prober.warnings]).toEqual([
     false,
     "the load balancer never chose 1 other backend for this client",

@@ -105,10 +105,13 @@ test.each([
   );
   prober.pauseNs = 1;
   shareSilence(prober, routes, searches);
+  Object.assign(prober, { pauseNs: 0, keepsOthersOpen: true });
+  shareSilence(prober, routes, searches);
   expect(searches[0].passes.size).toBe(0);
-  prober.pauseNs = 0;
+  prober.keepsOthersOpen = false;
   shareSilence(prober, routes, searches);
   expect(searches.map((one) => [...one.passes].map(Math.round))).toEqual(passes);
+  expect(prober.footprint.follow(prober.lab).length).toBe(0);
 });
 
 test.each([

@@ -2,7 +2,8 @@
 import { expect, test } from "vitest";
 import type { Lab } from "../../../src/lab/lab.ts";
 import { setSampler } from "../../../src/lab/samples.ts";
-import { lookupCaption } from "../../../src/questions/path/captions.ts";
+import { connectionCaption, lookupCaption, transferCaption } from "../../../src/questions/path/captions.ts";
+import { discover } from "../../../src/questions/path/discovery.ts";
 import { IdleSearch } from "../../../src/questions/path/idle.ts";
 import { checkStateLoss } from "../../../src/questions/path/state-loss.ts";
 import { checkTransfers } from "../../../src/questions/path/transfers.ts";
@@ -61,4 +62,19 @@ test("the smallest lost datagram of each direction is kept", () => {
 
 test("a lookup that works is not kept", () => {
   expect(lookupCaption({ targets: [], fault: null })).toBeNull();
+});
+
+test("a discovery offers its connections, and failures rank above all", () => {
+  expect(samplesOf(prober.lab, () => discover(prober))[0]).toBe("connection; the first connection; 1");
+  expect([
+    lookupCaption({ targets: [], fault: {} as never }),
+    connectionCaption(true),
+    transferCaption(true),
+    transferCaption(false),
+  ]).toEqual([
+    { text: "the failing lookup of the name", rank: 5 },
+    { text: "a connection that fails", rank: 5 },
+    { text: "a transfer that stalls", rank: 5 },
+    { text: "a transfer that passes", rank: 0 },
+  ]);
 });
