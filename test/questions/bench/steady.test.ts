@@ -75,10 +75,12 @@ test.each([
     ...change,
   };
   const lapse = new TimeLapse(sk as unknown as TcpSock);
+  ca.lastCwnd = 7;
   sim.now += 1e7;
   sk.sndUna += 100_000;
   lapse.advance();
   expect([900 - ca.epochStartMs, ca.ackCnt, sk.sndCwndCnt]).toEqual(added);
+  expect(ca.lastCwnd).toBe(added[0] > 0 ? 0 : 7);
 });
 
 test("a reader wakes after 150 µs, or after 20 kB on a faster link", () => {
