@@ -2,10 +2,13 @@
 
 import { expect, test } from "vitest";
 import { bridgePortOf } from "../../../src/engine/bridge/br-private.ts";
+import { type HookFn, NF_ACCEPT, NF_INET_LOCAL_IN } from "../../../src/engine/core/hooks.ts";
 import type { Skb } from "../../../src/engine/core/skb.ts";
 import { viewOf } from "../../../src/engine/packet/decode.ts";
 import { spareBystanders } from "../../../src/inspect/reach/bystanders.ts";
-import { changed, hostOf, paused, startLab } from "../../check/labs.ts";
+import { answeredPings, echoOutcomes } from "../../../src/inspect/reach/echo.ts";
+import { reach } from "../../../src/inspect/reach/reach.ts";
+import { changed, hostOf, ip, paused, startLab } from "../../check/labs.ts";
 
 const { lab } = paused(
   startLab(
@@ -75,4 +78,22 @@ test.each<[string, boolean, number[], vlanProto?: number]>([
   const skb = { view: viewOf(Uint8Array.from(bytes)), vlanProto } as Skb;
   const port = portsOf("lan").find(({ dev }) => dev.ns === hostOf(lab, "h6"))!;
   expect(spared(() => port.skipsFlood!(skb, 2))).toBe(expected);
+});
+
+test.each<[string, () => unknown]>([
+  ["a search", () => reach(lab, { from: "h1", to: "10.0.0.6", protocol: "tcp", ports: "80" })],
+  ["a ping", () => answeredPings(lab, [{ from: "h1", address: ip("10.0.0.6") }])],
+  ["a ping from a given source", () => echoOutcomes(lab, "h1", [ip("10.0.0.1")], ip("10.0.0.6"))],
+])("%s sets the filters while it runs", (_, send) => {
+  const port = portsOf("lan").at(-1)!;
+  const seen = new Set<boolean>();
+  const fn: HookFn = () => {
+    seen.add(port.skipsFlood !== null);
+    return NF_ACCEPT;
+  };
+  changed(lab, [], () => {
+    hostOf(lab, "h6").hooks.register({ name: "observer", hook: NF_INET_LOCAL_IN, priority: 0, fn });
+    send();
+    expect([[...seen], port.skipsFlood]).toEqual([[true], null]);
+  });
 });

@@ -25,6 +25,7 @@ const input = (...rules: string[]) => rules.map((rule) => `db$ iptables -A INPUT
 const DROP = input("-j DROP");
 const hours = (start: string) => input(`-m time --timestart ${start} --timestop 18:00 -j ACCEPT`, "-j DROP");
 const CONNLIMIT = input("-m connlimit --connlimit-above 9 -j DROP");
+const QUOTA = input("-m quota --quota 9999 -j ACCEPT", "-j DROP");
 const STRAY = ["app$ iptables -A OUTPUT -d 192.0.2.4 -j REJECT"];
 
 test.each<[string, string[], string[], Partial<DiffOptions>, verdict: string, changes: string[]]>([
@@ -58,6 +59,7 @@ test.each<[string, string[], string[], Partial<DiffOptions>, verdict: string, ch
   ["other hours", hours("08:00"), hours("09:00"), {}, "undecided", []],
   ["other hours without a listener", hours("08:00"), hours("09:00"), { ports: "81" }, "true", []],
   ["the same connection limit", CONNLIMIT, CONNLIMIT, {}, "true", []],
+  ["the same quota", QUOTA, QUOTA, {}, "true", []],
   ["a new connection limit", [], CONNLIMIT, {}, "undecided", []],
   ["a removed connection limit", CONNLIMIT, [], {}, "undecided", []],
   ["an address that nobody has", [], [], { to: "10.0.0.9" }, "undecided", []],
@@ -140,4 +142,13 @@ test("a search that has stopped decides nothing", () => {
   expect(
     diff(rules, ["app$ iptables -P OUTPUT DROP"], { ports: "1-64", onProgress: () => false }),
   ).toMatchObject({ verdict: "undecided", changes: [], notes: [INCOMPLETE_NOTE] });
+});
+
+test.each([
+  ["one host and both", ONE_HOST, [], ["opened 10.0.0.3"]],
+  ["both hosts and one", [], ONE_HOST, ["lost 10.0.0.3"]],
+  ["one host and the other", ONE_HOST, input("-d 10.0.0.2 -j DROP"), ["lost 10.0.0.2", "opened 10.0.0.3"]],
+])("diff compares the rows of %s", (_, was, is, expected) => {
+  const { changes } = diff(was, is, { to: "10.0.0.2/31" });
+  expect(changes.map(({ change, destinations }) => `${change} ${destinations}`)).toEqual(expected);
 });

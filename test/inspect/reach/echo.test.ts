@@ -4,7 +4,7 @@ import { expect, test, vi } from "vitest";
 import { inetOf } from "../../../src/engine/inet/inet-net.ts";
 import { IPPROTO_UDP } from "../../../src/engine/wire/ipv4.ts";
 import { answeredPings, echoOutcomes } from "../../../src/inspect/reach/echo.ts";
-import { hostOf, ip, startLab, withFields } from "../../check/labs.ts";
+import { changed, hostOf, ip, startLab, withFields } from "../../check/labs.ts";
 import { PAIR, vxlan } from "../cause-table.ts";
 import { outcome, rule } from "./rows.ts";
 
@@ -45,5 +45,34 @@ test("a request arrives, is dropped by a rule, or has no outcome", () => {
       }),
     ],
     [],
+  ]);
+});
+
+const TO_B = { from: "a", address: ip("10.1.0.20") };
+
+test("a ping does not inherit the reply or the conntrack entry of an earlier one", () => {
+  const onlyOnce =
+    "b$ iptables -I INPUT -m conntrack --ctstate NEW -m statistic --mode nth --every 2 --packet 1 -j DROP";
+  expect(changed(lab, onlyOnce, () => answeredPings(lab, [TO_B, TO_B]))).toEqual([TO_B]);
+  const outcomes = changed(lab, onlyOnce, () =>
+    echoOutcomes(lab, "a", ["10.1.0.10", "10.1.0.10"].map(ip), TO_B.address),
+  );
+  expect(outcomes).toMatchObject([[{ verdict: "open" }], [{ verdict: "dropped" }]]);
+});
+
+test("a host that ignores its own ping has not answered it", () => {
+  const line = "b$ sysctl -w net.ipv4.icmp_echo_ignore_all=1";
+  expect(changed(lab, line, () => answeredPings(lab, [{ ...TO_B, from: "b" }]))).toEqual([]);
+});
+
+test("a tunnel without a far end carries no ping", () => {
+  const line = "b$ iptables -t nat -A PREROUTING -p udp -j REDIRECT --to-ports 9";
+  expect(changed(lab, line, () => answeredPings(lab, [{ from: "a", address: ip("10.9.0.2") }]))).toEqual([]);
+});
+
+test("a request has DF, as that of ping does, and the drop of its reply is no outcome", () => {
+  const line = "b$ iptables -I INPUT -m u32 --u32 '4&0x4000=0' -j DROP; iptables -P OUTPUT DROP";
+  expect(changed(lab, line, () => echoOutcomes(lab, "a", [ip("10.1.0.10")], TO_B.address))).toMatchObject([
+    [{ verdict: "open" }],
   ]);
 });

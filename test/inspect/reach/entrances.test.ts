@@ -2,8 +2,13 @@
 
 import { describe, expect, test } from "vitest";
 import { DROP } from "../../../src/engine/core/drop-reason.ts";
+import { type Hook, NF_INET_POST_ROUTING, NF_INET_PRE_ROUTING } from "../../../src/engine/core/hooks.ts";
+import { ipv4Of } from "../../../src/engine/ipv4/ipv4-net.ts";
+import { ipv6Of } from "../../../src/engine/ipv6/ipv6-net.ts";
+import { ETH_P_IP, ETH_P_IPV6 } from "../../../src/engine/wire/ethernet.ts";
 import type { IpNumber } from "../../../src/engine/wire/ip-number.ts";
 import { formatIpNumber } from "../../../src/engine/wire/ip-number.ts";
+import { IPPROTO_UDP } from "../../../src/engine/wire/ipv4.ts";
 import { diffReach } from "../../../src/inspect/reach/diff.ts";
 import { Sender } from "../../../src/inspect/reach/entry.ts";
 import type { Drop } from "../../../src/inspect/reach/flight.ts";
@@ -16,8 +21,9 @@ import { ipv6Rows } from "../../../src/inspect/reach/hosts/ipv6.ts";
 import { assumptionsOf, routeCause, ruleHostOf } from "../../../src/inspect/reach/hosts/rule-host.ts";
 import { Surface } from "../../../src/inspect/reach/hosts/surface.ts";
 import { missedTargets } from "../../../src/inspect/reach/missed-targets.ts";
+import { buildProbe } from "../../../src/inspect/reach/probe-packet.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
-import { scopeOf } from "../../../src/inspect/reach/scope.ts";
+import { isAlone, scopeOf } from "../../../src/inspect/reach/scope.ts";
 import type { ReachOptions } from "../../../src/inspect/reach/types.ts";
 import type { RuleHost } from "../../../src/lab/import/rule-file/types.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
@@ -358,4 +364,63 @@ test("a forward that changes for a named source is a doubt, except in a cluster"
     ),
   );
   expect(isDoubted).toEqual([true, false]);
+});
+
+test("a client outside is never alone", () => {
+  expect(isAlone({ from }, [island])).toBe(false);
+});
+
+const tunnelled = labOf(
+  [
+    ETH0,
+    device(3, "gre1", { ...inet("16.1.0.1", 24), ...kind("gre", { remote: "203.0.113.9" }) }),
+    device(4, "gre2", { ...inet("10.2.0.1", 24), ...kind("gre", { remote: "203.0.113.8" }) }),
+    device(5, "vx0", { ...inet("16.3.0.1", 24), ...VXLAN }),
+    device(6, "wg0", { ...inet("16.4.0.1", 24), ...kind("wireguard") }),
+    device(7, "sit1", { ...inet("16.5.0.1", 24), ...kind("sit") }),
+    device(8, "odd", { ...inet("16.6.0.1", 24), ...kind("batadv") }),
+    device(9, "d", { ...inet("16.7.0.1", 24), ...kind("dummy") }),
+  ],
+  { route: [...via("eth0", "203.0.113.1"), { dst: "default", dev: "gre2", metric: 9, flags: [] }] },
+);
+
+test.each([
+  ["17.0.0.1", []],
+  ["10.2.0.9", ["gre2"]],
+  ["16.3.0.9", ["vx0"]],
+  ["16.4.0.9", ["wg0"]],
+  ["16.6.0.9", ["odd"]],
+  ["16.7.0.9", []],
+  ["16.3.0.9,16.4.0.9", []],
+])("besides plain tunnels with public addresses, %s enters at %j", (source, names) => {
+  const entrances = new Surface(tunnelled, [], addresses(source), [4]).entrances();
+  expect(entrances.map(({ dev }) => dev.name).sort()).toEqual(["eth0", "gre1", "sit1", ...names].sort());
+});
+
+describe("a packet of a dumped host", () => {
+  const [outside, host] = [from, "n"].map((name) => hostOf(dual, name));
+  const dev = host.device("eth0")!;
+  const entry = new DumpEntry(new Sender(dual, outside), new Dumps(dual), dev, { port: dev, vlans: [] });
+
+  test.each<[string, string, Hook, boolean]>([
+    ["16.0.0.1", "ipv4", NF_INET_PRE_ROUTING, true],
+    ["16.0.0.1", "ipv4", NF_INET_POST_ROUTING, false],
+    ["203.0.113.10", "ipv4", NF_INET_PRE_ROUTING, false],
+    ["203.0.113.10", "ipv6", NF_INET_PRE_ROUTING, true],
+    ["2001:db8::10", "ipv4", NF_INET_PRE_ROUTING, true],
+    ["2001:db8::10", "ipv6", NF_INET_PRE_ROUTING, false],
+  ])("for %s ends at an invented router of %s, in hook %i: %s", (to, routed, hook, expected) => {
+    const [address] = addresses(to);
+    const skb = dual.pool.alloc(0);
+    buildProbe(skb, IPPROTO_UDP, [address, address, 1, 2], "request", 64);
+    skb.protocol = to.includes(":") ? ETH_P_IPV6 : ETH_P_IP;
+    const forwarding = (family: string) => ({ forwarding: Number(family === routed) });
+    const ends = withFields(ipv4Of(outside).confAll, forwarding("ipv4"), () =>
+      withFields(ipv6Of(outside).confAll, forwarding("ipv6"), () =>
+        entry.endsAt(outside, hook, skb, new Flight(host)),
+      ),
+    );
+    skb.consume();
+    expect(ends).toBe(expected);
+  });
 });

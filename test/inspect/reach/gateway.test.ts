@@ -8,6 +8,7 @@ import { edge } from "../cause-table.ts";
 test.each([
   ["{ open: { 53/udp: pc, 54/tcp: pc } }", "true", ["203.0.113.4-203.0.113.15 53"]],
   ["{ open: { 53/udp: { to: [pc], from: [203.0.113.8/31] } } }", "true", ["203.0.113.8-203.0.113.9 53"]],
+  ["{ filtering: any }", "echo | nc -u -w 1 -p 40000 203.0.113.9 9", ["203.0.113.4-203.0.113.15 40000"]],
   ["{ filtering: address }", "echo | nc -u -w 1 -p 40000 203.0.113.9 9", ["203.0.113.9 40000"]],
 ])("the gateway %s admits, after `%s`, %j", (nat, line, expected) => {
   const { lab } = startLab(
@@ -36,5 +37,18 @@ test("a security group that filters its members divides their packets", () => {
   expect(rows.map(({ ports, outcomes }) => `${ports} ${outcomes[0].verdict}`)).toEqual([
     "50-52,54-59 dropped",
     "53 closed",
+  ]);
+});
+
+test.each([
+  [2999, ["random port"]],
+  [3000, []],
+])("behind the random ports 2000-2999, a rule for the source port %i depends on %j", (port, approximate) => {
+  const { lab } = startLab(
+    edge("nat: { ports: 2000-2999 }"),
+    `b$ iptables -A INPUT -p udp --sport ${port} -j DROP`,
+  );
+  expect(reach(lab, { from: "a", to: "b", protocol: "udp", ports: "9" }).rows).toMatchObject([
+    { approximate },
   ]);
 });

@@ -147,9 +147,11 @@ describe("approximate rows", () => {
     nft("tcp dport 22 tcp option timestamp missing drop"),
   ])("a port may be open after %s", (command) => {
     const lab = server(command);
-    expect(tcpRows(lab, { ports: "22" })[0]).toMatch(/^22 dropped,open ./);
-    const verdicts = ["none", "22/tcp"].map((onlyOpen) => lab.reach({ ...FROM, onlyOpen }).verdict);
-    expect(verdicts).toEqual(["undecided", "true"]);
+    const [none, listed] = ["none", "22/tcp"].map((onlyOpen) => lab.reach({ ...FROM, onlyOpen }));
+    const ssh = none.rows.find(({ ports }) => `${ports}` === "22")!;
+    expect(ssh.outcomes).toMatchObject([{ verdict: "dropped" }, { verdict: "open" }]);
+    expect(ssh.approximate).not.toEqual([]);
+    expect([none.verdict, listed.verdict]).toEqual(["undecided", "true"]);
   });
 
   test.each([

@@ -1,9 +1,14 @@
 /** Tests pings in the sandbox, and the fates of one request from all sources. */
 import { expect, test } from "vitest";
 import { answeredPings } from "../../../src/inspect/reach/echo.ts";
-import { isSingledOut, sourceFates, sourcesWith } from "../../../src/inspect/reach/source-fates.ts";
-import { addressTexts, overlaps } from "../../../src/lab/rules/ranges.ts";
-import { ip, startLab } from "../../check/labs.ts";
+import {
+  fateOfSource,
+  isSingledOut,
+  sourceFates,
+  sourcesWith,
+} from "../../../src/inspect/reach/source-fates.ts";
+import { addressTexts } from "../../../src/lab/rules/ranges.ts";
+import { changed, ip, startLab } from "../../check/labs.ts";
 import { addresses } from "./rows.ts";
 
 const tunnel = (own: number, peer: number) =>
@@ -34,7 +39,7 @@ test.each([
   ["icmp", null],
 ])("the fate of a request of %s does not depend on its reply", (protocol, port) => {
   const fates = fatesOf(protocol);
-  const of = (source: string) => fates.find(({ sources }) => overlaps(sources, addresses(source)));
+  const of = (source: string) => fateOfSource(fates, ip(source));
   const arrives = { end: "arrives", at: "db", port, rules: "db INPUT -A INPUT -j ACCEPT" };
   expect(["10.0.0.1", "10.0.0.9", "10.0.0.4"].map(of)).toMatchObject([
     arrives,
@@ -48,6 +53,12 @@ test.each([
   expect(addressTexts(sourcesWith(fates, ({ end }) => end === "filtered"))).toEqual([
     "10.0.0.4-10.0.0.7",
     "10.0.0.16-10.0.0.31",
+  ]);
+  expect(["10.0.0.1", "10.0.0.9", "10.0.0.4", "10.0.0.16"].map((source) => of(source)!.drop?.chain)).toEqual([
+    undefined,
+    protocol === "tcp" ? "OUTPUT" : undefined,
+    "INPUT",
+    "INPUT",
   ]);
   if (protocol !== "icmp") expect(of("224.0.0.1")?.end).toBe("lost");
 });
@@ -63,4 +74,39 @@ test.each([
   ["10.0.0.1-10.0.0.3", true],
 ])("if %s are admitted, 10.0.0.0 is singled out: %s", (admitted, expected) => {
   expect(isSingledOut(ip("10.0.0.0"), addresses(admitted))).toBe(expected);
+});
+
+const filtered = (protocol: string, line: string): string[] =>
+  changed(lab, `db$ iptables -F; ${line}`, () =>
+    addressTexts(sourcesWith(fatesOf(protocol), ({ end }) => end === "filtered")),
+  );
+
+test("pings tell apart the sources that each table lists", () => {
+  const rules = [
+    "iptables -t mangle -A INPUT -s 10.0.0.70 -j DROP",
+    "iptables -t nat -A PREROUTING -s 10.0.0.72 -j DNAT --to 10.9.0.2; iptables -A INPUT -d 10.9.0.2 -j DROP",
+    "iptables -A INPUT -s 10.0.0.74 -j DROP",
+    "iptables -A INPUT -s 0.0.0.1/0.0.0.1",
+    "iptables -t mangle -A PREROUTING -s 200.0.0.1 -j DROP",
+  ];
+  expect(filtered("icmp", rules.join("; "))).toEqual(["10.0.0.70", "10.0.0.72", "10.0.0.74", "200.0.0.1"]);
+});
+
+test("a request that is sometimes dropped counts as filtered", () => {
+  expect(
+    filtered("tcp", "iptables -A INPUT -s 10.0.0.70 -m statistic --mode random --probability 0.5 -j DROP"),
+  ).toEqual(["10.0.0.70"]);
+});
+
+test("the search continues after its first report of progress", () => {
+  const line =
+    "for i in $(seq 100 169); do iptables -A INPUT -s 10.0.0.$i -m comment --comment $i -j DROP; done";
+  expect(filtered("udp", line)).toEqual(["10.0.0.100-10.0.0.169"]);
+});
+
+test("the rules of a request are those of all its hosts", () => {
+  const fates = changed(lab, "db$ iptables -D INPUT 1", () => fatesOf("udp"));
+  expect(fateOfSource(fates, ip("10.0.0.4"))?.rules).toBe(
+    "app OUTPUT -A OUTPUT -s 10.0.0.4/30 -j ACCEPT\ndb INPUT -A INPUT -j ACCEPT",
+  );
 });

@@ -6,7 +6,7 @@ import { nicsBelow } from "../../../src/inspect/reach/entry.ts";
 import { search } from "../../../src/inspect/reach/hosts/search.ts";
 import { translatedAddresses } from "../../../src/inspect/reach/hosts/translated.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
-import { scopeOf } from "../../../src/inspect/reach/scope.ts";
+import { isAlone, scopeOf } from "../../../src/inspect/reach/scope.ts";
 import type { ReachOptions } from "../../../src/inspect/reach/types.ts";
 import { override } from "../../../src/inspect/sandbox/sandbox.ts";
 import { addressTexts, portTexts, SOURCE_PORT } from "../../../src/lab/rules/ranges.ts";
@@ -152,6 +152,7 @@ test.each([
   [nft("ip saddr != 16.0.0.0/25 tcp dport { 22, 24 } reject"), "16.0.0.128-16.0.0.255 22,24 rejected"],
   [nft("tcp sport 2003 tcp dport 22 drop"), "2003 22 dropped"],
   [nft("counter tcp sport 2003 tcp dport 22-23 drop"), "2003 22-23 dropped"],
+  [nft("counter tcp sport 2003 tcp dport 22 drop"), "2003 22 dropped"],
   [nft("ct original proto-dst 22 drop"), "22 dropped"],
   [nft("tcp dport != @s drop", "set s { type inet_service; elements = { 22 }; };"), "20-21,23-29 dropped"],
   [
@@ -200,6 +201,13 @@ test.each([
     `iptables -t raw -A PREROUTING -j CT --zone 1 && ${drop("--dport 22 -m conntrack --ctstate NEW")}`,
     "22 dropped",
   ],
+  [nat("--dport 22 -j REDIRECT --to-ports 80-143"), "22 closed,open"],
+  [ipvs("-s sh", "-w 0"), "22 dropped,open hash"],
+  [
+    "app$ ip xfrm policy add src 16.0.0.4/31 dst 10.0.0.2 proto tcp dport 22 dir out action block",
+    "16.0.0.4-16.0.0.5 22 dropped",
+  ],
+  [`${nat("--dport 22 -j REDIRECT --to-ports 80")} && ${drop("! --syn")}`, "22 unanswered"],
   [ipvs("-s fo", "-w 2"), ""],
   [ipvs("-s rr"), "22 closed,open"],
   [ipvs("-s rr -p 60", "-w 0"), "22 open"],
@@ -396,10 +404,11 @@ test("the clients of a persistent service keep their backend", () => {
 });
 
 test.each([
-  ["80", ["32768-60999"]],
-  ["81", ["32768-60999", "1-32767,61000-65535"]],
-])("port %s is tried from the source ports %j", (ports, expected) => {
-  const query = { ...QUERY, ports, sourcePorts: undefined };
+  ["80", false, ["32768-60999"]],
+  ["80", true, ["32768-60999", "1-32767,61000-65535"]],
+  ["81", false, ["32768-60999", "1-32767,61000-65535"]],
+])("port %s, with shadowed: %s, is tried from the source ports %j", (ports, shadowed, expected) => {
+  const query = { ...QUERY, ports, shadowed, sourcePorts: undefined };
   const { classes } = changed(lab, `db$ ${input("--sport 32768:60999 -j ACCEPT")}`, () =>
     search(lab, scopeOf(query, [lab]), query),
   );
@@ -430,4 +439,29 @@ test("the reply has the mark of its socket", () => {
     return reach(lab, { ...QUERY, ports: "80" });
   });
   expect(rows).toMatchObject([{ outcomes: [{ verdict: "unanswered" }] }]);
+});
+
+test.each([
+  [[], false],
+  [["db$ ip addr flush dev eth0"], true],
+])("after %j, the sender has all addresses: %s", (lines, expected) => {
+  expect(changed(lab, lines, () => isAlone({ from: "app" }, [lab]))).toBe(expected);
+});
+
+test.each([
+  ["10.0.0.255", "iptables -t raw -A PREROUTING -j ACCEPT"],
+  ["10.0.0.255", "iptables -t raw -A PREROUTING -j NOTRACK"],
+  ["10.0.0.2", "iptables -t raw -A PREROUTING -j CT --zone 1"],
+])("probes for %s through a filtering bridge form one class after `%s`", (to, line) => {
+  const lines = [
+    "db$ modprobe br_netfilter; ip link add br0 up type bridge; ip link set eth0 master br0; ip link add d up master br0 type dummy",
+    `db$ ip addr flush dev eth0; ip addr add 10.0.0.2/24 dev br0; ${line}`,
+    "db$ iptables -A INPUT -m conntrack --ctstate NEW -m statistic --mode nth --every 2 --packet 0 -j DROP",
+  ];
+  const query = { ...QUERY, to, source: "10.0.0.1", protocol: "udp" } as const;
+  expect(changed(lab, lines, () => search(lab, scopeOf(query, [lab]), query)).classes).toHaveLength(1);
+});
+
+test("a host reaches its own socket", () => {
+  expect(notable("true", { from: "db", source: "10.0.0.3", ports: "80" })).toBe("open");
 });

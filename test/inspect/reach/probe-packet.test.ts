@@ -1,0 +1,26 @@
+/** A probe looks like the packet of a real client. */
+
+import { expect, test } from "vitest";
+import { IPPROTO_TCP, IPPROTO_UDP } from "../../../src/engine/wire/ipv4.ts";
+import { buildProbe, isBareProbe, type Step } from "../../../src/inspect/reach/probe-packet.ts";
+import { startLab } from "../../check/labs.ts";
+import { PAIR } from "../cause-table.ts";
+
+const { pool } = startLab(PAIR).lab;
+
+// Dots stand for the checksums.
+test.each<[number, Step, string, string]>([
+  [IPPROTO_TCP, "request", "002c 0000 4000 4006", "000003e8 00000000 6002 faf0 .... 0000 020405b4"],
+  [IPPROTO_TCP, "reply", "002c 0000 4000 4006", "000003e8 000003e9 6012 faf0 .... 0000 020405b4"],
+  [IPPROTO_TCP, "ack", "002c 0000 4000 4006", "000003e9 000003e9 6010 faf0 .... 0000 01010101"],
+  [IPPROTO_UDP, "request", "0020 0000 4000 4011", "000c .... 00000000"],
+])("the bytes of protocol %i in the step %s", (protocol, step, ipFields, afterPorts) => {
+  const skb = pool.alloc(0);
+  buildProbe(skb, protocol, [0x0a000001, 0x0a000002, 3, 4], step, 64);
+  const expected = `4500 ${ipFields} .... 0a000001 0a000002 0003 0004 ${afterPorts}`.replaceAll(" ", "");
+  expect(Buffer.from(skb.bytes.subarray(skb.data, skb.tail)).toString("hex")).toMatch(
+    new RegExp(`^${expected}$`),
+  );
+  expect(isBareProbe(skb)).toBe(true);
+  skb.consume();
+});
