@@ -92,6 +92,19 @@ testDetector(
   ROUTED,
   [],
   [
+    [
+      "a rule by address stops a probe between hosts",
+      "firewall on b",
+      input("-d 10.2.0.20 -j DROP"),
+      TO_B,
+      PROBE,
+    ],
+    [
+      "a rule for one protocol of an address stays",
+      "firewall on b",
+      input("-d 10.2.0.20 -p tcp -j DROP"),
+      TO_B,
+    ],
     ["a rule has an unread condition", "firewall on b", input("-m mark --mark 0 -j DROP"), TO_B],
     [
       "a rule exempts another source",
@@ -157,6 +170,20 @@ testDetector(
       publish("172.17.0.2:81"),
       CLOSED,
       "b$ iptables -A FORWARD -m conntrack --ctstate ESTABLISHED -j ACCEPT",
+      TO_PORT,
+    ],
+    [
+      "an exception for one source shows that clients are selected",
+      "firewall on b",
+      publish("172.17.0.2"),
+      "b$ iptables -A FORWARD -s 10.1.0.11 -j RETURN; iptables -A FORWARD -p tcp -j DROP",
+      TO_PORT,
+    ],
+    [
+      "a ban selects clients, and spares the replies",
+      "firewall on b",
+      publish("172.17.0.2"),
+      "b$ iptables -A FORWARD -s 10.1.0.10 -j DROP",
       TO_PORT,
     ],
     [

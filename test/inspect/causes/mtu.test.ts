@@ -292,6 +292,21 @@ testDetector(
       large("10.2.0.20"),
     ],
     [
+      "the sender has learned the MTU of a router's route",
+      "mtu on r",
+      NARROW_ROUTE,
+      `${large("10.2.0.20", "do")} || true`,
+      large("10.2.0.20", "want"),
+    ],
+    [
+      "the router of a learned MTU is off by now",
+      "mtu on a",
+      NARROW,
+      `${large("10.2.0.20", "do")} || true`,
+      large("10.2.0.20", "want"),
+      { later: "lab$ crash r" },
+    ],
+    [
       "a router repeats the fragments of a learned MTU",
       "mtu on r",
       NARROW,

@@ -193,6 +193,25 @@ testDetector(
       forwardMap("tcp dport map { 80 : 10.1.0.10 }"),
       inward("c"),
     ],
+    [
+      "a map has a second key",
+      "none",
+      forwardMap("tcp dport . ip saddr map { 80 . 10.7.0.1 : 10.1.0.10 }"),
+      inward("c"),
+    ],
+    [
+      "a host that does not route needs no hairpin",
+      "none",
+      "a$ ip addr add 10.1.0.11/32 dev lo; iptables -t nat -A PREROUTING -i eth9 -j DNAT --to 10.1.0.30",
+      curl("10.1.0.11", "c"),
+    ],
+    [
+      "a node translates its own gossip on purpose",
+      "none",
+      "a$ iptables -t nat -A OUTPUT -j DNAT --to 10.1.0.30",
+      ...GOSSIP,
+    ],
+    ["a chain may capture a plain request on purpose", "none", IN_CHAIN, serve("b"), OUTWARD],
     ["a map lacks the port", "none", forwardMap("tcp dport map { 81 : 10.1.0.10 }"), inward("c")],
     [
       "a map has another key than the port",

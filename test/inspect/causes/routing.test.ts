@@ -1,7 +1,7 @@
 /** Routes and policy rules that lose a packet. */
 
 import { describe, expect, test } from "vitest";
-import { discardingRuleFault } from "../../../src/inspect/causes/policy-rule.ts";
+import { discardingRuleFault, divertingRuleText } from "../../../src/inspect/causes/policy-rule.ts";
 import { missingRouteFault, routingFault } from "../../../src/inspect/causes/routing.ts";
 import { changed, fixesOf, hostOf, ip, paused, startLab, withFields } from "../../check/labs.ts";
 import { curl, edge, failureOf, nodesAt, ping, ROUTED, ROUTED6, testCauses } from "../cause-table.ts";
@@ -246,6 +246,19 @@ describe("the policy rule that discards 10.2.0.20", () => {
       [[EXEMPTION]],
     ],
     [["not to 10.2.0.0/24 prohibit priority 7", "goto 9 priority 8", "prohibit priority 9"], [[EXEMPTION]]],
+    [
+      [
+        ...["tos 0x10", "fwmark 1", "oif eth0", "from 10.7.0.1", "ipproto tcp", "sport 1", "dport 1"].map(
+          (one) => `${one} lookup main priority 7`,
+        ),
+        "prohibit priority 9",
+      ],
+      [[EXEMPTION]],
+    ],
+    [["lookup main suppress_prefixlength 24 priority 8", "prohibit priority 9"], [[EXEMPTION]]],
+    [["lookup main suppress_prefixlength 23 priority 8", "prohibit priority 9"], null],
+    [["lookup 7 priority 8", "prohibit priority 9"], [[EXEMPTION]]],
+    [["not fwmark 1 prohibit priority 9"], [[EXEMPTION]]],
     [["prohibit priority 0"], []],
     [["ipproto tcp fwmark 1 prohibit priority 9"], []],
     [["lookup main priority 8", "prohibit priority 9"], null],
@@ -261,4 +274,8 @@ describe("the policy rule that discards 10.2.0.20", () => {
     );
     expect([fixesOf(found), found.doubt, found.isBlock]).toEqual([[[EXEMPTION]], undefined, undefined]);
   });
+});
+
+test("the rule for the local table diverts nothing", () => {
+  expect(divertingRuleText(hostOf(startLab(ROUTED).lab, "r"), ip("10.2.0.1"))).toBe("");
 });

@@ -7,6 +7,7 @@ import { noListenerFault, openPorts } from "../../../src/inspect/causes/no-liste
 import { proxyProtocolFault } from "../../../src/inspect/causes/proxy-protocol.ts";
 import { refusalText } from "../../../src/inspect/causes/proxy-refusal.ts";
 import { tlsFault } from "../../../src/inspect/causes/tls.ts";
+import type { Failure } from "../../../src/inspect/failure/failure.ts";
 import { fixesOf, startLab } from "../../check/labs.ts";
 import { curl, failureOf, PAIR, ping, ROUTED, ROUTED6, serve, testCauses } from "../cause-table.ts";
 import { testDetector } from "./scene.ts";
@@ -240,4 +241,20 @@ test("nginx is told to expect the PROXY header", () => {
       "lab$ wait 1s",
     ],
   ]);
+});
+
+describe("a packet without a socket", () => {
+  const failure = failureOf(startLab(PAIR), TO_B);
+  const reply = { ...failure.packet, isReply: true };
+
+  test.each<[string, Partial<Failure>, boolean]>([
+    ["a request", {}, true],
+    ["a reply", { packet: reply }, false],
+    ["a reply in a tunnel", { packet: reply, wire: { ...failure.wire, isTunnel: true } }, true],
+    ["part of a stalled connection", { outcome: "stalled" }, false],
+  ])("is %s", (_, fields, lacksListener) => {
+    expect(noListenerFault({ ...failure, ...fields })?.message).toBe(
+      lacksListener ? "Nothing listens on 80/tcp of b" : undefined,
+    );
+  });
 });

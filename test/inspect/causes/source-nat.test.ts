@@ -127,3 +127,18 @@ testCauses(
     ],
   ],
 );
+testDetector(
+  sourceNatFault,
+  `${ISP}\ntunnels: { wg0: { type: wireguard, keepalive: off, peers: { a: 10.9.0.1/24, b: 10.9.0.2/24 }, endpoints: { b: "203.0.113.20:5000" } } }`,
+  [VIA_ISP, "a$ wg set wg0 listen-port 99", datagram("10.1.0.10 99", "b")],
+  [
+    ["a packet goes to the private port of WireGuard", "nat-no-mapping on r"],
+    ["the router of that port masquerades by now", "none", { later: MASQUERADE }],
+    [
+      "that port calls another peer",
+      "none",
+      { later: "a$ wg set wg0 peer $(wg show wg0 peers) endpoint 203.0.113.21:5000" },
+    ],
+    ["WireGuard has another private port", "none", { later: "a$ wg set wg0 listen-port 98" }],
+  ],
+);

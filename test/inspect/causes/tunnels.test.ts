@@ -138,6 +138,21 @@ testDetector(
   [],
   [
     [
+      "a tunnel without a remote end needs no route to it",
+      "none",
+      GRE,
+      "a$ ip route flush dev eth0",
+      THROUGH,
+      { later: "a$ ip tunnel del t1; ip tunnel add t1 mode gre local 10.1.0.10" },
+    ],
+    [
+      "the only IPIP tunnel has another remote end",
+      "link-down on b",
+      tunnel("a", 1, "ipip remote 10.1.0.20"),
+      tunnel("b", 2, "ipip remote 10.1.0.11"),
+      THROUGH,
+    ],
+    [
       "the route to the remote end has returned",
       "none",
       GRE,
@@ -234,6 +249,13 @@ testDetector(
       THROUGH,
       UNEXPLAINED,
     ],
+    [
+      "another peer at that address keeps its allowed IPs",
+      "no-route on b",
+      setPeer("b", "allowed-ips 10.7.0.0/24"),
+      `b$ wg set wg0 peer ${"E".repeat(43)}= endpoint 10.1.0.10:9`,
+      THROUGH,
+    ],
     ["no peer has an unused address", "no-route on a", ping("10.9.0.7")],
   ],
 );
@@ -256,6 +278,11 @@ testDetector(
   [
     ["a lost call needs probes", "link-down on b", BACK],
     ["the packet is not for the unheard peer", "none", ping("10.9.0.7", "b")],
+    ["the callee is off by now", "none", BACK, { later: "lab$ crash b" }],
+    ["the callee has lost its peer", "none", BACK, { later: setPeer("b", "remove") }],
+    ["the callee has got an endpoint", "none", BACK, { later: CALL_BACK[1] }],
+    ["a rule drops the packet for the unheard peer", "none", "b$ iptables -P OUTPUT DROP", BACK],
+    ["another machine than the callee lacks a peer", "none", BACK, { fields: { machine: "a" } }],
     ["the callee's device is gone", "none", BACK, { later: "b$ ip link del wg0" }],
   ],
 );
