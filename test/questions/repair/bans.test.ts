@@ -168,6 +168,8 @@ test.each([
 
 test.each([
   ["@.12", "it also lifts the ban of @.12"],
+  ["@.128/25", "it also lifts the ban of @.128-10.1.0.254"],
+  ["@.128/25,@.64/26", undefined],
   ["@.0", undefined],
   ["10.9.0.0/16", undefined],
 ])("an ACCEPT for replies overtakes a drop of those to %s: %s", (banned, harm) => {
