@@ -101,3 +101,24 @@ ip -n web route replace default via 10.1.0.${gateway}\n`;
   expect(causes.map(({ certainty }) => certainty)).toEqual(["suspected", "suspected"]);
   expect(fix!.commands.at(-1)!.command).toContain(`via 10.1.0.${own}`);
 });
+
+const OUTBOUND = "iptables -t nat -A POSTROUTING -o client";
+
+test.each([
+  `${OUTBOUND} ! -s 10.1.0.8/29 -j MASQUERADE`,
+  `${OUTBOUND} -s 10.1.0.8/29 -j RETURN; ${OUTBOUND} -j MASQUERADE`,
+  `${OUTBOUND} -s 10.1.0.8/29 -j ACCEPT; ${OUTBOUND} -j MASQUERADE`,
+  "nft 'table ip t { chain c { type nat hook postrouting priority 100; ip saddr != 10.1.0.8/29 masquerade; }; }'",
+])("`%s` still keeps another host off the internet", (ban) => {
+  const lab = createLab({ file: "up.sh", source: `${NETWORK}ip -n client route del default\n${ban}\n` });
+  const { fix } = lab.explain("host", "ping -c 1 -W 1 203.0.113.10", { netns: "web" });
+  for (const { command } of fix?.commands ?? []) lab.shell("host", command);
+  const statuses = ["10.1.0.12", "10.1.0.20"].map(
+    (own) =>
+      lab.shell(
+        "host",
+        `ip -n web addr add ${own}/24 dev eth0; ip netns exec web ping -c 1 -W 1 -I ${own} 203.0.113.10`,
+      ).status,
+  );
+  expect(statuses, JSON.stringify(fix?.commands)).toEqual([1, 0]);
+});

@@ -50,6 +50,7 @@ import {
   clientAddresses,
   disablesSelector,
   dormantBan,
+  evadesExclusion,
   evadesNamedBan,
   evadesUnread,
 } from "./written-bans.ts";
@@ -207,10 +208,12 @@ export function liftedBan(without: () => Lab, after: Lab, move: Move): string | 
   const isException = move.remedy.effect === "admits";
   const evades = (client: IpAddr): boolean =>
     evadesNamedBan(before, after, trail, client, isException ? ["src", "dst"] : ["dst"]);
-  if (clientAddresses(trail).some(evades)) return lifted;
+  if (clientAddresses(trail).some(evades) || evadesExclusion(before, after, trail.reply, "dst"))
+    return lifted;
   const { protocol, address, dport: port } = trail.connection;
   const request = { from, source, address, protocol, port };
   const isCertain = move.fault.correction !== undefined && move.fault.doubt === undefined;
+  if (!isCertain && evadesExclusion(before, after, trail.request, "src")) return lifted;
   if (!isException && !isCertain) {
     if (evadesUnread(before, after, trail)) return "it disables a rule that may be a ban";
     if (disablesSelector(before, after, trail)) return lifted;

@@ -1,6 +1,7 @@
 /** Finds the bans that no other source address reveals, in the rules that the client's own packets have met. */
 
 import { everyRule, isDrop, mayBeBan, screensClients } from "../../check/search/rules.ts";
+import type { Journey } from "../../engine/trace/journey.ts";
 import { pathBehind } from "../../engine/trace/journey-of.ts";
 import { formatIp, type IpAddr, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
 import { ALL_ADDRESSES, ipNumber, prefixSpan } from "../../engine/wire/ip-number.ts";
@@ -10,12 +11,19 @@ import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { interfacesWith, isPrivate, namespaceAt } from "../../lab/network/underlay.ts";
-import type { Role } from "../../lab/rules/clause.ts";
+import type { Clause } from "../../lab/rules/clause.ts";
 import { conditionsOn, hasUnread, lists, mayMatch, onlyValue, tests } from "../../lab/rules/conditions.ts";
 import { has, intersect, pairsOf, type Ranges, rangesOf, single, subtract } from "../../lab/rules/ranges.ts";
-import { DESTINATION_NAT, dropRule, isBeside, matchedRules, type RuleView } from "../../lab/rules/view.ts";
-import { visitsOf } from "../../lab/rules/visits.ts";
-import { distinct } from "../../util/group-by.ts";
+import {
+  dropRule,
+  isBeside,
+  isSourceNat,
+  matchedRules,
+  type RuleView,
+  SOURCE_NAT,
+} from "../../lab/rules/view.ts";
+import { type Visit, visitsOf } from "../../lab/rules/visits.ts";
+import { distinct, indexBy } from "../../util/group-by.ts";
 import { type RuleChange, ruleChange } from "./rule-change.ts";
 
 /** Returns the client's own address, and those that source NAT gave its request. */
@@ -44,37 +52,61 @@ export function evadesUnread(before: Lab, after: Lab, { lost }: Trail): boolean 
   return mayBeBan(before, drop) || gone.some((rule) => rule.stage === "filter" && hasUnread(rule));
 }
 
-/**
- * Reports whether the drop names the client in one of `roles`, or an admitting rule excludes it, and the move does more
- * there than add rules that test that address too.
- */
+type Side = "src" | "dst";
+
+const aimedAt = (lab: Lab, client: IpAddr, rule: RuleView, side: Side): Clause[] =>
+  conditionsOn(rule, side).filter(({ ranges = [] }) => isAimed(lab, client, rangesOf(ranges)));
+
+/** Reports whether the drop names the client on one of `sides`, and the move does more there than add rules that test that address too. */
 export function evadesNamedBan(
   before: Lab,
   after: Lab,
   { lost }: Trail,
   client: IpAddr,
-  roles: ("src" | "dst")[],
+  sides: Side[],
 ): boolean {
   const drop = lost === null ? undefined : dropRule(pathBehind(lost)!);
   const twin = drop && namespaceAt(after, placeOf(drop.ns));
   if (drop === undefined || twin === undefined) return false;
-  const names = (rule: RuleView, role: Role, isExcluded: boolean): boolean =>
-    conditionsOn(rule, role).some(
-      ({ ranges = [], isNegated }) => isNegated === isExcluded && isAimed(before, client, rangesOf(ranges)),
-    );
+  const side = sides.find((one) => aimedAt(before, client, drop, one).some(({ isNegated }) => !isNegated));
   const packet = lost!.hops.at(-1)!;
-  const accepts = everyRule(drop.ns).filter(
-    (rule) =>
-      isBeside(rule, drop) &&
-      !isDrop(rule) &&
-      (rule.hook === drop.hook || rule.hook === -1 || drop.hook === -1),
-  );
-  const role = roles
-    .filter((one) => [packet.before[one], packet.after[one]].includes(formatIp(client)))
-    .find((one) => names(drop, one, false) || accepts.some((rule) => names(rule, one, true)));
-  if (role === undefined) return false;
+  if (side === undefined || ![packet.before[side], packet.after[side]].includes(formatIp(client)))
+    return false;
   const { kind, gone, added } = ruleChange(drop.ns, twin);
-  return kind === "reordering" || gone.length > 0 || !added.every((rule) => tests(rule, role));
+  return kind === "reordering" || gone.length > 0 || !added.every((rule) => tests(rule, side));
+}
+
+/** Returns the rules that the engine has evaluated for a packet, each with its visit. */
+function visitedRules(journey: Journey | null): (readonly [RuleView, Visit])[] {
+  const path = journey && pathBehind(journey);
+  const visits = path ? visitsOf(path.trace) : [];
+  const rules = distinct(visits.map(({ ns }) => ns)).flatMap(everyRule);
+  const views = indexBy(rules, ({ origin }) => origin.rule);
+  return visits.flatMap((visit) => (views.get(visit.rule) ?? []).map((rule) => [rule, visit] as const));
+}
+
+function changeAround(before: Lab, after: Lab, { ns }: RuleView): RuleChange | undefined {
+  const [old, now] = [before, after].map((lab) => namespaceAt(lab, placeOf(ns)));
+  return old && now && ruleChange(old, now);
+}
+
+const serves = ({ action }: RuleView): boolean => ["ACCEPT", "chain", ...SOURCE_NAT, "DNAT"].includes(action);
+
+/** Reports whether a rule would have served a packet but for a negation aimed at the client, and the move is more than an exception. */
+export function evadesExclusion(before: Lab, after: Lab, journey: Journey | null, side: Side): boolean {
+  return visitedRules(journey).some(([rule, { failed, [side]: client }]) => {
+    if (!serves(rule) || failed.length !== 1) return false;
+    const isExcluded = aimedAt(before, client, rule, side).some(({ isNegated }) => isNegated);
+    const change = isExcluded && changeAround(before, after, rule);
+    if (!change) return false;
+    // The author may have given the excluded clients a rule of their own.
+    const isException = (one: RuleView): boolean =>
+      change.kind === "rewrite" ? lists(one, { [side]: client }) : onlyValue(one, side) === client;
+    return (
+      change.gone.some((one) => identityOf(one) === identityOf(rule)) ||
+      change.placed.some((one) => one.stage === rule.stage && serves(one) && !isException(one))
+    );
+  });
 }
 
 const precedes = (one: RuleView, other: RuleView): boolean =>
@@ -116,19 +148,17 @@ function disables(
 /** Reports whether a rule has turned the request away by its source, and the move disables it. An exception leaves it some clients. */
 export function disablesSelector(before: Lab, after: Lab, trail: Trail): boolean {
   const turnsAway = (rule: RuleView): boolean =>
-    isDrop(rule) || ["RETURN", "chain", ...DESTINATION_NAT].includes(rule.action);
+    isDrop(rule) || ["RETURN", "chain"].includes(rule.action) || (rule.stage === "nat" && !isSourceNat(rule));
   const path = pathBehind(trail.request);
   if (path === undefined) return false;
   // A trace has no RETURN, and a long block list has no visits.
-  const visits = visitsOf(path.trace).filter(({ failed }) => failed.length === 0);
-  const visited = distinct(visits.map(({ ns }) => ns))
-    .flatMap(everyRule)
-    .filter(({ action, origin }) => action === "RETURN" && visits.some(({ rule }) => rule === origin.rule));
+  const visited = visitedRules(trail.request).flatMap(([rule, { failed }]) =>
+    rule.action === "RETURN" && failed.length === 0 ? rule : [],
+  );
   return [...matchedRules(path), ...visited]
     .filter((rule) => turnsAway(rule) && tests(rule, "src"))
     .some((rule) => {
-      const [old, now] = [before, after].map((lab) => namespaceAt(lab, placeOf(rule.ns)));
-      const change = old && now && ruleChange(old, now);
+      const change = changeAround(before, after, rule);
       return change && clientAddresses(trail).some((client) => disables(change, rule, client));
     });
 }

@@ -25,7 +25,8 @@ test.each([
   ["icmp", repeated(9), [CLIENT]],
 ])("%s meets `%s`", (protocol, line, expected) => {
   const request = { from: "app", source: ip(CLIENT), address: ip("10.2.0.10"), protocol, port: 80 };
-  const [before, opened, after] = changed(lab, `db$ ${line}`, () =>
+  // The ping compiles the rules, so each edit must recompile them.
+  const [before, opened, after] = changed(lab, [`db$ ${line}`, "app$ ping -c 1 -W 1 10.2.0.10 || true"], () =>
     withSharedSnapshots(() =>
       [sourceFates, openedFates, sourceFates].map((ask) => dropped(ask(lab, request))),
     ),

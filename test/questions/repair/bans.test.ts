@@ -4,7 +4,8 @@ import { diagnoseCommand } from "../../../src/inspect/command/observation.ts";
 import { withVisits } from "../../../src/lab/rules/visits.ts";
 import { liftedBan } from "../../../src/questions/repair/bans.ts";
 import { liftedRoutingBan } from "../../../src/questions/repair/routing-bans.ts";
-import { startLab, stepsFrom } from "../../check/labs.ts";
+import { clientAddresses } from "../../../src/questions/repair/written-bans.ts";
+import { ip, startLab, stepsFrom } from "../../check/labs.ts";
 import { moveOf } from "./moves.ts";
 
 const sites = (net: string) => `
@@ -14,9 +15,11 @@ machines:
   r: { a: ${net}.1, b: 10.2.0.1, forward: true }
   db: { b: 10.2.0.10 }`;
 
-/** `@` stands for the network of the client, and `+` marks an exception. Both lines run on the same machine. */
+/** `@` stands for the network of the client, `+` marks an exception, and `=` a certain correction. Both lines run on the same machine. */
 function harmOf(machine: string, block: string, change: string, net = "10.1.0", ...setUp: string[]) {
-  const lines = [block, change].map((line) => `${machine}$ ${line.replace(/^\+/, "").replaceAll("@", net)}`);
+  const lines = [block, change].map(
+    (line) => `${machine}$ ${line.replace(/^[+=]/, "").replaceAll("@", net)}`,
+  );
   const [before, after] = [1, 2].map((count) =>
     startLab(sites(net), "db$ whoami --port 80 & sleep 1", ...setUp, ...lines.slice(0, count)),
   );
@@ -28,7 +31,9 @@ function harmOf(machine: string, block: string, change: string, net = "10.1.0", 
     result: withVisits(before.lab, () => before.shell("app", text)),
   }));
   const steps = stepsFrom(change.includes("iptables") ? "iptables" : "route", lines[1]);
-  const move = moveOf(steps, { fault: faults[0] }, change.startsWith("+") ? { effect: "admits" } : {});
+  const correction = { reason: "", present: "", working: "" };
+  const fault = change.startsWith("=") ? { ...faults[0], correction, doubt: undefined } : faults[0];
+  const move = moveOf(steps, { fault }, change.startsWith("+") ? { effect: "admits" } : {});
   const harm = liftedRoutingBan(before.lab, after.lab, move) ?? liftedBan(() => before.lab, after.lab, move);
   return harm?.replace("it lifts what may be a ban of ", "").replace(net, "@");
 }
@@ -175,4 +180,64 @@ test.each([
 ])("an ACCEPT for replies overtakes a drop of those to %s: %s", (banned, harm) => {
   const block = `iptables -P OUTPUT DROP; iptables -A OUTPUT -d ${banned} -j DROP`;
   expect(harmOf("db", block, `iptables -I OUTPUT ${REPLIES}`)).toBe(harm);
+});
+
+const translating = (rules: string[]) =>
+  [`${NAT} -F`, ...rules.map((rule) => `${NAT} -A POSTROUTING ${rule}`)].join("; ");
+const [MASQUERADE, EXCLUSION] = ["-j MASQUERADE", "! -s @.8/29 -j MASQUERADE"];
+
+test.each([
+  [[EXCLUSION], [`-s @.8/29 ${MASQUERADE}`], "@.10"],
+  [[EXCLUSION], [EXCLUSION, `-s @.0/24 ${MASQUERADE}`], "@.10"],
+  [[EXCLUSION], [EXCLUSION, "-j LOG", `-s @.10 ${MASQUERADE}`], undefined],
+  [[EXCLUSION, `-s @.8/29 -p udp ${MASQUERADE}`], [EXCLUSION, `-s @.8/29 ${MASQUERADE}`], undefined],
+  [[`-p udp ${EXCLUSION}`], [`-p udp ${EXCLUSION}`, MASQUERADE], undefined],
+  [["! -s @.8/29 -j LOG"], [MASQUERADE], undefined],
+  [[`! -s @.0/24 ${MASQUERADE}`], [MASQUERADE], undefined],
+  [["-s @.8/29 -j ACCEPT", MASQUERADE], [MASQUERADE], "@.10"],
+  [["-s @.8/29 -j SNAT --to 10.7.0.1", MASQUERADE], [MASQUERADE], undefined],
+])("the source NAT %j becomes %j: %s", (old, now, banned) => {
+  expect(harmOf("r", translating(old), translating(now), "10.1.0", "db$ ip route del default")).toBe(banned);
+});
+
+const MARKED = "iptables -t mangle -A PREROUTING -s @.8/29 -j MARK --set-mark 6";
+const UNREAD = `${MARKED}; ${appended("-m mark --mark 6 -j DROP")}`;
+const DISABLES = "it disables a rule that may be a ban";
+
+test.each([
+  [appended("-s @.8/29 -j DROP"), "=iptables -F", undefined],
+  [appended("! -s @.8/29 -j ACCEPT", "-j DROP"), "=iptables -R INPUT 1 -j ACCEPT", undefined],
+  [`${MARKED}; ${NAT} -A PREROUTING -m mark --mark 6 -p tcp -j REDIRECT --to-ports 9`, `${NAT} -F`, "@.10"],
+  [`${UNREAD}; iptables -A OUTPUT -j ACCEPT`, "iptables -F OUTPUT; iptables -I INPUT -j ACCEPT", DISABLES],
+  [UNREAD, "iptables -R INPUT 1 -m mark --mark 7 -j DROP", "@.10"],
+  [
+    `${MARKED}; iptables -P INPUT DROP; ${appended("-m mark --mark 6 -j RETURN", LAN)}`,
+    "iptables -D INPUT 1",
+    DISABLES,
+  ],
+  [
+    `iptables -N ok; iptables -A ok -j ACCEPT; iptables -N idle; ${appended("-j idle", "-s @.12 -j DROP", "-j DROP")}`,
+    "iptables -R INPUT 1 -j ok",
+    "it also lifts the ban of @.12",
+  ],
+  [
+    `iptables -P INPUT DROP; ${appended("-s @.12 -d 10.2.0.11 -j RETURN", "-d 10.2.0.11 -j ACCEPT")}`,
+    "iptables -R INPUT 2 -d 10.2.0.10 -j ACCEPT",
+    "it bypasses rule 1 of filter INPUT, which may be a ban",
+  ],
+])("the server has `%s`, and gets `%s`: %s", (block, change, harm) => {
+  expect(harmOf("db", block, change)).toBe(harm);
+});
+
+test.each([
+  ["@.12", "it also lifts the ban of @.12"],
+  ["10.9.0.0/16", undefined],
+])("a new translation hides %s from the server's drop: %s", (source, harm) => {
+  const ban = `db$ ip route del default; ${appended(`-s ${source.replace("@", "10.1.0")} -j DROP`)}`;
+  expect(harmOf("r", "true", translating([MASQUERADE]), "10.1.0", ban)).toBe(harm);
+});
+
+test("a failed ARP request names the client by its own source", () => {
+  const trail = { connection: { protocol: "arp", source: "10.1.0.10" } };
+  expect(clientAddresses(trail as never)).toEqual([ip("10.1.0.10")]);
 });
