@@ -12,15 +12,19 @@ import {
   piecesOf,
   type Range,
   type Ranges,
+  SOURCE,
+  SOURCE_PORT,
+  single,
   sizeOf,
   union,
 } from "../../lab/rules/ranges.ts";
 import { rulesOf } from "../../lab/rules/view.ts";
 import { namespacesOf } from "../sandbox/sandbox.ts";
+import { within } from "./defaults.ts";
 import { echoOutcomes } from "./echo.ts";
-import { parseAddresses } from "./query.ts";
-import { reach } from "./reach.ts";
-import type { ReachOutcome, ReachRule } from "./types.ts";
+import { search } from "./hosts/search.ts";
+import { scopeOf } from "./scope.ts";
+import type { ReachOptions, ReachOutcome, ReachRule } from "./types.ts";
 
 /** The most classes of packets for one request. */
 const MAX_CLASSES = 2000;
@@ -101,15 +105,20 @@ function pingFates(lab: Lab, { from, source, address }: SourceRequest): SourceFa
 export function sourceFates(lab: Lab, request: SourceRequest): SourceFate[] {
   const { from, protocol, address, port } = request;
   if (protocol !== "tcp" && protocol !== "udp") return pingFates(lab, request);
-  const { rows } = reach(lab, {
+  const query: ReachOptions = {
     from,
     source: "any",
     to: formatIp(address),
     protocol,
     ports: `${port}`,
     onProgress: (classes) => classes < MAX_CLASSES,
-  });
-  return rows.flatMap(({ sources, outcomes }) => fateOf(parseAddresses(sources.join(), ""), outcomes));
+  };
+  const scope = scopeOf(query, [lab]);
+  // A survey makes one class of a block list.
+  const { classes } = search(lab, scope, query, { spared: single(request.source) });
+  return within(classes, SOURCE_PORT, scope.sourcePorts).flatMap(({ box, facts }) =>
+    fateOf(box[SOURCE], facts.outcomes),
+  );
 }
 
 export const fateOfSource = (fates: readonly SourceFate[], source: IpAddr): SourceFate | undefined =>

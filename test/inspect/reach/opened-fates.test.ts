@@ -21,6 +21,11 @@ test.each([
   ["tcp", nft(`policy drop; jump no; ip saddr ${BANNED} jump no`), [BANNED]],
   ["icmp", nft(`policy drop; reject; ip saddr ${BANNED} return`), [BANNED]],
   ["icmp", `${repeated(2)}; ${nft(`ip saddr ${BANNED} drop`)}`, [BANNED]],
+  [
+    "tcp",
+    `for i in $(seq 11 19) 10; do iptables -A INPUT -s 10.1.0.$i -j DROP; done`,
+    ["10.1.0.11-10.1.0.19"],
+  ],
   ["icmp", repeated(8), []],
   ["icmp", repeated(9), [CLIENT]],
 ])("%s meets `%s`", (protocol, line, expected) => {

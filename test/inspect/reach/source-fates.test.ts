@@ -60,7 +60,7 @@ test.each([
     "INPUT",
     "INPUT",
   ]);
-  if (protocol !== "icmp") expect(of("224.0.0.1")?.end).toBe("lost");
+  if (protocol !== "icmp") expect(of("127.0.0.1")?.end).toBe("lost");
 });
 
 test("pings find the IPv6 sources that a rule drops", () => {

@@ -54,6 +54,8 @@ export interface Survey {
   prepare?(): void;
   /** Returns the part of a task that the caller needs. Default: all of it. */
   narrow?(task: Task): Task;
+  /** The addresses whose rules it must still name exactly. */
+  readonly spared?: Ranges;
 }
 
 /** The sources that Linux never accepts, which a survey leaves out. */
@@ -96,7 +98,7 @@ export function search(
     survey?.prepare?.();
     const [ruleHost] = ruleHostOf(lab) === undefined || scope.hosts === null ? [] : dumps.namespaces.keys();
     if (ruleHost !== undefined && !shadowed) skipSourceNat(ruleHost);
-    const spared = survey === undefined ? namedAddresses(lab, tasks) : [];
+    const spared = survey === undefined ? namedAddresses(lab, tasks) : (survey.spared ?? []);
     const watcher = new Watcher(shadowed, {
       spared: shadowed ? null : spared,
       sourceCells: ruleHost === undefined ? null : sourceCellsOf(ruleHost),
