@@ -4,4 +4,5 @@ import { readRecording, runEmulated } from "./sides.ts";
 
 test.each(readRecording(new URL("recorded.json.br", import.meta.url)))("$name", (stack) => {
   expect(runEmulated(stack, true)).toBe(stack.output);
+  expect(runEmulated(stack, false)).toBe(stack.output);
 });

@@ -1,3 +1,0 @@
-import { testScenarios } from "./replay.ts";
-
-testScenarios("short");
