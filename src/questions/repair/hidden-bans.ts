@@ -3,6 +3,7 @@
  * that drop: no move may serve a source that is still dropped there.
  */
 
+import { everyRule } from "../../check/search/rules.ts";
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
 import { ipNumber, prefixSpan } from "../../engine/wire/ip-number.ts";
 import { openedFates } from "../../inspect/reach/opened-fates.ts";
@@ -12,6 +13,7 @@ import {
   type SourceRequest,
   sourcesWith,
 } from "../../inspect/reach/source-fates.ts";
+import type { ReachRule } from "../../inspect/reach/types.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { interfacesWith, namespaceAt } from "../../lab/network/underlay.ts";
 import { mayMatch, tests } from "../../lab/rules/conditions.ts";
@@ -26,6 +28,12 @@ const keepsOrder = ({ kind, gone, added }: RuleChange, src: IpAddr): boolean =>
     (rule) =>
       rule.action !== "chain" &&
       gone.some((old) => old.number === rule.number && (mayMatch(old, { src }) || !tests(rule, "src"))),
+  );
+
+/** A reply is also lost if a firewall drops the neighbour discovery for it, and that is no ban. */
+const selectsReceiver = (lab: Lab, { at, chain, rule }: ReachRule): boolean =>
+  everyRule(namespaceAt(lab, at)!).some(
+    (one) => one.chain === chain && one.number === rule && tests(one, "dst"),
   );
 
 /** Returns the banned sources that the move frees. `now` has the fates after it. */
@@ -45,7 +53,12 @@ export function uncoveredSources(
   if (own === undefined || !isServed(own)) return [];
   const [nic] = interfacesWith(before, request.source);
   const subnet = nic === undefined ? [] : prefixSpan(ipNumber(request.source), nic.prefixLen);
-  const drops = opened.filter(({ sources, drop }) => drop !== undefined && overlaps(sources, others));
+  const drops = opened.filter(
+    ({ sources, end, drop }) =>
+      drop !== undefined &&
+      overlaps(sources, others) &&
+      (end === "filtered" || selectsReceiver(before, drop)),
+  );
   const freed = groupBy(drops, ({ end, at }) => `${end} ${at}`).map((group) => {
     const [{ end, at }, sources] = [group[0], sourcesWith(group, () => true)];
     // Other subnets may lie elsewhere, and then neither a new translation nor this path of the replies would serve them.

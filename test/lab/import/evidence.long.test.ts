@@ -46,7 +46,8 @@ machines: { n1: { lan: 10.1.0.10, docker: true } }
     ["outside", call(24), {}, /^false firewall on n1$/],
     ["outside", call(23), {}, /^undecided .* but not for 192.0.2.7,.*`tcpdump -ni any port 23` on n1/],
     ["outside", call(23), { source: "192.0.2.7" }, /^true$/],
-    ["outside", call(23), { source: "192.0.2.8" }, /^false firewall on n1$/],
+    // One cause is the withheld correction, which would shut out 192.0.2.7.
+    ["outside", call(23), { source: "192.0.2.8" }, /^false firewall on n1,firewall on n1$/],
     ["outside", call(26, "10.9.0.1"), {}, /^undecided /],
     ["outside", call(26, "10.9.0.1"), { entrance: "wg0" }, /^true$/],
     ["outside", call(22, "203.0.113.5"), {}, /^undecided no dump has the address/],
