@@ -70,11 +70,11 @@ export async function deliverSignals() {
 
 /**
  * Watches for signals until the returned function is called, once. The main thread must do so while it has threads that
- * may create temporary files.
- * @returns {() => void}
+ * may create temporary files. Await that function before long synchronous work, which would otherwise hold signals back.
+ * @returns {() => Promise<void>}
  */
 export function watchSignals() {
-  if (!isMainThread) return () => {};
+  if (!isMainThread) return async () => {};
   if (channel === undefined) {
     channel = new BroadcastChannel(CHANNEL);
     channel.onmessage = (event) => apply(/** @type {{ data: Change }} */ (event).data);
@@ -129,7 +129,7 @@ export function temporaryPath(path) {
       rmSync(path, { recursive: true, force: true });
     } finally {
       record({ path, exists: false });
-      stopWatching();
+      void stopWatching();
     }
   };
 }

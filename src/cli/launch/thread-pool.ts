@@ -70,7 +70,7 @@ export class ThreadPool {
       // The cache is optional, and the thread may reach its memory limit.
       await pool.run(pool.threads.length, { name: "saveCache" }).catch(() => {});
     await pool.destroy();
-    this.stopWatching();
+    await this.stopWatching();
   }
 }
 
