@@ -1,9 +1,10 @@
 /**
- * `npm run same -- [--count N] [--seed S]` runs N scenarios with and without the flow cache. Frames, their
- * order and times, drops and all tool output must be equal. If not, it prints the seed and exits with status
- * 1.
+ * `npm run same -- [--count N] [--seed S]` runs N scenarios with and without the flow cache, and N tunnels with and
+ * without the stand-in cipher. Frames, their order and times, drops and all tool output must be equal. If not, it prints
+ * the seed and exits with status 1.
  */
 import { parseArgs } from "node:util";
+import { compareCiphers } from "./ciphers.ts";
 import { compareScenario } from "./compare.ts";
 
 const { values } = parseArgs({
@@ -24,12 +25,12 @@ for (let seed = first; seed < first + Number(values.count); seed++) {
   const comparison = compareScenario(seed, size);
   replayed += comparison.replayed;
   shared += comparison.shared;
-  if (comparison.difference === "") continue;
+  const [shortcut, { difference }] =
+    comparison.difference === "" ? ["stand-in cipher", compareCiphers(seed)] : ["flow cache", comparison];
+  if (difference === "") continue;
   differing++;
   const again = `npm run same -- --count 1 --seed ${seed}${size === 40 ? "" : ` --size ${size}`}`;
-  console.log(
-    `seed ${seed} differs (- without the flow cache, + with it):\n${comparison.difference}\nagain: ${again}`,
-  );
+  console.log(`seed ${seed} differs (- without the ${shortcut}, + with it):\n${difference}\nagain: ${again}`);
   if (!values["go-on"]) break;
 }
 console.log(

@@ -85,7 +85,7 @@ describe("packets", () => {
   });
 
   it("decrypt only with the cluster's keys", () => {
-    const keys = new GossipKeys(new Prng(1, "keys"), { skipsControlCipher: false });
+    const keys = new GossipKeys(new Prng(1, "keys"), { skipsCiphers: false });
     keys.set([new Uint8Array(16), hex("000102030405060708090a0b0c0d0e0f")]);
     expect(decodePacket(keys.open(hex(sealed))!)).toEqual([ping]);
     keys.set([new Uint8Array(16)]);

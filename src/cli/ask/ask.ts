@@ -2,7 +2,6 @@
 
 import { runsScript } from "../../lab/file/check-commands.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
-import { withClearControl } from "../../lab/file/unread-traffic.ts";
 import { mayNameHost } from "../../lab/network/named-hosts.ts";
 import { VERDICT_STATUS, type Verdict } from "../../lab/verdict.ts";
 import { pathHint } from "../../prompt/example/text.ts";
@@ -25,6 +24,7 @@ import { SampleFiles, type SampleFlags, sampleDirectories, samplesText } from ".
 import { JsonFile } from "../io/json-file.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { type LabFlags, type LoadedSetUp, readSetUps, splitRequest } from "../setup.ts";
+import { skippingCiphers } from "../skip-ciphers.ts";
 import { commandWords } from "../typed-line.ts";
 
 /** Adds what a question needs around dumps, and reports a wrong client before the lab runs. Throws UsageError. */
@@ -160,17 +160,16 @@ export function askFiles(
       ...values.map(([key, value]) => ["--set", `${key}=${value}`]),
       ...(flags.seed === undefined ? [] : [["--seed", `${flags.seed}`]]),
     ];
-    const subject = subjectOf(
-      samples ? loaded : withClearControl(loaded, typed),
-      terminal,
-      samples?.[i].watch,
-    );
-    subject.suggestPath = () => pathHint(subject.live.lab, command, subject.run.results);
-    const { found, column } =
-      setUps.length > 1
-        ? askOneOfSeveral(question, subject, options, label, printed, terminal)
-        : { found: askAndPrint(question, subject, options, terminal), column: null };
-    if (write !== undefined) terminal.out(write(found, subject));
+    const { found, column } = skippingCiphers(terminal, (skip, own) => {
+      const subject = subjectOf(samples ? loaded : skip(loaded, typed), own, samples?.[i].watch);
+      subject.suggestPath = () => pathHint(subject.live.lab, command, subject.run.results);
+      const asked =
+        setUps.length > 1
+          ? askOneOfSeveral(question, subject, options, label, printed, own)
+          : { found: askAndPrint(question, subject, options, own), column: null };
+      if (write !== undefined) own.out(write(asked.found, subject));
+      return asked;
+    });
     // An answer can hold its whole lab, so only what is written is kept.
     const { verdict, doubts, notes } = found;
     const document = flags.json === undefined ? null : (question.json?.(found) ?? found);

@@ -2,7 +2,6 @@
 
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
-import { withClearControl } from "../../lab/file/unread-traffic.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { checkUnderLoad, UNDER_LOAD_OPTIONS } from "../../questions/bench/load-plan.ts";
 import { BENCH, benchEnds, clientsIn } from "../../questions/bench/question.ts";
@@ -17,6 +16,7 @@ import { EndpointError, UsageError } from "../../util/errors.ts";
 import type { SampleFlags } from "../capture/sample-files.ts";
 import { readLabFile } from "../io/files.ts";
 import type { TaskTerminal } from "../launch/task.ts";
+import { type SkipCiphers, skippingCiphers } from "../skip-ciphers.ts";
 
 export type SetUpFlags = SampleFlags & {
   readonly from?: string;
@@ -39,9 +39,9 @@ export interface SetUp {
   readonly prefix: string;
 }
 
-function start({ file, point, flags }: SetUp, terminal: TaskTerminal): LiveLab {
+function start({ file, point, flags }: SetUp, terminal: TaskTerminal, skip: SkipCiphers): LiveLab {
   const plain = readLabFile(file, point.seed, point.parameters);
-  const loaded = flags.captures === undefined ? withClearControl(plain) : plain;
+  const loaded = flags.captures === undefined ? skip(plain) : plain;
   return startLab(new LabFileRun(loaded, UNRECORDED), terminal);
 }
 
@@ -57,12 +57,14 @@ export type Measurement<T> = (start: () => LiveLab, progress: (text: string) => 
 /** Runs a measurement, and names the set-up in its progress and its UsageError. Only its first lab prints notes. */
 export function withSetUp<T>(setUp: SetUp, terminal: TaskTerminal, measurement: Measurement<T>): T {
   const progress = (text: string): void => terminal.progress(setUp.prefix + text);
-  let starts = 0;
   try {
-    return measurement(
-      () => start(setUp, { progress, err: starts++ === 0 ? terminal.err : () => {} }),
-      progress,
-    );
+    return skippingCiphers(terminal, (skip, { err }) => {
+      let starts = 0;
+      return measurement(
+        () => start(setUp, { progress, err: starts++ === 0 ? err : () => {} }, skip),
+        progress,
+      );
+    });
   } catch (error) {
     if (error instanceof EndpointError) failEndpoint(setUp.prefix + error.message);
     if (error instanceof UsageError) failUsage(setUp.prefix + error.message);

@@ -4,7 +4,6 @@ import { NetworkCapture } from "../../engine/network-capture.ts";
 import { fillWildcards } from "../../lab/file/expectation.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
-import { withClearControl } from "../../lab/file/unread-traffic.ts";
 import { FAILURE_MS, type LoadRun, runName } from "../../questions/load/comparison.ts";
 import { PathWatch } from "../../questions/load/path-watch.ts";
 import { watchPlacements } from "../../questions/load/placements.ts";
@@ -24,6 +23,7 @@ import type { Task, TaskTerminal } from "../launch/task.ts";
 import { withLag } from "../real/lag.ts";
 import { useRealPrograms } from "../real/real-programs.ts";
 import type { LabFlags } from "../setup.ts";
+import { type SkipCiphers, skippingCiphers } from "../skip-ciphers.ts";
 
 export type LoadFlags = Pick<CaptureFlags, keyof CaptureFlags> &
   LabFlags & {
@@ -92,13 +92,13 @@ export function prepare({ paths, inputs, url, flags, point, commands = [] }: Loa
   return { loaded, given, plan: planLoad(loaded.spec, options) };
 }
 
-function runJob(job: LoadJob, terminal: TaskTerminal): JobOutput {
+function runJob(job: LoadJob, terminal: TaskTerminal, skip: SkipCiphers): JobOutput {
   const { parameters, setUp, failure, together, captureDirectory } = job;
   const { loaded, given, plan } = prepare(job);
   const progress = (text: string): void => terminal.progress([runName(job), text].filter(Boolean).join(": "));
   progress("running the lab file");
   const isUnread = captureDirectory === undefined && (job.flags.real ?? []).length === 0;
-  const run = new LabFileRun(isUnread ? withClearControl(loaded, given.at.join("\n")) : loaded, UNRECORDED);
+  const run = new LabFileRun(isUnread ? skip(loaded, given.at.join("\n")) : loaded, UNRECORDED);
   const { lab } = run.live;
   const settings = captureSettings(lab, job.flags);
   const real = useRealPrograms(lab, job.flags.real);
@@ -153,7 +153,7 @@ export const LOAD_RUN: Task<LoadJob, JobOutput | null> = {
   run(job, terminal) {
     try {
       throwIfInterrupted();
-      return runJob(job, terminal);
+      return skippingCiphers(terminal, (skip, own) => runJob(job, own, skip));
     } catch (error) {
       if (error instanceof InterruptedError) return null;
       throw error;

@@ -11,7 +11,6 @@ import { hintFor } from "../../lab/file/hints.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
-import { withClearControl } from "../../lab/file/unread-traffic.ts";
 import { isHarmlessFailure } from "../../lab/live/failed-step.ts";
 import { programsOf } from "../../lab/live/terminal.ts";
 import { formatDoubts, VERDICT_STATUS } from "../../lab/verdict.ts";
@@ -36,6 +35,7 @@ import type { Terminal } from "../io/terminal.ts";
 import { throwIfInterrupted } from "../launch/lab-thread.ts";
 import { runLagDoubt } from "../real/lag.ts";
 import { useRealPrograms } from "../real/real-programs.ts";
+import { type SkipCiphers, skippingCiphers } from "../skip-ciphers.ts";
 import type { ReportFile } from "./report.ts";
 import { resultDocument } from "./result-document.ts";
 import { updateLabFile } from "./update.ts";
@@ -67,9 +67,19 @@ export function runLabFile(
   plain: Terminal,
   makeReport: ReportMaker | null = null,
 ): number {
+  return skippingCiphers(plain, (skip, terminal) => runOnce(file, options, terminal, makeReport, skip));
+}
+
+function runOnce(
+  file: string,
+  options: RunOptions,
+  plain: Terminal,
+  makeReport: ReportMaker | null,
+  skip: SkipCiphers,
+): number {
   const recorded = options.captures !== null || options.report !== null;
   const written = readLabFile(file, options.seed, options.parameters);
-  const loaded = recorded || (options.real ?? []).length > 0 ? written : withClearControl(written);
+  const loaded = recorded || (options.real ?? []).length > 0 ? written : skip(written);
   const json = new JsonFile(options.json, plain);
   checkOutputs(file, options);
   const { terminal } = json;

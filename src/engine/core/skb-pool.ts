@@ -38,6 +38,8 @@ export class SkbPool {
   tracers = 0;
   /** Whether traces keep snapshots of their packets, which only the library reads. */
   keepsSnapshots = false;
+  /** Whether a stand-in replaces the ciphers (stand-in-cipher.ts). Set it before anything is encrypted. */
+  skipsCiphers = false;
   /** Whether a bridge loop ends the run with an error. Its frames are dropped in any case. */
   endsAtLoop = true;
   /** Captures that keep packets dropped before reaching any device. */
@@ -172,6 +174,7 @@ export class SkbPool {
     skb.bridgePasses = 0;
     skb.lazyEncap = null;
     skb.lazyCipher = null;
+    skb.standInSum = 0;
     skb.innerFlow = FLOW_NONE;
     skb.scrubObjects();
     (skb.bytes.length === SMALL_BYTES ? this.small : this.large).push(skb);

@@ -175,6 +175,8 @@ export class Skb {
   /** The cipher that has yet to encrypt the packet, or null, and the offset of the header that it starts at. */
   lazyCipher: LazyCipher | null = null;
   lazyCipherOff = 0;
+  /** Identifies the tunnel messages that the stand-in cipher has left clear in this packet. It is 0 without any. */
+  standInSum = 0;
   /** The {@link flow} and {@link csumLevel} of the packet inside the WireGuard message at {@link lazyCipherOff}. */
   innerFlow = FLOW_NONE;
   innerCsumLevel = 0;
@@ -287,6 +289,7 @@ export class Skb {
     this.senderSeq = from.senderSeq;
     this.senderSeqCount = from.senderSeqCount;
     this.isMeasured = from.isMeasured;
+    this.standInSum = from.standInSum;
     this.hash = from.hash;
     if (from.trace !== null) this.trace = from.trace.fork();
   }

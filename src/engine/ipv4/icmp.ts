@@ -250,6 +250,7 @@ function sendError(
   setIcmpCheck(skb.view, at, 0);
   skb.view.setInt32(at + 4, info);
   skb.bytes.set(skbIn.bytes.subarray(off, off + quoted), at + ICMP_HLEN);
+  skb.standInSum = skbIn.standInSum;
   skb.mark = mark;
   if (isError && hasConntrack(skbIn)) attachConntrack(skb, skbIn);
   const source = (preferredSource !== 0 ? preferredSource : routeSource(dst, hop)) || INADDR_DUMMY;

@@ -116,6 +116,7 @@ function respond(net: Ipv6Net, cause: Skb, type: number, code: number, rest: num
   const skb = ns.kernel.pool.alloc(ICMP_HLEN + body.length);
   writeIcmp(skb.view, skb.put(ICMP_HLEN), type, code, rest);
   skb.bytes.set(body, skb.put(body.length));
+  skb.standInSum = cause.standInSum;
   skb.mark = mark;
   skb.ipcb = IPSKB_IGNORE_DF;
   if (isError && hasConntrack(cause)) attachConntrack(skb, cause);

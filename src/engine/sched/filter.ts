@@ -2,6 +2,7 @@
 
 import { applyLazyEncap } from "../core/flow-cache/lazy-encap.ts";
 import type { Skb } from "../core/skb.ts";
+import { requireCiphertext } from "../core/stand-in-cipher.ts";
 import { isVlanProtocol } from "../core/vlan.ts";
 import { ETH_P_IP } from "../wire/ethernet.ts";
 import { IP_HLEN, ipTos } from "../wire/ipv4.ts";
@@ -46,7 +47,10 @@ function matches(filter: Filter, skb: Skb): boolean {
   for (const key of filter.keys) {
     const { value, mask, off } = key;
     if (network + off + 4 > tail) return false;
-    if (off >= IP_HLEN) applyLazyEncap(skb);
+    if (off >= IP_HLEN) {
+      applyLazyEncap(skb);
+      requireCiphertext(skb);
+    }
     if (((view.getInt32(network + off) ^ value) & mask) !== 0) return false;
     key.hits++;
   }

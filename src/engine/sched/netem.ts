@@ -5,6 +5,7 @@ import { FLOW_NONE } from "../core/flow-cache/flow-id.ts";
 import { applyLazyEncap } from "../core/flow-cache/lazy-encap.ts";
 import type { Skb } from "../core/skb.ts";
 import { skbChecksumHelp } from "../core/skb-checksum.ts";
+import { requireCiphertext } from "../core/stand-in-cipher.ts";
 import { markCongestion } from "./frame.ts";
 import { deviationTable, type TabledDistribution } from "./netem-tables.ts";
 import { DROPPED_SILENTLY, type Enqueued, PacketList, Qdisc, QUEUED } from "./qdisc.ts";
@@ -178,6 +179,7 @@ export class Netem extends Qdisc {
     if (skb.gsoSize !== 0) return;
     const at = skb.data + this.prng.below(skb.length);
     applyLazyEncap(skb);
+    requireCiphertext(skb);
     if (skb.csumStart !== 0) skbChecksumHelp(skb);
     skb.flow = FLOW_NONE;
     skb.bytes[at] ^= 1 << this.prng.below(8);

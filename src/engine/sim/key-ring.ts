@@ -76,8 +76,6 @@ export class KeyRing {
   substitutes = new Substitutes();
   /** Whether real programs can be peers. They need the given keys on the wire, so captures then lack those keys. */
   hasRealPeers = false;
-  /** Whether gossip and the TLS of a swarm stay clear, because nothing reads their bytes (`lab/file/unread-traffic.ts`). */
-  skipsControlCipher = false;
   /** Whether a command of the lab file is running. A program or a person who passes a key expects to read it back. */
   isInLabFile = false;
   /** The secret keys that commands have received from the user, however the lab's text spelled them. */

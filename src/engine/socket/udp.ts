@@ -8,6 +8,7 @@ import type { NetNs } from "../core/net-ns.ts";
 import { IP_CT_NEW, type Skb } from "../core/skb.ts";
 import { skbChecksumOk } from "../core/skb-checksum.ts";
 import { MIB, snmpInc } from "../core/snmp.ts";
+import { requireCiphertext } from "../core/stand-in-cipher.ts";
 import { inetInputDev, inetOfSkb, type NetProtocol } from "../inet/inet-net.ts";
 import { icmpSend } from "../ipv4/icmp.ts";
 import { ipv4UpdatePmtu } from "../ipv4/route/route-pmtu.ts";
@@ -38,6 +39,7 @@ export function udpQueueRcvSkb(skb: Skb, sk: UdpSock): void {
 function udpEnqueue(skb: Skb, sk: UdpSock): void {
   // A program may receive the messages of a tunnel, for example to relay them.
   applyLazyCipher(skb);
+  requireCiphertext(skb);
   const truesize = skbTruesize(skb.tail - skb.transOff);
   if (sk.rmemAlloc + truesize > sk.rcvBuf && sk.rmemAlloc > 0) {
     snmpInc(inetOfSkb(sk.ns, skb), MIB.UdpRcvbufErrors);

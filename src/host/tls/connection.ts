@@ -3,10 +3,11 @@
  * verifies the server's certificate if it knows the root, and the server requests a client certificate but does not
  * require one. `TlsConfig.web` selects the behaviour of HTTPS instead.
  */
+
+import type { CipherSwitch } from "../../engine/xfrm/skippable-cipher.ts";
 import { concat, readUint, u16 } from "../../util/bytes.ts";
 import { type CodecCache, NO_CACHE } from "../../util/codec-cache.ts";
 import type { Prng } from "../../util/prng.ts";
-import type { CipherSwitch } from "../control-cipher.ts";
 import {
   type Certificate,
   type Credentials,
@@ -103,7 +104,7 @@ export interface TlsConfig {
   /** The lab's cache. Without one, each endpoint computes everything itself. */
   readonly cache?: CodecCache;
   /** Lets the lab leave the records clear. Without it, they are always encrypted. */
-  readonly ring?: CipherSwitch;
+  readonly cipherSwitch?: CipherSwitch;
   /**
    * dockerd stops sending ALPN after it renews its certificate (swarmkit ca/transport.go loadNewTLSConfig).
    */
@@ -374,7 +375,7 @@ export class TlsConnection {
     ];
     this.host.send(concat([clear, ...flight]));
     const secrets = this.deriveApplicationSecrets();
-    this.writing = new RecordCipher(secrets.server, this.config.ring);
+    this.writing = new RecordCipher(secrets.server, this.config.cipherSwitch);
     this.next = secrets;
   }
 
@@ -396,8 +397,8 @@ export class TlsConnection {
     }
     this.handshake = handshakeSecrets(shared, this.transcript(), this.cache);
     const { client, server } = this.handshake;
-    this.reading = new RecordCipher(this.isClient ? server : client, this.config.ring);
-    this.writing = new RecordCipher(this.isClient ? client : server, this.config.ring);
+    this.reading = new RecordCipher(this.isClient ? server : client, this.config.cipherSwitch);
+    this.writing = new RecordCipher(this.isClient ? client : server, this.config.cipherSwitch);
     this.log("HANDSHAKE_TRAFFIC_SECRET", this.handshake);
   }
 
@@ -428,9 +429,9 @@ export class TlsConnection {
         this.handshakeRecord(messages.finished(finishedData(clientFinished, this.transcript(), this.cache))),
       );
       this.host.send(concat(flight));
-      this.reading = new RecordCipher(secrets.server, this.config.ring);
-      this.writing = new RecordCipher(secrets.client, this.config.ring);
-    } else this.reading = new RecordCipher(this.next!.client, this.config.ring);
+      this.reading = new RecordCipher(secrets.server, this.config.cipherSwitch);
+      this.writing = new RecordCipher(secrets.client, this.config.cipherSwitch);
+    } else this.reading = new RecordCipher(this.next!.client, this.config.cipherSwitch);
     this.isSecured = true;
     this.transcriptMessages.length = 0;
     this.host.secured();

@@ -2,10 +2,10 @@
 
 import type { AeadCipher } from "../../engine/xfrm/aead.ts";
 import { aesGcm } from "../../engine/xfrm/aes-gcm.ts";
+import { type CipherSwitch, skippableCipher } from "../../engine/xfrm/skippable-cipher.ts";
 import { concat } from "../../util/bytes.ts";
 import type { Cacheable, CodecCache } from "../../util/codec-cache.ts";
 import { utf8Encode } from "../../util/utf8.ts";
-import { type CipherSwitch, ControlCipher } from "../control-cipher.ts";
 import { primitives } from "./primitives.ts";
 
 const HASH_BYTES = 32;
@@ -142,9 +142,9 @@ export class RecordCipher {
   private readonly nonce = new Uint8Array(NONCE_BYTES);
   private sequence = 0;
 
-  /** Only a cluster's own connections have a `ring`. */
-  constructor({ key, iv }: Secrets, ring?: CipherSwitch) {
-    this.cipher = ring === undefined ? aesGcm(key) : new ControlCipher(key, ring);
+  /** Only a cluster's own connections have a `cipherSwitch`. */
+  constructor({ key, iv }: Secrets, cipherSwitch?: CipherSwitch) {
+    this.cipher = cipherSwitch === undefined ? aesGcm(key) : skippableCipher(key, cipherSwitch);
     this.iv = iv;
   }
 

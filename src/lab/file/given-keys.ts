@@ -8,6 +8,11 @@ import { type LoadedLabFile, loadLabFile } from "./load.ts";
 import { LabFileRun } from "./run.ts";
 
 const TAKES_KEYS = /\bxfrm\b|\bwg(?:-quick)? +(?:set|addconf|syncconf|pubkey|up)/;
+/** An `ip xfrm` that takes no key, whatever follows. */
+const KEYLESS_XFRM = /\bxfrm +(?:p\w*|monitor|s\w* +(?:list|ls|show|count|get|flush|del\w*))\b/g;
+/** A whole command `ip xfrm state`. As the value of a variable or an argument of xargs, it can still get a key. */
+const BARE_LISTING =
+  /(?:^|[;&|`{]|\$\()[ \t]*(?:(?:sudo|if|then|else|do|while|until|!|ip netns exec \S+) +)*ip(?: +-n +\S+| +-\w+)* +xfrm +s\w*(?= *(?:\d?> *\S+ *)*(?:$|[;&|`)#]))/gm;
 /** An algorithm of IPsec whose key is not written after it. */
 const INDIRECT_KEY = /\b(?:aead|enc|auth)\b(?:\\\r?\n|.)*[$`]/;
 const SCRIPT_NAME =
@@ -28,13 +33,15 @@ export function withScripts(command: string, read: FileReader): string[] {
   return [...texts];
 }
 
+const takesKeys = (script: string): boolean =>
+  TAKES_KEYS.test(script.replace(KEYLESS_XFRM, "").replace(BARE_LISTING, ""));
+
 /** Returns the number of commands after which a trial run has seen every key that is passed indirectly. */
-function trialLength({ labFile: { commands, files }, readAdjacent }: LoadedLabFile): number {
+export function trialLength({ labFile: { commands, files }, readAdjacent }: LoadedLabFile): number {
   const defined = new Set<string>();
   const passesKeys = commands.map(({ text }) => {
     const [, ...scripts] = withScripts(text, (name) => files.get(name) ?? readAdjacent(name));
-    const passes =
-      scripts.some((script) => TAKES_KEYS.test(script)) || (TAKES_KEYS.test(text) && INDIRECT_KEY.test(text));
+    const passes = scripts.some(takesKeys) || (TAKES_KEYS.test(text) && INDIRECT_KEY.test(text));
     if (passes) for (const name of [text, ...scripts].join("\n").match(DEFINED_NAME) ?? []) defined.add(name);
     return passes || text.split(/\W+/).some((word) => defined.has(word));
   });

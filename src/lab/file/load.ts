@@ -60,8 +60,8 @@ export interface LoadedLabFile {
   readonly parameters: Bindings;
   /** Loads the lab again, as if its files had these edits. Throws ScenarioError. */
   withEdits(edits: readonly LineEdit[]): LoadedLabFile;
-  /** Set by `withClearControl`. */
-  readonly skipsControlCipher?: boolean;
+  /** Set by `withStandInCipher`. */
+  readonly skipsCiphers?: boolean;
 }
 
 const declaredDoubts = ({ undecided = [] }: ParsedFrontMatter["data"]): Doubt[] =>

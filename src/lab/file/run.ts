@@ -124,7 +124,7 @@ export class LabFileRun {
     this.doubts = [...loaded.undecided];
     this.live = buildLab(loaded, options);
     this.live.lab.sim.keys.substitutes = loaded.secrets.substitutes;
-    this.live.lab.sim.keys.skipsControlCipher = loaded.skipsControlCipher === true;
+    this.live.lab.pool.skipsCiphers = loaded.skipsCiphers === true;
     this.live.lab.notes.failSteps(loaded.undecided);
     for (const { what, instead, effect } of loaded.replaced) {
       this.live.lab.notes.add(`not modelled: ${what}; ${instead}`);

@@ -1,6 +1,6 @@
 /**
- * Decides before a run whether it can leave a swarm's gossip and TLS clear. The decision cannot wait for the first
- * reader, which would see the messages that are in flight or queued.
+ * Decides before a run whether it can leave tunnels and a swarm's gossip and TLS clear. The first reader would see the
+ * messages that are already in flight, so a reader that this file misses costs a second run.
  */
 import { SysError } from "../../util/errors.ts";
 import { withScripts } from "./given-keys.ts";
@@ -24,10 +24,11 @@ function namesFile(text: string, { readAdjacent }: LoadedLabFile): boolean {
 }
 
 /**
- * Returns a lab whose runs do not encrypt control traffic, or `loaded` if one of its commands might read that traffic.
+ * Returns a lab whose runs skip their ciphers, or `loaded` if one of its commands might read ciphertext.
  * The caller must show no captured bytes, and attach no real program. `later` has the commands that it will run itself.
+ * A run of the result can throw CiphertextNeeded.
  */
-export function withClearControl(loaded: LoadedLabFile, later = ""): LoadedLabFile {
+export function withStandInCipher(loaded: LoadedLabFile, later = ""): LoadedLabFile {
   const { labFile, spec, readAdjacent, parameters } = loaded;
   // The rules of a dump or a rule file can match payloads.
   if (spec.machines.some(({ imported, rules }) => imported !== undefined || rules !== undefined))
@@ -39,5 +40,5 @@ export function withClearControl(loaded: LoadedLabFile, later = ""): LoadedLabFi
     ...withScripts(own, (name) => labFile.files.get(name) ?? readAdjacent(name)),
   ];
   const mayRead = texts.some((text) => READS_PAYLOAD.test(text) || namesFile(text, loaded));
-  return mayRead ? loaded : { ...loaded, skipsControlCipher: true };
+  return mayRead ? loaded : { ...loaded, skipsCiphers: true };
 }

@@ -100,12 +100,12 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     this.watcher = watcher;
     this.cache = cache;
     this.nodeName = prng.hex(12);
-    const { sim } = daemon.machine.kernel;
+    const { sim, pool } = daemon.machine.kernel;
     this.log = new ClusterLog(daemon, this.nodeName);
     this.nodes = new ClusterNodes(sim, prng, this.log, this);
     this.tables = new TableSync(this, daemon, this.log);
     const memberPrng = prng.stream("members");
-    this.keys = new GossipKeys(prng.stream("nonces"), sim.keys);
+    this.keys = new GossipKeys(prng.stream("nonces"), pool);
     this.members = new Memberlist(daemon, this.keys, memberPrng, this.nodeName, ip, this, gossipNs, cache);
     this.attachments = new Attachments(this.members);
     this.phase = prng.below(GOSSIP_INTERVAL_NS);

@@ -5,7 +5,7 @@
 import { type IpAddr, isIp6, readIp6, unmapIp, writeIp6 } from "../../engine/wire/ip-address.ts";
 import type { AeadCipher } from "../../engine/xfrm/aead.ts";
 import { aesGcm } from "../../engine/xfrm/aes-gcm.ts";
-import { type CipherSwitch, ControlCipher } from "../../host/control-cipher.ts";
+import { type CipherSwitch, skippableCipher } from "../../engine/xfrm/skippable-cipher.ts";
 import { concat, type Part, u16, u32 } from "../../util/bytes.ts";
 import { type Cacheable, type CodecCache, NO_CACHE } from "../../util/codec-cache.ts";
 import { crc32 } from "../../util/crc32.ts";
@@ -158,16 +158,16 @@ const tag = new Uint8Array(TAG_BYTES);
 /** The cluster's gossip keys. The first is the primary key, which encrypts. */
 export class GossipKeys extends GossipReadKeys {
   private readonly prng: Prng;
-  private readonly ring: CipherSwitch;
+  private readonly cipherSwitch: CipherSwitch;
 
-  constructor(prng: Prng, ring: CipherSwitch) {
+  constructor(prng: Prng, cipherSwitch: CipherSwitch) {
     super();
     this.prng = prng;
-    this.ring = ring;
+    this.cipherSwitch = cipherSwitch;
   }
 
   override set(keys: readonly Uint8Array[], cache = NO_CACHE): void {
-    this.ciphers = keys.map((key) => new ControlCipher(key, this.ring, () => cache.get(CIPHER, key)));
+    this.ciphers = keys.map((key) => skippableCipher(key, this.cipherSwitch, () => cache.get(CIPHER, key)));
   }
 
   /** Encrypts a message. The result is valid until the next call. */

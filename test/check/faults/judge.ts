@@ -2,7 +2,7 @@
 
 import { labFileOfDumps } from "../../../src/lab/file/dumps.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
-import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
+import { withStandInCipher } from "../../../src/lab/file/unread-traffic.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import type { ClusterCheck, PlanCommand } from "../../../src/questions/plan/types.ts";
 import { answer } from "../../../src/questions/question.ts";
@@ -22,7 +22,7 @@ export function dumpsOf({ source, dumped }: Specimen): { name: string; text: str
 export function check(specimen: Specimen, dumps = dumpsOf(specimen), plans = true): ClusterCheck {
   const source = dumps.length > 0 ? labFileOfDumps(dumps) : specimen.source;
   const read = (file: string) => dumps.find(({ name }) => name === file)?.text ?? null;
-  const loaded = withClearControl(CHECK.prepare!(loadLabFile("lab.md", source, null, read), {}), "");
+  const loaded = withStandInCipher(CHECK.prepare!(loadLabFile("lab.md", source, null, read), {}), "");
   const subject = subjectOf(loaded, { err() {}, progress() {} });
   const asked = plans ? subject : { live: subject.live, results: subject.run.results };
   return JSON.parse(JSON.stringify(CHECK.json!(answer(CHECK, asked, {}))));

@@ -2,7 +2,7 @@
 
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
-import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
+import { withStandInCipher } from "../../../src/lab/file/unread-traffic.ts";
 import { Prng } from "../../../src/util/prng.ts";
 import { block } from "../../lab/import/round-trip/collect.ts";
 import { type Cluster, drawCluster, labFileOf } from "./clusters.ts";
@@ -31,7 +31,7 @@ const REPEATS = 12;
 
 /** Runs a lab file. Returns null if one of its commands fails. */
 export function start(source: string): Shell | null {
-  const run = new LabFileRun(withClearControl(loadLabFile("lab.md", source), ""), {
+  const run = new LabFileRun(withStandInCipher(loadLabFile("lab.md", source), ""), {
     traces: false,
     recordRun: false,
   });

@@ -8,7 +8,7 @@ import type { Detector, Failure, Fault } from "../../../src/inspect/failure/fail
 import { diagnosesOf } from "../../../src/inspect/registry.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
-import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
+import { withStandInCipher } from "../../../src/lab/file/unread-traffic.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
 import { settle, UNRECORDED } from "../../../src/questions/start.ts";
 import { dumpsOf, linesOf, startDumps } from "../../check/labs.ts";
@@ -53,7 +53,7 @@ export function diagnose(name: string): Diagnosed {
   const { source, request, dumped } = LABS[name];
   const [, machine, text] = /^(\S+)\$ (.*)/.exec(request)!;
   const loaded = loadLabFile(source.startsWith("#!") ? "up.sh" : "lab.md", source);
-  const run = new LabFileRun(withClearControl(loaded, text), UNRECORDED);
+  const run = new LabFileRun(withStandInCipher(loaded, text), UNRECORDED);
   run.run();
   const live = dumped ? startDumps(dumpsOf(run.live, ...dumped)) : run.live;
   settle(live.lab);

@@ -1,11 +1,13 @@
 /** When a lab leaves the control traffic of a swarm clear, and what stays the same. */
 
 import { describe, expect, test } from "vitest";
-import { ControlCipher } from "../../../src/host/control-cipher.ts";
+import { skippingCiphers } from "../../../src/cli/skip-ciphers.ts";
+import { skippableCipher } from "../../../src/engine/xfrm/skippable-cipher.ts";
 import { memoryReader } from "../../../src/host/fs/machine-files.ts";
+import { trialLength } from "../../../src/lab/file/given-keys.ts";
 import { type LoadedLabFile, loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
-import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
+import { withStandInCipher } from "../../../src/lab/file/unread-traffic.ts";
 
 const HEAD = `---
 segments: { lan: { subnet: 10.0.0.0/24 } }
@@ -49,17 +51,17 @@ describe("the decision", () => {
     ["tc qdisc add dev eth0 root netem corrupt 1%", false],
     ["iptables-restore < rules.v4", false],
   ])("`%s` leaves traffic clear: %s", (command, isClear) => {
-    expect(withClearControl(load(`n1$ ${command}`)).skipsControlCipher === true).toBe(isClear);
+    expect(withStandInCipher(load(`n1$ ${command}`)).skipsCiphers === true).toBe(isClear);
   });
 
   test("includes the caller's own commands", () => {
-    expect(withClearControl(load("n1$ true"), "tcpdump -c 1").skipsControlCipher).toBeUndefined();
+    expect(withStandInCipher(load("n1$ true"), "tcpdump -c 1").skipsCiphers).toBeUndefined();
   });
 });
 
 test("a clear swarm sends frames of the same sizes at the same times", () => {
   const loaded = load(`lab$ capture start all\n${JOIN}`);
-  const [sealed, clear] = [loaded, withClearControl(loaded)].map((one) => {
+  const [sealed, clear] = [loaded, withStandInCipher(loaded)].map((one) => {
     const { recorder } = finished(one).live.captures[0];
     const frames = Array.from({ length: recorder.frameCount }, (_, i) => Buffer.from(recorder.frameBytes(i)));
     return {
@@ -71,24 +73,40 @@ test("a clear swarm sends frames of the same sizes at the same times", () => {
   expect([sealed.showsGossip, clear.showsGossip]).toEqual([false, true]);
 });
 
-test("a tcpdump with a computed name resumes the encryption", () => {
+test("a tcpdump with a computed name sees ciphertext, and no output appears twice", () => {
   const loaded = load(`${JOIN}\nn1$ a=tcp; \${a}dump -i eth0 -c 2 -nX udp port 7946`);
-  const hidden = withClearControl(loaded);
-  expect(hidden.skipsControlCipher).toBe(true);
-  const [sealed, resumed] = [loaded, hidden].map((one) => finished(one).results.at(-1)!.result.stdout);
-  expect(resumed).toContain("0x0020");
-  expect(resumed).toBe(sealed);
+  expect(withStandInCipher(loaded).skipsCiphers).toBe(true);
+  const printed: string[] = [];
+  skippingCiphers({ err: (text: string) => void printed.push(text) }, (skip, { err }) =>
+    new LabFileRun(skip(loaded), { traces: false, recordRun: false }).run(({ result }) => err(result.text)),
+  );
+  expect(printed.at(-1)).toContain("0x0020");
+  expect(printed).toEqual(finished(loaded).results.map(({ result }) => result.text));
 });
 
-test("the stand-in rejects another key or nonce, also after the encryption has resumed", () => {
-  const ring = { skipsControlCipher: true };
-  const [own, other] = [1, 2].map((byte) => new ControlCipher(new Uint8Array(16).fill(byte), ring));
+test("the stand-in rejects another key or nonce", () => {
+  const [own, other] = [1, 2].map((byte) =>
+    skippableCipher(new Uint8Array(32).fill(byte), { skipsCiphers: true }),
+  );
   const [nonce, aad, text, tag] = [12, 0, 5, 16].map((length) => new Uint8Array(length));
   own.seal(nonce, aad, text, tag);
-  for (const isSkipped of [true, false]) {
-    ring.skipsControlCipher = isSkipped;
-    expect(other.open(nonce, aad, text, tag)).toBe(false);
-    expect(own.open(nonce.with(11, 1), aad, text, tag)).toBe(false);
-    expect(own.open(nonce, aad, text, tag)).toBe(true);
-  }
+  expect(other.open(nonce, aad, text, tag)).toBe(false);
+  expect(own.open(nonce.with(11, 1), aad, text, tag)).toBe(false);
+  expect(own.open(nonce, aad, text, tag)).toBe(true);
+});
+
+test.each([
+  ["ip xfrm state | grep -c ^src", 0],
+  ["n=$(sudo ip -s xfrm state 2>/dev/null)", 0],
+  ["ip xfrm state list dst $1; ip xfrm policy", 0],
+  ["ip xfrm state; ip xfrm state add $SA", 1],
+  ["ip xfrm state \\\n add $SA", 1],
+  ['ip xfrm state "$@"', 1],
+  ['X="ip xfrm state"; $X add $SA', 1],
+  ["cat sas | xargs ip xfrm state", 1],
+])("the script `%s` needs a trial of %i commands to find its keys", (script, length) => {
+  const source = `${HEAD}\`\`\`console\nn1$ sh x.sh\n\`\`\`\n`;
+  expect(trialLength(loadLabFile("lab.md", source, null, memoryReader(new Map([["x.sh", script]]))))).toBe(
+    length,
+  );
 });

@@ -5,14 +5,14 @@ import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { step, sysctl, wait } from "../../../src/inspect/fix/remedy.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
-import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
+import { withStandInCipher } from "../../../src/lab/file/unread-traffic.ts";
 import { assess } from "../../../src/questions/plan/assess.ts";
 import { ClusterGoal, isOfDesign } from "../../../src/questions/plan/goal.ts";
 import { caveatsOf, completedPlan, planItems, remedyMove } from "../../../src/questions/plan/items.ts";
 import { problemOf, surveyCluster } from "../../../src/questions/plan/survey.ts";
 import { Trial } from "../../../src/questions/repair/trial.ts";
 
-const loaded = withClearControl(
+const loaded = withStandInCipher(
   loadLabFile(
     "lab.md",
     `---

@@ -3,7 +3,7 @@
 import type { FixCommand } from "../../../src/inspect/types.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
-import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
+import { withStandInCipher } from "../../../src/lab/file/unread-traffic.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { needsScript } from "../../../src/questions/plan/plain.ts";
 import { stepLines } from "../../../src/questions/plan/text.ts";
@@ -15,7 +15,7 @@ import { belongings, type Shell } from "./usage.ts";
 
 /** Asks `check` about the text of a lab file. */
 export const subjectOfSource = (source: string, file = "lab.md") =>
-  subjectOf(withClearControl(loadLabFile(file, source)), { err() {}, progress() {} });
+  subjectOf(withStandInCipher(loadLabFile(file, source)), { err() {}, progress() {} });
 
 export const checkSource = (source: string) => answer(CHECK, subjectOfSource(source), {});
 
@@ -31,7 +31,7 @@ export function withPrinted(source: string, text: string): string {
 }
 
 function start(source: string): Shell {
-  const run = new LabFileRun(withClearControl(loadLabFile("lab.md", source)), UNRECORDED);
+  const run = new LabFileRun(withStandInCipher(loadLabFile("lab.md", source)), UNRECORDED);
   run.run();
   return run.live;
 }

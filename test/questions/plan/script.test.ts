@@ -7,7 +7,7 @@ import { parseIp4 } from "../../../src/engine/wire/address.ts";
 import type { Step } from "../../../src/inspect/fix/remedy.ts";
 import { step, sysctl, withStandIn } from "../../../src/inspect/fix/remedy.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
-import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
+import { withStandInCipher } from "../../../src/lab/file/unread-traffic.ts";
 import { withGuards } from "../../../src/questions/plan/guarded.ts";
 import { portTests } from "../../../src/questions/plan/port-test.ts";
 import { retests } from "../../../src/questions/plan/retests.ts";
@@ -23,7 +23,7 @@ import { emulatedMachines } from "../../truth/plans/emulated.ts";
 import { labFile } from "./two-sites.ts";
 
 const NODES = ["n1", "n2"];
-const loaded = withClearControl(loadLabFile("lab.md", clusterText()));
+const loaded = withStandInCipher(loadLabFile("lab.md", clusterText()));
 const trial = new Trial(loaded);
 
 test.each([

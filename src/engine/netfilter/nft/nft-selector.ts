@@ -10,6 +10,7 @@ import { ChoiceStep } from "../../core/flow-cache/shared-step.ts";
 import type { NetDevice } from "../../core/net-device.ts";
 import type { Reads } from "../../core/reads.ts";
 import type { Skb } from "../../core/skb.ts";
+import { requireCiphertext } from "../../core/stand-in-cipher.ts";
 import type { Sock } from "../../socket/sock.ts";
 import { ARPHRD_ETHER } from "../../wire/arp.ts";
 import { ETH_HLEN, ETH_P_IP, ETH_P_IPV6, ethType } from "../../wire/ethernet.ts";
@@ -502,6 +503,7 @@ function loadBits(selector: Selector, skb: Skb): number {
 function payload(selector: Selector, skb: Skb, header: number): number {
   if (rec !== null && selector.reads === "content")
     rec.abort("a match on a field that varies within the flow");
+  if (skb.standInSum !== 0 && selector.text.endsWith("checksum")) requireCiphertext(skb);
   const at = header + selector.off;
   if (at + selector.size > skb.tail) return LOAD_BREAK;
   if (selector.size === 4) return skb.view.getUint32(at);

@@ -118,7 +118,7 @@ export class Membership implements StateDirOwner {
       now: () => sim.now,
       keyLog: fabric.secrets.tls,
       cache: fabric.codecCache,
-      ring: sim.keys,
+      cipherSwitch: this.dockerd.machine.kernel.pool,
     };
   }
 

@@ -7,6 +7,7 @@ import { cookedText } from "../../../analysis/dissect/cooked.ts";
 import { type DissectOptions, Dissector, readingFromText } from "../../../analysis/dissect/dissect.ts";
 import { compileFilter, UnknownHostError } from "../../../analysis/filter/filter.ts";
 import type { NetDevice } from "../../../engine/core/net-device.ts";
+import { CiphertextNeeded } from "../../../engine/core/stand-in-cipher.ts";
 import { addressesOf } from "../../../engine/ctl/address.ts";
 import { devLoad } from "../../../engine/ctl/module.ts";
 import { CaptureError } from "../../../engine/pcap/capture-error.ts";
@@ -183,9 +184,9 @@ function bufferingOf(args: TcpdumpArgs, context: ToolContext): Buffering {
 function* capture(args: TcpdumpArgs, filter: FramePredicate, context: ToolContext): Coroutine<TcpdumpResult> {
   const devices = devicesOf(args, context);
   const { promiscuous, direction } = args;
-  const { sim } = context.machine.kernel;
+  const { sim, pool } = context.machine.kernel;
   // The lab file may have hidden the name of this program, for example in a variable.
-  sim.keys.skipsControlCipher = false;
+  if (pool.skipsCiphers) throw new CiphertextNeeded();
   const recorder = new Recorder(sim, { promiscuous, filter, direction });
   if (args.writeFile !== null && args.writeFile !== "-") writeCapture(args, [], LINKTYPE_ETHERNET, context);
   for (const dev of devices) recorder.attach(dev, context.machine.name, context.ns.name);

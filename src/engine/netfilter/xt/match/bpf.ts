@@ -4,6 +4,7 @@
  */
 import { NotModelledError } from "../../../../util/errors.ts";
 import { BPF_WORDS, bpfCheckClassic, bpfNotModelled, bpfRun } from "../../../core/bpf.ts";
+import { requireCiphertext } from "../../../core/stand-in-cipher.ts";
 import { parameterProblem } from "../../../libxtables/options.ts";
 import { rejectRule } from "../checks.ts";
 import { matchIf, pathOnly, type XtMatch } from "../extension.ts";
@@ -82,6 +83,9 @@ export const BPF: XtMatch<BpfMatch> = {
   run: ({ program }) => {
     const ops = Int32Array.from(program);
     const count = program.length / BPF_WORDS;
-    return (skb) => matchIf(bpfRun(ops, 0, count, skb) !== 0);
+    return (skb) => {
+      requireCiphertext(skb);
+      return matchIf(bpfRun(ops, 0, count, skb) !== 0);
+    };
   },
 };

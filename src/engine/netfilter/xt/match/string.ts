@@ -6,6 +6,7 @@ import { SysError } from "../../../../util/errors.ts";
 import { utf8Encode } from "../../../../util/utf8.ts";
 import type { NetNs } from "../../../core/net-ns.ts";
 import type { Skb } from "../../../core/skb.ts";
+import { requireCiphertext } from "../../../core/stand-in-cipher.ts";
 import { dstMtu } from "../../../ipv4/route/route-exception.ts";
 import { type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
 import { numberOption, truncateBytes } from "../../../libxtables/values.ts";
@@ -69,6 +70,7 @@ function found(
   skb: Skb,
   ns: NetNs,
 ): boolean {
+  requireCiphertext(skb);
   const { bytes, data, tail } = skb;
   const last = Math.min(tail, data + to) - pattern.length;
   for (let at = data + from; at <= last; at++) {

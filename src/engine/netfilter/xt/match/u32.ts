@@ -1,6 +1,7 @@
 /** The u32 match (libxt_u32.c, net/netfilter/xt_u32.c) tests 32-bit words at offsets from the IP header. */
 import { rec } from "../../../core/flow-cache/recorder.ts";
 import type { Skb } from "../../../core/skb.ts";
+import { requireCiphertext } from "../../../core/stand-in-cipher.ts";
 import { matchIf, pathOnly, type XtMatch } from "../extension.ts";
 import { not } from "../packet.ts";
 import { U32Parser, type U32Test, u32Text } from "./u32-expression.ts";
@@ -13,6 +14,7 @@ export interface U32Match {
 
 /** Reports whether all tests pass. A test that reads beyond the packet fails. */
 function matches(tests: readonly U32Test[], skb: Skb): boolean {
+  requireCiphertext(skb);
   for (let i = 0; i < tests.length; i++) if (!testPasses(tests[i], skb)) return false;
   return true;
 }
