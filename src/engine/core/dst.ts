@@ -76,6 +76,8 @@ export interface XfrmBundle {
   /** The route of the ESP packets. */
   readonly path: Dst;
   readonly refusal: XfrmRefusal | null;
+  /** The `XfrmState` that encrypts; null with a refusal. */
+  readonly state: unknown;
   /** Returns the destination of the ESP packets. */
   pathDaddr(daddr: IpAddr): IpAddr;
   /** Returns the longest cleartext, in bytes, that fits both routes (xfrm_init_pmtu). */

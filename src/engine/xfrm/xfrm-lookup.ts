@@ -30,7 +30,7 @@ class Bundle implements XfrmBundle {
   readonly route: Dst;
   readonly path: Dst;
   readonly refusal: XfrmRefusal | null;
-  private readonly state: XfrmState | null;
+  readonly state: XfrmState | null;
 
   constructor(route: Dst, path: Dst, result: XfrmState | XfrmRefusal) {
     this.route = route;
