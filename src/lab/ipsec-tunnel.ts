@@ -9,7 +9,14 @@ import type { NetDevice } from "../engine/core/net-device.ts";
 import type { NetNs } from "../engine/core/net-ns.ts";
 import type { Skb } from "../engine/core/skb.ts";
 import { linkAdd } from "../engine/ctl/link.ts";
-import { RFC4106, xfrmPolicyAdd, xfrmStateAdd, xfrmStateDel, xfrmStateDump } from "../engine/ctl/xfrm.ts";
+import {
+  RFC4106,
+  xfrmPolicyAdd,
+  xfrmPolicyDump,
+  xfrmStateAdd,
+  xfrmStateDel,
+  xfrmStateDump,
+} from "../engine/ctl/xfrm.ts";
 import { inetAddrType, ipRouteOutput, routeSource } from "../engine/ipv4/route/route.ts";
 import { usesRules } from "../engine/nat-gateway/linux-rules.ts";
 import { SEC } from "../engine/sim/sim.ts";
@@ -51,7 +58,9 @@ interface Association {
 
 interface Session {
   readonly peer: TunnelPeer;
+  /** The selectors of its policies, on the far side and on this one. */
   readonly prefixes: readonly Cidr[];
+  readonly ownPrefixes: readonly Cidr[];
   readonly reqid: number;
   readonly inbound: Association;
   readonly outbound: Association;
@@ -61,9 +70,10 @@ interface Session {
   port: number;
   /** Whether the peer has sent anything since the last keepalive. */
   isHeard: boolean;
+  wasEverHeard: boolean;
 }
 
-function association(prng: Prng, tunnel: TunnelSpec, from: TunnelPeer, to: TunnelPeer): Association {
+export function association(prng: Prng, tunnel: TunnelSpec, from: TunnelPeer, to: TunnelPeer): Association {
   const stream = prng.stream(`tunnel/${tunnel.name}/${from.machine}/${to.machine}`);
   // strongSwan's SPIs also start with 0xc.
   const spi = 0xc000_0000 | stream.below(0x1000_0000);
@@ -95,10 +105,11 @@ function forwardedEspAddress({ nat, nics }: MachineSpec): number | undefined {
 }
 
 export class IpsecEnd {
-  readonly dev: NetDevice;
-  private readonly ns: NetNs;
+  /** Null if policies select the traffic. */
+  readonly dev: NetDevice | null;
+  readonly ns: NetNs;
+  readonly tunnel: TunnelSpec;
   private readonly machine: MachineSpec;
-  private readonly tunnel: TunnelSpec;
   private readonly own: TunnelPeer;
   private readonly ifId: number;
   /** By the inbound SPI. */
@@ -114,25 +125,47 @@ export class IpsecEnd {
     this.machine = machine;
     this.tunnel = tunnel;
     this.own = own;
-    this.ifId = ifId;
-    this.dev = linkAdd(ns, { kind: "xfrm", name: tunnel.name, ifId, lower: null });
+    this.ifId = tunnel.isByPolicy ? 0 : ifId;
+    this.dev = tunnel.isByPolicy ? null : linkAdd(ns, { kind: "xfrm", name: tunnel.name, ifId, lower: null });
     this.sock = own.endpoint?.port === 0 ? null : this.openSocket();
     this.keepalive = new Timer(ns.kernel.sim, () => this.sendKeepalives(false));
+    // Without an interface, only the reqid tells the states of two tunnels apart.
+    const reqids = xfrmPolicyDump(ns).map(({ spec }) => (spec.ifId === this.ifId && spec.tmpl?.reqid) || 0);
+    const firstReqid = reqids.reduce((a, b) => Math.max(a, b), 0) + 1;
     for (const [index, peer] of directPeers(tunnel, own).entries()) {
       const session: Session = {
         peer,
         prefixes: prefixesVia(tunnel, own, peer),
-        reqid: index + 1,
+        ownPrefixes: tunnel.isByPolicy ? prefixesVia(tunnel, peer, own) : [{ addr: 0, prefixLen: 0 }],
+        reqid: firstReqid + index,
         inbound: association(prng, tunnel, peer, own),
         outbound: association(prng, tunnel, own, peer),
         local: 0,
         remote: 0,
         port: 0,
         isHeard: false,
+        wasEverHeard: false,
       };
       this.sessions.set(session.inbound.spi, session);
       if (peer.endpoint !== undefined) this.moveToEndpoint(session);
+      // Until the peer calls, its subnets must get no cleartext.
+      else if (tunnel.isByPolicy) this.setPolicies(session);
     }
+  }
+
+  /** Forgets where the peers were last heard, as a daemon that restarts does. */
+  forget(): void {
+    for (const session of this.sessions.values()) {
+      Object.assign(session, { local: 0, remote: 0, port: 0, isHeard: false });
+      if (session.peer.endpoint !== undefined) this.moveToEndpoint(session);
+      else for (const one of [session.inbound, session.outbound]) this.deleteState(one.spi);
+    }
+  }
+
+  /** Repeats the first calls. */
+  callAll(): void {
+    if (this.dev?.isUp === false) return;
+    for (const { peer } of this.sessions.values()) if (peer.endpoint !== undefined) this.call(peer);
   }
 
   /** Tells a peer with an endpoint where this end is, and starts the keepalives. */
@@ -140,6 +173,10 @@ export class IpsecEnd {
     const session = this.sessionWith(peer);
     this.send(session, livenessMessage(session));
     if (this.tunnel.keepaliveSec > 0) this.keepalive.armIn(this.tunnel.keepaliveSec * SEC);
+  }
+
+  hasEverHeard(peer: TunnelPeer): boolean {
+    return this.sessionWith(peer).wasEverHeard;
   }
 
   hasHeard(peer: TunnelPeer): boolean {
@@ -153,7 +190,7 @@ export class IpsecEnd {
   sendKeepalives(isPeerInDoubt: boolean): void {
     if (this.tunnel.keepaliveSec === 0) return;
     this.keepalive.armIn(this.tunnel.keepaliveSec * SEC);
-    if (!this.dev.isUp) return;
+    if (this.dev?.isUp === false) return;
     for (const session of this.sessions.values()) {
       if (session.peer.endpoint === undefined) continue;
       if (inetAddrType(this.ns, session.local) !== RTN_LOCAL) this.moveToEndpoint(session);
@@ -170,6 +207,7 @@ export class IpsecEnd {
     const session = this.sessions.get(espSpi(view, payload) || view.getInt32(payload + NON_ESP_MARKER_BYTES));
     if (session === undefined) return;
     session.isHeard = true;
+    session.wasEverHeard = true;
     const local = ipDaddr(view, netOff);
     const remote = ipSaddr(view, netOff);
     const port = udpSport(view, transOff);
@@ -230,9 +268,19 @@ export class IpsecEnd {
     const ownPort = this.sock?.sport ?? 0;
     this.setState(session, session.inbound, [remote, port], [local, ownPort]);
     this.setState(session, session.outbound, [local, ownPort], [remote, port]);
-    for (const prefix of session.prefixes)
-      for (const dir of [XFRM_POLICY_OUT, XFRM_POLICY_IN, XFRM_POLICY_FWD] as const)
-        this.setPolicy(session, dir, prefix);
+    this.setPolicies(session);
+  }
+
+  private setPolicies(session: Session): void {
+    for (const far of session.prefixes)
+      for (const near of session.ownPrefixes)
+        for (const dir of [XFRM_POLICY_OUT, XFRM_POLICY_IN, XFRM_POLICY_FWD] as const)
+          this.setPolicy(session, dir, near, far);
+  }
+
+  private deleteState(spi: number): void {
+    const old = xfrmStateDump(this.ns).find(({ spec }) => spec.spi === spi);
+    if (old !== undefined) xfrmStateDel(this.ns, { daddr: old.spec.daddr, spi });
   }
 
   private setState(
@@ -242,8 +290,7 @@ export class IpsecEnd {
     [daddr, dport]: readonly [number, number],
   ): void {
     const { ns, ifId } = this;
-    const old = xfrmStateDump(ns).find(({ spec }) => spec.spi === spi);
-    if (old !== undefined) xfrmStateDel(ns, { daddr: old.spec.daddr, spi });
+    this.deleteState(spi);
     xfrmStateAdd(ns, {
       saddr,
       daddr,
@@ -266,14 +313,19 @@ export class IpsecEnd {
   }
 
   /** Like WireGuard's allowed IPs, a prefix selects the peer of a destination, and limits that peer's sources. */
-  private setPolicy({ local, remote, reqid }: Session, dir: XfrmDir, { addr, prefixLen }: Cidr): void {
+  private setPolicy({ local, remote, reqid }: Session, dir: XfrmDir, near: Cidr, far: Cidr): void {
     const isOut = dir === XFRM_POLICY_OUT;
-    const sel = isOut
-      ? { ...ANY_SELECTOR, daddr: addr, prefixLenD: prefixLen }
-      : { ...ANY_SELECTOR, saddr: addr, prefixLenS: prefixLen };
+    const [from, to] = isOut ? [near, far] : [far, near];
+    const sel = {
+      ...ANY_SELECTOR,
+      saddr: from.addr,
+      prefixLenS: from.prefixLen,
+      daddr: to.addr,
+      prefixLenD: to.prefixLen,
+    };
     const [saddr, daddr] = isOut ? [local, remote] : [remote, local];
     const tmpl = { saddr, daddr, reqid, spi: 0, mode: "tunnel", optional: false } as const;
-    const priority = 32 - prefixLen;
+    const priority = 32 - far.prefixLen;
     xfrmPolicyAdd(
       this.ns,
       { sel, dir, action: "allow", priority, mark: ANY_MARK, ifId: this.ifId, tmpl },

@@ -1,7 +1,12 @@
 /** A declared tunnel, and which of its peers exchange packets for which addresses. */
 
+import { WIREGUARD_OVERHEAD } from "../engine/drivers/wireguard/messages.ts";
 import type { Cidr } from "../engine/wire/address.ts";
 import { type IpPrefix, isIp6 } from "../engine/wire/ip-address.ts";
+import { NAT_T_PORT } from "../engine/xfrm/udp-encap.ts";
+
+export const DEFAULT_TUNNEL_MTU = 1500 - WIREGUARD_OVERHEAD;
+export const IKE_PORT = 500;
 
 /** A machine in a tunnel. Addresses are int32. */
 export interface TunnelPeer {
@@ -18,6 +23,8 @@ export interface TunnelSpec {
   /** The name of the device. */
   readonly name: string;
   readonly type: "wireguard" | "ipsec";
+  /** IPsec policies for pairs of subnets select its traffic. It has no device, so its addresses and MTU are unused. */
+  readonly isByPolicy?: true;
   /** The tunnel's subnet. The address is an int32. */
   readonly network: number;
   readonly prefixLen: number;
@@ -59,11 +66,23 @@ export function directPeers({ peers }: TunnelSpec, own: TunnelPeer): TunnelPeer[
 
 /** Returns the destinations that `own` sends to one of its direct peers. */
 export function prefixesVia(tunnel: TunnelSpec, own: TunnelPeer, peer: TunnelPeer): Cidr[] {
-  if (own.endpoint !== undefined || peer !== tunnelHub(tunnel))
-    return [{ addr: peer.address, prefixLen: isIp6(peer.address) ? 128 : 32 }, ...peer.routes];
-  const spokes = tunnel.peers.filter((other) => other !== own && other.endpoint === undefined);
-  return [
-    { addr: tunnel.network, prefixLen: tunnel.prefixLen },
-    ...[peer, ...spokes].flatMap(({ routes }) => routes),
-  ];
+  const isRelay = own.endpoint === undefined && peer === tunnelHub(tunnel);
+  const spokes = tunnel.peers.filter((other) => isRelay && other !== own && other.endpoint === undefined);
+  const subnets = [peer, ...spokes].flatMap(({ routes }) => routes);
+  if (tunnel.isByPolicy) return subnets;
+  const inside = isRelay
+    ? { addr: tunnel.network, prefixLen: tunnel.prefixLen }
+    : { addr: peer.address, prefixLen: isIp6(peer.address) ? 128 : 32 };
+  return [inside, ...subnets];
 }
+
+/** Returns a link, and its opposite direction if the caller can be called too. */
+export const callsOf = (link: TunnelLink): TunnelLink[] =>
+  link.caller.endpoint === undefined ? [link] : [link, { ...link, caller: link.callee, callee: link.caller }];
+
+/**
+ * Returns the UDP ports at which a real peer must be reached before its tunnel starts. `port` is that of its endpoint. IKEv2
+ * starts on 500, and moves to 4500 even without NAT. A daemon that is set to another port uses only that.
+ */
+export const startPorts = (type: TunnelSpec["type"], port: number): number[] =>
+  type === "ipsec" && (port === 0 || port === NAT_T_PORT) ? [IKE_PORT, NAT_T_PORT] : [port];

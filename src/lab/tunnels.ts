@@ -9,19 +9,26 @@ import { iptAppend } from "../engine/ctl/iptables.ts";
 import { linkAdd, linkSetMtu, linkSetUp } from "../engine/ctl/link.ts";
 import { routeAdd } from "../engine/ctl/route.ts";
 import { type WgPeerChange, wgGet, wgSet } from "../engine/ctl/wireguard.ts";
+import { xfrmStateDump } from "../engine/ctl/xfrm.ts";
+import { wgOf } from "../engine/drivers/wireguard/device.ts";
+import { REKEY_TIMEOUT_NS } from "../engine/drivers/wireguard/messages.ts";
 import { randomIdentity, type StaticIdentity } from "../engine/drivers/wireguard/noise.ts";
+import type { WgPeer } from "../engine/drivers/wireguard/peer.ts";
 import { settleAddresses } from "../engine/ipv6/device-events.ts";
 import type { EmulatedNetwork } from "../engine/network.ts";
 import { SEC } from "../engine/sim/sim.ts";
 import { vxlanOf } from "../engine/vxlan/vxlan-private.ts";
 import { formatIpPrefix, isIp6 } from "../engine/wire/ip-address.ts";
+import type { Machine } from "../host/machine.ts";
 import { SysError, UsageError } from "../util/errors.ts";
 import type { Prng } from "../util/prng.ts";
 import type { Keepalive } from "./import/import-wireguard.ts";
-import { IpsecEnd, ipsecEndsOf } from "./ipsec-tunnel.ts";
+import { association, IpsecEnd, ipsecEndsOf } from "./ipsec-tunnel.ts";
 import type { MachineSpec } from "./lab.ts";
 import type { Daemon } from "./orchestrator.ts";
 import {
+  callsOf,
+  DEFAULT_TUNNEL_MTU,
   directPeers,
   prefixesVia,
   type TunnelLink,
@@ -48,6 +55,8 @@ export class TunnelError extends UsageError {
 
 /** Two rounds of this end before WireGuard retries a handshake. */
 const HANDSHAKE_WAIT_NS = 2 * SEC;
+/** A question waits no longer for a keepalive. */
+const MAX_RETRY_SEC = 120;
 /** The ID of the first xfrm interface. Commands usually choose smaller ones. */
 const FIRST_IF_ID = 0x1001;
 
@@ -107,6 +116,60 @@ export class Tunnels {
       if (round.length > 0)
         this.network.runUntil(() => round.every(({ isConnected }) => isConnected()), HANDSHAKE_WAIT_NS);
     }
+  }
+
+  /**
+   * Waits for one retry of each link that has never connected: its first call preceded the rules and routes of the lab file.
+   * Otherwise no time passes.
+   */
+  awaitRetries(machines: ReadonlyMap<string, Machine>): void {
+    const isRunning = (name: string): boolean => machines.get(name)!.isOn && !machines.get(name)!.isFrozen;
+    const waiting = this.links().filter(
+      (link) =>
+        isRunning(link.caller.machine) && isRunning(link.callee.machine) && this.hasNeverConnected(link),
+    );
+    if (waiting.length === 0) return;
+    let longestSec = 0;
+    for (const link of waiting.flatMap(callsOf)) {
+      const { type, keepaliveSec } = link.tunnel;
+      if (keepaliveSec > 0 && keepaliveSec <= MAX_RETRY_SEC) longestSec = Math.max(longestSec, keepaliveSec);
+      else if (type === "ipsec") this.call(link);
+      else
+        syscall(this.namespace(link.caller), () =>
+          this.wireguardPeer(link.tunnel, link.caller, link.callee)?.sendKeepalive(),
+        );
+    }
+    this.network.runUntil(
+      () => {
+        while (waiting.length > 0 && !this.hasNeverConnected(waiting.at(-1)!)) waiting.pop();
+        return waiting.length === 0;
+      },
+      longestSec * SEC + REKEY_TIMEOUT_NS + HANDSHAKE_WAIT_NS,
+    );
+  }
+
+  /** Reports whether a machine has a tunnel without a device. */
+  selectsByPolicy(machine: string): boolean {
+    return this.specs.some(
+      ({ isByPolicy, peers }) => isByPolicy && peers.some((one) => one.machine === machine),
+    );
+  }
+
+  /** Returns the links of IPsec that have carried a packet after a time. */
+  ipsecLinksUsed(sinceNs: number): TunnelLink[] {
+    const hasSent = (tunnel: TunnelSpec, from: TunnelPeer, to: TunnelPeer): boolean => {
+      const { spi } = association(this.prng, tunnel, from, to);
+      const ns = this.network.kernels.get(from.machine)?.initNs;
+      return (
+        ns !== undefined && xfrmStateDump(ns).some((one) => one.spec.spi === spi && one.lastUsedNs > sinceNs)
+      );
+    };
+    return this.specs
+      .filter(({ type }) => type === "ipsec")
+      .flatMap(tunnelLinks)
+      .filter(
+        ({ tunnel, caller, callee }) => hasSent(tunnel, caller, callee) || hasSent(tunnel, callee, caller),
+      );
   }
 
   /** Returns the error to report if `error` arose because a tunnel holds the port of a machine's VXLAN device. */
@@ -184,14 +247,9 @@ export class Tunnels {
       tunnel.type === "ipsec"
         ? new IpsecEnd(ns, machine, tunnel, ifId, this.prng).dev
         : this.addWireguard(tunnel, own);
-    addressAdd(dev, { local: own.address, prefixLen: tunnel.prefixLen });
-    linkSetMtu(dev, tunnel.mtu);
-    linkSetUp(dev);
-    if (isIp6(own.address)) settleAddresses(dev);
-    for (const { addr, prefixLen, family } of tunnel.peers.flatMap((peer) =>
-      peer === own ? [] : peer.routes,
-    ))
-      routeAdd(ns, { dst: addr, dstLen: prefixLen, family, dev }, "replace");
+    if (dev !== null) configureDevice(dev, tunnel, own);
+    else if (tunnel.mtu !== DEFAULT_TUNNEL_MTU)
+      ns.kernel.notes.add(`${tunnel.name}: \`mtu\` has no effect, because \`select: policy\` has no device`);
     allowForwarding(ns, machine, tunnel, own);
   }
 
@@ -224,8 +282,22 @@ export class Tunnels {
     return wgGet(this.device(tunnel, callee)).allowedIps.find(caller.address)!.lastHandshakeNs >= 0;
   }
 
+  private hasNeverConnected({ tunnel, caller, callee }: TunnelLink): boolean {
+    const waits = (own: TunnelPeer, other: TunnelPeer): boolean =>
+      tunnel.type === "ipsec"
+        ? !this.ipsecEnd(tunnel, own).hasEverHeard(other)
+        : this.wireguardPeer(tunnel, own, other)?.lastHandshakeNs === -1;
+    return waits(callee, caller) || waits(caller, callee);
+  }
+
+  /** A command may have stopped the device, or removed the peer. */
+  private wireguardPeer({ name }: TunnelSpec, own: TunnelPeer, other: TunnelPeer): WgPeer | null {
+    const dev = this.namespace(own).device(name);
+    return (dev?.isUp && wgOf(dev)?.allowedIps.find(other.address)) || null;
+  }
+
   private ipsecEnd({ name }: TunnelSpec, peer: TunnelPeer): IpsecEnd {
-    return ipsecEndsOf(this.namespace(peer)).find(({ dev }) => dev.name === name)!;
+    return ipsecEndsOf(this.namespace(peer)).find(({ tunnel }) => tunnel.name === name)!;
   }
 
   private publicKey(peer: TunnelPeer): Uint8Array {
@@ -241,6 +313,15 @@ export class Tunnels {
   }
 }
 
+function configureDevice(dev: NetDevice, tunnel: TunnelSpec, own: TunnelPeer): void {
+  addressAdd(dev, { local: own.address, prefixLen: tunnel.prefixLen });
+  linkSetMtu(dev, tunnel.mtu);
+  linkSetUp(dev);
+  if (isIp6(own.address)) settleAddresses(dev);
+  for (const { addr, prefixLen, family } of tunnel.peers.flatMap((peer) => (peer === own ? [] : peer.routes)))
+    routeAdd(dev.ns, { dst: addr, dstLen: prefixLen, family, dev }, "replace");
+}
+
 /** Lets the hub forward between its spokes, and a gateway between the tunnel and its subnets. */
 function allowForwarding(ns: NetNs, machine: MachineSpec, tunnel: TunnelSpec, own: TunnelPeer): void {
   const isHub = own === tunnelHub(tunnel);
@@ -252,16 +333,14 @@ function allowForwarding(ns: NetNs, machine: MachineSpec, tunnel: TunnelSpec, ow
     machine.orchestrator === undefined
       ? []
       : own.routes.map(({ addr, prefixLen }) => formatIpPrefix(addr, prefixLen));
-  const matches = subnets.flatMap((subnet) => [
-    `-i ${tunnel.name} -d ${subnet}`,
-    `-o ${tunnel.name} -s ${subnet}`,
-  ]);
-  if (isHub) matches.push(`-i ${tunnel.name} -o ${tunnel.name}`);
+  const [from, to] = tunnel.isByPolicy
+    ? ["-m policy --dir in --pol ipsec", "-m policy --dir out --pol ipsec"]
+    : [`-i ${tunnel.name}`, `-o ${tunnel.name}`];
+  const matches = subnets.flatMap((subnet) => [`${from} -d ${subnet}`, `${to} -s ${subnet}`]);
+  if (isHub) matches.push(`${from} ${to}`);
   for (const match of matches) iptAppend(ns, is6 ? "ip6 filter" : "filter", "FORWARD", `${match} -j ACCEPT`);
 }
 
 /** Returns the opposite direction of each link whose caller can be called too. */
 const reversed = (links: readonly TunnelLink[]): TunnelLink[] =>
-  links
-    .filter(({ caller }) => caller.endpoint !== undefined)
-    .map(({ tunnel, caller, callee }) => ({ tunnel, caller: callee, callee: caller }));
+  links.flatMap((link) => callsOf(link).slice(1));

@@ -67,7 +67,8 @@ function ask<Table extends OptionTable, Result extends object, About extends Sub
   const { name } = question;
   checkNotInHandler(subject.live.lab, name);
   const given = givenTo(question, callOptions);
-  if (!question.isInstant) settle(subject.live.lab, name === LOAD.name);
+  if (question.isInstant) subject.live.lab.tunnels.awaitRetries(subject.live.lab.machines);
+  else settle(subject.live.lab, name === LOAD.name);
   try {
     return answer(question, subject, given, { nameOf: (key) => `${name}: ${key}` });
   } finally {

@@ -57,7 +57,8 @@ export function askAtPrompt(
     client: machine === "lab" ? undefined : machine,
     suggestPath: () => pathHint(live.lab, [["check"]]),
   };
-  if (!question.isInstant) settle(live.lab);
+  if (question.isInstant) live.lab.tunnels.awaitRetries(live.lab.machines);
+  else settle(live.lab);
   try {
     const found = judged(question, subject, options, { progress() {}, note() {}, nameOf: flagOf });
     question.print?.(found, output, options, subject);

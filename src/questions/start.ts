@@ -59,6 +59,7 @@ export function holdUpkeep(lab: Lab, isHeld: boolean): void {
 export function settle(lab: Lab, keepsUpdate = false): void {
   holdUpkeep(lab, !keepsUpdate);
   lab.wait(LISTEN_NS);
+  lab.tunnels.awaitRetries(lab.machines);
   if (keepsUpdate && lab.orchestrators.all.some((one) => one.isUpdating?.())) return;
   const startNs = lab.sim.now;
   awaitWorkloads(lab);

@@ -8,13 +8,11 @@ import { Kthreads } from "../../engine/core/kthread.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { Notes } from "../../engine/core/notes.ts";
 import { Pauses } from "../../engine/core/pauses.ts";
-import { neighbourFlush } from "../../engine/ctl/neighbour.ts";
 import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
-import { routeFlushCache } from "../../engine/ctl/route.ts";
 import { type Segment, SwitchPort } from "../../engine/drivers/segment.ts";
 import type { WgDevice } from "../../engine/drivers/wireguard/device.ts";
 import { REKEY_TIMEOUT_NS } from "../../engine/drivers/wireguard/messages.ts";
-import { NUD_NOARP, NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
+import { forgetLearned } from "../../engine/forget.ts";
 import { xtOf } from "../../engine/netfilter/x-tables.ts";
 import { Netem } from "../../engine/sched/netem.ts";
 import { type EventSink, SEC } from "../../engine/sim/sim.ts";
@@ -65,9 +63,8 @@ function isPaused(sink: EventSink): boolean {
 }
 
 /** A path MTU or a MAC address that other traffic has learned would hide a black hole, or a host that ignores ARP. */
-function forgetLearned(ns: NetNs): void {
-  for (const family of familiesIn(ns)) routeFlushCache(ns, family);
-  inKernel(ns, () => neighbourFlush(ns, ({ nudState }) => (nudState & (NUD_PERMANENT | NUD_NOARP)) === 0));
+function forgetPaths(ns: NetNs): void {
+  inKernel(ns, () => forgetLearned(ns, ["routes", "arp", "ndisc"]));
 }
 
 function pauseNamespace(lab: Lab, ns: NetNs): void {
@@ -79,7 +76,7 @@ function pauseNamespace(lab: Lab, ns: NetNs): void {
     for (const { protocol, port, addr } of realListenersOf(lab, ns, family))
       listen(ns, protocol, port, addr, family);
   }
-  forgetLearned(ns);
+  forgetPaths(ns);
   for (const qdisc of ns.devices().flatMap(qdiscsOf))
     if (qdisc instanceof Netem) qdisc.loss = qdisc.loss < MAX_TOLERATED_LOSS * NETEM_ALL ? 0 : NETEM_ALL;
 }
@@ -139,7 +136,7 @@ export class Testbed {
   /** Returns to the start, and runs the commands of steps. Returns false if one fails. */
   reset(steps: readonly Step[] = []): boolean {
     if (this.start !== null) this.start.restore();
-    else if (this.trials > 0) namespacesOf(this.lab).forEach(forgetLearned);
+    else if (this.trials > 0) namespacesOf(this.lab).forEach(forgetPaths);
     this.trials++;
     // An experiment that closes a bridge loop fails, but does not end the search.
     this.lab.pool.endsAtLoop = steps.length === 0;
@@ -148,7 +145,7 @@ export class Testbed {
     for (const { dev, peers } of this.tunnels)
       for (const peer of peers)
         if (dev.isUp && peer.keepaliveSec > 0) inKernel(dev.ns, () => peer.sendKeepalive());
-    for (const end of this.ipsecEnds) inKernel(end.dev.ns, () => end.sendKeepalives(true));
+    for (const end of this.ipsecEnds) inKernel(end.ns, () => end.sendKeepalives(true));
     return isApplied;
   }
 

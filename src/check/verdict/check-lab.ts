@@ -1,6 +1,6 @@
 /** Runs all checks of `meshwire check` on a lab whose commands have finished. */
 
-import { forgetLearnedNeighbours6 } from "../../engine/ctl/neighbour.ts";
+import { forgetLearned } from "../../engine/forget.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { unfitNodes } from "../../inspect/causes/kernel-module.ts";
@@ -117,7 +117,7 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
   awaitWorkloads(lab);
   const idle = idleDoubts(lab);
   const since = lab.notes.mark();
-  for (const { isOn, hostNs } of lab.machines.values()) if (isOn) forgetLearnedNeighbours6(hostNs);
+  for (const { isOn, hostNs } of lab.machines.values()) if (isOn) forgetLearned(hostNs, ["ndisc"]);
   const unfit = unfitNodes(lab, diagnosesOf(lab));
   // An experiment may send packets to objects that the cluster's own traffic does not meet.
   const omissions = () => ({

@@ -108,9 +108,9 @@ export class StateHistory {
   /** No packet depends on the history, so a snapshot of the kernel need not copy its thousands of slots. */
   static readonly unsaved = ["tcpEnds", "otherEnds", "refusals"];
   private readonly ns: NetNs;
-  private readonly tcpEnds = new SlotRing(MAX_TCP_ENDS);
-  private readonly otherEnds = new SlotRing(MAX_OTHER_ENDS);
-  private readonly refusals = new SlotRing(MAX_REFUSALS);
+  private tcpEnds = new SlotRing(MAX_TCP_ENDS);
+  private otherEnds = new SlotRing(MAX_OTHER_ENDS);
+  private refusals = new SlotRing(MAX_REFUSALS);
 
   constructor(ns: NetNs) {
     this.ns = ns;
@@ -125,6 +125,13 @@ export class StateHistory {
     slot.original.set(0, 0, 0, 0);
     slot.reply.set(0, 0, 0, 0);
     return slot;
+  }
+
+  /** Starts an empty history. The restoring of a snapshot brings the old one back. */
+  clear(): void {
+    this.tcpEnds = new SlotRing(MAX_TCP_ENDS);
+    this.otherEnds = new SlotRing(MAX_OTHER_ENDS);
+    this.refusals = new SlotRing(MAX_REFUSALS);
   }
 
   /** Keeps the ended entries of a protocol from explaining later packets, which then count as new flows. */

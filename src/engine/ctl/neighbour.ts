@@ -9,7 +9,6 @@ import {
   NEIGH_UPDATE_F_OVERRIDE,
   type Neighbour,
   NUD_FAILED,
-  NUD_NOARP,
   NUD_PERMANENT,
   NUD_VALID,
   neighCreate,
@@ -119,10 +118,4 @@ export function neighbourDump(ns: NetNs, family: IpFamily = 4): Neighbour[] {
 /** Reports whether the entry has a valid MAC address. */
 export function neighbourHasAddress(n: Neighbour): boolean {
   return (n.nudState & NUD_VALID) !== 0;
-}
-
-/** Deletes the IPv6 entries that discovery has learned, which hide a firewall that blocks it until they expire. */
-export function forgetLearnedNeighbours6(ns: NetNs): void {
-  if (ns.ipv6 === null) return;
-  neighbourFlush(ns, ({ nudState }) => (nudState & NUD_VALID & ~(NUD_PERMANENT | NUD_NOARP)) !== 0, 6);
 }

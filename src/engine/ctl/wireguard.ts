@@ -121,7 +121,10 @@ function setPeer(wg: WgDevice, change: WgPeerChange): void {
     return;
   }
   if (presharedKey !== undefined) peer.setPresharedKey(presharedKey);
-  if (endpoint !== undefined) Object.assign(peer.endpoint, endpoint, { source: 0 });
+  if (endpoint !== undefined) {
+    Object.assign(peer.endpoint, endpoint, { source: 0 });
+    peer.configuredEndpoint = endpoint;
+  }
   if (change.replacesAllowedIps === true) wg.allowedIps.removeByPeer(peer);
   for (const { addr, bits, family } of allowedIps) wg.allowedIps.insert(addr, bits, peer, family);
   const startsKeepalive = keepaliveSec !== undefined && peer.keepaliveSec === 0 && keepaliveSec > 0;

@@ -45,13 +45,15 @@ export class NatGateway {
   readonly memberFilters: readonly MemberFilter[];
   private readonly entries: readonly HookEntry[];
   private readonly ip6: Ip6Firewall | null;
+  private readonly exemptsIpsec: boolean;
   private rules: readonly string[] = [];
 
-  /** Starts a gateway in the namespace of `outside`, and turns forwarding on. */
-  constructor(outside: NetDevice, settings: GatewaySettings) {
+  /** Starts a gateway in the namespace of `outside`, and turns forwarding on. With `exemptsIpsec`, its iptables rules skip what its own policies select. */
+  constructor(outside: NetDevice, settings: GatewaySettings, exemptsIpsec = false) {
     const { ns } = outside;
     this.outside = outside;
     this.ns = ns;
+    this.exemptsIpsec = exemptsIpsec;
     this.table = new SessionTable(ns.kernel, settings);
     this.entries = new GatewayHooks(this.table, outside).entries();
     const inside = ns.devices().filter((dev) => dev !== outside && nicOf(dev) !== null);
@@ -148,7 +150,7 @@ export class NatGateway {
       );
     for (const { publicAddr } of settings.public)
       if (!this.hasAddress(publicAddr)) addressAdd(outside, { local: publicAddr, prefixLen: 32 });
-    const rules = usesRules(settings) ? linuxRules(settings, outside) : [];
+    const rules = usesRules(settings) ? linuxRules(settings, outside, this.exemptsIpsec) : [];
     this.ip6?.admit(settings.open6);
     replaceRules(ns, "ip", this.rules, rules);
     this.rules = rules;

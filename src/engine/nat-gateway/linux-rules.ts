@@ -28,19 +28,21 @@ export function usesRules({ preset, options }: GatewaySettings): boolean {
 export const RULES_HALF_CLOSED = { value: "60s", source: "nf_conntrack_tcp_timeout_close_wait" } as const;
 
 /** Returns the rules of a gateway, each as its table, chain and arguments. */
-export function linuxRules(settings: GatewaySettings, { name }: NetDevice): string[] {
+export function linuxRules(settings: GatewaySettings, { name }: NetDevice, exemptsIpsec: boolean): string[] {
+  const from = `-i ${name}${exemptsIpsec ? " -m policy --dir in --pol none" : ""}`;
+  const to = `-o ${name}${exemptsIpsec ? " -m policy --dir out --pol none" : ""}`;
   return [
     ...settings.public.flatMap(({ insideAddr, publicAddr }) => [
-      `nat PREROUTING -i ${name} -d ${formatIp4(publicAddr)} -j DNAT --to-destination ${formatIp4(insideAddr)}`,
-      `nat POSTROUTING -o ${name} -s ${formatIp4(insideAddr)} -j SNAT --to-source ${formatIp4(publicAddr)}`,
+      `nat PREROUTING ${from} -d ${formatIp4(publicAddr)} -j DNAT --to-destination ${formatIp4(insideAddr)}`,
+      `nat POSTROUTING ${to} -s ${formatIp4(insideAddr)} -j SNAT --to-source ${formatIp4(publicAddr)}`,
     ]),
     ...settings.open.flatMap(({ proto, port, insideAddr, insidePort, sources }) => {
-      const match = `-i ${name} -p ${proto}${port === 0 ? "" : ` --dport ${port}`} -m addrtype --dst-type LOCAL`;
+      const match = `${from} -p ${proto}${port === 0 ? "" : ` --dport ${port}`} -m addrtype --dst-type LOCAL`;
       const target = `-j DNAT --to-destination ${endpointText(insideAddr, insidePort)}`;
       return sourceMatches(sources).map((source) => `nat PREROUTING${source} ${match} ${target}`);
     }),
-    `nat POSTROUTING -o ${name} -j MASQUERADE`,
-    `filter FORWARD -i ${name} ! -o ${name} -m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT -j DROP`,
+    `nat POSTROUTING ${to} -j MASQUERADE`,
+    `filter FORWARD ${from} ! -o ${name} -m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT -j DROP`,
   ];
 }
 

@@ -5,6 +5,7 @@ import { sourceTexts } from "../../engine/nat-gateway/sources.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { NAT_T_PORT } from "../../engine/xfrm/udp-encap.ts";
 import type { Step } from "../../inspect/fix/remedy.ts";
+import { startPorts } from "../../lab/tunnel-spec.ts";
 import { type Port, portLabel } from "../../questions/plan/flows.ts";
 import { originLines } from "../../questions/plan/fresh-start.ts";
 import { onlyFrom, onlyInside } from "../../questions/plan/host-rules.ts";
@@ -82,9 +83,9 @@ function siteEntries(site: Site, hosts: readonly SiteNode[], design: Design, clu
     const gateways = design.sites
       .filter((other) => other !== site)
       .map(({ sharedAddress }) => parseIp4(sharedAddress)!);
-    return [
-      entryText({ protocol: "udp", port: NAT_T_PORT }, [{ name: gatewayName(site) }], sourceTexts(gateways)),
-    ];
+    return startPorts("ipsec", NAT_T_PORT).map((port) =>
+      entryText({ protocol: "udp", port }, [{ name: gatewayName(site) }], sourceTexts(gateways)),
+    );
   }
   const sources = sourceTexts(sendersOf(site, design));
   return portsOf(hosts[0], design, cluster).map((port) =>

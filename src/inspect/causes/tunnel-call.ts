@@ -19,7 +19,7 @@ import { wait } from "../fix/remedy.ts";
 
 function ipsecEndOf(lab: Lab, { name }: TunnelSpec, { machine }: TunnelPeer): IpsecEnd | undefined {
   const ns = namespaceOf(lab, machine, "host");
-  return ns && ipsecEndsOf(ns).find(({ dev }) => dev.name === name);
+  return ns && ipsecEndsOf(ns).find(({ tunnel }) => tunnel.name === name);
 }
 
 function isUnheard(lab: Lab, { tunnel, caller, callee }: TunnelLink): boolean {
@@ -38,7 +38,7 @@ const unheardLinks = (lab: Lab): TunnelLink[] =>
 export function repeatLostCalls(lab: Lab): void {
   for (const { tunnel, caller } of unheardLinks(lab)) {
     const end = ipsecEndOf(lab, tunnel, caller);
-    if (end && lab.sim.enter(end.dev.ns.kernel.owner)) syscall(end.dev.ns, () => end.sendKeepalives(true));
+    if (end && lab.sim.enter(end.ns.kernel.owner)) syscall(end.ns, () => end.sendKeepalives(true));
   }
 }
 

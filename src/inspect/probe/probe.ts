@@ -1,8 +1,7 @@
 /** Sends the single packets with which `meshwire check` tests the paths between nodes, and diagnoses those that are lost. */
 
 import type { DropReasonName } from "../../engine/core/drop-reason.ts";
-import { conntrackDelete } from "../../engine/ctl/conntrack.ts";
-import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
+import { forgetLearned } from "../../engine/forget.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import { viewOf } from "../../engine/packet/decode.ts";
 import type { Recorder } from "../../engine/pcap/recorder.ts";
@@ -86,13 +85,7 @@ const QUEUE_DROPS: readonly string[] = [
 
 /** Makes all stateful firewalls forget the ESP packets that they have seen. */
 export function forgetEsp(lab: Lab): void {
-  for (const { isOn, hostNs } of lab.machines.values()) {
-    if (!isOn) continue;
-    conntrackDelete(hostNs, { proto: IPPROTO_ESP }, 0);
-    // This deletion is the check's own, so it must not become the cause of a lost probe.
-    hostNs.history.disown(IPPROTO_ESP);
-    natGatewayOf(hostNs)?.flushMembers(IPPROTO_ESP);
-  }
+  for (const { isOn, hostNs } of lab.machines.values()) if (isOn) forgetLearned(hostNs, ["esp"]);
 }
 
 /** Returns the drop of a packet, or else the place where it was last seen. */

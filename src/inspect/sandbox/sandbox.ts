@@ -6,7 +6,7 @@
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { Notes } from "../../engine/core/notes.ts";
-import { forgetLearnedNeighbours6 } from "../../engine/ctl/neighbour.ts";
+import { forgetLearned } from "../../engine/forget.ts";
 import { inetDevOf } from "../../engine/inet/inet-net.ts";
 import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
 import { settleAddresses } from "../../engine/ipv6/device-events.ts";
@@ -97,7 +97,6 @@ export function detachObservers(lab: Lab): void {
       override(conntrackOf(ns), { events: new ConntrackEvents() });
       override(ipv4Of(ns), { rawDeliver: null, rawErr: null });
       ns.devices().forEach(isolateDevice);
-      forgetLearnedNeighbours6(ns);
     }
   }
   // Without its timer, a new IPv6 address would stay tentative, and its ports would look blocked.
@@ -116,6 +115,8 @@ function isolate(lab: Lab): void {
     });
   for (const kernel of lab.kernels.values()) kernel.notes = new Notes();
   detachObservers(lab);
+  // A learned neighbour hides a firewall that blocks its discovery.
+  for (const ns of namespacesOf(lab)) forgetLearned(ns, ["ndisc"]);
 }
 
 function isolateDevice(dev: NetDevice): void {

@@ -91,6 +91,7 @@ const tunnel = z.strictObject({
   routes: z.record(z.string(), z.union([text, z.array(text)])).optional(),
   mtu: z.int().min(68).max(65535).optional(),
   keepalive: text.optional(),
+  select: z.enum(["route", "policy"]).optional(),
 });
 
 const REPLACEMENT = z.strictObject({

@@ -1,7 +1,6 @@
 /** Validates the front matter key `tunnels`. */
 
 import { IFNAMSIZ } from "../../engine/ctl/link.ts";
-import { WIREGUARD_OVERHEAD } from "../../engine/drivers/wireguard/messages.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { parseDuration } from "../../engine/sim/time-units.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
@@ -26,7 +25,7 @@ import type { MachineSpec, SegmentSpec } from "../lab.ts";
 import { MAX_TUNNEL_LINKS } from "../limits.ts";
 import { NAME, NAME_RULE } from "../live/lab-command.ts";
 import { ORCHESTRATORS } from "../registry.ts";
-import { type TunnelPeer, type TunnelSpec, tunnelLinks } from "../tunnel-spec.ts";
+import { DEFAULT_TUNNEL_MTU, type TunnelPeer, type TunnelSpec, tunnelLinks } from "../tunnel-spec.ts";
 import type { FrontMatter, FrontMatterLocations } from "./front-matter.ts";
 import { subnetText } from "./ipv6-check.ts";
 import { parseRoutes, RouteCheck } from "./tunnel-routes.ts";
@@ -108,6 +107,7 @@ function tunnelSpec(
   const tunnel: TunnelSpec = {
     name,
     type: keys.type,
+    ...(keys.select === "policy" && { isByPolicy: true }),
     ...subnet,
     peers: members.map((machine, i) => ({
       machine,
@@ -115,11 +115,19 @@ function tunnelSpec(
       endpoint: endpoints.get(machine),
       routes: routes.get(machine) ?? [],
     })),
-    mtu: keys.mtu ?? 1500 - WIREGUARD_OVERHEAD,
+    mtu: keys.mtu ?? DEFAULT_TUNNEL_MTU,
     keepaliveSec: keepaliveOf(keys.keepalive, [...path, "keepalive"], locations),
   };
   if (tunnel.type === "ipsec") checkIpsec(tunnel, locations);
+  if (tunnel.isByPolicy) checkPolicies(tunnel, locations);
   return tunnel;
+}
+
+function checkPolicies({ name, type, peers }: TunnelSpec, locations: FrontMatterLocations): void {
+  const error = (message: string): Error => locations.errorAtValue(["tunnels", name, "select"], message);
+  if (type !== "ipsec") throw error("WireGuard has no policies: remove `select`, or use `type: ipsec`");
+  if (peers.filter(({ routes }) => routes.length > 0).length < 2)
+    throw error("`select: policy` joins pairs of subnets: list those of at least two peers in `routes`");
 }
 
 function checkIpsec({ name, peers }: TunnelSpec, locations: FrontMatterLocations): void {

@@ -2,7 +2,8 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { MIB } from "../../engine/core/snmp.ts";
-import { routeCacheDump, routeFlushCache } from "../../engine/ctl/route.ts";
+import { routeCacheDump } from "../../engine/ctl/route.ts";
+import { forgetLearned } from "../../engine/forget.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { type IpFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import type { Connection } from "../../inspect/failure/connections.ts";
@@ -45,14 +46,9 @@ function stalls(prober: Prober, probe: Probe, sender: Side): boolean {
 
 const SAMPLE_NAMES: Readonly<Record<Side, string>> = { client: "large-request", server: "large-response" };
 
-/** A path MTU that one transfer has learned lowers the MSS of the next, and would hide a black hole from it. */
-function forgetPathMtus(namespaces: readonly NetNs[]): void {
-  for (const ns of namespaces) for (const family of familiesOf(ns)) routeFlushCache(ns, family);
-}
-
 const familiesOf = ({ ipv6 }: NetNs): IpFamily[] => (ipv6 === null ? [4] : [4, 6]);
 
-/** The namespaces in `unaware` start each transfer without a learned path MTU. */
+/** The namespaces in `unaware` start each transfer without a learned path MTU, which would lower its MSS and hide a black hole. */
 function stalledRoute(
   prober: Prober,
   routes: readonly Route[],
@@ -60,7 +56,7 @@ function stalledRoute(
   unaware: readonly NetNs[],
 ): Route | undefined {
   return routes.find((route) => {
-    forgetPathMtus(unaware);
+    for (const ns of unaware) forgetLearned(ns, ["routes"]);
     const transfer = (): boolean =>
       onEachRoute(prober, [route], ([probe]) => stalls(prober, probe, sender)) === true;
     return sampled(prober.lab, SAMPLE_NAMES[sender], transfer, transferCaption, PART_FRAMES.steady);
@@ -75,7 +71,7 @@ function stallFault(
 ): Fault | null {
   const route = stalledRoute(prober, routes, sender, unaware);
   if (route === undefined) return null;
-  forgetPathMtus(unaware);
+  for (const ns of unaware) forgetLearned(ns, ["routes"]);
   // Only a transfer that has stalled is repeated in a capture.
   const observation = observe(prober);
   try {

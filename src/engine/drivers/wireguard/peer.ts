@@ -51,6 +51,8 @@ export class WgPeer {
   readonly wg: WgDevice;
   keys: PeerKeys;
   readonly endpoint: Endpoint = { addr: 0, port: 0, source: 0, sourceIf: 0 };
+  /** The endpoint before any roaming. */
+  configuredEndpoint: Pick<Endpoint, "addr" | "port"> = { addr: 0, port: 0 };
   /** The persistent keepalive interval in seconds, or 0 for none. */
   keepaliveSec = 0;
   /** The time of the last handshake, or -1. */
