@@ -1,17 +1,25 @@
 /** `reach` and `diff`: what happens to every new connection from one client, and what a change does to that. */
 
+import { canStartCold } from "../check/exchange/cold-trial.ts";
+import { coldStartOfRequest, type Wanted } from "../check/search/request.ts";
 import { formatIp, parseIp } from "../engine/wire/ip-address.ts";
-import { ipNumber } from "../engine/wire/ip-number.ts";
+import { ipNumber, ipOfNumber } from "../engine/wire/ip-number.ts";
 import type { Fault } from "../inspect/failure/failure.ts";
+import { machineAddresses } from "../inspect/reach/assertions.ts";
 import { diffReach } from "../inspect/reach/diff.ts";
-import { parseAddresses, wordsOf } from "../inspect/reach/query.ts";
+import { parseAddresses, parseServices, wordsOf } from "../inspect/reach/query.ts";
 import { reach } from "../inspect/reach/reach.ts";
 import { diffText, reachText } from "../inspect/reach/text.ts";
 import type { DiffOptions, ReachDiff, ReachOptions, ReachResult } from "../inspect/reach/types.ts";
+import { isOpen } from "../inspect/reach/wording.ts";
+import type { Lab } from "../lab/lab.ts";
 import type { LiveLab } from "../lab/live/live-lab.ts";
-import { has } from "../lab/rules/ranges.ts";
+import { addressesIn } from "../lab/network/underlay.ts";
+import { has, intersect, pairsOf } from "../lab/rules/ranges.ts";
 import { senderOf } from "../lab/sender.ts";
+import { judge } from "../lab/verdict.ts";
 import { aFunction, type Check } from "../util/arguments.ts";
+import { coldVerdict } from "./cold-start.ts";
 import { PUBLIC_ADDRESS } from "./dump-request.ts";
 import { clientOf, type Destination, FROM, failUsage, lookUp, parseDestination, resolve } from "./ends.ts";
 import { aChoice, aList, aSwitch, aText, type Option, type Values } from "./options.ts";
@@ -119,6 +127,56 @@ function unresolved(from: string, { host }: Destination, { message }: Fault): Re
   return { version: 1, from, ok: false, verdict: "false", doubts: [], notes: [], rows: [], assertions };
 }
 
+/** Returns one connection for each row that `--open` asserts. A socket can send only from the client's own addresses. */
+function assertedConnections(
+  lab: Lab,
+  { from: client, to, open = "none", source: given }: ReachOptions,
+  { rows }: ReachResult,
+): Wanted[] {
+  const from = senderOf(lab, client);
+  const required = parseServices(open, "--open");
+  const rangesOf = (texts: readonly string[]) => parseAddresses(texts.join(), "--to", [lab]);
+  return rows.flatMap(({ protocol, ports, sources, destinations, outcomes }) => {
+    if (outcomes.length === 0 || !outcomes.every(isOpen)) return [];
+    const own = parseServices(ports.map((one) => `${one}/${protocol}`).join(), "--open");
+    const [port] = intersect(own[protocol], required[protocol]);
+    const source = addressesIn(from).find(({ addr }) => has(rangesOf(sources), ipNumber(addr)))?.addr;
+    if (port === undefined || (given !== undefined && source === undefined)) return [];
+    const servers =
+      to === undefined
+        ? intersect(rangesOf(destinations), machineAddresses(lab, client))
+        : rangesOf(destinations);
+    return pairsOf(servers).map(([first]) => ({
+      from,
+      ...(given !== undefined && { source }),
+      protocol,
+      address: ipOfNumber(first),
+      port: Number(port),
+      maxConnections: outcomes.length,
+      needsOnlyStart: true,
+    }));
+  });
+}
+
+/** A row stays open if its connection cannot start from a cold start. Only the assertion is in doubt. */
+function reachFromCold(subject: Subject, query: ReachOptions, isFinal = false): ReachResult {
+  const { lab } = subject.live;
+  const found = reach(lab, query, isFinal);
+  if (!found.ok || query.open === undefined || !canStartCold(lab)) return found;
+  const { doubts, warnings } = coldVerdict(
+    lab,
+    subject,
+    coldStartOfRequest(lab, assertedConnections(lab, query, found)),
+  );
+  return {
+    ...found,
+    ...judge(false, doubts),
+    ok: doubts.length === 0,
+    notes: [...found.notes, ...warnings.map((text) => `${text}.`)],
+    assertions: { failed: [], undecided: doubts.map(({ what }) => what) },
+  };
+}
+
 export const REACH: Question<typeof REACH_OPTIONS, ReachResult> = {
   name: "reach",
   help: {
@@ -135,13 +193,16 @@ export const REACH: Question<typeof REACH_OPTIONS, ReachResult> = {
   isInstant: true,
   claim: null,
 
-  ask({ live, client }, options) {
+  ask(subject, options) {
+    const { live, client } = subject;
     const { query, server, fault } = queryOf([live], options, client);
-    if (server === null) return findingsOf(reach(live.lab, query));
+    if (server === null) return findingsOf(reachFromCold(subject, query));
     if (fault !== null) return findingsOf(unresolved(query.from, server, fault));
-    if ((options.open ?? options.onlyOpen) !== undefined) return findingsOf(reach(live.lab, query));
+    if ((options.open ?? options.onlyOpen) !== undefined) return findingsOf(reachFromCold(subject, query));
     const isFinal = !live.lab.orchestrators.all.some((one) => one.isStarting?.(live.lab.sim.now));
-    return findingsOf(reach(live.lab, { ...query, open: `${server.port}/${server.protocol}` }, isFinal));
+    return findingsOf(
+      reachFromCold(subject, { ...query, open: `${server.port}/${server.protocol}` }, isFinal),
+    );
   },
 
   print: (answer, output, { all }, { live }) => output.out(reachText(answer, { all, labs: [live.lab] })),

@@ -17,4 +17,6 @@ export interface Doubt {
   readonly unconfigured?: string;
   /** The lab may differ so much from the real system that a failure in it proves nothing. */
   readonly mayCauseFailures?: true;
+  /** The traffic works in the lab as it is, but not from a cold start. */
+  readonly failsCold?: true;
 }

@@ -48,12 +48,14 @@ export interface Exchange {
   readonly maxConnections?: number;
   /** Its datagrams need only arrive, because real replies go to the same port, as requests of the other side. */
   readonly isOneWay?: boolean;
+  /** Only its first, small message must come back. */
+  readonly needsOnlyStart?: boolean;
   /** Its last datagram needs fragments. */
   readonly hasFragments?: boolean;
   /** The time between two connections, in ns. Default: none. */
   readonly pauseNs?: number;
   /** Adds what only this exchange needs, such as a socket or an address. */
-  readonly prepare?: () => void;
+  readonly prepare?: (lab: Lab) => void;
   /** The choices of the routes and rules on its way. Default: the first of the testbed's branches. */
   readonly branch?: Branch;
 }
@@ -184,8 +186,9 @@ class Client {
     this.index = index;
     const sizes =
       exchange.protocol === "udp" && exchange.port === DNS_PORT ? DNS_SIZES : SIZES[exchange.protocol];
-    this.sizes = exchange.hasFragments ? [...sizes, FRAGMENTED_BYTES] : sizes;
-
+    this.sizes = exchange.hasFragments
+      ? [...sizes, FRAGMENTED_BYTES]
+      : sizes.slice(0, exchange.needsOnlyStart ? 1 : undefined);
     this.unanswered = new Set(exchange.servers);
     this.timer = new Timer(exchange.from.kernel.sim, () => this.onTimer());
   }
@@ -370,7 +373,7 @@ function serve(listener: Socket, clients: readonly Client[]): void {
 /** Returns the failed connection of each exchange, or null if it works. Virtual time passes. */
 export function runExchanges(lab: Lab, exchanges: readonly Exchange[]): (FailedConnection | null)[] {
   const clients = exchanges.map((one, i) => new Client(one, i));
-  for (const { prepare } of exchanges) prepare?.();
+  for (const { prepare } of exchanges) prepare?.(lab);
   for (const ns of namespacesOf(lab))
     for (const sk of socketsIn(ns))
       if (sk instanceof UdpSock ? sk.encapRcv === null : sk.state === TCP_LISTEN)

@@ -10,7 +10,7 @@ import type { Testbed } from "./testbed.ts";
 /** The most failed exchanges that get a capture. */
 const MAX_FAILURES = 8;
 
-function endsText({ from, address, port, protocol }: Exchange): string {
+export function endsText({ from, address, port, protocol }: Exchange): string {
   const machine = from.kernel.name;
   const client = isInternet(machine) ? "outside" : placeText({ machine, netns: from.name });
   return `${client} -> ${formatIpPort(address, port)}/${protocol}`;

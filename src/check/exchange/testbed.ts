@@ -50,6 +50,13 @@ export const NETEM_ALL = 0xffff_ffff;
 /** The packets of the paused programs have arrived after this long. */
 const DRAIN_NS = SEC;
 const COMMAND_LIMIT_NS = 10 * SEC;
+/** No usual NAT mapping is shorter, so a keepalive of this interval always holds one. */
+export const SHORTEST_MAPPING_SEC = 30;
+
+interface TestbedOptions extends BranchOptions {
+  /** The trials start at once, with all that the kernels have learned, and without the keepalives that may come too late. */
+  readonly isWarm?: true;
+}
 
 /** Reports whether steps change only kernels, so that a testbed can try them. */
 export const isForKernel = (steps: readonly Step[]): boolean =>
@@ -76,7 +83,6 @@ function pauseNamespace(lab: Lab, ns: NetNs): void {
     for (const { protocol, port, addr } of realListenersOf(lab, ns, family))
       listen(ns, protocol, port, addr, family);
   }
-  forgetPaths(ns);
   for (const qdisc of ns.devices().flatMap(qdiscsOf))
     if (qdisc instanceof Netem) qdisc.loss = qdisc.loss < MAX_TOLERATED_LOSS * NETEM_ALL ? 0 : NETEM_ALL;
 }
@@ -100,9 +106,11 @@ export class Testbed {
   private readonly original: Snapshot;
   private readonly tunnels: readonly WgDevice[];
   private readonly ipsecEnds: readonly IpsecEnd[];
+  private readonly isWarm: boolean;
   private start: Snapshot | null = null;
 
-  constructor(lab: Lab, options: BranchOptions) {
+  constructor(lab: Lab, options: TestbedOptions) {
+    this.isWarm = options.isWarm === true;
     this.lab = lab;
     this.spec = lab.spec;
     this.branches = branchesIn(lab, options, this.doubts);
@@ -142,10 +150,13 @@ export class Testbed {
     this.lab.pool.endsAtLoop = steps.length === 0;
     const isApplied = steps.every((one) => isKind(one, "wait") || this.apply(one));
     // The timers of keepalives are cancelled, and a peer behind NAT can be called only after it has sent one.
+    const longestSec = this.isWarm ? SHORTEST_MAPPING_SEC : Infinity;
     for (const { dev, peers } of this.tunnels)
       for (const peer of peers)
-        if (dev.isUp && peer.keepaliveSec > 0) inKernel(dev.ns, () => peer.sendKeepalive());
-    for (const end of this.ipsecEnds) inKernel(end.ns, () => end.sendKeepalives(true));
+        if (dev.isUp && peer.keepaliveSec > 0 && peer.keepaliveSec <= longestSec)
+          inKernel(dev.ns, () => peer.sendKeepalive());
+    for (const end of this.ipsecEnds)
+      if (end.tunnel.keepaliveSec <= longestSec) inKernel(end.ns, () => end.sendKeepalives(true));
     return isApplied;
   }
 
@@ -158,6 +169,21 @@ export class Testbed {
     return [...indexBy(exchanges, ({ branch }) => branch ?? this.branches[0])].flatMap(([branch, group]) => {
       const isApplied = this.reset(steps);
       return onBranch(branch, () => work(group, isApplied));
+    });
+  }
+
+  /** Inside a trial, runs `work` for each group from the present state. */
+  eachFromHere<T>(
+    groups: readonly (readonly Exchange[])[],
+    work: (group: readonly Exchange[]) => readonly T[],
+  ): T[] {
+    if (groups.length === 1) return [...work(groups[0])];
+    resetRules(this.lab);
+    const here = this.snapshot();
+    return groups.flatMap((group, i) => {
+      if (i > 0) here.restore();
+      // The branch was forced on the rules as they were compiled before.
+      return onBranch(group[0].branch ?? [], () => work(group));
     });
   }
 
@@ -192,6 +218,8 @@ export class Testbed {
       override(machine, { cpu: new Cpu(lab.sim, machine.kernel.owner) });
     for (const { options } of lab.segments.values()) override(options, { loss: Math.floor(options.loss) });
     for (const ns of namespacesOf(lab)) pauseNamespace(lab, ns);
+    if (this.isWarm) return;
+    namespacesOf(lab).forEach(forgetPaths);
     // WireGuard starts no handshake so soon after the last.
     lab.wait(this.tunnels.length > 0 ? REKEY_TIMEOUT_NS : DRAIN_NS);
   }
@@ -217,7 +245,7 @@ export class Testbed {
 }
 
 /** Runs experiments, and leaves the lab as it was. */
-export function inTestbed<T>(lab: Lab, options: BranchOptions, work: (testbed: Testbed) => T): T {
+export function inTestbed<T>(lab: Lab, options: TestbedOptions, work: (testbed: Testbed) => T): T {
   const watchers = lab.watchers.splice(0);
   const testbed = new Testbed(lab, options);
   try {

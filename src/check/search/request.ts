@@ -1,16 +1,25 @@
 /** The search for the connections of one client, as `check --to` and `explain` use it. */
 
+import { SEC } from "../../engine/sim/sim.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { isReserved } from "../../lab/listeners.ts";
-import { addressesIn } from "../../lab/network/underlay.ts";
+import { addressesIn, namespaceOf } from "../../lab/network/underlay.ts";
 import { takesSamples } from "../../lab/samples.ts";
 import { branchesText } from "../exchange/branches.ts";
+import {
+  type ColdSuspicion,
+  canStartCold,
+  type Lister,
+  tryCold,
+  withControl,
+} from "../exchange/cold-trial.ts";
 import { dependenciesOf } from "../exchange/dependencies.ts";
 import { type Exchange, POLITE_PAUSE_NS } from "../exchange/exchange.ts";
 import type { Loss } from "../exchange/loss.ts";
+import { lossesOf } from "../exchange/loss.ts";
 import { sampleExchange } from "../exchange/samples.ts";
 import { inTestbed, type Testbed } from "../exchange/testbed.ts";
 import type { Dependency } from "../exchange/types.ts";
@@ -22,8 +31,13 @@ import { CauseSearch } from "./search.ts";
 const MAX_TRIALS = 120;
 /** Enough for a load balancer to choose each of a few servers. */
 const CONNECTIONS = 12;
+/** The usual limits on new connections have forgotten a client after this long. */
+const LIMIT_WINDOW_NS = 3601 * SEC;
 
-export type Wanted = Pick<Exchange, "from" | "source" | "protocol" | "address" | "port" | "prepare">;
+export type Wanted = Pick<
+  Exchange,
+  "from" | "source" | "protocol" | "address" | "port" | "prepare" | "maxConnections" | "needsOnlyStart"
+>;
 
 /** The client does not say which server it means, so any may answer. */
 const exchangesFor = (testbed: Testbed, wanted: readonly Wanted[]): Exchange[] =>
@@ -32,7 +46,7 @@ const exchangesFor = (testbed: Testbed, wanted: readonly Wanted[]): Exchange[] =
       const servers = namespacesOf(testbed.lab).filter(
         (ns) => !isReserved(testbed.lab, ns, one.port, one.protocol),
       );
-      return { ...one, servers, maxConnections: CONNECTIONS, pauseNs: POLITE_PAUSE_NS };
+      return { maxConnections: CONNECTIONS, ...one, servers, pauseNs: POLITE_PAUSE_NS };
     }),
   );
 
@@ -99,14 +113,65 @@ export const causesOfRequest = (
     };
   });
 
-/** Returns what connections need from a real network, or null if none of them works. The lab does not change. */
-export function dependenciesOfRequest(lab: Lab, wanted: readonly Wanted[]): Dependency[] | null {
-  if (wanted.length === 0) return null;
-  return inTestbed(lab, {}, (testbed) => {
-    const all = exchangesFor(testbed, wanted);
-    testbed.save();
-    return dependenciesOf(testbed, all);
+const listerOf =
+  (wanted: readonly Wanted[]): Lister =>
+  (lab) =>
+  (testbed) =>
+    exchangesFor(
+      testbed,
+      wanted.flatMap((one) => {
+        const from = namespaceOf(lab, one.from.kernel.name, one.from.name);
+        return from === undefined ? [] : { ...one, from };
+      }),
+    );
+
+/** Tries connections that work from a cold start. Returns null if it cannot. The lab does not change. */
+export function coldStartOfRequest(lab: Lab, wanted: readonly Wanted[]): ColdSuspicion | null {
+  if (wanted.length === 0 || !canStartCold(lab)) return null;
+  const trial = inTestbed(lab, {}, (testbed) => {
+    if (testbed.branches.length > 1) testbed.save();
+    return tryCold(testbed, exchangesFor(testbed, wanted));
   });
+  return withControl(lab, trial, listerOf(wanted));
+}
+
+/** The question's own connections may have used up a limit. A single one then stands for them, if necessary after a pause. */
+function withinLimits(
+  testbed: Testbed,
+  wanted: readonly Wanted[],
+): readonly [readonly Wanted[], Dependency[] | null] {
+  const tried = (some: readonly Wanted[]): Dependency[] | null =>
+    dependenciesOf(testbed, exchangesFor(testbed, some));
+  const found = tried(wanted);
+  if (found !== null) return [wanted, found];
+  const losses = lossesOf(testbed, exchangesFor(testbed, wanted), [], false);
+  if (!losses.every(({ isAtStart, rule }) => isAtStart && rule !== undefined)) return [wanted, null];
+  const single = wanted.map((one) => ({ ...one, maxConnections: 1 }));
+  const late = single.map((one) => ({
+    ...one,
+    prepare(lab: Lab): void {
+      lab.wait(LIMIT_WINDOW_NS);
+      one.prepare?.(lab);
+    },
+  }));
+  return [single, tried(single) ?? tried(late)];
+}
+
+export interface Reliance {
+  /** What the connections need from a real network; null if none of them works. */
+  readonly dependencies: Dependency[] | null;
+  readonly cold: ColdSuspicion | null;
+}
+
+/** Finds what connections that work rely on, in one testbed. The lab does not change. */
+export function relianceOfRequest(lab: Lab, wanted: readonly Wanted[]): Reliance {
+  if (wanted.length === 0) return { dependencies: null, cold: null };
+  const { polite, dependencies, trial } = inTestbed(lab, {}, (testbed) => {
+    testbed.save();
+    const [polite, dependencies] = withinLimits(testbed, wanted);
+    return { polite, dependencies, trial: tryCold(testbed, exchangesFor(testbed, polite)) };
+  });
+  return { dependencies, cold: withControl(lab, trial, listerOf(polite)) };
 }
 
 /** With `--captures`, writes one exchange that fails after at most `maxEchoes` messages. The lab does not change. */

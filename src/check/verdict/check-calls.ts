@@ -369,9 +369,24 @@ function failingCalls(testbed: Testbed, calls: readonly Call[]): Call[] {
 const cleared = (calls: readonly Call[]): Evidence[] =>
   [...new Set(calls.map(({ duty }) => duty))].map((duty) => ({ duty, scope: "whole" }));
 
+/** Returns the calls on each branch. The two lists get what it leaves out inside and outside the cluster. */
+export const callsIn = (
+  testbed: Testbed,
+  workload: ClusterTraffic,
+  omitted: Doubt[] = [],
+  omittedOutside: Doubt[] = [],
+): Call[] =>
+  testbed.onEachBranch(
+    thinned(testbed.lab, [
+      ...workload.calls(omitted),
+      ...new OuterCalls(testbed.lab, workload, omittedOutside).list(),
+    ]),
+  );
+
 /**
  * Adds the calls of a workload to the result of the invariants. `recheck` returns the invariants' findings in the lab as it
- * then is. `onTraffic` is called when the cluster's own traffic has ended, before any experiment. The lab does not change.
+ * then is. `onTraffic` is called when the cluster's own traffic has ended, before any experiment. `onPass` gets the working
+ * calls if nothing has failed. The lab does not change.
  */
 export function withCalls(
   lab: Lab,
@@ -379,14 +394,12 @@ export function withCalls(
   workload: ClusterTraffic,
   recheck: () => readonly Finding[],
   onTraffic: () => void,
+  onPass: (testbed: Testbed, calls: readonly Call[]) => void = () => {},
 ): CheckResult {
   return inTestbed(lab, { withLosses: true }, (testbed) => {
     const omitted = [...testbed.doubts];
     const omittedOutside: Doubt[] = [];
-    const list = (): Call[] =>
-      testbed.onEachBranch(
-        thinned(lab, [...workload.calls(omitted), ...new OuterCalls(lab, workload, omittedOutside).list()]),
-      );
+    const list = (): Call[] => callsIn(testbed, workload, omitted, omittedOutside);
     const joined = (findings: readonly Finding[], evidence: readonly Evidence[]): CheckResult => {
       const own = combine([
         ...evidence,
@@ -407,8 +420,11 @@ export function withCalls(
       const calls = list();
       const isHealthy = failingCalls(testbed, calls).length === 0;
       onTraffic();
-      if (isHealthy) sampleWorkingCalls(testbed, calls);
-      if (isHealthy) return joined([], cleared(calls));
+      if (isHealthy) {
+        sampleWorkingCalls(testbed, calls);
+        onPass(testbed, calls);
+        return joined([], cleared(calls));
+      }
       testbed.clear();
     }
     const calls = list();
@@ -424,6 +440,7 @@ export function withCalls(
     onTraffic();
     failures.run();
     sampleWorkingCalls(testbed, failures.working, failures.unfinished);
+    if (result.findings.length + failures.unfinished.size === 0) onPass(testbed, failures.working);
     return joined(
       [...withProvenCauses(testbed, result.findings, failures.proven, recheck), ...failures.findings],
       [

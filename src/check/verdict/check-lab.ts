@@ -11,12 +11,14 @@ import { diagnosesOf } from "../../inspect/registry.ts";
 import { DumpEvidence } from "../../lab/import/evidence.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Doubt, hasDoubt, type Judgement, judge, skipped } from "../../lab/verdict.ts";
-import type { Invariants } from "../calls/calls.ts";
+import type { ClusterTraffic, Invariants } from "../calls/calls.ts";
+import { coldCalls } from "../calls/cold-calls.ts";
 import { projectEvidence, withDeclaredCalls } from "../calls/declared-calls.ts";
 import { combine, dutiesOf, type Evidence, merged, scopeIf, verdictOf } from "../duties/duties.ts";
 import type { Duty, DutyResult } from "../duties/duty-list.ts";
 import type { CheckResult, Finding } from "../duties/finding.ts";
 import type { Focus } from "../duties/focus.ts";
+import { type ColdSuspicion, type Lister, tryCold, withControl } from "../exchange/cold-trial.ts";
 import { lossDoubts } from "../exchange/testbed.ts";
 import { checkConntrackRoom } from "../invariants/conntrack-room.ts";
 import { gatewayMtuWarnings } from "../invariants/gateway-mtu.ts";
@@ -29,7 +31,7 @@ import { checkDumpedState } from "../observed/dumped-state.ts";
 import { coverageOf, withObservations } from "../observed/observations.ts";
 import type { PathCoverage } from "../observed/types.ts";
 import { checksOf } from "../registry.ts";
-import { withCalls } from "./check-calls.ts";
+import { callsIn, withCalls } from "./check-calls.ts";
 
 /** The longest wait for the tasks that the last commands have created. */
 const STARTUP_SEC = 10;
@@ -112,30 +114,83 @@ const unexplained = (duties: readonly DutyResult[]): Doubt[] =>
     .filter(({ state }) => state === "not-examined")
     .map(({ what }) => skipped(`no probe has shown that ${what}`, "test that with real requests"));
 
-/** Checks the nodes of the lab's clusters. Advances virtual time by several seconds. */
-export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabCheck {
-  awaitWorkloads(lab);
-  const idle = idleDoubts(lab);
-  const since = lab.notes.mark();
-  for (const { isOn, hostNs } of lab.machines.values()) if (isOn) forgetLearned(hostNs, ["ndisc"]);
-  const unfit = unfitNodes(lab, diagnosesOf(lab));
-  // An experiment may send packets to objects that the cluster's own traffic does not meet.
-  const omissions = () => ({
-    unmodelled: lab.doubts("delivered", since),
-    opaque: lab.doubts("failed", since),
-    losses: takeUnexplainedLosses(lab),
-  });
-  const met: ReturnType<typeof omissions>[] = [];
-  const results = lab.orchestrators.clusters().map(([orchestrator, nodes]) => {
+/** Confirms what has failed from a cold start, in a lab whose programs run. */
+export type ColdJudge = (suspicion: ColdSuspicion) => Pick<Evidence, "findings" | "doubts" | "warnings">;
+
+/** Lists the calls of the cluster with an index. In another run than `lab`, only new probes give its traffic. */
+const listerOf =
+  (lab: Lab, index: number, known: ClusterTraffic, family: IpFamily | undefined): Lister =>
+  (run) => {
+    const [orchestrator, nodes] = run.orchestrators.clusters()[index];
+    const workload = run === lab ? known : checksOf(orchestrator).check(run, nodes, family, null).workload;
+    return (testbed) => (workload === undefined ? [] : coldCalls(run, callsIn(testbed, workload)));
+  };
+
+const omissionsOf = (
+  lab: Lab,
+  since: number,
+): Record<"unmodelled" | "opaque" | "losses", readonly Doubt[]> => ({
+  unmodelled: lab.doubts("delivered", since),
+  opaque: lab.doubts("failed", since),
+  losses: takeUnexplainedLosses(lab),
+});
+
+interface Clusters {
+  readonly results: readonly CheckResult[];
+  /** Before each cluster's experiments, which may send packets to objects that its own traffic does not meet. */
+  readonly met: ReturnType<typeof omissionsOf>[];
+  /** Each finishes the experiment of a cold start. */
+  readonly cold: (() => ReturnType<ColdJudge>)[];
+}
+
+function checkClusters(
+  lab: Lab,
+  since: number,
+  family: IpFamily | undefined,
+  focus: Focus,
+  judgeCold: ColdJudge | undefined,
+): Clusters {
+  const met: Clusters["met"] = [];
+  const cold: Clusters["cold"] = [];
+  const results = lab.orchestrators.clusters().map(([orchestrator, nodes], index) => {
     const { check, applications } = checksOf(orchestrator);
     const invariants = (): Invariants => withinDumps(lab, check(lab, nodes, family, focus));
     const { workload, ...result } = withDeclaredCalls(lab, orchestrator, applications?.(lab), invariants);
     if (workload === undefined) return result;
     const recheck = (): readonly Finding[] => invariants().findings;
-    const whole = withCalls(lab, result, workload, recheck, () => met.push(omissions()));
+    const whole = withCalls(
+      lab,
+      result,
+      workload,
+      recheck,
+      () => met.push(omissionsOf(lab, since)),
+      (testbed, calls) => {
+        if (judgeCold === undefined) return;
+        const trial = tryCold(testbed, coldCalls(lab, calls));
+        cold.push(() => judgeCold(withControl(lab, trial, listerOf(lab, index, workload, family))));
+      },
+    );
     return withObservations(lab, workload.revise?.(whole) ?? whole);
   });
-  const { unmodelled, opaque } = met.at(-1) ?? omissions();
+  return { results, met, cold };
+}
+
+/** Tests whether a cluster without a fault would start again. */
+function checkRestart(lab: Lab, experiments: Clusters["cold"]): Evidence[] {
+  const findings = checkTunnels(lab);
+  const results = findings.length > 0 ? [{ findings }] : experiments.map((run) => run());
+  return results.map((result) => ({ duty: "overlay", scope: "unused", ...result }));
+}
+
+/** Checks the nodes of the lab's clusters, with `judgeCold` also from a cold start. Advances virtual time by several seconds. */
+export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null, judgeCold?: ColdJudge): LabCheck {
+  awaitWorkloads(lab);
+  const idle = idleDoubts(lab);
+  const since = lab.notes.mark();
+  for (const { isOn, hostNs } of lab.machines.values()) if (isOn) forgetLearned(hostNs, ["ndisc"]);
+  const unfit = unfitNodes(lab, diagnosesOf(lab));
+  const { results, met, cold } = checkClusters(lab, since, family, focus, judgeCold);
+  const { unmodelled, opaque } = met.at(-1) ?? omissionsOf(lab, since);
   const probed = results.flatMap((result) => result.findings);
   const state = checkDumpedState(lab);
   const evidence: Evidence[] = [
@@ -144,9 +199,7 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
     { duty: "kernel", scope: "whole", findings: checkConntrackRoom(lab, [...probed, ...state.findings]) },
   ];
   const isFaultless = probed.length + unfit.length + combine(evidence).findings.length === 0;
-  const tunnels = isFaultless ? checkTunnels(lab) : { findings: [], doubts: [] };
-  if (tunnels.findings.length + tunnels.doubts.length > 0)
-    evidence.push({ duty: "overlay", scope: "whole", ...tunnels });
+  if (isFaultless) evidence.push(...checkRestart(lab, cold));
   const losses = [...met.flatMap((one) => one.losses), ...takeUnexplainedLosses(lab)];
   if (losses.length > 0) evidence.push({ duty: "overlay", scope: "part", doubts: losses });
   const shared = combine([...evidence, { duty: "settings", scope: "whole", doubts: unmodelled }]);

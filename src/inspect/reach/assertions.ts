@@ -29,7 +29,7 @@ import { endText, isOpen, isUnknown, reachesSocket, serviceText, shortList } fro
 type Check = (rows: readonly Row<Facts>[]) => { failed: string[]; doubts: Doubt[] };
 
 /** Returns the addresses of the other machines. A published port need not be open at the addresses of containers. */
-function machineAddresses(lab: Lab, from: string): Ranges {
+export function machineAddresses(lab: Lab, from: string): Ranges {
   const sender = senderOf(lab, from);
   const hosts = [...lab.machines.values()].map(({ hostNs }) => hostNs).filter((ns) => ns !== sender);
   return rangesOf(hosts.flatMap((ns) => uplinkAddresses(lab, ns)));

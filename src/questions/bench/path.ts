@@ -1,5 +1,6 @@
 /** Traces a connection to each backend, and counts what its packets pass. The figures are exact. */
 
+import { steadyLink, withLinks } from "../../check/exchange/conditions.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import { type Segment, wireBytes } from "../../engine/drivers/segment.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
@@ -20,7 +21,6 @@ import { indexBy } from "../../util/group-by.ts";
 import { sum } from "../../util/sum.ts";
 import { devicesOf, type Link, linksAt, linksOf } from "../conditions/links.ts";
 import type { Conditions, LinkCondition } from "../conditions/types.ts";
-import { steadyLink, withLinks } from "../path/conditions.ts";
 import { type Connection, pollUntil, TcpConnection } from "./connection.ts";
 import { REPLY_TIMEOUT_NS } from "./traffic.ts";
 import type { PathFigures } from "./types.ts";

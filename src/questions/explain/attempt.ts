@@ -2,6 +2,7 @@
 
 import { otherBackends } from "../../check/calls/backends.ts";
 import { branchesIn, branchesText, onBranch } from "../../check/exchange/branches.ts";
+import { coldStartOfRequest } from "../../check/search/request.ts";
 import { type Diagnosis, Observation } from "../../inspect/command/observation.ts";
 import { isKnown } from "../../inspect/failure/failure.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
@@ -13,8 +14,10 @@ import { RANK, sampled } from "../../lab/samples.ts";
 import type { Doubt } from "../../util/doubt.ts";
 import { RequestWatch } from "../account/request.ts";
 import type { RequestTime } from "../account/types.ts";
+import { coldFaults } from "../cold-start.ts";
 import { Trial } from "../repair/trial.ts";
 import { settle } from "../start.ts";
+import { wantedOfTrails } from "./dependencies.ts";
 import { suspectsOf } from "./suspects/index.ts";
 import type { Suspect } from "./suspects/visit.ts";
 import type { Request } from "./types.ts";
@@ -26,6 +29,8 @@ export interface Attempt extends Diagnosis {
   readonly suspects: readonly Suspect[];
   /** Where its time went, if it was slow. Only {@link attemptAll} measures that. */
   readonly time?: RequestTime | null;
+  /** Set by {@link fromColdStart}. */
+  readonly coldWarnings?: readonly string[];
   /** Returns the connections that a machine opened meanwhile, or all. */
   trails(machine?: string): Trail[];
   /** Returns the connections of the command itself, and of the proxies that it called. */
@@ -116,6 +121,16 @@ export function attemptAll(trial: Trial, request: Request): Attempt {
     repeat(trial, request, repeats) ??
     onOtherBranches(trial, request, first, doubts) ?? { ...first, doubts: [...first.doubts, ...doubts] }
   );
+}
+
+/** Gives a request that works after a repair the faults that it meets from a cold start. */
+export function fromColdStart({ lab }: Trial, found: Attempt): Attempt {
+  if (found.faults.length > 0) return found;
+  const { faults, warnings } = coldFaults(
+    lab,
+    coldStartOfRequest(lab, wantedOfTrails(lab, found.ownTrails())),
+  );
+  return { ...found, faults, coldWarnings: warnings };
 }
 
 /** Repeats the first run of `explain` for its captures. */

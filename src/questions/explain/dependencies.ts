@@ -1,8 +1,7 @@
-/** Turns the connections of a command that works into exchanges, and returns what those need from a real network. */
+/** Turns the connections of a command that works into exchanges. */
 
 import { listen } from "../../check/exchange/exchange.ts";
-import type { Dependency } from "../../check/exchange/types.ts";
-import { dependenciesOfRequest, type Wanted } from "../../check/search/request.ts";
+import type { Wanted } from "../../check/search/request.ts";
 import { ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
@@ -24,16 +23,18 @@ function exchangeLike(lab: Lab, { connection, request: { hops, fate } }: Trail):
   const address = parseIp(dst)!;
   const source = addressesIn(from).find(({ addr }) => addr === parseIp(src))?.addr;
   // A ping has no listener, and that of `nc -l` has ended.
-  const prepare = (): void => listen(to, protocol, serverPort, 0, ipFamily(address));
+  const prepare = (run: Lab): void => {
+    const server = namespaceOf(run, fate.machine, fate.netns);
+    if (server !== undefined) listen(server, protocol, serverPort, 0, ipFamily(address));
+  };
   return { from, source, protocol, address, port, prepare };
 }
 
-/** Returns null if no exchange works. */
-export function dependenciesOfTrails(lab: Lab, trails: readonly Trail[]): Dependency[] | null {
+export function wantedOfTrails(lab: Lab, trails: readonly Trail[]): Wanted[] {
   const wanted = trails.flatMap((trail) => exchangeLike(lab, trail) ?? []);
   const keyOf = ({ from, source, protocol, address, port }: Wanted): string =>
     [placeOf(from), source, protocol, address, port].join();
-  return dependenciesOfRequest(lab, distinct(wanted, keyOf));
+  return distinct(wanted, keyOf);
 }
 
 /** Call it if no exchange has worked. A command can pass with a mere handshake, whose last packet may even be lost. */

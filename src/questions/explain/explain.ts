@@ -3,6 +3,7 @@
 import { halfEncrypted } from "../../check/invariants/tunnel-leaks.ts";
 import { dumpedStateOn } from "../../check/observed/dumped-state.ts";
 import { banOf, withClosestRule } from "../../check/search/corrections/index.ts";
+import { relianceOfRequest } from "../../check/search/request.ts";
 import { isMistyped } from "../../inspect/diagnosis/command-line.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { factsOf, isBroadcast, type Trail } from "../../inspect/failure/trail.ts";
@@ -14,7 +15,9 @@ import { type Doubt, judge, RECOLLECT, skipped } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
 import { placeText } from "../../util/place-text.ts";
 import { slownessWarnings } from "../account/request.ts";
+import { coldVerdict } from "../cold-start.ts";
 import { caveatsOf, lossClauses, planItems } from "../plan/items.ts";
+import type { Subject } from "../question.ts";
 import { Baseline } from "../repair/baseline.ts";
 import { hasDesign } from "../repair/goal.ts";
 import { persistenceOf } from "../repair/persistence.ts";
@@ -22,7 +25,7 @@ import { SEARCH_LIMIT_TEXT, Search, type Tried } from "../repair/search.ts";
 import { withSourceLine } from "../repair/source-line.ts";
 import { withUndumped } from "../repair/undumped.ts";
 import type { Attempt } from "./attempt.ts";
-import { dependenciesOfTrails, failedRepetitions } from "./dependencies.ts";
+import { failedRepetitions, wantedOfTrails } from "./dependencies.ts";
 import { designsFor } from "./designs.ts";
 import { RequestGoal } from "./goal.ts";
 import { conclude } from "./rank.ts";
@@ -73,6 +76,7 @@ function fixOf(tried: Tried<Attempt>): Fix {
       ...notes,
       ...(verified ? halfEncrypted(tried.found.ownTrails()) : []),
       ...repeats,
+      ...(tried.found.coldWarnings ?? []).map((text) => `After it, ${text}.`),
     ],
     persistence: persistenceOf(moves.flatMap(({ changes }, i) => (changes === undefined ? remedies[i] : []))),
   };
@@ -132,6 +136,7 @@ export function explainRequest(
   onProgress: (progress: ExplainProgress) => void = () => {},
   onNote: (note: string) => void = () => {},
   onPlanning: (text: string) => void = () => {},
+  watchSamples?: Subject["watchSamples"],
 ): Explanation {
   const goal = new RequestGoal(loaded, request);
   const { trial, since, initial: attempt } = goal;
@@ -156,9 +161,13 @@ export function explainRequest(
   ];
   const trails = isObserved ? faults[0].trails?.filter((trail) => !isBroadcast(trail)) : [];
   const working = faults.length === 0 ? attempt.ownTrails() : [];
-  const dependencies = dependenciesOfTrails(trial.lab, working);
-  const failed = dependencies === null ? failedRepetitions(trial.lab, working) : [];
-  warnings.push(...withoutReply(working));
+  const { dependencies, cold: suspicion } = relianceOfRequest(trial.lab, wantedOfTrails(trial.lab, working));
+  const noted = trial.lab.notes.lines.length;
+  const cold = coldVerdict(trial.lab, { loaded, watchSamples }, suspicion);
+  for (const note of trial.lab.notes.lines.slice(noted)) onNote(note);
+  const failed =
+    dependencies === null && cold.doubts.length === 0 ? failedRepetitions(trial.lab, working) : cold.doubts;
+  warnings.push(...withoutReply(working), ...cold.warnings);
   if (!request.isForPath) warnings.push(...failed.map(({ what, remedy }) => `${what}; ${remedy}`));
   const judgement = judge(isRefuted, request.isForPath ? [...known, ...failed] : known);
   const observed = {

@@ -61,6 +61,7 @@ export const EXPLAIN: Question<typeof OPTIONS, Explanation & Pick<Request, "mach
         note(text);
       },
       progress,
+      subject.watchSamples,
     );
     return findingsOf({ ...explanation, notes, machine: request.machine, command: request.command });
   },

@@ -73,8 +73,9 @@ function printOutcome(
   for (const line of lines.slice(-OUTPUT_LINES)) output.out(`${wrap(line.slice(0, 2 * COLUMNS))}\n`);
   if (ok) {
     const success = hasDumps ? "The dumped rules and routes let this request through." : "The command works.";
+    const limit = doubts.some(({ failsCold }) => failsCold) ? "now, but not from a cold start" : "in the lab";
     output.out(
-      `\n${verdict === "true" ? output.green(success) : "The command works in the lab."}\n${formatDoubts(doubts)}`,
+      `\n${verdict === "true" ? output.green(success) : `The command works ${limit}.`}\n${formatDoubts(doubts)}`,
     );
     return;
   }

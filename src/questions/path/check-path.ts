@@ -1,11 +1,13 @@
 /** `meshwire check --from --to`: measures the limits of one path by experiment, and gives the verdict. */
 
 import { branchesIn, onBranch } from "../../check/exchange/branches.ts";
+import { steadyLink, withContainersKept, withLinks } from "../../check/exchange/conditions.ts";
 import { lossDoubts } from "../../check/exchange/testbed.ts";
 import {
   causesOfRequest,
-  dependenciesOfRequest,
+  coldStartOfRequest,
   type RequestCauses,
+  relianceOfRequest,
   sampleFailingRequest,
 } from "../../check/search/request.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
@@ -23,6 +25,7 @@ import { RANK, sampled } from "../../lab/samples.ts";
 import { type Doubt, type Judgement, skipped } from "../../lab/verdict.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import { printFaults } from "../cause-text.ts";
+import { coldFaults, coldVerdict } from "../cold-start.ts";
 import { ConditionsWatch, servicesAt } from "../conditions/watch.ts";
 import { withClient } from "../dump-request.ts";
 import { clientNs, clientOf, type Destination, failEndpoint, resolve, type Target } from "../ends.ts";
@@ -32,7 +35,6 @@ import { withTriedFixes } from "../repair/tried-fixes.ts";
 import { LISTEN_NS } from "../start.ts";
 import { lookupCaption } from "./captions.ts";
 import { rootFaults, wantedOf, withDefaultDoubted } from "./causes.ts";
-import { steadyLink, withContainersKept, withLinks } from "./conditions.ts";
 import { discover } from "./discovery.ts";
 import { assumedValues } from "./origin.ts";
 import { PATH_OPTIONS, type PathPlan } from "./plan.ts";
@@ -250,9 +252,10 @@ function faultsIn({ lab, run }: Trial, client: NetNs, server: Destination): Faul
     return [fault("unknown", objectAt(client.kernel.name, "unknown"), "The client has ended")];
   const resolved = resolve(run.live, from, server);
   if (resolved.fault !== null) return [resolved.fault];
-  return distinctFaults(
-    causesOfRequest(lab, wantedOf(from, resolved.targets), 0).losses.map(({ suspicion }) => suspicion),
-  );
+  const wanted = wantedOf(from, resolved.targets);
+  const { losses } = causesOfRequest(lab, wanted, 0);
+  if (losses.length === 0) return coldFaults(lab, coldStartOfRequest(lab, wanted)).faults;
+  return distinctFaults(losses.map(({ suspicion }) => suspicion));
 }
 
 function unresolved(fault: Fault): Examined {
@@ -283,7 +286,7 @@ export const PATH_CHECK: Omit<Question<typeof PATH_OPTIONS, PathResult>, "help">
     return loaded;
   },
 
-  ask({ live, client, loaded }, plan, { progress }) {
+  ask({ live, client, loaded, watchSamples }, plan, { progress }) {
     const { lab } = live;
     const server = serverOf(plan);
     // The start time decides which heartbeats meet a full queue. This pause keeps the results of earlier releases.
@@ -291,7 +294,7 @@ export const PATH_CHECK: Omit<Question<typeof PATH_OPTIONS, PathResult>, "help">
     const from = clientNs(lab, plan.from ?? client);
     const { targets, fault } = sampled(lab, "lookup", () => resolve(live, from, server), lookupCaption);
     // The measurements fill tables and let mappings expire, so these experiments come first.
-    const dependencies = dependenciesOfRequest(lab, wantedOf(from, targets));
+    const { dependencies, cold: suspicion } = relianceOfRequest(lab, wantedOf(from, targets));
     const watch = withLinks(lab, steadyLink, () => new ConditionsWatch(lab));
     const { routes, result, ...found } =
       fault === null ? examineAll(lab, from, targets, plan, progress) : unresolved(fault);
@@ -301,8 +304,10 @@ export const PATH_CHECK: Omit<Question<typeof PATH_OPTIONS, PathResult>, "help">
     const devices = watch.activeDevices().filter(({ ns }) => namespaces.includes(ns));
     const segments = distinct(devices.flatMap((dev) => segmentOf(lab, dev) ?? []));
     const lossy = segments.filter(({ options }) => options.loss > 0).map(({ name }) => name);
+    const cold = coldVerdict(lab, { loaded, watchSamples }, found.isRefuted ? null : suspicion);
     const warnings = [
       ...result.warnings,
+      ...cold.warnings,
       ...(lossy.length > 0
         ? [`the limits were measured without the random loss of ${shortList(lossy)}`]
         : []),
@@ -317,7 +322,12 @@ export const PATH_CHECK: Omit<Question<typeof PATH_OPTIONS, PathResult>, "help">
         : withTriedFixes(loaded, from.kernel.name, result.faults, (trial) => faultsIn(trial, from, server));
     return {
       ...found,
-      doubts: [...found.doubts, ...lossDoubts(segments), ...bypassDoubts(lab, server, targets, routes)],
+      doubts: [
+        ...cold.doubts,
+        ...found.doubts,
+        ...lossDoubts(segments),
+        ...bypassDoubts(lab, server, targets, routes),
+      ],
       result: {
         from: placeOf(from),
         to: `${to}/${server.protocol}`,

@@ -208,6 +208,8 @@ function headline(result: Answer<PathResult>): string {
   const backends = path.backends.length === 1 ? path.backends[0] : plural(path.backends.length, "backend");
   if (faults.length > 0) return `${from} -> ${to} fails in part. Small requests reach ${backends}.`;
   const failed = failedIn(result).length;
+  if (failed === 0 && result.doubts.some(({ failsCold }) => failsCold))
+    return `${from} -> ${to} is undecided: it reaches ${backends} now, but not from a cold start.`;
   return failed === 0
     ? `${from} -> ${to} works, to ${backends}.`
     : `${from} -> ${to} fails ${plural(failed, "assertion")}. Requests reach ${backends}.`;
@@ -257,10 +259,11 @@ export function pathColumn(result: Answer<PathResult>, causes: string): Column {
   const { from, to, path, faults, verdict, assertions, doubts } = result;
   const rows = rowsIn(result);
   const failure = verdict === "false" ? "fails" : "no response";
+  const success = doubts.some(({ failsCold }) => failsCold) ? "only while warm" : "works";
   return {
     heading: [`${from} -> ${to}`, ...conditionTexts(result.conditions)],
     cells: new Map([
-      ["Path", path === null ? failure : faults.length > 0 ? "fails in part" : "works"],
+      ["Path", path === null ? failure : faults.length > 0 ? "fails in part" : success],
       ["Backends", `${path?.backends.length ?? 0}`],
       ...rows.map(([label, { brief }]) => [label, brief] as const),
       ...assertions.map(

@@ -15,17 +15,17 @@ tunnels:
     .lab;
 
 test.each([
-  ["{ interface: wg0 }", ["n1", "n2"], 1, 0],
-  ["{ interface: wg0 }", ["n2"], 0, 0],
-  ["true", ["n1", "n2"], 0, 1],
-])("nodes with the key %s, of which %j close the port, have %i faults and %i doubts", (key, closed, faultCount, doubtCount) => {
+  ["{ interface: wg0 }", ["n1", "n2"], 1],
+  ["{ interface: wg0 }", ["n2"], 0],
+  ["true", ["n1", "n2"], 0],
+])("nodes with the key %s, of which %j close the port, have %i faults", (key, closed, faultCount) => {
   const lab = cluster(key);
-  const { findings, doubts } = changed(
+  const findings = changed(
     lab,
     closed.map((name) => `${name}$ iptables -I INPUT -p udp --dport 51820 -j DROP`),
     () => checkTunnels(lab),
   );
-  expect([findings.length, doubts.length]).toEqual([faultCount, doubtCount]);
+  expect(findings).toHaveLength(faultCount);
   for (const one of findings)
     expect(findingText(one)).toMatch(
       /^(n\d) -> (n\d): a firewall drops new flows from \1 to 51820\/udp of \2, so wg0 .*\[firewall on \2]$/,
@@ -103,21 +103,21 @@ test.each<[string, (peer: TunnelPeer) => Partial<TunnelPeer>, string[]]>([
   [
     "only that peer has an endpoint",
     ({ machine }) => (machine === "n1" ? { endpoint: undefined } : {}),
-    ["allow 51820/udp"],
+    ["n1", "n2"],
   ],
   ["the endpoints have no ports", ({ endpoint }) => ({ endpoint: { ...endpoint!, port: 0 } }), []],
-])("a peer drops all UDP, and %s", (_, change, remedies) => {
-  const lab = cluster("true");
+])("a peer drops all UDP, and %s", (_, change, ends) => {
+  const lab = cluster("{ interface: wg0 }");
   const tunnels = lab.spec.tunnels!.map((one) => ({
     ...one,
     peers: one.peers.map((peer) => ({ ...peer, ...change(peer) })),
   }));
-  const { doubts } = changed(
+  const findings = changed(
     lab,
     ["INPUT", "OUTPUT"].map((chain) => `n2$ iptables -I ${chain} -p udp -j DROP`),
     () => withFields(lab, { spec: { ...lab.spec, tunnels } }, () => checkTunnels(lab)),
   );
-  expect(doubts.map(({ remedy }) => remedy)).toEqual(remedies);
+  expect(findings.flatMap((one) => one.ends)).toEqual(ends);
 });
 
 test.each([

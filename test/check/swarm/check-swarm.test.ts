@@ -502,7 +502,7 @@ test("a container without a known owner may be a task, and gets a server for the
     ["web@n1", "lone@n1", "web@n2"],
   ]);
   changed(lab, [], () => {
-    serviceCalls(lab, [unnamed], [])[0].prepare!();
+    serviceCalls(lab, [unnamed], [])[0].prepare!(lab);
     expect(listensOn(lab, possibleTasks(unnamed, "web")[1], "tcp", 80)).toBe(true);
   });
 });

@@ -224,7 +224,7 @@ test.each([
   skipSearch();
   const published = call({ duty: "published-ports", from: hostOf(lab, client) });
   const result = changed(lab, [], () => {
-    published.prepare!();
+    published.prepare!(lab);
     return checked([`${DROP} ${match}`], [published], { traffic: { prefixes: ["10.244.0.0/16"] } });
   });
   expect(result).toMatchObject({

@@ -1,8 +1,10 @@
 /** The connections of a working command for which an exchange can stand. */
+
 import { expect, test } from "vitest";
+import { relianceOfRequest } from "../../../src/check/search/request.ts";
 import type { Trail } from "../../../src/inspect/failure/trail.ts";
 import { attemptAfter } from "../../../src/questions/explain/attempt.ts";
-import { dependenciesOfTrails, failedRepetitions } from "../../../src/questions/explain/dependencies.ts";
+import { failedRepetitions, wantedOfTrails } from "../../../src/questions/explain/dependencies.ts";
 import { changed, load, ROUTED } from "../../check/labs.ts";
 
 const { lab, trails } = attemptAfter(load(ROUTED, "db$ nc -l 80 &"), {
@@ -30,7 +32,7 @@ test.each<[string, Trail, boolean, object[]]>([
   ["a server that is gone", ending({ netns: "gone" }), false, []],
   ["a dropped request", ending({ kind: "dropped" }), false, []],
 ])("the repetition of %s", (_, one, isRepeated, doubts) => {
-  expect(dependenciesOfTrails(lab, [one, one]) !== null).toBe(isRepeated);
+  expect(relianceOfRequest(lab, wantedOfTrails(lab, [one, one])).dependencies !== null).toBe(isRepeated);
   expect(failedRepetitions(lab, [one, one])).toMatchObject(doubts);
 });
 
@@ -54,7 +56,9 @@ test.each([
   ],
 ])("each connection is repeated with its own %s", (_, fields, line, dependencies) => {
   const found = changed(lab, line, () =>
-    [[trail], [trail, sending(fields)]].map((all) => dependenciesOfTrails(lab, all)),
+    [[trail], [trail, sending(fields)]].map(
+      (all) => relianceOfRequest(lab, wantedOfTrails(lab, all)).dependencies,
+    ),
   );
   expect(found).toMatchObject([null, dependencies]);
 });

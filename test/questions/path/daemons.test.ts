@@ -1,7 +1,7 @@
 /** How the experiments of a path treat the lab's own programs. */
 import { expect, test } from "vitest";
+import { withContainersKept } from "../../../src/check/exchange/conditions.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
-import { withContainersKept } from "../../../src/questions/path/conditions.ts";
 import { canPause, passTime } from "../../../src/questions/path/silence.ts";
 import { type } from "../../check/labs.ts";
 import { MASQUERADE, timeout } from "./labs.ts";
