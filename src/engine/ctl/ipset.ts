@@ -70,6 +70,7 @@ export function ipsetDestroy(ns: NetNs, name: string | null): void {
   const targets = name === null ? [...ipSetsOf(ns).all()] : [ipsetGet(ns, name)];
   if (targets.some((each) => ipsetReferences(ns, each) > 0)) throw new IpsetError("busy");
   for (const each of targets) ipSetsOf(ns).destroy(each);
+  ns.onRulesChanged?.();
 }
 
 export function ipsetFlush(ns: NetNs, name: string | null): void {
@@ -77,6 +78,7 @@ export function ipsetFlush(ns: NetNs, name: string | null): void {
     if (set instanceof IpSet) set.flush();
     else set.members.length = 0;
   }
+  ns.onRulesChanged?.();
   ns.kernel.invalidateFlows();
 }
 
@@ -85,6 +87,7 @@ export function ipsetRename(ns: NetNs, from: string, to: string): void {
   if (ipsetReferences(ns, set) > 0) throw new IpsetError("referenced");
   if (ipSetsOf(ns).find(to) !== undefined) throw new IpsetError("second name");
   set.name = to;
+  ns.onRulesChanged?.();
 }
 
 /** Swaps the contents of two sets. Rules keep referring to the same names. */
@@ -97,6 +100,7 @@ export function ipsetSwap(ns: NetNs, from: string, to: string): void {
   const { set } = first;
   first.set = second.set;
   second.set = set;
+  ns.onRulesChanged?.();
   ns.kernel.invalidateFlows();
 }
 
@@ -110,11 +114,13 @@ export function ipsetAdd(
   noteMade(ns, `set ${name}`);
   const { set } = ipsetGet(ns, name);
   if (set instanceof IpSet) set.add(element, options, exist);
+  ns.onRulesChanged?.();
 }
 
 export function ipsetDel(ns: NetNs, name: string, element: SetElement): void {
   const { set } = ipsetGet(ns, name);
   if (set instanceof IpSet) set.del(element);
+  ns.onRulesChanged?.();
 }
 
 export function ipsetTest(ns: NetNs, name: string, element: SetElement): SetLookupResult {

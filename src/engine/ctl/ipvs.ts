@@ -135,13 +135,21 @@ export function destDel(ns: NetNs, key: ServiceKey, addr: number, port: number):
   ctl.deleteDest(ipvsOf(ns), key, addr, port);
 }
 
+const NO_TRAFFIC: StatsSnapshot = Object.freeze({
+  conns: 0,
+  inPackets: 0,
+  outPackets: 0,
+  inBytes: 0,
+  outBytes: 0,
+});
+
 /** Returns every service with its destinations. */
 export function serviceList(ns: NetNs): ServiceInfo[] {
   return ipvsOf(ns).services.map((service) => ({
     key: service.key,
     options: service.options,
-    stats: service.stats.read(),
-    rates: service.stats.readRates(),
+    stats: service.usedStats?.read() ?? NO_TRAFFIC,
+    rates: service.usedStats?.readRates() ?? NO_TRAFFIC,
     dests: service.dests.map((dest) => ({
       addr: dest.addr,
       port: dest.port,
@@ -152,8 +160,8 @@ export function serviceList(ns: NetNs): ServiceInfo[] {
       activeConns: dest.activeConns,
       inactConns: dest.inactConns,
       persistConns: dest.persistConns,
-      stats: dest.stats.read(),
-      rates: dest.stats.readRates(),
+      stats: dest.usedStats?.read() ?? NO_TRAFFIC,
+      rates: dest.usedStats?.readRates() ?? NO_TRAFFIC,
     })),
   }));
 }
@@ -191,8 +199,8 @@ export function zero(ns: NetNs, key?: ServiceKey): void {
   if (key !== undefined && net.find(key) === null) throw new SysError("ESRCH");
   for (const service of net.services) {
     if (key !== undefined && net.find(key) !== service) continue;
-    service.stats.reset();
-    for (const dest of service.dests) dest.stats.reset();
+    service.usedStats?.reset();
+    for (const dest of service.dests) dest.usedStats?.reset();
   }
   if (key === undefined) net.totals.reset();
 }

@@ -49,7 +49,7 @@ export function ipvsInit(ns: NetNs): void {
 /** Adds a virtual service. An IPv6 one needs a network with IPv6. Throws EEXIST if the key is in use. */
 export function addService(net: IpvsNet, key: ServiceKey, options: ServiceOptions): IpvsService {
   if (net.find(key) !== null) throw new SysError("EEXIST");
-  net.ns.kernel.invalidateFlows();
+  tableChanged(net);
   if (!hasFamily(net, key)) registerHooks(net, key);
   const service = new IpvsService(key, options, createScheduler(options.scheduler), net.estimator);
   noteMade(service);
@@ -60,7 +60,7 @@ export function addService(net: IpvsNet, key: ServiceKey, options: ServiceOption
 /** Changes the options of a service. Throws ESRCH if it does not exist. */
 export function editService(net: IpvsNet, key: ServiceKey, options: ServiceOptions): void {
   const service = findService(net, key);
-  net.ns.kernel.invalidateFlows();
+  tableChanged(net);
   const schedulerChanged = service.options.scheduler !== options.scheduler;
   Object.assign(service.options, options);
   if (!schedulerChanged) return;
@@ -71,7 +71,7 @@ export function editService(net: IpvsNet, key: ServiceKey, options: ServiceOptio
 export function deleteService(net: IpvsNet, key: ServiceKey): void {
   const service = findService(net, key);
   while (service.dests.length > 0) unlinkDest(net, service, service.dests[0], false);
-  net.ns.kernel.invalidateFlows();
+  tableChanged(net);
   conntrackHold(net.ns, service, 0);
   net.unlink(service);
   if (!hasFamily(net, key)) for (const entry of net.hookEntries) hooksOf(net, key).unregister(entry);
@@ -108,8 +108,8 @@ export function addDest(
   checkDest(key, addr, options);
   if (net.findDest(service, addr, port) !== undefined) throw new SysError("EEXIST");
   const dest = net.trash.take(service, addr, port) ?? newDest(net, service, addr, port);
-  if (dest.service !== service) dest.stats.reset();
-  dest.stats.setStopped(false);
+  if (dest.service !== service) dest.usedStats?.reset();
+  dest.usedStats?.setStopped(false);
   dest.service = service;
   dest.available = true;
   applyOptions(net, dest, options);
@@ -123,7 +123,7 @@ export function addDest(
 function newDest(net: IpvsNet, service: IpvsService, addr: number, port: number): IpvsDest {
   const type = inetAddrType(net.ns, addr);
   if (type !== RTN_LOCAL && (type !== RTN_UNICAST || ip6IsLinkLocal(addr))) throw new SysError("EINVAL");
-  const dest = new IpvsDest(service, addr, port, net.estimator);
+  const dest = new IpvsDest(service, addr, port);
   noteMade(dest);
   return dest;
 }
@@ -151,6 +151,11 @@ export function deleteDest(net: IpvsNet, key: ServiceKey, addr: number, port: nu
   unlinkDest(net, service, dest, true);
 }
 
+function tableChanged({ ns }: IpvsNet): void {
+  ns.kernel.invalidateFlows();
+  ns.onRulesChanged?.();
+}
+
 function findService(net: IpvsNet, key: ServiceKey): IpvsService {
   const service = net.find(key);
   if (service === null) throw new SysError("ESRCH");
@@ -159,7 +164,7 @@ function findService(net: IpvsNet, key: ServiceKey): IpvsService {
 
 function applyOptions(net: IpvsNet, dest: IpvsDest, options: DestOptions): void {
   const { upperThreshold } = options;
-  net.ns.kernel.invalidateFlows();
+  tableChanged(net);
   dest.weight = options.weight;
   dest.method = options.method;
   // FTP over NAT may need payload rewriting, which requires conntrack.
@@ -173,13 +178,13 @@ function applyOptions(net: IpvsNet, dest: IpvsDest, options: DestOptions): void 
 
 function unlinkDest(net: IpvsNet, service: IpvsService, dest: IpvsDest, notifyScheduler: boolean): void {
   const index = service.dests.indexOf(dest);
-  net.ns.kernel.invalidateFlows();
+  tableChanged(net);
   dest.available = false;
   service.dests.splice(index, 1);
   net.destTable.remove(dest.addr, dest.port, dest);
   if (notifyScheduler) service.sched.destDeleted(service, dest, index);
   net.trash.add(dest);
-  dest.stats.setStopped(true);
+  dest.usedStats?.setStopped(true);
   if (net.sysctl.expireNodestConn !== 0)
     net.nodestTimer.armAt(ipvsWheel.expiryNs(net.ns.kernel.sim.now, JIFFY_NS));
 }

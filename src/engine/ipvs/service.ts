@@ -69,13 +69,20 @@ export class IpvsDest {
    */
   route: Dst | null = null;
   routeKnowsHop = false;
-  readonly stats: IpvsStats;
+  /** Null until {@link stats} is used. Most servers of a large cluster never get a packet. */
+  usedStats: IpvsStats | null = null;
 
-  constructor(service: IpvsService, addr: number, port: number, estimator: Estimator) {
+  constructor(service: IpvsService, addr: number, port: number) {
     this.service = service;
     this.addr = addr;
     this.port = port;
-    this.stats = new IpvsStats(estimator);
+  }
+
+  get stats(): IpvsStats {
+    if (this.usedStats !== null) return this.usedStats;
+    this.usedStats = new IpvsStats(this.service.estimator);
+    this.usedStats.setStopped(!this.available);
+    return this.usedStats;
   }
 }
 
@@ -85,7 +92,9 @@ export class IpvsService {
   /** Destinations in kernel order: the most recently added comes first. */
   readonly dests: IpvsDest[] = [];
   sched: Scheduler;
-  readonly stats: IpvsStats;
+  readonly estimator: Estimator;
+  /** Null until {@link stats} is used. */
+  usedStats: IpvsStats | null = null;
   /** What the service keeps switched on. */
   holds: Holds = 0;
 
@@ -93,6 +102,11 @@ export class IpvsService {
     this.key = key;
     this.options = options;
     this.sched = sched;
-    this.stats = new IpvsStats(estimator);
+    this.estimator = estimator;
+  }
+
+  get stats(): IpvsStats {
+    this.usedStats ??= new IpvsStats(this.estimator);
+    return this.usedStats;
   }
 }
