@@ -25,7 +25,7 @@ import { clusterTimer } from "./api/timers.ts";
 import { endpointChanges } from "./control/endpoint-changes.ts";
 import { candidatePods, slicesOf } from "./control/endpoints.ts";
 import { Exposure } from "./control/exposure.ts";
-import { isSelectable, resolvePolicies } from "./control/network-policy.ts";
+import { isModelled, isSelectable, resolvePolicies } from "./control/network-policy.ts";
 import { NodeLifecycle } from "./control/node-lifecycle.ts";
 import { notesOf } from "./control/notes.ts";
 import { type PodControl, Rollout } from "./control/rollout.ts";
@@ -504,7 +504,9 @@ export class Cluster implements NodeContext, PlaneContext {
     if (this.nodes[0]?.machine.observer)
       for (const event of endpointChanges(services, this.services)) this.report(event);
     const policies = this.settings.networkPolicy
-      ? resolvePolicies(this.store, this.pods.filter(isSelectable))
+      ? resolvePolicies(this.store, this.pods.filter(isSelectable)).filter(({ direction }) =>
+          isModelled(direction, this.settings),
+        )
       : [];
     this.network.publish({ services: this.services, policies, leases: [...this.leases.values()], zones });
   }

@@ -262,9 +262,9 @@ describe("the lab file", () => {
 
   test.each([
     [
-      "kubernetes: { proxy: ipvs }",
+      "kubernetes: { proxy: ebpf }",
       "kubernetes: true",
-      "3:22: `proxy`: expected `iptables` or `nftables`, found `ipvs`",
+      "3:22: `proxy`: expected `iptables`, `nftables` or `ipvs`, found `ebpf`",
     ],
     ["kubernetes: { pod: 10.0.0.0/16 }", "kubernetes: true", "3:15: unknown key `pod`; did you mean `pods`?"],
     [

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { createLab, type LabHandle } from "../../src/index.ts";
+import type { ProxyMode } from "../../src/kube/api/settings.ts";
 import { testRecording } from "../truth/kubernetes/recorded-tests.ts";
 import {
   type RecordedCase,
@@ -11,7 +12,7 @@ import {
   readRecording,
 } from "../truth/kubernetes/recording.ts";
 import { Replay } from "../truth/kubernetes/replay.ts";
-import { iptablesRules, nftRules } from "./rule-text.ts";
+import { iptablesRules, ipvsLines, nftRules } from "./rule-text.ts";
 
 function apply(lab: LabHandle, ...items: object[]): void {
   const { stderr } = lab.shell(
@@ -29,7 +30,7 @@ const namespaceOf = ({ pods }: Recording, pod: string): string =>
   pods[pod].app === "shop" ? "shop" : "default";
 
 /** Builds the cluster. The recorded EndpointSlices are left out, because the lab derives them from the pods. */
-function build(recording: Recording, proxy: "iptables" | "nftables"): LabHandle {
+function build(recording: Recording, proxy: ProxyMode): LabHandle {
   const { clients, clientRoutes, pods, http, udp } = recording;
   const lab = createLab({
     topology: {
@@ -62,6 +63,8 @@ function build(recording: Recording, proxy: "iptables" | "nftables"): LabHandle 
       },
     })),
   );
+  // No flanneld ran in the recordings, so its rules must not return during a fault.
+  for (const node of Object.keys(recording.nodes)) lab.shell(node, "systemctl stop flanneld");
   return lab;
 }
 
@@ -88,7 +91,10 @@ const RECORDINGS = ["../truth/kubernetes/", "policies-"].flatMap((start) =>
   (["iptables", "nftables"] as const).map((mode) => [`${start}${mode}.json.br`, mode] as const),
 );
 
-describe.each(RECORDINGS)("a cluster built from %s", (file, mode) => {
+describe.each([
+  ...RECORDINGS,
+  ["../truth/kubernetes/ipvs.json.br", "ipvs"] as const,
+])("a cluster built from %s", (file, mode) => {
   const recording = readRecording(join(import.meta.dirname, file));
   const lab = build(recording, mode);
   const netnsOf = (pod: string) => `pod-${pod}${namespaceOf(recording, pod) === "shop" ? ".shop" : ""}`;
@@ -100,6 +106,13 @@ describe.each(RECORDINGS)("a cluster built from %s", (file, mode) => {
       expect(iptablesRules(list("iptables-save"))).toEqual(
         iptablesRules(listings[`${subdirectory}iptables-save.txt`]),
       );
+      if (mode === "ipvs") {
+        expect(ipvsLines(list("ipvsadm -Sn"))).toEqual(ipvsLines(listings[`${subdirectory}ipvsadm.txt`]));
+        // kube-proxy was still creating the IPv6 sets of node1.
+        const sets = (text: string) =>
+          ipvsLines(text).filter((line) => node !== "node1" || !line.includes("KUBE-6-"));
+        expect(sets(list("ipset save"))).toEqual(sets(listings[`${subdirectory}ipset.txt`]));
+      }
       if (mode === "nftables")
         expect(nftRules(list("nft list table ip kube-proxy"))).toEqual(
           nftRules(listings[`${subdirectory}nft-kube-proxy.txt`]),

@@ -43,3 +43,11 @@ export function nftRules(listing: string): Record<string, string[]> {
     }),
   );
 }
+
+/** Returns the sorted lines of `ipvsadm -Sn` or `ipset save`, without hash seeds and the pod of the lab's name server. */
+export const ipvsLines = (listing: string): string[] =>
+  listing
+    .replace(/ initval \w+/g, "")
+    .split("\n")
+    .filter((line) => !SYSTEM.test(line) && !line.includes(" 10.244.0.254,"))
+    .sort();

@@ -3,6 +3,7 @@
 import { addressesOf } from "../../engine/ctl/address.ts";
 import { serviceList } from "../../engine/ctl/ipvs.ts";
 import { ipInPrefix, parseIp } from "../../engine/wire/ip-address.ts";
+import { clusterOf } from "../../kube/cluster.ts";
 import type { NodeDump } from "../../lab/import/dump.ts";
 import { frontendsOf } from "../../lab/kubernetes/proxy-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -73,9 +74,9 @@ function proxyNeeds(
   dump: NodeDump | undefined,
 ): ModuleNeed[] {
   const peers = nodes.filter((node) => node.machine.hostNs.device("kube-ipvs0") !== undefined);
+  const usesIpvs = peers.length > 0 || clusterOf(machine)?.settings.proxy === "ipvs";
   // Older releases fall back to iptables mode, which works.
-  if (peers.length === 0 || frontendsOf(machine.hostNs).some(({ endpoints }) => endpoints.length > 0))
-    return [];
+  if (!usesIpvs || frontendsOf(machine.hostNs).some(({ endpoints }) => endpoints.length > 0)) return [];
   const scheduler = peers.flatMap((peer) => serviceList(peer.machine.hostNs))[0]?.options.scheduler ?? "rr";
   return [
     {

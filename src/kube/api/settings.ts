@@ -2,8 +2,11 @@
 
 import { type Cidr, formatCidr, prefixToMask } from "../../engine/wire/address.ts";
 
+export const PROXY_MODES = ["iptables", "nftables", "ipvs"] as const;
+export type ProxyMode = (typeof PROXY_MODES)[number];
+
 export interface ClusterSettings {
-  readonly proxy: "iptables" | "nftables";
+  readonly proxy: ProxyMode;
   /** Each node gets a /24 of it. */
   readonly pods: Cidr;
   readonly services: Cidr;

@@ -5,6 +5,7 @@ import { indexBy } from "../../util/group-by.ts";
 import { containersOf, type Pod } from "../api/pod.ts";
 import type { Objects } from "../api/schema.ts";
 import { matches } from "../api/selector.ts";
+import type { ClusterSettings } from "../api/settings.ts";
 import type { Store } from "../api/store.ts";
 import { candidatePods } from "./endpoints.ts";
 
@@ -57,10 +58,14 @@ export const policiesOn = (policies: readonly Policy[], pod: Pod, direction: Dir
 
 const addressesOf = (pods: readonly Pod[]): number[] => pods.map(({ address }) => address!);
 
-function applies({ policyTypes = [], egress = [] }: Spec, direction: Direction): boolean {
+export function applies({ policyTypes = [], egress = [] }: Spec, direction: Direction): boolean {
   if (policyTypes.length === 0) return direction === "ingress" || egress.length > 0;
   return policyTypes.some((type) => type.toLowerCase() === direction);
 }
+
+/** In IPVS mode, a pod's request meets the egress rules before its translation, so they would judge the wrong address. */
+export const isModelled = (direction: Direction, { proxy }: ClusterSettings): boolean =>
+  direction === "ingress" || proxy !== "ipvs";
 
 function resolvePort({ protocol, port, endPort }: Port, destinations: readonly Pod[]): PolicyPort[] {
   if (typeof port !== "string") return [{ protocol, port, endPort }];

@@ -12,6 +12,7 @@ import { FOR_CONTROLLER, unsupportedAnnotations } from "./annotations.ts";
 import { isPassive } from "./custom-resources.ts";
 import type { Exposure, Occasion } from "./exposure.ts";
 import { ingressClassOf } from "./ingress.ts";
+import { applies, isModelled } from "./network-policy.ts";
 import { DISTRIBUTIONS, hasAutoTopology } from "./topology.ts";
 
 /** What is not modelled, what happens instead, what it could change, and what must all happen for it to count. */
@@ -167,8 +168,16 @@ function* ingressNotes(ingress: Objects["Ingress"]): Generator<Note> {
 const isEnforced = ({ kind, apiVersion }: KubeObject, { networkPolicy }: ClusterSettings): boolean =>
   networkPolicy === true && kind === "NetworkPolicy" && apiVersion === "networking.k8s.io/v1";
 
+const EGRESS = "the egress section";
+
+const lacksEgress = (object: KubeObject, settings: ClusterSettings): boolean =>
+  isEnforced(object, settings) &&
+  !isModelled("egress", settings) &&
+  applies((object as Objects["NetworkPolicy"]).spec, "egress");
+
 function* notes(object: KubeObject, settings: ClusterSettings): Generator<Note> {
   const { kind } = object;
+  if (lacksEgress(object, settings)) yield [EGRESS, "it filters nothing with `proxy: ipvs`", "none"];
   if (isEnforced(object, settings)) return;
   if (settings.ingress !== undefined && (kind === "Ingress" || kind === "Service"))
     // The controller records the effect when a request meets the annotation.
@@ -219,7 +228,8 @@ export function omissionsIn(
       meetings: occasions.length > 0 ? exposure.of(object, occasions) : undefined,
     }),
   );
-  const meetings = isPluginPolicy(object) ? exposure.of(object, ["namespace"]) : undefined;
+  const meetings =
+    isPluginPolicy(object) || lacksEgress(object, settings) ? exposure.of(object, ["namespace"]) : undefined;
   return [
     ...(whole === null ? [] : [{ ...whole, meetings }]),
     ...parts.filter(({ effect }) => effect !== "none"),
@@ -228,8 +238,9 @@ export function omissionsIn(
 
 /** Returns the omission of an object that could add rules or open ports on a node, or null. */
 function hostOmission(object: KubeObject, settings: ClusterSettings): Omission | null {
-  if (isEnforced(object, settings)) return null;
-  const what = `the ${object.kind} ${object.metadata.name}`;
+  const isPartial = lacksEgress(object, settings);
+  if (isEnforced(object, settings) && !isPartial) return null;
+  const what = titleOf(isPartial ? EGRESS : "", object);
   const json = JSON.stringify(object);
   if (object.kind.endsWith("NetworkPolicy"))
     return { what, effect: "filters", definition: JSON.stringify(Object(object).spec) };

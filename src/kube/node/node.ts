@@ -18,6 +18,7 @@ import { type ClusterSettings, cidrText, DNS_IMAGE, DNS_OFFSET } from "../api/se
 import type { Store } from "../api/store.ts";
 import { sysctlsOf } from "../api/sysctls.ts";
 import { clusterTimer } from "../api/timers.ts";
+import { IPVS_MODULES, IPVS_SYSCTLS } from "../proxy/ipvs/proxier.ts";
 import type { NftParser } from "../proxy/nftables.ts";
 import { KubeProxy } from "../proxy/proxy.ts";
 import type { ServiceState } from "../proxy/service-ports.ts";
@@ -248,16 +249,12 @@ export class KubeNode {
 
   /** Sets up a kernel that has just booted. */
   boot(): void {
-    const { machine, context, options } = this;
+    const { machine, context } = this;
     const { settings } = context;
     moduleLoad(machine.kernel, "br_netfilter");
     const loopback = settings.proxy === "iptables" ? { "net.ipv4.conf.all.route_localnet": "1" } : {};
-    const own = options.ownSysctls.map((name) =>
-      name.replace(/^net\.(?=nf_conntrack_max$)/, "net.netfilter."),
-    );
-    for (const [name, value] of Object.entries({ ...SYSCTLS, ...loopback }))
-      if (!own.includes(name)) machine.hostNs.sysctl.set(name, value);
-    this.upkeep.watch(machine.hostNs);
+    this.setSysctls({ ...SYSCTLS, ...loopback });
+    this.upkeep.watch(machine.hostNs, settings.proxy === "ipvs");
     this.network = new PodNetwork(machine.hostNs, this.lease.subnet, settings.pods, this.prng);
     this.proxy = new KubeProxy(machine, this, settings, context.nftParser);
     if (settings.networkPolicy) this.firewall = new PolicyFirewall(machine.hostNs);
@@ -267,6 +264,14 @@ export class KubeNode {
     this.modeServer = null;
     this.startFlannel();
     this.network.bridge();
+  }
+
+  private setSysctls(values: Readonly<Record<string, string>>): void {
+    const own = this.options.ownSysctls.map((name) =>
+      name.replace(/^net\.(?=nf_conntrack_max$)/, "net.netfilter."),
+    );
+    for (const [name, value] of Object.entries(values))
+      if (!own.includes(name)) this.machine.hostNs.sysctl.set(name, value);
   }
 
   /** Starts flanneld, which announces `publicIp` if it is given. The next synchronization adds all peers again. */
@@ -357,9 +362,19 @@ export class KubeNode {
   }
 
   private syncProxy(): void {
+    if (this.context.settings.proxy === "ipvs" && !this.proxy.isRunning && !this.prepareIpvs()) return;
     this.proxy.sync(this.services);
     if (this.modeServer?.exitStatus !== null)
       this.modeServer = serveProxyMode(this.machine, this.context.settings.proxy);
+  }
+
+  /** Returns false if kube-proxy cannot start. */
+  private prepareIpvs(): boolean {
+    const { modules, notes } = this.machine.kernel;
+    const missing = IPVS_MODULES.find((name) => !modules.request(name));
+    if (missing === undefined) this.setSysctls(IPVS_SYSCTLS);
+    else notes.add(`kube-proxy on ${this.name} cannot start: IPVS mode needs the module ${missing}`);
+    return missing === undefined;
   }
 
   stopProxy(): void {

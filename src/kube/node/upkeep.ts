@@ -33,11 +33,12 @@ export class Upkeep {
     this.keepers = keepers;
   }
 
-  /** Watches the host namespace of a kernel that has just booted. */
-  watch(ns: NetNs): void {
+  /** Watches the host namespace of a kernel that has just booted: its rules, and on request its addresses. */
+  watch(ns: NetNs, includesAddresses: boolean): void {
     this.cancel();
     this.ns = ns;
     ns.onRulesChanged = () => this.changed();
+    if (includesAddresses) ns.rtnlListeners.push((topic) => topic === "address" && this.changed());
   }
 
   /** Runs `write`, whose changes are the node's own and so need no inspection. */

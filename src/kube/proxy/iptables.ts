@@ -7,21 +7,20 @@ import { splitArgs } from "../../engine/iptables-cli/restore.ts";
 import type { RuleSpec } from "../../engine/netfilter/rule-spec.ts";
 import { type TableKey, xtOf } from "../../engine/netfilter/x-tables.ts";
 import { SEC } from "../../engine/sim/sim.ts";
+import { type Chains, comment, OwnedChains, type ParsedChain, parseChains, parseTable } from "./chains.ts";
 import {
-  type Chains,
-  comment,
-  type Jump,
-  OwnedChains,
-  type ParsedChain,
-  parseChains,
-  parseTable,
-} from "./chains.ts";
+  FORWARD_JUMPS,
+  FORWARD_RULES,
+  jumps,
+  MARK_RULE,
+  MASQUERADE,
+  NAT_JUMPS,
+  POSTROUTING_RULES,
+  TO_LOCAL,
+} from "./common-rules.ts";
 import { FULL_SYNC_NS, type Proxier } from "./proxier.ts";
 import { chainHash, type Endpoint, type Refusal, reachable, type ServicePort } from "./service-ports.ts";
 
-const MARK = "0x4000/0x4000";
-const MASQUERADE = "-j KUBE-MARK-MASQ";
-const TO_LOCAL = "-m addrtype --dst-type LOCAL";
 const INVALID_COUNTER = "ct_state_invalid_dropped_pkts";
 const LOOPBACK_COUNTER = "localhost_nps_accepted_pkts";
 /** Above this number of endpoints, their rules have no comments. */
@@ -29,8 +28,6 @@ const LARGE_CLUSTER = 1000;
 const CANARY_PERIOD_NS = 30 * SEC;
 const FLUSH_TIMEOUT_NS = 5 * SEC;
 
-const jumps = (chains: string, rule: string): Jump[] =>
-  chains.split(" ").map((from) => ({ from, rule, isFirst: true }));
 const forNew = (text: string): string => `-m conntrack --ctstate NEW ${comment(text)}`;
 
 const FILTER_JUMPS = [
@@ -40,14 +37,9 @@ const FILTER_JUMPS = [
   ),
   ...jumps("INPUT", `${comment("kubernetes health check service ports")} -j KUBE-NODEPORTS`),
   ...jumps("FORWARD OUTPUT", `${forNew("kubernetes service portals")} -j KUBE-SERVICES`),
-  ...jumps("FORWARD", `${comment("kubernetes forwarding rules")} -j KUBE-FORWARD`),
+  ...FORWARD_JUMPS,
   ...jumps("INPUT OUTPUT FORWARD", `${forNew("kubernetes load balancer firewall")} -j KUBE-PROXY-FIREWALL`),
   ...jumps("INPUT OUTPUT", "-j KUBE-FIREWALL"),
-];
-
-const NAT_JUMPS = [
-  ...jumps("OUTPUT PREROUTING", `${comment("kubernetes service portals")} -j KUBE-SERVICES`),
-  ...jumps("POSTROUTING", `${comment("kubernetes postrouting rules")} -j KUBE-POSTROUTING`),
 ];
 
 const CANARY = "KUBE-PROXY-CANARY";
@@ -72,8 +64,7 @@ const fixedFilter = (): Chains =>
     ],
     "KUBE-FORWARD": [
       `-m conntrack --ctstate INVALID -m nfacct --nfacct-name ${INVALID_COUNTER} -j DROP`,
-      `${comment("kubernetes forwarding rules")} -m mark --mark ${MARK} -j ACCEPT`,
-      `${comment("kubernetes forwarding conntrack rule")} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT`,
+      ...FORWARD_RULES,
     ],
   });
 
@@ -81,12 +72,8 @@ const fixedNat = (): Chains =>
   chainsOf({
     "KUBE-SERVICES": [],
     "KUBE-NODEPORTS": [],
-    "KUBE-MARK-MASQ": ["-j MARK --or-mark 0x4000"],
-    "KUBE-POSTROUTING": [
-      `-m mark ! --mark ${MARK} -j RETURN`,
-      "-j MARK --xor-mark 0x4000",
-      `${comment("kubernetes service traffic requiring SNAT")} -j MASQUERADE --random-fully`,
-    ],
+    "KUBE-MARK-MASQ": [MARK_RULE],
+    "KUBE-POSTROUTING": [...POSTROUTING_RULES],
   });
 
 const TO_NODE_PORTS = `${comment("kubernetes service nodeports; NOTE: this must be the last rule in this chain")} ${TO_LOCAL} -j KUBE-NODEPORTS`;

@@ -10,6 +10,7 @@ import { SIGNALS } from "../../host/signals.ts";
 import { type ClusterSettings, cidrText } from "../api/settings.ts";
 import { healthCheckServer } from "./health-check.ts";
 import { iptablesProxy } from "./iptables.ts";
+import { IpvsProxy } from "./ipvs/proxier.ts";
 import { NftablesProxy, type NftParser } from "./nftables.ts";
 import type { Proxier } from "./proxier.ts";
 import {
@@ -36,12 +37,13 @@ export class KubeProxy {
   constructor(machine: Machine, node: ProxyNode, settings: ClusterSettings, nftParser: NftParser) {
     this.machine = machine;
     this.node = node;
-    this.proxierFor = (ns) =>
-      settings.proxy === "iptables"
-        ? iptablesProxy(ns, cidrText(settings.pods))
-        : new NftablesProxy(ns, settings, node.address, nftParser);
+    this.proxierFor = (ns) => {
+      if (settings.proxy === "nftables") return new NftablesProxy(ns, settings, node.address, nftParser);
+      const pods = cidrText(settings.pods);
+      return settings.proxy === "ipvs" ? new IpvsProxy(ns, pods) : iptablesProxy(ns, pods);
+    };
     this.proxier = this.proxierFor(machine.hostNs);
-    this.healthAddress = settings.proxy === "iptables" ? 0 : node.address;
+    this.healthAddress = settings.proxy === "nftables" ? node.address : 0;
   }
 
   /** Programs the node, unless nothing has changed since the last call. */
@@ -59,6 +61,15 @@ export class KubeProxy {
     this.ports = ports;
     this.serveHealthChecks(ports);
     this.removeStaleFlows(ports);
+  }
+
+  get isRunning(): boolean {
+    return this.ports !== null;
+  }
+
+  /** The ports of the last synchronization, whose rules stay after a stop. */
+  get lastPorts(): readonly ServicePort[] {
+    return this.derived.flat();
   }
 
   /** Writes the rules of the last synchronization into another namespace; none if it is stopped. */
@@ -79,6 +90,7 @@ export class KubeProxy {
   /** The rules stay in the kernel. The next synchronization writes all of them again. */
   stop(): void {
     this.serveHealthChecks([]);
+    this.proxier.stop?.();
     this.ports = null;
   }
 

@@ -106,7 +106,7 @@ export interface Topology {
   }[];
   /** The mode of kube-proxy, and the subnets of pods and of Services, such as `10.244.0.0/16`. */
   readonly kubernetes?: {
-    readonly proxy?: "iptables" | "nftables";
+    readonly proxy?: "iptables" | "nftables" | "ipvs";
     readonly pods?: string;
     readonly services?: string;
     /** Serves Ingress objects on ports 80 and 443 of every node. */

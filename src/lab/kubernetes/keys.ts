@@ -2,7 +2,13 @@
 
 import * as z from "zod";
 import { type Cidr, parseCidr, parseIp4, prefixToMask } from "../../engine/wire/address.ts";
-import { type ClusterSettings, cidrHas, cidrText, DEFAULT_RANGES } from "../../kube/api/settings.ts";
+import {
+  type ClusterSettings,
+  cidrHas,
+  cidrText,
+  DEFAULT_RANGES,
+  PROXY_MODES,
+} from "../../kube/api/settings.ts";
 import { NODE_PREFIX_LEN } from "../../kube/node/flannel.ts";
 import { WIREGUARD_DEVICE, WIREGUARD_OVERHEAD, WIREGUARD_PORT } from "../../kube/node/flannel-wireguard.ts";
 import type { NodeOptions } from "../../kube/node/node.ts";
@@ -18,7 +24,7 @@ const CONTROL_PLANE = "control-plane";
 const MIN_MTU = { vxlan: 68 + 50, wireguard: 68 + WIREGUARD_OVERHEAD };
 
 const schema = z.strictObject({
-  proxy: z.enum(["iptables", "nftables"]).optional(),
+  proxy: z.enum(PROXY_MODES).optional(),
   pods: z.string().optional(),
   services: z.string().optional(),
   ingress: z.enum(["traefik"]).optional(),

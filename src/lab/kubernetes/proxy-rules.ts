@@ -4,17 +4,19 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { addressesOf } from "../../engine/ctl/address.ts";
 import { ipsetAll } from "../../engine/ctl/ipset.ts";
 import { serviceList } from "../../engine/ctl/ipvs.ts";
+import { IpSet, type SetEntry } from "../../engine/netfilter/ipset/ip-set.ts";
 import type { NftRange } from "../../engine/netfilter/nft/nft-rule.ts";
 import { elementsOf } from "../../engine/netfilter/nft/nft-set.ts";
 import { type NftTable, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { type Rule, type Table, xtOf } from "../../engine/netfilter/x-tables.ts";
-import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
+import { parseIp4 } from "../../engine/wire/address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
-import { saveText } from "../../userland/net/ipset/list.ts";
+import type { ProxyMode } from "../../kube/api/settings.ts";
+import { planOf } from "../../kube/proxy/ipvs/port-plan.ts";
+import { IPVS_DEVICE, nodeAddresses } from "../../kube/proxy/ipvs/proxier.ts";
+import type { ServicePort } from "../../kube/proxy/service-ports.ts";
 import { onlyValue, tests } from "../rules/conditions.ts";
 import { iptablesView, type RuleView } from "../rules/view.ts";
-
-export type ProxyMode = "iptables" | "nftables" | "ipvs";
 
 /** The address is an int32. */
 export interface Endpoint {
@@ -24,7 +26,7 @@ export interface Endpoint {
 
 /** An address and port at which a node accepts connections for a Service. */
 export interface Frontend {
-  /** `NAMESPACE/NAME`. It is "" in IPVS mode, whose rules have no names. */
+  /** `NAMESPACE/NAME`. It is "" for a dump in IPVS mode, whose rules have no names. */
   readonly service: string;
   /** "" if the port has no name, or the rules do not give it. */
   readonly portName: string;
@@ -50,7 +52,6 @@ export const placeOf = ({
   port,
 }: Pick<Frontend, "protocol" | "address" | "port">): string => `${protocol} ${address} ${port}`;
 
-const IPVS_DEVICE = "kube-ipvs0";
 const nftTableOf = (ns: NetNs): NftTable | undefined => nftOf(ns).find("ip", "kube-proxy");
 
 /** Returns the mode of the kube-proxy that has programmed a host namespace, or null if none has. */
@@ -73,13 +74,6 @@ export function frontendsOf(ns: NetNs): Frontend[] {
   }
   return [...byPlace.values()];
 }
-
-const nodeAddresses = (ns: NetNs): Set<number> =>
-  new Set(
-    ns
-      .devices()
-      .flatMap((dev) => (dev.name === IPVS_DEVICE ? [] : addressesOf(dev).map(({ local }) => local))),
-  );
 
 /** Matches a comment such as `default/web:http cluster IP`. */
 const COMMENT = /^([-a-z0-9]+\/[-a-z0-9]+)(?::([-a-z0-9]+))?( .*)?/;
@@ -193,27 +187,62 @@ function nftablesFrontends(ns: NetNs): Frontend[] {
   );
 }
 
+const entriesOf = (ns: NetNs, names: RegExp): SetEntry[] =>
+  ipsetAll(ns).flatMap(({ name, set }) => (names.test(name) && set instanceof IpSet ? set.entries() : []));
+
 function ipvsFrontends(ns: NetNs): Frontend[] {
   const own = nodeAddresses(ns);
-  const clusterIps = ipsetAll(ns).find(({ name }) => name === "KUBE-CLUSTER-IP");
-  const listing = clusterIps === undefined ? "" : saveText(ns, clusterIps, false);
+  const clusterIps = new Set(entriesOf(ns, /^KUBE-CLUSTER-IP$/).map(({ addr }) => addr));
+  const external = new Set(
+    entriesOf(ns, /^KUBE-(EXTERNAL-IP(-LOCAL)?|LOAD-BALANCER)$/).map(({ addr, port }) =>
+      placeOf({ protocol: port >> 16, address: addr, port: port & 0xffff }),
+    ),
+  );
   const virtual = new Set(addressesOf(ns.device(IPVS_DEVICE)!).map(({ local }) => local));
   return serviceList(ns).flatMap(({ key: { fwmark, protocol, addr, port }, dests }): Frontend[] => {
-    const isNodePort = own.has(addr) && !virtual.has(addr);
+    // Older releases serve node ports on loopback too. An external address can be the node's own.
+    const isNodePort =
+      (own.has(addr) || addr >>> 24 === 127) &&
+      !virtual.has(addr) &&
+      !external.has(placeOf({ protocol, address: addr, port }));
     // A real server of weight 0 only finishes its connections.
     const endpoints = dests
       .filter(({ weight }) => weight > 0)
       .map(({ addr, port }) => ({ address: addr, port }));
-    const kind = isNodePort
-      ? "node-port"
-      : listing.includes(` ${formatIp4(addr)},`)
-        ? "cluster-ip"
-        : "external";
+    const kind = isNodePort ? "node-port" : clusterIps.has(addr) ? "cluster-ip" : "external";
     const lacks = endpoints.length === 0 ? "endpoints" : null;
     const address = isNodePort ? 0 : addr;
     return fwmark !== 0
       ? []
       : [{ service: "", portName: "", kind, protocol, address, port, endpoints, lacks }];
+  });
+}
+
+/** Adds what IPVS does not store to the frontends of a built node. `ports` are those that its kube-proxy has programmed. */
+export function withServices(frontends: readonly Frontend[], ports: readonly ServicePort[]): Frontend[] {
+  const owners = new Map<string, readonly [ServicePort, Frontend["kind"]]>();
+  for (const port of ports.toReversed()) {
+    const { clusterIp, external, nodePort } = planOf(port);
+    for (const server of [clusterIp, ...external, ...(nodePort === null ? [] : [nodePort])]) {
+      const kind = server === clusterIp ? "cluster-ip" : server === nodePort ? "node-port" : "external";
+      owners.set(placeOf({ ...server.key, address: server.key.addr }), [port, kind]);
+    }
+  }
+  return frontends.map((frontend) => {
+    const owner = owners.get(placeOf(frontend));
+    if (owner === undefined) return frontend;
+    const [
+      {
+        service: { metadata },
+        portName,
+        internalRefusal,
+        cluster,
+      },
+      kind,
+    ] = owner;
+    const isLocal = internalRefusal === "drop" && cluster.length === 0;
+    const lacks = frontend.lacks !== null && isLocal ? "local-endpoints" : frontend.lacks;
+    return { ...frontend, service: `${metadata.namespace}/${metadata.name}`, portName, kind, lacks };
   });
 }
 

@@ -254,7 +254,8 @@ export class IpSet {
     return SET_NO;
   }
 
-  private find(element: SetElement): SetEntry | null {
+  /** Returns the entry of exactly this element, even if it has expired. */
+  find(element: SetElement): SetEntry | null {
     const { length, length2 } = element;
     return this.findMasked(element, length, length2);
   }

@@ -8,9 +8,10 @@ import { transitOf } from "../../../engine/trace/hops.ts";
 import type { Hop, Journey } from "../../../engine/trace/journey.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
+import { clusterOf } from "../../../kube/cluster.ts";
 import type { NodeDump } from "../../../lab/import/dump.ts";
 import { CONVENTIONS } from "../../../lab/kubernetes/conventions.ts";
-import { type Frontend, frontendsOf, placeOf } from "../../../lab/kubernetes/proxy-rules.ts";
+import { type Frontend, frontendsOf, placeOf, withServices } from "../../../lab/kubernetes/proxy-rules.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { type Attachment, attachmentsIn, contains, subnetText } from "../../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
@@ -62,7 +63,11 @@ export class NodeState {
     );
     const fallback = this.dump === undefined ? member.address : (spec.nics[0]?.address ?? 0);
     this.address = (this.tunnel && vxlanOf(this.tunnel)!.cfg.local) || fallback;
-    this.frontends = frontendsOf(this.ns);
+    const [cluster, frontends] = [clusterOf(machine), frontendsOf(this.ns)];
+    this.frontends =
+      cluster?.settings.proxy === "ipvs"
+        ? withServices(frontends, cluster.nodeOf(name)!.proxy.lastPorts)
+        : frontends;
     this.frontendAt = new Map(this.frontends.map((frontend) => [placeOf(frontend), frontend]));
   }
 

@@ -71,9 +71,8 @@ export function emptyFault(cluster: ClusterState, node: NodeState, frontend: Fro
     .filter((other) => other.frontendAt.get(place)?.lacks === null && staleness(other) === null)
     .map(({ name }) => name);
   const manifest = manifestOf(cluster, node, frontend);
-  // The rules of IPVS mode do not tell the two apart.
-  const isLocal =
-    frontend.lacks === "local-endpoints" || (proxyModeOf(node.ns) === "ipvs" && serving.length > 0);
+  // A dump in IPVS mode does not tell the two apart.
+  const isLocal = frontend.lacks === "local-endpoints" || (frontend.service === "" && serving.length > 0);
   if (isLocal) {
     const key = frontend.kind === "cluster-ip" ? "internalTrafficPolicy" : "externalTrafficPolicy";
     const others = serving.length === 0 ? "" : ` Its pods run on ${serving.join(", ")}.`;
@@ -187,7 +186,7 @@ function bypassFault(cluster: ClusterState, failure: Failure, hop: Hop, frontend
   const node = cluster.node(hop.machine)!;
   const { table = "", chain = "", machine } = failure.request.fate;
   const { src, dst } = hop.before;
-  if (frontend.kind === "external" && /^KUBE-.*FIREWALL$|^firewall-/.test(chain)) {
+  if (frontend.kind === "external" && /^KUBE-.*(FIREWALL|OUT-FILTER)$|^firewall-/.test(chain)) {
     const message = `The loadBalancerSourceRanges of the ${serviceText(frontend)} do not include the client ${src}, so kube-proxy drops its requests for ${frontendText(frontend)}`;
     return fault("firewall", dropObject(failure), message, manifestOf(cluster, node, frontend)?.admit(src));
   }
