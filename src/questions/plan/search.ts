@@ -140,7 +140,8 @@ export function searchPlan(
   const waiting = problem === null ? [] : [[]];
   search.repair({
     designs: designer === null ? waiting : designsOf(designer, problem!, search, tried),
-    isReplacement: () => replacesNetwork(problem!.deployment, tried.at(-1)!.design.layout),
+    isReplacement: () =>
+      tried.slice(-1).some(({ design }) => replacesNetwork(problem!.deployment, design.layout)),
     last: (found, moves) => goal.further(found, moves),
   });
   const outcome = search.fix;
