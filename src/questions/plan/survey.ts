@@ -16,6 +16,8 @@ import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Assumption, judge } from "../../lab/verdict.ts";
 import { distinct } from "../../util/group-by.ts";
+import { coldVerdict } from "../cold-start.ts";
+import type { Subject } from "../question.ts";
 import { withSourceLine } from "../repair/source-line.ts";
 import { deploymentOf } from "../repair/trial.ts";
 import type { Problem } from "./designs.ts";
@@ -27,7 +29,7 @@ import { type Positions, positionsOf } from "./sites.ts";
 import type { LinkState, Mesh } from "./types.ts";
 
 /** A lab whose commands have finished. */
-export interface Examined {
+export interface Examined extends Pick<Subject, "watchSamples"> {
   readonly lab: Lab;
   /** The file from which fresh runs start, and the results of its commands. The prompt has neither. */
   readonly loaded?: LoadedLabFile | undefined;
@@ -148,7 +150,12 @@ export function linksOf(
 /** Probes the cluster. Virtual time passes. */
 export function surveyCluster(examined: Examined, family?: IpFamily, focus: Focus = null): Survey {
   const { lab, results = [] } = examined;
-  const probed = checkLab(lab, family, focus);
+  const probed = checkLab(
+    lab,
+    family,
+    focus,
+    focus === null ? (found) => coldVerdict(lab, examined, found) : undefined,
+  );
   const deployment = deploymentOf(lab, results);
   const positions = positionsOf(lab);
   const intended = [...probed.nodes, ...(deployment?.members ?? []).map(({ name }) => name)];

@@ -51,12 +51,13 @@ export function pairsText({ nodes, links }: Mesh): string | null {
 }
 
 export type Outcome = Pick<LabCheck, "verdict" | "findings" | "observed"> & {
+  readonly doubts?: LabCheck["doubts"];
   readonly assumed?: readonly Assumption[];
 };
 
 export function headlineOf(
   { nodes, links }: Mesh,
-  { verdict, findings, observed, assumed = [] }: Outcome,
+  { verdict, findings, observed, assumed = [], doubts = [] }: Outcome,
 ): string {
   const states = links.flat();
   const scope = nodes.length === 1 ? `on ${nodes[0].name}, the only node` : "from every node";
@@ -69,6 +70,8 @@ export function headlineOf(
     return nodes.length === 1
       ? `No problems found ${scope}.`
       : [claim, ...assumed.map(({ what }) => `This assumes that ${what}.`)].join(" ");
+  if (verdict === "undecided" && doubts.some(({ failsCold }) => failsCold))
+    return "Undecided: the nodes reach each other now, but not from a cold start.";
   if (verdict === "undecided")
     return `The check is incomplete: it is undecided whether the mesh works ${scope}.`;
   if (states.includes("fails") || nodes.length === 1) return `The mesh does not work ${scope}.`;

@@ -25,7 +25,7 @@ export interface Opened {
 
 const pairOf = (flow: Flow): string =>
   flow.isEitherWay
-    ? `${[flow.from, flow.to].sort()} ${flow.use}`
+    ? `${[flow.from, flow.to].sort()} ${flow.use === "IKE" ? flow.port : flow.use}`
     : `${flow.from},${flow.to} ${portLabel(flow)}`;
 
 /** A firewall that was opened for a translated source drops the flow again once that NAT is repaired. */
