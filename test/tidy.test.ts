@@ -28,7 +28,7 @@ const LAYERS: Readonly<Record<string, string>> = {
   "src/check":
     "exchange < search < duties < invariants < calls < observed < deployment < orchestrator.ts < swarm, kubernetes < registry.ts < verdict",
   "src/questions":
-    "output.ts, options.ts, set-ups.ts, sockets.ts < question.ts, cause-text.ts, dump-request.ts, ends.ts < start.ts, request.ts, check-text.ts, command-trace.ts < cold-start.ts, conditions < account < repair < plan < explain, path < sweep < load, stitch < bench < *",
+    "output.ts, options.ts, set-ups.ts, sockets.ts < question.ts, cause-text.ts, dump-request.ts, ends.ts < start.ts, request.ts, check-text.ts, command-trace.ts < assumed-ports.ts, cold-start.ts, conditions < account < repair < plan < explain, path < sweep < load, stitch < bench < *",
 };
 
 interface Source {

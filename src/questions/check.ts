@@ -13,6 +13,7 @@ import type { LabSpec } from "../lab/lab.ts";
 import { isHarmlessFailure } from "../lab/live/failed-step.ts";
 import { programsOf } from "../lab/live/terminal.ts";
 import type { Assumption } from "../lab/verdict.ts";
+import { assumedPorts, assumedPortsText } from "./assumed-ports.ts";
 import { printProblems, printWarnings } from "./check-text.ts";
 import { PUBLIC_ADDRESS } from "./dump-request.ts";
 import { failUsage } from "./ends.ts";
@@ -124,8 +125,8 @@ function withoutExplainedRequests(
 }
 
 function checkCluster(subject: Subject, options: Options, { early, progress }: Caller): Checked {
-  const { live, loaded, results, mayDiffer } = subject;
-  const examined = { lab: live.lab, loaded, results, mayDiffer };
+  const { live, loaded, results, mayDiffer, watchSamples } = subject;
+  const examined = { lab: live.lab, loaded, results, mayDiffer, watchSamples };
   progress("probing the cluster");
   const survey = surveyCluster(examined, familyOf(options));
   if (survey.check.nodes.length === 0)
@@ -206,6 +207,7 @@ export const CHECK: Question<typeof OPTIONS, Checked> = {
     // The suggested path is one that works, which would only distract from a fault, or from the remedy of a doubt.
     const isSettled = findings.length === 0 && (exposure !== undefined || answer.verdict === "true");
     if (subject.suggestPath && isSettled) output.out(`${subject.suggestPath()}\n`);
+    if (isSettled) output.out(assumedPortsText(assumedPorts(subject.live.lab)));
   },
 
   column: ({ limits }, output) => (limits === undefined ? null : PATH_CHECK.column!(limits, output)),

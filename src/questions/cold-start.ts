@@ -61,7 +61,9 @@ const daemonNote = ({ link: { tunnel, callee } }: IkeResult): string =>
 function openingClient({ live, results }: LabFileRun, { stillFails }: ColdFailure): string | undefined {
   const clients = results
     .flatMap(({ result }) => clientsOf(result))
-    .flatMap(({ ns, args }) => (ns === null ? [] : { machine: ns.kernel.name, netns: ns.name, args }))
+    .flatMap(({ ns, name, args }) =>
+      ns === null ? [] : { machine: ns.kernel.name, netns: ns.name, args: [name, ...args] },
+    )
     .filter(({ machine, netns }) => namespaceOf(live.lab, machine, netns) !== undefined);
   const opener = distinct(clients.toReversed(), (one) => JSON.stringify(one))
     .slice(0, MAX_OPENERS)

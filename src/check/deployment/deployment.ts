@@ -46,6 +46,8 @@ export type FlowUse =
   | "VXLAN"
   | "encrypted overlays"
   | "WireGuard"
+  | "IKE"
+  | "IPsec"
   | "published port";
 
 /** Traffic that one machine must be able to send to another. */

@@ -1,18 +1,20 @@
 /** The properties of real networks that authors leave out of labs, as changes to a trial. */
 
+import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import { addressesOf } from "../../engine/ctl/address.ts";
 import { formatIp, type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP, IPPROTO_GRE, IPPROTO_IPIP } from "../../engine/wire/ipv4.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { hasAddress, isRouter } from "../../lab/network/underlay.ts";
+import { addressesIn, hasAddress, isRouter } from "../../lab/network/underlay.ts";
 import { type Frame, isIcmp } from "./frames.ts";
 import type { Dependency } from "./types.ts";
 
 /** One such property in one place. If an exchange fails under it, `row` is true. */
 export interface Stress {
   readonly row: Dependency;
-  /** The segments drop the frames that equal this one. */
+  /** The links drop the frames that equal this one. */
   readonly dropped?: Frame;
   /** This namespace gets a strict reverse path filter. */
   readonly strict?: NetNs;
@@ -48,15 +50,32 @@ function isForeign(lab: Lab, machine: string, segment: string, addr: IpAddr): bo
   return attached.length > 0 && !attached.some((nic) => hasAddress(nic, addr));
 }
 
-function sourceCheck(lab: Lab, { segment, from, to, hasVlan, saddr, daddr }: Frame): Dependency | null {
+/** The same for a namespace, whose first address on an interface counts as declared. */
+function isForeignTo(dev: NetDevice, addr: IpAddr): boolean {
+  const isLink = ({ ops }: NetDevice): boolean =>
+    ["nic", "veth", "bridge", "vlan", "macvlan"].includes(ops.kind);
+  const hasOtherLink = addressesIn(dev.ns).some((one) => one.dev !== dev && isLink(one.dev));
+  const forwards = hasOtherLink && dev.ns.sysctl.get("net.ipv4.ip_forward") === "1";
+  return !forwards && (addressesOf(dev)[0]?.local ?? addr) !== addr;
+}
+
+function sourceCheck(
+  lab: Lab,
+  { segment, devices, from, to, hasVlan, saddr, daddr }: Frame,
+): Dependency | null {
   // A lab cannot declare the addresses of a VLAN, nor those of IPv6 autoconfiguration.
   if (hasVlan || isIp6(saddr)) return null;
-  const check = (place: string, verb: string, addr: IpAddr): Dependency | null => {
-    if (!isForeign(lab, place, segment, addr)) return null;
+  const check = (
+    place: string,
+    verb: string,
+    addr: IpAddr,
+    dev: NetDevice | undefined,
+  ): Dependency | null => {
+    if (!(dev === undefined ? isForeign(lab, place, segment, addr) : isForeignTo(dev, addr))) return null;
     const message = `${place} ${verb} ${formatIp(addr)}, which is not its address on ${segment}. A cloud drops that, unless you assign the address or turn off its source check.`;
     return { kind: "foreign-address", place, message };
   };
-  return check(from, "sends from", saddr) ?? check(to, "receives for", daddr);
+  return check(from, "sends from", saddr, devices?.[0]) ?? check(to, "receives for", daddr, devices?.[1]);
 }
 
 function statefulFirewall(

@@ -7,10 +7,14 @@ import { EMPTY_ROUTE_QUERY, routeGet } from "../../engine/ctl/route-get.ts";
 import { ipTunnelOf } from "../../engine/drivers/ip-tunnel.ts";
 import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import { RT_TABLE_MAIN } from "../../engine/inet/fib.ts";
+import { eventsOf } from "../../engine/trace/events.ts";
+import type { PathHop } from "../../engine/trace/hops.ts";
 import type { Journey } from "../../engine/trace/journey.ts";
 import { TUNNEL_TYPES } from "../../engine/trace/tunnels.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
-import { formatIp, type IpAddr, ip6Constant, isIp6 } from "../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPrefix, type IpAddr, ip6Constant, isIp6 } from "../../engine/wire/ip-address.ts";
+import { XFRM_POLICY_OUT } from "../../engine/xfrm/xfrm-policy.ts";
+import { tunnelPolicies } from "../../inspect/causes/ipsec.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { REMOTE } from "../../inspect/probe/probe.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
@@ -28,6 +32,7 @@ import {
   underlayOf,
 } from "../../lab/network/underlay.ts";
 import { SysError } from "../../util/errors.ts";
+import { placeText } from "../../util/place-text.ts";
 
 /** An address on the internet, from a documentation range (RFC 9637). */
 export const REMOTE6 = ip6Constant("3fff::1");
@@ -147,3 +152,27 @@ export const halfEncrypted = (trails: readonly Trail[]): string[] =>
       ({ request, connection }) =>
         `The ${isEncrypted(request) ? "replies from" : "requests to"} ${connection.target} still travel in cleartext, outside the tunnel.`,
     );
+
+/** Returns a warning if a request leaves a gateway unencrypted, although a policy there has its destination. */
+export function missedPolicies(lab: Lab, requests: readonly (readonly PathHop[])[]): string[] {
+  const encrypts = ({ records }: PathHop): boolean =>
+    eventsOf(records, "tunnel").some(({ type }) => TUNNEL_TYPES[type].encrypts);
+  // The last hop only receives the request.
+  for (const hop of requests.flatMap((hops) => (hops.some(encrypts) ? [] : hops.slice(0, -1)))) {
+    const ns = namespaceOf(lab, hop.machine, hop.netns);
+    if (ns === undefined) continue;
+    const { saddr, daddr: address } = hop.tunnel?.edge === "exit" ? hop.after : (hop.tunnel ?? hop).after;
+    const missed = tunnelPolicies(ns).find(
+      ({ dir, sel }) =>
+        dir === XFRM_POLICY_OUT &&
+        contains({ addr: sel.daddr, prefixLen: sel.prefixLenD }, address) &&
+        // A selector for all destinations also has the gateway's own site.
+        !contains({ addr: sel.saddr, prefixLen: sel.prefixLenS || 32 }, address),
+    )?.sel;
+    if (missed !== undefined)
+      return [
+        `the request from ${formatIp(saddr)} to ${formatIp(address)} travels in cleartext, because the IPsec policy of ${placeText(hop)} from ${formatIpPrefix(missed.saddr, missed.prefixLenS)} to ${formatIpPrefix(missed.daddr, missed.prefixLenD)} does not select it`,
+      ];
+  }
+  return [];
+}

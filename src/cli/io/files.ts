@@ -133,15 +133,15 @@ export function protectInputs(names: readonly string[]): void {
 }
 
 /** Reads an input in any encoding and with any line endings, also if it is gzipped. No output may replace it afterwards. */
-export const readText = (path: string): string => unixText(readAsSaved(path));
+export const readText = (path: string): string => unixText(readAsSaved(path).text);
 
 /** Keeps the byte order mark and the line endings, for a file that may be written back. */
-function readAsSaved(path: string): string {
+function readAsSaved(path: string): ReturnType<typeof decodeText> {
   watchNamedInput(path);
   rejectIfOnlyShipped(path);
-  const { text } = decodeText(unpacked(path, readBytes(path), MAX_INPUT_MIB));
+  const decoded = decodeText(unpacked(path, readBytes(path), MAX_INPUT_MIB));
   addInput(path);
-  return text;
+  return decoded;
 }
 
 /** Reads a file that the command may write again, such as the results from which it resumes. */
@@ -172,7 +172,9 @@ function* chunksOf(path: string, openFd?: number): Generator<Uint8Array> {
 }
 
 /** Returns the text of a lab file. */
-export function readLabText(path: string): string {
+export const readLabText = (path: string): string => decodeLabFile(path).text;
+
+export function decodeLabFile(path: string): ReturnType<typeof decodeText> {
   const file = presentLabPath(path);
   watchNamedInput(file);
   rejectIfOnlyShipped(file);
@@ -190,7 +192,11 @@ export function readLabFile(
   overrides: ParameterValues = {},
 ): LoadedLabFile {
   const { readImport, readAdjacent } = labReaders(file);
-  return loadWithGivenKeys(file, readLabText(file), seed, readImport, readAdjacent, overrides);
+  const { text, encoding } = decodeLabFile(file);
+  return {
+    ...loadWithGivenKeys(file, text, seed, readImport, readAdjacent, overrides),
+    isLatin1: encoding === "latin1",
+  };
 }
 
 /** Returns the readers for the dumps that a lab file imports, and for the files that its commands open. */

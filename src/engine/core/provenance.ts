@@ -61,6 +61,8 @@ export class WrittenTexts {
   latest: Passage | null = null;
   /** The lab is a script, so traces cite the lines of rules. Lab files cannot have that, because their expected output includes traces. */
   isScript = false;
+  /** That script was saved as Latin-1. */
+  isLatin1 = false;
   /** The files of the lab, by name. */
   readonly files = new Map<string, Origin>();
   /** Null for a text that the user has written in several places. */

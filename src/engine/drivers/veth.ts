@@ -47,7 +47,7 @@ export function vethNewlink(
 
 /** Returns the other end, or null if the device is not a veth or the pair is being deleted. */
 export function vethPeer(dev: NetDevice): NetDevice | null {
-  return dev.ops === vethOps ? dev.link : null;
+  return dev.ops.open === vethOpen ? dev.link : null;
 }
 
 function vethOpen(dev: NetDevice): void {

@@ -18,7 +18,7 @@ import { noteAdjacent, noteEmbedded } from "./user-files.ts";
 
 /** Throws ScenarioError if a kernel rejects a sysctl or a tunnel of the front matter. */
 export function buildLab(
-  { labFile, spec, locations, readAdjacent }: LoadedLabFile,
+  { labFile, spec, locations, readAdjacent, isLatin1 = false }: LoadedLabFile,
   { traces, flowCache }: LabFileRunOptions,
 ): LiveLab {
   try {
@@ -36,6 +36,7 @@ export function buildLab(
     if (labFile.isScript) for (const note of scriptNotes(labFile.source)) live.lab.notes.add(note);
     texts = writtenTextsOf(live.lab.sim);
     texts.isScript = labFile.isScript === true;
+    texts.isLatin1 = isLatin1;
     noteEmbedded(texts, labFile);
     return live;
   } catch (error) {

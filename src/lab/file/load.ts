@@ -58,6 +58,8 @@ export interface LoadedLabFile {
   readonly declarations: Declarations;
   /** The values of the parameters, which expected output can also use. */
   readonly parameters: Bindings;
+  /** The file was saved as Latin-1, which its decoded text does not show. */
+  readonly isLatin1?: boolean;
   /** Loads the lab again, as if its files had these edits. Throws ScenarioError. */
   withEdits(edits: readonly LineEdit[]): LoadedLabFile;
   /** Set by `withStandInCipher`. */

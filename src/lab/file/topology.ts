@@ -75,6 +75,8 @@ export interface TunnelTopology {
   readonly mtu?: number;
   /** Seconds, a duration or `off`. Default: `25s`. */
   readonly keepalive?: string | number;
+  /** For IPsec. `policy` has no device, address or route, but a policy for each pair of subnets in `routes`. Default: `route`. */
+  readonly select?: "route" | "policy";
 }
 
 /** What listens in a container image. */

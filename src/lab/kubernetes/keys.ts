@@ -137,7 +137,9 @@ function interfaceProblem(
   if (chosen === undefined) return null;
   const devices = [
     ...nics.flatMap((nic, i) => (nic.address === 0 ? [] : nicName(nic, i))),
-    ...tunnels.flatMap(([device, { peers }]) => (String(peers[name]).includes(":") ? [] : device)),
+    ...tunnels.flatMap(([device, { peers, select }]) =>
+      select === "policy" || String(peers[name]).includes(":") ? [] : device,
+    ),
   ];
   if (!devices.includes(chosen))
     return `\`interface\`: ${name} has no NIC or tunnel \`${chosen}\` with an IPv4 address${suggestion(chosen, devices)}`;

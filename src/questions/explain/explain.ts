@@ -1,20 +1,24 @@
 /** Explains why a command fails: what was observed, the causes and how sure they are, and a fix. */
 
-import { halfEncrypted } from "../../check/invariants/tunnel-leaks.ts";
+import { halfEncrypted, missedPolicies } from "../../check/invariants/tunnel-leaks.ts";
 import { dumpedStateOn } from "../../check/observed/dumped-state.ts";
 import { banOf, withClosestRule } from "../../check/search/corrections/index.ts";
 import { relianceOfRequest } from "../../check/search/request.ts";
+import { hopsOf } from "../../engine/trace/hops.ts";
+import { pathBehind } from "../../engine/trace/journey-of.ts";
 import { isMistyped } from "../../inspect/diagnosis/command-line.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { factsOf, isBroadcast, type Trail } from "../../inspect/failure/trail.ts";
 import { commandsOf } from "../../inspect/fix/remedy.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { gapsOf, gapText } from "../../lab/import/gaps.ts";
+import type { Lab } from "../../lab/lab.ts";
 import { NO_INTERNET6 } from "../../lab/uplink.ts";
 import { type Doubt, judge, RECOLLECT, skipped } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
 import { placeText } from "../../util/place-text.ts";
 import { slownessWarnings } from "../account/request.ts";
+import { assumedPorts } from "../assumed-ports.ts";
 import { coldVerdict } from "../cold-start.ts";
 import { caveatsOf, lossClauses, planItems } from "../plan/items.ts";
 import type { Subject } from "../question.ts";
@@ -126,6 +130,33 @@ function searchFix(
   };
 }
 
+/** Finds what the connections of a command that works rely on. `failed` are the repetitions that do not work. */
+function examinePass(
+  lab: Lab,
+  source: Pick<Subject, "loaded" | "watchSamples">,
+  working: readonly Trail[],
+  onNote: (note: string) => void,
+): Pick<Explanation, "dependencies" | "assumedPorts"> & { failed: readonly Doubt[]; remarks: string[] } {
+  const { dependencies, cold: suspicion } = relianceOfRequest(lab, wantedOfTrails(lab, working));
+  const noted = lab.notes.lines.length;
+  const { doubts, warnings } = coldVerdict(lab, source, suspicion);
+  for (const note of lab.notes.lines.slice(noted)) onNote(note);
+  const ports = assumedPorts(
+    lab,
+    working.flatMap(({ request }) => request.hops.map(({ machine }) => machine)),
+  );
+  return {
+    dependencies,
+    ...(ports.length > 0 && { assumedPorts: ports }),
+    failed: dependencies === null && doubts.length === 0 ? failedRepetitions(lab, working) : doubts,
+    remarks: [
+      ...withoutReply(working),
+      ...missedPolicies(lab, working.flatMap(({ request }) => pathBehind(request) ?? []).map(hopsOf)),
+      ...warnings,
+    ],
+  };
+}
+
 /**
  * Runs a lab file and then `request`, and explains the result. Throws ScenarioError for a bad lab file, UsageError for
  * a mistyped command, and NotModelledError.
@@ -161,13 +192,8 @@ export function explainRequest(
   ];
   const trails = isObserved ? faults[0].trails?.filter((trail) => !isBroadcast(trail)) : [];
   const working = faults.length === 0 ? attempt.ownTrails() : [];
-  const { dependencies, cold: suspicion } = relianceOfRequest(trial.lab, wantedOfTrails(trial.lab, working));
-  const noted = trial.lab.notes.lines.length;
-  const cold = coldVerdict(trial.lab, { loaded, watchSamples }, suspicion);
-  for (const note of trial.lab.notes.lines.slice(noted)) onNote(note);
-  const failed =
-    dependencies === null && cold.doubts.length === 0 ? failedRepetitions(trial.lab, working) : cold.doubts;
-  warnings.push(...withoutReply(working), ...cold.warnings);
+  const { failed, remarks, ...relied } = examinePass(trial.lab, { loaded, watchSamples }, working, onNote);
+  warnings.push(...remarks);
   if (!request.isForPath) warnings.push(...failed.map(({ what, remedy }) => `${what}; ${remedy}`));
   const judgement = judge(isRefuted, request.isForPath ? [...known, ...failed] : known);
   const observed = {
@@ -177,7 +203,7 @@ export function explainRequest(
     ...(trails?.length && { repeated: trails.flatMap(({ evidence = [] }) => evidence) }),
     ...(warnings.length > 0 && { warnings }),
     ...(time && { time }),
-    dependencies,
+    ...relied,
   };
   const found = isRefuted
     ? searchFix(goal, onProgress, onPlanning, onNote)

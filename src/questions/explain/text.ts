@@ -5,6 +5,7 @@ import { formatDoubts } from "../../lab/verdict.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { requestTimeLines } from "../account/request.ts";
+import { assumedPortsText } from "../assumed-ports.ts";
 import { commandText, printCause } from "../cause-text.ts";
 import { dependenciesText, printWarnings } from "../check-text.ts";
 import type { Output } from "../output.ts";
@@ -59,6 +60,7 @@ export function printExplanation(
     );
   printWarnings(explanation.warnings ?? [], output);
   if (explanation.verdict === "true" && hasDumps) output.out(`${wrap(NOT_DUMPED)}\n`);
+  if (explanation.verdict === "true") output.out(assumedPortsText(explanation.assumedPorts));
 }
 
 function printOutcome(

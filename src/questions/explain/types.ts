@@ -48,6 +48,8 @@ export interface Explanation extends Judgement {
   readonly warnings?: readonly string[];
   /** What a real network can still break. Null if the command fails, or if its connections could not be repeated. */
   readonly dependencies: readonly Dependency[] | null;
+  /** After a pass in a cluster: the ports that real firewalls must admit too, such as `4789/udp`. */
+  readonly assumedPorts?: readonly string[];
   /** Where the time of its TCP connections went. Absent if they spent under 100 ms in the network. */
   readonly time?: RequestTime;
   /** In the order in which they were found: each can hide the next. Empty if the command works. */

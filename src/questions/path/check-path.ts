@@ -3,6 +3,7 @@
 import { branchesIn, onBranch } from "../../check/exchange/branches.ts";
 import { steadyLink, withContainersKept, withLinks } from "../../check/exchange/conditions.ts";
 import { lossDoubts } from "../../check/exchange/testbed.ts";
+import { missedPolicies } from "../../check/invariants/tunnel-leaks.ts";
 import {
   causesOfRequest,
   coldStartOfRequest,
@@ -24,6 +25,7 @@ import { addressesIn, namespaceOf, segmentOf } from "../../lab/network/underlay.
 import { RANK, sampled } from "../../lab/samples.ts";
 import { type Doubt, type Judgement, skipped } from "../../lab/verdict.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
+import { assumedPorts, assumedPortsText } from "../assumed-ports.ts";
 import { printFaults } from "../cause-text.ts";
 import { coldFaults, coldVerdict } from "../cold-start.ts";
 import { ConditionsWatch, servicesAt } from "../conditions/watch.ts";
@@ -140,6 +142,10 @@ function examine(prober: Prober, plan: PathPlan, progress: (text: string) => voi
   const all = distinctFaults([...discovery.faults, ...survey.faults]);
   const faults = all.filter(({ undecided }) => undecided === undefined);
   const proxies = proxyWarnings(lab, routes);
+  const ports = assumedPorts(
+    lab,
+    namespacesOn(routes).map(({ kernel }) => kernel.name),
+  );
   return {
     routes,
     isRefuted: faults.length > 0 || survey.assertions.some(({ holds }) => holds === false),
@@ -154,11 +160,21 @@ function examine(prober: Prober, plan: PathPlan, progress: (text: string) => voi
       faults,
       assertions: survey.assertions,
       endsAtProxy: proxies.length > 0,
+      ...(ports.length > 0 && { assumedPorts: ports }),
       assumed: distinct(
         [...assumedOn(routes, path), ...assumedBehind(lab, faults)],
         ({ machine, key }) => `${machine} ${key}`,
       ),
-      warnings: [...new Set([...proxies, ...prober.warnings])],
+      warnings: [
+        ...new Set([
+          ...proxies,
+          ...missedPolicies(
+            lab,
+            routes.map(({ request }) => request),
+          ),
+          ...prober.warnings,
+        ]),
+      ],
     },
   };
 }
@@ -344,6 +360,7 @@ export const PATH_CHECK: Omit<Question<typeof PATH_OPTIONS, PathResult>, "help">
     output.out(limitsText(answer));
     printFaults(answer.faults, output);
     output.out(conclusionText(answer));
+    if (answer.verdict === "true") output.out(assumedPortsText(answer.assumedPorts));
   },
 
   column(answer, output) {

@@ -40,6 +40,7 @@ export interface Route {
   readonly gateways: readonly { readonly ns: NetNs; readonly timer: string; readonly isOutbound: boolean }[];
   /** The headers of its tunnels' outer packets. */
   readonly outer: readonly Endpoints[];
+  readonly request: readonly PathHop[];
 }
 
 export const backendName = ({ ns, sport }: Sock): string => `${placeOf(ns)}:${sport}`;
@@ -95,6 +96,7 @@ export function routeOf(prober: Prober, probe: Probe, packets: readonly PacketPa
         return { ns: nsOf(hop)!, timer: timer.key === "transitory" ? "tcp" : timer.key, isOutbound };
       }),
     ),
+    request: paths[0] ?? [],
     outer: hops.flatMap(({ tunnel }) => (tunnel === null ? [] : [tunnel.before, tunnel.after])),
   };
 }

@@ -1,4 +1,4 @@
-/** Lists the outer flows of the WireGuard tunnels that the lab already has, and that a layout depends on. */
+/** Lists the outer flows of the tunnels that the lab already has, and that a layout depends on. */
 
 import type { Flow, Layout } from "../../check/deployment/deployment.ts";
 import { type WgDevice, wgOf } from "../../engine/drivers/wireguard/device.ts";
@@ -6,7 +6,15 @@ import type { WgPeer } from "../../engine/drivers/wireguard/peer.ts";
 import { isIp6 } from "../../engine/wire/ip-address.ts";
 import type { Step } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { attachmentsIn, routeTo } from "../../lab/network/underlay.ts";
+import { attachmentsIn, contains, routeTo } from "../../lab/network/underlay.ts";
+import {
+  callsOf,
+  prefixesVia,
+  startPorts,
+  type TunnelLink,
+  type TunnelPeer,
+  tunnelLinks,
+} from "../../lab/tunnel-spec.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { pingSteps } from "./wg-quick.ts";
 
@@ -28,7 +36,7 @@ function callOf(lab: Lab, { wg, endpoint: { addr, port } }: WgPeer, callee: WgDe
 }
 
 /** Of the flows between two peers, the one that the operator most likely meant comes first. */
-export function outerFlows(lab: Lab, { addresses }: Layout): Flow[] {
+function wireguardFlows(lab: Lab, { addresses }: Layout): Flow[] {
   const devices = [...lab.machines.values()]
     .flatMap(({ isOn, hostNs }) => (isOn ? hostNs.devices() : []))
     .flatMap((dev) => (dev.isUp && wgOf(dev)) || []);
@@ -55,6 +63,35 @@ export function outerFlows(lab: Lab, { addresses }: Layout): Flow[] {
     }),
   );
 }
+
+function flowsOfIpsec({ caller, callee }: TunnelLink): Flow[] {
+  const { addr: address, port } = callee.endpoint!;
+  const ends = { from: caller.machine, to: callee.machine, address };
+  const ike = startPorts("ipsec", port).map(
+    (one): Flow => ({ ...ends, protocol: "udp", port: one, use: "IKE", isEitherWay: true }),
+  );
+  return port === 0 ? [...ike, { ...ends, protocol: "esp", port, use: "IPsec" }] : ike;
+}
+
+function ipsecFlows(lab: Lab, { addresses }: Layout): Flow[] {
+  const used = [...addresses.values()].flatMap(({ address, dataPath }) => [address, dataPath]);
+  const isNeeded = ({ tunnel, caller, callee }: TunnelLink): boolean => {
+    const leadsToNode = (own: TunnelPeer, peer: TunnelPeer): boolean =>
+      lab.machine(peer.machine).isOn &&
+      prefixesVia(tunnel, own, peer).some((prefix) => used.some((addr) => contains(prefix, addr)));
+    return tunnel.type === "ipsec" && leadsToNode(caller, callee) && leadsToNode(callee, caller);
+  };
+  return (lab.spec.tunnels ?? [])
+    .flatMap(tunnelLinks)
+    .filter(isNeeded)
+    .flatMap(callsOf)
+    .flatMap(flowsOfIpsec);
+}
+
+export const outerFlows = (lab: Lab, layout: Layout): Flow[] => [
+  ...wireguardFlows(lab, layout),
+  ...ipsecFlows(lab, layout),
+];
 
 /** The smallest MTU of IPv4 in practice. The plan may have yet to correct that of a present tunnel. */
 const SMALL_BYTES = 576;

@@ -27,6 +27,7 @@ const OUT: Frame = {
   segment: "west",
   from: "app",
   to: "router",
+  devices: null,
   hasVlan: false,
   saddr: ip("10.1.0.10"),
   daddr: FOREIGN,

@@ -127,6 +127,11 @@ const TUNNEL: Descriptions = {
     "The MTU of the devices. WireGuard adds 60 bytes, ESP up to 57, and ESP in UDP up to 65.",
   ],
   keepalive: ["duration or `off`", "`25s`", "The interval of the keepalives to each endpoint."],
+  select: [
+    "`route` or `policy`",
+    "`route`",
+    "IPsec by `policy` has no device, address or route, but a policy for each pair of subnets in `routes`.",
+  ],
 };
 
 const IMAGE: Descriptions = {

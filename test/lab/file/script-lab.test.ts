@@ -122,13 +122,7 @@ test.each([
       "failed: ../lib.sh is outside the script's directory, so meshwire does not read it; copy it beside the script, and change that path",
     ],
   ],
-  [
-    "read a <<< café",
-    [
-      "guessed: `read` got a line that ends with an accented letter; if that is saved as Latin-1, bash can join the next line to it; end that line with an ASCII character",
-    ],
-  ],
-  ["read a <<< cafés; read a <utf8", []],
+  ["read a <<< café; read a <utf8", []],
   ["read a <latin1", [expect.stringContaining("accented letter")]],
   [
     "true\nlsns\ntrue",

@@ -60,19 +60,21 @@ function* readLine(input: Input, end: string, isRaw: boolean): Coroutine<ReadRes
 
 /** A byte that starts a character of UTF-8, as `byteCharacter` represents it, at the end of a line. */
 const CUT_CHARACTER = /[\udcc2-\udcfd]$/u;
-/** The same byte in the script itself, whose text no longer shows its encoding. */
+/** The same byte in a script that was decoded from Latin-1. */
 const DECODED_CHARACTER = /[\xc2-\xfd]$/;
 const JOINED_LINES = {
   kind: "guessed",
-  what: "`read` got a line that ends with an accented letter; if that is saved as Latin-1, bash can join the next line to it",
-  remedy: "end that line with an ASCII character",
+  what: "`read` got a line that ends with an accented letter in Latin-1, to which bash can join the next line",
+  remedy: "save the file as UTF-8",
 } as const;
 
-function mayJoinLines({ isScript, files }: WrittenTexts, { origin }: Input, line: string): boolean {
+function mayJoinLines({ isScript, isLatin1, files }: WrittenTexts, { origin }: Input, line: string): boolean {
   if (!isScript) return false;
   return (
     CUT_CHARACTER.test(line) ||
-    (DECODED_CHARACTER.test(line) && ![...files.values()].some((file) => file.text === origin?.text))
+    (isLatin1 &&
+      DECODED_CHARACTER.test(line) &&
+      ![...files.values()].some((file) => file.text === origin?.text))
   );
 }
 
