@@ -22,7 +22,7 @@ export const SYSCTL_SUPPORT = new SettingTable([
     gc_stale_time, gc_thresh1, gc_thresh2, gc_thresh3, locktime, mcast_resolicit, mcast_solicit, proxy_delay,
     retrans_time_ms, ucast_solicit, unres_qlen_bytes`),
   modelled(`net.ipv4.tcp_: abort_on_overflow, dsack, early_demux, ecn, ecn_fallback, fin_timeout, fwmark_accept,
-    keepalive_intvl, keepalive_probes, keepalive_time, max_syn_backlog, moderate_rcvbuf, orphan_retries,
+    keepalive_intvl, keepalive_probes, keepalive_time, max_syn_backlog, moderate_rcvbuf, orphan_retries, retrans_collapse,
     retries1, retries2, rmem, sack, slow_start_after_idle, syn_linear_timeouts, syn_retries, synack_retries,
     syncookies, timestamps, tw_reuse, window_scaling, wmem`),
   modelled(
@@ -103,7 +103,7 @@ export const SYSCTL_SUPPORT = new SettingTable([
     `net.ipv4.tcp_: adv_win_scale, app_win, autocorking, challenge_ack_limit, comp_sack_*,
     early_retrans, invalid_ratelimit, limit_output_bytes, migrate_req, min_rtt_wlen,
     min_snd_mss, min_tso_segs, no_metrics_save, no_ssthresh_metrics_save, notsent_lowat, pacing_*, recovery,
-    reflect_tos, retrans_collapse, rfc1337, shrink_window, stdurg, thin_linear_timeouts, tso_*,
+    reflect_tos, rfc1337, shrink_window, stdurg, thin_linear_timeouts, tso_*,
     workaround_signed_windows`,
   ),
   notModelled("none", "net.netfilter.nf_conntrack_dccp_loose"),

@@ -209,6 +209,7 @@ export function tcpAck(
   if (hasSacks) tcpSackTag(sk, sacks, ack);
   if (tcpEcnAcceptCwr(sk, flags) && hasData) sk.ackPending |= ACK_NOW;
   sk.probesOut = 0;
+  sk.errSoft = null;
   sk.rcvTstampNs = sk.ns.kernel.sim.now;
   if (sk.queue.inFlight > 0) processFlight(sk);
   else {

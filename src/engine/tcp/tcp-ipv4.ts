@@ -240,6 +240,7 @@ function tcpV4Err(ns: NetNs, skb: Skb, type: number, code: number, info: number)
   }
   if (isNoRoute) tcpLdRtoRevert(tcp, seq);
   if (tcp.state === TCP_SYN_SENT || tcp.state === TCP_SYN_RECV) tcpFail(tcp, errno);
+  else tcp.errSoft = errno;
 }
 
 /** Handles an error about a SYN-ACK, dropping the request if the client is unreachable (tcp_req_err). */

@@ -4,13 +4,12 @@
  */
 
 import { MIB, snmpInc } from "../core/snmp.ts";
-import { MS, SEC } from "../sim/sim.ts";
+import { SEC } from "../sim/sim.ts";
 import { ipBaseHeaderLen } from "../wire/inet.ts";
 import { TCP_ACK, TCP_FIN, TCP_HLEN, TCP_PSH } from "../wire/tcp.ts";
 import { currentSsthresh } from "./tcp-cong.ts";
 import { tcpOf } from "./tcp-net.ts";
 import { tcpEventBurst, tcpEventNewDataSent, tcpTransmit } from "./tcp-output.ts";
-import { TCP_RTO_MAX_NS, TCP_RTO_MIN_NS } from "./tcp-rto.ts";
 import { after, type MtuProbe, TCP_CA_CWR, TCP_CA_OPEN, type TcpSock } from "./tcp-sock.ts";
 import { tcpMtuToMss, tcpSyncMss } from "./tcp-window.ts";
 
@@ -45,20 +44,13 @@ export function tcpMtupInit(sk: TcpSock): void {
   if (net.mtuProbing > 1) startSearch(sk, net.baseMss);
 }
 
-/** Reports whether retransmissions have lasted as long as `count` backoffs of the minimum RTO. */
-function retransmitsTimedOut(sk: TcpSock, count: number): boolean {
-  let limitNs = 0;
-  for (let i = 0; i <= count; i++) limitNs += Math.min(TCP_RTO_MIN_NS * 2 ** i, TCP_RTO_MAX_NS);
-  return sk.retransmits > 0 && ((sk.timestamp() - sk.retransStampMs) | 0) * MS >= limitNs;
-}
-
 /**
- * Handles a retransmission timeout. After tcp_retries1, the first one lowers the MSS to tcp_base_mss and each
+ * Handles a retransmission timeout after tcp_retries1. The first one lowers the MSS to tcp_base_mss and each
  * further one halves it.
  */
 export function tcpDetectBlackHole(sk: TcpSock): void {
   const net = tcpOf(sk.ns);
-  if (net.mtuProbing === 0 || !retransmitsTimedOut(sk, net.retries1)) return;
+  if (net.mtuProbing === 0) return;
   const probe = sk.mtuProbe;
   if (probe === null) {
     startSearch(sk, net.baseMss);

@@ -33,6 +33,7 @@ export class TcpNet {
   /** Number of SYN retransmissions before exponential backoff starts. */
   synLinearTimeouts = 0;
   synackRetries = 5;
+  retransCollapse = 1;
   retries1 = 3;
   retries2 = 15;
   orphanRetries = 0;
@@ -285,6 +286,7 @@ const FIELDS: IntFields<TcpNet> = {
   "net.core.txrehash": ["txrehash", 0, 1],
   "net.ipv4.tcp_syn_retries": ["synRetries", 1, 127],
   "net.ipv4.tcp_synack_retries": ["synackRetries", 0, 255],
+  "net.ipv4.tcp_retrans_collapse": ["retransCollapse", 0, 255],
   "net.ipv4.tcp_retries1": ["retries1", 0, 255],
   "net.ipv4.tcp_retries2": ["retries2", 0, 255],
   "net.ipv4.tcp_orphan_retries": ["orphanRetries", 0, 255],

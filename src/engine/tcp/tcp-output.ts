@@ -1,15 +1,18 @@
 /** Builds and sends TCP segments (net/ipv4/tcp_output.c). */
 
+import type { Dst } from "../core/dst.ts";
 import { NETIF_F_GSO, NETIF_F_HW_CSUM } from "../core/netdev-features.ts";
 import { skbChecksumDefer } from "../core/skb-checksum.ts";
 import { MIB, snmpAdd, snmpInc } from "../core/snmp.ts";
 import { TRACE_RETRANSMIT } from "../core/trace.ts";
 import { ipOptionsBuild, ipOptionsHop } from "../ipv4/ip-options.ts";
 import { ipBuildHeader, ipDefaultTtl, ipLocalOut } from "../ipv4/ip-output.ts";
+import { ipv4Of } from "../ipv4/ipv4-net.ts";
 import { skbSetRoute } from "../ipv4/route/route.ts";
 import { TCP_CLOSE } from "../socket/sock.ts";
 import { ipDontFragment, skDstCheck } from "../socket/sock-route.ts";
 import { csumFold, csumPartial, pseudoHeaderSum } from "../wire/checksum.ts";
+import { isIp6 } from "../wire/ip-address.ts";
 import { IP_HLEN, IPPROTO_TCP } from "../wire/ipv4.ts";
 import { setTcpCheck, TCP_ACK, TCP_FIN, TCP_HLEN, TCP_PSH, TCP_RST, TCP_SYN, writeTcp } from "../wire/tcp.ts";
 import { tcpEnterCwr, tcpEventDataSent } from "./tcp-cong.ts";
@@ -70,6 +73,13 @@ function writeSynOptions(sk: TcpSock, view: DataView, at: number): number {
   return off - at;
 }
 
+/** Returns the route for a segment. IPv4 keeps the error of a failed lookup only for a retransmission (inet_sk_rebuild_header). */
+export function tcpRoute(sk: TcpSock, isRetransmission = false): Dst | null {
+  const dst = skDstCheck(sk);
+  if (dst === null && (isRetransmission || isIp6(sk.daddr))) sk.errSoft = ipv4Of(sk.ns).fl4.error;
+  return dst;
+}
+
 /**
  * Sends one segment with `len` bytes of the write queue starting at `seq` (__tcp_transmit_skb,
  * __ip_queue_xmit). `isNew` is true for a first transmission. More than `mss` bytes make a GSO packet. Returns false if there is no route.
@@ -84,7 +94,7 @@ export function tcpTransmit(
   mss = len,
 ): boolean {
   sk.foundQueueFull = false;
-  const dst = skDstCheck(sk);
+  const dst = tcpRoute(sk);
   if (dst === null) return false;
   const { ns } = sk;
   const syn = (flags & TCP_SYN) !== 0;

@@ -269,7 +269,7 @@ export class TcpWriteQueue {
     if (index + 1 < this.sent) this.sent--;
   }
 
-  /** Merges an unsent record with the next one. Each unsent record is a buffer of its own. */
+  /** Merges a record with the next one, which is a buffer of its own, as each unsent record is. */
   joinBuffers(index: number): void {
     this.join(index);
     this.skbs--;

@@ -1,4 +1,5 @@
 /** RTT estimation and the retransmission timer (RFC 6298; tcp_rtt_estimator, tcp_rearm_rto). */
+import { MS } from "../sim/sim.ts";
 import { JIFFY_NS } from "../sim/timer-wheel.ts";
 import {
   type TcpSock,
@@ -99,13 +100,31 @@ export function tcpRearmRto(sk: TcpSock): void {
  */
 export function tcpLdRtoRevert(sk: TcpSock, seq: number): void {
   const { queue } = sk;
-  if (seq !== sk.sndUna || sk.retransmits === 0 || sk.backoff === 0 || queue.inFlight === 0) return;
+  if (sk.owned || seq !== sk.sndUna || sk.retransmits === 0 || sk.backoff === 0 || queue.inFlight === 0)
+    return;
   sk.backoff--;
   if (sk.srttUs === 0) sk.rtoNs = TCP_TIMEOUT_INIT_NS;
   else tcpSetRto(sk);
   sk.rtoNs = Math.min(sk.rtoNs * 2 ** Math.min(sk.backoff, 30), TCP_RTO_MAX_NS);
   const due = queue.sentNs[queue.head & queue.mask] + sk.rtoNs - sk.ns.kernel.sim.now;
   tcpResetXmitTimer(sk, TIME_RETRANS, Math.max(due, 0));
+}
+
+/** Returns the time since the first retransmission of this loss, in ns. */
+export function tcpRetransmittingNs(sk: TcpSock): number {
+  return sk.retransStampMs === 0 ? 0 : ((sk.timestamp() - sk.retransStampMs) | 0) * MS;
+}
+
+/** Returns how long `count` retransmissions and the wait after them take, from an RTO of `baseNs` (tcp_model_timeout). */
+export function tcpModelTimeoutNs(count: number, baseNs: number): number {
+  let totalNs = 0;
+  for (let i = 0; i <= count; i++) totalNs += Math.min(baseNs * 2 ** i, TCP_RTO_MAX_NS);
+  return totalNs;
+}
+
+/** Reports whether retransmissions have lasted as long as `count` backoffs of the minimum RTO. */
+export function retransmitsTimedOut(sk: TcpSock, count: number): boolean {
+  return sk.retransmits > 0 && tcpRetransmittingNs(sk) >= tcpModelTimeoutNs(count, TCP_RTO_MIN_NS);
 }
 
 /** Returns the delay until the next zero-window probe (tcp_probe0_when). */

@@ -6,6 +6,7 @@
  */
 
 import { DOUBLE } from "../../util/double.ts";
+import type { Errno } from "../../util/errors.ts";
 import type { Tasklet } from "../core/kernel.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
@@ -230,6 +231,8 @@ export class TcpSock extends Sock implements Tasklet {
   retransmits = 0;
   probesOut = 0;
   retransStampMs = 0;
+  /** The ICMP or routing error since the last ACK, which a timeout reports (sk_err_soft). */
+  errSoft: Errno | null = null;
   timePending = TIME_NONE;
 
   caState = TCP_CA_OPEN;

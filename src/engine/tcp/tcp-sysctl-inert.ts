@@ -34,7 +34,6 @@ const PER_NAMESPACE = prefixSysctls(PREFIX, {
   pacing_ss_ratio: "200",
   recovery: "1",
   reflect_tos: "0",
-  retrans_collapse: "1",
   rfc1337: "0",
   shrink_window: "0",
   stdurg: "0",

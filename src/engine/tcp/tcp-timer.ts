@@ -2,18 +2,11 @@
 
 import type { NetNs } from "../core/net-ns.ts";
 import { MIB, snmpInc } from "../core/snmp.ts";
-import {
-  TCP_CLOSE,
-  TCP_FIN_WAIT2,
-  TCP_LISTEN,
-  TCP_SYN_RECV,
-  TCP_SYN_SENT,
-  TCP_TIME_WAIT,
-} from "../socket/sock.ts";
+import { TCP_CLOSE, TCP_FIN_WAIT2, TCP_LISTEN, TCP_SYN_RECV, TCP_SYN_SENT } from "../socket/sock.ts";
 import { tcpChronoTimeout } from "./tcp-chrono.ts";
 import { tcpCwndReduction } from "./tcp-cong.ts";
 import { tcpCaCreate } from "./tcp-cong-select.ts";
-import { tcpTimeWait } from "./tcp-minisocks.ts";
+import { TCP_TIMEWAIT_NS, tcpTimeWait } from "./tcp-minisocks.ts";
 import { tcpDetectBlackHole } from "./tcp-mtu-probe.ts";
 import { tcpOf } from "./tcp-net.ts";
 import {
@@ -25,7 +18,16 @@ import {
 } from "./tcp-output.ts";
 import { tcpRackDetectLoss } from "./tcp-rack.ts";
 import { tcpEnterLoss, tcpEnterRecovery } from "./tcp-recovery.ts";
-import { TCP_RTO_MAX_NS, tcpProbe0WhenNs, tcpRearmRto, tcpResetXmitTimer } from "./tcp-rto.ts";
+import {
+  retransmitsTimedOut,
+  TCP_RTO_MAX_NS,
+  TCP_TIMEOUT_INIT_NS,
+  tcpModelTimeoutNs,
+  tcpProbe0WhenNs,
+  tcpRearmRto,
+  tcpResetXmitTimer,
+  tcpRetransmittingNs,
+} from "./tcp-rto.ts";
 import {
   ACK_SCHED,
   ACK_TIMER,
@@ -53,6 +55,8 @@ import {
 
 /** Retry limit for orphans when tcp_orphan_retries is 0. */
 const ORPHAN_RETRIES_DEFAULT = 8;
+/** The wait after a local queue had no room for a retransmission (TCP_RESOURCE_PROBE_INTERVAL). */
+const RESOURCE_PROBE_NS = 500_000_000;
 
 /** Returns a new closed socket with the namespace's default buffers. */
 export function tcpAllocSock(ns: NetNs): TcpSock {
@@ -119,7 +123,9 @@ function delackTimer(sk: TcpSock): void {
 /** Expires orphans in FIN_WAIT2 and sends keepalive probes (tcp_keepalive_timer). */
 function keepTimer(sk: TcpSock): void {
   if (sk.state === TCP_FIN_WAIT2 && sk.orphan) {
-    tcpTimeWait(sk, TCP_TIME_WAIT, 0);
+    const restNs = tcpOf(sk.ns).finTimeoutSec * 1e9 - TCP_TIMEWAIT_NS;
+    if (restNs > 0) tcpTimeWait(sk, TCP_FIN_WAIT2, restNs);
+    else tcpSendActiveReset(sk);
     tcpDone(sk);
     return;
   }
@@ -127,8 +133,9 @@ function keepTimer(sk: TcpSock): void {
   const net = tcpOf(sk.ns);
   const idle = sk.ns.kernel.sim.now - Math.max(sk.lrcvTimeNs, sk.rcvTstampNs);
   const keepIdleNs = tcpKeepIdleNs(sk);
-  if (idle < keepIdleNs || sk.queue.inFlight > 0) {
-    sk.keepTimer.armAt(sk.ns.kernel.timerNs(sk.queue.inFlight > 0 ? keepIdleNs : keepIdleNs - idle));
+  const hasData = sk.queue.inFlight > 0 || sk.queue.hasUnsent;
+  if (idle < keepIdleNs || hasData) {
+    sk.keepTimer.armAt(sk.ns.kernel.timerNs(hasData ? keepIdleNs : keepIdleNs - idle));
     return;
   }
   if (sk.probesOut >= (sk.keepProbes || net.keepaliveProbes)) {
@@ -190,28 +197,44 @@ function probeSent(sk: TcpSock): void {
   snmpInc(sk.ns, MIB.TcpExtTCPLossProbes);
 }
 
+/** Returns the retry limit of a closed socket whose timer is now `timeoutNs` (tcp_orphan_retries). */
+function orphanRetries(sk: TcpSock, timeoutNs: number): number {
+  const retries = tcpOf(sk.ns).orphanRetries;
+  if (timeoutNs < TCP_RTO_MAX_NS) return retries || ORPHAN_RETRIES_DEFAULT;
+  return sk.errSoft === null ? retries : 0;
+}
+
 /**
- * Aborts the connection if it has reached the retry limit, and reports whether it did (tcp_write_timeout).
+ * Reports whether the connection must end (tcp_write_timeout). The limits stand for times, because ICMP errors undo
+ * the backoff.
  */
 function writeTimeout(sk: TcpSock): boolean {
   const net = tcpOf(sk.ns);
-  let limit: number;
-  if (sk.state === TCP_SYN_SENT) limit = net.synRetries + net.synLinearTimeouts;
-  else if (sk.state === TCP_SYN_RECV) limit = net.synRetries;
-  else {
-    tcpDetectBlackHole(sk);
-    limit = net.retries2;
-    if (sk.orphan) limit = net.orphanRetries === 0 ? ORPHAN_RETRIES_DEFAULT : net.orphanRetries;
+  if (sk.state === TCP_SYN_SENT || sk.state === TCP_SYN_RECV) {
+    const linear = sk.state === TCP_SYN_SENT ? net.synLinearTimeouts : 0;
+    const sinceSynNs = TCP_TIMEOUT_INIT_NS + tcpRetransmittingNs(sk);
+    return (
+      sk.retransmits >= net.synRetries + linear ||
+      sinceSynNs >= tcpModelTimeoutNs(net.synRetries, TCP_TIMEOUT_INIT_NS)
+    );
   }
-  if (sk.retransmits < limit) return false;
-  tcpWriteErr(sk);
-  return true;
+  if (retransmitsTimedOut(sk, net.retries1)) {
+    tcpDetectBlackHole(sk);
+    // A new lookup ends an expired redirect (dst_negative_advice).
+    sk.dstGeneration = -1;
+  }
+  return retransmitsTimedOut(sk, sk.orphan ? orphanRetries(sk, sk.rtoNs) : net.retries2);
+}
+
+/** Reports whether a peer that took back its window has been silent for too long (tcp_rtx_probe0_timed_out). */
+function closedWindowTimeout(sk: TcpSock): boolean {
+  return Math.min(sk.ns.kernel.sim.now - sk.rcvTstampNs, tcpRetransmittingNs(sk)) > 2 * TCP_RTO_MAX_NS;
 }
 
 /** Aborts a connection that timed out (tcp_write_err). */
 function tcpWriteErr(sk: TcpSock): void {
   snmpInc(sk.ns, MIB.TcpExtTCPAbortOnTimeout);
-  tcpFail(sk, "ETIMEDOUT");
+  tcpFail(sk, sk.errSoft ?? "ETIMEDOUT");
 }
 
 /** Counts the first timeout by congestion state. */
@@ -228,12 +251,16 @@ function countFailure(sk: TcpSock): void {
 function retransmitTimer(sk: TcpSock): void {
   const { queue } = sk;
   if (queue.inFlight === 0) return;
-  if (sk.sndWnd === 0 && !sk.orphan && sk.state !== TCP_SYN_SENT && sk.state !== TCP_SYN_RECV) {
+  const isProbing = sk.sndWnd === 0 && !sk.orphan && sk.state !== TCP_SYN_SENT && sk.state !== TCP_SYN_RECV;
+  if (!isProbing) snmpInc(sk.ns, MIB.TcpExtTCPTimeouts);
+  if (isProbing ? closedWindowTimeout(sk) : writeTimeout(sk)) {
+    tcpWriteErr(sk);
+    return;
+  }
+  if (isProbing) {
     tcpEnterLoss(sk);
     tcpRetransmit(sk, queue.head);
   } else {
-    snmpInc(sk.ns, MIB.TcpExtTCPTimeouts);
-    if (writeTimeout(sk)) return;
     if (tcpOf(sk.ns).txrehash !== 0) {
       sk.rethinkTxHash();
       snmpInc(sk.ns, MIB.TcpExtTcpTimeoutRehash);
@@ -241,7 +268,10 @@ function retransmitTimer(sk: TcpSock): void {
     if (sk.retransmits === 0) countFailure(sk);
     tcpEnterLoss(sk);
     sk.retransmits++;
-    tcpRetransmit(sk, queue.head);
+    if (!tcpRetransmit(sk, queue.head) && sk.foundQueueFull) {
+      tcpResetXmitTimer(sk, TIME_RETRANS, RESOURCE_PROBE_NS);
+      return;
+    }
   }
   if (sk.state !== TCP_SYN_SENT || sk.retransmits > tcpOf(sk.ns).synLinearTimeouts) {
     sk.backoff++;
@@ -257,14 +287,21 @@ function probeTimer(sk: TcpSock): void {
     sk.probesOut = 0;
     return;
   }
-  const limit = sk.orphan ? ORPHAN_RETRIES_DEFAULT : tcpOf(sk.ns).retries2;
-  if (sk.probesOut >= limit) {
+  const { retries2 } = tcpOf(sk.ns);
+  const timeoutNs = tcpProbe0WhenNs(sk);
+  const limit = sk.orphan ? orphanRetries(sk, timeoutNs) : retries2;
+  // An orphan ends even if the peer answers.
+  if (sk.probesOut >= limit || (sk.orphan && timeoutNs >= TCP_RTO_MAX_NS && sk.backoff >= limit)) {
     tcpWriteErr(sk);
     return;
   }
   tcpWriteWakeup(sk);
-  if (queue.inFlight > 0) return;
+  if (queue.inFlight > 0) {
+    sk.probesOut = 0;
+    sk.backoff = 0;
+    return;
+  }
   sk.probesOut++;
-  sk.backoff++;
+  if (sk.backoff < retries2) sk.backoff++;
   tcpResetXmitTimer(sk, TIME_PROBE0, tcpProbe0WhenNs(sk));
 }

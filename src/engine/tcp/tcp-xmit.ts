@@ -9,12 +9,13 @@ import { skDstCheck } from "../socket/sock-route.ts";
 import { ipBaseHeaderLen } from "../wire/inet.ts";
 import { TCP_ACK, TCP_FIN, TCP_HLEN, TCP_PSH, TCP_SYN } from "../wire/tcp.ts";
 import { CHRONO_RWND_LIMITED, tcpChronoStart, tcpChronoStop } from "./tcp-chrono.ts";
+import { tcpRetransTryCollapse } from "./tcp-collapse.ts";
 import { inCwndReduction, tcpCwndValidate } from "./tcp-cong.ts";
 import { tcpEcnRetransmitSyn } from "./tcp-ecn.ts";
 import { PROBE_SENT, PROBE_WAITS, tcpMtuProbe } from "./tcp-mtu-probe.ts";
 import { tcpOf } from "./tcp-net.ts";
 import { tcpOffloads } from "./tcp-offload.ts";
-import { tcpEventBurst, tcpEventNewDataSent, tcpTransmit, tcpXmitProbe } from "./tcp-output.ts";
+import { tcpEventBurst, tcpEventNewDataSent, tcpRoute, tcpTransmit, tcpXmitProbe } from "./tcp-output.ts";
 import { tcpPacingWaits } from "./tcp-pacing.ts";
 import {
   SKB_OVERHEAD,
@@ -250,7 +251,7 @@ export function tcpWriteXmit(sk: TcpSock, mss: number, nonagle: number, pushOne:
     if (probe === PROBE_WAITS) return false;
     if (probe === PROBE_SENT) sentPackets++;
   }
-  while (queue.hasUnsent && !tcpPacingWaits(sk)) {
+  while (queue.hasUnsent && !tcpPacingWaits(sk) && tcpRoute(sk) !== null) {
     const i = queue.sent & queue.mask;
     const len = queue.lengthOf(queue.sent);
     const flags = queue.flags[i];
@@ -307,6 +308,7 @@ export function tcpWriteWakeup(sk: TcpSock): void {
     tcpXmitProbe(sk, MIB.TcpExtTCPWinProbe);
     return;
   }
+  if (tcpRoute(sk) === null) return;
   const mss = tcpCurrentMss(sk);
   if (before(sk.pushedSeq, queue.end[i])) sk.pushedSeq = queue.end[i];
   queue.flags[i] |= TCP_PSH;
@@ -349,14 +351,24 @@ export function tcpDataSndCheck(sk: TcpSock): void {
   if (sk.queue.hasUnsent) tcpPushPendingFrames(sk, tcpCurrentMss(sk), nonagleOf(sk));
 }
 
+/** Starts the time after which the connection ends, even if the attempt failed (tcp_retransmit_skb). */
+function stampRetransmission(sk: TcpSock, index: number): void {
+  if (sk.retransStampMs !== 0) return;
+  const ageNs = sk.ns.kernel.sim.now - sk.queue.sentNs[index & sk.queue.mask];
+  sk.retransStampMs = (sk.timestamp() - Math.floor(ageNs / MS)) | 0 || 1;
+}
+
 /**
  * Retransmits the first MSS of record `index`, or `segs` records as one GSO packet. Returns false if it cannot be
  * sent or is still in a local queue. A loss probe does not count as a segment in flight.
  */
 function retransmit(sk: TcpSock, index: number, psh: number, segs: number, isProbe: boolean): boolean {
   const { queue } = sk;
-  if (sk.stillInHostQueue(queue.seq[index & queue.mask])) {
-    snmpInc(sk.ns, MIB.TcpExtTCPSpuriousRtxHostQueues);
+  sk.foundQueueFull = false;
+  const isQueued = sk.stillInHostQueue(queue.seq[index & queue.mask]);
+  if (isQueued) snmpInc(sk.ns, MIB.TcpExtTCPSpuriousRtxHostQueues);
+  if (isQueued || tcpRoute(sk, true) === null) {
+    if (!isProbe) stampRetransmission(sk, index);
     return false;
   }
   // After a retransmission, an ACK no longer proves that the MTU probe arrived.
@@ -368,7 +380,7 @@ function retransmit(sk: TcpSock, index: number, psh: number, segs: number, isPro
     if ((queue.state[b] & TCPCB_LOST) !== 0) sk.lostOut++;
     if ((queue.state[b] & TCPCB_SACKED_ACKED) !== 0) sk.sackedOut++;
     if ((queue.state[b] & TCPCB_SACKED_RETRANS) !== 0) sk.retransOut++;
-  }
+  } else if (segs === 1 && psh === 0) tcpRetransTryCollapse(sk, index, mss);
   const i = index & queue.mask;
   const last = index + segs - 1;
   const flags = queue.flags[last & queue.mask];
@@ -380,7 +392,7 @@ function retransmit(sk: TcpSock, index: number, psh: number, segs: number, isPro
   }
   snmpAdd(sk.ns, MIB.TcpRetransSegs, segs);
   if ((flags & TCP_SYN) !== 0) snmpInc(sk.ns, MIB.TcpExtTCPSynRetrans);
-  const ok = tcpTransmit(
+  tcpTransmit(
     sk,
     queue.seq[i],
     (segs - 1) * mss + queue.lengthOf(last),
@@ -390,8 +402,8 @@ function retransmit(sk: TcpSock, index: number, psh: number, segs: number, isPro
     mss,
   );
   // OutSegs excludes retransmissions.
-  if (ok) snmpAdd(sk.ns, MIB.TcpOutSegs, -segs);
-  const isSent = ok && !sk.foundQueueFull;
+  snmpAdd(sk.ns, MIB.TcpOutSegs, -segs);
+  const isSent = !sk.foundQueueFull;
   if (!isSent) snmpAdd(sk.ns, MIB.TcpExtTCPRetransFail, segs);
   sk.totalRetrans += segs;
   if (isProbe) {
@@ -402,7 +414,7 @@ function retransmit(sk: TcpSock, index: number, psh: number, segs: number, isPro
     if (isSent && (queue.state[at & queue.mask] & TCPCB_SACKED_RETRANS) === 0) sk.retransOut++;
     queue.state[at & queue.mask] |= isSent ? TCPCB_SACKED_RETRANS | TCPCB_EVER_RETRANS : TCPCB_EVER_RETRANS;
   }
-  if (sk.retransStampMs === 0) sk.retransStampMs = sk.timestamp() || 1;
+  stampRetransmission(sk, index);
   sk.undoRetrans = Math.max(sk.undoRetrans, 0) + segs;
   return isSent;
 }
