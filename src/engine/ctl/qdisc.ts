@@ -190,7 +190,9 @@ export function qdiscDelete(dev: NetDevice, { parent, handle }: QdiscPlace, kind
   if (kind !== null && kind !== found.kind) reject("EINVAL", "Invalid qdisc name");
   dev.ns.kernel.invalidateFlows();
   if (found.parent !== ROOT) {
-    qdiscByHandle(dev, found.parent)!.graft(minorOf(found.parent), new Fifo("pfifo", dev.txQueueLen));
+    const owner = qdiscByHandle(dev, found.parent)!;
+    if (owner.removeChild !== undefined) owner.removeChild();
+    else owner.graft(minorOf(found.parent), new Fifo("pfifo", dev.txQueueLen));
     return;
   }
   const queue = queueOf(dev)!;

@@ -255,7 +255,7 @@ export class Htb extends Qdisc {
   override graft(minor: number, child: Qdisc): boolean {
     const htbClass = this.classes.get(this.handle | minor);
     if (htbClass === undefined || htbClass.queue === null || minorOf(htbClass.id) === 0) return false;
-    htbClass.queue.reset();
+    htbClass.queue.detach(this);
     htbClass.queue = child;
     return true;
   }

@@ -240,9 +240,14 @@ export class Netem extends Qdisc {
   }
 
   override graft(_minor: number, child: Qdisc): boolean {
-    this.child?.reset();
+    this.removeChild();
     this.child = child;
     return true;
+  }
+
+  override removeChild(): void {
+    this.child?.detach(this);
+    this.child = null;
   }
 
   purge(): void {

@@ -58,7 +58,7 @@ export class Prio extends Qdisc {
 
   override graft(minor: number, child: Qdisc): boolean {
     if (minor < 1 || minor > this.bands.length) return false;
-    this.bands[minor - 1].reset();
+    this.bands[minor - 1].detach(this);
     this.bands[minor - 1] = child;
     return true;
   }

@@ -79,6 +79,9 @@ export abstract class Qdisc {
     return false;
   }
 
+  /** Present if a class whose qdisc is deleted gets no default FIFO. */
+  removeChild?(): void;
+
   dequeue(nowNs: number): Skb | null {
     const { peeked } = this;
     if (peeked === null) return this.dequeueNext(nowNs);
@@ -112,11 +115,19 @@ export abstract class Qdisc {
     this.packets += gsoSegs;
   }
 
+  /** Drops the packets of a qdisc that leaves its class, and takes them out of the backlogs above (qdisc_purge_queue). */
+  detach(owner: Qdisc): void {
+    const bytes = this.backlogBytes + (this.peeked?.wireLength ?? 0);
+    const packets = this.backlogPackets + (this.peeked === null ? 0 : 1);
+    owner.countLoss(bytes, packets);
+    this.reset();
+  }
+
   /** Takes a queued packet that is dropped out of the backlog, also of the qdiscs above (qdisc_tree_reduce_backlog). */
-  protected countLoss(lenBytes: number): void {
+  protected countLoss(lenBytes: number, packets = 1): void {
     this.backlogBytes -= lenBytes;
-    this.backlogPackets--;
-    this.owner?.countLoss(lenBytes);
+    this.backlogPackets -= packets;
+    this.owner?.countLoss(lenBytes, packets);
   }
 
   protected drop(skb: Skb, reason: DropReason = DROP.QDISC_DROP): typeof DROPPED {

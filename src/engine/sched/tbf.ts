@@ -36,7 +36,7 @@ export class Tbf extends Qdisc {
 
   change(options: TbfOptions): void {
     this.options = options;
-    if (this.child instanceof Fifo && this.child.handle === 0) this.child.limit = options.limit;
+    if (this.child instanceof Fifo) this.child.limit = options.limit;
     this.fill();
   }
 
@@ -96,9 +96,14 @@ export class Tbf extends Qdisc {
   }
 
   override graft(_minor: number, child: Qdisc): boolean {
-    this.child.reset();
+    this.child.detach(this);
     this.child = child;
     return true;
+  }
+
+  /** Every packet is then dropped, until a change sets the limit again (tbf_graft). */
+  override removeChild(): void {
+    this.graft(1, new Fifo("bfifo", 0));
   }
 
   purge(): void {
