@@ -16,6 +16,7 @@ export const linux612Init: PernetInit = (ns) => {
   xtOf(ns).keepsPolicyCounters = true;
   ns.kernel.dnatFromFirstPort = true;
   ns.kernel.natReusesClosedPorts = true;
+  ns.kernel.natAllowsReverseClash = true;
   ns.kernel.inheritsHelpers = false;
   ns.kernel.recentMaxHits = 0xffff;
   ns.kernel.reportsXfrmLastUse = true;

@@ -81,6 +81,8 @@ export class Kernel {
   dnatFromFirstPort = false;
   /** Whether NAT takes the port of a closed TCP connection when free ones are scarce, as in Linux 6.12. */
   natReusesClosedPorts = false;
+  /** Whether NAT leaves the port of a datagram whose reply tuple starts another entry, as in Linux 6.12. */
+  natAllowsReverseClash = false;
   /** Whether an expected connection gets the helper of its master, as in the recorded Linux 6.1 but not in 6.12. */
   inheritsHelpers = true;
   /** Reports whether the machine's iptables and ip6tables keep their rules in nf_tables. */

@@ -429,3 +429,13 @@ export class Conn implements FlowOwner {
     return this.extended?.master ?? null;
   }
 }
+
+/** Reports whether the original tuple of `a` is the reply tuple of `b`. */
+export function startsWithReplyOf(a: Conn, b: Conn): boolean {
+  return (
+    a.origSrc === b.replSrc &&
+    a.origDst === b.replDst &&
+    a.origSport === b.replSport &&
+    a.origDport === b.replDport
+  );
+}

@@ -4,13 +4,17 @@
  */
 import type { Prng } from "../../../util/prng.ts";
 import { compareIp, type IpAddr, ip6FromWords, ip6Word, isIp6 } from "../../wire/ip-address.ts";
+import { IPPROTO_UDP } from "../../wire/ipv4.ts";
 import {
   type Conn,
   IP_CT_DIR_ORIGINAL,
   IP_CT_DIR_REPLY,
   IPS_DYING,
   IPS_FIXED_TIMEOUT,
+  IPS_NAT_MASK,
+  IPS_SEQ_ADJUST,
   IPS_SRC_NAT,
+  startsWithReplyOf,
   TCP_CONNTRACK_SYN_SENT,
   TCP_CONNTRACK_TIME_WAIT,
 } from "../conntrack/conn.ts";
@@ -55,6 +59,20 @@ function nfNatUsedTuple(ct: Conntrack, tuple: Tuple, own: Conn): boolean {
   if (sameFlow) return false;
   ct.stats.found++;
   return true;
+}
+
+/**
+ * Like {@link nfNatUsedTuple} for a flow's own source (nf_nat_used_tuple_new, Linux 6.12). An untranslated datagram keeps
+ * its port if the other entry is its untranslated reverse, as when IPVS has rewritten a reply.
+ */
+function nfNatUsedTupleNew(ct: Conntrack, tuple: Tuple, own: Conn): boolean {
+  if (!nfNatUsedTuple(ct, tuple, own)) return false;
+  if (!ct.ns.kernel.natAllowsReverseClash || own.proto !== IPPROTO_UDP) return true;
+  const zoneReply = own.zoneOf(IP_CT_DIR_REPLY);
+  const other = ct.findHashedUnder(reply, zoneReply, own.zoneOf(IP_CT_DIR_ORIGINAL), zoneReply)!;
+  return (
+    ((own.status | other.status) & (IPS_NAT_MASK | IPS_SEQ_ADJUST)) !== 0 || !startsWithReplyOf(other, own)
+  );
 }
 
 /** Reports whether a new connection may take the port of an entry, if the kernel reuses ports (nf_nat_may_kill). */
@@ -251,7 +269,7 @@ export function getUniqueTuple(
   if (manip === NF_NAT_MANIP_SRC && !random) {
     if (sourceInRange(orig, range)) {
       tuple.copy(orig);
-      if (!nfNatUsedTuple(ct, orig, own)) return;
+      if (!nfNatUsedTupleNew(ct, orig, own)) return;
     } else if (
       findAppropriateSource(ct, orig, tuple, range, own.zoneOf(IP_CT_DIR_ORIGINAL)) &&
       !nfNatUsedTuple(ct, tuple, own)
