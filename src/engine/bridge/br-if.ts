@@ -73,11 +73,7 @@ function brMtuAutoAdjust(br: Bridge): void {
   if (br.mtuSetByUser) return;
   let mtu = 0;
   for (const { dev } of br.ports) if (mtu === 0 || dev.mtu < mtu) mtu = dev.mtu;
-  if (mtu === 0) mtu = DEFAULT_MTU;
-  if (br.dev.mtu === mtu) return;
-  const oldMtu = br.dev.mtu;
-  br.dev.mtu = mtu;
-  for (const listener of br.dev.ns.listeners) listener.mtuChanged?.(br.dev, oldMtu);
+  br.dev.ns.setMtu(br.dev, mtu || DEFAULT_MTU);
 }
 
 function findPortNo(br: Bridge): number {

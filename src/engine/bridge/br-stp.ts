@@ -82,5 +82,5 @@ export function brStpChangeBridgeId(br: Bridge, hi: number, lo: number): void {
   br.dev.addrHi = hi;
   br.dev.addrLo = lo;
   brPortStateSelection(br);
-  for (const listener of br.dev.ns.listeners) listener.addressChanged?.(br.dev);
+  br.dev.ns.notify("addressChanged", br.dev);
 }

@@ -5,6 +5,7 @@
 import type { IpAddr } from "../wire/ip-address.ts";
 import type { DropReason } from "./drop-reason.ts";
 import type { NetDevice } from "./net-device.ts";
+import type { RouteExceptions } from "./route-exceptions.ts";
 import type { Skb } from "./skb.ts";
 
 /** Route types (rtable->rt_type, from rtnetlink.h). */
@@ -105,6 +106,8 @@ export class Dst {
   prefixLen = 0;
   /** All next hops of a multipath route, including this one, or null for a single next hop. */
   siblings: readonly Dst[] | null = null;
+  /** Those of the next hop. A route that comes from no table has none, and learns nothing. */
+  exceptions: RouteExceptions | null = null;
   /** The neighbour used by the last packet, cached by `inet/neighbour.ts` to avoid repeated lookups. */
   neigh: unknown = null;
   /** Set if an IPsec policy applies. `dev` is then the device of the ESP packets. */

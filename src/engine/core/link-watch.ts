@@ -23,6 +23,11 @@ export function netifCarrierOff(dev: NetDevice): void {
   if (dev.carrier) setCarrier(dev, false);
 }
 
+/** Copies the carrier from the lower device (netif_stacked_transfer_operstate). */
+export function transferOperState(lower: NetDevice, dev: NetDevice): void {
+  if (dev.carrier !== lower.carrier) setCarrier(dev, lower.carrier);
+}
+
 /** Initialises a new device that starts without carrier (linkwatch_init_dev). */
 export function linkwatchInitDev(dev: NetDevice): void {
   dev.carrier = false;
@@ -72,7 +77,7 @@ function setCarrier(dev: NetDevice, on: boolean): void {
   dev.ns.kernel.invalidateFlows();
   dev.operState = defaultOperState(dev);
   if ((dev.flags & IFF_UP) === 0) return;
-  for (const listener of dev.ns.listeners) listener.carrierChanged?.(dev);
+  dev.ns.notify("carrierChanged", dev);
   if (!dev.opening) rtmsgIfinfo(dev);
 }
 

@@ -24,6 +24,9 @@ export const IFF_LOWER_UP = 1 << 16;
 /** IFLA_OPERSTATE, as `ip link` prints it. */
 export type OperState = "UNKNOWN" | "DOWN" | "LOWERLAYERDOWN" | "UP";
 
+/** An event that the devices above a device also learn of. After "moving", it is in another namespace. */
+export type LowerEvent = "up" | "down" | "carrierChanged" | "addressChanged" | "moving";
+
 /** A device driver. `xmit` consumes the packet, whose `data` is at the Ethernet header. */
 export interface DeviceOps {
   /** The driver name (rtnl_link_ops->kind), such as "nic", "veth", "bridge" or "vxlan". */
@@ -46,6 +49,9 @@ export interface DeviceOps {
   /** Called when promiscuous or all-multicast mode is turned on (1) or off (-1) (ndo_change_rx_flags). */
   promiscuityChanged?(dev: NetDevice, change: 1 | -1): void;
   allmultiChanged?(dev: NetDevice, change: 1 | -1): void;
+  lowerChanged?(dev: NetDevice, lower: NetDevice, event: LowerEvent): void;
+  /** Set if the MTU follows the lower device's down. It is the error of a request for a larger one. */
+  readonly exceedsLowerMtu?: "ERANGE" | "EINVAL";
   /** Called when the device is deleted (ndo_uninit). */
   uninit?(dev: NetDevice): void;
 }
@@ -108,6 +114,8 @@ export interface DeviceHook {
  */
 export type RxHandler = (skb: Skb, dev: NetDevice) => void;
 
+const NO_DEVICES: readonly NetDevice[] = [];
+
 export class NetDevice {
   /** A snapshot of the kernel leaves out the capture. */
   static readonly unsaved = ["currentTap"];
@@ -145,7 +153,7 @@ export class NetDevice {
   group = 0;
   /** The administrator's description (ifalias). */
   alias = "";
-  /** The related device, such as a veth's peer or a VXLAN's underlay device, or null. */
+  /** The related device, such as a veth's peer, or null. */
   link: NetDevice | null = null;
   /**
    * The ifindex to show as `@ifN` when there is no `link` object, as for a VXLAN created in another
@@ -158,12 +166,14 @@ export class NetDevice {
   /** The bridge that this device is a port of. */
   master: NetDevice | null = null;
   rxHandler: RxHandler | null = null;
-  /** The VLAN devices on this device by `vlanKey`, or null if there are none (dev->vlan_info). */
+  /** The VLAN, macvlan and VXLAN devices on this one, in any namespace. They are deleted with it (adj_list.upper). */
+  uppers: readonly NetDevice[] = NO_DEVICES;
+  /** The device that has this one among its `uppers`. */
+  lower: NetDevice | null = null;
+  /** The receive path's index of the VLAN devices in `uppers` by `vlanKey`, or null if there are none (dev->vlan_info). */
   vlans: Map<number, NetDevice> | null = null;
   /** The `BridgePort`, or null if the device is not a port. */
   bridgePort: unknown = null;
-  /** The `MacvlanPort`, or null if there is no MACVLAN device on this one. */
-  macvlanPort: unknown = null;
   /** The `InDevice`, or null until IPv4 has initialised the device. */
   in4: unknown = null;
   /** The `Inet6Device`, or null if the device has no IPv6. */
@@ -219,6 +229,13 @@ export class NetDevice {
   set tap(tap: Tap | null) {
     this.currentTap = tap;
     this.ns.kernel.invalidateFlows();
+  }
+
+  /** Puts the device above another, or above none (netdev_upper_dev_link). A loop over `uppers` may call it. */
+  setLower(lower: NetDevice | null): void {
+    if (this.lower !== null) this.lower.uppers = this.lower.uppers.filter((dev) => dev !== this);
+    if (lower !== null) lower.uppers = [...lower.uppers, this];
+    this.lower = lower;
   }
 
   get isUp(): boolean {

@@ -10,7 +10,7 @@ import { interfaceMatches } from "./interface-pattern.ts";
 import type { Ipv6Ops } from "./ipv6-ops.ts";
 import type { Kernel } from "./kernel.ts";
 import { rtmsgIfinfo, rtmsgOpened } from "./link-watch.ts";
-import { type DeviceOps, IFF_UP, NetDevice } from "./net-device.ts";
+import { type DeviceOps, IFF_UP, type LowerEvent, NetDevice } from "./net-device.ts";
 import { type RtnlListener, rtnlNotify } from "./rtnl-notify.ts";
 import type { Skb } from "./skb.ts";
 import { MIB, MIB_COUNT } from "./snmp.ts";
@@ -25,6 +25,7 @@ export interface DeviceListener {
   registered?(dev: NetDevice): void;
   /** Called before the device is removed from the namespace, including when it moves to another one. */
   unregistering?(dev: NetDevice): void;
+  renamed?(dev: NetDevice): void;
   up?(dev: NetDevice): void;
   down?(dev: NetDevice): void;
   addressChanged?(dev: NetDevice): void;
@@ -62,7 +63,7 @@ export class NetNs {
   readonly history: StateHistory = new StateHistory(this);
   readonly listeners: DeviceListener[] = [];
   readonly rtnlListeners: RtnlListener[] = [];
-  /** Called after a change to the rules of iptables or nftables. It must not change them itself. */
+  /** Called after a change to iptables, nftables, an IP set or the IPVS table. It must not change them itself. */
   onRulesChanged: (() => void) | null = null;
   /** SNMP counters, indexed by `MIB` (netns_mib). */
   readonly mib = new Float64Array(MIB_COUNT);
@@ -187,11 +188,13 @@ export class NetNs {
     return dev;
   }
 
-  /** Takes a device down and deletes it (unregister_netdevice). */
+  /** Takes a device down and deletes it with those above it, unless it is gone already (unregister_netdevice). */
   removeDevice(dev: NetDevice): void {
+    if (this.byIndex.get(dev.ifindex) !== dev) return;
     this.kernel.invalidateFlows();
     this.setDown(dev);
-    if (dev.vlans !== null) for (const vlan of [...dev.vlans.values()]) vlan.ns.removeDevice(vlan);
+    dev.setLower(null);
+    for (const upper of dev.uppers) upper.ns.removeDevice(upper);
     for (const listener of this.listeners) listener.unregistering?.(dev);
     this.byIndex.delete(dev.ifindex);
     this.byName.delete(dev.name);
@@ -208,6 +211,7 @@ export class NetNs {
     if (to.byName.has(name)) throw new SysError("EEXIST", name);
     this.kernel.invalidateFlows();
     this.setDown(dev);
+    for (const upper of dev.uppers) upper.ops.lowerChanged?.(upper, dev, "moving");
     for (const listener of this.listeners) listener.unregistering?.(dev);
     this.netnsId(to);
     this.byIndex.delete(dev.ifindex);
@@ -231,6 +235,7 @@ export class NetNs {
     this.byName.delete(dev.name);
     dev.name = name;
     this.listName(dev);
+    for (const listener of this.listeners) listener.renamed?.(dev);
   }
 
   setUp(dev: NetDevice): void {
@@ -246,7 +251,7 @@ export class NetNs {
       dev.opening = false;
     }
     rtmsgOpened(dev, operState);
-    for (const listener of this.listeners) listener.up?.(dev);
+    this.notify("up", dev);
     if (dev.operState !== operState) rtmsgIfinfo(dev);
   }
 
@@ -257,7 +262,23 @@ export class NetNs {
     dev.egress?.reset();
     dev.ops.stop?.(dev);
     rtmsgIfinfo(dev);
-    for (const listener of this.listeners) listener.down?.(dev);
+    this.notify("down", dev);
+  }
+
+  /** Sets a valid MTU, and lowers that of the devices above which follow it (dev_set_mtu). */
+  setMtu(dev: NetDevice, mtu: number): void {
+    const oldMtu = dev.mtu;
+    if (mtu === oldMtu) return;
+    dev.mtu = mtu;
+    for (const listener of this.listeners) listener.mtuChanged?.(dev, oldMtu);
+    for (const upper of dev.uppers)
+      if (upper.ops.exceedsLowerMtu !== undefined && upper.mtu > mtu) upper.ns.setMtu(upper, mtu);
+  }
+
+  /** Reports an event to the listeners, and then to the devices above (call_netdevice_notifiers). */
+  notify(event: Exclude<LowerEvent, "moving">, dev: NetDevice): void {
+    for (const listener of this.listeners) listener[event]?.(dev);
+    for (const upper of dev.uppers) upper.ops.lowerChanged?.(upper, dev, event);
   }
 
   private takeIfindex(wanted: number): number {

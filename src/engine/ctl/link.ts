@@ -28,7 +28,7 @@ import {
 import { ipipModuleInit, ipipNewlink } from "../drivers/ipip.ts";
 import { macvlanNewlink } from "../drivers/macvlan.ts";
 import { vethNewlink } from "../drivers/veth.ts";
-import { type VlanParms, vlanCheckMtu, vlanNewlink, vlanSetAddress } from "../drivers/vlan-dev.ts";
+import { type VlanParms, vlanNewlink, vlanSetAddress } from "../drivers/vlan-dev.ts";
 import { wgNewlink } from "../drivers/wireguard/device.ts";
 import { xfrmiNewlink } from "../drivers/xfrm-interface.ts";
 import { in6DevOf } from "../ipv6/inet6-device.ts";
@@ -265,7 +265,7 @@ export function linkSetAddress(dev: NetDevice, hi: number, lo: number): void {
     vlanSetAddress(dev, hi, lo | 0);
     dev.addrHi = hi;
     dev.addrLo = lo | 0;
-    for (const listener of dev.ns.listeners) listener.addressChanged?.(dev);
+    dev.ns.notify("addressChanged", dev);
   });
 }
 
@@ -286,15 +286,12 @@ export function linkRestoreMtu(dev: NetDevice, mtu: number): void {
   const tunnel = ipTunnelOf(dev);
   if (tunnel !== null && (mtu < IP_TUNNEL_MIN_MTU || mtu > tunnel.maxMtu))
     throw new SysError("EINVAL", dev.name);
-  vlanCheckMtu(dev, mtu);
+  const { exceedsLowerMtu } = dev.ops;
+  if (exceedsLowerMtu !== undefined && mtu > dev.link!.mtu) throw new SysError(exceedsLowerMtu, dev.name);
   const br = bridgeOf(dev);
   if (br !== null) br.mtuSetByUser = true;
   if (dev.mtu === mtu) return;
-  changeAndNotify(dev, () => {
-    const oldMtu = dev.mtu;
-    dev.mtu = mtu;
-    for (const listener of dev.ns.listeners) listener.mtuChanged?.(dev, oldMtu);
-  });
+  changeAndNotify(dev, () => dev.ns.setMtu(dev, mtu));
 }
 
 /**

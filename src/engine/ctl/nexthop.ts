@@ -3,6 +3,7 @@ import { SysError } from "../../util/errors.ts";
 import { RTN_UNICAST } from "../core/dst.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
+import { RouteExceptions } from "../core/route-exceptions.ts";
 import { RT_SCOPE_UNIVERSE, RT_TABLE_MAIN } from "../inet/fib.ts";
 import type { Nexthop, NexthopMember } from "../inet/nexthop.ts";
 import { type Ipv4Net, ipv4Of } from "../ipv4/ipv4-net.ts";
@@ -92,7 +93,7 @@ function makeNexthop(net: Ipv4Net, spec: NexthopSpec): Nexthop {
   }
   if (family === 6) {
     const path = ip6CheckHop(ipv6Of(net.ns), RT_TABLE_MAIN, { gateway, dev, onlink, weight: 1 });
-    return { kind: "hop", family, id, protocol, path };
+    return { kind: "hop", family, id, protocol, path: { ...path, exceptions: new RouteExceptions() } };
   }
   const checked = fibCheck(net, {
     table: RT_TABLE_MAIN,
@@ -109,7 +110,7 @@ function makeNexthop(net: Ipv4Net, spec: NexthopSpec): Nexthop {
     onlink,
   });
   const path = { gateway, dev: checked.dev!, nhScope: checked.nhScope, onlink, weight: 1 };
-  return { kind: "hop", family, id, protocol, path };
+  return { kind: "hop", family, id, protocol, path: { ...path, exceptions: new RouteExceptions() } };
 }
 
 /** Deletes a nexthop and the routes that depend on it. Throws ENOENT if it does not exist. */

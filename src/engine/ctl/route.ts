@@ -32,14 +32,9 @@ import type { FibInsertMode } from "../inet/fib-table.ts";
 import { inetOf } from "../inet/inet-net.ts";
 import type { Nexthop } from "../inet/nexthop.ts";
 import { type Ipv4Net, ipv4Of } from "../ipv4/ipv4-net.ts";
-import {
-  type FibPathRequest,
-  fibCheck,
-  fibDelete,
-  fibInsert,
-  retainExceptions,
-} from "../ipv4/route/fib-semantics.ts";
+import { type FibPathRequest, fibCheck, fibDelete, fibInsert } from "../ipv4/route/fib-semantics.ts";
 import { nexthopConfig } from "../ipv4/route/nexthop-routes.ts";
+import { routeExceptions } from "../ipv4/route/route-exception.ts";
 import {
   fib6Add,
   fib6RemoveHops,
@@ -141,7 +136,6 @@ export function routeAdd(ns: NetNs, spec: RouteSpec, mode: FibInsertMode = "excl
     isRestored: spec.isRestored ?? false,
   });
   fibInsert(net, config, mode);
-  if (mode === "replace" || mode === "change") retainExceptions(ipv4Of(ns));
 }
 
 function table6({ table, type }: RouteSpec): number {
@@ -268,7 +262,6 @@ export function routeDel(ns: NetNs, spec: RouteSpec): void {
   const found = net.rules.tables.get(table)?.routes.find((alias) => routeMatches(alias, spec));
   if (found === undefined) throw new SysError("ESRCH");
   fibDelete(net, found);
-  retainExceptions(ipv4Of(ns));
 }
 
 function routeMatches(alias: FibAlias, spec: RouteSpec): boolean {
@@ -314,7 +307,6 @@ export function routeFlush(
 ): number {
   const removed = routeDump(ns, family).filter(shouldDelete);
   for (const alias of removed) fibDelete(inetOf(ns, family), alias);
-  if (removed.length > 0) retainExceptions(inetOf(ns, family));
   return removed.length;
 }
 
@@ -343,28 +335,16 @@ export interface CachedRoute {
 
 /** Returns the unexpired path MTU and redirect exceptions. */
 export function routeCacheDump(ns: NetNs, family: IpFamily = 4): CachedRoute[] {
-  const now = ns.kernel.sim.now;
-  const out: CachedRoute[] = [];
-  for (const [daddr, list] of inetOf(ns, family).exceptions.entries()) {
-    for (const e of list) {
-      if (now >= e.expiresNs) continue;
-      const gateway = e.redirect === null ? e.gateway : e.redirect.gateway;
-      out.push({
-        daddr,
-        dev: e.dev,
-        gateway,
-        ...learntOf(ns, e),
-      });
-    }
-  }
-  return out;
+  return routeExceptions(ns, family).map(({ hop, daddr, exception }) => {
+    const { dev, gateway } = exception.redirect ?? ("outDst" in hop ? hop.outDst! : hop);
+    return { daddr, dev, gateway, ...learntOf(ns, exception) };
+  });
 }
 
 /** Deletes all path MTU and redirect exceptions (`ip route flush cache`). */
 export function routeFlushCache(ns: NetNs, family: IpFamily = 4): void {
-  const net = inetOf(ns, family);
-  net.exceptions.clear();
-  net.flushRoutes();
+  for (const { hop, daddr } of routeExceptions(ns, family)) hop.exceptions!.delete(daddr);
+  inetOf(ns, family).flushRoutes();
 }
 
 /** Reports whether a route has each metric and lock that a request sets (fib_metrics_match). */

@@ -8,7 +8,7 @@ import { countRx, countTx, deliverSkb, devQueueXmit, ethTypeTrans, netifReceiveS
 import { devUcAdd } from "../core/dev-rx-flags.ts";
 import { DROP } from "../core/drop-reason.ts";
 import { rec } from "../core/flow-cache/recorder.ts";
-import { netifCarrierOff, netifCarrierOn } from "../core/link-watch.ts";
+import { netifCarrierOff, transferOperState } from "../core/link-watch.ts";
 import {
   type DeviceOps,
   IFF_BROADCAST,
@@ -21,46 +21,32 @@ import { PACKET_HOST, type Skb } from "../core/skb.ts";
 import { skbScrubPacket } from "../core/skb-scrub.ts";
 import { ETH_HLEN, ethDstHi, ethDstLo, ethSrcHi, ethSrcLo } from "../wire/ethernet.ts";
 
-/** The MACVLAN devices of one lower device (macvlan_port). */
-interface MacvlanPort {
-  readonly lower: NetDevice;
-  readonly devices: NetDevice[];
-}
-
-/** Passes the carrier of a lower device on to its MACVLAN devices (macvlan_device_event). */
-function transferCarrier(lower: NetDevice): void {
-  for (const dev of (lower.macvlanPort as MacvlanPort | null)?.devices ?? [])
-    if (dev.isUp) (lower.carrier ? netifCarrierOn : netifCarrierOff)(dev);
-}
-
-const LOWER_EVENTS = { up: transferCarrier, down: transferCarrier, carrierChanged: transferCarrier };
-
 const macvlanOps: DeviceOps = {
   kind: "macvlan",
   reads: "path",
   xmit: macvlanStartXmit,
   open: (dev) => {
-    const { lower } = dev.priv as MacvlanPort;
-    devUcAdd(lower, 1);
-    if (!lower.ns.listeners.includes(LOWER_EVENTS)) lower.ns.listeners.push(LOWER_EVENTS);
-    if (lower.carrier) netifCarrierOn(dev);
+    devUcAdd(dev.link!, 1);
+    transferOperState(dev.link!, dev);
   },
   stop: (dev) => {
-    devUcAdd((dev.priv as MacvlanPort).lower, -1);
+    devUcAdd(dev.link!, -1);
     netifCarrierOff(dev);
   },
-  uninit: (dev) => {
-    const { lower, devices } = dev.priv as MacvlanPort;
-    devices.splice(devices.indexOf(dev), 1);
-    if (devices.length > 0) return;
-    lower.rxHandler = null;
-    lower.macvlanPort = null;
+  uninit: ({ link }) => {
+    if (!link!.uppers.some(isMacvlan)) link!.rxHandler = null;
   },
+  lowerChanged: (dev, lower) => {
+    if (dev.isUp) transferOperState(lower, dev);
+  },
+  exceedsLowerMtu: "EINVAL",
 };
+
+export const isMacvlan = (dev: NetDevice): boolean => dev.ops === macvlanOps;
 
 /**
  * Creates a MACVLAN device on `lower` in the down state. The caller sets its address. Throws EINVAL if
- * `lower` is missing or not Ethernet, and EBUSY if it is a bridge port.
+ * `lower` is missing, not Ethernet or too narrow, and EBUSY if it is a bridge port.
  */
 export function macvlanNewlink(
   ns: NetNs,
@@ -72,29 +58,25 @@ export function macvlanNewlink(
   if (lower === null || (lower.flags & IFF_LOOPBACK) !== 0 || lower.hardHeaderLen === 0)
     throw new SysError("EINVAL");
   // A MACVLAN on top of another MACVLAN attaches to the same lower device.
-  const real = lower.ops === macvlanOps ? (lower.priv as MacvlanPort).lower : lower;
-  let port = real.macvlanPort as MacvlanPort | null;
-  if (port === null) {
-    if (real.rxHandler !== null) throw new SysError("EBUSY", real.name);
-    port = { lower: real, devices: [] };
-  }
+  const real = isMacvlan(lower) ? lower.link! : lower;
+  if (mtu > real.mtu) throw new SysError("EINVAL");
+  if (real.rxHandler !== null && real.rxHandler !== macvlanHandleFrame)
+    throw new SysError("EBUSY", real.name);
   const flags = IFF_BROADCAST | IFF_MULTICAST;
   const dev = ns.addDevice(name, macvlanOps, flags, mtu === 0 ? real.mtu : mtu, ifindex);
   dev.maxMtu = real.maxMtu;
-  dev.priv = port;
   dev.link = real;
   dev.carrier = false;
-  port.devices.push(dev);
-  real.macvlanPort = port;
+  dev.setLower(real);
   real.rxHandler = macvlanHandleFrame;
   return dev;
 }
 
 const isGroup = (hi: number): boolean => (hi & 0x100) !== 0;
 
-function deviceOf({ devices }: MacvlanPort, hi: number, lo: number): NetDevice | null {
-  for (let i = 0; i < devices.length; i++)
-    if (devices[i].addrHi === hi && devices[i].addrLo === lo) return devices[i];
+function deviceOf({ uppers }: NetDevice, hi: number, lo: number): NetDevice | null {
+  for (let i = 0; i < uppers.length; i++)
+    if (uppers[i].addrHi === hi && uppers[i].addrLo === lo && isMacvlan(uppers[i])) return uppers[i];
   return null;
 }
 
@@ -107,8 +89,9 @@ function forward(skb: Skb, from: NetDevice, to: NetDevice): void {
 }
 
 /** Sends a copy of a frame to every device except its sender. `data` is at the Ethernet header. */
-function broadcast({ devices, lower }: MacvlanPort, skb: Skb, from: NetDevice | null): void {
-  for (const dev of devices) if (dev !== from && dev.isUp) forward(skb.clone(), from ?? lower, dev);
+function broadcast(lower: NetDevice, skb: Skb, from: NetDevice | null): void {
+  for (const dev of lower.uppers)
+    if (isMacvlan(dev) && dev !== from && dev.isUp) forward(skb.clone(), from ?? lower, dev);
 }
 
 /**
@@ -116,16 +99,15 @@ function broadcast({ devices, lower }: MacvlanPort, skb: Skb, from: NetDevice | 
  */
 function macvlanHandleFrame(skb: Skb, lower: NetDevice): void {
   if (rec !== null) rec.abort("macvlan");
-  const port = lower.macvlanPort as MacvlanPort;
   const hi = ethDstHi(skb.view, skb.macOff);
   if (isGroup(hi)) {
     skb.data -= ETH_HLEN;
-    broadcast(port, skb, deviceOf(port, ethSrcHi(skb.view, skb.macOff), ethSrcLo(skb.view, skb.macOff)));
+    broadcast(lower, skb, deviceOf(lower, ethSrcHi(skb.view, skb.macOff), ethSrcLo(skb.view, skb.macOff)));
     skb.data += ETH_HLEN;
     deliverSkb(skb, lower);
     return;
   }
-  const dev = deviceOf(port, hi, ethDstLo(skb.view, skb.macOff));
+  const dev = deviceOf(lower, hi, ethDstLo(skb.view, skb.macOff));
   if (dev === null) {
     deliverSkb(skb, lower);
     return;
@@ -143,17 +125,17 @@ function macvlanHandleFrame(skb: Skb, lower: NetDevice): void {
 /** Transmits a frame to a sibling device or through the lower device (macvlan_queue_xmit). */
 function macvlanStartXmit(skb: Skb, dev: NetDevice): void {
   if (rec !== null) rec.abort("macvlan");
-  const port = dev.priv as MacvlanPort;
+  const lower = dev.link!;
   const hi = ethDstHi(skb.view, skb.data);
   countTx(dev, skb.length);
-  if (isGroup(hi)) broadcast(port, skb, dev);
+  if (isGroup(hi)) broadcast(lower, skb, dev);
   else {
-    const other = deviceOf(port, hi, ethDstLo(skb.view, skb.data));
+    const other = deviceOf(lower, hi, ethDstLo(skb.view, skb.data));
     if (other !== null) {
       forward(skb, dev, other);
       return;
     }
   }
-  skb.dev = port.lower;
+  skb.dev = lower;
   devQueueXmit(skb);
 }

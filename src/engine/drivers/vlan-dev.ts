@@ -7,16 +7,17 @@ import { SysError } from "../../util/errors.ts";
 import { countTx, devQueueXmit } from "../core/dev.ts";
 import { devSetAllmulti, devSetPromiscuity, devUcAdd } from "../core/dev-rx-flags.ts";
 import type { Kernel } from "../core/kernel.ts";
-import { netifCarrierOff, netifCarrierOn } from "../core/link-watch.ts";
+import { netifCarrierOff, netifCarrierOn, transferOperState } from "../core/link-watch.ts";
 import {
   type DeviceOps,
   IFF_ALLMULTI,
   IFF_LOOPBACK,
   IFF_PROMISC,
   IFF_UP,
+  type LowerEvent,
   type NetDevice,
 } from "../core/net-device.ts";
-import type { DeviceListener, NetNs } from "../core/net-ns.ts";
+import type { NetNs } from "../core/net-ns.ts";
 import type { Skb } from "../core/skb.ts";
 import { type VlanDev, vlanFindDev, vlanKey } from "../core/vlan.ts";
 import { ETH_P_8021Q } from "../wire/ethernet.ts";
@@ -60,6 +61,8 @@ const vlanOps: DeviceOps = {
   open: vlanDevOpen,
   stop: vlanDevStop,
   uninit: vlanDevUninit,
+  lowerChanged: vlanDeviceEvent,
+  exceedsLowerMtu: "ERANGE",
   promiscuityChanged: (dev, change) => {
     if (dev.isUp) devSetPromiscuity(vlanDevOf(dev)!.realDev, change);
   },
@@ -74,13 +77,8 @@ export function vlanDevOf(dev: NetDevice): Vlan | null {
 
 /** Loads the module unless it is already loaded (vlan_proto_init). */
 function vlanModuleInit(kernel: Kernel): void {
-  if (kernel.initNs.listeners.includes(vlanListener)) return;
-  kernel.printk("8021q: 802.1Q VLAN Support v1.8");
-  kernel.registerPernet(watchRealDevs);
-}
-
-function watchRealDevs(ns: NetNs): void {
-  ns.listeners.push(vlanListener);
+  if (!kernel.modules.wasRequested("8021q")) kernel.printk("8021q: 802.1Q VLAN Support v1.8");
+  kernel.modules.request("8021q");
 }
 
 function vlanError(code: "EINVAL" | "ERANGE" | "EEXIST" | "EOPNOTSUPP", message: string): SysError {
@@ -115,6 +113,7 @@ export function vlanNewlink(
   dev.minMtu = 0;
   dev.priv = new Vlan(realDev, protocol, id, looseBinding);
   dev.link = realDev;
+  dev.setLower(realDev);
   dev.carrier = false;
   dev.addrHi = realDev.addrHi;
   dev.addrLo = realDev.addrLo;
@@ -123,12 +122,6 @@ export function vlanNewlink(
   realDev.vlans.set(vlanKey(protocol, id), dev);
   transferOperState(realDev, dev);
   return dev;
-}
-
-/** Throws ERANGE if `dev` is a VLAN device and `mtu` exceeds that of its lower device. */
-export function vlanCheckMtu(dev: NetDevice, mtu: number): void {
-  const vlan = vlanDevOf(dev);
-  if (vlan !== null && mtu > vlan.realDev.mtu) throw new SysError("ERANGE", dev.name);
 }
 
 /**
@@ -161,7 +154,7 @@ function inheritAddress(dev: NetDevice, realDev: NetDevice): boolean {
   if (dev.addrAssign !== NET_ADDR_STOLEN) return false;
   dev.addrHi = realDev.addrHi;
   dev.addrLo = realDev.addrLo;
-  for (const listener of dev.ns.listeners) listener.addressChanged?.(dev);
+  dev.ns.notify("addressChanged", dev);
   return true;
 }
 
@@ -191,12 +184,6 @@ function vlanDevUninit(dev: NetDevice): void {
   if (realDev.vlans?.size === 0) realDev.vlans = null;
 }
 
-/** Copies the carrier from the lower device (netif_stacked_transfer_operstate). */
-function transferOperState(realDev: NetDevice, dev: NetDevice): void {
-  if (realDev.carrier) netifCarrierOn(dev);
-  else netifCarrierOff(dev);
-}
-
 /** Handles a change of the lower device's address (vlan_sync_address). */
 function syncAddress(realDev: NetDevice, dev: NetDevice): void {
   const vlan = dev.priv as Vlan;
@@ -210,39 +197,15 @@ function syncAddress(realDev: NetDevice, dev: NetDevice): void {
   vlan.realLo = realDev.addrLo;
 }
 
-function vlansOf(dev: NetDevice): NetDevice[] {
-  if (dev.vlans === null) return [];
-  return [...dev.vlans].sort(([a], [b]) => a - b).map(([, vlan]) => vlan);
+/** Follows an event of the lower device (vlan_device_event). */
+function vlanDeviceEvent(dev: NetDevice, realDev: NetDevice, event: LowerEvent): void {
+  if (event === "carrierChanged") transferOperState(realDev, dev);
+  else if (event === "addressChanged" && dev.isUp) syncAddress(realDev, dev);
+  else if (event === (dev.isUp ? "down" : "up")) {
+    if (!vlanDevOf(dev)!.looseBinding) {
+      if (dev.isUp) dev.ns.setDown(dev);
+      else dev.ns.setUp(dev);
+    }
+    transferOperState(realDev, dev);
+  }
 }
-
-/** Propagates a device's events to its VLAN devices (vlan_device_event). */
-const vlanListener: DeviceListener = {
-  up(realDev) {
-    for (const dev of vlansOf(realDev)) {
-      if (dev.isUp) continue;
-      if (!vlanDevOf(dev)!.looseBinding) dev.ns.setUp(dev);
-      transferOperState(realDev, dev);
-    }
-  },
-  down(realDev) {
-    for (const dev of vlansOf(realDev)) {
-      if (!dev.isUp) continue;
-      if (!vlanDevOf(dev)!.looseBinding) dev.ns.setDown(dev);
-      transferOperState(realDev, dev);
-    }
-  },
-  carrierChanged(realDev) {
-    for (const dev of vlansOf(realDev)) transferOperState(realDev, dev);
-  },
-  addressChanged(realDev) {
-    for (const dev of vlansOf(realDev)) if (dev.isUp) syncAddress(realDev, dev);
-  },
-  mtuChanged(realDev) {
-    for (const dev of vlansOf(realDev)) {
-      if (dev.mtu <= realDev.mtu) continue;
-      const oldMtu = dev.mtu;
-      dev.mtu = realDev.mtu;
-      for (const listener of dev.ns.listeners) listener.mtuChanged?.(dev, oldMtu);
-    }
-  },
-};

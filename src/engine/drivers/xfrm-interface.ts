@@ -74,6 +74,7 @@ export function xfrmiNewlink(
     txCarrierErrors: 0,
   } satisfies XfrmInterface;
   interfaces.set(ifId, dev);
+  ns.exits.push(() => dev.ns.removeDevice(dev));
   return dev;
 }
 

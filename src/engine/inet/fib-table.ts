@@ -48,16 +48,32 @@ export class FibTable {
   readonly id: number;
   /** Routes in dump order. */
   readonly routes: FibAlias[] = [];
+  /** The IPv4 routes that share their next hops, by `infoKey`: the first one, and how many remain (fib_treeref). */
+  private readonly infos = new Map<string, { readonly first: FibAlias; count: number }>();
 
   constructor(id: number) {
     this.id = id;
   }
 
-  /**
-   * Adds a route and returns the one that it replaced, or null (fib_table_insert). Throws EEXIST for a
-   * duplicate, or ENOENT if mode "change" finds no route.
-   */
-  insert(alias: FibAlias, config: FibConfig, mode: FibInsertMode): FibAlias | null {
+  /** Adds a route (fib_table_insert). Throws EEXIST for a duplicate, or ENOENT if mode "change" finds no route. */
+  insert(alias: FibAlias, config: FibConfig, mode: FibInsertMode): void {
+    const replaced = this.place(alias, config, mode);
+    this.countInfo(alias, 1);
+    if (replaced !== null) this.countInfo(replaced, -1);
+  }
+
+  private countInfo(alias: FibAlias, change: 1 | -1): void {
+    if (alias.family === 6 || alias.nhId !== 0) return;
+    const key = alias.infoKey();
+    const info = this.infos.get(key) ?? { first: alias, count: 0 };
+    alias.shareExceptions(info.first);
+    info.count += change;
+    if (info.count > 0) this.infos.set(key, info);
+    else this.infos.delete(key);
+  }
+
+  /** Returns the route that was replaced, or null. */
+  private place(alias: FibAlias, config: FibConfig, mode: FibInsertMode): FibAlias | null {
     let first = seek(this.routes, config.dst, config.prefixLen);
     while (first < this.routes.length && compareAlias(this.routes[first], config) < 0) first++;
     let end = first;
@@ -101,6 +117,7 @@ export class FibTable {
     for (let i = this.routes.length - 1; i >= 0; i--) {
       if (matches(this.routes[i])) removed.push(...this.routes.splice(i, 1));
     }
+    for (const alias of removed) this.countInfo(alias, -1);
     return removed.reverse();
   }
 }

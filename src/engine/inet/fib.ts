@@ -15,6 +15,7 @@ import {
 } from "../core/dst.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import { noteMade } from "../core/provenance.ts";
+import { RouteExceptions } from "../core/route-exceptions.ts";
 import { prefixToMask } from "../wire/address.ts";
 import type { IpFamily } from "../wire/ip-address.ts";
 
@@ -33,6 +34,8 @@ export const RTPROT_BOOT = 3;
 /** Route type that ends the lookup in the current table. The other types are in core/dst.ts. */
 export const RTN_THROW = 9;
 
+const METRIC_NAMES = Object.keys(NO_METRICS) as (keyof RouteMetrics)[];
+
 /** One next hop of a multipath route (struct fib_nh). */
 export interface FibPath {
   readonly gateway: number;
@@ -40,6 +43,8 @@ export interface FibPath {
   readonly nhScope: number;
   readonly onlink: boolean;
   readonly weight: number;
+  /** Those of a next hop that exists already: in a nexthop object, or in an IPv6 route that is being modified. */
+  readonly exceptions?: RouteExceptions | undefined;
 }
 
 /** The preferences of IPv6 routers, in ascending order (RFC 4191). */
@@ -47,7 +52,7 @@ export const ROUTE_PREFS = ["low", "medium", "high"] as const;
 export type RoutePref = (typeof ROUTE_PREFS)[number];
 
 /** A complete route description, validated and filled in by engine/ctl. */
-export interface FibConfig {
+export interface FibConfig extends Pick<FibPath, "exceptions"> {
   /** The default is 4. */
   readonly family?: IpFamily;
   readonly table: number;
@@ -100,6 +105,7 @@ export class FibAlias {
   readonly expiresNs: number;
   /** One alias per next hop of a multipath route, otherwise empty. A lookup returns one of these. */
   readonly paths: readonly FibAlias[];
+  exceptions: RouteExceptions;
   /** The multipath route that this next hop belongs to, or null. */
   owner: FibAlias | null = null;
   weight = 1;
@@ -139,6 +145,7 @@ export class FibAlias {
     this.nhId = config.nhId ?? 0;
     this.pref = config.pref ?? "medium";
     this.expiresNs = config.expiresNs ?? 0;
+    this.exceptions = config.exceptions ?? new RouteExceptions();
     this.paths = (config.paths ?? []).map((path) => this.makePath(config, path));
     const siblings = this.paths.flatMap(({ outDst }) => (outDst === null ? [] : [outDst]));
     for (const dst of siblings) dst.siblings = siblings;
@@ -152,6 +159,27 @@ export class FibAlias {
    */
   get linkDown(): boolean {
     return this.dev !== null && this.nhScope !== RT_SCOPE_NOWHERE && !this.dev.carrier;
+  }
+
+  /** The next hops, whether there is one or several. */
+  get hops(): readonly FibAlias[] {
+    return this.paths.length === 0 ? [this] : this.paths;
+  }
+
+  /** Returns a key that is equal for the routes of a table that differ only in their prefix and TOS (fib_find_info). */
+  infoKey(): string {
+    const hops = this.hops.map(
+      (hop) => `${hop.dev?.ifindex} ${hop.gateway} ${hop.nhScope} ${hop.onlink} ${hop.weight}`,
+    );
+    const metrics = this.sameMetrics() ? "" : METRIC_NAMES.map((name) => this.metrics[name]);
+    return `${this.type} ${this.scope} ${this.protocol} ${this.prefSrc} ${this.metric} ${metrics} ${hops}`;
+  }
+
+  /** Takes the exceptions of a route with the same {@link infoKey}. */
+  shareExceptions(other: FibAlias): void {
+    this.exceptions = other.exceptions;
+    for (const dst of [this.inDst, this.outDst]) if (dst !== null) dst.exceptions = other.exceptions;
+    for (const [i, path] of this.paths.entries()) path.shareExceptions(other.paths[i]);
   }
 
   /** Reports whether `other` is a duplicate in all the fields that the kernel compares. */
@@ -171,8 +199,7 @@ export class FibAlias {
   }
 
   sameMetrics(other = NO_METRICS): boolean {
-    const names = Object.keys(NO_METRICS) as (keyof RouteMetrics)[];
-    return this.metrics === other || names.every((name) => this.metrics[name] === other[name]);
+    return this.metrics === other || METRIC_NAMES.every((name) => this.metrics[name] === other[name]);
   }
 
   /** Compares the next hops (nh_comp). */
@@ -193,7 +220,7 @@ export class FibAlias {
   }
 
   private makePath(config: FibConfig, path: FibPath): FibAlias {
-    const alias = new FibAlias({ ...config, ...path, paths: [] }, null);
+    const alias = new FibAlias({ ...config, ...path, exceptions: path.exceptions, paths: [] }, null);
     alias.owner = this;
     alias.weight = path.weight;
     return alias;
@@ -213,6 +240,7 @@ export class FibAlias {
     if (isDirect) dst.localGateway = this.gateway;
     dst.idev = this.dev;
     dst.isAnycast = this.type === RTN_ANYCAST;
+    dst.exceptions = this.exceptions;
     dst.prefixLen = this.prefixLen;
     return dst;
   }

@@ -10,7 +10,6 @@ import type { FragmentQueues } from "./ip-fragment.ts";
 import type { NeighParms } from "./neigh-parms.ts";
 import type { NeighTable } from "./neigh-table.ts";
 import type { ProxyNeighbours } from "./pneigh.ts";
-import type { RouteExceptions } from "./route-exceptions.ts";
 
 /** A transport protocol handler (struct net_protocol). */
 export interface NetProtocol {
@@ -29,7 +28,6 @@ export interface InetNet {
   readonly mib: Float64Array;
   readonly protocols: (NetProtocol | null)[];
   readonly rules: FibRules;
-  readonly exceptions: RouteExceptions;
   readonly neighbours: NeighTable;
   /** All namespaces share the defaults of the initial one. */
   readonly neighDefault: NeighParms;

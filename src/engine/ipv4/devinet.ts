@@ -29,9 +29,11 @@ import {
   fibSyncUp,
 } from "./route/fib-frontend.ts";
 import { nexthopFlushDev } from "./route/nexthop-routes.ts";
+import { syncPmtus } from "./route/route-exception.ts";
 
 /** Minimum MTU for IPv4 (inetdev_valid_mtu). */
 const IPV4_MIN_MTU = 68;
+const MAX_LABEL_LEN = 15;
 const ARPOP_REQUEST = 1;
 
 /**
@@ -202,6 +204,13 @@ function unregister(dev: NetDevice): void {
 export const deviceListener: DeviceListener = {
   registered: register,
   unregistering: unregister,
+  renamed(dev) {
+    // Each address after the first keeps or gets a suffix (inetdev_changename).
+    for (const [i, ifa] of (inDevOf(dev)?.addresses ?? []).entries()) {
+      const suffix = i === 0 ? "" : (/:.*/.exec(ifa.label)?.[0] ?? `:${i + 1}`);
+      ifa.label = dev.name.slice(0, MAX_LABEL_LEN - suffix.length) + suffix;
+    }
+  },
   up,
   down(dev) {
     if (inDevOf(dev) === null) return;
@@ -224,7 +233,7 @@ export const deviceListener: DeviceListener = {
   },
   mtuChanged(dev, oldMtu) {
     const net = ipv4Of(dev.ns);
-    net.exceptions.deviceMtuChanged(dev, oldMtu);
+    syncPmtus(dev, 4, oldMtu);
     if (dev.mtu < IPV4_MIN_MTU) unregister(dev);
     else register(dev);
     net.flushRoutes();

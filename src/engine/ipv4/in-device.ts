@@ -22,7 +22,7 @@ export interface IfAddr {
   readonly broadcast: number;
   /** RT_SCOPE_* */
   readonly scope: number;
-  readonly label: string;
+  label: string;
   /** IFA_F_* */
   flags: number;
   /** Metric of the prefix route, or 0. */

@@ -9,7 +9,6 @@ import { FragmentQueues } from "../inet/ip-fragment.ts";
 import { NeighParms } from "../inet/neigh-parms.ts";
 import { type NeighOps, NeighTable } from "../inet/neigh-table.ts";
 import { RouteCache } from "../inet/route-cache.ts";
-import { RouteExceptions } from "../inet/route-exceptions.ts";
 import { arpConstructor, arpErrorReport, arpRcv, arpSolicit } from "./arp.ts";
 import { deviceListener } from "./devinet.ts";
 import { icmpInit, icmpSend } from "./icmp.ts";
@@ -57,7 +56,6 @@ function makeParts(ns: NetNs, first: Ipv4Net | null): Ipv4Parts {
     neighDefault: first === null ? new NeighParms() : first.neighDefault,
     rules: new FibRules(4),
     routeCache: new RouteCache(),
-    exceptions: new RouteExceptions(),
     neighbours: new NeighTable(ns, arpOps, prng.stream("neigh"), first === null ? null : first.neighbours),
     peers: new InetPeers(ns.kernel),
     fragments: new FragmentQueues(ns, 4, ipFragmentExpired),

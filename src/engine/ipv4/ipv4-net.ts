@@ -16,7 +16,6 @@ import type { NeighTable } from "../inet/neigh-table.ts";
 import { Nexthops } from "../inet/nexthop.ts";
 import { ProxyNeighbours } from "../inet/pneigh.ts";
 import type { RouteCache } from "../inet/route-cache.ts";
-import type { RouteExceptions } from "../inet/route-exceptions.ts";
 import type { IcmpState } from "./icmp.ts";
 import type { IdentCounters } from "./ip-ident.ts";
 import type { Ipv4Devconf } from "./ipv4-conf.ts";
@@ -64,7 +63,6 @@ export interface Ipv4Parts {
   readonly neighDefault: NeighParms;
   readonly rules: FibRules;
   readonly routeCache: RouteCache;
-  readonly exceptions: RouteExceptions;
   readonly neighbours: NeighTable;
   readonly peers: InetPeers;
   readonly fragments: FragmentQueues;
@@ -122,7 +120,6 @@ export class Ipv4Net implements Ipv4Parts, InetNet {
   readonly neighDefault: NeighParms;
   readonly rules: FibRules;
   readonly routeCache: RouteCache;
-  readonly exceptions: RouteExceptions;
   readonly neighbours: NeighTable;
   readonly peers: InetPeers;
   readonly fragments: FragmentQueues;
@@ -149,7 +146,6 @@ export class Ipv4Net implements Ipv4Parts, InetNet {
     this.neighDefault = parts.neighDefault;
     this.rules = parts.rules;
     this.routeCache = parts.routeCache;
-    this.exceptions = parts.exceptions;
     this.neighbours = parts.neighbours;
     this.peers = parts.peers;
     this.fragments = parts.fragments;

@@ -6,6 +6,7 @@ import { IFF_LOOPBACK, IFF_NOARP, type NetDevice } from "../core/net-device.ts";
 import type { DeviceListener, NetNs } from "../core/net-ns.ts";
 import { RT_SCOPE_LINK, RT_TABLE_LOCAL } from "../inet/fib.ts";
 import { IFA_F_PERMANENT } from "../ipv4/in-device.ts";
+import { syncPmtus } from "../ipv4/route/route-exception.ts";
 import { IP6_ALL_NODES, IP6_LOOPBACK, type IpAddr, ip6FromWords, ip6Word } from "../wire/ip-address.ts";
 import { IPV6_MIN_MTU } from "../wire/ipv6.ts";
 import {
@@ -152,7 +153,7 @@ const LISTENER: DeviceListener = {
     else {
       fib6MtuChanged(net, dev, in6.conf.mtu, dev.mtu);
       in6.conf.mtu = dev.mtu;
-      net.exceptions.deviceMtuChanged(dev, oldMtu);
+      syncPmtus(dev, 6, oldMtu);
     }
   },
 };

@@ -18,7 +18,7 @@ import {
 import { fibLookup } from "../inet/fib-rules.ts";
 import type { FibInsertMode } from "../inet/fib-table.ts";
 import { fibRebalance } from "../ipv4/route/fib-multipath.ts";
-import { type FibPathRequest, fibDelete, retainExceptions } from "../ipv4/route/fib-semantics.ts";
+import { type FibPathRequest, fibDelete } from "../ipv4/route/fib-semantics.ts";
 import { Timer } from "../sim/timer.ts";
 import {
   type IpAddr,
@@ -93,8 +93,8 @@ export function ip6CheckHop(net: Ipv6Net, table: number, hop: FibPathRequest): F
 
 export function hopsOf(route: FibAlias | FibConfig): FibPath[] {
   const hops = route.paths?.length ? route.paths : [{ ...route, weight: 1 }];
-  return hops.flatMap(({ gateway, dev, nhScope, onlink, weight }) =>
-    dev === null ? [] : { gateway, dev, nhScope, onlink, weight },
+  return hops.flatMap(({ gateway, dev, nhScope, onlink, weight, exceptions }) =>
+    dev === null ? [] : { gateway, dev, nhScope, onlink, weight, exceptions },
   );
 }
 
@@ -140,11 +140,8 @@ export function fib6Add(net: Ipv6Net, config: FibConfig, mode: FibInsertMode): v
   const alike = rivals.find((one) => mayMerge(one) === mayMerge(config));
   if (mode === "change" && rivals.length === 0)
     throw new SysError("ENOENT", "Error: Can not replace route - no match found.");
-  if (mode === "replace" || mode === "change") {
-    fib6Put(net, config, alike ?? rivals[0]);
-    retainExceptions(net);
-  } else if (rivals.some((one) => mode === "exclusive" || sharesHop(one, config)))
-    throw new SysError("EEXIST");
+  if (mode === "replace" || mode === "change") fib6Put(net, config, alike ?? rivals[0]);
+  else if (rivals.some((one) => mode === "exclusive" || sharesHop(one, config))) throw new SysError("EEXIST");
   else if (alike !== undefined && mayMerge(config))
     fib6Put(net, withHops(alike, [...hopsOf(alike), ...hopsOf(config)]), alike);
   else fib6Put(net, config);
@@ -153,7 +150,7 @@ export function fib6Add(net: Ipv6Net, config: FibConfig, mode: FibInsertMode): v
 /** Adds a route of the kernel's own. If it exists and expires, it takes the new lifetime. */
 export function fib6Ensure(net: Ipv6Net, config: FibConfig): void {
   const old = rivalsOf(net, config).find((one) => sharesHop(one, config));
-  if (old?.expiresNs !== 0) fib6Put(net, config, old);
+  if (old?.expiresNs !== 0) fib6Put(net, { ...config, exceptions: old?.exceptions }, old);
 }
 
 export function fib6Routes({ rules }: Ipv6Net): FibAlias[] {
@@ -162,7 +159,6 @@ export function fib6Routes({ rules }: Ipv6Net): FibAlias[] {
 
 export function fib6Remove(net: Ipv6Net, matches: (route: FibAlias) => boolean): void {
   for (const route of fib6Routes(net).filter(matches)) fibDelete(net, route);
-  retainExceptions(net);
 }
 
 /** Deletes next hops, and the route with its last one. */
@@ -170,7 +166,6 @@ export function fib6RemoveHops(net: Ipv6Net, route: FibAlias, matches: (hop: Fib
   const kept = hopsOf(route).filter((hop) => !matches(hop));
   if (kept.length > 0) fib6Put(net, withHops(route, kept), route);
   else fibDelete(net, route);
-  retainExceptions(net);
 }
 
 /** Updates multipath routes after a change of a device's state or carrier (rt6_sync_up, rt6_sync_down_dev). */
@@ -189,5 +184,4 @@ export function fib6MtuChanged(net: Ipv6Net, dev: NetDevice, oldMtu: number, mtu
     if (route.dev === dev && !metrics.mtuLocked && (metrics.mtu > mtu || metrics.mtu === oldMtu))
       fib6Put(net, { ...withHops(route, hopsOf(route)), metrics: { ...metrics, mtu } }, route);
   }
-  retainExceptions(net);
 }

@@ -11,7 +11,6 @@ import type { FragmentQueues } from "../inet/ip-fragment.ts";
 import { NeighParms } from "../inet/neigh-parms.ts";
 import { type NeighOps, NeighTable } from "../inet/neigh-table.ts";
 import { ProxyNeighbours } from "../inet/pneigh.ts";
-import { RouteExceptions } from "../inet/route-exceptions.ts";
 import { type Ipv4Net, ipv4Of } from "../ipv4/ipv4-net.ts";
 import { ICMPV6_ECHO_REQUEST, ICMPV6_PKT_TOOBIG, ICMPV6_TIME_EXCEED } from "../wire/icmpv6.ts";
 import { type Inet6Device, Ipv6Devconf } from "./inet6-device.ts";
@@ -51,7 +50,6 @@ export class Ipv6Net implements InetNet {
   /** The reusable key of route lookups. */
   readonly fl = new Flowi();
   readonly rules = new FibRules(6);
-  readonly exceptions = new RouteExceptions();
   readonly proxies = new ProxyNeighbours();
   readonly neighbours: NeighTable;
   readonly peers: InetPeers;

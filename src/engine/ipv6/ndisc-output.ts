@@ -14,6 +14,7 @@ import {
   NDISC_NEIGHBOUR_SOLICITATION,
   NDISC_ROUTER_SOLICITATION,
 } from "../wire/icmpv6.ts";
+import { ipDaddr } from "../wire/inet.ts";
 import { IP6_ALL_ROUTERS, type IpAddr, ip6Word, ipIsMulticast, writeIp6 } from "../wire/ip-address.ts";
 import {
   NA_ROUTER,
@@ -118,6 +119,8 @@ export const NDISC_OPS: NeighOps = {
   },
   errorReport(skb) {
     icmpv6Send(skb.dev!.ns, skb, ICMPV6_DEST_UNREACH, ICMPV6_ADDR_UNREACH, 0);
+    // The path MTU ends with its next hop (ip6_link_failure).
+    if (skb.dst?.exceptions?.delete(ipDaddr(skb.view, skb.netOff))) ipv6Of(skb.dev!.ns).flushRoutes();
     skb.drop(DROP.NEIGH_FAILED);
   },
 };

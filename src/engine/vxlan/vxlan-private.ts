@@ -131,8 +131,16 @@ class VxlanNet {
 
 /** Returns a namespace's VXLAN state, creating it on first use. */
 export function vxlanNetOf(ns: NetNs): VxlanNet {
-  if (ns.vxlan === null) ns.vxlan = new VxlanNet();
+  if (ns.vxlan === null) {
+    ns.vxlan = new VxlanNet();
+    ns.exits.push(vxlanDestroyTunnels.bind(null, ns));
+  }
   return ns.vxlan as VxlanNet;
+}
+
+/** Deletes the devices of an underlay, also those that have moved to another namespace. */
+function vxlanDestroyTunnels(ns: NetNs): void {
+  for (const { dev } of [...vxlanNetOf(ns).devs]) if (dev.ns !== ns) dev.ns.removeDevice(dev);
 }
 
 /** Returns a device's VXLAN state, or null for another device type. */

@@ -111,13 +111,13 @@ function buildWithoutOffloads(vxlan: VxlanDev, skb: Skb, rdst: VxlanRdst, dst: D
 }
 
 /**
- * Returns the route to a VTEP (vxlan_get_route). It is cached unless a mark, a TOS, an ICMP redirect or an IPsec
+ * Returns the route to a VTEP (vxlan_get_route). It is cached unless a mark, a TOS or an IPsec
  * policy could affect it.
  */
 function rdstRoute({ dev, cfg, net }: VxlanDev, rdst: VxlanRdst, mark: number, srcPort: number): Dst | null {
   const underlay = ipv4Of(net);
-  const { routeGeneration, exceptions } = underlay;
-  const isCacheable = mark === 0 && cfg.tos === 0 && exceptions.redirects === 0 && underlay.xfrm === null;
+  const { routeGeneration } = underlay;
+  const isCacheable = mark === 0 && cfg.tos === 0 && underlay.xfrm === null;
   if (isCacheable && rdst.dst !== null && rdst.dstGeneration === routeGeneration) return rdst.dst;
   const zone = ipNeedsZone(rdst.ip) ? (cfg.lower?.ifindex ?? 0) : 0;
   const oif = rdst.via !== null && cfg.family === 4 ? rdst.via.ifindex : zone;

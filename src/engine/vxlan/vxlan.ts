@@ -31,6 +31,10 @@ const vxlanOps: DeviceOps = {
   open: vxlanOpen,
   stop: vxlanStop,
   uninit: vxlanUninit,
+  // It follows neither the carrier nor the MTU (vxlan_netdevice_event).
+  lowerChanged: (dev, _lower, event) => {
+    if (event === "moving") dev.ns.removeDevice(dev);
+  },
 };
 
 const MIN_MTU = 68;
@@ -68,6 +72,7 @@ export function vxlanNewlink(
   dev.linkNs = ns;
   const vxlan = new VxlanDev(dev, cfg);
   dev.priv = vxlan;
+  dev.setLower(cfg.lower);
   net.devs.push(vxlan);
   if (cfg.remote !== 0)
     vxlan.fdb.create(0, 0, defaultRemote(cfg), NUD_REACHABLE | NUD_PERMANENT, ns.kernel.sim.now);
@@ -127,7 +132,10 @@ export function vxlanChangelink(dev: NetDevice, changes: Partial<VxlanConfig>): 
     throw new SysError("EOPNOTSUPP", `Error: New ${what}.`);
   }
   checkAddresses({ ...old, ...changes });
+  for (let below = changes.lower ?? null; below !== null; below = below.lower)
+    if (below === dev) throw new SysError("EBUSY", dev.name);
   vxlan.cfg = { ...old, ...changes };
+  dev.setLower(vxlan.cfg.lower);
   const { remote, ageingSec } = vxlan.cfg;
   vxlan.fdb.setAgeing(ageingSec, dev.ns.kernel.sim.now);
   if (remote === old.remote) return;

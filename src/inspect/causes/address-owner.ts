@@ -1,5 +1,6 @@
 /** A packet reaches a machine whose host does not have, or cannot reach, the address in it. */
 
+import { isMacvlan } from "../../engine/drivers/macvlan.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { attachmentsIn, contains, isTunnelDevice, namespaceOf, routeTo } from "../../lab/network/underlay.ts";
@@ -46,13 +47,13 @@ export function missingVipFault({ lab, request: { hops }, connection }: Failure)
 export function macvlanFault({ lab, machine, ns, wire, journey, reason }: Failure): Fault | null {
   const dev = ns?.device(journey.fate.interface ?? "");
   const parent = dev?.ops.kind === "macvlan" ? dev.link : dev;
-  if (parent?.macvlanPort == null || !(reason === "" || reason.startsWith("NEIGH_"))) return null;
+  if (!parent?.uppers.some(isMacvlan) || !(reason === "" || reason.startsWith("NEIGH_"))) return null;
   const [own, other] = dev === parent ? [wire.daddr, wire.saddr] : [wire.saddr, wire.daddr];
   if (dev !== parent && !attachmentsIn(parent.ns).some(({ addr }) => addr === other)) return null;
   const owner = lab
     .machine(machine)
     .kernel.namespaces.flatMap(attachmentsIn)
-    .find(({ dev, addr }) => addr === own && dev.priv === parent.macvlanPort);
+    .find(({ dev, addr }) => addr === own && isMacvlan(dev) && dev.lower === parent);
   const source = routeTo(parent.ns, own)?.source;
   if (owner === undefined || source === undefined) return null;
   const address = formatIp4(own);

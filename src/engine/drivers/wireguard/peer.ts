@@ -85,9 +85,14 @@ export class WgPeer {
     this.keys = { publicKey, presharedKey: new Uint8Array(KEY_LEN), shared: this.sharedWith(publicKey) };
     this.retransmitHandshake = this.timer(() => this.handshakeUnanswered());
     this.keepalive = this.timer(() => this.keepaliveDue());
-    this.newHandshake = this.timer(() => this.initiate());
+    this.newHandshake = this.timer(() => {
+      this.endpoint.source = 0;
+      this.initiate();
+    });
     this.zeroKeys = this.timer(() => this.forgetKeys());
-    this.persistentKeepalive = this.timer(() => this.sendKeepalive());
+    this.persistentKeepalive = this.timer(() => {
+      if (this.keepaliveSec > 0) this.sendKeepalive();
+    });
   }
 
   /** Returns the keys for a handshake. The device must have a private key. */

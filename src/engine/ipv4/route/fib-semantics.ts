@@ -19,7 +19,6 @@ import type { FibInsertMode } from "../../inet/fib-table.ts";
 import type { InetNet } from "../../inet/inet-net.ts";
 import { inDevOf } from "../in-device.ts";
 import type { Ipv4Net } from "../ipv4-net.ts";
-import { ipv4Of } from "../ipv4-net.ts";
 import { fibRebalance } from "./fib-multipath.ts";
 import { inetAddrType } from "./route.ts";
 
@@ -157,6 +156,8 @@ export function fibInsert(net: Ipv4Net, config: FibConfig, mode: FibInsertMode):
  */
 export function fibDelete(net: InetNet, alias: FibAlias): void {
   fibFlush(net, (other) => other === alias);
+  // Unlike IPv4, an IPv6 route also takes along what its nexthop object has learned (rt6_flush_exceptions).
+  if (alias.family === 6) for (const hop of alias.hops) hop.exceptions.clear();
   rtnlNotify(net.ns, "route", true, alias);
 }
 
@@ -167,21 +168,4 @@ export function fibFlush(net: InetNet, matches: (alias: FibAlias) => boolean): v
   if (count === 0) return;
   net.rules.invalidate();
   net.flushRoutes();
-}
-
-/** Forgets the path MTUs and redirects of next hops that no route or nexthop object holds any more. */
-export function retainExceptions({ exceptions, rules, ns }: InetNet): void {
-  if (exceptions.size === 0) return;
-  const { nexthops } = ipv4Of(ns);
-  const routes = rules.tablesInOrder().flatMap((table) => table.routes);
-  const hops = [
-    ...routes.flatMap((alias) => (alias.paths.length === 0 ? [alias] : alias.paths)),
-    ...nexthops.list.flatMap((nexthop) => nexthops.pathsOf(nexthop)),
-  ];
-  exceptions.retain((dev, gateway) =>
-    hops.some(
-      (hop) =>
-        hop.dev === dev && (hop.gateway === gateway || (gateway === 0 && hop.nhScope === RT_SCOPE_HOST)),
-    ),
-  );
 }

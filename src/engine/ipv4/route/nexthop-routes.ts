@@ -6,18 +6,18 @@ import { type InetNet, inetOf } from "../../inet/inet-net.ts";
 import { type Nexthop, Nexthops } from "../../inet/nexthop.ts";
 import type { Ipv4Net } from "../ipv4-net.ts";
 import { fibRebalance } from "./fib-multipath.ts";
-import { fibFlush, retainExceptions } from "./fib-semantics.ts";
+import { fibFlush } from "./fib-semantics.ts";
 
 /** Returns `request` with the current paths of `nexthop`. */
 export function nexthopConfig(net: Ipv4Net, request: FibConfig, nexthop: Nexthop): FibConfig {
   const paths = net.nexthops.pathsOf(nexthop);
   const base = { ...request, nhId: nexthop.id };
   if (paths.length === 0) return { ...base, type: RTN_BLACKHOLE, dev: null, nhScope: RT_SCOPE_NOWHERE };
-  const { gateway, dev, nhScope, onlink } = paths[0];
+  const { gateway, dev, nhScope, onlink, exceptions } = paths[0];
   // The nexthop may have been a blackhole until now.
   const type = request.type === RTN_BLACKHOLE ? RTN_UNICAST : request.type;
   const isSingle = request.family === 6 ? nexthop.kind === "hop" : paths.length === 1;
-  return { ...base, type, gateway, dev, nhScope, onlink, paths: isSingle ? [] : paths };
+  return { ...base, type, gateway, dev, nhScope, onlink, exceptions, paths: isSingle ? [] : paths };
 }
 
 /** Both families share the nexthop objects. */
@@ -50,7 +50,6 @@ export function nexthopUpdateRoutes(net: Ipv4Net): void {
     });
   for (const one of netsOf(net)) {
     one.rules.invalidate();
-    retainExceptions(one);
     one.flushRoutes();
   }
 }

@@ -1,18 +1,17 @@
 /**
  * Per-destination route exceptions learned from ICMP: path MTUs and redirects (struct fib_nh_exception,
- * net/ipv4/route.c). They are stored apart from the routes, so that the common case of no exceptions costs
- * one comparison.
+ * net/ipv4/route.c). Each next hop has its own.
  */
 
 import { Dst } from "../../core/dst.ts";
-import { rec } from "../../core/flow-cache/recorder.ts";
 import type { NetDevice } from "../../core/net-device.ts";
 import type { NetNs } from "../../core/net-ns.ts";
+import type { RouteException } from "../../core/route-exceptions.ts";
 import { IPSKB_FORWARDED, type Skb } from "../../core/skb.ts";
-import { inetOfAddr } from "../../inet/inet-net.ts";
-import type { RouteException } from "../../inet/route-exceptions.ts";
+import type { FibAlias, FibPath } from "../../inet/fib.ts";
+import { inetOf, inetOfAddr } from "../../inet/inet-net.ts";
 import { SEC } from "../../sim/sim.ts";
-import { type IpAddr, isIp6 } from "../../wire/ip-address.ts";
+import { type IpAddr, type IpFamily, ipFamily, isIp6 } from "../../wire/ip-address.ts";
 import { IP6_HLEN, IPV6_MAXPLEN, IPV6_MIN_MTU } from "../../wire/ipv6.ts";
 import { ipv4Of } from "../ipv4-net.ts";
 
@@ -23,27 +22,63 @@ const REDIRECT_LIFETIME_NS = 300 * SEC;
 
 /** Returns the unexpired exception for `daddr`, or null. */
 export function routeExceptionOf(ns: NetNs, dst: Dst, daddr: number): RouteException | null {
-  const e = inetOfAddr(ns, daddr).exceptions.find(dst.plain, daddr);
-  if (e === null || ns.kernel.sim.now >= e.expiresNs) return null;
-  if (rec !== null) rec.expireAt(e.expiresNs);
-  return e;
+  const { exceptions } = dst.plain;
+  return exceptions === null || exceptions.isEmpty ? null : exceptions.find(daddr, ns.kernel.sim);
+}
+
+/**
+ * Applies any redirect for `daddr` to the result of a lookup. As in Linux, a socket or a tunnel keeps a redirected route
+ * that it has cached until a lookup finds it expired.
+ */
+export function redirected(ns: NetNs, dst: Dst, daddr: IpAddr): Dst {
+  const { exceptions } = dst;
+  if (exceptions === null || exceptions.isEmpty) return dst;
+  const e = exceptions.find(daddr, ns.kernel.sim);
+  if (e === null && exceptions.delete(daddr)) ipv4Of(ns).flushRoutes();
+  return e?.redirect ?? dst;
+}
+
+interface ListedException {
+  readonly hop: FibAlias | FibPath;
+  readonly daddr: IpAddr;
+  readonly exception: RouteException;
+}
+
+/** Returns the unexpired exceptions of all routes and nexthop objects. */
+export function routeExceptions(ns: NetNs, family: IpFamily): ListedException[] {
+  const { nexthops } = ipv4Of(ns);
+  const hops = [
+    ...nexthops.list.flatMap((nexthop) => nexthops.pathsOf(nexthop)),
+    ...inetOf(ns, family)
+      .rules.tablesInOrder()
+      .flatMap(({ routes }) => routes.flatMap((route) => route.hops)),
+  ].filter(({ dev, exceptions }) => dev !== null && !exceptions!.isEmpty);
+  return [...new Map(hops.map((hop) => [hop.exceptions!, hop]))].flatMap(([exceptions, hop]) =>
+    exceptions.destinations().flatMap((daddr) => {
+      const exception = exceptions.find(daddr, ns.kernel.sim);
+      return exception !== null && ipFamily(daddr) === family ? { hop, daddr, exception } : [];
+    }),
+  );
+}
+
+/** Adjusts the path MTUs through a device to its new MTU (fib_sync_mtu, rt6_exceptions_update_pmtu). */
+export function syncPmtus(dev: NetDevice, family: IpFamily, oldMtu: number): void {
+  // A device that is down has no routes, and most get their MTU then.
+  if (!dev.isUp) return;
+  for (const { hop, exception } of routeExceptions(dev.ns, family))
+    if (hop.dev === dev) exception.deviceMtuChanged(dev.mtu, oldMtu);
 }
 
 /** Returns the MTU to `daddr`: the learned path MTU, else the route's MTU, else the device's (ipv4_mtu). */
 export function dstMtu(ns: NetNs, dst: Dst, daddr: number): number {
   if (dst.xfrm !== null) return dst.xfrm.mtu(daddr);
-  const exceptions = inetOfAddr(ns, daddr).exceptions;
-  if (exceptions.size !== 0) {
-    const e = exceptions.find(dst, daddr);
-    if (e !== null && e.pmtu !== 0 && ns.kernel.sim.now < e.expiresNs) return e.pmtu;
-  }
-  return mtuOfRoute(dst, daddr);
+  const e = routeExceptionOf(ns, dst, daddr);
+  return e !== null && e.pmtu !== 0 ? e.pmtu : mtuOfRoute(dst, daddr);
 }
 
 /** Reports whether the path MTU to `daddr` is locked (ip_mtu_locked). */
 export function dstMtuLocked(ns: NetNs, dst: Dst, daddr: number): boolean {
   if (dst.metrics.mtuLocked) return true;
-  if (inetOfAddr(ns, daddr).exceptions.size === 0) return false;
   const e = routeExceptionOf(ns, dst, daddr);
   return e !== null && e.pmtu !== 0 && e.locked;
 }
@@ -77,23 +112,23 @@ export function skbDstMtu(ns: NetNs, skb: Skb, daddr: number): number {
 /** Records a path MTU reported by an ICMP error or a tunnel (__ip_rt_update_pmtu). */
 export function updatePmtu(ns: NetNs, { plain: dst }: Dst, daddr: number, mtu: number): void {
   const net = inetOfAddr(ns, daddr);
-  if (dst.metrics.mtuLocked) return;
+  // IPv6 ignores the lock, because its routers do not fragment.
+  if (dst.exceptions === null || (!isIp6(daddr) && dstMtuLocked(ns, dst, daddr))) return;
   const old = dstMtu(ns, dst, daddr);
   if (isIp6(daddr) && (mtu < IPV6_MIN_MTU || mtu >= old)) return;
-  const known = net.exceptions.find(dst, daddr);
-  if (old < mtu || (known !== null && known.locked && ns.kernel.sim.now < known.expiresNs)) return;
+  if (old < mtu) return;
   const minPmtu = isIp6(daddr) ? IPV6_MIN_MTU : ipv4Of(ns).sysctls.routeMinPmtu;
   const locked = mtu < minPmtu;
   const pmtu = locked ? Math.min(old, minPmtu) : mtu;
   const lifeNs = net.sysctls.routeMtuExpires * SEC;
-  const now = ns.kernel.sim.now;
-  if (known !== null && known.pmtu === pmtu && !locked && now < known.expiresNs - lifeNs / 2) return;
+  const { sim } = ns.kernel;
+  const known = routeExceptionOf(ns, dst, daddr);
+  if (known !== null && known.pmtu === pmtu && !locked && sim.now < known.expiresNs - lifeNs / 2) return;
   // The next packet may use any next hop of a multipath route, so update them all.
   for (const hop of dst.siblings ?? [dst]) {
-    const e = net.exceptions.findOrCreate(hop, daddr);
+    const e = hop.exceptions!.renew(daddr, sim, lifeNs);
     e.pmtu = pmtu;
     e.locked = locked;
-    e.expiresNs = now + lifeNs;
   }
   net.flushRoutes();
 }
@@ -108,11 +143,11 @@ export function skbUpdatePmtu({ dst }: Skb, dev: NetDevice, daddr: IpAddr, mtu: 
 }
 
 /** Records a validated redirect for `daddr` (__ip_do_redirect). */
-export function updateRedirect(ns: NetNs, dst: Dst, daddr: number, gateway: number): void {
-  const net = ipv4Of(ns);
-  const e = net.exceptions.findOrCreate(dst, daddr);
-  if (e.redirect === null) net.exceptions.redirects++;
-  e.expiresNs = ns.kernel.sim.now + REDIRECT_LIFETIME_NS;
-  e.redirect = new Dst(dst.type, dst.dev, gateway, dst.prefSrc, dst.metrics);
-  net.flushRoutes();
+export function updateRedirect(ns: NetNs, { plain: dst }: Dst, daddr: number, gateway: number): void {
+  if (dst.exceptions === null) return;
+  const redirect = new Dst(dst.type, dst.dev, gateway, dst.prefSrc, dst.metrics);
+  redirect.exceptions = dst.exceptions;
+  redirect.siblings = dst.siblings;
+  dst.exceptions.renew(daddr, ns.kernel.sim, REDIRECT_LIFETIME_NS).redirect = redirect;
+  ipv4Of(ns).flushRoutes();
 }

@@ -1,6 +1,6 @@
 /**
  * Handles received ICMP redirects (ipv4_redirect and __ip_do_redirect in net/ipv4/route.c; RFC 1122 3.2.2.2).
- * They apply only to local traffic: the socket or tunnel that sent the quoted packet calls these functions.
+ * The socket or tunnel that sent the quoted packet calls these functions.
  */
 
 import { type Dst, RTN_UNICAST } from "../../core/dst.ts";

@@ -35,6 +35,7 @@ import { fibSelectDefault, hasOtherDefaults } from "./fib-default.ts";
 import { dissectFlow, fibMultipathHash, fibSelectMultipath } from "./fib-multipath.ts";
 import { fibValidateSource } from "./fib-validate.ts";
 import { logMartianDestination, logMartianSource, logsMartians } from "./martian.ts";
+import { redirected } from "./route-exception.ts";
 
 /** The TOS bits used for routing. */
 export const IPTOS_RT_MASK = 0x1c;
@@ -122,7 +123,7 @@ export function ipRouteInputKey(
   if (isIp && net.rules.isCacheable) {
     const known = net.routeCache.find(daddr, saddr, dev.ifindex, net.routeGeneration);
     if (known !== null) {
-      skbSetRoute(skb, known, daddr);
+      skbSetRoute(skb, redirected(net.ns, known, daddr), daddr);
       return 0;
     }
   }
@@ -204,7 +205,7 @@ function routeInputSlow(net: Ipv4Net, skb: Skb, fl4: Flowi, inDev: InDevice, isI
     const reason = checkForwarded(net, skb, fl4, inDev, found, isIp);
     if (reason !== 0) return reason;
   }
-  skbSetRoute(skb, dst, daddr);
+  skbSetRoute(skb, redirected(net.ns, dst, daddr), daddr);
   const cacheable = isIp && net.rules.isCacheable && !isMultipath && (skb.ipcb & IPSKB_DOREDIRECT) === 0;
   // A decrypted packet has not passed the filter that the next one may have to.
   const isExempt = fl4.flags === FLOWI_FLAG_DECRYPTED && (net.confAll.rpFilter | inDev.conf.rpFilter) !== 0;
@@ -303,7 +304,7 @@ export function ipRouteOutputKey(net: Ipv4Net, fl4: Flowi, offending: Skb | null
   const cacheKey = ~fl4.oif ^ (flags << 30);
   if (net.rules.isCacheable) {
     const known = net.routeCache.find(daddr, saddr, cacheKey, net.routeGeneration);
-    if (known !== null) return redirected(net, known, daddr);
+    if (known !== null) return redirected(net.ns, known, daddr);
   }
   if (net.ns.ipv6 !== null && isIp6(daddr)) return net.ns.ipv6.routeOutput(net.ns, fl4);
   if ((flags & FLOWI_FLAG_ANYSRC) !== 0 && !isHostAddress(net.ns, saddr)) fl4.saddr = 0;
@@ -313,17 +314,12 @@ export function ipRouteOutputKey(net: Ipv4Net, fl4: Flowi, offending: Skb | null
   if (dst === null) return null;
   if (net.rules.isCacheable && !fl4.isMultipath)
     net.routeCache.store(daddr, saddr, cacheKey, net.routeGeneration, dst);
-  return redirected(net, dst, daddr);
+  return redirected(net.ns, dst, daddr);
 }
 
 function isHostAddress(ns: NetNs, addr: number): boolean {
   const type = inetAddrType(ns, addr);
   return type === RTN_LOCAL || type === RTN_UNICAST;
-}
-
-/** Applies any redirect exception for `daddr` to a route. */
-function redirected(net: Ipv4Net, dst: Dst, daddr: number): Dst {
-  return net.exceptions.redirects === 0 ? dst : net.exceptions.redirectOf(dst, daddr);
 }
 
 /** Routes a local packet after a cache miss (ip_route_output_key_hash_rcu). */

@@ -6,6 +6,7 @@ import { RTN_LOCAL } from "../../../engine/core/dst.ts";
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { addresses6Of, addressesOf } from "../../../engine/ctl/address.ts";
+import { routeCacheDump } from "../../../engine/ctl/route.ts";
 import { wgOf } from "../../../engine/drivers/wireguard/device.ts";
 import type { FibAlias } from "../../../engine/inet/fib.ts";
 import type { FibRule } from "../../../engine/inet/fib-rules.ts";
@@ -67,9 +68,9 @@ export function routedAddresses(ns: NetNs): Range[] {
       prefixRange(rule.src, rule.srcLen, rule.family),
       prefixRange(rule.dst, rule.dstLen, rule.family),
     ]),
-    ...netsOf(ns)
-      .flatMap(({ exceptions }) => [...exceptions.entries()])
-      .map(([addr]) => single(addr)),
+    ...[...routeCacheDump(ns), ...(ns.ipv6 === null ? [] : routeCacheDump(ns, 6))].map(({ daddr }) =>
+      single(daddr),
+    ),
     ...selectorsOf(ns).flatMap((sel) => [
       prefixRange(sel.saddr, sel.prefixLenS, selectorFamily(sel)),
       prefixRange(sel.daddr, sel.prefixLenD, selectorFamily(sel)),
