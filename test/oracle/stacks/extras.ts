@@ -5,6 +5,8 @@ export interface Extra {
   readonly commands: readonly string[];
   /** Another address at which clients call the server. */
   readonly server?: string;
+  /** The gateway that translates it. */
+  readonly director?: string;
 }
 
 /** `devices` are the interfaces of a gateway towards the other site. The last one carries the sites' traffic. */
@@ -49,7 +51,7 @@ export const EXTRAS = {
         ? nft(ns, "nat", hook, -101, `ip daddr ${server} dnat to ${to}`)
         : `on ${ns} iptables -t nat -A ${hook.toUpperCase()} -d ${server} -j DNAT --to-destination ${to}`,
     );
-    return { commands, server };
+    return { commands, server, director: ns };
   },
   netmap: () => ({
     commands: [
@@ -75,7 +77,7 @@ export const EXTRAS = {
       commands.push(
         `on ${ns} iptables -t nat -A POSTROUTING ${random.pick(["-m ipvs --ipvs", "-d 10.2.0.2"])} -j SNAT --to-source ${server.slice(0, -2)}`,
       );
-    return { commands, server };
+    return { commands, server, director: ns };
   },
   filter: (random, devices) => {
     const dev = random.pick(devices);
@@ -88,6 +90,10 @@ export const EXTRAS = {
       `-A OUTPUT -o ${dev} -d 10.0.0.0/8`,
     ]);
     return rules(`on ${gateway(random)} iptables ${rule} -j ${random.pick(["DROP", "REJECT"])}`);
+  },
+  stateful: (random) => {
+    const add = `on ${gateway(random)} iptables -A FORWARD -m conntrack --ctstate`;
+    return rules(`${add} INVALID -j DROP`, `${add} NEW -s 10.2.0.0/16 -j DROP`);
   },
   guard: (random) =>
     rules(nft(gateway(random), "filter", "postrouting", 0, 'oifname "wan" ip daddr 10.0.0.0/8 drop')),

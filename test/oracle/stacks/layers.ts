@@ -119,6 +119,7 @@ const ipTunnel =
   };
 
 export const LAYERS = {
+  routed: (own) => ({ commands: [`ip -n w route add 10.${own.number}.0.0/16 via ${own.address}`], end: own }),
   transport,
   xfrmi: xfrmInterface(false),
   "xfrmi-udp": xfrmInterface(true),
@@ -127,11 +128,12 @@ export const LAYERS = {
   ipip: ipTunnel("ipip"),
   vxlan: (own, peer, level, random) => {
     const options = `dstport ${4788 + level} ${random.pick(["", "", "df set", "df inherit", "noudpcsum"])}`;
+    const lower = random.pick(["", `dev ${own.dev}`]);
     return device(
       own,
       peer,
       level,
-      `${anyMtu(random)} type vxlan id ${level} local ${own.address} remote ${peer.seen} ${options}`,
+      `${anyMtu(random)} type vxlan id ${level} ${lower} local ${own.address} remote ${peer.seen} ${options}`,
     );
   },
   wireguard: (own, peer, level, random) => {

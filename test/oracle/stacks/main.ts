@@ -1,13 +1,13 @@
 /**
  * `npm run oracle -- stacks [--count N] [--seed S]` runs N random stacks in the rig's complete kernel and in a lab, and prints
  * their differences. `--record FILE` stores the kernel's results, and `--replay FILE` uses them instead of the kernel.
- * `--print` only prints the scripts.
+ * `--print` only prints the scripts. With `--still`, the stacks have no events. `--endings` runs the scripts of `endings/`.
  */
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { brotliCompressSync } from "node:zlib";
 import { diffLines } from "diff";
-import { generate } from "./generate.ts";
+import { endings, generate, generateStill } from "./generate.ts";
 import { type RecordedStack, readRecording, runEmulated, runReal } from "./sides.ts";
 
 const { values } = parseArgs({
@@ -16,6 +16,8 @@ const { values } = parseArgs({
     seed: { type: "string", default: "1" },
     record: { type: "string" },
     replay: { type: "string" },
+    endings: { type: "boolean" },
+    still: { type: "boolean" },
     print: { type: "boolean" },
   },
 });
@@ -30,8 +32,8 @@ function isEqual(stack: RecordedStack): boolean {
   return false;
 }
 
-const stacks = Array.from({ length: Number(values.count) }, (_, index) =>
-  generate(Number(values.seed) + index),
+const stacks = values.endings ? endings() : Array.from({ length: Number(values.count) }, (_, index) =>
+  (values.still ? generateStill : generate)(Number(values.seed) + index),
 );
 if (values.print) {
   for (const { script } of stacks) console.log(script);

@@ -32,7 +32,8 @@ rmmod br_netfilter 2>/dev/null; sleep 5\n`,
   return stacks.map((stack, index) => ({ ...stack, output: outputs[index + 1] }));
 }
 
-const PAGE = `---
+const page = (hasIpv6: boolean): string => `---
+ipv6: ${hasIpv6}
 profile: docker-28
 segments: { lan: { subnet: 100.99.0.0/24 } }
 machines: { m: { lan: 100.99.0.2, gateway: none } }
@@ -40,7 +41,7 @@ machines: { m: { lan: 100.99.0.2, gateway: none } }
 `;
 
 export function runEmulated({ script }: Stack, flowCache: boolean): string {
-  const { live } = new LabFileRun(loadLabFile("stack.md", PAGE), {
+  const { live } = new LabFileRun(loadLabFile("stack.md", page(script.includes("net.ipv6"))), {
     traces: false,
     recordRun: false,
     flowCache,
