@@ -1,6 +1,6 @@
 /** Limits on the YAML files that commands in a lab read: manifests and Compose files. */
 
-import { type Document, isAlias, isCollection, isPair, isScalar } from "yaml";
+import { CST, type Document, isAlias, isCollection, isPair, isScalar, Lexer } from "yaml";
 
 /** The most characters of a file, also once its aliases are expanded. */
 export const MAX_YAML_LENGTH = 16 << 20;
@@ -9,9 +9,65 @@ export const MAX_EXPANDED_NODES = 1_000_000;
 /** The library searches all anchors and aliases of a document to resolve one, which takes quadratic time. */
 export const MAX_ALIASES = 10_000;
 
+const TOO_MANY_NODES = `the file has more than ${MAX_EXPANDED_NODES} nodes; split it`;
+
+/** The tokens that start no item of a flow collection. */
+const NO_ITEM = new Set(["space", "newline", "comment", "comma", "flow-seq-end", "flow-map-end"]);
+
+/**
+ * Counts nodes without building them, and stops above `max`. Each document, item, key and value is one, so the punctuation
+ * is enough. The result is never too high. Unlike the parser, the lexer keeps nothing in memory.
+ */
+export function countNodes(text: string, max: number): number {
+  const brackets: string[] = [];
+  let [nodes, explicitKeys] = [0, 0];
+  let [isScalarText, awaitsItem] = [false, false];
+  for (const token of new Lexer().lex(text)) {
+    const type: string | null = isScalarText ? null : CST.tokenType(token);
+    isScalarText = type === "scalar";
+    if (type === null) continue;
+    if (awaitsItem && !NO_ITEM.has(type)) {
+      nodes++;
+      awaitsItem = false;
+    }
+    switch (type) {
+      case "doc-start":
+      case "seq-item-ind":
+        nodes++;
+        break;
+      case "explicit-key-ind":
+        if (brackets.length > 0) break;
+        nodes++;
+        explicitKeys++;
+        break;
+      case "map-value-ind":
+        // After `{` or `?`, the key has been counted.
+        nodes += brackets.at(-1) === "{" || explicitKeys > 0 ? 1 : 2;
+        if (brackets.at(-1) !== "{" && explicitKeys > 0) explicitKeys--;
+        break;
+      case "flow-seq-start":
+      case "flow-map-start":
+      case "comma":
+        if (type !== "comma") brackets.push(token);
+        awaitsItem = true;
+        break;
+      case "flow-seq-end":
+      case "flow-map-end":
+        brackets.pop();
+        awaitsItem = false;
+    }
+    if (nodes > max) break;
+  }
+  return nodes;
+}
+
 /** Describes the limit that a file exceeds before it is parsed, or returns null. */
-export const yamlLengthProblem = (text: string): string | null =>
-  text.length > MAX_YAML_LENGTH ? `the file is larger than ${MAX_YAML_LENGTH >> 20} MiB; split it` : null;
+export function yamlLengthProblem(text: string): string | null {
+  if (text.length > MAX_YAML_LENGTH) return `the file is larger than ${MAX_YAML_LENGTH >> 20} MiB; split it`;
+  // A shorter text is not worth a second pass.
+  const isLong = text.length > MAX_EXPANDED_NODES;
+  return isLong && countNodes(text, MAX_EXPANDED_NODES) > MAX_EXPANDED_NODES ? TOO_MANY_NODES : null;
+}
 
 interface Size {
   readonly nodes: number;
@@ -41,8 +97,7 @@ export function aliasProblem(documents: readonly Document[]): string | null {
     } else if (isCollection(node) || isScalar(node)) {
       const before = { nodes, length };
       if (node.anchor !== undefined) sizes.set(node.anchor, null);
-      if (++nodes > MAX_EXPANDED_NODES)
-        problem = `the file has more than ${MAX_EXPANDED_NODES} nodes; split it`;
+      if (++nodes > MAX_EXPANDED_NODES) problem = TOO_MANY_NODES;
       if (isScalar(node)) length += String(node.value).length;
       else for (const item of node.items) measure(item);
       if (node.anchor !== undefined)

@@ -6,6 +6,7 @@ import type { Machine } from "../../host/machine.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { fnmatch } from "../../util/fnmatch.ts";
 import { modelled, noEffect, notModelled, SettingTable } from "../../util/setting-table.ts";
+import { yamlLengthProblem } from "../../util/yaml-limits.ts";
 import { isMapping } from "../api/manifest.ts";
 import { type ClusterSettings, cidrText } from "../api/settings.ts";
 
@@ -63,7 +64,10 @@ interface Entry {
 function fileEntries({ files }: Machine): Map<string, Entry> {
   const entries = new Map<string, Entry>();
   for (const path of [MAIN_FILE, ...[...files.keys()].filter((name) => DROP_IN.test(name)).sort()]) {
-    const document = parseDocument(files.get(path) ?? "", { logLevel: "error", uniqueKeys: false });
+    const text = files.get(path) ?? "";
+    const tooLong = yamlLengthProblem(text);
+    if (tooLong !== null) throw new UsageError(`${path}: ${tooLong}`);
+    const document = parseDocument(text, { logLevel: "error", uniqueKeys: false });
     const content: unknown = document.errors.length === 0 ? (document.toJS() ?? {}) : null;
     if (!isMapping(content))
       throw new UsageError(`${path}: expected YAML lines such as \`flannel-iface: wg0\``);

@@ -9,6 +9,7 @@ import * as z from "zod";
 import { MAX_SEGMENT_MTU } from "../../engine/drivers/segment.ts";
 import { builtInImage } from "../../host/images/images.ts";
 import { suggestion } from "../../util/suggestion.ts";
+import { yamlLengthProblem } from "../../util/yaml-limits.ts";
 import { endpointOf } from "../declared/settings.ts";
 import type { ListedCall } from "../lab.ts";
 import { MAX_MACHINES } from "../limits.ts";
@@ -212,7 +213,10 @@ export function parseFrontMatter(
   to: number,
   overrides: ParameterValues = {},
 ): ParsedFrontMatter {
-  const document = parseDocument(source.text.slice(from, to), { prettyErrors: false });
+  const yaml = source.text.slice(from, to);
+  const tooLong = yamlLengthProblem(yaml);
+  if (tooLong !== null) throw source.errorAt(from, `front matter: ${tooLong}`);
+  const document = parseDocument(yaml, { prettyErrors: false });
   const syntaxError = document.errors[0];
   if (syntaxError !== undefined)
     throw source.errorAt(

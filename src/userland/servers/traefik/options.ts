@@ -6,7 +6,7 @@ import { parse as parseToml, TomlError } from "smol-toml";
 import { parseDocument } from "yaml";
 import type { Files } from "../../../host/fs/file-system.ts";
 import { UsageError } from "../../../util/errors.ts";
-import { aliasProblem } from "../../../util/yaml-limits.ts";
+import { aliasProblem, yamlLengthProblem } from "../../../util/yaml-limits.ts";
 import { FLAG_FIELDS, fieldErrors } from "./fields.ts";
 import { at, entriesAt, put, type Tree, treeOf } from "./tree.ts";
 
@@ -61,6 +61,8 @@ export function readTree(name: string, text: string): Tree {
 
 /** Throws UsageError. */
 function parseYaml(text: string): unknown {
+  const tooLong = yamlLengthProblem(text);
+  if (tooLong !== null) throw new UsageError(tooLong);
   const document = parseDocument(text, { logLevel: "error" });
   const problem = document.errors.at(0)?.message ?? aliasProblem([document]);
   if (problem !== null) throw new UsageError(problem);
