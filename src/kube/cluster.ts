@@ -176,7 +176,13 @@ export class Cluster implements NodeContext, PlaneContext {
   /** Starts the ingress controller, if the settings have one. It needs all nodes, and the shell. */
   startIngress(): void {
     if (this.settings.ingress === undefined) return;
-    for (const object of ingressControllerObjects(this.nodes.map(({ address }) => address)))
+    const addresses = this.nodes.map(({ address }) => address);
+    const wouldCollide = this.settings.proxy === "ipvs" && addresses.length > 1;
+    if (wouldCollide)
+      this.notes.add(
+        "the Service traefik has `ipMode: Proxy`, unlike in k3s, whose ServiceLB makes nodes in IPVS mode take each other's addresses",
+      );
+    for (const object of ingressControllerObjects(addresses, wouldCollide ? "Proxy" : "VIP"))
       this.apply(object);
     this.sync();
   }

@@ -1,12 +1,14 @@
 /** A lab with a client and two nodes, and shorthands for manifests. */
 import { createLab, type LabHandle } from "../../src/index.ts";
+import type { ProxyMode } from "../../src/kube/api/settings.ts";
 
+/** The modes whose rules translate with DNAT. `ipvs.long.test.ts` has the third. */
 export const MODES = ["iptables", "nftables"] as const;
 
 export class ClusterLab {
   readonly lab: LabHandle;
 
-  constructor(proxy: (typeof MODES)[number] = "iptables", files: Record<string, string> = {}, settings = {}) {
+  constructor(proxy: ProxyMode = "iptables", files: Record<string, string> = {}, settings = {}) {
     this.lab = createLab({
       files,
       topology: {

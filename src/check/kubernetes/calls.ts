@@ -38,7 +38,7 @@ const MAX_PAIRS = 150;
 /** In a large cluster, this many nodes call each endpoint. */
 const MAX_CALLERS = 4;
 
-/** IPVS does not show the name of a Service. */
+/** A dump in IPVS mode does not show the name of a Service. */
 export const isApi = ({ service, port }: Pick<Frontend, "service" | "port">): boolean =>
   service === "default/kubernetes" || (service === "" && port === 443);
 

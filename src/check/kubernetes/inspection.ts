@@ -19,6 +19,7 @@ import { divertedPodsFault, misledEntryFaults } from "../../inspect/kubernetes/c
 import {
   emptyFault,
   endpointFault,
+  missingServiceFault,
   servedPort,
   staleEntryFault,
 } from "../../inspect/kubernetes/causes/services.ts";
@@ -102,6 +103,13 @@ export function* inspectNode(cluster: ClusterState, node: NodeState): Generator<
     yield* faultOn("tables", node.name, "flannel's entries", found);
   yield* faultOn("subnets", node.name, "the routes to other nodes' pods", divertedPodsFault(cluster, node));
   yield* inspectFlows(cluster, node);
+  for (const lost of node.lostFrontends)
+    yield* faultOn(
+      "tables",
+      node.name,
+      `${frontendText(lost)} has no virtual server`,
+      missingServiceFault(node),
+    );
   for (const frontend of node.frontends) {
     if (frontend.endpoints.length === 0) {
       const found = emptyFault(cluster, node, frontend);

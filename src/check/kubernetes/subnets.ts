@@ -7,6 +7,7 @@ import { type Fault, fault } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { ipRoute, remedy } from "../../inspect/fix/remedy.ts";
 import { type ClusterState, type NodeState, podText } from "../../inspect/kubernetes/causes/cluster-state.ts";
+import { takenAddresses, takenFault, takenText } from "../../inspect/kubernetes/causes/taken-address.ts";
 import { CONVENTIONS } from "../../lab/kubernetes/conventions.ts";
 import { attachmentsIn, contains, matchingRoute, routeTo, subnetText } from "../../lab/network/underlay.ts";
 import { type Evidence, faultOn, warningOn } from "../duties/duties.ts";
@@ -63,8 +64,25 @@ function unroutedServicesFault({ nodes }: ClusterState, node: NodeState, address
   return fault("no-route", objectAt(node.ns, "route", "default"), message, isOnLink ? [remedy(steps)] : []);
 }
 
+/** The nodes may never need to reach another machine at that address, such as a load balancer at its public one. */
+function* checkTakenAddresses(cluster: ClusterState, node: NodeState): Generator<Evidence> {
+  for (const taken of takenAddresses(cluster, node)) {
+    const { address } = taken.frontend;
+    const isNeeded = cluster.nodes.some((peer) => peer !== node && peer.member.dataPath === address);
+    if (isNeeded)
+      yield* faultOn(
+        "subnets",
+        node.name,
+        `${formatIp4(address)} is a local address`,
+        takenFault(cluster, taken),
+      );
+    else yield warningOn("subnets", `the ${takenText(taken)}`);
+  }
+}
+
 export function* checkSubnets(cluster: ClusterState, node: NodeState): Generator<Evidence> {
   yield* checkPodRoutes(cluster, node);
+  yield* checkTakenAddresses(cluster, node);
   const addresses = node.frontends.flatMap(({ kind, address }) => (kind === "cluster-ip" ? address : []));
   if (addresses.length === 0) return;
   const problem = `no route leads to ${formatIp4(addresses[0])}`;

@@ -26,6 +26,7 @@ import { networkPolicyFault } from "./causes/network-policy.ts";
 import { oddNodeFault } from "./causes/odd-node.ts";
 import { managedRuleFault, serviceFault, unroutedServiceFault } from "./causes/services.ts";
 import { sharedEndpointFault } from "./causes/shared-endpoint.ts";
+import { takenAddressFault } from "./causes/taken-address.ts";
 import { controlPaths } from "./control-paths.ts";
 import { strangerFault } from "./intent.ts";
 import { kubernetesModuleNeeds } from "./module-needs.ts";
@@ -56,6 +57,7 @@ export function kubernetesDiagnosis(lab: Lab): OrchestratorDiagnosis {
     kind: KUBERNETES,
     detectors: {
       cluster: [
+        takenAddressFault,
         podOverlapFault,
         controlPlaneFault,
         lostBridgeFault,

@@ -23,8 +23,14 @@ function workload(kind: string, name: string, labels: object, container: object)
   return { apiVersion: "apps/v1", kind, metadata, spec: { selector: { matchLabels: labels }, template } };
 }
 
-/** Returns the objects of the controller. `addresses` are those of the nodes, as int32 values. */
-export function ingressControllerObjects(addresses: readonly number[]): KubeObject[] {
+/**
+ * Returns the objects of the controller. `addresses` are those of the nodes, as int32 values. With `Proxy`, kube-proxy
+ * ignores them, so ServiceLB forwards every request.
+ */
+export function ingressControllerObjects(
+  addresses: readonly number[],
+  ipMode: "VIP" | "Proxy",
+): KubeObject[] {
   const labels = { "app.kubernetes.io/name": NAME, "app.kubernetes.io/instance": `${NAME}-${NAMESPACE}` };
   return [
     workload("Deployment", NAME, labels, {
@@ -46,7 +52,7 @@ export function ingressControllerObjects(addresses: readonly number[]): KubeObje
         ports: PORTS.map(({ name, port }) => ({ name, port, targetPort: name })),
       },
       status: {
-        loadBalancer: { ingress: addresses.map((addr) => ({ ip: formatIp4(addr), ipMode: "VIP" })) },
+        loadBalancer: { ingress: addresses.map((addr) => ({ ip: formatIp4(addr), ipMode })) },
       },
     },
     workload(

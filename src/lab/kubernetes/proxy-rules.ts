@@ -218,32 +218,32 @@ function ipvsFrontends(ns: NetNs): Frontend[] {
   });
 }
 
-/** Adds what IPVS does not store to the frontends of a built node. `ports` are those that its kube-proxy has programmed. */
-export function withServices(frontends: readonly Frontend[], ports: readonly ServicePort[]): Frontend[] {
-  const owners = new Map<string, readonly [ServicePort, Frontend["kind"]]>();
-  for (const port of ports.toReversed()) {
-    const { clusterIp, external, nodePort } = planOf(port);
+/** Returns the frontends that the ports of a built node need in IPVS mode, without their endpoints, by {@link placeOf}. */
+export function plannedFrontends(ports: readonly ServicePort[]): Map<string, Frontend> {
+  const planned = new Map<string, Frontend>();
+  for (const own of ports) {
+    const { clusterIp, external, nodePort } = planOf(own);
+    const { namespace, name } = own.service.metadata;
+    const lacks =
+      own.internalRefusal === "drop" && own.cluster.length === 0 ? "local-endpoints" : "endpoints";
     for (const server of [clusterIp, ...external, ...(nodePort === null ? [] : [nodePort])]) {
+      const { protocol, addr: address, port } = server.key;
       const kind = server === clusterIp ? "cluster-ip" : server === nodePort ? "node-port" : "external";
-      owners.set(placeOf({ ...server.key, address: server.key.addr }), [port, kind]);
+      const place = placeOf({ protocol, address, port });
+      if (!planned.has(place))
+        planned.set(place, {
+          service: `${namespace}/${name}`,
+          portName: own.portName,
+          kind,
+          protocol,
+          address,
+          port,
+          endpoints: [],
+          lacks,
+        });
     }
   }
-  return frontends.map((frontend) => {
-    const owner = owners.get(placeOf(frontend));
-    if (owner === undefined) return frontend;
-    const [
-      {
-        service: { metadata },
-        portName,
-        internalRefusal,
-        cluster,
-      },
-      kind,
-    ] = owner;
-    const isLocal = internalRefusal === "drop" && cluster.length === 0;
-    const lacks = frontend.lacks !== null && isLocal ? "local-endpoints" : frontend.lacks;
-    return { ...frontend, service: `${metadata.namespace}/${metadata.name}`, portName, kind, lacks };
-  });
+  return planned;
 }
 
 /** Reports whether `check` can send a probe to a frontend. */

@@ -48,6 +48,20 @@ const web = (spec: string) => [apply(service("web", spec))];
 /** The mode, the commands, a part of the cause's message and of the fix, and whether `check` calls it a fault. */
 const FAULTS: readonly (readonly [string, readonly string[], string, string, boolean])[] = [
   [
+    "ipvs",
+    web("selector: { app: fronted }, ports: [{ port: 80 }]"),
+    "frontend has the labels app=frontend",
+    '"app":"frontend"',
+    true,
+  ],
+  [
+    "ipvs",
+    web("selector: { app: frontend }, ports: [{ port: 80 }], externalIPs: [192.168.50.12]"),
+    "192.168.50.12, which belongs to n2",
+    '"externalIPs":[]',
+    true,
+  ],
+  [
     "iptables",
     web("selector: { app: fronted }, ports: [{ port: 80 }]"),
     "frontend has the labels app=frontend",
@@ -125,6 +139,16 @@ test("the probes of check do not overflow the queue of an unresolved neighbour",
     sourceOf("iptables", ...web(`type: NodePort, selector: { app: frontend }, ports: [${ports}]`)),
   );
   expect(checkLab(lab).findings).toEqual([]);
+});
+
+test("check finds a virtual server that all nodes have lost", () => {
+  const deletions = ["n1", "n2", "n3"].map((node) => `${node}$ ipvsadm -D -u 10.96.0.10:53`);
+  const { findings } = checkLab(liveOf(sourceOf("ipvs", ...deletions)).lab);
+  expect(findings.map(({ cause }) => `${cause.code} ${cause.machine}`)).toEqual([
+    "no-backend n1",
+    "no-backend n2",
+    "no-backend n3",
+  ]);
 });
 
 test("check examines a node without pods", () => {

@@ -11,7 +11,12 @@ import { formatIp4 } from "../../../engine/wire/address.ts";
 import { clusterOf } from "../../../kube/cluster.ts";
 import type { NodeDump } from "../../../lab/import/dump.ts";
 import { CONVENTIONS } from "../../../lab/kubernetes/conventions.ts";
-import { type Frontend, frontendsOf, placeOf, withServices } from "../../../lab/kubernetes/proxy-rules.ts";
+import {
+  type Frontend,
+  frontendsOf,
+  placeOf,
+  plannedFrontends,
+} from "../../../lab/kubernetes/proxy-rules.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { type Attachment, attachmentsIn, contains, subnetText } from "../../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
@@ -41,6 +46,8 @@ export class NodeState {
   readonly frontends: readonly Frontend[];
   /** The same, by {@link placeOf}. */
   readonly frontendAt: ReadonlyMap<string, Frontend>;
+  /** The virtual servers that kube-proxy has made on a built node, and that another program has deleted. */
+  readonly lostFrontends: readonly Frontend[];
 
   constructor(lab: Lab, member: ClusterNode) {
     const { name, machine } = member;
@@ -63,12 +70,17 @@ export class NodeState {
     );
     const fallback = this.dump === undefined ? member.address : (spec.nics[0]?.address ?? 0);
     this.address = (this.tunnel && vxlanOf(this.tunnel)!.cfg.local) || fallback;
-    const [cluster, frontends] = [clusterOf(machine), frontendsOf(this.ns)];
-    this.frontends =
-      cluster?.settings.proxy === "ipvs"
-        ? withServices(frontends, cluster.nodeOf(name)!.proxy.lastPorts)
-        : frontends;
+    // IPVS stores no names or traffic policies, so a built node's kube-proxy provides them.
+    const cluster = clusterOf(machine);
+    const planned = plannedFrontends(
+      cluster?.settings.proxy === "ipvs" ? cluster.nodeOf(name)!.proxy.lastPorts : [],
+    );
+    this.frontends = frontendsOf(this.ns).map((found) => {
+      const known = planned.get(placeOf(found));
+      return known ? { ...known, endpoints: found.endpoints, lacks: found.lacks && known.lacks } : found;
+    });
     this.frontendAt = new Map(this.frontends.map((frontend) => [placeOf(frontend), frontend]));
+    this.lostFrontends = [...planned.values()].filter((one) => !this.frontendAt.has(placeOf(one)));
   }
 
   /** Reports whether an int32 address is the node's. In IPVS mode, those of Services are on a dummy device. */

@@ -23,7 +23,7 @@ import { remedy, wait } from "../../fix/remedy.ts";
 import type { ClusterState } from "./cluster-state.ts";
 
 /** The longest time until kube-proxy connects again: a dial of 30 s, and a backoff of 60 s. */
-const RECONNECT_SEC = 90;
+export const RECONNECT_SEC = 90;
 
 /** Returns the port of a Service that a request entered a node for. */
 function portOf(

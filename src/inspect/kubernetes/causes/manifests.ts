@@ -8,8 +8,9 @@ import { type Labels, matches } from "../../../kube/api/selector.ts";
 import type { Cluster } from "../../../kube/cluster.ts";
 import type { Frontend } from "../../../lab/kubernetes/proxy-rules.ts";
 import { nearest } from "../../../util/suggestion.ts";
-import { type Remedy, step } from "../../fix/remedy.ts";
+import { type Remedy, step, wait } from "../../fix/remedy.ts";
 import { command } from "../../fix/shell-line.ts";
+import { RECONNECT_SEC } from "./control-plane.ts";
 
 /** The labels that controllers add to their pods. */
 const GENERATED_LABEL = /-(hash|generation|index)$|\/pod-name$/;
@@ -54,6 +55,17 @@ export class ServiceManifest {
     this.cluster = cluster;
     this.service = service;
     this.machine = machine;
+  }
+
+  /** Returns the remedy that removes an external IP. It has none for the address of a load balancer. */
+  withdraw(address: string): Remedy[] {
+    const { externalIPs = [] } = this.service.spec;
+    if (!externalIPs.includes(address)) return [];
+    const pause = this.cluster.members.length > 0 ? wait(RECONNECT_SEC) : [];
+    return this.patch({ externalIPs: externalIPs.filter((ip) => ip !== address) }).map((one) => ({
+      ...one,
+      steps: [...one.steps, ...pause],
+    }));
   }
 
   /** Returns the remedy that merges `spec` into the Service. */

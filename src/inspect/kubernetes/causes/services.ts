@@ -51,6 +51,9 @@ export function outdated(node: NodeState, problem: string): Fault {
   return fault("no-backend", objectAt(node.name, "lost-rules"), message, node.restart("kube-proxy"));
 }
 
+export const missingServiceFault = (node: NodeState): Fault =>
+  outdated(node, `${node.name} lacks the rules of a Service`);
+
 /** Returns the Service of a frontend, if the lab was built from manifests. */
 export function manifestOf(
   { lab }: ClusterState,
@@ -181,15 +184,26 @@ export function endpointFault(
   );
 }
 
+function sourceRangeFault(
+  cluster: ClusterState,
+  failure: Failure,
+  node: NodeState,
+  frontend: Frontend,
+  client: string,
+): Fault {
+  const message = `The loadBalancerSourceRanges of the ${serviceText(frontend)} do not include the client ${client}, so kube-proxy drops its requests for ${frontendText(frontend)}`;
+  return fault("firewall", dropObject(failure), message, manifestOf(cluster, node, frontend)?.admit(client));
+}
+
 /** Explains a request for a Service that a node did not translate, although its rules have endpoints. */
 function bypassFault(cluster: ClusterState, failure: Failure, hop: Hop, frontend: Frontend): Fault | null {
   const node = cluster.node(hop.machine)!;
   const { table = "", chain = "", machine } = failure.request.fate;
   const { src, dst } = hop.before;
-  if (frontend.kind === "external" && /^KUBE-.*(FIREWALL|OUT-FILTER)$|^firewall-/.test(chain)) {
-    const message = `The loadBalancerSourceRanges of the ${serviceText(frontend)} do not include the client ${src}, so kube-proxy drops its requests for ${frontendText(frontend)}`;
-    return fault("firewall", dropObject(failure), message, manifestOf(cluster, node, frontend)?.admit(src));
-  }
+  if (frontend.kind === "external" && /^KUBE-.*FIREWALL$|^firewall-/.test(chain))
+    return sourceRangeFault(cluster, failure, node, frontend, src);
+  if (chain === "KUBE-IPVS-FILTER")
+    return outdated(node, `The IP sets of ${node.name} lack the ${serviceText(frontend)}`);
   const mode = proxyModeOf(node.ns);
   const isUnserved =
     mode === "nftables" ? parseIp4(dst) !== node.address : mode === "ipvs" && dst.startsWith("127.");
@@ -265,11 +279,12 @@ function unknownServiceFault(
   const { dst, dport } = hop.before;
   const address = parseIp4(dst)!;
   const wanted = node.owns(address) ? 0 : address;
-  const here = cluster.nodes.flatMap(({ frontends }) => frontends.filter((one) => one.address === wanted));
+  const here = [...cluster.nodes.flatMap(({ frontends }) => frontends), ...node.lostFrontends].filter(
+    (one) => one.address === wanted,
+  );
   const ports = [...new Set(here.map((frontend) => `${frontend.port}/${protoName(frontend.protocol)}`))];
   const isDeclared = here.length === 0 && cluster.lab.orchestrators.virtualAddresses().includes(address);
-  if (isDeclared || ports.includes(`${dport}/${protocol}`))
-    return outdated(node, `${node.name} lacks the rules of a Service`);
+  if (isDeclared || ports.includes(`${dport}/${protocol}`)) return missingServiceFault(node);
   // ServiceLB gives a Service the addresses of the nodes, whose other ports remain their own.
   if (cluster.nodes.some((one) => one.owns(address))) return null;
   if (here.length > 0) {
@@ -344,10 +359,16 @@ export function serviceFault(cluster: ClusterState, failure: Failure): Fault | n
 }
 
 /** Describes the other drops by the rules of Kubernetes. It would overwrite an exception, so none is proposed. */
-export function managedRuleFault(cluster: ClusterState, { lab, journey, machine }: Failure): Fault | null {
+export function managedRuleFault(cluster: ClusterState, failure: Failure): Fault | null {
+  const { lab, journey, machine, wire } = failure;
   const { table = "", chain = "", message } = journey.fate;
   const isManaged = [table, chain].some((name) => lab.orchestrators.managesRules(name));
-  if (cluster.node(machine) === undefined || !isManaged) return null;
+  const node = cluster.node(machine);
+  if (node === undefined || !isManaged) return null;
+  // In IPVS mode, a node calls a load balancer from that balancer's address.
+  const called =
+    chain === "KUBE-IPVS-OUT-FILTER" && node.frontends.find(({ address }) => address === wire.saddr);
+  if (called) return sourceRangeFault(cluster, failure, node, called, formatIp4(node.member.address));
   return fault(
     "firewall",
     objectAt(machine, "rule", chain),
