@@ -9,6 +9,7 @@ import { UsageError } from "../util/errors.ts";
 import { suggestion } from "../util/suggestion.ts";
 import type { NetDevice } from "./core/net-device.ts";
 import type { DeviceListener } from "./core/net-ns.ts";
+import type { PacketTrace } from "./core/trace.ts";
 import { HostNames } from "./host-names.ts";
 import type { EmulatedNetwork } from "./network.ts";
 import { FrameQueue, type FrameSink } from "./pcap/frame-queue.ts";
@@ -17,6 +18,7 @@ import { SEC } from "./sim/sim.ts";
 import { FrameSelection } from "./trace/frame-selection.ts";
 import { type CaptureEvent, indexedFrames, MergedWriter, type MergeSource } from "./trace/merge.ts";
 import { interfaceLabel, type Place } from "./trace/packet-fate.ts";
+import { PACKETS_BY_LEG, PathFrames } from "./trace/path-frames.ts";
 
 /**
  * Selects interfaces: `n1` (all of a machine), `n1:eth0` (in the host namespace) or `n1:ingress_sbox:eth0`. A
@@ -177,11 +179,29 @@ export class NetworkCapture {
     return this.mergedWriter().wholeFile(indexedFrames(this.recorder));
   }
 
+  /** Returns a pcapng file with each packet once for each translation. The capture must have traces. */
+  pathPcapng(): Uint8Array {
+    const all = indexedFrames(this.recorder);
+    const writer = this.mergedWriter({ reader: null, selection: PACKETS_BY_LEG });
+    const path = new PathFrames(this, this.network.controlPorts(), writer);
+    const { frames, comments } = path.select({ frames: all, comments: writer.commentsOf(all) });
+    return writer.wholeFile(frames, comments);
+  }
+
+  /** Returns the IDs that the held packets have in the pcapng files, by the origins of their traces. */
+  packetIds(): ReadonlyMap<PacketTrace, number> {
+    if (this.selection !== null) return this.selection.packetIds;
+    const ids = new Map<PacketTrace, number>();
+    for (const { sighting, copy } of indexedFrames(this.recorder))
+      if (copy !== null) ids.set(sighting.trace!.origin, copy.packet.id);
+    return ids;
+  }
+
   /** Returns the keys of the captured ESP packets as Wireshark's `esp_sa` table, or "" if there are none. */
   espKeys(): string {
     const writer = this.mergedWriter();
     writer.write(indexedFrames(this.recorder));
-    return writer.espKeys();
+    return writer.tunnels.espKeys();
   }
 
   /** Returns a writer of a pcapng file for the frames of this capture. */

@@ -307,6 +307,10 @@ export class Lab extends EmulatedNetwork {
       .join("");
   }
 
+  override controlPorts(): ReadonlySet<number> {
+    return this.orchestrators.controlPortNumbers;
+  }
+
   override frameReader(): FrameReader | null {
     return this.orchestrators.first(({ captures }) => captures?.frameReader?.());
   }
@@ -438,7 +442,10 @@ export class Lab extends EmulatedNetwork {
   private startGateway(name: string, { outside, settings, note }: NonNullable<MachineSpec["nat"]>): void {
     const nic = this.nicOn(outside, name)!;
     if (note !== undefined) this.notes.add(note);
-    this.gateways.set(name, new NatGateway(nic, this.gateways.get(name)?.settings ?? settings));
+    this.gateways.set(
+      name,
+      new NatGateway(nic, this.gateways.get(name)?.settings ?? settings, this.tunnels.selectsByPolicy(name)),
+    );
   }
 
   private import(machine: Machine, { nics, rules }: MachineSpec, imported: ImportSpec): void {

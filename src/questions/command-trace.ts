@@ -22,7 +22,7 @@ import { factsOf, isBroadcast, type Trail } from "../inspect/failure/trail.ts";
 import type { Cause } from "../inspect/types.ts";
 import type { Lab } from "../lab/lab.ts";
 import { type Doubt, formatDoubts } from "../lab/verdict.ts";
-import { distinct } from "../util/group-by.ts";
+import { distinct, groupBy } from "../util/group-by.ts";
 import { wrap } from "../util/wrap.ts";
 import { printCause } from "./cause-text.ts";
 import type { Output } from "./output.ts";
@@ -166,8 +166,14 @@ export class CommandTrace {
   private printRequests(table: boolean, output: Output): void {
     const requests = this.requests();
     const styles = { dim: output.dim, bad: output.red };
-    for (const request of table ? requests.slice(0, 1) : requests)
-      output.out(`\n${(table ? tableLines(request) : conversationLines(request, styles)).join("\n")}\n`);
+    const texts = (table ? requests.slice(0, 1) : requests).map((request, i) => ({
+      i,
+      text: (table ? tableLines(request) : conversationLines(request, styles)).join("\n"),
+      isIcmpError: request.packets[0].isReply,
+    }));
+    // Each retransmission into a tunnel causes the same error again.
+    for (const equal of groupBy(texts, ({ i, text, isIcmpError }) => (isIcmpError ? text : String(i))))
+      output.out(`\n${equal[0].text}\n${equal.length > 1 ? `Sent ${equal.length} times.\n` : ""}`);
     const lost = this.lostResolutions();
     for (const trail of lost)
       output.out(

@@ -81,7 +81,12 @@ export function reportCapture(
       ? found
       : found.filter((one) => !one.isBackground && isWanted(startOf(one.packets[0]), one.conversation));
   diagnoseStrays(lab, recorder, all, commands);
-  const writer = new CaptureWriter(recorder, liveTraces(lab.pool), map);
+  const writer = new CaptureWriter(
+    recorder,
+    liveTraces(lab.pool),
+    map,
+    pcapng === null ? new Map() : capture.packetIds(),
+  );
   for (const one of byPriority(all)) writer.select(one);
   const { packets, connections, frames } = writer.write(all);
   return {
@@ -236,10 +241,17 @@ class CaptureWriter {
   private readonly recorder: Recorder;
   private readonly live: ReadonlySet<PacketTrace>;
   private readonly map: MapBuilder;
+  private readonly ids: ReadonlyMap<PacketTrace, number>;
   private readonly selected = new Map<Analysis, readonly MarkedPacket[]>();
   private framesLeft = MAX_FRAMES;
 
-  constructor(recorder: Recorder, live: ReadonlySet<PacketTrace>, map: MapBuilder) {
+  constructor(
+    recorder: Recorder,
+    live: ReadonlySet<PacketTrace>,
+    map: MapBuilder,
+    ids: ReadonlyMap<PacketTrace, number>,
+  ) {
+    this.ids = ids;
     this.recorder = recorder;
     this.live = live;
     this.map = map;
@@ -306,6 +318,7 @@ class CaptureWriter {
     const { machine, netns, interface: name } = journey.fate;
     const endDevice = map.device(name === undefined ? path.stops.at(-1)!.at : { machine, netns, name });
     return {
+      id: this.ids.get(path.trace.origin),
       connection,
       isReply,
       label: labelOf(this.recorder, packet),

@@ -200,7 +200,7 @@ export const CONTAINER_PREFIX = /^(ctr|pod)-/;
 
 /** Frames in time order, with one array per column. */
 export interface FrameTable {
-  /** The 1-based frame number in the pcapng file; 0 for an uncaptured packet. */
+  /** The 1-based number among the held frames, which is that of the pcapng file for `stitch`; 0 for an uncaptured packet. */
   readonly number: readonly number[];
   readonly timeNs: readonly number[];
   readonly device: readonly number[];
@@ -227,6 +227,8 @@ export interface Step {
 }
 
 export interface Packet {
+  /** Its `frame.packet_id`, if a pcapng file of a lab has it. */
+  readonly id?: number;
   readonly connection: number;
   /** The packet travels towards the client. */
   readonly isReply: boolean;

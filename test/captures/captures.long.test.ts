@@ -1,15 +1,19 @@
 /** The labs in `captures/` reproduce their shipped output and capture files. `npm run captures` regenerates both. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { CAPTURES_DIR, capturesOf, LABS, runShipped, shippedFiles } from "./shipped.ts";
+import { CAPTURES_DIR, capturesOf, EXCERPTS, excerptOf, LABS, runShipped, shippedFiles } from "./shipped.ts";
 
 const MAX_BYTES = 150_000;
 const COLUMNS = 130;
 
 test("every capture file belongs to a lab", () => {
   expect(shippedFiles().filter((name) => !LABS.some((labName) => name.startsWith(`${labName}-`)))).toEqual(
-    [],
+    Object.keys(EXCERPTS).sort(),
   );
+});
+
+test.each(Object.entries(EXCERPTS))("%s equals the frames of its lab", (name, excerpt) => {
+  expect(Buffer.compare(readFileSync(new URL(name, CAPTURES_DIR)), excerptOf(excerpt))).toBe(0);
 });
 
 describe.each(LABS)("captures/%s.md", (labName) => {

@@ -1,15 +1,17 @@
 /**
  * `npm run captures`: runs the labs in `captures/`, updates their expected output and rewrites their capture
- * files. The labs in `captures/problems/` have no capture files. It also redraws the figures of the NAT matrix.
+ * files. It also redraws the figures of the NAT matrix.
  */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
 import { withActualOutput } from "../../src/lab/file/update.ts";
 import { natMatrixFigures } from "./nat-matrix-figures.ts";
-import { CAPTURES_DIR, capturesOf, LABS, runShipped, shippedFiles } from "./shipped.ts";
+import { CAPTURES_DIR, capturesOf, EXCERPTS, excerptOf, LABS, runShipped, shippedFiles } from "./shipped.ts";
 
-const written = new Set<string>();
+const written = new Set(Object.keys(EXCERPTS));
+for (const [name, excerpt] of Object.entries(EXCERPTS))
+  writeFileSync(new URL(name, CAPTURES_DIR), excerptOf(excerpt));
 for (const labName of LABS) {
   const run = runShipped(labName);
   if (run.failures > 0) {

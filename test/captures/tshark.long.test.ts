@@ -55,7 +55,10 @@ describe("tshark", requires("tshark"), () => {
   describe.each(shippedFiles(/\.pcapng$/))("reading %s", (name) => {
     let report: ReturnType<typeof dissect>;
     beforeAll(() => {
-      report = dissect(fileURLToPath(new URL(name, CAPTURES_DIR)), MERGED);
+      report = dissect(
+        fileURLToPath(new URL(name, CAPTURES_DIR)),
+        name.endsWith("-path.pcapng") ? [] : MERGED,
+      );
     });
 
     test("reports no malformed packets, bad checksums or warnings", () => {
@@ -69,7 +72,7 @@ describe("tshark", requires("tshark"), () => {
       expect(report.frames.filter(([place]) => !/^[\w-]+\/[\w.-]+\/[\w.-]+$/.test(place))).toEqual([]);
       expect(
         report.frames.filter(([, comment]) =>
-          /^(route|conntrack|nat|bridge|fdb|forward|filter|mangle)/.test(comment),
+          /(^|\]\\n)(route|conntrack|nat|bridge|fdb|forward|filter|mangle)/.test(comment),
         ),
       ).not.toEqual([]);
     });

@@ -121,7 +121,7 @@ describe("connections.pcapng", () => {
   test("reports lost replies and crashes on the next frame", () => {
     const comments = framesOf("out/lost", CONNECTIONS).map(({ comment }) => comment);
     expect(comments[1]).toMatch(
-      /^Discarded; 2 earlier replies were lost\. Reply dropped at router\S+ by filter FORWARD #1 DROP \(frame.packet_id == /,
+      /^Reply dropped at router\S+ by filter FORWARD #1 DROP \(frame.packet_id == .*; 2 replies were lost; this later packet was discarded/,
     );
     expect(comments[1]).toMatch(/^lost reply, packet \d+: Dropped at router\S+ by filter FORWARD #1 DROP/m);
     expect(comments[1]).toMatch(/^Dropped by filter FORWARD #1 DROP$/m);

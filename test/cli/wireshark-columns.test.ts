@@ -23,7 +23,7 @@ test.each([
     interfaceNames: [`${machine}/host/eth0`],
     mayHaveHttps: false,
     espKeys: "",
-    vxlanPorts: [],
+    tunnelPorts: [],
   });
   const characters = recent.match(/(?<=", )\d+/g)!.map((pixels) => (Number(pixels) - 10) / 7);
   for (const column of ['"Protocol", "%p"', '"Length", "%L"', '"Info", "%i"'])

@@ -123,7 +123,7 @@ describe("in a browser", requires("chromium"), () => {
     await page.getByRole("searchbox").fill("no such thing");
     await see(".connections [role=status]", /^0 of \d+ connections/);
     await page.getByText("Frames of the selected connection").click();
-    await see(".wireshark code", /^frame\.number in \{\d[\d., ]*\}$/);
+    await see(".wireshark code", /^frame\.packet_id in \{\d[\d., ]*\}$/);
   });
 
   test("markup in a command is shown as text", async () => {

@@ -66,9 +66,13 @@ function laterLines({ packets }: Conversation, shown: ReadonlySet<PacketPath>, s
   return lines;
 }
 
-/** Returns the first reply. An ICMP redirect is none: it only accompanies a packet that was forwarded. */
+/**
+ * Returns the first reply. An ICMP redirect is none: it only accompanies a packet that was forwarded. Nor is an ICMP error
+ * that starts its own conversation, as one about a tunnel's outer packet does.
+ */
 const replyOf = ({ packets }: Conversation) =>
-  packets.find(({ isReply, path }) => isReply && summaryOf(path).icmp?.type !== ICMP_REDIRECT)?.path;
+  packets.find(({ isReply, path }, i) => i > 0 && isReply && summaryOf(path).icmp?.type !== ICMP_REDIRECT)
+    ?.path;
 
 export function conversationLines(conversation: Conversation, styles: TextStyles): string[] {
   const { packets } = conversation;
@@ -79,7 +83,7 @@ export function conversationLines(conversation: Conversation, styles: TextStyles
   const shown = new Set(reply === undefined ? [first] : [first, reply]);
   const later = laterLines(conversation, shown, styles);
   if (later.length > 0) lines.push("Later packets:", ...later);
-  else if (reply === undefined) lines.push("No reply.");
+  else if (reply === undefined && !packets[0].isReply) lines.push("No reply.");
   return lines;
 }
 

@@ -11,26 +11,25 @@ import { FileError, withFileErrors } from "../../util/file-error.ts";
 import { fileNames } from "../io/file-name.ts";
 import type { CaptureSettings } from "./capture-settings.ts";
 import { InterfaceFiles } from "./interface-files.ts";
-import { CONNECTIONS_FILE, HTTPS_FILE, MANAGERS_FILE, PcapngFiles } from "./pcapng-files.ts";
+import { CONNECTIONS_FILE, HTTPS_FILE, MANAGERS_FILE, PATH_FILE, PcapngFiles } from "./pcapng-files.ts";
 import { StagedDirectory } from "./staged-directory.ts";
 
 /** The limit on {@link MERGED_FILE}, and on all pcap files together. It keeps a forgotten capture from filling the disk. */
 export const MAX_CAPTURE_GIB = 16;
 
-const NO_HANDSHAKE =
-  "Wireshark decrypts WireGuard only after a captured handshake, which a busy tunnel repeats every 2 minutes; capture for longer, or with `run` begin the capture with `lab$ wait 3m`";
-
 /** The paths of the files of a capture. */
 export interface WrittenCapture {
   readonly fileCount: number;
   readonly directory: string;
+  /** Null if the file has no frames. */
+  readonly path: string | null;
   readonly merged: string | null;
   readonly connections: string | null;
   readonly managers: string | null;
   readonly https: string | null;
   /** The pcap file of the interface with the first frame. */
   readonly firstInterface: string | null;
-  /** Messages about files that could not have their usual names, and about frames that cannot be decrypted. */
+  /** Messages about files that could not have their usual names. */
   readonly notes: readonly string[];
 }
 
@@ -127,18 +126,17 @@ export class CaptureFiles implements FrameOutput, FrameSink {
     return {
       fileCount: files.length,
       directory: this.directory,
+      path: this.pcapngs?.hasPath ? pathOf(PATH_FILE) : null,
       merged: pathOf(MERGED_FILE),
       connections: pathOf(CONNECTIONS_FILE),
       managers: pathOf(MANAGERS_FILE),
       https: pathOf(HTTPS_FILE),
       firstInterface: paths[pcaps.findIndex(({ interfaceId }) => interfaceId === this.pcaps.first)] ?? null,
-      notes: files
-        .flatMap(([name], i) =>
-          name === names[i]
-            ? []
-            : [`${join(this.directory, name)} is another file, so the capture is in ${names[i]}`],
-        )
-        .concat(this.pcapngs?.merged.missesHandshake ? [`${this.directory}: ${NO_HANDSHAKE}`] : []),
+      notes: files.flatMap(([name], i) =>
+        name === names[i]
+          ? []
+          : [`${join(this.directory, name)} is another file, so the capture is in ${names[i]}`],
+      ),
     };
   }
 }

@@ -50,12 +50,10 @@ export class CaptureSet {
   }
 }
 
-/**
- * Returns the lines that tell how to open a capture. Plain Wireshark has no Decision column and no buttons, and takes
- * a packet that it sees on several interfaces for a retransmission.
- */
-export function viewingAdvice({ connections, firstInterface, https, merged }: WrittenCapture): string {
+/** Returns the lines that tell how to open a capture. Plain Wireshark has no Decision column and no buttons. */
+export function viewingAdvice({ path, connections, firstInterface, https, merged }: WrittenCapture): string {
   const lines: string[] = [];
+  if (path !== null) lines.push(`Packet paths:   npx meshwire wireshark ${quotedWord(path)}`);
   if (connections !== null) lines.push(`Connections:    npx meshwire wireshark ${quotedWord(connections)}`);
   else if (firstInterface !== null)
     lines.push(`One interface:  npx meshwire wireshark ${quotedWord(firstInterface)}`);

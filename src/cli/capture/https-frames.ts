@@ -1,6 +1,6 @@
 /** Selects the HTTPS connections among the frames that the clients saw, each from its ClientHello on. */
 import type { ClientFlow, IndexedFrame } from "../../engine/pcap/packet-index.ts";
-import type { CommentedFrames } from "../../engine/trace/client-frames.ts";
+import type { CommentedFrames } from "../../engine/trace/hop-comments.ts";
 import { asciiText } from "../../host/ascii.ts";
 import { HANDSHAKE, HEADER_BYTES } from "../../host/tls/connection.ts";
 import { CLIENT_HELLO, PADDED_BYTES } from "../../host/tls/messages.ts";

@@ -40,6 +40,7 @@ class LiveCapture implements FrameSink {
   private readonly writer: MergedWriter;
   private readonly timer = setInterval(() => this.flush(), FLUSH_INTERVAL_MS).unref();
   private droppedFrames = 0;
+  private hasSent = false;
   /** The error of the first write that failed. */
   private failure: unknown = null;
 
@@ -83,6 +84,9 @@ class LiveCapture implements FrameSink {
 
   private flush(): void {
     this.capture.recorder.queue!.flush(this.network.sim.now - MAX_WAIT_NS);
+    // A viewer reads its keys and ports once, when the first frames are sent.
+    if (!this.hasSent) this.writer.tunnels.noteConfigured(this.network.devices());
+    this.hasSent = true;
     this.output.send(this.writer);
   }
 }

@@ -1,12 +1,17 @@
 /** Writes the pcapng files of a capture, and their keys. */
+
 import type { NetworkCapture } from "../../engine/network-capture.ts";
 import type { IndexedFrame } from "../../engine/pcap/packet-index.ts";
-import { ClientFrames, type CommentedFrames } from "../../engine/trace/client-frames.ts";
-import { MERGED_FILE, type MergedWriter } from "../../engine/trace/merge.ts";
+import { ClientFrames } from "../../engine/trace/client-frames.ts";
+import type { CommentedFrames } from "../../engine/trace/hop-comments.ts";
+import { MERGED_FILE, type MergedWriter, PACKETS_ONCE } from "../../engine/trace/merge.ts";
+import { PACKETS_BY_LEG, PathFrames } from "../../engine/trace/path-frames.ts";
 import type { CaptureSettings } from "./capture-settings.ts";
 import { HttpsFrames } from "./https-frames.ts";
 import type { StagedDirectory, StagedFile } from "./staged-directory.ts";
 
+/** The file with each packet once for each translation. */
+export const PATH_FILE = "path.pcapng";
 /** The file with each connection once, as its client saw it. */
 export const CONNECTIONS_FILE = "connections.pcapng";
 /** The HTTPS connections of {@link CONNECTIONS_FILE}. */
@@ -20,7 +25,8 @@ export const ESP_KEYS_FILE = "esp_sa";
 export class PcapngFiles {
   /** The size of {@link MERGED_FILE} so far. */
   sizeBytes = 0;
-  readonly merged: MergedWriter;
+  private readonly merged: MergedWriter;
+  private readonly pathFrames: PathFrames;
   private readonly staged: StagedDirectory;
   private readonly clientFrames: ClientFrames;
   private readonly httpsFrames = new HttpsFrames();
@@ -32,9 +38,16 @@ export class PcapngFiles {
     capture.markEvents();
     this.merged = capture.mergedWriter({ limits });
     this.clientFrames = new ClientFrames(capture, limits.controlPorts, this.merged);
+    this.pathFrames = new PathFrames(capture, limits.controlPorts, this.merged);
     this.writers.set(MERGED_FILE, this.merged);
+    this.writers.set(PATH_FILE, capture.mergedWriter({ limits, reader: null, selection: PACKETS_BY_LEG }));
     for (const name of [CONNECTIONS_FILE, HTTPS_FILE])
-      this.writers.set(name, capture.mergedWriter({ limits, reader: null, hasPacketsOnce: true }));
+      this.writers.set(name, capture.mergedWriter({ limits, reader: null, selection: PACKETS_ONCE }));
+  }
+
+  /** Whether {@link PATH_FILE} has a frame. It is written in any case. */
+  get hasPath(): boolean {
+    return this.writers.get(PATH_FILE)!.frameCount > 0;
   }
 
   add(frames: readonly IndexedFrame[]): void {
@@ -42,6 +55,8 @@ export class PcapngFiles {
     const blocks = this.merged.write(frames, comments);
     this.sizeBytes += blocks.length;
     this.append(MERGED_FILE, blocks);
+    const ofPath = this.pathFrames.select({ frames, comments });
+    this.append(PATH_FILE, this.writers.get(PATH_FILE)!.write(ofPath.frames, ofPath.comments));
     const ofClients = this.clientFrames.select({ frames, comments });
     this.addSelection(CONNECTIONS_FILE, ofClients);
     this.addSelection(HTTPS_FILE, this.httpsFrames.select(ofClients));
@@ -50,10 +65,10 @@ export class PcapngFiles {
   /** Completes the files, and returns them by name. `managers` is the contents of {@link MANAGERS_FILE}, or null. */
   finish(managers: Uint8Array | null): ReadonlyMap<string, StagedFile> {
     for (const [name, writer] of this.writers)
-      if (name !== MERGED_FILE && writer.frameCount === 0) this.files.delete(name);
+      if (name !== MERGED_FILE && name !== PATH_FILE && writer.frameCount === 0) this.files.delete(name);
       else this.staged.replaceStart(this.files.get(name)!, writer.header());
     if (managers !== null) this.append(MANAGERS_FILE, managers);
-    const espKeys = this.merged.espKeys();
+    const espKeys = this.merged.tunnels.espKeys();
     if (espKeys !== "") this.append(ESP_KEYS_FILE, espKeys);
     return this.files;
   }

@@ -136,7 +136,7 @@ function runJob(job: LoadJob, terminal: TaskTerminal, skip: SkipCiphers): JobOut
         ...lab.notes.lines,
         ...(written?.notes ?? []),
       ],
-      capture: written?.connections ?? written?.merged ?? written?.firstInterface ?? undefined,
+      capture: written?.path ?? written?.merged ?? written?.firstInterface ?? undefined,
     };
   } catch (error) {
     real?.close();

@@ -193,7 +193,7 @@ function printFailure(file: string, { command, diff }: CommandResult, terminal: 
 
 /** Returns the packet ID of a connection's first captured SYN. */
 function synIdOf(connection: Observed, { selection }: NetworkCapture): number | undefined {
-  return selection?.synIds.get(farthestSyn(connection).trace.origin);
+  return selection?.packetIds.get(farthestSyn(connection).trace.origin);
 }
 
 /** Prints the connection summary of each capture, and returns the connections. `hasFiles` adds their packet IDs. */
@@ -281,7 +281,7 @@ function closeCaptures(
   );
   const names = windows.map(({ name }) => name).join(", ");
   terminal.out(`\nCaptures: ${files} in ${captures.directory} (${names})\n`);
-  const first = written.find(({ connections }) => connections !== null) ?? written[0];
+  const first = written.find(({ path }) => path !== null) ?? written[0];
   terminal.out(viewingAdvice(first));
   const printable = first.merged ?? first.firstInterface;
   if (printable !== null) terminal.out(`  As text:        npx meshwire pcap ${printable}\n`);

@@ -1,16 +1,19 @@
 /** The files of meshwire's Wireshark profile. Their formats are those of Wireshark's user guide, appendix B. */
+import type { TunnelPort } from "../../engine/trace/tunnel-keys.ts";
 import { ESP_KEYS_FILE } from "../capture/pcapng-files.ts";
 
 export const PROFILE_NAME = "meshwire";
 
-/** The default of Linux, which flannel uses. Wireshark takes it for OTV. */
+/** The default of Linux, which flannel uses. Wireshark does not take it for VXLAN. */
 const LINUX_VXLAN_PORT = 8472;
+/** The names in Wireshark's dialog Decode As. */
+const DISSECTORS = { vxlan: "VXLAN", esp: "UDPENCAP", wireguard: "WireGuard" } as const;
 
 /**
  * A `merged` capture shows a packet once for each interface that it passes. `connections` shows it once, with its
- * journey in the comment. Any other capture is `plain`.
+ * journey in the comment, and `path` once for each translation. Any other capture is `plain`.
  */
-export type CaptureKind = "merged" | "connections" | "plain";
+export type CaptureKind = "merged" | "path" | "connections" | "plain";
 
 /** What the profile needs to know about a capture. */
 export interface CaptureTraits {
@@ -22,8 +25,7 @@ export interface CaptureTraits {
   readonly mayHaveHttps: boolean;
   /** The contents of `esp_sa`, or "". */
   readonly espKeys: string;
-  /** UDP ports besides 4789 that carry VXLAN. */
-  readonly vxlanPorts: readonly number[];
+  readonly tunnelPorts: readonly TunnelPort[];
 }
 
 /** A kind of frame, which gets a filter button and a colour. */
@@ -139,7 +141,7 @@ function columnsOf({ kind, interfaceNames, hasIp6 }: CaptureTraits): readonly Co
   const title = "Machine/namespace/interface";
   const placeLength = Math.min(MAX_PLACE_LENGTH, longest(interfaceNames, title.length));
   const place: Column = [title, field("frame.interface_name"), placeLength];
-  if (kind === "merged")
+  if (kind === "merged" || kind === "path")
     return [
       ...POSITION,
       PACKET,
@@ -205,15 +207,27 @@ export const WINDOW_SETTINGS = lines([
   "gui.geometry_main_height: 850",
 ]);
 
+/** A port has one dissector. WireGuard yields a port that another tunnel uses too, because a heuristic can find it. */
+function dissectorsOf(ports: readonly TunnelPort[]): Map<number, TunnelPort["type"]> {
+  const types = new Map<number, TunnelPort["type"]>([[LINUX_VXLAN_PORT, "vxlan"]]);
+  for (const { type, port } of ports) if (type !== "wireguard" || !types.has(port)) types.set(port, type);
+  return types;
+}
+
 /** Returns the contents of the profile's files by name. */
 export function profileFiles(traits: CaptureTraits): Record<string, string> {
-  const { kind, mayHaveHttps, espKeys, vxlanPorts } = traits;
+  const { kind, mayHaveHttps, espKeys, tunnelPorts } = traits;
+  const dissectors = dissectorsOf(tunnelPorts);
+  const hidesWireguard = tunnelPorts.some(
+    ({ type, port }) => type === "wireguard" && dissectors.get(port) !== type,
+  );
   const isMerged = kind === "merged";
   const columns = columnsOf(traits);
   const preferences = {
     ...PREFERENCES,
     ...(isMerged ? MERGED_PREFERENCES : {}),
     ...(isMerged && mayHaveHttps ? MERGED_HTTPS_PREFERENCES : {}),
+    ...(hidesWireguard ? { "udp.try_heuristic_first": "TRUE" } : {}),
     "gui.column.format": columns.map(([title, format]) => `"${title}", "${format}"`).join(", "),
   };
   const categories = isMerged ? CATEGORIES : CATEGORIES.map(withAnalysis);
@@ -236,9 +250,7 @@ export function profileFiles(traits: CaptureTraits): Record<string, string> {
       [...BUTTONS, ...categories].map(({ name, filter }) => ["TRUE", name, filter, ""].map(quoted).join(",")),
     ),
     decode_as_entries: lines(
-      [...new Set([LINUX_VXLAN_PORT, ...vxlanPorts])].map(
-        (port) => `decode_as_entry: udp.port,${port},(none),VXLAN`,
-      ),
+      [...dissectors].map(([port, type]) => `decode_as_entry: udp.port,${port},(none),${DISSECTORS[type]}`),
     ),
     [ESP_KEYS_FILE]: espKeys,
   };

@@ -1,13 +1,16 @@
 /** `meshwire wireshark CAPTURE`: opens a capture file with the keys and ports that belong to it. */
+
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { viewOf } from "../../engine/packet/decode.ts";
 import type { CapturedFrame } from "../../engine/pcap/frame.ts";
-import { MERGED_FILE, PACKETS_ONCE, vxlanPortsInComment } from "../../engine/trace/merge.ts";
+import { MERGED_FILE, PACKETS_ONCE } from "../../engine/trace/merge.ts";
+import { PACKETS_BY_LEG } from "../../engine/trace/path-frames.ts";
+import { tunnelPortsInComment } from "../../engine/trace/tunnel-keys.ts";
 import { ETH_HLEN, ETH_P_IPV6, ethType } from "../../engine/wire/ethernet.ts";
 import { UsageError } from "../../util/errors.ts";
 import { type CaptureStart, readCaptureStart } from "../capture/capture-input.ts";
-import { ESP_KEYS_FILE, HTTPS_FILE, MANAGERS_FILE } from "../capture/pcapng-files.ts";
+import { ESP_KEYS_FILE, HTTPS_FILE, MANAGERS_FILE, PATH_FILE } from "../capture/pcapng-files.ts";
 import { readText } from "../io/files.ts";
 import type { CaptureKind } from "./profile.ts";
 import { startViewer } from "./viewer.ts";
@@ -19,6 +22,7 @@ const isIp6Frame = ({ bytes }: CapturedFrame): boolean =>
   bytes.length >= ETH_HLEN && ethType(viewOf(bytes), 0) === ETH_P_IPV6;
 
 function kindOf(file: string, { interfaces, comment, frames }: CaptureStart): CaptureKind {
+  if (comment.includes(PACKETS_BY_LEG)) return "path";
   const hasPacketIds = frames[0]?.packetId !== undefined;
   if (comment.includes(PACKETS_ONCE)) return hasPacketIds ? "connections" : "plain";
   // Earlier releases did not mark these two files.
@@ -44,10 +48,11 @@ function capturesIn(directory: string, depth: number): string[] {
   }
 }
 
-/** Lists the merged files first, because each has dozens of plain files beside it. */
+/** Lists the paths and then the other pcapng files first, because they have dozens of plain files beside them. */
 function directoryError(directory: string): UsageError {
-  const isPlain = (path: string): number => Number(!basename(path).includes(".pcapng"));
-  const files = capturesIn(directory, 0).sort((a, b) => isPlain(a) - isPlain(b) || a.localeCompare(b));
+  const rank = (path: string): number =>
+    basename(path) === PATH_FILE ? -1 : Number(!basename(path).includes(".pcapng"));
+  const files = capturesIn(directory, 0).sort((a, b) => rank(a) - rank(b) || a.localeCompare(b));
   const start = `wireshark: ${directory} is a directory`;
   if (files.length === 0) return new UsageError(`${start} without captures; name a capture or a lab file`, 2);
   const rest = files.length > MAX_LISTED ? [`and ${files.length - MAX_LISTED} more`] : [];
@@ -69,7 +74,7 @@ export async function viewFile(file: string, program: string, args: readonly str
     hasIp6: start.frames.some(isIp6Frame),
     mayHaveHttps: basename(file, ".gz") !== MERGED_FILE || existsSync(join(dirname(file), HTTPS_FILE)),
     espKeys: existsSync(keys) ? readText(keys) : "",
-    vxlanPorts: vxlanPortsInComment(
+    tunnelPorts: tunnelPortsInComment(
       kind !== "merged" && existsSync(merged) ? (await readCaptureStart(merged)).comment : start.comment,
     ),
   };

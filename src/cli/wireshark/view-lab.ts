@@ -1,6 +1,6 @@
 /** `meshwire wireshark LAB.md`: streams a running lab to Wireshark or tshark. */
 
-import { vxlanPortsInComment } from "../../engine/trace/merge.ts";
+import { tunnelPortsInComment } from "../../engine/trace/tunnel-keys.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import { runSetup } from "../../questions/start.ts";
@@ -35,8 +35,8 @@ export async function viewLab(file: string, options: ViewLabOptions, terminal: T
       kind: "merged" as const,
       interfaceNames: writer.interfaceNames,
       mayHaveHttps: true,
-      espKeys: writer.espKeys(),
-      vxlanPorts: vxlanPortsInComment(writer.comment),
+      espKeys: writer.tunnels.espKeys(),
+      tunnelPorts: tunnelPortsInComment(writer.comment),
     };
     const viewer = startViewer(program, [...(isTshark ? [] : ["-k"]), "-i", "-", ...args], traits, "pipe");
     status = viewer.status;

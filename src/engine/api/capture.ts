@@ -12,6 +12,10 @@ import type { Capture } from "./types.ts";
 
 export function captureHandle(network: EmulatedNetwork, capture: NetworkCapture): Capture {
   const { recorder } = capture;
+  const requireComments = (call: string): void => {
+    if (recorder.frameCount > 0 && !recorder.hasTraces)
+      throw badArgument(call, "the capture was started with `comments: false`");
+  };
   return {
     name: capture.name,
     get files() {
@@ -22,10 +26,13 @@ export function captureHandle(network: EmulatedNetwork, capture: NetworkCapture)
     },
     pcap: (name) => capture.pcap(aString(name, "pcap: name").replaceAll("/", "__")),
     pcapng: () => capture.pcapng(),
+    pathPcapng() {
+      requireComments("pathPcapng");
+      return capture.pathPcapng();
+    },
     espKeys: () => capture.espKeys(),
     journeys() {
-      if (recorder.frameCount > 0 && recorder.frameTrace(0) === null)
-        throw badArgument("journeys", "the capture was started with `comments: false`");
+      requireComments("journeys");
       const make = journeyMaker(network, capture);
       return conversations(followDatagrams(recorder, packetPaths(recorder)))
         .flatMap((one) => journeysOf(one, make))

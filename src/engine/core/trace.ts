@@ -29,8 +29,8 @@ export const TRACE_NFT_DROP = 18; // as TRACE_NFT_RULE, for the rule or policy t
 export const TRACE_PMTUD = 19; // a: MTU of the tunnel, b: 1 for IPv6; the packet becomes the ICMP error
 export const TRACE_IPTUNNEL_ENCAP = 20; // a: remote address, b: IPPROTO_IPIP or IPPROTO_GRE
 export const TRACE_IPTUNNEL_DECAP = 21; // a: source address, b: IPPROTO_IPIP or IPPROTO_GRE
-export const TRACE_WIREGUARD_OUT = 22; // a: peer address, b: peer port, ref: keys of a handshake initiation, or null
-export const TRACE_WIREGUARD_IN = 23; // a: peer address, b: peer port
+export const TRACE_WIREGUARD_OUT = 22; // a: peer address, b: peer port, ref: keys of an initiation, Handshake of data, or null
+export const TRACE_WIREGUARD_IN = 23; // a: peer address, b: peer port, ref: Handshake or null
 export const TRACE_DEFRAG_WAIT = 24; // a fragment waits for the rest of its datagram
 export const TRACE_FRAGMENT = 25; // ref: out NetDevice, a: MTU, b: length of the packet before fragmentation
 export const TRACE_GATEWAY = 26; // ref: GatewayRecord, a: the DropReason, or -1 if the packet passed
@@ -76,6 +76,8 @@ export interface DropPlace {
   readonly mtu: number;
   /** The control information of its VLAN tag. */
   readonly vlanTci?: number;
+  /** For VXLAN_WRONG_VTEP: the outer source, and the VTEP that the FDB has for the inner source MAC address. */
+  vteps?: readonly [actual: number, expected: number];
 }
 
 /** An IP packet at a point where no interface captures it. */
@@ -94,9 +96,9 @@ export class PacketTrace {
   readonly origin: PacketTrace;
   /** A capture holds a frame of this packet. */
   isCaptured = false;
-  /** The start of the IP packet, if IPsec encrypted it before any capture saw it. */
+  /** The start of the IP packet, if a tunnel encrypted it before any capture saw it. */
   cleartext: Uint8Array | null = null;
-  /** The latest result of `Skb.snapshot`. */
+  /** The latest result of `Skb.snapshot` or {@link keepCleartext}. */
   snapshot: PacketSnapshot | null = null;
   /** The iptables and nftables rules that Linux has evaluated, matching or not. Policies do not count. */
   rulesEvaluated = 0;
@@ -138,9 +140,16 @@ export class PacketTrace {
     this.add(TRACE_DROP, reason, nextHop, place);
   }
 
-  /** Keeps the headers of a packet that is about to be encrypted, unless a capture has them. */
+  /** Completes the drop that the caller has just added. */
+  noteVteps(actual: number, expected: number): void {
+    (this.records[this.records.length - 1].ref as DropPlace).vteps = [actual, expected];
+  }
+
+  /** Keeps an IP packet that is about to be encrypted, because no captured interface may have seen it in this form. */
   keepCleartext(packet: Uint8Array): void {
-    if (!this.isCaptured) this.cleartext ??= packet.slice(0, CLEARTEXT_BYTES);
+    const bytes = packet.slice();
+    this.snapshot = { bytes, count: this.records.length, previous: this.snapshot };
+    if (!this.isCaptured) this.cleartext ??= bytes.subarray(0, CLEARTEXT_BYTES);
   }
 
   fork(): PacketTrace {

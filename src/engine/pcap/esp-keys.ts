@@ -26,7 +26,9 @@ function line({ saddr, daddr, spi, icvBits, key }: XfrmStateSpec, hasAddresses: 
 /** Returns the lines of the distinct associations; "" if there is none. */
 export function espKeyTable(associations: Iterable<XfrmStateSpec>): string {
   const all = [...associations];
-  // Between two NATs, a packet has the addresses of neither end's state. Wireshark uses the first line that matches.
-  const translated = all.filter(({ encap }) => encap !== undefined).map((spec) => line(spec, false));
+  // A live view gets its keys before NAT has shown the addresses of a VPN. Wireshark uses the first line that matches.
+  const translated = all
+    .filter(({ encap, mode }) => encap !== undefined || mode === "tunnel")
+    .map((spec) => line(spec, false));
   return [...new Set([...all.map((spec) => line(spec, true)), ...translated])].join("");
 }

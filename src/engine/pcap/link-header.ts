@@ -1,5 +1,5 @@
 /** The link headers of the captures that Linux hosts write. */
-import { ETH_HLEN, ETH_P_IP, ETH_P_IPV6 } from "../wire/ethernet.ts";
+import { ETH_HLEN, ETH_P_IP, ETH_P_IPV6, setEthType } from "../wire/ethernet.ts";
 import { isIp6Header } from "../wire/inet.ts";
 import { SLL_HLEN, SLL2_HLEN } from "./cooked-frame.ts";
 import {
@@ -30,6 +30,17 @@ const LINK_HEADERS: ReadonlyMap<number, LinkHeader> = new Map([
 ]);
 
 export const linkHeaderOf = (linkType: number): LinkHeader | undefined => LINK_HEADERS.get(linkType);
+
+/** Returns the frame for an IP packet on one of the lab's interfaces. `model` starts with its two MAC addresses. */
+export function withLinkHeader(packet: Uint8Array, linkType: number, model: Uint8Array): Uint8Array {
+  if (linkType === LINKTYPE_RAW) return packet;
+  const frame = new Uint8Array(ETH_HLEN + packet.length);
+  const view = new DataView(frame.buffer);
+  frame.set(model.subarray(0, ETH_HLEN));
+  frame.set(packet, ETH_HLEN);
+  setEthType(view, 0, isIp6Header(view, ETH_HLEN) ? ETH_P_IPV6 : ETH_P_IP);
+  return frame;
+}
 
 export function etherTypeOf({ etherType }: LinkHeader, view: DataView, off: number): number {
   if (etherType !== undefined) return view.getUint16(off + etherType);

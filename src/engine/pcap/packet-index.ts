@@ -46,6 +46,9 @@ export interface IndexedPacket {
   isSelected: boolean;
   /** Set by the `ClientView`, except for control traffic. */
   flow: ClientFlow | null;
+  /** The number of frames that `PathFrames` has divided into legs, and the keys of those legs. */
+  dividedFrames: number;
+  readonly legKeys: string[];
 }
 
 export interface IndexedFrame {
@@ -120,7 +123,14 @@ export class PacketIndex {
     if (known !== undefined) return known;
     const parent = trace.parent === null ? null : this.copyOf(trace.parent);
     const copy = new PacketCopy(
-      parent?.packet ?? { id: ++this.packets, frames: [], isSelected: false, flow: null },
+      parent?.packet ?? {
+        id: ++this.packets,
+        frames: [],
+        isSelected: false,
+        flow: null,
+        dividedFrames: 0,
+        legKeys: [],
+      },
       trace,
       parent,
     );

@@ -123,6 +123,8 @@ export class Recorder implements BatchTap, LossWatcher {
   private readonly frames = new RecordedFrames();
   private readonly traceRefs: (PacketTrace | null)[] = [];
   private readonly traceTicks: number[] = [];
+  /** The origins of the packets that were sent before tracing started or resumed. */
+  private readonly earlier = new WeakSet<PacketTrace>();
 
   constructor(sim: Sim, options: RecorderOptions = {}) {
     this.sim = sim;
@@ -173,6 +175,24 @@ export class Recorder implements BatchTap, LossWatcher {
     this.tracedPool = pool;
     pool.tracers++;
     pool.lossWatchers.push(this);
+    pool.eachLive(({ trace }) => {
+      if (trace !== null) this.earlier.add(trace.origin);
+    });
+  }
+
+  /** Reports whether a packet was already under way when the capture started or resumed. */
+  wasUnderWay({ origin }: PacketTrace): boolean {
+    return this.earlier.has(origin);
+  }
+
+  /** Returns the trace of a packet, which it gets now if it has none, and marks it as captured. */
+  private capturedTrace(skb: Skb): PacketTrace {
+    if (skb.trace === null) {
+      skb.trace = new PacketTrace();
+      this.earlier.add(skb.trace);
+    }
+    skb.trace.isCaptured = true;
+    return skb.trace;
   }
 
   /** Stops recording all devices. Recorded frames remain readable. */
@@ -211,7 +231,7 @@ export class Recorder implements BatchTap, LossWatcher {
       return;
     }
     const type = outgoing ? PACKET_OUTGOING : skb.pktType;
-    const trace = this.hasTraces ? capturedTrace(skb) : null;
+    const trace = this.hasTraces ? this.capturedTrace(skb) : null;
     const traceCount = trace === null ? 0 : trace.records.length;
     const tick = trace === null ? 0 : trace.tick();
     if (this.queue !== null) {
@@ -357,13 +377,6 @@ export class Recorder implements BatchTap, LossWatcher {
     }
     return writer.finish();
   }
-}
-
-/** Returns the trace of a packet, which it gets now if it has none, and marks it as captured. */
-function capturedTrace(skb: Skb): PacketTrace {
-  skb.trace ??= new PacketTrace();
-  skb.trace.isCaptured = true;
-  return skb.trace;
 }
 
 /** Converts virtual time to seconds since 1970. */

@@ -1,13 +1,13 @@
 /**
- * Exports the initiator's keys of each WireGuard handshake in the format that Wireshark reads
+ * Exports one end's keys of each WireGuard handshake in the format that Wireshark reads
  * (epan/dissectors/packet-wireguard.c).
  */
 
 import { toBase64 } from "../../util/base64.ts";
-import type { InitiatorKeys } from "../drivers/wireguard/noise.ts";
+import type { HandshakeKeys } from "../drivers/wireguard/noise.ts";
 
 /** Returns the key log of one handshake. */
-export function wireguardKeyLog({ own, peer, ephemeral }: InitiatorKeys): string {
+export function wireguardKeyLog({ own, peer, ephemeral }: HandshakeKeys): string {
   const keys = [
     ["LOCAL_STATIC_PRIVATE_KEY", own.privateKey],
     ["REMOTE_STATIC_PUBLIC_KEY", peer.publicKey],

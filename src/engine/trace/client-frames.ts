@@ -1,31 +1,28 @@
 /** Gives each frame of the clients' view a comment with the whole journey of its packet. */
+
+import { dropReasonName } from "../core/drop-reason.ts";
 import { CommentEncoder } from "../pcap/comment-encoder.ts";
 import type { ClientFlow, IndexedFrame } from "../pcap/packet-index.ts";
-import type { RecordedInterface } from "../pcap/recorder.ts";
 import { ClientView, type ViewedCapture } from "./client-view.ts";
 import { joined, type Loss, lossText, ruleComments } from "./comment-summary.ts";
-import {
-  type FrameComment,
-  filterText,
-  repeatText,
-  stepComments,
-  type WrittenComment,
-} from "./frame-comment.ts";
+import { type FrameComment, filterText, repeatText, type WrittenComment } from "./frame-comment.ts";
 import { pathThrough } from "./frame-path.ts";
+import {
+  arrivalText,
+  type CommentedFrames,
+  changesAlong,
+  commentOn,
+  isSameHop,
+  stepsAlong,
+} from "./hop-comments.ts";
 import { MERGED_FILE, type MergedWriter } from "./merge.ts";
-import { hasArrived, interfaceLabel } from "./packet-fate.ts";
+import { hasArrived } from "./packet-fate.ts";
 import type { Repeat } from "./retransmissions.ts";
 
 /** A frame lists at most this many of the replies that were lost before it. */
 const MAX_LOST_REPLIES = 20;
 /** The number of flows whose previous journey is kept. */
 const MAX_JOURNEYS = 512;
-
-/** Consecutive or selected frames, and the comment of each. */
-export interface CommentedFrames<Comment = WrittenComment> {
-  readonly frames: readonly IndexedFrame[];
-  readonly comments: readonly Comment[];
-}
 
 interface Journey extends WrittenComment {
   readonly hasAllInterfaces: boolean;
@@ -41,11 +38,9 @@ interface LostReply {
 
 export class ClientFrames {
   private readonly capture: ViewedCapture;
-  private readonly interfaces: readonly RecordedInterface[];
   private readonly merged: MergedWriter;
   private readonly view: ClientView;
   private readonly encoder = new CommentEncoder();
-  private readonly labels: string[] = [];
   /** A client never sees a lost reply, so the next frame of its connection reports it. */
   private readonly lostReplies = new WeakMap<ClientFlow["client"], LostReply[]>();
   /** The previous journey of each recent flow. The next packet usually has the same. */
@@ -56,14 +51,12 @@ export class ClientFrames {
   constructor(capture: ViewedCapture, controlPorts: ReadonlySet<number>, merged: MergedWriter) {
     this.merged = merged;
     this.capture = capture;
-    this.interfaces = capture.recorder.interfaces;
     this.view = new ClientView(capture, controlPorts);
   }
 
   /** Returns those of the next frames that the clients saw. It must get all frames of the capture, in order. */
   select(batch: CommentedFrames<FrameComment>): CommentedFrames {
     this.batch = batch;
-    this.labels.push(...this.interfaces.slice(this.labels.length).map(interfaceLabel));
     const frames: IndexedFrame[] = [];
     const comments: WrittenComment[] = [];
     for (let i = 0; i < batch.frames.length; i++) {
@@ -114,16 +107,25 @@ export class ClientFrames {
     const { loss } = journey.hops.at(-1)!;
     const [reply] = lost;
     // Without its own fate, the frame would read as the reply that was lost.
-    const fate = hasArrived(last.sighting.trace!) ? "Delivered" : loss === null ? "Passed" : "Discarded";
+    const fate = hasArrived(last.sighting.trace!)
+      ? "was delivered"
+      : loss === null
+        ? "passed"
+        : "was discarded";
+    const isDropped = loss?.isDiscard === false;
     const parts = [
-      loss?.isDiscard === false ? lossText(loss) : reply === undefined ? "" : fate,
+      isDropped ? lossText(loss) : "",
       reply === undefined ? "" : lostRepliesText(reply, lost.length),
+      reply === undefined || isDropped ? "" : `this later packet ${fate}`,
       // The loss that caused a retransmission is named once.
       reply !== undefined && reply.packetId === repeat?.packetId
         ? "this is a retransmission"
         : repeatText(repeat, MERGED_FILE),
     ];
-    const lines = lost.map(({ packetId, loss }) => `lost reply, packet ${packetId}: ${lossText(loss)}`);
+    const lines = lost.map(
+      ({ packetId, loss }) =>
+        `lost reply, packet ${packetId}: ${lossText(loss)} (${dropReasonName(loss.reason)})`,
+    );
     lines.push(...ruleComments(lost.map((one) => one.loss)));
     const { encoder } = this;
     const options = encoder.join([
@@ -150,37 +152,12 @@ export class ClientFrames {
 
   private journeyOf(path: readonly IndexedFrame[]): Journey {
     const hops = path.map((_, i) => this.hopOf(path, i));
-    const texts = [this.outcome(path.at(-1)!, hops.at(-1)!) + this.changesAlong(path, hops)];
-    for (let i = 0; i < hops.length; i++) {
-      const { steps, loss } = hops[i];
-      const label = `[${this.labelOf(path[i])}]`;
-      texts.push(...stepComments(steps === "" ? label : `${label}\n${steps}`, loss));
-    }
+    const along = { frames: path, comments: hops };
+    const outcome = lossText(hops.at(-1)!.loss) || arrivalText(this.capture, path.at(-1)!);
+    const texts = [joined(outcome, changesAlong(this.capture, along)), ...stepsAlong(this.capture, along)];
     const interfaceIds = path.map(({ sighting }) => sighting.interfaceId);
     const { hasAllInterfaces } = this.capture;
     return { interfaceIds, hops, hasAllInterfaces, options: this.encoder.encode(texts), tunnels: [] };
-  }
-
-  /** Lists the changes by machine. It omits the ends of tunnels. */
-  private changesAlong(path: readonly IndexedFrame[], hops: readonly FrameComment[]): string {
-    let text = "";
-    let named: string | null = null;
-    for (let i = 0; i < hops.length; i++)
-      for (const change of hops[i].changes) {
-        if (change.leavesTunnel) continue;
-        const { machine } = this.interfaces[path[i].sighting.interfaceId];
-        const name = this.capture.hasAllInterfaces ? `${machine}: ` : "";
-        text += name === named ? ", " : `; ${name}`;
-        text += change.text;
-        named = name;
-      }
-    return text;
-  }
-
-  private outcome(last: IndexedFrame, { loss }: FrameComment): string {
-    if (loss !== null) return lossText(loss);
-    // If only some interfaces are captured, the packet may have gone on from the last of them.
-    return `${hasArrived(last.sighting.trace!) ? "Delivered via" : "Passed"} ${this.labelOf(last)}`;
   }
 
   /** Returns the steps after the frame `path[i]`. They are the frame's own comment, unless the packet was copied. */
@@ -189,30 +166,11 @@ export class ClientFrames {
     const copy = path[path.length - 1].copy!;
     const from = i === 0 ? 0 : frame.sighting.traceCount;
     const to = i + 1 < path.length ? path[i + 1].sighting.traceCount : copy.records.length;
-    const { frames, comments } = this.batch;
-    const at = frame.number - frames[0].number;
-    if (at >= 0 && at < comments.length && frame.from === from) {
-      const isSameRange = comments[at].records.length === to - from;
-      if (isSameRange && (to === from || frame.copy!.records[to - 1] === copy.records[to - 1]))
-        return comments[at];
-    }
-    return this.merged.comments.of({ sighting: frame.sighting, number: frame.number, copy, from, to });
+    return commentOn(this.batch, this.merged.comments, frame, copy, from, to);
   }
-
-  private labelOf({ sighting }: IndexedFrame): string {
-    return this.labels[sighting.interfaceId];
-  }
-}
-
-function isSameHop(a: FrameComment, b: FrameComment): boolean {
-  return (
-    a.steps === b.steps &&
-    a.loss?.text === b.loss?.text &&
-    a.changes.every(({ text }, i) => text === b.changes[i]?.text)
-  );
 }
 
 function lostRepliesText({ packetId, loss }: LostReply, count: number): string {
-  const lost = count > 1 ? `${count} earlier replies were lost` : "an earlier reply was lost";
-  return `${lost}. Reply dropped ${loss.text} ${filterText(packetId, MERGED_FILE)}`;
+  const all = count > 1 ? `; ${count} replies were lost` : "";
+  return `Reply dropped ${loss.text} ${filterText(packetId, MERGED_FILE)}${all}`;
 }

@@ -12,7 +12,15 @@ import { TCP_ACK, TCP_SYN } from "../wire/tcp.ts";
 import { eventOf, kindOf } from "./events.ts";
 import { tcpFlagsAt } from "./frame-fate.ts";
 import { leadsTo, pathThrough } from "./frame-path.ts";
-import { type Endpoints, endpointsAt, icmpv6TypeAt, innermostIp, quotedIp } from "./inner-packet.ts";
+import {
+  type Endpoints,
+  endpointsAt,
+  flowKey,
+  icmpv6TypeAt,
+  innermostIp,
+  quotedIp,
+  reversed,
+} from "./inner-packet.ts";
 
 /** A flow is forgotten if it stays idle while this many others, or up to twice as many, are added. */
 const MAX_RECENT_FLOWS = 1 << 17;
@@ -96,9 +104,7 @@ export class ClientView {
     if (ip < 0 || icmpv6TypeAt(view, ip) > ICMPV6_ECHO_REPLY) return null;
     const quoted = quotedIp(view, ip);
     const ends = endpointsAt(view, quoted < 0 ? ip : quoted);
-    if (this.isControl(ends)) return null;
-    // A machine without a name server asks itself, and is refused. Daemons do that in healthy labs too.
-    if (isOwnLookup(ends) && (quoted >= 0 || kindOf(first.copy!.records.at(-1)) === "drop")) return null;
+    if (isBackground(first, ends, quoted >= 0, this.controlPorts)) return null;
     if (quoted >= 0) return { client: this.clientAt(pathThrough(first).at(-1)!, true), isReply: true };
     const key = flowKey(this.namespaceOf(first), ends);
     const known = this.find(key);
@@ -114,11 +120,6 @@ export class ClientView {
     if (atReceiver?.isReply === true) return this.remember(key, atReceiver);
     const isReply = !isSyn && isFromServer(ends) && kindOf(last.copy!.records.at(-1)) === "deliver";
     return this.open(first, { client: this.clientAt(isReply ? last : first, isReply), isReply });
-  }
-
-  private isControl({ proto, sport, dport }: Endpoints): boolean {
-    if (proto !== IPPROTO_TCP && proto !== IPPROTO_UDP) return proto === IPPROTO_IGMP;
-    return this.controlPorts.has(sport) || this.controlPorts.has(dport);
   }
 
   private wasUnderWay(first: IndexedFrame): boolean {
@@ -182,6 +183,20 @@ export class ClientView {
   }
 }
 
+/** Reports whether the packet of `first` is the lab's own traffic. For an ICMP error, `ends` are those that it quotes. */
+export function isBackground(
+  first: IndexedFrame,
+  ends: Endpoints,
+  isIcmpError: boolean,
+  controlPorts: ReadonlySet<number>,
+): boolean {
+  const { proto, sport, dport } = ends;
+  if (proto !== IPPROTO_TCP && proto !== IPPROTO_UDP) return proto === IPPROTO_IGMP;
+  if (controlPorts.has(sport) || controlPorts.has(dport)) return true;
+  // A machine without a name server asks itself, and is refused. Daemons do that in healthy labs too.
+  return isOwnLookup(ends) && (isIcmpError || kindOf(first.copy!.records.at(-1)) === "drop");
+}
+
 /** Reports whether a frame is the first of a request, or of one of its fragments. */
 function isDeparture(frame: IndexedFrame): boolean {
   const { packet, records } = frame.copy!;
@@ -208,12 +223,3 @@ const isOwnLookup = ({ proto, saddr, daddr, dport }: Endpoints): boolean =>
 /** Tells the direction by the ports, for a connection that is older than the capture. */
 const isFromServer = ({ sport, dport }: Endpoints): boolean =>
   sport < FIRST_EPHEMERAL_PORT && dport >= FIRST_EPHEMERAL_PORT;
-
-function reversed({ proto, saddr, daddr, sport, dport, ttl }: Endpoints): Endpoints {
-  return { proto, saddr: daddr, daddr: saddr, sport: dport, dport: sport, ttl };
-}
-
-/** Each argument becomes 16 bits of the key. */
-function flowKey(namespace: number, { proto, saddr, sport, daddr, dport }: Endpoints): string {
-  return String.fromCharCode(namespace, proto, saddr >> 16, saddr, sport, daddr >> 16, daddr, dport);
-}

@@ -1,16 +1,19 @@
 /** Words the first comment of a frame, which Wireshark's Decision column shows. It is one line. */
 
-import { DROP, dropReasonName } from "../core/drop-reason.ts";
+import { DROP, type DropReason } from "../core/drop-reason.ts";
 import { gatewayText } from "../nat-gateway/decision.ts";
 import type { TraceLine } from "./comment.ts";
 import { describeDrop } from "./drop-text.ts";
 import { type TraceEvent, translationOf } from "./events.ts";
 import { interfaceLabel, isVerdict, type Place, placeOf } from "./packet-fate.ts";
+import { outerText } from "./step-name.ts";
 
 /** A step that changes the packet. */
 export interface Change {
   readonly text: string;
   readonly isTranslation: boolean;
+  /** Whether it translates only the outer header of a tunnel. */
+  readonly isOuter: boolean;
   readonly leavesTunnel: boolean;
 }
 
@@ -22,15 +25,20 @@ export interface Loss {
   readonly text: string;
   /** The rule or policy that dropped the packet, or "". */
   readonly rule: string;
+  readonly reason: DropReason;
 }
 
-/** Returns the marks, translations, tunnels and other steps that change the packet. */
-export function changesOf(lines: readonly TraceLine[]): Change[] {
+/** Returns the marks, translations, tunnels and other steps that change a packet, which starts inside `depthBefore` tunnels. */
+export function changesOf(lines: readonly TraceLine[], depthBefore: number): Change[] {
+  let depth = depthBefore;
   const changes: Change[] = [];
   for (const { event, name } of lines) {
     if (name === null || event.kind === "bridge") continue;
     const leavesTunnel = event.kind === "tunnel" && !event.isEncap;
-    changes.push({ text: name.text, isTranslation: translationOf(event) !== null, leavesTunnel });
+    if (event.kind === "tunnel") depth += event.isEncap ? 1 : -1;
+    const isTranslation = translationOf(event) !== null;
+    const isOuter = isTranslation && depth > 0;
+    changes.push({ text: isOuter ? outerText(name) : name.text, isTranslation, isOuter, leavesTunnel });
   }
   return changes;
 }
@@ -46,7 +54,12 @@ export function lossOf(lines: readonly TraceLine[], lastSeen: Place | null, isDi
   const before = lines[at - 1]?.event;
   const isByRule = event.reason === DROP.NETFILTER_DROP && isVerdict(before);
   const rule = isByRule ? lines[at - 1].text : "";
-  return { isDiscard, text: isByRule ? `${where} by ${rule}` : where + causeText(event, before), rule };
+  return {
+    isDiscard,
+    text: isByRule ? `${where} by ${rule}` : where + causeText(event, before),
+    rule,
+    reason: event.reason,
+  };
 }
 
 /** Returns a comment for each rule behind these losses. The filter `frame.comment contains "Dropped by"` finds it. */
@@ -59,7 +72,7 @@ function causeText({ reason, place, nextHop }: TraceEvent<"drop">, before: Trace
   const cause = isByHook && before?.kind === "cause" ? before.reason : reason;
   const isByGateway = before?.kind === "gateway" && before.reason === cause;
   const why = isByGateway ? gatewayText(before.decision) : describeDrop(cause, place, nextHop);
-  return `: ${dropReasonName(cause)}, ${why}`;
+  return `: ${why}`;
 }
 
 /** Words a loss as the start of a summary, or returns "" for none. */

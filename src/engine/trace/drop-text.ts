@@ -141,6 +141,8 @@ export function isByReceiver(reason: DropReason): boolean {
 
 /** Returns the description of a drop with its placeholders filled in. `nextHop` is an int32 address. */
 export function describeDrop(reason: DropReason, place: DropPlace, nextHop: number): string {
+  if (place.vteps !== undefined)
+    return `VXLAN came from ${formatIp(place.vteps[0])}, but this MAC address is at ${formatIp(place.vteps[1])}`;
   const out = place.dst?.dev ?? place.dev;
   const mtu = place.mtu || place.dst?.metrics.mtu || (out?.mtu ?? 0);
   const values: Readonly<Record<string, string>> = {

@@ -28,7 +28,7 @@ import {
 import { eventsOf } from "./events.ts";
 import { isDiscard } from "./frame-fate.ts";
 import type { Repeat } from "./retransmissions.ts";
-import type { Tunnel } from "./tunnels.ts";
+import { type Tunnel, tunnelDepthAt } from "./tunnels.ts";
 
 /** The number of comments that are cached for each connection, and for each interface and direction. */
 const CACHED_COMMENTS = 8;
@@ -50,6 +50,8 @@ export interface FrameComment extends WrittenComment {
   readonly isDiscard: boolean;
   readonly loss: Loss | null;
   readonly changes: readonly Change[];
+  /** The number of tunnels around the packet at the first record; null if it does not affect the text. */
+  readonly depth: number | null;
   /** One line for each step. */
   readonly steps: string;
 }
@@ -135,7 +137,13 @@ export class CommentCache {
     const recent = connection === null ? shared : this.commentsOf(connection);
     return (
       findComment(recent, discards, all, frame.from, to) ??
-      this.add(recent, all.slice(frame.from, to), discards, this.interfaces[interfaceId])
+      this.add(
+        recent,
+        all.slice(frame.from, to),
+        tunnelDepthAt(all, frame.from),
+        discards,
+        this.interfaces[interfaceId],
+      )
     );
   }
 
@@ -163,19 +171,21 @@ export class CommentCache {
   private add(
     recent: FrameComment[],
     records: readonly TraceRecord[],
+    depthBefore: number,
     discards: boolean,
     at: RecordedInterface,
   ): FrameComment {
     const lines = traceLines(records);
     const steps = discards ? traceText(lines).replace(/^drop /m, "discard ") : traceText(lines);
     const loss = lossOf(lines, at, discards);
-    const changes = changesOf(lines);
+    const changes = changesOf(lines, depthBefore);
+    const depth = changes.some(({ isTranslation }) => isTranslation) ? depthBefore : null;
     const summary = joined(lossText(loss), this.changesAt(changes, at)) || nextHopText(lines);
     const firstStep = summary === "" ? (lines[0]?.text ?? "") : "";
     const further = stepComments(summary === "" ? steps.slice(firstStep.length + 1) : steps, loss);
     const options = this.encoder.encode([summary + firstStep, ...further]);
     const tunnels = eventsOf(records, "tunnel");
-    const comment = { records, tunnels, isDiscard: discards, loss, changes, steps, options };
+    const comment = { records, tunnels, isDiscard: discards, loss, changes, depth, steps, options };
     this.count++;
     if (loss !== null) this.withDrops.add(recent);
     if (recent.unshift(comment) > CACHED_COMMENTS) recent.pop();
@@ -207,7 +217,7 @@ function findComment(
 }
 
 function describes(
-  { records }: FrameComment,
+  { records, depth }: FrameComment,
   all: readonly TraceRecord[],
   from: number,
   to: number,
@@ -220,7 +230,7 @@ function describes(
     if (kind !== other.kind || a !== other.a || b !== other.b) return false;
     if (ref !== other.ref && !readsAlike(other, ref)) return false;
   }
-  return true;
+  return depth === null || depth === tunnelDepthAt(all, from);
 }
 
 /** Reports whether a record would have the same text if it referred to `ref`, which may be of another connection. */

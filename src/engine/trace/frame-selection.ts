@@ -36,8 +36,8 @@ interface FrameHeaders {
 export class FrameSelection implements FrameSink {
   /** The time from which conversations are missing, or null if there is still room. */
   fullNs: number | null = null;
-  /** The packet IDs of the selected SYNs, by the origin of their traces. */
-  readonly synIds = new Map<PacketTrace, number>();
+  /** The IDs of the selected packets, by the origin of their traces. */
+  readonly packetIds = new Map<PacketTrace, number>();
   private readonly recorder: Recorder;
   private heldBytes = 0;
   /** The admitted conversations, under the endpoints that they have before and after each NAT. */
@@ -51,7 +51,10 @@ export class FrameSelection implements FrameSink {
   write(frames: readonly IndexedFrame[]): void {
     for (const frame of frames) {
       const { packet } = frame.copy!;
-      if (packet.frames[0] === frame && this.selects(packet)) packet.isSelected = true;
+      if (packet.frames[0] === frame && this.selects(packet)) {
+        packet.isSelected = true;
+        this.packetIds.set(frame.sighting.trace!.origin, packet.id);
+      }
       if (!packet.isSelected) continue;
       this.recorder.hold(frame.sighting);
       this.heldBytes += frame.sighting.data.length + FRAME_OVERHEAD_BYTES;
@@ -69,7 +72,6 @@ export class FrameSelection implements FrameSink {
     if (headers === null) return this.fullNs === null;
     const isSyn = (headers.flags & (TCP_SYN | TCP_ACK)) === TCP_SYN;
     const conversation = isSyn ? undefined : this.conversations.get(headers.key);
-    if (isSyn && this.fullNs === null) this.synIds.set(packet.frames[0].sighting.trace!.origin, packet.id);
     if (conversation === undefined) return this.admit(packet);
     return (
       ++conversation.packets <= HEAD_PACKETS ||

@@ -7,7 +7,8 @@ import { eventsOf, readEvent, type TraceEvent, translationOf } from "./events.ts
 import type { PathHop } from "./hops.ts";
 import { type Endpoints, endText } from "./inner-packet.ts";
 import { ruleStepOf } from "./rule-step.ts";
-import { stepName } from "./step-name.ts";
+import { outerText, stepName } from "./step-name.ts";
+import { tunnelDepthAt } from "./tunnels.ts";
 
 /** Returns the gateway's preset or the rule's position for the translation `events[at]`, in parentheses; or "". */
 function originText(events: readonly TraceEvent[], at: number): string {
@@ -63,8 +64,7 @@ function nextStep({ records, stops }: PathHop): string {
 
 /** Returns the number of tunnels that a packet is in after these hops. */
 export function tunnelDepth(hops: readonly PathHop[]): number {
-  const tunnels = hops.flatMap(({ records }) => eventsOf(records, "tunnel"));
-  return tunnels.reduce((depth, { isEncap }) => depth + (isEncap ? 1 : -1), 0);
+  return hops.reduce((depth, { records }) => depth + tunnelDepthAt(records, records.length), 0);
 }
 
 function stepPhrases({ records }: PathHop, width: number, depthBefore: number): string[] {
@@ -77,7 +77,7 @@ function stepPhrases({ records }: PathHop, width: number, depthBefore: number): 
     if (name === null) return servicePhrases(event);
     if (event.kind === "bridge" && isRouted) return [];
     if (event.kind === "tunnel") depth += event.isEncap ? 1 : -1;
-    const text = depth > 0 && translationOf(event) !== null ? `tunnel: ${name.text}` : name.text;
+    const text = depth > 0 && translationOf(event) !== null ? outerText(name) : name.text;
     const withOrigin = text + originText(events, i);
     return [withOrigin.length < width ? withOrigin : text];
   });

@@ -133,6 +133,15 @@ export function conversationKey({ proto, saddr, sport, daddr, dport }: Endpoints
     : String.fromCharCode(proto, daddr >> 16, daddr, dport, saddr >> 16, saddr, sport);
 }
 
+export function reversed({ proto, saddr, daddr, sport, dport, ttl }: Endpoints): Endpoints {
+  return { proto, saddr: daddr, daddr: saddr, sport: dport, dport: sport, ttl };
+}
+
+/** Returns a key for one direction of a conversation. `place` is a number of 16 bits that tells equal endpoints apart. */
+export function flowKey(place: number, { proto, saddr, sport, daddr, dport }: Endpoints): string {
+  return String.fromCharCode(place, proto, saddr >> 16, saddr, sport, daddr >> 16, daddr, dport);
+}
+
 /** Formats `10.0.0.5:80`, or only the address if the packet has no ports, as in non-first fragments. */
 export function endText(addr: number, port: number, proto: number): string {
   const named = port !== 0 && (proto === IPPROTO_TCP || proto === IPPROTO_UDP);

@@ -8,17 +8,16 @@ import { viewOf } from "../packet/decode.ts";
 import { ByteRange } from "../pcap/byte-range.ts";
 import { type CaptureLimits, NO_LIMITS } from "../pcap/capture-limits.ts";
 import { CommentEncoder } from "../pcap/comment-encoder.ts";
-import { espKeyTable } from "../pcap/esp-keys.ts";
-import { claimRecords, type IndexedFrame, PacketIndex } from "../pcap/packet-index.ts";
+import { claimRecords, type IndexedFrame, PacketIndex, type Sighting } from "../pcap/packet-index.ts";
 import { PcapngWriter, TLS_KEY_LOG, WIREGUARD_KEY_LOG } from "../pcap/pcapng.ts";
 import { type Recorder, wallNsec, wallSec } from "../pcap/recorder.ts";
 import { wireguardKeyLog } from "../pcap/wireguard-keys.ts";
 import { SEC } from "../sim/sim.ts";
-import type { XfrmStateSpec } from "../xfrm/xfrm-state.ts";
 import { CommentCache, type CommentSource, type FrameComment, type WrittenComment } from "./frame-comment.ts";
 import { interfaceLabel } from "./packet-fate.ts";
 import { type LossSource, Retransmissions } from "./retransmissions.ts";
-import type { Tunnel } from "./tunnels.ts";
+import { TunnelKeys } from "./tunnel-keys.ts";
+import { handshakeFrames, type MissingHandshake } from "./wireguard-sessions.ts";
 
 /** Longer messages, such as the gossip tables of a large swarm, are truncated. */
 const MAX_LINES = 300;
@@ -27,8 +26,6 @@ const MAX_LINES = 300;
  * header exceeds 2048 bytes.
  */
 const FILE_COMMENT_BYTES = 1536;
-/** Wireshark decodes this UDP port as VXLAN by itself. */
-const IANA_VXLAN_PORT = 4789;
 /** The name of the file with the frames of all interfaces. */
 export const MERGED_FILE = "all.pcapng";
 /** The file comment of a file that Wireshark can analyse, although it has several interfaces. */
@@ -49,11 +46,6 @@ export function indexedFrames(recorder: Recorder, only?: readonly number[]): Ind
 export function frameComments(recorder: Recorder): string[] {
   const comments = new CommentCache(recorder);
   return indexedFrames(recorder).map((frame) => comments.of(frame).steps);
-}
-
-/** Returns the VXLAN ports that the file comment of a merged file lists. */
-export function vxlanPortsInComment(comment: string): number[] {
-  return [...comment.matchAll(/^vxlan port (\d+)$/gm)].map(([, port]) => Number(port));
 }
 
 /** Decodes encrypted payloads for frame comments. */
@@ -83,8 +75,8 @@ export interface MergeSource extends CommentSource, LossSource {
   /** Each is named in the comment of the next frame that is written. */
   readonly events?: readonly CaptureEvent[];
   readonly limits?: CaptureLimits;
-  /** Whether the caller writes each packet on only one of its interfaces. */
-  readonly hasPacketsOnce?: boolean;
+  /** The file comment of a file with a selection of the frames, such as {@link PACKETS_ONCE}. */
+  readonly selection?: string;
   /** Returns the TLS secrets since the previous call, in the NSS key log format. */
   newKeyLog(): string;
   /** Returns a number that changes with the configuration of any machine. */
@@ -107,10 +99,7 @@ export class MergedWriter {
   readonly retransmissions: Retransmissions;
   private configGeneration = 0;
   private readonly writtenNames = new Map<number, string>();
-  private readonly associations = new Set<XfrmStateSpec>();
-  private readonly vxlanPorts = new Set<number>();
-  /** Whether no WireGuard message so far starts a handshake; null if there is no message. */
-  missesHandshake: boolean | null = null;
+  readonly tunnels = new TunnelKeys();
 
   constructor(source: MergeSource) {
     this.source = source;
@@ -125,13 +114,20 @@ export class MergedWriter {
     comments: readonly WrittenComment[] = this.commentsOf(frames),
   ): Uint8Array {
     this.writeDeclarations();
-    for (let i = 0; i < frames.length; i++) this.writeFrame(frames[i], comments[i]);
+    const later: MissingHandshake[] = [];
+    for (const missing of this.readTunnels(frames, comments))
+      if (missing.handshake.timeNs > frames[0].sighting.timeNs) later.unshift(missing);
+      else this.writeHandshake(missing, frames[0]);
+    for (let i = 0; i < frames.length; i++) {
+      if (later.length > 0 && later.at(-1)!.frame === frames[i]) this.writeHandshake(later.pop()!, frames[i]);
+      this.writeFrame(frames[i], comments[i]);
+    }
     return this.writer.drain();
   }
 
   /** Returns a complete file with these frames. Nothing may have been written before. */
-  wholeFile(frames: readonly IndexedFrame[]): Uint8Array {
-    const file = this.write(frames).slice();
+  wholeFile(frames: readonly IndexedFrame[], comments?: readonly WrittenComment[]): Uint8Array {
+    const file = this.write(frames, comments).slice();
     file.set(this.header());
     return file;
   }
@@ -148,11 +144,10 @@ export class MergedWriter {
     });
   }
 
-  /** The file comment: the gossip keys and unusual VXLAN ports of the frames so far. */
+  /** The file comment: the gossip keys and tunnel ports of the frames so far. */
   get comment(): string {
-    if (this.source.hasPacketsOnce === true) return PACKETS_ONCE;
-    const ports = [...this.vxlanPorts].filter((port) => port !== IANA_VXLAN_PORT);
-    return [...ports.map((port) => `vxlan port ${port}`), this.source.reader?.note ?? ""].join("\n").trim();
+    const { selection, reader } = this.source;
+    return selection ?? [...this.tunnels.portLines, reader?.note ?? ""].join("\n").trim();
   }
 
   get interfaceNames(): string[] {
@@ -164,9 +159,17 @@ export class MergedWriter {
     return new PcapngWriter(this.comment, FILE_COMMENT_BYTES).finish();
   }
 
-  /** Returns the keys of the ESP packets so far as Wireshark's `esp_sa` table, or "" if there are none. */
-  espKeys(): string {
-    return espKeyTable(this.associations);
+  /** Reports whether a frame passes the capture filter. */
+  accepts({ sighting }: IndexedFrame): boolean {
+    const { filter } = this.limits;
+    const { data } = sighting;
+    return (
+      filter === null || filter(data.bytes, viewOf(data.bytes), 0, data.length, this.linkTypeOf(sighting))
+    );
+  }
+
+  private linkTypeOf({ interfaceId }: Sighting): number {
+    return this.source.interfaces[interfaceId].linkType;
   }
 
   /** Returns the cache of comments. It starts again after a change, because a comment can name a device or an MTU. */
@@ -179,25 +182,37 @@ export class MergedWriter {
     return this.comments;
   }
 
-  private writeFrame({ sighting, number, copy }: IndexedFrame, comment: WrittenComment): void {
-    const { timeNs, interfaceId, type, data } = sighting;
-    for (let i = 0; i < comment.tunnels.length; i++) this.noteTunnel(comment.tunnels[i]);
-    const { linkType } = this.source.interfaces[interfaceId];
+  private writeFrame(frame: IndexedFrame, comment: WrittenComment): void {
+    const { sighting, number, copy } = frame;
+    const { interfaceId, data } = sighting;
+    for (let i = 0; i < comment.tunnels.length; i++) {
+      const { keys } = comment.tunnels[i];
+      if (keys !== undefined) this.writer.addSecrets(WIREGUARD_KEY_LOG, wireguardKeyLog(keys));
+    }
+    const linkType = this.linkTypeOf(sighting);
     const { reader } = this.source;
     // The reader reassembles streams, so it also needs the frames that the filter rejects.
     const decoded = reader?.mayDecode(data, linkType)
       ? reader.lines(data.bytes, linkType, interfaceId)
       : NO_LINES;
-    const { filter, snapLen } = this.limits;
-    if (filter !== null && !filter(data.bytes, viewOf(data.bytes), 0, data.length, linkType)) return;
+    if (!this.accepts(frame)) return;
+    const written = decoded.length === 0 ? comment.options : this.withLines(comment.options, decoded);
+    this.addFrame(sighting, this.withEvents(written, number), copy?.packet.id);
+  }
+
+  private addFrame(
+    { timeNs, interfaceId, type, data }: Sighting,
+    comments: Uint8Array,
+    packetId?: number,
+  ): void {
+    const { snapLen } = this.limits;
     const kept = data.length > snapLen ? new ByteRange(data.view, data.off, snapLen, null) : data;
     this.frameCount++;
-    const written = decoded.length === 0 ? comment.options : this.withLines(comment.options, decoded);
     this.writer.addFrame(interfaceId, wallSec(timeNs), wallNsec(timeNs), kept, {
       origLen: data.length,
       outgoing: type === PACKET_OUTGOING,
-      comments: this.withEvents(written, number),
-      packetId: copy?.packet.id,
+      comments,
+      packetId,
     });
   }
 
@@ -214,12 +229,29 @@ export class MergedWriter {
     for (const [addr, name] of names) this.writtenNames.set(addr, name);
   }
 
-  /** Notes what a reader needs to look inside a tunnel. */
-  private noteTunnel({ type, port, esp, keys }: Tunnel): void {
-    if (type === "vxlan") this.vxlanPorts.add(port);
-    if (esp !== undefined && esp.state.spec.isKeySecret !== true) this.associations.add(esp.state.spec);
-    if (type === "wireguard") this.missesHandshake = (this.missesHandshake ?? true) && keys === undefined;
-    if (keys !== undefined) this.writer.addSecrets(WIREGUARD_KEY_LOG, wireguardKeyLog(keys));
+  /** Notes what a reader needs to look inside the tunnels of these frames, and returns the handshakes that they lack. */
+  private readTunnels(
+    frames: readonly IndexedFrame[],
+    comments: readonly WrittenComment[],
+  ): MissingHandshake[] {
+    const { tunnels } = this;
+    for (let i = 0; i < comments.length; i++)
+      for (let j = 0; j < comments[i].tunnels.length; j++) tunnels.note(comments[i].tunnels[j]);
+    const all: MissingHandshake[] = [];
+    for (const frame of tunnels.hasEncryption ? frames : []) {
+      const missing = this.accepts(frame) ? tunnels.read(frame, this.linkTypeOf(frame.sighting)) : null;
+      if (missing !== null) all.push(missing);
+    }
+    return all;
+  }
+
+  /** The handshake gets the time of the frame `next`, so that Wireshark's relative times stay those of the capture. */
+  private writeHandshake(missing: MissingHandshake, next: IndexedFrame): void {
+    const { keys, timeNs } = missing.handshake;
+    const comment = `Earlier WireGuard handshake (at ${(timeNs / SEC).toFixed(3)} s), inserted for decryption; it was not captured here`;
+    this.writer.addSecrets(WIREGUARD_KEY_LOG, wireguardKeyLog(keys));
+    for (const sighting of handshakeFrames(missing, this.linkTypeOf(missing.frame.sighting)))
+      this.addFrame({ ...sighting, timeNs: next.sighting.timeNs }, this.encoder.encode([comment]));
   }
 
   /** Returns a frame's comments, and one for each earlier event that no frame has named yet. */

@@ -113,7 +113,8 @@ function fateOfCopy({ records }: PacketTrace): CopyFate {
   };
 }
 
-function endsHarmlessly({ records }: PacketTrace): boolean {
+/** Reports whether a copy ends in a drop that is no loss, as the extra copies of a flooded frame do. */
+export function endsHarmlessly({ records }: PacketTrace): boolean {
   const drop = eventOf(records.at(-1), "drop");
   return drop !== undefined && isHarmless(drop.reason);
 }

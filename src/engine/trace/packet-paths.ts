@@ -12,7 +12,7 @@ import { ETH_HLEN, isIpEtherType } from "../wire/ethernet.ts";
 import { isNdiscType } from "../wire/icmpv6.ts";
 import { ipFragOff, ipId } from "../wire/inet.ts";
 import { IP_HLEN, IP_OFFSET, IPPROTO_ESP } from "../wire/ipv4.ts";
-import { eventOf, eventsOf, kindOf } from "./events.ts";
+import { eventsOf, kindOf } from "./events.ts";
 import { translated } from "./hops.ts";
 import {
   arpEndpoints,
@@ -26,7 +26,7 @@ import {
   vniAround,
 } from "./inner-packet.ts";
 import { dropOfCopy, isOtherHost, type PacketDrop, type PacketFate, PacketFates } from "./packet-fate.ts";
-import { TUNNEL_TYPES } from "./tunnels.ts";
+import { encryptionStep } from "./tunnels.ts";
 
 /** A packet at an interface. */
 export interface Stop {
@@ -152,21 +152,15 @@ export function headerBytes(recorder: Recorder, frame: number, siblings: readonl
   return first === undefined ? bytes : recorder.frameBytes(first);
 }
 
-/** Returns 1 if a record encrypts the packet, -1 if it decrypts it, otherwise 0. */
-function encryptionOf(record: TraceRecord): number {
-  const tunnel = eventOf(record, "tunnel");
-  return tunnel === undefined || !TUNNEL_TYPES[tunnel.type].encrypts ? 0 : tunnel.isEncap ? 1 : -1;
-}
-
 /** Applies what a gateway did to a packet between its last cleartext frame and its encryption. */
 function beforeEncryption(ends: Endpoints, since: readonly TraceRecord[]): Endpoints {
-  const encrypted = since.findIndex((record) => encryptionOf(record) > 0);
+  const encrypted = since.findIndex((record) => encryptionStep(record) > 0);
   const records = since.slice(0, Math.max(encrypted, 0));
   const ttl = eventsOf(records, "forward")[0]?.ttl ?? ends.ttl;
   return { ...translated(ends, records, false), ttl };
 }
 
-/** Returns the packet that IPsec encrypted before any interface saw it, or null. */
+/** Returns the packet that a tunnel encrypted before any interface saw it, or null. */
 function cleartextOf({ cleartext }: PacketTrace): Uint8Array | null {
   return cleartext?.subarray(Math.max(0, innermostIp(viewOf(cleartext), LINKTYPE_RAW))) ?? null;
 }
@@ -204,7 +198,7 @@ export function pathOf(
     bytes ??= frame.subarray(ip >= 0 ? ip : ETH_HLEN);
     const previous = stops.at(-1);
     const since = ends === null ? [] : copy.records.slice(previous?.count ?? 0, recorder.frameTraceCount(i));
-    for (const record of since) encryptions += encryptionOf(record);
+    for (const record of since) encryptions += encryptionStep(record);
     if (ends === null || (encryptions <= 0 && here.proto !== IPPROTO_ESP)) ends = here;
     else if (previous?.tunnel === null) ends = beforeEncryption(ends, since);
     const outer = outermostIp(recorder.frameLinkType(i));

@@ -43,6 +43,9 @@ export function translationName({ target, isUndo, service, hasPorts, from, to }:
   return { name, text, brief: service === undefined ? `${name} ${result}` : text };
 }
 
+/** Names a translation that changes only the outer header of a tunnel. */
+export const outerText = ({ text }: StepName): string => `tunnel: ${text}`;
+
 export function tunnelName(tunnel: Pick<Tunnel, "type" | "isEncap" | "remote" | "vni">): StepName {
   const name = TUNNEL_TYPES[tunnel.type].label;
   const withVni = tunnel.vni === undefined ? name : `${name} ${tunnel.vni}`;

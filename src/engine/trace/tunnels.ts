@@ -14,7 +14,7 @@ import {
   TRACE_XFRM_OUT,
   type TraceRecord,
 } from "../core/trace.ts";
-import type { InitiatorKeys } from "../drivers/wireguard/noise.ts";
+import type { Handshake, HandshakeKeys } from "../drivers/wireguard/noise.ts";
 import { vxlanOf } from "../vxlan/vxlan-private.ts";
 import { formatIp, formatIpPort } from "../wire/ip-address.ts";
 import { IPPROTO_ESP, IPPROTO_GRE, IPPROTO_UDP } from "../wire/ipv4.ts";
@@ -47,7 +47,9 @@ export interface Tunnel {
   /** The security association of an ESP packet, and its sequence number. */
   readonly esp?: { readonly state: XfrmState; readonly seq: number };
   /** The keys of a WireGuard handshake initiation. */
-  readonly keys?: InitiatorKeys;
+  readonly keys?: HandshakeKeys;
+  /** The handshake behind a WireGuard data message. */
+  readonly handshake?: Handshake;
 }
 
 const vxlan = ({ a, b, ref }: TraceRecord<NetDevice>, isEncap: boolean): Tunnel => ({
@@ -76,13 +78,17 @@ const esp = ({ b, ref }: TraceRecord<XfrmState>, isEncap: boolean): Tunnel => ({
   esp: { state: ref, seq: b >>> 0 },
 });
 
-const wireguard = ({ a, b, ref }: TraceRecord<InitiatorKeys | null>, isEncap: boolean): Tunnel => ({
+const wireguard = (
+  { a, b, ref }: TraceRecord<HandshakeKeys | Handshake | null>,
+  isEncap: boolean,
+): Tunnel => ({
   type: "wireguard",
   isEncap,
   proto: IPPROTO_UDP,
   remote: a,
   port: b,
-  keys: ref ?? undefined,
+  keys: ref !== null && "ephemeral" in ref ? ref : undefined,
+  handshake: ref !== null && "response" in ref ? ref : undefined,
 });
 
 type TunnelReader = readonly [kind: number, read: (record: TraceRecord<never>) => Tunnel];
@@ -103,6 +109,24 @@ export const TUNNEL_READERS: readonly TunnelReader[] = [
   ...readers(TRACE_XFRM_OUT, TRACE_XFRM_IN, esp),
   ...readers(TRACE_WIREGUARD_OUT, TRACE_WIREGUARD_IN, wireguard),
 ];
+
+/** Returns 1 if a record encrypts the packet, -1 if it decrypts it, otherwise 0. */
+export function encryptionStep({ kind }: TraceRecord): number {
+  if (kind === TRACE_XFRM_OUT || kind === TRACE_WIREGUARD_OUT) return 1;
+  return kind === TRACE_XFRM_IN || kind === TRACE_WIREGUARD_IN ? -1 : 0;
+}
+
+/** Returns the number of tunnels that a packet is in after `count` records. It allocates nothing. */
+export function tunnelDepthAt(records: readonly TraceRecord[], count: number): number {
+  let depth = 0;
+  for (let i = 0; i < count; i++) {
+    const { kind } = records[i];
+    if (kind === TRACE_VXLAN_ENCAP || kind === TRACE_IPTUNNEL_ENCAP) depth++;
+    else if (kind === TRACE_VXLAN_DECAP || kind === TRACE_IPTUNNEL_DECAP) depth--;
+    else depth += encryptionStep(records[i]);
+  }
+  return depth;
+}
 
 /** Returns the line of a frame comment, such as `vxlan encap vni 4096 to 10.0.0.7`. */
 export function tunnelText({ type, isEncap, proto, remote, port, vni, esp }: Tunnel): string {

@@ -19,7 +19,7 @@ import { UDP_HLEN, udpCheck } from "../wire/udp.ts";
 import { VXLAN_HF_VNI, VXLAN_HLEN, vxlanFlags, vxlanReserved, vxlanVni } from "../wire/vxlan.ts";
 import { DECAP_STEP } from "./shared-steps.ts";
 import type { VxlanSock } from "./vxlan-private.ts";
-import { vxlanSnoop } from "./vxlan-snoop.ts";
+import { dropFromWrongVtep, vxlanSnoop } from "./vxlan-snoop.ts";
 
 /** The socket's encap_rcv handler. `data` is at the UDP header. Always consumes the packet. */
 export function vxlanRcv(sk: UdpSock, skb: Skb): boolean {
@@ -56,7 +56,7 @@ export function vxlanRcv(sk: UdpSock, skb: Skb): boolean {
     return true;
   }
   if (vxlan.cfg.learning && vxlanSnoop(vxlan, skb, srcIp)) {
-    skb.drop(DROP.VXLAN_WRONG_VTEP);
+    dropFromWrongVtep(vxlan, skb, srcIp);
     return true;
   }
   if (headerLen !== 0 && skb.length >= headerLen && !ipEcnDecapsulate(view, skb.data, outerTos)) {

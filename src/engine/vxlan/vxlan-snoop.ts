@@ -1,5 +1,6 @@
 /** Address learning from received VXLAN frames (vxlan_snoop in drivers/net/vxlan/vxlan_core.c). */
 
+import { DROP } from "../core/drop-reason.ts";
 import { rec } from "../core/flow-cache/recorder.ts";
 import type { Skb } from "../core/skb.ts";
 import { NUD_REACHABLE } from "../inet/neighbour.ts";
@@ -18,7 +19,7 @@ export function vxlanSnoop(vxlan: VxlanDev, skb: Skb, srcIp: number): boolean {
   const { view, macOff } = skb;
   const hi = ethSrcHi(view, macOff);
   const lo = ethSrcLo(view, macOff);
-  if ((hi & 0x100) !== 0 || (hi === 0 && lo === 0)) return true;
+  if (!isValidSource(hi, lo)) return true;
   const { sim } = dev.ns.kernel;
   const entry = fdb.findMac(hi, lo, sim);
   if (entry === null) {
@@ -42,6 +43,18 @@ export function vxlanSnoop(vxlan: VxlanDev, skb: Skb, srcIp: number): boolean {
   entry.updatedNs = sim.now;
   return false;
 }
+
+/** Drops a frame that {@link vxlanSnoop} has rejected, and names both VTEPs in its trace. */
+export function dropFromWrongVtep({ dev, fdb }: VxlanDev, skb: Skb, srcIp: number): void {
+  const { view, macOff, trace } = skb;
+  const hi = ethSrcHi(view, macOff);
+  const lo = ethSrcLo(view, macOff);
+  const entry = isValidSource(hi, lo) ? fdb.findMac(hi, lo, dev.ns.kernel.sim) : null;
+  skb.drop(DROP.VXLAN_WRONG_VTEP);
+  if (entry !== null) trace?.noteVteps(srcIp, entry.remotes[0].ip);
+}
+
+const isValidSource = (hi: number, lo: number): boolean => (hi & 0x100) === 0 && (hi !== 0 || lo !== 0);
 
 function newRemote(vxlan: VxlanDev, ip: number): VxlanRdst {
   return new VxlanRdst(ip, vxlan.cfg.dstPort, vxlan.cfg.vni);

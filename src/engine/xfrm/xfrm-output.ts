@@ -92,7 +92,6 @@ function xfrmOutputOne(skb: Skb, x: XfrmState): void {
   x.replayOseq = seq;
   x.count(skb.tail - skb.data - ipHeaderLen(skb.view, skb.data));
   if (skb.trace !== null) skb.trace.keepCleartext(skb.bytes.subarray(skb.data, skb.tail));
-  skb.snapshot();
   espOutput(x, skb, seq);
   if (skb.trace !== null) skb.trace.add(TRACE_XFRM_OUT, x.spec.spi, seq, x);
   skb.dst = skb.dst!.plain;

@@ -9,6 +9,7 @@ import type { NetworkCapture } from "../../engine/network-capture.ts";
 import type { CaptureLimits } from "../../engine/pcap/capture-limits.ts";
 import { PacketIndex } from "../../engine/pcap/packet-index.ts";
 import { Recorder } from "../../engine/pcap/recorder.ts";
+import { PACKETS_ONCE } from "../../engine/trace/merge.ts";
 import { interfaceLabel } from "../../engine/trace/packet-fate.ts";
 import { ETH_HLEN, ETH_P_IP, ETH_P_IPV6 } from "../../engine/wire/ethernet.ts";
 import { ipHeaderLen, ipProtocol } from "../../engine/wire/inet.ts";
@@ -84,7 +85,7 @@ export class ManagerCapture implements ControlPlaneCapture {
       newKeyLog: () => this.secrets.tlsBetween(recorder.frameTimeNs(frames[0]), untilNs),
       reader: null,
       events: [],
-      hasPacketsOnce: true,
+      selection: PACKETS_ONCE,
       limits,
     });
     const index = new PacketIndex();

@@ -161,7 +161,7 @@ test("traces become frame comments, and tracing ends with the capture", () => {
   const frames = readCapture(pcapngOf(recorder), "all").frames;
   expect(frames.map(({ comment }) => comment)).toEqual([
     "forward, ttl 63",
-    "Dropped at n1/host/eth0: UNHANDLED_PROTO, no handler for that EtherType\ndrop UNHANDLED_PROTO: no handler for that EtherType",
+    "Dropped at n1/host/eth0: no handler for that EtherType\ndrop UNHANDLED_PROTO: no handler for that EtherType",
   ]);
   expect(lab.pool.alloc(1).trace).toBeNull();
 });

@@ -35,7 +35,7 @@ test("a comment lists rules, policies, encapsulation and drops once, and its sum
     record(TRACE_DROP, DROP.NETFILTER_DROP, 0, { dev: null, dst: null, mtu: 0 }),
   ]);
   const loss = lossOf(lines, { machine: "gw", netns: "host", name: "eth0" }, false);
-  expect(joined(lossText(loss), changesText(changesOf(lines), "gw"))).toBe(
+  expect(joined(lossText(loss), changesText(changesOf(lines, 0), "gw"))).toBe(
     "Dropped after gw/host/eth0 by filter FORWARD policy DROP; MARK 0x100, GRE to 10.0.0.7",
   );
   expect(traceText(lines).split("\n")).toEqual([

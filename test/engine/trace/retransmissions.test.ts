@@ -58,7 +58,9 @@ test("a loss before the first interface has no packet ID", () => {
 
 test("a segment that exceeded an MTU is named", () => {
   const { repeats } = download("gw", "ip link set eth0 mtu 1400");
-  expect(repeats[0]).toMatch(/^Retransmission of packet \d+, dropped at gw\S+ \w+, .*MTU 1400/);
+  expect(repeats[0]).toMatch(
+    /^Retransmission of packet \d+, dropped at gw\S+ fragmentation needed.*MTU 1400/,
+  );
 });
 
 test("a delay is not taken for a loss", () => {

@@ -149,15 +149,24 @@ export interface PeerKeys {
   readonly shared: Uint8Array | null;
 }
 
-/** The keys that a capture reader needs to decrypt the session. */
-export interface InitiatorKeys {
+/** The keys of one end, with which a capture reader decrypts the session. */
+export interface HandshakeKeys {
   readonly own: StaticIdentity;
   readonly peer: PeerKeys;
   readonly ephemeral: Uint8Array;
 }
 
+/** A completed handshake, for the captures that start after it. */
+export interface Handshake {
+  readonly initiation: Uint8Array;
+  readonly response: Uint8Array;
+  readonly keys: HandshakeKeys;
+  readonly timeNs: number;
+}
+
 /** The state of a handshake between the initiation and the response. */
 export interface PendingHandshake {
+  readonly initiation: Uint8Array;
   readonly transcript: { readonly chainingKey: Uint8Array; readonly hash: Uint8Array };
   /** The initiator's ephemeral key: the private key at the initiator, and the public key at the responder. */
   readonly ephemeral: Uint8Array;
@@ -170,6 +179,8 @@ export interface SessionKeys {
   readonly sending: Uint8Array;
   readonly receiving: Uint8Array;
   readonly remoteIndex: number;
+  /** Absent if a capture must not reveal its keys. */
+  readonly handshake?: Handshake;
 }
 
 function sessionKeys(chainingKey: Uint8Array, isInitiator: boolean, remoteIndex: number): SessionKeys {
@@ -228,7 +239,8 @@ export function createInitiation(
     );
     const sealedTime = transcript.encrypt(transcript.mix(peer.shared), timestamp);
     const parts = [word(MESSAGE_HANDSHAKE_INITIATION), word(index), ephemeralPublic, sealedKey, sealedTime];
-    return { message: withMacs(parts, peer.publicKey), pending: { transcript, ephemeral, remoteIndex: 0 } };
+    const message = withMacs(parts, peer.publicKey);
+    return { message, pending: { initiation: message, transcript, ephemeral, remoteIndex: 0 } };
   });
 }
 
@@ -253,7 +265,11 @@ export function consumeInitiation<P extends { readonly keys: PeerKeys }>(
     if (peer === undefined) return null;
     const sealedTime = message.subarray(keyEnd, keyEnd + TIMESTAMP_LEN + AUTHTAG_LEN);
     const timestamp = transcript.decrypt(transcript.mix(peer.keys.shared), sealedTime);
-    return { peer, timestamp, pending: { transcript, ephemeral, remoteIndex: wordAt(message, 4) } };
+    return {
+      peer,
+      timestamp,
+      pending: { initiation: message, transcript, ephemeral, remoteIndex: wordAt(message, 4) },
+    };
   });
 }
 

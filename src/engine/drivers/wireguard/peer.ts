@@ -30,7 +30,8 @@ import {
   consumeResponse,
   createInitiation,
   createResponse,
-  type InitiatorKeys,
+  type Handshake,
+  type HandshakeKeys,
   KEY_LEN,
   type PeerKeys,
   type PendingHandshake,
@@ -195,12 +196,15 @@ export class WgPeer {
     const { wg } = this;
     this.lastSentHandshakeNs = wg.sim.now;
     const index = wg.newIndex(this);
-    const created = createResponse(this.wireKeys(), handshake, wg.randomKey(), index);
+    const peer = this.wireKeys();
+    const ephemeral = wg.randomKey();
+    const created = createResponse(peer, handshake, ephemeral, index);
     if (created === null) {
       wg.byIndex.delete(index);
       return;
     }
-    this.beginSession(created.keys, index, false);
+    const kept = this.forCaptures(handshake.initiation, created.message, peer, ephemeral);
+    this.beginSession({ ...created.keys, handshake: kept }, index, false);
     this.sendHandshake(created.message);
   }
 
@@ -208,15 +212,12 @@ export class WgPeer {
   handleResponse(message: Uint8Array, index: number): boolean {
     const { wg, handshake } = this;
     if (handshake?.index !== index || wg.identity === null) return false;
-    const keys = consumeResponse(
-      wireIdentity(wg.sim.keys, wg.identity),
-      this.wireKeys(),
-      handshake.pending,
-      message,
-    );
+    const peer = this.wireKeys();
+    const keys = consumeResponse(wireIdentity(wg.sim.keys, wg.identity), peer, handshake.pending, message);
     if (keys === null) return false;
     this.handshake = null;
-    this.beginSession(keys, index, true);
+    const kept = this.forCaptures(handshake.pending.initiation, message, peer, handshake.pending.ephemeral);
+    this.beginSession({ ...keys, handshake: kept }, index, true);
     return true;
   }
 
@@ -285,6 +286,7 @@ export class WgPeer {
   private sendData(keypair: Keypair<WgPeer>, skb: Skb): boolean {
     applyLazyCipher(skb);
     const length = skb.length;
+    if (skb.trace !== null && length > 0) skb.trace.keepCleartext(skb.bytes.subarray(skb.data, skb.tail));
     const tos = length === 0 ? 0 : ipTunnelEcnEncap(0, ipTos(skb.view, skb.data));
     const padded = Math.min(
       Math.ceil(length / PADDING_MULTIPLE) * PADDING_MULTIPLE,
@@ -296,22 +298,38 @@ export class WgPeer {
     const end = skb.put(padded - length + AUTHTAG_LEN);
     for (let i = end; i < skb.tail - AUTHTAG_LEN; i++) skb.bytes[i] = 0;
     writeDataHeader(skb.view, skb.push(DATA_HLEN), keypair.remoteIndex, keypair.nextCounter());
-    return this.send(skb, tos, keypair, null);
+    return this.send(skb, tos, keypair, keypair.keys.handshake ?? null);
   }
 
-  private sendHandshake(message: Uint8Array, keys: InitiatorKeys | null = null): void {
+  private sendHandshake(message: Uint8Array, keys: HandshakeKeys | null = null): void {
     this.restartPersistentKeepalive();
     this.keepalive.cancel();
     this.send(this.wg.dev.ns.kernel.pool.from(message), HANDSHAKE_TOS, null, keys);
   }
 
-  private send(skb: Skb, tos: number, cipher: LazyCipher | null, keys: InitiatorKeys | null): boolean {
+  private send(
+    skb: Skb,
+    tos: number,
+    cipher: LazyCipher | null,
+    traced: HandshakeKeys | Handshake | null,
+  ): boolean {
     const { length } = skb;
     const { addr, port } = this.endpoint;
-    if (skb.trace !== null) skb.trace.add(TRACE_WIREGUARD_OUT, addr, port, keys);
+    if (skb.trace !== null) skb.trace.add(TRACE_WIREGUARD_OUT, addr, port, traced);
     const isSent = sendTo(this.wg, this.endpoint, skb, tos, cipher);
     if (isSent) this.txBytes += length;
     return isSent;
+  }
+
+  private forCaptures(
+    initiation: Uint8Array,
+    response: Uint8Array,
+    peer: PeerKeys,
+    ephemeral: Uint8Array,
+  ): Handshake | undefined {
+    const { sim, identity } = this.wg;
+    const keys = keysForCaptures(sim.keys, { own: wireIdentity(sim.keys, identity!), peer, ephemeral });
+    return keys === null ? undefined : { initiation, response, keys, timeNs: sim.now };
   }
 
   private beginSession(keys: SessionKeys, index: number, isInitiator: boolean): void {

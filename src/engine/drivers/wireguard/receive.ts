@@ -141,7 +141,7 @@ function receiveData(wg: WgDevice, skb: Skb, off: number): void {
     return;
   }
   const { addr, port } = peer.endpoint;
-  if (skb.trace !== null) skb.trace.add(TRACE_WIREGUARD_IN, addr, port, null);
+  if (skb.trace !== null) skb.trace.add(TRACE_WIREGUARD_IN, addr, port, keypair.keys.handshake ?? null);
   countRx(wg.dev, lenBytes);
   peer.rxBytes += lenBytes;
   if (lenBytes === MINIMUM_LEN) skb.consume();

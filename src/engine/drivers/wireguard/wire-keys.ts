@@ -9,7 +9,7 @@ import { utf8Encode } from "../../../util/utf8.ts";
 import type { KeyRing } from "../../sim/key-ring.ts";
 import {
   clampKey,
-  type InitiatorKeys,
+  type HandshakeKeys,
   type PeerKeys,
   publicKeyOf,
   type StaticIdentity,
@@ -49,7 +49,7 @@ export function wirePeerKeys(ring: KeyRing, own: StaticIdentity, peer: PeerKeys)
 }
 
 /** Returns the keys of a handshake for captures, or null if one of them is the user's own. */
-export const keysForCaptures = (ring: KeyRing, keys: InitiatorKeys): InitiatorKeys | null =>
+export const keysForCaptures = (ring: KeyRing, keys: HandshakeKeys): HandshakeKeys | null =>
   !ring.hasRealPeers || (ring.isGenerated(keys.own.privateKey) && ring.isGenerated(keys.peer.presharedKey))
     ? keys
     : null;

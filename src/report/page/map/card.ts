@@ -52,7 +52,8 @@ const MAX_LISTED = 3;
 const SHARED_LINE_CHARS = 22;
 const ROLES: readonly NamespaceRole[] = ["host", "ingress", "balancer", "overlay", "other", "container"];
 
-const addressOf = ({ addresses }: MapDevice): string => addresses[0]?.replace(/\/.*/, "") ?? "";
+const withoutPrefix = (cidr: string): string => cidr.replace(/\/.*/, "");
+const addressOf = ({ addresses }: MapDevice): string => withoutPrefix(addresses[0] ?? "");
 const fullText = ({ text, detail }: Text): string => (detail ? `${text} ${detail}` : text);
 
 export const machineOf = (map: NetworkMap, device: number): number =>
@@ -79,8 +80,19 @@ function noteLines(notes: readonly string[]): Line[] {
   return [...shown, ...more].map((text) => ({ texts: [{ kind: "note", text, title: notes.join("\n") }] }));
 }
 
+/** Returns a NIC's other addresses of the same family, which NAT may use. A one-to-one address has its own line. */
+function furtherAddresses(map: NetworkMap, device: number): string[] {
+  const { segment, addresses } = map.devices[device];
+  const oneToOne = map.machines[machineOf(map, device)].gateway?.oneToOne ?? [];
+  const [first, ...others] = segment < 0 ? [] : addresses.map(withoutPrefix);
+  return others.filter(
+    (other) =>
+      other.includes(":") === first.includes(":") && !oneToOne.some((line) => line.startsWith(`${other} `)),
+  );
+}
+
 function deviceLines(map: NetworkMap, devices: readonly number[], namesNics: boolean): Line[] {
-  const lines: Text[][] = [];
+  const lines: Line[] = [];
   const bare: Text[][] = [];
   for (const index of devices) {
     const dev = map.devices[index];
@@ -93,11 +105,11 @@ function deviceLines(map: NetworkMap, devices: readonly number[], namesNics: boo
       detail: isNamed ? address : "",
     };
     const last = bare.at(-1);
-    if (address !== "") lines.push([text]);
+    if (address !== "") lines.push({ texts: [text] }, ...noteLines(furtherAddresses(map, index)));
     else if (last && [...last, text].map(fullText).join(" ").length <= SHARED_LINE_CHARS) last.push(text);
     else bare.push([text]);
   }
-  return [...lines, ...bare].map((texts) => ({ texts }));
+  return [...lines, ...bare.map((texts) => ({ texts }))];
 }
 
 /** Describes a hop without a named step by the last interface that it used. */

@@ -1,0 +1,79 @@
+/** Words the comment of a frame that stands for several interfaces, from the comments of the frames at those. */
+import type { IndexedFrame } from "../pcap/packet-index.ts";
+import type { RecordedInterface } from "../pcap/recorder.ts";
+import type { ViewedCapture } from "./client-view.ts";
+import { type CommentCache, type FrameComment, stepComments, type WrittenComment } from "./frame-comment.ts";
+import { hasArrived, interfaceLabel } from "./packet-fate.ts";
+
+/** Consecutive or selected frames, and the comment of each. */
+export interface CommentedFrames<Comment = WrittenComment> {
+  readonly frames: readonly IndexedFrame[];
+  readonly comments: readonly Comment[];
+}
+
+/** Returns the comment on the records [from, to) of `copy`, which follow `frame`. The batch usually has it already. */
+export function commentOn(
+  { frames, comments }: CommentedFrames<FrameComment>,
+  cache: CommentCache,
+  frame: IndexedFrame,
+  copy: NonNullable<IndexedFrame["copy"]>,
+  from: number,
+  to: number,
+): FrameComment {
+  const at = frame.number - frames[0].number;
+  if (at >= 0 && at < comments.length && frame.from === from) {
+    const isSameRange = comments[at].records.length === to - from;
+    if (isSameRange && (to === from || frame.copy!.records[to - 1] === copy.records[to - 1]))
+      return comments[at];
+  }
+  return cache.of({ sighting: frame.sighting, number: frame.number, copy, from, to });
+}
+
+const interfaceOf = ({ recorder }: ViewedCapture, { sighting }: IndexedFrame): RecordedInterface =>
+  recorder.interfaces[sighting.interfaceId];
+
+/** Lists the changes by machine, or returns "". It omits the ends of tunnels. */
+export function changesAlong(
+  capture: ViewedCapture,
+  { frames, comments }: CommentedFrames<FrameComment>,
+): string {
+  let text = "";
+  let named: string | null = null;
+  for (let i = 0; i < frames.length; i++)
+    for (const change of comments[i].changes) {
+      // On a loopback device, the first packet passes its DNAT in OUTPUT and again in PREROUTING.
+      if (change.leavesTunnel || (change.isTranslation && text.endsWith(change.text))) continue;
+      const name = capture.hasAllInterfaces ? `${interfaceOf(capture, frames[i]).machine}: ` : "";
+      text += name === named ? ", " : named === null ? name : `; ${name}`;
+      text += change.text;
+      named = name;
+    }
+  return text;
+}
+
+/** Returns the steps at each interface, below its name. */
+export function stepsAlong(
+  capture: ViewedCapture,
+  { frames, comments }: CommentedFrames<FrameComment>,
+): string[] {
+  const texts: string[] = [];
+  for (let i = 0; i < frames.length; i++) {
+    const { steps, loss } = comments[i];
+    const label = `[${interfaceLabel(interfaceOf(capture, frames[i]))}]`;
+    texts.push(...stepComments(steps === "" ? label : `${label}\n${steps}`, loss));
+  }
+  return texts;
+}
+
+/** Describes the last frame of a packet that was not dropped. If only some interfaces are captured, it may have gone on. */
+export const arrivalText = (capture: ViewedCapture, last: IndexedFrame): string =>
+  `${hasArrived(last.sighting.trace!) ? "Delivered via" : "Passed"} ${interfaceLabel(interfaceOf(capture, last))}`;
+
+export function isSameHop(a: FrameComment, b: FrameComment): boolean {
+  return (
+    a === b ||
+    (a.steps === b.steps &&
+      a.loss?.text === b.loss?.text &&
+      a.changes.every(({ text }, i) => text === b.changes[i]?.text))
+  );
+}

@@ -1,0 +1,149 @@
+/**
+ * Selects the frames of `path.pcapng`: each packet once for each leg (`legs.ts`). Wireshark takes each leg of a
+ * connection for a stream of its own, so it analyses the file without any settings.
+ */
+import { ByteRange } from "../pcap/byte-range.ts";
+import { withLinkHeader } from "../pcap/link-header.ts";
+import type { IndexedFrame, IndexedPacket } from "../pcap/packet-index.ts";
+import type { Recorder } from "../pcap/recorder.ts";
+import { isBackground } from "./client-view.ts";
+import type { FrameComment, WrittenComment } from "./frame-comment.ts";
+import { leadsTo, pathThrough } from "./frame-path.ts";
+import type { CommentedFrames } from "./hop-comments.ts";
+import { LegComments } from "./leg-comments.ts";
+import { haveSameData, type Leg, type LegFrame, legsOf, piecesAt } from "./legs.ts";
+import type { MergedWriter } from "./merge.ts";
+import { endsHarmlessly } from "./packet-fate.ts";
+
+/** The file comment. */
+export const PACKETS_BY_LEG = "Each packet appears once for each translation of its addresses and ports.";
+
+export interface PathCapture {
+  readonly recorder: Recorder;
+  readonly hasAllInterfaces: boolean;
+}
+
+/** A selected frame. Its `number` is its position in the capture. */
+interface Row {
+  readonly frame: IndexedFrame;
+  readonly comment: WrittenComment;
+}
+
+export class PathFrames {
+  private readonly recorder: Recorder;
+  private readonly controlPorts: ReadonlySet<number>;
+  private readonly merged: MergedWriter;
+  private readonly comments: LegComments;
+  /** A packet's frames are selected at its first frame, so some wait for a later batch. */
+  private readonly waiting: Row[] = [];
+  /** The latest waiting frame inside a tunnel, for each leg. */
+  private readonly inTunnel = new Map<string, IndexedFrame>();
+
+  /** Connections on `controlPorts` are omitted. `merged` has commented on each batch before it comes here. */
+  constructor(capture: PathCapture, controlPorts: ReadonlySet<number>, merged: MergedWriter) {
+    this.recorder = capture.recorder;
+    this.controlPorts = controlPorts;
+    this.merged = merged;
+    this.comments = new LegComments(capture, merged);
+  }
+
+  /** Returns the next frames of the file. It must get all frames of the capture, in order. */
+  select(batch: CommentedFrames<FrameComment>): CommentedFrames {
+    const { waiting, inTunnel } = this;
+    for (const frame of batch.frames) {
+      const { packet } = frame.copy!;
+      const { frames, dividedFrames } = packet;
+      if (dividedFrames < frames.length && frames[dividedFrames] === frame) this.addPacket(packet, batch);
+    }
+    const last = batch.frames.at(-1)?.number ?? -1;
+    waiting.sort((a, b) => a.frame.number - b.frame.number);
+    const rows = waiting.splice(0, waiting.findLastIndex(({ frame }) => frame.number <= last) + 1);
+    for (const [key, { number }] of inTunnel) if (number <= last) inTunnel.delete(key);
+    return { frames: rows.map(({ frame }) => frame), comments: rows.map(({ comment }) => comment) };
+  }
+
+  /** A packet comes here again if a full queue has passed it on while it was under way. */
+  private addPacket(packet: IndexedPacket, batch: CommentedFrames<FrameComment>): void {
+    const [first] = packet.frames;
+    const frames = packet.frames.slice(packet.dividedFrames);
+    packet.dividedFrames = packet.frames.length;
+    // Such a packet is first seen in the middle of its leg, after its successors.
+    if (this.recorder.wasUnderWay(first.sighting.trace!)) return;
+    const legs = legsOf(frames, this.recorder.interfaces);
+    const form = legs[0]?.frames[0].form;
+    if (form == null || isBackground(first, form.ends, form.isIcmpError, this.controlPorts)) return;
+    const path = pathThrough(first);
+    for (const leg of legs) {
+      if (packet.legKeys.includes(leg.key)) continue;
+      packet.legKeys.push(leg.key);
+      const pieces = this.piecesOf(leg, path);
+      const isCopied = path !== packet.frames;
+      for (const shown of pieces) {
+        const covered = isCopied ? coveredBy(shown, pieces, path) : leg.frames;
+        this.waiting.push({ frame: this.inOrder(shown), comment: this.comments.of(shown, covered, batch) });
+      }
+    }
+  }
+
+  /** Chooses the first place inside a tunnel, or else the first place. It precedes most losses, so the lost packet is there. */
+  private piecesOf({ frames }: Leg, path: readonly IndexedFrame[]): LegFrame[] {
+    const first = piecesAt(frames[0]);
+    const tunnelled = frames.find(
+      ({ form, encryptions, frame }) =>
+        form?.showsTunnel && encryptions === 0 && this.merged.accepts(frame) && !isStray(frame, path),
+    );
+    if (tunnelled === undefined) return first;
+    const pieces = piecesAt(tunnelled);
+    return haveSameData(first, pieces) ? pieces : first;
+  }
+
+  /**
+   * Returns the frame to write. A packet that is dropped before the tunnel must not overtake those that still queue for it,
+   * or Wireshark would flag all of them. It gets the position and the time of the last.
+   */
+  private inOrder(shown: LegFrame): IndexedFrame {
+    const { form, leg } = shown;
+    const frame = this.readable(shown);
+    const ahead = this.inTunnel.get(leg!.key);
+    const isInTunnel =
+      form!.showsTunnel || (form!.isLaterFragment && ahead?.copy?.packet === frame.copy!.packet);
+    if (ahead === undefined || ahead.number < frame.number) {
+      if (isInTunnel) this.inTunnel.set(leg!.key, frame);
+      return frame;
+    }
+    if (isInTunnel || form!.isLaterFragment) return frame;
+    const data = ByteRange.of(frame.sighting.data.bytes.slice());
+    return {
+      ...frame,
+      number: ahead.number,
+      sighting: { ...frame.sighting, data, timeNs: ahead.sighting.timeNs },
+    };
+  }
+
+  /** No interface sees the cleartext that IPsec encrypts in its sender, or directly after NAT. */
+  private readable({ frame, cleartext }: LegFrame): IndexedFrame {
+    if (cleartext === null) return frame;
+    const { sighting } = frame;
+    const { linkType } = this.recorder.interfaces[sighting.interfaceId];
+    const data = ByteRange.of(withLinkHeader(cleartext.data.bytes, linkType, sighting.data.bytes));
+    return { ...frame, sighting: { ...sighting, data } };
+  }
+}
+
+/** Reports whether a frame shows a flooded copy that nobody wanted. */
+const isStray = (frame: IndexedFrame, path: readonly IndexedFrame[]): boolean =>
+  !path.includes(frame) && endsHarmlessly(frame.sighting.trace!);
+
+/** Returns the frames of a leg that `shown` stands for. The first piece also gets those that are related to none. */
+function coveredBy(shown: LegFrame, pieces: readonly LegFrame[], path: readonly IndexedFrame[]): LegFrame[] {
+  const areRelated = (a: LegFrame, b: LegFrame): boolean =>
+    a === b || leadsTo(a.frame, b.frame) || leadsTo(b.frame, a.frame);
+  return shown.leg!.frames.filter((other) => {
+    const isCovered =
+      areRelated(shown, other) || (shown === pieces[0] && !pieces.some((piece) => areRelated(piece, other)));
+    return (
+      isCovered &&
+      (other === shown || other.frame.copy!.lastFrame !== other.frame || !isStray(other.frame, path))
+    );
+  });
+}
