@@ -237,12 +237,9 @@ export class MergedWriter {
     const { tunnels } = this;
     for (let i = 0; i < comments.length; i++)
       for (let j = 0; j < comments[i].tunnels.length; j++) tunnels.note(comments[i].tunnels[j]);
-    const all: MissingHandshake[] = [];
-    for (const frame of tunnels.hasEncryption ? frames : []) {
-      const missing = this.accepts(frame) ? tunnels.read(frame, this.linkTypeOf(frame.sighting)) : null;
-      if (missing !== null) all.push(missing);
-    }
-    return all;
+    for (const frame of tunnels.hasEncryption ? frames : [])
+      if (this.accepts(frame)) tunnels.read(frame, this.linkTypeOf(frame.sighting));
+    return tunnels.sessions.takeMissing();
   }
 
   /** The handshake gets the time of the frame `next`, so that Wireshark's relative times stay those of the capture. */
@@ -250,7 +247,7 @@ export class MergedWriter {
     const { keys, timeNs } = missing.handshake;
     const comment = `Earlier WireGuard handshake (at ${(timeNs / SEC).toFixed(3)} s), inserted for decryption; it was not captured here`;
     this.writer.addSecrets(WIREGUARD_KEY_LOG, wireguardKeyLog(keys));
-    for (const sighting of handshakeFrames(missing, this.linkTypeOf(missing.frame.sighting)))
+    for (const sighting of handshakeFrames(missing, this.source.interfaces))
       this.addFrame({ ...sighting, timeNs: next.sighting.timeNs }, this.encoder.encode([comment]));
   }
 

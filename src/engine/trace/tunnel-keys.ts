@@ -14,7 +14,7 @@ import { eventsOf } from "./events.ts";
 import { headersIn, IANA_VXLAN_PORT } from "./frame-form.ts";
 import { type Endpoints, endpointsAt, flowKey } from "./inner-packet.ts";
 import type { Tunnel } from "./tunnels.ts";
-import { type MissingHandshake, WireguardSessions } from "./wireguard-sessions.ts";
+import { WireguardSessions } from "./wireguard-sessions.ts";
 
 /** The file comment has room for this many ports of each type. The lowest are those that other protocols use too. */
 const MAX_PORTS = 24;
@@ -38,7 +38,7 @@ export class TunnelKeys {
   private readonly associations = new Set<XfrmStateSpec>();
   /** For each SPI, the endpoints that its packets have had. */
   private readonly espFlows = new Map<number, Set<string>>();
-  private readonly sessions = new WireguardSessions();
+  readonly sessions = new WireguardSessions();
 
   /** The lines for the file comment. */
   get portLines(): string[] {
@@ -76,21 +76,20 @@ export class TunnelKeys {
     }
   }
 
-  /** Must get the frames of the file in order. Returns the handshake that has to precede this one, or null. */
-  read(frame: IndexedFrame, linkType: number): MissingHandshake | null {
+  /** Must get the frames of the file in order. */
+  read(frame: IndexedFrame, linkType: number): void {
     const { data } = frame.sighting;
     const { view } = data;
     const headers = headersIn(data, linkType);
     const last = headers.at(-1);
-    if ((last?.name !== "udp" && last?.name !== "esp") || last.length === 0) return null;
+    if ((last?.name !== "udp" && last?.name !== "esp") || last.length === 0) return;
     const off = last.name === "udp" ? last.off + last.length : last.off;
-    if (off + ESP_HLEN > last.end || headers.some(({ name }) => name === "icmp" || name === "icmp6"))
-      return null;
+    if (off + ESP_HLEN > last.end || headers.some(({ name }) => name === "icmp" || name === "icmp6")) return;
     const ends = endpointsAt(view, headers.at(-2)!.off);
     this.readEsp(frame, espSpi(view, off) | 0, ends);
-    if (last.name === "esp" || !this.sessions.isMessage(view, off, last.end)) return null;
+    if (last.name === "esp" || !this.sessions.isMessage(view, off, last.end)) return;
     this.ports.wireguard.add(firstTriedPort(ends));
-    return this.sessions.read(frame, off, ends);
+    this.sessions.read(frame, off, ends);
   }
 
   private readEsp({ copy }: IndexedFrame, spi: number, ends: Endpoints): void {
