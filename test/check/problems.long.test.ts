@@ -45,6 +45,7 @@ const ANSWERS: Readonly<Record<string, readonly [before: string, after?: string]
   // Nodes that share a mistake are one cause, which names one of them.
   "kube-nodes-behind-nat": ["node-address on n2"],
   "kube-stale-udp-flow": ["nat-no-mapping on n1"],
+  "kube-vpn-restart": ["overlay-state on n2"],
   "kube-vxlan-dropped": ["firewall on fabric"],
   "masquerade-before-ipsec": [NO_CLUSTER, NO_CLUSTER],
   // The fix leaves the ingress network and the old overlay at their MTU.

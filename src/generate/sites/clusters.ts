@@ -143,7 +143,8 @@ function k3sInstallation({ nodes, manager }: Design): string {
 ${consoleBlock(...stepLines(configs))}
 
 On real machines, now install k3s. The second command prints the token, and the
-third is for each agent. These three were not run on real k3s.
+third is for each agent. These three were not run on real k3s. Before 1.34.9,
+restart k3s after each restart of the VPN, which deletes flannel.1.
 
 \`\`\`text
 curl -sfL https://get.k3s.io | sh -s - server
