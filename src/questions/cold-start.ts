@@ -105,7 +105,7 @@ function coldDoubts(lab: Lab, { loaded, watchSamples }: Source, suspicion: ColdS
   const cause = loss === undefined ? "" : causeText(loss.suspicion) || ` (${lossText(loss)})`;
   const doubt = skipped(
     `${failureText(failure)}${cause}. ${openerText(run, failure)}`,
-    "admit that flow, add a keepalive from the side that can open it, or put such traffic into the lab",
+    "admit that flow, send a keepalive every 25 s from the side that can open it, or put such traffic into the lab",
   );
   return [{ ...doubt, failsCold: true }];
 }

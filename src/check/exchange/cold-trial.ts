@@ -111,16 +111,22 @@ function listenersOf(lab: Lab): () => void {
   };
 }
 
-/** Traces and samples an exchange together with its cold start, because a tunnel's first call may be the packet that is lost. */
-function lossFromCold(testbed: Testbed, exchange: Exchange): Loss | undefined {
-  const prepare = (lab: Lab): void => {
+/** Makes the cold start a part of an exchange's trace and capture, because a tunnel's first call may be the packet that is lost. */
+const withColdStart = (exchange: Exchange): Exchange => ({
+  ...exchange,
+  prepare(lab) {
     coldStart(lab, "in turn");
     lab.wait(restNs(lab));
     exchange.prepare?.(lab);
-  };
-  sampleExchange(testbed, "cold-start", { ...exchange, prepare }, RANK.failure);
-  return lossesOf(testbed, [{ ...exchange, prepare }], [], false)[0];
-}
+  },
+});
+
+const lossOf = (testbed: Testbed, exchange: Exchange): Loss | undefined =>
+  lossesOf(testbed, [exchange], [], false)[0];
+
+/** Reports whether a rule has begun to refuse a connection during the wait, as when a knock on a port expires. */
+const hasExpired = (early: Loss | undefined, late: Loss | undefined): boolean =>
+  late?.rule !== undefined && late.isAtStart && !late.isTunnelled && late.reason !== early?.reason;
 
 /** The confirmation: makes a cold start while the lab's programs run, because one of them may open the path. Minutes pass in `lab`. */
 export function confirmCold(
@@ -131,31 +137,32 @@ export function confirmCold(
   const list = lister(lab);
   watchSamples?.(lab);
   const reopen = listenersOf(lab);
-  const withFailing = <T>(keys: ReadonlySet<string>, use: (lost: Exchange[], testbed: Testbed) => T): T =>
+  const withSuspects = <T>(keys: ReadonlySet<string>, use: (testbed: Testbed, all: ColdExchange[]) => T): T =>
     inTestbed(lab, { isWarm: true }, (testbed) => {
       reopen();
       // A cluster may have moved its tasks by now.
       const others = namespacesOf(lab);
       const all = list(testbed).flatMap((one) => (keys.has(endsText(one)) ? { ...one, others } : []));
       testbed.save();
-      return use(
-        turnsOf(all).flatMap((turn) => testbed.failing(turn)),
-        testbed,
-      );
+      return use(testbed, all);
     });
+  const lostIn = (testbed: Testbed, all: readonly ColdExchange[]): Exchange[] =>
+    turnsOf(all).flatMap((turn) => testbed.failing(turn));
+  const early = withSuspects(failed, (testbed, [one]) => one && lossOf(testbed, withColdStart(one)));
   return withContainersKept(lab, () => {
     coldStart(lab, "together");
     lab.wait(LONGEST_MAPPING_SEC * SEC);
     awaitSilence(lab);
-    const first = withFailing(failed, (lost) => new Set(lost.map(endsText)));
+    const first = new Set(withSuspects(failed, lostIn).map(endsText));
     if (first.size === 0) return null;
     // The testbed may have withheld a program's packet.
     lab.wait(POLITE_PAUSE_NS);
-    return withFailing(first, ([exchange], testbed) => {
+    return withSuspects(first, (testbed, all) => {
+      const exchange = lostIn(testbed, all).find((one) => !hasExpired(early, lossOf(testbed, one)));
       if (exchange === undefined) return null;
-      const stillFails = (): boolean =>
-        withFailing(new Set([endsText(exchange)]), ({ length }) => length > 0);
-      return { exchange, loss: lossFromCold(testbed, exchange), stillFails };
+      sampleExchange(testbed, "cold-start", withColdStart(exchange), RANK.failure);
+      const stillFails = (): boolean => withSuspects(new Set([endsText(exchange)]), lostIn).length > 0;
+      return { exchange, loss: lossOf(testbed, withColdStart(exchange)), stillFails };
     });
   });
 }

@@ -19,6 +19,7 @@ import { type Remedy, remedy, setGateway } from "../fix/remedy.ts";
 import { keepalives } from "./lost-state.ts";
 import { intendedHosts, memberRule, portForward } from "./port-forward.ts";
 import { refusalsIn } from "./table-limit.ts";
+import { startsTunnelOn } from "./tunnel-call.ts";
 
 /** The number of ports to give each host: the most that a provider allows. */
 const MAX_QUOTA = 64_000;
@@ -94,7 +95,7 @@ function unmappedFault(failure: Failure, gateway: NatGateway, canOpen = true): F
   const outside = attachmentsIn(gateway.outside.ns).find(({ dev }) => dev === gateway.outside)!;
   const owner = ownerOf(lab, wire.daddr);
   const oneToOne = gateway.settings.public.find((one) => one.publicAddr === wire.daddr);
-  const itself = isForOwnTunnel(failure, gateway) ? outside : undefined;
+  const itself = isForOwnTunnel(failure, gateway) || startsTunnelOn(failure, machine) ? outside : undefined;
   const behind = oneToOne ? ownerOf(lab, oneToOne.insideAddr) : itself;
   const inside = owner?.machine === machine ? behind : owner;
   const hosts: Attachment[] = inside === undefined ? intendedHosts(failure, outside) : [inside];

@@ -3,11 +3,13 @@
 import { syscall } from "../../engine/api/context.ts";
 import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
+import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { type IpsecEnd, ipsecEndsOf } from "../../lab/ipsec-tunnel.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { contains, namespaceOf } from "../../lab/network/underlay.ts";
 import {
   prefixesVia,
+  startPorts,
   type TunnelLink,
   type TunnelPeer,
   type TunnelSpec,
@@ -41,6 +43,14 @@ export function repeatLostCalls(lab: Lab): void {
     if (end && lab.sim.enter(end.ns.kernel.owner)) syscall(end.ns, () => end.sendKeepalives(true));
   }
 }
+
+/** Reports whether a packet calls a port of IKE on a peer of a declared tunnel. The lab has no socket for those. */
+export const startsTunnelOn = ({ lab, wire }: Failure, machine: string): boolean =>
+  wire.proto === IPPROTO_UDP &&
+  (lab.spec.tunnels ?? []).some(({ type, peers }) => {
+    const endpoint = peers.find((one) => one.machine === machine)?.endpoint;
+    return type === "ipsec" && endpoint !== undefined && startPorts(type, endpoint.port).includes(wire.dport);
+  });
 
 export function lostCallFault(failure: Failure): Fault | null {
   const { lab, machine, reason, wire } = failure;

@@ -126,10 +126,9 @@ export function attemptAll(trial: Trial, request: Request): Attempt {
 /** Gives a request that works after a repair the faults that it meets from a cold start. */
 export function fromColdStart({ lab }: Trial, found: Attempt): Attempt {
   if (found.faults.length > 0) return found;
-  const { faults, warnings } = coldFaults(
-    lab,
-    coldStartOfRequest(lab, wantedOfTrails(lab, found.ownTrails())),
-  );
+  // The fix need not carry more data than the request has.
+  const wanted = wantedOfTrails(lab, found.ownTrails()).map((one) => ({ ...one, needsOnlyStart: true }));
+  const { faults, warnings } = coldFaults(lab, coldStartOfRequest(lab, wanted));
   return { ...found, faults, coldWarnings: warnings };
 }
 

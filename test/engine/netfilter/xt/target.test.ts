@@ -122,14 +122,10 @@ test.each([
     "-j TEE",
     "-m rt --rt-0-res",
     "-m rt --rt-0-not-strict",
-    "-m policy --strict",
     "-m policy --next",
   ].map((words) => [words, ""]),
   ...["segsleft", "len", "0-addrs"].map((name) => [`-m rt --rt-${name}`, "=1"]),
-  ...["reqid", "spi", "tunnel-src", "tunnel-dst", "proto", "mode"].map((name) => [
-    `-m policy --${name}`,
-    "=1",
-  ]),
+  ...["tunnel-src", "tunnel-dst"].map((name) => [`-m policy --${name}`, "=1"]),
 ])("ip6tables %s is reported as not modelled", (words, value) => {
   expect(() => ip6tables(makeBox().ns, `-A INPUT ${words}${value}`.split(" "))).toThrow(words);
 });
