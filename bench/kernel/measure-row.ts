@@ -11,12 +11,11 @@ import { enableOffloads } from "../../src/engine/core/netdev-features.ts";
 import { NetworkCapture } from "../../src/engine/network-capture.ts";
 import type { IngressLab } from "../ingress-lab.ts";
 import { BulkStream, ShortConnections } from "../tcp-workloads.ts";
+import { expectCaptured, FRAME_BYTES } from "./frame-counts.ts";
 import { type Measurement, ROWS, type RowName } from "./rows.ts";
 import { type Chunk, MIB, meshwireRound, meshwireUnits, Sides } from "./sides.ts";
 import { Tcpdumps } from "./tcpdumps.ts";
 
-/** The smallest frame: 64 bytes on the wire, with its checksum. */
-const FRAME_BYTES = 60;
 const ROUNDS = 9;
 /** Each of these rounds needs a new lab. */
 const NEW_FLOW_ROUNDS = 5;
@@ -33,9 +32,13 @@ const { warmUp } = ROWS[name];
 
 const notesOf = ({ twin }: Sides): string[] => twin.gaps.map(({ text }) => text);
 
-/** Warms both sides up, then runs their rounds alternately on one lab. */
 function alternate(sides: Sides, kernel: () => number, meshwire: Chunk): Measurement {
   sides.expectSamePath();
+  return timeRounds(sides, kernel, meshwire);
+}
+
+/** Warms both sides up, then runs their rounds alternately on one lab. */
+function timeRounds(sides: Sides, kernel: () => number, meshwire: Chunk): Measurement {
   const coldNs = meshwireUnits(meshwire, COLD_SHARE * warmUp);
   meshwireUnits(meshwire, (1 - COLD_SHARE) * warmUp);
   kernel();
@@ -123,16 +126,19 @@ function capturedFiles(captureFormat: "pcap" | "pcapng"): Measurement {
   const tcpdumps = new Tcpdumps();
   try {
     const sides = new Sides(packets);
-    for (const dev of sides.expectSamePath()) tcpdumps.add(sides.twinOf(dev.ns), dev.name, directory);
+    const devices = sides.expectSamePath();
+    const [ours, kernels] = [join(directory, "bench"), mkdtempSync(join(directory, "kernel-"))];
+    for (const dev of devices) tcpdumps.add(sides.twinOf(dev.ns), dev.name, kernels);
+    const before = sides.lab.delivered;
     const settings = captureSettings(sides.lab.lab, { captureFormat });
     const capture = new NetworkCapture(sides.lab.lab, "bench", {
       promiscuous: false,
       traces: !settings.isPlain,
     });
-    const files = new CaptureFiles(join(directory, "bench"), capture, settings);
+    const files = new CaptureFiles(ours, capture, settings);
     if (!settings.isPlain) capture.streamAndSelect([files]);
     const frames = sides.lab.frames(64, FRAME_BYTES);
-    const measurement = alternate(
+    const measurement = timeRounds(
       sides,
       () => sides.kernelCaptured(frames, tcpdumps),
       sides.meshwireUdp(frames),
@@ -140,6 +146,9 @@ function capturedFiles(captureFormat: "pcap" | "pcapng"): Measurement {
     // After a failed write, as on a full disk, the capture only discards its frames. Closing it throws that error.
     capture.stop();
     files.close(null);
+    tcpdumps.finish();
+    expectCaptured("kernel", kernels, devices.length, sides.kernelTapped);
+    expectCaptured("meshwire", ours, devices.length, sides.lab.delivered - before);
     return measurement;
   } finally {
     tcpdumps.stop();

@@ -7,6 +7,7 @@
  *   packets bulk  CLIENT_NS TASK_NS DEVICE ADDRESS PORT WRITE_BYTES MILLISECONDS
  *   packets short CLIENT_NS TASK_NS DEVICE ADDRESS PORT MESSAGE_BYTES MILLISECONDS
  *
+ * `tapped` is `udp` without PACKET_QDISC_BYPASS, which would hide the frames from a tcpdump on DEVICE.
  * `bulk` reports bytes and `short` reports connections. WARM packets do not count.
  * Then all frames are sent, and again until the time is over.
  *
@@ -150,11 +151,11 @@ static int udp_sink(int port) {
   return fd;
 }
 
-static int nic_socket(const char *device) {
+static int nic_socket(const char *device, int bypass) {
   int fd = socket(AF_PACKET, SOCK_RAW, 0);
   struct sockaddr_ll at = {.sll_family = AF_PACKET, .sll_ifindex = if_nametoindex(device)};
   if (fd < 0 || bind(fd, (void *)&at, sizeof at) < 0) fail("the client's NIC");
-  option(fd, SOL_PACKET, PACKET_QDISC_BYPASS, 1, "PACKET_QDISC_BYPASS");
+  option(fd, SOL_PACKET, PACKET_QDISC_BYPASS, bypass, "PACKET_QDISC_BYPASS");
   option(fd, SOL_SOCKET, SO_SNDBUFFORCE, 8 << 20, "SO_SNDBUFFORCE");
   return fd;
 }
@@ -222,7 +223,7 @@ static void udp(char **argv) {
   enter(argv[3]);
   for (int i = 0; i < PORTS; i++) sinks[i] = udp_sink(atoi(argv[5 + i]));
   enter(argv[2]);
-  nic = nic_socket(argv[4]);
+  nic = nic_socket(argv[4], strcmp(argv[1], "tapped") != 0);
   frame_bytes = atol(argv[7]);
   read_frames();
   long warm = atol(argv[8]), sent = 0, arrived = udp_round(warm) - warm;
@@ -400,7 +401,7 @@ static void short_connections(char **argv) {
 int main(int argc, char **argv) {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   settle_on_a_processor();
-  if (argc == 10 && strcmp(argv[1], "udp") == 0) udp(argv);
+  if (argc == 10 && (strcmp(argv[1], "udp") == 0 || strcmp(argv[1], "tapped") == 0)) udp(argv);
   else if (argc == 10 && strcmp(argv[1], "tcp") == 0) tcp(argv);
   else if (argc == 9 && strcmp(argv[1], "bulk") == 0) bulk(argv);
   else if (argc == 9 && strcmp(argv[1], "short") == 0) short_connections(argv);

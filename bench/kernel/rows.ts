@@ -29,11 +29,11 @@ export const ROWS = {
   },
   "short-connections": {
     unit: "Connection",
-    warmUp: 30_000,
+    warmUp: 50_000,
     traffic: "A handshake, 200 bytes in each direction, and a close by the server",
   },
   "captured-plain": packets(640_000, "As `udp-64`; both sides write plain pcap files"),
-  "captured-files": packets(128_000, "As `captured-plain`; meshwire also writes pcapng with comments"),
+  "captured-files": packets(128_000, "As `captured-plain`; only meshwire also writes pcapng with comments"),
 } as const satisfies Record<string, Row>;
 
 export type RowName = keyof typeof ROWS;

@@ -62,6 +62,8 @@ export const meshwireUnits = (chunk: Chunk, count: number): number =>
 export class Sides {
   readonly lab = new IngressLab();
   readonly twin: KernelTwin;
+  /** The packets that `kernelCaptured` has sent. */
+  kernelTapped = 0;
   private readonly packets: string;
   /** The count of the kernel's last round. */
   private lastSent = 0;
@@ -103,13 +105,14 @@ export class Sides {
   }
 
   /** Cycles through the frames in the kernel for one round, sending each at least once. */
-  kernelUdp(frames: readonly Uint8Array[]): number {
-    return this.kernelRound("udp", [...UDP_PORTS, frames[0].length, WARM, ROUND_MS], Buffer.concat(frames));
+  kernelUdp(frames: readonly Uint8Array[], kind: "udp" | "tapped" = "udp"): number {
+    return this.kernelRound(kind, [...UDP_PORTS, frames[0].length, WARM, ROUND_MS], Buffer.concat(frames));
   }
 
   /** Like `kernelUdp`, plus the time of `tcpdumps`, which also see the uncounted packets. */
   kernelCaptured(frames: readonly Uint8Array[], tcpdumps: Tcpdumps): number {
-    const ns = this.kernelUdp(frames);
+    const ns = this.kernelUdp(frames, "tapped");
+    this.kernelTapped += this.lastSent + WARM;
     return ns + tcpdumps.takeCpuNs() / (this.lastSent + WARM);
   }
 
