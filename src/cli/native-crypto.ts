@@ -118,19 +118,14 @@ const publicX25519 = (key: Uint8Array): KeyObject =>
  * repeatedly.
  */
 const MAX_CACHED_KEYS = 256;
-const publicKeys = new Map<string, KeyObject>();
+const publicKeys = boundedCache<KeyObject>(MAX_CACHED_KEYS);
 
 function publicP256(key: Uint8Array): KeyObject {
-  const text = Buffer.from(key).toString("binary");
-  let known = publicKeys.get(text);
-  if (known === undefined) {
+  return publicKeys(textOf(key), () => {
     const x = base64url(key.subarray(1, 1 + COORDINATE_BYTES));
     const y = base64url(key.subarray(1 + COORDINATE_BYTES));
-    known = keyOf(createPublicKey, { key: { kty: "EC", crv: "P-256", x, y }, format: "jwk" });
-    if (publicKeys.size === MAX_CACHED_KEYS) publicKeys.clear();
-    publicKeys.set(text, known);
-  }
-  return known;
+    return keyOf(createPublicKey, { key: { kty: "EC", crv: "P-256", x, y }, format: "jwk" });
+  });
 }
 
 const NAMES = { 16: "aes-128-gcm", 24: "aes-192-gcm", 32: "aes-256-gcm" } as const;
@@ -187,12 +182,39 @@ const PRIMITIVES: Primitives = {
   },
 };
 
+/** Returns a cache that forgets everything when it has `limit` entries. */
+function boundedCache<T>(limit: number): (key: string, compute: () => T) => T {
+  const known = new Map<string, T>();
+  return (key, compute) => {
+    if (!known.has(key)) {
+      if (known.size === limit) known.clear();
+      known.set(key, compute());
+    }
+    return known.get(key)!;
+  };
+}
+
+const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("binary");
+const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "binary"));
+
+// Both ends of a WireGuard handshake compute the same secrets, and each fresh run of a question repeats them. The limits
+// suffice for a full mesh of 100 peers.
+const importedKeys = boundedCache<ReturnType<Primitives["x25519"]>>(1 << 13);
+const curveResults = boundedCache<string>(1 << 16);
+
+const imported = (secret: Uint8Array): ReturnType<Primitives["x25519"]> =>
+  importedKeys(textOf(secret), () => PRIMITIVES.x25519(secret));
+const publicOf = (secret: Uint8Array): string =>
+  curveResults(textOf(secret), () => textOf(imported(secret).public));
+
+function sharedSecretOf(secret: Uint8Array, other: Uint8Array): Uint8Array {
+  const ends = [publicOf(secret), textOf(other)].sort().join("");
+  return bytesOf(curveResults(ends, () => textOf(imported(secret).secretWith(other))));
+}
+
 export function useNativeCrypto(): void {
   usePrimitives(PRIMITIVES);
-  usePlatformCurve({
-    getPublicKey: (secret) => PRIMITIVES.x25519(secret).public,
-    getSharedSecret: (secret, other) => PRIMITIVES.x25519(secret).secretWith(other),
-  });
+  usePlatformCurve({ getPublicKey: (secret) => bytesOf(publicOf(secret)), getSharedSecret: sharedSecretOf });
   usePlatformCiphers((key) => aead(NAMES[key.length as keyof typeof NAMES], key));
   // Builds with BoringSSL or in FIPS mode lack this cipher.
   if (crypto.getCipherInfo("chacha20-poly1305") !== undefined)

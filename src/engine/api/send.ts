@@ -23,6 +23,7 @@ import { formatMac } from "../wire/address.ts";
 import { ETH_HLEN, ETH_P_IP, ETH_P_IPV6 } from "../wire/ethernet.ts";
 import { ipHeaderLen, ipTos } from "../wire/inet.ts";
 import { formatIp } from "../wire/ip-address.ts";
+import { checkLease } from "../wire/ip6-table.ts";
 import { addressIn, checkNotInHandler, type NamespaceContext, syscall } from "./context.ts";
 import { Probe, SEND_OPTIONS } from "./probe.ts";
 
@@ -165,9 +166,13 @@ export function transmit(
       checkFrame(frame, `transmit: frames[${i}]`);
   }
   const { sim, owner } = dev.ns.kernel;
+  checkLease(network.addressLease);
+  // With many paths, a flush after each burst would update the counters for every single packet.
+  const defersCounters = nicOf(dev) !== null && dev.egressHook === null;
   for (let sent = 0; sent < count; sent += burst) {
     if (!sim.enter(owner)) throw badArgument("transmit", `${dev.ns.kernel.name} is frozen; thaw it first`);
     transmitBurst(dev, frames, sent, Math.min(count, sent + burst));
-    network.wait(gapNs);
+    if (defersCounters && sent + burst < count) sim.runWithoutLeaving(sim.now + gapNs);
+    else network.wait(gapNs);
   }
 }

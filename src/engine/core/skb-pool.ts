@@ -124,6 +124,20 @@ export class SkbPool {
     return skb;
   }
 
+  /** Gives a packet one more owner, in place of a copy (skb_get). Each owner must call `Skb.unshared` before any use. */
+  share(skb: Skb): Skb {
+    skb.sharers++;
+    this.outstanding++;
+    return skb;
+  }
+
+  /** Gives one owner of a shared packet its own copy (skb_share_check). */
+  unshare(skb: Skb): Skb {
+    skb.sharers--;
+    this.outstanding--;
+    return this.copy(skb);
+  }
+
   /**
    * Grows the buffer of `skb`, if needed, to hold `lenBytes` from `data`. Fields and offsets are preserved
    * (pskb_expand_head). Used by reassembly.

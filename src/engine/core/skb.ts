@@ -182,6 +182,8 @@ export class Skb {
   innerCsumLevel = 0;
   /** The length of the link header with which the packet was last received, or 0 (mac_len). */
   macLen = 0;
+  /** The further owners of a flooded frame on its links (skb->users, less one). See `SkbPool.share`. */
+  sharers = 0;
   /** 1 while the buffer is in use. Guards against double frees. */
   live = 0;
   readonly pool: SkbPool;
@@ -262,6 +264,11 @@ export class Skb {
   /** Returns a copy with its own buffer and the same metadata. The copy is not in any queue. */
   clone(): Skb {
     return this.pool.copy(this);
+  }
+
+  /** Returns this packet, or a copy if it is shared. */
+  unshared(): Skb {
+    return this.sharers === 0 ? this : this.pool.unshare(this);
   }
 
   /** Copies the metadata that a clone or fragment inherits (ip_copy_metadata). */

@@ -33,7 +33,7 @@ export class OutsidePort extends SwitchPort {
   }
 
   onEvent(arg: unknown): void {
-    const skb = arg as Skb;
+    const skb = (arg as Skb).unshared();
     if (this.cut) {
       skb.drop(DROP.CABLE_CUT);
       return;

@@ -144,7 +144,7 @@ export abstract class SwitchPort implements EventSink {
     return Math.max(this.rx.freeNs - Math.max(this.rxSentNs, this.segment.sim.now), 0);
   }
 
-  /** Delivers an arriving frame, an Skb, to the far end. */
+  /** Delivers an arriving frame, an Skb that may be shared, to the far end. */
   abstract onEvent(arg: unknown): void;
 
   /** Whether the far end limits its queue itself. */
@@ -245,7 +245,7 @@ class SegmentPort extends SwitchPort implements NicPort {
   }
 
   onEvent(arg: unknown): void {
-    const skb = arg as Skb;
+    const skb = (arg as Skb).unshared();
     const { kernel } = this.dev.ns;
     if (this.cut) {
       this.gro.drop(DROP.CABLE_CUT);
@@ -514,6 +514,8 @@ export class Segment implements EventSink {
     }
     let last: SwitchPort | null = null;
     let flood: Flood | null = null;
+    // If N machines ask for each other's addresses at once, N³ frames wait at busy ports.
+    let shared: Skb | null = null;
     for (let i = 0; i < this.allPorts.length; i++) {
       const port = this.allPorts[i];
       if (port === from || port.group !== from.group || port.skipsFlood?.(skb, skb.data + ETH_HLEN)) continue;
@@ -521,10 +523,15 @@ export class Segment implements EventSink {
         if (this.reserveIfIdle(from, last, skb)) {
           flood ??= this.spareFloods.pop() ?? new Flood(this.sim, this.spareFloods);
           flood.addPort(last, last.arrivals.lastNs - this.sim.now, skb);
-        } else this.deliver(from, last, skb.clone());
+        } else if (skb.trace !== null) this.deliver(from, last, skb.clone());
+        else {
+          shared ??= skb.clone();
+          this.deliver(from, last, skb.pool.share(shared));
+        }
       }
       last = port;
     }
+    shared?.unshared().consume();
     if (last === null) skb.consume();
     else this.deliver(from, last, skb);
   }
@@ -550,13 +557,13 @@ export class Segment implements EventSink {
     const { options } = this;
     const doneNs = from.txSentNs;
     if (to.cut) {
-      from.drop(skb, DROP.CABLE_CUT);
+      from.drop(skb.unshared(), DROP.CABLE_CUT);
       return;
     }
     const freeNs = to.rx.freeNs + this.frameNs;
     const sentNs = to.rxSentNs > doneNs ? to.rxSentNs : doneNs;
     if (freeNs > sentNs && !this.queuesAtPort(from, to)) {
-      from.drop(skb, DROP.CABLE_QUEUE_FULL);
+      from.drop(skb.unshared(), DROP.CABLE_QUEUE_FULL);
       return;
     }
     to.rxSentNs = sentNs;

@@ -348,9 +348,14 @@ export class Sim {
 
   /** Runs all events up to and including `untilNs`, then advances the clock to that time. */
   runUntil(untilNs: number): void {
+    this.runWithoutLeaving(untilNs);
+    this.leave();
+  }
+
+  /** Like {@link runUntil}, but counters stay deferred. The caller may only put frames on links before it calls {@link leave}. */
+  runWithoutLeaving(untilNs: number): void {
     while (this.nextNs() <= untilNs) this.runBatch(untilNs, null);
     if (untilNs > this.now) this.now = untilNs;
-    this.leave();
   }
 
   /**

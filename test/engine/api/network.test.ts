@@ -155,6 +155,20 @@ describe("transmit", () => {
     expect(router.interface("eth0").counters().rxPackets).toBe(5001);
     expect(server.counters()["UdpInDatagrams"]).toBe(5001);
   });
+
+  test("keeps neighbours and connections alive for minutes, as it does without the flow cache", () => {
+    const [cached, plain] = [true, false].map((flowCache) => {
+      const { client, router, server } = routed({}, { flowCache });
+      router.iptables.append("POSTROUTING", "-t nat -j MASQUERADE");
+      const sink = server.countUdp(9);
+      const packet = ip({ src: "10.1.0.2", dst: "10.2.0.2" }, udp({ dport: 9 }, "abc"));
+      const frame = encode(ethernet({ dst: router.interface("eth0").mac }, packet));
+      client.interface("eth0").transmit([frame], { count: 4000, burst: 8, gapNs: SEC });
+      expect(sink.packets).toBe(4000);
+      return [router.conntrack(), router.counters(), router.interface("eth1").counters()];
+    });
+    expect(cached).toEqual(plain);
+  });
 });
 
 describe("captures", () => {

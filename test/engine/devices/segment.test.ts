@@ -289,3 +289,15 @@ test("veth clears the mark only across namespaces, and drops oversized frames an
   expect(peer.rxBytes).toBe(60 + 60 + 118);
   world.done();
 });
+
+test.each([0, 1])("broadcasts that wait at busy ports share their buffers, with %i cut link", (cut) => {
+  const { world, segment, nics, recorder } = lan(20);
+  if (cut > 0) segment.cut(segment.ports[15]);
+  for (const nic of nics.slice(0, 10)) send(world, nic, frame(ALL, mac(nic), "00".repeat(46)));
+  let buffers = 0;
+  nics[0].ns.kernel.pool.eachLive(() => buffers++);
+  expect(buffers).toBeLessThanOrEqual(3 * 10);
+  world.run(1e6);
+  expect(recorder.names(false)).toHaveLength(10 * (19 - cut));
+  world.done();
+});

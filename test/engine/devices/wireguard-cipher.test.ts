@@ -40,3 +40,10 @@ test.each([
   expect(() => x25519.getSharedSecret(own, other)).toThrow();
   expect(sharedSecret(own, other)).toBeNull();
 });
+
+test("both ends get the same secret, even if one has overwritten its copy", () => {
+  useNativeCrypto();
+  const [a, b] = [3, 9].map((byte) => new Uint8Array(32).fill(byte));
+  sharedSecret(a, publicKeyOf(b))!.fill(0);
+  expect(sharedSecret(b, publicKeyOf(a))).toStrictEqual(x25519.getSharedSecret(b, x25519.getPublicKey(a)));
+});
