@@ -1,7 +1,7 @@
 /** `meshwire/vitest`: importing it adds matchers for journeys and labs to vitest's `expect`. A failure prints the whole journey. */
 
 import { expect } from "vitest";
-import { DROP } from "./engine/core/drop-reason.ts";
+import { DROP, type DropReasonName, UNUSED_REASONS } from "./engine/core/drop-reason.ts";
 import type { IcmpFields, Ip6Fields, IpFields, TcpFields } from "./engine/packet/packet.ts";
 import type { Fate, Hop, Journey } from "./engine/trace/journey.ts";
 import { checkObjectIn, namespaceIn, placeIn } from "./engine/trace/journey-places.ts";
@@ -68,8 +68,13 @@ interface Result {
 
 const aReason: Check<string> = (value, name) => {
   const reason = aString(value, name);
+  if (Object.hasOwn(UNUSED_REASONS, reason))
+    console.warn(
+      `meshwire: the drop reason ${reason} never occurs; ${UNUSED_REASONS[reason as DropReasonName]}`,
+    );
   if (Object.hasOwn(DROP, reason)) return reason;
-  throw badArgument(name, `no drop reason \`${reason}\`${suggestion(reason, Object.keys(DROP))}`);
+  const occurring = Object.keys(DROP).filter((one) => !(one in UNUSED_REASONS));
+  throw badArgument(name, `no drop reason \`${reason}\`${suggestion(reason, occurring)}`);
 };
 const someHeaders = partialOptions(HEADER_TESTS);
 const aName = equalAs(aString);

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
+import { DROP, UNUSED_REASONS } from "../src/engine/core/drop-reason.ts";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
 
@@ -202,8 +203,20 @@ describe("a source file", () => {
 describe("the library", () => {
   it("uses no platform API: no clock, randomness, console, node modules or async", () => {
     const platform = /\bDate\b|Math\.random|\bconsole\.|\basync\b|\bawait\b/;
-    expect(hits(LIBRARY, platform, bare)).toEqual([]);
+    // The matchers run inside vitest, which shows their warnings.
+    const portable = LIBRARY.filter(({ path }) => path !== "src/vitest.ts");
+    expect(hits(portable, platform, bare)).toEqual([]);
     expect(hits(LIBRARY, /from "node:|require\(/)).toEqual([]);
+  });
+
+  it("gives every drop reason of the manual to some packet", () => {
+    const engine = SRC.filter(({ path }) => /^src\/engine\/(?!trace)/.test(path));
+    const used = new Set(engine.flatMap(({ text }) => text.match(/(?<=\bDROP\.)\w+/g) ?? []));
+    expect(
+      Object.keys(DROP)
+        .filter((name) => !used.has(name))
+        .sort(),
+    ).toEqual(Object.keys(UNUSED_REASONS));
   });
 
   it("exports no function or class that is unused outside its file", () => {

@@ -15,6 +15,7 @@ import { ShellCalls } from "../lab/file/shell-calls.ts";
 import { SourceText } from "../lab/file/source-text.ts";
 import { type Topology, topologySource, withTopologyErrors } from "../lab/file/topology.ts";
 import { withActualOutput } from "../lab/file/update.ts";
+import { parseValue, type Value } from "../lab/file/value-range.ts";
 import type { LabProfile } from "../lab/lab.ts";
 import type { ShellResult } from "../lab/live/results.ts";
 import { PROFILE_NAMES, PROFILES } from "../lab/registry.ts";
@@ -31,6 +32,7 @@ import {
   anObject,
   aString,
   badArgument,
+  type Check,
   optional,
   options,
   partialOptions,
@@ -39,7 +41,7 @@ import {
 import { suggestion } from "../util/suggestion.ts";
 import { questionMethods } from "./questions.ts";
 
-/** The options of `createLab`. Give either `source` or `topology`. */
+/** The options of `createLab`. Give either `source` or `topology`. An unknown option gets a line in `notes`. */
 export interface LabOptions {
   /** The text of a lab file. */
   readonly source?: string;
@@ -49,6 +51,8 @@ export interface LabOptions {
   readonly seed?: number;
   /** The Docker release, such as `docker-29`; overrides that of the lab file. */
   readonly profile?: string;
+  /** One value for each parameter that you set, as with `--set`. A name that the lab file does not declare throws UsageError. */
+  readonly parameters?: Readonly<Record<string, string | number | boolean>>;
   /** The name of the lab file in error messages. Default: `lab.md`. */
   readonly file?: string;
   /** The contents of files that the lab or its commands read, by name. Examples are dumps and Compose files. */
@@ -98,7 +102,7 @@ export interface LabHandle extends NetworkView {
   load(options: LoadOptions): LoadResult;
   /**
    * Measures the path, goodput and request latency from `MACHINE[/NETNS]` to `HOST:PORT[/udp]`, with the defaults of
-   * `meshwire bench`. Virtual time passes. Throws UsageError, also if nothing reaches a server.
+   * `meshwire bench`, for this lab's seed alone. Virtual time passes. Throws UsageError, also if nothing reaches a server.
    * `doubts` is present if something that was not examined could change the figures. `causes` has the backends that
    * always fail.
    */
@@ -135,12 +139,20 @@ export interface LabHandle extends NetworkView {
 /** The lab behind each handle, which `diff` needs of its argument. */
 const subjects = new WeakMap<LabHandle, Subject>();
 
+/** Text is read as on the command line, so that "1400" is a number. */
+const aValue: Check<Value> = (value, name) => {
+  if (typeof value === "string") return parseValue(value);
+  if (typeof value === "boolean" || Number.isFinite(value)) return value as Value;
+  throw badArgument(name, "expected one string, number or boolean");
+};
+
 const labOptions = options(
   {
     source: optional(aString),
     topology: optional(anObject),
     seed: optional(anInteger(0)),
     profile: optional(aString),
+    parameters: optional(recordOf(aValue)),
     file: optional(aString),
     files: optional(recordOf(aString)),
     run: optional(aBoolean),
@@ -166,9 +178,12 @@ function profileNamed(name: string): LabProfile {
 
 function load(
   source: string,
-  { file = "lab.md", files = {}, seed, profile }: ReturnType<typeof labOptions>,
+  { file = "lab.md", files = {}, seed, profile, parameters = {} }: ReturnType<typeof labOptions>,
 ): LoadedLabFile {
-  const loaded = loadLabFile(file, source, seed ?? null, memoryReader(new Map(Object.entries(files))));
+  const { seed: chosen = seed, ...overrides } = parameters;
+  const labSeed = optional(anInteger(0))(chosen, "createLab: parameters: seed") ?? null;
+  const read = memoryReader(new Map(Object.entries(files)));
+  const loaded = loadLabFile(file, source, labSeed, read, read, overrides);
   const spec = profile === undefined ? loaded.spec : { ...loaded.spec, profile: profileNamed(profile) };
   return { ...loaded, spec };
 }
@@ -203,6 +218,10 @@ export function createLab(settings: LabOptions): LabHandle {
     };
   };
   const { loaded, run } = topology === undefined ? build() : withTopologyErrors(source, build);
+  for (const key of Object.keys(settings).filter((one) => !Object.hasOwn(checked, one))) {
+    const advice = loaded.declarations.parameters.has(key) ? "; put it into `parameters`" : "";
+    run.live.lab.notes.add(`createLab ignores the unknown option \`${key}\`${advice}`);
+  }
   // The view comes first, so that the journeys in the file's captures have their packets too.
   const view = networkView(run.live.lab);
   if (checked.run !== false) run.run();

@@ -1,5 +1,5 @@
-/** A table-driven test of a home router's NAT rules. Run it with `npx vitest run`. */
-import { createNetwork, ip, tcp } from "meshwire/engine";
+/** Tests a home router's NAT rules with single packets, and two gateways with a connection. Run it with `npx vitest run`. */
+import { createLab, createNetwork, ip, tcp } from "meshwire";
 import { expect, test } from "vitest";
 import "meshwire/vitest";
 
@@ -61,4 +61,60 @@ test("hairpin NAT needs masquerading", () => {
   net.at("router").flushConntrack();
   const [fixed] = net.at("laptop").send(syn("203.0.113.1", 80)).replies;
   expect(fixed).toArriveAt("laptop", { src: "203.0.113.1", sport: 80 });
+});
+
+test("the eleventh connection finds no free port", () => {
+  const net = homeNetwork();
+  net.at("router").iptables.insert("POSTROUTING", "-t nat -o eth1 -p tcp -j MASQUERADE --to-ports 5000-5009");
+  // Each connection needs its own source port. The default is always 40000.
+  const connectFrom = (sport: number) =>
+    net.at("laptop").send(ip({ dst: "203.0.113.9" }, tcp({ sport, dport: 443 })));
+  for (let i = 0; i < 10; i++) expect(connectFrom(30000 + i)).toArriveAt("internet");
+  expect(connectFrom(30010)).toBeDropped({ at: "router", reason: "CONNTRACK_CONFIRM" });
+});
+
+const source = `---
+parameters:
+  gateway: [home, aws-nat]
+segments:
+  lan: { subnet: 10.1.0.0/24 }
+  wan: { subnet: 203.0.113.0/24 }
+machines:
+  app: { lan: 10.1.0.50 }
+  gw: { lan: 10.1.0.1, wan: 203.0.113.1, nat: <gateway> }
+  db: { wan: 203.0.113.9 }
+---`;
+
+test.each([
+  // After a reboot, the client's next segment gets the same port from this gateway.
+  { gateway: "home", idle: "10m", afterIdle: true, afterReboot: true },
+  { gateway: "aws-nat", idle: "5m", afterIdle: true, afterReboot: false },
+  { gateway: "aws-nat", idle: "10m", afterIdle: false, afterReboot: false },
+])("a connection through $gateway meets $idle of silence, and a reboot", ({
+  gateway,
+  idle,
+  afterIdle,
+  afterReboot,
+}) => {
+  const lab = createLab({ source, parameters: { gateway } });
+  const listener = lab.at("db").listenTcp(5432);
+  const client = lab.at("app").connectTcp("203.0.113.9", 5432);
+  lab.wait("1s"); // `send` takes nothing during the handshake.
+  const server = listener.accept()!;
+  // A silent drop leaves the state ESTABLISHED, so test whether data arrives.
+  const delivers = (): boolean => {
+    if (client.state !== "ESTABLISHED") return false;
+    client.send("query");
+    lab.wait("10s");
+    return server.state === "ESTABLISHED" && server.receive()?.length === 5;
+  };
+  expect(delivers()).toBe(true);
+
+  lab.wait(idle);
+  expect(delivers()).toBe(afterIdle);
+
+  lab.shell("lab", "crash gw");
+  lab.shell("lab", "boot gw");
+  lab.wait("1m");
+  expect(delivers()).toBe(afterReboot);
 });

@@ -30,7 +30,7 @@ export interface NetworkView {
   readonly seed: number;
   /** Virtual time since the start, in ns. */
   readonly nowNs: number;
-  /** One line for each setting so far that is not modelled. */
+  /** One line for each setting so far that is ignored or not modelled. */
   readonly notes: readonly string[];
   /** Advances virtual time by nanoseconds, or by a duration such as `"30s"`, and runs all that is due. */
   wait(duration: number | string): void;
@@ -461,7 +461,7 @@ export interface IpvsService {
   delete(): void;
 }
 
-/** A virtual service with its real servers, as `ipvsadm -Ln --stats` lists it. */
+/** A virtual service with its real servers and their connections, as in `ipvsadm -Ln`. It has no packet or byte counters. */
 export type IpvsServiceInfo = IpvsServiceKey & {
   readonly scheduler: string;
   readonly destinations: {

@@ -100,6 +100,13 @@ export const DROP: { readonly [K in DropReasonName]: DropReason } = Object.freez
   Object.fromEntries(NAMES.map((name, index) => [name, index])),
 ) as { readonly [K in DropReasonName]: DropReason };
 
+/** The names that no packet gets, with what to use in their place. They stay, because programs may mention them. */
+export const UNUSED_REASONS: Readonly<Partial<Record<DropReasonName, string>>> = {
+  NAT_NO_TUPLE:
+    "a NAT rule without a free port gives CONNTRACK_CONFIRM, and a gateway's session table NAT_PORTS_EXHAUSTED",
+  SOCKET_FILTER: "sockets have no filters, and a firewall gives NETFILTER_DROP",
+};
+
 export const DROP_REASON_COUNT = NAMES.length;
 
 export function dropReasonName(reason: DropReason): DropReasonName {

@@ -54,7 +54,8 @@ export const DROP_DESCRIPTIONS: Readonly<Record<DropReasonName, string>> = {
   CABLE_LOSS: "random loss on the link",
   CABLE_QUEUE_FULL: "the link's queue is full",
   CABLE_CUT: "the link is cut or the segment is partitioned",
-  CONNTRACK_CONFIRM: "another conntrack entry has the same addresses and ports",
+  CONNTRACK_CONFIRM:
+    "another conntrack entry has the same addresses and ports, as when a NAT rule has no free port",
   CONNTRACK_HELPER:
     "its conntrack helper found an incomplete FTP command, or a port that another connection has announced",
   CONNTRACK_FULL: "the conntrack table is full (nf_conntrack_max)",

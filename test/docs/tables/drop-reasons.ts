@@ -1,5 +1,5 @@
 /** The list of drop reasons, with the descriptions that traces print. */
-import { DROP, type DropReasonName } from "../../../src/engine/core/drop-reason.ts";
+import { DROP, type DropReasonName, UNUSED_REASONS } from "../../../src/engine/core/drop-reason.ts";
 import { DROP_DESCRIPTIONS, isHarmless } from "../../../src/engine/trace/drop-text.ts";
 import { code } from "../markdown.ts";
 
@@ -12,7 +12,8 @@ const PLACEHOLDERS: Readonly<Record<string, string>> = {
 };
 
 export function generate(): string {
-  const items = (Object.keys(DROP) as DropReasonName[]).sort().map((name) => {
+  const names = (Object.keys(DROP) as DropReasonName[]).filter((name) => !(name in UNUSED_REASONS));
+  const items = names.sort().map((name) => {
     const text = DROP_DESCRIPTIONS[name].replace(/\{(\w+)\}/g, (_, word: string) => PLACEHOLDERS[word]);
     return `- ${code(name)}${isHarmless(DROP[name]) ? " (harmless)" : ""}: ${text}`;
   });
