@@ -31,7 +31,7 @@ import { runJobs } from "../launch/thread-pool.ts";
 import type { TypedLine } from "../typed-line.ts";
 import { baselineText, notesOf } from "./comparison.ts";
 import { EXACT_FIGURES, type ExactResult } from "./exact.ts";
-import { brokenText, documentOf, writeFiles } from "./files.ts";
+import { brokenText, documentOf, type PathResult, writeFiles } from "./files.ts";
 import { furtherRuns } from "./further-seeds.ts";
 import { kernelLauncher } from "./kernel/kernel.ts";
 import type { BenchRun } from "./run.ts";
@@ -43,13 +43,18 @@ const DEFAULT_TOLERANCE_PERCENT = 5;
 export type BenchFlags = SetUpFlags &
   TimeFlags & {
     readonly jobs: number;
+    readonly packetRate?: boolean;
     readonly kernel?: boolean;
     readonly baseline?: string;
     /** Percent. */
     readonly tolerance?: number;
   };
 
-function printCauses(results: readonly ExactResult[], setUps: readonly SetUp[], terminal: Terminal): void {
+export function printCauses(
+  results: readonly PathResult[],
+  setUps: readonly SetUp[],
+  terminal: Terminal,
+): void {
   const broken = [...results.keys()].filter((i) => results[i].causes.length > 0);
   for (const same of groupBy(broken, (i) => JSON.stringify(results[i].causes))) {
     const texts = scopedTexts(setUps, (one) =>

@@ -15,14 +15,16 @@ export const NOISY_NOTE =
 function runNotes(run: BenchRun, hasAllFigures: boolean): string[] {
   const { kernel, path, responsePath, network, loaded, loadNotes, noisy } = run;
   const fault = faultOf(run);
+  const ways = [...(path.fragmented ? ["to"] : []), ...(responsePath?.fragmented ? ["from"] : [])];
+  const direction = `on the way ${ways.join(" and ")} the server`;
   return [
     ...[...(kernel?.notes ?? []), ...(kernel?.failure ? [`not measured: ${kernel.failure}`] : [])].map(
       (text) => `--kernel: ${text}`,
     ),
-    (path.fragmented || responsePath?.fragmented) &&
+    ways.length > 0 &&
       (path.mssBytes === null
-        ? "the datagrams are fragmented on the way, because an MTU is too small for them"
-        : "full packets are fragmented on the way; lower the MTU of the inner network"),
+        ? `the datagrams are fragmented ${direction}, because an MTU is too small for them`
+        : `full packets are fragmented ${direction}; lower the MTU of the inner network`),
     fault !== null && `the path is broken: ${fault}; \`meshwire explain\` finds the cause`,
     network.goodputBitsPerSecond === null &&
       "goodput has no value, because no link limits it and CPU time is not modelled",

@@ -3,7 +3,7 @@
 import { doubtText } from "../../lab/verdict.ts";
 import { benchCsv } from "../../questions/bench/csv.ts";
 import { dropCountJson } from "../../questions/bench/delivery.ts";
-import type { Overview } from "../../questions/bench/page/data.ts";
+import type { BenchPageData, Overview } from "../../questions/bench/page/data.ts";
 import { markdownOf, reportOf } from "../../questions/bench/report.ts";
 import { bySetUp, type Repeats, withoutSeed } from "../../questions/bench/summary.ts";
 import type { CommonKeys } from "../../questions/question.ts";
@@ -27,7 +27,12 @@ interface Outcome {
   readonly overview: Overview;
 }
 
-export function brokenText({ figures, from, to, verdict }: ExactResult, { prefix, flags }: SetUp): string {
+/** Says whether the path of a set-up works. */
+export interface PathResult extends Pick<ExactResult, "from" | "to" | "verdict" | "causes"> {
+  readonly figures: object | null;
+}
+
+export function brokenText({ figures, from, to, verdict }: PathResult, { prefix, flags }: SetUp): string {
   const outcome = figures === null ? "no request reaches a server" : "some requests always fail";
   const clients = figures !== null && flags.from?.includes(",") ? flags.from : from;
   return `${prefix}${clients} -> ${to} is broken${verdict === "false" ? "" : " in the lab"}: ${outcome}.`;
@@ -54,7 +59,11 @@ export function documentOf(outcome: Outcome): CommonKeys & { summary: object[] }
 }
 
 /** A report travels without the terminal's text, so it repeats all that limits its figures. */
-function reportNotes({ common, results, setUps }: Outcome): string[] {
+export function reportNotes({
+  common,
+  results,
+  setUps,
+}: Pick<Outcome, "common" | "setUps"> & { readonly results: readonly PathResult[] }): string[] {
   return [
     ...results.flatMap((result, i) =>
       result.causes.map(({ message }) => `${brokenText(result, setUps[i])} ${message}.`),
@@ -73,17 +82,22 @@ export function writeFiles(
   if (csv !== undefined) writeFile(csv, benchCsv(runObjects(outcome)));
   if (report === undefined || outcome.runs.length === 0) return;
   const [{ file }] = outcome.setUps;
-  const words = ["meshwire", "bench", file, ...(line?.options.flat() ?? [])];
-  const command = words.map(quotedWord).join(" ");
   const data = reportOf(outcome.summary, {
     file,
-    command,
+    command: commandText(file, line),
     overview: outcome.overview,
     notes: reportNotes(outcome),
   });
+  writeReport(report, data, terminal);
+}
+
+export const commandText = (file: string, line: TypedLine | undefined): string =>
+  ["meshwire", "bench", file, ...(line?.options.flat() ?? [])].map(quotedWord).join(" ");
+
+export function writeReport(report: string, data: BenchPageData, terminal: Terminal): void {
   const isMarkdown = /\.md$/i.test(report);
   const fallback = "`meshwire bench --report FILE.md` writes the same table.";
-  const title = `Benchmark of ${file}`;
+  const title = `Benchmark of ${data.file}`;
   writeFile(report, isMarkdown ? markdownOf(data) : htmlPage({ name: "bench", title, data, fallback }));
   terminal.out(`\nReport: ${report}${isMarkdown ? "" : " (open it in a browser)"}\n`);
 }

@@ -16,7 +16,7 @@ import { type DropCount, lossText, traceDelivery } from "../../questions/bench/d
 import { MAX_FLOWS, type Traffic } from "../../questions/bench/traffic.ts";
 import type { Endpoints } from "../../questions/ends.ts";
 import { failUsage, namespaceName } from "../../questions/ends.ts";
-import { SysError } from "../../util/errors.ts";
+import { SysError, UsageError } from "../../util/errors.ts";
 import { median } from "../../util/median.ts";
 import { type CacheUse, measureCacheUse } from "./cache-use.ts";
 import { cpuNs } from "./cpu-time.ts";
@@ -90,9 +90,14 @@ const RULES = 1000;
 /** A slower link holds a batch for so long that control traffic times out. Its rate does not affect a packet's CPU time. */
 const MIN_BITS_PER_SECOND = 10e6;
 
-function rateOf(
-  rounds: readonly number[],
-): Pick<BenchResult, "nsPerPacket" | "spread" | "noisy" | "packetsPerSecond"> {
+export type Rate = Pick<BenchResult, "nsPerPacket" | "spread" | "noisy" | "packetsPerSecond">;
+
+/** The rate of established flows, and what happened to their packets. */
+export type FlowRate = Omit<BenchResult, "shares" | "more">;
+
+export class NoPacketsError extends UsageError {}
+
+function rateOf(rounds: readonly number[]): Rate {
   const [ns, minNs, maxNs] = [median(rounds), Math.min(...rounds), Math.max(...rounds)];
   return {
     nsPerPacket: ns,
@@ -120,7 +125,9 @@ function importHint(lab: Lab, { place, reason }: DropCount): string {
 /** Opens all flows with tracing and returns their drops. Throws UsageError if no packet arrives. */
 function openFlows(traffic: Traffic, { lab, target, from }: Endpoints, flows: number): readonly DropCount[] {
   const to = `${formatIpPort(target.addr, target.port)}/${target.protocol}`;
-  const lost = (why: string) => failUsage(`no packets from ${namespaceName(from)} reach ${to}: ${why}`);
+  const lost = (why: string): never => {
+    throw new NoPacketsError(`no packets from ${namespaceName(from)} reach ${to}: ${why}`, 2);
+  };
   try {
     // A flow that fails must be a refusal, because a baseline counts it as one.
     const { losses } = withLinks(lab, steadyLink, () => traffic.open(flows, true));
@@ -203,6 +210,63 @@ export function openTraffic(
   return { traffic, setupDrops: openFlows(traffic, endpoints, flows) };
 }
 
+function timeTraffic(traffic: Traffic, lab: Lab, { captures, roundNs, isWarm }: BenchOptions): Rate {
+  const recorded = (): void => {
+    const capture = new NetworkCapture(lab, "bench", { promiscuous: false, traces: false });
+    sendBatches(traffic, CAPTURED_BATCHES);
+    capture.stop();
+  };
+  const work = captures ? recorded : (): void => traffic.sendBatch();
+  return rateOf(steadyRounds(traffic, roundNs, work, isWarm === true && !captures));
+}
+
+/** Opens the flows and times them. They stay open for further measurements. */
+function measureFlows(
+  endpoints: Endpoints,
+  options: BenchOptions,
+  progress: (text: string) => void,
+): { traffic: Traffic; rate: FlowRate } {
+  const { lab } = endpoints;
+  progress("tracing the first packets");
+  const { traffic, setupDrops } = openTraffic(endpoints, options);
+  progress("measuring the packet rate");
+  traffic.drain();
+  Object.assign(traffic.counts, { packets: 0, sent: 0, arrived: 0, resent: 0 });
+  const times = timeTraffic(traffic, lab, options);
+  traffic.drain();
+  const counts = { ...traffic.counts };
+  const flowCache = measureCacheUse(lab, () => {
+    sendBatches(traffic, CACHE_BATCHES);
+    traffic.drain();
+  });
+  const isLossy = counts.arrived < counts.sent || counts.resent > 0;
+  const rate = {
+    flows: traffic.flows,
+    flowsWanted: options.flows,
+    bytes: traffic.bytes,
+    ...times,
+    ...counts,
+    losses: isLossy ? locateDrops(traffic, endpoints) : [],
+    refusals: traffic.flows < options.flows ? setupDrops : [],
+    receivers: traffic.receivers.map(({ ns, sport }) => `${namespaceName(ns)}:${sport}`),
+    flowCache,
+  };
+  return { traffic, rate };
+}
+
+/** Times the same flows with the flow cache and without it. Throws NoPacketsError, and SysError if a connection breaks. */
+export function measureRates(
+  endpoints: Endpoints,
+  options: BenchOptions,
+  progress: (text: string) => void,
+): FlowRate & { readonly uncached: Rate } {
+  const { lab } = endpoints;
+  const { traffic, rate } = measureFlows(endpoints, options, progress);
+  progress("measuring without the flow cache");
+  for (const { flowCache } of lab.kernels.values()) flowCache.enabled = false;
+  return { ...rate, uncached: timeTraffic(traffic, lab, options) };
+}
+
 /** Throws SysError if a connection breaks. */
 export function measure(
   live: LiveLab,
@@ -211,30 +275,10 @@ export function measure(
   progress: (text: string) => void,
 ): BenchResult {
   const { lab } = live;
-  const { flows, captures, roundNs, hasProfile = true } = options;
+  const { flows, roundNs, hasProfile = true } = options;
   const isUdp = endpoints.target.protocol === "udp";
-  progress("tracing the first packets");
-  const { traffic, setupDrops } = openTraffic(endpoints, options);
-  progress("measuring the packet rate");
-  traffic.drain();
-  Object.assign(traffic.counts, { packets: 0, sent: 0, arrived: 0, resent: 0 });
+  const { traffic, rate } = measureFlows(endpoints, options, progress);
   const sendBatch = () => traffic.sendBatch();
-  const recorded = () => {
-    const capture = new NetworkCapture(lab, "bench", { promiscuous: false, traces: false });
-    sendBatches(traffic, CAPTURED_BATCHES);
-    capture.stop();
-  };
-  const work = captures ? recorded : sendBatch;
-  const rounds = steadyRounds(traffic, roundNs, work, options.isWarm === true && !captures);
-  traffic.drain();
-  const counts = { ...traffic.counts };
-  const working = traffic.flows;
-  const flowCache = measureCacheUse(lab, () => {
-    sendBatches(traffic, CACHE_BATCHES);
-    traffic.drain();
-  });
-  const isLossy = counts.arrived < counts.sent || counts.resent > 0;
-  const losses = isLossy ? locateDrops(traffic, endpoints) : [];
   // New rules empty the flow cache, which refills sooner while the flows are few.
   progress("measuring with more rules");
   const plainRounds = (): number[] => timeRounds(traffic, roundNs, sendBatch);
@@ -256,15 +300,7 @@ export function measure(
   };
   const shares = hasProfile ? timePlaces(lab, endpoints.from, timed) : [];
   return {
-    flows: working,
-    flowsWanted: flows,
-    bytes: traffic.bytes,
-    ...rateOf(rounds),
-    ...counts,
-    losses,
-    refusals: working < flows ? setupDrops : [],
-    receivers: traffic.receivers.map(({ ns: where, sport }) => `${namespaceName(where)}:${sport}`),
-    flowCache,
+    ...rate,
     shares: shares.filter((share) => share.ns > 0),
     more: { newFlowNs, flows: traffic.flows, flowsNsPerPacket, ...perRule },
   };

@@ -20,6 +20,7 @@ import type { SetUp } from "./set-up.ts";
 import { planCopies, timeEmulator } from "./timed.ts";
 
 const KERNEL_HINT = "--kernel measures the CPU cost of rules and NAT.";
+const RATE_HINT = "--packet-rate measures the emulator's own speed for each row.";
 
 export type TimeFlags = {
   readonly flows: number;
@@ -98,7 +99,7 @@ function printDetails(
   terminal: Terminal,
 ): void {
   const timed = runs.filter(isTimed);
-  if (timed.length > 0) terminal.out(`${packetRateLine(timed)}\n\n`);
+  terminal.out(`${timed.length > 0 ? packetRateLine(timed) : RATE_HINT}\n\n`);
   terminal.out(`${remarksText(overview)}${limitsText(overview)}\n${headingText(tableOf(summary))}`);
   printSections(summary, ["Network", "Load", "Path", "Kernel"], terminal);
 }

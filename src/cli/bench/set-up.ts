@@ -22,6 +22,7 @@ export type SetUpFlags = SampleFlags & {
   readonly from?: string;
   readonly to?: string;
   readonly set?: Readonly<Record<string, string>>;
+  readonly captureCost?: boolean;
   readonly streams?: number;
   readonly direction?: string;
   readonly rate?: number;
@@ -41,7 +42,7 @@ export interface SetUp {
 
 function start({ file, point, flags }: SetUp, terminal: TaskTerminal, skip: SkipCiphers): LiveLab {
   const plain = readLabFile(file, point.seed, point.parameters);
-  const loaded = flags.captures === undefined ? skip(plain) : plain;
+  const loaded = flags.captures === undefined && !flags.captureCost ? skip(plain) : plain;
   return startLab(new LabFileRun(loaded, UNRECORDED), terminal);
 }
 

@@ -13,7 +13,7 @@ import { type Copy, copyOf } from "./kernel/kernel.ts";
 import { type BenchOptions, type BenchResult, measure, openTraffic } from "./measure.ts";
 import { endpointsOf, type Measurement, type SetUp, withSetUp } from "./set-up.ts";
 
-const ROUND_NS = 15 * MS;
+export const ROUND_NS = 15 * MS;
 
 /** The labs' notes are dropped, because they were printed with the exact figures. */
 function inTurn<T>(

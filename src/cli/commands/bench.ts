@@ -24,7 +24,7 @@ const OPTION_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Main options:": ["--from", "--to", "--set", "--report", "--verbose"],
   "The load:": ["--streams", "--direction", "--rate", "--duration"],
   "Stored results:": ["--json", "--csv", "--baseline", "--tolerance"],
-  "CPU time:": ["--kernel", "--flows", "--bytes", "--capture-cost"],
+  "CPU time:": ["--packet-rate", "--kernel", "--flows", "--bytes", "--capture-cost"],
 };
 
 function groupOptions(command: Command): void {
@@ -62,6 +62,12 @@ export function addBench(program: Command, context: CommandContext): void {
     .argument("<lab>", LAB_FILE_HELP)
     .addOption(jobsOption())
     .addOption(watchOption())
+    .addOption(
+      new Option(
+        "--packet-rate",
+        "measure only the emulator's packets per CPU second, with and without its flow cache",
+      ).conflicts(["kernel", "baseline", "tolerance", "captures"]),
+    )
     .option("--kernel", "also measure a copy of the lab in this computer's Linux kernel")
     .addOption(
       asserting(
@@ -88,12 +94,16 @@ export function addBench(program: Command, context: CommandContext): void {
     .option("--capture-cost", "capture on all interfaces while measuring CPU times", false)
     .option(
       "-v, --verbose",
-      "print all figures and conditions; for one set-up, also the emulator's packet rate",
+      "print all figures and conditions; for one set-up, also where the emulator's time goes",
     )
     .action(async (file: string, { seed, ...flags }: BenchFlags & { readonly seed?: number }) => {
-      const { benchLabFile } = await import("../bench/bench.ts");
+      const bench = flags.packetRate
+        ? (await import("../bench/packet-rate/command.ts")).benchPacketRate
+        : (await import("../bench/bench.ts")).benchLabFile;
       const set = seed === undefined ? flags.set : { seed: String(seed), ...flags.set };
-      context.status = await benchLabFile(file, { ...flags, set }, context.terminal, context.line);
+      context.status = await bench(file, { ...flags, set }, context.terminal, context.line);
     });
+  command.options.find(({ long }) => long === "--json")!.description +=
+    "; this times the emulator too, which takes seconds for each set-up";
   groupOptions(command);
 }

@@ -8,7 +8,7 @@ import { hasTooFewSamples, isShown, machineOf, mainFigures } from "./overview/co
 import type { CurvePlot, FigurePlot, Point } from "./page/data.ts";
 import { percentText } from "./rows.ts";
 import type { CurveName } from "./series.ts";
-import { plausibleRange, type Repeats, typicalRun } from "./summary.ts";
+import { plausibleRange, type Range, type Repeats, scaled, typicalRun } from "./summary.ts";
 
 const parsePlain = (text: string): number | null =>
   /^\d*\.?\d+%?$/.test(text) ? Number.parseFloat(text) : null;
@@ -22,7 +22,12 @@ function numbersOf(values: readonly Value[]): number[] | null {
   return (numbers as number[] | undefined) ?? null;
 }
 
-function plotOf(setUps: readonly Repeats[], figure: Figure, title: string): FigurePlot {
+/** Plots a figure against the parameters. `rangeIn` returns null for a set-up without it. */
+export function plotOfRanges<SetUp extends Pick<Repeats, "parameters">>(
+  setUps: readonly SetUp[],
+  title: string,
+  rangeIn: (setUp: SetUp) => Range | null,
+): FigurePlot {
   const names = variedNames(setUps);
   // A line through two points would suggest the values between them.
   const axis = names
@@ -36,24 +41,39 @@ function plotOf(setUps: readonly Repeats[], figure: Figure, title: string): Figu
   const labels = setUps.map(({ parameters }) =>
     axis ? String(parameters[axis.name]) : setUpText(parameters, inner),
   );
-  const { key, kind, scale = 1 } = figure;
-  const points = setUps.flatMap(({ parameters, figures, runs }, i) => {
-    if (!isShown(setUps[i], figure) || hasTooFewSamples(setUps[i], figure)) return [];
-    const { median } = figures[key];
-    const { min, max } = kind === "Kernel" ? { min: median, max: median } : plausibleRange(runs, figure);
+  const points = setUps.flatMap((setUp, i) => {
+    const range = rangeIn(setUp);
+    if (range === null) return [];
     return {
       x: axis?.numbers?.[i] ?? [...new Set(labels)].indexOf(labels[i]),
       label: labels[i],
-      series: setUpText(parameters, others),
-      median: median / scale,
-      min: min / scale,
-      max: max / scale,
+      series: setUpText(setUp.parameters, others),
+      ...range,
     };
   });
   return { title, axis: axis?.name ?? null, points };
 }
 
-/** Returns the plots of the figures in the first table. */
+const plotOf = (setUps: readonly Repeats[], figure: Figure, title: string): FigurePlot =>
+  plotOfRanges(setUps, title, (setUp) => {
+    if (!isShown(setUp, figure) || hasTooFewSamples(setUp, figure)) return null;
+    const { median } = setUp.figures[figure.key];
+    const range =
+      figure.kind === "Kernel" ? { median, min: median, max: median } : plausibleRange(setUp.runs, figure);
+    return scaled(range, figure.scale);
+  });
+
+/** Reports whether several set-ups have the same values, to the digits that a table prints. */
+function areEqual(rows: readonly unknown[]): boolean {
+  const shown = (_: string, value: unknown): unknown =>
+    typeof value === "number" ? value.toPrecision(3) : value;
+  return rows.length > 1 && new Set(rows.map((row) => JSON.stringify(row, shown))).size === 1;
+}
+
+const varies = ({ points }: FigurePlot): boolean =>
+  points.length > 1 && !areEqual(points.map(({ median, min, max }) => [median, min, max]));
+
+/** Returns the plots of those figures in the first table that differ between its rows. */
 export function mainPlotsOf(setUps: readonly Repeats[]): FigurePlot[] {
   const isUnequal = setUps.some((one) => typicalRun(one).network.unequalBackends);
   const conditionOf = ({ kind, isMoreBetter }: Figure): string => {
@@ -65,7 +85,7 @@ export function mainPlotsOf(setUps: readonly Repeats[]): FigurePlot[] {
     .map((figure) =>
       plotOf(setUps, figure, titleOf({ ...figure, label: figure.label + conditionOf(figure) })),
     )
-    .filter(({ points }) => points.length > 1);
+    .filter(varies);
 }
 
 /** Returns a plot for each further figure of a section that varies along a numeric parameter. */
@@ -73,7 +93,7 @@ export function plotsOf(setUps: readonly Repeats[], kind: Kind): FigurePlot[] {
   const main = mainFigures(setUps);
   return FIGURES.filter((figure) => figure.kind === kind && !main.includes(figure))
     .map((figure) => plotOf(setUps, figure, titleOf(figure)))
-    .filter(({ axis, points }) => axis !== null && new Set(points.map(({ median }) => median)).size > 1);
+    .filter((plot) => plot.axis !== null && varies(plot));
 }
 
 const CURVES: readonly (readonly [CurveName, CurvePlot["kind"], string])[] = [
@@ -85,17 +105,17 @@ const CURVES: readonly (readonly [CurveName, CurvePlot["kind"], string])[] = [
   ["queue", "wait", "Wait in the longest queue (ms)"],
 ];
 
-/** Returns the plots of samples that are not all zero. Each set-up shows its typical run. */
+/** Returns the plots of samples that are neither all zero nor equal in all set-ups. Each set-up shows its typical run. */
 export const curvePlotsOf = (setUps: readonly Repeats[]): CurvePlot[] =>
   CURVES.map(([key, kind, title]) => ({
     title,
     kind,
     curves: setUps.map((one) => typicalRun(one).series?.[key] ?? []),
-  })).filter(({ curves }) => curves.flat().some(([x, y]) => x > 0 && y > 0));
+  })).filter(({ curves }) => curves.flat().some(([x, y]) => x > 0 && y > 0) && !areEqual(curves));
 
-/** Returns the bars of the backends in each set-up's typical run. */
-export const backendBarsOf = (setUps: readonly Repeats[]): Point[] =>
-  setUps.flatMap((one, i) =>
+/** Returns the bars of the backends in each set-up's typical run, unless all set-ups have the same. */
+export function backendBarsOf(setUps: readonly Repeats[]): Point[] {
+  const groups = setUps.map((one, i) =>
     (typicalRun(one).series?.backends ?? []).map(({ names, share, medianMs }) => ({
       x: i,
       label: `${[...new Set(names.map(machineOf))].sort().join(", ")} (${percentText(share)})`,
@@ -105,3 +125,7 @@ export const backendBarsOf = (setUps: readonly Repeats[]): Point[] =>
       max: medianMs,
     })),
   );
+  return areEqual(groups.map((bars) => bars.map(({ label, median }) => [label, median])))
+    ? []
+    : groups.flat();
+}

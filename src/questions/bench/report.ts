@@ -76,19 +76,24 @@ export function markdownOf({
     ...(overview.limits.length === 0 ? [] : [["Limits:"], list(overview.limits)]),
     ["Conditions:"],
     list(heading),
-    [
-      tableLine(columns.map(escaped)),
-      tableLine(columns.map(() => "---")),
-      ...sections.flatMap(({ title, rows, equal }) => [
-        tableLine(columns.map((_, i) => (i === 0 ? `**${escaped(title)}**` : ""))),
-        ...[...rows, ...equal].map((row) =>
-          tableLine(row.map((text) => escaped(text).replace(/^ {2}/, "&emsp;"))),
-        ),
-      ]),
-    ],
+    sections.length === 0
+      ? []
+      : [
+          tableLine(columns.map(escaped)),
+          tableLine(columns.map(() => "---")),
+          ...sections.flatMap(({ title, rows, equal }) => [
+            tableLine(columns.map((_, i) => (i === 0 ? `**${escaped(title)}**` : ""))),
+            ...[...rows, ...equal].map((row) =>
+              tableLine(row.map((text) => escaped(text).replace(/^ {2}/, "&emsp;"))),
+            ),
+          ]),
+        ],
     list([...sections.flatMap(({ remarks }) => remarks), ...notes]),
     ["Measured with:"],
     command.split("\n").map((line) => `    ${line}`),
   ];
-  return blocks.map((lines) => `${lines.join("\n")}\n`).join("\n");
+  return blocks
+    .filter((lines) => lines.length > 0)
+    .map((lines) => `${lines.join("\n")}\n`)
+    .join("\n");
 }

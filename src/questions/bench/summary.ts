@@ -36,6 +36,13 @@ export type Range = Pick<FigureSummary, "median" | "min" | "max">;
 export const rangeOf = (values: readonly number[]): Range | null =>
   values.length === 0 ? null : { median: median(values), min: Math.min(...values), max: Math.max(...values) };
 
+/** Converts a range to a unit that is `scale` times as large. */
+export const scaled = ({ median, min, max }: Range, scale = 1): Range => ({
+  median: median / scale,
+  min: min / scale,
+  max: max / scale,
+});
+
 /** Reports whether a link or a rule on the path loses or delays packets at random. */
 export const hasRandomPath = ({ conditions, intervals = {} }: SetUpFigures): boolean =>
   conditions.links.some(isRandom) ||

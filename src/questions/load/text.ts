@@ -77,7 +77,12 @@ function runParagraphs(run: LoadRun, output: Output): string[][] {
   return [
     [
       `${failed} of ${plural(sent, "request")} failed${failed === 0 ? "" : ` (${percentText(failed, sent)}), in ${plural(outages.length, "outage")}`}.`,
-      ...(failed < sent ? [`Successful requests: ${latency.join(", ")}.`] : []),
+      ...(failed < sent
+        ? [
+            `Successful requests: ${latency.join(", ")}.`,
+            "These times include the work of the server, which `bench` omits.",
+          ]
+        : []),
     ],
     historyLines(run, output),
     shares.length === 0

@@ -20,9 +20,12 @@ test.each<[BenchRun, (string | RegExp)[], true?]>([
   ],
   [
     runOf({}, { responsePath: FRAGMENTED }),
-    ["full packets are fragmented on the way; lower the MTU of the inner network"],
+    ["full packets are fragmented on the way from the server; lower the MTU of the inner network"],
   ],
-  [runOf({}, { path: { ...FRAGMENTED, mssBytes: null } }), [/^the datagrams are fragmented/]],
+  [
+    runOf({}, { path: { ...FRAGMENTED, mssBytes: null } }),
+    [/^the datagrams are fragmented on the way to the server,/],
+  ],
   [
     runOf({ network: { failedRequests: 1000 } }),
     ["the path is broken: no request gets a response; `meshwire explain` finds the cause"],

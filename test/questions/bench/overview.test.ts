@@ -114,7 +114,7 @@ test.each<[Variation, RegExp]>([
 });
 
 test("a spread that exceeds its figure is written as its upper end", () => {
-  expect(cellsOf(overview(runsOf("a", [8, 9, 30])))["Goodput Mbit/s"]).toBe("9 (up to 30)");
+  expect(cellsOf(overview(runsOf("a", [8, 9, 30])))["Goodput Mbit/s"]).toBe("8 to 30");
 });
 
 test("downloads have their own limit and backend", () => {
@@ -270,5 +270,10 @@ test.each([
   const kernel = { "kernel.nsPerPacket": { median: 2e4, min: 0, max: 1e6, ratio, differs } };
   const setUps = summarize([...runsOf("a", [9]), ...runsOf("b", [9])], [kernel, kernel]);
   expect(cellsOf(overviewOf(setUps))["CPU µs per packet"]).toBe(`20|${cell}`);
-  expect(mainPlotsOf(setUps).at(-1)!.points[0]).toMatchObject({ min: 20, median: 20, max: 20 });
+  const slower = { "kernel.nsPerPacket": { ...kernel["kernel.nsPerPacket"], median: 3e4 } };
+  const unequal = summarize(
+    setUps.flatMap(({ runs }) => runs),
+    [kernel, slower],
+  );
+  expect(mainPlotsOf(unequal).at(-1)!.points[0]).toMatchObject({ min: 20, median: 20, max: 20 });
 });

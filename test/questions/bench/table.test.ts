@@ -138,28 +138,30 @@ describe("the files", () => {
     expect(text).toContain("- Note: see `--kernel`.\n\nMeasured with:\n\n    meshwire bench lab.md\n");
   });
 
+  const rising = (modes: string[]) =>
+    reportOf(summarize(modes.flatMap((mode, i) => runsOf(mode, [8 + i, 9 + i]))), about);
+
   test.each([
     [["500us", "1ms", "1s"], "mode", [5e5, 1e6, 1e9]],
     [["0", "0.5%", "1%"], "mode", [0, 0.5, 1]],
   ])("the plot of %j", (modes, axis, places) => {
-    const [plot] = report(...modes).mainPlots;
-    expect(plot).toMatchObject({ axis, points: places.map((x) => ({ x, median: 8.5, min: 8, max: 9 })) });
+    const [plot] = rising(modes).mainPlots;
+    expect(plot).toMatchObject({
+      axis,
+      points: places.map((x, i) => ({ x, median: 8.5 + i, min: 8 + i, max: 9 + i })),
+    });
   });
 
   test.each([[["a", "b", "c"]], [["1", "2"]]])("the values %j get bars", (modes) => {
-    const { mainPlots, sections } = report(...modes);
+    const { mainPlots, sections } = rising(modes);
     const points = modes.map((mode, x) => ({ x, label: `mode=${mode}`, series: "" }));
-    expect(mainPlots).toMatchObject([
-      { title: "Goodput, one connection (Mbit/s)", axis: null, points },
-      { title: "Request latency, mean, idle (ms)", axis: null, points },
-      { title: "Request latency, p99, idle (ms)", axis: null, points },
-    ]);
+    expect(mainPlots).toMatchObject([{ title: "Goodput, one connection (Mbit/s)", axis: null, points }]);
     expect(sections[0].plots).toEqual([]);
   });
 
   test("bars are coloured by the last parameter, and grouped by the others", () => {
-    const runs = ["ax", "ay", "bx", "by"].map(([mode, tcp]) => ({
-      ...runsOf(mode, [9])[0],
+    const runs = ["ax", "ay", "bx", "by"].map(([mode, tcp], i) => ({
+      ...runsOf(mode, [9 + i])[0],
       parameters: { mode, tcp },
     }));
     const [{ points }] = reportOf(summarize(runs), about).mainPlots;
@@ -185,7 +187,19 @@ describe("the files", () => {
     expect(sections.at(-1)!.title).toBe("Path (counted)");
   });
 
-  test("only a comparison has plots, and further figures get one if they vary", () => {
+  test.each([
+    [1.0001, 0],
+    [2, 1],
+  ])("requests of 1 ms and %f ms get %i plot of curves and of backends", (other, plots) => {
+    const runs = [1, other].map((ms) => ({
+      ...runsOf(`${ms}`, [9])[0],
+      series: idleSeries([{ backend: "a/t:80", startNs: 0, tookNs: 1e6 * ms }]),
+    }));
+    const { curvePlots, backends } = reportOf(summarize(runs), about);
+    expect([curvePlots.length, backends.length]).toEqual([plots, 2 * plots]);
+  });
+
+  test("only the figures that vary get a plot", () => {
     expect(report("a").mainPlots).toEqual([]);
     const setUps = summarize(
       [4, 4.5, 5].flatMap((ms) =>
@@ -195,9 +209,7 @@ describe("the files", () => {
     const { mainPlots, sections } = reportOf(setUps, about);
     expect([...mainPlots, ...sections.flatMap(({ plots }) => plots)].map(({ title }) => title)).toEqual([
       "Goodput, most distant backend (Mbit/s)",
-      "Request latency, mean, idle (ms)",
       "Request latency, p99, idle (ms)",
-      "Request latency, p99, under load (ms)",
       "Request latency, p95 (ms)",
       "Goodput (Mbit/s)",
     ]);

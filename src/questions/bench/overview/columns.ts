@@ -7,7 +7,15 @@ import { type Figure, faultOf, figureAt } from "../figures.ts";
 import type { OverviewCell, OverviewColumn } from "../page/data.ts";
 import { P99_REQUESTS } from "../request.ts";
 import { ASSUMED_MARK, percentText, ratioText, restsOnAssumption } from "../rows.ts";
-import { EQUAL_SPREAD, isRough, plausibleRange, type Range, type Repeats, typicalRun } from "../summary.ts";
+import {
+  EQUAL_SPREAD,
+  isRough,
+  plausibleRange,
+  type Range,
+  type Repeats,
+  scaled,
+  typicalRun,
+} from "../summary.ts";
 import type { QueueWait, RequestFigures } from "../types.ts";
 
 /** A set-up has no figures if no request reaches a server. */
@@ -76,13 +84,22 @@ export const hasTooFewSamples = (setUp: Repeats, figure: Figure): boolean =>
 
 const roughText = (value: number): string => value.toLocaleString("en-US", { maximumSignificantDigits: 2 });
 
-/** Returns the distance to the farther end of a range as `±1.5`, or "" if comparisons would ignore it. */
-function spreadText({ median, min, max }: Range, scale = 1): string {
+/** A percentile can jump to the time of a retransmission. Beyond this spread, its median and ± would both mislead. */
+const WIDE_SPREAD = 1 / 3;
+export const RANGE_WORD = " to ";
+
+/** Returns a median with the distance to the farther end of its range, or a wide range alone. `mark` follows the figure. */
+export function spreadCell(
+  { median, min, max }: Range,
+  mark = "",
+  format: (value: number) => string = numberText,
+): OverviewCell {
   const margin = Math.max(median - min, max - median);
-  if (margin <= EQUAL_SPREAD * median) return "";
-  // A percentile can jump to the time of a retransmission, and ± would then suggest negative values.
-  if (margin > median) return `(up to ${numberText(max / scale)})`;
-  return `±${roughText(margin / scale)}`;
+  if (margin > WIDE_SPREAD * median) return textCell(roughText(min) + RANGE_WORD + roughText(max) + mark);
+  return {
+    text: format(median) + mark,
+    spread: margin <= EQUAL_SPREAD * median ? "" : `±${roughText(margin)}`,
+  };
 }
 
 /** The times of a busy computer vary far more than the factors between interleaved rounds. */
@@ -91,8 +108,9 @@ function factorText({ figures }: Repeats, { key }: Figure): string {
   if (ratio === null) return "";
   if (differs === false) return "(no difference)";
   const [min, max] = interval ?? [ratio, ratio];
-  const spread = differs ? spreadText({ median: ratio, min, max }) : "undecided";
-  return `(${ratioText(ratio)}x${spread && ` ${spread}`})`;
+  if (!differs) return `(${ratioText(ratio)}x undecided)`;
+  const { text, spread } = spreadCell({ median: ratio, min, max }, "x", ratioText);
+  return `(${text}${spread && ` ${spread}`})`;
 }
 
 function figureCell(setUp: Repeats, figure: Figure, isFirst: boolean): OverviewCell {
@@ -105,10 +123,9 @@ function figureCell(setUp: Repeats, figure: Figure, isFirst: boolean): OverviewC
   }
   const value = setUp.figures[key].median / scale;
   if (isRough(setUp.runs, figure)) return textCell(`${ABOUT} ${roughText(value)}`);
-  const text = numberText(value);
-  if (kind === "Kernel") return { text, spread: isFirst ? "" : factorText(setUp, figure) };
+  if (kind === "Kernel") return { text: numberText(value), spread: isFirst ? "" : factorText(setUp, figure) };
   const mark = isMoreBetter && setUp.runs.some(restsOnAssumption) ? ASSUMED_MARK : "";
-  return { text: text + mark, spread: spreadText(plausibleRange(setUp.runs, figure), scale) };
+  return spreadCell(scaled(plausibleRange(setUp.runs, figure), scale), mark);
 }
 
 export function figureColumn(rows: Rows, figure: Figure): OverviewColumn {

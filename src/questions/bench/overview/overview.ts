@@ -19,6 +19,7 @@ import {
   limitOf,
   mainFigures,
   queueOf,
+  RANGE_WORD,
   STREAMS,
   TOO_FEW,
   textCell,
@@ -61,8 +62,9 @@ function marksOf(setUps: readonly Repeats[], columns: readonly OverviewColumn[])
     const need = `${TOO_FEW}: p99 needs ${P99_REQUESTS} responses.`;
     entries.push([`${need} For more under load, raise --duration or --rate.`, need]);
   }
-  if (cells.some(({ spread }) => spread.includes("±"))) {
-    const meaning = "± is how far chance can move a figure.";
+  const hasRange = cells.some(({ text }) => text.includes(RANGE_WORD));
+  if (hasRange || cells.some(({ spread }) => spread.includes("±"))) {
+    const meaning = `±${hasRange ? " or a range" : ""} is how far chance can move a figure.`;
     entries.push([`${meaning} Do not rank rows that overlap.`, meaning]);
   }
   // A timeout of a second or more hides the wait in any queue, so a longer queue can leave p99 unchanged.
@@ -91,6 +93,15 @@ function limitsOf(setUps: readonly Repeats[]): string[] {
   ];
 }
 
+export const parameterColumns = (
+  rows: readonly { readonly parameters: ParameterValues }[],
+): OverviewColumn[] =>
+  variedNames(rows).map((name) => ({
+    kind: "parameter",
+    heading: ["", name],
+    cells: rows.map(({ parameters }) => textCell(String(parameters[name]))),
+  }));
+
 /** `planned` also has the runs without figures. `warnings` are sentences about what the figures do not show. */
 export function overviewOf(
   setUps: readonly Repeats[],
@@ -105,13 +116,7 @@ export function overviewOf(
   const figures = mainFigures(setUps);
   const [rate] = figures;
   const columns = [
-    ...names.map(
-      (name): OverviewColumn => ({
-        kind: "parameter",
-        heading: ["", name],
-        cells: all.map(({ parameters }) => textCell(String(parameters[name]))),
-      }),
-    ),
+    ...parameterColumns(all),
     ...figures.map((figure) => figureColumn(rows, figure)),
     limitColumn(rows, rate),
   ];

@@ -4,10 +4,13 @@ import { groupBy } from "../../../util/group-by.ts";
 import { numberText } from "../../../util/number-text.ts";
 import { DASHES, STYLE, tickText, widthOf, withGroupRoles } from "../../sweep/page/plots.ts";
 import { curveAxes, parameterAxis } from "./axes.ts";
-import type { CurvePlot, Point } from "./data.ts";
+import type { CurvePlot, FigurePlot, Point } from "./data.ts";
 
 const CURVES_WIDTH = 520;
-const LINES_WIDTH = 330;
+const LINES_WIDTH = 400;
+const MAX_BARS = 24;
+/** The height of a value's label, as a fraction of the largest value. */
+const LABEL_HEIGHT = 0.1;
 const MARGIN = { left: 56, right: 32 };
 
 /** The palette of Okabe and Ito, which stays distinct with colour blindness, with violet and grey for its yellow and black. */
@@ -46,9 +49,29 @@ export function curveChart(plot: CurvePlot, shown: readonly number[]): Element {
   );
 }
 
+function scaleOf(points: readonly Point[]): Plot.ScaleOptions {
+  const labelWidth = widthOf(points.flatMap(({ label, median }) => [label, numberText(median)])) + 4;
+  return parameterAxis(points, LINES_WIDTH - MARGIN.left - MARGIN.right, labelWidth);
+}
+
+/** Returns the points of a line chart that have room for their value. */
+function labelled(points: readonly Point[]): Point[] {
+  const ticks = scaleOf(points).ticks as number[];
+  const height = LABEL_HEIGHT * Math.max(...points.map(({ max }) => max));
+  const isCovered = ({ x, median }: Point): boolean =>
+    points.some((other) => other.x === x && other.median > median && other.median - median < height);
+  return points.filter((point) => ticks.includes(point.x) && !isCovered(point));
+}
+
+/** Reports whether bars can label each value where lines cannot. */
+export const needsBars = (points: readonly Point[]): boolean =>
+  points.length <= MAX_BARS && labelled(points).length < points.length;
+
+/** The values of a numeric parameter share one colour. */
+export const asBars = ({ axis, points }: FigurePlot): readonly Point[] =>
+  axis === null ? points : points.map((point) => ({ ...point, x: 0, label: `${axis}=${point.label}` }));
+
 export function lineChart(axis: string, points: readonly Point[]): Element {
-  const labelWidth = widthOf(points.map(({ label }) => label)) + 4;
-  const scale = parameterAxis(points, LINES_WIDTH - MARGIN.left - MARGIN.right, labelWidth);
   const lines = groupBy(points, ({ series }) => series).map((line) => line.sort((a, b) => a.x - b.x));
   const domain = lines.map(([{ series }]) => series);
   const stroke = lines.length > 1 ? "series" : "var(--bar)";
@@ -59,7 +82,7 @@ export function lineChart(axis: string, points: readonly Point[]): Element {
     marginLeft: MARGIN.left,
     marginRight: MARGIN.right,
     marginBottom: 44,
-    x: { ...scale, label: axis, inset: 8 },
+    x: { ...scaleOf(points), label: axis, inset: 20 },
     y: { label: null, grid: true, zero: true, nice: true, ticks: 5, tickFormat: tickText },
     ...(lines.length > 1 && {
       color: { type: "categorical", domain },
@@ -71,6 +94,7 @@ export function lineChart(axis: string, points: readonly Point[]): Element {
         Plot.line(line, { x: "x", y: "median", stroke, strokeDasharray: DASHES[i % DASHES.length] }),
       ]),
       Plot.ruleX(points, { x: "x", y1: "min", y2: "max", stroke }),
+      Plot.text(labelled(points), { x: "x", y: "median", text: ({ median }) => numberText(median), dy: -12 }),
       Plot.dot(points, {
         x: "x",
         y: "median",

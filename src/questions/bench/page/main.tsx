@@ -1,10 +1,10 @@
 /** The script of the benchmark's page: its plots, its tables and its conditions. */
 
-import { type ComponentChildren, Fragment, type JSX, render } from "preact";
+import { Fragment, type JSX, render } from "preact";
 import { useState } from "preact/hooks";
 import { Drawing } from "../../sweep/page/drawing.tsx";
 import { Bars } from "./bars.tsx";
-import { curveChart, DISTINCT_CURVES, lineChart, strokeOf } from "./charts.ts";
+import { asBars, curveChart, DISTINCT_CURVES, lineChart, needsBars, strokeOf } from "./charts.ts";
 import type { BenchPageData, CurvePlot, Overview, PageSection } from "./data.ts";
 
 const withCode = (line: string): (JSX.Element | string)[] =>
@@ -57,10 +57,9 @@ interface CurvesProps {
   readonly title: string;
   readonly legend: readonly string[];
   readonly plots: readonly CurvePlot[];
-  readonly children?: ComponentChildren;
 }
 
-function Curves({ title, legend, plots, children }: CurvesProps): JSX.Element {
+function Curves({ title, legend, plots }: CurvesProps): JSX.Element {
   const [shown, setShown] = useState([...legend.keys()].slice(0, DISTINCT_CURVES));
   const toggle = (setUp: number): void =>
     setShown([...legend.keys()].filter((i) => shown.includes(i) !== (i === setUp)));
@@ -91,7 +90,6 @@ function Curves({ title, legend, plots, children }: CurvesProps): JSX.Element {
           </div>
         ))}
       </div>
-      {children}
     </section>
   );
 }
@@ -151,8 +149,8 @@ function Plots({ title, plots }: Pick<PageSection, "title" | "plots">): JSX.Elem
         {plots.map((plot) => (
           <div key={plot.title}>
             <h3>{plot.title}</h3>
-            {plot.axis === null ? (
-              <Bars points={plot.points} />
+            {plot.axis === null || needsBars(plot.points) ? (
+              <Bars points={asBars(plot)} />
             ) : (
               <Drawing draw={() => lineChart(plot.axis!, plot.points)} inputs={[]} />
             )}
@@ -200,22 +198,23 @@ function Benchmark(data: BenchPageData): JSX.Element {
         <p class="soft">{heading[0]}</p>
       </header>
       <main>
-        {distributions.length > 0 && (
-          <Curves title="Requests answered within each time" legend={legend} plots={distributions}>
-            <div class="backends">
-              <h3>Median idle latency of each backend (ms), with its share of the requests</h3>
-              <Bars points={backends} />
-            </div>
-          </Curves>
-        )}
         <OverviewTable {...overview} remarks={[...overview.remarks, ...notes]} />
-        {mainPlots.length > 0 && <Plots title="The figures and their spread" plots={mainPlots} />}
+        {mainPlots.length > 0 && <Plots title="The figures that differ" plots={mainPlots} />}
+        {distributions.length > 0 && (
+          <Curves title="Requests answered within each time" legend={legend} plots={distributions} />
+        )}
+        {backends.length > 0 && (
+          <section class="backends">
+            <h2>Median idle latency of each backend (ms), with its share of the requests</h2>
+            <Bars points={backends} />
+          </section>
+        )}
         {courses.length > 0 && <Curves title="The load over time" legend={legend} plots={courses} />}
         {plotted.map((section) => (
           <Plots key={section.title} {...section} />
         ))}
         <section>
-          <AllFigures {...data} />
+          {sections.length > 0 && <AllFigures {...data} />}
           <details>
             <summary>Conditions</summary>
             <Lines lines={heading} />

@@ -1,0 +1,88 @@
+/** The table of packet rates, with its remarks and plots. */
+
+import { type DropCount, lossText } from "../../../questions/bench/delivery.ts";
+import { spreadCell, textCell } from "../../../questions/bench/overview/columns.ts";
+import { parameterColumns } from "../../../questions/bench/overview/overview.ts";
+import type {
+  FigurePlot,
+  Overview,
+  OverviewCell,
+  OverviewColumn,
+} from "../../../questions/bench/page/data.ts";
+import { plotOfRanges } from "../../../questions/bench/plots.ts";
+import { percentText } from "../../../questions/bench/rows.ts";
+import type { Range } from "../../../questions/bench/summary.ts";
+import { scopedTexts, withScope } from "../../../questions/set-ups.ts";
+import { plural } from "../../../util/plural.ts";
+import type { Rate } from "../measure.ts";
+import type { RateResult, Rates } from "./measure.ts";
+
+const UNIT = "packets/s";
+const RATES: readonly (readonly [title: string, pick: (rates: Rates) => Rate])[] = [
+  ["With flow cache", (rates) => rates],
+  ["Without it", ({ uncached }) => uncached],
+];
+
+const roundsOf = ({ packetsPerSecond, spread }: Rate): Range => ({
+  median: packetsPerSecond,
+  min: 1e9 / spread.maxNs,
+  max: 1e9 / spread.minNs,
+});
+
+/** Further digits of a CPU time would be noise. */
+const rounded = (range: Range): Range => ({ ...range, median: Number(range.median.toPrecision(3)) });
+
+/** Returns the endpoints and the traffic, with the set-ups that have each. */
+export const trafficLines = (results: readonly RateResult[]): string[] =>
+  scopedTexts(results, ({ from, to, figures }) => {
+    if (figures === null) return [];
+    const packets = to.endsWith("/udp") ? "datagrams" : "segments and their ACKs";
+    return [`${from} -> ${to}, ${plural(figures.flows, "flow")} of ${figures.bytes}-byte ${packets}`];
+  }).map(withScope);
+
+/** Returns what makes the rates of a set-up low, or unlike those of its whole path. */
+function caveatsOf({ figures, omitsCipher }: RateResult): string[] {
+  if (figures === null) return [];
+  const { flows, flowsWanted, receivers, sent, arrived, resent, losses, refusals, flowCache } = figures;
+  const because = (drops: readonly DropCount[]): string =>
+    drops.length > 0 ? `: ${lossText(drops[0])}` : "";
+  return [
+    ...flowCache.misses.slice(0, 3).map(({ place, reason }) => `The cache misses at ${place}: ${reason}`),
+    omitsCipher && "Nothing reads the ciphertext, so the rates omit the cipher",
+    flows < flowsWanted && `${flowsWanted - flows} of ${flowsWanted} connections failed${because(refusals)}`,
+    (arrived < sent || resent > 0) && `The rates include lost packets${because(losses)}`,
+    flows > 1 &&
+      receivers.length === flows &&
+      "Each flow has its own backend, so more --flows may reach more",
+  ].filter((text) => typeof text === "string");
+}
+
+export function rateOverview(results: readonly RateResult[], captures: boolean): Overview {
+  const column = (
+    heading: OverviewColumn["heading"],
+    cellOf: (rates: Rates) => OverviewCell,
+  ): OverviewColumn => ({
+    kind: "figure",
+    heading,
+    cells: results.map(({ figures }) => (figures === null ? textCell() : cellOf(figures))),
+  });
+  const columns = [
+    ...parameterColumns(results),
+    ...RATES.map(([title, pick]) =>
+      column([title, UNIT], (rates) => spreadCell(rounded(roundsOf(pick(rates))))),
+    ),
+    column(["Cache", "hits"], ({ flowCache }) => textCell(percentText(flowCache.hitRate))),
+    column(["Backends", "reached"], ({ receivers }) => textCell(String(receivers.length))),
+  ];
+  const remarks = [
+    `These are meshwire's packets per CPU second on this computer${captures ? ", while it captures all interfaces" : ""}. They do not predict Linux; --kernel measures that.`,
+    "± or a range covers five rounds. Runs on a busy computer differ by more.",
+    ...scopedTexts(results, caveatsOf).map((one) => `${withScope(one)}.`),
+  ];
+  return { columns, remarks, warnings: [], hints: [], limits: [] };
+}
+
+export const ratePlots = (results: readonly RateResult[]): FigurePlot[] =>
+  RATES.map(([title, pick]) =>
+    plotOfRanges(results, `${title} (${UNIT})`, ({ figures }) => figures && rounded(roundsOf(pick(figures)))),
+  ).filter(({ points }) => points.length > 1);

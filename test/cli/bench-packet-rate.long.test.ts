@@ -1,0 +1,62 @@
+/** `bench --packet-rate`. The rates depend on the computer, so only their form is tested. */
+
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { meshwire } from "./in-process.ts";
+import { tempDirectory } from "./program.ts";
+
+const directory = tempDirectory();
+writeFileSync(
+  join(directory, "lab.md"),
+  `---
+parameters: { length: 1 }
+segments: { lan: { subnet: 10.1.0.0/24 } }
+machines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }
+---
+~~~console
+b$ whoami --port 80 &
+b$ iptables -A INPUT -p tcp -m length --length <length> -j DROP
+~~~
+`,
+);
+
+const bench = (options: string) =>
+  meshwire(directory, `bench lab.md --from a --to 10.1.0.2:80 --packet-rate ${options}`.split(" "));
+const read = (name: string): string => readFileSync(join(directory, name), "utf8");
+
+test("each set-up has a row in the table and in each file, and a broken one has its cause", async () => {
+  const { status, stdout, stderr } = await bench(
+    "--set length=60,1 --streams 2 --json r.json --csv r.csv --report r.md",
+  );
+  expect(status).toBe(1);
+  expect(stdout).toMatch(
+    /^ +With flow cache +Without it.*\nlength +packets\/s +packets\/s.*\n60( +-){4}\n1 +\d.*\d% +1\n/,
+  );
+  expect(stdout).toMatch(/The cache misses at b\/.*length=60: a\/host -> 10.1.0.2:80 is broken.*rule 1/s);
+  expect(stdout).not.toMatch(/Goodput|cipher/);
+  expect(stderr).toContain("--packet-rate ignores --streams");
+  const [broken, working] = JSON.parse(read("r.json")).runs;
+  expect(broken).not.toHaveProperty("packetsPerSecond");
+  expect(working).toMatchObject({ flows: 64, bytes: 1448, backends: 1, arrived: working.sent, causes: [] });
+  expect(working.uncached.packetsPerSecond * working.uncached.nsPerPacket).toBeCloseTo(1e9);
+  expect(read("r.csv")).toMatch(/^length,seed,packetsPerSecond,.*\r?\n60,1,+\r?\n1,1,\d/);
+  expect(read("r.md")).toMatch(/\| length \| With flow cache packets\/s \|.* is broken.*--packet-rate/s);
+});
+
+test("connections whose data is dropped get no rate", async () => {
+  const { status, stdout, stderr } = await bench("--set length=1500 --flows 2");
+  expect([status, stdout]).toEqual([2, ""]);
+  expect(stderr).toMatch(/^Undecided: .*(stalled|broke)/);
+});
+
+test.each([
+  "--kernel",
+  "--baseline old.json",
+  "--captures out",
+])("%s needs the other phases", async (option) => {
+  expect(await bench(option)).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining("cannot be used with"),
+  });
+});
