@@ -184,7 +184,9 @@ export class NetworkCapture {
     const all = indexedFrames(this.recorder);
     const writer = this.mergedWriter({ reader: null, selection: PACKETS_BY_LEG });
     const path = new PathFrames(this, this.network.controlPorts(), writer);
-    const { frames, comments } = path.select({ frames: all, comments: writer.commentsOf(all) });
+    // This pass finds the causes of retransmissions.
+    writer.commentsOf(all);
+    const { frames, comments } = path.select(all);
     return writer.wholeFile(frames, comments);
   }
 

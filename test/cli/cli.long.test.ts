@@ -118,6 +118,7 @@ describe("run", () => {
         "all.pcapng",
         "b__host__eth0.pcap",
         "connections.pcapng",
+        "path.pcapng",
       ]);
       return [
         ...files.map((file) => readFileSync(join(directory, out, "w", file), "hex")),
@@ -158,6 +159,7 @@ describe("run", () => {
       "connections.pcapng",
       "notes.txt",
       "old__host__eth0.pcap",
+      "path.pcapng",
     ]);
   });
 });

@@ -60,12 +60,12 @@ describe("with tshark", requires("tshark"), () => {
   });
 
   test("the recommended file shows no errors with the default settings", () => {
-    const [, file] = /Connections: +npx meshwire wireshark (\S+)/.exec(output)!;
+    const [, file] = /Packet paths: +npx meshwire wireshark (\S+)/.exec(output)!;
     const { status, stdout } = spawnSync("tshark", ["-r", file, "-Y", FAULTS], {
       cwd: directory,
       encoding: "utf8",
     });
-    expect([file, status, stdout]).toEqual([join("out", "run", "connections.pcapng"), 0, ""]);
+    expect([file, status, stdout]).toEqual([join("out", "run", "path.pcapng"), 0, ""]);
   });
 
   test("one packet ID and the host names follow a request through IPVS, VXLAN and ESP", () => {

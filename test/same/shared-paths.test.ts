@@ -92,7 +92,7 @@ test.each([
   const cache = new CommentCache(recorder);
   const comments = frames.map((frame) => cache.of(frame));
   expect(comments.map(({ steps }) => steps)).toEqual(
-    frames.map((frame) => new CommentCache(recorder).of(frame).steps),
+    indexedFrames(recorder).map((frame) => new CommentCache(recorder).of(frame).steps),
   );
   expect(new Set(comments).size / frames.length).toBeLessThan(maxShare);
 });

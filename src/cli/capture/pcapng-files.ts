@@ -51,13 +51,12 @@ export class PcapngFiles {
   }
 
   add(frames: readonly IndexedFrame[]): void {
-    const comments = this.merged.commentsOf(frames);
-    const blocks = this.merged.write(frames, comments);
+    const blocks = this.merged.write(frames);
     this.sizeBytes += blocks.length;
     this.append(MERGED_FILE, blocks);
-    const ofPath = this.pathFrames.select({ frames, comments });
+    const ofPath = this.pathFrames.select(frames);
     this.append(PATH_FILE, this.writers.get(PATH_FILE)!.write(ofPath.frames, ofPath.comments));
-    const ofClients = this.clientFrames.select({ frames, comments });
+    const ofClients = this.clientFrames.select(frames);
     this.addSelection(CONNECTIONS_FILE, ofClients);
     this.addSelection(HTTPS_FILE, this.httpsFrames.select(ofClients));
   }

@@ -60,6 +60,9 @@ export interface IndexedFrame {
   /** The frame's share of the trace records is [from, to). `to` is past the end for the last frame of a copy. */
   from: number;
   to: number;
+  /** The `FrameComment` that was last made for it, which starts at the record `commentFrom`. Several files need it. */
+  comment: unknown;
+  commentFrom: number;
 }
 
 /** One buffer of a packet, which has a trace of its own. */
@@ -102,7 +105,15 @@ export class PacketIndex {
     const { trace } = sighting;
     if (trace?.records !== this.last?.records) this.last = trace === null ? null : this.copyOf(trace);
     const copy = this.last;
-    const frame = { sighting, number: this.frames++, copy, from: 0, to: ALL_RECORDS };
+    const frame = {
+      sighting,
+      number: this.frames++,
+      copy,
+      from: 0,
+      to: ALL_RECORDS,
+      comment: null,
+      commentFrom: -1,
+    };
     if (copy === null) return frame;
     if (copy.lastFrame !== null) copy.lastFrame.to = sighting.traceCount;
     copy.lastFrame = frame;

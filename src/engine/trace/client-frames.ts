@@ -7,14 +7,7 @@ import { ClientView, type ViewedCapture } from "./client-view.ts";
 import { joined, type Loss, lossText, ruleComments } from "./comment-summary.ts";
 import { type FrameComment, filterText, repeatText, type WrittenComment } from "./frame-comment.ts";
 import { pathThrough } from "./frame-path.ts";
-import {
-  arrivalText,
-  type CommentedFrames,
-  changesAlong,
-  commentOn,
-  isSameHop,
-  stepsAlong,
-} from "./hop-comments.ts";
+import { arrivalText, type CommentedFrames, changesAlong, isSameHop, stepsAlong } from "./hop-comments.ts";
 import { MERGED_FILE, type MergedWriter } from "./merge.ts";
 import { hasArrived } from "./packet-fate.ts";
 import type { Repeat } from "./retransmissions.ts";
@@ -45,7 +38,6 @@ export class ClientFrames {
   private readonly lostReplies = new WeakMap<ClientFlow["client"], LostReply[]>();
   /** The previous journey of each recent flow. The next packet usually has the same. */
   private readonly journeys = new Map<ClientFlow, Journey>();
-  private batch: CommentedFrames<FrameComment> = { frames: [], comments: [] };
 
   /** Connections on `controlPorts` are omitted. `merged` has commented on each batch before it comes here. */
   constructor(capture: ViewedCapture, controlPorts: ReadonlySet<number>, merged: MergedWriter) {
@@ -55,19 +47,17 @@ export class ClientFrames {
   }
 
   /** Returns those of the next frames that the clients saw. It must get all frames of the capture, in order. */
-  select(batch: CommentedFrames<FrameComment>): CommentedFrames {
-    this.batch = batch;
+  select(batch: readonly IndexedFrame[]): CommentedFrames {
     const frames: IndexedFrame[] = [];
     const comments: WrittenComment[] = [];
-    for (let i = 0; i < batch.frames.length; i++) {
-      const frame = batch.frames[i];
+    for (let i = 0; i < batch.length; i++) {
+      const frame = batch[i];
       const { packet } = frame.copy!;
       if (this.view.selects(frame)) {
         frames.push(frame);
         comments.push(this.commentOf(frame, packet.flow!));
       } else if (packet.frames[0] === frame && packet.flow !== null) this.noteIfLost(frame, packet.flow);
     }
-    this.batch = { frames: [], comments: [] };
     return { frames, comments };
   }
 
@@ -166,7 +156,8 @@ export class ClientFrames {
     const copy = path[path.length - 1].copy!;
     const from = i === 0 ? 0 : frame.sighting.traceCount;
     const to = i + 1 < path.length ? path[i + 1].sighting.traceCount : copy.records.length;
-    return commentOn(this.batch, this.merged.comments, frame, copy, from, to);
+    const { comments } = this.merged;
+    return copy === frame.copy ? comments.of(frame, from) : comments.ofRecords(frame, copy.records, from, to);
   }
 }
 

@@ -119,31 +119,35 @@ export class CommentCache {
   }
 
   /** Returns the comment of a frame: what happened to the packet between this frame and its next one. A drop that is no loss is worded `discard`, so that a filter for `drop` finds only losses. */
-  of(frame: IndexedFrame): FrameComment {
-    const { interfaceId, type, data } = frame.sighting;
+  of(frame: IndexedFrame, from = frame.from): FrameComment {
     const all = frame.copy?.records ?? NO_RECORDS;
     const to = Math.min(frame.to, all.length);
+    const made = frame.comment as FrameComment;
+    if (frame.commentFrom === from && made.records.length === to - from) return made;
+    const comment = this.ofRecords(frame, all, from, to);
+    frame.comment = comment;
+    frame.commentFrom = from;
+    return comment;
+  }
+
+  /** Returns the comment on the records [from, to) of any copy of the frame's packet. */
+  ofRecords({ sighting }: IndexedFrame, all: readonly TraceRecord[], from: number, to: number): FrameComment {
+    const { interfaceId, type, data } = sighting;
     const discards =
-      to > frame.from &&
+      to > from &&
       all[to - 1].kind === TRACE_DROP &&
       isDiscard(all[to - 1], data.bytes, this.interfaces[interfaceId]);
     // Most comments name no connection, and these need neither a search for one nor a hash.
     const place = interfaceId * 8 + type;
     while (this.byInterface.length <= place) this.byInterface.push([]);
     const shared = this.byInterface[place];
-    const known = findComment(shared, discards, all, frame.from, to);
+    const known = findComment(shared, discards, all, from, to);
     if (known !== null) return known;
-    const connection = connectionIn(all, frame.from, to);
+    const connection = connectionIn(all, from, to);
     const recent = connection === null ? shared : this.commentsOf(connection);
     return (
-      findComment(recent, discards, all, frame.from, to) ??
-      this.add(
-        recent,
-        all.slice(frame.from, to),
-        tunnelDepthAt(all, frame.from),
-        discards,
-        this.interfaces[interfaceId],
-      )
+      findComment(recent, discards, all, from, to) ??
+      this.add(recent, all.slice(from, to), tunnelDepthAt(all, from), discards, this.interfaces[interfaceId])
     );
   }
 

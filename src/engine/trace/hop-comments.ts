@@ -2,31 +2,13 @@
 import type { IndexedFrame } from "../pcap/packet-index.ts";
 import type { RecordedInterface } from "../pcap/recorder.ts";
 import type { ViewedCapture } from "./client-view.ts";
-import { type CommentCache, type FrameComment, stepComments, type WrittenComment } from "./frame-comment.ts";
+import { type FrameComment, stepComments, type WrittenComment } from "./frame-comment.ts";
 import { hasArrived, interfaceLabel } from "./packet-fate.ts";
 
 /** Consecutive or selected frames, and the comment of each. */
 export interface CommentedFrames<Comment = WrittenComment> {
   readonly frames: readonly IndexedFrame[];
   readonly comments: readonly Comment[];
-}
-
-/** Returns the comment on the records [from, to) of `copy`, which follow `frame`. The batch usually has it already. */
-export function commentOn(
-  { frames, comments }: CommentedFrames<FrameComment>,
-  cache: CommentCache,
-  frame: IndexedFrame,
-  copy: NonNullable<IndexedFrame["copy"]>,
-  from: number,
-  to: number,
-): FrameComment {
-  const at = frame.number - frames[0].number;
-  if (at >= 0 && at < comments.length && frame.from === from) {
-    const isSameRange = comments[at].records.length === to - from;
-    if (isSameRange && (to === from || frame.copy!.records[to - 1] === copy.records[to - 1]))
-      return comments[at];
-  }
-  return cache.of({ sighting: frame.sighting, number: frame.number, copy, from, to });
 }
 
 const interfaceOf = ({ recorder }: ViewedCapture, { sighting }: IndexedFrame): RecordedInterface =>

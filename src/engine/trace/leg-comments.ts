@@ -7,14 +7,7 @@ import type { ViewedCapture } from "./client-view.ts";
 import { joined, type Loss, lossText } from "./comment-summary.ts";
 import { kindOf } from "./events.ts";
 import { type FrameComment, repeatText, type WrittenComment } from "./frame-comment.ts";
-import {
-  arrivalText,
-  type CommentedFrames,
-  changesAlong,
-  commentOn,
-  isSameHop,
-  stepsAlong,
-} from "./hop-comments.ts";
+import { arrivalText, type CommentedFrames, changesAlong, isSameHop, stepsAlong } from "./hop-comments.ts";
 import type { LegFrame } from "./legs.ts";
 import type { MergedWriter } from "./merge.ts";
 import { TUNNEL_TYPES } from "./tunnels.ts";
@@ -45,8 +38,10 @@ export class LegComments {
   }
 
   /** Returns the comment of `shown`, which stands for the frames `covered`. */
-  of(shown: LegFrame, covered: readonly LegFrame[], batch: Hops): WrittenComment {
-    const hops = covered.map((one) => this.hopOf(one, batch));
+  of(shown: LegFrame, covered: readonly LegFrame[]): WrittenComment {
+    const hops: FrameComment[] = [];
+    for (let i = 0; i < covered.length; i++)
+      hops.push(this.merged.comments.of(covered[i].frame, firstRecord(covered[i])));
     const repeat = repeatText(this.merged.retransmissions.of(shown.frame.copy!.packet));
     const { key } = shown.leg!;
     const known = this.cache.get(key);
@@ -77,12 +72,6 @@ export class LegComments {
       )
         return false;
     return true;
-  }
-
-  private hopOf(one: LegFrame, batch: Hops): FrameComment {
-    const copy = one.frame.copy!;
-    const to = Math.min(one.frame.to, copy.records.length);
-    return commentOn(batch, this.merged.comments, one.frame, copy, firstRecord(one), to);
   }
 
   /** The summary starts with the loss, if there is one, and otherwise with the changes that lead to the next leg. */

@@ -92,7 +92,11 @@ function readFrame(frame: IndexedFrame, earlier: readonly LegFrame[], linkType: 
 
 function inheritedForm(parent: LegFrame | null, { copy, sighting }: IndexedFrame): FrameForm | null {
   if (parent?.form == null || parent.encryptions > 0 || parent.frame.copy !== copy) return null;
-  return keepsForm(parent.form, parent.frame.sighting.data, sighting.data) ? parent.form : null;
+  const before = parent.frame.sighting;
+  // A link changes no header. Only GRO changes a frame without a record.
+  if (before.traceCount === sighting.traceCount && before.data.length === sighting.data.length)
+    return parent.form;
+  return keepsForm(parent.form, before.data, sighting.data) ? parent.form : null;
 }
 
 /** Returns what the record at `index` has encrypted; null if that was no IP packet, or if an earlier fragment has it. */

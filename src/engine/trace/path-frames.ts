@@ -7,7 +7,7 @@ import { withLinkHeader } from "../pcap/link-header.ts";
 import type { IndexedFrame, IndexedPacket } from "../pcap/packet-index.ts";
 import type { Recorder } from "../pcap/recorder.ts";
 import { isBackground } from "./client-view.ts";
-import type { FrameComment, WrittenComment } from "./frame-comment.ts";
+import type { WrittenComment } from "./frame-comment.ts";
 import { leadsTo, pathThrough } from "./frame-path.ts";
 import type { CommentedFrames } from "./hop-comments.ts";
 import { LegComments } from "./leg-comments.ts";
@@ -48,14 +48,14 @@ export class PathFrames {
   }
 
   /** Returns the next frames of the file. It must get all frames of the capture, in order. */
-  select(batch: CommentedFrames<FrameComment>): CommentedFrames {
+  select(batch: readonly IndexedFrame[]): CommentedFrames {
     const { waiting, inTunnel } = this;
-    for (const frame of batch.frames) {
+    for (const frame of batch) {
       const { packet } = frame.copy!;
       const { frames, dividedFrames } = packet;
-      if (dividedFrames < frames.length && frames[dividedFrames] === frame) this.addPacket(packet, batch);
+      if (dividedFrames < frames.length && frames[dividedFrames] === frame) this.addPacket(packet);
     }
-    const last = batch.frames.at(-1)?.number ?? -1;
+    const last = batch.at(-1)?.number ?? -1;
     waiting.sort((a, b) => a.frame.number - b.frame.number);
     const rows = waiting.splice(0, waiting.findLastIndex(({ frame }) => frame.number <= last) + 1);
     for (const [key, { number }] of inTunnel) if (number <= last) inTunnel.delete(key);
@@ -63,7 +63,7 @@ export class PathFrames {
   }
 
   /** A packet comes here again if a full queue has passed it on while it was under way. */
-  private addPacket(packet: IndexedPacket, batch: CommentedFrames<FrameComment>): void {
+  private addPacket(packet: IndexedPacket): void {
     const [first] = packet.frames;
     const frames = packet.frames.slice(packet.dividedFrames);
     packet.dividedFrames = packet.frames.length;
@@ -80,7 +80,7 @@ export class PathFrames {
       const isCopied = path !== packet.frames;
       for (const shown of pieces) {
         const covered = isCopied ? coveredBy(shown, pieces, path) : leg.frames;
-        this.waiting.push({ frame: this.inOrder(shown), comment: this.comments.of(shown, covered, batch) });
+        this.waiting.push({ frame: this.inOrder(shown), comment: this.comments.of(shown, covered) });
       }
     }
   }
