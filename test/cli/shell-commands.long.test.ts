@@ -34,7 +34,7 @@ test("check finds a problem that a typed command caused", () => {
   const block = "@worker iptables -I INPUT -p udp --dport 4789 -j DROP";
   const { stdout } = shell("swarm.md", "check", block, "check");
   expect(stdout).toMatch(
-    /^The mesh works from every node\. [\s\S]*\n {2}check --from .*\nThe mesh does not work from every node/,
+    /^The mesh works from every node\. [\s\S]*\n {2}check --from [\s\S]*\nThe mesh does not work from every node/,
   );
   expect(stdout).toMatch(
     /firewall of worker drops 4789\/udp[\s\S]*Fix \(not verified; it restarts nothing\)[\s\S]*No plan was found\. A plan needs fresh runs/,

@@ -14,7 +14,8 @@ const receiversOf = (call: Call): string[] =>
 
 /**
  * Returns one required call of each duty between each two nodes. One node sends at a time. In a large cluster, the nodes of a
- * site share a turn, except for the calls that could open the path for each other.
+ * site share a turn, except for the calls that could open the path for each other. The large messages have already
+ * passed without learned path MTUs.
  */
 export function coldCalls(lab: Lab, calls: readonly Call[]): ColdExchange[] {
   const sites = new Map(
@@ -23,16 +24,18 @@ export function coldCalls(lab: Lab, calls: readonly Call[]): ColdExchange[] {
   const isShared = isLarge(lab);
   const turnOf = (call: Call): string => {
     const sender = senderOf(call);
-    // The client of a published port is another node, whose request opens the path between the two.
-    if (!isShared) return call.duty === "published-ports" ? `${sender} published` : sender;
-    if (call.servers.length > 1 || call.duty === "published-ports") return `${sites.get(sender)} services`;
+    const groupOf = (node: string): string | undefined => (isShared ? sites.get(node) : node);
+    const group = groupOf(sender)!;
+    // The client of a published port is another machine, whose request opens the path between the two.
+    if (groupOf(call.from.kernel.name) !== group) return `${group} called`;
     const [receiver] = receiversOf(call);
-    return sites.get(receiver) === sites.get(sender) && receiver < sender ? "" : sites.get(sender)!;
+    const isInside = (call.duty === "control" || call.duty === "overlay") && groupOf(receiver) === group;
+    return isInside ? `inside ${receiver < sender}` : group;
   };
   const required = calls.filter(
     (one) => one.option === undefined && !one.isOptional && receiversOf(one).length > 0,
   );
   return [...indexBy(required, ({ branch }) => branch).values()]
     .flatMap((own) => distinct(own, (one) => `${one.duty} ${senderOf(one)} ${receiversOf(one)}`))
-    .map((one) => ({ ...one, turn: turnOf(one) }));
+    .map((one) => ({ ...one, turn: turnOf(one), hasFragments: false, needsOnlyStart: true }));
 }
