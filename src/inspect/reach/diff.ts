@@ -43,6 +43,10 @@ import {
   shortList,
 } from "./wording.ts";
 
+/** ARP fails only because the lab lacks a host. With that host, the connection may work, unlike one that a rule drops. */
+const keyOfOutcomes = (outcomes: readonly ReachOutcome[]): string =>
+  `${essenceOf(outcomes)} ${outcomes.some(({ reason }) => reason === "NEIGH_FAILED")}`;
+
 function sideOf(lab: Lab, scope: Scope, options: DiffOptions, survey?: Survey) {
   const { classes, isComplete } = search(lab, scope, options, survey);
   const explored = classes.filter(({ facts }) => !facts.outcomes.every(isUnknown));
@@ -56,7 +60,7 @@ function sideOf(lab: Lab, scope: Scope, options: DiffOptions, survey?: Survey) {
   ];
   const judged = within(withoutStrays(scope, classes, mayBeServed), SOURCE_PORT, scope.sourcePorts);
   return {
-    rows: rows.map((row) => ({ ...row, essence: essenceOf(row.facts.outcomes) })),
+    rows: rows.map((row) => ({ ...row, essence: keyOfOutcomes(row.facts.outcomes) })),
     isComplete,
     causes: judged.flatMap(({ facts }) => facts.approximate),
     lab,
@@ -159,8 +163,9 @@ export function diffReach(
   before: Lab,
   after: Lab,
   options: DiffOptions & Partial<Pick<Prober, "tellsSource">>,
+  survey?: Survey,
 ): ReachDiff {
-  return compare(before, after, options);
+  return compare(before, after, options, survey);
 }
 
 interface ChangedRow extends Row<Omit<ReachChange, keyof ReachRanges>> {
@@ -182,7 +187,7 @@ function unfoldedRows(pair: readonly SideRow[], box: Box): SideRow[][] {
         ...row,
         box: box.with(DESTINATION, hosts),
         facts: { ...row.facts, outcomes },
-        essence: essenceOf(outcomes),
+        essence: keyOfOutcomes(outcomes),
       }),
     ),
   );

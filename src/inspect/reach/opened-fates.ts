@@ -71,7 +71,7 @@ const jumpsToRefusal = ({ action, clauses }: RuleView): boolean =>
   ["DROP", "REJECT"].includes(action) && clauses.some(({ roles }) => roles.includes("chain"));
 
 /** Runs `work` in a sandbox in which the sender translates no source, so that a NAT router can stand for its neighbours. */
-export function withoutOwnNat<T>(lab: Lab, { from }: SourceRequest, work: () => T): T {
+export function withoutOwnNat<T>(lab: Lab, { from }: Pick<SourceRequest, "from">, work: () => T): T {
   return inSandbox(lab, () => {
     for (const rule of rulesWhere(namespaceAt(lab, from)!, isSourceNat)) setAction(rule, null);
     return work();
