@@ -35,6 +35,8 @@ function translatedEsp({ proto }: NodeProbe, { packets: [{ path }] }: Observed):
 function misdelivery(probe: NodeProbe, { packets }: Observed): Deviation | null {
   const { from, to, address, proto, port } = probe;
   const { at: place, ends } = packets[0].path.stops.at(-1)!;
+  if (place.netns !== "host" && ends.daddr !== address && probe.vni === 0)
+    return { place, reason: "a container receives it", cause: "OTHER_MACHINE", keyPacket: 0 };
   if (place.machine !== to.name) {
     const reason = packets[0].path.stops.at(-1)!.outgoing
       ? "it goes no further"

@@ -36,6 +36,7 @@ import { duplicateAddressFault, isFiltered, neighbourFault } from "../causes/nei
 import { noListenerFault } from "../causes/no-listener.ts";
 import { advertisedAddressFault, nodeAddressFault } from "../causes/node-address.ts";
 import { strayForwardFault, wrongPortFault } from "../causes/port-forward.ts";
+import { publishedClusterPortFault } from "../causes/published-port.ts";
 import { drainedServerFault, removedServerFault } from "../causes/real-server.ts";
 import { missingRouteFault, routingFault } from "../causes/routing.ts";
 import { sourceNatFault } from "../causes/source-nat.ts";
@@ -214,7 +215,9 @@ export class Diagnoser implements DiagnosisContext {
   /** Returns the cause of a connection's failure. Its `keyPacket` must not be -1. `first` is asked before `DETECTORS`. */
   faultOf(observed: Observed, first: Detector = () => null): Fault {
     const failure = this.failureOf(observed);
-    const found = firstFault([kernelModuleFault, first, ...DETECTORS], failure) ?? unknownFault(failure);
+    const found =
+      firstFault([kernelModuleFault, publishedClusterPortFault, first, ...DETECTORS], failure) ??
+      unknownFault(failure);
     const arp = this.arpOf(failure);
     // ARP is the first traffic to find that a tunnel is broken. Neighbour discovery also passes the firewall.
     const isLost =
