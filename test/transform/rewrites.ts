@@ -55,6 +55,25 @@ export const grow: Rewrite = (lines) => {
   });
 };
 
+/** Gives each router with `nat: linux` the rules of that preset as commands. */
+export function presetAsRules(lines: readonly string[]): string[] {
+  const topology = topologyOf(lines);
+  const names = Object.keys(topology.machines).filter((name) => topology.machines[name].nat === "linux");
+  if (names.length === 0) return [...lines];
+  const lab = createLab({ topology });
+  const commands = names.flatMap((name) =>
+    ["nat", "filter"].flatMap((table) =>
+      lab
+        .shell(name, `iptables -t ${table} -S`)
+        .stdout.match(/^-A .*/gm)!
+        .map((rule) => `${name}$ iptables -t ${table} ${rule}`),
+    ),
+  );
+  for (const name of names)
+    topology.machines[name] = { ...topology.machines[name], nat: undefined, forward: true };
+  return withHead(lines, topology, commands);
+}
+
 export const HOST = "box";
 
 /** Builds the machines as namespaces of one. It leaves a lab alone that has more than IPv4 hosts and routers. */

@@ -15,6 +15,7 @@ import { attachClient } from "../../inspect/sandbox/probe-client.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
   type Attachment,
+  applianceOn,
   attachmentsIn,
   contains,
   isNatGateway,
@@ -291,7 +292,7 @@ export class OuterCalls {
         : [];
     });
     const exit = this.exits.get(published.to) ?? this.exitBeside(published);
-    if (!exit || exit.routers.some((name) => lab.gateways.has(name))) return fromHosts;
+    if (!exit || exit.routers.some((name) => applianceOn(lab, name))) return fromHosts;
     if (!addressesOf(exit.uplink).some(({ local }) => local === published.address)) return fromHosts;
     const sources = [exit.addresses[0], ...exit.addresses.slice(INTERNET_ADDRESSES.length)];
     return [

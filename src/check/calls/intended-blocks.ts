@@ -16,6 +16,7 @@ import { dumpedNetns } from "../../lab/dumped-netns.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
   addressesIn,
+  applianceOn,
   contains,
   isRouter,
   namespaceOf,
@@ -226,7 +227,7 @@ export class IntendedBlocks {
       place.machine !== to &&
       request.at(-1)?.after.daddr === address &&
       ownerOf(this.lab, address)?.machine === place.machine;
-    if (!this.lab.gateways.has(place.machine))
+    if (!applianceOn(this.lab, place.machine))
       return option === "visit" && isUnforwarded && !this.worksElsewhere(exchange) ? {} : null;
     // A security group often keeps a published port private on purpose.
     const isMapped =

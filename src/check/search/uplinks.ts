@@ -12,6 +12,7 @@ import { ipAddr, ipRoute, type Step, step } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
   type Attachment,
+  applianceOn,
   attachmentsIn,
   contains,
   hopText,
@@ -33,7 +34,7 @@ import { type Edit, edit, type Site } from "./edit.ts";
 const isLinuxRouter = ({ lab, ns: { name, kernel } }: Site): boolean =>
   name === "host" &&
   isRouter(lab, kernel.name) &&
-  !lab.gateways.has(kernel.name) &&
+  !applianceOn(lab, kernel.name) &&
   !lab.orchestrators.nodes().some((node) => node.name === kernel.name);
 
 function nicsOfNodes(lab: Lab): Attachment[] {
@@ -107,7 +108,8 @@ const forgetTunnel = (router: NetNs, { dev, addr }: Attachment): Step[] =>
 
 export function absentSourceNat(site: Site): Edit[] {
   const { lab, ns } = site;
-  const uplink = isLinuxRouter(site) ? matchingRoute(ns, 0)?.dev : null;
+  const uplink =
+    isLinuxRouter(site) && (matchingRoute(ns, 0)?.dev ?? ns.devices().find((dev) => isPublicLink(dev, 0)));
   if (!uplink || !isPublicLink(uplink, 0) || hasPrivateRoutes(lab, uplink, 0)) return [];
   // Such a rule would take the packets out of an IPsec tunnel, and so seem to repair it.
   if (tunnelPolicies(ns).length > 0) return [];

@@ -13,8 +13,8 @@ import { IP6_HLEN } from "../../engine/wire/ipv6.ts";
 import { TCP_HLEN } from "../../engine/wire/tcp.ts";
 import { type IpsecTunnel, ipsecTunnelText, narrowestIpsecTunnel } from "../../lab/network/ipsec-path.ts";
 import {
+  applianceOn,
   attachmentsIn,
-  gatewayOn,
   matchingRoute,
   namespaceOf,
   overlaps,
@@ -205,7 +205,9 @@ function onOwnSide({ lab, request: { hops }, connection }: Failure, rule: string
   const edge = hops.findIndex(({ machine }) => isRemote(lab, machine, first.machine));
   const router = hops
     .slice(1, edge)
-    .findLast((hop) => hop.netns === "host" && transitOf(hop) === undefined && !gatewayOn(lab, hop.machine));
+    .findLast(
+      (hop) => hop.netns === "host" && transitOf(hop) === undefined && !applianceOn(lab, hop.machine),
+    );
   const { machine } = router ?? first;
   const chains = router === undefined ? ["OUTPUT", "INPUT"] : ["FORWARD"];
   return remedy(

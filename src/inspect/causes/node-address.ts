@@ -12,8 +12,8 @@ import { unansweredOf } from "../../lab/import/shared-links.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { gatewayBefore } from "../../lab/network/translation.ts";
 import {
+  applianceOn,
   contains,
-  gatewayOn,
   hopText,
   isPrivate,
   isTunnelDevice,
@@ -96,7 +96,7 @@ function sourceRemedies(
   const holder = ownerOf(lab, node.dataPath)?.machine;
   const isNeedless =
     parseIp(before.src) === node.dataPath && isPrivate(node.dataPath) === isPrivate(peer.dataPath);
-  const isLost = holder === machine && machine !== node.name && gatewayOn(lab, machine) === null;
+  const isLost = holder === machine && machine !== node.name && applianceOn(lab, machine) === null;
   if (!isNeedless && !isLost) return [];
   const sources = [before.src];
   // ESP and the firewalls that list the nodes need the advertised source too, so the rule has no port.

@@ -10,6 +10,7 @@ import { listensAt } from "../../lab/listeners.ts";
 import {
   type Attachment,
   addressesIn,
+  applianceOn,
   contains,
   gatewayOn,
   isPrivate,
@@ -25,6 +26,7 @@ import { newNatRule } from "../fix/new-nat-rule.ts";
 import { type Remedy, remedy, setGateway } from "../fix/remedy.ts";
 import { natReplacement } from "../fix/rule-edits.ts";
 import { serviceMatch } from "../fix/traffic.ts";
+import { startsTunnelOn } from "./tunnel-call.ts";
 
 /** Returns the `@` and the sources that an entry of `open` needs to keep its senders and admit `more`; "" for all. */
 function sourcesSuffix(present: readonly Opening[], more: readonly IpAddr[]): string {
@@ -74,7 +76,8 @@ export function memberRule(failure: Failure, host: Attachment): Remedy {
 export function portForward(failure: Failure, outside: Attachment, host: Attachment): Remedy {
   const { lab, wire } = failure;
   const senders = sendersOf(failure, host);
-  const settings = gatewayOn(lab, outside.machine)?.settings;
+  // For IPv6, every preset is a firewall that only its settings open.
+  const settings = (ipFamily(host.addr) === 6 ? gatewayOn : applianceOn)(lab, outside.machine)?.settings;
   if (settings !== undefined) {
     const present = entriesFor(failure, settings, host);
     const more = present.some(({ sources }) => sources !== null) ? [wire.saddr, ...senders] : senders;
@@ -102,8 +105,9 @@ export function intendedHosts(failure: Failure, outside: Attachment): Attachment
 }
 
 /** Reports whether a host listens on the packet's destination port. */
-export const listensFor = ({ lab, wire }: Failure, host: Attachment): boolean =>
-  listensAt(lab, host, protocolOf(wire), wire.dport);
+export const listensFor = (failure: Failure, host: Attachment): boolean =>
+  listensAt(failure.lab, host, protocolOf(failure.wire), failure.wire.dport) ||
+  startsTunnelOn(failure, host.machine);
 
 /** Returns the remedy that points the port forward which the packet used at another address and port; none if it used none. */
 export function retargetForward({ lab, journey, wire }: Failure, address: number, port: number): Remedy[] {
@@ -115,7 +119,7 @@ export function retargetForward({ lab, journey, wire }: Failure, address: number
   if (hop === undefined) return [];
   const target = formatIpPort(address, port);
   const { dport } = hop.before;
-  const entry = gatewayOn(lab, hop.machine)?.settings.open.find(
+  const entry = applianceOn(lab, hop.machine)?.settings.open.find(
     (one) => one.port === dport && one.proto === wire.proto,
   );
   if (entry !== undefined)

@@ -11,9 +11,9 @@ import { formatIp, ipFamily, isIp6, parseIp } from "../../engine/wire/ip-address
 import type { Lab } from "../../lab/lab.ts";
 import { actsAsHost, actsAsRouter, hostWith } from "../../lab/network/named-hosts.ts";
 import {
+  applianceOn,
   attachmentsLike,
   contains,
-  gatewayOn,
   hostSideOf,
   isNatGateway,
   isPrivate,
@@ -99,7 +99,7 @@ function hopFault(failure: Failure, hop: Hop, ns: NetNs): Fault | null {
     !isExempt && rulesOf(ns, "nat", ipFamily(source)).filter(isSourceNat).some(isForSubnet);
   const isEdge =
     actsAsRouter(lab, ns) &&
-    gatewayOn(lab, machine) === null &&
+    applianceOn(lab, machine) === null &&
     isPrivate(source) &&
     (servesOthers || ![outside.addr, destination].some(isPrivate));
   const inside = bridge ?? (isEdge ? hostWith(lab, source) : undefined);

@@ -10,6 +10,7 @@ import { rulesOf } from "../rules/view.ts";
 import {
   type Attachment,
   addressesIn,
+  applianceOn,
   contains,
   gatewayOn,
   isNatGateway,
@@ -49,7 +50,7 @@ export function routersOf(lab: Lab, name: string): string[] {
 
 /** Reports whether a router has a NAT rule or a one-to-one entry for an address. */
 export const translates = (lab: Lab, router: string, address: number): boolean =>
-  gatewayOn(lab, router)?.settings.public.some(({ publicAddr }) => publicAddr === address) ||
+  applianceOn(lab, router)?.settings.public.some(({ publicAddr }) => publicAddr === address) ||
   rulesOf(lab.machine(router).hostNs, "nat").some(
     (rule) => tests(rule, "dst") && lists(rule, { dst: address }),
   );
@@ -86,7 +87,7 @@ export function forwardedAddress(
   if (gateway === undefined) return undefined;
   const { hostNs } = lab.machine(gateway);
   const shared = exitOf(lab, gateway)?.addr;
-  const settings = gatewayOn(lab, gateway)?.settings;
+  const settings = applianceOn(lab, gateway)?.settings;
   if (settings !== undefined) {
     const isOpen = settings.open.some(({ insideAddr, port }) => insideAddr === local && ports.includes(port));
     return (

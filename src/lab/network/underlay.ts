@@ -9,6 +9,7 @@ import { EMPTY_ROUTE_QUERY, type RouteResult, routeGet } from "../../engine/ctl/
 import type { Segment } from "../../engine/drivers/segment.ts";
 import { type FibAlias, RT_TABLE_MAIN } from "../../engine/inet/fib.ts";
 import { type NatGateway, natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
+import { usesRules } from "../../engine/nat-gateway/linux-rules.ts";
 import { isPrivateIp4 } from "../../engine/wire/address.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import {
@@ -158,7 +159,7 @@ export function isRouter(lab: Lab, name: string): boolean {
 
 /** Reports whether a router translates the source addresses of the hosts behind it. */
 export function isNatGateway(lab: Lab, name: string, like: IpAddr = 0): boolean {
-  const gateway = isIp6(like) ? null : gatewayOn(lab, name);
+  const gateway = isIp6(like) ? null : applianceOn(lab, name);
   if (gateway !== null) return gateway.settings.mapping !== "none" || gateway.settings.public.length > 0;
   return isRouter(lab, name) && rulesOf(lab.machine(name).hostNs, "nat", ipFamily(like)).some(isSourceNat);
 }
@@ -225,6 +226,12 @@ export const isPrivate = (address: number): boolean =>
 export function gatewayOn(lab: Lab, name: string): NatGateway | null {
   const { isOn, hostNs } = lab.machine(name);
   return isOn ? natGatewayOf(hostNs) : null;
+}
+
+/** Like {@link gatewayOn}, but null if iptables rules implement the gateway. Its operator can edit those, so only they say what it does. */
+export function applianceOn(lab: Lab, name: string): NatGateway | null {
+  const gateway = lab.gateways.has(name) ? gatewayOn(lab, name) : null;
+  return gateway !== null && usesRules(gateway.settings) ? null : gateway;
 }
 
 export const familiesIn = ({ ipv6 }: NetNs): IpFamily[] => (ipv6 === null ? [4] : [4, 6]);

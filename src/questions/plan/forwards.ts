@@ -6,7 +6,7 @@ import { mergedSources, sourceText } from "../../engine/nat-gateway/sources.ts";
 import { formatIp, type IpPrefix } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { listenersOf } from "../../lab/listeners.ts";
-import { gatewayOn, ownerOf } from "../../lab/network/underlay.ts";
+import { applianceOn, gatewayOn, ownerOf } from "../../lab/network/underlay.ts";
 import { mayMatch, tests } from "../../lab/rules/conditions.ts";
 import { rulesOf } from "../../lab/rules/view.ts";
 import { type Port, PROTOCOLS, portLabel } from "./flows.ts";
@@ -22,7 +22,7 @@ interface Forward {
 /** Returns where a gateway sends a port of a crossing's outside address, for at least one source. */
 export function forwardOf(lab: Lab, crossing: Crossing, { protocol, port }: Port): Forward | undefined {
   const { gateway, inside, outside, isShared } = crossing;
-  const settings = gatewayOn(lab, gateway)?.settings;
+  const settings = applianceOn(lab, gateway)?.settings;
   if (settings === undefined) {
     const packet = { dst: outside, protocol: PROTOCOLS[protocol], dport: port };
     const rule = rulesOf(lab.machine(gateway).hostNs, "nat").find(

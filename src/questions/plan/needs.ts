@@ -11,7 +11,7 @@ import { changes, type Remedy } from "../../inspect/fix/remedy.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { narrowestIpsecTunnel } from "../../lab/network/ipsec-path.ts";
-import { gatewayOn, isPrivate, isTunnelDevice } from "../../lab/network/underlay.ts";
+import { applianceOn, isPrivate, isTunnelDevice } from "../../lab/network/underlay.ts";
 import { wirePacketOf } from "../../lab/network/wire-packet.ts";
 import { dropRule, dropsByChance, type RuleView } from "../../lab/rules/view.ts";
 import { devicesOf, type Probed, portLabel, visits } from "./flows.ts";
@@ -60,12 +60,14 @@ const unreachable = (flow: Flow): Obstacle =>
 
 function sourceNeed(lab: Lab, positions: Positions, probed: Probed, diagnose: () => Fault): Need | Obstacle {
   const { flow, path } = probed;
-  const { saddr, daddr } = path!.stops.at(-1)!.ends;
+  const { saddr } = path!.stops.at(-1)!.ends;
   const sender = positions.get(flow.from)?.crossings.find(({ gateway }) => visits(probed, gateway));
   const isOwnRouter =
-    sender !== undefined && gatewayOn(lab, sender.gateway) === null && mayConfigure(lab, sender.gateway);
-  if (isOwnRouter && (flow.source ?? sender.outside) === sender.outside)
+    sender !== undefined && applianceOn(lab, sender.gateway) === null && mayConfigure(lab, sender.gateway);
+  if (isOwnRouter && (flow.source ?? sender.outside) === sender.outside) {
+    const { daddr } = path!.stops.findLast(({ at }) => at.machine === sender.gateway)!.ends;
     return { kind: "snat", flow, machine: sender.gateway, sender, destination: daddr };
+  }
   if (flow.source === undefined) return unreachable(flow);
   const fault = diagnose();
   const remedy = ["node-address", "firewall"].includes(fault.code)
@@ -83,7 +85,7 @@ function gatewayNeed(
   crossing: Crossing,
 ): Need | Obstacle {
   const { gateway: machine, inside } = crossing;
-  const settings = gatewayOn(lab, machine)?.settings;
+  const settings = applianceOn(lab, machine)?.settings;
   const hairpin = positions.get(flow.from)?.crossings.find(({ gateway }) => gateway === machine);
   const holder = holderOf(lab, crossing, flow);
   if (holder !== undefined) {

@@ -5,10 +5,14 @@ import { mayOpen } from "../../inspect/failure/machine-owner.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
   type Attachment,
+  applianceOn,
+  contains,
   gatewayOn,
   isNatGateway,
   isPrivate,
   isTunnelDevice,
+  matchingRoute,
+  ownerOf,
   routeTo,
   segmentOf,
   underlayOf,
@@ -54,24 +58,53 @@ const isAdvertised = (lab: Lab, own: readonly Attachment[]): boolean =>
     .nodes()
     .some(({ name, address }) => own.some(({ machine, addr }) => addr === address && machine !== name));
 
+/** Returns the address that a router's rules, or a node itself, give to one host. One that no packet can reach is a typo. */
+function ownAddressOf(
+  lab: Lab,
+  own: readonly Attachment[],
+  inside: number,
+  shared: number,
+): number | undefined {
+  const isOwn = (address: number | undefined): boolean => own.some(({ addr }) => addr === address);
+  const node = lab.orchestrators.nodes().find(({ name }) => name === ownerOf(lab, inside)?.machine);
+  const arrives = (address: number): boolean =>
+    address === node?.dataPath ||
+    own.some((link) => contains(link, address)) ||
+    underlayOf(lab).some(({ dev }) => {
+      const route = matchingRoute(dev.ns, address);
+      return route !== undefined && isOwn(route.gateway) && (route.prefixLen > 0 || route.gateway === shared);
+    });
+  const forwarded = rulesOf(own[0].dev.ns, "nat")
+    .filter(({ action, nat }) => action === "DNAT" && nat?.minAddr === inside)
+    .flatMap((rule) => onlyValue(rule, "dst") ?? []);
+  return [...forwarded.filter(arrives), ...[node?.dataPath].filter(isOwn)].find(
+    (address) => address !== shared,
+  );
+}
+
 function crossingAt(lab: Lab, gateway: string, own: readonly Attachment[], inside: number): Crossing | null {
   const preset = gatewayOn(lab, gateway);
-  if (preset === null && !isNatGateway(lab, gateway) && !isAdvertised(lab, own)) return null;
   const { hostNs } = lab.machine(gateway);
+  // A node that could not join advertises nothing yet, but its forwards show the same intent.
+  const forwards = (): boolean =>
+    own.some(({ addr }) => !isPrivate(addr)) &&
+    rulesOf(hostNs, "nat").some(
+      (rule) =>
+        rule.nat?.minAddr === inside && lab.orchestrators.isControlPort(onlyValue(rule, "dport") ?? 0),
+    );
+  if (preset === null && !isNatGateway(lab, gateway) && !isAdvertised(lab, own) && !forwards()) return null;
   const exit = preset?.outside ?? routeTo(hostNs, ANYWHERE)?.dst.dev;
   const shared = (
     own.find(({ dev }) => dev === exit) ??
     own.find(({ addr }) => !isPrivate(addr)) ??
     own.at(-1)!
   ).addr;
+  const settings = applianceOn(lab, gateway)?.settings;
   const dedicated =
-    preset === null
-      ? rulesOf(hostNs, "nat")
-          .filter(({ action, nat }) => action === "DNAT" && nat?.minAddr === inside)
-          .map((rule) => onlyValue(rule, "dst"))
-          .find((address) => address !== undefined && address !== shared)
-      : (preset.settings.public.find(({ insideAddr }) => insideAddr === inside)?.publicAddr ??
-        (preset.settings.mapping === "none" ? inside : undefined));
+    settings === undefined
+      ? ownAddressOf(lab, own, inside, shared)
+      : (settings.public.find(({ insideAddr }) => insideAddr === inside)?.publicAddr ??
+        (settings.mapping === "none" ? inside : undefined));
   return { gateway, inside, outside: dedicated ?? shared, isShared: dedicated === undefined };
 }
 

@@ -32,6 +32,13 @@ const pairOf = (flow: Flow): string =>
 const needKey = (need: Need): string =>
   `${pairOf(need.flow)} ${need.kind} ${need.machine} ${need.kind === "accept" ? `${need.rule.chain} ${need.source}` : ""} ${need.kind === "remedy" ? objectId(need.fault.object) : ""}`;
 
+/** The source NAT of a whole site may also give a node its address, so a rule for that node waits for the next round. */
+const isUrgent = ({ kind, machine }: Need, _: number, all: readonly Need[]): boolean =>
+  kind !== "snat" ||
+  !all.some(
+    (one) => one.kind === "remedy" && one.machine === machine && one.fault.object.kind === "source-nat",
+  );
+
 export class Workbench {
   private trial: Trial | null = null;
   private readonly loaded: LoadedLabFile;
@@ -79,7 +86,7 @@ export class Workbench {
       const lost = groups.filter((group) => group.every(({ loss }) => loss !== null));
       passed.push(...groups.flatMap((group) => group.find(({ loss }) => loss === null) ?? []));
       const outcomes = this.outcomesOf(lost, (need) => round < MAX_ROUNDS && !tried.has(needKey(need)));
-      const needs = outcomes.filter((one): one is Need => !isObstacle(one));
+      const needs = outcomes.filter((one): one is Need => !isObstacle(one)).filter(isUrgent);
       const next = meet(lab, needs);
       const obstacles = outcomes.filter(isObstacle);
       if (obstacles.length === 0) obstacles.push(...this.apply(next.flatMap(({ steps }) => steps)));

@@ -7,6 +7,7 @@ import { SEC } from "../../engine/sim/sim.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { CONVERGE_S, isKind, type PlanStep, step, wait } from "../../inspect/fix/remedy.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
+import { applianceOn } from "../../lab/network/underlay.ts";
 import { plannedInText } from "../../userland/shell/runtime/planned-programs.ts";
 import { roleOf } from "../../userland/shell/runtime/program-roles.ts";
 import { holdUpkeep, settle } from "../start.ts";
@@ -39,7 +40,7 @@ function chooseMachines(trial: Trial, { members }: Deployment, changed: readonly
       inOrder.filter(({ isManager }) => isManager === role).map(({ name }) => name),
     ),
     ...changed
-      .filter((name) => !members.some((one) => one.name === name) && !trial.lab.gateways.has(name))
+      .filter((name) => !members.some((one) => one.name === name) && !applianceOn(trial.lab, name))
       .map((name) => [name]),
   ].filter(({ length }) => length > 0);
   const chosen = groups.map((group) => group.find((name) => !dependsOnCommands(trial, name)));

@@ -17,6 +17,7 @@ import { actsAsHost } from "../../../lab/network/named-hosts.ts";
 import {
   type Attachment,
   addressesIn,
+  applianceOn,
   contains,
   familiesIn,
   overlaps,
@@ -52,9 +53,13 @@ export function settingsIn(lab: Lab, ns: NetNs): Setting[] {
 }
 
 function isOperators(lab: Lab, ns: NetNs): boolean {
-  const { spec, gateways } = lab;
-  const machine = spec.machines.find(({ name }) => name === ns.kernel.name);
-  if (machine === undefined || machine.isInvented || gateways.has(machine.name) || isInternet(machine.name))
+  const machine = lab.spec.machines.find(({ name }) => name === ns.kernel.name);
+  if (
+    machine === undefined ||
+    machine.isInvented ||
+    applianceOn(lab, machine.name) ||
+    isInternet(machine.name)
+  )
     return false;
   return actsAsHost(lab, ns);
 }
