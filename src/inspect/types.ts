@@ -37,6 +37,8 @@ export interface Correction {
   /** null if the object is missing. `working` is then the command that adds it. */
   readonly present: string | null;
   readonly working: string;
+  /** `working` cures the request but does harm, so no fix has it in this form. */
+  readonly isRejected?: true;
 }
 
 /** Why a request failed. */

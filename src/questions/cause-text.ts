@@ -25,7 +25,8 @@ export function printCause(
   const listing = (label: string, text: string): void =>
     output.out(`${wrap(`  ${label.padEnd(11)}${text}`, " ".repeat(13))}\n`);
   if (correction.present !== null) listing("present:", correction.present);
-  listing(correction.present === null ? "missing:" : "corrected:", correction.working);
+  const label = correction.present === null ? "missing:" : "corrected:";
+  listing(correction.isRejected ? "rejected:" : label, correction.working);
 }
 
 /** Prints the remedy of one cause. */

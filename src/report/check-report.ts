@@ -13,6 +13,7 @@ import {
   entranceLines,
   FRESH_START,
   headlineOf,
+  optionalText,
   tableOf,
 } from "../questions/plan/table.ts";
 import type { Assessment, Mesh, Plan } from "../questions/plan/types.ts";
@@ -41,8 +42,13 @@ function summaryOf(plan: Plan): string[] {
       `${status === "impossible" ? "No plan can work" : "No plan was found"}. ${advice}`,
       ...(nextCommand === undefined ? [] : [nextCommand]),
     ];
+  const optional = steps.flatMap(({ isOptional, number }) => (isOptional ? number! : []));
+  const cost =
+    optional.length === 0
+      ? disruptionText(disruptions)
+      : `The smaller MTU is optional (${optional.length === 1 ? "step" : "steps"} ${optional.join(", ")}), although the script applies it too. ${optionalText(disruptions)}`;
   return [
-    `It was verified in a fresh run. ${disruptionText(disruptions)}`,
+    `It was verified in a fresh run. ${cost}`,
     ...(freshStart === null ? [] : [`${FRESH_START} ${freshStart}`]),
     ...(breaks.length === 0
       ? []

@@ -103,13 +103,17 @@ class Proof<E extends Exchange> {
     const proof = edit.fault.correction
       ? "With the correction, the connections work"
       : `${edit.fault.message}. With that changed, the connections work`;
+    const [{ suspicion }] = losses;
     return forRealHosts(lab, {
       ...found,
       message: paths === "" ? found.message : `${found.message}. Connections fail on ${paths}`,
-      trails: found.trails ?? losses[0].suspicion.trails ?? [],
+      trails: found.trails ?? suspicion.trails ?? [],
       evidence: [...found.evidence, proof],
       remedies: found.remedies.filter(isForAnyHost),
       proof,
+      ...(found.correction && {
+        symptom: { ...suspicion, remedies: suspicion.remedies.filter(isForAnyHost) },
+      }),
     });
   }
 

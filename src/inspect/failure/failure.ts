@@ -37,6 +37,8 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly unrouted?: number;
   /** The other objects whose correction works as well. */
   readonly rivals?: readonly Fault[];
+  /** For a proven correction: what the packets themselves have shown. Its remedies remain if the gate rejects the correction. */
+  readonly symptom?: Fault;
   /** The narrowest change comes first. None has been tried. */
   readonly remedies: readonly Remedy[];
   /** The change to the user's files, in words. */
@@ -167,6 +169,14 @@ export const placeOfCause = ({
   ...(correction && { correction }),
   ...(file && { file, line }),
 });
+
+/** Marks the correction of a cause as one that the gate has rejected. Its message then no longer advises it. */
+export function withRejectedCorrection<T extends Pick<Cause, "message" | "correction">>(found: T): T {
+  if (found.correction === undefined) return found;
+  const { reason, present } = found.correction;
+  const message = present === null ? reason : `${reason}: \`${present}\``;
+  return { ...found, message, correction: { ...found.correction, isRejected: true } };
+}
 
 export const isKnown = ({ code }: Fault): boolean => code !== "unknown";
 

@@ -6,9 +6,10 @@ import type { NftChain, NftRule } from "../../engine/netfilter/nft/nft-table.ts"
 import { saveRule } from "../../engine/netfilter/xt/save-rule.ts";
 import type { NatTarget } from "../../engine/netfilter/xt/target/nat.ts";
 import { formatIp, isIp6 } from "../../engine/wire/ip-address.ts";
+import { onlyValue, tests } from "../../lab/rules/conditions.ts";
 import { programOf, type RuleView, specText } from "../../lab/rules/view.ts";
 import { ruleText } from "../../userland/net/nft/list.ts";
-import type { Placement } from "../state/missing-rules.ts";
+import { identityOf, type Placement } from "../state/missing-rules.ts";
 import { firewalldAdmission, isFirewallds } from "./firewalld.ts";
 import { run, type Step } from "./remedy.ts";
 import { anyOf, command, outputOf, pipeline, type Word } from "./shell-line.ts";
@@ -159,7 +160,57 @@ export function insertion(before: RuleView, traffic: Traffic, verdict: "ACCEPT" 
   if (verdict === "ACCEPT" && isFirewallds(before))
     return firewalldAdmission(before, traffic, (same) => directInsertion(before, same, "ACCEPT"));
   if (isOwned(before)) return [];
-  return (verdict === "ACCEPT" && ufwAdmission(before, traffic)) || directInsertion(before, traffic, verdict);
+  const steps =
+    (verdict === "ACCEPT" && ufwAdmission(before, traffic)) || directInsertion(before, traffic, verdict);
+  if (traffic.port?.[0] !== "dport" || traffic.calledPort || !tests(before, "dport")) return steps;
+  const passes = { rule: identityOf(before), port: traffic.port[1] };
+  return steps.map((one) => (one.kind === "ufw" ? one : { ...one, passes }));
+}
+
+/** Returns the words of a rule with further matches, in the syntax of iptables or nftables. */
+function withMatches(rule: RuleView, iptables: readonly Word[], nft: readonly string[]): string[] {
+  const words = wordsOfRule(rule, specText(rule));
+  if (rule.origin.tool === "nft") return [[...nft, ...words].join(" ")];
+  return words.toSpliced(
+    words.findLastIndex((word) => word === "-j" || word === "-g"),
+    0,
+    ...iptables.map(String),
+  );
+}
+
+/** Replaces a rule with copies of `model`, each of which matches only one kind of traffic. They go where `model` is, before `next`. */
+export function restrictedCopies(
+  rule: RuleView,
+  model: RuleView,
+  next: RuleView | undefined,
+  kinds: readonly Traffic[],
+): Step[] {
+  const [first, ...rest] = kinds.map((traffic) => {
+    const match = iptablesMatch(traffic);
+    // iptables accepts one -p.
+    return withMatches(
+      model,
+      traffic.protocol && tests(model, "protocol") ? match.with(0, "-m") : match,
+      nftMatch(traffic),
+    );
+  });
+  if (isOwned(rule)) return [];
+  if (model.chain === rule.chain && model.number === rule.number)
+    return [...rest.flatMap((words) => insertionOf(rule, words, true)), ...substitution(rule, first)];
+  const place = next ?? { ...model, number: 0 };
+  return [...deletion(rule), ...[first, ...rest].flatMap((words) => insertionOf(place, words, true))];
+}
+
+/** Takes destination ports out of a rule. Unlike an exception, that leaves their packets to the later rules. */
+export function exclusion(rule: RuleView, ports: readonly number[]): Step[] {
+  if (onlyValue(rule, "dport") !== undefined) return deletion(rule);
+  const words = withMatches(
+    rule,
+    ["-m", "multiport", "!", "--dports", ports.join()],
+    ports.map((port) => `th dport != ${port}`),
+  );
+  // At boot, a second rule in front of the old one would change nothing.
+  return substitution(rule, words).map((one) => ({ ...one, atBoot: [one.line] }));
 }
 
 /** The handles of a real host differ from those of its dump or lab, so the command looks the rule up by its text. */

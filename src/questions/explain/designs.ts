@@ -55,7 +55,7 @@ export function* designsFor(goal: RequestGoal, progress: (text: string) => void)
   const passed = goal.trails.flatMap(({ request }) => request.hops.map(({ machine }) => machine));
   const survey = surveyCluster(examined, undefined, focusOn(trial.lab, [own.machine, ...passed]));
   const problem = problemOf(examined, survey);
-  if (problem === null || survey.mesh.links.flat().every((state) => state === "ok")) return;
+  if (!problem?.causes.length || survey.mesh.links.flat().every((state) => state === "ok")) return;
   const changes = [{ title: "Wait until the cluster has converged", steps: wait(RECOVERY_S) }];
   const recovery = moveOf({ ...own, changes }, "check");
   let count = 0;

@@ -1,7 +1,7 @@
 /** Chooses the answer among the trials of a search: the fix, the causes, and how sure they are. It runs nothing. */
 
 import { causeOf } from "../../inspect/command/faults.ts";
-import { type Fault, isKnown, isSameCause } from "../../inspect/failure/failure.ts";
+import { type Fault, isKnown, isSameCause, withRejectedCorrection } from "../../inspect/failure/failure.ts";
 import { changes, isKind, onlyWaits, RULE_KINDS } from "../../inspect/fix/remedy.ts";
 import type { Cause, CauseCode } from "../../inspect/types.ts";
 import { isExperiment, type Move, type Outcome } from "../repair/goal.ts";
@@ -72,7 +72,7 @@ function rivalsOf(outcomes: readonly Outcome[], moves: readonly Move[]): string[
 }
 
 const candidateCause = ({ moves, harm }: Outcome, locate: (fault: Fault) => Fault): Cause => ({
-  ...causeOf(locate(moves[0].fault)),
+  ...causeOf(withRejectedCorrection(locate(moves[0].fault))),
   evidence: [`this correction is not offered, because ${harm}`],
 });
 
@@ -148,7 +148,11 @@ export function conclude<Tried extends Outcome>(
     const evidence = [...fault.evidence, ...remarks.flatMap((remark) => remark || [])];
     return move.basis === "design" || move.basis === "correction" || isOwn(fault, i)
       ? [
-          { ...causeOf(fault), evidence, certainty: isSure ? "confirmed" : "suspected" },
+          {
+            ...causeOf(best.harm ? withRejectedCorrection(fault) : fault),
+            evidence,
+            certainty: isSure ? "confirmed" : "suspected",
+          },
           ...(fault.rivals ?? []).map(locate).map(rivalCause),
         ]
       : [];
@@ -159,7 +163,8 @@ export function conclude<Tried extends Outcome>(
       ...tested,
       ...left.map(causeOf),
       ...others.map((one) => candidateCause(one, locate)),
-      ...bans
+      // A rejected correction may be that of a right line, so what the packets met stays a cause.
+      ...(best.harm && moves[0].fault.correction ? first.filter(isKnown) : bans)
         .filter((ban) => ![...moves.map(({ fault }) => fault), ...left].some((one) => isSameCause(one, ban)))
         .map(locate)
         .map(causeOf),

@@ -5,7 +5,7 @@ import type { Finding } from "../../check/duties/finding.ts";
 import { configurationOf } from "../../check/invariants/node-state.ts";
 import type { LabCheck } from "../../check/verdict/check-lab.ts";
 import { parseIp } from "../../engine/wire/ip-address.ts";
-import { fault, isSameCause } from "../../inspect/failure/failure.ts";
+import { fault, isSameCause, withRejectedCorrection } from "../../inspect/failure/failure.ts";
 import { ownRemedy } from "../../inspect/failure/machine-owner.ts";
 import { endsKey } from "../../inspect/failure/mismatch.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
@@ -76,25 +76,32 @@ function triedReasons(
   );
   // A fault that was found again after other steps describes their trial, and not the lab.
   const faults = moves.map(({ fault: found, basis }) => {
-    const same = basis === "design" ? [] : findings.filter(({ cause }) => isSameCause(cause, found));
+    const same =
+      basis === "design" || found.correction?.isRejected
+        ? []
+        : findings.filter(({ cause }) => isSameCause(cause, found));
     return same.length === 0 || same.some(({ cause }) => cause === found) || found.proof === undefined
       ? found
       : { ...found, message: same[0].cause.message };
   });
-  return reasonsOf(faults, findings, parts);
+  const starts = [...moves.keys()].filter((i) => i === 0 || !moves[i].isConsequence);
+  return reasonsOf(
+    starts.map((i) => faults[i]),
+    findings,
+    starts.map((i, k) => parts.slice(i, starts[k + 1]).flat()),
+  );
 }
 
 /** The NAT gateway of a node's site is no stranger. */
 function isOwnGateway(lab: Lab, { mesh, positions }: Survey, source: string): boolean {
   const { machine = "" } = ownerOf(lab, parseIp(source) ?? 0) ?? {};
-  return (
-    lab.gateways.has(machine) &&
-    mesh.nodes.some(({ name }) => positions.get(name)?.crossings.some(({ gateway }) => gateway === machine))
+  return mesh.nodes.some(({ name }) =>
+    positions.get(name)?.crossings.some(({ gateway }) => gateway === machine),
   );
 }
 
 export function withPlan(
-  { outcome, addsTunnel }: Verified,
+  { outcome, addsTunnel, optional = [] }: Verified,
   { lab, loaded }: Examined,
   survey: Survey,
 ): Assessed {
@@ -109,7 +116,9 @@ export function withPlan(
   const plan: Plan = {
     status: "verified",
     commands: reasons.flatMap(({ fix }) => fix!.commands),
-    steps: planItems(moves),
+    steps: planItems(moves).map((one) =>
+      one.number && optional.includes(one.title) ? { ...one, isOptional: true } : one,
+    ),
     disruptions: distinct([
       ...lossClauses(moves),
       ...(outcome.disruptions ?? []),
@@ -153,7 +162,7 @@ function withoutRejected(lab: Lab, finding: Finding): Finding {
 }
 
 export function withoutPlan(
-  { status, reason, advice, partial, isUntried }: Unsolved,
+  { status, reason, advice, partial, isUntried, rejected = [] }: Unsolved,
   { lab }: Examined,
   survey: Survey,
 ): Pick<Assessment, "plan" | "reasons"> {
@@ -167,6 +176,11 @@ export function withoutPlan(
     ...suspectedReasons(
       rootFindings(findings)
         .filter((one) => !isExplained(one))
+        .map((one) =>
+          rejected.some((other) => isSameCause(other, one.cause))
+            ? { ...one, cause: withRejectedCorrection(one.cause) }
+            : one,
+        )
         .map((one) => (isUntried ? one : withoutRejected(lab, one))),
     ),
   ];

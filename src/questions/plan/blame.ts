@@ -100,7 +100,10 @@ function withMoves(
   const absent = members.filter(({ state }) => state === "absent").map(({ name }) => name);
   if (absent.length === 0) return [];
   const message = `The join of ${shortList(absent)} did not reach a manager`;
-  return added(repairs, { code: "node-address", machine: absent[0], message }, changes);
+  return added([], { code: "node-address", machine: absent[0], message }, changes).map((one) => ({
+    ...one,
+    isConsequence: true,
+  }));
 }
 
 function withFits(repairs: readonly Repair[], deployment: Deployment, { layout, size }: Parts): Repair[] {

@@ -3,6 +3,7 @@
 import type { Change, Deployment, Flow, Layout, Member } from "../../check/deployment/deployment.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { WIREGUARD_OVERHEAD } from "../../inspect/causes/mtu.ts";
+import { type Fault, withRejectedCorrection } from "../../inspect/failure/failure.ts";
 import { CONVERGE_S, wait } from "../../inspect/fix/remedy.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
@@ -36,8 +37,10 @@ export interface Problem {
   readonly entrances: readonly Flow[];
   /** Clients have no entrance, and no gateway can give them one. */
   readonly lacksDoor: boolean;
-  /** The mistakes in the operator's own lines. Every design starts with their corrections. */
+  /** The mistakes in the operator's own lines. */
   readonly corrections: readonly Move[];
+  /** What the checks have found. A design that moves nodes whose addresses could work only avoids the first of these. */
+  readonly causes: readonly Fault[];
 }
 
 export interface Design {
@@ -75,6 +78,8 @@ export function sharedAddressObstacles(members: readonly Pick<Member, "name" | "
 }
 
 export class Designer {
+  /** Every design starts with these moves. */
+  corrections: readonly Move[];
   /** Why the present addresses cannot work; empty if they can. */
   present: readonly Obstacle[] = [];
   /** Why the last design cannot work. */
@@ -86,13 +91,20 @@ export class Designer {
   /** By {@link addressKey}: the provider's drop of the data port, where nothing else stops those addresses. */
   private readonly drops = new Map<string, Obstacle>();
   private readonly problem: Problem;
-  private readonly bench: Workbench;
+  private bench: Workbench;
   private readonly progress: (text: string) => void;
 
   constructor(problem: Problem, progress: (text: string) => void) {
     this.problem = problem;
     this.progress = progress;
+    this.corrections = problem.corrections;
     this.bench = new Workbench(problem.loaded, problem.positions, stepsOf(problem.corrections));
+  }
+
+  /** Makes the next call of {@link designs} start from the lab as it is. */
+  dropCorrections(): void {
+    this.corrections = [];
+    this.bench = new Workbench(this.problem.loaded, this.problem.positions);
   }
 
   /** Yields a design only when the caller has rejected the previous one. */
@@ -123,10 +135,7 @@ export class Designer {
     // Another transport moves no node.
     const own = this.present.filter((one) => one.kind === "address" && (moved.length === 0 || isMoved(one)));
     const first = own.find(({ flow }) => flow?.to === own[0].machine) ?? own[0] ?? this.present[0];
-    if (first === undefined) {
-      const message = `The cluster does not work at the present addresses of ${namesOf(moved)}`;
-      return { code: "node-address", machine: moved[0]?.name ?? deployment.members[0].name, message };
-    }
+    if (first === undefined) return withRejectedCorrection(this.problem.causes[0]);
     if (first.flow === undefined) return first;
     const wrong = deployment.members.filter(({ name }) => own.some(({ machine }) => machine === name));
     const advertised = distinct(

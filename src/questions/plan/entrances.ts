@@ -25,7 +25,7 @@ export interface Entrances {
   readonly relay: Repair | null;
 }
 
-function publishedPorts(lab: Lab): Port[] {
+export function publishedPorts(lab: Lab): Port[] {
   const labels = lab.orchestrators
     .collect((orchestrator) => orchestrator.services())
     .flatMap(({ ports }) => ports);

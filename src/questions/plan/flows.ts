@@ -39,12 +39,14 @@ export const devicesOf = (lab: Lab, { path }: Probed): NetDevice[] =>
   (path?.stops ?? []).flatMap(({ at }) => namespaceOf(lab, at.machine, at.netns)?.device(at.name) ?? []);
 
 /** Detects a probe that was delivered to the wrong machine, or with a wrong source address in either direction. */
-function misdelivery({ to, address, source }: Flow, observed: Observed): Deviation | null {
+function misdelivery({ to, address, source, use }: Flow, observed: Observed): Deviation | null {
   const { packets } = observed;
   const { at: place, ends, outgoing } = packets[0].path.stops.at(-1)!;
   // No NIC has taken the frame, which says nothing about the address.
   if (outgoing && packets[0].path.end === null && place.machine !== to) return endOf(observed, 0);
-  if (place.machine !== to)
+  // Any node may serve a request that has entered at this one.
+  const hasEntered = use === "published port" && packets[0].path.stops.some(({ at }) => at.machine === to);
+  if (place.machine !== to && !hasEntered)
     return { place, reason: "it reaches another machine", cause: "OTHER_MACHINE", keyPacket: 0 };
   const reply = packets
     .find(({ isReply, summary }) => isReply && summary.tcp !== undefined)

@@ -2,7 +2,7 @@
 
 import type { Deployment } from "../../check/deployment/deployment.ts";
 import type { Finding } from "../../check/duties/finding.ts";
-import { focusAfter, isLarge } from "../../check/duties/focus.ts";
+import { focusAfter, involves, isLarge } from "../../check/duties/focus.ts";
 import { checkLab, type LabCheck } from "../../check/verdict/check-lab.ts";
 import { afterRecovery } from "../../check/verdict/recovery.ts";
 import { SEC } from "../../engine/sim/sim.ts";
@@ -15,12 +15,15 @@ import { shortList } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { hasDoubt } from "../../lab/verdict.ts";
 import { distinct } from "../../util/group-by.ts";
-import { type Examination, type Goal, hasDesign, type Move, stepsOf } from "../repair/goal.ts";
+import { coldFindings } from "../cold-start.ts";
+import { type Examination, type Excess, type Goal, hasDesign, type Move, stepsOf } from "../repair/goal.ts";
 import { needsDaemon, RECOVERY_S, type Recheck, type Trial } from "../repair/trial.ts";
 import { settle } from "../start.ts";
-import { entrancesOf } from "./entrances.ts";
+import { type Entrances, entrancesOf } from "./entrances.ts";
+import { portLabel } from "./flows.ts";
 import { completedPlan, moveOf, remedyMove, withChanges } from "./items.ts";
 import { exposedNetworks } from "./layouts.ts";
+import { narrowedMoves } from "./narrowing.ts";
 import { rootFindings } from "./reasons.ts";
 import type { Repair } from "./repairs.ts";
 import { positionsOf } from "./sites.ts";
@@ -46,6 +49,11 @@ export const isOfDesign = ({ link, blocksControl, cause: { code } }: Finding): b
   code === "node-address" ||
   code === "nat-no-mapping" ||
   (code !== "overlay-state" && (link !== undefined || blocksControl === true));
+
+/** No design helps while a service takes the traffic between the nodes. */
+export const needsDesign = (findings: readonly Finding[]): boolean =>
+  findings.some(isOfDesign) &&
+  !findings.some(({ link, cause }) => link && cause.code === "firewall" && cause.object.kind === "service");
 
 /** Reports whether a move only changes rules or routes, which takes effect at once and restarts nothing. */
 const isKernelRepair = ({ remedy: { disruption, steps } }: Move): boolean =>
@@ -80,7 +88,7 @@ export class ClusterGoal implements Goal<ClusterState> {
     this.family = survey.family;
     const state = this.stateOf(lab, survey.check, survey.deployment);
     // The first design has the remedies for such faults, each for all flows and not only for the probe that found it.
-    const isDesigned = deployment !== null && survey.check.findings.some(isOfDesign);
+    const isDesigned = deployment !== null && needsDesign(survey.check.findings);
     // A design needs a fresh run of its own, which a large cluster can often do without.
     const isQuick = isLarge(lab) && state.choices.every((all) => all.some(isKernelRepair));
     // No design may replace a proven cause. Its first one only opens the same ports, also for the nodes that have yet to join.
@@ -88,7 +96,7 @@ export class ClusterGoal implements Goal<ClusterState> {
       first?.fault.proof !== undefined && first.remedy.effect !== "admits";
     const choices = isQuick
       ? state.choices.map((all) => all.filter(isKernelRepair).slice(0, 1))
-      : state.choices.filter(isSettled);
+      : state.choices.filter(isSettled).map((all) => all.filter((one) => one.fault === all[0].fault));
     this.initial = isDesigned ? { ...state, choices, further: [] } : state;
   }
 
@@ -97,20 +105,28 @@ export class ClusterGoal implements Goal<ClusterState> {
     return this.deployment === null ? moves : completedPlan(this.lab, this.deployment, moves);
   }
 
+  narrow(moves: readonly Move[], excess: Excess, after: Lab): Move[] {
+    return narrowedMoves(this.lab, after, moves, excess);
+  }
+
   /** A large cluster that works right after new rules or routes needs no time to recover. Returns null otherwise. */
   private checkAtOnce(lab: Lab, moves: readonly Move[]): LabCheck | null {
     const isCutOff = this.survey.check.findings.some(({ blocksControl }) => blocksControl);
     if (!isLarge(lab) || isCutOff || moves.length === 0 || !moves.every(isKernelRepair)) return null;
     settle(lab);
     const faulty = this.initial.faults.map(({ machine }) => machine);
-    const checked = checkLab(lab, this.family, focusAfter(lab, stepsOf(moves), faulty));
+    const near = focusAfter(lab, stepsOf(moves), faulty);
+    const others = this.survey.check.findings.flatMap(({ ends: [from, to = from] }) =>
+      involves(near, from, to) ? [] : to,
+    );
+    const checked = checkLab(lab, this.family, near && new Set([...near, ...others]), coldFindings(lab));
     return checked.findings.length === 0 ? checked : null;
   }
 
-  private checkLater(lab: Lab): LabCheck {
+  protected checkLater(lab: Lab): LabCheck {
     lab.wait(RECOVERY_S * SEC);
     settle(lab);
-    return afterRecovery(lab, this.survey.check, checkLab(lab, this.family));
+    return afterRecovery(lab, this.survey.check, checkLab(lab, this.family, null, coldFindings(lab)));
   }
 
   examine(trial: Trial, moves: readonly Move[]): ClusterState {
@@ -132,11 +148,34 @@ export class ClusterGoal implements Goal<ClusterState> {
       missing.length > 0 ? `${shortList(missing)} did not become ready` : this.shortcomingOf(lab, check);
     if (what !== undefined)
       return { ...state, isInMesh, faults: [fault("unknown", objectAt(check.nodes[0], "unknown"), what)] };
-    // Only the design tells whether there is a hub through which clients can enter.
-    const doors = this.survey.lacksDoor ? entrancesOf(lab, positionsOf(lab), check.nodes) : null;
-    if (doors?.relay == null) return { ...state, lacksDoor: doors?.lacksDoor ?? false };
-    const { code, machine, message } = doors.relay;
-    return { ...state, faults: [fault(code, objectAt(machine, "design"), message)], further: [doors.relay] };
+    const { shut, relay = null, lacksDoor = false } = this.entrancesIn(lab) ?? {};
+    if (shut !== undefined) return { ...state, faults: [shut] };
+    if (relay === null) return { ...state, lacksDoor };
+    const { code, machine, message } = relay;
+    return { ...state, faults: [fault(code, objectAt(machine, "design"), message)], further: [relay] };
+  }
+
+  /** Probes the entrances again if the survey has missed one. Only the design tells whether there is a hub through which clients can enter. */
+  private entrancesIn(lab: Lab): (Entrances & { shut: Fault | undefined }) | undefined {
+    const { lacksDoor, missingEntrances, mesh } = this.survey;
+    if (!lacksDoor && missingEntrances.length === 0) return undefined;
+    const found = entrancesOf(
+      lab,
+      positionsOf(lab),
+      mesh.nodes.map(({ name }) => name),
+    );
+    const flow = missingEntrances.find(
+      (one) => !found.entrances.some(({ port, isOpen }) => isOpen && port === portLabel(one)),
+    );
+    const shut =
+      flow &&
+      fault("nat-no-mapping", objectAt(flow.to, "forward"), `clients do not reach ${portLabel(flow)}`);
+    return { ...found, shut };
+  }
+
+  relapse({ lab }: Trial): string | undefined {
+    const { shut, relay } = this.entrancesIn(lab) ?? {};
+    return shut || relay ? "after a restart, clients have no entrance" : undefined;
   }
 
   /** Returns, as a clause, why a cluster without findings is worse off than before. */
@@ -158,10 +197,12 @@ export class ClusterGoal implements Goal<ClusterState> {
     const faults = rootFaults(check.findings);
     // A design moves nodes with their labels and data, which the remedy for one address does not.
     const repairable = faults.filter(({ code }) => code !== "node-address" || this.deployment === null);
-    const choices = repairable.map((one) =>
-      ownRemedies(lab, one.remedies)
-        .filter((remedy) => !needsDaemon(lab, remedy))
-        .map((remedy) => remedyMove(one, remedy)),
+    const choices = repairable.map((cause) =>
+      [cause, cause.symptom ?? []].flat().flatMap((one) =>
+        ownRemedies(lab, one.remedies)
+          .filter((remedy) => !needsDaemon(lab, remedy))
+          .map((remedy) => remedyMove(one, remedy)),
+      ),
     );
     const stale = faults.filter(
       ({ code, machine }) => /^(overlay-state|no-backend)$/.test(code) && lab.machines.has(machine),

@@ -33,7 +33,7 @@ export const changesOf = (moves: readonly Move[]): Change[] =>
   moves.flatMap(({ fault, remedy, changes }) => changes ?? remedyRepair(fault, remedy).changes);
 
 export const designMoves = ({ repairs, closings }: Design): Move[] =>
-  repairs.map((repair) => ({ ...moveOf(repair, "design"), closings }));
+  repairs.map((repair) => ({ ...moveOf(repair, "design"), closings, isConsequence: repair.isConsequence }));
 
 /** The kinds of step that no plan has typed on real machines. The transcripts in test/truth/plans have the others. */
 const UNPROVEN: Partial<Record<StepKind, string>> = {

@@ -11,15 +11,16 @@ import { serviceMatch } from "../../inspect/fix/traffic.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import type { Cause } from "../../inspect/types.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { gatewayOn, isPrivate, ownerOf } from "../../lab/network/underlay.ts";
+import { applianceOn, isPrivate, ownerOf } from "../../lab/network/underlay.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
+import type { Move } from "../repair/goal.ts";
 import { portLabel } from "./flows.ts";
 import { admittingEntry } from "./forwards.ts";
 import type { Need } from "./needs.ts";
 import { type Positions, sharesAddress } from "./sites.ts";
 
 /** A mistake, with its part of the plan. */
-export interface Repair extends Pick<Cause, "code" | "machine" | "message"> {
+export interface Repair extends Pick<Cause, "code" | "machine" | "message">, Pick<Move, "isConsequence"> {
   readonly changes: readonly Change[];
   /** The flows for which it opens a gateway. */
   readonly admits?: readonly Flow[];
@@ -47,7 +48,7 @@ function forwardSteps(lab: Lab, needs: readonly Of<"forward">[]): Step[] {
   return groupBy(needs, ({ crossing }) => String(crossing.inside)).flatMap((ofHost) => {
     const [{ crossing }] = ofHost;
     const ports = groupBy(ofHost, ({ flow }) => portLabel(flow));
-    if (gatewayOn(lab, machine) !== null) {
+    if (applianceOn(lab, machine) !== null) {
       const entries = ports.map((group) => admittingEntry(lab, crossing, group[0].flow, sendersOf(group)));
       return setGateway(machine, "open", entries.join(","));
     }

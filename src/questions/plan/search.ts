@@ -1,18 +1,22 @@
 /** Searches for the plan of a cluster, and says why if there is none. */
 
+import { type Fault, withRejectedCorrection } from "../../inspect/failure/failure.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { distinct } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import { Baseline } from "../repair/baseline.ts";
-import { type Move, stepsOf } from "../repair/goal.ts";
+import { hasDesign, type Move, stepsOf } from "../repair/goal.ts";
+import { PASSED_OVER } from "../repair/opened-text.ts";
 import { bestOf, SEARCH_LIMIT_TEXT, Search, type Tried } from "../repair/search.ts";
 import { checkedCommands } from "../repair/trial.ts";
 import { withUndumped } from "../repair/undumped.ts";
 import { type Design, Designer, type Problem, sharedAddressObstacles } from "./designs.ts";
-import { ClusterGoal, type ClusterState, isOfDesign } from "./goal.ts";
+import { ClusterGoal, type ClusterState, needsDesign } from "./goal.ts";
 import { designMoves } from "./items.ts";
 import { isOtherPort, replacesNetwork } from "./layouts.ts";
 import { isProviderDrop } from "./needs.ts";
+import { optionalTitles } from "./optional.ts";
 import type { Repair } from "./repairs.ts";
 import type { Survey } from "./survey.ts";
 import { VPN_PORTS } from "./wireguard.ts";
@@ -20,6 +24,8 @@ import { VPN_PORTS } from "./wireguard.ts";
 export interface Verified {
   readonly status: "verified";
   readonly outcome: Tried<ClusterState>;
+  /** The titles of the changes that no request needs. */
+  readonly optional?: readonly string[];
   /** It moves the cluster into WireGuard. */
   readonly addsTunnel: boolean;
 }
@@ -30,6 +36,8 @@ export interface Unsolved {
   readonly reason: Omit<Repair, "changes"> | null;
   /** Why the trials failed, or what to obtain, in sentences. Absent if nothing was left to try. */
   readonly advice?: string | undefined;
+  /** The faults whose remedies work, but do harm. */
+  readonly rejected?: readonly Fault[];
   /** There is no lab file from which a trial could start. */
   readonly isUntried?: true;
   /** Harmless remedies that have removed some of the faults. */
@@ -48,6 +56,15 @@ interface TriedDesign {
   failure?: string | undefined;
 }
 
+/** The design has replaced these corrections with rules of its own, so their lines remain the causes. */
+const withRejected = (moves: readonly Move[], rejected: readonly Move[]): Move[] =>
+  moves.map((move) => {
+    const own = rejected.find(
+      ({ fault }) => fault.machine === move.fault.machine && fault.code === move.fault.code,
+    );
+    return own === undefined ? move : { ...move, fault: withRejectedCorrection(own.fault) };
+  });
+
 /** Yields the designs for as long as another one could help. It adds each to `tried`. */
 export function* designsOf(
   designer: Designer,
@@ -58,9 +75,22 @@ export function* designsOf(
   for (const design of designer.designs()) {
     const entry: TriedDesign = { design };
     tried.push(entry);
-    yield [...problem.corrections, ...designMoves(design)];
+    yield [
+      ...designer.corrections,
+      ...withRejected(designMoves(design), designer.corrections.length > 0 ? [] : problem.corrections),
+    ];
     const { latest, tries, goal } = search;
     entry.failure = latest === null ? undefined : failureOf(latest);
+    // The corrections that the gate rejects would take every design with them.
+    if (
+      tried.length === 1 &&
+      designer.corrections.length > 0 &&
+      entry.failure !== undefined &&
+      [...search.outcomes].some(({ harm }) => harm)
+    ) {
+      designer.dropCorrections();
+      return yield* designsOf(designer, problem, search, tried);
+    }
     const isElsewhere = typeof latest === "object" && latest?.verified === false && !latest.found.isInMesh;
     if ((isElsewhere && !isOtherPort(problem.deployment, design.layout)) || tries >= goal.maxTries) return;
   }
@@ -120,6 +150,22 @@ export function withLimit(unsolved: Unsolved, { isAtLimit, tries, goal }: Cluste
   };
 }
 
+/** Adds why the search has passed over a smaller repair than this one, if it has. */
+function withPassedOver(
+  fix: Tried<ClusterState>,
+  { outcomes }: ClusterSearch,
+  tried: readonly TriedDesign[],
+): Tried<ClusterState> {
+  const rejected = [...outcomes].find(
+    ({ harm, moves }) => harm && stepsOf(moves).length <= stepsOf(fix.moves).length,
+  );
+  const failure = hasDesign(fix.moves) ? tried.at(0)?.failure : undefined;
+  const reason = rejected
+    ? `works too, but ${rejected.harm}`
+    : failure && `failed in a fresh run: ${failure}`;
+  return reason ? { ...fix, notes: distinct([`${PASSED_OVER} ${reason}.`, ...fix.notes]) } : fix;
+}
+
 /** `problem` is null if no design can be computed, as for dumps. The remedies of the faults are then all that is tried. */
 export function searchPlan(
   loaded: LoadedLabFile,
@@ -130,10 +176,11 @@ export function searchPlan(
 ): Verified | Unsolved {
   const goal = new ClusterGoal(lab, survey, problem?.deployment ?? null);
   const failing = { loaded, lab, checks: checkedCommands(loaded), deployment: () => survey.deployment };
-  const search = new Search(new Baseline(failing, goal), goal, (tries, moves) =>
-    progress(`[plan] trial ${tries}: ${plural(stepsOf(moves).length, "command")} in a fresh run`),
-  );
-  const isDesigned = problem !== null && survey.check.findings.some(isOfDesign);
+  let count = 0;
+  const onTry = (_: number, moves: readonly Move[]): void =>
+    progress(`[plan] trial ${++count}: ${plural(stepsOf(moves).length, "command")} in a fresh run`);
+  const search = new Search(new Baseline(failing, goal), goal, onTry);
+  const isDesigned = problem !== null && needsDesign(survey.check.findings);
   const designer = isDesigned ? new Designer(problem, (text) => progress(`[plan] ${text}`)) : null;
   const tried: TriedDesign[] = [];
   // A cluster with daemons may recover by itself, which a trial without any step shows.
@@ -153,10 +200,14 @@ export function searchPlan(
       layout?.transport.protocol === "wireguard" && layout.transport !== problem?.deployment.transports[0];
     return {
       status: "verified",
-      outcome: withUndumped(search, outcome),
+      outcome: withUndumped(search, withPassedOver(outcome, search, tried)),
+      optional: problem === null ? [] : optionalTitles(failing, survey, outcome, onTry),
       addsTunnel: layout?.newTunnel !== undefined || isSwitched,
     };
   }
   const unsolved = designer === null ? withoutRemedy(search, survey) : withoutWorkingDesign(designer, tried);
-  return withLimit(unsolved, search);
+  const rejected = [...search.outcomes].flatMap(({ harm, moves }) =>
+    harm ? moves.map(({ fault }) => fault) : [],
+  );
+  return withLimit({ ...unsolved, rejected }, search);
 }

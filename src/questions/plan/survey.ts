@@ -24,6 +24,7 @@ import type { Problem } from "./designs.ts";
 import { entrancesOf } from "./entrances.ts";
 import { portLabel } from "./flows.ts";
 import { remedyMove } from "./items.ts";
+import { rootFindings } from "./reasons.ts";
 import type { Repair } from "./repairs.ts";
 import { type Positions, positionsOf } from "./sites.ts";
 import type { LinkState, Mesh } from "./types.ts";
@@ -51,6 +52,21 @@ export interface Survey {
   readonly family: IpFamily | undefined;
 }
 
+/** Returns the mistakes in the operator's own lines that stop some connections. */
+const mistakesOf = (lab: Lab, wanted: readonly Wanted[]): Fault[] =>
+  (wanted.length === 0 ? [] : causesOfRequest(lab, wanted, undefined, true).proven)
+    .filter(({ edit }) => edit.rank !== "ordinary")
+    .map(({ cause }) => cause);
+
+function entranceFault(lab: Lab, { from, to, protocol, address, port }: Flow): Fault {
+  const [mistake] =
+    protocol === "esp" ? [] : mistakesOf(lab, [{ from: lab.machine(from).hostNs, protocol, address, port }]);
+  return (
+    mistake ??
+    fault("nat-no-mapping", objectAt(to, "forward"), "No gateway lets clients call a published port")
+  );
+}
+
 /** Returns the mistakes that keep a machine from a manager. Without one, only a design can help. */
 function joinFaults(lab: Lab, name: string): Fault[] {
   const { isOn, hostNs: from } = lab.machine(name);
@@ -61,12 +77,9 @@ function joinFaults(lab: Lab, name: string): Fault[] {
   const wanted = ports.map(
     ({ port }): Wanted => ({ from, protocol: "tcp", address: manager!.address, port }),
   );
-  const found =
-    wanted.length === 0
-      ? []
-      : causesOfRequest(lab, wanted, undefined, true).proven.filter(({ edit }) => edit.rank !== "ordinary");
+  const found = mistakesOf(lab, wanted);
   return found.length > 0
-    ? found.map(({ cause }) => cause)
+    ? found
     : [fault("node-address", objectAt(name, "node-address"), `The join of ${name} did not reach a manager`)];
 }
 
@@ -94,11 +107,7 @@ export function withIntent(
       ),
     ),
     ...shut.map((flow): Finding => {
-      const cause = fault(
-        "nat-no-mapping",
-        objectAt(flow.to, "forward"),
-        "No gateway lets clients call a published port",
-      );
+      const cause = entranceFault(lab, flow);
       return {
         ends: [flow.from, flow.to],
         problem: `${portLabel(flow)} (${flow.use}) is closed`,
@@ -207,5 +216,6 @@ export function problemOf({ lab, loaded }: Examined, survey: Survey): Problem | 
   const corrections = mistakes.flatMap((one) =>
     ownRemedies(lab, one.remedies).map((remedy) => remedyMove(one, remedy)),
   );
-  return isPlaced ? { loaded, lab, deployment, positions, entrances, lacksDoor, corrections } : null;
+  const causes = rootFindings(survey.check.findings).map(({ cause }) => cause);
+  return isPlaced ? { loaded, lab, deployment, positions, entrances, lacksDoor, corrections, causes } : null;
 }

@@ -97,6 +97,10 @@ export const disruptionText = (disruptions: readonly string[]): string =>
     .map(([first, ...rest]) => `It ${[first, ...rest.map((one) => one.replace(/^\S+ /, ""))].join(" and ")}.`)
     .join(" ") || "It restarts nothing.";
 
+/** Says what the optional steps of a plan are for, and what they cost. */
+export const optionalText = (disruptions: readonly string[]): string =>
+  `Every request works without this part, but full-size packets are fragmented, so check still fails. ${disruptionText(disruptions)}`;
+
 /** Returns a sentence for the addresses at which each published port is open, and one for those at which it is closed. */
 export function entranceLines({ nodes, links, entrances }: Mesh): string[] {
   const isCutOff = ({ node }: Entrance): boolean => {

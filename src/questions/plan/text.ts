@@ -9,7 +9,7 @@ import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { commandText, continuedLines } from "../cause-text.ts";
 import { printDuties, printProbes } from "../check-text.ts";
 import type { Output } from "../output.ts";
-import { openedText } from "../repair/opened-text.ts";
+import { isKeyNote, openedText } from "../repair/opened-text.ts";
 import { FOR_READING, needsScript, omitsGuards, plainItems } from "./plain.ts";
 import {
   BREAKS,
@@ -18,6 +18,7 @@ import {
   FRESH_START,
   headlineOf,
   type Outcome,
+  optionalText,
   pairsText,
   tableOf,
 } from "./table.ts";
@@ -30,6 +31,8 @@ const MAX_ITEMS = 4;
 /** The most openings, and the most notes, of a plan without `-v`. */
 const MAX_EFFECTS = 2;
 const COMMAND_INDENT = "       ";
+const BOTH_PARTS =
+  "The script applies both parts. If you have typed the first, add it to the lab file before you write the script.";
 
 /** How much of an answer is printed. */
 interface Detail {
@@ -99,7 +102,8 @@ function commandLines(commands: readonly PlanCommand[], maxLines: number): strin
 
 /** Returns the numbered changes with their plain commands. */
 export const stepLines = (steps: readonly PlanItem[], shown: Detail["commands"] = "all"): string[] =>
-  plainItems(steps).flatMap(({ title, commands, note, isForBoot }, i) => {
+  plainItems(steps).flatMap(({ title, commands, note, isForBoot, number }) => {
+    const i = number! - 1;
     if (shown === "none") return numbered(i, title);
     if (shown === "except-boot" && isForBoot) return [...numbered(i, title), ...commandLines(commands, 1)];
     return [
@@ -109,14 +113,18 @@ export const stepLines = (steps: readonly PlanItem[], shown: Detail["commands"] 
     ];
   });
 
+const manualLines = (steps: readonly PlanItem[]): string[] =>
+  steps.some(({ commands }) => commands.some(({ machine }) => machine === "lab"))
+    ? ["On real machines, do the steps with lab$ by hand."]
+    : [];
+
 /** Returns how to apply the steps that {@link stepLines} has printed. */
 function usageLines(steps: readonly PlanItem[], shown: Detail["commands"]): string[] {
   const script = "Apply the plan with the script that --script FILE writes.";
   if (shown === "none") return [`${script} -v shows its commands.`];
   if (needsScript(steps)) return [FOR_READING, script];
-  const isManual = steps.some(({ commands }) => commands.some(({ machine }) => machine === "lab"));
   return [
-    ...(isManual ? ["On real machines, do the steps with lab$ by hand."] : []),
+    ...manualLines(steps),
     ...(omitsGuards(steps) ? ["--script FILE adds the checks and waits that a live cluster needs."] : []),
   ];
 }
@@ -141,13 +149,41 @@ function effectLines({ plan, mesh }: Assessment, isVerbose: boolean): string[] {
   return [
     ...(breaks.length === 0 ? [] : [BREAKS, ...breaks.flatMap((one) => linesOf(commandText(one, "  ")))]),
     ...(opened.length === 0 ? [] : ["It opens to machines outside the cluster:", ...shown(opened, "  ")]),
-    ...shown(notes, ""),
+    ...notes.filter(isKeyNote).flatMap((note) => linesOf(wrap(note))),
+    ...shown(
+      notes.filter((note) => !isKeyNote(note)),
+      "",
+    ),
   ];
 }
 
 const newLabLines = (line: string): string[] => linesOf(continuedLines(" ", line.split(/ (?=--)/), "    "));
 
-function planLines({ steps, disruptions, freshStart }: Plan, { commands }: Detail): string[] {
+/** Prints the steps that restore every request before those with an outage. Each keeps its number in the script. */
+function twoPartLines({ steps, disruptions }: Plan, { commands }: Detail): string[] {
+  const [needed, optional] = [undefined, true].map((value) =>
+    steps.filter(({ number, isOptional }) => number && isOptional === value),
+  );
+  const first = [
+    "Plan (verified in a fresh run; it restarts nothing)",
+    ...stepLines(needed, commands === "none" ? "except-boot" : commands),
+    ...manualLines(needed),
+    "",
+  ];
+  return [
+    ...(needed.length > 0 ? first : []),
+    needed.length > 0 ? "Optional: a smaller MTU (verified too)" : "Plan (verified in a fresh run; optional)",
+    ...linesOf(wrap(`  ${optionalText(disruptions)}`)),
+    ...stepLines(optional, commands),
+    ...usageLines(optional, commands),
+    ...(needed.length > 0 ? linesOf(wrap(BOTH_PARTS, "")) : []),
+    "",
+  ];
+}
+
+function planLines(plan: Plan, detail: Detail): string[] {
+  const [{ steps, disruptions, freshStart }, { commands }] = [plan, detail];
+  if (steps.some(({ isOptional }) => isOptional)) return twoPartLines(plan, detail);
   const short = `Plan (verified in a fresh run; it ${disruptions[0] ?? "restarts nothing"})`;
   const heading =
     disruptions.length <= 1 && short.length <= COLUMNS

@@ -52,6 +52,8 @@ export interface PlanItem {
   readonly needsScript?: true;
   /** It only makes earlier steps outlast a reboot. */
   readonly isForBoot?: true;
+  /** It only avoids fragments. In a trial of their own, the other numbered steps have restored every request, and restarted nothing. */
+  readonly isOptional?: true;
   /** An instruction without a final full stop. */
   readonly title: string;
   /** The machines that it changes. */

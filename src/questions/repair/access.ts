@@ -1,6 +1,7 @@
 /** Finds the operators whom a repair would lock out. Every machine is assumed to run sshd, and every routed prefix to have a client. */
 
 import { REMOTE6 } from "../../check/invariants/tunnel-leaks.ts";
+import { addressesOf } from "../../engine/ctl/address.ts";
 import type { FibAlias } from "../../engine/inet/fib.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
@@ -8,8 +9,10 @@ import { ipNumber, ipOfNumber, plus, prefixSpan } from "../../engine/wire/ip-num
 import { shortList } from "../../inspect/reach/wording.ts";
 import { routesThrough } from "../../lab/import/entrances.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { translates } from "../../lab/network/translation.ts";
 import {
   type Attachment,
+  applianceOn,
   contains,
   interfacesWith,
   matchingRoute,
@@ -19,7 +22,7 @@ import {
 import { groupBy } from "../../util/group-by.ts";
 import type { Effects } from "./goal.ts";
 import { type Exit, type Login, type LoginResult, probeLogins } from "./ssh-probes.ts";
-import { STRANGER } from "./strangers.ts";
+import { STRANGER } from "./stand-ins.ts";
 
 /** The most addresses that each machine of the lab calls. Those of the changed machines come first. */
 const MAX_ADDRESSES = 16;
@@ -93,7 +96,7 @@ function accessesOf(
 ): Access[] {
   const hosts = hostAddresses(before);
   const remaining = hostAddresses(after);
-  const servers = hosts.filter(({ machine }) => after.machine(machine).isOn && !before.gateways.has(machine));
+  const servers = hosts.filter(({ machine }) => after.machine(machine).isOn && !applianceOn(before, machine));
   const onChanged = servers.filter(({ machine }) => changed.includes(machine));
   // An operator can call a machine at its new address.
   const called = [...new Set([...onChanged, ...servers])]
@@ -135,7 +138,13 @@ export function accessEffects(
   const accesses = accessesOf(before, after, changed, clients);
   const [old, now] = [before, after].map((lab) => probeLogins(lab, accesses));
   const compared = accesses.map((access, i) => ({ ...access, was: old[i], is: now[i] }));
+  // One-to-one NAT gives a router's further address to a server. The router keeps its first one on that link.
+  const isGivenAway = ({ client, server, address }: Access): boolean =>
+    typeof client === "string" &&
+    translates(after, server, address) &&
+    interfacesWith(after, address).some(({ dev }) => addressesOf(dev)[0]?.local !== address);
   const lost = compared
+    .filter((one) => !isGivenAway(one))
     .filter((one) => one.was.isServed && takesRoute(one, one.was))
     .filter((one) => !one.is.isServed || (one.needsExit && !takesRoute(one, one.is)));
   const locked = lost.find(({ client, is }) => typeof client === "string" || is.isFiltered);

@@ -4,7 +4,7 @@
  */
 
 import { formatIp, type IpAddr, parseIp } from "../../engine/wire/ip-address.ts";
-import { ipNumber, ipOfNumber } from "../../engine/wire/ip-number.ts";
+import { ipNumber } from "../../engine/wire/ip-number.ts";
 import { isResolution } from "../../inspect/failure/connections.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { isKind, RULE_KINDS } from "../../inspect/fix/remedy.ts";
@@ -18,16 +18,8 @@ import {
   sourcesWith,
 } from "../../inspect/reach/source-fates.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
-import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../lab/lab.ts";
-import {
-  addressesIn,
-  contains,
-  interfacesWith,
-  isPrivate,
-  namespaceAt,
-  namespaceOf,
-} from "../../lab/network/underlay.ts";
+import { interfacesWith, namespaceAt, namespaceOf, routeTo } from "../../lab/network/underlay.ts";
 import { conditionsOn } from "../../lab/rules/conditions.ts";
 import {
   addressTexts,
@@ -42,10 +34,12 @@ import {
   union,
 } from "../../lab/rules/ranges.ts";
 import { positionText } from "../../lab/rules/view.ts";
-import { indexBy } from "../../util/group-by.ts";
-import type { Move } from "./goal.ts";
+import { distinct, indexBy } from "../../util/group-by.ts";
+import type { AbsentChange } from "./absent-access.ts";
+import { type Move, type Refusal, refusal } from "./goal.ts";
 import { uncoveredSources } from "./hidden-bans.ts";
 import { type RuleChange, ruleChange } from "./rule-change.ts";
+import { isFiltered } from "./ssh-probes.ts";
 import {
   clientAddresses,
   disablesSelector,
@@ -66,8 +60,6 @@ interface Comparison {
   readonly freed: Ranges;
   /** The sources that reached the server, unless unchanged rules of their own still accept them. */
   readonly peers: Ranges;
-  /** The sources that reached the server, and are now refused. */
-  readonly shutOut: Ranges;
 }
 
 /** Returns the place that gave the request another destination, if the move has only removed or moved rules there. */
@@ -117,7 +109,6 @@ function compare(
     own,
     freed: intersect(refused, sourcesWith(now, isServed)),
     peers: subtract(served, union(apart)),
-    shutOut: intersect(served, sourcesWith(now, isRefused)),
   };
 }
 
@@ -153,20 +144,13 @@ function erasesDistinction(comparison: Comparison): boolean {
   return freesAll && 2 * sizeOf(fellows) < sizeOf(judged);
 }
 
-/** A private address outside the subnets of the lab can only be a typo. */
-const mayExist = (lab: Lab, address: IpAddr): boolean =>
-  !isPrivate(address) ||
-  namespacesOf(lab).some((ns) => addressesIn(ns).some((one) => contains(one, address)));
-
 const liftedText = (client: IpAddr): string => `it lifts what may be a ban of ${formatIp(client)}`;
 
 function comparedHarm(after: Lab, comparison: Comparison, isCertain: boolean): string | undefined {
-  const { client, change, freed, shutOut } = comparison;
+  const { client, change, freed } = comparison;
   if (!isCertain && erasesDistinction(comparison)) return liftedText(client);
   const dormant = dormantBan(after, change, subtract(freed, single(client)));
-  if (dormant !== undefined) return `it bypasses rule ${positionText(dormant)}, which may be a ban`;
-  const lost = pairsOf(shutOut).find(([first]) => mayExist(after, ipOfNumber(first)));
-  return lost && `it shuts out ${addressTexts(lost)[0]}, which may be a client`;
+  return dormant && `it bypasses rule ${positionText(dormant)}, which may be a ban`;
 }
 
 /** Returns the request as each NAT router sent it on. Beyond such a router, the client's neighbours are those of the router. */
@@ -195,7 +179,7 @@ function trailOf({ fault, remedy, basis }: Move): Trail | undefined {
 }
 
 /**
- * Describes, as a clause, a ban that a move lifts. `without` returns the lab as it is without that move. `onLimit` is called if
+ * Finds a ban that a move lifts. `without` returns the lab as it is without that move. `onLimit` is called if
  * some sources were not examined.
  */
 export function liftedBan(
@@ -203,7 +187,7 @@ export function liftedBan(
   after: Lab,
   move: Move,
   onLimit?: () => void,
-): string | undefined {
+): Refusal | undefined {
   const trail = trailOf(move);
   if (trail === undefined) return undefined;
   const [{ machine, netns, before: packet }] = trail.request.hops;
@@ -212,7 +196,7 @@ export function liftedBan(
   const [before, from] = [without(), placeOf(sender)];
   if (namespaceAt(before, from) === undefined) return undefined;
   const source = parseIp(packet.src)!;
-  const lifted = liftedText(source);
+  const lifted = refusal(liftedText(source));
   const isException = move.remedy.effect === "admits";
   const evades = (client: IpAddr): boolean =>
     evadesNamedBan(before, after, trail, client, isException ? ["src", "dst"] : ["dst"]);
@@ -223,7 +207,7 @@ export function liftedBan(
   const isCertain = move.fault.correction !== undefined && move.fault.doubt === undefined;
   if (!isCertain && evadesExclusion(before, after, trail.request, "src")) return lifted;
   if (!isException && !isCertain) {
-    if (evadesUnread(before, after, trail)) return "it disables a rule that may be a ban";
+    if (evadesUnread(before, after, trail)) return refusal("it disables a rule that may be a ban");
     if (disablesSelector(before, after, trail)) return lifted;
   }
   for (const one of [request, ...translatedRequests([before, after], trail, request)]) {
@@ -232,9 +216,53 @@ export function liftedBan(
       ? null
       : compare(before, after, one, now, undoneDiversion(before, after, trail));
     const harm = comparison && comparedHarm(after, comparison, isCertain);
-    if (harm) return harm;
-    const [freed] = addressTexts(uncoveredSources(before, after, one, now));
-    if (freed !== undefined) return `it also lifts the ban of ${freed}`;
+    const found = harm ? { harm } : uncoveredBan(before, after, one, now);
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
+function uncoveredBan(
+  before: Lab,
+  after: Lab,
+  request: SourceRequest,
+  now: readonly SourceFate[],
+): Refusal | undefined {
+  const [freed] = addressTexts(uncoveredSources(before, after, request, now));
+  return freed === undefined ? undefined : { harm: `it also lifts the ban of ${freed}`, excess: "bans" };
+}
+
+/** The most requests of one plan for which bans are sought. */
+const MAX_REQUESTS = 16;
+
+/** Finds a ban that a plan lifts. A plan has no single client, so the requests are those that it lets past a firewall. */
+export function banLiftedByPlan(
+  before: Lab,
+  after: Lab,
+  gains: readonly AbsentChange[],
+  onLimit: () => void,
+): Refusal | undefined {
+  const requests = gains
+    .filter((one) => one.before.some(isFiltered))
+    .flatMap(({ from, protocol, destinations, ports }): SourceRequest[] => {
+      const address = parseIp(destinations[0].split("-")[0])!;
+      const source = routeTo(namespaceAt(before, from)!, address)?.source;
+      return source
+        ? ports.map((range) => ({
+            from,
+            source,
+            address,
+            protocol,
+            port: Number.parseInt(range, 10),
+            onLimit,
+          }))
+        : [];
+    });
+  const all = distinct(requests, (one) => JSON.stringify(one));
+  if (all.length > MAX_REQUESTS) onLimit();
+  for (const request of all.slice(0, MAX_REQUESTS)) {
+    const found = uncoveredBan(before, after, request, fatesIn(after, request));
+    if (found !== undefined) return found;
   }
   return undefined;
 }

@@ -10,15 +10,24 @@ import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { LabFileCommand } from "../../lab/file/parse.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { settle } from "../start.ts";
-import { liftedBan } from "./bans.ts";
+import { banLiftedByPlan, liftedBan } from "./bans.ts";
 import { comparing, type Exposure, exposureOf, newlyAdmitted } from "./exposure.ts";
 import { type Candidate, overreach } from "./gate.ts";
-import { type Effects, type Examination, type Goal, type Move, stepsOf } from "./goal.ts";
+import {
+  type Effects,
+  type Examination,
+  type Goal,
+  hasDesign,
+  type Move,
+  type Refusal,
+  refusal,
+  stepsOf,
+} from "./goal.ts";
 import { lossNotes, lossOf } from "./losses.ts";
 import { UNEXAMINED_BANS_NOTE } from "./opened-text.ts";
 import { restartCluster } from "./restarts.ts";
 import { liftedRoutingBan } from "./routing-bans.ts";
-import { strangerHarm } from "./strangers.ts";
+import { strangerRefusal } from "./strangers.ts";
 import { isRequest, type Recheck, Trial } from "./trial.ts";
 
 export interface Measured extends Effects {
@@ -37,7 +46,7 @@ export interface Failing {
   deployment(): Deployment | null;
 }
 
-type Judge = Pick<Goal<Examination>, "client" | "clusterFaults" | "isSymptom">;
+type Judge = Pick<Goal<Examination>, "client" | "clusterFaults" | "relapse" | "isSymptom">;
 
 /** Returns a run of a lab file in which the last commands have started their servers. */
 export function settledTrial(loaded: LoadedLabFile): Trial {
@@ -76,21 +85,25 @@ export class Baseline {
       const harm = measured.exposes ? measured.harm() : measured.harm() && this.lastingHarm(trial, moves);
       return [
         measured,
-        harm ??
-          strangerHarm(this.lab, trial.lab, moves) ??
-          this.banHarm(trial, moves, () => banNotes.add(UNEXAMINED_BANS_NOTE)),
+        refusal(harm) ??
+          strangerRefusal(this.lab, trial.lab, moves, measured.absent) ??
+          this.banRefusal(trial, moves, measured, () => banNotes.add(UNEXAMINED_BANS_NOTE)),
       ] as const;
     });
     const { remaining = [], added = [] } = this.goal.clusterFaults?.(trial, moves) ?? {};
     const found =
-      objection ?? exposed ?? (added[0] && `\`meshwire check\` then reports: ${added[0].message}`);
+      refusal(objection) ??
+      exposed ??
+      refusal(added[0] && `\`meshwire check\` then reports: ${added[0].message}`);
     const restarted = found === undefined ? restartCluster(trial, moves, remaining) : null;
     if (restarted !== null && restarted.harm === undefined) {
       const passed = this.failing.checks.filter((one) => isRequest(one) && !broken.includes(one));
       broken = [...broken, ...this.brokenChecks(trial, passed)];
     }
     const reopened =
-      restarted === null ? undefined : (restarted.harm ?? this.openedByReboot(trial, moves, exposure));
+      restarted === null
+        ? undefined
+        : (restarted.harm ?? this.openedByReboot(trial, moves, exposure) ?? this.goal.relapse?.(trial));
     const remote = client === null ? [] : remoteMachines(this.lab, stepsOf(moves), client);
     return {
       breaks: broken.map(({ machine, text }) => ({ machine, command: text })),
@@ -109,20 +122,30 @@ export class Baseline {
         ...new Set(remaining.map(({ message }) => `\`meshwire check\` still reports: ${message}.`)),
       ],
       added,
-      harm: found ?? reopened,
+      ...(found ?? { harm: reopened }),
     };
   }
 
-  /** The checks of a cluster have told bans from faults already. */
-  private banHarm({ lab }: Trial, moves: readonly Move[], onLimit: () => void): Effects["harm"] {
-    if (this.goal.client === null) return undefined;
-    for (const move of moves) {
-      const harm =
-        liftedRoutingBan(this.lab, lab, move) ??
+  private banRefusal(
+    { lab }: Trial,
+    moves: readonly Move[],
+    { absent }: Exposure,
+    onLimit: () => void,
+  ): Refusal | undefined {
+    const { client } = this.goal;
+    const nodes = this.lab.orchestrators.nodes().map(({ name }) => name);
+    // The checks of a cluster have decided which calls of its own nodes must work.
+    const isForClient = ({ fault }: Move): boolean =>
+      client !== null || !nodes.includes(fault.trails?.at(0)?.connection.at.machine ?? "");
+    for (const move of moves.filter(isForClient)) {
+      const found =
+        refusal(liftedRoutingBan(this.lab, lab, move)) ??
         liftedBan(() => this.labAfter(moves.filter((one) => one !== move)), lab, move, onLimit);
-      if (harm !== undefined) return harm;
+      if (found !== undefined) return found;
     }
-    return undefined;
+    return client === null || hasDesign(moves)
+      ? banLiftedByPlan(this.lab, lab, absent.gains, onLimit)
+      : undefined;
   }
 
   /** Another fault can stop all sources, and so hide a ban until its own move has run. A cluster's fresh run costs too much. */
@@ -135,13 +158,10 @@ export class Baseline {
   /** A boot script can put a rule at another place than the plan did. `earlier` was measured before the restarts. */
   private openedByReboot({ lab }: Trial, moves: readonly Move[], earlier: Exposure): Effects["harm"] {
     if (!stepsOf(moves).some((one) => isKind(one, ...RULE_KINDS))) return undefined;
-    const harm = comparing(
-      this.lab,
-      lab,
-      () =>
-        newlyAdmitted(earlier, exposureOf(this.lab, lab, moves, this.goal.client)) ??
-        strangerHarm(this.lab, lab, moves),
-    );
+    const harm = comparing(this.lab, lab, () => {
+      const later = exposureOf(this.lab, lab, moves, this.goal.client);
+      return newlyAdmitted(earlier, later) ?? strangerRefusal(this.lab, lab, moves, later.absent)?.harm;
+    });
     return harm && `after a restart, ${harm}`;
   }
 

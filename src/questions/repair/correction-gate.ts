@@ -2,6 +2,7 @@
 
 import type { ReachChange, ReachOutcome, ReachRanges } from "../../inspect/reach/types.ts";
 import { isOpen, reachesSocket } from "../../inspect/reach/wording.ts";
+import { hostOf } from "./absent-access.ts";
 import type { Move } from "./goal.ts";
 import { isFiltered } from "./ssh-probes.ts";
 
@@ -22,9 +23,8 @@ interface Changes {
   readonly forOthers: readonly ReachChange[];
 }
 
-/** A container has another name in each run in which it has restarted, so only its machine counts. */
 const serversOf = (outcomes: readonly ReachOutcome[]): string[] =>
-  outcomes.filter(reachesSocket).map(({ at, port }) => `${at.replace(/\/(ctr|pod)-.*/, "")}:${port}`);
+  outcomes.filter(reachesSocket).map((one) => `${hostOf(one)}:${one.port}`);
 
 function losesServer({ before, after }: ReachChange): boolean {
   const [old, now] = [before, after].map(serversOf);

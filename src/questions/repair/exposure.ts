@@ -28,27 +28,42 @@ import {
   subnetText,
   underlayOf,
 } from "../../lab/network/underlay.ts";
-import { addressTexts, has, portTexts, type Ranges, single, subtract } from "../../lab/rules/ranges.ts";
+import {
+  addressTexts,
+  has,
+  overlaps,
+  portTexts,
+  type Ranges,
+  single,
+  subtract,
+} from "../../lab/rules/ranges.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
+import {
+  type AbsentAccess,
+  type AbsentChange,
+  absentAccess,
+  gainNotes,
+  lostAbsentPing,
+  machineOf,
+  onProgress,
+} from "./absent-access.ts";
 import { accessEffects } from "./access.ts";
 import { blockedPath, correctionHarm, isGuess, rangeText } from "./correction-gate.ts";
 import { hasDesign, type Move, type Outcome, stepsOf } from "./goal.ts";
 import { SKIPPED_SENDERS, UNMEASURED_NOTE } from "./opened-text.ts";
 import { lostPing } from "./pings.ts";
 import { isFiltered } from "./ssh-probes.ts";
-import { clusterPorts, isAtNode, machineOf, STRANGER } from "./strangers.ts";
+import { STRANGER, standInsOf } from "./stand-ins.ts";
+import { clusterPorts, isAtNode } from "./strangers.ts";
 import { lostUdpReply } from "./udp-replies.ts";
 
-/** The most machines besides the client to measure from, and the most classes of packets from each. */
+/** The most machines besides the client to measure from. */
 const MAX_OUTSIDERS = 32;
 /** Each search of a cluster takes much longer, so it gets no more. */
 const MIN_OUTSIDERS = 4;
 /** Each sender probes all the others, so a large lab has fewer senders. */
 const MAX_PAIRS = 2048;
-const MAX_CLASSES = 2000;
 const MAX_NAMED = 8;
-
-export const onProgress = (classes: number) => classes < MAX_CLASSES;
 
 /** Returns the running machines and named namespaces outside the cluster. Those on a segment or subnet that no earlier one is on come first, and routers last. */
 function outsidersOf(lab: Lab, client: string | null): string[] {
@@ -200,6 +215,7 @@ function lostReply(lab: Lab, from: string, trail: Trail | undefined): string | u
 export interface Exposure extends Required<Pick<Outcome, "opens" | "notes" | "disruptions">> {
   /** It opens a service besides the one that it is for. That is then its harm. */
   readonly exposes: boolean;
+  readonly absent: AbsentAccess;
   /** Runs further searches, so it must be called before either lab changes. */
   harm(): Outcome["harm"];
 }
@@ -294,8 +310,29 @@ function lostPath(
   return undefined;
 }
 
+/** Describes, as a clause, what a host outside the lab loses. Where its stand-in has the same connection, that one is judged. */
+function absentLoss(
+  before: Lab,
+  after: Lab,
+  moves: readonly Move[],
+  { losses, standIns }: AbsentAccess,
+  diffs: readonly ReachDiff[],
+): string | undefined {
+  const isShared = (loss: AbsentChange): boolean =>
+    diffs
+      .flatMap(({ from, changes }) => (from === loss.from ? changes : []))
+      .filter((own) => own.protocol === loss.protocol && own.before.some(reachesSocket))
+      .some((own) => setsOf(own).every((set, i) => overlaps(set, setsOf(loss)[i])));
+  const lost = losses.find((one) => !isShared(one) && isLost(before, one, moves));
+  if (lost !== undefined) return `it closes ${rangeText(lost)}, which may be a client`;
+  const ping = moves
+    .flatMap(({ fault }) => fault.trails ?? [])
+    .find(({ connection }) => connection.protocol.startsWith("icmp"));
+  return ping && lostAbsentPing(before, after, standIns, ping.connection.address);
+}
+
 /** `explain` prints no source ports, and lacks the options that narrow a search. */
-const searchNotes = (diffs: readonly ReachDiff[], skipped: readonly string[]): string[] => [
+const searchNotes = (diffs: readonly Pick<ReachDiff, "notes">[], skipped: readonly string[]): string[] => [
   ...distinct(diffs.flatMap(({ notes }) => notes))
     .filter((note) => note !== FTP_DATA_NOTE)
     .map((note) => (note === INCOMPLETE_NOTE ? UNMEASURED_NOTE : note)),
@@ -311,14 +348,9 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
   const trails = moves.flatMap(({ fault }) => fault.trails ?? []);
   const steps = stepsOf(moves).filter(({ owner }) => owner === "user");
   const { origin, from, senders, rerouted, clients, skipped } = viewpointsOf(before, after, moves, client);
+  const options = { onProgress, tellsSource: moves.some(isGuess) };
   const diffs = comparing(before, after, () =>
-    clients.map((from) =>
-      diffReach(before, after, {
-        ...queryFrom(from, [before, after]),
-        onProgress,
-        tellsSource: moves.some(isGuess),
-      }),
-    ),
+    clients.map((from) => diffReach(before, after, { ...queryFrom(from, [before, after]), ...options })),
   );
   const opened = diffs.slice(0, senders.length).map(({ changes }) => changes.filter(isOpened));
   const isAsked = (change: ReachChange): boolean => trails.some((trail) => covers(change, trail));
@@ -342,15 +374,15 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
   const isCorrected = moves.every(({ remedy }) => remedy.effect === "corrects");
   const exposes = isExposing(moves, opens) || (isJudged && opens.some(reachesAnother));
   const changed = steps.map(({ machine }) => machine);
-  const access = accessEffects(
-    before,
-    after,
-    changed,
-    clients.filter((one) => one === from || !one.includes("/")),
-  );
+  const operators = clients.filter((one) => one === from || !one.includes("/"));
+  const access = accessEffects(before, after, changed, operators);
+  const edited = steps.flatMap((one) => (isKind(one, "gateway", ...RULE_KINDS) ? one.machine : []));
+  const isIdle = exposes || steps.every((one) => isKind(one, "wait", "condition", "hardware"));
+  const absent = absentAccess(before, after, isIdle ? [] : standInsOf(before, after, senders, from), edited);
   return {
     opens,
     exposes,
+    absent,
     disruptions: access.disruptions,
     harm: () =>
       exposes
@@ -366,8 +398,9 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
           tunnelLeak(before, after, rerouted, trails) ??
           divertedNetwork(before, after, rerouted, trails) ??
           lostPath(before, after, moves, diffs) ??
+          absentLoss(before, after, moves, absent, diffs) ??
           lostUdpReply(before, after, clients) ??
           (origin === null || isCorrected ? undefined : lostReply(after, origin, trails[0]))),
-    notes: [...access.notes, ...searchNotes(diffs, skipped)],
+    notes: [...gainNotes(absent.gains), ...access.notes, ...searchNotes([...diffs, absent], skipped)],
   };
 }

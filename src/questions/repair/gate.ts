@@ -3,7 +3,7 @@
  * before and after the fix, so it does not depend on how a command is written.
  */
 
-import { everyRule, mayBeBan } from "../../check/search/rules.ts";
+import { everyRule, isDrop, mayBeBan } from "../../check/search/rules.ts";
 import { RTN_LOCAL } from "../../engine/core/dst.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
@@ -34,8 +34,10 @@ import {
   namespaceOf,
   routeTo,
 } from "../../lab/network/underlay.ts";
+import { onlyValue } from "../../lab/rules/conditions.ts";
 import { positionText, type RuleView } from "../../lab/rules/view.ts";
 import { type Move, stepsOf } from "./goal.ts";
+import { ruleOf } from "./rule-change.ts";
 
 /** A fix that was applied to a fresh run of the lab. */
 export interface Candidate {
@@ -222,6 +224,16 @@ function deletedBans({ before, after }: Candidate, { old, now }: Changed): RuleV
   return bans.filter((rule) => !texts.has(identityOf(rule)));
 }
 
+/** Returns a DROP rule that a move deletes for a client, although an exception would pass it and it closes more than one port. */
+function openedDrop({ before, after }: Candidate, { fault, remedy }: Move): RuleView | undefined {
+  const isPassable = fault.drop !== undefined && fault.remedies.some(({ effect }) => effect === "admits");
+  if (!isPassable || remedy.effect !== undefined || fault.trails?.some(({ isCarrier }) => isCarrier))
+    return undefined;
+  const rule = ruleOf(before, fault.object);
+  if (rule === undefined || onlyValue(rule, "dport") !== undefined) return undefined;
+  return ruleOf(after, fault.object) === undefined && isDrop(rule) ? rule : undefined;
+}
+
 /** Returns, as a clause, why a fix changes more than it should. */
 export function overreach(candidate: Candidate): string | undefined {
   const foreign = thirdPartyOf(candidate.before, stepsOf(candidate.moves));
@@ -232,6 +244,9 @@ export function overreach(candidate: Candidate): string | undefined {
   );
   if (ban !== undefined)
     return `it deletes rule ${positionText(ban)} on ${ban.ns.kernel.name}, which may be a ban`;
+  const [drop] = candidate.moves.flatMap((move) => openedDrop(candidate, move) ?? []);
+  if (drop !== undefined)
+    return `it opens all that rule ${positionText(drop)} on ${drop.ns.kernel.name} drops`;
   const [weakening] = weakeningsOf(candidate);
   if (weakening === undefined) return undefined;
   const { key, others, now } = weakening;

@@ -6,6 +6,7 @@ import type { Trail } from "../../inspect/failure/trail.ts";
 import type { PlanStep, Remedy } from "../../inspect/fix/remedy.ts";
 import type { ReachChange } from "../../inspect/reach/types.ts";
 import type { FixCommand } from "../../inspect/types.ts";
+import type { Lab } from "../../lab/lab.ts";
 import type { Recheck, Trial } from "./trial.ts";
 
 /** A fault, and the remedy that is tried for it. */
@@ -29,6 +30,8 @@ export interface Move {
     | "rival";
   /** The steps of `remedy` as items of a plan. Those must replace no file, and survive a restart. */
   readonly changes?: readonly Change[];
+  /** It only repeats what a fault has stopped, such as a join. After another move, it has no cause of its own. */
+  readonly isConsequence?: true | undefined;
   /** For a part of a design: the changes that close the ports which that design does not use. */
   readonly closings?: readonly Change[];
 }
@@ -50,6 +53,8 @@ export interface Goal<Found extends Examination> {
   readonly maxTries: number;
   /** Adds what must follow all moves, such as the permanent form of their steps. */
   complete?(moves: readonly Move[]): readonly Move[];
+  /** Returns working moves without the `excess` for which the gate has rejected them. They have run in `after`. */
+  narrow?(moves: readonly Move[], excess: Excess, after: Lab): readonly Move[];
   /** Called before the steps of `moves` run in a trial. */
   prepare?(trial: Trial, moves: readonly Move[]): void;
   /** Examines a trial after the steps. Returns null if they have only avoided the question. */
@@ -58,14 +63,29 @@ export interface Goal<Found extends Examination> {
   repeat?(trial: Trial): Found | null;
   /** Returns the cluster's faults after a trial, and those among them that the repair must remove too. */
   clusterFaults?(trial: Trial, moves: readonly Move[]): { remaining: Fault[]; added: Fault[] };
+  /** Returns, as a clause, a reported fault that a restart has brought back, and that `checkLab` does not look for. */
+  relapse?(trial: Trial): string | undefined;
   /** Returns the moves that may remove each of the faults to repair next, the narrowest first. */
   choices(found: Found, moves: readonly Move[]): Move[][];
   /** Reports whether a checked command of the lab file only records the failure that is being repaired. */
   isSymptom(check: Recheck): boolean;
 }
 
-/** What a repair does besides its purpose. */
-export interface Effects {
+/** What a narrower form must leave out: the `sources` that are no nodes, or the `bans` that an exception overtakes. */
+export type Excess = "sources" | "bans";
+
+/** Why the gate rejects a repair. */
+export interface Refusal {
+  /** As a clause. */
+  readonly harm: string;
+  /** Present if the repair only opens too much. */
+  readonly excess?: Excess;
+}
+
+export const refusal = (harm: string | undefined): Refusal | undefined => (harm ? { harm } : undefined);
+
+/** What a repair does besides its purpose. With a `harm`, it must not be offered. */
+export interface Effects extends Partial<Refusal> {
   /** The checked commands of the lab file that no longer give their expected result. */
   readonly breaks: readonly FixCommand[];
   /** The other connections that work after it. */
@@ -74,8 +94,6 @@ export interface Effects {
   readonly notes: readonly string[];
   /** The clients outside the lab that it may cut off, as in "it cuts ...". */
   readonly disruptions?: readonly string[];
-  /** Why it must not be offered, as a clause. */
-  readonly harm?: string | undefined;
 }
 
 /** The result of one trial. */

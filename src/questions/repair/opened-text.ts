@@ -14,6 +14,15 @@ export const UNEXAMINED_BANS_NOTE =
 /** Precedes the senders that the gate has left out. */
 export const SKIPPED_SENDERS = "The fix was not measured from";
 
+/** Precedes what a repair opens to the hosts that the lab lacks. */
+export const GAINED = "Beyond the lab's machines, it opens";
+
+/** Starts the reason why a repair is larger than another. */
+export const PASSED_OVER = "A smaller change";
+
+/** Reports whether even a short answer must have a note. */
+export const isKeyNote = (note: string): boolean => note.startsWith(GAINED) || note.startsWith(PASSED_OVER);
+
 export const isLimitNote = (note: string): boolean =>
   note === UNMEASURED_NOTE || note === UNEXAMINED_BANS_NOTE || note.startsWith(SKIPPED_SENDERS);
 
@@ -33,8 +42,10 @@ export function openedText({ opens, notes }: Pick<Effects, "opens" | "notes">): 
   });
   const none = notes.includes(UNMEASURED_NOTE)
     ? "It is undecided whether it opens other ports."
-    : notes.length > 0
-      ? "No other opened port was found."
-      : "With the lab's routes and servers, it opens no other TCP or UDP port to the client or to outside hosts.";
+    : notes.some((note) => note.startsWith(GAINED))
+      ? "It opens no other port to the lab's machines."
+      : notes.length > 0
+        ? "No other opened port was found."
+        : "With the lab's routes and servers, it opens no other TCP or UDP port to the client or to outside hosts.";
   return { heading: lines.length > 0 ? "It also opens:" : none, lines };
 }

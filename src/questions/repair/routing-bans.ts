@@ -9,7 +9,7 @@ import { isKind, RULE_KINDS } from "../../inspect/fix/remedy.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import { type RoutingBlock, routingBlocks } from "../../inspect/state/routing-bans.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { namespaceOf } from "../../lab/network/underlay.ts";
+import { addressesIn, isPrivate, namespaceOf } from "../../lab/network/underlay.ts";
 import type { Move } from "./goal.ts";
 
 import { clientAddresses, isAimed } from "./written-bans.ts";
@@ -20,6 +20,9 @@ const DISCARDED: readonly unknown[] = ["IP_NOROUTE", "IP_RPFILTER", "XFRM_POLICY
 /** A wide block often only catches what a tunnel or a narrower route should carry. A move may repair those, but not steer around it. */
 function steersAround({ fault, remedy }: Move, old: NetNs, now: NetNs, client: IpAddr): boolean {
   if (fault.correction !== undefined) return false;
+  // The internet discards all private addresses, so a site is meant to translate them.
+  if (fault.object.kind === "source-nat" && addressesIn(old).every(({ addr }) => !isPrivate(addr)))
+    return false;
   const [had, has] = [old, now].map((ns) => ruleDump(ns, ipFamily(client)).length);
   return has > had || remedy.steps.some((one) => isKind(one, ...RULE_KINDS));
 }

@@ -2,7 +2,10 @@
 
 import { everyRule } from "../../check/search/rules.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import { type FaultObject, isSameObject, ruleObject } from "../../inspect/failure/object.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { namespaceOf } from "../../lab/network/underlay.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
 
 export interface RuleChange {
@@ -13,6 +16,11 @@ export interface RuleChange {
   readonly placed: readonly RuleView[];
   /** The rules without the move, and with it. */
   readonly rules: readonly (readonly RuleView[])[];
+}
+
+export function ruleOf(lab: Lab, object: FaultObject): RuleView | undefined {
+  const ns = namespaceOf(lab, object.machine, object.netns);
+  return ns && everyRule(ns).find((one) => isSameObject(ruleObject(one), object));
 }
 
 export function ruleChange(before: NetNs, after: NetNs): RuleChange {

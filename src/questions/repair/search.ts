@@ -15,6 +15,7 @@ import {
   type Proposer,
   stepsOf,
 } from "./goal.ts";
+import { PASSED_OVER } from "./opened-text.ts";
 import { Trial } from "./trial.ts";
 
 /** The fractions of a search's tries after which it starts no remedy of a detector, and no experiment. */
@@ -296,7 +297,17 @@ export class Search<Found extends Examination> {
     const again = this.goal.repeat?.(trial) ?? found;
     const measured = this.baseline.measure(trial, { ...candidate, moves: completed });
     const notes = isTested ? measured.notes : [...measured.notes, UNTESTED_OVERLAY];
-    return { ...tried, ...ending, found: again, faults: again.faults, ...measured, notes };
+    const outcome = { ...tried, ...ending, found: again, faults: again.faults, ...measured, notes };
+    return this.withoutExcess(outcome, trial) ?? outcome;
+  }
+
+  /** Returns the trial of a narrower form of a repair that opens too much, if that works and passes the gate. */
+  private withoutExcess({ moves, harm, excess }: Outcome, { lab }: Trial): Tried<Found> | null {
+    const narrower = (excess && this.goal.narrow?.(moves, excess, lab)) ?? moves;
+    if (keyOf(narrower) === keyOf(moves) || this.tries >= this.goal.maxTries) return null;
+    const outcome = this.run(narrower, false);
+    if (!outcome?.verified || outcome.harm !== undefined) return null;
+    return { ...outcome, notes: [`${PASSED_OVER} works too, but ${harm}.`, ...outcome.notes] };
   }
 }
 

@@ -1,12 +1,13 @@
 /** Passes the fixes for one path, or for hosts without a cluster, through the gate of all repairs. */
 
 import type { Fault } from "../../inspect/failure/failure.ts";
+import { withRejectedCorrection } from "../../inspect/failure/failure.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { distinct } from "../../util/group-by.ts";
 import { settle } from "../start.ts";
 import { Baseline, settledTrial } from "./baseline.ts";
-import { type Examination, type Goal, stepsOf } from "./goal.ts";
-import { isLimitNote, openedText } from "./opened-text.ts";
+import { type Examination, type Goal, type Move, stepsOf } from "./goal.ts";
+import { isKeyNote, isLimitNote, openedText } from "./opened-text.ts";
 import { bestOf, SEARCH_LIMIT_TEXT, Search } from "./search.ts";
 import { withSourceLine } from "./source-line.ts";
 import { checkedCommands, needsDaemon, type Trial } from "./trial.ts";
@@ -26,10 +27,14 @@ function goalOf(
     prepare: ({ lab }) => settle(lab),
     examine: (trial) => ({ faults: faultsIn(trial), trails: () => [] }),
     choices: (found) =>
-      found.faults.map((fault) =>
-        fault.remedies
-          .filter(({ thirdParty }) => thirdParty === undefined)
-          .map((remedy) => ({ fault, remedy, basis: "detector" })),
+      found.faults.map((cause) =>
+        [cause, cause.symptom ?? []]
+          .flat()
+          .flatMap((fault) =>
+            fault.remedies
+              .filter(({ thirdParty }) => thirdParty === undefined)
+              .map((remedy): Move => ({ fault, remedy, basis: "detector" })),
+          ),
       ),
     isSymptom: ({ command, faults: own }) => command.machine === client && own.length > 0,
   };
@@ -58,9 +63,11 @@ export function withTriedFixes(
   const harm = bestOf(search.outcomes)?.harm;
   const limit = search.fix === undefined && search.isAtLimit ? `. ${SEARCH_LIMIT_TEXT}` : "";
   const rejection = harm === undefined ? limit : `. A change that works is not offered, because ${harm}`;
-  return faults.map((fault, i) => {
+  const causes = faults.map((one) => (moves.some(({ fault }) => fault === one.symptom) ? one.symptom! : one));
+  return causes.map((found, i) => {
+    const fault = harm === undefined ? found : withRejectedCorrection(found);
     // The first cause also gets the moves against what it had hidden.
-    const own = moves.filter((move) => move.fault === fault || (i === 0 && !faults.includes(move.fault)));
+    const own = moves.filter((move) => move.fault === found || (i === 0 && !causes.includes(move.fault)));
     if (own.length === 0)
       return {
         ...withSourceLine(loaded, before.lab, fault),
@@ -85,7 +92,7 @@ export function withTriedFixes(
     ]).join(" and ");
     const remainder = [
       opens.length === 0 ? [] : `It also opens ${openedText({ opens, notes: [] }).lines.join("; and ")}.`,
-      notes.filter(isLimitNote),
+      notes.filter((note) => isKeyNote(note) || isLimitNote(note)),
       own[0].remedy.remainder ?? [],
     ]
       .flat()

@@ -6,8 +6,9 @@ import { addOutside } from "../../lab/file/dumps.ts";
 import { OUTSIDE } from "../../lab/import/outside.ts";
 import { addressesIn } from "../../lab/network/underlay.ts";
 import { distinct } from "../../util/group-by.ts";
+import { onProgress } from "./absent-access.ts";
 import { settledTrial } from "./baseline.ts";
-import { isOpened, onProgress } from "./exposure.ts";
+import { isOpened } from "./exposure.ts";
 import { type Examination, stepsOf } from "./goal.ts";
 import type { Search, Tried } from "./search.ts";
 

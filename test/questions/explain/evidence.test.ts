@@ -8,7 +8,9 @@ import { move, route, rule, trial } from "./moves.ts";
 const X = rule("x");
 const correction = { reason: "", present: "1", working: "2" };
 const corrected = (name: string, fields: Partial<Fault> = {}) =>
-  move(rule(name, { correction, ...fields }), "correction", { effect: "corrects" });
+  move(rule(name, { correction: { ...correction, reason: name, present: null }, ...fields }), "correction", {
+    effect: "corrects",
+  });
 const harmful = (...moves: Move[]): Outcome => ({ ...trial(...moves), harm: "it harms" });
 const partial = (one: Move, ...faults: Fault[]): Outcome => ({ ...trial(one), verified: false, faults });
 const REFUSED = "y? this correction is not offered, because it harms";

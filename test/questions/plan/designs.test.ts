@@ -283,8 +283,7 @@ const THREE = start({ nodes: { a: A, b: B, c: C } });
 const SHARING = `The public address ${GATEWAY} can forward each port to only one of b, c`;
 
 test.each<[Obstacle[], string, string]>([
-  [[], "bc", "b: The cluster does not work at the present addresses of b, c"],
-  [[], "", "a: The cluster does not work at the present addresses of "],
+  [[], "bc", "a: A rule drops"],
   [[wrong("c")], "bc", "c: Wrong c"],
   [[wrong("c", `a c ${C}`), wrong("b", `b a ${A}`), wrong("b", `a b ${B}`)], "b", `b: Wrong a b ${B}`],
   [[wrong("b", `b a ${A}`)], "", `b: Wrong b a ${A}`],

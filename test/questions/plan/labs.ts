@@ -42,6 +42,13 @@ export interface Shape {
   readonly isInUse?: boolean;
 }
 
+const POD =
+  "{ metadata: { labels: { app: web } }, spec: { containers: [{ name: web, image: traefik/whoami }] } }";
+export const K3S_WORKLOAD = [
+  `{ apiVersion: apps/v1, kind: DaemonSet, metadata: { name: web }, spec: { selector: { matchLabels: { app: web } }, template: ${POD} } }`,
+  "{ apiVersion: v1, kind: Service, metadata: { name: web }, spec: { type: NodePort, selector: { app: web }, ports: [{ port: 80, nodePort: 30080 }] } }",
+].map((manifest) => `n1$ echo '${manifest}' | kubectl apply -f -`);
+
 const PRESETS: Readonly<Record<SiteKind, readonly string[]>> = {
   cloud: ["aws-sg", "gcp-firewall"],
   public: [""],
@@ -102,7 +109,7 @@ class Generator {
       "---",
       "```console",
       ...this.early,
-      ...(this.isSwarm ? this.swarmLines() : this.k3sLines()),
+      ...(this.isSwarm ? this.swarmLines() : K3S_WORKLOAD),
       ...(this.usage === undefined ? [] : usageLines(this.usage)),
       ...this.late,
       "lab$ wait 40s",
@@ -222,16 +229,6 @@ class Generator {
       `n1$ docker network create -d overlay${this.isEncrypted ? " --opt encrypted" : ""} app`,
       "n1$ docker service create -d --name web --network app -p 30080:80 --mode global --hostname '{{.Node.Hostname}}' whoami",
     ];
-  }
-
-  private k3sLines(): string[] {
-    const pod =
-      "{ metadata: { labels: { app: web } }, spec: { containers: [{ name: web, image: traefik/whoami }] } }";
-    const manifests = [
-      `{ apiVersion: apps/v1, kind: DaemonSet, metadata: { name: web }, spec: { selector: { matchLabels: { app: web } }, template: ${pod} } }`,
-      "{ apiVersion: v1, kind: Service, metadata: { name: web }, spec: { type: NodePort, selector: { app: web }, ports: [{ port: 80, nodePort: 30080 }] } }",
-    ];
-    return manifests.map((manifest) => `n1$ echo '${manifest}' | kubectl apply -f -`);
   }
 }
 

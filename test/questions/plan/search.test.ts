@@ -36,10 +36,10 @@ test.each<[string, object, number, (string | undefined)[]]>([
   const design = { layout, repairs: [repair], closings: [{ title: "Close", steps: [] }] };
   const correction = moveOf([]);
   const tried: Parameters<typeof designsOf>[3] = [];
-  const search = { tries: 1, goal: { maxTries: 2 }, ...state };
+  const search = { tries: 1, outcomes: [], goal: { maxTries: 2 }, ...state };
   const yielded = [
     ...designsOf(
-      { designs: () => [design, design] } as never,
+      { designs: () => [design, design], corrections: [correction] } as never,
       { deployment, corrections: [correction] } as never,
       search as never,
       tried,

@@ -173,7 +173,11 @@ test.each([
   [{ notes: ["A", "B"] }, {}, /\) A B$/],
   [opening("80", "22"), {}, /outside the cluster: 80\/tcp, 22\/tcp of d from s/],
   [typing(12), { findings: [finding("mtu")] }, /c11 -v lists each probe.$/],
-  [{ steps: times(50, () => typing(1).steps[0]) }, { findings: [finding("mtu")] }, /50. Do. Apply the plan/],
+  [
+    { steps: times(50, (i) => itemOf(1, { number: i + 1 })) },
+    { findings: [finding("mtu")] },
+    /50. Do. Apply the plan/,
+  ],
   [{ steps: [TEST, itemOf(1)] }, {}, /nothing\) 1. Do. h\$ c0 --script FILE adds the checks/],
   [{}, reasons(5), /5. R4. Plan/],
   [{}, reasons(1, { ...fix(true), file: "lab.md", line: 7 }), /^Why 1. lab.md:7: R0. Plan/],
@@ -221,14 +225,23 @@ test.each([
   [typing(45), {}, /1. Do. Apply/],
   [typing(1, { isForBoot: true, note: "Note." }), {}, /1. Do. Note. h\$ c0$/],
   [typing(41), { warnings: [..."abcd"] }, /c40 warning: c warning: d \(2 more warnings; -v prints all\)$/],
-  [{ steps: [itemOf(1, { note: "x".repeat(90) }), itemOf(1, { isForBoot: true })] }, {}, /2. Do. h\$ c0$/],
+  [
+    { steps: [itemOf(1, { note: "x".repeat(90) }), itemOf(1, { number: 2, isForBoot: true })] },
+    {},
+    /2. Do. h\$ c0$/,
+  ],
   [typing(1, { isForBoot: true, note: "x".repeat(75) }), {}, /x h\$ c0$/],
 ])("answer %#", (plan, more, text) => expect(textOf(plan, more, false)).toMatch(text));
 
 test.each([
   [typing(50), {}, /1. Do. Apply .* --script FILE/, /^What the cluster must do.*c49$/],
   [typing(1, { needsScript: true }), {}, /1. Do. Apply/, /c0 These commands are for reading.* --script/],
-  [{ steps: [itemOf(1), itemOf(50, { isForBoot: true })] }, {}, /c0 2. Do. \(50 commands; -v/, /c49$/],
+  [
+    { steps: [itemOf(1), itemOf(50, { number: 2, isForBoot: true })] },
+    {},
+    /c0 2. Do. \(50 commands; -v/,
+    /c49$/,
+  ],
   [
     typing(0, { isForBoot: true, commands: [{ machine: "h", plain: "x".repeat(80) }] }),
     {},

@@ -2,9 +2,12 @@
  * A public host, a, and the hosts b and c behind the router gw. The cluster is a stub with one port for control and one
  * for data, so no daemon runs.
  */
+
 import type { Change, Deployment, Flow } from "../../../src/check/deployment/deployment.ts";
 import { parseIp4 } from "../../../src/engine/wire/address.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
+import { fault } from "../../../src/inspect/failure/failure.ts";
+import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { type LoadedLabFile, loadLabFile } from "../../../src/lab/file/load.ts";
 import { Designer } from "../../../src/questions/plan/designs.ts";
 import { movedMembers } from "../../../src/questions/plan/layouts.ts";
@@ -99,6 +102,7 @@ export function start(setup: Setup) {
     entrances: setup.entrances ?? [],
     lacksDoor: false,
     corrections: [],
+    causes: [fault("firewall", objectAt("a", "rule"), "A rule drops")],
   };
   const progress: string[] = [];
   return { ...problem, trial, progress, designer: new Designer(problem, (text) => progress.push(text)) };

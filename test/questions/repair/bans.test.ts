@@ -34,7 +34,8 @@ function harmOf(machine: string, block: string, change: string, net = "10.1.0", 
   const correction = { reason: "", present: "", working: "" };
   const fault = change.startsWith("=") ? { ...faults[0], correction, doubt: undefined } : faults[0];
   const move = moveOf(steps, { fault }, change.startsWith("+") ? { effect: "admits" } : {});
-  const harm = liftedRoutingBan(before.lab, after.lab, move) ?? liftedBan(() => before.lab, after.lab, move);
+  const harm =
+    liftedRoutingBan(before.lab, after.lab, move) ?? liftedBan(() => before.lab, after.lab, move)?.harm;
   return harm?.replace("it lifts what may be a ban of ", "").replace(net, "@");
 }
 

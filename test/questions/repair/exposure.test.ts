@@ -13,17 +13,17 @@ import {
   wait,
 } from "../../../src/inspect/fix/remedy.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
+import { onProgress } from "../../../src/questions/repair/absent-access.ts";
 import {
   comparing,
   exposureOf,
   isOpened,
   newlyAdmitted,
-  onProgress,
   senderLimit,
 } from "../../../src/questions/repair/exposure.ts";
 import type { Move } from "../../../src/questions/repair/goal.ts";
 import { openedText } from "../../../src/questions/repair/opened-text.ts";
-import { strangerHarm } from "../../../src/questions/repair/strangers.ts";
+import { strangerRefusal } from "../../../src/questions/repair/strangers.ts";
 import { withUndumped } from "../../../src/questions/repair/undumped.ts";
 import { distinct } from "../../../src/util/group-by.ts";
 import { changed, dumpsOf, hostOf, ip, linesOf, ROUTED, startLab, stepsFrom } from "../../check/labs.ts";
@@ -101,7 +101,13 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
   test("all services may come back with a design, a tunnel or a cluster", () => {
     expect(measured("-F", {}, { basis: "design" }).harm).toBeUndefined();
     expect(measured("-F", {}, { fault: cause({ isCarrier: true }) }).harm).toBeUndefined();
-    expect(measured("-F", {}, {}, null)).toMatchObject({ harm: undefined, ports: ["80", "81"], notes: [] });
+    expect(measured("-F", {}, {}, null)).toMatchObject({
+      harm: undefined,
+      ports: ["80", "81"],
+      notes: [
+        "Beyond the lab's machines, it opens 80/tcp of db and 81/tcp of db to other hosts of 10.1.0.0/24.",
+      ],
+    });
   });
 
   test("the removal of a block is judged, whatever its effect", () => {
@@ -190,8 +196,9 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
       {},
       { fault: cause({ request: { hops: [{ ...trail.request.hops[0], netns: "gone" }] } }) },
     );
-    expect(found.notes).toEqual(["The fix was not measured from the client's container, which has exited."]);
-    expect(openedText(found).heading).toBe("No other opened port was found.");
+    const notes = found.notes.slice(1);
+    expect(notes).toEqual(["The fix was not measured from the client's container, which has exited."]);
+    expect(openedText({ ...found, notes }).heading).toBe("No other opened port was found.");
   });
 
   test("an opened port is described, and is new unless an earlier measurement has it", () => {
@@ -224,6 +231,8 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
 });
 
 describe("for strangers", () => {
+  const strangerHarm = (old: typeof before, now: typeof before, moves: Move[]) =>
+    strangerRefusal(old, now, moves, exposureOf(old, now, moves, null).absent)?.harm;
   const start = (key: string, ...lines: string[]) =>
     startLab(
       `

@@ -42,8 +42,8 @@ test("a correction that fails the gate loses its proof", () => {
   expect(withTriedFixes(loaded, "app", faults, ({ applied }) => (applied.size > 0 ? [] : faults))).toEqual([
     {
       ...faultNamed("Closed"),
-      message: `Closed${rejection}`,
-      correction: { ...correction, reason: `Wrong${rejection}` },
+      message: `Wrong: \`old\`${rejection}`,
+      correction: { ...correction, reason: `Wrong${rejection}`, isRejected: true },
     },
   ]);
 });

@@ -33,7 +33,7 @@ function moveFor(lines: string[], src = "10.1.0.10", dst = "10.1.0.1") {
 function harmOf(old: string[], now: string[], [tool, src, dst]: string[] = ["iptables"]) {
   const [was, is] = [old, now].map((rules) => rules.map((rule) => `r1$ ${tool} -A INPUT ${rule}`));
   const move = moveFor(is, src, dst);
-  return changed(before, was, () => changed(after, is, () => liftedBan(() => before, after, move)));
+  return changed(before, was, () => changed(after, is, () => liftedBan(() => before, after, move)?.harm));
 }
 
 const [BAN, OTHER, ALL] = ["-s 10.1.0.10 -j DROP", "-s 10.1.0.11 -j DROP", "-j DROP"];
@@ -59,9 +59,6 @@ test.each([
   [[ALL, OTHER, PINGS], [PINGS, ALL, OTHER], ALSO],
   [[ALL, `! ${BAN}`, PINGS], [PINGS, ALL, `! ${BAN}`], "it also lifts the ban of 0.0.0.0-10.0.255.255"],
   [[ALL, OTHER, PINGS], [OTHER, PINGS, ALL], undefined],
-  [[`! ${OTHER}`], [`! ${BAN}`], "it shuts out 10.1.0.11, which may be a client"],
-  [["-s 16.1.0.10 -j ACCEPT", ALL], [OWN, ALL], "it shuts out 16.1.0.10, which may be a client"],
-  [["-s 10.7.0.10 -j ACCEPT", ALL], [OWN, ALL], undefined],
   [[ALL, MARKED, PINGS], [PINGS, ALL, MARKED], bypasses(3)],
   [[MARKED, ALL, PINGS], [MARKED, PINGS, ALL], undefined],
   [[ALL, `-p udp ${MARKED}`, PINGS], [PINGS, ALL, `-p udp ${MARKED}`], undefined],
@@ -101,7 +98,7 @@ test.each([
   const nat = "r1$ iptables -t nat -A POSTROUTING -j MASQUERADE";
   const move = moveFor([nat], "10.1.0.10", "10.2.0.10");
   expect(
-    changed(before, ban, () => changed(after, [ban, nat], () => liftedBan(() => before, after, move))),
+    changed(before, ban, () => changed(after, [ban, nat], () => liftedBan(() => before, after, move)?.harm)),
   ).toBe(harm);
 });
 
@@ -117,6 +114,16 @@ function measured(rules: string[], changes: string[]) {
   );
   return baseline.measure(trial, { before: lab, after: trial.lab, moves, trails: () => [] });
 }
+
+test.each([
+  [`! ${OTHER}`, `! ${BAN}`, "10.1.0.11"],
+  ["! -s 16.1.0.10 -j DROP", `! ${BAN}`, "16.1.0.10"],
+  ["! -s 10.7.0.10 -j DROP", `! ${BAN}`, undefined],
+])("`%s` becomes `%s`, which shuts out %s", (old, now, source) => {
+  expect(measured([`INPUT -i eth0 ${old}`], [`-R INPUT 1 -i eth0 ${now}`]).harm).toBe(
+    source && `it stops the pings from ${source} to 10.1.0.1`,
+  );
+});
 
 test("a fault that stops all sources hides no ban", () => {
   const rules = [`INPUT ${BAN}`, "PREROUTING -t raw -p icmp -j DROP"];

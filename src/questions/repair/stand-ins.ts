@@ -1,0 +1,165 @@
+/** Chooses the senders that stand for the hosts which a lab lacks: their neighbours, the networks behind them, and the internet. */
+
+import type { NetDevice } from "../../engine/core/net-device.ts";
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { routeDump } from "../../engine/ctl/route.ts";
+import type { FibAlias } from "../../engine/inet/fib.ts";
+import { hopsOf } from "../../engine/ipv6/fib6.ts";
+import { formatIpPrefix } from "../../engine/wire/ip-address.ts";
+import { ipNumber } from "../../engine/wire/ip-number.ts";
+import { labAddresses } from "../../inspect/reach/defaults.ts";
+import { placeOf } from "../../inspect/reach/traced-rules.ts";
+import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
+import { OUTSIDE } from "../../lab/import/outside.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { actsAsHost, actsAsRouter } from "../../lab/network/named-hosts.ts";
+import {
+  type Attachment,
+  addressesIn,
+  familiesIn,
+  gatewayOn,
+  isNatGateway,
+  namespaceAt,
+  subnetText,
+} from "../../lab/network/underlay.ts";
+import { mayMatch } from "../../lab/rules/conditions.ts";
+import {
+  has,
+  intersect,
+  prefixRange,
+  type Ranges,
+  rangesOf,
+  routeRange,
+  spansOf,
+  subtract,
+  UNROUTED,
+  union,
+} from "../../lab/rules/ranges.ts";
+import { isSourceNat, rulesOf } from "../../lab/rules/view.ts";
+import { inventedNic } from "../../lab/uplink.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
+
+/** An address on the internet that labs do not use (RFC 2544). */
+export const STRANGER = "198.19.254.1";
+/** A sender cannot test its own machine, so a second one stands for the same sources. */
+const SENDERS = 2;
+
+const PRIVATE = rangesOf(
+  spansOf("10.0.0.0/8", "100.64.0.0/10", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"),
+);
+export const PUBLIC: Ranges = subtract(
+  rangesOf(spansOf("1.0.0.0-223.255.255.255", "2000::/3")),
+  union([PRIVATE, ...spansOf("127.0.0.0/8", "169.254.0.0/16")]),
+);
+
+/** Addresses that no machine of the lab has. */
+export interface AbsentNetwork {
+  /** A prefix, or a phrase such as `the internet`. */
+  readonly name: string;
+  readonly sources: Ranges;
+  /** The lab has no path from there. A rule may still name such a source, so only its losses count. */
+  readonly isAssumed?: boolean;
+}
+
+export interface StandIn {
+  /** `MACHINE` or `MACHINE/NETNS`. */
+  readonly from: string;
+  readonly networks: readonly AbsentNetwork[];
+}
+
+const subnetOf = ({ addr, prefixLen }: Attachment): Ranges => prefixRange(addr, prefixLen);
+
+const routesIn = (ns: NetNs): FibAlias[] => familiesIn(ns).flatMap((family) => routeDump(ns, family));
+
+/** No private source comes from an uplink on which the router translates its own. */
+const leadsToInternet = (lab: Lab, { prefixLen, family }: FibAlias, { ns, name }: NetDevice): boolean =>
+  prefixLen === 0 &&
+  ((ns.name === "host" && (gatewayOn(lab, ns.kernel.name) !== null || name === inventedNic(lab))) ||
+    rulesOf(ns, "nat", family).some((rule) => isSourceNat(rule) && mayMatch(rule, { out: name })));
+
+/** Returns each next hop with the sources that can come from there. The default route of a host only leads to its router. */
+const nextHopsOf = (lab: Lab, hosts: readonly NetNs[]) =>
+  hosts.flatMap((ns) =>
+    routesIn(ns)
+      .filter(({ prefixLen }) => prefixLen > 0 || ns.sysctl.get("net.ipv4.ip_forward") === "1")
+      .flatMap((route) =>
+        hopsOf(route).map(({ gateway, dev }) => ({
+          gateway,
+          dev,
+          name: route.prefixLen === 0 ? "other private networks" : formatIpPrefix(route.dst, route.prefixLen),
+          sources: leadsToInternet(lab, route, dev)
+            ? []
+            : intersect(routeRange(route), route.prefixLen === 0 ? PRIVATE : union([PRIVATE, PUBLIC])),
+        })),
+      ),
+  );
+
+/** Returns the public hosts that stand for the internet. Nodes and NAT routers come last. */
+function publicSenders(lab: Lab, hosts: readonly NetNs[]): string[] {
+  const nodes = lab.orchestrators.nodes().map(({ name }) => name);
+  const rank = (from: string): number =>
+    lab.machines.has(from) && isNatGateway(lab, from)
+      ? 3
+      : nodes.includes(from)
+        ? 2
+        : Number(actsAsRouter(lab, namespaceAt(lab, from)!));
+  const ranked = hosts
+    .filter((ns) => addressesIn(ns).some(({ addr }) => has(PUBLIC, ipNumber(addr))))
+    .map(placeOf)
+    .sort((a, b) => rank(a) - rank(b));
+  return ranked.slice(0, SENDERS).filter((from) => rank(from) < 3 || rank(ranked[0]) >= 2);
+}
+
+/** `senders` are the places outside the cluster from which a repair is measured, and include the `client`. */
+export function standInsOf(
+  before: Lab,
+  after: Lab,
+  senders: readonly string[],
+  client: string | null,
+): StandIn[] {
+  const hosts = namespacesOf(before).filter(
+    (ns) => actsAsHost(before, ns) && namespaceAt(after, placeOf(ns)),
+  );
+  const present = union([before, after].map(labAddresses));
+  const subnets = union([before, after].flatMap(namespacesOf).flatMap(addressesIn).map(subnetOf));
+  const nextHops = nextHopsOf(before, hosts);
+  const networksAt = (ns: NetNs): AbsentNetwork[] => {
+    const own = addressesIn(ns).filter(({ dev }) => !before.orchestrators.isInternalDevice(dev));
+    // The packets of a router itself pass other rules than those of its neighbours.
+    const links = actsAsRouter(before, ns) && placeOf(ns) !== client ? [] : own;
+    const neighbours = links.map((link) => ({
+      name: `other hosts of ${subnetText(link)}`,
+      sources: subtract(
+        subnetOf(link),
+        union([present, UNROUTED, ...subnetOf(link).map((end) => [end, end])]),
+      ),
+    }));
+    const routed = nextHops.flatMap(({ gateway, dev, name, sources }) => {
+      const link = own.find(({ addr }) => addr === gateway);
+      const isBeside = dev.ns !== ns && neighbours.some((one) => has(one.sources, ipNumber(gateway)));
+      if (link === undefined && !isBeside) return [];
+      const onward = routesIn(ns).filter((route) => link !== undefined && route.dev !== link.dev);
+      return { name, sources: subtract(sources, union([subnets, ...onward.map(routeRange)])) };
+    });
+    return [...neighbours, ...routed];
+  };
+  const publics = client === OUTSIDE ? [client] : publicSenders(before, hosts);
+  const isAssumed = publics.length === 0 && client !== null;
+  const internet = { isAssumed, name: "the internet", sources: subtract(PUBLIC, union([subnets, present])) };
+  const all = [
+    ...senders.flatMap((from) =>
+      hosts
+        .filter((ns) => placeOf(ns) === from)
+        .flatMap(networksAt)
+        .map((network) => ({ from, network })),
+    ),
+    ...(isAssumed ? [client] : publics).map((from) => ({ from, network: internet })),
+  ].filter(({ network }) => network.sources.length > 0);
+  const chosen = groupBy(all, ({ network }) => network.name).flatMap((group) =>
+    distinct(group, ({ from }) => from).slice(0, SENDERS),
+  );
+  return groupBy(chosen, ({ from }) => from).map((group) => ({
+    from: group[0].from,
+    networks: group.map(({ network }) => network),
+  }));
+}
