@@ -57,3 +57,17 @@ export function openWithStandIn(key: Uint8Array, skb: Skb, header: number, tag: 
   skb.standInSum -= summand(word);
   return true;
 }
+
+/**
+ * After a loss and a wrap of the IP IDs, reassembly can join fragments of two messages. Their ciphertext would fail its
+ * checksum and its tag, but their clear text can be equal. So this damages the tag. `first` starts the list of fragments.
+ */
+export function spoilIfMixed(first: Skb, whole: Skb): void {
+  for (let part = first.next; part !== null; part = part.next) {
+    if (part.standInSum === first.standInSum) continue;
+    // A packet of another kind may have no check that rejects the foreign bytes.
+    if (part.standInSum === 0 || first.standInSum === 0) throw new CiphertextNeeded();
+    whole.bytes[whole.tail - 1] ^= 1;
+    return;
+  }
+}

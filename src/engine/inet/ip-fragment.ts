@@ -10,7 +10,7 @@ import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import { PACKET_HOST, type Skb } from "../core/skb.ts";
 import { MIB, snmpInc } from "../core/snmp.ts";
-import { CiphertextNeeded } from "../core/stand-in-cipher.ts";
+import { spoilIfMixed } from "../core/stand-in-cipher.ts";
 import { TRACE_DEFRAG_WAIT } from "../core/trace.ts";
 import { SEC } from "../sim/sim.ts";
 import { Timer } from "../sim/timer.ts";
@@ -336,14 +336,13 @@ function reassemble(queues: FragmentQueues, q: FragmentQueue, skb: Skb): boolean
   const off = whole.put(total);
   whole.bytes.set(first.bytes.subarray(first.netOff, first.netOff + headerLen), off);
   for (let part: Skb | null = q.head; part !== null; part = part.next) {
-    // After the IDs have wrapped, fragments of two messages can meet. Only their ciphertext is sure to differ.
-    if (part.standInSum !== first.standInSum) throw new CiphertextNeeded();
     const from = part.netOff + ipHeaderLen(part.view, part.netOff);
     whole.bytes.set(
       part.bytes.subarray(from, from + part.fragEnd - part.fragStart),
       off + headerLen + part.fragStart,
     );
   }
+  spoilIfMixed(first, whole);
   const tos = ipTos(whole.view, off) | ecn;
   if (is6) {
     whole.view.setUint8(off + IP6_NEXT_HEADER, ipProtocol(first.view, first.netOff));
