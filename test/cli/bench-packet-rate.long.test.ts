@@ -31,7 +31,7 @@ test("each set-up has a row in the table and in each file, and a broken one has 
   );
   expect(status).toBe(1);
   expect(stdout).toMatch(
-    /^ +With flow cache +Without it.*\nlength +packets\/s +packets\/s.*\n60( +-){4}\n1 +\d.*\d% +1\n/,
+    /^ +Flow cache +No flow cache.*\nlength +packets\/s +packets\/s.*\n60( +-){5}\n1 +\d.*\d% +1\n/,
   );
   expect(stdout).toMatch(/The cache misses at b\/.*length=60: a\/host -> 10.1.0.2:80 is broken.*rule 1/s);
   expect(stdout).not.toMatch(/Goodput|cipher/);
@@ -41,7 +41,7 @@ test("each set-up has a row in the table and in each file, and a broken one has 
   expect(working).toMatchObject({ flows: 64, bytes: 1448, backends: 1, arrived: working.sent, causes: [] });
   expect(working.uncached.packetsPerSecond * working.uncached.nsPerPacket).toBeCloseTo(1e9);
   expect(read("r.csv")).toMatch(/^length,seed,packetsPerSecond,.*\r?\n60,1,+\r?\n1,1,\d/);
-  expect(read("r.md")).toMatch(/\| length \| With flow cache packets\/s \|.* is broken.*--packet-rate/s);
+  expect(read("r.md")).toMatch(/\| length \| Flow cache packets\/s \|.* is broken.*--packet-rate/s);
 });
 
 test("connections whose data is dropped get no rate", async () => {

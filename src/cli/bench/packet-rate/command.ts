@@ -98,7 +98,7 @@ export function benchPacketRate(file: string, flags: BenchFlags, plain: Terminal
   const unused = unusedOptions(flags, setUps.length < all.length);
   for (const note of unused) printNote(note, terminal);
   const results = measureAll(setUps, flags, terminal);
-  const [overview, heading] = [rateOverview(results, flags.captureCost), trafficLines(results)];
+  const [overview, heading] = [rateOverview(results, flags.captureCost), trafficLines(results, flags.flows)];
   const hasRates = results.some(({ figures }) => figures !== null);
   if (hasRates)
     terminal.out(

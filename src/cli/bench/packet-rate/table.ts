@@ -19,8 +19,8 @@ import type { RateResult, Rates } from "./measure.ts";
 
 const UNIT = "packets/s";
 const RATES: readonly (readonly [title: string, pick: (rates: Rates) => Rate])[] = [
-  ["With flow cache", (rates) => rates],
-  ["Without it", ({ uncached }) => uncached],
+  ["Flow cache", (rates) => rates],
+  ["No flow cache", ({ uncached }) => uncached],
 ];
 
 const roundsOf = ({ packetsPerSecond, spread }: Rate): Range => ({
@@ -33,11 +33,10 @@ const roundsOf = ({ packetsPerSecond, spread }: Rate): Range => ({
 const rounded = (range: Range): Range => ({ ...range, median: Number(range.median.toPrecision(3)) });
 
 /** Returns the endpoints and the traffic, with the set-ups that have each. */
-export const trafficLines = (results: readonly RateResult[]): string[] =>
-  scopedTexts(results, ({ from, to, figures }) => {
-    if (figures === null) return [];
-    const packets = to.endsWith("/udp") ? "datagrams" : "segments and their ACKs";
-    return [`${from} -> ${to}, ${plural(figures.flows, "flow")} of ${figures.bytes}-byte ${packets}`];
+export const trafficLines = (results: readonly RateResult[], flows: number): string[] =>
+  scopedTexts(results, ({ from, to }) => {
+    const packets = to.endsWith("/udp") ? "datagrams" : "TCP segments and their ACKs";
+    return [`${from} -> ${to}, ${plural(flows, "flow")} of ${packets}`];
   }).map(withScope);
 
 /** Returns what makes the rates of a set-up low, or unlike those of its whole path. */
@@ -71,6 +70,7 @@ export function rateOverview(results: readonly RateResult[], captures: boolean):
     ...RATES.map(([title, pick]) =>
       column([title, UNIT], (rates) => spreadCell(rounded(roundsOf(pick(rates))))),
     ),
+    column(["Payload", "bytes"], ({ bytes }) => textCell(String(bytes))),
     column(["Cache", "hits"], ({ flowCache }) => textCell(percentText(flowCache.hitRate))),
     column(["Backends", "reached"], ({ receivers }) => textCell(String(receivers.length))),
   ];

@@ -8,6 +8,8 @@ import type { CurvePlot, FigurePlot, Point } from "./data.ts";
 
 const CURVES_WIDTH = 520;
 const LINES_WIDTH = 400;
+/** Room for the labels of the outer points. */
+const INSET = 30;
 const MAX_BARS = 24;
 /** The height of a value's label, as a fraction of the largest value. */
 const LABEL_HEIGHT = 0.1;
@@ -51,7 +53,7 @@ export function curveChart(plot: CurvePlot, shown: readonly number[]): Element {
 
 function scaleOf(points: readonly Point[]): Plot.ScaleOptions {
   const labelWidth = widthOf(points.flatMap(({ label, median }) => [label, numberText(median)])) + 4;
-  return parameterAxis(points, LINES_WIDTH - MARGIN.left - MARGIN.right, labelWidth);
+  return parameterAxis(points, LINES_WIDTH - MARGIN.left - MARGIN.right - 2 * INSET, labelWidth);
 }
 
 /** Returns the points of a line chart that have room for their value. */
@@ -82,7 +84,7 @@ export function lineChart(axis: string, points: readonly Point[]): Element {
     marginLeft: MARGIN.left,
     marginRight: MARGIN.right,
     marginBottom: 44,
-    x: { ...scaleOf(points), label: axis, inset: 20 },
+    x: { ...scaleOf(points), label: axis, inset: INSET },
     y: { label: null, grid: true, zero: true, nice: true, ticks: 5, tickFormat: tickText },
     ...(lines.length > 1 && {
       color: { type: "categorical", domain },

@@ -199,7 +199,7 @@ function Benchmark(data: BenchPageData): JSX.Element {
       </header>
       <main>
         <OverviewTable {...overview} remarks={[...overview.remarks, ...notes]} />
-        {mainPlots.length > 0 && <Plots title="The figures that differ" plots={mainPlots} />}
+        {mainPlots.length > 0 && <Plots title="The figures and their spread" plots={mainPlots} />}
         {distributions.length > 0 && (
           <Curves title="Requests answered within each time" legend={legend} plots={distributions} />
         )}
