@@ -12,7 +12,7 @@ import { namespacePool, REQUIREMENTS } from "./real-side.ts";
 import { runCase } from "./run-case.ts";
 import { NotComparedError } from "./side.ts";
 
-/** `recorded/frames.long.test.ts` replays eight other seeds of each topology. */
+/** `recorded/frames.test.ts` replays eight other seeds of each topology. */
 const SEEDS = withFurther([9000], [9001, 9002]);
 
 /** The pauses before further attempts at a case. A burst of load from another test file ends within seconds. */
