@@ -19,8 +19,12 @@ if (Number.parseInt(process.versions.node, 10) < MIN_NODE_VERSION)
 
 // Only a checkout has the sources. There, a stale bundle would silently run old code.
 if (isMainThread && existsSync(new URL("main.ts", import.meta.url))) {
-  const { isStale } = await import("./build/stale.js");
-  if (isStale()) await (await import("./build/bundle.js")).bundleOrExit();
+  const { isStale, WEB_BUNDLE } = await import("./build/stale.js");
+  const [needsProgram, needsWeb] = [isStale(), process.argv[2] === "web" && isStale(WEB_BUNDLE)];
+  if (needsProgram || needsWeb) {
+    const { bundleOrExit, PROGRAM, WEB } = await import("./build/bundle.js");
+    await bundleOrExit([...(needsProgram ? PROGRAM : []), ...(needsWeb ? WEB : [])]);
+  }
 }
 
 if (!existsSync(BUNDLE))

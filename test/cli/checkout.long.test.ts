@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import {
   cpSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -20,7 +21,7 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 let checkout: string;
 beforeEach(() => {
   checkout = mkdtempSync(join(tmpdir(), "meshwire-checkout-"));
-  for (const name of ["package.json", "package-lock.json", "src"])
+  for (const name of ["package.json", "package-lock.json", "tsconfig.json", "src"])
     cpSync(join(ROOT, name), join(checkout, name), { recursive: true });
   // The launcher and the build are JavaScript. Without the rest of the code, a build takes a fraction of the time.
   for (const name of readdirSync(join(checkout, "src"), { recursive: true, encoding: "utf8" }))
@@ -31,8 +32,9 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(checkout, { recursive: true }));
 
-function run(script = "src/cli/bin.js") {
-  const { status, stdout, stderr } = spawnSync(process.execPath, [join(checkout, script)], {
+function run(script = "src/cli/bin.js", args: string[] = [], env = {}) {
+  const { status, stdout, stderr } = spawnSync(process.execPath, [join(checkout, script), ...args], {
+    env: { ...process.env, ...env },
     encoding: "utf8",
   });
   return { status, stdout, stderr };
@@ -54,6 +56,20 @@ test("the command rebuilds only after an edit, and never runs a stale bundle", (
 
   writeMain("export const main = ;");
   expect(run()).toMatchObject({ status: 2, stderr: expect.stringMatching(/cannot build.*main\.ts:1:/s) });
+});
+
+test("an installed clone gets the worker of `web` on demand, and the clone of a git URL everything", () => {
+  const files = ["cli/main.cjs", "index.js", "report/page.js", "web/worker.js.gz", "index.d.ts"];
+  const built = () => files.filter((name) => existsSync(join(checkout, "dist", name)));
+  const install = (env = {}) =>
+    run("src/cli/build/main.js", [], { npm_lifecycle_event: "postprepare", ...env });
+  writeMain("export const main = () => 0;");
+  install();
+  expect(built()).toEqual(files.slice(0, 3));
+  run("src/cli/bin.js", ["web"]);
+  expect(built()).toEqual(files.slice(0, 4));
+  expect(install({ _PACOTE_NO_PREPARE_: "git+file:///meshwire" })).toMatchObject({ status: 0 });
+  expect(built()).toEqual(files);
 });
 
 test("a missing dependency produces one line that asks for npm install", () => {

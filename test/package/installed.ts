@@ -4,6 +4,7 @@ import { copyFileSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileS
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DIST, isStale, ROOT } from "../../src/cli/build/stale.js";
+import { writeTypes } from "../../src/cli/build/types.js";
 
 /** The oldest available Node.js. CI sets OLDEST_NODE to the first release that `engines` allows. */
 const NODE = process.env["OLDEST_NODE"] ?? process.env["npm_node_execpath"] ?? process.execPath;
@@ -15,10 +16,13 @@ export class InstalledPackage {
   private readonly tarball: string;
 
   constructor() {
-    // Only a complete build writes the declarations, so the build need not run again if they are current.
-    const scripts = isStale(join(DIST, "index.d.ts")) ? "" : "--ignore-scripts";
+    // The global setup has built everything else.
+    if (isStale(join(DIST, "index.d.ts"))) writeTypes();
     // npm runs through the shell, because it is a batch file on Windows.
-    execSync(`npm pack ${scripts} --pack-destination "${this.directory}"`, { cwd: ROOT, stdio: "pipe" });
+    execSync(`npm pack --ignore-scripts --pack-destination "${this.directory}"`, {
+      cwd: ROOT,
+      stdio: "pipe",
+    });
     this.tarball = readdirSync(this.directory).find((name) => name.endsWith(".tgz"))!;
     this.write("package.json", '{ "private": true, "type": "module" }\n');
     this.install();

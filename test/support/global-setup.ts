@@ -1,7 +1,7 @@
 /** Builds what the selected files need before any test runs, so that parallel workers do not each build it. */
 import type { TestProject } from "vitest/node";
-import { bundle } from "../../src/cli/build/bundle.js";
-import { isStale } from "../../src/cli/build/stale.js";
+import { bundle, PROGRAM, WEB } from "../../src/cli/build/bundle.js";
+import { isStale, WEB_BUNDLE } from "../../src/cli/build/stale.js";
 import { needsDist } from "./needs-dist.ts";
 import { bundleSources, SOURCE_BUNDLE } from "./source-bundle.ts";
 
@@ -19,7 +19,10 @@ export async function setup(project: TestProject): Promise<void> {
   const files = state.getPaths();
   // esbuild would otherwise spend a third of its time on garbage collection.
   process.env["GOGC"] ??= "300";
-  if (config.mode !== "unit" && needsDist(files) && isStale()) await bundle();
+  if (config.mode !== "unit" && needsDist(files)) {
+    if (isStale()) await bundle(PROGRAM);
+    if (isStale(WEB_BUNDLE)) await bundle(WEB);
+  }
   if (config.watch || config.coverage.enabled) return;
   if (files.length >= MIN_FILES_TO_BUNDLE && isStale(SOURCE_BUNDLE)) await bundleSources();
   project.provide("usesBundle", !isStale(SOURCE_BUNDLE));

@@ -8,7 +8,7 @@ import { basename, dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { deliverSignals, temporaryPath } from "../temporary-files.js";
 import { noticeComment, notices } from "./notices.js";
-import { CLI_BUNDLE, DIST, ROOT } from "./stale.js";
+import { CLI_BUNDLE, DIST, ROOT, WEB_BUNDLE } from "./stale.js";
 
 const CHUNKS = join(DIST, "chunks");
 const ON_DEMAND = "./src/web/worker/on-demand.ts";
@@ -121,15 +121,23 @@ export const CLI = {
   sourcesContent: false,
 };
 
+/** An import cannot start a build, so the library is built with the command. */
+export const PROGRAM = [LIBRARY, PAGES, CLI];
+/** A checkout builds these on demand. They have no third-party code that the program lacks. */
+export const WEB = [WORKER, WORKER_LIBRARIES];
+
 /**
  * Writes the bundles and the licences of their third-party code. Commands and other builds may run at the same time, so
  * each file is replaced atomically.
+ * @param {readonly import("esbuild").BuildOptions[]} parts
  */
-export async function bundle() {
+export async function bundle(parts) {
+  // esbuild would otherwise spend much of its time on garbage collection.
+  process.env["GOGC"] ??= "300";
   const started = new Date();
   const { build } = await import("esbuild");
   const results = await Promise.all(
-    [LIBRARY, PAGES, WORKER, WORKER_LIBRARIES, CLI].map((options) =>
+    parts.map((options) =>
       build({
         ...options,
         absWorkingDir: ROOT,
@@ -146,14 +154,14 @@ export async function bundle() {
       .flatMap(({ metafile }) => Object.entries(metafile.outputs))
       .map(([path, { inputs }]) => [join(ROOT, path), Object.keys(inputs)]),
   );
-  const files = [
-    { path: join(DIST, "licences.txt"), contents: notices([...outputs.values()].flat()) },
-    ...results
-      .flatMap(({ outputFiles }) => outputFiles)
-      .map((file) => ({ path: file.path, contents: finalContents(file, outputs.get(file.path) ?? []) })),
-  ];
-  // The command's bundle goes last, since it marks the build as complete.
-  files.sort((a, b) => Number(a.path === CLI_BUNDLE) - Number(b.path === CLI_BUNDLE));
+  const files = results
+    .flatMap(({ outputFiles }) => outputFiles)
+    .map((file) => ({ path: file.path, contents: finalContents(file, outputs.get(file.path) ?? []) }));
+  if (parts.includes(CLI))
+    files.push({ path: join(DIST, "licences.txt"), contents: notices([...outputs.values()].flat()) });
+  // These go last, since they mark the build as complete.
+  const marks = [WEB_BUNDLE, CLI_BUNDLE];
+  files.sort((a, b) => marks.indexOf(a.path) - marks.indexOf(b.path));
   for (const file of files) {
     const temporary = `${file.path}.${process.pid}`;
     mkdirSync(dirname(file.path), { recursive: true });
@@ -163,7 +171,7 @@ export async function bundle() {
     renameSync(temporary, file.path);
     remove();
   }
-  for (const path of readdirSync(CHUNKS).map((name) => join(CHUNKS, name)))
+  for (const path of parts.includes(LIBRARY) ? readdirSync(CHUNKS).map((name) => join(CHUNKS, name)) : [])
     if (path.endsWith(".js") && !files.some((file) => file.path === path)) rmSync(path, { force: true });
   await deliverSignals();
 }
@@ -179,10 +187,13 @@ function finalContents(file, sources) {
   return basename(file.path) === "page.js" ? file.text + noticeComment(sources) : file.contents;
 }
 
-/** Runs `bundle`. If the build fails, prints the reason and exits with status 2. */
-export async function bundleOrExit() {
+/**
+ * Runs `bundle`. If the build fails, prints the reason and exits with status 2.
+ * @param {readonly import("esbuild").BuildOptions[]} parts
+ */
+export async function bundleOrExit(parts) {
   try {
-    await bundle();
+    await bundle(parts);
   } catch (error) {
     const { code, message } = /** @type {NodeJS.ErrnoException} */ (error);
     // Either esbuild or a package that the sources import is not installed.

@@ -1,35 +1,15 @@
-/** `npm run build`: writes the bundles, the library's type declarations and the third-party licences to `dist`, and fills the code cache. */
-import { execFileSync, spawnSync } from "node:child_process";
+/**
+ * `npm run build`: writes the bundles, the library's type declarations and the third-party licences to `dist`, and fills
+ * the code cache. `npm install` in a clone builds only what the commands and the library need to run.
+ */
+import { spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join, relative } from "node:path";
+import { join } from "node:path";
 import { temporaryPath } from "../temporary-files.js";
-import { bundleOrExit } from "./bundle.js";
-import { DIST, ROOT } from "./stale.js";
-
-/** Writes the declaration files that are reachable from the library's entry points. */
-function writeTypes() {
-  for (const name of readdirSync(DIST, { recursive: true, encoding: "utf8" }))
-    if (name.endsWith(".d.ts")) rmSync(join(DIST, name));
-  const emitted = join(tmpdir(), `meshwire-types-${randomUUID()}`);
-  const remove = temporaryPath(emitted);
-  const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
-  const project = join(ROOT, "src/cli/build/tsconfig.types.json");
-  execFileSync(process.execPath, [tsc, "-p", project, "--outDir", emitted], { stdio: "inherit" });
-  const queue = ["index", "engine/index", "pcap", "vitest"].map((entry) => join(emitted, `${entry}.d.ts`));
-  for (const path of queue) {
-    const text = readFileSync(path, "utf8").replace(/((?:from |import\()"\.[^"]*)\.ts"/g, '$1.js"');
-    for (const [, module] of text.matchAll(/(?:from |import\()"(\.[^"]*)\.js"/g)) {
-      const next = join(dirname(path), `${module}.d.ts`);
-      if (!queue.includes(next)) queue.push(next);
-    }
-    const target = join(DIST, relative(emitted, path));
-    mkdirSync(dirname(target), { recursive: true });
-    writeFileSync(target, text);
-  }
-  remove();
-}
+import { bundleOrExit, PROGRAM, WEB } from "./bundle.js";
+import { ROOT } from "./stale.js";
+import { writeTypes } from "./types.js";
 
 /** Without a cache, the first command takes twice as long. The cache is optional, so a failure is ignored. */
 function fillCodeCache() {
@@ -39,7 +19,14 @@ function fillCodeCache() {
   remove();
 }
 
-await bundleOrExit();
-writeTypes();
-// The cache belongs to this directory, so it would not help a tarball.
-if (process.env["npm_command"] !== "pack") fillCodeCache();
+const event = process.env["npm_lifecycle_event"];
+// npm sets this variable while it installs the clone of a git URL, which it then packs without running `prepack`.
+const isPacked = event === "prepack" || process.env["_PACOTE_NO_PREPARE_"] !== undefined;
+
+if (event === "postprepare" && !isPacked) await bundleOrExit(PROGRAM);
+else {
+  await bundleOrExit([...PROGRAM, ...WEB]);
+  writeTypes();
+  // The cache belongs to this directory, so it would not help a package.
+  if (!isPacked) fillCodeCache();
+}

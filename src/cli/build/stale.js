@@ -7,6 +7,8 @@ export const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 export const DIST = join(ROOT, "dist");
 /** The command's bundle. The build writes it last and sets its modification time to the start of the build. */
 export const CLI_BUNDLE = join(DIST, "cli", "main.cjs");
+/** The same for the part that only `meshwire web` needs. */
+export const WEB_BUNDLE = join(DIST, "web", "worker.js.gz");
 
 const IF_PRESENT = { throwIfNoEntry: false };
 
