@@ -34,13 +34,14 @@ function row(preset: string): string[] {
     assumed: [...tcp.halfClosed.assumed, ...assumed],
   };
   const times = [tcp.idle.clientFirst, halfClosed, udp.idle.serverFirst, udp.idle.stream];
-  return [
-    code(preset),
+  const cells = [
     ...times.map((limit) => cell(limit?.seconds, limit)),
     cell(udp.largeTransfer.datagramBytes!.request, udp.largeTransfer.lostAt),
     cell(tcp.connections?.count, tcp.connections),
     cell(tcp.rate?.perSecond, tcp.rate),
   ];
+  // Its values have Linux for a source, but that a home router runs Linux is assumed.
+  return [code(preset), ...cells.map((text) => (preset === "home" ? text.replace(/†?$/, "†") : text))];
 }
 
 export function generate(): string {
