@@ -17,6 +17,7 @@ const lab = (commands: string) =>
 const FILES = {
   "plain.md": lab(""),
   "once.md": lab("m$ mkdir /a/b\n"),
+  "hidden.md": lab("lab$ capture start all\nm$ curl -s 10.0.0.1 | cat\n"),
   "twice.md": lab("m$ mkdir /a/b\nm$ mkdir /a/b\n"),
   "skipped.md": `${lab("")}~~~sh\necho b\n~~~\n`,
   "swarm.md": clusterText({}),
@@ -31,6 +32,7 @@ for (const [name, content] of Object.entries(FILES)) writeFileSync(join(director
 
 test.each([
   ["run once.md", "stdout", /1 unchecked command failed \(line 6\)(?!.*as expected)/],
+  ["run hidden.md", "stdout", /1 unchecked request failed(?!.*as expected)/],
   ["run twice.md", "stdout", "2 unchecked commands failed (first on line 6)"],
   ["explain up.sh true --set args=utf,16", "stderr", "utf,16 is saved as UTF-16"],
   ["explain up.sh true --set args=latin1", "stdout", "accented letter"],

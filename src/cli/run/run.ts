@@ -135,25 +135,32 @@ function runOnce(
   if (captures !== null) closeCaptures(run, captures, options.quiet, terminal);
   report?.write();
   if (report !== null && !options.quiet) terminal.out(`\nReport: ${options.report} (open it in a browser)\n`);
+  let diagnosed: readonly number[] = [];
   try {
     // This may run the lab again. That run would use the models.
-    if (real === null) printCauses(loaded, run, connections, terminal);
+    if (real === null) diagnosed = printCauses(loaded, run, connections, terminal);
   } finally {
     // After a write, the main thread holds signals back until it is idle, so no long work may follow.
     json.write(() => ({ ...commonKeys(run.judgement, notes), ...resultDocument(file, run) }));
   }
-  return conclude(file, run, options, terminal);
+  return conclude(file, run, diagnosed, options, terminal);
 }
 
 /** Prints the verdict, or updates the lab file. Returns the exit status. */
-function conclude(file: string, run: LabFileRun, options: RunOptions, terminal: Terminal): number {
+function conclude(
+  file: string,
+  run: LabFileRun,
+  diagnosed: readonly number[],
+  options: RunOptions,
+  terminal: Terminal,
+): number {
   const rewritten = options.update ? run.failures - run.problems : 0;
   const { verdict, doubts } = run.judgeFailures(run.failures - rewritten);
   if (doubts.length > 0) terminal.out(`\n${formatDoubts(doubts)}`);
   if (rewritten > 0) {
     updateLabFile(run, options.parameters, terminal);
     terminal.out(`${file}: updated the expected output of ${plural(rewritten, "command")}\n`);
-  } else if (!options.quiet) printSummary(file, run, run.loaded.skipped, terminal);
+  } else if (!options.quiet) printSummary(file, run, diagnosed, terminal);
   if (run.problems > 0) return BAD_INPUT;
   if (run.failures === rewritten) run.checkPins();
   return VERDICT_STATUS[verdict];
@@ -225,21 +232,23 @@ function printRequests(run: LabFileRun, hasFiles: boolean, terminal: Terminal): 
   });
 }
 
-/** Prints each cause of the failed `connections` once, with the first command that met it. */
+/** Prints each cause of the failed `connections` once, with the first command that met it. Returns the lines of all such commands. */
 function printCauses(
   loaded: LoadedLabFile,
   { results }: LabFileRun,
   connections: readonly Observed[],
   terminal: Terminal,
-): void {
+): number[] {
   const printed = new Set<string>();
-  for (const { command, faults } of failedRequests(loaded, results, connections, throwIfInterrupted))
+  const failed = failedRequests(loaded, results, connections, throwIfInterrupted);
+  for (const { command, faults } of failed)
     for (const cause of faults.filter(({ message }) => !printed.has(message))) {
       printed.add(cause.message);
       terminal.out("\n");
       printCause(cause, `Cause of the failure at line ${command.line}`, terminal);
       if (cause.remedies.length > 0) printRemedy(cause.remedies[0], terminal);
     }
+  return failed.map(({ command }) => command.line);
 }
 
 /** Says which frames of a large capture the summary leaves out. */
@@ -289,8 +298,11 @@ function closeCaptures(
   if (managers !== undefined) terminal.out(`  Control plane:  npx meshwire wireshark ${managers}\n`);
 }
 
-/** Returns the counts of commands, checks and mismatches. `isComplete` is false if blocks were skipped. */
-function countText({ results, failures, problems, judgement }: LabFileRun, isComplete: boolean): string {
+/** Returns the counts of commands, checks and mismatches. `diagnosed` has the lines whose requests failed. */
+function countText(
+  { results, failures, problems, judgement, loaded }: LabFileRun,
+  diagnosed: readonly number[],
+): string {
   if (results.length === 0) return "no commands ran";
   const wrong = failures - problems;
   const checked = results.filter(({ ok, problem }) => ok !== null && problem === null).length;
@@ -307,18 +319,24 @@ function countText({ results, failures, problems, judgement }: LabFileRun, isCom
     const place = `${failed.length > 1 ? "first on " : ""}line ${failed[0].command.line}`;
     counts.push(`${plural(failed.length, "unchecked command")} failed (${place})`);
   }
+  // A pipe or `|| true` can hide the status of a request.
+  const hidden = results.filter(
+    (one) => one.ok === null && !failed.includes(one) && diagnosed.includes(one.command.line),
+  );
+  if (hidden.length > 0) counts.push(`${plural(hidden.length, "unchecked request")} failed`);
   if (wrong > 0) counts.push(`${wrong} not as expected`);
   else if (judgement.verdict === "undecided") counts.push("undecided");
   else if (checked === 0) counts.push("no output was compared");
-  else if (failed.length === 0)
-    counts.push(isComplete && problems === 0 ? "all as expected" : "the rest as expected");
+  else if (failed.length + hidden.length === 0)
+    counts.push(loaded.skipped.length === 0 && problems === 0 ? "all as expected" : "the rest as expected");
   return counts.join(", ");
 }
 
-/** Prints the last line of a run. `skipped` has the line numbers of the blocks that were not run. */
-function printSummary(file: string, run: LabFileRun, skipped: readonly number[], terminal: Terminal): void {
+/** Prints the last line of a run. */
+function printSummary(file: string, run: LabFileRun, diagnosed: readonly number[], terminal: Terminal): void {
+  const { skipped } = run.loaded;
   const seconds = (run.live.lab.sim.now / 1e9).toFixed(3);
-  const count = `${file}: ${countText(run, skipped.length === 0)}`;
+  const count = `${file}: ${countText(run, diagnosed)}`;
   const { orchestrators, spec } = run.live.lab;
   const releases = [...new Set(orchestrators.collect((one) => one.releases?.()))].join(", ");
   terminal.out(
