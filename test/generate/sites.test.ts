@@ -1,6 +1,7 @@
 /** Tests the text of `meshwire new --site`. The long tests run it. */
 import { expect, test } from "vitest";
 import { sitesLab } from "../../src/generate/sites/lab-text.ts";
+import { expectText } from "../support/expect-text.ts";
 
 /** The lines of the commands that depend on how the sites are connected. */
 const DECIDED = /^## |agents join|-addr |:2377$|mtu|^\w+\$ iptables|^> .*--dport/;
@@ -15,7 +16,8 @@ test.each([
 ] as const)("%s, %s across %s", (cluster, connect, sites) => {
   const [head, ...sections] = sitesLab("lab", { site: [sites], cluster, connect }).split(/^(?=## )/m);
   const lines = sections.flatMap((section) => section.split("\n")).filter((line) => DECIDED.test(line));
-  expect(head + lines.join("\n")).toMatchSnapshot();
+  for (const site of sites.split(",")) expect(head).toContain(`(${site.split(":")[0]})`);
+  expectText(head + lines.join("\n"), cluster === "k3s" ? "control-plane: a1" : "profile: docker-29");
 });
 
 test.each([

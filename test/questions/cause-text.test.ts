@@ -13,6 +13,7 @@ import {
 } from "../../src/questions/check-text.ts";
 import { colours, type Output, printNote } from "../../src/questions/output.ts";
 import { stepsFrom } from "../check/labs.ts";
+import { expectText } from "../support/expect-text.ts";
 import { printed } from "./printed.ts";
 
 const LONG = "this sentence is so long that it cannot fit into the eighty columns of one line";
@@ -31,9 +32,10 @@ const finding = (found: Fault, more: Partial<Finding> = {}): Finding => ({
   ...more,
 });
 
-test.each<[string, (output: Output) => void]>([
+test.each<[string, string, (output: Output) => void]>([
   [
     "faults with their first remedy",
+    "fix (not verified): db$ ip link set eth0 up",
     (output) =>
       printFaults(
         [
@@ -59,9 +61,10 @@ test.each<[string, (output: Output) => void]>([
         output,
       ),
   ],
-  ["a cause without a certainty", (output) => printCause(cause("a"), "Also", output)],
+  ["a cause without a certainty", "(suspected)", (output) => printCause(cause("a"), "Also", output)],
   [
     "problems, with each fix once",
+    "fix: as above",
     (output) =>
       printProblems(
         [
@@ -74,9 +77,14 @@ test.each<[string, (output: Output) => void]>([
         output,
       ),
   ],
-  ["probes without fixes", (output) => printProbes([finding(cause("a", FIX))], output)],
+  [
+    "probes without fixes",
+    "app -> db: no reply",
+    (output) => printProbes([finding(cause("a", FIX))], output),
+  ],
   [
     "duties",
+    "not examined calls",
     (output) =>
       printDuties(
         [
@@ -86,17 +94,18 @@ test.each<[string, (output: Output) => void]>([
         output,
       ),
   ],
-  ["warnings", (output) => printWarnings([LONG], output)],
-  ["a note", (output) => printNote("a note", output)],
+  ["warnings", "warning: this sentence", (output) => printWarnings([LONG], output)],
+  ["a note", "stderr: note: a note", (output) => printNote("a note", output)],
   [
     "dependencies",
+    "A real network can still break it:",
     (output) =>
       output.out(
         dependenciesText([LONG, "short"].map((message) => ({ kind: "icmp", place: "db", message }))),
       ),
   ],
-])("prints %s", (_, print) => {
-  expect(printed(print)).toMatchSnapshot();
+])("prints %s", (_, statement, print) => {
+  expectText(printed(print), statement);
 });
 
 test("no dependencies have no heading", () => {

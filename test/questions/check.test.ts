@@ -136,12 +136,11 @@ test.each([
 });
 
 test.each([
-  ["failed", "undecided"],
-  ["closed", "false"],
-])("a failure beside a doubt about %s requests is %s", (doubted, verdict) => {
+  ["any", "undecided"],
+  ["filters", "false"],
+] as const)("a failure beside an omission with the effect `%s` is %s", (effect, verdict) => {
   const live = startLab(LAN);
-  live.lab.doubts = (claim) =>
-    [doubted, "delivered"].includes(claim) ? [{ kind: "skipped", what: "a filter", remedy: "" }] : [];
+  live.lab.notes.omitIfMet({ what: "a filter", effect }).meetAlways();
   const ask = () => ({ result: {}, isRefuted: true, doubts: [] });
   expect(answer({ name: "", options: {}, claim: "delivered", ask }, { live }, {}).verdict).toBe(verdict);
 });
@@ -159,23 +158,4 @@ test("without its file, a host gets a fix that is not verified", () => {
   expect(printed((output) => CHECK.print!(answer(CHECK, { live }, {}), output, {}, { live }))).toContain(
     "fix (not verified)",
   );
-});
-
-test("a declared call that fails explains the failed requests of the lab file, and no other doubt", () => {
-  const file = load(
-    `${LAN}\ncalls: [{ from: web, to: "web:81" }]`,
-    "db$ docker swarm init; docker network create -d overlay back; docker service create --name web --network back whoami",
-    "app$ nc -z db 81",
-    "db$ docker start web",
-    "db$ docker start other",
-  );
-  const { live, results = [] } = subjectOf(file, { err() {}, progress() {} });
-  const doubts = results.map(
-    ({ command: { line } }, i) => ({ kind: "failed", what: `command ${i}`, remedy: "", line }) as const,
-  );
-  live.lab.doubts = (claim) => (claim === "delivered" ? doubts : []);
-  expect(answer(CHECK, { live, results }, {}).doubts.map(({ what }) => what)).toEqual([
-    "command 0",
-    "command 3",
-  ]);
 });

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { aList, aText, checkOptions, type Option, valueOfTexts } from "../../src/questions/options.ts";
 import { REACH } from "../../src/questions/reach.ts";
 import { columnLines, columnsText, seedListText, setUpText } from "../../src/questions/set-ups.ts";
+import { expectText } from "../support/expect-text.ts";
 
 const TEXT = aText("text", "");
 const NUMBER: Option = { ...TEXT, isNumber: true };
@@ -53,7 +54,8 @@ test("what all set-ups share comes first, and the rest has its shortest scope", 
     cells: new Map([[`${link} rate`, "9"]]),
     details: [...details, "Shared"],
   });
-  expect(
+  expectText(
     columnsText([column("lan", 1), column("lan", 2, "Slow"), column("wan", 1, "Slow")]),
-  ).toMatchSnapshot();
+    "Shared With link=lan: Over lan With link=wan: Over wan With link=lan mtu=2, link=wan mtu=1: Slow",
+  );
 });

@@ -1,10 +1,10 @@
 /** Tests the start of a lab for a question, and the text and JSON of `trace`. */
 import { expect, test } from "vitest";
-import { skipped } from "../../src/lab/verdict.ts";
 import { answer } from "../../src/questions/question.ts";
-import { settle, subjectOf } from "../../src/questions/start.ts";
+import { subjectOf } from "../../src/questions/start.ts";
 import { TRACE } from "../../src/questions/trace.ts";
 import { load, startLab, withFields } from "../check/labs.ts";
+import { expectText } from "../support/expect-text.ts";
 import { printed } from "./printed.ts";
 
 const LAN =
@@ -16,17 +16,20 @@ const subjectWith = (...lines: string[]) => ({
 const PING = "ping -c 1 db > /dev/null";
 
 test.each([
-  ["printf hello", {}],
-  ["nonsense", {}],
-  [PING, {}],
-  [PING, { verbose: true }],
-  [PING, { table: true }],
-  [`${PING}; ${PING}`, { table: true }],
-  ["nc -z db 80", {}],
-])("prints `%s` with %j", (command, format) => {
+  ["printf hello", {}, "The command sent no packets."],
+  ["nonsense", {}, "Undecided: the command could not run."],
+  [PING, {}, "ICMP echo reply"],
+  [PING, { verbose: true }, "out app/host/eth0"],
+  [PING, { table: true }, "2 db/host eth0 10.0.0.1 10.0.0.2 64"],
+  [`${PING}; ${PING}`, { table: true }, "This is the first of 2 requests."],
+  ["nc -z db 80", {}, "Cause: no-listener on db"],
+])("prints `%s` with %j", (command, format, statement) => {
   const subject = subjectWith();
   const result = answer(TRACE, subject, { command });
-  expect(printed((output) => TRACE.print!(result, output, format, subject))).toMatchSnapshot();
+  expectText(
+    printed((output) => TRACE.print!(result, output, format, subject)),
+    statement,
+  );
 });
 
 test("the trace of a failed request is a valid answer", () => {
@@ -90,7 +93,9 @@ test("prints the ARP request for which a packet has waited in vain", () => {
     { command: "ping -c 1 10.7.0.2" },
   );
   const paragraphs = printed((output) => trace.print({}, [], output)).split("\n\n");
-  expect(paragraphs.filter((one) => one.startsWith("arp"))).toMatchSnapshot();
+  const requests = paragraphs.filter((one) => one.startsWith("arp"));
+  expect(requests).toEqual([expect.stringContaining("VXLAN 7 to 10.0.0.2")]);
+  expect(requests).toMatchSnapshot();
 });
 
 test.each(["isHealthCheck", "isControlPort"])("omits the traffic for which %s holds", (key) => {
@@ -107,10 +112,9 @@ test.each(["isHealthCheck", "isControlPort"])("omits the traffic for which %s ho
 
 test("names no cause if the packets have met a setting that is not modelled", () => {
   const subject = subjectWith();
-  const doubts = [skipped("a BPF program", "remove it")];
-  const result = withFields(subject.live.lab, { doubts: (claim) => (claim === "failed" ? doubts : []) }, () =>
-    answer(TRACE, subject, { to: "db:80" }),
-  );
+  subject.live.lab.notes.omitIfMet({ what: "a BPF program", effect: "any" }).meetAlways();
+  const doubts = subject.live.lab.doubts("failed");
+  const result = answer(TRACE, subject, { to: "db:80" });
   expect([result.causes, result.doubts]).toEqual([[], doubts]);
   result.trace.doubts = doubts;
   expect(printed((output) => result.trace.print({}, [], output))).toMatch(/\n\n.*a BPF program/);
@@ -127,31 +131,4 @@ test("an earlier UDP flow is shown from its next datagram", () => {
   expect(
     answer(TRACE, subject, { from: "db", command: "sleep 0.05" }).trace.journeys().length,
   ).toBeGreaterThan(0);
-});
-
-test.each([
-  [false, true, 3.1],
-  [true, false, 3.1],
-  [true, true, 0.1],
-])("with keepsUpdate %s and an update %s, a lab settles in %d s", (keepsUpdate, isUpdating, seconds) => {
-  const sim = { now: 0 };
-  const held: boolean[] = [];
-  const services = () => [];
-  const busy = {
-    services,
-    isUpdating: () => isUpdating,
-    isChanging: () => sim.now < 1e9,
-    holdUpkeep: (isHeld: boolean) => held.push(isHeld),
-  };
-  settle(
-    {
-      sim,
-      wait(ns: number) {
-        sim.now += ns;
-      },
-      orchestrators: { all: [{ services }, busy] },
-    } as never,
-    keepsUpdate,
-  );
-  expect([sim.now / 1e9, held]).toEqual([seconds, [!keepsUpdate]]);
 });

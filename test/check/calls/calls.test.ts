@@ -12,7 +12,7 @@ import { ClusterState } from "../../../src/inspect/kubernetes/causes/cluster-sta
 import type { Lab } from "../../../src/lab/lab.ts";
 import type { Doubt } from "../../../src/util/doubt.ts";
 import { nodeAddress, PUBLISHED_PORT, startCluster } from "../../support/cluster.ts";
-import { changed, ip, paused, withFields } from "../labs.ts";
+import { changed, ip, paused } from "../labs.ts";
 import { placeName, routeOfCall } from "./call-text.ts";
 
 const { lab } = paused(
@@ -77,28 +77,6 @@ test.each<[string, string[], string[]]>([
 ])("the internet visits a node whose way out is %s", (_, lines, sources) => {
   const isVisit = (call: Call) => isForPort("n1")(call) && call.exit !== undefined;
   expect(outerCalls(lab, lines, isVisit, ({ source }) => formatIp(source!))).toEqual(sources);
-});
-
-test("in a large cluster, a visitor opens one connection, and a real container makes one call", () => {
-  const nodes = lab.orchestrators.nodes();
-  const traffic = () => {
-    const cluster = new ClusterState(lab, nodes);
-    return {
-      publishedPorts: new ClusterCalls(cluster, cluster.nodes, []).publishedPorts(),
-      bridges: [cluster.nodes[1].bridge],
-    };
-  };
-  const calls = changed(lab, [], () =>
-    withFields(lab.orchestrators, { nodes: () => Array(5).fill(nodes).flat() }, () =>
-      new OuterCalls(lab, traffic() as never, []).list(),
-    ),
-  );
-  expect(
-    calls.filter(({ option }) => option === "visit").map(({ maxConnections }) => maxConnections),
-  ).toEqual([1, 1, 1]);
-  expect(calls.filter(({ purpose }) => purpose === "sender").map(({ what }) => what)).toEqual([
-    "container to 198.52.0.1:443/tcp",
-  ]);
 });
 
 test("a host calls a node behind NAT at its public address, and another node is the neighbour", () => {

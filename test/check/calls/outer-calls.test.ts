@@ -1,10 +1,11 @@
-/** The clients of a published port at unusual addresses. Plain hosts stand for the nodes. */
+/** The clients of a published port at unusual addresses. */
 
 import { expect, test } from "vitest";
 import { OuterCalls, servedPorts } from "../../../src/check/calls/calls.ts";
 import { listen } from "../../../src/check/exchange/exchange.ts";
 import { opaqueNewlink } from "../../../src/engine/drivers/opaque.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
+import { builtCluster } from "../../../src/lab/kubernetes/built.ts";
 import { attachmentsIn } from "../../../src/lab/network/underlay.ts";
 import type { Doubt } from "../../../src/util/doubt.ts";
 import { changed, hostOf, ip, paused, startLab, withFields } from "../labs.ts";
@@ -16,8 +17,8 @@ ipv6: true
 segments: { west: { subnet: 10.1.0.0/24 }, east: { subnet: 10.2.0.0/24 }, wan: { subnet: 203.0.113.0/24 }, isle: { subnet: 10.3.0.0/24 } }
 machines:
   gw: { west: 10.1.0.1, east: 10.2.0.1, wan: 203.0.113.1, forward: true }
-  n1: { west: 10.1.0.11 }
-  n2: { east: 10.2.0.12 }
+  n1: { west: 10.1.0.11, kubernetes: true }
+  n2: { east: 10.2.0.12, kubernetes: true }
   far: { wan: 203.0.113.9 }
   lone: { isle: 10.3.0.9 }`,
   ...[1, 2].map((n) => `n${n}$ ip link add br0 up type bridge; ip addr add 172.18.${n}.1/24 dev br0`),
@@ -30,17 +31,14 @@ const OWN = "10.1.0.11";
 
 /** n1 publishes a port at `address`, and advertises `dataPath`. */
 function outer(lines: string[], address = OWN, dataPath = OWN) {
-  const nodes = [
-    { name: "n1", dataPath: ip(dataPath) },
-    { name: "n2", dataPath: ip("10.2.0.12") },
-  ];
+  const { nodes } = builtCluster(lab)!;
   const bridges = nodes.flatMap(({ name }) =>
     attachmentsIn(hostOf(lab, name)).filter(({ dev }) => dev.name === "br0"),
   );
   const publishedPorts = [{ to: "n1", protocol: "tcp", address: ip(address), port: 80, servers: [] }];
   const doubts: Doubt[] = [];
   const calls = changed(lab, lines, () =>
-    withFields(lab.orchestrators, { nodes: () => nodes as never }, () =>
+    withFields(nodes[0].lease, { publicIp: ip(dataPath) }, () =>
       new OuterCalls(lab, { publishedPorts, bridges } as never, doubts).list(),
     ),
   );
@@ -121,6 +119,6 @@ test("a port is served at the address of its socket", () => {
       servedPorts(lab, ns, ip(OWN))
         .map(({ port }) => port)
         .sort(),
-    ).toEqual([80, 81]);
+    ).toEqual([80, 81, 8472]);
   });
 });

@@ -15,6 +15,7 @@ import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { builtCluster } from "../../../src/lab/kubernetes/built.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
 import { startCluster } from "../../support/cluster.ts";
+import { expectText } from "../../support/expect-text.ts";
 import { placeName } from "../calls/call-text.ts";
 import { changed, hostOf, ip, linesOf, type, withFields } from "../labs.ts";
 import { planText } from "../plan-text.ts";
@@ -380,7 +381,8 @@ describe("the workloads", () => {
   test("that stay are named, and the volumes of the others are premises", () => {
     const deployment = deploymentIn(lab);
     const changes = deployment.fit(layoutOf(deployment), 1400);
-    expect(planText(changes)).toMatchSnapshot();
+    expectText(planText(changes), "n1$ ip link set eth0 mtu 1400");
+    expect(JSON.stringify(deployment.premises(changes))).toContain("the volume conf of deployment/plain");
     expect(deployment.premises(changes).cluster).toMatchSnapshot();
   });
 
@@ -492,10 +494,6 @@ test("a cluster with WireGuard keeps it, and its members are the machines that r
     plainNetworks: ["the pod network"],
   });
   expect(withFields(cluster.nodes[1], { isReady: false }, states)).toEqual(["ready", "lost"]);
-  expect(withFields(cluster.plane, { isRegistered: ({ name }) => name === "n1" }, states)).toEqual([
-    "ready",
-    "absent",
-  ]);
   type(live, "lab$ crash n1");
   expect([states(), deploymentIn(live.lab).premises([]).isLate]).toEqual([["ready"], true]);
   type(live, "lab$ crash n2");

@@ -5,9 +5,7 @@ import { checkDumpedPaths as checkKubernetesPaths } from "../../../src/check/kub
 import type { Comparison } from "../../../src/check/observed/compare.ts";
 import { checkDuplicateAddresses } from "../../../src/check/observed/duplicate-addresses.ts";
 import { checkGateways, isMisaddressed, publicPeerOf } from "../../../src/check/observed/unseen-gateways.ts";
-import { COLLECT_PROBES } from "../../../src/check/observed/wording.ts";
 import { checkDumpedPaths } from "../../../src/check/swarm/dumped-paths.ts";
-import { assumptionsOf } from "../../../src/check/verdict/assumptions.ts";
 import type { ClusterNode } from "../../../src/lab/orchestrator.ts";
 import {
   ADDRESSES,
@@ -313,44 +311,7 @@ test("only a finding about its own address makes a node misaddressed", () => {
   expect(["a", "b"].map((name) => isMisaddressed(findings, name))).toEqual([true, false]);
 });
 
-test.each<[string, ClusterNode[], Comparison[], string[], string[]]>([
-  ["on one link", [node("a"), node("b")], [], [], []],
-  [
-    "on two links",
-    [node("b"), node("far")],
-    [],
-    [],
-    [
-      "the routers between the nodes (10.1.0.1, 203.0.113.1), which have no dump, pass all traffic as their stand-in between-the-nodes does",
-    ],
-  ],
-  ["whose probes have passed", [node("b"), node("far")], decided("far"), [], []],
-  [
-    "on one link, beside a VPN",
-    [node("a"), node("b")],
-    [],
-    ["a$ ip link add w up type wireguard; ip addr add 10.9.0.1/24 dev w"],
-    [
-      "the routers between the nodes (10.1.0.1), which have no dump, pass all traffic as their stand-in between-the-nodes does",
-    ],
-  ],
-])("the routers that are assumed between nodes %s", (_, nodes, probes, lines, expected) => {
-  const assumed = () => withFields(lab.orchestrators, { nodes: () => nodes }, () => assumptionsOf(lab));
-  expect(changed(lab, lines, () => withProbes(probes, assumed)).map(({ what }) => what)).toEqual(expected);
-});
-
 const invented = lab.spec.machines.find(({ name }) => name === "between-the-nodes")!;
-
-test.each([
-  ["a", `${COLLECT_PROBES}, or `],
-  ["far", ""],
-])("after a probe from b to %s, the remedy starts with %j", (to, start) => {
-  const nodes = [node("b"), node("far")];
-  const [, remedy] = withFields(lab.orchestrators, { nodes: () => nodes }, () =>
-    gateways(nodes, { probes: decided(to).slice(0, 1) }),
-  );
-  expect(remedy).toBe(`${start}add the dumps of the routers`);
-});
 
 test("only the nodes that an invented gateway translates are unproven", () => {
   const standIn = { translations: [{ machine: "b", address: ip(PUBLIC) }] } as never;

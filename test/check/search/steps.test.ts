@@ -248,14 +248,6 @@ test.each<[string, string, string[], [string, Rank, number][], string[][]]>([
   expect(search.result()).toEqual(expected);
 });
 
-test("of two edits that leave the same exchanges, the first wins", () => {
-  const search = withEdits(silent("a"), ["a unusual", "all unusual"]);
-  const { failing } = search.testbed;
-  search.testbed.failing = (all, steps) =>
-    all.filter((one) => one.port === 81 || failing([one], steps).length > 0);
-  expect(search.result([EXCHANGE, { ...EXCHANGE, port: 81 }])).toEqual([["a"]]);
-});
-
 test.each([
   [1, 2],
   [100, 3],

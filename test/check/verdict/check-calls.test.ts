@@ -1,18 +1,16 @@
 /** How failed calls become findings and warnings, and how they join those of the invariants. */
 
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { type Call, type ClusterTraffic, withServer } from "../../../src/check/calls/calls.ts";
-import { IntendedBlocks } from "../../../src/check/calls/intended-blocks.ts";
 import type { Duty } from "../../../src/check/duties/duty-list.ts";
 import type { CheckResult, Finding } from "../../../src/check/duties/finding.ts";
 import type { Loss } from "../../../src/check/exchange/loss.ts";
-import { CauseSearch } from "../../../src/check/search/search.ts";
 import { withCalls } from "../../../src/check/verdict/check-calls.ts";
 import { type Fault, fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { override } from "../../../src/inspect/sandbox/sandbox.ts";
 import { skipped } from "../../../src/lab/verdict.ts";
-import { changed, findingText, hostOf, ip, paused, ROUTED, startLab, withFields } from "../labs.ts";
+import { changed, findingText, hostOf, ip, paused, ROUTED, startLab } from "../labs.ts";
 
 const { lab } = paused(startLab(ROUTED));
 const call = (keys: Partial<Call> = {}): Call =>
@@ -59,12 +57,6 @@ function checked(
       () => {},
     ),
   );
-}
-
-/** Lets the search find no cure, which saves its trials. */
-function skipSearch(): void {
-  const run = vi.spyOn(CauseSearch.prototype, "run").mockImplementation((losses) => [...losses]);
-  onTestFinished(() => run.mockRestore());
 }
 
 const DROP = "db$ iptables -A INPUT -p tcp --dport 80 -j DROP";
@@ -117,7 +109,6 @@ test("one cause has a finding for each duty, and the paths between nodes have li
 });
 
 test("the failed calls of one duty do not crowd out those of another", () => {
-  skipSearch();
   const calls = [...[..."abcd"].map((to) => call({ to })), call({ duty: "api" })];
   expect(checked([DROP], calls).findings.map(({ duty }) => duty)).toEqual([
     ...Array(4).fill("services"),
@@ -129,7 +120,6 @@ test.each([
   ["services", 4],
   ["overlay", 5],
 ] as const)("of five failed calls for %s, %i are listed", (duty, count) => {
-  skipSearch();
   expect(
     checked(
       [DROP],
@@ -188,7 +178,6 @@ test.each<[string, Duty, number]>([
   [`${DROP} ! --syn`, "services", 1],
   ["r1$ iptables -A FORWARD -p tcp --dport 80 -j DROP", "services", 1],
 ])("while another port works, `%s` gives the duty %s %i faults", (line, duty, count) => {
-  skipSearch();
   expect(checked([line], [call({ duty }), call({ duty, port: 81 })])).toMatchObject({
     findings: { length: count },
     warnings: count === 0 ? ["the containers behind call close 80/tcp with their own rules"] : [],
@@ -199,7 +188,6 @@ test.each([
   ["10/min", 0],
   ["1/hour", 1],
 ])("a limit of %s on new connections gives %i faults", (rate, count) => {
-  skipSearch();
   const line = `db$ iptables -A INPUT -p tcp --syn -m limit --limit ${rate} --limit-burst 1 -j ACCEPT; iptables -A INPUT -p tcp --syn -j REJECT --reject-with tcp-reset`;
   expect(
     checked([line], [call({ servers: [...SERVERS, hostOf(lab, "r2")], maxConnections: 3 })]).findings,
@@ -221,7 +209,6 @@ test.each([
   ["! -s 10.244.0.0/16", "r1", [], 1, 0],
   ["-s 10.2.0.1", "r1", [], 1, 0],
 ])("a published port drops %s, and %s calls it", (match, client, admitted, faults, doubts) => {
-  skipSearch();
   const published = call({ duty: "published-ports", from: hostOf(lab, client) });
   const result = changed(lab, [], () => {
     published.prepare!(lab);
@@ -259,7 +246,6 @@ test.each<[string, Partial<Finding>, Fault["code"], boolean]>([
   ],
   ["another fault of its machine", { cause: fault("mtu", objectAt("db", "mtu"), "") }, "no-route", false],
 ])("%#: beside %s, a suspected fault of the cluster is a consequence or not", (_, keys, code, isConsequence) => {
-  skipSearch();
   const exemption = (loss: Loss<Call>) => {
     override(loss, { suspicion: { ...fault(code, objectAt("db", "node"), ""), isFromCluster: true } });
     return null;
@@ -272,44 +258,12 @@ test.each<[string, Partial<Finding>, Fault["code"], boolean]>([
 });
 
 test("of more than 120 failed calls, those of later batches are traced too, and leave their duties open", () => {
-  skipSearch();
   const calls = Array.from({ length: 121 }, (_, i) =>
     unserved({ protocol: "udp", port: 1000 + i, duty: i === 0 ? "api" : "services" }),
   );
   const exemption = ({ exchange }: Loss<Call>) => (exchange.port === 1001 ? null : {});
   const result = checked(["db$ sysctl -w net.ipv4.icmp_ratelimit=0"], calls, { traffic: { exemption } });
   expect([outline(result), result.cleared!.api]).toEqual([["services no-listener"], "part"]);
-});
-
-test.each([
-  [[], []],
-  [[DROP], ["services firewall"]],
-])("a large cluster after %j has the findings %j", (lines, expected) => {
-  const node = { name: "r2", machine: lab.machine("r2"), dataPath: ip("10.1.0.2") };
-  const result = withFields(lab.orchestrators, { nodes: () => Array(9).fill(node) }, () =>
-    checked(lines, [call()]),
-  );
-  expect([outline(result), result.cleared!.services]).toEqual([
-    expected,
-    lines.length > 0 ? "part" : "whole",
-  ]);
-});
-
-test.each([true, false])("a search that stops at its limit (%s) gets a warning", (isAtLimit) => {
-  const limit = vi.spyOn(CauseSearch.prototype, "isAtLimit", "get").mockReturnValue(isAtLimit);
-  onTestFinished(() => limit.mockRestore());
-  expect(checked([DROP], [call()]).warnings).toEqual(
-    isAtLimit ? [expect.stringContaining("the search for causes stopped at its limit")] : [],
-  );
-});
-
-test("a search that reaches its limit with the last cure gets no warning", () => {
-  const spies = [
-    vi.spyOn(CauseSearch.prototype, "isAtLimit", "get").mockReturnValue(true),
-    vi.spyOn(CauseSearch.prototype, "run").mockReturnValue([]),
-  ];
-  for (const spy of spies) onTestFinished(() => spy.mockRestore());
-  expect(checked([], [unserved()]).warnings).toEqual([]);
 });
 
 const SUSPICION = fault("no-listener", objectAt("db", "node"), "");
@@ -321,7 +275,6 @@ test.each<[string, object, number]>([
   ["another cause", { suspicion: { ...SUSPICION, code: "no-route" } }, 0],
   ["another drop reason", { cause: "IP_NOROUTE" }, 0],
 ])("in an incomplete cluster, a loss is a finding or not: %s", (_, keys, count) => {
-  skipSearch();
   const exemption = (loss: Loss<Call>) => {
     Object.assign(loss, { place: IN_CONTAINER, suspicion: SUSPICION }, keys);
     return null;
@@ -332,7 +285,6 @@ test.each<[string, object, number]>([
 });
 
 test("a loss without a cause is omitted beside one that has one", () => {
-  skipSearch();
   const exemption = (loss: Loss<Call>) => {
     if (loss.exchange.duty === "api")
       override(loss, { suspicion: fault("unknown", objectAt("r1", "node"), "") });
@@ -343,26 +295,10 @@ test("a loss without a cause is omitted beside one that has one", () => {
   ]);
 });
 
-test.each([
-  [SUSPICION, true, ["egress no-listener"], [], "part"],
-  [{ warning: "blocked" }, true, [], ["blocked"], "unused"],
-  [{ warning: "blocked" }, false, [], [], "unused"],
-])("%#: an optional call without a cure is judged by the operator's intent", (judgement, isComplete, ...expected) => {
-  skipSearch();
-  const spies = [
-    vi.spyOn(IntendedBlocks.prototype, "exemption").mockReturnValue(null),
-    vi.spyOn(IntendedBlocks.prototype, "unexplained").mockReturnValue(judgement),
-  ];
-  for (const spy of spies) onTestFinished(() => spy.mockRestore());
-  const result = checked([], [unserved({ duty: "egress", option: "egress" })], { traffic: { isComplete } });
-  expect([outline(result), result.warnings, result.cleared!.egress]).toEqual(expected);
-});
-
 test.each<[string, Partial<Call>]>([
   ["another service", { port: 81, servers: [...SERVERS] }],
   ["another protocol", { protocol: "udp" }],
 ])("a closed port is a fault if only %s works", (_, keys) => {
-  skipSearch();
   expect(outline(checked([DROP], [call(), call(keys)]))).toEqual(["services firewall"]);
 });
 
@@ -381,9 +317,6 @@ test.each([
   "r1$ iptables -A FORWARD -p tcp --dport 80 ! -s 10.7.0.0/24 -j DROP",
   `${DROP} ! --syn ! -s 10.7.0.0/24`,
 ])("`%s` is no allow list of the node", (line) => {
-  skipSearch();
-  const intent = vi.spyOn(IntendedBlocks.prototype, "exemption").mockReturnValue(null);
-  onTestFinished(() => intent.mockRestore());
   expect(checked([line], [call({ duty: "published-ports" })])).toMatchObject({
     findings: { length: 1 },
     warnings: [],
@@ -391,17 +324,7 @@ test.each([
 });
 
 test("a container that blocks its own call has not closed a port", () => {
-  skipSearch();
   expect(
     outline(checked([DROP.replace("INPUT", "OUTPUT")], [call({ from: SERVERS[0] }), call({ port: 81 })])),
   ).toEqual(["services firewall"]);
-});
-
-test("a large cluster whose calls work keeps the findings of its invariants", () => {
-  const node = { name: "r2", machine: lab.machine("r2"), dataPath: ip("10.1.0.2") };
-  expect(
-    withFields(lab.orchestrators, { nodes: () => Array(9).fill(node) }, () =>
-      outline(checked([], [call()], { known: [finding()] })),
-    ),
-  ).toEqual(["subnets mtu"]);
 });

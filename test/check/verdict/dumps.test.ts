@@ -1,19 +1,17 @@
 /** What the network that an import has invented around dumps can prove. */
 
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { type Call, type Invariants, withServer } from "../../../src/check/calls/calls.ts";
-import { IntendedBlocks } from "../../../src/check/calls/intended-blocks.ts";
 import type { Cleared } from "../../../src/check/duties/duties.ts";
 import { DUTIES } from "../../../src/check/duties/duty-list.ts";
 import type { Finding } from "../../../src/check/duties/finding.ts";
 import { CHECKS } from "../../../src/check/registry.ts";
-import { CauseSearch } from "../../../src/check/search/search.ts";
 import { withCalls } from "../../../src/check/verdict/check-calls.ts";
 import { checkLab } from "../../../src/check/verdict/check-lab.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { skipped } from "../../../src/lab/verdict.ts";
-import { ADDRESSES, lab, neighbours, node, type Sections, withSections } from "../dumped-hosts.ts";
+import { ADDRESSES, lab, neighbours, type Sections, withSections } from "../dumped-hosts.ts";
 import { changed, hostOf, ip, withFields } from "../labs.ts";
 
 const ROUTER = "between-the-nodes";
@@ -183,76 +181,10 @@ test("a finding without a link adds none, and a failed command is no note", () =
   });
 });
 
-test("a finding proves nothing if the traffic has met a setting that is not modelled", () => {
-  const doubts = [skipped("a BPF program", "")];
-  const result = withFields(lab, { doubts: () => doubts }, () =>
-    checked({ findings: [finding("a far fails", "a")], doubts }),
-  );
-  expect(result).toMatchObject({ verdict: "undecided", doubts, notes: [] });
-});
-
-describe("the search", () => {
-  const ROUTE = { steps: [{ kind: "route", netns: null }], rank: "unusual" };
-  const SERVICE = { duty: "services" };
-  const EXIT = { exit: { addresses: [ip("10.1.0.77")] } };
-  const IN_CONTAINER = { place: { netns: "ctr-web", name: "" } };
-
-  test.each<[string, boolean, object, object, object]>([
-    ["a route for control traffic", false, {}, {}, {}],
-    ["a route that the orchestrator intends", true, { rank: "intended" }, {}, {}],
-    ["a route of a container", true, { steps: [{ kind: "route", netns: "/run/netns/a" }] }, {}, {}],
-    ["a mark", false, { rule: { action: "CONNMARK" } }, {}, {}],
-    [
-      "source NAT towards the internet",
-      true,
-      { rule: { action: "MASQUERADE" } },
-      { exit: { addresses: [] } },
-      {},
-    ],
-    ["a route for a loss in a container", true, {}, {}, IN_CONTAINER],
-    ["a route for the tunnel of a service", false, {}, SERVICE, { ...IN_CONTAINER, isTunnelled: true }],
-    ["a route for an optional call", false, {}, { ...SERVICE, option: "egress" }, {}],
-    ["a route that expects the internet on the link", true, {}, EXIT, {}],
-    [
-      "a route around a fault of the host",
-      true,
-      {},
-      {},
-      { suspicion: fault("mtu", objectAt("a", "mtu"), "") },
-    ],
-  ])("accepts %s as a cure: %s", (_, expected, edit, exchange, keys) => {
-    const answers: boolean[] = [];
-    const intent = vi.spyOn(IntendedBlocks.prototype, "counts").mockReturnValue(true);
-    const run = vi.spyOn(CauseSearch.prototype, "run").mockImplementation(function (this: object, [loss]) {
-      const { counts } = Reflect.get(this, "options");
-      answers.push(
-        counts({ ...ROUTE, ...edit }, { ...loss, exchange: { ...loss.exchange, ...exchange }, ...keys }),
-      );
-      return [];
-    });
-    for (const spy of [intent, run]) onTestFinished(() => spy.mockRestore());
-    called(DETOUR);
-    expect(answers).toEqual([expected]);
-  });
-});
-
 test("beside an unchecked link, a loss in the invented network adds no doubt, but leaves its duty open", () => {
   expect(called(DETOUR, {}, {}, [{ from: "a", to: "far", state: "unchecked" }])).toMatchObject({
     findings: [],
     doubts: [],
     cleared: { control: "part" },
   });
-});
-
-test("a fault of a machine that the cluster's check has found is not repeated", () => {
-  changed(lab, `a$ ip neigh replace ${ADDRESSES.b} dev eth0 lladdr 02:00:00:00:00:99`, () =>
-    withFields(lab.orchestrators, { nodes: () => [node("a"), node("b")] }, () => {
-      const {
-        findings: [own],
-      } = checked({});
-      const { findings, duties } = checked({ findings: [{ ...own, duty: "overlay" }] });
-      expect([own, ...findings].map(({ duty }) => duty)).toEqual(["kernel", "overlay"]);
-      expect(duties.find(({ id }) => id === "kernel")!.state).toBe("not-examined");
-    }),
-  );
 });

@@ -1,35 +1,31 @@
 /** When the omissions of an import leave the exposed ports of a host undecided. */
 import { expect, test } from "vitest";
 import { checkExposure, checkHosts, familyOf } from "../../../src/check/verdict/exposure.ts";
-import { skipped } from "../../../src/lab/verdict.ts";
+import type { Effect } from "../../../src/util/setting-table.ts";
 import { dump, ETH0, start } from "../../inspect/reach/small-dumps.ts";
-import { withFields } from "../labs.ts";
 
-const { lab } = start(dump([ETH0]));
-const DOUBT = skipped("a filter was not imported", "ask");
-const doubting = <T>(doubted: string, work: () => T): T =>
-  withFields(lab, { doubts: (claim) => (claim === doubted ? [DOUBT] : []) }, work);
+/** Returns a dumped host with a setting that is not modelled. */
+function omitting(effect: Effect) {
+  const { lab } = start(dump([ETH0]));
+  lab.notes.omitIfMet({ what: "a filter", effect }).meetAlways();
+  return lab;
+}
 
 test.each([
-  ["80", "undecided", [DOUBT]],
+  ["80", "undecided", [{ what: "a filter is not modelled" }]],
   ["81", "true", []],
 ])("a skipped filter matters only for an open port: %s is %s", (ports, verdict, doubts) => {
-  expect(doubting("delivered", () => checkExposure(lab, { ports, protocol: "tcp" }))).toMatchObject({
+  expect(checkExposure(omitting("filters"), { ports, protocol: "tcp" })).toMatchObject({
     verdict,
     doubts,
   });
 });
 
 test.each([
-  ["failed", false],
-  ["delivered", true],
-])("with a doubt about %s requests, a finding is proven: %s", (claim, isProven) => {
-  expect(doubting(claim, () => checkHosts(lab, 4))).toEqual({
-    findings: [],
-    doubts: [],
-    warnings: [],
-    isProven,
-  });
+  ["any", false],
+  ["filters", true],
+] as const)("beside an omission with the effect `%s`, a finding is proven: %s", (effect, isProven) => {
+  expect(checkHosts(omitting(effect), 4)).toMatchObject({ findings: [], isProven });
 });
 
 test("--family selects one IP family", () => {

@@ -70,6 +70,11 @@ const STRANGER = [
 const overlapping = kubernetes("", TO_WEB);
 
 const KUBERNETES: Record<string, BrokenLab> = {
+  "a Service in IPVS mode has a node's address": kubernetes(
+    "proxy: ipvs",
+    `n1$ kubectl patch service web -p '{"spec":{"externalIPs":["192.168.1.12"]}}'`,
+    TO_WEB,
+  ),
   "the pods have the subnet of a node's segment": {
     ...overlapping,
     source: overlapping.source

@@ -170,6 +170,11 @@ export const ROWS: Readonly<Record<string, Row>> = {
     "loss on client",
     "a client speaks TLS to a plain server",
   ],
+  "kubernetes takenAddressFault": [
+    "a Service in IPVS mode has a node's address",
+    "subnet-overlap on n2",
+    "a Service lacks the port",
+  ],
   "kubernetes podOverlapFault": [
     "the pods have the subnet of a node's segment",
     "subnet-overlap on n1",

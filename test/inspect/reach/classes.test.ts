@@ -166,9 +166,9 @@ test("each cause except a rate limit has a remedy", () => {
     "time",
     "hashlimit",
   ];
-  expect(
-    causesOf({ outcomes: [], approximate }).map((one) => `(${one.name}) ${doubtText(one)}`),
-  ).toMatchSnapshot();
+  const causes = causesOf({ outcomes: [], approximate });
+  expect(causes.map(({ name }) => name)).toEqual(approximate.filter((name) => name !== "hashlimit"));
+  expect(causes.map((one) => `(${one.name}) ${doubtText(one)}`)).toMatchSnapshot();
 });
 
 test("a class follows three images of its destination, and later routes divide them", () => {

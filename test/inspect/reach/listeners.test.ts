@@ -9,6 +9,7 @@ import type { ReachOutcome } from "../../../src/inspect/reach/types.ts";
 import type { IdleWorkload, MapTask } from "../../../src/lab/inventory.ts";
 import { PORT, portTexts } from "../../../src/lab/rules/ranges.ts";
 import { ip, startLab, withFields } from "../../check/labs.ts";
+import { expectText } from "../../support/expect-text.ts";
 import { box, doubtText, outcome, rule, tcpRow } from "./rows.ts";
 
 const { lab } = startLab(
@@ -79,7 +80,10 @@ test("each mark has its reason and remedy", () => {
     ...row,
     facts: row.facts.causes!,
   }));
-  expect(rowDoubts(rows).map(doubtText).join("\n")).toMatchSnapshot();
+  expectText(
+    rowDoubts(rows).map(doubtText).join("\n"),
+    "a job in late has not run `nc -lk 10.5.0.1 80` yet => end the lab file with a `lab$ wait`",
+  );
 });
 
 test.each([

@@ -14,6 +14,7 @@ import type { ReachOptions } from "../../../src/inspect/reach/types.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
 import { hostOf } from "../../check/labs.ts";
 import { device, inet } from "../../lab/import/dump-text.ts";
+import { expectText } from "../../support/expect-text.ts";
 import { ruleLabs, table as ruleTable } from "./large-hosts.ts";
 import { boxText, doubtText, outcome } from "./rows.ts";
 import { dualStack, dump, ETH0, kind, localRoute, only, sockets, start, table, via } from "./small-dumps.ts";
@@ -71,26 +72,48 @@ describe("the scope", () => {
     ),
   );
 
-  test.each<[string, Lab, Options]>([
-    ["a router", router, {}],
-    ["a machine behind it", router, { to: "10.1.0.9", sourcePorts: "53" }],
-    ["its VPN's client", router, { source: "10.8.0.2", to: "10.8.0.1" }],
-    ["its public address", router, { to: "192.0.2.8", publicAddress: "192.0.2.8" }],
+  test.each<[string, string, Lab, Options]>([
+    ["a router", "n/eth1: 10.1.0.254 1-65535 > 10.1.0.1,", router, {}],
+    [
+      "a machine behind it",
+      "n/eth0: 198.51.100.200 53 > 10.1.0.9",
+      router,
+      { to: "10.1.0.9", sourcePorts: "53" },
+    ],
+    ["its VPN's client", "n/tun0: 10.8.0.2", router, { source: "10.8.0.2", to: "10.8.0.1" }],
+    [
+      "its public address",
+      "198.51.100.200 1-65535 > 203.0.113.10",
+      router,
+      { to: "192.0.2.8", publicAddress: "192.0.2.8" },
+    ],
     [
       "a dumped host behind it",
+      "n-2/eth0: 10.1.0.254",
       labOf(ROUTER, dump([device(5, "eth0", inet("10.1.0.10", 24))], { route: via("eth0", "10.1.0.1") })),
       { to: "10.1.0.10" },
     ],
-    ["containers without dumps, a local route and route_localnet", bridged, {}],
-    ["a tunnel with a public address", labOf(dump([ETH0, device(9, "gre1", gre)])), {}],
+    [
+      "containers without dumps, a local route and route_localnet",
+      "127.0.0.1-127.255.255.254,172.17.0.1-172.17.0.254,192.0.2.7",
+      bridged,
+      {},
+    ],
+    [
+      "a tunnel with a public address",
+      "n/gre1: 198.51.100.200",
+      labOf(dump([ETH0, device(9, "gre1", gre)])),
+      {},
+    ],
     [
       "an unnumbered uplink",
+      "n/eth0: 198.51.100.200 1-65535 > 192.0.2.2",
       labOf(dump([device(2, "eth0"), device(3, "d", { ...inet("192.0.2.2", 32), ...kind("dummy") })])),
       {},
     ],
-  ])("for %s", (_, lab, options) => {
+  ])("for %s", (_, statement, lab, options) => {
     const hosts = scoped(lab, options)[0].hosts!;
-    expect(
+    expectText(
       [
         ...arrivalsOf(hosts, lab).map(
           ({ box, entrances }) =>
@@ -98,7 +121,8 @@ describe("the scope", () => {
         ),
         ...hosts.ordinary.map((box) => `--open: ${boxText(box)}`),
       ].join("\n"),
-    ).toMatchSnapshot();
+      statement,
+    );
   });
 
   test.each<[Options, string[]]>([
@@ -251,12 +275,13 @@ const inetTable = (rule: string) =>
     `table inet f {\nchain c {\ntype filter hook input priority 0; policy drop;\n${rule}\ntcp dport 80 accept\n}\n}\n`,
   )[0];
 
-test.each<[string, Lab, Options]>([
-  ["a router", router, { onlyOpen: "80", open: "80/tcp" }],
-  ["a VPN", router, { entrance: "tun0", to: "10.8.0.1", ports: "86" }],
-  ["a firewall for IPv4 only", dual, {}],
+test.each<[string, string, Lab, Options]>([
+  ["a router", "is open at n:84 (from source port 53)", router, { onlyOpen: "80", open: "80/tcp" }],
+  ["a VPN", "Open to neighbours: 86/tcp.", router, { entrance: "tun0", to: "10.8.0.1", ports: "86" }],
+  ["a firewall for IPv4 only", "Open: no IPv4 port. Open over IPv6: 80/tcp.", dual, {}],
   [
     "rules that are not modelled",
+    "80/tcp of 203.0.113.10 is approximate (-m geoip)",
     labOf(
       dump([ETH0], {
         iptables: table(
@@ -271,6 +296,7 @@ test.each<[string, Lab, Options]>([
   ],
   [
     "an address that only a mark selects",
+    "To 192.0.2.64-192.0.2.79",
     labOf(
       dump([ETH0], {
         iptables:
@@ -287,6 +313,7 @@ test.each<[string, Lab, Options]>([
   ],
   [
     "a rule file with named sources",
+    "81/tcp is open to 10.0.0.8-10.0.0.15",
     ruleLabs(
       accepting(
         "--dport 22",
@@ -300,18 +327,25 @@ test.each<[string, Lab, Options]>([
   ],
   [
     "a rule file with DNAT",
+    "Open: 82/tcp. May be open: 81/tcp.",
     ruleLabs(
       table("nat", ...[1, 2].map((i) => `PREROUTING -p tcp --dport 8${i} -j DNAT --to 172.17.0.${i}:80`)) +
         ruleTable("filter", [], ["FORWARD -d 172.17.0.2 -i wan -o docker0 -j ACCEPT"]),
     )[0],
     { onlyOpen: "82", source: "16.0.0.1" },
   ],
-  ["an inet table without ICMPv6", inetTable(""), { open: "80/tcp", ports: "80" }],
-])("the answer for %s", (_, lab, options) => {
+  [
+    "an inet table without ICMPv6",
+    "Exposed but unanswered over IPv6: 80/tcp.",
+    inetTable(""),
+    { open: "80/tcp", ports: "80" },
+  ],
+])("the answer for %s", (_, statement, lab, options) => {
   const result = reach(lab, { from, protocol: "tcp", ...options });
-  expect(
+  expectText(
     [reachText(result, { labs: [lab] }), ...result.doubts.map(({ kind }) => kind)].join("\n"),
-  ).toMatchSnapshot();
+    statement,
+  );
 });
 
 test.each([

@@ -16,6 +16,7 @@ import type {
 } from "../../../src/inspect/reach/types.ts";
 import { addressList, endText, essenceOf } from "../../../src/inspect/reach/wording.ts";
 import type { Box } from "../../../src/lab/rules/ranges.ts";
+import { expectText } from "../../support/expect-text.ts";
 import { box, outcome, rule, tcpRow } from "./rows.ts";
 
 const DB = "10.0.0.2";
@@ -110,9 +111,10 @@ const BY_RULES = [
   row(box(DB, "22"), [accepted(3), accepted(4)]),
 ];
 
-test.each<[string, Partial<ReachResult>, all?: boolean]>([
+test.each<[string, string, Partial<ReachResult>, all?: boolean]>([
   [
     "every verdict",
+    "2-3/tcp unanswered db:80 reply: NO_SOCKET",
     {
       rows: [
         row(box("10.0.0.1", "1"), [CLOSED]),
@@ -133,6 +135,7 @@ test.each<[string, Partial<ReachResult>, all?: boolean]>([
   ],
   [
     "long cells",
+    "16.0.2.1 and 99 more",
     {
       rows: [
         row(box(DB, "1000,2000,3000,4000,4002,5000"), [
@@ -147,6 +150,7 @@ test.each<[string, Partial<ReachResult>, all?: boolean]>([
   ],
   [
     "a dump",
+    "Open: 22/tcp, 24/tcp, 80/tcp.",
     {
       coverage: COVERAGE,
       rows: [
@@ -165,11 +169,12 @@ test.each<[string, Partial<ReachResult>, all?: boolean]>([
   ],
   [
     "a dump, with all rows",
+    "except from source ports 1-9",
     { coverage: COVERAGE, rows: [...BY_RULES, row(box("2a00::2", "80", "2a00::1"), [CLOSED])] },
     true,
   ],
-])("reach prints %s", (_, result, all) => {
-  expect(reachText({ ...BASE, rows: [], ...result }, { all })).toMatchSnapshot();
+])("reach prints %s", (_, statement, result, all) => {
+  expectText(reachText({ ...BASE, rows: [], ...result }, { all }), statement);
 });
 
 test.each([
@@ -190,13 +195,18 @@ const CHANGES: ReachChange[] = [
     after: [DROPPED],
   },
 ];
-test.each<[string, Partial<ReachDiff> & Pick<ReachDiff, "changes">, boolean | undefined]>([
-  ["no change", { changes: [] }, undefined],
-  ["a doubt", { changes: [], ok: false, doubts: [DOUBT], notes: ["A note."] }, false],
-  ["the changes of a dump", { changes: CHANGES, coverage: COVERAGE }, undefined],
-  ["all changes", { changes: CHANGES }, true],
-])("diff prints %s", (_, result, all) => {
-  expect(diffText({ ...BASE, ...result }, { all })).toMatchSnapshot();
+test.each<[string, string, Partial<ReachDiff> & Pick<ReachDiff, "changes">, boolean | undefined]>([
+  ["no change", "Nothing changes", { changes: [] }, undefined],
+  ["a doubt", "No change was found", { changes: [], ok: false, doubts: [DOUBT], notes: ["A note."] }, false],
+  [
+    "the changes of a dump",
+    "81/tcp, 83/tcp changed only between closed, dropped and rejected",
+    { changes: CHANGES, coverage: COVERAGE },
+    undefined,
+  ],
+  ["all changes", "81,83/tcp changed before closed", { changes: CHANGES }, true],
+])("diff prints %s", (_, statement, result, all) => {
+  expectText(diffText({ ...BASE, ...result }, { all }), statement);
 });
 
 test.each<[string, ReachRow, Partial<ReachCoverage> | null]>([

@@ -6,6 +6,7 @@ import { swarmModuleNeeds } from "../../../src/inspect/swarm/module-needs.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
 import { ip, type, withFields } from "../../check/labs.ts";
 import { startCluster } from "../../support/cluster.ts";
+import { expectText } from "../../support/expect-text.ts";
 import { contextOf, remedyText } from "./faults.ts";
 
 type Needs = ReturnType<typeof swarmModuleNeeds>;
@@ -66,10 +67,11 @@ describe("a swarm node", () => {
   const toVip = { netns: "ctr-web", reason: "NEIGH_FAILED", dst: "10.0.1.2", nextHop: "10.0.1.2" };
 
   test("needs VXLAN and IPVS", () => {
-    expect(textOf(needs())).toMatchSnapshot();
-    expect(
+    expectText(textOf(needs()), "dockerd needs vxlan");
+    expectText(
       textOf(withDump(lab, { modules: "ip_vs unloaded" }, needs, { networks: "a1 ingress" })),
-    ).toMatchSnapshot();
+      "dockerd requested ip_vs,xt_ipvs,ip_vs_rr",
+    );
   });
 
   test.each<[Record<string, string>, boolean]>([

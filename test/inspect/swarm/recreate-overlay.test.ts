@@ -78,6 +78,8 @@ test("each user leaves all networks at once, and returns with its options", () =
     mtu: 1400,
     asksCluster: true,
   });
+  expect(detach.map(({ line }) => line)).toContain("docker network disconnect app fixed");
+  expect(attach.map(({ line }) => line)).toContain("docker network connect --ip 10.7.0.99 app fixed");
   expect(effects).toMatchSnapshot();
   for (const steps of [detach, replace, attach]) expect(steps.map(stepText).join("\n")).toMatchSnapshot();
 });

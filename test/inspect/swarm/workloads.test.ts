@@ -20,6 +20,7 @@ import {
 import type { Lab } from "../../../src/lab/lab.ts";
 import { fixesOf, ip, startLab, type } from "../../check/labs.ts";
 import { startCluster } from "../../support/cluster.ts";
+import { expectText } from "../../support/expect-text.ts";
 import {
   connect,
   contextOf,
@@ -227,7 +228,8 @@ test("a container's bind mounts can be edited, and its configs only read", () =>
   const files = given([set(box.options, { mounts, files: containerOf("apart").options.files })], () =>
     containerConfigFiles(lab, box.ns!),
   );
-  expect(
+  expectText(
     files.map(({ text, edit }) => text + edit("s/old/new/").map(remedyText)).join("\n"),
-  ).toMatchSnapshot();
+    "n1$ sed -i -E s/old/new/ /tmp/site.conf",
+  );
 });

@@ -15,7 +15,9 @@ test.each(["iptables -A INPUT -j DROP", chain("drop"), chain("policy drop")])("%
   const { recorder } = boundedCapture(live.lab, "ping", 9);
   live.shell("host", "ping -c1 -W1 127.0.0.1");
   const paths = packetPaths(recorder);
-  expect(traceLines(paths[0].trace.records).map(({ text }) => text)).toMatchSnapshot();
+  const lines = traceLines(paths[0].trace.records).map(({ text }) => text);
+  expect(lines[1]).toContain(command.includes("policy") ? "policy DROP" : "#1 DROP (up.sh:2)");
+  expect(lines).toMatchSnapshot();
   expect(
     conversationLines(conversations(paths)[0], { dim: String, bad: (text) => `!${text}` }),
   ).toMatchSnapshot();

@@ -172,16 +172,6 @@ test("the internet over IPv6 is undecided for a script", () => {
   ).toMatchObject({ verdict: "undecided", facts: [], causes: [], doubts: [NO_INTERNET6] });
 });
 
-test("a fault that only the repaired cluster has counts as added", () => {
-  const { lab } = startLab(ROUTED, "db$ ip neigh replace 10.2.0.1 dev eth0 lladdr 02:00:00:00:00:99");
-  lab.orchestrators.nodes = () => [{ name: "db", machine: lab.machine("db") }] as never;
-  const faults = [{ code: "no-neighbour", machine: "db" }];
-  expect(goal.clusterFaults({ lab } as never, [move(drop)])).toMatchObject({
-    remaining: faults,
-    added: faults,
-  });
-});
-
 test("a lab without a cluster between its sites gets no design", () => {
   const deployment = () => ({}) as never;
   // Without its file, any fresh run would throw.

@@ -9,6 +9,7 @@ import { printExplanation, withoutSearchLog } from "../../../src/questions/expla
 import type { Explanation, Fix } from "../../../src/questions/explain/types.ts";
 import { colours } from "../../../src/questions/output.ts";
 import { runScript } from "../../lab/file/scripts.ts";
+import { expectText } from "../../support/expect-text.ts";
 import { printed } from "../printed.ts";
 
 const LONG = "word ".repeat(17).trim();
@@ -56,25 +57,35 @@ function textOf(fields: Partial<Explanation>, hasDumps = false): string {
   return text;
 }
 
-test.each<[string, Partial<Explanation>]>([
-  ["a pass", { ...WORKS, output: "1\r2\n \n3\n", warnings: ["it is slow"] }],
-  ["a pass in doubt", { ...WORKS, ...UNDECIDED }],
-  ["a failure in doubt", UNDECIDED],
-  ["long output", { output: `1\n2\n3\n${LONG.repeat(3)}`, tries: 2 }],
+test.each<[string, string, Partial<Explanation>]>([
+  [
+    "a pass",
+    "The command works. warning: it is slow",
+    { ...WORKS, output: "1\r2\n \n3\n", warnings: ["it is slow"] },
+  ],
+  ["a pass in doubt", "works in the lab. Undecided:", { ...WORKS, ...UNDECIDED }],
+  ["a failure in doubt", "the cause is undecided", UNDECIDED],
+  ["long output", "curl b ... 2 3", { output: `1\n2\n3\n${LONG.repeat(3)}`, tries: 2 }],
   [
     "two causes",
+    "Cause 2: firewall on b",
     {
       causes: [{ ...CAUSE, evidence: [LONG] }, CAUSE],
       facts: ["Lost. No route here", "Late. Slow link", "  b: no route", "    here"],
     },
   ],
-  ["a correction", { causes: [CORRECTED], facts: ["a fact"], fix: FIX }],
-  ["a correction without facts", { causes: [CORRECTED] }],
-  ["a correction with status 0", { causes: [CORRECTED], facts: ["a fact"], status: 0 }],
-  ["edits", { fix: { ...FIX, edits: [" new", " old\nnew", "new\n old"].map(edit) } }],
-  ["only a removed line", { fix: { ...FIX, commands: [], edits: [edit("")] } }],
+  ["a correction", "present: 81 corrected: 80", { causes: [CORRECTED], facts: ["a fact"], fix: FIX }],
+  ["a correction without facts", "The command fails with status 7.", { causes: [CORRECTED] }],
+  [
+    "a correction with status 0",
+    "exits with status 0, but a request fails",
+    { causes: [CORRECTED], facts: ["a fact"], status: 0 },
+  ],
+  ["edits", "up.sh:3: - old + new", { fix: { ...FIX, edits: [" new", " old\nnew", "new\n old"].map(edit) } }],
+  ["only a removed line", "up.sh:3: - old With", { fix: { ...FIX, commands: [], edits: [edit("")] } }],
   [
     "a partial fix with side effects",
+    "it restarts a, and it stops b",
     {
       fix: {
         ...FIX,
@@ -86,8 +97,8 @@ test.each<[string, Partial<Explanation>]>([
       },
     },
   ],
-])("%s", (_, fields) => {
-  expect(textOf(fields)).toMatchSnapshot();
+])("%s", (_, statement, fields) => {
+  expectText(textOf(fields), statement);
 });
 
 test.each([
@@ -99,7 +110,10 @@ test.each([
 });
 
 test.each([WORKS, UNDECIDED])("dumps with the verdict $verdict", (fields) => {
-  expect(textOf(fields, true)).toMatchSnapshot();
+  expectText(
+    textOf(fields, true),
+    fields === WORKS ? "The real request can still fail" : "the dumps cannot decide why",
+  );
 });
 
 test.each([

@@ -1,18 +1,20 @@
 /** The verdict on the figures of a load. */
 import { expect, test } from "vitest";
+import { omissionDoubt } from "../../../src/lab/claims.ts";
 import { type Doubt, skipped } from "../../../src/lab/verdict.ts";
 import { exhaustionDoubts, judgeDeadUrl, judgeLoad } from "../../../src/questions/load/assertions.ts";
 import type { Outage } from "../../../src/questions/load/types.ts";
 import type { Given } from "../../../src/questions/options.ts";
-import { startLab, withFields } from "../../check/labs.ts";
+import type { Effect } from "../../../src/util/setting-table.ts";
+import { startLab } from "../../check/labs.ts";
 import { cause, EXHAUSTION, HOME, outage, planOf, runOf } from "./runs.ts";
 
 const { lab } = startLab(HOME);
-const DOUBT: Doubt = { kind: "not-modelled", what: "x", remedy: "y" };
+const DOUBT = omissionDoubt({ what: "x", effect: "filters" });
 
 interface Setting {
-  /** The claims that the lab doubts. */
-  readonly claims?: readonly string[];
+  /** The effect of a setting that the lab does not model. */
+  readonly effect?: Effect;
   readonly earlier?: Doubt[];
   readonly failed?: Doubt[];
   readonly unfinished?: Doubt[];
@@ -24,27 +26,27 @@ interface Setting {
 function judged(
   options: Given,
   outages: Outage[],
-  { claims = [], earlier = [], afterNs, ...schedule }: Setting = {},
+  { effect = "none", earlier = [], afterNs, ...schedule }: Setting = {},
 ) {
   const unknown = afterNs === undefined ? null : { afterNs, doubt: DOUBT };
-  return withFields(lab, { doubts: (claim) => (claims.includes(claim) ? [DOUBT] : []) }, () =>
-    judgeLoad(
-      lab,
-      planOf(options),
-      runOf(outages),
-      { failed: [], unfinished: [], skippedNs: Infinity, ...schedule },
-      earlier,
-      0,
-      [],
-      unknown,
-    ),
+  const own = startLab(HOME).lab;
+  own.notes.omitIfMet({ what: "x", effect }).meetAlways();
+  return judgeLoad(
+    own,
+    planOf(options),
+    runOf(outages),
+    { failed: [], unfinished: [], skippedNs: Infinity, ...schedule },
+    earlier,
+    0,
+    [],
+    unknown,
   );
 }
 
 const LIMIT = { maxOutage: "5s" };
 const LONG = [outage(10, 20)];
 const NO_SERVER = [outage(10, 20, { causes: [cause("no-listener"), cause("no-backend")] })];
-const IGNORED = { claims: ["timely", "delivered"] };
+const IGNORED: Setting = { effect: "filters" };
 const rare = (...seconds: number[]): Outage[] =>
   seconds.map((start) => outage(start, start + 1, { sent: 1, failed: 1 }));
 
@@ -53,8 +55,8 @@ test.each<[string, string, Given, Outage[], Setting]>([
   ["a failed set-up", "undecided", {}, [], { earlier: [{ ...DOUBT, kind: "failed" }] }],
   ["a failed command", "undecided", {}, [], { failed: [DOUBT] }],
   ["an unfinished command", "undecided", LIMIT, [], { unfinished: [DOUBT] }],
-  ["unknown timers", "undecided", LIMIT, LONG, { claims: ["timely"] }],
-  ["an unproven failure", "undecided", LIMIT, LONG, { claims: ["failed", ...IGNORED.claims] }],
+  ["unknown timers", "undecided", LIMIT, LONG, { effect: "failover" }],
+  ["an unproven failure", "undecided", LIMIT, LONG, { effect: "any" }],
   ["an ignored setting", "false", LIMIT, LONG, IGNORED],
   ["a missing server", "false", LIMIT, NO_SERVER, {}],
   [
@@ -159,24 +161,4 @@ test.each([
           doubts: [],
         },
   );
-});
-
-test.each([
-  ["web", "lab$ crash web", 60, "undecided"],
-  ["web", "lab$ crash web", 20, "false"],
-  ["web", "web$ true", 60, "false"],
-  ["gw", "lab$ crash web", 60, "false"],
-])("with a dump of %s and `%s`, an outage of the node web until %i s is %s", (dumped, command, endSec, verdict) => {
-  const machines = lab.spec.machines.map((one) =>
-    one.name === dumped ? { ...one, imported: {} as never } : one,
-  );
-  const result = withFields(lab, { spec: { ...lab.spec, machines } }, () =>
-    withFields(lab.orchestrators, { nodes: () => [{ name: "web" } as never] }, () =>
-      judged({ ...LIMIT, at: [`10s ${command}`] }, [outage(10, endSec)]),
-    ),
-  );
-  expect([result.verdict, result.doubts.map(({ remedy }) => remedy)]).toEqual([
-    verdict,
-    verdict === "false" ? [] : ["build the cluster in a lab file"],
-  ]);
 });

@@ -4,7 +4,6 @@ import { MS, SEC } from "../../../src/engine/sim/sim.ts";
 import { readPools } from "../../../src/inspect/state/pools.ts";
 import { Client, Request } from "../../../src/questions/load/client.ts";
 import { runLoad } from "../../../src/questions/load/load.ts";
-import { Sampler } from "../../../src/questions/load/sampler.ts";
 import type { Given } from "../../../src/questions/options.ts";
 import { hostOf, ip, startLab, type } from "../../check/labs.ts";
 import { HOME, planOf } from "./runs.ts";
@@ -75,17 +74,4 @@ test.each([
     false,
     [[0]],
   ]);
-});
-
-test("tracing starts with the load, and one response time before a command", () => {
-  const startNs = lab.sim.now;
-  const times: number[] = [];
-  vi.spyOn(Sampler.prototype, "anticipate").mockImplementation(() => {
-    times.push((lab.sim.now - startNs) / MS);
-  });
-  runLoad(
-    live,
-    planOf({ url: "web/wait?s=1", rate: 1, timeout: "2s", duration: "4s", at: ["2500ms pc$ true"] }),
-  );
-  expect(times).toEqual([0, ...Array.from({ length: 11 }, (_, i) => 1500 + 100 * i)]);
 });

@@ -10,6 +10,7 @@ import {
   secondsText,
 } from "../../../src/questions/load/wording.ts";
 import type { Output } from "../../../src/questions/output.ts";
+import { expectText } from "../../support/expect-text.ts";
 import { cause, EXHAUSTION, event, outage, planOf, runOf } from "./runs.ts";
 
 function printed(print: (output: Output) => void): string {
@@ -82,11 +83,12 @@ test.each([
 
 const FIREWALL = { ...cause("firewall"), evidence: ["first", "second", "third", "fourth"] };
 
-test.each<[string, LoadRun[]]>([
-  ["no failure", [runOf([])]],
-  ["no success", [runOf([outage(0, 60)], { obstacles: ["web is off"] })]],
+test.each<[string, string, LoadRun[]]>([
+  ["no failure", " 0 of 600 requests failed.", [runOf([])]],
+  ["no success", "No recovery: web is off.", [runOf([outage(0, 60)], { obstacles: ["web is off"] })]],
   [
     "a history",
+    "30 of 600 requests failed (5.0%), in 2 outages.",
     [
       runOf(
         [
@@ -105,6 +107,7 @@ test.each<[string, LoadRun[]]>([
   ],
   [
     "failures",
+    "crash web 600 no recovery",
     [
       runOf([], { failure: "nat gw flush" }),
       runOf([outage(0, 60)], { failure: "crash web" }),
@@ -114,9 +117,13 @@ test.each<[string, LoadRun[]]>([
       ),
     ],
   ],
-  ["a long name", [runOf([], { setUp: "x=1" }), runOf([], { setUp: `x=${"2".repeat(60)}` })]],
-])("the report of %s", (_, runs) => {
-  expect(report(...runs)).toMatchSnapshot();
+  [
+    "a long name",
+    "x=1 0 none 3 ms",
+    [runOf([], { setUp: "x=1" }), runOf([], { setUp: `x=${"2".repeat(60)}` })],
+  ],
+])("the report of %s", (_, statement, runs) => {
+  expectText(report(...runs), statement);
 });
 
 test("long lists are cut, but keep every command", () => {

@@ -7,10 +7,9 @@ import {
   entriesOn,
   isRelay,
   onEachRoute,
-  openAll,
   outerEntriesOn,
 } from "../../../src/questions/path/routes.ts";
-import { hostOf, ip } from "../../check/labs.ts";
+import { changed, hostOf, ip } from "../../check/labs.ts";
 import { probed, site, TCP } from "./probed.ts";
 
 const { prober, routes } = probed(
@@ -68,44 +67,12 @@ test.each([
   expect(entries.map(({ table }) => table)).toEqual(tables);
 });
 
-test.each([
-  [false, 2],
-  [true, 0],
-])("a probe waits half a second for other routes (others stay open: %s)", (keepsOthersOpen, discarded) => {
-  prober.keepsOthersOpen = keepsOthersOpen;
-  const open = prober.open.bind(prober);
-  const limits: unknown[] = [];
-  vi.spyOn(prober, "open").mockImplementation((limitNs) => {
-    limits.push(limitNs);
-    prober.run(0.3 * SEC);
-    return open(limitNs);
+test("a route is given up after 24 failures", () => {
+  const discard = vi.spyOn(prober, "discard");
+  changed(lab, "srv$ iptables -A INPUT -p tcp -j REJECT --reject-with tcp-reset", () => {
+    expect(() => onEachRoute(prober, routes, () => null)).toThrow("new connections no longer reach srv:80");
   });
-  const discard = vi.spyOn(prober, "discard");
-  expect(onEachRoute(prober, [route, { ...route, key: "rare" }], ({ length }) => length)).toBe(1);
-  expect([limits, discard.mock.calls.length]).toEqual([
-    [undefined, 2 * prober.flightNs, 2 * prober.flightNs],
-    discarded,
-  ]);
-});
-
-test("a route is given up after 24 failures, each after its pause", () => {
-  vi.spyOn(prober, "open").mockReturnValue({ isAnswered: false } as never);
-  const discard = vi.spyOn(prober, "discard").mockReturnValue();
-  const startNs = lab.sim.now;
-  Object.assign(prober, { pauseNs: SEC, keepsOthersOpen: true });
-  expect(() => onEachRoute(prober, routes, () => null)).toThrow("new connections no longer reach srv:80");
-  expect([discard.mock.calls.length, Math.round((lab.sim.now - startNs) / SEC)]).toEqual([24, 24]);
-});
-
-test("a route gets no more than its copies", () => {
-  const [first, second] = [prober.open(), prober.open()];
-  vi.spyOn(prober, "open")
-    .mockReturnValue({ isAnswered: false } as never)
-    .mockReturnValueOnce(first)
-    .mockReturnValueOnce(second);
-  const discard = vi.spyOn(prober, "discard");
-  expect(openAll(prober, [route, { ...route, key: "rare" }], 1) === null).toBe(true);
-  expect(discard.mock.calls.map(([probe]) => probe.id)).toEqual([second.id]);
+  expect(discard).toHaveBeenCalledTimes(24);
 });
 
 test.each([

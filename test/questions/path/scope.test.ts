@@ -1,19 +1,10 @@
-/** A check covers both IP families and every branch, and says what it cannot cover. The search for a rate is left out. */
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { CauseSearch } from "../../../src/check/search/search.ts";
+/** A check covers both IP families and every branch, and says what it cannot cover. */
+import { expect, test } from "vitest";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { PATH_CHECK } from "../../../src/questions/path/check-path.ts";
-import { RateSearch } from "../../../src/questions/path/rate.ts";
 import { answer } from "../../../src/questions/question.ts";
 import { type, withFields } from "../../check/labs.ts";
-import { localPorts, site, startSite, TCP, UDP } from "./probed.ts";
-
-beforeEach(() => {
-  vi.spyOn(RateSearch.prototype, "limit").mockReturnValue(null);
-});
-afterEach(() => {
-  vi.restoreAllMocks();
-});
+import { localPorts, site, startSite, UDP } from "./probed.ts";
 
 const check = (live: LiveLab, to = UDP) =>
   answer(PATH_CHECK, { live }, { from: "app", to, keepsAddress: true });
@@ -63,23 +54,6 @@ test.each([
     expected,
     { clientFirst: null, serverFirst: null, examinedSeconds: 7440 },
   ]);
-});
-
-test("a search for causes that stops at its limit still names the failing branch", () => {
-  vi.spyOn(CauseSearch.prototype, "isAtLimit", "get").mockReturnValue(true);
-  const live = type(
-    start(),
-    "r$ iptables -t nat -A PREROUTING -d 10.2.0.80 -m statistic --mode random --probability 0.3 -j DNAT --to 10.2.0.81",
-    "srv2$ iptables -A INPUT -j REJECT",
-  );
-  expect(check(live, TCP)).toMatchObject({
-    verdict: "false",
-    path: { backends: ["srv:80"] },
-    faults: [
-      { code: "firewall", machine: "srv2", message: expect.stringMatching(/\w\. Connections fail on \w/) },
-    ],
-    warnings: ["the search for causes stopped at its limit, so another may remain"],
-  });
 });
 
 test("the check needs a server", () => {

@@ -92,10 +92,11 @@ const LIMITED: Partial<PathLimits> = {
 };
 
 test.each([
-  ["a free path", resultOf({}, { assertions: [{ name: "--min-rate 5", holds: true }] })],
-  ["a limited path", resultOf(LIMITED, { ...ALL_FAIL, assumed: ASSUMED })],
+  ["a free path", "works, to db:80.", resultOf({}, { assertions: [{ name: "--min-rate 5", holds: true }] })],
+  ["a limited path", "fails 4 assertions.", resultOf(LIMITED, { ...ALL_FAIL, assumed: ASSUMED })],
   [
     "UDP with a fault",
+    "fails in part.",
     resultOf(
       { idle: { ...FREE.idle, stream: null }, connections: null, rate: null, undecided: ["stateLoss"] },
       {
@@ -112,10 +113,11 @@ test.each([
       },
     ),
   ],
-  ["a dead path", resultOf({}, { path: null, verdict: "false" })],
-  ["an undecided path", resultOf({}, { path: null, verdict: "undecided" })],
-])("%s", (_, result) => {
+  ["a dead path", "db:80/tcp fails.", resultOf({}, { path: null, verdict: "false" })],
+  ["an undecided path", "gets no response in the lab.", resultOf({}, { path: null, verdict: "undecided" })],
+])("%s", (_, statement, result) => {
   const { heading, cells, details } = pathColumn(result, "Causes\n");
+  expect(textOf(result)).toContain(statement);
   expect(textOf(result)).toMatchSnapshot("text");
   expect([...heading, ...[...cells].map((cell) => cell.join(": ")), ...details].join("\n")).toMatchSnapshot(
     "column",

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { stitch } from "../../../src/questions/stitch/stitch.ts";
 import { stitchText } from "../../../src/questions/stitch/text.ts";
+import { expectText } from "../../support/expect-text.ts";
 import { amidPings, BACK, DIRECT, FORTH, HANDSHAKE, ROUTED, remarksOf, sighted } from "./sightings.ts";
 
 test.each([
@@ -78,12 +79,13 @@ test.each([
 });
 
 test.each([
-  ["no connection", "whohas c> >s"],
+  ["no connection", "No connections.", "whohas c> >s"],
   [
     "long headers and a link without a delay",
+    "the-first-worker > c 1 1 - - -",
     "udp version=6 vni=7 c> >the-first-worker; <udp version=6 vni=7 >the-first-worker the-first-worker>; whohas +1 c>",
   ],
-  ["a damaged packet", "udp c> bad=1 >s"],
-])("the text for %s", (_, script) => {
-  expect(stitchText(stitch(sighted(script), { unfiltered: true }))).toMatchSnapshot();
+  ["a damaged packet", "Bad checksum between c and s", "udp c> bad=1 >s"],
+])("the text for %s", (_, statement, script) => {
+  expectText(stitchText(stitch(sighted(script), { unfiltered: true })), statement);
 });

@@ -6,6 +6,7 @@ import { readCapture } from "../../../src/pcap.ts";
 import { mergedCapture } from "../../../src/questions/stitch/merged.ts";
 import { stitch } from "../../../src/questions/stitch/stitch.ts";
 import { stitchText } from "../../../src/questions/stitch/text.ts";
+import { expectText } from "../../support/expect-text.ts";
 import { captureAt, RECORDINGS, sourcesOf } from "./captures.ts";
 import { scripted } from "./script.ts";
 
@@ -17,30 +18,33 @@ function sourcesIn(scenario: string) {
 }
 
 test.each([
-  "tunnel-arp",
-  "tunnel-fragment",
-  "tunnel-masquerade",
-  "nat-idle",
-  "wrong-mac",
-  "asymmetric-ipv6",
-  "loss-drift",
-])("the text of %s", (scenario) => {
-  expect(stitchText(stitch(sourcesIn(scenario), { unfiltered: true }))).toMatchSnapshot();
+  ["tunnel-arp", "2 answered, 1 refused"],
+  ["tunnel-fragment", "3 answered, 1 stalled"],
+  ["tunnel-masquerade", "Reply last seen leaving n2, and missing at n1"],
+  ["nat-idle", "Reply last seen entering gw"],
+  ["wrong-mac", "Wrong MAC address between r2 and srv"],
+  ["asymmetric-ipv6", "Reply last seen entering fw2"],
+  ["loss-drift", "9 connections: 9 answered"],
+])("the text of %s", (scenario, statement) => {
+  expectText(stitchText(stitch(sourcesIn(scenario), { unfiltered: true })), statement);
 });
 
 test.each([
-  ["many failures", scripted(`${">syn +1 | ".repeat(6)}>syn <rst`)],
-  ["a file that may have had a filter", scripted(">syn! +1 >syn=!")],
-  ["one file", scripted(">query <nxdomain").slice(0, 1)],
-])("the text of %s", (name, sources) => {
-  expect(stitchText(stitch(sources, { unfiltered: name === "many failures" }))).toMatchSnapshot();
+  ["many failures", "1 answered, 6 unanswered, 1 refused", scripted(`${">syn +1 | ".repeat(6)}>syn <rst`)],
+  ["a file that may have had a filter", "Request last seen leaving c", scripted(">syn! +1 >syn=!")],
+  ["one file", "1 with DNS NXDOMAIN", scripted(">query <nxdomain").slice(0, 1)],
+])("the text of %s", (name, statement, sources) => {
+  expectText(stitchText(stitch(sources, { unfiltered: name === "many failures" })), statement);
 });
 
 test("the comments of a merged capture name tunnels, translations and last sightings", () => {
   const chunks = mergedCapture(stitch(sourcesIn("tunnel-masquerade"), { unfiltered: true }));
   const { frames, interfaces } = readCapture(Buffer.concat(Array.from(chunks, (chunk) => chunk.slice())));
   const lines = frames.flatMap(({ comment }) => comment.replace(/frame \d+/, "frame N").split("\n"));
-  expect([interfaces.map(({ name }) => name).join(), ...new Set(lines)].join("\n")).toMatchSnapshot();
+  expectText(
+    [interfaces.map(({ name }) => name).join(), ...new Set(lines)].join("\n"),
+    "nat source 10.1.0.10 -> 203.0.113.1",
+  );
 });
 
 test("files need distinct names, and their number is limited", () => {

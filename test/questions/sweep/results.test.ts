@@ -14,6 +14,7 @@ import {
   tallyText,
   type Verdict,
 } from "../../../src/questions/sweep/result.ts";
+import { expectText } from "../../support/expect-text.ts";
 
 const result = (verdict: Verdict, fields: Partial<SweepResult> = {}): SweepResult => ({
   parameters: {},
@@ -103,14 +104,15 @@ test("only a run that passes needs numbers", () => {
 
 test("JUnit has a case for each combination", () => {
   const parameters = { a: "it's" };
-  expect(
+  expectText(
     sweepJunit([
       result("pass"),
       result("fail", { parameters, line: 3, command: "a$ x <y", message: "-\0", cause: MTU }),
       result("timeout", { parameters, seed: 2 }),
       result("pass", { parameters: { a: 1, b: 2 }, doubts: [skipped("a doubt", "")] }),
     ]),
-  ).toMatchSnapshot();
+    '<testsuites tests="3" failures="1" errors="1">',
+  );
 });
 
 test.each(["parameters", "seed", "verdict", "measures"])("a result with a wrong `%s` is rejected", (key) => {

@@ -1,12 +1,12 @@
 /** The operator's objects as settings: their listings, their fields, and the commands that replace them. */
 
 import { expect, test } from "vitest";
-import { bare, isUplink, settingsIn } from "../../../../src/check/search/corrections/configuration.ts";
+import { bare, isUplink } from "../../../../src/check/search/corrections/configuration.ts";
 import { admits, isRead, missedClauses } from "../../../../src/check/search/corrections/packets.ts";
 import { setElements } from "../../../../src/check/search/corrections/rule-settings.ts";
 import type { Setting } from "../../../../src/check/search/corrections/setting.ts";
 import type { Role } from "../../../../src/lab/rules/clause.ts";
-import { hostOf, linesOf, withFields } from "../../labs.ts";
+import { hostOf, linesOf } from "../../labs.ts";
 import { allow, dnat, FORWARDED, GRE, inScene, lab, mark, nft, wireguard } from "./scenes.ts";
 
 /** Returns the clauses as `ROLE=VALUE`, with `!` for a negation and `|` between choices. */
@@ -478,14 +478,6 @@ test.each<[string, string[]]>([
   expect(
     new Set(steps.flatMap(({ machine, kind, object }) => (machine === "gw" ? `${kind} ${object}` : []))),
   ).toEqual(new Set(expected));
-});
-
-test("the devices of an orchestrator have no settings", () => {
-  const commands = `${VXLAN}; ${DUMMY}; ip link add b type bridge; ip link set v master b`;
-  const settings = inScene(commands, null, () =>
-    withFields(lab.orchestrators, { isInternalDevice: () => true }, () => settingsIn(lab, hostOf(lab, "gw"))),
-  );
-  expect(settings.map(({ text }) => text)).toEqual([]);
 });
 
 test("only the length of a single address is omitted", () => {

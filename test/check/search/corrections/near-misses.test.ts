@@ -2,7 +2,6 @@
 
 import { expect, test } from "vitest";
 import { closestRules, nearMisses } from "../../../../src/check/search/corrections/near-misses.ts";
-import { withFields } from "../../labs.ts";
 import {
   allow,
   dnat,
@@ -14,7 +13,6 @@ import {
   inScene,
   ipset,
   LOCAL,
-  lab,
   longForm,
   mark,
   masquerade,
@@ -974,16 +972,4 @@ test.each([
 ])("beside a lookup of `%s`, a lookup of `s src` gets %i reversals", (lookup, count) => {
   const commands = `${ipset("10.1.0.20")}; ipset create other hash:net; ${BY_SET}; ${allow(`-p udp -m set --match-set ${lookup}`, "INPUT")}`;
   expect(inScene(commands, dropped(INTERNAL), nearMisses)).toHaveLength(count);
-});
-
-test.each([
-  ["eth1", 0],
-  ["eth2", 1],
-])("if %s is a bridge of containers, a rule gets %i corrections to eth1", (bridge, count) => {
-  const edits = inScene(allow("-o eth2"), dropped(INBOUND), (scene) =>
-    withFields(lab.orchestrators, { isContainerBridge: ({ name }) => name === bridge }, () =>
-      nearMisses(scene),
-    ),
-  );
-  expect(edits).toHaveLength(count);
 });

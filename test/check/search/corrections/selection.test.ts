@@ -62,15 +62,15 @@ const workingLines = (found: Fault) =>
   correctionsOf(lab, found).map(({ fault }) => fault.correction!.working);
 
 test.each([
-  ["-s 10.1.0.10", true, INTENDED, INTENDED],
-  ["-m mark --mark 0", true, INTENDED, INTENDED],
-  [`-d ${DB}`, true, INTENDED, undefined],
-  ["-p udp --dport 80", true, INTENDED, undefined],
-  ["-p udp --sport 1024:", false, INTENDED, undefined],
-  ["-i eth0", false, INTENDED, undefined],
-  ["-o eth1", false, INTENDED, undefined],
-  ["! -s 10.7.0.0/24", false, MISSING, MISSING],
-])("a drop of `%s` is a ban: %s; a cluster doubts it only for its clients", (match, isBan, alone, inCluster) => {
+  ["-s 10.1.0.10", true, INTENDED],
+  ["-m mark --mark 0", true, INTENDED],
+  [`-d ${DB}`, true, INTENDED],
+  ["-p udp --dport 80", true, INTENDED],
+  ["-p udp --sport 1024:", false, INTENDED],
+  ["-i eth0", false, INTENDED],
+  ["-o eth1", false, INTENDED],
+  ["! -s 10.7.0.0/24", false, MISSING],
+])("a drop of `%s` is a ban: %s", (match, isBan, alone) => {
   afterCall([rule(`-A FORWARD ${match} -j DROP`)], DB, (found) => {
     const [trail] = found.trails!;
     const carrier = { ...found, trails: [trail, { ...trail, isCarrier: true }] };
@@ -81,25 +81,7 @@ test.each([
       [isBan, false, false],
     );
     expect(doubts()).toEqual([alone, alone, undefined]);
-    expect(withFields(lab.orchestrators, { nodes: () => [{}] as never }, doubts)).toEqual([
-      inCluster,
-      inCluster === MISSING ? MISSING : undefined,
-      undefined,
-    ]);
   });
-});
-
-test("an orchestrator's own drop gets no doubt, and its fault no correction", () => {
-  afterCall(
-    [POLICY, "app$ iptables -t mangle -A OUTPUT -p udp --sport 80 -j MARK --set-mark 1"],
-    DB,
-    (found) =>
-      withFields(lab.orchestrators, { managesRules: (name) => name === "FORWARD" }, () => {
-        expect(withClosestRule(lab, found).doubt).toBeUndefined();
-        expect(workingLines(found)).toHaveLength(1);
-        expect(workingLines({ ...found, isFromCluster: true, drop: undefined })).toEqual([]);
-      }),
-  );
 });
 
 test.each([

@@ -23,6 +23,7 @@ import { containersOn, swarmStateOf } from "../../../../src/inspect/swarm/state.
 import { dockerdOf } from "../../../../src/swarm/dockerd/dockerd.ts";
 import { distinct } from "../../../../src/util/group-by.ts";
 import { nodeAddress, startCluster } from "../../../support/cluster.ts";
+import { expectText } from "../../../support/expect-text.ts";
 import { changed, ip, type, withFields } from "../../labs.ts";
 import { planText } from "../../plan-text.ts";
 
@@ -308,9 +309,7 @@ describe("a move", () => {
 
   test("is refused if two machines have one hostname", () => {
     const deployment = deploymentAfter();
-    const refusal = withFields(lab.machine("n3"), { hostnameAt: () => "n2" }, () =>
-      deployment.refusal!(layoutOf(deployment, ["n2"])),
-    );
+    const refusal = changed(lab, "n3$ hostname n2", () => deployment.refusal!(layoutOf(deployment, ["n2"])));
     expect(refusal).toContain("because several machines have the hostname n2");
   });
 
@@ -647,26 +646,36 @@ const membershipOf = (name: string) => dockerdOf(lab.machine(name))!.membership!
 const stepsFor = (...moved: string[]) =>
   new NodeSteps(lab, swarm, layoutOf(deploymentAfter(AS_MANAGER), moved));
 
-test.each<[string, () => readonly Change[]]>([
-  ["the move of the only manager", () => move(["n1"], { passes: false })],
+test.each<[string, string, () => readonly Change[]]>([
+  [
+    "the move of the only manager",
+    "Redirect the old management address",
+    () => move(["n1"], { passes: false }),
+  ],
   [
     "a new swarm",
+    "Test that the nodes reach n1, and save the Raft state",
     () =>
       move([], { history: [AS_MANAGER, past("docker service create whoami")], transport: 1 }).filter(
         ({ title }) => !title.includes("containers"),
       ),
   ],
-  ["the prelude", () => deploymentAfter(AS_MANAGER).prelude],
-  ["the copy of a volume", () => deploymentAfter().safeguards!([deploymentAfter().restart(["n2"])])],
+  ["the prelude", "n3$ docker swarm leave --force", () => deploymentAfter(AS_MANAGER).prelude],
+  [
+    "the copy of a volume",
+    "Copy the data of db to /var/backups/volumes",
+    () => deploymentAfter().safeguards!([deploymentAfter().restart(["n2"])]),
+  ],
   [
     "new networks, without their steps",
+    "Take all services and containers off ingress, app",
     () => {
       const deployment = deploymentAfter();
       return deployment.fit(layoutOf(deployment), 1400).map((one) => ({ ...one, steps: [] }));
     },
   ],
-])("the text of %s", (_, changes) => {
-  expect(planText(changes())).toMatchSnapshot();
+])("the text of %s", (_, statement, changes) => {
+  expectText(planText(changes()), statement);
 });
 
 describe("a member", () => {
