@@ -18,7 +18,13 @@ import { controlPaths } from "../../inspect/kubernetes/control-paths.ts";
 import { isLeftover, unprogrammedFault } from "../../inspect/kubernetes/intent.ts";
 import { builtCluster } from "../../lab/kubernetes/built.ts";
 import { type Frontend, isProbed, placeOf } from "../../lab/kubernetes/proxy-rules.ts";
-import { type Attachment, interfacesWith, matchingRoute, underlayOf } from "../../lab/network/underlay.ts";
+import {
+  type Attachment,
+  contains,
+  interfacesWith,
+  matchingRoute,
+  underlayOf,
+} from "../../lab/network/underlay.ts";
 import { SPARE_PORT } from "../../lab/network/wire-packet.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { skipped } from "../../lab/verdict.ts";
@@ -91,6 +97,7 @@ export class ClusterCalls {
       ...this.podCalls(clients, failed),
       ...this.endpointCalls(clients),
       ...this.ingressCalls(),
+      ...this.externalCalls(),
       ...[...clients].flatMap(([node, { dev }]) => this.serviceCalls(node, dev.ns)),
     ];
   }
@@ -115,6 +122,8 @@ export class ClusterCalls {
       )
     )
       return {};
+    // The Service itself excludes this client.
+    if (rule?.chain === "KUBE-SOURCE-RANGES-FIREWALL") return {};
     if (purpose !== "declared" && rule !== undefined && cluster.lab.orchestrators.enforcesPolicy(rule.chain))
       return this.policyExcuse(loss);
     const isListed = this.frontends.some(([{ endpoints }]) =>
@@ -293,6 +302,37 @@ export class ClusterCalls {
         // A built node has its own address for the API server.
         return isApi(frontend) && node.dump === undefined ? [fromPod] : [fromPod, fromNode];
       });
+    });
+  }
+
+  /** In IPVS mode, the nodes answer for external addresses. A host calls those that its link or its route leads to a node. */
+  private externalCalls(): Call[] {
+    const { cluster, hosts } = this;
+    if (builtCluster(cluster.lab)?.settings.proxy !== "ipvs") return [];
+    const outsiders = hosts.filter(({ machine }) => cluster.node(machine) === undefined);
+    return this.frontends.flatMap(([any]): Call[] => {
+      const { kind, address, port, service, endpoints } = any;
+      if (kind !== "external" || endpoints.length === 0 || this.ownerOf(address) !== undefined) return [];
+      return outsiders
+        .flatMap((host): Call | [] => {
+          const route = matchingRoute(host.dev.ns, address);
+          const node = this.nodes.find((one) =>
+            route?.gateway ? one.owns(route.gateway) : contains(host, one.address),
+          );
+          if (route?.dev !== host.dev || node === undefined) return [];
+          return {
+            duty: "published-ports",
+            from: host.dev.ns,
+            to: node.name,
+            what: `Service ${service} at ${frontendText(any)}`,
+            protocol: protocolOf(any),
+            address,
+            port,
+            servers: this.members.get(service)!,
+            maxConnections: 1,
+          };
+        })
+        .slice(0, 1);
     });
   }
 

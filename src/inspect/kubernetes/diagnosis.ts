@@ -21,6 +21,7 @@ import {
   podOverlapFault,
 } from "./causes/flannel.ts";
 import { ingressFault, ingressTargetFault } from "./causes/ingress.ts";
+import { inputPolicyFault } from "./causes/ipvs-input.ts";
 import { serviceNameFault } from "./causes/names.ts";
 import { networkPolicyFault } from "./causes/network-policy.ts";
 import { oddNodeFault } from "./causes/odd-node.ts";
@@ -76,7 +77,7 @@ export function kubernetesDiagnosis(lab: Lab): OrchestratorDiagnosis {
       listeners: [detector(ingressTargetFault)],
       answered: [detector(strangerFault)],
       delivered: [detector(ingressFault)],
-      rules: [managedRuleFault, forwardPolicyFault].map(detector),
+      rules: [managedRuleFault, forwardPolicyFault, inputPolicyFault].map(detector),
     },
     missingRouteFault: (ns, address) => containerRouteFault(lab, ns, address, isGateway),
     lookupFault: serviceNameFault,

@@ -252,8 +252,8 @@ export class KubeNode {
     const { machine, context } = this;
     const { settings } = context;
     moduleLoad(machine.kernel, "br_netfilter");
-    const loopback = settings.proxy === "iptables" ? { "net.ipv4.conf.all.route_localnet": "1" } : {};
-    this.setSysctls({ ...SYSCTLS, ...loopback });
+    this.setSysctls(SYSCTLS);
+    if (settings.proxy === "iptables") this.setSysctls({ "net.ipv4.conf.all.route_localnet": "1" });
     this.upkeep.watch(machine.hostNs, settings.proxy === "ipvs");
     this.network = new PodNetwork(machine.hostNs, this.lease.subnet, settings.pods, this.prng);
     this.proxy = new KubeProxy(machine, this, settings, context.nftParser);

@@ -75,6 +75,7 @@ const KUBERNETES: Record<string, BrokenLab> = {
     `n1$ kubectl patch service web -p '{"spec":{"externalIPs":["192.168.1.12"]}}'`,
     TO_WEB,
   ),
+  "a node in IPVS mode drops its input": kubernetes("proxy: ipvs", "n1$ iptables -P INPUT DROP", TO_WEB),
   "the pods have the subnet of a node's segment": {
     ...overlapping,
     source: overlapping.source

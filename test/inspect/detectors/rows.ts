@@ -175,6 +175,11 @@ export const ROWS: Readonly<Record<string, Row>> = {
     "subnet-overlap on n2",
     "a Service lacks the port",
   ],
+  "kubernetes inputPolicyFault": [
+    "a node in IPVS mode drops its input",
+    "firewall on n1",
+    "a Service in IPVS mode has a node's address",
+  ],
   "kubernetes podOverlapFault": [
     "the pods have the subnet of a node's segment",
     "subnet-overlap on n1",

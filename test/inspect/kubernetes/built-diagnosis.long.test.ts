@@ -151,6 +151,18 @@ test("check finds a virtual server that all nodes have lost", () => {
   ]);
 });
 
+test.each([
+  ["", "true", []],
+  ["loadBalancerSourceRanges: [10.9.0.0/24]", "true", []],
+  ["", "iptables -A INPUT -d 192.168.50.200 -j DROP", ["firewall"]],
+])("check calls a load balancer in IPVS mode (%s, %s)", (more, command, codes) => {
+  const spec = `type: LoadBalancer, loadBalancerIP: 192.168.50.200, selector: { app: frontend }, ports: [{ port: 80 }], ${more}`;
+  const { lab } = liveOf(
+    sourceOf("ipvs", ...web(spec), ...["n1", "n2", "n3"].map((node) => `${node}$ ${command}`)),
+  );
+  expect(checkLab(lab).findings.map(({ cause }) => cause.code)).toEqual(codes);
+});
+
 test("check examines a node without pods", () => {
   const { lab } = liveOf(sourceOf("iptables", "n3$ sysctl -w net.ipv4.ip_forward=0"));
   expect(checkLab(lab).findings[0].cause).toMatchObject({ code: "forwarding-off", machine: "n3" });

@@ -81,7 +81,12 @@ testDetector("a request", (failure) => serviceFault(state, failure), [
   ["finds it closed with nftables", BYPASSED, refused("192.168.1.11:30080"), NFTABLES],
   ["finds it closed with IPVS", "", refused("192.168.1.11:30080"), ...IPVS],
   ["calls localhost with IPVS", "no-listener on n1", refused("127.0.0.1:30080"), ...IPVS, ...NAMELESS],
-  ["meets kube-proxy's filter with IPVS", BYPASSED, droppedIn("KUBE-IPVS-FILTER", "10.96.0.80:80"), ...IPVS],
+  [
+    "meets kube-proxy's filter with IPVS",
+    /^The IP sets of n1 lack/,
+    droppedIn("KUBE-IPVS-FILTER", "10.96.0.80:80"),
+    ...IPVS,
+  ],
   [
     "follows an entry for an old port",
     /^A stale conntrack.* to 10.244.1.3:81, which/,

@@ -6,6 +6,7 @@ import type { Hop } from "../../../engine/trace/journey.ts";
 import { formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
 import { clusterOf } from "../../../kube/cluster.ts";
 import { isServiceLb } from "../../../kube/node/ingress-controller.ts";
+import { IPVS_DEVICE } from "../../../kube/proxy/ipvs/proxier.ts";
 import { dumpedListeners } from "../../../lab/import/sockets.ts";
 import { builtCluster } from "../../../lab/kubernetes/built.ts";
 import { staleReason, staleText } from "../../../lab/kubernetes/node-contact.ts";
@@ -20,6 +21,7 @@ import {
 } from "../../../lab/network/underlay.ts";
 import { mayMatch } from "../../../lab/rules/conditions.ts";
 import { positionText, ruleAt, rulesOf } from "../../../lab/rules/view.ts";
+import { ipvsConntrackFault } from "../../causes/conntrack.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { dropObject, objectAt, ruleObject } from "../../failure/object.ts";
 import { hasUnexpectedSource } from "../../failure/outcome.ts";
@@ -51,8 +53,10 @@ export function outdated(node: NodeState, problem: string): Fault {
   return fault("no-backend", objectAt(node.name, "lost-rules"), message, node.restart("kube-proxy"));
 }
 
-export const missingServiceFault = (node: NodeState): Fault =>
-  outdated(node, `${node.name} lacks the rules of a Service`);
+export function missingServiceFault(node: NodeState): Fault {
+  const lacksDevice = node.lostFrontends.length > 0 && node.ns.device(IPVS_DEVICE) === undefined;
+  return outdated(node, `${node.name} lacks ${lacksDevice ? IPVS_DEVICE : "the rules of a Service"}`);
+}
 
 /** Returns the Service of a frontend, if the lab was built from manifests. */
 export function manifestOf(
@@ -330,6 +334,21 @@ function invalidReplyFault({ connection, packet, packets }: Failure, { name }: N
   return fault("nat-no-mapping", objectAt(name, "conntrack"), message, [remedy(liberal)]);
 }
 
+/** Finds an outside client's request that IPVS sent to another node without SNAT, so that the reply bypasses it. */
+function unmaskedFault(
+  cluster: ClusterState,
+  node: NodeState,
+  { before, after, decisions }: Hop,
+): Fault | null {
+  const [client, server] = [after.src, after.dst].map((text) => cluster.nodeWith(parseIp4(text)!));
+  if (before.src !== after.src || client !== undefined || server === node) return null;
+  if (!node.ns.device(IPVS_DEVICE) || !decisions.some(({ kind }) => kind === "ipvs")) return null;
+  const masquerade = rulesOf(node.ns, "nat").findLast(
+    ({ chain, action }) => chain === "KUBE-POSTROUTING" && action === "MASQUERADE",
+  );
+  return ipvsConntrackFault(node.ns, masquerade);
+}
+
 /** Examines what the node that should translate a request did with it. */
 export function serviceFault(cluster: ClusterState, failure: Failure): Fault | null {
   const { request, connection, reason, packet, wire } = failure;
@@ -349,6 +368,7 @@ export function serviceFault(cluster: ClusterState, failure: Failure): Fault | n
     const isUnclaimed = !packet.isReply && !wire.isTunnel && AT_DESTINATION.test(reason);
     return (
       staleFlowFault(failure, hop, frontend) ??
+      unmaskedFault(cluster, node, hop) ??
       invalidReplyFault(failure, node) ??
       (isUnclaimed ? endpointFault(cluster, node, frontend, endpoint) : null)
     );
