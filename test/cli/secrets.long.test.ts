@@ -143,7 +143,7 @@ test("every command, and every option that names an output, is in a run", () => 
       .filter(({ flags }) => /[<[](?:file|dir|path)/.test(flags))
       .map(({ long }) => `${command.name()} ${long}`),
   ]);
-  // A patch must have the user's own lines as its context. `patches.test.ts` tests that it is private.
+  // A patch must have the user's own lines as its context. `patched-lines.long.test.ts` tests that it is private.
   expect(offered.filter((one) => ![...used, ...INPUTS, ...RELAYS].includes(one))).toEqual([
     "explain --patch",
   ]);

@@ -1,4 +1,4 @@
-/** The diagnosis of the labs that `detectors.test.ts` leaves out. */
+/** The diagnosis of the labs that `detectors.long.test.ts` leaves out. */
 import { expect, test } from "vitest";
 import { diagnose, reportOf } from "./diagnose.ts";
 import { LABS } from "./labs.ts";
