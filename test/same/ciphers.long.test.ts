@@ -33,7 +33,7 @@ tunnels:
     live.shell("a", "ping -c 2 -i 0.01 -W 1 -M dont -s 1300 10.8.0.2 > /tmp/out & sleep 0.05");
     const middles: Skb[] = [];
     live.lab.pool.eachLive((skb) => {
-      if (ipFragOff(skb.view, skb.netOff) > IP_MF) middles.push(skb);
+      if (ipFragOff(skb.view, skb.netOff) === (IP_MF | (552 / 8))) middles.push(skb);
     });
     expect(middles).toHaveLength(2);
     const headers = middles.map(({ bytes, netOff }) => bytes.slice(netOff, netOff + IP_HLEN));
