@@ -68,7 +68,7 @@ export function markUntracked(skb: Skb): void {
 /** Deletes the conntrack entry of an expired connection (ip_vs_conn_drop_conntrack), for the same reason. */
 export function dropConntrackOf(conn: IpvsConn, why: StateReason | null, value: number): void {
   const tracker = conntrackOf(conn.net.ns) as Conntrack | null;
-  if (tracker === null || !tracker.enabled) return;
+  if (tracker === null) return;
   const tuple = tracker.tuple;
   tuple.src = conn.caddr;
   tuple.sport = conn.cport;
