@@ -66,6 +66,7 @@ results() {
 
 # entries NAMESPACE [TCP]: prints the flows in conntrack and IPVS, without their timers and random ports.
 entries() {
+  # shellcheck disable=SC2016
   on "$1" conntrack -L 2>/dev/null | on "$1" awk -v ns="$1" -v protocols="UDP|${2:-UDP}" '
     toupper($0) !~ protocols { next }
     /dport=(8[01]|7000|20..) / {

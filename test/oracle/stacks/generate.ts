@@ -157,10 +157,14 @@ export function generate(seed: number): Stack {
 
 /** Returns the scripts of `endings/`, which cover the rules that random events rarely meet. */
 export function endings(): Stack[] {
-  const routed = "routed() { sites none bridge; ip -n w route add 10.1.0.0/16 via 192.0.2.2; ip -n w route add 10.2.0.0/16 via 198.51.100.2; sleep 3; }";
+  const routed =
+    "routed() { sites $1 bridge; ip -n w route add 10.1.0.0/16 via 192.0.2.2; ip -n w route add 10.2.0.0/16 via 198.51.100.2; sleep 3; }";
   return readdirSync(new URL("endings", import.meta.url)).flatMap((name) => {
     const script = [PRELUDE, FLOWS, routed, read(`endings/${name}`)].join("\n");
-    return [{ name, script }, ...(name === "routes.sh" ? [{ name: `${name} in IPv6`, script: toIpv6(script) }] : [])];
+    return [
+      { name, script },
+      ...(name === "routes.sh" ? [{ name: `${name} in IPv6`, script: toIpv6(script) }] : []),
+    ];
   });
 }
 

@@ -32,9 +32,11 @@ function isEqual(stack: RecordedStack): boolean {
   return false;
 }
 
-const stacks = values.endings ? endings() : Array.from({ length: Number(values.count) }, (_, index) =>
-  (values.still ? generateStill : generate)(Number(values.seed) + index),
-);
+const stacks = values.endings
+  ? endings()
+  : Array.from({ length: Number(values.count) }, (_, index) =>
+      (values.still ? generateStill : generate)(Number(values.seed) + index),
+    );
 if (values.print) {
   for (const { script } of stacks) console.log(script);
 } else {

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2034
 # An IPVS service appears for a UDP flow that conntrack knows already.
-routed
+routed none
 client=left host=10.2.0.1
 on b iptables -t nat -A POSTROUTING -o spare -j MASQUERADE
 on right socat UDP-RECVFROM:7000,fork PIPE &

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2034
 # A redirect leads to a gateway that then leaves. The connection recovers once the redirect has expired.
-routed
+routed none
 client=left server=10.2.0.2
 on left sysctl -qw net.ipv4.conf.all.accept_redirects=1
 wire a side "" b side 10.1.0.3/32

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Which changes of routes keep a path MTU.
-routed
+routed none
 ip -n b link set lan mtu 1400
 ip -n left route add 10.7.0.0/16 via 10.1.0.1 proto static
 ip -n left nexthop add id 1 via 10.1.0.1 dev eth0

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # When and how TCP gives up, and what it retransmits.
-routed
+routed none
 on right socat TCP-LISTEN:80,fork PIPE 2>/dev/null &
 sleep 1
 # outage SECONDS START END [OPTIONS]: a client writes three lines just after START.
