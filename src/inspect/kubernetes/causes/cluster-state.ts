@@ -91,10 +91,22 @@ export class NodeState {
     return isOnDevice || address >>> 24 === 127;
   }
 
-  /** Returns the remedy that restarts one of its daemons. An imported node runs none. */
+  /** Returns the remedy that restarts one of its daemons. An imported node runs none, and k3s has both in one process. */
   restart(unit: "kube-proxy" | "flanneld"): Remedy[] {
-    const steps = step("daemon", this.name, unit, `systemctl restart ${unit}`);
-    return this.dump === undefined ? [restoration(steps)] : [];
+    if (this.dump !== undefined) return [];
+    const k3s = this.k3sUnit();
+    const remedy = restoration(step("daemon", this.name, k3s ?? unit, `systemctl restart ${k3s ?? unit}`));
+    return [k3s === null ? remedy : { ...remedy, disruption: `restarts k3s on ${this.name}` }];
+  }
+
+  /** Returns null unless the node has options of k3s. */
+  private k3sUnit(): string | null {
+    const cluster = clusterOf(this.member.machine);
+    const config = cluster?.nodeOf(this.name)?.config ?? {};
+    if (cluster === null || !Object.values(config).some(Boolean)) return null;
+    return (cluster.settings.controlPlane ?? [cluster.nodes[0].name]).includes(this.name)
+      ? "k3s"
+      : "k3s-agent";
   }
 }
 
