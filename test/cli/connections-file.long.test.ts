@@ -99,7 +99,8 @@ describe("connections.pcapng", () => {
 
   test("is not written for control traffic alone", () => {
     const names = readdirSync(at("out/control")).filter((name) => name.endsWith(".pcapng"));
-    expect(names).toEqual(["all.pcapng", "managers.pcapng"]);
+    expect(names).toEqual(["all.pcapng", "managers.pcapng", "path.pcapng"]);
+    expect(framesOf("out/control/path.pcapng")).toEqual([]);
   });
 
   test("calls a ping delivered that a rule accepts", () => {
@@ -178,7 +179,7 @@ describe("options", () => {
       );
       expect(interfaces[0].snapLen).toBe(30);
     }
-    expect(filesOf(format, "fragments")).toEqual(format === "pcap" ? [] : ["all.pcapng"]);
+    expect(filesOf(format, "fragments")).toEqual(format === "pcap" ? [] : ["all.pcapng", "path.pcapng"]);
   });
 
   test.each([

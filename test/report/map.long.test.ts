@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import type { MapDevice, MapMachine, NetworkMap } from "../../src/report/model.ts";
-import { machineOf } from "../../src/report/page/map/card.ts";
+import { cardOf, machineOf } from "../../src/report/page/map/card.ts";
 import { type Box, type Point, piecesOf } from "../../src/report/page/map/geometry.ts";
 import { layOut, type MapLayout } from "../../src/report/page/map/layout.ts";
 import { stopsOf } from "../../src/report/page/map/path.ts";
@@ -200,4 +200,19 @@ test("the report of `npm start` opens on a request that crosses VXLAN", () => {
   expect(visitsOf(map, packets[packet]).flatMap(({ marks }) => marks.map(({ text }) => text))).toContain(
     "VXLAN 4096",
   );
+});
+
+test.each([false, true])("a gateway's card has each outside address once (expanded: %s)", (isExpanded) => {
+  const { map } = reportOf(`---
+segments: { lan: { subnet: 10.1.0.0/24 }, wan: { subnet: 203.0.113.0/24 } }
+machines:
+  gw: { lan: 10.1.0.1, wan: 203.0.113.1, nat: { like: linux, public: { a: 203.0.113.3 } } }
+  a: { lan: 10.1.0.10 }
+---
+\`\`\`console
+gw$ ip addr add 203.0.113.2/24 dev eth1
+a$ ping -c1 10.1.0.1
+\`\`\``).captures[0];
+  const texts = cardOf(map, 0, [], isExpanded).cells.map(({ text, detail }) => `${text} ${detail}`);
+  expect(texts.join().match(/203\.0\.113\.\d/g)).toEqual(["203.0.113.1", "203.0.113.2", "203.0.113.3"]);
 });

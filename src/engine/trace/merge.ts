@@ -30,6 +30,7 @@ const FILE_COMMENT_BYTES = 1536;
 export const MERGED_FILE = "all.pcapng";
 /** The file comment of a file that Wireshark can analyse, although it has several interfaces. */
 export const PACKETS_ONCE = "Each packet appears on only one interface.";
+const MAX_HANDSHAKE_FRAME_BYTES = 400;
 const NO_LINES: readonly string[] = [];
 
 /** Returns the frames that a recorder holds, or those with the ascending indexes `only`, linked to their packets. */
@@ -237,8 +238,10 @@ export class MergedWriter {
     const { tunnels } = this;
     for (let i = 0; i < comments.length; i++)
       for (let j = 0; j < comments[i].tunnels.length; j++) tunnels.note(comments[i].tunnels[j]);
+    const hasSenders = this.source.hasAllInterfaces?.() === true;
     for (const frame of tunnels.hasEncryption ? frames : [])
-      if (this.accepts(frame)) tunnels.read(frame, this.linkTypeOf(frame.sighting));
+      if (!(hasSenders && isReceivedData(frame)) && this.accepts(frame))
+        tunnels.read(frame, this.linkTypeOf(frame.sighting));
     return tunnels.sessions.takeMissing();
   }
 
@@ -270,6 +273,12 @@ export class MergedWriter {
     return this.encoder.join([options, this.encoder.encode([summary, shown.join("\n")])]);
   }
 }
+
+/** Such a frame has the headers that its sender's frame had, and is no handshake, whose copies Wireshark needs. */
+const isReceivedData = (frame: IndexedFrame): boolean =>
+  frame.sighting.type !== PACKET_OUTGOING &&
+  frame.sighting.data.length > MAX_HANDSHAKE_FRAME_BYTES &&
+  frame.copy!.packet.frames[0] !== frame;
 
 const eventLine = ({ timeNs, text }: CaptureEvent): string =>
   `event at ${(timeNs / SEC).toFixed(3)} s: ${text}`;
