@@ -56,7 +56,7 @@ test("the help of bench groups its options", () => {
   const help = commands.find((command) => command.name() === "bench")!.helpInformation();
   expect(help).toMatch(/--verbose +print all figures and conditions/);
   expect(help.match(/^[\w ]+:$|(?<=^ {2}(?:-\w, )?)--[\w-]+/gm)!.join(" ")).toContain(
-    "Main options: --from --to --set --report --verbose The load: --streams --direction --rate --duration Stored results: --json --csv --baseline --tolerance CPU time: --kernel --flows --bytes --capture-cost Options:",
+    "Main options: --from --to --set --report --verbose The load: --streams --direction --rate --duration Stored results: --json --csv --baseline --tolerance CPU time: --packet-rate --kernel --flows --bytes --capture-cost Options:",
   );
 });
 

@@ -117,6 +117,7 @@ export function selectorMatch(sel: XfrmSelector, flow: XfrmFlow): boolean {
 }
 
 export function sameSelector(a: XfrmSelector, b: XfrmSelector): boolean {
-  if (selectorFamily(a) !== selectorFamily(b)) return false;
+  // The addresses come first, because a gateway compares each new policy with all others.
+  if (a.daddr !== b.daddr || a.saddr !== b.saddr || selectorFamily(a) !== selectorFamily(b)) return false;
   return (Object.keys(ANY_SELECTOR) as (keyof XfrmSelector)[]).every((key) => a[key] === b[key]);
 }
