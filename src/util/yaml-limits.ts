@@ -61,12 +61,16 @@ export function countNodes(text: string, max: number): number {
   return nodes;
 }
 
+/** Several readers may try one file, and each count takes seconds. */
+let lastRefused: string | null = null;
+
 /** Describes the limit that a file exceeds before it is parsed, or returns null. */
 export function yamlLengthProblem(text: string): string | null {
   if (text.length > MAX_YAML_LENGTH) return `the file is larger than ${MAX_YAML_LENGTH >> 20} MiB; split it`;
   // A shorter text is not worth a second pass.
-  const isLong = text.length > MAX_EXPANDED_NODES;
-  return isLong && countNodes(text, MAX_EXPANDED_NODES) > MAX_EXPANDED_NODES ? TOO_MANY_NODES : null;
+  const isDue = text.length > MAX_EXPANDED_NODES && text !== lastRefused;
+  if (isDue && countNodes(text, MAX_EXPANDED_NODES) > MAX_EXPANDED_NODES) lastRefused = text;
+  return text === lastRefused ? TOO_MANY_NODES : null;
 }
 
 interface Size {
