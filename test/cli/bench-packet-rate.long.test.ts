@@ -10,9 +10,11 @@ const directory = tempDirectory();
 writeFileSync(
   join(directory, "lab.md"),
   `---
-parameters: { length: 1 }
-segments: { lan: { subnet: 10.1.0.0/24 } }
+parameters: { length: 1, bytes: 1500 }
+segments: { lan: { subnet: 10.1.0.0/24, mtu: <bytes> } }
 machines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }
+tunnels:
+  vpn: { type: ipsec, peers: { a: 10.8.0.1/24, b: 10.8.0.2/24 }, endpoints: { b: "10.1.0.2:4500" } }
 ---
 ~~~console
 b$ whoami --port 80 &
@@ -38,10 +40,18 @@ test("each set-up has a row in the table and in each file, and a broken one has 
   expect(stderr).toContain("--packet-rate ignores --streams");
   const [broken, working] = JSON.parse(read("r.json")).runs;
   expect(broken).not.toHaveProperty("packetsPerSecond");
-  expect(working).toMatchObject({ flows: 64, bytes: 1448, backends: 1, arrived: working.sent, causes: [] });
+  expect(working).toMatchObject({ flows: 64, bytes: 1448, sockets: 1, arrived: working.sent, causes: [] });
   expect(working.uncached.packetsPerSecond * working.uncached.nsPerPacket).toBeCloseTo(1e9);
-  expect(read("r.csv")).toMatch(/^length,seed,packetsPerSecond,.*\r?\n60,1,+\r?\n1,1,\d/);
+  expect(read("r.csv")).toMatch(
+    /^length,bytes,seed,packetsPerSecond,.*,measured\.bytes,.*\r?\n60,1500,1,,.*rule 1.*\r?\n1,1500,1,\d/,
+  );
   expect(read("r.md")).toMatch(/\| length \| Flow cache packets\/s \|.* is broken.*--packet-rate/s);
+});
+
+test("only a path through the tunnel omits its cipher", async () => {
+  const { status, stdout, stderr } = await bench("--to 10.8.0.2:80 --json -");
+  expect([status, JSON.parse(stdout).omitsCipher]).toEqual([0, true]);
+  expect(stderr).toContain("the rates omit the cipher");
 });
 
 test("connections whose data is dropped get no rate", async () => {

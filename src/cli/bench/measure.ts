@@ -235,6 +235,8 @@ function measureFlows(
   const times = timeTraffic(traffic, lab, options);
   traffic.drain();
   const counts = { ...traffic.counts };
+  // The end of a capture empties the cache.
+  if (options.captures) sendBatches(traffic, CACHE_BATCHES);
   const flowCache = measureCacheUse(lab, () => {
     sendBatches(traffic, CACHE_BATCHES);
     traffic.drain();

@@ -91,7 +91,7 @@ const hasChanceMark = (rows: readonly Row[]): boolean =>
 const chanceText = (setUps: readonly Repeats[]): string =>
   setUps.some(({ runs }) => runs.length < MIN_SEEDS)
     ? `chance may explain it; add --set seed=1..${MIN_SEEDS}`
-    : "the medians are apart, but the spreads overlap";
+    : "the spreads overlap; they can exceed these ranges of the seeds";
 
 function networkSection(setUps: readonly Repeats[]): Section {
   const seeds = setUps.map(({ runs }) => String(runs.length));

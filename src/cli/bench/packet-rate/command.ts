@@ -29,7 +29,7 @@ const CSV_KEYS = [
   "seed",
   ...RATE_KEYS,
   ...RATE_KEYS.map((key) => `uncached.${key}`),
-  ...["flowCache.hitRate", "backends", "flows", "bytes", "sent", "arrived", "resent", "omitsCipher"],
+  ...["flowCache.hitRate", "sockets", "flows", "bytes", "sent", "arrived", "resent", "omitsCipher"],
 ];
 
 function runObject({
@@ -45,7 +45,7 @@ function runObject({
   const run = { parameters, seed, from, to, address, causes };
   if (figures === null) return run;
   const [losses, refusals] = [figures.losses, figures.refusals].map((drops) => drops.map(dropCountJson));
-  return { ...run, ...figures, losses, refusals, backends: figures.receivers.length, omitsCipher };
+  return { ...run, ...figures, losses, refusals, sockets: figures.receivers.length, omitsCipher };
 }
 
 function csvOf(results: readonly RateResult[]): string {
@@ -53,8 +53,11 @@ function csvOf(results: readonly RateResult[]): string {
   const rows = results.map((one) => [
     ...names.map((name) => one.parameters[name]),
     ...CSV_KEYS.map((key) => valueAt(runObject(one), key) as number | boolean | undefined),
+    one.causes[0]?.message ?? (one.figures === null ? one.doubts.at(-1)?.what : undefined),
   ]);
-  return csvText([[...names, ...CSV_KEYS], ...rows]);
+  // No parameter has a dot in its name, or is called `message`.
+  const keys = CSV_KEYS.map((key) => (names.includes(key) ? `measured.${key}` : key));
+  return csvText([[...names, ...keys, "message"], ...rows]);
 }
 
 /** Returns a note for each option that cannot affect the rates. */

@@ -3,6 +3,7 @@
 import { xfrmStateDump } from "../../../engine/ctl/xfrm.ts";
 import { causeOf } from "../../../inspect/command/faults.ts";
 import type { Fault } from "../../../inspect/failure/failure.ts";
+import { namespacesOf } from "../../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import type { LiveLab } from "../../../lab/live/live-lab.ts";
 import { lossText } from "../../../questions/bench/delivery.ts";
@@ -12,6 +13,7 @@ import { checkOptions } from "../../../questions/options.ts";
 import { findFaults } from "../../../questions/path/check-path.ts";
 import { answer, type Findings } from "../../../questions/question.ts";
 import { SysError } from "../../../util/errors.ts";
+import { sum } from "../../../util/sum.ts";
 import type { TaskTerminal } from "../../launch/task.ts";
 import type { ExactResult } from "../exact.ts";
 import { type BenchOptions, measureRates, NoPacketsError } from "../measure.ts";
@@ -25,12 +27,17 @@ interface Measured extends Pick<ExactResult, "from" | "to" | "address" | "causes
 }
 
 export interface RateResult extends Measured, Omit<ExactResult, "figures" | "samples"> {
-  /** Whether the lab has ESP or WireGuard, and the stand-in replaced its cipher. */
+  /** Whether the path has ESP or WireGuard, and the stand-in replaced its cipher. */
   readonly omitsCipher: boolean;
 }
 
-const hasCipher = (lab: Lab): boolean =>
-  lab.devices().some(({ ns, ops }) => ops.kind === "wireguard" || xfrmStateDump(ns).length > 0);
+/** Below this share of the measured packets, a tunnel's packets are taken for keepalives and gossip. */
+const MIN_TUNNEL_SHARE = 0.05;
+
+/** Returns the packets that WireGuard and ESP have handled so far. */
+const tunnelPackets = (lab: Lab): number =>
+  sum(lab.devices(), ({ ops, txPackets }) => (ops.kind === "wireguard" ? txPackets : 0)) +
+  sum(namespacesOf(lab).flatMap(xfrmStateDump), ({ current }) => current.packets);
 
 /** Examines the path in a lab whose tables the flows have not filled. */
 function faultsIn(live: LiveLab, setUp: SetUp): Fault[] {
@@ -75,14 +82,17 @@ export function measureSetUp(setUp: SetUp, options: BenchOptions, terminal: Task
   return withSetUp(setUp, terminal, (start, progress) => {
     const live = start();
     const { spec, pool } = live.lab;
+    const before = tunnelPackets(live.lab);
     const measure = (): Rates => measureRates(endpointsOf(live, setUp), options, progress);
     const ask = (): Findings<Measured> => findingsOf(live, setUp, start, measure);
     const found = answer({ name: BENCH.name, options: {}, claim: BENCH.claim, ask }, { live }, {});
+    const hasCipher =
+      tunnelPackets(live.lab) - before > MIN_TUNNEL_SHARE * (found.figures?.packets ?? Infinity);
     return {
       ...found,
       parameters: setUp.parameters,
       seed: spec.seed,
-      omitsCipher: pool.skipsCiphers && hasCipher(live.lab),
+      omitsCipher: pool.skipsCiphers && hasCipher,
     };
   });
 }

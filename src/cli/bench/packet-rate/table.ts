@@ -50,9 +50,7 @@ function caveatsOf({ figures, omitsCipher }: RateResult): string[] {
     omitsCipher && "Nothing reads the ciphertext, so the rates omit the cipher",
     flows < flowsWanted && `${flowsWanted - flows} of ${flowsWanted} connections failed${because(refusals)}`,
     (arrived < sent || resent > 0) && `The rates include lost packets${because(losses)}`,
-    flows > 1 &&
-      receivers.length === flows &&
-      "Each flow has its own backend, so more --flows may reach more",
+    flows > 1 && receivers.length === flows && "Each flow has its own server, so more --flows may reach more",
   ].filter((text) => typeof text === "string");
 }
 
@@ -72,7 +70,7 @@ export function rateOverview(results: readonly RateResult[], captures: boolean):
     ),
     column(["Payload", "bytes"], ({ bytes }) => textCell(String(bytes))),
     column(["Cache", "hits"], ({ flowCache }) => textCell(percentText(flowCache.hitRate))),
-    column(["Backends", "reached"], ({ receivers }) => textCell(String(receivers.length))),
+    column(["Server", "sockets"], ({ receivers }) => textCell(String(receivers.length))),
   ];
   const remarks = [
     `These are meshwire's packets per CPU second on this computer${captures ? ", while it captures all interfaces" : ""}. They do not predict Linux; --kernel measures that.`,
