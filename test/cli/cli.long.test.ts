@@ -311,7 +311,7 @@ describe("the other commands", () => {
       typed,
     );
     expect(stdout).toMatch(
-      /\nWrote 4 files to taken.one\n.*\n.*\nnext\n[\s\S]*\nWrote 4 files to taken.two\n.*\n.*\n$/,
+      /\nWrote 5 files to taken.one\n.*\n.*\n.*\nnext\n[\s\S]*\nWrote 5 files to taken.two\n.*\n.*\n.*\n$/,
     );
     expect((await inProcess(directory, ["pcap", "taken/two/all.pcapng"])).stdout).toContain(
       "ICMP echo reply",

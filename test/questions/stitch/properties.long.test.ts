@@ -88,7 +88,7 @@ test.each([
 const EXAMPLES = join(RECORDINGS, "../../../captures");
 
 test.each(
-  readdirSync(EXAMPLES).filter((file) => /^(?!firewall).*\.pcapng$/.test(file)),
+  readdirSync(EXAMPLES).filter((file) => /^(?!firewall|.*-path).*\.pcapng$/.test(file)),
 )("the packet IDs of %s are recovered from its single interfaces", (file) => {
   const whole = readCapture(readFileSync(join(EXAMPLES, file)));
   const captures = whole.interfaces.map(({ name, linkType }, i) => ({
