@@ -132,7 +132,11 @@ export class Tunnels {
     let longestSec = 0;
     for (const link of waiting.flatMap(callsOf)) {
       const { type, keepaliveSec } = link.tunnel;
-      if (keepaliveSec > 0 && keepaliveSec <= MAX_RETRY_SEC) longestSec = Math.max(longestSec, keepaliveSec);
+      // A caller notices only after a silent interval that its peer has booted.
+      const intervals =
+        type === "ipsec" && this.ipsecEnd(link.tunnel, link.caller).hasHeard(link.callee) ? 2 : 1;
+      if (keepaliveSec > 0 && keepaliveSec <= MAX_RETRY_SEC)
+        longestSec = Math.max(longestSec, intervals * keepaliveSec);
       else if (type === "ipsec") this.call(link);
       else
         syscall(this.namespace(link.caller), () =>

@@ -103,9 +103,10 @@ function coldDoubts(lab: Lab, { loaded, watchSamples }: Source, suspicion: ColdS
   if (failure === null) return [];
   const { loss } = failure;
   const cause = loss === undefined ? "" : causeText(loss.suspicion) || ` (${lossText(loss)})`;
+  const cure = loss?.suspicion.drop === undefined ? "remove that cause" : "admit that flow";
   const doubt = skipped(
     `${failureText(failure)}${cause}. ${openerText(run, failure)}`,
-    "admit that flow, send a keepalive every 25 s from the side that can open it, or put such traffic into the lab",
+    `${cure}, send a keepalive every 25 s from the side that can open the path, or put such traffic into the lab`,
   );
   return [{ ...doubt, failsCold: true }];
 }

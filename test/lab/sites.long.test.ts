@@ -125,7 +125,8 @@ test.each([
 test.each([
   ["true", "true"],
   ["iptables -I DOCKER-USER -i eth0 -j DROP", "false"],
-  ["iptables -A INPUT -p udp --dport 51820 -m state --state NEW -j DROP", "undecided"],
+  // No traffic between nodes uses that tunnel.
+  ["iptables -A INPUT -p udp --dport 51820 -m state --state NEW -j DROP", "true"],
 ])("check of a swarm in a tunnel after `%s` is %s", (command, verdict) => {
   const topology = `---
 segments: { cloud: { subnet: 10.1.0.0/24 }, net: { subnet: 203.0.113.0/24 } }

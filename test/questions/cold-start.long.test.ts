@@ -106,6 +106,23 @@ describe("a path", () => {
     expect(await ask(status, sitesText(null, WARM_GRE), command, args)).toMatch(text);
   });
 
+  test.each([
+    ["sleep 9999", 2],
+    ["sh -c 'while true; do ping -c 1 10.1.0.10; sleep 20; done'", 0],
+  ])("from a short-lived container, while another runs `%s`, has the status %i", async (command, status) => {
+    const lines = [
+      ...WARM_GRE,
+      `b$ docker run -d busybox ${command}`,
+      "a$ docker run -d --name app busybox sleep 300",
+    ];
+    await ask(
+      status,
+      sitesText(null, lines).replace(/0\.10 }/g, "0.10, docker: true }"),
+      "reach",
+      TO_B.with(1, "a/app"),
+    );
+  });
+
   test("that is only warm gets a capture of its failure", async () => {
     await ask(2, sitesText(null, WARM_GRE), "explain", [...TO_B, "--captures", "out"]);
     expect(readdirSync(join(directory, "out/cold-start"))).toContain("all.pcapng");
@@ -129,6 +146,10 @@ test.each([
   expect(await ask(1, lab, "reach", ["--from", "a", "--to", "b", "--only-open", "none"])).toContain(
     "80/tcp of 10.2.0.10 is open",
   );
+});
+
+test("IPsec gets its retry after the called peer has booted", async () => {
+  await ask(0, sitesText(IPSEC, ["lab$ crash gw", "lab$ boot gw"]), "reach");
 });
 
 describe("a swarm", () => {

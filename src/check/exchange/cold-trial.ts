@@ -9,7 +9,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { RANK } from "../../lab/samples.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import { awaitSilence, coldStart, LONGEST_MAPPING_SEC, restNs } from "./cold-start.ts";
-import { withContainersKept } from "./conditions.ts";
+import { onlySleeps, withContainersKept } from "./conditions.ts";
 import { type Exchange, listen, POLITE_PAUSE_NS, runExchanges, socketsIn } from "./exchange.ts";
 import { type IkeResult, tryIke } from "./ike.ts";
 import { type Loss, lossesOf } from "./loss.ts";
@@ -149,7 +149,7 @@ export function confirmCold(
   const lostIn = (testbed: Testbed, all: readonly ColdExchange[]): Exchange[] =>
     turnsOf(all).flatMap((turn) => testbed.failing(turn));
   const early = withSuspects(failed, (testbed, [one]) => one && lossOf(testbed, withColdStart(one)));
-  return withContainersKept(lab, () => {
+  const confirm = (): ColdFailure | null => {
     coldStart(lab, "together");
     lab.wait(LONGEST_MAPPING_SEC * SEC);
     awaitSilence(lab);
@@ -164,5 +164,6 @@ export function confirmCold(
       const stillFails = (): boolean => withSuspects(new Set([endsText(exchange)]), lostIn).length > 0;
       return { exchange, loss: lossOf(testbed, withColdStart(exchange)), stillFails };
     });
-  });
+  };
+  return withContainersKept(lab, confirm, onlySleeps);
 }

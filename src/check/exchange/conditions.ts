@@ -1,6 +1,7 @@
 /** Changes the lab for the duration of some experiments, so that they measure the path and nothing else. */
 
 import type { SegmentOptions } from "../../engine/drivers/segment.ts";
+import type { Process } from "../../host/process.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { sleepers } from "../../userland/shell/runtime/upcoming.ts";
@@ -29,12 +30,17 @@ export function withLinks<T>(
   }
 }
 
+const isAsleep = (process: Process): boolean => process.comm === "sleep" || sleepers.has(process);
+
+/** Unlike a loop that sleeps between its packets, such a process will send nothing. */
+export const onlySleeps = ({ comm, parent }: Process): boolean => comm === "sleep" && parent === null;
+
 /** The check takes hours, which a container that runs `sleep 3600` must outlast. */
-export function withContainersKept<T>(lab: Lab, work: () => T): T {
+export function withContainersKept<T>(lab: Lab, work: () => T, isKept = isAsleep): T {
   const processes = namespacesOf(lab)
     .filter((ns) => ns !== lab.machine(ns.kernel.name).hostNs)
     .flatMap((ns) => lab.machine(ns.kernel.name).processes.filter((process) => process.ns === ns))
-    .filter((process) => process.comm === "sleep" || sleepers.has(process));
+    .filter(isKept);
   for (const process of processes) process.freeze(true);
   try {
     return work();
