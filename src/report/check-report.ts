@@ -67,7 +67,7 @@ export function reportCheck(answer: Checked): ReportCheck {
     verdict,
     headline: headlineOf(mesh, answer),
     table: tableOf(mesh, MAX_NODES),
-    entrances: entranceLines(mesh),
+    entrances: entranceLines(mesh, answer.findings),
     reasons: reasons.map(({ message }, i) => `${i + 1}. ${message}.`),
     summary: verdict === "false" ? summaryOf(plan) : [],
     steps: plainItems(plan.steps).map(({ title, note, commands }) => ({

@@ -1,7 +1,7 @@
 /** A service publishes a port that the nodes need for each other, so the rule for its clients takes their packets too. */
 
 import { protocolOf } from "../../lab/network/wire-packet.ts";
-import { ruleAt } from "../../lab/rules/view.ts";
+import { matchedRules } from "../../lab/rules/view.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 
@@ -10,24 +10,20 @@ export function publishedClusterPortFault({
   nodes,
   connection,
   wire,
-  request,
-  journey,
+  packets,
+  packet,
 }: Failure): Fault | null {
   const isNode = (machine: string): boolean => nodes.some(({ name }) => name === machine);
-  const isDirect =
-    connection.at.netns === "host" &&
-    isNode(connection.at.machine) &&
-    nodes.some(({ address, dataPath }) => [address, dataPath].includes(connection.address));
+  const isDirect = connection.at.netns === "host" && isNode(connection.at.machine);
   const calls = [
-    ...(isDirect ? [{ port: connection.dport, protocol: connection.protocol, hops: request.hops }] : []),
-    ...(wire.isTunnel ? [{ port: wire.dport, protocol: protocolOf(wire), hops: journey.hops }] : []),
+    ...(isDirect ? [{ port: connection.dport, protocol: connection.protocol, path: packets[0].path }] : []),
+    ...(wire.isTunnel ? [{ port: wire.dport, protocol: protocolOf(wire), path: packet.path }] : []),
   ];
   const taken = calls.find(
-    ({ port, protocol, hops }) =>
+    ({ port, protocol, path }) =>
       nodes.some(({ controlPorts, dataPort }) =>
         [...controlPorts, `${dataPort}/udp`].includes(`${port}/${protocol}`),
-      ) &&
-      hops.some((hop) => hop.netns === "host" && isNode(hop.machine) && ruleAt(hop, "DNAT") !== undefined),
+      ) && matchedRules(path).some(({ action, ns }) => action === "DNAT" && isNode(ns.kernel.name)),
   );
   if (taken === undefined) return null;
   const { port, protocol } = taken;

@@ -102,7 +102,11 @@ export const optionalText = (disruptions: readonly string[]): string =>
   `Every request works without this part, but full-size packets are fragmented, so check still fails. ${disruptionText(disruptions)}`;
 
 /** Returns a sentence for the addresses at which each published port is open, and one for those at which it is closed. */
-export function entranceLines({ nodes, links, entrances }: Mesh): string[] {
+export function entranceLines(
+  { nodes, links, entrances }: Mesh,
+  findings: Outcome["findings"] = [],
+): string[] {
+  const mayFail = findings.some(({ duty }) => duty === "published-ports" || duty === "services");
   const isCutOff = ({ node }: Entrance): boolean => {
     const i = nodes.findIndex(({ name }) => name === node);
     return links.some((row, j) => row[i] === "fails" || links[i]?.[j] === "fails");
@@ -123,6 +127,8 @@ export function entranceLines({ nodes, links, entrances }: Mesh): string[] {
       if (!isOpen) return `Clients cannot enter at ${doors}.`;
       return group.some(({ isPartial }) => isPartial)
         ? `Clients reach ${doors}, but requests that go on to another node can fail.`
-        : `Clients can enter at ${doors}.`;
+        : mayFail
+          ? `Clients reach ${doors}, but their requests can fail.`
+          : `Clients can enter at ${doors}.`;
     });
 }

@@ -70,7 +70,7 @@ function meshLines(mesh: Mesh, outcome: Outcome, output: Pick<Output, "red" | "g
   const widths = cells[0].map((_, column) => Math.max(...cells.map((row) => row[column].length)));
   const table = cells.map((row) => `  ${row.map((text, i) => text.padEnd(widths[i])).join("  ")}`.trimEnd());
   const headline = wrap(headlineOf(mesh, outcome));
-  const entrances = entranceLines(mesh)
+  const entrances = entranceLines(mesh, outcome.findings)
     .slice(0, MAX_ITEMS)
     .flatMap((line) => linesOf(wrap(line)));
   const pairs = pairsText(mesh);
