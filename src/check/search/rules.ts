@@ -182,6 +182,8 @@ export function absentRules({ lab, ns, peers, written }: Site): Edit[] {
         ({ rule }) =>
           rule.stage !== "filter" && !isDrop(rule) && !isManaged(lab, rule) && !own.has(shapeOf(rule)),
       )
+      // The forwards of one router are for its own site. On another, they would divert connections that work.
+      .filter(({ rule }) => rule.action !== "DNAT" || !isRouter(lab, ns.kernel.name))
       .map((one) => lack(one, `${peer.kernel.name} has`, placement(placementOf(one)))),
   );
   return [...lost, ...unlike];

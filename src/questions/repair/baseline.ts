@@ -11,6 +11,7 @@ import type { LabFileCommand } from "../../lab/file/parse.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { settle } from "../start.ts";
 import { banLiftedByPlan, liftedBan } from "./bans.ts";
+import { isGuess } from "./correction-gate.ts";
 import { comparing, type Exposure, exposureOf, newlyAdmitted } from "./exposure.ts";
 import { type Candidate, overreach } from "./gate.ts";
 import {
@@ -29,6 +30,7 @@ import { restartCluster } from "./restarts.ts";
 import { liftedRoutingBan } from "./routing-bans.ts";
 import { strangerRefusal } from "./strangers.ts";
 import { isRequest, type Recheck, Trial } from "./trial.ts";
+import { disablesSelector } from "./written-bans.ts";
 
 export interface Measured extends Effects {
   /** The faults that `check` finds afterwards, and that the repair must remove too. */
@@ -137,6 +139,10 @@ export class Baseline {
     // The checks of a cluster have decided which calls of its own nodes must work.
     const isForClient = ({ fault }: Move): boolean =>
       client !== null || !nodes.includes(fault.trails?.at(0)?.connection.at.machine ?? "");
+    // A ban that also holds a node needs an exception for that node, and no other place.
+    const voidsBan = (move: Move): boolean =>
+      isGuess(move) && (move.fault.trails ?? []).some((trail) => disablesSelector(this.lab, lab, trail));
+    if (client === null && moves.some(voidsBan)) return refusal("it disables a rule that may be a ban");
     for (const move of moves.filter(isForClient)) {
       const found =
         refusal(liftedRoutingBan(this.lab, lab, move)) ??
