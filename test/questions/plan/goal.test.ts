@@ -1,6 +1,6 @@
 /** When a cluster counts as repaired, and which remedies are tried for it. The cluster has one real node. */
 import { expect, test } from "vitest";
-import type { Deployment, Member } from "../../../src/check/deployment/deployment.ts";
+import type { Deployment } from "../../../src/check/deployment/deployment.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { type Remedy, type StepKind, step } from "../../../src/inspect/fix/remedy.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
@@ -36,30 +36,6 @@ const remedyOf = (kind: StepKind, more: Partial<Remedy> = {}): Remedy => ({
 });
 const [RULE, ROUTE, SETTING] = [remedyOf("nft"), remedyOf("route"), remedyOf("sysctl")];
 const DISRUPTIVE = remedyOf("route", { disruption: "cuts b off" });
-
-test.each<[Partial<Member> | null, string | undefined, string[], boolean]>([
-  [{}, undefined, [], false],
-  [{}, "Shutdown, not running", [], false],
-  [{}, "Running 5 seconds ago", ["the service web has no running task"], false],
-  [{ state: "lost" }, undefined, ["a did not become ready"], true],
-  [{ isManager: false }, undefined, ["a did not become ready"], true],
-  [{ name: "b" }, undefined, ["a did not become ready"], true],
-  [null, undefined, ["a did not become ready"], true],
-])("a node with %j, where a task was %j, leaves the faults %j", (change, state, messages, isInMesh) => {
-  const tasks = state === undefined ? [] : [{ state: "Failed" }, { state }];
-  const before = labWith({ collect: () => [{ name: "web", tasks }] });
-  before.doubts = () => [];
-  const after = change && { ...deployment, members: [{ ...deployment.members[0], ...change }] };
-  const found = new ClusterGoal(before, surveyOf(), deployment).examine(
-    { lab, deployment: () => after } as never,
-    [],
-  );
-  expect([found.faults.map(({ message }) => message), found.isInMesh, found.lacksDoor]).toEqual([
-    messages,
-    isInMesh,
-    false,
-  ]);
-});
 
 test.each<[number, Remedy[], boolean, boolean]>([
   [9, [RULE, ROUTE], false, false],

@@ -121,6 +121,7 @@ test("the script of a plan with every kind of step", async () => {
     disruptions: ["restarts the tasks on b"],
     notes: ["A note."],
   });
+  expect(text).toContain("This plan is disruptive. It restarts the tasks on b.");
   await expect(text).toMatchFileSnapshot("texts/script.txt");
 });
 

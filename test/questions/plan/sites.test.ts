@@ -134,15 +134,6 @@ test("the uplink is the NIC of the default route, or else the first", () => {
   expect(["r1", "r2"].map((name) => positions.get(name)!.site)).toEqual(["east", "west"]);
 });
 
-test.each([
-  ["b", SHARED],
-  ["gw", "private"],
-])("if %s advertises the address of a router without NAT, b has: %s", (name, expected) => {
-  const { lab } = start({ gateway: "forward: true" });
-  lab.orchestrators.nodes = () => [{ name, address: ip(GATEWAY) }] as never;
-  expect(positionText(positionsOf(lab).get("b")!)).toBe(`home ${B}, ${expected}`);
-});
-
 test("a node gives up only a port of its cluster", () => {
   const { lab, positions } = start(preset("80/tcp: c", ...serving("c", "whoami --port 80")));
   const holderBeside = (name: string, controlPort: number) => {

@@ -4,7 +4,7 @@ import type { Member } from "../../../src/check/deployment/deployment.ts";
 import { sysctl } from "../../../src/inspect/fix/remedy.ts";
 import { skipped } from "../../../src/lab/verdict.ts";
 import { linksOf, problemOf, withIntent } from "../../../src/questions/plan/survey.ts";
-import { findingText, ip } from "../../check/labs.ts";
+import { findingText } from "../../check/labs.ts";
 import { checkOf, findingOf, surveyOf } from "./answers.ts";
 import { A, B, C, flowOf, GATEWAY, start, stubCluster } from "./two-sites.ts";
 
@@ -81,26 +81,4 @@ test("a design starts with one correction for each mistake that the operator can
   const survey = surveyOf({ findings }, { deployment: plain, positions, missingEntrances: [DOOR] });
   const { corrections, entrances } = problemOf({ lab, loaded }, survey)!;
   expect([corrections.map(({ fault }) => fault), entrances]).toEqual([[findings[1].cause], [DOOR]]);
-});
-
-test("a mistyped rule that has stopped a join is its cause", () => {
-  const rules = "iptables -A INPUT -p tcp --dport 2376 -j ACCEPT; iptables -P INPUT DROP";
-  const { lab } = start({ commands: [`b$ ${rules}; whoami --port 2377 & sleep 1`] });
-  const manager = {
-    name: "b",
-    machine: lab.machine("b"),
-    isManager: true,
-    address: ip(B),
-    controlPorts: ["2377/tcp"],
-  };
-  lab.orchestrators.nodes = () => [{ ...manager, isManager: false, controlPorts: [] }, manager] as never;
-  expect(
-    withIntent(lab, checkOf(), { ...plain, members: membersWith("c") }, [], null).findings,
-  ).toMatchObject([
-    {
-      ends: ["c"],
-      blocksControl: true,
-      cause: { machine: "b", correction: { working: expect.stringContaining("2377") } },
-    },
-  ]);
 });

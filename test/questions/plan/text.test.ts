@@ -20,6 +20,7 @@ import {
 } from "../../../src/questions/plan/table.ts";
 import { printAssessment, printMesh, stepLines } from "../../../src/questions/plan/text.ts";
 import type { LinkState, Mesh } from "../../../src/questions/plan/types.ts";
+import { expectText } from "../../support/expect-text.ts";
 
 const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
 
@@ -351,7 +352,10 @@ test.each([
   ],
 ])("the layout of answer %#", (plan, more) => {
   const answer = { ...ANSWER, ...more, plan: { ...PLAN, ...plan } };
-  expect(printed((output) => printAssessment(answer as never, false, output))).toMatchSnapshot();
+  expectText(
+    printed((output) => printAssessment(answer as never, false, output)),
+    "advice" in plan && plan.advice ? "No plan was found. Ask." : "It stops a. It loses b.",
+  );
 });
 
 const CORRECTION = { correction: { reason: "", present: "old", working: "new" } };

@@ -248,8 +248,10 @@ describe("the restarts after a plan", () => {
   });
 
   test("report only a fault that is new", () => {
-    const { lab } = startLab(PAIR, "db$ ip neigh replace 10.1.0.10 dev eth0 lladdr 02:00:00:00:00:99");
-    lab.orchestrators.nodes = () => [{ name: "db", machine: lab.machine("db") }] as never;
+    const { lab } = startLab(
+      "segments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { app: { lan: 10.1.0.10 }, db: { lan: 10.1.0.11, kubernetes: true } }",
+      "db$ sysctl -w net.bridge.bridge-nf-call-iptables=0",
+    );
     const [{ cause }] = checkLab(lab).findings;
     const harmBeside = (known: Fault) =>
       restartCluster(

@@ -371,9 +371,8 @@ test("one namespace of each subnet precedes the other hosts, and neither the cli
       `app$ ip netns add ${name}; ip -n ${name} link add d0 type dummy; ip -n ${name} addr add ${address}/24 dev d0`,
   );
   const topology =
-    "segments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { app: { lan: 10.1.0.10 }, pc: { lan: 10.1.0.11 }, node: { lan: 10.1.0.12 } }";
+    "segments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { app: { lan: 10.1.0.10 }, pc: { lan: 10.1.0.11 }, node: { lan: 10.1.0.12, kubernetes: true } }";
   const [before, after] = [0, 1].map(() => startLab(topology, "app$ ip netns add bare", ...lines).lab);
-  after.orchestrators.nodes = () => [{ name: "node", machine: after.machine("node") }] as never;
   const trails = [{ request: { hops: [{ machine: "app", netns: "client" }] } } as never];
   expect(
     exposureOf(before, after, [moveOf([], { fault: { ...faultNamed("a"), trails } })], "app").notes,
