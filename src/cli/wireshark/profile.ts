@@ -42,7 +42,7 @@ const commentLine = (pattern: string): string => `frame.comment matches "(?m)^${
 
 /** The first category that matches gives a frame its colour. */
 const CATEGORIES: readonly Category[] = [
-  { name: "Drops", filter: commentLine("(drop|last seen|lost reply,) "), colour: 0xff9e9e },
+  { name: "Drops", filter: commentLine("(drop|exceeds|last seen|lost reply,) "), colour: 0xff9e9e },
   { name: "Events", filter: commentLine("event at "), colour: 0xa8e6e2 },
   { name: "Retransmissions", filter: commentLine("tcp retransmission"), colour: 0xffc98a },
   { name: "IPVS", filter: commentLine("ipvs "), colour: 0xe2ccff, isOfConnection: true },

@@ -96,6 +96,10 @@ export class PacketTrace {
   readonly origin: PacketTrace;
   /** A capture holds a frame of this packet. */
   isCaptured = false;
+  /** A capture holds a frame of this very copy. */
+  hasFrame = false;
+  /** The first of its fragments or segments that was dropped before any frame showed it. */
+  lostPiece: PacketTrace | null = null;
   /** The start of the IP packet, if a tunnel encrypted it before any capture saw it. */
   cleartext: Uint8Array | null = null;
   /** The latest result of `Skb.snapshot` or {@link keepCleartext}. */
@@ -138,6 +142,10 @@ export class PacketTrace {
   ): void {
     const place: DropPlace = { dev, dst, mtu, vlanTci };
     this.add(TRACE_DROP, reason, nextHop, place);
+    let whole = this.hasFrame ? null : this.parent;
+    while (whole?.hasFrame === false) whole = whole.parent;
+    const last = whole?.records.at(-1)?.kind;
+    if (last === TRACE_FRAGMENT || last === TRACE_SEGMENT) whole!.lostPiece ??= this;
   }
 
   /** Completes the drop that the caller has just added. */

@@ -9,6 +9,7 @@ import type { ByteRange } from "./byte-range.ts";
 
 /** More records than any trace has. Infinity would be stored as a separate object in every frame. */
 const ALL_RECORDS = 0x3fffffff;
+const NO_RECORDS: readonly TraceRecord[] = [];
 
 /** A frame as a device saw it. */
 export interface Sighting {
@@ -149,6 +150,10 @@ export class PacketIndex {
     return copy;
   }
 }
+
+/** Returns the records of a frame's buffer. If that was divided, they go on to the drop of a piece that has no frame. */
+export const recordsOf = ({ sighting: { trace } }: IndexedFrame): readonly TraceRecord[] =>
+  (trace?.lostPiece ?? trace)?.records ?? NO_RECORDS;
 
 /** Fixes the first record of each frame. Call it in capture order, once the next frames of these packets are known. */
 export function claimRecords(frames: readonly IndexedFrame[]): void {

@@ -192,6 +192,7 @@ export class Recorder implements BatchTap, LossWatcher {
       this.earlier.add(skb.trace);
     }
     skb.trace.isCaptured = true;
+    skb.trace.hasFrame = true;
     return skb.trace;
   }
 

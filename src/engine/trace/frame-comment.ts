@@ -11,7 +11,7 @@ import {
 import type { IpvsStep } from "../ipvs/ip-vs-xmit.ts";
 import type { Conn } from "../netfilter/conntrack/conn.ts";
 import { CommentEncoder } from "../pcap/comment-encoder.ts";
-import type { IndexedFrame } from "../pcap/packet-index.ts";
+import { type IndexedFrame, recordsOf } from "../pcap/packet-index.ts";
 import type { RecordedInterface } from "../pcap/recorder.ts";
 import { traceLines, traceText } from "./comment.ts";
 import {
@@ -36,7 +36,6 @@ const CACHED_COMMENTS = 8;
 const MAX_KEPT_COMMENTS = 4096;
 /** Wireshark 4.0 shows only the first 240 characters of a comment, so longer lists of steps are divided. */
 const COMMENT_LENGTH = 230;
-const NO_RECORDS: readonly TraceRecord[] = [];
 
 /** The comments of a frame. The first is one line, because Wireshark's columns show a line break as `\n`. */
 export interface WrittenComment {
@@ -120,7 +119,7 @@ export class CommentCache {
 
   /** Returns the comment of a frame: what happened to the packet between this frame and its next one. A drop that is no loss is worded `discard`, so that a filter for `drop` finds only losses. */
   of(frame: IndexedFrame, from = frame.from): FrameComment {
-    const all = frame.copy?.records ?? NO_RECORDS;
+    const all = recordsOf(frame);
     const to = Math.min(frame.to, all.length);
     const made = frame.comment as FrameComment;
     if (frame.commentFrom === from && made.records.length === to - from) return made;

@@ -49,7 +49,11 @@ export function headersIn({ view, off, length }: ByteRange, linkType: number): F
     : walkCaptured(view, etherTypeOf(link, view, off), off + link.length, off + length);
 }
 
-/** Returns null for ARP, neighbour discovery, MLD and any frame without IP, also inside a tunnel. */
+/** IPsec's NAT keepalive is a datagram with this one byte (RFC 3948). */
+const isNatKeepalive = (view: DataView, { name, off, end }: FrameHeader): boolean =>
+  name === "udp" && end === off + UDP_HLEN + 1 && view.getUint8(end - 1) === 0xff;
+
+/** Returns null for ARP, neighbour discovery, MLD, NAT keepalives and any frame without IP, also inside a tunnel. */
 export function formOf(data: ByteRange, linkType: number): FrameForm | null {
   const { view } = data;
   const headers = headersIn(data, linkType);
@@ -63,6 +67,7 @@ export function formOf(data: ByteRange, linkType: number): FrameForm | null {
     else if (name === "vxlan") isDecoded &&= udpDport(view, off - UDP_HLEN) === IANA_VXLAN_PORT;
   }
   if (inner < 0 || icmpv6TypeAt(view, headers[inner].off) > ICMPV6_ECHO_REPLY) return null;
+  if (at === headers.length && isNatKeepalive(view, headers[at - 1])) return null;
   const ip = headers[inner];
   const outer = headers.find(isIpHeader)!;
   const isIcmpError = at + 1 < headers.length && isIpHeader(headers[at + 1]);

@@ -23,8 +23,8 @@ export function changesAlong(
   let named: string | null = null;
   for (let i = 0; i < frames.length; i++)
     for (const change of comments[i].changes) {
-      // On a loopback device, the first packet passes its DNAT in OUTPUT and again in PREROUTING.
-      if (change.leavesTunnel || (change.isTranslation && text.endsWith(change.text))) continue;
+      // Each fragment repeats a step, and so does DNAT on a loopback device.
+      if (change.leavesTunnel || text.endsWith(change.text)) continue;
       const name = capture.hasAllInterfaces ? `${interfaceOf(capture, frames[i]).machine}: ` : "";
       text += name === named ? ", " : named === null ? name : `; ${name}`;
       text += change.text;

@@ -3,7 +3,7 @@ import { DROP } from "../core/drop-reason.ts";
 import { TRACE_PMTUD, TRACE_RETRANSMIT, type TraceRecord } from "../core/trace.ts";
 import { viewOf } from "../packet/decode.ts";
 import { LINKTYPE_RAW } from "../pcap/link-type.ts";
-import type { IndexedFrame, IndexedPacket } from "../pcap/packet-index.ts";
+import { type IndexedFrame, type IndexedPacket, recordsOf } from "../pcap/packet-index.ts";
 import type { RecordedInterface, UnseenPacket } from "../pcap/recorder.ts";
 import { ipHeaderLen, ipTotLen } from "../wire/inet.ts";
 import { TCP_ACK, TCP_FIN, TCP_SYN, tcpAckSeq, tcpDoff, tcpSeq } from "../wire/tcp.ts";
@@ -71,7 +71,7 @@ export class Retransmissions {
     if (isRetransmission(packet)) this.repeats.set(packet, this.causeOf(frames));
     for (let i = 0; i < frames.length; i++) {
       const copy = frames[i].copy!;
-      if (copy.lastFrame === frames[i] && isLost(copy.records)) this.addLoss(packet, frames[i]);
+      if (copy.lastFrame === frames[i] && isLost(recordsOf(frames[i]))) this.addLoss(packet, frames[i]);
     }
   }
 
@@ -86,7 +86,7 @@ export class Retransmissions {
     // Only one segment of a GSO packet may be lost. A tunnel's ICMP error keeps no TCP header of its own.
     const { seq, end } = this.segmentOf(last) ?? sent;
     const lastSeen = this.source.interfaces[last.sighting.interfaceId];
-    this.remember({ ...sent, seq, end, packetId: id, records: last.copy!.records, lastSeen });
+    this.remember({ ...sent, seq, end, packetId: id, records: recordsOf(last), lastSeen });
   }
 
   private addUnseen(untilNs: number): void {

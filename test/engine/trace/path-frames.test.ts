@@ -24,7 +24,7 @@ function captured(sites: Sites, commands = [download(sites.target, 1)]) {
     recordRun: false,
   });
   run.run();
-  const [capture] = run.live.captures;
+  const capture = run.live.captures.at(-1)!;
   const path = rowsOf(capture.pathPcapng());
   return { capture, path, syns: path.filter(({ text }) => text.includes("Flags [S],")) };
 }
@@ -80,6 +80,30 @@ test("fragments and ICMP errors stay, on each leg", () => {
   expect(
     path.map(({ place, text }) => `${place.split("/")[0]}${text.includes("unreachable") ? " error" : ""}`),
   ).toEqual([...["a", "a", "gw", "gw", "ge", "ge"], ...["b error", "ge error", "gw error"]]);
+});
+
+test("a fragment that is dropped before its first frame is reported on the whole packet", () => {
+  const { capture, path } = captured({ ...vxlan(), wan: { mtu: 1300 } }, [
+    "ge$ tc qdisc add dev eth1 root netem loss 20%",
+    download("10.7.0.2", 30_000),
+  ]);
+  for (const rows of [path, rowsOf(capture.pcapng())])
+    expect(rows.map(({ summary }) => summary).join("\n")).toMatch(/^Dropped at ge.*queueing.*fragmented/m);
+});
+
+test("an idle IPsec tunnel has keepalives, but no path", () => {
+  const { capture, path } = captured(hostVpn("ipsec"), ["lab$ wait 30s"]);
+  expect(rowsOf(capture.pcapng()).some(({ text }) => /length 1$|keep-alive/.test(text))).toBe(true);
+  expect(path).toEqual([]);
+});
+
+test("a capture of the WAN alone shows the cleartext of WireGuard", () => {
+  const { syns } = captured(hostVpn("wireguard"), [
+    "lab$ capture stop",
+    "lab$ capture start wan gw:eth1",
+    download("10.99.0.2", 1),
+  ]);
+  expect(syns.map(({ place }) => place)).toEqual(["gw/host/eth1"]);
 });
 
 test("a late capture starts with WireGuard's handshake for each side of the NATs", () => {

@@ -286,7 +286,9 @@ export class WgPeer {
   private sendData(keypair: Keypair<WgPeer>, skb: Skb): boolean {
     applyLazyCipher(skb);
     const length = skb.length;
-    if (skb.trace !== null && length > 0) skb.trace.keepCleartext(skb.bytes.subarray(skb.data, skb.tail));
+    // A capture of this device already has the cleartext.
+    if (skb.trace !== null && length > 0 && (this.wg.dev.tap === null || skb.pool.tracers > 1))
+      skb.trace.keepCleartext(skb.bytes.subarray(skb.data, skb.tail));
     const tos = length === 0 ? 0 : ipTunnelEcnEncap(0, ipTos(skb.view, skb.data));
     const padded = Math.min(
       Math.ceil(length / PADDING_MULTIPLE) * PADDING_MULTIPLE,
