@@ -24,7 +24,10 @@ test.each([
 
 test("the uses of one definition of nft do not vouch for its value", () => {
   const r = `define S = 10.1.0.11\n${table("$S")}table ip f {\nchain c {\ntype filter hook forward priority 0\nip daddr $S accept\n}\n}\n`;
-  expect(explain("nft -f r", { r }).fix).toMatchObject({ edits: [{ file: "r", line: 1 }], notes: [] });
+  expect(explain("nft -f r", { r }).fix).toMatchObject({
+    edits: [{ file: "r", line: 1 }],
+    notes: [expect.stringMatching(/^Beyond the lab/)],
+  });
 });
 
 test("a line that also makes another route stays", () => {

@@ -59,6 +59,27 @@ test.each([
   expect(lab.shell("client", "curl -sm 2 203.0.113.11:8080 && curl -sm 2 203.0.113.11:8080").status).toBe(0);
 });
 
+test("a ban that also holds a node stays in its place", () => {
+  const rules = [
+    "-i lo -j ACCEPT",
+    "-m conntrack --ctstate ESTABLISHED -j ACCEPT",
+    "-s 203.0.113.0/24 -j DROP",
+    "-p tcp --dport 22 -j ACCEPT",
+    "-s 203.0.113.2 -j ACCEPT",
+  ];
+  const lines = [
+    ...GOSSIP,
+    forward("udp", 4789),
+    ...rules.map((rule) => `n1$ iptables -A INPUT ${rule}`),
+    "n1$ nc -lk 22 &",
+  ];
+  const { plan, repaired } = checked(twoSites("nat: linux", lines));
+  expect([plan.status, repaired().shell("client", "nc -zw 2 203.0.113.11 22").status]).toEqual([
+    "verified",
+    1,
+  ]);
+});
+
 test("one-to-one NAT without its SNAT gets one plan, with the preset and with its rules", () => {
   const lines = [
     "gw$ ip addr add 203.0.113.3/24 dev eth1",
