@@ -106,10 +106,14 @@ const forgetTunnel = (router: NetNs, { dev, addr }: Attachment): Step[] =>
     ? step("entry", router, "conntrack", `conntrack -D -p udp --orig-src ${formatIp(addr)} || true`)
     : [];
 
+/** A router that has all other sites on its own link needs no default route. The address of a node then shows its uplink. */
+const advertisedLink = ({ lab, ns }: Site): NetDevice | undefined =>
+  attachmentsIn(ns).find(({ addr }) => lab.orchestrators.nodes().some(({ dataPath }) => dataPath === addr))
+    ?.dev;
+
 export function absentSourceNat(site: Site): Edit[] {
   const { lab, ns } = site;
-  const uplink =
-    isLinuxRouter(site) && (matchingRoute(ns, 0)?.dev ?? ns.devices().find((dev) => isPublicLink(dev, 0)));
+  const uplink = isLinuxRouter(site) && (matchingRoute(ns, 0)?.dev ?? advertisedLink(site));
   if (!uplink || !isPublicLink(uplink, 0) || hasPrivateRoutes(lab, uplink, 0)) return [];
   // Such a rule would take the packets out of an IPsec tunnel, and so seem to repair it.
   if (tunnelPolicies(ns).length > 0) return [];

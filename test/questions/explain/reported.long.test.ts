@@ -8,7 +8,6 @@ const MISSES = [
   "a VXLAN device listens on the kernel's default port",
   "the router masquerades on the wrong interface",
   "a router has cached a real server's MAC address for the virtual one",
-  "a service publishes the swarm's gossip port",
   "two stacks share a service name on one network",
 ];
 
