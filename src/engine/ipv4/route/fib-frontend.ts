@@ -151,7 +151,11 @@ export function fibDelIfaddr(inDev: InDevice, ifa: IfAddr): void {
   if (others.some((other) => other.local === ifa.local)) return;
   magicDel(net, magic(RTN_LOCAL, ifa.local, 32, dev, source, 0));
   if (inetAddrType(dev.ns, ifa.local) !== RTN_LOCAL) {
-    fibFlush(net, (alias) => alias.prefSrc === ifa.local);
+    // Other tables keep their routes with that source (fib_sync_down_addr).
+    fibFlush(
+      net,
+      ({ prefSrc, table }) => prefSrc === ifa.local && (table === RT_TABLE_MAIN || table === RT_TABLE_LOCAL),
+    );
   }
 }
 
