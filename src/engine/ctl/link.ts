@@ -35,6 +35,7 @@ import { in6DevOf } from "../ipv6/inet6-device.ts";
 import { vxlanChangelink, vxlanMaxMtu, vxlanNewlink } from "../vxlan/vxlan.ts";
 import { VXLAN_DEFAULTS, type VxlanConfig, vxlanOf } from "../vxlan/vxlan-private.ts";
 import { IPPROTO_GRE } from "../wire/ipv4.ts";
+import { noteLostRoutes } from "./lost-routes.ts";
 
 /** A MAC address: upper 16 and lower 32 bits. */
 export interface MacSpec {
@@ -191,6 +192,7 @@ export function linkDel(dev: NetDevice): void {
   const { ns } = dev;
   if (dev.ops.kind === "loopback" || dev.ops.kind === "nic") throw new SysError("EOPNOTSUPP", dev.name);
   if (isFallbackTunnel(dev)) return;
+  noteLostRoutes(dev, "deleted");
   ns.kernel.enter();
   const br = bridgeOf(dev);
   while (br !== null && br.ports.length > 0) brDelIf(br, br.ports[0].dev);
@@ -227,6 +229,7 @@ export function linkSetUp(dev: NetDevice): void {
 }
 
 export function linkSetDown(dev: NetDevice): void {
+  noteLostRoutes(dev, "down");
   inKernel(dev, () => dev.ns.setDown(dev));
 }
 

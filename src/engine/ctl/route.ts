@@ -50,6 +50,7 @@ import { SEC } from "../sim/sim.ts";
 import { prefixToMask } from "../wire/address.ts";
 import type { IpFamily } from "../wire/ip-address.ts";
 import { ipNetwork } from "../wire/ip-address.ts";
+import { forgetLostRoute } from "./lost-routes.ts";
 import { learntOf } from "./route-get.ts";
 
 const INET_ECN_MASK = 3;
@@ -198,6 +199,7 @@ function routeDel6(net: Ipv6Net, spec: RouteSpec): void {
           (route.dev === null ? [loopback] : hopsOf(route)).some((hop) => pathMatches(hop, wanted)),
       );
     if (found === undefined) throw new SysError("ESRCH");
+    forgetLostRoute(net.ns, found);
     fib6RemoveHops(net, found, (hop) => found.nhId !== 0 || wanted.gateway === 0 || pathMatches(hop, wanted));
   }
 }
@@ -261,6 +263,7 @@ export function routeDel(ns: NetNs, spec: RouteSpec): void {
   const table = spec.table ?? (local ? RT_TABLE_LOCAL : RT_TABLE_MAIN);
   const found = net.rules.tables.get(table)?.routes.find((alias) => routeMatches(alias, spec));
   if (found === undefined) throw new SysError("ESRCH");
+  forgetLostRoute(ns, found);
   fibDelete(net, found);
 }
 

@@ -1,0 +1,54 @@
+/** A device is back after a restart, but not the routes into a tunnel or the devices above it, which Linux has deleted. */
+
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { citationOf } from "../../engine/core/provenance.ts";
+import { type LostRoute, lostRoutesOf } from "../../engine/ctl/lost-routes.ts";
+import { RTPROT_KERNEL } from "../../engine/inet/fib.ts";
+import { type IpAddr, ipFamily, ipInPrefix, parseIp } from "../../engine/wire/ip-address.ts";
+import { isTunnelDevice, namespaceOf, routeTo } from "../../lab/network/underlay.ts";
+import { placeText } from "../../util/place-text.ts";
+import { type Failure, type Fault, fault } from "../failure/failure.ts";
+import { objectAt, routeObject } from "../failure/object.ts";
+import { remedy } from "../fix/remedy.ts";
+import { routeEdit, routeSpec } from "../fix/route-edits.ts";
+
+/** Reports whether a lost route would be the best one, and nothing that the user has added stands in for it. */
+function isMissed(ns: NetNs, address: IpAddr, { route, cause }: LostRoute): boolean {
+  if (route.family !== ipFamily(address) || !ipInPrefix(address, route.dst, route.prefixLen)) return false;
+  if (cause.ns.device(cause.name)?.isUp !== true) return false;
+  const present = routeTo(ns, address)?.dst;
+  return present === undefined || (present.prefixLen < route.prefixLen && !isTunnelDevice(present.dev));
+}
+
+function faultOf(ns: NetNs, lost: LostRoute): Fault | null {
+  const { route, cause, event } = lost;
+  const { name, ops } = route.dev!;
+  const place = placeText({ machine: ns.kernel.name, netns: ns.name });
+  const when = `when ${cause.name} ${event === "down" ? "went down" : "was deleted"}${citationOf(lost)}`;
+  const dev = ns.device(name);
+  if (dev === undefined && route.dev !== cause) {
+    const message = `${place} lost its ${ops.kind} device ${name} ${when}. Create it again, with its addresses and routes, after each restart of ${cause.name}`;
+    return fault("link-down", objectAt(ns, "interface", name), message);
+  }
+  if (!dev?.isUp || !isTunnelDevice(dev) || route.protocol === RTPROT_KERNEL) return null;
+  const message = `${place} lost the route \`${routeSpec(ns, route)}\` ${when}`;
+  return fault("no-route", routeObject(ns, route), message, [
+    { ...remedy(routeEdit(ns, "add", route)), effect: "completes" },
+  ]);
+}
+
+/** Leaves the nodes of a cluster to their orchestrator's detectors. */
+export function restartedDeviceFault(failure: Failure): Fault | null {
+  const { lab, nodes, request, journey, connection } = failure;
+  const lookups = [...request.hops, ...journey.hops].map(({ machine, netns, after }) => ({
+    ns: namespaceOf(lab, machine, netns),
+    address: parseIp(after.dst),
+  }));
+  for (const { ns, address } of [...lookups, { ns: failure.ns, address: connection.address }]) {
+    if (ns === undefined || address === null || nodes.some(({ name }) => name === ns.kernel.name)) continue;
+    const lost = lostRoutesOf(ns).find((one) => isMissed(ns, address, one));
+    const found = lost && faultOf(ns, lost);
+    if (found) return { ...found, lostRoute: { netns: ns.name, address, dev: lost.route.dev!.name } };
+  }
+  return null;
+}
