@@ -29,7 +29,17 @@ const CSV_KEYS = [
   "seed",
   ...RATE_KEYS,
   ...RATE_KEYS.map((key) => `uncached.${key}`),
-  ...["flowCache.hitRate", "sockets", "flows", "bytes", "sent", "arrived", "resent", "omitsCipher"],
+  ...[
+    "flowCache.hitRate",
+    "sockets",
+    "flows",
+    "flowsWanted",
+    "bytes",
+    "sent",
+    "arrived",
+    "resent",
+    "omitsCipher",
+  ],
 ];
 
 function runObject({

@@ -17,6 +17,7 @@ import { plural } from "../../../util/plural.ts";
 import type { Rate } from "../measure.ts";
 import type { RateResult, Rates } from "./measure.ts";
 
+const MAX_MISSES = 6;
 const UNIT = "packets/s";
 const RATES: readonly (readonly [title: string, pick: (rates: Rates) => Rate])[] = [
   ["Flow cache", (rates) => rates],
@@ -46,7 +47,9 @@ function caveatsOf({ figures, omitsCipher }: RateResult): string[] {
   const because = (drops: readonly DropCount[]): string =>
     drops.length > 0 ? `: ${lossText(drops[0])}` : "";
   return [
-    ...flowCache.misses.slice(0, 3).map(({ place, reason }) => `The cache misses at ${place}: ${reason}`),
+    ...flowCache.misses
+      .slice(0, MAX_MISSES)
+      .map(({ place, reason }) => `The cache misses at ${place}: ${reason}`),
     omitsCipher && "Nothing reads the ciphertext, so the rates omit the cipher",
     flows < flowsWanted && `${flowsWanted - flows} of ${flowsWanted} connections failed${because(refusals)}`,
     (arrived < sent || resent > 0) && `The rates include lost packets${because(losses)}`,
@@ -68,6 +71,9 @@ export function rateOverview(results: readonly RateResult[], captures: boolean):
     ...RATES.map(([title, pick]) =>
       column([title, UNIT], (rates) => spreadCell(rounded(roundsOf(pick(rates))))),
     ),
+    ...(results.some(({ figures }) => figures !== null && figures.flows < figures.flowsWanted)
+      ? [column(["Failed", "flows"], ({ flows, flowsWanted }) => textCell(String(flowsWanted - flows)))]
+      : []),
     column(["Payload", "bytes"], ({ bytes }) => textCell(String(bytes))),
     column(["Cache", "hits"], ({ flowCache }) => textCell(percentText(flowCache.hitRate))),
     column(["Server", "sockets"], ({ receivers }) => textCell(String(receivers.length))),
