@@ -16,15 +16,24 @@ export function skippingCiphers<Output extends { readonly out?: Print; readonly 
 ): Result {
   let printed = 0;
   const attempt = (skip: SkipCiphers): Result => {
+    const before = CiphertextNeeded.count;
+    const endIfRead = (): void => {
+      if (CiphertextNeeded.count > before) throw new CiphertextNeeded();
+    };
     let count = 0;
     const once =
       (print: Print | undefined): Print =>
       (text) => {
+        endIfRead();
         if (++count <= printed) return;
         printed = count;
         print?.(text);
       };
-    return work(skip, { ...output, out: once(output.out), err: once(output.err) });
+    try {
+      return work(skip, { ...output, out: once(output.out), err: once(output.err) });
+    } finally {
+      endIfRead();
+    }
   };
   try {
     return attempt(withStandInCipher);

@@ -30,6 +30,7 @@ export const CHANGES = [
 /** Readers of ciphertext. The quotes hide each from the decision before the run. */
 export const READERS = [
   "b$ tcp''dump -ni eth0 -c 20 -vvX",
+  "b$ tcp''dump -ni eth0 -c 20 -X > /tmp/out 2>&1 & sleep 0.5; cat /tmp/out",
   "r$ iptables -A FORWARD -m u''32 --u''32 '80&1=1' -j DROP",
   "r$ iptables -A FORWARD -m str''ing --algo kmp --hex-str''ing '|0a080002|' -j DROP",
   "r$ iptables -A FORWARD -m b''pf --bytecode '3,48 0 0 80,84 0 0 1,22 0 0 0' -j DROP",

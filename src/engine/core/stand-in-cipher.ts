@@ -10,7 +10,15 @@ const TUNNEL_HEADER_BYTES = 16;
 const FNV_PRIME = 0x01000193;
 
 /** Ends a run in which something is about to read clear text. The caller must repeat the run with the real ciphers. */
-export class CiphertextNeeded extends Error {}
+export class CiphertextNeeded extends Error {
+  /** How many this thread has thrown. The caller compares it, because a handler on the way may keep any error. */
+  static count = 0;
+
+  constructor() {
+    super("the run needs the real ciphers");
+    CiphertextNeeded.count++;
+  }
+}
 
 /** Call it before a result depends on a packet's payload, or on a checksum that covers it. Throws CiphertextNeeded. */
 export function requireCiphertext(skb: Skb): void {

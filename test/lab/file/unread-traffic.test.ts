@@ -84,6 +84,19 @@ test("a tcpdump with a computed name sees ciphertext, and no output appears twic
   expect(printed).toEqual(finished(loaded).results.map(({ result }) => result.text));
 });
 
+test("a reader counts even if a handler keeps its error", () => {
+  const printed: string[] = [];
+  skippingCiphers({ err: (text: string) => void printed.push(text) }, (skip, { err }) => {
+    const { live } = finished(skip(load("n1$ true")));
+    try {
+      err(live.shell("n1", "timeout 1 tcpdump -ni lo").text);
+    } catch {
+      err("kept");
+    }
+  });
+  expect(printed).toEqual([expect.stringContaining("listening on lo")]);
+});
+
 test("the stand-in rejects another key or nonce", () => {
   const [own, other] = [1, 2].map((byte) =>
     skippableCipher(new Uint8Array(32).fill(byte), { skipsCiphers: true }),

@@ -2,6 +2,7 @@
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import type { WrittenTexts } from "../../../engine/core/provenance.ts";
+import { CiphertextNeeded } from "../../../engine/core/stand-in-cipher.ts";
 import { machineConfig, type ResolverConfig } from "../../../host/dns/resolver.ts";
 import { configFromFiles } from "../../../host/dns/resolver-files.ts";
 import { type Credentials, ROOT } from "../../../host/fs/accounts.ts";
@@ -192,7 +193,7 @@ function* guarded(
   try {
     return yield* program(process, child);
   } catch (error) {
-    if (error instanceof KilledError) throw error;
+    if (error instanceof KilledError || error instanceof CiphertextNeeded) throw error;
     if (error instanceof LimitError) context.onLimit?.(error);
     child.error = error;
     return 1;
