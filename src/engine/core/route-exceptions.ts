@@ -18,6 +18,8 @@ export class RouteException {
   /** True if the reported MTU was below route.min_pmtu. The value is then locked against further updates. */
   locked = false;
   expiresNs = 0;
+  /** The generation of routes in which ARP has failed for the next hop, or -1. */
+  failedGeneration = -1;
   /** Route through the gateway named by a redirect. */
   redirect: Dst | null = null;
 

@@ -31,11 +31,11 @@ import { vethNewlink } from "../drivers/veth.ts";
 import { type VlanParms, vlanNewlink, vlanSetAddress } from "../drivers/vlan-dev.ts";
 import { wgNewlink } from "../drivers/wireguard/device.ts";
 import { xfrmiNewlink } from "../drivers/xfrm-interface.ts";
+import { noteLostRoutes } from "../inet/lost-routes.ts";
 import { in6DevOf } from "../ipv6/inet6-device.ts";
 import { vxlanChangelink, vxlanMaxMtu, vxlanNewlink } from "../vxlan/vxlan.ts";
 import { VXLAN_DEFAULTS, type VxlanConfig, vxlanOf } from "../vxlan/vxlan-private.ts";
 import { IPPROTO_GRE } from "../wire/ipv4.ts";
-import { noteLostRoutes } from "./lost-routes.ts";
 
 /** A MAC address: upper 16 and lower 32 bits. */
 export interface MacSpec {

@@ -14,7 +14,7 @@ import { fibLookup } from "../inet/fib-rules.ts";
 import { ipBuildHeader } from "../ipv4/ip-output.ts";
 import { type Ipv4Net, ipv4Of } from "../ipv4/ipv4-net.ts";
 import { IPTOS_RT_MASK, ipRouteInputKey, ipRouteOutputKey, routeSource } from "../ipv4/route/route.ts";
-import { routeExceptionOf } from "../ipv4/route/route-exception.ts";
+import { pmtuOf, routeExceptionOf } from "../ipv4/route/route-exception.ts";
 import { ipv6Of } from "../ipv6/ipv6-net.ts";
 import { ip6Lookup } from "../ipv6/route.ts";
 import { SEC } from "../sim/sim.ts";
@@ -77,7 +77,7 @@ export interface LearntRoute {
 
 export function learntOf(ns: NetNs, e: RouteException): LearntRoute {
   const expiresSec = Math.floor((e.expiresNs - ns.kernel.sim.now) / SEC);
-  return { mtu: e.pmtu, locked: e.locked, redirected: e.redirect !== null, expiresSec };
+  return { mtu: pmtuOf(ns, e), locked: e.locked, redirected: e.redirect !== null, expiresSec };
 }
 
 /** Routes a locally generated packet, or one that arrived on `iif`. Throws SysError if there is no route. */

@@ -30,6 +30,7 @@ import {
 } from "../inet/fib.ts";
 import type { FibInsertMode } from "../inet/fib-table.ts";
 import { inetOf } from "../inet/inet-net.ts";
+import { forgetLostRoute } from "../inet/lost-routes.ts";
 import type { Nexthop } from "../inet/nexthop.ts";
 import { type Ipv4Net, ipv4Of } from "../ipv4/ipv4-net.ts";
 import { type FibPathRequest, fibCheck, fibDelete, fibInsert } from "../ipv4/route/fib-semantics.ts";
@@ -50,7 +51,6 @@ import { SEC } from "../sim/sim.ts";
 import { prefixToMask } from "../wire/address.ts";
 import type { IpFamily } from "../wire/ip-address.ts";
 import { ipNetwork } from "../wire/ip-address.ts";
-import { forgetLostRoute } from "./lost-routes.ts";
 import { learntOf } from "./route-get.ts";
 
 const INET_ECN_MASK = 3;

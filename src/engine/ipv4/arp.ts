@@ -34,11 +34,13 @@ import {
   arpWrite,
 } from "../wire/arp.ts";
 import { ETH_HLEN, ETH_P_ARP, setEthDst, setEthSrc, setEthType } from "../wire/ethernet.ts";
+import { ipDaddr } from "../wire/ipv4.ts";
 import { type InDevice, inDevOf, inetAddrOnlink } from "./in-device.ts";
 import { inetConfirmAddr, inetSelectAddr } from "./inet-select-addr.ts";
 import { ipv4SendDestUnreach } from "./ip-options-rcv.ts";
 import { type Ipv4Net, ipv4Of } from "./ipv4-net.ts";
 import { inetAddrType, ipRouteInputKey, ipRouteOutput } from "./route/route.ts";
+import { suspendPmtu } from "./route/route-exception.ts";
 
 /**
  * Sends an ARP packet on `dev` with sender address `sip` and target address `tip` (arp_send). `dst` is the
@@ -99,6 +101,7 @@ function solicitSource(dev: NetDevice, inDev: InDevice, target: number, saddr: n
  */
 export function arpErrorReport(skb: Skb): void {
   ipv4SendDestUnreach(skb.dst!.dev.ns, skb);
+  suspendPmtu(skb.dev!.ns, skb, ipDaddr(skb.view, skb.netOff));
   skb.drop(DROP.NEIGH_FAILED);
 }
 

@@ -2,8 +2,8 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { citationOf } from "../../engine/core/provenance.ts";
-import { type LostRoute, lostRoutesOf } from "../../engine/ctl/lost-routes.ts";
 import { RTPROT_KERNEL } from "../../engine/inet/fib.ts";
+import { type LostRoute, lostRoutesOf } from "../../engine/inet/lost-routes.ts";
 import { type IpAddr, ipFamily, ipInPrefix, parseIp } from "../../engine/wire/ip-address.ts";
 import { isTunnelDevice, namespaceOf, routeTo } from "../../lab/network/underlay.ts";
 import { placeText } from "../../util/place-text.ts";

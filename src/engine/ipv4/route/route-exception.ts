@@ -69,11 +69,24 @@ export function syncPmtus(dev: NetDevice, family: IpFamily, oldMtu: number): voi
     if (hop.dev === dev) exception.deviceMtuChanged(dev.mtu, oldMtu);
 }
 
+/** Returns the path MTU of an exception, or 0 if it has none or that is suspended. */
+export function pmtuOf(ns: NetNs, e: RouteException): number {
+  return e.failedGeneration === ipv4Of(ns).routeGeneration ? 0 : e.pmtu;
+}
+
+/** Suspends the path MTU of a local packet whose next hop does not answer, until the routes change (ipv4_link_failure). */
+export function suspendPmtu(ns: NetNs, { dst, ipcb }: Skb, daddr: IpAddr): void {
+  const e = dst === null || (ipcb & IPSKB_FORWARDED) !== 0 ? null : routeExceptionOf(ns, dst, daddr);
+  if (e === null || pmtuOf(ns, e) === 0) return;
+  ipv4Of(ns).flushRoutes();
+  e.failedGeneration = ipv4Of(ns).routeGeneration;
+}
+
 /** Returns the MTU to `daddr`: the learned path MTU, else the route's MTU, else the device's (ipv4_mtu). */
 export function dstMtu(ns: NetNs, dst: Dst, daddr: number): number {
   if (dst.xfrm !== null) return dst.xfrm.mtu(daddr);
   const e = routeExceptionOf(ns, dst, daddr);
-  return e !== null && e.pmtu !== 0 ? e.pmtu : mtuOfRoute(dst, daddr);
+  return e !== null && pmtuOf(ns, e) !== 0 ? e.pmtu : mtuOfRoute(dst, daddr);
 }
 
 /** Reports whether the path MTU to `daddr` is locked (ip_mtu_locked). */
@@ -123,7 +136,8 @@ export function updatePmtu(ns: NetNs, { plain: dst }: Dst, daddr: number, mtu: n
   const lifeNs = net.sysctls.routeMtuExpires * SEC;
   const { sim } = ns.kernel;
   const known = routeExceptionOf(ns, dst, daddr);
-  if (known !== null && known.pmtu === pmtu && !locked && sim.now < known.expiresNs - lifeNs / 2) return;
+  if (known !== null && pmtuOf(ns, known) === pmtu && !locked && sim.now < known.expiresNs - lifeNs / 2)
+    return;
   // The next packet may use any next hop of a multipath route, so update them all.
   for (const hop of dst.siblings ?? [dst]) {
     const e = hop.exceptions!.renew(daddr, sim, lifeNs);

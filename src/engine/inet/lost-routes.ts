@@ -3,8 +3,8 @@
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import { noteMade } from "../core/provenance.ts";
-import { type FibAlias, RT_TABLE_MAIN } from "../inet/fib.ts";
-import { inetOf } from "../inet/inet-net.ts";
+import { type FibAlias, RT_TABLE_MAIN } from "./fib.ts";
+import { inetOf } from "./inet-net.ts";
 
 /** Its maker is the command that has changed `cause`. */
 export interface LostRoute {
