@@ -1,4 +1,5 @@
 /** Words the comments of `path.pcapng`: a frame has the decisions and the drop of all frames that it stands for. */
+
 import { DROP } from "../core/drop-reason.ts";
 import type { TraceRecord } from "../core/trace.ts";
 import { CommentEncoder } from "../pcap/comment-encoder.ts";
@@ -10,6 +11,7 @@ import { type FrameComment, repeatText, type WrittenComment } from "./frame-comm
 import { arrivalText, type CommentedFrames, changesAlong, isSameHop, stepsAlong } from "./hop-comments.ts";
 import type { LegFrame } from "./legs.ts";
 import type { MergedWriter } from "./merge.ts";
+import { hasArrived } from "./packet-fate.ts";
 import { TUNNEL_TYPES } from "./tunnels.ts";
 
 /** The number of legs whose previous comment is kept. */
@@ -47,14 +49,14 @@ export class LegComments {
     const known = this.cache.get(key);
     if (repeat === "" && known !== undefined && this.describes(known, covered, hops)) return known;
     const comment = {
-      options: this.encoder.encode(this.texts(shown, distinctHops(covered, hops), repeat)),
+      options: this.encoder.encode(this.texts(shown, covered, hops, repeat)),
       tunnels: [],
       interfaceIds: covered.map(({ frame }) => frame.sighting.interfaceId),
       hops,
       hasAllInterfaces: this.capture.hasAllInterfaces,
     };
     if (this.cache.size >= MAX_CACHED_LEGS) this.cache.clear();
-    if (repeat === "") this.cache.set(key, comment);
+    if (repeat === "" && hops.every(({ loss }) => loss?.isDiscard !== false)) this.cache.set(key, comment);
     return comment;
   }
 
@@ -75,15 +77,22 @@ export class LegComments {
   }
 
   /** The summary starts with the loss, if there is one, and otherwise with the changes that lead to the next leg. */
-  private texts({ cleartext }: LegFrame, hops: Hops, repeat: string): string[] {
+  private texts(
+    { cleartext }: LegFrame,
+    covered: readonly LegFrame[],
+    all: readonly FrameComment[],
+    repeat: string,
+  ): string[] {
+    const hops = distinctHops(covered, all);
     const { capture } = this;
     const loss = firstLoss(hops.comments);
-    const last = hops.frames.at(-1)!;
+    const last = covered.at(-1)!.frame;
     const changes = changesAlong(capture, hops);
-    const hasEnded =
-      loss === null && last.copy!.lastFrame === last && !hops.comments.at(-1)!.records.some(isSplit);
+    const hasEnded = loss === null && last.copy!.lastFrame === last && !all.at(-1)!.records.some(isSplit);
     const end = loss?.isDiscard ? lossText(loss) : hasEnded ? arrivalText(capture, last) : "";
-    const summary = [loss?.isDiscard ? "" : lossText(loss), repeat, changes, end].reduce(joined);
+    const summary = [loss?.isDiscard === false ? dropText(loss, last, all) : "", repeat, changes, end].reduce(
+      joined,
+    );
     return [
       summary || "Forwarded",
       cleartext === null
@@ -93,6 +102,13 @@ export class LegComments {
       ...stepsAlong(capture, hops),
     ];
   }
+}
+
+/** An offloaded packet is one frame, although its segments have fates of their own. */
+function dropText(loss: Loss, { copy }: IndexedFrame, hops: readonly FrameComment[]): string {
+  const isSegmented = hops.some(({ records }) => records.some((record) => kindOf(record) === "segment"));
+  const isPartial = isSegmented && copy!.packet.frames.some(({ sighting }) => hasArrived(sighting.trace!));
+  return joined(lossText(loss), isPartial ? "other segments of this packet arrived" : "");
 }
 
 const isSplit = (record: TraceRecord): boolean =>

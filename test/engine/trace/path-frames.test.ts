@@ -91,6 +91,14 @@ test("a fragment that is dropped before its first frame is reported on the whole
     expect(rows.map(({ summary }) => summary).join("\n")).toMatch(/^Dropped at ge.*queueing.*fragmented/m);
 });
 
+test("an offloaded packet tells whether all of its segments arrived, or some", () => {
+  const sites = { ...hostVpn("ipsec"), offloads: true, wan: { loss: "3%" } };
+  const { path } = captured(sites, [download(sites.target, 200_000)]);
+  const summaries = path.filter(({ bytes }) => bytes.length > 2000).map(({ summary }) => summary);
+  expect(summaries.join("\n")).toMatch(/^Dropped .*; other segments of this packet arrived/m);
+  expect(summaries.filter((text) => !/Dropped|Discarded|Delivered/.test(text))).toEqual([]);
+});
+
 test("an idle IPsec tunnel has keepalives, but no path", () => {
   const { capture, path } = captured(hostVpn("ipsec"), ["lab$ wait 30s"]);
   expect(rowsOf(capture.pcapng()).some(({ text }) => /length 1$|keep-alive/.test(text))).toBe(true);
