@@ -173,6 +173,16 @@ describe("a swarm", () => {
     );
   });
 
+  test("with a further fault gets a plan that holds from a cold start", async () => {
+    const faults = [
+      "ge$ iptables -A OUTPUT -p gre -m conntrack --ctstate NEW -j DROP",
+      "a$ iptables -I INPUT -p udp --dport 4789 -j DROP",
+    ];
+    expect(await ask(1, swarm(null, [...WARM_GRE, ...faults]), "check", [])).toMatch(
+      /Plan \(verified.* ge\$ iptables .*gre/,
+    );
+  });
+
   test("whose tunnel cannot start is undecided", async () => {
     expect(await ask(2, swarm(WIREGUARD, [...admitting("gw"), PING]), "check", [])).toMatch(
       /^Undecided.*gw drops 51820\/udp/,
