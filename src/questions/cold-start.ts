@@ -93,6 +93,17 @@ function openerText(run: LabFileRun, failure: ColdFailure): string {
 const failureText = ({ exchange }: ColdFailure): string =>
   `${endsText(exchange)} fails from a cold start, as after an outage`;
 
+/** Keepalives open a tunnel or a mapping, but cannot replace ARP or neighbour discovery. */
+function remedyText({ loss }: ColdFailure): string {
+  const cure = loss?.suspicion.drop === undefined ? "remove that cause" : "admit that flow";
+  const isOfLink =
+    loss?.cause?.startsWith("NEIGH_") &&
+    !loss.suspicion.trails?.some(({ lost }) => lost?.hops.some(({ tunnel }) => tunnel));
+  return isOfLink
+    ? cure
+    : `${cure}, send a keepalive every 25 s from the side that can open the path, or put such traffic into the lab`;
+}
+
 function coldDoubts(lab: Lab, { loaded, watchSamples }: Source, suspicion: ColdSuspicion): Doubt[] {
   // No fresh run has the sockets and changes of a program that uses the library.
   const isChanged = (lab.directCalls.change ?? lab.directCalls.listener) !== undefined;
@@ -103,11 +114,7 @@ function coldDoubts(lab: Lab, { loaded, watchSamples }: Source, suspicion: ColdS
   if (failure === null) return [];
   const { loss } = failure;
   const cause = loss === undefined ? "" : causeText(loss.suspicion) || ` (${lossText(loss)})`;
-  const cure = loss?.suspicion.drop === undefined ? "remove that cause" : "admit that flow";
-  const doubt = skipped(
-    `${failureText(failure)}${cause}. ${openerText(run, failure)}`,
-    `${cure}, send a keepalive every 25 s from the side that can open the path, or put such traffic into the lab`,
-  );
+  const doubt = skipped(`${failureText(failure)}${cause}. ${openerText(run, failure)}`, remedyText(failure));
   return [{ ...doubt, failsCold: true }];
 }
 

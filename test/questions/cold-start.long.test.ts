@@ -123,6 +123,19 @@ describe("a path", () => {
     );
   });
 
+  test("is not held open by the router solicitations of a new device", async () => {
+    const vxlan = (own: number, far: number, remote: string): string =>
+      `ip link add t0 up type vxlan id 1 dstport 4789 srcport 4789 4790 remote ${remote}; ip addr add 10.9.0.${own}/24 dev t0; ping -i 20 10.9.0.${far} >/dev/null`;
+    const lines = [
+      ROUTED,
+      "b$ iptables -A INPUT -p udp -m conntrack --ctstate NEW -j DROP",
+      `a$ ${vxlan(1, 2, "10.2.0.10")} &`,
+      `b$ ${vxlan(2, 1, "10.1.0.10")} -c 1`,
+    ];
+    const lab = sitesText(null, lines).replace("---", "---\nipv6: true");
+    expect(await ask(2, lab, "reach", TO_B.with(3, "10.9.0.2:80"))).toContain("cold start");
+  });
+
   test("that is only warm gets a capture of its failure", async () => {
     await ask(2, sitesText(null, WARM_GRE), "explain", [...TO_B, "--captures", "out"]);
     expect(readdirSync(join(directory, "out/cold-start"))).toContain("all.pcapng");

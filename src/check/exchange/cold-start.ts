@@ -2,6 +2,7 @@
 
 import type { WgPeer } from "../../engine/drivers/wireguard/peer.ts";
 import { forgetLearned } from "../../engine/forget.ts";
+import { in6DevOf } from "../../engine/ipv6/inet6-device.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { tcpReset } from "../../engine/tcp/tcp-state.ts";
@@ -15,6 +16,8 @@ import { SHORTEST_MAPPING_SEC } from "./testbed.ts";
 
 /** Handshakes that cross are repeated after 5 s. */
 const HANDSHAKES_SEC = 12;
+/** A new IPv6 device has announced its addresses after this long, which it does only once. */
+const AUTOCONF_SEC = 4;
 /** An exchange gives up within this time, so the next keepalive cannot save it. */
 const BEFORE_KEEPALIVE_SEC = 10;
 /** Outlasts every usual mapping except TCP's, so a program that holds a path open sends within it. */
@@ -27,8 +30,9 @@ const callingPeers = (lab: Lab): WgPeer[] =>
 
 const sendKeepalive = (peer: WgPeer): void => void inKernel(peer.wg.dev.ns, () => peer.sendKeepalive());
 
-/** Makes all kernels and tunnels forget what they have learned. A second passes. */
+/** Makes all kernels and tunnels forget what they have learned. Seconds pass. */
 export function forgetAll(lab: Lab): void {
+  if (lab.hasIpv6) lab.wait(AUTOCONF_SEC * SEC);
   // A packet in flight would open its path again.
   withLinks(
     lab,
@@ -41,6 +45,8 @@ export function forgetAll(lab: Lab): void {
     inKernel(ns, () => {
       // On an old connection, a server could speak first, and open the path for its agents.
       for (const sk of socketsIn(ns)) if (sk instanceof TcpSock && isControl(sk)) tcpReset(sk);
+      // Only a new device solicits routers often enough to hold its tunnel open.
+      for (const dev of ns.devices()) in6DevOf(dev)?.solicitTimer?.shutdown();
       forgetLearned(ns);
       for (const end of ipsecEndsOf(ns)) end.forget();
     });

@@ -90,12 +90,14 @@ export function tryIke(testbed: Testbed, links: readonly TunnelLink[]): IkeResul
   );
   return links.map((link) => {
     const closed = portsOf(link).filter((port) => !byPort.get(port)!.has(link));
-    const probe = {
-      from: lab.machine(link.caller.machine).hostNs,
-      address: link.callee.endpoint!.addr,
+    const probes = callsOf(link).map(({ caller, callee }) => ({
+      from: lab.machine(caller.machine).hostNs,
+      address: callee.endpoint!.addr,
       proto: IPPROTO_UDP,
-    };
-    const fault = closed.length === 0 ? undefined : runProbes(lab, [{ ...probe, port: closed[0] }])[0]?.fault;
+      port: closed[0],
+    }));
+    const fault =
+      closed.length === 0 ? undefined : runProbes(lab, probes).find((loss) => loss !== null)?.fault;
     // A daemon can stay on port 500 only without NAT.
     const isBlocked = closed.some((port) => port !== IKE_PORT) && byPort.get(IKE_PORT)!.get(link) !== false;
     return { link, closed, fault, isBlocked };
