@@ -1,7 +1,8 @@
 /** The exchanges that a cluster owes. They follow from its intent, and never from the user's rules. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { addressesOf } from "../../engine/ctl/address.ts";
+import { addressesOf, addressReplace } from "../../engine/ctl/address.ts";
+import { routeAdd } from "../../engine/ctl/route.ts";
 import { opaqueOf } from "../../engine/drivers/opaque.ts";
 import { nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { xtOf } from "../../engine/netfilter/x-tables.ts";
@@ -33,7 +34,7 @@ import { groupBy } from "../../util/group-by.ts";
 import type { Duty } from "../duties/duty-list.ts";
 import type { CheckResult } from "../duties/finding.ts";
 import { isLarge } from "../duties/focus.ts";
-import { type Exchange, listen } from "../exchange/exchange.ts";
+import { type Exchange, inKernel, listen } from "../exchange/exchange.ts";
 import { type Exit, INTERNET_ADDRESSES, Internet } from "../exchange/internet.ts";
 import type { Loss } from "../exchange/loss.ts";
 import { shortened } from "../exchange/shortened.ts";
@@ -60,6 +61,8 @@ export interface Call extends Exchange {
   readonly option?: "visit" | "egress" | "loop";
   /** The settings that declare it may be unused, so its failure is only a warning. */
   readonly isOptional?: boolean;
+  /** Its address belongs to the cluster, and not to one node. */
+  readonly isFloating?: boolean;
   /** The calls with this key differ only in their node. */
   readonly group?: string;
   /** Present if its other end is a stand-in for the internet. */
@@ -80,11 +83,19 @@ export interface PublishedPort
   readonly outerAddress?: number | undefined;
 }
 
+/** A port at an address that all nodes serve, as one of them receives it. */
+export interface FloatingPort extends PublishedPort {
+  readonly entrance: Attachment;
+  /** An unused int32 address, if the port admits only some clients. */
+  readonly client: number | undefined;
+}
+
 /** What an orchestrator knows of its cluster's traffic. */
 export interface ClusterTraffic {
   /** Returns the calls inside the cluster. It runs in a testbed, so it may add clients. What it leaves out goes to `doubts`. */
   calls(doubts: Doubt[]): Call[];
   readonly publishedPorts: readonly PublishedPort[];
+  readonly floatingPorts?: readonly FloatingPort[];
   /** The bridges through which containers reach the outside. */
   readonly bridges: readonly Attachment[];
   /** The prefixes of containers, which are no clients of a published port. */
@@ -243,7 +254,23 @@ export class OuterCalls {
           this.visits({ ...published, address: published.outerAddress ?? published.address }),
         ),
       ...bridges.filter(({ dev }) => dev.isUp).flatMap((bridge) => this.fromContainers(bridge)),
+      ...(this.workload.floatingPorts ?? []).flatMap((port) => this.through(port)),
     ];
+  }
+
+  /** Any node may win ARP for the address, so each gets a client whose route leads to it. */
+  private through({ entrance, client, ...port }: FloatingPort): Call | [] {
+    const standIn = this.internet.clientOf(entrance);
+    if (standIn === undefined) return [];
+    const from = standIn.dev.ns;
+    const route = ({ dev }: Attachment, dst: number, gateway: number): unknown =>
+      inKernel(dev.ns, () => routeAdd(dev.ns, { dst, dstLen: 32, dev, gateway }, "replace"));
+    route(standIn, port.address, entrance.addr);
+    const call: Call = { ...port, duty: "published-ports", isFloating: true, from };
+    if (client === undefined) return call;
+    inKernel(from, () => addressReplace(from.device("lo")!, { local: client, prefixLen: 32 }));
+    route(entrance, client, standIn.addr);
+    return { ...call, source: client };
   }
 
   /** Returns the client that must reach a port. A firewall further away than the node's own link may be intended. */

@@ -48,6 +48,7 @@ export class Internet {
   private readonly hosts: readonly NetNs[];
   private readonly links: ReadonlyMap<Segment | undefined, readonly Attachment[]>;
   private readonly standIns = new Map<string, NetNs>();
+  private readonly clients = new Map<Attachment, Attachment>();
   private readonly ends = new Map<NetNs, Omit<Exit, "uplink" | "routers">>();
 
   /** `hosts` are the machines that need it. It changes the lab, which must be in a testbed. */
@@ -96,6 +97,19 @@ export class Internet {
     return segment && addr !== undefined ? this.standInAt(segment, addr, own) : undefined;
   }
 
+  /** Returns a host on the link of an interface that serves only this interface, so that its routes can lead there. */
+  clientOf(own: Attachment): Attachment | undefined {
+    if (this.clients.has(own)) return this.clients.get(own);
+    const [segment, shared] = [segmentOf(this.lab, own.dev), this.freeAddressOn(own)];
+    if (segment === undefined || shared === undefined) return undefined;
+    const known = [...this.clients.values(), ...attachmentsIn(own.dev.ns)].map(({ addr }) => addr);
+    const addr = this.freeAddressOn(own, [shared, ...known]);
+    if (addr === undefined) return undefined;
+    const client = attachmentsIn(this.standInAt(segment, addr, own)).find((one) => one.addr === addr)!;
+    this.clients.set(own, client);
+    return client;
+  }
+
   private standInAt(segment: Segment, addr: number, { prefixLen, dev }: Attachment): NetNs {
     const key = `${segment.name} ${addr}`;
     if (!this.standIns.has(key)) this.standIns.set(key, this.create(segment, { addr, prefixLen }, dev.mtu));
@@ -127,8 +141,11 @@ export class Internet {
     return { ...this.ends.get(own.dev.ns)!, uplink, routers };
   }
 
-  private freeAddressOn({ dev, addr, prefixLen }: Attachment): number | undefined {
-    const used = this.linkOf(dev).map((one) => one.addr);
+  private freeAddressOn(
+    { dev, addr, prefixLen }: Attachment,
+    reserved: readonly number[] = [],
+  ): number | undefined {
+    const used = [...this.linkOf(dev).map((one) => one.addr), ...reserved];
     for (let host = 2 ** (32 - prefixLen) - 3; host > 0; host--) {
       const address = ipAdd(ipNetwork(addr, prefixLen), host);
       if (!used.includes(address)) return address;

@@ -30,11 +30,19 @@ import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { skipped } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
-import { type Call, type Exemption, type PublishedPort, partnersOf, withServer } from "../calls/calls.ts";
+import {
+  type Call,
+  type Exemption,
+  type FloatingPort,
+  type PublishedPort,
+  partnersOf,
+  withServer,
+} from "../calls/calls.ts";
 import { singledOutIn, withOwnRules } from "../calls/singled-out.ts";
 import { isLarge } from "../duties/focus.ts";
 import { listen } from "../exchange/exchange.ts";
 import type { Loss } from "../exchange/loss.ts";
+import { entrancesFor, sourceRangesOf, spareSourceIn } from "./external.ts";
 import { POLICY_DOUBT, POLICY_WARNING, probePodOf } from "./pod-network.ts";
 
 /** A Service chooses at random, so one with more endpoints is called once. Each endpoint is still called directly. */
@@ -305,34 +313,66 @@ export class ClusterCalls {
     });
   }
 
-  /** In IPVS mode, the nodes answer for external addresses. A host calls those that its link or its route leads to a node. */
+  /** In IPVS mode, the nodes answer for external addresses. */
+  private externalFrontends(): Frontend[] {
+    if (builtCluster(this.cluster.lab)?.settings.proxy !== "ipvs") return [];
+    return this.frontends
+      .map(([any]) => any)
+      .filter(
+        ({ kind, endpoints, address }) =>
+          kind === "external" && endpoints.length > 0 && !this.ownerOf(address),
+      );
+  }
+
+  private externalPort(frontend: Frontend, { name: to }: NodeState): PublishedPort {
+    const { service, address, port } = frontend;
+    const what = `Service ${service} at ${frontendText(frontend)}`;
+    return {
+      to,
+      what,
+      protocol: protocolOf(frontend),
+      address,
+      port,
+      servers: this.members.get(service)!,
+      maxConnections: 1,
+    };
+  }
+
+  floatingPorts(): FloatingPort[] {
+    const { cluster, hosts } = this;
+    return this.externalFrontends().flatMap((frontend) => {
+      const client = spareSourceIn(cluster, sourceRangesOf(cluster, frontend));
+      return this.nodes.flatMap((node) =>
+        entrancesFor(cluster, hosts, node, frontend.address).map((entrance) => ({
+          ...this.externalPort(frontend, node),
+          entrance,
+          client,
+        })),
+      );
+    });
+  }
+
+  /** Calls each external address from the lab's hosts that are next to an entrance, or that its source ranges name. */
   private externalCalls(): Call[] {
     const { cluster, hosts } = this;
-    if (builtCluster(cluster.lab)?.settings.proxy !== "ipvs") return [];
     const outsiders = hosts.filter(({ machine }) => cluster.node(machine) === undefined);
-    return this.frontends.flatMap(([any]): Call[] => {
-      const { kind, address, port, service, endpoints } = any;
-      if (kind !== "external" || endpoints.length === 0 || this.ownerOf(address) !== undefined) return [];
+    return this.externalFrontends().flatMap((frontend) => {
+      const ranges = sourceRangesOf(cluster, frontend);
+      const entrances = this.nodes.flatMap((node) => entrancesFor(cluster, hosts, node, frontend.address));
       return outsiders
         .flatMap((host): Call | [] => {
-          const route = matchingRoute(host.dev.ns, address);
-          const node = this.nodes.find((one) =>
-            route?.gateway ? one.owns(route.gateway) : contains(host, one.address),
+          const route = matchingRoute(host.dev.ns, frontend.address);
+          const near = entrances.find(({ addr }) =>
+            route?.gateway ? route.gateway === addr : contains(host, addr),
           );
-          if (route?.dev !== host.dev || node === undefined) return [];
-          return {
-            duty: "published-ports",
-            from: host.dev.ns,
-            to: node.name,
-            what: `Service ${service} at ${frontendText(any)}`,
-            protocol: protocolOf(any),
-            address,
-            port,
-            servers: this.members.get(service)!,
-            maxConnections: 1,
-          };
+          const entrance = ranges.some((range) => contains(range, host.addr))
+            ? (near ?? entrances.at(0))
+            : ranges.length === 0 && near;
+          if (route?.dev !== host.dev || !entrance) return [];
+          const port = this.externalPort(frontend, cluster.node(entrance.machine)!);
+          return { ...port, duty: "published-ports", isFloating: true, from: host.dev.ns };
         })
-        .slice(0, 1);
+        .slice(0, MAX_CALLERS);
     });
   }
 

@@ -8,6 +8,7 @@ import { ClusterState, type NodeState } from "../../inspect/kubernetes/causes/cl
 import { ingressPaths } from "../../inspect/kubernetes/causes/ingress.ts";
 import { checkEndpoints } from "../../inspect/kubernetes/intent.ts";
 import { kubernetesReferences } from "../../inspect/kubernetes/reference-rules.ts";
+import { cidrText } from "../../kube/api/settings.ts";
 import { gapsOf, gapText } from "../../lab/import/gaps.ts";
 import { builtCluster } from "../../lab/kubernetes/built.ts";
 import { isProbed } from "../../lab/kubernetes/proxy-rules.ts";
@@ -87,11 +88,13 @@ function workloadOf(
   const cluster = new ClusterState(lab, members);
   const nodes = cluster.nodes.filter(({ name }) => probed.includes(name));
   const calls = new ClusterCalls(cluster, nodes, altered);
+  const services = builtCluster(lab)?.settings.services;
   return {
     calls: () => calls.list(links).filter(({ from, to }) => involves(focus, from.kernel.name, to)),
     publishedPorts: calls.publishedPorts().filter(({ to }) => involves(focus, to)),
     bridges: nodes.flatMap(({ name, bridge }) => (involves(focus, name) && bridge) || []),
-    prefixes: cluster.podNetworks(),
+    floatingPorts: calls.floatingPorts().filter(({ to }) => involves(focus, to)),
+    prefixes: [...cluster.podNetworks(), ...(services === undefined ? [] : [cidrText(services)])],
     isComplete: nodes.length === members.length,
     referencesOf: (name) => kubernetesReferences(cluster, name),
     exemption: (loss) => calls.exemption(loss),

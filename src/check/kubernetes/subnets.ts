@@ -68,7 +68,9 @@ function unroutedServicesFault({ nodes }: ClusterState, node: NodeState, address
 function* checkTakenAddresses(cluster: ClusterState, node: NodeState): Generator<Evidence> {
   for (const taken of takenAddresses(cluster, node)) {
     const { address } = taken.frontend;
-    const isNeeded = cluster.nodes.some((peer) => peer !== node && peer.member.dataPath === address);
+    const isNeeded =
+      cluster.nodes.some((peer) => peer !== node && peer.member.dataPath === address) ||
+      routeDump(node.ns).some(({ gateway }) => gateway === address);
     if (isNeeded)
       yield* faultOn(
         "subnets",

@@ -212,7 +212,8 @@ class FailedCalls {
     const repeats = stopped.flatMap(({ exchange }, i) => {
       const [clients, { duty, to }] = [lists[i], exchange];
       if (clients === null) return [];
-      const repeat = asAdmitted(lab, exchange, clients);
+      // The node ports already test what lies behind the firewall, and two machines cannot pose as one client.
+      const repeat = exchange.isFloating ? [] : asAdmitted(lab, exchange, clients);
       const warning = `the firewall of ${to} admits only some clients to ${portText(exchange)}: ${shortList(clients)}`;
       this.exemptions.push({
         duty,

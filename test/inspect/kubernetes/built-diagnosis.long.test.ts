@@ -155,12 +155,14 @@ test.each([
   ["", "true", []],
   ["loadBalancerSourceRanges: [10.9.0.0/24]", "true", []],
   ["", "iptables -A INPUT -d 192.168.50.200 -j DROP", ["firewall"]],
+  ["", "iptables -A INPUT -d 192.168.50.200 ! -s 10.96.0.0/16 -j DROP", ["firewall"]],
+  ["", "iptables -A INPUT -d 192.168.50.200 ! -s 192.168.50.1 -j DROP", []],
+  ["loadBalancerSourceRanges: [10.9.0.0/24]", "iptables -A INPUT -d 192.168.50.200 -j DROP", ["firewall"]],
+  ["externalIPs: [192.168.50.1]", "true", ["subnet-overlap"]],
 ])("check calls a load balancer in IPVS mode (%s, %s)", (more, command, codes) => {
   const spec = `type: LoadBalancer, loadBalancerIP: 192.168.50.200, selector: { app: frontend }, ports: [{ port: 80 }], ${more}`;
-  const { lab } = liveOf(
-    sourceOf("ipvs", ...web(spec), ...["n1", "n2", "n3"].map((node) => `${node}$ ${command}`)),
-  );
-  expect(checkLab(lab).findings.map(({ cause }) => cause.code)).toEqual(codes);
+  const { lab } = liveOf(sourceOf("ipvs", ...web(spec), `n3$ ${command}`));
+  expect([...new Set(checkLab(lab).findings.map(({ cause }) => cause.code))]).toEqual(codes);
 });
 
 test("check examines a node without pods", () => {

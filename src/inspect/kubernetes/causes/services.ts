@@ -409,7 +409,10 @@ export function unroutedServiceFault(cluster: ClusterState, { lab, request, reas
   const isNeighbour = ({ machine }: Hop) =>
     attachmentsIn(lab.machine(machine).hostNs).some((subnet) => contains(subnet, node.address));
   const { machine } = request.hops.find(isNeighbour) ?? request.hops[0];
-  const message = `${dst} is an address of the ${serviceText(frontend)}, which exists only in the nodes' rules, and ${machine} does not route it to a node`;
+  const place = node.ns.device(IPVS_DEVICE)
+    ? `is on ${IPVS_DEVICE}, where ARP finds it only from the nodes' link and with arp_ignore=0`
+    : "exists only in the nodes' rules";
+  const message = `${dst} is an address of the ${serviceText(frontend)}, which ${place}, and ${machine} does not route it to a node`;
   const route = remedy(ipRoute(machine, "add", dst, `via ${formatIp4(node.address)}`));
   return fault(
     "no-route",

@@ -64,7 +64,12 @@ function takenArpSender(
   { journey, reason, machine }: Failure,
 ): TakenAddress | undefined {
   const nextHop = reason.startsWith("NEIGH_") ? parseIp4(journey.fate.nextHop ?? "") : null;
-  const node = nextHop === null ? undefined : cluster.nodes.find((one) => one.owns(nextHop));
+  const node =
+    nextHop === null
+      ? undefined
+      : cluster.nodes.find(
+          (one) => one.owns(nextHop) || one.frontends.some(({ address }) => address === nextHop),
+        );
   return node && takenAddresses(cluster, node).find(({ owner }) => owner === machine);
 }
 

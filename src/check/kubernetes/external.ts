@@ -1,0 +1,37 @@
+/** The nodes through which outside clients reach the external addresses of a built cluster in IPVS mode. */
+
+import { type Cidr, parseCidr } from "../../engine/wire/address.ts";
+import { ipAdd, ipNetwork } from "../../engine/wire/ip-address.ts";
+import type { ClusterState, NodeState } from "../../inspect/kubernetes/causes/cluster-state.ts";
+import { builtCluster } from "../../lab/kubernetes/built.ts";
+import type { Frontend } from "../../lab/kubernetes/proxy-rules.ts";
+import { type Attachment, contains, interfacesWith, matchingRoute } from "../../lab/network/underlay.ts";
+
+/** Returns the node's interfaces that can win ARP for an int32 address, or to which a machine routes it. `hosts` is the underlay. */
+export function entrancesFor(
+  cluster: ClusterState,
+  hosts: readonly Attachment[],
+  node: NodeState,
+  address: number,
+): Attachment[] {
+  const gateways = hosts
+    .filter(({ machine }) => cluster.node(machine) === undefined)
+    .map(({ dev }) => matchingRoute(dev.ns, address)?.gateway);
+  return hosts.filter(
+    (own) => own.machine === node.name && (contains(own, address) || gateways.includes(own.addr)),
+  );
+}
+
+export const sourceRangesOf = ({ lab }: ClusterState, { service }: Frontend): Cidr[] => {
+  const [namespace, name] = service.split("/");
+  const { loadBalancerSourceRanges = [] } =
+    builtCluster(lab)?.store.get("Service", namespace, name)?.spec ?? {};
+  const ranges = loadBalancerSourceRanges.flatMap((text) => parseCidr(text.trim()) ?? []);
+  return ranges.some(({ prefixLen }) => prefixLen === 0) ? [] : ranges;
+};
+
+/** Returns an int32 address inside a range that no machine has. A probe can pose as it without disturbing others. */
+export const spareSourceIn = ({ lab }: ClusterState, ranges: readonly Cidr[]): number | undefined =>
+  ranges
+    .map(({ addr, prefixLen }) => ipAdd(ipNetwork(addr, prefixLen), Math.floor(2 ** (32 - prefixLen) / 3)))
+    .find((address) => interfacesWith(lab, address).length === 0);
