@@ -113,8 +113,9 @@ function routeEdits(site: Site, route: FibAlias): Edit[] {
   const isTunnelled =
     dev !== null && isTunnelDevice(dev) && !(isOfOwnLink && PLAIN_TUNNELS.includes(dev.ops.kind));
   const rank = isTunnelled ? "ordinary" : isForwarded || hasMtu ? "plausible" : "unusual";
-  // Another site's router is no way to the internet.
-  const isUplink = prefixLen === 0 && via !== undefined && !isPrivate(gateway);
+  // Another site's router is no way to the internet. The gateway of a segment exists, even if the lab lacks it.
+  const isDeclared = lab.spec.segments.some((segment) => segment.gateway === gateway);
+  const isUplink = prefixLen === 0 && (via !== undefined || isDeclared) && !isPrivate(gateway);
   const others =
     !isUplink && table === RT_TABLE_MAIN && family !== 6 && rank !== "ordinary" ? gatewaysFor(site, dst) : [];
   return [

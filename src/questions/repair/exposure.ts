@@ -54,7 +54,7 @@ import { SKIPPED_SENDERS, UNMEASURED_NOTE } from "./opened-text.ts";
 import { lostPing } from "./pings.ts";
 import { isFiltered } from "./ssh-probes.ts";
 import { STRANGER, standInsOf } from "./stand-ins.ts";
-import { clusterPorts, isAtNode } from "./strangers.ts";
+import { clusterPorts, isAtNode, isForPeers } from "./strangers.ts";
 import { lostUdpReply } from "./udp-replies.ts";
 
 /** The most machines besides the client to measure from. */
@@ -323,7 +323,7 @@ function absentLoss(
       .flatMap(({ from, changes }) => (from === loss.from ? changes : []))
       .filter((own) => own.protocol === loss.protocol && own.before.some(reachesSocket))
       .some((own) => setsOf(own).every((set, i) => overlaps(set, setsOf(loss)[i])));
-  const lost = losses.find((one) => !isShared(one) && isLost(before, one, moves));
+  const lost = losses.find((one) => !isShared(one) && !isForPeers(before, one) && isLost(before, one, moves));
   if (lost !== undefined) return `it closes ${rangeText(lost)}, which may be a client`;
   const ping = moves
     .flatMap(({ fault }) => fault.trails ?? [])

@@ -1,14 +1,15 @@
 /** Finds the ports of a cluster or of VXLAN that a repair leaves open to the internet. VXLAN and gossip admit whatever arrives. */
 
+import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { ipNumber } from "../../engine/wire/ip-number.ts";
 import { reach } from "../../inspect/reach/reach.ts";
-import type { ReachOutcome, ReachRanges } from "../../inspect/reach/types.ts";
+import type { ReachChange, ReachOutcome, ReachRanges } from "../../inspect/reach/types.ts";
 import { reachesSocket } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { isTunnelDevice, namespaceOf, ownerOf } from "../../lab/network/underlay.ts";
-import { has } from "../../lab/rules/ranges.ts";
+import { isTunnelDevice, namespaceAt, namespaceOf, ownerOf } from "../../lab/network/underlay.ts";
+import { has, isSingle } from "../../lab/rules/ranges.ts";
 import { type AbsentAccess, machineOf, searchFrom, sourcesOf } from "./absent-access.ts";
 import { type Move, type Refusal, refusal } from "./goal.ts";
 import { STRANGER, type StandIn } from "./stand-ins.ts";
@@ -32,6 +33,24 @@ const vxlanPortsOn = (lab: Lab, machine: string): string[] =>
   (namespaceOf(lab, machine, "host")?.devices() ?? [])
     .flatMap((dev) => vxlanOf(dev) ?? [])
     .map(({ cfg }) => `${cfg.dstPort}/udp`);
+
+/** Reports whether a connection ends at a cluster's port or a tunnel that names all its peers, and so serves no other source. */
+export const isForPeers = (lab: Lab, change: ReachChange): boolean =>
+  change.before.every((one) => {
+    if (isAtNode(lab, one) && clusterPorts(lab).includes(`${one.port}/${change.protocol}`))
+      return isSingle(sourcesOf(change)) && !lab.spec.machines.some(({ imported }) => imported);
+    const peers = (change.protocol === "udp" ? (namespaceAt(lab, one.at)?.devices() ?? []) : []).flatMap(
+      (dev) => {
+        const [vxlan, wg] = [vxlanOf(dev), wgOf(dev)];
+        if (vxlan?.cfg.dstPort === one.port) return vxlan.cfg.remote;
+        return wg?.port === one.port ? wg.peers.map(({ endpoint }) => endpoint.addr) : [];
+      },
+    );
+    return (
+      peers.length > 0 &&
+      peers.every((peer) => (peer !== 0 || peers.length === 1) && !has(sourcesOf(change), ipNumber(peer)))
+    );
+  });
 
 const runsInTunnel = (lab: Lab): boolean =>
   lab.orchestrators.nodes().every(({ dataPath }) => {

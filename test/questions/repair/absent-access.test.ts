@@ -51,6 +51,20 @@ test.each([
   expect(measured(old, now, common)).toBe(expected);
 });
 
+test.each([
+  ["10.2.0.10", undefined],
+  ["10.2.0.11", "it closes 4789/udp of 10.2.0.1 from 10.2.0.11, which may be a client"],
+])("VXLAN with the peer %s loses another source: %s", (peer, harm) => {
+  const [was, is] = [11, 10].map(
+    (host) =>
+      `r$ ip link add vx up type vxlan id 1 dstport 4789 remote ${peer}; iptables -A INPUT -d 10.2.0.1 -p udp ! -s 10.2.0.${host} -j DROP`,
+  );
+  const moves = [moveOf(stepsFrom("iptables", is))];
+  expect(
+    changed(before, was, () => changed(after, is, () => exposureOf(before, after, moves, null).harm())),
+  ).toBe(harm);
+});
+
 test("diff tells a ban of replies from the failed ARP for an absent host", () => {
   const [banned, open] = ["-A", "-C"].map(
     (verb) =>
