@@ -17,6 +17,7 @@ import {
 } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { actsAsHost } from "../../lab/network/named-hosts.ts";
+import { routersOf } from "../../lab/network/translation.ts";
 import { isRouter } from "../../lab/network/underlay.ts";
 import {
   exempts,
@@ -173,7 +174,14 @@ export function absentRules({ lab, ns, peers, written }: Site): Edit[] {
         .filter(({ rule }) => !isDrop(rule) && (applies?.(rule) ?? true))
         .map((one) => lack(one, `${program} writes`, restoration(placement(placementOf(one))).steps)),
     );
-  if (ns.name !== "host") return lost;
+  const nodes = lab.orchestrators.nodes();
+  const isRouting = ns.name === "host" && isRouter(lab, ns.kernel.name);
+  // The router of a site without nodes has no reason to be like those of the cluster.
+  const isForeign =
+    isRouting &&
+    nodes.length > 0 &&
+    !nodes.some(({ name }) => [name, ...routersOf(lab, name)].includes(ns.kernel.name));
+  if (ns.name !== "host" || isForeign) return lost;
   const own = new Set(everyRule(ns).map(shapeOf));
   // A peer's filter rules may admit more than this machine should.
   const unlike = peers.slice(0, 1).flatMap((peer) =>
@@ -183,7 +191,7 @@ export function absentRules({ lab, ns, peers, written }: Site): Edit[] {
           rule.stage !== "filter" && !isDrop(rule) && !isManaged(lab, rule) && !own.has(shapeOf(rule)),
       )
       // The forwards of one router are for its own site. On another, they would divert connections that work.
-      .filter(({ rule }) => rule.action !== "DNAT" || !isRouter(lab, ns.kernel.name))
+      .filter(({ rule }) => rule.action !== "DNAT" || !isRouting)
       .map((one) => lack(one, `${peer.kernel.name} has`, placement(placementOf(one)))),
   );
   return [...lost, ...unlike];

@@ -19,7 +19,8 @@ import {
   underlayOf,
 } from "../../lab/network/underlay.ts";
 import { hasPorts, portText, protocolOf } from "../../lab/network/wire-packet.ts";
-import { ruleAt } from "../../lab/rules/view.ts";
+import { lists } from "../../lab/rules/conditions.ts";
+import { ruleAt, rulesOf } from "../../lab/rules/view.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { translatorAt } from "../failure/object.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";
@@ -85,7 +86,13 @@ export function portForward(failure: Failure, outside: Attachment, host: Attachm
     return remedy(setGateway(outside.machine, "open", entry));
   }
   const service = serviceMatch(protocolOf(wire), hasPorts(wire) ? wire.dport : 0);
-  const traffic = { sources: sourceTexts(senders), destinations: [formatIp(outside.addr)], ...service };
+  // A port that is forwarded for some sources stays closed to the others.
+  const isSelective = rulesOf(outside.dev.ns, "nat", ipFamily(host.addr)).some(
+    (rule) =>
+      rule.action === "DNAT" && lists(rule, { src: undefined, protocol: wire.proto, dport: wire.dport }),
+  );
+  const sources = sourceTexts(isSelective && senders.length === 0 ? [wire.saddr] : senders);
+  const traffic = { sources, destinations: [formatIp(outside.addr)], ...service };
   return remedy(
     newNatRule(lab, outside.machine, { traffic, action: "dnat", to: formatIp(host.addr) }, host.addr),
   );

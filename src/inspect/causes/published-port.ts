@@ -21,9 +21,10 @@ export function publishedClusterPortFault({
   ];
   const taken = calls.find(
     ({ port, protocol, path }) =>
+      matchedRules(path).some(({ action, ns }) => action === "DNAT" && isNode(ns.kernel.name)) &&
       nodes.some(({ controlPorts, dataPort }) =>
         [...controlPorts, `${dataPort}/udp`].includes(`${port}/${protocol}`),
-      ) && matchedRules(path).some(({ action, ns }) => action === "DNAT" && isNode(ns.kernel.name)),
+      ),
   );
   if (taken === undefined) return null;
   const { port, protocol } = taken;
