@@ -122,6 +122,8 @@ export function expectAll(name: string, wanted: number, got: number): void {
 
 export function expectNoLeak(lab: Lab): void {
   lab.wait(SEC);
+  // A packet of gossip or a heartbeat may be on a link at this moment.
+  for (let ms = 0; ms < 100 && lab.pool.outstanding !== 0; ms++) lab.wait(MS);
   if (lab.pool.outstanding !== 0) throw new Error(`${lab.pool.outstanding} packet buffers leaked`);
 }
 

@@ -264,7 +264,7 @@ describe("the lab file", () => {
     [
       "kubernetes: { proxy: ebpf }",
       "kubernetes: true",
-      "3:22: `proxy`: expected `iptables`, `nftables` or `ipvs`, found `ebpf`",
+      "3:22: `proxy`: expected `iptables` or `nftables` or `ipvs`, found `ebpf`",
     ],
     ["kubernetes: { pod: 10.0.0.0/16 }", "kubernetes: true", "3:15: unknown key `pod`; did you mean `pods`?"],
     [

@@ -56,6 +56,16 @@ describe("a path", () => {
       admitting("gw"),
       /gw drops 51820\/udp: rule 2 .*first handshake of vpn/,
     ],
+    [
+      "a program's rare packets",
+      null,
+      [
+        ...WARM_GRE,
+        "ge$ sysctl -qw net.netfilter.nf_conntrack_generic_timeout=120",
+        PINGS.replace("20", "600"),
+      ],
+      /firewall of ge drops/,
+    ],
     ["a learned endpoint", `${WIREGUARD}, keepalive: off`, [PING], /has no endpoint .*`ping` on b/],
     [
       "a mapping that ends between keepalives",

@@ -9,6 +9,7 @@ import {
   iptTrustedTransaction,
 } from "../../src/engine/ctl/iptables.ts";
 import { nftChain, nftSetRules, nftTransaction } from "../../src/engine/ctl/nft.ts";
+import { forgetLearned } from "../../src/engine/forget.ts";
 import { ipv4Of } from "../../src/engine/ipv4/ipv4-net.ts";
 import { xtOf } from "../../src/engine/netfilter/x-tables.ts";
 import { Recorder } from "../../src/engine/pcap/recorder.ts";
@@ -258,7 +259,7 @@ export const QUERIES: readonly string[] = `
   fdbDump ipsetReferences ipsetAll ipsetGet ipsetTest ipsetHasMember
   iptSpec iptChain iptChains iptTableNames iptCheck iptHas
   fwmarkService defaultServiceOptions serviceList hasService hasDest totals connList getTimeouts syncDaemonGet
-  devLoad linkGet randomMac proxyDump neighbourDump neighbourHasAddress forgetLearnedNeighbours6 nexthopDump nfacctObjects
+  devLoad linkGet randomMac proxyDump neighbourDump neighbourHasAddress nexthopDump nfacctObjects
   nftObject nftSet nftGetElements nftTables nftTable nftChain nftCounter anyStatement jumpsOf nftValidate checkNames
   qdiscsOf qdiscByHandle classful learntOf routeGet routeMatch routeHasTable routeDump routeCacheDump ruleDump
   wgGet wgAllowedIps xfrmStateGet xfrmStateDump xfrmPolicyGet xfrmPolicyDump`
@@ -282,6 +283,10 @@ export const CALLERS: Readonly<Record<string, string | Readonly<Record<string, R
     ),
   },
   "engine/core/dev-rx-flags.ts": "linkSetPromisc",
+  "engine/forget.ts": {
+    "a bridge forgets its addresses": overlay((run) => forgetLearned(run.host, ["fdb"])),
+    "WireGuard forgets its sessions": hub((run) => forgetLearned(run.host, ["wireguard"])),
+  },
   "engine/core/flow-cache/store.ts": {
     "a connection with many flows changes": firewall((run) => {
       // The connection becomes assured after 2 s, which evicts its flows.

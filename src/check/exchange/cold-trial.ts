@@ -16,6 +16,9 @@ import { type Loss, lossesOf } from "./loss.ts";
 import { endsText, sampleExchange } from "./samples.ts";
 import { inTestbed, type Testbed } from "./testbed.ts";
 
+/** A program that sends every few minutes may have opened a path just before the first look. This outlasts a UDP flow in conntrack. */
+const SECOND_LOOK_SEC = 195;
+
 export interface ColdExchange extends Exchange {
   /** Exchanges with different turns run apart, because the packets of one could open the path for another. */
   readonly turn?: string;
@@ -149,9 +152,8 @@ export function confirmCold(
   const lostIn = (testbed: Testbed, all: readonly ColdExchange[]): Exchange[] =>
     turnsOf(all).flatMap((turn) => testbed.failing(turn));
   const early = withSuspects(failed, (testbed, [one]) => one && lossOf(testbed, withColdStart(one)));
-  const confirm = (): ColdFailure | null => {
-    coldStart(lab, "together");
-    lab.wait(LONGEST_MAPPING_SEC * SEC);
+  const failureAfter = (waitSec: number): ColdFailure | null => {
+    lab.wait(waitSec * SEC);
     awaitSilence(lab);
     const first = new Set(withSuspects(failed, lostIn).map(endsText));
     if (first.size === 0) return null;
@@ -164,6 +166,12 @@ export function confirmCold(
       const stillFails = (): boolean => withSuspects(new Set([endsText(exchange)]), lostIn).length > 0;
       return { exchange, loss: lossOf(testbed, withColdStart(exchange)), stillFails };
     });
+  };
+  const confirm = (): ColdFailure | null => {
+    coldStart(lab, "together");
+    // The agents of a cluster send every few seconds.
+    const isSteady = lab.orchestrators.nodes().length > 1;
+    return failureAfter(LONGEST_MAPPING_SEC) ?? (isSteady ? null : failureAfter(SECOND_LOOK_SEC));
   };
   return withContainersKept(lab, confirm, onlySleeps);
 }

@@ -23,6 +23,7 @@ export const lostRoutesOf = (ns: NetNs): LostRoute[] => [...(lost.get(ns)?.value
 /** Call it before the event. */
 export function noteLostRoutes(cause: NetDevice, event: LostRoute["event"], dev: NetDevice = cause): void {
   const { ns } = dev;
+  if (ns.ipv4 === null) return;
   for (const family of ns.ipv6 === null ? ([4] as const) : ([4, 6] as const))
     for (const route of inetOf(ns, family).rules.tables.get(RT_TABLE_MAIN)?.routes ?? []) {
       if (route.dev !== dev) continue;
