@@ -163,11 +163,7 @@ export function conclude<Tried extends Outcome>(
       ...tested,
       ...left.map(causeOf),
       ...others.map((one) => candidateCause(one, locate)),
-      // A rejected correction may be that of a right line, so what the packets met stays a cause.
-      ...(best.harm && moves[0].fault.correction
-        ? first.filter((one) => one.remedies.length > 0 || bans.includes(one))
-        : bans
-      )
+      ...bans
         .filter((ban) => ![...moves.map(({ fault }) => fault), ...left].some((one) => isSameCause(one, ban)))
         .map(locate)
         .map(causeOf),

@@ -143,17 +143,17 @@ export class Search<Found extends Examination> {
     const root = { moves: [], found: this.goal.initial, depth: 0 };
     const harmless = [first, this.remedies(false)];
     const all = [...harmless, this.remedies(true), last];
-    if (this.extend(root, harmless)) return;
+    if (this.goal.client === null ? this.extendBriefly(root, harmless) : this.extend(root, harmless)) return;
     const begun = [...this.branches.values()].findLast((branch) => branch !== null);
     for (const design of designs) {
-      if (begun !== undefined && isReplacement() && this.finishRepair(begun, all)) return;
+      if (begun !== undefined && isReplacement() && this.extendBriefly(begun, all)) return;
       if (this.advance(root, design, all)) return;
     }
     this.extend(root, all);
   }
 
-  /** Continues harmless remedies that have removed a fault with disruptive ones, and keeps half of the tries for designs. */
-  private finishRepair(begun: Branch<Found>, proposers: readonly Proposer<Found>[]): boolean {
+  /** Keeps half of the tries for designs, because the remedies of several faults have many orders. */
+  private extendBriefly(begun: Branch<Found>, proposers: readonly Proposer<Found>[]): boolean {
     const hasTries = (): boolean => this.tries < this.goal.maxTries / 2;
     const limited = (propose: Proposer<Found>): Proposer<Found> =>
       function* (found, moves) {
