@@ -10,7 +10,7 @@ import { sourceFates, sourcesWith } from "../../inspect/reach/source-fates.ts";
 import type { DiffOptions, ReachChange, ReachOutcome, ReachRanges } from "../../inspect/reach/types.ts";
 import { INCOMPLETE_NOTE, reachesSocket, shortList } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { isNatGateway } from "../../lab/network/underlay.ts";
+import { isNatGateway, namespaceAt } from "../../lab/network/underlay.ts";
 import {
   addressTexts,
   intersect,
@@ -23,6 +23,7 @@ import {
 } from "../../lab/rules/ranges.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import { GAINED } from "./opened-text.ts";
+import { ruleChange } from "./rule-change.ts";
 import { isFiltered } from "./ssh-probes.ts";
 import { type AbsentNetwork, PUBLIC, type StandIn } from "./stand-ins.ts";
 
@@ -81,13 +82,26 @@ export function searchFrom<T>(
   return [(translates ? labs : []).reduce((inner, one) => () => withoutOwnNat(one, query, inner), work)()];
 }
 
-/** The repair has changed the rules of the machines `edited`, so those rules account for any request that ends there. */
+function hasNewForward(before: Lab, after: Lab, machine: string): boolean {
+  const [old, now] = [before, after].map((lab) => namespaceAt(lab, machine));
+  return (
+    old !== undefined &&
+    now !== undefined &&
+    ruleChange(old, now).added.some(({ action }) => action === "DNAT")
+  );
+}
+
+/** `changed` are the machines of the repair's steps. */
 export function absentAccess(
   before: Lab,
   after: Lab,
   standIns: readonly StandIn[],
-  edited: readonly string[],
+  changed: readonly string[],
 ): AbsentAccess {
+  // A request that ended at such a router had been forwarded to a wrong address, and so was kept from the server too.
+  const routers = distinct(changed).filter(
+    (name) => before.machines.has(name) && hasNewForward(before, after, name),
+  );
   const diffs = standIns.flatMap((standIn) =>
     // A survey makes one class of a block list.
     searchFrom([before, after], standIn, (query) => ({ standIn, ...diffReach(before, after, query, {}) })),
@@ -98,7 +112,7 @@ export function absentAccess(
       const served = one[side].filter((outcome) => isServed(outcome) && outcome.at !== one.from);
       const isKeptOut = (outcome: ReachOutcome): boolean =>
         isRefused(outcome, served) ||
-        (!reachesSocket(outcome) && outcome.verdict !== "closed" && edited.includes(outcome.at));
+        (!reachesSocket(outcome) && outcome.verdict !== "closed" && routers.includes(outcome.at));
       if (served.length === 0 || !one[other].every(isKeptOut)) return [];
       const change = side === "after" ? "opened" : "lost";
       return { ...one, change, [side]: served.map((outcome) => ({ ...outcome, verdict: "open" })) };

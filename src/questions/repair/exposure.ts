@@ -376,9 +376,8 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
   const changed = steps.map(({ machine }) => machine);
   const operators = clients.filter((one) => one === from || !one.includes("/"));
   const access = accessEffects(before, after, changed, operators);
-  const edited = steps.flatMap((one) => (isKind(one, "gateway", ...RULE_KINDS) ? one.machine : []));
   const isIdle = exposes || steps.every((one) => isKind(one, "wait", "condition", "hardware"));
-  const absent = absentAccess(before, after, isIdle ? [] : standInsOf(before, after, senders, from), edited);
+  const absent = absentAccess(before, after, isIdle ? [] : standInsOf(before, after, senders, from), changed);
   return {
     opens,
     exposes,
