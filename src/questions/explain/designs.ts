@@ -1,7 +1,7 @@
 /** Gives `explain` the designs of `check`, for a request that fails between the sites of a cluster. */
 
 import { focusOn } from "../../check/duties/focus.ts";
-import type { Fault } from "../../inspect/failure/failure.ts";
+import { type Fault, isSameCause } from "../../inspect/failure/failure.ts";
 import { wait } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { distinct } from "../../util/group-by.ts";
@@ -10,7 +10,7 @@ import { designMoves, moveOf } from "../plan/items.ts";
 import { positionsOf } from "../plan/sites.ts";
 import { problemOf, surveyCluster } from "../plan/survey.ts";
 import { settledTrial } from "../repair/baseline.ts";
-import type { Move } from "../repair/goal.ts";
+import type { Move, Outcome } from "../repair/goal.ts";
 import { RECOVERY_S } from "../repair/trial.ts";
 import type { RequestGoal } from "./goal.ts";
 
@@ -45,8 +45,12 @@ function withDiagnosis(moves: readonly Move[], own: Fault): Move[] {
   });
 }
 
-/** Yields nothing unless the cluster is broken between its nodes. */
-export function* designsFor(goal: RequestGoal, progress: (text: string) => void): Generator<Move[]> {
+/** Yields nothing unless the cluster is broken between its nodes. `outcomes` are the trials of the search so far. */
+export function* designsFor(
+  goal: RequestGoal,
+  progress: (text: string) => void,
+  outcomes: Iterable<Outcome> = [],
+): Generator<Move[]> {
   const { loaded, lab } = goal.failing;
   const [own] = goal.initial.faults;
   if (goal.failing.deployment() === null || (own.code !== "node-address" && !spansSites(lab))) return;
@@ -59,9 +63,16 @@ export function* designsFor(goal: RequestGoal, progress: (text: string) => void)
   const changes = [{ title: "Wait until the cluster has converged", steps: wait(RECOVERY_S) }];
   const recovery = moveOf({ ...own, changes }, "check");
   let count = 0;
-  for (const design of new Designer(problem, (text) => progress(`[plan] ${text}`)).designs()) {
+  const designer = new Designer(problem, (text) => progress(`[plan] ${text}`));
+  // A correction that the gate has rejected would take every design with it.
+  const rejected = [...outcomes].flatMap(({ harm, moves }) =>
+    harm && moves.length === 1 ? moves[0].fault : [],
+  );
+  if (problem.corrections.some(({ fault }) => rejected.some((one) => isSameCause(one, fault))))
+    designer.dropCorrections();
+  for (const design of designer.designs()) {
     if (design.repairs.length === 0) continue;
-    yield [...problem.corrections, ...withDiagnosis(designMoves(design), own), recovery];
+    yield [...designer.corrections, ...withDiagnosis(designMoves(design), own), recovery];
     if (++count === MAX_DESIGNS) return;
   }
 }

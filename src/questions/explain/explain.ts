@@ -97,7 +97,7 @@ function searchFix(
     onProgress({ tries, maxTries, commands: moves.flatMap(({ remedy }) => commandsOf(remedy)) }),
   );
   search.repair({
-    designs: designsFor(goal, onPlanning),
+    designs: designsFor(goal, onPlanning, search.outcomes),
     *first(found, moves) {
       yield* goal.corrections(moves, () => search.fix !== undefined);
       yield* goal.suspects(found, moves, "unusual");

@@ -184,3 +184,24 @@ ${block([
     expect(checked(oneSite("forward: true", [], "--listen-addr 10.9.0.12")).text).toMatch(/^Why 1\. .* n2/);
   });
 });
+
+test("explain moves a readdressed manager, although the gate rejects the return to its old address", () => {
+  const source = `---
+segments: { lan: { subnet: 10.1.0.0/24 } }
+machines: { n1: { lan: 10.1.0.11, docker: true }, n2: { lan: 10.1.0.12, docker: true } }
+---
+${block([
+  "n1$ docker swarm init; systemctl stop docker",
+  "n1$ ip addr del 10.1.0.11/24 dev eth0; ip addr add 10.1.0.21/24 dev eth0; systemctl start docker",
+  "lab$ wait 20s",
+  "n1$ docker swarm join-token -q worker",
+  "<token>",
+  "n2$ docker swarm join --token <token> 10.1.0.21:2377",
+  "n1$ docker network create -d overlay --attachable app",
+  "n1$ docker service create -d --name web --network app --constraint node.hostname==n2 whoami",
+  "n1$ docker run -d --name box --network app nicolaka/netshoot sleep 1d",
+  "lab$ wait 30s",
+])}`;
+  const { causes, fix } = createLab({ source, run: false }).explain("n1", "docker exec box curl -m 5 web");
+  expect([causes.map(({ code }) => code), fix?.verified]).toEqual([["node-address"], true]);
+});
