@@ -12,8 +12,9 @@ import { journeyOf, journeysOf, liveTraces } from "../engine/trace/journey-of.ts
 import { frameComments } from "../engine/trace/merge.ts";
 import { interfaceLabel } from "../engine/trace/packet-fate.ts";
 import { type PacketPath, packetPaths } from "../engine/trace/packet-paths.ts";
+import { ipHeaderLen } from "../engine/wire/inet.ts";
 import { formatIpPort } from "../engine/wire/ip-address.ts";
-import { IPPROTO_TCP, ipHeaderLen } from "../engine/wire/ipv4.ts";
+import { IPPROTO_TCP } from "../engine/wire/ipv4.ts";
 import { TCP_HLEN, tcpOffsetFlags } from "../engine/wire/tcp.ts";
 import { causeOf } from "../inspect/command/faults.ts";
 import { type EndedCommand, Observation } from "../inspect/command/observation.ts";

@@ -3,7 +3,7 @@
 import { packetText } from "../../analysis/trace/packet-text.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { viewOf } from "../../engine/packet/decode.ts";
-import { ipHeaderLen, ipTotLen } from "../../engine/wire/ipv4.ts";
+import { ipHeaderLen, ipTotLen } from "../../engine/wire/inet.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { resolverOf } from "../../lab/live/live-lab.ts";

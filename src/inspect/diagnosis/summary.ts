@@ -8,7 +8,7 @@ import { hopsOf } from "../../engine/trace/hops.ts";
 import { endText, innermostIp, quotedIp } from "../../engine/trace/inner-packet.ts";
 import { interfaceLabel, type PacketDrop, type PacketFate } from "../../engine/trace/packet-fate.ts";
 import type { PacketPath, Stop } from "../../engine/trace/packet-paths.ts";
-import { ipHeaderLen } from "../../engine/wire/ipv4.ts";
+import { ipHeaderLen } from "../../engine/wire/inet.ts";
 import { TCP_RST, TCP_SYN, tcpDport, tcpSport } from "../../engine/wire/tcp.ts";
 import type { Lab, LabSpec } from "../../lab/lab.ts";
 import { hasAddress } from "../../lab/network/underlay.ts";

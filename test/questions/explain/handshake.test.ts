@@ -21,3 +21,16 @@ test("a datagram for port 53 is no failed lookup", () => {
   const lab = createLab({ file: "up.sh", source });
   expect(lab.explain({ from: "client", to: "10.1.0.10:53/udp" }).verdict).toBe("true");
 });
+
+test("a datagram for port 53 of an IPv6 address is no failed lookup", () => {
+  const source = `#!/bin/sh
+ip netns add web
+ip link add web up type veth peer name eth0 netns web
+ip addr add fd00::1/64 dev web
+ip -n web addr add fd00::2/64 dev eth0
+ip -n web link set eth0 up
+ip netns exec web socat UDP6-RECVFROM:53,fork PIPE &
+`;
+  const lab = createLab({ file: "up.sh", source });
+  expect(lab.explain({ from: "host", to: "[fd00::2]:53/udp" }).verdict).toBe("true");
+});
