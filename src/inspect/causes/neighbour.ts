@@ -142,6 +142,9 @@ function silentNeighbourFault(failure: Failure, dev: NetDevice, owner: Attachmen
 /** Explains a next hop that is not on the link at all. */
 function absentNeighbourFault(failure: Failure, dev: NetDevice, nextHop: number): Fault {
   const { lab, machine, wire, journey } = failure;
+  // A tunnel with `dev` takes a peer without a route for a neighbour.
+  if (nextHop === wire.daddr && wire.isTunnel && routeTo(dev.ns, nextHop) === null)
+    return missingRouteFault(failure, dev.ns, nextHop);
   const [place, address] = [placeText(journey.fate), formatIp(nextHop)];
   const owner = ownerOf(lab, nextHop);
   const routes = dev.ns.name === "host" ? routeRemedies(failure, machine, wire.daddr) : [];

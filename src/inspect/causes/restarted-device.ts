@@ -1,4 +1,4 @@
-/** A device is back after a restart, but not the routes into a tunnel or the devices above it, which Linux has deleted. */
+/** A device is back after a restart, but not the routes into or below a tunnel, or the devices above it, which Linux has deleted. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { citationOf } from "../../engine/core/provenance.ts";
@@ -20,7 +20,8 @@ function isMissed(ns: NetNs, address: IpAddr, { route, cause }: LostRoute): bool
   return present === undefined || (present.prefixLen < route.prefixLen && !isTunnelDevice(present.dev));
 }
 
-function faultOf(ns: NetNs, lost: LostRoute): Fault | null {
+/** `isToPeer` says that the route led to the other end of a tunnel. */
+function faultOf(ns: NetNs, lost: LostRoute, isToPeer: boolean): Fault | null {
   const { route, cause, event } = lost;
   const { name, ops } = route.dev!;
   const place = placeText({ machine: ns.kernel.name, netns: ns.name });
@@ -30,7 +31,7 @@ function faultOf(ns: NetNs, lost: LostRoute): Fault | null {
     const message = `${place} lost its ${ops.kind} device ${name} ${when}. Create it again, with its addresses and routes, after each restart of ${cause.name}`;
     return fault("link-down", objectAt(ns, "interface", name), message);
   }
-  if (!dev?.isUp || !isTunnelDevice(dev) || route.protocol === RTPROT_KERNEL) return null;
+  if (!dev?.isUp || !(isToPeer || isTunnelDevice(dev)) || route.protocol === RTPROT_KERNEL) return null;
   const message = `${place} lost the route \`${routeSpec(ns, route)}\` ${when}`;
   return fault("no-route", routeObject(ns, route), message, [
     { ...remedy(routeEdit(ns, "add", route)), effect: "completes" },
@@ -39,15 +40,17 @@ function faultOf(ns: NetNs, lost: LostRoute): Fault | null {
 
 /** Leaves the nodes of a cluster to their orchestrator's detectors. */
 export function restartedDeviceFault(failure: Failure): Fault | null {
-  const { lab, nodes, request, journey, connection } = failure;
+  const { lab, nodes, request, journey, connection, wire } = failure;
   const lookups = [...request.hops, ...journey.hops].map(({ machine, netns, after }) => ({
     ns: namespaceOf(lab, machine, netns),
     address: parseIp(after.dst),
   }));
-  for (const { ns, address } of [...lookups, { ns: failure.ns, address: connection.address }]) {
+  const peer = wire.isTunnel ? wire.daddr : null;
+  const last = [connection.address, peer].map((address) => ({ ns: failure.ns, address }));
+  for (const { ns, address } of [...lookups, ...last]) {
     if (ns === undefined || address === null || nodes.some(({ name }) => name === ns.kernel.name)) continue;
     const lost = lostRoutesOf(ns).find((one) => isMissed(ns, address, one));
-    const found = lost && faultOf(ns, lost);
+    const found = lost && faultOf(ns, lost, address === peer);
     if (found) return { ...found, lostRoute: { netns: ns.name, address, dev: lost.route.dev!.name } };
   }
   return null;

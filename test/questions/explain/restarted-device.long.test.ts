@@ -57,3 +57,15 @@ test("as in Linux, only the main table loses the routes whose source was on the 
   );
   expect(stdout).toBe("10.7.0.0/24 dev eth0 table 7 scope link src 10.9.0.1 \n");
 });
+
+test.each([
+  ["ip link set eth0 down; ip link set eth0 up", "lost the route `default via 10.1.0.1"],
+  ["ip route del default", "route"],
+])("after `%s`, VXLAN lacks the route to its peer, and not an ARP reply", (change, message) => {
+  const overlay = (host: number) => vxlan(host).replace(/t0 remote \S+/, `eth0 remote 10.${3 - host}.0.2`);
+  const { causes, fix } = explain(`a$ ${overlay(1)}`, `b$ ${overlay(2)}`, `a$ ${change}`);
+  expect(causes).toMatchObject([
+    { code: "no-route", machine: "a", message: expect.stringContaining(message) },
+  ]);
+  expect(JSON.stringify(fix)).toContain("via 10.1.0.1");
+});
