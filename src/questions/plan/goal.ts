@@ -24,7 +24,7 @@ import { portLabel } from "./flows.ts";
 import { completedPlan, moveOf, remedyMove, withChanges } from "./items.ts";
 import { exposedNetworks } from "./layouts.ts";
 import { narrowedMoves } from "./narrowing.ts";
-import { rootFindings } from "./reasons.ts";
+import { isTakenByService, rootFindings } from "./reasons.ts";
 import type { Repair } from "./repairs.ts";
 import { positionsOf } from "./sites.ts";
 import type { Survey } from "./survey.ts";
@@ -52,8 +52,7 @@ export const isOfDesign = ({ link, blocksControl, cause: { code } }: Finding): b
 
 /** No design helps while a service takes the traffic between the nodes. */
 export const needsDesign = (findings: readonly Finding[]): boolean =>
-  findings.some(isOfDesign) &&
-  !findings.some(({ link, cause }) => link && cause.code === "firewall" && cause.object.kind === "service");
+  findings.some(isOfDesign) && !findings.some(isTakenByService);
 
 /** Reports whether a move only changes rules or routes, which takes effect at once and restarts nothing. */
 const isKernelRepair = ({ remedy: { disruption, steps } }: Move): boolean =>

@@ -23,6 +23,10 @@ const evidenceOf = (findings: readonly Finding[]): string[] => [
   ...distinct(findings.flatMap(({ cause }) => caveatsOfCause(cause))),
 ];
 
+/** Reports whether a service takes a port or an address that the nodes need to reach each other. */
+export const isTakenByService = ({ link, cause: { code, object } }: Finding): boolean =>
+  link !== undefined && object.kind === "service" && (code === "firewall" || code === "subnet-overlap");
+
 /** Omits the consequences: tables that blocked gossip has left stale, and losses without a cause beside known ones. */
 export function rootFindings(findings: readonly Finding[]): Finding[] {
   const known = findings.filter(({ cause }) => cause.code !== "unknown");

@@ -205,3 +205,21 @@ ${block([
   const { causes, fix } = createLab({ source, run: false }).explain("n1", "docker exec box curl -m 5 web");
   expect([causes.map(({ code }) => code), fix?.verified]).toEqual([["node-address"], true]);
 });
+
+test("a Service that takes a node's public address is no reason to obtain a public server", () => {
+  const { text } = checked(`---
+kubernetes: { control-plane: n1, proxy: ipvs, flannel: wireguard }
+segments: { a: { subnet: 10.1.0.0/24 }, b: { subnet: 10.2.0.0/24 }, wan: { subnet: 203.0.113.0/24 } }
+machines:
+  cloud: { a: 10.1.0.1, wan: 203.0.113.2, nat: { public: { n1: 203.0.113.11 } } }
+  home: { b: 10.2.0.1, wan: 203.0.113.3, nat: home }
+  n1: { a: 10.1.0.11, kubernetes: { public-ip: 203.0.113.11 } }
+  n2: { b: 10.2.0.11, kubernetes: { public-ip: 203.0.113.3 } }
+---
+${block([
+  "n1$ kubectl create deployment web --image traefik/whoami",
+  "n1$ kubectl expose deployment web --port 80 --external-ip 203.0.113.11",
+])}`);
+  expect(text).toContain("1. The Service default/web has the external address 203.0.113.11");
+  expect(text).not.toContain("No plan can work");
+});
