@@ -117,8 +117,8 @@ export function xfrmStateAdd(ns: NetNs, spec: XfrmStateSpec, cipher: AeadFactory
 }
 
 /**
- * Updates a state's selector, limits and UDP ports, but not its key (xfrm_state_update). Throws ESRCH if there is none,
- * and EINVAL if the update would add or remove UDP encapsulation.
+ * Updates a state's limits, UDP ports and interface ID, but not its key or selector (xfrm_state_update). Throws ESRCH if
+ * there is none, and EINVAL if the update would add or remove UDP encapsulation.
  */
 export function xfrmStateUpdate(ns: NetNs, spec: XfrmStateSpec): void {
   checkSpec(spec);
@@ -127,8 +127,10 @@ export function xfrmStateUpdate(ns: NetNs, spec: XfrmStateSpec): void {
   if ((x.encap === null) !== (spec.encap === undefined)) throw new SysError("EINVAL");
   ipv4Of(ns).flushRoutes();
   x.encap = spec.encap ?? null;
-  x.sel = spec.sel;
+  x.ifId = spec.ifId || x.ifId;
   x.limits = spec.limits;
+  x.isDying = false;
+  if (x.current.useTime !== 0 && !x.checkExpire(ns.kernel.sim.now)) xfrmOf(ns).removeState(x);
 }
 
 /** Returns a state. Throws ESRCH if there is none. */

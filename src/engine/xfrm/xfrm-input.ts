@@ -19,13 +19,14 @@ import { ipRcvFinish } from "../ipv4/ip-input.ts";
 import { ipv4Of } from "../ipv4/ipv4-net.ts";
 import { ipRouteOutput } from "../ipv4/route/route.ts";
 import { updatePmtu } from "../ipv4/route/route-exception.ts";
+import { ipDoRedirect } from "../ipv4/route/route-redirect.ts";
 import { in6DevOf } from "../ipv6/inet6-device.ts";
 import { ip6RcvFinish } from "../ipv6/ip6-input.ts";
 import { ipv6Of } from "../ipv6/ipv6-net.ts";
-import { icmpErrno } from "../socket/icmp-errno.ts";
+import { icmpErrno, isIcmpAdvice } from "../socket/icmp-errno.ts";
 import { ESP_HLEN, espSeq, espSpi } from "../wire/esp.ts";
 import { ETH_P_IPV6 } from "../wire/ethernet.ts";
-import { ICMP_DEST_UNREACH, ICMP_HLEN, ICMP_TIME_EXCEEDED } from "../wire/icmp.ts";
+import { ICMP_DEST_UNREACH, ICMP_HLEN, ICMP_REDIRECT, ICMP_TIME_EXCEEDED } from "../wire/icmp.ts";
 import { ipDaddr, ipHeaderLen, ipSaddr, ipSealHeader, isIp6Header } from "../wire/inet.ts";
 import { IP_HLEN, IPPROTO_ICMP } from "../wire/ipv4.ts";
 import { espInput } from "./esp4.ts";
@@ -61,7 +62,8 @@ export function espRcv(ns: NetNs, skb: Skb, isInUdp: boolean): void {
   }
   const seq = espSeq(view, skb.data);
   const now = ns.kernel.sim.now;
-  if (x.expired || !x.replayCheck(seq) || !x.checkExpire(now)) {
+  if (!x.replayCheck(seq) || !x.checkExpire(now)) {
+    if (x.expired) net.removeState(x);
     dropInbound(ns, skb, x.expired ? MIB.XfrmInStateExpired : MIB.XfrmInStateSeqError);
     return;
   }
@@ -72,7 +74,7 @@ export function espRcv(ns: NetNs, skb: Skb, isInUdp: boolean): void {
     return;
   }
   x.replayAdvance(seq);
-  x.count(skb.tail - skb.data);
+  x.count(skb.tail - skb.data, ns.kernel.sim);
   if (skb.trace !== null) skb.trace.add(TRACE_XFRM_IN, spi, seq, x);
   const path = skb.secPath as readonly XfrmState[] | null;
   skb.secPath = path === null ? x.secPath : [...path, x];
@@ -154,15 +156,18 @@ function reinject(skb: Skb): void {
   if (flow === FLOW_RECORDED) flowCache.stopRecording();
 }
 
-/** Handles an ICMP error about a sent ESP packet: lowers the path MTU if the SA is known (esp4_err). */
+/** Handles an ICMP error about a sent ESP packet: learns a path MTU or a redirect if the SA is known (esp4_err). */
 function espErr(ns: NetNs, skb: Skb, type: number, code: number, info: number): void {
-  if (icmpErrno(skb, type, code) !== "EMSGSIZE") return;
+  const isRedirect = type === ICMP_REDIRECT && isIcmpAdvice(skb, type);
+  if (!isRedirect && icmpErrno(skb, type, code) !== "EMSGSIZE") return;
   const { view, data } = skb;
   const daddr = ipDaddr(view, data);
   const spi = espSpi(view, data + ipHeaderLen(view, data));
   if (xfrmOf(ns).lookupState(skb.mark, daddr, spi) === null) return;
   const dst = ipRouteOutput(ns, daddr, ipSaddr(view, data), 0, 0);
-  if (dst !== null) updatePmtu(ns, dst, daddr, info);
+  if (dst === null) return;
+  if (isRedirect) ipDoRedirect(ns, skb, dst, code, info);
+  else updatePmtu(ns, dst, daddr, info);
 }
 
 /** Returns the IP protocol handler for ESP. */

@@ -62,12 +62,13 @@ export function xfrmLookup(net: XfrmNet, route: Dst, ifId: number): Dst {
   if (ifId === 0 && net.flow.family === 4 && isExempt(route)) return route;
   const policy = net.lookupPolicy(XFRM_POLICY_OUT, ifId);
   if (policy === null) return route;
+  const { action, tmpl, mark } = policy.spec;
+  const x = tmpl === null ? null : net.findState(tmpl, mark.value & mark.mask, ifId);
+  if (x === null && action === "allow" && tmpl?.optional === false)
+    return bundleOf(net, route, route, NO_STATE);
   usePolicy(policy, net.ns.kernel.sim.now);
-  const { action, tmpl } = policy.spec;
   if (action === "block") return bundleOf(net, route, route, BLOCKED);
-  if (tmpl === null) return route;
-  const x = net.findState(tmpl, ifId);
-  if (x === null) return tmpl.optional ? route : bundleOf(net, route, route, NO_STATE);
+  if (x === null) return route;
   const path = x.isTunnel ? tunnelRoute(net, x) : route;
   return path === null ? bundleOf(net, route, route, NO_PATH) : bundleOf(net, route, path, x);
 }

@@ -92,8 +92,8 @@ export class XfrmNet {
     return null;
   }
 
-  /** Returns the newest state that matches a template for an outgoing packet, or null (xfrm_state_find). */
-  findState(tmpl: XfrmTmpl, ifId: number): XfrmState | null {
+  /** Returns the best state for a policy's template and mark and the outgoing `flow`, or null (xfrm_state_find). */
+  findState(tmpl: XfrmTmpl, mark: number, ifId: number): XfrmState | null {
     const { flow } = this;
     const { reqid, spi } = tmpl;
     const isTunnel = tmpl.mode === "tunnel";
@@ -104,11 +104,11 @@ export class XfrmNet {
     for (let i = list.length - 1; i >= 0; i--) {
       const x = list[i];
       const { spec } = x;
-      if (spec.reqid !== (reqid | 0) || (spi !== 0 && spec.spi !== spi) || x.expired) continue;
+      if (spec.reqid !== (reqid | 0) || (spi !== 0 && spec.spi !== spi)) continue;
       if (x.isTunnel !== isTunnel || x.ifId !== ifId) continue;
       if (spec.saddr !== saddr && spec.saddr !== 0 && saddr !== 0) continue;
-      if ((flow.mark & spec.mark.mask) !== spec.mark.value || !selectorMatch(x.sel, flow)) continue;
-      if (best === null || best.current.addTime < x.current.addTime) best = x;
+      if ((mark & spec.mark.mask) !== spec.mark.value || !selectorMatch(x.sel, flow)) continue;
+      if (best === null || isBetter(x, best)) best = x;
     }
     return best;
   }
@@ -124,6 +124,11 @@ export class XfrmNet {
     }
     return null;
   }
+}
+
+/** Prefers a state within its soft limits, and then the newer one (xfrm_state_look_at). */
+function isBetter(x: XfrmState, other: XfrmState): boolean {
+  return x.isDying === other.isDying ? x.current.addTime > other.current.addTime : other.isDying;
 }
 
 function addTo(map: Map<number, XfrmState[]>, key: number, x: XfrmState): void {

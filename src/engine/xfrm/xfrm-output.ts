@@ -12,12 +12,12 @@ import { MIB, snmpInc } from "../core/snmp.ts";
 import { TRACE_XFRM_OUT } from "../core/trace.ts";
 import { icmpSend } from "../ipv4/icmp.ts";
 import { ignoresDf, ipFinishHeader, ipLocalOut } from "../ipv4/ip-output.ts";
-import { ipv4Of } from "../ipv4/ipv4-net.ts";
 import { ETH_P_IPV6 } from "../wire/ethernet.ts";
 import { ICMP_DEST_UNREACH, ICMP_FRAG_NEEDED } from "../wire/icmp.ts";
 import { ipHeaderLen } from "../wire/inet.ts";
 import { IP_DF, ipDaddr, ipFragOff } from "../wire/ipv4.ts";
 import { espOutput } from "./esp4.ts";
+import { xfrmOf } from "./xfrm-net.ts";
 import type { XfrmState } from "./xfrm-state.ts";
 import { tunnelEncap } from "./xfrm-tunnel.ts";
 
@@ -31,8 +31,7 @@ export function xfrmOutput(skb: Skb, x: XfrmState): void {
     else rec.limitLength(room);
   }
   // A replay counts its rules before it waits in the backlog, where another packet could use up the state.
-  if (rec !== null && Math.min(x.limits.hardBytes, x.limits.hardPackets) < Infinity)
-    rec.abort("an SA with a hard limit");
+  if (rec !== null && x.hasLimitAhead) rec.abort("an SA with a limit");
   const { drops } = skb.pool;
   const loops = drops[DROP.LOOP];
   if (rec === null) transform(skb, x);
@@ -83,14 +82,15 @@ function xfrmOutputOne(skb: Skb, x: XfrmState): void {
   const { ns } = skb.dst!.dev;
   // Sequence numbers must not wrap under one key.
   if (!x.checkExpire(ns.kernel.sim.now) || x.replayOseq === -1) {
-    if (x.expired) ipv4Of(ns).flushRoutes();
+    if (x.expired) xfrmOf(ns).removeState(x);
+    if (x.expired && skb.sk !== null) ns.kernel.xmitError = "EINVAL";
     snmpInc(ns, x.expired ? MIB.XfrmOutStateExpired : MIB.XfrmOutStateSeqError);
     skb.drop(DROP.XFRM_STATE);
     return;
   }
   const seq = (x.replayOseq + 1) | 0;
   x.replayOseq = seq;
-  x.count(skb.tail - skb.data - ipHeaderLen(skb.view, skb.data));
+  x.count(skb.tail - skb.data - ipHeaderLen(skb.view, skb.data), ns.kernel.sim);
   if (skb.trace !== null) skb.trace.keepCleartext(skb.bytes.subarray(skb.data, skb.tail));
   espOutput(x, skb, seq);
   if (skb.trace !== null) skb.trace.add(TRACE_XFRM_OUT, x.spec.spi, seq, x);

@@ -1,5 +1,6 @@
 /** Security associations (struct xfrm_state; net/xfrm/xfrm_state.c, xfrm_replay.c). */
 import type { LazyCipher } from "../core/flow-cache/lazy-encap.ts";
+import type { Sim } from "../sim/sim.ts";
 import { EPOCH_SECONDS } from "../sim/wall-clock.ts";
 import type { AeadCipher } from "./aead.ts";
 import type { XfrmMark, XfrmSelector } from "./xfrm-selector.ts";
@@ -87,8 +88,8 @@ export function realSeconds(nowNs: number): number {
 export class XfrmState {
   readonly spec: XfrmStateSpec;
   readonly isTunnel: boolean;
-  readonly ifId: number;
-  sel: XfrmSelector;
+  ifId: number;
+  readonly sel: XfrmSelector;
   limits: XfrmLimits;
   /** Null for plain ESP. */
   encap: XfrmEncap | null;
@@ -113,6 +114,8 @@ export class XfrmState {
   lastUsedNs = 0;
   /** Whether a hard limit has been reached, so that all packets are dropped. */
   expired = false;
+  /** Whether a soft limit has been reached, so that new lookups prefer another state. */
+  isDying = false;
   /** The shared secpath of packets that passed only this state. */
   readonly secPath: readonly XfrmState[];
 
@@ -135,19 +138,27 @@ export class XfrmState {
     return this.spec.icvBits >> 3;
   }
 
+  /** Whether a further packet may reach a limit. */
+  get hasLimitAhead(): boolean {
+    const { hardBytes, hardPackets, softBytes, softPackets } = this.limits;
+    if (Math.min(hardBytes, hardPackets) < Infinity) return true;
+    return !this.isDying && Math.min(softBytes, softPackets) < Infinity;
+  }
+
   /**
-   * Updates the times of use for a packet, and returns false if a hard limit has been reached
-   * (xfrm_state_check_expire).
+   * Notes the first use, and returns false if a hard limit has been reached (xfrm_state_check_expire). The caller
+   * must then remove the state.
    */
   checkExpire(nowNs: number): boolean {
     const { current, limits } = this;
-    this.lastUsedNs = nowNs;
     if (current.useTime === 0) current.useTime = realSeconds(nowNs);
     if (current.bytes >= limits.hardBytes || current.packets >= limits.hardPackets) this.expired = true;
+    if (current.bytes >= limits.softBytes || current.packets >= limits.softPackets) this.isDying = true;
     return !this.expired;
   }
 
-  count(lengthBytes: number): void {
+  count(lengthBytes: number, { now }: Sim): void {
+    this.lastUsedNs = now;
     this.current.bytes += lengthBytes;
     this.current.packets++;
   }

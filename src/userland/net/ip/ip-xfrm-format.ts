@@ -143,7 +143,7 @@ export function stateText(x: XfrmState, ns: NetNs, stats: boolean): string {
   text += `\taead ${spec.algorithm} 0x${keyText(ns.kernel.sim.keys.substitutes.shown(spec.givenKey ?? spec.key))}${stats ? ` (${spec.key.length * 8} bits)` : ""} ${spec.icvBits}\n`;
   if (x.encap !== null)
     text += `\tencap type espinudp sport ${x.encap.sport} dport ${x.encap.dport} addr ${formatIp(x.encap.originalAddr)}\n`;
-  if (ns.kernel.reportsXfrmLastUse && x.current.useTime !== 0)
+  if (ns.kernel.reportsXfrmLastUse && x.current.packets !== 0)
     text += `\tlastused ${timeText(realSeconds(x.lastUsedNs))}\n`;
   const [seq, oseq] = [x.replaySeq, x.replayOseq].map((number) => `0x${(number >>> 0).toString(16)}`);
   text += `\tanti-replay context: seq ${seq}, oseq ${oseq}, bitmap ${hex8(x.replayBitmap)}\n`;

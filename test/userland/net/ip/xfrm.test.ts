@@ -136,7 +136,7 @@ describe("ip xfrm state", () => {
 `);
   });
 
-  test("update changes the selector but not the key", () => {
+  test("update changes neither the selector nor the key", () => {
     const a = ns();
     ipText(a, `xfrm state add ${ID} spi 9 ${AEAD} 64`);
     ipText(a, `xfrm state update ${ID} spi 9 ${AEAD.replace("0x00", "0xff")} 64 sel proto udp`);
@@ -145,7 +145,7 @@ describe("ip xfrm state", () => {
 	replay-window 0 
 	aead rfc4106(gcm(aes)) ${KEY} 64
 	anti-replay context: seq 0x0, oseq 0x0, bitmap 0x00000000
-	sel src 0.0.0.0/0 dst 0.0.0.0/0 proto udp 
+	sel src 0.0.0.0/0 dst 0.0.0.0/0 
 `);
     ipText(a, "xfrm state deleteall src 10.0.0.2");
     expect(ipText(a, "xfrm state count")).toBe("\t SAD count 0\n");
