@@ -174,6 +174,15 @@ test.each([
   expect(lab.ct.earlyDrop()).toBe(finds);
 });
 
+test("lasting connections do not stop the evictions of a table that fills its buckets", () => {
+  const lab = makeLab();
+  lab.ct.limits.max = 512;
+  lab.ct.limits.buckets = 512;
+  for (let port = 1; port <= 1000; port++) send(lab, port)!.status |= port <= 70 ? IPS_ASSURED : 0;
+  expect(lab.ct.stats).toMatchObject({ earlyDrop: 488, drop: 0 });
+  expect(ports(lab).filter((port) => port <= 70)).toHaveLength(70);
+});
+
 test("entries end at their own times, also if a timeout was shortened", () => {
   const lab = makeLab();
   for (const [port, seconds] of [

@@ -9,6 +9,7 @@
 import { mix32 } from "../../../util/hash.ts";
 import { type Conn, CT_KEY, CT_ORIG, CT_REPL, type CtDir } from "./conn.ts";
 import type { ConnStore } from "./conn-store.ts";
+import type { Tuple } from "./tuple.ts";
 
 const INITIAL_SLOTS = 64;
 /** Growth factor. A factor above 2 keeps the cost of rehashing small. */
@@ -85,6 +86,14 @@ export class ConnTable {
     for (let i = this.replHash(conn) & mask; slots[2 * i + 1] !== 0; i = (i + 1) & mask)
       if (slots[2 * i + 1] >> 2 === conn.id) return true;
     return false;
+  }
+
+  /** Returns the ID of a random connection, which a tuple and `n` select. The table must not be empty. */
+  sample({ src, dst, sport, dport, proto }: Tuple, n: number): number {
+    const { slots, mask } = this;
+    let i = mix32(this.hash(src, dst, sport, dport, proto, n)) & mask;
+    while (slots[2 * i + 1] === 0) i = (i + 1) & mask;
+    return slots[2 * i + 1] >> 2;
   }
 
   private isFree(hash: number): boolean {

@@ -59,6 +59,8 @@ const GC_INTERVAL_NS = SEC;
 const GC_HORIZON_NS = 29 * SEC;
 /** Number of entries to scan for an eviction candidate when the table is full. */
 const EARLY_DROP_SCAN = 64;
+/** Number of hash buckets in which Linux looks for one. */
+const NF_CT_EVICTION_RANGE = 8;
 
 /** Counters of `conntrack -S` (struct ip_conntrack_stat). */
 export class ConntrackStats {
@@ -333,19 +335,22 @@ export class Conntrack {
    * none.
    */
   earlyDrop(): boolean {
-    const { list, store } = this;
-    let id = list.first;
-    for (let i = 0; i < EARLY_DROP_SCAN && id !== NO_CONN; i++) {
-      const conn = store.conn(id);
-      if (conn.flows > 0) this.ns.kernel.flowCache.refresh(conn);
-      if (conn.timeoutNs <= this.now) return this.expire(conn);
-      if ((conn.status & (IPS_ASSURED | IPS_FIXED_TIMEOUT)) === 0) {
-        this.stats.earlyDrop++;
-        return this.end(conn, CT_EVICTED, this.limits.max);
-      }
-      id = list.next(id);
-    }
+    const { list, table } = this;
+    for (let i = 0, id = list.first; i < EARLY_DROP_SCAN && id !== NO_CONN; i++, id = list.next(id))
+      if (this.evict(id)) return true;
+    // The oldest entries may all be lasting connections. Linux hashes each entry twice, and searches random buckets.
+    const samples = Math.min((2 * NF_CT_EVICTION_RANGE * this.count) / this.limits.buckets, EARLY_DROP_SCAN);
+    for (let n = 1; n <= samples; n++) if (this.evict(table.sample(this.tuple, n))) return true;
     return false;
+  }
+
+  private evict(id: number): boolean {
+    const conn = this.store.conn(id);
+    if (conn.flows > 0) this.ns.kernel.flowCache.refresh(conn);
+    if (conn.timeoutNs <= this.now) return this.expire(conn);
+    if ((conn.status & (IPS_ASSURED | IPS_FIXED_TIMEOUT)) !== 0) return false;
+    this.stats.earlyDrop++;
+    return this.end(conn, CT_EVICTED, this.limits.max);
   }
 
   /** Deletes expired entries and schedules the next pass. Most passes only visit {@link expiring}. */
