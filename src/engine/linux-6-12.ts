@@ -18,6 +18,8 @@ export const linux612Init: PernetInit = (ns) => {
   ns.kernel.natReusesClosedPorts = true;
   ns.kernel.natAllowsReverseClash = true;
   ns.kernel.inheritsHelpers = false;
+  ns.kernel.outlastsInexactRst = true;
+  ns.kernel.nftUpdatesTimeouts = true;
   ns.kernel.recentMaxHits = 0xffff;
   ns.kernel.reportsXfrmLastUse = true;
   ns.kernel.fqHasFastPath = true;

@@ -85,6 +85,10 @@ export class Kernel {
   natAllowsReverseClash = false;
   /** Whether an expected connection gets the helper of its master, as in the recorded Linux 6.1 but not in 6.12. */
   inheritsHelpers = true;
+  /** Whether a RST that leaves a conntrack entry established gives it 300 s (Linux 6.12.122), and not 10 s. */
+  outlastsInexactRst = false;
+  /** Whether `nft add element` changes the timeout of an existing element, which is listed unless it is the set's (6.12). */
+  nftUpdatesTimeouts = false;
   /** Reports whether the machine's iptables and ip6tables keep their rules in nf_tables. */
   usesNfTables: () => boolean = () => false;
   /** The maximum hit count of the `recent` match. It is 65535 since Linux 6.11. */

@@ -76,8 +76,8 @@ export function nftAddElements(
   const { spec } = set;
   const { now } = ns.kernel.sim;
   checkChangeable(table, set);
-  if (spec.life !== null) set.elements = set.elements.filter((one) => isAlive(one, now));
-  const all = [...set.elements];
+  const all = liveElements(ns, set);
+  const renewed = new Map<NftElement, NftElement>();
   const known = indexCandidates(all, elements);
   const mayOverlap =
     spec.interval && (spec.types.length > 1 || elements.length === 1 || !areDisjoint([...all, ...elements]));
@@ -90,7 +90,11 @@ export function nftAddElements(
     const existing = known.get(String(element.key));
     if (existing !== undefined && (create || !sameData(existing, element)))
       throw new NftError("EEXIST", "element", i);
-    if (existing !== undefined) return;
+    if (existing !== undefined) {
+      const isChanged = input.life?.expires || element.life?.timeout !== existing.life?.timeout;
+      if (isChanged && ns.kernel.nftUpdatesTimeouts) renewed.set(existing, withTimeoutOf(existing, element));
+      return;
+    }
     checkData(table, spec, element, i);
     if (!spec.autoMerge && set.limit > 0 && all.length >= set.limit)
       throw new NftError("ENFILE", "element", i);
@@ -99,7 +103,8 @@ export function nftAddElements(
     checkSetSize(all.push(element));
     known.set(String(element.key), element);
   });
-  const result = spec.autoMerge ? merged(all) : all;
+  const updated = renewed.size === 0 ? all : all.map((one) => renewed.get(one) ?? one);
+  const result = spec.autoMerge ? merged(updated) : updated;
   if (spec.autoMerge && set.limit > 0 && result.length > set.limit)
     throw new NftError("ENFILE", "element", elements.length - 1);
   set.elements = result;
@@ -133,7 +138,20 @@ function withLifetime(element: NftElement, { timeout, states }: NftDynamicSetSpe
   const own = element.life;
   const kept = own !== undefined && own.states.length > 0 ? own.states : states;
   const left = own?.expires || own?.timeout || timeout;
-  return { ...element, life: new NftElementState(own?.timeout ?? 0, left > 0 ? now + left : 0, kept) };
+  const ownTimeout = own === undefined || own.timeout === timeout ? 0 : own.timeout;
+  return { ...element, life: new NftElementState(ownTimeout, left > 0 ? now + left : 0, kept) };
+}
+
+/** Copies an element with its counters and limits, so that a failed transaction can restore the old timeout. */
+function withTimeoutOf(element: NftElement, { life }: NftElement): NftElement {
+  const old = element.life;
+  if (old === undefined || life === undefined) return element;
+  return { ...element, life: new NftElementState(life.timeout, life.expires, old.states, old.tests) };
+}
+
+/** Returns the elements of a set that have not expired. */
+export function liveElements({ kernel }: NetNs, { elements }: NftSet): NftElement[] {
+  return elements.filter((one) => isAlive(one, kernel.sim.now));
 }
 
 /** Throws EBUSY if the set is constant and a rule refers to it. */
@@ -201,7 +219,8 @@ export function nftDeleteElements(
 ): void {
   const set = nftSet(ns, ref, name);
   checkChangeable(nftTable(ns, ref), set);
-  const known = indexCandidates(set.elements, elements);
+  const live = liveElements(ns, set);
+  const known = indexCandidates(live, elements);
   const deleted = new Set<NftElement>();
   elements.forEach(({ key }, i) => {
     const { interval } = set.spec;
@@ -210,13 +229,13 @@ export function nftDeleteElements(
     // (nft_pipapo_deactivate).
     const removed =
       interval && key.length > 1
-        ? set.elements.find((one) => overlap(one.key, first) && !deleted.has(one))
+        ? live.find((one) => overlap(one.key, first) && !deleted.has(one))
         : known.get(String(key));
     if (removed === undefined || deleted.has(removed))
       throw new NftError("ENOENT", interval && key.length === 1 ? "interval" : "element", i);
     deleted.add(removed);
   });
-  set.elements = set.elements.filter((one) => !deleted.has(one));
+  set.elements = live.filter((one) => !deleted.has(one));
 }
 
 export function nftFlushSet(ns: NetNs, ref: NftTableRef, name: string): void {
@@ -239,7 +258,7 @@ export function nftGetElements(
   name: string,
   keys: readonly NftElement[],
 ): readonly NftElement[] {
-  const { elements } = nftSet(ns, ref, name);
+  const elements = liveElements(ns, nftSet(ns, ref, name));
   return keys.map(({ key }) => {
     const found = elements.find((one) => overlap(one.key, key));
     if (found === undefined) throw new NftError("ENOENT", "command");

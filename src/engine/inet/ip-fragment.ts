@@ -9,7 +9,7 @@ import { DROP } from "../core/drop-reason.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import { PACKET_HOST, type Skb } from "../core/skb.ts";
-import { MIB, snmpInc } from "../core/snmp.ts";
+import { MIB, MIB_COUNT, type MibOwner, snmpInc } from "../core/snmp.ts";
 import { spoilIfMixed } from "../core/stand-in-cipher.ts";
 import { TRACE_DEFRAG_WAIT } from "../core/trace.ts";
 import { SEC } from "../sim/sim.ts";
@@ -101,21 +101,42 @@ class FragmentQueue {
 /** Tells the sender of a first fragment that the others did not arrive. The caller keeps the packet. */
 type ReportTimeout = (ns: NetNs, first: Skb, isConntrack: boolean) => void;
 
+/** The settings and counters of a set of queues. */
+interface QueueOwner extends MibOwner {
+  readonly sysctls: Pick<InetNet["sysctls"], "ipfragTime" | "ipfragHighThresh">;
+}
+
+/** IPv6 conntrack has its own settings, and counts only its timeouts (nf_conntrack_reasm.c). Nothing reads this `mib`. */
+export const NF_FRAG6: QueueOwner = {
+  mib: new Float64Array(MIB_COUNT),
+  sysctls: { ipfragTime: 60, ipfragHighThresh: 4194304 },
+};
+
 export class FragmentQueues {
   readonly family: IpFamily;
   private readonly reportTimeout: ReportTimeout;
   readonly ns: NetNs;
   private readonly byKey = new Map<number, FragmentQueue>();
   private memBytes = 0;
+  private readonly owner: QueueOwner | null;
+  private conntrack6: FragmentQueues | null = null;
 
-  constructor(ns: NetNs, family: IpFamily, reportTimeout: ReportTimeout) {
+  constructor(ns: NetNs, family: IpFamily, reportTimeout: ReportTimeout, owner: QueueOwner | null = null) {
+    this.owner = owner;
     this.ns = ns;
     this.family = family;
     this.reportTimeout = reportTimeout;
   }
 
-  get net(): InetNet {
-    return inetOf(this.ns, this.family);
+  get net(): QueueOwner {
+    return this.owner ?? inetOf(this.ns, this.family);
+  }
+
+  /** Returns the queues that hold the fragments of `user`. */
+  of(user: number): FragmentQueues {
+    if (this.family === 4 || user === IP_DEFRAG_LOCAL_DELIVER) return this;
+    this.conntrack6 ??= new FragmentQueues(this.ns, 6, this.reportTimeout, NF_FRAG6);
+    return this.conntrack6;
   }
 
   /** Returns the queue for the datagram that `skb` belongs to, creating it if needed. */
@@ -156,6 +177,7 @@ export class FragmentQueues {
 
   /** Drops the queues of a device that is being removed. */
   flushDev(dev: NetDevice): void {
+    this.conntrack6?.flushDev(dev);
     for (const first of [...this.byKey.values()]) {
       for (let q: FragmentQueue | null = first; q !== null; q = q.next) {
         if (q.dev !== dev) continue;
@@ -168,8 +190,9 @@ export class FragmentQueues {
   /** Drops a queue that timed out, and sends ICMP time exceeded if its first fragment arrived (ip_expire). */
   expire(q: FragmentQueue): void {
     this.kill(q);
-    snmpInc(this.net, MIB.IpReasmFails);
-    snmpInc(this.net, MIB.IpReasmTimeout);
+    const net = inetOf(this.ns, this.family);
+    snmpInc(net, MIB.IpReasmFails);
+    snmpInc(net, MIB.IpReasmTimeout);
     const first = q.head;
     if (first !== null && q.haveFirst && q.dev !== null && q.dev.isUp) {
       first.dev = q.dev;
@@ -215,7 +238,7 @@ function freeAll(q: FragmentQueue, reason: number): void {
  * packet, or false if it was queued or dropped.
  */
 export function ipDefrag(ns: NetNs, skb: Skb, user: number): boolean {
-  const queues = inetOfSkb(ns, skb).fragments;
+  const queues = inetOfSkb(ns, skb).fragments.of(user);
   skb.netOff = skb.data;
   snmpInc(queues.net, MIB.IpReasmReqds);
   if (queues.full) {

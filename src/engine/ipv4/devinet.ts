@@ -101,7 +101,8 @@ function unlink(inDev: InDevice, ifa: IfAddr): void {
     fibDisableDev(inDev.dev, true, false);
     arpIfdown(inDev.dev);
   }
-  for (const listener of inDev.dev.ns.listeners) listener.inetAddrRemoved?.(inDev.dev, ifa.local);
+  // MASQUERADE compares the peer, if the address has one (masq_inet_event).
+  for (const listener of inDev.dev.ns.listeners) listener.inetAddrRemoved?.(inDev.dev, ifa.address);
 }
 
 /** Removes the neighbour and proxy entries of a device (arp_ifdown). */

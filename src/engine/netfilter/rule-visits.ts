@@ -103,7 +103,7 @@ function exprResult({ ns, skb, inDev, outDev }: HookState, expr: NftExpr): boole
       ? [test.selector]
       : [selector, second, test, ...keys];
   if (!inputs.every((one) => one === null || isStateless(one.reads))) return null;
-  if (index !== null && kind !== X_LOOKUP) return lookup(expr, skb, inDev, outDev) >= 0;
+  if (index !== null && kind !== X_LOOKUP) return lookup(expr, ns, skb, inDev, outDev) >= 0;
   return nftEval(expr, ns, skb, inDev, outDev) === 0;
 }
 

@@ -1,6 +1,7 @@
 /** The net.netfilter.* sysctls (nf_conntrack_standalone.c, nf_log.c). */
 import { NotModelledError, SysError } from "../../../util/errors.ts";
 import type { SysctlProvider } from "../../core/sysctl.ts";
+import { NF_FRAG6 } from "../../inet/ip-fragment.ts";
 import type { Conntrack } from "./conntrack-net.ts";
 
 const PREFIX = "net.netfilter.";
@@ -91,9 +92,9 @@ const FIELDS: Readonly<Record<string, readonly [NumberField, number]>> = {
 /** Sysctls of features that are not modelled. They show the kernel's defaults and cannot be changed. */
 const FIXED: Readonly<Record<string, string>> = {
   nf_conntrack_events: "2",
-  nf_conntrack_frag6_high_thresh: "4194304",
+  nf_conntrack_frag6_high_thresh: String(NF_FRAG6.sysctls.ipfragHighThresh),
   nf_conntrack_frag6_low_thresh: "3145728",
-  nf_conntrack_frag6_timeout: "60",
+  nf_conntrack_frag6_timeout: String(NF_FRAG6.sysctls.ipfragTime),
   nf_conntrack_gre_timeout: "30",
   nf_conntrack_gre_timeout_stream: "180",
   nf_conntrack_icmpv6_timeout: "30",

@@ -384,7 +384,10 @@ function timeoutIndex(ct: Conntrack, tcp: TcpTrack, state: number, index: number
   const retrans = timeouts[TCP_TIMEOUT_RETRANS];
   const unack = timeouts[TCP_TIMEOUT_UNACK];
   if (tcp.retrans >= ct.tcpMaxRetrans && normal > retrans) return TCP_TIMEOUT_RETRANS;
-  if (index === TCP_RST_SET) return TCP_CONNTRACK_CLOSE;
+  if (index === TCP_RST_SET) {
+    if (state === TCP_CONNTRACK_CLOSE || !ct.ns.kernel.outlastsInexactRst) return TCP_CONNTRACK_CLOSE;
+    if (normal > unack) return TCP_TIMEOUT_UNACK;
+  }
   const pending = ((tcp.orig.flags | tcp.repl.flags) & IP_CT_TCP_FLAG_DATA_UNACKNOWLEDGED) !== 0;
   if (pending && normal > unack) return TCP_TIMEOUT_UNACK;
   if (tcp.lastWin === 0 && normal > retrans) return TCP_TIMEOUT_RETRANS;

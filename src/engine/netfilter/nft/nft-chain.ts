@@ -44,6 +44,7 @@ import {
   X_VMAP,
 } from "./nft-compile.ts";
 import { registerDeviceChain } from "./nft-device-chain.ts";
+import { isAlive } from "./nft-dynamic-set.ts";
 import { TABLE_FAMILIES } from "./nft-family.ts";
 import { loadKey } from "./nft-key.ts";
 import { CT_LOADS, LOAD_BREAK, setCtZone } from "./nft-load-ct.ts";
@@ -84,7 +85,7 @@ function evalTarget(
   inDev: NetDevice | null,
   outDev: NetDevice | null,
 ): Verdict | typeof XT_CONTINUE | typeof NO_ELEMENT {
-  const n = expr.index === null ? -1 : lookup(expr, skb, inDev, outDev);
+  const n = expr.index === null ? -1 : lookup(expr, ns, skb, inDev, outDev);
   if (expr.index !== null && n < 0) return NO_ELEMENT;
   const target = expr.index === null ? expr.target! : expr.index.targets[n];
   const { trace } = skb;
@@ -167,7 +168,7 @@ function nftDoChain(
       let jumpTarget = expr.chain;
       let n = -1;
       if (kind === X_VMAP) {
-        n = lookup(expr, skb, inDev, outDev);
+        n = lookup(expr, ns, skb, inDev, outDev);
         if (n < 0) break;
         result = expr.index!.kinds[n];
         jumpTarget = expr.index!.chains[n];
@@ -216,9 +217,9 @@ export function nftEval(
       return setValue(expr, ns, skb, inDev, outDev);
     case X_LOOKUP:
       // A packet without the field fails both the lookup and its negation.
-      return lookupResult(lookup(expr, skb, inDev, outDev), expr.negate);
+      return lookupResult(lookup(expr, ns, skb, inDev, outDev), expr.negate);
     case X_OBJECTS:
-      return countByMap(expr, skb, inDev, outDev);
+      return countByMap(expr, ns, skb, inDev, outDev);
     default:
       return compare(expr, skb, inDev, outDev);
   }
@@ -273,6 +274,7 @@ const ABSENT = -2;
  */
 export function lookup(
   { keys, index, nameIds }: NftExpr,
+  ns: NetNs,
   skb: Skb,
   inDev: NetDevice | null,
   outDev: NetDevice | null,
@@ -282,7 +284,11 @@ export function lookup(
     if (value === LOAD_BREAK) return ABSENT;
     lookupKey[i] = value;
   }
-  return index!.find();
+  const n = index!.find();
+  const { expiring } = index!;
+  if (n < 0 || expiring === null) return n;
+  if (rec !== null) rec.abort("a dynamic set");
+  return isAlive(expiring[n], ns.kernel.sim.now) ? n : -1;
 }
 
 function lookupResult(n: number, negate: boolean): number {
@@ -291,8 +297,14 @@ function lookupResult(n: number, negate: boolean): number {
 }
 
 /** Updates the counter that a map selects for the packet (nft_objref_map_eval). */
-function countByMap(expr: NftExpr, skb: Skb, inDev: NetDevice | null, outDev: NetDevice | null): number {
-  const n = lookup(expr, skb, inDev, outDev);
+function countByMap(
+  expr: NftExpr,
+  ns: NetNs,
+  skb: Skb,
+  inDev: NetDevice | null,
+  outDev: NetDevice | null,
+): number {
+  const n = lookup(expr, ns, skb, inDev, outDev);
   if (n < 0) return BREAK;
   count(expr.index!.counters[n]!, skb);
   return NEXT;
@@ -320,7 +332,7 @@ function setValue(
 ): number {
   let { value } = expr;
   if (expr.index !== null) {
-    const n = lookup(expr, skb, inDev, outDev);
+    const n = lookup(expr, ns, skb, inDev, outDev);
     if (n < 0) return BREAK;
     value = expr.index.values[n];
   } else if (expr.selector !== null) value = nftLoad(expr.selector, skb, inDev, outDev);

@@ -34,11 +34,16 @@ export class NftElementState {
   readonly states: readonly NftStatefulExpr[];
   readonly tests: readonly NftTest[];
 
-  constructor(timeout: number, expires: number, states: readonly NftStatefulExpr[]) {
+  constructor(
+    timeout: number,
+    expires: number,
+    states: readonly NftStatefulExpr[],
+    tests: readonly NftTest[] = states.map(({ make }) => make()),
+  ) {
     this.timeout = timeout;
     this.expires = expires;
     this.states = states;
-    this.tests = states.map(({ make }) => make());
+    this.tests = tests;
   }
 }
 

@@ -119,14 +119,15 @@ export class NftDynamic extends NftDynamicSetTest {
       return true;
     }
     const timeout = change.timeout || (set.spec.life?.timeout ?? 0);
-    if (found !== null && change.op === "update" && found.life !== undefined && timeout > 0)
+    if (found !== null && change.op === "update" && found.life?.expires && timeout > 0)
       found.life.expires = now + timeout;
-    const element = found ?? this.add(key, timeout, now);
+    const element = found ?? this.add(key, timeout, ns);
     return element !== null && evalElementState(element, skb, ns, inDev, outDev);
   }
 
   /** Adds an element. Returns null if the set is full. */
-  private add(key: NftPacketKey, timeout: number, now: number): NftElement | null {
+  private add(key: NftPacketKey, timeout: number, { kernel }: NetNs): NftElement | null {
+    const { now } = kernel.sim;
     const set = this.set;
     const change = this.change;
     const keys = this.keys;
@@ -135,13 +136,14 @@ export class NftDynamic extends NftDynamicSetTest {
       : set.elements;
     if (set.limit > 0 && alive.length >= set.limit) return null;
     const states = change.states.length > 0 ? change.states : (set.spec.life?.states ?? []);
+    const isDefault = kernel.nftUpdatesTimeouts && timeout === set.spec.life?.timeout;
     const element: NftElement = {
       key: key.map((value, i) =>
         isText(keys[i].type) ? this.names.textOf(Number(value)) : ([value, value] as NftKeyPart),
       ),
       data: null,
       comment: "",
-      life: new NftElementState(timeout, timeout > 0 ? now + timeout : 0, states),
+      life: new NftElementState(isDefault ? 0 : timeout, timeout > 0 ? now + timeout : 0, states),
     };
     set.elements = [...alive, element];
     set.dynamicIndex.added(set.elements, key);

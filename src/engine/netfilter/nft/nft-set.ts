@@ -164,6 +164,8 @@ export class NftIndex {
   readonly counters: (NftCounter | null)[] = [];
   readonly values: number[] = [];
   targets: readonly CompiledTarget[] = [];
+  /** The elements, or null if none of them expires. */
+  readonly expiring: readonly NftElement[] | null;
   /** The index for a large set of concatenations with ranges. */
   private readonly index: RuleIndex | null;
   /** The fields that are IPv6 addresses. Their bounds are ranks. */
@@ -172,6 +174,7 @@ export class NftIndex {
   constructor(fields: number, elements: readonly NftElement[], names: NftNameIds) {
     this.fields = fields;
     this.count = elements.length;
+    this.expiring = elements.some(({ life }) => life?.expires) ? elements : null;
     this.low = new Uint32Array(elements.length * fields);
     this.high = new Uint32Array(elements.length * fields);
     elements

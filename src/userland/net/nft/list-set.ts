@@ -3,7 +3,8 @@
  * src/mergesort.c).
  */
 
-import { isAlive, type NftElementState } from "../../../engine/netfilter/nft/nft-dynamic-set.ts";
+import { liveElements } from "../../../engine/ctl/nft-set.ts";
+import type { NftElementState } from "../../../engine/netfilter/nft/nft-dynamic-set.ts";
 import { ascending, ip6Integer, isRange6 } from "../../../engine/netfilter/nft/nft-interval.ts";
 import { isText, type NftType } from "../../../engine/netfilter/nft/nft-selector.ts";
 import type {
@@ -47,7 +48,7 @@ const NAME_BYTES = 16;
 
 export function setText(options: ListOptions, set: NftSet): string {
   const { spec, name, handle } = set;
-  const elements = liveElements(options, set);
+  const elements = liveElements(options.ns, set);
   const isMap = spec.data !== null;
   const lines = [`\t${isMap ? "map" : "set"} ${name} {${handleText(options, handle)}`];
   const key = spec.typeofKey || spec.types.join(" . ");
@@ -80,7 +81,7 @@ export function setText(options: ListOptions, set: NftSet): string {
 function namedElements(options: ListOptions, set: NftSet): string {
   const { types } = set.spec;
   const perLine = types.length === 1 ? (PER_LINE[types[0]] ?? 1) : 1;
-  const words = sorted(set.spec, liveElements(options, set)).map((element) =>
+  const words = sorted(set.spec, liveElements(options.ns, set)).map((element) =>
     setElementText(options, set, element),
   );
   const text = words.map((word, i) => {
@@ -88,10 +89,6 @@ function namedElements(options: ListOptions, set: NftSet): string {
     return word + ((i + 1) % perLine === 0 ? ",\n\t\t\t     " : ", ");
   });
   return `{ ${text.join("")} }`;
-}
-
-function liveElements({ ns }: ListOptions, { elements }: NftSet): readonly NftElement[] {
-  return elements.filter((element) => isAlive(element, ns.kernel.sim.now));
 }
 
 /** Formats a rule's reference to a set: its name, or the elements of an anonymous set. */

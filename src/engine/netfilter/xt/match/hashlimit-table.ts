@@ -89,7 +89,7 @@ export class HashlimitTable {
     length: number,
     now: number,
   ): boolean | null {
-    if (now - this.lastGc >= this.gcInterval) this.collect(now);
+    this.collect(now);
     const { mode, rateMatch, bytes } = this.config;
     const bucket = this.bucket(
       (mode & HASH_SIP) === 0 ? 0 : ipNetwork(src, this.config.srcMask),
@@ -120,10 +120,12 @@ export class HashlimitTable {
 
   /** Returns the contents of /proc/net/ipt_hashlimit/NAME. */
   text(now: number): string {
+    this.collect(now);
     const lines: string[] = [];
     const format = this.config.fullMask === 32 ? formatIp4 : fullIp6Text;
     for (const first of this.buckets.values())
       for (let b: Bucket | null = first; b !== null; b = b.next) {
+        if (!this.config.rateMatch) this.refill(b, now);
         const left = Math.trunc((b.expires - now) / HZ);
         const ends = `${format(b.src)}:${b.sport}->${format(b.dst)}:${b.dport}`;
         lines.push(`${left} ${ends} ${BigInt(b.credit)} ${BigInt(b.cap)} ${BigInt(this.cost)}\n`);
@@ -187,6 +189,7 @@ export class HashlimitTable {
 
   /** Deletes the buckets that the kernel's periodic garbage collector would have removed by now. */
   private collect(now: number): void {
+    if (now - this.lastGc < this.gcInterval) return;
     this.lastGc += Math.floor((now - this.lastGc) / this.gcInterval) * this.gcInterval;
     for (const [hash, first] of this.buckets) {
       let kept: Bucket | null = null;

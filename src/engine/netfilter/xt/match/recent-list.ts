@@ -86,10 +86,10 @@ export class RecentList {
     return Math.max(0, ...this.entries.map(({ stamps }) => stamps.filter((stamp) => stamp >= since).length));
   }
 
-  /** Removes the least recently used address if it has not been seen since `since`. */
-  reap(since: number): void {
+  /** Removes the least recently used address if it has not been seen since `since`, unless it is `kept`. */
+  reap(since: number, kept: Entry | null): void {
     const entry = this.oldest();
-    if (since > entry.stamps[entry.index - 1]) this.remove(entry);
+    if (entry !== kept && since > entry.stamps[entry.index - 1]) this.remove(entry);
   }
 
   /** Returns the contents of /proc/net/xt_recent/NAME. */

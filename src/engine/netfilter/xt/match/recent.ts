@@ -81,9 +81,10 @@ function matches(
   }
   const since = spec.seconds === 0 ? Number.NEGATIVE_INFINITY : now - spec.seconds * HZ;
   const found = spec.op === "set" || list.seen(entry, since, spec.hitCount);
-  if (spec.reap) list.reap(since);
   // --update refreshes the entry when the rule matches, which takes inversion into account.
-  if (spec.op === "set" || (spec.op === "update" && found !== spec.invert)) {
+  const updates = spec.op === "set" || (spec.op === "update" && found !== spec.invert);
+  if (spec.reap) list.reap(since, updates ? entry : null);
+  if (updates) {
     list.update(entry, now);
     entry.ttl = ttl;
   }
