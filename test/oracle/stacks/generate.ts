@@ -163,7 +163,9 @@ export function endings(): Stack[] {
     const script = [PRELUDE, FLOWS, routed, read(`endings/${name}`)].join("\n");
     return [
       { name, script },
-      ...(name === "routes.sh" ? [{ name: `${name} in IPv6`, script: toIpv6(script) }] : []),
+      ...(["routes.sh", "fragments.sh"].includes(name)
+        ? [{ name: `${name} in IPv6`, script: toIpv6(script) }]
+        : []),
     ];
   });
 }

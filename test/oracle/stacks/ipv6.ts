@@ -23,6 +23,7 @@ export function toIpv6(script: string): string {
     .replace(/\bip (t|daddr)\b/g, "ip6 $1")
     .replace(/\b(TCP|UDP)(-LISTEN|-RECVFROM)/g, "$16$2")
     .replaceAll("iptables", "ip6tables")
+    .replaceAll("ipv4.ipfrag", "ipv6.ip6frag")
     .replaceAll("-p icmp ", "-p icmpv6 --icmpv6-type packet-too-big ")
     .replaceAll("icmp-net-unreachable", "icmp6-no-route")
     .replaceAll("-m ipvs --ipvs", "-p tcp")
