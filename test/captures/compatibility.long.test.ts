@@ -3,11 +3,11 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { EXACT_FIGURES, type ExactResult } from "../../src/cli/bench/exact.ts";
+import { describe, expect, test } from "vitest";
 import { buildProgram } from "../../src/cli/commands/index.ts";
 import { processTerminal } from "../../src/cli/io/terminal.ts";
 import { createLab } from "../../src/index.ts";
+import { changesOf, mismatchDoubts, readBaseline } from "../../src/questions/bench/baseline.ts";
 import { shellWords } from "../../src/userland/docker/opts/shell-words.ts";
 import { meshwire } from "../cli/in-process.ts";
 import { tempDirectory } from "../cli/program.ts";
@@ -41,21 +41,40 @@ async function resultOf(commit: string, line: string) {
   return results.get(key)!;
 }
 
-const measurements = new Map<string, ExactResult>();
-
-/** Makes `bench` reuse the figures of an equal job on an equal lab during this test. They are deterministic. */
-function shareMeasurements(lab: string): void {
-  const { run } = EXACT_FIGURES;
-  const spy = vi.spyOn(EXACT_FIGURES, "run").mockImplementation((job, output) => {
-    const key = lab + JSON.stringify(job);
-    if (!measurements.has(key)) measurements.set(key, run(job, output));
-    return structuredClone(measurements.get(key)!);
-  });
-  onTestFinished(() => spy.mockRestore());
-}
-
 const storedResult = (commit: string, name: string) =>
   JSON.parse(readFileSync(join(releaseOf(commit), name), "utf8"));
+
+// The command runs once for each lab, because it is costly. The other releases are compared with its figures.
+test.each([
+  [COMMITS.slice(0, 1)],
+  [COMMITS.slice(1).reverse()],
+])("the baselines of %j pass, and the CSV of bench keeps every column", async (commits) => {
+  const line =
+    "bench lab.md --from client --to 10.1.0.10:8080 --set seed=1,2 --jobs 1 --baseline bench.json --tolerance 0.5";
+  const [csv, json] = ["bench.csv", "bench.json"].map((name) => join(directory, name));
+  expect(
+    await meshwire(releaseOf(commits[0]), [...shellWords(line), "--csv", csv, "--json", json]),
+  ).toMatchObject({
+    status: 0,
+    stdout: expect.stringContaining("No figure of the path or the network is more than 0.5% worse"),
+  });
+  const read = (file: string) =>
+    readBaseline(
+      readFileSync(file, "utf8"),
+      file,
+      ["1", "2"].map((seed) => ({ parameters: { seed } })),
+    );
+  const { runs } = read(json);
+  for (const commit of commits.slice(1)) {
+    const baseline = read(join(releaseOf(commit), "bench.json"));
+    const worse = runs
+      .flatMap((run, i) => changesOf(baseline.runs[i], run, 0.5))
+      .filter(({ isWorse }) => isWorse);
+    expect([...mismatchDoubts(baseline, runs, commit), ...worse], commit).toEqual([]);
+  }
+  for (const stored of commits.map((commit) => join(releaseOf(commit), "bench.csv")).filter(existsSync))
+    expect(columnsOf(csv)).toEqual(expect.arrayContaining(columnsOf(stored)));
+});
 
 describe.each(COMMITS)("commit %s", (commit) => {
   const release = releaseOf(commit);
@@ -75,19 +94,6 @@ describe.each(COMMITS)("commit %s", (commit) => {
     const dumps = ["n1.dump", "n2.dump"];
     for (const name of dumps) writeFileSync(join(directory, name), gunzipSync(read(`${name}.gz`)));
     expect(await meshwire(directory, ["check", ...dumps])).toMatchObject({ status: 0 });
-  });
-
-  test("a baseline of bench passes, and its CSV keeps every column", async () => {
-    shareMeasurements(read("lab.md").toString());
-    const line =
-      "bench lab.md --from client --to 10.1.0.10:8080 --set seed=1,2 --jobs 1 --baseline bench.json --tolerance 0.5";
-    const csv = join(directory, "bench.csv");
-    expect(await meshwire(release, [...shellWords(line), "--csv", csv])).toMatchObject({
-      status: 0,
-      stdout: expect.stringContaining("No figure of the path or the network is more than 0.5% worse"),
-    });
-    const stored = join(release, "bench.csv");
-    if (existsSync(stored)) expect(columnsOf(csv)).toEqual(expect.arrayContaining(columnsOf(stored)));
   });
 
   test("load writes every key of format 1 with the same value, except for the wording of sentences", async () => {

@@ -12,6 +12,8 @@ import { LabFileRun } from "../../src/lab/file/run.ts";
 import { collectScript } from "../../src/lab/import/collect-script.ts";
 import type { Lab } from "../../src/lab/lab.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
+import type { Orchestrator } from "../../src/lab/orchestrator.ts";
+import { Orchestrators } from "../../src/lab/orchestrator-set.ts";
 import { ORCHESTRATORS } from "../../src/lab/registry.ts";
 import { UNRECORDED } from "../../src/questions/start.ts";
 
@@ -23,6 +25,15 @@ machines:
   r1: { west: 10.1.0.1, east: 10.2.0.1, forward: true }
   r2: { west: 10.1.0.2, east: 10.2.0.2, forward: true }
   db: { east: 10.2.0.10 }`;
+
+/** Returns a topology with the Kubernetes nodes a, b and so on, from 10.1.0.10 on. */
+export const kubeNodes = (count: number): string => `
+segments: { lan: { subnet: 10.1.0.0/24 } }
+machines: { ${[..."abcdefghij".slice(0, count)].map((name, i) => `${name}: { lan: 10.1.0.1${i}, kubernetes: true }`)} }`;
+
+/** Returns a topology in which these machines are Kubernetes nodes. */
+export const withNodes = (topology: string, ...names: string[]): string =>
+  topology.replace(new RegExp(`\\b(${names.join("|")}): \\{`, "g"), "$& kubernetes: true,");
 
 export const ip = (text: string): number => parseIp(text)!;
 export const hostOf = (lab: Lab, machine: string): NetNs => lab.machine(machine).hostNs;
@@ -110,6 +121,23 @@ export function withSection(dump: DumpFile, name: string, text: string | null): 
   const section = new RegExp(`^@section ${name}\\n(?:(?!@).*\\n)*`, "m");
   if (!section.test(dump.text)) throw new Error(`${dump.name} has no section ${name}`);
   return { ...dump, text: dump.text.replace(section, text === null ? "" : `@section ${name}\n${text}\n`) };
+}
+
+/** Returns a lab's orchestrators and one more, which runs no program and writes no rule. */
+export function orchestratorsWith(
+  { orchestrators: { all } }: Lab,
+  parts: Partial<Orchestrator>,
+): Orchestrators {
+  const idle: Orchestrator = {
+    kind: all[0].kind,
+    start() {},
+    powerOff() {},
+    connectShell() {},
+    nodes: () => [],
+    services: () => [],
+    containers: () => [],
+  };
+  return new Orchestrators([...all, { ...idle, ...parts }]);
 }
 
 /** Calls `work` while an object has other fields. */

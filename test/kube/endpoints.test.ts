@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { Pod } from "../../src/kube/api/pod.ts";
 import type { Service } from "../../src/kube/api/schema.ts";
-import type { Store } from "../../src/kube/api/store.ts";
+import { Store } from "../../src/kube/api/store.ts";
 import { slicesOf } from "../../src/kube/control/endpoints.ts";
 
 const labelled = (app: string) => ({ metadata: { labels: { app } } });
@@ -10,7 +10,7 @@ const SERVICE = {
   metadata: { name: "web", namespace: "shop" },
   spec: { selector: { app: "web" } },
 } as unknown as Service;
-const STORE = { list: () => [] } as unknown as Store;
+const STORE = new Store();
 const POD = {
   namespace: "shop",
   address: 1,

@@ -16,7 +16,17 @@ import { answer } from "../../src/questions/question.ts";
 import { DIFF, REACH } from "../../src/questions/reach.ts";
 import { requestOf } from "../../src/questions/request.ts";
 import { subjectOf } from "../../src/questions/start.ts";
-import { changed, hostOf, ip, load, ROUTED, startLab, type, withFields } from "../check/labs.ts";
+import {
+  changed,
+  hostOf,
+  ip,
+  load,
+  orchestratorsWith,
+  ROUTED,
+  startLab,
+  type,
+  withFields,
+} from "../check/labs.ts";
 import { printed } from "./printed.ts";
 
 test.each([
@@ -194,10 +204,9 @@ test.each([
   ["shop_db", true],
   ["mydb", false],
 ])("beside the service %s, a failed lookup of the machine db is a fault: %s", (name, isFault) => {
-  const { fault } = withFields(
-    lab.orchestrators.all[0],
-    { services: () => [{ name, vips: [], ports: [], hostPorts: [], tasks: [] } as never] },
-    () => resolve(live, hostOf(lab, "lost"), parseDestination("db:80")),
+  const services = () => [{ name, vips: [], ports: [], hostPorts: [], tasks: [] } as never];
+  const { fault } = withFields(lab, { orchestrators: orchestratorsWith(lab, { services }) }, () =>
+    resolve(live, hostOf(lab, "lost"), parseDestination("db:80")),
   );
   expect(fault !== null).toBe(isFault);
 });

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { answer } from "../../src/questions/question.ts";
 import { subjectOf } from "../../src/questions/start.ts";
 import { TRACE } from "../../src/questions/trace.ts";
-import { load, startLab, withFields } from "../check/labs.ts";
+import { load, orchestratorsWith, startLab, withFields } from "../check/labs.ts";
 import { expectText } from "../support/expect-text.ts";
 import { printed } from "./printed.ts";
 
@@ -98,16 +98,17 @@ test("prints the ARP request for which a packet has waited in vain", () => {
   expect(requests).toMatchSnapshot();
 });
 
-test.each(["isHealthCheck", "isControlPort"])("omits the traffic for which %s holds", (key) => {
+test("omits control traffic and health checks", () => {
   const subject = subjectWith();
-  const { trace } = answer(TRACE, subject, { command: "nc -z db 80" });
+  const { lab } = subject.live;
+  const traceTo = (port: number) => answer(TRACE, subject, { command: `nc -z db ${port}` }).trace;
+  const orchestrators = orchestratorsWith(lab, {
+    controlPorts: [{ port: 81, use: "gossip" }],
+    isHealthCheck: (_, target) => target.endsWith(":82"),
+  });
   expect(
-    withFields<object, unknown>(
-      subject.live.lab.orchestrators,
-      { [key]: (port: number) => port !== 80 },
-      () => trace.journeys(),
-    ),
-  ).toEqual([]);
+    withFields(lab, { orchestrators }, () => [80, 81, 82].map((port) => traceTo(port).journeys().length)),
+  ).toEqual([1, 0, 0]);
 });
 
 test("names no cause if the packets have met a setting that is not modelled", () => {

@@ -77,7 +77,9 @@ test("managers log a leader election and the unreachable peer", () => {
       .stdout.replace(/^time="[^"]*" level=/gm, "")
       .replace(/ module=raft node\.id=\w{25}$/gm, "")
       .replace(/\b[0-9a-f]{13,16}\b/g, nameOf);
-  expect([log("m2"), log("m3")].join("\n")).toMatchInlineSnapshot(`
+  const text = [log("m2"), log("m3")].join("\n");
+  expect(text).toContain("became leader at term 3");
+  expect(text).toMatchInlineSnapshot(`
     "info msg="A became follower at term 0"
     info msg="newRaft A [peers: [], term: 0, commit: 0, applied: 0, lastindex: 0, lastterm: 0]"
     info msg="A became follower at term 1"

@@ -18,8 +18,10 @@ import {
   encodeUpdate,
   GossipKeys,
 } from "../../src/swarm/gossip/packets.ts";
-import type { Daemon } from "../../src/swarm/process/daemon.ts";
+import { Daemon } from "../../src/swarm/process/daemon.ts";
+import { readDaemonConfig } from "../../src/swarm/process/daemon-config.ts";
 import { Prng } from "../../src/util/prng.ts";
+import { ROUTED, startLab } from "../check/labs.ts";
 
 describe("the suspicion timeout", () => {
   it("is 4 s when there are too few nodes to confirm it", () => {
@@ -141,7 +143,8 @@ describe("a node name displaced by a stale event about its previous incarnation"
 
   function displaced(): { nodes: ClusterNodes; counted: Set<string> } {
     const counted = new Set<string>();
-    const log = new ClusterLog({ log: () => {}, machine: { name: "m" } } as unknown as Daemon);
+    const machine = startLab(ROUTED).lab.machine("app");
+    const log = new ClusterLog(new Daemon(machine, readDaemonConfig(machine, null, false)));
     const nodes = new ClusterNodes(new Sim(), new Prng(1, "nodes"), log, {
       admitNode: (name) => counted.add(name),
       forgetNode: (name) => counted.delete(name),

@@ -4,9 +4,9 @@ import { expect, test } from "vitest";
 import { admittedClients, asAdmitted } from "../../../src/check/calls/admitted-clients.ts";
 import type { Call } from "../../../src/check/calls/calls.ts";
 import { runExchanges } from "../../../src/check/exchange/exchange.ts";
-import { changed, hostOf, ip, paused, ROUTED, startLab, withFields } from "../labs.ts";
+import { changed, hostOf, ip, paused, ROUTED, startLab, withNodes } from "../labs.ts";
 
-const { lab } = paused(startLab(ROUTED, "r1$ whoami --port 80 &", "lab$ wait 1s"));
+const { lab } = paused(startLab(withNodes(ROUTED, "r2"), "r1$ whoami --port 80 &", "lab$ wait 1s"));
 const CALL: Call = {
   duty: "published-ports",
   from: hostOf(lab, "app"),
@@ -23,12 +23,7 @@ test.each([
   ["10.1.0.2/31", ["10.1.0.3"]],
   ["10.1.0.2", null],
 ])("a firewall for %s admits these clients besides the node r2: %j", (source, expected) => {
-  const nodes = () => [{ name: "r2", machine: lab.machine("r2") }] as never;
-  expect(
-    changed(lab, admitting(source), () =>
-      withFields(lab.orchestrators, { nodes }, () => admittedClients(lab, CALL, [])),
-    ),
-  ).toEqual(expected);
+  expect(changed(lab, admitting(source), () => admittedClients(lab, CALL, []))).toEqual(expected);
 });
 
 test.each(["10.7.0.1", "10.7.0.0-10.7.0.255"])("a neighbour poses as the first host of %s", (range) => {

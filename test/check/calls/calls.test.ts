@@ -12,7 +12,7 @@ import { ClusterState } from "../../../src/inspect/kubernetes/causes/cluster-sta
 import type { Lab } from "../../../src/lab/lab.ts";
 import type { Doubt } from "../../../src/util/doubt.ts";
 import { nodeAddress, PUBLISHED_PORT, startCluster } from "../../support/cluster.ts";
-import { changed, ip, paused } from "../labs.ts";
+import { changed, ip, kubeNodes, paused, startLab } from "../labs.ts";
 import { placeName, routeOfCall } from "./call-text.ts";
 
 const { lab } = paused(
@@ -123,7 +123,7 @@ test.each([
   [9, "036"],
 ])("among %i nodes, the third calls %s", (length, expected) => {
   const nodes = Array.from({ length }, (_, i) => ({ name: `${i}` }));
-  const pairs = partnersOf({ orchestrators: { nodes: () => nodes } } as never, nodes, [
+  const pairs = partnersOf(startLab(kubeNodes(length)).lab, nodes, [
     { from: "1", to: "5", state: "fails" },
     { from: "2", to: "0", state: "fails" },
   ]);

@@ -12,9 +12,8 @@ import { type Fault, fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { override } from "../../../src/inspect/sandbox/sandbox.ts";
 import type { ListedCall } from "../../../src/lab/lab.ts";
-import { skipped } from "../../../src/lab/verdict.ts";
 import { startCluster } from "../../support/cluster.ts";
-import { changed, findingText, startLab, withFields } from "../labs.ts";
+import { changed, findingText, kubeNodes, ROUTED, startLab, withFields } from "../labs.ts";
 import { routeOfCall } from "./call-text.ts";
 
 const { lab } = startCluster({
@@ -157,7 +156,10 @@ test.each([
   [[], 1, "part"],
   [[{}], 0, "part"],
 ])("a project with the calls %j has %i warnings", (calls, length, scope) => {
-  expect(projectEvidence({ spec: { calls }, doubts: () => [skipped("", "")] } as never)).toMatchObject({
+  const { lab } = startLab(ROUTED);
+  lab.notes.omitIfMet({ what: "a middleware", effect: "filters" }).meet();
+  override(lab, { spec: { ...lab.spec, calls: calls as ListedCall[] | undefined } });
+  expect(projectEvidence(lab)).toMatchObject({
     duty: "calls",
     scope,
     warnings: { length },
@@ -259,10 +261,8 @@ test("without a list of calls, each failed start is a finding, and other workloa
 });
 
 test("of seven equal nodes, the first four and the last make a workload's calls", () => {
-  const { lab } = startLab(
-    `segments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { ${[..."abcdefg"].map((name, i) => `${name}: { lan: 10.1.0.1${i} }`)} }`,
-  );
-  const nodes = [...lab.machines.values()].map((machine) => ({ name: machine.name, machine }));
+  const { lab } = startLab(kubeNodes(7));
+  const nodes = lab.orchestrators.nodes();
   const call: ListedCall = {
     from: "web",
     host: "10.1.0.10",
@@ -272,7 +272,6 @@ test("of seven equal nodes, the first four and the last make a workload's calls"
     isOptional: false,
   };
   override(lab, { spec: { ...lab.spec, calls: [call] } });
-  override(lab.orchestrators, { nodes: () => nodes as never });
   const containers = () => nodes.map(({ machine }) => ({ ...server, ns: machine.hostNs }));
   const { workload } = withDeclaredCalls(
     lab,

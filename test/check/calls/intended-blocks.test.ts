@@ -11,7 +11,7 @@ import { type Fault, fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { override } from "../../../src/inspect/sandbox/sandbox.ts";
 import { attachmentsIn } from "../../../src/lab/network/underlay.ts";
-import { changed, fixesOf, hostOf, ip, startLab, withFields } from "../labs.ts";
+import { changed, fixesOf, hostOf, ip, orchestratorsWith, startLab, withFields } from "../labs.ts";
 
 /** The rules of n1, by what they select. A loss may name one for any machine. */
 const RULES = {
@@ -47,8 +47,10 @@ machines:
   "n1$ iptables -N banned; iptables -A INPUT -s 10.2.0.9 -j banned",
   ...Object.entries(RULES).map(([name, rule]) => `n1$ iptables ${rule} -m comment --comment ${name} -j DROP`),
 );
-override(lab.orchestrators, {
-  nodes: () => [{ name: "n1" }, { name: "n2", dataPath: ip("203.0.113.12") }] as never,
+override(lab, {
+  orchestrators: orchestratorsWith(lab, {
+    nodes: () => [{ name: "n1" }, { name: "n2", dataPath: ip("203.0.113.12") }] as never,
+  }),
 });
 lab.requesters.add("known");
 

@@ -9,29 +9,21 @@ import {
   refusal,
 } from "../../../src/check/invariants/servers.ts";
 import { portGuesses } from "../../../src/host/images/guessed-ports.ts";
+import type { Machine } from "../../../src/host/machine.ts";
 import { dumpedNetns } from "../../../src/lab/dumped-netns.ts";
-import type { Lab } from "../../../src/lab/lab.ts";
 import { lab as dumped } from "../dumped-hosts.ts";
-import { findingText, hostOf, ROUTED, startLab, withFields } from "../labs.ts";
+import { findingText, hostOf, orchestratorsWith, ROUTED, startLab, withFields } from "../labs.ts";
 
-const { lab } = startLab(ROUTED, "db$ whoami --port 80 &", "db$ whoami --port 7946 &", "lab$ wait 1s");
-
-/** Checks a machine's own namespace as a container with these published ports. */
-function hostPorts(own: Lab, name: string, ...published: string[]): string[] {
-  const ns = hostOf(own, name);
-  const containers = ({ hostNs }: { hostNs: unknown }) =>
-    (hostNs === ns
-      ? [
-          { ns, published },
-          { ns: null, published },
-        ]
-      : []) as never;
-  const { findings, doubts } = withFields(own.orchestrators, { containers }, () => checkHostPorts(own));
-  return [...findings.map(findingText), ...doubts.map(({ what }) => what)];
-}
+const { lab } = startLab(
+  ROUTED.replace("db: {", "$& docker: true,"),
+  "db$ docker swarm init",
+  "db$ docker run -d -p 8080:80 -p 8080:80/udp whoami; docker create -p 8081:81 whoami",
+  "db$ whoami --port 80 &",
+  "lab$ wait 2s",
+);
 
 test("a host port needs a server with its protocol", () => {
-  expect(hostPorts(lab, "db", "8080->80/tcp", "8080->80/udp", "8080->80/sctp")).toEqual([
+  expect(checkHostPorts(lab).findings.map(findingText)).toEqual([
     "db: the host port 8080->80/udp refuses connections [no-listener on db]",
   ]);
   expect(refusal(hostOf(lab, "db"), "udp", 80, "the port").advice).toContain("bind the server to 0.0.0.0");
@@ -39,22 +31,21 @@ test("a host port needs a server with its protocol", () => {
 
 test("a dump without sockets leaves a doubt", () => {
   const dump = dumpedNetns(dumped, hostOf(dumped, "a"))!;
-  expect(withFields(dump, { sections: new Map() }, () => hostPorts(dumped, "a", "80/tcp"))).toEqual([
-    expect.stringMatching(/^the dump does not show whether .* listens on 80\/tcp$/),
-  ]);
+  const containers = ({ name, hostNs }: Machine) =>
+    name === "a" ? [{ ns: hostNs, published: ["80/tcp"] } as never] : [];
+  const orchestrators = orchestratorsWith(dumped, { containers });
+  expect(
+    withFields(dump, { sections: new Map() }, () =>
+      withFields(dumped, { orchestrators }, () => checkHostPorts(dumped)),
+    ),
+  ).toMatchObject({
+    findings: [],
+    doubts: [{ what: expect.stringMatching(/^the dump does not show whether .* listens on 80\/tcp$/) }],
+  });
 });
 
-test.each([
-  [/^dockerd$/, [expect.stringContaining("(80/tcp on db)")]],
-  [/^whoami$/, []],
-])("a node's ports are named, except control ports and those of %s", (programs, expected) => {
-  const orchestrators = {
-    nodes: () => [{ name: "db", machine: lab.machine("db") }],
-    isControlPort: (port: number) => port === 7946,
-    isEmbeddedDns: () => false,
-    conventions: [{}, { programs }],
-  };
-  expect(withFields(lab, { orchestrators } as never, () => hostProgramWarnings(lab))).toEqual(expected);
+test("a node's ports are named, except those of Docker", () => {
+  expect(hostProgramWarnings(lab)).toEqual([expect.stringContaining("(80/tcp on db)")]);
 });
 
 test("a server with guessed ports is known only on those that it keeps", () => {

@@ -19,7 +19,7 @@ import { builtCluster } from "../../../src/lab/kubernetes/built.ts";
 import { distinct } from "../../../src/util/group-by.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { placeName, routeOfCall } from "../calls/call-text.ts";
-import { changed, fixesOf, hostOf, ip, paused } from "../labs.ts";
+import { changed, fixesOf, hostOf, ip, kubeNodes, paused, startLab } from "../labs.ts";
 import { check, inspected, inspection, matching, remarks, start } from "./two-sites.ts";
 
 const { lab } = paused(start());
@@ -186,7 +186,10 @@ test.each([
   ["203.0.113.12", [/^n1 reaches 2380\/tcp of n2 only at its public address/]],
 ])("if a server is called at %s, etcd needs its own address", (peerAddress, expected) => {
   const [n1, n2] = builtCluster(lab)!.nodes;
-  const members = [n1, Object.create(n2, { peerAddress: { value: ip(peerAddress) } })];
+  const members = [
+    n1,
+    Object.create(n2, { options: { value: { ...n2.options, publicIp: ip(peerAddress) } } }),
+  ];
   const warnings = (line: string) => changed(lab, line, () => etcdAddressWarnings(lab, { members } as never));
   expect([warnings(drop("-p tcp --dport 2380")), warnings("n1$ true")]).toEqual([matching(expected), []]);
 });
@@ -334,7 +337,10 @@ test.each([
   [[true, false], []],
 ])("the optional ports are probed only between servers that run: %j", (running, expected) => {
   const nodes = builtCluster(lab)!.nodes.map((node, i) =>
-    Object.create(node, { isRunning: { value: running[i] }, peerAddress: { value: ip("203.0.113.12") } }),
+    Object.create(node, {
+      isUp: { value: running[i] },
+      options: { value: { ...node.options, publicIp: ip("203.0.113.12") } },
+    }),
   );
   const cluster = { nodes, members: nodes } as never;
   expect(
@@ -346,18 +352,16 @@ test.each([
 });
 
 test("a control plane without a majority is blamed on its first member, if all run", () => {
-  const built = builtCluster(lab)!;
-  const plane = Object.create(built.plane, { outage: { value: "etcd has no quorum" } });
-  expect(
-    changed(lab, [], () => checkControlPlane(lab, Object.create(built, { plane: { value: plane } }))),
-  ).toMatchObject([
-    {
-      ends: ["n1"],
-      problem: "etcd has no quorum",
-      cause: { message: "No node gets updates, because etcd has no quorum" },
-      advice: "Start and connect a majority of its members, and wait 15 s.",
-    },
-  ]);
+  const { lab } = startLab(
+    `${kubeNodes(2)}\nkubernetes: { control-plane: [a, b] }`,
+    "b$ iptables -I INPUT -i eth0 -j DROP",
+    "lab$ wait 20s",
+  );
+  expect(checkControlPlane(lab, builtCluster(lab)!).at(-1)).toMatchObject({
+    ends: ["a"],
+    cause: { message: expect.stringMatching(/^No node gets updates, because /) },
+    advice: "Start and connect a majority of its members, and wait 15 s.",
+  });
 });
 
 test.each([

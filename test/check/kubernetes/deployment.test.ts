@@ -354,21 +354,21 @@ describe("the workloads", () => {
     );
 
   test.each([
-    [{ isReady: false }, [], ["plain"]],
-    [{ isReady: false, isLost: true }, ["plain"], []],
-    [{ isTerminating: true }, [], []],
+    [{ containers: [] }, [], ["plain"]],
+    [{ isLost: true }, ["plain"], []],
+    [{ deadlineNs: 0 }, [], []],
   ])("with the pod %j, %j are replaced and %j stay", (state, ...expected) => {
     const { replaceable, kept } = withPod(state, workloadsOf);
     expect([replaceable, kept].map(names)).toEqual(expected);
   });
 
   test.each([true, false])("must keep a pod without an owner, unless it terminates: %s", (isTerminating) => {
-    const keys = [...withPod({ owner: "", isTerminating }, contentsOf).keys()];
+    const keys = [...withPod({ owner: "", deadlineNs: isTerminating ? 0 : null }, contentsOf).keys()];
     expect(keys.some((key) => key.startsWith("the pod plain"))).toBe(!isTerminating);
   });
 
   test("need no item if none has a pod", () => {
-    const deployment = withPod({ isTerminating: true }, (one) => k3sDeployment(lab, one)!);
+    const deployment = withPod({ deadlineNs: 0 }, (one) => k3sDeployment(lab, one)!);
     expect(deployment.fit({ ...layoutOf(deployment), newTunnel: "wg0" }, 1400)).toEqual([]);
   });
 

@@ -2,41 +2,16 @@
 
 import { describe, expect, test } from "vitest";
 import type { Exchange } from "../../../src/check/exchange/exchange.ts";
-import { provenCauses } from "../../../src/check/search/cause.ts";
-import { type Edit, edit, stepsOfEdits } from "../../../src/check/search/edit.ts";
 import { causesOfRequest } from "../../../src/check/search/request.ts";
-import { CauseSearch, type SearchOptions } from "../../../src/check/search/search.ts";
-import { type Fault, fault } from "../../../src/inspect/failure/failure.ts";
+import type { SearchOptions } from "../../../src/check/search/search.ts";
+import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
-import { ipLink, ipRoute, type Step } from "../../../src/inspect/fix/remedy.ts";
-import { changed, fixesOf, hostOf, ip, linesOf, ROUTED, startLab, stepsFrom } from "../labs.ts";
+import { changed, fixesOf, hostOf, ip, ROUTED, startLab, stepsFrom } from "../labs.ts";
+import { searchesIn } from "./searches.ts";
 
 const { lab } = startLab(ROUTED, "db$ whoami --port 80 &", "db$ whoami --port 81 &", "lab$ wait 1s");
 
-function search(lines: string[], options: Partial<SearchOptions<Exchange>> = {}, ports = [80]) {
-  return changed(lab, lines, (testbed) => {
-    testbed.save();
-    const all = ports.map(
-      (port): Exchange => ({
-        from: hostOf(lab, "app"),
-        protocol: "tcp",
-        address: ip("10.2.0.10"),
-        port,
-        servers: [hostOf(lab, "db")],
-      }),
-    );
-    const failing = testbed.failing(all);
-    const working = all.filter((one) => !failing.includes(one));
-    const counts = ({ cost }: Edit) => cost === undefined;
-    const found = new CauseSearch(testbed, { working, isProbe: false, maxTrials: 100, counts, ...options });
-    const left = found.run(found.observe(failing, [])).map(({ exchange }) => exchange.port);
-    const cures = found.cures.map(({ edits, losses }) => [
-      ...linesOf(stepsOfEdits(edits)),
-      ...losses.map(({ exchange }) => exchange.port),
-    ]);
-    return { left, cures, causes: provenCauses(found).map(({ cause }) => cause) };
-  });
-}
+const search = searchesIn(lab);
 
 const PROHIBIT = "db$ ip route add prohibit 10.1.0.10";
 const closing = (port: number, verb = "-A") =>
@@ -171,92 +146,6 @@ test("a request's search reports that it has used all its experiments", () => {
     changed(lab, PROHIBIT, () => causesOfRequest(lab, [wanted], trials)),
   );
   expect(limits.map(({ isAtLimit }) => isAtLimit)).toEqual([true, false]);
-});
-
-describe("with given edits", () => {
-  const link = edit(
-    objectAt("db", "interface", "eth0"),
-    "link-down",
-    "unusual",
-    "is down",
-    ipLink("db", "eth0", "up"),
-  );
-  const route = (machine: string, dev: string) =>
-    edit(
-      objectAt(machine, "route", dev),
-      "no-route",
-      "unusual",
-      "lacks a route",
-      ipRoute(machine, "add", "default", `dev ${dev}`),
-    );
-  const OWN = route("db", "eth0");
-
-  /** Every remedy works, except the command `false`. */
-  function causesOf(edits: Edit[], suspicion: Partial<Fault>): Fault[] {
-    const losses = [
-      {
-        exchange: {},
-        place: { machine: "r1", netns: "host", name: "" },
-        isReply: true,
-        reason: "lost",
-        suspicion: { ...fault("unknown", objectAt("r1", "unknown"), "Seen"), ...suspicion },
-      },
-    ];
-    const testbed = {
-      lab,
-      branches: [[]],
-      failing: (_: unknown, steps: Step[]) => steps.filter(({ line }) => line === "false"),
-    };
-    return provenCauses({ edits, cures: [{ losses }], observe: () => losses, testbed } as never).map(
-      ({ cause }) => cause,
-    );
-  }
-
-  test("a link takes the routes through it", () => {
-    const others = [route("db", "eth1"), route("app", "eth0")];
-    expect(causesOf([link, OWN, ...others], {}).map(({ remedies }) => remedies[0].steps)).toEqual([
-      stepsOfEdits([link, OWN]),
-      ...others.map(({ steps }) => steps),
-    ]);
-  });
-
-  test("an address takes the routes through its interface, in its own namespace", () => {
-    const address = { ...route("db", "lo"), device: "eth0" };
-    const inner = { ...OWN, steps: OWN.steps.map((one) => ({ ...one, netns: "/run/netns/box" })) };
-    expect(causesOf([address, OWN, inner], {}).map(({ remedies }) => remedies[0].steps.length)).toEqual([
-      2, 1,
-    ]);
-  });
-
-  test.each<[Edit, Partial<Fault>, string]>([
-    [OWN, {}, "no-route: db lacks a route. The result: reply dropped at r1: lost"],
-    [OWN, { drop: "80/tcp" }, "no-route: db lacks a route. Seen"],
-    [OWN, { object: OWN.fault.object, code: "no-route" }, "no-route: Seen"],
-    [OWN, { object: OWN.fault.object }, "no-route: db lacks a route. The result: reply dropped at r1: lost"],
-    [link, { object: link.fault.object }, "unknown: Seen"],
-    [
-      link,
-      { object: link.fault.object, code: "mtu" },
-      "mtu: db is down. The result: reply dropped at r1: lost",
-    ],
-    [{ ...link, isSuggested: true }, {}, "link-down: db is down"],
-  ])("the diagnosis supplies the words only for the same object: %#", (one, suspicion, text) => {
-    expect(causesOf([one], suspicion).map(({ code, message }) => `${code}: ${message}`)).toEqual([text]);
-  });
-
-  test("the diagnosis's fixes come first if they work, and last if they need a daemon", () => {
-    const remedies = [
-      stepsFrom("daemon", "db$ restart"),
-      stepsFrom("route", "db$ false"),
-      stepsFrom("route", "db$ true"),
-      ipRoute("db", "add", "198.52.0.1"),
-    ].map((steps) => ({ steps }));
-    expect(fixesOf(causesOf([link], { object: link.fault.object, remedies })[0]).flat()).toEqual([
-      "db$ true",
-      "db$ ip link set eth0 up",
-      "db$ restart",
-    ]);
-  });
 });
 
 test.each([

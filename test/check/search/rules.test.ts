@@ -16,7 +16,7 @@ import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import type { WrittenRules } from "../../../src/inspect/state/missing-rules.ts";
 import type { RuleView } from "../../../src/lab/rules/view.ts";
 import { startCluster } from "../../support/cluster.ts";
-import { changed, hostOf, paused, withFields } from "../labs.ts";
+import { changed, hostOf, paused } from "../labs.ts";
 import { causeText, editsOf, type Lister } from "./edits.ts";
 
 const { lab } = paused(
@@ -193,11 +193,11 @@ test.each([
 });
 
 test.each([
-  { enforcesPolicy: (chain: string) => chain === "INPUT" },
-  { managesRules: (table: string) => table === "mangle" },
-])("an orchestrator's policy or table gets no removal: %#", (claims) => {
-  const edits = withRules([MARK, "-A OUTPUT -j DROP"], () =>
-    withFields(lab.orchestrators, claims, () => editsOf(presentRules, lab, "peer")),
+  "iptables -N cali-fw; iptables -A cali-fw -j DROP",
+  "nft 'add table ip kube-proxy; add chain ip kube-proxy c; add rule ip kube-proxy c drop'",
+])("an orchestrator's policy or table gets no removal: %s", (line) => {
+  const edits = changed(lab, `peer$ ${line}; iptables -A OUTPUT -j DROP`, () =>
+    editsOf(presentRules, lab, "peer"),
   );
   expect(edits.map(({ rule }) => rule!.chain)).toEqual(["OUTPUT"]);
 });

@@ -511,13 +511,16 @@ test.each([
   ["", true],
   ["web", false],
 ])("the VIP of the service %j without real servers is called: %s", (name, expected) => {
-  const [, app] = intendedNetworks(lab, overlays);
-  const [web] = app.services;
-  const balancers = app.balancers.with(
-    0,
-    Object.create(app.balancers[0], { serviceOf: { value: () => ({ dests: [] }) } }),
+  const [web] = intendedNetworks(lab, overlays)[1].services;
+  const ipvsadm = `nsenter --net=${namespaceOf(lab, "n1", "lb-app")!.path} ipvsadm`;
+  const calls = changed(
+    lab,
+    `n1$ ${ipvsadm} -Sn | grep '^-a' | while read _ _ mark _ server _; do ${ipvsadm} -d -f $mark -r $server; done`,
+    () => {
+      const [, app] = intendedNetworks(lab, overlays);
+      return serviceCalls(lab, [{ ...app, services: [{ ...web, name, tasks: [] }] }], []);
+    },
   );
-  const calls = serviceCalls(lab, [{ ...app, balancers, services: [{ ...web, name, tasks: [] }] }], []);
   expect(calls.some(({ address }) => address === web.vip)).toBe(expected);
 });
 

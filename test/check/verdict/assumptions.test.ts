@@ -1,7 +1,7 @@
 /** A security group is assumed to admit the traffic between its nodes. */
 import { expect, test } from "vitest";
 import { assumptionsOf } from "../../../src/check/verdict/assumptions.ts";
-import { startLab, withFields } from "../labs.ts";
+import { startLab, withNodes } from "../labs.ts";
 
 test.each([
   [
@@ -13,15 +13,14 @@ test.each([
   ["aws-sg, members: filtered", "ab", []],
   ["home", "ab", []],
 ])("a gateway like %s, with the nodes %s", (like, names, expected) => {
-  const { lab } = startLab(`
+  const topology = `
 segments: { lan: { subnet: 10.1.0.0/24 }, wan: { subnet: 203.0.113.0/24 } }
 machines:
   gw: { lan: 10.1.0.1, wan: 203.0.113.1, nat: { like: ${like} } }
   a: { lan: 10.1.0.11 }
   b: { lan: 10.1.0.12 }
-  c: { wan: 203.0.113.9 }`);
-  const nodes = () => [...names].map((name) => ({ name }) as never);
-  expect(withFields(lab.orchestrators, { nodes }, () => assumptionsOf(lab))).toEqual(
+  c: { wan: 203.0.113.9 }`;
+  expect(assumptionsOf(startLab(withNodes(topology, ...names)).lab)).toEqual(
     expected.map((what) => ({ machine: "gw", what })),
   );
 });

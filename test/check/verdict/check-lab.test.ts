@@ -7,7 +7,7 @@ import { SEC } from "../../../src/engine/sim/sim.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import { Trial } from "../../../src/questions/repair/trial.ts";
 import { type ClusterOptions, startCluster } from "../../support/cluster.ts";
-import { changed, dumpsOf, startLab } from "../labs.ts";
+import { changed, dumpsOf, orchestratorsWith, ROUTED, startLab, withFields } from "../labs.ts";
 
 test.each<[ClusterOptions, string, string[], string[]]>([
   [{}, "true", [], []],
@@ -51,15 +51,11 @@ test.each([
     { name: "web", ports: ["80/tcp"], vips: ["10.0.0.2"] },
     { name: "job", ports: [], vips: [] },
   ];
-  const sim = { now: 0 };
-  awaitWorkloads({
-    sim,
-    wait(ns: number) {
-      sim.now += ns;
-    },
-    orchestrators: { all: [{ services }, { services, ...state }] },
-  } as never);
-  expect(sim.now / SEC).toBe(seconds);
+  const { lab } = startLab(ROUTED);
+  const orchestrators = orchestratorsWith(lab, { services, ...state } as never);
+  const startNs = lab.sim.now;
+  withFields(lab, { orchestrators }, () => awaitWorkloads(lab));
+  expect((lab.sim.now - startNs) / SEC).toBe(seconds);
 });
 
 describe("a dumped host without a cluster", () => {

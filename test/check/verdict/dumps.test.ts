@@ -11,22 +11,22 @@ import { checkLab } from "../../../src/check/verdict/check-lab.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { skipped } from "../../../src/lab/verdict.ts";
-import { ADDRESSES, lab, neighbours, type Sections, withSections } from "../dumped-hosts.ts";
-import { changed, hostOf, ip, withFields } from "../labs.ts";
+import { ADDRESSES, lab, neighbours, node, type Sections, withSections } from "../dumped-hosts.ts";
+import { changed, hostOf, ip, orchestratorsWith, withFields } from "../labs.ts";
 
 const ROUTER = "between-the-nodes";
 const ALL: Cleared = Object.fromEntries(Object.keys(DUTIES).map((duty) => [duty, "whole"]));
 
 /** Checks the lab as if the invariants of one cluster had this result. */
 function checked(result: Partial<Invariants>, sections: Sections = {}) {
-  const kind = {} as never;
+  const kind = { ...lab.orchestrators.all[0].kind };
   CHECKS.set(kind, {
     check: () => ({ nodes: ["a", "far"], findings: [], doubts: [], cleared: ALL, ...result }),
   });
   try {
-    const clusters = () => [[{ kind }, []]] as never;
+    const orchestrators = orchestratorsWith(lab, { kind, nodes: () => [node("a")] });
     return changed(lab, [], () =>
-      withSections(sections, () => withFields(lab.orchestrators, { clusters }, () => checkLab(lab))),
+      withSections(sections, () => withFields(lab, { orchestrators }, () => checkLab(lab))),
     );
   } finally {
     CHECKS.delete(kind);

@@ -147,7 +147,9 @@ test("the pcapng file has the packet and its reply, with comments", () => {
 });
 
 test("a journey prints as in `trace`", () => {
-  expect(formatJourney(clamped().journey)).toMatchInlineSnapshot(`
+  const text = formatJourney(clamped().journey);
+  expect(text).toContain("MASQUERADE 10.1.0.2 -> 10.2.0.1");
+  expect(text).toMatchInlineSnapshot(`
     "client 10.1.0.2:40000 -> 10.2.0.2:80  SYN
       client  route via 10.1.0.1 dev eth0
       router  MASQUERADE 10.1.0.2 -> 10.2.0.1 (POSTROUTING 1), ttl 63

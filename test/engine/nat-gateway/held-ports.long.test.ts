@@ -1,20 +1,21 @@
-import { expect, test } from "vitest";
-import type { Kernel } from "../../../src/engine/core/kernel.ts";
+import { expect, test, vi } from "vitest";
+import { Kernel } from "../../../src/engine/core/kernel.ts";
+import { SkbPool } from "../../../src/engine/core/skb-pool.ts";
 import { type NatOptions, SEC } from "../../../src/engine/index.ts";
 import { Flow } from "../../../src/engine/nat-gateway/packet.ts";
 import { PortAllocator } from "../../../src/engine/nat-gateway/ports.ts";
 import { OUTBOUND } from "../../../src/engine/nat-gateway/session.ts";
 import { SessionTable } from "../../../src/engine/nat-gateway/session-table.ts";
 import { gatewaySettings } from "../../../src/engine/nat-gateway/settings.ts";
+import { Sim } from "../../../src/engine/sim/sim.ts";
 import { IPPROTO_TCP } from "../../../src/engine/wire/ipv4.ts";
 import { TCP_ACK, TCP_RST } from "../../../src/engine/wire/tcp.ts";
 import { Prng } from "../../../src/util/prng.ts";
 
-/** A table without a network. `work.reads` counts how often the timer of a session is read. */
+/** A table without a network. */
 function gateway(options: NatOptions) {
-  const sim = { now: 0 };
-  const work = { reads: 0 };
-  const kernel = { sim, flowCache: { refresh: () => work.reads++, forget: () => {} } } as unknown as Kernel;
+  const sim = new Sim();
+  const kernel = new Kernel("gw", sim, new SkbPool(), new Prng(1, "gw"), []);
   const table = new SessionTable(kernel, gatewaySettings(options, { inside: new Map(), owners: new Map() }));
   const ports = new PortAllocator(table, new Prng(1, "ports"));
   const flow = Object.assign(new Flow(), { proto: IPPROTO_TCP, addr: 1, remoteAddr: 3 });
@@ -26,7 +27,7 @@ function gateway(options: NatOptions) {
     const ends = { proto: flow.proto, insideAddr: 1, insidePort: flow.port, publicAddr: 2, remoteAddr: 3 };
     return table.add({ ...ends, publicPort, remotePort }, true);
   }
-  return { sim, work, table, open };
+  return { sim, kernel, table, open };
 }
 
 const limits = (size: number): [key: string, sharesPorts: boolean, NatOptions][] => [
@@ -61,13 +62,14 @@ test.each(limits(150))("%s (shared ports: %s) refuses exactly at its limit", (ke
 test.each(
   limits(3000),
 )("%s (shared ports: %s) does not scan its sessions for each SYN", (key, _, options) => {
-  const { work, table, open } = gateway(options);
+  const { kernel, table, open } = gateway(options);
   for (let i = 0; i <= 3000; i++) open();
-  work.reads = 0;
+  // Each reading of a session's timer calls this.
+  const refresh = vi.spyOn(kernel.flowCache, "refresh");
   for (const session of table.all().slice(-100)) {
     session.flush();
     expect(open()).not.toBe(key);
     expect(open()).toBe(key);
   }
-  expect(work.reads / 200).toBeLessThan(300);
+  expect(refresh.mock.calls.length / 200).toBeLessThan(300);
 });

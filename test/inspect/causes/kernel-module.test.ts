@@ -6,9 +6,8 @@ import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import type { ModuleNeed } from "../../../src/inspect/failure/orchestrator.ts";
 import { remedy, step } from "../../../src/inspect/fix/remedy.ts";
 import type { MapService } from "../../../src/lab/inventory.ts";
-import type { Orchestrator } from "../../../src/lab/orchestrator.ts";
 import { SWARM } from "../../../src/lab/swarm/kind.ts";
-import { startLab, withFields } from "../../check/labs.ts";
+import { orchestratorsWith, startLab, withFields } from "../../check/labs.ts";
 import { curl, failureOf, nodesAt, PAIR } from "../cause-table.ts";
 import { faultText } from "../fault-text.ts";
 import { markImported } from "./scene.ts";
@@ -34,8 +33,8 @@ function faultWith(name: string, needs: ModuleNeed[]): Fault | null {
   const nodes = nodesAt(live, { [name]: "10.1.0.10" });
   const diagnoses = [{ kind: SWARM, detectors: {}, moduleNeeds: () => needs }];
   return withFields(
-    live.lab.orchestrators,
-    { clusters: () => [[{ kind: SWARM } as Orchestrator, [...nodes]]] },
+    live.lab,
+    { orchestrators: orchestratorsWith(live.lab, { kind: SWARM, nodes: () => nodes }) },
     () => kernelModuleFault({ ...failure, nodes, diagnoses }),
   );
 }

@@ -3,8 +3,8 @@
 import { describe, expect, test } from "vitest";
 import { discardingRuleFault, divertingRuleText } from "../../../src/inspect/causes/policy-rule.ts";
 import { missingRouteFault, routingFault } from "../../../src/inspect/causes/routing.ts";
-import { changed, fixesOf, hostOf, ip, paused, startLab, withFields } from "../../check/labs.ts";
-import { curl, edge, failureOf, nodesAt, ping, ROUTED, ROUTED6, testCauses, vxlan } from "../cause-table.ts";
+import { changed, fixesOf, hostOf, ip, paused, startLab, withNodes } from "../../check/labs.ts";
+import { curl, edge, failureOf, ping, ROUTED, ROUTED6, testCauses, vxlan } from "../cause-table.ts";
 import { bridge, tenant, testDetector } from "./scene.ts";
 
 const TO_B = ping("10.2.0.20");
@@ -236,9 +236,7 @@ testDetector(
 );
 
 describe("the policy rule that discards 10.2.0.20", () => {
-  const live = startLab(ROUTED);
-  const context = failureOf(live, TO_B);
-  const { lab } = paused(live);
+  const { lab } = paused(startLab(ROUTED));
   const ns = hostOf(lab, "r");
   const EXEMPTION = "r$ ip rule add to 10.2.0.0/24 lookup main priority 8";
 
@@ -274,10 +272,8 @@ describe("the policy rule that discards 10.2.0.20", () => {
   });
 
   test("is beyond doubt in a cluster", () => {
-    const nodes = () => [...nodesAt(live, { a: "10.1.0.10" })];
-    const found = changed(lab, rule("prohibit priority 9"), () =>
-      withFields(lab.orchestrators, { nodes }, () => missingRouteFault(context, ns, ip("10.2.0.20"))),
-    );
+    const cluster = startLab(withNodes(ROUTED, "a"), rule("prohibit priority 9"));
+    const found = missingRouteFault(failureOf(cluster, TO_B), hostOf(cluster.lab, "r"), ip("10.2.0.20"));
     expect([fixesOf(found), found.doubt, found.isBlock]).toEqual([[[EXEMPTION]], undefined, undefined]);
   });
 });

@@ -20,8 +20,7 @@ import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import type { Trail } from "../../../src/inspect/failure/trail.ts";
-import type { Lab } from "../../../src/lab/lab.ts";
-import { startLab, withFields } from "../../check/labs.ts";
+import { orchestratorsWith, startLab, withFields } from "../../check/labs.ts";
 import { diagnosed, PAIR, serve } from "../cause-table.ts";
 
 function observed(text: string, fields: Partial<EndedCommand> = {}, ...lines: string[]) {
@@ -150,8 +149,10 @@ test("a command ran elsewhere if `kubectl exec` started during it", () => {
   const { live, observation, command } = observed("curl b");
   const { startNs, endNs } = command;
   const counts = [startNs - 1, startNs, endNs].map((timeNs) => {
-    const first = (() => ({ machine: "a", timeNs })) as Lab["orchestrators"]["first"];
-    return withFields(live.lab.orchestrators, { first }, () =>
+    const orchestrators = orchestratorsWith(live.lab, {
+      lastExec: () => ({ machine: "a", netns: undefined, timeNs }),
+    });
+    return withFields(live.lab, { orchestrators }, () =>
       observation.ownTrails({ ...command, machine: "b" }),
     )().length;
   });

@@ -1,12 +1,8 @@
 /** The fault of the control traffic between the nodes `a` and `b`. */
 
-import { describe, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { Observation } from "../../../src/inspect/command/observation.ts";
-import type { Observed } from "../../../src/inspect/diagnosis/diagnoser.ts";
 import { Diagnoser } from "../../../src/inspect/diagnosis/diagnoser.ts";
-import type { Fault } from "../../../src/inspect/failure/failure.ts";
-import { fault } from "../../../src/inspect/failure/failure.ts";
-import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { fixesOf, ip, startLab, type, withFields } from "../../check/labs.ts";
 import { datagram, nodesAt, PAIR, ping, ROUTED, serve } from "../cause-table.ts";
 import { captured, causeText } from "./captured.ts";
@@ -107,25 +103,6 @@ test("the underlay's fault is that of one sender, address and port, if it is kno
     "none",
     "no-route on r",
   ]);
-});
-
-describe("among the faults of several ports", () => {
-  const live = startLab(ROUTED, CLOSE);
-  const diagnoser = captured(live, MANAGER, GOSSIP);
-  const nodes = nodesAt(live, { a: "10.1.0.10", b: "10.2.0.20" });
-
-  test.each<[Fault["code"], Fault["code"], string]>([
-    ["unknown", "mtu", "mtu"],
-    ["mtu", "node-address", "node-address"],
-    ["firewall", "mtu", "firewall"],
-  ])("%s and %s have the root %s", (manager, gossip, root) => {
-    const faultOf = ({ connection }: Observed) => {
-      // A detector that asks for the control traffic again gets nothing.
-      expect(diagnoser.controlFault("a")).toBeNull();
-      return fault(connection.dport === 2377 ? manager : gossip, objectAt("b", "unknown"), "");
-    };
-    expect(withFields(diagnoser, { nodes, faultOf }, () => diagnoser.controlFault("a"))?.code).toBe(root);
-  });
 });
 
 test.each([

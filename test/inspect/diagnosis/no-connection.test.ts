@@ -10,9 +10,6 @@ import {
   unsentFault,
 } from "../../../src/inspect/diagnosis/no-connection.ts";
 import type { Caller } from "../../../src/inspect/diagnosis/request.ts";
-import type { Fault } from "../../../src/inspect/failure/failure.ts";
-import { fault } from "../../../src/inspect/failure/failure.ts";
-import { objectAt } from "../../../src/inspect/failure/object.ts";
 import type { UplinkSpec } from "../../../src/lab/uplink.ts";
 import { INTERNET } from "../../../src/lab/uplink.ts";
 import { hostOf, ip, startLab, withFields } from "../../check/labs.ts";
@@ -60,24 +57,19 @@ test.each<[string, string[], Partial<Caller>, string]>([
 });
 
 const lookUp = (server: string, name = "db.example") => captured(live, resolvers(server), curl(name));
-const [present, absent] = [lookUp("10.1.0.1"), lookUp("10.7.0.1")];
+const present = lookUp("10.1.0.1");
 
-test.each<[isPresent: boolean, Fault["code"], string, string]>([
-  [true, "no-route", "r", "no-route on r"],
-  [true, "no-listener", "r", "dns on a"],
-  [true, "unknown", "r", "dns on a"],
-  [false, "no-route", "a", "dns on a"],
-  [false, "firewall", "r", "dns on a"],
-  [false, "firewall", "a", "firewall on a"],
-  [false, "link-down", "r", "link-down on r"],
-  [false, "dns", "r", "dns on r"],
-])("if the server exists (%s) and its query meets %s on %s, the cause is %s", (isPresent, code, machine, cause) => {
-  const diagnoser = isPresent ? present : absent;
-  const faultOf = () => ({ ...fault(code, objectAt(machine, "unknown"), ""), evidence: ["the query"] });
-  const found = withFields(diagnoser, { faultOf }, () =>
-    nameFault(diagnoser, diagnoser.observed, callerIn(lab, { ns: named })),
-  );
-  expect([causeText(found), found?.evidence]).toEqual([cause, ["the query"]]);
+test.each([
+  ["10.2.0.20", "r$ ip route add blackhole 10.2.0.20", "no-route on r"],
+  ["10.1.0.1", "r$ true", "dns on a"],
+  ["10.7.0.1", "r$ true", "dns on a"],
+  ["10.7.0.1", "r$ iptables -t raw -A PREROUTING -j DROP", "dns on a"],
+  ["10.7.0.1", "a$ iptables -A OUTPUT -j DROP", "firewall on a"],
+  ["10.7.0.1", "r$ ip link set eth0 down", "link-down on r"],
+])("a query to %s after `%s` has the cause %s", (server, line, cause) => {
+  const own = startLab(ROUTED, line);
+  const diagnoser = captured(own, resolvers(server), curl("db.example"));
+  expect(causeText(nameFault(diagnoser, diagnoser.observed, callerIn(own.lab, {})))).toBe(cause);
 });
 
 test.each([

@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import type { BackendProblem } from "../../../src/host/socket-records.ts";
+import { type BackendFailure, SocketRecords } from "../../../src/host/socket-records.ts";
 import type { Observed } from "../../../src/inspect/diagnosis/diagnoser.ts";
 import { proxyBackendFault } from "../../../src/inspect/diagnosis/proxy-backend.ts";
 import { requestFaults } from "../../../src/inspect/diagnosis/request.ts";
@@ -84,10 +85,19 @@ test.each<[string, own: Observed[], others: Observed[], ifFailed: string, ifPass
 describe("the record of a proxy", () => {
   const faultAfter = (port: number, ...problems: BackendProblem[]): Fault => {
     const servers = problems.map((problem) => ({ addr: ip("10.2.0.20"), port, problem }));
-    const find = () => ({ program: "nginx", pool: "app", servers });
+    const { hostNs: ns } = lab.machine("r");
+    const socket = {
+      ns,
+      saddr: ip("10.1.0.1"),
+      sport: 80,
+      daddr: ip("10.1.0.10"),
+      dport: answered.connection.sport,
+    };
+    const records = new SocketRecords<BackendFailure>();
+    records.add(socket as never, { program: "nginx", pool: "app", servers });
     return withFields(
-      lab.machine("r").backendFailures,
-      { find },
+      lab.machine("r"),
+      { backendFailures: records },
       () => proxyBackendFault(diagnoser, answered)!,
     );
   };

@@ -14,10 +14,10 @@ import {
 } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { remedy, step } from "../../../src/inspect/fix/remedy.ts";
-import type { Lab } from "../../../src/lab/lab.ts";
 import type { UplinkSpec } from "../../../src/lab/uplink.ts";
 import { UPLINK } from "../../../src/lab/uplink.ts";
-import { startLab, withFields } from "../../check/labs.ts";
+import { Trial } from "../../../src/questions/repair/trial.ts";
+import { load, startLab, withFields } from "../../check/labs.ts";
 import { diagnosed, edge, PAIR, ping } from "../cause-table.ts";
 import { dump, ETH0, start } from "../reach/small-dumps.ts";
 
@@ -52,12 +52,9 @@ test("faults differ by their object, code or drop", () => {
 });
 
 test("a failed command of the set-up explains the faults whose path it is on", () => {
-  const live = startLab(edge(), "r$ iptables -P FORWARD DROP");
-  const [found] = diagnosed(live, ping("203.0.113.20"));
-  const explains = (unconfigured: string, one: Fault): boolean => {
-    const doubts: Lab["doubts"] = () => [{ kind: "guessed", what: "", remedy: "", unconfigured }];
-    return withFields(live.lab, { doubts }, () => failedSetUp(live.lab, one) !== null);
-  };
+  const [found] = diagnosed(startLab(edge(), "r$ iptables -P FORWARD DROP"), ping("203.0.113.20"));
+  const explains = (name: string, one: Fault): boolean =>
+    failedSetUp(new Trial(load(edge(), `${name}$ ip route add 10.8.0.0/24 via 10.99.0.1`)).lab, one) !== null;
   expect([found, BASE].map((one) => ["a", "b", "c", "r"].filter((name) => explains(name, one)))).toEqual([
     ["a", "b", "r"],
     ["a"],

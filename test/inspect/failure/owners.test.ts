@@ -12,22 +12,18 @@ import {
   withThirdParties,
 } from "../../../src/inspect/failure/machine-owner.ts";
 import { remedy, type StepKind, step, sysctl, wait } from "../../../src/inspect/fix/remedy.ts";
-import type { ClusterNode } from "../../../src/lab/orchestrator.ts";
-import { ip, startLab, type, withFields } from "../../check/labs.ts";
+import { ip, startLab, type, withFields, withNodes } from "../../check/labs.ts";
 import { edge, serve, vxlan } from "../cause-table.ts";
 
-const { lab } = startLab(
-  `${edge("nat: home")}
+const TOPOLOGY = `${edge("nat: home")}
   cloud: { lan: 10.1.0.2, wan: 203.0.113.2, nat: { like: aws-nat, public: { c: 203.0.113.30 } } }
   mine: { lan: 10.1.0.3, wan: 203.0.113.3, nat: aws-nat, owner: me }
   client: { wan: 203.0.113.4 }
   guest: { wan: 203.0.113.5, owner: visitor }
   internet: { wan: 203.0.113.6, forward: true }
   web: { wan: 203.0.113.7 }
-  hub: { wan: 203.0.113.8 }`,
-  serve("web"),
-  vxlan("hub", 1, "203.0.113.1"),
-);
+  hub: { wan: 203.0.113.8 }`;
+const { lab } = startLab(TOPOLOGY, serve("web"), vxlan("hub", 1, "203.0.113.1"));
 
 test.each([
   ["a", "me", true],
@@ -85,11 +81,9 @@ test("a public machine is remote for a private client, if its kernel changes", (
 });
 
 test("beside a cluster, a spare host is the operator's, and a node is never remote", () => {
-  const nodes = () => [{ name: "web" } as ClusterNode];
-  withFields(lab.orchestrators, { nodes }, () => {
-    expect(["b", "internet"].map((name) => ownerOfMachine(lab, name))).toEqual(["me", "provider"]);
-    expect(["b", "web"].map((name) => isRemote(lab, name, "a"))).toEqual([true, false]);
-  });
+  const { lab } = startLab(withNodes(TOPOLOGY, "web"), serve("web"));
+  expect(["b", "internet"].map((name) => ownerOfMachine(lab, name))).toEqual(["me", "provider"]);
+  expect(["b", "web"].map((name) => isRemote(lab, name, "a"))).toEqual([true, false]);
 });
 
 test("a lab without private addresses belongs to the operator", () => {

@@ -1,10 +1,10 @@
 /** Pings in the sandbox pass tunnels, and reach no program. */
 
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { inetOf } from "../../../src/engine/inet/inet-net.ts";
 import { IPPROTO_UDP } from "../../../src/engine/wire/ipv4.ts";
 import { answeredPings, echoOutcomes } from "../../../src/inspect/reach/echo.ts";
-import { changed, hostOf, ip, startLab, withFields } from "../../check/labs.ts";
+import { changed, hostOf, ip, startLab } from "../../check/labs.ts";
 import { PAIR, vxlan } from "../cause-table.ts";
 import { outcome, rule } from "./rows.ts";
 
@@ -17,9 +17,10 @@ const { lab } = startLab(
 
 test("a program on the port of a tunnel gets nothing", () => {
   const { protocols } = inetOf(hostOf(lab, "b"), 4);
-  const rcv = vi.fn();
+  const rcv = vi.spyOn(protocols[IPPROTO_UDP]!, "rcv");
+  onTestFinished(() => rcv.mockRestore());
   const pings = [{ from: "a", address: ip("10.9.0.2") }];
-  expect(withFields(protocols[IPPROTO_UDP]!, { rcv }, () => answeredPings(lab, pings))).toEqual([]);
+  expect(answeredPings(lab, pings)).toEqual([]);
   expect(rcv).not.toHaveBeenCalled();
 });
 

@@ -1,14 +1,16 @@
-/** The order and the extent of a search, with a prober that sends nothing. */
+/** The order and the extent of a search. */
 
 import { expect, test } from "vitest";
+import { Sender } from "../../../src/inspect/reach/entry.ts";
 import { explore, type Task, usedPorts } from "../../../src/inspect/reach/explore.ts";
-import type { PacketClass } from "../../../src/inspect/reach/packet-class.ts";
-import type { Probed, Prober } from "../../../src/inspect/reach/prober.ts";
-import type { ReachVerdict } from "../../../src/inspect/reach/types.ts";
+import { Dumps } from "../../../src/inspect/reach/hosts/dumps.ts";
+import { Prober } from "../../../src/inspect/reach/prober.ts";
+import { Watcher } from "../../../src/inspect/reach/watch/watcher.ts";
+import { inSandbox } from "../../../src/inspect/sandbox/sandbox.ts";
 import { type Box, PORT, portTexts, type Ranges, SOURCE_PORT } from "../../../src/lab/rules/ranges.ts";
-import { startLab } from "../../check/labs.ts";
+import { hostOf, startLab } from "../../check/labs.ts";
 import { datagram, edge } from "../cause-table.ts";
-import { addresses, box, outcome } from "./rows.ts";
+import { addresses, box } from "./rows.ts";
 
 const { lab } = startLab(
   edge("nat: { like: home, ports: keep }"),
@@ -20,17 +22,25 @@ const { lab } = startLab(
   datagram("-p 2001 203.0.113.20 2003"),
 );
 
-/** Each pair of ports is a class of its own. */
-const proberWith = (...verdicts: ReachVerdict[]): Prober =>
-  ({
-    lab,
-    isServed: true,
-    watcher: { rules: null, end() {} },
-    probe(_: number, packets: PacketClass): Probed {
-      for (const variable of [SOURCE_PORT, PORT]) packets.pin(variable);
-      return { outcomes: verdicts.map((one) => outcome(one)), approximate: [], bypassed: null };
-    },
-  }) as unknown as Prober;
+/** Rules make each pair of ports a class of its own. Only the ports 7 and 8 have a server. */
+const pair = startLab(
+  "segments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { a: { lan: 10.0.0.1 }, b: { lan: 10.0.0.2 } }",
+  "b$ for port in $(seq 70); do iptables -A INPUT -p tcp --dport $port -j ACCEPT; done",
+  "b$ for port in 1 2 3; do iptables -t raw -A PREROUTING -p tcp --sport $port -j ACCEPT; done",
+  "b$ nc -lk 7 & nc -lk 8 & sleep 1",
+).lab;
+const explored = (tasks: Task[], urgent: Box[], onProgress?: (count: number) => boolean) =>
+  inSandbox(pair, () => {
+    const sender = new Sender(pair, hostOf(pair, "a"));
+    const prober = new Prober(pair, sender, new Dumps(pair), new Watcher(false));
+    return explore(
+      prober,
+      tasks.map((one) => ({ ...one, entries: [sender] })),
+      onProgress,
+      urgent,
+      [],
+    );
+  });
 const between = (sourcePorts: string, ports: string): Box => box("10.0.0.2", ports, "10.0.0.1", sourcePorts);
 const task = (packets: Box, more: Partial<Task> = {}): Task => ({
   protocol: "tcp",
@@ -38,59 +48,42 @@ const task = (packets: Box, more: Partial<Task> = {}): Task => ({
   entries: [],
   ...more,
 });
-const probed = (prober: Prober, tasks: Task[], urgent: Box[] = []): string[] =>
-  explore(prober, tasks, undefined, urgent, []).classes.map(
-    ({ box }) => `${box[SOURCE_PORT][0]}>${box[PORT][0]}`,
-  );
+const probed = (tasks: Task[], urgent: Box[] = []): string[] =>
+  explored(tasks, urgent).classes.map(({ box }) => `${box[SOURCE_PORT][0]}>${box[PORT][0]}`);
 
 test("probes avoid the ports of sockets, connections and mappings", () => {
   expect(portTexts(usedPorts(lab))).toEqual(["1001", "1003", "1005", "1007", "1009", "2001", "2003"]);
 });
 
-test.each<[ReachVerdict[], Ranges | undefined, string]>([
-  [["open"], undefined, "1>8 1>9 2>8 2>9 3>8 3>9"],
-  [["open"], [2, 3], "1>8 1>9"],
-  [["open"], [3, 3], "1>8 1>9 2>8 2>9"],
-  [["open"], [1, 3], "1>8 1>9 2>8 2>9 3>8 3>9"],
-  [["dropped", "unanswered"], [2, 3], "1>8 1>9"],
-  [["closed"], [2, 3], "1>8 1>9 2>8 2>9 3>8 3>9"],
-])("ports that are %j, with the fallback source ports %j, get the probes %s", (verdicts, fallbackPorts, expected) => {
-  const tasks = [task(between("1-3", "8-9"), { fallbackPorts })];
+test.each<[string, Ranges | undefined, string]>([
+  ["7-8", undefined, "1>7 1>8 2>7 2>8 3>7 3>8"],
+  ["7-8", [2, 3], "1>7 1>8"],
+  ["7-8", [3, 3], "1>7 1>8 2>7 2>8"],
+  ["7-8", [1, 3], "1>7 1>8 2>7 2>8 3>7 3>8"],
+  ["8-9", [2, 3], "1>8 1>9 2>9 3>9"],
+])("the ports %s, with the fallback source ports %j, get the probes %s", (ports, fallbackPorts, expected) => {
   expect(
-    probed(proberWith(...verdicts), tasks)
+    probed([task(between("1-3", ports), { fallbackPorts })])
       .sort()
       .join(" "),
   ).toBe(expected);
 });
 
-test("an open port does not spare its neighbour the fallback source ports", () => {
-  const [open, closed] = [proberWith("open"), proberWith("closed")];
-  const probe: Prober["probe"] = (...args) => (args[1].point[PORT] === 8 ? open : closed).probe(...args);
-  const tasks = [task(between("1-2", "8-9"), { fallbackPorts: [2, 2] })];
-  expect(probed(Object.assign(proberWith(), { probe }), tasks).sort()).toEqual(["1>8", "1>9", "2>9"]);
-});
-
 test("urgent packets come first, and other tasks keep their order", () => {
   const tasks = ["5", "6", "7-9"].map((ports) => task(between("1", ports)));
   const urgent = ["9", "7-8"].map((ports) => between("1", ports));
-  expect(probed(proberWith("closed"), tasks, urgent)).toEqual(["1>9", "1>7", "1>8", "1>5", "1>6"]);
+  expect(probed(tasks, urgent)).toEqual(["1>9", "1>7", "1>8", "1>5", "1>6"]);
 });
 
-test("a search that is stopped at its second report lists the rest under the dialled address", () => {
+test("a search that is stopped at its first report lists the rest under the dialled address", () => {
   const reports: number[] = [];
-  const tasks = [task(between("900", "1-200"), { dialled: addresses("192.0.2.8") })];
-  const { classes, ...rest } = explore(
-    proberWith("closed"),
-    tasks,
-    (count) => reports.push(count) < 2,
-    [],
-    [],
-  );
-  expect([reports, rest]).toEqual([[63, 127], { isComplete: false, shadowed: [] }]);
-  expect(classes.slice(127)).toEqual([
+  const tasks = [task(between("900", "1-70"), { dialled: addresses("192.0.2.8") })];
+  const { classes, ...rest } = explored(tasks, [], (count) => reports.push(count) < 1);
+  expect([reports, rest]).toEqual([[63], { isComplete: false, shadowed: [] }]);
+  expect(classes.slice(63)).toEqual([
     {
       protocol: "tcp",
-      box: box("192.0.2.8", "128-200", "10.0.0.1", "900"),
+      box: box("192.0.2.8", "64-70", "10.0.0.1", "900"),
       facts: { outcomes: [], approximate: ["unexplored"], bypassed: null },
       isServed: false,
     },

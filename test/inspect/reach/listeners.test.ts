@@ -1,14 +1,14 @@
 /** Tests which ports are in doubt because their server is guessed, late or not running. */
 
 import { describe, expect, test } from "vitest";
+import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { portGuesses } from "../../../src/host/images/guessed-ports.ts";
 import { rowDoubts } from "../../../src/inspect/reach/doubts.ts";
 import { markListeners, withoutDetails } from "../../../src/inspect/reach/listeners.ts";
 import { coverageNotes } from "../../../src/inspect/reach/notes.ts";
 import type { ReachOutcome } from "../../../src/inspect/reach/types.ts";
-import type { IdleWorkload, MapTask } from "../../../src/lab/inventory.ts";
 import { PORT, portTexts } from "../../../src/lab/rules/ranges.ts";
-import { ip, startLab, withFields } from "../../check/labs.ts";
+import { orchestratorsWith, startLab, withFields } from "../../check/labs.ts";
 import { expectText } from "../../support/expect-text.ts";
 import { box, doubtText, outcome, rule, tcpRow } from "./rows.ts";
 
@@ -57,8 +57,8 @@ const CASES: [to: string, ReachOutcome, marks: string[]][] = [
   ["10.5.0.5", closed("api"), ["1-99 guessed ports"]],
   ["10.5.0.5", dropped("api"), []],
 ];
-const marked = (to: string, end: ReachOutcome, ports = "1-99") =>
-  markListeners(lab, [tcpRow(box(to, ports), end)]).filter(({ facts }) => facts.approximate.length > 0);
+const marked = (to: string, end: ReachOutcome, ports = "1-99", own = lab) =>
+  markListeners(own, [tcpRow(box(to, ports), end)]).filter(({ facts }) => facts.approximate.length > 0);
 
 test.each(CASES)("a request to %s that ends as %j has the marks %j", (to, end, marks) => {
   const texts = marked(to, end).map(
@@ -96,26 +96,28 @@ test.each([
   expect(withoutDetails(row, isOutside).facts).toEqual({ outcomes: [], approximate, harmless });
 });
 
+const dockerHost = (line: string) =>
+  startLab(
+    "segments: { lan: { subnet: 10.5.0.0/24 } }\nmachines: { idle: { lan: 10.5.0.4, docker: true } }",
+    `idle$ ${line}`,
+    "lab$ wait 5s",
+  ).lab;
+
 describe("an orchestrator's idle workload", () => {
   const orchestrator = lab.orchestrators.all.find((one) => one.nodes().length > 0)!;
   const [service] = orchestrator.services();
-  const portsOf = (to: string, end: ReachOutcome) =>
-    marked(to, end)
+  const portsOf = (to: string, end: ReachOutcome, own = lab) =>
+    marked(to, end, "1-99", own)
       .map(({ box }) => portTexts(box[PORT]))
       .join();
 
-  test.each<[Partial<IdleWorkload>, ReachOutcome, string]>([
-    [{ published: ["0->80/tcp"] }, dropped("idle"), "1-99"],
-    [{ usesHostNetwork: true }, closed("idle"), "1-99"],
-    [{ usesHostNetwork: true }, closed("idle/web"), ""],
-    [{ usesHostNetwork: true }, dropped("idle"), ""],
-  ])("with %j puts, after %j, the ports %j in doubt", (fields, end, ports) => {
-    const idleWorkloads = () => [
-      { what: "", machines: ["idle"], published: [], usesHostNetwork: false, services: [], ...fields },
-    ];
-    expect(
-      withFields(orchestrator, { idleWorkloads, services: () => [] }, () => portsOf("10.5.0.4", end)),
-    ).toBe(ports);
+  test.each([
+    ["-p 80", dropped("idle"), "1-99"],
+    ["--network host", closed("idle"), "1-99"],
+    ["--network host", closed("idle/web"), ""],
+    ["--network host", dropped("idle"), ""],
+  ])("with `%s` puts, after %j, the ports %j in doubt", (options, end, ports) => {
+    expect(portsOf("10.5.0.4", end, dockerHost(`docker run -d ${options} alpine false`))).toBe(ports);
   });
 
   test.each([
@@ -123,20 +125,19 @@ describe("an orchestrator's idle workload", () => {
     ["10.96.0.1 (external)", "dropped", ""],
     ["10.96.0.1", "rejected", ""],
   ] as const)("with the virtual IP %s, which is %s, puts the ports %j in doubt", (vip, verdict, ports) => {
+    const nodes = () => orchestrator.nodes();
     const services = () => [{ ...service, name: "web", vips: [vip] }];
     expect(
-      withFields(orchestrator, { services }, () => portsOf("10.96.0.1", outcome(verdict, { at: "idle" }))),
+      withFields(lab, { orchestrators: orchestratorsWith(lab, { nodes, services }) }, () =>
+        portsOf("10.96.0.1", outcome(verdict, { at: "idle" })),
+      ),
     ).toBe(ports);
   });
 });
 
 test("a virtual IP suggests a listener only if it forwards a single port", () => {
-  const virtualAddresses = () => [ip("10.96.0.1")];
-  expect(
-    withFields(lab.orchestrators, { virtualAddresses }, () =>
-      ["7", "7-8"].map((ports) => marked("10.96.0.1", closed("guess/pg"), ports).length),
-    ),
-  ).toEqual([1, 0]);
+  const [vip] = lab.orchestrators.virtualAddresses().map((one) => formatIp(one));
+  expect(["7", "7-8"].map((ports) => marked(vip, closed("guess/pg"), ports).length)).toEqual([1, 0]);
 });
 
 test("a file may select any port of a guessed server, until that exits", () => {
@@ -163,16 +164,14 @@ test("a listener for TCP does not serve a proxy for UDP", () => {
 });
 
 test.each([
-  ["Running 2 s", 0],
-  ["Not running", 1],
-])("a service whose task is `%s` gets %i marks and notes", (state, count) => {
-  const orchestrator = lab.orchestrators.all.find((one) => one.nodes().length > 0)!;
-  const service = orchestrator.services().find(({ name }) => name === "none")!;
-  const services = () => [{ ...service, tasks: [{ state: "Failed" }, { state }] as MapTask[] }];
-  withFields(orchestrator, { services }, () => {
-    expect([marked("10.5.0.4", closed("idle"), "90").length, coverageNotes(lab, "late").length]).toEqual([
-      count,
-      count,
-    ]);
-  });
+  [1, 0],
+  [0, 1],
+])("a service with %i tasks gets %i marks and notes", (replicas, count) => {
+  const own = dockerHost(
+    `docker swarm init; docker service create -d --replicas ${replicas} -p mode=host,published=90,target=80 whoami`,
+  );
+  expect([marked("10.5.0.4", closed("idle"), "90", own).length, coverageNotes(own, "idle").length]).toEqual([
+    count,
+    count,
+  ]);
 });

@@ -14,10 +14,10 @@ import { rangeKeys } from "../../../src/inspect/reach/rows.ts";
 import { scopeOf } from "../../../src/inspect/reach/scope.ts";
 import { heading } from "../../../src/inspect/reach/text.ts";
 import type { ReachOptions, ReachOutcome } from "../../../src/inspect/reach/types.ts";
-import type { Lab } from "../../../src/lab/lab.ts";
 import { addressTexts } from "../../../src/lab/rules/ranges.ts";
 import { INTERNET } from "../../../src/lab/uplink.ts";
-import { startLab, withFields } from "../../check/labs.ts";
+import { Trial } from "../../../src/questions/repair/trial.ts";
+import { load, ROUTED, startLab, withFields } from "../../check/labs.ts";
 import { PAIR } from "../cause-table.ts";
 import { addresses, box, doubtText, outcome, tcpRow } from "./rows.ts";
 
@@ -234,10 +234,11 @@ test.each([
 });
 
 test("a listing notes the doubts about its lab", () => {
-  const doubts: Lab["doubts"] = (claim) => (claim === "closed" ? [GUESS] : []);
-  expect(
-    withFields(lab, { doubts }, () => reach(lab, { from: "app", to: "twin", protocol: "tcp" })),
-  ).toMatchObject({ ok: true, notes: ["a guess."] });
+  const { lab } = new Trial(load(ROUTED, "db$ ip route add 10.8.0.0/24 via 10.99.0.1"));
+  expect(reach(lab, { from: "app", to: "db", protocol: "tcp" })).toMatchObject({
+    ok: true,
+    notes: [expect.stringContaining("ip route add")],
+  });
 });
 
 test("a lab without IPVS gets no note on FTP data", () => {

@@ -4,7 +4,7 @@ import type { Failure } from "../../../src/inspect/failure/failure.ts";
 import { kubernetesModuleNeeds } from "../../../src/inspect/kubernetes/module-needs.ts";
 import { swarmModuleNeeds } from "../../../src/inspect/swarm/module-needs.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
-import { ip, type, withFields } from "../../check/labs.ts";
+import { changed, ip, type, withFields } from "../../check/labs.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { expectText } from "../../support/expect-text.ts";
 import { contextOf, remedyText } from "./faults.ts";
@@ -86,8 +86,10 @@ describe("a swarm node", () => {
     ],
     [{ modules: "ip_vs loaded", iptables: "-A PREROUTING -p tcp -m tcp --dport 81 -j MARK" }, false],
   ])("without VIPs, whose dump has %j, has requested IPVS: %s", (texts, expected) => {
-    const namespaces = [{ name: "ingress_sbox", devices: () => [] }] as never;
-    const found = withFields(nodes[0].machine.kernel, { namespaces }, () => withDump(lab, texts, needs));
+    const lines = nodes[0].machine.kernel.namespaces
+      .filter(({ name }) => /^(lb-|ingress_sbox)/.test(name))
+      .map(({ path }) => `n1$ nsenter --net=${path} ip addr flush dev eth0`);
+    const found = changed(lab, lines, () => withDump(lab, texts, needs));
     expect(found.map(({ wasRequested }) => wasRequested)).toEqual([false, expected]);
   });
 

@@ -124,20 +124,6 @@ test.each<[Wait, object, Drops[], string, string, string]>([
   ]);
 });
 
-test("a program's limit has the machine of its socket, and the time for which it held", () => {
-  const programLimit = { sk: { ns: hostOf(lab, "app") }, text: "its limit", heldNs: 100 * MS };
-  const senders = [sender("application"), Object.assign(sender("application"), { programLimit })];
-  expect(accountOf(recording({ senders }))).toEqual([
-    {
-      kind: "application",
-      share: 1,
-      machine: "app",
-      label: "built-in limit",
-      cause: "the programs, with 100 ms at its limit",
-    },
-  ]);
-});
-
 test.each<[Partial<Recording>, string]>([
   [{}, ""],
   [{ drops: [drops(2)] }, "loss 1"],

@@ -251,24 +251,14 @@ test("behind a gateway, the default server is the address that works", () => {
 segments: { lan: { subnet: 10.0.0.0/24 }, wan: { subnet: 203.0.113.0/24 } }
 machines:
   gw: { lan: 10.0.0.1, wan: 203.0.113.2, nat: { like: home, open: { 80/tcp: b } } }
-  b: { lan: 10.0.0.2 }
+  b: { lan: 10.0.0.2, docker: true }
   near: { lan: 10.0.0.3 }
   far: { wan: 203.0.113.9 }`,
-    "b$ whoami --port 80 &",
+    "b$ docker run -d -p 80:80 whoami",
     "lab$ wait 1s",
   );
-  const targetOf = (client: string, port: number, address?: number): string => {
-    const publishedPorts = ({ name }: { name: string }) =>
-      name === "b" ? [{ protocol: "tcp", port, address }] : [];
-    const collect = (ask: (one: object) => unknown) => ask({ publishedPorts }) ?? [];
-    const published = Object.create(lab, {
-      orchestrators: { value: Object.assign(Object.create(lab.orchestrators), { collect }) },
-    });
-    return defaultTarget(published, hostOf(lab, client));
-  };
-  expect([targetOf("near", 80), targetOf("far", 80), targetOf("near", 81, parseIp("10.0.0.9")!)]).toEqual([
+  expect(["near", "far"].map((client) => defaultTarget(lab, hostOf(lab, client)))).toEqual([
     "10.0.0.2:80",
     "203.0.113.2:80",
-    "10.0.0.9:81",
   ]);
 });

@@ -1,7 +1,6 @@
 /** The requests on an idle path, and the pause that precedes them. */
 import { expect, test } from "vitest";
 import { MS, SEC } from "../../../src/engine/sim/sim.ts";
-import type { Connection } from "../../../src/questions/bench/connection.ts";
 import { drainQueues, measureNetwork, sendRequests } from "../../../src/questions/bench/network.ts";
 import { tracePaths, traceResponses } from "../../../src/questions/bench/path.ts";
 import { pair } from "./pair.ts";
@@ -17,15 +16,11 @@ test.each([
   [[1 * MS], 20],
   [[300 * MS, 500 * MS, Infinity], 1000],
 ])("if requests took %j ns, one without a response holds up the next for %i ms", (times, gapMs) => {
-  const sim = { now: 0 };
-  const lab = { sim, runUntil: () => false, wait: (ns: number) => (sim.now += ns) };
-  const silent = { client: {}, send() {}, poll() {}, close() {} } as unknown as Connection;
-  const paths = times.map((requestNs) => ({ requestNs }));
-  const requests = sendRequests(lab as never, () => silent, paths as never);
-  expect([requests.length, requests[1].startNs, sim.now]).toEqual([
+  const { lab, connect } = pair("udp", "latency: 1ms", "b$ iptables -A INPUT -j DROP");
+  const requests = sendRequests(lab, connect, times.map((requestNs) => ({ requestNs })) as never);
+  expect([requests.length, Math.round((requests[1].startNs - requests[0].startNs) / MS)]).toEqual([
     1000,
-    gapMs * MS,
-    999 * gapMs * MS + 10 * SEC,
+    gapMs,
   ]);
 });
 

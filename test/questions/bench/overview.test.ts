@@ -35,6 +35,7 @@ test("each set-up has a row with its own values", () => {
     runsOf("c", [2.7], { ...LOSSY, limit: "loss on wan" }),
     runsOf("d", [2.5], { ...LOSSY, limit: "loss on wan" }),
   );
+  expect(overviewText(table)).toMatch(/^c +2\.70 ±0\.27 .* loss on wan$/m);
   expect(overviewText(table) + limitsText(table)).toMatchInlineSnapshot(`
     "      Goodput     Idle ms  Idle ms  Loaded ms  Goodput
     mode   Mbit/s        mean      p99        p99  limit

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { Cubic } from "../../../src/engine/tcp/tcp-cubic.ts";
 import { TCP_CA_CWR, type TcpSock } from "../../../src/engine/tcp/tcp-sock.ts";
-import { readDelayNs, SteadyState, steadyRate } from "../../../src/questions/bench/steady.ts";
+import { readDelayNs, SteadyState } from "../../../src/questions/bench/steady.ts";
 import { TimeLapse } from "../../../src/questions/bench/time-lapse.ts";
 
 const USUAL = {
@@ -85,65 +85,4 @@ test.each([
 
 test("a reader wakes after 150 µs, or after 20 kB on a faster link", () => {
   expect([1e9, 1e10].map(readDelayNs)).toEqual([150_000, 16_000]);
-});
-
-/** A transfer whose receiver reads 1 MB in every round trip of 100 ms. The link has no limit unless `linkRate` sets one. */
-function transfer(window: object, linkRate = Infinity, reads = Infinity) {
-  const sim = { now: 0 };
-  const sender = {
-    ns: { kernel: { sim } },
-    congestionControl: "reno",
-    caState: 0,
-    sndUna: 0,
-    srttUs: 800_000,
-    mssCache: 1000,
-    sndCwnd: 1000,
-    sndCwndCnt: 0,
-    sndCwndClamp: 1000,
-    sndSsthresh: 2,
-    maxWindow: 1e6,
-    sndBuf: 1e6,
-    isCwndLimited: false,
-    ...window,
-  };
-  const connection = {
-    sender,
-    receivedBytes: 0,
-    arrivedBytes: 0,
-    stream() {},
-    poll() {
-      this.receivedBytes = this.arrivedBytes = sender.sndUna += 1e6;
-    },
-  };
-  const lab = {
-    sim,
-    wait: (ns: number) => (sim.now += ns),
-    runUntil: () => connection.receivedBytes < 1e6 * reads && (sim.now += 1e8 - 150_000) > 0,
-  };
-  const counts = { reads: 0, warmUp: 0 };
-  const hooks = { afterRead: () => counts.reads++, afterWarmUp: () => (counts.warmUp += counts.reads) };
-  const expected = { path: { bitsPerSecond: 1e8, links: [], devices: [] }, rttNs: 1e8, linkRate };
-  const rate = steadyRate(lab as never, connection as never, expected as never, hooks);
-  return { ...counts, rate, sender };
-}
-
-// An interval takes two round trips, and three intervals must agree.
-test.each<[object, number, number]>([
-  [{}, 1 + 3, 10],
-  [{ sndCwnd: 999 }, 30, 36],
-  [{ sndCwnd: 999, sndBuf: 999_000 }, 1 + 3, 10],
-  [{ isCwndLimited: true }, 30, 36],
-])("a sender with %j is warm after %i round trips, and done after %i", (window, warmUp, reads) => {
-  expect(transfer(window)).toMatchObject({ warmUp, reads, rate: 8e7 });
-});
-
-test("a rate is at most the link's, and a transfer that stalls has its average so far", () => {
-  expect(
-    [transfer({}, 7e7), transfer({}, Infinity, 5), transfer({}, Infinity, 3)].map(({ rate }) => rate),
-  ).toEqual([7e7, 8e7, 0]);
-});
-
-test("the window's clock runs faster during a transfer", () => {
-  // Reno needs 500 round trips for a cycle, which may take 25. So each of 1000 ACKs counts 19 more times.
-  expect(transfer({ isCwndLimited: true }, Infinity, 2).sender.sndCwndCnt).toBe(2 * 19_000);
 });

@@ -11,7 +11,16 @@ import { designsFor } from "../../../src/questions/explain/designs.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
 import { RequestGoal } from "../../../src/questions/explain/goal.ts";
 import type { Move } from "../../../src/questions/repair/goal.ts";
-import { dumpsOf, hostOf, load, ROUTED, startLab, withFields, withSection } from "../../check/labs.ts";
+import {
+  dumpsOf,
+  hostOf,
+  load,
+  ROUTED,
+  startLab,
+  withFields,
+  withNodes,
+  withSection,
+} from "../../check/labs.ts";
 import { move, rule } from "./moves.ts";
 
 const REQUEST = { machine: "app", command: "nc -z -w1 10.2.0.10 80" };
@@ -172,12 +181,15 @@ test("the internet over IPv6 is undecided for a script", () => {
   ).toMatchObject({ verdict: "undecided", facts: [], causes: [], doubts: [NO_INTERNET6] });
 });
 
-test("a lab without a cluster between its sites gets no design", () => {
-  const deployment = () => ({}) as never;
+test("a cluster within one site gets no design", () => {
+  const own = new RequestGoal(
+    load(withNodes(ROUTED, "db"), "db$ iptables -I INPUT -i eth0 -j DROP"),
+    REQUEST,
+  );
   // Without its file, any fresh run would throw.
-  expect(
-    withFields(goal.failing, { deployment, loaded: null as never }, () => [...designsFor(goal, () => {})]),
-  ).toEqual([]);
+  expect(withFields(own.failing, { loaded: null as never }, () => [...designsFor(own, () => {})])).toEqual(
+    [],
+  );
 });
 
 test("a watcher gets the lab before the request", () => {

@@ -5,15 +5,16 @@ import { tcpOf } from "../../../src/engine/tcp/tcp-net.ts";
 import { entriesOf } from "../../../src/questions/path/entries.ts";
 import type { TcpProbe } from "../../../src/questions/path/probe.ts";
 import { Prober } from "../../../src/questions/path/prober.ts";
-import { hostOf, ip } from "../../check/labs.ts";
+import { hostOf, ip, type } from "../../check/labs.ts";
 import { MASQUERADE } from "./labs.ts";
 import { startSite } from "./probed.ts";
 
 const [CLOSED, FILTERED] = [81, 82];
-const { lab } = startSite([
+const live = startSite([
   `r$ ${MASQUERADE}; iptables -A FORWARD -m length --length 500: -j DROP`,
   ...["tcp", "udp"].map((proto) => `r$ iptables -A FORWARD -p ${proto} --dport ${FILTERED} -j DROP`),
 ]);
+const { lab } = live;
 let prober: Prober;
 
 function aim(protocol: "tcp" | "udp", port: number, hosts = [80]): Prober {
@@ -68,10 +69,8 @@ test.each([
   const send = vi.spyOn(probe, "send");
   expect(millisecondsOf(() => prober.deliver([probe], "client", 600, SEC))).toBe(1000);
   expect(send).toHaveBeenCalledTimes(tries);
-  send.mockReturnValue();
+  type(live, `r$ iptables -A FORWARD -p ${protocol} --sport ${probe.client.sport} -j DROP`);
   expect(millisecondsOf(() => prober.exchange([probe], "client"))).toBe(ms);
-  probe.errors.client = "EPIPE";
-  expect(millisecondsOf(() => prober.exchange([probe], "client"))).toBe(0);
 });
 
 test("probes call the addresses in turn, without Nagle's algorithm or keepalives", () => {

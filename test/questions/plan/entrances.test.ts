@@ -1,6 +1,7 @@
 /** Where clients outside the cluster can call its published ports. */
 import { expect, test } from "vitest";
 import { entrancesOf } from "../../../src/questions/plan/entrances.ts";
+import { orchestratorsWith, withFields } from "../../check/labs.ts";
 import {
   A,
   B,
@@ -23,13 +24,10 @@ interface Case extends Setup {
 
 function found({ names = ["b"], ports = ["80->8080/tcp"], ...setup }: Case) {
   const { lab, positions } = start(setup);
-  const collect = lab.orchestrators.collect;
-  // The first question is that for the services.
-  lab.orchestrators.collect = () => {
-    lab.orchestrators.collect = collect;
-    return [{ ports }] as never;
-  };
-  return entrancesOf(lab, positions, names);
+  const orchestrators = orchestratorsWith(lab, {
+    services: () => [{ ports, vips: [], hostPorts: [], tasks: [] } as never],
+  });
+  return withFields(lab, { orchestrators }, () => entrancesOf(lab, positions, names));
 }
 
 const forwarding = (open: string, ...commands: string[]): Setup => ({

@@ -4,7 +4,6 @@ import { expect, test } from "vitest";
 import type { Change, Flow } from "../../../src/check/deployment/deployment.ts";
 import { awaitLeader } from "../../../src/check/swarm/plan/node-steps.ts";
 import { parseIp4 } from "../../../src/engine/wire/address.ts";
-import type { Step } from "../../../src/inspect/fix/remedy.ts";
 import { step, sysctl, withStandIn } from "../../../src/inspect/fix/remedy.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { withStandInCipher } from "../../../src/lab/file/unread-traffic.ts";
@@ -187,58 +186,37 @@ test("a wait for a leader prints Docker's error only once", () => {
   });
 });
 
-/** A trial in which the steps that match `failing` fail, and nothing runs. */
-const dryTrial = (failing: RegExp, more: object = {}): Trial =>
-  ({
-    lab: trial.lab,
-    deployment: () => trial.deployment(),
-    apply: (steps: Step[]) =>
-      steps.some(({ machine, code }) => failing.test(`${machine} ${code?.statements.join()}`))
-        ? "failed"
-        : null,
-    ...more,
-  }) as never;
-const DUMPED = {
-  deployment: () => null,
-  lab: Object.create(trial.lab, {
-    spec: {
-      value: {
-        ...trial.lab.spec,
-        machines: trial.lab.spec.machines.map((one) => ({ ...one, imported: {} })),
-      },
-    },
-  }),
-};
+const DUMPED = Object.create(trial.lab, {
+  spec: {
+    value: { ...trial.lab.spec, machines: trial.lab.spec.machines.map((one) => ({ ...one, imported: {} })) },
+  },
+});
+
+test("a published port that fails in the trial gets a note in place of its test", () => {
+  const own = new Trial(loaded);
+  own.run.live.shell(
+    "n1",
+    "iptables -t raw -A PREROUTING -d 192.168.1.11 -p tcp --dport 30080 -j DROP; iptables -t raw -A OUTPUT -d 192.168.1.11 -p tcp --dport 30080 -j DROP",
+  );
+  const { changes, notes } = retests(
+    own,
+    { findings: [], duties: [{ id: "published-ports", state: "works" }] } as never,
+    NODES,
+  );
+  expect(changes.flatMap(({ steps }) => steps.map(({ machine }) => machine))).toEqual(["n2", "n1", "n2"]);
+  expect(notes[0]).toBe("This script has tested only in part that published ports work on each node.");
+});
 
 test.each([
-  ["published-ports", /count/, {}, "n1 n2", /^Only nodes/],
-  [
-    "published-ports",
-    /count|1\.11/,
-    {},
-    "n1",
-    /^This script has tested only in part that published ports work on each node. Only/,
-  ],
-  [
-    "published-ports",
-    /./,
-    {},
-    "",
-    /^This script has not tested that published ports work on each node. Test/,
-  ],
-  ["control", /udp|await/, {}, "n2 n2", /^This script has tested only in part that nodes reach/],
-  ["control", /^$/, DUMPED, "", /^This script has not tested that nodes reach/],
-  ["workloads", /^$/, DUMPED, "", /^This script has not tested that each task/],
-])("the tests of %s, if those with %s fail in the trial (%#)", (id, failing, more, machines, note) => {
-  const findings = [
-    { duty: id, link: { from: "n2", to: "n1" }, cause: { machine: "n2" } },
-    { duty: id, link: { from: "n1", to: "n3" }, cause: { machine: "n3" } },
-    { duty: "overlay", link: { from: "n1", to: "n2" }, cause: { machine: "n1" } },
-  ];
-  const duties = [{ id, state: id === "published-ports" ? "works" : "fails" }];
-  const { changes, notes } = retests(dryTrial(failing, more), { findings, duties } as never, NODES);
-  expect(changes.flatMap(({ steps }) => steps.map(({ machine }) => machine)).join(" ")).toBe(machines);
-  expect(notes.join(" ")).toMatch(note);
+  ["control", /^This script has not tested that nodes reach/],
+  ["workloads", /^This script has not tested that each task/],
+])("without a built cluster, %s gets no test", (id, note) => {
+  const { changes, notes } = retests(
+    new Trial(labFile({})),
+    { findings: [], duties: [{ id, state: "fails" }] } as never,
+    NODES,
+  );
+  expect([changes, notes[0]]).toEqual([[], expect.stringMatching(note)]);
 });
 
 test("a script tests 24 ports, over IPv4 and on its own machines", () => {
@@ -246,7 +224,7 @@ test("a script tests 24 ports, over IPv4 and on its own machines", () => {
     { ...flow, address: ip("fd00::1") },
     { ...flow, to: "client" },
   ];
-  expect(portTests(dryTrial(/^$/), [...others, ...Array(23).fill(flow)], NODES)).toEqual({
+  expect(portTests(trial, [...others, ...Array(23).fill(flow)], NODES)).toEqual({
     tests: Array(22).fill(flow),
     untested: [...others, flow],
   });
@@ -275,7 +253,7 @@ test("a guarded plan loses a final test that fails, and can end with a manual ch
     disruptions: [],
     notes: [UNTESTED_OVERLAY],
   });
-  expect(scriptOf(labFile({}), DUMPED.lab, answer as never)).toMatchObject({
+  expect(scriptOf(labFile({}), DUMPED, answer as never)).toMatchObject({
     items: [...guards, final, handed],
     notes: [],
   });

@@ -134,18 +134,14 @@ test("the uplink is the NIC of the default route, or else the first", () => {
   expect(["r1", "r2"].map((name) => positions.get(name)!.site)).toEqual(["east", "west"]);
 });
 
-test("a node gives up only a port of its cluster", () => {
-  const { lab, positions } = start(preset("80/tcp: c", ...serving("c", "whoami --port 80")));
-  const holderBeside = (name: string, controlPort: number) => {
-    Object.assign(lab.orchestrators, {
-      nodes: () => [{ name }],
-      isControlPort: (port: number) => port === controlPort,
-    });
-    return holderOf(lab, positions.get("b")!.crossings[0], FLOW);
-  };
-  expect([holderBeside("c", 80), holderBeside("c", 81), holderBeside("b", 80)]).toEqual([
-    undefined,
-    "c",
-    "c",
-  ]);
+test.each([
+  ["docker swarm init", 7946, undefined],
+  ["docker swarm init; whoami --port 80", 80, "d"],
+  ["whoami --port 7946", 7946, "d"],
+])("only a node gives up a port, and only one of its cluster: `%s`", (command, port, holder) => {
+  const { lab, positions } = start({
+    ...preset(`${port}/tcp: d`, ...serving("d", command)),
+    more: "  d: { home: 10.2.0.12, docker: true }",
+  });
+  expect(holderOf(lab, positions.get("b")!.crossings[0], { ...FLOW, port })).toBe(holder);
 });

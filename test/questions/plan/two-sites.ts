@@ -22,6 +22,8 @@ export interface Setup {
   readonly gateway?: string;
   /** Further lines of the front matter, which start among the machines. */
   readonly more?: string;
+  /** Further lines among the segments. */
+  readonly segments?: string;
   readonly mtu?: number;
   readonly commands?: readonly string[];
   /** The address that each node advertises. The first is the manager. */
@@ -67,14 +69,20 @@ export function stubCluster({ nodes = { a: A, b: GATEWAY }, cluster }: Setup): D
   return stub as Deployment;
 }
 
-export function labFile({ gateway = OPEN, mtu = 1500, commands = [], more = "" }: Setup): LoadedLabFile {
+export function labFile({
+  gateway = OPEN,
+  mtu = 1500,
+  commands = [],
+  more = "",
+  segments,
+}: Setup): LoadedLabFile {
   return loadLabFile(
     "lab.md",
     `---
 segments:
   cloud: { subnet: 203.0.113.0/24 }
   line: { subnet: 198.51.100.0/24, mtu: ${mtu} }
-  home: { subnet: 10.2.0.0/24 }
+  home: { subnet: 10.2.0.0/24 }${segments === undefined ? "" : `\n${segments}`}
 machines:
   isp: { cloud: 203.0.113.1, line: 198.51.100.1, forward: true, owner: provider }
   gw: { home: 10.2.0.1, line: ${GATEWAY}, gateway: 198.51.100.1, ${gateway} }

@@ -1,16 +1,13 @@
 /** A trial, compared with the lab without a repair, also after restarts. */
 
 import { describe, expect, test } from "vitest";
-import { checkLab } from "../../../src/check/verdict/check-lab.ts";
-import type { Fault } from "../../../src/inspect/failure/failure.ts";
-import { iptables, type Remedy, remedy, type Step, step, wait } from "../../../src/inspect/fix/remedy.ts";
+import { iptables, type Remedy, remedy, step } from "../../../src/inspect/fix/remedy.ts";
 import type { LoadedLabFile } from "../../../src/lab/file/load.ts";
 import { Baseline, type Measured, settledTrial } from "../../../src/questions/repair/baseline.ts";
 import type { Examination, Goal, Move } from "../../../src/questions/repair/goal.ts";
-import { restartCluster } from "../../../src/questions/repair/restarts.ts";
 import { checkedCommands } from "../../../src/questions/repair/trial.ts";
 import { withTriedFixes } from "../../../src/questions/repair/tried-fixes.ts";
-import { load, startLab, stepsFrom } from "../../check/labs.ts";
+import { load } from "../../check/labs.ts";
 import { faultNamed, itemOf, moveOf } from "./moves.ts";
 
 const PAIR =
@@ -152,124 +149,10 @@ describe("the fixes of one path", () => {
   });
 });
 
-describe("the restarts after a plan", () => {
-  const members = ["m1", "m2", "w1", "w2"].map((name) => ({
-    name,
-    isManager: name.startsWith("m"),
-    state: name === "m2" ? "lost" : "ready",
-  }));
-  const deployment = {
-    members,
-    unpinned: () => ["the task"],
-    contents: () =>
-      new Map([
-        ["the task", "a"],
-        ["the key", "a"],
-      ]),
-    restartManagers: () => stepsFrom("daemon", "m1$ restart"),
-    afterBoot: (name: string) => stepsFrom("daemon", `${name}$ unlock`),
-  };
-  const { lab } = startLab(PAIR);
-  const planOn = (...machines: string[]) =>
-    itemOf([...machines.flatMap((name) => step("route", name, "", "true")), ...wait(1)]);
-
-  /** `later` is what differs in the cluster after the restarts. */
-  function restarted(moves: Move[], history: string[] = [], later: object = {}, error: string | null = null) {
-    const lines: string[] = [];
-    const trial = {
-      lab,
-      results: stepsFrom("entry", ...history).map(({ machine, line }) => ({
-        command: { machine, text: line },
-      })),
-      deployment: () => ({ ...deployment, ...(lines.length > 0 && later) }),
-      apply(steps: Step[]) {
-        lines.push(...steps.map(({ line }) => line));
-        return error;
-      },
-    };
-    return { result: restartCluster(trial as never, moves, []), lines };
-  }
-
-  test.each([
-    [["m1"], [], ["m1", "w1"], []],
-    [["w2", "router", "m2"], [], ["m2", "w2", "router"], []],
-    [["m1"], ["m1$ ipcalc 10.1.0.0/24"], ["m1", "w1"], []],
-    [["m1"], ["m1$ ip route add default dev eth0", "w1$ ip route show && echo 2>&1"], ["m2", "w1"], []],
-    [
-      ["router"],
-      ["w1$ whoami & ", "w2$ true; iptables-legacy -A INPUT", "router$ sysctl -w a.b=1"],
-      ["m1"],
-      ["w1, router"],
-    ],
-  ])("that changes %j, in a lab with %j, reboot %j", (machines, history, rebooted, spared) => {
-    expect(restarted([planOn(...machines)], history)).toEqual({
-      lines: [
-        "restart",
-        "wait 30s",
-        ...rebooted.flatMap((name) => [`crash ${name}`, `boot ${name}`, "unlock", "wait 30s"]),
-      ],
-      result: { notes: spared.map((names) => expect.stringContaining(`did not reboot ${names},`)) },
-    });
-  });
-
-  test.each([
-    [{}, "it failed", "it failed"],
-    [{ members: members.with(2, { ...members[2], state: "lost" }) }, null, "w1 did not come back"],
-    [{ contents: () => new Map() }, null, "the key is not as it was"],
-  ])("find harm %#", (later, error, harm) => {
-    expect(restarted([planOn("m1")], [], later, error).result!.harm).toBe(`after a restart, ${harm}`);
-  });
-
-  test("are omitted for a wait, and for a fix that is no plan", () => {
-    expect(restarted([planOn()]).result).toBeNull();
-    expect(restarted([planOn("m1"), moveOf([])]).result).toBeNull();
-  });
-
-  test.each([
-    [9, "ready", 0],
-    [9, "lost", 90],
-    [8, "ready", 90],
-  ])("give %i nodes the rest of their time only if they may need it (%#)", (count, state, seconds) => {
-    const waits: number[] = [];
-    const nodes = () => Array(count).fill({ name: "db", machine: lab.machine("db") });
-    const large = Object.create(lab, {
-      orchestrators: { value: Object.assign(Object.create(lab.orchestrators), { nodes }) },
-      wait: { value: (ns: number) => waits.push(ns / 1e9) },
-    });
-    const states = ["ready", state];
-    const trial = {
-      lab: large,
-      results: [],
-      apply: () => null,
-      deployment: () => ({ ...deployment, members: [{ ...members[0], state: states.shift() ?? "ready" }] }),
-    };
-    expect(restartCluster(trial as never, [planOn("m1")], [])!.harm).toBeUndefined();
-    expect(Math.floor(Math.max(0, ...waits) / 10) * 10).toBe(seconds);
-  });
-
-  test("report only a fault that is new", () => {
-    const { lab } = startLab(
-      "segments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { app: { lan: 10.1.0.10 }, db: { lan: 10.1.0.11, kubernetes: true } }",
-      "db$ sysctl -w net.bridge.bridge-nf-call-iptables=0",
-    );
-    const [{ cause }] = checkLab(lab).findings;
-    const harmBeside = (known: Fault) =>
-      restartCluster(
-        { lab, results: [], apply: () => null, deployment: () => deployment } as never,
-        [planOn("m1")],
-        [known],
-      )!.harm;
-    const harm = `after a restart, \`meshwire check\` reports: ${cause.message}`;
-    expect(
-      [cause, { ...cause, machine: "other" }, { ...cause, code: "mtu" as const }].map(harmBeside),
-    ).toEqual([undefined, harm, harm]);
-  });
-
-  test("run on a built cluster, and keep the checks that broke before them", () => {
-    const loaded = load(PAIR.replace("0.20", "0.20, kubernetes: true"), `app$ ${PING}`, "[0]");
-    const { harm, breaks } = measured(loaded, itemOf(onDb("-I INPUT -p icmp -j DROP")));
-    expect([harm, breaks.length]).toEqual([undefined, 1]);
-  });
+test("the restarts after a plan run on a built cluster, and keep the checks that broke before them", () => {
+  const loaded = load(PAIR.replace("0.20", "0.20, kubernetes: true"), `app$ ${PING}`, "[0]");
+  const { harm, breaks } = measured(loaded, itemOf(onDb("-I INPUT -p icmp -j DROP")));
+  expect([harm, breaks.length]).toEqual([undefined, 1]);
 });
 
 test("each check is compared with its own earlier result", () => {

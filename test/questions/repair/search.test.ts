@@ -3,8 +3,7 @@
 import { expect, test } from "vitest";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { type Remedy, step, sysctl, wait } from "../../../src/inspect/fix/remedy.ts";
-import type { Baseline, Measured } from "../../../src/questions/repair/baseline.ts";
-import type { Candidate } from "../../../src/questions/repair/gate.ts";
+import { Baseline } from "../../../src/questions/repair/baseline.ts";
 import {
   type Examination,
   type Goal,
@@ -14,13 +13,15 @@ import {
   stepsOf,
 } from "../../../src/questions/repair/goal.ts";
 import { bestOf, type Candidates, Search, UNTESTED_OVERLAY } from "../../../src/questions/repair/search.ts";
-import { Trial } from "../../../src/questions/repair/trial.ts";
+import { checkedCommands, Trial } from "../../../src/questions/repair/trial.ts";
 import { UsageError } from "../../../src/util/errors.ts";
 import { ip, load } from "../../check/labs.ts";
 import { faultNamed, itemOf, moveOf } from "./moves.ts";
 
 const loaded = load(
   "segments: { lan: { subnet: 10.1.0.0/24 }, wan: { subnet: 10.2.0.0/24 } }\nmachines: { app: { lan: 10.1.0.10, wan: 10.2.0.10 } }",
+  "app$ test ! -e /broken && ping -c 1 127.0.0.1 >/dev/null",
+  "[0]",
 );
 const { lab } = new Trial(loaded);
 
@@ -44,27 +45,37 @@ interface Script extends Partial<Candidates<Examination>> {
   readonly faults: readonly string[];
   /** The faults after each list of moves. Any other list changes nothing. */
   readonly left?: Record<string, string[]>;
-  readonly effects?: Record<string, Partial<Measured>>;
+  /** The fault that `check` finds after each list of moves. */
+  readonly adds?: Record<string, string>;
+  /** The list of moves after which the request of the lab file fails. */
+  readonly breaks?: string;
   readonly goal?: Partial<Goal<Examination>>;
 }
 
-function run({ faults, left = {}, effects = {}, goal, ...candidates }: Script) {
+function run({ faults, left = {}, adds = {}, breaks, goal, ...candidates }: Script) {
   const tried: string[] = [];
-  const measure = (_: Trial, { moves }: Candidate): Measured => ({
-    breaks: [],
-    opens: [],
-    notes: ["measured"],
-    added: [],
-    breaksRequest: false,
-    ...effects[namesOf(moves)],
-  });
+  const checks = breaks === undefined ? [] : checkedCommands(loaded);
+  const baseline = new Baseline(
+    { loaded, lab, checks, deployment: () => null },
+    {
+      client: null,
+      isSymptom: () => false,
+      clusterFaults: (_, moves) => ({
+        added: [...examined([adds[namesOf(moves)] ?? []].flat()).faults],
+        remaining: [faultNamed("old")],
+      }),
+    },
+  );
   const search = new Search<Examination>(
-    { loaded, lab, measure } as Baseline,
+    baseline,
     {
       client: null,
       maxTries: 20,
       initial: examined(faults),
-      examine: (_, moves) => examined(left[namesOf(moves)] ?? faults),
+      examine(trial, moves) {
+        if (namesOf(moves) === breaks) trial.run.live.shell("app", "touch /broken");
+        return examined(left[namesOf(moves)] ?? faults);
+      },
       choices: (found) =>
         found.faults.flatMap((fault) => [
           fault.remedies.map((remedy): Move => ({ fault, remedy, basis: "detector" })),
@@ -84,10 +95,7 @@ const atRoot =
   (names: string, basis: Move["basis"]): Proposer<Examination> =>
   (_, moves) =>
     moves.length === 0 ? each(names, basis) : [];
-const adding = (name: string): Partial<Measured> => ({
-  harm: "it adds a fault",
-  added: examined([name]).faults,
-});
+const MEASURED = "`meshwire check` still reports: old.";
 const BREAKS = { breaksRequest: true, breaks: [{ machine: "app", command: "curl" }] };
 
 test.each<[string, Script, string, string | undefined]>([
@@ -107,18 +115,14 @@ test.each<[string, Script, string, string | undefined]>([
     {
       faults: ["abc"],
       left: { a: [], b: [] },
-      effects: { a: { harm: "it opens" }, b: BREAKS },
+      adds: { a: "" },
+      breaks: "b",
       designs: each("d", "design"),
     },
     "a b",
     "b",
   ],
-  [
-    "offers no harmful fix",
-    { faults: ["a"], left: { a: [] }, effects: { a: { harm: "it opens" } } },
-    "a",
-    undefined,
-  ],
+  ["offers no harmful fix", { faults: ["a"], left: { a: [] }, adds: { a: "" } }, "a", undefined],
   [
     "joins the remedies of several faults, unless they disrupt",
     { faults: ["abA", "cB"] },
@@ -146,38 +150,28 @@ test.each<[string, Script, string, string | undefined]>([
   ],
   [
     "prefers a design that breaks no request",
-    { faults: ["A"], designs: each("def", "design"), left: { d: [], e: [] }, effects: { d: BREAKS } },
+    { faults: ["A"], designs: each("def", "design"), left: { d: [], e: [] }, breaks: "d" },
     "d e",
     "e",
   ],
-  [
-    "repairs what a fix adds",
-    { faults: ["a"], left: { a: [], ab: [] }, effects: { a: adding("b") } },
-    "a ab",
-    "ab",
-  ],
+  ["repairs what a fix adds", { faults: ["a"], left: { a: [], ab: [] }, adds: { a: "b" } }, "a ab", "ab"],
   [
     "does that only twice",
     {
       faults: ["a"],
       left: { a: [], ab: [], abc: [] },
-      effects: { a: adding("b"), ab: adding("c"), abc: adding("d") },
+      adds: { a: "b", ab: "c", abc: "d" },
     },
     "a ab abc",
     undefined,
   ],
   [
     "does that within its tries",
-    { faults: ["ac"], left: { a: [] }, effects: { a: adding("b") }, goal: { maxTries: 1 } },
+    { faults: ["ac"], left: { a: [] }, adds: { a: "b" }, goal: { maxTries: 1 } },
     "a",
     undefined,
   ],
-  [
-    "cannot do that without a remedy",
-    { faults: ["a"], left: { a: [] }, effects: { a: adding("") } },
-    "a",
-    undefined,
-  ],
+
   ["gives a cluster all tries", { faults: ["abcd"], goal: { maxTries: 3 } }, "a b c", undefined],
   [
     "keeps tries for the experiments of a request",
@@ -253,7 +247,7 @@ test("a partial repair ends after eight faults, and is measured at the end", () 
   const { search } = run({ faults: ["0"], goal: { examine: (_, moves) => examined([`${moves.length}`]) } });
   expect(search.fix).toBeUndefined();
   expect(search.finish().map(({ moves, verified, notes }) => [namesOf(moves), verified, notes])).toEqual([
-    ["01234567", false, ["measured"]],
+    ["01234567", false, [MEASURED]],
   ]);
 });
 
@@ -294,7 +288,7 @@ test.each([
   }).search;
   expect([namesOf(fix!.completed), fix!.notes, fix!.tookNs, fix!.applied.size]).toEqual([
     kept,
-    ["measured", ...notes],
+    [MEASURED, ...notes],
     5 * SEC,
     1 + kept.length,
   ]);
@@ -358,7 +352,8 @@ test.each([
       examine: (_, moves) => ({ ...examined(works || namesOf(moves).includes("all") ? [] : [""]), trails }),
     },
   });
-  expect([namesOf(search.fix!.moves), search.tries]).toEqual([name, tries]);
+  // The gate refuses the setting for all interfaces, so it is only the best outcome.
+  expect([namesOf(bestOf(search.outcomes)!.moves), search.tries]).toEqual([name, tries]);
 });
 
 test("a route through an absent gateway proves nothing", () => {

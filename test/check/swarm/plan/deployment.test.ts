@@ -796,7 +796,7 @@ test("without a leader, the task of a stack is tied to its data once there is on
   const { spec } = serviceNamed("files");
   const loose = { labels: app.labels, task: { ...spec.task, constraints: [] } };
   withFields(spec, loose, () => {
-    const manager = Object.create(membershipOf("n1").manager, { hasJoinedRaft: { value: false } });
+    const manager = Object.create(membershipOf("n1").manager, { member: { value: null } });
     const deployment = withFields(membershipOf("n1"), { manager }, deploymentAfter);
     const [pin] = deployment.move(layoutOf(deployment), () => true);
     expect([deployment.prelude, summary(pin)[0]]).toEqual([[], "n1: a leader"]);

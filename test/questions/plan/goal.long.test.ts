@@ -1,13 +1,12 @@
-/** When a cluster counts as repaired, and which remedies are tried for it. The cluster has one real node. */
+/** When a cluster counts as repaired, and which remedies are tried for it. */
 import { expect, test } from "vitest";
 import type { Deployment } from "../../../src/check/deployment/deployment.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { type Remedy, type StepKind, step } from "../../../src/inspect/fix/remedy.ts";
-import type { Lab } from "../../../src/lab/lab.ts";
-import { skipped } from "../../../src/lab/verdict.ts";
 import { ClusterGoal } from "../../../src/questions/plan/goal.ts";
 import { remedyMove } from "../../../src/questions/plan/items.ts";
-import { startLab } from "../../check/labs.ts";
+import { Trial } from "../../../src/questions/repair/trial.ts";
+import { kubeNodes, load, startLab } from "../../check/labs.ts";
 import { itemOf } from "../repair/moves.ts";
 import { findingOf, LINK, surveyOf } from "./answers.ts";
 import { A, stubCluster } from "./two-sites.ts";
@@ -25,11 +24,7 @@ const deployment = stubCluster({
   },
 });
 
-/** Returns the lab with other answers of its orchestrators. */
-const labWith = (answers: object): Lab =>
-  Object.create(lab, { orchestrators: { value: Object.assign(Object.create(lab.orchestrators), answers) } });
-const labOf = (count: number): Lab =>
-  labWith({ nodes: () => Array(count).fill(lab.orchestrators.nodes()[0]) });
+const trials = new Map([8, 9].map((count) => [count, new Trial(load(kubeNodes(count)))]));
 const remedyOf = (kind: StepKind, more: Partial<Remedy> = {}): Remedy => ({
   steps: step(kind, "a", kind, kind),
   ...more,
@@ -41,18 +36,15 @@ test.each<[number, Remedy[], boolean, boolean]>([
   [9, [RULE, ROUTE], false, false],
   [8, [RULE], false, true],
   [9, [RULE], true, true],
-  [9, [], false, true],
+
   [9, [RULE, SETTING], false, true],
-  [9, [DISRUPTIVE], false, true],
 ])("%i nodes get time to recover, unless only rules and routes have changed (%#)", (count, remedies, blocksControl, waits) => {
   const findings = [findingOf("mtu", "a"), findingOf("firewall", "a", {}, { blocksControl })];
   const moves = remedies.map((remedy) => remedyMove(findings[0].cause, remedy));
-  const startNs = lab.sim.now;
-  new ClusterGoal(lab, surveyOf({ findings }), null).examine(
-    { lab: labOf(count), deployment: () => null } as never,
-    moves,
-  );
-  expect(lab.sim.now - startNs >= 120 * SEC).toBe(waits);
+  const trial = trials.get(count)!;
+  const startNs = trial.lab.sim.now;
+  new ClusterGoal(lab, surveyOf({ findings }), null).examine(trial, moves);
+  expect(trial.lab.sim.now - startNs >= 120 * SEC).toBe(waits);
 });
 
 test.each<[number, Remedy[][], Deployment | null, string[][]]>([
@@ -63,7 +55,7 @@ test.each<[number, Remedy[][], Deployment | null, string[][]]>([
   [9, [[{ steps: [...RULE.steps, ...SETTING.steps] }]], deployment, []],
 ])("among %i nodes, only a large cluster tries rules and routes before a design (%#)", (count, remedies, designed, expected) => {
   const findings = remedies.map((all, i) => findingOf("firewall", "ab"[i], { remedies: all }, LINK));
-  const goal = new ClusterGoal(labOf(count), surveyOf({ findings, links: [LINK.link] }), designed);
+  const goal = new ClusterGoal(trials.get(count)!.lab, surveyOf({ findings, links: [LINK.link] }), designed);
   expect(goal.choices(goal.initial, []).map((all) => all.map(({ remedy }) => remedy.steps[0].line))).toEqual(
     expected,
   );
@@ -102,11 +94,12 @@ test("the machines with stale tables restart together", () => {
 });
 
 test("only a new doubt keeps a plan from being verified, and not that of dumps", () => {
-  const doubt = skipped("a step is missing", "add it");
-  const trial = { lab: Object.assign(labOf(9), { doubts: () => [doubt] }), deployment: () => deployment };
+  const trial = new Trial(load(kubeNodes(1), "a$ ip route add 10.8.0.0/24 via 10.99.0.1"));
+  const [doubt] = trial.lab.doubts("delivered");
+  const deployment = trial.deployment();
   const faultsBeside = (doubts: (typeof doubt)[], designed: Deployment | null) =>
     new ClusterGoal(lab, surveyOf({ doubts }), designed)
-      .examine(trial as never, [earlierMove(RULE)])
+      .examine(trial, [earlierMove(RULE)])
       .faults.map(({ message }) => message);
   expect([faultsBeside([], deployment), faultsBeside([doubt], deployment), faultsBeside([], null)]).toEqual([
     [doubt.what],

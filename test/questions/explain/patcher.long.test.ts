@@ -1,48 +1,63 @@
-/** The edits of a script for a verified fix. The gate is a stub. */
+/** The edits of a script for a verified fix. */
 import { expect, test } from "vitest";
 import { settingsIn } from "../../../src/check/search/corrections/configuration.ts";
 import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import { commandsOf, type Remedy } from "../../../src/inspect/fix/remedy.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { RequestGoal } from "../../../src/questions/explain/goal.ts";
 import { Patcher } from "../../../src/questions/explain/patcher.ts";
-import { settledTrial } from "../../../src/questions/repair/baseline.ts";
-import type { Effects, Move } from "../../../src/questions/repair/goal.ts";
-import { hostOf, stepsFrom } from "../../check/labs.ts";
+import { Baseline, settledTrial } from "../../../src/questions/repair/baseline.ts";
+import { exposureOf } from "../../../src/questions/repair/exposure.ts";
+import type { Move } from "../../../src/questions/repair/goal.ts";
+import { checkedCommands } from "../../../src/questions/repair/trial.ts";
+import { hostOf, load, stepsFrom } from "../../check/labs.ts";
 import { move, rule, trial } from "./moves.ts";
 
 const listing = (port: number): string => `-A INPUT -p tcp -m tcp --dport ${port} -j DROP`;
 const DROP = `iptables ${listing(80)}`;
 const CORRECTION = { correction: { reason: "", present: listing(80), working: listing(81) } };
 const FLUSH = "iptables -F";
-const HARM = { harm: "it closes a port" };
+const HARM = [rule("a new fault")];
+
+const REQUEST = { machine: "host", command: "nc -z -w1 127.0.0.1 80" };
+const { trails } = new RequestGoal(loadLabFile("up.sh", `nc -lk 80 &\n${DROP}\n`), REQUEST);
 
 interface Case {
   readonly script?: string;
   readonly fault?: Partial<Fault>;
   readonly remedy?: Partial<Remedy>;
   readonly later?: Move[];
-  readonly effects?: Partial<Effects>;
+  /** The faults that `check` finds after the patch. */
+  readonly added?: Fault[];
+  readonly checks?: string[];
   readonly isDumped?: true;
 }
 
-function editsFor({ script = DROP, fault, remedy, later = [], effects, isDumped }: Case) {
+function editsFor({ script = DROP, fault, remedy, later = [], added = [], checks = [], isDumped }: Case) {
   const loaded = loadLabFile("up.sh", `nc -lk 80 &\n${script}\n`);
   const { lab, results } = settledTrial(loaded);
   const { object } = settingsIn(lab, hostOf(lab, "host")).find(({ text }) => text === listing(80))!;
-  const first = move(rule("x", { object, ...fault }), "detector", {
+  const first = move(rule("x", { object, trails, ...fault }), "detector", {
     steps: stepsFrom("iptables", `host$ ${FLUSH}`),
     ...remedy,
   });
   const commands = [...commandsOf(first.remedy), { machine: "lab", command: "wait 1s" }];
   const spec = isDumped ? { machines: [{}, { imported: {} }] } : loaded.spec;
-  const patcher = new Patcher(
-    { loaded: { ...loaded, spec }, lab } as never,
-    { machine: "host", command: "nc -z -w1 127.0.0.1 80" },
-    results,
+  const patcher = new Patcher({ loaded: { ...loaded, spec }, lab } as never, REQUEST, results);
+  const checked = load(
+    "segments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { host: { lan: 10.1.0.2 } }",
+    ...checks,
   );
+  const baseline = new Baseline(
+    { loaded, lab, checks: checkedCommands(checked), deployment: () => null },
+    { client: "host", isSymptom: () => false, clusterFaults: () => ({ added, remaining: [] }) },
+  );
+  const fixed = settledTrial(loaded);
+  fixed.apply(first.remedy.steps);
+  const { opens } = exposureOf(lab, fixed.lab, [first], "host");
   const patch = patcher.editFor(
-    { ...trial(first, ...later), applied: new Map(commands.entries()) } as never,
-    { lab, measure: () => ({ ...trial(), ...effects }) } as never,
+    { ...trial(first, ...later), opens, applied: new Map(commands.entries()) } as never,
+    baseline,
   );
   return patch && [patch.cause?.line, ...patch.edits.map(({ line, text }) => `${line}: ${text}`)];
 }
@@ -51,16 +66,16 @@ function editsFor({ script = DROP, fault, remedy, later = [], effects, isDumped 
 test.each<[string, Case, (number | string | undefined)[]?]>([
   [
     "a corrected command, which needs no second gate",
-    { fault: CORRECTION, effects: HARM },
+    { fault: CORRECTION, added: HARM },
     [2, `2: iptables ${listing(81)}`],
   ],
   [
     "one of two moves, which does",
-    { fault: CORRECTION, effects: HARM, later: [move(rule("y"), "check", { steps: [] })] },
+    { fault: CORRECTION, added: HARM, later: [move(rule("y"), "check", { steps: [] })] },
   ],
   ["a removed rule", {}, [2, "2: "]],
   ["a removal beside a command that fails", { script: `ip link set nope up\n${DROP}` }, [3, "3: "]],
-  ["a removal that breaks a check", { effects: { breaks: [{ machine: "host", command: "curl" }] } }],
+  ["a removal that breaks a check", { checks: ["host$ nc -z -w1 127.0.0.1 80", "[1]"] }],
   ["an exception", { remedy: { effect: "admits" } }, [undefined, `2: ${DROP}\n${FLUSH}`]],
   [
     "a line that makes more",
