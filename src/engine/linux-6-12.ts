@@ -24,6 +24,9 @@ export const linux612Init: PernetInit = (ns) => {
   ns.kernel.reportsXfrmLastUse = true;
   ns.kernel.fqHasFastPath = true;
   ns.kernel.tunnelReportsMtuToHost = true;
+  ns.kernel.vxlanRefreshesOnReceive = false;
+  ns.kernel.nftUpdatesChainDevices = true;
+  ns.kernel.renamesLiveDevices = true;
   ns.kernel.xfrmChecksIcmpErrors = true;
   ns.kernel.tunnelRecursionLimit = 5;
   if (ns.id === 0) ns.kernel.advertisesPathMtu = false;

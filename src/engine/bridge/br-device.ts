@@ -1,6 +1,7 @@
 /** The bridge's own network device (net/bridge/br_device.c). */
 
 import { countTx } from "../core/dev.ts";
+import { rec } from "../core/flow-cache/recorder.ts";
 import { type DeviceOps, IFF_BROADCAST, IFF_MULTICAST, type NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import type { Skb } from "../core/skb.ts";
@@ -11,7 +12,7 @@ import { BR_PKT_BROADCAST, BR_PKT_MULTICAST, BR_PKT_UNICAST, brFlood, brForward 
 import { brDelIf, brWatchPorts } from "./br-if.ts";
 import { brHandleFrameFinish } from "./br-input.ts";
 import { brNfDevXmit } from "./br-netfilter.ts";
-import { Bridge, bridgeOf } from "./br-private.ts";
+import { BR_STATE_DISABLED, Bridge, bridgeOf } from "./br-private.ts";
 import { brPortCarrierCheck, brPortStateSelection, brStpDisablePort } from "./br-stp.ts";
 import { brAllowedIngress, brVlanAdd } from "./br-vlan.ts";
 
@@ -51,7 +52,8 @@ function brDevOpen(dev: NetDevice): void {
 
 function brDevStop(dev: NetDevice): void {
   const br = bridgeOf(dev)!;
-  for (let i = br.ports.length - 1; i >= 0; i--) brStpDisablePort(br.ports[i]);
+  for (let i = br.ports.length - 1; i >= 0; i--)
+    if (br.ports[i].state !== BR_STATE_DISABLED) brStpDisablePort(br.ports[i]);
   if (br.ports.length > 0) brPortStateSelection(br);
 }
 
@@ -83,6 +85,7 @@ function brDevXmit(skb: Skb, dev: NetDevice): void {
     return;
   }
   const entry = brFdbFind(br, dstHi, dstLo, vid);
+  if (rec !== null && entry?.ages) rec.expireAt(entry.updatedNs + br.ageingNs);
   if (entry === null) brFlood(br, null, skb, BR_PKT_UNICAST, false);
   else brForward(entry.port, null, skb, false);
 }

@@ -32,11 +32,7 @@ export function brFdbUpdate(
 ): void {
   if (br.ageingNs === 0) return;
   const { sim } = br.dev.ns.kernel;
-  const entry = brFdbFind(br, addrHi, addrLo, vlan);
-  if (entry === null) {
-    br.fdb.create(addrHi, addrLo, vlan, port, sim.now);
-    return;
-  }
+  const entry = brFdbFind(br, addrHi, addrLo, vlan) ?? br.fdb.create(addrHi, addrLo, vlan, port, sim.now);
   if (entry.local) {
     warnOwnAddress(br, port, entry, sim.now);
     return;
@@ -53,7 +49,7 @@ export function brFdbUpdate(
 }
 
 function touchUpdated(entry: Entry, { lastNs }: PendingCounters): void {
-  entry.updatedNs = lastNs;
+  if (lastNs > entry.updatedNs) entry.updatedNs = lastNs;
 }
 
 function warnOwnAddress(br: Bridge, port: BridgePort, { addrHi, addrLo, vlan }: Entry, now: number): void {

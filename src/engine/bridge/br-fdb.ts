@@ -1,7 +1,7 @@
 /**
  * The forwarding database of a bridge, which maps a MAC address and VLAN to a port (net/bridge/br_fdb.c). A
  * hash table serves lookups, and a list (newest first) serves dumps. Expired entries are removed on access.
- * That matches the kernel, whose garbage collector is always scheduled for the earliest expiry.
+ * The kernel schedules its garbage collector for the earliest expiry, on a timer that can be an eighth late.
  */
 import { MacTable } from "../core/mac-table.ts";
 

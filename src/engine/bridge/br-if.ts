@@ -94,7 +94,12 @@ export function portCost(dev: NetDevice): number {
 
 const portListener: DeviceListener = {
   up: checkPort,
-  down: checkPort,
+  down(dev) {
+    const port = bridgePortOf(dev);
+    // This also flushes a port that the user has disabled.
+    if (port?.br.dev.isUp) brStpDisablePort(port);
+    checkPort(dev);
+  },
   carrierChanged: checkPort,
   unregistering(dev) {
     const port = bridgePortOf(dev);

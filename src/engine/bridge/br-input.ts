@@ -123,7 +123,7 @@ function passesLock(skb: Skb, port: BridgePort, vid: number): boolean {
 }
 
 function touchUsed(entry: FdbEntry, { lastNs }: PendingCounters): void {
-  entry.usedNs = lastNs;
+  if (lastNs > entry.usedNs) entry.usedNs = lastNs;
 }
 
 /**

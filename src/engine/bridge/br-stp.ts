@@ -44,13 +44,13 @@ export function brSetPortState(port: BridgePort, state: number): void {
   brPortStateSelection(port.br);
 }
 
-/** Disables a port and deletes its learned addresses (br_stp_disable_port). */
+/** Disables a port, and deletes its learned addresses unless a backup port takes their frames (br_stp_disable_port). */
 export function brStpDisablePort(port: BridgePort): void {
   if (port.state !== BR_STATE_DISABLED) {
     port.state = BR_STATE_DISABLED;
     brLogPort(port, "disabled state");
   }
-  brFdbDeleteByPort(port.br, port, false);
+  if (port.backup === null) brFdbDeleteByPort(port.br, port, false);
 }
 
 /** Turns the bridge's carrier on if any port is forwarding, and off otherwise (br_port_state_selection). */

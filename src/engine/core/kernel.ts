@@ -99,6 +99,12 @@ export class Kernel {
   fqHasFastPath = false;
   /** Whether a bridged VXLAN device also sends "fragmentation needed" for packets that its own host has routed. */
   tunnelReportsMtuToHost = false;
+  /** Whether a received frame keeps its source in a VXLAN FDB (Linux 6.1), or only a sent one does (6.12.122). */
+  vxlanRefreshesOnReceive = true;
+  /** Whether an nftables chain can gain devices, and outlives its last one (Linux 6.12.122). */
+  nftUpdatesChainDevices = false;
+  /** Whether a device that is up can be renamed (Linux 6.12). */
+  renamesLiveDevices = false;
   /** Whether a `fwd` policy also applies to ICMP errors about its traffic, as since Linux 6.9. */
   xfrmChecksIcmpErrors = false;
   /** Whether TCP derives its advertised MSS from the learned path MTU (Linux 6.1), or from the route's MTU (6.12.113). */

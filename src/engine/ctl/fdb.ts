@@ -222,14 +222,18 @@ function bridgeFdbUpdate(dev: NetDevice, spec: FdbSpec, mode: Mode): void {
   const { macHi, macLo, state = "permanent", flags = 0 } = spec;
   const isExternal = (flags & NTF_EXT_LEARNED) !== 0;
   const isSticky = (flags & FDB_FLAGS.sticky) !== 0 && !isExternal;
-  const canLearn = port !== null && (isExternal || state === "static" || port.state === BR_STATE_FORWARDING);
-  if ((macHi === 0 && macLo === 0) || (state === "permanent" ? isSticky : !canLearn))
+  if ((macHi === 0 && macLo === 0) || (state === "permanent" ? isSticky : port === null))
     throw new SysError("EINVAL", dev.name);
+  const isDynamic = state === "dynamic" && !isExternal;
+  if (isDynamic && port!.state !== BR_STATE_FORWARDING) throw new SysError("EPERM", dev.name);
   const now = dev.ns.kernel.sim.now;
   for (const vlan of vlansOf(port ?? br, spec)) {
     const old = brFdbFind(br, macHi, macLo, vlan);
     if (old !== null && mode === "add" && !isExternal) throw new SysError("EEXIST", dev.name);
     const entry = old ?? br.fdb.create(macHi, macLo, vlan, port, now);
+    const isRepeated = isDynamic && !entry.isStatic && entry.port === port && entry.isSticky === isSticky;
+    if (!isRepeated) entry.updatedNs = now;
+    if (!isExternal || entry.isExternal) entry.usedNs = now;
     entry.port = port;
     if (isExternal) {
       entry.isExternal = true;
@@ -240,8 +244,6 @@ function bridgeFdbUpdate(dev: NetDevice, spec: FdbSpec, mode: Mode): void {
       entry.isSticky = isSticky;
     }
     entry.addedByUser = true;
-    entry.updatedNs = now;
-    entry.usedNs = now;
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * The forwarding database of a VXLAN device, which maps MAC addresses to remote VTEPs
- * (drivers/net/vxlan/vxlan_core.c). Learned entries age from their last use in either direction, and are
- * removed on access. That matches the kernel, whose timer is always set for the earliest expiry.
+ * (drivers/net/vxlan/vxlan_core.c). Learned entries age from their last use, and are removed on access.
+ * The kernel sets its timer for the earliest expiry that it has seen, so an ageing time below 10 s can end later there.
  */
 
 import type { Dst } from "../core/dst.ts";
@@ -14,6 +14,7 @@ import { SEC, type Sim } from "../sim/sim.ts";
 
 export const NTF_EXT_LEARNED = 0x10;
 
+const FDB_AGE_INTERVAL_NS = 10 * SEC;
 const FDB_HASH_BITS = 8n;
 const GOLDEN_RATIO_64 = 0x61c8864680b583ebn;
 const MASK_64 = 0xffff_ffff_ffff_ffffn;
@@ -79,6 +80,8 @@ export class VxlanFdb {
   private readonly table = new MacTable<VxlanFdbEntry>();
   private readonly entries = new Set<VxlanFdbEntry>();
   private ageingNs = Number.POSITIVE_INFINITY;
+  /** No entry expires before this time, which is infinite while the device is down. */
+  private firstScanNs = 0;
   private serial = 0;
 
   constructor(ageingSec: number) {
@@ -88,20 +91,35 @@ export class VxlanFdb {
   /** An `ageingSec` of 0 disables ageing. */
   setAgeing(ageingSec: number, nowNs: number): void {
     this.expire(nowNs);
-    this.ageingNs = ageingSec === 0 ? Number.POSITIVE_INFINITY : ageingSec * SEC;
+    const ageingNs = ageingSec === 0 ? Number.POSITIVE_INFINITY : ageingSec * SEC;
+    if (ageingNs !== this.ageingNs && Number.isFinite(this.firstScanNs)) this.firstScanNs = nowNs;
+    this.ageingNs = ageingNs;
+  }
+
+  startAgeing(nowNs: number): void {
+    this.firstScanNs = nowNs + FDB_AGE_INTERVAL_NS;
+  }
+
+  stopAgeing(nowNs: number): void {
+    this.expire(nowNs);
+    this.firstScanNs = Number.POSITIVE_INFINITY;
   }
 
   get size(): number {
     return this.entries.size;
   }
 
-  /** Returns the entry for a MAC address and marks it as used, or returns null (vxlan_find_mac). */
-  findMac(addrHi: number, addrLo: number, sim: Sim): VxlanFdbEntry | null {
+  /** Returns the entry for a MAC address, or null (vxlan_find_mac). `isUse` restarts its ageing time. */
+  findMac(addrHi: number, addrLo: number, sim: Sim, isUse = true): VxlanFdbEntry | null {
     const entry = this.table.get(addrHi, addrLo);
     if (entry === null) return null;
-    if (entry.ages && entry.usedNs + this.ageingNs <= sim.now) {
+    if (entry.ages && entry.usedNs + this.ageingNs <= sim.now && this.firstScanNs <= sim.now) {
       this.delete(entry);
       return null;
+    }
+    if (!isUse) {
+      if (rec !== null && entry.ages) rec.expireAt(Math.max(entry.usedNs + this.ageingNs, this.firstScanNs));
+      return entry;
     }
     entry.usedNs = sim.now;
     if (rec !== null) {
@@ -131,9 +149,10 @@ export class VxlanFdb {
     this.entries.delete(entry);
   }
 
-  /** Deletes the learned entries (vxlan_flush, when the device goes down). */
+  /** Deletes the dynamic entries, except the default one (vxlan_flush, when the device goes down). */
   flushDynamic(): void {
-    for (const entry of [...this.entries]) if (!entry.isStatic) this.delete(entry);
+    for (const entry of [...this.entries])
+      if (!entry.isStatic && (entry.addrHi | entry.addrLo) !== 0) this.delete(entry);
   }
 
   /** Returns the live entries in the kernel's dump order: by hash bucket, then newest first. */
@@ -152,12 +171,12 @@ export class VxlanFdb {
   }
 
   private isExpired(entry: VxlanFdbEntry, nowNs: number): boolean {
-    return entry.ages && entry.usedNs + this.ageingNs <= nowNs;
+    return entry.ages && entry.usedNs + this.ageingNs <= nowNs && this.firstScanNs <= nowNs;
   }
 }
 
 function touchUsed(entry: VxlanFdbEntry, { lastNs }: PendingCounters): void {
-  entry.usedNs = lastNs;
+  if (lastNs > entry.usedNs) entry.usedNs = lastNs;
 }
 
 /**

@@ -6,7 +6,7 @@ import type { Skb } from "../core/skb.ts";
 import { NUD_REACHABLE } from "../inet/neighbour.ts";
 import { formatMac } from "../wire/address.ts";
 import { ethSrcHi, ethSrcLo } from "../wire/ethernet.ts";
-import { formatIp } from "../wire/ip-address.ts";
+import { formatIp, ipNeedsZone } from "../wire/ip-address.ts";
 import { VxlanRdst } from "./vxlan-fdb.ts";
 import type { VxlanDev } from "./vxlan-private.ts";
 
@@ -20,8 +20,8 @@ export function vxlanSnoop(vxlan: VxlanDev, skb: Skb, srcIp: number): boolean {
   const hi = ethSrcHi(view, macOff);
   const lo = ethSrcLo(view, macOff);
   if (!isValidSource(hi, lo)) return true;
-  const { sim } = dev.ns.kernel;
-  const entry = fdb.findMac(hi, lo, sim);
+  const { sim, vxlanRefreshesOnReceive } = dev.ns.kernel;
+  const entry = fdb.findMac(hi, lo, sim, vxlanRefreshesOnReceive);
   if (entry === null) {
     if (vxlan.isFdbFull) {
       if (rec !== null) rec.abort("a full FDB");
@@ -32,7 +32,8 @@ export function vxlanSnoop(vxlan: VxlanDev, skb: Skb, srcIp: number): boolean {
     return false;
   }
   const rdst = entry.remotes[0];
-  if (rdst.ip === srcIp) return false;
+  // Only a link-local source has a device, so no other equals a remote with `via`.
+  if (rdst.ip === srcIp && (rdst.via === null || ipNeedsZone(srcIp))) return false;
   if (entry.isStatic) return true;
   const from = formatIp(rdst.ip);
   dev.ns.kernel.printkRatelimited(
@@ -49,7 +50,7 @@ export function dropFromWrongVtep({ dev, fdb }: VxlanDev, skb: Skb, srcIp: numbe
   const { view, macOff, trace } = skb;
   const hi = ethSrcHi(view, macOff);
   const lo = ethSrcLo(view, macOff);
-  const entry = isValidSource(hi, lo) ? fdb.findMac(hi, lo, dev.ns.kernel.sim) : null;
+  const entry = isValidSource(hi, lo) ? fdb.findMac(hi, lo, dev.ns.kernel.sim, false) : null;
   skb.drop(DROP.VXLAN_WRONG_VTEP);
   if (entry !== null) trace?.noteVteps(srcIp, entry.remotes[0].ip);
 }

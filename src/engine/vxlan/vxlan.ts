@@ -72,6 +72,7 @@ export function vxlanNewlink(
   dev.linkNs = ns;
   const vxlan = new VxlanDev(dev, cfg);
   dev.priv = vxlan;
+  vxlan.fdb.stopAgeing(ns.kernel.sim.now);
   dev.setLower(cfg.lower);
   net.devs.push(vxlan);
   if (cfg.remote !== 0)
@@ -173,11 +174,13 @@ function vxlanOpen(dev: NetDevice): void {
   }
   vs.devs.set(vni, vxlan);
   vxlanMulticastJoin(vxlan);
+  vxlan.fdb.startAgeing(dev.ns.kernel.sim.now);
 }
 
 function vxlanStop(dev: NetDevice): void {
   const vxlan = vxlanOf(dev)!;
   vxlanMulticastLeave(vxlan);
+  vxlan.fdb.stopAgeing(dev.ns.kernel.sim.now);
   vxlan.fdb.flushDynamic();
   const { socks } = vxlanNetOf(vxlan.net);
   const vs = socks.get(vxlanSockKey(vxlan.cfg));
