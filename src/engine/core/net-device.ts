@@ -242,6 +242,11 @@ export class NetDevice {
     return (this.flags & IFF_UP) !== 0;
   }
 
+  /** The name under which a holder of its ifindex lists it, such as `if7` after its deletion (ll_index_to_name). */
+  get listedName(): string {
+    return this.ns.deviceByIndex(this.ifindex)?.name ?? `if${this.ifindex}`;
+  }
+
   /** Whether anything, such as the flag, a bridge or a capture, holds the device in promiscuous mode. */
   get isPromiscuous(): boolean {
     return this.promiscuity > 0;

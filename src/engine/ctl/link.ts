@@ -298,16 +298,16 @@ export function linkRestoreMtu(dev: NetDevice, mtu: number): void {
 }
 
 /**
- * Renames a device. Throws EBUSY if it is up, EEXIST if the name is in use and EINVAL if the name is invalid.
+ * Renames a device. Throws EBUSY if it is up in Linux 6.1, EEXIST if the name is in use and EINVAL if the name is invalid.
  */
 export function linkSetName(dev: NetDevice, name: string): void {
   if (name === dev.name) return;
   checkName(name);
-  if (dev.isUp) throw new SysError("EBUSY", dev.name);
+  if (dev.isUp && !dev.ns.kernel.renamesLiveDevices) throw new SysError("EBUSY", dev.name);
   changeAndNotify(dev, () => {
     const old = dev.name;
     dev.ns.renameDevice(dev, name);
-    dev.ns.kernel.printk(`${name}: renamed from ${old}`);
+    dev.ns.kernel.printk(`${name}: renamed from ${old}${dev.isUp ? " (while UP)" : ""}`);
   });
 }
 

@@ -12,7 +12,7 @@ export function nftObject(ns: NetNs, ref: NftTableRef, kind: NftObjectKind, name
   return found;
 }
 
-/** Adds an object. With `create`, throws EEXIST if it exists. */
+/** Adds an object, or further devices to a flowtable. With `create`, throws EEXIST if it exists. */
 export function nftAddObject(
   ns: NetNs,
   ref: NftTableRef,
@@ -22,9 +22,14 @@ export function nftAddObject(
   create: boolean,
 ): void {
   const table = nftTable(ns, ref);
-  if (table.object(kind, name) === undefined)
+  const old = table.object(kind, name);
+  if (old === undefined)
     table.objects = [...table.objects, { ...work, kind, name, handle: table.allocHandle() }];
   else if (create) throw new NftError("EEXIST", "object");
+  else if (old.devices && work.devices) {
+    const devices = [...new Set([...old.devices, ...work.devices])];
+    table.objects = table.objects.map((one) => (one === old ? { ...old, devices } : one));
+  }
 }
 
 /** Deletes an object. Throws EBUSY if a rule refers to it. */

@@ -158,16 +158,8 @@ export function nftFlushTable(ns: NetNs, ref: NftTableRef): void {
 }
 
 function flush(chain: NftChain): void {
-  unbindChains(chain.table, chain.rules);
+  chain.table.unbindChains(chain.rules);
   chain.rules = [];
-}
-
-/** Deletes the anonymous chains of rules that are being deleted. */
-function unbindChains(table: NftTable, rules: readonly NftRule[]): void {
-  const bound = new Set<NftChain>();
-  for (const { statements } of rules)
-    for (const one of statements) if (one.kind === "verdict" && one.bound !== undefined) bound.add(one.bound);
-  if (bound.size > 0) table.chains = table.chains.filter((chain) => !bound.has(chain));
 }
 
 /** Adds a chain. `drops` is true for policy drop, false for policy accept and null if no policy is given. */
@@ -185,6 +177,7 @@ export function nftAddChain(
   const existing = table.chain(name);
   if (existing !== undefined) {
     if (create || (base !== null && !sameBase(existing.base, base))) throw new NftError("EEXIST", "chain");
+    if (base !== null) addDevices(ns, existing, base);
     if (drops !== null) existing.drops = drops;
     return;
   }
@@ -192,6 +185,15 @@ export function nftAddChain(
   const chain = new NftChain(table, name, table.allocHandle(), base, comment);
   chain.drops = drops ?? false;
   table.addChain(chain);
+}
+
+/** Gives a chain the devices of a repeated declaration. Linux 6.1 requires those that it has (nf_tables_updchain). */
+function addDevices({ kernel }: NetNs, chain: NftChain, base: NftBase): void {
+  const old = chain.base!.devices;
+  const devices = [...new Set([...old, ...base.devices])];
+  if (!kernel.nftUpdatesChainDevices && devices.length > Math.min(old.length, base.devices.length))
+    throw new NftError("EEXIST", "chain");
+  chain.base = { ...base, devices };
 }
 
 function noteLinkLayer({ kernel }: NetNs, { family, table }: NftTableRef): void {
@@ -223,7 +225,7 @@ export function nftDeleteChain(ns: NetNs, ref: NftTableRef, ...names: string[]):
     throw new NftError("EBUSY", "chain");
   const rules = names.flatMap((name) => table.chain(name)!.rules);
   table.chains = rest;
-  unbindChains(table, rules);
+  table.unbindChains(rules);
 }
 
 /** Renames a chain and updates the rules that jump to it. */
@@ -288,7 +290,7 @@ export function nftAddRule(
   const handle = place.replaces ? place.handle! : table.allocHandle();
   table.isEdited = true;
   const added = initRule(ns, table, rule, handle);
-  if (place.replaces) unbindChains(table, [rules[at - 1]]);
+  if (place.replaces) table.unbindChains([rules[at - 1]]);
   // Copying the list for each rule of a file takes quadratic time. A snapshot records its length.
   if (!place.replaces && at === rules.length) (rules as NftRule[]).push(added);
   else chain.rules = place.replaces ? rules.with(at - 1, added) : rules.toSpliced(at, 0, added);
@@ -460,10 +462,7 @@ export function nftDeleteRule(ns: NetNs, ref: NftTableRef, chainName: string, ha
   const chain = nftChain(ns, ref, chainName);
   const rest = chain.rules.filter((rule) => rule.handle !== handle);
   if (rest.length === chain.rules.length) throw new NftError("ENOENT", "handle");
-  unbindChains(
-    chain.table,
-    chain.rules.filter((rule) => rule.handle === handle),
-  );
+  chain.table.unbindChains(chain.rules.filter((rule) => rule.handle === handle));
   chain.rules = rest;
 }
 

@@ -70,7 +70,7 @@ export function hostFacts(ns: NetNs): HostFacts {
   return {
     families: [...xtOf(ns).tables, ...nftOf(ns).tables].flatMap(({ family }) => TABLE_FAMILIES[family]),
     interfaces: [
-      ...native.flatMap(({ base }) => base?.devices ?? []),
+      ...native.flatMap(({ base }) => base?.devices.map(({ name }) => name) ?? []),
       ...rules.flatMap(({ operands }) => operands.flatMap(({ interfaces = [] }) => interfaces)),
     ],
     rules,

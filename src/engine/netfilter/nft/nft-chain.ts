@@ -357,8 +357,8 @@ const routeChain = rerouting(nftDoChain);
 /**
  * Registers a base chain and returns a function that unregisters it. The NAT core calls chains of type nat.
  */
-function registerChain(ns: NetNs, chain: NftChain): () => void {
-  if (chain.base!.hook >= NFT_INGRESS) return registerDeviceChain(ns, chain, nftDoChain);
+function registerChain(ns: NetNs, chain: NftChain, dev: NetDevice | null): () => void {
+  if (dev !== null) return registerDeviceChain(dev, chain, nftDoChain);
   const families = TABLE_FAMILIES[chain.table.family].filter((family) => family === 4 || ns.ipv6 !== null);
   const stops = families.map((family) => registerForFamily(ns, chain, family));
   return () => {
@@ -388,5 +388,7 @@ function registerForFamily(ns: NetNs, chain: NftChain, family: IpFamily): () => 
 
 /** The PernetInit for nf_tables. It must run after conntrack's and NAT's. */
 export function nftInit(ns: NetNs): void {
-  ns.nft = new NftTables(ns, registerChain);
+  const tables = new NftTables(ns, registerChain);
+  ns.nft = tables;
+  ns.listeners.push(tables);
 }

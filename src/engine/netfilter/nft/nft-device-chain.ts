@@ -7,7 +7,6 @@ import { DROP } from "../../core/drop-reason.ts";
 import { rec } from "../../core/flow-cache/recorder.ts";
 import { type HookFn, NF_ACCEPT, NF_DROP } from "../../core/hooks.ts";
 import type { DeviceHook, NetDevice } from "../../core/net-device.ts";
-import type { NetNs } from "../../core/net-ns.ts";
 import { ipv6Opaque, type Opaque, opaqueDrop } from "../../core/opaque.ts";
 import type { Skb } from "../../core/skb.ts";
 import { ETH_P_IP, ETH_P_IPV6 } from "../../wire/ethernet.ts";
@@ -25,7 +24,7 @@ function opaqueFor6({ bytes }: Skb, ip: number, filter: Opaque | null): Opaque |
   return next === IPPROTO_ICMPV6 && isNdiscType(bytes[ip + IP6_HLEN]) ? null : filter;
 }
 
-/** The chains on one hook of a device, in priority order. */
+/** The chains on one hook of a device, in priority order. Among equals, the newest is first. */
 class DeviceChains implements DeviceHook {
   /** A filter that is not modelled, such as an XDP program. */
   opaque: Opaque | null = null;
@@ -41,7 +40,7 @@ class DeviceChains implements DeviceHook {
 
   add(chain: NftChain, walk: HookFn): void {
     this.walk = walk;
-    this.chains = [...this.chains, chain].sort((a, b) => a.base!.priority - b.base!.priority);
+    this.chains = [chain, ...this.chains].sort((a, b) => a.base!.priority - b.base!.priority);
   }
 
   /** Removes a chain. Returns true if none is left. */
@@ -88,13 +87,11 @@ export function registerOpaqueFilter(dev: NetDevice, side: DeviceSide, opaque: O
   chainsAt(dev, side).opaque ??= opaque;
 }
 
-/** Attaches a chain to its devices and returns a function that detaches it. */
-export function registerDeviceChain(ns: NetNs, chain: NftChain, walk: HookFn): () => void {
+/** Attaches a chain to a device and returns a function that detaches it. */
+export function registerDeviceChain(dev: NetDevice, chain: NftChain, walk: HookFn): () => void {
   const side = chain.base!.hook === (NFT_INGRESS as number) ? "ingressHook" : "egressHook";
-  const devices = chain.base!.devices.map((name) => ns.device(name)).filter((dev) => dev !== undefined);
-  for (const dev of devices) chainsAt(dev, side).add(chain, walk);
+  chainsAt(dev, side).add(chain, walk);
   return () => {
-    for (const dev of devices)
-      if ((dev[side] as DeviceChains | null)?.remove(chain) === true) dev[side] = null;
+    if ((dev[side] as DeviceChains | null)?.remove(chain) === true) dev[side] = null;
   };
 }

@@ -3,6 +3,7 @@
  * nf_tables_api.c).
  */
 
+import type { NetDevice } from "../../core/net-device.ts";
 import type { NetNs } from "../../core/net-ns.ts";
 import { ipv6Opaque, opaqueMatches } from "../../core/opaque.ts";
 import type { Skb } from "../../core/skb.ts";
@@ -28,6 +29,8 @@ export type NftObjectKind = (typeof NFT_OBJECTS)[number];
 export interface NftObjectBehaviour {
   /** Returns the lines of the object's body in `nft list`. */
   readonly lines: (stateless: boolean) => readonly string[];
+  /** The devices of a flowtable, which `lines` omits. */
+  readonly devices?: readonly NetDevice[];
   readonly test: NftTest;
   /** The TCP options of a synproxy object, or null for other kinds. */
   readonly offer: SynproxyOffer | null;

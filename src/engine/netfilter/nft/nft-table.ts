@@ -4,6 +4,7 @@
  */
 
 import type { Hook } from "../../core/hooks.ts";
+import type { NetDevice } from "../../core/net-device.ts";
 import type { NetNs } from "../../core/net-ns.ts";
 import { conntrackHold } from "../conntrack/conntrack.ts";
 import type { Holds } from "../conntrack/holds.ts";
@@ -53,8 +54,8 @@ export interface NftBase {
   /** NF_INET_*, {@link NFT_INGRESS} or {@link NFT_EGRESS}. */
   readonly hook: Hook;
   readonly priority: number;
-  /** The device names of an `ingress` or `egress` chain. */
-  readonly devices: readonly string[];
+  /** The devices of an `ingress` or `egress` chain. */
+  readonly devices: readonly NetDevice[];
 }
 
 export class NftChain {
@@ -62,7 +63,7 @@ export class NftChain {
   name: string;
   readonly handle: number;
   /** Null for a regular chain, which only jumps can reach. */
-  readonly base: NftBase | null;
+  base: NftBase | null;
   readonly comment: string;
   /** Whether the chain belongs to one rule, as in `jump { drop; }` (NFT_CHAIN_BINDING). */
   isAnonymous = false;
@@ -176,6 +177,15 @@ export class NftTable {
     return holds;
   }
 
+  /** Deletes the anonymous chains of rules that are being deleted. */
+  unbindChains(rules: readonly NftRule[]): void {
+    const bound = new Set<NftChain>();
+    for (const { statements } of rules)
+      for (const one of statements)
+        if (one.kind === "verdict" && one.bound !== undefined) bound.add(one.bound);
+    if (bound.size > 0) this.chains = this.chains.filter((chain) => !bound.has(chain));
+  }
+
   /** Adds an empty anonymous chain. It has no effect until a rule jumps to it. */
   addAnonymousChain(): NftChain {
     const handle = this.allocHandle();
@@ -202,6 +212,7 @@ interface NftSnapshot {
     readonly flags: string;
     readonly contents: readonly {
       readonly name: string;
+      readonly base: NftBase | null;
       readonly rules: readonly NftRule[];
       readonly count: number;
       readonly drops: boolean;
@@ -211,8 +222,13 @@ interface NftSnapshot {
   }[];
 }
 
-/** Registers a base chain and returns a function that unregisters it. */
-export type NftRegisterChain = (ns: NetNs, chain: NftChain) => () => void;
+/** Registers a base chain on a device, or else at its IP hook. Returns a function that unregisters it. */
+export type NftRegisterChain = (ns: NetNs, chain: NftChain, dev: NetDevice | null) => () => void;
+
+/** Returns the devices on which a base chain is registered, or only null for an IP hook. */
+function placesOf({ base }: NftChain): readonly (NetDevice | null)[] {
+  return base!.hook >= NFT_INGRESS ? base!.devices : [null];
+}
 
 /** The chains and rules to return to after jumps. A nested evaluation, as for a `reject` reply, pushes on top. */
 class JumpStack {
@@ -229,7 +245,7 @@ export class NftTables {
   holds: Holds = 0;
   private lastHandle = 0;
   private readonly start: NftRegisterChain;
-  private readonly running = new Map<NftChain, () => void>();
+  private readonly running = new Map<NftChain, Map<NetDevice | null, () => void>>();
 
   constructor(ns: NetNs, start: NftRegisterChain) {
     this.ns = ns;
@@ -246,7 +262,13 @@ export class NftTables {
 
   snapshot(): NftSnapshot {
     const parts = this.tables.map(({ chains, counters, objects, flags, sets }) => {
-      const contents = chains.map(({ name, rules, drops }) => ({ name, rules, count: rules.length, drops }));
+      const contents = chains.map(({ name, base, rules, drops }) => ({
+        name,
+        base,
+        rules,
+        count: rules.length,
+        drops,
+      }));
       return {
         chains: [...chains],
         counters,
@@ -273,8 +295,9 @@ export class NftTables {
       elements.forEach((those, at) => {
         sets[at].elements = those;
       });
-      contents.forEach(({ name, rules, count, drops }, at) => {
+      contents.forEach(({ name, base, rules, count, drops }, at) => {
         chains[at].name = name;
+        chains[at].base = base;
         chains[at].rules = rules.length === count ? rules : rules.slice(0, count);
         chains[at].drops = drops;
       });
@@ -294,13 +317,37 @@ export class NftTables {
     for (const table of active)
       for (const chain of table.chains) chain.program = chain.program6 = chain.linkProgram = null;
     const chains = active.flatMap((table) => table.chains.filter(({ base }) => base !== null));
-    for (const [chain, stop] of this.running) {
-      if (chains.includes(chain)) continue;
-      stop();
-      this.running.delete(chain);
+    for (const [chain, stops] of this.running) {
+      for (const [dev, stop] of stops) {
+        if (chains.includes(chain) && placesOf(chain).includes(dev)) continue;
+        stop();
+        stops.delete(dev);
+      }
+      if (stops.size === 0) this.running.delete(chain);
     }
-    for (const chain of chains)
-      if (!this.running.has(chain)) this.running.set(chain, this.start(this.ns, chain));
+    for (const chain of chains) {
+      const stops = this.running.get(chain) ?? new Map<NetDevice | null, () => void>();
+      this.running.set(chain, stops);
+      for (const dev of placesOf(chain)) if (!stops.has(dev)) stops.set(dev, this.start(this.ns, chain, dev));
+    }
+  }
+
+  /** Takes a device that leaves the namespace out of chains and flowtables (nft_netdev_event, nft_flowtable_event). */
+  unregistering(dev: NetDevice): void {
+    const others = (devices: readonly NetDevice[]): NetDevice[] => devices.filter((one) => one !== dev);
+    for (const table of this.tables) {
+      table.objects = table.objects.map((one) =>
+        one.devices ? { ...one, devices: others(one.devices) } : one,
+      );
+      const hooked = table.chains.filter(({ base }) => base?.devices.includes(dev));
+      for (const chain of hooked) {
+        chain.base = { ...chain.base!, devices: others(chain.base!.devices) };
+        if (chain.base.devices.length > 0 || this.ns.kernel.nftUpdatesChainDevices) continue;
+        table.chains = table.chains.filter((one) => one !== chain);
+        table.unbindChains(chain.rules);
+      }
+      if (hooked.length > 0) this.commit();
+    }
   }
 }
 

@@ -136,7 +136,7 @@ function fdbText(entry: FdbDumpEntry, withDev: boolean, now: number): string {
   if (entry.vlan !== 0) text += `vlan ${entry.vlan} `;
   if (entry.port !== null) text += `port ${entry.port} `;
   if (entry.vni !== null) text += `vni ${entry.vni} `;
-  if (entry.via !== null) text += `via ${entry.via.name} `;
+  if (entry.via !== null) text += `via ${entry.via.listedName} `;
   if (entry.linkNetnsid >= 0) text += `link-netnsid ${entry.linkNetnsid} `;
   if (now >= 0 && (entry.master !== null || entry.dst !== null))
     text += `used ${seconds(now - entry.usedNs)}/${seconds(now - entry.updatedNs)} `;
@@ -161,7 +161,7 @@ function fdbJson(entry: FdbDumpEntry, withDev: boolean): Record<string, unknown>
   if (entry.vlan !== 0) out.vlan = entry.vlan;
   if (entry.port !== null) out.port = entry.port;
   if (entry.vni !== null) out.vni = entry.vni;
-  if (entry.via !== null) out.viaIf = entry.via.name;
+  if (entry.via !== null) out.viaIf = entry.via.listedName;
   if (entry.linkNetnsid >= 0) out.linkNetNsId = entry.linkNetnsid;
   out.flags = flagsOf(entry);
   if (entry.master !== null) out.master = entry.master.name;

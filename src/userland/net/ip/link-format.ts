@@ -66,9 +66,9 @@ function linkOf(dev: NetDevice): { index: number; netnsid: number; name: string;
     const index = dev.linkIndex === 0 ? dev.ifindex : dev.linkIndex;
     return { index, netnsid: dev.ns.netnsId(dev.linkNs), name: "", down: false };
   }
-  return lower === undefined
-    ? null
-    : { index: lower.ifindex, netnsid: -1, name: lower.name, down: !lower.isUp };
+  const index = dev.linkIndex;
+  if (index === 0) return null;
+  return { index, netnsid: -1, name: lower?.name ?? `if${index}`, down: lower?.isUp === false };
 }
 
 /** Returns the flag names shown between angle brackets. */

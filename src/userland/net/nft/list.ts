@@ -29,7 +29,7 @@ import { isDualStack, networkOf } from "./evaluate.ts";
 import { ip6Text, range6Text } from "./ip6-values.ts";
 import { handleText, type ListOptions } from "./list-options.ts";
 import { setText, sortedNames, testText, useText } from "./list-set.ts";
-import { hookText } from "./parse/hook.ts";
+import { devicesText, hookText } from "./parse/hook.ts";
 import { logText, REJECT_CODES } from "./parse/log-reject.ts";
 import { NAT_FLAGS } from "./parse/nat.ts";
 import { flagNames, formatValue, networkText, rangeText } from "./values.ts";
@@ -66,8 +66,11 @@ export function counterText(options: ListOptions, counter: NftCounter): string {
   return `\tcounter ${name} {${handleText(options, handle)}\n${commentLine}${counted}\t}\n`;
 }
 
-export function objectText(options: ListOptions, { kind, name, handle, lines }: NftObject): string {
-  const body = lines(options.stateless).map((line) => `\t\t${line}\n`);
+export function objectText(options: ListOptions, { kind, name, handle, lines, devices }: NftObject): string {
+  const hooked = devices?.length ? [devicesText(devices)] : [];
+  const body = lines(options.stateless)
+    .toSpliced(1, 0, ...hooked)
+    .map((line) => `\t\t${line}\n`);
   return `\t${kind} ${name} {${handleText(options, handle)}\n${body.join("")}\t}\n`;
 }
 

@@ -166,6 +166,7 @@ function tcpListener(address: Local, process: Process): Listener {
   const { port, options } = address;
   const listener = listenTcp(process, localAddress(address, process.ns), port, 5);
   if (options.useKeepAlive) setKeepAlive(listener, options.keepAlive);
+  listener.boundDev = deviceOf(process, options) ?? null;
   listener.tos = options.tos;
   listener.ttl = options.ttl;
   return {

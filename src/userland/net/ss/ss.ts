@@ -152,7 +152,7 @@ function detailsText(sk: Sock, { details }: SsArgs): string {
 }
 
 function row(sk: Sock, netid: ServiceProto, sendq: number, args: SsArgs): Row {
-  const dev = sk.boundDev === null ? "" : `%${sk.boundDev.name}`;
+  const dev = sk.boundDev === null ? "" : `%${sk.boundDev.listedName}`;
   const local = sk.state === TCP_LISTEN || sk.daddr === 0 ? sk.rcvSaddr : sk.saddr;
   const port = (number: number) => (args.numeric ? String(number) : serviceName(number, netid));
   return [

@@ -28,3 +28,14 @@ test("IPv6 options are not modelled, and neighbour discovery passes any filter",
     false,
   ]);
 });
+
+// By nft_netdev_event and nf_tables_updchain of 6.1.196. oracle/stacks/endings/holders.sh has Linux 6.12.
+test("in Linux 6.1, a chain gains no device, and ends with its last one", () => {
+  const declare = (devices: string): string =>
+    `nft 'table netdev n { chain c { type filter hook ingress devices = { ${devices} } priority 0; }; }'`;
+  const { shell } = router(`ip link add d1 type dummy; ip link add d2 type dummy; ${declare("d1, d2")}`);
+  const errors = ["d2, d1", "d1", "d1, d2, eth1"].map((devices) => shell(`${declare(devices)} 2>&1 | cat`));
+  expect(errors.map((text) => text.includes("File exists"))).toEqual([false, true, true]);
+  expect(shell("ip link del d1; nft list ruleset")).toContain('device "d2"');
+  expect(shell("ip link del d2; nft list ruleset").trim()).toBe("table netdev n {\n}");
+});

@@ -17,8 +17,10 @@ import { sharedOf } from "../shared-state.ts";
 export interface TeeTarget {
   readonly name: "TEE";
   readonly gateway: number;
-  /** The output interface, or "" to follow the route to the gateway. */
+  /** The output interface, or "". While no device has this name, the copy follows the route to the gateway. */
   readonly outIface: string;
+  /** The `dup` statement of nftables holds its device by this ifindex instead. */
+  readonly oif?: number;
 }
 
 const MAX_IFACE = 15;
@@ -32,17 +34,23 @@ class TeeState {
 const STATE_KEY = "tee";
 const newState = (): TeeState => new TeeState();
 
-function duplicate({ gateway, outIface }: TeeTarget, ns: NetNs, hook: Hook, original: Skb): void {
-  const dev = outIface === "" ? null : ns.device(outIface);
+function duplicate({ gateway, outIface, oif }: TeeTarget, ns: NetNs, hook: Hook, original: Skb): void {
   const state = sharedOf(ns).getOrCreate(STATE_KEY, newState);
-  if (state.duplicating || dev === undefined) return;
+  if (state.duplicating) return;
   const skb = original.clone();
   skb.ct = null;
   skb.ctInfo = IP_CT_UNTRACKED;
   const { view, data } = skb;
   setIpFragOff(view, data, ipFragOff(view, data) | IP_DF);
   if (hook === NF_INET_PRE_ROUTING || hook === NF_INET_LOCAL_IN) setIpTtl(view, data, ipTtl(view, data) - 1);
-  const dst = ipRouteOutput(ns, gateway, 0, dev?.ifindex ?? 0, 0, ipTos(view, data) & 0x1c);
+  const dst = ipRouteOutput(
+    ns,
+    gateway,
+    0,
+    oif ?? ns.device(outIface)?.ifindex ?? 0,
+    0,
+    ipTos(view, data) & 0x1c,
+  );
   if (dst === null) {
     skb.drop(DROP.IP_NOROUTE);
     return;

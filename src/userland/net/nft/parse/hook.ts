@@ -10,6 +10,7 @@ import {
   NF_INET_POST_ROUTING,
   NF_INET_PRE_ROUTING,
 } from "../../../../engine/core/hooks.ts";
+import type { NetDevice } from "../../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../../engine/core/net-ns.ts";
 import { devLoad } from "../../../../engine/ctl/module.ts";
 import {
@@ -78,11 +79,11 @@ export function readHook(ns: NetNs, cursor: Cursor, family: NftFamily): NftBase 
   const hook = cursor.name();
   const number = HOOK_NAMES.indexOf(hook.text);
   if (number < 0) throw new NftTextError("unknown chain hook", hook);
-  let devices: readonly string[] = [];
+  let devices: readonly NetDevice[] = [];
   if (cursor.take("devices")) {
     cursor.expect("=");
     devices = readDevices(ns, cursor);
-  } else if (cursor.take("device")) devices = [cursor.name().text];
+  } else if (cursor.take("device")) devices = [readDevice(ns, cursor)];
   const start = cursor.expect("priority");
   return {
     type: type.text,
@@ -123,24 +124,34 @@ export function hookText(family: NftFamily, base: NftBase, drops: boolean, numer
     devices.length === 0
       ? ""
       : devices.length === 1
-        ? ` device "${devices[0]}"`
-        : ` devices = { ${devices.join(", ")} }`;
+        ? ` device "${devices[0].name}"`
+        : ` ${devicesText(devices)}`;
   return `type ${type} hook ${HOOK_NAMES[hook]}${on} priority ${shown}; policy ${drops ? "drop" : "accept"};`;
 }
 
+export function devicesText(devices: readonly NetDevice[]): string {
+  const names = devices.map(({ name }) => name).sort();
+  return `devices = { ${names.join(", ")} }`;
+}
+
+function readDevice(ns: NetNs, cursor: Cursor): NetDevice {
+  const name = cursor.name();
+  const dev = devLoad(ns, name.text);
+  if (dev === undefined)
+    throw new UnknownNameError("device", "Could not process rule: No such file or directory", name);
+  return dev;
+}
+
 /** Parses `{ eth0, "eth1" }`. All devices must exist. */
-export function readDevices(ns: NetNs, cursor: Cursor): readonly string[] {
-  const names: string[] = [];
+export function readDevices(ns: NetNs, cursor: Cursor): readonly NetDevice[] {
+  const devices: NetDevice[] = [];
   cursor.expect("{");
   do {
     cursor.skipLines();
     if (cursor.is("}")) break;
-    const name = cursor.name();
-    if (devLoad(ns, name.text) === undefined)
-      throw new UnknownNameError("device", "Could not process rule: No such file or directory", name);
-    names.push(name.text);
+    devices.push(readDevice(ns, cursor));
     cursor.skipLines();
   } while (cursor.take(","));
   cursor.expect("}");
-  return names.toSorted();
+  return devices;
 }

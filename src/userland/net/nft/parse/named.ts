@@ -2,6 +2,7 @@
  * nft(8) statements that reference a named object (`limit name "slow"`, `ct helper set "ftp"`) or divert the
  * packet (`synproxy`, `tproxy`, `dup`). See src/parser_bison.y and src/statement.c.
  */
+import type { NetNs } from "../../../../engine/core/net-ns.ts";
 import type { NftObjectKind } from "../../../../engine/netfilter/nft/nft-object.ts";
 import type { NftStatement } from "../../../../engine/netfilter/nft/nft-rule.ts";
 import { NftConstant } from "../../../../engine/netfilter/nft/nft-test.ts";
@@ -9,13 +10,14 @@ import { parseIp4 } from "../../../../engine/wire/address.ts";
 import { NotModelledError } from "../../../../util/errors.ts";
 import { isDualStack, type RuleContext } from "../evaluate.ts";
 import { type Cursor, NftTextError, span, type Token } from "../tokens.ts";
+import { readValue } from "../values.ts";
 import type { ParsedStatement } from "./rule.ts";
 import { readSynproxyOptions, synproxyLines } from "./synproxy.ts";
 
 const CT_OBJECTS: ReadonlySet<string> = new Set(["helper", "timeout", "expectation"]);
 
 /** Parses one of these statements, or returns null if none starts here. */
-export function readNamed(context: RuleContext, cursor: Cursor): ParsedStatement | null {
+export function readNamed(ns: NetNs, context: RuleContext, cursor: Cursor): ParsedStatement | null {
   const first = cursor.token;
   const { text: second } = cursor.peek;
   if ((first.text === "limit" || first.text === "quota" || first.text === "synproxy") && second === "name") {
@@ -40,7 +42,7 @@ export function readNamed(context: RuleContext, cursor: Cursor): ParsedStatement
   if (first.kind !== "word") return null;
   if (cursor.take("synproxy")) return readSynproxy(cursor, first);
   if (cursor.take("tproxy")) return readTproxy(context, cursor, first);
-  return cursor.take("dup") ? readDup(cursor, first) : null;
+  return cursor.take("dup") ? readDup(ns, cursor, first) : null;
 }
 
 function named(cursor: Cursor, object: NftObjectKind, words: string): ParsedStatement {
@@ -104,15 +106,16 @@ function readTproxy({ family, transport }: RuleContext, cursor: Cursor, first: T
 }
 
 /** `dup to 10.0.0.1 device "eth1"` */
-function readDup(cursor: Cursor, first: Token): ParsedStatement {
+function readDup(ns: NetNs, cursor: Cursor, first: Token): ParsedStatement {
   cursor.expect("to");
   const token = cursor.next();
   const gateway = parseIp4(token.text);
   if (gateway === null) throw new NotModelledError(`nft: dup to ${token.text}`);
   const outIface = cursor.take("device") ? cursor.name().text : "";
+  const oif = outIface === "" ? 0 : readValue(ns, "iface_index", cursor.last);
   const words = `dup to ${token.text}${outIface === "" ? "" : ` device "${outIface}"`}`;
   return {
-    statement: { kind: "target", text: words, target: { name: "TEE", gateway, outIface }, proto: "" },
+    statement: { kind: "target", text: words, target: { name: "TEE", gateway, outIface, oif }, proto: "" },
     location: first,
   };
 }

@@ -2,6 +2,7 @@
  * Parses the bodies of named nft(8) objects such as limits, quotas and helpers (src/parser_bison.y,
  * src/rule.c obj_print_data).
  */
+import type { NetDevice } from "../../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../../engine/core/net-ns.ts";
 import { findHelper } from "../../../../engine/netfilter/conntrack/helper/helpers.ts";
 import {
@@ -126,7 +127,7 @@ function readFields(kind: string, cursor: Cursor): NftObjectBehaviour {
 /** `hook ingress priority 0; devices = { eth0, eth1 }; flags offload; counter` */
 function readFlowtable(ns: NetNs, cursor: Cursor): NftObjectBehaviour {
   let hook = "hook ingress priority filter";
-  let devices: readonly string[] = [];
+  let devices: readonly NetDevice[] = [];
   const more: string[] = [];
   for (cursor.skipLines(); !cursor.is("}"); cursor.skipLines()) {
     if (cursor.take("hook")) {
@@ -144,6 +145,5 @@ function readFlowtable(ns: NetNs, cursor: Cursor): NftObjectBehaviour {
     }
   }
   ns.kernel.noteNotModelled("nft flowtable", "its packets take the normal path", "none");
-  const named = devices.length === 0 ? [] : [`devices = { ${devices.join(", ")} }`];
-  return plain([hook, ...named, ...more], new NftConstant(true));
+  return { ...plain([hook, ...more], new NftConstant(true)), devices };
 }

@@ -125,7 +125,7 @@ function readStatement(ns: NetNs, context: RuleContext, cursor: Cursor): ParsedS
   const start = cursor.token;
   const change = readMangle(ns, cursor);
   if (change !== null) return { statement: change, location: start };
-  const named = readNamed(context, cursor);
+  const named = readNamed(ns, context, cursor);
   if (named !== null) return named;
   const state = readState(cursor);
   if (state !== null)
