@@ -10,6 +10,7 @@ export const MAX_EXPANDED_NODES = 1_000_000;
 export const MAX_ALIASES = 10_000;
 
 const TOO_MANY_NODES = `the file has more than ${MAX_EXPANDED_NODES} nodes; split it`;
+const TOO_MANY_ALIASES = `document contains excessive aliasing: at most ${MAX_ALIASES} aliases may expand to ${MAX_EXPANDED_NODES} nodes and ${MAX_YAML_LENGTH >> 20} MiB`;
 
 /** The tokens that start no item of a flow collection. */
 const NO_ITEM = new Set(["space", "newline", "comment", "comma", "flow-seq-end", "flow-map-end"]);
@@ -97,7 +98,7 @@ export function aliasProblem(documents: readonly Document[]): string | null {
       length += size?.length ?? 0;
       if (size === null) problem = `anchor '${node.source}' value contains itself`;
       else if (++aliases > MAX_ALIASES || nodes > MAX_EXPANDED_NODES || length > MAX_YAML_LENGTH)
-        problem = "document contains excessive aliasing";
+        problem = TOO_MANY_ALIASES;
     } else if (isCollection(node) || isScalar(node)) {
       const before = { nodes, length };
       if (node.anchor !== undefined) sizes.set(node.anchor, null);
