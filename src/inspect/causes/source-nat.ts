@@ -38,7 +38,7 @@ import { lostAddressFault } from "./link.ts";
 import { routingFault } from "./routing.ts";
 
 /** The drops of a reply that has no way to its destination. */
-const UNROUTABLE = /^(IP_NOROUTE|IP(V6)?_NOT_FORWARDING|TTL_EXPIRED|NEIGH_.*|NAT_NO_MAPPING)$/;
+export const UNROUTABLE = /^(IP_NOROUTE|IP(V6)?_NOT_FORWARDING|TTL_EXPIRED|NEIGH_.*|NAT_NO_MAPPING)$/;
 
 /** Reports whether the connection failed for want of a route to the request's source address. */
 function lacksWayBack({ packet, reason, ns, wire }: Failure): boolean {
@@ -153,7 +153,7 @@ function foreignSourceFault({ lab, request }: Failure, source: string): Fault | 
 }
 
 /** The time until a WireGuard peer has called again, with the usual keepalive, in seconds. */
-const RECALL_S = 30;
+export const RECALL_S = 30;
 
 /** Finds that WireGuard has learned a peer's private address, because the router of that peer does not translate it. */
 function privateEndpointFault(failure: Failure): Fault | null {

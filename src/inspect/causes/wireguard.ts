@@ -21,6 +21,7 @@ import {
   subnetText,
 } from "../../lab/network/underlay.ts";
 import { keyText } from "../../userland/net/wg/keys.ts";
+import { placeText } from "../../util/place-text.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 import { ipRoute, type Remedy, remedy, type Step, step, wait, withStandIn } from "../fix/remedy.ts";
@@ -39,7 +40,8 @@ export const devicesOf = (lab: Lab): WgDevice[] =>
     .flatMap((ns) => ns.devices().flatMap((dev) => wgOf(dev) ?? []));
 
 const machineOf = ({ dev }: WgDevice) => dev.ns.kernel.name;
-const nameOf = (wg: WgDevice) => `${wg.dev.name} on ${machineOf(wg)}`;
+const nameOf = (wg: WgDevice) =>
+  `${wg.dev.name} on ${placeText({ machine: machineOf(wg), netns: wg.dev.ns.name })}`;
 export const ownKey = ({ identity }: WgDevice): string =>
   identity === null ? "" : keyText(identity.publicKey);
 export const peerKey = ({ keys }: WgPeer): string => keyText(keys.publicKey);
@@ -264,14 +266,13 @@ function handshakeFault(failure: Failure, peer: WgPeer): Fault {
       ...(isDeclared && { needsProbes: true }),
     };
   }
+  if (root.isOldEntry) return { ...root, evidence: [message, ...root.evidence] };
   const retried = root.remedies.map((one) => ({ ...one, ...remedy(one.steps, wait(RETRY_S)) }));
   // Keepalives hold a NAT's mapping open for one peer, and a port forward opens it for everyone.
   const isGateway =
     gatewayOn(failure.lab, root.machine) !== null || isNatGateway(failure.lab, root.machine, addr);
-  const remedies = [
-    ...(isGateway && root.code.startsWith("nat-") ? keepalive(failure.lab, peer) : []),
-    ...retried,
-  ];
+  const lacksMapping = root.code === "nat-expired" || (isGateway && root.code === "nat-no-mapping");
+  const remedies = [...(lacksMapping ? keepalive(failure.lab, peer) : []), ...retried];
   return mismatch ?? { ...root, evidence: [message, ...root.evidence], remedies };
 }
 
@@ -295,6 +296,11 @@ export function wireguardFault(failure: Failure): Fault | null {
     );
   }
   if (peer.endpoint.addr !== 0) return handshakeFault(failure, callerOf(lab, peer));
-  const message = `${nameOf(wg)} has no endpoint for the WireGuard peer of ${formatIp(daddr)}, and that peer has sent nothing`;
+  const caller = callerOf(lab, peer);
+  const silence =
+    caller === peer
+      ? "that peer has sent nothing"
+      : `it has accepted no call of ${nameOf(caller.wg)}. To learn why, explain a request from that end`;
+  const message = `${nameOf(wg)} has no endpoint for the WireGuard peer of ${formatIp(daddr)}, and ${silence}`;
   return fault("link-down", objectAt(wg.dev.ns, "tunnel", wg.dev.name), message, keepalive(lab, peer));
 }

@@ -53,6 +53,8 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly awaitsChecks?: true;
   /** Why a remedy that works would not prove that this is the root cause. */
   readonly doubt?: string | undefined;
+  /** The NAT rules would treat a new flow differently, so its packets show no mistake in any line. */
+  readonly isOldEntry?: true;
   /** A policy rule discards the packets, as a firewall would. */
   readonly isBlock?: true;
   /** It was read from an orchestrator's own state, so its remedies are tried before any experiment. */

@@ -2,6 +2,7 @@
 
 import { ipFamily } from "../../../engine/wire/ip-address.ts";
 import { evadedPolicy } from "../../../inspect/causes/ipsec.ts";
+import { flowRenewal } from "../../../inspect/causes/old-tunnel-flow.ts";
 import { type Fault, isSameCause } from "../../../inspect/failure/failure.ts";
 import { isSameObject, objectId, ruleObject } from "../../../inspect/failure/object.ts";
 import { stepsKey } from "../../../inspect/fix/remedy.ts";
@@ -33,6 +34,7 @@ function sceneOf(lab: Lab, found: Fault): Scene | null {
   // No typo explains a full table, or what an orchestrator forbids.
   if (found.state !== undefined || found.undecided !== undefined || (found.isFromCluster && found.drop))
     return null;
+  if (found.isOldEntry) return null;
   const packets = packetsOf(lab, found);
   if (found.isFromCluster && packets.some(({ drop }) => drop && isManaged(lab, drop))) return null;
   const machines =
@@ -125,6 +127,26 @@ function carriesCleartext({ packets }: Scene, { fault: { object } }: Edit): bool
   return leak !== undefined && (object.machine !== leak.ns.kernel.name || object.netns !== leak.ns.name);
 }
 
+/** WireGuard keeps its conntrack entry alive, so it meets a corrected NAT rule only after the removal of that entry. */
+function withEntryRemoval({ packets }: Scene, edit: Edit): Edit[] {
+  const { code, object } = edit.fault;
+  const packet = packets.find(
+    ({ ns, isWireguard }) => isWireguard && ns.name === object.netns && ns.kernel.name === object.machine,
+  );
+  if (code !== "nat-no-mapping" || packet === undefined) return [];
+  const removal = flowRenewal(packet.ns, packet.before);
+  const steps = [...edit.steps, ...removal];
+  const remedies = edit.fault.remedies.map((one) => ({ ...one, steps }));
+  return [
+    {
+      ...edit,
+      steps,
+      fault: { ...edit.fault, remedies },
+      ...(edit.control && { control: [...edit.control, ...removal] }),
+    },
+  ];
+}
+
 /** Returns the corrections for a fault, the likeliest first. The lab must be as it was at the failure. */
 export function correctionsOf(lab: Lab, found: Fault): Edit[] {
   const scene = sceneOf(lab, found);
@@ -153,10 +175,11 @@ export function correctionsOf(lab: Lab, found: Fault): Edit[] {
   // An address that nobody answers for has this code, whichever object names it.
   const codeOf = ({ code, machine }: Fault): Fault["code"] =>
     machine === found.machine && found.code === "no-neighbour" ? found.code : code;
-  return distinct(
+  const sorted = distinct(
     all.sort((a, b) => a.cost! - b.cost!),
     ({ steps }) => stepsKey(...steps),
-  ).map((one) => ({
+  );
+  return [...sorted, ...sorted.flatMap((one) => withEntryRemoval(scene, one))].map((one) => ({
     ...one,
     fault: {
       ...one.fault,

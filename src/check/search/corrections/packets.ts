@@ -31,6 +31,8 @@ export interface SeenPacket {
   readonly isReply: boolean;
   /** It is the outer packet of a tunnel. */
   readonly isOuter: boolean;
+  /** It is a message of WireGuard, with or without an inner packet. */
+  readonly isWireguard?: boolean;
   /** The rules that acted on it here, and the one that dropped it. */
   readonly met: readonly RuleView[];
   readonly drop: RuleView | undefined;
@@ -85,6 +87,7 @@ function packetsAt(ns: NetNs, journey: Journey, hop: Hop, isReply: boolean): See
     out: outOf(encap + 1, decap < 0 ? undefined : decap),
     isReply: false,
     isOuter: true,
+    isWireguard: type === "wireguard",
   };
   const device = interfaces.find((name) => ns.device(name) && isTunnelDevice(ns.device(name)!));
   const inner = {
@@ -96,6 +99,7 @@ function packetsAt(ns: NetNs, journey: Journey, hop: Hop, isReply: boolean): See
     out: outOf(decap + 1, encap < 0 ? undefined : encap),
     isReply,
     isOuter: false,
+    isWireguard: type === "wireguard" && tunnel === undefined,
   };
   // A gateway whose tunnel carries another one routes and filters the outer packets of that one.
   const carried = edges.length === 1 ? open.at(decap < 0 ? -1 : -2) : undefined;

@@ -1,0 +1,61 @@
+/** A tunnel has sent before its router had the right NAT rule, and its keepalives hold the old conntrack entry. */
+import { expect, test } from "vitest";
+import { createLab } from "../../../src/index.ts";
+import { block } from "../repair/labs.ts";
+
+/** b calls a, which is behind a port forward. `lines` run after the first call. */
+const labWith = (type: string, ...lines: string[]) =>
+  createLab({
+    source: `---
+segments: { west: { subnet: 10.1.0.0/24 }, east: { subnet: 10.2.0.0/24 }, wan: { subnet: 203.0.113.0/24 } }
+machines:
+  ga: { west: 10.1.0.1, wan: 203.0.113.1, forward: true }
+  gb: { east: 10.2.0.1, wan: 203.0.113.2, forward: true }
+  a: { west: 10.1.0.2 }
+  b: { east: 10.2.0.2 }
+tunnels:
+  vpn: { type: ${type}, peers: { a: 10.9.0.1/24, b: 10.9.0.2/24 }, endpoints: { a: "203.0.113.1:4500" } }
+---
+${block(["a$ whoami --port 80 &", ...lines, "lab$ wait 5m"])}`,
+  });
+
+const REQUEST = { from: "b", to: "10.9.0.1:80" };
+const masquerade = (router: string) => `${router}$ iptables -t nat -A POSTROUTING -o eth1 -j MASQUERADE`;
+const forward = (protocol = "udp") =>
+  `ga$ iptables -t nat -A PREROUTING -i eth1 -p ${protocol} -m multiport --dports 500,4500 -j DNAT --to 10.1.0.2`;
+const NFT_MASQUERADE =
+  "gb$ nft 'add table ip n; add chain ip n p { type nat hook postrouting priority 100; }; add rule ip n p oifname eth1 masquerade'";
+const TRACKING = "gb$ iptables -A FORWARD -m conntrack --ctstate ESTABLISHED -j ACCEPT";
+const PAUSE = "lab$ wait 40s";
+const ROUTERS = ["ga", "gb"].map(masquerade);
+
+test.each([
+  ["wireguard", "ga", [...ROUTERS, PAUSE, forward()]],
+  ["ipsec", "ga", [...ROUTERS, PAUSE, forward()]],
+  ["wireguard", "gb", [forward(), TRACKING, PAUSE, masquerade("gb")]],
+  ["wireguard", "gb", [forward(), TRACKING, PAUSE, NFT_MASQUERADE]],
+])("%s needs only a new entry on %s (%#)", (type, machine, lines) => {
+  const { causes, fix } = labWith(type, ...lines).explain(REQUEST);
+  expect(causes).toMatchObject([{ code: "nat-no-mapping", machine, certainty: "confirmed" }]);
+  expect(fix!.commands.filter((one) => one.machine !== "lab")).toMatchObject([
+    { machine, command: expect.stringMatching(/^conntrack -D -p udp .* 4500 /) },
+  ]);
+});
+
+test("a mistyped forward needs its correction and a new entry", () => {
+  const { causes, fix } = labWith("wireguard", ...ROUTERS, forward("tcp")).explain(REQUEST);
+  expect(causes).toMatchObject([
+    { machine: "ga", correction: { working: expect.stringContaining("-p udp") } },
+  ]);
+  expect(fix!.commands.map(({ command }) => command.split(" ")[0])).toEqual([
+    "iptables",
+    "conntrack",
+    "wait",
+  ]);
+});
+
+test("an entry that the rules exempt from NAT is not old", () => {
+  const exemption = "gb$ iptables -t nat -A POSTROUTING -p udp -j ACCEPT";
+  const { causes } = labWith("wireguard", forward(), exemption, masquerade("gb")).explain(REQUEST);
+  expect(causes[0].message).not.toContain("old entry");
+});
