@@ -47,7 +47,7 @@ export const DROP_DESCRIPTIONS: Readonly<Record<DropReasonName, string>> = {
   VXLAN_NO_REMOTE: "no VXLAN forwarding entry (FDB) for the destination MAC address",
   VXLAN_ARP_CONSUMED: "ARP request consumed by the VXLAN device's ARP proxy",
   QDISC_DROP: "dropped by the queueing discipline (tc)",
-  WIREGUARD_NO_PEER: "no WireGuard peer has the destination in its allowed IPs",
+  WIREGUARD_NO_PEER: "no WireGuard peer with an endpoint has the destination in its allowed IPs",
   WIREGUARD_NO_SESSION: "the WireGuard peer has not answered the handshake",
   WIREGUARD_BAD_MESSAGE: "the message matches no WireGuard key",
   WIREGUARD_WRONG_SOURCE: "the source is not in the WireGuard peer's allowed IPs",
@@ -142,6 +142,8 @@ export function isByReceiver(reason: DropReason): boolean {
 
 /** Returns the description of a drop with its placeholders filled in. `nextHop` is an int32 address. */
 export function describeDrop(reason: DropReason, place: DropPlace, nextHop: number): string {
+  if (place.vteps !== undefined && place.vteps[0] === place.vteps[1])
+    return "the sender's static FDB entry has `via`, which needs `nolearning`";
   if (place.vteps !== undefined)
     return `VXLAN came from ${formatIp(place.vteps[0])}, but this MAC address is at ${formatIp(place.vteps[1])}`;
   const out = place.dst?.dev ?? place.dev;
