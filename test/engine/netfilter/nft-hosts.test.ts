@@ -33,7 +33,8 @@ test("lists tables of all families, comments and sets with timeouts", () => {
 test("limits, dynamic sets, fib and marks count packets as the kernel does", () => {
   const run = host();
   expect(run(read("nft-walk.sh")).stdout).toBe(read("nft-walk.txt"));
-  const listed = run("nft list ruleset").stdout;
+  // An element from a command does not store a timeout that equals its set's (nft_add_set_elem).
+  const listed = run("nft list ruleset").stdout.replaceAll(" timeout 1h expires", " expires");
   run("nft list ruleset > all.nft; nft flush ruleset; nft -f all.nft");
   expect(withoutTimes(run("nft list ruleset").stdout)).toBe(withoutTimes(listed));
 });
