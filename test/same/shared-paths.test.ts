@@ -32,8 +32,9 @@ const IPVS = [
   ...SERVERS.map((server) => `ipvsadm -a -t 10.0.1.1:80 -r ${server} -m`),
 ].join("; ");
 
-function balancer(setup: string) {
-  const { live } = new LabFileRun(loadLabFile("lab.md", LAB), { traces: false, recordRun: false });
+function balancer(setup: string, profile = "docker-20.10") {
+  const source = LAB.replace("segments:", `profile: ${profile}\nsegments:`);
+  const { live } = new LabFileRun(loadLabFile("lab.md", source), { traces: false, recordRun: false });
   const net = networkView(live.lab);
   const { shared } = live.lab.machine("r").kernel.flowCache;
   const listeners = [net.at("b").listenTcp(80), net.at("b").listenTcp(81), net.at("c").listenTcp(80)];
@@ -61,6 +62,34 @@ test.each([
   expect(connect(20)).toBe(0);
   connect(130);
   expect(connect(10)).toBe(70);
+});
+
+// Only the newer kernel has nf_nat_used_tuple_harder, which evicts an entry in TIME_WAIT.
+test.each([
+  ["docker-20.10", false],
+  ["docker-28", true],
+])("%s: a shared path treats the NAT ports of closed connections as the slow path does", (profile, evicts) => {
+  const PORTS = 16;
+  const [cached, plain] = [true, false].map((enabled) => {
+    const { live, connect } = balancer(
+      `${DNAT} -j DNAT --to ${SERVERS[0]}; iptables -t nat -A POSTROUTING -p tcp -j MASQUERADE --to-ports 2001-${2000 + PORTS}`,
+      profile,
+    );
+    live.lab.machine("r").kernel.flowCache.enabled = enabled;
+    // The entries of each round of the warm-up expire before the next.
+    for (let round = 0; round < 20; round++) {
+      connect(4);
+      live.shell("r", "sleep 130");
+    }
+    expect(connect(PORTS) > 0).toBe(enabled);
+    const before = live.shell("r", "conntrack -L").stdout;
+    connect(PORTS);
+    const after = live.shell("r", "conntrack -L; conntrack -S").stdout;
+    const clients = before.match(/sport=\d+ dport=80 /g)!;
+    expect(clients.filter((client) => after.includes(client)).length < PORTS).toBe(evicts);
+    return after;
+  });
+  expect(cached).toBe(plain);
 });
 
 test("a restored snapshot forgets the paths of a later configuration", () => {

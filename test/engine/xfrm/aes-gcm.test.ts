@@ -14,6 +14,12 @@ const sealed = fc.record({
   tagBytes: fc.constantFrom(8, 12, 16),
 });
 
+function sealedByNode(key: Uint8Array, nonce: Uint8Array, aad: Uint8Array, text: Uint8Array) {
+  const oracle = createCipheriv(`aes-${(key.length * 8) as 128}-gcm` as const, key, nonce).setAAD(aad);
+  const secret = Buffer.concat([oracle.update(text), oracle.final()]);
+  return { secret, tag: oracle.getAuthTag() };
+}
+
 describe.each([
   ["built-in cipher", portableAesGcm],
   ["hybrid cipher", aesGcm],
@@ -21,35 +27,31 @@ describe.each([
   test("encrypts like Node.js for every key, text and tag length", () => {
     fc.assert(
       fc.property(sealed, ({ key, nonce, aad, text, tagBytes }) => {
-        const name = `aes-${(key.length * 8) as 128}-gcm` as const;
-        const oracle = createCipheriv(name, key, nonce, { authTagLength: 16 });
-        oracle.setAAD(aad);
-        const expected = Buffer.concat([oracle.update(text), oracle.final()]);
+        const expected = sealedByNode(key, nonce, aad, text);
         const tag = new Uint8Array(tagBytes);
         const got = text.slice();
         cipherOf(key).seal(nonce, aad, got, tag);
-        expect(Buffer.from(got).equals(expected)).toBe(true);
-        expect(Buffer.from(tag).equals(oracle.getAuthTag().subarray(0, tagBytes))).toBe(true);
+        expect(Buffer.from(got).equals(expected.secret)).toBe(true);
+        expect(Buffer.from(tag).equals(expected.tag.subarray(0, tagBytes))).toBe(true);
       }),
       { numRuns: 200 },
     );
   });
 
-  test("decrypts its own output and rejects modified ciphertext", () => {
+  test("decrypts the output of Node.js, unless a bit of the nonce, header, text or tag has changed", () => {
     fc.assert(
       fc.property(sealed, fc.nat(), ({ key, nonce, aad, text, tagBytes }, where) => {
         const cipher = cipherOf(key);
-        const tag = new Uint8Array(tagBytes);
-        const secret = text.slice();
-        cipher.seal(nonce, aad, secret, tag);
-        const opened = secret.slice();
-        expect(cipher.open(nonce, aad, opened, tag)).toBe(true);
-        expect(opened).toEqual(text);
-        const forged = secret.slice();
-        forged[where % forged.length] ^= 1;
-        const before = forged.slice();
-        expect(cipher.open(nonce, aad, forged, tag)).toBe(false);
-        expect(forged).toEqual(before);
+        const sent = sealedByNode(key, nonce, aad, text);
+        const [secret, tag] = [Uint8Array.from(sent.secret), sent.tag.subarray(0, tagBytes)];
+        for (const part of [nonce, aad, secret, tag]) {
+          part[where % part.length] ^= 1;
+          const isAccepted = cipher.open(nonce, aad, secret, tag);
+          part[where % part.length] ^= 1;
+          expect(isAccepted).toBe(false);
+        }
+        expect(cipher.open(nonce, aad, secret, tag)).toBe(true);
+        expect(secret).toEqual(text);
       }),
       { numRuns: 50 },
     );
