@@ -27,9 +27,12 @@ import { objectAt } from "../failure/object.ts";
 import { ipRoute, type Remedy, remedy, type Step, step, wait, withStandIn } from "../fix/remedy.ts";
 import { allOf, command, placeholder, redirected, type Word, wordsOf } from "../fix/shell-line.ts";
 import { downLinkFault, successorOf } from "./link.ts";
+import { oldCallFault } from "./old-tunnel-flow.ts";
 
 /** The time until a peer repeats a handshake that failed, with its jitter, in seconds. */
 const RETRY_S = REKEY_TIMEOUT_NS / SEC + 1;
+
+const KEEPALIVE_S = 25;
 
 /** Holds a key while a trial sets it. */
 const TRIAL_FILE = "/tmp/preshared.key";
@@ -237,7 +240,10 @@ function wrongUplinkFault(lab: Lab, peer: WgPeer): Fault | null {
 function keepalive(lab: Lab, peer: WgPeer): Remedy[] {
   const remote = devicesOf(lab).find((wg) => ownKey(wg) === peerKey(peer));
   const reverse = remote && peerFor(remote, peer.wg);
-  return reverse === undefined ? [] : [setPeer(reverse, "persistent-keepalive 25")];
+  if (reverse === undefined) return [];
+  // A running timer keeps its long interval.
+  const stop = reverse.keepaliveSec > KEEPALIVE_S ? peerStep(reverse, "persistent-keepalive", "off") : [];
+  return [remedy(stop, setPeer(reverse, `persistent-keepalive ${KEEPALIVE_S}`).steps)];
 }
 
 /** Returns the end of a tunnel whose handshake has to succeed. A peer behind NAT cannot be called, but it can call. */
@@ -256,7 +262,10 @@ function handshakeFault(failure: Failure, peer: WgPeer): Fault {
   const message = `${nameOf(peer.wg)} completes no WireGuard handshake with ${formatIpPort(addr, port)}`;
   const mismatch = mismatchFault(failure.lab, peer) ?? endpointLoopFault(failure, peer);
   const root =
-    mismatch ?? failure.underlayFault(machineOf(peer.wg), addr, port) ?? wrongUplinkFault(failure.lab, peer);
+    mismatch ??
+    failure.underlayFault(machineOf(peer.wg), addr, port) ??
+    oldCallFault(failure.lab, peer) ??
+    wrongUplinkFault(failure.lab, peer);
   if (root === null) {
     const { ns, name } = peer.wg.dev;
     // A declared tunnel has been calling since the start, so a short request can fall between two handshakes.

@@ -26,6 +26,7 @@ import type { Connection } from "../failure/connections.ts";
 import { type Fault, type FinishedCommand, failedSetUp, fault, isKnown } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 import type { Trail } from "../failure/trail.ts";
+import { isTunnelMessage } from "../failure/trail.ts";
 import { probeControlPorts } from "../probe/probe.ts";
 import { commandConnections, commandFaults, misdirectionFaults, serverErrorFaults } from "./faults.ts";
 
@@ -264,7 +265,9 @@ export class Observation {
     return () => {
       if (placed.machine === "lab") return [];
       const diagnoser = this.diagnoser();
-      const own = commandConnections(diagnoser, placed).map((observed) => diagnoser.trailOf(observed));
+      const own = commandConnections(diagnoser, placed)
+        .map((observed) => diagnoser.trailOf(observed))
+        .filter(({ request }) => !isTunnelMessage(request));
       return own.length > 0
         ? own
         : this.trailsFrom(placed.machine).filter(({ connection }) => connection.dport === DNS_PORT);

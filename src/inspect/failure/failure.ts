@@ -53,7 +53,7 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly awaitsChecks?: true;
   /** Why a remedy that works would not prove that this is the root cause. */
   readonly doubt?: string | undefined;
-  /** The NAT rules would treat a new flow differently, so its packets show no mistake in any line. */
+  /** A tunnel's conntrack entry is older than a change, so its packets show no mistyped line. */
   readonly isOldEntry?: true;
   /** A policy rule discards the packets, as a firewall would. */
   readonly isBlock?: true;

@@ -57,3 +57,7 @@ export const factsOf = (trails: readonly Trail[]): string[] =>
   distinct(trails, ({ connection, request, lost }) =>
     JSON.stringify([connection.target, (lost ?? request).fate]),
   ).flatMap(linesOf);
+
+/** Reports whether a packet is a tunnel's handshake or keepalive, which has no inner packet. */
+export const isTunnelMessage = ({ hops }: Journey): boolean =>
+  hops[0].decisions[0]?.kind === "tunnel" && hops.every(({ tunnel }) => tunnel === undefined);

@@ -59,3 +59,42 @@ test("an entry that the rules exempt from NAT is not old", () => {
   const { causes } = labWith("wireguard", forward(), exemption, masquerade("gb")).explain(REQUEST);
   expect(causes[0].message).not.toContain("old entry");
 });
+
+const snat = (host: number) =>
+  `gb$ iptables -t nat -F; iptables -t nat -A POSTROUTING -o eth1 -j SNAT --to 203.0.113.${host}`;
+const lease = (host: number) => `gb$ ip addr flush dev eth1; ip addr add 203.0.113.${host}/24 dev eth1`;
+
+test.each([
+  [[], "a former address", ["iptables", "conntrack", "wait"]],
+  [[snat(7)], "keeps the source 203.0.113.6", ["conntrack", "wait"]],
+])("a router keeps its new address (%#)", (lines, message, programs) => {
+  const { causes, fix } = labWith(
+    "wireguard",
+    lease(6),
+    snat(6),
+    forward(),
+    PAUSE,
+    lease(7),
+    ...lines,
+  ).explain(REQUEST);
+  expect(causes).toMatchObject([{ machine: "gb", message: expect.stringContaining(message) }]);
+  expect(fix!.commands.map(({ command }) => command.split(" ")[0])).toEqual(programs);
+});
+
+const keepalive = (value: string) => `b$ wg set vpn peer $(wg show vpn peers) persistent-keepalive ${value}`;
+
+test("a handshake after an idle time is no unanswered datagram of the request", () => {
+  const answer = labWith("wireguard", forward(), ...ROUTERS, keepalive("off")).explain(REQUEST);
+  expect([answer.verdict, answer.warnings]).toEqual(["true", undefined]);
+});
+
+test("a keepalive that is too slow is stopped before it gets a shorter interval", () => {
+  const { fix } = labWith("wireguard", forward(), ...ROUTERS, PAUSE, keepalive("900")).explain({
+    from: "a",
+    command: "ping -c 1 10.9.0.2",
+  });
+  expect(fix!.commands.flatMap(({ command }) => command.match(/keepalive .*/) ?? [])).toEqual([
+    "keepalive off",
+    "keepalive 25",
+  ]);
+});
