@@ -114,7 +114,11 @@ function* connect(
 }
 
 function deviceOf({ ns }: Process, { device }: SocketOptions) {
-  return device === "" ? undefined : devLoad(ns, device);
+  if (device === "") return undefined;
+  const dev = devLoad(ns, device);
+  if (dev === undefined)
+    throw new CallError(`setsockopt(5, 1, 25, "${device}", ${device.length + 1}): ${strerror("ENODEV")}`);
+  return dev;
 }
 
 function udpSocket(
