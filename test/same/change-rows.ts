@@ -260,7 +260,7 @@ export const QUERIES: readonly string[] = `
   iptSpec iptChain iptChains iptTableNames iptCheck iptHas
   fwmarkService defaultServiceOptions serviceList hasService hasDest totals connList getTimeouts syncDaemonGet
   devLoad linkGet randomMac proxyDump neighbourDump neighbourHasAddress nexthopDump nfacctObjects
-  nftObject nftSet nftGetElements nftTables nftTable nftChain nftCounter anyStatement jumpsOf nftValidate checkNames
+  nftObject nftSet nftGetElements liveElements nftTables nftTable nftChain nftCounter anyStatement jumpsOf nftValidate checkNames
   qdiscsOf qdiscByHandle classful learntOf routeGet routeMatch routeHasTable routeDump routeCacheDump ruleDump
   wgGet wgAllowedIps xfrmStateGet xfrmStateDump xfrmPolicyGet xfrmPolicyDump`
   .trim()

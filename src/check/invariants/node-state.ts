@@ -40,7 +40,14 @@ export function filterStateOf(ns: NetNs): string[] {
   const options = { ns, handles: false, numeric: true, stateless: true };
   const native = nftOf(ns).tables.flatMap(({ name, chains, sets, objects }) => [
     ...chains.flatMap((chain) =>
-      chain.base === null ? [] : JSON.stringify([name, chain.name, chain.base, chain.drops]),
+      chain.base === null
+        ? []
+        : JSON.stringify([
+            name,
+            chain.name,
+            { ...chain.base, devices: chain.base.devices.map((dev) => dev.name) },
+            chain.drops,
+          ]),
     ),
     ...sets.flatMap((set) =>
       set.elements.map((one) => `${name} ${set.name} ${setElementText(options, set, one)}`),
