@@ -20,6 +20,11 @@ test.each([
   expectText(head + lines.join("\n"), cluster === "k3s" ? "control-plane: a1" : "profile: docker-29");
 });
 
+test("Docker starts after the tunnel on each node", () => {
+  const text = sitesLab("lab", { site: ["aws-sg,home:2"], cluster: "swarm", connect: "wireguard" });
+  expect(text.match(/After=.*wg-quick@wg-mesh\.service[^[]*Before=docker\.service/g)).toHaveLength(3);
+});
+
 test.each([
   ["public,home", "--site public has none"],
   ["cgnat,aws-nat", "needs a gateway that the others can call"],

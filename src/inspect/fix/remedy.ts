@@ -54,6 +54,8 @@ export interface Step {
   readonly standIn?: StandIn;
   /** The lines that repeat it at boot, if they differ from `line`. Empty if it must not be repeated. */
   readonly atBoot?: readonly string[];
+  /** The tunnel whose wg-quick unit it enables. */
+  readonly enablesTunnel?: string;
   /** For an exception in a firewall: the `identityOf` the rule that it overtakes, and the destination port that it admits. */
   readonly passes?: { readonly rule: string; readonly port: number };
   /** The variant of iptables that it calls, if that may differ from `kind`. */

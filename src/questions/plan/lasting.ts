@@ -58,7 +58,10 @@ function bootLines(one: Step): readonly string[] {
   return atBoot ?? [...modules.map(([, module]) => command("modprobe", module)), line];
 }
 
-/** `after` is the unit's first `After=`. */
+/**
+ * `after` is the unit's first `After=`. Only this unit makes Docker wait for a tunnel, without which dockerd would take
+ * another local address, and keep it.
+ */
 const unitLines = (name: string, after: Word): Word[] => [
   "[Unit]",
   "Wants=network-online.target",
@@ -112,8 +115,10 @@ export function lastingChanges(lab: Lab, steps: readonly Step[]): Change[] {
   const name = freeName(BOOT_NAME, (one) =>
     machines.some(({ files }) => files.has(scriptPath(one)) || files.has(unitPath(one))),
   );
-  const tunnelsOf = ({ isOn, hostNs }: (typeof machines)[number]): string[] =>
-    isOn ? hostNs.devices().flatMap((dev) => (wgOf(dev) === null ? [] : dev.name)) : [];
+  const tunnelsOf = (machine: (typeof machines)[number]): string[] => [
+    ...(machine.isOn ? machine.hostNs.devices().flatMap((dev) => (wgOf(dev) === null ? [] : dev.name)) : []),
+    ...steps.filter((one) => one.machine === machine.name).flatMap((one) => one.enablesTunnel ?? []),
+  ];
   const names = shortList(machines.map((one) => one.name).sort());
   return [
     {

@@ -232,7 +232,10 @@ export function vpnChange(vpn: Vpn, mtu: number, hasJournal: boolean = false): C
     const enable = command("systemctl", "enable", "--now", `wg-quick@${device}`);
     if (!hasJournal) return step("file", peer.name, config, allOf(write, enable));
     const [writing, enabling] = step("file", peer.name, config, write, enable);
-    return [{ ...writing, code: invocation(configure, ...lines) }, enabling];
+    return [
+      { ...writing, code: invocation(configure, ...lines) },
+      { ...enabling, enablesTunnel: device },
+    ];
   };
   // Docker gives FORWARD the policy DROP only if it turns forwarding on itself, so nodes get no such file.
   const relay = peers.find(({ name, isNode }) => name === hub && !isNode);

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { type Step, type StepKind, step } from "../../../src/inspect/fix/remedy.ts";
 import { completedPlan, remedyMove } from "../../../src/questions/plan/items.ts";
 import { lastingChanges } from "../../../src/questions/plan/lasting.ts";
+import { vpnChange } from "../../../src/questions/plan/wg-quick.ts";
 import { findingOf } from "./answers.ts";
 import { start, stubCluster, TUNNEL } from "./two-sites.ts";
 
@@ -46,6 +47,17 @@ test("the unit has a name that is free on all machines, and waits for their tunn
   expect(steps.map(({ machine, code }) => `${machine} ${code!.statements}`)).toEqual([
     "c at_boot After=network-online.target run",
     "b at_boot 'After=network-online.target wg-quick@wg0.service' run",
+  ]);
+});
+
+test("the unit also waits for the tunnel that the plan builds on its machine", () => {
+  const peers = [{ name: "b", address: 1, port: 51821, isNode: true }];
+  const tunnel = vpnChange({ device: "wg-mesh", peers, calls: [], hub: undefined }, 1420, true);
+  const routes = ["c", "b"].map((machine) => stepOf("route", { machine }));
+  const [{ steps }] = lastingChanges(lab, [...tunnel.steps, ...routes]);
+  expect(steps.map(({ line }) => line.match(/wg-quick@[\w-]+/g))).toEqual([
+    null,
+    ["wg-quick@wg0", "wg-quick@wg-mesh"],
   ]);
 });
 
