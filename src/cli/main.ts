@@ -3,6 +3,7 @@
 import { type Command, CommanderError } from "commander";
 import { onEveryBatch } from "../engine/sim/sim.ts";
 import { EndpointError } from "../util/errors.ts";
+import { useWindowsShells } from "../util/user-shell.ts";
 import type { CommandContext } from "./commands/common.ts";
 import { programOf } from "./commands/program.ts";
 import { addRun } from "./commands/run.ts";
@@ -23,6 +24,7 @@ export const loadTasks = (): Promise<typeof import("./commands/thread.ts")> => i
  * each batch of events.
  */
 export async function main(argv: readonly string[], beforeBatch?: () => void): Promise<number> {
+  useWindowsShells(process.platform === "win32");
   if (beforeBatch !== undefined)
     onEveryBatch(() => {
       throwIfCancelled();

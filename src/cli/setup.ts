@@ -9,6 +9,7 @@ import { setUpText, variedNames } from "../questions/set-ups.ts";
 import { comparedRuns } from "../questions/sweep/plan.ts";
 import { quotedWord } from "../userland/shell/runtime/tracing.ts";
 import { UsageError } from "../util/errors.ts";
+import { userWord } from "../util/user-shell.ts";
 import { isMeantAsDump } from "./io/files.ts";
 import { readInputs, readLabOrDumps } from "./io/lab-or-dumps.ts";
 
@@ -41,7 +42,7 @@ export function splitRequest(
   const paths = words.slice(0, -1);
   const start = paths.findIndex((word, i) => i > 0 && isKnownCommand(word) && !existsSync(word));
   if (start < 0) return { paths, request: last };
-  const quoted = [...words.slice(0, start), words.slice(start).map(quotedWord).join(" ")].map(quotedWord);
+  const quoted = [...words.slice(0, start), words.slice(start).map(quotedWord).join(" ")].map(userWord);
   throw new UsageError(`${name}: put the command in quotes: ${quoted.join(" ")}`, 2);
 }
 

@@ -41,7 +41,7 @@ export function senderOf(lab: Lab, text: string): NetNs {
   if (failed) throw new UsageError(`${failed.what}, and there is no namespace ${netns}; ${failed.remedy}`, 2);
   if (lab.spec.uplink !== undefined && kernel.namespaces.length === 1)
     throw new UsageError(
-      `the script has made no namespace ${netns}; if it needs arguments, add \`--set args='...'\``,
+      `the script has made no namespace ${netns}; if it needs arguments, add \`--set args="..."\``,
       2,
     );
   const names = kernel.namespaces.map(({ name }) => name);

@@ -71,7 +71,7 @@ const DIFF_OPTIONS = {
   // The comparison itself is an assertion about this client.
   from: { ...FROM, role: "assertion" },
   run: {
-    ...aList("command", "make the change with a command, given as 'MACHINE$ COMMAND'"),
+    ...aList("command", 'make the change with a command, given as "MACHINE$ COMMAND"'),
     only: "program",
   },
 } satisfies Record<string, Option>;
@@ -184,7 +184,7 @@ export const REACH: Question<typeof REACH_OPTIONS, ReachResult> = {
     summary: "list the ports that a machine can reach",
     description:
       "List what happens to every new TCP and UDP connection from one machine or namespace, and which rule decides. The exit status is 1 if an assertion fails, and 2 if it is undecided.",
-    example: "server.dump --only-open 22/tcp,443/tcp",
+    example: 'server.dump --only-open "22/tcp,443/tcp"',
     files:
       "a lab file, a rule file (from iptables-save or nft), or dumps made with `meshwire collect`; - is standard input",
     prompt: { usage: "reach [--to MACHINE] ...", summary: "list the ports that this machine can reach" },

@@ -38,7 +38,7 @@ export const TRACE: Question<typeof OPTIONS, Traced> = {
     group: "find",
     summary: "trace a command's packets hop by hop",
     description: "Run a lab file, then run one more command and trace its packets hop by hop.",
-    example: "my-lab.md 'curl 192.168.200.10:8080'",
+    example: 'my-lab.md "curl 192.168.200.10:8080"',
   },
   options: OPTIONS,
   operand: "command",

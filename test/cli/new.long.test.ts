@@ -10,7 +10,7 @@ const directory = tempDirectory();
 test("the new lab file runs and passes", async () => {
   const made = await meshwire(directory, ["new", "my lab.md"]);
   expect(made).toMatchObject({ status: 0, stderr: "" });
-  expect(made.stdout).toContain('npx meshwire run "my lab.md"');
+  expect(made.stdout).toContain("npx meshwire run 'my lab.md'");
   const lines = readFileSync(join(directory, "my lab.md"), "utf8").split("\n");
   expect(lines.filter((line) => line.length > 80)).toEqual([]);
   const { status, stdout } = await meshwire(directory, ["run", "my lab.md"]);

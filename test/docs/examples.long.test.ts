@@ -81,7 +81,7 @@ const PAGES = [...manualPages(), ...findPaths("test/captures/release-*/programs.
 /** Returns the real programs that a page starts, directly or through `meshwire live`. */
 const programsOf = ({ blocks }: Page) =>
   (["curl", "tcpdump"] as const).filter((name) =>
-    blocks.some((block) => isSession(block) && new RegExp(`(^\\$| --) ${name} `, "m").test(block.text)),
+    blocks.some((block) => isSession(block) && new RegExp(`(^\\$| "?--"?) ${name} `, "m").test(block.text)),
   );
 
 for (const page of PAGES) {

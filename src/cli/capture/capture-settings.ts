@@ -41,7 +41,7 @@ function filterOf(lab: Lab, expression: string): FramePredicate {
     const advice =
       error instanceof UnknownHostError
         ? "use an address or the name of a machine"
-        : "use tcpdump's syntax, such as 'tcp port 80'";
+        : `use tcpdump's syntax, such as "tcp port 80"`;
     throw new UsageError(`--capture-filter: ${error.message}; ${advice}`, 2);
   }
 }

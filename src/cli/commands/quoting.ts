@@ -1,6 +1,7 @@
 /** Recognizes a machine's command that was typed without quotes, so that meshwire took its options for its own. */
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
+import { userWord } from "../../util/user-shell.ts";
 
 /** Returns advice if an unknown option follows a word that is no file, as in `trace lab.md curl -s URL`. */
 export function quotingAdvice({ registeredArguments, args }: Command): string | null {
@@ -9,5 +10,5 @@ export function quotingAdvice({ registeredArguments, args }: Command): string | 
   const option = args.findIndex((word) => word.startsWith("-"));
   const program = args.findIndex((word) => !existsSync(word));
   if (program < 1 || option <= program || !/^[\w-]+$/.test(args[program])) return null;
-  return `Quote the command, as in '${args[program]} ${args[option]} ...'.`;
+  return `Quote the command, as in ${userWord(`${args[program]} ${args[option]} ...`)}.`;
 }

@@ -16,7 +16,7 @@ import {
   transferCommand,
 } from "../../generate/dumps/request.ts";
 import { type Flow, type Place, Traffic } from "../../generate/dumps/traffic.ts";
-import { type Section, sh } from "../../generate/plan.ts";
+import type { Section } from "../../generate/plan.ts";
 import { type Network, prefixText } from "../../lab/file/around/network.ts";
 import { buildNetwork } from "../../lab/file/around/sites.ts";
 import { type LoadedLabFile, loadLabFile } from "../../lab/file/load.ts";
@@ -27,6 +27,7 @@ import { type StitchOptions, stitch } from "../../questions/stitch/stitch.ts";
 import { ScenarioError } from "../../util/errors.ts";
 import { FileError } from "../../util/file-error.ts";
 import { groupBy } from "../../util/group-by.ts";
+import { userWord } from "../../util/user-shell.ts";
 import { wrap } from "../../util/wrap.ts";
 import { OK } from "../failure.ts";
 import { createFile, labReaders } from "../io/files.ts";
@@ -191,18 +192,18 @@ function nextCommand(file: string, comparisons: readonly Comparison[]): string[]
   const rank = ({ isSame, flow }: LabRequest & Replay): number =>
     2 * Number(isSame) + Number(flow.connection.protocol === "tcp");
   const [lab] = comparisons.flatMap(({ lab }) => (lab?.place ? lab : [])).sort((a, b) => rank(b) - rank(a));
-  if (lab === undefined) return ["To check the machines:", "", sh`  npx meshwire check ${file}`];
+  if (lab === undefined) return ["To check the machines:", "", `  npx meshwire check ${userWord(file)}`];
   const from = lab.namespace === undefined ? lab.machine.name : `${lab.machine.name}/${lab.namespace.name}`;
   const lines = [
     "To find the cause and try a repair:",
     "",
-    sh`  npx meshwire explain ${file} --from ${from} ${lab.command}`,
+    `  npx meshwire explain ${userWord(file)} --from ${userWord(from)} ${userWord(lab.command)}`,
     ...coverageOf(lab).flatMap((text) => ["", wrap(text, "")]),
   ];
   if (lab.flow.connection.protocol !== "tcp" || lab.isControl) return lines;
   const { daddr, dport } = lab.flow.form;
   const idleSec = idleSecOf(lab.flow);
-  const check = sh`  npx meshwire check ${file} --from ${from} --to ${formatIpPort(daddr, dport)}`;
+  const check = `  npx meshwire check ${userWord(file)} --from ${userWord(from)} --to ${userWord(formatIpPort(daddr, dport))}`;
   return [
     ...lines,
     "",

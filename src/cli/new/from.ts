@@ -5,13 +5,14 @@ import { basename, dirname, isAbsolute, relative, sep } from "node:path";
 import { hasReplacedPattern } from "../../generate/allowlist/patterns.ts";
 import { CALLS_ASSUMPTION } from "../../generate/calls.ts";
 import { readManifests } from "../../generate/manifests/read.ts";
-import { type Input, type LabPlan, sh } from "../../generate/plan.ts";
+import type { Input, LabPlan } from "../../generate/plan.ts";
 import { privateCopies } from "../../generate/private-copies.ts";
 import { oneLine, renderPlan } from "../../generate/render.ts";
 import { readStack } from "../../generate/stack/read.ts";
 import { formatDoubts, judge } from "../../lab/verdict.ts";
 import { FileError, withFileErrors } from "../../util/file-error.ts";
 import { firstResult } from "../../util/first-result.ts";
+import { userWord } from "../../util/user-shell.ts";
 import { wrap } from "../../util/wrap.ts";
 import { OK } from "../failure.ts";
 import { createFile, readStdin, readText, STDIN } from "../io/files.ts";
@@ -77,7 +78,7 @@ export function createLabFrom(file: string, from: string, terminal: Terminal, un
     renderPlan(basename(file).replace(/\.[^.]*$/, ""), { ...plan, doubts, files, assumptions, warnings }),
   );
   terminal.out(
-    sh`Created ${file}. Check its assumptions.\nTo send its requests, and to list the exposed ports:\n\n  npx meshwire run ${file}\n  npx meshwire reach ${file} --from client\n`,
+    `Created ${file}. Check its assumptions.\nTo send its requests, and to list the exposed ports:\n\n  npx meshwire run ${userWord(file)}\n  npx meshwire reach ${userWord(file)} --from client\n`,
   );
   for (const note of [...notes, ...warnings]) terminal.out(`\n${wrap(oneLine(note), "")}\n`);
   if (doubts.length > 0) terminal.out(`\n${formatDoubts(doubts)}`);

@@ -2,6 +2,7 @@
 import { basename } from "node:path";
 import { type SitesOptions, sitesLab } from "../../generate/sites/lab-text.ts";
 import { sitesTemplate } from "../../generate/sites-template.ts";
+import { userWord } from "../../util/user-shell.ts";
 import { OK } from "../failure.ts";
 import { createFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
@@ -85,8 +86,7 @@ function create(
   terminal: Terminal,
 ): number {
   createFile(file, textOf(basename(file).replace(/\.[^.]*$/, "")));
-  const argument = /\s/.test(file) ? `"${file}"` : file;
-  terminal.out(`Created ${file}. To ${next} it:\n\n  npx meshwire ${next} ${argument}\n`);
+  terminal.out(`Created ${file}. To ${next} it:\n\n  npx meshwire ${next} ${userWord(file)}\n`);
   return OK;
 }
 

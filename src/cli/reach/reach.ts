@@ -103,7 +103,7 @@ export function reachFiles(files: readonly string[], flags: LabFlags, terminal: 
 function parseRun(line: string): { machine: string; netns?: string; command: string } {
   const [, machine, netns, command] = /^\s*([^\s$/]+)(?:\/([^\s$]+))?\$\s*(\S.*)$/s.exec(line) ?? [];
   if (command !== undefined) return { machine, netns, command };
-  throw new UsageError(`--run: expected 'MACHINE$ COMMAND' in single quotes, found \`${line}\``, 2);
+  throw new UsageError(`--run: expected "MACHINE$ COMMAND" in quotes, found \`${line}\``, 2);
 }
 
 /** Returns the exit status. */
@@ -115,7 +115,7 @@ export function diffFiles(
 ): number {
   const commands = (flags.run ?? []).map(parseRun);
   if (after === undefined && commands.length === 0)
-    throw new UsageError("diff: expected a second lab, or --run 'MACHINE$ COMMAND'", 2);
+    throw new UsageError('diff: expected a second lab, or --run "MACHINE$ COMMAND"', 2);
   const json = new JsonFile(flags.json, plain);
   const { terminal } = json;
   const options = checkOptions(DIFF.options, { ...flags, onProgress: progressOf(terminal) });

@@ -20,6 +20,7 @@ import { printNote } from "../../questions/output.ts";
 import { commonKeys } from "../../questions/question.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
+import { userWord } from "../../util/user-shell.ts";
 import { COLUMNS, wrap, wrapError } from "../../util/wrap.ts";
 import { CaptureSet, viewingAdvice } from "../capture/capture-set.ts";
 import { type CaptureFlags, captureSettings } from "../capture/capture-settings.ts";
@@ -293,9 +294,9 @@ function closeCaptures(
   const first = written.find(({ path }) => path !== null) ?? written[0];
   terminal.out(viewingAdvice(first));
   const printable = first.merged ?? first.firstInterface;
-  if (printable !== null) terminal.out(`  As text:        npx meshwire pcap ${printable}\n`);
-  const managers = written.find((one) => one.managers !== null)?.managers;
-  if (managers !== undefined) terminal.out(`  Control plane:  npx meshwire wireshark ${managers}\n`);
+  if (printable !== null) terminal.out(`  As text:        npx meshwire pcap ${userWord(printable)}\n`);
+  const managers = written.find((one) => one.managers !== null)?.managers ?? null;
+  if (managers !== null) terminal.out(`  Control plane:  npx meshwire wireshark ${userWord(managers)}\n`);
 }
 
 /** Returns the counts of commands, checks and mismatches. `diagnosed` has the lines whose requests failed. */

@@ -125,7 +125,7 @@ export function argumentDoubts({ file, text }: SourceText, result: ShellResult, 
   return [{ kind: "failed", what: `${file} has asked for arguments`, remedy: ARGUMENTS_REMEDY }];
 }
 
-const ARGUMENTS_REMEDY = "give the script its arguments with `--set args='...'`";
+const ARGUMENTS_REMEDY = 'give the script its arguments with `--set args="..."`';
 
 /** Returns the doubt about a script that is a lab. A request of its own may fail, unless that ends it early. */
 export function scriptDoubts(file: string, result: ShellResult, lab: Lab): Doubt[] {

@@ -5,28 +5,29 @@ import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { targetText } from "../../questions/ends.ts";
-import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
+import { lineContinuation, userWord } from "../../util/user-shell.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { hasServer, likelyClients, ownRequests, serversIn } from "./candidates.ts";
 import { endToEndPath, probedPath } from "./paths.ts";
 
-const CONTINUATION = " \\";
 const EXAMPLE_PORT = 8000;
 
 /** Words that stay on one line, such as an option and its value. */
 export type WordGroup = readonly string[];
 
-/** Returns an indented command for a shell. Only a group that is too long by itself exceeds the terminal's width. */
+/** Returns an indented command for the user's shell. Where lines can continue, they break between groups to fit the terminal. */
 export function pastableCommand(groups: readonly WordGroup[]): string {
-  const [first, ...rest] = groups.map((words) => words.map(quotedWord).join(" "));
+  const [first, ...rest] = groups.map((words) => words.map(userWord).join(" "));
+  const continuation = lineContinuation();
+  if (continuation === null) return `  ${[first, ...rest].join(" ")}`;
   const lines = [`  ${first}`];
   for (const [i, text] of rest.entries()) {
     const joined = `${lines.at(-1)} ${text}`;
-    const reserved = i === rest.length - 1 ? 0 : CONTINUATION.length;
+    const reserved = i === rest.length - 1 ? 0 : continuation.length;
     if (joined.length + reserved <= COLUMNS) lines[lines.length - 1] = joined;
     else lines.push(`    ${text}`);
   }
-  return lines.join(`${CONTINUATION}\n`);
+  return lines.join(`${continuation}\n`);
 }
 
 /** Says that `client` has no server to call, and how to add one. `kind` is a noun such as `HTTP server`. */

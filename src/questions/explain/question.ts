@@ -39,7 +39,7 @@ export const EXPLAIN: Question<typeof OPTIONS, Explanation & Pick<Request, "mach
     summary: "find why a command fails, and a fix that works",
     description:
       "Run a lab file and then one more command. If the command fails, print the root cause, and a fix that made it work in a fresh run of the lab. The exit status is 1 if the command fails.",
-    example: "my-lab.md 'curl -m 5 192.168.200.10:8080'",
+    example: 'my-lab.md "curl -m 5 192.168.200.10:8080"',
   },
   options: OPTIONS,
   operand: "command",

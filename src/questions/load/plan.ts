@@ -71,14 +71,11 @@ const aHost = parsed(
   "a host name such as shop.example",
   (text) => /^[\w.-]+(?::\d+)?$/.exec(text)?.[0] ?? null,
 );
-const aTimedCommand = parsed(
-  "'TIME MACHINE$ COMMAND' in single quotes, such as '10s lab$ crash n2'",
-  (line) => {
-    const [, time = "", machine, text] = /^(\S+)\s+([^\s$]+)\$\s+(.+)$/s.exec(line.trim()) ?? [];
-    const atNs = parseTime(time);
-    return atNs === null ? null : { atNs, machine, text };
-  },
-);
+const aTimedCommand = parsed('"TIME MACHINE$ COMMAND" in quotes, such as "10s lab$ crash n2"', (line) => {
+  const [, time = "", machine, text] = /^(\S+)\s+([^\s$]+)\$\s+(.+)$/s.exec(line.trim()) ?? [];
+  const atNs = parseTime(time);
+  return atNs === null ? null : { atNs, machine, text };
+});
 
 export function checkMachine({ machines }: LabSpec, machine: string, name: string): void {
   const known = machines.map((one) => one.name);
@@ -106,7 +103,7 @@ export const LOAD_OPTIONS = {
   keepAlive: aSwitch("reuse connections"),
   host: { value: "name", help: "name for the Host header and TLS", check: aHost, role: "subject" },
   insecure: { ...aSwitch("accept any certificate"), short: "k" },
-  at: aList("command", "run a command at a given time, such as '10s lab$ crash n2'"),
+  at: aList("command", 'run a command at a given time, such as "10s lab$ crash n2"'),
   allowService: aList("name", "count a response from this other service as a success"),
   maxOutage: {
     value: "time",

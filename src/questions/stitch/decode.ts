@@ -69,7 +69,7 @@ function compileSelection(filter: string): ReturnType<typeof compileFilter> {
     return compileFilter(filter);
   } catch (error) {
     if (!(error instanceof FilterError)) throw error;
-    throw new UsageError(`--filter: ${error.message}; use tcpdump's syntax, such as 'tcp port 80'`, 2);
+    throw new UsageError(`--filter: ${error.message}; use tcpdump's syntax, such as "tcp port 80"`, 2);
   }
 }
 

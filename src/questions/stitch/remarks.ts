@@ -110,7 +110,7 @@ export class Remarks {
     const [{ dport }] = forms;
     // The filter would still select the connection by another of its headers.
     const isPlain = forms.every((form) => form.dport === dport && form.tunnel === null);
-    return isPlain ? `--filter 'not udp port ${dport}'` : "--filter";
+    return isPlain ? `--filter "not udp port ${dport}"` : "--filter";
   }
 
   addSymptoms(exchanges: readonly Exchange[], results: readonly ConnectionResult[]): void {

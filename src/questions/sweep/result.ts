@@ -3,6 +3,7 @@
 import type { Value } from "../../lab/file/value-range.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
+import { userWord } from "../../util/user-shell.ts";
 
 /** One combination of parameters with one seed. */
 export interface SweepRun {
@@ -58,15 +59,12 @@ export const runKey = ({ parameters, seed }: SweepRun): string =>
     seed,
   ]);
 
-const shellWord = (word: string): string =>
-  /^[\w./:=@%+,-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-
 /** Returns the command that repeats a run. */
 export function replayCommand(file: string, { parameters, seed }: SweepRun): string {
   const settings = Object.entries(parameters).map(
-    ([name, value]) => ` --set ${shellWord(`${name}=${value}`)}`,
+    ([name, value]) => ` --set ${userWord(`${name}=${value}`)}`,
   );
-  return `meshwire run ${shellWord(file)}${settings.join("")} --seed ${seed}`;
+  return `meshwire run ${userWord(file)}${settings.join("")} --seed ${seed}`;
 }
 
 /** Groups the results that did not pass, the largest group first. */

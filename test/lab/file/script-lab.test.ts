@@ -91,7 +91,7 @@ test.each<[string, ParameterValues, object]>([
   expect(machines).toMatchObject([{ name: "host", hasCommands: true }, { isInvented: true }]);
 });
 
-const ASKED = "failed: up.sh has asked for arguments; give the script its arguments with `--set args='...'`";
+const ASKED = 'failed: up.sh has asked for arguments; give the script its arguments with `--set args="..."`';
 const CORRECT = "correct the command, or append `|| true` if it may fail";
 const noDevice = (name: string, remedy = CORRECT) =>
   `failed: up.sh:1: \`ip\` failed (Cannot find device "${name}"); ${remedy}`;
@@ -173,7 +173,7 @@ test.each([
 });
 
 test.each([
-  ["echo help", "the script has made no namespace box; if it needs arguments, add `--set args='...'`"],
+  ["echo help", 'the script has made no namespace box; if it needs arguments, add `--set args="..."`'],
   ["ip netns add two", "host has no namespace box; available: host, two"],
   ["ip link set v0 up", `"v0"), and there is no namespace box; ${CORRECT}`],
   ["set -e; ls /proc/self/ns; ip netns add box", /only \/proc\/PID\/ns\/net is supported.*no namespace box/],

@@ -63,5 +63,5 @@ test("long file names fit 80 columns", () => {
 });
 
 test("a display filter is refused with an example", () => {
-  expect(() => run("tcp.port == 80")).toThrow("such as 'tcp port 80'");
+  expect(() => run("tcp.port == 80")).toThrow('such as "tcp port 80"');
 });

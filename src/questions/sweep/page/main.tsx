@@ -3,6 +3,7 @@
 import { type JSX, render } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { groupBy } from "../../../util/group-by.ts";
+import { useWindowsShells } from "../../../util/user-shell.ts";
 import {
   axesOf,
   failureGroups,
@@ -197,5 +198,6 @@ function Sweep({ file, results }: SweepPageData): JSX.Element {
   );
 }
 
+useWindowsShells(navigator.userAgent.includes("Windows"));
 const data = JSON.parse(document.getElementById("sweep")!.textContent!) as SweepPageData;
 render(<Sweep {...data} />, document.getElementById("page")!);
