@@ -125,6 +125,8 @@ export class Process implements Waiter, EventSink, Task {
   exitStatus: number | null = null;
   /** Woken when the process exits. */
   readonly exited = new WaitQueue();
+  /** The number of times that its program was resumed. */
+  runs = 0;
   vruntimeNs = 0;
   workNs = 0;
   isDispatched = false;
@@ -231,6 +233,7 @@ export class Process implements Waiter, EventSink, Task {
   }
 
   private advance(routine: Coroutine<number>): void {
+    this.runs++;
     this.isExecuting = true;
     const { done, value } = this.next(routine);
     this.isExecuting = false;

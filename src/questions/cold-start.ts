@@ -9,12 +9,14 @@ import { clientsOf } from "../inspect/diagnosis/command-line.ts";
 import { type Fault, fault, isKnown } from "../inspect/failure/failure.ts";
 import { objectAt } from "../inspect/failure/object.ts";
 import { shortList } from "../inspect/reach/wording.ts";
+import { BusyError } from "../lab/experiment-wait.ts";
 import { LabFileRun } from "../lab/file/run.ts";
 import type { Lab } from "../lab/lab.ts";
 import { namespaceOf } from "../lab/network/underlay.ts";
 import { IKE_PORT } from "../lab/tunnel-spec.ts";
 import { type Doubt, skipped } from "../lab/verdict.ts";
 import { quotedWord } from "../userland/shell/runtime/tracing.ts";
+import { afterVerdict } from "../util/after-verdict.ts";
 import { NotModelledError, UsageError } from "../util/errors.ts";
 import { distinct, groupBy } from "../util/group-by.ts";
 import { placeText } from "../util/place-text.ts";
@@ -118,6 +120,22 @@ function coldDoubts(lab: Lab, { loaded, watchSamples }: Source, suspicion: ColdS
   return [{ ...doubt, failsCold: true }];
 }
 
+/** Unlike a failed cold start, this leaves even a user's own command undecided. */
+export const COLD_START_BUG: Doubt = skipped(
+  "the cold start ended with an internal error",
+  "report the error, and test the path after a real outage",
+);
+
+/** A cold start that cannot finish is no pass. */
+function orUnfinished(experiment: () => Doubt[]): Doubt[] {
+  try {
+    return afterVerdict(experiment, () => [COLD_START_BUG]);
+  } catch (error) {
+    if (!(error instanceof BusyError)) throw error;
+    return [error.doubt];
+  }
+}
+
 /** Call it for a pass in `lab`, which gets only notes. The lab file runs again if an exchange is suspected. */
 export function coldVerdict(lab: Lab, source: Source, suspicion: ColdSuspicion | null): ColdVerdict {
   if (suspicion === null) return { doubts: [], warnings: [] };
@@ -126,12 +144,13 @@ export function coldVerdict(lab: Lab, source: Source, suspicion: ColdSuspicion |
   const blocked = closedLinks(ike, true).map(
     (group): Doubt => ({ ...skipped(ikeText(group), `open ${portsText(group[0])}`), failsCold: true }),
   );
-  return { doubts: [...coldDoubts(lab, source, suspicion), ...blocked], warnings: ikeWarnings(ike) };
+  const doubts = orUnfinished(() => coldDoubts(lab, source, suspicion));
+  return { doubts: [...doubts, ...blocked], warnings: ikeWarnings(ike) };
 }
 
 /**
  * Returns why a repaired lab would not start again, with remedies. The confirmation uses `lab` itself, so minutes pass
- * in it if an exchange is suspected.
+ * in it if an exchange is suspected. Throws BusyError.
  */
 export function coldFaults(
   lab: Lab,

@@ -2,6 +2,7 @@
 
 import { awaitWorkloads } from "../check/verdict/check-lab.ts";
 import { MS, SEC } from "../engine/sim/sim.ts";
+import { experimentWait, WaitBudget } from "../lab/experiment-wait.ts";
 import type { LoadedLabFile } from "../lab/file/load.ts";
 import { LabFileRun } from "../lab/file/run.ts";
 import type { Lab } from "../lab/lab.ts";
@@ -59,11 +60,11 @@ export function holdUpkeep(lab: Lab, isHeld: boolean): void {
 export function settle(lab: Lab, keepsUpdate = false): void {
   holdUpkeep(lab, !keepsUpdate);
   lab.wait(LISTEN_NS);
-  lab.tunnels.awaitRetries(lab.machines);
+  new WaitBudget(lab, "the handshake of a tunnel").spend(() => lab.tunnels.awaitRetries(lab.machines));
   if (keepsUpdate && lab.orchestrators.all.some((one) => one.isUpdating?.())) return;
   const startNs = lab.sim.now;
   awaitWorkloads(lab);
-  if (lab.sim.now > startNs) lab.wait(SPREAD_NS);
+  if (lab.sim.now > startNs) experimentWait(lab, SPREAD_NS, "gossip");
 }
 
 /** Runs the lab file, which ends its captures, and waits as {@link settle} does. Throws ScenarioError. */

@@ -5,6 +5,7 @@ import { TCP_LISTEN } from "../../engine/socket/sock.ts";
 import { UdpSock } from "../../engine/socket/udp-sock.ts";
 import { ipFamily } from "../../engine/wire/ip-address.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
+import { WaitBudget } from "../../lab/experiment-wait.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { RANK } from "../../lab/samples.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
@@ -131,7 +132,7 @@ const lossOf = (testbed: Testbed, exchange: Exchange): Loss | undefined =>
 const hasExpired = (early: Loss | undefined, late: Loss | undefined): boolean =>
   late?.rule !== undefined && late.isAtStart && !late.isTunnelled && late.reason !== early?.reason;
 
-/** The confirmation: makes a cold start while the lab's programs run, because one of them may open the path. Minutes pass in `lab`. */
+/** The confirmation: makes a cold start while the lab's programs run, because one of them may open the path. Minutes pass in `lab`. Throws BusyError. */
 export function confirmCold(
   lab: Lab,
   { failed, lister }: ColdSuspicion,
@@ -152,13 +153,16 @@ export function confirmCold(
   const lostIn = (testbed: Testbed, all: readonly ColdExchange[]): Exchange[] =>
     turnsOf(all).flatMap((turn) => testbed.failing(turn));
   const early = withSuspects(failed, (testbed, [one]) => one && lossOf(testbed, withColdStart(one)));
+  const budget = new WaitBudget(lab, "the result of a cold start");
   const failureAfter = (waitSec: number): ColdFailure | null => {
-    lab.wait(waitSec * SEC);
-    awaitSilence(lab);
+    budget.spend(() => {
+      lab.wait(waitSec * SEC);
+      awaitSilence(lab);
+    });
     const first = new Set(withSuspects(failed, lostIn).map(endsText));
     if (first.size === 0) return null;
     // The testbed may have withheld a program's packet.
-    lab.wait(POLITE_PAUSE_NS);
+    budget.spend(() => lab.wait(POLITE_PAUSE_NS));
     return withSuspects(first, (testbed, all) => {
       const exchange = lostIn(testbed, all).find((one) => !hasExpired(early, lossOf(testbed, one)));
       if (exchange === undefined) return null;
@@ -168,7 +172,7 @@ export function confirmCold(
     });
   };
   const confirm = (): ColdFailure | null => {
-    coldStart(lab, "together");
+    budget.spend(() => coldStart(lab, "together"));
     // The agents of a cluster send every few seconds.
     const isSteady = lab.orchestrators.nodes().length > 1;
     return failureAfter(LONGEST_MAPPING_SEC) ?? (isSteady ? null : failureAfter(SECOND_LOOK_SEC));

@@ -8,6 +8,7 @@ import { failedSetUp, isSameCause } from "../../inspect/failure/failure.ts";
 import { withJoinedCauses } from "../../inspect/failure/mismatch.ts";
 import { takeUnexplainedLosses } from "../../inspect/probe/probe.ts";
 import { diagnosesOf } from "../../inspect/registry.ts";
+import { WaitBudget } from "../../lab/experiment-wait.ts";
 import { DumpEvidence } from "../../lab/import/evidence.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Doubt, hasDoubt, type Judgement, judge, skipped } from "../../lab/verdict.ts";
@@ -79,7 +80,9 @@ export function awaitWorkloads(lab: Lab): void {
     (waitedSec < STARTUP_SEC && idleDoubts(lab).length > 0) ||
     (waitedSec < CHANGE_SEC && all.some((one) => one.isChanging?.())) ||
     (waitedSec < FIRST_START_SEC && all.some((one) => one.isStarting?.(sinceNs)));
-  for (let i = 0; isBusy(i); i++) lab.wait(SEC);
+  new WaitBudget(lab, "the tasks that are starting").spend(() => {
+    for (let i = 0; isBusy(i); i++) lab.wait(SEC);
+  });
 }
 
 /** Checks what all orchestrators share. `probed` are their own findings. */

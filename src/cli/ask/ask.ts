@@ -1,9 +1,10 @@
 /** Asks a question about a lab file or dumps: starts the lab, prints the answer, and writes its JSON. */
 
+import { BusyError } from "../../lab/experiment-wait.ts";
 import { runsScript } from "../../lab/file/check-commands.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { mayNameHost } from "../../lab/network/named-hosts.ts";
-import { VERDICT_STATUS, type Verdict } from "../../lab/verdict.ts";
+import { formatDoubts, judge, VERDICT_STATUS, type Verdict } from "../../lab/verdict.ts";
 import { pathHint } from "../../prompt/example/text.ts";
 import { withClient } from "../../questions/dump-request.ts";
 import { clientOf } from "../../questions/ends.ts";
@@ -13,16 +14,19 @@ import {
   type Caller,
   type CommonKeys,
   combined,
+  commonKeys,
   judged,
   type Question,
   type Subject,
 } from "../../questions/question.ts";
 import { type Column, columnsText } from "../../questions/set-ups.ts";
 import { subjectOf } from "../../questions/start.ts";
+import { afterVerdict } from "../../util/after-verdict.ts";
 import { wrap } from "../../util/wrap.ts";
 import { SampleFiles, type SampleFlags, sampleDirectories, samplesText } from "../capture/sample-files.ts";
 import { JsonFile } from "../io/json-file.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { withLateBugs } from "../late-bugs.ts";
 import { type LabFlags, type LoadedSetUp, readSetUps, splitRequest } from "../setup.ts";
 import { skippingCiphers } from "../skip-ciphers.ts";
 import { commandWords } from "../typed-line.ts";
@@ -122,11 +126,30 @@ export function withoutRepeatedNotes(terminal: Terminal): Terminal {
   };
 }
 
-/**
- * `operands` are the files, and the question's own operand if it has one. `write` stores an answer, and returns a line
- * that says where. Returns the exit status.
- */
-export function askFiles(
+/** Prints the answer of a question that the lab's traffic has stopped before it had a result. Throws any other error. */
+function tooBusy(error: unknown, terminal: Terminal): CommonKeys {
+  if (!(error instanceof BusyError)) throw error;
+  terminal.out(formatDoubts([error.doubt]));
+  return commonKeys(judge(false, [error.doubt]), []);
+}
+
+/** Returns the words that ask the same question about one set-up. */
+function commandFor(
+  name: string,
+  paths: readonly string[],
+  flags: LabFlags,
+  parameters: LoadedSetUp["parameters"],
+): (readonly string[])[] {
+  const values = Object.entries(parameters).filter(([key]) => key in (flags.set ?? {}));
+  return [
+    commandWords(name),
+    ...paths.map((path) => [path]),
+    ...values.map(([key, value]) => ["--set", `${key}=${value}`]),
+    ...(flags.seed === undefined ? [] : [["--seed", `${flags.seed}`]]),
+  ];
+}
+
+function askSetUps(
   question: Question,
   operands: readonly string[],
   flags: LabFlags & SampleFlags & Given,
@@ -153,26 +176,30 @@ export function askFiles(
   const typed = [request, ...Object.values(flags).flat()].filter((one) => typeof one === "string").join("\n");
   const printed = new Map<string, string>();
   const runs = setUps.map(({ loaded, parameters, label }, i) => {
-    const values = Object.entries(parameters).filter(([key]) => key in (flags.set ?? {}));
-    const command = [
-      commandWords(name),
-      ...paths.map((path) => [path]),
-      ...values.map(([key, value]) => ["--set", `${key}=${value}`]),
-      ...(flags.seed === undefined ? [] : [["--seed", `${flags.seed}`]]),
-    ];
-    const { found, column } = skippingCiphers(terminal, (skip, own) => {
+    const command = commandFor(name, paths, flags, parameters);
+    const { found, column, isWhole } = skippingCiphers(terminal, (skip, own) => {
       const subject = subjectOf(samples ? loaded : skip(loaded, typed), own, samples?.[i].watch);
       subject.suggestPath = () => pathHint(subject.live.lab, command, subject.run.results);
-      const asked =
-        setUps.length > 1
-          ? askOneOfSeveral(question, subject, options, label, printed, own)
-          : { found: askAndPrint(question, subject, options, own), column: null };
-      if (write !== undefined) own.out(write(asked.found, subject));
-      return asked;
+      try {
+        const asked =
+          setUps.length > 1
+            ? askOneOfSeveral(question, subject, options, label, printed, own)
+            : { found: askAndPrint(question, subject, options, own), column: null };
+        if (write !== undefined)
+          own.out(
+            afterVerdict(
+              () => write(asked.found, subject),
+              () => "",
+            ),
+          );
+        return { ...asked, isWhole: true };
+      } catch (error) {
+        return { found: tooBusy(error, own), column: null, isWhole: false };
+      }
     });
     // An answer can hold its whole lab, so only what is written is kept.
     const { verdict, doubts, notes } = found;
-    const document = flags.json === undefined ? null : (question.json?.(found) ?? found);
+    const document = flags.json === undefined ? null : (isWhole && question.json?.(found)) || found;
     return { verdict, doubts, notes, parameters, label, column, document };
   });
   const all = combined(
@@ -188,3 +215,9 @@ export function askFiles(
   if (samples) terminal.out(samplesText(samples.map(({ written }) => written)));
   return VERDICT_STATUS[all.verdict];
 }
+
+/**
+ * `operands` are the files, and the question's own operand if it has one. `write` stores an answer, and returns a line
+ * that says where. Returns the exit status. A bug after the verdict is thrown after the answer.
+ */
+export const askFiles: typeof askSetUps = (...args) => withLateBugs(() => askSetUps(...args));

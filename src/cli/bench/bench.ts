@@ -207,6 +207,7 @@ export async function benchLabFile(
   const outcome = { common, setUps: all, results, runs, summary, overview: overview(summary) };
   json.write(() => documentOf(outcome));
   writeFiles(outcome, flags, line, terminal);
+  for (const { bugs } of results) if (bugs !== undefined) throw bugs[0];
   if (directories) terminal.out(samplesText(firstSeeds.map((one) => results[all.indexOf(one)].samples)));
   return VERDICT_STATUS[judgement.verdict];
 }

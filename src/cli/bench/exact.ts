@@ -12,7 +12,9 @@ import { BENCH } from "../../questions/bench/question.ts";
 import type { Series } from "../../questions/bench/series.ts";
 import { checkOptions } from "../../questions/options.ts";
 import { answer, type CommonKeys } from "../../questions/question.ts";
+import { afterVerdict } from "../../util/after-verdict.ts";
 import { SampleFiles, type WrittenSample } from "../capture/sample-files.ts";
+import { keepingBugs } from "../late-bugs.ts";
 import type { Task } from "../launch/task.ts";
 import { type BenchOptions, openTraffic } from "./measure.ts";
 import type { BenchRun } from "./run.ts";
@@ -37,6 +39,8 @@ export interface ExactResult
   readonly figures: BenchRun | null;
   readonly causes: readonly Cause[];
   readonly samples: readonly WrittenSample[];
+  /** The internal errors of the captures. */
+  readonly bugs?: readonly unknown[];
 }
 
 function exactFigures(
@@ -112,7 +116,16 @@ export const EXACT_FIGURES: Task<ExactJob, ExactResult> = {
       };
       // Only a second run knows which requests will be the slowest.
       const capturing = (text: string): void => progress(`capturing: ${text}`);
-      exactFigures({ ...job, countsFlows: false }, start, startSampled, capturing, result.figures?.series);
-      return { ...result, samples: files.written };
+      const capture = (): void =>
+        void exactFigures(
+          { ...job, countsFlows: false },
+          start,
+          startSampled,
+          capturing,
+          result.figures?.series,
+        );
+      const bugs: unknown[] = [];
+      keepingBugs(bugs, () => afterVerdict(capture));
+      return { ...result, samples: files.written, ...(bugs.length > 0 && { bugs }) };
     }),
 };

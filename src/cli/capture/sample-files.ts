@@ -7,6 +7,7 @@ import { NetworkCapture } from "../../engine/network-capture.ts";
 import type { FrameOutput } from "../../engine/pcap/recorder.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Caption, endAt, type Focus, RANK, type Sample, setSampler } from "../../lab/samples.ts";
+import { afterVerdict } from "../../util/after-verdict.ts";
 import { aligned } from "../../util/aligned.ts";
 import { FileError } from "../../util/file-error.ts";
 import { wrap } from "../../util/wrap.ts";
@@ -122,10 +123,13 @@ class PartialCapture implements FrameOutput {
   }
 }
 
-/** A full disk must not cost the answer, so {@link samplesText} reports it afterwards. */
+/** A full disk or a bug must not cost the answer, so {@link samplesText} reports it afterwards. */
 function closed(parts: PartialCapture, name: string, caption: Caption): WrittenSample {
   try {
-    return { ...caption, name, files: parts.close(), isCut: parts.isCut };
+    return afterVerdict<WrittenSample>(
+      () => ({ ...caption, name, files: parts.close(), isCut: parts.isCut }),
+      () => ({ ...caption, failure: "internal error" }),
+    );
   } catch (error) {
     if (!(error instanceof FileError)) throw error;
     return { ...caption, failure: error.message };

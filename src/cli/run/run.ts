@@ -18,6 +18,7 @@ import { printCause, printRemedy } from "../../questions/cause-text.ts";
 import { failedRequests } from "../../questions/explain/replay.ts";
 import { printNote } from "../../questions/output.ts";
 import { commonKeys } from "../../questions/question.ts";
+import { afterVerdict } from "../../util/after-verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import { userWord } from "../../util/user-shell.ts";
@@ -33,6 +34,7 @@ import {
 } from "../io/files.ts";
 import { JsonFile } from "../io/json-file.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { withLateBugs } from "../late-bugs.ts";
 import { throwIfInterrupted } from "../launch/lab-thread.ts";
 import { runLagDoubt } from "../real/lag.ts";
 import { useRealPrograms } from "../real/real-programs.ts";
@@ -68,7 +70,9 @@ export function runLabFile(
   plain: Terminal,
   makeReport: ReportMaker | null = null,
 ): number {
-  return skippingCiphers(plain, (skip, terminal) => runOnce(file, options, terminal, makeReport, skip));
+  return withLateBugs(() =>
+    skippingCiphers(plain, (skip, terminal) => runOnce(file, options, terminal, makeReport, skip)),
+  );
 }
 
 function runOnce(
@@ -133,7 +137,7 @@ function runOnce(
   for (const note of notes.slice(printedNotes)) printNote(note, terminal);
   if (real !== null) run.disturbance = runLagDoubt(run.results, real.lagMs);
   const connections = options.quiet || !traces ? [] : printRequests(run, linked !== null, terminal);
-  if (captures !== null) closeCaptures(run, captures, options.quiet, terminal);
+  if (captures !== null) afterVerdict(() => closeCaptures(run, captures, options.quiet, terminal));
   report?.write();
   if (report !== null && !options.quiet) terminal.out(`\nReport: ${options.report} (open it in a browser)\n`);
   let diagnosed: readonly number[] = [];

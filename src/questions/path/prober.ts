@@ -13,6 +13,7 @@ import { TcpTimewaitSock } from "../../engine/tcp/tcp-minisocks.ts";
 import { tcpOf } from "../../engine/tcp/tcp-net.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
+import { WaitBudget } from "../../lab/experiment-wait.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { QuietTime } from "../../lab/live/skip.ts";
 import { unsampled } from "../../lab/samples.ts";
@@ -38,12 +39,7 @@ export const DATAGRAM_TRIES = 4;
 
 /** An experiment could not finish. The message is a clause that gives the reason. */
 export class Unfinished extends Error {
-  readonly remedy: string;
-
-  constructor(message: string, remedy = "keep the client and the servers running, or assert less") {
-    super(message);
-    this.remedy = remedy;
-  }
+  readonly remedy = "keep the client and the servers running, or assert less";
 }
 
 export class Prober implements Endpoints {
@@ -63,8 +59,8 @@ export class Prober implements Endpoints {
   pauseNs = 0;
   /** Set if the scheduler chooses another backend only while connections are open, as `lc` does. */
   keepsOthersOpen = false;
-  /** The events that busy background jobs have caused during idle trials. */
-  backgroundEvents = 0;
+  /** For all idle trials together. Other traffic can keep their path open, so it stays as it is. */
+  readonly idleBudget: WaitBudget;
   readonly statelessNats: StatelessNat[] = [];
   /** The footprint of all probes since the last {@link clear}. */
   footprint = new Footprint(this.statelessNats);
@@ -76,6 +72,7 @@ export class Prober implements Endpoints {
   constructor(lab: Lab, from: NetNs, targets: readonly Target[]) {
     this.lab = lab;
     this.quiet = new QuietTime(lab);
+    this.idleBudget = new WaitBudget(lab, "idle timeouts", "full rate");
     this.heartbeatNs = lab.sim.now;
     this.from = from;
     this.target = targets[0];

@@ -6,16 +6,12 @@ import { xfrmStateDump } from "../../engine/ctl/xfrm.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
+import { WaitBudget } from "../../lab/experiment-wait.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { checkedWait, limitedWait } from "../../lab/limits.ts";
 import { SETTLE_NS, Skip } from "../../lab/live/skip.ts";
 import { entriesOf, portOf } from "./entries.ts";
-import { type Prober, Unfinished } from "./prober.ts";
-
-/** Heartbeats and health checks stay below this many events per machine and second. */
-const ROUTINE_EVENTS = 200;
-/** The events above that rate, in all idle trials of a check. */
-const MAX_BACKGROUND_EVENTS = 2_000_000;
+import type { Prober } from "./prober.ts";
 
 const SHARED_TUNNELS: readonly string[] = tunnelKinds(({ hasFlowPorts }) => !hasFlowPorts);
 
@@ -41,8 +37,7 @@ function needsHeartbeats(lab: Lab, durationNs: number): boolean {
 export const canPause = (lab: Lab, durationNs: number): boolean =>
   lab.orchestrators.daemons().length > 0 && !needsHeartbeats(lab, durationNs);
 
-/** Throws UsageError if the lab is too busy to run for so long. */
-export function passTime(prober: Prober, durationNs: number): void {
+function advance(prober: Prober, durationNs: number): void {
   const { lab, quiet, heartbeatNs } = prober;
   // Pauses add up for the daemons' own connections, which must not expire.
   if (canPause(lab, lab.sim.now - heartbeatNs + durationNs + SETTLE_NS)) {
@@ -54,30 +49,12 @@ export function passTime(prober: Prober, durationNs: number): void {
   if (durationNs >= SETTLE_NS) prober.heartbeatNs = lab.sim.now;
 }
 
-/** Throws Unfinished once other traffic has used up its events. */
-export function checkBackground(prober: Prober): void {
-  if (prober.backgroundEvents <= MAX_BACKGROUND_EVENTS) return;
-  prober.lab.sim.leave();
-  throw new Unfinished(
-    "the lab has too much other traffic to run for hours",
-    "add commands to the lab file that stop its background jobs",
-  );
+/** Waits between experiments. Throws BusyError. */
+export function passTime(prober: Prober, durationNs: number): void {
+  new WaitBudget(prober.lab, "the expiry of old entries").spend(() => advance(prober, durationNs));
 }
 
-/** Passes the silence of an idle trial. Throws Unfinished if other traffic would make the trials take minutes. */
+/** Passes the silence of an idle trial. Throws BusyError. */
 export function stayIdle(prober: Prober, durationNs: number): void {
-  const { lab, backgroundEvents } = prober;
-  const { sim } = lab;
-  const { checkpoint, now, scheduled } = sim;
-  sim.checkpoint = () => {
-    checkpoint?.();
-    const routine = (ROUTINE_EVENTS * lab.machines.size * (sim.now - now)) / SEC;
-    prober.backgroundEvents = backgroundEvents + Math.max(0, sim.scheduled - scheduled - routine);
-    checkBackground(prober);
-  };
-  try {
-    passTime(prober, durationNs);
-  } finally {
-    sim.checkpoint = checkpoint;
-  }
+  prober.idleBudget.spend(() => advance(prober, durationNs));
 }

@@ -2,6 +2,7 @@
 
 import { instantLink, withLinks } from "../../check/exchange/conditions.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
+import { BusyError } from "../../lab/experiment-wait.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
 import { flagOf } from "../options.ts";
 import { type Holding, holdConnections } from "./connections.ts";
@@ -12,7 +13,7 @@ import { type Prober, Unfinished } from "./prober.ts";
 import { RateSearch } from "./rate.ts";
 import { backendName, entriesOn, isRelay, onEachRoute } from "./routes.ts";
 import { shareSilence } from "./shared-silence.ts";
-import { checkBackground, passTime } from "./silence.ts";
+import { passTime } from "./silence.ts";
 import { checkStateLoss } from "./state-loss.ts";
 import { checkTransfers } from "./transfers.ts";
 import type { PathAssertion, PathLimits, PathRow, TimeLimit } from "./types.ts";
@@ -172,11 +173,12 @@ export class Survey {
   private attempt<T>(name: string, experiment: () => T): T | null {
     this.progress(`trying: ${name}`);
     try {
-      checkBackground(this.prober);
+      this.prober.idleBudget.check();
       return experiment();
     } catch (error) {
-      if (!(error instanceof Unfinished)) throw error;
-      this.doubts.push(skipped(error.message, error.remedy));
+      if (error instanceof BusyError) this.doubts.push(error.doubt);
+      else if (error instanceof Unfinished) this.doubts.push(skipped(error.message, error.remedy));
+      else throw error;
       return null;
     }
   }

@@ -23,6 +23,7 @@ import { namedLosses } from "../repair/losses.ts";
 import { persistenceOf } from "../repair/persistence.ts";
 import type { Tried } from "../repair/search.ts";
 import { needsDaemon, RECOVERY_S } from "../repair/trial.ts";
+import { searchOr } from "../repair/unfinished.ts";
 import { sharedAddressObstacles } from "./designs.ts";
 import { freshStartCommand } from "./fresh-start.ts";
 import type { ClusterState } from "./goal.ts";
@@ -247,12 +248,17 @@ export function assess(examined: Examined, survey: Survey, progress: (text: stri
     const reasons = suspectedReasons(findings.map((one) => withoutRejected(examined.lab, one)));
     return { ...check, mesh, plan, reasons, warnings };
   }
-  const result = outcomeOf(examined, survey, progress);
-  if (result.status === "verified") return withPlan(result, examined, survey);
-  return {
+  const unsolved = (result: Unsolved): Assessed => ({
     ...check,
     mesh,
     ...withoutPlan(result, examined, survey),
     warnings: [...check.warnings, ...exposure],
-  };
+  });
+  return searchOr(
+    () => {
+      const result = outcomeOf(examined, survey, progress);
+      return result.status === "verified" ? withPlan(result, examined, survey) : unsolved(result);
+    },
+    (text) => unsolved({ status: "not-found", reason: null, advice: `${text}.` }),
+  );
 }

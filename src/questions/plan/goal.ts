@@ -12,6 +12,7 @@ import { ownRemedies } from "../../inspect/failure/machine-owner.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { isKind, RULE_KINDS, stepsKey } from "../../inspect/fix/remedy.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
+import { experimentWait } from "../../lab/experiment-wait.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { hasDoubt } from "../../lab/verdict.ts";
 import { distinct } from "../../util/group-by.ts";
@@ -123,7 +124,7 @@ export class ClusterGoal implements Goal<ClusterState> {
   }
 
   protected checkLater(lab: Lab): LabCheck {
-    lab.wait(RECOVERY_S * SEC);
+    experimentWait(lab, RECOVERY_S * SEC, "the recovery of the cluster");
     settle(lab);
     return afterRecovery(lab, this.survey.check, checkLab(lab, this.family, null, coldFindings(lab)));
   }

@@ -8,7 +8,7 @@ import { plural } from "../../util/plural.ts";
 import { Baseline } from "../repair/baseline.ts";
 import { hasDesign, type Move, stepsOf } from "../repair/goal.ts";
 import { PASSED_OVER } from "../repair/opened-text.ts";
-import { bestOf, SEARCH_LIMIT_TEXT, Search, type Tried } from "../repair/search.ts";
+import { bestOf, Search, type Tried } from "../repair/search.ts";
 import { checkedCommands } from "../repair/trial.ts";
 import { withUndumped } from "../repair/undumped.ts";
 import { type Design, Designer, type Problem, sharedAddressObstacles } from "./designs.ts";
@@ -141,12 +141,15 @@ export function withoutRemedy(search: ClusterSearch, { deployment }: Survey): Un
 }
 
 /** A search that has stopped at its limit has not shown that a plan is impossible. */
-export function withLimit(unsolved: Unsolved, { isAtLimit, tries, goal }: ClusterSearch): Unsolved {
+export function withLimit(
+  unsolved: Unsolved,
+  { isAtLimit, tries, goal, limitText }: ClusterSearch,
+): Unsolved {
   if (!isAtLimit && tries < goal.maxTries) return unsolved;
   return {
     ...unsolved,
     status: "not-found",
-    advice: `${unsolved.advice ?? ""} ${SEARCH_LIMIT_TEXT}.`.trim(),
+    advice: `${unsolved.advice ?? ""} ${limitText}.`.trim(),
   };
 }
 

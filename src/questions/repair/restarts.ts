@@ -7,6 +7,7 @@ import { SEC } from "../../engine/sim/sim.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { CONVERGE_S, isKind, type PlanStep, step, wait } from "../../inspect/fix/remedy.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
+import { experimentWait } from "../../lab/experiment-wait.ts";
 import { applianceOn } from "../../lab/network/underlay.ts";
 import { plannedInText } from "../../userland/shell/runtime/planned-programs.ts";
 import { roleOf } from "../../userland/shell/runtime/program-roles.ts";
@@ -78,7 +79,7 @@ function faultAfter(
   // Each second of a large cluster is costly, so it gets the whole time only if it needs that.
   if (isLarge(trial.lab) && remainingFault(trial, before, touched, known, changeIn) === undefined)
     return undefined;
-  trial.lab.wait((RECOVERY_S - CONVERGE_S) * SEC);
+  experimentWait(trial.lab, (RECOVERY_S - CONVERGE_S) * SEC, "the recovery from a restart");
   return remainingFault(trial, before, touched, known, changeIn);
 }
 

@@ -2,6 +2,7 @@
 
 import { type Fault, isSameFault } from "../../inspect/failure/failure.ts";
 import { commandsOf, onlyWaits } from "../../inspect/fix/remedy.ts";
+import { BusyError } from "../../lab/experiment-wait.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import type { Baseline, Measured } from "./baseline.ts";
 import { answersItself, type Candidate, isPossible, narrowed } from "./gate.ts";
@@ -25,6 +26,8 @@ const EXPERIMENT_FRACTION = 0.6;
 const MAX_DEPTH = 8;
 /** How often a repair is completed with the remedies for the faults that it adds to the cluster. */
 const COMPLETIONS = 2;
+/** A trial in which a wait reaches its limit takes seconds. The next candidate may need no wait, so one does not end the search. */
+const MAX_BUSY_TRIALS = 2;
 
 const UNMEASURED: Measured = { breaks: [], opens: [], notes: [], added: [], breaksRequest: false };
 
@@ -85,8 +88,7 @@ const withoutFinalTest = (moves: readonly Move[]): Move[] =>
       : { ...move, changes, remedy: { ...move.remedy, steps: changes.flatMap(({ steps }) => steps) } };
   });
 
-/** A sentence without its full stop, for a search that has no fix. */
-export const SEARCH_LIMIT_TEXT = "The search for a fix stopped at its limit, so an untried change may work";
+const SEARCH_LIMIT_TEXT = "The search for a fix stopped at its limit, so an untried change may work";
 
 /** Where a branch of the search stands. */
 interface Branch<Found> {
@@ -115,6 +117,8 @@ export class Search<Found extends Examination> {
   readonly outcomes = new Set<Tried<Found>>();
   /** The latest trial, or why its steps failed, as a clause. */
   latest: Tried<Found> | string | null = null;
+  /** The errors of the trials that the lab's own traffic has stopped. */
+  private readonly busy: BusyError[] = [];
   readonly baseline: Baseline;
   readonly goal: Goal<Found>;
   /** By {@link keyOf}: the branch that each list of moves has opened, or null. A later phase repeats no trial. */
@@ -131,6 +135,11 @@ export class Search<Found extends Examination> {
   get fix(): Tried<Found> | undefined {
     const best = bestOf(this.outcomes);
     return best?.verified && best.harm === undefined ? best : undefined;
+  }
+
+  /** Says that the search has stopped at its limit, as a sentence without its full stop. */
+  get limitText(): string {
+    return this.busy.length === 0 ? SEARCH_LIMIT_TEXT : `${SEARCH_LIMIT_TEXT}: ${this.busy[0].message}`;
   }
 
   /** Tries remedies that disrupt nothing, then designs, and then disruptive remedies, until one leaves nothing to improve. */
@@ -245,6 +254,7 @@ export class Search<Found extends Examination> {
   /** Tries moves, and completes them with the remedies for the faults that they add. Returns null if they prove nothing. */
   tryOut(moves: readonly Move[], completions: number = COMPLETIONS): Tried<Found> | null {
     this.isAtLimit ||= this.tries >= this.goal.maxTries;
+    if (this.busy.length >= MAX_BUSY_TRIALS) return null;
     try {
       const outcome = this.tries < this.goal.maxTries ? this.run(moves) : null;
       if (outcome !== null) this.latest = outcome;
@@ -256,7 +266,11 @@ export class Search<Found extends Examination> {
       return (more.length > 0 && this.tryOut([...moves, ...more], completions - 1)) || outcome;
     } catch (error) {
       if (!(error instanceof UsageError || error instanceof NotModelledError)) throw error;
-      this.latest = error.message;
+      if (error instanceof BusyError) {
+        this.busy.push(error);
+        this.isAtLimit = true;
+      }
+      this.latest = error instanceof BusyError ? null : error.message;
       return null;
     }
   }

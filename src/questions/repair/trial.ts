@@ -6,6 +6,7 @@ import { type Diagnosis, diagnoseCommand } from "../../inspect/command/observati
 import { namesClient } from "../../inspect/diagnosis/command-line.ts";
 import { commandsOf, isKind, type PlanStep, type Remedy, trialCommandsOf } from "../../inspect/fix/remedy.ts";
 import type { FixCommand } from "../../inspect/types.ts";
+import { BusyError, WaitBudget } from "../../lab/experiment-wait.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
 import { fillWildcards } from "../../lab/file/expectation.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
@@ -106,16 +107,17 @@ export class Trial {
     return deploymentOf(this.lab, this.results);
   }
 
-  /** Runs steps with the timing of a lab file. Returns why one failed, as a clause, or null. */
+  /** Runs steps with the timing of a lab file. Returns why one failed, as a clause, or null. Throws BusyError. */
   apply(steps: readonly PlanStep[]): string | null {
     try {
       for (const step of steps) {
-        const error = this.applyOne(step);
+        const error = new WaitBudget(this.lab, "a step of a fix").spend(() => this.applyOne(step));
         if (error !== null) return error;
       }
       return null;
     } catch (error) {
-      if (!(error instanceof UsageError || error instanceof NotModelledError)) throw error;
+      if (error instanceof BusyError || !(error instanceof UsageError || error instanceof NotModelledError))
+        throw error;
       return error.message;
     }
   }

@@ -8,9 +8,10 @@ import { settle } from "../start.ts";
 import { Baseline, settledTrial } from "./baseline.ts";
 import { type Examination, type Goal, type Move, stepsOf } from "./goal.ts";
 import { isKeyNote, isLimitNote, openedText } from "./opened-text.ts";
-import { bestOf, SEARCH_LIMIT_TEXT, Search } from "./search.ts";
+import { bestOf, Search } from "./search.ts";
 import { withSourceLine } from "./source-line.ts";
 import { checkedCommands, needsDaemon, type Trial } from "./trial.ts";
+import { searchOr } from "./unfinished.ts";
 
 const MAX_TRIES = 8;
 
@@ -40,8 +41,7 @@ function goalOf(
   };
 }
 
-/** Keeps only the remedies that work and do no harm. If no fresh run has the faults, nothing can be tried, and all stay. */
-export function withTriedFixes(
+function tryFixes(
   loaded: LoadedLabFile,
   client: string | null,
   faults: readonly Fault[],
@@ -61,7 +61,7 @@ export function withTriedFixes(
   search.repair({ designs: [] });
   const moves = search.fix?.moves ?? [];
   const harm = bestOf(search.outcomes)?.harm;
-  const limit = search.fix === undefined && search.isAtLimit ? `. ${SEARCH_LIMIT_TEXT}` : "";
+  const limit = search.fix === undefined && search.isAtLimit ? `. ${search.limitText}` : "";
   const rejection = harm === undefined ? limit : `. A change that works is not offered, because ${harm}`;
   const causes = faults.map((one) => (moves.some(({ fault }) => fault === one.symptom) ? one.symptom! : one));
   return causes.map((found, i) => {
@@ -111,3 +111,10 @@ export function withTriedFixes(
     };
   });
 }
+
+/** Keeps only the remedies that work and do no harm. If no fresh run has the faults, nothing can be tried, and all stay. */
+export const withTriedFixes: typeof tryFixes = (loaded, client, faults, faultsIn) =>
+  searchOr(
+    () => tryFixes(loaded, client, faults, faultsIn),
+    (reason) => faults.map((one) => ({ ...one, message: `${one.message}. ${reason}`, remedies: [] })),
+  );

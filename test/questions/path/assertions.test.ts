@@ -11,7 +11,7 @@ const { lab } = startSite([localPorts(64)]);
 
 function survey(plan: Partial<PathPlan>, discovery = {}, backgroundEvents = 0) {
   const prober = new Prober(lab, hostOf(lab, "app"), [{ addr: ip("10.2.0.80"), port: 80, protocol: "tcp" }]);
-  prober.backgroundEvents = backgroundEvents;
+  prober.idleBudget.leftEvents -= backgroundEvents;
   const steps: string[] = [];
   const found = { routes: [], seen: new Map(), faults: [], doubts: [], ...discovery };
   const running = new Survey(prober, found, plan as PathPlan, (text) => steps.push(text));
@@ -48,8 +48,8 @@ test("too much other traffic leaves every row undecided", () => {
   expect([steps[0], doubts[0]]).toEqual([
     "trying: large transfers",
     skipped(
-      "the lab has too much other traffic to run for hours",
-      "add commands to the lab file that stop its background jobs",
+      "the lab has too much other traffic to wait for idle timeouts",
+      "lower the rate of those jobs, or stop them at the end of the lab file",
     ),
   ]);
 });

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { entriesOf } from "../../../src/questions/path/entries.ts";
 import { IdleSearch } from "../../../src/questions/path/idle.ts";
 import { shareSilence } from "../../../src/questions/path/shared-silence.ts";
-import { canPause, checkBackground } from "../../../src/questions/path/silence.ts";
+import { canPause } from "../../../src/questions/path/silence.ts";
 import { checkStateLoss } from "../../../src/questions/path/state-loss.ts";
 import { MASQUERADE, timeout } from "./labs.ts";
 import { balancer, localPorts, probed, site, TCP, TUNNELLED, UDP, VIP } from "./probed.ts";
@@ -121,14 +121,6 @@ test.each([
 ])("with %s, daemons can pause or not", (_, topology, expected) => {
   const { live } = probed([], TCP, topology.replace("10.2.0.81", "$&, docker: true"));
   expect(canPause(live.lab, 1e12)).toBe(expected);
-});
-
-test("other traffic may cause two million events", () => {
-  const { prober } = probed([]);
-  prober.backgroundEvents = 2_000_000;
-  checkBackground(prober);
-  prober.backgroundEvents++;
-  expect(() => checkBackground(prober)).toThrow("too much other traffic");
 });
 
 test("a UDP client that gets a new port after an expiry is a warning", () => {

@@ -31,6 +31,8 @@ function searchAfter(latest: Search<ClusterState>["latest"], outcomes: Tried<Clu
   return search;
 }
 
+const limitText = "The search for a fix stopped at its limit, so an untried change may work";
+
 test.each([
   ["a harm", outcomeOf({ harm: "it opens" }), 1, ["it opens", "it opens"]],
   ["a fault between the nodes", outcomeOf(FAILED, { isInMesh: true }), 1, ["It fails", "It fails"]],
@@ -127,14 +129,17 @@ test.each([
 ])("a search that has left out a candidate (%s) after %i of 2 tries is %s", (isAtLimit, tries, status, advice) => {
   const search = { isAtLimit, tries, goal: { maxTries: 2 } };
   expect(
-    withLimit({ status: "impossible", reason: null, advice: "Obtain one." }, search as never),
+    withLimit({ status: "impossible", reason: null, advice: "Obtain one." }, {
+      ...search,
+      limitText,
+    } as never),
   ).toMatchObject({ status, advice: expect.stringMatching(advice) });
 });
 
 test("the limit can be the only advice", () => {
-  expect(withLimit({ status: "not-found", reason: null }, { isAtLimit: true } as never).advice).toBe(
-    "The search for a fix stopped at its limit, so an untried change may work.",
-  );
+  expect(
+    withLimit({ status: "not-found", reason: null }, { isAtLimit: true, limitText } as never).advice,
+  ).toBe("The search for a fix stopped at its limit, so an untried change may work.");
 });
 
 test("another transport or address replaces the network", () => {

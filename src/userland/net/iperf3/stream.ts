@@ -52,7 +52,8 @@ export abstract class Stream {
   abstract get queue(): WaitQueue;
   /** Reports whether the socket has room. If not, {@link queue} wakes when it may have. */
   abstract isWritable(): boolean;
-  abstract send(): Coroutine<void>;
+  /** With `isShort`, TCP writes one byte in place of a block. */
+  abstract send(isShort: boolean): Coroutine<void>;
   /** Reads pending data, and reports whether there was any. */
   abstract receive(counts: boolean): boolean;
 
@@ -87,11 +88,11 @@ export class TcpStream extends Stream {
   }
 
   /** Writes as much of a block as fits, so that a slow stream holds neither the others nor the timers back. */
-  *send(): Coroutine<void> {
+  *send(isShort: boolean): Coroutine<void> {
     const { block } = this;
     if (this.pending === 0) {
-      this.pending = block.length;
-      yield* work(Math.round(block.length * NS_PER_BYTE));
+      this.pending = isShort ? 1 : block.length;
+      yield* work(Math.round(this.pending * NS_PER_BYTE));
     }
     this.hadBacklog = this.sk.queue.hasUnsent;
     const count = tcpSendmsg(this.sk, block, block.length - this.pending);

@@ -5,6 +5,7 @@ import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { ProgramLimit } from "../../../host/program-limit.ts";
 import { readableTcp } from "../../../host/socket.ts";
+import { TRICKLE_INTERVAL_NS, trickleOf } from "../../../host/trickle.ts";
 import type { Meter } from "./meter.ts";
 import { NS_PER_BYTE, type Stream } from "./stream.ts";
 
@@ -37,7 +38,7 @@ const isOver = (test: Test, fromBytes: number): boolean =>
 export function* transmit(test: Test, rate: number): Coroutine<void> {
   const { streams, meter } = test;
   const { sim } = streams[0].sk.ns.kernel;
-  const startNs = sim.now;
+  let startNs = sim.now;
   const fromBytes = bytesOf(test);
   const before = streams.map(({ bytes }) => bytes);
   const startedBytes = (): number =>
@@ -49,6 +50,7 @@ export function* transmit(test: Test, rate: number): Coroutine<void> {
   );
   const isPacedBelowLimit = rate > 0 && rate * streams.length * NS_PER_BYTE < 8 * SEC;
   while (!isOver(test, fromBytes)) {
+    const trickle = test.maxBytes === Number.POSITIVE_INFINITY ? trickleOf(sim) : undefined;
     let idle = true;
     let untilNs = test.endNs;
     for (const [i, stream] of streams.entries()) {
@@ -56,12 +58,19 @@ export function* transmit(test: Test, rate: number): Coroutine<void> {
       if (rate > 0 && stream.pending === 0 && bytes > 0 && bytes * 8 * SEC >= rate * (sim.now - startNs))
         untilNs = Math.min(untilNs, sim.now + PACING_NS - ((sim.now - startNs) % PACING_NS));
       else if (stream.isWritable() && (stream.pending > 0 || startedBytes() < test.maxBytes)) {
-        yield* stream.send();
+        yield* stream.send(trickle !== undefined);
         idle = false;
       }
     }
     meter.tick(Math.min(sim.now, test.endNs));
-    if (idle) yield* waitUntil(test, Math.min(untilNs, meter.nextNs));
+    if (trickle !== undefined && trickle === trickleOf(sim)) {
+      const timeoutNs = Math.max(1, Math.min(TRICKLE_INTERVAL_NS, test.endNs - sim.now));
+      yield { queues: [test.control.wq, trickle], timeoutNs };
+      idle = true;
+      // A paced sender must not make up for the pause.
+      const sentBits = 8 * Math.max(...streams.map(({ bytes }, i) => bytes - before[i]));
+      if (rate > 0) startNs = Math.max(startNs, sim.now - Math.ceil((sentBits * SEC) / rate) - PACING_NS);
+    } else if (idle) yield* waitUntil(test, Math.min(untilNs, meter.nextNs));
     limit.advance(!idle && !isPacedBelowLimit && !streams.some(hadBacklog));
   }
   limit.end();
