@@ -35,7 +35,7 @@ export const SYSCTL_SUPPORT = new SettingTable([
     expire_quiescent_template, nat_icmp_send, pmtu_disc, run_estimation, schedule_icmp, sloppy_tcp, snat_reroute`),
   modelled("net.ipv4.vs.: backup_only, sync_persist_mode, sync_refresh_period, sync_retries, sync_threshold"),
   modelled("net.ipv4.vs.: drop_entry, secure_tcp", "the value 3 is an error"),
-  modelled(`net.netfilter.nf_conntrack_: acct, checksum, count, dccp_timeout_*, expect_max, generic_timeout,
+  modelled(`net.netfilter.nf_conntrack_: acct, buckets, checksum, count, dccp_timeout_*, expect_max, generic_timeout,
     icmp_timeout, log_invalid, max, sctp_timeout_*, tcp_be_liberal, tcp_ignore_invalid_rst, tcp_loose, tcp_max_retrans,
     tcp_timeout_*, udp_timeout, udp_timeout_stream`),
   modelled("net.: nf_conntrack_max, netfilter.nf_log_all_netns"),
@@ -55,7 +55,6 @@ export const SYSCTL_SUPPORT = new SettingTable([
     udp_early_demux, vs.est_cpulist, vs.est_nice, xfrm4_gc_thresh`,
     "they size or describe internal tables",
   ),
-  noEffect("net.netfilter.nf_conntrack_buckets", "it sizes a hash table"),
   noEffect(
     `net.ipv4.: conf.*.bootp_relay, conf.*.tag, ipfrag_low_thresh, ipfrag_secret_interval, route.gc_*,
     route.max_size, tcp_fack, tcp_low_latency`,

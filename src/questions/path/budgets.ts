@@ -1,5 +1,7 @@
 /** Calculates how many connections each table and port range allows, from what a sample of connections takes. */
+
 import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
+import { conntrackOf } from "../../engine/netfilter/conntrack/conntrack-net.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { localPortCount, type Pool, poolId, readPools, TIME_WAIT_SEC } from "../../inspect/state/pools.ts";
 import { indexBy } from "../../util/group-by.ts";
@@ -10,6 +12,8 @@ import type { AssumedValue, Capacity } from "./types.ts";
 
 /** A pool that fewer of the connections use has only met the lab's own traffic. */
 const MIN_SHARE = 0.02;
+/** With this many candidates on average, over 99% of the evictions from a conntrack table find one. */
+const SURE_EVICTION = 5;
 
 /** What one pool allows. */
 export interface Budget {
@@ -76,7 +80,10 @@ export function closeAndBudget(
     const lingerSec = pool.kind === "local-ports" ? Math.min(readSec, TIME_WAIT_SEC) : readSec;
     // A connection from a port that was used before takes over the old entry, except in a gateway's rest.
     const isReused = count > localPorts && (isUdp || pool.gatewayKey === undefined);
-    const isEvicted = isUdp && pool.kind === "conntrack";
+    const isEvicted =
+      isUdp &&
+      pool.kind === "conntrack" &&
+      conntrackOf(pool.ns).limits.evictionCandidates(pool.limit) >= SURE_EVICTION;
     const perSecond = isReused || isEvicted ? Infinity : count / lingerSec;
     const timers = isUdp ? ["udp", "rest"] : ["rest"];
     const assumedTimers = pool.gatewayKey === undefined ? [] : assumedValues(pool.ns, timers);

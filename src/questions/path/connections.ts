@@ -1,13 +1,16 @@
 /** Finds how many connections the client can hold, by opening them. */
 
 import { sampleFailingRequest } from "../../check/search/request.ts";
+import type { NetNs } from "../../engine/core/net-ns.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { ipFamily } from "../../engine/wire/ip-address.ts";
 import { localPortCount } from "../../inspect/state/pools.ts";
 import { RANK } from "../../lab/samples.ts";
+import { indexBy } from "../../util/group-by.ts";
 import { type Budget, closeAndBudget, poolsById } from "./budgets.ts";
 import { wantedOf } from "./causes.ts";
 import { PAUSES_NS } from "./discovery.ts";
+import { endpoint } from "./entries.ts";
 import { EXAMINED_SEC } from "./idle.ts";
 import { countLimits, mayLimitRate } from "./meters.ts";
 import { dropOrigin, packetsOf, stateOrigin, traced } from "./origin.ts";
@@ -50,6 +53,15 @@ export function refusalOf(
     if (!probe.isAnswered || i === MAX_REFUSALS)
       return { ...dropOrigin(lab, packetsOf(probe, recorder)), ...measurement };
   }
+}
+
+/** Returns the source endpoints of the probes that have an entry in a namespace, also before any earlier NAT. */
+function sourcesTrackedIn({ lab, footprint }: Prober, ns: NetNs): Set<number> {
+  const entries = footprint.follow(lab);
+  const earlier = indexBy(entries, ({ nextSrc }) => nextSrc);
+  const sources = new Set(entries.flatMap((one) => (one.ns === ns ? one.src : [])));
+  for (const source of sources) for (const { src } of earlier.get(source) ?? []) sources.add(src);
+  return sources;
 }
 
 class Holder {
@@ -101,12 +113,15 @@ class Holder {
   /** A full conntrack table admits a new UDP flow in place of an older one. Returns the limit if that broke any. */
   dropEvicted(sinceNs: number): Capacity | null {
     const { prober, routes, held } = this;
-    const events = namespacesOn(routes).flatMap(({ history }) => history.events(sinceNs));
-    const eviction = events.find(({ kind }) => kind === "evicted");
-    if (eviction === undefined || !prober.isUdp) return null;
-    // The newest come first, because a reply to an evicted flow can evict another.
+    const evictionIn = ({ history }: NetNs) => history.events(sinceNs).find(({ kind }) => kind === "evicted");
+    const full = namespacesOn(routes).find(evictionIn);
+    if (full === undefined || !prober.isUdp) return null;
+    const eviction = evictionIn(full)!;
+    // The flows that it still has come first, because a reply to an evicted flow can evict another.
+    const kept = sourcesTrackedIn(prober, full);
+    const rank = ({ client }: Probe): number => (kept.has(endpoint(client.saddr, client.sport)) ? 0 : 1);
     this.held = held
-      .toReversed()
+      .toSorted((a, b) => rank(a) - rank(b))
       .filter((probe) => prober.deliver([probe], "server", MESSAGE_BYTES, 4 * prober.flightNs).length === 0);
     if (this.held.length === held.length) return null;
     return { ...stateOrigin(prober.lab, eviction), measured: true, symptom: "silence" };

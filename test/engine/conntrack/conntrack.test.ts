@@ -162,6 +162,7 @@ describe("connection tracking", () => {
   it("evicts an unassured entry from a full table, or drops the packet and logs it", () => {
     lab = makeLab();
     lab.ns.sysctl.set("net.netfilter.nf_conntrack_max", "2");
+    lab.ct.limits.buckets = 1;
     for (const port of [1, 2, 3]) udp("10.0.0.2", port, "10.0.0.9", 53);
     expect([lab.ct.count, lab.ct.stats.earlyDrop]).toEqual([2, 1]);
     for (const { conn } of conntrackList(lab.ns)) conn.status |= IPS_ASSURED;

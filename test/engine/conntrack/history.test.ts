@@ -28,6 +28,7 @@ test("an expiry has the timeout that was running, and not a later value of the s
 test("an eviction names the limit, and a flush the command", () => {
   const lab = makeLab();
   lab.ns.sysctl.set(MAX, "1");
+  lab.ct.limits.buckets = 1;
   send(lab, 5000);
   send(lab, 5001);
   conntrackFlush(lab.ns, 0);

@@ -88,21 +88,21 @@ test("an entry is gone at its timeout, even if the collector has not run yet", (
   const lab = makeLab();
   const conns = [1, 2, 3, 4].map((port) => send(lab, port)!);
   for (const conn of conns) lab.ct.setTimeout(conn, SEC / 2);
-  conns[1].status |= IPS_ASSURED;
+  for (const conn of conns) conn.status |= IPS_ASSURED;
+  lab.ct.limits.buckets = 1;
   lab.wait(0.5);
-  expect(send(lab, 1)!.id).not.toBe(conns[0].id);
-  expect([lab.ct.earlyDrop(), lab.ct.end(conns[2], CT_DELETED), lab.ct.end(conns[2], CT_DELETED)]).toEqual([
-    true,
-    true,
-    false,
-  ]);
-  expect([ports(lab), lab.ct.stats.earlyDrop]).toEqual([[4, 1], 0]);
+  const renewed = send(lab, 1)!;
+  expect(renewed.id).not.toBe(conns[0].id);
+  renewed.status |= IPS_ASSURED;
+  expect([lab.ct.end(conns[2], CT_DELETED), lab.ct.end(conns[2], CT_DELETED)]).toEqual([true, false]);
+  expect([lab.ct.earlyDrop(), lab.ct.count, lab.ct.stats.earlyDrop]).toEqual([true, 2, 0]);
   expect(lab.ns.history.events().map(({ kind }) => kind)).toEqual(["expired", "expired", "expired"]);
 });
 
-test("a full table evicts its oldest entry that is not assured, or else refuses the packet", () => {
+test("a full table evicts an entry that is not assured, or else refuses the packet", () => {
   const lab = makeLab();
   lab.ct.limits.max = 3;
+  lab.ct.limits.buckets = 1;
   for (const port of [1, 2, 3, 4]) send(lab, port)!.status |= port === 2 ? 0 : IPS_ASSURED;
   expect(ports(lab)).toEqual([1, 3, 4]);
   lab.pool.tracers++;
@@ -165,13 +165,12 @@ test("a packet whose entry was removed on its way is dropped", () => {
   expect([lab.ct.count, lab.ct.stats.insertFailed, lab.ns.history.events()]).toEqual([0, 1, []]);
 });
 
-test.each([
-  [63, true],
-  [64, false],
-])("after %i assured entries, an eviction finds the next one: %s", (count, finds) => {
+test("a small table with the usual buckets refuses new flows, as Linux 6.12 did 25 of 25", () => {
   const lab = makeLab();
-  for (let i = 0; i <= count; i++) send(lab, i + 1)!.status |= i < count ? IPS_ASSURED : 0;
-  expect(lab.ct.earlyDrop()).toBe(finds);
+  lab.ct.limits.max = 40;
+  for (let port = 1; port <= 1040; port++) track(lab, datagram(lab, port), HOOKS);
+  expect(lab.ct.stats.drop).toBeGreaterThan(970);
+  expect(lab.ct.stats.earlyDrop).toBeGreaterThan(0);
 });
 
 test("lasting connections do not stop the evictions of a table that fills its buckets", () => {

@@ -54,29 +54,21 @@ test.each([
   [
     "a table that evicts",
     [
-      localPorts(30),
-      "r$ iptables -t nat -A POSTROUTING -j MASQUERADE; sysctl -w net.netfilter.nf_conntrack_max=20",
+      localPorts(410),
+      "r$ iptables -t nat -A POSTROUTING -j MASQUERADE; sysctl -w net.netfilter.nf_conntrack_{max=400,buckets=512}",
     ],
     UDP,
     {
-      limit: { count: 20, machine: "r", measured: true, symptom: "silence" },
-      budgets: [
-        {
-          count: 30,
-          perSecond: Infinity,
-          capacity: { setting: "net.ipv4.ip_local_port_range", symptom: "error" },
-        },
-        ...Array(2).fill({
-          perSecond: Infinity,
-          lingerSec: 30,
-          capacity: { machine: "r", symptom: "silence" },
-        }),
-      ],
+      limit: { count: 400, machine: "r", measured: true, symptom: "silence" },
+      budgets: Array(3).fill({ perSecond: Infinity }),
     },
   ],
 ])("the open connections with %s", (_, lines, to, expected) => {
   const { prober, routes } = probed(lines, to);
-  expect(holdConnections(prober, routes, 0, 30)).toMatchObject({ wasRefused: true, ...expected });
+  expect(holdConnections(prober, routes, 0, to === UDP ? 410 : 30)).toMatchObject({
+    wasRefused: true,
+    ...expected,
+  });
 });
 
 test("a gateway's rate names its assumed rest", () => {
@@ -195,7 +187,7 @@ test("a gateway that rejects connections gives an error, and keeps the ports of 
   });
 });
 
-test("a conntrack table sets no rate for UDP, and one beside the path no limit", () => {
+test("a conntrack table that is too sparse to evict sets a rate for UDP, and one beside the path no limit", () => {
   const track = (name: string): string =>
     `${name}$ iptables -A INPUT -m conntrack --ctstate NEW; sysctl -w net.netfilter.nf_conntrack_max=50`;
   const { prober } = probed([track("srv"), track("srv2"), "r$ ping -c 1 srv2"], UDP);
@@ -207,7 +199,7 @@ test("a conntrack table sets no rate for UDP, and one beside the path no limit",
       perSecond,
     ]),
   ).toEqual([
-    ["srv", 50, Infinity],
+    ["srv", 50, 50 / 30],
     ["app", 28_232, Infinity],
   ]);
 });

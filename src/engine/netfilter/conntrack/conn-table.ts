@@ -88,6 +88,11 @@ export class ConnTable {
     return false;
   }
 
+  /** Returns a random number from 0 to 1, which a tuple selects. */
+  fraction({ src, dst, sport, dport, proto }: Tuple): number {
+    return (mix32(this.hash(src, dst, sport, dport, proto, 0) ^ sport) >>> 0) / 2 ** 32;
+  }
+
   /** Returns the ID of a random connection, which a tuple and `n` select. The table must not be empty. */
   sample({ src, dst, sport, dport, proto }: Tuple, n: number): number {
     const { slots, mask } = this;

@@ -5,6 +5,8 @@ import type { NatFtp } from "./helper/ftp.ts";
 import type { NatTftp } from "./helper/tftp.ts";
 
 const DEFAULT_MAX = 65536;
+/** Number of hash buckets in which Linux looks for an entry to evict. */
+const NF_CT_EVICTION_RANGE = 8;
 
 export class ConntrackLimits {
   /** Maximum number of entries per namespace. 0 means no limit. */
@@ -16,6 +18,11 @@ export class ConntrackLimits {
   /** The NAT helpers, which their modules install. */
   natFtp: NatFtp | null = null;
   natTftp: NatTftp | null = null;
+
+  /** Returns the mean number of entries that an eviction examines in a table of `count`. Each is hashed twice. */
+  evictionCandidates(count: number): number {
+    return (2 * NF_CT_EVICTION_RANGE * count) / this.buckets;
+  }
 
   /** Logs that a packet was dropped because the table is full. */
   warnFull(kernel: Kernel): void {

@@ -57,10 +57,8 @@ const DCCP_TIMEOUTS = [240, 240, 480, 480, 43200, 64, 64, 240];
 const GC_INTERVAL_NS = SEC;
 /** How far a pass over the whole table looks ahead. It is less than the usual timeouts, which would shorten it. */
 const GC_HORIZON_NS = 29 * SEC;
-/** Number of entries to scan for an eviction candidate when the table is full. */
-const EARLY_DROP_SCAN = 64;
-/** Number of hash buckets in which Linux looks for one. */
-const NF_CT_EVICTION_RANGE = 8;
+/** Bounds the cost of a packet that meets a full table with very few buckets. */
+const MAX_EVICTION_SAMPLES = 64;
 
 /** Counters of `conntrack -S` (struct ip_conntrack_stat). */
 export class ConntrackStats {
@@ -331,16 +329,16 @@ export class Conntrack {
   }
 
   /**
-   * Evicts an expired or unassured entry from a full table (early_drop). Returns false if the scan finds
-   * none.
+   * Evicts an expired or unassured entry from a full table (early_drop). Returns false if the few buckets
+   * that Linux searches for `tuple` have none.
    */
   earlyDrop(): boolean {
-    const { list, table } = this;
-    for (let i = 0, id = list.first; i < EARLY_DROP_SCAN && id !== NO_CONN; i++, id = list.next(id))
-      if (this.evict(id)) return true;
-    // The oldest entries may all be lasting connections. Linux hashes each entry twice, and searches random buckets.
-    const samples = Math.min((2 * NF_CT_EVICTION_RANGE * this.count) / this.limits.buckets, EARLY_DROP_SCAN);
-    for (let n = 1; n <= samples; n++) if (this.evict(table.sample(this.tuple, n))) return true;
+    const { table, tuple } = this;
+    const expected = this.limits.evictionCandidates(this.count);
+    // The number of entries in those buckets has a Poisson distribution.
+    if (table.fraction(tuple) < Math.exp(-expected)) return false;
+    const samples = Math.min(Math.ceil(expected), MAX_EVICTION_SAMPLES);
+    for (let n = 1; n <= samples; n++) if (this.evict(table.sample(tuple, n))) return true;
     return false;
   }
 

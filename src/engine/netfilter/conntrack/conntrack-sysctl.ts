@@ -117,6 +117,15 @@ function parseInteger(name: string, value: string, max: number): number {
   return number;
 }
 
+const BUCKETS_PER_PAGE = 512;
+
+/** The hash table takes whole pages (nf_ct_alloc_hashtable). */
+function parseBuckets(name: string, value: string): number {
+  const buckets = parseInteger(name, value, INT_MAX);
+  if (buckets === 0) throw new SysError("EINVAL", `${name} = ${value}`);
+  return Math.ceil(buckets / BUCKETS_PER_PAGE) * BUCKETS_PER_PAGE;
+}
+
 export class ConntrackSysctls implements SysctlProvider {
   private readonly ct: Conntrack;
 
@@ -170,7 +179,8 @@ export class ConntrackSysctls implements SysctlProvider {
       this.ct[timeout.table][timeout.index] = parseInteger(name, value, INT_MAX);
     } else if (Object.hasOwn(LIMITS, key)) {
       if (!this.isInitNs) throw new SysError("EACCES", name);
-      this.ct.limits[LIMITS[key as keyof typeof LIMITS]] = parseInteger(name, value, INT_MAX);
+      this.ct.limits[LIMITS[key as keyof typeof LIMITS]] =
+        key === "nf_conntrack_buckets" ? parseBuckets(name, value) : parseInteger(name, value, INT_MAX);
     } else if (key === "nf_conntrack_count") {
       throw new SysError("EACCES", name);
     } else if (key === "nf_log_all_netns") {
