@@ -132,6 +132,8 @@ test.each(["linux", "home", "aws-sg"] as const)("%s admits only the sources of a
   expect(admitted(53)).toEqual(["203.0.113.9"]);
   expect(admitted(54)).toHaveLength(2);
   lab.shell("lab", "set gw open=54/udp:n1@198.51.100.1,203.0.113.10,53/udp:n1@none");
+  // The tracked flow of a security group lasts until it times out.
+  if (like === "aws-sg") lab.shell("lab", "wait 31s");
   expect([admitted(53), admitted(54)]).toEqual([[], ["203.0.113.10"]]);
   expect(lab.shell("lab", "nat gw").stdout).toMatch(/^open +54.udp +to .* from 198.51.100.1, 203.0.113.10$/m);
 });

@@ -39,6 +39,8 @@ export interface DeviceOps {
   xmit(skb: Skb, dev: NetDevice): void;
   /** Returns the ns until the device can send again. Its qdisc is stopped for that long (netif_stop_queue). */
   busyNs?(dev: NetDevice): number;
+  /** Returns the preset of the cloud whose network the device is plugged into, or null. */
+  cloud?(dev: NetDevice): string | null;
   /** Called when the device goes up or down (ndo_open, ndo_stop). */
   open?(dev: NetDevice): void;
   stop?(dev: NetDevice): void;

@@ -26,6 +26,8 @@ export interface NicPort {
   transmit(skb: Skb): void;
   /** The ns until the link is free. Default: 0. */
   readonly txWaitNs?: number;
+  /** The preset of the cloud that the port belongs to. */
+  readonly cloud?: string | null;
   /** Delivers the frames that were held while the machine was paused. */
   release(): void;
 }
@@ -63,7 +65,13 @@ class Nic {
   }
 }
 
-const nicOps: DeviceOps = { kind: "nic", reads: "path", xmit: nicXmit, busyNs: nicBusyNs };
+const nicOps: DeviceOps = {
+  kind: "nic",
+  reads: "path",
+  xmit: nicXmit,
+  busyNs: nicBusyNs,
+  cloud: (dev) => (dev.priv as Nic).port?.cloud ?? null,
+};
 
 /** Creates a NIC that is down and unplugged. The MAC address is given as its upper 16 and lower 32 bits. */
 export function nicCreate(

@@ -134,6 +134,10 @@ export abstract class SwitchPort implements EventSink {
     this.departures = new Lane(segment.sim, segment);
   }
 
+  get cloud(): string | null {
+    return this.segment.cloud;
+  }
+
   /** How long a frame from the far end would now wait for the link, in ns. A qdisc's backlog is not included. */
   get txWaitNs(): number {
     return Math.max(this.tx.freeNs - this.segment.sim.now, 0);
@@ -297,6 +301,8 @@ export class Segment implements EventSink {
   readonly ports: SegmentPort[] = [];
   readonly sim: Sim;
   filter: PortFilter | null = null;
+  /** The preset of its gateway, if it stands for a cloud's network. */
+  cloud: string | null = null;
   /** All ports, including those that lead outside the network. */
   private readonly allPorts: SwitchPort[] = [];
   private readonly prng: Prng;

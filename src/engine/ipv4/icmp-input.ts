@@ -3,6 +3,7 @@
  * transports.
  */
 
+import { noteFlooded } from "../core/cloud-multicast.ts";
 import { DROP, type DropReason } from "../core/drop-reason.ts";
 import { RTN_BROADCAST, RTN_MULTICAST } from "../core/dst.ts";
 import type { NetNs } from "../core/net-ns.ts";
@@ -76,7 +77,9 @@ function icmpRcv(skb: Skb): void {
   }
   switch (type) {
     case ICMP_ECHO:
-      if (net.sysctls.icmpEchoIgnoreAll === 0) icmpEcho(ns, skb);
+      if (net.sysctls.icmpEchoIgnoreAll !== 0) break;
+      noteFlooded(skb);
+      icmpEcho(ns, skb);
       break;
     case ICMP_DEST_UNREACH:
     case ICMP_SOURCE_QUENCH:

@@ -1,5 +1,6 @@
 /** ICMPv6 input (icmpv6_rcv and icmpv6_notify in net/ipv6/icmp.c). */
 
+import { noteFlooded } from "../core/cloud-multicast.ts";
 import { DROP } from "../core/drop-reason.ts";
 import { RTN_MULTICAST } from "../core/dst.ts";
 import type { Skb } from "../core/skb.ts";
@@ -35,7 +36,10 @@ function icmpv6Rcv(skb: Skb): void {
     return;
   }
   if (icmpv6IsError(type)) notify(net, skb, type);
-  else if (type === ICMPV6_ECHO_REQUEST && answersEcho(net, skb)) icmpv6EchoReply(net, skb);
+  else if (type === ICMPV6_ECHO_REQUEST && answersEcho(net, skb)) {
+    noteFlooded(skb);
+    icmpv6EchoReply(net, skb);
+  }
   skb.consume();
 }
 

@@ -1,5 +1,6 @@
 /** The backup daemon, which stores the connections of another director (sync_thread_backup in ip_vs_sync.c). */
 
+import { type MulticastUse, noteFlooded } from "../core/cloud-multicast.ts";
 import { DROP } from "../core/drop-reason.ts";
 import { rec } from "../core/flow-cache/recorder.ts";
 import type { NetDevice } from "../core/net-device.ts";
@@ -17,6 +18,12 @@ import { setInactive, stateCount, tcpTimeoutSec } from "./ip-vs-proto.ts";
 import { type ForwardMethod, IP_VS_CONN_F_DROUTE, IP_VS_CONN_F_TUNNEL, type IpvsDest } from "./service.ts";
 import type { SyncConfig } from "./sync-master.ts";
 import { readMessage, type SyncEntry } from "./sync-message.ts";
+
+const SYNC: MulticastUse = {
+  what: "IPVS's multicast",
+  effect: "failover",
+  remedy: "synchronise through a tunnel",
+};
 
 const TEMPLATE_TIMEOUT_SEC = 180;
 /** A record holds jiffies in 32 bits. This is more than ipvsadm can set. */
@@ -56,6 +63,7 @@ export class SyncBackup {
       skb.drop(DROP.IPVS_SYNC_IGNORED);
       return true;
     }
+    noteFlooded(skb, SYNC);
     if (skb.trace !== null) skb.trace.add(TRACE_LOCAL, 0, 0, this.sk);
     skb.consume();
     // A cached flow may have passed by IPVS, because its connection was unknown.

@@ -6,6 +6,7 @@ import type { NetNs } from "../core/net-ns.ts";
 import { addressAdd, addressDel, addressesOf } from "../ctl/address.ts";
 import { conntrackFlush } from "../ctl/conntrack.ts";
 import { nicOf } from "../drivers/nic.ts";
+import { IPPROTO_TCP, IPPROTO_UDP } from "../wire/ipv4.ts";
 import { GatewayHooks } from "./hooks.ts";
 import type { Opening } from "./hosts.ts";
 import { Ip6Firewall } from "./ip6-firewall.ts";
@@ -94,13 +95,16 @@ export class NatGateway {
         session.flush();
   }
 
-  /** Changes the settings. Sessions survive unless their port closes, or the preset or a public address changes. */
+  /** Changes the settings. Sessions end if the preset or a public address changes, and on most gateways if their port closes. */
   configure(settings: GatewaySettings): void {
     const before = this.settings;
     const addresses = (one: GatewaySettings): string => JSON.stringify([one.public, one.mapping === "none"]);
     if (settings.preset !== before.preset || addresses(settings) !== addresses(before)) this.flush();
-    for (const closed of missingFrom(settings.open, before.open)) this.close(...closed);
-    for (const closed of missingFrom(settings.open6, before.open6)) this.ip6?.close(...closed);
+    const endsFlows = ({ proto, sources }: Opening): boolean =>
+      !before.traits.keepsTracked || (sources === null && (proto === IPPROTO_TCP || proto === IPPROTO_UDP));
+    for (const closed of missingFrom(settings.open, before.open.filter(endsFlows))) this.close(...closed);
+    for (const closed of missingFrom(settings.open6, before.open6.filter(endsFlows)))
+      this.ip6?.close(...closed);
     // Conntrack would keep delivering a sender's packets to the gateway itself, as it did while the port was closed.
     for (const opened of missingFrom(before.open, settings.open)) forgetInbound(this.outside, ...opened);
     const leavesRules = usesRules(before) && !usesRules(settings);

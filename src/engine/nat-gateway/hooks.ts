@@ -19,7 +19,7 @@ import { IPSKB_XFRM_TRANSFORMED, type Skb } from "../core/skb.ts";
 import { ipRouteMeHarder } from "../ipv4/ip-output.ts";
 import { IPPROTO_ICMP, ipDaddr, ipIsFragment, ipProtocol, ipSaddr } from "../wire/ipv4.ts";
 import { dropPacket } from "./decision.ts";
-import { enforceMtu } from "./mtu.ts";
+import { crossLink, enforceMtu } from "./mtu.ts";
 import { rewriteEnd } from "./packet.ts";
 import { screen } from "./screen.ts";
 import type { SessionTable } from "./session-table.ts";
@@ -152,11 +152,12 @@ export class GatewayHooks {
   private hairpin(skb: Skb): Verdict {
     const { translator } = this;
     const { flow } = translator;
-    const { preset, hairpin } = this.table.settings;
+    const { preset, hairpin, traits } = this.table.settings;
     if (ipIsFragment(skb.view, skb.netOff) && !this.screens(skb, true)) return NF_STOLEN;
     if (!translator.read(skb, false)) return NF_STOLEN;
     if (!(hairpin && flow.isIcmpError) && !translator.leadsInside()) return NF_ACCEPT;
     if (!hairpin) return dropPacket(skb, preset, "hairpin", { key: "hairpin" });
+    if (traits.isCloud && !crossLink(skb, this.outside)) return NF_STOLEN;
     if (!this.screens(skb, true) || !translator.read(skb, true) || translator.outbound(skb) !== NF_ACCEPT)
       return NF_STOLEN;
     const { addr, port } = flow;

@@ -84,11 +84,13 @@ export class MemberFilter implements PortFilter {
     this.inside = inside;
   }
 
-  /** Starts or stops filtering, as the settings say. */
+  /** Applies the settings to the segment. */
   install(): void {
     const segment = segmentOf(this.dev);
     if (segment === null) return;
-    if (this.table.settings.members === "filtered") segment.filter = this;
+    const { preset, traits, members } = this.table.settings;
+    segment.cloud = traits.isCloud ? preset : null;
+    if (members === "filtered") segment.filter = this;
     else if (segment.filter === this) segment.filter = null;
   }
 

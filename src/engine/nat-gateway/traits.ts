@@ -18,6 +18,10 @@ export interface Traits {
   /** Whether TCP has a mapping for each destination, so that the preset's `mapping` applies only to UDP. */
   readonly mapsTcpByPort: boolean;
   readonly tracksOpenPorts: boolean;
+  /** Whether a tracked connection outlasts the rule that admitted it. */
+  readonly keepsTracked: boolean;
+  /** Whether its site is a virtual network, which has no multicast, and whose public addresses are beyond its border. */
+  readonly isCloud: boolean;
   readonly carriesIp6: boolean;
   readonly publicLimits: PublicLimits | null;
 }
@@ -27,6 +31,8 @@ const USUAL: Traits = {
   answersPings: true,
   mapsTcpByPort: false,
   tracksOpenPorts: true,
+  keepsTracked: false,
+  isCloud: false,
   carriesIp6: true,
   publicLimits: null,
 };
@@ -38,10 +44,12 @@ const AZURE_PUBLIC: PublicLimits = {
 };
 
 const TRAITS: Readonly<Partial<Record<NatPreset, Partial<Traits>>>> = {
-  "aws-nat": { mtu: 8500, answersPings: false },
-  "aws-sg": { tracksOpenPorts: false },
-  "azure-nat": { carriesIp6: false, publicLimits: AZURE_PUBLIC },
-  "azure-lb": { mapsTcpByPort: true, publicLimits: AZURE_PUBLIC },
+  "aws-nat": { isCloud: true, mtu: 8500, answersPings: false },
+  "aws-sg": { isCloud: true, tracksOpenPorts: false, keepsTracked: true },
+  "azure-nat": { isCloud: true, carriesIp6: false, publicLimits: AZURE_PUBLIC },
+  "azure-lb": { isCloud: true, mapsTcpByPort: true, publicLimits: AZURE_PUBLIC },
+  "gcp-nat": { isCloud: true },
+  "gcp-firewall": { isCloud: true },
 };
 
 export const traitsOf = (preset: NatPreset): Traits => ({ ...USUAL, ...TRAITS[preset] });

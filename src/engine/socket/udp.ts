@@ -1,5 +1,6 @@
 /** UDP input (udp_rcv, udp_queue_rcv_skb and __udp4_lib_err in net/ipv4/udp.c). */
 
+import { noteFlooded } from "../core/cloud-multicast.ts";
 import { DROP } from "../core/drop-reason.ts";
 import { RTN_BROADCAST, RTN_MULTICAST } from "../core/dst.ts";
 import { applyLazyCipher } from "../core/flow-cache/lazy-encap.ts";
@@ -66,6 +67,8 @@ function udpMcastDeliver(net: UdpNet, skb: Skb, saddr: number, daddr: number): v
   const dport = udpDport(skb.view, skb.transOff);
   let sk = net.nextMatch(null, saddr, sport, daddr, dport, skb.dev);
   while (sk !== null) {
+    // The kernel's own receivers know better what depends on their messages.
+    if ((sk as UdpSock).encapRcv === null) noteFlooded(skb);
     const next = net.nextMatch(sk, saddr, sport, daddr, dport, skb.dev);
     if (next === null) {
       udpQueueRcvSkb(skb, sk as UdpSock);

@@ -1,5 +1,6 @@
 /** The state of VXLAN devices and of a namespace's VXLAN sockets (include/net/vxlan.h, RFC 7348). */
 
+import type { CloudMulticast } from "../core/cloud-multicast.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import type { UdpSock } from "../socket/udp-sock.ts";
@@ -82,6 +83,8 @@ export class VxlanDev {
   readonly fdb: VxlanFdb;
   /** The multicast group that it has joined while it is up, with the list of its lower device. */
   membership: { readonly groups: number[]; readonly group: number } | null = null;
+  /** Set while it finds its peers only through a multicast group in a cloud. */
+  cloudGroup: CloudMulticast | null = null;
   /** The numbers of L2MISS (unknown MAC address) and L3MISS (unknown ARP target) notifications. */
   l2Misses = 0;
   l3Misses = 0;

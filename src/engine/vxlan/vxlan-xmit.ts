@@ -1,5 +1,6 @@
 /** The VXLAN transmit path (vxlan_xmit and vxlan_xmit_one in drivers/net/vxlan/vxlan_core.c). */
 
+import { CloudMulticast, cloudOf, type MulticastUse } from "../core/cloud-multicast.ts";
 import { countRx, countTx } from "../core/dev.ts";
 import { DROP } from "../core/drop-reason.ts";
 import { type Dst, RTN_LOCAL, RTN_MULTICAST } from "../core/dst.ts";
@@ -35,7 +36,7 @@ import {
   ethTypeBefore,
 } from "../wire/ethernet.ts";
 import { ipDaddr, ipTos, ipTtl, isIp6Header } from "../wire/inet.ts";
-import { IP6_LOOPBACK, ipNeedsZone } from "../wire/ip-address.ts";
+import { IP6_LOOPBACK, ipIsMulticast, ipNeedsZone } from "../wire/ip-address.ts";
 import { IP_DF, IPPROTO_UDP, ipFragOff } from "../wire/ipv4.ts";
 import { setUdpCheck, UDP_HLEN, writeUdp } from "../wire/udp.ts";
 import { VXLAN_HLEN, vxlanWrite } from "../wire/vxlan.ts";
@@ -49,6 +50,12 @@ import { vxlanSnoop } from "./vxlan-snoop.ts";
 const VXLAN_DF_SET = 1;
 const VXLAN_DF_INHERIT = 2;
 const INADDR_LOOPBACK = 0x7f000001;
+
+const GROUP: MulticastUse = {
+  what: "VXLAN's multicast",
+  effect: "filters",
+  remedy: "list the peers with `bridge fdb append`",
+};
 
 /** Transmits a frame with `data` at the inner Ethernet header (ndo_start_xmit). Consumes the packet. */
 export function vxlanXmit(skb: Skb, dev: NetDevice): void {
@@ -70,8 +77,18 @@ export function vxlanXmit(skb: Skb, dev: NetDevice): void {
     return;
   }
   const { remotes } = entry;
+  if ((dstHi & 0x100) !== 0 || ipIsMulticast(remotes[0].ip)) watchGroup(vxlan, remotes);
+  if (vxlan.cloudGroup !== null && (dstHi & 0x100) === 0) vxlan.cloudGroup.meet();
   for (let i = 1; i < remotes.length; i++) vxlanXmitOne(vxlan, skb.clone(), remotes[i]);
   vxlanXmitOne(vxlan, skb, remotes[0]);
+}
+
+/** Unicast frames depend on what a flood has taught the device and its hosts, however long ago that was. */
+function watchGroup(vxlan: VxlanDev, remotes: readonly VxlanRdst[]): void {
+  const lower = remotes[0].via ?? vxlan.cfg.lower;
+  if (remotes.length === 1 && ipIsMulticast(remotes[0].ip) && lower !== null && cloudOf(lower) !== null)
+    vxlan.cloudGroup ??= new CloudMulticast(lower, GROUP);
+  else vxlan.cloudGroup = null;
 }
 
 /** Encapsulates a frame for one VTEP and sends it in the underlay. Consumes the packet. */

@@ -1,5 +1,7 @@
 /** The state machine of one virtual router (RFC 3768 section 6.4), with keepalived's FAULT state. */
 
+import { cloudOf } from "../../../engine/core/cloud-multicast.ts";
+import type { HookEntry } from "../../../engine/core/hooks.ts";
 import { addressDel, addressesOf, addressReplace } from "../../../engine/ctl/address.ts";
 import { arpSend } from "../../../engine/ipv4/arp.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
@@ -10,6 +12,7 @@ import { ipSaddr } from "../../../engine/wire/ipv4.ts";
 import type { ProgramEvent } from "../../../host/program-event.ts";
 import { SysError } from "../../../util/errors.ts";
 import { advertisement, priorityOf, VRRP_GROUP } from "./advertisement.ts";
+import { cloudWatch } from "./cloud-watch.ts";
 import type { InstanceConfig, VrrpState } from "./config.ts";
 import type { SyncDaemons } from "./sync-daemon.ts";
 import { TrackedScript } from "./tracked-script.ts";
@@ -42,6 +45,7 @@ export class VrrpInstance {
   private timerNs = NEVER;
   private garpNs = NEVER;
   private ipId = 0;
+  private watch: HookEntry | null = null;
 
   constructor(config: InstanceConfig, sk: RawSock, host: InstanceHost) {
     this.config = config;
@@ -165,12 +169,18 @@ export class VrrpInstance {
   }
 
   private removeAddresses(): void {
+    if (this.watch !== null) this.sk.ns.hooks.unregister(this.watch);
+    this.watch = null;
     for (const { dev, local, prefixLen } of this.config.addresses)
       this.attempt(() => addressDel(dev, local, prefixLen));
   }
 
   private advertise(priority: number): void {
-    const { peers, intervalSec } = this.config;
+    const { dev, peers, intervalSec } = this.config;
+    if (this.watch === null && peers.length === 0 && cloudOf(dev) !== null) {
+      this.watch = cloudWatch(this.config);
+      this.sk.ns.hooks.register(this.watch);
+    }
     this.ipId = (this.ipId % 0xffff) + 1;
     for (const to of peers.length === 0 ? [VRRP_GROUP] : peers) {
       const packet = advertisement(this.config, priority, this.source, to, this.ipId);
