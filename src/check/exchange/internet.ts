@@ -13,6 +13,7 @@ import type { Lab } from "../../lab/lab.ts";
 import {
   type Attachment,
   attachmentsIn,
+  isNatGateway,
   isPrivate,
   isRouter,
   routeTo,
@@ -76,7 +77,7 @@ export class Internet {
       if (own === undefined || hop.gateway === 0) return null;
       if (next !== undefined) {
         // Labs often give the gateway's address to a client.
-        if (!isRouter(lab, next.machine) && !this.hosts.includes(next.dev.ns))
+        if (!this.leadsOutward(next.dev.ns) && !this.hosts.includes(next.dev.ns))
           return this.beside(own, uplink, routers);
         // A router that the import has invented knows only the networks that the dumps route through it.
         const near = ns !== host && this.isInvented(next.machine) ? this.beside(own, uplink, routers) : null;
@@ -123,6 +124,26 @@ export class Internet {
     );
   }
 
+  /**
+   * Reports whether a machine at a gateway's address is meant to be the path to the internet, even if forwarding is off.
+   * A second NIC alone does not show that, because a client can be on several of the cluster's networks.
+   */
+  private leadsOutward(ns: NetNs): boolean {
+    const { lab } = this;
+    const { name } = ns.kernel;
+    if (!isRouter(lab, name)) return false;
+    const { forward, imported } = lab.spec.machines.find((one) => one.name === name)!;
+    if (forward || imported || ns.sysctl.get("net.ipv4.ip_forward") === "1" || isNatGateway(lab, name))
+      return true;
+    return attachmentsIn(ns).some(({ dev }) => this.isBeyondHosts(dev));
+  }
+
+  /** Reports whether an interface is on a segment to which none of the hosts is attached. */
+  private isBeyondHosts(dev: NetDevice): boolean {
+    const link = this.linkOf(dev);
+    return link.length > 0 && !link.some((one) => this.hosts.includes(one.dev.ns));
+  }
+
   private isInvented(machine: string): boolean {
     return this.lab.spec.machines.some(({ name, isInvented }) => isInvented && name === machine);
   }
@@ -157,9 +178,8 @@ export class Internet {
   private extend(ns: NetNs): void {
     const { lab } = this;
     const outer = attachmentsIn(ns).find(({ dev, addr }) => {
-      const link = this.linkOf(dev);
       const isOutward = !isPrivate(addr) || lab.gateways.get(ns.kernel.name)?.outside === dev;
-      return isOutward && dev.isUp && link.length > 0 && !link.some((one) => this.hosts.includes(one.dev.ns));
+      return isOutward && dev.isUp && this.isBeyondHosts(dev);
     });
     if (outer !== undefined && !this.isInvented(ns.kernel.name) && this.beside(outer, outer.dev, []) !== null)
       return;
