@@ -78,7 +78,7 @@ function openingClient({ live, results }: LabFileRun, { stillFails }: ColdFailur
       return !stillFails();
     });
   // Its arguments may hold a password.
-  return opener && `The set-up's \`${opener.args[0]}\` on ${placeText(opener)}`;
+  return opener && `The lab file's \`${opener.args[0]}\` on ${placeText(opener)}`;
 }
 
 function openerText(run: LabFileRun, failure: ColdFailure): string {
@@ -88,7 +88,7 @@ function openerText(run: LabFileRun, failure: ColdFailure): string {
     peers.some(({ machine }) => failure.loss?.machines.includes(machine)),
   );
   return tunnel === undefined
-    ? "Packets during the set-up had opened the path"
+    ? "Earlier packets in the lab had opened the path"
     : `The first handshake of ${tunnel.name}, before the lab's commands, had opened the path`;
 }
 

@@ -175,7 +175,7 @@ export class ClusterGoal implements Goal<ClusterState> {
 
   relapse({ lab }: Trial): string | undefined {
     const { shut, relay } = this.entrancesIn(lab) ?? {};
-    return shut || relay ? "after a restart, clients have no entrance" : undefined;
+    return shut || relay ? "after a restart, outside clients cannot reach the published ports" : undefined;
   }
 
   /** Returns, as a clause, why a cluster without findings is worse off than before. */
