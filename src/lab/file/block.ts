@@ -24,7 +24,7 @@ const TRAILING_COMMENT = /\s{2,}\/\/.*$/;
  * The maximum length of a multi-line command. The text is parsed again for each added line, and output can be
  * long.
  */
-const MAX_COMMAND_LINES = 500;
+export const MAX_COMMAND_LINES = 500;
 
 /** The lines of a code block, without the indentation of its fence. */
 export interface Block {
@@ -150,8 +150,11 @@ function withClosingLines(
 ): CommandText {
   let { text, next } = first;
   const end = Math.min(lines.length, next + MAX_COMMAND_LINES);
-  while (needsContinuation(text)) {
+  // Parsing a here-document again after each of its lines would take quadratic time.
+  let delimiter = /^[^#'"\\<]*<< ?(['"]?)([A-Z]+)\1$/.exec(text)?.[2];
+  while (delimiter !== undefined || needsContinuation(text)) {
     if (next === end || isCommand(next)) return first;
+    if (delimiter !== undefined && lines[next].includes(delimiter)) delimiter = undefined;
     text += `\n${lines[next++]}`;
   }
   return { text, next };
