@@ -35,6 +35,7 @@ import type { Facts, Premises } from "../deployment/facts.ts";
 import { contentsOf, workloadsOf } from "./contents.ts";
 import {
   addressOptions,
+  followTunnel,
   interfaceOf,
   needsExternalIp,
   newInterfaceOf,
@@ -175,6 +176,7 @@ class K3sDeployment implements Deployment {
     const options = this.optionsFor(layout, moved);
     const nodes = this.nodes.filter((node) => isSwitched || Object.keys(options.get(node)!).length > 0);
     const restarts = this.inTurn(nodes, (node) => [
+      ...(layout.newTunnel === undefined ? [] : followTunnel(node, layout.newTunnel, this.unitOf(node))),
       ...writeOptions(node, options.get(node)!),
       ...(this.isHosted || !moved.includes(node) ? [] : this.annotation(node, layout)),
       ...this.restartStep(node),
@@ -351,8 +353,12 @@ class K3sDeployment implements Deployment {
     });
   }
 
+  private unitOf(node: KubeNode): string {
+    return this.isServer(node) ? "k3s" : "k3s-agent";
+  }
+
   private restartStep(node: KubeNode): Step[] {
-    const unit = this.isServer(node) ? "k3s" : "k3s-agent";
+    const unit = this.unitOf(node);
     return run("daemon", node.name, unit, "systemctl", "restart", unit);
   }
 

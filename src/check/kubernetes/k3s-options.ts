@@ -4,7 +4,7 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import { addressesOf } from "../../engine/ctl/address.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { lastingUntil, type Step, step, withTests } from "../../inspect/fix/remedy.ts";
-import { absent, allOf, command, newFile, printLines } from "../../inspect/fix/shell-line.ts";
+import { absent, allOf, anyOf, command, newFile, printLines } from "../../inspect/fix/shell-line.ts";
 import { DROP_INS } from "../../kube/node/k3s-config.ts";
 import type { KubeNode } from "../../kube/node/node.ts";
 import { attachmentsIn } from "../../lab/network/underlay.ts";
@@ -61,6 +61,25 @@ export function writeOptions(node: KubeNode, options: Options): Step[] {
   const line = allOf(command("mkdir", "-p", DROP_INS), newFile(printLines(lines), path));
   const tests = { needs: [absent(path)], present: command("test", "-e", path) };
   return lines.length === 0 ? [] : lastingUntil([], withTests(step("file", node.name, path, line), tests));
+}
+
+/**
+ * Returns the setting of wg-quick that restarts a running k3s, because Linux deletes flannel.1 with its tunnel. `PartOf=`
+ * would leave k3s stopped after a stop and a start. k3s is ordered after the tunnel, so waiting for it would deadlock.
+ * The tunnel must also start where k3s is not installed.
+ */
+export const restartHook = (unit: string): string =>
+  `PostUp = systemctl --no-block try-restart ${unit} || true`;
+
+/** Adds that setting to a plan's running tunnel. At the tunnel's first start, it would have restarted all servers at once. */
+export function followTunnel({ name }: KubeNode, device: string, unit: string): Step[] {
+  const path = `/etc/wireguard/${device}.conf`;
+  const line = anyOf(
+    command("grep", "-q", "try-restart", path),
+    // The second line is within `[Interface]`. A plan keeps a copy of each file that it edits.
+    command("sed", "-i.meshwire", `2a ${restartHook(unit)}`, path),
+  );
+  return lastingUntil([], step("file", name, path, line));
 }
 
 /** Returns the step that fails, and prints their names, if the node's unit has flags that would beat these options. */

@@ -6,6 +6,8 @@ import { NotModelledError, UsageError } from "../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../command/tool.ts";
 import { controlUnit } from "../command/unit.ts";
 
+const SUCCESS: ToolOutput = { stdout: "", stderr: "", status: 0 };
+
 /** Both names work on every node, because installers differ. */
 export const isK3sUnit = (given: string, { machine }: ToolContext): boolean =>
   /^k3s(?:-agent)?(?:\.service)?$/.test(given) && clusterOf(machine) !== null;
@@ -13,7 +15,7 @@ export const isK3sUnit = (given: string, { machine }: ToolContext): boolean =>
 function restart(cluster: Cluster, name: string, { machine }: ToolContext): ToolOutput {
   try {
     cluster.restartK3s(cluster.nodeOf(machine.name)!, name === "k3s-agent");
-    return { stdout: "", stderr: "", status: 0 };
+    return SUCCESS;
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     const failure = `Job for ${name}.service failed because the control process exited with error code.`;
@@ -26,7 +28,9 @@ export function* controlK3s(verb: string, given: string, context: ToolContext): 
   const name = given.replace(/\.service$/, "");
   const cluster = clusterOf(context.machine)!;
   const { isUp } = cluster.nodeOf(context.machine.name)!;
-  if (verb === "restart" || (verb === "start" && !isUp)) return restart(cluster, name, context);
+  if (verb === "try-restart" && !isUp) return SUCCESS;
+  if (verb === "restart" || verb === "try-restart" || (verb === "start" && !isUp))
+    return restart(cluster, name, context);
   if (verb === "stop" || verb === "disable")
     throw new NotModelledError(`systemctl ${verb} ${name}; use restart, or \`lab$ crash\``);
   const unit = { name, description: "Lightweight Kubernetes", docs: [], start: ["true"] };

@@ -514,6 +514,20 @@ test("a new interface ties etcd to the InternalIP, and a new data path alone is 
   expect(deployment.move({ ...layout, addresses }, () => true)[1].title).toMatch(/let n1 announce 10.9.0.1$/);
 });
 
+test("a move into a new tunnel adds one line to its file, which restarts k3s", () => {
+  const live = startCluster({
+    orchestrator: "kubernetes",
+    nodes: 1,
+    commands: ["n1$ printf '%s\\n' '[Interface]' 'MTU = 1420' '[Peer]' >/etc/wireguard/wg0.conf"],
+  });
+  const deployment = deploymentIn(live.lab);
+  const layout = { ...layoutOf(deployment, { n1: "10.8.0.1" }), newTunnel: "wg0" };
+  const [{ line }] = deployment.move(layout, () => true)[1].steps;
+  expect(live.shell("n1", `${line}; ${line}; cat /etc/wireguard/wg0.conf`).stdout).toBe(
+    "[Interface]\nMTU = 1420\nPostUp = systemctl --no-block try-restart k3s-agent || true\n[Peer]\n",
+  );
+});
+
 test("a node that announces another address needs an option to return to its own", () => {
   const [n1] = builtCluster(lab)!.nodes;
   const layout = layoutOf(deploymentIn(lab));
