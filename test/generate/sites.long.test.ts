@@ -54,8 +54,8 @@ describe.each(["swarm", "k3s"] as const)("%s", (cluster) => {
   ] as const)("is a valid and narrow file %s, for every gateway", (connect) => {
     for (const kind of [...PRESET_NAMES, "azure-vm", "public"]) {
       const text = sitesLab("lab", { site: [`${kind}:25`, kind], cluster, connect });
-      // A quoted line of a boot script cannot be broken.
-      expect(text.replaceAll(/'iptables .*'|-s \S+/g, "")).not.toMatch(/.{81}/);
+      // A rule's list of sources cannot be broken.
+      expect(text.replaceAll(/-s \S+/g, "")).not.toMatch(/.{81}/);
       expect(() => loadLabFile("lab.md", text, null)).not.toThrow();
     }
   });
@@ -65,7 +65,7 @@ test.each([
   "direct",
   "wireguard",
 ] as const)("a stranger reaches only the published port, %s and after a reboot", (connect) => {
-  const { live } = play({ site: ["aws-sg,home,public"], cluster: "swarm", connect });
+  const { live } = play({ site: ["aws-sg,pfsense,public"], cluster: "swarm", connect });
   for (const command of ["crash c1", "boot c1", "wait 60s"]) live.shell("lab", command);
   const counted = "iptables -t security -I INPUT -s 203.0.113.250";
   const targets = { a1: "203.0.113.11", b1: "203.0.113.3", c1: "203.0.113.13" };
@@ -79,6 +79,37 @@ test.each([
     );
     expect(live.shell("client", `curl -sS -m 5 ${address}:8080`).stdout).toContain("Hostname: ");
   }
+});
+
+test("each file is one guarded here-document, also that of a hub with many peers", () => {
+  const text = sitesLab("lab", { site: ["public,cgnat:125"], cluster: "k3s", connect: "wireguard" });
+  const { commands } = loadLabFile("lab.md", text, null).labFile;
+  const writes = commands.filter((one) => one.text.includes("cat >"));
+  expect(writes).toHaveLength(4 * 126);
+  for (const one of writes) expect(one.text).toMatch(/set -C; cat > \S+ <<'?EOF'?\n.*\nEOF$/s);
+});
+
+test("k3s follows its tunnel through a restart, a stop and a reboot", () => {
+  const { live } = play({ site: ["aws-sg,home"], cluster: "k3s", connect: "wireguard" });
+  const tunnel = (node: string, verb: string) => [node, `systemctl ${verb} wg-quick@wg-mesh`];
+  for (const events of [
+    [tunnel("a1", "restart")],
+    [tunnel("b1", "stop"), ["lab", "wait 60s"], tunnel("b1", "start")],
+    ["crash a1", "boot a1"].map((event) => ["lab", event]),
+  ]) {
+    for (const [machine, command] of events) expect(live.shell(machine, command).status).toBe(0);
+    live.shell("lab", "wait 60s");
+    expect(checkLab(live.lab).findings.map(evidenceText)).toEqual([]);
+  }
+});
+
+test.each(["aws-sg", "public"])("%s admits a home at its next public address", (kind) => {
+  const { live } = play({ site: [kind, "home"], cluster: "swarm", connect: "wireguard" });
+  const renumber = "ip addr flush dev eth1 && ip addr add 203.0.113.99/24 dev eth1";
+  expect(live.shell("gw-b", renumber).status).toBe(0);
+  for (const command of ["nat gw-b flush", "wait 60s"]) live.shell("lab", command);
+  expect(live.shell("a1", "wg show wg-mesh endpoints").stdout).toContain("203.0.113.99:");
+  expect(checkLab(live.lab).findings.map(evidenceText)).toEqual([]);
 });
 
 test("a direct lab names the command for the same sites with a tunnel", () => {

@@ -4,7 +4,7 @@ import { sitesLab } from "../../src/generate/sites/lab-text.ts";
 import { expectText } from "../support/expect-text.ts";
 
 /** The lines of the commands that depend on how the sites are connected. */
-const DECIDED = /^## |agents join|-addr |:2377$|mtu|^\w+\$ iptables|^> .*--dport/;
+const DECIDED = /^## |agents join|-addr |:2377$|mtu|^iptables| -j |^Endpoint|^PostUp|\$ ping/;
 
 test.each([
   ["swarm", "direct", "aws-sg:2,pfsense:2,public"],
@@ -18,6 +18,28 @@ test.each([
   const lines = sections.flatMap((section) => section.split("\n")).filter((line) => DECIDED.test(line));
   for (const site of sites.split(",")) expect(head).toContain(`(${site.split(":")[0]})`);
   expectText(head + lines.join("\n"), cluster === "k3s" ? "control-plane: a1" : "profile: docker-29");
+});
+
+test.each([
+  ["aws-sg,home", "wireguard", ["51820/udp: a1"]],
+  ["cgnat,pfsense", "wireguard", ["51820/udp: b1"]],
+  ["home,home", "wireguard", ["51820/udp: a1", "51820/udp: b1"]],
+  ["aws-sg,aws-nat", "wireguard", []],
+  ["aws-sg,home", "direct", []],
+  ["aws-sg,home", "ipsec", []],
+] as const)("%s with %s opens %j to all, besides the published port", (sites, connect, entries) => {
+  const text = sitesLab("lab", { site: [sites], cluster: "swarm", connect });
+  expect(text.match(/(?<= )(?!8080)\d+\/\w+: [^{].*/g) ?? []).toEqual(entries);
+  expect(text.replaceAll("\n", " ").includes("WireGuard answers only its peers")).toBe(entries.length > 0);
+});
+
+test("a home calls a site whose address is fixed, in either order", () => {
+  const endpointsOf = (sites: string) =>
+    sitesLab("lab", { site: [sites], cluster: "swarm", connect: "wireguard" }).match(/(?<=^Endpoint = ).*/gm);
+  expect(["home,pfsense", "pfsense,home"].map(endpointsOf)).toEqual([
+    ["203.0.113.3:51820"],
+    ["203.0.113.2:51820"],
+  ]);
 });
 
 test("Docker starts after the tunnel on each node", () => {

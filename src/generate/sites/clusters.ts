@@ -1,12 +1,12 @@
 /** The parts of a lab of several sites that depend on its orchestrator. */
 
-import { type PlanStep, step } from "../../inspect/fix/remedy.ts";
-import { allOf, newFile, polled, printLines } from "../../inspect/fix/shell-line.ts";
-import { commandText } from "../../questions/cause-text.ts";
+import { restartHook } from "../../check/kubernetes/k3s-options.ts";
+import { untilPassed, WAIT_LIMIT_S } from "../../inspect/fix/shell-line.ts";
 import type { Port } from "../../questions/plan/flows.ts";
 import { VPN_DEVICE } from "../../questions/plan/wg-quick.ts";
 import { INTERNET_MTU } from "./kinds.ts";
 import { type Layout, outsideAddress, type SiteNode } from "./layout.ts";
+import { consoleBlock, fileCommand } from "./markdown.ts";
 import { pathMtuOf, tunnelMtuOf } from "./tunnel.ts";
 
 /** The sites, and how the user wants to connect them. */
@@ -18,6 +18,7 @@ export interface Design extends Layout {
 export interface ClusterKind {
   /** The cluster and its first node, as nouns. */
   readonly nouns: readonly [cluster: string, manager: string];
+  readonly program: string;
   /** The TCP port of the published service. */
   readonly entrance: number;
   /** The ports that the orchestrator's manual asks to open. */
@@ -31,18 +32,11 @@ export interface ClusterKind {
   /** The top-level keys of the front matter. */
   keys(design: Design): string;
   machineKey(node: SiteNode, design: Design): string;
+  /** The lines that a node needs in the `[Interface]` of its tunnel. */
+  tunnelHooks(node: SiteNode, design: Design): string[];
   /** The Markdown that sets up the cluster and its service. */
   body(design: Design): string;
 }
-
-export const consoleBlock = (...lines: string[]): string => ["```console", ...lines, "```"].join("\n");
-
-/** Returns the lines of steps in a `console` block. */
-export const stepLines = (steps: readonly PlanStep[]): string[] =>
-  steps.flatMap(({ machine, line, binds }) => [
-    commandText({ machine, command: line }, ""),
-    ...(binds === undefined ? [] : [`<${binds}>`]),
-  ]);
 
 const tcp = (port: number): Port => ({ protocol: "tcp", port });
 const udp = (port: number): Port => ({ protocol: "udp", port });
@@ -63,29 +57,30 @@ function swarmBody(design: Design): string {
       `    ${isLocal(node) ? advertised(manager) : outsideAddress(manager)}:2377`,
     ]);
   const at = `${manager.name}$`;
+  const waitFor = (test: string): string =>
+    `${at} timeout ${WAIT_LIMIT_S} sh -c \\\n    '${untilPassed(test)}'`;
+  const hasIngress = "docker network inspect ingress >/dev/null 2>&1";
   const ingress = [
-    ...stepLines([
-      ...step("condition", manager.name, "ingress", polled("docker network inspect ingress >/dev/null 2>&1")),
-      ...step("workload", manager.name, "ingress", "echo y | docker network rm ingress >/dev/null"),
-      ...step(
-        "condition",
-        manager.name,
-        "ingress",
-        polled("! docker network inspect ingress >/dev/null 2>&1"),
-      ),
-    ]),
+    waitFor(hasIngress),
+    `${at} echo y | docker network rm ingress >/dev/null`,
+    waitFor(`! ${hasIngress}`),
     `${at} docker network create -d overlay --ingress \\`,
     `    --opt com.docker.network.driver.mtu=${mtu} ingress >/dev/null`,
   ];
+  const narrowing = `
+Docker assumes an MTU of 1500, so replace the ingress network with one of ${mtu}.
+The two loops wait until Docker has created it, and until it is gone. Give your
+own overlay networks the same option.
+
+${consoleBlock(...ingress)}
+`;
   return `## Create the swarm
-${isNarrow ? `\nDocker assumes an MTU of 1500, so a new ingress network gets ${mtu}. Give your own\noverlay networks the same option.\n` : ""}
-${consoleBlock(
-  `${at} docker swarm init --advertise-addr ${advertised(manager)} >/dev/null`,
-  ...(isNarrow ? ingress : []),
-  `${at} docker swarm join-token -q worker`,
-  "<token>",
-  ...joins,
-)}
+
+${consoleBlock(`${at} docker swarm init --advertise-addr ${advertised(manager)} >/dev/null`)}
+${isNarrow ? narrowing : ""}
+Join the other nodes with the manager's token:
+
+${consoleBlock(`${at} docker swarm join-token -q worker`, "<token>", ...joins)}
 
 ## Publish a service with a task on every node
 
@@ -117,9 +112,11 @@ spec:
 
 const K3S_DIRECTORY = "/etc/rancher/k3s";
 
+const k3sUnit = (node: SiteNode, manager: SiteNode): string => (node === manager ? "k3s" : "k3s-agent");
+
 function k3sInstallation({ nodes, manager }: Design): string {
   const ordered = [manager, ...nodes.filter((node) => node !== manager)];
-  const configs = ordered.flatMap((node) => {
+  const configs = ordered.map((node) => {
     const options = [
       `flannel-iface: ${VPN_DEVICE}`,
       `node-ip: ${node.tunnelAddress}`,
@@ -127,24 +124,20 @@ function k3sInstallation({ nodes, manager }: Design): string {
         ? `advertise-address: ${manager.tunnelAddress}`
         : `server: https://${manager.tunnelAddress}:6443`,
     ];
-    const path = `${K3S_DIRECTORY}/config.yaml`;
-    return step(
-      "file",
-      node.name,
-      path,
-      allOf(`mkdir -p ${K3S_DIRECTORY}`, newFile(printLines(options), path)),
+    return consoleBlock(
+      `${node.name}$ mkdir -p ${K3S_DIRECTORY}`,
+      fileCommand(node.name, `${K3S_DIRECTORY}/config.yaml`, options),
     );
   });
-  const restarts = ordered.map(
-    (node) => `${node.name}$ systemctl restart ${node === manager ? "k3s" : "k3s-agent"}`,
-  );
+  const restarts = ordered.map((node) => `${node.name}$ systemctl restart ${k3sUnit(node, manager)}`);
   return `## Set up k3s
 
-${consoleBlock(...stepLines(configs))}
+These options make k3s and flannel use the tunnel:
+
+${configs.join("\n\n")}
 
 On real machines, now install k3s. The second command prints the token, and the
-third is for each agent. These three were not run on real k3s. Before 1.34.9,
-restart k3s after each restart of the VPN, which deletes flannel.1.
+third is for each agent. These three were not run on real k3s.
 
 \`\`\`text
 curl -sfL https://get.k3s.io | sh -s - server
@@ -171,6 +164,7 @@ ${consoleBlock(`${at} kubectl apply -f web.yaml`, `${at} kubectl get pods -o wid
 export const CLUSTERS = {
   swarm: {
     nouns: ["A swarm", "manager"],
+    program: "Docker",
     entrance: 8080,
     managerPort: tcp(2377),
     nodePorts: [tcp(7946), udp(7946), udp(4789)],
@@ -179,10 +173,12 @@ export const CLUSTERS = {
     followsNicMtu: false,
     keys: () => "profile: docker-29",
     machineKey: () => "docker: true",
+    tunnelHooks: () => [],
     body: swarmBody,
   },
   k3s: {
     nouns: ["A k3s cluster", "server"],
+    program: "k3s",
     entrance: 30080,
     managerPort: tcp(6443),
     nodePorts: [udp(8472), tcp(10250)],
@@ -201,6 +197,10 @@ kubernetes:
       if (connect !== "direct") return "kubernetes: true";
       return `kubernetes: ${(publicAddress ?? address) === address ? "true" : `{ public-ip: ${publicAddress} }`}`;
     },
+    tunnelHooks: (node, { manager }) => [
+      "# Linux deletes flannel.1 with the tunnel, so restart k3s if it runs.",
+      restartHook(k3sUnit(node, manager)),
+    ],
     body: k3sBody,
   },
 } as const satisfies Record<string, ClusterKind>;

@@ -22,6 +22,9 @@ export const GATEWAYS: ReadonlyMap<string, Gateway> = new Map([
   ["public", { preset: null, callable: "all", siteMtu: INTERNET_MTU }],
 ]);
 
+/** Reports whether the provider may give a site another public address at any time. */
+export const hasDynamicAddress = ({ preset }: Gateway): boolean => preset === "home" || preset === "cgnat";
+
 const kindsOf = (callable: Gateway["callable"]): string =>
   [...GATEWAYS].flatMap(([kind, gateway]) => (gateway.callable === callable ? kind : [])).join(", ");
 

@@ -2,20 +2,26 @@
 
 import { WIREGUARD_OVERHEAD } from "../../engine/drivers/wireguard/messages.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
-import type { PlanStep } from "../../inspect/fix/remedy.ts";
+import { formatIp } from "../../engine/wire/ip-address.ts";
 import { MAX_TUNNEL_LINKS } from "../../lab/limits.ts";
 import {
   connected,
   type Endpoint,
-  pingTest,
+  HANDSHAKE_LIMIT_S,
+  interfaceSettings,
+  type Peer,
+  PING_HEADER_BYTES,
+  peerSettings,
   VPN_DEVICE,
   type Vpn,
-  vpnChange,
+  vpnFiles,
 } from "../../questions/plan/wg-quick.ts";
-import { INTERNET_MTU } from "./kinds.ts";
+import { hasDynamicAddress, INTERNET_MTU } from "./kinds.ts";
 import { type Layout, outsideAddress, type SiteNode } from "./layout.ts";
+import { consoleBlock, fileCommand, paragraph, section } from "./markdown.ts";
 
 export const WIREGUARD_PORT = 51820;
+const [KEY_FILE, CONFIG_FILE] = vpnFiles(VPN_DEVICE);
 
 /** Returns the largest packet that passes between all sites, in bytes. */
 export const pathMtuOf = ({ sites }: Layout): number =>
@@ -27,7 +33,9 @@ function endpointOf(from: SiteNode, to: SiteNode, manager: SiteNode): Endpoint |
   if (from.site === to.site) return { address: parseIp4(to.address)!, cost: 0 };
   // If no site admits anything, the peers still call the manager, and `check` says what is missing.
   if (to.publicAddress === null && to !== manager) return null;
-  return { address: parseIp4(outsideAddress(to))!, cost: to.site.callable === "all" ? 1 : 2 };
+  // A session follows its caller to a new address, but an endpoint in a file does not.
+  const cost = to.site.callable === "all" ? 1 : hasDynamicAddress(to.site) ? 3 : 2;
+  return { address: parseIp4(outsideAddress(to))!, cost };
 }
 
 /** Too many sessions for a lab become a star around the manager. */
@@ -46,9 +54,73 @@ function vpnOf({ nodes, manager }: Layout): Vpn {
   return mesh.calls.length <= MAX_TUNNEL_LINKS ? mesh : among((node) => node === manager);
 }
 
-/** Returns the steps that build the tunnel, and those that test it. */
-export function tunnelSteps(layout: Layout): [build: readonly PlanStep[], test: readonly PlanStep[]] {
+/** Without the first command, a missing package would leave an empty key that blocks the next try. */
+const keyBlock = ({ name }: Peer): string =>
+  consoleBlock(
+    `${name}$ wg --version`,
+    `${name}$ mkdir -p /etc/wireguard`,
+    `${name}$ (umask 077; set -C; wg genkey > ${KEY_FILE})`,
+    `${name}$ wg pubkey < ${KEY_FILE}`,
+    `<key-${name}>`,
+  );
+
+function configBlock(vpn: Vpn, own: Peer, mtu: number, hooks: readonly string[]): string {
+  const config = [
+    "[Interface]",
+    `PrivateKey = $(cat ${KEY_FILE})`,
+    ...interfaceSettings(vpn, own, mtu),
+    ...hooks,
+    ...peerSettings(vpn, own).flatMap(({ name, lines }) => [
+      "",
+      "[Peer]",
+      `PublicKey = <key-${name}>`,
+      ...lines,
+    ]),
+  ];
+  return consoleBlock(
+    fileCommand(own.name, CONFIG_FILE, config, true),
+    `${own.name}$ systemctl enable --now wg-quick@${VPN_DEVICE}`,
+  );
+}
+
+/** Each session is tested from its caller, because the other end cannot send before that. One relayed path of each peer follows. */
+function pingBlock(vpn: Vpn, mtu: number): string {
+  const { peers, calls } = vpn;
+  const addresses = new Map(peers.map(({ name, address }) => [name, formatIp(address)]));
+  const relayed = peers.flatMap((own, i) => {
+    const direct = new Set(peerSettings(vpn, own).map(({ name }) => name));
+    const far = peers.slice(0, i).find(({ name }) => !direct.has(name));
+    return far === undefined ? [] : { from: own.name, to: far.name };
+  });
+  const ping = `ping -c 1 -w ${HANDSHAKE_LIMIT_S} -M do -s ${mtu - PING_HEADER_BYTES}`;
+  return consoleBlock(
+    ...[...calls, ...relayed].map(({ from, to }) => `${from}$ ${ping} ${addresses.get(to)}`),
+  );
+}
+
+/** Returns the sections that build the tunnel and test it. `hooksOf` returns further lines for a node's `[Interface]`. */
+export function tunnelSections(layout: Layout, hooksOf: (node: SiteNode) => readonly string[]): string[] {
   const vpn = vpnOf(layout);
   const mtu = tunnelMtuOf(layout);
-  return [vpnChange(vpn, mtu).steps, layout.manager.publicAddress === null ? [] : pingTest(vpn, mtu).steps];
+  const relay = vpn.hub === undefined ? "" : ` ${vpn.hub} forwards between the nodes that are not peers.`;
+  const keys = section(
+    "Create a key on each node",
+    paragraph(
+      "These are the commands for real machines too. Install the package wireguard-tools, type them as root, and stop if one fails. No command overwrites a file, because `set -C` forbids that.",
+    ),
+    paragraph("A line such as `<key-a1>` stands for output that a later command needs."),
+    ...vpn.peers.map(keyBlock),
+  );
+  const configs = section(
+    "Connect the nodes with WireGuard",
+    paragraph(
+      `On real machines, put in the public keys, and give each \`Endpoint\` the real address of that peer, which must not change. The shell fills in the private key.${relay}`,
+    ),
+    ...vpn.peers.map((peer, i) => configBlock(vpn, peer, mtu, hooksOf(layout.nodes[i]))),
+  );
+  if (layout.manager.publicAddress === null) return [keys, configs];
+  const test = paragraph(
+    `Each command waits up to ${HANDSHAKE_LIMIT_S} seconds for the answer to a full-size ping. If none arrives, stop, and check \`wg show\` and the gateways.`,
+  );
+  return [keys, configs, section("Test the tunnel", test, pingBlock(vpn, mtu))];
 }

@@ -216,7 +216,7 @@ export class Designer {
       if (obstacles.length > 0) continue;
       const underlay = sizeOf(this.bench.lab, passed, 0);
       const mtu = underlay.mtu - WIREGUARD_OVERHEAD;
-      const tunnel = vpnChange(vpn, mtu, true);
+      const tunnel = vpnChange(vpn, mtu);
       this.last = this.bench.apply(tunnel.steps);
       const pings = pingTest(vpn, mtu);
       const test = this.bench.apply(pings.steps).length === 0 ? pings : handshakeTest(vpn);

@@ -39,8 +39,8 @@ const MODULES = [
   ["net.ipv4.vs.", "ip_vs"],
 ] as const;
 
-const scriptPath = (name: string): string => `/usr/local/sbin/${name}.sh`;
-const unitPath = (name: string): string => `/etc/systemd/system/${name}.service`;
+export const scriptPath = (name: string): string => `/usr/local/sbin/${name}.sh`;
+export const unitPath = (name: string): string => `/etc/systemd/system/${name}.service`;
 const services = (names: readonly string[]): string => names.map((name) => `${name}.service`).join(" ");
 
 /** Returns `first`, or that name with the lowest number from 2 that `isTaken` does not reject. */
@@ -51,37 +51,39 @@ export function freeName(first: string, isTaken: (name: string) => boolean): str
 }
 
 /** An orchestrator writes its own state again, and a namespace does not exist yet at boot. */
-function bootLines(one: Step): readonly string[] {
+export function bootLines(one: Step): readonly string[] {
   const { kind, object, owner, netns, standIn, atBoot, line } = one;
   if (!isKind(one, ...VOLATILE) || owner !== "user" || netns !== null || standIn !== undefined) return [];
   const modules = MODULES.filter(([prefix]) => kind === "sysctl" && object.startsWith(prefix));
   return atBoot ?? [...modules.map(([, module]) => command("modprobe", module)), line];
 }
 
-/**
- * `after` is the unit's first `After=`. Only this unit makes Docker wait for a tunnel, without which dockerd would take
- * another local address, and keep it.
- */
-const unitLines = (name: string, after: Word): Word[] => [
-  "[Unit]",
-  "Wants=network-online.target",
-  after,
-  ...FIREWALL_UNITS.map((names) => `After=${services(names)}`),
-  `Before=${services(CLUSTER_UNITS)}`,
-  "[Service]",
-  "Type=oneshot",
-  "RemainAfterExit=yes",
-  // A line fails if the rule or route that it corrects is gone, which is no fault.
-  `ExecStart=-/bin/sh ${scriptPath(name)}`,
-  "[Install]",
-  "WantedBy=multi-user.target",
+/** Only this line makes Docker wait for a tunnel, without which dockerd would take another local address, and keep it. */
+export const afterTunnels = (tunnels: readonly string[]): string =>
+  `After=network-online.target ${services(tunnels.map((one) => `wg-quick@${one}`))}`.trimEnd();
+
+/** Returns the lines of each section of the unit. `after` is its first `After=`, and `start` its command. */
+export const unitSections = <Line extends Word>(after: Line, start: string): (Line | string)[][] => [
+  [
+    "[Unit]",
+    "Wants=network-online.target",
+    after,
+    ...FIREWALL_UNITS.map((names) => `After=${services(names)}`),
+    `Before=${services(CLUSTER_UNITS)}`,
+  ],
+  ["[Service]", "Type=oneshot", "RemainAfterExit=yes", `ExecStart=${start}`],
+  ["[Install]", "WantedBy=multi-user.target"],
 ];
 
+/** A line of a plan's script fails if the rule or route that it corrects is gone, which is no fault. */
+const unitLines = (name: string, after: Word): Word[] =>
+  unitSections(after, `-/bin/sh ${scriptPath(name)}`).flat();
+
 /** Returns the steps that repeat those of one machine at boot, after its wg-quick units `tunnels`; none if nothing needs that. */
-export function bootSteps(steps: readonly Step[], name: string, tunnels: readonly string[]): Step[] {
+function bootSteps(steps: readonly Step[], name: string, tunnels: readonly string[]): Step[] {
   const lines = steps.flatMap(bootLines);
   if (lines.length === 0) return [];
-  const after = `After=network-online.target ${services(tunnels.map((one) => `wg-quick@${one}`))}`.trimEnd();
+  const after = afterTunnels(tunnels);
   const line = allOf(
     newFile(printLines(lines), scriptPath(name)),
     newFile(printLines(unitLines(name, after)), unitPath(name)),

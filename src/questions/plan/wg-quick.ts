@@ -40,7 +40,7 @@ export const VPN_PREFIX_LEN = 24;
 export const MIN_PREFIX_LEN = 8;
 const KEEPALIVE_S = 25;
 /** A handshake is repeated every 5 s, and a keepalive starts one every 25 s. */
-const HANDSHAKE_LIMIT_S = 60;
+export const HANDSHAKE_LIMIT_S = 60;
 export const PING_HEADER_BYTES = 28;
 
 const TUNNEL_FAILURE = "A peer does not answer. Check wg show and the gateways.";
@@ -130,11 +130,8 @@ export const vpnFiles = (device: string): [key: string, config: string, forwardi
 const subnetOf = ({ peers }: Vpn): string =>
   subnetText({ addr: peers[0].address, prefixLen: VPN_PREFIX_LEN });
 
-function configOf(vpn: Vpn, own: Peer, mtu: number): Word[] {
-  const { peers, calls, hub } = vpn;
-  const outgoing = new Map(calls.filter(({ from }) => from === own.name).map((call) => [call.to, call]));
-  const callers = new Set(calls.filter(({ to }) => to === own.name).map(({ from }) => from));
-  const hasSession = ({ name }: Peer): boolean => outgoing.has(name) || callers.has(name);
+/** Returns the lines of a peer's `[Interface]`, except its key. `mtu` is in bytes. */
+export function interfaceSettings({ hub }: Vpn, own: Peer, mtu: number): string[] {
   const forwarding = "FORWARD -i %i -o %i -j ACCEPT";
   return [
     `Address = ${formatIpPrefix(own.address, VPN_PREFIX_LEN)}`,
@@ -143,24 +140,40 @@ function configOf(vpn: Vpn, own: Peer, mtu: number): Word[] {
     ...(own.name === hub
       ? [`PostUp = iptables -I ${forwarding}`, `PostDown = iptables -D ${forwarding}`]
       : []),
-    ...peers.filter(hasSession).flatMap((peer) => {
-      const call = outgoing.get(peer.name);
-      const served = peer.name === hub ? peers.filter((one) => one === peer || !hasSession(one)) : [peer];
-      const prefixes = [
-        peer.name === hub ? subnetOf(vpn) : formatIpPrefix(peer.address),
-        ...served.flatMap(({ routed }) => routed?.get(own.name) ?? []).map((addr) => formatIpPrefix(addr)),
-      ];
-      return [
-        "[Peer]",
-        concatenated("PublicKey = ", placeholder(`key-${peer.name}`)),
-        `AllowedIPs = ${prefixes.join(", ")}`,
-        ...(call === undefined
-          ? []
-          : [`Endpoint = ${formatIp(call.address)}:${call.port}`, `PersistentKeepalive = ${KEEPALIVE_S}`]),
-      ];
-    }),
   ];
 }
+
+/** Returns the lines of each `[Peer]` in the file of `own`, except its key. */
+export function peerSettings(vpn: Vpn, own: Peer): { name: string; lines: string[] }[] {
+  const { peers, calls, hub } = vpn;
+  const outgoing = new Map(calls.filter(({ from }) => from === own.name).map((call) => [call.to, call]));
+  const callers = new Set(calls.filter(({ to }) => to === own.name).map(({ from }) => from));
+  const hasSession = ({ name }: Peer): boolean => outgoing.has(name) || callers.has(name);
+  return peers.filter(hasSession).map((peer) => {
+    const call = outgoing.get(peer.name);
+    const served = peer.name === hub ? peers.filter((one) => one === peer || !hasSession(one)) : [peer];
+    const prefixes = [
+      peer.name === hub ? subnetOf(vpn) : formatIpPrefix(peer.address),
+      ...served.flatMap(({ routed }) => routed?.get(own.name) ?? []).map((addr) => formatIpPrefix(addr)),
+    ];
+    const lines = [
+      `AllowedIPs = ${prefixes.join(", ")}`,
+      ...(call === undefined
+        ? []
+        : [`Endpoint = ${formatIp(call.address)}:${call.port}`, `PersistentKeepalive = ${KEEPALIVE_S}`]),
+    ];
+    return { name: peer.name, lines };
+  });
+}
+
+const configOf = (vpn: Vpn, own: Peer, mtu: number): Word[] => [
+  ...interfaceSettings(vpn, own, mtu),
+  ...peerSettings(vpn, own).flatMap(({ name, lines }) => [
+    "[Peer]",
+    concatenated("PublicKey = ", placeholder(`key-${name}`)),
+    ...lines,
+  ]),
+];
 
 /** Each test passes if the machine already has this very tunnel, which `isBuilt` tests. */
 function tunnelNeeds(vpn: Vpn, { port }: Peer, isBuilt: string): Test[] {
@@ -191,9 +204,9 @@ function tunnelNeeds(vpn: Vpn, { port }: Peer, isBuilt: string): Test[] {
 
 /**
  * Returns the change that sets the tunnel up. Each machine makes its own private key. `mtu` is in bytes.
- * With a journal, a comment identifies the design, so that a plan for a corrected lab takes over the tunnel of a stopped one.
+ * A comment identifies the design, so that a plan for a corrected lab takes over the tunnel of a stopped one.
  */
-export function vpnChange(vpn: Vpn, mtu: number, hasJournal: boolean = false): Change {
+export function vpnChange(vpn: Vpn, mtu: number): Change {
   const { device, peers, hub } = vpn;
   const [key, config, forwarding] = vpnFiles(device);
   const design = hashString(JSON.stringify(peers.map((peer) => configOf(vpn, peer, mtu)))) >>> 0;
@@ -228,9 +241,7 @@ export function vpnChange(vpn: Vpn, mtu: number, hasJournal: boolean = false): C
   const start = (peer: Peer): Step[] => {
     const lines = configOf(vpn, peer, mtu);
     const write = newFile(printLines(["[Interface]", secret, ...lines]), config, true);
-    // Another file that was there already must never be started. Without a journal, only one line ensures that.
     const enable = command("systemctl", "enable", "--now", `wg-quick@${device}`);
-    if (!hasJournal) return step("file", peer.name, config, allOf(write, enable));
     const [writing, enabling] = step("file", peer.name, config, write, enable);
     return [
       { ...writing, code: invocation(configure, ...lines) },

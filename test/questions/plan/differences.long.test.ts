@@ -37,7 +37,7 @@ function intoTunnel(deployment: Deployment, mtu = 1420): Change[] {
   const addresses = new Map(PEERS.map(({ name, address }) => [name, { address, dataPath: address }]));
   const layout: Layout = { ...presentLayout(deployment), addresses, newTunnel: VPN.device };
   return [
-    vpnChange(VPN, mtu, true),
+    vpnChange(VPN, mtu),
     pingTest(VPN, mtu),
     dataPortTest(layout),
     ...deployment.move(layout, () => false),

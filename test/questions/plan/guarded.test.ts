@@ -99,7 +99,7 @@ test("the script of a plan with every kind of step", async () => {
       ...setGateway("gw", "open", "2377/tcp:b@10.1.0.2+10.1.0.4,80/tcp:b:81,9/udp:b@none"),
       ...setGateway("gw", "hairpin", "true"),
     ]),
-    vpnChange({ ...vpn, hub: "hub" }, 1420, true),
+    vpnChange({ ...vpn, hub: "hub" }, 1420),
     pingTest(vpn, 1420),
     change("Set", settings, { outages: ["the service web", "the service db"] }),
     change("Join", joining, { disruption: "restarts the tasks on b" }),

@@ -52,7 +52,7 @@ test("the unit has a name that is free on all machines, and waits for their tunn
 
 test("the unit also waits for the tunnel that the plan builds on its machine", () => {
   const peers = [{ name: "b", address: 1, port: 51821, isNode: true }];
-  const tunnel = vpnChange({ device: "wg-mesh", peers, calls: [], hub: undefined }, 1420, true);
+  const tunnel = vpnChange({ device: "wg-mesh", peers, calls: [], hub: undefined }, 1420);
   const routes = ["c", "b"].map((machine) => stepOf("route", { machine }));
   const [{ steps }] = lastingChanges(lab, [...tunnel.steps, ...routes]);
   expect(steps.map(({ line }) => line.match(/wg-quick@[\w-]+/g))).toEqual([

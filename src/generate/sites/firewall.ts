@@ -1,0 +1,87 @@
+/** Decides who may call the nodes of `meshwire new --site`, and writes the rules of the nodes themselves. */
+
+import { parseIp4 } from "../../engine/wire/address.ts";
+import { continuedLines } from "../../questions/cause-text.ts";
+import { type Port, portLabel } from "../../questions/plan/flows.ts";
+import { onlyFrom, onlyInside } from "../../questions/plan/host-rules.ts";
+import {
+  afterTunnels,
+  BOOT_NAME,
+  bootLines,
+  scriptPath,
+  unitPath,
+  unitSections,
+} from "../../questions/plan/lasting.ts";
+import { VPN_DEVICE } from "../../questions/plan/wg-quick.ts";
+import type { ClusterKind, Design } from "./clusters.ts";
+import { hasDynamicAddress } from "./kinds.ts";
+import { outsideAddress, type Site, type SiteNode } from "./layout.ts";
+import { consoleBlock, fileCommand, paragraph, section } from "./markdown.ts";
+import { WIREGUARD_PORT } from "./tunnel.ts";
+
+/** Returns the cluster's ports on a node that the other sites call. */
+export function portsOf(node: SiteNode, { connect, manager }: Design, cluster: ClusterKind): Port[] {
+  if (connect === "wireguard") return [{ protocol: "udp", port: WIREGUARD_PORT }];
+  return [...(node === manager ? [cluster.managerPort] : []), ...cluster.nodePorts];
+}
+
+/** Returns the int32 addresses from which a site gets the calls of the cluster. Without a tunnel, its own nodes use public addresses too. */
+export function sendersOf(site: Site, { nodes, connect }: Design): number[] {
+  const callsItself = site.nodes.length > 1 && (connect === "direct" || site.preset === null);
+  return nodes
+    .filter((node) => callsItself || node.site !== site)
+    .map((node) => parseIp4(outsideAddress(node))!);
+}
+
+/** A list of senders would lock out a site that gets a new address. Only WireGuard's port is safe without that list. */
+export const admitsAll = (site: Site, { sites, connect }: Design): boolean =>
+  connect === "wireguard" &&
+  site.callable !== "none" &&
+  sites.some((other) => other !== site && hasDynamicAddress(other));
+
+/** Returns the iptables commands of a node. One without a gateway must itself keep strangers out. */
+function rulesOf(node: SiteNode, design: Design, cluster: ClusterKind): string[] {
+  const { name, site } = node;
+  const isBare = site.preset === null;
+  const guarded = portsOf(node, design, cluster).filter(
+    (port) =>
+      design.connect === "wireguard" ||
+      cluster.privatePorts.some((one) => portLabel(one) === portLabel(port)),
+  );
+  return [
+    ...(isBare && !admitsAll(site, design) ? onlyFrom(name, sendersOf(site, design), guarded) : []),
+    ...(design.connect === "wireguard"
+      ? onlyInside(name, [VPN_DEVICE], isBare ? cluster.privatePorts : [cluster.vxlanPort])
+      : []),
+  ].flatMap(bootLines);
+}
+
+/** Breaks a long rule only before a match or the target. */
+function ruleLines(rule: string): string[] {
+  const [start, ...phrases] = rule.split(/ (?=-[spmj] )/);
+  return continuedLines(start, phrases, "    ").split("\n");
+}
+
+/** Returns the section that installs the nodes' rules; none if no node needs any. */
+export function firewallSections(design: Design, cluster: ClusterKind): string[] {
+  const tunnels = design.connect === "wireguard" ? [VPN_DEVICE] : [];
+  // With -e, a rule that iptables rejects fails the unit, and the reader sees that.
+  const unit = unitSections(afterTunnels(tunnels), `/bin/sh -e ${scriptPath(BOOT_NAME)}`).flatMap(
+    (lines, i) => (i === 0 ? lines : ["", ...lines]),
+  );
+  const blocks = design.nodes.flatMap((node) => {
+    const rules = rulesOf(node, design, cluster);
+    return rules.length === 0
+      ? []
+      : consoleBlock(
+          fileCommand(node.name, scriptPath(BOOT_NAME), rules.flatMap(ruleLines)),
+          fileCommand(node.name, unitPath(BOOT_NAME), unit),
+          `${node.name}$ systemctl enable --now ${BOOT_NAME}`,
+        );
+  });
+  const order = tunnels.length === 0 ? "" : ` The unit also makes ${cluster.program} start after the tunnel.`;
+  const text = `VXLAN has no authentication, so only the nodes may reach it. A script holds the rules of a node, and a unit runs it now and at each boot.${order}`;
+  return blocks.length === 0
+    ? []
+    : [section("Close the cluster's ports to other hosts", paragraph(text), ...blocks)];
+}
