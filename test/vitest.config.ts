@@ -10,10 +10,11 @@ const UNIT_DIRECTORIES = "util,engine,host,analysis,userland";
 /** What `npm run test:long` runs, and `npm test` leaves out. */
 const LONG = ["test/**/*.long.test.ts"];
 
-/** For the Node.js that package.json pins. */
+/** The stack of a thread. The sources need more than the bundle to reach the shell's limits on nesting. */
+const STACK_FLAG = "--stack-size=3900";
+
+/** For the Node.js that `node/package.json` pins. Another major release would not start if it lacked one of them. */
 const V8_FLAGS = [
-  // The stack of a thread. The sources need more than the bundle to reach the shell's limits on nesting.
-  "--stack-size=3900",
   // The workers keep all cores busy, so helper threads would only wait for each other.
   "--single-threaded-gc",
   "--no-incremental-marking",
@@ -58,7 +59,7 @@ export default defineConfig(({ mode }) => ({
     expect: { poll: { timeout: 60_000 } },
     // Starting a program copies the page tables of its parent, which threads would share and make larger.
     pool: "forks",
-    execArgv: V8_FLAGS,
+    execArgv: [STACK_FLAG, ...(process.version.startsWith("v24.") ? V8_FLAGS : [])],
     // The default leaves one core free. A further worker would compile all the code again.
     maxWorkers: availableParallelism(),
     // More scripts at once would miss their timeouts in the real kernel.
