@@ -1,6 +1,7 @@
 /** Collects the licences of the third-party code in a bundle, which must accompany every copy. */
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join, relative } from "node:path";
 import { ROOT } from "./stale.js";
 
 /** Source files with code of another project, by that project's name. Each has its notice in a `/*!` comment. */
@@ -49,6 +50,19 @@ function codeOf(source) {
 }
 
 /**
+ * Returns the directory in which a package finds its dependency. pnpm does not put that at the top of `node_modules`.
+ * @param {string} directory
+ * @param {string} name
+ * @returns {string}
+ */
+function dependencyOf(directory, name) {
+  const { resolve } = createRequire(realpathSync(join(ROOT, directory, "package.json")));
+  const found = resolve.paths(name)?.find((modules) => existsSync(join(modules, name)));
+  if (found === undefined) throw new Error(`${directory} needs ${name}, which is not installed`);
+  return `${relative(ROOT, found)}/${name}`;
+}
+
+/**
  * Returns the licences of a package, and of the dependencies that its `code` does not import. A package that is published
  * as a bundle has these inside, where esbuild cannot see them.
  * @param {string} directory
@@ -65,7 +79,7 @@ function licencesOf(directory, code) {
   if (original !== undefined) texts.add(read(original).trim());
   return [
     [name, [...texts].join("\n\n")],
-    ...inlined.flatMap((other) => licencesOf(`node_modules/${other}`, "")),
+    ...inlined.flatMap((other) => licencesOf(dependencyOf(directory, other), "")),
   ];
 }
 
