@@ -6,6 +6,7 @@ export class FileError extends Error {}
 const ERRNO_TEXT: Record<string, string> = {
   ENOENT: "No such file or directory",
   EACCES: "Permission denied",
+  EBUSY: "Device or resource busy; close it in the program that has it open",
   EISDIR: "Is a directory",
   ENOTDIR: "Not a directory",
   EEXIST: "File exists",

@@ -12,7 +12,7 @@ import { fileNames } from "../io/file-name.ts";
 import type { CaptureSettings } from "./capture-settings.ts";
 import { InterfaceFiles } from "./interface-files.ts";
 import { CONNECTIONS_FILE, HTTPS_FILE, MANAGERS_FILE, PATH_FILE, PcapngFiles } from "./pcapng-files.ts";
-import { StagedDirectory } from "./staged-directory.ts";
+import { type Committed, StagedDirectory } from "./staged-directory.ts";
 
 /** The limit on {@link MERGED_FILE}, and on all pcap files together. It keeps a forgotten capture from filling the disk. */
 export const MAX_CAPTURE_GIB = 16;
@@ -29,7 +29,7 @@ export interface WrittenCapture {
   readonly https: string | null;
   /** The pcap file of the interface with the first frame. */
   readonly firstInterface: string | null;
-  /** Messages about files that could not have their usual names. */
+  /** Messages about files that could not have their usual names, or could not be removed. */
   readonly notes: readonly string[];
 }
 
@@ -119,8 +119,8 @@ export class CaptureFiles implements FrameOutput, FrameSink {
     );
     const files = pcaps.map(({ interfaceId }, i) => [wanted[i], this.pcaps.finish(interfaceId)] as const);
     files.push(...(this.pcapngs?.finish(managers) ?? []));
-    const names = this.staged.commit(files);
-    const paths = names.map((name) => join(this.directory, name));
+    const committed = this.staged.commit(files);
+    const paths = committed.names.map((name) => join(this.directory, name));
     const pathOf = (usual: string): string | null =>
       paths[files.findIndex(([name]) => name === usual)] ?? null;
     return {
@@ -132,11 +132,23 @@ export class CaptureFiles implements FrameOutput, FrameSink {
       managers: pathOf(MANAGERS_FILE),
       https: pathOf(HTTPS_FILE),
       firstInterface: paths[pcaps.findIndex(({ interfaceId }) => interfaceId === this.pcaps.first)] ?? null,
-      notes: files.flatMap(([name], i) =>
-        name === names[i]
-          ? []
-          : [`${join(this.directory, name)} is another file, so the capture is in ${names[i]}`],
+      notes: this.notes(
+        files.map(([name]) => name),
+        committed,
       ),
     };
+  }
+
+  private notes(wanted: readonly string[], { names, held }: Committed): string[] {
+    const taken = (name: string): string =>
+      `${join(this.directory, name)} is ${held.has(name) ? "open in another program" : "another file"}`;
+    return [
+      ...wanted.flatMap((name, i) =>
+        name === names[i] ? [] : `${taken(name)}, so the capture is in ${names[i]}`,
+      ),
+      ...[...held]
+        .filter((name) => !wanted.includes(name))
+        .map((name) => `${taken(name)}, and remains from an earlier run`),
+    ];
   }
 }

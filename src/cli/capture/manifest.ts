@@ -33,31 +33,56 @@ function sampleOf(path: string): Buffer {
   }
 }
 
-function lineOf(name: string, path: string): string {
+export function fingerprintOf(path: string): string {
   const hash = createHash("sha256").update(sampleOf(path)).digest("hex");
-  return `${hash.slice(0, 16)}-${lstatSync(path).size} ${name}`;
+  return `${hash.slice(0, 16)}-${lstatSync(path).size}`;
 }
 
-/** Returns the manifest for files, which are given as their current paths by final name. */
-export function manifestText(files: ReadonlyMap<string, string>): string {
-  return [...files].map(([name, path]) => `${lineOf(name, path)}\n`).join("");
+export interface Entry {
+  readonly name: string;
+  readonly fingerprint: string;
+}
+
+export function manifestText(entries: readonly Entry[]): string {
+  return entries.map(({ name, fingerprint }) => `${fingerprint} ${name}\n`).join("");
+}
+
+/** Runs an action on a file, and returns false if it is refused. Windows refuses while another program has the file open. */
+export function unlessHeld(action: () => void): boolean {
+  try {
+    action();
+    return true;
+  } catch (error) {
+    if (["EBUSY", "EPERM"].includes((error as NodeJS.ErrnoException).code ?? "")) return false;
+    throw error;
+  }
 }
 
 /**
- * Returns the names of meshwire's own files in a directory. Earlier releases wrote no manifest; without one, those of
- * the `wanted` names count whose contents show that a lab wrote them.
+ * Returns meshwire's own files in a directory, and the listed ones that another program has locked against reading.
+ * Earlier releases wrote no manifest; without one, those of the `wanted` names count whose contents show that a lab wrote them.
  */
-export function ownFiles(directory: string, wanted: readonly string[]): Set<string> {
+export function ownFiles(directory: string, wanted: readonly string[]): { own: Entry[]; locked: Entry[] } {
   const at = (name: string) => join(directory, name);
-  if (!isRegularFile(at(MANIFEST)))
-    return new Set(wanted.filter((name) => isRegularFile(at(name)) && isLabCapture(sampleOf(at(name)))));
-  const lines = new Set(readFileSync(at(MANIFEST), "utf8").split("\n"));
-  const listed = new Set([...lines].map((line) => line.slice(line.indexOf(" ") + 1)));
-  return new Set(
-    readdirSync(directory).filter(
-      (name) => listed.has(name) && isRegularFile(at(name)) && lines.has(lineOf(name, at(name))),
-    ),
-  );
+  const own: Entry[] = [];
+  const locked: Entry[] = [];
+  if (!isRegularFile(at(MANIFEST))) {
+    for (const name of wanted.filter((one) => isRegularFile(at(one))))
+      unlessHeld(() => {
+        if (isLabCapture(sampleOf(at(name)))) own.push({ name, fingerprint: fingerprintOf(at(name)) });
+      });
+    return { own, locked };
+  }
+  const present = new Set(readdirSync(directory));
+  for (const line of new Set(readFileSync(at(MANIFEST), "utf8").split("\n"))) {
+    const [, fingerprint, name] = /^(\S+) (.+)/s.exec(line) ?? [];
+    if (!present.has(name) || !isRegularFile(at(name))) continue;
+    const isRead = unlessHeld(() => {
+      if (fingerprintOf(at(name)) === fingerprint) own.push({ name, fingerprint });
+    });
+    if (!isRead) locked.push({ name, fingerprint });
+  }
+  return { own, locked };
 }
 
 /** Reports whether a file starts with one of meshwire's headers and, if it is a pcap file, with a lab's time. */
