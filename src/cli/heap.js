@@ -7,6 +7,7 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { isWindowsPipe } from "./windows-pipe.js";
 
 const MB = 2 ** 20;
 /** In a smaller heap, one step of an ordinary lab can use up the margin of {@link heapWatcher}. */
@@ -56,6 +57,7 @@ export function heapFullText() {
  * @returns {number}
  */
 function heapFor(path, depth = 0) {
+  if (isWindowsPipe(path)) return 0;
   try {
     const stats = statSync(path, { throwIfNoEntry: false });
     if (stats?.isDirectory())

@@ -18,12 +18,13 @@ export function addExplain(program: Command, context: CommandContext): void {
         const { askFiles } = await import("../ask/ask.ts");
         const { writePatch } = await import("../ask/patch.ts");
         const { readSetUps } = await import("../setup.ts");
+        const { STDOUT_PATH } = await import("../io/atomic-write.ts");
         const { prepareOutputFile } = await import("../io/files.ts");
         const { STDOUT, withTextOnStderr } = await import("../io/json-file.ts");
         const isPrinted = patch === STDOUT;
         if (isPrinted && flags.json === STDOUT)
           failUsage("explain: --patch and --json both name standard output; give one of them a file");
-        const path = isPrinted ? "/dev/stdout" : patch;
+        const path = isPrinted ? STDOUT_PATH : patch;
         const terminal = isPrinted ? withTextOnStderr(context.terminal) : context.terminal;
         const read: typeof readSetUps = (...args) => {
           const setUps = readSetUps(...args);

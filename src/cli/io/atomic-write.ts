@@ -29,6 +29,9 @@ type Chunk = string | Uint8Array;
 /** A function yields content that is too large to hold. It may reuse a chunk's bytes for the next. */
 export type Content = Chunk | (() => Iterable<Chunk>);
 
+/** {@link replaceFile} accepts this name on Windows too. */
+export const STDOUT_PATH = "/dev/stdout";
+
 /** Linux follows this many symbolic links in one path (MAXSYMLINKS). */
 const MAX_SYMLINKS = 40;
 /** Matches the path of an open file descriptor of this process, and captures its number. */
@@ -78,7 +81,7 @@ export function writeTarget(path: string): string {
  */
 export function replaceFile(path: string, content: Content, mode?: number): void {
   const target = writeTarget(path);
-  const descriptor = DESCRIPTOR.exec(target)?.[1];
+  const descriptor = path === STDOUT_PATH ? "1" : DESCRIPTOR.exec(target)?.[1];
   const old = statSync(path, { throwIfNoEntry: false });
   if (descriptor === "1" || descriptor === "2")
     for (const chunk of chunksOf(content))
