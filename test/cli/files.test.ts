@@ -10,6 +10,7 @@ import { LINKTYPE_ETHERNET } from "../../src/engine/pcap/link-type.ts";
 import { PcapWriter } from "../../src/engine/pcap/pcap.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
 import { decodeText, encodeText } from "../../src/util/text-encoding.ts";
+import { requires } from "../support/requires.ts";
 
 const root = mkdtempSync(join(tmpdir(), "meshwire-files-"));
 const directory = join(root, "lab");
@@ -55,21 +56,25 @@ test("a Latin-1 lab file becomes UTF-8 if the new text requires it", () => {
   expect(readFileSync(file, "utf8")).toBe("Über →");
 });
 
-test("commands cannot read outside the lab file's directory, even through symlinks", () => {
-  writeFileSync(join(root, "secret"), "secret");
-  writeFileSync(join(directory, "sub", "in.txt"), "inside\n");
-  symlinkSync(join(root, "secret"), join(directory, "link"));
-  const file = join(directory, "q.md");
-  writeFileSync(
-    file,
-    labText("cat sub/in.txt; cat link ../secret nothing sub; cd sub; cat in.txt; cd nowhere; true"),
-  );
-  const text = output(file);
-  expect(text).toBe(
-    "inside\ncat: link: Permission denied\ncat: ../secret: Permission denied\ncat: nothing: No such file or directory\n" +
-      "cat: sub: Is a directory\ninside\nbash: cd: nowhere: No such file or directory\n",
-  );
-});
+test(
+  "commands cannot read outside the lab file's directory, even through symlinks",
+  requires("symlinks"),
+  () => {
+    writeFileSync(join(root, "secret"), "secret");
+    writeFileSync(join(directory, "sub", "in.txt"), "inside\n");
+    symlinkSync(join(root, "secret"), join(directory, "link"));
+    const file = join(directory, "q.md");
+    writeFileSync(
+      file,
+      labText("cat sub/in.txt; cat link ../secret nothing sub; cd sub; cat in.txt; cd nowhere; true"),
+    );
+    const text = output(file);
+    expect(text).toBe(
+      "inside\ncat: link: Permission denied\ncat: ../secret: Permission denied\ncat: nothing: No such file or directory\n" +
+        "cat: sub: Is a directory\ninside\nbash: cd: nowhere: No such file or directory\n",
+    );
+  },
+);
 
 test("a binary file next to the lab file is read unchanged", () => {
   const frame = Uint8Array.from({ length: 700 }, (_, i) => i * 7);

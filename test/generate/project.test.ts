@@ -23,6 +23,7 @@ import {
   withProxy,
   writeProject,
 } from "../cli/projects.ts";
+import { requires } from "../support/requires.ts";
 
 const root = tempDirectory();
 const terminal = processTerminal();
@@ -274,7 +275,7 @@ test("a containerPort that no Service calls does not replace the image's proxy",
   expect(summaryOf(writeProject(root, { "k8s/all.yaml": all, ...nginx("") }))).toBe("proxy");
 });
 
-test("a link out of the project is not followed", () => {
+test("a link out of the project is not followed", requires("symlinks"), () => {
   const input = writeProject(root, {
     ...BUILT,
     ...nginx("", "COPY link.conf /etc/nginx/conf.d/"),

@@ -7,7 +7,9 @@
  * A suite's body runs even if the suite is skipped, so start programs in hooks and tests only.
  */
 import { spawnSync } from "node:child_process";
-import { accessSync, constants, existsSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import { accessSync, constants, existsSync, symlinkSync, unlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import type { TestOptions } from "vitest";
 
@@ -66,6 +68,7 @@ const PACKAGES = {
   turnserver: "coturn",
   turnutils_natdiscovery: "coturn",
   unshare: "util-linux",
+  zsh: "zsh",
 } as const;
 
 export type Program = keyof typeof PACKAGES;
@@ -110,6 +113,18 @@ export function programPath(program: Program): string | undefined {
 const succeeds = (program: string, ...args: string[]): boolean => spawnSync(program, args).status === 0;
 const canUnshare = (...options: string[]): boolean =>
   succeeds("unshare", ...options, "--net", "/bin/sh", "-c", ":");
+
+function canLink(): boolean {
+  const link = join(tmpdir(), `meshwire-${randomUUID()}`);
+  try {
+    symlinkSync(import.meta.filename, link);
+    // wine reports success, but makes no link to remove.
+    unlinkSync(link);
+    return true;
+  } catch {
+    return false;
+  }
+}
 
 interface Feature extends Missing {
   /** The programs that the feature itself needs. */
@@ -172,6 +187,18 @@ const FEATURES = {
     advice: "put it first on the PATH",
     programs: ["bash"],
     isPresent: () => succeeds("bash", "-c", "((BASH_VERSINFO == 5))"),
+  },
+  "/dev/zero": {
+    name: "/dev/zero",
+    advice: "run on Linux or macOS",
+    programs: [],
+    isPresent: () => existsSync("/dev/zero"),
+  },
+  symlinks: {
+    name: "symbolic links",
+    advice: "on Windows, turn on Developer Mode",
+    programs: [],
+    isPresent: canLink,
   },
   "/dev/full": {
     name: "/dev/full",
