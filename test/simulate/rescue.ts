@@ -83,5 +83,8 @@ function forceNewCluster(world: World): void {
     return lost > 0 && 2 * lost >= members.length;
   });
   if (stranded !== undefined)
-    world.type(stranded.name, `docker swarm init --force-new-cluster --advertise-addr ${stranded.address}`);
+    world.type(
+      stranded.name,
+      `docker swarm init --force-new-cluster --advertise-addr ${stranded.address} && systemctl restart docker`,
+    );
 }

@@ -64,6 +64,8 @@ interface StatusEntry {
 export class DispatcherSession {
   /** Channel of the established session, or null. */
   channel: RpcChannel | null = null;
+  /** The error that ended the latest session, or "". */
+  lastError = "";
   private readonly host: SessionHost;
   private readonly prng: Prng;
   private readonly statuses = new Map<string, StatusEntry>();
@@ -246,6 +248,7 @@ export class DispatcherSession {
         continue;
       }
       this.backoffNs = Math.min(INITIAL_BACKOFF_NS + 2 * this.backoffNs, MAX_BACKOFF_NS);
+      this.lastError = reason;
       log.failed(reason, this.backoffNs);
       this.delayNs = Math.round(this.prng.fraction() * this.backoffNs);
     }

@@ -28,11 +28,11 @@ export class ClusterLog {
   }
 
   /** Logs the start of the libnetwork agent. Addresses are int32; `seeds` is empty on the only manager. */
-  starts(listen: number, advertise: number, dataPath: number, seeds: readonly number[]): void {
+  starts(listen: number, local: number, advertise: number, dataPath: number, seeds: readonly number[]): void {
     const own = formatIp(advertise);
     const data = dataPath === advertise ? "" : formatIp(dataPath);
     const list = seeds.map((addr) => formatIp(addr)).join(" ");
-    const addresses = `Local-addr=${formatIp(listen || advertise)} Adv-addr=${own} Data-addr=${data} Remote-addr-list=[${list}]`;
+    const addresses = `Local-addr=${formatIp(local)} Adv-addr=${own} Data-addr=${data} Remote-addr-list=[${list}]`;
     this.info(`Initializing Libnetwork Agent Listen-Addr=${formatIp(listen)} ${addresses} MTU=1500`);
   }
 

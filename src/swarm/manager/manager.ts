@@ -38,7 +38,7 @@ import { MEMBER_REMOVED, RaftTransport, type TransportHost } from "./raft-transp
 import { Replica } from "./replica.ts";
 
 const LEADER_POLL_NS = 500_000_000;
-const LOST_QUORUM =
+export const LOST_QUORUM =
   "The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the managers are online.";
 
 const NOT_LEADER = "more than one redirect to leader";

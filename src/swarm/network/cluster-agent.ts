@@ -35,6 +35,8 @@ export class ClusterAgent implements TableWatcher {
   readonly hosts = new Map<string, number>();
   /** Service backends by endpoint ID, for `docker network inspect -v`. */
   readonly backends = new Map<string, EndpointRecord>();
+  /** The local endpoints that this agent has published. It publishes one only when that joins a sandbox. */
+  readonly announced = new WeakSet<Endpoint>();
   private readonly host: AgentHost;
 
   constructor(host: AgentHost, membership: { join(watcher: TableWatcher): NetworkDb }) {
@@ -51,8 +53,15 @@ export class ClusterAgent implements TableWatcher {
     this.standaloneEndpoints.delete(id);
   }
 
+  /** Removes all services from a network's load balancer (cleanupServiceBindings). */
+  removeBackends(networkId: string): void {
+    for (const [id, record] of this.backends)
+      this.host.balancers.remove(bindingOf(networkId, id, record), true);
+  }
+
   /** Publishes an overlay peer record (addDriverInfoToCluster). */
   publishPeer(endpoint: Endpoint, record: PeerRecord): void {
+    this.announced.add(endpoint);
     this.db.create("overlay_peer_table", endpoint.network.id, endpoint.id, record);
   }
 

@@ -225,7 +225,9 @@ export class Membership implements StateDirOwner {
   *forceNew(addresses: JoinAddresses, options: ClusterOptions): Coroutine<SwarmNode> {
     this.checkConfig();
     const before = (this.node?.disk ?? this.former)!;
-    yield* this.removeSwarmNetworks();
+    clearSwarmNetworks(this.dockerd, false);
+    yield* this.dockerd.controller.closeAgent();
+    this.node = null;
     const remotes = [formatIpPort(addresses.advertise, addresses.port)];
     const disk: SwarmDisk = {
       ...before,

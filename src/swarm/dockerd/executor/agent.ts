@@ -53,6 +53,7 @@ export class Agent implements RunnerHost {
   constructor(engine: Dockerd, dispatcher: DispatcherSession) {
     this.engine = engine;
     this.dispatcher = dispatcher;
+    this.ingressId = engine.controller.ingress?.id;
     this.logs = new LogPublisher(engine, dispatcher);
   }
 
