@@ -8,9 +8,27 @@ import type { Doubt } from "../util/doubt.ts";
 import type { Applications } from "./calls/applications.ts";
 import type { Invariants } from "./calls/calls.ts";
 import type { Deployment, OverlayEnds, PastCommand } from "./deployment/deployment.ts";
+import type { Finding } from "./duties/finding.ts";
 import type { Focus } from "./duties/focus.ts";
 
+/** The state of all members of a lab's clusters. Probes reach only those that run. */
+export interface Members {
+  /** Those that the lab has powered off. */
+  readonly poweredOff: readonly string[];
+  /** The control plane still counts on one of them. */
+  readonly isNoticing: boolean;
+  /** One finding for each running machine whose daemon takes no part. */
+  readonly absent: readonly Finding[];
+  /** The faults of the control plane. */
+  readonly findings: readonly Finding[];
+  /** Some of those may end by themselves. */
+  readonly isLagging: boolean;
+  readonly doubts: readonly Doubt[];
+}
+
 export interface OrchestratorChecks {
+  /** Reads the daemons' own state. No virtual time passes. */
+  members?(lab: Lab): Members;
   /** Checks the invariants of its nodes, and lists their traffic. `family` limits that of workloads. Virtual time passes. */
   check(lab: Lab, nodes: readonly ClusterNode[], family?: IpFamily, focus?: Focus): Invariants;
   /** Returns null if the lab has built no cluster. Dumps do not show the settings of containers. */

@@ -8,16 +8,19 @@ import { SWARM } from "../lab/swarm/kind.ts";
 import { kubernetesApplications } from "./kubernetes/applications.ts";
 import { checkCluster } from "./kubernetes/check.ts";
 import { k3sDeployment, OVERLAY_ENDS } from "./kubernetes/deployment.ts";
+import { kubernetesMembers } from "./kubernetes/members.ts";
 import { SplitWatch } from "./kubernetes/split-watch.ts";
 import type { OrchestratorChecks } from "./orchestrator.ts";
 import { swarmApplications } from "./swarm/applications.ts";
 import { checkSwarm } from "./swarm/check-swarm.ts";
+import { swarmMembers } from "./swarm/members.ts";
 import { overlayEnds, swarmDeployment } from "./swarm/plan/deployment.ts";
 
 export const CHECKS = new Map<OrchestratorKind, OrchestratorChecks>([
   [
     KUBERNETES,
     {
+      members: kubernetesMembers,
       check: checkCluster,
       applications: kubernetesApplications,
       deployment: (lab) => k3sDeployment(lab, builtCluster(lab)),
@@ -31,6 +34,7 @@ export const CHECKS = new Map<OrchestratorKind, OrchestratorChecks>([
   [
     SWARM,
     {
+      members: swarmMembers,
       check: checkSwarm,
       applications: swarmApplications,
       deployment: swarmDeployment,

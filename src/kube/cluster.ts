@@ -211,6 +211,7 @@ export class Cluster implements NodeContext, PlaneContext {
       this.restartK3s(node);
     } catch (error) {
       if (!(error instanceof UsageError || error instanceof NotModelledError)) throw error;
+      node.startError = error.message;
       if (attempt > 0) this.notes.add(`k3s on ${node.name} cannot start: ${error.message}`);
       clusterTimer(this.sim, RESTART_NS, () => {
         if (machine.isOn && machine.kernel === kernel && !node.isUp) this.rejoin(node, attempt + 1);

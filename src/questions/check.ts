@@ -45,7 +45,9 @@ const OPTIONS = {
 type Options = Values<typeof OPTIONS>;
 
 /** The check of a cluster has an assessment, and neither `limits` nor `exposure`. */
-export interface Checked extends Omit<LabCheck, "links" | "unprobed" | "duties">, Partial<Assessment> {
+export interface Checked
+  extends Omit<LabCheck, "links" | "unprobed" | "absent" | "duties">,
+    Partial<Assessment> {
   readonly changes?: Assessed["changes"];
   readonly duties?: LabCheck["duties"];
   readonly assumed?: readonly Assumption[];
@@ -129,13 +131,13 @@ function checkCluster(subject: Subject, options: Options, { early, progress }: C
   const examined = { lab: live.lab, loaded, results, mayDiffer, watchSamples };
   progress("probing the cluster");
   const survey = surveyCluster(examined, familyOf(options));
-  if (survey.check.nodes.length === 0)
+  if (survey.mesh.nodes.length === 0)
     failUsage(
       `check: no machine is part of a swarm or a Kubernetes cluster\n${subject.suggestPath?.() ?? ""}`,
     );
   const { assumed } = survey;
   if (early !== undefined) printMesh(survey.mesh, { ...survey.check, assumed }, early);
-  const { links, unprobed, ...result } = assess(examined, survey, progress);
+  const { links, unprobed, absent, ...result } = assess(examined, survey, progress);
   const notes = [...result.notes, ...assumed.map(({ what }) => `assumed: ${what}`)];
   return {
     ...result,

@@ -25,6 +25,9 @@ const ANSWERS: Readonly<Record<string, readonly [before: string, after?: string]
   "cut-link-in-a-triangle": ["link-down on rb"],
   "data-port-of-the-hypervisor": ["firewall on fabric"],
   "encrypted-overlay-esp-closed": ["firewall on n2"],
+  "docker-before-vpn": ["overlay-state on n2"],
+  "forced-new-cluster": ["overlay-state on n1"],
+  "learned-fdb-entry": ["overlay-state on n1"],
   // These three do not apply their fixes, or keep the broken network beside the new one.
   "encrypted-overlay-mixed-engines": ["overlay-state on n3", "overlay-state on n3"],
   "encrypted-overlay-over-ipv6": ["mtu on n1, mtu on n2", "mtu on n1, mtu on n2"],

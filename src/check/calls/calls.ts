@@ -109,7 +109,11 @@ export interface ClusterTraffic {
 }
 
 /** The result of an orchestrator's invariants, with the traffic that remains to be tested with exchanges. */
-export type Invariants = CheckResult & { readonly workload?: ClusterTraffic };
+export type Invariants = CheckResult & {
+  readonly workload?: ClusterTraffic;
+  /** The cluster has repaired something while the check waited, so the earlier probes are out of date. */
+  readonly hasRecovered?: boolean;
+};
 
 /** What nearly every container needs from the outside. */
 const INTERNET_PORTS = [

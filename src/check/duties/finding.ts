@@ -1,6 +1,8 @@
 /** The problems that `meshwire check` reports. */
 
+import type { Fault } from "../../inspect/failure/failure.ts";
 import type { LinkFault, Mismatch } from "../../inspect/failure/mismatch.ts";
+import { type FaultObject, isSameObject, objectAt } from "../../inspect/failure/object.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 import type { Cleared } from "./duties.ts";
 import type { Duty } from "./duty-list.ts";
@@ -27,3 +29,18 @@ export interface CheckResult {
   /** The names of the nodes whose paths to the others were not probed. */
   readonly unprobed?: readonly string[];
 }
+
+/** Returns the finding for a running machine that is a member of a cluster, but takes no part in it. */
+export const absence = (cause: Fault, advice?: string): Finding => ({
+  ends: [cause.machine],
+  problem: "it takes no part in the cluster",
+  cause,
+  blocksControl: true,
+  ...(advice !== undefined && { advice }),
+});
+
+/** The object of a control plane without a leader, as one of its members sees it. */
+export const quorumAt = (machine: string): FaultObject => objectAt(machine, "node", "quorum");
+
+export const isOfQuorum = ({ cause: { object } }: Finding): boolean =>
+  isSameObject(object, quorumAt(object.machine));

@@ -10,7 +10,7 @@ import { PEER_PORT } from "../../kube/plane/control-plane.ts";
 import { silenceText, staleReason, staleText } from "../../lab/kubernetes/node-contact.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { placeText } from "../../util/place-text.ts";
-import type { Finding } from "../duties/finding.ts";
+import { type Finding, quorumAt } from "../duties/finding.ts";
 
 const probeOf = (path: NodePath): NodePath & Probe => ({
   ...path,
@@ -78,7 +78,7 @@ export function checkControlPlane(lab: Lab, cluster: Cluster): Finding[] {
   const { outage } = cluster.plane;
   if (outage !== null) {
     const { name } = cluster.members.find(({ isRunning }) => !isRunning) ?? cluster.members[0];
-    const cause = fault("overlay-state", objectAt(name, "node"), `No node gets updates, because ${outage}`);
+    const cause = fault("overlay-state", quorumAt(name), `No node gets updates, because ${outage}`);
     const advice = "Start and connect a majority of its members, and wait 15 s.";
     return [...findings, { ends: [name], problem: outage, cause, advice }];
   }

@@ -89,11 +89,12 @@ export function* inspectNode(cluster: ClusterState, node: NodeState): Generator<
   const absent = routeDump(node.ns).filter(
     ({ dev, dst, gateway }) => dev === node.tunnel && gateway !== 0 && cluster.nodeWith(dst) === undefined,
   );
-  for (const { dst, prefixLen } of absent)
+  // The lab knows that a node of its own is powered off.
+  for (const { dst, prefixLen } of node.dump === undefined ? [] : absent)
     yield* leftOpen(
       PROBED,
       skipped(
-        `the node with the pod subnet ${formatCidr(dst, prefixLen)} ${node.dump === undefined ? "is not running" : "has no dump"}, so it was not checked`,
+        `the node with the pod subnet ${formatCidr(dst, prefixLen)} has no dump, so it was not checked`,
         "add its dump, or start it",
       ),
     );

@@ -15,6 +15,7 @@ import { skipped } from "../../lab/verdict.ts";
 import type { Doubt } from "../../util/doubt.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import type { Evidence } from "../duties/duties.ts";
+import { type Finding, quorumAt } from "../duties/finding.ts";
 
 export interface DumpedMember extends Membership {
   readonly name: string;
@@ -26,14 +27,33 @@ export const dumpedMembers = ({ machines }: LabSpec, names: readonly string[]): 
     imported && names.includes(name) ? { name, dump: imported.dump, ...membershipOf(imported.dump) } : [],
   );
 
-/** Reports the nodes that the control plane has lost. */
+/** Returns the finding for a dumped node that has reached no control plane. A blocked path explains it better. */
+export const controlOutage = (name: string, message: string, advice: string): Finding => ({
+  ends: [name],
+  problem: "it has no control plane",
+  cause: fault("link-down", quorumAt(name), message.replace(/[.?]$/, "")),
+  advice,
+  isStaleState: true,
+});
+
+/** Returns the dumped members of a swarm whose daemon has no running node. */
+export const absentHosts = (spec: LabSpec): string[] =>
+  dumpedMembers(
+    spec,
+    spec.machines.map(({ name }) => name),
+  ).flatMap(({ dump, swarmState, advertised }) =>
+    swarmState !== null && advertised === null ? dump.machine : [],
+  );
+
+/** Reports the nodes that the control plane has lost, except the `absent` hosts, whose own dumps give the reason. */
 export function checkNodeStates(
   members: readonly Omit<DumpedMember, "dump">[],
   advise: (name: string, by: string) => string,
+  absent: readonly string[] = [],
 ): Evidence[] {
   const listed = members.flatMap(({ name: by, listed }) => listed.map((one) => ({ ...one, by })));
   const lost = groupBy(
-    listed.filter(({ isReady }) => !isReady),
+    listed.filter(({ isReady, hostname }) => !isReady && !absent.includes(hostname)),
     ({ id }) => id,
   );
   return lost.flatMap(([{ id, hostname, address, state, isDrained, by }]): Evidence | [] => {

@@ -17,6 +17,7 @@ import { type Comparison, isDescribed, type Observed, observedIn, pairOf } from 
 import { faultsOutside, type PathLoss } from "./contrast.ts";
 import { untestedBetween } from "./coverage.ts";
 import {
+  absentHosts,
   checkNodeStates,
   type DumpedMember,
   driverWarnings,
@@ -206,7 +207,11 @@ export function withObservations(lab: Lab, result: CheckResult): CheckResult {
       ? leftOver(lab, members, result.nodes)
       : []),
     ...modelDoubts(comparisons, refuted),
-    ...checkNodeStates(members, (name, by) => lostNodeAdvice(between(name, by), all.runs.has(name))),
+    ...checkNodeStates(
+      members,
+      (name, by) => lostNodeAdvice(between(name, by), all.runs.has(name)),
+      absentHosts(lab.spec),
+    ),
   ]);
   const links = result.links ?? result.findings.flatMap(({ link }) => link ?? []);
   const open = refuted.flatMap(({ link }) => (link ? pairOf(link) : []));

@@ -1,4 +1,4 @@
-/** Finds the dumped members of a swarm that lack a network namespace or a VXLAN device which they need. */
+/** Finds the members of a swarm that lack a network namespace or a VXLAN device which they need. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { vethPeer } from "../../engine/drivers/veth.ts";
@@ -6,6 +6,7 @@ import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { fault } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { dumpedLinks } from "../../inspect/reach/hosts/dumps.ts";
+import { heldVniFault, ingressErrorFault } from "../../inspect/swarm/causes/daemon.ts";
 import { overlayNamespacesOf } from "../../inspect/swarm/intent/overlay-devices.ts";
 import { restartEffect } from "../../inspect/swarm/state.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
@@ -44,6 +45,17 @@ function lackingTunnel(lab: Lab, node: ClusterNode, ns: NetNs, nodes: readonly C
     ...lack(node, ns.name, problem, `, and the namespace ${holder.name} holds its VNI ${vni}`),
     advice: `remove the old ${kind} of ${holder.name} on ${node.name}, and restart dockerd, which ${restartEffect(node.name)}`,
   };
+}
+
+/** `vnis` are in use on some node. The namespace of an overlay that has failed does not show its VNI. */
+function blockedOverlay(lab: Lab, node: ClusterNode, vnis: readonly number[]): Finding | undefined {
+  const hasFailed = overlayNamespacesOf(lab, node).some((ns) => vniIn(ns) === undefined);
+  const cause =
+    heldVniFault(lab, node.name, (vni) => hasFailed || vnis.includes(vni)) ??
+    ingressErrorFault(lab, node.name);
+  return cause === null
+    ? undefined
+    : { ends: [node.name], problem: "it cannot create an overlay network", cause };
 }
 
 /** Every node serves the ports that one of them publishes. */
@@ -99,10 +111,16 @@ export function checkSandboxes(
       !machine.kernel.namespaces.some(({ path }) => path.startsWith(tasks[0].replace(/[^/]*$/, "")))
     );
   });
+  const vnis = nodes.flatMap((node) => overlayNamespacesOf(lab, node).flatMap((ns) => vniIn(ns) ?? []));
   const hasIngress = members.some(publishes);
   return {
-    findings: members.flatMap((node) =>
-      hidden.includes(node) ? [] : (firstLack(lab, node, members, hasIngress) ?? []),
+    findings: nodes.flatMap(
+      (node) =>
+        blockedOverlay(lab, node, vnis) ??
+        (members.includes(node) && !hidden.includes(node)
+          ? firstLack(lab, node, members, hasIngress)
+          : undefined) ??
+        [],
     ),
     doubts: hidden.map(({ name }) => skipped(`the dump of ${name} lacks Docker's namespaces`, RECOLLECT)),
   };

@@ -33,14 +33,19 @@ import { coverageOf, withObservations } from "../observed/observations.ts";
 import type { PathCoverage } from "../observed/types.ts";
 import { checksOf } from "../registry.ts";
 import { callsIn, withCalls } from "./check-calls.ts";
+import { awaitLosses, awaitMembers, besideProbes, checkMembers, isLagging, withAbsences } from "./members.ts";
 
 /** The longest wait for the tasks that the last commands have created. */
 const STARTUP_SEC = 10;
 const CHANGE_SEC = 20;
 const FIRST_START_SEC = 300;
+/** How often the checks start again, because the cluster has changed while they waited. */
+const MAX_REPEATS = 2;
 
 export interface LabCheck extends Required<Omit<CheckResult, "cleared">>, Judgement {
   readonly duties: readonly DutyResult[];
+  /** The running members that take no part. */
+  readonly absent: readonly string[];
   /** For dumps, what real probes have tested. */
   readonly observed?: PathCoverage;
   /** The checks that were skipped. */
@@ -146,19 +151,52 @@ interface Clusters {
   readonly cold: (() => ReturnType<ColdJudge>)[];
 }
 
+/** One cluster after its invariants, which `invariants` repeats. */
+interface Probed {
+  readonly found: Invariants;
+  invariants(): Invariants;
+}
+
+/** What the daemons say and the invariants show at one moment. */
+interface Moment {
+  readonly idle: readonly Doubt[];
+  readonly since: number;
+  readonly unfit: ReturnType<typeof unfitNodes>;
+  readonly members: ReturnType<typeof checkMembers>;
+  readonly clusters: readonly Probed[];
+}
+
+/** Starts again after it has waited for a recovery, because the earlier probes then describe another state. */
+function probeClusters(lab: Lab, family: IpFamily | undefined, focus: Focus, repeats: number): Moment {
+  awaitWorkloads(lab);
+  const idle = idleDoubts(lab);
+  const since = lab.notes.mark();
+  for (const { isOn, hostNs } of lab.machines.values()) if (isOn) forgetLearned(hostNs, ["ndisc"]);
+  const unfit = unfitNodes(lab, diagnosesOf(lab));
+  const [members, wasLagging] = [checkMembers(lab), isLagging(lab)];
+  const clusters = lab.orchestrators.clusters().map(([orchestrator, nodes]): Probed => {
+    const { check, applications } = checksOf(orchestrator);
+    const invariants = (): Invariants => withinDumps(lab, check(lab, nodes, family, focus));
+    return { invariants, found: withDeclaredCalls(lab, orchestrator, applications?.(lab), invariants) };
+  });
+  const mayRecover =
+    wasLagging && !clusters.some(({ found }) => found.findings.some((one) => one.blocksControl));
+  if (repeats === 0 || !(mayRecover || clusters.some(({ found }) => found.hasRecovered)))
+    return { idle, since, unfit, members, clusters };
+  const isStuck = mayRecover && !awaitMembers(lab);
+  takeUnexplainedLosses(lab);
+  return probeClusters(lab, family, focus, isStuck ? 0 : repeats - 1);
+}
+
 function checkClusters(
   lab: Lab,
-  since: number,
+  { since, clusters }: Moment,
   family: IpFamily | undefined,
-  focus: Focus,
   judgeCold: ColdJudge | undefined,
 ): Clusters {
   const met: Clusters["met"] = [];
   const cold: Clusters["cold"] = [];
-  const results = lab.orchestrators.clusters().map(([orchestrator, nodes], index) => {
-    const { check, applications } = checksOf(orchestrator);
-    const invariants = (): Invariants => withinDumps(lab, check(lab, nodes, family, focus));
-    const { workload, ...result } = withDeclaredCalls(lab, orchestrator, applications?.(lab), invariants);
+  const results = clusters.map(({ found: { workload, ...result }, invariants }, index) => {
     if (workload === undefined) return result;
     const recheck = (): readonly Finding[] => invariants().findings;
     const whole = withCalls(
@@ -187,16 +225,18 @@ function checkRestart(lab: Lab, experiments: Clusters["cold"]): Evidence[] {
 
 /** Checks the nodes of the lab's clusters, with `judgeCold` also from a cold start. Advances virtual time by several seconds. */
 export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null, judgeCold?: ColdJudge): LabCheck {
-  awaitWorkloads(lab);
-  const idle = idleDoubts(lab);
-  const since = lab.notes.mark();
-  for (const { isOn, hostNs } of lab.machines.values()) if (isOn) forgetLearned(hostNs, ["ndisc"]);
-  const unfit = unfitNodes(lab, diagnosesOf(lab));
-  const { results, met, cold } = checkClusters(lab, since, family, focus, judgeCold);
+  awaitLosses(lab);
+  const moment = probeClusters(lab, family, focus, MAX_REPEATS);
+  const { idle, since, unfit, members } = moment;
+  const { results, met, cold } = checkClusters(lab, moment, family, judgeCold);
   const { unmodelled, opaque } = met.at(-1) ?? omissionsOf(lab, since);
-  const probed = results.flatMap((result) => result.findings);
+  const probed = withAbsences(
+    results.flatMap((result) => result.findings),
+    members.absent,
+  );
   const state = checkDumpedState(lab);
   const evidence: Evidence[] = [
+    besideProbes(members, probed),
     ...checkMachines(lab, probed, idle),
     { duty: "kernel", scope: "whole", findings: state.findings },
     { duty: "kernel", scope: "whole", findings: checkConntrackRoom(lab, [...probed, ...state.findings]) },
@@ -221,6 +261,7 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null, judge
   const doubts = verdict === "undecided" && reasons.length === 0 ? unexplained(duties) : reasons;
   return {
     nodes: results.flatMap(({ nodes }) => nodes),
+    absent: members.absent.map(({ cause }) => cause.machine),
     findings,
     duties,
     ...coverageOf(lab, results),

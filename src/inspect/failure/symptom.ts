@@ -15,7 +15,7 @@ import { type MarkedPacket, wasLost } from "./outcome.ts";
 /** A failed connection, with the packet that shows the failure and its journey. */
 type Facts = Pick<Failure, "connection" | "packets" | "outcome" | "packet" | "journey">;
 
-const capitalize = (text: string) => `${text[0].toUpperCase()}${text.slice(1)}`;
+export const capitalize = (text: string): string => `${text[0].toUpperCase()}${text.slice(1)}`;
 
 export function connectionSymptom(facts: Facts): Symptom {
   const drop = facts.packet.path.end;

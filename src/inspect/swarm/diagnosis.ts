@@ -15,6 +15,7 @@ import { backendFault } from "./causes/backend.ts";
 import { cleartextFault } from "./causes/docker-rules.ts";
 import { intendedStateFault, portMtuFault, strangerFault } from "./causes/intended-state.ts";
 import { isolationFault } from "./causes/isolation.ts";
+import { localAddressFault } from "./causes/local-address.ts";
 import { mixedEnginesFault } from "./causes/mixed-engines.ts";
 import { dockerNameFault } from "./causes/names.ts";
 import { internalNetworkFault, otherNetworkFault } from "./causes/other-network.ts";
@@ -57,7 +58,11 @@ export function swarmDiagnosis(lab: Lab): OrchestratorDiagnosis {
   return {
     kind: SWARM,
     detectors: {
-      cluster: [lostRuleDetector((_, machine) => dockerReferences(lab, machine)), portMtuFault],
+      cluster: [
+        lostRuleDetector((_, machine) => dockerReferences(lab, machine)),
+        portMtuFault,
+        localAddressFault,
+      ],
       answered: [ip4Only(strangerFault), ip4Only(unreadDatagramFault)],
       networks: [
         mixedEnginesFault,

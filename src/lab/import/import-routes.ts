@@ -24,7 +24,7 @@ import {
   type Values,
   values,
 } from "./link-json.ts";
-import { type Problems, succeeds } from "./problems.ts";
+import { Problems, succeeds } from "./problems.ts";
 
 const IFA_F_NOPREFIXROUTE = 0x200;
 
@@ -137,6 +137,15 @@ export function importFdb(at: ImportedNs, problems: Problems): void {
     if (state === "permanent" || state === "static")
       addFdbEntry(at, String(entry.ifname ?? entry.dev), state, entry);
   });
+}
+
+/** Returns the MAC addresses for which a VXLAN device has only learned a VTEP. The import omits those entries. */
+export function learnedRemotes({ sections }: DumpNetns): string[] {
+  const section = sections.get("fdb");
+  const entries = section !== undefined && isJson(section) ? jsonList(section, values, new Problems("")) : [];
+  return entries.flatMap(({ mac, dst, state }) =>
+    dst !== undefined && state !== "permanent" && state !== "static" ? String(mac) : [],
+  );
 }
 
 function addFdbEntry(at: ImportedNs, name: string, state: "permanent" | "static", entry: Values): void {

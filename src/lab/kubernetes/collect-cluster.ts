@@ -5,8 +5,14 @@ import { DISCARD_PORT } from "../network/wire-packet.ts";
 
 /** Prints the section that `import/membership.ts` parses. Only a node of the control plane has these files. */
 export const MEMBERSHIP = `for file in /etc/rancher/k3s/k3s.yaml /etc/kubernetes/admin.conf; do
-  [ -r $file ] && out=$(briefly env KUBECONFIG=$file KUBECACHEDIR=/dev/null kubectl get nodes -o wide --no-headers) || continue
+  [ -r $file ] && has kubectl || continue
+  query="env KUBECONFIG=$file KUBECACHEDIR=/dev/null kubectl get nodes -o wide --no-headers"
   echo "@section membership"
+  if ! out=$(briefly $query); then
+    out=$(briefly sh -c "$query 2>&1" | tail -n 1)
+    printf 'api-error %s\\n' "\${out:-no answer}"
+    break
+  fi
   printf '%s\\n' "$out" | while read -r name state _ _ _ address _; do
     case $state in *,SchedulingDisabled) use=drain ;; *) use=active ;; esac
     echo "node $name \${state%%,*} $use $address $name"

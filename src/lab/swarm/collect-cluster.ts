@@ -23,10 +23,21 @@ for comm in $(grep -lx dockerd /proc/[0-9]*/comm 2> /dev/null); do
   [ "$dir" = /run/docker/netns ] || docker_netns=$dir
 done 2> /dev/null`;
 
+/** Prints the membership of a node whose daemon does not answer. Only a member has this file. */
+export const unansweredMembership = (state: "stopped" | "silent"): string =>
+  `[ ! -f /var/lib/docker/swarm/docker-state.json ] || printf '@section membership\\nswarm ${state}\\n'`;
+
 /** Prints the section that `import/membership.ts` parses. */
-export const MEMBERSHIP = `  set -- $(briefly docker info --format '{{.Swarm.NodeID}} {{.Swarm.NodeAddr}} {{.Swarm.ControlAvailable}}')
+export const MEMBERSHIP = `  state=$(briefly docker info --format '{{.Swarm.LocalNodeState}} {{.Swarm.Error}}' | head -n 1)
+  set --
+  case $state in
+    inactive*) ;;
+    [a-z]*)
+      printf '@section membership\\nswarm %s\\n' "$state"
+      set -- $(briefly docker info --format '{{.Swarm.NodeID}} {{.Swarm.NodeAddr}} {{.Swarm.ControlAvailable}}') ;;
+    *) ${unansweredMembership("silent")} ;;
+  esac
   if [ $# = 3 ]; then
-    echo "@section membership"
     echo "self $1 $2"
     briefly docker network inspect --format '{{if .Ingress}}peers{{range .Peers}} {{.IP}}{{end}}{{end}}' \\
       $(briefly docker network ls -q --filter driver=overlay) | grep .

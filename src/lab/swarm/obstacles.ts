@@ -6,7 +6,10 @@ import type { Replica } from "../../swarm/manager/replica.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";
 
-function quorumObstacle(running: readonly Manager[]): string {
+export const NO_MANAGER = "no manager is running, so the swarm has no quorum and replaces no task";
+
+/** Returns a clause about the running managers of one swarm, none of which leads. */
+export function quorumObstacle(running: readonly Manager[]): string {
   const members = running[0].group.members.size;
   const majority = Math.floor(members / 2) + 1;
   const state =
@@ -62,8 +65,7 @@ export function swarmObstacles(lab: Lab): string[] {
     .filter(({ isOn, isFrozen }) => isOn && !isFrozen)
     .flatMap((machine) => dockerdOf(machine)?.swarm.node ?? []);
   const managers = nodes.flatMap(({ manager }) => (manager?.hasJoinedRaft ? manager : []));
-  if (nodes.length > 0 && managers.length === 0)
-    return ["no manager is running, so the swarm has no quorum and replaces no task"];
+  if (nodes.length > 0 && managers.length === 0) return [NO_MANAGER];
   return groupBy(managers, ({ replica }) => replica.cluster?.id ?? "").flatMap((running) => {
     const leader = running.find(({ leading }) => leading !== null);
     return leader === undefined ? quorumObstacle(running) : leaderObstacles(lab, leader);

@@ -2,6 +2,7 @@
 
 import type { Change } from "../../check/deployment/deployment.ts";
 import type { Finding } from "../../check/duties/finding.ts";
+import { isOfQuorum } from "../../check/duties/finding.ts";
 import { configurationOf } from "../../check/invariants/node-state.ts";
 import type { LabCheck } from "../../check/verdict/check-lab.ts";
 import { parseIp } from "../../engine/wire/ip-address.ts";
@@ -220,6 +221,9 @@ function outcomeOf(
     return { status: "not-found", reason, advice, isUntried: true };
   };
   if (loaded === undefined) return untried(AT_PROMPT);
+  const { findings, absent } = survey.check;
+  if (absent.length === 0 && findings.some((one) => isOfQuorum(one) && one.blocksControl))
+    return untried("A plan needs a majority of the managers.");
   if (!examined.mayDiffer) return searchPlan(loaded, lab, survey, problemOf(examined, survey), progress);
   const trial = settledTrial(loaded);
   const copy = { lab: trial.lab, loaded, results: trial.results };

@@ -141,7 +141,9 @@ export function linksOf(
   members: readonly Member[],
 ): LinkState[][] {
   const hasJoined = (name: string): boolean =>
-    check.nodes.includes(name) && !members.some((one) => one.name === name && one.state === "absent");
+    check.nodes.includes(name) &&
+    !check.absent.includes(name) &&
+    !members.some((one) => one.name === name && one.state === "absent");
   const states = new Map<string, LinkState>();
   for (const { from, to, state } of check.links)
     if (states.get(`${from} ${to}`) !== "fails") states.set(`${from} ${to}`, state);
@@ -167,7 +169,11 @@ export function surveyCluster(examined: Examined, family?: IpFamily, focus: Focu
   );
   const deployment = deploymentOf(lab, results);
   const positions = positionsOf(lab);
-  const intended = [...probed.nodes, ...(deployment?.members ?? []).map(({ name }) => name)];
+  const intended = [
+    ...probed.nodes,
+    ...probed.absent,
+    ...(deployment?.members ?? []).map(({ name }) => name),
+  ];
   const names = [...lab.machines.keys()].filter((name) => intended.includes(name));
   // Dumps do not show the gateways.
   const {
@@ -203,7 +209,9 @@ export function surveyCluster(examined: Examined, family?: IpFamily, focus: Focu
 }
 
 export const hasDumpedNodes = (lab: Lab, { check }: Survey): boolean =>
-  lab.spec.machines.some(({ name, imported }) => imported && check.nodes.includes(name));
+  lab.spec.machines.some(
+    ({ name, imported }) => imported && [...check.nodes, ...check.absent].includes(name),
+  );
 
 /** Returns null if no design can be computed: for dumps, without a manager, or if a node has no IPv4 address. */
 export function problemOf({ lab, loaded }: Examined, survey: Survey): Problem | null {

@@ -1,5 +1,6 @@
 /** Summarises a mesh in one sentence and one table. The terminal and the report's page both show them. */
 
+import { isOfQuorum } from "../../check/duties/finding.ts";
 import { coverageText } from "../../check/observed/wording.ts";
 import type { LabCheck } from "../../check/verdict/check-lab.ts";
 import type { Assumption } from "../../lab/verdict.ts";
@@ -74,10 +75,11 @@ export function headlineOf(
     return "Undecided: the nodes reach each other now, but not from a cold start.";
   if (verdict === "undecided")
     return `The check is incomplete: it is undecided whether the mesh works ${scope}.`;
-  if (states.includes("fails") || nodes.length === 1) return `The mesh does not work ${scope}.`;
+  const quorum = findings.some(isOfQuorum) ? " The control plane has no quorum." : "";
+  if (states.includes("fails") || nodes.length === 1) return `The mesh does not work ${scope}.${quorum}`;
   return states.includes("fragments") && findings.every(({ cause }) => cause.code === "mtu")
     ? "The nodes reach each other, but full-size packets are fragmented."
-    : "The nodes reach each other, but the cluster has a fault.";
+    : `The nodes reach each other, but the cluster has a fault.${quorum}`;
 }
 
 export const FRESH_START = "If you have built nothing yet, skip the plan, and start from this lab:";
@@ -99,7 +101,7 @@ export const disruptionText = (disruptions: readonly string[]): string =>
 
 /** Says what the optional steps of a plan are for, and what they cost. */
 export const optionalText = (disruptions: readonly string[]): string =>
-  `Every request works without this part, but full-size packets are fragmented, so check still fails. ${disruptionText(disruptions)}`;
+  `This part repairs no request. Without it, full-size packets are fragmented, so check still fails. ${disruptionText(disruptions)}`;
 
 /** Returns a sentence for the addresses at which each published port is open, and one for those at which it is closed. */
 export function entranceLines(

@@ -284,6 +284,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
     "an encrypted overlay sends cleartext",
   ],
   "swarm unreadDatagramFault": ["udp-sender-invisible", "nat-no-mapping on n1", "localhost-hangs"],
+  "swarm localAddressFault": ["docker-before-vpn", "overlay-state on n2", "encrypted-overlay-mixed-engines"],
   "swarm mixedEnginesFault": [
     "encrypted-overlay-mixed-engines",
     "overlay-state on n3",

@@ -31,6 +31,7 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
   "conntrack-full": ["client", curl("192.168.1.11:8080"), null],
   "cut-link-in-a-triangle": ["client", loop(3, curl("10.2.0.10:8080")), "link-down on rb, fixed"],
   "data-port-of-the-hypervisor": ["client", curl("192.168.1.11:8080"), "firewall on fabric, fixed"],
+  "docker-before-vpn": ["n1", "docker exec app wget -qO- -T 3 web", null],
   "encrypted-overlay-esp-closed": ["n1", inSecret("wget -qO- -T 3 http://b/"), null],
   "encrypted-overlay-mixed-engines": ["n3", "docker exec shell ping -c 2 web", "overlay-state on n3"],
   "encrypted-overlay-other-port": ["n2", inSecret("ping -c 2 web"), "firewall on n2"],

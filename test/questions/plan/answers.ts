@@ -29,6 +29,7 @@ export const checkOf = (more: Partial<LabCheck> = {}): LabCheck => ({
   duties: [],
   links: [],
   unprobed: [],
+  absent: [],
   notes: [],
   warnings: [],
   doubts: [],

@@ -35,12 +35,16 @@ import {
   updateService,
 } from "../state.ts";
 import { waitingTasksFault } from "./address-pool.ts";
+import { daemonFault, heldVniFault, ingressErrorFault } from "./daemon.ts";
 
 /**
  * Returns the fault that keeps a node from learning the state of the swarm. If none is known, returns `symptom`,
  * marked so that the caller can probe the swarm's ports.
  */
 export function staleNodeFault(context: DiagnosisContext, node: string, symptom: Fault): Fault {
+  const { lab } = context;
+  const own = daemonFault(lab, node) ?? heldVniFault(lab, node) ?? ingressErrorFault(lab, node);
+  if (own !== null) return { ...own, isFromCluster: true };
   const root = context.controlFault(node);
   if (root === null) return { ...symptom, needsProbes: true };
   const remedies = root.remedies.map((one) => ({

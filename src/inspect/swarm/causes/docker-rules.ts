@@ -43,14 +43,20 @@ function disabledXfrmFault({ name, machine: { hostNs } }: ClusterNode, address: 
 const hasMarkRule = (node: ClusterNode, selector: string): boolean =>
   markRules(node).some((spec) => selectorOf(spec) === selector);
 
+/** Returns the rule that has dropped a packet, if it is the one that protects an encrypted overlay. */
+export function cleartextRule({ reason, packet }: Failure): RuleView | undefined {
+  const rule = reason === "NETFILTER_DROP" ? dropRule(packet.path) : undefined;
+  return rule && tests(rule, "policy") && tests(rule, "u32", "bpf") ? rule : undefined;
+}
+
 /**
  * Finds a drop by the rule that protects an encrypted overlay. The fault is the sender's: accepting the packet would turn
  * encryption off.
  */
 export function cleartextFault(failure: Failure): Fault | null {
-  const { lab, nodes, reason, wire, packet, journey, machine } = failure;
-  const rule = reason === "NETFILTER_DROP" ? dropRule(packet.path) : undefined;
-  if (rule?.origin.tool !== "iptables" || !tests(rule, "policy") || !tests(rule, "u32", "bpf")) return null;
+  const { lab, nodes, wire, journey, machine } = failure;
+  const rule = cleartextRule(failure);
+  if (rule?.origin.tool !== "iptables") return null;
   const sender = nodes.find(({ dataPath }) => dataPath === wire.saddr);
   // The IPsec policy selects only packets from the advertised address.
   if (sender === undefined)

@@ -102,7 +102,9 @@ function entryFault(failure: Failure): Fault | null {
       // A VXLAN device also rejects a frame whose source it expects at another VTEP.
       const [from, to] = reason === "VXLAN_WRONG_VTEP" ? [receiver, sender] : [sender, receiver];
       const part = overlay.parts.find(({ node }) => node === from.node)!;
-      const finding = checkEntries(lab, overlay, part).find(({ endpoints }) => endpoints.includes(to));
+      const finding = checkEntries(lab, overlay, part).find(
+        ({ endpoints, isLatent }) => !isLatent && endpoints.includes(to),
+      );
       const found =
         finding?.cause ??
         (reason.startsWith("NEIGH_") ? lateEntryFault(part, to, failure.request.hops[0].timeNs) : null);

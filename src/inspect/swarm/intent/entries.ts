@@ -16,13 +16,19 @@ import { fault } from "../../failure/failure.ts";
 import type { Mismatch } from "../../failure/mismatch.ts";
 import { objectAt } from "../../failure/object.ts";
 import { ipLink, restoration, type Step, step } from "../../fix/remedy.ts";
+import { shortList } from "../../reach/wording.ts";
 import { dockerRestart } from "../state.ts";
+import { hasLearnedEntry, isBalancer, LEARNED_DEFECT, unannouncedFault } from "./defects.ts";
 import { type Endpoint, endpointText, type Overlay, type OverlayNode } from "./overlays.ts";
 
 /** A finding about the entries that one node has for another. */
 export interface EntryFinding extends Mismatch {
   /** The endpoints that the node cannot reach. */
   readonly endpoints: readonly Endpoint[];
+  /** Their learned entries have yet to expire. */
+  readonly isLatent?: boolean;
+  /** They are load balancers, which always send first, so the kernel learns their entries again. */
+  readonly isHarmless?: boolean;
 }
 
 const macOf = ({ addrHi, addrLo }: NetDevice): string => formatMac(addrHi, addrLo);
@@ -58,16 +64,74 @@ function changedMacFinding(from: ClusterNode, endpoint: Endpoint): EntryFinding 
   };
 }
 
+const fdbLine = ({ name }: NetDevice, { dev, node }: Endpoint): string =>
+  `bridge fdb replace ${macOf(dev)} dev ${name} dst ${formatIp(node.dataPath)} self permanent`;
+
+/** `endpoints` are on one node. */
+function learnedFinding(
+  lab: Lab,
+  part: OverlayNode,
+  endpoints: readonly Endpoint[],
+  isLatent: boolean,
+): EntryFinding {
+  const [{ node, ns, tunnel }, [first]] = [part, endpoints];
+  const problem = `no permanent FDB entry for ${shortList(endpoints.map(endpointText))}`;
+  const steps = endpoints.map((one) => step("entry", ns, formatIp(one.ip), fdbLine(tunnel, one)));
+  const remedies = [restoration(...steps), ...dockerRestart(lab, node.name)];
+  const message = `${node.name} has ${problem}. ${LEARNED_DEFECT}`;
+  return {
+    ends: [node.name],
+    problem,
+    cause: fault("overlay-state", objectAt(ns, "fdb", formatIp4(first.ip)), message, remedies),
+    link: { from: node.name, to: first.node.name, state: "fails" },
+    endpoints,
+    isLatent,
+    isHarmless: isBalancer(first),
+  };
+}
+
+/** Returns the findings that a defect of Docker explains. The tables are those of `part`, by IP and by MAC address. */
+function checkDefects(
+  lab: Lab,
+  overlay: Overlay,
+  part: OverlayNode,
+  neighbours: ReadonlyMap<number, Neighbour>,
+  fdb: ReadonlyMap<string, FdbDumpEntry>,
+): EntryFinding[] {
+  const { name } = part.node;
+  const others = overlay.endpoints.filter(({ node }) => node !== part.node);
+  const unannounced = others.flatMap((one): EntryFinding | [] => {
+    const cause = neighbours.has(one.ip) ? null : unannouncedFault(lab, overlay, one);
+    if (cause === null) return [];
+    const problem = `no neighbour (ARP) entry for ${endpointText(one)}`;
+    return {
+      ends: [name],
+      problem,
+      cause,
+      link: { from: one.node.name, to: name, state: "fails" },
+      endpoints: [one],
+    };
+  });
+  const learned = others.filter(
+    (one) => neighbours.has(one.ip) && !fdb.get(macOf(one.dev))?.state && hasLearnedEntry(lab, part, one),
+  );
+  const isLatent = (one: Endpoint): boolean => fdbProblem(fdb.get(macOf(one.dev)), one) === null;
+  const groups = groupBy(learned, (one) => `${one.node.name} ${isBalancer(one)} ${isLatent(one)}`);
+  return [...unannounced, ...groups.map((group) => learnedFinding(lab, part, group, isLatent(group[0])))];
+}
+
 /** Returns a finding for each node whose endpoints `part` cannot reach. Its remedy writes what dockerd would. */
-export function checkEntries(lab: Lab, overlay: Overlay, { node, ns, tunnel }: OverlayNode): EntryFinding[] {
+export function checkEntries(lab: Lab, overlay: Overlay, part: OverlayNode): EntryFinding[] {
+  const { node, ns, tunnel } = part;
   const resolved = neighbourDump(ns).filter((one) => one.dev === tunnel && neighbourHasAddress(one));
   const neighbours = new Map(resolved.map((one) => [one.ip, one]));
   const remotes = fdbDump(ns, { dev: tunnel }).filter(({ dst }) => dst !== null);
   const fdb = new Map(remotes.map((one) => [formatMac(one.macHi, one.macLo), one]));
   const others = overlay.endpoints.filter((one) => one.node !== node);
   const changed = others.filter((one) => hasChangedMac(neighbours.get(one.ip), one));
+  const defects = checkDefects(lab, overlay, part, neighbours, fdb);
   const wrong = others.flatMap((endpoint) => {
-    if (changed.includes(endpoint)) return [];
+    if (changed.includes(endpoint) || defects.some((one) => one.endpoints.includes(endpoint))) return [];
     const mac = macOf(endpoint.dev);
     const inArp = neighbourProblem(neighbours.get(endpoint.ip), endpoint);
     const inFdb = fdbProblem(fdb.get(mac), endpoint);
@@ -75,10 +139,10 @@ export function checkEntries(lab: Lab, overlay: Overlay, { node, ns, tunnel }: O
     // If several endpoints have one address, the entries may be those of any.
     if (problem === null || overlay.endpoints.some((one) => one !== endpoint && one.ip === endpoint.ip))
       return [];
-    const [address, vtep] = [formatIp(endpoint.ip), formatIp(endpoint.node.dataPath)];
+    const address = formatIp(endpoint.ip);
     const lines = [
       inArp && `ip neigh replace ${address} lladdr ${mac} dev ${tunnel.name} nud permanent`,
-      inFdb && `bridge fdb replace ${mac} dev ${tunnel.name} dst ${vtep} self permanent`,
+      inFdb && fdbLine(tunnel, endpoint),
     ].filter((line) => line !== null);
     return { endpoint, problem, mac, steps: step("entry", ns, address, ...lines) };
   });
@@ -98,7 +162,7 @@ export function checkEntries(lab: Lab, overlay: Overlay, { node, ns, tunnel }: O
       endpoints: group.map((one) => one.endpoint),
     };
   });
-  return [...changed.map((one) => changedMacFinding(node, one)), ...stale];
+  return [...changed.map((one) => changedMacFinding(node, one)), ...defects, ...stale];
 }
 
 /** Returns the endpoints for which `part` has neither a neighbour nor an FDB entry. */
