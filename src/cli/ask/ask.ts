@@ -179,7 +179,8 @@ function askSetUps(
     const command = commandFor(name, paths, flags, parameters);
     const { found, column, isWhole } = skippingCiphers(terminal, (skip, own) => {
       const subject = subjectOf(samples ? loaded : skip(loaded, typed), own, samples?.[i].watch);
-      subject.suggestPath = () => pathHint(subject.live.lab, command, subject.run.results);
+      subject.suggestPath = () =>
+        pathHint(subject.live.lab, command, subject.run.results, command.with(0, commandWords("load")));
       try {
         const asked =
           setUps.length > 1

@@ -17,10 +17,9 @@ const collect = (text: string, before: string[] = []): string[] => [...before, t
 export function addLoad(program: Command, context: CommandContext): void {
   setUpOptions(addFiles(describeQuestion(program, LOAD), LOAD))
     .addOption(
-      new Option(
-        "--together",
-        "like --each-failure, but fail the workers that are off the path in one run",
-      ).implies({ eachFailure: true }),
+      new Option("--together", "like --each-failure, but fail the workers that are off the path in one run")
+        .implies({ eachFailure: true })
+        .conflicts("for"),
     )
     .addOption(
       new Option("--sites", "like --each-failure, and also crash and isolate each site as a whole").implies({
@@ -44,6 +43,7 @@ export function addLoad(program: Command, context: CommandContext): void {
     .addOption(snaplenOption())
     .hook("preAction", requireCaptures)
     .action(async (words: string[], flags: LoadFlags) => {
-      context.status = await (await import("../load/load.ts")).loadFiles(words, flags, context.terminal);
+      const all = flags.for === undefined ? flags : { ...flags, eachFailure: true };
+      context.status = await (await import("../load/load.ts")).loadFiles(words, all, context.terminal);
     });
 }

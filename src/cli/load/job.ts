@@ -1,23 +1,31 @@
 /** One run of `meshwire load`: a fresh lab with one set-up and at most one failure, on any thread. */
 
 import { NetworkCapture } from "../../engine/network-capture.ts";
+import { MS } from "../../engine/sim/sim.ts";
 import { fillWildcards } from "../../lab/file/expectation.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
+import { type Aftermath, aftermathOf } from "../../questions/load/aftermath.ts";
+import { NO_DAEMONS } from "../../questions/load/assertions.ts";
 import { FAILURE_MS, type LoadRun, runName } from "../../questions/load/comparison.ts";
 import { PathWatch } from "../../questions/load/path-watch.ts";
 import { watchPlacements } from "../../questions/load/placements.ts";
-import { type LoadPlan, planLoad } from "../../questions/load/plan.ts";
+import { type Failure, type LoadPlan, planLoad } from "../../questions/load/plan.ts";
 import { LOAD } from "../../questions/load/question.ts";
+import { withRecovery } from "../../questions/load/recovery.ts";
+import type { LoadResult } from "../../questions/load/types.ts";
 import { checkOptions, flagOf, type Given } from "../../questions/options.ts";
 import { answer } from "../../questions/question.ts";
+import { retypeAtBoot } from "../../questions/repair/typed-lines.ts";
 import { startLab, UNRECORDED } from "../../questions/start.ts";
 import type { SweepRun } from "../../questions/sweep/result.ts";
+import { afterVerdict } from "../../util/after-verdict.ts";
 import { UsageError } from "../../util/errors.ts";
 import { CaptureFiles } from "../capture/capture-files.ts";
 import { type CaptureFlags, captureSettings } from "../capture/capture-settings.ts";
 import { InterruptedError } from "../failure.ts";
 import { type readInputs, readLabOrDumps } from "../io/lab-or-dumps.ts";
+import { keepingBugs } from "../late-bugs.ts";
 import { throwIfInterrupted } from "../launch/lab-thread.ts";
 import type { Task, TaskTerminal } from "../launch/task.ts";
 import { withLag } from "../real/lag.ts";
@@ -32,6 +40,7 @@ export type LoadFlags = Pick<CaptureFlags, keyof CaptureFlags> &
     readonly maxOutage?: string;
     readonly maxFailed?: number;
     readonly eachFailure?: boolean;
+    readonly for?: string;
     readonly together?: boolean;
     readonly sites?: boolean;
     readonly site?: readonly string[];
@@ -42,26 +51,28 @@ export type LoadFlags = Pick<CaptureFlags, keyof CaptureFlags> &
     readonly captures?: string;
   };
 
-export interface LoadJob extends Pick<LoadRun, "parameters" | "setUp" | "failure" | "together"> {
+export interface LoadJob
+  extends Pick<LoadRun, "parameters" | "setUp" | "failure" | "together">,
+    Partial<Omit<Failure, "name">> {
   readonly paths: readonly string[];
   readonly inputs: ReturnType<typeof readInputs>;
   /** Undefined with `--to`. */
   readonly url: string | undefined;
   readonly flags: LoadFlags;
   readonly point: SweepRun;
-  /** The console commands of `failure`. */
-  readonly commands?: readonly string[];
-  /** The machine of a single failure. */
-  readonly machine?: string;
   /** Finds the `bystanders`, from the traffic before the failure. */
   readonly watchesPath?: boolean;
   /** For a group of failures, the services on the path. */
   readonly services?: readonly string[];
   readonly captureDirectory?: string;
+  /** With `--for`, the end of the run without a failure. */
+  readonly control?: Aftermath;
 }
 
 export interface JobOutput {
   readonly run: LoadRun;
+  /** Present with `--for`, unless the URL fails from the start. */
+  readonly end?: Aftermath;
   readonly notes: readonly string[];
   /** The workers off the path. Empty unless the job watches it. */
   readonly bystanders: readonly string[];
@@ -71,30 +82,81 @@ export interface JobOutput {
   readonly hasMovedTasks: boolean;
   /** The path of the capture file to open first. */
   readonly capture: string | undefined;
+  /** The internal errors of the captures, which must not cost the result. */
+  readonly bugs: readonly unknown[];
 }
 
 /** Loads the lab and checks the options, without running anything. Throws for bad input. */
-export function prepare({ paths, inputs, url, flags, point, commands = [] }: LoadJob): {
+export function prepare({
+  paths,
+  inputs,
+  url,
+  flags,
+  point,
+  commands = [],
+  undo = [],
+  prompt = "lab",
+}: LoadJob): {
   loaded: LoadedLabFile;
   given: Given & { readonly at: readonly string[] };
   plan: LoadPlan;
+  /** When the failure is over, with `--for`. */
+  endMs: number;
 } {
   const set = Object.keys(point.parameters).length > 0 ? point.parameters : undefined;
   const plain = readLabOrDumps("load", paths, point.seed, set, inputs);
   const filled = (text: string): string => fillWildcards(text, (name) => plain.parameters.get(name));
+  const forNs = flags.for === undefined || undo.length === 0 ? 0 : LOAD.options.for.check(flags.for, "--for");
+  const endMs = FAILURE_MS + forNs / MS;
   const at = [
     ...(flags.at ?? []).map(filled),
-    ...commands.map((command) => `${FAILURE_MS}ms lab$ ${command}`),
+    ...commands.map((command) => `${FAILURE_MS}ms ${prompt}$ ${command}`),
+    ...(forNs === 0 ? [] : undo).map((command) => `${endMs}ms ${prompt}$ ${command}`),
   ];
   const given = { ...flags, url: url && filled(url), at };
   const options = checkOptions(LOAD.options, given, (key) => (key === "url" ? "load" : flagOf(key)));
   const loaded = LOAD.prepare!(plain, options);
-  return { loaded, given, plan: planLoad(loaded.spec, options) };
+  return { loaded, given, plan: planLoad(loaded.spec, options), endMs };
+}
+
+/** Call it before a load with `--for`. The result examines the lab afterwards, and compares it with the control. */
+function watchReturn(
+  run: LabFileRun,
+  plan: LoadPlan,
+  endMs: number,
+  control: Aftermath | undefined,
+): (result: LoadResult) => { result: LoadResult; end?: Aftermath } {
+  const { lab } = run.live;
+  const [lines, since] = [retypeAtBoot(run), lab.notes.mark()];
+  return (result) => {
+    if (result.failsFromStart) return { result };
+    const hasDumps = lab.spec.machines.some(({ imported }) => imported);
+    const unproven = [...lab.doubts("failed", since), ...(hasDumps ? [NO_DAEMONS] : [])];
+    const end = aftermathOf(run.live, plan, result, control);
+    if (control === undefined) return { result, end: { ...end, doubts: [...end.doubts, ...result.doubts] } };
+    const retyped = [...lines].sort((a, b) => a - b);
+    return { result: withRecovery({ plan, run: result, end, endMs, retyped, unproven }, control), end };
+  };
+}
+
+function completed(
+  files: CaptureFiles | null,
+): Pick<JobOutput, "bugs"> & { written?: ReturnType<CaptureFiles["close"]> } {
+  const bugs: unknown[] = [];
+  return {
+    bugs,
+    written: keepingBugs(bugs, () =>
+      afterVerdict(
+        () => files?.close(null),
+        () => undefined,
+      ),
+    ),
+  };
 }
 
 function runJob(job: LoadJob, terminal: TaskTerminal, skip: SkipCiphers): JobOutput {
   const { parameters, setUp, failure, together, captureDirectory } = job;
-  const { loaded, given, plan } = prepare(job);
+  const { loaded, given, plan, endMs } = prepare(job);
   const progress = (text: string): void => terminal.progress([runName(job), text].filter(Boolean).join(": "));
   progress("running the lab file");
   const isUnread = captureDirectory === undefined && (job.flags.real ?? []).length === 0;
@@ -118,15 +180,20 @@ function runJob(job: LoadJob, terminal: TaskTerminal, skip: SkipCiphers): JobOut
   const path = job.watchesPath ? new PathWatch(lab, plan.machine) : null;
   const hasMovedTasks = job.services && watchPlacements(lab, job.services);
   if (path !== null && failure !== null) lab.eventListeners.add(() => path.stop());
+  const conclude = job.flags.for === undefined ? null : watchReturn(run, plan, endMs, job.control);
   try {
     real?.resetLag();
     const { version: _, notes: __, ...measured } = answer(LOAD, { live: run.live }, given, { progress });
     if (measured.failsFromStart && real?.failure !== undefined) throw new UsageError(real.failure, 2);
-    real?.close();
-    const result = real === null ? measured : withLag(measured, plan, real.lagMs);
+    const timed = real === null ? measured : withLag(measured, plan, real.lagMs);
     capture?.stop();
-    const written = files?.close(null);
+    const { written, bugs } = completed(files);
+    if (conclude !== null) progress("examining what remains");
+    const { result = timed, end } = conclude?.(timed) ?? {};
+    real?.close();
     return {
+      end,
+      bugs,
       run: { parameters, setUp, failure, ...(together && { together }), ...result },
       bystanders: path?.bystanders() ?? [],
       services: path?.services() ?? [],

@@ -7,6 +7,7 @@ import { TOOLS } from "../../userland/registry.ts";
 import { runWords } from "../../userland/shell/exec/run-command.ts";
 import { Shell } from "../../userland/shell/exec/shell.ts";
 import { startChild } from "../../userland/shell/runtime/context.ts";
+import type { ProgramRecorder } from "../../userland/shell/runtime/program-log.ts";
 import { ShellState } from "../../userland/shell/runtime/state.ts";
 import { Input, type Sink } from "../../userland/shell/runtime/streams.ts";
 import { earlyBootCommands, lateBootCommands } from "../../userland/system/units.ts";
@@ -29,8 +30,13 @@ export function newShellState(machine: string, status: number): ShellState {
 const START_LIMIT_NS = 90 * SEC;
 
 /** Starts a command of the boot sequence. Nobody sees its output, so a failure becomes a note. */
-function startAtBoot(lab: Lab, machine: Machine, argv: readonly string[]): Process {
-  const context = { machine, ns: machine.hostNs, tools: TOOLS, files: machine.files };
+function startAtBoot(
+  lab: Lab,
+  machine: Machine,
+  argv: readonly string[],
+  programs?: ProgramRecorder,
+): Process {
+  const context = { machine, ns: machine.hostNs, tools: TOOLS, files: machine.files, programs };
   const discard: Sink = { write: () => {} };
   const note = (problem: string): void =>
     machine.kernel.notes.add(`\`${argv.join(" ")}\` at the boot of ${machine.name}: ${problem}`);
@@ -59,14 +65,21 @@ function startAtBoot(lab: Lab, machine: Machine, argv: readonly string[]): Proce
   }).process;
 }
 
-/** Boots a machine and starts its enabled units, as systemd does. */
-export function bootMachine(lab: Lab, name: string): void {
+export interface BootWatcher {
+  readonly programs: ProgramRecorder;
+  /** Called after the units that precede Docker and k3s. */
+  beforeOrchestrator(): void;
+}
+
+/** Boots a machine and starts its enabled units, as systemd does. Returns the processes of those that are still starting. */
+export function bootMachine(lab: Lab, name: string, watcher?: BootWatcher): Process[] {
   const machine = lab.machine(name);
   lab.boot(name, () => {
     machine.kernel.isBooting = true;
     for (const argv of earlyBootCommands(machine.files))
-      lab.runProcess(startAtBoot(lab, machine, argv), START_LIMIT_NS);
+      lab.runProcess(startAtBoot(lab, machine, argv, watcher?.programs), START_LIMIT_NS);
     machine.kernel.isBooting = false;
+    watcher?.beforeOrchestrator();
   });
-  for (const argv of lateBootCommands(machine.files)) startAtBoot(lab, machine, argv);
+  return lateBootCommands(machine.files).map((argv) => startAtBoot(lab, machine, argv, watcher?.programs));
 }

@@ -88,6 +88,8 @@ export class LiveLab {
   started: (capture: NetworkCapture) => void = () => {};
   /** Returns the text that the console prints when a capture stops. */
   onCaptureStopped: (capture: NetworkCapture) => string = () => "";
+  /** Runs the console's `boot`. */
+  boot: (name: string) => void = (name) => void bootMachine(this.lab, name);
   private readonly traces: boolean;
   private readonly consoles = new Map<string, Console>();
 
@@ -210,7 +212,15 @@ export class LiveLab {
     }
     if (reaction === null) return running.finish();
     note("it keeps running in a terminal of its own, whose further output is not shown");
-    const { state, files, terminal } = this.consoles.get(machineName)!;
+    const { state, files, terminal, tty } = this.consoles.get(machineName)!;
+    const process = tty.foreground!;
+    terminal.programs.changes.push({
+      kind: "process",
+      ns: process.ns,
+      words: "",
+      process,
+      isForeground: true,
+    });
     this.consoles.set(machineName, newConsole(state.fork(), files));
     this.watchTerminal(machineName, terminal.listener, terminal.out.columns);
     terminal.listener = null;
@@ -485,7 +495,7 @@ export class LiveLab {
   private power(verb: "crash" | "boot", name: string): void {
     if (this.lab.machine(name).isOn !== (verb === "crash"))
       throw new UsageError(`${name} is already ${verb === "crash" ? "off" : "running"}`, 2);
-    if (verb === "boot") bootMachine(this.lab, name);
+    if (verb === "boot") this.boot(name);
     else this.lab.crash(name);
   }
 

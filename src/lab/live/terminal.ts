@@ -9,6 +9,7 @@ import type { ShellState } from "../../userland/shell/runtime/state.ts";
 import type { Io, Sink } from "../../userland/shell/runtime/streams.ts";
 import { checkOutput, MAX_OUTPUT } from "../../userland/shell/runtime/streams.ts";
 import type { AwaitedKey, Tty } from "../../userland/shell/runtime/tty.ts";
+import type { VolatileChange } from "../../userland/shell/runtime/volatile.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { joinedText } from "../../util/utf8.ts";
 import type { Lab } from "../lab.ts";
@@ -39,6 +40,12 @@ const programsByResult = new WeakMap<ShellResult, readonly ProgramRun[]>();
 
 /** Returns the clients and the failed programs that ended while a command line ran. */
 export const programsOf = (result: ShellResult): readonly ProgramRun[] => programsByResult.get(result) ?? [];
+
+const changesByResult = new WeakMap<ShellResult, readonly VolatileChange[]>();
+
+/** Returns what a command line has done that a reboot undoes, also in its scripts and jobs. */
+export const volatileChangesOf = (result: ShellResult): readonly VolatileChange[] =>
+  changesByResult.get(result) ?? [];
 
 /** Collects the output of a machine's commands. */
 export class Terminal {
@@ -93,6 +100,7 @@ export class Terminal {
       misuse: this.misuse,
       exited,
     };
+    changesByResult.set(result, this.programs.changes);
     programsByResult.set(result, this.programs.take());
     this.stdout = "";
     this.stderr = "";

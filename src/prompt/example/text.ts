@@ -5,6 +5,7 @@ import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { targetText } from "../../questions/ends.ts";
+import { nearestSegments } from "../../questions/load/sites.ts";
 import { lineContinuation, userWord } from "../../util/user-shell.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { hasServer, likelyClients, ownRequests, serversIn } from "./candidates.ts";
@@ -46,11 +47,22 @@ export function noServerText(lab: Lab, client: string | undefined, kind = "serve
   return `${advice}\n  ${host.kernel.name}$ whoami --port ${port} &`;
 }
 
-/** Suggests a path check, which starts with `command`. `results` are those of the lab file. */
+/** Dumps run no daemons, so nothing in them returns. */
+function spansSites({ spec, orchestrators }: Lab): boolean {
+  const names = orchestrators.nodes().map(({ name }) => name);
+  const nodes = spec.machines.filter(({ name, imported }) => !imported && names.includes(name));
+  return new Set(nodes.map((one) => nearestSegments(spec, one)[0])).size > 1;
+}
+
+/**
+ * Suggests a path check, which starts with `command`, and for a cluster in several sites the command that starts with `load`.
+ * `results` are those of the lab file.
+ */
 export function pathHint(
   lab: Lab,
   command: readonly WordGroup[],
   results: readonly CommandResult[] = [],
+  load?: readonly WordGroup[],
 ): string {
   const requests = ownRequests(results);
   const search = { lab, requests, clients: likelyClients(lab, requests) };
@@ -63,5 +75,8 @@ export function pathHint(
     ["--from", placeOf(path.from)],
     ["--to", targetText(path.target)],
   ];
-  return `${path.connects ? purpose : "To find out why one path fails"}, run:\n${pastableCommand([...command, ...ends])}`;
+  const hint = `${path.connects ? purpose : "To find out why one path fails"}, run:\n${pastableCommand([...command, ...ends])}`;
+  if (load === undefined || !path.connects || path.target.protocol !== "tcp" || !spansSites(lab)) return hint;
+  const outages = pastableCommand([...load, ...ends, ["--for", "30s"]]);
+  return `${hint}\nTo see whether everything returns after a reboot or an outage, run:\n${outages}`;
 }

@@ -13,7 +13,7 @@ import type { Figures } from "./tally.ts";
 import type { Exhaustion, LoadResult, Outage } from "./types.ts";
 import { lengthMs, poolText, secondsText } from "./wording.ts";
 
-const NO_DAEMONS: Doubt = {
+export const NO_DAEMONS: Doubt = {
   kind: "not-modelled",
   what: "imported nodes run no daemons, so nothing reacts to a failure",
   remedy: "build the cluster in a lab file",

@@ -1,8 +1,8 @@
 /** Ranks the runs of `meshwire load`, and names the single points of failure. */
 import { groupBy } from "../../util/group-by.ts";
 import { endsTooSoon } from "./chance.ts";
-import type { LoadResult } from "./types.ts";
-import { lengthMs, secondsText } from "./wording.ts";
+import type { LoadResult, Recovery } from "./types.ts";
+import { lengthMs, linesText, secondsText } from "./wording.ts";
 
 /** When `--each-failure` runs its command. */
 export const FAILURE_MS = 10_000;
@@ -16,6 +16,8 @@ export interface LoadRun extends LoadResult {
   readonly failure: string | null;
   /** Present for a group of `--together`: the single failures that this run tried at once. */
   readonly together?: readonly string[];
+  /** Present with `--for`. */
+  readonly recovery?: Recovery;
 }
 
 /** What the terminal and the page of `--report` show. */
@@ -43,10 +45,18 @@ export function longestOutageText(run: LoadResult): string {
   return run.failed === 0 ? "none" : `${secondsText(longestMs(run))}${others > 0 ? `, ${others} more` : ""}`;
 }
 
+const returnRank = ({ recovery }: LoadRun): number =>
+  recovery === undefined
+    ? 0
+    : (recovery.afterMs ?? Number.MAX_SAFE_INTEGER - Number(recovery.state !== "lost"));
+
 export const worstFirst = (runs: readonly LoadRun[]): LoadRun[] =>
   runs.toSorted(
     (a, b) =>
-      Number(staysDown(b)) - Number(staysDown(a)) || b.failed - a.failed || longestMs(b) - longestMs(a),
+      returnRank(b) - returnRank(a) ||
+      Number(staysDown(b)) - Number(staysDown(a)) ||
+      b.failed - a.failed ||
+      longestMs(b) - longestMs(a),
   );
 
 function conclusionOf(runs: readonly LoadRun[], timeoutMs: number): string {
@@ -85,6 +95,20 @@ function conclusionOf(runs: readonly LoadRun[], timeoutMs: number): string {
     .join(" ");
 }
 
+function returnTexts(all: readonly Recovery[]): string[] {
+  const times = all.flatMap(({ afterMs }) => afterMs ?? []);
+  const count =
+    times.length === all.length ? `each of the ${all.length}` : `${times.length} of ${all.length}`;
+  const slowest = times.length === 0 ? "" : `, within ${secondsText(Math.max(...times))}`;
+  const lines = [...new Set(all.flatMap(({ retyped }) => retyped))].sort((a, b) => a - b);
+  return [
+    `Everything returns by itself after ${count} failures${slowest}.`,
+    lines.length === 0
+      ? ""
+      : `A reboot undoes ${linesText(lines)} of the lab file, which therefore ran again. Your real machines must repeat that at boot.`,
+  ];
+}
+
 /** Names the machines of the groups, because none of those failures was tried alone. */
 function groupsText(runs: readonly LoadRun[]): string {
   const machines = new Set(
@@ -100,7 +124,10 @@ export const conclusionsOf = (runs: readonly LoadRun[], timeoutMs: number): stri
     runs.filter(({ failure }) => failure !== null),
     ({ setUp }) => setUp,
   ).flatMap((group) =>
-    [groupsText(group), conclusionOf(group, timeoutMs)]
+    (group[0].recovery
+      ? returnTexts(group.flatMap(({ recovery }) => recovery ?? []))
+      : [groupsText(group), conclusionOf(group, timeoutMs)]
+    )
       .filter(Boolean)
       .map((text) => (group[0].setUp && `${group[0].setUp}: `) + text),
   );

@@ -128,8 +128,16 @@ class Load {
     const clusters = this.services.clusters();
     const evictionNs = staysDown(figures) ? lastEvictionNs(lab, clusters, this.client.addresses) : null;
     const obstacles = staysDown(figures)
-      ? obstaclesOf(lab, clusters, this.client.addresses, earlierObstacles, this.log.events)
+      ? obstaclesOf(
+          lab,
+          clusters,
+          this.client.addresses,
+          earlierObstacles,
+          this.log.events,
+          this.sampler.outerCause,
+        )
       : [];
+    const clusterFaults = this.clusterFaults(obstacles);
     const unknown = watch?.unknownReaction(Math.max(0, ...figures.outages.map(lengthMs)) * MS) ?? null;
     const judged = (counted: Figures, more: readonly Doubt[]): ReturnType<typeof judgeLoad> =>
       judgeLoad(
@@ -150,12 +158,17 @@ class Load {
       seed: lab.spec.seed,
       conditions: this.conditions(),
       obstacles,
+      clusterFaults,
       ...(evictionNs === null ? {} : { evictionMs: (evictionNs - sinceNs) / MS }),
       exhaustions,
       connections: this.client.connections,
       events: this.log.events,
       ...figures,
     };
+  }
+
+  private clusterFaults(named: readonly string[]): string[] {
+    return [...new Set(clusterObstacles(this.lab.orchestrators.all))].filter((one) => !named.includes(one));
   }
 
   private conditions(): Conditions {
@@ -170,6 +183,7 @@ class Load {
       seed: this.lab.spec.seed,
       conditions: this.conditions(),
       obstacles: [],
+      clusterFaults: this.clusterFaults([]),
       exhaustions: [],
       connections: this.client.connections,
       events: this.log.events,

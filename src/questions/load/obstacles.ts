@@ -41,21 +41,24 @@ export function lastEvictionNs(
   return times.length === 0 || lostEntrance(lab, addresses) !== undefined ? null : Math.max(...times);
 }
 
-/** `addresses` are those of the URL. `earlier` are the obstacles that the cluster had while the URL worked. */
+/**
+ * `addresses` are those of the URL. `earlier` are the obstacles that the cluster had while the URL worked.
+ * With an `outerCause`, the requests do not reach the cluster, so its state is no reason for their failure.
+ */
 export function obstaclesOf(
   lab: Lab,
   clusters: readonly Orchestrator[],
   addresses: readonly IpAddr[],
   earlier: readonly string[],
   events: readonly LoadEvent[],
+  outerCause?: string,
 ): string[] {
   const entrance = lostEntrance(lab, addresses);
-  const obstacles = [
-    ...(entrance === undefined
-      ? []
-      : [`the URL leads only to ${entrance}, and nothing takes over its address`]),
-    ...new Set(clusterObstacles(clusters).filter((one) => !earlier.includes(one))),
-  ];
+  if (entrance !== undefined)
+    return [`the URL leads only to ${entrance}, and nothing takes over its address`];
+  if (outerCause !== undefined && lab.orchestrators.nodes().length > 0)
+    return [`the requests do not reach the cluster. ${outerCause}`];
+  const obstacles = [...new Set(clusterObstacles(clusters).filter((one) => !earlier.includes(one)))];
   // A real proxy does not report its decisions, so a lack of events proves nothing.
   if (hasRealPrograms(lab.sim)) return obstacles;
   const isUnnoticed = events.length > 0 && events.every(({ kind }) => kind.startsWith("command"));

@@ -35,7 +35,9 @@ export function outlookParagraphs(runs: readonly LoadRun[]): string[] {
   const paragraphs = new Map<string, string[]>();
   for (const [text, own] of runsOf) {
     // A single run has room for every sentence, and the figures of a forecast must stay.
-    const canJoin = runs.length > 1 && own[0].obstacles.some((obstacle) => text.includes(obstacle));
+    const canJoin =
+      runs.length > 1 &&
+      [...own[0].obstacles, ...(own[0].clusterFaults ?? [])].some((obstacle) => text.includes(obstacle));
     const first = [...paragraphs.keys()].find(
       (one) => canJoin && otherNames(text, one, failureWords).length > 0,
     );

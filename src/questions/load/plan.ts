@@ -14,6 +14,7 @@ import { suggestion } from "../../util/suggestion.ts";
 import { SURROUNDINGS } from "../dump-request.ts";
 import { clientOf, FROM, failEndpoint, failUsage, toOption } from "../ends.ts";
 import { aList, aSwitch, flagOf, type Option, type OptionTable, type Values } from "../options.ts";
+import { FAILURE_MS } from "./comparison.ts";
 import type { LoadOptions } from "./types.ts";
 
 const MIN_RATE = 0.001;
@@ -24,6 +25,8 @@ export const MAX_REQUESTS = 1_000_000;
 export const MAX_OPEN_REQUESTS = 20_000;
 /** Kubernetes notices a lost node only after 50 s. */
 const KUBERNETES_NS = 90 * SEC;
+/** The time that everything gets to return after a failure of `--for`. Healthy labs have needed a quarter of it. */
+const RETURN_NS = 120 * SEC;
 const HTTPS_PORTS: readonly number[] = [443, 8443];
 
 export interface TimedCommand {
@@ -96,7 +99,7 @@ export const LOAD_OPTIONS = {
   },
   duration: {
     value: "time",
-    help: "length of the run in virtual time (default: 60s, or 90s for --each-failure on Kubernetes)",
+    help: "length of the run in virtual time (default: 60s, 90s for --each-failure on Kubernetes, or 130s more than --for)",
     check: aSpan,
   },
   timeout: { value: "time", help: "time limit of one request (default: 2s)", check: aSpan },
@@ -120,6 +123,12 @@ export const LOAD_OPTIONS = {
   },
   eachFailure: {
     ...aSwitch("repeat the run with each possible crash, link cut and NAT flush at 10s"),
+    only: "program",
+  },
+  for: {
+    value: "time",
+    help: "like --each-failure, but end each failure after this time, also restart each service, and fail unless everything returns",
+    check: aSpan,
     only: "program",
   },
 } satisfies Record<keyof LoadOptions, Option> & OptionTable;
@@ -165,6 +174,22 @@ function checkCommand(
   }
 }
 
+function durationOf(
+  { machines }: LabSpec,
+  { duration, eachFailure, for: forNs }: Options,
+  name: string,
+): number {
+  const isKubernetes = machines.some(({ orchestrator }) => orchestrator === "kubernetes");
+  if (forNs === undefined) return duration ?? (eachFailure && isKubernetes ? KUBERNETES_NS : 60 * SEC);
+  const neededNs = FAILURE_MS * MS + forNs + RETURN_NS;
+  if (duration !== undefined && duration < neededNs)
+    throw badArgument(
+      name,
+      `a failure starts at 10s and a return may take 120s; with this --for, use at least ${neededNs / SEC}s`,
+    );
+  return duration ?? neededNs;
+}
+
 /** Throws UsageError. `nameOf` returns the name by which the caller knows an option. */
 export function planLoad(
   spec: LabSpec,
@@ -172,9 +197,8 @@ export function planLoad(
   nameOf: (key: string) => string = flagOf,
 ): LoadPlan {
   const { machine, netns } = parseSender(spec, clientOf(spec, options.from));
-  const isKubernetes = spec.machines.some(({ orchestrator }) => orchestrator === "kubernetes");
   const { rate = 10, timeout: timeoutNs = 2 * SEC } = options;
-  const durationNs = options.duration ?? (options.eachFailure && isKubernetes ? KUBERNETES_NS : 60 * SEC);
+  const durationNs = durationOf(spec, options, nameOf("duration"));
   // Half a nanosecond absorbs the rounding error of a rate such as 0.1.
   const requestsIn = (ns: number): number => Math.ceil(((ns - 0.5) * rate) / SEC);
   const requests = requestsIn(durationNs);
@@ -210,10 +234,14 @@ export function planLoad(
   };
 }
 
-/** One row of `--each-failure`. Its console commands run at the same time. */
+/** One row of `--each-failure`. Its commands run at the same time. */
 export interface Failure {
   readonly name: string;
   readonly commands: readonly string[];
+  /** The commands with which `--for` ends it. */
+  readonly undo?: readonly string[];
+  /** The machine that runs both. Default: the console. */
+  readonly prompt?: string;
   /** Absent for a site. */
   readonly machine?: string;
 }
@@ -225,10 +253,17 @@ export function singleFailures(spec: LabSpec, { machine, netns }: LoadPlan): Fai
     .flatMap(({ name, nics, nat, orchestrator }) => {
       const isPlainClient =
         name === machine && netns === "host" && nics.length === 1 && orchestrator === undefined;
+      const row = (command: string, ...undo: string[]): Failure => ({
+        name: command,
+        commands: [command],
+        undo,
+        machine: name,
+      });
+      const segments = new Set(isPlainClient ? [] : nics.map(({ segment }) => segment));
       return [
-        ...(name === machine ? [] : [`crash ${name}`]),
-        ...new Set(isPlainClient ? [] : nics.map(({ segment }) => `cut ${segment} ${name}`)),
-        ...(nat === undefined ? [] : [`nat ${name} flush`]),
-      ].map((command) => ({ name: command, commands: [command], machine: name }));
+        ...(name === machine ? [] : [row(`crash ${name}`, `boot ${name}`)]),
+        ...[...segments].map((segment) => row(`cut ${segment} ${name}`, `heal ${segment} ${name}`)),
+        ...(nat === undefined ? [] : [row(`nat ${name} flush`)]),
+      ];
     });
 }

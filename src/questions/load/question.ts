@@ -35,7 +35,7 @@ export const LOAD: Question<typeof LOAD_OPTIONS, LoadResult> = {
     group: "measure",
     summary: "count the requests that a failure or an update loses",
     description:
-      "Run a lab file, then send HTTP requests at a fixed rate while commands run. Report each outage with its cause. The exit status is 1 if an assertion fails or the URL fails from the start, and 2 if that is undecided or a command fails.",
+      "Run a lab file, then send HTTP requests at a fixed rate while commands run. Report each outage with its cause. The exit status is 1 if an assertion fails, the URL fails from the start, or something does not return after a failure of --for, and 2 if that is undecided or a command fails.",
     example: "my-lab.md --to 192.168.200.10:8080 --each-failure",
   },
   options: LOAD_OPTIONS,

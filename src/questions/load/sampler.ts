@@ -11,6 +11,7 @@ import { nicsOf } from "../../inspect/causes/switch.ts";
 import { causeOf } from "../../inspect/command/faults.ts";
 import { LISTEN_NS, Observation, probedFaults } from "../../inspect/command/observation.ts";
 import type { Fault, Nics } from "../../inspect/failure/failure.ts";
+import { isKnown } from "../../inspect/failure/failure.ts";
 import type { Cause } from "../../inspect/types.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { boundedCapture } from "../../lab/live/bounded-capture.ts";
@@ -45,6 +46,8 @@ interface Window {
 }
 
 export class Sampler {
+  /** The cause of the latest diagnosed request, if its packets reached neither a server nor a node of a cluster. */
+  outerCause: string | undefined;
   private readonly lab: Lab;
   private readonly plan: LoadPlan;
   private windows: Window[] = [];
@@ -172,6 +175,14 @@ export class Sampler {
     if (window === undefined) return false;
     const found = requestFault(this.lab, this.plan, request, window.capture, this.allNics());
     request.cause = found && causeOf(found);
+    const hops = found?.trails?.flatMap((trail) => trail.request.hops) ?? [];
+    const isInside = this.lab.orchestrators
+      .nodes()
+      .some(({ name }) => hops.some((hop) => hop.machine === name));
+    const isUnanswered = request.failure === "connect timeout" || request.failure === "unreachable";
+    if (found && isKnown(found))
+      this.outerCause =
+        isUnanswered && hops.length > 0 && !isInside && !found.isRoot ? found.message : undefined;
     request.isSymptom = found?.needsProbes === true;
     request.isRoot = found?.isRoot === true;
     return true;

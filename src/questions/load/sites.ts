@@ -14,7 +14,7 @@ const isRouter = ({ forward, nat, orchestrator }: MachineSpec): boolean =>
   (forward || nat !== undefined) && orchestrator === undefined;
 
 /** Returns a machine's segments of the lowest latency, without the outside of a NAT. */
-function nearestSegments({ segments }: LabSpec, { nics, nat }: MachineSpec): string[] {
+export function nearestSegments({ segments }: LabSpec, { nics, nat }: MachineSpec): string[] {
   const names = nics.map(({ segment }) => segment).filter((name) => name !== nat?.outside);
   const latencies = names.map((name) => segments.find((one) => one.name === name)?.options.latencyNs ?? 0);
   return names.filter((_, i) => latencies[i] === Math.min(...latencies));
@@ -64,7 +64,15 @@ export function siteFailures(spec: LabSpec, { name, machines }: Site, client: st
   const lost = machines.filter((one) => one.name !== client && !(hasClient && isRouter(one)));
   const others = spec.machines.filter((one) => !machines.includes(one));
   return [
-    { name: `lose ${name}`, commands: lost.map((one) => `crash ${one.name}`) },
-    { name: `isolate ${name}`, commands: [`partition ${listOf(machines)} | ${listOf(others)}`] },
+    {
+      name: `lose ${name}`,
+      commands: lost.map((one) => `crash ${one.name}`),
+      undo: lost.map((one) => `boot ${one.name}`),
+    },
+    {
+      name: `isolate ${name}`,
+      commands: [`partition ${listOf(machines)} | ${listOf(others)}`],
+      undo: spec.segments.map((one) => `heal ${one.name}`),
+    },
   ].filter(({ commands }) => commands.length > 0);
 }

@@ -1,6 +1,7 @@
 /** Prints the results of `meshwire load`: the history of a single run, or a table of several. */
 
 import { goDuration } from "../../engine/sim/time-units.ts";
+import type { Cause } from "../../inspect/types.ts";
 import { endsTooSoon } from "../../questions/load/chance.ts";
 import {
   type LoadReport,
@@ -19,9 +20,11 @@ import {
   NO_CAUSE,
   outageTitle,
   percentText,
+  returnText,
   timeOf,
 } from "../../questions/load/wording.ts";
 import { aligned } from "../../util/aligned.ts";
+import { groupBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
@@ -94,27 +97,35 @@ function runParagraphs(run: LoadRun, output: Output): string[][] {
   ];
 }
 
+/** If something remains after a failure, the cause of the outage itself no longer matters. */
+function causeCell({ outages, recovery }: LoadRun): string {
+  const textOf = ({ code, machine }: Pick<Cause, "code" | "machine">): string => `${code} at ${machine}`;
+  if (recovery?.remains.length) return recovery.cause === null ? "see below" : textOf(recovery.cause);
+  const cause = outages
+    .toSorted((a, b) => b.failed - a.failed)
+    .flatMap(({ causes }) => causes)
+    .find(({ code }) => code !== "unknown");
+  return cause === undefined ? (Object.keys(outages[0]?.kinds ?? {})[0] ?? "") : textOf(cause);
+}
+
 function tableLines(runs: readonly LoadRun[], output: Output): string[] {
   const names = [runs[0].failure === null ? "SET-UP" : "FAILURE", ...runs.map(runName)];
   const figures = aligned([
-    ["FAILED", "OUTAGE", "P99", "CAUSE"],
-    ...runs.map((run) => {
-      const cause = run.outages
-        .toSorted((a, b) => b.failed - a.failed)
-        .flatMap(({ causes }) => causes)
-        .find(({ code }) => code !== "unknown");
-      const why =
-        cause === undefined
-          ? (Object.keys(run.outages[0]?.kinds ?? {})[0] ?? "")
-          : `${cause.code} at ${cause.machine}`;
-      return [`${run.failed}`, longestOutageText(run), latencyText(run, "p99"), why];
-    }),
+    ["FAILED", "OUTAGE", runs.some(({ recovery }) => recovery) ? "BACK" : "P99", "CAUSE"],
+    ...runs.map((run) => [
+      `${run.failed}`,
+      longestOutageText(run),
+      run.recovery ? returnText(run.recovery) : latencyText(run, "p99"),
+      causeCell(run),
+    ]),
   ]);
   const widthOf = (texts: readonly string[]): number => Math.max(...texts.map(({ length }) => length));
   const width = Math.max(0, Math.min(widthOf(names), COLUMNS - 2 - widthOf(figures)));
   return names.map((name, i) => {
     const line = `${name.length > width ? `${wrap(name)}\n${" ".repeat(width)}` : name.padEnd(width)}  ${figures[i]}`;
-    return i > 0 && staysDown(runs[i - 1]) ? output.red(line) : line;
+    return i > 0 && (staysDown(runs[i - 1]) || runs[i - 1].recovery?.state === "lost")
+      ? output.red(line)
+      : line;
   });
 }
 
@@ -133,8 +144,14 @@ export function printSuccess(runs: readonly LoadRun[], output: Output): void {
 export function printReport({ heading, conditions, runs, conclusions }: LoadReport, output: Output): void {
   const paragraphs = [
     [wrap(heading), conditions],
-    ...(runs.length === 1 ? runParagraphs(runs[0], output) : [tableLines(worstFirst(runs), output)]),
-    outlookLines(worstFirst(runs)),
+    ...(runs.length === 1 && !runs[0].recovery
+      ? runParagraphs(runs[0], output)
+      : [tableLines(worstFirst(runs), output)]),
+    outlookLines(
+      worstFirst(runs).map((run) =>
+        run.recovery?.remains.length ? { ...run, obstacles: [], clusterFaults: [] } : run,
+      ),
+    ),
     conclusions.map((text) => wrap(text)),
   ];
   output.out(paragraphs.flatMap((lines) => (lines.length === 0 ? [] : `${lines.join("\n")}\n`)).join("\n"));
@@ -151,4 +168,27 @@ export function printViolations(runs: readonly LoadRun[], hasAssertion: boolean,
   output.out(
     `\n${output.red([...all.slice(0, MAX_LISTED), ...moreLines(all.length - MAX_LISTED)].join("\n"))}\n`,
   );
+}
+
+/** Prints each thing that does not return, with the events of its first run. `nextCommand` goes on from those. */
+export function printLosses(
+  runs: readonly LoadRun[],
+  nextCommand: (run: LoadRun) => string,
+  output: Output,
+): void {
+  const lost = worstFirst(runs).filter(({ recovery }) => recovery?.state === "lost");
+  const groups = groupBy(lost, ({ recovery }) => recovery!.remains[0]);
+  const plain = (text: string): string => text.replace(/\p{Cc}+/gu, " ");
+  for (const group of groups.slice(0, MAX_LISTED)) {
+    const { remains, lines } = group[0].recovery!;
+    const paragraph = [
+      output.red(wrap(plain(`Not back (${group.map(runName).join("; ")}): ${remains[0]}.`))),
+      "To examine it, add these lines to the lab file:",
+      ...lines.map((line) => `  ${plain(line)}`),
+      "Then run:",
+      nextCommand(group[0]),
+    ];
+    output.out(`\n${paragraph.join("\n")}\n`);
+  }
+  for (const line of moreLines(groups.length - MAX_LISTED)) output.out(`${line}\n`);
 }

@@ -109,6 +109,23 @@ export interface Exhaustion {
   readonly atMs: number;
 }
 
+/** Whether the lab works as before, once a failure of `--for` has ended. */
+export interface Recovery {
+  readonly state: "back" | "lost" | "undecided";
+  /** When the failure ended. */
+  readonly endMs: number;
+  /** From then until no request fails and as many backends answer as before. Null unless it is `back`. */
+  readonly afterMs: number | null;
+  /** What is worse at the end than without the failure, as clauses. */
+  readonly remains: readonly string[];
+  /** The code and machine of the first of those that has them. */
+  readonly cause: Pick<Cause, "code" | "machine"> | null;
+  /** The numbers of the lab file's lines that ran again after a boot. */
+  readonly retyped: readonly number[];
+  /** The commands and pauses of the run, as lines for the lab file. */
+  readonly lines: readonly string[];
+}
+
 export interface LoadResult extends Judgement {
   /** True if the verdict is `true`. Without assertions, only a command that fails makes it undecided. */
   readonly ok: boolean;
@@ -126,6 +143,8 @@ export interface LoadResult extends Judgement {
   readonly outages: readonly Outage[];
   /** What keeps the last outage from ending, as clauses. Empty if it recovered, or if nothing was found. */
   readonly obstacles: readonly string[];
+  /** What else is wrong with the cluster at the end, such as a lost quorum, as clauses. It changes no verdict. */
+  readonly clusterFaults?: readonly string[];
   /** When Kubernetes will have evicted the pods of lost nodes. Present only if that could end the last outage. */
   readonly evictionMs?: number;
   /** Earliest first. Empty if the last outage did not recover. */

@@ -1,6 +1,6 @@
 /** The phrases that the terminal and the page of a load share. */
 import { numberText } from "../../util/number-text.ts";
-import type { Exhaustion, LoadEvent, LoadResult, Outage } from "./types.ts";
+import type { Exhaustion, LoadEvent, LoadResult, Outage, Recovery } from "./types.ts";
 
 export const lengthMs = ({ startMs, endMs }: Outage): number => endMs - startMs;
 
@@ -44,10 +44,22 @@ const exhaustionText = (one: Exhaustion): string =>
   `At this rate, ${poolText(one)} run out${one.isRepeated ? " again" : ""} after about ${Math.round(one.atMs / 1000)} s (limit: ${one.setting}).`;
 
 /** Returns the sentences about what follows the end of a load. */
-export const outlookTexts = ({ obstacles, evictionMs, exhaustions }: LoadResult): string[] => [
+export const outlookTexts = ({
+  obstacles,
+  clusterFaults = [],
+  evictionMs,
+  exhaustions,
+}: LoadResult): string[] => [
   ...obstacles.map((text) => `No recovery${evictionMs === undefined ? "" : " yet"}: ${text}.`),
+  ...clusterFaults.map((text) => `At the end, ${text}.`),
   ...exhaustions.map(exhaustionText),
 ];
+
+export const linesText = (lines: readonly number[]): string =>
+  `line${lines.length === 1 ? "" : "s"} ${lines.join(", ")}`;
+
+export const returnText = ({ state, afterMs }: Recovery): string =>
+  ({ back: `after ${secondsText(afterMs ?? 0)}`, lost: "no", undecided: "undecided" })[state];
 
 export const NO_CAUSE = "No cause was found in the traced sample; --captures records every packet";
 

@@ -2,34 +2,18 @@
 
 import type { Deployment } from "../../check/deployment/deployment.ts";
 import { focusOn, isLarge } from "../../check/duties/focus.ts";
-import { checkLab } from "../../check/verdict/check-lab.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { CONVERGE_S, isKind, type PlanStep, step, wait } from "../../inspect/fix/remedy.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import { experimentWait } from "../../lab/experiment-wait.ts";
 import { applianceOn } from "../../lab/network/underlay.ts";
-import { plannedInText } from "../../userland/shell/runtime/planned-programs.ts";
-import { roleOf } from "../../userland/shell/runtime/program-roles.ts";
-import { holdUpkeep, settle } from "../start.ts";
+import { holdUpkeep } from "../start.ts";
+import { clusterEndOf, newFaults } from "./end-state.ts";
 import { type Effects, type Move, stepsOf } from "./goal.ts";
 import { firstChange } from "./losses.ts";
 import { RECOVERY_S, type Trial } from "./trial.ts";
-
-/** The programs whose changes last until a reboot. */
-const VOLATILE =
-  /^(ip|ifconfig|route|bridge|brctl|tc|sysctl|modprobe|wg|wg-quick|ip6?tables\S*|ipset|ipvsadm|nft)$/;
-/** Matches a command line that leaves a job in the background. */
-const JOB = /(?<![&>])&\s*$/;
-
-/** Reports whether a reboot would undo a command of the lab file. The real machine has that in its own configuration. */
-const dependsOnCommands = ({ results }: Trial, name: string): boolean =>
-  results.some(
-    ({ command: { machine, text } }) =>
-      machine === name &&
-      (JOB.test(text) ||
-        plannedInText(text).some((one) => VOLATILE.test(one.name) && roleOf(one) === "change")),
-  );
+import { typedLinesOf } from "./typed-lines.ts";
 
 /** Chooses a manager, a worker, and the changed machines outside the cluster. Those that the plan changed come first. */
 function chooseMachines(trial: Trial, { members }: Deployment, changed: readonly string[]) {
@@ -44,7 +28,7 @@ function chooseMachines(trial: Trial, { members }: Deployment, changed: readonly
       .filter((name) => !members.some((one) => one.name === name) && !applianceOn(trial.lab, name))
       .map((name) => [name]),
   ].filter(({ length }) => length > 0);
-  const chosen = groups.map((group) => group.find((name) => !dependsOnCommands(trial, name)));
+  const chosen = groups.map((group) => group.find((name) => typedLinesOf(trial.run, name).length === 0));
   return {
     rebooted: chosen.filter((name) => name !== undefined),
     spared: groups.flatMap((group, i) => (chosen[i] === undefined ? group[0] : [])),
@@ -66,8 +50,13 @@ function faultAfter(
 ): string | undefined {
   const unpinned = before.unpinned();
   const contents = before.contents();
-  const changeIn = (after: Deployment | null) =>
-    firstChange(contents, after?.contents(), (key) => unpinned.includes(key));
+  const worsening = (): string | undefined => {
+    const focus = focusOn(trial.lab, [before.members[0].name, ...touched]);
+    const [added] = newFaults(clusterEndOf(trial.lab, focus).faults, known);
+    if (added !== undefined) return `\`meshwire check\` reports: ${added.message}`;
+    const lost = firstChange(contents, trial.deployment()?.contents(), (key) => unpinned.includes(key));
+    return lost && `${lost} is not as it was`;
+  };
   const steps = [
     ...before.restartManagers(),
     ...wait(CONVERGE_S),
@@ -77,33 +66,9 @@ function faultAfter(
   const error = trial.apply(steps);
   if (error !== null) return error;
   // Each second of a large cluster is costly, so it gets the whole time only if it needs that.
-  if (isLarge(trial.lab) && remainingFault(trial, before, touched, known, changeIn) === undefined)
-    return undefined;
+  if (isLarge(trial.lab) && worsening() === undefined) return undefined;
   experimentWait(trial.lab, (RECOVERY_S - CONVERGE_S) * SEC, "the recovery from a restart");
-  return remainingFault(trial, before, touched, known, changeIn);
-}
-
-/** Returns what is wrong with a restarted cluster now, as a clause. `changeIn` names the first of its contents that differs. */
-function remainingFault(
-  trial: Trial,
-  before: Deployment,
-  touched: readonly string[],
-  known: readonly Fault[],
-  changeIn: (after: Deployment | null) => string | undefined,
-): string | undefined {
-  settle(trial.lab);
-  const after = trial.deployment();
-  const isReady = (name: string): boolean =>
-    after?.members.some((one) => one.name === name && one.state === "ready") === true;
-  const down = before.members.filter(({ name, state }) => state === "ready" && !isReady(name));
-  if (down.length > 0) return `${shortList(down.map(({ name }) => name))} did not come back`;
-  const focus = focusOn(trial.lab, [before.members[0].name, ...touched]);
-  const isKnown = (fault: Fault): boolean =>
-    known.some((one) => one.code === fault.code && one.machine === fault.machine);
-  const finding = checkLab(trial.lab, undefined, focus).findings.find(({ cause }) => !isKnown(cause));
-  if (finding !== undefined) return `\`meshwire check\` reports: ${finding.cause.message}`;
-  const lost = changeIn(after);
-  return lost && `${lost} is not as it was`;
+  return worsening();
 }
 
 /**

@@ -1,6 +1,7 @@
 /** The systemd units other than Docker's, and the commands with which they start at boot. */
 
 import type { Files } from "../../host/fs/file-system.ts";
+import type { Machine } from "../../host/machine.ts";
 import { enabledUnits, isEnabled, type Unit } from "../command/unit.ts";
 import { KEEPALIVED_UNIT } from "../net/keepalived/keepalived.ts";
 import { isUfwEnabled } from "../net/ufw/settings.ts";
@@ -100,5 +101,12 @@ export function lateBootCommands(files: Files): (readonly string[])[] {
       !localUnit(name, files)?.isEarly &&
       !EARLY_UNITS.some((unit) => unit.name === name),
   );
-  return names.flatMap((name) => findUnit(name, files) ?? []).map(({ start }) => start);
+  return names
+    .flatMap((name) => findUnit(name, files) ?? [])
+    .map(({ name, start, isDaemon }) => (isDaemon ? start : ["systemctl", "start", name]));
 }
+
+/** Returns the names of the units that a machine's user has started, stopped or enabled. */
+export const usedUnits = ({ activeUnits, files }: Machine): string[] => [
+  ...new Set([...activeUnits.keys(), ...enabledUnits(files), ...(isUfwEnabled(files) ? ["ufw"] : [])]),
+];

@@ -13,6 +13,7 @@ import {
   staysDown,
   worstFirst,
 } from "../comparison.ts";
+import type { Recovery } from "../types.ts";
 import {
   eventText,
   failuresText,
@@ -22,6 +23,7 @@ import {
   outageTitle,
   outlookTexts,
   percentText,
+  returnText,
   secondsText,
   timeOf,
 } from "../wording.ts";
@@ -145,7 +147,7 @@ function Runs({
             <th>{shown.failure === null ? "Set-up" : "Failure"}, worst first</th>
             <th class="number">Failed</th>
             <th class="number">Longest outage</th>
-            <th class="number">p99</th>
+            <th class="number">{shown.recovery ? "Back" : "p99"}</th>
             <th>Failed requests over time</th>
           </tr>
         </thead>
@@ -159,7 +161,9 @@ function Runs({
               </td>
               <td class="number">{run.failed}</td>
               <td class={staysDown(run) ? "number bad" : "number"}>{longestOutageText(run)}</td>
-              <td class="number">{latencyText(run, "p99")}</td>
+              <td class={run.recovery?.state === "lost" ? "number bad" : "number"}>
+                {run.recovery ? returnText(run.recovery) : latencyText(run, "p99")}
+              </td>
               <td>
                 <svg viewBox={`0 0 ${run.timeline.length} 1`} preserveAspectRatio="none" aria-hidden="true">
                   <path
@@ -174,6 +178,22 @@ function Runs({
         </tbody>
       </table>
     </div>
+  );
+}
+
+function Loss({ remains, lines }: Recovery): JSX.Element {
+  return (
+    <>
+      {remains.map((text) => (
+        <p key={text} class="bad">
+          Not back: {text}.
+        </p>
+      ))}
+      <p>
+        To examine it, add these lines to the lab file, and run <code>explain</code> or <code>check</code>:
+      </p>
+      <pre>{lines.join("\n")}</pre>
+    </>
   );
 }
 
@@ -209,6 +229,7 @@ function Page({ file, heading, conditions, runs, conclusions }: LoadReport): JSX
               Assertion failed: {text}.
             </p>
           ))}
+          {run.recovery?.state === "lost" && <Loss {...run.recovery} />}
           {outlookTexts(run).map((text) => (
             <p key={text}>{text}</p>
           ))}

@@ -6,6 +6,7 @@ import { type RunningShell, type ShellContext, ShellFlow } from "../runtime/cont
 import type { ProgramRun } from "../runtime/program-log.ts";
 import { invocationOf } from "../runtime/program-roles.ts";
 import { FileSink, type Io, underlyingSink } from "../runtime/streams.ts";
+import { changedPart, MANAGES_BOOT } from "../runtime/volatile.ts";
 
 /** They run commands that their arguments do not show. */
 const INTERPRETERS: readonly string[] = ["sh", "bash", "ash", "dash", "source", ".", "su", "flock"];
@@ -24,6 +25,19 @@ function statusOf(thrown: unknown): number {
   return thrown instanceof ShellFlow || thrown instanceof UsageError ? thrown.status : 2;
 }
 
+/** Notes that a program has changed the kernel, or has left a daemon behind. */
+function noteChange({ context, process: own }: RunningShell, program: ProgramRun, startNs: number): void {
+  const { programs, ns, machine, userland } = context;
+  if (userland !== undefined) return;
+  const words = [program.name, ...program.args].join(" ");
+  const kind = changedPart(program);
+  if (kind !== undefined) programs!.noteChange({ kind, ns, words });
+  else if (context.tools.has(program.name) && !MANAGES_BOOT.test(program.name))
+    for (const process of machine.running)
+      if (process.comm === program.name && process.startedNs >= startNs && process !== own)
+        programs!.noteChange({ kind: "process", ns, words, process });
+}
+
 /** Runs a program with `run`. The shell must have a recorder. */
 export function* recorded(
   shell: RunningShell,
@@ -38,6 +52,9 @@ export function* recorded(
   record.passage = state.position.command;
   // `cat a > b` copies a file.
   if (record.name === "cat" && underlyingSink(io.out) instanceof FileSink) record.role = "change";
+  const isManager = MANAGES_BOOT.test(record.name);
+  const startNs = context.ns.kernel.sim.now;
+  if (isManager) programs.managers++;
   let status = KILLED;
   try {
     status = yield* run(shell, words, io, record);
@@ -46,6 +63,9 @@ export function* recorded(
     status = statusOf(thrown);
     throw thrown;
   } finally {
+    if (isManager) programs.managers--;
+    if (status === 0 && record.role !== "query" && record.role !== "client")
+      noteChange(shell, record, startNs);
     programs.end(record, status, errorOffset, words[0].includes("/") || INTERPRETERS.includes(record.name));
   }
 }

@@ -294,6 +294,13 @@ export class Shell implements RunningShell, ParameterContext {
       }
     });
     this.state.jobs.push(setJobCommandLine(child.process, list));
+    if (this.context.userland === undefined)
+      this.context.programs?.noteChange({
+        kind: "process",
+        ns: this.context.ns,
+        words: "",
+        process: child.process,
+      });
     this.state.lastJob = pidOf(this.context, child.process);
     this.state.status = 0;
   }
@@ -404,6 +411,8 @@ export class Shell implements RunningShell, ParameterContext {
     const run = this.reportingUsageErrors(command, redirected.io, redirected.io.err !== io.err);
     // A write to /proc/sys needs no program.
     const status = yield* attributed(this.texts, this.state.position.command, run);
+    if (redirected.sinks.some(({ path }) => path.startsWith("/proc/sys/")))
+      this.context.programs?.noteChange({ kind: "parameter", ns: this.context.ns, words: "" });
     if (isBareExec(command)) Object.assign(io, redirected.io);
     else for (const sink of redirected.sinks) sink.isClosed = true;
     const failed = redirected.sinks.find(({ error }) => error !== null);

@@ -5,9 +5,11 @@ import type { Passage } from "../../../engine/core/provenance.ts";
 import { addToGroup } from "../../../util/group-by.ts";
 import { unwrapped } from "./planned-programs.ts";
 import { type Invocation, type Role, roleOf } from "./program-roles.ts";
+import type { VolatileChange } from "./volatile.ts";
 
 /** The runs that are kept for each role and status. A loop can run any number. */
 const MAX_ALIKE = 200;
+const MAX_CHANGES = 10_000;
 
 export interface ProgramRun extends Invocation {
   /** Its place in the user's files. */
@@ -40,6 +42,7 @@ export interface ProgramRun extends Invocation {
 /** The runs that have ended since a terminal's output was last read. */
 export class ProgramLog {
   runs: ProgramRun[] = [];
+  changes: VolatileChange[] = [];
   private readonly alike = new Map<string, ProgramRun[]>();
 
   add(run: ProgramRun): void {
@@ -54,6 +57,7 @@ export class ProgramLog {
   take(): ProgramRun[] {
     const { runs } = this;
     this.runs = [];
+    this.changes = [];
     this.alike.clear();
     return runs;
   }
@@ -62,6 +66,8 @@ export class ProgramLog {
 export interface RecordedTerminal {
   readonly programs: ProgramLog;
   readonly stderr: string;
+  /** It records a boot, so the programs of units count too. */
+  readonly isBoot?: boolean;
 }
 
 /** Reports the programs of one command line, and of its jobs, to a terminal. */
@@ -76,10 +82,20 @@ export class ProgramRecorder {
   private lastFailed = -1;
   private lastClient = -1;
   private serverError: number | null = null;
+  /** The number of running programs that manage what starts at boot. */
+  managers = 0;
+  private readonly ownChanges: VolatileChange[];
 
   constructor(terminal: RecordedTerminal, isOver: () => boolean) {
     this.isOver = isOver;
     this.terminal = terminal;
+    this.ownChanges = terminal.programs.changes;
+  }
+
+  /** A job's change belongs to the line that has started it, and that of an inner shell to the current line. */
+  noteChange(change: VolatileChange): void {
+    const changes = this.isOver() ? this.ownChanges : this.terminal.programs.changes;
+    if ((this.managers === 0 || this.terminal.isBoot) && changes.length < MAX_CHANGES) changes.push(change);
   }
 
   /** The position in the terminal's error output, for {@link end}. */
