@@ -23,11 +23,14 @@ const PROGRAM = "src/cli/bin.js";
 const CPU_AT_EXIT = new URL("cpu-at-exit.js", import.meta.url).href;
 const COMPARISON =
   "--from n1/client --to 10.9.0.2:80 --set link=lan,wan --set path=host,mesh,overlay,encrypted,wireguard";
+const BUSY_GATEWAY = ["reach", join(LABS, "busy-gateway.md"), "--from", "client", "--all"];
 
 /** The arguments of `meshwire`, by workload. */
 const WORKLOADS = new Map<string, readonly string[]>([
   ...readdirSync(LABS).map((file) => [basename(file, ".md"), ["run", join(LABS, file)]] as const),
   ["captured", ["run", join(LABS, "captured.md"), "--captures", "out"]],
+  ["busy-gateway", BUSY_GATEWAY],
+  ["busy-full-cone", [...BUSY_GATEWAY, "--set", "filtering=any"]],
   ["comparison", ["bench", join(ROOT, "captures/paths.md"), ...COMPARISON.split(" ")]],
   [
     "comparison-json",

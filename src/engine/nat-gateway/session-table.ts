@@ -42,12 +42,13 @@ class FlowIndex {
     return null;
   }
 
-  /** Adds a session in place of the one with the same endpoints. */
-  add(session: Session): void {
+  /** Adds a session in place of the one with the same endpoints, and returns that one. */
+  add(session: Session): Session | null {
     const key = this.keyOf(session);
     const replaced = this.find(...key);
     if (replaced !== null) this.remove(replaced);
     this.index.add(FlowIndex.hashOf(key), session.id);
+    return replaced;
   }
 
   remove(session: Session): void {
@@ -91,6 +92,13 @@ class EndpointGroups {
   }
 }
 
+/** A session that {@link SessionTable.rollBack} removes, and those that it has replaced in the indexes. */
+interface Tentative {
+  readonly session: Session;
+  readonly outbound: Session | null;
+  readonly inbound: Session | null;
+}
+
 export class SessionTable implements SessionOwner {
   readonly kernel: Kernel;
   settings: GatewaySettings;
@@ -104,6 +112,7 @@ export class SessionTable implements SessionOwner {
   private readonly sessions = new Map<number, Session>();
   private nextId = 0;
   private sweepAt = FIRST_SWEEP;
+  private tentative: Tentative[] | null = null;
 
   constructor(kernel: Kernel, settings: GatewaySettings) {
     this.kernel = kernel;
@@ -121,14 +130,30 @@ export class SessionTable implements SessionOwner {
 
   /** Adds a session. `isDynamic` is false for one that an open port admitted. */
   add(ends: SessionEnds, isDynamic: boolean): Session {
-    if (this.sessions.size >= this.sweepAt) this.sweep();
+    if (this.sessions.size >= this.sweepAt && this.tentative === null) this.sweep();
     const session = new Session(this, this.nextId++, ends);
     this.sessions.set(session.id, session);
-    this.outbound.add(session);
-    this.inbound.add(session);
+    const outbound = this.outbound.add(session);
+    const inbound = this.inbound.add(session);
+    this.tentative?.push({ session, outbound, inbound });
     if (isDynamic && hasPorts(ends.proto)) for (const group of this.groups) group.add(session);
     if (this.hasSharedPort(session)) this.held.add(session);
     return session;
+  }
+
+  /** Makes all later sessions tentative, so that a probe can leave no trace. The table then sweeps none. */
+  startProbing(): void {
+    this.tentative = [];
+  }
+
+  /** Removes the tentative sessions. Older ones keep the timers that probes have refreshed. */
+  rollBack(): void {
+    for (const { session, outbound, inbound } of this.tentative!.splice(0).reverse()) {
+      session.flush();
+      this.remove(session);
+      if (outbound !== null) this.outbound.add(outbound);
+      if (inbound !== null) this.inbound.add(inbound);
+    }
   }
 
   /** Reports whether a session's port counts towards the limits of the shared address. */
@@ -155,14 +180,16 @@ export class SessionTable implements SessionOwner {
       if (session.holdsPort && this.hasSharedPort(session)) this.held.add(session);
   }
 
+  private remove(session: Session): void {
+    this.outbound.remove(session);
+    this.inbound.remove(session);
+    for (const group of this.groups) group.remove(session);
+    this.sessions.delete(session.id);
+  }
+
   private sweep(): void {
-    for (const session of this.sessions.values()) {
-      if (session.isLive || session.holdsPort) continue;
-      this.outbound.remove(session);
-      this.inbound.remove(session);
-      for (const group of this.groups) group.remove(session);
-      this.sessions.delete(session.id);
-    }
+    for (const session of this.sessions.values())
+      if (!session.isLive && !session.holdsPort) this.remove(session);
     this.sweepAt = Math.max(FIRST_SWEEP, 2 * this.sessions.size);
     this.recount();
   }

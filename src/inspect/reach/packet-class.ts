@@ -2,7 +2,8 @@
  * The packets that are known to share the fate of one probe. The class starts as a box and shrinks with every
  * condition that the probe meets. A header field stands for one of the box's four variables while it has the probe's
  * value, which follows NAT, tunnels and replies. A constant that has that value by chance only makes the class smaller.
- * NETMAP adds a constant to an address, and that sum becomes a further variable: an image.
+ * NETMAP adds a constant to an address, and that sum becomes a further variable: an image. So does the inside port of a
+ * gateway's mappings.
  */
 
 import type { IpNumber } from "../../engine/wire/ip-number.ts";
@@ -15,8 +16,10 @@ import {
   overlaps,
   type Partition,
   PORT,
+  pairsOf,
   type Range,
   type Ranges,
+  rangesOf,
   SOURCE,
   SOURCE_PORT,
   single,
@@ -53,6 +56,12 @@ const pick = (set: Ranges, avoided: Ranges): IpNumber =>
 export const moved = (set: Ranges, offset: bigint): Ranges =>
   set.map((value) => (typeof value === "number" ? value + Number(offset) : value + offset));
 
+/** The inside port of each public one. */
+export type PortMap = ReadonlyMap<IpNumber, number>;
+
+const portsIn = (set: Ranges): number[] =>
+  pairsOf(set).flatMap((range) => Array.from({ length: sizeOf(range) }, (_, i) => Number(range[0]) + i));
+
 export class PacketClass {
   /** The probe's source, destination, source port and port. */
   readonly point: readonly IpNumber[];
@@ -64,8 +73,10 @@ export class PacketClass {
   private readonly values: IpNumber[];
   /** For each variable, the one of the box from which it derives. */
   private readonly roots: number[] = [SOURCE, DESTINATION, SOURCE_PORT, PORT, CONSTANT];
-  /** The routes that the probe has met, which also divide its later images. */
-  private readonly routes = new Set<Partition>();
+  /** The routes that the probe has met, with the kind of field that they read. They also divide its later images. */
+  private readonly routes = new Map<Partition, number>();
+  /** The images of ports, the latest first. */
+  private readonly mappedPorts: { image: number; origin: number; ports: PortMap }[] = [];
   /** The probe's value of each variable that has several values, and otherwise -1. */
   private readonly free: IpNumber[];
   private readonly failed: Term[] = [];
@@ -97,7 +108,9 @@ export class PacketClass {
     const first = field & SOURCE_PORT;
     if (this.free[first] === value) return first;
     if (this.free[first + 1] === value) return first + 1;
-    return first === SOURCE && value >= 0 ? this.free.indexOf(value, FIRST_IMAGE) : -1;
+    for (let image = FIRST_IMAGE; image < this.roots.length && value >= 0; image++)
+      if (this.free[image] === value && (this.roots[image] & SOURCE_PORT) === first) return image;
+    return -1;
   }
 
   /** Follows an address that keeps its host bits, and moves into a prefix. Does nothing for -1. */
@@ -122,18 +135,38 @@ export class PacketClass {
     else this.addImage(root, value, prefix);
   }
 
-  private addImage(root: number, value: IpNumber, prefix: Range): void {
+  /** Follows a port through mappings that keep all its values, or change all. Does nothing for -1. */
+  mapPort(origin: number, ports: PortMap): void {
+    // Each attempt of a probe passes the gateway again.
+    if (origin < 0 || this.mappedPorts.some((one) => one.origin === origin && one.ports === ports)) return;
+    const value = ports.get(this.values[origin])!;
+    if (value === this.values[origin]) return;
+    if (this.roots.length > CODE_MASK || this.variableOf(PORT, value) >= 0) {
+      this.pin(origin);
+      return;
+    }
+    this.mappedPorts.unshift({ image: this.roots.length, origin, ports });
+    this.addImage(
+      this.roots[origin],
+      value,
+      rangesOf(portsIn(this.box[origin]).map((port) => single(ports.get(port)!))),
+    );
+  }
+
+  private addImage(root: number, value: IpNumber, set: Ranges): void {
     const image = this.roots.push(root) - 1;
     this.values[image] = value;
     this.free[image] = value;
-    this.box[image] = prefix;
-    for (const routes of this.routes) this.confine(image, routes);
+    this.box[image] = set;
+    for (const [routes, field] of this.routes)
+      if (isPortField(field) === isPortField(root)) this.confine(image, routes);
   }
 
-  /** Reduces the present and future images to the probe's cells. */
-  confineImages(routes: Partition): void {
-    this.routes.add(routes);
-    for (let image = FIRST_IMAGE; image < this.roots.length; image++) this.confine(image, routes);
+  /** Reduces the present and future images of addresses or of ports, as `field` is one, to the probe's cells. */
+  confineImages(routes: Partition, field: number): void {
+    this.routes.set(routes, field);
+    for (let image = FIRST_IMAGE; image < this.roots.length; image++)
+      if (isPortField(field) === isPortField(this.roots[image])) this.confine(image, routes);
   }
 
   /** Reduces a variable to the probe's value. Does nothing for -1. */
@@ -209,9 +242,14 @@ export class PacketClass {
       );
       this.box[field] = subtract(this.box[field], set);
     }
+    for (const { image, origin, ports } of this.mappedPorts) {
+      const kept = portsIn(this.box[origin]).filter((port) => has(this.box[image], ports.get(port)!));
+      this.box[origin] = rangesOf(kept.map(single));
+    }
     const found = this.box.slice(0, CONSTANT);
     for (let image = FIRST_IMAGE; image < this.roots.length; image++) {
       const root = this.roots[image];
+      if (isPortField(root)) continue;
       const offset = BigInt(this.values[root]) - BigInt(this.values[image]);
       found[root] = intersect(found[root], moved(this.box[image], offset));
     }

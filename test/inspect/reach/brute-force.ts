@@ -150,7 +150,11 @@ export function compareWithBruteForce(seed: number, perRow: number, lastPort = L
       const real = realFacts(sendReal(random, row.protocol, packet), from);
       packets++;
       verdicts.add(real.split(/[ ,]/)[0]);
-      if (row.outcomes.map(factsOf).includes(real)) continue;
+      // A gateway remembers the expired mapping of an earlier packet, which `reach` has not seen.
+      const alone = real.includes("NAT_EXPIRED")
+        ? realFacts(sendReal(randomLab(seed), row.protocol, packet), from)
+        : real;
+      if (row.outcomes.map(factsOf).includes(alone)) continue;
       // A journey ends with the SYN-ACK, so only a connection shows that the ACK is lost.
       const mayLoseAck =
         row.protocol === "tcp" &&

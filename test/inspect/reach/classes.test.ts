@@ -69,7 +69,7 @@ test.each<[string, Range, Ranges, Ranges]>([
   ["a range that is no prefix", [32, 46], ONE, []],
 ])("NETMAP into %s", (_, prefix, destinations, block) => {
   const packets = new PacketClass([[2001, 2009], WIDE, WIDE, WIDE], []);
-  packets.confineImages(new Partition([[72, 79]]));
+  packets.confineImages(new Partition([[72, 79]]), DESTINATION);
   packets.shift(-1, prefix);
   packets.shift(DESTINATION, prefix);
   expect([packets.finish()[DESTINATION], packets.block]).toEqual([destinations, block]);
@@ -178,7 +178,7 @@ test("a class follows three images of its destination, and later routes divide t
   ].map((firsts) => {
     const packets = new PacketClass([[2001, 2009], WIDE, WIDE, WIDE], []);
     for (const first of firsts) packets.shift(DESTINATION, [first, first + 15]);
-    packets.confineImages(new Partition([[104, 111]]));
+    packets.confineImages(new Partition([[104, 111]]), DESTINATION);
     return packets.finish()[DESTINATION];
   });
   expect(found).toEqual([[1, 7], ONE]);

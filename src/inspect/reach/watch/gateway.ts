@@ -1,7 +1,6 @@
 /** Makes a NAT gateway report its open ports and mappings. */
 
 import type { HookFn } from "../../../engine/core/hooks.ts";
-import type { Kernel } from "../../../engine/core/kernel.ts";
 import type { NatGateway } from "../../../engine/nat-gateway/gateway.ts";
 import { eventOf } from "../../../engine/trace/events.ts";
 import { ipProtocol } from "../../../engine/wire/inet.ts";
@@ -15,8 +14,8 @@ import {
   single,
   spansOf,
 } from "../../../lab/rules/ranges.ts";
-import { Snapshot } from "../../sandbox/snapshot.ts";
-import type { Term } from "../packet-class.ts";
+import type { PortMap, Term } from "../packet-class.ts";
+import { mappingsOf } from "./mappings.ts";
 import type { Watcher } from "./watcher.ts";
 
 /** The addresses for which `isPrivateIp4` holds. A firewall treats them differently. */
@@ -29,10 +28,9 @@ export const gatewayAddresses = ({ settings }: NatGateway): Range[] =>
     ...settings.open.map(({ insideAddr }) => insideAddr),
   ].map(single);
 
-/** Returns the packets that an open port or a live mapping may admit, each with its protocol. */
-function admittedTerms(gateway: NatGateway): [proto: number, Term][] {
-  const { open, filtering } = gateway.settings;
-  const terms = open.flatMap(({ proto, port, sources }): [number, Term][] => {
+/** Returns the packets that an open port may admit, each with its protocol. */
+function openTerms({ settings }: NatGateway): [proto: number, Term][] {
+  return settings.open.flatMap(({ proto, port, sources }): [number, Term][] => {
     const atPort = { field: PORT, set: single(port) };
     if (sources === null) return [[proto, [atPort]]];
     const set = rangesOf(sources.map(({ addr, prefixLen }) => prefixRange(addr, prefixLen, 4)));
@@ -41,25 +39,15 @@ function admittedTerms(gateway: NatGateway): [proto: number, Term][] {
       [proto, [...(port === 0 ? [] : [atPort]), { field: SOURCE, set }]],
     ];
   });
-  for (const { ends } of gateway.sessions()) {
-    const mapping = [
-      { field: DESTINATION, set: single(ends.publicAddr) },
-      { field: PORT, set: single(ends.publicPort) },
-    ];
-    terms.push([ends.proto, mapping]);
-    if (filtering === "address")
-      terms.push([ends.proto, [...mapping, { field: SOURCE, set: single(ends.remoteAddr) }]]);
-  }
-  return terms;
 }
 
 /** Returns a function that wraps the hook functions of a gateway. */
-export function watchGateway(watcher: Watcher, kernel: Kernel, gateway: NatGateway): (fn: HookFn) => HookFn {
-  const terms = admittedTerms(gateway);
-  // The snapshot leaves out the kernel, so it must not bring back a link to a cached flow that a probe has evicted.
-  for (const session of gateway.table.all()) kernel.flowCache.forget(session);
-  const sessions = new Snapshot([gateway.table], [kernel, gateway.settings]);
-  const restore = (): void => sessions.restore();
+export function watchGateway(watcher: Watcher, gateway: NatGateway): (fn: HookFn) => HookFn {
+  const { table } = gateway;
+  const terms = openTerms(gateway);
+  const mappings = mappingsOf(table);
+  table.startProbing();
+  const restore = (): void => table.rollBack();
   const { first, last } = gateway.settings.ports;
   return (fn) =>
     (ns, skb, ...rest) => {
@@ -68,15 +56,20 @@ export function watchGateway(watcher: Watcher, kernel: Kernel, gateway: NatGatew
       const { records } = skb.trace!;
       const protocol = ipProtocol(skb.view, skb.data);
       if (!attempt.cleanups.includes(restore)) attempt.cleanups.push(restore);
+      let insidePorts: PortMap | null = null;
       // Only an inbound packet has a public destination, and the reply to the probe has a session.
-      if (!attempt.isReply)
+      if (!attempt.isReply) {
         for (const [proto, term] of terms) if (proto === protocol) watcher.split(skb, term);
+        for (const one of mappings) if (one.proto === protocol) insidePorts ??= one.split(watcher, skb);
+      }
       if (!attempt.isReply && gateway.settings.mapping === "none")
         for (const field of [SOURCE, DESTINATION]) watcher.split(skb, [{ field, set: PRIVATE }]);
+      const port = insidePorts === null ? -1 : watcher.variableOf(skb, PORT);
       const known = records.length;
       const verdict = fn(ns, skb, ...rest);
       for (const record of records.slice(known)) {
         const { event, change } = eventOf(record, "gateway")?.decision ?? {};
+        if (event === "admitted" && insidePorts !== null) watcher.packets.mapPort(port, insidePorts);
         const isNew = event === "mapped" || event === "remapped";
         if (isNew && change !== undefined && change.from[1] !== change.to[1])
           attempt.randomPorts.set(change.to[1], [first, last]);

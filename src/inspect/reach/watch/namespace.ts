@@ -87,9 +87,10 @@ export class NamespaceWatch {
     attempt.entered.add(this.ns);
     packets.confine(SOURCE, shortcuts.sourceCells ?? this.addresses);
     packets.confine(DESTINATION, this.addresses);
-    packets.confineImages(this.addresses);
-    if (this.portRanges.length > 0)
-      for (const variable of [SOURCE_PORT, PORT]) packets.confine(variable, this.ports);
+    packets.confineImages(this.addresses, DESTINATION);
+    if (this.portRanges.length === 0) return;
+    for (const variable of [SOURCE_PORT, PORT]) packets.confine(variable, this.ports);
+    packets.confineImages(this.ports, PORT);
   }
 
   /** Handles existing connections, and the ports that are neither variables nor constants. */
@@ -143,7 +144,7 @@ export class NamespaceWatch {
     const wrap = ({ name, reads, confirms, fn }: HookEntry): HookFn => {
       if (confirms === true) return before(fn, (skb) => this.forgetLater(skb));
       if (reads === "mappings") {
-        wrapGateway ??= watchGateway(watcher, ns.kernel, gateway!);
+        wrapGateway ??= watchGateway(watcher, gateway!);
         return wrapGateway(fn);
       }
       if (reads === undefined) return before(fn, (skb) => watcher.approximate(skb, name));
@@ -151,8 +152,10 @@ export class NamespaceWatch {
       beforeIpvs ??= watchIpvs(watcher, ns);
       return before(fn, (skb) => hasPorts(skb) && !skb.ipvsProperty && beforeIpvs!(skb));
     };
-    for (const filter of gateway?.settings.members === "filtered" ? gateway.memberFilters : [])
-      override(filter, { fn: watchGateway(watcher, ns.kernel, gateway!)(filter.fn) });
+    for (const filter of gateway?.settings.members === "filtered" ? gateway.memberFilters : []) {
+      wrapGateway ??= watchGateway(watcher, gateway!);
+      override(filter, { fn: wrapGateway(filter.fn) });
+    }
     for (const hooks of [ns.hooks, ns.hooks6])
       for (const [hook, slots] of hooks.slots.entries())
         for (const [i, entry] of hooks.list(hook as Hook).entries()) override(slots[i], { fn: wrap(entry) });
