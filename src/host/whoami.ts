@@ -15,6 +15,7 @@ import { isRequestTarget } from "./http/http-message.ts";
 import type { ImageSpec } from "./images/image-spec.ts";
 import { LOAD_HEADER } from "./observer.ts";
 import { type Coroutine, type Process, type Program, sleep, work } from "./process.ts";
+import { sendRepeated } from "./send-repeated.ts";
 import {
   acceptTcp,
   closeSocket,
@@ -174,7 +175,7 @@ function* respond(
   if (size > 0) {
     yield* sendTcp(sk, asciiBytes(head("application/octet-stream", size, staysOpen)));
     yield* spend(BODY_NS);
-    yield* sendTcp(sk, repeatedAlphabet(size));
+    yield* sendRepeated(sk, ALPHABET, size);
   } else yield* sendTcp(sk, asciiBytes(head("text/plain; charset=utf-8", body.length, staysOpen) + body));
   yield* spend(SHUTDOWN_NS);
   const bytes = size > 0 ? size : body.length;
@@ -182,15 +183,7 @@ function* respond(
   return staysOpen ? "keep-alive" : "close";
 }
 
-const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
-
-/** Fills the body by doubling, because a call for each byte would cost more than its transfer. */
-function repeatedAlphabet(size: number): Uint8Array {
-  const bytes = new Uint8Array(size);
-  bytes.set(asciiBytes(ALPHABET.slice(0, size)));
-  for (let filled = ALPHABET.length; filled < size; filled *= 2) bytes.copyWithin(filled, 0, filled);
-  return bytes;
-}
+const ALPHABET = asciiBytes("ABCDEFGHIJKLMNOPQRSTUVWXYZ");
 
 /** The ports on which the image that this server stands in for would speak TLS. */
 const TLS_PORTS: readonly number[] = [443, 6443, 8443, 9443];

@@ -15,7 +15,10 @@ export interface HttpResponse {
   readonly status: number;
   /** The status line and headers as received, including the empty line. */
   readonly head: string;
+  /** Empty unless the reader keeps it. */
   body: string;
+  /** The bytes of the body that have arrived. */
+  size: number;
   /** The value of Content-Length, or null if the header is absent. */
   readonly length: number | null;
   /** Number of bytes by which the body is shorter than Content-Length. */
@@ -26,13 +29,23 @@ export interface HttpResponse {
   readonly close: boolean;
 }
 
+/** The destination of a body that stays in memory. */
+export interface BodyKeeper {
+  /** Sees the bytes so far and the Content-Length. Throws if the body is too large. */
+  check(size: number, length: number | null): void;
+}
+
 /** The read state of a connection. */
 export interface HttpReader {
   /** Heads of the interim (1xx) responses received so far. */
   interim: string;
   readonly sk: TcpSock;
   /** Absolute deadline, or Infinity for none. */
-  readonly deadlineNs: number;
+  deadlineNs: number;
+  /** If set, each read of the body moves the deadline this far ahead. */
+  readonly idleNs?: number;
+  /** Without it, the body is only counted. */
+  readonly keeper?: BodyKeeper | undefined;
   /** CPU time spent on a response head before the next read. */
   readonly headNs: number;
   /** CPU time spent on each read of the body. */
@@ -58,11 +71,9 @@ function* readMoreOrError(reader: HttpReader): Coroutine<Uint8Array | SysError |
 /** Reads more data. Returns no bytes at the end of the stream and null at the deadline. */
 function* readMore(reader: HttpReader): Coroutine<Uint8Array | null> {
   const left = reader.deadlineNs - reader.sk.ns.kernel.sim.now;
-  return yield* recvTcp(
-    reader.sk,
-    READ_BYTES,
-    left === Number.POSITIVE_INFINITY ? undefined : Math.max(left, 0),
-  );
+  // A time limit also ends a transfer whose socket always has data.
+  if (left < 0) return null;
+  return yield* recvTcp(reader.sk, READ_BYTES, left === Number.POSITIVE_INFINITY ? undefined : left);
 }
 
 const isInterim = (status: number): boolean => status >= 100 && status < 200 && status !== 101;
@@ -113,12 +124,20 @@ export function* readResponse(
   const close = /^connection:\s*close/im.test(head) || head.startsWith("HTTP/1.0");
   const contentLength = /^content-length:\s*(\d+)/im.exec(head);
   const length = contentLength === null ? null : Number(contentLength[1]);
-  const response: HttpResponse = { status, head, body: "", length, missing: 0, error: null, close };
+  const response: HttpResponse = { status, head, body: "", size: 0, length, missing: 0, error: null, close };
   if (headOnly || status === 204 || status === 304) return response;
   const chunked = /^transfer-encoding:\s*chunked/im.test(head);
   const decoder = new BodyDecoder(chunked ? "chunked" : (length ?? "close"));
-  const parts = [asciiText(decoder.decode(asciiBytes(reader.pending)))];
-  reader.onProgress?.(reader.pending.length, length);
+  const parts: string[] = [];
+  const take = (data: Uint8Array): void => {
+    const part = decoder.decode(data);
+    response.size += part.length;
+    reader.keeper?.check(response.size, length);
+    if (reader.keeper !== undefined) parts.push(asciiText(part));
+    if (reader.idleNs !== undefined) reader.deadlineNs = reader.sk.ns.kernel.sim.now + reader.idleNs;
+    reader.onProgress?.(data.length, length);
+  };
+  take(asciiBytes(reader.pending));
   const limit = new ProgramLimit([reader.sk], reader.readNs / READ_BYTES, BURST_BYTES);
   while (!decoder.isComplete && !decoder.isInvalid) {
     const hadData = readableTcp(reader.sk);
@@ -127,12 +146,12 @@ export function* readResponse(
     if (data === null || data instanceof SysError || data.length === 0) break;
     yield* work(reader.readNs);
     limit.advance(data.length === READ_BYTES && hadData);
-    parts.push(asciiText(decoder.decode(data)));
-    reader.onProgress?.(data.length, length);
+    take(data);
   }
   limit.end();
   reader.pending = "";
-  response.body = decoder.isInvalid ? "" : parts.join("");
-  response.missing = chunked || length === null ? 0 : length - response.body.length;
+  if (decoder.isInvalid) response.size = 0;
+  else response.body = parts.join("");
+  response.missing = chunked || length === null ? 0 : length - response.size;
   return response;
 }

@@ -188,9 +188,9 @@ export class TlsConnection {
    * Returns the size limit of the next record. It starts at one packet and grows with each record (Go
    * crypto/tls maxPayloadSizeForWrite).
    */
-  private maxPayloadSize(): number {
+  get maxPayloadSize(): number {
     if (this.bytesSent >= BOOST_BYTES) return MAX_RECORD_BYTES;
-    return Math.min(MAX_RECORD_BYTES, PACKET_BYTES * ++this.recordsSent);
+    return Math.min(MAX_RECORD_BYTES, PACKET_BYTES * (this.recordsSent + 1));
   }
 
   /** Sends application data, or buffers it until the handshake completes. */
@@ -201,7 +201,8 @@ export class TlsConnection {
     }
     const records: Uint8Array[] = [];
     for (let at = 0; at < text.length; ) {
-      const end = at + this.maxPayloadSize();
+      const end = at + this.maxPayloadSize;
+      this.recordsSent++;
       const record = this.seal(APPLICATION, text.subarray(at, end));
       this.bytesSent += record.length;
       records.push(record);

@@ -80,6 +80,8 @@ export interface ToolContext {
   readonly input?: StandardInput;
   /** True if standard output is a terminal rather than a pipe or file. */
   readonly isTerminal?: boolean;
+  /** Set if standard output is a file, or /dev/null. */
+  readonly outputKind?: "file" | "null" | undefined;
   /** Terminal width. Set only if the output goes to the user's screen, where lines can be redrawn. */
   readonly columns?: number;
   /** Output buffering requested through the environment (stdbuf). */
@@ -140,6 +142,7 @@ export function contextIn(context: ToolContext, ns: NetNs): ToolContext {
     ns,
     process,
     files,
+    outputKind: context.outputKind,
     ...(env === undefined ? {} : { env }),
     ...(input === undefined ? {} : { input }),
     ...(isTerminal === undefined ? {} : { isTerminal }),

@@ -12,6 +12,7 @@ import { startTls } from "../../../host/tls/client.ts";
 import { type Errno, NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { OptionReader } from "../../command/options.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import { keeperOf } from "../download.ts";
 import { formatUsage } from "../usage.ts";
 import { longOptionsUsage } from "../wget/args.ts";
 import { busyboxAddress, busyboxNumber } from "./lib.ts";
@@ -140,15 +141,18 @@ function* connect(args: WgetArgs, url: Url, addr: number, context: ToolContext):
   }
 }
 
-function* exchange(args: WgetArgs, url: Url, sk: TcpSock, { process }: ToolContext): Coroutine<HttpResponse> {
-  const deadlineNs = sk.ns.kernel.sim.now + args.timeoutSec * SEC;
+function* exchange(args: WgetArgs, url: Url, sk: TcpSock, context: ToolContext): Coroutine<HttpResponse> {
+  const { process } = context;
+  const idleNs = args.timeoutSec * SEC;
+  const deadlineNs = sk.ns.kernel.sim.now + idleNs;
+  const keeper = keeperOf(args.output, context, "-O");
   let response: HttpResponse | "empty" | "timeout";
   try {
     if (url.scheme === "https") yield* startTls(process, sk, { host: url.host, verifies: false }, deadlineNs);
     yield* work(REQUEST_NS);
     yield* sendTcp(sk, asciiBytes(requestText(args, url)));
     response = yield* readResponse(
-      { sk, deadlineNs, headNs: HEAD_NS, readNs: PIECE_NS, pending: "", interim: "" },
+      { sk, deadlineNs, idleNs, keeper, headNs: HEAD_NS, readNs: PIECE_NS, pending: "", interim: "" },
       args.spider,
     );
   } catch (error) {
@@ -184,7 +188,13 @@ function write(name: string, text: string, isNamed: boolean, { files }: ToolCont
 }
 
 /** Saves or prints the body, and returns the status messages. */
-function save(args: WgetArgs, url: Url, body: string, context: ToolContext, out: string[]): string {
+function save(
+  args: WgetArgs,
+  url: Url,
+  { body, size }: HttpResponse,
+  context: ToolContext,
+  out: string[],
+): string {
   if (args.spider) return args.quiet ? "" : "remote file exists\n";
   const last = url.path.replace(/[?#].*$/, "").replace(/^.*\//, "");
   const name = args.output !== "" ? args.output : last === "" ? "index.html" : last;
@@ -192,8 +202,8 @@ function save(args: WgetArgs, url: Url, body: string, context: ToolContext, out:
   else write(name, fromByteString(body), args.output !== "", context);
   if (args.quiet) return "";
   return name === "-"
-    ? `writing to stdout\n${progress("-", body.length)}written to stdout\n`
-    : `saving to '${name}'\n${progress(name, body.length)}'${name}' saved\n`;
+    ? `writing to stdout\n${progress("-", size)}written to stdout\n`
+    : `saving to '${name}'\n${progress(name, size)}'${name}' saved\n`;
 }
 
 function* run(args: WgetArgs, context: ToolContext): Coroutine<ToolOutput> {
@@ -211,7 +221,7 @@ function* run(args: WgetArgs, context: ToolContext): Coroutine<ToolOutput> {
         const response = yield* exchange(args, url, sk, context);
         if (args.showHead)
           stderr += response.head.replace(/\r\n$/, "").replace(/^/gm, "  ").replace(/\r/g, "");
-        stderr += save(args, url, response.body, context, out);
+        stderr += save(args, url, response, context, out);
         yield* work(FINISH_NS);
       } finally {
         closeSocket(context.process, sk);

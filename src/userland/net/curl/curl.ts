@@ -15,6 +15,7 @@ import { type Coroutine, sleep, work } from "../../../host/process.ts";
 import { sendTcp } from "../../../host/socket.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import { keeperOf } from "../download.ts";
 import { type CurlArgs, parseCurl } from "./args.ts";
 import { Connections, CurlError, millis } from "./connections.ts";
 import { CookieJar } from "./cookies.ts";
@@ -70,7 +71,7 @@ function* exchange(
     transfer.stderr += progress.until(sim.now);
     progress.down += bytes;
     progress.downSize = length;
-    if (!toTerminal && bytes > 0) transfer.pieces += `{ [${bytes} bytes data]\n`;
+    if (args.verbose && !toTerminal && bytes > 0) transfer.pieces += `{ [${bytes} bytes data]\n`;
   };
   const deadlineNs =
     args.maxTimeSec > 0 ? transfer.startNs + args.maxTimeSec * SEC : Number.POSITIVE_INFINITY;
@@ -81,6 +82,7 @@ function* exchange(
     readNs: PIECE_NS,
     pending: "",
     interim: "",
+    keeper: keeperOf(transfer.output || "-", context, "-o", args.maxTimeSec > 0),
     onProgress,
   };
   try {
@@ -138,7 +140,7 @@ function quote(
 
 /** Writes the response body. Throws CurlError if it is incomplete or `--fail` applies. */
 function finish(args: CurlArgs, response: HttpResponse, transfer: Transfer, context: ToolContext): void {
-  transfer.size = response.body.length;
+  transfer.size = response.size;
   if (args.fail && !args.failWithBody && response.status >= 400) {
     transfer.progress.down = 0;
     throw httpError(response);
@@ -152,7 +154,7 @@ function finish(args: CurlArgs, response: HttpResponse, transfer: Transfer, cont
   const { error: broken, length } = response;
   if (broken === "timeout") {
     const spentNs = context.machine.kernel.sim.now - transfer.startNs;
-    throw timeoutError(millis(spentNs), response.body.length, length);
+    throw timeoutError(millis(spentNs), response.size, length);
   }
   if (broken !== null) throw new CurlError(56, `Recv failure: ${strerror(broken.code)}`);
   if (response.missing > 0)
@@ -231,7 +233,7 @@ function* follow(
     const next = locationOf(request, response.status, response.head);
     transfer.redirectUrl = args.followRedirects ? "" : (next ?? "");
     const isRedirected = next !== null && args.followRedirects && response.error === null;
-    if (isRedirected && args.verbose && response.body !== "")
+    if (isRedirected && args.verbose && response.size > 0)
       transfer.stderr += "* Ignoring the response-body\n";
     transfer.end = () => connections.release(connection, request.url, response.close, transfer);
     if (!isRedirected) return response;

@@ -15,6 +15,7 @@ import { closeSocket, connectTcp, isConnected, sendTcp } from "../../../host/soc
 import { schemeOf } from "../../../host/tls/session.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import { keeperOf } from "../download.ts";
 import { noteLocalhost } from "../localhost-note.ts";
 import { parse, parseUrl, type Url, type WgetArgs } from "./args.ts";
 import { barText, shortSize, speedText, timeText } from "./format.ts";
@@ -263,9 +264,14 @@ class Download {
     }
   }
 
+  private get readTimeoutNs(): number {
+    return (
+      (Number(this.option("read-timeout", this.option("T", String(READ_TIMEOUT_SEC)))) || Infinity) * SEC
+    );
+  }
+
   private readDeadlineNs(): number {
-    const limit = Number(this.option("read-timeout", this.option("T", String(READ_TIMEOUT_SEC))));
-    return this.context.machine.kernel.sim.now + (limit || Infinity) * SEC;
+    return this.context.machine.kernel.sim.now + this.readTimeoutNs;
   }
 
   private *exchange(url: Url, sk: TcpSock): Coroutine<Outcome> {
@@ -287,6 +293,8 @@ class Download {
         readNs: PIECE_NS,
         pending: "",
         interim: "",
+        idleNs: this.readTimeoutNs,
+        keeper: keeperOf(this.option("O", ""), this.context, "-O"),
         onProgress,
       };
       const answer = yield* readResponse(reader, this.args.options.has("spider"));
@@ -398,7 +406,7 @@ class Download {
     const body = status === PARTIAL ? answer.body : answer.body.slice(had);
     const whole = length === null ? null : length + (status === PARTIAL ? had : 0);
     const target = this.store(this.nameOf(requested), body);
-    const bytes = had + body.length;
+    const bytes = status === PARTIAL ? had + answer.size : Math.max(had, answer.size);
     this.partial = { target, size: bytes };
     this.seconds += this.bodySec;
     const shown = target === "-" ? "‘STDOUT’" : `‘${target}’`;
@@ -407,7 +415,7 @@ class Download {
     this.logVerbose(
       `Saving to: ${shown}\n\n${barText(name, { bytes, length: whole, before: had }, this.bodySec)}\n\n`,
     );
-    const rate = `${clock(this.context)} (${speedText(body.length, this.bodySec)}) - `;
+    const rate = `${clock(this.context)} (${speedText(bytes - had, this.bodySec)}) - `;
     const reason = breakText(answer, bytes, whole);
     if (reason !== null) {
       this.logVerbose(`${rate}${reason}. ${isLast ? "Giving up" : "Retrying"}.\n\n`);

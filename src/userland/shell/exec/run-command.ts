@@ -20,7 +20,7 @@ import { UTILITIES } from "../../text/table.ts";
 import { BUILTINS, ONLY_BUILTIN } from "../builtins/index.ts";
 import { follow, withoutFollowOptions } from "../programs/tail-follow.ts";
 import { during } from "../runtime/activity.ts";
-import { isTerminal, requestedBuffering } from "../runtime/buffering.ts";
+import { isTerminal, outputKindOf, requestedBuffering } from "../runtime/buffering.ts";
 import { OPTIONAL_PROGRAMS, substituteFor, UNMODELLED } from "../runtime/command-names.ts";
 import {
   type Child,
@@ -283,6 +283,7 @@ function toolContext(shell: RunningShell, process: Process, io: Io, whole: Whole
     },
     input: io.input,
     isTerminal: isTerminal(io.out),
+    outputKind: outputKindOf(io.out),
     buffering: requestedBuffering(shell),
     print: (text) => io.out.write(text),
     printError: (text) => io.err.write(text),

@@ -1,5 +1,6 @@
 /** Selects the output buffering of programs (setvbuf(3), stdbuf(1)). */
 import type { Buffering } from "../../command/stdio.ts";
+import type { ToolContext } from "../../command/tool.ts";
 import { isUnbuffered } from "../../text/streams.ts";
 import type { RunningShell } from "./context.ts";
 import { Pipe } from "./pipe.ts";
@@ -26,4 +27,11 @@ export function requestedBuffering({ state }: RunningShell): Buffering | undefin
 export function isTerminal(sink: Sink): boolean {
   const out = underlyingSink(sink);
   return !(out === NULL_SINK || out instanceof Pipe || out instanceof TextSink || out instanceof FileSink);
+}
+
+/** A listener, such as the log of a container, keeps even what goes to /dev/null. */
+export function outputKindOf(sink: Sink): ToolContext["outputKind"] {
+  if (sink === NULL_SINK) return "null";
+  const out = underlyingSink(sink);
+  return out === NULL_SINK || out instanceof FileSink ? "file" : undefined;
 }
