@@ -7,7 +7,7 @@ export interface Facts {
   readonly query: string;
   /** Rewrites the output. It is apart from the query, because a pipeline would hide the query's failure. */
   readonly filter?: string;
-  /** The lines in the lab. */
+  /** The lines that the planner expects. The lab's own output corrects them, unless the fault keeps the query from running. */
   readonly lines: readonly string[];
   /** The real list must be the `same`, may lack lines (`within`), or may have more (`includes`). */
   readonly relation: "same" | "within" | "includes";

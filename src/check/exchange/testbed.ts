@@ -29,17 +29,11 @@ import { withSubstituteKeys } from "../../lab/import/invented-values.ts";
 import { type IpsecEnd, ipsecEndsOf } from "../../lab/ipsec-tunnel.ts";
 import type { Lab, LabSpec } from "../../lab/lab.ts";
 import { realListenersOf } from "../../lab/listeners.ts";
-import { newShellState } from "../../lab/live/autostart.ts";
+import { runQuietly } from "../../lab/live/quiet-shell.ts";
 import { familiesIn } from "../../lab/network/underlay.ts";
 import { skipped } from "../../lab/verdict.ts";
-import { TOOLS } from "../../userland/registry.ts";
-import { Shell } from "../../userland/shell/exec/shell.ts";
-import { startChild } from "../../userland/shell/runtime/context.ts";
-import { Input, TextSink } from "../../userland/shell/runtime/streams.ts";
 import type { Doubt } from "../../util/doubt.ts";
-import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { indexBy } from "../../util/group-by.ts";
-
 import { type Branch, type BranchOptions, branchesIn, onBranch } from "./branches.ts";
 import { type Exchange, inKernel, listen, runExchanges, socketsIn } from "./exchange.ts";
 
@@ -228,19 +222,9 @@ export class Testbed {
     const { lab } = this;
     const machine = lab.machine(step.machine);
     const line = withSubstituteKeys(lab, trialCommandsOf({ steps: [step] })[0].command);
-    const context = { machine, ns: machine.hostNs, tools: TOOLS, files: machine.files };
-    const io = { input: new Input(""), out: new TextSink(), err: new TextSink() };
     // What a trial's command lacks is no doubt about the lab.
     machine.kernel.notes = new Notes();
-    const { process } = startChild(context, "sh", context.ns, function* (own) {
-      try {
-        return yield* new Shell(context, own, newShellState(machine.name, 0)).run(line, io);
-      } catch (error) {
-        if (!(error instanceof NotModelledError || error instanceof UsageError)) throw error;
-        return 1;
-      }
-    });
-    return lab.runProcess(process, COMMAND_LIMIT_NS) && process.exitStatus === 0;
+    return runQuietly(lab, machine.name, line, COMMAND_LIMIT_NS) !== null;
   }
 }
 

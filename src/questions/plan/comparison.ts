@@ -2,8 +2,9 @@
 
 import type { Change } from "../../check/deployment/deployment.ts";
 import type { Assumed, Facts, Premises } from "../../check/deployment/facts.ts";
+import { SEC } from "../../engine/sim/sim.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
-import { block, type PlanStep, type Step } from "../../inspect/fix/remedy.ts";
+import { block, type PlanStep, type Step, subshell } from "../../inspect/fix/remedy.ts";
 import {
   FAIL,
   RETRY,
@@ -13,10 +14,13 @@ import {
 } from "../../inspect/fix/shell-function.ts";
 import { command, installed, messageWords, printed, type Test } from "../../inspect/fix/shell-line.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { runQuietly } from "../../lab/live/quiet-shell.ts";
 import { attachmentsIn, segmentOf } from "../../lab/network/underlay.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
 import { HAS_RUN_HERE, type Journal } from "./journal.ts";
 import { RESUMED } from "./journal-functions.ts";
+
+const QUERY_LIMIT_NS = 30 * SEC;
 
 const ADVICE =
   "Add to the lab file what only the cluster has, remove what only the lab has, and run meshwire check again.";
@@ -87,11 +91,41 @@ const CONCLUDE = shellFunction(
   LINES,
 );
 
-const factStatements = ({ query, filter, lines, relation }: Facts): string[] => [
-  `real=$(${query}) || differences=yes`,
+/** Returns the statements that put a list into `$real`. */
+const reading = ({ query, filter }: Facts, onFailure: string): string[] => [
+  `real=$(${query}) || ${onFailure}`,
   ...(filter === undefined ? [] : [`real=$(lines "$real" | ${filter})`]),
-  command(relation, ...new Set(lines)),
 ];
+
+const factStatements = (facts: Facts): string[] => [
+  ...reading(facts, "differences=yes"),
+  command(facts.relation, ...new Set(facts.lines)),
+];
+
+/** Keeps the order of the planner's lines, and those of its allowances and demands that the output satisfies. */
+function withOutput(facts: Facts, output: readonly string[]): Facts {
+  const { lines, relation } = facts;
+  const kept = relation === "within" ? lines : lines.filter((line) => output.includes(line));
+  return { ...facts, lines: distinct([...kept, ...(relation === "includes" ? [] : output)]) };
+}
+
+/** Takes the expected lines from the lab's own output, so that a lab equals itself. A query that cannot run yet keeps the planner's. */
+export function askedInLab(lab: Lab, { nodes, cluster, isLate }: Premises): Premises {
+  const asked = (assumed: Assumed): Assumed => {
+    const { machine, uses = [] } = assumed;
+    if (!lab.machine(machine).isOn || lab.machine(machine).isFrozen) return assumed;
+    const facts = assumed.facts.map((one) => {
+      const line = subshell({
+        statements: [...reading(one, "exit"), 'lines "$real"'],
+        uses: [LINES, ...uses],
+      });
+      const output = runQuietly(lab, machine, line, QUERY_LIMIT_NS);
+      return output === null ? one : withOutput(one, output.split("\n").filter(Boolean));
+    });
+    return { ...assumed, facts };
+  };
+  return { nodes: nodes.map(asked), cluster: isLate ? cluster : asked(cluster), isLate };
+}
 
 const comparing = (comment: string, { setUp = [], uses = [], facts }: Assumed): ShellFunction =>
   shellFunction(

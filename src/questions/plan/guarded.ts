@@ -5,7 +5,7 @@ import { commandsOf, isForConsole, isKind, lastingUntil, type PlanStep } from ".
 import type { Lab } from "../../lab/lab.ts";
 import { distinct } from "../../util/group-by.ts";
 import { hashString } from "../../util/hash.ts";
-import { addressesOf, Comparison } from "./comparison.ts";
+import { addressesOf, askedInLab, Comparison } from "./comparison.ts";
 import { Journal } from "./journal.ts";
 import { overlayTest } from "./overlay-test.ts";
 import { changesCluster } from "./repetition.ts";
@@ -58,7 +58,7 @@ export function withGuards(
   groups: Groups,
 ): Groups {
   const own = groups.flat();
-  const comparison = new Comparison(deployment?.premises(own) ?? null);
+  const comparison = new Comparison(deployment && askedInLab(lab, deployment.premises(own)));
   const waits = (deployment?.awaitServices?.() ?? []).map((one): PlanStep => ({ ...one, isFinal: true }));
   const changes = [
     ...comparedAgain(own, comparison, deployment?.prelude ?? []),

@@ -15,6 +15,7 @@ import {
   withTests,
 } from "../../../src/inspect/fix/remedy.ts";
 import { installed, printed } from "../../../src/inspect/fix/shell-line.ts";
+import { askedInLab } from "../../../src/questions/plan/comparison.ts";
 import { guarded, withGuards } from "../../../src/questions/plan/guarded.ts";
 import { onlyFrom } from "../../../src/questions/plan/host-rules.ts";
 import { Journal } from "../../../src/questions/plan/journal.ts";
@@ -235,4 +236,15 @@ test("each node pings the first one, and the three before it", () => {
     [..."abcdef"].map((name) => [name === "f" ? undefined : `ends-${name}`, true]),
   );
   expect(overlayTest(lab, ["a"])).toEqual([]);
+});
+
+test.each([
+  ["same", "printf 'c\\nb\\n'", ["b", "c"]],
+  ["within", "printf 'c\\nb\\n'", ["a", "b", "c"]],
+  ["includes", "printf 'c\\nb\\n'", ["b"]],
+  ["same", "false", ["a", "b"]],
+] as const)("a list that must be %s what `%s` prints in the lab expects %j", (relation, query, lines) => {
+  const assumed: Assumed = { machine: "b", facts: [{ query, filter: "sort", lines: ["a", "b"], relation }] };
+  const { nodes, cluster } = askedInLab(lab, { nodes: [assumed], cluster: assumed, isLate: true });
+  expect([nodes[0].facts[0].lines, cluster]).toEqual([lines, assumed]);
 });

@@ -327,9 +327,18 @@ function containerFacts(
   return neverGrowing(same(queries.join("; "), lines, "sort -u"));
 }
 
-function localFacts(lab: Lab, swarm: SwarmState, { state }: Member): Facts[] {
+/** Returns the condition on a node's state. One that is not active in the lab may alternate between all other states of a member. */
+function membershipTest(lab: Lab, { name, state }: Member): string {
+  if (state === "absent") return 'eq .Swarm.LocalNodeState "active"';
+  return dockerdOf(lab.machine(name))!.membership?.supervisor.state === "active"
+    ? 'eq .Swarm.LocalNodeState "active" "pending"'
+    : 'ne .Swarm.LocalNodeState "inactive"';
+}
+
+function localFacts(lab: Lab, swarm: SwarmState, member: Member): Facts[] {
+  const { state } = member;
   const membership = same(
-    `docker info -f '{{if eq .Swarm.LocalNodeState "active"${state === "absent" ? "" : ' "pending"'}}}this machine in the swarm{{end}}'`,
+    `docker info -f '{{if ${membershipTest(lab, member)}}}this machine in the swarm{{end}}'`,
     state === "absent" ? [] : ["this machine in the swarm"],
   );
   const volume = `{{.Name}} {{.Destination}} of {{index $.Config.Labels "${SERVICE_LABEL}"}}`;
