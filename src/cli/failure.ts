@@ -3,8 +3,10 @@
 import { CaptureError } from "../engine/pcap/capture-error.ts";
 import { EndpointError, NotModelledError, ScenarioError, UsageError } from "../util/errors.ts";
 import { FileError } from "../util/file-error.ts";
+import { userWord } from "../util/user-shell.ts";
 import { wrapError } from "../util/wrap.ts";
 import { heapFullText } from "./heap.js";
+import { launcherWords } from "./typed-line.ts";
 
 export const OK = 0;
 export const EXPECTATION_FAILED = 1;
@@ -55,9 +57,7 @@ export function reportFailure(
   else {
     const message = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
     terminal.err(`meshwire: internal error: ${message}\n`);
-    terminal.err(
-      `This is a bug in meshwire. To reproduce it with a stack trace:\n  ${reproductionLine(argv, seed)}\n`,
-    );
+    terminal.err(`This is a bug in meshwire. ${reproductionText(argv, seed)}\n`);
     if (process.env["MESHWIRE_DEBUG"] !== undefined && error instanceof Error)
       terminal.err(`${error.stack}\n`);
     return BUG;
@@ -65,11 +65,14 @@ export function reportFailure(
   return BAD_INPUT;
 }
 
-/** Returns a shell command line that repeats this run with stack traces enabled, without the password of a queue. */
-function reproductionLine(argv: readonly string[], seed: number | null): string {
-  const quoted = argv
-    .map((arg) => arg.replace(/(?<=rediss?:\/\/).*@/, ""))
-    .map((arg) => (/^[\w./:=@%+-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", "'\\''")}'`));
-  const line = `MESHWIRE_DEBUG=1 meshwire ${quoted.join(" ")}`;
-  return seed === null || argv.includes("--seed") ? line : `${line} --seed ${seed}`;
+/** Tells how to repeat this run with stack traces enabled, without the password of a queue. */
+function reproductionText(argv: readonly string[], seed: number | null): string {
+  const words = argv.map((arg) => arg.replace(/(?<=rediss?:\/\/).*@/, ""));
+  if (seed !== null && !words.includes("--seed"))
+    words.splice(words.includes("--") ? words.indexOf("--") : words.length, 0, "--seed", `${seed}`);
+  const line = [...launcherWords(), "meshwire", ...words].map(userWord).join(" ");
+  // cmd.exe and PowerShell set a variable in different ways.
+  return process.platform === "win32"
+    ? `To reproduce it with a stack trace, set the\nenvironment variable MESHWIRE_DEBUG to 1, and run:\n  ${line}`
+    : `To reproduce it with a stack trace:\n  MESHWIRE_DEBUG=1 ${line}`;
 }

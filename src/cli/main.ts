@@ -6,6 +6,7 @@ import { EndpointError } from "../util/errors.ts";
 import { useWindowsShells } from "../util/user-shell.ts";
 import type { CommandContext } from "./commands/common.ts";
 import { programOf } from "./commands/program.ts";
+import { singleQuoteAdvice } from "./commands/quoting.ts";
 import { addRun } from "./commands/run.ts";
 import { BAD_INPUT, OK, reportFailure } from "./failure.ts";
 import { processTerminal, type Terminal } from "./io/terminal.ts";
@@ -48,9 +49,10 @@ export async function runOnce(argv: readonly string[], terminal: Terminal): Prom
     await program.parseAsync(argumentsToParse(program, argv), { from: "user" });
     return context.status;
   } catch (error) {
-    if (error instanceof CommanderError) return error.exitCode === 0 ? OK : BAD_INPUT;
+    if (error instanceof CommanderError && error.exitCode === 0) return OK;
     const report = (failure: unknown): number => reportFailure(failure, context.terminal, argv, context.seed);
-    const status = report(error);
+    const status = error instanceof CommanderError ? BAD_INPUT : report(error);
+    if (status === BAD_INPUT) terminal.err(singleQuoteAdvice(argv));
     if (error instanceof EndpointError) await printExample(context).catch(report);
     return status;
   }

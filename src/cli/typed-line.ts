@@ -22,9 +22,12 @@ export function watchTypedLine(command: Command, report: (line: TypedLine) => vo
   );
 }
 
-/** Returns the words that start a command. After `npx`, the program may not be on the user's PATH. */
-export function commandWords(name: string): string[] {
+/** Returns the words before `meshwire`. After `npx`, the program may not be on the user's PATH. */
+export function launcherWords(): string[] {
   const { npm_command: npmCommand, npm_lifecycle_script: script = "" } = process.env;
   const isNpx = npmCommand === "exec" && /^["']?meshwire\b/.test(script);
-  return [...(isNpx ? ["npx"] : []), "meshwire", name];
+  return isNpx ? ["npx"] : [];
 }
+
+/** Returns the words that start a command. */
+export const commandWords = (name: string): string[] => [...launcherWords(), "meshwire", name];

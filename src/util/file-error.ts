@@ -14,6 +14,7 @@ const ERRNO_TEXT: Record<string, string> = {
   ENOSPC: "No space left on device",
   EDQUOT: "Disk quota exceeded",
   EFBIG: "File too large",
+  EINVAL: "Invalid argument",
   EIO: "Input/output error",
   ELOOP: "Too many levels of symbolic links",
   ENAMETOOLONG: "File name too long",

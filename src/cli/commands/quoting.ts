@@ -1,4 +1,4 @@
-/** Recognizes a machine's command that was typed without quotes, so that meshwire took its options for its own. */
+/** Recognizes a machine's command whose quotes are missing or wrong, so that meshwire took its words for its own. */
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import { userWord } from "../../util/user-shell.ts";
@@ -11,4 +11,10 @@ export function quotingAdvice({ registeredArguments, args }: Command): string | 
   const program = args.findIndex((word) => !existsSync(word));
   if (program < 1 || option <= program || !/^[\w-]+$/.test(args[program])) return null;
   return `Quote the command, as in ${userWord(`${args[program]} ${args[option]} ...`)}.`;
+}
+
+/** Returns a line of advice if the shell has passed single quotes on, or else "". */
+export function singleQuoteAdvice(argv: readonly string[]): string {
+  const areKept = process.platform === "win32" && argv.some((word) => /^([\w-]+=)?'/.test(word));
+  return areKept ? "cmd.exe does not read single quotes. Use double quotes.\n" : "";
 }

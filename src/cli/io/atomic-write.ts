@@ -80,6 +80,8 @@ export function writeTarget(path: string): string {
  * file has those permissions before its first byte.
  */
 export function replaceFile(path: string, content: Content, mode?: number): void {
+  // Node.js would create a real file with the name of this device, which Explorer cannot delete.
+  if (process.platform === "win32" && /^nul$/i.test(path)) return;
   const target = writeTarget(path);
   const descriptor = path === STDOUT_PATH ? "1" : DESCRIPTOR.exec(target)?.[1];
   const old = statSync(path, { throwIfNoEntry: false });

@@ -1,6 +1,6 @@
 /** Decides how long `meshwire live` runs: until a real program ends or, without one, until a signal arrives. */
 
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { constants } from "node:os";
 import { systemErrorText } from "../../util/file-error.ts";
 import { OK } from "../failure.ts";
@@ -34,25 +34,29 @@ export function runProgram(
   terminal: Terminal,
   isStdoutTaken = false,
 ): Foreground {
+  let child: ChildProcess | undefined;
   // The handlers come first: a signal between the two steps would end this process and orphan the program.
   const restoreSignals = handleSignals((signal) => {
     // A terminal sends Ctrl-C to the program as well.
-    if (signal !== "SIGINT" || process.stdin.isTTY !== true) child.kill(signal);
+    if (signal !== "SIGINT" || process.stdin.isTTY !== true) child?.kill(signal);
   });
-  const child = spawn(program, args, {
-    stdio: ["inherit", isStdoutTaken ? process.stderr.fd : "inherit", "inherit"],
-  });
-  const status = new Promise<number>((resolve) => {
-    child.on("exit", (code, signal) => resolve(code ?? KILLED + constants.signals[signal!]));
-    child.on("error", (error: NodeJS.ErrnoException) => {
-      terminal.err(`meshwire: cannot run ${program}: ${systemErrorText(error) ?? error.message}\n`);
-      resolve(error.code === "ENOENT" ? NOT_FOUND : NOT_EXECUTABLE);
+  // `spawn` throws some errors, and emits the others.
+  const status = new Promise<number>((resolve, reject) => {
+    child = spawn(program, args, {
+      stdio: ["inherit", isStdoutTaken ? process.stderr.fd : "inherit", "inherit"],
     });
+    child.on("exit", (code, signal) => resolve(code ?? KILLED + constants.signals[signal!]));
+    child.on("error", reject);
+  }).catch((error: NodeJS.ErrnoException) => {
+    terminal.err(`meshwire: cannot run ${program}: ${systemErrorText(error) ?? error.message}\n`);
+    if (process.platform === "win32")
+      terminal.err("To run a batch file, such as npm, put `cmd /c` before it.\n");
+    return error.code === "ENOENT" ? NOT_FOUND : NOT_EXECUTABLE;
   });
   return {
     status,
     close() {
-      child.kill();
+      child?.kill();
       restoreSignals();
     },
   };

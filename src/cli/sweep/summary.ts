@@ -17,6 +17,7 @@ import { groupBy } from "../../util/group-by.ts";
 import { numberText } from "../../util/number-text.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
+import { launcherWords } from "../typed-line.ts";
 
 const COLUMNS = 80;
 const MAX_ROWS = 40;
@@ -108,7 +109,7 @@ export function failureLines(file: string, result: SweepResult): string[] {
     ...indented(result.command),
     ...indented(result.message),
     ...indented(result.cause?.message).map((line) => wrap(line)),
-    `  replay: ${replayCommand(file, result)}`,
+    `  replay: ${[...launcherWords(), replayCommand(file, result)].join(" ")}`,
   ];
 }
 
