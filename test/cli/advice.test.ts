@@ -1,6 +1,6 @@
 /** Each option that a message advises exists for every command that can print the message. */
 import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, sep } from "node:path";
 import { expect, test } from "vitest";
 import { buildProgram } from "../../src/cli/commands/index.ts";
 import { withoutOptionAdvice } from "../../src/inspect/reach/advice.ts";
@@ -63,6 +63,7 @@ function wrongAdvice(file: string, line: string): string[] {
 test("no message advises an option that its command lacks", () => {
   const files = readdirSync(SOURCES, { recursive: true, encoding: "utf8" });
   const wrong = files
+    .map((file) => file.replaceAll(sep, "/"))
     .filter((file) => /\.tsx?$/.test(file) && !SKIPPED.test(file))
     .flatMap((file) =>
       readFileSync(join(SOURCES, file), "utf8")

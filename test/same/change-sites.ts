@@ -1,6 +1,6 @@
 /** Finds the code that the invalidation table must cover. */
 import { globSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, sep } from "node:path";
 
 const SRC = join(import.meta.dirname, "../../src");
 
@@ -16,6 +16,7 @@ export function ctlFunctions(): string[] {
 /** Returns each call of `invalidateFlows()` as `FILE:LINE`, relative to `src/`. */
 export function invalidationSites(): string[] {
   return globSync("**/*.ts", { cwd: SRC })
+    .map((path) => path.replaceAll(sep, "/"))
     .sort()
     .flatMap((path) =>
       read(path)
