@@ -5,7 +5,7 @@
 
 import type { Conversation } from "../../engine/trace/conversations.ts";
 import { eventsOf } from "../../engine/trace/events.ts";
-import { changedBy } from "../../engine/trace/hop-text.ts";
+import { changedBy, headerPhrases, wrapped } from "../../engine/trace/hop-text.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
 import { type Endpoints, endText, PROTO_ARP } from "../../engine/trace/inner-packet.ts";
 import { summaryOf } from "../../engine/trace/journey-of.ts";
@@ -38,14 +38,25 @@ export const packetLines = (path: PacketPath, bad: TextStyles["bad"] = String): 
   ...(path.end === null ? [] : endLines(path.end, "  ").map(bad)),
 ];
 
+/** Returns the changes of a packet's header fields, each with its machine. */
+function headerChanges(path: PacketPath): string[] {
+  const { records } = path.trace;
+  if (eventsOf(records, "header").length === 0) return [];
+  let end = 0;
+  return hopsOf(path).flatMap((hop) => {
+    end += hop.records.length;
+    return headerPhrases(records, end - hop.records.length, end).map((text) => `${text} on ${hop.machine}`);
+  });
+}
+
 /**
- * Lists the later packets. Consecutive packets of one kind share a line, and each drop reason is explained
- * once.
+ * Lists the later packets. Consecutive packets of one kind share a line. Each drop reason and each change of a header
+ * appears once.
  */
 function laterLines({ packets }: Conversation, shown: ReadonlySet<PacketPath>, styles: TextStyles): string[] {
   const startNs = packets[0].path.stops[0].timeNs;
   const lines: string[] = [];
-  const explained = new Set<string>();
+  const explained = new Set([...shown].flatMap(headerChanges));
   const rest = packets.filter(({ path: way }) => !shown.has(way));
   const kind = ({ path: way, isReply: back }: (typeof rest)[number]) =>
     `${back} ${payloadBytes(way.bytes) > 0 ? "data" : packetText(way.bytes)} ${way.end?.reason}`;
@@ -59,6 +70,10 @@ function laterLines({ packets }: Conversation, shown: ReadonlySet<PacketPath>, s
     const again = way.end !== null && explained.has(way.end.reason) ? ": dropped again" : "";
     const room = COLUMNS - 21 - more.length - again.length;
     lines.push(`${time}  ${back ? "reply" : "sent "}  ${clip(packetText(way.bytes), room)}${more}${again}`);
+    const changes = new Set(rest.slice(i, next).flatMap(({ path }) => headerChanges(path)));
+    const unexplained = [...changes].filter((change) => !explained.has(change));
+    lines.push(...wrapped(unexplained, COLUMNS - 21).map((line) => " ".repeat(21) + line));
+    for (const change of changes) explained.add(change);
     if (way.end !== null && again === "") lines.push(...endLines(way.end, " ".repeat(21)).map(styles.bad));
     if (way.end !== null) explained.add(way.end.reason);
     i = next;
@@ -127,6 +142,11 @@ function tableRows(path: PacketPath): Row[] {
   const rows: Row[] = [];
   const hops = hopsOf(path);
   let carrier = "";
+  let count = 0;
+  const addHeaderChanges = (until: number): void => {
+    for (const text of headerPhrases(path.trace.records, count, until)) rows.push(`${INDENT}  ${text}`);
+    count = until;
+  };
   for (const [i, { machine, netns, stops, records, before, after, tunnel }] of hops.entries()) {
     let last = before;
     rows.push(`${String(i + 1).padEnd(INDENT.length)}${machine}/${netns}`);
@@ -140,6 +160,7 @@ function tableRows(path: PacketPath): Row[] {
     let outer = tunnel?.before ?? null;
     let outerCount = stops[0].count;
     for (const stop of stops) {
+      addHeaderChanges(stop.count);
       const text = stop.tunnel === null ? "" : carrierText(path, stop);
       const isSameTunnel = eventsOf(path.trace.records.slice(outerCount, stop.count), "tunnel").length === 0;
       // The table has no column for the outer TTL.
@@ -154,6 +175,7 @@ function tableRows(path: PacketPath): Row[] {
       outerCount = stop.count;
       add(stop.at.name, stop.ends);
     }
+    if (i === hops.length - 1) addHeaderChanges(path.trace.records.length);
     if (i === hops.length - 1 && path.end === null && path.arrived && after !== last) add("(socket)", after);
   }
   if (path.end !== null) rows.push(...endLines(path.end, INDENT));

@@ -40,6 +40,7 @@ export const TRACE_MERGE = 29; // ref: PacketTrace of the packet that GRO append
 export const TRACE_NFT_RULE = 30; // ref: NftStep, a: the 1-based number of the rule, or 0 for the policy
 export const TRACE_STATE = 31; // ref: StateEvent of the entry that the packet missed or was refused
 export const TRACE_CT_WINDOW = 32; // conntrack marks a segment INVALID because it is outside the window
+export const TRACE_HEADER = 33; // ref: HeaderField, a: its old value, b: its new value
 
 /** `b` of a TRACE_RULE whose target is another chain. */
 export const TRACE_JUMP = -2;

@@ -5,6 +5,7 @@
 
 import type { CounterCells, PendingCounters } from "../core/flow-cache/actions.ts";
 import { type FlowRecorder, rec } from "../core/flow-cache/recorder.ts";
+import { tracedHeaders, traceHeaderChanges } from "../core/header-trace.ts";
 import {
   type Hook,
   type HookFn,
@@ -141,14 +142,24 @@ export function iptDoTable(
       candidate = -1;
       r = depth === 0 ? program.underflow[hook] - R_STRIDE : stack[--depth];
     } else if (kind !== T_CONTINUE) {
-      const verdict = runTarget(program.targets[rules[r + R_OPERAND]], ns, skb, hook, inDev, outDev);
+      const run = skb.trace === null ? runTarget : runTracedTarget;
+      const verdict = run(program.targets[rules[r + R_OPERAND]], ns, skb, hook, inDev, outDev);
       if (recorder !== null) noteAbort(recorder, ns, table, r);
       if (verdict !== XT_CONTINUE) return verdict;
-      if (skb.trace !== null) skb.trace.noteMark(skb.mark);
     }
     first = r + R_STRIDE;
   }
 }
+
+/** Adds the mark and the changed headers that a target leaves to the trace. */
+const runTracedTarget: typeof runTarget = (target, ns, skb, hook, inDev, outDev) => {
+  const headers = tracedHeaders(skb, skb.data);
+  const verdict = runTarget(target, ns, skb, hook, inDev, outDev);
+  if (verdict !== XT_CONTINUE) return verdict;
+  skb.trace!.noteMark(skb.mark);
+  if (headers !== null) traceHeaderChanges(skb, skb.data, headers);
+  return verdict;
+};
 
 /** Names the record at `r` as the cause if it has just aborted the flow cache's recording. */
 function noteAbort(recorder: FlowRecorder, ns: NetNs, table: Table, r: number): void {

@@ -1,6 +1,8 @@
 /** Reads and marks the frames in a qdisc. Those of a layer 3 tunnel have no link-layer header. */
+
 import { FLOW_NONE } from "../core/flow-cache/flow-id.ts";
 import { applyLazyEncap } from "../core/flow-cache/lazy-encap.ts";
+import { tracedHeaders, traceHeaderChanges } from "../core/header-trace.ts";
 import type { Skb } from "../core/skb.ts";
 import { ipEcnSetCe } from "../wire/ecn.ts";
 import { ETH_P_IP, ETH_P_IPV6, ethType, isIpEtherType } from "../wire/ethernet.ts";
@@ -16,7 +18,10 @@ export const frameType = ({ view, data, dev, protocol }: Skb): number =>
 export function markCongestion(skb: Skb): boolean {
   if (!isIpEtherType(frameType(skb))) return false;
   applyLazyEncap(skb);
-  if (!ipEcnSetCe(skb.view, networkOffset(skb))) return false;
+  const ip = networkOffset(skb);
+  const headers = tracedHeaders(skb, ip);
+  if (!ipEcnSetCe(skb.view, ip)) return false;
+  if (headers !== null) traceHeaderChanges(skb, ip, headers);
   skb.flow = FLOW_NONE;
   return true;
 }

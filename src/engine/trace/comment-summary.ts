@@ -4,16 +4,17 @@ import { DROP, type DropReason } from "../core/drop-reason.ts";
 import { gatewayText } from "../nat-gateway/decision.ts";
 import type { TraceLine } from "./comment.ts";
 import { describeDrop } from "./drop-text.ts";
-import { type TraceEvent, translationOf } from "./events.ts";
+import { isRewrite, type TraceEvent, translationOf } from "./events.ts";
 import { interfaceLabel, isVerdict, type Place, placeOf } from "./packet-fate.ts";
 import { outerText } from "./step-name.ts";
 
 /** A step that changes the packet. */
 export interface Change {
   readonly text: string;
-  readonly isTranslation: boolean;
+  /** Whether it changes a header field. */
+  readonly rewrites: boolean;
   /** Whether it translates only the outer header of a tunnel. */
-  readonly isOuter: boolean;
+  readonly isOuterNat: boolean;
   readonly leavesTunnel: boolean;
 }
 
@@ -36,9 +37,10 @@ export function changesOf(lines: readonly TraceLine[], depthBefore: number): Cha
     if (name === null || event.kind === "bridge") continue;
     const leavesTunnel = event.kind === "tunnel" && !event.isEncap;
     if (event.kind === "tunnel") depth += event.isEncap ? 1 : -1;
-    const isTranslation = translationOf(event) !== null;
-    const isOuter = isTranslation && depth > 0;
-    changes.push({ text: isOuter ? outerText(name) : name.text, isTranslation, isOuter, leavesTunnel });
+    const rewrites = isRewrite(event);
+    const isOuter = rewrites && depth > 0;
+    const isOuterNat = isOuter && translationOf(event) !== null;
+    changes.push({ text: isOuter ? outerText(name) : name.text, rewrites, isOuterNat, leavesTunnel });
   }
   return changes;
 }
@@ -86,9 +88,7 @@ export const joined = (first: string, second: string): string =>
 /** Lists the changes between two frames. `machine` made them; it is "" if that is not known. */
 export function changesText(changes: readonly Change[], machine: string): string {
   const text = changes.map((change) => change.text).join(", ");
-  return machine !== "" && changes.some(({ isTranslation }) => isTranslation)
-    ? `${text} on ${machine}`
-    : text;
+  return machine !== "" && changes.some(({ rewrites }) => rewrites) ? `${text} on ${machine}` : text;
 }
 
 const isNextHop = ({ event: { kind } }: TraceLine): boolean =>

@@ -77,6 +77,8 @@ function eventText(event: TraceEvent, step: StepName | null): string | null {
       return routeText(event);
     case "forward":
       return `forward, ttl ${event.ttl}`;
+    case "header":
+      return `header ${step!.text}`;
     case "bridge":
       return step!.text;
     case "tunnel":

@@ -5,6 +5,7 @@
 
 import type { DropReason } from "../core/drop-reason.ts";
 import type { Dst } from "../core/dst.ts";
+import type { HeaderField } from "../core/header-trace.ts";
 import { NF_DROP } from "../core/hooks.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { StateEvent } from "../core/state-history.ts";
@@ -73,6 +74,8 @@ interface EventFields {
   ipvs: { change: Translation; isScheduled: boolean };
   /** A NAT gateway decided. `reason` is null if the packet passed. */
   gateway: { decision: GatewayRecord; reason: DropReason | null };
+  /** A rule, a gateway or a queue changed a header field by other means than NAT. */
+  header: { field: HeaderField; from: number; to: number };
   route: { dst: Dst; nextHop: number };
   /** `ttl` is the value after the decrement. */
   forward: { ttl: number };
@@ -206,6 +209,11 @@ const READERS: Readonly<Record<number, Reader>> = {
     decision: ref,
     reason: a < 0 ? null : a,
   })),
+  [stored.TRACE_HEADER]: reader<"header", HeaderField>("header", ({ a, b, ref }) => ({
+    field: ref,
+    from: a,
+    to: b,
+  })),
   [stored.TRACE_ROUTE]: reader<"route", Dst>("route", ({ a, ref }) => ({ dst: ref, nextHop: a })),
   [stored.TRACE_FORWARD]: reader("forward", ({ a }) => ({ ttl: a })),
   [stored.TRACE_BRIDGE]: reader<"bridge", NetDevice | null>("bridge", ({ ref }) => ({ port: ref })),
@@ -256,6 +264,10 @@ export function eventOf<Kind extends EventKind>(
 export function eventsOf<Kind extends EventKind>(records: Records, kind: Kind): TraceEvent<Kind>[] {
   return records.filter((record) => kindOf(record) === kind).map((record) => eventOf(record, kind)!);
 }
+
+/** Reports whether a step changes a field of the packet's outermost headers. */
+export const isRewrite = (event: TraceEvent): boolean =>
+  event.kind === "header" || translationOf(event) !== null;
 
 /** Returns the translation that an event describes, or null if it describes none. */
 export function translationOf(event: TraceEvent): Translation | null {

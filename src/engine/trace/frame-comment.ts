@@ -182,7 +182,7 @@ export class CommentCache {
     const steps = discards ? traceText(lines).replace(/^drop /m, "discard ") : traceText(lines);
     const loss = lossOf(lines, at, discards);
     const changes = changesOf(lines, depthBefore);
-    const depth = changes.some(({ isTranslation }) => isTranslation) ? depthBefore : null;
+    const depth = changes.some(({ rewrites }) => rewrites) ? depthBefore : null;
     const summary = joined(lossText(loss), this.changesAt(changes, at)) || nextHopText(lines);
     const firstStep = summary === "" ? (lines[0]?.text ?? "") : "";
     const further = stepComments(summary === "" ? steps.slice(firstStep.length + 1) : steps, loss);

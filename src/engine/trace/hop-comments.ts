@@ -23,9 +23,9 @@ export function changesAlong(
   let named: string | null = null;
   for (let i = 0; i < frames.length; i++)
     for (const change of comments[i].changes) {
-      // Each fragment repeats a step, and so does DNAT on a loopback device.
-      if (change.leavesTunnel || text.endsWith(change.text)) continue;
       const name = capture.hasAllInterfaces ? `${interfaceOf(capture, frames[i]).machine}: ` : "";
+      // Each fragment repeats a step, and so does DNAT on a loopback device. Two routers can also set the same TTL.
+      if (change.leavesTunnel || (name === named && text.endsWith(change.text))) continue;
       text += name === named ? ", " : named === null ? name : `; ${name}`;
       text += change.text;
       named = name;

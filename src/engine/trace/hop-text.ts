@@ -3,7 +3,7 @@
 import { RTN_LOCAL } from "../core/dst.ts";
 import type { TraceRecord } from "../core/trace.ts";
 import { routeText } from "./comment.ts";
-import { eventsOf, readEvent, type TraceEvent, translationOf } from "./events.ts";
+import { eventsOf, isRewrite, kindOf, readEvent, type TraceEvent, translationOf } from "./events.ts";
 import type { PathHop } from "./hops.ts";
 import { type Endpoints, endText } from "./inner-packet.ts";
 import { ruleStepOf } from "./rule-step.ts";
@@ -77,21 +77,31 @@ function stepPhrases({ records }: PathHop, width: number, depthBefore: number): 
     if (name === null) return servicePhrases(event);
     if (event.kind === "bridge" && isRouted) return [];
     if (event.kind === "tunnel") depth += event.isEncap ? 1 : -1;
-    const text = depth > 0 && translationOf(event) !== null ? outerText(name) : name.text;
+    const text = depth > 0 && isRewrite(event) ? outerText(name) : name.text;
     const withOrigin = text + originText(events, i);
     return [withOrigin.length < width ? withOrigin : text];
   });
   return phrases.filter((phrase, i) => phrase !== phrases[i - 1]);
 }
 
-/** Describes changes that no translation explains, such as those of nftables' `ip daddr set`. */
+/** Describes changes that no step explains, such as those of a source route. */
 function rewritePhrases({ records, before, after }: PathHop): string[] {
   if (records.some((record) => translationOf(readEvent(record)) !== null)) return [];
+  if (eventsOf(records, "header").some(({ field }) => field.isEndpoint)) return [];
   const [from, to] = [before, after].map(({ proto, saddr, sport, daddr, dport }) => [
     endText(daddr, dport, proto),
     endText(saddr, sport, proto),
   ]);
   return from.flatMap((end, i) => (end === to[i] ? [] : [`rewritten ${end} -> ${to[i]}`]));
+}
+
+/** Names the changes of header fields among the records [from, to) of a packet, except those of NAT. */
+export function headerPhrases(records: readonly TraceRecord[], from = 0, to = records.length): string[] {
+  return records.slice(from, to).flatMap((record, i) => {
+    if (kindOf(record) !== "header") return [];
+    const name = stepName(readEvent(record))!;
+    return tunnelDepthAt(records, from + i) > 0 ? outerText(name) : name.text;
+  });
 }
 
 /** Describes a hop in lines of about `width` characters. The packet enters it inside `depth` tunnels. */

@@ -98,7 +98,7 @@ export class LegComments {
       cleartext === null
         ? ""
         : `Shown before encryption. On this interface, it is inside ${TUNNEL_TYPES[cleartext.type].label}.`,
-      hops.comments.some((hop) => hop.changes.some(({ isOuter }) => isOuter)) ? OUTER_NAT : "",
+      hops.comments.some((hop) => hop.changes.some(({ isOuterNat }) => isOuterNat)) ? OUTER_NAT : "",
       ...stepsAlong(capture, hops),
     ];
   }

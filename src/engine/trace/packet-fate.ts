@@ -160,7 +160,14 @@ export function hasArrived(copy: PacketTrace): boolean {
   return eventOf(step, "route")?.dst.type === RTN_LOCAL;
 }
 
-const NETFILTER_STEPS: ReadonlySet<EventKind> = new Set(["rule", "policy", "nft-rule", "conntrack", "nat"]);
+const NETFILTER_STEPS: ReadonlySet<EventKind> = new Set([
+  "rule",
+  "policy",
+  "nft-rule",
+  "conntrack",
+  "nat",
+  "header",
+]);
 
 /** The fates of the packets of a traced capture. */
 export class PacketFates {

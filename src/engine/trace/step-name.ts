@@ -13,6 +13,8 @@ export function stepName(event: TraceEvent): StepName | null {
     case "rule":
     case "nft-rule":
       return event.isJump ? null : markName(ruleStepOf(event)!.target);
+    case "header":
+      return named(event.field.name, event.field.changeText(event.from, event.to));
     case "bridge":
       return named("bridge", event.port === null ? "flood" : `to port ${event.port.name}`);
     case "tunnel":
@@ -43,7 +45,7 @@ export function translationName({ target, isUndo, service, hasPorts, from, to }:
   return { name, text, brief: service === undefined ? `${name} ${result}` : text };
 }
 
-/** Names a translation that changes only the outer header of a tunnel. */
+/** Names a step that changes only the outer header of a tunnel. */
 export const outerText = ({ text }: StepName): string => `tunnel: ${text}`;
 
 export function tunnelName(tunnel: Pick<Tunnel, "type" | "isEncap" | "remote" | "vni">): StepName {

@@ -6,6 +6,7 @@
 import type { PendingCounters } from "../../core/flow-cache/actions.ts";
 import { rec } from "../../core/flow-cache/recorder.ts";
 import type { SharedRecording } from "../../core/flow-cache/shared-recording.ts";
+import { tracedHeaders, traceHeaderChanges } from "../../core/header-trace.ts";
 import { type Hook, NF_ACCEPT, NF_DROP, type Verdict } from "../../core/hooks.ts";
 import type { NetDevice } from "../../core/net-device.ts";
 import type { NetNs } from "../../core/net-ns.ts";
@@ -93,7 +94,9 @@ function evalTarget(
   // These two are traced with their result. Any other rule must precede the records of its target.
   const isMark = target.name === "MARK";
   if (!isMark && target.name !== "REJECT") nftTrace(trace, ns, chain, number, target, -1, false);
+  const headers = tracedHeaders(skb, skb.data);
   const verdict = runTarget(target, ns, skb, hook, inDev, outDev);
+  if (headers !== null && verdict === XT_CONTINUE) traceHeaderChanges(skb, skb.data, headers);
   if (isMark || (verdict === NF_DROP && trace.opaque === null))
     nftTrace(trace, ns, chain, number, isMark ? skb.mark : target, -1, !isMark);
   return verdict;
@@ -172,9 +175,9 @@ function nftDoChain(
         if (n < 0) break;
         result = expr.index!.kinds[n];
         jumpTarget = expr.index!.chains[n];
-      } else if (kind < X_ACCEPT) result = nftEval(expr, ns, skb, inDev, outDev);
-      if (trace !== null && (kind === X_SET_MARK || kind === X_SET_CT_MARK) && result === NEXT)
-        nftTrace(trace, ns, chain, r, kind === X_SET_MARK ? skb.mark : "CONNMARK", -1, false);
+      } else if (trace !== null && isAssignment(kind))
+        result = setTraced(expr, chain, r, ns, skb, inDev, outDev);
+      else if (kind < X_ACCEPT) result = nftEval(expr, ns, skb, inDev, outDev);
       if (result === NEXT) continue;
       if (result === BREAK) break;
       if (result === X_ACCEPT || result === X_DROP) {
@@ -349,6 +352,29 @@ function setValue(
   }
   const ct = ctOf(skb);
   if (ct !== null) setConnmark(ns, ct, value | 0);
+  return NEXT;
+}
+
+const isAssignment = (kind: number): boolean =>
+  kind === X_SET_MARK || kind === X_SET_CT_MARK || kind === X_SET_FIELD;
+
+/** Runs {@link setValue} for a traced packet, in the rule with the 1-based position `number`. */
+function setTraced(
+  expr: NftExpr,
+  chain: NftChain,
+  number: number,
+  ns: NetNs,
+  skb: Skb,
+  inDev: NetDevice | null,
+  outDev: NetDevice | null,
+): number {
+  const isField = expr.kind === X_SET_FIELD;
+  const headers = isField && expr.second!.load !== CT_LOADS.zone ? tracedHeaders(skb, skb.data) : null;
+  const result = setValue(expr, ns, skb, inDev, outDev);
+  if (result !== NEXT || (isField && headers === null)) return result;
+  const action = isField ? "MANGLE" : expr.kind === X_SET_MARK ? skb.mark : "CONNMARK";
+  nftTrace(skb.trace!, ns, chain, number, action, -1, false);
+  if (headers !== null) traceHeaderChanges(skb, skb.data, headers);
   return NEXT;
 }
 

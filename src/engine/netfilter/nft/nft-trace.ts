@@ -22,8 +22,8 @@ export interface NftStep {
   readonly counter: NftCounter | undefined;
 }
 
-/** A verdict, the chain of a jump, a target, or the packet's new mark. */
-type Action = "ACCEPT" | "DROP" | "CONNMARK" | NftChain | CompiledTarget | number;
+/** A verdict, the chain of a jump, a target, or the packet's new mark. `MANGLE` sets a header field. */
+type Action = "ACCEPT" | "DROP" | "CONNMARK" | "MANGLE" | NftChain | CompiledTarget | number;
 
 /** Equal steps share one object, by which frame comments are cached. The keys are elements of maps, or actions. */
 const steps = new WeakMap<NftRule | NftChain, Map<unknown, NftStep>>();
