@@ -143,6 +143,7 @@ export class NetworkCapture {
     this.stoppedNs = this.network.sim.now;
     this.network.watchers.splice(this.network.watchers.indexOf(this.watcher), 1);
     this.network.eventListeners.delete(this.onEvent);
+    this.recorder.keepWaiting();
     this.removeTaps();
     this.hostNames.addAll();
     this.recorder.queue?.end();
@@ -183,7 +184,7 @@ export class NetworkCapture {
   pathPcapng(): Uint8Array {
     const all = indexedFrames(this.recorder);
     const writer = this.mergedWriter({ reader: null, selection: PACKETS_BY_LEG });
-    const path = new PathFrames(this, this.network.controlPorts(), writer);
+    const path = new PathFrames(this, writer);
     // This pass finds the causes of retransmissions.
     writer.commentsOf(all);
     const { frames, comments } = path.select(all);

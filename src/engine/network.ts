@@ -180,11 +180,6 @@ export class EmulatedNetwork {
     return "";
   }
 
-  /** Returns the TCP and UDP ports of the orchestrators' own traffic. The engine itself has none. */
-  controlPorts(): ReadonlySet<number> {
-    return new Set();
-  }
-
   /** Returns a decoder for the encrypted payloads in one capture. The engine itself sends none. */
   frameReader(): FrameReader | null {
     return null;

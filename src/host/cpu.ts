@@ -58,6 +58,11 @@ export class Cpu implements EventSink {
     this.owner = owner;
   }
 
+  /** The task whose program is executing. */
+  get running(): Task | null {
+    return this.stepping ? this.current : null;
+  }
+
   /** Starts a task with the minimum virtual runtime of the run queue. */
   start(task: Task): void {
     task.vruntimeNs = this.minVruntimeNs;

@@ -34,6 +34,7 @@ import { RCV_SHUTDOWN, SEND_SHUTDOWN, TcpSock } from "../engine/tcp/tcp-sock.ts"
 import { tcpSetKeepalive } from "../engine/tcp/tcp-timer.ts";
 import type { IpAddr } from "../engine/wire/ip-address.ts";
 import { SysError } from "../util/errors.ts";
+import { callingDaemon, daemonOf } from "./background.ts";
 import { closeFd, install } from "./fd-table.ts";
 import { requireIp6 } from "./ipv6.ts";
 import { type Coroutine, type Process, waitFor } from "./process.ts";
@@ -191,6 +192,7 @@ export function* connectTcp(
     sk.pingpong = options.delaysAck === true;
     if (options.keepAlive !== undefined) setKeepAlive(sk, options.keepAlive);
     sk.usesPins = options.usesPins ?? true;
+    sk.daemon = callingDaemon(process.machine);
     if (options.maxSegment !== undefined) sk.userMss = options.maxSegment;
     if (options.buffer && !setBuffers(sk, options.buffer)) throw new SysError("ENOBUFS");
     sk.reuseAddr = options.reuseAddr === true;
@@ -298,6 +300,7 @@ export function closeSocket(process: Process, sk: TcpSock | UdpSock | RawSock): 
 export function openUdp(process: Process, addr: BindAddress = 0, port = 0, reusePort = false): UdpSock {
   const sk = install(process, new UdpSock(process.ns));
   sk.reusePort = reusePort;
+  sk.daemon = daemonOf(process);
   try {
     if (addr !== 0 || port !== 0) sk.bind(applyBindAddress(sk, addr), port);
   } catch (error) {
@@ -324,5 +327,7 @@ export function* recvUdp(sk: UdpSock, timeoutNs?: number): Coroutine<Datagram | 
 
 /** Opens a raw socket for an IP protocol. */
 export function openRaw(process: Process, protocol: number): RawSock {
-  return install(process, new RawSock(process.ns, protocol));
+  const sk = install(process, new RawSock(process.ns, protocol));
+  sk.daemon = daemonOf(process);
+  return sk;
 }

@@ -307,10 +307,6 @@ export class Lab extends EmulatedNetwork {
       .join("");
   }
 
-  override controlPorts(): ReadonlySet<number> {
-    return this.orchestrators.controlPortNumbers;
-  }
-
   override frameReader(): FrameReader | null {
     return this.orchestrators.first(({ captures }) => captures?.frameReader?.());
   }

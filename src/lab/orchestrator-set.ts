@@ -26,7 +26,7 @@ export class Orchestrators {
   readonly all: readonly Orchestrator[];
   readonly conventions: readonly Conventions[];
   readonly controlPorts: readonly ControlPort[];
-  readonly controlPortNumbers: ReadonlySet<number>;
+  private readonly controlPortNumbers: ReadonlySet<number>;
 
   constructor(all: readonly Orchestrator[]) {
     this.all = all;
@@ -86,7 +86,7 @@ export class Orchestrators {
     return this.all.some((orchestrator) => orchestrator.isHealthCheck?.(sport, target));
   }
 
-  /** Reports whether a port belongs to a control plane. Its connections are captured but not listed as requests. */
+  /** Reports whether a port belongs to a control plane. */
   isControlPort(port: number): boolean {
     return this.controlPortNumbers.has(port);
   }

@@ -6,14 +6,14 @@ import { PacketTrace } from "../engine/core/trace.ts";
 import { NetworkCapture } from "../engine/network-capture.ts";
 import { viewOf } from "../engine/packet/decode.ts";
 import { SEC } from "../engine/sim/sim.ts";
-import { type Conversation, conversations } from "../engine/trace/conversations.ts";
+import { type Conversation, conversations, isBackground } from "../engine/trace/conversations.ts";
+import { PROTO_ARP } from "../engine/trace/inner-packet.ts";
 import type { Journey } from "../engine/trace/journey.ts";
-import { journeyOf, journeysOf, liveTraces } from "../engine/trace/journey-of.ts";
+import { journeyOf, journeysOf, liveTraces, pathBehind } from "../engine/trace/journey-of.ts";
 import { frameComments } from "../engine/trace/merge.ts";
 import { interfaceLabel } from "../engine/trace/packet-fate.ts";
 import { type PacketPath, packetPaths } from "../engine/trace/packet-paths.ts";
 import { ipHeaderLen } from "../engine/wire/inet.ts";
-import { formatIpPort } from "../engine/wire/ip-address.ts";
 import { IPPROTO_TCP } from "../engine/wire/ipv4.ts";
 import { TCP_HLEN, tcpOffsetFlags } from "../engine/wire/tcp.ts";
 import { causeOf } from "../inspect/command/faults.ts";
@@ -118,13 +118,13 @@ export class CommandTrace {
     if (this.doubts.length > 0) output.out(`\n${formatDoubts(this.doubts)}`);
   }
 
-  /** Returns the captured conversations, except those of control planes. */
+  /** Returns the captured conversations, except background traffic. */
   private requests(): Conversation[] {
-    const all = conversations(packetPaths(this.capture.recorder)).filter(({ packets }) => {
-      const { sport, daddr, dport } = packets[0].path.stops[0].ends;
-      if (this.lab.orchestrators.isHealthCheck(sport, formatIpPort(daddr, dport))) return false;
-      return ![sport, dport].some((port) => this.lab.orchestrators.isControlPort(port));
-    });
+    // The kernel's ARP would join the conversation of `arping`.
+    const paths = packetPaths(this.capture.recorder, true).filter(
+      ({ stops, trace }) => stops[0].ends.proto !== PROTO_ARP || trace.origin.daemon === null,
+    );
+    const all = conversations(paths).filter((one) => !isBackground(one));
     const own = all.flatMap((conversation) => this.ownPart(conversation));
     const hasOwn = own.some(({ packets }) => packets[0].path.stops[0].at.machine === this.machine);
     return hasOwn ? own : [...all.flatMap((conversation) => this.reusedPart(conversation)), ...own];
@@ -156,10 +156,12 @@ export class CommandTrace {
     return first < 0 ? [] : [{ packets: later.slice(first) }];
   }
 
-  /** Returns the ARP requests and neighbour solicitations for which a packet has waited in vain. */
-  private lostResolutions(): Trail[] {
+  /** Returns the background traffic whose loss has stopped the command, such as ARP or gossip. */
+  private lostBackground(): Trail[] {
+    const isLost = (one: Trail): boolean =>
+      isResolution(one.connection.protocol) ? !isBroadcast(one) : one.lost !== null;
     return distinct(
-      this.trails.filter((one) => isResolution(one.connection.protocol) && !isBroadcast(one)),
+      this.trails.filter((one) => pathBehind(one.request)?.trace.origin.daemon != null && isLost(one)),
       ({ connection }) => connection.target,
     );
   }
@@ -175,14 +177,15 @@ export class CommandTrace {
     // Each retransmission into a tunnel causes the same error again.
     for (const equal of groupBy(texts, ({ i, text, isIcmpError }) => (isIcmpError ? text : String(i))))
       output.out(`\n${equal[0].text}\n${equal.length > 1 ? `Sent ${equal.length} times.\n` : ""}`);
-    const lost = this.lostResolutions();
+    const lost = this.lostBackground();
     for (const trail of lost)
       output.out(
         `\n${factsOf([trail])
           .map((line) => wrap(line))
           .join("\n")}\n`,
       );
-    if (requests.length + lost.length === 0) output.out("\nThe command sent no packets.\n");
+    const others = this.capture.recorder.frameCount > 0 ? " Use -v to see those of daemons and jobs." : "";
+    if (requests.length + lost.length === 0) output.out(`\nThe command sent no packets.${others}\n`);
     else if (!table) output.out("\nUse -v to see every frame and the rules that it matched.\n");
     else if (requests.length > 1)
       output.out(`\nThis is the first of ${requests.length} requests. Omit --table to see all.\n`);

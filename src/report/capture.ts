@@ -6,10 +6,11 @@ import type { PacketTrace } from "../engine/core/trace.ts";
 import type { NetworkCapture } from "../engine/network-capture.ts";
 import type { Recorder } from "../engine/pcap/recorder.ts";
 import { SEC } from "../engine/sim/sim.ts";
+import { isBackground } from "../engine/trace/conversations.ts";
 import { journeyOf, liveTraces } from "../engine/trace/journey-of.ts";
 import { vetted } from "../inspect/command/observation.ts";
 import { namesClient, ranClient } from "../inspect/diagnosis/command-line.ts";
-import { Diagnoser } from "../inspect/diagnosis/diagnoser.ts";
+import { Diagnoser, isControlTraffic } from "../inspect/diagnosis/diagnoser.ts";
 import {
   type ConnectionPacket,
   type Connection as Conversation,
@@ -31,7 +32,7 @@ import type { Lab } from "../lab/lab.ts";
 import { groupBy } from "../util/group-by.ts";
 import { reportCauses } from "./causes.ts";
 import { frameTable, type KeptFrame } from "./frame-table.ts";
-import type { Connection, Outcome, Packet, ReportCapture, ReportCause } from "./model.ts";
+import type { Connection, Packet, ReportCapture, ReportCause } from "./model.ts";
 import type { MapBuilder } from "./network-map.ts";
 import { stepsOf } from "./packet-steps.ts";
 import { targetName } from "./target-name.ts";
@@ -44,7 +45,6 @@ const TAIL_PACKETS = 100;
 /** The number of connections that {@link diagnoseStrays} examines. */
 const MAX_DIAGNOSES = 30;
 const DNS_PORT = 53;
-const NO_REPLY: readonly Outcome[] = ["refused", "unanswered"];
 /** Programs for which ICMP errors are the expected replies. */
 const PROBES = /\b(traceroute|tracepath)\b/;
 const ANSWERED: Verdict = { outcome: "answered", keyPacket: -1 };
@@ -58,6 +58,7 @@ interface Analysis {
   readonly verdict: Verdict;
   readonly command: number;
   readonly isBackground: boolean;
+  readonly isControl: boolean;
   /** Set by {@link diagnoseStrays}. */
   cause: ReportCause | null;
 }
@@ -124,7 +125,8 @@ function analyse(
     verdict,
     command,
     cause: null,
-    isBackground: isBackground(lab, conversation, verdict, commands[command]),
+    isControl: isControlTraffic(lab, conversation),
+    isBackground: !isRequest(conversation, verdict, commands[command]),
   };
 }
 
@@ -198,26 +200,11 @@ function commandOf(
   return -1;
 }
 
-/** Reports whether an orchestrator or a kernel started the conversation, rather than a command of the user. */
-function isBackground(
-  { orchestrators }: Lab,
-  conversation: Conversation,
-  { outcome }: Verdict,
-  command?: CommandResult,
-): boolean {
-  const { protocol, sport, dport, packets } = conversation;
-  if (isResolution(protocol)) return outcome !== "unanswered" || command === undefined;
-  if (protocol.startsWith("proto ") || packets.every(({ summary }) => isIcmpError(summary))) return true;
-  if (orchestrators.isHealthCheck(sport, conversation.target)) return true;
-  // A failed join is a finding, although it is management traffic.
-  const usedBy = orchestrators.controlPorts.find(({ port }) => port === dport)?.usedBy;
-  if (NO_REPLY.includes(outcome) && usedBy?.test(command?.command.text ?? "")) return false;
-  const isClusterPort = (port: number) =>
-    orchestrators.isControlPort(port) || orchestrators.conventions.some(({ dataPort }) => dataPort === port);
-  if (isClusterPort(sport) || isClusterPort(dport)) return true;
-  // A daemon resolves the name of the image registry.
-  if (command === undefined) return dport === DNS_PORT;
-  return orchestrators.isCommand("management", command.command.text);
+/** Of the background traffic, only the ARP for which a command has waited in vain is listed among the requests. */
+function isRequest(conversation: Conversation, { outcome }: Verdict, command?: CommandResult): boolean {
+  const { protocol, packets } = conversation;
+  if (isResolution(protocol) && outcome === "unanswered" && command !== undefined) return true;
+  return !isBackground(conversation) && !packets.every(({ summary }) => isIcmpError(summary));
 }
 
 /** Groups the failed requests that differ only in their source port and their time. */
@@ -351,6 +338,7 @@ class CaptureWriter {
       outcome: verdict.outcome,
       keyPacket: indexes.get(packet) ?? -1,
       isBackground: analysis.isBackground,
+      isControl: analysis.isControl,
       cause: analysis.cause,
       symptom: indexes.has(packet)
         ? connectionSymptom({ ...facts, journey: journeyOf(packet.path, this.live) })

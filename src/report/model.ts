@@ -259,8 +259,10 @@ export interface Connection {
   readonly outcome: Outcome | "reset" | "abandoned" | "aborted" | "unknown";
   /** The packet that explains the failure; -1 if there was none. */
   readonly keyPacket: number;
-  /** Docker or a kernel started it: swarm management, gossip, ARP. */
+  /** A daemon or a kernel started it by itself: heartbeats, gossip, health checks, ARP. */
   readonly isBackground: boolean;
+  /** It calls a control plane, as a node that joins does. */
+  readonly isControl?: boolean;
   /** The cause of its failure, if its command has none: the connection outlived it. Otherwise null. */
   readonly cause: ReportCause | null;
   /** What happened to its key packet; null if it has none. */

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { answer } from "../../src/questions/question.ts";
 import { subjectOf } from "../../src/questions/start.ts";
 import { TRACE } from "../../src/questions/trace.ts";
-import { load, orchestratorsWith, startLab, withFields } from "../check/labs.ts";
+import { load, startLab } from "../check/labs.ts";
 import { expectText } from "../support/expect-text.ts";
 import { printed } from "./printed.ts";
 
@@ -96,19 +96,6 @@ test("prints the ARP request for which a packet has waited in vain", () => {
   const requests = paragraphs.filter((one) => one.startsWith("arp"));
   expect(requests).toEqual([expect.stringContaining("VXLAN 7 to 10.0.0.2")]);
   expect(requests).toMatchSnapshot();
-});
-
-test("omits control traffic and health checks", () => {
-  const subject = subjectWith();
-  const { lab } = subject.live;
-  const traceTo = (port: number) => answer(TRACE, subject, { command: `nc -z db ${port}` }).trace;
-  const orchestrators = orchestratorsWith(lab, {
-    controlPorts: [{ port: 81, use: "gossip" }],
-    isHealthCheck: (_, target) => target.endsWith(":82"),
-  });
-  expect(
-    withFields(lab, { orchestrators }, () => [80, 81, 82].map((port) => traceTo(port).journeys().length)),
-  ).toEqual([1, 0, 0]);
 });
 
 test("names no cause if the packets have met a setting that is not modelled", () => {

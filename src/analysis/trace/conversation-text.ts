@@ -22,13 +22,16 @@ export interface TextStyles {
   readonly bad: (text: string) => string;
 }
 
+const isArp = ({ stops }: PacketPath): boolean => stops[0].ends.proto === PROTO_ARP;
+const textOf = (path: PacketPath): string => (isArp(path) ? "ARP" : packetText(path.bytes));
+const dataBytes = (path: PacketPath): number => (isArp(path) ? 0 : payloadBytes(path.bytes));
+
 /** Describes the packet as it was sent: `client 192.168.200.1:40000 -> 192.168.200.10:8080  SYN`. */
 function titleOf(path: PacketPath): string {
   const { before, machine, netns } = hopsOf(path)[0];
   const from = endText(before.saddr, before.sport, before.proto);
   const to = endText(before.daddr, before.dport, before.proto);
-  const text = before.proto === PROTO_ARP ? "ARP" : packetText(path.bytes);
-  return titleLine(placeText({ machine, netns }), `${from} -> ${to}  ${text}`);
+  return titleLine(placeText({ machine, netns }), `${from} -> ${to}  ${textOf(path)}`);
 }
 
 /** Returns a packet's title, its hops and its drop. `bad` colours the drop. */
@@ -59,17 +62,17 @@ function laterLines({ packets }: Conversation, shown: ReadonlySet<PacketPath>, s
   const explained = new Set([...shown].flatMap(headerChanges));
   const rest = packets.filter(({ path: way }) => !shown.has(way));
   const kind = ({ path: way, isReply: back }: (typeof rest)[number]) =>
-    `${back} ${payloadBytes(way.bytes) > 0 ? "data" : packetText(way.bytes)} ${way.end?.reason}`;
+    `${back} ${dataBytes(way) > 0 ? "data" : textOf(way)} ${way.end?.reason}`;
   for (let i = 0; i < rest.length; ) {
     const { path: way, isReply: back } = rest[i];
     let next = i + 1;
     while (next < rest.length && kind(rest[next]) === kind(rest[i])) next++;
-    const bytes = rest.slice(i, next).reduce((sum, { path }) => sum + payloadBytes(path.bytes), 0);
+    const bytes = rest.slice(i, next).reduce((sum, { path }) => sum + dataBytes(path), 0);
     const time = `+${((way.stops[0].timeNs - startNs) / 1e6).toFixed(1)} ms`.padStart(12);
     const more = next - i > 1 ? ` (${next - i} packets${bytes > 0 ? `, ${bytes} bytes` : ""})` : "";
     const again = way.end !== null && explained.has(way.end.reason) ? ": dropped again" : "";
     const room = COLUMNS - 21 - more.length - again.length;
-    lines.push(`${time}  ${back ? "reply" : "sent "}  ${clip(packetText(way.bytes), room)}${more}${again}`);
+    lines.push(`${time}  ${back ? "reply" : "sent "}  ${clip(textOf(way), room)}${more}${again}`);
     const changes = new Set(rest.slice(i, next).flatMap(({ path }) => headerChanges(path)));
     const unexplained = [...changes].filter((change) => !explained.has(change));
     lines.push(...wrapped(unexplained, COLUMNS - 21).map((line) => " ".repeat(21) + line));

@@ -17,8 +17,6 @@ export interface CaptureFlags {
 export interface CaptureSettings extends CaptureLimits {
   /** Whether only the pcap file of each interface is written, which needs no traces. */
   readonly isPlain: boolean;
-  /** The ports of the orchestrators' own traffic. */
-  readonly controlPorts: ReadonlySet<number>;
 }
 
 /** Throws UsageError or NotModelledError for a bad filter. */
@@ -27,7 +25,6 @@ export function captureSettings(lab: Lab, flags: CaptureFlags = {}): CaptureSett
     isPlain: flags.captureFormat === "pcap",
     snapLen: flags.snaplen || DEFAULT_SNAPLEN,
     filter: flags.captureFilter === undefined ? null : filterOf(lab, flags.captureFilter),
-    controlPorts: lab.orchestrators.controlPortNumbers,
   };
 }
 

@@ -37,8 +37,8 @@ export class PcapngFiles {
     this.staged = staged;
     capture.markEvents();
     this.merged = capture.mergedWriter({ limits });
-    this.clientFrames = new ClientFrames(capture, limits.controlPorts, this.merged);
-    this.pathFrames = new PathFrames(capture, limits.controlPorts, this.merged);
+    this.clientFrames = new ClientFrames(capture, this.merged);
+    this.pathFrames = new PathFrames(capture, this.merged);
     this.writers.set(MERGED_FILE, this.merged);
     this.writers.set(PATH_FILE, capture.mergedWriter({ limits, reader: null, selection: PACKETS_BY_LEG }));
     for (const name of [CONNECTIONS_FILE, HTTPS_FILE])

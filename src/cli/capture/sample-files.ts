@@ -44,6 +44,8 @@ class PartialCapture implements FrameOutput {
   readonly capture: NetworkCapture;
   private readonly files: CaptureFiles;
   private framesLeft: number;
+  /** The background frames of this part, less the others. */
+  private backgroundExcess = 0;
   private isPaused = false;
 
   constructor(lab: Lab, directory: string, settings: CaptureSettings, frames: number) {
@@ -59,6 +61,7 @@ class PartialCapture implements FrameOutput {
 
   frame(...frame: Parameters<FrameOutput["frame"]>): void {
     this.files.frame(...frame);
+    this.backgroundExcess += frame[2].daemon === null ? -1 : 1;
     if (--this.framesLeft !== 0) return;
     this.isCut = true;
     // Taps cannot be removed while they handle a frame.
@@ -66,7 +69,16 @@ class PartialCapture implements FrameOutput {
   }
 
   onEvent(): void {
-    if (this.framesLeft <= 0 && this.capture.stoppedNs === null) this.pause();
+    if (this.framesLeft > 0 || this.capture.stoppedNs !== null) return;
+    if (this.backgroundExcess > 0 && !this.capture.recorder.skipsBackground) this.skipBackground();
+    else this.pause();
+  }
+
+  /** Daemons fill a part while a request is idle, and what happens to the request afterwards must not be cut off. */
+  private skipBackground(): void {
+    this.lab.markEvent("the capture omits background traffic from here on");
+    this.capture.recorder.skipsBackground = true;
+    this.framesLeft = this.backgroundExcess;
   }
 
   pause(): () => void {
@@ -80,6 +92,8 @@ class PartialCapture implements FrameOutput {
 
   nextPart(event: string, frames: number, focus?: Focus): void {
     this.lab.markEvent(this.isPaused ? `${event} (the capture has a gap before this frame)` : event);
+    this.backgroundExcess = 0;
+    this.capture.recorder.skipsBackground = false;
     this.framesLeft = frames;
     if (focus !== undefined) this.narrow(focus);
     this.resume();

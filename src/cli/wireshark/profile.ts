@@ -67,6 +67,11 @@ const LOST_REPLIES: Category = {
   colour: 0xe4e4e4,
 };
 
+/** Finds the frames of `path.pcapng` and `connections.pcapng`, whose comments list interfaces, except background traffic. */
+const KNOWN_REQUEST =
+  'frame.comment matches "^([[][^ ]+/[^ ]+]|No interface saw)" && !(frame.comment contains "background traffic of")';
+
+/** The frames of other files do not say who has sent them. */
 const BACKGROUND = [
   "arp",
   "igmp",
@@ -82,7 +87,7 @@ const BUTTONS: readonly Pick<Category, "name" | "filter">[] = [
   { name: "This packet", filter: `frame.packet_id == \${frame.packet_id}` },
   {
     name: "Requests",
-    filter: `!(${BACKGROUND.join(" || ")})`,
+    filter: `!(${BACKGROUND.join(" || ")}) || (${KNOWN_REQUEST})`,
   },
 ];
 

@@ -129,8 +129,8 @@ export interface Capture {
   /** Returns the frames of all interfaces as one pcapng file, with comments. */
   pcapng(): Uint8Array;
   /**
-   * Returns `path.pcapng`, which any Wireshark can analyse: each packet once for each translation, without control
-   * traffic. Throws UsageError if the capture has no comments.
+   * Returns `path.pcapng`, which any Wireshark can analyse: each packet once for each translation, without the background
+   * traffic that arrived. Throws UsageError if the capture has no comments.
    */
   pathPcapng(): Uint8Array;
   /** Returns the keys of its ESP packets as Wireshark's `esp_sa` file, or "" if it has no ESP. */

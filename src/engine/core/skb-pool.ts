@@ -183,6 +183,7 @@ export class SkbPool {
     skb.dev = null;
     skb.sender = null;
     skb.isMeasured = false;
+    skb.daemon = null;
     skb.trace = null;
     skb.next = null;
     skb.bridgePasses = 0;

@@ -52,6 +52,9 @@ export const IPSKB_IGNORE_DF = 256;
 /** IPv6 only: the sender ignores the path MTU (IPV6_PMTUDISC_PROBE). */
 export const IPSKB_PMTU_PROBE = 512;
 
+/** The {@link Skb.daemon} of the kernel's own messages, such as ARP and a tunnel's keepalives. */
+export const KERNEL = "the kernel";
+
 export class Skb {
   buffer: ArrayBuffer;
   view: DataView;
@@ -125,6 +128,11 @@ export class Skb {
   enqueuedUs = 0;
   /** Copied from the sending socket. Unlike {@link sender}, it stays through links, NAT and tunnels. */
   isMeasured = false;
+  /**
+   * The daemon that has started this exchange by itself, such as `dockerd`; null if a command or an application has. It
+   * is the one test for background traffic. It stays through links, NAT and tunnels, and replies inherit it.
+   */
+  daemon: string | null = null;
   /** The packet's trace, or null if tracing is off. */
   trace: PacketTrace | null = null;
   /** The flow hash inherited from the sending socket (skb->hash, l4_hash), or 0 to compute it on demand. */
@@ -296,9 +304,16 @@ export class Skb {
     this.senderSeq = from.senderSeq;
     this.senderSeqCount = from.senderSeqCount;
     this.isMeasured = from.isMeasured;
+    this.daemon = from.daemon;
     this.standInSum = from.standInSum;
     this.hash = from.hash;
     if (from.trace !== null) this.trace = from.trace.fork();
+  }
+
+  /** Makes this packet the ICMP error about `cause`. */
+  reportsOn(cause: Skb): void {
+    this.daemon = cause.daemon;
+    if (cause.trace !== null) cause.trace.icmpError = this.trace;
   }
 
   /** Swaps the buffers of two packets, leaving their other fields unchanged. */

@@ -41,6 +41,7 @@ export const TRACE_NFT_RULE = 30; // ref: NftStep, a: the 1-based number of the 
 export const TRACE_STATE = 31; // ref: StateEvent of the entry that the packet missed or was refused
 export const TRACE_CT_WINDOW = 32; // conntrack marks a segment INVALID because it is outside the window
 export const TRACE_HEADER = 33; // ref: HeaderField, a: its old value, b: its new value
+export const TRACE_HANDSHAKE_WAIT = 34; // WireGuard holds the packet until it has a session
 
 /** `b` of a TRACE_RULE whose target is another chain. */
 export const TRACE_JUMP = -2;
@@ -77,6 +78,8 @@ export interface DropPlace {
   readonly mtu: number;
   /** The control information of its VLAN tag. */
   readonly vlanTci?: number;
+  /** The ICMP error about the packet, if that was dropped too, before its first frame. */
+  readonly lostError?: PacketTrace | undefined;
   /** For VXLAN_WRONG_VTEP: the outer source, and the VTEP that the FDB has for the inner source MAC address. */
   vteps?: readonly [actual: number, expected: number];
 }
@@ -101,6 +104,12 @@ export class PacketTrace {
   hasFrame = false;
   /** The first of its fragments or segments that was dropped before any frame showed it. */
   lostPiece: PacketTrace | null = null;
+  /** The `Skb.daemon` of a packet that a capture has seen. Only the {@link origin} has it. */
+  daemon: string | null = null;
+  /** The ICMP error that was sent about this copy. */
+  icmpError: PacketTrace | null = null;
+  /** It is the `lostError` of another packet's drop. */
+  isLostError = false;
   /** The start of the IP packet, if a tunnel encrypted it before any capture saw it. */
   cleartext: Uint8Array | null = null;
   /** The latest result of `Skb.snapshot` or {@link keepCleartext}. */
@@ -141,7 +150,11 @@ export class PacketTrace {
     mtu: number,
     vlanTci = 0,
   ): void {
-    const place: DropPlace = { dev, dst, mtu, vlanTci };
+    const error = this.icmpError;
+    const lostError =
+      error?.isCaptured === false && error.records.at(-1)?.kind === TRACE_DROP ? error : undefined;
+    if (lostError !== undefined) lostError.isLostError = true;
+    const place: DropPlace = { dev, dst, mtu, vlanTci, lostError };
     this.add(TRACE_DROP, reason, nextHop, place);
     let whole = this.hasFrame ? null : this.parent;
     while (whole?.hasFrame === false) whole = whole.parent;

@@ -5,7 +5,7 @@ import { DROP } from "../core/drop-reason.ts";
 import { RTN_BROADCAST, RTN_LOCAL, RTN_MULTICAST, RTN_UNICAST } from "../core/dst.ts";
 import { IFF_LOOPBACK, IFF_NOARP, IFF_POINTOPOINT, type NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
-import { PACKET_HOST, PACKET_LOOPBACK, PACKET_OTHERHOST, type Skb } from "../core/skb.ts";
+import { KERNEL, PACKET_HOST, PACKET_LOOPBACK, PACKET_OTHERHOST, type Skb } from "../core/skb.ts";
 import { MIB, snmpInc } from "../core/snmp.ts";
 import { RT_SCOPE_HOST, RT_SCOPE_LINK } from "../inet/fib.ts";
 import {
@@ -55,6 +55,7 @@ export function arpSend(
   dstLo: number,
   thaHi: number,
   thaLo: number,
+  daemon: string | null = KERNEL,
 ): void {
   if ((dev.flags & (IFF_NOARP | IFF_LOOPBACK)) !== 0) return;
   const skb = dev.ns.kernel.pool.alloc(ETH_HLEN + ARP_LEN);
@@ -66,6 +67,7 @@ export function arpSend(
   arpWrite(view, off + ETH_HLEN, op, dev.addrHi, dev.addrLo, sip, thaHi, thaLo, tip);
   skb.netOff = off + ETH_HLEN;
   skb.protocol = ETH_P_ARP;
+  skb.daemon = daemon;
   skb.dev = dev;
   const { arpOut } = ipv4Of(dev.ns);
   if (arpOut === null || arpOut(skb, dev)) devQueueXmit(skb);
@@ -146,7 +148,7 @@ function arpProcess(net: Ipv4Net, skb: Skb, dev: NetDevice, inDev: InDevice): vo
     // Duplicate address detection (RFC 2131).
     const ours = op === ARPOP_REQUEST && inetAddrType(net.ns, tip) === RTN_LOCAL;
     if (ours && !arpIgnore(net, inDev, sip, tip)) {
-      arpSend(dev, ARPOP_REPLY, sip, tip, shaHi, shaLo, shaHi, shaLo);
+      arpSend(dev, ARPOP_REPLY, sip, tip, shaHi, shaLo, shaHi, shaLo, skb.daemon);
     }
     skb.consume();
     return;
@@ -178,7 +180,8 @@ function replyToRequest(
   const dst = skb.dst!;
   if (dst.type === RTN_LOCAL) {
     if (arpIgnore(net, inDev, sip, tip) || arpFilter(net, inDev, sip, tip, dev)) return true;
-    if (neighEvent(dev, sip, shaHi, shaLo)) arpSend(dev, ARPOP_REPLY, sip, tip, shaHi, shaLo, shaHi, shaLo);
+    if (neighEvent(dev, sip, shaHi, shaLo))
+      arpSend(dev, ARPOP_REPLY, sip, tip, shaHi, shaLo, shaHi, shaLo, skb.daemon);
     return true;
   }
   if (inDev.conf.forwarding === 0 || dst.type !== RTN_UNICAST) return false;
@@ -188,10 +191,11 @@ function replyToRequest(
   if (!proxied && !pvlan && (dst.dev === dev || !net.proxies.proxiesFor(tip, dev))) return false;
   neighEvent(dev, sip, shaHi, shaLo);
   if (skb.pktType === PACKET_HOST || inDev.neighParms.proxyDelay === 0) {
-    arpSend(dev, ARPOP_REPLY, sip, tip, shaHi, shaLo, shaHi, shaLo);
+    arpSend(dev, ARPOP_REPLY, sip, tip, shaHi, shaLo, shaHi, shaLo, skb.daemon);
   } else {
     const delayNs = net.neighbours.prng.below(inDev.neighParms.proxyDelay) * (SEC / 100);
     const reply = new ProxyReply(dev, sip, tip, shaHi, shaLo);
+    reply.daemon = skb.daemon;
     net.ns.kernel.sim.schedule(net.ns.kernel.sim.now + delayNs, reply);
   }
   return true;
@@ -207,6 +211,7 @@ class ProxyReply implements EventSink {
   private readonly tip: number;
   private readonly shaHi: number;
   private readonly shaLo: number;
+  daemon: string | null = KERNEL;
 
   constructor(dev: NetDevice, sip: number, tip: number, shaHi: number, shaLo: number) {
     this.dev = dev;
@@ -218,7 +223,17 @@ class ProxyReply implements EventSink {
 
   onEvent(): void {
     if (!this.dev.isUp) return;
-    arpSend(this.dev, ARPOP_REPLY, this.sip, this.tip, this.shaHi, this.shaLo, this.shaHi, this.shaLo);
+    arpSend(
+      this.dev,
+      ARPOP_REPLY,
+      this.sip,
+      this.tip,
+      this.shaHi,
+      this.shaLo,
+      this.shaHi,
+      this.shaLo,
+      this.daemon,
+    );
   }
 }
 

@@ -251,6 +251,8 @@ function sendError(
   skb.view.setInt32(at + 4, info);
   skb.bytes.set(skbIn.bytes.subarray(off, off + quoted), at + ICMP_HLEN);
   skb.standInSum = skbIn.standInSum;
+  if (type === ICMP_REDIRECT) skb.daemon = skbIn.daemon;
+  else skb.reportsOn(skbIn);
   skb.mark = mark;
   if (isError && hasConntrack(skbIn)) attachConntrack(skb, skbIn);
   const source = (preferredSource !== 0 ? preferredSource : routeSource(dst, hop)) || INADDR_DUMMY;
@@ -306,6 +308,7 @@ export function icmpReply(ns: NetNs, query: Skb, reply: Skb, type: number): void
   }
   const hop = ipOptionsHop(replyOptions, daddr);
   const tos = ipTos(query.view, query.netOff);
+  reply.daemon = query.daemon;
   reply.mark = net.sysctls.fwmarkReflect !== 0 ? query.mark : 0;
   const { global } = net.icmp;
   const allowed = (exempt || icmpGlobalAllow(net)) && !global.sending;

@@ -117,6 +117,8 @@ function respond(net: Ipv6Net, cause: Skb, type: number, code: number, rest: num
   writeIcmp(skb.view, skb.put(ICMP_HLEN), type, code, rest);
   skb.bytes.set(body, skb.put(body.length));
   skb.standInSum = cause.standInSum;
+  if (isError) skb.reportsOn(cause);
+  else skb.daemon = cause.daemon;
   skb.mark = mark;
   skb.ipcb = IPSKB_IGNORE_DF;
   if (isError && hasConntrack(cause)) attachConntrack(skb, cause);

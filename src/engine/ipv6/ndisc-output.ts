@@ -4,6 +4,7 @@ import { mix32 } from "../../util/hash.ts";
 import { DROP } from "../core/drop-reason.ts";
 import { IFF_LOOPBACK, IFF_NOARP } from "../core/net-device.ts";
 import type { Skb } from "../core/skb.ts";
+import { KERNEL } from "../core/skb.ts";
 import type { NeighOps } from "../inet/neigh-table.ts";
 import { NUD_NOARP } from "../inet/neighbour.ts";
 import { writeIcmp } from "../wire/icmp.ts";
@@ -37,6 +38,7 @@ const OPTIONS_ROOM = 5 * ND_OPT_UNIT;
 export function newMessage({ dev }: Inet6Device, type: number, flags: number, target: IpAddr): Skb {
   const length = ndiscHeaderLen(type);
   const skb = dev.ns.kernel.pool.alloc(length + OPTIONS_ROOM);
+  skb.daemon = KERNEL;
   const at = skb.put(length);
   skb.bytes.fill(0, at, at + length);
   writeIcmp(skb.view, at, type, 0, flags);

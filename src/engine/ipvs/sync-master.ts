@@ -2,6 +2,7 @@
 
 import { ERRNO_NUMBER, SysError } from "../../util/errors.ts";
 import type { NetDevice } from "../core/net-device.ts";
+import { KERNEL } from "../core/skb.ts";
 import { RT_SCOPE_UNIVERSE } from "../inet/fib.ts";
 import { inetSelectAddr } from "../ipv4/inet-select-addr.ts";
 import { MS, SEC } from "../sim/sim.ts";
@@ -59,6 +60,7 @@ export class SyncMaster {
     this.checkNs = sim.now;
     this.sk = new UdpSock(net.ns);
     this.sk.boundDev = dev;
+    this.sk.daemon = KERNEL;
     this.sk.ttl = config.ttl;
     this.sk.pmtuDisc = IP_PMTUDISC_DONT;
     this.sk.saddr = inetSelectAddr(dev, 0, RT_SCOPE_UNIVERSE);

@@ -3,6 +3,7 @@
 import { DROP } from "../core/drop-reason.ts";
 import { Dst, RTN_UNICAST } from "../core/dst.ts";
 import { rec } from "../core/flow-cache/recorder.ts";
+import { tracedHeaders, traceHeaderChanges } from "../core/header-trace.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import type { Skb } from "../core/skb.ts";
@@ -17,7 +18,9 @@ function clampMss(ns: NetNs, skb: Skb, mss: number): void {
   const tcp = netOff + ipHeaderLen(view, netOff);
   if (tcp + TCP_HLEN > tail || (tcpFlags(view, tcp) & TCP_SYN) === 0) return;
   if (rec !== null) rec.abort("MSS clamping");
+  const headers = tracedHeaders(skb, netOff);
   if (tcpDoff(view, tcp) > TCP_HLEN) tcpmssMangle(ns, skb, mss);
+  if (headers !== null) traceHeaderChanges(skb, netOff, headers);
 }
 
 /** Clamps the MSS of TCP, and rejects other packets with DF that exceed `mtu`. Returns false if it dropped the packet. */

@@ -119,6 +119,7 @@ function send(
   ipBuildHeader(skb, from, to, IPPROTO_TCP, 0, ipv4Of(ns).defaultTtl, true, 0);
   l4ChecksumSet(skb.view, skb.data);
   skb.dst = old.dst;
+  skb.daemon = old.daemon;
   if (!ipRouteMeHarder(ns, skb)) {
     skb.drop(DROP.IP_NOROUTE);
     return;

@@ -18,6 +18,8 @@ export interface Sighting {
   /** PACKET_OUTGOING, or the type of a received frame. */
   readonly type: PacketType;
   readonly data: ByteRange;
+  /** The length of the whole frame, if `data` has only its start. */
+  readonly origLen?: number;
   /** Null in a capture without traces. */
   readonly trace: PacketTrace | null;
   /** The number of records that the trace had. */
@@ -45,7 +47,7 @@ export interface IndexedPacket {
   readonly frames: IndexedFrame[];
   /** Whether the `FrameSelection` keeps it in memory. */
   isSelected: boolean;
-  /** Set by the `ClientView`, except for control traffic. */
+  /** Set by the `ClientView`, except for background traffic. */
   flow: ClientFlow | null;
   /** The number of frames that `PathFrames` has divided into legs, and the keys of those legs. */
   dividedFrames: number;

@@ -9,7 +9,7 @@ import type { CaptureTemplate } from "../core/flow-cache/capture-template.ts";
 import { type BatchTap, IFF_LOOPBACK, type NetDevice } from "../core/net-device.ts";
 import { PACKET_OUTGOING, type PacketType, type Skb } from "../core/skb.ts";
 import type { LossWatcher, SkbPool } from "../core/skb-pool.ts";
-import { PacketTrace } from "../core/trace.ts";
+import { PacketTrace, TRACE_NEIGH_WAIT } from "../core/trace.ts";
 import { SEC, type Sim } from "../sim/sim.ts";
 import { WaitQueue } from "../sim/wait-queue.ts";
 import { EPOCH_SECONDS } from "../sim/wall-clock.ts";
@@ -76,6 +76,11 @@ export interface UnseenPacket {
   readonly trace: PacketTrace;
 }
 
+export interface PlacedPacket extends UnseenPacket {
+  /** The number of frames that were captured before it. */
+  readonly frameCount: number;
+}
+
 /** The tap of one device. It stores its interface number to save a lookup per frame. */
 class PortTap implements NumberedTap {
   readonly recorder: Recorder;
@@ -104,13 +109,18 @@ export class Recorder implements BatchTap, LossWatcher {
   /** Woken when a frame was recorded. */
   readonly arrived = new WaitQueue();
   /** Packets dropped before any device captured them; filled only with traces. */
-  readonly unseen: UnseenPacket[] = [];
+  readonly unseen: PlacedPacket[] = [];
+  /** Such packets that still waited for ARP when the capture ended. */
+  readonly waiting: PlacedPacket[] = [];
+  private tracedFrames = 0;
   /** Receives all frames, if it is set before the first. */
   queue: FrameQueue | null = null;
   /** Also receives all frames, if it is set before the first. Without a queue, the recorder then holds none. */
   output: FrameOutput | null = null;
   /** As in {@link RecorderOptions}. It may change between events only if the capture is streamed. */
   filter: FramePredicate | null;
+  /** Omits background traffic. Like `filter`, it may change only if the capture is streamed. */
+  skipsBackground = false;
   /** The number of frames that went to the queue or the output, by interface. */
   private readonly queued: number[] = [];
   private readonly sim: Sim;
@@ -193,6 +203,8 @@ export class Recorder implements BatchTap, LossWatcher {
     }
     skb.trace.isCaptured = true;
     skb.trace.hasFrame = true;
+    skb.trace.origin.daemon ??= skb.daemon;
+    this.tracedFrames++;
     return skb.trace;
   }
 
@@ -206,19 +218,34 @@ export class Recorder implements BatchTap, LossWatcher {
     this.tracedPool = null;
   }
 
+  /** Fills {@link waiting}. Call it before the last {@link stop}. */
+  keepWaiting(): void {
+    this.tracedPool?.eachLive((skb) => {
+      if (waitsUnseen(skb)) this.keep(skb, this.waiting);
+    });
+  }
+
   lost(skb: Skb): void {
+    this.keep(skb, this.unseen);
+  }
+
+  private keep(skb: Skb, packets: PlacedPacket[]): void {
     if (skb.netOff < 0 || !isIpEtherType(skb.protocol) || this.filter !== null) return;
-    if (this.queue !== null && this.unseen.length >= MAX_UNSEEN) return;
+    if (this.skipsBackground && skb.daemon !== null) return;
+    if (this.queue !== null && packets.length >= MAX_UNSEEN) return;
     const bytes = skb.bytes.slice(
       skb.netOff,
       Math.min(skb.tail, skb.netOff + (skb.protocol === ETH_P_IP ? UNSEEN_BYTES : UNSEEN_BYTES6)),
     );
-    this.unseen.push({ timeNs: this.sim.now, bytes, trace: skb.trace! });
+    const trace = skb.trace!;
+    trace.origin.daemon ??= skb.daemon;
+    packets.push({ timeNs: this.sim.now, bytes, trace, frameCount: this.tracedFrames });
   }
 
   /** Records the frame from `frameOff` to the packet's tail. */
   append(interfaceId: number, skb: Skb, frameOff: number, outgoing: boolean): void {
     const lenBytes = skb.tail - frameOff;
+    if (this.skipsBackground && skb.daemon !== null) return;
     const { direction } = this.options;
     if (direction != null && outgoing !== (direction === "out")) return;
     if (this.filter !== null) {
@@ -379,6 +406,10 @@ export class Recorder implements BatchTap, LossWatcher {
     return writer.finish();
   }
 }
+
+/** Reports whether an IP packet waits for ARP in its sender, so that no capture has seen it yet. */
+export const waitsUnseen = ({ trace, protocol }: Skb): boolean =>
+  trace?.isCaptured === false && isIpEtherType(protocol) && trace.records.at(-1)?.kind === TRACE_NEIGH_WAIT;
 
 /** Converts virtual time to seconds since 1970. */
 export function wallSec(timeNs: number): number {

@@ -163,6 +163,7 @@ export class RawSock extends Sock {
       skb.mark = this.mark;
       skbSetRoute(skb, dst, addr);
       skb.sk = this;
+      skb.daemon = this.daemon;
       if (ipProtocol(skb.view, skb.data) === IPPROTO_ICMP)
         icmpOutCount(this.ns, icmpType(skb.view, skb.data + ipHeaderLen(skb.view, skb.data)));
       ipFinishHeader(skb);

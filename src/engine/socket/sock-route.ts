@@ -118,6 +118,7 @@ export function skBuildHeader(
   isAtomic: boolean,
 ): void {
   skb.sk = sk;
+  skb.daemon = sk.daemon;
   skb.mark = sk.mark;
   if (skb.trace !== null) skb.trace.noteMark(sk.mark);
   let id = 0;

@@ -114,6 +114,8 @@ export class Sock {
   usesPins = true;
   /** Marks its packets, so that a benchmark can tell their drops from those of other traffic. */
   isMeasured = false;
+  /** The `Skb.daemon` of its packets. An accepted connection has that of its SYN. */
+  daemon: string | null = null;
   /** Pending error, reported by the next call (sk_err). */
   err: Errno | null = null;
   /** Woken on every change that a process may be waiting for. */

@@ -24,7 +24,7 @@ import {
 } from "./sock.ts";
 import { skBindAddress, skPeer, skRouteOutput, skXfrmLookup } from "./sock-route.ts";
 import { type UdpNet, udpNetOf } from "./udp-net.ts";
-import { udpSendSkb } from "./udp-output.ts";
+import { type DaemonPeer, udpSendSkb } from "./udp-output.ts";
 import type { UdpSendBuffer } from "./udp-send-buffer.ts";
 
 /** A received datagram. */
@@ -69,6 +69,8 @@ export class UdpSock extends Sock {
   recvErr = false;
   readonly errors: SockError[] = [];
   broadcast = false;
+  /** The sender of the last datagram that was read, if that was a daemon's. A reply to it is background traffic too. */
+  daemonPeer: DaemonPeer | null = null;
   /** Null if the program never waits for room to send. */
   sendBuffer: UdpSendBuffer | null = null;
 
@@ -152,6 +154,8 @@ export class UdpSock extends Sock {
       sport: udpSport(skb.view, skb.transOff),
       daddr: ipDaddr(skb.view, skb.netOff),
     };
+    const { daemon } = skb;
+    this.daemonPeer = daemon === null ? null : { daemon, addr: datagram.saddr, port: datagram.sport };
     const zone = ipNeedsZone(datagram.saddr) ? inetInputDev(skb) : null;
     skb.consume();
     return zone === null ? datagram : { ...datagram, zone };

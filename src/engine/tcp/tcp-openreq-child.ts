@@ -31,6 +31,7 @@ export function synRecvSock(req: TcpReqSock, seg: TcpSegment): TcpSock {
   sk.reusePort = listener.reusePort;
   sk.portLocked = true;
   sk.mark = req.mark;
+  sk.daemon = req.daemon;
   sk.opt = req.opt;
   sk.ttl = listener.ttl;
   sk.pmtuDisc = listener.pmtuDisc;

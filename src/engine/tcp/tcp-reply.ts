@@ -48,6 +48,7 @@ export interface ReplyAddress {
   opt: IpOptionsData | null;
   /** Flow hash of a request's SYN-ACK, which its connection inherits (tcp_make_synack), or 0. */
   txHash: number;
+  daemon: string | null;
 }
 
 const replyTo: ReplyAddress = {
@@ -61,17 +62,19 @@ const replyTo: ReplyAddress = {
   boundDev: null,
   opt: null,
   txHash: 0,
+  daemon: null,
 };
 
 /** Scratch IP options for a reply. */
 const replyOptions = new IpOptionsData();
 
 /**
- * Sets the reflected mark and echoed IP options of a reply (ip_send_unicast_reply). The options are valid
+ * Sets the daemon, reflected mark and echoed IP options of a reply (ip_send_unicast_reply). The options are valid
  * until the next call. Returns false if they cannot be echoed, in which case no reply is sent.
  */
 export function replyToSegment(ns: NetNs, skb: Skb, to: ReplyAddress): boolean {
   to.reflectedMark = inetOfSkb(ns, skb).sysctls.fwmarkReflect !== 0 ? skb.mark : 0;
+  to.daemon = skb.daemon;
   to.opt = null;
   if (skb.opt === null) return true;
   if (!ipOptionsEcho(ns, replyOptions, skb, skb.opt)) return false;
@@ -118,6 +121,7 @@ export function tcpSendReply(
   skbSetRoute(skb, dst, hop);
   if (isRetransmission && skb.trace !== null) skb.trace.add(TRACE_RETRANSMIT, 0, 0, null);
   skb.hash = to.txHash;
+  skb.daemon = to.daemon;
   const optlen = opt === null ? 0 : opt.optlen;
   const small = IP_HLEN + optlen + headerLen <= IPV4_MIN_MTU;
   const df = small || sk === null || ipDontFragment(sk, dst, hop);

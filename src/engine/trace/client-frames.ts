@@ -39,11 +39,11 @@ export class ClientFrames {
   /** The previous journey of each recent flow. The next packet usually has the same. */
   private readonly journeys = new Map<ClientFlow, Journey>();
 
-  /** Connections on `controlPorts` are omitted. `merged` has commented on each batch before it comes here. */
-  constructor(capture: ViewedCapture, controlPorts: ReadonlySet<number>, merged: MergedWriter) {
+  /** `merged` has commented on each batch before it comes here. */
+  constructor(capture: ViewedCapture, merged: MergedWriter) {
     this.merged = merged;
     this.capture = capture;
-    this.view = new ClientView(capture, controlPorts);
+    this.view = new ClientView(capture);
   }
 
   /** Returns those of the next frames that the clients saw. It must get all frames of the capture, in order. */
@@ -65,7 +65,7 @@ export class ClientFrames {
     const { frames, id } = first.copy!.packet;
     for (let i = frames.length - 1; i > 0; i--) if (this.view.isAtClient(frames[i], flow)) return;
     const path = pathThrough(first);
-    const { loss } = this.hopOf(path, path.length - 1);
+    const { loss } = this.merged.comments.ofHop(path, path.length - 1);
     const lost = this.lostReplies.get(flow.client) ?? [];
     if (loss === null || loss.isDiscard || lost.length >= MAX_LOST_REPLIES) return;
     lost.push({ packetId: id, loss });
@@ -131,7 +131,7 @@ export class ClientFrames {
       return false;
     for (let i = 0; i < path.length; i++) {
       if (journey.interfaceIds[i] !== path[i].sighting.interfaceId) return false;
-      const hop = this.hopOf(path, i);
+      const hop = this.merged.comments.ofHop(path, i);
       if (journey.hops[i] === hop) continue;
       if (!isSameHop(journey.hops[i], hop)) return false;
       // The cache of comments has started again, so the next packets will have this object.
@@ -141,23 +141,13 @@ export class ClientFrames {
   }
 
   private journeyOf(path: readonly IndexedFrame[]): Journey {
-    const hops = path.map((_, i) => this.hopOf(path, i));
+    const hops = path.map((_, i) => this.merged.comments.ofHop(path, i));
     const along = { frames: path, comments: hops };
     const outcome = lossText(hops.at(-1)!.loss) || arrivalText(this.capture, path.at(-1)!);
     const texts = [joined(outcome, changesAlong(this.capture, along)), ...stepsAlong(this.capture, along)];
     const interfaceIds = path.map(({ sighting }) => sighting.interfaceId);
     const { hasAllInterfaces } = this.capture;
     return { interfaceIds, hops, hasAllInterfaces, options: this.encoder.encode(texts), tunnels: [] };
-  }
-
-  /** Returns the steps after the frame `path[i]`. They are the frame's own comment, unless the packet was copied. */
-  private hopOf(path: readonly IndexedFrame[], i: number): FrameComment {
-    const frame = path[i];
-    const copy = path[path.length - 1].copy!;
-    const from = i === 0 ? 0 : frame.sighting.traceCount;
-    const to = i + 1 < path.length ? path[i + 1].sighting.traceCount : copy.records.length;
-    const { comments } = this.merged;
-    return copy === frame.copy ? comments.of(frame, from) : comments.ofRecords(frame, copy.records, from, to);
   }
 }
 

@@ -7,7 +7,6 @@ import { viewOf } from "../packet/decode.ts";
 import type { ClientFlow, IndexedFrame } from "../pcap/packet-index.ts";
 import type { RecordedInterface } from "../pcap/recorder.ts";
 import { ICMPV6_ECHO_REPLY } from "../wire/icmpv6.ts";
-import { IPPROTO_IGMP, IPPROTO_TCP, IPPROTO_UDP } from "../wire/ipv4.ts";
 import { TCP_ACK, TCP_SYN } from "../wire/tcp.ts";
 import { eventOf, kindOf } from "./events.ts";
 import { tcpFlagsAt } from "./frame-fate.ts";
@@ -26,7 +25,6 @@ import {
 const MAX_RECENT_FLOWS = 1 << 17;
 /** The start of Linux's default `ip_local_port_range`. */
 const FIRST_EPHEMERAL_PORT = 32768;
-const DNS_PORT = 53;
 
 const isOutgoing = ({ sighting }: IndexedFrame): boolean => sighting.type === PACKET_OUTGOING;
 
@@ -38,18 +36,15 @@ export interface ViewedCapture {
 export class ClientView {
   private readonly capture: ViewedCapture;
   private readonly interfaces: readonly RecordedInterface[];
-  private readonly controlPorts: ReadonlySet<number>;
   /** For each interface, the number of the first interface of its namespace. */
   private readonly namespaces: number[] = [];
   /** The flows by namespace and endpoints, at both ends of their connections. */
   private recent = new Map<string, ClientFlow>();
   private older = new Map<string, ClientFlow>();
 
-  /** Connections on `controlPorts` are omitted. */
-  constructor(capture: ViewedCapture, controlPorts: ReadonlySet<number>) {
+  constructor(capture: ViewedCapture) {
     this.capture = capture;
     this.interfaces = capture.recorder.interfaces;
-    this.controlPorts = controlPorts;
   }
 
   /** Must see all frames in order. At the first frame of a packet, it sets the packet's `flow`. */
@@ -96,15 +91,15 @@ export class ClientView {
     return ends !== null && this.find(flowKey(this.namespaceOf(frame), reversed(ends)))?.isReply === false;
   }
 
-  /** Returns null for control traffic, and for a request that the client sent before the capture. */
+  /** Returns null for background traffic, and for a request that the client sent before the capture. */
   private classify(first: IndexedFrame): ClientFlow | null {
+    if (first.sighting.trace!.origin.daemon !== null) return null;
     const view = viewOf(first.sighting.data.bytes);
     const ip = innermostIp(view, this.interfaces[first.sighting.interfaceId].linkType);
     // The later ICMPv6 types are neighbour discovery and MLD.
     if (ip < 0 || icmpv6TypeAt(view, ip) > ICMPV6_ECHO_REPLY) return null;
     const quoted = quotedIp(view, ip);
     const ends = endpointsAt(view, quoted < 0 ? ip : quoted);
-    if (isBackground(first, ends, quoted >= 0, this.controlPorts)) return null;
     if (quoted >= 0) return { client: this.clientAt(pathThrough(first).at(-1)!, true), isReply: true };
     const key = flowKey(this.namespaceOf(first), ends);
     const known = this.find(key);
@@ -183,20 +178,6 @@ export class ClientView {
   }
 }
 
-/** Reports whether the packet of `first` is the lab's own traffic. For an ICMP error, `ends` are those that it quotes. */
-export function isBackground(
-  first: IndexedFrame,
-  ends: Endpoints,
-  isIcmpError: boolean,
-  controlPorts: ReadonlySet<number>,
-): boolean {
-  const { proto, sport, dport } = ends;
-  if (proto !== IPPROTO_TCP && proto !== IPPROTO_UDP) return proto === IPPROTO_IGMP;
-  if (controlPorts.has(sport) || controlPorts.has(dport)) return true;
-  // A machine without a name server asks itself, and is refused. Daemons do that in healthy labs too.
-  return isOwnLookup(ends) && (isIcmpError || kindOf(first.copy!.records.at(-1)) === "drop");
-}
-
 /** Reports whether a frame is the first of a request, or of one of its fragments. */
 function isDeparture(frame: IndexedFrame): boolean {
   const { packet, records } = frame.copy!;
@@ -208,7 +189,7 @@ function isDeparture(frame: IndexedFrame): boolean {
   return !packet.frames.some((earlier) => leadsTo(earlier, frame));
 }
 
-/** A handshake or keepalive is encrypted before its first frame, whereas data first passes the tunnel device. */
+/** A handshake is encrypted before its first frame, whereas data first passes the tunnel device. */
 function isWireguardMessage({ copy, sighting }: IndexedFrame): boolean {
   const tunnel = copy!.records
     .slice(0, sighting.traceCount)
@@ -216,9 +197,6 @@ function isWireguardMessage({ copy, sighting }: IndexedFrame): boolean {
   const event = eventOf(tunnel, "tunnel");
   return event?.type === "wireguard" && event.isEncap;
 }
-
-const isOwnLookup = ({ proto, saddr, daddr, dport }: Endpoints): boolean =>
-  proto === IPPROTO_UDP && dport === DNS_PORT && saddr === daddr;
 
 /** Tells the direction by the ports, for a connection that is older than the capture. */
 const isFromServer = ({ sport, dport }: Endpoints): boolean =>

@@ -2,7 +2,7 @@
 
 import { DROP, type DropReason } from "../core/drop-reason.ts";
 import { gatewayText } from "../nat-gateway/decision.ts";
-import type { TraceLine } from "./comment.ts";
+import { type TraceLine, traceLines } from "./comment.ts";
 import { describeDrop } from "./drop-text.ts";
 import { isRewrite, type TraceEvent, translationOf } from "./events.ts";
 import { interfaceLabel, isVerdict, type Place, placeOf } from "./packet-fate.ts";
@@ -24,8 +24,8 @@ export interface Loss {
   readonly isDiscard: boolean;
   /** The place, and the rule or reason: `at gw/host/eth1 by filter FORWARD #1 DROP`. */
   readonly text: string;
-  /** The rule or policy that dropped the packet, or "". */
-  readonly rule: string;
+  /** The rule or policy that dropped the packet, and the one that dropped its ICMP error. */
+  readonly rules: readonly string[];
   readonly reason: DropReason;
 }
 
@@ -56,17 +56,20 @@ export function lossOf(lines: readonly TraceLine[], lastSeen: Place | null, isDi
   const before = lines[at - 1]?.event;
   const isByRule = event.reason === DROP.NETFILTER_DROP && isVerdict(before);
   const rule = isByRule ? lines[at - 1].text : "";
+  const text = isByRule ? `${where} by ${rule}` : where + causeText(event, before);
+  const { lostError } = event.place;
+  const error = lostError && lossOf(traceLines(lostError.records), null, false);
   return {
     isDiscard,
-    text: isByRule ? `${where} by ${rule}` : where + causeText(event, before),
-    rule,
+    text: error ? `${text}; its ICMP error was dropped ${error.text}` : text,
+    rules: [...(isByRule ? [rule] : []), ...(error?.rules ?? [])],
     reason: event.reason,
   };
 }
 
 /** Returns a comment for each rule behind these losses. The filter `frame.comment contains "Dropped by"` finds it. */
 export function ruleComments(losses: readonly (Loss | null)[]): string[] {
-  return [...new Set(losses.flatMap((loss) => (loss?.rule ? [`Dropped by ${loss.rule}`] : [])))];
+  return [...new Set(losses.flatMap((loss) => loss?.rules ?? []))].map((rule) => `Dropped by ${rule}`);
 }
 
 function causeText({ reason, place, nextHop }: TraceEvent<"drop">, before: TraceEvent | undefined): string {

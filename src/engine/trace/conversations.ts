@@ -15,6 +15,10 @@ export interface Conversation {
   readonly packets: { readonly path: PacketPath; readonly isReply: boolean }[];
 }
 
+/** Reports whether a daemon has started a conversation by itself. */
+export const isBackground = ({ packets }: Conversation): boolean =>
+  packets.every(({ path, isReply }) => isReply !== packets[0].isReply || path.trace.origin.daemon !== null);
+
 /** The endpoints of a packet in one namespace. */
 interface Observation {
   readonly at: RecordedInterface;

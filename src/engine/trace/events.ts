@@ -95,6 +95,8 @@ interface EventFields {
   "neighbour-wait": { dev: NetDevice; address: number };
   /** A fragment waits for the rest of its datagram. */
   "defrag-wait": object;
+  /** WireGuard holds the packet until it has a session. */
+  "handshake-wait": object;
   retransmit: object;
   /** Conntrack marked the segment INVALID. */
   "out-of-window": object;
@@ -231,6 +233,7 @@ const READERS: Readonly<Record<number, Reader>> = {
     address: a,
   })),
   [stored.TRACE_DEFRAG_WAIT]: reader("defrag-wait", () => ({})),
+  [stored.TRACE_HANDSHAKE_WAIT]: reader("handshake-wait", () => ({})),
   [stored.TRACE_RETRANSMIT]: reader("retransmit", () => ({})),
   [stored.TRACE_CT_WINDOW]: reader("out-of-window", () => ({})),
   [stored.TRACE_LOCAL]: reader<"deliver", Sock | null>("deliver", ({ ref }) => ({ sock: ref })),

@@ -129,13 +129,22 @@ export class CommentCache {
     return comment;
   }
 
+  /** Returns the steps after the frame `path[i]`. They are the frame's own comment, unless the packet was copied. */
+  ofHop(path: readonly IndexedFrame[], i: number): FrameComment {
+    const frame = path[i];
+    const copy = path[path.length - 1].copy!;
+    const from = i === 0 ? 0 : frame.sighting.traceCount;
+    const to = i + 1 < path.length ? path[i + 1].sighting.traceCount : copy.records.length;
+    return copy === frame.copy ? this.of(frame, from) : this.ofRecords(frame, copy.records, from, to);
+  }
+
   /** Returns the comment on the records [from, to) of any copy of the frame's packet. */
   ofRecords({ sighting }: IndexedFrame, all: readonly TraceRecord[], from: number, to: number): FrameComment {
     const { interfaceId, type, data } = sighting;
     const discards =
       to > from &&
       all[to - 1].kind === TRACE_DROP &&
-      isDiscard(all[to - 1], data.bytes, this.interfaces[interfaceId]);
+      isDiscard(all, data.bytes, this.interfaces[interfaceId]);
     // Most comments name no connection, and these need neither a search for one nor a hash.
     const place = interfaceId * 8 + type;
     while (this.byInterface.length <= place) this.byInterface.push([]);

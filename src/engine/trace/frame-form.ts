@@ -7,7 +7,7 @@ import { ipDaddr, ipFragOff, ipTotLen } from "../wire/inet.ts";
 import { IP_OFFSET } from "../wire/ipv4.ts";
 import { tcpSeq } from "../wire/tcp.ts";
 import { UDP_HLEN, udpDport } from "../wire/udp.ts";
-import { type Endpoints, endpointsAt, flowKey, icmpv6TypeAt } from "./inner-packet.ts";
+import { endpointsAt, flowKey, icmpv6TypeAt } from "./inner-packet.ts";
 
 /** The only UDP port that Wireshark 4.0 decodes as VXLAN by itself. */
 export const IANA_VXLAN_PORT = 4789;
@@ -25,9 +25,6 @@ export interface FrameForm {
   /** The part of the frame that the key was read from, in bytes. */
   readonly keyFrom: number;
   readonly keyTo: number;
-  /** For an ICMP error, those of the packet that it quotes. */
-  readonly ends: Endpoints;
-  readonly isIcmpError: boolean;
   /** Such a fragment has no ports, and may be a part of a tunnel's packet. */
   readonly isLaterFragment: boolean;
   /** Whether the packet is in a tunnel that Wireshark decodes with its default settings. */
@@ -49,11 +46,7 @@ export function headersIn({ view, off, length }: ByteRange, linkType: number): F
     : walkCaptured(view, etherTypeOf(link, view, off), off + link.length, off + length);
 }
 
-/** IPsec's NAT keepalive is a datagram with this one byte (RFC 3948). */
-const isNatKeepalive = (view: DataView, { name, off, end }: FrameHeader): boolean =>
-  name === "udp" && end === off + UDP_HLEN + 1 && view.getUint8(end - 1) === 0xff;
-
-/** Returns null for ARP, neighbour discovery, MLD, NAT keepalives and any frame without IP, also inside a tunnel. */
+/** Returns null for ARP, neighbour discovery, MLD and any frame without IP, also inside a tunnel. */
 export function formOf(data: ByteRange, linkType: number): FrameForm | null {
   const { view } = data;
   const headers = headersIn(data, linkType);
@@ -67,7 +60,6 @@ export function formOf(data: ByteRange, linkType: number): FrameForm | null {
     else if (name === "vxlan") isDecoded &&= udpDport(view, off - UDP_HLEN) === IANA_VXLAN_PORT;
   }
   if (inner < 0 || icmpv6TypeAt(view, headers[inner].off) > ICMPV6_ECHO_REPLY) return null;
-  if (at === headers.length && isNatKeepalive(view, headers[at - 1])) return null;
   const ip = headers[inner];
   const outer = headers.find(isIpHeader)!;
   const isIcmpError = at + 1 < headers.length && isIpHeader(headers[at + 1]);
@@ -79,8 +71,6 @@ export function formOf(data: ByteRange, linkType: number): FrameForm | null {
     key: isIcmpError ? flowKey(0, endpointsAt(view, ip.off)) + flowKey(0, ends) : flowKey(0, ends),
     keyFrom: ip.off - data.off + (ip.name === "ip" ? IP_SADDR_OFF : IP6_SADDR_OFF),
     keyTo: Math.min(data.length, last.off - data.off + last.length + PORTS_END),
-    ends,
-    isIcmpError,
     isLaterFragment: (ipFragOff(view, ip.off) & IP_OFFSET) !== 0,
     showsTunnel: ip !== outer && isDecoded,
     outerDaddr: ipDaddr(view, outer.off),

@@ -1,6 +1,6 @@
 /** Finds the path of one frame among the copies and fragments of its packet. The frames must have traces. */
 import type { IndexedFrame } from "../pcap/packet-index.ts";
-import { fateOfCopies } from "./packet-fate.ts";
+import { dropOfCopy, endsHarmlessly, fateOfCopies } from "./packet-fate.ts";
 
 /** Reports whether the buffer that `later` shows, or one that it was copied from, was captured before as `earlier`. */
 export function leadsTo({ sighting: earlier }: IndexedFrame, { sighting: later }: IndexedFrame): boolean {
@@ -10,6 +10,12 @@ export function leadsTo({ sighting: earlier }: IndexedFrame, { sighting: later }
     untilTick = trace.madeAt;
   }
   return false;
+}
+
+/** Reports whether a frame shows a flooded copy that nobody wanted. An overlay's VXLAN device has no peer for those. */
+export function isStray(frame: IndexedFrame, path: readonly IndexedFrame[]): boolean {
+  const trace = frame.sighting.trace!;
+  return !path.includes(frame) && (endsHarmlessly(trace) || dropOfCopy(trace)?.cause === "VXLAN_NO_REMOTE");
 }
 
 /** Returns the frames from the sender through `frame` to the receiver or the drop. It omits flooded copies. */

@@ -1,9 +1,11 @@
 /** Words the comment of a frame that stands for several interfaces, from the comments of the frames at those. */
+import type { PacketTrace } from "../core/trace.ts";
 import type { IndexedFrame } from "../pcap/packet-index.ts";
 import type { RecordedInterface } from "../pcap/recorder.ts";
 import type { ViewedCapture } from "./client-view.ts";
+import { kindOf } from "./events.ts";
 import { type FrameComment, stepComments, type WrittenComment } from "./frame-comment.ts";
-import { hasArrived, interfaceLabel } from "./packet-fate.ts";
+import { dropOfCopy, hasArrived, interfaceLabel } from "./packet-fate.ts";
 
 /** Consecutive or selected frames, and the comment of each. */
 export interface CommentedFrames<Comment = WrittenComment> {
@@ -47,9 +49,21 @@ export function stepsAlong(
   return texts;
 }
 
+/** Says what a packet still waits for, or returns "". `lastSeen` is the interface of its last frame. */
+export function waitText(trace: PacketTrace, lastSeen: RecordedInterface): string {
+  const kind = kindOf(trace.records.at(-1));
+  if (kind === "handshake-wait")
+    return `Waiting at ${interfaceLabel(lastSeen)}: WireGuard has no handshake with the peer`;
+  if (kind !== "neighbour-wait") return "";
+  const { place, reason } = dropOfCopy(trace)!;
+  return `Waiting at ${interfaceLabel(place!)}: ${reason}`;
+}
+
 /** Describes the last frame of a packet that was not dropped. If only some interfaces are captured, it may have gone on. */
-export const arrivalText = (capture: ViewedCapture, last: IndexedFrame): string =>
-  `${hasArrived(last.sighting.trace!) ? "Delivered via" : "Passed"} ${interfaceLabel(interfaceOf(capture, last))}`;
+export function arrivalText(capture: ViewedCapture, last: IndexedFrame): string {
+  const [trace, at] = [last.sighting.trace!, interfaceOf(capture, last)];
+  return waitText(trace, at) || `${hasArrived(trace) ? "Delivered via" : "Passed"} ${interfaceLabel(at)}`;
+}
 
 export function isSameHop(a: FrameComment, b: FrameComment): boolean {
   return (

@@ -202,7 +202,7 @@ export class MergedWriter {
   }
 
   private addFrame(
-    { timeNs, interfaceId, type, data }: Sighting,
+    { timeNs, interfaceId, type, data, origLen = data.length }: Sighting,
     comments: Uint8Array,
     packetId?: number,
   ): void {
@@ -210,7 +210,7 @@ export class MergedWriter {
     const kept = data.length > snapLen ? new ByteRange(data.view, data.off, snapLen, null) : data;
     this.frameCount++;
     this.writer.addFrame(interfaceId, wallSec(timeNs), wallNsec(timeNs), kept, {
-      origLen: data.length,
+      origLen,
       outgoing: type === PACKET_OUTGOING,
       comments,
       packetId,

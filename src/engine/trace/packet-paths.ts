@@ -7,12 +7,12 @@ import type { SkbPool } from "../core/skb-pool.ts";
 import type { PacketTrace, TraceRecord } from "../core/trace.ts";
 import { viewOf } from "../packet/decode.ts";
 import { LINKTYPE_RAW } from "../pcap/link-type.ts";
-import type { RecordedInterface, Recorder, UnseenPacket } from "../pcap/recorder.ts";
-import { ETH_HLEN, isIpEtherType } from "../wire/ethernet.ts";
+import { type RecordedInterface, type Recorder, type UnseenPacket, waitsUnseen } from "../pcap/recorder.ts";
+import { ETH_HLEN } from "../wire/ethernet.ts";
 import { isNdiscType } from "../wire/icmpv6.ts";
 import { ipFragOff, ipId } from "../wire/inet.ts";
 import { IP_HLEN, IP_OFFSET, IPPROTO_ESP } from "../wire/ipv4.ts";
-import { eventsOf, kindOf } from "./events.ts";
+import { eventsOf } from "./events.ts";
 import { translated } from "./hops.ts";
 import {
   arpEndpoints,
@@ -112,10 +112,11 @@ function inOrder(paths: PacketPath[]): PacketPath[] {
 /** Returns the packets that still wait for ARP in their sender, and that no capture has seen yet. */
 export function waitingPaths(pool: SkbPool, nowNs: number): PacketPath[] {
   const paths: PacketPath[] = [];
-  pool.eachLive(({ trace, protocol, bytes, netOff, tail }) => {
-    if (trace === null || trace.isCaptured || !isIpEtherType(protocol)) return;
-    if (kindOf(trace.records.at(-1)) !== "neighbour-wait") return;
-    const packet = { bytes: bytes.slice(netOff, tail), timeNs: nowNs, trace };
+  pool.eachLive((skb) => {
+    if (!waitsUnseen(skb)) return;
+    const trace = skb.trace!;
+    trace.origin.daemon ??= skb.daemon;
+    const packet = { bytes: skb.bytes.slice(skb.netOff, skb.tail), timeNs: nowNs, trace };
     paths.push(unseenPath(packet, { copy: trace, end: dropOfCopy(trace), arrived: false }));
   });
   return paths;

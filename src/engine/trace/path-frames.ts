@@ -1,19 +1,21 @@
 /**
  * Selects the frames of `path.pcapng`: each packet once for each leg (`legs.ts`). Wireshark takes each leg of a
- * connection for a stream of its own, so it analyses the file without any settings.
+ * connection for a stream of its own, so it analyses the file without any settings. Background traffic appears only if it
+ * is lost (`single-frames.ts`).
  */
+
+import { viewOf } from "../packet/decode.ts";
 import { ByteRange } from "../pcap/byte-range.ts";
 import { withLinkHeader } from "../pcap/link-header.ts";
 import type { IndexedFrame, IndexedPacket } from "../pcap/packet-index.ts";
 import type { Recorder } from "../pcap/recorder.ts";
-import { isBackground } from "./client-view.ts";
-import type { WrittenComment } from "./frame-comment.ts";
-import { leadsTo, pathThrough } from "./frame-path.ts";
+import { isStray, leadsTo, pathThrough } from "./frame-path.ts";
 import type { CommentedFrames } from "./hop-comments.ts";
+import { arpEndpoints } from "./inner-packet.ts";
 import { LegComments } from "./leg-comments.ts";
 import { haveSameData, type Leg, type LegFrame, legsOf, piecesAt } from "./legs.ts";
 import type { MergedWriter } from "./merge.ts";
-import { endsHarmlessly } from "./packet-fate.ts";
+import { type Row, SingleFrames } from "./single-frames.ts";
 
 /** The file comment. */
 export const PACKETS_BY_LEG = "Each packet appears once for each translation of its addresses and ports.";
@@ -23,26 +25,24 @@ export interface PathCapture {
   readonly hasAllInterfaces: boolean;
 }
 
-/** A selected frame. Its `number` is its position in the capture. */
-interface Row {
-  readonly frame: IndexedFrame;
-  readonly comment: WrittenComment;
-}
-
 export class PathFrames {
   private readonly recorder: Recorder;
-  private readonly controlPorts: ReadonlySet<number>;
+  private readonly singles: SingleFrames;
   private readonly merged: MergedWriter;
   private readonly comments: LegComments;
   /** A packet's frames are selected at its first frame, so some wait for a later batch. */
   private readonly waiting: Row[] = [];
   /** The latest waiting frame inside a tunnel, for each leg. */
   private readonly inTunnel = new Map<string, IndexedFrame>();
+  /** The number of the latest frame. */
+  private last = -1;
+  /** The number of packets without a frame that have been added. */
+  private readonly added = { unseen: 0, waiting: 0 };
 
-  /** Connections on `controlPorts` are omitted. `merged` has commented on each batch before it comes here. */
-  constructor(capture: PathCapture, controlPorts: ReadonlySet<number>, merged: MergedWriter) {
+  /** `merged` has commented on each batch before it comes here. */
+  constructor(capture: PathCapture, merged: MergedWriter) {
     this.recorder = capture.recorder;
-    this.controlPorts = controlPorts;
+    this.singles = new SingleFrames(capture, merged);
     this.merged = merged;
     this.comments = new LegComments(capture, merged);
   }
@@ -55,11 +55,26 @@ export class PathFrames {
       const { frames, dividedFrames } = packet;
       if (dividedFrames < frames.length && frames[dividedFrames] === frame) this.addPacket(packet);
     }
-    const last = batch.at(-1)?.number ?? -1;
+    const last = batch.at(-1)?.number ?? this.last;
+    this.last = last;
+    this.addUnseen("unseen");
+    this.addUnseen("waiting");
     waiting.sort((a, b) => a.frame.number - b.frame.number);
     const rows = waiting.splice(0, waiting.findLastIndex(({ frame }) => frame.number <= last) + 1);
     for (const [key, { number }] of inTunnel) if (number <= last) inTunnel.delete(key);
     return { frames: rows.map(({ frame }) => frame), comments: rows.map(({ comment }) => comment) };
+  }
+
+  /** Such a packet has the number of the frame before it, so it must be added after that. */
+  private addUnseen(kind: "unseen" | "waiting"): void {
+    const added = this.added;
+    const packets = this.recorder[kind];
+    while (added[kind] < packets.length && packets[added[kind]].frameCount <= this.last + 1)
+      this.add(this.singles.unseen(packets[added[kind]++]));
+  }
+
+  private add(row: Row | null): void {
+    if (row !== null) this.waiting.push(row);
   }
 
   /** A packet comes here again if a full queue has passed it on while it was under way. */
@@ -69,9 +84,13 @@ export class PathFrames {
     packet.dividedFrames = packet.frames.length;
     // Such a packet is first seen in the middle of its leg, after its successors.
     if (this.recorder.wasUnderWay(first.sighting.trace!)) return;
-    const legs = legsOf(frames, this.recorder.interfaces);
-    const form = legs[0]?.frames[0].form;
-    if (form == null || isBackground(first, form.ends, form.isIcmpError, this.controlPorts)) return;
+    const isBackground = first.sighting.trace!.origin.daemon !== null;
+    const legs = isBackground ? [] : legsOf(frames, this.recorder.interfaces);
+    if (legs.length === 0) {
+      const isOwnArp = !isBackground && arpEndpoints(viewOf(first.sighting.data.bytes)) !== null;
+      this.add(isOwnArp && frames[0] === first ? this.singles.whole(first) : this.singles.ifLost(frames));
+      return;
+    }
     const path = pathThrough(first);
     for (const leg of legs) {
       if (packet.legKeys.includes(leg.key)) continue;
@@ -129,10 +148,6 @@ export class PathFrames {
     return { ...frame, sighting: { ...sighting, data } };
   }
 }
-
-/** Reports whether a frame shows a flooded copy that nobody wanted. */
-const isStray = (frame: IndexedFrame, path: readonly IndexedFrame[]): boolean =>
-  !path.includes(frame) && endsHarmlessly(frame.sighting.trace!);
 
 /** Returns the frames of a leg that `shown` stands for. The first piece also gets those that are related to none. */
 function coveredBy(shown: LegFrame, pieces: readonly LegFrame[], path: readonly IndexedFrame[]): LegFrame[] {

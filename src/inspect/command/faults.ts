@@ -1,15 +1,10 @@
 /** Diagnoses a command from a traced capture of its packets, and from the state of the lab just after it. */
 
+import { isBackground } from "../../engine/trace/conversations.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { firstResult } from "../../util/first-result.ts";
-import { hidesFailure } from "../diagnosis/command-line.ts";
-import {
-  type Diagnoser,
-  isControlTraffic,
-  type Observed,
-  outcomeText,
-  stage,
-} from "../diagnosis/diagnoser.ts";
+import { callsControlPlane, hidesFailure } from "../diagnosis/command-line.ts";
+import { type Diagnoser, type Observed, outcomeText, stage } from "../diagnosis/diagnoser.ts";
 import { isLookup } from "../diagnosis/no-connection.ts";
 import { hasBackgroundClient, ownConnections, withUpstreams } from "../diagnosis/ownership.ts";
 import { MAX_CONNECTIONS, requestFaults } from "../diagnosis/request.ts";
@@ -52,7 +47,7 @@ export function serverErrorFaults(
 /** Returns the first connections of a command, and those of the proxies that it called. Lookups are left out. */
 export function commandConnections({ lab, observed }: Diagnoser, command: FinishedCommand): Observed[] {
   const started = withStrayReplies(observed).filter(
-    (one) => startedDuring(one, command) && !isControlTraffic(lab, one.connection) && !isLookup(lab, one),
+    (one) => startedDuring(one, command) && !isBackground(one.connection) && !isLookup(lab, one),
   );
   return withUpstreams(lab, ownConnections(lab, started, command), started).slice(0, MAX_CONNECTIONS);
 }
@@ -83,14 +78,11 @@ export function commandFaults(diagnoserOf: () => Diagnoser, command: FinishedCom
   if (result.status === 0 && text !== "" && !hidesFailure(text, command.clients)) return [];
   const diagnoser = diagnoserOf();
   const { lab } = diagnoser;
-  const usesControlPort = lab.orchestrators.controlPorts.some(
-    ({ port, usedBy }) => usedBy?.test(text) || new RegExp(`\\b${port}\\b`).test(text),
-  );
   const isOwn = ({ connection }: Observed) => connection.at.machine === machine;
+  // A join also fails if the daemon cannot open its session afterwards.
+  const isAwaited = callsControlPlane(lab, text);
   const during = withStrayReplies(diagnoser.observed).filter(
-    (one) =>
-      startedDuring(one, command) &&
-      (!isControlTraffic(lab, one.connection) || (usesControlPort && isOwn(one))),
+    (one) => startedDuring(one, command) && (!isBackground(one.connection) || (isAwaited && isOwn(one))),
   );
   // A TCP connection without a SYN is older than the command.
   const isNew = ({ packets: [{ summary }] }: Observed) => summary.tcp === undefined || isSyn(summary);

@@ -6,6 +6,7 @@
 
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
+import { isBackground } from "../../engine/trace/conversations.ts";
 import { ip6IsLinkLocal, parseIp } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ICMPV6 } from "../../engine/wire/ipv4.ts";
 import { mayListenOn, portGuesses } from "../../host/images/guessed-ports.ts";
@@ -20,7 +21,7 @@ import { DNS_PORT } from "../causes/dns.ts";
 import { repeatLostCalls } from "../causes/tunnel-call.ts";
 import { uplinkDoubt } from "../causes/uplink.ts";
 import { clientsOf, namesClient, sendsDatagrams } from "../diagnosis/command-line.ts";
-import { Diagnoser, isControlTraffic, unroutedFault } from "../diagnosis/diagnoser.ts";
+import { Diagnoser, unroutedFault } from "../diagnosis/diagnoser.ts";
 import { isOneWayUdp } from "../diagnosis/udp-replies.ts";
 import type { Connection } from "../failure/connections.ts";
 import { type Fault, type FinishedCommand, failedSetUp, fault, isKnown } from "../failure/failure.ts";
@@ -255,7 +256,7 @@ export class Observation {
     const diagnoser = this.diagnoser();
     return diagnoser.observed
       .filter(({ connection }) => machine === undefined || connection.at.machine === machine)
-      .filter(({ connection }) => !isControlTraffic(this.lab, connection))
+      .filter(({ connection }) => !isBackground(connection))
       .map((observed) => diagnoser.trailOf(observed));
   }
 

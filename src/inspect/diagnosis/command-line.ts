@@ -19,9 +19,12 @@ export const ranClient = (result: ShellResult): boolean => clientsOf(result).len
 export const namesClient = (text: string): boolean =>
   plannedInText(text).some((program) => roleOf(program) === "client");
 
-/** Reports whether a command line names a network client, or connects to a control plane as a node that joins does. */
-export const isRequest = ({ orchestrators }: Lab, text: string): boolean =>
-  namesClient(text) || orchestrators.controlPorts.some(({ usedBy }) => usedBy?.test(text));
+/** Reports whether a command line connects to a control plane, as a node that joins does. */
+export const callsControlPlane = ({ orchestrators }: Lab, text: string): boolean =>
+  orchestrators.controlPorts.some(({ usedBy }) => usedBy?.test(text));
+
+export const isRequest = (lab: Lab, text: string): boolean =>
+  namesClient(text) || callsControlPlane(lab, text);
 
 const isNetcat = ({ name }: Invocation): boolean => ["nc", "ncat", "netcat"].includes(name);
 

@@ -8,34 +8,26 @@ import { hopsOf } from "../../engine/trace/hops.ts";
 import { endText, innermostIp, quotedIp } from "../../engine/trace/inner-packet.ts";
 import { interfaceLabel, type PacketDrop, type PacketFate } from "../../engine/trace/packet-fate.ts";
 import type { PacketPath, Stop } from "../../engine/trace/packet-paths.ts";
-import { ipHeaderLen } from "../../engine/wire/inet.ts";
-import { TCP_RST, TCP_SYN, tcpDport, tcpSport } from "../../engine/wire/tcp.ts";
+import { TCP_RST, TCP_SYN } from "../../engine/wire/tcp.ts";
 import type { Lab, LabSpec } from "../../lab/lab.ts";
 import { hasAddress } from "../../lab/network/underlay.ts";
 import { placeText } from "../../util/place-text.ts";
 import { plural } from "../../util/plural.ts";
 import { connectionsOf, hasFlag, isIcmpError, isSyn } from "../failure/connections.ts";
 import { hasUnexpectedSource, type MarkedPacket, wasLost } from "../failure/outcome.ts";
-import { isControlTraffic, type Observed, observe } from "./diagnoser.ts";
+import { type Observed, observe } from "./diagnoser.ts";
 
 /**
  * Reports whether a packet can change the outcome of a TCP connection. Most packets are data and ACKs that arrived at
  * the first attempt, and following those would take most of the time.
  */
-function isDecisive(
-  { orchestrators }: Lab,
-  recorder: Recorder,
-  frame: number,
-  { end, copy }: PacketFate,
-): boolean {
+function isDecisive(recorder: Recorder, frame: number, { end, copy }: PacketFate): boolean {
+  if (copy.origin.daemon !== null) return false;
   const view = viewOf(recorder.frameBytes(frame));
   const ip = innermostIp(view, recorder.frameLinkType(frame));
   if (ip < 0) return false;
   const flags = tcpFlagsAt(view, ip);
   if (flags === 0) return quotedIp(view, ip) >= 0;
-  const tcp = ip + ipHeaderLen(view, ip);
-  if (orchestrators.isControlPort(tcpSport(view, tcp)) || orchestrators.isControlPort(tcpDport(view, tcp)))
-    return false;
   return (
     (flags & (TCP_SYN | TCP_RST)) !== 0 ||
     end !== null ||
@@ -43,10 +35,10 @@ function isDecisive(
   );
 }
 
-/** Returns the TCP connections that were opened during a traced capture, except control traffic, in the order of their SYNs. */
+/** Returns the TCP connections that were opened during a traced capture, except background traffic, in the order of their SYNs. */
 export function tcpConnections(lab: Lab, recorder: Recorder): Observed[] {
-  return connectionsOf(recorder, [], (frame, fate) => isDecisive(lab, recorder, frame, fate))
-    .filter((connection) => isSyn(connection.packets[0].summary) && !isControlTraffic(lab, connection))
+  return connectionsOf(recorder, [], (frame, fate) => isDecisive(recorder, frame, fate))
+    .filter((connection) => isSyn(connection.packets[0].summary))
     .map((connection) => observe(lab, recorder, connection));
 }
 

@@ -35,6 +35,8 @@ export interface ProbePacket {
   readonly address: number;
   /** An int32 address of the sender. Default: that of the route. */
   readonly source?: number | undefined;
+  /** The `Skb.daemon` of a probe that nobody has asked for. */
+  readonly daemon?: string;
   /** IPPROTO_* */
   readonly proto: number;
   /** Destination port, or 0 for ESP. */
@@ -147,6 +149,7 @@ export function sendProbe(probe: ProbePacket, number: number): SysError | null {
   const { kernel } = probe.from;
   kernel.enter();
   const sock = new RawSock(probe.from, probe.proto);
+  sock.daemon = probe.daemon ?? null;
   try {
     const { source, dst } = skRouteOutput(sock, probe.address);
     const packet = packetOf(probe, probe.source ?? source, number);

@@ -332,7 +332,9 @@ export function probeControlPorts(lab: Lab): void {
       diagnosesOf(lab)
         .find((one) => one.kind === kind)
         ?.controlPaths?.(nodes) ?? [];
-    const probes = paths.map((path): Probe => ({ ...path, passes: ({ ns }) => ns === path.to }));
+    const probes = paths.map(
+      (path): Probe => ({ ...path, daemon: "meshwire's diagnosis", passes: ({ ns }) => ns === path.to }),
+    );
     sendProbes(lab, probes);
   }
 }

@@ -3,6 +3,7 @@
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
 import { asciiBytes } from "../../host/ascii.ts";
+import { asBackground } from "../../host/background.ts";
 import { readResponse } from "../../host/http/client.ts";
 import { portGuesses } from "../../host/images/guessed-ports.ts";
 import { type Coroutine, type Process, sleep } from "../../host/process.ts";
@@ -113,7 +114,9 @@ export class Prober {
 
   private spawn(kind: ProbeKind): void {
     const { machine } = this.target.main;
-    this.workers.push(machine.spawn("kubelet", machine.hostNs, (process) => this.work(process, kind)));
+    this.workers.push(
+      asBackground(machine.spawn("kubelet", machine.hostNs, (process) => this.work(process, kind))),
+    );
   }
 
   private *work(process: Process, kind: ProbeKind): Coroutine<number> {

@@ -1,6 +1,7 @@
 /** The connections of kubelet and kube-proxy to the API server, with the timers of client-go. */
 
 import { MS, SEC } from "../../engine/sim/sim.ts";
+import { asBackground } from "../../host/background.ts";
 import { type Coroutine, type Process, sleep } from "../../host/process.ts";
 import { SIGNALS } from "../../host/signals.ts";
 import type { Prng } from "../../util/prng.ts";
@@ -54,6 +55,7 @@ export class ApiClient {
     this.process = node.machine.spawn(name, node.machine.hostNs, (process) =>
       this.run(process, members, prng),
     );
+    asBackground(this.process);
   }
 
   get hasExited(): boolean {

@@ -1,6 +1,7 @@
 /** One member of the control plane, from its boot until it loses power: an API server, and heartbeats in place of etcd. */
 
 import { MS, SEC } from "../../engine/sim/sim.ts";
+import { asBackground } from "../../host/background.ts";
 import { Workers } from "../../host/http/workers.ts";
 import { type Coroutine, type Process, sleep } from "../../host/process.ts";
 import { GO_BACKLOG, listenTcp } from "../../host/socket.ts";
@@ -38,7 +39,9 @@ export class Member {
     if (members.length > 1) this.listen("etcd", PEER_PORT, (channel) => this.servePeer(channel));
     for (const peer of members.filter((other) => other !== node)) {
       this.heard.set(peer.name, -Infinity);
-      node.machine.spawn("etcd", node.machine.hostNs, (process) => this.callPeer(process, peer));
+      asBackground(
+        node.machine.spawn("etcd", node.machine.hostNs, (process) => this.callPeer(process, peer)),
+      );
     }
   }
 

@@ -91,16 +91,12 @@ function RunReport({ report }: { report: Report }) {
   );
 }
 
-/** Returns the first failed request of a capture, or else its first request. */
+/** Returns the first failed request of a capture, or else its first request after the joins of the nodes. */
 export const firstRequest = (view: CaptureView) => {
   const { connections } = view.data;
   const failed = connections.findIndex(({ isBackground, keyPacket }) => !isBackground && keyPacket >= 0);
-  return failed >= 0
-    ? failed
-    : Math.max(
-        0,
-        connections.findIndex(({ isBackground }) => !isBackground),
-      );
+  const own = connections.findIndex(({ isBackground, isControl }) => !isBackground && !isControl);
+  return [failed, own, connections.findIndex(({ isBackground }) => !isBackground)].find((at) => at >= 0) ?? 0;
 };
 
 export function useArrowKeys(

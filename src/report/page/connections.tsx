@@ -145,7 +145,7 @@ function Filters({
           checked={filter.background}
           onChange={(event) => set({ background: event.currentTarget.checked })}
         />
-        Show background traffic (Docker control plane, ARP)
+        Show background traffic (daemons, ARP)
       </label>
     </form>
   );

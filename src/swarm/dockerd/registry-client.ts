@@ -15,6 +15,7 @@ import {
   decodeDns,
   encodeDns,
 } from "../../engine/wire/dns.ts";
+import { callingDaemon } from "../../host/background.ts";
 import { openQuerySocket } from "../../host/dns/resolver.ts";
 import type { Coroutine } from "../../host/process.ts";
 import { closeSocket, recvUdp } from "../../host/socket.ts";
@@ -56,17 +57,22 @@ export class RegistryClient {
   }
 
   private *lookUp(name: string): Coroutine<void> {
-    const threads = (["AAAA", "A"] as const).map((type) => this.daemon.go(() => this.query(name, type)));
+    const { machine } = this.daemon;
+    // Without a name server, the machine refuses its own query. Most labs have none, and need no registry.
+    const isOfCommand = callingDaemon(machine) === null && machine.nameservers.length > 0;
+    const threads = (["AAAA", "A"] as const).map((type) =>
+      this.daemon.go(() => this.query(name, type, isOfCommand)),
+    );
     for (const thread of threads) while (thread.exitStatus === null) yield { queues: [thread.exited] };
   }
 
-  private *query(name: string, type: QuestionType): Coroutine<void> {
+  private *query(name: string, type: QuestionType, isOfCommand: boolean): Coroutine<void> {
     const configured = this.daemon.machine.nameservers;
     const servers = configured.length > 0 ? configured : [LOOPBACK];
     for (let attempt = 0; attempt < ATTEMPTS; attempt++)
       for (const server of servers) {
         yield* this.waitForTurn(type, attempt === 0 && type === "A" ? A_QUERY_DELAY_NS : 0);
-        if (yield* this.exchange(server, name, type)) return;
+        if (yield* this.exchange(server, name, type, isOfCommand)) return;
       }
   }
 
@@ -80,10 +86,16 @@ export class RegistryClient {
   }
 
   /** Sends one query to one server. Returns false if no response arrives. */
-  private *exchange(server: number, name: string, type: QuestionType): Coroutine<boolean> {
+  private *exchange(
+    server: number,
+    name: string,
+    type: QuestionType,
+    isOfCommand: boolean,
+  ): Coroutine<boolean> {
     const { process } = this.daemon;
     const { sim } = process.machine.kernel;
     const sk = openQuerySocket(process);
+    if (isOfCommand) sk.daemon = null;
     try {
       sk.connect(server, DNS_PORT);
       const id = process.machine.queryId(this.prng);

@@ -5,6 +5,7 @@
 
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import { formatRfc3339, wallTimeAt } from "../../engine/sim/wall-clock.ts";
+import { asBackground } from "../../host/background.ts";
 import type { Machine } from "../../host/machine.ts";
 import { type Coroutine, Process, waitFor } from "../../host/process.ts";
 import { after } from "../../host/timers.ts";
@@ -50,12 +51,13 @@ export class Daemon {
     this.process = machine.spawn(COMM, machine.hostNs, function* () {
       for (;;) yield* waitFor(forever);
     });
+    asBackground(this.process);
   }
 
   /** Starts a coroutine. An uncaught SysError terminates only that coroutine. */
   go(routine: () => Coroutine<void>): Process {
     const { machine, process } = this;
-    const thread = new Process(machine, process.pid, process.ns, COMM);
+    const thread = asBackground(new Process(machine, process.pid, process.ns, COMM));
     this.threads.add(thread);
     thread.start(() => this.threadMain(thread, routine));
     return thread;

@@ -121,7 +121,7 @@ class Arping {
     this.sentNs = dev.ns.kernel.sim.now;
     this.sent++;
     dev.ns.kernel.enter();
-    arpSend(dev, op, this.target, this.source, BROADCAST_HI, BROADCAST_LO, ...tha);
+    arpSend(dev, op, this.target, this.source, BROADCAST_HI, BROADCAST_LO, ...tha, null);
     dev.ns.kernel.leave();
   }
 

@@ -84,6 +84,11 @@ function summaries(gateway: string | undefined, lines: readonly string[], flowCa
   return readCapture(capture.pathPcapng(), "c").frames.map(({ comment }) => comment.split("\n")[0]);
 }
 
+test("a gateway's preset names its clamp", () => {
+  const jumbo = ["a$ ip route replace default via 10.1.0.1 advmss 8960"];
+  expect(summaries("nat: aws-nat", jumbo)[0]).toMatch(/^gw: MSS 8960 -> 8460, SNAT/);
+});
+
 test("cached flows have the same steps", () => {
   const rules = [mangle("-j DSCP --set-dscp 46"), mangle("-j TTL --ttl-set 9")];
   const cached = summaries(undefined, rules);

@@ -105,6 +105,45 @@ test("an idle IPsec tunnel has keepalives, but no path", () => {
   expect(path).toEqual([]);
 });
 
+const NAT = { target: "203.0.113.2" };
+const COLD = "lab$ wait 10m";
+
+test.each<[string, Sites, string[], RegExp]>([
+  [
+    "a handshake",
+    hostVpn("wireguard", { keepalive: 0 }),
+    [COLD, "b$ iptables -I INPUT -p udp -j DROP"],
+    /^Waiting at a.host.vpn: WireGuard.*\nDropped at b\S+ by filter INPUT #1/,
+  ],
+  [
+    "a handshake in its sender",
+    hostVpn("wireguard", { keepalive: 0 }),
+    [COLD, "b$ iptables -I OUTPUT -p udp -j DROP"],
+    /^Dropped at b\S+ by filter OUTPUT #1/m,
+  ],
+  [
+    "ARP in a tunnel",
+    vxlan(),
+    ["a$ ip neigh flush dev vx", "ge$ iptables -I FORWARD -j DROP"],
+    /^Dropped at ge\S+ by filter FORWARD #1.*\nWaiting at a.host.vx: no ARP reply/m,
+  ],
+  [
+    "a SYN before its first interface",
+    NAT,
+    ["a$ iptables -I OUTPUT -j DROP"],
+    /^Dropped at a.host.eth0 by filter OUTPUT #1/,
+  ],
+  [
+    "an ICMP error, on the packet that caused it",
+    NAT,
+    ["gw$ iptables -I FORWARD -j REJECT; iptables -I OUTPUT -j DROP"],
+    /^Dropped at gw.*; its ICMP error was dropped at gw\S+ by filter OUTPUT #1 DROP.*$/,
+  ],
+])("the file has the drop of %s", (_, sites, faults, summaries) => {
+  const { path } = captured(sites, [...faults, `a$ curl -m 0.5 ${sites.target}`]);
+  expect(path.map(({ summary }) => summary).join("\n")).toMatch(summaries);
+});
+
 test("a capture of the WAN alone shows the cleartext of WireGuard", () => {
   const { syns } = captured(hostVpn("wireguard"), [
     "lab$ capture stop",

@@ -71,7 +71,7 @@ test.each([
   live.shell("a", "curl b:81");
   expect(targetsOf(observation.ownTrails(command)())).toEqual([target]);
   expect(observation.ownTrails({ ...command, machine: "lab" })()).toEqual([]);
-  expect(targetsOf(observation.trailsFrom("b"))).toEqual(["10.1.0.10:80"]);
+  expect(targetsOf(observation.trailsFrom("b"))).toEqual(["10.1.0.10:80", "10.1.0.10:7946"]);
   expect(targetsOf(observation.trailsFrom())).toEqual(expect.arrayContaining([target, "10.1.0.10:80"]));
 });
 

@@ -24,6 +24,9 @@ const withClient = (command: FinishedCommand, fields: Partial<ProgramRun>): Fini
   clients: [{ ...command.clients[0], ...fields }],
 });
 const diagnoser = captured(live, curl("b"), curl("10.1.0.10:81"), curl("b:2377"), curl("a:7946", "b"));
+// The last two stand for the connections of a daemon.
+for (const { packets } of diagnoser.observed.slice(2))
+  for (const { path } of packets) path.trace.origin.daemon = "dockerd";
 const REQUEST = { ...finished("curl -so /dev/null b"), startNs: 0 };
 const FAILED = { ...finished("false"), startNs: 0 };
 type(live, "a$ ip netns add h; (ping -i 999 127.0.0.1; true) & sleep 1");
@@ -55,9 +58,8 @@ test.each([
 
 test.each([
   ["docker swarm join b", true],
-  ["nc -z b 2377", true],
-  ["echo 23770", false],
-])("`%s` may fail at a control port: %s", (text, expected) => {
+  ["echo 2377", false],
+])("`%s` may fail with its daemon's connection: %s", (text, expected) => {
   expect(commandFaults(() => diagnoser, { ...FAILED, text }).map(causeText)).toEqual([
     "no-listener on a",
     ...(expected ? ["no-listener on b"] : []),

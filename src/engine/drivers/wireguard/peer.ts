@@ -3,7 +3,8 @@
 import { DROP } from "../../core/drop-reason.ts";
 import { applyLazyCipher, type LazyCipher } from "../../core/flow-cache/lazy-encap.ts";
 import type { Skb } from "../../core/skb.ts";
-import { TRACE_WIREGUARD_OUT } from "../../core/trace.ts";
+import { KERNEL } from "../../core/skb.ts";
+import { TRACE_HANDSHAKE_WAIT, TRACE_WIREGUARD_OUT } from "../../core/trace.ts";
 import { HANDSHAKE_WORK, SEC } from "../../sim/sim.ts";
 import { Timer } from "../../sim/timer.ts";
 import { EPOCH_SECONDS } from "../../sim/wall-clock.ts";
@@ -124,6 +125,7 @@ export class WgPeer {
       this.staged.shift()!.drop(DROP.WIREGUARD_NO_SESSION);
       this.wg.dev.txDropped++;
     }
+    if (skb.trace !== null) skb.trace.add(TRACE_HANDSHAKE_WAIT, 0, 0, null);
     this.staged.push(skb);
     this.sendStaged();
   }
@@ -187,12 +189,17 @@ export class WgPeer {
     }
     this.clearPending();
     this.handshake = { pending: created.pending, index };
-    this.sendHandshake(created.message, keysForCaptures(wg.sim.keys, { own, peer, ephemeral }));
+    const isAwaited = this.staged.some(({ length, daemon }) => length > 0 && daemon === null);
+    this.sendHandshake(
+      created.message,
+      isAwaited ? null : KERNEL,
+      keysForCaptures(wg.sim.keys, { own, peer, ephemeral }),
+    );
     this.arm(this.retransmitHandshake, REKEY_TIMEOUT_NS + this.jitter());
   }
 
   /** Responds to the peer's handshake initiation. */
-  respond(handshake: PendingHandshake): void {
+  respond(handshake: PendingHandshake, daemon: string | null): void {
     const { wg } = this;
     this.lastSentHandshakeNs = wg.sim.now;
     const index = wg.newIndex(this);
@@ -205,7 +212,7 @@ export class WgPeer {
     }
     const kept = this.forCaptures(handshake.initiation, created.message, peer, ephemeral);
     this.beginSession({ ...created.keys, handshake: kept }, index, false);
-    this.sendHandshake(created.message);
+    this.sendHandshake(created.message, daemon);
   }
 
   /** Processes the peer's handshake response. Returns false if it does not match the pending initiation. */
@@ -286,6 +293,7 @@ export class WgPeer {
   private sendData(keypair: Keypair<WgPeer>, skb: Skb): boolean {
     applyLazyCipher(skb);
     const length = skb.length;
+    if (length === 0) skb.daemon = KERNEL;
     // A capture of this device already has the cleartext.
     if (skb.trace !== null && length > 0 && (this.wg.dev.tap === null || skb.pool.tracers > 1))
       skb.trace.keepCleartext(skb.bytes.subarray(skb.data, skb.tail));
@@ -303,10 +311,12 @@ export class WgPeer {
     return this.send(skb, tos, keypair, keypair.keys.handshake ?? null);
   }
 
-  private sendHandshake(message: Uint8Array, keys: HandshakeKeys | null = null): void {
+  private sendHandshake(message: Uint8Array, daemon: string | null, keys: HandshakeKeys | null = null): void {
     this.restartPersistentKeepalive();
     this.keepalive.cancel();
-    this.send(this.wg.dev.ns.kernel.pool.from(message), HANDSHAKE_TOS, null, keys);
+    const skb = this.wg.dev.ns.kernel.pool.from(message);
+    skb.daemon = daemon;
+    this.send(skb, HANDSHAKE_TOS, null, keys);
   }
 
   private send(

@@ -91,7 +91,7 @@ function handleInitiation(wg: WgDevice, skb: Skb, message: Uint8Array): WgPeer |
   peer.latestTimestamp.set(timestamp);
   peer.lastInitiationNs = now;
   roam(peer, skb);
-  peer.respond(pending);
+  peer.respond(pending, skb.daemon);
   return peer;
 }
 

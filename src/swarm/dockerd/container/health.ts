@@ -2,6 +2,7 @@
 
 import { MIB } from "../../../engine/core/snmp.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
+import { asBackground } from "../../../host/background.ts";
 import { ContainerLog } from "../../../host/container/container-log.ts";
 import { type ImageSpec, startsServer } from "../../../host/images/image-spec.ts";
 import { type Coroutine, type Program, sleep, waitFor } from "../../../host/process.ts";
@@ -146,7 +147,7 @@ function* runTest(
     container.ns!,
     passIfNotModelled(fabric.runCommand(machine, container, argv, { log })),
   );
-  container.pids.join(process);
+  container.pids.join(asBackground(process, "a health check"));
   const limitNs = timeoutNs || TIMEOUT_NS;
   while (process.exitStatus === null && sim.now < startNs + limitNs)
     yield* waitFor(process.exited, startNs + limitNs - sim.now);

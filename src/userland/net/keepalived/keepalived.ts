@@ -3,6 +3,7 @@
 import type { RtnlListener } from "../../../engine/core/rtnl-notify.ts";
 import { SYNC_ROLES } from "../../../engine/ctl/ipvs-sync.ts";
 import { WaitQueue } from "../../../engine/sim/wait-queue.ts";
+import { asBackground } from "../../../host/background.ts";
 import { type Coroutine, KilledError, type Process } from "../../../host/process.ts";
 import type { ProgramEvent } from "../../../host/program-event.ts";
 import { openRaw } from "../../../host/socket.ts";
@@ -80,7 +81,11 @@ class Daemon implements InstanceHost {
     // Woken when an interface, an address or the result of a script changes.
     const changed = new WaitQueue();
     const { ns } = process;
-    const instances = configs.map((config) => new VrrpInstance(config, openRaw(process, IPPROTO_VRRP), this));
+    const instances = configs.map((config) => {
+      const sk = openRaw(process, IPPROTO_VRRP);
+      sk.daemon = NAME;
+      return new VrrpInstance(config, sk, this);
+    });
     const run = (command: string): Coroutine<number> => this.runScript(command);
     const watchers = instances.flatMap(({ scripts }) =>
       scripts.map((script) => this.fork(script.watch(run, () => changed.wake()))),
@@ -146,13 +151,16 @@ class Daemon implements InstanceHost {
           const report = (isUp: boolean): void => service.report(server, check, isUp);
           const checker = machine.spawn(NAME, ns, (self) => watchServer(self, check, delayNs, report));
           checker.partOf = this.process;
-          checkers.push(checker);
+          checkers.push(asBackground(checker));
         }
     return checkers;
   }
 
   private fork(routine: Coroutine<number>): Process {
-    return this.process.machine.spawn("sh", this.process.ns, () => routine);
+    return asBackground(
+      this.process.machine.spawn("sh", this.process.ns, () => routine),
+      NAME,
+    );
   }
 
   /** Runs a command and returns its exit status. One that is not modelled fails, with a note. */

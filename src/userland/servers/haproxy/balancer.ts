@@ -3,6 +3,7 @@
 import { WaitQueue } from "../../../engine/sim/wait-queue.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { formatIpPort, type IpAddr, ip6Word, isIp6 } from "../../../engine/wire/ip-address.ts";
+import { asBackground } from "../../../host/background.ts";
 import { Workers } from "../../../host/http/workers.ts";
 import { type Coroutine, type Process, sleep, waitFor } from "../../../host/process.ts";
 import { SIGNALS } from "../../../host/signals.ts";
@@ -121,7 +122,9 @@ export class Balancer {
     );
     const stepNs = Math.min(...checked.map(({ server }) => server.check!.intervalNs)) / checked.length;
     return checked.map(({ pool, server }, i) =>
-      this.workers.start(process, (self) => this.checkHealth(self, pool, server, Math.round(i * stepNs))),
+      this.workers.start(process, (self) =>
+        this.checkHealth(asBackground(self), pool, server, Math.round(i * stepNs)),
+      ),
     );
   }
 
