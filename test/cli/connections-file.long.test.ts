@@ -26,11 +26,12 @@ machines:
   n2: { east: 10.2.0.10, docker: true, offloads: true }
 ---
 \`\`\`console
-lab$ capture start control
 n1$ docker swarm init
 n1$ docker swarm join-token -q worker
 <token>
 n2$ docker swarm join --token <token> 10.1.0.10:2377
+lab$ wait 1s
+lab$ capture start control
 n1$ docker service create -d --name web -p 8080:80 --constraint node.hostname==n2 whoami
 lab$ wait 20s
 lab$ capture stop
