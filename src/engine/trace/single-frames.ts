@@ -2,6 +2,7 @@
  * Makes the frames of `path.pcapng` that stand for a whole packet instead of a leg. Most show a drop: the drop that stops
  * a request can hit a handshake, ARP or a daemon's packet, and can come before the first interface.
  */
+
 import { DROP } from "../core/drop-reason.ts";
 import { PACKET_OUTGOING } from "../core/skb.ts";
 import type { PacketTrace } from "../core/trace.ts";
@@ -12,7 +13,8 @@ import { withLinkHeader } from "../pcap/link-header.ts";
 import { type IndexedFrame, recordsOf, type Sighting } from "../pcap/packet-index.ts";
 import type { PlacedPacket } from "../pcap/recorder.ts";
 import { ETH_HLEN } from "../wire/ethernet.ts";
-import { ipTotLen } from "../wire/inet.ts";
+import { isNdiscType, NDISC_ROUTER_SOLICITATION } from "../wire/icmpv6.ts";
+import { ipSaddr, ipTotLen } from "../wire/inet.ts";
 import { TCP_ACK, TCP_SYN } from "../wire/tcp.ts";
 import type { ViewedCapture } from "./client-view.ts";
 import { traceLines, traceText } from "./comment.ts";
@@ -23,7 +25,7 @@ import { stepComments, type WrittenComment } from "./frame-comment.ts";
 import { isDiscard, tcpFlagsAt } from "./frame-fate.ts";
 import { isStray, leadsTo, pathThrough } from "./frame-path.ts";
 import { arrivalText, changesAlong, stepsAlong, waitText } from "./hop-comments.ts";
-import { conversationKey, endpointsAt, innermostIp } from "./inner-packet.ts";
+import { arpEndpoints, conversationKey, endpointsAt, icmpv6TypeAt, innermostIp } from "./inner-packet.ts";
 import type { MergedWriter } from "./merge.ts";
 import { dropOfCopy, type Place } from "./packet-fate.ts";
 
@@ -93,7 +95,7 @@ export class SingleFrames {
     const lines = traceLines(trace.records);
     const loss = lossOf(lines, null, false);
     const outcome = lossText(loss) || waitText(trace, at);
-    if (this.isRepeat(sighting, outcome)) return null;
+    if (this.isNeedless(sighting, outcome)) return null;
     const repeat = isRetransmission(trace) ? "Retransmission" : "";
     const summary = [outcome, repeat, senderText(trace)].reduce(joined);
     return {
@@ -108,7 +110,11 @@ export class SingleFrames {
     if (drop === undefined) return kindOf(last) === "neighbour-wait";
     const { bytes } = frame.sighting.data;
     const at = this.capture.recorder.interfaces[frame.sighting.interfaceId];
-    const flags = tcpFlagsAt(viewOf(bytes), innermostIp(viewOf(bytes), at.linkType));
+    const view = viewOf(bytes);
+    const ip = innermostIp(view, at.linkType);
+    // Neighbour discovery also reaches the containers without IPv6.
+    if (drop.reason === DROP.IPV6_DISABLED && ip >= 0 && isNdiscType(icmpv6TypeAt(view, ip))) return false;
+    const flags = tcpFlagsAt(view, ip);
     // The sender of a probe has no socket for the SYN-ACK.
     return (
       !isDiscard(recordsOf(frame), bytes, at) && !(drop.reason === DROP.NO_SOCKET && (flags & TCP_ACK) !== 0)
@@ -119,18 +125,19 @@ export class SingleFrames {
     const { capture } = this;
     const hops = { frames, comments: frames.map((_, i) => this.merged.comments.ofHop(frames, i)) };
     const outcome = lossText(hops.comments.at(-1)!.loss) || arrivalText(capture, frames.at(-1)!);
-    if (this.isRepeat(frames[0].sighting, outcome)) return null;
+    if (this.isNeedless(frames[0].sighting, outcome)) return null;
     const summary = [outcome, changesAlong(capture, hops), senderText(frames[0].sighting.trace!)].reduce(
       joined,
     );
     return { frame: frames[0], comment: this.written([summary, ...stepsAlong(capture, hops)]) };
   }
 
-  /** Daemons retry throughout an outage, which would bury the requests. A new flow or a new kind of drop is no repeat. */
-  private isRepeat({ trace, data, interfaceId }: Sighting, outcome: string): boolean {
+  /** Daemons retry throughout an outage, which would bury the requests. Only a new flow or a new kind of drop is needed. */
+  private isNeedless({ trace, data, interfaceId }: Sighting, outcome: string): boolean {
     if (trace!.origin.daemon === null) return false;
     const view = viewOf(data.bytes);
     const ip = innermostIp(view, this.capture.recorder.interfaces[interfaceId].linkType);
+    if (isAnnouncement(view, ip)) return true;
     const flow = ip < 0 ? outcome : conversationKey(endpointsAt(view, ip));
     if (this.shown.has(flow) && this.shown.has(outcome)) return true;
     if (this.shown.size >= MAX_SHOWN) this.shown.clear();
@@ -149,6 +156,13 @@ export class SingleFrames {
     const own = recorder.interfaces.findIndex((one) => isNear(one) && one.name === name);
     return own < 0 && hasAllInterfaces ? recorder.interfaces.findIndex(isNear) : own;
   }
+}
+
+/** Reports whether a frame is one that a new interface sends unasked. No packet waits for its answer. */
+function isAnnouncement(view: DataView, ip: number): boolean {
+  if (ip >= 0) return ipSaddr(view, ip) === 0 || icmpv6TypeAt(view, ip) === NDISC_ROUTER_SOLICITATION;
+  const arp = arpEndpoints(view);
+  return arp !== null && arp.saddr === arp.daddr;
 }
 
 const isRetransmission = ({ records }: PacketTrace): boolean => eventsOf(records, "retransmit").length > 0;

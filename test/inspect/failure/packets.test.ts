@@ -153,9 +153,9 @@ test.each<[string, MarkedPacket[]]>([
   );
 });
 
-test("the summaries leave out control traffic", () => {
+test("the summaries include a command's connection to a control port", () => {
   const { recorder } = failureOf(live, "a$ nc -z b 7946; nc -z b 81");
-  expect(tcpConnections(live.lab, recorder).map(({ connection }) => connection.dport)).toEqual([81]);
+  expect(tcpConnections(live.lab, recorder).map(({ connection }) => connection.dport)).toEqual([7946, 81]);
 });
 
 test.each<[Partial<PacketDrop>, string]>([
