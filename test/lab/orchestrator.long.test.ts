@@ -17,7 +17,7 @@ test("lab files, reboots, the map, completion, `check` and `explain` use a secon
     note: "container from image whoami",
     completion: ["TOY-SERVICES "],
     // Its control traffic is not a request.
-    requests: [81],
+    requests: [6443, 81],
     check: {
       nodes: ["n1", "n2"],
       findings: [],

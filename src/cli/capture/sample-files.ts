@@ -220,7 +220,10 @@ export function samplesText(written: readonly (readonly WrittenSample[])[]): str
   const lines = [
     `Captures in ${dirname(best.files.directory)}${others}:`,
     ...aligned(rows),
-    ...best.files.notes.map((note) => `Note: ${note}.`),
+    ...setUps
+      .flat()
+      .flatMap(({ files }) => files.notes)
+      .map((note) => `Note: ${note}.`),
   ];
   // The client's view lacks a lost reply that nothing follows.
   const needsAll = best.rank >= RANK.failure && best.files.merged !== null;

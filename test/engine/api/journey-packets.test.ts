@@ -152,7 +152,7 @@ test("a journey prints as in `trace`", () => {
   expect(text).toMatchInlineSnapshot(`
     "client 10.1.0.2:40000 -> 10.2.0.2:80  SYN
       client  route via 10.1.0.1 dev eth0
-      router  MASQUERADE 10.1.0.2 -> 10.2.0.1 (POSTROUTING 1), ttl 63
+      router  MSS 1460 -> 1360, MASQUERADE 10.1.0.2 -> 10.2.0.1 (POSTROUTING 1)
       server  arrived
       fate: arrived at server
     server 10.2.0.2:80 -> 10.2.0.1:40000  SYN ACK
@@ -165,7 +165,7 @@ test("a journey prints as in `trace`", () => {
 
 test("a journey from JSON has its steps, but no packets", () => {
   const stored = JSON.parse(JSON.stringify(clamped().journey));
-  expect(formatJourney(stored)).toContain("  router  MASQUERADE 10.1.0.2 -> 10.2.0.1\n");
+  expect(formatJourney(stored)).toContain("  router  MSS 1460 -> 1360, MASQUERADE 10.1.0.2 -> 10.2.0.1\n");
   expect(stored).toArriveAt("server", { dport: 80 });
   expect(() => expect(stored).not.toArriveAt("server", { mss: 1 })).toThrow("has no packets");
   expect(() => pcapngOf(stored)).toThrow("has no packets");
