@@ -33,3 +33,8 @@ export const stateLossCaption = (machine: string): Caption => ({
   text: `a connection that is dead after ${machine} has lost its state`,
   rank: RANK.weakness,
 });
+
+export const stallCaption = (machine: string): Caption => ({
+  text: `a connection that stalls after ${machine} has lost its state`,
+  rank: RANK.limit,
+});

@@ -143,10 +143,10 @@ export class Prober implements Endpoints {
     return probes.filter(isMissing);
   }
 
-  /** Sends a message and its reply, and returns the probes that lose one of them. */
-  exchange(probes: readonly Probe[], speaker: Side): Probe[] {
+  /** Sends a message and its reply, and returns the probes that lose one of them. `patienceNs` applies to TCP. */
+  exchange(probes: readonly Probe[], speaker: Side, patienceNs: number = PATIENCE_NS): Probe[] {
     // No application repeats a datagram for long, so a mapping that something else restores later does not count.
-    const limitNs = this.isUdp ? DATAGRAM_TRIES * (2 * this.flightNs + 100 * MS) : PATIENCE_NS;
+    const limitNs = this.isUdp ? DATAGRAM_TRIES * (2 * this.flightNs + 100 * MS) : patienceNs;
     const lost = this.deliver(probes, speaker, MESSAGE_BYTES, limitNs);
     return lost.length > 0 ? lost : this.deliver(probes, otherSide(speaker), MESSAGE_BYTES, limitNs);
   }

@@ -25,9 +25,12 @@ function hasStatefulRouter({ gateways, machines, orchestrators }: Lab): boolean 
   return gateways.size > 0 || others.some(({ hostNs }) => conntrackCount(hostNs) > 0);
 }
 
+/** Reports whether connections may share a tunnel whose outer flow has state on a router. */
+export const hasTrackedTunnel = (lab: Lab): boolean => hasSharedTunnel(lab) && hasStatefulRouter(lab);
+
 /** Heartbeats keep their own connections open, and any tunnel that they share with the probes. */
 function needsHeartbeats(lab: Lab, durationNs: number): boolean {
-  if (hasSharedTunnel(lab) && hasStatefulRouter(lab)) return true;
+  if (hasTrackedTunnel(lab)) return true;
   return [...entriesOf(lab, IPPROTO_TCP)]
     .filter(({ dst }) => lab.orchestrators.isControlPort(portOf(dst)))
     .some((entry) => Math.max(...entry.timeoutsSec()) * SEC <= durationNs);

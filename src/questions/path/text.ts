@@ -84,13 +84,21 @@ function transferText({ request, response, datagramBytes, lostAt, fragmentedBy }
 
 function lossText(machines: PathLimits["stateLoss"]): string {
   if (machines.length === 0) return "no machine in the middle keeps state";
-  const effectOf = ({ clientFirst, serverFirst }: (typeof machines)[number]): string => {
-    if (clientFirst === serverFirst) return clientFirst ? "is harmless" : "breaks open connections";
-    return `breaks connections whose ${clientFirst ? "server" : "client"} speaks next`;
+  const effectOf = ({ clientFirst, serverFirst, stallSeconds }: (typeof machines)[number]): string => {
+    const stall = stallSeconds && `for about ${stallSeconds} s`;
+    if (clientFirst && serverFirst) return stall ? `stalls open connections ${stall}` : "is harmless";
+    if (clientFirst === serverFirst) return "breaks open connections";
+    return `breaks connections whose ${clientFirst ? "server" : "client"} speaks next${stall ? `, and stalls the others ${stall}` : ""}`;
   };
   return groupBy(machines, effectOf)
     .map((group) => `on ${shortList(group.map(placeText))} ${effectOf(group[0])}`)
     .join("; ");
+}
+
+function briefLoss(machines: PathLimits["stateLoss"]): string {
+  if (machines.some(({ clientFirst, serverFirst }) => !clientFirst || !serverFirst)) return "breaks";
+  const longest = Math.max(0, ...machines.map(({ stallSeconds = 0 }) => stallSeconds));
+  return longest > 0 ? `stalls ${longest} s` : "harmless";
 }
 
 function transferCell(transfer: LargeTransfer): Cell {
@@ -122,7 +130,6 @@ function rowsIn(result: PathResult): [label: string, cell: Cell][] {
   if (path === null) return [];
   const isUdp = to.endsWith("/udp");
   const { clientAddress, idle, connections, rate, stateLoss } = path;
-  const isHarmless = stateLoss.every(({ clientFirst, serverFirst }) => clientFirst && serverFirst);
   const cells: Record<PathRow, Cell | null> = {
     largeTransfer: transferCell(path.largeTransfer),
     clientFirst: timeCell(idle.clientFirst, idle.examinedSeconds),
@@ -132,7 +139,7 @@ function rowsIn(result: PathResult): [label: string, cell: Cell][] {
     connections:
       connections === null ? NO_LIMIT : capacityCell(figure(connections.count), connections, result),
     rate: rate === null ? NO_LIMIT : capacityCell(`${figure(rate.perSecond)}/s`, rate, result),
-    stateLoss: detailed(isHarmless ? "harmless" : "breaks", lossText(stateLoss)),
+    stateLoss: detailed(briefLoss(stateLoss), lossText(stateLoss)),
   };
   return [
     ["Client address", detailed(clientAddress.kept ? "kept" : "lost", addressText(clientAddress))],

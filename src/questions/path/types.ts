@@ -97,6 +97,8 @@ export interface PathLimits {
     readonly netns?: string;
     readonly clientFirst: boolean;
     readonly serverFirst: boolean;
+    /** The longest wait of a connection that survived. Absent below one second. */
+    readonly stallSeconds?: number;
   }[];
   /** The rows whose experiments could not finish. Their values mean nothing, and `doubts` has the reason. */
   readonly undecided: readonly PathRow[];

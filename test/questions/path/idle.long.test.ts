@@ -66,6 +66,18 @@ test("a tunnel that only the server can open lasts for two keepalives and the NA
 });
 
 test.each([
+  [25, "80"],
+  [25, "53/udp"],
+  [100, "80"],
+])("with a keepalive of %i s, a loss of state only stalls a flow to port %s", (seconds, port) => {
+  const { prober, routes } = probed([], `10.99.0.2:${port}`, TUNNELLED.replace("off", `${seconds}s`));
+  const [loss] = checkStateLoss(prober, routes);
+  expect(loss).toMatchObject({ machine: "r", clientFirst: true, serverFirst: true });
+  expect(loss.stallSeconds).toBeGreaterThan(seconds / 3);
+  expect(loss.stallSeconds).toBeLessThan(2 * seconds);
+});
+
+test.each([
   [
     "destination",
     "10.9.0.1:80",

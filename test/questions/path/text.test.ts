@@ -206,11 +206,12 @@ test("UDP gets no advice on SO_KEEPALIVE, and a limit of one second half of it",
 });
 
 test.each([
-  [true, "harmless"],
-  [false, "breaks"],
-])("a column has its faults, and a loss of state that the server survives (%s) as %s", (serverFirst, brief) => {
+  [true, "harmless", {}],
+  [true, "stalls 27 s", { stallSeconds: 27 }],
+  [false, "breaks", { stallSeconds: 27 }],
+])("a column has its faults, and a loss of state that the server survives (%s) as %s", (serverFirst, brief, stall) => {
   const result = resultOf(
-    { stateLoss: [{ machine: "gw", clientFirst: true, serverFirst }] },
+    { stateLoss: [{ machine: "gw", clientFirst: true, serverFirst, ...stall }] },
     { faults: [{ ...FAULT, message: "Too large" }] },
   );
   const text = printed((output) => {
