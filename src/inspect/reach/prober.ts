@@ -476,8 +476,11 @@ export class Prober {
     const rcv = (skb: Skb, protocol: number): void => {
       const { data } = skb;
       skb.data = skb.netOff;
-      const sock = protocol === icmp ? null : (this.entry.listenerIn?.(ns) ?? listenerFor(ns, skb));
-      if (this.watcher.follows(skb) && isBareProbe(skb)) this.deliver(ns, skb, sock, protocol);
+      const isProbe = this.watcher.follows(skb) && isBareProbe(skb);
+      // An assumed server must not take the datagrams of a tunnel.
+      const assumed = isProbe ? this.entry.listenerIn?.(ns) : null;
+      const sock = protocol === icmp ? null : (assumed ?? listenerFor(ns, skb));
+      if (isProbe) this.deliver(ns, skb, sock, protocol);
       else if (
         protocol === IPPROTO_ICMPV6
           ? isNdiscType(icmpType(skb.view, data))

@@ -151,9 +151,10 @@ export function accessEffects(
   const admitted = compared.filter(({ was, is }) => was.isFiltered && is.isServed);
   return {
     harm: locked && `it cuts off SSH from ${locked.origin} to ${locked.server}`,
-    disruptions: groupBy(lost, ({ origin }) => origin).map(
-      (group) => `cuts ${serversOf(group)} off from any client in ${group[0].origin}, including SSH`,
-    ),
+    disruptions: groupBy(
+      lost.filter(({ client }) => typeof client !== "string"),
+      ({ origin }) => origin,
+    ).map((group) => `cuts ${serversOf(group)} off from any client in ${group[0].origin}, including SSH`),
     notes:
       admitted.length === 0
         ? []

@@ -69,3 +69,17 @@ ${block([
   for (const { machine, command } of fix?.commands ?? []) lab.shell(machine, command);
   expect(lab.shell("client", "curl -sS -m 3 10.6.0.100").stdout).toContain("Hostname: rs");
 });
+
+test("SSH through a tunnel over UDP counts too", () => {
+  const [before, after] = ["true", "iptables -A INPUT -i vpn -p tcp -j DROP"].map(
+    (command) =>
+      runLab(`---
+segments: { lan: { subnet: 10.4.0.0/24 } }
+machines: { admin: { lan: 10.4.0.9 }, host: { lan: 10.4.0.12 } }
+tunnels:
+  vpn: { type: wireguard, peers: { admin: 10.9.0.1/24, host: 10.9.0.2/24 }, endpoints: { host: "10.4.0.12:51820" } }
+---
+${block([`host$ ${command}`])}`).lab,
+  );
+  expect([accessEffects(before, after, ["host"], ["admin"]).harm]).toEqual(harm("admin"));
+});
