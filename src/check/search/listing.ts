@@ -8,6 +8,7 @@ import { attachmentsIn, isRouter } from "../../lab/network/underlay.ts";
 import { indexBy } from "../../util/group-by.ts";
 import type { Edit, Site } from "./edit.ts";
 import { absentLocalRoutes, attachments, netmasks } from "./links.ts";
+import { oldEntries } from "./old-entries.ts";
 import { absentAddresses, absentRoutes, addresses, policyRules, presentRoutes } from "./routes.ts";
 import { absentRules, presentRules, replacedRules } from "./rules.ts";
 import {
@@ -26,6 +27,7 @@ import { absentForwardedAddresses, absentSiteRoutes, absentSourceNat } from "./u
 
 /** In the order of preference: a parameter such as `rp_filter` often only reacts to a wrong rule or route. */
 const LISTERS = [
+  oldEntries,
   presentRules,
   policyRules,
   presentRoutes,

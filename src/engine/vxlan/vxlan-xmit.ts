@@ -174,6 +174,8 @@ function tunnelTooBig(vxlan: VxlanDev, skb: Skb, mtu: number): boolean {
   if (skb.pktType === PACKET_HOST && !dev.ns.kernel.tunnelReportsMtuToHost) return false;
   if (!isIp || !iptunnelPmtudCheckIcmp(skb, off, mtu)) return false;
   if (skb.trace !== null) skb.trace.add(TRACE_PMTUD, mtu, isIp6Header(skb.view, off) ? 1 : 0, null);
+  // The buffer becomes the error, so nothing else reports that its data is lost.
+  skb.pool.onDrop?.(skb, DROP.PKT_TOO_BIG);
   iptunnelPmtudBuildIcmp(skb, mtu);
   vxlanEncapBypass(vxlan, vxlan, skb, false);
   return true;

@@ -14,7 +14,6 @@ import { objectAt, parameterObject, ruleObject } from "../failure/object.ts";
 import { iptables, remedy, step, sysctl } from "../fix/remedy.ts";
 import { insertion } from "../fix/rule-edits.ts";
 import type { Traffic } from "../fix/traffic.ts";
-import { oldTunnelFlowFault } from "./old-tunnel-flow.ts";
 
 /** Describes the entries that send the datagrams for a port to `actual`. The remedy deletes those of all clients. */
 export function oldEntryFault(ns: NetNs, port: number, intended: string, actual: string): Fault {
@@ -27,10 +26,7 @@ export function oldEntryFault(ns: NetNs, port: number, intended: string, actual:
 }
 
 /** Finds a UDP flow whose conntrack entry is older than its NAT rule. */
-export const staleEntryFault = (failure: Failure): Fault | null =>
-  oldTunnelFlowFault(failure) ?? oldRequestFault(failure);
-
-function oldRequestFault({ lab, connection, request }: Failure): Fault | null {
+export function staleEntryFault({ lab, connection, request }: Failure): Fault | null {
   if (connection.protocol !== "udp") return null;
   for (const hop of request.hops.slice(1)) {
     const ns = namespaceOf(lab, hop.machine, hop.netns);

@@ -9,6 +9,7 @@ import { transitOf } from "../../engine/trace/hops.ts";
 import type { Headers, Journey } from "../../engine/trace/journey.ts";
 import { formatIp, formatIpPort, formatIpPrefix, parseIp } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
+import { xfrmOf } from "../../engine/xfrm/xfrm-net.ts";
 import { XFRM_POLICY_OUT, type XfrmPolicy, type XfrmPolicySpec } from "../../engine/xfrm/xfrm-policy.ts";
 import { realSeconds, type XfrmState, type XfrmStateSpec } from "../../engine/xfrm/xfrm-state.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -23,6 +24,7 @@ import { newNatRule } from "../fix/new-nat-rule.ts";
 import { remedy, restoration, run, type Step, step, withStandIn } from "../fix/remedy.ts";
 import { command, placeholder, type Word, wordsOf } from "../fix/shell-line.ts";
 import { namespacesOf } from "../sandbox/sandbox.ts";
+import { downTunnelFault } from "./link.ts";
 
 type Addresses = Pick<Headers, "src" | "dst">;
 type Ends = Pick<XfrmStateSpec, "saddr" | "daddr" | "reqid">;
@@ -132,6 +134,8 @@ function policyFault({ lab, ns, packet, journey }: Failure): Fault | null {
     ({ esp, isEncap }) => esp && !isEncap,
   );
   if (decrypted !== undefined) {
+    const dev = xfrmOf(ns).interfaces.get(decrypted.esp!.state.ifId);
+    if (dev?.isUp === false) return downTunnelFault(lab, dev);
     // Behind NAT, the ends know the tunnel by different addresses.
     const { saddr, daddr } = decrypted.esp!.state.spec;
     const [sent] = journey.hops.flatMap(

@@ -2,17 +2,23 @@
 
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
+import { wgAllowedIps } from "../../engine/ctl/wireguard.ts";
+import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import { formatIp, formatIpPrefix, type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
 import { IPV6_MIN_MTU } from "../../engine/wire/ipv6.ts";
 import { type Lab, nicName } from "../../lab/lab.ts";
 import {
   type Attachment,
+  addressesIn,
   bridgesFor,
+  contains,
   hasAddress,
+  matchingRoute,
   namespaceOf,
   ownerOf,
   routeTo,
   segmentOf,
+  subnetText,
   underlayOf,
 } from "../../lab/network/underlay.ts";
 import { placeText } from "../../util/place-text.ts";
@@ -23,6 +29,7 @@ import {
   confName,
   ipAddr,
   ipLink,
+  ipRoute,
   remedy,
   run,
   type Step,
@@ -31,12 +38,35 @@ import {
   wait,
 } from "../fix/remedy.ts";
 
+/** A WireGuard peer that gets no replies has replaced its session after this many seconds. */
+const REHANDSHAKE_S = 20;
+
 export function downLinkFault({ name, ns }: NetDevice): Fault {
   const machine = ns.kernel.name;
   const message = `The interface ${name} of ${placeText({ machine, netns: ns.name })} is down`;
   return fault("link-down", objectAt(ns, "interface", name), message, [
     remedy(ipLink(ns, name, "up"), wait(2)),
   ]);
+}
+
+/** A tunnel's routes go with its device. Without them, a default route could carry the replies in cleartext. */
+export function downTunnelFault(lab: Lab, dev: NetDevice): Fault {
+  const { ns, name } = dev;
+  const declared = lab.spec.tunnels?.find((one) => one.name === name)?.peers;
+  const prefixes =
+    declared?.flatMap(({ machine, routes }) => (machine === ns.kernel.name ? [] : routes)) ??
+    (wgOf(dev)?.peers ?? []).flatMap(wgAllowedIps).map(({ addr, bits }) => ({ addr, prefixLen: bits }));
+  const routes = prefixes
+    .filter(({ addr, prefixLen }) => (matchingRoute(ns, addr)?.prefixLen ?? 0) < prefixLen)
+    .filter(
+      ({ addr, prefixLen }) =>
+        !addressesIn(ns).some((own) => own.dev === dev && own.prefixLen <= prefixLen && contains(own, addr)),
+    )
+    .flatMap((prefix) => ipRoute(ns, "replace", subnetText(prefix), `dev ${name}`));
+  const down = downLinkFault(dev);
+  const whole = remedy(ipLink(ns, name, "up"), routes, wait(REHANDSHAKE_S));
+  // Allowed IPs need not have had routes.
+  return { ...down, remedies: declared ? [{ ...whole, effect: "resumes" }] : [whole, ...down.remedies] };
 }
 
 /** Finds that a machine is powered off or frozen. */

@@ -12,6 +12,7 @@ import { IP_HLEN } from "../../engine/wire/ipv4.ts";
 import { IP6_HLEN } from "../../engine/wire/ipv6.ts";
 import { TCP_HLEN } from "../../engine/wire/tcp.ts";
 import { type IpsecTunnel, ipsecTunnelText, narrowestIpsecTunnel } from "../../lab/network/ipsec-path.ts";
+import { actsAsHost } from "../../lab/network/named-hosts.ts";
 import {
   applianceOn,
   attachmentsIn,
@@ -215,7 +216,7 @@ function onOwnSide({ lab, request: { hops }, connection }: Failure, rule: string
   );
 }
 
-/** Returns the remedy that makes both ends of the TCP connection send smaller segments. */
+/** Returns the remedies that make both ends of the TCP connection send smaller segments. */
 function mssClamp(failure: Failure, { dev, mtu }: Bottleneck): Remedy[] {
   const { lab, connection, request, wire } = failure;
   // Outside a WireGuard tunnel, a router sees only encrypted datagrams.
@@ -232,8 +233,21 @@ function mssClamp(failure: Failure, { dev, mtu }: Bottleneck): Remedy[] {
   const router = !wire.isTunnel && crosses ? dev.ns.kernel.name : (plain ?? request.hops[0]).machine;
   const machine = oversizedBridge(failure)?.bridge.ns.kernel.name ?? router;
   if (isRemote(lab, machine, request.hops[0].machine)) return [onOwnSide(failure, clamp)];
-  const ns = namespaceOf(lab, machine, "host");
-  return ns === undefined ? [] : [remedy(iptables(ns, "mangle", `-A FORWARD ${clamp}`, connection.address))];
+  const clampIn = (ns: NetNs | undefined, ...chains: string[]): Remedy[] =>
+    ns === undefined
+      ? []
+      : [
+          remedy(
+            ...chains.map((chain) => iptables(ns, "mangle", `-A ${chain} ${clamp}`, connection.address)),
+          ),
+        ];
+  // The handshake need not pass FORWARD on a director or a bridge, but the server sees both of its SYNs.
+  const server = namespaceOf(lab, request.fate.machine, request.fate.netns);
+  const isOwnHost = server !== undefined && request.fate.kind === "arrived" && actsAsHost(lab, server);
+  return [
+    ...clampIn(namespaceOf(lab, machine, "host"), "FORWARD"),
+    ...(isOwnHost ? clampIn(server, "INPUT", "OUTPUT") : []),
+  ];
 }
 
 /**
@@ -342,11 +356,15 @@ function fragmentFault(failure: Failure): Fault | null {
 /** Explains a packet with DF that a router could not forward. */
 function tooBigFault(failure: Failure): Fault | null {
   const { lab, packet, packets, machine, wire } = failure;
-  const { dst, dev: input } = eventOf(packet.path.trace.records.at(-1), "drop")!.place;
+  const { dst, dev: input, mtu } = eventOf(packet.path.trace.records.at(-1), "drop")!.place;
   const dev = dst?.dev ?? input;
   if (dev === null) return null;
   const error = packets.findLast(isFragmentationNeeded);
-  const bottleneck = bottleneckOf(failure, dev, error?.summary.icmp?.mtu || dst?.metrics.mtu || dev.mtu);
+  const bottleneck = bottleneckOf(
+    failure,
+    dev,
+    mtu || error?.summary.icmp?.mtu || dst?.metrics.mtu || dev.mtu,
+  );
   const [advice, smaller] = innerPart(failure, bottleneck);
   const start = `Packets for ${formatIp(wire.daddr)} exceed ${linkText(failure, bottleneck)} and may not be fragmented`;
   const others = [...widerRoute(failure, bottleneck, dev.mtu), ...smaller, ...mssClamp(failure, bottleneck)];

@@ -12,6 +12,7 @@ import {
   type Attachment,
   attachmentsLike,
   contains,
+  forwardingName,
   freeAddress,
   hopText,
   isNatGateway,
@@ -204,14 +205,26 @@ function unforwardedFault(failure: Failure, ns: NetNs): Fault | null {
       remedy(translation, snat),
     ]);
   }
-  if (!isNatGateway(lab, machine, wire.daddr)) return null;
-  const message = `The NAT gateway ${machine} has no mapping and no port forward for ${target}`;
-  return fault(
-    "nat-no-mapping",
-    objectAt(machine, "forward", `${portText(wire)} ${wire.daddr}`),
-    message,
-    intendedHosts(failure, outside).map((host) => portForward(failure, outside, host)),
-  );
+  const isNat = isNatGateway(lab, machine, wire.daddr);
+  const isEdge =
+    isRouter(lab, machine) && !isPrivate(wire.daddr) && ns.sysctl.get(forwardingName(wire.daddr)) === "1";
+  if (!isNat && !isEdge) return null;
+  const hosts = intendedHosts(failure, outside).filter(({ addr }) => isNat || isPrivate(addr));
+  const object = objectAt(machine, "forward", `${portText(wire)} ${wire.daddr}`);
+  const remedies = hosts.map((host) => portForward(failure, outside, host));
+  if (isNat)
+    return fault(
+      "nat-no-mapping",
+      object,
+      `The NAT gateway ${machine} has no mapping and no port forward for ${target}`,
+      remedies,
+    );
+  if (hosts.length === 0) return null;
+  const message = `No rule of the router ${machine} forwards ${target}, although ${hosts[0].machine} behind it listens on that port`;
+  return {
+    ...fault("nat-no-mapping", object, message, remedies),
+    doubt: `${machine} may be meant to run a server or proxy itself`,
+  };
 }
 
 /** Finds a port forward that also takes the packets which are only meant to pass through the gateway. */

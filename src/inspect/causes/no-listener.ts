@@ -2,6 +2,7 @@
 
 import { type IpFamily, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import { type Listener, listenersOf, listenerText, realListenersOf } from "../../lab/listeners.ts";
+import { actsAsHost, actsAsRouter } from "../../lab/network/named-hosts.ts";
 import { portText, protocolOf } from "../../lab/network/wire-packet.ts";
 import { rulesAt, specText } from "../../lab/rules/view.ts";
 import { placeText } from "../../util/place-text.ts";
@@ -43,6 +44,14 @@ export function noListenerFault(failure: Failure): Fault | null {
   const origin =
     rule?.ns.name === "host" &&
     `. A NAT rule of ${rule.ns.kernel.name} sent the request there: ${specText(rule)}`;
-  const message = `Nothing listens on ${portText(wire)} of ${placeText(journey.fate)}${isIp6(wire.daddr) ? " over IPv6" : ""}${detail}${origin || ""}`;
+  const { before, after } = journey.hops.at(-1)!;
+  const isUnforwarded =
+    ns !== undefined &&
+    actsAsHost(lab, ns) &&
+    actsAsRouter(lab, ns) &&
+    journey.hops.length > 1 &&
+    before.dst === after.dst &&
+    before.dport === after.dport;
+  const message = `Nothing listens on ${portText(wire)} of ${placeText(journey.fate)}${isIp6(wire.daddr) ? " over IPv6" : ""}${isUnforwarded ? ", and no rule of that router forwards it" : ""}${detail}${origin || ""}`;
   return fault("no-listener", objectAt(journey.fate, "socket", portText(wire)), message);
 }

@@ -7,6 +7,7 @@ import { ruleDump } from "../../engine/ctl/rule.ts";
 import { xfrmPolicyDump } from "../../engine/ctl/xfrm.ts";
 import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import { RT_TABLE_MAIN, RTPROT_KERNEL } from "../../engine/inet/fib.ts";
+import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
 import { RTPROT_RA } from "../../engine/ipv6/fib6.ts";
 import { in6DevOf } from "../../engine/ipv6/inet6-device.ts";
 import { CLOSED_ROUTES } from "../../engine/trace/comment.ts";
@@ -35,6 +36,7 @@ import { firstResult } from "../../util/first-result.ts";
 import { placeText } from "../../util/place-text.ts";
 import { type DiagnosisContext, type Failure, type Fault, fault } from "../failure/failure.ts";
 import { leaksPrivate } from "../failure/internet.ts";
+import { hasDecision } from "../failure/nat-rules.ts";
 import { objectAt, parameterObject } from "../failure/object.ts";
 import { effectiveValue, setOnlyOn } from "../fix/interface-guards.ts";
 import { confName, ipRoute, ipRule, type Remedy, remedy, sysctl, wait } from "../fix/remedy.ts";
@@ -265,6 +267,27 @@ function localnetFault({ ns, journey, wire }: Failure): Fault | null {
   return fault("no-route", parameterObject(ns, name), message, [remedy(sysctl(ns, name, 1))]);
 }
 
+/** Finds a packet whose source is an address of its receiver, as when a director is the gateway of its real servers. */
+function ownSourceFault({ ns, journey: { fate, hops }, wire, request, packet }: Failure): Fault | null {
+  const dev = fate.interface;
+  if (!ns || !dev || isIp6(wire.saddr) || !ipv4Of(ns).localAddrs.has(wire.saddr) || wire.saddr >>> 24 === 127)
+    return null;
+  if (effectiveValue(ns, dev, "accept_local") !== 0) return null;
+  const name = confName(dev, "accept_local");
+  const message = `${placeText(fate)} drops packets from ${formatIp(wire.saddr)}, because that source is its own address and ${name} is 0`;
+  const accept = sysctl(ns, name, 1);
+  const isStrict = effectiveValue(ns, dev, "rp_filter") === RP_STRICT;
+  const isDirector = packet.isReply && request.hops.some((hop) => hasDecision(hop, "ipvs"));
+  return {
+    ...fault("no-route", parameterObject(ns, name), message, [
+      remedy(accept, isStrict ? setOnlyOn(ns, [dev], "rp_filter", RP_LOOSE) : []),
+    ]),
+    doubt: isDirector
+      ? undefined
+      : `the fault may be the address, or the route that brings such packets of ${placeText(hops[0])} here`,
+  };
+}
+
 /** Finds that a request arrived, but that its receiver has no route for the reply. */
 function replyRouteFault(failure: Failure): Fault | null {
   const { ns, journey, packet, outcome } = failure;
@@ -290,10 +313,12 @@ export function routingFault(failure: Failure): Fault | null {
       return interfaceFault(failure, lab.machine(failure.journey.hops[0].machine).hostNs, wire.daddr);
     case "IP_RPFILTER": {
       const dev = failure.ns?.device(failure.journey.fate.interface ?? "");
-      return dev === undefined ? null : reversePathFault(failure, dev, wire.saddr, "packets");
+      return dev === undefined
+        ? null
+        : (ownSourceFault(failure) ?? reversePathFault(failure, dev, wire.saddr, "packets"));
     }
     case "IP_MARTIAN":
-      return localnetFault(failure);
+      return localnetFault(failure) ?? ownSourceFault(failure);
     case "OTHERHOST":
       return sinkFault(failure);
     case "":

@@ -38,7 +38,7 @@ import { lostAddressFault } from "./link.ts";
 import { routingFault } from "./routing.ts";
 
 /** The drops of a reply that has no way to its destination. */
-export const UNROUTABLE = /^(IP_NOROUTE|IP(V6)?_NOT_FORWARDING|TTL_EXPIRED|NEIGH_.*|NAT_NO_MAPPING)$/;
+const UNROUTABLE = /^(IP_NOROUTE|IP(V6)?_NOT_FORWARDING|TTL_EXPIRED|NEIGH_.*|NAT_NO_MAPPING)$/;
 
 /** Reports whether the connection failed for want of a route to the request's source address. */
 function lacksWayBack({ packet, reason, ns, wire }: Failure): boolean {

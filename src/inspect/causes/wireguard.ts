@@ -26,8 +26,7 @@ import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 import { ipRoute, type Remedy, remedy, type Step, step, wait, withStandIn } from "../fix/remedy.ts";
 import { allOf, command, placeholder, redirected, type Word, wordsOf } from "../fix/shell-line.ts";
-import { downLinkFault, successorOf } from "./link.ts";
-import { oldCallFault } from "./old-tunnel-flow.ts";
+import { downTunnelFault, successorOf } from "./link.ts";
 
 /** The time until a peer repeats a handshake that failed, with its jitter, in seconds. */
 const RETRY_S = REKEY_TIMEOUT_NS / SEC + 1;
@@ -165,7 +164,7 @@ function mismatchFault(lab: Lab, peer: WgPeer): Fault | null {
   const remote =
     others.find((one) => ownKey(one) === peerKey(peer)) ?? others.find((one) => machineOf(one) === host);
   if (remote === undefined) return null;
-  if (!remote.dev.isUp) return downLinkFault(remote.dev);
+  if (!remote.dev.isUp) return downTunnelFault(lab, remote.dev);
   const keys = keyFault(lab, wg, remote) ?? keyFault(lab, remote, wg);
   if (keys !== null) return keys;
   const mismatch = (text: string, ...remedies: Remedy[]) =>
@@ -262,10 +261,7 @@ function handshakeFault(failure: Failure, peer: WgPeer): Fault {
   const message = `${nameOf(peer.wg)} completes no WireGuard handshake with ${formatIpPort(addr, port)}`;
   const mismatch = mismatchFault(failure.lab, peer) ?? endpointLoopFault(failure, peer);
   const root =
-    mismatch ??
-    failure.underlayFault(machineOf(peer.wg), addr, port) ??
-    oldCallFault(failure.lab, peer) ??
-    wrongUplinkFault(failure.lab, peer);
+    mismatch ?? failure.underlayFault(machineOf(peer.wg), addr, port) ?? wrongUplinkFault(failure.lab, peer);
   if (root === null) {
     const { ns, name } = peer.wg.dev;
     // A declared tunnel has been calling since the start, so a short request can fall between two handshakes.
@@ -275,7 +271,6 @@ function handshakeFault(failure: Failure, peer: WgPeer): Fault {
       ...(isDeclared && { needsProbes: true }),
     };
   }
-  if (root.isOldEntry) return { ...root, evidence: [message, ...root.evidence] };
   const retried = root.remedies.map((one) => ({ ...one, ...remedy(one.steps, wait(RETRY_S)) }));
   // Keepalives hold a NAT's mapping open for one peer, and a port forward opens it for everyone.
   const isGateway =
@@ -288,6 +283,12 @@ function handshakeFault(failure: Failure, peer: WgPeer): Fault {
 export function wireguardFault(failure: Failure): Fault | null {
   const { lab, reason, ns, machine, packet, journey } = failure;
   if (reason === "WIREGUARD_WRONG_SOURCE") return wrongSourceFault(failure);
+  if (reason === "NO_SOCKET" && failure.wire.proto === IPPROTO_UDP) {
+    const closed = devicesOf(lab).find(
+      ({ net, port, dev }) => net === ns && port === failure.wire.dport && !dev.isUp,
+    );
+    return closed === undefined ? null : downTunnelFault(lab, closed.dev);
+  }
   const { at, outgoing, ends, tunnel } = packet.path.stops.at(-1)!;
   const dev = outgoing ? ns?.device(at.name) : undefined;
   const wg = dev === undefined ? null : wgOf(dev);

@@ -53,8 +53,6 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly awaitsChecks?: true;
   /** Why a remedy that works would not prove that this is the root cause. */
   readonly doubt?: string | undefined;
-  /** A tunnel's conntrack entry is older than a change, so its packets show no mistyped line. */
-  readonly isOldEntry?: true;
   /** A policy rule discards the packets, as a firewall would. */
   readonly isBlock?: true;
   /** It was read from an orchestrator's own state, so its remedies are tried before any experiment. */

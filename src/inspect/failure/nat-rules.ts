@@ -1,12 +1,11 @@
 /** Compares what NAT and conntrack did with a packet to what the rules would do. */
 
-import type { Hook } from "../../engine/core/hooks.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Headers, Hop } from "../../engine/trace/journey.ts";
-import { formatIp, type IpAddr, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { mayMatch, tests } from "../../lab/rules/conditions.ts";
-import { isBeside, type RuleView, ruleAt, rulesOf } from "../../lab/rules/view.ts";
+import { ruleAt, rulesOf } from "../../lab/rules/view.ts";
 
 export const hasDecision = ({ decisions }: Hop, kind: Hop["decisions"][number]["kind"]): boolean =>
   decisions.some((one) => one.kind === kind);
@@ -19,21 +18,6 @@ export function dnatTargets(ns: NetNs, hop: Hop, protocol: string): string[] {
   return rulesOf(ns, "nat", ipFamily(dst))
     .filter((rule) => rule.action === "DNAT" && tests(rule, "dport") && mayMatch(rule, packet))
     .flatMap(({ nat }) => (nat?.minAddr ? formatIp(nat.minAddr) : []));
-}
-
-/** Returns the NAT rule that would decide a new flow at a hook, or undefined if the rules' plain conditions do not show that. */
-export function decidingRule(
-  ns: NetNs,
-  hook: Hook,
-  flow: Parameters<typeof mayMatch>[1] & { dst: IpAddr },
-): RuleView | undefined {
-  const [first, ...later] = rulesOf(ns, "nat", ipFamily(flow.dst)).filter(
-    (rule) => rule.hook === hook && rule.number > 0 && mayMatch(rule, flow),
-  );
-  const isPlain = first?.conditions.every(
-    ({ roles, ranges, names }) => roles.length === 1 && roles[0] in flow && (ranges ?? names),
-  );
-  return isPlain && later.every((rule) => isBeside(rule, first)) ? first : undefined;
 }
 
 /** Reports whether the packet that entered `hop` belongs to a conntrack entry that an earlier packet created. */

@@ -102,8 +102,9 @@ export interface Remedy {
    * - `reconnects` the ports of a bridge that nobody meant to filter, so what it opens is intended.
    * - `completes` the author's own objects. If that is certain, it may open what they were written to open.
    * - `corrects` one of them that serves no machine of the lab, with the same freedom.
+   * - `resumes` a tunnel as the lab declares it, so a path that has only bypassed it is no loss.
    */
-  readonly effect?: "completes" | "corrects" | "removes" | "admits" | "exposes" | "reconnects";
+  readonly effect?: "completes" | "corrects" | "removes" | "admits" | "exposes" | "reconnects" | "resumes";
   /** The part of the fault that it leaves, in sentences. */
   readonly remainder?: string;
   /** How to make it last, in sentences, if that differs from the usual place for its steps. */

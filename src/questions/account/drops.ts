@@ -130,6 +130,8 @@ export class DropLog {
         label: `queue drops on ${segment.name}`,
         text: `drops in the full ${linkQueueText(segment)} after ${shortDeviceName(dev)}`,
       };
+    if (reason === DROP.PKT_TOO_BIG)
+      return { isCongestion: false, label: `MTU ${at}`, text: `drops of packets above the path MTU ${at}` };
     if (reason === DROP.QDISC_DROP) {
       if (netem && dropsAtRandom(netem)) return random("in netem", netem.loss / ALWAYS, at);
       return {

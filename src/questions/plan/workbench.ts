@@ -1,6 +1,7 @@
 /** A copy of the lab in which the ports of a design are opened one round of probes at a time, since one drop hides the next. */
 
 import type { Flow } from "../../check/deployment/deployment.ts";
+import { oldEntriesBehind } from "../../check/search/old-entries.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { objectId } from "../../inspect/failure/object.ts";
 import type { PlanStep } from "../../inspect/fix/remedy.ts";
@@ -101,11 +102,12 @@ export class Workbench {
   /** Each group holds the flows of which one must pass. */
   private outcomesOf(lost: readonly Probed[][], isNew: (need: Need) => boolean): (Need | Obstacle)[] {
     const faults = new Map<string, Fault>();
+    const rootOf = (found: Fault): Fault => oldEntriesBehind(this.lab, [found])[0] ?? found;
     const outcomeOf = (probed: Probed): Need | Obstacle => {
       const { flow } = probed;
       const { place, reason, cause, isReply, diagnose } = probed.loss!;
       const key = `${flow.to} ${place?.machine} ${cause} ${isReply} ${cause === "OTHER_SENDER" && flow.from} ${cause === "NETFILTER_DROP" && portLabel(flow)}`;
-      const fault = (): Fault => faults.get(key) ?? faults.set(key, diagnose()).get(key)!;
+      const fault = (): Fault => faults.get(key) ?? faults.set(key, rootOf(diagnose())).get(key)!;
       const need = needOf(this.lab, this.positions, probed, fault);
       if (isObstacle(need) || isNew(need)) return need;
       const message = `${portLabel(flow)} from ${flow.from} does not reach ${flow.to}: ${reason}`;

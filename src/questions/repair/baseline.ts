@@ -85,9 +85,11 @@ export class Baseline {
     const [exposure, exposed] = comparing(this.lab, trial.lab, () => {
       const measured = exposureOf(this.lab, trial.lab, moves, client);
       const harm = measured.exposes ? measured.harm() : measured.harm() && this.lastingHarm(trial, moves);
+      const isResumed = !measured.exposes && moves.length === 1 && moves[0].remedy.effect === "resumes";
+      if (harm && isResumed) losses.push(`The fix ends a path that bypasses the tunnel: ${harm}.`);
       return [
         measured,
-        refusal(harm) ??
+        refusal(isResumed ? undefined : harm) ??
           strangerRefusal(this.lab, trial.lab, moves, measured.absent) ??
           this.banRefusal(trial, moves, measured, () => banNotes.add(UNEXAMINED_BANS_NOTE)),
       ] as const;

@@ -206,7 +206,7 @@ testDetector(
     ],
     [
       "a translated packet is martian for another reason",
-      "none",
+      "no-route on r",
       "r$ iptables -t nat -A PREROUTING -j DNAT --to 10.2.0.20; ip addr add 10.7.0.1/32 dev lo",
       TO_B,
       "a$ iptables -t nat -A POSTROUTING -j SNAT --to 10.7.0.1",

@@ -25,6 +25,8 @@ const forward = (protocol = "udp") =>
   `ga$ iptables -t nat -A PREROUTING -i eth1 -p ${protocol} -m multiport --dports 500,4500 -j DNAT --to 10.1.0.2`;
 const NFT_MASQUERADE =
   "gb$ nft 'add table ip n; add chain ip n p { type nat hook postrouting priority 100; }; add rule ip n p oifname eth1 masquerade'";
+const BEHIND_JUMP =
+  "gb$ iptables -t nat -N wan; iptables -t nat -A wan -j MASQUERADE; iptables -t nat -A POSTROUTING -o eth1 -j wan";
 const TRACKING = "gb$ iptables -A FORWARD -m conntrack --ctstate ESTABLISHED -j ACCEPT";
 const PAUSE = "lab$ wait 40s";
 const ROUTERS = ["ga", "gb"].map(masquerade);
@@ -34,12 +36,19 @@ test.each([
   ["ipsec", "ga", [...ROUTERS, PAUSE, forward()]],
   ["wireguard", "gb", [forward(), TRACKING, PAUSE, masquerade("gb")]],
   ["wireguard", "gb", [forward(), TRACKING, PAUSE, NFT_MASQUERADE]],
+  ["wireguard", "gb", [forward(), TRACKING, PAUSE, BEHIND_JUMP]],
 ])("%s needs only a new entry on %s (%#)", (type, machine, lines) => {
   const { causes, fix } = labWith(type, ...lines).explain(REQUEST);
   expect(causes).toMatchObject([{ code: "nat-no-mapping", machine, certainty: "confirmed" }]);
   expect(fix!.commands.filter((one) => one.machine !== "lab")).toMatchObject([
     { machine, command: expect.stringMatching(/^conntrack -D -p udp .* 4500 /) },
   ]);
+});
+
+test("an old entry is also found from the end that is called", () => {
+  const lab = labWith("wireguard", forward(), TRACKING, PAUSE, BEHIND_JUMP);
+  const { causes, fix } = lab.explain({ from: "a", command: "ping -c 1 10.9.0.2" });
+  expect([causes[0].code, causes[0].machine, fix?.verified]).toEqual(["nat-no-mapping", "gb", true]);
 });
 
 test("a mistyped forward needs its correction and a new entry", () => {

@@ -2,7 +2,6 @@
 
 import { ipFamily } from "../../../engine/wire/ip-address.ts";
 import { evadedPolicy } from "../../../inspect/causes/ipsec.ts";
-import { flowRenewal } from "../../../inspect/causes/old-tunnel-flow.ts";
 import { type Fault, isSameCause } from "../../../inspect/failure/failure.ts";
 import { isSameObject, objectId, ruleObject } from "../../../inspect/failure/object.ts";
 import { stepsKey } from "../../../inspect/fix/remedy.ts";
@@ -14,6 +13,7 @@ import { baseChainsBeside, type RuleView } from "../../../lab/rules/view.ts";
 import { hasInventedAddress, inventedNic } from "../../../lab/uplink.ts";
 import { distinct } from "../../../util/group-by.ts";
 import type { Edit } from "../edit.ts";
+import { flowRenewal } from "../old-entries.ts";
 import { everyRule, isDefaultDeny, isInterception, isManaged } from "../rules.ts";
 import { Configuration } from "./configuration.ts";
 import { confusions } from "./confusions.ts";
@@ -34,7 +34,6 @@ function sceneOf(lab: Lab, found: Fault): Scene | null {
   // No typo explains a full table, or what an orchestrator forbids.
   if (found.state !== undefined || found.undecided !== undefined || (found.isFromCluster && found.drop))
     return null;
-  if (found.isOldEntry) return null;
   const packets = packetsOf(lab, found);
   if (found.isFromCluster && packets.some(({ drop }) => drop && isManaged(lab, drop))) return null;
   const machines =
@@ -134,7 +133,7 @@ function withEntryRemoval({ packets }: Scene, edit: Edit): Edit[] {
     ({ ns, isWireguard }) => isWireguard && ns.name === object.netns && ns.kernel.name === object.machine,
   );
   if (code !== "nat-no-mapping" || packet === undefined) return [];
-  const removal = flowRenewal(packet.ns, packet.before);
+  const removal = flowRenewal(packet.ns, [packet.before]);
   const steps = [...edit.steps, ...removal];
   const remedies = edit.fault.remedies.map((one) => ({ ...one, steps }));
   return [

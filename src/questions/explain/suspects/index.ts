@@ -2,6 +2,7 @@
 
 import type { Edit } from "../../../check/search/edit.ts";
 import { Listing } from "../../../check/search/listing.ts";
+import { oldEntriesBehind } from "../../../check/search/old-entries.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { parseIp } from "../../../engine/wire/ip-address.ts";
 import { isResolution } from "../../../inspect/failure/connections.ts";
@@ -35,7 +36,7 @@ export function suspectsOf(lab: Lab, faults: readonly Fault[]): Suspect[] {
   // No experiment may get around what an orchestrator forbids.
   if (faults.some((one) => one.undecided || (one.isFromCluster && one.drop))) return [];
   const listed = listedIn(lab);
-  const all = faults.flatMap(({ trails = [], isFromCluster }) =>
+  const met = faults.flatMap(({ trails = [], isFromCluster }) =>
     trails.flatMap((trail) =>
       [trail.request, trail.reply].flatMap((journey) =>
         (journey?.hops ?? []).flatMap((hop) => {
@@ -59,6 +60,8 @@ export function suspectsOf(lab: Lab, faults: readonly Fault[]): Suspect[] {
       ),
     ),
   );
+  const entries = oldEntriesBehind(lab, faults).map((one) => ({ ...one, isUnusual: true, isOldEntry: true }));
+  const all = [...entries, ...met];
   const keys = all.map(({ remedies }) => JSON.stringify(remedies));
   return all.filter(({ remedies }, i) => remedies.length > 0 && keys.indexOf(keys[i]) === i);
 }
