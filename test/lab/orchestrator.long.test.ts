@@ -16,7 +16,7 @@ test("lab files, reboots, the map, completion, `check` and `explain` use a secon
     map: [[""], ["Toy", "80/tcp (pod)"], ["Docker"]],
     note: "container from image whoami",
     completion: ["TOY-SERVICES "],
-    // Its control traffic is not a request.
+    // A command's connection is a request, also on its control port.
     requests: [6443, 81],
     check: {
       nodes: ["n1", "n2"],

@@ -80,6 +80,8 @@ export interface DropPlace {
   readonly vlanTci?: number;
   /** The ICMP error about the packet, if that was dropped too, before its first frame. */
   readonly lostError?: PacketTrace | undefined;
+  /** The address to which the receiver could not route its reply. */
+  replyTo?: number | undefined;
   /** For VXLAN_WRONG_VTEP: the outer source, and the VTEP that the FDB has for the inner source MAC address. */
   vteps?: readonly [actual: number, expected: number];
 }
@@ -102,7 +104,7 @@ export class PacketTrace {
   isCaptured = false;
   /** A capture holds a frame of this very copy. */
   hasFrame = false;
-  /** The first of its fragments or segments that was dropped before any frame showed it. */
+  /** The first of its fragments or segments that was dropped before any frame showed it, or its {@link unanswered} end. */
   lostPiece: PacketTrace | null = null;
   /** The `Skb.daemon` of a packet that a capture has seen. Only the {@link origin} has it. */
   daemon: string | null = null;
@@ -160,6 +162,16 @@ export class PacketTrace {
     while (whole?.hasFrame === false) whole = whole.parent;
     const last = whole?.records.at(-1)?.kind;
     if (last === TRACE_FRAGMENT || last === TRACE_SEGMENT) whole!.lostPiece ??= this;
+  }
+
+  /**
+   * Shows captures that the packet's receiver sends no reply. The packet has arrived, so its own records and the counters
+   * of drops stay as they are.
+   */
+  unanswered(reason: DropReason, dev: NetDevice | null, replyTo?: number): void {
+    const place: DropPlace = { dev, dst: null, mtu: 0, replyTo };
+    this.lostPiece = this.fork();
+    this.lostPiece.add(TRACE_DROP, reason, 0, place);
   }
 
   /** Completes the drop that the caller has just added. */

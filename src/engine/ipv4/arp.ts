@@ -153,8 +153,11 @@ function arpProcess(net: Ipv4Net, skb: Skb, dev: NetDevice, inDev: InDevice): vo
     skb.consume();
     return;
   }
-  if (op === ARPOP_REQUEST && ipRouteInputKey(net.ns, skb, tip, sip, 0, dev, false) === 0) {
-    if (replyToRequest(net, skb, dev, inDev, sip, tip, shaHi, shaLo)) {
+  if (op === ARPOP_REQUEST) {
+    const refusal = ipRouteInputKey(net.ns, skb, tip, sip, 0, dev, false);
+    if (refusal !== 0 && skb.trace !== null && sip !== tip && inetAddrType(net.ns, tip) === RTN_LOCAL)
+      skb.trace.unanswered(refusal, dev);
+    if (refusal === 0 && replyToRequest(net, skb, dev, inDev, sip, tip, shaHi, shaLo)) {
       skb.consume();
       return;
     }

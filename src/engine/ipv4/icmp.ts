@@ -1,6 +1,7 @@
 /** ICMP output (RFC 792, RFC 1122 3.2.2, RFC 1812 4.3; net/ipv4/icmp.c): errors, replies and rate limits. */
 
 import type { Prng } from "../../util/prng.ts";
+import { DROP } from "../core/drop-reason.ts";
 import {
   type Dst,
   type RouteType,
@@ -314,6 +315,7 @@ export function icmpReply(ns: NetNs, query: Skb, reply: Skb, type: number): void
   const allowed = (exempt || icmpGlobalAllow(net)) && !global.sending;
   const fl4 = net.fl4.initOutput(hop, source, 0, reply.mark, tos).setTransport(IPPROTO_ICMP, 0, 0);
   const dst = allowed ? ipRouteOutputKey(net, fl4) : null;
+  if (allowed && dst === null) query.trace?.unanswered(DROP.IP_NOROUTE, query.dev, daddr);
   if (dst === null || !(exempt || peerAllow(net, dst, hop))) {
     reply.consume();
     return;

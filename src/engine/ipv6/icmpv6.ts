@@ -1,5 +1,6 @@
 /** ICMPv6 output (RFC 4443; net/ipv6/icmp.c): errors, echo replies and their rate limits. */
 
+import { DROP } from "../core/drop-reason.ts";
 import { type Dst, RTN_LOCAL } from "../core/dst.ts";
 import { FLOWI_FLAG_LOOSE_OIF } from "../core/flowi.ts";
 import { IFF_LOOPBACK } from "../core/net-device.ts";
@@ -105,6 +106,7 @@ function respond(net: Ipv6Net, cause: Skb, type: number, code: number, rest: num
     .setTransport(IPPROTO_ICMPV6, 0, (type << 8) | code);
   if (source !== 0 && !ipNeedsZone(daddr)) fl.flags = FLOWI_FLAG_LOOSE_OIF;
   const dst = ip6RouteOutput(ns, fl);
+  if (dst === null && !isError) cause.trace?.unanswered(DROP.IP_NOROUTE, cause.dev, daddr);
   if (dst === null) snmpInc(net, MIB.IpOutNoRoutes);
   if (dst === null || (isError && leadsToAnycast(dst, daddr)) || (isLimited && !peerAllow(net, dst, daddr)))
     return;

@@ -13,7 +13,7 @@ import { PacketTrace, TRACE_NEIGH_WAIT } from "../core/trace.ts";
 import { SEC, type Sim } from "../sim/sim.ts";
 import { WaitQueue } from "../sim/wait-queue.ts";
 import { EPOCH_SECONDS } from "../sim/wall-clock.ts";
-import { ETH_P_IP, isIpEtherType } from "../wire/ethernet.ts";
+import { ETH_P_ARP, ETH_P_IP, isIpEtherType } from "../wire/ethernet.ts";
 import { ByteRange } from "./byte-range.ts";
 import { isShort } from "./byte-writer.ts";
 import type { CapturedFrame } from "./frame.ts";
@@ -112,6 +112,8 @@ export class Recorder implements BatchTap, LossWatcher {
   readonly unseen: PlacedPacket[] = [];
   /** Such packets that still waited for ARP when the capture ended. */
   readonly waiting: PlacedPacket[] = [];
+  /** Such packets of ARP. Their bytes start at its header. */
+  readonly unseenArp: PlacedPacket[] = [];
   private tracedFrames = 0;
   /** Receives all frames, if it is set before the first. */
   queue: FrameQueue | null = null;
@@ -226,11 +228,12 @@ export class Recorder implements BatchTap, LossWatcher {
   }
 
   lost(skb: Skb): void {
-    this.keep(skb, this.unseen);
+    if (isIpEtherType(skb.protocol)) this.keep(skb, this.unseen);
+    else if (skb.protocol === ETH_P_ARP) this.keep(skb, this.unseenArp);
   }
 
   private keep(skb: Skb, packets: PlacedPacket[]): void {
-    if (skb.netOff < 0 || !isIpEtherType(skb.protocol) || this.filter !== null) return;
+    if (skb.netOff < 0 || this.filter !== null) return;
     if (this.skipsBackground && skb.daemon !== null) return;
     if (this.queue !== null && packets.length >= MAX_UNSEEN) return;
     const bytes = skb.bytes.slice(

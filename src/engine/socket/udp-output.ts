@@ -25,13 +25,6 @@ import {
   skXfrmLookup,
 } from "./sock-route.ts";
 
-/** The source of a datagram that has an `Skb.daemon`. */
-export interface DaemonPeer {
-  readonly daemon: string;
-  readonly addr: number;
-  readonly port: number;
-}
-
 /**
  * Builds and sends one datagram. Throws EMSGSIZE if it is too long and the socket forbids fragmentation,
  * EPERM if a netfilter rule drops it, or a routing error.
@@ -40,7 +33,6 @@ export function udpSendSkb(
   sk: Sock & {
     broadcast: boolean;
     recvErr: boolean;
-    daemonPeer?: DaemonPeer | null;
     sendBuffer?: WmemOwner | null;
     pushError(error: SockError): void;
   },
@@ -81,8 +73,6 @@ export function udpSendSkb(
   skb.isMeasured = sk.isMeasured;
   skbSetRoute(skb, dst, hop);
   skBuildHeader(sk, skb, source, daddr, hop, df, df && sk.pmtuDisc >= IP_PMTUDISC_DO);
-  const peer = sk.daemonPeer;
-  if (peer != null && peer.port === dport && peer.addr === daddr) skb.daemon = peer.daemon;
   if (opt !== null) ipOptionsBuild(sk.ns, skb, opt, daddr);
   if (defers) skbChecksumDefer(skb);
   ipSendSkb(sk.ns, skb, sk.recvErr);

@@ -1,11 +1,13 @@
 /** The UDP socket API (net/ipv4/udp.c): bind, connect, send and receive. The input path is in udp.ts. */
 
 import { SysError } from "../../util/errors.ts";
+import { DROP } from "../core/drop-reason.ts";
 import { RTN_LOCAL } from "../core/dst.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import type { Skb } from "../core/skb.ts";
 import { MIB, snmpInc } from "../core/snmp.ts";
+import type { PacketTrace } from "../core/trace.ts";
 import { inetInputDev, inetOfSkb } from "../inet/inet-net.ts";
 import { inetAddrType } from "../ipv4/route/route.ts";
 import { ipDaddr, ipSaddr } from "../wire/inet.ts";
@@ -24,7 +26,7 @@ import {
 } from "./sock.ts";
 import { skBindAddress, skPeer, skRouteOutput, skXfrmLookup } from "./sock-route.ts";
 import { type UdpNet, udpNetOf } from "./udp-net.ts";
-import { type DaemonPeer, udpSendSkb } from "./udp-output.ts";
+import { udpSendSkb } from "./udp-output.ts";
 import type { UdpSendBuffer } from "./udp-send-buffer.ts";
 
 /** A received datagram. */
@@ -52,9 +54,15 @@ export interface DatagramSink {
   take(skb: Skb): void;
 }
 
+/** What a reply needs to know about the datagram that it answers. */
+interface ReadDatagram extends Pick<Datagram, "saddr" | "sport"> {
+  readonly daemon: string | null;
+  readonly trace: PacketTrace | null;
+}
+
 export class UdpSock extends Sock {
   /** A snapshot of the kernel leaves out the receiving program. */
-  static override readonly unsaved = [...Sock.unsaved, "sink"];
+  static override readonly unsaved = [...Sock.unsaved, "sink", "lastRead"];
   sink: DatagramSink | null = null;
   readonly receiveQueue = new SkbQueue();
   /** Bytes charged for queued datagrams. `rcvBuf` is the limit (SO_RCVBUF). */
@@ -69,8 +77,8 @@ export class UdpSock extends Sock {
   recvErr = false;
   readonly errors: SockError[] = [];
   broadcast = false;
-  /** The sender of the last datagram that was read, if that was a daemon's. A reply to it is background traffic too. */
-  daemonPeer: DaemonPeer | null = null;
+  /** The last datagram that was read, if it was traced or background traffic. */
+  private lastRead: ReadDatagram | null = null;
   /** Null if the program never waits for room to send. */
   sendBuffer: UdpSendBuffer | null = null;
 
@@ -117,10 +125,20 @@ export class UdpSock extends Sock {
     if (data.length > (isIp6(unmapIp(addr ?? this.daddr)) ? 65527 : 65507)) throw new SysError("EMSGSIZE");
     if (this.sport === 0) this.bindPort(0);
     const kernel = this.ns.kernel;
+    const to = addr ?? this.daddr;
+    const dport = addr === null ? this.dport : port;
+    const request = this.lastRead?.sport === dport && this.lastRead.saddr === to ? this.lastRead : null;
+    const { daemon } = this;
+    if (request !== null) this.daemon ??= request.daemon;
     kernel.enter();
     try {
-      udpSendSkb(this, data, addr ?? this.daddr, addr === null ? this.dport : port);
+      udpSendSkb(this, data, to, dport);
+    } catch (error) {
+      if (error instanceof SysError && error.code.endsWith("UNREACH"))
+        request?.trace?.unanswered(DROP.IP_NOROUTE, null, to);
+      throw error;
     } finally {
+      this.daemon = daemon;
       kernel.leave();
     }
   }
@@ -154,8 +172,11 @@ export class UdpSock extends Sock {
       sport: udpSport(skb.view, skb.transOff),
       daddr: ipDaddr(skb.view, skb.netOff),
     };
-    const { daemon } = skb;
-    this.daemonPeer = daemon === null ? null : { daemon, addr: datagram.saddr, port: datagram.sport };
+    const { daemon, trace } = skb;
+    this.lastRead =
+      daemon === null && trace === null
+        ? null
+        : { daemon, trace, saddr: datagram.saddr, sport: datagram.sport };
     const zone = ipNeedsZone(datagram.saddr) ? inetInputDev(skb) : null;
     skb.consume();
     return zone === null ? datagram : { ...datagram, zone };

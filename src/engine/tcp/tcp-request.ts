@@ -1,6 +1,7 @@
 /** The listener's side of the TCP handshake (tcp_conn_request, tcp_check_req, tcp_v4_syn_recv_sock). */
 
 import { hash4 } from "../../util/hash.ts";
+import { DROP } from "../core/drop-reason.ts";
 import { IpOptionsData } from "../core/ip-options.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import type { Skb } from "../core/skb.ts";
@@ -120,7 +121,9 @@ function openRequest(listener: TcpSock, skb: Skb, seg: TcpSegment): TcpReqSock |
   req.ecnOk = tcpEcnAccepts(net.ecn, seg.flags, skb);
   req.sndWscale = req.wscaleOk ? options.wscale : 0;
   req.tsOffset = secureTcpTsOff(req);
-  return chooseWindow(req) ? req : null;
+  if (chooseWindow(req)) return req;
+  skb.trace?.unanswered(DROP.IP_NOROUTE, skb.dev, seg.saddr);
+  return null;
 }
 
 /** Creates a request with the addresses of a segment. */

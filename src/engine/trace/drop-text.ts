@@ -142,6 +142,7 @@ export function isByReceiver(reason: DropReason): boolean {
 
 /** Returns the description of a drop with its placeholders filled in. `nextHop` is an int32 address. */
 export function describeDrop(reason: DropReason, place: DropPlace, nextHop: number): string {
+  if (place.replyTo !== undefined) return `no route for the reply to ${formatIp(place.replyTo)}`;
   if (place.vteps !== undefined && place.vteps[0] === place.vteps[1])
     return "the sender's static FDB entry has `via`, which needs `nolearning`";
   if (place.vteps !== undefined)

@@ -27,6 +27,7 @@ import {
 } from "./comment-summary.ts";
 import { eventsOf } from "./events.ts";
 import { isDiscard } from "./frame-fate.ts";
+import { isMisaddressed } from "./frame-path.ts";
 import type { Repeat } from "./retransmissions.ts";
 import { type Tunnel, tunnelDepthAt } from "./tunnels.ts";
 
@@ -139,12 +140,13 @@ export class CommentCache {
   }
 
   /** Returns the comment on the records [from, to) of any copy of the frame's packet. */
-  ofRecords({ sighting }: IndexedFrame, all: readonly TraceRecord[], from: number, to: number): FrameComment {
-    const { interfaceId, type, data } = sighting;
+  ofRecords(frame: IndexedFrame, all: readonly TraceRecord[], from: number, to: number): FrameComment {
+    const { interfaceId, type, data } = frame.sighting;
     const discards =
       to > from &&
       all[to - 1].kind === TRACE_DROP &&
-      isDiscard(all, data.bytes, this.interfaces[interfaceId]);
+      isDiscard(all, data.bytes, this.interfaces[interfaceId]) &&
+      !(this.source.hasAllInterfaces?.() === true && isMisaddressed(frame));
     // Most comments name no connection, and these need neither a search for one nor a hash.
     const place = interfaceId * 8 + type;
     while (this.byInterface.length <= place) this.byInterface.push([]);

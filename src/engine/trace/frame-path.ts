@@ -1,6 +1,6 @@
 /** Finds the path of one frame among the copies and fragments of its packet. The frames must have traces. */
 import type { IndexedFrame } from "../pcap/packet-index.ts";
-import { dropOfCopy, endsHarmlessly, fateOfCopies } from "./packet-fate.ts";
+import { dropOfCopy, endsHarmlessly, fateOfCopies, isOtherHost } from "./packet-fate.ts";
 
 /** Reports whether the buffer that `later` shows, or one that it was copied from, was captured before as `earlier`. */
 export function leadsTo({ sighting: earlier }: IndexedFrame, { sighting: later }: IndexedFrame): boolean {
@@ -10,6 +10,15 @@ export function leadsTo({ sighting: earlier }: IndexedFrame, { sighting: later }
     untilTick = trace.madeAt;
   }
   return false;
+}
+
+/** Reports whether a packet reached only hosts with other MAC addresses. All interfaces must be captured. */
+export function isMisaddressed(frame: IndexedFrame): boolean {
+  const { frames } = frame.copy!.packet;
+  const isRejected = ({ sighting }: IndexedFrame): boolean => isOtherHost(sighting.trace!);
+  return (
+    isRejected(frame) && frames.every((one) => isRejected(one) || frames.some((later) => leadsTo(one, later)))
+  );
 }
 
 /** Reports whether a frame shows a flooded copy that nobody wanted. An overlay's VXLAN device has no peer for those. */

@@ -37,7 +37,7 @@ export class PathFrames {
   /** The number of the latest frame. */
   private last = -1;
   /** The number of packets without a frame that have been added. */
-  private readonly added = { unseen: 0, waiting: 0 };
+  private readonly added = { unseen: 0, unseenArp: 0, waiting: 0 };
 
   /** `merged` has commented on each batch before it comes here. */
   constructor(capture: PathCapture, merged: MergedWriter) {
@@ -58,6 +58,7 @@ export class PathFrames {
     const last = batch.at(-1)?.number ?? this.last;
     this.last = last;
     this.addUnseen("unseen");
+    this.addUnseen("unseenArp");
     this.addUnseen("waiting");
     waiting.sort((a, b) => a.frame.number - b.frame.number);
     const rows = waiting.splice(0, waiting.findLastIndex(({ frame }) => frame.number <= last) + 1);
@@ -66,11 +67,11 @@ export class PathFrames {
   }
 
   /** Such a packet has the number of the frame before it, so it must be added after that. */
-  private addUnseen(kind: "unseen" | "waiting"): void {
+  private addUnseen(kind: keyof PathFrames["added"]): void {
     const added = this.added;
     const packets = this.recorder[kind];
     while (added[kind] < packets.length && packets[added[kind]].frameCount <= this.last + 1)
-      this.add(this.singles.unseen(packets[added[kind]++]));
+      this.add(this.singles.unseen(packets[added[kind]++], kind === "unseenArp"));
   }
 
   private add(row: Row | null): void {

@@ -1,4 +1,5 @@
 /** Finds the lost packet that made TCP send a segment again: an earlier copy of the segment, or its acknowledgment. */
+
 import { DROP } from "../core/drop-reason.ts";
 import { TRACE_PMTUD, TRACE_RETRANSMIT, type TraceRecord } from "../core/trace.ts";
 import { viewOf } from "../packet/decode.ts";
@@ -12,6 +13,7 @@ import { lossOf } from "./comment-summary.ts";
 import { isHarmless } from "./drop-text.ts";
 import { eventOf, eventsOf, kindOf } from "./events.ts";
 import { tcpFlagsAt } from "./frame-fate.ts";
+import { isMisaddressed } from "./frame-path.ts";
 import { type Endpoints, endpointsAt, innermostIp } from "./inner-packet.ts";
 import type { Place } from "./packet-fate.ts";
 
@@ -52,6 +54,7 @@ export interface LossSource {
   readonly interfaces: readonly RecordedInterface[];
   /** The packets that were dropped before their first interface, in time order. */
   readonly unseen?: readonly UnseenPacket[];
+  readonly hasAllInterfaces?: () => boolean;
 }
 
 export class Retransmissions {
@@ -73,6 +76,8 @@ export class Retransmissions {
       const copy = frames[i].copy!;
       if (copy.lastFrame === frames[i] && isLost(recordsOf(frames[i]))) this.addLoss(packet, frames[i]);
     }
+    const last = frames[frames.length - 1];
+    if (isMisaddressed(last) && this.source.hasAllInterfaces?.() === true) this.addLoss(packet, last);
   }
 
   /** Returns null unless the packet is a retransmission that has been added. */

@@ -12,7 +12,7 @@ import { CommentEncoder } from "../pcap/comment-encoder.ts";
 import { withLinkHeader } from "../pcap/link-header.ts";
 import { type IndexedFrame, recordsOf, type Sighting } from "../pcap/packet-index.ts";
 import type { PlacedPacket } from "../pcap/recorder.ts";
-import { ETH_HLEN } from "../wire/ethernet.ts";
+import { ETH_HLEN, ETH_P_ARP, setEthType } from "../wire/ethernet.ts";
 import { isNdiscType, NDISC_ROUTER_SOLICITATION } from "../wire/icmpv6.ts";
 import { ipSaddr, ipTotLen } from "../wire/inet.ts";
 import { TCP_ACK, TCP_SYN } from "../wire/tcp.ts";
@@ -22,7 +22,7 @@ import { joined, lossOf, lossText } from "./comment-summary.ts";
 import { isHarmless } from "./drop-text.ts";
 import { eventOf, eventsOf, kindOf } from "./events.ts";
 import { stepComments, type WrittenComment } from "./frame-comment.ts";
-import { isDiscard, tcpFlagsAt } from "./frame-fate.ts";
+import { tcpFlagsAt } from "./frame-fate.ts";
 import { isStray, leadsTo, pathThrough } from "./frame-path.ts";
 import { arrivalText, changesAlong, stepsAlong, waitText } from "./hop-comments.ts";
 import { arpEndpoints, conversationKey, endpointsAt, icmpv6TypeAt, innermostIp } from "./inner-packet.ts";
@@ -75,13 +75,15 @@ export class SingleFrames {
   }
 
   /** Returns a frame for a packet that reached no interface, or null if it needs none or its place is not captured. */
-  unseen({ timeNs, bytes, trace, frameCount }: PlacedPacket): Row | null {
+  unseen({ timeNs, bytes, trace, frameCount }: PlacedPacket, isArp: boolean): Row | null {
     const drop = dropOfCopy(trace);
     const interfaceId = drop?.place ? this.interfaceAt(drop.place) : -1;
-    if (interfaceId < 0 || trace.isCaptured || !needsFrame(trace, bytes)) return null;
+    if (interfaceId < 0 || trace.isCaptured || !needsFrame(trace, isArp ? 0 : tcpFlagsAt(viewOf(bytes), 0)))
+      return null;
     const at = this.capture.recorder.interfaces[interfaceId];
     const data = ByteRange.of(withLinkHeader(bytes, at.linkType, NO_ADDRESSES));
-    const origLen = data.length + Math.max(0, ipTotLen(viewOf(bytes), 0) - bytes.length);
+    if (isArp) setEthType(data.view, data.off, ETH_P_ARP);
+    const origLen = data.length + (isArp ? 0 : Math.max(0, ipTotLen(viewOf(bytes), 0) - bytes.length));
     const sighting: Sighting = {
       timeNs,
       interfaceId,
@@ -115,10 +117,9 @@ export class SingleFrames {
     // Neighbour discovery also reaches the containers without IPv6.
     if (drop.reason === DROP.IPV6_DISABLED && ip >= 0 && isNdiscType(icmpv6TypeAt(view, ip))) return false;
     const flags = tcpFlagsAt(view, ip);
+    const { isDiscard } = this.merged.comments.of(frame, frame.sighting.traceCount);
     // The sender of a probe has no socket for the SYN-ACK.
-    return (
-      !isDiscard(recordsOf(frame), bytes, at) && !(drop.reason === DROP.NO_SOCKET && (flags & TCP_ACK) !== 0)
-    );
+    return !isDiscard && !(drop.reason === DROP.NO_SOCKET && (flags & TCP_ACK) !== 0);
   }
 
   private along(frames: readonly IndexedFrame[]): Row | null {
@@ -171,11 +172,11 @@ const isRetransmission = ({ records }: PacketTrace): boolean => eventsOf(records
  * A lost ICMP error is named on the packet that caused it. A segment that its sender's queue drops is named on its
  * retransmission: a frame would overtake the queue, and Wireshark would flag all of that.
  */
-function needsFrame(trace: PacketTrace, bytes: Uint8Array): boolean {
+function needsFrame(trace: PacketTrace, tcpFlags: number): boolean {
   const drop = eventOf(trace.records.at(-1), "drop");
   if (trace.isLostError || (drop !== undefined && isHarmless(drop.reason))) return false;
   // Docker's load balancers drop their own redirects in every healthy swarm.
   if (dropOfCopy(trace)!.cause === "NAT_REDIRECT") return false;
-  const isInStream = (tcpFlagsAt(viewOf(bytes), 0) & (TCP_SYN | TCP_ACK)) === TCP_ACK;
+  const isInStream = (tcpFlags & (TCP_SYN | TCP_ACK)) === TCP_ACK;
   return drop?.reason !== DROP.QDISC_DROP || !isInStream || isRetransmission(trace);
 }

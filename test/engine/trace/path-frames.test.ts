@@ -139,6 +139,42 @@ test.each<[string, Sites, string[], RegExp]>([
     ["gw$ iptables -I FORWARD -j REJECT; iptables -I OUTPUT -j DROP"],
     /^Dropped at gw.*; its ICMP error was dropped at gw\S+ by filter OUTPUT #1 DROP.*$/,
   ],
+  [
+    "a SYN without a route back",
+    NAT,
+    ["b$ ip route del default"],
+    /^Dropped at b.*no route for the reply to 203.0.113.1/m,
+  ],
+  [
+    "a datagram and a ping without a route back",
+    NAT,
+    [
+      "b$ whoami --port 81 --udp 9 & ip route add unreachable 10.2.0.1",
+      "ge$ echo x | nc -u -w 1 10.2.0.10 9; ping -c 1 -W 1 10.2.0.10",
+    ],
+    /^(Dropped .*no route for the reply to 10.2.0.1\n){2}/,
+  ],
+  [
+    "a frame for an unknown MAC address",
+    NAT,
+    ["a$ ip neigh replace 10.1.0.1 lladdr 02:00:00:00:00:01 dev eth0"],
+    /^Dropped at gw.*MAC address belongs to another host/,
+  ],
+  [
+    "ARP that rp_filter rejects",
+    NAT,
+    [
+      "a$ ip neigh flush all",
+      "gw$ sysctl -w net.ipv4.conf.all.rp_filter=1; ip route add 10.1.0.10 via 203.0.113.2",
+    ],
+    /^Dropped at gw.*rp_filter/,
+  ],
+  [
+    "ARP before its first interface",
+    NAT,
+    ["a$ ip neigh flush all; tc qdisc add dev eth0 root netem loss 100%"],
+    /^Dropped at a.*queueing.*of the kernel/,
+  ],
 ])("the file has the drop of %s", (_, sites, faults, summaries) => {
   const { path } = captured(sites, [...faults, `a$ curl -m 0.5 ${sites.target}`]);
   expect(path.map(({ summary }) => summary).join("\n")).toMatch(summaries);
