@@ -73,6 +73,8 @@ export class WgPeer {
   private next: Keypair<WgPeer> | null = null;
   private readonly indexes = new Map<Keypair<WgPeer>, number>();
   private lastSentHandshakeNs = Number.NEGATIVE_INFINITY;
+  /** The peer's initiation arrived while ours was pending. */
+  private isCrossed = false;
   private attempts = 0;
   private needsAnotherKeepalive = false;
   private sentLastMinuteHandshake = false;
@@ -188,6 +190,7 @@ export class WgPeer {
       return;
     }
     this.clearPending();
+    this.isCrossed = false;
     this.handshake = { pending: created.pending, index };
     const isAwaited = this.staged.some(({ length, daemon }) => length > 0 && daemon === null);
     this.sendHandshake(
@@ -202,6 +205,7 @@ export class WgPeer {
   respond(handshake: PendingHandshake, daemon: string | null): void {
     const { wg } = this;
     this.lastSentHandshakeNs = wg.sim.now;
+    this.isCrossed = this.handshake !== null;
     const index = wg.newIndex(this);
     const peer = this.wireKeys();
     const ephemeral = wg.randomKey();
@@ -350,7 +354,12 @@ export class WgPeer {
     wg.byIndex.set(index, { peer: this, keypair });
     this.indexes.set(keypair, index);
     this.retire(this.previous);
-    if (isInitiator) {
+    if (isInitiator && this.isCrossed && this.hasLowerKey()) {
+      // On Linux, crossed handshakes both fail, and a retry leaves one session. A lab's commands and probes start at the
+      // same instant far more often, so both succeed here. This end keeps `next`, and so moves to the peer's session.
+      this.previous = this.current;
+      this.current = keypair;
+    } else if (isInitiator) {
       this.previous = this.next ?? this.current;
       if (this.next !== null) this.retire(this.current);
       this.next = null;
@@ -361,6 +370,13 @@ export class WgPeer {
       this.next = keypair;
     }
     this.arm(this.zeroKeys, 3 * REJECT_AFTER_NS);
+  }
+
+  /** True at exactly one end. */
+  private hasLowerKey(): boolean {
+    const own = this.wg.identity!.publicKey;
+    const at = own.findIndex((byte, i) => byte !== this.keys.publicKey[i]);
+    return own[at] < this.keys.publicKey[at];
   }
 
   private retire(keypair: Keypair<WgPeer> | null): void {
