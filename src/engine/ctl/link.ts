@@ -31,7 +31,6 @@ import { vethNewlink } from "../drivers/veth.ts";
 import { type VlanParms, vlanNewlink, vlanSetAddress } from "../drivers/vlan-dev.ts";
 import { wgNewlink } from "../drivers/wireguard/device.ts";
 import { xfrmiNewlink } from "../drivers/xfrm-interface.ts";
-import { noteLostRoutes } from "../inet/lost-routes.ts";
 import { in6DevOf } from "../ipv6/inet6-device.ts";
 import { vxlanChangelink, vxlanMaxMtu, vxlanNewlink } from "../vxlan/vxlan.ts";
 import { VXLAN_DEFAULTS, type VxlanConfig, vxlanOf } from "../vxlan/vxlan-private.ts";
@@ -192,7 +191,6 @@ export function linkDel(dev: NetDevice): void {
   const { ns } = dev;
   if (dev.ops.kind === "loopback" || dev.ops.kind === "nic") throw new SysError("EOPNOTSUPP", dev.name);
   if (isFallbackTunnel(dev)) return;
-  noteLostRoutes(dev, "deleted");
   ns.kernel.enter();
   const br = bridgeOf(dev);
   while (br !== null && br.ports.length > 0) brDelIf(br, br.ports[0].dev);
@@ -229,7 +227,6 @@ export function linkSetUp(dev: NetDevice): void {
 }
 
 export function linkSetDown(dev: NetDevice): void {
-  noteLostRoutes(dev, "down");
   inKernel(dev, () => dev.ns.setDown(dev));
 }
 

@@ -30,7 +30,6 @@ import {
 } from "../inet/fib.ts";
 import type { FibInsertMode } from "../inet/fib-table.ts";
 import { inetOf } from "../inet/inet-net.ts";
-import { forgetLostRoute } from "../inet/lost-routes.ts";
 import type { Nexthop } from "../inet/nexthop.ts";
 import { type Ipv4Net, ipv4Of } from "../ipv4/ipv4-net.ts";
 import { type FibPathRequest, fibCheck, fibDelete, fibInsert } from "../ipv4/route/fib-semantics.ts";
@@ -199,7 +198,6 @@ function routeDel6(net: Ipv6Net, spec: RouteSpec): void {
           (route.dev === null ? [loopback] : hopsOf(route)).some((hop) => pathMatches(hop, wanted)),
       );
     if (found === undefined) throw new SysError("ESRCH");
-    forgetLostRoute(net.ns, found);
     fib6RemoveHops(net, found, (hop) => found.nhId !== 0 || wanted.gateway === 0 || pathMatches(hop, wanted));
   }
 }
@@ -263,7 +261,6 @@ export function routeDel(ns: NetNs, spec: RouteSpec): void {
   const table = spec.table ?? (local ? RT_TABLE_LOCAL : RT_TABLE_MAIN);
   const found = net.rules.tables.get(table)?.routes.find((alias) => routeMatches(alias, spec));
   if (found === undefined) throw new SysError("ESRCH");
-  forgetLostRoute(ns, found);
   fibDelete(net, found);
 }
 

@@ -82,12 +82,12 @@ export const evadedPolicy = (
 const subnetsOf = ({ sel }: XfrmPolicySpec) =>
   [formatIpPrefix(sel.saddr, sel.prefixLenS), formatIpPrefix(sel.daddr, sel.prefixLenD)] as const;
 
-const tunnelText = ({ saddr, daddr, reqid }: Ends) =>
+export const tunnelText = ({ saddr, daddr, reqid }: Ends): string =>
   `src ${formatIp(saddr)} dst ${formatIp(daddr)} proto esp${reqid === 0 ? "" : ` reqid ${reqid}`}`;
 
 const spiText = ({ spi }: XfrmStateSpec): string => `0x${(spi >>> 0).toString(16)}`;
 
-const stateId = (state: XfrmStateSpec): string =>
+export const stateId = (state: XfrmStateSpec): string =>
   `${tunnelText({ ...state, reqid: 0 })} spi ${spiText(state)}`;
 
 /** Describes the missing counterpart of `other`, a policy at the other end of the tunnel. */
@@ -159,7 +159,7 @@ function policyFault({ lab, ns, packet, journey }: Failure): Fault | null {
 }
 
 /** Returns the step that gives a machine a state of its peer. The lab's key is a secret or a substitute, so it is not printed. */
-function stateCopy(
+export function stateCopy(
   machine: NetNs | string,
   peer: string,
   id: string,

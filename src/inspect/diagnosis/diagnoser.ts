@@ -38,7 +38,6 @@ import { advertisedAddressFault, nodeAddressFault } from "../causes/node-address
 import { strayForwardFault, wrongPortFault } from "../causes/port-forward.ts";
 import { publishedClusterPortFault } from "../causes/published-port.ts";
 import { drainedServerFault, removedServerFault } from "../causes/real-server.ts";
-import { restartedDeviceFault } from "../causes/restarted-device.ts";
 import { missingRouteFault, routingFault } from "../causes/routing.ts";
 import { sourceNatFault } from "../causes/source-nat.ts";
 import { congestionFault, nicsOf, switchDropFault } from "../causes/switch.ts";
@@ -113,7 +112,6 @@ function recordedFault(failure: Failure): Fault | null {
 export const DETECTORS: readonly Detector[] = [
   recordedFault,
   clusterFault,
-  restartedDeviceFault,
   mtuFault,
   duplicateAddressFault,
   ip4Only(missingVipFault),

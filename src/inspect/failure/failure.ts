@@ -35,8 +35,6 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly trails?: readonly Trail[];
   /** The address to which the object's namespace has no route. */
   readonly unrouted?: number;
-  /** The route that ended with a device. A change that leads the address elsewhere only bypasses the fault. */
-  readonly lostRoute?: { readonly netns: string; readonly address: number; readonly dev: string };
   /** The other objects whose correction works as well. */
   readonly rivals?: readonly Fault[];
   /** For a proven correction: what the packets themselves have shown. Its remedies remain if the gate rejects the correction. */

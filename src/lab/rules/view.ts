@@ -127,7 +127,7 @@ function stageOf({ base, rules }: NftChain): RuleView["stage"] {
   return base.type === "nat" ? "nat" : base.priority <= NF_IP_PRI_MANGLE ? "mangle" : "filter";
 }
 
-function nftablesView(
+export function nftablesView(
   ns: NetNs,
   chain: NftChain,
   rule: NftRule | null,

@@ -3,15 +3,18 @@
 import { otherBackends } from "../../check/calls/backends.ts";
 import { branchesIn, branchesText, onBranch } from "../../check/exchange/branches.ts";
 import { coldStartOfRequest } from "../../check/search/request.ts";
+import { SEC } from "../../engine/sim/sim.ts";
 import { type Diagnosis, Observation } from "../../inspect/command/observation.ts";
-import { isKnown } from "../../inspect/failure/failure.ts";
+import { type Fault, isKnown } from "../../inspect/failure/failure.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
+import { experimentWait } from "../../lab/experiment-wait.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
 import { withVisits } from "../../lab/rules/visits.ts";
 import { RANK, sampled } from "../../lab/samples.ts";
 import type { Doubt } from "../../util/doubt.ts";
+import { placeText } from "../../util/place-text.ts";
 import { RequestWatch } from "../account/request.ts";
 import type { RequestTime } from "../account/types.ts";
 import { coldFaults } from "../cold-start.ts";
@@ -121,6 +124,23 @@ export function attemptAll(trial: Trial, request: Request): Attempt {
     repeat(trial, request, repeats) ??
     onOtherBranches(trial, request, first, doubts) ?? { ...first, doubts: [...first.doubts, ...doubts] }
   );
+}
+
+/** Together the time in which a failover ends. A mapping that is open only just after each keepalive fails in one of them. */
+const PHASES_S = [11, 19];
+
+/** Repeats a request that works until the lab is at rest. Returns the repetition that fails, or else `found`. */
+export function atRest(trial: Trial, request: Request, found: Attempt): Attempt {
+  const servers = found.ownTrails().map(({ request: { fate } }) => placeText(fate));
+  // A server such as `nc -l` has ended by itself, and random loss is no matter of time.
+  const counts = ({ code, object }: Fault): boolean =>
+    code !== "loss" && !(code === "no-listener" && servers.includes(placeText(object)));
+  for (const seconds of PHASES_S) {
+    experimentWait(trial.lab, seconds * SEC, "the lab to come to rest");
+    const failed = repeat(trial, request, 1);
+    if (failed?.faults.some(counts)) return failed;
+  }
+  return found;
 }
 
 /** Gives a request that works after a repair the faults that it meets from a cold start. */

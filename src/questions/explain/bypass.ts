@@ -4,11 +4,10 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import type { Hop, Journey } from "../../engine/trace/journey.ts";
 import { parseIp } from "../../engine/wire/ip-address.ts";
-import type { Fault } from "../../inspect/failure/failure.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { changes } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { isNatGateway, isPrivate, isTunnelDevice, namespaceOf, routeTo } from "../../lab/network/underlay.ts";
+import { isNatGateway, isPrivate, isTunnelDevice, namespaceOf } from "../../lab/network/underlay.ts";
 import type { Move } from "../repair/goal.ts";
 
 /** Returns the kinds of tunnel that a packet entered, was routed to, or lacked the route to. */
@@ -24,12 +23,6 @@ export function tunnelsOf(lab: Lab, journey: Journey | null): string[] {
       return dev && isTunnelDevice(dev) ? dev.ops.kind : [];
     }),
   );
-}
-
-/** Reports whether the route that a fault has lost is still unused in the changed `lab`. */
-export function avoidsLostRoute(lab: Lab, { machine, lostRoute }: Fault): boolean {
-  const ns = lostRoute && namespaceOf(lab, machine, lostRoute.netns);
-  return ns !== undefined && routeTo(ns, lostRoute!.address)?.dst.dev.name !== lostRoute!.dev;
 }
 
 /** `failed` is the connection in `lab` without the move, and `working` are those after it. */

@@ -43,6 +43,8 @@ export interface Measured extends Effects {
 export interface Failing {
   readonly loaded: LoadedLabFile;
   readonly lab: Lab;
+  /** The lab before an event. What only that event has opened is no loss. */
+  readonly earlier?: Lab | undefined;
   /** The checked commands of the lab file that run again after each repair. */
   readonly checks: readonly LabFileCommand[];
   deployment(): Deployment | null;
@@ -175,7 +177,7 @@ export class Baseline {
 
   /** What only the failed request or a probe set up, such as a tunnel's session, is no loss. */
   private lastingHarm(trial: Trial, moves: readonly Move[]): Effects["harm"] {
-    this.untouched ??= settledTrial(this.loaded).lab;
+    this.untouched ??= this.failing.earlier ?? settledTrial(this.loaded).lab;
     return exposureOf(this.untouched, trial.lab, moves, this.goal.client).harm();
   }
 

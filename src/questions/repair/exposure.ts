@@ -31,6 +31,7 @@ import {
 import {
   addressTexts,
   has,
+  isSingle,
   overlaps,
   portTexts,
   type Ranges,
@@ -141,6 +142,8 @@ const isOwnTunnelPort = ({ protocol, before }: ReachChange, moves: readonly Move
 /** Reports whether a connection that worked in `lab` fails after `moves`. */
 function isLost(lab: Lab, change: ReachChange, moves: readonly Move[]): boolean {
   const [destinations, ports] = setsOf(change);
+  const former = moves.flatMap(({ remedy }) => remedy.formerAddresses ?? []);
+  if (isSingle(destinations) && former.some((one) => has(destinations, ipNumber(one)))) return false;
   const all = underlayOf(lab, ipOfNumber(destinations[0]));
   const hosts = all.filter(({ addr }) => has(destinations, ipNumber(addr)));
   // What a rule answered in place of other machines never worked.

@@ -128,10 +128,7 @@ test.each([
   ],
   [`ip route add 10.244.0.2 via 192.168.1.11 dev eth0 onlink; ip route add 10.244.1.2 dev ${POD_PORT}`, []],
   ["ip route add 10.244.1.2 dev cni0; ip route add 10.244.0.2 via 10.244.0.0 dev flannel.1 onlink", []],
-  [
-    "ip route add 10.244.9.0/24 via 10.244.9.0 dev flannel.1 onlink",
-    [/^doubt: .*10.244.9.0\/24 is not running/],
-  ],
+  ["ip route add 10.244.9.0/24 via 10.244.9.0 dev flannel.1 onlink", []],
   ["ip addr add 10.96.0.99/24 dev eth0", [/^warning: cluster IPs lie in the network 10.96.0.0\/24/]],
 ])("the settings of n2 after `%s`", (line, expected) => {
   expect(changed(lab, `n2$ ${line}`, () => inspected(lab))).toEqual(matching(expected));

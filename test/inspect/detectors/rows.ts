@@ -31,7 +31,6 @@ export const ROWS: Readonly<Record<string, Row>> = {
     "persistence keeps a drained server",
   ],
   macvlanFault: ["a macvlan container calls its host", "no-neighbour on n1", "docker0 has lost its address"],
-  restartedDeviceFault: ["a tunnel has flapped", "no-route on client", "docker0 has lost its address"],
   downBridgeFault: [
     "docker_gwbridge is down",
     "link-down on n1",

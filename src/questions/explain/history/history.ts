@@ -22,7 +22,7 @@ const CONFIGURES =
 import { parseIp } from "../../../engine/wire/ip-address.ts";
 import { namespacesOf } from "../../../inspect/sandbox/sandbox.ts";
 import type { LoadedLabFile } from "../../../lab/file/load.ts";
-import { Trial } from "../../repair/trial.ts";
+import { type Recorder, Trial } from "../../repair/trial.ts";
 
 const MAX_CLAUSES = 3;
 
@@ -61,9 +61,11 @@ export class History {
   readonly trial: Trial;
 
   /** Runs the lab file. */
-  constructor(loaded: LoadedLabFile) {
+  constructor(loaded: LoadedLabFile, inner: Recorder = (_lab, _command, execute) => execute()) {
     this.isScript = loaded.labFile.isScript === true;
-    this.trial = new Trial(loaded, (lab, command, execute) => this.record(lab, command, execute));
+    this.trial = new Trial(loaded, (lab, command, execute) =>
+      this.record(lab, command, () => inner(lab, command, execute)),
+    );
   }
 
   /** Runs a command with `execute`, and records what it changes on its machine. */

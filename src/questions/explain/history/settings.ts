@@ -1,5 +1,6 @@
 /** Lists the settings of a namespace, each with the commands that make and remove it. */
 
+import type { Listed } from "../../../check/search/corrections/setting.ts";
 import { FALLBACK_DEVICES } from "../../../check/search/settings.ts";
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
@@ -32,6 +33,7 @@ import { policyRuleEdit, policyRuleSpec, routeEdit, routeSpec } from "../../../i
 import { wordsOf } from "../../../inspect/fix/shell-line.ts";
 import type { CauseCode } from "../../../inspect/types.ts";
 import { addressesIn, subnetText } from "../../../lab/network/underlay.ts";
+import type { RuleView } from "../../../lab/rules/view.ts";
 
 export interface Setting {
   /** Settings with the same key replace each other. */
@@ -45,6 +47,18 @@ export interface Setting {
   readonly unset?: Step[];
   /** Making it leaves another value in place. */
   readonly isAdditive?: true;
+  /** Another value must be removed first. */
+  readonly isExclusive?: true;
+  /** Packets can change it, as they do the endpoint of a WireGuard peer. */
+  readonly mayBeLearned?: boolean;
+  /** It only holds rules or elements. */
+  readonly isContainer?: true;
+  /** The interface that it belongs to. With `isDevice`, it is the existence of that interface. */
+  readonly dev?: NetDevice | null;
+  readonly isDevice?: true;
+  /** The steps for a rule depend on its neighbours. */
+  readonly rule?: RuleView;
+  readonly listed?: Listed;
   /** The destinations of a route. */
   readonly prefix?: { readonly addr: number; readonly prefixLen: number };
   /** Present if the setting is an address of an interface. */
@@ -117,7 +131,7 @@ function describeDevice(dev: NetDevice, qdisc: string | undefined): Setting[] {
       ),
     qdisc &&
       defect(objectAt(ns, "qdisc", name), "loss", `a ${qdisc} queueing discipline on ${name}`, unqueue),
-  ].flatMap((setting) => setting || []);
+  ].flatMap((setting) => (setting ? { ...setting, dev } : []));
 }
 
 const peers = (dev: NetDevice): Setting[] =>
@@ -148,6 +162,7 @@ const addresses = (ns: NetNs): Setting[] =>
         set: ipAddr(ns, "add", cidr, dev.name),
         unset: ipAddr(ns, "del", cidr, dev.name),
         address: own,
+        dev,
       },
     ]);
     const network = ipNetwork(addr, prefixLen);
@@ -158,12 +173,15 @@ const addresses = (ns: NetNs): Setting[] =>
     const unset = ipRoute(ns, "add", subnet, `dev ${dev.name} src ${formatIp(addr)}`);
     return [
       address,
-      defect(
-        objectAt(ns, "route", subnet),
-        "no-route",
-        `no route to the subnet ${subnet} of ${dev.name}`,
-        unset,
-      ),
+      {
+        ...defect(
+          objectAt(ns, "route", subnet),
+          "no-route",
+          `no route to the subnet ${subnet} of ${dev.name}`,
+          unset,
+        ),
+        dev,
+      },
     ];
   });
 
@@ -178,6 +196,7 @@ const routes = (ns: NetNs, family: IpFamily): Setting[] =>
           {
             key: `route${family} ${route.table} ${route.dst}/${route.prefixLen} ${route.metric}`,
             object: routeObject(ns, route),
+            dev: route.dev,
             prefix: { addr: route.dst, prefixLen: route.prefixLen },
             code: "no-route",
             text: `the route \`${routeSpec(ns, route)}\``,
@@ -212,6 +231,7 @@ const fdbEntries = (ns: NetNs): Setting[] =>
     return [
       {
         isAdditive: true,
+        dev,
         key: `fdb ${entry} ${dst === null}`,
         object: objectAt(ns, "fdb", text),
         code: "no-neighbour",

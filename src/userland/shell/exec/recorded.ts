@@ -5,6 +5,7 @@ import { UsageError } from "../../../util/errors.ts";
 import { type RunningShell, type ShellContext, ShellFlow } from "../runtime/context.ts";
 import type { ProgramRun } from "../runtime/program-log.ts";
 import { invocationOf } from "../runtime/program-roles.ts";
+import { watcherOf } from "../runtime/program-watch.ts";
 import { FileSink, type Io, underlyingSink } from "../runtime/streams.ts";
 import { changedPart, MANAGES_BOOT } from "../runtime/volatile.ts";
 
@@ -52,6 +53,9 @@ export function* recorded(
   record.passage = state.position.command;
   // `cat a > b` copies a file.
   if (record.name === "cat" && underlyingSink(io.out) instanceof FileSink) record.role = "change";
+  const isTyped = !record.isLeftover && !state.isJob && programs.managers === 0;
+  if (isTyped && watcherOf(context.ns)?.admits(record, shell.process) === false)
+    throw new ShellFlow("exit", 0);
   const isManager = MANAGES_BOOT.test(record.name);
   const startNs = context.ns.kernel.sim.now;
   if (isManager) programs.managers++;

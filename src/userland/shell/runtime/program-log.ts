@@ -5,6 +5,7 @@ import type { Passage } from "../../../engine/core/provenance.ts";
 import { addToGroup } from "../../../util/group-by.ts";
 import { unwrapped } from "./planned-programs.ts";
 import { type Invocation, type Role, roleOf } from "./program-roles.ts";
+import { watcherOf } from "./program-watch.ts";
 import type { VolatileChange } from "./volatile.ts";
 
 /** The runs that are kept for each role and status. A loop can run any number. */
@@ -94,6 +95,7 @@ export class ProgramRecorder {
 
   /** A job's change belongs to the line that has started it, and that of an inner shell to the current line. */
   noteChange(change: VolatileChange): void {
+    if (!this.isOver()) watcherOf(change.ns)?.onChange(change);
     const changes = this.isOver() ? this.ownChanges : this.terminal.programs.changes;
     if ((this.managers === 0 || this.terminal.isBoot) && changes.length < MAX_CHANGES) changes.push(change);
   }

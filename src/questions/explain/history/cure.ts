@@ -1,0 +1,76 @@
+/** Finds the fewest parts of a fix after which a request works again, each time in a fresh run. */
+
+import { oldEntries } from "../../../check/search/old-entries.ts";
+import { wgOf } from "../../../engine/drivers/wireguard/device.ts";
+import { CONVERGE_S, distinctSteps, type Step, wait } from "../../../inspect/fix/remedy.ts";
+import { namespacesOf } from "../../../inspect/sandbox/sandbox.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { settledTrial } from "../../repair/baseline.ts";
+import { type Past, workingTrails } from "./event.ts";
+import type { Part } from "./parts.ts";
+
+/** The most fresh runs. After them, the fix restores more than it must. */
+const MAX_RUNS = 48;
+const MAX_CLUSTER_RUNS = 12;
+
+/** WireGuard keeps a session that its peer has forgotten for this long. */
+const SESSION_S = 180;
+
+/** What may have to follow the parts, the least first. */
+const ENDINGS: readonly ((lab: Lab) => Step[])[] = [
+  () => [],
+  (lab) => wait((lab.orchestrators.nodes().length > 0 ? 3 : 1) * CONVERGE_S),
+  (lab) => namespacesOf(lab).flatMap((ns) => oldEntries({ lab, ns }).flatMap((edit) => edit.steps)),
+  (lab) => (lab.devices().some(wgOf) ? wait(SESSION_S) : []),
+];
+
+export interface Cure {
+  readonly parts: readonly Part[];
+  readonly steps: readonly Step[];
+  /** How many of the {@link ENDINGS} it has tried. A smaller fix must not need a later one. */
+  readonly endings: number;
+}
+
+function tryParts(
+  { loaded, request }: Past,
+  all: readonly Part[],
+  endings: number = ENDINGS.length,
+): Cure | null {
+  const trial = settledTrial(loaded);
+  const { lab } = trial;
+  const steps: Step[] = [];
+  const apply = (more: readonly Step[]): boolean => {
+    const error = trial.apply(more);
+    if (error === null) steps.push(...more);
+    return error === null;
+  };
+  // A part fails if an earlier one has restored it too, as a tunnel does its address.
+  const parts = all.filter((one) => {
+    const more = distinctSteps([...steps, ...one.steps]).slice(steps.length);
+    return more.length > 0 && apply(more);
+  });
+  const own = [...steps];
+  for (const [i, ending] of ENDINGS.slice(0, endings).entries()) {
+    const more = ending(lab);
+    if ((i === 0 || more.length > 0) && apply(more) && workingTrails(trial, request) !== null)
+      return { parts, steps: [...own, ...more], endings: i + 1 };
+  }
+  return null;
+}
+
+/** Returns null if all parts together do not cure the request, or if it needs none. */
+export function cureOf(past: Past, all: readonly Part[]): Cure | null {
+  let best = all.length === 0 ? null : tryParts(past, all);
+  let runs = past.trial.lab.orchestrators.nodes().length > 0 ? MAX_CLUSTER_RUNS : MAX_RUNS;
+  const omit = (spare: readonly Part[]): void => {
+    const rest = best!.parts.filter((one) => !spare.includes(one));
+    if (rest.length === best!.parts.length) return;
+    const smaller =
+      (rest.length > 0 || best!.endings > 1) && runs-- > 0 ? tryParts(past, rest, best!.endings) : null;
+    if (smaller !== null) best = smaller;
+    else if (spare.length > 1)
+      for (const half of [spare.slice(spare.length >> 1), spare.slice(0, spare.length >> 1)]) omit(half);
+  };
+  if (best !== null) omit(best.parts);
+  return best?.parts.length ? best : null;
+}

@@ -1,0 +1,178 @@
+/** Turns the differences between two inventories into the parts of a fix. It runs nothing. */
+
+import { everyRule } from "../../../check/search/rules.ts";
+import { writtenAt } from "../../../engine/core/provenance.ts";
+import { run, type Step } from "../../../inspect/fix/remedy.ts";
+import { copy, duplication, replacement } from "../../../inspect/fix/rule-edits.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { interfacesWith } from "../../../lab/network/underlay.ts";
+import { isBeside, type RuleView, specText, tableFamilyOf } from "../../../lab/rules/view.ts";
+import { changedPart } from "../../../userland/shell/runtime/volatile.ts";
+import { placeText } from "../../../util/place-text.ts";
+import type { Inventory, Item } from "./inventory.ts";
+import { type Succession, twinOf, withWord } from "./successions.ts";
+import type { Action } from "./timeline.ts";
+
+const BANS: readonly string[] = ["DROP", "REJECT", "RETURN"];
+
+/** One setting that an event has changed or left behind, and the steps that put it right. */
+export interface Part {
+  readonly item: Item;
+  /** A clause, such as "edge no longer has the route ...". */
+  readonly text: string;
+  readonly steps: readonly Step[];
+}
+
+/** A setting before the event and at the end. At least one is present. */
+export interface Change {
+  readonly old: Item | undefined;
+  readonly now: Item | undefined;
+  /** The event's own action has made it, and not a later one. */
+  readonly isOwn: boolean;
+}
+
+/** Returns what differs for good. The parameters of an interface come and go with it. */
+export const changesOf = (before: Inventory, after: Inventory, end: Inventory): Change[] =>
+  [...new Set([...end.keys()].filter((key) => !before.has(key))), ...before.keys()].flatMap((key) => {
+    const [old, now] = [before.get(key), end.get(key)];
+    if (old?.text === now?.text || ((old ?? now)!.object.kind === "parameter" && !(old && now))) return [];
+    return { old, now, isOwn: after.get(key)?.text !== old?.text };
+  });
+
+const isInChainOf = (a: RuleView, b: RuleView | undefined): b is RuleView =>
+  b?.chain === a.chain &&
+  b.ns.path === a.ns.path &&
+  b.ns.kernel.name === a.ns.kernel.name &&
+  tableFamilyOf(a) === tableFamilyOf(b) &&
+  isBeside(a, b);
+
+/** Returns the new rule that stands for a lost one: it has taken its place in one action, or translates the same packets. */
+function substituteOf(rule: RuleView, changes: readonly Change[]): Item | undefined {
+  const own = changes.filter(({ old, now }) => isInChainOf(rule, (old ?? now)!.rule));
+  const matchOf = (one: RuleView): string =>
+    specText(one).split(/ -j | (?:[ds]nat|masquerade|redirect)\b/)[0];
+  const isSwap = own.length === 2 && own.every(({ isOwn }) => isOwn);
+  return own.find(
+    ({ now }) =>
+      now &&
+      ((isSwap && now.rule!.number === rule.number && now.rule!.action === rule.action) ||
+        (rule.stage === "nat" && matchOf(now.rule!) === matchOf(rule))),
+  )?.now;
+}
+
+/** A rule returns before the first one that has followed it, or that now ends its chain. So it overtakes no new ban. */
+function reinsertion(lab: Lab, rule: RuleView): Step[] {
+  const [former, present] = [rule.ns, twinOf(lab, rule.ns)!].map((ns) =>
+    everyRule(ns).filter((one) => isInChainOf(rule, one)),
+  );
+  const later = former.slice(rule.number).map(specText);
+  const next = present.find(
+    (one) => later.includes(specText(one)) || (one.conditions.length === 0 && BANS.includes(one.action)),
+  );
+  return next === undefined ? copy(rule, null) : duplication(rule, next);
+}
+
+/** Returns the operator's own commands that have made a device. No listing has all its options, or its keys. */
+function recreation({ ns, object: { key: name } }: Item, earlier: readonly Action[]): Step[] {
+  const own = earlier.flatMap(({ program }) => {
+    if (program?.ns?.kernel.name !== ns.kernel.name) return [];
+    const { args } = program;
+    const netns = /^-n(etns)?$/.test(args[0]) ? args[1] : program.ns.name;
+    const isNamed = args.some(
+      (arg) =>
+        arg === name || arg.replace(/\.service$/, "") === `wg-quick@${name}` || arg.endsWith(`/${name}.conf`),
+    );
+    return isNamed && netns === ns.name && changedPart(program) !== "firewall" ? program : [];
+  });
+  return own
+    .filter(
+      (one) =>
+        one.role === "change" &&
+        !(one.name === "ip" && one.args.some((arg) => /^(r|ro|route|rule)$/.test(arg))),
+    )
+    .flatMap((one) =>
+      one.name === "systemctl"
+        ? run("wireguard", one.ns!, name, "systemctl", "enable", "--now", `wg-quick@${name}`)
+        : run("interface", one.ns!, name, one.name, ...one.args),
+    );
+}
+
+function stepsFor(
+  lab: Lab,
+  { old, now }: Change,
+  changes: readonly Change[],
+  earlier: readonly Action[],
+): Step[] {
+  if (old === undefined) return now!.unset ?? [];
+  const { rule, set = [] } = old;
+  if (old.isDevice) return recreation(old, earlier);
+  if (rule === undefined)
+    return [old.isExclusive && now?.unset, set, old.isAdditive && now?.unset].flatMap((steps) => steps || []);
+  if (now !== undefined) return replacement(now.rule!, specText(rule));
+  // Without the lost bans before it, a rule would admit more than it ever has.
+  const bans = changes.flatMap(({ old: { rule: other } = {} }) =>
+    isInChainOf(rule, other) && other.number < rule.number && BANS.includes(other.action) ? other : [],
+  );
+  return [...bans, rule].flatMap((one) => reinsertion(lab, one));
+}
+
+export function changeText({ old, now }: Change, file: string): string {
+  const place = placeText((old ?? now)!.object);
+  if (now !== undefined) return `${place} has ${now.text}${old ? ` instead of ${old.text}` : ""}`;
+  const [made] = old!.listed?.makers.map(writtenAt) ?? [];
+  return `${place} no longer has ${old!.text}${made?.file === file ? ` of line ${made.first}` : ""}`;
+}
+
+/** A smaller link, another MAC address and an address that has moved are facts of the network. */
+export function isFact(lab: Lab, { old, now }: Change): boolean {
+  if (old === undefined) return false;
+  if (twinOf(lab, old.ns) === undefined) return true;
+  if (old.object.kind === "mtu") return now !== undefined && now.dev!.mtu < old.dev!.mtu;
+  if (old.address !== undefined) return now === undefined && interfacesWith(lab, old.address.addr).length > 0;
+  return old.object.kind === "interface" && old.code === "no-neighbour";
+}
+
+/** Returns the part that undoes one of the `changes`. `earlier` are the actions before the event. */
+export function undoing(
+  lab: Lab,
+  file: string,
+  change: Change,
+  changes: readonly Change[],
+  earlier: readonly Action[],
+): Part {
+  const paired = change.old?.rule ? { ...change, now: substituteOf(change.old.rule, changes) } : change;
+  return {
+    item: paired.now ?? paired.old!,
+    text: changeText(paired, file),
+    steps: stepsFor(lab, paired, changes, earlier),
+  };
+}
+
+/** Writes a setting's text with the new addresses and names. An interface's name counts only in its own namespace. */
+export const updated = (text: string, { object }: Item, all: readonly Succession[]): string =>
+  all
+    .filter((one) => one.object.kind === "address" || placeText(one.object) === placeText(object))
+    .reduce(
+      (old, { from, to, subnets }) => withWord(subnets ? withWord(old, ...subnets) : old, from, to),
+      text,
+    );
+
+export const updatedSteps = (steps: readonly Step[], item: Item, all: readonly Succession[]): Step[] =>
+  steps.map(({ standIn, ...one }) => ({
+    ...one,
+    line: updated(one.line, item, all),
+    ...(standIn && { standIn: { ...standIn, line: updated(standIn.line, item, all) } }),
+  }));
+
+/** Returns the parts for the settings that still have a former address or name. */
+export const following = (end: Inventory, all: readonly Succession[]): Part[] =>
+  [...end.values()]
+    .filter((item) => updated(item.text, item, all) !== item.text)
+    .map((item) => {
+      const { listed, set = [], unset = [], isExclusive, isAdditive } = item;
+      const steps = listed?.replace(updated(listed.text, item, all)) ?? [
+        ...(isExclusive || isAdditive || item.object.kind === "policy-rule" ? unset : []),
+        ...updatedSteps(set, item, all),
+      ];
+      return { item, text: `${placeText(item.object)} still has ${item.text}`, steps };
+    });
