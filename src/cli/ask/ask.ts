@@ -180,7 +180,10 @@ function askSetUps(
     const { found, column, isWhole } = skippingCiphers(terminal, (skip, own) => {
       const subject = subjectOf(samples ? loaded : skip(loaded, typed), own, samples?.[i].watch);
       subject.suggestPath = () =>
-        pathHint(subject.live.lab, command, subject.run.results, command.with(0, commandWords("load")));
+        pathHint(subject.live.lab, command, subject.run.results, {
+          words: command.with(0, commandWords("load")),
+          live: subject.live,
+        });
       try {
         const asked =
           setUps.length > 1

@@ -4,12 +4,14 @@ import { isLarge } from "../../check/duties/focus.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
 import type { Lab } from "../../lab/lab.ts";
+import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { targetText } from "../../questions/ends.ts";
 import { nearestSegments } from "../../questions/load/sites.ts";
 import { lineContinuation, userWord } from "../../util/user-shell.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
-import { hasServer, likelyClients, ownRequests, serversIn } from "./candidates.ts";
-import { endToEndPath, probedPath } from "./paths.ts";
+import { hasServer, likelyClients, type OwnRequest, ownRequests, serversIn } from "./candidates.ts";
+import { type ExamplePath, endToEndPath, probedPath } from "./paths.ts";
+import { isHttps, workingPage } from "./requests.ts";
 
 const EXAMPLE_PORT = 8000;
 
@@ -54,15 +56,41 @@ function spansSites({ spec, orchestrators }: Lab): boolean {
   return new Set(nodes.map((one) => nearestSegments(spec, one)[0])).size > 1;
 }
 
+interface LoadCommand {
+  /** The start of the command line. */
+  readonly words: readonly WordGroup[];
+  /** It gets the trial requests, so virtual time passes. */
+  readonly live: LiveLab;
+}
+
+/** `load` speaks only HTTP, and a failure may end a task, so this returns "" unless a machine can fetch a page. */
+function outageHint(
+  { words, live }: LoadCommand,
+  requests: readonly OwnRequest[],
+  path: ExamplePath,
+): string {
+  const page = path.from.name === "host" ? workingPage(live, requests, path) : undefined;
+  if (page === undefined) return "";
+  const command = pastableCommand([
+    ...words,
+    [page.url],
+    ...(page.host === undefined ? [] : [["--host", page.host]]),
+    ...(isHttps(page) ? [["--insecure"]] : []),
+    ["--from", placeOf(path.from)],
+    ["--for", "30s"],
+  ]);
+  return `\nTo see whether everything returns after a reboot or an outage, run:\n${command}`;
+}
+
 /**
- * Suggests a path check, which starts with `command`, and for a cluster in several sites the command that starts with `load`.
+ * Suggests a path check, which starts with `command`, and for a cluster in several sites also `load --for`.
  * `results` are those of the lab file.
  */
 export function pathHint(
   lab: Lab,
   command: readonly WordGroup[],
   results: readonly CommandResult[] = [],
-  load?: readonly WordGroup[],
+  load?: LoadCommand,
 ): string {
   const requests = ownRequests(results);
   const search = { lab, requests, clients: likelyClients(lab, requests) };
@@ -76,7 +104,5 @@ export function pathHint(
     ["--to", targetText(path.target)],
   ];
   const hint = `${path.connects ? purpose : "To find out why one path fails"}, run:\n${pastableCommand([...command, ...ends])}`;
-  if (load === undefined || !path.connects || path.target.protocol !== "tcp" || !spansSites(lab)) return hint;
-  const outages = pastableCommand([...load, ...ends, ["--for", "30s"]]);
-  return `${hint}\nTo see whether everything returns after a reboot or an outage, run:\n${outages}`;
+  return load && path.connects && spansSites(lab) ? hint + outageHint(load, requests, path) : hint;
 }

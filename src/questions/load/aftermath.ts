@@ -1,5 +1,7 @@
 /** Examines a lab at the end of a load. The result is plain data, because the control runs on another thread. */
 
+import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
+import { ALWAYS, Netem } from "../../engine/sched/netem.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { diagnoseCommand, Observation } from "../../inspect/command/observation.ts";
 import { type Fault, isKnown } from "../../inspect/failure/failure.ts";
@@ -14,6 +16,8 @@ import { type ClusterEnd, clusterEndOf, type Remainder } from "../repair/end-sta
 import { staysDown } from "./comparison.ts";
 import { clusterObstacles } from "./obstacles.ts";
 import { curlOf, type LoadPlan } from "./plan.ts";
+import { type StandingFaults, standingFaultsOf } from "./standing-faults.ts";
+import { answerTimesOf } from "./tally.ts";
 import type { LoadResult } from "./types.ts";
 import { type RunningUnit, runningUnits } from "./units.ts";
 import { lengthMs } from "./wording.ts";
@@ -30,11 +34,14 @@ export interface BackendPath {
 }
 
 export interface Aftermath extends ClusterEnd {
+  readonly standing: StandingFaults;
   readonly units: readonly RunningUnit[];
   readonly obstacles: readonly string[];
   readonly containers: readonly string[];
   /** Requests can fail without any failure. */
   readonly isNoisy: boolean;
+  /** False if the failure has ended the container that sent the requests. */
+  readonly hasClient: boolean;
   readonly isDown: boolean;
   readonly backends: readonly string[];
   /** The longest time without an answer from one of the backends. */
@@ -43,34 +50,21 @@ export interface Aftermath extends ClusterEnd {
   readonly lasting?: Remainder & { readonly path?: BackendPath };
 }
 
-/** Returns each backend that answers from a time on, with the start of the first such interval. */
-export const answersFrom = (
-  { backends, timeline }: LoadResult,
-  fromMs: number,
-): { at: string; atMs: number }[] =>
-  backends.flatMap(({ at }, i) => {
-    const first = timeline.find((one) => one.startMs >= fromMs && one.backends[i] > 0);
-    return first === undefined ? [] : { at, atMs: first.startMs };
-  });
-
-const longestSilenceMs = ({ backends, timeline }: LoadResult): number =>
+const longestSilenceMs = ({ backends }: LoadResult): number =>
   backends
-    .flatMap((_, i) =>
-      timeline
-        .filter((one) => one.backends[i] > 0)
-        .map(({ endMs }, j, all) => endMs - (all[j - 1]?.endMs ?? 0)),
-    )
+    .flatMap((one) => answerTimesOf(one).map((atMs, i, all) => atMs - (all[i - 1] ?? 0)))
     .reduce((a, b) => Math.max(a, b), 0);
 
 const remainderOf = ({ code, machine, message }: Fault): Remainder => ({ code, machine, message });
 
+const hasClient = (lab: Lab, { machine, netns }: LoadPlan): boolean =>
+  lab.machine(machine).isOn && namespaceOf(lab, machine, netns) !== undefined;
+
 /** Sends further requests, until one fails for a known cause. */
 function requestFault(live: LiveLab, plan: LoadPlan, tries: number): Remainder | undefined {
   const { machine, netns } = plan;
-  if (!live.lab.machine(machine).isOn || namespaceOf(live.lab, machine, netns) === undefined)
-    return undefined;
   const text = `${curlOf(plan)} -o /dev/null`;
-  for (let i = 0; i < tries; i++) {
+  for (let i = 0; i < tries && hasClient(live.lab, plan); i++) {
     const { faults } = diagnoseCommand(live.lab, () => ({
       machine,
       netns,
@@ -84,11 +78,20 @@ function requestFault(live: LiveLab, plan: LoadPlan, tries: number): Remainder |
 }
 
 /** Listens to the health checks of the machines that have removed a backend. */
-function healthCheckFault(lab: Lab, { events }: LoadResult): Aftermath["lasting"] {
+function healthCheckFault(
+  live: LiveLab,
+  plan: LoadPlan,
+  { events }: LoadResult,
+  tries: number,
+): Aftermath["lasting"] {
+  const { lab } = live;
   const proxies = events.flatMap(({ kind, machines }) => (kind === "backend-removed" ? machines : []));
   const observation = new Observation(lab);
   try {
     experimentWait(lab, CHECKS_NS, "the health checks");
+    // nginx has no health checks, and tries a backend again only for a request.
+    for (let i = 0; i < tries && hasClient(lab, plan); i++)
+      live.shell(plan.machine, `${curlOf(plan)} -o /dev/null`, plan.netns);
     const checks = [...new Set(proxies)]
       .flatMap((name) => observation.trailsFrom(name))
       .map((one) => one.connection);
@@ -108,34 +111,44 @@ function healthCheckFault(lab: Lab, { events }: LoadResult): Aftermath["lasting"
   }
 }
 
+/** A probe that meets random loss would differ from that of the other run. */
+function endRandomLoss(lab: Lab): void {
+  for (const { options } of lab.segments.values()) if (options.loss < 1) Object.assign(options, { loss: 0 });
+  for (const qdisc of lab.devices().flatMap(qdiscsOf)) {
+    if (!(qdisc instanceof Netem)) continue;
+    if (qdisc.loss < ALWAYS) qdisc.loss = 0;
+    qdisc.corrupt = { ...qdisc.corrupt, probability: 0 };
+  }
+}
+
 /** Probes the lab, so call it after the load and its captures. `control` is absent for the run without a failure. */
 export function aftermathOf(live: LiveLab, plan: LoadPlan, run: LoadResult, control?: Aftermath): Aftermath {
   const { lab } = live;
-  const segments = [...lab.segments.values()];
-  const isNoisy = control?.isNoisy ?? (run.failed > 0 || segments.some(({ options }) => options.loss > 0));
+  const isNoisy = control?.isNoisy ?? (run.failed > 0 || run.conditions.links.some(({ loss }) => loss > 0));
   const lastMs = run.timeline.at(-1)!.endMs - LAST_MS;
   const isDown = isNoisy
     ? staysDown(run) && lengthMs(run.outages.at(-1)!) >= LAST_MS
     : staysDown(run) || run.outages.filter(({ startMs }) => startMs >= lastMs).length > 2;
-  const backends = answersFrom(run, lastMs).map(({ at }) => at);
+  const backends = run.backends.filter((one) => answerTimesOf(one).at(-1)! >= lastMs).map(({ at }) => at);
   const containers = [...lab.machines.values()].flatMap((machine) =>
     lab.orchestrators.containers(machine).flatMap(({ name, ns }) => (ns ? `${name} on ${machine.name}` : [])),
   );
-  // A probe that meets random loss would differ from that of the other run.
-  for (const { options } of segments) Object.assign(options, { loss: 0 });
+  endRandomLoss(lab);
   const wanted = control?.backends.length ?? 0;
   const lasting = isDown
     ? requestFault(live, plan, wanted + 1)
     : backends.length < wanted
-      ? healthCheckFault(lab, run)
+      ? healthCheckFault(live, plan, run, wanted + 1)
       : undefined;
   const hasCluster = lab.spec.machines.some(({ orchestrator, imported }) => orchestrator || imported?.isNode);
   return {
+    standing: standingFaultsOf(lab),
     units: runningUnits(live, control?.units),
     ...(hasCluster ? clusterEndOf(lab, null, coldFindings(lab)) : { faults: [], doubts: [] }),
     obstacles: clusterObstacles(lab.orchestrators.all),
     containers,
     isNoisy,
+    hasClient: hasClient(lab, plan),
     isDown,
     backends,
     silenceMs: longestSilenceMs(run),

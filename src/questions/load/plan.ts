@@ -15,6 +15,7 @@ import { SURROUNDINGS } from "../dump-request.ts";
 import { clientOf, FROM, failEndpoint, failUsage, toOption } from "../ends.ts";
 import { aList, aSwitch, flagOf, type Option, type OptionTable, type Values } from "../options.ts";
 import { FAILURE_MS } from "./comparison.ts";
+import { linkFaultCommands, NO_FAULTS, type StandingFaults } from "./standing-faults.ts";
 import type { LoadOptions } from "./types.ts";
 
 const MIN_RATE = 0.001;
@@ -246,10 +247,18 @@ export interface Failure {
   readonly machine?: string;
 }
 
-/** Returns every single failure, except those that only take the client away. */
-export function singleFailures(spec: LabSpec, { machine, netns }: LoadPlan): Failure[] {
+/** Returns every single failure, except those that only take the client away, and those that the lab already has. */
+export function singleFailures(
+  spec: LabSpec,
+  { machine, netns }: LoadPlan,
+  standing: StandingFaults = NO_FAULTS,
+): Failure[] {
+  // Healing a link also takes its machine out of a partition.
+  const again = standing.partition.length > 0 ? linkFaultCommands(standing) : [];
   return spec.machines
-    .filter(({ isInvented, isOutside }) => !isInvented && !isOutside)
+    .filter(
+      ({ name, isInvented, isOutside }) => !isInvented && !isOutside && !standing.stopped.includes(name),
+    )
     .flatMap(({ name, nics, nat, orchestrator }) => {
       const isPlainClient =
         name === machine && netns === "host" && nics.length === 1 && orchestrator === undefined;
@@ -260,9 +269,10 @@ export function singleFailures(spec: LabSpec, { machine, netns }: LoadPlan): Fai
         machine: name,
       });
       const segments = new Set(isPlainClient ? [] : nics.map(({ segment }) => segment));
+      for (const cut of standing.cuts) if (cut.machine === name) segments.delete(cut.segment);
       return [
         ...(name === machine ? [] : [row(`crash ${name}`, `boot ${name}`)]),
-        ...[...segments].map((segment) => row(`cut ${segment} ${name}`, `heal ${segment} ${name}`)),
+        ...[...segments].map((segment) => row(`cut ${segment} ${name}`, `heal ${segment} ${name}`, ...again)),
         ...(nat === undefined ? [] : [row(`nat ${name} flush`)]),
       ];
     });

@@ -5,9 +5,10 @@ import { shortList } from "../../inspect/reach/wording.ts";
 import { type Doubt, hasDoubt, judge, skipped } from "../../lab/verdict.ts";
 import { distinct } from "../../util/group-by.ts";
 import { newFaults, type Remainder } from "../repair/end-state.ts";
-import { type Aftermath, answersFrom, LAST_MS } from "./aftermath.ts";
+import { type Aftermath, LAST_MS } from "./aftermath.ts";
 import { endsTooSoon, RECOVERY_MS } from "./chance.ts";
 import type { LoadPlan } from "./plan.ts";
+import { answerTimesOf } from "./tally.ts";
 import type { LoadResult, Recovery } from "./types.ts";
 import type { RunningUnit } from "./units.ts";
 import { linesText } from "./wording.ts";
@@ -37,15 +38,26 @@ function fewer(now: readonly string[], before: readonly string[], phrase: string
     : undefined;
 }
 
-/** A backend that gets so few requests can be silent by chance. */
-const isSparse = ({ silenceMs }: Aftermath): boolean => silenceMs > LAST_MS / 2;
+/** Returns why a backend can be silent by chance, if it can. */
+function chanceOfSilence({ plan, end }: Ended, control: Aftermath): Doubt | undefined {
+  const subject = "a backend was silent at the end";
+  if (end.lasting !== undefined) return undefined;
+  if (plan.keepAlive)
+    return skipped(`${subject}, but a kept connection can stay with another`, "omit --keep-alive");
+  return control.silenceMs > LAST_MS / 2
+    ? skipped(`${subject}, but each gets few requests`, "use a higher --rate")
+    : undefined;
+}
 
-function remainsOf(end: Aftermath, control: Aftermath): Remainder[] {
+function remainsOf(ended: Ended, control: Aftermath): Remainder[] {
+  const { end } = ended;
   const { lasting, isDown } = end;
   const stopped = control.units.filter(
     ({ name, machine }) => !end.units.some((one) => one.name === name && one.machine === machine),
   );
-  const backends = isSparse(control) ? undefined : fewer(end.backends, control.backends, "backends answer");
+  const backends = chanceOfSilence(ended, control)
+    ? undefined
+    : fewer(end.backends, control.backends, "backends answer");
   const requests = isDown ? "requests still fail" : backends;
   const containers = fewer(end.containers, control.containers, "containers run");
   const effects = [
@@ -59,36 +71,44 @@ function remainsOf(end: Aftermath, control: Aftermath): Remainder[] {
 }
 
 /** Returns what keeps a run without any remainder from being `back`. */
-function openQuestions({ run, end }: Ended, control: Aftermath): Doubt[] {
+function openQuestions(ended: Ended, control: Aftermath): Doubt[] {
+  const { run, end } = ended;
   const doubts = [...end.doubts, ...run.doubts].filter((one) => !hasDoubt(control.doubts, one));
-  if (end.backends.length < control.backends.length)
-    doubts.push(
-      skipped("a backend was silent at the end, but each gets few requests", "use a higher --rate"),
-    );
+  if (end.backends.length < control.backends.length) doubts.push(chanceOfSilence(ended, control)!);
   if (!control.isNoisy && endsTooSoon(run))
     doubts.push(skipped("a request failed just before the end", "use a longer --duration"));
   return doubts;
 }
 
 /** Returns what keeps a remainder from being certain. */
-function excuses({ retyped, unproven }: Ended, control: Aftermath, [first]: readonly Remainder[]): Doubt[] {
+function excuses(
+  { end, retyped, unproven }: Ended,
+  control: Aftermath,
+  [first]: readonly Remainder[],
+): Doubt[] {
   if (control.isDown) return [skipped("requests fail without any failure", "repair that first")];
+  if (!end.hasClient) return [skipped("a failure has ended the client itself", "give a machine to --from")];
   if (first === undefined || retyped.length === 0) return [...unproven];
   const what = `after a boot that repeated ${linesText(retyped)} of the lab file: ${first.message}`;
-  return [skipped(what, "put those commands into an enabled unit, as the real machine must"), ...unproven];
+  return [
+    skipped(what, "correct that fault, or move the repeated commands into an enabled unit"),
+    ...unproven,
+  ];
 }
 
 /** Returns the time from which no request fails, and as many backends answer as in the control. */
-function returnMs({ run, endMs }: Ended, control: Aftermath): number {
+function returnMs({ run, end, endMs }: Ended, control: Aftermath): number {
   const outage = run.outages.findLast(({ startMs }) => !control.isNoisy || startMs <= endMs + RECOVERY_MS);
   const workingMs = Math.max(endMs, outage?.endMs ?? 0);
-  // A task can still answer in the second in which its daemon is told to restart.
-  const fromMs = Math.max(workingMs, endMs + 1);
-  const firsts = answersFrom(run, fromMs)
-    .map(({ atMs }) => atMs)
+  // A random balancer would exceed the control's longest silence in every second run, but rarely doubles it.
+  const isReturn = (atMs: number, i: number, all: readonly number[]): boolean =>
+    atMs - (all[i - 1] ?? 0) > 2 * control.silenceMs + (control.isNoisy ? RECOVERY_MS : 0);
+  const returns = run.backends
+    .filter(({ at }) => end.backends.includes(at))
+    .map((one) => answerTimesOf(one).findLast(isReturn) ?? 0)
     .sort((a, b) => a - b);
-  const allMs = firsts[control.backends.length - 1] ?? 0;
-  return allMs > fromMs + control.silenceMs ? allMs : workingMs;
+  const allMs = returns[control.backends.length - 1] ?? 0;
+  return allMs > workingMs + control.silenceMs ? allMs : workingMs;
 }
 
 function labLines({ commands, durationNs }: LoadPlan): string[] {
@@ -100,8 +120,8 @@ function labLines({ commands, durationNs }: LoadPlan): string[] {
 
 /** Adds `recovery` to a run, and makes a lasting fault fail it. */
 export function withRecovery(ended: Ended, control: Aftermath): LoadResult & { recovery: Recovery } {
-  const { plan, run, end, endMs, retyped } = ended;
-  const remains = remainsOf(end, control);
+  const { plan, run, endMs, retyped } = ended;
+  const remains = remainsOf(ended, control);
   const added = [
     ...excuses(ended, control, remains),
     ...(remains.length > 0 ? [] : openQuestions(ended, control)),

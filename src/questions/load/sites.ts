@@ -4,6 +4,7 @@ import type { LabSpec, MachineSpec } from "../../lab/lab.ts";
 import { badArgument } from "../../util/arguments.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { checkMachine, type Failure } from "./plan.ts";
+import { linkFaultCommands, NO_FAULTS, type StandingFaults } from "./standing-faults.ts";
 
 export interface Site {
   readonly name: string;
@@ -59,9 +60,16 @@ export function parseSite(spec: LabSpec, text: string): Site {
 const listOf = (machines: readonly MachineSpec[]): string => machines.map(({ name }) => name).join(",");
 
 /** The client survives the loss of its own site, and so do the routers that it needs to reach the others. */
-export function siteFailures(spec: LabSpec, { name, machines }: Site, client: string): Failure[] {
+export function siteFailures(
+  spec: LabSpec,
+  { name, machines }: Site,
+  client: string,
+  standing: StandingFaults = NO_FAULTS,
+): Failure[] {
   const hasClient = machines.some((one) => one.name === client);
-  const lost = machines.filter((one) => one.name !== client && !(hasClient && isRouter(one)));
+  const lost = machines.filter(
+    (one) => one.name !== client && !(hasClient && isRouter(one)) && !standing.stopped.includes(one.name),
+  );
   const others = spec.machines.filter((one) => !machines.includes(one));
   return [
     {
@@ -72,7 +80,7 @@ export function siteFailures(spec: LabSpec, { name, machines }: Site, client: st
     {
       name: `isolate ${name}`,
       commands: [`partition ${listOf(machines)} | ${listOf(others)}`],
-      undo: spec.segments.map((one) => `heal ${one.name}`),
+      undo: [...spec.segments.map((one) => `heal ${one.name}`), ...linkFaultCommands(standing)],
     },
   ].filter(({ commands }) => commands.length > 0);
 }

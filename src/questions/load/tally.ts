@@ -2,6 +2,7 @@
 
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import type { Cause } from "../../inspect/types.ts";
+import { addToGroup } from "../../util/group-by.ts";
 import { RECOVERY_MS } from "./chance.ts";
 import type { Request } from "./client.ts";
 import { jsonNameOf } from "./json-name.ts";
@@ -37,6 +38,13 @@ function summaryOf(tookNs: Float64Array): { sent: number; failed: number; reques
   };
 }
 
+type Backend = LoadResult["backends"][number];
+
+const answerTimes = new WeakMap<Backend, readonly number[]>();
+
+/** Returns the start of each request that a backend of a tally has answered, in ms. The result's timeline is too coarse for that. */
+export const answerTimesOf = (backend: Backend): readonly number[] => answerTimes.get(backend)!;
+
 export class Tally {
   private readonly plan: Pick<LoadPlan, "rate" | "requests" | "durationNs">;
   /** NaN for a request that failed. */
@@ -44,6 +52,7 @@ export class Tally {
   private readonly perInterval: number;
   /** The successful requests of each backend, by interval. */
   private readonly served = new Map<string, Uint32Array>();
+  private readonly servedMs = new Map<string, number[]>();
   private readonly streaks: Streak[] = [];
 
   constructor(plan: Tally["plan"]) {
@@ -60,6 +69,7 @@ export class Tally {
     if (failure === null) {
       if (!this.served.has(backend)) this.served.set(backend, new Uint32Array(MAX_INTERVALS));
       this.served.get(backend)![Math.floor(index / this.perInterval)]++;
+      addToGroup(this.servedMs, backend, msOf(this.timeOf(index)));
       return;
     }
     const gap = index - (this.streaks.at(-1)?.last ?? -Infinity);
@@ -102,11 +112,12 @@ export class Tally {
     return {
       ...summaryOf(tookNs),
       outages: this.streaks.map((streak) => this.outageOf(streak, endNs)),
-      backends: served.map(([at, counts]) => ({
-        name: jsonNameOf(at),
-        at,
-        requests: counts.reduce((sum, count) => sum + count),
-      })),
+      backends: served.map(([at]) => {
+        const times = this.servedMs.get(at)!;
+        const backend = { name: jsonNameOf(at), at, requests: times.length };
+        answerTimes.set(backend, times);
+        return backend;
+      }),
       timeline: Array.from({ length: Math.ceil(tookNs.length / perInterval) }, (_, i) => ({
         startMs: msOf(this.timeOf(i * perInterval)),
         endMs: msOf(Math.min(this.timeOf((i + 1) * perInterval), endNs)),
