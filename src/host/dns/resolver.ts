@@ -33,9 +33,11 @@ import { SysError } from "../../util/errors.ts";
 import { ip6Groups, literalOf, zoneOf } from "../host-text.ts";
 import { Ip6Error, KEY_HINT, LOOPBACK_NAMES, rejectIp6, requireIp6 } from "../ipv6.ts";
 import { type Coroutine, type Process, yieldCpu } from "../process.ts";
+import { mayBeProxy } from "../proxy-programs.ts";
 import { closeSocket, connectTcp, openUdp, recvUdp, sendTcp } from "../socket.ts";
 import { sortDestinations } from "./address-order.ts";
 import { frameDns, readDnsFrame } from "./dns-stream.ts";
+import { meetNameServers } from "./other-servers.ts";
 
 const DNS_PORT = 53;
 
@@ -70,6 +72,20 @@ export const machineConfig = ({ nameservers, hosts, ip6Hosts }: Process["machine
 
 export function resolverConfigOf(process: Process): ResolverConfig {
   return process.resolver ?? machineConfig(process.machine);
+}
+
+const DOCKER_RESOLVER = 0x7f00000b;
+
+/** Returns the configured servers, for a query about `name`. */
+export function nameServersFor(
+  process: Process,
+  name: string,
+  { nameservers }: ResolverConfig = resolverConfigOf(process),
+): readonly number[] {
+  // Docker's resolver reports the queries that it forwards.
+  const isOfCluster = nameservers[0] === DOCKER_RESOLVER || /\.cluster\.local\.?$/.test(name);
+  if (!isOfCluster) meetNameServers(process.ns.kernel, process.comm === "wg" || mayBeProxy(process.comm));
+  return nameservers;
 }
 
 /** The last failed attempt to query a server. */
@@ -217,7 +233,8 @@ function* queryServers(
   types: readonly number[],
   config: ResolverConfig,
 ): Coroutine<DnsMessage[] | FailedAttempt> {
-  const servers = config.nameservers.length > 0 ? config.nameservers : [0x7f000001];
+  const configured = nameServersFor(process, name, config);
+  const servers = configured.length > 0 ? configured : [0x7f000001];
   const prng = sockOf(process.ns).prng;
   const queries = types.map((type) => ({
     id: process.machine.queryId(prng),

@@ -29,6 +29,7 @@ import {
 } from "../../engine/wire/dns.ts";
 import { formatIp, type IpAddr, isIp6, parseIp6 } from "../../engine/wire/ip-address.ts";
 import { frameDns, readDnsFrame } from "../../host/dns/dns-stream.ts";
+import { meetNameServers } from "../../host/dns/other-servers.ts";
 import { openQuerySocket } from "../../host/dns/resolver.ts";
 import type { Machine } from "../../host/machine.ts";
 import type { Coroutine, Process } from "../../host/process.ts";
@@ -244,6 +245,7 @@ export class EmbeddedResolver {
   private *forward(process: Process, query: Uint8Array, tcp: boolean): Coroutine<Uint8Array | null> {
     const { isFinal, otherwise } = this.host.profile.resolver;
     let last: Uint8Array | null = null;
+    if (addressesIn(this.sandbox.nameservers).length === 0) meetNameServers(this.machine.kernel);
     for (const server of this.upstream.servers.slice(0, MAX_SERVERS)) {
       last = yield* (tcp ? queryTcp : queryUdp)(process, server, query);
       const parsed = last === null ? null : decodeDns(last);

@@ -24,6 +24,7 @@ import {
   encodeDns,
 } from "../../engine/wire/dns.ts";
 import { IP6_LOOPBACK, type IpAddr, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
+import { meetNameServers } from "../../host/dns/other-servers.ts";
 import { openQuerySocket, resolverConfigOf, reverseDomain } from "../../host/dns/resolver.ts";
 import { inNetwork, ip6Groups } from "../../host/host-text.ts";
 import { Ip6Error, KEY_HINT, rejectIp6 } from "../../host/ipv6.ts";
@@ -156,6 +157,7 @@ class Server {
       const query = decodeDns(datagram.data);
       if (query === null || query.questions.length !== 1) continue;
       const answer = this.answer(query);
+      if (answer === null && !this.args.servers) meetNameServers(sk.ns.kernel);
       if (answer !== null) reply(sk, answer, datagram);
       else if (this.servers.length === 0) reply(sk, response(query, DNS_REFUSED), datagram);
       else this.forward(sk, datagram, query);

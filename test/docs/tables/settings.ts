@@ -6,6 +6,8 @@ import { ANNOTATION_SUPPORT } from "../../../src/kube/control/annotations.ts";
 import { K3S_SUPPORT } from "../../../src/kube/node/k3s-config.ts";
 import { DAEMON_SUPPORT } from "../../../src/swarm/process/daemon-config-support.ts";
 import { ETHTOOL_SUPPORT } from "../../../src/userland/net/ethtool-support.ts";
+import { KEEPALIVED_SUPPORT } from "../../../src/userland/net/keepalived/support.ts";
+import { WG_QUICK_SUPPORT } from "../../../src/userland/net/wg/wg-quick-support.ts";
 import { HAPROXY_SUPPORT } from "../../../src/userland/servers/haproxy/support.ts";
 import { NGINX_SUPPORT } from "../../../src/userland/servers/nginx/support.ts";
 import { TRAEFIK_SUPPORT } from "../../../src/userland/servers/traefik/support.ts";
@@ -19,6 +21,8 @@ export const SETTING_TABLES: Readonly<Record<string, SettingTable>> = {
   ...LINK_TABLES,
   ethtool: ETHTOOL_SUPPORT,
   "daemon.json": DAEMON_SUPPORT,
+  "wg-quick": WG_QUICK_SUPPORT,
+  keepalived: KEEPALIVED_SUPPORT,
   haproxy: HAPROXY_SUPPORT,
   nginx: NGINX_SUPPORT,
   annotations: ANNOTATION_SUPPORT,

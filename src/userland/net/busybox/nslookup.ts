@@ -25,7 +25,7 @@ import {
   encodeDns,
 } from "../../../engine/wire/dns.ts";
 import { formatIp, formatIpPort, parseIp } from "../../../engine/wire/ip-address.ts";
-import { resolverConfigOf, reverseDomain } from "../../../host/dns/resolver.ts";
+import { nameServersFor, resolverConfigOf, reverseDomain } from "../../../host/dns/resolver.ts";
 import { type Coroutine, yieldCpu } from "../../../host/process.ts";
 import { closeSocket, openUdp, recvUdp } from "../../../host/socket.ts";
 import { SysError, strerror, UsageError } from "../../../util/errors.ts";
@@ -199,7 +199,7 @@ function queryText({ name, reply }: Query): string {
 function* run(args: NslookupArgs, context: ToolContext): Coroutine<ToolOutput> {
   const servers =
     args.server === ""
-      ? resolverConfigOf(context.process).nameservers
+      ? nameServersFor(context.process, args.names[0])
       : [yield* busyboxAddress("nslookup", args.server, context.process)];
   const queries = queriesOf(args, context);
   for (const server of servers.length > 0 ? servers : [0x7f000001]) {

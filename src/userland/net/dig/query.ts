@@ -21,7 +21,7 @@ import {
 } from "../../../engine/wire/dns.ts";
 import { formatIp, IP6_LOOPBACK, ipFamily, parseIp } from "../../../engine/wire/ip-address.ts";
 import { frameDns, readDnsFrame } from "../../../host/dns/dns-stream.ts";
-import { candidates, resolverConfigOf } from "../../../host/dns/resolver.ts";
+import { candidates, nameServersFor, resolverConfigOf } from "../../../host/dns/resolver.ts";
 import { KEY_HINT, rejectIp6, requireIp6 } from "../../../host/ipv6.ts";
 import { type Coroutine, sleep } from "../../../host/process.ts";
 import { closeSocket, connectTcp, openUdp, recvUdp, sendTcp } from "../../../host/socket.ts";
@@ -162,7 +162,7 @@ function* queryServer(
 function serversOf(args: DigArgs, context: ToolContext): readonly number[] {
   if (args.family === 6) requireIp6(context.ns, "IPv6 (dig -6)");
   if (args.server === "") {
-    const { nameservers } = resolverConfigOf(context.process);
+    const nameservers = nameServersFor(context.process, args.name);
     const usable = nameservers.filter((addr) => args.family === 0 || args.family === ipFamily(addr));
     return usable.length > 0 ? usable : [args.family === 6 ? IP6_LOOPBACK : 0x7f000001];
   }

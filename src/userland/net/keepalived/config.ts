@@ -1,10 +1,10 @@
-/** The VRRP instances and tracking scripts of a keepalived.conf. Keywords that are not modelled are errors. */
+/** The VRRP instances and tracking scripts of a keepalived.conf. */
 
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { parseCidr } from "../../../engine/wire/address.ts";
 import { configError, type Statement } from "./blocks.ts";
-import { addressOf, checkKeywords, deviceOf, find, integerOf, required, unmodelled } from "./values.ts";
+import { addressOf, deviceOf, find, integerOf, required, unmodelled } from "./values.ts";
 
 export interface VirtualAddress {
   /** The address as an int32. */
@@ -49,20 +49,12 @@ export interface InstanceConfig {
   readonly notify: Readonly<Record<VrrpState, string | undefined>>;
 }
 
-/** The keywords of `global_defs`. Only the first affects packets. */
-const GLOBALS =
-  /^(?:lvs_sync_daemon|router_id|lvs_id|script_user|enable_script_security|max_auto_priority|notification_email.*|smtp_.*|enable_dbus)$/;
-const SCRIPT_KEYWORDS = /^(?:script|interval|weight|rise|fall|user)$/;
-const INSTANCE_KEYWORDS = new RegExp(
-  "^(?:state|interface|virtual_router_id|priority|advert_int|nopreempt|preempt|authentication|virtual_ipaddress|" +
-    "(?:unicast|mcast)_src_ip|unicast_peer|track_script|notify_(?:master|backup|fault)|smtp_alert|debug)$",
-);
-
 /** Parses `ADDRESS[/LENGTH] [dev NAME] [label LABEL]`. */
 function virtualAddress(statement: Statement, own: NetDevice): VirtualAddress {
   const { keyword, args } = statement;
   const options = new Map<string, string>();
   for (let i = 0; i < args.length; i += 2) options.set(args[i], args[i + 1]);
+  if (options.get("scope") === "global") options.delete("scope");
   if (keyword.includes(":") || [...options.keys()].some((key) => key !== "dev" && key !== "label"))
     throw unmodelled(statement);
   const cidr = parseCidr(keyword.includes("/") ? keyword : `${keyword}/32`);
@@ -73,9 +65,7 @@ function virtualAddress(statement: Statement, own: NetDevice): VirtualAddress {
 
 function passwordOf(authentication: Statement | undefined): string | null {
   if (authentication === undefined) return null;
-  checkKeywords(authentication.block, /^auth_(?:type|pass)$/);
   const type = find(authentication, "auth_type");
-  if (type !== undefined && type.args[0] !== "PASS") throw unmodelled(type);
   return type === undefined ? null : (find(authentication, "auth_pass")?.args[0] ?? "");
 }
 
@@ -83,7 +73,6 @@ function trackedScript(use: Statement, all: readonly Statement[]): ScriptConfig 
   const script = all.find(({ keyword, args }) => keyword === "vrrp_script" && args[0] === use.keyword);
   if (script === undefined) throw configError(use, `there is no vrrp_script ${use.keyword}`);
   if (use.args.length > 0) throw unmodelled(use);
-  checkKeywords(script.block, SCRIPT_KEYWORDS);
   return {
     name: use.keyword,
     command: required(script, "script").args.join(" "),
@@ -94,20 +83,22 @@ function trackedScript(use: Statement, all: readonly Statement[]): ScriptConfig 
   };
 }
 
-function instanceOf(instance: Statement, all: readonly Statement[], ns: NetNs): InstanceConfig {
-  checkKeywords(instance.block, INSTANCE_KEYWORDS);
+/** Throws UsageError for an invalid block, or NotModelledError. */
+export function instanceOf(instance: Statement, all: readonly Statement[], ns: NetNs): InstanceConfig {
   const link = required(instance, "interface");
   const dev = deviceOf(ns, link, link.args[0]);
   const source = find(instance, "unicast_src_ip") ?? find(instance, "mcast_src_ip");
   const items = (keyword: string): Statement[] => find(instance, keyword)?.block ?? [];
   const command = (state: string): string | undefined => find(instance, `notify_${state}`)?.args[0];
+  const interval = find(instance, "advert_int");
+  if (interval !== undefined && Number(interval.args[0]) % 1 > 0) throw unmodelled(interval);
   const startsAsMaster = find(instance, "state")?.args[0] === "MASTER";
   return {
     name: instance.args[0],
     dev,
     vrid: integerOf(required(instance, "virtual_router_id"), 1, 255),
     priority: integerOf(find(instance, "priority"), 1, 255, 100),
-    intervalSec: integerOf(find(instance, "advert_int"), 1, 255),
+    intervalSec: integerOf(interval, 1, 255),
     startsAsMaster,
     // keepalived ignores nopreempt on an instance that is configured to start as master.
     preempts: startsAsMaster || find(instance, "nopreempt") === undefined,
@@ -118,11 +109,4 @@ function instanceOf(instance: Statement, all: readonly Statement[], ns: NetNs): 
     scripts: items("track_script").map((use) => trackedScript(use, all)),
     notify: { MASTER: command("master"), BACKUP: command("backup"), FAULT: command("fault") },
   };
-}
-
-/** Returns the instances of a file. Throws UsageError for an invalid one, or NotModelledError. */
-export function instancesOf(all: readonly Statement[], ns: NetNs): InstanceConfig[] {
-  checkKeywords(all, /^(?:global_defs|vrrp_script|vrrp_instance|virtual_server)$/);
-  for (const { keyword, block } of all) if (keyword === "global_defs") checkKeywords(block, GLOBALS);
-  return all.filter(({ keyword }) => keyword === "vrrp_instance").map((block) => instanceOf(block, all, ns));
 }

@@ -40,7 +40,7 @@ export class VrrpInstance {
   private readonly host: InstanceHost;
   /** The IPVS daemons that follow its state. */
   syncDaemons: SyncDaemons | null = null;
-  private state: VrrpState | null = null;
+  state: VrrpState | null = null;
   /** The time of a master's next advertisement, or the time at which a backup takes over. */
   private timerNs = NEVER;
   private garpNs = NEVER;

@@ -13,13 +13,14 @@ import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import type { Unit } from "../../command/unit.ts";
 import { formatUsage } from "../usage.ts";
 import { IPPROTO_VRRP } from "./advertisement.ts";
-import { parseStatements } from "./blocks.ts";
-import { type InstanceConfig, instancesOf } from "./config.ts";
+import { parseStatements, type Statement } from "./blocks.ts";
+import { type InstanceConfig, instanceOf } from "./config.ts";
 import { watchServer } from "./health-check.ts";
 import { type InstanceHost, VrrpInstance } from "./instance.ts";
+import { dormantSettings, noteKeywords, readBlocks } from "./omissions.ts";
 import { type SyncDaemonConfig, SyncDaemons, syncDaemonOf } from "./sync-daemon.ts";
 import { VirtualServer } from "./virtual-server.ts";
-import { type VirtualServerConfig, virtualServersOf } from "./virtual-server-config.ts";
+import { type VirtualServerConfig, virtualServerOf } from "./virtual-server-config.ts";
 
 const NAME = "keepalived";
 const DEFAULT_FILE = "/etc/keepalived/keepalived.conf";
@@ -76,6 +77,7 @@ class Daemon implements InstanceHost {
     configs: readonly InstanceConfig[],
     virtuals: readonly VirtualServerConfig[],
     sync: SyncDaemonConfig | null,
+    statements: readonly Statement[],
   ): Coroutine<number> {
     const { process } = this;
     // Woken when an interface, an address or the result of a script changes.
@@ -104,10 +106,12 @@ class Daemon implements InstanceHost {
       if (topic === "link" || topic === "address") changed.wake();
     };
     ns.rtnlListeners.push(listener);
+    const dormant = dormantSettings(statements, instances, process);
     const queues = [changed, ...instances.map(({ sk }) => sk.wq)];
     try {
       for (;;) {
         for (const instance of instances) instance.update();
+        for (const setting of dormant) setting.update();
         const waitNs = Math.min(...instances.map(({ dueNs }) => dueNs)) - ns.kernel.sim.now;
         yield Number.isFinite(waitNs) ? { queues, timeoutNs: waitNs } : { queues };
       }
@@ -191,20 +195,24 @@ function* run(options: ReadonlyMap<string, string>, context: ToolContext): Corou
   const file = options.get("f") ?? DEFAULT_FILE;
   const text = files.get(file);
   if (text === undefined) throw new UsageError(`Config files missing '${file}'.`, EXIT_NO_CONFIG);
-  const statements = parseStatements(file, text);
   // -P and -C each select one of the two subsystems.
   const [onlyVrrp, onlyChecks] = [
     options.has("P") && !options.has("C"),
     options.has("C") && !options.has("P"),
   ];
-  const configs = onlyChecks ? [] : instancesOf(statements, ns);
-  const virtuals = onlyVrrp ? [] : virtualServersOf(statements, ns);
+  const statements = parseStatements(file, text).filter(
+    ({ keyword }) =>
+      !(onlyChecks && keyword.startsWith("vrrp_")) && !(onlyVrrp && keyword === "virtual_server"),
+  );
+  noteKeywords(statements, ns);
+  const configs = readBlocks(statements, "vrrp_instance", ns, (block) => instanceOf(block, statements, ns));
+  const virtuals = readBlocks(statements, "virtual_server", ns, (block) => virtualServerOf(block, ns));
   const sync = syncDaemonOf(statements);
   if (options.has("t")) return done();
   if (isRunning(context)) return done("daemon is already running\n");
   const console = options.has("l") && options.has("n") ? printError : null;
   const serve = (process: Process): Coroutine<number> =>
-    new Daemon(context, process, console).run(configs, virtuals, sync);
+    new Daemon(context, process, console).run(configs, virtuals, sync, statements);
   const process = options.has("n") ? context.process : machine.spawn(NAME, ns, serve);
   files.set(PID_FILE, `${process.pid}\n`);
   if (options.has("n")) yield* serve(process);

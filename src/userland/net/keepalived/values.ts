@@ -11,11 +11,6 @@ import { configError, type Statement } from "./blocks.ts";
 export const unmodelled = ({ keyword, args, where }: Statement): NotModelledError =>
   new NotModelledError(`keepalived: ${[keyword, ...args].join(" ")} (${where})`);
 
-export function checkKeywords(block: readonly Statement[], known: RegExp): void {
-  const other = block.find(({ keyword }) => !known.test(keyword));
-  if (other !== undefined) throw unmodelled(other);
-}
-
 /** Returns the last statement with the keyword or one of its synonyms. */
 export const find = ({ block }: Statement, ...keywords: string[]): Statement | undefined =>
   block.findLast((statement) => keywords.includes(statement.keyword));

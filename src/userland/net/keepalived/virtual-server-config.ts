@@ -15,7 +15,7 @@ import { formatIp4 } from "../../../engine/wire/address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { configError, type Statement } from "./blocks.ts";
 import type { CheckConfig, HttpCheck } from "./health-check.ts";
-import { addressOf, checkKeywords, deviceOf, find, integerOf, required, unmodelled } from "./values.ts";
+import { addressOf, deviceOf, find, integerOf, required, unmodelled } from "./values.ts";
 
 export interface RealServerConfig {
   readonly dest: DestSpec;
@@ -39,20 +39,6 @@ export interface VirtualServerConfig {
 
 /** A block followed by those that enclose it, from which it inherits settings. */
 type Scope = readonly Statement[];
-
-/** The check settings that every level accepts. keepalived 2.2 ignores the old `nb_get_retry` and `nat_mask`. */
-const INHERITED =
-  "alpha|connect_timeout|retry|delay_before_retry|warmup|delay_loop|virtualhost|nb_get_retry|nat_mask";
-const SERVER = `${INHERITED}|lb_kind|lvs_method|inhibit_on_failure|smtp_alert|snmp_name`;
-const CHECK = `${INHERITED}|connect_ip|connect_port|bindto|bind_port|bind_if|log_all_failures`;
-const keywords = (list: string): RegExp => new RegExp(`^(?:${list})$`);
-const VIRTUAL_KEYWORDS = keywords(
-  `${SERVER}|lb_algo|lvs_sched|sh-port|sh-fallback|ops|persistence_timeout|persistence_granularity|protocol|` +
-    "quorum|quorum_up|quorum_down|sorry_server|real_server",
-);
-const REAL_KEYWORDS = keywords(`${SERVER}|weight|[ul]threshold|notify_up|notify_down|TCP_CHECK|HTTP_GET`);
-const TCP_KEYWORDS = keywords(CHECK);
-const HTTP_KEYWORDS = keywords(`${CHECK}|url`);
 
 const FORWARDS: Readonly<Record<string, Forward>> = { NAT: "Masq", DR: "Route", TUN: "Tunnel" };
 const MAX_INT = 0x7fffffff;
@@ -129,7 +115,6 @@ function httpOf(scope: Scope, defaultHost: string): HttpCheck {
   const url = required(scope[0], "url");
   if (scope[0].block.filter(({ keyword }) => keyword === "url").length > 1)
     throw unmodelled({ ...url, keyword: "HTTP_GET with more than one url" });
-  checkKeywords(url.block, /^(?:path|status_code|virtualhost)$/);
   const codes = find(url, "status_code");
   const statuses = (codes?.args ?? ["200-299"]).map((text) => {
     const [, low, high = low] = /^(\d{3})(?:-(\d{3}))?$/.exec(text) ?? [];
@@ -143,7 +128,6 @@ function httpOf(scope: Scope, defaultHost: string): HttpCheck {
 function checkOf(scope: Scope, server: { addr: number; port: number }, ns: NetNs): CheckConfig {
   const [check] = scope;
   const isHttp = check.keyword === "HTTP_GET";
-  checkKeywords(check.block, isHttp ? HTTP_KEYWORDS : TCP_KEYWORDS);
   const [target, source, device] = ["connect_ip", "bindto", "bind_if"].map((name) => find(check, name));
   const addr = target === undefined ? server.addr : addressOf(target, target.args[0]);
   const port = integerOf(find(check, "connect_port"), 1, 0xffff, server.port);
@@ -168,7 +152,6 @@ function checkOf(scope: Scope, server: { addr: number; port: number }, ns: NetNs
 }
 
 function realServerOf(real: Statement, virtual: Statement, key: ServiceKey, ns: NetNs): RealServerConfig {
-  checkKeywords(real.block, REAL_KEYWORDS);
   const checks = real.block.filter(({ keyword }) => keyword === "TCP_CHECK" || keyword === "HTTP_GET");
   return {
     dest: destOf(real, virtual, key),
@@ -179,26 +162,21 @@ function realServerOf(real: Statement, virtual: Statement, key: ServiceKey, ns: 
   };
 }
 
-/** Returns the virtual servers of a file. Throws UsageError for an invalid one, or NotModelledError. */
-export function virtualServersOf(all: readonly Statement[], ns: NetNs): VirtualServerConfig[] {
-  return all
-    .filter(({ keyword }) => keyword === "virtual_server")
-    .map((virtual) => {
-      checkKeywords(virtual.block, VIRTUAL_KEYWORDS);
-      const key = keyOf(virtual);
-      const options = optionsOf(virtual);
-      if (key.fwmark === 0 && key.port === 0 && options.persistentSec === 0)
-        throw configError(virtual, "a virtual_server without a port needs a persistence_timeout");
-      const sorry = find(virtual, "sorry_server");
-      const reals = virtual.block.filter(({ keyword }) => keyword === "real_server");
-      return {
-        key,
-        options,
-        servers: reals.map((real) => realServerOf(real, virtual, key, ns)),
-        quorum: integerOf(find(virtual, "quorum"), 1, MAX_INT),
-        sorryServer: sorry === undefined ? null : destOf(sorry, virtual, key),
-        quorumUp: find(virtual, "quorum_up")?.args[0],
-        quorumDown: find(virtual, "quorum_down")?.args[0],
-      };
-    });
+/** Throws UsageError for an invalid block, or NotModelledError. */
+export function virtualServerOf(virtual: Statement, ns: NetNs): VirtualServerConfig {
+  const key = keyOf(virtual);
+  const options = optionsOf(virtual);
+  if (key.fwmark === 0 && key.port === 0 && options.persistentSec === 0)
+    throw configError(virtual, "a virtual_server without a port needs a persistence_timeout");
+  const sorry = find(virtual, "sorry_server");
+  const reals = virtual.block.filter(({ keyword }) => keyword === "real_server");
+  return {
+    key,
+    options,
+    servers: reals.map((real) => realServerOf(real, virtual, key, ns)),
+    quorum: integerOf(find(virtual, "quorum"), 1, MAX_INT),
+    sorryServer: sorry === undefined ? null : destOf(sorry, virtual, key),
+    quorumUp: find(virtual, "quorum_up")?.args[0],
+    quorumDown: find(virtual, "quorum_down")?.args[0],
+  };
 }

@@ -3,21 +3,30 @@
  * configuration file and prints each command that it runs.
  */
 
+import type { NetDevice } from "../../../engine/core/net-device.ts";
+import type { Meetings } from "../../../engine/core/notes.ts";
 import type { IpFamily } from "../../../engine/wire/ip-address.ts";
+import { doubtNameServers } from "../../../host/dns/other-servers.ts";
+import type { Machine } from "../../../host/machine.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import type { Unit } from "../../command/unit.ts";
 import { familiesOf } from "../ip/args.ts";
 import { formatUsage } from "../usage.ts";
+import { WG_QUICK_SUPPORT } from "./wg-quick-support.ts";
 
 const USAGE = formatUsage("wg-quick COMMAND INTERFACE|FILE", {
   Commands: ["up", "down", "strip"],
 });
 
 const QUICK_KEYS: ReadonlySet<string> = new Set(
-  "address mtu dns table preup postup predown postdown saveconfig".split(" "),
+  WG_QUICK_SUPPORT.groups.flatMap(({ keys }) => keys.map((key) => key.toLowerCase())),
 );
+/** By device, the text from which it came up. */
+const startedFrom = new WeakMap<NetDevice, string>();
+/** The tunnels whose files `SaveConfig` would have replaced. */
+const unsaved = new WeakMap<Machine, Set<string>>();
 const WIREGUARD_OVERHEAD = 80;
 /** The first routing table and fwmark tried for a tunnel that carries the default route. */
 const FIRST_TABLE = 51820;
@@ -25,6 +34,7 @@ const FIRST_TABLE = 51820;
 /** A parsed configuration file: `config` is passed to `wg`, and `of` returns the values of a wg-quick key. */
 interface Settings {
   readonly name: string;
+  readonly text: string;
   readonly config: string;
   of(key: string): string[];
 }
@@ -73,6 +83,7 @@ function readSettings(token: string, { files }: ToolContext): Settings {
   }
   return {
     name,
+    text,
     config: `${rest.join("\n")}\n`,
     of: (key) => own.filter(([one]) => one === key).map(([, value]) => value),
   };
@@ -91,7 +102,7 @@ class Tunnel {
     const { name, config } = this.settings;
     const { ns } = this.context;
     if (ns.device(name) !== undefined) throw die(`\`${name}' already exists`);
-    if (this.settings.of("dns").length > 0) throw new NotModelledError("wg-quick: DNS (resolvconf)");
+    if (unsaved.get(this.context.machine)?.has(name)) this.note("SaveConfig").meetAlways();
     try {
       yield* this.hooks("preup");
       yield* this.run("ip", "link", "add", name, "type", "wireguard");
@@ -102,6 +113,9 @@ class Tunnel {
         else yield* this.run("ip", `-${familyOf(address)}`, "address", "add", address, "dev", name);
       const mtu = this.settings.of("mtu").at(-1) ?? String((yield* this.pathMtu()) - WIREGUARD_OVERHEAD);
       yield* this.run("ip", "link", "set", "mtu", mtu, "up", "dev", name);
+      const dev = ns.device(name)!;
+      startedFrom.set(dev, this.settings.text);
+      if (this.values("dns").length > 0) doubtNameServers(dev, this.note("DNS"));
       for (const prefix of yield* this.allowedPrefixes()) yield* this.addRoute(prefix);
       yield* this.hooks("postup");
     } catch (error) {
@@ -115,10 +129,28 @@ class Tunnel {
     const names = (yield* this.capture("wg", "show", "interfaces")).trim().split(" ");
     if (!names.includes(name)) throw die(`\`${name}' is not a WireGuard interface`);
     yield* this.hooks("predown");
-    if (this.settings.of("saveconfig").at(-1) === "true") throw new NotModelledError("wg-quick: SaveConfig");
+    if (this.settings.of("saveconfig").at(-1) === "true") this.skipSaving();
     yield* this.remove();
     yield* this.removeFirewall();
     yield* this.hooks("postdown");
+  }
+
+  private note(key: string): Meetings {
+    const { instead, effect } = WG_QUICK_SUPPORT.shortfall(key)!;
+    return this.context.ns.kernel.noteIfMet(`wg-quick's \`${key}\``, instead, effect);
+  }
+
+  /** The saved file matters only at the next start, unless it would undo an edit. */
+  private skipSaving(): void {
+    const { name, text } = this.settings;
+    const { machine, ns } = this.context;
+    if ((startedFrom.get(ns.device(name)!) ?? text) !== text)
+      throw new NotModelledError(
+        "wg-quick: SaveConfig, which would overwrite the edited file",
+        "edit it while the tunnel is down",
+      );
+    this.note("SaveConfig");
+    unsaved.set(machine, (unsaved.get(machine) ?? new Set<string>()).add(name));
   }
 
   /** Returns all values of a key, which may be repeated and may hold lists. */

@@ -1,0 +1,54 @@
+/** A setting of wg-quick or keepalived leaves only those answers undecided that it can change. */
+import { expect, test } from "vitest";
+import { startLab } from "../check/labs.ts";
+
+/** Returns the settings that put a request of `a` in doubt, after a file and some commands. */
+function doubted(file: string, commands: string, request: string = "curl -s -m 1 10.0.0.3"): string {
+  const live = startLab(
+    `segments: { lan: { subnet: 10.0.0.0/24 }, back: { subnet: 10.1.0.0/24 } }
+machines: { a: { lan: 10.0.0.2, back: 10.1.0.2 }, b: { lan: 10.0.0.3 } }`,
+    "b$ whoami --port 80 &",
+  );
+  live.shell("a", `echo '${file.replaceAll("; ", "\n")}' >/root/x.conf`);
+  expect(live.shell("a", commands).status).toBe(0);
+  const since = live.lab.notes.mark();
+  live.shell("a", request);
+  return live.lab
+    .doubts("delivered", since)
+    .map(({ what }) => /`(.*)`/.exec(what)?.[1] ?? what)
+    .join();
+}
+
+const [UP, DOWN] = ["wg-quick up /root/x.conf", "wg-quick down /root/x.conf"];
+
+test.each([
+  ["DNS = 10.9.0.1", UP, "curl b", ""],
+  ["DNS = 10.9.0.1", UP, "curl db.example", "DNS"],
+  ["DNS = 10.9.0.1", UP, "dig db.example", "DNS"],
+  ["DNS = 10.9.0.1", UP, "dig @10.0.0.3 db.example", ""],
+  ["DNS = 10.9.0.1", `${UP}; ${DOWN}`, "curl db.example", ""],
+  ["SaveConfig = true", `${UP}; ${DOWN}`, "curl b", ""],
+  ["SaveConfig = true", `${UP}; ${DOWN}; ${UP}`, "curl b", "SaveConfig"],
+])("with %s, after `%s`, `%s` depends on %j", (line, commands, request, expected) => {
+  expect(doubted(`[Interface]; Address = 10.9.0.2/24; ${line}`, commands, request)).toBe(expected);
+});
+
+const instance = (i: number, more: string = ""): string =>
+  `vrrp_instance v${i} { interface eth${i}; virtual_router_id 7; virtual_ipaddress { 10.${i}.0.80 }; ${more} }; `;
+const GROUP = `vrrp_sync_group g { group { v0; v1 } }; ${instance(0)}${instance(1)}`;
+const CUT = "ip link set eth1 down";
+
+test.each([
+  [GROUP, "true", ""],
+  [GROUP, CUT, "vrrp_sync_group"],
+  [GROUP, `${CUT}; ip link set eth1 up; sleep 5`, ""],
+  [instance(0, "track_interface { eth1 }; garp_master_delay 1; notify_stop x; version 2"), "true", ""],
+  [instance(0, "track_interface { eth1 }"), CUT, "track_interface"],
+  [instance(0, "notify_stop x"), "pkill keepalived", "notify_stop"],
+  [`vrrp_track_process p { process nc }; ${instance(0, "track_process { p }")}`, "true", "track_process"],
+  [`global_defs { vrrp_strict }; ${instance(0)}`, "true", "vrrp_strict"],
+  [instance(0, "virtual_routes { 10.5.0.0/16 via 10.0.0.3 }"), "true", "virtual_routes"],
+  [instance(0, "advert_int 0.5"), "true", expect.stringContaining("advert_int 0.5")],
+])("keepalived with %s, after `%s`, leaves a doubt about %j", (file, commands, expected) => {
+  expect(doubted(file, `keepalived -f /root/x.conf && sleep 5 && ${commands}`)).toEqual(expected);
+});
