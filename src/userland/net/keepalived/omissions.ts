@@ -54,7 +54,7 @@ export function readBlocks<T>(
 }
 
 /** A setting that does nothing until something fails. While it `wouldAct`, the lab differs from a real system. */
-export class DormantSetting {
+class DormantSetting {
   private readonly ns: NetNs;
   private readonly wouldAct: () => boolean;
   private readonly past: Meetings;
