@@ -1,7 +1,8 @@
-/** The path that `check` suggests for a lab without a cluster. */
+/** The commands that `check` suggests. */
 import { expect, test } from "vitest";
 import { pathHint } from "../../src/prompt/example/text.ts";
 import { startLab } from "../check/labs.ts";
+import { startCluster } from "../support/cluster.ts";
 
 const SITE = `
 segments: { wan: { subnet: 198.51.100.0/24 }, lan: { subnet: 192.168.1.0/24 } }
@@ -27,4 +28,16 @@ test.each([
 
 test("a router is the client if there is no other", () => {
   expect(hint(SITE.replace(/.*far.*\n/, ""))).toContain("--from gw --to 192.168.1.10:80");
+});
+
+test.each([
+  ["HTTP in two sites", 2, [], true],
+  ["HTTP in one site", 1, [], false],
+  ["a database", 2, ["n1$ docker service rm web", "n1$ docker service create -q -p 6379:6379 redis"], false],
+])("`load --for` is suggested only where it works across sites: %s", (_, sites, commands, isSuggested) => {
+  const live = startCluster({ sites, commands });
+  const text = pathHint(live.lab, [["check"]], [], { words: [["load"]], live });
+  expect(text).toMatch(
+    isSuggested ? /\n {2}load http:\S+:30080\/ --from client --for 30s$/ : /limits of one path.*\n.*$/,
+  );
 });

@@ -226,7 +226,7 @@ export class Diagnoser implements DiagnosisContext {
     return {
       ...ownSideFirst(this.lab, forRealHosts(this.lab, root), observed.connection.at.machine),
       connection: connectionId(observed.connection),
-      evidence: [...evidenceOf(failure), ...root.evidence, ...restartEvidence(this.lab, root)],
+      evidence: [...evidenceOf(failure, root), ...root.evidence, ...restartEvidence(this.lab, root)],
       trails: [
         this.trailOf(observed, failure),
         ...(arp === null ? [] : [this.trailOf(arp.observed, isLost ? arp.failure : null)]),
@@ -438,7 +438,7 @@ function pathText({ hops }: Journey): string {
 export const outcomeText = ({ connection, outcome }: Pick<Observed, "connection" | "outcome">): string =>
   `${connectionId(connection)}: ${outcome}`;
 
-function evidenceOf(failure: Failure): string[] {
+function evidenceOf(failure: Failure, cause?: Fault): string[] {
   const { packet, journey } = failure;
   const { end, bytes } = packet.path;
   const { kind, message = "" } = journey.fate;
@@ -448,10 +448,12 @@ function evidenceOf(failure: Failure): string[] {
     end === null
       ? `${kind} at ${placeText(journey.fate)}${message && `: ${message}`}`
       : `dropped at ${end.place === null ? placeText(journey.fate) : interfaceLabel(end.place)}${reason}`;
+  // The switch cannot tell a machine that is off from a cut link.
+  const isPoweredOff = end?.cause === "CABLE_CUT" && cause?.object.kind === "node";
   return [
     outcomeText(failure),
     `${packet.isReply ? "reply" : "request"} (${packetText(bytes)}): ${pathText(journey)}`,
-    ending,
+    ...(isPoweredOff ? [] : [ending]),
   ];
 }
 

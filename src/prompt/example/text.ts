@@ -1,6 +1,7 @@
 /** Formats suggested commands, and the advice for a lab in which none can work. */
 
 import { isLarge } from "../../check/duties/focus.ts";
+import { PRIVATE_PORTS } from "../../check/search/corrections/correction.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -69,6 +70,8 @@ function outageHint(
   requests: readonly OwnRequest[],
   path: ExamplePath,
 ): string {
+  // The stand-in for a database answers HTTP, but the real one does not.
+  if (PRIVATE_PORTS.includes(path.target.port)) return "";
   const page = path.from.name === "host" ? workingPage(live, requests, path) : undefined;
   if (page === undefined) return "";
   const command = pastableCommand([

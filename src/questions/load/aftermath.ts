@@ -1,5 +1,6 @@
 /** Examines a lab at the end of a load. The result is plain data, because the control runs on another thread. */
 
+import { oldEntriesBehind } from "../../check/search/old-entries.ts";
 import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
 import { ALWAYS, Netem } from "../../engine/sched/netem.ts";
 import { SEC } from "../../engine/sim/sim.ts";
@@ -19,7 +20,7 @@ import { curlOf, type LoadPlan } from "./plan.ts";
 import { type StandingFaults, standingFaultsOf } from "./standing-faults.ts";
 import { answerTimesOf } from "./tally.ts";
 import type { LoadResult } from "./types.ts";
-import { type RunningUnit, runningUnits } from "./units.ts";
+import { type RunningUnit, runningUnits, type StoppedUnit, stoppedUnits } from "./units.ts";
 import { lengthMs } from "./wording.ts";
 
 /** The last part of a load, in which every backend must answer. */
@@ -36,6 +37,8 @@ export interface BackendPath {
 export interface Aftermath extends ClusterEnd {
   readonly standing: StandingFaults;
   readonly units: readonly RunningUnit[];
+  /** The units of the control that do not run. */
+  readonly stopped: readonly StoppedUnit[];
   readonly obstacles: readonly string[];
   readonly containers: readonly string[];
   /** Requests can fail without any failure. */
@@ -55,7 +58,11 @@ const longestSilenceMs = ({ backends }: LoadResult): number =>
     .flatMap((one) => answerTimesOf(one).map((atMs, i, all) => atMs - (all[i - 1] ?? 0)))
     .reduce((a, b) => Math.max(a, b), 0);
 
-const remainderOf = ({ code, machine, message }: Fault): Remainder => ({ code, machine, message });
+/** An outage can leave a tunnel with an old NAT entry, whose packets are then dropped somewhere else. */
+function remainderOf(lab: Lab, found: Fault): Remainder {
+  const { code, machine, message } = oldEntriesBehind(lab, [found])[0] ?? found;
+  return { code, machine, message };
+}
 
 const hasClient = (lab: Lab, { machine, netns }: LoadPlan): boolean =>
   lab.machine(machine).isOn && namespaceOf(lab, machine, netns) !== undefined;
@@ -72,7 +79,7 @@ function requestFault(live: LiveLab, plan: LoadPlan, tries: number): Remainder |
       result: live.shell(machine, text, netns),
     }));
     const found = faults.find(isKnown);
-    if (found !== undefined) return remainderOf(found);
+    if (found !== undefined) return remainderOf(live.lab, found);
   }
   return undefined;
 }
@@ -103,7 +110,7 @@ function healthCheckFault(
         (one) => one.at.machine === at.machine && one.target === target,
       );
       if (found !== null && isKnown(found))
-        return { ...remainderOf(found), path: { from: placeText(at), to: target } };
+        return { ...remainderOf(lab, found), path: { from: placeText(at), to: target } };
     }
     return undefined;
   } finally {
@@ -140,10 +147,11 @@ export function aftermathOf(live: LiveLab, plan: LoadPlan, run: LoadResult, cont
     : backends.length < wanted
       ? healthCheckFault(live, plan, run, wanted + 1)
       : undefined;
+  const units = runningUnits(live, control?.units);
   const hasCluster = lab.spec.machines.some(({ orchestrator, imported }) => orchestrator || imported?.isNode);
   return {
     standing: standingFaultsOf(lab),
-    units: runningUnits(live, control?.units),
+    units,
     ...(hasCluster ? clusterEndOf(lab, null, coldFindings(lab)) : { faults: [], doubts: [] }),
     obstacles: clusterObstacles(lab.orchestrators.all),
     containers,
@@ -153,5 +161,6 @@ export function aftermathOf(live: LiveLab, plan: LoadPlan, run: LoadResult, cont
     backends,
     silenceMs: longestSilenceMs(run),
     lasting,
+    stopped: stoppedUnits(live, units, control?.units),
   };
 }

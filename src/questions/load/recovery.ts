@@ -7,10 +7,10 @@ import { distinct } from "../../util/group-by.ts";
 import { newFaults, type Remainder } from "../repair/end-state.ts";
 import { type Aftermath, LAST_MS } from "./aftermath.ts";
 import { endsTooSoon, RECOVERY_MS } from "./chance.ts";
-import type { LoadPlan } from "./plan.ts";
+import { curlOf, type LoadPlan } from "./plan.ts";
 import { answerTimesOf } from "./tally.ts";
 import type { LoadResult, Recovery } from "./types.ts";
-import type { RunningUnit } from "./units.ts";
+import type { StoppedUnit } from "./units.ts";
 import { linesText } from "./wording.ts";
 
 /** One run with a failure that has ended. */
@@ -24,11 +24,14 @@ export interface Ended {
   readonly unproven: readonly Doubt[];
 }
 
-const stoppedUnit = ({ name, machine, isEnabled }: RunningUnit): Remainder => ({
-  code: "no-listener",
-  machine,
-  message: `the unit ${name} of ${machine} no longer runs${isEnabled ? ", because it failed to start" : `, and is not enabled (\`systemctl enable ${name}\`)`}`,
-});
+function stoppedUnit({ name, machine, isEnabled, error }: StoppedUnit): Remainder {
+  const clauses = [
+    `the unit ${name} of ${machine} no longer runs`,
+    ...(isEnabled ? [] : [`is not enabled (\`systemctl enable ${name}\`)`]),
+    ...(error === undefined ? [] : [`fails to start (${error})`]),
+  ];
+  return { code: "no-listener", machine, message: clauses.join(", and ") };
+}
 
 /** Tasks and addresses may move, so only a lower number counts. */
 function fewer(now: readonly string[], before: readonly string[], phrase: string): string | undefined {
@@ -51,10 +54,7 @@ function chanceOfSilence({ plan, end }: Ended, control: Aftermath): Doubt | unde
 
 function remainsOf(ended: Ended, control: Aftermath): Remainder[] {
   const { end } = ended;
-  const { lasting, isDown } = end;
-  const stopped = control.units.filter(
-    ({ name, machine }) => !end.units.some((one) => one.name === name && one.machine === machine),
-  );
+  const { lasting, isDown, stopped } = end;
   const backends = chanceOfSilence(ended, control)
     ? undefined
     : fewer(end.backends, control.backends, "backends answer");
@@ -111,7 +111,20 @@ function returnMs({ run, end, endMs }: Ended, control: Aftermath): number {
   return allMs > workingMs + control.silenceMs ? allMs : workingMs;
 }
 
-function labLines({ commands, durationNs }: LoadPlan): string[] {
+/** The requests can be part of the fault: they create an entry during the failure, or keep it alive. */
+function requestLines({ plan, end }: Ended): string[] {
+  const { machine, netns, durationNs, commands } = plan;
+  const isOfPath = end.isDown || end.lasting !== undefined || end.faults.length > 0;
+  if (netns !== "host" || !isOfPath || end.stopped.some(({ isLocal }) => !isLocal)) return [];
+  const seconds = Math.floor(durationNs / SEC);
+  return [
+    `${machine}$ get() { ${curlOf(plan)}; }`,
+    `${machine}$ for i in $(seq ${seconds}); do get & sleep 1; done >/dev/null 2>&1 &`,
+    `lab$ wait ${commands[0].atNs / SEC}s`,
+  ];
+}
+
+function eventLines({ commands, durationNs }: LoadPlan): string[] {
   return commands.flatMap(({ atNs, machine, text }, i) => {
     const pauseNs = (commands[i + 1]?.atNs ?? durationNs) - atNs;
     return [`${machine}$ ${text}`, ...(pauseNs > 0 ? [`lab$ wait ${pauseNs / SEC}s`] : [])];
@@ -135,7 +148,7 @@ export function withRecovery(ended: Ended, control: Aftermath): LoadResult & { r
     remains: remains.map(({ message }) => message),
     cause: code === undefined ? null : { code, machine: machine! },
     retyped,
-    lines: labLines(plan),
+    lines: [...requestLines(ended), ...eventLines(plan)],
   };
   // A unit that fails to start is the finding, and no mistake in a command of the user.
   const own = run.doubts.filter(
