@@ -5,6 +5,7 @@ import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
 import { ALWAYS, Netem } from "../../engine/sched/netem.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { diagnoseCommand, Observation } from "../../inspect/command/observation.ts";
+import { Diagnoser } from "../../inspect/diagnosis/diagnoser.ts";
 import { type Fault, isKnown } from "../../inspect/failure/failure.ts";
 import { experimentWait } from "../../lab/experiment-wait.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -99,17 +100,20 @@ function healthCheckFault(
     // nginx has no health checks, and tries a backend again only for a request.
     for (let i = 0; i < tries && hasClient(lab, plan); i++)
       live.shell(plan.machine, `${curlOf(plan)} -o /dev/null`, plan.netns);
-    const checks = [...new Set(proxies)]
-      .flatMap((name) => observation.trailsFrom(name))
-      .map((one) => one.connection);
-    for (const { at, target } of distinct(
-      checks.filter(({ protocol }) => protocol === "tcp"),
-      (one) => one.target,
-    )) {
+    const checks = new Diagnoser(lab, observation.capture.recorder).observed
+      .map(({ connection }) => connection)
+      .filter(
+        ({ at, protocol, dport }) =>
+          proxies.includes(at.machine) && protocol === "tcp" && !lab.orchestrators.isControlPort(dport),
+      );
+    // A backend that the lab file has taken away is missing in the control too.
+    const { stopped, cuts } = standingFaultsOf(lab);
+    const absent = [...stopped, ...cuts.map(({ machine }) => machine)];
+    for (const { at, target } of distinct(checks, (one) => one.target)) {
       const found = observation.connectionFault(
         (one) => one.at.machine === at.machine && one.target === target,
       );
-      if (found !== null && isKnown(found))
+      if (found !== null && isKnown(found) && !absent.includes(found.machine))
         return { ...remainderOf(lab, found), path: { from: placeText(at), to: target } };
     }
     return undefined;
