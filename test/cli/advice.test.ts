@@ -11,7 +11,7 @@ const OPTIONS = new Map(
 );
 /** Options of Docker, iptables, k3s and Traefik. */
 const FOREIGN =
-  /^--(add-host|advertise-addr|data-path-port|exec-root|sysctl|cluster-cidr|\w+-external-ip|ping|pol)$/;
+  /^--(add-host|(advertise|listen)-addr|data-path-port|exec-root|sysctl|cluster-cidr|\w+-external-ip|ping|pol)$/;
 
 /**
  * The commands that print the messages of a file. The first row that matches counts. A file that is named after a command,
@@ -51,7 +51,9 @@ function printersOf(file: string): string[] {
 }
 
 function wrongAdvice(file: string, line: string): string[] {
-  const named = [...line.matchAll(/(?<=meshwire |["`])([a-z]+)(?=[`:\\]| -| with)/g)].map(([, name]) => name);
+  const named = [...line.matchAll(/(?<=meshwire |["'`])([a-z]+)(?=[`:\\]| -| with)/g)].map(
+    ([, name]) => name,
+  );
   const printers = printersOf(file);
   return [...line.matchAll(ADVICE)].flatMap(([, option]) => {
     const has = (name: string): boolean => OPTIONS.get(name)?.includes(option) === true;
