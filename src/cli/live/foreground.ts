@@ -50,7 +50,7 @@ export function runProgram(
   }).catch((error: NodeJS.ErrnoException) => {
     terminal.err(`meshwire: cannot run ${program}: ${systemErrorText(error) ?? error.message}\n`);
     if (process.platform === "win32")
-      terminal.err("To run a batch file, such as npm, put `cmd /c` before it.\n");
+      terminal.err("To run a batch file, such as npm, put `cmd /c call` before it.\n");
     return error.code === "ENOENT" ? NOT_FOUND : NOT_EXECUTABLE;
   });
   return {
