@@ -5,9 +5,10 @@ import { MS } from "../../engine/sim/sim.ts";
 import { fillWildcards } from "../../lab/file/expectation.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
-import { type Aftermath, aftermathOf } from "../../questions/load/aftermath.ts";
+import { type Aftermath, aftermathOf, requestFault } from "../../questions/load/aftermath.ts";
 import { NO_DAEMONS } from "../../questions/load/assertions.ts";
 import { FAILURE_MS, type LoadRun, runName } from "../../questions/load/comparison.ts";
+import { mayHaveIdleTunnel, returnsWhenIdle } from "../../questions/load/idle-repeat.ts";
 import { PathWatch } from "../../questions/load/path-watch.ts";
 import { watchPlacements } from "../../questions/load/placements.ts";
 import { type Failure, type LoadPlan, planLoad } from "../../questions/load/plan.ts";
@@ -124,9 +125,12 @@ function watchReturn(
   run: LabFileRun,
   plan: LoadPlan,
   endMs: number,
-  control: Aftermath | undefined,
+  job: LoadJob,
 ): (result: LoadResult) => { result: LoadResult; end?: Aftermath } {
   const { lab } = run.live;
+  const { control, flags } = job;
+  // The commands of --at may not work twice.
+  const canRepeat = (flags.at ?? []).length === 0 && (flags.real ?? []).length === 0 && plan.netns === "host";
   const [lines, since] = [retypeAtBoot(run), lab.notes.mark()];
   return (result) => {
     if (result.failsFromStart) return { result };
@@ -135,7 +139,14 @@ function watchReturn(
     const end = aftermathOf(run.live, plan, result, control);
     if (control === undefined) return { result, end: { ...end, doubts: [...end.doubts, ...result.doubts] } };
     const retyped = [...lines].sort((a, b) => a - b);
-    return { result: withRecovery({ plan, run: result, end, endMs, retyped, unproven }, control), end };
+    const judged = (last: Aftermath) => ({
+      result: withRecovery({ plan, run: result, end: last, endMs, retyped, unproven }, control),
+      end: last,
+    });
+    const busy = judged(end);
+    const isOpen = busy.result.recovery.state === "back" && canRepeat && mayHaveIdleTunnel(run.live);
+    if (!isOpen || returnsWhenIdle(run.live, plan)) return busy;
+    return judged({ ...end, isDown: true, wasIdle: true, lasting: requestFault(run.live, plan, 1) });
   };
 }
 
@@ -180,7 +191,7 @@ function runJob(job: LoadJob, terminal: TaskTerminal, skip: SkipCiphers): JobOut
   const path = job.watchesPath ? new PathWatch(lab, plan.machine) : null;
   const hasMovedTasks = job.services && watchPlacements(lab, job.services);
   if (path !== null && failure !== null) lab.eventListeners.add(() => path.stop());
-  const conclude = job.flags.for === undefined ? null : watchReturn(run, plan, endMs, job.control);
+  const conclude = job.flags.for === undefined ? null : watchReturn(run, plan, endMs, job);
   try {
     real?.resetLag();
     const { version: _, notes: __, ...measured } = answer(LOAD, { live: run.live }, given, { progress });

@@ -47,6 +47,8 @@ export interface Aftermath extends ClusterEnd {
   /** False if the failure has ended the container that sent the requests. */
   readonly hasClient: boolean;
   readonly isDown: boolean;
+  /** Requests failed only when the failure was repeated without a load. */
+  readonly wasIdle?: true;
   readonly backends: readonly string[];
   /** The longest time without an answer from one of the backends. */
   readonly silenceMs: number;
@@ -69,7 +71,7 @@ const hasClient = (lab: Lab, { machine, netns }: LoadPlan): boolean =>
   lab.machine(machine).isOn && namespaceOf(lab, machine, netns) !== undefined;
 
 /** Sends further requests, until one fails for a known cause. */
-function requestFault(live: LiveLab, plan: LoadPlan, tries: number): Remainder | undefined {
+export function requestFault(live: LiveLab, plan: LoadPlan, tries: number): Remainder | undefined {
   const { machine, netns } = plan;
   const text = `${curlOf(plan)} -o /dev/null`;
   for (let i = 0; i < tries && hasClient(live.lab, plan); i++) {
@@ -100,6 +102,7 @@ function healthCheckFault(
     // nginx has no health checks, and tries a backend again only for a request.
     for (let i = 0; i < tries && hasClient(lab, plan); i++)
       live.shell(plan.machine, `${curlOf(plan)} -o /dev/null`, plan.netns);
+    observation.capture.recorder.queue?.flush(Number.POSITIVE_INFINITY);
     const checks = new Diagnoser(lab, observation.capture.recorder).observed
       .map(({ connection }) => connection)
       .filter(

@@ -7,6 +7,7 @@ import { distinct } from "../../util/group-by.ts";
 import { newFaults, type Remainder } from "../repair/end-state.ts";
 import { type Aftermath, LAST_MS } from "./aftermath.ts";
 import { endsTooSoon, RECOVERY_MS } from "./chance.ts";
+import { QUIET_NS } from "./idle-repeat.ts";
 import { curlOf, type LoadPlan } from "./plan.ts";
 import { answerTimesOf } from "./tally.ts";
 import type { LoadResult, Recovery } from "./types.ts";
@@ -58,7 +59,9 @@ function remainsOf(ended: Ended, control: Aftermath): Remainder[] {
   const backends = chanceOfSilence(ended, control)
     ? undefined
     : fewer(end.backends, control.backends, "backends answer");
-  const requests = isDown ? "requests still fail" : backends;
+  const requests = isDown
+    ? `requests still fail${end.wasIdle ? " if the failure meets an idle tunnel" : ""}`
+    : backends;
   const containers = fewer(end.containers, control.containers, "containers run");
   const effects = [
     ...newFaults(end.faults, control.faults),
@@ -114,6 +117,7 @@ function returnMs({ run, end, endMs }: Ended, control: Aftermath): number {
 /** The requests can be part of the fault: they create an entry during the failure, or keep it alive. */
 function requestLines({ plan, end }: Ended): string[] {
   const { machine, netns, durationNs, commands } = plan;
+  if (end.wasIdle) return [`lab$ wait ${QUIET_NS / SEC}s`];
   const isOfPath = end.isDown || end.lasting !== undefined || end.faults.length > 0;
   if (netns !== "host" || !isOfPath || end.stopped.some(({ isLocal }) => !isLocal)) return [];
   const seconds = Math.floor(durationNs / SEC);
