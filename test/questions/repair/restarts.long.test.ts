@@ -24,7 +24,7 @@ describe("the restarts after a plan", () => {
     [["c", "router"], ["c$ ip route show && echo 2>&1"], ["a", "c", "router"], []],
     [
       ["router"],
-      ["b$ whoami &", "c$ true; iptables -A INPUT", "router$ sysctl -w net.ipv4.ip_forward=1"],
+      ["b$ whoami --port 80 &", "c$ true; iptables -A INPUT", "router$ sysctl -w net.ipv4.ip_forward=1"],
       ["a"],
       ["b, router"],
     ],
@@ -40,7 +40,9 @@ describe("the restarts after a plan", () => {
 
   test("find a node that cannot connect again", () => {
     const trial = cluster("c$ iptables -I OUTPUT -p tcp --syn -j DROP");
-    expect(restartCluster(trial, [planOn("a")], [])!.harm).toBe("after a restart, c did not come back");
+    expect(restartCluster(trial, [planOn("a")], [])!.harm).toMatch(
+      /^after a restart, .* firewall of c drops 6443/,
+    );
   });
 
   test("are omitted for a wait, and for a fix that is no plan", () => {

@@ -1,0 +1,68 @@
+/** The rows, the JSON and the text of `load --for`. */
+import { readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { dumpsOf, startLab } from "../check/labs.ts";
+import { meshwire } from "./in-process.ts";
+import { ENABLE, MASQUERADE, office, pair, SERVER, type Setting, unit } from "./load-recovery-labs.ts";
+import { loadIn, notBack } from "./load-recovery-runs.ts";
+import { tempDirectory } from "./program.ts";
+
+const directory = tempDirectory();
+const load = (lab: Setting, ...flags: string[]) =>
+  loadIn(directory, lab, "--for", "10s", "--rate", "0.2", ...flags);
+const WEB = "srv$ docker run -d --name web --restart always -p 80:80 whoami";
+
+test.each([
+  ["--for 30s --together", "--together"],
+  ["--for 30s --duration 159s", "use at least 160s"],
+  ["--for soon", "--for"],
+  ["--for 0", "--for"],
+])("%s is a usage error", async (flags, message) => {
+  const { status, stdout, stderr } = await loadIn(directory, pair("", SERVER), ...flags.split(" "));
+  expect([status, stdout]).toEqual([2, ""]);
+  expect(stderr).toContain(message);
+});
+
+test("a container that no request needs is missed too, and a restart has its capture", async () => {
+  const lab = pair("docker: true", WEB, "srv$ docker run -d --name jobs whoami");
+  const { status, stdout, runs } = await load(lab, "--captures", "caps");
+  expect([status, notBack(runs)]).toEqual([1, { "crash srv": "lost", "restart docker srv": "lost" }]);
+  expect(runs[0].recovery).toEqual({
+    state: "lost",
+    endMs: 20_000,
+    afterMs: null,
+    remains: ["1 of 2 containers run (missing: jobs on srv)"],
+    cause: null,
+    retyped: [],
+    lines: ["lab$ crash srv", "lab$ wait 10s", "lab$ boot srv", "lab$ wait 120s"],
+  });
+  expect(runs[2].recovery!.endMs).toBe(10_000);
+  expect(stdout).toContain("meshwire shell lab.md\n");
+  expect(readdirSync(join(directory, "caps"))).toContainEqual(expect.stringContaining("restart"));
+});
+
+test.each([
+  ["a rule, but no query", [`gw$ ${MASQUERADE}`, "gw$ iptables -S >/dev/null"], [12]],
+  ["a script", [`gw$ echo ${MASQUERADE} > nat.sh`, "gw$ sh nat.sh"], [13]],
+  ["no saved rule", [`gw$ ${MASQUERADE}`, "gw$ netfilter-persistent save"], []],
+  ["no unit", unit("gw", "nat", ENABLE, MASQUERADE), []],
+])("a boot repeats %s", async (_, lines, retyped) => {
+  const { status, runs } = await load(office("forward: true", lines));
+  expect([status, runs[0].failure, runs[0].recovery!.retyped]).toEqual([0, "crash gw", retyped]);
+});
+
+test("each row of a dump is undecided", async () => {
+  const live = startLab(
+    "segments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { srv: { lan: 10.1.0.10 } }",
+    SERVER,
+    "lab$ wait 1s",
+  );
+  writeFileSync(join(directory, "srv.txt"), dumpsOf(live, "srv")[0].text);
+  const { status, stdout } = await meshwire(
+    directory,
+    "load srv.txt http://10.1.0.10/ --for 10s --rate 0.2 --jobs 1".split(" "),
+  );
+  expect(stdout).toMatch(/crash srv .* undecided.*\ncut .* undecided/);
+  expect(status).toBe(2);
+});
