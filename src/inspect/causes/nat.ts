@@ -208,7 +208,10 @@ function unforwardedFault(failure: Failure, ns: NetNs): Fault | null {
   const isNat = isNatGateway(lab, machine, wire.daddr);
   const isEdge =
     isRouter(lab, machine) && !isPrivate(wire.daddr) && ns.sysctl.get(forwardingName(wire.daddr)) === "1";
-  if (!isNat && !isEdge) return null;
+  // Such a rule may be meant for the request, which the experiments find out.
+  const forwards = (): boolean =>
+    rulesOf(ns, "nat", ipFamily(wire.daddr)).some(({ action }) => action === "DNAT");
+  if (!isNat && (!isEdge || forwards())) return null;
   const hosts = intendedHosts(failure, outside).filter(({ addr }) => isNat || isPrivate(addr));
   const object = objectAt(machine, "forward", `${portText(wire)} ${wire.daddr}`);
   const remedies = hosts.map((host) => portForward(failure, outside, host));

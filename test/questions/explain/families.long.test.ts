@@ -31,11 +31,16 @@ interface Extras {
   ra?: boolean;
   router?: string;
   says?: string;
+  /** The lines precede the wait, so the request has never worked. */
+  isSetUp?: boolean;
 }
 /** The commands, the code and machine of the cause, and a part of the fix. */
 type Row = [lines: string[], cause: string, fix: string | null, extras?: Extras];
 
-const sourceOf = (lines: string[], { keys = "", ra = false, router = "forward: true" }: Extras = {}) => `---
+const sourceOf = (
+  lines: string[],
+  { keys = "", ra = false, router = "forward: true", isSetUp }: Extras = {},
+) => `---
 segments:
   lan: { subnet: 10.1.0.0/24, subnet6: "fd00:1::/64", ra: ${ra} }
   wan: { subnet: 203.0.113.0/24, subnet6: "2001:db8:2::/64" }
@@ -46,7 +51,7 @@ machines:
   other: { wan: { address: 203.0.113.7, address6: "2001:db8:2::7" } }
   srv: { wan: { address: 203.0.113.9, address6: "2001:db8:2::9" } }
 ${keys}
----${block(["srv$ whoami --port 80 &", "srv$ whoami --port 22 &", "lab$ wait 3s", ...lines])}`;
+---${block(["srv$ whoami --port 80 &", "srv$ whoami --port 22 &", ...lines.toSpliced(isSetUp ? lines.length : 0, 0, "lab$ wait 3s")])}`;
 
 const BOTH: Record<string, Row> = {
   // Deleting the rule would open the port to the other machines.
@@ -108,6 +113,7 @@ const BOTH: Record<string, Row> = {
     ],
     "nat-no-mapping gw",
     `<-f1)"|ip6tables -t nat -A POSTROUTING> -s ${LAN}`,
+    { isSetUp: true },
   ],
   "hairpin NAT": [
     [
@@ -133,7 +139,7 @@ const BOTH: Record<string, Row> = {
   "allowed IPs": [
     ["c$ wg set wg0 peer $(wg show wg0 peers) allowed-ips 10.8.0.0/24"],
     "no-route c",
-    "<10.9.0.0/24|fd09::2/128>",
+    "<10.9.0.2/32|fd09::2/128>",
     { keys: TUNNEL, command: curl("<10.9.0.2|fd09::2>") },
   ],
   "a blocked tunnel": [

@@ -26,12 +26,12 @@ const FLAP = ["b$ ip addr add 10.8.0.2/32 dev lo", `a$ ${ROUTE}; ip link set t0 
 test("the route that a flap has removed is added again", () => {
   const { causes, fix } = explain(...FLAP);
   expect(causes).toMatchObject([{ code: "no-route", machine: "a" }]);
-  expect(JSON.stringify(fix)).toContain(ROUTE);
+  expect(JSON.stringify(fix)).toContain("ip route replace 10.8.0.0/24 dev t0");
 });
 
 test("a flap is not blamed for a route that was deleted later", () => {
   const { causes } = explain(...FLAP, `a$ ${ROUTE}; ip route del 10.8.0.0/24`);
-  expect(causes[0].message).not.toContain("went down");
+  expect(causes[0].message).toContain("worked before line 11");
 });
 
 test.each([
@@ -43,8 +43,8 @@ test.each([
     `b$ ${vxlan(2)}`,
     `${machine}$ ip link del t0; ${gre(host)}`,
   );
-  expect(causes[0].message).toContain(`${machine} lost its vxlan device vx when t0 was deleted`);
-  expect(fix).toBeNull();
+  expect(causes[0].message).toContain(`${machine} no longer has the tunnel \`vx type vxlan`);
+  expect(fix?.verified).toBe(true);
 });
 
 test("as in Linux, only the main table loses the routes whose source was on the tunnel", () => {
@@ -59,7 +59,7 @@ test("as in Linux, only the main table loses the routes whose source was on the 
 });
 
 test.each([
-  ["ip link set eth0 down; ip link set eth0 up", "lost the route `default via 10.1.0.1"],
+  ["ip link set eth0 down; ip link set eth0 up", "no longer has the route `default via 10.1.0.1"],
   ["ip route del default", "route"],
 ])("after `%s`, VXLAN lacks the route to its peer, and not an ARP reply", (change, message) => {
   const overlay = (host: number) => vxlan(host).replace(/t0 remote \S+/, `eth0 remote 10.${3 - host}.0.2`);

@@ -123,10 +123,11 @@ export function changeText({ old, now }: Change, file: string): string {
   return `${place} no longer has ${old!.text}${made?.file === file ? ` of line ${made.first}` : ""}`;
 }
 
-/** A smaller link, another MAC address and an address that has moved are facts of the network. */
+/** A smaller link, a new router, another MAC address and an address that has moved are facts of the network. */
 export function isFact(lab: Lab, { old, now }: Change): boolean {
   if (old === undefined) return false;
   if (twinOf(lab, old.ns) === undefined) return true;
+  if (old.code === "forwarding-off") return now!.ns.sysctl.get(old.key) === "1";
   if (old.object.kind === "mtu") return now !== undefined && now.dev!.mtu < old.dev!.mtu;
   if (old.address !== undefined) return now === undefined && interfacesWith(lab, old.address.addr).length > 0;
   return old.object.kind === "interface" && old.code === "no-neighbour";
