@@ -122,7 +122,7 @@ function silentDaemons(lab: Lab, nodes: readonly ClusterNode[]): Finding[] {
       ends: [name],
       problem: "it takes no part in gossip",
       cause: fault("no-listener", objectAt(name, "node"), message),
-      advice: `start dockerd on ${name}, and read its log`,
+      advice: `restart dockerd on ${name}, and read its log`,
       blocksControl: true,
     };
   });

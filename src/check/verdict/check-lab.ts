@@ -232,7 +232,7 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null, judge
   const { unmodelled, opaque } = met.at(-1) ?? omissionsOf(lab, since);
   const probed = withAbsences(
     results.flatMap((result) => result.findings),
-    members.absent,
+    members,
   );
   const state = checkDumpedState(lab);
   const evidence: Evidence[] = [

@@ -60,10 +60,16 @@ export function checkMembers(lab: Lab): Evidence & { absent: readonly Finding[] 
   };
 }
 
-/** Gives the findings about an absent member's missing state the cause of its absence. */
-export const withAbsences = (findings: readonly Finding[], absent: readonly Finding[]): Finding[] =>
+/** Gives the findings about an absent member's missing state the cause of its absence. Without a quorum, the list of tasks is stale too. */
+export const withAbsences = (
+  findings: readonly Finding[],
+  members: ReturnType<typeof checkMembers>,
+): Finding[] =>
   findings.map((one) => {
-    const root = absent.find(({ cause }) => cause.machine === one.cause.machine);
+    const awaitsTasks = one.cause.code === "no-backend" && one.cause.needsProbes;
+    const root =
+      members.absent.find(({ cause }) => cause.machine === one.cause.machine) ??
+      (awaitsTasks ? members.findings?.find(isOfQuorum) : undefined);
     const follows = ["no-listener", "no-backend", "overlay-state", "unknown"].includes(one.cause.code);
     return root !== undefined && follows ? { ...one, cause: root.cause, advice: root.advice } : one;
   });
