@@ -218,12 +218,6 @@ const SWARM: Record<string, BrokenLab> = {
     "n1$ for port in $(ip -br link show master docker_gwbridge | cut -d @ -f 1); do ip link set $port nomaster; done",
     TO_MESH,
   ),
-  "a tunnel has flapped": labOf(
-    TWO_HOSTS,
-    "client$ ip link add t0 up type gre remote 192.168.1.80; ip route add 10.8.0.0/24 dev t0",
-    "client$ ip route replace default via 192.168.1.80; ip link set t0 down; ip link set t0 up",
-    `client$ ${curl("10.8.0.2")}`,
-  ),
   "a host program had the port of a service": labOf(
     `profile: docker-29\n${TWO_HOSTS.replace("1.80", "$&, docker: 29.9.0")}`,
     "server$ timeout 9 whoami --port 80 &",

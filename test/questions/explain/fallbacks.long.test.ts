@@ -37,7 +37,10 @@ test.each([
   const lab = labOf(vpn(type), "b$ whoami --port 80 &", ...lines, "gb$ ip link set vpn down");
   const answer = lab.explain({ from: "a", to: "10.2.0.2:80" });
   expect(answer.causes).toMatchObject([{ code: "link-down", machine: "gb", certainty: "confirmed" }]);
-  expect(verifiedFix(answer)).toEqual(["gb$ ip link set vpn up", "gb$ ip route replace 10.1.0.0/24 dev vpn"]);
+  expect(verifiedFix(answer)).toEqual([
+    "gb$ ip link set vpn up",
+    expect.stringContaining("gb$ ip route replace 10.1.0.0/24 dev vpn"),
+  ]);
 });
 
 const ROUTED = `

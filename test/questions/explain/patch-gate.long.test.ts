@@ -50,7 +50,7 @@ test("neither of two equal rules is confirmed", () => {
 
 test("a missing return route is only suspected beside a source NAT rule", () => {
   const nat = "iptables -t nat -A POSTROUTING -o client -j MASQUERADE";
-  const source = `${NETWORK.replace("203.0.113", "10.2.0")}ip -n web route del default\n${nat}\n`;
+  const source = `${NETWORK.replace("203.0.113", "10.2.0").replace("ip -n $1 route", "[ $1 = web ] || $&")}${nat}\n`;
   const { causes } = createLab({ file: "up.sh", source }).explain({ from: "client", to: "web:80" });
   expect(causes).toMatchObject([{ code: "no-route", certainty: "suspected" }]);
 });

@@ -6,7 +6,7 @@ import { CONVERGE_S, distinctSteps, type Step, wait } from "../../../inspect/fix
 import { namespacesOf } from "../../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { settledTrial } from "../../repair/baseline.ts";
-import { type Past, workingTrails } from "./event.ts";
+import { type Event, type Past, workingTrails, worksAsBefore } from "./event.ts";
 import type { Part } from "./parts.ts";
 
 /** The most fresh runs. After them, the fix restores more than it must. */
@@ -33,6 +33,7 @@ export interface Cure {
 
 function tryParts(
   { loaded, request }: Past,
+  event: Event,
   all: readonly Part[],
   endings: number = ENDINGS.length,
 ): Cure | null {
@@ -52,21 +53,30 @@ function tryParts(
   const own = [...steps];
   for (const [i, ending] of ENDINGS.slice(0, endings).entries()) {
     const more = ending(lab);
-    if ((i === 0 || more.length > 0) && apply(more) && workingTrails(trial, request) !== null)
+    if (
+      (i === 0 || more.length > 0) &&
+      apply(more) &&
+      worksAsBefore(
+        { lab, working: workingTrails(trial, request) },
+        { lab: event.before, working: event.working },
+      )
+    )
       return { parts, steps: [...own, ...more], endings: i + 1 };
   }
   return null;
 }
 
 /** Returns null if all parts together do not cure the request, or if it needs none. */
-export function cureOf(past: Past, all: readonly Part[]): Cure | null {
-  let best = all.length === 0 ? null : tryParts(past, all);
+export function cureOf(past: Past, event: Event, all: readonly Part[]): Cure | null {
+  let best = all.length === 0 ? null : tryParts(past, event, all);
   let runs = past.trial.lab.orchestrators.nodes().length > 0 ? MAX_CLUSTER_RUNS : MAX_RUNS;
   const omit = (spare: readonly Part[]): void => {
     const rest = best!.parts.filter((one) => !spare.includes(one));
     if (rest.length === best!.parts.length) return;
     const smaller =
-      (rest.length > 0 || best!.endings > 1) && runs-- > 0 ? tryParts(past, rest, best!.endings) : null;
+      (rest.length > 0 || best!.endings > 1) && runs-- > 0
+        ? tryParts(past, event, rest, best!.endings)
+        : null;
     if (smaller !== null) best = smaller;
     else if (spare.length > 1)
       for (const half of [spare.slice(spare.length >> 1), spare.slice(0, spare.length >> 1)]) omit(half);

@@ -9,6 +9,7 @@ import { NotModelledError, ScenarioError, UsageError } from "../../../util/error
 import type { Trial } from "../../repair/trial.ts";
 import { settle } from "../../start.ts";
 import { atRest, attemptAll, fromColdStart } from "../attempt.ts";
+import { tunnelsOf } from "../bypass.ts";
 import type { Request } from "../types.ts";
 import { successionsOf, withWord } from "./successions.ts";
 import { type Action, trialBefore } from "./timeline.ts";
@@ -43,8 +44,24 @@ export function workingTrails(trial: Trial, request: Request): Trail[] | null {
   return fromColdStart(trial, atRest(trial, request, found)).faults.length === 0 ? trails : null;
 }
 
+/** A run of a part of the file. Both keys are absent if the request could not run there. */
+interface Moment {
+  readonly lab?: Lab;
+  readonly working?: readonly Trail[] | null;
+}
+
+const tunnelsIn = ({ lab, working }: Moment): string[] =>
+  working!.flatMap(({ request, reply }) => [
+    ...tunnelsOf(lab!, request),
+    ...tunnelsOf(lab!, reply).map((kind) => `${kind} back`),
+  ]);
+
+/** Without its route into a tunnel, a request can still work, but in cleartext. That does not count. */
+export const worksAsBefore = (now: Moment, before: Moment): boolean =>
+  Boolean(now.working) && tunnelsIn(before).every((kind) => tunnelsIn(now).includes(kind));
+
 /** The shorter run gets the time of the whole one, so a late expiry counts for the action that has caused it. */
-function momentBefore(past: Past, action: Action): { lab?: Lab; working?: Trail[] | null } {
+function momentBefore(past: Past, action: Action): Moment {
   const { atNs, tookNs } = past.trial.results.at(-1)!;
   try {
     const trial = trialBefore(past.loaded, action);
@@ -102,7 +119,7 @@ export function eventOf(past: Past): Event | null {
     // The first action after a pause is the likeliest.
     for (let middle = good + 1; bad - good > 1; middle = (good + bad) >> 1) {
       const moment = momentBefore(past, changes[middle]);
-      if (moment.working) [good, before] = [middle, moment];
+      if (worksAsBefore(moment, before)) [good, before] = [middle, moment];
       else [bad, after] = [middle, moment.lab];
     }
     const action = changes[good];

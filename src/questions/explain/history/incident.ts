@@ -165,7 +165,7 @@ export class Incident {
   restoration(): Move | undefined {
     const changes = this.undoable().filter(({ old, now }) => !this.isLoss || old || now!.code !== "firewall");
     const parts = this.partsOf(changes).filter(({ steps }) => steps.length > 0);
-    const cure = parts.every(({ item }) => item.isContainer) ? null : cureOf(this.past, parts);
+    const cure = parts.every(({ item }) => item.isContainer) ? null : cureOf(this.past, this.event, parts);
     if (cure === null) return undefined;
     const restored = new Set(cure.steps.map((one) => stepsKey(one)));
     const left = parts.filter((one) => one.item.rule && !restored.has(stepsKey(one.steps.at(-1)!)));

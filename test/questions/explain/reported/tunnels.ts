@@ -122,13 +122,13 @@ export const TUNNELS: Readonly<Record<string, ReportedFault>> = {
     topology: SITES,
     lines: [UDP_SERVER, ...IPSEC, "rb$ ip xfrm state flush"],
     request: `client$ ${curl("10.2.0.80")}`,
-    causes: /^link-down on rb,link-down on rb$/,
+    causes: /^link-down on rb$/,
   },
   "an IPsec gateway has lost its policies, under a swarm": {
     topology: SITES,
     lines: [...IPSEC, ...ACROSS, ...web("n2"), "ra$ ip xfrm policy flush"],
     request: `client$ ${curl("10.1.0.10:8080")}`,
-    causes: /^firewall on ra,firewall on ra$/,
+    causes: /^firewall on ra$/,
   },
   "a GRE tunnel has the peer's old address": {
     topology: SITES,
