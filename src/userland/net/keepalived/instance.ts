@@ -44,6 +44,8 @@ export class VrrpInstance {
   /** The time of a master's next advertisement, or the time at which a backup takes over. */
   private timerNs = NEVER;
   private garpNs = NEVER;
+  /** When it has last heard a master with a lower priority, as a backup. */
+  outrankedNs: number = -Infinity;
   private ipId = 0;
   private watch: HookEntry | null = null;
 
@@ -51,7 +53,7 @@ export class VrrpInstance {
     this.config = config;
     this.sk = sk;
     this.host = host;
-    this.scripts = config.scripts.map((script) => new TrackedScript(script));
+    this.scripts = config.scripts.map((script) => new TrackedScript(script, sk.ns.kernel.sim));
     sk.boundDev = config.dev;
     if (config.peers.length === 0) sk.joinGroup(config.dev, VRRP_GROUP);
     // A daemon that was killed leaves its addresses behind.
@@ -86,7 +88,10 @@ export class VrrpInstance {
       const from = ipSaddr(packet.view, 0);
       if (priority === "invalid")
         this.log(`ignoring an advertisement from ${formatIp4(from)} with other settings`);
-      else if (priority !== "foreign") this.receive(priority, from);
+      else if (priority !== "foreign") {
+        if (this.state === "BACKUP" && priority < this.priority) this.outrankedNs = this.now;
+        this.receive(priority, from);
+      }
     }
     if (this.now >= this.timerNs) {
       if (this.state === "BACKUP") this.takeOver();

@@ -103,6 +103,9 @@ function isPlainlyRunning(use: Statement, all: readonly Statement[], { machine }
 /** Reports whether the options of a tracked object change nothing while it works. */
 const isPenalty = (words: readonly string[]): boolean => /^(?:weight (?:0|-\d+))?$/.test(words.join(" "));
 
+const hasPreempted = ({ state, outrankedNs, sk }: VrrpInstance, withinSec: number): boolean =>
+  state === "MASTER" && sk.ns.kernel.sim.now < outrankedNs + withinSec * SEC;
+
 export function dormantSettings(
   all: readonly Statement[],
   instances: readonly VrrpInstance[],
@@ -114,21 +117,48 @@ export function dormantSettings(
     isPenalty(args) && ns.device(keyword)?.isUp === true && ns.device(keyword)!.carrier;
   const whileRunning = (keyword: string, wouldAct: () => boolean): DormantSetting =>
     new DormantSetting(ns, keyword, () => daemon.exitStatus === null && wouldAct());
+  // Without immediate preemption, a real address would stay on the backup after the fault has ended.
+  const isSticky =
+    instances.some(({ config }) => !config.preempts) || all.some((one) => find(one, "preempt_delay"));
+  const afterFault = (keyword: string, hasFault: () => boolean): DormantSetting => {
+    let hadFault = false;
+    return whileRunning(keyword, () => {
+      hadFault = (isSticky && hadFault) || hasFault();
+      return hadFault;
+    });
+  };
   return all.flatMap((owner) => {
+    if (owner.keyword === "vrrp_script") {
+      const uses = instances
+        .flatMap(({ scripts }) => scripts)
+        .filter(({ config }) => config.name === owner.args[0]);
+      const timeout = find(owner, "timeout")?.args[0];
+      return whileRunning("timeout", () =>
+        uses.some((one) => one.longestNs > Number(timeout ?? one.config.intervalSec) * SEC),
+      );
+    }
     if (owner.keyword === "vrrp_sync_group") {
       const group = (find(owner, "group")?.block ?? [])
         .flatMap(({ keyword, args }) => [keyword, ...args])
         .flatMap(named);
-      return whileRunning(owner.keyword, () => isOutOfStep(group));
+      const hasFault = (): boolean => group.some(({ state }) => state === "FAULT") && isOutOfStep(group);
+      return [
+        whileRunning(owner.keyword, () => isOutOfStep(group)),
+        afterFault(owner.keyword, () => isSticky && hasFault()),
+      ];
     }
-    return (owner.keyword === "vrrp_instance" ? owner.block : []).flatMap(({ keyword, block }) => {
+    return (owner.keyword === "vrrp_instance" ? owner.block : []).flatMap(({ keyword, args, block }) => {
       switch (keyword) {
         case "track_interface":
-          return whileRunning(keyword, () => !block.every(isPlainlyUp));
+          return afterFault(keyword, () => !block.every(isPlainlyUp));
         case "track_process":
-          return whileRunning(keyword, () => !block.every((use) => isPlainlyRunning(use, all, daemon)));
+          return afterFault(keyword, () => !block.every((use) => isPlainlyRunning(use, all, daemon)));
         case "dont_track_primary":
-          return whileRunning(keyword, () => named(owner.args[0]).some(({ state }) => state === "FAULT"));
+          return afterFault(keyword, () => named(owner.args[0]).some(({ state }) => state === "FAULT"));
+        case "preempt_delay":
+          return whileRunning(keyword, () =>
+            named(owner.args[0]).some((one) => hasPreempted(one, Number(args[0]))),
+          );
         case "notify_stop":
           return new DormantSetting(
             ns,

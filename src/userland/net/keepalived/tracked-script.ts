@@ -1,6 +1,6 @@
 /** A `vrrp_script`: a command that runs at an interval, and whose result changes only when it repeats. */
 
-import { SEC } from "../../../engine/sim/sim.ts";
+import { SEC, type Sim } from "../../../engine/sim/sim.ts";
 import { type Coroutine, sleep } from "../../../host/process.ts";
 import type { ScriptConfig } from "./config.ts";
 
@@ -8,8 +8,12 @@ export class TrackedScript {
   readonly config: ScriptConfig;
   /** Null until the first run has ended. */
   succeeds: boolean | null = null;
+  /** The duration of the longest run that has ended. */
+  longestNs = 0;
+  private readonly sim: Sim;
 
-  constructor(config: ScriptConfig) {
+  constructor(config: ScriptConfig, sim: Sim) {
+    this.sim = sim;
     this.config = config;
   }
 
@@ -28,7 +32,9 @@ export class TrackedScript {
   *watch(run: (command: string) => Coroutine<number>, changed: () => void): Coroutine<never> {
     const { command, intervalSec, rise, fall } = this.config;
     for (let streak = 0; ; yield* sleep(intervalSec * SEC)) {
+      const startNs = this.sim.now;
       const succeeds = (yield* run(command)) === 0;
+      this.longestNs = Math.max(this.longestNs, this.sim.now - startNs);
       streak = succeeds === this.succeeds ? 0 : streak + 1;
       if (this.succeeds !== null && streak < (succeeds ? rise : fall)) continue;
       streak = 0;
