@@ -102,7 +102,9 @@ export function connectionLine(observed: Observed, spec: LabSpec): string {
   const start = `${placeText(first.at)} -> ${endOf(first)}${node === undefined ? "" : ` (${node.name})`}`;
   if (frames.length === 0) return `${start}: ${endingText(observed)}`;
   // An interface counts each time that it sees the packet, as in the rows of Wireshark.
-  const counts = `${plural(first.ends.ttl - last.ends.ttl, "hop")}, ${plural(frames.length, "interface")}`;
+  const hops = first.ends.ttl - last.ends.ttl;
+  // A rule can raise the TTL.
+  const counts = `${hops < 0 ? "" : `${plural(hops, "hop")}, `}${plural(frames.length, "interface")}`;
   const ttl = `TTL ${first.ends.ttl} -> ${last.ends.ttl}`;
   return `${start} -> ${placeText(last.at)} ${endOf(last)}: ${counts}, ${ttl}, ${endingText(observed)}`;
 }

@@ -68,7 +68,7 @@ test.each([
 
 test.each([
   ["Linux 6.1 fragments it", linux61, [...BRIDGED, ...via("up0")], "wan 2:1570"],
-  ["Linux 6.12 returns an error", linux612, [...BRIDGED, ...via("up0")], "lan 1:576"],
+  ["Linux 6.12 returns an error", linux612, [...BRIDGED, ...via("up0")], "PKT_TOO_BIG lan 1:576"],
   ["only a bridge port does", linux612, [VXLAN, ...via("t0")], "wan 2:1570"],
 ])("a routed packet is too long for VXLAN: %s", (_, after, commands, expected) => {
   expect(after(commands, (ns) => forward(ns, 1500))).toBe(expected);

@@ -1,5 +1,7 @@
 /** The small formats around captures, damaged classic files, and copies of frames of every length. */
+
 import { expect, test } from "vitest";
+import { PacketTrace } from "../../../src/engine/core/trace.ts";
 import { ByteWriter } from "../../../src/engine/pcap/byte-writer.ts";
 import { CommentEncoder } from "../../../src/engine/pcap/comment-encoder.ts";
 import { cookedFrame, cookedGrePacket } from "../../../src/engine/pcap/cooked-frame.ts";
@@ -149,14 +151,14 @@ test.each([
 ])("a lost packet of type %i and %i bytes leaves headers of %j bytes", (protocol, length, expected) => {
   const { sim, pool } = makeBox();
   const [recorder, skb] = [new Recorder(sim), pool.from(counting(length))];
-  recorder.lost(Object.assign(skb, { protocol, netOff: skb.data }));
+  recorder.lost(Object.assign(skb, { protocol, netOff: skb.data, trace: new PacketTrace() }));
   expect(recorder.unseen.map(({ bytes }) => bytes.length)).toEqual(expected);
 });
 
 test("a streaming recorder keeps the headers of at most 20,000 lost packets", () => {
   const { sim, pool } = makeBox();
   const skb = pool.from(counting(20));
-  Object.assign(skb, { protocol: 0x0800, netOff: skb.data });
+  Object.assign(skb, { protocol: 0x0800, netOff: skb.data, trace: new PacketTrace() });
   const counts = [new FrameQueue(pool, []), null].map((queue) => {
     const recorder = Object.assign(new Recorder(sim), { queue });
     for (let i = 0; i < 20_001; i++) recorder.lost(skb);

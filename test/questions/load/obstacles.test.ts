@@ -16,8 +16,8 @@ const CLUSTERS = [
 const LOST = "the URL leads only to pc, and nothing takes over its address";
 
 test.each([
-  [["192.168.1.9"], [LOST, "new"], null],
-  [["10.5.0.9"], [LOST, "new"], null],
+  [["192.168.1.9"], [LOST], null],
+  [["10.5.0.9"], [LOST], null],
   [["10.5.0.9", "10.5.0.11"], ["new"], 7],
   [["192.168.1.9", "10.5.0.11"], ["new"], 7],
   [["10.5.0.11"], ["new"], 7],

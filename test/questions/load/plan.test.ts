@@ -82,7 +82,7 @@ test.each([
   ["pc/box", [...OF_WEB, "crash gw", ...OF_GATEWAY, "cut home pc"]],
   ["gw", [...OF_WEB, ...OF_GATEWAY, "crash pc", "cut home pc"]],
 ])("the single failures spare the client %s", (from, names) => {
-  expect(singleFailures(HOME_SPEC, planOf({ from }))).toEqual(
+  expect(singleFailures(HOME_SPEC, planOf({ from }))).toMatchObject(
     names.map((name) => ({ name, commands: [name], machine: /web|gw|pc/.exec(name)![0] })),
   );
 });

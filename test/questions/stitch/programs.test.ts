@@ -65,7 +65,7 @@ test("SYNs from new ports are unanswered, unless a filter could hide the replies
 });
 
 test("the suggested filter removes the doubt about one-way UDP", () => {
-  const [, filter] = run("udp-syslog").doubts[0].remedy.split("'");
+  const [, filter] = run("udp-syslog").doubts[0].remedy.split('"');
   expect(run("udp-syslog", { filter, unfiltered: true }).doubts).toEqual([]);
 });
 
