@@ -11,6 +11,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { programsOf } from "../../lab/live/terminal.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { withRealNic } from "../../lab/uplink-names.ts";
+import { fromBase64 } from "../../util/base64.ts";
 import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { unixText } from "../../util/plain-text.ts";
@@ -166,6 +167,9 @@ export class Patcher {
       .filter(({ machine }) => machine !== "lab")
       .map(({ command }) => withRealNic(this.failing.lab, command));
     if (!labFile.isScript || !this.isEditable || this.latest === null || added.length === 0) return undefined;
+    // A real run of the script generates other keys.
+    const keys = added.join(" ").match(/[A-Za-z\d+/]{43}=/g) ?? [];
+    if (keys.some((key) => this.failing.lab.sim.keys.isGenerated(fromBase64(key)!))) return undefined;
     const { file, lines, text } = labFile.source;
     const line = lineAfter(file, unixText(text), this.latest);
     if (line === undefined) return undefined;

@@ -102,3 +102,17 @@ test("no fix takes back the address that the client still calls", () => {
 test("a request that has never worked has no event", () => {
   expect(explained(FORWARD, "sleep 1", "edge iptables -F").cause.message).not.toContain("worked before");
 });
+
+test("a ban follows its server to the new address", () => {
+  const ban = "edge iptables -A FORWARD -s 192.0.2.66 -d 10.1.0.2 -j DROP";
+  const move = "ip -n web addr flush dev eth0; ip -n web addr add 10.1.0.3/24 dev eth0";
+  const { commands } = explained(FORWARD, ROUTE, ban, "sleep 1", move, ROUTE);
+  expect(commands).toContainEqual(expect.stringMatching(/-d 10\.1\.0\.3\/32 -j DROP$/));
+});
+
+test("a rule that has taken the place of a lost one stays if it serves another port", () => {
+  const swap = FORWARD.replace("-A PREROUTING", "-R PREROUTING 1").replace("80", "443");
+  expect(explained(FORWARD, ROUTE, "sleep 1", swap).commands).toEqual([
+    expect.stringContaining("-t nat -A PREROUTING"),
+  ]);
+});

@@ -71,7 +71,7 @@ export function cureOf(past: Past, event: Event, all: readonly Part[]): Cure | n
   let best = all.length === 0 ? null : tryParts(past, event, all);
   let runs = past.trial.lab.orchestrators.nodes().length > 0 ? MAX_CLUSTER_RUNS : MAX_RUNS;
   const omit = (spare: readonly Part[]): void => {
-    const rest = best!.parts.filter((one) => !spare.includes(one));
+    const rest = best!.parts.filter((one) => one.isBan || !spare.includes(one));
     if (rest.length === best!.parts.length) return;
     const smaller =
       (rest.length > 0 || best!.endings > 1) && runs-- > 0
@@ -82,5 +82,5 @@ export function cureOf(past: Past, event: Event, all: readonly Part[]): Cure | n
       for (const half of [spare.slice(spare.length >> 1), spare.slice(0, spare.length >> 1)]) omit(half);
   };
   if (best !== null) omit(best.parts);
-  return best?.parts.length ? best : null;
+  return best?.parts.some(({ isBan }) => !isBan) ? best : null;
 }

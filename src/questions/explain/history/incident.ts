@@ -132,7 +132,7 @@ export class Incident {
 
   private faultOf(parts: readonly Part[]): Fault {
     const { symptom } = this;
-    const shown = parts.filter(({ item }) => !item.isContainer);
+    const shown = parts.filter(({ item, isBan }) => !item.isContainer && !isBan);
     const { object, code } = shown.at(0)?.item ??
       parts.at(0)?.item ?? { ...this.successions[0], code: "no-neighbour" as const };
     const clauses = [

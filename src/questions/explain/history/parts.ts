@@ -1,11 +1,12 @@
 /** Turns the differences between two inventories into the parts of a fix. It runs nothing. */
 
-import { everyRule } from "../../../check/search/rules.ts";
+import { everyRule, isDrop } from "../../../check/search/rules.ts";
 import { writtenAt } from "../../../engine/core/provenance.ts";
 import { run, type Step } from "../../../inspect/fix/remedy.ts";
 import { copy, duplication, replacement } from "../../../inspect/fix/rule-edits.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { interfacesWith } from "../../../lab/network/underlay.ts";
+import { onlyValue } from "../../../lab/rules/conditions.ts";
 import { isBeside, type RuleView, specText, tableFamilyOf } from "../../../lab/rules/view.ts";
 import { changedPart } from "../../../userland/shell/runtime/volatile.ts";
 import { placeText } from "../../../util/place-text.ts";
@@ -21,6 +22,8 @@ export interface Part {
   /** A clause, such as "edge no longer has the route ...". */
   readonly text: string;
   readonly steps: readonly Step[];
+  /** It is a ban, which must follow its address although the request does not need that. */
+  readonly isBan?: boolean;
 }
 
 /** A setting before the event and at the end. At least one is present. */
@@ -51,7 +54,9 @@ function substituteOf(rule: RuleView, changes: readonly Change[]): Item | undefi
   const own = changes.filter(({ old, now }) => isInChainOf(rule, (old ?? now)!.rule));
   const matchOf = (one: RuleView): string =>
     specText(one).split(/ -j | (?:[ds]nat|masquerade|redirect)\b/)[0];
-  const isSwap = own.length === 2 && own.every(({ isOwn }) => isOwn);
+  // A rule for another port serves other clients.
+  const ports = new Set(own.map(({ old, now }) => onlyValue((old ?? now)!.rule!, "dport")));
+  const isSwap = own.length === 2 && ports.size === 1 && own.every(({ isOwn }) => isOwn);
   return own.find(
     ({ now }) =>
       now &&
@@ -175,5 +180,10 @@ export const following = (end: Inventory, all: readonly Succession[]): Part[] =>
         ...(isExclusive || isAdditive || item.object.kind === "policy-rule" ? unset : []),
         ...updatedSteps(set, item, all),
       ];
-      return { item, text: `${placeText(item.object)} still has ${item.text}`, steps };
+      return {
+        item,
+        text: `${placeText(item.object)} still has ${item.text}`,
+        steps,
+        isBan: item.rule !== undefined && isDrop(item.rule),
+      };
     });
