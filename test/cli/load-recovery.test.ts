@@ -66,3 +66,18 @@ test("each row of a dump is undecided", async () => {
   expect(stdout).toMatch(/crash srv .* undecided.*\ncut .* undecided/);
   expect(status).toBe(2);
 });
+
+test.each([
+  ["rules.v4", ["gw$ netfilter-persistent save", `gw$ ${MASQUERADE}`]],
+  [
+    "sysctl.conf",
+    [
+      `gw$ ${MASQUERADE}`,
+      "gw$ echo net.ipv4.ip_forward=0 >/etc/sysctl.conf; sysctl -w net.ipv4.ip_forward=1",
+    ],
+  ],
+])("a typed line does not hide an outdated %s", async (file, lines) => {
+  const { status, stderr, runs } = await load(office("forward: true", lines));
+  expect([status, notBack(runs)]).toEqual([2, { "crash gw": "undecided" }]);
+  expect(stderr).toContain(file);
+});

@@ -131,11 +131,11 @@ function watchReturn(
   const { control, flags } = job;
   // The commands of --at may not work twice.
   const canRepeat = (flags.at ?? []).length === 0 && (flags.real ?? []).length === 0 && plan.netns === "host";
-  const [lines, since] = [retypeAtBoot(run), lab.notes.mark()];
+  const [{ lines, doubts }, since] = [retypeAtBoot(run), lab.notes.mark()];
   return (result) => {
     if (result.failsFromStart) return { result };
     const hasDumps = lab.spec.machines.some(({ imported }) => imported);
-    const unproven = [...lab.doubts("failed", since), ...(hasDumps ? [NO_DAEMONS] : [])];
+    const unproven = [...doubts, ...lab.doubts("failed", since), ...(hasDumps ? [NO_DAEMONS] : [])];
     const end = aftermathOf(run.live, plan, result, control);
     if (control === undefined) return { result, end: { ...end, doubts: [...end.doubts, ...result.doubts] } };
     const retyped = [...lines].sort((a, b) => a - b);

@@ -1,5 +1,6 @@
 /** Examines a lab at the end of a load. The result is plain data, because the control runs on another thread. */
 
+import { halfEncrypted } from "../../check/invariants/tunnel-leaks.ts";
 import { oldEntriesBehind } from "../../check/search/old-entries.ts";
 import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
 import { ALWAYS, Netem } from "../../engine/sched/netem.ts";
@@ -10,7 +11,7 @@ import { type Fault, isKnown } from "../../inspect/failure/failure.ts";
 import { experimentWait } from "../../lab/experiment-wait.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
-import { namespaceOf } from "../../lab/network/underlay.ts";
+import { isTunnelDevice, namespaceOf } from "../../lab/network/underlay.ts";
 import { distinct } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import { coldFindings } from "../cold-start.ts";
@@ -47,6 +48,8 @@ export interface Aftermath extends ClusterEnd {
   /** False if the failure has ended the container that sent the requests. */
   readonly hasClient: boolean;
   readonly isDown: boolean;
+  /** One direction of a request travels outside its VPN. */
+  readonly isHalfEncrypted: boolean;
   /** Requests failed only when the failure was repeated without a load. */
   readonly wasIdle?: true;
   readonly backends: readonly string[];
@@ -135,6 +138,22 @@ function endRandomLoss(lab: Lab): void {
   }
 }
 
+/** A default route can carry the replies after a tunnel has lost its own route. */
+function isHalfEncrypted(live: LiveLab, plan: LoadPlan, requests: number): boolean {
+  if (!hasClient(live.lab, plan) || !live.lab.devices().some(isTunnelDevice)) return false;
+  const observation = new Observation(live.lab);
+  try {
+    for (let i = 0; i < requests; i++) live.shell(plan.machine, `${curlOf(plan)} -o /dev/null`, plan.netns);
+    return (
+      halfEncrypted(
+        observation.trailsFrom(plan.machine).filter(({ connection }) => connection.protocol === "tcp"),
+      ).length > 0
+    );
+  } finally {
+    observation.stop();
+  }
+}
+
 /** Probes the lab, so call it after the load and its captures. `control` is absent for the run without a failure. */
 export function aftermathOf(live: LiveLab, plan: LoadPlan, run: LoadResult, control?: Aftermath): Aftermath {
   const { lab } = live;
@@ -165,6 +184,7 @@ export function aftermathOf(live: LiveLab, plan: LoadPlan, run: LoadResult, cont
     isNoisy,
     hasClient: hasClient(lab, plan),
     isDown,
+    isHalfEncrypted: !isDown && !hasCluster && isHalfEncrypted(live, plan, backends.length),
     backends,
     silenceMs: longestSilenceMs(run),
     lasting,

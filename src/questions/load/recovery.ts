@@ -67,6 +67,9 @@ function remainsOf(ended: Ended, control: Aftermath): Remainder[] {
     ...newFaults(end.faults, control.faults),
     ...end.obstacles.filter((one) => !control.obstacles.includes(one)).map((message) => ({ message })),
     ...(requests ? [{ ...lasting, message: lasting ? `${requests}: ${lasting.message}` : requests }] : []),
+    ...(end.isHalfEncrypted && !control.isHalfEncrypted
+      ? [{ message: "requests work, but one direction now travels in cleartext, outside the tunnel" }]
+      : []),
     ...(containers ? [{ message: containers }] : []),
   ];
   const units = stopped.filter(({ isLocal }) => !isLocal || effects.length > 0).map(stoppedUnit);

@@ -10,6 +10,7 @@ import type { LabFileRun } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { bootMachine } from "../../lab/live/autostart.ts";
 import { volatileChangesOf } from "../../lab/live/terminal.ts";
+import { type Doubt, skipped } from "../../lab/verdict.ts";
 import { ProgramLog, ProgramRecorder } from "../../userland/shell/runtime/program-log.ts";
 import type { VolatileChange } from "../../userland/shell/runtime/volatile.ts";
 import { lateBootCommands } from "../../userland/system/units.ts";
@@ -88,7 +89,30 @@ const scriptOf = (lines: readonly TypedLine[]): string =>
 const isEarly = ({ changes, tookNs }: TypedLine): boolean =>
   tookNs < SEC && changes.every(({ kind, ns }) => kind === "network" && ns.name === "host");
 
-function bootWithLines({ live }: LabFileRun, name: string, before: Configured): TypedLine[] {
+/** A machine that has saved its rules or parameters shows its real configuration, and that lacks what the lines have typed. */
+function unsavedDoubts(lab: Lab, name: string, before: Configured): Doubt[] {
+  const { files, hostNs } = lab.machine(name);
+  const rules = new Set(rulesOf(lab, hostNs));
+  const lost = before.parameters.filter(
+    ([key, value]) => hostNs.sysctl.has(key) && hostNs.sysctl.get(key) !== value,
+  );
+  const isStale = (path: string): boolean =>
+    path === "/etc/iptables/rules.v4"
+      ? before.rules.some((one) => !rules.has(one))
+      : path.startsWith("/etc/sysctl.") &&
+        lost.some(([key]) =>
+          files
+            .get(path)!
+            .split("\n")
+            .some((text) => text.startsWith(key)),
+        );
+  const paths = [...files.keys()].filter(isStale);
+  if (paths.length === 0) return [];
+  const what = `${name} boots with ${paths.join(" and ")}, and then lacks settings that the lab file has typed`;
+  return [skipped(what, "save those settings there too")];
+}
+
+function bootWithLines({ live }: LabFileRun, name: string, before: Configured, doubts: Doubt[]): TypedLine[] {
   const { lab } = live;
   const machine = lab.machine(name);
   const log = new ProgramLog();
@@ -108,21 +132,23 @@ function bootWithLines({ live }: LabFileRun, name: string, before: Configured): 
   });
   lab.runUntil(() => starting.every(({ exitStatus }) => exitStatus !== null), SEC);
   const late = missing().filter((one) => !early.includes(one));
+  if (late.length > 0) doubts.push(...unsavedDoubts(lab, name, before));
   for (const [prompt, lines] of indexBy(late, (one) => one.prompt))
     live.typeInNewTerminal(prompt, scriptOf(lines));
   return [...early, ...late];
 }
 
 /** Makes each later boot repeat the machine's typed lines. The result collects their numbers. */
-export function retypeAtBoot(run: LabFileRun): ReadonlySet<number> {
+export function retypeAtBoot(run: LabFileRun): { lines: ReadonlySet<number>; doubts: readonly Doubt[] } {
   const { live } = run;
   const { boot } = live;
   const configured = new Map([...live.lab.machines.keys()].map((name) => [name, configuredOf(run, name)]));
   const retyped = new Set<number>();
+  const doubts: Doubt[] = [];
   live.boot = (name) => {
     const before = configured.get(name)!;
     if (before.lines.length === 0) boot(name);
-    else for (const { line } of bootWithLines(run, name, before)) retyped.add(line);
+    else for (const { line } of bootWithLines(run, name, before, doubts)) retyped.add(line);
   };
-  return retyped;
+  return { lines: retyped, doubts };
 }
