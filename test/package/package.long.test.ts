@@ -66,7 +66,7 @@ const CONTENTS = [
   /^captures\/(problems\/)?[\w-]+\.(md|csv|pcap|pcapng)$/,
   /^src\/docs\/.*\.(md|png|svg)$/,
   /^src\/docs\/examples\/[\w.-]+\.ts$/,
-  /^src\/cli\/(bin|heap|temporary-files|launch\/(code-cache|pool-thread|v8-flags|v8-phases))\.js$/,
+  /^src\/cli\/(bin|heap|temporary-files|windows-pipe|launch\/(code-cache|pool-thread|v8-flags|v8-phases))\.js$/,
   /^dist\/cli\/((main|supervisor|bench-kernel)\.cjs|entry\/worker\.js)$/,
   /^dist\/(index|node|engine\/index|pcap|vitest|chunks\/(errors|chunk-\w+))\.js$/,
   /^dist\/.*\.d\.ts$/,

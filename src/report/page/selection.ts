@@ -31,7 +31,11 @@ export function initialSelection(report: Report, views: readonly CaptureView[]):
   );
   const isTunnelled = ({ capture, packet }: Selection) =>
     views[capture].data.packets[packet]?.journey.hops.some(({ tunnel }) => tunnel !== undefined);
-  return requests.find(isTunnelled) ?? requests[0] ?? selectionOf(views, 0, 0);
+  // The joins of the nodes come first, but the reader looks for a request.
+  const own = requests.filter(
+    ({ capture, connection }) => !views[capture].data.connections[connection].isControl,
+  );
+  return own.find(isTunnelled) ?? own[0] ?? requests[0] ?? selectionOf(views, 0, 0);
 }
 
 /** Moves one step forward or back. At either end of a packet it continues with the adjacent packet. */

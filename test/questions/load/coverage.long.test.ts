@@ -160,7 +160,7 @@ describe("an outage without recovery", () => {
     [service("web", `${ON_B} --restart-condition none`), "lab$ crash b", /restart condition is `none`/],
     [service("web", ON_B), "a$ docker service scale -d web=0", /scaled to 0/],
     [service("web", ON_B), "lab$ crash a", /the URL leads only to a/],
-    [service("web", ON_B), "lab$ crash gw", /no backend was removed/],
+    [service("web", ON_B), "lab$ crash gw", /do not reach the cluster. gw is powered off/],
   ])("of %j after `%s` has the obstacle %s", (commands, failure, obstacle) => {
     const unrelated = service("idle", "--constraint node.hostname==none");
     const { obstacles } = load(
