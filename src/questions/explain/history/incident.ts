@@ -201,7 +201,10 @@ export class Incident {
   private wasHarmless({ object, state }: Fault): boolean {
     if (state !== undefined || this.event.pause === undefined || !STATIC_KINDS.includes(object.kind))
       return false;
-    const changed = this.changes.map(({ old, now }) => (old ?? now)!.object);
+    // An orchestrator adds and deletes its own chains all the time.
+    const changed = this.changes
+      .map(({ old, now }) => (old ?? now)!)
+      .flatMap((one) => (one.isContainer ? [] : one.object));
     const isIt = (other: Fault["object"]): boolean => isSameObject(other, object);
     const isUntouched =
       object.kind === "route" && changed.every((one) => placeText(one) !== placeText(object));
