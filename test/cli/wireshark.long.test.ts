@@ -100,7 +100,7 @@ describe("with tshark", requires("tshark"), () => {
   });
 
   test("the summary gives the filter for each SYN", () => {
-    const [, count, filter] = /(\d+) interfaces.*\n {4}SYN: (.*)/.exec(output)!;
+    const [, count, filter] = /client -> [\s\S]*?(\d+) interfaces.*\n {4}SYN: (.*)/.exec(output)!;
     const [first, ...others] = rows(MERGED, filter, ["frame.interface_name", "tcp.flags"]);
     expect(1 + others.length).toBe(Number(count));
     expect(first).toEqual(["client/host/eth0", "0x0002"]);

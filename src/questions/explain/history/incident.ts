@@ -102,7 +102,14 @@ export class Incident {
     return this.successions.flatMap(({ object, from }) => (object.kind === "address" ? parseIp(from)! : []));
   }
 
+  /** Nobody has used the network yet, and later rules build on the change. To undo it could lift a ban among them. */
+  private get isSetUp(): boolean {
+    const rules = this.changes.filter(({ old, now }) => (old ?? now)!.rule !== undefined);
+    return this.event.pause === undefined && rules.length > 0 && rules.every(({ old }) => old === undefined);
+  }
+
   private undoable(): Change[] {
+    if (this.isSetUp) return [];
     const typed = this.past.actions.flatMap(({ program }) => (program?.name === "wg" ? program.args : []));
     const isTyped = ({ old, now }: Change): boolean =>
       [old, now].some((one) => typed.includes(one?.set?.[0].operands?.at(-1) ?? ""));
