@@ -32,8 +32,6 @@ function isUnannounced(lab: Lab, { parts, endpoints }: Overlay, endpoint: Endpoi
   const dockerd = dockerdOf(node.machine);
   if (dockerd !== null) return dockerd.controller.hasUnannouncedIngress;
   const own = endpoints.filter((one) => one.node === node);
-  // Only another endpoint shows that gossip from this node arrives at all.
-  if (own.length === 1) return false;
   const lacksIt = (part: OverlayNode): boolean => {
     const dump = dumpOf(lab, part.node.name);
     const known = neighbourDump(part.ns).filter(({ dev }) => dev === part.tunnel);

@@ -9,6 +9,7 @@ import { formatIp4, formatMac } from "../../../engine/wire/address.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
+import { dumpOf } from "../../../lab/swarm/nodes.ts";
 import { DOCKER_MAC_HI } from "../../../swarm/network/types.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import { plural } from "../../../util/plural.ts";
@@ -110,6 +111,8 @@ function checkDefects(
       cause,
       link: { from: one.node.name, to: name, state: "fails" },
       endpoints: [one],
+      // In dumps, blocked gossip can look the same, and its finding then takes the place of this one.
+      ...(dumpOf(lab, name) !== undefined && { isStaleState: true as const }),
     };
   });
   const learned = others.filter(
