@@ -61,7 +61,8 @@ const ROWS: Row[] = [
   ["diff", "nodes", MESH],
   ["diff", "rules", LINEAR],
   ["diff", "routes", LINEAR],
-  ["explain", "nodes", MESH],
+  // The comparison with the past lists the settings of each node.
+  ["explain", "nodes", { ...MESH, listings: 1 }],
   ["explain", "ports", LINEAR],
   ["check", "nodes", MESH],
   ["check", "namespaces", {}],
