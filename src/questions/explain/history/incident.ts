@@ -151,7 +151,9 @@ export class Incident {
     // Where the packets show the fault on that machine, their code says more than the kind of the setting.
     const isSeen =
       placeText(symptom.object) === placeText(object) &&
-      (!isEndOfPath(symptom) || [code, symptom.code].every((one) => ROUTING.includes(one)));
+      (!isEndOfPath(symptom) ||
+        (symptom.code === code && symptom.object.kind === object.kind) ||
+        [code, symptom.code].every((one) => ROUTING.includes(one)));
     const message = `${this.since}. Since then, ${clauses.join(", and ")}`;
     return {
       ...fault(
