@@ -20,6 +20,7 @@ test("lab files, reboots, the map, completion, `check` and `explain` use a secon
     requests: [6443, 81],
     check: {
       nodes: ["n1", "n2"],
+      absent: [],
       findings: [],
       links: [],
       unprobed: [],
