@@ -66,6 +66,27 @@ export const lists = ({ conditions }: Conditional, packet: Packet): boolean =>
     conditions.some((one) => fieldOf(one) === key && !one.isNegated && (one.ranges ?? one.names)),
   );
 
+/** Returns nothing if only the field of a condition is known. */
+function conditionKey({
+  roles,
+  isNegated,
+  ranges,
+  names,
+  set,
+  isOriginal,
+  mask,
+  spell,
+}: Clause): string | undefined {
+  const values = set ?? ranges ?? names ?? spell?.().map(({ text }) => text);
+  return values && [roles, isNegated, isOriginal, mask, values].join(" ");
+}
+
+/** Reports whether two rules are known to test the same values. */
+export function hasSameConditions(a: Conditional, b: Conditional): boolean {
+  const [ours, theirs] = [a, b].map(({ conditions }) => conditions.map(conditionKey).sort());
+  return ours.length === theirs.length && ours.every((key, i) => key !== undefined && key === theirs[i]);
+}
+
 /** Returns the only value that a rule admits for a field, as an int32. */
 export function onlyValue({ conditions }: Conditional, wanted: NumberRole): number | undefined {
   const values = conditions.find((one) => fieldOf(one) === wanted && !one.isNegated)?.ranges?.flat();

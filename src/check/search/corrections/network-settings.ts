@@ -17,6 +17,7 @@ import { policyRuleEdit, policyRuleSpec, routeEdit, routeSpec } from "../../../i
 import { wordsOf } from "../../../inspect/fix/shell-line.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import {
+  type Attachment,
   addressesIn,
   attachmentsIn,
   contains,
@@ -63,6 +64,22 @@ function routeClauses(route: FibAlias): Clause[] {
 /** `ip route replace` finds the old route only if a correction has kept these words. */
 const keyOf = (text: string): string => `${text.match(/^(local )?\S+| table \S+/g)}`;
 
+export function listedRoute(ns: NetNs, route: FibAlias): Listed {
+  const spec = routeSpec(ns, route);
+  return {
+    ns,
+    object: routeObject(ns, route),
+    code: "no-route",
+    title: "A route",
+    makers: makersOf(route),
+    text: spec,
+    replace: (text) =>
+      keyOf(text) === keyOf(spec)
+        ? routeEdit(ns, "replace", route, text)
+        : [...routeEdit(ns, "add", route, text), ...routeEdit(ns, "del", route)],
+  };
+}
+
 export const routeSettings = (lab: Lab, ns: NetNs): Setting[] =>
   addedRoutes(ns)
     .filter(({ dev }) => dev !== null && !lab.orchestrators.isInternalDevice(dev))
@@ -70,40 +87,34 @@ export const routeSettings = (lab: Lab, ns: NetNs): Setting[] =>
       ({ prefixLen, gateway, table }) =>
         prefixLen > 0 || table !== RT_TABLE_MAIN || !isDeclaredGateway(lab, gateway),
     )
-    .map((route) => {
-      const listed: Listed = {
-        ns,
-        object: routeObject(ns, route),
-        code: "no-route",
-        title: "A route",
-        makers: makersOf(route),
-        text: routeSpec(ns, route),
-        replace: (text) =>
-          keyOf(text) === keyOf(listed.text)
-            ? routeEdit(ns, "replace", route, text)
-            : [...routeEdit(ns, "add", route, text), ...routeEdit(ns, "del", route)],
-      };
-      return {
-        ...settingOf(listed, routeClauses(route)),
-        dev: route.dev!,
-        remove: () => routeEdit(ns, "del", route),
-      };
-    });
+    .map((route) => ({
+      ...settingOf(listedRoute(ns, route), routeClauses(route)),
+      dev: route.dev!,
+      remove: () => routeEdit(ns, "del", route),
+    }));
 
 /** The priorities of the rules that every namespace starts with. */
 export const MAIN_PRIORITY = 32766;
 const DEFAULT_PRIORITIES = [0, MAIN_PRIORITY, 32767];
 
+export const policyRules = (ns: NetNs): FibRule[] => familiesIn(ns).flatMap((family) => ruleDump(ns, family));
+
 export const addedPolicyRules = (ns: NetNs): FibRule[] =>
-  familiesIn(ns)
-    .flatMap((family) => ruleDump(ns, family))
-    .filter(({ priority, action }) => action === "lookup" && !DEFAULT_PRIORITIES.includes(priority));
+  policyRules(ns).filter(
+    ({ priority, action }) => action === "lookup" && !DEFAULT_PRIORITIES.includes(priority),
+  );
+
+export const listedPolicyRule = (ns: NetNs, rule: FibRule): Listed => ({
+  ns,
+  object: policyRuleObject(ns, rule),
+  code: "no-route",
+  title: "A policy rule",
+  makers: makersOf(rule),
+  text: policyRuleSpec(ns, rule),
+  replace: (text) => [...policyRuleEdit(ns, "del", rule), ...policyRuleEdit(ns, "add", rule, text)],
+});
 
 export function policyRuleSetting(ns: NetNs, rule: FibRule): Setting {
-  const replace = (text: string): Step[] => [
-    ...policyRuleEdit(ns, "del", rule),
-    ...policyRuleEdit(ns, "add", rule, text),
-  ];
   const selectors = [
     ...option("from", ["src", rule.srcLen === 0 ? "all" : prefixText(rule, rule.src, rule.srcLen)]),
     ...option("to", ["dst", rule.dstLen && prefixText(rule, rule.dst, rule.dstLen)]),
@@ -114,19 +125,41 @@ export function policyRuleSetting(ns: NetNs, rule: FibRule): Setting {
     ...option("dport", ["dport", rule.dportMin && spanText([rule.dportMin, rule.dportMax], "-")]),
   ];
   const lookup = option("lookup", ["table", DEFAULT_IP_OPTIONS.tables.text(rule.table)]);
-  const [object, text] = [policyRuleObject(ns, rule), policyRuleSpec(ns, rule)];
-  const listed: Listed = {
-    ns,
-    object,
-    code: "no-route",
-    title: "A policy rule",
-    makers: makersOf(rule),
-    text,
-    replace,
+  return {
+    ...settingOf(listedPolicyRule(ns, rule), rule.invert ? lookup : [...selectors, ...lookup]),
+    remove: () => policyRuleEdit(ns, "del", rule),
+  };
+}
+
+export function listedAddress({ dev, addr, prefixLen }: Attachment): Listed {
+  const { ns } = dev;
+  const cidr = formatIpPrefix(addr, prefixLen);
+  const replace = (text: string): Step[] => {
+    const [other, , name] = wordsOf(text);
+    // Without `promote_secondaries`, a new address would vanish with the old one. An interface's routes go with its last address.
+    const isLast = !isIp6(addr) && attachmentsIn(ns).filter((one) => one.dev === dev).length === 1;
+    const isMoved = ({ gateway }: FibAlias): boolean =>
+      name !== dev.name && gateway !== 0 && contains({ addr, prefixLen }, gateway);
+    const routes = addedRoutes(ns).filter(
+      (one) => one.dev === dev && one.family !== 6 && (isLast || isMoved(one)),
+    );
+    return [
+      ...ipAddr(ns, "del", cidr, dev.name),
+      ...ipAddr(ns, "add", other, name),
+      ...routes.flatMap((route) =>
+        routeEdit(ns, "replace", route, routeSpec(ns, route).replace(` dev ${dev.name}`, ` dev ${name}`)),
+      ),
+      ...(isIp6(addr) ? wait(DUPLICATE_DETECTION_S) : []),
+    ];
   };
   return {
-    ...settingOf(listed, rule.invert ? lookup : [...selectors, ...lookup]),
-    remove: () => policyRuleEdit(ns, "del", rule),
+    ns,
+    object: objectAt(ns, "address", formatIp(addr)),
+    code: "no-neighbour",
+    title: "An address entry",
+    makers: makersOf(dev, `address ${addr}`),
+    text: `${cidr} dev ${dev.name}`,
+    replace,
   };
 }
 
@@ -139,39 +172,13 @@ export function addressSettings(lab: Lab, ns: NetNs): Setting[] {
         !lab.orchestrators.isInternalDevice(dev) &&
         !(segmentOf(lab, dev) && nics.some((nic) => hasAddress(nic, addr))),
     )
-    .map(({ dev, addr, prefixLen }) => {
-      const cidr = formatIpPrefix(addr, prefixLen);
-      const replace = (text: string): Step[] => {
-        const [other, , name] = wordsOf(text);
-        // Without `promote_secondaries`, a new address would vanish with the old one. An interface's routes go with its last address.
-        const isLast = !isIp6(addr) && attachmentsIn(ns).filter((one) => one.dev === dev).length === 1;
-        const isMoved = ({ gateway }: FibAlias): boolean =>
-          name !== dev.name && gateway !== 0 && contains({ addr, prefixLen }, gateway);
-        const routes = addedRoutes(ns).filter(
-          (one) => one.dev === dev && one.family !== 6 && (isLast || isMoved(one)),
-        );
-        return [
-          ...ipAddr(ns, "del", cidr, dev.name),
-          ...ipAddr(ns, "add", other, name),
-          ...routes.flatMap((route) =>
-            routeEdit(ns, "replace", route, routeSpec(ns, route).replace(` dev ${dev.name}`, ` dev ${name}`)),
-          ),
-          ...(isIp6(addr) ? wait(DUPLICATE_DETECTION_S) : []),
-        ];
-      };
-      const [object, text] = [objectAt(ns, "address", formatIp(addr)), `${cidr} dev ${dev.name}`];
-      const makers = makersOf(dev, `address ${addr}`);
-      const listed: Listed = {
-        ns,
-        object,
-        code: "no-neighbour",
-        title: "An address entry",
-        makers,
-        text,
-        replace,
-      };
-      const clauses = [...option("", ["address", cidr]), ...option("dev", ["device", dev.name])];
-      return { ...settingOf(listed, clauses), dev };
+    .map((own) => {
+      const { dev, addr, prefixLen } = own;
+      const clauses = [
+        ...option("", ["address", formatIpPrefix(addr, prefixLen)]),
+        ...option("dev", ["device", dev.name]),
+      ];
+      return { ...settingOf(listedAddress(own), clauses), dev };
     });
 }
 

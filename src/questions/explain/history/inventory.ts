@@ -22,10 +22,10 @@ import type { Lab } from "../../../lab/lab.ts";
 import { actsAsHost } from "../../../lab/network/named-hosts.ts";
 import { iptablesView, nftablesView, type RuleView, tableFamilyOf } from "../../../lab/rules/view.ts";
 import { policyIdText } from "../../../userland/net/ip/ip-xfrm-format.ts";
-import { saveText } from "../../../userland/net/ipset/list.ts";
-import { chainText, namedChains } from "../../../userland/net/nft/list.ts";
-import { setText } from "../../../userland/net/nft/list-set.ts";
-import { parameterSetting, parametersOf, type Setting, settingsOf } from "./settings.ts";
+import { optionsText } from "../../../userland/net/ipset/types.ts";
+import { chainProperties, namedChains } from "../../../userland/net/nft/list.ts";
+import { setProperties } from "../../../userland/net/nft/list-set.ts";
+import { parameterSetting, parametersOf, quoted, type Setting, settingsOf } from "./settings.ts";
 
 export interface Item extends Setting {
   readonly ns: NetNs;
@@ -42,26 +42,24 @@ const named = (text: string, rest: Omit<Setting, "key" | "text">): Setting => ({
 /** The corrections list the operator's rules, tunnels and IPVS entries already. */
 const written = (lab: Lab, ns: NetNs): Setting[] =>
   settingsIn(lab, ns).flatMap((listed): Setting | [] => {
-    const { object, code, text, rule, dev } = listed;
-    const common = { object, code, listed };
+    const { object, text, rule, dev } = listed;
     if (rule)
       return {
-        ...common,
+        ...quoted(`${rule.origin.tool === "nft" ? "nftables" : rule.table} rule`, listed),
         key: `${tableFamilyOf(rule)} ${object.key}`,
-        text: `the ${rule.origin.tool === "nft" ? "nftables" : rule.table} rule \`${text}\``,
         rule,
       };
     if (object.kind === "ipvs")
-      return named(`the IPVS entry \`${text}\``, {
-        ...common,
+      return {
+        ...quoted("IPVS entry", listed),
+        key: `ipvs ${text}`,
         set: run("ipvs", ns, text, "ipvsadm", ...wordsOf(text)),
-      });
+      };
     if (object.kind !== "tunnel" || wgOf(dev!)) return [];
     const [removal, ...set] = listed.replace(text);
     return {
-      ...common,
+      ...quoted("tunnel", listed),
       key: `${dev!.name} tunnel`,
-      text: `the tunnel \`${text}\``,
       set,
       unset: [removal],
       isExclusive: true,
@@ -130,19 +128,16 @@ const dropPolicy = (view: RuleView): Setting =>
     unset: newPolicy(view, "ACCEPT"),
   });
 
+const terminated = (statement: string): string => (statement.endsWith(";") ? statement : `${statement};`);
+
 /** Lists the tables, chains and sets that rules need, with their policies and elements. */
 function containers(ns: NetNs): Setting[] {
-  const options = { ns, handles: false, numeric: false, stateless: true };
   const container = (text: string, set: Step[]): Setting =>
     named(`the ${text}`, { object: objectAt(ns, "lost-rules"), code: "firewall", set, isContainer: true });
   const nft = nftOf(ns).tables.flatMap((table) => {
     const id = `${table.family} ${table.name}`;
-    const declared = (kind: string, name: string, listing: string): Setting => {
-      const body = listing
-        .split(/\n\t(?:\telements|\})/)[0]
-        .split(/;?\n\t*/)
-        .slice(1);
-      const block = body.length === 0 ? "" : ` { ${body.join("; ").replace(/;$/, "")}; }`;
+    const declared = (kind: string, name: string, properties: readonly string[]): Setting => {
+      const block = properties.length === 0 ? "" : ` { ${properties.map(terminated).join(" ")} }`;
       return container(
         `${kind} ${id} ${name}`,
         run("nft", ns, table.name, "nft", `add ${kind} ${id} ${name}${block}`),
@@ -151,9 +146,9 @@ function containers(ns: NetNs): Setting[] {
     return [
       container(`table ${id}`, run("nft", ns, table.name, "nft", "add", "table", table.family, table.name)),
       ...table.sets.map((set) =>
-        declared(set.spec.data === null ? "set" : "map", set.name, setText(options, set)),
+        declared(set.spec.data === null ? "set" : "map", set.name, setProperties(set)),
       ),
-      ...namedChains(table).map((chain) => declared("chain", chain.name, chainText(options, chain, false))),
+      ...namedChains(table).map((chain) => declared("chain", chain.name, chainProperties(chain, false))),
       ...table.chains.flatMap((chain) => (chain.drops ? dropPolicy(nftablesView(ns, chain, null, 0)) : [])),
     ];
   });
@@ -169,10 +164,12 @@ function containers(ns: NetNs): Setting[] {
   return [
     ...nft,
     ...chains,
-    ...ipSets.map((set) => {
-      const [creation] = saveText(ns, set, false).split(/ bucketsize | initval |\n/);
-      return container(`set ${set.name}`, run("iptables", ns, set.name, "ipset", ...wordsOf(creation)));
-    }),
+    ...ipSets.map(({ name, set }) =>
+      container(
+        `set ${name}`,
+        run("iptables", ns, name, "ipset", "create", name, set.type.name, ...wordsOf(optionsText(set))),
+      ),
+    ),
     ...[...names]
       .flatMap((name) => setElements(ns, name))
       .map((listed) => {

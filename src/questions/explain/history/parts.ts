@@ -6,7 +6,7 @@ import { run, type Step } from "../../../inspect/fix/remedy.ts";
 import { copy, duplication, replacement } from "../../../inspect/fix/rule-edits.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { interfacesWith } from "../../../lab/network/underlay.ts";
-import { onlyValue } from "../../../lab/rules/conditions.ts";
+import { hasSameConditions, onlyValue } from "../../../lab/rules/conditions.ts";
 import { isBeside, type RuleView, specText, tableFamilyOf } from "../../../lab/rules/view.ts";
 import { changedPart } from "../../../userland/shell/runtime/volatile.ts";
 import { placeText } from "../../../util/place-text.ts";
@@ -52,8 +52,6 @@ const isInChainOf = (a: RuleView, b: RuleView | undefined): b is RuleView =>
 /** Returns the new rule that stands for a lost one: it has taken its place in one action, or translates the same packets. */
 function substituteOf(rule: RuleView, changes: readonly Change[]): Item | undefined {
   const own = changes.filter(({ old, now }) => isInChainOf(rule, (old ?? now)!.rule));
-  const matchOf = (one: RuleView): string =>
-    specText(one).split(/ -j | (?:[ds]nat|masquerade|redirect)\b/)[0];
   // A rule for another port serves other clients.
   const ports = new Set(own.map(({ old, now }) => onlyValue((old ?? now)!.rule!, "dport")));
   const isSwap = own.length === 2 && ports.size === 1 && own.every(({ isOwn }) => isOwn);
@@ -61,7 +59,7 @@ function substituteOf(rule: RuleView, changes: readonly Change[]): Item | undefi
     ({ now }) =>
       now &&
       ((isSwap && now.rule!.number === rule.number && now.rule!.action === rule.action) ||
-        (rule.stage === "nat" && matchOf(now.rule!) === matchOf(rule))),
+        (rule.stage === "nat" && hasSameConditions(now.rule!, rule))),
   )?.now;
 }
 
@@ -177,7 +175,7 @@ export const following = (end: Inventory, all: readonly Succession[]): Part[] =>
     .map((item) => {
       const { listed, set = [], unset = [], isExclusive, isAdditive } = item;
       const steps = listed?.replace(updated(listed.text, item, all)) ?? [
-        ...(isExclusive || isAdditive || item.object.kind === "policy-rule" ? unset : []),
+        ...(isExclusive || isAdditive ? unset : []),
         ...updatedSteps(set, item, all),
       ];
       return {

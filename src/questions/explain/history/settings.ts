@@ -1,5 +1,12 @@
 /** Lists the settings of a namespace, each with the commands that make and remove it. */
 
+import {
+  addedRoutes,
+  listedAddress,
+  listedPolicyRule,
+  listedRoute,
+  policyRules,
+} from "../../../check/search/corrections/network-settings.ts";
 import type { Listed } from "../../../check/search/corrections/setting.ts";
 import { FALLBACK_DEVICES } from "../../../check/search/settings.ts";
 import type { NetDevice } from "../../../engine/core/net-device.ts";
@@ -7,29 +14,14 @@ import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { fdbDump } from "../../../engine/ctl/fdb.ts";
 import { qdiscsOf } from "../../../engine/ctl/qdisc.ts";
 import { routeDump } from "../../../engine/ctl/route.ts";
-import { ruleDump } from "../../../engine/ctl/rule.ts";
 import { wgOf } from "../../../engine/drivers/wireguard/device.ts";
-import { RTPROT_KERNEL } from "../../../engine/inet/fib.ts";
-import { RTPROT_RA } from "../../../engine/ipv6/fib6.ts";
 import { formatMac } from "../../../engine/wire/address.ts";
-import {
-  formatIp,
-  formatIpPrefix,
-  type IpFamily,
-  ipFamily,
-  ipNetwork,
-} from "../../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPrefix, ipFamily, ipNetwork } from "../../../engine/wire/ip-address.ts";
 import { allowedOf, peerKey, peerStep } from "../../../inspect/causes/wireguard.ts";
-import {
-  type FaultObject,
-  objectAt,
-  parameterObject,
-  policyRuleObject,
-  routeObject,
-} from "../../../inspect/failure/object.ts";
+import { type FaultObject, objectAt, parameterObject } from "../../../inspect/failure/object.ts";
 import { parameterCode } from "../../../inspect/fix/parameters.ts";
 import { ipAddr, ipLink, ipRoute, run, type Step, step, sysctl } from "../../../inspect/fix/remedy.ts";
-import { policyRuleEdit, policyRuleSpec, routeEdit, routeSpec } from "../../../inspect/fix/route-edits.ts";
+import { policyRuleEdit, routeEdit } from "../../../inspect/fix/route-edits.ts";
 import { wordsOf } from "../../../inspect/fix/shell-line.ts";
 import type { CauseCode } from "../../../inspect/types.ts";
 import { addressesIn, subnetText } from "../../../lab/network/underlay.ts";
@@ -91,6 +83,14 @@ function once(object: object, state: readonly unknown[], describe: () => Setting
   if (!byState.has(key)) byState.set(key, describe());
   return byState.get(key)!;
 }
+
+/** Describes an object that the corrections list too, in the words of its own tool. */
+export const quoted = (noun: string, listed: Listed): Omit<Setting, "key"> => ({
+  object: listed.object,
+  code: listed.code,
+  text: `the ${noun} \`${listed.text}\``,
+  listed,
+});
 
 /** Describes a setting that is only ever removed. */
 const defect = (object: FaultObject, code: CauseCode, text: string, unset: Step[]): Setting => ({
@@ -154,9 +154,9 @@ const addresses = (ns: NetNs): Setting[] =>
     const [cidr, subnet] = [formatIpPrefix(addr, prefixLen), subnetText(own)];
     const [address] = once(dev, [ns.id, dev.name, cidr], () => [
       {
+        ...quoted("address", listedAddress(own)),
         isAdditive: true,
         key: `${dev.name} ${addr}`,
-        object: objectAt(ns, "address", formatIp(addr)),
         code: "no-route",
         text: `the address ${cidr} on ${dev.name}`,
         set: ipAddr(ns, "add", cidr, dev.name),
@@ -185,40 +185,37 @@ const addresses = (ns: NetNs): Setting[] =>
     ];
   });
 
-const routes = (ns: NetNs, family: IpFamily): Setting[] =>
-  routeDump(ns, family)
-    .filter(({ protocol }) => protocol !== RTPROT_KERNEL && protocol !== RTPROT_RA)
-    .flatMap((route) =>
-      once(
-        route,
-        [route, ...route.paths].map(({ dev }) => dev?.name),
-        () => [
-          {
-            key: `route${family} ${route.table} ${route.dst}/${route.prefixLen} ${route.metric}`,
-            object: routeObject(ns, route),
-            dev: route.dev,
-            prefix: { addr: route.dst, prefixLen: route.prefixLen },
-            code: "no-route",
-            text: `the route \`${routeSpec(ns, route)}\``,
-            set: routeEdit(ns, "replace", route),
-            unset: routeEdit(ns, "del", route),
-          },
-        ],
-      ),
-    );
+const routes = (ns: NetNs): Setting[] =>
+  addedRoutes(ns).flatMap((route) =>
+    once(
+      route,
+      [route, ...route.paths].map(({ dev }) => dev?.name),
+      () => [
+        {
+          ...quoted("route", listedRoute(ns, route)),
+          key: `route${route.family ?? 4} ${route.table} ${route.dst}/${route.prefixLen} ${route.metric}`,
+          dev: route.dev,
+          prefix: { addr: route.dst, prefixLen: route.prefixLen },
+          set: routeEdit(ns, "replace", route),
+          unset: routeEdit(ns, "del", route),
+        },
+      ],
+    ),
+  );
 
-const rules = (ns: NetNs, family: IpFamily): Setting[] =>
-  ruleDump(ns, family).flatMap((rule) =>
-    once(rule, [], () => [
-      {
-        key: `rule${family} ${policyRuleSpec(ns, rule)}`,
-        object: policyRuleObject(ns, rule),
-        code: "no-route",
-        text: `the policy rule \`${policyRuleSpec(ns, rule)}\``,
-        set: policyRuleEdit(ns, "add", rule),
-        unset: policyRuleEdit(ns, "del", rule),
-      },
-    ]),
+const rules = (ns: NetNs): Setting[] =>
+  policyRules(ns).flatMap((rule) =>
+    once(rule, [], () => {
+      const listed = listedPolicyRule(ns, rule);
+      return [
+        {
+          ...quoted("policy rule", listed),
+          key: `rule${rule.family ?? 4} ${listed.text}`,
+          set: policyRuleEdit(ns, "add", rule),
+          unset: policyRuleEdit(ns, "del", rule),
+        },
+      ];
+    }),
   );
 
 /** Returns the entries that someone has added: those of a VXLAN device, and those that pin another device's address. */
@@ -252,7 +249,6 @@ export const hostEntries = (ns: NetNs, file: string = ""): Setting[] =>
 /** Returns the settings in an order in which they can be made, without sysctls and netfilter's rules. Traces name the rules. */
 export function settingsOf(ns: NetNs): Setting[] {
   const perDevice = (list: (dev: NetDevice) => Setting[]) => () => ns.devices().flatMap(list);
-  const lists = [perDevice(deviceSettings), addresses, fdbEntries, perDevice(peers)];
-  const routing = (family: IpFamily) => [...routes(ns, family), ...rules(ns, family)];
-  return [...lists.flatMap((list) => list(ns)), ...routing(4), ...(ns.ipv6 === null ? [] : routing(6))];
+  const lists = [perDevice(deviceSettings), addresses, fdbEntries, perDevice(peers), routes, rules];
+  return lists.flatMap((list) => list(ns));
 }

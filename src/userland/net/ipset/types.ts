@@ -116,8 +116,8 @@ export function createOptions(type: SetType, args: readonly string[], initval: n
 
 const hex8 = (value: number): string => `0x${(value >>> 0).toString(16).padStart(8, "0")}`;
 
-/** Formats the create options, such as `family inet hashsize 1024 ...`, for `ipset list` and `ipset save`. */
-export function headerText(set: SetName["set"]): string {
+/** Formats the create options, such as `family inet hashsize 1024 ...`, without those that the kernel chooses. */
+export function optionsText(set: SetName["set"]): string {
   const { type, options } = set;
   const hashSize = set instanceof IpSet ? set.hashSize : 0;
   const { range, netmask, markMask, timeout } = options;
@@ -135,6 +135,13 @@ export function headerText(set: SetName["set"]): string {
     options.counters ? " counters" : "",
     options.comment ? " comment" : "",
     options.skbinfo ? " skbinfo" : "",
-    type.kind === "hash" ? ` bucketsize ${options.bucketSize} initval ${hex8(options.initval)}` : "",
   ].join("");
+}
+
+/** Formats all create options, for `ipset list` and `ipset save`. */
+export function headerText(set: SetName["set"]): string {
+  const { bucketSize, initval } = set.options;
+  return (
+    optionsText(set) + (set.type.kind === "hash" ? ` bucketsize ${bucketSize} initval ${hex8(initval)}` : "")
+  );
 }

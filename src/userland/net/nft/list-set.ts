@@ -46,21 +46,21 @@ const BYTES: Readonly<Partial<Record<NftType, readonly [number, boolean]>>> = {
 };
 const NAME_BYTES = 16;
 
-export function setText(options: ListOptions, set: NftSet): string {
-  const { spec, name, handle } = set;
-  const elements = liveElements(options.ns, set);
+/** Returns the lines of a set's listing that precede its elements. */
+export function setProperties(set: NftSet): string[] {
+  const { spec } = set;
   const isMap = spec.data !== null;
-  const lines = [`\t${isMap ? "map" : "set"} ${name} {${handleText(options, handle)}`];
+  const lines: string[] = [];
   const key = spec.typeofKey || spec.types.join(" . ");
   const data =
     spec.typeofData || (typeof spec.data === "string" ? spec.data : (spec.data?.join(" . ") ?? ""));
   lines.push(
-    `\t\t${spec.typeofKey === "" ? "type" : "typeof"} ${key}${isMap ? ` : ${spec.intervalData === true ? "interval " : ""}${data}` : ""}`,
+    `${spec.typeofKey === "" ? "type" : "typeof"} ${key}${isMap ? ` : ${spec.intervalData === true ? "interval " : ""}${data}` : ""}`,
   );
   const { life } = spec;
-  if (spec.small) lines.push("\t\tpolicy memory");
+  if (spec.small) lines.push("policy memory");
   const size = set.updatedByPackets ? set.limit : spec.size;
-  if (size > 0) lines.push(`\t\tsize ${size}`);
+  if (size > 0) lines.push(`size ${size}`);
   const flags = [
     ...(spec.constant ? ["constant"] : []),
     ...(life?.dynamic === true ? ["dynamic"] : []),
@@ -68,12 +68,20 @@ export function setText(options: ListOptions, set: NftSet): string {
     ...(life !== null && (life.timeouts || life.timeout > 0) ? ["timeout"] : []),
   ];
   // A default timeout implies the `timeout` flag, so nft omits the line if that is the only flag.
-  if (flags.length > (life !== null && life.timeout > 0 ? 1 : 0)) lines.push(`\t\tflags ${flags.join(",")}`);
-  if (life !== null && life.timeout > 0) lines.push(`\t\ttimeout ${timeText(life.timeout)}`);
-  if (life !== null && life.gcInterval > 0) lines.push(`\t\tgc-interval ${timeText(life.gcInterval)}`);
-  if (spec.autoMerge) lines.push("\t\tauto-merge");
-  for (const { text: words } of life?.states ?? []) lines.push(`\t\t${words}`);
-  if (spec.comment !== "") lines.push(`\t\tcomment "${spec.comment}"`);
+  if (flags.length > (life !== null && life.timeout > 0 ? 1 : 0)) lines.push(`flags ${flags.join(",")}`);
+  if (life !== null && life.timeout > 0) lines.push(`timeout ${timeText(life.timeout)}`);
+  if (life !== null && life.gcInterval > 0) lines.push(`gc-interval ${timeText(life.gcInterval)}`);
+  if (spec.autoMerge) lines.push("auto-merge");
+  for (const { text: words } of life?.states ?? []) lines.push(words);
+  if (spec.comment !== "") lines.push(`comment "${spec.comment}"`);
+  return lines;
+}
+
+export function setText(options: ListOptions, set: NftSet): string {
+  const { spec, name, handle } = set;
+  const elements = liveElements(options.ns, set);
+  const lines = [`\t${spec.data === null ? "set" : "map"} ${name} {${handleText(options, handle)}`];
+  for (const property of setProperties(set)) lines.push(`\t\t${property}`);
   if (elements.length > 0) lines.push(`\t\telements = ${namedElements(options, set)}`);
   return `${lines.join("\n")}\n\t}\n`;
 }

@@ -74,11 +74,17 @@ export function objectText(options: ListOptions, { kind, name, handle, lines, de
   return `\t${kind} ${name} {${handleText(options, handle)}\n${body.join("")}\t}\n`;
 }
 
+/** Returns the lines of a chain's listing that precede its rules. */
+export function chainProperties({ table, base, comment, drops }: NftChain, numeric: boolean): string[] {
+  return [
+    ...(comment === "" ? [] : [`comment "${comment}"`]),
+    ...(base === null ? [] : [hookText(table.family, base, drops, numeric)]),
+  ];
+}
+
 export function chainText(options: ListOptions, chain: NftChain, rules = true): string {
   const lines = [`\tchain ${chain.name} {${handleText(options, chain.handle)}`];
-  const { base, comment } = chain;
-  if (comment !== "") lines.push(`\t\tcomment "${comment}"`);
-  if (base !== null) lines.push(`\t\t${hookText(chain.table.family, base, chain.drops, options.numeric)}`);
+  for (const property of chainProperties(chain, options.numeric)) lines.push(`\t\t${property}`);
   if (rules) for (const rule of chain.rules) lines.push(`\t\t${ruleText(options, chain.table, rule, true)}`);
   return `${lines.join("\n")}\n\t}\n`;
 }
