@@ -111,6 +111,18 @@ function vpn({
   return { source, request: "http://10.99.0.2/" };
 }
 
+/** The route to the office goes with the tunnel, and the default route then carries the replies. */
+export const ROUTED_BY_UNIT: Setting = vpn({
+  srv: [PORT, "Table = off"],
+  later: unit(
+    "srv",
+    "routes",
+    ENABLE,
+    "ip route replace default via 203.0.113.1",
+    "ip route add 10.1.0.0/24 dev wg0",
+  ),
+});
+
 const calledByServer = (...more: string[]): Setting =>
   vpn({
     gwPeer: ["AllowedIPs = 10.99.0.2/32"],

@@ -13,6 +13,7 @@ import {
   office,
   pair,
   type RecoveryLab,
+  ROUTED_BY_UNIT,
   SERVER,
   type Setting,
 } from "./load-recovery-labs.ts";
@@ -81,6 +82,13 @@ test.each([
     /meshwire (explain .*)/.exec(stdout)![1].match(/(?<=')[^']+|[^' ]+/g)!,
   );
   expect(next.stdout.split("Verified fix")[1]).toContain(fix);
+});
+
+test("a row is lost if its requests work, but the replies have left the VPN", async () => {
+  const { status, runs } = await loadIn(directory, ROUTED_BY_UNIT, "--for", "10s");
+  const { state, remains } = runs.find(({ failure }) => failure === "stop wg-quick@wg0 srv")!.recovery!;
+  expect([status, state, remains]).toEqual([1, "lost", [expect.stringContaining("in cleartext")]]);
+  expect(notBack(runs)).not.toHaveProperty("cut wan srv");
 });
 
 test("the time of a backend's return does not depend on the length of the load", async () => {
