@@ -13,10 +13,20 @@ export interface LocalUnit extends Unit {
 /** The keys that only describe or order a unit, and those that {@link localUnit} reads. */
 const KEY = /^(?:Description|Wants|After|Before|WantedBy|RemainAfterExit|Type|ExecStart)=/;
 
+const settingsOf = (name: string, files: Files): string[] =>
+  (files.get(`/etc/systemd/system/${name}.service`) ?? "").split("\n").filter((line) => /^[^#;[]/.test(line));
+
+/** Returns what would make a unit's file a modelled one, as an imperative. Returns nothing without a file. */
+export function unitAdvice(name: string, files: Files): string | undefined {
+  const lines = settingsOf(name.replace(/\.service$/, ""), files);
+  const key = lines.find((line) => !KEY.test(line))?.match(/^\w+=/)?.[0];
+  if (key !== undefined) return `remove ${key} from its file`;
+  return lines.length === 0 ? undefined : "use Type=oneshot, and one ExecStart= without quotes or variables";
+}
+
 /** Returns undefined if the unit has no file, or one that is not modelled. */
 export function localUnit(name: string, files: Files): LocalUnit | undefined {
-  const text = files.get(`/etc/systemd/system/${name}.service`) ?? "";
-  const lines = text.split("\n").filter((line) => /^[^#;[]/.test(line));
+  const lines = settingsOf(name, files);
   const valuesOf = (key: string): string[] =>
     lines.filter((line) => line.startsWith(`${key}=`)).map((line) => line.slice(key.length + 1));
   const [, mayFail, command] = /^(-?)([\w/][\w ,./:=-]*)$/.exec(valuesOf("ExecStart").join("\n")) ?? [];

@@ -11,6 +11,7 @@ import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
 import { controlUnit } from "../command/unit.ts";
 import { controlK3s, isK3sUnit } from "../kubectl/k3s-unit.ts";
 import { nodeUnit } from "../kubectl/units.ts";
+import { unitAdvice } from "./local-unit.ts";
 import { findUnit } from "./units.ts";
 
 const SERVICES: readonly string[] = ["docker", "docker.service"];
@@ -195,7 +196,8 @@ function* execute(request: Request, context: ToolContext): Coroutine<ToolOutput>
   if (other !== undefined) return yield* controlUnit(verb, other, now, context);
   const dockerd = dockerdOf(machine);
   const unknown = units.find((unit) => !SERVICES.includes(unit) && unit !== SOCKET);
-  if (unknown !== undefined) throw new NotModelledError(`the service ${unknown}`);
+  if (unknown !== undefined)
+    throw new NotModelledError(`the service ${unknown}`, unitAdvice(unknown, context.files));
   if (dockerd === null && units.length === 0) return outputOf("");
   if (dockerd === null)
     return outputOf("", UNKNOWN_UNIT, `Failed to ${verb} ${units[0]}.service: Unit not found.\n`);
