@@ -10,6 +10,7 @@ import { isBackground } from "../../engine/trace/conversations.ts";
 import { ip6IsLinkLocal, parseIp } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ICMPV6 } from "../../engine/wire/ipv4.ts";
 import { mayListenOn, portGuesses } from "../../host/images/guessed-ports.ts";
+import { BusyError, WaitBudget } from "../../lab/experiment-wait.ts";
 import { DumpEvidence } from "../../lab/import/evidence.ts";
 import type { Surroundings } from "../../lab/import/surroundings.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -160,9 +161,15 @@ export function probedFaults(lab: Lab, faults: readonly Fault[], diagnose: () =>
   repeatLostCalls(lab);
   if (!faults.every(({ awaitsChecks }) => awaitsChecks)) probeControlPorts(lab);
   let probed = diagnose();
-  while (probed.some(({ needsProbes }) => needsProbes) && lab.sim.now < untilNs) {
-    lab.wait(LISTEN_STEP_NS);
-    probed = diagnose();
+  const budget = new WaitBudget(lab, "the control plane");
+  try {
+    while (probed.some(({ needsProbes }) => needsProbes) && lab.sim.now < untilNs) {
+      budget.spend(() => lab.wait(LISTEN_STEP_NS));
+      probed = diagnose();
+    }
+  } catch (error) {
+    if (!(error instanceof BusyError)) throw error;
+    lab.notes.add(error.message);
   }
   return probed.length > 0 && probed.every((one) => !one.needsProbes && isKnown(one)) ? probed : null;
 }

@@ -4,6 +4,7 @@
  */
 
 import { SEC } from "../../engine/sim/sim.ts";
+import { WaitBudget } from "../../lab/experiment-wait.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { EventLog } from "./event-log.ts";
 import { curlOf, type LoadPlan } from "./plan.ts";
@@ -18,8 +19,7 @@ const PATIENCE_NS = 240 * SEC;
 export const mayHaveIdleTunnel = ({ lab }: LiveLab): boolean =>
   lab.orchestrators.nodes().length < 2 && lab.devices().some(({ ops }) => ops.kind === "wireguard");
 
-/** Runs the plan's commands again, and reports whether a request works afterwards. */
-export function returnsWhenIdle(live: LiveLab, plan: LoadPlan): boolean {
+function repeatIdle(live: LiveLab, plan: LoadPlan): boolean {
   const { lab } = live;
   const schedule = new Schedule(live, plan.commands, new EventLog(lab));
   const startNs = lab.sim.now + QUIET_NS - schedule.nextNs;
@@ -34,3 +34,7 @@ export function returnsWhenIdle(live: LiveLab, plan: LoadPlan): boolean {
   }
   return false;
 }
+
+/** Runs the plan's commands again, and reports whether a request works afterwards. Throws BusyError. */
+export const returnsWhenIdle = (live: LiveLab, plan: LoadPlan): boolean =>
+  new WaitBudget(live.lab, "the return of an idle tunnel").spend(() => repeatIdle(live, plan));
