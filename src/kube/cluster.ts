@@ -57,6 +57,9 @@ import { ProxyCache } from "./proxy/cache.ts";
 import type { NftParser } from "./proxy/nftables.ts";
 import type { ServiceState } from "./proxy/service-ports.ts";
 
+/** k3s writes this file on each server, and `collect` asks only a node that has it. The lab's kubectl reads none. */
+export const KUBECONFIG = "/etc/rancher/k3s/k3s.yaml";
+
 /** The changes that pods report within this time share one synchronization. */
 const BATCH_NS = 20 * MS;
 /** The assumed time until the EndpointSlices show the deletion of a workload's pod. */
@@ -198,25 +201,33 @@ export class Cluster implements NodeContext, PlaneContext {
       sim.runUntil(sim.now + HANDSHAKE_NS);
     }
     if (!(plane instanceof HostedPlane)) return;
+    for (const { machine } of plane.hosts) machine.files.set(KUBECONFIG, "apiVersion: v1\nkind: Config\n");
     this.apply(apiEndpoints(plane.hosts.map(({ publicAddress }) => publicAddress)));
     this.sync();
     plane.start((isDone) => runUntil(isDone, CONNECT_NS));
   }
 
-  /** Called when a node's machine has booted again. Like systemd, retries until k3s starts. */
-  rejoin(node: KubeNode, attempt = 0): void {
-    const { machine } = node;
-    const { kernel } = machine;
+  /** Called when a node's machine has booted again. */
+  rejoin(node: KubeNode, attempt = 0, isAgentUnit = false): void {
     try {
-      this.restartK3s(node);
+      this.restartK3s(node, isAgentUnit);
     } catch (error) {
       if (!(error instanceof UsageError || error instanceof NotModelledError)) throw error;
-      node.startError = error.message;
-      if (attempt > 0) this.notes.add(`k3s on ${node.name} cannot start: ${error.message}`);
-      clusterTimer(this.sim, RESTART_NS, () => {
-        if (machine.isOn && machine.kernel === kernel && !node.isUp) this.rejoin(node, attempt + 1);
-      });
+      const stays = node.isUp ? "; the lab keeps its former process, which a real restart has ended" : "";
+      if (attempt > 0) this.notes.add(`k3s on ${node.name} cannot start: ${error.message}${stays}`);
+      this.retryK3s(node, error.message, isAgentUnit, attempt);
     }
+  }
+
+  /** Records a failed start. Like systemd, retries until k3s starts. */
+  retryK3s(node: KubeNode, error: string, isAgentUnit: boolean, attempt = 0): void {
+    const { machine } = node;
+    const { kernel } = machine;
+    node.startError = error;
+    clusterTimer(this.sim, RESTART_NS, () => {
+      if (machine.isOn && machine.kernel === kernel && node.startError !== null)
+        this.rejoin(node, attempt + 1, isAgentUnit);
+    });
   }
 
   /**
@@ -225,6 +236,7 @@ export class Cluster implements NodeContext, PlaneContext {
    */
   restartK3s(node: KubeNode, isAgentUnit = false): void {
     this.configure(node, this.settings.controlPlane?.includes(node.name) ?? !isAgentUnit);
+    node.startError = null;
     if (node.isUp) {
       node.stopProxy();
       for (const unit of ["flanneld", "kube-proxy"]) node.machine.activeUnits.delete(unit);

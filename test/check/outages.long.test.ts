@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { isOfQuorum } from "../../src/check/duties/finding.ts";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 import { CHECK } from "../../src/questions/check.ts";
@@ -93,6 +94,24 @@ test("a swarm whose only node is locked is still a swarm", () => {
   expect(textOf(live)).toMatch(/^false\n.*unlock/);
 });
 
+test("a worker that reaches no manager is no lost quorum", () => {
+  const live = swarm("m1$ docker node rm -f w1", "lab$ crash w1", "lab$ boot w1", "lab$ wait 60s");
+  const { findings } = checkLab(dumped(live).lab);
+  expect(findings.map(({ cause }) => cause.message)).toContainEqual(
+    expect.stringContaining("Swarm: pending"),
+  );
+  expect(findings.filter(isOfQuorum)).toEqual([]);
+});
+
+const kubernetes = (...events: string[]) =>
+  startLab(
+    `kubernetes: { control-plane: [a, b, c] }${kubeNodes(4)}`,
+    "a$ kubectl create deployment web --image=whoami --replicas=4; kubectl expose deployment web --port=80",
+    "lab$ wait 10s",
+    ...events,
+  );
+const BAD_RESTART = "b$ echo 'flannel-iface: wg9' > /etc/rancher/k3s/config.yaml; ! systemctl restart k3s";
+
 test.each([
   [["lab$ crash d"], /^true\n(.*\n)*d is powered off/],
   [["lab$ crash b", "lab$ crash c"], /^false\n.*has no majority/],
@@ -105,14 +124,16 @@ test.each([
     ],
     /^false\nk3s cannot start on d: flannel-iface/,
   ],
+  [[BAD_RESTART, "lab$ wait 60s"], /^false\nk3s cannot start on b: flannel-iface/],
+  [[BAD_RESTART, "b$ rm /etc/rancher/k3s/config.yaml", "lab$ wait 60s"], /^true/],
 ])("Kubernetes after %s", (events, expected) => {
-  const live = startLab(
-    `kubernetes: { control-plane: [a, b, c] }${kubeNodes(4)}`,
-    "a$ kubectl create deployment web --image=whoami --replicas=4; kubectl expose deployment web --port=80",
-    "lab$ wait 10s",
-    ...events,
-  );
-  expect(textOf(live)).toMatch(expected);
+  expect(textOf(kubernetes(...events))).toMatch(expected);
+});
+
+test("the dumps of Kubernetes fail without a quorum, and pass with one", () => {
+  expect(textOf(dumped(kubernetes()))).toMatch(/^true/);
+  const split = kubernetes("lab$ partition a | b | c", "lab$ wait 3m");
+  expect(textOf(dumped(split))).toMatch(/^false\nThe API server of a does not list the nodes/);
 });
 
 const problem = (name: string) =>

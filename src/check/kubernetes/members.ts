@@ -10,12 +10,14 @@ import { controlOutage, dumpedMembers } from "../observed/dumped-members.ts";
 import type { Members } from "../orchestrator.ts";
 
 /** Other errors of kubectl, such as an expired client certificate, say nothing about the cluster. */
-const API_OUTAGE = /refused|etcdserver|not ready|ServiceUnavailable|unable to handle the request/;
+const API_OUTAGE = /refused|etcdserver|no majority|not ready|ServiceUnavailable|unable to handle the request/;
 
 function checkDumpedServers(lab: Lab): Pick<Members, "findings" | "doubts"> {
-  const failed = dumpedMembers(lab.spec, [...lab.machines.keys()]).filter(
-    ({ swarmState, error }) => swarmState === null && error !== "",
+  const members = dumpedMembers(lab.spec, [...lab.machines.keys()]).filter(
+    ({ swarmState }) => swarmState === null,
   );
+  const failed = members.filter(({ error }) => error !== "");
+  const hasQuorum = members.some(({ listed }) => listed.length > 0);
   const down = failed.filter(({ error }) => API_OUTAGE.test(error));
   return {
     findings: down.map(({ name, error }) =>
@@ -23,6 +25,7 @@ function checkDumpedServers(lab: Lab): Pick<Members, "findings" | "doubts"> {
         name,
         `The API server of ${name} does not list the nodes: ${error}`,
         "start it, and connect a majority of the servers, which etcd needs for its quorum",
+        hasQuorum ? objectAt(name, "node") : undefined,
       ),
     ),
     doubts: failed
@@ -40,7 +43,7 @@ export function kubernetesMembers(lab: Lab): Members {
   const nodes = builtCluster(lab)?.nodes ?? [];
   const off = nodes.filter(({ machine }) => !machine.isOn);
   const absent = nodes
-    .filter(({ machine, isUp }) => machine.isOn && !isUp)
+    .filter(({ machine, startError }) => machine.isOn && startError !== null)
     .map(({ name, startError }) =>
       absence(
         fault("no-listener", objectAt(name, "node"), `k3s cannot start on ${name}: ${startError}`),

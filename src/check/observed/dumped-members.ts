@@ -2,7 +2,7 @@
 
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { fault } from "../../inspect/failure/failure.ts";
-import { objectAt } from "../../inspect/failure/object.ts";
+import { type FaultObject, objectAt } from "../../inspect/failure/object.ts";
 import { command } from "../../inspect/fix/shell-line.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import type { NodeDump } from "../../lab/import/dump.ts";
@@ -28,10 +28,15 @@ export const dumpedMembers = ({ machines }: LabSpec, names: readonly string[]): 
   );
 
 /** Returns the finding for a dumped node that has reached no control plane. A blocked path explains it better. */
-export const controlOutage = (name: string, message: string, advice: string): Finding => ({
+export const controlOutage = (
+  name: string,
+  message: string,
+  advice: string,
+  object: FaultObject = quorumAt(name),
+): Finding => ({
   ends: [name],
   problem: "it has no control plane",
-  cause: fault("link-down", quorumAt(name), message.replace(/[.?]$/, "")),
+  cause: fault("link-down", object, message.replace(/[.?]$/, "")),
   advice,
   isStaleState: true,
 });

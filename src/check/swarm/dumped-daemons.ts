@@ -27,13 +27,17 @@ function absenceOf({ name, swarmState, error }: DumpedMember): Finding[] {
   );
 }
 
-function outageOf({ name, swarmState, error, listed }: DumpedMember): Finding[] {
-  const outage = (message: string): Finding[] => [controlOutage(name, message, QUORUM_ADVICE)];
-  if (listed.length > 0 || !["active", "pending"].includes(swarmState ?? "")) return [];
-  if (error !== "") return outage(`The manager ${name} reaches no leader or quorum: ${error}`);
-  return swarmState === "pending"
-    ? outage(`Docker on ${name} has reached no leader since its start (Swarm: pending)`)
-    : [];
+/** With `hasLeader`, another dump proves the quorum, so only this node is cut off from it. */
+function outageOf({ name, swarmState, error, listed }: DumpedMember, hasLeader: boolean): Finding[] {
+  if (listed.length > 0 || !(swarmState === "pending" || (swarmState === "active" && error !== "")))
+    return [];
+  const message =
+    error === ""
+      ? `Docker on ${name} has reached no leader since its start (Swarm: pending)`
+      : `The manager ${name} reaches no leader or quorum: ${error}`;
+  if (!hasLeader) return [controlOutage(name, message, QUORUM_ADVICE)];
+  const advice = `restore its path to 2377/tcp of the managers. If the swarm has removed ${name}, run \`docker swarm leave --force\` there, and join again`;
+  return [controlOutage(name, message, advice, objectAt(name, "node"))];
 }
 
 /** Only a leader answers `docker node ls`, so its list is the proof of a quorum. */
@@ -58,6 +62,7 @@ function doubtsOf(lab: Lab, members: readonly DumpedMember[]): Doubt[] {
 
 export function checkDumpedDaemons(lab: Lab): { absent: Finding[]; findings: Finding[]; doubts: Doubt[] } {
   const members = dumpedMembers(lab.spec, [...lab.machines.keys()]);
-  const [absent, findings] = [members.flatMap(absenceOf), members.flatMap(outageOf)];
+  const hasLeader = members.some(({ swarmState, listed }) => swarmState !== null && listed.length > 0);
+  const [absent, findings] = [members.flatMap(absenceOf), members.flatMap((one) => outageOf(one, hasLeader))];
   return { absent, findings, doubts: absent.length + findings.length > 0 ? [] : doubtsOf(lab, members) };
 }

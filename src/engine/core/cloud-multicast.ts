@@ -29,7 +29,7 @@ export interface MulticastUse {
   readonly remedy: string;
 }
 
-/** One use of multicast on a device in a cloud. It gets its note when traffic first depends on it. */
+/** One use of multicast on a device in a cloud. It gets its note at the latest when traffic depends on it. */
 export class CloudMulticast {
   private readonly dev: NetDevice;
   private readonly use: MulticastUse;
@@ -40,19 +40,25 @@ export class CloudMulticast {
     this.use = use;
   }
 
-  /** Reports that the present packet depends on it. */
-  meet(): void {
-    rec?.abort("traffic that depends on multicast in a cloud");
-    const cloud = cloudOf(this.dev);
+  /** Prints the note, but raises no doubt. */
+  announce(): void {
+    const cloud = this.meetings === null ? cloudOf(this.dev) : null;
     if (cloud === null) return;
     const { what, effect, remedy } = this.use;
-    this.meetings ??= this.dev.ns.kernel.noteIfMet(
+    this.meetings = this.dev.ns.kernel.noteIfMet(
       `the loss of ${what} behind ${cloud}`,
       "the lab delivers it, but a cloud does not",
       effect,
       remedy,
     );
-    this.meetings.meet();
+  }
+
+  /** Reports that the present packet depends on it. */
+  meet(): void {
+    rec?.abort("traffic that depends on multicast in a cloud");
+    if (cloudOf(this.dev) === null) return;
+    this.announce();
+    this.meetings!.meet();
   }
 }
 

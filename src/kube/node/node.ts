@@ -135,8 +135,8 @@ export class KubeNode {
   readonly upkeep = new Upkeep(this.ruleKeepers());
   private readonly context: NodeContext;
   readonly options: NodeOptions;
-  /** Why the latest start of k3s at boot has failed. It matters only while the node is not up. */
-  startError = "";
+  /** Why the latest start of k3s has failed; null if it has not. After a failed restart, the node is still up. */
+  startError: string | null = null;
   /** The options of k3s at its latest start, which override those of the lab file. */
   config: K3sConfig = {};
   /** The address of flannel's interface, as an int32. */

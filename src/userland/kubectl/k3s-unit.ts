@@ -13,11 +13,13 @@ export const isK3sUnit = (given: string, { machine }: ToolContext): boolean =>
   /^k3s(?:-agent)?(?:\.service)?$/.test(given) && clusterOf(machine) !== null;
 
 function restart(cluster: Cluster, name: string, { machine }: ToolContext): ToolOutput {
+  const [node, isAgentUnit] = [cluster.nodeOf(machine.name)!, name === "k3s-agent"];
   try {
-    cluster.restartK3s(cluster.nodeOf(machine.name)!, name === "k3s-agent");
+    cluster.restartK3s(node, isAgentUnit);
     return SUCCESS;
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
+    if (node.startError === null) cluster.retryK3s(node, error.message, isAgentUnit);
     const failure = `Job for ${name}.service failed because the control process exited with error code.`;
     return { stdout: "", stderr: `${failure}\n${error.message}\n`, status: 1 };
   }
@@ -27,7 +29,8 @@ function restart(cluster: Cluster, name: string, { machine }: ToolContext): Tool
 export function* controlK3s(verb: string, given: string, context: ToolContext): Coroutine<ToolOutput> {
   const name = given.replace(/\.service$/, "");
   const cluster = clusterOf(context.machine)!;
-  const { isUp } = cluster.nodeOf(context.machine.name)!;
+  const node = cluster.nodeOf(context.machine.name)!;
+  const isUp = node.isUp && node.startError === null;
   if (verb === "try-restart" && !isUp) return SUCCESS;
   if (verb === "restart" || verb === "try-restart" || (verb === "start" && !isUp))
     return restart(cluster, name, context);

@@ -21,6 +21,8 @@ const ELECTION: MulticastUse = {
 /** Returns a master's hook, which reports the packets that may have a virtual address as their destination or next hop. */
 export function cloudWatch({ dev, addresses }: InstanceConfig): HookEntry {
   const election = new CloudMulticast(dev, ELECTION);
+  // In a cloud, every instance would be the master, which matters even if no request shows it.
+  election.announce();
   return {
     name: "vrrp",
     hook: NF_INET_PRE_ROUTING,
