@@ -29,6 +29,7 @@ test.each([
   ["DNS = 10.9.0.1", `${UP}; ${DOWN}`, "curl db.example", ""],
   ["SaveConfig = true", `${UP}; ${DOWN}`, "curl b", ""],
   ["SaveConfig = true", `${UP}; ${DOWN}; ${UP}`, "curl b", "SaveConfig"],
+  ["PostUp = logger up", UP, "curl b", "the command logger in a hook of wg-quick on a is not modelled"],
 ])("with %s, after `%s`, `%s` depends on %j", (line, commands, request, expected) => {
   expect(doubted(`[Interface]; Address = 10.9.0.2/24; ${line}`, commands, request)).toBe(expected);
 });
@@ -36,6 +37,8 @@ test.each([
 const instance = (i: number, more: string = ""): string =>
   `vrrp_instance v${i} { interface eth${i}; virtual_router_id 7; virtual_ipaddress { 10.${i}.0.80 }; ${more} }; `;
 const GROUP = `vrrp_sync_group g { group { v0; v1 } }; ${instance(0)}${instance(1)}`;
+const tracking = (globals: string, script: string): string =>
+  `global_defs { ${globals} }; vrrp_script s { script ${script} }; ${instance(0, "track_script { s }")}`;
 const CUT = "ip link set eth1 down";
 
 test.each([
@@ -48,6 +51,11 @@ test.each([
   [`vrrp_track_process p { process nc }; ${instance(0, "track_process { p }")}`, "true", "track_process"],
   [`global_defs { vrrp_strict }; ${instance(0)}`, "true", "vrrp_strict"],
   [instance(0, "virtual_routes { 10.5.0.0/16 via 10.0.0.3 }"), "true", "virtual_routes"],
+  [tracking("enable_script_security", "/bin/true"), "true", ""],
+  [tracking("enable_script_security", "/bin/false"), "true", "enable_script_security"],
+  [tracking("enable_script_security; script_user root", "/bin/false"), "true", ""],
+  [tracking("", "/opt/check.sh"), "true", "/opt/check.sh"],
+  [instance(0, "unicast_src_ip 10.0.0.2/24; unicast_peer { 10.0.0.3/24 }"), "true", ""],
   [instance(0, "advert_int 0.5"), "true", expect.stringContaining("advert_int 0.5")],
 ])("keepalived with %s, after `%s`, leaves a doubt about %j", (file, commands, expected) => {
   expect(doubted(file, `keepalived -f /root/x.conf && sleep 5 && ${commands}`)).toEqual(expected);

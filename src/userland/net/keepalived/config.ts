@@ -63,6 +63,9 @@ function virtualAddress(statement: Statement, own: NetDevice): VirtualAddress {
   return { local: cidr.addr, prefixLen: cidr.prefixLen, dev, label: options.get("label") ?? dev.name };
 }
 
+/** keepalived ignores a prefix length here. */
+const hostOf = (statement: Statement, text = ""): number => addressOf(statement, text.split("/")[0]);
+
 function passwordOf(authentication: Statement | undefined): string | null {
   if (authentication === undefined) return null;
   const type = find(authentication, "auth_type");
@@ -104,8 +107,8 @@ export function instanceOf(instance: Statement, all: readonly Statement[], ns: N
     preempts: startsAsMaster || find(instance, "nopreempt") === undefined,
     password: passwordOf(find(instance, "authentication")),
     addresses: required(instance, "virtual_ipaddress").block.map((line) => virtualAddress(line, dev)),
-    source: source === undefined ? 0 : addressOf(source, source.args[0]),
-    peers: items("unicast_peer").map((peer) => addressOf(peer, peer.keyword)),
+    source: source === undefined ? 0 : hostOf(source, source.args[0]),
+    peers: items("unicast_peer").map((peer) => hostOf(peer, peer.keyword)),
     scripts: items("track_script").map((use) => trackedScript(use, all)),
     notify: { MASTER: command("master"), BACKUP: command("backup"), FAULT: command("fault") },
   };

@@ -28,6 +28,9 @@ const PID_FILE = "/run/keepalived.pid";
 const EXIT_NO_CONFIG = 6;
 const SIGKILL = 9;
 
+/** The status of the shell for a command that does not exist. */
+const NOT_FOUND = 127;
+
 const LONGS = {
   "use-file": "f",
   "dont-fork": "n",
@@ -88,7 +91,7 @@ class Daemon implements InstanceHost {
       sk.daemon = NAME;
       return new VrrpInstance(config, sk, this);
     });
-    const run = (command: string): Coroutine<number> => this.runScript(command);
+    const run = (command: string): Coroutine<number> => this.runTracked(command);
     const watchers = instances.flatMap(({ scripts }) =>
       scripts.map((script) => this.fork(script.watch(run, () => changed.wake()))),
     );
@@ -165,6 +168,21 @@ class Daemon implements InstanceHost {
       this.process.machine.spawn("sh", this.process.ns, () => routine),
       NAME,
     );
+  }
+
+  /** keepalived ignores a script that it does not find, but the real machine probably has one that the lab lacks. */
+  private *runTracked(command: string): Coroutine<number> {
+    const status = yield* this.runScript(command);
+    if (status === NOT_FOUND)
+      this.context.ns.kernel
+        .noteIfMet(
+          `the missing keepalived script \`${command.split(" ")[0]}\``,
+          "it counts as failed",
+          "any",
+          "add it to the lab",
+        )
+        .meetAlways();
+    return status;
   }
 
   /** Runs a command and returns its exit status. One that is not modelled fails, with a note. */

@@ -13,6 +13,7 @@ import { find } from "./values.ts";
 /** The blocks that hold keywords, and not addresses or names. */
 const BLOCKS =
   /^(?:global_defs|vrrp_(?:script|instance|sync_group)|authentication|(?:virtual|real)_server|check|url)$/;
+const SECURITY = "enable_script_security";
 /** Instances that change together do so within this time. */
 const TRANSITION_NS = 2 * SEC;
 
@@ -106,6 +107,23 @@ const isPenalty = (words: readonly string[]): boolean => /^(?:weight (?:0|-\d+))
 const hasPreempted = ({ state, outrankedNs, sk }: VrrpInstance, withinSec: number): boolean =>
   state === "MASTER" && sk.ns.kernel.sim.now < outrankedNs + withinSec * SEC;
 
+/** Reports whether a script acts that keepalived would drop for lack of a user, unless the machine has `keepalived_script`. */
+function runsWithoutUser(all: readonly Statement[], instances: readonly VrrpInstance[]): boolean {
+  const blocks = (keyword: string): Statement[] => all.filter((one) => one.keyword === keyword);
+  const isSet = (keyword: string): boolean => blocks("global_defs").some((one) => find(one, keyword));
+  if (!isSet(SECURITY) || isSet("script_user")) return false;
+  const hasUser = (name: string): boolean =>
+    blocks("vrrp_script").some((one) => one.args[0] === name && find(one, "user"));
+  return (
+    blocks("vrrp_instance").some(({ block }) =>
+      block.some(({ keyword, args }) => keyword.startsWith("notify_") && args.length === 1),
+    ) ||
+    instances.some(({ scripts }) =>
+      scripts.some((one) => (one.succeeds === false || one.adjustment !== 0) && !hasUser(one.config.name)),
+    )
+  );
+}
+
 export function dormantSettings(
   all: readonly Statement[],
   instances: readonly VrrpInstance[],
@@ -128,6 +146,7 @@ export function dormantSettings(
     });
   };
   return all.flatMap((owner) => {
+    if (find(owner, SECURITY)) return afterFault(SECURITY, () => runsWithoutUser(all, instances));
     if (owner.keyword === "vrrp_script") {
       const uses = instances
         .flatMap(({ scripts }) => scripts)

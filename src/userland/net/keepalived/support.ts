@@ -54,10 +54,14 @@ export const KEEPALIVED_SUPPORT: SettingTable = new SettingTable([
     "*.: alpha, connect_timeout, retry, delay_before_retry, warmup, delay_loop, virtualhost",
     "a check inherits these from the blocks around it",
   ),
-  noEffect(`global_defs.: router_id, lvs_id, script_user, enable_script_security, max_auto_priority, notification_email*,
+  noEffect(`global_defs.: router_id, lvs_id, script_user, max_auto_priority, notification_email*,
     smtp_*, no_email_faults, enable_dbus, enable_snmp*, enable_traps, snmp_socket, *process_name*, *_no_swap,
     vrrp_priority, checker_priority, *_rt_priority, vrrp_iptables, vrrp_ipsets, vrrp_skip_check_adv_addr,
     vrrp_gna_interval`),
+  noEffect(
+    "global_defs.enable_script_security",
+    "without a user for a script, an answer that depends on that script is undecided",
+  ),
   noEffect("*.smtp_alert, *.snmp_name, vrrp_instance.debug, vrrp_script.user, check.log_all_failures"),
   noEffect("*.nb_get_retry, *.nat_mask", "keepalived 2.2 ignores them"),
   noEffect(

@@ -199,8 +199,19 @@ class Tunnel {
       const command = value.replaceAll("%i", this.settings.name);
       const { hidesHooks } = this.context.ns.kernel.sim.keys.substitutes;
       this.log(`[#] ${hidesHooks ? withoutCredentials(command) : command}\n`);
-      const { status } = yield* this.context.exec(["bash", "-c", command], this.context.ns);
+      yield* this.runHook(command);
+    }
+  }
+
+  /** A command that is not modelled leaves only the traffic of this namespace undecided. */
+  private *runHook(command: string): Coroutine<void> {
+    const { ns } = this.context;
+    try {
+      const { status } = yield* this.context.exec(["bash", "-c", command], ns);
       if (status !== 0) throw new FailedCommand(status);
+    } catch (error) {
+      if (!(error instanceof NotModelledError)) throw error;
+      ns.kernel.noteIfMet(`${error.what} in a hook of wg-quick`, "the hook ends there", "any").meetIn(ns);
     }
   }
 
