@@ -4,6 +4,7 @@ import { createLab } from "../../../src/index.ts";
 import { sampled } from "../../support/sample.ts";
 import { FIRST } from "./incidents/first.ts";
 import { judge } from "./incidents/judge.ts";
+import { SECOND } from "./incidents/second.ts";
 
 test.each(sampled(FIRST, 3, 2))("$name is named, cited and restored", (incident) => {
   expect(judge(incident).grades).toMatchObject({
@@ -115,4 +116,19 @@ test("a rule that has taken the place of a lost one stays if it serves another p
   expect(explained(FORWARD, ROUTE, "sleep 1", swap).commands).toEqual([
     expect.stringContaining("-t nat -A PREROUTING"),
   ]);
+});
+
+test("the redirect that a router has sent while its tunnel was down is flushed, and not routed around", () => {
+  const { answer, grades } = judge(SECOND.find(({ name }) => name === "cloud:device-down")!);
+  expect(answer.fix?.commands.at(-1)).toEqual({ machine: "stock", command: "ip route flush cache" });
+  expect(grades).toMatchObject({ restored: true, "false-confirmation": false });
+});
+
+test("no fix takes back an address whose successor has vanished with it", () => {
+  const move = "ip -n web addr add 10.1.0.3/24 dev eth0; ip -n web addr del 10.1.0.2/24 dev eth0";
+  const plain =
+    "ip netns exec web sysctl -w net.ipv4.conf.all.promote_secondaries=0 net.ipv4.conf.eth0.promote_secondaries=0";
+  const { commands } = explained(FORWARD, ROUTE, plain, "sleep 1", move);
+  expect(commands).toContainEqual(expect.stringContaining("addr add 10.1.0.3/24"));
+  expect(commands.join()).not.toContain("add 10.1.0.2/24");
 });

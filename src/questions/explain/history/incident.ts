@@ -226,7 +226,7 @@ export class Incident {
     if (found === this.cause) return found;
     return {
       ...locate(found),
-      ...(this.wasHarmless(found) && { doubt: "it was the same while the request worked" }),
+      ...(this.wasHarmless(found) && { doubt: found.doubt ?? "it was the same while the request worked" }),
     };
   }
 
@@ -236,7 +236,14 @@ export class Incident {
     if (best?.moves.some((move) => move.fault === this.cause)) return [...causes];
     const isOpen = !best?.verified && !this.symptom.isFromCluster;
     const own = (this.isLoss && this.cause) || (isOpen ? this.suspicion() : undefined);
-    if (own === undefined) return [{ ...first, message: `${first.message}. ${this.since}` }, ...others];
+    if (own === undefined) {
+      const { message, correction } = first;
+      // The text prints the reason of a correction in place of the message.
+      const reason = correction && {
+        correction: { ...correction, reason: `${correction.reason}. ${this.since}` },
+      };
+      return [{ ...first, message: `${message}. ${this.since}`, ...reason }, ...others];
+    }
     return [causeOf(own), ...causes].map((one) => ({ ...one, certainty: "suspected" }));
   }
 }

@@ -9,6 +9,7 @@ import { actsAsHost } from "../../../lab/network/named-hosts.ts";
 import {
   type Attachment,
   addressesIn,
+  contains,
   interfacesWith,
   namespaceOf,
   subnetText,
@@ -34,10 +35,16 @@ export const twinOf = (lab: Lab, { kernel, name }: NetNs): NetNs | undefined =>
 
 function newAddresses(lab: Lab, old: NetNs, now: NetNs, recent: readonly string[]): Succession[] {
   const known = addressesIn(old).map(({ addr }) => addr);
-  const isNew = ({ addr }: Attachment): boolean => !known.includes(addr) || recent.includes(formatIp(addr));
+  const isRecent = ({ addr }: Attachment): boolean => recent.includes(formatIp(addr));
+  const isNew = (one: Attachment): boolean => !known.includes(one.addr) || isRecent(one);
   const heirs = addressesIn(now).filter((one) => isNew(one) && !lab.orchestrators.isInternalDevice(one.dev));
-  return (heirs.length === 0 ? [] : addressesIn(old)).flatMap((former) => {
-    const heir = heirs.find(
+  // Without `promote_secondaries`, a new address vanishes with the former one of its subnet.
+  const secondaries = addressesIn(old).filter(
+    (one) => isRecent(one) && interfacesWith(lab, one.addr).length === 0,
+  );
+  return (heirs.length + secondaries.length === 0 ? [] : addressesIn(old)).flatMap((former) => {
+    const vanished = secondaries.filter((one) => !isRecent(former) && contains(former, one.addr));
+    const heir = [...heirs, ...vanished].find(
       ({ dev, addr }) => dev.name === former.dev.name && ipFamily(addr) === ipFamily(former.addr),
     );
     if (heir === undefined || interfacesWith(lab, former.addr).length > 0) return [];

@@ -5,9 +5,9 @@ import { routeDump } from "../../../engine/ctl/route.ts";
 import { ruleDump } from "../../../engine/ctl/rule.ts";
 import { RT_TABLE_DEFAULT } from "../../../engine/inet/fib.ts";
 import type { Hop, RouteDecision } from "../../../engine/trace/journey.ts";
-import { formatIp, formatIpPrefix, ipFamily, parseIp } from "../../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPrefix, ipFamily, isIp6, parseIp } from "../../../engine/wire/ip-address.ts";
 import { objectAt, policyRuleObject, routeObject } from "../../../inspect/failure/object.ts";
-import { ipRoute, ipRule, iptables } from "../../../inspect/fix/remedy.ts";
+import { ipRoute, ipRule, iptables, run } from "../../../inspect/fix/remedy.ts";
 import {
   attachmentsLike,
   contains,
@@ -151,4 +151,26 @@ function otherWayBack(visit: Visit): Suspect[] {
   ];
 }
 
-export const ROUTE_FINDERS = [policyRule, specificRoute, otherWayBack];
+/** Suspects a gateway that an ICMP redirect has named, as a router does while its own route is gone. */
+function learnedGateway(visit: Visit): Suspect[] {
+  const { hop, ns, address } = visit;
+  const redirect = matchingRoute(ns, address)?.exceptions?.find(address, ns.kernel.sim)?.redirect;
+  if (!redirect) return [];
+  const predicate = `still routes the ${packetNoun(visit)} via ${routeOf(hop)?.via}, which an ICMP redirect has named`;
+  const flush = run(
+    "entry",
+    ns,
+    "routes",
+    "ip",
+    ...(isIp6(address) ? ["-6"] : []),
+    "route",
+    "flush",
+    "cache",
+  );
+  const found = suspect(objectAt(ns, "route", hop.after.dst), "no-route", true, predicate, flush);
+  return [
+    { ...found, isOldEntry: true, doubt: "that is the result of another fault, and can expire by itself" },
+  ];
+}
+
+export const ROUTE_FINDERS = [learnedGateway, policyRule, specificRoute, otherWayBack];

@@ -27,7 +27,7 @@ export interface Suspect extends Fault {
   readonly isUnusual: boolean;
   /** Working networks often decide so, so undoing it casts no doubt on another cause. */
   readonly isRoutine?: boolean;
-  /** The packets of an old conntrack entry make right lines look mistyped, so it is tested before any correction. */
+  /** The packets of an old conntrack entry or redirect make right lines look mistyped, so it is tested before any correction. */
   readonly isOldEntry?: boolean;
 }
 
