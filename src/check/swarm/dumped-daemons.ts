@@ -13,12 +13,14 @@ import { controlOutage, type DumpedMember, dumpedMembers } from "../observed/dum
 export const QUORUM_ADVICE =
   "start and connect a majority of the managers. If they are lost for good, run `docker swarm init --force-new-cluster` on one that remains, and then restart its Docker";
 
+export const unlockAdvice = (name: string): string => `run \`docker swarm unlock\` on ${name}`;
+
 function absenceOf({ name, swarmState, error }: DumpedMember): Finding[] {
   const absent = (message: string, advice: string): Finding[] => [
     absence(fault("no-listener", objectAt(name, "node"), message), advice),
   ];
   if (swarmState === "stopped") return absent(stoppedText(name), `run \`systemctl start docker\` on ${name}`);
-  if (swarmState === "locked") return absent(exitText(name, error), `run \`docker swarm unlock\` on ${name}`);
+  if (swarmState === "locked") return absent(exitText(name, error), unlockAdvice(name));
   // A node that has recovered keeps the state, but loses the error.
   if (swarmState !== "error" || error === "") return [];
   return absent(

@@ -16,7 +16,7 @@ import { LOST_QUORUM, type Manager } from "../../swarm/manager/manager.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { absence, type Finding, quorumAt } from "../duties/finding.ts";
 import type { Members } from "../orchestrator.ts";
-import { checkDumpedDaemons, QUORUM_ADVICE } from "./dumped-daemons.ts";
+import { checkDumpedDaemons, QUORUM_ADVICE, unlockAdvice } from "./dumped-daemons.ts";
 
 const nameOf = ({ machine }: Pick<Dockerd, "machine">): string => machine.name;
 
@@ -112,7 +112,11 @@ export function swarmMembers(lab: Lab): Members {
     );
   const isElecting = quorum.some(({ isStaleState }) => isStaleState);
   const findings = quorum.length > 0 ? quorum : nodes.flatMap((node) => checkNode(lab, node, leaders));
-  const absent = idle.flatMap((one) => daemonFault(lab, nameOf(one)) ?? []).map((cause) => absence(cause));
+  const absent = idle.flatMap((one) => {
+    const cause = daemonFault(lab, nameOf(one));
+    const isLocked = one.swarm.locked !== null && !one.isDown;
+    return cause === null ? [] : absence(cause, isLocked ? unlockAdvice(nameOf(one)) : undefined);
+  });
   const dumped = checkDumpedDaemons(lab);
   return {
     poweredOff: off.map(nameOf),
