@@ -173,4 +173,4 @@ function learnedGateway(visit: Visit): Suspect[] {
   ];
 }
 
-export const ROUTE_FINDERS = [learnedGateway, policyRule, specificRoute, otherWayBack];
+export const ROUTE_FINDERS = [policyRule, specificRoute, otherWayBack, learnedGateway];
