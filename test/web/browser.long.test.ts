@@ -167,6 +167,8 @@ describe("the site in a browser", requires("chromium"), () => {
     expect(await accessibilityViolations()).toEqual([]);
     await click("Start here");
     await page.locator(".commands button", { hasText: "curl" }).first().click();
+    // Each command of the batch shows its own terminal, which would hide the one that the test selects.
+    await ended("curl");
     await see("h2", "The request worked");
     await type("manager", "iptables -A INPUT -p udp --dport 4789 -j DROP");
     await ended("4789");
