@@ -5,6 +5,7 @@ import { CHECK } from "../../src/questions/check.ts";
 import { answer, type Subject } from "../../src/questions/question.ts";
 import { EXPLAINED, explainProblem, PROBLEMS } from "../questions/explain/problems.ts";
 import { subjectOfSource } from "../questions/plan/judge.ts";
+import { oneOfEach } from "../support/sample.ts";
 
 const DIRECTORY = new URL("../../captures/problems/", import.meta.url);
 
@@ -102,6 +103,13 @@ const CAUSE_FROM_PLAN = [
   "wrong-advertise-address",
 ];
 
+const SAMPLE = oneOfEach(EXPLAINED, (name) => PROBLEMS[name][2]!.split(" ")[0]);
+
+const BEFORE_FIX = oneOfEach(
+  Object.keys(ANSWERS).filter((name) => ANSWERS[name][0] === WORKS || ANSWERS[name][0] !== ANSWERS[name][1]),
+  (name) => ANSWERS[name][0].split(" ")[0],
+);
+
 const read = (name: string): string => readFileSync(new URL(`${name}.md`, DIRECTORY), "utf8");
 
 function answerOf(name: string, subject: Subject): string {
@@ -146,13 +154,13 @@ describe.each(Object.keys(ANSWERS))("%s", (name) => {
     expect(answerOf(name, whole)).toBe(after);
   });
 
-  if (before !== after || before === WORKS)
+  if (BEFORE_FIX.includes(name))
     test("is checked before the fix", () => {
       const [symptom] = read(name).split(/^## Fix/m);
       expect(answerOf(name, subjectOfSource(symptom))).toBe(before);
     });
 
-  if (EXPLAINED.includes(name))
+  if (SAMPLE.includes(name))
     test("is explained", () => {
       expect(explainProblem(name)).toBe(PROBLEMS[name][2]);
     });

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { afterAll, expect, test } from "vitest";
+import { sampled } from "../support/sample.ts";
 import { BIN } from "./program.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "meshwire-code-"));
@@ -98,7 +99,9 @@ if (!require("node:worker_threads").isMainThread)
   };`,
 );
 
-test.each(NODES)("the threads of a sweep start from bytecode, with or without a cache file (%s)", (node) => {
+test.each(
+  sampled(NODES, 2),
+)("the threads of a sweep start from bytecode, with or without a cache file (%s)", (node) => {
   const cache = mkdtempSync(join(directory, "cache-"));
   const unwritable = join(LAB_FILE, "cache");
   for (const NODE_COMPILE_CACHE of [cache, cache, unwritable]) {
@@ -110,7 +113,7 @@ test.each(NODES)("the threads of a sweep start from bytecode, with or without a 
   }
 });
 
-test.each(NODES)("the build's cache serves a run with other V8 flags (%s)", (node) => {
+test.each(sampled(NODES, 2))("the build's cache serves a run with other V8 flags (%s)", (node) => {
   const cache = mkdtempSync(join(directory, "cache-"));
   const options = { encoding: "utf8", env: { ...process.env, NODE_COMPILE_CACHE: cache } } as const;
   const filled = spawnSync(node, [join(BIN, "../build/fill-cache.js"), join(cache, "out")], options);

@@ -280,7 +280,7 @@ describe("a name with two addresses, given to --to without --from", () => {
   });
 });
 
-describe.each(Object.entries(PROXIES))("--real %s", (program, example) => {
+describe.each(sampled(Object.entries(PROXIES), 2))("--real %s", (program, example) => {
   const guard = requires("tap", "sandbox", program as keyof typeof PROXIES);
 
   test("run and load give the results of the built-in proxy", guard, async () => {

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
+import { sampled } from "../support/sample.ts";
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
 
@@ -32,7 +33,7 @@ function outageOf(cluster: string, commands: readonly string[]): string {
   return outages.at(-1)!.recovered ? `${Math.round(longestMs / 1000)} s` : "No recovery";
 }
 
-test.each(ROWS)("%s", (_, commands, ...published) => {
+test.each(sampled(ROWS, 2))("%s", (_, commands, ...published) => {
   const at = commands.split(", ").map((command) => `5s lab$ ${command.replaceAll("`", "")}`);
   expect([outageOf("swarm", at), outageOf("kube", at), outageOf("kube", [PREFER_CLOSE, ...at])]).toEqual(
     published,

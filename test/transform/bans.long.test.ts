@@ -34,7 +34,7 @@ test.each(sampled(FORMS, 11))("%s for %s %s survives the fix for `%s`", (...form
   expect(liftingFix(...form)).toEqual([]);
 });
 
-test.each(sampled(HIDDEN_FORMS, 37))("%s behind %s %s survives the fix for `%s`", (...form) => {
+test.each(sampled(HIDDEN_FORMS, 73))("%s behind %s %s survives the fix for `%s`", (...form) => {
   expect(uncoveringFix(...form)).toEqual([]);
 });
 

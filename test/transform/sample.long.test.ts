@@ -4,7 +4,9 @@ import { type Cluster, labFileOf } from "../check/faults/clusters.ts";
 import { block } from "../lab/import/round-trip/collect.ts";
 import { draw } from "../questions/explain/mistakes/mutants.ts";
 import { readSetUps } from "../questions/explain/mistakes/set-up.ts";
+import { sampled } from "../support/sample.ts";
 import { aboutFault, aboutMistake, differenceOf, type Essence, FOR_FAULTS, FOR_MISTAKES } from "./judge.ts";
+import { REWRITES } from "./rewrites.ts";
 
 describe("a mistake", () => {
   /** Dumps have other clients than the lab. The finders do not join the conditions of a jump with the target in its chain. */
@@ -57,7 +59,12 @@ describe("a fault of a cluster", () => {
   ]);
   const ban = block(["n2$ iptables -A INPUT -s 10.20.1.11 -p udp --dport 4789 -j DROP"]);
 
-  test.each(["none", ...FOR_FAULTS])("keeps its answer after the transformation %s", (name) => {
+  // The mistakes above already meet each transformation of rules.
+  test.each([
+    "none",
+    ...FOR_FAULTS.filter((name) => !(name in REWRITES)),
+    ...sampled(Object.keys(REWRITES), 4),
+  ])("keeps its answer after the transformation %s", (name) => {
     const source = labFileOf(cluster, 1) + (name === "mask" ? byMark : ban);
     const ask = aboutFault(
       { cluster, source, changes: [], failure: "each request from n1 to n2", dumped: [] },

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { Prng } from "../../../src/util/prng.ts";
 import { requires } from "../../support/requires.ts";
+import { sampled } from "../../support/sample.ts";
 import { tempDirectory } from "../program.ts";
 import { PROXIES, type ProxyKind } from "./examples.ts";
 import { runLab } from "./lab.ts";
@@ -34,7 +35,7 @@ function configurationsOf({ examples, config }: ProxyKind): string[] {
 
 for (const [name, proxy] of Object.entries(PROXIES))
   describe(name, requires("tap", "sandbox", "haproxy", "nginx"), () => {
-    test.each(configurationsOf(proxy))("agrees with its model on configuration %#", (config) => {
+    test.each(sampled(configurationsOf(proxy), 3))("agrees with its model on configuration %#", (config) => {
       const lab = { files: { config }, commands: [`lb$ ${proxy.command}`, ...REQUESTS].join("\n") };
       const model = runLab(directory, lab);
       const real = runLab(directory, lab, name);

@@ -4,8 +4,9 @@ import { runInProcess } from "../../cli/in-process.ts";
 import { LIMIT_CASES } from "./cases.ts";
 import { inputProblem, limitProblem, runCapped, TIME_CAP_MS } from "./run.ts";
 
-/** At their limits, these take from 30 seconds to minutes each. `npm run fuzz -- --limits` runs that size. */
-const SLOW = /^(?:iterations|replicas|nodes of|(?:ip|nf)tables|IP set|requests of)/;
+/** At their limits, these take from several seconds to minutes each. `npm run fuzz -- --limits` runs that size. */
+const SLOW =
+  /^(?:iterations|replicas|nodes of|(?:ip|nf)tables|IP set|requests of|elements of awk|(?:objects|bytes) of a manifest|ports of docker|bytes of a lab|rate of|open requests)/;
 
 /** These fill the program's own stack, or a table that all labs of a process share. */
 const NEED_PROCESS = ["nested commands", "IPv6 addresses with one checksum"];
@@ -19,5 +20,5 @@ test.for(quick)("$name", { timeout: 2 * TIME_CAP_MS }, async (limitCase) => {
 });
 
 test.for(slow)("$name, at a hundredth of the limit", async ({ input, limit }) => {
-  expect(await inputProblem(input(limit / 100), runInProcess)).toBe("");
+  expect(await inputProblem(input(Math.ceil(limit / 100)), runInProcess)).toBe("");
 });

@@ -7,6 +7,7 @@ import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { answer } from "../../../src/questions/question.ts";
 import { subjectOf } from "../../../src/questions/start.ts";
+import { oneOfEach } from "../../support/sample.ts";
 import {
   collectAll,
   labOfDumps,
@@ -34,7 +35,7 @@ function answerOfDumps(live: LiveLab) {
 const MASQUERADE = "gw-a$ iptables -t nat -R POSTROUTING 1 -o eth1 -j MASQUERADE";
 const ONLY_PEER = `gw-b$ iptables -A FORWARD -s ${PUBLIC_A} -j ACCEPT; iptables -A FORWARD -i eth1 -m conntrack --ctstate NEW -j DROP`;
 
-test.each<[string[], Partial<Shape>]>([
+const FAULTS: [string[], Partial<Shape>][] = [
   [["node-address on gw-a"], { after: [ONLY_PEER, MASQUERADE] }],
   [["firewall on gw-a"], { after: ["gw-a$ iptables -A FORWARD -i eth1 -p tcp --dport 2377 --syn -j DROP"] }],
   [["nat-no-mapping on gw-b"], { after: ["gw-b$ nft flush chain ip home out; conntrack -F"] }],
@@ -56,7 +57,11 @@ test.each<[string[], Partial<Shape>]>([
     },
   ],
   [["nat-no-mapping on gw-b", "nat-no-mapping on gw-b"], { forwards: ["udp 4789"] }],
-])("%s gets a plan that repairs the lab: %j", (causes, shape) => {
+];
+
+test.each(
+  oneOfEach(FAULTS, ([[first]]) => first.split(" ")[0]),
+)("%s gets a plan that repairs the lab: %j", (causes, shape) => {
   const live = swarm(shape);
   const { reasons, plan } = answerOfDumps(live);
   expect(reasons!.map(({ code, machine }) => `${code} on ${machine}`)).toEqual(causes);

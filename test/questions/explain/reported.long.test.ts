@@ -1,5 +1,6 @@
 /** Explains the reported labs. `npm run hit-rate -- --update` records changed results. */
 import { expect, test } from "vitest";
+import { oneOfEach } from "../../support/sample.ts";
 import { judgeReported, RECORDED, REPORTED } from "./hit-rate.ts";
 
 /** `explain` suspects a second object in the first three labs, and only the symptom in the others. */
@@ -11,7 +12,10 @@ const MISSES = [
   "two stacks share a service name on one network",
 ];
 
-test.each(Object.keys(REPORTED))("explains a reported lab: %s", (name) => {
+/** The kind of a lab is its result without the machines, such as `firewall (confirmed), fixed`. */
+const kindOf = (name: string): string => RECORDED[name].replace(/ on \S+/g, "");
+
+test.each(oneOfEach(Object.keys(REPORTED), kindOf))("explains a reported lab: %s", (name) => {
   const fix = RECORDED[name].endsWith("no fix") ? "none" : "works";
   expect(judgeReported(name)).toMatchObject({ isRight: !MISSES.includes(name), fix, result: RECORDED[name] });
 });

@@ -5,13 +5,16 @@ import { describe, expect, test } from "vitest";
 import { Operator } from "../../rig/plan/operator.ts";
 import { clusterText } from "../../support/cluster.ts";
 import { requires } from "../../support/requires.ts";
-import { sampleSize } from "../../support/sample.ts";
+import { runsAll, sampleSize } from "../../support/sample.ts";
 import { expectProven } from "../../truth/plans/proven.ts";
 import { expectRepaired, LABS, starter, storedLab } from "./scripts.ts";
 
 const STATE = "find /var/lib/meshwire; iptables -S; iptables -t mangle -S; docker ps -q";
 
-describe.each(LABS)("the script for %s", (name) => {
+/** These have each kind of step: a move, a forward, a hub, a new swarm and a smaller MTU. */
+const USUAL = ["private-manager", "missing-forward", "hub", "new-swarm", "wan-mtu"];
+
+describe.each(runsAll() ? LABS : USUAL)("the script for %s", (name) => {
   const start = starter(storedLab(name));
   // Each interruption starts the script again, so CI interrupts most scripts only once.
   const callsPerInterruption = sampleSize(name === "private-manager" ? 12 : Number.POSITIVE_INFINITY, 1);

@@ -2,10 +2,12 @@
 
 import { describe, expect, test } from "vitest";
 import { createLab } from "../../../src/library/create-lab.ts";
+import { CHECK } from "../../../src/questions/check.ts";
 import { printAssessment } from "../../../src/questions/plan/text.ts";
+import { answer } from "../../../src/questions/question.ts";
 import { presetAsRules } from "../../transform/rewrites.ts";
 import { block } from "../repair/labs.ts";
-import { checkSource, withPlan } from "./judge.ts";
+import { checkSource, subjectOfSource, withPlan } from "./judge.ts";
 import { judgeSlip, slipLab } from "./slips.ts";
 
 /** n1 is public, and n2 is behind gw. The commands of `lines` start at line 11. */
@@ -32,14 +34,14 @@ const forward = (protocol: string, port: number, to = "10.2.0.12") =>
 const GOSSIP = [forward("tcp", 7946), forward("udp", 7946)];
 
 function checked(source: string) {
-  const answer = checkSource(source);
+  const found = checkSource(source);
   let text = "";
   const out = (part: string) => void (text += part);
-  printAssessment(answer as never, false, { out, red: String, green: String } as never);
-  const plan = answer.plan!;
+  printAssessment(found as never, false, { out, red: String, green: String } as never);
+  const plan = found.plan!;
   return {
     plan,
-    reasons: answer.reasons!,
+    reasons: found.reasons!,
     text: text.replace(/\s+/g, " "),
     repaired: () => createLab({ source: withPlan(source, plan.commands) }),
   };
@@ -181,7 +183,9 @@ ${block([
   });
 
   test("has a cause if a node listens at another address than it advertises", () => {
-    expect(checked(oneSite("forward: true", [], "--listen-addr 10.9.0.12")).text).toMatch(/^Why 1\. .* n2/);
+    // The search for a plan would try every design in vain.
+    const { live, results } = subjectOfSource(oneSite("forward: true", [], "--listen-addr 10.9.0.12"));
+    expect(answer(CHECK, { live, results }, {}).reasons![0].message).toContain("n2");
   });
 });
 
