@@ -27,6 +27,8 @@ export const NO_CACHE: CodecCache = Object.freeze({
 
 /** A cache with one fixed-size table per function, allocated on first use. */
 export class MemoryCodecCache implements CodecCache {
+  /** A snapshot need not undo a result, because it holds at any time. */
+  static readonly unsaved = ["tables"];
   private readonly tables = new Map<Cacheable<unknown>, ByteMemo<unknown>>();
 
   get<T>(fn: Cacheable<T>, bytes: Uint8Array): T {

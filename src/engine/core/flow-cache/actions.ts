@@ -178,6 +178,21 @@ interface PathLimit {
 
 /** Everything that a replay does, apart from the per-flow values in the flow table. */
 export class FlowActions {
+  /** Only a recording changes these, and none runs between a snapshot and its restoration. */
+  static readonly unsaved = [
+    "effects",
+    "perFlowEffects",
+    "owners",
+    "hops",
+    "trackers",
+    "limits",
+    "taps",
+    "shape",
+    "state",
+    "effectsBeforeWait",
+    "tapsBeforeWait",
+    "latestNotes",
+  ];
   /** Effects on objects that all flows of the path share: devices, rules and tables. */
   effects = new EffectList();
   /** Effects on the flow's own connections. Each target is an index into {@link owners}. */
