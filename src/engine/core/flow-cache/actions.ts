@@ -178,7 +178,7 @@ interface PathLimit {
 
 /** Everything that a replay does, apart from the per-flow values in the flow table. */
 export class FlowActions {
-  /** Only a recording changes these, and none runs between a snapshot and its restoration. */
+  /** These never change in a stored copy, and a recorder clears its own before each use. */
   static readonly unsaved = [
     "effects",
     "perFlowEffects",

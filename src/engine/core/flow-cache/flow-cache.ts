@@ -91,8 +91,8 @@ function keylessReason({ view, data, tail }: Skb): string {
 }
 
 export class FlowCache implements RecordingSink {
-  /** The cache is off between a snapshot and its restoration, so nothing is recorded or looked up. */
-  static readonly unsaved = ["recorders", "shared"];
+  /** Between two events, a recorder holds only the remains of its last packet. */
+  static readonly unsaved = ["recorders"];
   /** If false, every packet takes the slow path. */
   enabled = true;
   /** Packets left before the cache starts. In a short run, lookups and recordings would not pay off. */

@@ -18,6 +18,7 @@ const MAX_SIZE = 4096;
 const WARMUP_RECORDINGS = 24;
 
 export class SharedPaths {
+  static readonly unsaved = ["recorders"];
   /** The number of packets replayed so far. */
   replayed = 0;
   /** The cost of a recording, in packets. With 0, every packet without a path is recorded. */
