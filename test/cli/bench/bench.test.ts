@@ -1,6 +1,6 @@
 /** The command from its flags to its exit status. Its path stays in one machine, so no transfer runs. */
 import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, sep } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { type BenchFlags, benchLabFile } from "../../../src/cli/bench/bench.ts";
 import { documentOf } from "../../../src/cli/bench/files.ts";
@@ -39,7 +39,13 @@ async function bench(flags: Partial<BenchFlags> = {}) {
     { from: "a", to: "10.1.0.2:80", flows: 2, jobs: 1, captureCost: false, ...flags },
     terminal,
   );
-  return { status, text: parts.join("").replaceAll(`${DIRECTORY}/`, "").replace(/\s+/g, " ") };
+  return {
+    status,
+    text: parts
+      .join("")
+      .replaceAll(DIRECTORY + sep, "")
+      .replace(/\s+/g, " "),
+  };
 }
 
 test("a single set-up has its endpoints, and a hint at the other figures", async () => {
