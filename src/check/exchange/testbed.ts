@@ -23,7 +23,13 @@ import { UdpSock } from "../../engine/socket/udp-sock.ts";
 import { Cpu } from "../../host/cpu.ts";
 import { devicesOf } from "../../inspect/causes/wireguard.ts";
 import { isKind, type Step, trialCommandsOf } from "../../inspect/fix/remedy.ts";
-import { detachObservers, namespacesOf, override, snapshotOf } from "../../inspect/sandbox/sandbox.ts";
+import {
+  cachedPathsOf,
+  detachObservers,
+  namespacesOf,
+  override,
+  snapshotOf,
+} from "../../inspect/sandbox/sandbox.ts";
 import type { Snapshot } from "../../inspect/sandbox/snapshot.ts";
 import { withSubstituteKeys } from "../../lab/import/invented-values.ts";
 import { type IpsecEnd, ipsecEndsOf } from "../../lab/ipsec-tunnel.ts";
@@ -199,7 +205,7 @@ export class Testbed {
   private snapshot(): Snapshot {
     const { lab } = this;
     const meetings = lab.notes.omissions(-1).flatMap((one) => one.meetings ?? []);
-    return snapshotOf(lab, [lab.machines], [lab.notes, ...meetings]);
+    return snapshotOf(lab, [lab.machines], [lab.notes, ...meetings, ...cachedPathsOf(lab)]);
   }
 
   private pause(): void {

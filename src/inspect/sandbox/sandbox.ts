@@ -52,6 +52,10 @@ export function snapshotOf(
   );
 }
 
+/** Returns what a snapshot can omit if {@link detachObservers} follows it, because the flow cache then stays off. */
+export const cachedPathsOf = (lab: Lab): object[] =>
+  [...lab.kernels.values()].map(({ flowCache }) => flowCache.shared);
+
 /** The snapshots that sandboxes share, while `withSharedSnapshots` runs. */
 let shared: Map<Lab, Snapshot> | null = null;
 
@@ -68,7 +72,7 @@ export function withSharedSnapshots<T>(work: () => T): T {
 
 /** Runs `work` in the sandbox. It must intercept all deliveries to sockets before it calls {@link settle}. */
 export function inSandbox<T>(lab: Lab, work: () => T): T {
-  const snapshot = shared?.get(lab) ?? snapshotOf(lab);
+  const snapshot = shared?.get(lab) ?? snapshotOf(lab, [], cachedPathsOf(lab));
   shared?.set(lab, snapshot);
   const outer = shared;
   // An inner sandbox must return to the changes of this one.
