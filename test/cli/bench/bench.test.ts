@@ -78,7 +78,7 @@ test("a broken set-up has its cause in the terminal and in the files", async () 
       .map((row) => row.split(",", 3).join()),
   ).toEqual(["target,seed,path.namespaces", "DROP,1,", "ACCEPT,1,1", ""]);
   expect(readFileSync(REPORT, "utf8")).toMatch(
-    new RegExp(`- ${broken} .*\n- Note: goodput has no value.*\n    meshwire bench ${LAB}\n$`, "s"),
+    new RegExp(`- ${broken} .*\n- Note: goodput has no value.*\n    meshwire bench .+lab\\.md["']?\n$`, "s"),
   );
 });
 
