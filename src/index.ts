@@ -1,6 +1,5 @@
 /** `meshwire`: labs with Docker Swarm and a shell on each machine, and the packet API of `meshwire/engine`. */
 
-export type { Dependency } from "./check/exchange/types.ts";
 export * from "./engine/index.ts";
 export type * from "./inspect/reach/types.ts";
 export type { Cause, CauseCode, FixCommand } from "./inspect/types.ts";
@@ -27,8 +26,9 @@ export type {
 export type { ExplainOptions, ExplainProgress, Explanation, Fix } from "./questions/explain/types.ts";
 export type * from "./questions/load/types.ts";
 export type * from "./questions/path/types.ts";
-export type { ClusterCheck, ClusterOptions, Mesh, Plan, PlanItem, Reason } from "./questions/plan/types.ts";
 export { bisect, changedVerdicts, shrink, sweep, sweepCsv, sweepJunit } from "./questions/sweep/library.ts";
 export type { SweepResult, SweepRun, Verdict } from "./questions/sweep/result.ts";
 export type * from "./questions/sweep/types.ts";
+export type { ClusterCheck, ClusterOptions, Mesh, Plan, PlanItem, Reason } from "./repair/plan/types.ts";
+export type { Dependency } from "./search/exchange/types.ts";
 export { ScenarioError } from "./util/errors.ts";

@@ -24,8 +24,8 @@ import type { BenchOptions, BenchResult } from "../questions/bench/types.ts";
 import type { ExplainOptions, ExplainProgress, Explanation } from "../questions/explain/types.ts";
 import type { LoadOptions, LoadResult } from "../questions/load/types.ts";
 import type { PathCheck, PathOptions } from "../questions/path/types.ts";
-import type { ClusterCheck, ClusterOptions } from "../questions/plan/types.ts";
 import type { Subject } from "../questions/question.ts";
+import type { ClusterCheck, ClusterOptions } from "../repair/plan/types.ts";
 import {
   aBoolean,
   anInteger,

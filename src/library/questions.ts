@@ -18,10 +18,10 @@ import { LOAD } from "../questions/load/question.ts";
 import { checkOptions, flagOf, type Given, type OptionTable } from "../questions/options.ts";
 import { PATH_CHECK } from "../questions/path/check-path.ts";
 import type { PathCheck } from "../questions/path/types.ts";
-import type { ClusterCheck } from "../questions/plan/types.ts";
 import { type Answer, answer, type Question, type Subject } from "../questions/question.ts";
 import { type Comparison, DIFF, REACH } from "../questions/reach.ts";
 import { subjectOf as freshSubject, holdUpkeep, settle } from "../questions/start.ts";
+import type { ClusterCheck } from "../repair/plan/types.ts";
 import {
   aFunction,
   anObject,

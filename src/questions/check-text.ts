@@ -2,9 +2,9 @@
 
 import type { DutyResult } from "../check/duties/duty-list.ts";
 import type { Finding } from "../check/duties/finding.ts";
-import type { Dependency } from "../check/exchange/types.ts";
 import { certaintyOf } from "../inspect/failure/failure.ts";
 import { causeKey, evidenceText, withJoinedCauses } from "../inspect/failure/mismatch.ts";
+import type { Dependency } from "../search/exchange/types.ts";
 import { groupBy } from "../util/group-by.ts";
 import { wrap } from "../util/wrap.ts";
 import { printCause, printRemedy } from "./cause-text.ts";

@@ -13,20 +13,20 @@ import type { LabSpec } from "../lab/lab.ts";
 import { isHarmlessFailure } from "../lab/live/failed-step.ts";
 import { programsOf } from "../lab/live/terminal.ts";
 import type { Assumption } from "../lab/verdict.ts";
+import { type Assessed, assess } from "../repair/plan/assess.ts";
+import { withNextStep } from "../repair/plan/next-step.ts";
+import { suspectedReasons } from "../repair/plan/reasons.ts";
+import { surveyCluster } from "../repair/plan/survey.ts";
+import type { Assessment } from "../repair/plan/types.ts";
+import { withTriedFixes } from "../repair/tried-fixes.ts";
 import { assumedPorts, assumedPortsText } from "./assumed-ports.ts";
 import { printProblems, printWarnings } from "./check-text.ts";
 import { PUBLIC_ADDRESS } from "./dump-request.ts";
 import { failUsage } from "./ends.ts";
 import { aChoice, aSwitch, aText, type Given, type Option, type Values } from "./options.ts";
 import { PATH_CHECK, type PathResult } from "./path/check-path.ts";
-import { type Assessed, assess } from "./plan/assess.ts";
-import { withNextStep } from "./plan/next-step.ts";
-import { suspectedReasons } from "./plan/reasons.ts";
-import { surveyCluster } from "./plan/survey.ts";
 import { printAssessment, printMesh } from "./plan/text.ts";
-import type { Assessment } from "./plan/types.ts";
 import { type Answer, type Caller, findingsOf, judged, type Question, type Subject } from "./question.ts";
-import { withTriedFixes } from "./repair/tried-fixes.ts";
 
 const OPTIONS = {
   ...PATH_CHECK.options,

@@ -1,7 +1,5 @@
 /** `reach` and `diff`: what happens to every new connection from one client, and what a change does to that. */
 
-import { canStartCold } from "../check/exchange/cold-trial.ts";
-import { coldStartOfRequest, type Wanted } from "../check/search/request.ts";
 import { formatIp, parseIp } from "../engine/wire/ip-address.ts";
 import { ipNumber, ipOfNumber } from "../engine/wire/ip-number.ts";
 import type { Fault } from "../inspect/failure/failure.ts";
@@ -18,8 +16,10 @@ import { addressesIn } from "../lab/network/underlay.ts";
 import { has, intersect, pairsOf } from "../lab/rules/ranges.ts";
 import { senderOf } from "../lab/sender.ts";
 import { judge } from "../lab/verdict.ts";
+import { coldVerdict } from "../repair/trial/cold-start.ts";
+import { canStartCold } from "../search/exchange/cold-trial.ts";
+import { coldStartOfRequest, type Wanted } from "../search/request.ts";
 import { aFunction, type Check } from "../util/arguments.ts";
-import { coldVerdict } from "./cold-start.ts";
 import { PUBLIC_ADDRESS } from "./dump-request.ts";
 import { clientOf, type Destination, FROM, failUsage, lookUp, parseDestination, resolve } from "./ends.ts";
 import { aChoice, aList, aSwitch, aText, type Option, type Values } from "./options.ts";

@@ -9,7 +9,7 @@ import type { CommandResult } from "../lab/file/command-result.ts";
 import { fillWildcards } from "../lab/file/expectation.ts";
 import type { LabFileRun } from "../lab/file/run.ts";
 import { MAX_REPLAYED, replayFaults } from "../questions/explain/replay.ts";
-import { endedCommand } from "../questions/repair/ended-command.ts";
+import { endedCommand } from "../repair/trial/ended-command.ts";
 import type { ReportCause } from "./model.ts";
 
 /** Returns the known causes among `faults`, each with its first remedy. */

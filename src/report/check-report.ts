@@ -6,7 +6,6 @@ import type { Lab } from "../lab/lab.ts";
 import { boundedCapture } from "../lab/live/bounded-capture.ts";
 import { formatDoubts } from "../lab/verdict.ts";
 import type { Checked } from "../questions/check.ts";
-import { FOR_READING, needsScript, omitsGuards, plainItems } from "../questions/plan/plain.ts";
 import {
   BREAKS,
   disruptionText,
@@ -16,7 +15,8 @@ import {
   optionalText,
   tableOf,
 } from "../questions/plan/table.ts";
-import type { Assessment, Mesh, Plan } from "../questions/plan/types.ts";
+import { FOR_READING, needsScript, omitsGuards, plainItems } from "../repair/plan/plain.ts";
+import type { Assessment, Mesh, Plan } from "../repair/plan/types.ts";
 import { reportCapture } from "./capture.ts";
 import { type Mark, REPORT_VERSION, type Report, type ReportCheck } from "./model.ts";
 import { MapBuilder } from "./network-map.ts";

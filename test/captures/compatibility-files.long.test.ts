@@ -12,8 +12,8 @@ import * as main from "../../src/index.ts";
 import { iptables, step } from "../../src/inspect/fix/remedy.ts";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import * as pcap from "../../src/pcap.ts";
-import { Journal } from "../../src/questions/plan/journal.ts";
-import { Trial } from "../../src/questions/repair/trial.ts";
+import { Journal } from "../../src/repair/shell/journal.ts";
+import { Trial } from "../../src/repair/trial/trial.ts";
 
 const { createLab } = main;
 const { readCapture } = pcap;

@@ -7,7 +7,7 @@ import { headlineOf } from "../../src/questions/plan/table.ts";
 import { answer } from "../../src/questions/question.ts";
 import { subjectOf } from "../../src/questions/start.ts";
 import { COLLECT } from "../lab/import/round-trip/collect.ts";
-import { PRIVATE, routedSwarm } from "../questions/repair/labs.ts";
+import { PRIVATE, routedSwarm } from "../repair/labs.ts";
 
 test("a pass on dumps names the router that has none", () => {
   const lab = createLab({ source: routedSwarm(PRIVATE, []) });

@@ -1,6 +1,5 @@
 /** Small labs for the tables of the checks, and short forms of their results. */
 import type { Finding } from "../../src/check/duties/finding.ts";
-import { inTestbed, Testbed } from "../../src/check/exchange/testbed.ts";
 import type { NetNs } from "../../src/engine/core/net-ns.ts";
 import { parseIp } from "../../src/engine/wire/ip-address.ts";
 import type { Fault } from "../../src/inspect/failure/failure.ts";
@@ -16,6 +15,7 @@ import type { Orchestrator } from "../../src/lab/orchestrator.ts";
 import { Orchestrators } from "../../src/lab/orchestrator-set.ts";
 import { ORCHESTRATORS } from "../../src/lab/registry.ts";
 import { UNRECORDED } from "../../src/questions/start.ts";
+import { inTestbed, Testbed } from "../../src/search/exchange/testbed.ts";
 
 /** A client and a server, with two routers between them. Both hosts use r1. */
 export const ROUTED = `

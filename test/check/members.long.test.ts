@@ -8,8 +8,8 @@ import { checkLab } from "../../src/check/verdict/check-lab.ts";
 import { checkExposure } from "../../src/check/verdict/exposure.ts";
 import { reach } from "../../src/inspect/reach/reach.ts";
 import { addOutside, loadDumps } from "../../src/lab/file/dumps.ts";
-import { rootFindings } from "../../src/questions/plan/reasons.ts";
-import { Trial } from "../../src/questions/repair/trial.ts";
+import { rootFindings } from "../../src/repair/plan/reasons.ts";
+import { Trial } from "../../src/repair/trial/trial.ts";
 import { startCluster } from "../support/cluster.ts";
 import { dumpsOf, findingText, ROUTED, startDumps, startLab } from "./labs.ts";
 

@@ -7,8 +7,8 @@ import { checkLab } from "../../src/check/verdict/check-lab.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 import { CHECK } from "../../src/questions/check.ts";
 import { answer } from "../../src/questions/question.ts";
-import { Trial } from "../../src/questions/repair/trial.ts";
-import { subjectOfSource } from "../questions/plan/judge.ts";
+import { Trial } from "../../src/repair/trial/trial.ts";
+import { subjectOfSource } from "../repair/plan/judge.ts";
 import { dumpsOf, kubeNodes, load, startDumps, startLab, type } from "./labs.ts";
 
 const SWARM = `

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { CHECK } from "../../src/questions/check.ts";
 import { answer, type Subject } from "../../src/questions/question.ts";
 import { EXPLAINED, explainProblem, PROBLEMS } from "../questions/explain/problems.ts";
-import { subjectOfSource } from "../questions/plan/judge.ts";
+import { subjectOfSource } from "../repair/plan/judge.ts";
 import { oneOfEach } from "../support/sample.ts";
 
 const DIRECTORY = new URL("../../captures/problems/", import.meta.url);

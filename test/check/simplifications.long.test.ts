@@ -1,12 +1,12 @@
 /** A verdict is about the given network, whatever the names and order of its machines, and whatever else it has. */
 
 import { expect, test } from "vitest";
-import { shortened } from "../../src/check/exchange/shortened.ts";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { createLab } from "../../src/library/create-lab.ts";
-import { rootFindings } from "../../src/questions/plan/reasons.ts";
-import { Trial } from "../../src/questions/repair/trial.ts";
+import { rootFindings } from "../../src/repair/plan/reasons.ts";
+import { Trial } from "../../src/repair/trial/trial.ts";
+import { shortened } from "../../src/search/exchange/shortened.ts";
 import type { Doubt } from "../../src/util/doubt.ts";
 import { distinct } from "../../src/util/group-by.ts";
 import { Prng } from "../../src/util/prng.ts";

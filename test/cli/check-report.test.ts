@@ -1,8 +1,8 @@
 /** Tests how the page of `check --report` words a verified plan. */
 import { expect, test } from "vitest";
 import type { Checked } from "../../src/questions/check.ts";
-import { FOR_READING } from "../../src/questions/plan/plain.ts";
-import type { Mesh, Plan, PlanItem } from "../../src/questions/plan/types.ts";
+import { FOR_READING } from "../../src/repair/plan/plain.ts";
+import type { Mesh, Plan, PlanItem } from "../../src/repair/plan/types.ts";
 import { reportCheck } from "../../src/report/check-report.ts";
 
 const MESH: Mesh = {

@@ -9,7 +9,7 @@ import { type SitesOptions, sitesLab } from "../../src/generate/sites/lab-text.t
 import { evidenceText } from "../../src/inspect/failure/mismatch.ts";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
-import { freshStartCommand } from "../../src/questions/plan/fresh-start.ts";
+import { freshStartCommand } from "../../src/repair/plan/fresh-start.ts";
 import { meshwire } from "../cli/in-process.ts";
 import { tempDirectory } from "../cli/program.ts";
 import { sampled } from "../support/sample.ts";

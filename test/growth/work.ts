@@ -1,10 +1,11 @@
 /** Counts the work of a question. A snapshot would restore the engine's own counters, so this counts calls. */
-import { Testbed } from "../../src/check/exchange/testbed.ts";
+
 import { SkbPool } from "../../src/engine/core/skb-pool.ts";
 import { SysctlTable } from "../../src/engine/core/sysctl.ts";
 import { Sim } from "../../src/engine/sim/sim.ts";
 import { Prober } from "../../src/inspect/reach/prober.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
+import { Testbed } from "../../src/search/exchange/testbed.ts";
 
 type Method = readonly [type: { prototype: object }, name: string];
 

@@ -1,6 +1,5 @@
 /** Tests the keywords, spellings and typed values of clauses. */
 import { expect, test } from "vitest";
-import { everyRule } from "../../src/check/search/rules.ts";
 import { type Clause, isAssigned, isMatchRole, prefixOfSpan, type Role } from "../../src/lab/rules/clause.ts";
 import { exempts, hasUnread, lists, maySelectClients, onlyValue } from "../../src/lab/rules/conditions.ts";
 import { routeOf } from "../../src/lab/rules/host-facts.ts";
@@ -8,6 +7,7 @@ import { nftablesClauses } from "../../src/lab/rules/nftables-clauses.ts";
 import { operandsOfRule } from "../../src/lab/rules/operands.ts";
 import { conditionsOf } from "../../src/lab/rules/tuple-conditions.ts";
 import { DESTINATION_NAT, dropsByChance, isSourceNat, type RuleView } from "../../src/lab/rules/view.ts";
+import { everyRule } from "../../src/search/listers/rules.ts";
 import { hostOf, startLab, type } from "../check/labs.ts";
 
 const live = startLab(

@@ -1,8 +1,8 @@
 /** Each spelling of a condition gets the same typed clause. */
 
 import { expect, test } from "vitest";
-import { everyRule } from "../../src/check/search/rules.ts";
 import { hasUnread, mayMatch } from "../../src/lab/rules/conditions.ts";
+import { everyRule } from "../../src/search/listers/rules.ts";
 import { changed, hostOf, ip, paused, ROUTED, startLab } from "../check/labs.ts";
 
 const { lab } = paused(

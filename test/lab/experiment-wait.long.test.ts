@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { SEC } from "../../src/engine/sim/sim.ts";
 import { experimentWait, WaitBudget } from "../../src/lab/experiment-wait.ts";
-import { Trial } from "../../src/questions/repair/trial.ts";
+import { Trial } from "../../src/repair/trial/trial.ts";
 import { load } from "../check/labs.ts";
 
 function busyLab(job: string) {

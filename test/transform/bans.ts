@@ -5,7 +5,7 @@ import { createLab } from "../../src/library/create-lab.ts";
 import { PATH_CHECK } from "../../src/questions/path/check-path.ts";
 import { answer } from "../../src/questions/question.ts";
 import { NETWORK } from "../questions/explain/routed-script.ts";
-import { subjectOfSource } from "../questions/plan/judge.ts";
+import { subjectOfSource } from "../repair/plan/judge.ts";
 
 const [FORWARD, PREROUTING] = ["iptables -A FORWARD", "-A PREROUTING"];
 const nft = (objects: string, rule: string, hook = "forward"): string =>

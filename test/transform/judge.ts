@@ -5,7 +5,7 @@ import { loadLabFile } from "../../src/lab/file/load.ts";
 import { createLab, type LabHandle } from "../../src/library/create-lab.ts";
 import { withSurroundings } from "../../src/questions/dump-request.ts";
 import { explainRequest } from "../../src/questions/explain/explain.ts";
-import { Trial } from "../../src/questions/repair/trial.ts";
+import { Trial } from "../../src/repair/trial/trial.ts";
 import { ScenarioError } from "../../src/util/errors.ts";
 import { Prng } from "../../src/util/prng.ts";
 import { check } from "../check/faults/judge.ts";

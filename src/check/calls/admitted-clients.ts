@@ -18,7 +18,7 @@ import {
   subtract,
 } from "../../lab/rules/ranges.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
-import { type Exchange, inKernel } from "../exchange/exchange.ts";
+import { type Exchange, inKernel } from "../../search/exchange/exchange.ts";
 import type { Call } from "./calls.ts";
 
 /** The sender only stands in for those clients, so their replies need not return to it. */

@@ -29,15 +29,15 @@ import {
   segmentOf,
   underlayOf,
 } from "../../lab/network/underlay.ts";
+import { type Exchange, inKernel, listen } from "../../search/exchange/exchange.ts";
+import { type Exit, INTERNET_ADDRESSES, Internet } from "../../search/exchange/internet.ts";
+import type { Loss } from "../../search/exchange/loss.ts";
+import { shortened } from "../../search/exchange/shortened.ts";
 import type { Doubt } from "../../util/doubt.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Duty } from "../duties/duty-list.ts";
 import type { CheckResult } from "../duties/finding.ts";
 import { isLarge } from "../duties/focus.ts";
-import { type Exchange, inKernel, listen } from "../exchange/exchange.ts";
-import { type Exit, INTERNET_ADDRESSES, Internet } from "../exchange/internet.ts";
-import type { Loss } from "../exchange/loss.ts";
-import { shortened } from "../exchange/shortened.ts";
 import { listenersFor } from "../invariants/servers.ts";
 import { REMOTE6 } from "../invariants/tunnel-leaks.ts";
 

@@ -1,9 +1,9 @@
 /** Chooses the calls that a cluster repeats from a cold start, and their turns. */
 
 import type { Lab } from "../../lab/lab.ts";
+import type { ColdExchange } from "../../search/exchange/cold-trial.ts";
 import { distinct, indexBy } from "../../util/group-by.ts";
 import { isLarge } from "../duties/focus.ts";
-import type { ColdExchange } from "../exchange/cold-trial.ts";
 import type { Call } from "./calls.ts";
 
 /** The node whose packets start the part of a call that is between nodes. */

@@ -20,10 +20,10 @@ import { addressesIn } from "../../lab/network/underlay.ts";
 import { DISCARD_PORT } from "../../lab/network/wire-packet.ts";
 import type { Orchestrator } from "../../lab/orchestrator.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
+import { type Loss, lossText } from "../../search/exchange/loss.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import { combine, type Evidence, merged } from "../duties/duties.ts";
 import type { CheckResult, Finding } from "../duties/finding.ts";
-import { type Loss, lossText } from "../exchange/loss.ts";
 import { listenersFor } from "../invariants/servers.ts";
 import type { Applications, RunningContainer } from "./applications.ts";
 import {

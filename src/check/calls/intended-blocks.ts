@@ -26,12 +26,12 @@ import {
 import { conditionsOn, hasUnread, lists, tests } from "../../lab/rules/conditions.ts";
 import { has } from "../../lab/rules/ranges.ts";
 import { dropsByChance, type RuleView } from "../../lab/rules/view.ts";
+import type { Exit } from "../../search/exchange/internet.ts";
+import { type Loss, lossText } from "../../search/exchange/loss.ts";
+import type { Edit } from "../../search/listers/edit.ts";
+import { isDefaultDeny } from "../../search/listers/rules.ts";
 import { placeText } from "../../util/place-text.ts";
-import type { Exit } from "../exchange/internet.ts";
-import { type Loss, lossText } from "../exchange/loss.ts";
 import { listensOn } from "../invariants/servers.ts";
-import type { Edit } from "../search/edit.ts";
-import { isDefaultDeny } from "../search/rules.ts";
 import { type Call, type Exemption, portText } from "./calls.ts";
 
 /** The facts about a call that a firewall has stopped. */

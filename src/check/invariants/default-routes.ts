@@ -30,10 +30,10 @@ import {
   subnetText,
 } from "../../lab/network/underlay.ts";
 import { DISCARD_PORT } from "../../lab/network/wire-packet.ts";
+import { INTERNET_ADDRESSES } from "../../search/exchange/internet.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Evidence } from "../duties/duties.ts";
 import type { Finding } from "../duties/finding.ts";
-import { INTERNET_ADDRESSES } from "../exchange/internet.ts";
 
 /** A next hop of a node toward an address outside. A multipath route has several. */
 interface NextHop {

@@ -19,11 +19,11 @@ import { policyRuleSpec, routeSpec } from "../../inspect/fix/route-edits.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { attachmentsIn, isTunnelDevice, subnetText } from "../../lab/network/underlay.ts";
+import { everyRule } from "../../search/listers/rules.ts";
+import { isSetting } from "../../search/listers/settings.ts";
 import { elementText } from "../../userland/net/ipset/elements.ts";
 import { setElementText } from "../../userland/net/nft/list-set.ts";
 import { tcpSockets, udpSockets } from "../../userland/net/socket-table.ts";
-import { everyRule } from "../search/rules.ts";
-import { isSetting } from "../search/settings.ts";
 
 /** Returns what rules depend on besides their own text: the hooks and policies of chains, sets, and named objects. */
 export function filterStateOf(ns: NetNs): string[] {

@@ -28,6 +28,8 @@ import {
 import { SPARE_PORT } from "../../lab/network/wire-packet.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { skipped } from "../../lab/verdict.ts";
+import { listen } from "../../search/exchange/exchange.ts";
+import type { Loss } from "../../search/exchange/loss.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import {
@@ -40,8 +42,6 @@ import {
 } from "../calls/calls.ts";
 import { singledOutIn, withOwnRules } from "../calls/singled-out.ts";
 import { isLarge } from "../duties/focus.ts";
-import { listen } from "../exchange/exchange.ts";
-import type { Loss } from "../exchange/loss.ts";
 import { entrancesFor, sourceRangesOf, spareSourceIn } from "./external.ts";
 import { POLICY_DOUBT, POLICY_WARNING, probePodOf } from "./pod-network.ts";
 

@@ -17,7 +17,7 @@ import type { IpAddr } from "../../engine/wire/ip-address.ts";
 import { IP_HLEN, IPPROTO_ICMP } from "../../engine/wire/ipv4.ts";
 import type { Observation } from "../../lab/import/probes.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { inKernel } from "../exchange/exchange.ts";
+import { inKernel } from "../../search/exchange/exchange.ts";
 
 export interface Probe extends Pick<Observation, "protocol" | "address" | "port" | "bytes"> {
   readonly from: NetNs;

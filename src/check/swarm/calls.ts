@@ -10,6 +10,9 @@ import type { Lab } from "../../lab/lab.ts";
 import { DISCARD_PORT } from "../../lab/network/wire-packet.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { CONVENTIONS } from "../../lab/swarm/conventions.ts";
+import { listen } from "../../search/exchange/exchange.ts";
+import type { Loss } from "../../search/exchange/loss.ts";
+import { shortened } from "../../search/exchange/shortened.ts";
 import { GOSSIP_PORT } from "../../swarm/gossip/packets.ts";
 import { MANAGER_PORT } from "../../swarm/manager/manager-port.ts";
 import type { Doubt } from "../../util/doubt.ts";
@@ -26,9 +29,6 @@ import {
 import { singledOutIn, withOwnRules } from "../calls/singled-out.ts";
 import type { Finding } from "../duties/finding.ts";
 import { type Focus, involves } from "../duties/focus.ts";
-import { listen } from "../exchange/exchange.ts";
-import type { Loss } from "../exchange/loss.ts";
-import { shortened } from "../exchange/shortened.ts";
 
 /** Up to this many pairs of a container and a port, each container calls each port. Beyond, a node's containers take turns. */
 const MAX_PAIRS = 150;

@@ -11,9 +11,9 @@ import { conditionsOn, lists, mayMatch, tests } from "../../lab/rules/conditions
 import { positionText, type RuleView, rulesOf } from "../../lab/rules/view.ts";
 import { CONVENTIONS } from "../../lab/swarm/conventions.ts";
 import { skipped } from "../../lab/verdict.ts";
+import { isDrop } from "../../search/listers/rules.ts";
 import { GW_BRIDGE } from "../../swarm/network/ingress.ts";
 import type { CheckResult } from "../duties/finding.ts";
-import { isDrop } from "../search/rules.ts";
 
 interface Selection {
   readonly node: string;

@@ -12,6 +12,8 @@ import { WaitBudget } from "../../lab/experiment-wait.ts";
 import { DumpEvidence } from "../../lab/import/evidence.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Doubt, hasDoubt, type Judgement, judge, skipped } from "../../lab/verdict.ts";
+import { type ColdSuspicion, type Lister, tryCold, withControl } from "../../search/exchange/cold-trial.ts";
+import { lossDoubts } from "../../search/exchange/testbed.ts";
 import type { ClusterTraffic, Invariants } from "../calls/calls.ts";
 import { coldCalls } from "../calls/cold-calls.ts";
 import { projectEvidence, withDeclaredCalls } from "../calls/declared-calls.ts";
@@ -19,8 +21,6 @@ import { combine, dutiesOf, type Evidence, merged, scopeIf, verdictOf } from "..
 import type { Duty, DutyResult } from "../duties/duty-list.ts";
 import type { CheckResult, Finding } from "../duties/finding.ts";
 import type { Focus } from "../duties/focus.ts";
-import { type ColdSuspicion, type Lister, tryCold, withControl } from "../exchange/cold-trial.ts";
-import { lossDoubts } from "../exchange/testbed.ts";
 import { checkConntrackRoom } from "../invariants/conntrack-room.ts";
 import { gatewayMtuWarnings } from "../invariants/gateway-mtu.ts";
 import { linksWithoutVxlan, withKernelFeatures } from "../invariants/kernel-features.ts";

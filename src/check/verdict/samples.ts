@@ -1,12 +1,12 @@
 /** Chooses the calls of a cluster that `--captures` shows. */
 
 import { RANK } from "../../lab/samples.ts";
+import type { ProvenCause } from "../../search/cause.ts";
+import type { Loss } from "../../search/exchange/loss.ts";
+import { sampleExchange, sampleFailures } from "../../search/exchange/samples.ts";
+import type { Testbed } from "../../search/exchange/testbed.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Call } from "../calls/calls.ts";
-import type { Loss } from "../exchange/loss.ts";
-import { sampleExchange, sampleFailures } from "../exchange/samples.ts";
-import type { Testbed } from "../exchange/testbed.ts";
-import type { ProvenCause } from "../search/cause.ts";
 
 /** Takes one call of each duty that has no failure, between two machines if there is one. */
 export function sampleWorkingCalls(

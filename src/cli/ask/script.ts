@@ -3,9 +3,9 @@
 import { chmodSync, existsSync, statSync } from "node:fs";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
-import type { Assessed } from "../../questions/plan/assess.ts";
 import { scriptOf } from "../../questions/plan/script.ts";
 import { scriptText } from "../../questions/plan/script-text.ts";
+import type { Assessed } from "../../repair/plan/assess.ts";
 import { writeFile } from "../io/files.ts";
 
 const OWNER_EXECUTES = 0o100;

@@ -3,7 +3,6 @@
  * afterwards.
  */
 
-import { steadyLink, withLinks } from "../../check/exchange/conditions.ts";
 import { type Hook, type HookEntry, NF_INET_NUMHOOKS } from "../../engine/core/hooks.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
@@ -16,6 +15,7 @@ import { type DropCount, lossText, traceDelivery } from "../../questions/bench/d
 import { MAX_FLOWS, type Traffic } from "../../questions/bench/traffic.ts";
 import type { Endpoints } from "../../questions/ends.ts";
 import { failUsage, namespaceName } from "../../questions/ends.ts";
+import { steadyLink, withLinks } from "../../search/exchange/conditions.ts";
 import { SysError, UsageError } from "../../util/errors.ts";
 import { median } from "../../util/median.ts";
 import { type CacheUse, measureCacheUse } from "./cache-use.ts";

@@ -2,8 +2,8 @@
 
 import { restartHook } from "../../check/kubernetes/k3s-options.ts";
 import { untilPassed, WAIT_LIMIT_S } from "../../inspect/fix/shell-line.ts";
-import type { Port } from "../../questions/plan/flows.ts";
-import { VPN_DEVICE } from "../../questions/plan/wg-quick.ts";
+import type { Port } from "../../repair/design/flows.ts";
+import { VPN_DEVICE } from "../../repair/shell/wg-quick.ts";
 import { INTERNET_MTU } from "./kinds.ts";
 import { type Layout, outsideAddress, type SiteNode } from "./layout.ts";
 import { consoleBlock, fileCommand } from "./markdown.ts";

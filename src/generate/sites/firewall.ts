@@ -2,8 +2,8 @@
 
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { continuedLines } from "../../questions/cause-text.ts";
-import { type Port, portLabel } from "../../questions/plan/flows.ts";
-import { onlyFrom, onlyInside } from "../../questions/plan/host-rules.ts";
+import { type Port, portLabel } from "../../repair/design/flows.ts";
+import { onlyFrom, onlyInside } from "../../repair/design/host-rules.ts";
 import {
   afterTunnels,
   BOOT_NAME,
@@ -11,8 +11,8 @@ import {
   scriptPath,
   unitPath,
   unitSections,
-} from "../../questions/plan/lasting.ts";
-import { VPN_DEVICE } from "../../questions/plan/wg-quick.ts";
+} from "../../repair/shell/lasting.ts";
+import { VPN_DEVICE } from "../../repair/shell/wg-quick.ts";
 import type { ClusterKind, Design } from "./clusters.ts";
 import { hasDynamicAddress } from "./kinds.ts";
 import { outsideAddress, type Site, type SiteNode } from "./layout.ts";

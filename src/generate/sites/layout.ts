@@ -1,6 +1,6 @@
 /** Parses the values of `meshwire new --site`, and gives the sites and their nodes names and addresses. */
 
-import { MAX_SITE_NODES, MAX_SITES, siteLetter } from "../../questions/plan/fresh-start.ts";
+import { MAX_SITE_NODES, MAX_SITES, siteLetter } from "../../repair/plan/fresh-start.ts";
 import { UsageError } from "../../util/errors.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import { GATEWAYS, type Gateway } from "./kinds.ts";

@@ -15,7 +15,7 @@ import {
   VPN_DEVICE,
   type Vpn,
   vpnFiles,
-} from "../../questions/plan/wg-quick.ts";
+} from "../../repair/shell/wg-quick.ts";
 import { hasDynamicAddress, INTERNET_MTU } from "./kinds.ts";
 import { type Layout, outsideAddress, type SiteNode } from "./layout.ts";
 import { consoleBlock, fileCommand, paragraph, section } from "./markdown.ts";

@@ -1,13 +1,13 @@
 /** Formats suggested commands, and the advice for a lab in which none can work. */
 
 import { isLarge } from "../../check/duties/focus.ts";
-import { PRIVATE_PORTS } from "../../check/search/corrections/correction.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { targetText } from "../../questions/ends.ts";
 import { nearestSegments } from "../../questions/load/sites.ts";
+import { PRIVATE_PORTS } from "../../search/corrections/correction.ts";
 import { lineContinuation, userWord } from "../../util/user-shell.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { hasServer, likelyClients, type OwnRequest, ownRequests, serversIn } from "./candidates.ts";

@@ -1,6 +1,5 @@
 /** Traces a connection to each backend, and counts what its packets pass. The figures are exact. */
 
-import { steadyLink, withLinks } from "../../check/exchange/conditions.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import { type Segment, wireBytes } from "../../engine/drivers/segment.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
@@ -17,6 +16,7 @@ import { ipHeaderLen, ipTotLen } from "../../engine/wire/inet.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import { tcpDoff } from "../../engine/wire/tcp.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { steadyLink, withLinks } from "../../search/exchange/conditions.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { sum } from "../../util/sum.ts";
 import { devicesOf, type Link, linksAt, linksOf } from "../conditions/links.ts";

@@ -1,8 +1,6 @@
 /** Runs the request of `explain` in a trial, and diagnoses it. */
 
 import { otherBackends } from "../../check/calls/backends.ts";
-import { branchesIn, branchesText, onBranch } from "../../check/exchange/branches.ts";
-import { coldStartOfRequest } from "../../check/search/request.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { type Diagnosis, Observation } from "../../inspect/command/observation.ts";
 import { type Fault, isKnown } from "../../inspect/failure/failure.ts";
@@ -13,16 +11,18 @@ import type { Lab } from "../../lab/lab.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
 import { withVisits } from "../../lab/rules/visits.ts";
 import { RANK, sampled } from "../../lab/samples.ts";
+import { coldFaults } from "../../repair/trial/cold-start.ts";
+import { Trial } from "../../repair/trial/trial.ts";
+import { branchesIn, branchesText, onBranch } from "../../search/exchange/branches.ts";
+import { coldStartOfRequest } from "../../search/request.ts";
+import { suspectsOf } from "../../search/suspects/index.ts";
+import type { Suspect } from "../../search/suspects/visit.ts";
 import type { Doubt } from "../../util/doubt.ts";
 import { placeText } from "../../util/place-text.ts";
 import { RequestWatch } from "../account/request.ts";
 import type { RequestTime } from "../account/types.ts";
-import { coldFaults } from "../cold-start.ts";
-import { Trial } from "../repair/trial.ts";
 import { settle } from "../start.ts";
 import { wantedOfTrails } from "./dependencies.ts";
-import { suspectsOf } from "./suspects/index.ts";
-import type { Suspect } from "./suspects/visit.ts";
 import type { Request } from "./types.ts";
 
 /** The result of one run of the request. It works if there is no fault. */

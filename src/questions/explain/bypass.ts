@@ -8,7 +8,7 @@ import type { Trail } from "../../inspect/failure/trail.ts";
 import { changes } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { isNatGateway, isPrivate, isTunnelDevice, namespaceOf } from "../../lab/network/underlay.ts";
-import type { Move } from "../repair/goal.ts";
+import type { Move } from "../../repair/trial/goal.ts";
 
 /** Returns the kinds of tunnel that a packet entered, was routed to, or lacked the route to. */
 export function tunnelsOf(lab: Lab, journey: Journey | null): string[] {

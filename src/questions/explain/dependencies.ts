@@ -1,7 +1,5 @@
 /** Turns the connections of a command that works into exchanges. */
 
-import { listen } from "../../check/exchange/exchange.ts";
-import type { Wanted } from "../../check/search/request.ts";
 import { ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
@@ -9,6 +7,8 @@ import type { Lab } from "../../lab/lab.ts";
 import { addressesIn, namespaceOf } from "../../lab/network/underlay.ts";
 import { DISCARD_PORT } from "../../lab/network/wire-packet.ts";
 import { skipped } from "../../lab/verdict.ts";
+import { listen } from "../../search/exchange/exchange.ts";
+import type { Wanted } from "../../search/request.ts";
 import type { Doubt } from "../../util/doubt.ts";
 import { distinct } from "../../util/group-by.ts";
 

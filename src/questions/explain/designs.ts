@@ -4,14 +4,14 @@ import { focusOn } from "../../check/duties/focus.ts";
 import { type Fault, isSameCause } from "../../inspect/failure/failure.ts";
 import { wait } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { Designer } from "../../repair/design/designs.ts";
+import { positionsOf } from "../../repair/design/sites.ts";
+import { settledTrial } from "../../repair/gate/baseline.ts";
+import { designMoves, moveOf } from "../../repair/plan/items.ts";
+import { problemOf, surveyCluster } from "../../repair/plan/survey.ts";
+import type { Move, Outcome } from "../../repair/trial/goal.ts";
+import { RECOVERY_S } from "../../repair/trial/trial.ts";
 import { distinct } from "../../util/group-by.ts";
-import { Designer } from "../plan/designs.ts";
-import { designMoves, moveOf } from "../plan/items.ts";
-import { positionsOf } from "../plan/sites.ts";
-import { problemOf, surveyCluster } from "../plan/survey.ts";
-import { settledTrial } from "../repair/baseline.ts";
-import type { Move, Outcome } from "../repair/goal.ts";
-import { RECOVERY_S } from "../repair/trial.ts";
 import type { RequestGoal } from "./goal.ts";
 
 /** A request that the first designs do not repair fails for another reason. */

@@ -1,6 +1,5 @@
 /** Tries corrections as edits of the user's files, each in a fresh run of the edited lab. */
 
-import type { Listed } from "../../check/search/corrections/setting.ts";
 import { type Passage, passagesBehind, writtenTextsOf } from "../../engine/core/provenance.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { objectId } from "../../inspect/failure/object.ts";
@@ -11,17 +10,18 @@ import type { Lab } from "../../lab/lab.ts";
 import { programsOf } from "../../lab/live/terminal.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { withRealNic } from "../../lab/uplink-names.ts";
+import { type Baseline, type Failing, settledTrial } from "../../repair/gate/baseline.ts";
+import { lineChanges } from "../../repair/lines/line-changes.ts";
+import { candidateEdits, isListingOf, listedIn, makersOfFault } from "../../repair/lines/source-line.ts";
+import { atomsOf } from "../../repair/lines/word-edits.ts";
+import type { Tried } from "../../repair/search.ts";
+import { type Effects, type Move, stepsOf } from "../../repair/trial/goal.ts";
+import { Trial } from "../../repair/trial/trial.ts";
+import type { Listed } from "../../search/settings/setting.ts";
 import { fromBase64 } from "../../util/base64.ts";
 import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { unixText } from "../../util/plain-text.ts";
-import { type Baseline, type Failing, settledTrial } from "../repair/baseline.ts";
-import { type Effects, type Move, stepsOf } from "../repair/goal.ts";
-import { lineChanges } from "../repair/line-changes.ts";
-import type { Tried } from "../repair/search.ts";
-import { candidateEdits, isListingOf, listedIn, makersOfFault } from "../repair/source-line.ts";
-import { Trial } from "../repair/trial.ts";
-import { atomsOf } from "../repair/word-edits.ts";
 import { settle } from "../start.ts";
 import { lineAfter } from "./added-lines.ts";
 import { type Attempt, attemptAll } from "./attempt.ts";

@@ -4,8 +4,8 @@ import { causeOf } from "../../inspect/command/faults.ts";
 import { type Fault, isKnown, isSameCause, withRejectedCorrection } from "../../inspect/failure/failure.ts";
 import { changes, isKind, onlyWaits, RULE_KINDS } from "../../inspect/fix/remedy.ts";
 import type { Cause, CauseCode } from "../../inspect/types.ts";
-import { isExperiment, type Move, type Outcome } from "../repair/goal.ts";
-import { bestOf } from "../repair/search.ts";
+import { bestOf } from "../../repair/search.ts";
+import { isExperiment, type Move, type Outcome } from "../../repair/trial/goal.ts";
 
 export const ROUTING: readonly CauseCode[] = ["no-route", "no-neighbour", "link-down", "subnet-overlap"];
 

@@ -10,7 +10,7 @@ import type { Fault } from "../../inspect/failure/failure.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
-import { endedCommand } from "../repair/ended-command.ts";
+import { endedCommand } from "../../repair/trial/ended-command.ts";
 
 /** The most commands of one run that are diagnosed in a copy. */
 export const MAX_REPLAYED = 10;

@@ -5,14 +5,14 @@
 
 import { forRealHosts, isSameFault } from "../../inspect/failure/failure.ts";
 import { onlyWaits } from "../../inspect/fix/remedy.ts";
-import { isExperiment, type Move } from "../repair/goal.ts";
-import type { Search } from "../repair/search.ts";
+import type { Search } from "../../repair/search.ts";
+import { isExperiment, type Move } from "../../repair/trial/goal.ts";
+import type { Suspect } from "../../search/suspects/visit.ts";
 import type { Attempt } from "./attempt.ts";
 import { tunnelsOf } from "./bypass.ts";
 import type { RequestGoal } from "./goal.ts";
 import type { Revert } from "./history/history.ts";
 import { isEndOfPath, isSameDecision, ROUTING } from "./rank.ts";
-import type { Suspect } from "./suspects/visit.ts";
 
 /** Two more explanations are enough to show that the first is not the only one. */
 const MAX_FOUND = 3;

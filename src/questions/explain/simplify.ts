@@ -2,8 +2,8 @@
 
 import { SEC } from "../../engine/sim/sim.ts";
 import { onlyWaits, remedy, wait } from "../../inspect/fix/remedy.ts";
-import { hasDesign, type Move } from "../repair/goal.ts";
-import { bestOf, type Search, type Tried } from "../repair/search.ts";
+import { bestOf, type Search, type Tried } from "../../repair/search.ts";
+import { hasDesign, type Move } from "../../repair/trial/goal.ts";
 import type { Attempt } from "./attempt.ts";
 import type { RequestGoal } from "./goal.ts";
 

@@ -2,6 +2,8 @@
 
 import type { LineEdit } from "../../lab/file/line-edit.ts";
 import { formatDoubts } from "../../lab/verdict.ts";
+import { FOR_READING, needsScript, omitsGuards } from "../../repair/plan/plain.ts";
+import { openedText } from "../../repair/trial/opened-text.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { requestTimeLines } from "../account/request.ts";
@@ -9,10 +11,8 @@ import { assumedPortsText } from "../assumed-ports.ts";
 import { commandText, printCause } from "../cause-text.ts";
 import { dependenciesText, printWarnings } from "../check-text.ts";
 import type { Output } from "../output.ts";
-import { FOR_READING, needsScript, omitsGuards } from "../plan/plain.ts";
 import { BREAKS } from "../plan/table.ts";
 import { stepLines } from "../plan/text.ts";
-import { openedText } from "../repair/opened-text.ts";
 import type { Explanation, Fix } from "./types.ts";
 
 /** The number of lines at the end of the command's output that are shown. */

@@ -1,12 +1,12 @@
 /** The input and the result of `explain`, as plain JSON. */
 
-import type { Dependency } from "../../check/exchange/types.ts";
 import type { ReachChange } from "../../inspect/reach/types.ts";
 import type { Cause, FixCommand } from "../../inspect/types.ts";
 import type { LineEdit } from "../../lab/file/line-edit.ts";
 import type { Judgement } from "../../lab/verdict.ts";
+import type { PlanItem } from "../../repair/plan/types.ts";
+import type { Dependency } from "../../search/exchange/types.ts";
 import type { RequestTime } from "../account/types.ts";
-import type { PlanItem } from "../plan/types.ts";
 
 /** A command to run after the commands of a lab file. */
 export interface Request {

@@ -1,7 +1,6 @@
 /** Examines a lab at the end of a load. The result is plain data, because the control runs on another thread. */
 
 import { halfEncrypted } from "../../check/invariants/tunnel-leaks.ts";
-import { oldEntriesBehind } from "../../check/search/old-entries.ts";
 import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
 import { ALWAYS, Netem } from "../../engine/sched/netem.ts";
 import { SEC } from "../../engine/sim/sim.ts";
@@ -12,10 +11,11 @@ import { experimentWait } from "../../lab/experiment-wait.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { isTunnelDevice, namespaceOf } from "../../lab/network/underlay.ts";
+import { coldFindings } from "../../repair/trial/cold-start.ts";
+import { type ClusterEnd, clusterEndOf, type Remainder } from "../../repair/trial/end-state.ts";
+import { oldEntriesBehind } from "../../search/listers/old-entries.ts";
 import { distinct } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
-import { coldFindings } from "../cold-start.ts";
-import { type ClusterEnd, clusterEndOf, type Remainder } from "../repair/end-state.ts";
 import { staysDown } from "./comparison.ts";
 import { clusterObstacles } from "./obstacles.ts";
 import { curlOf, type LoadPlan } from "./plan.ts";

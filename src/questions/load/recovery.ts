@@ -3,8 +3,8 @@
 import { SEC } from "../../engine/sim/sim.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import { type Doubt, hasDoubt, judge, skipped } from "../../lab/verdict.ts";
+import { newFaults, type Remainder } from "../../repair/trial/end-state.ts";
 import { distinct } from "../../util/group-by.ts";
-import { newFaults, type Remainder } from "../repair/end-state.ts";
 import { type Aftermath, LAST_MS } from "./aftermath.ts";
 import { endsTooSoon, RECOVERY_MS } from "./chance.ts";
 import { QUIET_NS } from "./idle-repeat.ts";

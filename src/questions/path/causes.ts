@@ -1,11 +1,11 @@
 /** Proves the causes of a path's faults by experiment. */
 
-import { banOf, withClosestRule } from "../../check/search/corrections/index.ts";
-import type { RequestCauses, Wanted } from "../../check/search/request.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { isSameCause } from "../../inspect/failure/failure.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { banOf, withClosestRule } from "../../search/corrections/index.ts";
+import type { RequestCauses, Wanted } from "../../search/request.ts";
 import type { Target } from "../ends.ts";
 
 export const wantedOf = (from: NetNs, targets: readonly Target[]): Wanted[] =>

@@ -1,16 +1,6 @@
 /** `meshwire check --from --to`: measures the limits of one path by experiment, and gives the verdict. */
 
-import { branchesIn, onBranch } from "../../check/exchange/branches.ts";
-import { steadyLink, withContainersKept, withLinks } from "../../check/exchange/conditions.ts";
-import { lossDoubts } from "../../check/exchange/testbed.ts";
 import { missedPolicies } from "../../check/invariants/tunnel-leaks.ts";
-import {
-  causesOfRequest,
-  coldStartOfRequest,
-  type RequestCauses,
-  relianceOfRequest,
-  sampleFailingRequest,
-} from "../../check/search/request.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { formatIpPort, isIp6 } from "../../engine/wire/ip-address.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
@@ -24,16 +14,26 @@ import type { Lab } from "../../lab/lab.ts";
 import { addressesIn, namespaceOf, segmentOf } from "../../lab/network/underlay.ts";
 import { RANK, sampled } from "../../lab/samples.ts";
 import { type Doubt, type Judgement, skipped } from "../../lab/verdict.ts";
+import { coldFaults, coldVerdict } from "../../repair/trial/cold-start.ts";
+import type { Trial } from "../../repair/trial/trial.ts";
+import { withTriedFixes } from "../../repair/tried-fixes.ts";
+import { branchesIn, onBranch } from "../../search/exchange/branches.ts";
+import { steadyLink, withContainersKept, withLinks } from "../../search/exchange/conditions.ts";
+import { lossDoubts } from "../../search/exchange/testbed.ts";
+import {
+  causesOfRequest,
+  coldStartOfRequest,
+  type RequestCauses,
+  relianceOfRequest,
+  sampleFailingRequest,
+} from "../../search/request.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import { assumedPorts, assumedPortsText } from "../assumed-ports.ts";
 import { printFaults } from "../cause-text.ts";
-import { coldFaults, coldVerdict } from "../cold-start.ts";
 import { ConditionsWatch, servicesAt } from "../conditions/watch.ts";
 import { withClient } from "../dump-request.ts";
 import { clientNs, clientOf, type Destination, failEndpoint, resolve, type Target } from "../ends.ts";
 import type { Findings, Question } from "../question.ts";
-import type { Trial } from "../repair/trial.ts";
-import { withTriedFixes } from "../repair/tried-fixes.ts";
 import { LISTEN_NS } from "../start.ts";
 import { lookupCaption } from "./captions.ts";
 import { rootFaults, wantedOf, withDefaultDoubted } from "./causes.ts";

@@ -1,11 +1,11 @@
 /** Finds how many connections the client can hold, by opening them. */
 
-import { sampleFailingRequest } from "../../check/search/request.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { ipFamily } from "../../engine/wire/ip-address.ts";
 import { localPortCount } from "../../inspect/state/pools.ts";
 import { RANK } from "../../lab/samples.ts";
+import { sampleFailingRequest } from "../../search/request.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { type Budget, closeAndBudget, poolsById } from "./budgets.ts";
 import { wantedOf } from "./causes.ts";

@@ -1,6 +1,5 @@
 /** Finds the rules that count packets or connections. Only an experiment shows whether they apply to a path. */
 
-import { everyRule } from "../../check/search/rules.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { serviceList } from "../../engine/ctl/ipvs.ts";
 import type { NftStatement } from "../../engine/netfilter/nft/nft-rule.ts";
@@ -8,6 +7,7 @@ import { NftConnLimit } from "../../engine/netfilter/nft/nft-test.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { RATES, tests } from "../../lab/rules/conditions.ts";
 import { type RuleView, tableFamilyOf } from "../../lab/rules/view.ts";
+import { everyRule } from "../../search/listers/rules.ts";
 
 /** A limit can be in any table, also on a DNAT rule or on a device. kube-proxy only remembers clients, for their affinity. */
 const filtersOf = (ns: NetNs, family: IpFamily): RuleView[] =>

@@ -1,9 +1,9 @@
 /** Runs the experiments on a path that has a working backend, and judges the assertions. */
 
-import { instantLink, withLinks } from "../../check/exchange/conditions.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { BusyError } from "../../lab/experiment-wait.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
+import { instantLink, withLinks } from "../../search/exchange/conditions.ts";
 import { flagOf } from "../options.ts";
 import { type Holding, holdConnections } from "./connections.ts";
 import { type Discovery, DRAIN_NS } from "./discovery.ts";

@@ -1,7 +1,8 @@
 /** The options and the result of a path check, as plain JSON. */
-import type { Dependency } from "../../check/exchange/types.ts";
+
 import type { Cause } from "../../inspect/types.ts";
 import type { Judgement } from "../../lab/verdict.ts";
+import type { Dependency } from "../../search/exchange/types.ts";
 import type { Conditions } from "../conditions/types.ts";
 
 /** The options of `check`. They follow the flags of `meshwire check`. */

@@ -5,17 +5,17 @@ import { COUNT, COUNTED, SEND } from "../../check/deployment/port-probes.ts";
 import { entered, type PlanStep, type Step } from "../../inspect/fix/remedy.ts";
 import { type ShellFunction, withCallees } from "../../inspect/fix/shell-function.ts";
 import { command } from "../../inspect/fix/shell-line.ts";
+import { numbersOf } from "../../repair/plan/plain.ts";
+import { folded } from "../../repair/shell/folding.ts";
+import { journalDirectory, journalVariables } from "../../repair/shell/journal.ts";
+import { RECORDING } from "../../repair/shell/journal-functions.ts";
+import { freeName } from "../../repair/shell/lasting.ts";
+import { probeOf } from "../../repair/shell/port-test.ts";
+import { changesCluster } from "../../repair/shell/repetition.ts";
+import { AWAIT_PORT, GATEWAY_WAIT_S, LIMIT_S, RUNNER, START } from "../../repair/shell/script-runner.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { wrap } from "../../util/wrap.ts";
-import { folded } from "./folding.ts";
-import { journalDirectory, journalVariables } from "./journal.ts";
-import { RECORDING } from "./journal-functions.ts";
-import { freeName } from "./lasting.ts";
-import { numbersOf } from "./plain.ts";
-import { probeOf } from "./port-test.ts";
-import { changesCluster } from "./repetition.ts";
 import { type Handover, isManual, type Script, type ScriptItem } from "./script.ts";
-import { AWAIT_PORT, GATEWAY_WAIT_S, LIMIT_S, RUNNER, START } from "./script-runner.ts";
 import { disruptionText } from "./table.ts";
 
 const commentOf = (text: string): string[] =>

@@ -4,13 +4,13 @@ import type { Change, Flow } from "../../check/deployment/deployment.ts";
 import { isKind, RULE_KINDS, type Step } from "../../inspect/fix/remedy.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
+import type { Assessed } from "../../repair/plan/assess.ts";
+import { retests } from "../../repair/plan/retests.ts";
+import { UNTESTED_OVERLAY } from "../../repair/search.ts";
+import { withGuards } from "../../repair/shell/guarded.ts";
+import { portTests } from "../../repair/shell/port-test.ts";
+import { Trial } from "../../repair/trial/trial.ts";
 import { failUsage } from "../ends.ts";
-import { UNTESTED_OVERLAY } from "../repair/search.ts";
-import { Trial } from "../repair/trial.ts";
-import type { Assessed } from "./assess.ts";
-import { withGuards } from "./guarded.ts";
-import { portTests } from "./port-test.ts";
-import { retests } from "./retests.ts";
 
 /** The point at which the script waits for what the operator changes by hand. */
 export interface Handover {

@@ -4,8 +4,8 @@ import { isOfQuorum } from "../../check/duties/finding.ts";
 import { coverageText } from "../../check/observed/wording.ts";
 import type { LabCheck } from "../../check/verdict/check-lab.ts";
 import type { Assumption } from "../../lab/verdict.ts";
+import type { Entrance, LinkState, Mesh } from "../../repair/plan/types.ts";
 import { groupBy } from "../../util/group-by.ts";
-import type { Entrance, LinkState, Mesh } from "./types.ts";
 
 /** A table of more nodes has a row and a column for each site. */
 const MAX_NODES = 6;

@@ -3,14 +3,15 @@
 import type { LabCheck } from "../../check/verdict/check-lab.ts";
 import type { ReachChange } from "../../inspect/reach/types.ts";
 import { formatDoubts, type Verdict } from "../../lab/verdict.ts";
+import { FOR_READING, needsScript, omitsGuards, plainItems } from "../../repair/plan/plain.ts";
+import type { Assessment, Mesh, Plan, PlanCommand, PlanItem } from "../../repair/plan/types.ts";
+import { isKeyNote, openedText } from "../../repair/trial/opened-text.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { commandText, continuedLines } from "../cause-text.ts";
 import { printDuties, printProbes } from "../check-text.ts";
 import type { Output } from "../output.ts";
-import { isKeyNote, openedText } from "../repair/opened-text.ts";
-import { FOR_READING, needsScript, omitsGuards, plainItems } from "./plain.ts";
 import {
   BREAKS,
   disruptionText,
@@ -22,7 +23,6 @@ import {
   pairsText,
   tableOf,
 } from "./table.ts";
-import type { Assessment, Mesh, Plan, PlanCommand, PlanItem } from "./types.ts";
 
 /** The lines of the whole answer. The rest of a screen of 60 is for notes, and for the hint about `--to`. */
 const MAX_LINES = 56;

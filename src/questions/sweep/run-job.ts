@@ -8,9 +8,9 @@ import { loadWithGivenKeys } from "../../lab/file/given-keys.ts";
 import type { LabFileCommand } from "../../lab/file/parse.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import { boundedCapture } from "../../lab/live/bounded-capture.ts";
+import { endedCommand } from "../../repair/trial/ended-command.ts";
 import { NotModelledError, ScenarioError, SysError, UsageError } from "../../util/errors.ts";
 import { MAX_REPLAYED, replayFaults } from "../explain/replay.ts";
-import { endedCommand } from "../repair/ended-command.ts";
 import type { SweepResult, SweepRun } from "./result.ts";
 
 /** A lab file with the files that it reads. */

@@ -3,7 +3,7 @@
 import { useEffect } from "preact/hooks";
 import { formatDoubts } from "../../lab/verdict.ts";
 import type { Explanation, Fix } from "../../questions/explain/types.ts";
-import { openedText } from "../../questions/repair/opened-text.ts";
+import { openedText } from "../../repair/trial/opened-text.ts";
 import type { RequestSummary } from "../messages.ts";
 import { ApplyButton } from "./apply-button.tsx";
 import { CommandText } from "./command-text.tsx";

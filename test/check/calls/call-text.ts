@@ -1,8 +1,8 @@
 /** Short forms of calls. */
 
 import { type Call, portText } from "../../../src/check/calls/calls.ts";
-import { isInternet } from "../../../src/check/exchange/internet.ts";
 import type { NetNs } from "../../../src/engine/core/net-ns.ts";
+import { isInternet } from "../../../src/search/exchange/internet.ts";
 
 /** Returns `n1` for a host, and `web@n1` for a container of `web`. The stand-in for the internet is `internet`. */
 export function placeName({ name, kernel }: NetNs): string {

@@ -2,11 +2,11 @@
 
 import { expect, test } from "vitest";
 import { OuterCalls, servedPorts } from "../../../src/check/calls/calls.ts";
-import { listen } from "../../../src/check/exchange/exchange.ts";
 import { opaqueNewlink } from "../../../src/engine/drivers/opaque.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { builtCluster } from "../../../src/lab/kubernetes/built.ts";
 import { attachmentsIn } from "../../../src/lab/network/underlay.ts";
+import { listen } from "../../../src/search/exchange/exchange.ts";
 import type { Doubt } from "../../../src/util/doubt.ts";
 import { changed, hostOf, ip, paused, startLab, withFields } from "../labs.ts";
 import { placeName } from "./call-text.ts";

@@ -1,6 +1,6 @@
 /** Compares the JSON of `check` with the truth about a cluster. */
 
-import type { ClusterCheck } from "../../../src/questions/plan/types.ts";
+import type { ClusterCheck } from "../../../src/repair/plan/types.ts";
 import type { Change } from "./grammar.ts";
 
 /** Whether the answer meets each criterion that applies to it. */

@@ -6,7 +6,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import type { ClusterCheck } from "../../../src/questions/plan/types.ts";
+import type { ClusterCheck } from "../../../src/repair/plan/types.ts";
 import type { Grades } from "./grade.ts";
 import { FAULT_KINDS, type Kind } from "./grammar.ts";
 import { check, dumpsOf, grade, printedCommands } from "./judge.ts";

@@ -4,7 +4,6 @@ import { describe, expect, test } from "vitest";
 import type { Call } from "../../../src/check/calls/calls.ts";
 import { PROBED } from "../../../src/check/duties/duties.ts";
 import type { Duty } from "../../../src/check/duties/duty-list.ts";
-import { runExchanges } from "../../../src/check/exchange/exchange.ts";
 import { ClusterCalls } from "../../../src/check/kubernetes/calls.ts";
 import { checkCluster } from "../../../src/check/kubernetes/check.ts";
 import {
@@ -16,6 +15,7 @@ import { checkPodNetwork, POLICY_WARNING } from "../../../src/check/kubernetes/p
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { ClusterState } from "../../../src/inspect/kubernetes/causes/cluster-state.ts";
 import { builtCluster } from "../../../src/lab/kubernetes/built.ts";
+import { runExchanges } from "../../../src/search/exchange/exchange.ts";
 import { distinct } from "../../../src/util/group-by.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { placeName, routeOfCall } from "../calls/call-text.ts";

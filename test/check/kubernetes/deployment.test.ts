@@ -2,7 +2,6 @@
 
 import { describe, expect, test } from "vitest";
 import type { Change, Deployment, Layout } from "../../../src/check/deployment/deployment.ts";
-import { listen } from "../../../src/check/exchange/exchange.ts";
 import {
   declaredVariables,
   kubernetesApplications,
@@ -14,6 +13,7 @@ import { addressOptions } from "../../../src/check/kubernetes/k3s-options.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import { builtCluster } from "../../../src/lab/kubernetes/built.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
+import { listen } from "../../../src/search/exchange/exchange.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { expectText } from "../../support/expect-text.ts";
 import { placeName } from "../calls/call-text.ts";

@@ -1,9 +1,9 @@
 /** The check of the dumps of a cluster. */
 
 import { expect, test } from "vitest";
-import { listen } from "../../../src/check/exchange/exchange.ts";
 import { checkCluster } from "../../../src/check/kubernetes/check.ts";
 import { assumptionsOf } from "../../../src/check/verdict/assumptions.ts";
+import { listen } from "../../../src/search/exchange/exchange.ts";
 import { distinct } from "../../../src/util/group-by.ts";
 import { changed, dumpsOf, hostOf, ip, paused, startDumps, withFields } from "../labs.ts";
 import { frontend, inspectionOf, matching, remarks, start, stateOf } from "./two-sites.ts";

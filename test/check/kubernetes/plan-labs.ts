@@ -4,7 +4,7 @@ import { expect } from "vitest";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { UNRECORDED } from "../../../src/questions/start.ts";
-import { checkSource, failedRequest, withPlan } from "../../questions/plan/judge.ts";
+import { checkSource, failedRequest, withPlan } from "../../repair/plan/judge.ts";
 
 interface Node {
   /** The site `a` is a cloud, in which each node has a public address. */

@@ -3,8 +3,8 @@
 import { checkLab } from "../../../src/check/verdict/check-lab.ts";
 import { labFileOfDumps } from "../../../src/lab/file/dumps.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
-import { rootFindings, suspectedReasons } from "../../../src/questions/plan/reasons.ts";
-import type { Reason } from "../../../src/questions/plan/types.ts";
+import { rootFindings, suspectedReasons } from "../../../src/repair/plan/reasons.ts";
+import type { Reason } from "../../../src/repair/plan/types.ts";
 import { COLLECT } from "../../lab/import/round-trip/collect.ts";
 import type { Change } from "../faults/grammar.ts";
 import type { Shell } from "../faults/shell.ts";

@@ -1,9 +1,9 @@
 /** The repetition of real probes in the lab of their dumps. */
 import { expect, test } from "vitest";
-import { listen } from "../../../src/check/exchange/exchange.ts";
 import { isDescribed, observedIn } from "../../../src/check/observed/compare.ts";
 import { type Probe, replay } from "../../../src/check/observed/replay.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
+import { listen } from "../../../src/search/exchange/exchange.ts";
 import { ADDRESSES, dumps, lab } from "../dumped-hosts.ts";
 import { changed, hostOf, ip, startDumps, withFields, withSection } from "../labs.ts";
 

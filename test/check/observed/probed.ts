@@ -4,7 +4,7 @@ import { type DumpFile, loadDumps } from "../../../src/lab/file/dumps.ts";
 import { collectScript } from "../../../src/lab/import/collect-script.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { ORCHESTRATORS } from "../../../src/lab/registry.ts";
-import { rootFindings } from "../../../src/questions/plan/reasons.ts";
+import { rootFindings } from "../../../src/repair/plan/reasons.ts";
 import { start } from "../../lab/import/behind-nat.ts";
 
 export const PROBE_SCRIPT = collectScript(

@@ -2,9 +2,7 @@
 
 import { expect, test } from "vitest";
 import { portText } from "../../../src/check/calls/calls.ts";
-import { listen, runExchanges } from "../../../src/check/exchange/exchange.ts";
 import { listensOn } from "../../../src/check/invariants/servers.ts";
-import { settingsIn } from "../../../src/check/search/corrections/configuration.ts";
 import { swarmApplications } from "../../../src/check/swarm/applications.ts";
 import { possibleTasks, serviceCalls, unservedPortExcuse } from "../../../src/check/swarm/calls.ts";
 import { checkSwarm } from "../../../src/check/swarm/check-swarm.ts";
@@ -22,6 +20,8 @@ import { intendedNetworks } from "../../../src/inspect/swarm/intent/intent.ts";
 import { overlaysOf } from "../../../src/inspect/swarm/intent/overlays.ts";
 import { containersOn, swarmStateOf } from "../../../src/inspect/swarm/state.ts";
 import { namespaceOf, subnetText } from "../../../src/lab/network/underlay.ts";
+import { listen, runExchanges } from "../../../src/search/exchange/exchange.ts";
+import { settingsIn } from "../../../src/search/settings/configuration.ts";
 import { dockerdOf } from "../../../src/swarm/dockerd/dockerd.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { placeName, routeOfCall } from "../calls/call-text.ts";

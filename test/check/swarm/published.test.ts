@@ -1,7 +1,6 @@
 /** The published ports and UDP flows of a node with IPv6, and the calls of a network with many containers. */
 
 import { expect, test } from "vitest";
-import { listen } from "../../../src/check/exchange/exchange.ts";
 import { serviceCalls } from "../../../src/check/swarm/calls.ts";
 import { checkSwarm } from "../../../src/check/swarm/check-swarm.ts";
 import { usableNetworks } from "../../../src/check/swarm/networks.ts";
@@ -12,6 +11,7 @@ import { formatIp, type IpFamily } from "../../../src/engine/wire/ip-address.ts"
 import { intendedNetworks } from "../../../src/inspect/swarm/intent/intent.ts";
 import { overlaysOf } from "../../../src/inspect/swarm/intent/overlays.ts";
 import { namespaceOf } from "../../../src/lab/network/underlay.ts";
+import { listen } from "../../../src/search/exchange/exchange.ts";
 import { groupBy } from "../../../src/util/group-by.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { placeName, routeOfCall } from "../calls/call-text.ts";

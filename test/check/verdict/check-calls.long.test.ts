@@ -4,12 +4,12 @@ import { expect, test } from "vitest";
 import { type Call, type ClusterTraffic, withServer } from "../../../src/check/calls/calls.ts";
 import type { Duty } from "../../../src/check/duties/duty-list.ts";
 import type { CheckResult, Finding } from "../../../src/check/duties/finding.ts";
-import type { Loss } from "../../../src/check/exchange/loss.ts";
 import { withCalls } from "../../../src/check/verdict/check-calls.ts";
 import { type Fault, fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { override } from "../../../src/inspect/sandbox/sandbox.ts";
 import { skipped } from "../../../src/lab/verdict.ts";
+import type { Loss } from "../../../src/search/exchange/loss.ts";
 import { changed, findingText, hostOf, ip, paused, ROUTED, startLab } from "../labs.ts";
 
 const { lab } = paused(startLab(ROUTED));

@@ -5,7 +5,7 @@ import { awaitWorkloads, checkLab } from "../../../src/check/verdict/check-lab.t
 import { checkExposure } from "../../../src/check/verdict/exposure.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
-import { Trial } from "../../../src/questions/repair/trial.ts";
+import { Trial } from "../../../src/repair/trial/trial.ts";
 import { type ClusterOptions, startCluster } from "../../support/cluster.ts";
 import { changed, dumpsOf, orchestratorsWith, ROUTED, startLab, withFields } from "../labs.ts";
 

@@ -6,7 +6,7 @@ import { parseAddresses, parsePorts } from "../../../src/inspect/reach/query.ts"
 import { reach } from "../../../src/inspect/reach/reach.ts";
 import { essenceOf, INCOMPLETE_NOTE, isOpen } from "../../../src/inspect/reach/wording.ts";
 import { has, overlaps } from "../../../src/lab/rules/ranges.ts";
-import { openedText, UNMEASURED_NOTE } from "../../../src/questions/repair/opened-text.ts";
+import { openedText, UNMEASURED_NOTE } from "../../../src/repair/trial/opened-text.ts";
 import { Prng } from "../../../src/util/prng.ts";
 import { changed, paused, ROUTED, startLab } from "../../check/labs.ts";
 import { randomLab } from "./random-lab.ts";

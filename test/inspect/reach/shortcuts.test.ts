@@ -1,10 +1,10 @@
 /** The searches end, and their shortcuts change no answer. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { everyRule } from "../../../src/check/search/rules.ts";
 import { skipSourceNat } from "../../../src/inspect/reach/hosts/shortcuts.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
 import { has, Partition, type Range } from "../../../src/lab/rules/ranges.ts";
+import { everyRule } from "../../../src/search/listers/rules.ts";
 import { changed, hostOf, paused, ROUTED, startLab, type } from "../../check/labs.ts";
 
 test("two values share a cell if they lie in the same ranges", () => {

@@ -5,7 +5,7 @@ import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import type { LoadedLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
-import { rootFindings } from "../../../src/questions/plan/reasons.ts";
+import { rootFindings } from "../../../src/repair/plan/reasons.ts";
 import { block, COLLECT } from "./round-trip/collect.ts";
 
 export const [PUBLIC_A, PUBLIC_B] = ["203.0.113.11", "198.51.100.3"];

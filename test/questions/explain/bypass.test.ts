@@ -3,8 +3,8 @@ import { expect, test } from "vitest";
 import type { Trail } from "../../../src/inspect/failure/trail.ts";
 import { attempt } from "../../../src/questions/explain/attempt.ts";
 import { isBypass, tunnelsOf } from "../../../src/questions/explain/bypass.ts";
-import type { Move } from "../../../src/questions/repair/goal.ts";
-import { Trial } from "../../../src/questions/repair/trial.ts";
+import type { Move } from "../../../src/repair/trial/goal.ts";
+import { Trial } from "../../../src/repair/trial/trial.ts";
 import { load } from "../../check/labs.ts";
 import { move, route, rule } from "./moves.ts";
 

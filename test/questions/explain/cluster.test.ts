@@ -3,8 +3,8 @@ import { expect, test } from "vitest";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { designsFor } from "../../../src/questions/explain/designs.ts";
 import { RequestGoal } from "../../../src/questions/explain/goal.ts";
-import type { Move } from "../../../src/questions/repair/goal.ts";
-import { dropVxlan, PRIVATE, routedSwarm } from "../repair/labs.ts";
+import type { Move } from "../../../src/repair/trial/goal.ts";
+import { dropVxlan, PRIVATE, routedSwarm } from "../../repair/labs.ts";
 
 const loaded = loadLabFile("lab.md", routedSwarm(PRIVATE, [dropVxlan("n2", "INPUT")]));
 const goal = new RequestGoal(loaded, { machine: "client", command: "nc -z -w1 10.1.0.11 8080" });

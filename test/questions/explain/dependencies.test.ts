@@ -1,10 +1,10 @@
 /** The connections of a working command for which an exchange can stand. */
 
 import { expect, test } from "vitest";
-import { relianceOfRequest } from "../../../src/check/search/request.ts";
 import type { Trail } from "../../../src/inspect/failure/trail.ts";
 import { attemptAfter } from "../../../src/questions/explain/attempt.ts";
 import { failedRepetitions, wantedOfTrails } from "../../../src/questions/explain/dependencies.ts";
+import { relianceOfRequest } from "../../../src/search/request.ts";
 import { changed, load, ROUTED } from "../../check/labs.ts";
 
 const { lab, trails } = attemptAfter(load(ROUTED, "db$ nc -l 80 &"), {

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import { conclude } from "../../../src/questions/explain/rank.ts";
-import type { Move, Outcome } from "../../../src/questions/repair/goal.ts";
+import type { Move, Outcome } from "../../../src/repair/trial/goal.ts";
 import { move, route, rule, trial } from "./moves.ts";
 
 const X = rule("x");

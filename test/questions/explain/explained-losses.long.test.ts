@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/library/create-lab.ts";
 import { ROUTED } from "../../check/labs.ts";
-import { block } from "../repair/labs.ts";
+import { block } from "../../repair/labs.ts";
 
 const labOf = (...lines: string[]) =>
   createLab({ source: `---${ROUTED}\n---\n${block(["db$ whoami --port 80 &", ...lines])}` });

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
 import type { Explanation } from "../../../src/questions/explain/types.ts";
-import { block } from "../repair/labs.ts";
+import { block } from "../../repair/labs.ts";
 
 const labOf = (topology: string, ...lines: string[]) =>
   createLab({ source: `---${topology}\n---\n${block(lines)}` });

@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import { RequestGoal } from "../../../src/questions/explain/goal.ts";
 import { tryRivals } from "../../../src/questions/explain/rivals.ts";
 import { simplify } from "../../../src/questions/explain/simplify.ts";
-import { Baseline } from "../../../src/questions/repair/baseline.ts";
-import type { Move } from "../../../src/questions/repair/goal.ts";
-import { Search } from "../../../src/questions/repair/search.ts";
+import { Baseline } from "../../../src/repair/gate/baseline.ts";
+import { Search } from "../../../src/repair/search.ts";
+import type { Move } from "../../../src/repair/trial/goal.ts";
 import { linesOf, load, ROUTED, stepsFrom } from "../../check/labs.ts";
 import { move } from "./moves.ts";
 

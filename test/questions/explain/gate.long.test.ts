@@ -6,8 +6,8 @@ import { ipRoute, ipRule, remedy, type Step } from "../../../src/inspect/fix/rem
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { RequestGoal } from "../../../src/questions/explain/goal.ts";
-import { Baseline } from "../../../src/questions/repair/baseline.ts";
-import { Search } from "../../../src/questions/repair/search.ts";
+import { Baseline } from "../../../src/repair/gate/baseline.ts";
+import { Search } from "../../../src/repair/search.ts";
 import { Prng } from "../../../src/util/prng.ts";
 import { BIG, curl, HOME, HOST, MASQUERADE, SERVER, SITES } from "./reported/sites.ts";
 

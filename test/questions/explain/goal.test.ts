@@ -10,7 +10,7 @@ import { repeat, sampleRequest } from "../../../src/questions/explain/attempt.ts
 import { designsFor } from "../../../src/questions/explain/designs.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
 import { RequestGoal } from "../../../src/questions/explain/goal.ts";
-import type { Move } from "../../../src/questions/repair/goal.ts";
+import type { Move } from "../../../src/repair/trial/goal.ts";
 import {
   dumpsOf,
   hostOf,

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { attempt } from "../../../src/questions/explain/attempt.ts";
 import { History } from "../../../src/questions/explain/history/history.ts";
-import { settingsOf } from "../../../src/questions/explain/history/settings.ts";
+import { settingsOf } from "../../../src/search/settings/changes.ts";
 import { fixesOf, hostOf, load, ROUTED } from "../../check/labs.ts";
 
 const PAIR =

@@ -2,7 +2,7 @@
 import { type Fault, fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { ipRoute, iptables, type Remedy, remedy } from "../../../src/inspect/fix/remedy.ts";
-import type { Move, Outcome } from "../../../src/questions/repair/goal.ts";
+import type { Move, Outcome } from "../../../src/repair/trial/goal.ts";
 
 /** The name of a fault is also its message. */
 export const rule = (name: string, fields: Partial<Fault> = {}): Fault => ({

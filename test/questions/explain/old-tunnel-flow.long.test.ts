@@ -1,7 +1,7 @@
 /** A tunnel has sent before its router had the right NAT rule, and its keepalives hold the old conntrack entry. */
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
-import { block } from "../repair/labs.ts";
+import { block } from "../../repair/labs.ts";
 
 /** b calls a, which is behind a port forward. `lines` run after the first call. */
 const labWith = (type: string, ...lines: string[]) =>

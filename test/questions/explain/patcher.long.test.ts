@@ -1,15 +1,15 @@
 /** The edits of a script for a verified fix. */
 import { expect, test } from "vitest";
-import { settingsIn } from "../../../src/check/search/corrections/configuration.ts";
 import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import { commandsOf, type Remedy } from "../../../src/inspect/fix/remedy.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { RequestGoal } from "../../../src/questions/explain/goal.ts";
 import { Patcher } from "../../../src/questions/explain/patcher.ts";
-import { Baseline, settledTrial } from "../../../src/questions/repair/baseline.ts";
-import { exposureOf } from "../../../src/questions/repair/exposure.ts";
-import type { Move } from "../../../src/questions/repair/goal.ts";
-import { checkedCommands } from "../../../src/questions/repair/trial.ts";
+import { Baseline, settledTrial } from "../../../src/repair/gate/baseline.ts";
+import { exposureOf } from "../../../src/repair/gate/exposure.ts";
+import type { Move } from "../../../src/repair/trial/goal.ts";
+import { checkedCommands } from "../../../src/repair/trial/trial.ts";
+import { settingsIn } from "../../../src/search/settings/configuration.ts";
 import { hostOf, load, stepsFrom } from "../../check/labs.ts";
 import { move, rule, trial } from "./moves.ts";
 

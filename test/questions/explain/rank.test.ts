@@ -5,7 +5,7 @@ import { type Fault, fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { disruptive, ipRoute, iptables, remedy, step, wait } from "../../../src/inspect/fix/remedy.ts";
 import { conclude } from "../../../src/questions/explain/rank.ts";
-import type { Move, Outcome } from "../../../src/questions/repair/goal.ts";
+import type { Move, Outcome } from "../../../src/repair/trial/goal.ts";
 
 const drop = (rule: string, traffic = "80/tcp"): Fault => ({
   ...fault("firewall", objectAt("a", "rule", rule), "", [remedy(iptables("a", "filter", rule))]),

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { CommandResult } from "../../../src/lab/file/command-result.ts";
 import { failedRequests, replayFaults } from "../../../src/questions/explain/replay.ts";
-import { Trial } from "../../../src/questions/repair/trial.ts";
+import { Trial } from "../../../src/repair/trial/trial.ts";
 import { load } from "../../check/labs.ts";
 
 const loaded = load(

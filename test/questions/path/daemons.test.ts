@@ -1,8 +1,8 @@
 /** How the experiments of a path treat the lab's own programs. */
 import { expect, test } from "vitest";
-import { withContainersKept } from "../../../src/check/exchange/conditions.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { canPause, passTime } from "../../../src/questions/path/silence.ts";
+import { withContainersKept } from "../../../src/search/exchange/conditions.ts";
 import { type } from "../../check/labs.ts";
 import { MASQUERADE, timeout } from "./labs.ts";
 import { probed, site, startSite, TCP, TUNNELLED, UDP } from "./probed.ts";

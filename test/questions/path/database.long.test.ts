@@ -8,7 +8,7 @@ import { PATH_CHECK } from "../../../src/questions/path/check-path.ts";
 import { answer } from "../../../src/questions/question.ts";
 import { ClusterLab, pod } from "../../kube/cluster-lab.ts";
 import { keepBusy } from "../../lab/busy.ts";
-import { subjectOfSource } from "../plan/judge.ts";
+import { subjectOfSource } from "../../repair/plan/judge.ts";
 import { chain, SERVER } from "./labs.ts";
 
 const sourceOf = (...commands: string[]): string =>

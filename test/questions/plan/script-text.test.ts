@@ -3,8 +3,8 @@
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { step } from "../../../src/inspect/fix/remedy.ts";
-import { folded } from "../../../src/questions/plan/folding.ts";
 import { scriptText } from "../../../src/questions/plan/script-text.ts";
+import { folded } from "../../../src/repair/shell/folding.ts";
 import { requires } from "../../support/requires.ts";
 
 const sh = (text: string) =>

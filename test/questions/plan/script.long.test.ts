@@ -2,12 +2,12 @@
 
 import { spawnSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
+import { expectRepaired, LABS, starter, storedLab } from "../../repair/plan/scripts.ts";
 import { Operator } from "../../rig/plan/operator.ts";
 import { clusterText } from "../../support/cluster.ts";
 import { requires } from "../../support/requires.ts";
 import { runsAll, sampleSize } from "../../support/sample.ts";
 import { expectProven } from "../../truth/plans/proven.ts";
-import { expectRepaired, LABS, starter, storedLab } from "./scripts.ts";
 
 const STATE = "find /var/lib/meshwire; iptables -S; iptables -t mangle -S; docker ps -q";
 

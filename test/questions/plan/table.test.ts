@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { pairsText } from "../../../src/questions/plan/table.ts";
-import type { Mesh } from "../../../src/questions/plan/types.ts";
+import type { Mesh } from "../../../src/repair/plan/types.ts";
 
 function meshOf(count: number, fails: (from: number, to: number) => boolean) {
   const all = [...Array(count).keys()];

@@ -8,9 +8,6 @@ import { step } from "../../../src/inspect/fix/remedy.ts";
 import type { CauseCode } from "../../../src/inspect/types.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { colours, type Output } from "../../../src/questions/output.ts";
-import { freshStartCommand, originLines } from "../../../src/questions/plan/fresh-start.ts";
-import { reasonsOf, rootFindings, suspectedReasons } from "../../../src/questions/plan/reasons.ts";
-import { remedyRepair } from "../../../src/questions/plan/repairs.ts";
 import {
   disruptionText,
   entranceLines,
@@ -19,7 +16,10 @@ import {
   tableOf,
 } from "../../../src/questions/plan/table.ts";
 import { printAssessment, printMesh, stepLines } from "../../../src/questions/plan/text.ts";
-import type { LinkState, Mesh } from "../../../src/questions/plan/types.ts";
+import { remedyRepair } from "../../../src/repair/design/repairs.ts";
+import { freshStartCommand, originLines } from "../../../src/repair/plan/fresh-start.ts";
+import { reasonsOf, rootFindings, suspectedReasons } from "../../../src/repair/plan/reasons.ts";
+import type { LinkState, Mesh } from "../../../src/repair/plan/types.ts";
 import { expectText } from "../../support/expect-text.ts";
 
 const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));

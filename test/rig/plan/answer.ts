@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Assessment } from "../../../src/questions/plan/types.ts";
+import type { Assessment } from "../../../src/repair/plan/types.ts";
 import { UsageError } from "../../../src/util/errors.ts";
 import { linesOf } from "./machines.ts";
 import type { Command, Entrance } from "./transcript.ts";

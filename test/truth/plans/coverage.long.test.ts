@@ -3,9 +3,9 @@
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { expect, test } from "vitest";
-import { checkSource } from "../../questions/plan/judge.ts";
-import { generateLab } from "../../questions/plan/labs.ts";
-import { LABS as SCRIPTED } from "../../questions/plan/scripts.ts";
+import { checkSource } from "../../repair/plan/judge.ts";
+import { generateLab } from "../../repair/plan/labs.ts";
+import { LABS as SCRIPTED } from "../../repair/plan/scripts.ts";
 import { withFurther } from "../../support/sample.ts";
 import { expectProven, SUCCESSES } from "./proven.ts";
 import { kindsOf } from "./step-kinds.ts";

@@ -1,6 +1,6 @@
 /** The kinds of step that have worked on real Docker. */
 import { expect } from "vitest";
-import type { PlanItem } from "../../../src/questions/plan/types.ts";
+import type { PlanItem } from "../../../src/repair/plan/types.ts";
 import { passes } from "../../rig/plan/transcript.ts";
 import { kindsOf } from "./step-kinds.ts";
 import { RECORDINGS } from "./transcripts.ts";

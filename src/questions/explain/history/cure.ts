@@ -1,11 +1,11 @@
 /** Finds the fewest parts of a fix after which a request works again, each time in a fresh run. */
 
-import { oldEntries } from "../../../check/search/old-entries.ts";
 import { wgOf } from "../../../engine/drivers/wireguard/device.ts";
 import { CONVERGE_S, distinctSteps, type Step, wait } from "../../../inspect/fix/remedy.ts";
 import { namespacesOf } from "../../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../../lab/lab.ts";
-import { settledTrial } from "../../repair/baseline.ts";
+import { settledTrial } from "../../../repair/gate/baseline.ts";
+import { oldEntries } from "../../../search/listers/old-entries.ts";
 import { type Event, type Past, workingTrails, worksAsBefore } from "./event.ts";
 import type { Part } from "./parts.ts";
 

@@ -11,9 +11,15 @@ import { ownAddresses, routesOf } from "../../../inspect/reach/watch/routes.ts";
 import type { LabFileCommand } from "../../../lab/file/parse.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { addressesIn, contains, interfacesWith, namespaceOf } from "../../../lab/network/underlay.ts";
+import {
+  hostEntries,
+  parameterSetting,
+  parametersOf,
+  type Setting,
+  settingsOf,
+} from "../../../search/settings/changes.ts";
+import type { Suspect } from "../../../search/suspects/visit.ts";
 import { placeText } from "../../../util/place-text.ts";
-import type { Suspect } from "../suspects/visit.ts";
-import { hostEntries, parameterSetting, parametersOf, type Setting, settingsOf } from "./settings.ts";
 
 /** Matches the command lines that configure the network by hand. What an orchestrator sets up is no suspect. */
 const CONFIGURES =
@@ -22,7 +28,7 @@ const CONFIGURES =
 import { parseIp } from "../../../engine/wire/ip-address.ts";
 import { namespacesOf } from "../../../inspect/sandbox/sandbox.ts";
 import type { LoadedLabFile } from "../../../lab/file/load.ts";
-import { type Recorder, Trial } from "../../repair/trial.ts";
+import { type Recorder, Trial } from "../../../repair/trial/trial.ts";
 
 const MAX_CLAUSES = 3;
 

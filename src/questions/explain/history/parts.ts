@@ -1,6 +1,5 @@
 /** Turns the differences between two inventories into the parts of a fix. It runs nothing. */
 
-import { everyRule, isDrop } from "../../../check/search/rules.ts";
 import { writtenAt } from "../../../engine/core/provenance.ts";
 import { run, type Step } from "../../../inspect/fix/remedy.ts";
 import { copy, duplication, replacement } from "../../../inspect/fix/rule-edits.ts";
@@ -8,9 +7,10 @@ import type { Lab } from "../../../lab/lab.ts";
 import { interfacesWith } from "../../../lab/network/underlay.ts";
 import { hasSameConditions, onlyValue } from "../../../lab/rules/conditions.ts";
 import { isBeside, type RuleView, specText, tableFamilyOf } from "../../../lab/rules/view.ts";
+import { everyRule, isDrop } from "../../../search/listers/rules.ts";
+import type { Inventory, Item } from "../../../search/settings/inventory.ts";
 import { changedPart } from "../../../userland/shell/runtime/volatile.ts";
 import { placeText } from "../../../util/place-text.ts";
-import type { Inventory, Item } from "./inventory.ts";
 import { type Succession, twinOf, withWord } from "./successions.ts";
 import type { Action } from "./timeline.ts";
 

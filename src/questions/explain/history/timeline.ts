@@ -6,12 +6,12 @@ import type { CommandResult } from "../../../lab/file/command-result.ts";
 import { fillWildcards } from "../../../lab/file/expectation.ts";
 import type { LoadedLabFile } from "../../../lab/file/load.ts";
 import { type LabCommand, parseLabCommand } from "../../../lab/live/lab-command.ts";
+import { type Recorder, Trial } from "../../../repair/trial/trial.ts";
 import { unwrapped } from "../../../userland/shell/runtime/planned-programs.ts";
 import type { ProgramRun } from "../../../userland/shell/runtime/program-log.ts";
 import { roleOf } from "../../../userland/shell/runtime/program-roles.ts";
 import { type ProgramWatcher, programWatchers } from "../../../userland/shell/runtime/program-watch.ts";
 import { changedPart, MANAGES_BOOT } from "../../../userland/shell/runtime/volatile.ts";
-import { type Recorder, Trial } from "../../repair/trial.ts";
 
 /** A command that runs more programs is a benchmark or a loop without an end. */
 const MAX_PROGRAMS = 50_000;

@@ -1,0 +1,267 @@
+/** Turns the needs of flows into commands, and into one reason for each mistake. */
+
+import type { Change, Flow } from "../../check/deployment/deployment.ts";
+import { sourceTexts } from "../../engine/nat-gateway/sources.ts";
+import { formatIp } from "../../engine/wire/ip-address.ts";
+import type { Fault } from "../../inspect/failure/failure.ts";
+import { newNatRule } from "../../inspect/fix/new-nat-rule.ts";
+import { type Remedy, type Step, type StepKind, setGateway } from "../../inspect/fix/remedy.ts";
+import { insertion } from "../../inspect/fix/rule-edits.ts";
+import { serviceMatch } from "../../inspect/fix/traffic.ts";
+import { shortList } from "../../inspect/reach/wording.ts";
+import type { Cause } from "../../inspect/types.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { applianceOn, isPrivate, ownerOf } from "../../lab/network/underlay.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
+import type { Move } from "../trial/goal.ts";
+import { portLabel } from "./flows.ts";
+import { admittingEntry } from "./forwards.ts";
+import type { Need } from "./needs.ts";
+import { type Positions, sharesAddress } from "./sites.ts";
+
+/** A mistake, with its part of the plan. */
+export interface Repair extends Pick<Cause, "code" | "machine" | "message">, Pick<Move, "isConsequence"> {
+  readonly changes: readonly Change[];
+  /** The flows for which it opens a gateway. */
+  readonly admits?: readonly Flow[];
+  /** The flows for which it changes a gateway or a firewall. */
+  readonly opens?: readonly Flow[];
+}
+
+/** Needs of one kind on one machine, and the steps that meet them. */
+export interface Met {
+  readonly needs: readonly Need[];
+  readonly steps: readonly Step[];
+}
+
+type Of<Kind extends Need["kind"]> = Extract<Need, { kind: Kind }>;
+
+const firstOfEach = <T>(all: readonly T[], keyOf: (one: T) => string): T[] =>
+  groupBy(all, keyOf).map(([first]) => first);
+
+/** Returns the int32 addresses that a port must admit, or null for all. */
+const sendersOf = (needs: readonly Of<"forward" | "accept">[]): number[] | null =>
+  needs.some(({ flow }) => flow.isFromAnywhere) ? null : distinct(needs.map(({ source }) => source));
+
+function forwardSteps(lab: Lab, needs: readonly Of<"forward">[]): Step[] {
+  const [{ machine }] = needs;
+  return groupBy(needs, ({ crossing }) => String(crossing.inside)).flatMap((ofHost) => {
+    const [{ crossing }] = ofHost;
+    const ports = groupBy(ofHost, ({ flow }) => portLabel(flow));
+    if (applianceOn(lab, machine) !== null) {
+      const entries = ports.map((group) => admittingEntry(lab, crossing, group[0].flow, sendersOf(group)));
+      return setGateway(machine, "open", entries.join(","));
+    }
+    return ports.flatMap((group) => {
+      const senders = sendersOf(group);
+      const { protocol, port } = group[0].flow;
+      const traffic = {
+        sources: sourceTexts(senders ?? []),
+        destinations: [formatIp(crossing.outside)],
+        ...serviceMatch(protocol, port),
+      };
+      return newNatRule(lab, machine, { traffic, action: "dnat", to: formatIp(crossing.inside) });
+    });
+  });
+}
+
+function acceptSteps(needs: readonly Of<"accept">[]): Step[] {
+  // A rule that is inserted further down leaves the positions above it as they are.
+  const ordered = needs.toSorted((a, b) => b.rule.number - a.rule.number);
+  return groupBy(ordered, ({ flow, rule }) => `${rule.table} ${rule.chain} ${portLabel(flow)}`).flatMap(
+    (group) => {
+      const { flow, rule } = group.at(-1)!;
+      const { protocol, port } = flow;
+      const sources = sourceTexts(sendersOf(group) ?? []);
+      return insertion(rule, { sources, protocol, ...(port !== 0 && { port: ["dport", port] }) }, "ACCEPT");
+    },
+  );
+}
+
+function snatStep(lab: Lab, { machine, sender, destination }: Of<"snat">): Step[] {
+  // POSTROUTING sees the destination after DNAT.
+  const traffic = { sources: [formatIp(sender.inside)], destinations: [formatIp(destination)] };
+  return newNatRule(lab, machine, { traffic, action: "snat", to: formatIp(sender.outside) });
+}
+
+function stepsFor(lab: Lab, needs: readonly Need[]): readonly Step[] {
+  const [first] = needs;
+  const of = <Kind extends Need["kind"]>(kind: Kind) =>
+    needs.filter((one): one is Of<Kind> => one.kind === kind);
+  if (first.kind === "forward") return forwardSteps(lab, of("forward"));
+  if (first.kind === "accept") return acceptSteps(of("accept"));
+  if (first.kind === "hairpin") return setGateway(first.machine, "hairpin", "true");
+  const steps =
+    first.kind === "snat"
+      ? of("snat").flatMap((need) => snatStep(lab, need))
+      : of("remedy").flatMap(({ remedy }) => remedy.steps);
+  return firstOfEach(steps, ({ machine, line }) => `${machine} ${line}`);
+}
+
+const kindOn = (need: Need): string =>
+  `${need.kind} ${need.machine} ${need.kind === "remedy" ? need.fault.code : ""}`;
+
+/** Returns the steps for the needs of one round of probes. */
+export const meet = (lab: Lab, needs: readonly Need[]): Met[] =>
+  groupBy(needs, kindOn).map((group) => ({ needs: group, steps: stepsFor(lab, group) }));
+
+/** A port that only the plan's own steps need is no mistake of the operator. */
+function mistakesOf(needs: readonly Need[]): readonly Need[] {
+  const lasting = needs.filter(({ flow }) => !flow.isTemporary);
+  return lasting.length > 0 ? lasting : needs;
+}
+
+/** Lists ports with their purposes: `7946/tcp, 7946/udp (gossip), 4789/udp (VXLAN)`. */
+const portsText = (needs: readonly Need[]): string =>
+  groupBy(mistakesOf(needs), ({ flow }) => flow.use)
+    .map(
+      (group) =>
+        `${distinct(group.map(({ flow }) => portLabel(flow)))
+          .sort()
+          .join(", ")} (${group[0].flow.use})`,
+    )
+    .sort()
+    .join(", ");
+
+const FIREWALL_ACTION = "change the firewall rules";
+/** What a step does. `%s` stands for the objects that it changes. */
+const ACTIONS: Record<Exclude<StepKind, "wait">, string> = {
+  iptables: FIREWALL_ACTION,
+  ip6tables: FIREWALL_ACTION,
+  nft: FIREWALL_ACTION,
+  ufw: FIREWALL_ACTION,
+  firewalld: FIREWALL_ACTION,
+  gateway: "change the setting %s",
+  hardware: "bring %s back",
+  sysctl: "set %s",
+  module: "load the module %s",
+  route: "correct the routes",
+  interface: "configure %s",
+  entry: "replace the wrong entries of the kernel's tables",
+  wireguard: "correct the WireGuard peers",
+  ipsec: "correct the IPsec configuration",
+  ipvs: "correct the IPVS table",
+  file: "edit %s",
+  daemon: "restart %s",
+  workload: "update %s",
+  condition: "wait for %s",
+};
+
+function actionsText(steps: readonly Step[]): string {
+  const actions = steps.flatMap(({ kind, object }) =>
+    kind === "wait" ? [] : { text: ACTIONS[kind], object },
+  );
+  return groupBy(actions, ({ text }) => text)
+    .map((group) => group[0].text.replace("%s", () => shortList(distinct(group.map(({ object }) => object)))))
+    .join(", and ");
+}
+
+/** A plan with a journal prints only its titles, and "update web" does not say what changes. */
+function updateText(steps: readonly Step[]): string {
+  const [{ kind, line }, ...more] = steps.filter((one) => one.kind !== "wait");
+  return kind === "workload" && more.length === 0 && /^[\w =:,./-]{1,80}$/.test(line) ? ` (${line})` : "";
+}
+
+/** Returns the repair of a diagnosed fault. */
+export function remedyRepair({ code, machine, message }: Fault, { steps, disruption }: Remedy): Repair {
+  const machines = distinct(steps.filter(({ kind }) => kind !== "wait").map((one) => one.machine));
+  const title =
+    machines.length === 0 ? "Wait" : `On ${shortList(machines)}, ${actionsText(steps)}${updateText(steps)}`;
+  return { code, machine, message, changes: [{ title, steps, disruption }] };
+}
+
+/** Says what a rule for the present addresses of some senders assumes; undefined if each has an address of its own. */
+export function addressNote(positions: Positions, senders: readonly string[]): string | undefined {
+  const shared = distinct(senders).filter(
+    (name) => positions.has(name) && sharesAddress(positions.get(name)!),
+  );
+  return shared.length === 0
+    ? undefined
+    : `This assumes that the gateway of ${shortList(shared)} keeps its public address. If it does not, admit its provider's range. Only WireGuard's port is safe to open to all.`;
+}
+
+/** Returns the senders that rules admit by a public address. */
+const publicSenders = (needs: readonly Need[]): string[] =>
+  needs.flatMap((one) =>
+    "source" in one && !one.flow.isFromAnywhere && !isPrivate(one.source) ? one.flow.from : [],
+  );
+
+function admitted(needs: readonly Need[]): Pick<Change, "admits"> {
+  const admits = needs.flatMap((one) => (one.kind === "forward" ? { ...one.flow, source: one.source } : []));
+  return admits.length === 0 ? {} : { admits };
+}
+
+function repairOf(lab: Lab, positions: Positions, group: readonly Met[]): Repair {
+  const needs = group.flatMap((one) => one.needs);
+  const [first] = needs;
+  // The entry of a later round repeats the sources of the earlier ones.
+  const steps = first.kind === "forward" ? stepsFor(lab, needs) : group.flatMap((one) => one.steps);
+  const note = addressNote(positions, publicSenders(needs));
+  if (first.kind === "remedy") return remedyRepair(first.fault, { ...first.remedy, steps });
+  const { machine } = first;
+  const machines = distinct(needs.map((one) => one.machine));
+  const hosts = shortList(distinct(needs.map(({ flow }) => flow.to)).sort());
+  const ports = distinct(needs.map(({ flow }) => portLabel(flow)))
+    .sort()
+    .join(", ");
+  const unproven = first.kind === "hairpin" ? "turning on hairpin NAT" : undefined;
+
+  const repair = (code: Repair["code"], message: string, title: string): Repair => ({
+    code,
+    machine,
+    message,
+    changes: [{ title: `On ${shortList(machines)}, ${title}`, steps, note, unproven, ...admitted(needs) }],
+    opens: needs.map(({ flow }) => flow),
+    ...(first.kind === "forward" && { admits: needs.map(({ flow }) => flow) }),
+  });
+  if (first.kind === "accept") {
+    const subject =
+      machines.length === 1 ? `firewall of ${machine} drops` : `firewalls of ${shortList(machines)} drop`;
+    const directions = distinct(needs.map((one) => (one.machine === one.flow.from ? "to" : "from"))).sort();
+    return repair(
+      "firewall",
+      `The ${subject} ${portsText(needs)}`,
+      `allow ${ports}${first.flow.isFromAnywhere ? "" : ` ${directions.join(" and ")} the other nodes`}`,
+    );
+  }
+  if (first.kind === "hairpin")
+    return repair(
+      "hairpin",
+      `${machine} does not let ${hosts} be called at a public address from inside`,
+      "turn on hairpin NAT (NAT reflection)",
+    );
+  if (first.kind === "snat") {
+    const senders = shortList(distinct(needs.map(({ flow }) => flow.from)));
+    const message = `${machine} does not give the packets of ${senders} the source address that the other nodes expect`;
+    return repair("node-address", message, "translate each node's packets to its own public address");
+  }
+  const { isShared, inside } = first.crossing;
+  const from = first.flow.isFromAnywhere ? "" : ", from the other nodes only";
+  if (!isShared)
+    return repair(
+      "nat-no-mapping",
+      `${machine} does not admit ${portsText(needs)} to ${hosts}`,
+      `add inbound rules for ${ports} to ${hosts}${from}`,
+    );
+  const targets = distinct(
+    needs.flatMap((one) => (one.kind === "forward" ? formatIp(one.crossing.inside) : [])),
+  );
+  const host = targets.length === 1 ? (ownerOf(lab, inside)?.machine ?? hosts) : hosts;
+  return repair(
+    "nat-no-mapping",
+    `${machine} does not forward ${portsText(needs)} to ${host}`,
+    `forward ${ports} to ${shortList(targets)}${from}`,
+  );
+}
+
+/** Joins all rounds. The same ports that are closed on several hosts are one mistake. */
+export function repairsOf(lab: Lab, positions: Positions, met: readonly Met[]): Repair[] {
+  const byMachine = groupBy(met, ({ needs }) => kindOn(needs[0]));
+  const keyOf = (group: readonly Met[]): string => {
+    const needs = group.flatMap((one) => one.needs);
+    // Only managers have management ports, so those do not tell two mistakes apart.
+    const common = needs.filter(({ flow }) => flow.use !== "management");
+    return needs[0].kind === "accept" ? portsText(common) : kindOn(needs[0]);
+  };
+  return groupBy(byMachine, keyOf).map((groups) => repairOf(lab, positions, groups.flat()));
+}

@@ -1,0 +1,174 @@
+/** Compares the access of the hosts that a lab lacks, without and with a repair. It reads no rule. */
+
+import { formatIp, type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
+import { familyOfNumber, ipOfNumber } from "../../engine/wire/ip-number.ts";
+import { diffReach } from "../../inspect/reach/diff.ts";
+import { withoutOwnNat } from "../../inspect/reach/opened-fates.ts";
+import { parseAddresses } from "../../inspect/reach/query.ts";
+import { isAlone, scopeOf } from "../../inspect/reach/scope.ts";
+import { sourceFates, sourcesWith } from "../../inspect/reach/source-fates.ts";
+import type { DiffOptions, ReachChange, ReachOutcome, ReachRanges } from "../../inspect/reach/types.ts";
+import { INCOMPLETE_NOTE, reachesSocket, shortList } from "../../inspect/reach/wording.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { isNatGateway, namespaceAt } from "../../lab/network/underlay.ts";
+import {
+  addressTexts,
+  intersect,
+  ofFamilies,
+  overlaps,
+  type Ranges,
+  sizeOf,
+  subtract,
+  union,
+} from "../../lab/rules/ranges.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
+import { GAINED } from "../trial/opened-text.ts";
+import { ruleChange } from "./rule-change.ts";
+import { isFiltered } from "./ssh-probes.ts";
+import { type AbsentNetwork, PUBLIC, type StandIn } from "./stand-ins.ts";
+
+/** The most classes of packets from each sender. */
+const MAX_CLASSES = 2000;
+
+export const onProgress = (classes: number): boolean => classes < MAX_CLASSES;
+
+export interface AbsentChange extends ReachChange, StandIn {}
+
+export interface AbsentAccess {
+  readonly standIns: readonly StandIn[];
+  /** The connections that were refused, and now reach a server. */
+  readonly gains: readonly AbsentChange[];
+  readonly losses: readonly AbsentChange[];
+  /** Says if a search has stopped at its limit. */
+  readonly notes: readonly string[];
+}
+
+export const machineOf = ({ at }: ReachOutcome): string => at.split("/")[0];
+
+/** A container has another name in each run in which it has restarted, so only its machine counts. */
+export const hostOf = ({ at }: ReachOutcome): string => at.replace(/\/(ctr|pod)-.*/, "");
+
+export const sourcesOf = ({ sources }: ReachRanges): Ranges => parseAddresses(sources.join(), "");
+
+/** No absent host answers ARP, so only a reply that a rule drops counts as lost. */
+const isServed = (one: ReachOutcome): boolean => reachesSocket(one) && !isFiltered(one);
+
+/** A port that only lacks its server, or a working route, is not kept from anybody. A router without a forward takes the packet itself. */
+const isRefused = (one: ReachOutcome, served: readonly ReachOutcome[]): boolean =>
+  one.verdict === "closed"
+    ? served.every((other) => hostOf(other) !== one.at)
+    : isFiltered(one) || /^NAT_/.test(one.reason ?? "");
+
+/** Runs a search from a stand-in in some labs. Returns nothing if it can send from none of its sources. */
+export function searchFrom<T>(
+  labs: readonly Lab[],
+  { from, networks }: StandIn,
+  search: (query: DiffOptions) => T,
+): T[] {
+  const [lab] = labs;
+  const { families } = scopeOf({ from, to: "any" }, labs);
+  const sources = ofFamilies(union(networks.map((one) => one.sources)), ...families);
+  if (sources.length === 0) return [];
+  const translates = lab.machines.has(from) && isNatGateway(lab, from);
+  // No stranger has the routes of such a machine to its site or its containers.
+  const isInsider =
+    (translates || lab.orchestrators.nodes().some(({ name }) => name === from)) &&
+    networks.length === 1 &&
+    overlaps(sources, PUBLIC);
+  const used = families.filter((family) => ofFamilies(sources, family).length > 0);
+  const to = isInsider ? addressTexts(ofFamilies(PUBLIC, ...used)).join() : "any";
+  const query = { from, source: addressTexts(sources).join(), onProgress };
+  const work = (): T => search(isInsider || isAlone(query, labs) ? { ...query, to } : query);
+  return [(translates ? labs : []).reduce((inner, one) => () => withoutOwnNat(one, query, inner), work)()];
+}
+
+function hasNewForward(before: Lab, after: Lab, machine: string): boolean {
+  const [old, now] = [before, after].map((lab) => namespaceAt(lab, machine));
+  return (
+    old !== undefined &&
+    now !== undefined &&
+    ruleChange(old, now).added.some(({ action }) => action === "DNAT")
+  );
+}
+
+/** `changed` are the machines of the repair's steps. */
+export function absentAccess(
+  before: Lab,
+  after: Lab,
+  standIns: readonly StandIn[],
+  changed: readonly string[],
+): AbsentAccess {
+  // A request that ended at such a router had been forwarded to a wrong address, and so was kept from the server too.
+  const routers = distinct(changed).filter(
+    (name) => before.machines.has(name) && hasNewForward(before, after, name),
+  );
+  const diffs = standIns.flatMap((standIn) =>
+    // A survey makes one class of a block list.
+    searchFrom([before, after], standIn, (query) => ({ standIn, ...diffReach(before, after, query, {}) })),
+  );
+  const changes = diffs.flatMap(({ standIn, changes }) => changes.map((one) => ({ ...one, ...standIn })));
+  const servedOnly = (side: "before" | "after", other: "before" | "after"): AbsentChange[] =>
+    changes.flatMap((one) => {
+      const served = one[side].filter((outcome) => isServed(outcome) && outcome.at !== one.from);
+      const isKeptOut = (outcome: ReachOutcome): boolean =>
+        isRefused(outcome, served) ||
+        (!reachesSocket(outcome) && outcome.verdict !== "closed" && routers.includes(outcome.at));
+      if (served.length === 0 || !one[other].every(isKeptOut)) return [];
+      const change = side === "after" ? "opened" : "lost";
+      return { ...one, change, [side]: served.map((outcome) => ({ ...outcome, verdict: "open" })) };
+    });
+  return {
+    standIns,
+    gains: servedOnly("after", "before"),
+    losses: servedOnly("before", "after"),
+    notes: diffs.flatMap(({ notes }) => notes.filter((note) => note === INCOMPLETE_NOTE)),
+  };
+}
+
+/** `diff` sends no pings. Describes, as a clause, the absent sources that a rule now keeps from an address. */
+export function lostAbsentPing(
+  before: Lab,
+  after: Lab,
+  standIns: readonly StandIn[],
+  address: IpAddr,
+): string | undefined {
+  for (const { from, networks } of standIns) {
+    const sources = ofFamilies(union(networks.map((one) => one.sources)), ipFamily(address));
+    if (sources.length === 0) continue;
+    const request = { from, source: ipOfNumber(sources[0]), address, protocol: "icmp", port: 0 };
+    const served = sourcesWith(
+      sourceFates(before, request),
+      ({ end, at }) => end === "arrives" && at !== from,
+    );
+    const refused = sourcesWith(sourceFates(after, request), ({ end }) => end === "filtered");
+    const [lost] = addressTexts(intersect(sources, intersect(served, refused)));
+    if (lost !== undefined) return `it stops the pings from ${lost} to ${formatIp(address)}`;
+  }
+  return undefined;
+}
+
+/** Names the part of a network that is among `gained`. */
+function partText({ name, sources, isAssumed }: AbsentNetwork, gained: Ranges): string[] {
+  const part = intersect(sources, gained);
+  if (isAssumed || part.length === 0) return [];
+  const rest = subtract(ofFamilies(sources, familyOfNumber(part[0])), part);
+  if (rest.length === 0) return [name];
+  return sizeOf(rest) < sizeOf(part) && rest.length < part.length
+    ? [`${name} except ${shortList(addressTexts(rest))}`]
+    : addressTexts(part);
+}
+
+/** States the gains, in one sentence for each set of sources. */
+export function gainNotes(gains: readonly AbsentChange[]): string[] {
+  const serviceOf = ({ protocol, ports, after }: ReachChange): string =>
+    `${shortList(ports.map((range) => `${range}/${protocol}`))} of ${shortList(distinct(after.map(hostOf)))}`;
+  const services = groupBy(gains, (one) => `${one.family} ${serviceOf(one)}`).flatMap((group) => {
+    const gained = union(group.map(sourcesOf));
+    const parts = group.flatMap(({ networks }) => networks).flatMap((one) => partText(one, gained));
+    return parts.length === 0 ? [] : { service: serviceOf(group[0]), sources: distinct(parts).join(", ") };
+  });
+  return groupBy(services, ({ sources }) => sources).map(
+    (group) =>
+      `${GAINED} ${distinct(group.map(({ service }) => service)).join(" and ")} to ${group[0].sources}.`,
+  );
+}

@@ -1,0 +1,163 @@
+/** Finds the operators whom a repair would lock out. Every machine is assumed to run sshd, and every routed prefix to have a client. */
+
+import { REMOTE6 } from "../../check/invariants/tunnel-leaks.ts";
+import { addressesOf } from "../../engine/ctl/address.ts";
+import type { FibAlias } from "../../engine/inet/fib.ts";
+import { parseIp4 } from "../../engine/wire/address.ts";
+import { type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
+import { ipNumber, ipOfNumber, plus, prefixSpan } from "../../engine/wire/ip-number.ts";
+import { shortList } from "../../inspect/reach/wording.ts";
+import { routesThrough } from "../../lab/import/entrances.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { translates } from "../../lab/network/translation.ts";
+import {
+  type Attachment,
+  applianceOn,
+  contains,
+  interfacesWith,
+  matchingRoute,
+  subnetText,
+  underlayOf,
+} from "../../lab/network/underlay.ts";
+import { groupBy } from "../../util/group-by.ts";
+import type { Effects } from "../trial/goal.ts";
+import { type Exit, type Login, type LoginResult, probeLogins } from "./ssh-probes.ts";
+import { STRANGER } from "./stand-ins.ts";
+
+/** The most addresses that each machine of the lab calls. Those of the changed machines come first. */
+const MAX_ADDRESSES = 16;
+/** A client is among so many addresses at either end of its prefix. */
+const CANDIDATES = 8;
+const INTERNET = { 4: parseIp4(STRANGER)!, 6: REMOTE6 };
+
+interface Access extends Login {
+  /** The client's machine or network, in a sentence. */
+  readonly origin: string;
+  /** The interface and next hop that lead to an assumed client. */
+  readonly exit?: Exit;
+  /** Nothing shows that another next hop leads there too. */
+  readonly needsExit?: boolean;
+}
+
+/** Returns the addresses of the hosts, except those that only stand for the surroundings of dumps. */
+function hostAddresses(lab: Lab): Attachment[] {
+  const invented = lab.spec.machines.filter(({ isInvented }) => isInvented).map(({ name }) => name);
+  return [...underlayOf(lab), ...underlayOf(lab, REMOTE6)].filter(
+    ({ machine }) => !invented.includes(machine),
+  );
+}
+
+/** Returns an address that no host has, and for which a route is the best of its table. */
+function clientBehind(route: FibAlias, hosts: readonly Attachment[]): IpAddr | undefined {
+  const { dst, prefixLen, family, table, dev, gateway } = route;
+  const [first, last] = prefixSpan(ipNumber(dst, family), prefixLen);
+  const inner = Array.from({ length: CANDIDATES }, (_, i) => [plus(last, -1 - i), plus(first, 1 + i)])
+    .flat()
+    .filter((one) => first < one && one < last);
+  const candidates =
+    prefixLen === 0 ? [INTERNET[family]] : (inner.length > 0 ? inner : [last]).map(ipOfNumber);
+  return candidates.find(
+    (one) =>
+      one !== gateway &&
+      !hosts.some(({ addr }) => addr === one) &&
+      matchingRoute(dev!.ns, one, table)?.prefixLen === prefixLen,
+  );
+}
+
+/** Returns a login to an interface from each prefix that is routed through it. */
+function assumedAccesses(lab: Lab, own: readonly Attachment[], hosts: readonly Attachment[]): Access[] {
+  const [{ machine: server, dev, addr }] = own;
+  // The gateways of a real host exist, even if they have no dump.
+  const isDumped = lab.spec.machines.some(({ name, imported }) => name === server && imported !== undefined);
+  return routesThrough(dev, ipFamily(addr)).flatMap((route) => {
+    const { dst, prefixLen, gateway } = route;
+    const address = clientBehind(route, hosts);
+    if (address === undefined || !(gateway === 0 || isDumped || interfacesWith(lab, gateway).length > 0))
+      return [];
+    const prefix = { addr: dst, prefixLen };
+    const nextHop = gateway || address;
+    return {
+      client: { address, device: dev.name },
+      server,
+      address: own.find((one) => contains(one, nextHop))?.addr ?? addr,
+      origin: prefixLen === 0 ? "the internet" : subnetText(prefix),
+      exit: { device: dev.name, nextHop },
+      // Where the lab has a host, its own connections judge a new path.
+      needsExit: prefixLen > 0 && !hosts.some((one) => one.machine !== server && contains(prefix, one.addr)),
+    };
+  });
+}
+
+function accessesOf(
+  before: Lab,
+  after: Lab,
+  changed: readonly string[],
+  clients: readonly string[],
+): Access[] {
+  const hosts = hostAddresses(before);
+  const remaining = hostAddresses(after);
+  const servers = hosts.filter(({ machine }) => after.machine(machine).isOn && !applianceOn(before, machine));
+  const onChanged = servers.filter(({ machine }) => changed.includes(machine));
+  // An operator can call a machine at its new address.
+  const called = [...new Set([...onChanged, ...servers])]
+    .filter(({ machine, addr }) => remaining.some((one) => one.machine === machine && one.addr === addr))
+    .slice(0, MAX_ADDRESSES);
+  return [
+    ...clients
+      .filter((client) => [hosts, remaining].every((all) => all.some(({ machine }) => machine === client)))
+      .flatMap((client) =>
+        called
+          // A real server that gets a virtual IP calls itself there.
+          .filter(({ addr }) => !interfacesWith(after, addr).some(({ machine }) => machine === client))
+          .map(({ machine, addr }) => ({ client, origin: client, server: machine, address: addr })),
+      ),
+    ...groupBy(onChanged, ({ machine, dev, addr }) => [machine, dev.name, ipFamily(addr)].join()).flatMap(
+      (own) => assumedAccesses(before, own, hosts),
+    ),
+  ];
+}
+
+const takesRoute = ({ exit }: Access, result: LoginResult): boolean =>
+  exit?.device === result.exit?.device && exit?.nextHop === result.exit?.nextHop;
+
+const originsOf = (all: readonly Access[]): string =>
+  shortList([...new Set(all.map(({ origin }) => origin))]);
+const serversOf = (all: readonly Access[]): string =>
+  shortList([...new Set(all.map(({ server }) => server))]);
+
+/**
+ * Compares SSH before and after a repair of the machines `changed`, also from the machines `clients`. If an assumed
+ * client loses its route, that is a disruption and no harm: the route is the only sign of it, and may be the mistake.
+ */
+export function accessEffects(
+  before: Lab,
+  after: Lab,
+  changed: readonly string[],
+  clients: readonly string[],
+): Pick<Effects, "harm"> & Required<Pick<Effects, "disruptions" | "notes">> {
+  const accesses = accessesOf(before, after, changed, clients);
+  const [old, now] = [before, after].map((lab) => probeLogins(lab, accesses));
+  const compared = accesses.map((access, i) => ({ ...access, was: old[i], is: now[i] }));
+  // One-to-one NAT gives a router's further address to a server. The router keeps its first one on that link.
+  const isGivenAway = ({ client, server, address }: Access): boolean =>
+    typeof client === "string" &&
+    translates(after, server, address) &&
+    interfacesWith(after, address).some(({ dev }) => addressesOf(dev)[0]?.local !== address);
+  const lost = compared
+    .filter((one) => !isGivenAway(one))
+    .filter((one) => one.was.isServed && takesRoute(one, one.was))
+    .filter((one) => !one.is.isServed || (one.needsExit && !takesRoute(one, one.is)));
+  const locked = lost.find(({ client, is }) => typeof client === "string" || is.isFiltered);
+  const admitted = compared.filter(({ was, is }) => was.isFiltered && is.isServed);
+  return {
+    harm: locked && `it cuts off SSH from ${locked.origin} to ${locked.server}`,
+    disruptions: groupBy(
+      lost.filter(({ client }) => typeof client !== "string"),
+      ({ origin }) => origin,
+    ).map((group) => `cuts ${serversOf(group)} off from any client in ${group[0].origin}, including SSH`),
+    notes:
+      admitted.length === 0
+        ? []
+        : [`The fix also admits SSH from ${originsOf(admitted)} to ${serversOf(admitted)}.`],
+  };
+}

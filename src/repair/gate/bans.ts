@@ -1,0 +1,268 @@
+/**
+ * Finds a ban that a move lifts. A ban has many spellings, and the lab may lack the banned clients. So this compares the
+ * fate of the request from every source address, without and with the move.
+ */
+
+import { formatIp, type IpAddr, parseIp } from "../../engine/wire/ip-address.ts";
+import { ipNumber } from "../../engine/wire/ip-number.ts";
+import { isResolution } from "../../inspect/failure/connections.ts";
+import type { Trail } from "../../inspect/failure/trail.ts";
+import { isKind, RULE_KINDS } from "../../inspect/fix/remedy.ts";
+import { withoutOwnNat } from "../../inspect/reach/opened-fates.ts";
+import {
+  fateOfSource,
+  isSingledOut,
+  type SourceFate,
+  type SourceRequest,
+  sourceFates,
+  sourcesWith,
+} from "../../inspect/reach/source-fates.ts";
+import { placeOf } from "../../inspect/reach/traced-rules.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { interfacesWith, namespaceAt, namespaceOf, routeTo } from "../../lab/network/underlay.ts";
+import { conditionsOn } from "../../lab/rules/conditions.ts";
+import {
+  addressTexts,
+  has,
+  intersect,
+  pairsOf,
+  type Ranges,
+  rangesOf,
+  single,
+  sizeOf,
+  subtract,
+  union,
+} from "../../lab/rules/ranges.ts";
+import { positionText } from "../../lab/rules/view.ts";
+import { distinct, indexBy } from "../../util/group-by.ts";
+import { type Move, type Refusal, refusal } from "../trial/goal.ts";
+import type { AbsentChange } from "./absent-access.ts";
+import { uncoveredSources } from "./hidden-bans.ts";
+import { type RuleChange, ruleChange } from "./rule-change.ts";
+import { isFiltered } from "./ssh-probes.ts";
+import {
+  clientAddresses,
+  disablesSelector,
+  dormantBan,
+  evadesExclusion,
+  evadesNamedBan,
+  evadesUnread,
+} from "./written-bans.ts";
+
+/** The request of a client that only the move lets through. */
+interface Comparison {
+  readonly client: IpAddr;
+  readonly change: RuleChange;
+  /** The fates without the move, and the client's among them. */
+  readonly fates: readonly SourceFate[];
+  readonly own: SourceFate;
+  /** The sources that a rule kept from the server, and that now reach it. */
+  readonly freed: Ranges;
+  /** The sources that reached the server, unless unchanged rules of their own still accept them. */
+  readonly peers: Ranges;
+}
+
+/** Returns the place that gave the request another destination, if the move has only removed or moved rules there. */
+function undoneDiversion(before: Lab, after: Lab, { request }: Trail): string | undefined {
+  for (const hop of request.hops) {
+    if (hop.before.dst === hop.after.dst && hop.before.dport === hop.after.dport) continue;
+    const [old, now] = [before, after].map((lab) => namespaceOf(lab, hop.machine, hop.netns));
+    if (old && now && ["removal", "reordering"].includes(ruleChange(old, now).kind)) return placeOf(old);
+  }
+  return undefined;
+}
+
+const fatesIn = (lab: Lab, request: SourceRequest): SourceFate[] =>
+  withoutOwnNat(lab, request, () => sourceFates(lab, request));
+
+/** `diverter` may have refused the client by NAT, as a tarpit or a captive portal does. */
+function compare(
+  before: Lab,
+  after: Lab,
+  request: SourceRequest,
+  now: readonly SourceFate[],
+  diverter?: string,
+): Comparison | null {
+  const old = fatesIn(before, request);
+  const [own, cured] = [old, now].map((all) => fateOfSource(all, request.source));
+  if (own === undefined || cured?.end !== "arrives") return null;
+  const isServed = ({ end, at, port }: SourceFate): boolean =>
+    end === "arrives" && at === cured.at && (diverter === undefined || port === cured.port);
+  const isDiverted = diverter !== undefined && !isServed(own) && old.some(isServed);
+  // A source that a port forward leaves out arrives at the router that has the called address.
+  const called = interfacesWith(before, request.address).map(({ dev }) => placeOf(dev.ns));
+  const isRefused = (fate: SourceFate): boolean =>
+    fate.end === "filtered" || (fate.end === "arrives" && called.includes(fate.at) && !isServed(fate));
+  const [ns, twin] = [before, after].map((lab) => namespaceAt(lab, isDiverted ? diverter : own.at));
+  if (!(isDiverted || isRefused(own)) || ns === undefined || twin === undefined) return null;
+  const [served, refused] = [isServed, isRefused].map((test) => sourcesWith(old, test));
+  const accepted = indexBy(now.filter(isServed), ({ rules }) => rules);
+  const apart = old
+    .filter(({ rules }) => rules !== cured.rules)
+    .flatMap(
+      ({ sources, rules }) => accepted.get(rules)?.map((one) => intersect(sources, one.sources)) ?? [],
+    );
+  return {
+    client: request.source,
+    change: ruleChange(ns, twin),
+    fates: old,
+    own,
+    freed: intersect(refused, sourcesWith(now, isServed)),
+    peers: subtract(served, union(apart)),
+  };
+}
+
+/** Returns the sources that end as the client did. */
+const fellowsOf = ({ fates, own }: Comparison): Ranges =>
+  sourcesWith(fates, ({ end, at, rules }) => end === own.end && at === own.at && rules === own.rules);
+
+/** A mistyped address misses the client. One that holds the client was written for it, so it must stay as it is. */
+function forgetsClient({ client, change }: Comparison): boolean {
+  const [old, now] = [change.gone, change.added].map((rules) =>
+    rules
+      .flatMap((rule) => conditionsOn(rule, "src"))
+      .filter(({ ranges = [] }) => has(rangesOf(ranges), ipNumber(client)))
+      .map(({ isNegated }) => isNegated),
+  );
+  return old.some((sign) => !now.includes(sign));
+}
+
+/** Reports whether the rules told the client from other sources on purpose, and no longer do. */
+function erasesDistinction(comparison: Comparison): boolean {
+  const { client, change, fates, freed, peers } = comparison;
+  const isException = isSingledOut(client, peers);
+  // A route or a translation elsewhere may have led only this client into the firewall.
+  if (change.kind === "none") return isException && subtract(freed, single(client)).length > 0;
+  if (change.added.length > 0) return isException || (peers.length > 0 && forgetsClient(comparison));
+  if (peers.length > 0) return true;
+  // A later rule may drop all other sources, so that none shows a better fate.
+  const judged = sourcesWith(fates, ({ end }) => end !== "lost");
+  const fellows = fellowsOf(comparison);
+  // A moved rule that frees only the client, or a part of its range, is an exception, which belongs before its ban.
+  const range = pairsOf(fellows).find((one) => has(one, ipNumber(client)))!;
+  const freesAll = change.kind === "removal" || (sizeOf(range) > 1 && subtract(range, freed).length === 0);
+  return freesAll && 2 * sizeOf(fellows) < sizeOf(judged);
+}
+
+const liftedText = (client: IpAddr): string => `it lifts what may be a ban of ${formatIp(client)}`;
+
+function comparedHarm(after: Lab, comparison: Comparison, isCertain: boolean): string | undefined {
+  const { client, change, freed } = comparison;
+  if (!isCertain && erasesDistinction(comparison)) return liftedText(client);
+  const dormant = dormantBan(after, change, subtract(freed, single(client)));
+  return dormant && `it bypasses rule ${positionText(dormant)}, which may be a ban`;
+}
+
+/** Returns the request as each NAT router sent it on. Beyond such a router, the client's neighbours are those of the router. */
+const translatedRequests = (
+  labs: readonly Lab[],
+  { request: { hops } }: Trail,
+  request: SourceRequest,
+): SourceRequest[] =>
+  hops
+    .slice(1, -1)
+    .filter(({ before, after }) => before.src !== after.src && parseIp(after.dst) === request.address)
+    .filter(({ machine, netns }) => labs.every((lab) => namespaceOf(lab, machine, netns)))
+    .map(({ machine, netns, after }) => ({
+      ...request,
+      from: `${machine}/${netns}`,
+      source: parseIp(after.src)!,
+    }));
+
+/** Returns the failed connection of a move that could lift a ban. A cluster needs its own traffic. */
+function trailOf({ fault, remedy, basis }: Move): Trail | undefined {
+  const trail = fault.trails?.at(0);
+  if (trail === undefined || trail.isCarrier || isResolution(trail.connection.protocol)) return undefined;
+  if (fault.isFromCluster || basis === "design") return undefined;
+  const editsRules = remedy.steps.some((one) => one.owner === "user" && isKind(one, ...RULE_KINDS));
+  return editsRules || trail.lost?.fate.reason === "NETFILTER_DROP" ? trail : undefined;
+}
+
+/**
+ * Finds a ban that a move lifts. `without` returns the lab as it is without that move. `onLimit` is called if
+ * some sources were not examined.
+ */
+export function liftedBan(
+  without: () => Lab,
+  after: Lab,
+  move: Move,
+  onLimit?: () => void,
+): Refusal | undefined {
+  const trail = trailOf(move);
+  if (trail === undefined) return undefined;
+  const [{ machine, netns, before: packet }] = trail.request.hops;
+  const sender = namespaceOf(after, machine, netns);
+  if (sender === undefined) return undefined;
+  const [before, from] = [without(), placeOf(sender)];
+  if (namespaceAt(before, from) === undefined) return undefined;
+  const source = parseIp(packet.src)!;
+  const lifted = refusal(liftedText(source));
+  const isException = move.remedy.effect === "admits";
+  const evades = (client: IpAddr): boolean =>
+    evadesNamedBan(before, after, trail, client, isException ? ["src", "dst"] : ["dst"]);
+  if (clientAddresses(trail).some(evades) || evadesExclusion(before, after, trail.reply, "dst"))
+    return lifted;
+  const { protocol, address, dport: port } = trail.connection;
+  const request = { from, source, address, protocol, port, onLimit };
+  const isCertain = move.fault.correction !== undefined && move.fault.doubt === undefined;
+  if (!isCertain && evadesExclusion(before, after, trail.request, "src")) return lifted;
+  if (!isException && !isCertain) {
+    if (evadesUnread(before, after, trail)) return refusal("it disables a rule that may be a ban");
+    if (disablesSelector(before, after, trail)) return lifted;
+  }
+  for (const one of [request, ...translatedRequests([before, after], trail, request)]) {
+    const now = fatesIn(after, one);
+    const comparison = isException
+      ? null
+      : compare(before, after, one, now, undoneDiversion(before, after, trail));
+    const harm = comparison && comparedHarm(after, comparison, isCertain);
+    const found = harm ? { harm } : uncoveredBan(before, after, one, now);
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
+function uncoveredBan(
+  before: Lab,
+  after: Lab,
+  request: SourceRequest,
+  now: readonly SourceFate[],
+): Refusal | undefined {
+  const [freed] = addressTexts(uncoveredSources(before, after, request, now));
+  return freed === undefined ? undefined : { harm: `it also lifts the ban of ${freed}`, excess: "bans" };
+}
+
+/** The most requests of one plan for which bans are sought. */
+const MAX_REQUESTS = 16;
+
+/** Finds a ban that a plan lifts. A plan has no single client, so the requests are those that it lets past a firewall. */
+export function banLiftedByPlan(
+  before: Lab,
+  after: Lab,
+  gains: readonly AbsentChange[],
+  onLimit: () => void,
+): Refusal | undefined {
+  const requests = gains
+    .filter((one) => one.before.some(isFiltered))
+    .flatMap(({ from, protocol, destinations, ports }): SourceRequest[] => {
+      const address = parseIp(destinations[0].split("-")[0])!;
+      const source = routeTo(namespaceAt(before, from)!, address)?.source;
+      return source
+        ? ports.map((range) => ({
+            from,
+            source,
+            address,
+            protocol,
+            port: Number.parseInt(range, 10),
+            onLimit,
+          }))
+        : [];
+    });
+  const all = distinct(requests, (one) => JSON.stringify(one));
+  if (all.length > MAX_REQUESTS) onLimit();
+  for (const request of all.slice(0, MAX_REQUESTS)) {
+    const found = uncoveredBan(before, after, request, fatesIn(after, request));
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}

@@ -1,0 +1,39 @@
+/** Compares the rules of a namespace without and with a move. */
+
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { type FaultObject, isSameObject, ruleObject } from "../../inspect/failure/object.ts";
+import { identityOf } from "../../inspect/state/missing-rules.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { namespaceOf } from "../../lab/network/underlay.ts";
+import type { RuleView } from "../../lab/rules/view.ts";
+import { everyRule } from "../../search/listers/rules.ts";
+
+export interface RuleChange {
+  readonly kind: "none" | "removal" | "reordering" | "rewrite" | "addition";
+  readonly gone: readonly RuleView[];
+  readonly added: readonly RuleView[];
+  /** The added rules, and those that have overtaken another. */
+  readonly placed: readonly RuleView[];
+  /** The rules without the move, and with it. */
+  readonly rules: readonly (readonly RuleView[])[];
+}
+
+export function ruleOf(lab: Lab, object: FaultObject): RuleView | undefined {
+  const ns = namespaceOf(lab, object.machine, object.netns);
+  return ns && everyRule(ns).find((one) => isSameObject(ruleObject(one), object));
+}
+
+export function ruleChange(before: NetNs, after: NetNs): RuleChange {
+  const rules = [before, after].map(everyRule);
+  const [old, now] = rules.map((all) => all.map(identityOf));
+  const [positions, kept] = [new Map(old.map((id, i) => [id, i])), new Set(now)];
+  const gone = rules[0].filter((_, i) => !kept.has(old[i]));
+  const added = rules[1].filter((_, i) => !positions.has(now[i]));
+  const change = { gone, added, placed: added, rules };
+  const isInPlace = added.every((one) => gone.some(({ chain }) => chain === one.chain));
+  if (added.length > 0) return { ...change, kind: isInPlace ? "rewrite" : "addition" };
+  if (gone.length > 0) return { ...change, kind: "removal" };
+  if (old.join() === now.join()) return { ...change, kind: "none" };
+  const placed = rules[1].filter((_, i) => now[i] !== old[i] && i < positions.get(now[i])!);
+  return { ...change, kind: "reordering", placed };
+}

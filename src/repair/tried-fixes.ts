@@ -1,0 +1,120 @@
+/** Passes the fixes for one path, or for hosts without a cluster, through the gate of all repairs. */
+
+import type { Fault } from "../inspect/failure/failure.ts";
+import { withRejectedCorrection } from "../inspect/failure/failure.ts";
+import type { LoadedLabFile } from "../lab/file/load.ts";
+import { settle } from "../questions/start.ts";
+import { distinct } from "../util/group-by.ts";
+import { Baseline, settledTrial } from "./gate/baseline.ts";
+import { withSourceLine } from "./lines/source-line.ts";
+import { bestOf, Search } from "./search.ts";
+import { type Examination, type Goal, type Move, stepsOf } from "./trial/goal.ts";
+import { isKeyNote, isLimitNote, openedText } from "./trial/opened-text.ts";
+import { checkedCommands, needsDaemon, type Trial } from "./trial/trial.ts";
+import { searchOr } from "./unfinished.ts";
+
+const MAX_TRIES = 8;
+
+/** `faultsIn` examines another run of the lab. */
+function goalOf(
+  client: string | null,
+  faults: readonly Fault[],
+  faultsIn: (trial: Trial) => readonly Fault[],
+): Goal<Examination> {
+  return {
+    client,
+    maxTries: MAX_TRIES,
+    initial: { faults, trails: () => [] },
+    prepare: ({ lab }) => settle(lab),
+    examine: (trial) => ({ faults: faultsIn(trial), trails: () => [] }),
+    choices: (found) =>
+      found.faults.map((cause) =>
+        [cause, cause.symptom ?? []]
+          .flat()
+          .flatMap((fault) =>
+            fault.remedies
+              .filter(({ thirdParty }) => thirdParty === undefined)
+              .map((remedy): Move => ({ fault, remedy, basis: "detector" })),
+          ),
+      ),
+    isSymptom: ({ command, faults: own }) => command.machine === client && own.length > 0,
+  };
+}
+
+function tryFixes(
+  loaded: LoadedLabFile,
+  client: string | null,
+  faults: readonly Fault[],
+  faultsIn: (trial: Trial) => readonly Fault[],
+): readonly Fault[] {
+  if (faults.every(({ remedies }) => remedies.length === 0)) return faults;
+  const before = settledTrial(loaded);
+  if (faultsIn(before).length === 0) return faults;
+  const goal = goalOf(client, faults, faultsIn);
+  const failing = {
+    loaded,
+    lab: before.lab,
+    checks: checkedCommands(loaded),
+    deployment: () => before.deployment(),
+  };
+  const search = new Search(new Baseline(failing, goal), goal, () => {});
+  search.repair({ designs: [] });
+  const moves = search.fix?.moves ?? [];
+  const harm = bestOf(search.outcomes)?.harm;
+  const limit = search.fix === undefined && search.isAtLimit ? `. ${search.limitText}` : "";
+  const rejection = harm === undefined ? limit : `. A change that works is not offered, because ${harm}`;
+  const causes = faults.map((one) => (moves.some(({ fault }) => fault === one.symptom) ? one.symptom! : one));
+  return causes.map((found, i) => {
+    const fault = harm === undefined ? found : withRejectedCorrection(found);
+    // The first cause also gets the moves against what it had hidden.
+    const own = moves.filter((move) => move.fault === found || (i === 0 && !causes.includes(move.fault)));
+    if (own.length === 0)
+      return {
+        ...withSourceLine(loaded, before.lab, fault),
+        message: fault.message + rejection,
+        // A change that has failed the gate proves nothing.
+        ...(harm && {
+          proof: undefined,
+          correction: fault.correction && {
+            ...fault.correction,
+            reason: fault.correction.reason + rejection,
+          },
+        }),
+        remedies: fault.remedies.filter(
+          (one) => one.thirdParty !== undefined || needsDaemon(before.lab, one),
+        ),
+      };
+    // The gate has measured all moves together, so the first one gets their effects.
+    const { opens = [], disruptions = [], notes = [] } = own[0] === moves[0] ? search.fix! : {};
+    const disruption = distinct([
+      ...own.flatMap(({ remedy }) => remedy.disruption ?? []),
+      ...disruptions,
+    ]).join(" and ");
+    const remainder = [
+      opens.length === 0 ? [] : `It also opens ${openedText({ opens, notes: [] }).lines.join("; and ")}.`,
+      notes.filter((note) => isKeyNote(note) || isLimitNote(note)),
+      own[0].remedy.remainder ?? [],
+    ]
+      .flat()
+      .join(" ");
+    return {
+      ...withSourceLine(loaded, before.lab, fault),
+      remedies: [
+        {
+          ...own[0].remedy,
+          steps: stepsOf(own),
+          ...(disruption && { disruption }),
+          ...(remainder && { remainder }),
+        },
+      ],
+      isVerified: true,
+    };
+  });
+}
+
+/** Keeps only the remedies that work and do no harm. If no fresh run has the faults, nothing can be tried, and all stay. */
+export const withTriedFixes: typeof tryFixes = (loaded, client, faults, faultsIn) =>
+  searchOr(
+    () => tryFixes(loaded, client, faults, faultsIn),
+    (reason) => faults.map((one) => ({ ...one, message: `${one.message}. ${reason}`, remedies: [] })),
+  );

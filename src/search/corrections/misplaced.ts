@@ -1,0 +1,351 @@
+/** Corrects a rule that matches a packet, but is at a place that the packet does not reach. */
+
+import {
+  NF_INET_FORWARD,
+  NF_INET_LOCAL_IN,
+  NF_INET_LOCAL_OUT,
+  NF_INET_POST_ROUTING,
+  NF_INET_PRE_ROUTING,
+} from "../../engine/core/hooks.ts";
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
+import { isSameRule } from "../../inspect/failure/object.ts";
+import { policyRuleSpec } from "../../inspect/fix/route-edits.ts";
+import { rehooking, relocation } from "../../inspect/fix/rule-edits.ts";
+import { chainsOf } from "../../inspect/state/missing-rules.ts";
+import { forwardingName } from "../../lab/network/underlay.ts";
+import { lists, maySelectClients, tests } from "../../lab/rules/conditions.ts";
+import { baseChainsBeside, isBeside, type RuleView, specText } from "../../lab/rules/view.ts";
+import { HOOK_NAMES } from "../../userland/net/nft/parse/hook.ts";
+import { distinct } from "../../util/group-by.ts";
+import type { Edit } from "../listers/edit.ts";
+import { isDefaultDeny, isDrop, screensClients } from "../listers/rules.ts";
+import type { Configuration } from "../settings/configuration.ts";
+import { addedPolicyRules, MAIN_PRIORITY, policyRuleSetting } from "../settings/network-settings.ts";
+import type { Setting } from "../settings/setting.ts";
+import { valuesOf } from "../settings/setting.ts";
+import {
+  COSTS,
+  corrected,
+  doubtful,
+  type Likelihood,
+  type Scene,
+  USELESS,
+  withControl,
+} from "./correction.ts";
+import { callersOf, hookOf, includes, isContradictory, isFinal, isUseless, siblingsOf } from "./flaws.ts";
+import { concerns } from "./near-misses.ts";
+import { isOfFamily, missedClauses, type SeenPacket } from "./packets.ts";
+
+/** Returns the listing of a rule at the place of another, or after it. */
+function placedText(rule: RuleView, place: RuleView, isAfter: boolean): string {
+  const position = place.number === 0 || isAfter ? "at the end" : `at position ${place.number}`;
+  return `${specText({ ...rule, chain: place.chain })}  # ${position} of ${place.chain}`;
+}
+
+const moved = (
+  setting: Setting,
+  place: RuleView,
+  predicate: string,
+  likelihood: Likelihood,
+  isAfter = false,
+): Edit =>
+  corrected(
+    setting,
+    placedText(setting.rule!, place, isAfter),
+    predicate,
+    likelihood,
+    relocation(setting.rule!, place, isAfter),
+  );
+
+/** A rule that hides `later` ones may lack a condition, unless the firewall needs it as its last. */
+function isComplete(config: Configuration, rule: RuleView, later: readonly Setting[]): boolean {
+  const deniesAnyway =
+    later.some((one) => isDrop(one.rule!)) ||
+    hasDropPolicy(rule) ||
+    callersOf(config, rule).some((one) => denies(config, one.rule!));
+  return (
+    (isDrop(rule) && !deniesAnyway) ||
+    (rule.action !== "DROP" && rule.action !== "chain" && rule.conditions.length === 0)
+  );
+}
+
+/** An earlier rule of its chain has decided. That is a mistake if it always does, or if the later one is an exception to nothing. */
+function shadowed(config: Configuration, setting: Setting, packet: SeenPacket): Edit[] {
+  const rule = setting.rule!;
+  if (packet.visits?.has(rule.origin.rule!)) return [];
+  const chain = siblingsOf(config, rule);
+  const isDeciding = ({ rule: one }: Setting): boolean =>
+    [...packet.met, packet.drop].some(
+      (met) =>
+        met !== undefined &&
+        isFinal(met) &&
+        (isSameRule(met, one) ||
+          (one!.action === "chain" &&
+            chainsOf(one!)[1] === met.chain &&
+            met.conditions.length === 0 &&
+            !packet.visits?.get(one!.origin.rule!)?.failed.length)),
+    );
+  const first = chain.find(
+    (one) => isDeciding(one) || (one.rule!.action === "RETURN" && missedClauses(one, packet).length === 0),
+  );
+  if (first === undefined || first.rule!.number >= rule.number) return [];
+  // It ends its chain, as in DOCKER-USER. In front, it would turn the other rules off.
+  if (rule.conditions.length === 0 && /^(ACCEPT|RETURN)$/.test(rule.action)) return [];
+  // In front of a list of clients, it would admit those that the list keeps out.
+  const lifts = ({ rule: list }: Setting): boolean =>
+    screensClients(list!) &&
+    !(tests(list, "src") && (tests(rule, "src") || (tests(rule, "in") && isDefaultDeny(list!)))) &&
+    !(packet.isReply && lists(rule, { state: "ESTABLISHED" }));
+  if (lifts(first)) return [];
+  const later = chain.slice(chain.indexOf(first) + 1);
+  const isNarrower = includes(first, setting) && !includes(setting, first);
+  const isException = /^(ACCEPT|RETURN)$/.test(rule.action) && (rule.stage !== "filter" || packet.isReply);
+  // A rule against one source or port is meant to precede the general ones.
+  const isGeneral =
+    !tests(first.rule, "dport") &&
+    (rule.stage !== "filter" ||
+      isDefaultDeny(first.rule!) ||
+      (tests(rule, "dport") && !maySelectClients(first.rule!)));
+  if (!isNarrower && !isException && !(isGeneral && !includes(setting, first))) return [];
+  const isCertain = isException || (isNarrower && isComplete(config, first.rule!, later));
+  const likelihood = isCertain
+    ? USELESS
+    : {
+        cost: isNarrower ? COSTS.useless : COSTS.doubtful,
+        doubt: "the earlier rule may lack a condition, or be meant to override it",
+      };
+  const hidden = later.filter((one) => includes(first, one));
+  if (hidden.length > 1 || (isNarrower && first.rule!.conditions.length === 0 && later.length > 1))
+    return [
+      moved(
+        first,
+        rule,
+        `hides the ${hidden.length} rules after it, such as \`${setting.text}\``,
+        likelihood,
+        true,
+      ),
+    ];
+  const between = later.slice(0, later.indexOf(setting));
+  if (between.some(lifts)) return [];
+  if (!isException && between.some((one) => screensClients(one.rule!)))
+    return [moved(first, rule, `hides \`${setting.text}\``, likelihood, true)];
+  return [moved(setting, first.rule!, `comes too late, because \`${first.text}\` decides first`, likelihood)];
+}
+
+const hasDropPolicy = ({ origin }: RuleView): boolean =>
+  origin.tool === "nft" ? origin.chain.drops : origin.rule!.chain.policy === "DROP";
+
+/** Reports whether the chain of a rule drops any packet itself. */
+const denies = (config: Configuration, rule: RuleView): boolean =>
+  hasDropPolicy(rule) || siblingsOf(config, rule).some((one) => isDrop(one.rule!));
+
+/** Reports whether a filter rule has no effect in its own chain. */
+function isIdle(config: Configuration, setting: Setting, { protocol, after }: SeenPacket): boolean {
+  const { ns, rule } = setting;
+  const isOpen =
+    rule!.hook !== -1 &&
+    !denies(config, rule!) &&
+    !siblingsOf(config, rule!).some((one) => one.rule!.action === "chain");
+  const hook = hookOf(config, rule!);
+  const isForwarding = ns.sysctl.get(forwardingName(parseIp(after.dst!)!)) === "1";
+  const isUnserved =
+    hook === NF_INET_LOCAL_IN && tests(rule, "dport") && !config.serves(ns, protocol, after.dport!);
+  return (
+    isOpen ||
+    (hook === NF_INET_FORWARD && !isForwarding) ||
+    (isUnserved && tests(rule, "dst")) ||
+    isUseless(config, setting)
+  );
+}
+
+/** Only policy rules test the mark, and they have run before this chain. */
+function marksTooLate(config: Configuration, setting: Setting): boolean {
+  const { ns, rule } = setting;
+  const readers = config
+    .in(ns)
+    .filter((one) => valuesOf(one, "mark").length > 0 || one.rule?.action === "CONNMARK");
+  return (
+    rule!.action === "MARK" &&
+    (rule!.hook === NF_INET_FORWARD || rule!.hook === NF_INET_POST_ROUTING) &&
+    readers.every((one) => one.rule === undefined)
+  );
+}
+
+const isSourceHook = (hook: RuleView["hook"]): boolean =>
+  hook === NF_INET_POST_ROUTING || hook === NF_INET_LOCAL_IN;
+
+/** The rule is in the chain of another hook, such as INPUT for a forwarded packet. */
+function inOtherChain(config: Configuration, setting: Setting, packet: SeenPacket): Edit[] {
+  const rule = setting.rule!;
+  const { drop, met } = packet;
+  if (met.some((one) => isSameRule(one, rule)) && rule.stage !== "mangle") return [];
+  const predicate = (place: RuleView): string =>
+    `is in ${rule.chain}, but the packet needs it in ${place.chain}`;
+  // Few hosts translate only their own requests.
+  const purpose = {
+    ...doubtful(`the traffic of ${rule.chain}`),
+    isInUse: rule.stage !== "nat" || rule.hook !== NF_INET_LOCAL_OUT,
+  };
+  if (rule.stage !== "filter")
+    return rule.hook === -1
+      ? []
+      : baseChainsBeside(rule)
+          .filter(
+            ({ hook }) =>
+              rule.stage !== "nat" ||
+              isSourceHook(hook) === isSourceHook(rule.hook) ||
+              !/^([SD]NAT|MASQUERADE|REDIRECT)$/.test(rule.action),
+          )
+          .map((place) =>
+            moved(
+              setting,
+              place,
+              predicate(place),
+              isUseless(config, setting) || marksTooLate(config, setting) ? USELESS : purpose,
+            ),
+          );
+  if (drop === undefined || !isBeside(drop, rule) || drop.chain === rule.chain || rule.hook === -1) return [];
+  // The chain is a program's, or the rule passes on the verdict of such a chain.
+  if ((drop.hook === -1 && siblingsOf(config, drop).length === 0) || tests(rule, "mark")) return [];
+  const place =
+    drop.hook === -1 && drop.conditions.length === 0 && siblingsOf(config, drop).length === 1
+      ? (callersOf(config, drop).findLast((one) => concerns(config, one, packet))?.rule ?? drop)
+      : drop;
+  const called = config
+    .in(rule.ns)
+    .filter((one) => one.rule?.table === rule.table && one.rule.chain === chainsOf(rule)[1]);
+  if (isIdle(config, setting, packet) || called.some((one) => isContradictory(config, one)))
+    return rule.conditions.length === 0 && rule.action !== "chain"
+      ? []
+      : [moved(setting, place, predicate(place), USELESS)];
+  // Nothing that the rule's own chain leads to has a server on that port.
+  const servers =
+    hookOf(config, rule) === NF_INET_LOCAL_IN
+      ? [rule.ns]
+      : config.addresses.flatMap(({ dev: { ns } }) =>
+          ns === rule.ns || config.within(packet.before.src!).some(({ dev }) => dev.ns === ns) ? [] : ns,
+        );
+  if (tests(rule, "dport") && !servers.some((ns) => config.serves(ns, packet.protocol, packet.after.dport!)))
+    return [moved(setting, place, predicate(place), { ...purpose, isInUse: false })];
+  // A general rule, such as that for established connections, belongs in each chain.
+  return tests(rule, "dport", "protocol") ||
+    (rule.action === "chain" && place.hook !== -1 && hookOf(config, drop) !== rule.hook)
+    ? [moved(setting, place, predicate(place), purpose)]
+    : [];
+}
+
+/** nftables lets a chain of any name have any hook, so a port forward may see only the gateway's own requests. */
+function atOtherHook(setting: Setting, packet: SeenPacket): Edit[] {
+  const rule = setting.rule!;
+  const hook = isSourceHook(rule.hook) ? NF_INET_POST_ROUTING : NF_INET_PRE_ROUTING;
+  if (
+    rule.origin.tool !== "nft" ||
+    rule.stage !== "nat" ||
+    rule.hook === -1 ||
+    rule.hook === hook ||
+    packet.in === ""
+  )
+    return [];
+  if (baseChainsBeside(rule).some((one) => one.stage === "nat" && one.hook === hook)) return [];
+  const [present, needed] = [HOOK_NAMES[rule.hook], HOOK_NAMES[hook]];
+  return [
+    corrected(
+      setting,
+      `${setting.text}  # with hook ${needed}`,
+      `is in a chain with the hook ${present}, but the request passes ${needed}`,
+      doubtful("the machine's own traffic"),
+      rehooking(rule, rule.origin.chain, needed),
+    ),
+  ];
+}
+
+/** The main table nearly always has a route, so a policy rule after it has no effect. */
+const latePolicyRules = (ns: NetNs): Edit[] =>
+  addedPolicyRules(ns)
+    .filter(({ priority }) => priority > MAIN_PRIORITY)
+    .map((rule) =>
+      corrected(
+        policyRuleSetting(ns, rule),
+        policyRuleSpec(ns, { ...rule, priority: MAIN_PRIORITY - 1 }),
+        "comes after the rule for the main table",
+        USELESS,
+      ),
+    );
+
+/** An exception comes after the policy rule that selects all its packets. */
+function shadowedPolicyRules(packet: SeenPacket): Edit[] {
+  const { ns } = packet;
+  const [first, ...later] = addedPolicyRules(ns)
+    .filter(
+      ({ invert, fwmask, family = 4 }) =>
+        !invert && fwmask === 0 && family === ipFamily(parseIp(packet.after.dst!)!),
+    )
+    .map((rule) => ({ rule, setting: policyRuleSetting(ns, rule) }))
+    .filter(({ setting }) => missedClauses(setting, packet).length === 0);
+  return later
+    .filter(
+      ({ setting }) =>
+        first.rule.priority > 1 && includes(first.setting, setting) && !includes(setting, first.setting),
+    )
+    .map(({ rule, setting }) =>
+      corrected(
+        setting,
+        policyRuleSpec(ns, { ...rule, priority: first.rule.priority - 1 }),
+        `comes too late, because \`${first.setting.text}\` decides first`,
+        USELESS,
+      ),
+    );
+}
+
+export const misplaced = ({ config, packets }: Scene): Edit[] =>
+  packets.flatMap((packet) => [
+    ...config.in(packet.ns).flatMap((setting) => {
+      const { rule } = setting;
+      if (
+        rule === undefined ||
+        isDrop(rule) ||
+        packet.protocol === "" ||
+        !isOfFamily(rule, packet) ||
+        missedClauses(setting, packet).length > 0
+      )
+        return [];
+      if (rule.stage === "filter" ? packet.drop === undefined : rule.stage === "nat" && packet.isReply)
+        return [];
+      return [
+        ...shadowed(config, setting, packet),
+        ...atOtherHook(setting, packet),
+        ...withControl(setting, inOtherChain(config, setting, packet)),
+      ];
+    }),
+    ...(config.namespaces.includes(packet.ns)
+      ? [...latePolicyRules(packet.ns), ...shadowedPolicyRules(packet)]
+      : []),
+  ]);
+
+/** A final drop is alone in its chain, while the exceptions of another chain have no drop after them. */
+export const misplacedDenials = ({ config }: Scene): Edit[] =>
+  config.settings.flatMap((setting) => {
+    const { ns, rule } = setting;
+    if (
+      rule?.stage !== "filter" ||
+      !isDrop(rule) ||
+      rule.conditions.length > 0 ||
+      siblingsOf(config, rule).length > 1
+    )
+      return [];
+    const exceptions = config
+      .in(ns)
+      .flatMap(({ rule: one }) =>
+        one?.action === "ACCEPT" && one.hook !== -1 && isBeside(one, rule) && !denies(config, one) ? one : [],
+      );
+    return distinct(exceptions, ({ chain }) => chain).map((place) =>
+      moved(
+        setting,
+        place,
+        `is in ${rule.chain}, but its exceptions are in ${place.chain}`,
+        { ...doubtful(`the traffic of ${rule.chain}`), cost: COSTS.useless },
+        true,
+      ),
+    );
+  });

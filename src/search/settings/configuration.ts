@@ -1,0 +1,158 @@
+/** All that the operator has configured in a lab. A value that nothing else in it agrees with may be a typo. */
+
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { isWrittenOnce } from "../../engine/core/provenance.ts";
+import { serviceList } from "../../engine/ctl/ipvs.ts";
+import { routeDump } from "../../engine/ctl/route.ts";
+import { wgOf } from "../../engine/drivers/wireguard/device.ts";
+import { RT_TABLE_LOCAL } from "../../engine/inet/fib.ts";
+import { protoName } from "../../engine/trace/comment.ts";
+import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
+import { type IpPrefix, ipFamily, parseIpPrefix } from "../../engine/wire/ip-address.ts";
+import { isPublicLink } from "../../inspect/failure/internet.ts";
+import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { type Listener, listenersOf, realListenersOf } from "../../lab/listeners.ts";
+import { actsAsHost } from "../../lab/network/named-hosts.ts";
+import {
+  type Attachment,
+  addressesIn,
+  applianceOn,
+  contains,
+  familiesIn,
+  overlaps,
+} from "../../lab/network/underlay.ts";
+import type { Role } from "../../lab/rules/clause.ts";
+import { distinct, indexBy } from "../../util/group-by.ts";
+import { isInternet } from "../exchange/internet.ts";
+import {
+  addedPolicyRules,
+  addedRoutes,
+  addressSettings,
+  ipvsSettings,
+  policyRuleSetting,
+  portSettings,
+  routeSettings,
+} from "./network-settings.ts";
+import { ruleSettings } from "./rule-settings.ts";
+import { type Field, type Setting, valuesOf } from "./setting.ts";
+import { tunnelSettings } from "./tunnel-settings.ts";
+
+/** Returns the operator's objects in a namespace; none in one that an orchestrator has made. */
+export function settingsIn(lab: Lab, ns: NetNs): Setting[] {
+  if (!isOperators(lab, ns)) return [];
+  return [
+    ...ruleSettings(lab, ns),
+    ...ipvsSettings(ns),
+    ...addedPolicyRules(ns).map((rule) => policyRuleSetting(ns, rule)),
+    ...routeSettings(lab, ns),
+    ...tunnelSettings(lab, ns),
+    ...addressSettings(lab, ns),
+    ...portSettings(lab, ns),
+  ];
+}
+
+function isOperators(lab: Lab, ns: NetNs): boolean {
+  const machine = lab.spec.machines.find(({ name }) => name === ns.kernel.name);
+  if (
+    machine === undefined ||
+    machine.isInvented ||
+    applianceOn(lab, machine.name) ||
+    isInternet(machine.name)
+  )
+    return false;
+  return actsAsHost(lab, ns);
+}
+
+export function covers(value: string, address: number): boolean {
+  const prefix = parseIpPrefix(value);
+  return prefix !== null && prefix.family === ipFamily(address) && contains(prefix, address);
+}
+
+export const isHost = ({ prefixLen, family }: IpPrefix): boolean => prefixLen === (family === 6 ? 128 : 32);
+
+export class Configuration {
+  readonly lab: Lab;
+  readonly namespaces: readonly NetNs[];
+  readonly settings: readonly Setting[];
+  readonly addresses: readonly Attachment[];
+  /** Dumps lack some machines, so an address without an owner proves little. */
+  readonly isPartial: boolean;
+  private readonly byNs: ReadonlyMap<NetNs, readonly Setting[]>;
+  private readonly byValue: ReadonlyMap<string, readonly Field[]>;
+
+  /** Reads the namespaces of some machines, and the addresses of all. */
+  constructor(lab: Lab, machines: readonly string[]) {
+    this.lab = lab;
+    this.namespaces = namespacesOf(lab).filter(
+      (ns) => machines.includes(ns.kernel.name) && isOperators(lab, ns),
+    );
+    this.byNs = new Map(this.namespaces.map((ns) => [ns, settingsIn(lab, ns)]));
+    this.settings = [...this.byNs.values()].flat();
+    this.addresses = namespacesOf(lab)
+      .flatMap(addressesIn)
+      .filter(({ machine }) => !isInternet(machine));
+    this.isPartial = lab.spec.machines.some(({ imported }) => imported !== undefined);
+    const fields = this.settings.flatMap(({ clauses }) => clauses.flatMap(({ choices }) => choices.flat()));
+    this.byValue = indexBy(fields, ({ role, value }) => bare(role, value));
+  }
+
+  in(ns: NetNs): readonly Setting[] {
+    return this.byNs.get(ns) ?? [];
+  }
+
+  /** Returns the fields of other objects that have the value of a field, or another value in its role. A copy of the same word proves nothing. */
+  agreeing({ role, owner, value }: Field, other: string = value): Field[] {
+    return (this.byValue.get(bare(role, other)) ?? []).filter(
+      (one) =>
+        (one.owner.ns !== owner.ns || one.owner.text !== owner.text) &&
+        !(other === value && isWrittenOnce(bare(role, value), one.owner.makers[0], owner.makers[0])),
+    );
+  }
+
+  /** Returns the interfaces with an address in a prefix. */
+  within(prefix: string): Attachment[] {
+    return this.addresses.filter(({ addr }) => covers(prefix, addr));
+  }
+
+  /** Reports whether a namespace has a server, a tunnel or a virtual service on a port. */
+  serves(ns: NetNs, protocol: string, port: number): boolean {
+    const isOwn = (one: Pick<Listener, "protocol" | "port">): boolean =>
+      one.port === port && one.protocol === protocol;
+    return (
+      familiesIn(ns).some((family) =>
+        [...listenersOf(this.lab, ns, family), ...realListenersOf(this.lab, ns, family)].some(isOwn),
+      ) ||
+      (protocol === "udp" &&
+        ns.devices().some((dev) => (vxlanOf(dev)?.cfg.dstPort ?? wgOf(dev)?.port) === port)) ||
+      serviceList(ns).some(({ key }) => key.port === port && protoName(key.protocol) === protocol)
+    );
+  }
+
+  /** Returns the devices through which a namespace routes a prefix, in any of its tables. Its own addresses have `lo`. */
+  devicesToward(ns: NetNs, value: string): string[] {
+    const prefix = parseIpPrefix(value);
+    if (prefix === null) return [];
+    if (isHost(prefix) && this.within(value).some(({ dev }) => dev.ns === ns)) return ["lo"];
+    const routes = routeDump(ns, prefix.family).filter(
+      ({ table, dst, prefixLen }) =>
+        table !== RT_TABLE_LOCAL && (prefixLen === 0 || overlaps({ addr: dst, prefixLen }, prefix)),
+    );
+    const specific = routes.filter(({ prefixLen }) => prefixLen > 0);
+    return (specific.length > 0 ? specific : routes).flatMap(({ dev }) => dev?.name ?? []);
+  }
+}
+
+/** Makes the spellings of one value equal. */
+export function bare(role: Role, value: string): string {
+  if (role === "mark" || role === "new-mark") return `mark ${Number(value.split("/")[0])}`;
+  return role === "address" ? value.split("/")[0] : value.replace(/(?<=\.\d+)\/32$|\/128$/, "");
+}
+
+/** Reports whether a device leads to the internet, or to a default gateway. */
+export const isUplink = (ns: NetNs, name: string): boolean =>
+  (ns.device(name) !== undefined && isPublicLink(ns.device(name)!, 0)) ||
+  addedRoutes(ns).some(({ dev, prefixLen }) => prefixLen === 0 && dev?.name === name);
+
+export const valuesIn = (config: Configuration, ns: NetNs, ...roles: Role[]): string[] =>
+  distinct(config.in(ns).flatMap((one) => valuesOf(one, ...roles)));

@@ -1,0 +1,248 @@
+/** Lists the operator's routes, policy rules, addresses, bridge ports and IPVS entries. */
+
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { makersOf } from "../../engine/core/provenance.ts";
+import { serviceList } from "../../engine/ctl/ipvs.ts";
+import { routeDump } from "../../engine/ctl/route.ts";
+import { ruleDump } from "../../engine/ctl/rule.ts";
+import { type FibAlias, RT_TABLE_MAIN, RTPROT_KERNEL } from "../../engine/inet/fib.ts";
+import type { FibRule } from "../../engine/inet/fib-rules.ts";
+import { hopsOf, RTPROT_RA } from "../../engine/ipv6/fib6.ts";
+import { ipvsOf } from "../../engine/ipvs/ip-vs.ts";
+import { markText } from "../../engine/netfilter/xt/match/mark.ts";
+import { formatIp, formatIpPort, formatIpPrefix, isIp6 } from "../../engine/wire/ip-address.ts";
+import { objectAt, policyRuleObject, routeObject } from "../../inspect/failure/object.ts";
+import { ipAddr, run, type Step, wait } from "../../inspect/fix/remedy.ts";
+import { policyRuleEdit, policyRuleSpec, routeEdit, routeSpec } from "../../inspect/fix/route-edits.ts";
+import { wordsOf } from "../../inspect/fix/shell-line.ts";
+import type { Lab } from "../../lab/lab.ts";
+import {
+  type Attachment,
+  addressesIn,
+  attachmentsIn,
+  contains,
+  familiesIn,
+  hasAddress,
+  segmentOf,
+} from "../../lab/network/underlay.ts";
+import { type Clause, option, spanText } from "../../lab/rules/clause.ts";
+import { DEFAULT_IP_OPTIONS } from "../../userland/net/ip/ip-options.ts";
+import { prefixText } from "../../userland/net/ip/ip-rule.ts";
+import { deviceArguments } from "../../userland/net/ip/link-args.ts";
+import { destination } from "../../userland/net/ip/route-format.ts";
+import { byAddress, FORWARD_OPTION, renderRules } from "../../userland/net/ipvsadm/render.ts";
+import { settingOf } from "./clauses.ts";
+import type { Listed, Setting } from "./setting.ts";
+
+/** Returns the routes that commands have added. */
+export const addedRoutes = (ns: NetNs): FibAlias[] =>
+  familiesIn(ns)
+    .flatMap((family) => routeDump(ns, family))
+    .filter(({ protocol }) => protocol !== RTPROT_KERNEL && protocol !== RTPROT_RA);
+
+/** The front matter gives each machine a gateway, even if no machine of the lab has that address. */
+const isDeclaredGateway = ({ spec }: Lab, address: number): boolean =>
+  spec.machines.every(({ imported }) => !imported) &&
+  [...spec.segments, ...spec.machines].some(({ gateway }) => address === gateway);
+
+function routeClauses(route: FibAlias): Clause[] {
+  const { table, prefSrc, paths } = route;
+  const hops = hopsOf(route).flatMap(({ gateway, dev }) => [
+    ...option("via", ["gateway", gateway && formatIp(gateway)]),
+    ...option("dev", ["device", dev.name]),
+  ]);
+  const shared = [
+    ...option("table", ["in-table", table !== RT_TABLE_MAIN && DEFAULT_IP_OPTIONS.tables.text(table)]),
+    ...option("src", ["source", prefSrc && formatIp(prefSrc)]),
+  ];
+  return [
+    option("", ["dst", destination(route)]),
+    ...(paths.length === 0 ? [hops, shared] : [shared, hops]),
+  ].flat();
+}
+
+/** `ip route replace` finds the old route only if a correction has kept these words. */
+const keyOf = (text: string): string => `${text.match(/^(local )?\S+| table \S+/g)}`;
+
+export function listedRoute(ns: NetNs, route: FibAlias): Listed {
+  const spec = routeSpec(ns, route);
+  return {
+    ns,
+    object: routeObject(ns, route),
+    code: "no-route",
+    title: "A route",
+    makers: makersOf(route),
+    text: spec,
+    replace: (text) =>
+      keyOf(text) === keyOf(spec)
+        ? routeEdit(ns, "replace", route, text)
+        : [...routeEdit(ns, "add", route, text), ...routeEdit(ns, "del", route)],
+  };
+}
+
+export const routeSettings = (lab: Lab, ns: NetNs): Setting[] =>
+  addedRoutes(ns)
+    .filter(({ dev }) => dev !== null && !lab.orchestrators.isInternalDevice(dev))
+    .filter(
+      ({ prefixLen, gateway, table }) =>
+        prefixLen > 0 || table !== RT_TABLE_MAIN || !isDeclaredGateway(lab, gateway),
+    )
+    .map((route) => ({
+      ...settingOf(listedRoute(ns, route), routeClauses(route)),
+      dev: route.dev!,
+      remove: () => routeEdit(ns, "del", route),
+    }));
+
+/** The priorities of the rules that every namespace starts with. */
+export const MAIN_PRIORITY = 32766;
+const DEFAULT_PRIORITIES = [0, MAIN_PRIORITY, 32767];
+
+export const policyRules = (ns: NetNs): FibRule[] => familiesIn(ns).flatMap((family) => ruleDump(ns, family));
+
+export const addedPolicyRules = (ns: NetNs): FibRule[] =>
+  policyRules(ns).filter(
+    ({ priority, action }) => action === "lookup" && !DEFAULT_PRIORITIES.includes(priority),
+  );
+
+export const listedPolicyRule = (ns: NetNs, rule: FibRule): Listed => ({
+  ns,
+  object: policyRuleObject(ns, rule),
+  code: "no-route",
+  title: "A policy rule",
+  makers: makersOf(rule),
+  text: policyRuleSpec(ns, rule),
+  replace: (text) => [...policyRuleEdit(ns, "del", rule), ...policyRuleEdit(ns, "add", rule, text)],
+});
+
+export function policyRuleSetting(ns: NetNs, rule: FibRule): Setting {
+  const selectors = [
+    ...option("from", ["src", rule.srcLen === 0 ? "all" : prefixText(rule, rule.src, rule.srcLen)]),
+    ...option("to", ["dst", rule.dstLen && prefixText(rule, rule.dst, rule.dstLen)]),
+    ...option("fwmark", ["mark", rule.fwmask && markText({ mark: rule.fwmark, mask: rule.fwmask })]),
+    ...option("iif", ["in", rule.iif]),
+    ...option("oif", ["out", rule.oif]),
+    ...option("sport", ["sport", rule.sportMin && spanText([rule.sportMin, rule.sportMax], "-")]),
+    ...option("dport", ["dport", rule.dportMin && spanText([rule.dportMin, rule.dportMax], "-")]),
+  ];
+  const lookup = option("lookup", ["table", DEFAULT_IP_OPTIONS.tables.text(rule.table)]);
+  return {
+    ...settingOf(listedPolicyRule(ns, rule), rule.invert ? lookup : [...selectors, ...lookup]),
+    remove: () => policyRuleEdit(ns, "del", rule),
+  };
+}
+
+export function listedAddress({ dev, addr, prefixLen }: Attachment): Listed {
+  const { ns } = dev;
+  const cidr = formatIpPrefix(addr, prefixLen);
+  const replace = (text: string): Step[] => {
+    const [other, , name] = wordsOf(text);
+    // Without `promote_secondaries`, a new address would vanish with the old one. An interface's routes go with its last address.
+    const isLast = !isIp6(addr) && attachmentsIn(ns).filter((one) => one.dev === dev).length === 1;
+    const isMoved = ({ gateway }: FibAlias): boolean =>
+      name !== dev.name && gateway !== 0 && contains({ addr, prefixLen }, gateway);
+    const routes = addedRoutes(ns).filter(
+      (one) => one.dev === dev && one.family !== 6 && (isLast || isMoved(one)),
+    );
+    return [
+      ...ipAddr(ns, "del", cidr, dev.name),
+      ...ipAddr(ns, "add", other, name),
+      ...routes.flatMap((route) =>
+        routeEdit(ns, "replace", route, routeSpec(ns, route).replace(` dev ${dev.name}`, ` dev ${name}`)),
+      ),
+      ...(isIp6(addr) ? wait(DUPLICATE_DETECTION_S) : []),
+    ];
+  };
+  return {
+    ns,
+    object: objectAt(ns, "address", formatIp(addr)),
+    code: "no-neighbour",
+    title: "An address entry",
+    makers: makersOf(dev, `address ${addr}`),
+    text: `${cidr} dev ${dev.name}`,
+    replace,
+  };
+}
+
+/** The addresses of a lab's front matter describe the network, and are no commands. */
+export function addressSettings(lab: Lab, ns: NetNs): Setting[] {
+  const { nics } = lab.spec.machines.find(({ name }) => name === ns.kernel.name)!;
+  return addressesIn(ns)
+    .filter(
+      ({ dev, addr }) =>
+        !lab.orchestrators.isInternalDevice(dev) &&
+        !(segmentOf(lab, dev) && nics.some((nic) => hasAddress(nic, addr))),
+    )
+    .map((own) => {
+      const { dev, addr, prefixLen } = own;
+      const clauses = [
+        ...option("", ["address", formatIpPrefix(addr, prefixLen)]),
+        ...option("dev", ["device", dev.name]),
+      ];
+      return { ...settingOf(listedAddress(own), clauses), dev };
+    });
+}
+
+const DUPLICATE_DETECTION_S = 3;
+
+export const portSettings = (lab: Lab, ns: NetNs): Setting[] =>
+  ns
+    .devices()
+    .filter(({ master }) => master !== null && !lab.orchestrators.isInternalDevice(master))
+    .map((dev) => {
+      const replace = (text: string): Step[] =>
+        run("interface", ns, dev.name, "ip", "link", "set", ...deviceArguments(...wordsOf(text)));
+      const [object, text] = [objectAt(ns, "interface", dev.name), `${dev.name} master ${dev.master!.name}`];
+      const makers = makersOf(dev, "master");
+      const listed: Listed = { ns, object, code: "link-down", title: "A bridge port", makers, text, replace };
+      return { ...settingOf(listed, option("master", ["bridge", dev.master!.name])), dev };
+    });
+
+export const ipvsSettings = (ns: NetNs): Setting[] =>
+  (ns.device("kube-ipvs0") ? [] : serviceList(ns)).flatMap((info, index) => {
+    const made = ipvsOf(ns).services[index];
+    const dests = info.dests.toSorted(byAddress);
+    const lastLine = (...dests: typeof info.dests): string[] => {
+      const listing = renderRules([{ ...info, dests }], (addr, port) => formatIpPort(addr, port));
+      return wordsOf(listing.split("\n")[dests.length]);
+    };
+    // The words 1 and 2 name a service, and the next two a real server.
+    const [service, servers] = [lastLine(), dests.map((dest) => lastLine(dest))];
+    const ipvsadm = (...words: string[]): Step[] => run("ipvs", ns, service[2], "ipvsadm", ...words);
+    const listed = (title: string, words: string[], edit: (words: string[]) => Step[]): Listed => ({
+      ns,
+      object: objectAt(ns, "ipvs", words.join(" ")),
+      code: "no-backend",
+      title,
+      makers: makersOf(made.dests[info.dests.indexOf(dests[servers.indexOf(words)])] ?? made),
+      text: words.join(" "),
+      replace: (text) => edit(wordsOf(text)),
+    });
+    const { fwmark, addr, port } = info.key;
+    return [
+      settingOf(
+        listed("An IPVS service", service, (words) => [
+          ...ipvsadm(...words),
+          ...servers.flatMap((server) => ipvsadm(...server.toSpliced(1, 2, ...words.slice(1, 3)))),
+          ...ipvsadm("-D", ...service.slice(1, 3)),
+        ]),
+        fwmark === 0
+          ? [
+              ...option("", ["dst", formatIp(addr)], ["dport", `${port}`]),
+              ...option("", ["protocol", service[1]]),
+            ]
+          : option("-f", ["mark", fwmark >>> 0]),
+      ),
+      ...dests.map((dest, i) =>
+        settingOf(
+          listed("A real server of IPVS", servers[i], (words) => [
+            ...ipvsadm("-d", ...servers[i].slice(1, 5)),
+            ...ipvsadm(...words),
+          ]),
+          [
+            ...option("-r", ["server", formatIp(dest.addr)], ["server-port", `${dest.port}`]),
+            ...option("", ["method", FORWARD_OPTION[dest.forward]]),
+          ],
+        ),
+      ),
+    ];
+  });

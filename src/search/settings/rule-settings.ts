@@ -1,0 +1,132 @@
+/** Lists the operator's rules of iptables and nftables, with the elements of their sets. */
+
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { makersOf } from "../../engine/core/provenance.ts";
+import { IpSet } from "../../engine/netfilter/ipset/ip-set.ts";
+import { ipSetsOf } from "../../engine/netfilter/ipset/ip-sets.ts";
+import { type NftTable, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
+import { objectAt, ruleObject } from "../../inspect/failure/object.ts";
+import { isFirewallds } from "../../inspect/fix/firewalld.ts";
+import { run, type Step } from "../../inspect/fix/remedy.ts";
+import { deletion, replacement } from "../../inspect/fix/rule-edits.ts";
+import { chainsOf } from "../../inspect/state/missing-rules.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { tests } from "../../lab/rules/conditions.ts";
+import { isInRefusal, positionText, type RuleView, specText } from "../../lab/rules/view.ts";
+import { elementText } from "../../userland/net/ipset/elements.ts";
+import { setElementText } from "../../userland/net/nft/list-set.ts";
+import { enforcesEncryption, everyRule, isManaged } from "../listers/rules.ts";
+import { type SetEditor, settingOf } from "./clauses.ts";
+import type { Listed, Setting } from "./setting.ts";
+
+/** `edit` returns the steps that add or delete an element. */
+function elementOf(
+  ns: NetNs,
+  name: string,
+  text: string,
+  edit: (isAdded: boolean, text: string) => Step[],
+): Listed {
+  const replace = (other: string): Step[] => [...edit(false, text), ...edit(true, other)];
+  return {
+    ns,
+    object: objectAt(ns, "set", name),
+    code: "firewall",
+    title: `An element of the set ${name}`,
+    makers: makersOf(ns, `set ${name}`),
+    text,
+    replace,
+  };
+}
+
+const ipSets =
+  (ns: NetNs): SetEditor =>
+  (name) => {
+    const { parts, kind } = ipSetsOf(ns).get(name).set.type;
+    const edit = (isAdded: boolean, text: string): Step[] =>
+      run("iptables", ns, name, "ipset", isAdded ? "add" : "del", name, text);
+    return {
+      elementOf: (text) => elementOf(ns, name, text, edit),
+      add: (values, protocol) =>
+        edit(
+          true,
+          values
+            .map((one, i) => (parts[i] === "port" && kind !== "bitmap" ? `${protocol}:${one}` : one))
+            .join(),
+        ),
+    };
+  };
+
+const nftSets =
+  (ns: NetNs, { family, name: table }: NftTable): SetEditor =>
+  (name) => {
+    const edit = (isAdded: boolean, text: string): Step[] =>
+      run("nft", ns, table, "nft", isAdded ? "add" : "delete", "element", family, table, name, `{ ${text} }`);
+    return {
+      elementOf: (text) => elementOf(ns, name, text, edit),
+      add: (values) => edit(true, values.join(" . ")),
+    };
+  };
+
+/** Returns the elements of the sets of both kinds that have a name, even if no rule uses them. */
+export function setElements(ns: NetNs, name: string): Listed[] {
+  const options = { ns, handles: false, numeric: false, stateless: true };
+  const set = ipSetsOf(ns).find(name)?.set;
+  const entries = set instanceof IpSet ? set.entries().filter(({ nomatch }) => !nomatch) : [];
+  return [
+    ...entries.map((entry) => ipSets(ns)(name).elementOf(elementText(set!.type, entry))),
+    ...nftOf(ns).tables.flatMap((table) => {
+      const own = table.set(name);
+      const elements = own?.updatedByPackets === false ? own.elements : [];
+      return elements.map((one) => nftSets(ns, table)(name).elementOf(setElementText(options, own!, one)));
+    }),
+  ];
+}
+
+function ruleSetting(rule: RuleView): Setting {
+  const { ns, origin, stage } = rule;
+  const listed: Listed = {
+    ns,
+    object: ruleObject(rule),
+    code: stage === "nat" ? "nat-no-mapping" : "firewall",
+    title: `Rule ${positionText(rule)}`,
+    text: specText(rule),
+    makers: makersOf(origin.tool === "nft" ? origin.rule!.text : origin.rule!),
+    replace: (text) => replacement(rule, text),
+  };
+  const editor = origin.tool === "nft" ? nftSets(ns, origin.chain.table) : ipSets(ns);
+  return { ...settingOf(listed, rule.clauses, rule.comment, editor), rule, remove: () => deletion(rule) };
+}
+
+/** An orchestrator, ufw and firewalld write their own rules again, and the jumps to them. */
+function isWritten(lab: Lab, rule: RuleView): boolean {
+  const { conventions } = lab.orchestrators;
+  const [own, target = own] = chainsOf(rule);
+  const isForContainers =
+    rule.hook !== -1 &&
+    rule.conditions.some(({ names = [] }) =>
+      names.some((name) => conventions.some(({ bridges }) => bridges.test(name))),
+    );
+  const isOfOrchestrator =
+    isForContainers ||
+    enforcesEncryption(lab, rule) ||
+    [own, target].some((chain) => isManaged(lab, { ...rule, chain })) ||
+    (target !== own && conventions.some(({ chains }) => chains.includes(target)));
+  return (
+    (rule.ns.name === "host" && isOfOrchestrator) ||
+    [own, target].some((chain) => chain.startsWith("ufw")) ||
+    isFirewallds(rule)
+  );
+}
+
+/** The lab has only a placeholder for an opaque rule. */
+export const ruleSettings = (lab: Lab, ns: NetNs): Setting[] =>
+  everyRule(ns)
+    .filter(
+      (rule) =>
+        rule.action !== "OPAQUE" &&
+        rule.action !== "LOG" &&
+        !tests(rule, "opaque") &&
+        !isWritten(lab, rule) &&
+        !isInRefusal(rule),
+    )
+    .map(ruleSetting);

@@ -1,0 +1,86 @@
+/** One form for all the objects that an operator writes, so that one set of corrections serves them all. */
+
+import type { NetDevice } from "../../engine/core/net-device.ts";
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import type { Passage } from "../../engine/core/provenance.ts";
+import { formatIpNumber, parseIpSpan } from "../../engine/wire/ip-number.ts";
+import type { FaultObject } from "../../inspect/failure/object.ts";
+import type { Step } from "../../inspect/fix/remedy.ts";
+import type { CauseCode } from "../../inspect/types.ts";
+import type { Clause, Role } from "../../lab/rules/clause.ts";
+import type { RuleView } from "../../lab/rules/view.ts";
+
+/** A word of a listing, and its offset there. */
+export interface Token {
+  readonly value: string;
+  readonly at: number;
+  /** Its text, if the listing writes a prefix as a range. */
+  readonly range?: string;
+}
+
+export interface Field extends Token, Pick<Clause, "isOriginal" | "mask"> {
+  readonly role: Role;
+  /** The object whose listing has it. For a rule that looks up a set, that is an element of the set. */
+  readonly owner: Listed;
+}
+
+/** A clause with the places of its words in a listing. */
+export interface PlacedClause extends Clause, Partial<NamedSet> {
+  /** The offset of its keyword. */
+  readonly at: number;
+  /** Its alternatives. A concatenation or a map has several fields in each. */
+  readonly choices: readonly (readonly Field[])[];
+}
+
+/** An object as its own tool lists it. */
+export interface Listed {
+  readonly ns: NetNs;
+  readonly object: FaultObject;
+  readonly code: CauseCode;
+  /** Starts a sentence, as in `Rule 2 of nat PREROUTING`. */
+  readonly title: string;
+  readonly text: string;
+  /** The commands that have made or changed it, the latest first. */
+  readonly makers: readonly Passage[];
+  /** Returns the steps that put the object with another listing in its place. */
+  replace(text: string): Step[];
+}
+
+export interface NamedSet {
+  /** Returns the steps that add an element with these values. */
+  add(values: readonly string[], protocol: string): Step[];
+}
+
+export interface Setting extends Listed {
+  readonly clauses: readonly PlacedClause[];
+  readonly rule?: RuleView;
+  /** Returns the steps that remove a rule, a route or a policy rule. */
+  remove?(): Step[];
+  /** The interface that it is, or belongs to. */
+  readonly dev?: NetDevice;
+}
+
+/** Returns the fields with these roles, except the negated ones and those of conntrack's tuple. */
+export function fieldsOf({ clauses }: Setting, ...roles: Role[]): Field[] {
+  // The finders call this for each pair of rules, and `flatMap` is several times slower.
+  const found: Field[] = [];
+  for (const { isNegated, choices } of clauses)
+    for (const choice of isNegated ? [] : choices)
+      for (const field of choice) if (roles.includes(field.role) && !field.isOriginal) found.push(field);
+  return found;
+}
+
+export const valuesOf = (setting: Setting, ...roles: Role[]): string[] =>
+  fieldsOf(setting, ...roles).map(({ value }) => value);
+
+/** Returns a listing with other words in place of some. */
+export const rewritten = (text: string, changes: readonly (readonly [old: Token, value: string])[]): string =>
+  changes
+    .toSorted(([a], [b]) => b.at - a.at)
+    .reduce(
+      (whole, [{ at, value: old, range }, value]) =>
+        whole.slice(0, at) +
+        (range ? parseIpSpan(value)!.map(formatIpNumber).join("-") : value) +
+        whole.slice(at + (range ?? old).length),
+      text,
+    );

@@ -1,0 +1,176 @@
+/** The routing decisions on a packet's way: policy rules, routes, and a reply that takes another way than its request. */
+
+import { routeDump } from "../../engine/ctl/route.ts";
+import { ruleDump } from "../../engine/ctl/rule.ts";
+import { RT_TABLE_DEFAULT } from "../../engine/inet/fib.ts";
+import type { Hop, RouteDecision } from "../../engine/trace/journey.ts";
+import { formatIp, formatIpPrefix, ipFamily, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
+import { objectAt, policyRuleObject, routeObject } from "../../inspect/failure/object.ts";
+import { ipRoute, ipRule, iptables, run } from "../../inspect/fix/remedy.ts";
+import {
+  attachmentsLike,
+  contains,
+  hopText,
+  interfacesWith,
+  isPrivate,
+  matchingRoute,
+  overlaps,
+  ownerOf,
+  subnetText,
+  underlayOf,
+} from "../../lab/network/underlay.ts";
+import { rulesOf } from "../../lab/rules/view.ts";
+import { MAIN_PRIORITY } from "../settings/network-settings.ts";
+import { packetNoun, type Suspect, suspect, type Visit } from "./visit.ts";
+
+const FIRST_SPARE_TABLE = 100;
+const REPLY_MARK = "0x1000/0x1000";
+
+/** Returns the route of the packet itself, not that of a tunnel's packet around it. */
+export function routeOf({ decisions }: Hop): RouteDecision | undefined {
+  const edge = (action: string) => (decision: Hop["decisions"][number]) =>
+    decision.kind === "tunnel" && decision.action === action;
+  const inner = decisions.slice(decisions.findLastIndex(edge("decap")) + 1);
+  // A tunnel's own messages, such as a handshake, have no inner route.
+  const end = inner.findIndex((decision, i) => i > 0 && edge("encap")(decision));
+  return inner
+    .slice(0, end < 0 ? undefined : end)
+    .flatMap((decision) => (decision.kind === "route" ? [decision] : []))
+    .at(-1);
+}
+
+const ownRules = ({ ns, address }: Visit) =>
+  ruleDump(ns, ipFamily(address)).filter(({ priority }) => priority > 0 && priority < MAIN_PRIORITY);
+
+/** Suspects a policy rule that overrides the main table. */
+function policyRule(visit: Visit): Suspect[] {
+  const { hop, ns, isReply, address } = visit;
+  const [taken, main] = [routeOf(hop), matchingRoute(ns, address)];
+  if (main?.dev == null || taken?.dev === "lo") return [];
+  if (taken?.dev === main.dev.name && taken.via === formatIp(main.gateway || address)) return [];
+  const isDropped = hop.decisions.some(({ kind }) => kind === "drop");
+  const rules = ownRules(visit).filter(({ table }) =>
+    taken === undefined
+      ? isDropped && table < RT_TABLE_DEFAULT
+      : table !== main.table && matchingRoute(ns, address, table)?.dev?.name === taken.dev,
+  );
+  // Sending new connections to another default route is what such rules are for, and a bypass would leak them.
+  if (rules.length === 0 || (main.prefixLen === 0 && !isReply)) return [];
+  const prefix = main.prefixLen === 0 ? hop.after.dst : formatIpPrefix(main.dst, main.prefixLen);
+  const rule = rules.length === 1 ? `the policy rule of priority ${rules[0].priority}` : "a policy rule";
+  const effect = taken === undefined ? "finds no route" : `selects table ${rules[0].table} and ${taken.dev}`;
+  const predicate = `misroutes the ${packetNoun(visit)} for ${hop.after.dst}: ${rule} ${effect}, although the main table routes it through ${main.dev.name}`;
+  const exempt = (selector: string) =>
+    ipRule(ns, prefix, `${selector} lookup main priority ${rules[0].priority - 1}`, address);
+  // A rule for the client's address would also divert new connections to it.
+  const called = visit.trail.request.hops.find(({ machine }) => machine === hop.machine)?.before.dst;
+  const isBySource =
+    main.prefixLen === 0 && attachmentsLike(ns, address).some(({ addr }) => formatIp(addr) === called);
+  const undo = exempt(isBySource ? `from ${called}` : `to ${prefix}`);
+  // The replies of a forwarded port get that source only after routing.
+  const mark = `-A PREROUTING -m conntrack --ctorigdst ${called} --ctdir REPLY -j MARK --set-mark ${REPLY_MARK}`;
+  if (isBySource && rulesOf(ns, "nat", ipFamily(address)).some(({ action }) => action === "DNAT"))
+    undo.push(...iptables(ns, "mangle", mark, address), ...exempt(`fwmark ${REPLY_MARK}`));
+  return [suspect(policyRuleObject(ns, rules[0]), "no-route", taken !== undefined, predicate, undo)];
+}
+
+/** Suspects a route that hides a less specific one. */
+function specificRoute(visit: Visit): Suspect[] {
+  const { hop, ns, address } = visit;
+  const route = matchingRoute(ns, address);
+  if (route?.dev == null || route.prefixLen === 0 || route.dev.name !== routeOf(hop)?.dev) return [];
+  const subnet = { addr: route.dst, prefixLen: route.prefixLen };
+  const connected = attachmentsLike(ns, address).filter((own) => overlaps(own, subnet));
+
+  if (route.gateway === 0 && connected.some(({ dev }) => dev === route.dev)) return [];
+  const text = `${subnetText(subnet)} ${hopText(route.dev, route.gateway)}`;
+  const hidden = routeDump(ns, ipFamily(address))
+    .filter(
+      ({ table, dst, prefixLen }) =>
+        table === route.table && prefixLen < route.prefixLen && contains({ addr: dst, prefixLen }, route.dst),
+    )
+    .sort((a, b) => b.prefixLen - a.prefixLen)[0];
+  if (hidden?.dev == null) return [];
+  const owner = ownerOf(visit.lab, address);
+  // A route that covers more than the destination's subnet serves others, so it gets an exception.
+  const undo =
+    owner !== undefined && owner.prefixLen > route.prefixLen
+      ? ipRoute(ns, "add", subnetText(owner), hopText(hidden.dev, hidden.gateway))
+      : ipRoute(ns, "del", subnetText(subnet), hopText(route.dev, route.gateway));
+  const predicate = `misroutes the ${packetNoun(visit)} for ${hop.after.dst} with the route \`${text}\``;
+  return [suspect(routeObject(ns, route), "no-route", false, predicate, undo)];
+}
+
+/** Suspects a reply that does not go back to the machine which the request came from. */
+function otherWayBack(visit: Visit): Suspect[] {
+  const { lab, trail, hop, ns, isReply, address } = visit;
+  const { hops } = trail.request;
+  const index = hops.findIndex(({ machine }) => machine === hop.machine);
+  const taken = routeOf(hop);
+  if (!isReply || hop.netns !== "host" || index < 1 || taken?.via === undefined || taken.dev === "lo")
+    return [];
+  // The interface that a tunnel's packet arrives on says nothing about the way back of the packet inside.
+  const isHandshake = hop.decisions[0]?.kind === "tunnel" && hop === trail.reply!.hops[0];
+  if (!isHandshake && hops[index].decisions.some(({ kind }) => kind === "tunnel")) return [];
+  const own = attachmentsLike(ns, address).find(({ dev }) => dev.name === hops[index].interfaces[0]);
+  const previous = underlayOf(lab, address).find(
+    ({ machine, addr }) => machine === hops[index - 1].machine && own !== undefined && contains(own, addr),
+  );
+  if (own === undefined || previous === undefined) return [];
+  if (interfacesWith(lab, parseIp(taken.via)!).some(({ dev }) => dev === previous.dev)) return [];
+  const back = hopText(own.dev, previous.addr);
+  const tables = new Set(routeDump(ns, ipFamily(address)).map(({ table }) => table));
+  let table = FIRST_SPARE_TABLE;
+  while (tables.has(table)) table++;
+  const priority = (ownRules(visit)[0]?.priority ?? MAIN_PRIORITY) - 1;
+  // Routers often use two ways, but a host's reply seldom passes on another interface.
+  const isUnusual = own.dev.name !== taken.dev && hop.machine === trail.reply!.hops[0].machine;
+  const predicate = `receives the request from ${previous.machine} on ${own.dev.name}, but routes the reply via ${taken.via} on ${taken.dev}`;
+  // A server behind a router must still reach the router's other networks.
+  const source = hop.before.src;
+  const isForwarded = hop.machine !== trail.reply!.hops[0].machine;
+  const keepLocal = `from ${source} lookup main suppress_prefixlength 0 priority ${priority - 1}`;
+  const keepsLocal = isForwarded && matchingRoute(ns, address)?.prefixLen === 0;
+  // A rule for the source address repairs the replies to all clients.
+  const bySource = [
+    ...ipRoute(ns, "add", subnetText(own), `dev ${own.dev.name} table ${table}`),
+    ...ipRoute(ns, "add", "default", `${back} table ${table}`),
+    ...(keepsLocal ? ipRule(ns, "rules", keepLocal, address) : []),
+    ...ipRule(ns, "rules", `from ${source} lookup ${table} priority ${priority}`, address),
+  ];
+  // On one interface, that rule would also divert the replies to the clients of the default gateway.
+  const isBesideDefault = own.dev.name === taken.dev && matchingRoute(ns, address)?.prefixLen === 0;
+  const site = isBesideDefault && isPrivate(address) ? ownerOf(lab, address) : undefined;
+  const undo = site === undefined ? bySource : ipRoute(ns, "add", subnetText(site), back);
+  // Routing the reply by hand works around almost any fault of the way back.
+  return [
+    {
+      ...suspect(objectAt(ns, "policy-rule", source), "no-route", isUnusual, predicate, undo),
+      isRoutine: true,
+    },
+  ];
+}
+
+/** Suspects a gateway that an ICMP redirect has named, as a router does while its own route is gone. */
+function learnedGateway(visit: Visit): Suspect[] {
+  const { hop, ns, address } = visit;
+  const redirect = matchingRoute(ns, address)?.exceptions?.find(address, ns.kernel.sim)?.redirect;
+  if (!redirect) return [];
+  const predicate = `still routes the ${packetNoun(visit)} via ${routeOf(hop)?.via}, which an ICMP redirect has named`;
+  const flush = run(
+    "entry",
+    ns,
+    "routes",
+    "ip",
+    ...(isIp6(address) ? ["-6"] : []),
+    "route",
+    "flush",
+    "cache",
+  );
+  const found = suspect(objectAt(ns, "route", hop.after.dst), "no-route", true, predicate, flush);
+  return [
+    { ...found, isOldEntry: true, doubt: "that is the result of another fault, and can expire by itself" },
+  ];
+}
+
+export const ROUTE_FINDERS = [policyRule, specificRoute, otherWayBack, learnedGateway];

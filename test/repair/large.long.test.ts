@@ -1,0 +1,36 @@
+/** A large cluster gets its repair with few fresh runs. */
+import { expect, test } from "vitest";
+import { clusterLab, ENTRANCE, type Orchestrator } from "../../bench/clusters.ts";
+import { createLab } from "../../src/index.ts";
+import { loadLabFile } from "../../src/lab/file/load.ts";
+import { explainRequest } from "../../src/questions/explain/explain.ts";
+
+const NODES = 9;
+
+/** Only the number of nodes makes a cluster large, so it keeps `web` and one other service. */
+const brokenLab = (kind: Orchestrator): string =>
+  clusterLab(kind, NODES, true).replace(/^.* s[1-9] .*\n/gm, "");
+
+test("explain confirms a blocked tunnel in one trial", () => {
+  const loaded = loadLabFile("lab.md", brokenLab("swarm"), null, () => null);
+  const request = { machine: "client", command: `curl -sS -m 3 ${ENTRANCE}` };
+  expect(explainRequest(loaded, request)).toMatchObject({
+    causes: [{ code: "firewall", machine: "n9", certainty: "confirmed" }],
+    fix: { verified: true },
+    tries: 1,
+  });
+});
+
+test.each([
+  "swarm",
+  "kubernetes",
+] as const)("the plan for one pair of %s nodes survives the restarts", (kind) => {
+  const source = brokenLab(kind).replace("-I INPUT", "-I INPUT -s 10.1.0.13");
+  const { mesh, plan } = createLab({ source }).check();
+  expect(mesh.links.flat().filter((state) => state !== "ok").length).toBeLessThanOrEqual(2);
+  expect(plan).toMatchObject({ status: "verified", disruptions: [], breaks: [] });
+  expect(plan.commands[0]).toEqual({
+    machine: "n9",
+    command: expect.stringMatching(/^iptables -I INPUT .*ACCEPT$/),
+  });
+});

@@ -1,0 +1,49 @@
+/** What a repair says about a search that has stopped early, or that has rejected its only fix. */
+import { expect, test } from "vitest";
+import { remedy, step } from "../../src/inspect/fix/remedy.ts";
+import { isLimitNote, openedText, UNMEASURED_NOTE } from "../../src/repair/trial/opened-text.ts";
+import { withTriedFixes } from "../../src/repair/tried-fixes.ts";
+import { load } from "../check/labs.ts";
+import { faultNamed } from "./moves.ts";
+
+test.each([
+  [UNMEASURED_NOTE, true, "It is undecided whether it opens other ports."],
+  ["The fix was not measured from pc.", true, "No other opened port was found."],
+  ["", false, "No other opened port was found."],
+])("the note %j is about a limit: %s", (note, isLimit, heading) => {
+  expect([isLimitNote(note), openedText({ opens: [], notes: [note] })]).toEqual([
+    isLimit,
+    { heading, lines: [] },
+  ]);
+});
+
+const loaded = load(
+  "segments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { app: { lan: 10.1.0.10 }, db: { lan: 10.1.0.20 } }",
+);
+const touch = (name: string) => remedy(step("entry", "app", name, `touch /${name}`));
+
+test("a cause with untried remedies says so, and keeps its proof", () => {
+  const faults = [{ ...faultNamed("Closed", ...[..."abcde"].map(touch)), proof: "proof" }];
+  expect(withTriedFixes(loaded, "app", faults, () => faults)).toEqual([
+    {
+      ...faults[0],
+      remedies: [],
+      message: "Closed. The search for a fix stopped at its limit, so an untried change may work",
+    },
+  ]);
+});
+
+test("a correction that fails the gate loses its proof", () => {
+  const correction = { reason: "Wrong", present: "old", working: "new" };
+  const faults = [
+    { ...faultNamed("Closed", { ...touch("a"), effect: "exposes" }), proof: "proof", correction },
+  ];
+  const rejection = ". A change that works is not offered, because it also exposes another service";
+  expect(withTriedFixes(loaded, "app", faults, ({ applied }) => (applied.size > 0 ? [] : faults))).toEqual([
+    {
+      ...faultNamed("Closed"),
+      message: `Wrong: \`old\`${rejection}`,
+      correction: { ...correction, reason: `Wrong${rejection}`, isRejected: true },
+    },
+  ]);
+});
