@@ -20,8 +20,9 @@ import { PATH_CHECK } from "../questions/path/check-path.ts";
 import type { PathCheck } from "../questions/path/types.ts";
 import { type Answer, answer, type Question, type Subject } from "../questions/question.ts";
 import { type Comparison, DIFF, REACH } from "../questions/reach.ts";
-import { subjectOf as freshSubject, holdUpkeep, settle } from "../questions/start.ts";
+import { subjectOf as freshSubject } from "../questions/start.ts";
 import type { ClusterCheck } from "../repair/plan/types.ts";
+import { holdUpkeep, settle } from "../repair/trial/settle.ts";
 import {
   aFunction,
   anObject,

@@ -5,7 +5,7 @@ import { failUsage } from "../questions/ends.ts";
 import { checkOptions, flagOf, type OptionTable, type Values, valueOfTexts } from "../questions/options.ts";
 import type { Output } from "../questions/output.ts";
 import { judged, type Question } from "../questions/question.ts";
-import { holdUpkeep, settle } from "../questions/start.ts";
+import { holdUpkeep, settle } from "../repair/trial/settle.ts";
 import { addToGroup } from "../util/group-by.ts";
 import { pathHint } from "./example/text.ts";
 

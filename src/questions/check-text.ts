@@ -1,17 +1,13 @@
 /** Prints the duties of a cluster, and the findings of single probes. */
 
 import type { DutyResult } from "../check/duties/duty-list.ts";
-import type { Finding } from "../check/duties/finding.ts";
+import { byCause, type Finding } from "../check/duties/finding.ts";
 import { certaintyOf } from "../inspect/failure/failure.ts";
-import { causeKey, evidenceText, withJoinedCauses } from "../inspect/failure/mismatch.ts";
+import { evidenceText } from "../inspect/failure/mismatch.ts";
 import type { Dependency } from "../search/exchange/types.ts";
-import { groupBy } from "../util/group-by.ts";
 import { wrap } from "../util/wrap.ts";
 import { printCause, printRemedy } from "./cause-text.ts";
 import type { Output } from "./output.ts";
-
-export const byCause = (findings: readonly Finding[]): Finding[][] =>
-  groupBy(withJoinedCauses(findings), causeKey);
 
 function printFindings(group: readonly Finding[], output: Output): void {
   printCause({ ...group[0].cause, certainty: certaintyOf(group[0].cause) }, "Cause", output);

@@ -3,13 +3,13 @@
 import type { Fault } from "../inspect/failure/failure.ts";
 import { withRejectedCorrection } from "../inspect/failure/failure.ts";
 import type { LoadedLabFile } from "../lab/file/load.ts";
-import { settle } from "../questions/start.ts";
 import { distinct } from "../util/group-by.ts";
 import { Baseline, settledTrial } from "./gate/baseline.ts";
 import { withSourceLine } from "./lines/source-line.ts";
 import { bestOf, Search } from "./search.ts";
 import { type Examination, type Goal, type Move, stepsOf } from "./trial/goal.ts";
 import { isKeyNote, isLimitNote, openedText } from "./trial/opened-text.ts";
+import { settle } from "./trial/settle.ts";
 import { checkedCommands, needsDaemon, type Trial } from "./trial/trial.ts";
 import { searchOr } from "./unfinished.ts";
 

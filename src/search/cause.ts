@@ -7,7 +7,7 @@ import { distinctSteps, type Remedy, type Step, stepsKey } from "../inspect/fix/
 import { blanking, insertion } from "../inspect/fix/rule-edits.ts";
 import type { Traffic } from "../inspect/fix/traffic.ts";
 import { lists, SELECTORS, tests, testsOnly } from "../lab/rules/conditions.ts";
-import { isBeside, type RuleView, specText } from "../lab/rules/view.ts";
+import { everyRule, isBeside, type RuleView, specText } from "../lab/rules/view.ts";
 import { distinct, indexBy } from "../util/group-by.ts";
 import { plural } from "../util/plural.ts";
 import { branchesText } from "./exchange/branches.ts";
@@ -17,7 +17,7 @@ import { type Loss, lossText } from "./exchange/loss.ts";
 import { isForKernel } from "./exchange/testbed.ts";
 import { type Edit, stepsOfEdits } from "./listers/edit.ts";
 import { sampleOf } from "./listers/listing.ts";
-import { everyRule, isDefaultDeny, isDrop, mayBeBan } from "./listers/rules.ts";
+import { isDefaultDeny, isDrop, mayBeBan } from "./listers/rules.ts";
 import type { CauseSearch } from "./search.ts";
 
 /** One exception can reveal the need for another, such as that for the replies. */

@@ -14,7 +14,7 @@ import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 import type { Orchestrator } from "../../src/lab/orchestrator.ts";
 import { Orchestrators } from "../../src/lab/orchestrator-set.ts";
 import { ORCHESTRATORS } from "../../src/lab/registry.ts";
-import { UNRECORDED } from "../../src/questions/start.ts";
+import { UNRECORDED } from "../../src/repair/trial/settle.ts";
 import { inTestbed, Testbed } from "../../src/search/exchange/testbed.ts";
 
 /** A client and a server, with two routers between them. Both hosts use r1. */

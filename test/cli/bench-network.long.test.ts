@@ -13,7 +13,7 @@ import { measureNetwork } from "../../src/questions/bench/network.ts";
 import { tracePaths } from "../../src/questions/bench/path.ts";
 import { ConditionsWatch } from "../../src/questions/conditions/watch.ts";
 import type { Endpoints } from "../../src/questions/ends.ts";
-import { settle } from "../../src/questions/start.ts";
+import { settle } from "../../src/repair/trial/settle.ts";
 import { numberText } from "../../src/util/number-text.ts";
 import { endpoints } from "../support/endpoints.ts";
 

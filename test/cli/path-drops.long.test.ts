@@ -11,7 +11,7 @@ import { ruleStepOf } from "../../src/engine/trace/rule-step.ts";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { sampled as inSample } from "../../src/lab/samples.ts";
 import { attempt } from "../../src/questions/explain/attempt.ts";
-import { settle } from "../../src/questions/start.ts";
+import { settle } from "../../src/repair/trial/settle.ts";
 import { Trial } from "../../src/repair/trial/trial.ts";
 import { LABS } from "../inspect/detectors/labs.ts";
 import { PROBLEMS } from "../questions/explain/problems.ts";

@@ -6,8 +6,13 @@ import { routeOf } from "../../src/lab/rules/host-facts.ts";
 import { nftablesClauses } from "../../src/lab/rules/nftables-clauses.ts";
 import { operandsOfRule } from "../../src/lab/rules/operands.ts";
 import { conditionsOf } from "../../src/lab/rules/tuple-conditions.ts";
-import { DESTINATION_NAT, dropsByChance, isSourceNat, type RuleView } from "../../src/lab/rules/view.ts";
-import { everyRule } from "../../src/search/listers/rules.ts";
+import {
+  DESTINATION_NAT,
+  dropsByChance,
+  everyRule,
+  isSourceNat,
+  type RuleView,
+} from "../../src/lab/rules/view.ts";
 import { hostOf, startLab, type } from "../check/labs.ts";
 
 const live = startLab(

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { hasUnread, mayMatch } from "../../src/lab/rules/conditions.ts";
-import { everyRule } from "../../src/search/listers/rules.ts";
+import { everyRule } from "../../src/lab/rules/view.ts";
 import { changed, hostOf, ip, paused, ROUTED, startLab } from "../check/labs.ts";
 
 const { lab } = paused(

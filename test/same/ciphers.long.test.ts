@@ -4,7 +4,7 @@ import { ipFragOff } from "../../src/engine/wire/inet.ts";
 import { IP_HLEN, IP_MF } from "../../src/engine/wire/ipv4.ts";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
-import { UNRECORDED } from "../../src/questions/start.ts";
+import { UNRECORDED } from "../../src/repair/trial/settle.ts";
 import { CHANGES, compareCiphers, READERS } from "./ciphers.ts";
 
 describe.each([

@@ -9,7 +9,7 @@ import { stringify } from "yaml";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
-import { UNRECORDED } from "../../src/questions/start.ts";
+import { UNRECORDED } from "../../src/repair/trial/settle.ts";
 
 export interface ClusterOptions {
   /** The default is a swarm, whose manager is n1, and whose service is on the overlay `app`. */

@@ -1,9 +1,10 @@
 /** The problems that `meshwire check` reports. */
 
 import type { Fault } from "../../inspect/failure/failure.ts";
-import type { LinkFault, Mismatch } from "../../inspect/failure/mismatch.ts";
+import { causeKey, type LinkFault, type Mismatch, withJoinedCauses } from "../../inspect/failure/mismatch.ts";
 import { type FaultObject, isSameObject, objectAt } from "../../inspect/failure/object.ts";
 import type { Doubt } from "../../lab/verdict.ts";
+import { groupBy } from "../../util/group-by.ts";
 import type { Cleared } from "./duties.ts";
 import type { Duty } from "./duty-list.ts";
 
@@ -13,6 +14,9 @@ export interface Finding extends Mismatch {
   /** It keeps nodes from learning the cluster's state. */
   readonly blocksControl?: boolean;
 }
+
+export const byCause = (findings: readonly Finding[]): Finding[][] =>
+  groupBy(withJoinedCauses(findings), causeKey);
 
 export interface CheckResult {
   /** Names of the checked nodes. */

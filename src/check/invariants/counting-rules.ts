@@ -18,8 +18,7 @@ import { hooksOf } from "../../lab/import/families.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { COUNTS, conditionsOn, tests } from "../../lab/rules/conditions.ts";
 import { DESTINATION, has, prefixRange, type Ranges, rangesOf, SOURCE } from "../../lab/rules/ranges.ts";
-import { positionText, type RuleView } from "../../lab/rules/view.ts";
-import { everyRule } from "../../search/listers/rules.ts";
+import { everyRule, positionText, type RuleView } from "../../lab/rules/view.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { filterStateOf } from "./node-state.ts";
 

@@ -7,8 +7,15 @@ import { shortList } from "../../inspect/reach/wording.ts";
 import { chainsOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { mayMatch, tests } from "../../lab/rules/conditions.ts";
-import { dropsByChance, isBeside, positionText, type RuleView, rulesOf } from "../../lab/rules/view.ts";
-import { everyRule, isDrop } from "../../search/listers/rules.ts";
+import {
+  dropsByChance,
+  everyRule,
+  isBeside,
+  positionText,
+  type RuleView,
+  rulesOf,
+} from "../../lab/rules/view.ts";
+import { isDrop } from "../../search/listers/rules.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { counts } from "./counting-rules.ts";
 import { listenersFor } from "./servers.ts";

@@ -19,7 +19,7 @@ import { policyRuleSpec, routeSpec } from "../../inspect/fix/route-edits.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { attachmentsIn, isTunnelDevice, subnetText } from "../../lab/network/underlay.ts";
-import { everyRule } from "../../search/listers/rules.ts";
+import { everyRule } from "../../lab/rules/view.ts";
 import { isSetting } from "../../search/listers/settings.ts";
 import { elementText } from "../../userland/net/ipset/elements.ts";
 import { setElementText } from "../../userland/net/nft/list-set.ts";

@@ -10,9 +10,9 @@ import { type Observation, type ProbeRun, parseProbes } from "../../lab/import/p
 import { Lab, type LabSpec } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { lists } from "../../lab/rules/conditions.ts";
+import { everyRule } from "../../lab/rules/view.ts";
 import { onBranch } from "../../search/exchange/branches.ts";
 import { inTestbed } from "../../search/exchange/testbed.ts";
-import { everyRule } from "../../search/listers/rules.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { counts } from "../invariants/counting-rules.ts";
 import { type Answer, type OuterPacket, type Probe, type Replay, replay } from "./replay.ts";

@@ -13,7 +13,8 @@ import { likelyClients, type OwnRequest, ownRequests } from "../../prompt/exampl
 import { unlessRejected } from "../../prompt/example/paths.ts";
 import { noServerText, pastableCommand } from "../../prompt/example/text.ts";
 import { withClient, withSurroundings } from "../../questions/dump-request.ts";
-import { startLab, UNRECORDED } from "../../questions/start.ts";
+import { startLab } from "../../questions/start.ts";
+import { UNRECORDED } from "../../repair/trial/settle.ts";
 import { nearest } from "../../util/suggestion.ts";
 import { wrap } from "../../util/wrap.ts";
 import { rereadInputs } from "../io/lab-or-dumps.ts";

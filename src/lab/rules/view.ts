@@ -159,6 +159,12 @@ export function rulesIn(ns: NetNs, chain: Chain | NftChain): RuleView[] {
   return chain.rules.map((rule, i) => nftablesView(ns, chain, rule, i + 1, stage));
 }
 
+/** Returns the rules of all tables, whatever their family. */
+export const everyRule = (ns: NetNs): RuleView[] =>
+  [...xtOf(ns).tables, ...nftOf(ns).tables].flatMap(({ chains }) =>
+    chains.flatMap((chain) => rulesIn(ns, chain)),
+  );
+
 /** Returns the rules of a namespace for one stage and family. */
 export function rulesOf(ns: NetNs, stage: RuleView["stage"], version: IpFamily = 4): RuleView[] {
   const [own, other] = version === 6 ? (["ip6", 4] as const) : (["ip", 6] as const);

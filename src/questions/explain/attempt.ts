@@ -12,6 +12,7 @@ import type { ShellResult } from "../../lab/live/results.ts";
 import { withVisits } from "../../lab/rules/visits.ts";
 import { RANK, sampled } from "../../lab/samples.ts";
 import { coldFaults } from "../../repair/trial/cold-start.ts";
+import { settle } from "../../repair/trial/settle.ts";
 import { Trial } from "../../repair/trial/trial.ts";
 import { branchesIn, branchesText, onBranch } from "../../search/exchange/branches.ts";
 import { coldStartOfRequest } from "../../search/request.ts";
@@ -21,7 +22,6 @@ import type { Doubt } from "../../util/doubt.ts";
 import { placeText } from "../../util/place-text.ts";
 import { RequestWatch } from "../account/request.ts";
 import type { RequestTime } from "../account/types.ts";
-import { settle } from "../start.ts";
 import { wantedOfTrails } from "./dependencies.ts";
 import type { Request } from "./types.ts";
 

@@ -16,13 +16,13 @@ import { candidateEdits, isListingOf, listedIn, makersOfFault } from "../../repa
 import { atomsOf } from "../../repair/lines/word-edits.ts";
 import type { Tried } from "../../repair/search.ts";
 import { type Effects, type Move, stepsOf } from "../../repair/trial/goal.ts";
+import { settle } from "../../repair/trial/settle.ts";
 import { Trial } from "../../repair/trial/trial.ts";
 import type { Listed } from "../../search/settings/setting.ts";
 import { fromBase64 } from "../../util/base64.ts";
 import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { unixText } from "../../util/plain-text.ts";
-import { settle } from "../start.ts";
 import { lineAfter } from "./added-lines.ts";
 import { type Attempt, attemptAll } from "./attempt.ts";
 import type { Request } from "./types.ts";

@@ -15,6 +15,7 @@ import { addressesIn, namespaceOf, segmentOf } from "../../lab/network/underlay.
 import { RANK, sampled } from "../../lab/samples.ts";
 import { type Doubt, type Judgement, skipped } from "../../lab/verdict.ts";
 import { coldFaults, coldVerdict } from "../../repair/trial/cold-start.ts";
+import { LISTEN_NS } from "../../repair/trial/settle.ts";
 import type { Trial } from "../../repair/trial/trial.ts";
 import { withTriedFixes } from "../../repair/tried-fixes.ts";
 import { branchesIn, onBranch } from "../../search/exchange/branches.ts";
@@ -34,7 +35,6 @@ import { ConditionsWatch, servicesAt } from "../conditions/watch.ts";
 import { withClient } from "../dump-request.ts";
 import { clientNs, clientOf, type Destination, failEndpoint, resolve, type Target } from "../ends.ts";
 import type { Findings, Question } from "../question.ts";
-import { LISTEN_NS } from "../start.ts";
 import { lookupCaption } from "./captions.ts";
 import { rootFaults, wantedOf, withDefaultDoubted } from "./causes.ts";
 import { discover } from "./discovery.ts";

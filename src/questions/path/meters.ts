@@ -6,8 +6,7 @@ import type { NftStatement } from "../../engine/netfilter/nft/nft-rule.ts";
 import { NftConnLimit } from "../../engine/netfilter/nft/nft-test.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { RATES, tests } from "../../lab/rules/conditions.ts";
-import { type RuleView, tableFamilyOf } from "../../lab/rules/view.ts";
-import { everyRule } from "../../search/listers/rules.ts";
+import { everyRule, type RuleView, tableFamilyOf } from "../../lab/rules/view.ts";
 
 /** A limit can be in any table, also on a DNAT rule or on a device. kube-proxy only remembers clients, for their affinity. */
 const filtersOf = (ns: NetNs, family: IpFamily): RuleView[] =>

@@ -9,7 +9,6 @@ import { withoutOptionAdvice } from "../../inspect/reach/advice.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { LabFileCommand } from "../../lab/file/parse.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { settle } from "../../questions/start.ts";
 import {
   type Effects,
   type Examination,
@@ -21,6 +20,7 @@ import {
   stepsOf,
 } from "../trial/goal.ts";
 import { UNEXAMINED_BANS_NOTE } from "../trial/opened-text.ts";
+import { settle } from "../trial/settle.ts";
 import { isRequest, type Recheck, Trial } from "../trial/trial.ts";
 import { banLiftedByPlan, liftedBan } from "./bans.ts";
 import { isGuess } from "./correction-gate.ts";

@@ -34,8 +34,8 @@ import {
   routeTo,
 } from "../../lab/network/underlay.ts";
 import { onlyValue } from "../../lab/rules/conditions.ts";
-import { positionText, type RuleView } from "../../lab/rules/view.ts";
-import { everyRule, isDrop, mayBeBan } from "../../search/listers/rules.ts";
+import { everyRule, positionText, type RuleView } from "../../lab/rules/view.ts";
+import { isDrop, mayBeBan } from "../../search/listers/rules.ts";
 import { type Move, stepsOf } from "../trial/goal.ts";
 import { ruleOf } from "./rule-change.ts";
 

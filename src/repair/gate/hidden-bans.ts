@@ -17,7 +17,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { interfacesWith, namespaceAt } from "../../lab/network/underlay.ts";
 import { mayMatch, tests } from "../../lab/rules/conditions.ts";
 import { intersect, overlaps, type Ranges, single, sizeOf, subtract, union } from "../../lab/rules/ranges.ts";
-import { everyRule } from "../../search/listers/rules.ts";
+import { everyRule } from "../../lab/rules/view.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { type RuleChange, ruleChange } from "./rule-change.ts";
 

@@ -8,9 +8,9 @@ import { CONVERGE_S, isKind, type PlanStep, step, wait } from "../../inspect/fix
 import { shortList } from "../../inspect/reach/wording.ts";
 import { experimentWait } from "../../lab/experiment-wait.ts";
 import { applianceOn } from "../../lab/network/underlay.ts";
-import { holdUpkeep } from "../../questions/start.ts";
 import { clusterEndOf, newFaults } from "../trial/end-state.ts";
 import { type Effects, type Move, stepsOf } from "../trial/goal.ts";
+import { holdUpkeep } from "../trial/settle.ts";
 import { RECOVERY_S, type Trial } from "../trial/trial.ts";
 import { typedLinesOf } from "../trial/typed-lines.ts";
 import { firstChange } from "./losses.ts";

@@ -6,7 +6,7 @@ import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
-import { everyRule } from "../../search/listers/rules.ts";
+import { everyRule } from "../../lab/rules/view.ts";
 
 export interface RuleChange {
   readonly kind: "none" | "removal" | "reordering" | "rewrite" | "addition";

@@ -15,6 +15,7 @@ import { conditionsOn, hasUnread, lists, mayMatch, onlyValue, tests } from "../.
 import { has, intersect, pairsOf, type Ranges, rangesOf, single, subtract } from "../../lab/rules/ranges.ts";
 import {
   dropRule,
+  everyRule,
   isBeside,
   isSourceNat,
   matchedRules,
@@ -22,7 +23,7 @@ import {
   SOURCE_NAT,
 } from "../../lab/rules/view.ts";
 import { type Visit, visitsOf } from "../../lab/rules/visits.ts";
-import { everyRule, isDrop, mayBeBan, screensClients } from "../../search/listers/rules.ts";
+import { isDrop, mayBeBan, screensClients } from "../../search/listers/rules.ts";
 import { distinct, indexBy } from "../../util/group-by.ts";
 import { type RuleChange, ruleChange } from "./rule-change.ts";
 

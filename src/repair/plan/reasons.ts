@@ -1,6 +1,7 @@
 /** Reduces the findings of many probes to one reason for each mistake. */
 
 import type { Finding } from "../../check/duties/finding.ts";
+import { byCause } from "../../check/duties/finding.ts";
 import {
   caveatsOfCause,
   certaintyOf,
@@ -12,7 +13,6 @@ import { thirdPartyAdvice } from "../../inspect/failure/machine-owner.ts";
 import { evidenceText } from "../../inspect/failure/mismatch.ts";
 import { commandsOf, notesOf } from "../../inspect/fix/remedy.ts";
 import type { FixCommand } from "../../inspect/types.ts";
-import { byCause } from "../../questions/check-text.ts";
 import { distinct } from "../../util/group-by.ts";
 import type { Repair } from "../design/repairs.ts";
 import type { Reason } from "./types.ts";

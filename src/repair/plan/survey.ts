@@ -11,10 +11,8 @@ import { distinctFaults, type Fault, fault } from "../../inspect/failure/failure
 import { ownRemedies } from "../../inspect/failure/machine-owner.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
-import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Assumption, judge } from "../../lab/verdict.ts";
-import type { Subject } from "../../questions/question.ts";
 import { causesOfRequest, type Wanted } from "../../search/request.ts";
 import { distinct } from "../../util/group-by.ts";
 import type { Problem } from "../design/designs.ts";
@@ -22,6 +20,7 @@ import { portLabel } from "../design/flows.ts";
 import type { Repair } from "../design/repairs.ts";
 import { type Positions, positionsOf } from "../design/sites.ts";
 import { withSourceLine } from "../lines/source-line.ts";
+import type { Source } from "../trial/cold-start.ts";
 import { coldVerdict } from "../trial/cold-start.ts";
 import { deploymentOf } from "../trial/trial.ts";
 import { entrancesOf } from "./entrances.ts";
@@ -30,10 +29,9 @@ import { rootFindings } from "./reasons.ts";
 import type { LinkState, Mesh } from "./types.ts";
 
 /** A lab whose commands have finished. */
-export interface Examined extends Pick<Subject, "watchSamples"> {
+export interface Examined extends Source {
   readonly lab: Lab;
-  /** The file from which fresh runs start, and the results of its commands. The prompt has neither. */
-  readonly loaded?: LoadedLabFile | undefined;
+  /** The results of the lab file's commands. The prompt has none. */
   readonly results?: readonly CommandResult[] | undefined;
   /** A program may have changed the lab since the file ran. */
   readonly mayDiffer?: boolean | undefined;

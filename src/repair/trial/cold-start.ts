@@ -6,13 +6,12 @@ import { type Fault, fault, isKnown } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import { BusyError } from "../../lab/experiment-wait.ts";
-import { LabFileRun } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
+import type { LabFileRun } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { IKE_PORT } from "../../lab/tunnel-spec.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
-import type { Subject } from "../../questions/question.ts";
-import { startLab, UNRECORDED } from "../../questions/start.ts";
 import { type ColdFailure, type ColdSuspicion, confirmCold } from "../../search/exchange/cold-trial.ts";
 import type { IkeResult } from "../../search/exchange/ike.ts";
 import { lossText } from "../../search/exchange/loss.ts";
@@ -22,11 +21,18 @@ import { afterVerdict } from "../../util/after-verdict.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
+import { settledRun } from "./settle.ts";
 
 /** The most clients of the set-up that run again, to find the one that has opened a path. */
 const MAX_OPENERS = 8;
 
-type Source = Pick<Subject, "loaded" | "watchSamples">;
+/** Where a fresh run of a lab comes from. */
+export interface Source {
+  /** The file from which fresh runs start. The prompt has none. */
+  readonly loaded?: LoadedLabFile | undefined;
+  /** With `--captures`, it makes a lab record its samples. */
+  readonly watchSamples?: ((lab: Lab) => void) | undefined;
+}
 
 export interface ColdVerdict {
   readonly doubts: readonly Doubt[];
@@ -110,9 +116,8 @@ function coldDoubts(lab: Lab, { loaded, watchSamples }: Source, suspicion: ColdS
   // No fresh run has the sockets and changes of a program that uses the library.
   const isChanged = (lab.directCalls.change ?? lab.directCalls.listener) !== undefined;
   if (suspicion.failed.size === 0 || loaded === undefined || isChanged) return [];
-  const run = new LabFileRun(loaded, UNRECORDED);
-  const fresh = startLab(run, { err() {}, progress() {} }).lab;
-  const failure = confirmCold(fresh, suspicion, watchSamples);
+  const run = settledRun(loaded);
+  const failure = confirmCold(run.live.lab, suspicion, watchSamples);
   if (failure === null) return [];
   const { loss } = failure;
   const cause = loss === undefined ? "" : causeText(loss.suspicion) || ` (${lossText(loss)})`;

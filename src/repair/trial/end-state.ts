@@ -6,7 +6,7 @@ import { type ColdJudge, checkLab } from "../../check/verdict/check-lab.ts";
 import type { Cause } from "../../inspect/types.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { Doubt } from "../../lab/verdict.ts";
-import { settle } from "../../questions/start.ts";
+import { settle } from "./settle.ts";
 
 /** Something that is wrong at the end. */
 export type Remainder = Pick<Cause, "message"> & Partial<Pick<Cause, "code" | "machine">>;

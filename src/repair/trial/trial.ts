@@ -16,9 +16,9 @@ import { withSubstituteKeys } from "../../lab/import/invented-values.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { programsOf } from "../../lab/live/terminal.ts";
 import { ORCHESTRATORS } from "../../lab/registry.ts";
-import { UNRECORDED } from "../../questions/start.ts";
 import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
 import { endedCommand } from "./ended-command.ts";
+import { UNRECORDED } from "./settle.ts";
 
 /** The time that a cluster gets after a plan, in seconds. */
 export const RECOVERY_S = 120;

@@ -12,10 +12,9 @@ import { ipAddr, ipLink, run, type Step, wait } from "../../inspect/fix/remedy.t
 import { addressesIn, contains, isTunnelDevice, routeTo, segmentOf } from "../../lab/network/underlay.ts";
 import { distinct } from "../../util/group-by.ts";
 import type { Edit } from "../listers/edit.ts";
-import { FALLBACK_DEVICES } from "../listers/settings.ts";
 import { bare, type Configuration } from "../settings/configuration.ts";
 import { fieldsOf, valuesOf } from "../settings/setting.ts";
-import { fdbEdit, HANDSHAKE_S } from "../settings/tunnel-settings.ts";
+import { FALLBACK_DEVICES, fdbEdit, HANDSHAKE_S } from "../settings/tunnel-settings.ts";
 import { COSTS, completion, corrected, type Scene, USELESS } from "./correction.ts";
 import { otherEnds, remoteAddresses } from "./wrong-values.ts";
 

@@ -16,13 +16,14 @@ import { isMatchRole } from "../../lab/rules/clause.ts";
 import { tests } from "../../lab/rules/conditions.ts";
 import {
   baseChainsBeside,
+  everyRule,
   isBeside,
   isSourceNat,
   positionText,
   type RuleView,
   tableFamilyOf,
 } from "../../lab/rules/view.ts";
-import { everyRule, isDefaultDeny, isDrop } from "../listers/rules.ts";
+import { isDefaultDeny, isDrop } from "../listers/rules.ts";
 import { bare, covers, isUplink, valuesIn } from "../settings/configuration.ts";
 import { setElements } from "../settings/rule-settings.ts";
 import { fieldsOf, type Setting, valuesOf } from "../settings/setting.ts";

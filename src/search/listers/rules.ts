@@ -1,8 +1,5 @@
 /** Lists the edits of netfilter: each rule, each policy that drops, and each rule that is missing. */
 
-import type { NetNs } from "../../engine/core/net-ns.ts";
-import { nftOf } from "../../engine/netfilter/nft/nft-table.ts";
-import { xtOf } from "../../engine/netfilter/x-tables.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { objectAt, ruleObject } from "../../inspect/failure/object.ts";
 import { restoration, type Step } from "../../inspect/fix/remedy.ts";
@@ -16,7 +13,6 @@ import {
   placementOf,
 } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { actsAsHost } from "../../lab/network/named-hosts.ts";
 import { routersOf } from "../../lab/network/translation.ts";
 import { isRouter } from "../../lab/network/underlay.ts";
 import {
@@ -30,15 +26,16 @@ import {
   testsOnly,
 } from "../../lab/rules/conditions.ts";
 import {
+  everyRule,
   isBeside,
   isInRefusal,
   isSourceNat,
   positionText,
   type RuleView,
-  rulesIn,
   specText,
 } from "../../lab/rules/view.ts";
 import { groupBy } from "../../util/group-by.ts";
+import { enforcesEncryption, isManaged } from "../settings/managed-rules.ts";
 import { type Edit, edit, type Rank, type Site } from "./edit.ts";
 
 /** Peers differ in addresses, marks, random ports and the hashes in names. */
@@ -57,32 +54,6 @@ export function isDefaultDeny(rule: RuleView): boolean {
     isBeside(other, rule) && other.chain === rule.chain && other.number < rule.number && !isDrop(other);
   return isGeneral && everyRule(rule.ns).some(admits);
 }
-
-/** Returns the rules of all tables, whatever their family. */
-export const everyRule = (ns: NetNs): RuleView[] =>
-  [...xtOf(ns).tables, ...nftOf(ns).tables].flatMap(({ chains }) =>
-    chains.flatMap((chain) => rulesIn(ns, chain)),
-  );
-
-/** Reports whether a rule is where an orchestrator writes its own. */
-export function isManaged(lab: Lab, { ns, table, chain }: RuleView): boolean {
-  const { orchestrators } = lab;
-  const isPublishers = orchestrators.conventions.some(
-    ({ publishing }) =>
-      publishing !== undefined && chain.startsWith(publishing.natChain) && chain !== publishing.userChain,
-  );
-  return (
-    !actsAsHost(lab, ns) ||
-    isPublishers ||
-    orchestrators.managesRules(table) ||
-    orchestrators.managesRules(chain)
-  );
-}
-
-/** Docker writes its rules for encrypted overlays into the built-in chains. */
-export const enforcesEncryption = (lab: Lab, rule: RuleView): boolean =>
-  tests(rule, "u32", "bpf") &&
-  lab.orchestrators.nodes().some(({ dataPort }) => lists(rule, { dport: dataPort }));
 
 /** Reports whether the operator's rule drops packets by an unread condition. It may be a ban, so no fix deletes it. */
 export const mayBeBan = (lab: Lab, rule: RuleView): boolean =>

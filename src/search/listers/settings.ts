@@ -32,18 +32,16 @@ import {
   segmentOf,
 } from "../../lab/network/underlay.ts";
 import { tests } from "../../lab/rules/conditions.ts";
-import { isSourceNat } from "../../lab/rules/view.ts";
+import { everyRule, isSourceNat } from "../../lab/rules/view.ts";
 import { FORWARD_OPTION } from "../../userland/net/ipvsadm/render.ts";
 import { isInternet } from "../exchange/internet.ts";
+import { FALLBACK_DEVICES } from "../settings/tunnel-settings.ts";
 import { type Edit, edit, metBy, type Rank, type Site } from "./edit.ts";
-import { everyRule } from "./rules.ts";
 
 /** Counters, aliases, a delay that stops nothing, and the values for interfaces that do not exist yet. */
 const NOT_SETTINGS = /_count$|^net\.nf_|\.conf\.default\.|\.all\.forwarding|mc_forwarding|proxy_delay/;
 export const isSetting = (name: string): boolean => name.startsWith("net.") && !NOT_SETTINGS.test(name);
 const FORWARDING = /^net\.ipv4\.(ip_forward|conf\..*\.forwarding)$/;
-/** The devices that a tunnel module creates when it loads. They stay down. */
-export const FALLBACK_DEVICES = /^(tunl|gre|gretap|erspan)0$/;
 
 /** Daemons set these as a matter of course. If a limit or a timeout stops a packet, the engine's history names it. */
 const SET_BY_DAEMONS =

@@ -17,7 +17,6 @@ import { wordsOf } from "../../inspect/fix/shell-line.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import { addressesIn, subnetText } from "../../lab/network/underlay.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
-import { FALLBACK_DEVICES } from "../listers/settings.ts";
 import {
   addedRoutes,
   listedAddress,
@@ -26,6 +25,7 @@ import {
   policyRules,
 } from "./network-settings.ts";
 import type { Listed } from "./setting.ts";
+import { FALLBACK_DEVICES } from "./tunnel-settings.ts";
 
 export interface Setting {
   /** Settings with the same key replace each other. */

@@ -12,11 +12,11 @@ import { deletion, replacement } from "../../inspect/fix/rule-edits.ts";
 import { chainsOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { tests } from "../../lab/rules/conditions.ts";
-import { isInRefusal, positionText, type RuleView, specText } from "../../lab/rules/view.ts";
+import { everyRule, isInRefusal, positionText, type RuleView, specText } from "../../lab/rules/view.ts";
 import { elementText } from "../../userland/net/ipset/elements.ts";
 import { setElementText } from "../../userland/net/nft/list-set.ts";
-import { enforcesEncryption, everyRule, isManaged } from "../listers/rules.ts";
 import { type SetEditor, settingOf } from "./clauses.ts";
+import { enforcesEncryption, isManaged } from "./managed-rules.ts";
 import type { Listed, Setting } from "./setting.ts";
 
 /** `edit` returns the steps that add or delete an element. */

@@ -21,13 +21,14 @@ import type { Lab } from "../../lab/lab.ts";
 import { addressesIn, familiesIn } from "../../lab/network/underlay.ts";
 import { type Clause, clauseOf, option, type Role } from "../../lab/rules/clause.ts";
 import { deviceArguments } from "../../userland/net/ip/link-args.ts";
-import { FALLBACK_DEVICES } from "../listers/settings.ts";
 import { settingOf } from "./clauses.ts";
 import { addedRoutes } from "./network-settings.ts";
 import type { Listed, Setting } from "./setting.ts";
 
 /** WireGuard starts no handshake sooner after a failed one. */
 export const HANDSHAKE_S = 6;
+/** The devices that a tunnel module creates when it loads. They stay down. */
+export const FALLBACK_DEVICES = /^(tunl|gre|gretap|erspan)0$/;
 const DEFAULT_AGEING_S = 300;
 
 type Options = Readonly<Record<string, string | number | boolean | undefined>>;

@@ -7,10 +7,10 @@ import { type Fault, fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { override } from "../../../src/inspect/sandbox/sandbox.ts";
 import { attachmentsIn } from "../../../src/lab/network/underlay.ts";
+import { everyRule } from "../../../src/lab/rules/view.ts";
 import type { Exit } from "../../../src/search/exchange/internet.ts";
 import type { Loss } from "../../../src/search/exchange/loss.ts";
 import type { Edit } from "../../../src/search/listers/edit.ts";
-import { everyRule } from "../../../src/search/listers/rules.ts";
 import { changed, fixesOf, hostOf, ip, orchestratorsWith, startLab, withFields } from "../labs.ts";
 
 /** The rules of n1, by what they select. A loss may name one for any machine. */

@@ -3,7 +3,7 @@
 import { expect } from "vitest";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
-import { UNRECORDED } from "../../../src/questions/start.ts";
+import { UNRECORDED } from "../../../src/repair/trial/settle.ts";
 import { checkSource, failedRequest, withPlan } from "../../repair/plan/judge.ts";
 
 interface Node {

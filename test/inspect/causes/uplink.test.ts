@@ -8,7 +8,7 @@ import { remedy, step } from "../../../src/inspect/fix/remedy.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { namespaceOf } from "../../../src/lab/network/underlay.ts";
-import { UNRECORDED } from "../../../src/questions/start.ts";
+import { UNRECORDED } from "../../../src/repair/trial/settle.ts";
 import { diagnosed } from "../cause-table.ts";
 import { faultText } from "../fault-text.ts";
 

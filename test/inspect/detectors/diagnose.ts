@@ -10,7 +10,7 @@ import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { withStandInCipher } from "../../../src/lab/file/unread-traffic.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
-import { settle, UNRECORDED } from "../../../src/questions/start.ts";
+import { settle, UNRECORDED } from "../../../src/repair/trial/settle.ts";
 import { dumpsOf, linesOf, startDumps } from "../../check/labs.ts";
 import { LABS } from "./labs.ts";
 

@@ -1,5 +1,5 @@
 /** Writes small clusters and their objects. */
-import { holdUpkeep } from "../../../src/questions/start.ts";
+import { holdUpkeep } from "../../../src/repair/trial/settle.ts";
 import { startLab } from "../../check/labs.ts";
 
 export const object = (kind: string, name: string, spec: string, version = "v1"): string =>

@@ -10,7 +10,7 @@ import { collectScript } from "../../../src/lab/import/collect-script.ts";
 import { attachmentsIn } from "../../../src/lab/network/underlay.ts";
 import { ORCHESTRATORS } from "../../../src/lab/registry.ts";
 import { rulesOf } from "../../../src/lab/rules/view.ts";
-import { holdUpkeep } from "../../../src/questions/start.ts";
+import { holdUpkeep } from "../../../src/repair/trial/settle.ts";
 
 interface Setup {
   readonly key: string;

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { writtenTextsOf } from "../../../src/engine/core/provenance.ts";
 import { buildLab } from "../../../src/lab/file/build.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
-import { UNRECORDED } from "../../../src/questions/start.ts";
+import { UNRECORDED } from "../../../src/repair/trial/settle.ts";
 import { load, ROUTED, startLab } from "../../check/labs.ts";
 
 test.each([

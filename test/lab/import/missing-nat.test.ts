@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { loadRuleFiles } from "../../../src/lab/file/rule-host.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
-import { UNRECORDED } from "../../../src/questions/start.ts";
+import { UNRECORDED } from "../../../src/repair/trial/settle.ts";
 
 test.each([
   ["DNAT", ["rules.v4 accepts forwarded connections, but lacks the nat table"]],

@@ -9,7 +9,8 @@ import { loadClientOf } from "../../../src/questions/bench/load-plan.ts";
 import { measureUnderLoad } from "../../../src/questions/bench/loaded.ts";
 import { tracePaths } from "../../../src/questions/bench/path.ts";
 import { clientNs, parseDestination, resolve } from "../../../src/questions/ends.ts";
-import { startLab, UNRECORDED } from "../../../src/questions/start.ts";
+import { startLab } from "../../../src/questions/start.ts";
+import { UNRECORDED } from "../../../src/repair/trial/settle.ts";
 import { median } from "../../../src/util/median.ts";
 import type { Figures } from "../wan/scenarios.ts";
 import {

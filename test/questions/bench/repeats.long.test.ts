@@ -5,7 +5,7 @@ import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { Connector } from "../../../src/questions/bench/connection.ts";
 import { tracePaths } from "../../../src/questions/bench/path.ts";
 import { ROUND, willRepeat } from "../../../src/questions/bench/repeats.ts";
-import { settle, UNRECORDED } from "../../../src/questions/start.ts";
+import { settle, UNRECORDED } from "../../../src/repair/trial/settle.ts";
 import { endpoints } from "../../support/endpoints.ts";
 
 function repeats(commands: string, change = {}): boolean {

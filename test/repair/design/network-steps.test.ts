@@ -10,7 +10,7 @@ import { ipLink, type PlanStep, sysctl } from "../../../src/inspect/fix/remedy.t
 import { insertion } from "../../../src/inspect/fix/rule-edits.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
-import { UNRECORDED } from "../../../src/questions/start.ts";
+import { everyRule } from "../../../src/lab/rules/view.ts";
 import { holderOf } from "../../../src/repair/design/forwards.ts";
 import { onlyFrom } from "../../../src/repair/design/host-rules.ts";
 import { positionsOf } from "../../../src/repair/design/sites.ts";
@@ -18,7 +18,7 @@ import { designVpn } from "../../../src/repair/design/wireguard.ts";
 import { newlyAdmitted } from "../../../src/repair/gate/exposure.ts";
 import { lastingChanges } from "../../../src/repair/shell/lasting.ts";
 import { pingTest, vpnChange } from "../../../src/repair/shell/wg-quick.ts";
-import { everyRule } from "../../../src/search/listers/rules.ts";
+import { UNRECORDED } from "../../../src/repair/trial/settle.ts";
 
 /** Two homes and a public server. `west` is the key `nat` of one router. */
 function start(west: string, ...commands: string[]) {

@@ -7,9 +7,10 @@ import { withStandInCipher } from "../../../src/lab/file/unread-traffic.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { stepLines } from "../../../src/questions/plan/text.ts";
 import { answer } from "../../../src/questions/question.ts";
-import { subjectOf, UNRECORDED } from "../../../src/questions/start.ts";
+import { subjectOf } from "../../../src/questions/start.ts";
 import { needsScript } from "../../../src/repair/plan/plain.ts";
 import type { PlanItem } from "../../../src/repair/plan/types.ts";
+import { UNRECORDED } from "../../../src/repair/trial/settle.ts";
 import type { Generated } from "./labs.ts";
 import { belongings, type Shell } from "./usage.ts";
 

@@ -1,6 +1,6 @@
 /**
  * Judges the plans for many generated labs. Every fifth lab has no mistake, except with `--in-use`.
- * Usage: node test/questions/plan/main.ts [--seed S] [--count N] [--nodes N] [--in-use] [--typed] [--print]
+ * Usage: node test/repair/plan/main.ts [--seed S] [--count N] [--nodes N] [--in-use] [--typed] [--print]
  */
 
 import { parseArgs } from "node:util";

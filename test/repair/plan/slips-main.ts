@@ -1,6 +1,6 @@
 /**
  * Judges the plans for clusters with one wrong line, until it has seen so many faults. A slip that breaks nothing does not count.
- * Usage: node test/questions/plan/slips-main.ts [--seed S] [--count N] [--print] [SEED...]
+ * Usage: node test/repair/plan/slips-main.ts [--seed S] [--count N] [--print] [SEED...]
  */
 
 import { parseArgs } from "node:util";

@@ -4,11 +4,11 @@ import { describe, expect, test } from "vitest";
 import { fault } from "../../../src/inspect/failure/failure.ts";
 import { ruleObject } from "../../../src/inspect/failure/object.ts";
 import { type PlanStep, remedy, type StepKind, step, wait } from "../../../src/inspect/fix/remedy.ts";
+import { everyRule } from "../../../src/lab/rules/view.ts";
 import { lossNotes, lossOf } from "../../../src/repair/gate/losses.ts";
 import { withSourceLine } from "../../../src/repair/lines/source-line.ts";
 import { persistenceOf } from "../../../src/repair/persistence.ts";
 import { checkedCommands, needsDaemon, Trial } from "../../../src/repair/trial/trial.ts";
-import { everyRule } from "../../../src/search/listers/rules.ts";
 import { hostOf, load } from "../../check/labs.ts";
 import { faultNamed, itemOf, moveOf } from "../moves.ts";
 

@@ -12,7 +12,7 @@ import { formatIp4 } from "../../../src/engine/wire/address.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import type { LabSpec, MachineSpec } from "../../../src/lab/lab.ts";
 import { parseLabCommand } from "../../../src/lab/live/lab-command.ts";
-import { UNRECORDED } from "../../../src/questions/start.ts";
+import { UNRECORDED } from "../../../src/repair/trial/settle.ts";
 import { UsageError } from "../../../src/util/errors.ts";
 import { forgetScript, type Gateway, gatewayScript } from "./gateway.ts";
 import type { Machines, Result } from "./machines.ts";

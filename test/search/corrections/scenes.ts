@@ -3,11 +3,10 @@
 import type { NetNs } from "../../../src/engine/core/net-ns.ts";
 import { xtOf } from "../../../src/engine/netfilter/x-tables.ts";
 import { namespacesOf } from "../../../src/inspect/sandbox/sandbox.ts";
-import { iptablesView, type RuleView } from "../../../src/lab/rules/view.ts";
+import { everyRule, iptablesView, type RuleView } from "../../../src/lab/rules/view.ts";
 import type { Scene } from "../../../src/search/corrections/correction.ts";
 import type { SeenPacket } from "../../../src/search/corrections/packets.ts";
 import type { Edit } from "../../../src/search/listers/edit.ts";
-import { everyRule } from "../../../src/search/listers/rules.ts";
 import { Configuration } from "../../../src/search/settings/configuration.ts";
 import { changed, linesOf, paused, startLab } from "../../check/labs.ts";
 

@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { type StepKind, wait } from "../../../src/inspect/fix/remedy.ts";
+import { everyRule } from "../../../src/lab/rules/view.ts";
 import {
   type Exchange,
   inKernel,
@@ -13,7 +14,6 @@ import {
 } from "../../../src/search/exchange/exchange.ts";
 import { lossesOf, lossText } from "../../../src/search/exchange/loss.ts";
 import { inTestbed, isForKernel, lossDoubts } from "../../../src/search/exchange/testbed.ts";
-import { everyRule } from "../../../src/search/listers/rules.ts";
 import { changed, hostOf, ip, ROUTED, startLab, stepsFrom } from "../../check/labs.ts";
 
 const { lab } = startLab(ROUTED, "app$ ip addr add 10.1.0.11/24 dev eth0");

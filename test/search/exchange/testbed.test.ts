@@ -7,9 +7,9 @@ import { ipvsOf } from "../../../src/engine/ipvs/ip-vs.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
+import { everyRule } from "../../../src/lab/rules/view.ts";
 import { type Exchange, listen } from "../../../src/search/exchange/exchange.ts";
 import { inTestbed } from "../../../src/search/exchange/testbed.ts";
-import { everyRule } from "../../../src/search/listers/rules.ts";
 import { hostOf, ip, ROUTED, startLab, stepsFrom } from "../../check/labs.ts";
 
 function call(lab: Lab): Exchange {

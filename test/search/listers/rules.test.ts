@@ -4,11 +4,11 @@ import { expect, test } from "vitest";
 import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import type { WrittenRules } from "../../../src/inspect/state/missing-rules.ts";
 import type { RuleView } from "../../../src/lab/rules/view.ts";
+import { everyRule } from "../../../src/lab/rules/view.ts";
 import type { Site } from "../../../src/search/listers/edit.ts";
 import { Listing, sampleOf } from "../../../src/search/listers/listing.ts";
 import {
   absentRules,
-  everyRule,
   isInterception,
   mayBeBan,
   presentRules,

@@ -6,7 +6,6 @@ import {
   bridgeEntries,
   bridgeNetfilter,
   devices,
-  FALLBACK_DEVICES,
   hairpinPorts,
   ipvsConntrack,
   isSetting,
@@ -15,6 +14,7 @@ import {
   realServers,
   wrongNeighbours,
 } from "../../../src/search/listers/settings.ts";
+import { FALLBACK_DEVICES } from "../../../src/search/settings/tunnel-settings.ts";
 import { distinct } from "../../../src/util/group-by.ts";
 import { changed, hostOf, paused, ROUTED, startLab } from "../../check/labs.ts";
 import { causeText, editsOf, editText, type Lister } from "../edits.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
-import { UNRECORDED } from "../../../src/questions/start.ts";
+import { UNRECORDED } from "../../../src/repair/trial/settle.ts";
 import { Rehearsal } from "../../rig/plan/rehearsal.ts";
 import { loadSwarmLab } from "../../rig/plan/swarm-lab.ts";
 import type { Phase } from "../../rig/plan/transcript.ts";

@@ -6,8 +6,8 @@ import { copy, duplication, replacement } from "../../../inspect/fix/rule-edits.
 import type { Lab } from "../../../lab/lab.ts";
 import { interfacesWith } from "../../../lab/network/underlay.ts";
 import { hasSameConditions, onlyValue } from "../../../lab/rules/conditions.ts";
-import { isBeside, type RuleView, specText, tableFamilyOf } from "../../../lab/rules/view.ts";
-import { everyRule, isDrop } from "../../../search/listers/rules.ts";
+import { everyRule, isBeside, type RuleView, specText, tableFamilyOf } from "../../../lab/rules/view.ts";
+import { isDrop } from "../../../search/listers/rules.ts";
 import type { Inventory, Item } from "../../../search/settings/inventory.ts";
 import { changedPart } from "../../../userland/shell/runtime/volatile.ts";
 import { placeText } from "../../../util/place-text.ts";
