@@ -17,6 +17,7 @@ import { parseStatements, type Statement } from "./blocks.ts";
 import { type InstanceConfig, instanceOf } from "./config.ts";
 import { watchServer } from "./health-check.ts";
 import { type InstanceHost, VrrpInstance } from "./instance.ts";
+import { noteRun } from "./latest-runs.ts";
 import { dormantSettings, noteKeywords, readBlocks } from "./omissions.ts";
 import { type SyncDaemonConfig, SyncDaemons, syncDaemonOf } from "./sync-daemon.ts";
 import { VirtualServer } from "./virtual-server.ts";
@@ -91,6 +92,7 @@ class Daemon implements InstanceHost {
       sk.daemon = NAME;
       return new VrrpInstance(config, sk, this);
     });
+    noteRun({ process, instances });
     const run = (command: string): Coroutine<number> => this.runTracked(command);
     const watchers = instances.flatMap(({ scripts }) =>
       scripts.map((script) => this.fork(script.watch(run, () => changed.wake()))),

@@ -1,0 +1,61 @@
+/** The addresses that keepalived moves between machines. They are no settings, so no fix adds one or routes around it. */
+
+import type { NetDevice } from "../../engine/core/net-device.ts";
+import type { IpAddr } from "../../engine/wire/ip-address.ts";
+import type { VrrpState } from "../../userland/net/keepalived/config.ts";
+import type { VrrpInstance } from "../../userland/net/keepalived/instance.ts";
+import { latestRuns } from "../../userland/net/keepalived/latest-runs.ts";
+import type { Lab } from "../lab.ts";
+
+/** A floating address, and one of the namespaces that can hold it. */
+export interface Contender {
+  readonly address: IpAddr;
+  readonly machine: string;
+  readonly netns: string;
+  /** The interface that gets the address. After a reboot without keepalived, it is that of the former kernel. */
+  readonly dev: NetDevice;
+  /** Only a MASTER holds the address. STOPPED means that the daemon has ended, or that its machine is off. */
+  readonly state: VrrpState | "STOPPED";
+  readonly instance: VrrpInstance;
+}
+
+/** Returns the contenders for all addresses, in the order of the lab's machines. */
+export const contendersIn = (lab: Lab): Contender[] =>
+  [...lab.machines].flatMap(([machine, host]) =>
+    latestRuns(host).flatMap(({ process, instances }) => {
+      const isRunning = host.isOn && process.exitStatus === null && process.ns.kernel === host.kernel;
+      return instances.flatMap((instance) =>
+        instance.config.addresses.map(
+          ({ local, dev }): Contender => ({
+            address: local,
+            machine,
+            netns: process.ns.name,
+            dev,
+            state: isRunning ? (instance.state ?? "BACKUP") : "STOPPED",
+            instance,
+          }),
+        ),
+      );
+    }),
+  );
+
+export const contendersFor = (lab: Lab, address: IpAddr): Contender[] =>
+  contendersIn(lab).filter((one) => one.address === address);
+
+export const isFloating = (lab: Lab, address: IpAddr): boolean => contendersFor(lab, address).length > 0;
+
+/** Says why a contender does not hold its address, as a clause about its keepalived. */
+export function whyNotHeld(lab: Lab, { machine, state, instance: { config, scripts } }: Contender): string {
+  const { dev, name, preempts } = config;
+  if (state === "STOPPED") return lab.machine(machine).isOn ? "it is not running" : "its machine is off";
+  if (!dev.isUp || !dev.carrier)
+    return `its interface ${dev.name} ${dev.isUp ? "has no carrier" : "is down"}`;
+  const failed = scripts.filter(({ succeeds }) => succeeds === false);
+  const script = failed.find(({ isFault }) => isFault) ?? failed.at(0);
+  if (script !== undefined)
+    return `its script \`${script.config.command}\` fails${script.isFault ? "" : ", which lowers its priority"}`;
+  if (state === "FAULT") return `its instance ${name} is in the FAULT state`;
+  return preempts
+    ? `its instance ${name} is a backup`
+    : `its instance ${name} has become a backup, and \`nopreempt\` keeps it one`;
+}
