@@ -16,6 +16,7 @@ import {
 import { checkedCommands, Trial } from "../../src/repair/trial/trial.ts";
 import { UsageError } from "../../src/util/errors.ts";
 import { ip, load } from "../check/labs.ts";
+import { addressed } from "../support/headers.ts";
 import { faultNamed, itemOf, moveOf } from "./moves.ts";
 
 const loaded = load(
@@ -380,7 +381,7 @@ test.each([
 
 test("a client that takes the address of its server proves nothing", () => {
   const connection = { at: { machine: "app", netns: "host" }, address: ip("10.1.0.20") };
-  const trails = [{ connection, request: { hops: [{ after: { dst: "10.1.0.20" } }] } } as never];
+  const trails = [{ connection, request: { hops: [{ after: addressed({ dst: "10.1.0.20" }) }] } } as never];
   const move = moveOf(step("interface", "app", "t", "ip addr add 10.1.0.20 dev lo"), {
     fault: { ...faultNamed("a"), trails },
   });

@@ -1,6 +1,6 @@
 /** A request that works has reached one backend of its service. This checks the others. */
 
-import { parseIp4 } from "../../engine/wire/address.ts";
+import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { tryWith } from "../../inspect/causes/rule-trial.ts";
 import { hasDecision } from "../../inspect/failure/nat-rules.ts";
@@ -52,19 +52,18 @@ export function otherBackends(
   for (const { connection, request } of distinct.values()) {
     const { at, protocol } = connection;
     // No interface sees the address that a host translates for its own programs.
-    const { src, dst, dport = 0 } = request.hops[0].before;
+    const { saddr: source, daddr: address, dport = 0 } = request.hops[0].before;
     const ns = namespaceOf(lab, at.machine, at.netns);
     if (ns === undefined) {
       repeats = Math.max(repeats, SAMPLES);
       continue;
     }
-    const [source, address] = [src, dst].map((one) => parseIp4(one)!);
     const service = [protocol === "tcp" ? IPPROTO_TCP : IPPROTO_UDP, dport] as const;
     const outcomes = tryWith(lab, [], { from: () => ns, source, address, service })?.outcomes ?? [];
     const failed = outcomes.find((one) => !isOpen(one));
     if (failed === undefined || !outcomes.some(isOpen)) continue;
     repeats = Math.max(repeats, REPEATS_PER_BACKEND * outcomes.length);
-    const what = `${dst}:${dport} has several backends, and a connection to one of them ends at ${failed.at} (${failed.verdict})`;
+    const what = `${formatIpPort(address, dport)} has several backends, and a connection to one of them ends at ${failed.at} (${failed.verdict})`;
     doubts.push(skipped(what, "run `meshwire reach` for that address, or call each backend directly"));
   }
   return { repeats: Math.min(repeats, MAX_REPEATS), doubts };

@@ -11,7 +11,6 @@ import { eventsOf } from "../../engine/trace/events.ts";
 import type { PathHop } from "../../engine/trace/hops.ts";
 import type { Journey } from "../../engine/trace/journey.ts";
 import { TUNNEL_TYPES } from "../../engine/trace/tunnels.ts";
-import { parseIp4 } from "../../engine/wire/address.ts";
 import { formatIp, formatIpPrefix, type IpAddr, ip6Constant, isIp6 } from "../../engine/wire/ip-address.ts";
 import { XFRM_POLICY_OUT } from "../../engine/xfrm/xfrm-policy.ts";
 import { tunnelPolicies } from "../../inspect/causes/ipsec.ts";
@@ -107,10 +106,9 @@ export function divertedNetwork(
   machines: readonly string[],
   failed: readonly Trail[],
 ): string | undefined {
-  const ends = failed.flatMap(({ request }) =>
-    request.hops.flatMap(({ before: { src, dst } }) => [src, dst]),
-  );
-  const addresses = ends.flatMap((text) => parseIp4(text) ?? []);
+  const addresses = failed
+    .flatMap(({ request }) => request.hops.flatMap(({ before: { saddr, daddr } }) => [saddr, daddr]))
+    .filter((address) => !isIp6(address));
   const hosts = underlayOf(before);
   for (const machine of new Set(machines)) {
     const [old, now] = [before, after].map((lab) => namespaceOf(lab, machine, "host"));

@@ -8,7 +8,7 @@ import { ARP_LEN } from "../wire/arp.ts";
 import { ICMP_DEST_UNREACH, ICMP_FRAG_NEEDED, ICMP_HLEN, icmpCode, icmpMtu, icmpType } from "../wire/icmp.ts";
 import { ICMPV6_PKT_TOOBIG } from "../wire/icmpv6.ts";
 import { ipFragOff, ipHeaderLen, ipTotLen, isIp6Header } from "../wire/inet.ts";
-import { formatIp, ipFamily } from "../wire/ip-address.ts";
+import { formatIp, type IpAddr, ipFamily } from "../wire/ip-address.ts";
 import { IP_OFFSET, IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../wire/ipv4.ts";
 import { TCP_HLEN, tcpAckSeq, tcpDoff, tcpFlags, tcpSeq } from "../wire/tcp.ts";
 import { protoName, traceLines } from "./comment.ts";
@@ -31,15 +31,18 @@ import { isOtherHost, type PacketDrop } from "./packet-fate.ts";
 import type { PacketPath } from "./packet-paths.ts";
 import { ruleStepOf } from "./rule-step.ts";
 
+/** Adds the addresses as numbers. They stay out of JSON, because an IPv6 handle means nothing in another process. */
+export const withAddresses = (
+  text: Omit<Headers, "saddr" | "daddr">,
+  saddr: IpAddr,
+  daddr: IpAddr,
+): Headers => Object.defineProperties(text as Headers, { saddr: { value: saddr }, daddr: { value: daddr } });
+
 function headersOf({ proto, saddr, daddr, ttl, sport, dport }: Endpoints): Headers {
   const hasPorts = (proto === IPPROTO_TCP || proto === IPPROTO_UDP) && (sport !== 0 || dport !== 0);
   const family = ipFamily(daddr || saddr);
-  return {
-    src: formatIp(saddr, family),
-    dst: formatIp(daddr, family),
-    ttl,
-    ...(hasPorts ? { sport, dport } : {}),
-  };
+  const [src, dst] = [formatIp(saddr, family), formatIp(daddr, family)];
+  return withAddresses({ src, dst, ttl, ...(hasPorts ? { sport, dport } : {}) }, saddr, daddr);
 }
 
 function ruleDecision(event: TraceEvent<"rule" | "policy" | "nft-rule" | "nft-drop">): RuleDecision {

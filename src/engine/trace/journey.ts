@@ -44,6 +44,10 @@ export interface Headers {
   /** Present for TCP and UDP, except in fragments after the first. */
   readonly sport?: number;
   readonly dport?: number;
+  /** @internal `src` as an `IpAddr`. It is not enumerable, so JSON and a spread copy lack it. */
+  readonly saddr: number;
+  /** @internal `dst`, likewise. */
+  readonly daddr: number;
 }
 
 /** One namespace on a packet's path. */

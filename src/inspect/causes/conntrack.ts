@@ -3,7 +3,7 @@
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { eventsOf } from "../../engine/trace/events.ts";
 import { transitOf } from "../../engine/trace/hops.ts";
-import { ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
+import { ipFamily } from "../../engine/wire/ip-address.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { tests } from "../../lab/rules/conditions.ts";
 import { positionText, type RuleView, ruleAt, rulesOf, specText } from "../../lab/rules/view.ts";
@@ -72,7 +72,7 @@ export function ipvsUntrackedFault({ lab, request }: Failure): Fault | null {
   const hop = request.hops.find((one) => hasDecision(one, "ipvs") && one.before.src === one.after.src);
   const ns = hop && namespaceOf(lab, hop.machine, hop.netns);
   if (ns === undefined) return null;
-  const rules = rulesOf(ns, "nat", ipFamily(parseIp(hop!.before.dst)!));
+  const rules = rulesOf(ns, "nat", ipFamily(hop!.before.daddr));
   return ipvsConntrackFault(
     ns,
     rules.find((rule) => tests(rule, "ipvs")),

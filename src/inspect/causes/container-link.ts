@@ -10,7 +10,7 @@ import { NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
 import { CLOSED_ROUTES } from "../../engine/trace/comment.ts";
 import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
-import { formatMac, parseIp4 } from "../../engine/wire/address.ts";
+import { formatMac } from "../../engine/wire/address.ts";
 import { formatIp, isIp6 } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
@@ -118,8 +118,9 @@ function silenceFault(
   { lab, ns, reason, journey }: Failure,
   isGateway: (bridge: string) => boolean,
 ): Fault | null {
-  const address = parseIp4(journey.hops.at(-1)!.after.dst)!;
-  const neighbour = ns && reason.startsWith("NEIGH_") ? neighbourOf(lab, ns, address) : null;
+  const address = journey.hops.at(-1)!.after.daddr;
+  const neighbour =
+    ns && reason.startsWith("NEIGH_") && !isIp6(address) ? neighbourOf(lab, ns, address) : null;
   if (neighbour?.owners.length !== 1) return null;
   const [{ dev }] = neighbour.owners;
   if (!dev.isUp) return null;
@@ -151,12 +152,13 @@ export const containerLinkDetector =
     const steps = [...new Set([...request.hops, ...journey.hops])]
       // A host only passes on the packets inside a tunnel.
       .filter((hop) => transitOf(hop) === undefined)
-      .map((hop) => ({ hop, address: hop.after.dst }));
+      .map((hop) => ({ hop, address: hop.after.daddr }));
     // A reply, and the reverse path filter, need the route back.
-    if (["", "NO_SOCKET", "IP_RPFILTER"].includes(reason)) steps.push({ hop: last, address: last.after.src });
-    for (const { hop, address: text } of steps) {
-      const [ns, address] = [namespaceAt(failure, hop), parseIp4(text)];
-      if (ns === undefined || address === null || address >>> 24 === 127) continue;
+    if (["", "NO_SOCKET", "IP_RPFILTER"].includes(reason))
+      steps.push({ hop: last, address: last.after.saddr });
+    for (const { hop, address } of steps) {
+      const ns = namespaceAt(failure, hop);
+      if (ns === undefined || isIp6(address) || address >>> 24 === 127) continue;
       if (attachmentsIn(ns).some(({ addr }) => addr === address)) continue;
       const found =
         wiringFault(lab, ns, hop, isGateway) ??

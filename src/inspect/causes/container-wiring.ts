@@ -5,7 +5,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
 import { vethPeer } from "../../engine/drivers/veth.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
-import { formatCidr, formatIp4, parseIp4 } from "../../engine/wire/address.ts";
+import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
   type Attachment,
@@ -104,12 +104,12 @@ function shadowedFault(lab: Lab, host: NetNs, link: Attachment): Fault | null {
 
 /** Examines the links that the packet of a hop in `ns` needs on that machine: its own, and those of its two ends. IPv4 only. */
 export function wiringFault(lab: Lab, ns: NetNs, { before, after }: Hop, isGateway: IsGateway): Fault | null {
-  const [source, destination] = [parseIp4(before.src), parseIp4(after.dst)];
+  const [source, destination] = [before.saddr, after.daddr];
   const isNeeded = (link: Attachment): boolean =>
     attachmentsIn(link.dev.ns).some(
       ({ dev, addr }) => dev === link.dev && [source, destination].includes(addr),
     ) ||
-    (link.dev.ns === ns && destination !== null && contains(link, destination));
+    (link.dev.ns === ns && contains(link, destination));
   const { namespaces, initNs } = ns.kernel;
   for (const link of namespaces.filter((one) => one !== initNs).flatMap(attachmentsIn)) {
     const found = link.prefixLen < 32 && isNeeded(link) ? linkFault(lab, link, isGateway) : null;

@@ -8,7 +8,7 @@ import {
 } from "../../engine/core/hooks.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
-import { formatIp, ipFamily, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
 import { narrowestIpsecTunnel } from "../../lab/network/ipsec-path.ts";
 import { actsAsHost } from "../../lab/network/named-hosts.ts";
@@ -225,7 +225,7 @@ function isOnlyForwarded({ lab, nodes, ns, journey }: Failure, rule: RuleView | 
   const hop = journey.hops.at(-1)!;
   if (!ns || !actsAsHost(lab, ns) || rule === undefined || isFirewallds(rule) || isUfws(rule)) return false;
   const forward = ruleAt(hop, "DNAT");
-  const called = interfacesWith(lab, parseIp(hop.before.dst)!).find(({ dev }) => dev.ns === ns);
+  const called = interfacesWith(lab, hop.before.daddr).find(({ dev }) => dev.ns === ns);
   const isOwn = forward !== undefined && !lab.orchestrators.managesRules(forward.chain);
   const isHairpin = called !== undefined && called.dev.name !== hop.interfaces[0];
   // The nodes of a cluster also call each other without that forward.

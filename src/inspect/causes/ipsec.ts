@@ -6,8 +6,9 @@ import { xfrmPolicyDump, xfrmStateDump } from "../../engine/ctl/xfrm.ts";
 import { inetAddrType } from "../../engine/ipv4/route/route.ts";
 import { eventsOf } from "../../engine/trace/events.ts";
 import { transitOf } from "../../engine/trace/hops.ts";
+import type { Endpoints } from "../../engine/trace/inner-packet.ts";
 import type { Headers, Journey } from "../../engine/trace/journey.ts";
-import { formatIp, formatIpPort, formatIpPrefix, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPort, formatIpPrefix } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
 import { xfrmOf } from "../../engine/xfrm/xfrm-net.ts";
 import { XFRM_POLICY_OUT, type XfrmPolicy, type XfrmPolicySpec } from "../../engine/xfrm/xfrm-policy.ts";
@@ -26,7 +27,7 @@ import { command, placeholder, type Word, wordsOf } from "../fix/shell-line.ts";
 import { namespacesOf } from "../sandbox/sandbox.ts";
 import { downTunnelFault } from "./link.ts";
 
-type Addresses = Pick<Headers, "src" | "dst">;
+type Addresses = Pick<Endpoints, "saddr" | "daddr">;
 type Ends = Pick<XfrmStateSpec, "saddr" | "daddr" | "reqid">;
 
 /** Returns the policies of tunnels that have no xfrm interface. */
@@ -38,21 +39,20 @@ export const tunnelPolicies = (ns: NetNs): XfrmPolicySpec[] =>
 /** Returns the tunnel-mode policy that selects a packet for encryption (`isOut`), or expects it encrypted. */
 export function policyFor(
   ns: NetNs | undefined,
-  { src, dst }: Addresses,
+  { saddr, daddr }: Addresses,
   isOut: boolean,
 ): XfrmPolicySpec | undefined {
   return (ns === undefined ? [] : tunnelPolicies(ns)).find(
     ({ dir, sel }) =>
       (dir === XFRM_POLICY_OUT) === isOut &&
-      contains({ addr: sel.saddr, prefixLen: sel.prefixLenS }, parseIp(src)!) &&
-      contains({ addr: sel.daddr, prefixLen: sel.prefixLenD }, parseIp(dst)!),
+      contains({ addr: sel.saddr, prefixLen: sel.prefixLenS }, saddr) &&
+      contains({ addr: sel.daddr, prefixLen: sel.prefixLenD }, daddr),
   );
 }
 
 /** Returns the headers that IPsec policies see: those of the VXLAN packet if an overlay crosses the tunnel. */
 function selectedHeaders(lab: Lab, { hops }: Journey): Headers {
-  const isCleartext = ({ sport, dst }: Headers) =>
-    sport !== undefined && ownerOf(lab, parseIp(dst)!) !== undefined;
+  const isCleartext = ({ sport, daddr }: Headers) => sport !== undefined && ownerOf(lab, daddr) !== undefined;
   // ESP in UDP has ports too, but no policy selects it.
   const isSelected = (headers: Headers): boolean =>
     hops.some(({ machine, netns }) =>
@@ -77,7 +77,7 @@ export const evadedPolicy = (
   before: Addresses,
   after: Addresses,
 ): XfrmPolicySpec | undefined =>
-  before.src === after.src || policyFor(ns, after, true) ? undefined : policyFor(ns, before, true);
+  before.saddr === after.saddr || policyFor(ns, after, true) ? undefined : policyFor(ns, before, true);
 
 const subnetsOf = ({ sel }: XfrmPolicySpec) =>
   [formatIpPrefix(sel.saddr, sel.prefixLenS), formatIpPrefix(sel.daddr, sel.prefixLenD)] as const;
@@ -141,7 +141,7 @@ function policyFault({ lab, ns, packet, journey }: Failure): Fault | null {
     const [sent] = journey.hops.flatMap(
       (hop) => policyFor(namespaceOf(lab, hop.machine, hop.netns), headers, true) ?? [],
     );
-    const dir = inetAddrType(ns, parseIp(headers.dst)!) === RTN_LOCAL ? "in" : "fwd";
+    const dir = inetAddrType(ns, headers.daddr) === RTN_LOCAL ? "in" : "fwd";
     return sent === undefined
       ? null
       : missingPolicyFault(

@@ -83,7 +83,7 @@ const translatorOf = ({ request }: Failure): Hop | undefined =>
 
 /** Returns the fix for a server whose default route leads to another gateway on the same link; no steps otherwise. */
 function returnRoute({ lab }: Failure, { machine, netns, after }: Hop, server: Attachment): Step[] {
-  const route = matchingRoute(server.dev.ns, parseIp(after.src)!);
+  const route = matchingRoute(server.dev.ns, after.saddr);
   const ns = namespaceOf(lab, machine, netns);
   const via = ns && attachmentsLike(ns, server.addr).find(({ addr }) => contains(server, addr));
   if (!via || route?.prefixLen !== 0 || route.dev !== server.dev || route.gateway === via.addr) return [];
@@ -94,17 +94,17 @@ function returnRoute({ lab }: Failure, { machine, netns, after }: Hop, server: A
 /** Returns the fault of a gateway whose translation a reply does not pass. */
 function bypassed(failure: Failure, gateway: Hop, effect: string): Fault {
   const { connection } = failure;
-  const { src, dst, dport } = gateway.after;
-  const server = hostWith(failure.lab, parseIp(dst)!);
+  const { src, dst, saddr, daddr, dport } = gateway.after;
+  const server = hostWith(failure.lab, daddr);
   const ns = namespaceOf(failure.lab, gateway.machine, gateway.netns);
   const isNamed = ns !== undefined && isNamedHost(failure.lab, ns);
   const [host, name] = isNamed ? [ns, placeText(gateway)] : [gateway.machine, gateway.machine];
-  const isHairpin = server === undefined ? isPrivate(parseIp(src)!) : contains(server, parseIp(src)!);
+  const isHairpin = server === undefined ? isPrivate(saddr) : contains(server, saddr);
   // IPVS bypasses the nat table unless it is told to use conntrack, and then it translates without DNAT.
   const isIpvs = hasDecision(gateway, "ipvs");
   const tracking = isIpvs ? sysctl(host, "net.ipv4.vs.conntrack", 1) : [];
   // The replies to all clients on the internet take the same route.
-  const client = isHairpin || isPrivate(parseIp(src)!) ? src : null;
+  const client = isHairpin || isPrivate(saddr) ? src : null;
   const forIpvs = `-I POSTROUTING -m ipvs --vaddr ${gateway.before.dst} --vport ${connection.dport} -j MASQUERADE`;
   const rule = isIpvs
     ? iptables(host, "nat", forIpvs, connection.address)

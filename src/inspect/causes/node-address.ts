@@ -4,7 +4,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { RT_TABLE_MAIN, RTPROT_KERNEL } from "../../engine/inet/fib.ts";
 import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
-import { formatIp, formatIpPrefix, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPrefix, ipFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
 import { XFRM_POLICY_OUT } from "../../engine/xfrm/xfrm-policy.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
@@ -94,8 +94,7 @@ function sourceRemedies(
   peer: ClusterNode,
 ): Remedy[] {
   const holder = ownerOf(lab, node.dataPath)?.machine;
-  const isNeedless =
-    parseIp(before.src) === node.dataPath && isPrivate(node.dataPath) === isPrivate(peer.dataPath);
+  const isNeedless = before.saddr === node.dataPath && isPrivate(node.dataPath) === isPrivate(peer.dataPath);
   const isLost = holder === machine && machine !== node.name && applianceOn(lab, machine) === null;
   if (!isNeedless && !isLost) return [];
   const sources = [before.src];
@@ -116,7 +115,7 @@ export function wrongSourceFault(context: Failure, receiver: string = context.ma
   const peer = nodes.find(({ name }) => name === receiver);
   const passed = journey.hops.flatMap((hop) => nodes.filter(({ name }) => name === hop.machine));
   const node = passed.findLast((one) => one !== peer);
-  const source = parseIp(hops.at(-1)!.after.src)!;
+  const source = hops.at(-1)!.after.saddr;
   if (node === undefined || peer === undefined || source === node.dataPath) return null;
   // The ends of a VPN change the outer source too.
   const translation = hops.findLast(

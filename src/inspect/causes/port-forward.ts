@@ -4,7 +4,7 @@ import type { Opening } from "../../engine/nat-gateway/hosts.ts";
 import type { GatewaySettings } from "../../engine/nat-gateway/settings.ts";
 import { mergedSources, sourceText, sourceTexts } from "../../engine/nat-gateway/sources.ts";
 import { transitOf } from "../../engine/trace/hops.ts";
-import { formatIp, formatIpPort, type IpAddr, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPort, type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { listensAt } from "../../lab/listeners.ts";
 import {
@@ -148,12 +148,12 @@ export function retargetForward({ lab, journey, wire }: Failure, address: number
 export function strayForwardFault(failure: Failure): Fault | null {
   const { lab, nodes, reason, wire, packet, journey, machine } = failure;
   const { before, after } = journey.hops.at(-1)!;
-  const node = nodes.find(({ address, dataPath }) => [address, dataPath].includes(parseIp(before.dst)!));
+  const node = nodes.find(({ address, dataPath }) => [address, dataPath].includes(before.daddr));
   const isLost = reason === "NETFILTER_DROP" || reason.startsWith("NEIGH_");
   if (!isLost || wire.isTunnel || packet.isReply || before.dst === after.dst) return null;
   if (node === undefined || nodes.some(({ name }) => name === machine)) return null;
   const isOfCluster = before.dport === node.dataPort || lab.orchestrators.isControlPort(before.dport ?? 0);
-  const target = parseIp(after.dst)!;
+  const target = after.daddr;
   const own = addressesIn(node.machine.hostNs).find((one) => contains(one, target));
   if (!isOfCluster || own === undefined || nodes.some(({ name }) => name === ownerOf(lab, target)?.machine))
     return null;

@@ -11,7 +11,7 @@ import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
 import { RTPROT_RA } from "../../engine/ipv6/fib6.ts";
 import { in6DevOf } from "../../engine/ipv6/inet6-device.ts";
 import { CLOSED_ROUTES } from "../../engine/trace/comment.ts";
-import { formatIp, formatIpPrefix, ipFamily, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPrefix, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import { XFRM_POLICY_FWD } from "../../engine/xfrm/xfrm-policy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { isNamedHost } from "../../lab/network/named-hosts.ts";
@@ -292,7 +292,7 @@ function ownSourceFault({ ns, journey: { fate, hops }, wire, request, packet }: 
 function replyRouteFault(failure: Failure): Fault | null {
   const { ns, journey, packet, outcome } = failure;
   if (ns === undefined || packet.isReply || outcome === "stalled") return null;
-  const client = parseIp(journey.hops.at(-1)!.after.src)!;
+  const client = journey.hops.at(-1)!.after.saddr;
   return routeTo(ns, client) === null ? missingRouteFault(failure, ns, client) : null;
 }
 

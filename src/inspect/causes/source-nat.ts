@@ -72,7 +72,7 @@ function hopFault(failure: Failure, hop: Hop, ns: NetNs): Fault | null {
   const { lab } = failure;
   const { protocol } = failure.connection;
   const { machine, after } = hop;
-  const source = parseIp(after.src)!;
+  const source = after.saddr;
   // A global IPv6 prefix is meant to be routed.
   if (isIp6(source) && !isPrivate(source)) return null;
   const own = attachmentsLike(ns, source);
@@ -80,7 +80,7 @@ function hopFault(failure: Failure, hop: Hop, ns: NetNs): Fault | null {
   if (outside === undefined || lab.orchestrators.isContainerBridge(outside.dev)) return null;
   // Inside VXLAN, the packet stays in the containers' own network.
   if (hop.decisions.some((step) => step.kind === "tunnel" && step.type === "vxlan")) return null;
-  const destination = parseIp(after.dst)!;
+  const destination = after.daddr;
   // Namespaces that someone built by hand may be meant to be routed, but not across the internet.
   const inner = hostSideOf(lab, source);
   if (inner !== undefined && hostSideOf(lab, destination) !== undefined) return null;

@@ -41,13 +41,9 @@ const exitOf = (lab: Lab, { hops, fate }: Journey): Hop | undefined =>
 
 export function unmasqueradedFault({ lab, request, connection }: Failure): Fault | null {
   const hop = exitOf(lab, request);
-  if (
-    hop === undefined ||
-    !isOnInternet(lab, parseIp(hop.after.dst)!) ||
-    hasInventedAddress(lab, hop.after.src)
-  )
+  if (hop === undefined || !isOnInternet(lab, hop.after.daddr) || hasInventedAddress(lab, hop.after.src))
     return null;
-  const source = parseIp(hop.after.src)!;
+  const source = hop.after.saddr;
   const [[inside], ns] = [interfacesWith(lab, source), namespaceOf(lab, hop.machine, hop.netns)];
   if (inside === undefined || ns === undefined) return null;
   const subnet = subnetText(inside);

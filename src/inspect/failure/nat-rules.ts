@@ -2,7 +2,7 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Headers, Hop } from "../../engine/trace/journey.ts";
-import { formatIp, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, ipFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { mayMatch, tests } from "../../lab/rules/conditions.ts";
 import { ruleAt, rulesOf } from "../../lab/rules/view.ts";
@@ -12,7 +12,7 @@ export const hasDecision = ({ decisions }: Hop, kind: Hop["decisions"][number]["
 
 /** Returns the addresses to which the DNAT rules for its port would send the packet that entered `hop`. */
 export function dnatTargets(ns: NetNs, hop: Hop, protocol: string): string[] {
-  const [src, dst] = [hop.before.src, hop.before.dst].map((address) => parseIp(address)!);
+  const { saddr: src, daddr: dst } = hop.before;
   const number = protocol === "udp" ? IPPROTO_UDP : IPPROTO_TCP;
   const packet = { src, dst, dport: hop.before.dport ?? 0, protocol: number, in: hop.interfaces[0] ?? "" };
   return rulesOf(ns, "nat", ipFamily(dst))

@@ -127,7 +127,7 @@ export function strangerFault(
     if (!frontend || !intended || intended === "split") continue;
     const isStranger = (address: number): boolean =>
       !intended.allowed.includes(address) &&
-      (!mustMeet || address === parseIp4(hop.after.dst)) &&
+      (!mustMeet || address === hop.after.daddr) &&
       servesOther(node, frontend, address);
     if (addressesOf(frontend).some(isStranger))
       return findingOf(cluster, node, frontend, intended).at(0)?.cause ?? null;

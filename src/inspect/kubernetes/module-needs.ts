@@ -2,7 +2,7 @@
 
 import { addressesOf } from "../../engine/ctl/address.ts";
 import { serviceList } from "../../engine/ctl/ipvs.ts";
-import { ipInPrefix, parseIp } from "../../engine/wire/ip-address.ts";
+import { ipInPrefix } from "../../engine/wire/ip-address.ts";
 import { clusterOf } from "../../kube/cluster.ts";
 import type { NodeDump } from "../../lab/import/dump.ts";
 import { frontendsOf } from "../../lab/kubernetes/proxy-rules.ts";
@@ -33,10 +33,7 @@ function needsTunnel({ request: { hops }, nodes }: Failure, name: string): boole
   return hops.some(({ machine, after }) => {
     const owner = nodes.find((node) => {
       const bridge = node.machine.hostNs.device("cni0");
-      return (
-        bridge &&
-        addressesOf(bridge).some((own) => ipInPrefix(parseIp(after.dst) ?? 0, own.local, own.prefixLen))
-      );
+      return bridge && addressesOf(bridge).some((own) => ipInPrefix(after.daddr, own.local, own.prefixLen));
     });
     const isFromNode = nodes.some((node) => node.name === machine);
     return isFromNode && owner !== undefined && (machine === name) !== (owner.name === name);

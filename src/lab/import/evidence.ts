@@ -66,7 +66,7 @@ function leaving({ hops }: Journey, hop: Hop): Headers {
     .findLast((decision) => decision.kind === "tunnel");
   if (last?.action !== "encap") return hop.after;
   // No interface has seen the outer headers of a packet that waits for ARP.
-  return hop.tunnel?.after ?? { src: "", dst: last.remote, ttl: 0 };
+  return hop.tunnel?.after ?? { src: "", saddr: 0, dst: last.remote, daddr: parseIp(last.remote)!, ttl: 0 };
 }
 
 const isIp = ({ request }: Exchange): boolean => !["arp", "ndp"].includes(request.packet.protocol);
@@ -200,13 +200,17 @@ export class DumpEvidence {
     const next = journey.hops
       .slice(journey.hops.indexOf(hop))
       .find((one) => one.machine !== machine && this.dumped.importOf(one.machine));
-    const receiver = this.dumped.ownersOf(parseIp(dst)!).find((dev) => this.dumped.entranceOf(dev));
+    const receiver = this.dumped.ownersOf(outer.daddr).find((dev) => this.dumped.entranceOf(dev));
     const owner = receiver?.ns.kernel.name ?? (journey.fate.kind === "arrived" ? next?.machine : undefined);
     const lacking = owner
       ? `the network between ${machine} and ${owner}`
       : `the path to ${dst} or the machine there`;
     const what = `the ${isTunnel ? "tunnel's " : ""}packet for ${endText(dst, dport)} leaves ${machine}, and the dumps do not show ${lacking}`;
-    const unmasked = [src, dst].find((one) => this.dumped.isInternal(parseIp(one) ?? 0));
+    const unmasked = this.dumped.isInternal(outer.saddr)
+      ? src
+      : this.dumped.isInternal(outer.daddr)
+        ? dst
+        : undefined;
     if (unmasked !== undefined)
       return guessed(
         `${what}. The container address ${unmasked} is not masqueraded, which works only if the network routes it to its host`,
@@ -234,10 +238,10 @@ export class DumpEvidence {
   /** The invented client sends everything to a dumped host, but a real one would not. */
   private unknownTarget({ hops }: Journey): Doubt | null {
     const [{ machine, after }] = hops;
-    const isForeign = ({ after: { dst } }: Hop): boolean => !this.dumped.has(parseIp(dst)!);
+    const isForeign = ({ after }: Hop): boolean => !this.dumped.has(after.daddr);
     // A guessed gateway forwards every port, but the real one may forward only those of the cluster.
     const isGuessed = this.lab.spec.machines.some(({ standIn }) =>
-      standIn?.translations.some(({ address }) => address === parseIp(after.dst)),
+      standIn?.translations.some(({ address }) => address === after.daddr),
     );
     if (!this.dumped.isInvented(machine) || !(isGuessed || hops.every(isForeign))) return null;
     if (this.surroundings?.entrance !== undefined && hops.length > 1) return null;
@@ -266,7 +270,7 @@ export class DumpEvidence {
       (isOnWire || neighbours?.every((other) => !this.dumped.areLinked(dev, other)));
     const outer = leaving(journey, hops.at(-1)!);
     const hasUnknownPeer =
-      OF_ADDRESSES.includes(code) && outer !== hops.at(-1)!.after && !this.dumped.has(parseIp(outer.dst)!);
+      OF_ADDRESSES.includes(code) && outer !== hops.at(-1)!.after && !this.dumped.has(outer.daddr);
     if (!hasLeft && !hasUnknownPeer && !this.dumped.isInvented(fate.machine))
       return (
         this.strayed(journey) ?? (dev && neighbours?.length === 0 ? this.absentGuest(journey, dev) : null)
@@ -282,16 +286,12 @@ export class DumpEvidence {
     const isUnroutable = source !== null && target !== null && !isPrivateIp4(source) && isPrivateIp4(target);
     if (code === "node-address" && isUnroutable && this.dumped.has(target)) return null;
     // The dump has the rest of an orchestrator's rules for masquerading, and a trial has shown that this one is needed.
-    if (
-      isFromCluster &&
-      code === "firewall" &&
-      this.dumped.isInternal(parseIp(leaving(journey, last).src) ?? 0)
-    )
+    if (isFromCluster && code === "firewall" && this.dumped.isInternal(leaving(journey, last).saddr))
       return null;
     // The bridge that has the destination is down, so the packet took the default route.
     const isMisrouted =
       isFromCluster ||
-      (code === "link-down" && blamed === last.machine && this.dumped.isInternal(parseIp(last.after.dst)!));
+      (code === "link-down" && blamed === last.machine && this.dumped.isInternal(last.after.daddr));
     return isMisrouted && this.shouldStayInside(journey, last) ? null : this.departure(journey, last);
   }
 
@@ -337,13 +337,13 @@ export class DumpEvidence {
   /** Finds a packet for an unknown address that an invented router handed to a dumped machine. */
   private strayed(journey: Journey): Doubt | null {
     const router = journey.hops.slice(1).findLast(({ machine }) => this.dumped.isInvented(machine));
-    const owners = router && this.dumped.ownersOf(parseIp(leaving(journey, router).dst)!);
+    const owners = router && this.dumped.ownersOf(leaving(journey, router).daddr);
     return owners?.every((dev) => !this.dumped.entranceOf(dev)) ? this.crossing(journey) : null;
   }
 
   /** Reports whether a packet is for a dumped address, and no NAT can explain where its tunnel leads instead. */
   private shouldStayInside(journey: Journey, hop: Hop): boolean {
-    const [inner, outer] = [hop.after, leaving(journey, hop)].map(({ dst }) => parseIp(dst)!);
+    const [inner, outer] = [hop.after.daddr, leaving(journey, hop).daddr];
     const isBesideOwner = ({ dev }: { readonly dev: NetDevice }): boolean =>
       isOnLink(dev, outer) && this.dumped.ownersOf(inner).some(({ ns }) => ns.kernel === dev.ns.kernel);
     // The temporary pods of `check` are gone by now, but their subnets remain.
@@ -418,7 +418,7 @@ export class DumpEvidence {
     const end = hops.at(-1)!;
     const socket = dumpedListeners(
       this.dumped.dumpAt(end)?.sections.get("sockets")?.text ?? "",
-      ipFamily(parseIp(end.after.dst)!),
+      ipFamily(end.after.daddr),
     ).find(({ port, program }) => port === end.after.dport && mayBeProxy(program));
     if (socket === undefined || !/\b(?:curl|wget)\s/.test(this.surroundings?.command ?? "")) return null;
     return guessed(
@@ -430,7 +430,7 @@ export class DumpEvidence {
   /** Finds that the request arrived, so that the rest is up to a program. */
   private program({ code, isFromCluster }: Claim, { request, lost }: Exchange): Doubt | null {
     const end = request.hops.at(-1)!;
-    const { dst, dport } = end.after;
+    const { dst, daddr, dport } = end.after;
     const netns = this.dumped.dumpAt(end);
     const { protocol } = request.packet;
     const arrival = `the request arrives at ${endText(dst, dport)} in ${placeText(end)}`;
@@ -438,7 +438,7 @@ export class DumpEvidence {
       const sockets = netns.sections.get("sockets");
       if (sockets === undefined)
         return guessed(`${arrival}, whose dump lists no sockets`, `run ${this.commandAt(end, "ss -nltup")}`);
-      const listeners = dumpedListeners(sockets.text, ipFamily(parseIp(dst)!));
+      const listeners = dumpedListeners(sockets.text, ipFamily(daddr));
       const query = this.surroundings?.servicesQuery(this.dumped.importOf(end.machine)!.dump);
       const isUnbound = end.netns === "host" && !listeners.some(({ port }) => port === dport);
       if (
@@ -452,7 +452,7 @@ export class DumpEvidence {
           `run ${query}. If its tasks run, \`meshwire check\` tests the control traffic between the nodes`,
         );
       const isListed = listeners.some(
-        (one) => one.protocol === protocol && one.port === dport && [0, parseIp(dst)].includes(one.addr),
+        (one) => one.protocol === protocol && one.port === dport && [0, daddr].includes(one.addr),
       );
       return isListed && code === "no-listener"
         ? guessed(
@@ -507,9 +507,9 @@ export class DumpEvidence {
     const i = hops.findLastIndex(({ machine }) => this.dumped.isInvented(machine));
     const { surroundings } = this;
     if (i < 0 || surroundings === undefined) return null;
-    const { src, dst, dport } = leaving(request, hops[i]);
+    const { src, dst, daddr, dport } = leaving(request, hops[i]);
     const isForTunnel = this.dumped
-      .ownersOf(parseIp(dst)!)
+      .ownersOf(daddr)
       .some(
         (dev) =>
           dev.ns.id === 0 &&

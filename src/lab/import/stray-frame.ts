@@ -9,5 +9,8 @@ export function strayOf({ hops, fate }: Journey): { sender: Hop; nextHop: number
   const sender = hops.findLast(({ decisions }) => decisions.some(({ kind }) => kind === "route"));
   const route = sender?.decisions.findLast((decision) => decision.kind === "route");
   if (sender === undefined || route === undefined) return null;
-  return { sender, nextHop: parseIp(route.via ?? (sender.tunnel ?? sender).after.dst) };
+  return {
+    sender,
+    nextHop: route.via === undefined ? (sender.tunnel ?? sender).after.daddr : parseIp(route.via),
+  };
 }

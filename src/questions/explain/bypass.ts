@@ -3,7 +3,6 @@
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import type { Hop, Journey } from "../../engine/trace/journey.ts";
-import { parseIp } from "../../engine/wire/ip-address.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { changes } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -16,7 +15,7 @@ export function tunnelsOf(lab: Lab, journey: Journey | null): string[] {
     decisions.flatMap((decision) => {
       if (decision.kind === "tunnel") return decision.type;
       const ns = namespaceOf(lab, machine, netns);
-      const isAllowed = (dev: NetDevice) => wgOf(dev)?.allowedIps.find(parseIp(after.dst)!);
+      const isAllowed = (dev: NetDevice) => wgOf(dev)?.allowedIps.find(after.daddr);
       if (decision.kind === "drop" && journey!.fate.reason === "IP_NOROUTE" && ns?.devices().some(isAllowed))
         return "wireguard";
       const dev = decision.kind === "route" && ns?.device(decision.dev);
@@ -36,7 +35,7 @@ export function isBypass(
   const keepsRules = !changes(remedy, "iptables", "ip6tables", "nft");
   const stagesOf = ({ request, reply }: Trail) => {
     const meetsNat = ({ machine, before, after }: Hop) =>
-      isNatGateway(lab, machine, parseIp(before.dst)!) &&
+      isNatGateway(lab, machine, before.daddr) &&
       (before.src !== after.src || machine === request.fate.machine);
     // An unusual route may have sent local traffic into a tunnel.
     const tunnels = isOutbound || basis !== "unusual" ? tunnelsOf(lab, request) : [];

@@ -1,6 +1,6 @@
 /** Turns the connections of a command that works into exchanges. */
 
-import { ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
+import { ipFamily } from "../../engine/wire/ip-address.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -18,10 +18,9 @@ function exchangeLike(lab: Lab, { connection, request: { hops, fate } }: Trail):
   const protocol = connection.protocol.startsWith("icmp") ? "tcp" : connection.protocol;
   if (from === undefined || to === undefined || fate.kind === "dropped") return null;
   if (protocol !== "tcp" && protocol !== "udp") return null;
-  const { src, dst, dport: port = DISCARD_PORT } = hops[0].before;
+  const { saddr, daddr: address, dport: port = DISCARD_PORT } = hops[0].before;
   const { dport: serverPort = DISCARD_PORT } = hops.at(-1)!.after;
-  const address = parseIp(dst)!;
-  const source = addressesIn(from).find(({ addr }) => addr === parseIp(src))?.addr;
+  const source = addressesIn(from).find(({ addr }) => addr === saddr)?.addr;
   // A ping has no listener, and that of `nc -l` has ended.
   const prepare = (run: Lab): void => {
     const server = namespaceOf(run, fate.machine, fate.netns);

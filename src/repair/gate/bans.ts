@@ -161,12 +161,12 @@ const translatedRequests = (
 ): SourceRequest[] =>
   hops
     .slice(1, -1)
-    .filter(({ before, after }) => before.src !== after.src && parseIp(after.dst) === request.address)
+    .filter(({ before, after }) => before.src !== after.src && after.daddr === request.address)
     .filter(({ machine, netns }) => labs.every((lab) => namespaceOf(lab, machine, netns)))
     .map(({ machine, netns, after }) => ({
       ...request,
       from: `${machine}/${netns}`,
-      source: parseIp(after.src)!,
+      source: after.saddr,
     }));
 
 /** Returns the failed connection of a move that could lift a ban. A cluster needs its own traffic. */
@@ -195,7 +195,7 @@ export function liftedBan(
   if (sender === undefined) return undefined;
   const [before, from] = [without(), placeOf(sender)];
   if (namespaceAt(before, from) === undefined) return undefined;
-  const source = parseIp(packet.src)!;
+  const source = packet.saddr;
   const lifted = refusal(liftedText(source));
   const isException = move.remedy.effect === "admits";
   const evades = (client: IpAddr): boolean =>

@@ -11,7 +11,7 @@ import { routeDump } from "../../engine/ctl/route.ts";
 import type { FibAlias } from "../../engine/inet/fib.ts";
 import { hopsOf } from "../../engine/ipv6/fib6.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
-import { type IpAddr, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
+import { type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
 import { leaksPrivate } from "../../inspect/failure/internet.ts";
 import { thirdPartyAdvice, thirdPartyOf } from "../../inspect/failure/machine-owner.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
@@ -134,7 +134,7 @@ export function answersItself({ before, after, moves, trails }: Candidate): bool
     const ns = namespaceOf(lab, at.machine, at.netns);
     return ns !== undefined && routeTo(ns, one)?.dst.type === RTN_LOCAL;
   };
-  const translated = parseIp(failed.request.hops.at(-1)!.after.dst) ?? address;
+  const translated = failed.request.hops.at(-1)!.after.daddr;
   if ([address, translated].some((one) => isOwnIn(before, one))) return false;
   const isTaken = isOwnIn(after, address);
   if (!isTaken && !moves.some(({ fault }) => fault.correction?.present)) return false;

@@ -29,10 +29,8 @@ import { type RuleChange, ruleChange } from "./rule-change.ts";
 
 /** Returns the client's own address, and those that source NAT gave its request. */
 export function clientAddresses({ connection, request }: Trail): IpAddr[] {
-  const texts = isResolution(connection.protocol)
-    ? [connection.source]
-    : request.hops.flatMap(({ before, after }) => [before.src, after.src]);
-  return distinct(texts).flatMap((text) => parseIp(text) ?? []);
+  if (isResolution(connection.protocol)) return [parseIp(connection.source) ?? []].flat();
+  return distinct(request.hops.flatMap(({ before, after }) => [before.saddr, after.saddr]));
 }
 
 /** Reports whether some addresses are aimed at a client. A whole private subnet is more often the site's own network. */

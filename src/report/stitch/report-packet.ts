@@ -1,8 +1,10 @@
 /** Converts a packet's sightings to a journey of the report, with a hop for each file. */
+
 import { packetText } from "../../analysis/trace/packet-text.ts";
 import { viewOf } from "../../engine/packet/decode.ts";
 import { walkCaptured } from "../../engine/packet/headers.ts";
 import type { Fate, Headers, Hop } from "../../engine/trace/journey.ts";
+import { withAddresses } from "../../engine/trace/journey-of.ts";
 import { ETH_HLEN, ethType } from "../../engine/wire/ethernet.ts";
 import { ipTotLen } from "../../engine/wire/inet.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
@@ -30,12 +32,8 @@ export interface ShownFrames {
 function headersOf(frames: Frames, frame: number): Headers {
   const { saddr, daddr, sport, dport } = frames.formOf(frame);
   const hasPorts = frames.kind[frame] === SEGMENT || frames.kind[frame] === DATAGRAM;
-  return {
-    src: formatIp(saddr),
-    dst: formatIp(daddr),
-    ttl: frames.ttl[frame],
-    ...(hasPorts && { sport, dport }),
-  };
+  const text = { src: formatIp(saddr), dst: formatIp(daddr), ttl: frames.ttl[frame] };
+  return withAddresses({ ...text, ...(hasPorts && { sport, dport }) }, saddr, daddr);
 }
 
 function markOf(frames: Frames, { first, isRepeat }: Packet): PacketMark {

@@ -121,8 +121,8 @@ function namesUplink(lab: Lab, { correction, object }: Fault): boolean {
 /** Once NAT has taken a packet out of its IPsec policy, a change in another place only helps the cleartext on its way. */
 function carriesCleartext({ packets }: Scene, { fault: { object } }: Edit): boolean {
   const leak = packets.find(
-    ({ ns, before: { src, dst }, after }) =>
-      src && dst && after.src && evadedPolicy(ns, { src, dst }, { src: after.src, dst }),
+    ({ ns, before: { saddr, daddr }, after }) =>
+      saddr && daddr && after.saddr && evadedPolicy(ns, { saddr, daddr }, { saddr: after.saddr, daddr }),
   );
   return leak !== undefined && (object.machine !== leak.ns.kernel.name || object.netns !== leak.ns.name);
 }

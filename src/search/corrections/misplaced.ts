@@ -8,7 +8,7 @@ import {
   NF_INET_PRE_ROUTING,
 } from "../../engine/core/hooks.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
+import { ipFamily } from "../../engine/wire/ip-address.ts";
 import { isSameRule } from "../../inspect/failure/object.ts";
 import { policyRuleSpec } from "../../inspect/fix/route-edits.ts";
 import { rehooking, relocation } from "../../inspect/fix/rule-edits.ts";
@@ -148,7 +148,7 @@ function isIdle(config: Configuration, setting: Setting, { protocol, after }: Se
     !denies(config, rule!) &&
     !siblingsOf(config, rule!).some((one) => one.rule!.action === "chain");
   const hook = hookOf(config, rule!);
-  const isForwarding = ns.sysctl.get(forwardingName(parseIp(after.dst!)!)) === "1";
+  const isForwarding = ns.sysctl.get(forwardingName(after.daddr!)) === "1";
   const isUnserved =
     hook === NF_INET_LOCAL_IN && tests(rule, "dport") && !config.serves(ns, protocol, after.dport!);
   return (
@@ -278,8 +278,7 @@ function shadowedPolicyRules(packet: SeenPacket): Edit[] {
   const { ns } = packet;
   const [first, ...later] = addedPolicyRules(ns)
     .filter(
-      ({ invert, fwmask, family = 4 }) =>
-        !invert && fwmask === 0 && family === ipFamily(parseIp(packet.after.dst!)!),
+      ({ invert, fwmask, family = 4 }) => !invert && fwmask === 0 && family === ipFamily(packet.after.daddr!),
     )
     .map((rule) => ({ rule, setting: policyRuleSetting(ns, rule) }))
     .filter(({ setting }) => missedClauses(setting, packet).length === 0);

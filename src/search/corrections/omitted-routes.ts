@@ -4,7 +4,7 @@ import { IFF_NOARP } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { ruleDump } from "../../engine/ctl/rule.ts";
 import { RT_TABLE_MAIN } from "../../engine/inet/fib.ts";
-import { parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp } from "../../engine/wire/ip-address.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { ipRoute, ipRule, iptables } from "../../inspect/fix/remedy.ts";
 import { actsAsRouter } from "../../lab/network/named-hosts.ts";
@@ -55,7 +55,7 @@ const routesOfTables: Finder = ({ config }, { ns, after }) =>
   addedPolicyRules(ns)
     .filter(({ table }) => table !== RT_TABLE_MAIN)
     .flatMap(({ table }) => {
-      const address = parseIp(after.dst!)!;
+      const address = after.daddr!;
       const [route, link] = [
         matchingRoute(ns, address, table),
         attachmentsLike(ns, address).find((one) => contains(one, address)),
@@ -89,11 +89,10 @@ const routesOfTables: Finder = ({ config }, { ns, after }) =>
 
 /** A namespace has a link to another that could forward its packets, and no route through it. */
 const routesOfNamespaces: Finder = ({ config }, { ns, before, after, isReply }) =>
-  [after.dst, before.src].flatMap((text) => {
-    const address = parseIp(text ?? "");
-    if (ns.name === "host" || address === null || routeTo(ns, address) !== null) return [];
+  [after.daddr, before.saddr].flatMap((address) => {
+    if (ns.name === "host" || address === undefined || routeTo(ns, address) !== null) return [];
     // A public server has no route to private clients. Their router must translate them.
-    const isPrivateClient = isPrivate(address) && isReply === (text === after.dst);
+    const isPrivateClient = isPrivate(address) && isReply === (address === after.daddr);
     const mayLackNat =
       isPrivateClient &&
       config.settings.some(({ rule }) => rule && isSourceNat(rule) && mayMatch(rule, { src: address }));
@@ -107,7 +106,7 @@ const routesOfNamespaces: Finder = ({ config }, { ns, before, after, isReply }) 
             completion(
               objectAt(ns, "route", "default"),
               "no-route",
-              `has no route to ${text}`,
+              `has no route to ${formatIp(address)}`,
               ipRoute(ns, "add", "default", hopText(own.dev, addr)),
               // One of its other routes may be mistyped.
               addedRoutes(ns).length === 0
@@ -120,7 +119,7 @@ const routesOfNamespaces: Finder = ({ config }, { ns, before, after, isReply }) 
 
 /** No policy rule selects a table, or tests a mark. */
 const rulesForTables: Finder = ({ config }, { ns, before }) => {
-  const like = parseIp(before.dst!)!;
+  const like = before.daddr!;
   const marks = unpaired(config, ns, "new-mark", "mark").map(
     (one) => `fwmark ${one.replace("/0xffffffff", "")}`,
   );
@@ -154,7 +153,7 @@ const marking: Finder = ({ config }, { ns, before, protocol, isReply, in: input 
         ns,
         "mangle",
         `-A ${input === "" ? "OUTPUT" : "PREROUTING"} ${match} -j ${target}`,
-        parseIp(before.dst!)!,
+        before.daddr!,
       ),
     );
   const isSaved = config.in(ns).some(({ rule }) => rule?.action === "CONNMARK");

@@ -188,7 +188,7 @@ const inverseMaps: Finder = ({ config }, { ns, before, in: input, out }) =>
       objectAt(ns, "rule", `NETMAP ${from}`),
       "nat-no-mapping",
       `maps ${from} to ${to}, but not back`,
-      iptables(ns, "nat", `-A ${match} ${to} -j NETMAP --to ${from}`, parseIp(before.dst!)!),
+      iptables(ns, "nat", `-A ${match} ${to} -j NETMAP --to ${from}`, before.daddr!),
     );
   });
 
@@ -297,7 +297,7 @@ const unusedSets: Finder = ({ config }, { ns, before, after, protocol, drop, isR
   return sets
     .filter(
       ({ name }) =>
-        !used.includes(name) && setElements(ns, name).some(({ text }) => covers(text, parseIp(before.src!)!)),
+        !used.includes(name) && setElements(ns, name).some(({ text }) => covers(text, before.saddr!)),
     )
     .map(({ name }) =>
       completion(

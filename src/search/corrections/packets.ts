@@ -7,7 +7,7 @@ import { serviceList } from "../../engine/ctl/ipvs.ts";
 import type { Headers, Hop, Journey } from "../../engine/trace/journey.ts";
 import { pathBehind } from "../../engine/trace/journey-of.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
-import { formatIp, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, isIp6 } from "../../engine/wire/ip-address.ts";
 import { parseIpNumber, parseIpSpan } from "../../engine/wire/ip-number.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -124,18 +124,27 @@ function packetsAt(ns: NetNs, journey: Journey, hop: Hop, isReply: boolean): See
 
 /** Adds what the engine has recorded. At the end of a tunnel, the addresses tell the inner packet from the outer one. */
 function withEngineFacts(packet: SeenPacket, { trace }: PacketPath): SeenPacket {
-  const hasAddress = (side: "src" | "dst", visit: Visit): boolean =>
-    [packet.before, packet.after].some((headers) => parseIp(headers[side]!) === visit[side]);
+  const { ns, before, after } = packet;
   const own = visitsOf(trace).filter(
-    (one) => one.ns === packet.ns && hasAddress("src", one) && hasAddress("dst", one),
+    (one) =>
+      one.ns === ns &&
+      [before.saddr, after.saddr].includes(one.src) &&
+      [before.daddr, after.daddr].includes(one.dst),
   );
   return {
     ...packet,
     // In a chain that several hooks share, the closest match counts.
     visits: new Map(own.sort((a, b) => b.failed.length - a.failed.length).map((one) => [one.rule, one])),
-    marks: markChanges(trace).filter(({ rule }) => rule.ns === packet.ns),
+    marks: markChanges(trace).filter(({ rule }) => rule.ns === ns),
   };
 }
+
+const reversed = ({ src, dst, saddr, daddr }: Partial<Headers>): Partial<Headers> => ({
+  src: dst,
+  dst: src,
+  saddr: daddr,
+  daddr: saddr,
+});
 
 /** Returns the packets of a fault. A client or server without a route has sent none, so its addresses stand for one. */
 export function packetsOf(lab: Lab, { trails = [], object, unrouted }: Fault): SeenPacket[] {
@@ -171,7 +180,7 @@ export function packetsOf(lab: Lab, { trails = [], object, unrouted }: Fault): S
   };
   if (unrouted === undefined && (last?.ns !== ns || last.out !== "")) return sent;
   const headers =
-    unrouted === undefined ? { src: last!.after.dst, dst: last!.after.src } : { dst: formatIp(unrouted) };
+    unrouted === undefined ? reversed(last!.after) : { dst: formatIp(unrouted), daddr: unrouted };
   return [...sent, { ...unsent, before: headers, after: headers }];
 }
 
@@ -198,7 +207,7 @@ export function seenValue(
   // IPVS translates after INPUT.
   const isBalanced = setting.rule?.hook === NF_INET_LOCAL_IN && serviceList(packet.ns).length > 0;
   const seen = before.dst === after.dst ? undefined : visitTo(setting, packet)?.dst;
-  const isUntranslated = seen === undefined ? isEarly(setting) || isBalanced : seen === parseIp(before.dst!);
+  const isUntranslated = seen === undefined ? isEarly(setting) || isBalanced : seen === before.daddr;
   const { dst, dport } = isUntranslated ? before : after;
   const values = {
     src: before.src,
@@ -277,5 +286,5 @@ export function isRead(setting: Setting, packet: SeenPacket): boolean {
 /** Reports whether a packet is of the family of a rule's table. */
 export function isOfFamily(rule: RuleView, { before }: SeenPacket): boolean {
   const family = tableFamilyOf(rule);
-  return family === "inet" || family === (isIp6(parseIp(before.dst!)!) ? "ip6" : "ip");
+  return family === "inet" || family === (isIp6(before.daddr!) ? "ip6" : "ip");
 }

@@ -8,7 +8,7 @@ import { type FibAlias, RT_TABLE_MAIN, RTPROT_KERNEL } from "../../engine/inet/f
 import type { FibRule } from "../../engine/inet/fib-rules.ts";
 import { RTPROT_RA } from "../../engine/ipv6/fib6.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
-import { formatIp, formatIpPrefix, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPrefix, ipFamily } from "../../engine/wire/ip-address.ts";
 import { leaksPrivate } from "../../inspect/failure/internet.ts";
 import { objectAt, policyRuleObject, routeObject } from "../../inspect/failure/object.ts";
 import { ipAddr, ipRoute } from "../../inspect/fix/remedy.ts";
@@ -244,7 +244,7 @@ export function addresses(site: Site): Edit[] {
     const overlap = `${text}, whose subnet overlaps that of ${hidden[0].dev.name} on ${hidden[0].machine}`;
     const isTaken = ({ decisions, after }: Hop): boolean =>
       decisions.some((one) => one.kind === "route" && one.dev === dev.name) &&
-      [own, ...hidden].filter((one) => contains(one, parseIp(after.dst)!)).length > 1;
+      [own, ...hidden].filter((one) => contains(one, after.daddr)).length > 1;
     return metBy(edit(object, "subnet-overlap", "unusual", overlap, removal), "unusual", isTaken);
   });
 }

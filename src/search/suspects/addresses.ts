@@ -1,6 +1,6 @@
 /** The addresses that decide a packet's way: the choice of a source, and IPsec's selectors. */
 
-import { formatIp, formatIpPrefix, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPrefix } from "../../engine/wire/ip-address.ts";
 import { policyFor } from "../../inspect/causes/ipsec.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { ipRoute, step } from "../../inspect/fix/remedy.ts";
@@ -20,7 +20,7 @@ import { packetNoun, type Suspect, suspect, type Visit } from "./visit.ts";
 /** Suspects the source address that the sender's route chose, if the sender has others. */
 function source(visit: Visit): Suspect[] {
   const { lab, ns, hop, trail } = visit;
-  const address = parseIp(hop.before.dst)!;
+  const address = hop.before.daddr;
   const route = matchingRoute(ns, address);
   if (
     hop !== trail.request.hops[0] ||
@@ -28,17 +28,17 @@ function source(visit: Visit): Suspect[] {
     route.dev.name !== (routeOf(hop) ?? { dev: route.dev.name }).dev
   )
     return [];
-  const selects = (src: string) => policyFor(ns, { ...hop.before, src }, true) !== undefined;
+  const selects = (saddr: number) => policyFor(ns, { saddr, daddr: address }, true) !== undefined;
   const owner = ownerOf(lab, address);
   const prefix = owner === undefined || route.gateway === 0 ? hop.before.dst : subnetText(owner);
   return attachmentsLike(ns, address).flatMap(({ addr, dev }) => {
     const src = formatIp(addr);
     if (src === hop.before.src || !dev.isUp || lab.orchestrators.isContainerBridge(dev)) return [];
-    const isIpsec = selects(src) && !selects(hop.before.src);
+    const isIpsec = selects(addr) && !selects(hop.before.saddr);
     const predicate = `chooses the source ${hop.before.src} for ${hop.before.dst}, ${isIpsec ? "but its IPsec policy selects only sources such as" : "and not its address"} ${src}`;
     const undo = ipRoute(ns, "replace", prefix, `${hopText(route.dev!, route.gateway)} src ${src}`);
     const doubt = isIpsec ? undefined : `the fault may be that the network does not serve ${hop.before.src}`;
-    return selects(hop.before.src)
+    return selects(hop.before.saddr)
       ? []
       : {
           ...suspect(objectAt(ns, "route", prefix), "no-route", isIpsec, predicate, undo),
@@ -51,7 +51,7 @@ function source(visit: Visit): Suspect[] {
 /** Suspects an IPsec policy that sends into its tunnel what is meant for a network of the gateway itself. */
 function wideSelector(visit: Visit): Suspect[] {
   const { lab, ns, hop } = visit;
-  const address = parseIp(hop.before.dst)!;
+  const address = hop.before.daddr;
   const policy = policyFor(ns, hop.before, true);
   const local = attachmentsIn(ns).find((own) => contains(own, address));
   if (policy === undefined || local === undefined || contains(local, policy.tmpl!.daddr)) return [];

@@ -1,7 +1,6 @@
 /** Lists the decisions that the packets of a failed request met, for experiments. No detector needs to know them. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { parseIp } from "../../engine/wire/ip-address.ts";
 import { isResolution } from "../../inspect/failure/connections.ts";
 import { type Fault, forRealHosts } from "../../inspect/failure/failure.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -42,7 +41,7 @@ export function suspectsOf(lab: Lab, faults: readonly Fault[]): Suspect[] {
         (journey?.hops ?? []).flatMap((hop) => {
           const ns = namespaceOf(lab, hop.machine, hop.netns);
           if (ns === undefined) return [];
-          const address = parseIp(hop.after.dst)!;
+          const address = hop.after.daddr;
           const visit = { lab, trail, hop, ns, address, isReply: journey === trail.reply };
           const objects = listed(visit);
           const others = isResolution(trail.connection.protocol)

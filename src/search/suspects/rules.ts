@@ -1,7 +1,7 @@
 /** The netfilter rules that translated, marked or exempted a packet. `firewallFault` handles those that drop it. */
 
 import { NF_INET_PRE_ROUTING } from "../../engine/core/hooks.ts";
-import { parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, type IpAddr } from "../../engine/wire/ip-address.ts";
 import { dnatTargets } from "../../inspect/failure/nat-rules.ts";
 import { ruleObject } from "../../inspect/failure/object.ts";
 import { deletion, insertion } from "../../inspect/fix/rule-edits.ts";
@@ -20,21 +20,21 @@ import { packetNoun, type Suspect, suspect, type Visit } from "./visit.ts";
 const OTHER_CHANGES = ["MARK", "CONNMARK", "CT", "NOTRACK", "TTL", "TCPMSS", "TOS", "DSCP"];
 
 /** Returns the subnet of the machine that has an address, or the address if there is none. */
-function subnetOf({ lab }: Visit, address: string): string {
-  const owner = ownerOf(lab, parseIp(address)!) ?? hostSideOf(lab, parseIp(address)!);
-  return owner === undefined ? address : subnetText(owner);
+function subnetOf({ lab }: Visit, address: IpAddr): string {
+  const owner = ownerOf(lab, address) ?? hostSideOf(lab, address);
+  return owner === undefined ? formatIp(address) : subnetText(owner);
 }
 
 /** Reports whether the request was addressed to another machine. Otherwise, without its translation, another program would answer. */
 function isIntercepted({ lab, hop }: Visit): boolean {
-  const owner = ownerOf(lab, parseIp(hop.before.dst)!);
+  const owner = ownerOf(lab, hop.before.daddr);
   return owner !== undefined && owner.machine !== hop.machine;
 }
 
 /** Source NAT between private addresses is rarely intended, unless it serves containers or a port forward. */
 function isInternalSourceNat({ lab, hop: { before, after } }: Visit): boolean {
   if (before.src.startsWith("127.")) return before.dst === after.dst;
-  const [source, destination] = [before.src, after.dst].map((address) => parseIp(address)!);
+  const [source, destination] = [before.saddr, after.daddr];
   const isRouted = ownerOf(lab, source) !== undefined || hostSideOf(lab, destination) !== undefined;
   return before.dst === after.dst && isRouted && isPrivate(destination);
 }
@@ -43,19 +43,19 @@ function ruleSuspect(visit: Visit, rule: RuleView): Suspect[] {
   const { hop } = visit;
   const { action } = rule;
   const removal = deletion(rule);
-  const exemption = (to: string) => insertion(rule, { destinations: [subnetOf(visit, to)] }, "RETURN");
+  const exemption = (to: IpAddr) => insertion(rule, { destinations: [subnetOf(visit, to)] }, "RETURN");
   const by = `rule ${positionText(rule)}: ${specText(rule)}`;
   if (isSourceNat(rule)) {
     // Containers have no other way out, and a route to them is seldom wanted.
-    const isContainer = ownerOf(visit.lab, parseIp(hop.before.src)!) === undefined;
+    const isContainer = ownerOf(visit.lab, hop.before.saddr) === undefined;
     if (isContainer && hop.before.dst === hop.after.dst && !isInternalSourceNat(visit)) return [];
     const isUnusual = isInternalSourceNat(visit) && !tests(rule, "dst", "out");
     const predicate = `translates the source ${hop.before.src} of the ${packetNoun(visit)} for ${hop.after.dst} to ${hop.after.src}, by ${by}`;
-    const found = suspect(ruleObject(rule), "firewall", isUnusual, predicate, exemption(hop.after.dst));
+    const found = suspect(ruleObject(rule), "firewall", isUnusual, predicate, exemption(hop.after.daddr));
     return [{ ...found, isRoutine: !isInternalSourceNat(visit) }];
   }
   if (DESTINATION_NAT.includes(action)) {
-    const isStale = interfacesWith(visit.lab, parseIp(hop.after.dst)!).length === 0;
+    const isStale = interfacesWith(visit.lab, hop.after.daddr).length === 0;
     if (isStale && dnatTargets(visit.ns, hop, visit.trail.connection.protocol).length > 1) {
       const stale = `sends the request to ${hop.after.dst}, which no interface has, before another DNAT rule for the port sees it, by ${by}`;
       return [suspect(ruleObject(rule), "firewall", true, stale, removal)];
@@ -67,7 +67,7 @@ function ruleSuspect(visit: Visit, rule: RuleView): Suspect[] {
     const undo =
       isCatchAll && entry
         ? insertion(rule, { input: (entry.master ?? entry).name, kind: "routed" }, "RETURN")
-        : exemption(hop.before.dst);
+        : exemption(hop.before.daddr);
     return isIntercepted(visit) ? [suspect(ruleObject(rule), "firewall", false, predicate, undo)] : [];
   }
   const isExemption = rule.stage !== "filter" && action === "ACCEPT";

@@ -12,6 +12,7 @@ import type { Lab } from "../../../src/lab/lab.ts";
 import { shortened } from "../../../src/search/exchange/shortened.ts";
 import type { Doubt } from "../../../src/util/doubt.ts";
 import { nodeAddress, PUBLISHED_PORT, startCluster } from "../../support/cluster.ts";
+import { addressed } from "../../support/headers.ts";
 import { changed, ip, kubeNodes, paused, startLab } from "../labs.ts";
 import { placeName, routeOfCall } from "./call-text.ts";
 
@@ -160,7 +161,7 @@ test("a shortened list leaves a doubt", () => {
 
 describe("the other backends of a request", () => {
   const trail = (machine: string, keys = {}, netns = "host", dst = "10.244.0.2") => {
-    const before = { src: "192.168.1.2", dst: "192.168.1.11", dport: PUBLISHED_PORT };
+    const before = addressed({ src: "192.168.1.2", dst: "192.168.1.11", dport: PUBLISHED_PORT });
     const hops = [before, { dst }].map((after) => ({ before, after, decisions: [] }));
     return {
       connection: { protocol: "tcp", at: { machine, netns }, target: "", ...keys },

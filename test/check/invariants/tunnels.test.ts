@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import { divertedNetwork, halfEncrypted, tunnelLeak } from "../../../src/check/invariants/tunnel-leaks.ts";
 import { checkTunnels } from "../../../src/check/invariants/tunnels.ts";
 import type { TunnelPeer } from "../../../src/lab/tunnel-spec.ts";
+import { addressed } from "../../support/headers.ts";
 import { changed, findingText, ip, paused, ROUTED, startLab, withFields } from "../labs.ts";
 
 const cluster = (key: string) =>
@@ -42,7 +43,7 @@ describe("a change of routes on r1", () => {
   const trailTo = (dst: string) =>
     ({
       connection: { address: ip(dst) },
-      request: { hops: [{ before: { src: "10.1.0.10", dst } }] },
+      request: { hops: [{ before: addressed({ src: "10.1.0.10", dst }) }] },
     }) as never;
   const compared = (compare: typeof tunnelLeak, was: string, is: string, called: string[], machine = "r1") =>
     changed(old, `r1$ ${was}`, () =>

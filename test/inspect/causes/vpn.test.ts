@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { evadedPolicy, policyFor, tunnelPolicies } from "../../../src/inspect/causes/ipsec.ts";
 import { isJoinedByVpn } from "../../../src/inspect/causes/node-address.ts";
 import { changed, hostOf, ip, paused, startLab } from "../../check/labs.ts";
+import { addressed } from "../../support/headers.ts";
 import { ROUTED } from "../cause-table.ts";
 
 const { lab } = paused(startLab(ROUTED));
@@ -27,8 +28,10 @@ test.each([
   ["10.1.1.10", "10.2.0.20", true, false],
   ["10.1.0.10", "10.2.1.20", true, false],
 ])("a packet from %s to %s (outbound: %s) has a policy: %s", (src, dst, isOut, expected) => {
-  expect(changed(lab, OUT, () => policyFor(router, { src, dst }, isOut) !== undefined)).toBe(expected);
-  expect(policyFor(undefined, { src, dst }, isOut)).toBeUndefined();
+  expect(changed(lab, OUT, () => policyFor(router, addressed({ src, dst }), isOut) !== undefined)).toBe(
+    expected,
+  );
+  expect(policyFor(undefined, addressed({ src, dst }), isOut)).toBeUndefined();
 });
 
 test.each([
@@ -36,8 +39,10 @@ test.each([
   ["10.1.0.1", "10.2.0.20", false],
   ["10.1.0.10", "10.7.0.1", false],
 ])("after a translation to %s > %s, source NAT has evaded the policy: %s", (src, dst, expected) => {
-  const before = { src: "10.1.0.10", dst: "10.2.0.20" };
-  expect(changed(lab, OUT, () => evadedPolicy(router, before, { src, dst }) !== undefined)).toBe(expected);
+  const before = addressed({ src: "10.1.0.10", dst: "10.2.0.20" });
+  expect(changed(lab, OUT, () => evadedPolicy(router, before, addressed({ src, dst })) !== undefined)).toBe(
+    expected,
+  );
 });
 
 test.each([

@@ -1,4 +1,5 @@
 /** The kernel modules that a node needs, and the failures that their absence explains. */
+
 import { describe, expect, test } from "vitest";
 import type { Failure } from "../../../src/inspect/failure/failure.ts";
 import { kubernetesModuleNeeds } from "../../../src/inspect/kubernetes/module-needs.ts";
@@ -7,6 +8,7 @@ import type { Lab } from "../../../src/lab/lab.ts";
 import { changed, ip, type, withFields } from "../../check/labs.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { expectText } from "../../support/expect-text.ts";
+import { addressed } from "../../support/headers.ts";
 import { contextOf, remedyText } from "./faults.ts";
 
 type Needs = ReturnType<typeof swarmModuleNeeds>;
@@ -23,7 +25,7 @@ type Row = [end: Partial<typeof REFUSED>, modules: string[]];
 
 /** Returns the first module of each need that explains a request with one hop. */
 function blamed(lab: Lab, needs: Needs, keys: Row[0]): string[] {
-  const end = { ...REFUSED, ...keys };
+  const end = addressed({ ...REFUSED, ...keys });
   const request = { fate: end, hops: [{ ...end, before: end, after: end }] };
   const failure = {
     ...contextOf(lab),

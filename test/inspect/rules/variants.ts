@@ -1,10 +1,12 @@
 /** Tables that ask one detector about variants of a failure. They take no snapshot of the lab, and most send no packet. */
+
 import { expect, test } from "vitest";
 import type { Headers, Hop, Journey } from "../../../src/engine/trace/journey.ts";
 import type { Detector, Failure, Fault } from "../../../src/inspect/failure/failure.ts";
 import type { NodeDump } from "../../../src/lab/import/dump.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { fixesOf, ip, type } from "../../check/labs.ts";
+import { addressed } from "../../support/headers.ts";
 import { failureOf } from "../cause-table.ts";
 import { contextOf, expectFaults, namespaceAt } from "./faults.ts";
 
@@ -61,7 +63,7 @@ export function expectVariant(found: readonly Fault[] | Fault | null, expected: 
 
 function headersOf(src: string, target: string): Headers {
   const [, dst, port] = /(.*):(\d+)/.exec(target)!;
-  return { src, dst, ttl: 64, sport: 40000, dport: Number(port) };
+  return addressed({ src, dst, ttl: 64, sport: 40000, dport: Number(port) });
 }
 
 export function variantsOf(live: LiveLab) {

@@ -6,6 +6,7 @@ import { attemptAfter } from "../../../src/questions/explain/attempt.ts";
 import { failedRepetitions, wantedOfTrails } from "../../../src/questions/explain/dependencies.ts";
 import { relianceOfRequest } from "../../../src/search/request.ts";
 import { changed, load, ROUTED } from "../../check/labs.ts";
+import { addressed } from "../../support/headers.ts";
 
 const { lab, trails } = attemptAfter(load(ROUTED, "db$ nc -l 80 &"), {
   machine: "app",
@@ -37,7 +38,7 @@ test.each<[string, Trail, boolean, object[]]>([
 });
 
 const sending = (fields: object): Trail => {
-  const hops = trail.request.hops.map((hop) => ({ ...hop, before: { ...hop.before, ...fields } }));
+  const hops = trail.request.hops.map((hop) => ({ ...hop, before: addressed({ ...hop.before, ...fields }) }));
   return { ...trail, request: { ...trail.request, hops } };
 };
 

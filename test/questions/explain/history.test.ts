@@ -1,10 +1,12 @@
 /** Tests the reverts that the commands of a lab file give to `explain`. */
+
 import { expect, test } from "vitest";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { attempt } from "../../../src/questions/explain/attempt.ts";
 import { History } from "../../../src/questions/explain/history/history.ts";
 import { settingsOf } from "../../../src/search/settings/changes.ts";
 import { fixesOf, hostOf, load, ROUTED } from "../../check/labs.ts";
+import { addressed } from "../../support/headers.ts";
 
 const PAIR =
   "ipv6: true\nsegments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { a: { lan: 10.0.0.1 }, b: { lan: 10.0.0.2 } }";
@@ -242,7 +244,14 @@ test("a namespace is a bystander only if it is a leaf that no packet has passed 
     "a$ ip route add 10.88.0.0/24 dev eth0",
     "a$ ip route add default dev eth0 table 7",
   );
-  const hops = [{ machine: "a", netns: "sender", before: { dst: "10.6.0.3" }, after: { dst: "10.77.0.1" } }];
+  const hops = [
+    {
+      machine: "a",
+      netns: "sender",
+      before: addressed({ dst: "10.6.0.3" }),
+      after: addressed({ dst: "10.77.0.1" }),
+    },
+  ];
   const fault = { machine: "a", trails: [{ connection: {}, request: { hops } }] };
   const [{ line: first }] = lab.labFile.commands;
   expect(new History(lab).reverts([fault as never]).map(({ line }) => line - first)).toEqual([

@@ -27,6 +27,7 @@ import { openedText } from "../../../src/repair/trial/opened-text.ts";
 import { withUndumped } from "../../../src/repair/undumped.ts";
 import { distinct } from "../../../src/util/group-by.ts";
 import { changed, dumpsOf, hostOf, ip, linesOf, ROUTED, startLab, stepsFrom } from "../../check/labs.ts";
+import { addressed } from "../../support/headers.ts";
 import { faultNamed, moveOf } from "../moves.ts";
 
 describe("for a request to port 80 of a server that also has 81 and 82", () => {
@@ -40,7 +41,7 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
         "lab$ wait 1s",
       ).lab,
   );
-  const ends = { src: "10.1.0.10", dst: "10.1.0.20" };
+  const ends = addressed({ src: "10.1.0.10", dst: "10.1.0.20" });
   const trail = {
     connection: { protocol: "tcp", address: ip(ends.dst), dport: 80 },
     request: { hops: [{ machine: "app", netns: "host", before: ends, after: ends }] },
@@ -183,7 +184,7 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
     [82, undefined],
     [80, CLOSES],
   ])("a port that the faulty machine had diverted never worked: %i", (dport, harm) => {
-    const hops = [{ ...trail.request.hops[0], after: { dst: "127.0.0.1" } }];
+    const hops = [{ ...trail.request.hops[0], after: addressed({ dst: "127.0.0.1" }) }];
     expect(
       measured(CLOSE, {}, { fault: cause({ connection: { ...trail.connection, dport }, request: { hops } }) })
         .harm,

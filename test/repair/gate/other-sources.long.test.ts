@@ -7,6 +7,7 @@ import { exposureOf } from "../../../src/repair/gate/exposure.ts";
 import { stepsOf } from "../../../src/repair/trial/goal.ts";
 import { isLimitNote } from "../../../src/repair/trial/opened-text.ts";
 import { changed, ip, load, ROUTED, startLab, stepsFrom } from "../../check/labs.ts";
+import { addressed } from "../../support/headers.ts";
 import { faultNamed, moveOf } from "../moves.ts";
 
 const [before, after] = [0, 1].map(
@@ -23,7 +24,9 @@ const [before, after] = [0, 1].map(
 function moveFor(lines: string[], src = "10.1.0.10", dst = "10.1.0.1") {
   const trail = {
     connection: { protocol: "icmp", address: ip(dst) },
-    request: { hops: [{ machine: "app", netns: "host", before: { src }, after: { src } }] },
+    request: {
+      hops: [{ machine: "app", netns: "host", before: addressed({ src }), after: addressed({ src }) }],
+    },
     lost: null,
   } as never;
   return moveOf(stepsFrom("iptables", ...lines), { fault: { ...faultNamed("a"), trails: [trail] } });

@@ -1,8 +1,10 @@
 /** Fixes that change who answers a request, or the address from which a reply comes. */
+
 import { expect, test } from "vitest";
 import { answersItself } from "../../../src/repair/gate/gate.ts";
 import { lostUdpReply } from "../../../src/repair/gate/udp-replies.ts";
 import { changed, ip, paused, startLab } from "../../check/labs.ts";
+import { addressed } from "../../support/headers.ts";
 import { faultNamed, moveOf } from "../moves.ts";
 
 const [APP, DB] = ["10.1.0.10", "10.1.0.20"];
@@ -30,7 +32,10 @@ const place = (text: string) => ({ machine: text.split("/")[0], netns: text.spli
 const trail = (from: string, to: string, called = DB, dst = called) =>
   ({
     connection: { at: place(from), address: ip(called) },
-    request: { hops: [called, called, dst].map((one) => ({ after: { dst: one } })), fate: place(to) },
+    request: {
+      hops: [called, called, dst].map((one) => ({ after: addressed({ dst: one }) })),
+      fate: place(to),
+    },
   }) as never;
 const [REMOTE, LOCAL] = [trail("app", "db"), trail("app", "app")];
 const TAKE = [`app$ ip addr add ${DB} dev lo`];

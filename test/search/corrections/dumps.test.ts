@@ -5,6 +5,7 @@ import { wrongValues } from "../../../src/search/corrections/wrong-values.ts";
 import { Configuration } from "../../../src/search/settings/configuration.ts";
 import { lab, neighbours, withSections } from "../../check/dumped-hosts.ts";
 import { changed, hostOf } from "../../check/labs.ts";
+import { addressed } from "../../support/headers.ts";
 
 const route = (hop: string) => `ip route add 172.16.0.0/12 via ${hop}`;
 const snat = (source: string) => `iptables -t nat -A POSTROUTING -j SNAT --to ${source}`;
@@ -16,7 +17,7 @@ test.each([
   [snat("10.1.0.111"), ["the source address 10.1.0.111"]],
   [snat("10.1.0.77"), []],
 ])("`%s` on a host that gets no ARP reply from 10.1.0.3", (line, expected) => {
-  const headers = { src: "10.1.0.11", dst: "172.16.0.9" };
+  const headers = addressed({ src: "10.1.0.11", dst: "172.16.0.9" });
   const packet = {
     ns: hostOf(lab, "a"),
     protocol: "icmp",

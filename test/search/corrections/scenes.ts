@@ -9,6 +9,7 @@ import type { SeenPacket } from "../../../src/search/corrections/packets.ts";
 import type { Edit } from "../../../src/search/listers/edit.ts";
 import { Configuration } from "../../../src/search/settings/configuration.ts";
 import { changed, linesOf, paused, startLab } from "../../check/labs.ts";
+import { addressed } from "../../support/headers.ts";
 
 /** `gw` has eth0 on `wan`, which is its uplink, eth1 on `lan` and eth2 on `dmz`. */
 export const { lab } = paused(
@@ -86,7 +87,7 @@ function seen({ on = "gw", from, to, translated = to, met = [], drop, ...rest }:
   const ns = namespacesOf(lab).find(({ name, kernel }) => (name === "host" ? kernel.name : name) === on)!;
   const headers = (destination: string) => {
     const [[src, sport], [dst, dport]] = [from.split(" "), destination.split(" ")];
-    return { src, dst, ...(dport && { sport: Number(sport), dport: Number(dport) }) };
+    return addressed({ src, dst, ...(dport && { sport: Number(sport), dport: Number(dport) }) });
   };
   const ruleOf = (text: string) => ruleAt(ns, text, to.includes(":") ? "ip6" : "ip");
   return {

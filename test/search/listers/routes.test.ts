@@ -10,6 +10,7 @@ import {
 } from "../../../src/search/listers/routes.ts";
 import { changed, hostOf, ip, paused, ROUTED, startLab, withFields } from "../../check/labs.ts";
 import { startCluster } from "../../support/cluster.ts";
+import { addressed } from "../../support/headers.ts";
 import { causeText, editsOf, editText, type Lister } from "../edits.ts";
 
 const { lab } = paused(startLab(ROUTED));
@@ -151,7 +152,7 @@ test.each([
         { kind: "bridge", dev: "v0" },
         { kind: "route", dev },
       ],
-      after: { dst },
+      after: addressed({ dst }),
     } as never),
   ).toBe(rank);
 });

@@ -2,7 +2,7 @@
 
 import { bridgePortOf } from "../../../engine/bridge/br-private.ts";
 import { vethPeer } from "../../../engine/drivers/veth.ts";
-import { formatCidr, formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
+import { formatCidr, formatIp4 } from "../../../engine/wire/address.ts";
 import { type Attachment, contains, matchingRoute } from "../../../lab/network/underlay.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt, parameterObject } from "../../failure/object.ts";
@@ -84,7 +84,7 @@ export function bridgeFault(
   if (visit === undefined || reason === "NETFILTER_DROP" || visit.hop.before.dst === visit.hop.after.dst)
     return null;
   const { hop, node } = visit;
-  const [client, server] = [hop.before.src, hop.after.dst].map((text) => parseIp4(text)!);
+  const [client, server] = [hop.before.saddr, hop.after.daddr];
   if (cluster.nodeWith(client) !== node || cluster.nodeWith(server) !== node) return null;
   if (client !== server) return packet.isReply ? bridgeNetfilterFault(node) : null;
   const pod = cluster.podWith(client);

@@ -1,7 +1,6 @@
 /** A request fails because a node and the control plane do not hear from each other. */
 
 import type { Hop } from "../../../engine/trace/journey.ts";
-import { parseIp4 } from "../../../engine/wire/address.ts";
 import { labName } from "../../../kube/api/kinds.ts";
 import type { Pod } from "../../../kube/api/pod.ts";
 import type { Cluster } from "../../../kube/cluster.ts";
@@ -33,7 +32,7 @@ function portOf(
   { before }: Hop,
   protocol: string,
 ): ServicePort | undefined {
-  const isLocal = state.node(node.name)!.owns(parseIp4(before.dst)!);
+  const isLocal = state.node(node.name)!.owns(before.daddr);
   const isCalled = ({ port, nodePort, clusterIp, externalIps, balancerIps }: ServicePort): boolean =>
     (isLocal && nodePort === before.dport) ||
     (port === before.dport && [clusterIp, ...externalIps, ...balancerIps].includes(before.dst));

@@ -5,7 +5,7 @@ import { fdbDump } from "../../../engine/ctl/fdb.ts";
 import { neighbourDump, neighbourHasAddress } from "../../../engine/ctl/neighbour.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
-import { formatCidr, formatIp4, formatMac, parseCidr, parseIp4 } from "../../../engine/wire/address.ts";
+import { formatCidr, formatIp4, formatMac, parseCidr } from "../../../engine/wire/address.ts";
 import { WIREGUARD_DEVICE } from "../../../kube/node/flannel-wireguard.ts";
 import { builtCluster } from "../../../lab/kubernetes/built.ts";
 import {
@@ -263,11 +263,11 @@ export function podOverlapFault(
 /** Compares flannel's state on the way of a lost packet with the node that has its destination. */
 export function flannelFault(cluster: ClusterState, { journey, reason }: Failure): Fault | null {
   const visits = cluster.visits(journey);
-  const peerOf = ({ after }: Hop) => cluster.nodeWith(parseIp4(after.dst)!);
+  const peerOf = ({ after }: Hop) => cluster.nodeWith(after.daddr);
   const entry = visits.findIndex(({ hop, node }) => (peerOf(hop) ?? node) !== node);
   if (entry < 0) return null;
   const { hop, node } = visits[entry];
-  const [source, destination] = [hop.after.src, hop.after.dst].map((text) => parseIp4(text)!);
+  const { saddr: source, daddr: destination } = hop.after;
   const peer = peerOf(hop)!;
   if (node.dump === undefined && builtCluster(cluster.lab)?.settings.flannel === "wireguard")
     return wireguardRouteFault(node, destination) ?? wireguardRouteFault(peer, node.subnet?.addr ?? source);

@@ -1,6 +1,5 @@
 /** A NetworkPolicy rejects a connection, or the DNS query before it. */
 
-import { parseIp4 } from "../../../engine/wire/address.ts";
 import type { Pod } from "../../../kube/api/pod.ts";
 import {
   type Direction,
@@ -72,16 +71,12 @@ export function networkPolicyFault({ lab }: ClusterState, failure: Failure): Fau
   const rule = dropRule(packet.path);
   // The chain of a pod also drops invalid packets, whatever the policies are.
   if (!cluster?.settings.networkPolicy || rule?.action !== "REJECT") return null;
-  const { src, dst, dport } = journey.hops.at(-1)!.after;
+  const { src, dst, saddr, daddr, dport } = journey.hops.at(-1)!.after;
   // `kubectl run --rm` has already deleted its pod.
   const last = cluster.lastExec?.pod;
   const pods = cluster.pods.filter(isSelectable).concat(last && !last.spec.hostNetwork ? last : []);
-  const [from, to] = [src, dst].map(
-    (address): End => ({
-      address,
-      pod: pods.find((pod) => pod.address === parseIp4(address)),
-    }),
-  );
+  const from: End = { address: src, pod: pods.find(({ address }) => address === saddr) };
+  const to: End = { address: dst, pod: pods.find(({ address }) => address === daddr) };
   const own = [from, to].find(({ pod }) => pod !== undefined && podChain(pod) === rule.chain);
   if (own?.pod === undefined) return null;
   const [direction, other] = own === from ? (["egress", to] as const) : (["ingress", from] as const);
@@ -113,7 +108,7 @@ export function networkPolicyFault({ lab }: ClusterState, failure: Failure): Fau
   }));
   // Masquerading follows the filter, so the backends on the node that was called see the client itself.
   const client =
-    isMasqueraded && !pods.some(({ address }) => address === parseIp4(sent.src))
+    isMasqueraded && !pods.some(({ address }) => address === sent.saddr)
       ? [{ address: sent.src, pod: undefined }]
       : [];
   const commands = [allowCommand(own.pod, direction, [other, ...client], ports)];

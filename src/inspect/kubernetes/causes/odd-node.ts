@@ -5,7 +5,7 @@
 
 import { neighbourDump, neighbourHasAddress } from "../../../engine/ctl/neighbour.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
-import { formatMac, parseIp4 } from "../../../engine/wire/address.ts";
+import { formatMac } from "../../../engine/wire/address.ts";
 import { contains, interfacesWith, matchingRoute } from "../../../lab/network/underlay.ts";
 import { positionText, ruleAt } from "../../../lab/rules/view.ts";
 import { routeFor } from "../../causes/policy-rule.ts";
@@ -19,7 +19,7 @@ import { divertedPodsFault, readdressing } from "./flannel.ts";
 /** Finds a policy rule that takes a packet for another node's pod away from the tunnel, whatever it selects. */
 function policyFault(cluster: ClusterState, { journey }: Failure): Fault | null {
   for (const { hop, node } of cluster.visits(journey)) {
-    const address = parseIp4(hop.after.dst)!;
+    const address = hop.after.daddr;
     const route = hop.decisions.find((one) => one.kind === "route");
     const { name, ns, tunnel, dump } = node;
     if (dump === undefined || tunnel === undefined || route === undefined) continue;
@@ -42,7 +42,7 @@ function policyFault(cluster: ClusterState, { journey }: Failure): Fault | null 
 function foreignSourceFault(cluster: ClusterState, { request, packet, reason }: Failure): Fault | null {
   if (!packet.isReply && reason !== "IP_RPFILTER") return null;
   for (const { hop, node } of cluster.visits(request)) {
-    const [source, target] = [hop.after.src, hop.after.dst].map((text) => parseIp4(text)!);
+    const { saddr: source, daddr: target } = hop.after;
     const rule = node.dump && ruleAt(hop, "SNAT");
     if (!rule || !cluster.nodeWith(target) || interfacesWith(cluster.lab, source).length > 0) continue;
     const message = `Rule ${positionText(rule)} on ${node.name} gives requests for pods the source ${hop.after.src}, which no node has, so their replies do not return`;
@@ -93,7 +93,7 @@ function tunnelEndFault(cluster: ClusterState, { journey, reason }: Failure): Fa
   const entry = cluster
     .visits(journey)
     .find(({ hop }) => hop.decisions.some((one) => one.kind === "tunnel" && one.action === "encap"));
-  const peer = entry && cluster.nodeWith(parseIp4(entry.hop.after.dst)!);
+  const peer = entry && cluster.nodeWith(entry.hop.after.daddr);
   if (entry === undefined || peer === undefined || reason === "NETFILTER_DROP") return null;
   return tunnelFault(cluster, peer) ?? tunnelFault(cluster, entry.node);
 }

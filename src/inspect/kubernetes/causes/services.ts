@@ -3,7 +3,7 @@
 import { NF_INET_PRE_ROUTING } from "../../../engine/core/hooks.ts";
 import { protoName } from "../../../engine/trace/comment.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
-import { formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
+import { formatIp4 } from "../../../engine/wire/address.ts";
 import { clusterOf } from "../../../kube/cluster.ts";
 import { isServiceLb } from "../../../kube/node/ingress-controller.ts";
 import { IPVS_DEVICE } from "../../../kube/proxy/ipvs/proxier.ts";
@@ -203,14 +203,13 @@ function sourceRangeFault(
 function bypassFault(cluster: ClusterState, failure: Failure, hop: Hop, frontend: Frontend): Fault | null {
   const node = cluster.node(hop.machine)!;
   const { table = "", chain = "", machine } = failure.request.fate;
-  const { src, dst } = hop.before;
+  const { src, dst, daddr } = hop.before;
   if (frontend.kind === "external" && /^KUBE-.*FIREWALL$|^firewall-/.test(chain))
     return sourceRangeFault(cluster, failure, node, frontend, src);
   if (chain === "KUBE-IPVS-FILTER")
     return outdated(node, `The IP sets of ${node.name} lack the ${serviceText(frontend)}`);
   const mode = proxyModeOf(node.ns);
-  const isUnserved =
-    mode === "nftables" ? parseIp4(dst) !== node.address : mode === "ipvs" && dst.startsWith("127.");
+  const isUnserved = mode === "nftables" ? daddr !== node.address : mode === "ipvs" && dst.startsWith("127.");
   if (frontend.kind === "node-port" && isUnserved) {
     const message = `In ${mode} mode, kube-proxy does not serve node ports on ${dst}. Call ${formatIp4(node.address)}`;
     return fault("no-listener", objectAt(node.name, "service", frontend.service || frontend.port), message);
@@ -280,8 +279,7 @@ function unknownServiceFault(
   hop: Hop,
   protocol: string,
 ): Fault | null {
-  const { dst, dport } = hop.before;
-  const address = parseIp4(dst)!;
+  const { dst, dport, daddr: address } = hop.before;
   const wanted = node.owns(address) ? 0 : address;
   const here = [...cluster.nodes.flatMap(({ frontends }) => frontends), ...node.lostFrontends].filter(
     (one) => one.address === wanted,
@@ -312,7 +310,7 @@ function unknownServiceFault(
 
 /** Returns the frontend that a node has for the packet which entered `hop`. */
 export function frontendOf(node: NodeState, { before }: Hop, protocol: string): Frontend | undefined {
-  const address = parseIp4(before.dst)!;
+  const address = before.daddr;
   const candidates = node.frontends.filter(
     (frontend) => frontend.port === before.dport && protoName(frontend.protocol) === protocol,
   );
@@ -340,7 +338,7 @@ function unmaskedFault(
   node: NodeState,
   { before, after, decisions }: Hop,
 ): Fault | null {
-  const [client, server] = [after.src, after.dst].map((text) => cluster.nodeWith(parseIp4(text)!));
+  const [client, server] = [cluster.nodeWith(after.saddr), cluster.nodeWith(after.daddr)];
   if (before.src !== after.src || client !== undefined || server === node) return null;
   if (!node.ns.device(IPVS_DEVICE) || !decisions.some(({ kind }) => kind === "ipvs")) return null;
   const masquerade = rulesOf(node.ns, "nat").findLast(
@@ -361,7 +359,7 @@ export function serviceFault(cluster: ClusterState, failure: Failure): Fault | n
       return frontend.endpoints.length === 0
         ? emptyFault(cluster, node, frontend)
         : bypassFault(cluster, failure, hop, frontend);
-    const endpoint = { address: parseIp4(hop.after.dst)!, port: hop.after.dport! };
+    const endpoint = { address: hop.after.daddr, port: hop.after.dport! };
     // A pod of ServiceLB passes the request on to the cluster IP, which a later hop looks up.
     const { ns } = cluster.podWith(endpoint.address)?.dev ?? {};
     if (builtCluster(cluster.lab)?.pods.some((pod) => pod.ns === ns && isServiceLb(pod))) continue;
@@ -374,7 +372,7 @@ export function serviceFault(cluster: ClusterState, failure: Failure): Fault | n
     );
   }
   if (visits.length === 0 || visits.some(({ hop }) => isTranslated(hop))) return null;
-  const { hop, node } = visits.find(({ hop, node }) => node.owns(parseIp4(hop.before.dst)!)) ?? visits[0];
+  const { hop, node } = visits.find(({ hop, node }) => node.owns(hop.before.daddr)) ?? visits[0];
   return unknownServiceFault(cluster, node, hop, connection.protocol);
 }
 
@@ -398,10 +396,9 @@ export function managedRuleFault(cluster: ClusterState, failure: Failure): Fault
 
 /** Finds that no route leads the address of a Service to a node, so that the general detectors blame no gateway. */
 export function unroutedServiceFault(cluster: ClusterState, { lab, request, reason }: Failure): Fault | null {
-  const { dst } = request.hops.at(-1)!.after;
+  const { dst, daddr: called } = request.hops.at(-1)!.after;
   const isRouted = cluster.visits(request).length > 0 || (request.fate.nextHop ?? dst) !== dst;
   if (isRouted || !/^(IP_NO|NEIGH_)/.test(reason)) return null;
-  const called = parseIp4(dst)!;
   const serves = ({ address, lacks }: Frontend) => lacks === null && address === called;
   const node = cluster.nodes.find(({ frontends }) => frontends.some(serves));
   if (node === undefined || ownerOf(lab, called)) return null;

@@ -50,7 +50,7 @@ function takenTunnelEnd(cluster: ClusterState, { journey }: Failure): TakenAddre
   return cluster
     .visits(journey)
     .flatMap(({ hop, node }) => {
-      const peer = cluster.nodeWith(parseIp4(hop.after.dst)!);
+      const peer = cluster.nodeWith(hop.after.daddr);
       return takenAddresses(cluster, node).filter(
         ({ frontend }) => frontend.address === peer?.member.dataPath,
       );

@@ -2,7 +2,6 @@
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { serviceList } from "../../../engine/ctl/ipvs.ts";
-import { parseIp4 } from "../../../engine/wire/address.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { listenersOf } from "../../../lab/listeners.ts";
 import { namespaceOf } from "../../../lab/network/underlay.ts";
@@ -202,12 +201,12 @@ function serviceCalled(
   { journey, connection, machine }: Failure,
   { replica }: SwarmState,
 ): ServiceObject | undefined {
-  const { dst, dport } = journey.hops.find(
+  const { daddr, dport } = journey.hops.find(
     (hop) => hop.machine === machine && hop.netns === journey.fate.netns,
   )!.before;
   return [...replica.services.values()].find(
     ({ ports, vips }) =>
-      vips.some(({ addr }) => addr === parseIp4(dst)) ||
+      vips.some(({ addr }) => addr === daddr) ||
       (!journey.fate.netns.startsWith("lb-") &&
         ports.some(
           (port) =>
@@ -308,7 +307,7 @@ function removedTaskFault({ lab, journey }: Failure): Fault | null {
         netns === journey.fate.netns);
     if (ns === undefined || !isBalanced) continue;
     const isKnown = serviceList(ns).some(({ dests }) =>
-      dests.some(({ addr, weight }) => addr === parseIp4(after.dst) && weight > 0),
+      dests.some(({ addr, weight }) => addr === after.daddr && weight > 0),
     );
     if (!isKnown) return tiedFlowFault(ns);
   }

@@ -4,7 +4,7 @@ import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { fdbDump } from "../../../engine/ctl/fdb.ts";
 import { protoName } from "../../../engine/trace/comment.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
-import { formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
+import { formatIp4 } from "../../../engine/wire/address.ts";
 import { attachmentsIn, contains, namespaceOf } from "../../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
 import { CONVENTIONS } from "../../../lab/swarm/conventions.ts";
@@ -49,7 +49,7 @@ function calledOffer(failure: Failure): { offer: Offer; hop: Hop | undefined } |
       if (balancer === undefined || !senders.some((one) => isAt(one, hop))) continue;
       const offer = offersOf(network, balancer).find(({ frontend }) =>
         typeof frontend === "number"
-          ? frontend === parseIp4(hop.before.dst)
+          ? frontend === hop.before.daddr
           : frontend.port === hop.before.dport && protoName(frontend.proto) === connection.protocol,
       );
       if (offer) return { offer, hop: request.hops.find((one) => isAt(balancer.endpoint, one)) };
@@ -64,14 +64,13 @@ function offerFault(failure: Failure): Fault | null {
   if (offer === undefined || (hop === undefined && !reason.startsWith("NEIGH_"))) return null;
   const { balancer, service, frontend } = offer;
   const finding = checkOffer(lab, offer);
-  const server =
-    hop && hasDecision(hop, "ipvs") && hop.after.dst !== hop.before.dst ? parseIp4(hop.after.dst) : null;
+  const server = hop && hasDecision(hop, "ipvs") && hop.after.dst !== hop.before.dst ? hop.after.daddr : null;
   // A node that has nothing of a service has not learned of it, and `backendFault` finds out why.
   const isUnknown = finding?.cause.code === "no-backend" && balancer.markOf(frontend) === undefined;
   if (finding !== null && !isUnknown && (server === null || finding.wrongServers.includes(server)))
     return finding.needsFailure ? finding.cause : staleNodeFault(failure, finding.ends[0], finding.cause);
   if (hop === undefined || server === null || isDirect(service)) return null;
-  if (parseIp4(hop.after.src) !== balancer.endpoint.ip) return balancerRulesFault(lab, balancer.endpoint);
+  if (hop.after.saddr !== balancer.endpoint.ip) return balancerRulesFault(lab, balancer.endpoint);
   const task = service.tasks.find((one) => isAt(one, request.hops.at(-1)!) && one.ns === failure.ns);
   const port = service.ports.find((one) => one === frontend && one.target !== 0);
   return task && port ? taskRulesFault(lab, task, port) : null;
@@ -96,7 +95,7 @@ function entryFault(failure: Failure): Fault | null {
   for (const hop of journey.hops.filter(({ netns }) => netns !== "host"))
     for (const { overlay } of networksOf(failure)) {
       const sender = overlay.endpoints.find((one) => isAt(one, hop));
-      const receiver = sender && overlay.endpoints.find(({ ip }) => ip === parseIp4(hop.after.dst));
+      const receiver = sender && overlay.endpoints.find(({ ip }) => ip === hop.after.daddr);
       if (!sender || !receiver || sender.node === receiver.node) continue;
       if (journey.hops.some((one) => isAt(receiver, one)) && reason !== "OTHERHOST") continue;
       // A VXLAN device also rejects a frame whose source it expects at another VTEP.
@@ -123,7 +122,7 @@ export function portMtuFault(failure: Failure): Fault | null {
 
 function resolverFault({ lab, request: { hops } }: Failure): Fault | null {
   const ns = namespaceOf(lab, hops[0].machine, hops[0].netns);
-  const isQuery = parseIp4(hops[0].before.dst) === CONVENTIONS.embeddedDns;
+  const isQuery = hops[0].before.daddr === CONVENTIONS.embeddedDns;
   return ns && isQuery ? resolverRulesFault(lab, ns, hops.at(-1)!) : null;
 }
 
@@ -134,9 +133,8 @@ function dnatFault({ lab, nodes, request, connection }: Failure): Fault | null {
 
 /** Examines the overlay networks that have a destination of the packet, on the nodes that it passed. */
 function deviceFault({ lab, nodes, journey: { hops } }: Failure): Fault | null {
-  const destinations = hops.flatMap(({ after }) => parseIp4(after.dst) ?? []);
   const isNeeded = (ns: NetNs): boolean =>
-    attachmentsIn(ns).some((bridge) => destinations.some((address) => contains(bridge, address)));
+    attachmentsIn(ns).some((bridge) => hops.some(({ after }) => contains(bridge, after.daddr)));
   const passed = nodes.filter(({ name }) => hops.some(({ machine }) => machine === name));
   const overlays = passed.flatMap((node) => overlayNamespacesOf(lab, node)).filter(isNeeded);
   return overlays.flatMap((ns) => overlayDeviceFault(ns) ?? []).at(0) ?? null;

@@ -6,6 +6,7 @@ import { routeDump } from "../../../engine/ctl/route.ts";
 import { vethPeer } from "../../../engine/drivers/veth.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import { formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
+import { isIp6 } from "../../../engine/wire/ip-address.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import {
   type Attachment,
@@ -149,11 +150,11 @@ export function overlapFault(failure: Failure): Fault | null {
   const { machine: client, netns: clientNetns, before } = request.hops[0];
   // Only the addresses of real hosts count. Containers may reuse them without harm.
   const addresses = [
-    ...(clientNetns === "host" ? [parseIp4(before.src)!] : []),
-    ...(request.fate.kind === "arrived" || wire.isTunnel ? [] : [parseIp4(before.dst)!]),
+    ...(clientNetns === "host" ? [before.saddr] : []),
+    ...(request.fate.kind === "arrived" || wire.isTunnel ? [] : [before.daddr]),
     ...(wire.isTunnel ? [wire.daddr] : []),
   ];
-  for (const host of addresses.flatMap((address) => ownerOf(lab, address) ?? []))
+  for (const host of addresses.flatMap((address) => (isIp6(address) ? [] : (ownerOf(lab, address) ?? []))))
     for (const hop of [...request.hops, ...journey.hops]) {
       const ns = namespaceOf(lab, hop.machine, hop.netns);
       const address = formatIp4(host.addr);

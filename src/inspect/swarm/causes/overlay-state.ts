@@ -1,6 +1,5 @@
 /** A node drops the packets of an overlay network, although no entry for a running endpoint is wrong. */
 
-import { parseIp } from "../../../engine/wire/ip-address.ts";
 import { type Attachment, attachmentsIn } from "../../../lab/network/underlay.ts";
 import { lastVni } from "../../../lab/network/wire-packet.ts";
 import { natOfEspFault } from "../../causes/checksum.ts";
@@ -28,8 +27,8 @@ const nodesWith = (failure: Failure, address: number): string[] => [
 /** Finds that two nodes use the address that a packet came from. */
 function duplicateFault(failure: Failure): Fault | null {
   const { lab, journey, packet } = failure;
-  const { src } = journey.hops.at(-1)!.after;
-  const owners = nodesWith(failure, parseIp(src)!);
+  const { src, saddr } = journey.hops.at(-1)!.after;
+  const owners = nodesWith(failure, saddr);
   const vni = lastVni(packet.path);
   if (owners.length < 2 || vni === undefined) return null;
   const message = `${owners.join(" and ")} both use the address ${src} in one overlay network`;

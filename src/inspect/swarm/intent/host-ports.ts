@@ -3,7 +3,6 @@
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { protoName } from "../../../engine/trace/comment.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
-import { parseIp4 } from "../../../engine/wire/address.ts";
 import { formatIpPort } from "../../../engine/wire/ip-address.ts";
 import type { Machine } from "../../../host/machine.ts";
 import type { Lab } from "../../../lab/lab.ts";
@@ -113,9 +112,7 @@ export function wrongDnatFault(lab: Lab, hop: Hop, protocol: string): Fault | nu
   const rule = hop.netns === "host" ? ruleAt(hop, "DNAT") : undefined;
   if (rule?.nat == null) return null;
   const machine = lab.machine(hop.machine);
-  const [called, actual] = [hop.before, hop.after].map(
-    ({ dst, dport = 0 }): Destination => [parseIp4(dst)!, dport],
-  );
+  const [called, actual] = [hop.before, hop.after].map(({ daddr, dport = 0 }): Destination => [daddr, dport]);
   const intended = missedPort(hostPortsOf(lab, machine), protocol, called, actual);
   const bridges = attachmentsIn(machine.hostNs).filter(({ dev }) => lab.orchestrators.isContainerBridge(dev));
   const link =

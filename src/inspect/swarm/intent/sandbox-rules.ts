@@ -3,7 +3,6 @@
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { TCP_LISTEN } from "../../../engine/socket/sock.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
-import { parseIp4 } from "../../../engine/wire/address.ts";
 import { IPPROTO_TCP } from "../../../engine/wire/ipv4.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { realListenersOf } from "../../../lab/listeners.ts";
@@ -86,8 +85,7 @@ export function resolverPorts(lab: Lab, ns: NetNs): Record<"udp" | "tcp", number
 export function resolverRulesFault(lab: Lab, ns: NetNs, { after }: Hop): Fault | null {
   const ports = resolverPorts(lab, ns);
   if (ports === null) return null;
-  const hasArrived =
-    parseIp4(after.dst) === CONVENTIONS.embeddedDns && [ports.udp, ports.tcp].includes(after.dport!);
+  const hasArrived = after.daddr === CONVENTIONS.embeddedDns && [ports.udp, ports.tcp].includes(after.dport!);
   const found = hasArrived
     ? null
     : lostRulesFault(lab, ns, "dns", (fresh) => setupResolverRules(fresh, ports.udp, ports.tcp));

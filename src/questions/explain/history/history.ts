@@ -25,7 +25,6 @@ import { placeText } from "../../../util/place-text.ts";
 const CONFIGURES =
   /(?<![\w-])(ip|sysctl|tc|bridge|brctl|wg|ifconfig|route|ip6?tables\S*|nft|ufw)\s|\/proc\/sys\/|\/etc\/hosts|\.sh\b/;
 
-import { parseIp } from "../../../engine/wire/ip-address.ts";
 import { namespacesOf } from "../../../inspect/sandbox/sandbox.ts";
 import type { LoadedLabFile } from "../../../lab/file/load.ts";
 import { type Recorder, Trial } from "../../../repair/trial/trial.ts";
@@ -127,9 +126,12 @@ export class History {
       return { ...faultOf(lab, changes), trails, doubt, isUnusual: false, line, parts };
     };
     const rank = ({ machine }: Revert) => Number(passed.includes(machine));
-    const inPackets = hops
-      .flatMap(({ before, after }) => [before.src, before.dst, after.src, after.dst])
-      .flatMap((text) => parseIp(text ?? "") ?? []);
+    const inPackets = hops.flatMap(({ before, after }) => [
+      before.saddr,
+      before.daddr,
+      after.saddr,
+      after.daddr,
+    ]);
     const addresses = [
       ...namespacesOf(lab)
         .flatMap(addressesIn)
