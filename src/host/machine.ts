@@ -84,6 +84,8 @@ export class Machine {
   observer: MachineObserver | null = null;
   /** Whether each systemd unit that was started or stopped since boot is active, by name. */
   readonly activeUnits = new Map<string, boolean>();
+  /** Why each failed unit has failed, by its name without `.service`. It is a clause without a full stop. */
+  readonly unitErrors = new Map<string, string>();
   /** The values that the lab file pins for this machine. */
   pins = new MachinePins();
   /** The Docker daemon, or null if there is none. Its type belongs to a higher layer; use `dockerdOf`. */
@@ -206,6 +208,7 @@ export class Machine {
     this.cpu.owner = kernel.owner;
     this.isOn = true;
     this.activeUnits.clear();
+    this.unitErrors.clear();
     this.rename(/^[^#\s]\S*/m.exec(this.files.get(HOSTNAME_FILE) ?? "")?.[0] ?? this.name);
   }
 

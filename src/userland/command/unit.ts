@@ -70,10 +70,17 @@ function* perform(
   context: ToolContext,
 ): Coroutine<ToolOutput> {
   const argv = unit[action];
-  const status =
-    argv === undefined
-      ? 0
-      : (yield* context.exec(argv, context.ns, undefined, { onOutput: () => false })).status;
+  let errors = "";
+  const onOutput = (stream: string, text: string): boolean => {
+    if (stream === "stderr") errors += text;
+    return false;
+  };
+  const status = argv ? (yield* context.exec(argv, context.ns, undefined, { onOutput })).status : 0;
+  // wg-quick and run-parts echo their commands.
+  const [error = `exit status ${status}`] =
+    errors.match(/^(?!\[#\]|Warning|run-parts: exec).+?(?=\.?$)/m) ?? [];
+  if (status === 0) context.machine.unitErrors.delete(unit.name);
+  else context.machine.unitErrors.set(unit.name, error);
   if (action !== "reload") context.machine.activeUnits.set(unit.name, action === "start" && status === 0);
   unit.onChange?.(action !== "stop" && status === 0);
   const name = `${unit.name}.service`;
