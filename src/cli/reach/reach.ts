@@ -31,7 +31,6 @@ type QueryFlags = Omit<LabFlags, "set"> & {
 
 export type DiffFlags = QueryFlags & { readonly run?: readonly string[] };
 
-const TIME_LIMIT_MS = 60_000;
 const PROGRESS_INTERVAL_MS = 250;
 /** The characters of an input for which memory counts more than time. */
 const LARGE_INPUT = 500_000;
@@ -68,12 +67,12 @@ function ruleHosts(
   );
 }
 
-/** Returns the callback that shows progress, and ends the search at the time limit. */
-function progressOf(terminal: Terminal, isPerSearch = false): (classes: number) => boolean {
+/** Returns the callback that shows progress. */
+function progressOf(terminal: Terminal, isPerSearch = false): (classes: number) => void {
   let [startMs, shownMs, earlier] = [0, 0, Infinity];
   return (classes) => {
     const nowMs = performance.now();
-    // The time of the lab file does not count, and each set-up has its own limit.
+    // The time of the lab file does not count, and each set-up has its own time.
     if (startMs === 0 || (isPerSearch && classes < earlier)) [startMs, shownMs] = [nowMs, nowMs];
     earlier = classes;
     if (nowMs - shownMs >= PROGRESS_INTERVAL_MS) {
@@ -82,7 +81,6 @@ function progressOf(terminal: Terminal, isPerSearch = false): (classes: number) 
       );
       shownMs = nowMs;
     }
-    return nowMs - startMs < TIME_LIMIT_MS;
   };
 }
 

@@ -32,6 +32,8 @@ import type { WatchedRule } from "./watch/watcher.ts";
 import { reachesSocket } from "./wording.ts";
 
 export const MAX_CLASSES = 100_000;
+/** Bounds a search whose classes pass long chains or need many probes. Unlike real time, it gives one result on every computer. */
+const MAX_WORK = 100_000_000;
 export const UNEXPLORED = "unexplored";
 const CLASSES_PER_PROGRESS = 64;
 /** A box that so many rules divide is halved, so that its probes can skip most of them. */
@@ -122,7 +124,7 @@ export function explore(
   };
   for (const task of tasks.toReversed()) postpone(task);
   const classes: ExploredClass[] = [];
-  while (classes.length < MAX_CLASSES) {
+  while (classes.length < MAX_CLASSES && watcher.work < MAX_WORK) {
     const stack = stacks.find(({ length }) => length > 0);
     if (stack === undefined) break;
     if (

@@ -95,6 +95,9 @@ export class Attempt {
 /** The number of attempts after which the remaining alternatives of a class are left out. */
 export const MAX_ALTERNATIVES = 1024;
 
+/** A probe and its reply cost about as much as this many evaluations of a rule. */
+const ATTEMPT_WORK = 200;
+
 /** The differences between packets that a search need not find. */
 export interface Shortcuts {
   /** The addresses whose rules join no address list, or null for all. */
@@ -112,6 +115,8 @@ export class Watcher {
   hashes = new Set<string>();
   /** True while rules give their usual results, and make nothing approximate. */
   isMuted = false;
+  /** The work so far, in evaluations of a rule. */
+  work = 0;
   /** All rules, or null unless shadowed rules are wanted. */
   readonly rules: WatchedRule[] | null;
   readonly shortcuts: Shortcuts;
@@ -157,6 +162,7 @@ export class Watcher {
 
   /** Ends an attempt, and selects the next combination of choices. Returns false after the last one. */
   nextAttempt(): boolean {
+    this.work += ATTEMPT_WORK;
     for (const cleanup of this.attempt.cleanups) cleanup();
     this.attempt = new Attempt();
     const next = this.usualAttempts.pop() ?? this.otherAttempts.shift();
@@ -177,6 +183,7 @@ export class Watcher {
 
   /** Reports whether a packet satisfies a term, and removes the packets from the class that differ in that. */
   split(skb: Skb, term: Term): boolean {
+    this.work++;
     const { values, packets } = this;
     for (let i = 0; i < term.length; i++) values[i] = fieldOf(skb, term[i].field);
     if (!this.follows(skb)) return term.every(({ set }, i) => has(set, values[i]));
