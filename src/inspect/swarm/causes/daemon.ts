@@ -6,6 +6,7 @@ import type { Lab } from "../../../lab/lab.ts";
 import { VXLAN_ID_LIST } from "../../../swarm/api/network-extras.ts";
 import { LOCKED } from "../../../swarm/dockerd/cluster/swarm-errors.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
+import { deviceArguments } from "../../../userland/net/ip/link-args.ts";
 import { type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
 import { run } from "../../fix/remedy.ts";
@@ -55,7 +56,15 @@ export function heldVniFault(lab: Lab, name: string, isNeeded?: (vni: number) =>
   const message = `On ${name}, ${isLeftover ? "Docker's leftover" : "the"} device ${holder.name} holds VNI ${vniOf(holder)}, so an overlay network cannot start: ${error}`;
   const object = objectAt(holder.ns, "interface", holder.name);
   if (!isLeftover) return fault("overlay-state", object, `${message}. Give that device another VNI`);
-  const removal = run("interface", holder.ns, holder.name, "ip", "link", "del", holder.name).map((one) => ({
+  const removal = run(
+    "interface",
+    holder.ns,
+    holder.name,
+    "ip",
+    "link",
+    "del",
+    ...deviceArguments(holder.name),
+  ).map((one) => ({
     ...one,
     atBoot: [],
   }));

@@ -2,10 +2,11 @@
 import { linkDel } from "../../../engine/ctl/link.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
-import { deviceNamed, isCommand } from "./args.ts";
+import { ArgReader, deviceNamed, isCommand } from "./args.ts";
 import { withNetnsNames } from "./ip-netns.ts";
 import { type IpOptions, ipOutput } from "./ip-options.ts";
 import { addLink } from "./link-add.ts";
+import { parseLinkRequest } from "./link-args.ts";
 import { linksOf, parseLinkFilter } from "./link-filter.ts";
 import { briefJson, linkBrief, linkJson, linkText, toJson } from "./link-format.ts";
 import { linkSet } from "./link-set.ts";
@@ -23,13 +24,20 @@ export function ipLink(argv: readonly string[], options: IpOptions, context: Too
   }
   if (isCommand(command, "show", "list", "lst")) return ipOutput(showLinks(rest, options, context));
   if (isCommand(command, "delete")) {
-    const args = rest[0] === "dev" ? rest.slice(1) : rest;
-    linkDel(deviceNamed(context.ns, args[0] ?? ""));
+    deleteLinks(rest, context);
     return ipOutput("");
   }
   if (isCommand(command, "replace", "help", "property", "xstats", "afstats"))
     throw new NotModelledError(`ip link ${command}`);
   throw new UsageError(`Command "${command}" is unknown, try "ip link help".`, 255);
+}
+
+/** iproute2 reads the options of `ip link set` here too, and the kernel ignores all but the name. */
+function deleteLinks(argv: readonly string[], context: ToolContext): void {
+  const { dev, group } = parseLinkRequest(new ArgReader(argv), context);
+  if (dev === null && group !== null) throw new NotModelledError("ip link delete group");
+  if (dev === null) throw new UsageError('Not enough information: "dev" argument is required.', 255);
+  linkDel(deviceNamed(context.ns, dev));
 }
 
 function showLinks(argv: readonly string[], options: IpOptions, context: ToolContext): string {

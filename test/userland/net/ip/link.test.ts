@@ -57,6 +57,20 @@ test("a veth pair can be created, configured, shown and deleted", () => {
   world.done();
 });
 
+test.each([
+  ["name br0", ""],
+  ["dev br0 type bridge", ""],
+  ["br0 up", ""],
+  ["type bridge br0", 'Not enough information: "dev" argument is required.\n255'],
+  ["br0 br1", 'Error: either "dev" is duplicate, or "br1" is a garbage.\n255'],
+])("ip link del %s reads its arguments as iproute2 does", (args, error) => {
+  const { world, machine, sh } = shell();
+  sh("ip link add br0 type bridge");
+  expect(sh(`ip link del ${args}`)).toBe(error);
+  expect(machine.hostNs.device("br0") === undefined).toBe(error === "");
+  world.done();
+});
+
 test("ip -s link shows the device counters", () => {
   const { world, machine, sh } = shell();
   sh("ip link add d type dummy");
