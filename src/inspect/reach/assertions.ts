@@ -70,6 +70,7 @@ function failureOf(lab: Lab, row: Row<Facts>, mustBeOpen: boolean, isFinal = fal
       mustBeOpen &&
       row.protocol === "tcp" &&
       isOpen(one) &&
+      !one.forwarded &&
       isReserved(lab, senderOf(lab, one.at), one.port!),
   );
   if (reserved !== undefined && doubtsOf(row, true).length === 0)

@@ -238,7 +238,7 @@ export class Prober {
     const target = exit === null ? null : (this.entry.listenerBeyond?.(request, point) ?? null);
     if (target !== null) {
       this.doubtDiscovery(this.solicitationRule());
-      return [[exit!.ns, { verdict: "open", ...outcome, ...target }]];
+      return [[exit!.ns, { verdict: "open", ...outcome, ...target, forwarded: true }]];
     }
     const guess = this.entry.guess?.(request, point) ?? null;
     if (guess !== null) this.causes.set(guess.what, guess);

@@ -60,8 +60,10 @@ export type ReachVerdict = "open" | "unanswered" | "closed" | "rejected" | "drop
 
 export interface ReachOutcome {
   readonly verdict: ReachVerdict;
-  /** The namespace of the socket, or the one in which the request ends. */
+  /** The namespace of the socket, or the one in which the request ends. With `forwarded`, it is an IP address. */
   readonly at: string;
+  /** For a rule file: the host forwards the request to a server that is known only by its address. */
+  readonly forwarded?: true;
   /** The port of the socket. For a rule file, 0 stands for the port that the client dials. */
   readonly port: number | null;
   /** The drop reason of the request, or of the reply if the verdict is `unanswered`. */

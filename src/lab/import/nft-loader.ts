@@ -157,7 +157,9 @@ class NftLoader extends CommandParser {
       source?.error ?? (needsHost ? new NotModelledError(source.text) : failureOf(() => run(command)));
     if (error === null || this.optional.has(command)) return;
     if (!this.usesAbsent(source?.text ?? name)) this.report(error, locations.command.line);
-    if (source !== undefined) this.addOpaqueRule(command, source.text, line, run);
+    // The words of a variable keep the place of their `define`, and the rules that use it are not at fault.
+    const isInDefinition = error instanceof NftTextError && error.location.line < locations.command.line;
+    if (source !== undefined) this.addOpaqueRule(command, source.text, line, run, isInDefinition);
     else if (!this.absent.has(name)) this.lostLines.push(line);
   }
 
@@ -170,8 +172,12 @@ class NftLoader extends CommandParser {
     text: string,
     line: number,
     run: (command: NftCommand) => void,
+    isExcused: boolean,
   ): void {
     const { ns, problems } = this;
+    const blame = (error: Error, body: string): void => {
+      if (!isExcused && isMistake(error) && !this.usesAbsent(body)) problems.mistake(line, error.message);
+    };
     const parse = (body: string): ParsedRule | null => {
       const { family, table } = command.ref;
       const parser = new CommandParser(ns, `add rule ${family} "${table}" c ${body}`, () => null);
@@ -181,13 +187,13 @@ class NftLoader extends CommandParser {
     };
     const examine = (body: string): void => {
       const error = this.errorOf(() => parse(body));
-      if (error !== null && isMistake(error) && !this.usesAbsent(body)) problems.mistake(line, error.message);
+      if (error !== null) blame(error, body);
     };
     const parses = (body: string): boolean => this.errorOf(() => parse(body)) === null;
     const add = (body: string): Error | null => failureOf(() => run({ ...command, rule: parse(body) }));
     const error = add(withOpaqueExpressions(text, line, { parses, examine }, problems));
     if (error === null) return;
-    if (isMistake(error) && !this.usesAbsent(text)) problems.mistake(line, error.message);
+    blame(error, text);
     if (add(opaqueRule(text, line, problems)) !== null) this.lostLines.push(line);
   }
 }

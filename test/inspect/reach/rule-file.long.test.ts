@@ -294,3 +294,21 @@ test("diff sees a change in DOCKER-USER before Docker jumps to it", () => {
   const [before, after] = labs(filter("DOCKER-USER -j DROP"), filter("DOCKER-USER -j RETURN"));
   expect(diffReach(before, after, { from }).verdict).toBe("undecided");
 });
+
+test("--open judges a forwarded port by the rules, although its server is only an address", () => {
+  const forward = nat("DNAT --to-destination 192.168.7.20:8080");
+  const verdict = (...rules: string[]) =>
+    reach(labs(forward + filter(...rules))[0], { from, open: "80/tcp" }).verdict;
+  const replies = "FORWARD -m conntrack --ctstate ESTABLISHED -j ACCEPT";
+  expect(verdict(replies, "FORWARD -d 192.168.7.20 -p tcp --dport 8080 -j ACCEPT")).toBe("true");
+  expect(verdict(replies, "FORWARD -d 192.168.7.20 -p tcp --dport 80 -j ACCEPT")).not.toBe("true");
+});
+
+test.each([
+  "10.0.0.0/33",
+  "10.0.0.256",
+])("a `define` of %s is blamed, and not the rule that uses it", (value) => {
+  const { doubts } = ask(`define A = ${value}\n${nft("ip saddr $A accept")}`);
+  const blamed = doubts.flatMap(({ what }) => /r\.txt:(\d+) may keep/.exec(what)?.[1] ?? []);
+  expect(blamed).toEqual(["1"]);
+});

@@ -11,6 +11,12 @@ test.each([
   ["a rule file", "iptables-restore <r", { r: `*nat\n${RULE} 10.1.0.11\nCOMMIT\n` }, `r:2 ${RULE} 10.1.0.10`],
   ["a here-document", `S=10.1.0.11\ncat >/r <<E\n${table("$S")}E\nnft -f /r`, {}, "up.sh:2 S=10.1.0.10"],
   [
+    "one of two definitions with that value",
+    "nft -f r",
+    { r: `# 10.1.0.11 is the database\ndefine DB = 10.1.0.11\ndefine S = 10.1.0.11\n${table("$S")}` },
+    "r:3 define S = 10.1.0.10",
+  ],
+  [
     "an included file",
     "nft -f r",
     { r: `include "v"\n${table("$S")}`, v: "\ndefine S = 10.1.0.11\n" },

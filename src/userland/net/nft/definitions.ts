@@ -75,8 +75,9 @@ export class Definitions {
     if (!isSign(tokens[from + 2], "="))
       throw new NftTextError("syntax error, unexpected string", tokens[from + 2]);
     const value = this.expand(tokens.slice(from + 3, end));
-    const stray =
-      value.length === 0 ? tokens[end] : value.find((token, i) => !mayFollow(value[i - 1], token));
+    const last = value.at(-1);
+    const isCut = last === undefined || (last.kind === "sign" && /^[-,/|&^+]$/.test(last.text));
+    const stray = isCut ? tokens[end] : value.find((token, i) => !mayFollow(value[i - 1], token));
     if (stray !== undefined)
       this.errors.push(stray.error ?? new NftTextError(`syntax error, unexpected ${stray.text}`, stray));
     this.scopes[0].values.set(name.text, value);
