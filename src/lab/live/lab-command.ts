@@ -13,6 +13,7 @@ import { parseDuration } from "./units.ts";
 
 export type LabCommand =
   | { readonly kind: "help" }
+  | { readonly kind: "wait-converged" }
   | { readonly kind: "wait" | "skip"; readonly durationNs: number }
   /** `atNs` counts from the start of the lab. */
   | { readonly kind: "wait-until"; readonly atNs: number }
@@ -65,6 +66,7 @@ const form = (usage: string, summary: string): ConsoleCommand => ({
 export const CONSOLE_COMMANDS: readonly ConsoleCommand[] = [
   form("wait DURATION", "advance virtual time, such as 30s or 200ms"),
   form("wait until TIME", "advance to a time since the lab started"),
+  form("wait until converged", "wait until gossip has reached every node"),
   form("skip DURATION", "like wait, but omit an idle swarm's traffic"),
   form("capture start NAME [--promiscuous] [IFACE...]", "start a capture, or add interfaces to it"),
   form("capture stop [NAME [IFACE...]]", "stop a capture, or remove interfaces from it"),
@@ -205,9 +207,11 @@ function parseVerb(verb: string, reader: ArgumentReader, spec: LabSpec): LabComm
 
 function parseWait(reader: ArgumentReader): LabCommand {
   const first = reader.next("duration");
-  return first.text === "until"
-    ? { kind: "wait-until", atNs: timeOf(reader.next("time"), "time") }
-    : { kind: "wait", durationNs: timeOf(first, "duration") };
+  if (first.text !== "until") return { kind: "wait", durationNs: timeOf(first, "duration") };
+  const time = reader.next("time");
+  return time.text === "converged"
+    ? { kind: "wait-converged" }
+    : { kind: "wait-until", atNs: timeOf(time, "time") };
 }
 
 function timeOf({ text, offset }: Token, what: "time" | "duration"): number {

@@ -30,6 +30,7 @@ import { EndpointError, NotModelledError, SysError, UsageError } from "../../uti
 import { Lab, type LabSpec } from "../lab.ts";
 import { checkedWait, limitedWait } from "../limits.ts";
 import { bootMachine, newShellState } from "./autostart.ts";
+import { awaitConvergence } from "./convergence.ts";
 import { jobDoubts } from "./failed-step.ts";
 import { consoleHelp, type LabCommand, parseLabCommand } from "./lab-command.ts";
 import { gatewayListing } from "./nat-console.ts";
@@ -72,6 +73,7 @@ export const resolverOf = (lab: Lab, machine: Machine, ns: NetNs): ResolverConfi
 const PASSIVE_COMMANDS: ReadonlySet<LabCommand["kind"]> = new Set([
   "wait",
   "wait-until",
+  "wait-converged",
   "skip",
   "capture-start",
   "capture-stop",
@@ -463,6 +465,7 @@ export class LiveLab {
       .with({ kind: "wait" }, ({ durationNs }) => limitedWait(lab, durationNs))
       .with({ kind: "skip" }, ({ durationNs }) => new Skip(lab, checkedWait(lab, durationNs, true)).run())
       .with({ kind: "wait-until" }, ({ atNs }) => limitedWait(lab, Math.max(0, atNs - lab.sim.now)))
+      .with({ kind: "wait-converged" }, () => awaitConvergence(lab))
       .with(
         { kind: "capture-start" },
         ({ name, promiscuous, interfaces }) => void this.startCapture(name, promiscuous, interfaces),

@@ -4,6 +4,7 @@ import { SEC } from "../../engine/sim/sim.ts";
 import { mayRun, stateRank, type TaskObject } from "../../swarm/api/objects.ts";
 import { keepsFailing } from "../../swarm/dockerd/container/health.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
+import { groupBy } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";
 import { managersOf } from "./map-state.ts";
 
@@ -53,4 +54,13 @@ export function isChanging(lab: Lab): boolean {
       return task === undefined || !mayRun(task.desired);
     });
   });
+}
+
+/** Reports whether two running nodes of one network have different records of its endpoints. */
+export function isGossiping(lab: Lab): boolean {
+  const views = [...lab.machines.values()].flatMap((machine) => {
+    const db = machine.isOn && !machine.isFrozen ? dockerdOf(machine)?.membership?.db : undefined;
+    return db?.joinedNetworks.map((id) => ({ id, records: db.records.fingerprint(id) })) ?? [];
+  });
+  return groupBy(views, ({ id }) => id).some((all) => all.some(({ records }) => records !== all[0].records));
 }

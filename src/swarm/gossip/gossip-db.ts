@@ -152,6 +152,10 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     this.inSync.add(networkId);
   }
 
+  get joinedNetworks(): string[] {
+    return [...this.queues.keys()].filter((id) => this.attachments.hasJoined(id));
+  }
+
   leaveNetwork(networkId: string): void {
     if (this.isLeaving || !this.attachments.hasJoined(networkId)) return;
     this.attach(networkId, true);

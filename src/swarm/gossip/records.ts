@@ -53,6 +53,12 @@ export class Records {
     return networks.some((id) => this.networks.get(id)?.some(({ reapNs }) => reapNs >= 0));
   }
 
+  /** Returns a text that is equal on the nodes which have the same live records of a network. */
+  fingerprint(networkId: string): string {
+    const live = (this.networks.get(networkId) ?? []).filter(({ reapNs }) => reapNs < 0);
+    return live.map(({ record }) => `${record.id} ${record.ltime}`).join("\n");
+  }
+
   /** Encodes the networks' records as of `now`, sorted by network, table and key. */
   encode(networks: readonly string[], now: number): Uint8Array[] {
     const messages: Uint8Array[] = [];
