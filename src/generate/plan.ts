@@ -65,20 +65,30 @@ export interface LabPlan {
   readonly inside?: readonly Section[];
   /** What the lab changes in the user's files. */
   readonly replaced?: readonly Replacement[];
+  /** A Traefik runs, whose doubts only a run of the lab shows. */
+  readonly hasTraefik?: boolean;
   /** What the lab cannot answer. Each leaves it undecided until the user deletes its entry. */
   readonly doubts: readonly Doubt[];
 }
 
-/** The files that `--from` names. */
 /** Reads one of the user's files. Throws FileError. */
 export type ReadText = (path: string) => string;
 
+export interface InputFile {
+  /** As typed, or a name in the working directory for a pipe. */
+  readonly path: string;
+  readonly text: string;
+}
+
+/** The files that `--from` names. */
 export interface Input {
   readonly readText: ReadText;
   /** The file or directory, as typed, or a name in the working directory for a pipe. */
   readonly path: string;
   /** Null for a directory. */
   readonly text: string | null;
+  /** The further stack files, each of which overrides those before it. */
+  readonly overrides: readonly InputFile[];
   /** The directory of the lab file. */
   readonly directory: string;
   /** Returns the name by which the lab's commands can read a file in place, or null if it must be embedded. */

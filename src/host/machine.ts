@@ -8,6 +8,7 @@ import { WaitQueue } from "../engine/sim/wait-queue.ts";
 import { tcpOf } from "../engine/tcp/tcp-net.ts";
 import { TcpSock } from "../engine/tcp/tcp-sock.ts";
 import { tcpDone } from "../engine/tcp/tcp-state.ts";
+import type { Doubt } from "../util/doubt.ts";
 import { SysError } from "../util/errors.ts";
 import type { Prng } from "../util/prng.ts";
 import { Cpu } from "./cpu.ts";
@@ -71,6 +72,8 @@ export class Machine {
   serverError: { readonly status: number; readonly startNs: number } | null = null;
   readonly refusals = new SocketRecords<ProxyRefusal>();
   readonly backendFailures = new SocketRecords<BackendFailure>();
+  /** The faults in the options of its proxies that no request shows, by their `what`. `meshwire new` writes them into its lab. */
+  readonly proxyDoubts = new Map<string, Doubt>();
   /** The name servers (int32) in the host's /etc/resolv.conf. */
   nameservers: number[] = [];
   /** The default entries of /etc/hosts: the addresses (int32) of other machines, by name. */

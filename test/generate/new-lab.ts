@@ -8,8 +8,8 @@ import { LabFileRun } from "../../src/lab/file/run.ts";
 const terminal = { ...processTerminal(), out() {} };
 
 /** `failed` has the commands that failed, and then the doubts. */
-export function runLabFrom(lab: string, path: string) {
-  createLabFrom(lab, path, terminal);
+export function runLabFrom(lab: string, ...paths: string[]) {
+  createLabFrom(lab, paths, terminal);
   const run = new LabFileRun(readLabFile(lab, null), { traces: false, recordRun: false });
   run.run();
   return {

@@ -32,7 +32,7 @@ const terminal = processTerminal();
 function summaryOf(input: string): string {
   const lab = join(input, "../lab.md");
   let output = "";
-  createLabFrom(lab, input, {
+  createLabFrom(lab, [input], {
     ...terminal,
     out: (text) => {
       output += text;

@@ -143,13 +143,10 @@ test.each([
   [{ image: "team/app", environment: { PORT: 3000 }, ports: ["80:80"] }, "curl: (7)"],
   [{ image: "caddy", ports: ["80:80"] }, "seems to be a proxy"],
   [{ image: "nginx", ports: ["80:80"], volumes: ["/srv/a.conf:/etc/nginx/conf.d/a.conf"] }, "was not found"],
-  [{ image: "traefik", ports: ["80:80"], command: "--consul" }, "provider consul"],
+  [{ image: "traefik", ports: ["80:80"], command: "--providers.consul" }, "provider consul"],
   [{ image: "traefik:v3.1", command: "--providers.docker.swarmMode" }, "Traefik 3 rejects"],
   [{ image: "traefik:2.11", command: "--providers.swarm" }, "Traefik 2 rejects"],
-  [
-    { image: "traefik", command: "--entrypoints.a.address=:1 --entrypoints.a.http.tls.certresolver=le" },
-    "no certificate resolver le",
-  ],
+  [{ image: "traefik", command: "--providers.docker.swarmMode" }, "which the lab accepts"],
   [routed(["traefik.http.router.a.rule=Host(`a.test`)"]), "field not found, node: router"],
   [routed(router("a", "Host(`https://a.test`) || Path(`/a`)")), "URL as its host"],
   [{ ...routed(router("a", "Host(`a.test`)")), ports: ["3000:80"] }, "published port 3000"],
@@ -353,4 +350,73 @@ test.each([
 test("Traefik 1 ignores a label that it does not know", () => {
   const labels = ["traefik.port=3000", "traefik.frontend.rule=PathPrefix:/a", "traefik.entryPoints=http"];
   expect(labFor({ services: { web: routed(labels) }, networks }).failed).toEqual([]);
+});
+
+test("a router with an undefined certificate resolver does not pass", () => {
+  const web = routed([...router("a", "Host(`a.test`)"), "traefik.http.routers.a.tls.certresolver=le"]);
+  const traefik = (...more: string[]) => ({
+    image: "traefik:v3.1",
+    networks: ["edge"],
+    ports: ["443:443"],
+    volumes: ["/var/run/docker.sock:/var/run/docker.sock"],
+    command: ["--providers.swarm.exposedbydefault=false", "--entrypoints.websecure.address=:443", ...more],
+  });
+  const failed = (...more: string[]) =>
+    labFor({ services: { web, traefik: traefik(...more) }, networks }).failed;
+  expect(failed()).toEqual([expect.stringContaining("no certificate resolver le")]);
+  expect(failed("--certificatesresolvers.le.acme.tlschallenge")).toEqual([]);
+});
+
+test("the tag of a project's own Traefik is no version, and its file can hold routers", () => {
+  const config = {
+    entryPoints: { web: { address: ":80" } },
+    providers: { file: { filename: "/etc/traefik/traefik.yml" } },
+    http: {
+      routers: { a: { rule: "Host(`a.test`)", service: "a" } },
+      services: { a: { loadBalancer: { servers: [{ url: "http://web" }] } } },
+    },
+  };
+  const services = {
+    edge: { image: "team/edge:1.0", build: "edge", ports: ["80:80"] },
+    web: { image: "nginx" },
+  };
+  const files = {
+    "edge/Dockerfile": "FROM traefik:v3.1\nCOPY traefik.yml /etc/traefik/\n",
+    "edge/traefik.yml": stringify(config),
+  };
+  expect(labFor({ services }, files).failed).toEqual([]);
+});
+
+test.each(["app/lab.md", "labs/lab.md"])("%s merges the files of a stack in their order", (name) => {
+  const directory = mkdtempSync(join(root, "merged"));
+  const files = {
+    "app/stack.yml": {
+      edge: {
+        image: "traefik:v3.1",
+        command: ["--ping"],
+        volumes: ["/var/run/docker.sock:/var/run/docker.sock"],
+      },
+      web: {
+        environment: ["DB_HOST=db:5433", "TOKEN=hunter2"],
+        deploy: { labels: router("a", "Host(`a.test`)") },
+      },
+      db: { image: "postgres" },
+    },
+    "app/prod/stack.yml": {
+      edge: {
+        ports: ["80:80"],
+        command: ["--providers.swarm.exposedbydefault=false", "--entrypoints.websecure.address=:80"],
+      },
+      web: { image: "team/app", environment: { DB_HOST: "db", PASSWORD: "hunter2" } },
+    },
+  };
+  for (const path of ["app/prod", "labs"]) mkdirSync(join(directory, path), { recursive: true });
+  for (const [path, services] of Object.entries(files))
+    writeFileSync(join(directory, path), stringify({ services }));
+  const paths = Object.keys(files).map((path) => join(directory, path));
+  const { failed, text } = runLabFrom(join(directory, name), ...paths);
+  expect(failed).toEqual([]);
+  expect(text).toContain("Traefik's router a");
+  expect(text).not.toContain("hunter2");
+  expect(runLabFrom(join(directory, `${name}.md`), ...paths.toReversed()).failed.join()).toContain("5433");
 });

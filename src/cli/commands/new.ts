@@ -10,10 +10,12 @@ import { repeatable } from "./repeats.ts";
 
 interface NewOptions extends Omit<SitesOptions, "site"> {
   readonly template: TemplateName;
-  readonly from?: string;
+  readonly from?: string[];
   readonly unfiltered?: boolean;
   readonly site?: string[];
 }
+
+const collect = (text: string, earlier: readonly string[] = []): string[] => [...earlier, text];
 
 function addSiteOptions(command: Command): Command {
   return command
@@ -23,7 +25,7 @@ function addSiteOptions(command: Command): Command {
           "--site <gateway[:nodes]>",
           "the gateway of a site and its number of nodes, such as aws-sg:2 (repeatable)",
         )
-          .argParser((text, earlier: readonly string[] = []) => [...earlier, text])
+          .argParser(collect)
           .conflicts(["template", "from"]),
       ),
     )
@@ -55,10 +57,14 @@ export function addNew(program: Command, context: CommandContext): void {
         .default("swarm"),
     )
     .addOption(
-      new Option(
-        "--from <path>",
-        "a stack file, a file or directory of Kubernetes manifests, or a directory of dumps (NAME.dump) and captures (NAME.pcap); - for standard input",
-      ).conflicts("template"),
+      repeatable(
+        new Option(
+          "--from <path>",
+          "a stack file (repeat it to merge several), a file or directory of Kubernetes manifests, or a directory of dumps (NAME.dump) and captures (NAME.pcap); - for standard input",
+        )
+          .argParser(collect)
+          .conflicts("template"),
+      ),
     )
     .option("--unfiltered", "with --from: declare that tcpdump ran without a filter");
   addSiteOptions(command).action(async (file: string, options: NewOptions) => {

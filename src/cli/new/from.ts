@@ -8,14 +8,19 @@ import { readManifests } from "../../generate/manifests/read.ts";
 import type { Input, LabPlan } from "../../generate/plan.ts";
 import { privateCopies } from "../../generate/private-copies.ts";
 import { oneLine, renderPlan } from "../../generate/render.ts";
-import { readStack } from "../../generate/stack/read.ts";
-import { formatDoubts, judge } from "../../lab/verdict.ts";
+import { isStackText, readStack } from "../../generate/stack/read.ts";
+import { loadWithGivenKeys } from "../../lab/file/given-keys.ts";
+import { type Doubt, formatDoubts, judge, skipped } from "../../lab/verdict.ts";
+import { printNote } from "../../questions/output.ts";
+import { settledRun } from "../../repair/trial/settle.ts";
+import { ScenarioError, UsageError } from "../../util/errors.ts";
 import { FileError, withFileErrors } from "../../util/file-error.ts";
 import { firstResult } from "../../util/first-result.ts";
+import { distinct } from "../../util/group-by.ts";
 import { userWord } from "../../util/user-shell.ts";
 import { wrap } from "../../util/wrap.ts";
 import { OK } from "../failure.ts";
-import { createFile, readStdin, readText, STDIN } from "../io/files.ts";
+import { createFile, labReaders, readStdin, readText, STDIN } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { createLabFromDumps } from "./from-dumps.ts";
 import { hasRecordings } from "./recordings.ts";
@@ -33,6 +38,36 @@ function readSource(path: string): Pick<Input, "path" | "text"> {
   return { path: found.isFile() ? path : PIPE_NAME, text: readText(path) };
 }
 
+/** Only the files of a stack add up. Of other inputs the last one applies, as for any option. */
+function readSources(
+  paths: readonly string[],
+  terminal: Terminal,
+): Pick<Input, "path" | "text" | "overrides"> {
+  const sources = distinct(paths).map(readSource);
+  const files = sources.flatMap(({ path, text }) => (text === null ? [] : { path, text }));
+  if (files.length === sources.length && files.some(({ text }) => isStackText(text)))
+    return { ...files[0], overrides: files.slice(1) };
+  if (sources.length > 1) printNote("--from merges only stack files; the last value applies", terminal);
+  return { ...sources.at(-1)!, overrides: [] };
+}
+
+/** Runs a lab whose file does not exist yet, and returns what its proxies have found in their options. */
+function proxyDoubts(file: string, text: string): Doubt[] {
+  const { readImport, readAdjacent } = labReaders(file);
+  try {
+    const { machines } = settledRun(loadWithGivenKeys(file, text, null, readImport, readAdjacent)).live.lab;
+    return [...machines.values()].flatMap((machine) => [...machine.proxyDoubts.values()]);
+  } catch (error) {
+    if (!(error instanceof ScenarioError || error instanceof UsageError)) throw error;
+    return [
+      skipped(
+        "the lab stopped before Traefik had shown its options",
+        "run the lab, correct its error, and create it again",
+      ),
+    ];
+  }
+}
+
 function patternNotes(files: ReadonlyMap<string, string>): string[] {
   const names = [...files].filter(([, text]) => hasReplacedPattern(text)).map(([name]) => name);
   if (names.length === 0) return [];
@@ -42,8 +77,13 @@ function patternNotes(files: ReadonlyMap<string, string>): string[] {
 }
 
 /** Returns the exit status. Throws FileError if the input is invalid, or if the lab file exists or cannot be written. */
-export function createLabFrom(file: string, from: string, terminal: Terminal, unfiltered = false): number {
-  const { path, text } = readSource(from);
+export function createLabFrom(
+  file: string,
+  from: readonly string[],
+  terminal: Terminal,
+  unfiltered = false,
+): number {
+  const { path, text, overrides } = readSources(from, terminal);
   const directory = withFileErrors(file, () => realpathSync(dirname(file)));
   const nameInLab = (other: string): string | null => {
     if (other === PIPE_NAME || !existsSync(other)) return null;
@@ -52,18 +92,13 @@ export function createLabFrom(file: string, from: string, terminal: Terminal, un
   };
   if (text === null && hasRecordings(path))
     return createLabFromDumps(file, path, directory, terminal, { unfiltered });
-  if (unfiltered) throw new FileError(`${from}: --unfiltered needs a directory of dumps and captures`);
-  const input = { path, text, directory, nameInLab, readText };
+  if (unfiltered) throw new FileError(`${path}: --unfiltered needs a directory of dumps and captures`);
+  const input = { path, text, overrides, directory, nameInLab, readText };
   const plan = firstResult(READERS, (read) => read(input));
   if (plan === null)
     throw new FileError(
       `${path}: expected one stack file with \`services\`, a file or directory of Kubernetes manifests, or a directory of node dumps`,
     );
-  const doubts = judge(false, plan.doubts).doubts.map((doubt) => ({
-    ...doubt,
-    what: oneLine(doubt.what),
-    remedy: oneLine(doubt.remedy),
-  }));
   const copies = privateCopies(plan, input);
   const files = new Map([...plan.files, ...copies.files]);
   const notes = [...copies.notes, ...patternNotes(files)];
@@ -73,10 +108,16 @@ export function createLabFrom(file: string, from: string, terminal: Terminal, un
     ...notes,
   ];
   const warnings = [...new Set(plan.warnings)].map((one) => `Warning: ${one}.`);
-  createFile(
-    file,
-    renderPlan(basename(file).replace(/\.[^.]*$/, ""), { ...plan, doubts, files, assumptions, warnings }),
-  );
+  const title = basename(file).replace(/\.[^.]*$/, "");
+  const render = (doubts: readonly Doubt[]): string =>
+    renderPlan(title, { ...plan, doubts, files, assumptions, warnings });
+  const found = plan.hasTraefik ? proxyDoubts(file, render([])) : [];
+  const doubts = judge(false, [...plan.doubts, ...found]).doubts.map((doubt) => ({
+    ...doubt,
+    what: oneLine(doubt.what),
+    remedy: oneLine(doubt.remedy),
+  }));
+  createFile(file, render(doubts));
   terminal.out(
     `Created ${file}. Check its assumptions.\nTo send its requests, and to list the exposed ports:\n\n  npx meshwire run ${userWord(file)}\n  npx meshwire reach ${userWord(file)} --from client\n`,
   );

@@ -10,7 +10,7 @@ import { allowedHaproxy, isHaproxyConfig } from "./haproxy.ts";
 import { manifestFilter } from "./manifests.ts";
 import { allowedNginx, isNginxConfig } from "./nginx.ts";
 import { Placeholders } from "./placeholders.ts";
-import { stackFilter } from "./stack.ts";
+import { notePrograms, stackFilter } from "./stack.ts";
 import { allowedTraefik, TRAEFIK_OPTION } from "./traefik.ts";
 import { ADDRESS, PEM_BLOCK, withoutKeys } from "./values.ts";
 import { filterData, filterYaml, keysOf, readYaml, type ValueFilter, type YamlFile } from "./yaml.ts";
@@ -142,6 +142,7 @@ export function allowedFiles(
   isPartOfLab: (name: string) => boolean = () => false,
 ): Map<string, string> {
   const parsed = [...files].map(([name, text]) => ({ name, text, yaml: yamlOf(name, text) }));
+  for (const { yaml } of parsed) notePrograms(yaml?.roots[0], state);
   const references = parsed.map(({ name, yaml }) => referencesOf(name, yaml?.roots[0]));
   const envFiles = new Set(references.flatMap(({ env }) => env));
   const mounts = references.flatMap(({ mounted }) => mounted);

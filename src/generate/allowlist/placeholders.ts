@@ -25,6 +25,8 @@ export class Placeholders {
   readonly neededVariables = new Set<string>();
   /** The labels that Traefik's constraints select. */
   readonly neededLabels = new Set<string>();
+  /** The image and entrypoint of each service, which can be in another file of its stack than its command. */
+  readonly programs = new Map<string, { readonly image?: unknown; readonly entrypoint?: unknown }>();
   /** The segments of the paths that routes and files have. A request keeps only those. */
   readonly routedSegments = new Set<string>();
   /** The variables whose values a lab would send, although no result depends on them. */

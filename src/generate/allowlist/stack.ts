@@ -31,8 +31,17 @@ function allowedLabel(name: string, value: string, state: Placeholders): string 
   return allowedSetting(name, value, state);
 }
 
+/** Records the programs of a stack file's services. Call it for the files in the order in which Docker merges them. */
+export function notePrograms(root: unknown, { programs }: Placeholders): void {
+  for (const [name, service] of Object.entries(dictOf(dictOf(root).services))) {
+    const { image, entrypoint } = { ...programs.get(name), ...dictOf(service) };
+    programs.set(name, { image, entrypoint });
+  }
+}
+
 function allowedCommand(root: unknown, path: Path, value: string, state: Placeholders): string {
-  const service = dictOf(valueAt(root, path.slice(0, 2)));
+  const own = dictOf(valueAt(root, path.slice(0, 2)));
+  const service = "image" in own ? own : { ...state.programs.get(String(path[1])), ...own };
   const { entrypoint } = service;
   const image = String(service.image).replace(/^\$\{\w+:?-(.*)\}$/, "$1");
   const start =
@@ -70,16 +79,17 @@ export const stackFilter =
   };
 
 /**
- * Returns the allowed form of each variable that a stack interpolates. A variable is absent if the allowlist would
+ * Returns the allowed form of each variable that the files of a stack interpolate. A variable is absent if the allowlist would
  * replace its value wherever it is used. `state` has the needs of the stack's other files.
  */
 export function allowedInterpolation(
-  written: unknown,
+  written: readonly unknown[],
   values: ReadonlyMap<string, string>,
   state: Placeholders,
 ): Map<string, string> {
-  const root = interpolated(written, values);
-  const copy = state.settle(() => filterData(root, stackFilter(root, state)));
+  const root = written.map((file) => interpolated(file, values));
+  for (const file of root) notePrograms(file, state);
+  const copy = state.settle(() => root.map((file) => filterData(file, stackFilter(file, state))));
   const allowed = new Map<string, string>();
   filterData(written, (path, text) => {
     const result = valueAt(copy, path);

@@ -22,21 +22,27 @@ export const checkLineOf = (service: Service): string =>
 /** Returns the servers that a service's health check calls. */
 export const checkCalls = (service: Service): Call[] => callsIn(checkLineOf(service), service.env);
 
-/** `file` is the name of the stack file in the lab. `isDeclared` selects the images that lack their own programs. */
+/** `files` are the names of the stack files in the lab. `isDeclared` selects the images that lack their own programs. */
 export function assumedChecks(
   draft: Draft,
-  file: string,
+  files: readonly string[],
   input: Input,
   isDeclared: (service: Service) => boolean,
 ): Service[] {
   const checked = draft.stack.services.filter(hasCheck);
   if (checked.length === 0) return [];
-  const text = draft.files.get(file) ?? new Map(privateCopies(draft, input).files).get(posix.normalize(file));
-  const copy: unknown = parse(text ?? "", { merge: true, maxAliasCount: -1, logLevel: "silent" });
+  const isEmbedded = draft.files.has(files[0]);
+  const texts = isEmbedded ? draft.files : new Map(privateCopies(draft, input).files);
+  const copies = files.map((file): unknown =>
+    parse(texts.get(posix.normalize(file)) ?? "", { merge: true, maxAliasCount: -1, logLevel: "silent" }),
+  );
   return checked.filter((service) => {
     const test = testOf(service.keys.healthcheck);
     // A placeholder comes from a variable, or from the copy.
-    const words = [...test, ...testOf(valueAt(copy, ["services", service.name, "healthcheck"]))];
+    const words = [
+      ...test,
+      ...copies.flatMap((copy) => testOf(valueAt(copy, ["services", service.name, "healthcheck"]))),
+    ];
     // Without a test, the settings apply to the image's own check.
     return test.length === 0 || isDeclared(service) || words.some((word) => word.includes(PLACEHOLDER));
   });

@@ -1,4 +1,4 @@
-/** Loads a stack file from disk, with values for its variables and the configuration of its proxies. */
+/** Loads the files of a stack, with values for their variables and the configuration of its proxies. */
 
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, isAbsolute, join, posix, resolve } from "node:path";
@@ -10,6 +10,7 @@ import { TEXTS_29 } from "../../swarm/profile/command-texts.ts";
 import { type ComposeFile, loadCompose } from "../../userland/docker/stack/compose-file.ts";
 import { composeYaml } from "../../userland/docker/stack/compose-yaml.ts";
 import { portsOf } from "../../userland/docker/stack/convert.ts";
+import { merged } from "../../userland/docker/stack/merge.ts";
 import { longForm } from "../../userland/docker/stack/mounts.ts";
 import {
   type Dict,
@@ -26,7 +27,7 @@ import { PLACEHOLDER, Placeholders } from "../allowlist/placeholders.ts";
 import { allowedInterpolation } from "../allowlist/stack.ts";
 import type { BuiltImage } from "../build/image.ts";
 import type { Start } from "../build/start.ts";
-import type { ReadText } from "../plan.ts";
+import type { InputFile, ReadText } from "../plan.ts";
 import { rejectComposeOnly } from "./compose-only.ts";
 import { parseEnvFile } from "./env-file.ts";
 
@@ -59,9 +60,14 @@ export interface Service {
   readonly missing: readonly string[];
 }
 
-export interface Stack {
-  /** The file's content before interpolation. */
+export interface StackFile extends InputFile {
+  /** The content before interpolation. */
   readonly written: Dict;
+}
+
+export interface Stack {
+  /** In the order of `docker stack deploy -c`. The relative paths of all start at the directory of the first. */
+  readonly sources: readonly StackFile[];
   readonly compose: ComposeFile;
   readonly variables: ReadonlyMap<string, string>;
   readonly services: readonly Service[];
@@ -89,10 +95,13 @@ function guess(name: string, use: string, index: number): string {
 export const readEnv = (path: string, readText: ReadText): Dict =>
   existsSync(path) && statSync(path).isFile() ? parseEnvFile(readText(path)) : {};
 
-function variablesOf(written: Dict, given: Dict): Map<string, string> {
+const usesIn = (sources: readonly StackFile[]): ReturnType<typeof variablesIn> =>
+  sources.flatMap(({ written }) => variablesIn(written));
+
+function variablesOf(sources: readonly StackFile[], given: Dict): Map<string, string> {
   const values = new Map<string, string>();
   const isInternal = ({ use }: { use: string }) => /^\S*\.(?:environment|healthcheck\.test|x-)/.test(use);
-  const uses = variablesIn(written).sort((a, b) => Number(isInternal(a)) - Number(isInternal(b)));
+  const uses = usesIn(sources).sort((a, b) => Number(isInternal(a)) - Number(isInternal(b)));
   for (const { name, use, operator } of uses) {
     if (values.has(name)) continue;
     const isNeeded = !isInternal({ use }) || /PORT$|HOST|DOMAIN|SERVER_NAME|UPSTREAM/.test(name);
@@ -163,16 +172,21 @@ const envOf = (sources: readonly unknown[]): Map<string, string> =>
 type Declarer = (service: string, envFiles: readonly Dict[]) => Declared;
 
 /** Calls must not rest on the values that the lab invents. `given` are those of `.env`. */
-function declarer(text: string, written: Dict, given: Dict): Declarer {
-  const unset = variablesIn(written).filter(({ operator }) => operator !== "-");
+function declarer(sources: readonly StackFile[], given: Dict): Declarer {
+  const text = sources.map((one) => one.text).join("\n");
+  const unset = usesIn(sources).filter(({ operator }) => operator !== "-");
   const values = new Map([...unset.map(({ name }) => [name, `$${name}`] as const), ...envOf([given])]);
   const hasAliases = /(?:<<|environment): *\[? *\*\w/.test(text);
-  const all = JSON.stringify(written.services);
+  const all = JSON.stringify(sources.map(({ written }) => written.services));
   const count = (whole: string, name: string): number =>
     whole.split(new RegExp(`(?<![\\w{$])${escapeRegex(name)}\\b`)).length;
   return (service, envFiles) => {
-    const { environment, entrypoint, command } = dictOf(dictOf(written.services)[service]);
-    const keys = normaliseService(dictOf(interpolated({ environment, entrypoint, command }, values)));
+    const keys = sources
+      .map(({ written }) => {
+        const { environment, entrypoint, command } = dictOf(dictOf(written.services)[service]);
+        return normaliseService(dictOf(interpolated({ environment, entrypoint, command }, values)));
+      })
+      .reduce((before, later) => merged(before, later, TEXTS_29.compose.replacedLists));
     // A variable without a value takes that of the shell.
     const own = Object.entries(dictOf(keys.environment)).map(([name, value]) => [
       name,
@@ -184,40 +198,45 @@ function declarer(text: string, written: Dict, given: Dict): Declarer {
     return {
       env,
       argv: [...textsOf(keys.entrypoint), ...textsOf(keys.command)],
-      hasEntrypoint: entrypoint != null,
+      hasEntrypoint: keys.entrypoint !== undefined,
       shared: new Set([...env.keys()].filter(isShared)),
     };
   };
 }
 
-/** Throws UsageError if `docker stack deploy` would reject the file. */
-export function loadStack(path: string, text: string, readText: ReadText): Stack {
-  const written = composeYaml(text, TEXTS_29.compose);
-  rejectComposeOnly(written);
-  const given = readEnv(join(dirname(path), ".env"), readText);
-  const declare = declarer(text, written, given);
-  const real = interpolate(path, written, variablesOf(written, given), declare, readText);
+/** Throws UsageError if `docker stack deploy` would reject the files. */
+export function loadStack(files: readonly InputFile[], readText: ReadText): Stack {
+  const sources = files.map((file) => ({ ...file, written: composeYaml(file.text, TEXTS_29.compose) }));
+  const documents = sources.map(({ written }) => written);
+  rejectComposeOnly(documents);
+  const given = readEnv(join(dirname(files[0].path), ".env"), readText);
+  const declare = declarer(sources, given);
+  const real = interpolate(sources, variablesOf(sources, given), declare, readText);
   // The lab file sets the variables, so it must not get those that neither the stack nor a proxy needs.
   const state = new Placeholders();
   allowedFiles(
     new Map(real.services.flatMap(({ files }) => files.map((file) => [file.path!, file.text]))),
     state,
   );
-  const allowed = allowedInterpolation(written, real.variables, state);
+  const allowed = allowedInterpolation(documents, real.variables, state);
   const variables = new Map(real.variables);
   for (const name of variables.keys())
     if (Object.hasOwn(given, name)) variables.set(name, allowed.get(name) ?? `${PLACEHOLDER}-${name}`);
-  return interpolate(path, written, variables, declare, readText);
+  return interpolate(sources, variables, declare, readText);
 }
 
 function interpolate(
-  path: string,
-  written: Dict,
+  sources: readonly StackFile[],
   variables: ReadonlyMap<string, string>,
   declare: Declarer,
   readText: ReadText,
 ): Stack {
-  const compose = loadCompose([written], TEXTS_29.compose, variables, `${dirname(path)}/`);
+  const compose = loadCompose(
+    sources.map(({ written }) => written),
+    TEXTS_29.compose,
+    variables,
+    `${dirname(sources[0].path)}/`,
+  );
   const services = [...compose.services].map(([name, keys]): Service => {
     const image = builtInImage(String(keys.image));
     const proxy = proxyIn(image);
@@ -239,5 +258,5 @@ function interpolate(
     .flatMap(({ keys }) => textsOf(keys.env_file))
     .filter((file) => !existsSync(join(compose.dir, file)))
     .map((file) => `${file} was not found, so the lab makes no call for its variables`);
-  return { written, compose, variables, services, warnings };
+  return { sources, compose, variables, services, warnings };
 }

@@ -126,7 +126,7 @@ function keysOf(rewrites: readonly Rewrite[]): Record<string, unknown> {
 
 /** Returns a second Compose file and what it replaces, or null if none is needed. `isClient` selects the commands that could end before the lab makes their calls. */
 export function overridesOf(
-  { written, compose, services }: Stack,
+  { sources, compose, services }: Stack,
   isStandIn: (service: Service) => boolean,
   assumedChecks: readonly Service[],
   isClient: (service: Service) => boolean,
@@ -150,7 +150,7 @@ export function overridesOf(
     return { what: `${what} of ${group.map(({ name }) => name).join(", ")}`, instead, effect };
   });
   const document = {
-    version: written.version,
+    version: sources[0].written.version,
     services: Object.fromEntries(changed.map(({ name, rewrites }) => [name, keysOf(rewrites)])),
     volumes: Object.fromEntries(volumes.map((name) => [name, { driver: "local", driver_opts: {} }])),
   };

@@ -48,8 +48,9 @@ export interface Draft {
   readonly doubts: Doubt[];
 }
 
-/** Embeds the files unless the lab can read all of them in place. Returns the name of the stack file in the lab. */
-function addFiles({ stack, files, inPlace, assumptions }: Draft, { path, nameInLab }: Input): string {
+/** Embeds the files unless the lab can read all of them in place. Returns the names of the stack files in the lab. */
+function addFiles({ stack, files, inPlace, assumptions }: Draft, { path, nameInLab }: Input): string[] {
+  const paths = stack.sources.map((one) => one.path);
   const envFilesOf = ({ keys }: Service): string[] =>
     textsOf(keys.env_file).flatMap((name) => (name.startsWith("/") ? [] : resolve(dirname(path), name)));
   const copies = new Map(
@@ -57,23 +58,33 @@ function addFiles({ stack, files, inPlace, assumptions }: Draft, { path, nameInL
       .flatMap((one) => one.files)
       .flatMap((file) => (file.path === null ? [] : [[file.path, file.text]])),
   );
-  if ([path, dirname(path), ...copies.keys()].every((file) => nameInLab(file) !== null)) {
+  if (
+    [...paths, ...paths.map((one) => dirname(one)), ...copies.keys()].every(
+      (file) => nameInLab(file) !== null,
+    )
+  ) {
     const others = [...copies.keys(), ...stack.services.flatMap(envFilesOf)];
-    const name = `${nameInLab(dirname(path))}/${basename(path)}`;
-    inPlace.push(name, ...others.flatMap((file) => nameInLab(file) ?? []));
-    return name;
+    const names = paths.map((one) => `${nameInLab(dirname(one))}/${basename(one)}`);
+    inPlace.push(...names, ...others.flatMap((file) => nameInLab(file) ?? []));
+    return names;
   }
   for (const service of stack.services.filter(({ proxy }) => proxy !== undefined)) {
     const lines = [...service.env].map((pair) => oneLine(pair.join("=")));
     for (const file of envFilesOf(service)) copies.set(file, lines.join("\n"));
   }
-  const main = resolve(dirname(path), basename(path).replace(/[^\w.-]/g, "_"));
-  const sections = Object.entries(stack.written).filter(([key]) => !key.startsWith("x-"));
-  copies.set(
-    main,
-    stringify(Object.fromEntries(sections), { version: "1.1", lineWidth: 0, aliasDuplicateObjects: false }),
-  );
-  let root = dirname(main);
+  const stackFiles = stack.sources.map((source, i) => {
+    const name = basename(source.path).replace(/[^\w.-]/g, "_");
+    const own = resolve(dirname(path), name);
+    const copy =
+      i > 0 && (copies.has(own) || name === OVERRIDES) ? resolve(dirname(path), `${i + 1}-${name}`) : own;
+    const sections = Object.entries(source.written).filter(([key]) => !key.startsWith("x-"));
+    copies.set(
+      copy,
+      stringify(Object.fromEntries(sections), { version: "1.1", lineWidth: 0, aliasDuplicateObjects: false }),
+    );
+    return copy;
+  });
+  let root = resolve(dirname(path));
   for (const file of copies.keys()) while (relative(root, file).split(sep)[0] === "..") root = dirname(root);
   const nameOf = (file: string) => relative(root, file).replaceAll(sep, "/");
   const named = new Map([...copies].map(([file, text]) => [nameOf(file), text]));
@@ -85,7 +96,7 @@ function addFiles({ stack, files, inPlace, assumptions }: Draft, { path, nameInL
   assumptions.push(
     "The files at the end are copies, with placeholders for the values that packets do not need. Read them before you share the lab.",
   );
-  return nameOf(main);
+  return stackFiles.map(nameOf);
 }
 
 /** Without the constraint, a task can move to a node that the real swarm would not choose. */
@@ -177,11 +188,11 @@ function deployWithStandIns(
   calls: readonly ServiceCall[],
 ): void {
   const { stack, assumptions } = draft;
-  const files = [addFiles(draft, input)];
+  const files = addFiles(draft, input);
   const isDeclared = ({ keys, built }: Service) =>
     built?.proxy !== undefined || Object.hasOwn(images, repositoryOf(String(keys.image)));
   const isStandIn = (one: Service) => one.proxy === undefined && (one.image?.closed || isDeclared(one));
-  const checks = assumedChecks(draft, files[0], input, isDeclared);
+  const checks = assumedChecks(draft, files, input, isDeclared);
   const isClient = (one: Service): boolean =>
     one.image?.tcp.length === 0 &&
     calls.some(({ caller }) => caller === one) &&
@@ -213,12 +224,13 @@ function addStartup(draft: Draft): void {
   );
   const sleepSec = Math.max(0, ...services.map((one) => sleepSecOf(commandLineOf(one))));
   draft.setup.push({
-    text: "The tasks start and pass their health checks.",
+    text: "The tasks start and pass their health checks, and gossip carries their addresses to every node.",
     steps: [
       {
         machine: "lab",
         command: `wait ${40 + sleepSec + Math.ceil((2 * Math.max(0, ...intervalsNs)) / 1e9)}s`,
       },
+      { machine: "lab", command: "wait until converged" },
       {
         machine: draft.nodes[0],
         command: "docker service ls --format '{{.Replicas}} {{.Name}} {{.Ports}}'",
@@ -275,6 +287,7 @@ function planStack(input: Input, stack: Stack): LabPlan {
     orchestrator: "docker",
     settings: { profile: "docker-29", images, calls: callsKey([...calls, ...draft.unlinked]) },
     requests,
+    hasTraefik: services.some(({ proxy }) => proxy === "traefik"),
     inside: callSections(calls, draft),
     ownStatuses: services.flatMap(({ built }) => built?.proxy?.statuses ?? []),
   };
@@ -282,23 +295,26 @@ function planStack(input: Input, stack: Stack): LabPlan {
 
 const SERVICES_KEY = /^(?:["']?|[ \t{]*")services["']?\s*:/m;
 
-/** Returns null unless the input is a stack file. Throws FileError if it is invalid. */
+export const isStackText = (text: string): boolean => SERVICES_KEY.test(text);
+
+/** Returns null unless the input is a stack. Throws FileError if it is invalid. */
 export function readStack(input: Input): LabPlan | null {
-  const { path, text, readText } = input;
-  if (text === null || !SERVICES_KEY.test(text)) return null;
+  const { path, text, overrides, readText } = input;
+  if (text === null) return null;
+  const files = [{ path, text }, ...overrides];
+  if (!files.some((one) => isStackText(one.text))) return null;
+  const paths = files.map((one) => one.path).join(" with ");
   try {
-    return withFileErrors(path, () =>
-      planStack(input, withBuilds(loadStack(path, text, readText), readText)),
-    );
+    return withFileErrors(path, () => planStack(input, withBuilds(loadStack(files, readText), readText)));
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     const envFile = join(dirname(path), ".env");
     const variables = Object.entries(readEnv(envFile, readText)).map(([name, value]) => ({
-      place: `${path}, with ${name} of ${envFile}`,
+      place: `${paths}, with ${name} of ${envFile}`,
       value: String(value),
     }));
-    const { text: reason, place = path } = withoutValues(error.message.trim(), [
-      ...valuesIn(path, text),
+    const { text: reason, place = paths } = withoutValues(error.message.trim(), [
+      ...files.flatMap((one) => valuesIn(one.path, one.text)),
       ...variables,
     ]);
     throw new FileError(`${place}: ${reason}`);

@@ -1,6 +1,5 @@
 /** Finds the host names and paths that a stack's Traefik serves. */
 
-import { traefikVersion } from "../../host/images/images.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 import { dictOf, labelsOf, textsOf } from "../../userland/docker/stack/normalise.ts";
 import {
@@ -12,11 +11,9 @@ import {
 } from "../../userland/servers/traefik/dynamic.ts";
 import { readTree, staticOptions } from "../../userland/servers/traefik/options.ts";
 import { isV2Rule } from "../../userland/servers/traefik/rule.ts";
-import { UNSUPPORTED_PROVIDERS } from "../../userland/servers/traefik/support.ts";
 import { listensOn } from "../../userland/servers/traefik/tls.ts";
 import { entryPoints } from "../../userland/servers/traefik/traefik.ts";
 import { at, listAt, type Tree, textAt } from "../../userland/servers/traefik/tree.ts";
-import { foreignOptions } from "../../userland/servers/traefik/version.ts";
 import type { Request } from "../plan.ts";
 import type { Service } from "./load.ts";
 
@@ -89,44 +86,9 @@ export function traefikConfig(services: readonly Service[], doubts: Doubt[]): Dy
 /** Marks the routers that the stack does not ask for. */
 const DEFAULT_RULE = "Host(`.`)";
 
-export function traefikOptions({ keys, env, files }: Service, doubts: Doubt[]): Tree {
+export function traefikOptions({ keys, env, files }: Service): Tree {
   const argv = textsOf(keys.command).filter((word, i) => i > 0 || word !== "traefik");
-  const options = staticOptions(argv, env, textsByTarget({ files }));
-  for (const kind of UNSUPPORTED_PROVIDERS)
-    if ((at(options, "providers", kind) ?? at(options, kind)) !== undefined)
-      doubts.push({
-        kind: "not-modelled",
-        what: `Traefik's provider ${kind} is not modelled`,
-        remedy: "move its configuration to options, labels or a file",
-      });
-  return options;
-}
-
-/** Without a tag, the lab's Traefik has the version that suits its options. Its client accepts any certificate. */
-function hiddenFaults({ keys }: Service, options: Tree, { routers }: Dynamic): Doubt[] {
-  if (keys.image === undefined) return [];
-  const tagged = traefikVersion(String(keys.image));
-  const version = Number.parseInt(tagged ?? "3", 10);
-  const rejected = foreignOptions(options, version).map((path) => `the option ${path}`);
-  const resolvers = [...routers.values(), ...entryPoints(options)]
-    .map(({ tls }) => textAt(tls, "certresolver"))
-    .filter((name) => name !== "" && at(options, "certificatesresolvers", name.toLowerCase()) === undefined);
-  return [
-    ...rejected.map(
-      (what): Doubt => ({
-        kind: "not-modelled",
-        what: `Traefik ${version} rejects ${what}${tagged === undefined ? ", which the lab accepts" : ""}`,
-        remedy: "use the syntax of that version, or another image tag",
-      }),
-    ),
-    ...resolvers.map(
-      (name): Doubt => ({
-        kind: "skipped",
-        what: `Traefik has no certificate resolver ${name}, so real clients may reject its certificate`,
-        remedy: "define the resolver, or correct its name",
-      }),
-    ),
-  ];
+  return staticOptions(argv, env, textsByTarget({ files }));
 }
 
 const usesMiddleware = ({ routers, middlewares }: Dynamic, router: string, kind: string): boolean =>
@@ -140,9 +102,7 @@ const usesMiddleware = ({ routers, middlewares }: Dynamic, router: string, kind:
     .some((one) => at(middlewares.get(one), kind) !== undefined);
 
 export function traefikRoutes(traefik: Service, dynamic: Dynamic, doubts: Doubt[]): Route[] {
-  const options = traefikOptions(traefik, doubts);
-  doubts.push(...hiddenFaults(traefik, options, dynamic));
-  const entries = entryPoints(options);
+  const entries = entryPoints(traefikOptions(traefik));
   const routers = [...dynamic.routers.values(), ...dynamic.tcpRouters.values()];
   return routers.flatMap((router): Route[] => {
     const { name, ruleText = "", service } = router;

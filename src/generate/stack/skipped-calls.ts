@@ -115,7 +115,7 @@ function withoutPing(service: Service): string | null {
   if (flags === undefined && !pagesNeededBy(line, env).some(({ path }) => path === "/ping")) return null;
   const isServed =
     keys.entrypoint === undefined
-      ? enablesPing(traefikOptions(service, []))
+      ? enablesPing(traefikOptions(service))
       : /--ping\b/.test(commandLineOf(service));
   if (!isServed && (keys.entrypoint === undefined || files.length === 0)) return "the server";
   if (flags === undefined || /--(?:ping|web|configfile)\b| -c\b/i.test(flags)) return null;

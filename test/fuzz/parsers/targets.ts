@@ -68,7 +68,7 @@ function newLabFrom(input: string, dockerfile?: string): void {
   try {
     writeFileSync(join(directory, "in.yml"), input);
     if (dockerfile !== undefined) writeFileSync(join(directory, "Dockerfile"), dockerfile);
-    createLabFrom(join(directory, "lab.md"), join(directory, "in.yml"), SILENT);
+    createLabFrom(join(directory, "lab.md"), [join(directory, "in.yml")], SILENT);
   } finally {
     rmSync(directory, { recursive: true });
   }

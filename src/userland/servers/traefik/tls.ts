@@ -129,6 +129,9 @@ export class TlsManager {
       this.log(
         `Router uses a nonexistent certificate resolver certificateResolver=${resolver} routerName=${name}`,
       );
+      const what = `Traefik has no certificate resolver ${resolver}, so real clients may reject its certificate`;
+      const remedy = "define the resolver, or correct its name";
+      this.context.machine.proxyDoubts.set(what, { kind: "skipped", what, remedy });
       for (const host of hosts)
         dynamic.missingCertificates.set(
           host,

@@ -160,7 +160,7 @@ class Traefik {
     this.context = context;
     const { kernel } = context.machine;
     const prng = kernel.prng.stream("traefik");
-    const version = majorVersion(context.files.get(TRAEFIK_VERSION_FILE), options, kernel);
+    const version = majorVersion(context.files.get(TRAEFIK_VERSION_FILE), options, context.machine);
     this.tools = {
       log: (text) => this.logError(text),
       audit: (labels, name) => this.routing.gaps.addLabels(labels, name, version),
@@ -299,7 +299,12 @@ class Traefik {
       (kind) => at(this.options, "providers", kind) !== undefined,
     );
     this.routing.unsupportedProviders = unsupported;
-    for (const kind of unsupported) this.logError(`meshwire: not modelled: the provider ${kind} of traefik`);
+    for (const kind of unsupported) {
+      this.logError(`meshwire: not modelled: the provider ${kind} of traefik`);
+      const what = `Traefik's provider ${kind} is not modelled`;
+      const remedy = "move its configuration to options, labels or a file";
+      this.context.machine.proxyDoubts.set(what, { kind: "not-modelled", what, remedy });
+    }
     try {
       for (const entry of entryPoints(this.options)) {
         workers.accept(process, yield* listen(entry, process), tcpServer(entry, this.routing));

@@ -1,5 +1,5 @@
 /** The differences between the major versions of Traefik. */
-import type { Kernel } from "../../../engine/core/kernel.ts";
+import type { Machine } from "../../../host/machine.ts";
 import { UsageError } from "../../../util/errors.ts";
 import type { RuleSyntax } from "./rule.ts";
 import { at, type Tree, textAt } from "./tree.ts";
@@ -17,16 +17,27 @@ const usedIn = (options: Tree): typeof VERSIONS =>
   VERSIONS.filter(([option]) => at(options, ...option.split(".")) !== undefined);
 
 /** Returns the options that a major version does not have. */
-export const foreignOptions = (options: Tree, version: number): string[] =>
+const foreignOptions = (options: Tree, version: number): string[] =>
   usedIn(options).flatMap(([option, versions]) => (versions.includes(version) ? [] : option));
 
 /**
  * Returns the major version: that of the image's tag, or else the latest that accepts the options. Throws UsageError if
  * that version does not start with them.
  */
-export function majorVersion(tagged: string | undefined, options: Tree, kernel: Kernel): number {
+export function majorVersion(
+  tagged: string | undefined,
+  options: Tree,
+  { kernel, proxyDoubts }: Machine,
+): number {
   const version = tagged === undefined ? (usedIn(options)[0]?.[1][0] ?? 3) : Number.parseInt(tagged, 10);
   const [foreign] = foreignOptions(options, version);
+  // Without a tag, a real node pulls the latest version.
+  const real = tagged === undefined ? 3 : version;
+  for (const option of foreignOptions(options, real)) {
+    const what = `Traefik ${real} rejects the option ${option}${real === version ? "" : ", which the lab accepts"}`;
+    const remedy = "use the syntax of that version, or another image tag";
+    proxyDoubts.set(what, { kind: "not-modelled", what, remedy });
+  }
   if (foreign !== undefined)
     throw new UsageError(`command traefik error: version ${version} does not have the option ${foreign}`, 1);
   if (tagged === undefined && version < 3)
