@@ -7,6 +7,7 @@ import { namespacesOf } from "../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../lab/lab.ts";
 import { isReserved } from "../lab/listeners.ts";
 import { addressesIn, namespaceOf } from "../lab/network/underlay.ts";
+import { replacesAddress } from "../lab/rules/action.ts";
 import { takesSamples } from "../lab/samples.ts";
 import { type ProvenCause, provenCauses } from "./cause.ts";
 import { branchesText } from "./exchange/branches.ts";
@@ -56,7 +57,7 @@ function keepsServer(
   { exchange: { address }, suspicion }: Loss,
 ): boolean {
   if (cost !== undefined) return true;
-  if (rule?.action === "DNAT" || rule?.action === "REDIRECT")
+  if (rule !== undefined && replacesAddress(rule.action, "destination"))
     return !addressesIn(rule.ns).some(({ addr }) => addr === address) && !isInterception(rule, suspicion);
   return (
     !isSuggested && !object.startsWith(`${formatIp(address)}/`) && !(kind === "route" && rank === "ordinary")

@@ -1,18 +1,14 @@
 /** Tests the keywords, spellings and typed values of clauses. */
+
 import { expect, test } from "vitest";
+import { translates } from "../../src/lab/rules/action.ts";
 import { type Clause, isAssigned, isMatchRole, prefixOfSpan, type Role } from "../../src/lab/rules/clause.ts";
 import { exempts, hasUnread, lists, maySelectClients, onlyValue } from "../../src/lab/rules/conditions.ts";
 import { routeOf } from "../../src/lab/rules/host-facts.ts";
 import { nftablesClauses } from "../../src/lab/rules/nftables-clauses.ts";
 import { operandsOfRule } from "../../src/lab/rules/operands.ts";
 import { conditionsOf } from "../../src/lab/rules/tuple-conditions.ts";
-import {
-  DESTINATION_NAT,
-  dropsByChance,
-  everyRule,
-  isSourceNat,
-  type RuleView,
-} from "../../src/lab/rules/view.ts";
+import { dropsByChance, everyRule, isSourceNat, type RuleView } from "../../src/lab/rules/view.ts";
 import { hostOf, startLab, type } from "../check/labs.ts";
 
 const live = startLab(
@@ -314,7 +310,7 @@ test.each([
   ["NETMAP --to 10.1.0.0/24", false],
 ])("`%s` is no condition, and translates the source: %s", (target, isSource) => {
   const rule = ruleOf(`-j ${target}`);
-  expect([isSourceNat(rule), DESTINATION_NAT.includes(rule.action), rule.conditions]).toEqual([
+  expect([isSourceNat(rule), translates(rule.action, "destination"), rule.conditions]).toEqual([
     isSource,
     !isSource,
     [],

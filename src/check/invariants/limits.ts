@@ -6,6 +6,7 @@ import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import { chainsOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { discards, letsPass } from "../../lab/rules/action.ts";
 import { mayMatch, tests } from "../../lab/rules/conditions.ts";
 import {
   dropsByChance,
@@ -26,12 +27,11 @@ const SSH_PORT = 22;
 export const limitsConnections = (rule: RuleView): boolean =>
   rule.action === "chain"
     ? tests(rule, "recent", "connlimit")
-    : ["ACCEPT", "DROP", "REJECT", "RETURN"].includes(rule.action) &&
-      (counts(rule) || tests(rule, "connlimit"));
+    : (letsPass(rule.action) || discards(rule.action)) && (counts(rule) || tests(rule, "connlimit"));
 
 /** Reports whether a packet over a limit can meet another fate. In a chain that only logs, or a table that drops nothing, it cannot. */
 function changesFate(rule: RuleView): boolean {
-  if (rule.action !== "ACCEPT" && rule.action !== "RETURN") return true;
+  if (!letsPass(rule.action)) return true;
   const table = everyRule(rule.ns).filter((one) => isBeside(one, rule));
   if (rule.action === "RETURN" && rule.hook === -1)
     return table.some(

@@ -7,6 +7,7 @@ import { shortList } from "../../inspect/reach/wording.ts";
 import { type HostPort, hostPortsOf } from "../../inspect/swarm/intent/host-ports.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
+import { letsPass } from "../../lab/rules/action.ts";
 import { conditionsOn, lists, mayMatch, tests } from "../../lab/rules/conditions.ts";
 import { positionText, type RuleView, rulesOf } from "../../lab/rules/view.ts";
 import { CONVENTIONS } from "../../lab/swarm/conventions.ts";
@@ -36,7 +37,7 @@ const mayMeet = (rule: RuleView, { protocol, port, target }: HostPort): boolean 
 function selectionOn(lab: Lab, { name, machine }: ClusterNode): Selection[] {
   const rules = [...rulesOf(machine.hostNs, "mangle"), ...rulesOf(machine.hostNs, "filter")].filter(isOnPath);
   for (const rule of rules.filter((one) => tests(one, "src"))) {
-    const isExemption = rule.action === "ACCEPT" || rule.action === "RETURN";
+    const isExemption = letsPass(rule.action);
     const later = rules.filter(
       ({ table, chain, number }) => table === rule.table && chain === rule.chain && number > rule.number,
     );

@@ -29,6 +29,7 @@ import {
   protocolOf,
   SPARE_PORT,
 } from "../../lab/network/wire-packet.ts";
+import { letsPass } from "../../lab/rules/action.ts";
 import {
   exempts,
   hasUnread,
@@ -157,7 +158,7 @@ function selectsSources({ packet, wire }: Failure): boolean {
   const isException = (other: RuleView): boolean =>
     isBeside(other, rule) &&
     other.chain === rule.chain &&
-    (other.action === "ACCEPT" || other.action === "RETURN") &&
+    letsPass(other.action) &&
     tests(other, "src") &&
     mayMatch(other, { dport: wire.dport });
   return maySelectClients(rule) || rulesOf(rule.ns, rule.stage, ipFamily(wire.daddr)).some(isException);

@@ -4,6 +4,7 @@ import { type IpFamily, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts"
 import { type Listener, listenersOf, listenerText, realListenersOf } from "../../lab/listeners.ts";
 import { actsAsHost, actsAsRouter } from "../../lab/network/named-hosts.ts";
 import { portText, protocolOf } from "../../lab/network/wire-packet.ts";
+import { replacesAddress } from "../../lab/rules/action.ts";
 import { rulesAt, specText } from "../../lab/rules/view.ts";
 import { placeText } from "../../util/place-text.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
@@ -40,7 +41,7 @@ export function noListenerFault(failure: Failure): Fault | null {
       : others && `; it listens on ${others}`;
   const rule = journey.hops
     .flatMap(rulesAt)
-    .findLast(({ action, hook }) => (action === "DNAT" || action === "REDIRECT") && hook !== -1);
+    .findLast(({ action, hook }) => replacesAddress(action, "destination") && hook !== -1);
   const origin =
     rule?.ns.name === "host" &&
     `. A NAT rule of ${rule.ns.kernel.name} sent the request there: ${specText(rule)}`;

@@ -25,6 +25,7 @@ import {
   subnetText,
   underlayOf,
 } from "../../lab/network/underlay.ts";
+import { letsPass } from "../../lab/rules/action.ts";
 import { lists, tests } from "../../lab/rules/conditions.ts";
 import { isSourceNat, type RuleView, ruleAt, rulesAt, rulesOf, specText } from "../../lab/rules/view.ts";
 import { placeText } from "../../util/place-text.ts";
@@ -90,9 +91,7 @@ function hopFault(failure: Failure, hop: Hop, ns: NetNs): Fault | null {
         (host.dev === inner?.dev && !isPrivate(destination))) &&
       contains(host, source),
   );
-  const isExempt = rulesAt(hop).some(
-    ({ hook, action }) => hook === NF_INET_POST_ROUTING && (action === "ACCEPT" || action === "RETURN"),
-  );
+  const isExempt = rulesAt(hop).some(({ hook, action }) => hook === NF_INET_POST_ROUTING && letsPass(action));
   const isForSubnet = (rule: RuleView) =>
     tests(rule, "src") && !tests(rule, "dst", "protocol") && lists(rule, { out: outside.dev.name });
   const servesOthers =

@@ -6,6 +6,7 @@ import type { FibRule } from "../../engine/inet/fib-rules.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { formatIpPrefix } from "../../engine/wire/ip-address.ts";
+import type { RuleAction } from "../../lab/rules/action.ts";
 import { dropRule, programOf, type RuleView, ruleAt, specText } from "../../lab/rules/view.ts";
 import { policyRuleSpec } from "../fix/route-edits.ts";
 
@@ -102,7 +103,7 @@ export function dropObject({
 }
 
 /** Returns the rule that translated a packet at a hop. Only the first packet of a connection meets one. */
-export function translatorAt(hop: Hop, ...actions: string[]): FaultObject {
+export function translatorAt(hop: Hop, ...actions: RuleAction[]): FaultObject {
   const rule = ruleAt(hop, ...actions);
   return rule === undefined ? objectAt(hop, "conntrack", hop.before.dport) : ruleObject(rule);
 }

@@ -6,6 +6,7 @@ import { iptablesProxy } from "../../kube/proxy/iptables.ts";
 import { builtCluster } from "../../lab/kubernetes/built.ts";
 import { proxyModeOf } from "../../lab/kubernetes/proxy-rules.ts";
 import { subnetText } from "../../lab/network/underlay.ts";
+import { discards } from "../../lab/rules/action.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
 import type { Reference } from "../causes/lost-rules.ts";
 import { chainsOf, hasChains, writtenAfresh } from "../state/missing-rules.ts";
@@ -21,11 +22,7 @@ function isShared(rule: RuleView): boolean {
   const chains = chainsOf(rule);
   const isProxys = rule.table === "kube-proxy" || chains.some((name) => SHARED_CHAIN.test(name));
   return (
-    isProxys &&
-    rule.action !== "DROP" &&
-    rule.action !== "REJECT" &&
-    !chains.some((name) => LOCAL_CHAIN.test(name)) &&
-    hasChains(rule)
+    isProxys && !discards(rule.action) && !chains.some((name) => LOCAL_CHAIN.test(name)) && hasChains(rule)
   );
 }
 

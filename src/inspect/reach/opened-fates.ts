@@ -8,6 +8,7 @@ import { ANY_IP } from "../../engine/netfilter/rule-spec.ts";
 import { Chain, Rule, xtOf } from "../../engine/netfilter/x-tables.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceAt } from "../../lab/network/underlay.ts";
+import { discards } from "../../lab/rules/action.ts";
 import { isSourceNat, type RuleView, rulesIn } from "../../lab/rules/view.ts";
 import { inSandbox, namespacesOf } from "../sandbox/sandbox.ts";
 import { fateOfSource, type SourceFate, type SourceRequest, sourceFates } from "./source-fates.ts";
@@ -68,7 +69,7 @@ function open(lab: Lab, { at, table, chain: name, rule, spec }: ReachRule): void
 }
 
 const jumpsToRefusal = ({ action, clauses }: RuleView): boolean =>
-  ["DROP", "REJECT"].includes(action) && clauses.some(({ roles }) => roles.includes("chain"));
+  discards(action) && clauses.some(({ roles }) => roles.includes("chain"));
 
 /** Runs `work` in a sandbox in which the sender translates no source, so that a NAT router can stand for its neighbours. */
 export function withoutOwnNat<T>(lab: Lab, { from }: Pick<SourceRequest, "from">, work: () => T): T {

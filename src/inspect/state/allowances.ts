@@ -1,4 +1,5 @@
 /** Reads the bursts, hit counts and quotas of firewall rules, and calculates when steady traffic uses them up. */
+
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Allowance } from "../../engine/netfilter/allowance.ts";
 import { isAlive } from "../../engine/netfilter/nft/nft-dynamic-set.ts";
@@ -8,12 +9,13 @@ import { type NftTable, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { NftLimit, NftQuota, type NftTest } from "../../engine/netfilter/nft/nft-test.ts";
 import { xtOf } from "../../engine/netfilter/x-tables.ts";
 import type { Lab } from "../../lab/lab.ts";
+import type { RuleAction } from "../../lab/rules/action.ts";
 import { iptablesView, type RuleView, rulesIn } from "../../lab/rules/view.ts";
 import { HORIZON_NS } from "./forecast.ts";
 import { realNamespaces } from "./pools.ts";
 
 /** A limit on another action, such as LOG, loses no request. */
-const DECIDING_ACTIONS = ["ACCEPT", "DROP", "REJECT", "RETURN", "chain"];
+const DECIDING_ACTIONS: readonly RuleAction[] = ["ACCEPT", "DROP", "REJECT", "RETURN", "chain"];
 /** Growth of up to one packet between two readings can be chance. */
 const CHANCE_GROWTH = { packets: 1, bytes: 1500 } as const;
 

@@ -7,6 +7,7 @@ import type { MatchSpec } from "../../engine/netfilter/xt/matches.ts";
 import type { NatTarget } from "../../engine/netfilter/xt/target/nat.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { familyOfNumber, formatIpNumber, ipNumber, prefixSpan } from "../../engine/wire/ip-number.ts";
+import { translates } from "./action.ts";
 import { type Range, sizeOf } from "./ranges.ts";
 
 /** The fields of a tuple, in the engine's order. */
@@ -110,11 +111,7 @@ export const spanText = ([first, last]: readonly (string | number)[], separator:
 
 /** Returns the roles of the address and the port that a NAT target assigns. */
 export const natRoles = (name: NatTarget["name"]): Role[] =>
-  name === "NETMAP"
-    ? ["map"]
-    : name === "SNAT" || name === "MASQUERADE"
-      ? ["source"]
-      : ["server", "server-port"];
+  name === "NETMAP" ? ["map"] : translates(name, "source") ? ["source"] : ["server", "server-port"];
 
 /** Returns the prefix that equals a range of addresses, if there is one. */
 export function prefixOfSpan(span: Range): string | undefined {

@@ -16,6 +16,7 @@ import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { ruleStepOf } from "../../engine/trace/rule-step.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { iptablesProgram } from "../../userland/net/iptables/backend.ts";
+import { discards, type RuleAction, translates } from "./action.ts";
 import { type Clause, isAssigned } from "./clause.ts";
 import { tests, testsOnly } from "./conditions.ts";
 import { iptablesClauses } from "./iptables-clauses.ts";
@@ -35,8 +36,8 @@ export interface RuleView {
   readonly clauses: readonly Clause[];
   /** The clauses that test a packet. */
   readonly conditions: readonly Clause[];
-  /** The name of the iptables target, such as `DNAT` or `NOTRACK`; `chain` for a jump, and "" for none. A jump to a chain that only logs and drops is that drop. */
-  readonly action: string;
+  /** A jump to a chain that only logs and drops is that drop. */
+  readonly action: RuleAction;
   /** The addresses and ports of a NAT action, unless a map supplies them. */
   readonly nat: NatTarget | null;
   readonly comment: string;
@@ -53,13 +54,12 @@ export interface RuleView {
 
 /** These programs have their own rules for where an exception goes. */
 const OF_PROGRAMS = /^(ufw|KUBE-|kube-proxy$|firewalld$)|-USER$/;
-const DROPS: readonly string[] = ["DROP", "REJECT"];
-const LOGS: readonly string[] = ["", "LOG", "NFLOG"];
+const LOGS: readonly RuleAction[] = ["", "LOG", "NFLOG"];
 /** A longer chain does more than log and drop. */
 const MAX_REFUSAL_RULES = 8;
 
 /** Returns the final verdict of a chain that drops every packet alike, so that the jump to it has selected the packet. */
-function refusalOf(ns: NetNs, chain: Chain | NftChain | undefined): string | undefined {
+function refusalOf(ns: NetNs, chain: Chain | NftChain | undefined): RuleAction | undefined {
   if (chain === undefined || chain.rules.length > MAX_REFUSAL_RULES) return undefined;
   if (OF_PROGRAMS.test(chain.name) || OF_PROGRAMS.test(chain.table.name) || examined.has(chain))
     return undefined;
@@ -68,7 +68,7 @@ function refusalOf(ns: NetNs, chain: Chain | NftChain | undefined): string | und
     ({ action, origin }) => !LOGS.includes(action) || isVerdictMap(origin),
   );
   examined.delete(chain);
-  const refusesAll = acting.every((rule) => DROPS.includes(rule.action) && testsOnly(rule, "protocol"));
+  const refusesAll = acting.every((rule) => discards(rule.action) && testsOnly(rule, "protocol"));
   return refusesAll ? acting.find(({ conditions }) => conditions.length === 0)?.action : undefined;
 }
 
@@ -82,7 +82,7 @@ const isVerdictMap = (origin: RuleView["origin"]): boolean =>
 export const isInRefusal = ({ ns, hook, origin }: RuleView): boolean =>
   hook === -1 && refusalOf(ns, origin.tool === "nft" ? origin.chain : origin.rule?.chain) !== undefined;
 
-function targetAction(table: Chain["table"], target: Rule["spec"]["target"]): string {
+function targetAction(table: Chain["table"], target: Rule["spec"]["target"]): RuleAction {
   if (target?.name === "chain") return refusalOf(table.ns, table.chain(target.chain)) ?? "chain";
   return target?.name === "CT" && target.notrack ? "NOTRACK" : (target?.name ?? "");
 }
@@ -112,10 +112,10 @@ export function iptablesView(
   };
 }
 
-function actionOf(ns: NetNs, { table }: NftChain, statement: NftStatement): string {
+function actionOf(ns: NetNs, { table }: NftChain, statement: NftStatement): RuleAction {
   if (statement.kind === "verdict")
     return statement.chain === ""
-      ? statement.verdict.toUpperCase()
+      ? (statement.verdict.toUpperCase() as RuleAction)
       : (refusalOf(ns, table.chain(statement.chain)) ?? "chain");
   return "target" in statement ? statement.target.name : statement.kind === "notrack" ? "NOTRACK" : "";
 }
@@ -199,7 +199,7 @@ export function viewOf(event: TraceEvent | null | undefined): RuleView | undefin
       // A rule can have several actions, or take one from a map.
       return {
         ...nftablesView(event.ns, event.chain, event.rule, event.number),
-        action: event.target.split(" ")[0],
+        action: event.isJump ? "JUMP" : (event.target.split(" ")[0] as RuleAction),
       };
     default:
       return undefined;
@@ -211,7 +211,7 @@ export const rulesAt = ({ decisions }: Hop): RuleView[] =>
   decisions.flatMap((decision) => (decision.kind === "rule" && viewOf(eventBehind(decision))) || []);
 
 /** Returns the first of those rules that has one of the actions. */
-export const ruleAt = (hop: Hop | undefined, ...actions: string[]): RuleView | undefined =>
+export const ruleAt = (hop: Hop | undefined, ...actions: RuleAction[]): RuleView | undefined =>
   hop && rulesAt(hop).find(({ action }) => actions.includes(action));
 
 /** Returns all rules and policies that a packet has matched, with jumps and returns. */
@@ -238,13 +238,9 @@ export function dropRule(path: PacketPath): RuleView | undefined {
 }
 
 /** Reports whether a rule drops packets at random, or every nth. kube-proxy uses the same matches, but only to choose a chain. */
-export const dropsByChance = (rule: RuleView): boolean =>
-  DROPS.includes(rule.action) && tests(rule, "statistic");
+export const dropsByChance = (rule: RuleView): boolean => discards(rule.action) && tests(rule, "statistic");
 
-export const SOURCE_NAT: readonly string[] = ["SNAT", "MASQUERADE"];
-export const DESTINATION_NAT: readonly string[] = ["DNAT", "REDIRECT", "NETMAP"];
-
-export const isSourceNat = ({ action }: RuleView): boolean => SOURCE_NAT.includes(action);
+export const isSourceNat = ({ action }: RuleView): boolean => translates(action, "source");
 
 /** Returns the program that lists and changes a rule, such as `nft` or `iptables-legacy`. */
 export const programOf = ({ ns, origin }: RuleView): string =>

@@ -10,6 +10,7 @@ import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { interfacesWith, isPrivate, namespaceAt } from "../../lab/network/underlay.ts";
+import { translates } from "../../lab/rules/action.ts";
 import type { Clause } from "../../lab/rules/clause.ts";
 import { conditionsOn, hasUnread, lists, mayMatch, onlyValue, tests } from "../../lab/rules/conditions.ts";
 import { has, intersect, pairsOf, type Ranges, rangesOf, single, subtract } from "../../lab/rules/ranges.ts";
@@ -20,7 +21,6 @@ import {
   isSourceNat,
   matchedRules,
   type RuleView,
-  SOURCE_NAT,
 } from "../../lab/rules/view.ts";
 import { type Visit, visitsOf } from "../../lab/rules/visits.ts";
 import { isDrop, mayBeBan, screensClients } from "../../search/listers/rules.ts";
@@ -89,7 +89,8 @@ function changeAround(before: Lab, after: Lab, { ns }: RuleView): RuleChange | u
   return old && now && ruleChange(old, now);
 }
 
-const serves = ({ action }: RuleView): boolean => ["ACCEPT", "chain", ...SOURCE_NAT, "DNAT"].includes(action);
+const serves = ({ action }: RuleView): boolean =>
+  action === "ACCEPT" || action === "chain" || action === "DNAT" || translates(action, "source");
 
 /** Reports whether a rule would have served a packet but for a negation aimed at the client, and the move is more than an exception. */
 export function evadesExclusion(before: Lab, after: Lab, journey: Journey | null, side: Side): boolean {

@@ -8,6 +8,7 @@ import {
 } from "../../engine/core/hooks.ts";
 import { parseIpPrefix } from "../../engine/wire/ip-address.ts";
 import { contains } from "../../lab/network/underlay.ts";
+import { discards, letsPass, translates } from "../../lab/rules/action.ts";
 import { isMatchRole, type Role } from "../../lab/rules/clause.ts";
 import { tests } from "../../lab/rules/conditions.ts";
 import { programOf, type RuleView } from "../../lab/rules/view.ts";
@@ -121,7 +122,7 @@ export function includes(wide: Setting, narrow: Setting): boolean {
 }
 
 export const isFinal = ({ action }: RuleView): boolean =>
-  /^(ACCEPT|DROP|REJECT|RETURN|[SD]NAT|MASQUERADE|NETMAP|REDIRECT)$/.test(action);
+  letsPass(action) || discards(action) || translates(action);
 
 /** Reports whether a rule is contradictory, or selects the same packets as another of its chain. */
 export function isUseless(config: Configuration, setting: Setting): boolean {

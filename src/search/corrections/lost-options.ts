@@ -5,6 +5,7 @@ import { parseIpPrefix } from "../../engine/wire/ip-address.ts";
 import { isSameRule } from "../../inspect/failure/object.ts";
 import { iptablesMatch, nftMatch } from "../../inspect/fix/traffic.ts";
 import { isPrivate, isTunnelDevice } from "../../lab/network/underlay.ts";
+import { discards, letsPass } from "../../lab/rules/action.ts";
 import type { MatchRole } from "../../lab/rules/clause.ts";
 import { tests } from "../../lab/rules/conditions.ts";
 import { isSourceNat } from "../../lab/rules/view.ts";
@@ -48,9 +49,12 @@ function lostExemption(
   packet: SeenPacket,
 ): Edit[] {
   const { ns, rule } = setting;
+  const { stage, action } = rule!;
   if (
-    rule!.stage === "filter" ||
-    /^(ACCEPT|RETURN|DROP|REJECT|NETMAP)$/.test(rule!.action) ||
+    stage === "filter" ||
+    letsPass(action) ||
+    discards(action) ||
+    action === "NETMAP" ||
     !isInvertible(clause)
   )
     return [];

@@ -14,6 +14,7 @@ import { policyRuleSpec } from "../../inspect/fix/route-edits.ts";
 import { rehooking, relocation } from "../../inspect/fix/rule-edits.ts";
 import { chainsOf } from "../../inspect/state/missing-rules.ts";
 import { forwardingName } from "../../lab/network/underlay.ts";
+import { letsPass, replacesAddress } from "../../lab/rules/action.ts";
 import { lists, maySelectClients, tests } from "../../lab/rules/conditions.ts";
 import { baseChainsBeside, isBeside, type RuleView, specText } from "../../lab/rules/view.ts";
 import { HOOK_NAMES } from "../../userland/net/nft/parse/hook.ts";
@@ -91,7 +92,7 @@ function shadowed(config: Configuration, setting: Setting, packet: SeenPacket): 
   );
   if (first === undefined || first.rule!.number >= rule.number) return [];
   // It ends its chain, as in DOCKER-USER. In front, it would turn the other rules off.
-  if (rule.conditions.length === 0 && /^(ACCEPT|RETURN)$/.test(rule.action)) return [];
+  if (rule.conditions.length === 0 && letsPass(rule.action)) return [];
   // In front of a list of clients, it would admit those that the list keeps out.
   const lifts = ({ rule: list }: Setting): boolean =>
     screensClients(list!) &&
@@ -100,7 +101,7 @@ function shadowed(config: Configuration, setting: Setting, packet: SeenPacket): 
   if (lifts(first)) return [];
   const later = chain.slice(chain.indexOf(first) + 1);
   const isNarrower = includes(first, setting) && !includes(setting, first);
-  const isException = /^(ACCEPT|RETURN)$/.test(rule.action) && (rule.stage !== "filter" || packet.isReply);
+  const isException = letsPass(rule.action) && (rule.stage !== "filter" || packet.isReply);
   // A rule against one source or port is meant to precede the general ones.
   const isGeneral =
     !tests(first.rule, "dport") &&
@@ -195,7 +196,7 @@ function inOtherChain(config: Configuration, setting: Setting, packet: SeenPacke
             ({ hook }) =>
               rule.stage !== "nat" ||
               isSourceHook(hook) === isSourceHook(rule.hook) ||
-              !/^([SD]NAT|MASQUERADE|REDIRECT)$/.test(rule.action),
+              !replacesAddress(rule.action),
           )
           .map((place) =>
             moved(

@@ -15,6 +15,7 @@ import {
 import type { Lab } from "../../lab/lab.ts";
 import { routersOf } from "../../lab/network/translation.ts";
 import { isRouter } from "../../lab/network/underlay.ts";
+import { discards, letsPass } from "../../lab/rules/action.ts";
 import {
   exempts,
   hasUnread,
@@ -42,8 +43,7 @@ import { type Edit, edit, type Rank, type Site } from "./edit.ts";
 const shapeOf = (rule: RuleView): string =>
   `${rule.table} ${specText(rule)}`.replace(/\d+(\.\d+)+|0x\w+|\b\d{5}\b|\b[A-Z\d]{16}\b|br-\w+/g, "");
 
-export const isDrop = ({ action, number }: RuleView): boolean =>
-  number === 0 || action === "DROP" || action === "REJECT";
+export const isDrop = ({ action, number }: RuleView): boolean => number === 0 || discards(action);
 
 /** Reports whether a rule drops whatever the firewall has not admitted. To delete it proves a cause, but is bad advice. */
 export function isDefaultDeny(rule: RuleView): boolean {
@@ -179,7 +179,7 @@ export function isInterception(rule: RuleView, { code }: Fault): boolean {
     isBeside(one, rule) &&
     one.chain === rule.chain &&
     one.number < rule.number &&
-    (one.action === "ACCEPT" || one.action === "RETURN") &&
+    letsPass(one.action) &&
     onlyValue(one, "src") === src;
   return !mayMatch(rule, { src }) || everyRule(rule.ns).some(isExemption);
 }

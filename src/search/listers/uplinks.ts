@@ -26,6 +26,7 @@ import {
   subnetText,
   underlayOf,
 } from "../../lab/network/underlay.ts";
+import { letsPass } from "../../lab/rules/action.ts";
 import { mayMatch, onlyValue, testsOnly } from "../../lab/rules/conditions.ts";
 import { isSourceNat, positionText, type RuleView, rulesOf, specText } from "../../lab/rules/view.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
@@ -87,7 +88,7 @@ function translationOf(
   const rival = rulesOf(ns, "nat").find(
     (one) =>
       one.hook === NF_INET_POST_ROUTING &&
-      (isSourceNat(one) || one.action === "ACCEPT" || one.action === "RETURN") &&
+      (isSourceNat(one) || letsPass(one.action)) &&
       testsOnly(one, "src", "out") &&
       mayMatch(one, { src: node.addr, out: uplink.name }),
   );

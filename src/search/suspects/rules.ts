@@ -6,18 +6,21 @@ import { dnatTargets } from "../../inspect/failure/nat-rules.ts";
 import { ruleObject } from "../../inspect/failure/object.ts";
 import { deletion, insertion } from "../../inspect/fix/rule-edits.ts";
 import { hostSideOf, interfacesWith, isPrivate, ownerOf, subnetText } from "../../lab/network/underlay.ts";
+import { type RuleAction, translates } from "../../lab/rules/action.ts";
 import { tests } from "../../lab/rules/conditions.ts";
-import {
-  DESTINATION_NAT,
-  isSourceNat,
-  positionText,
-  type RuleView,
-  rulesAt,
-  specText,
-} from "../../lab/rules/view.ts";
+import { isSourceNat, positionText, type RuleView, rulesAt, specText } from "../../lab/rules/view.ts";
 import { packetNoun, type Suspect, suspect, type Visit } from "./visit.ts";
 
-const OTHER_CHANGES = ["MARK", "CONNMARK", "CT", "NOTRACK", "TTL", "TCPMSS", "TOS", "DSCP"];
+const OTHER_CHANGES: readonly RuleAction[] = [
+  "MARK",
+  "CONNMARK",
+  "CT",
+  "NOTRACK",
+  "TTL",
+  "TCPMSS",
+  "TOS",
+  "DSCP",
+];
 
 /** Returns the subnet of the machine that has an address, or the address if there is none. */
 function subnetOf({ lab }: Visit, address: IpAddr): string {
@@ -54,7 +57,7 @@ function ruleSuspect(visit: Visit, rule: RuleView): Suspect[] {
     const found = suspect(ruleObject(rule), "firewall", isUnusual, predicate, exemption(hop.after.daddr));
     return [{ ...found, isRoutine: !isInternalSourceNat(visit) }];
   }
-  if (DESTINATION_NAT.includes(action)) {
+  if (translates(action, "destination")) {
     const isStale = interfacesWith(visit.lab, hop.after.daddr).length === 0;
     if (isStale && dnatTargets(visit.ns, hop, visit.trail.connection.protocol).length > 1) {
       const stale = `sends the request to ${hop.after.dst}, which no interface has, before another DNAT rule for the port sees it, by ${by}`;

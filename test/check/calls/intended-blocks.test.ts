@@ -7,6 +7,7 @@ import { type Fault, fault } from "../../../src/inspect/failure/failure.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { override } from "../../../src/inspect/sandbox/sandbox.ts";
 import { attachmentsIn } from "../../../src/lab/network/underlay.ts";
+import type { RuleAction } from "../../../src/lab/rules/action.ts";
 import { everyRule } from "../../../src/lab/rules/view.ts";
 import type { Exit } from "../../../src/search/exchange/internet.ts";
 import type { Loss } from "../../../src/search/exchange/loss.ts";
@@ -369,7 +370,7 @@ test.each<[string, Loss<Call>, Call[], object | null]>([
 });
 
 const WITH_RULE = { rule: rule("port") };
-const NAT = (action: string) => ({ rule: { ...rule("port"), stage: "nat", action } as const });
+const NAT = (action: RuleAction) => ({ rule: { ...rule("port"), stage: "nat", action } as const });
 
 test.each<[boolean, Call, string, Edit["rank"], Fault["code"], Partial<Edit>, Call[]]>([
   [true, REQUIRED, "pc", "ordinary", "no-route", {}, []],

@@ -10,6 +10,7 @@ import type { IpFamily } from "../../../engine/wire/ip-address.ts";
 import { nextHopsOf } from "../../../lab/import/entrances.ts";
 import { familiesOf } from "../../../lab/import/families.ts";
 import type { Lab } from "../../../lab/lab.ts";
+import { translates } from "../../../lab/rules/action.ts";
 import {
   DESTINATION,
   has,
@@ -23,7 +24,6 @@ import {
   sizeOf,
   union,
 } from "../../../lab/rules/ranges.ts";
-import { SOURCE_NAT } from "../../../lab/rules/view.ts";
 import { namespacesOf, override } from "../../sandbox/sandbox.ts";
 import type { Task } from "../explore.ts";
 import { ownAddresses, routedAddresses } from "../watch/routes.ts";
@@ -92,7 +92,7 @@ export function skipSourceNat(host: NetNs): void {
   for (const chain of chains) override(chain, { rules: [] });
   for (const table of xtOf(host).tables.filter(({ name }) => name === "nat")) {
     const chain = table.chain("POSTROUTING")!;
-    const kept = chain.rules.findLastIndex(({ spec }) => !SOURCE_NAT.includes(spec.target?.name ?? ""));
+    const kept = chain.rules.findLastIndex(({ spec }) => !translates(spec.target?.name, "source"));
     if (chain.policy === "ACCEPT") chain.rules = chain.rules.slice(0, kept + 1);
   }
 }

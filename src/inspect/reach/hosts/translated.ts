@@ -10,6 +10,7 @@ import { type NftTable, nftOf } from "../../../engine/netfilter/nft/nft-table.ts
 import { NftAddressMatch } from "../../../engine/netfilter/nft/nft-test.ts";
 import { type Rule, xtOf } from "../../../engine/netfilter/x-tables.ts";
 import type { IpFamily } from "../../../engine/wire/ip-address.ts";
+import { translates } from "../../../lab/rules/action.ts";
 import {
   DESTINATION,
   ofFamilies,
@@ -21,7 +22,6 @@ import {
   union,
 } from "../../../lab/rules/ranges.ts";
 import { conditionsOf } from "../../../lab/rules/tuple-conditions.ts";
-import { DESTINATION_NAT } from "../../../lab/rules/view.ts";
 import { headerAddresses } from "../watch/iptables.ts";
 import { termsOf } from "../watch/matches.ts";
 import { programOf, rangeOfPart } from "../watch/nftables.ts";
@@ -48,7 +48,7 @@ function iptablesDestinations(ns: NetNs): Ranges[] {
       for (const rule of table.chain(name)?.rules ?? []) {
         const { target } = rule.spec;
         if (target?.name === "chain") names.add(target.chain);
-        if (target?.name === "chain" || DESTINATION_NAT.includes(target?.name ?? ""))
+        if (target?.name === "chain" || translates(target?.name, "destination"))
           found.push(...ruleDestinations(rule));
       }
   }
@@ -75,8 +75,8 @@ function nftablesDestinations(table: NftTable, family: IpFamily): Ranges[] {
   const found: Ranges[] = [];
   const bases = table.chains.filter(({ base }) => base?.type === "nat" && base.hook === NF_INET_PRE_ROUTING);
   const reached = new Set(bases);
-  const translates = ({ target, index }: nft.NftExpr): boolean =>
-    DESTINATION_NAT.includes((target ?? index?.targets[0])?.spec.name ?? "");
+  const isDestinationNat = ({ target, index }: nft.NftExpr): boolean =>
+    translates((target ?? index?.targets[0])?.spec.name, "destination");
   // A verdict map may lead to any regular chain, so their own NAT rules count too.
   const visit = (chain: NftTable["chains"][number], followsJumps: boolean): void => {
     for (const [i, exprs] of programOf(chain, family).entries()) {
@@ -84,7 +84,7 @@ function nftablesDestinations(table: NftTable, family: IpFamily): Ranges[] {
         ? exprs.filter((expr) => expr.chain !== null || expr.kind === nft.X_VMAP)
         : [];
       for (const jump of jumps) if (jump.chain !== null) reached.add(jump.chain);
-      if (jumps.length > 0 || exprs.some(translates))
+      if (jumps.length > 0 || exprs.some(isDestinationNat))
         found.push(...exprs.map((expr, n) => exprDestinations(table, expr, chain.rules[i].statements[n])));
     }
   };

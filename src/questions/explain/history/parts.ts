@@ -5,6 +5,7 @@ import { run, type Step } from "../../../inspect/fix/remedy.ts";
 import { copy, duplication, replacement } from "../../../inspect/fix/rule-edits.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { interfacesWith } from "../../../lab/network/underlay.ts";
+import type { RuleAction } from "../../../lab/rules/action.ts";
 import { hasSameConditions, onlyValue } from "../../../lab/rules/conditions.ts";
 import { everyRule, isBeside, type RuleView, specText, tableFamilyOf } from "../../../lab/rules/view.ts";
 import { isDrop } from "../../../search/listers/rules.ts";
@@ -14,7 +15,7 @@ import { placeText } from "../../../util/place-text.ts";
 import { type Succession, twinOf, withWord } from "./successions.ts";
 import type { Action } from "./timeline.ts";
 
-const BANS: readonly string[] = ["DROP", "REJECT", "RETURN"];
+const BANS: readonly RuleAction[] = ["DROP", "REJECT", "RETURN"];
 
 /** One setting that an event has changed or left behind, and the steps that put it right. */
 export interface Part {
