@@ -48,7 +48,6 @@ import { callPeer } from "./node/flannel-wireguard.ts";
 import { ingressControllerObjects } from "./node/ingress-controller.ts";
 import { readK3sConfig } from "./node/k3s-config.ts";
 import { KubeNode, type NodeContext, type NodeOptions } from "./node/node.ts";
-import type { ProbePorts } from "./node/prober.ts";
 import { copyStatus, isSameNetwork, type NetworkState, type NodeStatus } from "./node/snapshots.ts";
 import type { ControlPlane, PlaneContext } from "./plane/control-plane.ts";
 import { HostedPlane } from "./plane/hosted.ts";
@@ -109,7 +108,6 @@ export class Cluster implements NodeContext, PlaneContext {
   lifecycle = new NodeLifecycle();
   isConnected = false;
   shell: PodShell | null = null;
-  readonly probePorts: ProbePorts = new Map();
   /** The latest `kubectl exec`, whose connections can start on another machine than the command. */
   lastExec: { readonly pod: Pod; readonly timeNs: number } | null = null;
   /** Woken after each synchronization. */

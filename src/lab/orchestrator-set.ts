@@ -82,8 +82,9 @@ export class Orchestrators {
     return this.first(({ captures }) => captures?.recordControlPlane?.()) ?? { pcapng: () => null };
   }
 
-  isHealthCheck(sport: number, target: string): boolean {
-    return this.all.some((orchestrator) => orchestrator.isHealthCheck?.(sport, target));
+  /** Reports whether a packet with this `Skb.daemon` belongs to a health check. */
+  isHealthCheck(daemon: string | null): boolean {
+    return this.all.some(({ healthChecker }) => healthChecker === daemon);
   }
 
   /** Reports whether a port belongs to a control plane. */

@@ -1,7 +1,9 @@
 /** Traces, captures, summaries and reports hide only the traffic that a daemon has started by itself. */
+
 import { expect, test } from "vitest";
 import { NetworkCapture } from "../../src/engine/network-capture.ts";
 import { readCapture } from "../../src/engine/pcap/read-capture.ts";
+import { Diagnoser, isControlTraffic } from "../../src/inspect/diagnosis/diagnoser.ts";
 import { tcpConnections } from "../../src/inspect/diagnosis/summary.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 import { answer } from "../../src/questions/question.ts";
@@ -72,6 +74,30 @@ test("Kubernetes hides its probes and its control plane, but not kubectl", () =>
   });
   expect(viewsOf(live, "n2", "sleep 11")).toEqual(ONLY_DAEMONS);
   expect(viewsOf(live, "n2", "kubectl get pods").summary).toEqual([expect.stringMatching(/:6443$/)]);
+});
+
+test("a request from the source port of a probe is no probe", () => {
+  const pod = "{ name: c, image: whoami, readinessProbe: { tcpSocket: { port: 80 }, periodSeconds: 2 } }";
+  const live = startCluster({
+    orchestrator: "kubernetes",
+    commands: [
+      `n1$ echo '{ apiVersion: v1, kind: Pod, metadata: { name: p }, spec: { nodeName: n2, containers: [${pod}] } }' | kubectl apply -f -`,
+    ],
+  });
+  const connectionsDuring = (machine: string, line: string) => {
+    const capture = new NetworkCapture(live.lab, "c", { promiscuous: false, traces: true });
+    live.shell(machine, line);
+    capture.stop();
+    return new Diagnoser(live.lab, capture.recorder).observed
+      .map(({ connection }) => connection)
+      .filter(({ dport }) => dport === 80);
+  };
+  const [probe] = connectionsDuring("n1", "sleep 5");
+  const request = connectionsDuring("n1", `nc -z -p ${probe.sport} ${probe.target.replace(":", " ")}`).find(
+    ({ at }) => at.machine === "n1",
+  )!;
+  expect([request.sport, request.target]).toEqual([probe.sport, probe.target]);
+  expect([probe, request].map((one) => isControlTraffic(live.lab, one))).toEqual([true, false]);
 });
 
 test("a proxy's health check appears only in the path, and only if it is lost", () => {

@@ -173,10 +173,10 @@ function isStopped(lab: Lab, { path: { end, stops } }: MarkedPacket): boolean {
 }
 
 /** Reports whether a connection belongs to an orchestrator's control plane. */
-export const isControlTraffic = ({ orchestrators }: Lab, { sport, dport, target }: Connection): boolean =>
+export const isControlTraffic = ({ orchestrators }: Lab, { sport, dport, packets }: Connection): boolean =>
   orchestrators.isControlPort(sport) ||
   orchestrators.isControlPort(dport) ||
-  orchestrators.isHealthCheck(sport, target);
+  orchestrators.isHealthCheck(packets[0].path.trace.origin.daemon);
 
 interface Options {
   /** The capture holds the probes of `check`, and no user's request. */

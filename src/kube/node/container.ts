@@ -29,7 +29,7 @@ import { type ContainerStatus, preStopOf } from "../api/pod.ts";
 import type { ContainerSpec } from "../api/schema.ts";
 import { GRACE_SEC } from "../api/settings.ts";
 import { expand, filesOf, hostnameOf, type Placement, variablesOf } from "./environment.ts";
-import { type ProbePorts, Prober } from "./prober.ts";
+import { Prober } from "./prober.ts";
 
 const FIRST_RESTART_NS = SEC;
 const BACKOFF_NS = 10 * SEC;
@@ -48,7 +48,6 @@ export interface PodShell {
 
 export interface ContainerHost extends Placement {
   readonly shell: PodShell | null;
-  readonly probePorts: ProbePorts;
   /** Called when the state of a container changes by itself. */
   onChange(): void;
 }
@@ -187,7 +186,6 @@ export class PodContainer implements ContainerStatus {
     this.state = "Running";
     this.prober = new Prober({
       pod: host.pod,
-      probePorts: host.probePorts,
       spec: this.spec,
       main,
       hasOnlyIndex: isServer && spec.runs === "nginx" && !container.isConfigured,

@@ -40,7 +40,6 @@ import { imageOf } from "./image.ts";
 import { isIngressPod, syncServiceLb } from "./ingress-controller.ts";
 import type { K3sConfig } from "./k3s-config.ts";
 import { PolicyFirewall } from "./policy-firewall.ts";
-import type { ProbePorts } from "./prober.ts";
 import { serveProxyMode } from "./proxy-mode.ts";
 import {
   type Assignment,
@@ -59,7 +58,6 @@ const LEFTOVER_NOTE_NS = 5 * SEC;
 export interface NodeContext {
   readonly settings: ClusterSettings;
   readonly store: Store;
-  readonly probePorts: ProbePorts;
   readonly images: ImageTable;
   readonly shell: PodShell | null;
   readonly nftParser: NftParser;
@@ -464,7 +462,6 @@ export class KubeNode {
       pod,
       machine,
       store: context.store,
-      probePorts: context.probePorts,
       clusterDns: context.settings.services.addr + DNS_OFFSET,
       get shell() {
         return context.shell;

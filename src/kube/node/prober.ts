@@ -20,14 +20,10 @@ const FIRST_PROBE_NS = 20 * MS;
 /** The CPU time for each part of a response. */
 const READ_NS = 20_000;
 
-/** Far fewer than the connections to one target after which a source port repeats. */
-const REMEMBERED_PROBES = 512;
-
-/** The source ports of the latest probes of each target, such as `10.244.0.2:80`. They tell probes from users' requests. */
-export type ProbePorts = Map<string, number[]>;
+/** The sender of probes. It is also the `Skb.daemon` of their packets, which tells them from users' requests. */
+export const PROBER = "kubelet";
 
 export interface Probed {
-  readonly probePorts: ProbePorts;
   readonly pod: Pod;
   readonly spec: ContainerSpec;
   readonly main: Process;
@@ -44,14 +40,11 @@ function* request(
   address: number,
   port: number,
   { httpGet, timeoutSeconds }: Probe,
-  sent: ProbePorts,
 ): Coroutine<string | null> {
   const timeoutNs = (timeoutSeconds || 1) * SEC;
   const deadlineNs = process.machine.kernel.sim.now + timeoutNs;
   const target = `${formatIp4(address)}:${port}`;
-  const onSent = (sport: number) =>
-    sent.set(target, [...(sent.get(target) ?? []).slice(1 - REMEMBERED_PROBES), sport]);
-  const sk = yield* connectTcp(process, address, port, { timeoutNs, noDelay: true, usesPins: false, onSent });
+  const sk = yield* connectTcp(process, address, port, { timeoutNs, noDelay: true, usesPins: false });
   try {
     if (httpGet === undefined || httpGet.scheme === "HTTPS") return null;
     const { path = "", httpHeaders = [] } = httpGet;
@@ -115,7 +108,7 @@ export class Prober {
   private spawn(kind: ProbeKind): void {
     const { machine } = this.target.main;
     this.workers.push(
-      asBackground(machine.spawn("kubelet", machine.hostNs, (process) => this.work(process, kind))),
+      asBackground(machine.spawn(PROBER, machine.hostNs, (process) => this.work(process, kind))),
     );
   }
 
@@ -160,7 +153,7 @@ export class Prober {
     const address = action.host ? parseIp4(action.host.replace(/^localhost$/, "127.0.0.1")) : pod.address;
     if (address === null) return assume(`for the host name ${action.host}`);
     try {
-      const failure = yield* request(process, address, port, probe, this.target.probePorts);
+      const failure = yield* request(process, address, port, probe);
       if (failure !== null) return `on port ${port}: ${failure}`;
       const isIndex = /^\/?(?:index\.html)?(?:\?|$)/.test(action.path ?? "");
       return hasOnlyIndex && !isIndex

@@ -4,6 +4,7 @@ import { parseIp4 } from "../../engine/wire/address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import type { Machine } from "../../host/machine.ts";
 import { clusterOf } from "../../kube/cluster.ts";
+import { PROBER } from "../../kube/node/prober.ts";
 import type { MapService } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import type { Orchestrator, OrchestratorKind, PublishedPort } from "../orchestrator.ts";
@@ -70,7 +71,7 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
     taskIdsOf: (names) => podNamesOf(lab, names),
     publishedPorts: nodePortsOf,
     omissions: () => omissionsOf(lab),
-    isHealthCheck: (sport, target) => builtCluster(lab)?.probePorts.get(target)?.includes(sport) === true,
+    healthChecker: PROBER,
     controlPorts: built?.controlPorts ?? [],
     connect: () => builtCluster(lab)?.connect((isDone, limitNs) => lab.runUntil(isDone, limitNs)),
     lastExec() {

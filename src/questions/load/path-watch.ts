@@ -6,7 +6,6 @@ import { viewOf } from "../../engine/packet/decode.ts";
 import { LINKTYPE_ETHERNET, LINKTYPE_RAW } from "../../engine/pcap/link-type.ts";
 import { addTap, removeTap } from "../../engine/pcap/tap.ts";
 import { type Endpoints, endpointsAt, innermostIp, outermostIp } from "../../engine/trace/inner-packet.ts";
-import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import {
   IPPROTO_ICMP,
   IPPROTO_ICMPV6,
@@ -114,15 +113,17 @@ export class PathWatch {
     const services = this.servicesAt(ns);
     if (services.length === 0) return;
     for (const dev of ns.devices())
-      this.watch(dev, ({ saddr, sport, dport }) => {
-        if (services.every((name) => this.used.has(name))) return;
-        if (this.lab.orchestrators.isHealthCheck(dport, formatIpPort(saddr, sport))) return;
+      this.watch(dev, (_ends, _isTunnelled, daemon) => {
+        if (this.lab.orchestrators.isHealthCheck(daemon)) return;
         for (const name of services) this.used.add(name);
       });
   }
 
   /** Reports the innermost packet of each frame that a device sends. */
-  private watch(dev: NetDevice, onSent: (ends: Endpoints, isTunnelled: boolean) => void): void {
+  private watch(
+    dev: NetDevice,
+    onSent: (ends: Endpoints, isTunnelled: boolean, daemon: string | null) => void,
+  ): void {
     if (dev.name === "lo") return;
     const linkType = dev.hardHeaderLen === 0 ? LINKTYPE_RAW : LINKTYPE_ETHERNET;
     const tap: Tap = {
@@ -135,7 +136,7 @@ export class PathWatch {
         const isLaterFragment =
           ends.dport === 0 && (ends.proto === IPPROTO_TCP || ends.proto === IPPROTO_UDP);
         if (!isLaterFragment && !ROUTINE_PROTOCOLS.includes(ends.proto))
-          onSent(ends, ip > outermostIp(linkType));
+          onSent(ends, ip > outermostIp(linkType), skb.daemon);
       },
     };
     addTap(dev, tap);
