@@ -23,7 +23,7 @@ import { hasDecision } from "../failure/nat-rules.ts";
 import { type FaultObject, objectAt, translatorAt } from "../failure/object.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";
 import { remedy, restoration, run, type Step, step, withStandIn } from "../fix/remedy.ts";
-import { command, placeholder, type Word, wordsOf } from "../fix/shell-line.ts";
+import { placeholder, type Word, wordsOf } from "../fix/shell-line.ts";
 import { namespacesOf } from "../sandbox/sandbox.ts";
 import { downTunnelFault } from "./link.ts";
 
@@ -170,7 +170,7 @@ export function stateCopy(
   const spi = spiText(state);
   const udp = encap === undefined ? "" : ` encap espinudp ${encap.sport} ${encap.dport} 0.0.0.0`;
   const start = wordsOf(`ip xfrm state ${verb} ${tunnelText(state)} spi ${spi} mode ${mode}${udp} aead`);
-  const lineWith = (key: Word) => command(...start, state.algorithm, key, state.icvBits);
+  const lineWith = (key: Word): Word[] => [...start, state.algorithm, key, state.icvBits];
   const note = `Replace <key> with the key that \`ip xfrm state\` prints on ${peer} for the SPI ${spi}.`;
   const printed = step("ipsec", machine, id, lineWith(placeholder("key")));
   return withStandIn(printed, lineWith(`0x${hex(state.givenKey ?? state.key)}`), note);

@@ -70,7 +70,7 @@ export function peerStep(peer: WgPeer, ...settings: Word[]): Step[] {
   const { ns, name } = peer.wg.dev;
   const { keys } = ns.kernel.sim;
   const key = peer.keys.publicKey;
-  const lineWith = (word: Word) => command("wg", "set", name, "peer", word, ...settings);
+  const lineWith = (word: Word): Word[] => ["wg", "set", name, "peer", word, ...settings];
   const isSecret =
     keys.hasReceived(key) ||
     (keys.substitutes.has(key) && keyText(keys.substitutes.shown(key)) !== peerKey(peer));

@@ -12,6 +12,7 @@ import {
   command,
   concatenated,
   polled,
+  renamed,
   retried,
   type Test,
   untilPassed,
@@ -44,6 +45,8 @@ export interface Step {
   readonly owner: "user" | "orchestrator";
   /** The command, as typed inside the namespace. */
   readonly line: string;
+  /** The arguments from which `line` was written, if it runs one program. */
+  readonly words?: readonly Word[];
   /** What a person would type, if that differs from `line`; null if only a script needs the step. */
   readonly plain?: string | null;
   /** It moves a manager or protects data, so its plan must not be typed without its guards. */
@@ -83,7 +86,7 @@ export interface Step {
 }
 
 /** What a trial runs instead of the printed command. */
-export interface StandIn extends Pick<Step, "guardedLine"> {
+export interface StandIn extends Pick<Step, "words" | "guardedLine"> {
   /** A command with the same effect in the lab. It can hold a secret, so it is never printed. */
   readonly line: string;
   /** Sentences for the reader: where to get the value, or that the printed command was not run. */
@@ -115,16 +118,22 @@ export interface Remedy {
   readonly thirdParty?: string;
 }
 
+/** Shell text, or the arguments of one program. */
+type Line = string | readonly Word[];
+
+const written = (line: Line): Pick<Step, "line" | "words"> =>
+  typeof line === "string" ? { line } : { line: command(...line), words: line };
+
 /** Returns a step for each line. `at` is a namespace, or a machine's name for its host namespace. */
-export function step(kind: StepKind, at: NetNs | string, object: string, ...lines: string[]): Step[] {
+export function step(kind: StepKind, at: NetNs | string, object: string, ...lines: Line[]): Step[] {
   const machine = typeof at === "string" ? at : at.kernel.name;
   const netns = typeof at === "string" || at.name === "host" ? null : at.path;
-  return lines.map((line) => ({ kind, machine, netns, object, owner: "user", line }));
+  return lines.map((line) => ({ kind, machine, netns, object, owner: "user", ...written(line) }));
 }
 
 /** Returns the step that runs one program with these arguments. */
 export const run = (kind: StepKind, at: NetNs | string, object: string, ...words: Word[]): Step[] =>
-  step(kind, at, object, command(...words)).map((one) => ({
+  step(kind, at, object, words).map((one) => ({
     ...one,
     operands: words.flatMap((word) => (typeof word === "string" ? word.split(/[\s,/"]+/) : [])),
   }));
@@ -176,8 +185,18 @@ export const scriptOnly = (steps: readonly Step[]): Step[] =>
   steps.map((one) => ({ ...one, needsScript: true }));
 
 /** Gives a step the line that trials run in its place. */
-export const withStandIn = (steps: readonly Step[], line: string, note: string): Step[] =>
-  steps.map((one) => ({ ...one, standIn: { line, note } }));
+export const withStandIn = (steps: readonly Step[], line: Line, note: string): Step[] =>
+  steps.map((one) => ({ ...one, standIn: { ...written(line), note } }));
+
+/** Writes a step again with other addresses or names in its arguments, which are then quoted as they need. */
+export function withNames(one: Step, rename: (text: string) => string): Step {
+  const again = ({ line, words }: Step | StandIn) => written(words ? renamed(words, rename) : rename(line));
+  return {
+    ...one,
+    ...again(one),
+    ...(one.standIn && { standIn: { ...one.standIn, ...again(one.standIn) } }),
+  };
+}
 
 /** Returns the step that waits until a test passes on a machine, and fails after `limitS` seconds. */
 export function waitUntil(

@@ -23,6 +23,12 @@ function quoted(word: Word): string {
 /** Returns the line that runs a program with exactly these arguments. */
 export const command = (...words: readonly Word[]): string => words.map(quoted).join(" ");
 
+/** Returns the arguments with other names in them. Those of shell text are inside its quotes. */
+export const renamed = (words: readonly Word[], rename: (text: string) => string): Word[] =>
+  words.map((word) =>
+    typeof word === "object" ? { shell: rename(word.shell) } : typeof word === "string" ? rename(word) : word,
+  );
+
 /** Splits a text at its spaces. That suits addresses and the names of interfaces, which have none, but not labels or paths. */
 export const wordsOf = (text: string): string[] => text.split(" ").filter((word) => word !== "");
 

@@ -18,6 +18,8 @@ import {
   tested,
   wait,
   waitUntil,
+  withNames,
+  withStandIn,
 } from "../../../src/inspect/fix/remedy.ts";
 import { CREATE, FAIL, RETRY, waiting } from "../../../src/inspect/fix/shell-function.ts";
 import {
@@ -74,6 +76,12 @@ test("only a script needs a block that tests something", () => {
     null,
     undefined,
   ]);
+});
+
+test("a new name in a step and its stand-in stays one argument", () => {
+  const [one] = withStandIn(run("route", "n", "", "ip", "eth0", 5), ["wg", "eth0"], "");
+  const { line, standIn } = withNames(one, (word) => word.replace("eth0", "a;b"));
+  expect([line, standIn?.line]).toEqual(["ip 'a;b' 5", "wg 'a;b'"]);
 });
 
 test("the marks of a step add up", () => {

@@ -1,7 +1,7 @@
 /** Turns the differences between two inventories into the parts of a fix. It runs nothing. */
 
 import { writtenAt } from "../../../engine/core/provenance.ts";
-import { run, type Step } from "../../../inspect/fix/remedy.ts";
+import { run, type Step, withNames } from "../../../inspect/fix/remedy.ts";
 import { copy, duplication, replacement } from "../../../inspect/fix/rule-edits.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { interfacesWith } from "../../../lab/network/underlay.ts";
@@ -163,11 +163,7 @@ export const updated = (text: string, { object }: Item, all: readonly Succession
     );
 
 export const updatedSteps = (steps: readonly Step[], item: Item, all: readonly Succession[]): Step[] =>
-  steps.map(({ standIn, ...one }) => ({
-    ...one,
-    line: updated(one.line, item, all),
-    ...(standIn && { standIn: { ...standIn, line: updated(standIn.line, item, all) } }),
-  }));
+  steps.map((one) => withNames(one, (word) => updated(word, item, all)));
 
 /** Returns the parts for the settings that still have a former address or name. */
 export const following = (end: Inventory, all: readonly Succession[]): Part[] =>
