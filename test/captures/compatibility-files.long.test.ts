@@ -102,6 +102,7 @@ describe.each([
   { commit: "c7c8dda2", extension: "dump.gz" },
   { commit: "c9ae93e8", extension: "dump.gz" },
   { commit: "b0db6fe5", extension: "dump.gz" },
+  { commit: "2ce2bfe5", extension: "dump.gz" },
 ])("commit $commit", ({ commit, extension }) => {
   const text = (name: string): string => {
     const bytes = read(`release-${commit}/${name}`);

@@ -25,6 +25,7 @@ const COMMITS = [
   "c7c8dda2",
   "c9ae93e8",
   "b0db6fe5",
+  "2ce2bfe5",
 ];
 const releaseOf = (commit: string): string => join(import.meta.dirname, `release-${commit}`);
 const columnsOf = (file: string): string[] => readFileSync(file, "utf8").split(/\r?\n/)[0].split(",");
@@ -115,6 +116,7 @@ test.each([
   "c7c8dda2",
   "c9ae93e8",
   "b0db6fe5",
+  "2ce2bfe5",
 ])("check --to finds the limits that %s found", async (commit) => {
   const { json } = await resultOf(commit, "check lab.md --from client --to 10.1.0.10:8080");
   expect(json).toMatchObject(storedResult(commit, "path.json"));
@@ -128,6 +130,7 @@ test.each([
   "c7c8dda2",
   "c9ae93e8",
   "b0db6fe5",
+  "2ce2bfe5",
 ])("check of a cluster writes every key and duty that %s wrote, with the same value", async (commit) => {
   const { json } = await resultOf(commit, "check lab.md");
   const { duties = [], ...stored } = storedResult(commit, "check.json");
@@ -136,8 +139,8 @@ test.each([
     expect(json["duties"]).toContainEqual(expect.objectContaining({ ...duty, what: expect.any(String) }));
 });
 
-const LABS = ["2fc1315d", "e9d20194", "5b578a26", "c7c8dda2", "c9ae93e8", "b0db6fe5"].flatMap((commit) =>
-  readdirSync(join(releaseOf(commit), "labs")).map((file) => [file, commit]),
+const LABS = ["2fc1315d", "e9d20194", "5b578a26", "c7c8dda2", "c9ae93e8", "b0db6fe5", "2ce2bfe5"].flatMap(
+  (commit) => readdirSync(join(releaseOf(commit), "labs")).map((file) => [file, commit]),
 );
 
 test.each(LABS)("%s from the manual of %s passes unchanged", (file, commit) => {
