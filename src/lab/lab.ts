@@ -116,7 +116,7 @@ export interface MachineSpec {
   readonly isInvented?: boolean;
   /** The routes and the NAT of an invented router. */
   readonly standIn?: StandInRouter;
-  /** Default: the guess of `diagnosis/machine-owner.ts`. */
+  /** Default: the guess of `inspect/failure/machine-owner.ts`. */
   readonly owner?: Owner;
   /** The lab file types commands on it. */
   readonly hasCommands?: boolean;
