@@ -56,6 +56,7 @@ export const NGINX_SUPPORT = new SettingTable([
     *_hash_max_size, *_pool_size, *_temp_path, listen bind, listen ipv6only, listen reuseport`,
     "they configure processes, memory and file access",
   ),
+  noEffect("tcp_nopush", "it acts only with `sendfile`, whose segments the lab sends anyway"),
   noEffect("worker_processes, zone", "several workers without a zone leave a failover undecided"),
   noEffect(
     "log_not_found, log_subrequest, rewrite_log, uninitialized_variable_warn",
@@ -86,7 +87,7 @@ export const NGINX_SUPPORT = new SettingTable([
     client_body_timeout, disable_symlinks, ignore_invalid_headers, keepalive_disable, keepalive_requests, keepalive_time,
     limit_rate_after, lingering_*, max_ranges, msie_*, override_charset, postpone_output, proxy_force_ranges,
     proxy_ignore_headers, proxy_no_cache, proxy_redirect with a pattern, proxy_request_buffering, proxy_responses,
-    proxy_send_timeout, reset_timedout_connection, resolver_timeout, send_timeout, source_charset, tcp_nodelay, tcp_nopush,
+    proxy_send_timeout, reset_timedout_connection, resolver_timeout, send_timeout, source_charset, tcp_nodelay,
     *_socket_rcvbuf, *_socket_sndbuf, *send_lowat, addition_types, auth_delay, keepalive_min_timeout, postpone_gzipping,
     worker_shutdown_timeout, listen deferred, listen fastopen, listen rcvbuf, listen sndbuf`,
   ),
