@@ -35,6 +35,8 @@ export const linux612Init: PernetInit = (ns) => {
   tcp.acksZeroWindowOnDrop = true;
   tcp.tsOffsetUsesPorts = true;
   tcp.growsBursts = true;
+  tcp.finWaitsForCwnd = true;
+  tcp.alwaysAcceptsBareFin = true;
   // Small heads have a cache of their own, of 640 bytes.
   tcp.sndbufOverhead = 896;
   ns.sysctl.register(new StoredSysctls(IPVS_ESTIMATION, new Set(["net.ipv4.vs.est_cpulist"])));

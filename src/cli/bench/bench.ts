@@ -5,6 +5,7 @@ import {
   type Baseline,
   bestOf,
   changesOf,
+  hadEarlierTcp,
   hadFreeEncryption,
   methodOf,
   mismatchDoubts,
@@ -39,6 +40,8 @@ import { addTimes, prepareKernel, type TimeFlags } from "./sections.ts";
 import { type SetUp, type SetUpFlags, setUpsOf } from "./set-up.ts";
 
 const DEFAULT_TOLERANCE_PERCENT = 5;
+/** The first change that a baseline of each method predates. */
+const NEXT_CHANGE = { unpaced: "paced transfers", paced: "steady transfers", steady: "corrections of TCP" };
 
 export type BenchFlags = SetUpFlags &
   TimeFlags & {
@@ -92,25 +95,25 @@ function comparableRuns(
     const method = methodOf(before);
     // Another way to measure must not fail an older baseline by itself.
     const isRandomPath = run.conditions.links.some(isRandom);
-    const isOlder = method !== "steady" || (isRandomPath && before.intervals === undefined);
-    const mayBeMethod = isOlder && changesOf(before, run, tolerance).some(({ isWorse }) => isWorse);
+    const hasEarlierTcp = hadEarlierTcp(before);
+    const mayBeMethod = hasEarlierTcp && changesOf(before, run, tolerance).some(({ isWorse }) => isWorse);
     if (!differs[i] && !mayBeMethod) return run;
-    if (!differs[i] && method !== "steady")
-      printNote(
-        `${setUps[i].prefix}the baseline predates ${method === "paced" ? "steady" : "paced"} transfers, so it is compared with a run that measures as its release did`,
-        terminal,
-      );
     const encryptionNs = differs[i] ? 0 : undefined;
-    const job = { setUp: setUps[i], flows: 1, bytes: null, countsFlows: false, encryptionNs, method };
+    const job = { flows: 1, bytes: null, countsFlows: false, encryptionNs, method, hasEarlierTcp };
     const rerun = (seed: number): BenchRun | null => {
-      const setUp = { ...job.setUp, point: { ...job.setUp.point, seed } };
+      const setUp = { ...setUps[i], point: { ...setUps[i].point, seed } };
       return EXACT_FIGURES.run({ ...job, setUp }, { ...terminal, err() {} }).figures;
     };
-    let again = { ...run, ...rerun(run.seed) };
+    let again = { ...run, ...rerun(run.seed), loaded: run.loaded };
     // No seed repeats the random losses of another release, so a figure is worse only if it is with every seed.
     const seeds = isRandomPath ? MIN_SEEDS : 1;
     for (let n = 1; n < seeds && changesOf(before, again, tolerance).some(({ isWorse }) => isWorse); n++)
       again = { ...again, network: bestOf(again.network, rerun(run.seed + n)?.network ?? again.network) };
+    if (!differs[i] && (method !== "steady" || changesOf(run, again, 0).length > 0))
+      printNote(
+        `${setUps[i].prefix}the baseline predates ${NEXT_CHANGE[method]}, so it is compared with a run that measures as its release did`,
+        terminal,
+      );
     return again;
   });
 }

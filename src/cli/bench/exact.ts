@@ -1,9 +1,12 @@
 /** Measures the figures of a set-up that do not depend on the real clock, so that any thread can do it. */
 
 import { basename } from "node:path";
+import { tcpOf } from "../../engine/tcp/tcp-net.ts";
 import { causeOf } from "../../inspect/command/faults.ts";
+import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import type { Cause } from "../../inspect/types.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
+import { TCP_REVISION } from "../../questions/bench/baseline.ts";
 import type { SetUpFigures } from "../../questions/bench/figures.ts";
 import type { Method } from "../../questions/bench/goodput.ts";
 import { UNDER_LOAD_OPTIONS } from "../../questions/bench/load-plan.ts";
@@ -28,6 +31,8 @@ interface ExactJob extends Pick<BenchOptions, "flows" | "bytes"> {
   readonly encryptionNs?: number | undefined;
   /** Measures as the release of a baseline did, without load. */
   readonly method?: Method;
+  /** Uses the TCP of that release once the lab file has run. */
+  readonly hasEarlierTcp?: boolean;
   readonly captureDirectory?: string | undefined;
 }
 
@@ -54,6 +59,9 @@ function exactFigures(
   const live = startSampled();
   for (const { kthreads } of live.lab.kernels.values())
     kthreads.frameNs = job.encryptionNs ?? kthreads.frameNs;
+  if (job.hasEarlierTcp)
+    for (const ns of namespacesOf(live.lab))
+      Object.assign(tcpOf(ns), { isRevision1: true, finWaitsForCwnd: false });
   const openFlows = (): number => openTraffic(endpointsOf(start(), setUp), job).traffic.flows;
   const { figures, faults, clients, series, ...rest } = answer(
     BENCH,
@@ -94,6 +102,7 @@ function exactFigures(
       address,
       lab,
       paced: method !== "unpaced",
+      tcpRevision: TCP_REVISION,
       ...figures,
       ...loaded,
       ...flows,

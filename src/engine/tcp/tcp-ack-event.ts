@@ -2,7 +2,7 @@
 import { DOUBLE } from "../../util/double.ts";
 import type { TcpSock } from "./tcp-sock.ts";
 
-/** The segment has data, or may update the send window. */
+/** The segment has data, or changes the send window. */
 export const FLAG_DATA = 0x1;
 export const FLAG_WIN_UPDATE = 0x2;
 /** It acknowledges whole segments: with data, retransmitted ones, or the SYN. */

@@ -22,8 +22,10 @@ import {
   FLAG_WIN_UPDATE,
 } from "./tcp-ack-event.ts";
 import { CHRONO_BUSY, tcpChronoStop } from "./tcp-chrono.ts";
+import { tcpSlowStartAfterIdle } from "./tcp-cong.ts";
 import { tcpEcnAcceptCwr, tcpEcnEchoed } from "./tcp-ecn.ts";
 import { tcpMtupAcked } from "./tcp-mtu-probe.ts";
+import { tcpOf } from "./tcp-net.ts";
 import { tcpSimpleRetransmit } from "./tcp-pmtu.ts";
 import { TCPCB_EVER_RETRANS, TCPCB_LOST, TCPCB_SACKED_ACKED, TCPCB_SACKED_RETRANS } from "./tcp-queue.ts";
 import { tcpAgeUs, tcpRackAdaptWindow, tcpRackAdvance } from "./tcp-rack.ts";
@@ -53,7 +55,7 @@ import {
   TIME_NONE,
   TIME_PROBE0,
 } from "./tcp-sock.ts";
-import { tcpCurrentMss } from "./tcp-window.ts";
+import { tcpCurrentMss, tcpSyncMss } from "./tcp-window.ts";
 import { tcpPushPendingFrames, tcpXmitRetransmitQueue } from "./tcp-xmit.ts";
 
 const MIN_RTT_WINDOW_NS = 300_000_000_000;
@@ -62,17 +64,26 @@ const MIN_RTT_WINDOW_NS = 300_000_000_000;
 export const TCP_ACK_TOO_OLD = -2;
 
 /** Reports whether a segment is recent enough to update the send window (tcp_may_update_window). */
-function mayUpdateWindow(sk: TcpSock, ack: number, seq: number, window: number): boolean {
-  return after(ack, sk.sndUna) || after(seq, sk.sndWl1) || (seq === sk.sndWl1 && window > sk.sndWnd);
+export function tcpMayUpdateWindow(sk: TcpSock, ack: number, seq: number, window: number): boolean {
+  if (after(ack, sk.sndUna) || after(seq, sk.sndWl1)) return true;
+  return seq === sk.sndWl1 && (window > sk.sndWnd || (window === 0 && tcpOf(sk.ns).acksZeroWindowOnDrop));
 }
 
-/** Updates the send window and reports whether the segment was allowed to (tcp_ack_update_window). */
+/** Reports whether `ack` is below anything that the peer can still send (RFC 5961 section 5). */
+export function tcpAckIsTooOld(sk: TcpSock, ack: number): boolean {
+  return before(ack, sk.sndUna) && before(ack, (sk.sndUna - Math.min(sk.maxWindow, sk.bytesAcked)) | 0);
+}
+
+/** Updates the send window and reports whether it has changed (tcp_ack_update_window). */
 function updateWindow(sk: TcpSock, ack: number, seq: number, window: number): boolean {
-  if (!mayUpdateWindow(sk, ack, seq, window)) return false;
+  if (!tcpMayUpdateWindow(sk, ack, seq, window)) return false;
   sk.sndWl1 = seq;
-  if (sk.sndWnd !== window) {
-    sk.sndWnd = window;
-    if (window > sk.maxWindow) sk.maxWindow = window;
+  if (sk.sndWnd === window) return tcpOf(sk.ns).isRevision1;
+  sk.sndWnd = window;
+  if (sk.queue.hasUnsent && !tcpOf(sk.ns).isRevision1) tcpSlowStartAfterIdle(sk);
+  if (window > sk.maxWindow) {
+    sk.maxWindow = window;
+    tcpSyncMss(sk, sk.pmtuCookie);
   }
   return true;
 }
@@ -190,7 +201,7 @@ export function tcpAck(
   const hasSacks = sacks !== null && sacks.sackCount > 0 && sk.sackOk;
   ackEvent.start(sk);
   if (before(ack, priorUna)) {
-    if (before(ack, (priorUna - Math.min(sk.maxWindow, sk.bytesAcked)) | 0)) return TCP_ACK_TOO_OLD;
+    if (tcpAckIsTooOld(sk, ack)) return TCP_ACK_TOO_OLD;
     if (hasSacks) {
       tcpSackTag(sk, sacks, ack);
       processSacksOnly(sk);

@@ -19,8 +19,8 @@ import {
   TCP_TIME_WAIT,
 } from "../socket/sock.ts";
 import { TCP_ACK, TCP_FIN, TCP_PSH, TCP_RST, TCP_SYN } from "../wire/tcp.ts";
-import { TCP_ACK_TOO_OLD, tcpAck } from "./tcp-ack.ts";
-import { INVALID_RATE_NS, oowLimited, TCP_TIMEWAIT_NS, tcpTimeWait } from "./tcp-minisocks.ts";
+import { TCP_ACK_TOO_OLD, tcpAck, tcpAckIsTooOld, tcpMayUpdateWindow } from "./tcp-ack.ts";
+import { mayChallenge, oowLimited, TCP_TIMEWAIT_NS, type TcpReqSock, tcpTimeWait } from "./tcp-minisocks.ts";
 import { tcpOf } from "./tcp-net.ts";
 import { tcpSendAck } from "./tcp-output.ts";
 import { tcpRcvRttMeasureTs } from "./tcp-rcv-measure.ts";
@@ -53,13 +53,12 @@ function pawsDiscard(sk: TcpSock, seg: TcpSegment): boolean {
   if (!sk.sawTstamp || sk.tsRecentStampNs < 0 || sk.tsRecent === 0) return false;
   if (((sk.tsRecent - seg.options.tsVal) | 0) <= 1) return false;
   if (sk.ns.kernel.sim.now - sk.tsRecentStampNs >= PAWS_24_DAYS_NS) return false;
-  const window = seg.window << sk.sndWscale;
   const disordered =
     (seg.flags & TCP_ACK) !== 0 &&
     seg.seq === sk.rcvNxt &&
     seg.seq === seg.endSeq &&
     seg.ack === sk.sndUna &&
-    !(after(seg.seq, sk.sndWl1) || (seg.seq === sk.sndWl1 && window > sk.sndWnd)) &&
+    !tcpMayUpdateWindow(sk, seg.ack, seg.seq, seg.window << sk.sndWscale) &&
     ((sk.tsRecent - seg.options.tsVal) | 0) <= sk.rtoNs / 1_000_000;
   return !disordered;
 }
@@ -73,16 +72,8 @@ function sendDupack(sk: TcpSock, seg: TcpSegment): void {
   tcpSendAck(sk);
 }
 
-/** Sends a challenge ACK (RFC 5961), at most one every 500 ms. */
 function sendChallengeAck(sk: TcpSock): void {
-  const { now } = sk.ns.kernel.sim;
-  if (now - sk.lastOowAckNs < INVALID_RATE_NS) {
-    snmpInc(sk.ns, MIB.TcpExtTCPACKSkippedChallenge);
-    return;
-  }
-  sk.lastOowAckNs = now;
-  snmpInc(sk.ns, MIB.TcpExtTCPChallengeACK);
-  tcpSendAck(sk);
+  if (mayChallenge(sk)) tcpSendAck(sk);
 }
 
 function challengeSyn(sk: TcpSock): false {
@@ -98,6 +89,16 @@ function resetCheck(sk: TcpSock, seg: TcpSegment): boolean {
     seg.seq === ((sk.rcvNxt - 1) | 0) &&
     (sk.state === TCP_CLOSE_WAIT || sk.state === TCP_LAST_ACK || sk.state === TCP_CLOSING)
   );
+}
+
+/** Reports whether the highest SACK block ends at `seq`, where a peer whose data was partly lost sends its RST. */
+function endsHighestSack(sk: TcpSock, seq: number): boolean {
+  let ends = false;
+  for (let i = 0; i < sk.sackNum; i++) {
+    if (after(sk.sackRight[i], seq)) return false;
+    if (sk.sackRight[i] === seq) ends = true;
+  }
+  return ends;
 }
 
 /** Returns the drop reason of a segment that {@link validateIncoming} has consumed. Only a RST closes the socket. */
@@ -122,7 +123,7 @@ function validateIncoming(sk: TcpSock, seg: TcpSegment): boolean {
     return false;
   }
   if (reset) {
-    if (seg.seq === sk.rcvNxt || resetCheck(sk, seg)) tcpReset(sk);
+    if (seg.seq === sk.rcvNxt || resetCheck(sk, seg) || endsHighestSack(sk, seg.seq)) tcpReset(sk);
     else sendChallengeAck(sk);
     return false;
   }
@@ -144,6 +145,7 @@ function tcpFin(sk: TcpSock): void {
     endInTimeWait(sk);
   }
   tcpPurgeOfo(sk);
+  sk.dsack = false;
   sk.wq.wake();
 }
 
@@ -154,7 +156,7 @@ function endInTimeWait(sk: TcpSock): void {
 
 /** Processes the ACK, window and options of a valid segment. Returns the result of `tcpAck`. */
 function processAck(sk: TcpSock, seg: TcpSegment): number {
-  if (!before(seg.ack, sk.sndUna) && !after(seg.ack, sk.sndNxt)) replaceTsRecent(sk, seg);
+  if (!tcpAckIsTooOld(sk, seg.ack) && !after(seg.ack, sk.sndNxt)) replaceTsRecent(sk, seg);
   return tcpAck(
     sk,
     seg.ack,
@@ -249,20 +251,32 @@ function finAcked(sk: TcpSock, seg: TcpSegment): boolean {
   return false;
 }
 
+/** Takes the first RTT sample from the SYN-ACK, or from the echo if it was repeated (tcp_synack_rtt_meas). */
+function measureSynAckRtt(sk: TcpSock, req: TcpReqSock | null): void {
+  const { now } = sk.ns.kernel.sim;
+  const repeats = tcpOf(sk.ns).isRevision1 ? req?.timeouts : req?.retransmits;
+  const isTimed = req !== null && repeats === 0 && req.sentAtNs >= 0;
+  const rttUs = isTimed ? Math.max(1, Math.floor((now - req.sentAtNs) / 1000)) : tcpEchoedRttUs(sk);
+  if (rttUs < 0) return;
+  tcpRttEstimator(sk, rttUs);
+  sk.minRttUs = rttUs;
+  sk.minRttStampNs = now;
+}
+
+/** A timeout of the SYN-ACK counts as a loss, unless the first one is echoed (tcp_try_undo_spurious_syn). */
+function inheritSynAckLoss(sk: TcpSock, req: TcpReqSock): void {
+  sk.totalRetrans = req.retransmits;
+  if (req.timeouts === 0) return;
+  const firstTsVal = (Math.floor(req.sentAtNs / 1_000_000) + req.tsOffset) | 0;
+  if (!sk.sawTstamp || sk.rcvTsEcr !== firstTsVal) sk.undoMarker = req.sntIsn || 1;
+}
+
 /** Completes a passive open on the final ACK of the handshake. */
 function synRecvEstablished(sk: TcpSock, seg: TcpSegment): void {
   const req = sk.request;
   sk.delivered++;
-  if (req !== null) {
-    const { now } = sk.ns.kernel.sim;
-    const rttUs =
-      req.retransmits === 0 ? Math.max(1, Math.floor((now - req.sentAtNs) / 1000)) : tcpEchoedRttUs(sk);
-    if (rttUs > 0) {
-      tcpRttEstimator(sk, rttUs);
-      sk.minRttUs = rttUs;
-      sk.minRttStampNs = now;
-    }
-  }
+  if (sk.srttUs === 0) measureSynAckRtt(sk, req);
+  if (req !== null && !tcpOf(sk.ns).isRevision1) inheritSynAckLoss(sk, req);
   sk.request = null;
   sk.copiedSeq = sk.rcvNxt;
   tcpInitTransfer(sk);
@@ -298,8 +312,8 @@ export function tcpRcvStateProcess(sk: TcpSock, skb: Skb, seg: TcpSegment): bool
   }
   const ackResult = processAck(sk, seg);
   if (ackResult > 0) countAck(sk, seg, false);
-  if (ackResult <= 0 && !(sk.state === TCP_SYN_RECV && seg.ack === sk.sndNxt)) {
-    if (sk.state === TCP_SYN_RECV) return true;
+  if (ackResult <= 0 && sk.state === TCP_SYN_RECV) return true;
+  if (ackResult < 0) {
     sendChallengeAck(sk);
     skb.drop(DROP.TCP_INVALID);
     return false;

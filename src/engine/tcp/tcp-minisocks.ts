@@ -20,9 +20,15 @@ import type { TcpSegment } from "./tcp-segment.ts";
 import { after, before, type TcpSock } from "./tcp-sock.ts";
 
 export const TCP_TIMEWAIT_NS = 60_000_000_000;
-export const INVALID_RATE_NS = 500_000_000;
+const INVALID_RATE_NS = 500_000_000;
 /** Timeouts up to this length are counted as TWKilled. */
 const TW_SHORT_NS = 4_000_000_000;
+
+/** A socket that limits the rate of its replies to invalid segments. */
+interface AckLimit {
+  readonly ns: NetNs;
+  lastOowAckNs: number;
+}
 
 /** A connection request: the listener's state between the SYN and the final ACK (tcp_request_sock). */
 export class TcpReqSock extends Sock {
@@ -43,9 +49,12 @@ export class TcpReqSock extends Sock {
   rcvWscale = 0;
   rcvWnd = 0;
   windowClamp = 0;
-  /** Number of SYN-ACK retransmissions. */
+  /** Number of expiries of the timer (num_timeout). */
+  timeouts = 0;
+  /** Number of SYN-ACK retransmissions, including the replies to repeated SYNs (num_retrans). */
   retransmits = 0;
-  sentAtNs = 0;
+  /** The time of the first SYN-ACK, or -1 for a SYN cookie. */
+  sentAtNs = -1;
   lastOowAckNs = -1e18;
   reflectedMark = 0;
   readonly timer: Timer;
@@ -164,12 +173,19 @@ export const TCP_TW_SYN = 3;
  * Reports whether a response to an out-of-window segment is suppressed (tcp_oow_rate_limited). Segments
  * without data get at most one response every 500 ms. `skipped` is the MIB counter for suppressed responses.
  */
-export function oowLimited(
-  sk: { ns: NetNs; lastOowAckNs: number },
-  seg: TcpSegment,
-  skipped: number,
-): boolean {
-  if (seg.seq !== seg.endSeq && (seg.flags & TCP_SYN) === 0) return false;
+export function oowLimited(sk: AckLimit, seg: TcpSegment, skipped: number): boolean {
+  return (seg.seq === seg.endSeq || (seg.flags & TCP_SYN) !== 0) && ackLimited(sk, skipped);
+}
+
+/** Reports whether a challenge ACK (RFC 5961) may be sent now, and counts it either way. */
+export function mayChallenge(sk: AckLimit): boolean {
+  if (ackLimited(sk, MIB.TcpExtTCPACKSkippedChallenge)) return false;
+  snmpInc(sk.ns, MIB.TcpExtTCPChallengeACK);
+  return true;
+}
+
+/** Allows one ACK every 500 ms, and counts the others as `skipped` (__tcp_oow_rate_limited). */
+function ackLimited(sk: AckLimit, skipped: number): boolean {
   const { now } = sk.ns.kernel.sim;
   if (now - sk.lastOowAckNs < INVALID_RATE_NS) {
     snmpInc(sk.ns, skipped);

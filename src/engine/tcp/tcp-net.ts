@@ -60,8 +60,17 @@ export class TcpNet {
   growsBursts = false;
   /** The bytes of the send buffer that a burst takes beyond its data. */
   sndbufOverhead = SKB_OVERHEAD;
-  /** Send a zero-window ACK when a full buffer drops data (since Linux 6.6) instead of staying silent. */
+  /** Send a zero-window ACK when a full buffer drops data, and accept one as a duplicate ACK (since Linux 6.6). */
   acksZeroWindowOnDrop = false;
+  /** Whether the segment with the FIN needs room in the congestion window like any other, as in Linux 6.12. */
+  finWaitsForCwnd = false;
+  /** Whether a FIN without data passes a closed window and a full buffer, as in Linux 6.12. */
+  alwaysAcceptsBareFin = false;
+  /**
+   * Omits the rules that meshwire 1.5 lacked and that can move a figure of `bench`, to compare with its baselines. No
+   * kernel behaves like that.
+   */
+  isRevision1 = false;
   maxSynBacklog = 128;
   syncookies = 1;
   /** Peers that have completed a connection (tcp_peer_is_proven). */

@@ -129,7 +129,9 @@ function emptyOfo(sk: TcpSock, free: (skb: Skb) => void): void {
  * (tcp_ofo_queue).
  */
 function ofoQueue(sk: TcpSock, fin: FinHandler): void {
+  const filled = sk.rcvNxt;
   for (let skb = sk.ofoHead; skb !== null && !after(skb.tcpSeq, sk.rcvNxt); skb = sk.ofoHead) {
+    dsackOverlap(sk, skb, filled);
     sk.ofoHead = skb.next;
     skb.next = null;
     sk.rmemAlloc -= skb.truesize;
@@ -206,6 +208,26 @@ export function tcpDsackSet(sk: TcpSock, left: number, right: number): void {
   sk.dsackRight = right;
 }
 
+/**
+ * Reports the part of a queued segment before `end` as a duplicate. A scheduled D-SACK grows by it only if the two
+ * touch (tcp_dsack_extend).
+ */
+function dsackOverlap(sk: TcpSock, { tcpSeq: left, tcpEndSeq }: Skb, end: number): void {
+  if (!before(left, end)) return;
+  const right = before(tcpEndSeq, end) ? tcpEndSeq : end;
+  if (!sk.dsack) tcpDsackSet(sk, left, right);
+  else if (!after(left, sk.dsackRight) && !after(sk.dsackLeft, right)) {
+    if (before(left, sk.dsackLeft)) sk.dsackLeft = left;
+    if (after(right, sk.dsackRight)) sk.dsackRight = right;
+  }
+}
+
+/** Reports an out-of-order segment in the first SACK block. */
+function sackOfo(sk: TcpSock, seg: TcpSegment): void {
+  if (sk.compressedAck > 0 && displacesSack(sk, seg)) tcpSendCompressedAck(sk);
+  sackNew(sk, seg.seq, seg.endSeq);
+}
+
 /** Queues an out-of-order segment (tcp_data_queue_ofo). Consumes the packet. */
 function dataQueueOfo(sk: TcpSock, skb: Skb, seg: TcpSegment): void {
   ecnCheckCe(sk, skb);
@@ -226,13 +248,17 @@ function dataQueueOfo(sk: TcpSock, skb: Skb, seg: TcpSegment): void {
       snmpInc(sk.ns, MIB.TcpExtTCPOFOMerge);
       tcpDsackSet(sk, seg.seq, seg.endSeq);
       skb.drop(DROP.TCP_OLD_DATA);
+      if (sk.sackOk) sackOfo(sk, seg);
       return;
     }
+    if (at.tcpSeq === seg.seq) break;
+    if (before(seg.seq, at.tcpEndSeq)) tcpDsackSet(sk, seg.seq, at.tcpEndSeq);
     prev = at;
     at = at.next;
   }
   while (at !== null && !after(at.tcpEndSeq, seg.endSeq)) {
     const next: Skb | null = at.next;
+    dsackOverlap(sk, at, seg.endSeq);
     sk.rmemAlloc -= at.truesize;
     at.next = null;
     snmpInc(sk.ns, MIB.TcpExtTCPOFOMerge);
@@ -241,14 +267,29 @@ function dataQueueOfo(sk: TcpSock, skb: Skb, seg: TcpSegment): void {
   }
   skb.next = at;
   if (at === null) sk.ofoLast = skb;
+  else dsackOverlap(sk, at, seg.endSeq);
   if (prev === null) sk.ofoHead = skb;
   else prev.next = skb;
   sk.rmemAlloc += skb.truesize;
   // Without SACK, a larger window would keep the sender from counting the ACK as a duplicate.
   if (!sk.sackOk) return;
-  if (sk.compressedAck > 0 && displacesSack(sk, seg)) tcpSendCompressedAck(sk);
-  sackNew(sk, seg.seq, seg.endSeq);
+  sackOfo(sk, seg);
   growWindow(sk, seg.len, skb.truesize);
+}
+
+/** Reports whether a segment is a FIN without data that needs neither window nor memory. */
+function isFreeFin(sk: TcpSock, seg: TcpSegment): boolean {
+  return seg.len === 0 && seg.seq === sk.rcvNxt && tcpOf(sk.ns).alwaysAcceptsBareFin;
+}
+
+/** Tries to make room in a full buffer, and reports whether the segment may be queued (tcp_try_rmem_schedule). */
+function fitsFullBuffer(sk: TcpSock, seg: TcpSegment): boolean {
+  if (sk.receiveQueue.length > 0) snmpInc(sk.ns, MIB.TcpExtPruneCalled);
+  if (sk.ofoHead !== null) tcpPruneOfo(sk);
+  if (sk.rmemAlloc <= sk.rcvBuf || sk.receiveQueue.length === 0) return true;
+  snmpInc(sk.ns, MIB.TcpExtRcvPruned);
+  if (tcpOf(sk.ns).acksZeroWindowOnDrop) sk.ackPending |= ACK_SCHED | ACK_NOW | ACK_NOMEM;
+  return isFreeFin(sk, seg);
 }
 
 /**
@@ -268,11 +309,10 @@ export function tcpDataQueue(sk: TcpSock, skb: Skb, seg: TcpSegment, fin: FinHan
   const window = sk.receiveWindow();
   const old = !after(seg.endSeq, sk.rcvNxt);
   const beyond = !before(seg.seq, (sk.rcvNxt + window) | 0);
-  if (old || beyond || (window === 0 && before(seg.seq, sk.rcvNxt))) {
-    if (old) {
-      snmpInc(sk.ns, MIB.TcpExtDelayedACKLost);
-      tcpDsackSet(sk, seg.seq, seg.endSeq);
-    } else if (window === 0 && !after(seg.seq, sk.rcvNxt)) snmpInc(sk.ns, MIB.TcpExtTCPZeroWindowDrop);
+  if (before(seg.seq, sk.rcvNxt)) tcpDsackSet(sk, seg.seq, old ? seg.endSeq : sk.rcvNxt);
+  if (old || ((beyond || window === 0) && !isFreeFin(sk, seg))) {
+    if (old) snmpInc(sk.ns, MIB.TcpExtDelayedACKLost);
+    else if (window === 0 && !after(seg.seq, sk.rcvNxt)) snmpInc(sk.ns, MIB.TcpExtTCPZeroWindowDrop);
     tcpEnterQuickack(sk);
     sk.ackPending |= ACK_SCHED;
     skb.drop(DROP.TCP_OLD_DATA);
@@ -282,17 +322,12 @@ export function tcpDataQueue(sk: TcpSock, skb: Skb, seg: TcpSegment, fin: FinHan
     dataQueueOfo(sk, skb, seg);
     return;
   }
-  if (sk.rmemAlloc > sk.rcvBuf && sk.receiveQueue.length > 0) snmpInc(sk.ns, MIB.TcpExtPruneCalled);
-  if (sk.rmemAlloc > sk.rcvBuf && sk.ofoHead !== null) tcpPruneOfo(sk);
-  if (sk.rmemAlloc > sk.rcvBuf && sk.receiveQueue.length > 0) {
-    snmpInc(sk.ns, MIB.TcpExtRcvPruned);
+  if (sk.rmemAlloc > sk.rcvBuf && !fitsFullBuffer(sk, seg)) {
     snmpInc(sk.ns, MIB.TcpExtTCPRcvQDrop);
-    if (tcpOf(sk.ns).acksZeroWindowOnDrop) sk.ackPending |= ACK_SCHED | ACK_NOW | ACK_NOMEM;
     skb.drop(DROP.SOCKET_RCVBUFF);
     sk.wq.wake();
     return;
   }
-  if (before(seg.seq, sk.rcvNxt)) tcpDsackSet(sk, seg.seq, sk.rcvNxt);
   const truesize = skb.truesize;
   queueRcv(sk, skb, seg.endSeq);
   if (seg.len > 0) eventDataRecv(sk, skb, seg, truesize);

@@ -24,7 +24,7 @@ import {
   SYNCOOKIE_VALID_NS,
 } from "./syncookies.ts";
 import { tcpEcnAccepts } from "./tcp-ecn.ts";
-import { inWindow, oowLimited, TcpReqSock } from "./tcp-minisocks.ts";
+import { inWindow, mayChallenge, oowLimited, TcpReqSock } from "./tcp-minisocks.ts";
 import { tcpOf } from "./tcp-net.ts";
 import { synRecvSock } from "./tcp-openreq-child.ts";
 import { replyToSegment, tcpSendReply } from "./tcp-reply.ts";
@@ -213,8 +213,6 @@ export function cookieV4Check(listener: TcpSock, skb: Skb, seg: TcpSegment): Tcp
     req.sndWscale = Math.max(wscale, 0);
   }
   if (!chooseWindow(req)) return REQ_RESET;
-  // The SYN-ACK's send time is unknown, so suppress the RTT sample.
-  req.retransmits = 1;
   return acceptQueueOverflows(listener, skb, seg) ? REQ_DROP : synRecvSock(req, seg);
 }
 
@@ -266,8 +264,8 @@ function reqTimer(req: TcpReqSock): void {
     return;
   }
   snmpInc(req.ns, MIB.TcpExtTCPTimeouts);
-  const expired = req.retransmits >= synAckRetries(req.listener);
-  if (req.retransmits++ === 0) req.listener.youngRequests--;
+  const expired = req.timeouts >= synAckRetries(req.listener);
+  if (req.timeouts++ === 0) req.listener.youngRequests--;
   kernel.enter();
   if (expired || !rtxSynAck(req)) reqDrop(req);
   kernel.leave();
@@ -288,9 +286,10 @@ function synAckRetries({ ns, requests, youngRequests, backlog }: TcpSock): numbe
 function rtxSynAck(req: TcpReqSock): boolean {
   if (tcpOf(req.ns).txrehash !== 0) req.rethinkTxHash();
   if (!sendSynAck(req, req.timestamp(), true)) return false;
+  req.retransmits++;
   snmpInc(req.ns, MIB.TcpRetransSegs);
   snmpInc(req.ns, MIB.TcpExtTCPSynRetrans);
-  const timeout = Math.min(TCP_TIMEOUT_INIT_NS * 2 ** req.retransmits, TCP_RTO_MAX_NS);
+  const timeout = Math.min(TCP_TIMEOUT_INIT_NS * 2 ** req.timeouts, TCP_RTO_MAX_NS);
   req.timer.armAt(req.ns.kernel.timerNs(timeout));
   return true;
 }
@@ -301,7 +300,7 @@ export function reqDrop(req: TcpReqSock): void {
   req.closed = true;
   req.timer.shutdown();
   req.listener.requests--;
-  if (req.retransmits === 0) req.listener.youngRequests--;
+  if (req.timeouts === 0) req.listener.youngRequests--;
   tcpOf(req.ns).unhash(req);
 }
 
@@ -316,26 +315,28 @@ export const REQ_RESET = 1;
 export function tcpCheckReq(req: TcpReqSock, skb: Skb, seg: TcpSegment): TcpSock | 0 | 1 {
   const { options, flags } = seg;
   const sawTimestamp = req.tstampOk && options.timestamps;
-  const paws = sawTimestamp && (flags & TCP_RST) === 0 && ((req.tsRecent - options.tsVal) | 0) > 1;
+  const reset = (flags & TCP_RST) !== 0;
+  const paws = sawTimestamp && ((req.tsRecent - options.tsVal) | 0) > 1;
   if (seg.seq === req.rcvIsn && (flags & (TCP_SYN | TCP_ACK | TCP_RST)) === TCP_SYN && !paws) {
     if (!oowLimited(req, seg, MIB.TcpExtTCPACKSkippedSynRecv)) rtxSynAck(req);
     return REQ_DROP;
   }
   const rcvNxt = (req.rcvIsn + 1) | 0;
-  if ((flags & TCP_ACK) !== 0 && seg.ack !== ((req.sntIsn + 1) | 0))
-    return (flags & TCP_RST) !== 0 ? REQ_DROP : REQ_RESET;
+  if ((flags & TCP_ACK) !== 0 && !reset && seg.ack !== ((req.sntIsn + 1) | 0)) return REQ_RESET;
   if (paws || !inWindow(seg.seq, seg.endSeq, rcvNxt, (rcvNxt + req.rcvWnd) | 0)) {
-    const limited = (flags & TCP_RST) !== 0 || oowLimited(req, seg, MIB.TcpExtTCPACKSkippedSynRecv);
-    if (!limited) sendReqAck(req, skb);
+    if (!reset && !oowLimited(req, seg, MIB.TcpExtTCPACKSkippedSynRecv)) sendReqAck(req, skb);
     if (paws) snmpInc(req.ns, MIB.TcpExtPAWSEstab);
     return REQ_DROP;
   }
-  if (sawTimestamp && !after(seg.seq, rcvNxt)) req.tsRecent = options.tsVal;
-  if ((flags & TCP_RST) !== 0 || ((flags & TCP_SYN) !== 0 && seg.seq !== req.rcvIsn)) {
+  if (reset && seg.seq !== rcvNxt) {
+    if (mayChallenge(req)) sendReqAck(req, skb);
+    return REQ_DROP;
+  }
+  if (reset || ((flags & TCP_SYN) !== 0 && seg.seq !== req.rcvIsn)) {
     snmpInc(req.ns, MIB.TcpAttemptFails);
     snmpInc(req.ns, MIB.TcpExtEmbryonicRsts);
     reqDrop(req);
-    return (flags & TCP_RST) !== 0 ? REQ_DROP : REQ_RESET;
+    return reset ? REQ_DROP : REQ_RESET;
   }
   if ((flags & TCP_ACK) === 0) return REQ_DROP;
   const { listener } = req;
@@ -345,6 +346,7 @@ export function tcpCheckReq(req: TcpReqSock, skb: Skb, seg: TcpSegment): TcpSock
     reqDrop(req);
     return REQ_RESET;
   }
+  if (sawTimestamp && !after(seg.seq, rcvNxt)) req.tsRecent = options.tsVal;
   const child = synRecvSock(req, seg);
   reqDrop(req);
   return child;

@@ -15,6 +15,7 @@ export const TCP_TIMER_SLACK_NS = 2_000_000;
 export const TCP_RTO_MIN_NS = 200_000_000;
 export const TCP_RTO_MAX_NS = 120_000_000_000;
 export const TCP_TIMEOUT_INIT_NS = 1_000_000_000;
+const TIMEOUT_FALLBACK_US = 3_000_000;
 
 /** Returns the least that the RTO adds to the RTT, which the route can set (tcp_rto_min_us). */
 function rtoMinUs({ dst }: TcpSock): number {
@@ -56,6 +57,14 @@ export function tcpRttEstimator(sk: TcpSock, us: number): void {
 
 function tcpSetRto(sk: TcpSock): void {
   sk.rtoNs = Math.min(((sk.srttUs >> 3) + sk.rttvarUs) * 1000, TCP_RTO_MAX_NS);
+}
+
+/** Sets the RTO after a handshake that gave no RTT sample (tcp_init_metrics; RFC 6298 section 5.7). */
+export function tcpFallBackRto(sk: TcpSock): void {
+  sk.rttvarUs = TIMEOUT_FALLBACK_US;
+  sk.mdevUs = TIMEOUT_FALLBACK_US;
+  sk.mdevMaxUs = TIMEOUT_FALLBACK_US;
+  tcpSetRto(sk);
 }
 
 /** Returns the RTT by the timestamp that the current segment echoes, or -1. */

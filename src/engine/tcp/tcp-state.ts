@@ -19,7 +19,7 @@ import { tcpInitCwnd, tcpSetCaState } from "./tcp-cong.ts";
 import { tcpMtupInit } from "./tcp-mtu-probe.ts";
 import { tcpOf } from "./tcp-net.ts";
 import { tcpPurgeReceive } from "./tcp-receive.ts";
-import { tcpClearXmitTimer } from "./tcp-rto.ts";
+import { tcpClearXmitTimer, tcpFallBackRto } from "./tcp-rto.ts";
 import type { TcpSegment } from "./tcp-segment.ts";
 import { tcpSndbufExpand } from "./tcp-sndbuf.ts";
 import {
@@ -61,6 +61,7 @@ export function tcpStoreTsRecent(sk: TcpSock, seg: TcpSegment): void {
 /** Prepares a connection for the ESTABLISHED state (tcp_init_transfer). */
 export function tcpInitTransfer(sk: TcpSock): void {
   tcpMtupInit(sk);
+  if (sk.srttUs === 0 && !tcpOf(sk.ns).isRevision1) tcpFallBackRto(sk);
   // One lost SYN is no sign of congestion, but several are (RFC 6928).
   sk.sndCwnd = sk.totalRetrans > 1 && sk.undoMarker !== 0 ? 1 : tcpInitCwnd(sk);
   sk.sndSsthresh = TCP_INFINITE_SSTHRESH;

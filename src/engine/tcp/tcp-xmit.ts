@@ -81,7 +81,7 @@ function pcount(len: number, mss: number): number {
 
 /** Returns the number of segments that the congestion window allows (tcp_cwnd_test). */
 function cwndQuota(sk: TcpSock, flags: number, segs: number): number {
-  if ((flags & TCP_FIN) !== 0 && segs === 1) return 1;
+  if ((flags & TCP_FIN) !== 0 && segs === 1 && !tcpOf(sk.ns).finWaitsForCwnd) return 1;
   const inFlight = sk.packetsInFlight();
   if (inFlight >= sk.sndCwnd) return 0;
   return Math.min(Math.max(sk.sndCwnd >> 1, 1), sk.sndCwnd - inFlight);

@@ -128,6 +128,11 @@ export function mismatchDoubts(baseline: Baseline, runs: readonly SetUpFigures[]
 export const hadFreeEncryption = ({ network }: SetUpFigures): boolean =>
   network.responseBitsPerSecond === undefined;
 
+export const TCP_REVISION = 2;
+
+/** Reports whether a result is of a release whose TCP lacked some rules of Linux. */
+export const hadEarlierTcp = ({ tcpRevision }: Partial<SetUpFigures>): boolean => tcpRevision === undefined;
+
 /** Returns how the release that wrote a result measured TCP. */
 export const methodOf = ({ conditions, paced }: Partial<SetUpFigures>): Method =>
   conditions !== undefined ? "steady" : paced ? "paced" : "unpaced";

@@ -15,19 +15,48 @@ const HEADERS = Buffer.from("02000000000a020000000001080045000000000040004006000
 export const bytesOf = (...words: number[]) =>
   words.flatMap((word) => [word >> 24, word >> 16, word >> 8, word]);
 
+const FLAG_LETTERS = "FSRP.";
+
+/** The numbers of a segment. `seq` and `ack` count from each side's SYN. */
+export interface Fields {
+  seq?: number;
+  length?: number;
+  ack?: number;
+  window?: number;
+  /** Adds the timestamp option. */
+  tsVal?: number;
+  tsEcr?: number;
+}
+
+/** Returns the bodies of a segment's options by their kind. */
+function optionsOf(tcp: Buffer): Map<number, Buffer> {
+  const options = new Map<number, Buffer>();
+  for (let at = 20; at < (tcp[12] >> 4) * 4; at += tcp[at] <= 1 ? 1 : tcp[at + 1])
+    options.set(tcp[at], tcp.subarray(at + 2, at + tcp[at + 1]));
+  return options;
+}
+
 export class Peer {
   /** The server's segments. They never reach the lab's client, which only answers ARP. */
   readonly received: { atNs: number; tcp: Buffer }[] = [];
   readonly lab = new Lab(1, {
     latencyNs: 0,
     pass: (frame) => {
-      if (frame[13] === 0)
-        this.received.push({ atNs: this.lab.sim.now, tcp: Buffer.from(frame.subarray(TCP_OFFSET)) });
-      return frame[13] !== 0;
+      if (frame[13] !== 0) return true;
+      const tcp = Buffer.from(frame.subarray(TCP_OFFSET));
+      this.received.push({ atNs: this.lab.sim.now, tcp });
+      if (tcp[13] & TCP_SYN) {
+        this.iss = tcp.readInt32BE(4);
+        this.synTsVals.push(optionsOf(tcp).get(8)?.readInt32BE(0) ?? 0);
+      }
+      return false;
     },
   });
   readonly ns = this.lab.server.hostNs;
   sk!: TcpSock;
+  /** The timestamp of each SYN or SYN-ACK of the server. */
+  readonly synTsVals: number[] = [];
+  private iss = 0;
 
   constructor() {
     this.ns.sysctl.set("net.ipv4.tcp_wmem", "4096 262144 4194304");
@@ -49,11 +78,48 @@ export class Peer {
     this.ns.kernel.leave();
   }
 
-  /** Opens a connection with SACK, segments of 1000 bytes and a round trip of 100 ms. */
-  connect(moreOptions: number[] = []): this {
+  listen(): TcpSock {
     const listener = tcpNewSock(this.ns);
     tcpBind(listener, 0, 80);
     tcpListen(listener, 1);
+    return listener;
+  }
+
+  /** Sends a segment with tcpdump's letters for its flags. A SYN offers SACK and segments of 1000 bytes. */
+  send(letters: string, { seq, length, ack = 1, window, tsVal, tsEcr = 0 }: Fields = {}): this {
+    const flags = [...letters].reduce((all, letter) => all | (1 << FLAG_LETTERS.indexOf(letter)), 0);
+    const stamp = tsVal === undefined ? [] : bytesOf(0x0101080a, tsVal, tsEcr);
+    const offer = flags & TCP_SYN ? bytesOf(0x02040000 | (MSS + stamp.length), 0x01010402) : [];
+    const first = flags & TCP_SYN ? 0 : 1;
+    this.inject(flags, seq ?? first, (this.iss + ack) | 0, [...offer, ...stamp], window, length);
+    return this.wait(0);
+  }
+
+  /** Describes the segments that were sent since the last call, such as `P. 1:101 ack 1 ecr 7 sack 201:301`. */
+  answers(): string[] {
+    return this.received.splice(0).map(({ tcp }) => {
+      const options = optionsOf(tcp);
+      const seq = (tcp.readInt32BE(4) - this.iss) | 0;
+      const length = tcp.length - (tcp[12] >> 4) * 4;
+      const sack = options.get(5) ?? Buffer.alloc(0);
+      const blocks = Array.from({ length: sack.length / 8 }, (_, i) => sack.subarray(8 * i));
+      return [
+        [...FLAG_LETTERS].filter((_, bit) => tcp[13] & (1 << bit)).join(""),
+        length > 0 && `${seq}:${seq + length}`,
+        tcp[13] & TCP_ACK && `ack ${tcp.readInt32BE(8)}`,
+        tcp.readUInt16BE(14) === 0 && "win 0",
+        options.has(8) && `ecr ${options.get(8)!.readInt32BE(4)}`,
+        blocks.length > 0 && "sack",
+        ...blocks.map((block) => `${block.readInt32BE(0)}:${block.readInt32BE(4)}`),
+      ]
+        .filter(Boolean)
+        .join(" ");
+    });
+  }
+
+  /** Opens a connection with SACK, segments of 1000 bytes and a round trip of 100 ms. */
+  connect(moreOptions: number[] = []): this {
+    const listener = this.listen();
     this.inject(TCP_SYN, 0, 0, [...bytesOf(0x02040000 | MSS, 0x01010402), ...moreOptions]);
     this.wait(100).inject(TCP_ACK, 1, this.received.pop()!.tcp.readInt32BE(4) + 1, moreOptions);
     this.sk = tcpAccept(listener)!;
