@@ -1,6 +1,6 @@
 /**
  * The file system of a machine in a lab. It holds the files that the lab file defines or commands write, and
- * falls back to the real files next to the lab file. Those are never modified, and `ls` does not list them.
+ * falls back to the real files next to the lab file. Those are never modified, and `keys` leaves them out.
  */
 
 import { MACHINE_DIRECTORIES } from "./directories.ts";
@@ -18,8 +18,11 @@ export const memoryReader =
   (files: ReadonlyMap<string, string>): FileReader =>
   (name) => {
     if (!name.endsWith("/")) return files.get(name) ?? null;
-    const inside = [...files.keys()].filter((path) => path.startsWith(name));
-    const entries = new Set(inside.map((path) => path.slice(name.length).replace(/\/.*/s, "/")));
+    const start = name === "./" ? "" : name;
+    const inside = [...files.keys()].filter(
+      (path) => path.startsWith(start) && !/^\.{0,2}\//.test(path.slice(start.length)),
+    );
+    const entries = new Set(inside.map((path) => path.slice(start.length).replace(/\/.*/s, "/")));
     return entries.size === 0 ? null : [...entries].join("\n");
   };
 
@@ -57,7 +60,8 @@ export class MachineFiles extends FileSystem {
   }
 
   override unlisted(directory: string): string[] {
-    return (/^[/~]/.test(directory) ? null : this.readFile(directory || "./"))?.split("\n") ?? [];
+    const entries = (/^[/~]/.test(directory) ? null : this.readFile(directory || "./"))?.split("\n") ?? [];
+    return entries.filter((entry) => entry !== "" && this.external.get(directory + entry) !== null).sort();
   }
 
   /** Returns a file as the lab provides it, even if a command has overwritten it. */

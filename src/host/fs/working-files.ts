@@ -87,6 +87,25 @@ export class WorkingFiles extends RelativePathMap<string> implements Files {
       .sort();
   }
 
+  /** Returns the relative paths of all entries below a directory, those next to the lab file included. */
+  pathsBelow(name: string): string[] {
+    const { fileSystem } = this;
+    const prefix = this.keyOf(`${this.pathOf(name).replace(/\/$/, "")}/`);
+    const unlistedIn = (directory: string): string[] =>
+      fileSystem
+        .unlisted(directory)
+        .flatMap((entry) => [
+          directory + entry,
+          ...(entry.endsWith("/") ? unlistedIn(directory + entry) : []),
+        ]);
+    // The home directory has the empty prefix, and only relative keys.
+    const own = [...fileSystem.keys()].filter((key) =>
+      prefix === "" ? key[0] !== "/" : key.startsWith(prefix),
+    );
+    const keys = new Set([...own, ...unlistedIn(prefix)]);
+    return [...keys].filter((key) => key !== prefix).map((key) => key.slice(prefix.length));
+  }
+
   /** Creates a directory and its missing parents. */
   makeDirectories(name: string): void {
     if (this.hasDirectory(name)) return;

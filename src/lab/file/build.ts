@@ -10,6 +10,7 @@ import {
   hiddenByteNotes,
   machineText,
   readFileDoubts,
+  removedMarkNotes,
   runsAsSaved,
   runsInBash,
   scriptNotes,
@@ -31,6 +32,7 @@ export function buildLab(
       noteAdjacent(texts, labFile, name, text);
       if (runsAsSaved(labFile)) for (const note of hiddenByteNotes(name, text)) live.lab.notes.add(note);
       if (labFile.isScript) live.lab.notes.failSteps(readFileDoubts(labFile.source, name, saved));
+      else for (const note of removedMarkNotes(name, saved)) live.lab.notes.add(note);
       return text;
     });
     if (labFile.isScript) for (const note of scriptNotes(labFile.source)) live.lab.notes.add(note);

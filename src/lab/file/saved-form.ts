@@ -35,6 +35,14 @@ export function hiddenByteNotes(file: string, text: string): string[] {
   });
 }
 
+/** Returns the note for a file beside a lab page that loses a byte order mark. A script has `readFileDoubts`. */
+export const removedMarkNotes = (file: string, saved: string): string[] =>
+  /^\ufeff/m.test(saved) && !saved.includes("\0")
+    ? [
+        `${file} has a byte order mark. meshwire removes it, but a real program may read it as part of the first word: save the file as UTF-8 without that mark.`,
+      ]
+    : [];
+
 /** Returns the notes about the script of a lab. */
 export const scriptNotes = ({ file, text, isFromWindows }: SourceText): string[] =>
   isFromWindows

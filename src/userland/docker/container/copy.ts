@@ -33,13 +33,8 @@ const existsAsFile = (files: WorkingFiles, path: string): boolean =>
   files.get(path.replace(/\/+$/, "")) !== undefined && !files.hasDirectory(path);
 
 /** Lists the entries under a directory by relative path. Directory names end in a slash. */
-function entriesUnder(files: WorkingFiles, dir: string): [name: string, text: string][] {
-  const start = `${absolutePath(dir, files.cwd()).replace(/\/$/, "")}/`;
-  return [...files.keys()].flatMap((key) => {
-    const name = absolutePath(key, files.cwd()) + (key.endsWith("/") ? "/" : "");
-    return name.startsWith(start) && name !== start ? [[name.slice(start.length), files.get(key) ?? ""]] : [];
-  });
-}
+const entriesUnder = (files: WorkingFiles, dir: string): [name: string, text: string][] =>
+  files.pathsBelow(dir).map((name) => [name, files.get(`${dir}/${name}`) ?? ""]);
 
 /**
  * Copies a directory into `to` if that exists, or else creates it as `to`. A source that ends in `/.` copies

@@ -2,6 +2,7 @@
 
 import { toByteString } from "../../../host/ascii.ts";
 import type { Files } from "../../../host/fs/file-system.ts";
+import { pathsMatching } from "../../../host/fs/wildcards.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import type { ConfigFiles } from "./syntax.ts";
 
@@ -60,7 +61,8 @@ export function configFiles(files: Files, config: string): ConfigFiles {
       const fits = new RegExp(`^${source}$`);
       const below = new RegExp(`^${source}(?=/)`);
       const found = absolutePaths().flatMap((name) => (fits.test(name) ? [name] : (below.exec(name) ?? [])));
-      return [...new Set(found)].filter((name) => !name.endsWith("/")).sort();
+      const beside = pattern.startsWith("/root/") ? pathsMatching(files, pattern) : [];
+      return [...new Set([...found, ...beside])].filter((name) => !name.endsWith("/")).sort();
     },
   };
 }

@@ -11,9 +11,9 @@ import type { Io } from "../runtime/streams.ts";
 
 /** Returns all descendants of a directory as pairs of file map key and relative path. */
 export function descendants(shell: RunningShell, dir: string): [key: string, rest: string][] {
-  const start = `${shell.fileView.resolve(dir.replace(/\/\.?$/, ""))}/`;
-  const keys = [...shell.context.files.keys()].filter((key) => key.startsWith(start) && key !== start);
-  return keys.map((key) => [key, key.slice(start.length)]);
+  const path = shell.fileView.resolve(dir.replace(/(?!^)\/\.?$/, ""));
+  if (path === "") return [];
+  return shell.fileView.files.pathsBelow(path).map((rest) => [`${path.replace(/\/$/, "")}/${rest}`, rest]);
 }
 
 /**
@@ -94,7 +94,7 @@ function copyOne(
       for (const [key, rest] of descendants(shell, name)) {
         const copied = `${fileView.resolve(target)}/${rest}`;
         makeParents(shell, fileView.resolve(target), rest);
-        files.set(copied, files.get(key)!);
+        files.set(copied, key.endsWith("/") ? "" : fileView.read(key));
         copyMode(shell, key, copied, preserves);
       }
       if (isMove) removeDirectory(shell, name);

@@ -2,7 +2,7 @@
 
 import { formatCtime, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { formatMode, nameOfId, ownerOf } from "../../../host/fs/file-owners.ts";
-import { canonicalPath } from "../../../host/fs/paths.ts";
+import { absolutePath, canonicalPath, HOME } from "../../../host/fs/paths.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { operandsOf, syncBuiltin } from "../runtime/builtin.ts";
 import { isBusybox, type RunningShell } from "../runtime/context.ts";
@@ -61,7 +61,14 @@ function namesIn(shell: RunningShell, path: string, has: (letter: string) => boo
   const start = dir === "." ? "" : `${dir}/`.replace("//", "/");
   const hidden = has("a") || has("A") ? shell.fileView.glob(`${start}.[!.]*`) : [];
   const names = [...shell.fileView.glob(`${start}*`), ...hidden].map((name) => name.replace(/^.*\//, ""));
-  return [...(has("a") ? [".", ".."] : []), ...names];
+  // Other labs and their reports are beside the lab file too, and must not change its expected output.
+  const { files } = shell.fileView;
+  const beside = absolutePath(dir, files.cwd()) === HOME ? files.fileSystem.unlisted("") : [];
+  const own = new Set(beside.length === 0 ? [] : files.fileSystem.keys());
+  return [
+    ...(has("a") ? [".", ".."] : []),
+    ...names.filter((name) => own.has(name) || !beside.includes(name)),
+  ];
 }
 
 function rowOf(shell: RunningShell, dir: string, name: string): Row {

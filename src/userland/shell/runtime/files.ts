@@ -8,6 +8,7 @@ import { resolverConfigOf } from "../../../host/dns/resolver.ts";
 import { formatHosts, formatResolvConf } from "../../../host/dns/resolver-files.ts";
 import { absolutePath, canonicalPath, HOME } from "../../../host/fs/paths.ts";
 import { followSymlinks } from "../../../host/fs/symlinks.ts";
+import { fixedDirectory, pathsMatching } from "../../../host/fs/wildcards.ts";
 import type { WorkingFiles } from "../../../host/fs/working-files.ts";
 import type { Process } from "../../../host/process.ts";
 import { SysError } from "../../../util/errors.ts";
@@ -272,7 +273,7 @@ export class FileView {
     const names = new Set([...this.files.fileSystem.directories, ...COMPUTED, ...DEVICES]);
     names.delete("/");
     for (const link of this.files.symlinks.keys()) names.add(link);
-    for (const key of this.files.keys())
+    for (const key of [...this.files.keys(), ...this.candidatesInHome(pattern, options)])
       for (let name = key.replace(/\/$/, ""); name !== ""; name = name.replace(/\/?[^/]*$/, ""))
         names.add(name);
     const dir = pattern.slice(0, pattern.search(/[*?[]/)).replace(/\/[^/]*$/, "");
@@ -284,6 +285,17 @@ export class FileView {
     return [...names]
       .filter((name) => regex.test(name) && !isSelf.test(name) && (hidden || !/(?:^|\/)\./.test(name)))
       .sort();
+  }
+
+  /** The files beside the lab file have no keys, so their directories must be read. */
+  private candidatesInHome(pattern: string, { globstar, ignoresCase }: GlobOptions): string[] {
+    if (pattern.startsWith("/") && !pattern.startsWith(`${HOME}/`)) return [];
+    const start = fixedDirectory(pattern);
+    if (globstar === true && pattern.includes("**/"))
+      return this.files.pathsBelow(start || ".").map((rest) => start + rest);
+    const fits = (part: string, name: string): boolean =>
+      new LinearRegExp(`^(?:${patternSource(part, "[^/]*", "[^/]")})$`, ignoresCase ? "i" : "").test(name);
+    return pathsMatching(this.files, pattern, fits);
   }
 
   /** Returns the paths of the namespaces that are bind-mounted in `dir`. */
