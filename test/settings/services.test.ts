@@ -2,13 +2,12 @@
 import { expect, test } from "vitest";
 import { startLab } from "../check/labs.ts";
 
+const TOPOLOGY = `segments: { lan: { subnet: 10.0.0.0/24 }, back: { subnet: 10.1.0.0/24 } }
+machines: { a: { lan: 10.0.0.2, back: 10.1.0.2 }, b: { lan: 10.0.0.3 } }`;
+
 /** Returns the settings that put a request of `a` in doubt, after a file and some commands. */
 function doubted(file: string, commands: string, request: string = "curl -s -m 1 10.0.0.3"): string {
-  const live = startLab(
-    `segments: { lan: { subnet: 10.0.0.0/24 }, back: { subnet: 10.1.0.0/24 } }
-machines: { a: { lan: 10.0.0.2, back: 10.1.0.2 }, b: { lan: 10.0.0.3 } }`,
-    "b$ whoami --port 80 &",
-  );
+  const live = startLab(TOPOLOGY, "b$ whoami --port 80 &");
   live.shell("a", `echo '${file.replaceAll("; ", "\n")}' >/root/x.conf`);
   expect(live.shell("a", commands).status).toBe(0);
   const since = live.lab.notes.mark();
@@ -32,6 +31,19 @@ test.each([
   ["PostUp = logger up", UP, "curl b", "the command logger in a hook of wg-quick on a is not modelled"],
 ])("with %s, after `%s`, `%s` depends on %j", (line, commands, request, expected) => {
   expect(doubted(`[Interface]; Address = 10.9.0.2/24; ${line}`, commands, request)).toBe(expected);
+});
+
+test.each([
+  ["false; touch /tmp/later", 1, /a PostUp hook of x on a has failed with status 1/],
+  ["false | true", 1, /a PostUp hook of x on a has failed/],
+  ["no-such-program; true", 127, /the missing program of a PostUp hook of x/],
+  ["false || true; false && true; true", 0, /^$/],
+])("the hook `%s` ends wg-quick with status %i", (hook, status, note) => {
+  const live = startLab(TOPOLOGY);
+  live.shell("a", `printf '[Interface]\\nPostUp = ${hook}\\n' >/root/x.conf`);
+  expect(live.shell("a", UP).status).toBe(status);
+  expect(live.shell("a", "test ! -e /tmp/later && wg show interfaces").stdout.trim()).toBe(status ? "" : "x");
+  expect(live.lab.notes.lines.join()).toMatch(note);
 });
 
 const instance = (i: number, more: string = ""): string =>

@@ -14,15 +14,15 @@ import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import type { Unit } from "../../command/unit.ts";
 import { familiesOf } from "../ip/args.ts";
 import { formatUsage } from "../usage.ts";
-import { WG_QUICK_SUPPORT } from "./wg-quick-support.ts";
+import { OWN_KEYS, WG_QUICK_SUPPORT } from "./wg-quick-support.ts";
 
 const USAGE = formatUsage("wg-quick COMMAND INTERFACE|FILE", {
   Commands: ["up", "down", "strip"],
 });
 
-const QUICK_KEYS: ReadonlySet<string> = new Set(
-  WG_QUICK_SUPPORT.groups.flatMap(({ keys }) => keys.map((key) => key.toLowerCase())),
-);
+const QUICK_KEYS: ReadonlySet<string> = new Set(OWN_KEYS.map((key) => key.toLowerCase()));
+/** The status of the shell for a command that does not exist. */
+const NOT_FOUND = 127;
 /** By device, the text from which it came up. */
 const startedFrom = new WeakMap<NetDevice, string>();
 /** The tunnels whose files `SaveConfig` would have replaced. */
@@ -81,6 +81,8 @@ function readSettings(token: string, { files }: ToolContext): Settings {
     if (isInterface && QUICK_KEYS.has(token)) own.push([token, value.join("=").trim()]);
     else rest.push(line.trim());
   }
+  const wrong = own.find(([key, value]) => key === "saveconfig" && !/^(?:true|false)$/i.test(value));
+  if (wrong !== undefined) throw die(`\`${wrong[1]}' is neither true nor false`);
   return {
     name,
     text,
@@ -104,7 +106,7 @@ class Tunnel {
     if (ns.device(name) !== undefined) throw die(`\`${name}' already exists`);
     if (unsaved.get(this.context.machine)?.has(name)) this.note("SaveConfig").meetAlways();
     try {
-      yield* this.hooks("preup");
+      yield* this.hooks("PreUp");
       yield* this.run("ip", "link", "add", name, "type", "wireguard");
       yield* this.withFile(config, "wg", "setconf", name);
       for (const address of this.values("address"))
@@ -117,7 +119,7 @@ class Tunnel {
       startedFrom.set(dev, this.settings.text);
       if (this.values("dns").length > 0) doubtNameServers(dev, this.note("DNS"));
       for (const prefix of yield* this.allowedPrefixes()) yield* this.addRoute(prefix);
-      yield* this.hooks("postup");
+      yield* this.hooks("PostUp");
     } catch (error) {
       if (error instanceof FailedCommand && ns.device(name) !== undefined) yield* this.remove();
       throw error;
@@ -128,11 +130,11 @@ class Tunnel {
     const { name } = this.settings;
     const names = (yield* this.capture("wg", "show", "interfaces")).trim().split(" ");
     if (!names.includes(name)) throw die(`\`${name}' is not a WireGuard interface`);
-    yield* this.hooks("predown");
-    if (this.settings.of("saveconfig").at(-1) === "true") this.skipSaving();
+    yield* this.hooks("PreDown");
+    if (this.settings.of("saveconfig").at(-1)?.toLowerCase() === "true") this.skipSaving();
     yield* this.remove();
     yield* this.removeFirewall();
-    yield* this.hooks("postdown");
+    yield* this.hooks("PostDown");
   }
 
   private note(key: string): Meetings {
@@ -195,20 +197,31 @@ class Tunnel {
   }
 
   private *hooks(key: string): Coroutine<void> {
-    for (const value of this.settings.of(key)) {
+    for (const value of this.settings.of(key.toLowerCase())) {
       const command = value.replaceAll("%i", this.settings.name);
       const { hidesHooks } = this.context.ns.kernel.sim.keys.substitutes;
       this.log(`[#] ${hidesHooks ? withoutCredentials(command) : command}\n`);
-      yield* this.runHook(command);
+      yield* this.runHook(key, command);
     }
   }
 
   /** A command that is not modelled leaves only the traffic of this namespace undecided. */
-  private *runHook(command: string): Coroutine<void> {
+  private *runHook(key: string, command: string): Coroutine<void> {
     const { ns } = this.context;
     try {
-      const { status } = yield* this.context.exec(["bash", "-c", command], ns);
-      if (status !== 0) throw new FailedCommand(status);
+      // A hook inherits these options from wg-quick, so its first failed command ends both.
+      const { status } = yield* this.context.exec(["bash", "-e", "-o", "pipefail", "-c", command], ns);
+      if (status === 0) return;
+      const hook = `a ${key} hook of ${this.settings.name}`;
+      if (status === NOT_FOUND)
+        ns.kernel
+          .noteIfMet(`the missing program of ${hook}`, "wg-quick ends there", "any", "add it to the lab")
+          .meetAlways();
+      else
+        ns.kernel.notes.add(
+          `${hook} on ${ns.kernel.name} has failed with status ${status}, which ends wg-quick`,
+        );
+      throw new FailedCommand(status);
     } catch (error) {
       if (!(error instanceof NotModelledError)) throw error;
       ns.kernel.noteIfMet(`${error.what} in a hook of wg-quick`, "the hook ends there", "any").meetIn(ns);
