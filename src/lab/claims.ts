@@ -58,7 +58,7 @@ export function isAssumedHarmless(omission: Omission, names: readonly string[]):
 export function omissionDoubt({
   what,
   isPlural,
-  remedy = isPlural ? "remove them" : "remove it",
+  remedy = `try ${isPlural ? "them" : "it"} on the real host`,
   isOpaque,
   step,
 }: Omission): Doubt {

@@ -16,7 +16,7 @@ export interface Omission {
   readonly machine?: string;
   /** Its content, if that can change under the same name. */
   readonly definition?: string;
-  /** What would decide it, as an imperative. The default is to remove it. */
+  /** What would decide it, as an imperative. The default is to try it on the real host. */
   readonly remedy?: string;
   /** It is an opaque object that a packet has met, so a failure in the lab proves nothing. */
   readonly isOpaque?: true;

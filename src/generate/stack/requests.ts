@@ -41,7 +41,7 @@ function withoutPassword(request: Request, router: string, dynamic: Dynamic, dra
   draft.doubts.push({
     kind: "skipped",
     what: `the router ${router} asks for a password, so no request reaches its service`,
-    remedy: "remove its basicauth middleware for the test",
+    remedy: "test a copy of the file without its basicauth middleware",
   });
   return [];
 }

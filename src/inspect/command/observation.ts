@@ -127,7 +127,7 @@ function unmodelledServerDoubt({ notes }: Lab, { code }: Fault): Doubt | null {
   return {
     kind: "not-modelled",
     what: `nothing listens, but a background job that is not modelled (${job.what}) may be the server`,
-    remedy: "replace or remove that job",
+    remedy: "start a stand-in for that job in the lab, such as `whoami`",
   };
 }
 

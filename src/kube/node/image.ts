@@ -22,7 +22,7 @@ export function imageOf(
   const effect =
     listed === ""
       ? "its pods do not start; give it a `containerPort`, or"
-      : `a built-in server is assumed on its containerPort ${listed}; to confirm that,${hasScript ? " remove its shell script from the manifest, and" : ""}`;
+      : `a built-in server is assumed on its containerPort ${listed}; to confirm that,${hasScript ? " use a copy of the manifest without its shell script, and" : ""}`;
   notes.add(`the image ${image} is unknown, so ${effect} declare it under \`images:\` in the lab file`);
   return listed === "" ? null : assumedImage(image, tcp, udp);
 }

@@ -40,7 +40,7 @@ export function skippedFeatureDoubts(
     kind: "not-modelled",
     line,
     what: `${file}:${line}: \`${text.split("\n")[0]}\` continued after something that is not modelled (${feature})`,
-    remedy: "remove that part, or add its message to the lab file as expected output",
+    remedy: "try that part on the real host, or add its message to the lab file as expected output",
   }));
 }
 
@@ -50,7 +50,7 @@ export function skippedInCallDoubt({ what, passage }: Omission): Doubt {
   return {
     kind: "not-modelled",
     what: `${place}a script continued after something that is not modelled (${what})`,
-    remedy: "remove that part",
+    remedy: "try that part on the real host, or skip it in a copy of the script",
   };
 }
 

@@ -135,7 +135,7 @@ test("a job that is not modelled leaves only a closed port undecided", () => {
     {
       kind: "not-modelled",
       what: "nothing listens, but a background job that is not modelled (app.jar) may be the server",
-      remedy: "replace or remove that job",
+      remedy: "start a stand-in for that job in the lab, such as `whoami`",
     },
   ]);
   expect(diagnosed(live, "a$ ping -c 1 10.1.0.77")[0].code).toBe("no-neighbour");

@@ -128,7 +128,7 @@ test.each([
     "true\nlsns\ntrue",
     [
       expect.stringMatching(
-        /^not-modelled: up.sh:2: a script continued after something that is not modelled \(lsns.*; remove that part$/,
+        /^not-modelled: up.sh:2: a script continued after something that is not modelled \(lsns.*; try that part on the real host, .*$/,
       ),
     ],
   ],
@@ -183,7 +183,7 @@ test.each([
   ],
   [
     "ip netns add box; trap 'ip netns del box' ERR; stty -echoctl",
-    /namespace\. Before that, .*stty.*; remove that part$/,
+    /namespace\. Before that, .*stty.*; try that part on the real host, .*$/,
   ],
 ])("%j leaves no namespace, and the error says why", (script, reason) => {
   expect(() => senderOf(runScript(script).live.lab, "box")).toThrow(reason);

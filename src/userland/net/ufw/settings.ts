@@ -61,7 +61,7 @@ export function readSettings(files: Files, hasIpv6: boolean): Settings {
   }
   const rules = parseRules(files.get(RULES_FILE) ?? "");
   if (rules === null)
-    throw new NotModelledError(`an edited ${RULES_FILE} (remove it, and add rules with ufw)`);
+    throw new NotModelledError(`an edited ${RULES_FILE} (in the lab, add its rules with ufw)`);
   return {
     isEnabled: isUfwEnabled(files),
     logs: variable(files, CONF_FILE, "LOGLEVEL") !== "off",
