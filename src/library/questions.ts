@@ -11,7 +11,7 @@ import { BENCH, type Measured } from "../questions/bench/question.ts";
 import type { BenchResult } from "../questions/bench/types.ts";
 import { CHECK, isAboutCluster, isPath } from "../questions/check.ts";
 import { failUsage } from "../questions/ends.ts";
-import { EXPLAIN } from "../questions/explain/question.ts";
+import { EXPLAIN, withoutNoteKinds } from "../questions/explain/question.ts";
 import type { Explanation } from "../questions/explain/types.ts";
 import { QUESTIONS } from "../questions/index.ts";
 import { LOAD } from "../questions/load/question.ts";
@@ -142,11 +142,11 @@ export function questionMethods(subject: Subject, subjectOf: (handle: LabHandle)
   const released: Omit<Methods, "reach"> = {
     explain(machine: unknown, command?: string, callOptions?: unknown) {
       if (typeof machine === "object" && command === undefined)
-        return ifRepeatable(explainAsCommand(subject, machine), subject.live.lab);
+        return ifRepeatable(withoutNoteKinds(explainAsCommand(subject, machine)), subject.live.lab);
       const { netns = "host", onProgress } = explainOptions(callOptions, "explain");
       const from = `${aString(machine, "explain: machine")}/${netns}`;
       const given = { from, command: aString(command, "explain: command"), onProgress };
-      return ifRepeatable(answer(EXPLAIN, subject, given), subject.live.lab);
+      return ifRepeatable(withoutNoteKinds(answer(EXPLAIN, subject, given)), subject.live.lab);
     },
     diff(after, callOptions) {
       const sides: Comparison = { ...subject, after: subjectOf(after).live };

@@ -220,6 +220,12 @@ export const CHECK: Question<typeof OPTIONS, Checked> = {
       return { ...rest, ...path, causes: faults.map(causeJson) };
     }
     const causes = reasons ?? suspectedReasons(findings);
-    return { ...rest, causes, warnings: [...(rest.exposure?.notes ?? []), ...rest.warnings] };
+    const { keyNotes: _, ...plan } = rest.plan ?? {};
+    return {
+      ...rest,
+      ...(rest.plan && { plan }),
+      causes,
+      warnings: [...(rest.exposure?.notes ?? []), ...rest.warnings],
+    };
   },
 };

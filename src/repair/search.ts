@@ -12,11 +12,11 @@ import {
   hasDesign,
   isExperiment,
   type Move,
+  note,
   type Outcome,
   type Proposer,
   stepsOf,
 } from "./trial/goal.ts";
-import { PASSED_OVER } from "./trial/opened-text.ts";
 import { Trial } from "./trial/trial.ts";
 
 /** The fractions of a search's tries after which it starts no remedy of a detector, and no experiment. */
@@ -310,7 +310,7 @@ export class Search<Found extends Examination> {
     const ending = isTested ? { completed: whole, applied: new Map(trial.applied) } : {};
     const again = this.goal.repeat?.(trial) ?? found;
     const measured = this.baseline.measure(trial, { ...candidate, moves: completed });
-    const notes = isTested ? measured.notes : [...measured.notes, UNTESTED_OVERLAY];
+    const notes = isTested ? measured.notes : [...measured.notes, note("remark", UNTESTED_OVERLAY)];
     const outcome = { ...tried, ...ending, found: again, faults: again.faults, ...measured, notes };
     return this.withoutExcess(outcome, trial) ?? outcome;
   }
@@ -321,7 +321,8 @@ export class Search<Found extends Examination> {
     if (keyOf(narrower) === keyOf(moves) || this.tries >= this.goal.maxTries) return null;
     const outcome = this.run(narrower, false);
     if (!outcome?.verified || outcome.harm !== undefined) return null;
-    return { ...outcome, notes: [`${PASSED_OVER} works too, but ${harm}.`, ...outcome.notes] };
+    const reason = note("passed-over", `A smaller change works too, but ${harm}.`);
+    return { ...outcome, notes: [reason, ...outcome.notes] };
   }
 }
 

@@ -7,8 +7,8 @@ import { distinct } from "../util/group-by.ts";
 import { Baseline, settledTrial } from "./gate/baseline.ts";
 import { withSourceLine } from "./lines/source-line.ts";
 import { bestOf, Search } from "./search.ts";
-import { type Examination, type Goal, type Move, stepsOf } from "./trial/goal.ts";
-import { isKeyNote, isLimitNote, openedText } from "./trial/opened-text.ts";
+import { type Examination, type Goal, type Move, stepsOf, textsOf } from "./trial/goal.ts";
+import { openedText } from "./trial/opened-text.ts";
 import { settle } from "./trial/settle.ts";
 import { checkedCommands, needsDaemon, type Trial } from "./trial/trial.ts";
 import { searchOr } from "./unfinished.ts";
@@ -91,8 +91,8 @@ function tryFixes(
       ...disruptions,
     ]).join(" and ");
     const remainder = [
-      opens.length === 0 ? [] : `It also opens ${openedText({ opens, notes: [] }).lines.join("; and ")}.`,
-      notes.filter((note) => isKeyNote(note) || isLimitNote(note)),
+      opens.length === 0 ? [] : `It also opens ${openedText({ opens }).lines.join("; and ")}.`,
+      textsOf(notes, "gain", "passed-over", "unmeasured", "limit"),
       own[0].remedy.remainder ?? [],
     ]
       .flat()

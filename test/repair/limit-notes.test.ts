@@ -1,20 +1,17 @@
 /** What a repair says about a search that has stopped early, or that has rejected its only fix. */
 import { expect, test } from "vitest";
 import { remedy, step } from "../../src/inspect/fix/remedy.ts";
-import { isLimitNote, openedText, UNMEASURED_NOTE } from "../../src/repair/trial/opened-text.ts";
+import { openedText } from "../../src/repair/trial/opened-text.ts";
 import { withTriedFixes } from "../../src/repair/tried-fixes.ts";
 import { load } from "../check/labs.ts";
 import { faultNamed } from "./moves.ts";
 
 test.each([
-  [UNMEASURED_NOTE, true, "It is undecided whether it opens other ports."],
-  ["The fix was not measured from pc.", true, "No other opened port was found."],
-  ["", false, "No other opened port was found."],
-])("the note %j is about a limit: %s", (note, isLimit, heading) => {
-  expect([isLimitNote(note), openedText({ opens: [], notes: [note] })]).toEqual([
-    isLimit,
-    { heading, lines: [] },
-  ]);
+  ["unmeasured", "It is undecided whether it opens other ports."],
+  ["gain", "It opens no other port to the lab's machines."],
+  ["limit", "No other opened port was found."],
+] as const)("a note of the kind %s has the heading: %s", (kind, heading) => {
+  expect(openedText({ opens: [], notes: ["Any text."], noteKinds: [kind] })).toEqual({ heading, lines: [] });
 });
 
 const loaded = load(

@@ -12,6 +12,7 @@ import {
   type Outcome,
   type Proposer,
   stepsOf,
+  textsOf,
 } from "../../src/repair/trial/goal.ts";
 import { checkedCommands, Trial } from "../../src/repair/trial/trial.ts";
 import { UsageError } from "../../src/util/errors.ts";
@@ -247,9 +248,9 @@ test.each<[string, Script, string, string | undefined]>([
 test("a partial repair ends after eight faults, and is measured at the end", () => {
   const { search } = run({ faults: ["0"], goal: { examine: (_, moves) => examined([`${moves.length}`]) } });
   expect(search.fix).toBeUndefined();
-  expect(search.finish().map(({ moves, verified, notes }) => [namesOf(moves), verified, notes])).toEqual([
-    ["01234567", false, [MEASURED]],
-  ]);
+  expect(
+    search.finish().map(({ moves, verified, notes }) => [namesOf(moves), verified, textsOf(notes)]),
+  ).toEqual([["01234567", false, [MEASURED]]]);
 });
 
 test("a trial without steps is no partial repair", () => {
@@ -287,7 +288,7 @@ test.each([
     left: { "": [] },
     goal: { complete: (moves) => [...moves, final] },
   }).search;
-  expect([namesOf(fix!.completed), fix!.notes, fix!.tookNs, fix!.applied.size]).toEqual([
+  expect([namesOf(fix!.completed), textsOf(fix!.notes), fix!.tookNs, fix!.applied.size]).toEqual([
     kept,
     [MEASURED, ...notes],
     5 * SEC,

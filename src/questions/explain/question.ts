@@ -32,6 +32,13 @@ function progressText({ tries, maxTries, commands }: ExplainProgress): string {
   return `[try ${tries}/${maxTries}] ${commandText(step, "")}`;
 }
 
+/** Returns an answer as the JSON and the library have it. */
+export function withoutNoteKinds<Found extends Explanation>(found: Found): Found {
+  if (!found.fix) return found;
+  const { noteKinds: _, ...fix } = found.fix;
+  return { ...found, fix };
+}
+
 export const EXPLAIN: Question<typeof OPTIONS, Explanation & Pick<Request, "machine" | "command">> = {
   name: "explain",
   help: {
@@ -83,4 +90,6 @@ export const EXPLAIN: Question<typeof OPTIONS, Explanation & Pick<Request, "mach
       output,
     );
   },
+
+  json: withoutNoteKinds,
 };

@@ -5,6 +5,7 @@ import type { Cause, FixCommand } from "../../inspect/types.ts";
 import type { LineEdit } from "../../lab/file/line-edit.ts";
 import type { Judgement } from "../../lab/verdict.ts";
 import type { PlanItem } from "../../repair/plan/types.ts";
+import type { Note } from "../../repair/trial/goal.ts";
 import type { Dependency } from "../../search/exchange/types.ts";
 import type { RequestTime } from "../account/types.ts";
 
@@ -35,6 +36,8 @@ export interface Fix {
   readonly opens: readonly ReachChange[];
   /** What `opens` does not cover, and the faults that remain. */
   readonly notes: readonly string[];
+  /** @internal The kinds of the gate's notes, which choose the heading of `opens`. The JSON lacks it. */
+  readonly noteKinds?: readonly Note["kind"][];
   /** The steps that a restart undoes, and where to make them permanent. */
   readonly persistence: readonly string[];
 }

@@ -5,7 +5,7 @@ import type { ReachChange } from "../../inspect/reach/types.ts";
 import { formatDoubts, type Verdict } from "../../lab/verdict.ts";
 import { FOR_READING, needsScript, omitsGuards, plainItems } from "../../repair/plan/plain.ts";
 import type { Assessment, Mesh, Plan, PlanCommand, PlanItem } from "../../repair/plan/types.ts";
-import { isKeyNote, openedText } from "../../repair/trial/opened-text.ts";
+import { openedText } from "../../repair/trial/opened-text.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
@@ -131,13 +131,10 @@ function usageLines(steps: readonly PlanItem[], shown: Detail["commands"]): stri
 
 /** Returns what a plan breaks and opens, and what its trial has not proven. To open a published port is its purpose. */
 function effectLines({ plan, mesh }: Assessment, isVerbose: boolean): string[] {
-  const { breaks, notes } = plan;
+  const { breaks, notes, keyNotes = [] } = plan;
   const isPublished = ({ ports, protocol }: ReachChange): boolean =>
     ports.every((port) => mesh.entrances.some((one) => one.port === `${port}/${protocol}`));
-  const opened = openedText({
-    opens: plan.opens.filter((one) => isVerbose || !isPublished(one)),
-    notes,
-  }).lines;
+  const opened = openedText({ opens: plan.opens.filter((one) => isVerbose || !isPublished(one)) }).lines;
   const shown = (all: readonly string[], indent: string): string[] => [
     ...all
       .slice(0, isVerbose ? all.length : MAX_EFFECTS)
@@ -149,9 +146,9 @@ function effectLines({ plan, mesh }: Assessment, isVerbose: boolean): string[] {
   return [
     ...(breaks.length === 0 ? [] : [BREAKS, ...breaks.flatMap((one) => linesOf(commandText(one, "  ")))]),
     ...(opened.length === 0 ? [] : ["It opens to machines outside the cluster:", ...shown(opened, "  ")]),
-    ...notes.filter(isKeyNote).flatMap((note) => linesOf(wrap(note))),
+    ...keyNotes.flatMap((note) => linesOf(wrap(note))),
     ...shown(
-      notes.filter((note) => !isKeyNote(note)),
+      notes.filter((note) => !keyNotes.includes(note)),
       "",
     ),
   ];

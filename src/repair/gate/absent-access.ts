@@ -22,7 +22,7 @@ import {
   union,
 } from "../../lab/rules/ranges.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
-import { GAINED } from "../trial/opened-text.ts";
+import { type Note, note } from "../trial/goal.ts";
 import { ruleChange } from "./rule-change.ts";
 import { isFiltered } from "./ssh-probes.ts";
 import { type AbsentNetwork, PUBLIC, type StandIn } from "./stand-ins.ts";
@@ -159,7 +159,7 @@ function partText({ name, sources, isAssumed }: AbsentNetwork, gained: Ranges): 
 }
 
 /** States the gains, in one sentence for each set of sources. */
-export function gainNotes(gains: readonly AbsentChange[]): string[] {
+export function gainNotes(gains: readonly AbsentChange[]): Note[] {
   const serviceOf = ({ protocol, ports, after }: ReachChange): string =>
     `${shortList(ports.map((range) => `${range}/${protocol}`))} of ${shortList(distinct(after.map(hostOf)))}`;
   const services = groupBy(gains, (one) => `${one.family} ${serviceOf(one)}`).flatMap((group) => {
@@ -167,8 +167,10 @@ export function gainNotes(gains: readonly AbsentChange[]): string[] {
     const parts = group.flatMap(({ networks }) => networks).flatMap((one) => partText(one, gained));
     return parts.length === 0 ? [] : { service: serviceOf(group[0]), sources: distinct(parts).join(", ") };
   });
-  return groupBy(services, ({ sources }) => sources).map(
-    (group) =>
-      `${GAINED} ${distinct(group.map(({ service }) => service)).join(" and ")} to ${group[0].sources}.`,
+  return groupBy(services, ({ sources }) => sources).map((group) =>
+    note(
+      "gain",
+      `Beyond the lab's machines, it opens ${distinct(group.map(({ service }) => service)).join(" and ")} to ${group[0].sources}.`,
+    ),
   );
 }

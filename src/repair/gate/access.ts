@@ -20,7 +20,7 @@ import {
   underlayOf,
 } from "../../lab/network/underlay.ts";
 import { groupBy } from "../../util/group-by.ts";
-import type { Effects } from "../trial/goal.ts";
+import { type Effects, note } from "../trial/goal.ts";
 import { type Exit, type Login, type LoginResult, probeLogins } from "./ssh-probes.ts";
 import { STRANGER } from "./stand-ins.ts";
 
@@ -158,6 +158,6 @@ export function accessEffects(
     notes:
       admitted.length === 0
         ? []
-        : [`The fix also admits SSH from ${originsOf(admitted)} to ${serversOf(admitted)}.`],
+        : [note("remark", `The fix also admits SSH from ${originsOf(admitted)} to ${serversOf(admitted)}.`)],
   };
 }

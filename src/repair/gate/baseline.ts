@@ -5,21 +5,23 @@ import { SEC } from "../../engine/sim/sim.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { remoteMachines } from "../../inspect/failure/internet.ts";
 import { isKind, RULE_KINDS } from "../../inspect/fix/remedy.ts";
-import { withoutOptionAdvice } from "../../inspect/reach/advice.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { LabFileCommand } from "../../lab/file/parse.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { distinct } from "../../util/group-by.ts";
 import {
   type Effects,
   type Examination,
   type Goal,
   hasDesign,
   type Move,
+  type Note,
+  note,
   type Refusal,
   refusal,
+  remarks,
   stepsOf,
 } from "../trial/goal.ts";
-import { UNEXAMINED_BANS_NOTE } from "../trial/opened-text.ts";
 import { settle } from "../trial/settle.ts";
 import { isRequest, type Recheck, Trial } from "../trial/trial.ts";
 import { banLiftedByPlan, liftedBan } from "./bans.ts";
@@ -31,6 +33,17 @@ import { restartCluster } from "./restarts.ts";
 import { liftedRoutingBan } from "./routing-bans.ts";
 import { strangerRefusal } from "./strangers.ts";
 import { disablesSelector } from "./written-bans.ts";
+
+const UNEXAMINED_BANS = note(
+  "limit",
+  "It is undecided whether the fix lifts a ban, because the search for bans stopped at its limit. After the fix, repeat the request from a banned client.",
+);
+
+const ofPublicHost = (name: string): Note =>
+  note(
+    "remark",
+    `The fix changes ${name}, a public host. If it is not yours, only its operator can do that.`,
+  );
 
 export interface Measured extends Effects {
   /** The faults that `check` finds afterwards, and that the repair must remove too. */
@@ -83,7 +96,7 @@ export class Baseline {
     const objection = overreach(candidate) ?? lossOf(this.failing.deployment, trial, moves);
     const losses = lossNotes(this.failing.deployment, trial, moves);
     let broken = this.brokenChecks(trial, this.failing.checks);
-    const banNotes = new Set<string>();
+    const banNotes = new Set<Note>();
     const [exposure, exposed] = comparing(this.lab, trial.lab, () => {
       const measured = exposureOf(this.lab, trial.lab, moves, client);
       const harm = measured.exposes ? measured.harm() : measured.harm() && this.lastingHarm(trial, moves);
@@ -93,7 +106,7 @@ export class Baseline {
         measured,
         refusal(isResumed ? undefined : harm) ??
           strangerRefusal(this.lab, trial.lab, moves, measured.absent) ??
-          this.banRefusal(trial, moves, measured, () => banNotes.add(UNEXAMINED_BANS_NOTE)),
+          this.banRefusal(trial, moves, measured, () => banNotes.add(UNEXAMINED_BANS)),
       ] as const;
     });
     const { remaining = [], added = [] } = this.goal.clusterFaults?.(trial, moves) ?? {};
@@ -117,15 +130,12 @@ export class Baseline {
       opens: exposure.opens,
       disruptions: exposure.disruptions,
       notes: [
-        ...losses,
-        ...remote.map(
-          (name) =>
-            `The fix changes ${name}, a public host. If it is not yours, only its operator can do that.`,
-        ),
-        ...withoutOptionAdvice(exposure.notes),
+        ...remarks(losses),
+        ...remote.map(ofPublicHost),
+        ...exposure.notes,
         ...banNotes,
         ...(restarted?.notes ?? []),
-        ...new Set(remaining.map(({ message }) => `\`meshwire check\` still reports: ${message}.`)),
+        ...remarks(distinct(remaining.map(({ message }) => `\`meshwire check\` still reports: ${message}.`))),
       ],
       added,
       ...(found ?? { harm: reopened }),

@@ -7,6 +7,7 @@ import { ipNumber, ipOfNumber } from "../../engine/wire/ip-number.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { isKind, RULE_KINDS, setGateway } from "../../inspect/fix/remedy.ts";
+import { withoutOptionAdvice } from "../../inspect/reach/advice.ts";
 import { diffReach } from "../../inspect/reach/diff.ts";
 import { FTP_DATA_NOTE } from "../../inspect/reach/notes.ts";
 import { parseAddresses, parsePorts } from "../../inspect/reach/query.ts";
@@ -39,8 +40,7 @@ import {
   subtract,
 } from "../../lab/rules/ranges.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
-import { hasDesign, type Move, type Outcome, stepsOf } from "../trial/goal.ts";
-import { SKIPPED_SENDERS, UNMEASURED_NOTE } from "../trial/opened-text.ts";
+import { hasDesign, type Move, type Note, note, type Outcome, remarks, stepsOf } from "../trial/goal.ts";
 import {
   type AbsentAccess,
   type AbsentChange,
@@ -334,12 +334,19 @@ function absentLoss(
   return ping && lostAbsentPing(before, after, standIns, ping.connection.address);
 }
 
+const UNMEASURED =
+  "The search for the effects of the fix stopped at its limit. `meshwire diff` of the lab with and without the fix searches further.";
+
 /** `explain` prints no source ports, and lacks the options that narrow a search. */
-const searchNotes = (diffs: readonly Pick<ReachDiff, "notes">[], skipped: readonly string[]): string[] => [
+const searchNotes = (diffs: readonly Pick<ReachDiff, "notes">[], skipped: readonly string[]): Note[] => [
   ...distinct(diffs.flatMap(({ notes }) => notes))
-    .filter((note) => note !== FTP_DATA_NOTE)
-    .map((note) => (note === INCOMPLETE_NOTE ? UNMEASURED_NOTE : note)),
-  ...(skipped.length === 0 ? [] : [`${SKIPPED_SENDERS} ${shortList(skipped, MAX_NAMED)}.`]),
+    .filter((text) => text !== FTP_DATA_NOTE)
+    .flatMap((text) =>
+      text === INCOMPLETE_NOTE ? note("unmeasured", UNMEASURED) : remarks(withoutOptionAdvice([text])),
+    ),
+  ...(skipped.length === 0
+    ? []
+    : [note("limit", `The fix was not measured from ${shortList(skipped, MAX_NAMED)}.`)]),
 ];
 
 /** A search skips the sender's own addresses by default, but a lab may have no others. */

@@ -9,7 +9,7 @@ import { shortList } from "../../inspect/reach/wording.ts";
 import { experimentWait } from "../../lab/experiment-wait.ts";
 import { applianceOn } from "../../lab/network/underlay.ts";
 import { clusterEndOf, newFaults } from "../trial/end-state.ts";
-import { type Effects, type Move, stepsOf } from "../trial/goal.ts";
+import { type Effects, type Move, remarks, stepsOf } from "../trial/goal.ts";
 import { holdUpkeep } from "../trial/settle.ts";
 import { RECOVERY_S, type Trial } from "../trial/trial.ts";
 import { typedLinesOf } from "../trial/typed-lines.ts";
@@ -87,6 +87,6 @@ export function restartCluster(
   const changed = [...new Set(steps.map(({ machine }) => machine))];
   const { rebooted, spared } = chooseMachines(trial, deployment, changed);
   const fault = faultAfter(trial, deployment, rebooted, known);
-  const note = `The trial did not reboot ${shortList(spared)}, because that would undo commands of the lab file.`;
-  return { harm: fault && `after a restart, ${fault}`, notes: spared.length === 0 ? [] : [note] };
+  const text = `The trial did not reboot ${shortList(spared)}, because that would undo commands of the lab file.`;
+  return { harm: fault && `after a restart, ${fault}`, notes: remarks(spared.length === 0 ? [] : [text]) };
 }

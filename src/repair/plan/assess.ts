@@ -25,7 +25,7 @@ import { settledTrial } from "../gate/baseline.ts";
 import { namedLosses } from "../gate/losses.ts";
 import { persistenceOf } from "../persistence.ts";
 import type { Tried } from "../search.ts";
-import type { Move } from "../trial/goal.ts";
+import { type Move, type Note, textsOf } from "../trial/goal.ts";
 import { needsDaemon, RECOVERY_S } from "../trial/trial.ts";
 import { searchOr } from "../unfinished.ts";
 import { freshStartCommand } from "./fresh-start.ts";
@@ -46,6 +46,11 @@ const CHANGED =
 
 const exposureWarnings = (networks: readonly string[]): string[] =>
   networks.length === 0 ? [] : [`${UNENCRYPTED} (${shortList(networks)})`];
+
+function keyNotesOf(notes: readonly Note[]): Pick<Plan, "keyNotes"> {
+  const keyNotes = textsOf(notes, "gain", "passed-over");
+  return keyNotes.length === 0 ? {} : { keyNotes };
+}
 
 const withoutCommands = (status: Plan["status"], advice: string | null): Plan => ({
   status,
@@ -129,7 +134,8 @@ export function withPlan(
     losses: namedLosses(moves),
     breaks,
     opens,
-    notes: [...caveatsOf(moves), ...persistence, ...outcome.notes],
+    notes: [...caveatsOf(moves), ...persistence, ...textsOf(outcome.notes)],
+    ...keyNotesOf(outcome.notes),
     advice: null,
     freshStart: addsTunnel ? freshStartCommand(loaded!) : null,
   };
@@ -189,11 +195,15 @@ export function withoutPlan(
   const text = advice ?? untriedAdvice(lab, survey, findings);
   if (partial === undefined) return { plan: withoutCommands(status, text), reasons };
   const { completed: moves, breaks, opens, disruptions = [] } = partial;
-  const notes = [...disruptions.map((clause) => `A fix ${clause}.`), ...partial.notes];
-  const remedies = moves.map(({ remedy }) => remedy);
+  const notes = [
+    ...caveatsOf(moves),
+    ...persistenceOf(moves.map(({ remedy }) => remedy)),
+    ...disruptions.map((clause) => `A fix ${clause}.`),
+    ...textsOf(partial.notes),
+  ];
   const plan = withoutCommands(status, `The verified fixes remove only some of the faults. ${text}`);
   return {
-    plan: { ...plan, breaks, opens, notes: [...caveatsOf(moves), ...persistenceOf(remedies), ...notes] },
+    plan: { ...plan, breaks, opens, notes, ...keyNotesOf(partial.notes) },
     reasons,
   };
 }

@@ -12,8 +12,7 @@ import type { Repair } from "../design/repairs.ts";
 import { VPN_PORTS } from "../design/wireguard.ts";
 import { Baseline } from "../gate/baseline.ts";
 import { bestOf, Search, type Tried } from "../search.ts";
-import { hasDesign, type Move, stepsOf } from "../trial/goal.ts";
-import { PASSED_OVER } from "../trial/opened-text.ts";
+import { hasDesign, type Move, note, stepsOf } from "../trial/goal.ts";
 import { checkedCommands } from "../trial/trial.ts";
 import { withUndumped } from "../undumped.ts";
 import { ClusterGoal, type ClusterState, needsDesign } from "./goal.ts";
@@ -166,7 +165,8 @@ function withPassedOver(
   const reason = rejected
     ? `works too, but ${rejected.harm}`
     : failure && `failed in a fresh run: ${failure}`;
-  return reason ? { ...fix, notes: distinct([`${PASSED_OVER} ${reason}.`, ...fix.notes]) } : fix;
+  const notes = [note("passed-over", `A smaller change ${reason}.`), ...fix.notes];
+  return reason ? { ...fix, notes: distinct(notes, ({ text }) => text) } : fix;
 }
 
 /** `problem` is null if no design can be computed, as for dumps. The remedies of the faults are then all that is tried. */

@@ -82,6 +82,8 @@ export interface Plan {
   readonly opens: readonly ReachChange[];
   /** What the trial has not proven or measured, and what a reboot undoes, in sentences. */
   readonly notes: readonly string[];
+  /** @internal Those of `notes` that even a short answer prints. The JSON lacks it. */
+  readonly keyNotes?: readonly string[];
   /** What to obtain, or why no plan was found, in sentences. Null if the plan is verified or not needed. */
   readonly advice: string | null;
   /** If the plan moves a lab of `new --site` into a tunnel: the command that writes a lab which starts there. */

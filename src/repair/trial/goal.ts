@@ -84,14 +84,33 @@ export interface Refusal {
 
 export const refusal = (harm: string | undefined): Refusal | undefined => (harm ? { harm } : undefined);
 
+/**
+ * Sentences about a repair. Their kind decides where they are printed.
+ *   gain: what it opens to the hosts that the lab lacks.
+ *   passed-over: why a smaller change is not offered.
+ *   unmeasured: the gate cannot tell which ports it opens.
+ *   limit: another measurement is incomplete.
+ */
+export interface Note {
+  readonly kind: "gain" | "passed-over" | "unmeasured" | "limit" | "remark";
+  readonly text: string;
+}
+
+export const note = (kind: Note["kind"], text: string): Note => ({ kind, text });
+
+export const remarks = (texts: readonly string[]): Note[] => texts.map((text) => note("remark", text));
+
+export const textsOf = (notes: readonly Note[], ...kinds: Note["kind"][]): string[] =>
+  notes.filter(({ kind }) => kinds.length === 0 || kinds.includes(kind)).map(({ text }) => text);
+
 /** What a repair does besides its purpose. With a `harm`, it must not be offered. */
 export interface Effects extends Partial<Refusal> {
   /** The checked commands of the lab file that no longer give their expected result. */
   readonly breaks: readonly FixCommand[];
   /** The other connections that work after it. */
   readonly opens: readonly ReachChange[];
-  /** What was not measured, and the faults that remain, in sentences. */
-  readonly notes: readonly string[];
+  /** What was not measured, and the faults that remain. */
+  readonly notes: readonly Note[];
   /** The clients outside the lab that it may cut off, as in "it cuts ...". */
   readonly disruptions?: readonly string[];
 }

@@ -6,7 +6,6 @@ import { parseAddresses, parsePorts } from "../../../src/inspect/reach/query.ts"
 import { reach } from "../../../src/inspect/reach/reach.ts";
 import { essenceOf, INCOMPLETE_NOTE, isOpen } from "../../../src/inspect/reach/wording.ts";
 import { has, overlaps } from "../../../src/lab/rules/ranges.ts";
-import { openedText, UNMEASURED_NOTE } from "../../../src/repair/trial/opened-text.ts";
 import { Prng } from "../../../src/util/prng.ts";
 import { changed, paused, ROUTED, startLab } from "../../check/labs.ts";
 import { randomLab } from "./random-lab.ts";
@@ -58,7 +57,6 @@ test("a search that stops has examined the lab's own addresses, and supports no 
   ).not.toContain("10.2.0.10");
   expect(verdict).not.toBe("true");
   expect(notes).toContain(INCOMPLETE_NOTE);
-  expect(openedText({ opens: [], notes: [UNMEASURED_NOTE] }).heading).toContain("undecided");
 });
 
 test.each([

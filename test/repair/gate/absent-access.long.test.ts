@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { diffReach } from "../../../src/inspect/reach/diff.ts";
 import { exposureOf } from "../../../src/repair/gate/exposure.ts";
+import { textsOf } from "../../../src/repair/trial/goal.ts";
 import { changed, startLab, stepsFrom } from "../../check/labs.ts";
 import { moveOf } from "../moves.ts";
 
@@ -29,7 +30,9 @@ function measured(old: string, now: string, common = "true") {
   return changed(before, was, () =>
     changed(after, is, () => {
       const { harm, notes } = exposureOf(before, after, [moveOf(stepsFrom("iptables", is))], null);
-      return harm() ?? notes.join().replace("Beyond the lab's machines, it opens 5432/tcp of db ", "");
+      return (
+        harm() ?? textsOf(notes).join().replace("Beyond the lab's machines, it opens 5432/tcp of db ", "")
+      );
     }),
   );
 }

@@ -1,7 +1,9 @@
 /** A repair must not lock out an operator, although no machine of these labs listens on port 22. */
+
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
 import { accessEffects } from "../../../src/repair/gate/access.ts";
+import { textsOf } from "../../../src/repair/trial/goal.ts";
 import { runLab } from "../../check/mutants/clusters.ts";
 import { block } from "../labs.ts";
 
@@ -49,7 +51,7 @@ test.each([
   ["host$ iptables -A INPUT -p tcp --dport 23 -j DROP", []],
 ])("the effect of `%s` on SSH", (line, expected) => {
   const found = accessEffects(BEFORE, labWith(line), [line.split("$")[0]], ["admin"]);
-  expect(found.harm ? [found.harm] : [...found.disruptions, ...found.notes]).toEqual(expected);
+  expect(found.harm ? [found.harm] : [...found.disruptions, ...textsOf(found.notes)]).toEqual(expected);
 });
 
 test("no fix takes a virtual IP from the clients of a director", () => {

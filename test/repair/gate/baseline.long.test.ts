@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { iptables, type Remedy, remedy, step } from "../../../src/inspect/fix/remedy.ts";
 import type { LoadedLabFile } from "../../../src/lab/file/load.ts";
 import { Baseline, type Measured, settledTrial } from "../../../src/repair/gate/baseline.ts";
-import type { Examination, Goal, Move } from "../../../src/repair/trial/goal.ts";
+import { type Examination, type Goal, type Move, remarks, textsOf } from "../../../src/repair/trial/goal.ts";
 import { checkedCommands } from "../../../src/repair/trial/trial.ts";
 import { withTriedFixes } from "../../../src/repair/tried-fixes.ts";
 import { load } from "../../check/labs.ts";
@@ -69,7 +69,7 @@ test("a new fault of the cluster is a harm, and an old one a note", () => {
   ).toMatchObject({
     added,
     harm: "`meshwire check` then reports: new",
-    notes: ["`meshwire check` still reports: old."],
+    notes: remarks(["`meshwire check` still reports: old."]),
   });
 });
 
@@ -80,7 +80,7 @@ segments: { lan: { subnet: 10.1.0.0/24 }, net: { subnet: 203.0.113.0/24 } }
 machines: { app: { lan: 10.1.0.10 }, gw: { lan: 10.1.0.1, net: 203.0.113.2, nat: home }, db: { net: 203.0.113.9 } }`,
     "db$ true",
   );
-  const notesFor = (client: string | null) => measured(loaded, moveOf(onDb("-Z")), { client }).notes;
+  const notesFor = (client: string | null) => textsOf(measured(loaded, moveOf(onDb("-Z")), { client }).notes);
   expect([notesFor("app"), notesFor(null)]).toEqual([
     ["The fix changes db, a public host. If it is not yours, only its operator can do that."],
     [],

@@ -22,7 +22,7 @@ import {
   senderLimit,
 } from "../../../src/repair/gate/exposure.ts";
 import { strangerRefusal } from "../../../src/repair/gate/strangers.ts";
-import type { Move } from "../../../src/repair/trial/goal.ts";
+import { type Move, note, textsOf } from "../../../src/repair/trial/goal.ts";
 import { openedText } from "../../../src/repair/trial/opened-text.ts";
 import { withUndumped } from "../../../src/repair/undumped.ts";
 import { distinct } from "../../../src/util/group-by.ts";
@@ -106,7 +106,10 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
       harm: undefined,
       ports: ["80", "81"],
       notes: [
-        "Beyond the lab's machines, it opens 80/tcp of db and 81/tcp of db to other hosts of 10.1.0.0/24.",
+        note(
+          "gain",
+          "Beyond the lab's machines, it opens 80/tcp of db and 81/tcp of db to other hosts of 10.1.0.0/24.",
+        ),
       ],
     });
   });
@@ -197,7 +200,7 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
       {},
       { fault: cause({ request: { hops: [{ ...trail.request.hops[0], netns: "gone" }] } }) },
     );
-    const notes = found.notes.slice(1);
+    const notes = textsOf(found.notes, "limit");
     expect(notes).toEqual(["The fix was not measured from the client's container, which has exited."]);
     expect(openedText({ ...found, notes }).heading).toBe("No other opened port was found.");
   });
@@ -205,7 +208,7 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
   test("an opened port is described, and is new unless an earlier measurement has it", () => {
     const found = measured("-F");
     const [change] = found.opens;
-    expect(openedText(found)).toEqual({
+    expect(openedText({ opens: found.opens })).toEqual({
       heading: "It also opens:",
       lines: [expect.stringMatching(/^81\/tcp of 10.1.0.20 from 10.1.0.10, to .*db/)],
     });
@@ -301,7 +304,7 @@ test("a repair is measured from one host of each segment first, and from routers
   const topology = `${ROUTED.replace("  r1:", `${hosts}  r1:`)}\n  node: { east: 10.2.0.20, kubernetes: true }`;
   const [before, after] = [0, 1].map(() => startLab(topology, "lab$ wait 30s").lab);
   expect(exposureOf(before, after, [moveOf([])], null).notes).toEqual([
-    "The fix was not measured from pc3, r1, r2.",
+    note("limit", "The fix was not measured from pc3, r1, r2."),
   ]);
 });
 
@@ -377,5 +380,5 @@ test("one namespace of each subnet precedes the other hosts, and neither the cli
   const trails = [{ request: { hops: [{ machine: "app", netns: "client" }] } } as never];
   expect(
     exposureOf(before, after, [moveOf([], { fault: { ...faultNamed("a"), trails } })], "app").notes,
-  ).toEqual(["The fix was not measured from pc, app/a2."]);
+  ).toEqual([note("limit", "The fix was not measured from pc, app/a2.")]);
 });

@@ -4,8 +4,7 @@ import { expect, test } from "vitest";
 import { liftedBan } from "../../../src/repair/gate/bans.ts";
 import { Baseline, settledTrial } from "../../../src/repair/gate/baseline.ts";
 import { exposureOf } from "../../../src/repair/gate/exposure.ts";
-import { stepsOf } from "../../../src/repair/trial/goal.ts";
-import { isLimitNote } from "../../../src/repair/trial/opened-text.ts";
+import { stepsOf, textsOf } from "../../../src/repair/trial/goal.ts";
 import { changed, ip, load, ROUTED, startLab, stepsFrom } from "../../check/labs.ts";
 import { addressed } from "../../support/headers.ts";
 import { faultNamed, moveOf } from "../moves.ts";
@@ -132,13 +131,13 @@ test("a fault that stops all sources hides no ban", () => {
   const rules = [`INPUT ${BAN}`, "PREROUTING -t raw -p icmp -j DROP"];
   const removals = rules.map((rule) => `-D ${rule}`);
   const { harm, notes } = measured(rules, removals);
-  expect([harm, notes.filter(isLimitNote)]).toEqual([LIFTS, []]);
+  expect([harm, textsOf(notes, "unmeasured", "limit")]).toEqual([LIFTS, []]);
 });
 
 test("a ban behind too many drops is undecided", () => {
   const rules = [...Array(9).fill("INPUT -p icmp -j DROP"), `INPUT ${OTHER}`];
   const { notes } = measured(rules, [`-I INPUT ${PINGS}`]);
-  expect(notes.filter(isLimitNote)).toEqual([
+  expect(textsOf(notes, "unmeasured", "limit")).toEqual([
     expect.stringContaining("undecided whether the fix lifts a ban"),
   ]);
 });

@@ -1,10 +1,12 @@
 /** The restarts that a plan must outlast. */
+
 import { describe, expect, test } from "vitest";
 import { checkLab } from "../../../src/check/verdict/check-lab.ts";
 import type { Fault } from "../../../src/inspect/failure/failure.ts";
 import { step, wait } from "../../../src/inspect/fix/remedy.ts";
 import { settledTrial } from "../../../src/repair/gate/baseline.ts";
 import { restartCluster } from "../../../src/repair/gate/restarts.ts";
+import { note } from "../../../src/repair/trial/goal.ts";
 import { kubeNodes, load } from "../../check/labs.ts";
 import { itemOf, moveOf } from "../moves.ts";
 
@@ -31,7 +33,7 @@ describe("the restarts after a plan", () => {
   ])("that changes %j, in a lab with %j, reboot %j", (machines, history, rebooted, spared) => {
     const trial = cluster(...history);
     expect(restartCluster(trial, [planOn(...machines)], [])).toEqual({
-      notes: spared.map((names) => expect.stringContaining(`did not reboot ${names},`)),
+      notes: spared.map((names) => note("remark", expect.stringContaining(`did not reboot ${names},`))),
     });
     expect([...trial.applied.keys()].flatMap(({ line }) => /^boot (.*)/.exec(line)?.[1] ?? [])).toEqual(
       rebooted,

@@ -1,4 +1,5 @@
 /** The plan, reasons and warnings that each outcome of a search gives. */
+
 import { expect, test } from "vitest";
 import type { Change } from "../../../src/check/deployment/deployment.ts";
 import { type Remedy, step, sysctl, withStandIn } from "../../../src/inspect/fix/remedy.ts";
@@ -7,6 +8,7 @@ import { skipped } from "../../../src/lab/verdict.ts";
 import { assess, withoutPlan, withPlan } from "../../../src/repair/plan/assess.ts";
 import { moveOf, remedyMove } from "../../../src/repair/plan/items.ts";
 import type { Unsolved } from "../../../src/repair/plan/search.ts";
+import { remarks } from "../../../src/repair/trial/goal.ts";
 import { A, GATEWAY, start, stubCluster } from "../design/two-sites.ts";
 import { checkOf, findingOf, LINK, outcomeOf, surveyOf } from "./answers.ts";
 
@@ -67,7 +69,7 @@ test("a verified plan has the commands of its trial, and only the warnings and d
       applied: new Map([[key, bound]]),
       opens,
       breaks: [COMMAND],
-      notes: ["Measured."],
+      notes: remarks(["Measured."]),
       disruptions: ["cuts a off"],
     },
     {
@@ -206,7 +208,7 @@ test("a partial repair confirms its own cause, and leaves the others suspected",
   const move = remedyMove(cured.cause, { steps: SETTING, effect: "admits", remainder: "Remainder." });
   const effects = { breaks: [COMMAND], opens: [opening(A)] };
   const partial = outcomeOf(
-    { completed: [move], ...effects, notes: ["Measured."], disruptions: ["cuts a off"] },
+    { completed: [move], ...effects, notes: remarks(["Measured."]), disruptions: ["cuts a off"] },
     { check: checkOf({ findings: [left] }) },
   );
   const { plan, reasons } = withoutPlan(
