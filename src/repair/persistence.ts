@@ -1,15 +1,19 @@
 /** Says which steps of a fix a restart undoes, and where Debian and Ubuntu keep such settings. */
 
 import type { Remedy, StepKind } from "../inspect/fix/remedy.ts";
+import type { Lab } from "../lab/lab.ts";
 
 const NETWORK_CONFIGURATION =
   "the network configuration (netplan, systemd-networkd or /etc/network/interfaces)";
 
 /** The other kinds of step last, or need not. */
-const HOMES: Readonly<Partial<Record<StepKind | "netns", readonly [subject: string, home: string]>>> = {
+const HOMES: Readonly<
+  Partial<Record<StepKind | "netns" | "ipset", readonly [subject: string, home: string]>>
+> = {
   netns: ["the setting inside the namespace", "the program or script that creates the namespace"],
   iptables: ["the iptables change", "/etc/iptables/rules.v4 or the firewall script"],
   ip6tables: ["the ip6tables change", "/etc/iptables/rules.v6 or the firewall script"],
+  ipset: ["the ipset change", "/etc/iptables/ipsets (package ipset-persistent) or the firewall script"],
   nft: ["the nftables change", "/etc/nftables.conf"],
   sysctl: ["the kernel parameter", "a file in /etc/sysctl.d"],
   module: ["the kernel module", "a file in /etc/modules-load.d"],
@@ -20,14 +24,25 @@ const HOMES: Readonly<Partial<Record<StepKind | "netns", readonly [subject: stri
   interface: ["the interface setting", NETWORK_CONFIGURATION],
 };
 
-/** Returns one sentence for each machine and kind of step. */
-export function persistenceOf(remedies: readonly Remedy[]): string[] {
+/** The units that load those places at boot. */
+const LOADERS: Readonly<Partial<Record<keyof typeof HOMES, string>>> = {
+  iptables: "netfilter-persistent",
+  ip6tables: "netfilter-persistent",
+  nft: "nftables",
+  sysctl: "systemd-sysctl",
+};
+
+/** Returns one sentence for each machine and kind of step. `lab` shows which units have failed. */
+export function persistenceOf(remedies: readonly Remedy[], lab?: Lab): string[] {
   const steps = remedies.flatMap((remedy) => (remedy.persistence === undefined ? remedy.steps : []));
-  const sentences = steps.flatMap(({ machine, netns, kind }) => {
-    const [subject, home] = HOMES[netns === null ? kind : "netns"] ?? [];
-    return subject === undefined
-      ? []
-      : [`A restart of ${machine} undoes ${subject}. Make it permanent in ${home}.`];
+  const sentences = steps.flatMap(({ machine, netns, kind, operands }) => {
+    const tool = netns !== null ? "netns" : operands?.[0] === "ipset" ? "ipset" : kind;
+    const [subject, home] = HOMES[tool] ?? [];
+    if (subject === undefined) return [];
+    const advice = lab?.machines.get(machine)?.unitErrors.has(LOADERS[tool] ?? "")
+      ? `The unit ${LOADERS[tool]} fails, so correct its file first. That may have the setting already`
+      : `Make it permanent in ${home}`;
+    return `A restart of ${machine} undoes ${subject}. ${advice}.`;
   });
   return [...new Set([...sentences, ...remedies.flatMap(({ persistence }) => persistence || [])])];
 }

@@ -5,7 +5,7 @@ import { commandsOf, onlyWaits } from "../inspect/fix/remedy.ts";
 import { BusyError } from "../lab/experiment-wait.ts";
 import { NotModelledError, UsageError } from "../util/errors.ts";
 import type { Baseline, Measured } from "./gate/baseline.ts";
-import { answersItself, type Candidate, isPossible, narrowed } from "./gate/gate.ts";
+import { answersItself, type Candidate, isPossible, narrowed, overreach } from "./gate/gate.ts";
 import {
   type Examination,
   type Goal,
@@ -46,6 +46,7 @@ const CRITERIA: readonly ((outcome: Outcome) => number | boolean)[] = [
   ({ verified }) => verified,
   ({ moves }) => moves.at(0)?.basis !== "rival",
   ({ harm }) => harm === undefined,
+  ({ isUnmeasured }) => !isUnmeasured,
   ({ faults }) => faults.length === 0,
   ({ breaks }) => -breaks.length,
   ({ moves, harm }) => moves.at(0)?.basis === "root" && harm === undefined,
@@ -222,7 +223,8 @@ export class Search<Found extends Examination> {
       const outcome = this.tryOut(moves);
       if (outcome === null) return false;
       // A design that breaks a request of the lab file yields to the next, and is offered only if none is better.
-      if (outcome.faults.length === 0) return !outcome.harm && !(hasDesign(moves) && outcome.breaksRequest);
+      if (outcome.faults.length === 0)
+        return !outcome.harm && !outcome.isUnmeasured && !(hasDesign(moves) && outcome.breaksRequest);
       const useful = added.filter((move) => !isStuck(move, branch.found.faults, outcome.faults));
       if (useful.length < added.length) return useful.length > 0 && this.advance(branch, useful, proposers);
       // Almost any change gives a packet another fate, so an experiment counts only as part of a fix that works.
@@ -237,7 +239,8 @@ export class Search<Found extends Examination> {
   /** A request keeps tries for its experiments, and for making a fix smaller. */
   private mayStart(added: readonly Move[]): boolean {
     const { client, maxTries } = this.goal;
-    if (client === null || hasDesign(added)) return this.tries < maxTries;
+    if (client === null || hasDesign(added) || added.some(({ basis }) => basis === "restart"))
+      return this.tries < maxTries;
     return this.tries < maxTries * (added.some(isExperiment) ? EXPERIMENT_FRACTION : DETECTOR_FRACTION);
   }
 
@@ -248,7 +251,7 @@ export class Search<Found extends Examination> {
     const { completed, found } = best;
     const trial = this.start(completed);
     trial.apply(stepsOf(completed));
-    return [{ ...best, ...this.baseline.measure(trial, this.candidateOf(trial, completed, found)) }];
+    return [{ ...best, ...this.measure(trial, this.candidateOf(trial, completed, found)) }];
   }
 
   /** Tries moves, and completes them with the remedies for the faults that they add. Returns null if they prove nothing. */
@@ -272,6 +275,24 @@ export class Search<Found extends Examination> {
       }
       this.latest = error instanceof BusyError ? null : error.message;
       return null;
+    }
+  }
+
+  /** An error of the gate says nothing against a fix that works. Only a plan needs all its measurements, and reports the error. */
+  private measure(trial: Trial, candidate: Candidate): Measured {
+    try {
+      return this.baseline.measure(trial, candidate);
+    } catch (error) {
+      const isPlan = candidate.moves.some(({ changes }) => changes !== undefined);
+      if (isPlan || !(error instanceof UsageError || error instanceof NotModelledError)) throw error;
+      if (error instanceof BusyError) this.busy.push(error);
+      const notes = [
+        note(
+          "unmeasured",
+          `The side effects of the fix were not measured: ${error.message.replace(/\.$/, "")}.`,
+        ),
+      ];
+      return { ...UNMEASURED, harm: overreach(candidate), notes, isUnmeasured: true };
     }
   }
 
@@ -309,7 +330,7 @@ export class Search<Found extends Examination> {
     const isTested = trial.apply(stepsOf(whole).filter(({ isFinal }) => isFinal)) === null;
     const ending = isTested ? { completed: whole, applied: new Map(trial.applied) } : {};
     const again = this.goal.repeat?.(trial) ?? found;
-    const measured = this.baseline.measure(trial, { ...candidate, moves: completed });
+    const measured = this.measure(trial, { ...candidate, moves: completed });
     const notes = isTested ? measured.notes : [...measured.notes, note("remark", UNTESTED_OVERLAY)];
     const outcome = { ...tried, ...ending, found: again, faults: again.faults, ...measured, notes };
     return this.withoutExcess(outcome, trial) ?? outcome;

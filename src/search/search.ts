@@ -2,6 +2,7 @@
 
 import { type Fault, isSameCause } from "../inspect/failure/failure.ts";
 import { isSameRule } from "../inspect/failure/object.ts";
+import { defeatsFailover } from "../inspect/fix/floating.ts";
 import { type Step, stepsKey } from "../inspect/fix/remedy.ts";
 import type { WrittenRules } from "../inspect/state/missing-rules.ts";
 import type { CauseCode } from "../inspect/types.ts";
@@ -148,7 +149,9 @@ export class CauseSearch<E extends Exchange> {
         return base.length === 0 ? [correction] : this.bestOf(exchange, [[...base, correction]], others);
       if (this.extend(base, this.advancing(loss, base, corrections))) continue;
       if (this.options.onlyCorrects) break;
-      const candidates = this.candidatesFor(loss, base);
+      const candidates = this.candidatesFor(loss, base).filter(
+        (one) => !defeatsFailover(this.testbed.lab, one),
+      );
       const ranked = (rank: Rank): Edit[] =>
         candidates.filter((one) => one.rank === rank).slice(0, MAX_PER_RANK);
       const onBase = (rank: Rank): Edit[][] => ranked(rank).map((one) => [...base, one]);

@@ -396,3 +396,15 @@ test("only a trial beyond the last try marks the limit", () => {
     [true, true],
   ]);
 });
+
+test("an error of the gate leaves the fix, with a note", () => {
+  const clusterFaults = () => {
+    throw new UsageError("db is off");
+  };
+  const { goal } = run({ faults: ["a"], left: { a: [] } }).search;
+  const failing = { loaded, lab, checks: [], deployment: () => null };
+  const search = new Search(new Baseline(failing, { ...goal, clusterFaults }), goal, () => {});
+  search.repair({ designs: [] });
+  expect(search.fix).toMatchObject({ verified: true, isUnmeasured: true });
+  expect(JSON.stringify(search.fix?.notes)).toContain("were not measured: db is off.");
+});

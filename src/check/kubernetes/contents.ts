@@ -1,8 +1,9 @@
 /** What a plan must keep in a cluster, and which pods it may replace. */
 
+import { isReplaceable } from "../../inspect/kubernetes/restarts.ts";
 import { labName } from "../../kube/api/kinds.ts";
 import { sortedJson } from "../../kube/api/manifest.ts";
-import { hostPortsOf, type Pod } from "../../kube/api/pod.ts";
+import type { Pod } from "../../kube/api/pod.ts";
 import type { KubeObject, Workload } from "../../kube/api/schema.ts";
 import { type Cluster, isWorkload } from "../../kube/cluster.ts";
 import { podsOf } from "../../kube/control/workloads.ts";
@@ -32,20 +33,6 @@ export function contentsOf({ store, pods, volumes }: Cluster): Map<string, strin
       .filter((pod) => pod.nodeName !== null && volumes.hasLocalData(pod))
       .map((pod) => [placeOf(pod), ""] as const),
   ]);
-}
-
-/** Reports whether `kubectl rollout restart` would end, and would lose no data. */
-function isReplaceable(cluster: Cluster, workload: Workload, pods: readonly Pod[]): boolean {
-  const { kind, spec } = workload;
-  if (spec.paused || kind === "ReplicaSet" || spec.updateStrategy?.type === "OnDelete") return false;
-  // A new pod may find no node on which its port is free.
-  if (kind === "Deployment" && hostPortsOf(spec.template.spec).length > 0) return false;
-  return pods.every((pod) => {
-    const node = cluster.nodeOf(pod.nodeName);
-    const isHealthy = node?.machine.isOn && (pod.isReady || pod.isLost || !cluster.plane.isRegistered(node));
-    const hasScratch = pod.spec.volumes?.some((volume) => "emptyDir" in volume);
-    return isHealthy && !hasScratch && !cluster.volumes.hasLocalData(pod);
-  });
 }
 
 /** Divides the user's workloads that have pods in the pod network. */

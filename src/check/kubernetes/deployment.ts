@@ -12,6 +12,7 @@ import {
   waitUntil,
 } from "../../inspect/fix/remedy.ts";
 import { command, outputOf, pipeline, WAIT_LIMIT_S } from "../../inspect/fix/shell-line.ts";
+import { workloadArguments } from "../../inspect/kubernetes/restarts.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import { labName } from "../../kube/api/kinds.ts";
 import type { Workload } from "../../kube/api/schema.ts";
@@ -366,11 +367,9 @@ class K3sDeployment implements Deployment {
   private newPods(): Change[] {
     const { replaceable, kept } = workloadsOf(this.cluster);
     const [{ name: machine }] = this.nodes;
-    const steps = replaceable.flatMap(({ kind, metadata: { name, namespace } }) => {
-      const target = [
-        `${kind.toLowerCase()}/${name}`,
-        ...(namespace === "default" ? [] : ["-n", namespace!]),
-      ];
+    const steps = replaceable.flatMap((workload) => {
+      const { name } = workload.metadata;
+      const target = workloadArguments(workload);
       return [
         ...run("workload", machine, PODS, "kubectl", "rollout", "restart", ...target),
         ...run("condition", machine, name, "kubectl", "rollout", "status", ...target, "--timeout=30m").map(

@@ -8,6 +8,14 @@ import { formatIp, formatIpPrefix, type IpAddr, isIp6 } from "../../engine/wire/
 import { IPV6_MIN_MTU } from "../../engine/wire/ipv6.ts";
 import { type Lab, nicName } from "../../lab/lab.ts";
 import {
+  type Contender,
+  contendersFor,
+  isFloating,
+  isHeld,
+  takeoverS,
+  whyNotHeld,
+} from "../../lab/network/floating.ts";
+import {
   type Attachment,
   addressesIn,
   bridgesFor,
@@ -21,6 +29,7 @@ import {
   subnetText,
   underlayOf,
 } from "../../lab/network/underlay.ts";
+import { groupBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt, parameterObject } from "../failure/object.ts";
@@ -102,9 +111,49 @@ function ip6OffFault(dev: NetDevice): Fault | null {
   return dev.ns.sysctl.get(name) === "1" ? off("link-down", `${name} is 1`, sysctl(machine, name, 0)) : null;
 }
 
-/** Finds that the machine to which the lab file gives an address is off, or no longer has the address. */
+/** Returns the steps after which a contender can take its address. A script that fails needs a diagnosis of its own. */
+function comeback(
+  lab: Lab,
+  {
+    machine,
+    netns,
+    state,
+    instance: {
+      config: { dev },
+    },
+  }: Contender,
+): readonly Step[] {
+  const stopped = stoppedMachineFault(lab, machine);
+  if (stopped !== null) return stopped.remedies[0].steps;
+  if (state === "STOPPED")
+    return netns === "host"
+      ? run("daemon", machine, "keepalived", "systemctl", "enable", "--now", "keepalived")
+      : [];
+  return (dev.isUp ? cutFault(lab, dev, undefined) : downLinkFault(dev))?.remedies[0].steps ?? [];
+}
+
+function withdrawnAddressFault(lab: Lab, address: IpAddr): Fault {
+  const all = contendersFor(lab, address).sort(
+    (a, b) => b.instance.config.priority - a.instance.config.priority,
+  );
+  const reasons = groupBy(all, (one) => whyNotHeld(lab, one)).map(
+    (same) => `on ${same.map(placeText).join(" and ")} ${whyNotHeld(lab, same[0])}`,
+  );
+  const message = `keepalived has withdrawn the floating address ${formatIp(address)}, because ${reasons.join(", and ")}`;
+  // A failover needs all contenders.
+  const steps = all.flatMap((one) => comeback(lab, one));
+  const mayTakeOver = steps.length > 0 || all.some(({ state }) => state === "BACKUP");
+  const remedies = mayTakeOver ? [remedy(steps, wait(Math.max(...all.map(takeoverS))))] : [];
+  return {
+    ...fault("no-neighbour", objectAt(all[0], "address", formatIp(address)), message, remedies),
+    withdrawn: address,
+  };
+}
+
+/** Finds that keepalived, or the machine to which the lab file gives an address, is off or no longer has it. */
 export function lostAddressFault(lab: Lab, address: IpAddr = 0): Fault | null {
   if (address === 0 || ownerOf(lab, address) !== undefined) return null;
+  if (isFloating(lab, address) && !isHeld(lab, address)) return withdrawnAddressFault(lab, address);
   for (const { name, nics, isInvented } of lab.spec.machines) {
     const index = nics.findIndex((nic) => hasAddress(nic, address));
     // The address of a stand-in was only a guess.

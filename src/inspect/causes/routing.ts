@@ -38,6 +38,7 @@ import { type DiagnosisContext, type Failure, type Fault, fault } from "../failu
 import { leaksPrivate } from "../failure/internet.ts";
 import { hasDecision } from "../failure/nat-rules.ts";
 import { objectAt, parameterObject } from "../failure/object.ts";
+import { floatingGateway } from "../fix/floating.ts";
 import { effectiveValue, setOnlyOn } from "../fix/interface-guards.ts";
 import { confName, ipRoute, ipRule, type Remedy, remedy, sysctl, wait } from "../fix/remedy.ts";
 import { downLinkFault, lostAddressFault } from "./link.ts";
@@ -58,7 +59,8 @@ export function routeRemedies({ lab }: DiagnosisContext, machine: string, addres
   const target = ownerOf(lab, address) ?? hostSideOf(lab, address);
   const next = target && pathsTo(lab, target).get(machine);
   if (target === undefined || next === undefined) return [];
-  const hop = hopText(next.from.dev, next.to.addr === address ? 0 : next.to.addr);
+  const gateway = floatingGateway(lab, machine, next.to.addr, address) ?? next.to.addr;
+  const hop = hopText(next.from.dev, next.to.addr === address ? 0 : gateway);
   const { hostNs } = lab.machine(machine);
   const present = matchingRoute(hostNs, address);
   // A route for the subnet would not override a more specific one.

@@ -16,6 +16,7 @@ import { hasInventedAddress } from "../../lab/uplink.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 import type { ProgramRun } from "../../userland/shell/runtime/program-log.ts";
 import { distinct } from "../../util/group-by.ts";
+import { defeatsFailover } from "../fix/floating.ts";
 import { commandsOf, distinctSteps, type Remedy, type Step } from "../fix/remedy.ts";
 import { shortList } from "../reach/wording.ts";
 import type { Cause, CauseCode, Outcome } from "../types.ts";
@@ -35,6 +36,8 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly trails?: readonly Trail[];
   /** The address to which the object's namespace has no route. */
   readonly unrouted?: number;
+  /** The floating address that keepalived has withdrawn on all machines. */
+  readonly withdrawn?: number | undefined;
   /** The other objects whose correction works as well. */
   readonly rivals?: readonly Fault[];
   /** For a proven correction: what the packets themselves have shown. Its remedies remain if the gate rejects the correction. */
@@ -137,13 +140,14 @@ export function fault(
   return { code, machine: object.machine, object, message, evidence: [], remedies };
 }
 
-/** Gives remedies the keys of the dumped machines, removes those that need an invented value, and marks those of third parties. */
+/** Gives remedies the keys of the dumped machines, removes those that need an invented value or defeat a failover, and marks those of third parties. */
 export function forRealHosts<T extends Fault>(lab: Lab, found: T): T {
   const typed = JSON.stringify(lab.spec.surroundings ?? {});
   const rekeyed = (one: Step) => ({ ...one, line: withRealKeys(lab, one.line) });
   const usable = found.remedies.filter(
     (all) =>
       all.steps.length > 0 &&
+      !defeatsFailover(lab, all, found.correction) &&
       !commandsOf(all).some((one) => inventedValue(lab, one, typed) || hasInventedAddress(lab, one.command)),
   );
   const real = usable.map((one) => ({ ...one, steps: one.steps.map(rekeyed) }));

@@ -54,6 +54,8 @@ export interface OrchestratorDiagnosis {
   fitOverlay?(vni: number, pathMtu: number): { readonly setting: string; readonly remedies: Remedy[] } | null;
   /** Returns the files that were given to the container of a namespace. */
   configFiles?(ns: NetNs): ConfigFile[];
+  /** Returns a restart of each container, service or workload in a namespace and, for a host, of its own daemons. */
+  restarts?(ns: NetNs): Remedy[];
   /** Returns the kernel modules that one of its nodes needs. */
   moduleNeeds?(node: ClusterNode, nodes: readonly ClusterNode[]): ModuleNeed[];
   /** Returns the control ports that each of its nodes must reach. */

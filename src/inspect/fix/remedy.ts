@@ -110,6 +110,8 @@ export interface Remedy {
   readonly effect?: "completes" | "corrects" | "removes" | "admits" | "exposes" | "reconnects" | "resumes";
   /** The part of the fault that it leaves, in sentences. */
   readonly remainder?: string;
+  /** It returns to settings with which the request has worked. */
+  readonly isRestoration?: true;
   /** The addresses whose successors it serves. The connections to them are no loss. */
   readonly formerAddresses?: readonly IpAddr[];
   /** How to make it last, in sentences, if that differs from the usual place for its steps. */

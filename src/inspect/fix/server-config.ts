@@ -35,7 +35,8 @@ export function filesAt(lab: Lab, machine: string, path: string, reload: Remedy)
     }));
 }
 
-export function hostConfigs(lab: Lab, machine: string): ConfigFile[] {
+/** Returns the servers of a host namespace, each with the path of its configuration. */
+export function hostServers(lab: Lab, machine: string): { name: string; path: string; reload: Remedy }[] {
   const running = lab
     .machine(machine)
     .processes.filter(({ ns, exitStatus }) => ns.name === "host" && exitStatus === null);
@@ -43,8 +44,12 @@ export function hostConfigs(lab: Lab, machine: string): ConfigFile[] {
   return distinct(running, ({ comm, argv }) => `${comm} ${argv}`).flatMap(({ comm, argv, pid }) => {
     const after = (option: string) => argv?.find((_, i) => argv[i - 1] === option);
     const reload = (...args: string[]) => remedy(run("daemon", machine, comm, comm, ...args), wait(1));
-    if (comm === "nginx") return filesAt(lab, machine, after("-c") ?? "/etc/nginx", reload("-s", "reload"));
+    if (comm === "nginx")
+      return { name: comm, path: after("-c") ?? "/etc/nginx", reload: reload("-s", "reload") };
     const path = comm === "haproxy" ? after("-f") : undefined;
-    return path === undefined ? [] : filesAt(lab, machine, path, reload("-D", "-f", path, "-sf", `${pid}`));
+    return path === undefined ? [] : { name: comm, path, reload: reload("-D", "-f", path, "-sf", `${pid}`) };
   });
 }
+
+export const hostConfigs = (lab: Lab, machine: string): ConfigFile[] =>
+  hostServers(lab, machine).flatMap(({ path, reload }) => filesAt(lab, machine, path, reload));

@@ -32,6 +32,7 @@ import { controlPaths } from "./control-paths.ts";
 import { strangerFault } from "./intent.ts";
 import { kubernetesModuleNeeds } from "./module-needs.ts";
 import { kubernetesReferences } from "./reference-rules.ts";
+import { kubernetesRestarts } from "./restarts.ts";
 
 type ClusterDetector = (cluster: ClusterState, failure: Failure) => Fault | null;
 
@@ -86,6 +87,7 @@ export function kubernetesDiagnosis(lab: Lab): OrchestratorDiagnosis {
       const cluster = builtCluster(lab);
       return cluster === null ? [] : controlPaths(cluster);
     },
+    restarts: (ns) => kubernetesRestarts(stateNow(), ns),
     fitOverlay: (vni, pathMtu) => fitFlannel(stateNow(), vni, pathMtu),
   };
 }

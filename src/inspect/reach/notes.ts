@@ -133,7 +133,7 @@ export function unfilteredIpv6Notes(
 }
 
 /** Returns a note for each published service without a running task, such as one that was just created. */
-const idleServiceNotes = (lab: Lab): string[] =>
+export const idleServiceNotes = (lab: Lab): string[] =>
   lab.orchestrators
     .collect((orchestrator) => orchestrator.services())
     .filter(({ ports, hostPorts }) => ports.length + hostPorts.length > 0)

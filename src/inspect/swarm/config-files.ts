@@ -2,25 +2,15 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { disruptive, run, wait } from "../fix/remedy.ts";
 import { type ConfigFile, filesAt } from "../fix/server-config.ts";
-import { containersOn, serviceOfContainer, serviceUpdate, swarmStateOf } from "./state.ts";
+import { containerRestart, containersOn } from "./state.ts";
 
 export function containerConfigFiles(lab: Lab, own: NetNs): ConfigFile[] {
   const machine = own.kernel.name;
   const container = containersOn(lab, machine).find(({ ns }) => ns === own);
   if (container === undefined) return [];
-  const swarm = swarmStateOf(lab);
-  const service = swarm && serviceOfContainer(swarm, container);
   // `sed -i` replaces the file, which a running container does not see through its bind mount.
-  const restart =
-    swarm && service
-      ? serviceUpdate(swarm, service, "--force")
-      : disruptive(
-          `restarts ${container.name}`,
-          run("workload", machine, container.name, "docker", "restart", container.name),
-          wait(5),
-        );
+  const restart = containerRestart(lab, machine, container);
   const { mounts, files } = container.options;
   return [
     ...mounts.flatMap(({ type, source }) => (type === "bind" ? filesAt(lab, machine, source, restart) : [])),

@@ -31,7 +31,7 @@ import { containerConfigFiles } from "./config-files.ts";
 import { swarmModuleNeeds } from "./module-needs.ts";
 import { recreateOverlay } from "./recreate-overlay.ts";
 import { dockerReferences } from "./reference-rules.ts";
-import { MTU_OPTION } from "./state.ts";
+import { containerRestart, containersOn, dockerRestart, MTU_OPTION } from "./state.ts";
 
 const controlPaths = (from: ClusterNode, to: ClusterNode): ControlPath[] =>
   controlPortsOf(to).map((port) => ({
@@ -90,6 +90,12 @@ export function swarmDiagnosis(lab: Lab): OrchestratorDiagnosis {
       const nodes = all.filter(({ isTranslated }) => !isTranslated);
       return nodes.flatMap((from) => nodes.flatMap((to) => (to === from ? [] : controlPaths(from, to))));
     },
+    restarts: (ns) => [
+      ...containersOn(lab, ns.kernel.name).flatMap((one) =>
+        one.ns === ns ? containerRestart(lab, ns.kernel.name, one) : [],
+      ),
+      ...(ns.name === "host" ? dockerRestart(lab, ns.kernel.name) : []),
+    ],
     configFiles: (ns) => containerConfigFiles(lab, ns),
   };
 }

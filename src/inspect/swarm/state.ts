@@ -8,7 +8,7 @@ import type { Container } from "../../swarm/dockerd/container/container.ts";
 import { TASK_LABEL } from "../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import type { Replica } from "../../swarm/manager/replica.ts";
-import { CONVERGE_S, disruptive, type Remedy, remedy, type Step, step, wait } from "../fix/remedy.ts";
+import { CONVERGE_S, disruptive, type Remedy, remedy, run, type Step, step, wait } from "../fix/remedy.ts";
 
 export const MTU_OPTION = "com.docker.network.driver.mtu";
 /** The time that a rolling update takes for each task, in seconds. */
@@ -76,6 +76,19 @@ export const serviceUpdate = (swarm: SwarmState, service: ServiceObject, options
     updateService(swarm, service, options),
     wait(rolloutS(swarm, service)),
   );
+
+/** Says that a container is not running, with the error of its last start. */
+export const idleText = ({ startError }: Container): string =>
+  `is not running${startError === "" ? "" : `. It has failed to start: ${startError.replace(/\.$/, "")}`}`;
+
+/** Returns the remedy that restarts a container or, if it is a task, its service. */
+export function containerRestart(lab: Lab, machine: string, container: Container): Remedy {
+  const swarm = swarmStateOf(lab);
+  const service = swarm && serviceOfContainer(swarm, container);
+  if (swarm && service) return serviceUpdate(swarm, service, "--force");
+  const { name } = container;
+  return disruptive(`restarts ${name}`, run("workload", machine, name, "docker", "restart", name), wait(5));
+}
 
 /** Returns the number of services and containers that listen on a network. */
 function serverCount(lab: Lab, swarm: SwarmState | null, network: string): number {

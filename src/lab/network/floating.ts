@@ -6,6 +6,7 @@ import type { VrrpState } from "../../userland/net/keepalived/config.ts";
 import type { VrrpInstance } from "../../userland/net/keepalived/instance.ts";
 import { latestRuns } from "../../userland/net/keepalived/latest-runs.ts";
 import type { Lab } from "../lab.ts";
+import { interfacesWith, isTunnelDevice } from "./underlay.ts";
 
 /** A floating address, and one of the namespaces that can hold it. */
 export interface Contender {
@@ -43,6 +44,20 @@ export const contendersFor = (lab: Lab, address: IpAddr): Contender[] =>
   contendersIn(lab).filter((one) => one.address === address);
 
 export const isFloating = (lab: Lab, address: IpAddr): boolean => contendersFor(lab, address).length > 0;
+
+/** A real server of direct routing has the address on another kind of device. */
+export const isOnLink = (dev: NetDevice): boolean =>
+  dev.name !== "lo" && dev.ops.kind !== "dummy" && !isTunnelDevice(dev);
+
+export const isHeld = (lab: Lab, address: IpAddr): boolean =>
+  contendersFor(lab, address).some(({ state }) => state === "MASTER") ||
+  interfacesWith(lab, address).some(({ dev }) => isOnLink(dev));
+
+/** Returns the seconds in which a contender whose fault has ended takes over, with time for its second announcement. */
+export const takeoverS = ({ instance: { config } }: Contender): number =>
+  10 +
+  4 * config.intervalSec +
+  Math.max(0, ...config.scripts.map(({ rise, intervalSec }) => rise * intervalSec));
 
 /** Says why a contender does not hold its address, as a clause about its keepalived. */
 export function whyNotHeld(lab: Lab, { machine, state, instance: { config, scripts } }: Contender): string {

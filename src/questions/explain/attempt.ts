@@ -23,6 +23,7 @@ import { placeText } from "../../util/place-text.ts";
 import { RequestWatch } from "../account/request.ts";
 import type { RequestTime } from "../account/types.ts";
 import { wantedOfTrails } from "./dependencies.ts";
+import { withScriptFaults } from "./track-scripts.ts";
 import type { Request } from "./types.ts";
 
 /** The result of one run of the request. It works if there is no fault. */
@@ -46,7 +47,7 @@ export function attempt(trial: Trial, request: Request): Attempt {
   return sampled(
     trial.lab,
     "request",
-    () => observed(trial, request),
+    () => withScriptFaults(trial.lab, observed(trial, request), (script) => observed(trial, script)),
     ({ faults }) =>
       faults.some(isKnown)
         ? { text: "the command as it fails, without a fix", rank: RANK.failure }

@@ -45,11 +45,12 @@ function withDiagnosis(moves: readonly Move[], own: Fault): Move[] {
   });
 }
 
-/** Yields nothing unless the cluster is broken between its nodes. `outcomes` are the trials of the search so far. */
+/** Yields nothing unless the cluster is broken between its nodes. `outcomes` are the trials of the search so far, and the `restarts` come first. */
 export function* designsFor(
   goal: RequestGoal,
   progress: (text: string) => void,
   outcomes: Iterable<Outcome> = [],
+  restarts: Iterable<Move[]> = [],
 ): Generator<Move[]> {
   const { loaded, lab } = goal.failing;
   const [own] = goal.initial.faults;
@@ -60,6 +61,7 @@ export function* designsFor(
   const survey = surveyCluster(examined, undefined, focusOn(trial.lab, [own.machine, ...passed]));
   const problem = problemOf(examined, survey);
   if (!problem?.causes.length || survey.mesh.links.flat().every((state) => state === "ok")) return;
+  yield* restarts;
   const changes = [{ title: "Wait until the cluster has converged", steps: wait(RECOVERY_S) }];
   const recovery = moveOf({ ...own, changes }, "check");
   let count = 0;

@@ -79,8 +79,9 @@ const candidateCause = ({ moves, harm }: Outcome, locate: (fault: Fault) => Faul
 // A cause is confirmed if its trial is a proof, it is the only explanation, and its object cannot be right as it is.
 
 /** The request worked, and the gate accepted the change. A detector's remedy for a provider is rejected only for its owner. */
-const isProof = ({ verified, harm, moves }: Outcome): boolean =>
+const isProof = ({ verified, harm, moves, isUnmeasured }: Outcome): boolean =>
   verified &&
+  !isUnmeasured &&
   (!harm || moves.every(({ basis, remedy }) => basis === "detector" && remedy.thirdParty !== undefined));
 
 /** No other change cures the request, and no unseen fault lies behind this one. The `later` moves may only repair what an experiment broke. */

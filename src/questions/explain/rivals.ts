@@ -46,6 +46,7 @@ const isConclusive = ({ fault, remedy, basis }: Move) =>
   basis === "proven" ||
   basis === "correction" ||
   basis === "design" ||
+  basis === "restart" ||
   (basis === "detector" && !isEndOfPath(fault));
 
 export function tryRivals(search: Search<Attempt>, goal: RequestGoal): void {

@@ -30,6 +30,7 @@ import { comparing, type Exposure, exposureOf, newlyAdmitted } from "./exposure.
 import { type Candidate, overreach } from "./gate.ts";
 import { lossNotes, lossOf } from "./losses.ts";
 import { restartCluster } from "./restarts.ts";
+import { withoutRestored } from "./restored.ts";
 import { liftedRoutingBan } from "./routing-bans.ts";
 import { strangerRefusal } from "./strangers.ts";
 import { disablesSelector } from "./written-bans.ts";
@@ -56,7 +57,7 @@ export interface Measured extends Effects {
 export interface Failing {
   readonly loaded: LoadedLabFile;
   readonly lab: Lab;
-  /** The lab before an event. What only that event has opened is no loss. */
+  /** The lab before an event. What only that event has opened is no loss, and what it has closed is no opening. */
   readonly earlier?: Lab | undefined;
   /** The checked commands of the lab file that run again after each repair. */
   readonly checks: readonly LabFileCommand[];
@@ -123,16 +124,17 @@ export class Baseline {
       restarted === null
         ? undefined
         : (restarted.harm ?? this.openedByReboot(trial, moves, exposure) ?? this.goal.relapse?.(trial));
+    const { opens, notes } = found === undefined ? this.news(exposure, moves) : exposure;
     const remote = client === null ? [] : remoteMachines(this.lab, stepsOf(moves), client);
     return {
       breaks: broken.map(({ machine, text }) => ({ machine, command: text })),
       breaksRequest: broken.some(isRequest),
-      opens: exposure.opens,
+      opens,
       disruptions: exposure.disruptions,
       notes: [
         ...remarks(losses),
         ...remote.map(ofPublicHost),
-        ...exposure.notes,
+        ...notes,
         ...banNotes,
         ...(restarted?.notes ?? []),
         ...remarks(distinct(remaining.map(({ message }) => `\`meshwire check\` still reports: ${message}.`))),
@@ -140,6 +142,13 @@ export class Baseline {
       added,
       ...(found ?? { harm: reopened }),
     };
+  }
+
+  /** Returns what a repair opens, except what was open before the event. */
+  private news(exposure: Exposure, moves: readonly Move[]): Pick<Exposure, "opens" | "notes"> {
+    const { earlier } = this.failing;
+    if (earlier === undefined) return exposure;
+    return withoutRestored(exposure, () => exposureOf(this.lab, earlier, moves, this.goal.client));
   }
 
   private banRefusal(

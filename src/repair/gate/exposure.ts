@@ -9,7 +9,7 @@ import type { Trail } from "../../inspect/failure/trail.ts";
 import { isKind, RULE_KINDS, setGateway } from "../../inspect/fix/remedy.ts";
 import { withoutOptionAdvice } from "../../inspect/reach/advice.ts";
 import { diffReach } from "../../inspect/reach/diff.ts";
-import { FTP_DATA_NOTE } from "../../inspect/reach/notes.ts";
+import { FTP_DATA_NOTE, idleServiceNotes } from "../../inspect/reach/notes.ts";
 import { parseAddresses, parsePorts } from "../../inspect/reach/query.ts";
 import { reach } from "../../inspect/reach/reach.ts";
 import { isAlone } from "../../inspect/reach/scope.ts";
@@ -269,12 +269,14 @@ function viewpointsOf(before: Lab, after: Lab, moves: readonly Move[], client: s
   const steps = stepsOf(moves).filter(({ owner }) => owner === "user");
   const origin = client === null ? null : originOf(before, after, client, trail);
   const from = origin ?? client;
-  const outsiders = outsidersOf(after, from).filter((name) => before.machine(name.split("/")[0]).isOn);
+  const isOn = (name: string): boolean =>
+    [before, after].every((lab) => lab.machine(name.split("/")[0]).isOn);
+  const outsiders = outsidersOf(after, from).filter(isOn);
   const limit = senderLimit(after, outsiders.length);
   const senders = [...(from === null ? [] : [from]), ...outsiders.slice(0, limit)];
   const rerouted = steps.filter((one) => isKind(one, "route", "interface")).map((one) => one.machine);
   // The cluster's own checks have covered the paths from its nodes.
-  const others = rerouted.filter((name) => client !== null || outsiders.includes(name));
+  const others = rerouted.filter((name) => (client !== null ? isOn(name) : outsiders.includes(name)));
   const clients = [...new Set([...senders, ...others])];
   const skipped = [
     ...(client !== null && origin === null ? ["the client's container, which has exited"] : []),
@@ -388,6 +390,7 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
   const access = accessEffects(before, after, changed, operators);
   const isIdle = exposes || steps.every((one) => isKind(one, "wait", "condition", "hardware"));
   const absent = absentAccess(before, after, isIdle ? [] : standInsOf(before, after, senders, from), changed);
+  const started = idleServiceNotes(before).filter((note) => !idleServiceNotes(after).includes(note));
   return {
     opens,
     exposes,
@@ -410,6 +413,10 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
           absentLoss(before, after, moves, absent, diffs) ??
           lostUdpReply(before, after, clients) ??
           (origin === null || isCorrected ? undefined : lostReply(after, origin, trails[0]))),
-    notes: [...gainNotes(absent.gains), ...access.notes, ...searchNotes([...diffs, absent], skipped)],
+    notes: [
+      ...gainNotes(absent.gains),
+      ...access.notes,
+      ...searchNotes([...diffs, absent], skipped).filter(({ text }) => !started.includes(text)),
+    ],
   };
 }

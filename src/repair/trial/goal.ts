@@ -16,7 +16,7 @@ export interface Move {
   /**
    * It is the `correction` of a mistyped line, exchanges have `proven` the fault, a `detector` named it, it is part of a `design` of the cluster, or it is an `unusual` or an ordinary `suspect`.
    * A `root` would explain the failure better than those, and a `rival` would only compete with them. The goal does not
-   * need a move for `check`, but the cluster does after the other moves.
+   * need a move for `check`, but the cluster does after the other moves. A `restart` can cure, but proves no cause.
    */
   readonly basis:
     | "correction"
@@ -26,6 +26,7 @@ export interface Move {
     | "unusual"
     | "suspect"
     | "check"
+    | "restart"
     | "root"
     | "rival";
   /** The steps of `remedy` as items of a plan. Those must replace no file, and survive a restart. */
@@ -111,6 +112,8 @@ export interface Effects extends Partial<Refusal> {
   readonly opens: readonly ReachChange[];
   /** What was not measured, and the faults that remain. */
   readonly notes: readonly Note[];
+  /** The gate has failed, so the repair is neither known to be harmless nor a proof. */
+  readonly isUnmeasured?: true;
   /** The clients outside the lab that it may cut off, as in "it cuts ...". */
   readonly disruptions?: readonly string[];
 }

@@ -4,6 +4,7 @@ import { ipFamily } from "../../engine/wire/ip-address.ts";
 import { evadedPolicy } from "../../inspect/causes/ipsec.ts";
 import { type Fault, isSameCause } from "../../inspect/failure/failure.ts";
 import { isSameObject, objectId, ruleObject } from "../../inspect/failure/object.ts";
+import { defeatsFailover } from "../../inspect/fix/floating.ts";
 import { stepsKey } from "../../inspect/fix/remedy.ts";
 import { isAimed } from "../../inspect/state/rule-aim.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -170,6 +171,7 @@ export function correctionsOf(lab: Lab, found: Fault): Edit[] {
       ({ steps, fault }) =>
         steps.length > 0 &&
         !namesUplink(lab, fault) &&
+        !defeatsFailover(lab, { steps }, fault.correction) &&
         !intended.some((rule) => isSameObject(ruleObject(rule), fault.object)),
     );
   // An address that nobody answers for has this code, whichever object names it.

@@ -138,6 +138,7 @@ test.each<[Partial<PlanStep>, string]>([
   [{ kind: "wireguard" }, "WireGuard.*/etc/wireguard"],
   [{ kind: "ipvs" }, "IPVS.*ipvsadm.rules"],
   [{ kind: "ipsec" }, "IPsec.*IKE"],
+  [{ kind: "iptables", operands: ["ipset", "add"] }, "ipset.*/etc/iptables/ipsets"],
   [{ kind: "route" }, "routing.*netplan"],
   [{ kind: "interface" }, "interface.*netplan"],
   [{ netns: "/run/netns/a" }, "setting.*creates the namespace"],

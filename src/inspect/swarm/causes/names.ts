@@ -11,6 +11,7 @@ import { command } from "../../fix/shell-line.ts";
 import {
   attachRemedies,
   containersOn,
+  idleText,
   type SwarmState,
   servicesCalled,
   serviceUpdate,
@@ -80,7 +81,7 @@ function containerNameFault({ lab }: DiagnosisContext, { name, machine, netns }:
   if (target === undefined) return null;
   const { host, container } = target;
   if (container.state !== "running") {
-    const message = `The name ${name} does not resolve, because that container is not running`;
+    const message = `The name ${name} does not resolve, because that container ${idleText(container)}`;
     return fault("dns", objectAt(host, "name", name), message, [
       remedy(run("workload", host, name, "docker", "start", name), wait(5)),
     ]);

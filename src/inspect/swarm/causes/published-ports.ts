@@ -13,6 +13,7 @@ import { type Remedy, remedy, run, wait } from "../../fix/remedy.ts";
 import {
   containersOn,
   dockerRestart,
+  idleText,
   isRunning,
   publishText,
   type SwarmState,
@@ -120,7 +121,7 @@ function dockerHostFault(failure: Failure): Fault | null {
   if (hostMode !== null || container === undefined) return hostMode;
   const { hostIp } = container.options.hostPorts.find(isWanted)!;
   if (container.state !== "running") {
-    const message = `The container ${container.name}, which publishes ${portText(wire)} on ${machine}, is not running`;
+    const message = `The container ${container.name}, which publishes ${portText(wire)} on ${machine}, ${idleText(container)}`;
     return fault("no-listener", objectAt(machine, "socket", portText(wire)), message, [
       remedy(run("workload", machine, container.name, "docker", "start", container.name), wait(5)),
     ]);

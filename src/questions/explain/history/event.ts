@@ -14,7 +14,11 @@ import type { Request } from "../types.ts";
 import { successionsOf, withWord } from "./successions.ts";
 import { type Action, trialBefore } from "./timeline.ts";
 
-const MAX_PLACES = 4;
+/** The most places at which the request is tried, each in a fresh run. */
+const MAX_PLACES = 64;
+const MAX_CLUSTER_PLACES = 16;
+/** These last places are always among them. */
+const LATEST_PLACES = 4;
 /** Longer than the timeouts of tunnels and of learned entries. Only a cluster's idle time costs much. */
 const CLUSTER_REST_NS = 330 * SEC;
 
@@ -99,17 +103,36 @@ export const placesOf = (actions: readonly Action[]): Action[] =>
 export const pauseBefore = (actions: readonly Action[], action: Action): Action | undefined =>
   actions.slice(0, actions.indexOf(action)).findLast(({ role }) => role === "pause");
 
-/** Returns null if the request has worked at none of the last places. Throws BusyError. */
-export function eventOf(past: Past): Event | null {
+/** A reload can have many removals, which must not use up the places that follow a pause. Too many of those are thinned out. */
+function chosenPlaces({ actions, trial }: Past): Action[] {
+  const limit = trial.lab.orchestrators.nodes().length > 0 ? MAX_CLUSTER_PLACES : MAX_PLACES;
+  const places = placesOf(actions);
+  if (places.length <= limit) return places;
+  const paused = places.filter((one) => actions[actions.indexOf(one) - 1].role === "pause");
+  const stride = Math.ceil(paused.length / (limit - LATEST_PLACES));
+  const spread = paused.filter((_, i) => i % stride === 0);
+  const latest = places.filter((one) => !spread.includes(one)).slice(spread.length - limit);
+  return places.filter((one) => spread.includes(one) || latest.includes(one));
+}
+
+/** A machine that boots is compared with the lab before its crash, if the request has worked there. */
+function momentBeforeCrash(past: Past, action: Action): Moment | undefined {
+  const boot = action.labCommand;
+  if (boot?.kind !== "boot") return undefined;
+  const crash = past.actions
+    .slice(0, past.actions.indexOf(action))
+    .findLast(({ labCommand }) => labCommand?.kind === "crash" && labCommand.machine === boot.machine);
+  const moment = crash && momentBefore(past, crash);
+  return moment?.working ? moment : undefined;
+}
+
+/** Returns null if the request has worked at none of the places. `onLimit` learns if some were not tried. Throws BusyError. */
+export function eventOf(past: Past, onLimit: (reason: string) => void): Event | null {
   const { actions } = past;
   const changes = actions.filter(({ role }) => role !== "pause");
-  const places = placesOf(actions);
-  // A reload can have many removals, which must not use up the places before them.
-  const used = places.filter((one) => actions[actions.indexOf(one) - 1].role === "pause").slice(-MAX_PLACES);
+  const places = chosenPlaces(past);
   let [bad, after] = [changes.length, past.trial.lab as Lab | undefined];
-  for (const place of places
-    .filter((one, i) => used.includes(one) || i >= places.length - MAX_PLACES)
-    .reverse()) {
+  for (const place of places.toReversed()) {
     let good = changes.indexOf(place);
     let before = momentBefore(past, place);
     if (!before.working) {
@@ -124,7 +147,11 @@ export function eventOf(past: Past): Event | null {
     }
     const action = changes[good];
     const pause = pauseBefore(actions, action);
+    before = momentBeforeCrash(past, action) ?? before;
     return { action, pause, before: before.lab!, after: after ?? past.trial.lab, working: before.working! };
   }
+  const { length } = placesOf(actions);
+  if (places.length < length)
+    onLimit(`the request was tried at only ${places.length} of ${length} earlier points`);
   return null;
 }

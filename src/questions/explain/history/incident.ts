@@ -2,11 +2,12 @@
 
 import { type IpAddr, parseIp } from "../../../engine/wire/ip-address.ts";
 import { causeOf } from "../../../inspect/command/faults.ts";
-import { type Fault, fault, forRealHosts, isKnown } from "../../../inspect/failure/failure.ts";
+import { type Fault, fault, forRealHosts, isKnown, isSameCause } from "../../../inspect/failure/failure.ts";
 import { isSameObject } from "../../../inspect/failure/object.ts";
 import { stepsKey } from "../../../inspect/fix/remedy.ts";
 import type { Cause } from "../../../inspect/types.ts";
 import type { Lab } from "../../../lab/lab.ts";
+import { isFloating, isOnLink } from "../../../lab/network/floating.ts";
 import { interfacesWith } from "../../../lab/network/underlay.ts";
 import type { Move, Outcome } from "../../../repair/trial/goal.ts";
 import { type Inventory, inventoryOf } from "../../../search/settings/inventory.ts";
@@ -16,27 +17,18 @@ import { isEndOfPath, ROUTING } from "../rank.ts";
 import { cureOf } from "./cure.ts";
 import type { Event, Past } from "./event.ts";
 import { type Change, changesOf, following, isFact, type Part, undoing, updatedSteps } from "./parts.ts";
+import { failoverTexts } from "./programs.ts";
 import { type Succession, successionsOf, twinOf } from "./successions.ts";
-import { type Action, linesOf, trialBefore } from "./timeline.ts";
+import { type Action, linesOf } from "./timeline.ts";
 
 const MAX_CLAUSES = 3;
 /** These kinds of object have no state besides their listing. */
 const STATIC_KINDS: readonly string[] = ["rule", "parameter", "route", "policy-rule"];
 
-/** A machine that boots is compared with itself before its crash. */
-function inventoryBefore(
-  { loaded }: Past,
-  { action: { labCommand }, before }: Event,
-  earlier: readonly Action[],
-): Inventory {
-  if (labCommand?.kind !== "boot") return inventoryOf(before);
-  const crash = earlier.findLast(
-    (one) => one.labCommand?.kind === "crash" && one.labCommand.machine === labCommand.machine,
-  );
-  const own = [...inventoryOf(trialBefore(loaded, crash!).lab)].filter(
-    ([, { object }]) => object.machine === labCommand.machine,
-  );
-  return new Map([...inventoryOf(before), ...own]);
+/** keepalived maintains its addresses itself, so they are no settings. */
+function isOfKeepalived(lab: Lab, { old, now }: Change): boolean {
+  const { address, dev } = (old ?? now)!;
+  return address !== undefined && isFloating(lab, address.addr) && isOnLink(dev!);
 }
 
 /** The inventory lists an interface that is down, and a missing connected route, as if they were additions. */
@@ -81,7 +73,9 @@ export class Incident {
     );
     this.end = inventoryOf(lab);
     const after = event.after === lab ? this.end : inventoryOf(event.after);
-    this.changes = changesOf(inventoryBefore(past, event, this.earlier), after, this.end);
+    this.changes = changesOf(inventoryOf(event.before), after, this.end).filter(
+      (one) => !isOfKeepalived(lab, one),
+    );
     // If the packets still meet the interface that is down, no backup path has taken over.
     const isAvoided = (one: Change): boolean => isDown(one) && !isSameObject(one.now!.object, symptom.object);
     const lasts = this.changes.some(
@@ -96,6 +90,16 @@ export class Incident {
     const [first, ...inner] = this.lines;
     const place = first === undefined ? "a call of `shell`" : `line ${first}`;
     return `The request worked before ${place}${inner.length > 0 ? `, which runs line ${inner.at(-1)}` : ""}`;
+  }
+
+  /** Adds the failovers since the event to a message. The fault of a withdrawn address has them already. */
+  private withFailovers(message: string): string {
+    const texts = this.symptom.withdrawn ? [] : failoverTexts(this.event.before, this.past.trial.lab);
+    return [message, ...texts.slice(0, MAX_CLAUSES)].join(". ");
+  }
+
+  private get place(): Pick<Cause, "file" | "line"> {
+    return this.lines.length === 0 ? {} : { file: this.past.loaded.labFile.source.file, line: this.lines[0] };
   }
 
   private get formerAddresses(): IpAddr[] {
@@ -154,7 +158,7 @@ export class Incident {
       (!isEndOfPath(symptom) ||
         (symptom.code === code && symptom.object.kind === object.kind) ||
         [code, symptom.code].every((one) => ROUTING.includes(one)));
-    const message = `${this.since}. Since then, ${clauses.join(", and ")}`;
+    const message = this.withFailovers(`${this.since}. Since then, ${clauses.join(", and ")}`);
     return {
       ...fault(
         isSeen ? symptom.code : code,
@@ -166,7 +170,7 @@ export class Incident {
         ...symptom.evidence,
       ],
       trails: symptom.trails,
-      ...(this.lines.length > 0 && { file: this.past.loaded.labFile.source.file, line: this.lines[0] }),
+      ...this.place,
     };
   }
 
@@ -185,6 +189,7 @@ export class Incident {
     const remedies = [
       {
         steps: cure.steps,
+        isRestoration: true as const,
         remainder,
         formerAddresses: this.formerAddresses,
         ...(!opensPolicy && { effect: "completes" as const }),
@@ -230,20 +235,35 @@ export class Incident {
     };
   }
 
+  /** A correction keeps its own line, because the user edits that one. */
+  private withEvent(cause: Cause): Cause {
+    const { correction, file, line, evidence } = cause;
+    const dated = (text: string): string => this.withFailovers(`${text}. ${this.since}`);
+    const message = dated(cause.message);
+    // The text prints the reason of a correction in place of the message.
+    if (correction !== undefined)
+      return {
+        ...this.place,
+        ...cause,
+        message,
+        correction: { ...correction, reason: dated(correction.reason) },
+      };
+    const isElsewhere = line !== undefined && this.lines.length > 0 && !this.lines.includes(line);
+    const origin = isElsewhere ? [`its object comes from ${file}:${line}`] : [];
+    return { ...cause, ...this.place, message, evidence: [...evidence, ...origin] };
+  }
+
   /** Puts the event into the first cause. `best` is the trial that they come from. */
   dated(causes: readonly Cause[], best: Outcome | undefined): Cause[] {
     const [first, ...others] = causes;
     if (best?.moves.some((move) => move.fault === this.cause)) return [...causes];
-    const isOpen = !best?.verified && !this.symptom.isFromCluster;
+    const restart = best?.moves.find(({ basis }) => basis === "restart");
+    // Only the restart of keepalived has a cause of its own, which is a failover.
+    if (restart && !isSameCause(restart.fault, this.symptom))
+      return [{ ...first, ...this.place, message: `${first.message}. ${this.since}` }, ...others];
+    const isOpen = (!best?.verified || restart !== undefined) && !this.symptom.isFromCluster;
     const own = (this.isLoss && this.cause) || (isOpen ? this.suspicion() : undefined);
-    if (own === undefined) {
-      const { message, correction } = first;
-      // The text prints the reason of a correction in place of the message.
-      const reason = correction && {
-        correction: { ...correction, reason: `${correction.reason}. ${this.since}` },
-      };
-      return [{ ...first, message: `${message}. ${this.since}`, ...reason }, ...others];
-    }
+    if (own === undefined) return [this.withEvent(first), ...others];
     return [causeOf(own), ...causes].map((one) => ({ ...one, certainty: "suspected" }));
   }
 }

@@ -81,9 +81,15 @@ export class Timeline {
     programWatchers.delete(sim);
   };
 
-  /** Returns nothing if the record is incomplete. `results` are those of the recorded run. */
+  /** Says why the record is incomplete, as a clause. */
+  get gap(): string | undefined {
+    const isFull = this.programs.some(({ length }) => length === MAX_PROGRAMS);
+    return isFull ? `one command runs ${MAX_PROGRAMS} programs or more` : undefined;
+  }
+
+  /** Returns nothing if the record has a {@link gap}. `results` are those of the recorded run. */
   actions({ spec }: LoadedLabFile, results: readonly CommandResult[]): Action[] {
-    if (this.programs.some(({ length }) => length === MAX_PROGRAMS)) return [];
+    if (this.gap !== undefined) return [];
     return results.flatMap(({ command: { machine, text }, problem, bindings, result }, command): Action[] => {
       if (machine !== "lab")
         return this.programs[command].flatMap((program, offset) => {

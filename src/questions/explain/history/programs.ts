@@ -1,0 +1,125 @@
+/** No inventory has the state of programs. This says what keepalived has done since an event, and proposes restarts. */
+
+import { formatIp } from "../../../engine/wire/ip-address.ts";
+import { type Fault, fault, isKnown } from "../../../inspect/failure/failure.ts";
+import { objectAt } from "../../../inspect/failure/object.ts";
+import {
+  changes,
+  disruptive,
+  isKind,
+  type Remedy,
+  run,
+  stepsKey,
+  wait,
+} from "../../../inspect/fix/remedy.ts";
+import { hostServers } from "../../../inspect/fix/server-config.ts";
+import { diagnosesOf } from "../../../inspect/registry.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import {
+  type Contender,
+  contendersFor,
+  contendersIn,
+  takeoverS,
+  whyNotHeld,
+} from "../../../lab/network/floating.ts";
+import { namespaceOf } from "../../../lab/network/underlay.ts";
+import type { Move } from "../../../repair/trial/goal.ts";
+import { findUnit, usedUnits } from "../../../userland/system/units.ts";
+import { distinct } from "../../../util/group-by.ts";
+import { placeText } from "../../../util/place-text.ts";
+import type { Event } from "./event.ts";
+
+/** The time in which a proxy finds its servers healthy, in seconds. */
+const START_S = 10;
+
+/** Returns the contenders that have held their address in `before`, and no longer do. */
+const deposed = (before: Lab, now: Lab): Contender[] =>
+  contendersIn(now).filter(
+    (one) =>
+      one.state !== "MASTER" &&
+      contendersFor(before, one.address).some(
+        (old) => old.state === "MASTER" && placeText(old) === placeText(one),
+      ),
+  );
+
+function moveText(lab: Lab, from: Contender): string {
+  const to = contendersFor(lab, from.address).find(({ state }) => state === "MASTER");
+  const [address, place] = [formatIp(from.address), placeText(from)];
+  const change = to
+    ? `moved ${address} from ${place} to ${placeText(to)}`
+    : `withdrawn ${address} from ${place}`;
+  return `keepalived has ${change}, because on ${place} ${whyNotHeld(lab, from)}`;
+}
+
+/** Returns a sentence, without its full stop, for each floating address that has left its holder. */
+export const failoverTexts = (before: Lab, now: Lab): string[] =>
+  deposed(before, now).map((one) => moveText(now, one));
+
+const unitRestart = (machine: string, unit: string, waitS: number): Remedy =>
+  disruptive(
+    `restarts ${unit} on ${machine}`,
+    run("daemon", machine, unit, "systemctl", "restart", unit),
+    wait(waitS),
+  );
+
+const restartMove = (found: Fault, remedy: Remedy): Move => ({
+  fault: { ...found, doubt: `the fix shows that ${remedy.steps[0].object} needs a restart, but not why` },
+  remedy,
+  basis: "restart",
+});
+
+/** Proposes to restart a healthy keepalived that has lost only some of its addresses, so that the others follow them. */
+export const reunions = ({ before }: Event, lab: Lab, symptom: Fault): Move[] =>
+  distinct(deposed(before, lab), placeText).flatMap((from) => {
+    const kept = contendersIn(lab).find(
+      (one) => one.state === "MASTER" && placeText(one) === placeText(from),
+    );
+    if (from.state !== "BACKUP" || from.netns !== "host" || kept === undefined) return [];
+    const message = `${moveText(lab, from)}. ${from.machine} still has ${formatIp(kept.address)}`;
+    const evidence = [...(isKnown(symptom) ? [`the result: ${symptom.message}`] : []), ...symptom.evidence];
+    const split = fault(symptom.code, objectAt(from.machine, "address", formatIp(from.address)), message);
+    const names = [from, kept].map(({ instance }) => instance.config.name).join(" and ");
+    const persistence = `The next failover can separate the addresses again. Put the instances ${names} into one vrrp_sync_group on each machine.`;
+    const remedy = { ...unitRestart(from.machine, "keepalived", takeoverS(from)), persistence };
+    return restartMove({ ...split, evidence, trails: symptom.trails }, remedy);
+  });
+
+/** A proxy that no unit runs gets a reload. A restart of keepalived would only move the traffic away from the fault. */
+function proxyRestarts(before: Lab, now: Lab, machine: string): Remedy[] {
+  const host = before.machine(machine);
+  const units = usedUnits(host).filter(
+    (name) => name !== "keepalived" && findUnit(name, host.files)?.isDaemon,
+  );
+  return [
+    ...units.map((name) => unitRestart(machine, name, START_S)),
+    ...hostServers(now, machine).flatMap(({ name, reload }) => (units.includes(name) ? [] : reload)),
+  ];
+}
+
+/** Proposes the restarts that a detector names, then those of the proxies and servers on the path, and then its daemons. */
+export function restarts({ before, working }: Event, now: Lab, symptom: Fault): Move[] {
+  const trails = [...(symptom.trails ?? []), ...working.toReversed()];
+  const ends = [
+    ...trails.map(({ connection }) => connection.at),
+    ...trails.map(({ request }) => request.fate),
+  ];
+  const places = distinct([...ends, ...trails.flatMap(({ request }) => request.hops)], placeText).filter(
+    ({ machine }) => [before, now].every((lab) => lab.machines.get(machine)?.isOn),
+  );
+  const proxies = places.flatMap(({ machine, netns }) =>
+    netns === "host" ? proxyRestarts(before, now, machine) : [],
+  );
+  // A container may have had another namespace while the request worked.
+  const managed = places.flatMap(({ machine, netns }) =>
+    [now, before].flatMap((lab) => {
+      const ns = namespaceOf(lab, machine, netns);
+      return ns === undefined ? [] : diagnosesOf(lab).flatMap((one) => one.restarts?.(ns) ?? []);
+    }),
+  );
+  managed.sort((a, b) => Number(changes(a, "daemon")) - Number(changes(b, "daemon")));
+  const named = symptom.remedies.filter(
+    (one) => changes(one, "daemon") && one.steps.every((step) => isKind(step, "daemon", "wait")),
+  );
+  const all = [...named, ...proxies, ...managed];
+  return distinct(all, ({ steps }) => stepsKey(steps[0])).map((remedy) => restartMove(symptom, remedy));
+}

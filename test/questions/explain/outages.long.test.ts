@@ -1,0 +1,156 @@
+/** `explain` leaves to a program what it owns, and restarts it if nothing else helps. */
+import { expect, test } from "vitest";
+import { gateway, HAPROXY, pair, proxied, routers, typed } from "./outages.ts";
+
+const REQUEST = "curl -fsS -m 2 -o /dev/null 192.0.2.1";
+const WAIT = "lab$ wait 10s";
+
+function explained(lab: typeof pair, ...lines: string[]) {
+  const answer = lab(...lines).explain({ from: "client", command: REQUEST });
+  const fix = typed(answer.fix?.commands);
+  const survives = (...failure: string[]): boolean =>
+    lab(...lines, ...fix, ...failure, WAIT).shell("client", REQUEST).status === 0;
+  return { ...answer, cause: answer.causes[0], commands: fix, survives };
+}
+
+test("a track script that fails is diagnosed as a request, and the fix serves both machines", () => {
+  const { cause, commands, survives } = explained(
+    pair,
+    WAIT,
+    "db$ iptables -A INPUT -p tcp --dport 5432 -j DROP",
+    WAIT,
+  );
+  expect(cause).toMatchObject({ code: "firewall", machine: "db" });
+  expect(cause.message).toMatch(
+    /withdrawn the floating address 10\.4\.0\.50, because on a and b its script `.*nc -z/,
+  );
+  expect(commands[0]).toMatch(/^db\$ iptables/);
+  expect(survives("lab$ crash a")).toBe(true);
+});
+
+test("a stopped keepalived is started, and the port forward keeps its address", () => {
+  const stops = ["a", "b"].map((name) => `${name}$ systemctl stop keepalived`);
+  const { cause, commands } = explained(pair, WAIT, ...stops, "lab$ wait 2m");
+  expect(cause.message).toContain("on a and b it is not running");
+  expect(commands.slice(0, 2)).toEqual(
+    ["a", "b"].map((name) => `${name}$ systemctl enable --now keepalived`),
+  );
+});
+
+test("`check --to` names the withdrawn address too, and has no fix that avoids it", () => {
+  const lab = pair(WAIT, "db$ pkill whoami", "lab$ wait 2m");
+  const text = JSON.stringify(lab.check({ from: "client", to: "192.0.2.1:80" }));
+  expect(text).toContain("keepalived has withdrawn the floating address 10.4.0.50");
+  expect(text).not.toMatch(/addr add|--to\S* 10\.4\.0\.5[12]/);
+});
+
+test("addresses that a failover has separated are joined by a restart", () => {
+  const flap = ["lab$ cut lan r1", WAIT, "lab$ heal lan r1", WAIT];
+  const { cause, commands, fix, survives } = explained(routers, WAIT, ...flap);
+  expect(cause).toMatchObject({ machine: "r1", certainty: "suspected", file: "lab.md" });
+  expect(cause.message).toMatch(/^keepalived has moved 10\.4\.0\.1 from r1 to r2, because .*nopreempt/);
+  expect(commands[0]).toBe("r1$ systemctl restart keepalived");
+  expect(fix?.persistence.join()).toContain("vrrp_sync_group");
+  expect(survives("lab$ crash r2")).toBe(true);
+});
+
+test("a missing route leads through the floating gateway", () => {
+  const { commands, survives } = explained(routers, "web$ ip route del default", WAIT);
+  expect(commands).toEqual([expect.stringContaining("via 10.4.0.1 ")]);
+  expect(survives("lab$ crash r1")).toBe(true);
+});
+
+test("a service whose proxy has kept an address is restarted, which confirms no cause", () => {
+  const { cause, commands } = explained(
+    proxied("docker"),
+    "host$ docker swarm init; docker network create -d overlay site; docker config create cfg proxy.cfg",
+    "host$ docker service create --name app --network site --endpoint-mode dnsrr traefik/whoami",
+    "host$ docker service create --name edge --network site -p 80:80 --config src=cfg,target=/usr/local/etc/haproxy/haproxy.cfg haproxy",
+    WAIT,
+    "host$ docker service update --force app",
+    "lab$ wait 1m",
+  );
+  expect(commands[0]).toBe("host$ docker service update -d --force edge");
+  expect(cause.certainty).toBe("suspected");
+});
+
+test("so is a deployment", () => {
+  const deployment = (name: string, rest: string): string =>
+    `apiVersion: apps/v1\nkind: Deployment\nmetadata: { name: ${name} }\nspec:\n  selector: { matchLabels: { app: ${name} } }\n  template:\n    metadata: { labels: { app: ${name} } }\n    spec: ${rest}`;
+  const service = (name: string, rest: string): string =>
+    `apiVersion: v1\nkind: Service\nmetadata: { name: ${name} }\nspec: { selector: { app: ${name} }, ports: [{ port: 80 }], ${rest} }`;
+  const yaml = (file: string, ...objects: string[]): string =>
+    `\`\`\`yaml ${file}\n${objects.join("\n---\n")}\n\`\`\`\n`;
+  const proxy =
+    "{ containers: [{ name: c, image: haproxy, volumeMounts: [{ name: v, mountPath: /usr/local/etc/haproxy }] }], volumes: [{ name: v, configMap: { name: cfg } }] }";
+  const files =
+    yaml(
+      "app.yaml",
+      deployment("app", "{ containers: [{ name: c, image: nginx }] }"),
+      service("app", "clusterIP: None"),
+    ) +
+    yaml(
+      "edge.yaml",
+      `apiVersion: v1\nkind: ConfigMap\nmetadata: { name: cfg }\ndata: { haproxy.cfg: ${JSON.stringify(HAPROXY)} }`,
+      deployment("edge", proxy),
+      service("edge", "externalIPs: [192.0.2.1]"),
+    );
+  const { commands } = explained(
+    proxied("kubernetes", files),
+    "host$ kubectl apply -f app.yaml",
+    WAIT,
+    "host$ kubectl apply -f edge.yaml",
+    WAIT,
+    "host$ kubectl rollout restart deployment/app",
+    "lab$ wait 1m",
+  );
+  expect(commands[0]).toBe("host$ kubectl rollout restart deployment/edge");
+});
+
+test("so is a proxy on a host", () => {
+  const { commands } = explained(
+    proxied(""),
+    "one$ whoami --port 80 &",
+    "two$ whoami --port 80 &",
+    "host$ echo 192.0.2.11 app >>/etc/hosts; haproxy -f proxy.cfg &",
+    WAIT,
+    "host$ sed -i s/2.11/2.12/ /etc/hosts",
+    "one$ pkill whoami",
+  );
+  expect(commands[0]).toMatch(/^host\$ haproxy .* -sf/);
+});
+
+const FLUSH = "edge$ iptables -t nat -F";
+const attempts = (count: number): string[] =>
+  Array.from({ length: count }, (_, i) => [
+    "lab$ wait 1s",
+    `web$ iptables -A INPUT -p udp --dport ${i + 1} -j ACCEPT`,
+  ]).flat();
+
+test("vain attempts do not hide the event", () => {
+  expect(explained(gateway, WAIT, FLUSH, ...attempts(9)).cause).toMatchObject({
+    line: 14,
+    certainty: "confirmed",
+  });
+});
+
+test("a search that has skipped points of the past says so", () => {
+  const lab = gateway(FLUSH.replace("-F", "-R PREROUTING 1 -j RETURN"), ...attempts(70));
+  expect(JSON.stringify(lab.explain({ from: "client", command: REQUEST }))).toMatch(
+    /tried at only \d+ of 70 earlier points/,
+  );
+});
+
+test("what worked before the event is not among the openings, but a newer server is", () => {
+  const { fix } = explained(gateway, WAIT, FLUSH, "web$ whoami --port 82 &");
+  expect(new Set(fix?.opens.flatMap(({ ports }) => ports))).toEqual(new Set(["82"]));
+  expect(fix?.notes).toContainEqual(expect.stringContaining("restores other connections"));
+});
+
+test("a cause that the usual search finds has the line of the event", () => {
+  expect(explained(gateway, WAIT, "lab$ cut lan web").cause).toMatchObject({
+    code: "link-down",
+    file: "lab.md",
+    line: 14,
+  });
+});
