@@ -1,40 +1,36 @@
 /** Sends a generated body of any size in bounded memory. */
 
+import { RepeatedBytes, repeated } from "../engine/tcp/repeated-bytes.ts";
 import { tcpSendmsg } from "../engine/tcp/tcp-sendmsg.ts";
 import type { TcpSock } from "../engine/tcp/tcp-sock.ts";
 import { type Coroutine, waitFor } from "./process.ts";
-import { tlsOf } from "./tls/session.ts";
+import { sendUnencoded } from "./socket.ts";
+import { type TlsSession, tlsOf } from "./tls/session.ts";
 
 const PIECE_BYTES = 1 << 16;
 /** One write can exceed the send buffer by its last segment, which has at most 64 KiB. */
 const WRITE_MARGIN_BYTES = 1 << 17;
 
-/** Fills by doubling, because a call for each byte would cost more than its transfer. */
-function repeated(pattern: Uint8Array, size: number): Uint8Array {
-  const bytes = new Uint8Array(size);
-  bytes.set(pattern);
-  for (let filled = pattern.length; filled < size; filled *= 2) bytes.copyWithin(filled, 0, filled);
-  return bytes;
-}
-
-/** Yields the bytes for the socket. Under TLS, each piece is one record. */
-function* piecesOf(sk: TcpSock, pattern: Uint8Array, size: number): Generator<Uint8Array, void> {
-  const tls = tlsOf(sk);
+function* recordsOf(tls: TlsSession, pattern: Uint8Array, size: number): Generator<Uint8Array, void> {
   const source = repeated(pattern, Math.min(size, PIECE_BYTES) + pattern.length);
   for (let at = 0; at < size; ) {
     const from = at % pattern.length;
-    const piece = source.subarray(
-      from,
-      from + Math.min(size - at, tls?.connection.maxPayloadSize ?? PIECE_BYTES),
-    );
+    const piece = source.subarray(from, from + Math.min(size - at, tls.connection.maxPayloadSize));
     at += piece.length;
-    yield tls?.encode(piece) ?? piece;
+    yield tls.encode(piece);
   }
 }
 
-/** Sends the same segments as one `sendTcp` of `size` bytes, and throws as that does. It holds about two send buffers. */
-export function* sendRepeated(sk: TcpSock, pattern: Uint8Array, size: number): Coroutine<void> {
-  const pieces = piecesOf(sk, pattern, size);
+/** Sends the same segments as one `sendTcp` of `size` bytes, and throws as that does. */
+export function sendRepeated(sk: TcpSock, pattern: Uint8Array, size: number): Coroutine<void> {
+  const tls = tlsOf(sk);
+  return tls === null
+    ? sendUnencoded(sk, new RepeatedBytes(pattern, size))
+    : sendPieces(sk, recordsOf(tls, pattern, size));
+}
+
+/** Sends the pieces as one write. It holds about two send buffers. */
+function* sendPieces(sk: TcpSock, pieces: Iterator<Uint8Array, void>): Coroutine<void> {
   let buffer = new Uint8Array(0);
   let sent = 0;
   let end = 0;

@@ -18,6 +18,7 @@ import {
 } from "../engine/socket/sock.ts";
 import { UdpSendBuffer } from "../engine/socket/udp-send-buffer.ts";
 import { type Datagram, UdpSock } from "../engine/socket/udp-sock.ts";
+import type { RepeatedBytes } from "../engine/tcp/repeated-bytes.ts";
 import {
   tcpAccept,
   tcpBind,
@@ -234,7 +235,11 @@ export function* acceptTcp(
 
 /** Sends all of `text`. Throws EPIPE, ECONNRESET or ETIMEDOUT. */
 export function* sendTcp(sk: TcpSock, text: Uint8Array): Coroutine<void> {
-  const data = upperLayers.get(sk)?.encode(text) ?? text;
+  yield* sendUnencoded(sk, upperLayers.get(sk)?.encode(text) ?? text);
+}
+
+/** Like {@link sendTcp}, below any TLS. */
+export function* sendUnencoded(sk: TcpSock, data: Uint8Array | RepeatedBytes): Coroutine<void> {
   let sent = 0;
   while (sent < data.length) {
     const count = tcpSendmsg(sk, data, sent);
@@ -245,20 +250,26 @@ export function* sendTcp(sk: TcpSock, text: Uint8Array): Coroutine<void> {
 
 /**
  * Waits for data and returns up to `max` bytes. Returns an empty array at the end of the stream and null
- * after `timeoutNs`. Throws ECONNRESET, ETIMEDOUT or ECONNREFUSED.
+ * after `timeoutNs`. `truncates` is as for `tcpRecvmsg`. Throws ECONNRESET, ETIMEDOUT or ECONNREFUSED.
  */
 export function recvTcp(sk: TcpSock, max?: number): Coroutine<Uint8Array>;
 export function recvTcp(
   sk: TcpSock,
   max: number,
   timeoutNs: number | undefined,
+  truncates?: boolean,
 ): Coroutine<Uint8Array | null>;
-export function* recvTcp(sk: TcpSock, max = 65536, timeoutNs?: number): Coroutine<Uint8Array | null> {
+export function* recvTcp(
+  sk: TcpSock,
+  max = 65536,
+  timeoutNs?: number,
+  truncates = false,
+): Coroutine<Uint8Array | null> {
   const { sim } = sk.ns.kernel;
   const deadline = timeoutNs === undefined ? undefined : sim.now + timeoutNs;
   const layer = upperLayers.get(sk);
   for (;;) {
-    const data = layer === undefined ? tcpRecvmsg(sk, max) : layer.read(max);
+    const data = layer === undefined ? tcpRecvmsg(sk, max, truncates) : layer.read(max);
     if (data !== null) return data;
     const left = deadline === undefined ? undefined : deadline - sim.now;
     if (left !== undefined && left <= 0) return null;

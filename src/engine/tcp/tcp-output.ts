@@ -116,9 +116,8 @@ export function tcpTransmit(
   if (len > 0) sk.queue.copy(seq, len, skb.bytes, off + headerLen);
   const defers = tcpOffloads(sk, dst, NETIF_F_HW_CSUM | NETIF_F_GSO);
   if (!defers) {
-    const total = headerLen + len;
-    const summed = sk.queue.isAllZeros ? headerLen : total;
-    const sum = csumPartial(view, off, summed, pseudoHeaderSum(sk.saddr, sk.daddr, IPPROTO_TCP, total));
+    const pseudoSum = pseudoHeaderSum(sk.saddr, sk.daddr, IPPROTO_TCP, headerLen + len);
+    const sum = csumPartial(view, off, headerLen, pseudoSum + sk.queue.sum(seq, len, view, off + headerLen));
     setTcpCheck(view, off, csumFold(sum));
   } else if (len > mss) {
     skb.gsoSize = mss;

@@ -7,7 +7,9 @@
  *    | in flight   | not yet sent  |
  */
 import { isZeroBlock } from "../../util/zero-block.ts";
+import { csumPartial } from "../wire/checksum.ts";
 import { TCP_FIN, TCP_PSH, TCP_SYN } from "../wire/tcp.ts";
+import { RepeatedBytes } from "./repeated-bytes.ts";
 
 /** Bits of a record's state (TCPCB_*). */
 export const TCPCB_SACKED_ACKED = 1;
@@ -68,6 +70,11 @@ export class TcpWriteQueue {
   isAllZeros = false;
   /** The number of bytes from zero blocks at the end of the stream. */
   private trailingZeros = 0;
+  /** The source of the last `repeatedBytes` of the stream, which the ring lacks. They end at `repeatedEnd` and `endPhase`. */
+  private repeated: RepeatedBytes | null = null;
+  private repeatedBytes = 0;
+  private repeatedEnd = 0;
+  private endPhase = 0;
   private bytes = NO_BYTES;
   /** Sequence number of the first data byte of the connection. */
   private origin = 0;
@@ -165,8 +172,18 @@ export class TcpWriteQueue {
   /**
    * Stores `count` bytes from `data[from]` at sequence number `seq`. `una` is the oldest byte still needed.
    */
-  store(seq: number, data: Uint8Array, from: number, count: number, una: number): void {
+  store(seq: number, data: Uint8Array | RepeatedBytes, from: number, count: number, una: number): void {
     const used = (seq - una) | 0;
+    if (data instanceof RepeatedBytes) {
+      const continues = data === this.repeated && from % data.period === this.endPhase;
+      if (!continues) this.fillRing(una, used);
+      this.repeated = data;
+      this.repeatedBytes = Math.min(this.repeatedBytes, used) + count;
+      this.repeatedEnd = (seq + count) | 0;
+      this.endPhase = (from + count) % data.period;
+      return;
+    }
+    if (this.repeated !== null) this.fillRing(una, used);
     this.trailingZeros = isZeroBlock(data) ? Math.min(this.trailingZeros, used) + count : 0;
     if (this.trailingZeros === used + count) {
       this.isAllZeros = true;
@@ -188,6 +205,40 @@ export class TcpWriteQueue {
       out.fill(0, at, at + count);
       return;
     }
+    const stored = this.storedOf(seq, count);
+    if (stored > 0) this.copyFromRing(seq, stored, out, at);
+    if (stored < count)
+      this.repeated!.copy(this.phaseOf((seq + stored) | 0), count - stored, out, at + stored);
+  }
+
+  /** Returns `csumPartial` of the bytes that {@link copy} has written to `view[at]`. */
+  sum(seq: number, count: number, view: DataView, at: number): number {
+    if (this.isAllZeros || count === 0) return 0;
+    if (this.storedOf(seq, count) > 0) return csumPartial(view, at, count);
+    return this.repeated!.sum(this.phaseOf(seq), count);
+  }
+
+  /** Returns how many of the `count` bytes from `seq` on are in the ring. */
+  private storedOf(seq: number, count: number): number {
+    if (this.repeated === null) return count;
+    return Math.max(0, Math.min(count, ((this.repeatedEnd - seq) | 0) - this.repeatedBytes));
+  }
+
+  private phaseOf(seq: number): number {
+    const { period } = this.repeated!;
+    return (this.endPhase + period - (((this.repeatedEnd - seq) | 0) % period)) % period;
+  }
+
+  /** Writes to the ring those of the `used` bytes that it lacks. Only the end of the stream can do without it. */
+  private fillRing(una: number, used: number): void {
+    if (used > 0 && (this.isAllZeros || this.repeated !== null)) this.growBytes(used, una, used);
+    this.isAllZeros = false;
+    this.trailingZeros = 0;
+    this.repeated = null;
+    this.repeatedBytes = 0;
+  }
+
+  private copyFromRing(seq: number, count: number, out: Uint8Array, at: number): void {
     const { bytes } = this;
     const start = (seq - this.origin) & (bytes.length - 1);
     const first = Math.min(count, bytes.length - start);
@@ -291,6 +342,8 @@ export class TcpWriteQueue {
     if (this.bytes.length === INITIAL_BYTES && spareRings.length < MAX_SPARE_RINGS)
       spareRings.push(this.bytes);
     this.bytes = NO_BYTES;
+    this.repeated = null;
+    this.repeatedBytes = 0;
   }
 
   private growBytes(needed: number, una: number, used: number): void {

@@ -3,6 +3,7 @@
 import { SysError } from "../../util/errors.ts";
 import { TCP_CLOSE, TCP_CLOSE_WAIT, TCP_ESTABLISHED, TCP_SYN_RECV, TCP_SYN_SENT } from "../socket/sock.ts";
 import { TCP_PSH } from "../wire/tcp.ts";
+import type { RepeatedBytes } from "./repeated-bytes.ts";
 import { CHRONO_BUSY, tcpChronoStart } from "./tcp-chrono.ts";
 import { tcpSlowStartAfterIdle } from "./tcp-cong.ts";
 import { tcpLock, tcpRelease } from "./tcp-lock.ts";
@@ -15,7 +16,7 @@ import { nonagleOf, tcpPushOne, tcpPushPendingFrames } from "./tcp-xmit.ts";
 /** Appends data to the last unsent record or starts a new one. Returns the number of bytes queued. */
 function appendData(
   sk: TcpSock,
-  data: Uint8Array,
+  data: Uint8Array | RepeatedBytes,
   from: number,
   goal: number,
   isFirstChunk: boolean,
@@ -43,7 +44,7 @@ function appendData(
  * non-zero `from` resumes a blocked call. Returns the number of bytes queued. If the buffer fills up, sets
  * `noSpace` and wakes `wq` when there is room. Throws EPIPE or the pending error.
  */
-export function tcpSendmsg(sk: TcpSock, data: Uint8Array, from: number): number {
+export function tcpSendmsg(sk: TcpSock, data: Uint8Array | RepeatedBytes, from: number): number {
   sk.throwError();
   if ((sk.shutdown & SEND_SHUTDOWN) !== 0 || (sk.state === TCP_CLOSE && sk.daddr !== 0))
     throw new SysError("EPIPE");

@@ -47,6 +47,9 @@ import {
 } from "./tcp-window.ts";
 import { tcpPushPendingFrames } from "./tcp-xmit.ts";
 
+/** Stands for data of which the program needs only the length. */
+const UNREAD = /* @__PURE__ */ new Uint8Array(1 << 16);
+
 /** Creates a TCP socket. */
 export function tcpNewSock(ns: NetNs): TcpSock {
   return tcpAllocSock(ns);
@@ -206,9 +209,10 @@ export function tcpPoll(sk: TcpSock): boolean {
 
 /**
  * Reads up to `max` bytes (tcp_recvmsg). Returns an empty array at end of stream, or null if no data is
- * available yet. Throws ENOTCONN or the pending error.
+ * available yet. With `truncates` (MSG_TRUNC), only the length of the result counts, which is at most 64 KiB. Throws
+ * ENOTCONN or the pending error.
  */
-export function tcpRecvmsg(sk: TcpSock, max: number): Uint8Array | null {
+export function tcpRecvmsg(sk: TcpSock, max: number, truncates = false): Uint8Array | null {
   const available = readable(sk);
   if (available === 0) {
     sk.throwError();
@@ -219,6 +223,7 @@ export function tcpRecvmsg(sk: TcpSock, max: number): Uint8Array | null {
     if (sk.state === TCP_CLOSE || sk.state === TCP_LISTEN) throw new SysError("ENOTCONN");
     return null;
   }
+  if (truncates) return UNREAD.subarray(0, tcpDiscard(sk, Math.min(max, UNREAD.length)));
   const out = new Uint8Array(Math.min(available, max));
   tcpReadInto(sk, out);
   return out;

@@ -59,21 +59,26 @@ export interface HttpReader {
 }
 
 /** Reads like {@link readMore}, but returns a socket error instead of throwing it. */
-function* readMoreOrError(reader: HttpReader): Coroutine<Uint8Array | SysError | null> {
+function* readMoreOrError(reader: HttpReader, isCounted: boolean): Coroutine<Uint8Array | SysError | null> {
   try {
-    return yield* readMore(reader);
+    return yield* readMore(reader, isCounted);
   } catch (error) {
     if (error instanceof SysError) return error;
     throw error;
   }
 }
 
-/** Reads more data. Returns no bytes at the end of the stream and null at the deadline. */
-function* readMore(reader: HttpReader): Coroutine<Uint8Array | null> {
+/** Reads more data. Returns no bytes at the end of the stream and null at the deadline. With `isCounted`, only its length is valid. */
+function* readMore(reader: HttpReader, isCounted = false): Coroutine<Uint8Array | null> {
   const left = reader.deadlineNs - reader.sk.ns.kernel.sim.now;
   // A time limit also ends a transfer whose socket always has data.
   if (left < 0) return null;
-  return yield* recvTcp(reader.sk, READ_BYTES, left === Number.POSITIVE_INFINITY ? undefined : left);
+  return yield* recvTcp(
+    reader.sk,
+    READ_BYTES,
+    left === Number.POSITIVE_INFINITY ? undefined : left,
+    isCounted,
+  );
 }
 
 const isInterim = (status: number): boolean => status >= 100 && status < 200 && status !== 101;
@@ -141,7 +146,7 @@ export function* readResponse(
   const limit = new ProgramLimit([reader.sk], reader.readNs / READ_BYTES, BURST_BYTES);
   while (!decoder.isComplete && !decoder.isInvalid) {
     const hadData = readableTcp(reader.sk);
-    const data = yield* readMoreOrError(reader);
+    const data = yield* readMoreOrError(reader, reader.keeper === undefined && !chunked);
     if (data === null || data instanceof SysError) response.error = data ?? "timeout";
     if (data === null || data instanceof SysError || data.length === 0) break;
     yield* work(reader.readNs);
