@@ -7,7 +7,7 @@ import { NetworkCapture } from "../engine/network-capture.ts";
 import { viewOf } from "../engine/packet/decode.ts";
 import { SEC } from "../engine/sim/sim.ts";
 import { type Conversation, conversations, isBackground } from "../engine/trace/conversations.ts";
-import { PROTO_ARP } from "../engine/trace/inner-packet.ts";
+import { conversationKey, PROTO_ARP } from "../engine/trace/inner-packet.ts";
 import type { Journey } from "../engine/trace/journey.ts";
 import { journeyOf, journeysOf, liveTraces, pathBehind } from "../engine/trace/journey-of.ts";
 import { frameComments } from "../engine/trace/merge.ts";
@@ -19,7 +19,7 @@ import { TCP_HLEN, tcpOffsetFlags } from "../engine/wire/tcp.ts";
 import { causeOf } from "../inspect/command/faults.ts";
 import { type EndedCommand, Observation } from "../inspect/command/observation.ts";
 import { isResolution } from "../inspect/failure/connections.ts";
-import { factsOf, isBroadcast, type Trail } from "../inspect/failure/trail.ts";
+import { factsOf, isBroadcast, isTunnelMessage, type Trail } from "../inspect/failure/trail.ts";
 import type { Cause } from "../inspect/types.ts";
 import type { Lab } from "../lab/lab.ts";
 import { type Doubt, formatDoubts } from "../lab/verdict.ts";
@@ -103,7 +103,11 @@ export class CommandTrace {
   }
 
   journeys(): Journey[] {
-    return this.requests().flatMap((request) => journeysOf(request, (path) => journeyOf(path, this.pending)));
+    const requests = this.requests();
+    return [
+      ...requests.flatMap((request) => journeysOf(request, (path) => journeyOf(path, this.pending))),
+      ...this.lostOthers(requests).flatMap(({ request }) => (isTunnelMessage(request) ? [request] : [])),
+    ];
   }
 
   print({ verbose, table = false }: TraceFormat, causes: readonly Cause[], output: Output): void {
@@ -156,12 +160,22 @@ export class CommandTrace {
     return first < 0 ? [] : [{ packets: later.slice(first) }];
   }
 
-  /** Returns the background traffic whose loss has stopped the command, such as ARP or gossip. */
-  private lostBackground(): Trail[] {
+  /**
+   * Returns the traffic besides `requests` whose loss has stopped the command, such as ARP or gossip. A tunnel repeats its
+   * handshake so seldom that only the diagnosis may have seen it.
+   */
+  private lostOthers(requests: readonly Conversation[]): Trail[] {
+    const keyOf = ({ stops }: PacketPath): string => conversationKey(stops[0].ends);
+    const shown = new Set(requests.map(({ packets }) => keyOf(packets[0].path)));
+    const isOther = ({ request }: Trail): boolean => {
+      const path = pathBehind(request);
+      if (path === undefined) return false;
+      return isTunnelMessage(request) ? !shown.has(keyOf(path)) : path.trace.origin.daemon !== null;
+    };
     const isLost = (one: Trail): boolean =>
       isResolution(one.connection.protocol) ? !isBroadcast(one) : one.lost !== null;
     return distinct(
-      this.trails.filter((one) => pathBehind(one.request)?.trace.origin.daemon != null && isLost(one)),
+      this.trails.filter((one) => isOther(one) && isLost(one)),
       ({ connection }) => connection.target,
     );
   }
@@ -177,7 +191,7 @@ export class CommandTrace {
     // Each retransmission into a tunnel causes the same error again.
     for (const equal of groupBy(texts, ({ i, text, isIcmpError }) => (isIcmpError ? text : String(i))))
       output.out(`\n${equal[0].text}\n${equal.length > 1 ? `Sent ${equal.length} times.\n` : ""}`);
-    const lost = this.lostBackground();
+    const lost = this.lostOthers(requests);
     for (const trail of lost)
       output.out(
         `\n${factsOf([trail])
