@@ -58,6 +58,7 @@ lab$ wait 20s
 A request to the manager's public address reaches the task at home:
 
 \`\`\`console
+lab$ capture start run
 client$ curl -sS -m 5 203.0.113.11:8080 | head -1
 Hostname: <task>
 \`\`\`

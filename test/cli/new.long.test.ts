@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { readCapture } from "../../src/engine/pcap/read-capture.ts";
 import { meshwire } from "./in-process.ts";
 import { tempDirectory } from "./program.ts";
 
@@ -14,8 +15,15 @@ test("the new lab file runs and passes", async () => {
   const lines = readFileSync(join(directory, "my lab.md"), "utf8").split("\n");
   expect(lines.filter((line) => line.length > 80)).toEqual([]);
   const { status, stdout } = await meshwire(directory, ["run", "my lab.md"]);
-  expect(stdout).toMatch(/7 commands, 6 checked, all as expected/);
+  expect(stdout).toMatch(/8 commands, 6 checked, all as expected/);
   expect(status).toBe(0);
+});
+
+test.each(["swarm", "sites"])("the capture of the template %s starts with the request", async (template) => {
+  await meshwire(directory, ["new", `first-${template}.md`, "--template", template]);
+  await meshwire(directory, ["run", `first-${template}.md`, "--captures", template]);
+  const { frames, interfaces } = readCapture(readFileSync(join(directory, template, "run/path.pcapng")));
+  expect(interfaces[frames[0].interfaceId].name).toBe("client/host/eth0");
 });
 
 test("the template of two sites runs and passes", async () => {

@@ -65,8 +65,10 @@ lab$ wait 20s
 
 The \`lab$\` prompt controls the lab itself. Its commands include \`wait 20s\`,
 \`capture start NAME\`, \`capture stop\`, \`cut lan worker\` and \`set lan loss=1%\`.
+Without \`capture start\`, \`--captures\` would also record the join above.
 
 \`\`\`console
+lab$ capture start run
 client$ curl -s 192.168.200.11:8080 | head -1
 Hostname: <task>
 manager$ docker service ps web
