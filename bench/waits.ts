@@ -24,11 +24,13 @@ const CPU_AT_EXIT = new URL("cpu-at-exit.js", import.meta.url).href;
 const COMPARISON =
   "--from n1/client --to 10.9.0.2:80 --set link=lan,wan --set path=host,mesh,overlay,encrypted,wireguard";
 const BUSY_GATEWAY = ["reach", join(LABS, "busy-gateway.md"), "--from", "client", "--all"];
+const CAPTURED_DOWNLOAD = ["run", join(LABS, "download.md"), "--captures", "out"];
 
 /** The arguments of `meshwire`, by workload. */
 const WORKLOADS = new Map<string, readonly string[]>([
   ...readdirSync(LABS).map((file) => [basename(file, ".md"), ["run", join(LABS, file)]] as const),
   ["captured", ["run", join(LABS, "captured.md"), "--captures", "out"]],
+  ["captured-download", CAPTURED_DOWNLOAD],
   ["busy-gateway", BUSY_GATEWAY],
   ["busy-full-cone", [...BUSY_GATEWAY, "--set", "filtering=any"]],
   ["comparison", ["bench", join(ROOT, "captures/paths.md"), ...COMPARISON.split(" ")]],
@@ -61,16 +63,19 @@ function checkOut(commit: string, scratch: string): string {
 
 /** Runs the program of a checkout on the last core that this process may use. Throws if the program fails. */
 async function cpuSeconds(checkout: string, args: readonly string[], scratch: string): Promise<number> {
+  const cwd = mkdtempSync(join(scratch, "run-"));
   const { stderr } = await promisify(execFile)(
     "taskset",
     ["-c", sharedCore(), process.execPath, "--import", CPU_AT_EXIT, join(checkout, PROGRAM), ...args],
     {
-      cwd: mkdtempSync(join(scratch, "run-")),
+      cwd,
       // The code cache depends on earlier runs, so both programs must have the same history.
       env: { ...process.env, TMPDIR: scratch, NODE_COMPILE_CACHE: undefined },
       maxBuffer: Number.POSITIVE_INFINITY,
     },
   );
+  // Captures take gigabytes.
+  rmSync(cwd, { recursive: true });
   return Number(stderr.slice(stderr.lastIndexOf("\n"))) / 1e6;
 }
 

@@ -110,7 +110,9 @@ export class NetworkCapture {
    */
   stream(sinks: readonly FrameSink[]): void {
     assert(this.recorder.hasTraces && this.recorder.frameCount === 0, "the capture cannot be streamed");
-    this.recorder.queue = new FrameQueue(this.network.pool, sinks);
+    const { sim, pool } = this.network;
+    const version = (): number => 2 * this.configGeneration + Number(this.hasAllInterfaces);
+    this.recorder.queue = new FrameQueue({ sim, pool, interfaces: this.recorder.interfaces, version }, sinks);
   }
 
   /** Like {@link stream}, but the recorder holds a selection of bounded size, which is complete after {@link stop}. */
@@ -222,12 +224,17 @@ export class NetworkCapture {
         fromNs = untilNs;
         return keyLog;
       },
-      configGeneration: () =>
-        [...network.kernels.values()].reduce((sum, kernel) => sum + kernel.configGeneration, 0),
+      configGeneration: () => this.configGeneration,
       hostNames: () => this.currentNames(),
       events: this.events,
       ...overrides,
     });
+  }
+
+  private get configGeneration(): number {
+    let sum = 0;
+    for (const kernel of this.network.kernels.values()) sum += kernel.configGeneration;
+    return sum;
   }
 
   /** Returns the names so far. It looks for addresses that were added to running devices once per second. */

@@ -2,7 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { compileFilter } from "../../src/analysis/filter/filter.ts";
@@ -146,6 +146,21 @@ test("a capture that cannot be written is reported after the answer", async () =
     stdout: (await meshwire(root, words)).stdout,
     stderr: expect.stringContaining("blocked/request"),
   });
+});
+
+test("load prints its table and writes its JSON before that error", async () => {
+  writeFileSync(join(root, "lab.md"), natLab());
+  const words = ["load", "lab.md", ...ENDS.split(" "), "--duration", "1s", "--captures", "blocked-load"];
+  const { stdout } = await meshwire(root, words);
+  const [, directory] = /wireshark (\S+)[\\/]path\.pcapng/.exec(stdout)!;
+  rmSync(join(root, directory), { recursive: true });
+  writeFileSync(join(root, directory), "");
+  expect(await meshwire(root, [...words, "--json", "load.json"])).toMatchObject({
+    status: 2,
+    stdout: stdout.slice(0, stdout.indexOf("\nOpen the capture")),
+    stderr: expect.stringContaining("the answer is complete, but its captures are not"),
+  });
+  expect(JSON.parse(readFileSync(join(root, "load.json"), "utf8")).runs).toHaveLength(1);
 });
 
 test("SIGINT ends a question that is writing a capture, and removes the partial files", async ({

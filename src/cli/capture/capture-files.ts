@@ -4,8 +4,9 @@ import { join } from "node:path";
 import type { Skb } from "../../engine/core/skb.ts";
 import type { NetworkCapture } from "../../engine/network-capture.ts";
 import type { FrameSink } from "../../engine/pcap/frame-queue.ts";
-import type { IndexedFrame } from "../../engine/pcap/packet-index.ts";
+import type { IndexedFrame, IndexedPacket } from "../../engine/pcap/packet-index.ts";
 import type { FrameOutput } from "../../engine/pcap/recorder.ts";
+import { IGNORE, type Repeater } from "../../engine/pcap/steady-packet.ts";
 import { MERGED_FILE } from "../../engine/trace/merge.ts";
 import { FileError, withFileErrors } from "../../util/file-error.ts";
 import { fileNames } from "../io/file-name.ts";
@@ -29,6 +30,10 @@ export interface WrittenCapture {
   readonly https: string | null;
   /** The pcap file of the interface with the first frame. */
   readonly firstInterface: string | null;
+  /** The size of all files. */
+  readonly sizeBytes: number;
+  /** Whether `--snaplen auto` has omitted payload. */
+  readonly isCut: boolean;
   /** Messages about files that could not have their usual names, or could not be removed. */
   readonly notes: readonly string[];
 }
@@ -39,7 +44,9 @@ export class CaptureFiles implements FrameOutput, FrameSink {
   private readonly staged: StagedDirectory;
   private readonly pcaps: InterfaceFiles;
   private readonly pcapngs: PcapngFiles | null;
-  private lastFrames: readonly IndexedFrame[] = [];
+  private writeRest: (() => void) | null = null;
+  /** Whether a frame has had bulk data that the settings omit. */
+  private isCut = false;
   /** The error of the first write that failed. */
   private failure: unknown = null;
 
@@ -51,12 +58,14 @@ export class CaptureFiles implements FrameOutput, FrameSink {
     this.pcaps = new InterfaceFiles(this.staged, capture.recorder.interfaces, settings);
     this.pcapngs = settings.isPlain ? null : new PcapngFiles(this.staged, capture, settings);
     capture.recorder.output = this;
+    capture.recorder.findsBulk = settings.cutsBulk === true;
   }
 
-  frame(interfaceId: number, timeNs: number, skb: Skb, frameOff: number, copy: Uint8Array | null): void {
+  frame(interfaceId: number, timeNs: number, skb: Skb, frameOff: number, bulkBytes: number): void {
     if (this.failure !== null) return;
+    if (bulkBytes > 0) this.isCut = true;
     try {
-      this.pcaps.add(interfaceId, timeNs, skb, frameOff, copy);
+      this.pcaps.add(interfaceId, timeNs, skb, frameOff, bulkBytes);
       this.checkSize(this.pcaps.sizeBytes);
     } catch (error) {
       this.fail(error);
@@ -67,6 +76,24 @@ export class CaptureFiles implements FrameOutput, FrameSink {
     if (this.failure !== null || this.pcapngs === null) return;
     try {
       this.pcapngs.add(frames);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  repeaterOf(model: IndexedPacket): Repeater | null {
+    if (this.failure !== null || this.pcapngs === null) return IGNORE;
+    const repeat = this.pcapngs.repeaterOf(model);
+    if (repeat === null) return null;
+    return (frame) => {
+      if (this.failure === null) repeat(frame);
+    };
+  }
+
+  endBatch(): void {
+    if (this.failure !== null || this.pcapngs === null) return;
+    try {
+      this.pcapngs.endBatch();
       this.checkSize(this.pcapngs.sizeBytes);
     } catch (error) {
       this.fail(error);
@@ -74,8 +101,8 @@ export class CaptureFiles implements FrameOutput, FrameSink {
   }
 
   /** Holds the last frames until {@link close}, so that their comments can tell what became of their packets. */
-  end(frames: readonly IndexedFrame[]): void {
-    this.lastFrames = frames;
+  end(writeRest: () => void): void {
+    this.writeRest = writeRest;
   }
 
   /**
@@ -85,7 +112,7 @@ export class CaptureFiles implements FrameOutput, FrameSink {
   close(managers: Uint8Array | null): WrittenCapture {
     try {
       return withFileErrors(this.directory, () => {
-        this.write(this.lastFrames);
+        this.writeRest?.();
         if (this.failure !== null) throw this.failure;
         return this.commit(managers);
       });
@@ -107,7 +134,7 @@ export class CaptureFiles implements FrameOutput, FrameSink {
   private checkSize(sizeBytes: number): void {
     if (sizeBytes > MAX_CAPTURE_GIB * 2 ** 30)
       throw new FileError(
-        `${this.directory}: the capture is larger than ${MAX_CAPTURE_GIB} GiB; use --snaplen or --capture-filter, capture fewer interfaces or stop it earlier`,
+        `${this.directory}: the capture is larger than ${MAX_CAPTURE_GIB} GiB; use --snaplen auto or --capture-filter, capture fewer interfaces or stop it earlier`,
       );
   }
 
@@ -132,6 +159,8 @@ export class CaptureFiles implements FrameOutput, FrameSink {
       managers: pathOf(MANAGERS_FILE),
       https: pathOf(HTTPS_FILE),
       firstInterface: paths[pcaps.findIndex(({ interfaceId }) => interfaceId === this.pcaps.first)] ?? null,
+      sizeBytes: this.staged.sizeBytes,
+      isCut: this.isCut,
       notes: this.notes(
         files.map(([name]) => name),
         committed,

@@ -9,8 +9,8 @@ import { UsageError } from "../../util/errors.ts";
 
 export interface CaptureFlags {
   readonly captureFormat?: "pcap" | "pcapng";
-  /** In bytes. As in tcpdump, 0 selects the default. */
-  readonly snaplen?: number;
+  /** In bytes. As in tcpdump, 0 selects the default. `auto` writes the payload of a long connection once. */
+  readonly snaplen?: number | "auto";
   readonly captureFilter?: string;
 }
 
@@ -23,7 +23,8 @@ export interface CaptureSettings extends CaptureLimits {
 export function captureSettings(lab: Lab, flags: CaptureFlags = {}): CaptureSettings {
   return {
     isPlain: flags.captureFormat === "pcap",
-    snapLen: flags.snaplen || DEFAULT_SNAPLEN,
+    snapLen: flags.snaplen === "auto" ? DEFAULT_SNAPLEN : flags.snaplen || DEFAULT_SNAPLEN,
+    cutsBulk: flags.snaplen === "auto",
     filter: flags.captureFilter === undefined ? null : filterOf(lab, flags.captureFilter),
   };
 }

@@ -28,6 +28,11 @@ export class HttpsFrames {
     return { frames: frames.filter((_, i) => isHttps[i]), comments: comments.filter((_, i) => isHttps[i]) };
   }
 
+  /** Reports whether the connection of a flow has been selected. */
+  has(flow: ClientFlow | null): boolean {
+    return flow !== null && this.clients.has(flow.client);
+  }
+
   private selects({ sighting, copy }: IndexedFrame): boolean {
     const { client } = copy!.packet.flow!;
     const hello = helloIn(sighting.data.bytes);

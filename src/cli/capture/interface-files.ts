@@ -1,6 +1,6 @@
 /** Writes the pcap file of each interface, straight from the taps. */
 import type { Skb } from "../../engine/core/skb.ts";
-import type { CaptureLimits } from "../../engine/pcap/capture-limits.ts";
+import { type CaptureLimits, keptBytesOf } from "../../engine/pcap/capture-limits.ts";
 import { PcapWriter } from "../../engine/pcap/pcap.ts";
 import { type RecordedInterface, wallNsec, wallSec } from "../../engine/pcap/recorder.ts";
 import type { StagedDirectory, StagedFile } from "./staged-directory.ts";
@@ -32,20 +32,13 @@ export class InterfaceFiles {
   }
 
   /** Adds the frame from `off` to the packet's tail, if it matches the filter. */
-  add(
-    interfaceId: number,
-    timeNs: number,
-    { bytes, view, tail }: Skb,
-    off: number,
-    copy: Uint8Array | null,
-  ): void {
-    const { filter, snapLen } = this.limits;
+  add(interfaceId: number, timeNs: number, { bytes, view, tail }: Skb, off: number, bulkBytes: number): void {
+    const { filter } = this.limits;
     const lenBytes = tail - off;
     if (filter !== null && !filter(bytes, view, off, lenBytes, this.interfaces[interfaceId].linkType)) return;
     const { writer, file } = this.files[interfaceId] ?? this.open(interfaceId);
-    const keptBytes = Math.min(lenBytes, snapLen);
-    if (copy === null) writer.add(wallSec(timeNs), wallNsec(timeNs), bytes, off, keptBytes, lenBytes, view);
-    else writer.add(wallSec(timeNs), wallNsec(timeNs), copy, 0, keptBytes, lenBytes);
+    const keptBytes = keptBytesOf(lenBytes, bulkBytes, this.limits);
+    writer.add(wallSec(timeNs), wallNsec(timeNs), bytes, off, keptBytes, lenBytes, view);
     if (writer.length < PIECE_BYTES) return;
     this.sizeBytes += writer.length;
     this.staged.append(file, writer.drain());

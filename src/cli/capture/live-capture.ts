@@ -3,7 +3,8 @@
 import type { EmulatedNetwork } from "../../engine/network.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import type { FrameSink } from "../../engine/pcap/frame-queue.ts";
-import type { IndexedFrame } from "../../engine/pcap/packet-index.ts";
+import type { IndexedFrame, IndexedPacket } from "../../engine/pcap/packet-index.ts";
+import type { Repeater } from "../../engine/pcap/steady-packet.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { MergedWriter } from "../../engine/trace/merge.ts";
 import { FileError, systemErrorText } from "../../util/file-error.ts";
@@ -40,6 +41,8 @@ class LiveCapture implements FrameSink {
   private readonly writer: MergedWriter;
   private readonly timer = setInterval(() => this.flush(), FLUSH_INTERVAL_MS).unref();
   private droppedFrames = 0;
+  /** The writer's frames that have gone to the output. */
+  private sentFrames = 0;
   private hasSent = false;
   /** The error of the first write that failed. */
   private failure: unknown = null;
@@ -52,6 +55,7 @@ class LiveCapture implements FrameSink {
     this.capture.stream([this]);
     this.writer = this.capture.mergedWriter();
     this.write([]);
+    this.endBatch();
   }
 
   write(frames: readonly IndexedFrame[]): void {
@@ -60,14 +64,35 @@ class LiveCapture implements FrameSink {
     const accepted = this.output.isFull ? [] : frames;
     this.droppedFrames += frames.length - accepted.length;
     try {
-      this.output.write(this.writer.write(accepted), accepted.length);
+      this.writer.add(accepted);
     } catch (error) {
       this.failure = error;
     }
   }
 
-  end(frames: readonly IndexedFrame[]): void {
-    this.write(frames);
+  repeaterOf(model: IndexedPacket): Repeater | null {
+    const repeat = this.writer.repeaterOf(model);
+    if (repeat === null) return null;
+    return (frame) => {
+      if (this.failure !== null) return;
+      if (this.output.isFull) this.droppedFrames++;
+      else repeat(frame);
+    };
+  }
+
+  endBatch(): void {
+    if (this.failure !== null) return;
+    const { writer } = this;
+    try {
+      this.output.write(writer.drain(), writer.frameCount - this.sentFrames);
+      this.sentFrames = writer.frameCount;
+    } catch (error) {
+      this.failure = error;
+    }
+  }
+
+  end(writeRest: () => void): void {
+    writeRest();
   }
 
   /** Sends the remaining frames and reports those that were dropped. Throws FileError if a write has failed. */

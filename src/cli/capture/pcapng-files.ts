@@ -1,7 +1,8 @@
 /** Writes the pcapng files of a capture, and their keys. */
 
 import type { NetworkCapture } from "../../engine/network-capture.ts";
-import type { IndexedFrame } from "../../engine/pcap/packet-index.ts";
+import type { IndexedFrame, IndexedPacket } from "../../engine/pcap/packet-index.ts";
+import type { Repeater } from "../../engine/pcap/steady-packet.ts";
 import { ClientFrames } from "../../engine/trace/client-frames.ts";
 import type { CommentedFrames } from "../../engine/trace/hop-comments.ts";
 import { MERGED_FILE, type MergedWriter, PACKETS_ONCE } from "../../engine/trace/merge.ts";
@@ -41,8 +42,12 @@ export class PcapngFiles {
     this.pathFrames = new PathFrames(capture, this.merged);
     this.writers.set(MERGED_FILE, this.merged);
     this.writers.set(PATH_FILE, capture.mergedWriter({ limits, reader: null, selection: PACKETS_BY_LEG }));
+    const withPayload = { ...limits, cutsBulk: false };
     for (const name of [CONNECTIONS_FILE, HTTPS_FILE])
-      this.writers.set(name, capture.mergedWriter({ limits, reader: null, selection: PACKETS_ONCE }));
+      this.writers.set(
+        name,
+        capture.mergedWriter({ limits: withPayload, reader: null, selection: PACKETS_ONCE }),
+      );
   }
 
   /** Whether {@link PATH_FILE} has a frame. It is written in any case. */
@@ -50,15 +55,39 @@ export class PcapngFiles {
     return this.writers.get(PATH_FILE)!.frameCount > 0;
   }
 
+  /** The frames stay in memory until {@link endBatch}. */
   add(frames: readonly IndexedFrame[]): void {
-    const blocks = this.merged.write(frames);
-    this.sizeBytes += blocks.length;
-    this.append(MERGED_FILE, blocks);
+    this.merged.add(frames);
     const ofPath = this.pathFrames.select(frames);
-    this.append(PATH_FILE, this.writers.get(PATH_FILE)!.write(ofPath.frames, ofPath.comments));
+    this.writers.get(PATH_FILE)!.add(ofPath.frames, ofPath.comments);
     const ofClients = this.clientFrames.select(frames);
     this.addSelection(CONNECTIONS_FILE, ofClients);
     this.addSelection(HTTPS_FILE, this.httpsFrames.select(ofClients));
+  }
+
+  /** As in `FrameSink`. */
+  repeaterOf(model: IndexedPacket): Repeater | null {
+    const toMerged = this.merged.repeaterOf(model);
+    const toPath = toMerged && this.pathFrames.repeaterOf(model, this.writers.get(PATH_FILE)!);
+    if (toMerged === null || toPath === null) return null;
+    const names = this.httpsFrames.has(model.flow) ? [CONNECTIONS_FILE, HTTPS_FILE] : [CONNECTIONS_FILE];
+    const toClients = this.clientFrames.repeaterOf(
+      model,
+      names.map((name) => this.writers.get(name)!),
+    );
+    return (frame) => {
+      toMerged(frame);
+      toPath(frame);
+      toClients(frame);
+    };
+  }
+
+  endBatch(): void {
+    for (const [name, writer] of this.writers) {
+      const blocks = writer.drain();
+      if (writer === this.merged) this.sizeBytes += blocks.length;
+      if (blocks.length > 0) this.append(name, blocks);
+    }
   }
 
   /** Completes the files, and returns them by name. `managers` is the contents of {@link MANAGERS_FILE}, or null. */
@@ -73,7 +102,7 @@ export class PcapngFiles {
   }
 
   private addSelection(name: string, { frames, comments }: CommentedFrames): void {
-    if (frames.length > 0) this.append(name, this.writers.get(name)!.write(frames, comments));
+    if (frames.length > 0) this.writers.get(name)!.add(frames, comments);
   }
 
   private append(name: string, content: Uint8Array | string): void {

@@ -13,7 +13,7 @@ import { FileError } from "../../util/file-error.ts";
 import { wrap } from "../../util/wrap.ts";
 import { assertWritableDirectory } from "../io/files.ts";
 import { CaptureFiles, type WrittenCapture } from "./capture-files.ts";
-import { viewingAdvice } from "./capture-set.ts";
+import { cutText, viewingAdvice } from "./capture-set.ts";
 import { type CaptureFlags, type CaptureSettings, captureSettings } from "./capture-settings.ts";
 
 export type SampleFlags = Pick<CaptureFlags, keyof CaptureFlags> & { readonly captures?: string };
@@ -150,9 +150,12 @@ function closed(parts: PartialCapture, name: string, caption: Caption): WrittenS
   }
 }
 
+/** Returns the error that follows an answer whose captures could not be written. */
+export const incompleteCaptures = (failure: string): FileError =>
+  new FileError(`${failure}; the answer is complete, but its captures are not`);
+
 function completeOrThrow(sample: WrittenSample): CompleteSample {
-  if ("failure" in sample)
-    throw new FileError(`${sample.failure}; the answer is complete, but its captures are not`);
+  if ("failure" in sample) throw incompleteCaptures(sample.failure);
   return sample;
 }
 
@@ -230,5 +233,5 @@ export function samplesText(written: readonly (readonly WrittenSample[])[]): str
   const advice = viewingAdvice(
     needsAll ? { ...best.files, connections: null, firstInterface: null } : best.files,
   );
-  return `\n${lines.map((line) => wrap(line, "    ")).join("\n")}\n${advice === "" ? `${best.name} has no frames.` : "To open one:"}\n${advice}`;
+  return `\n${lines.map((line) => wrap(line, "    ")).join("\n")}\n${advice === "" ? `${best.name} has no frames.` : "To open one:"}\n${advice}${cutText(own.map(({ files }) => files))}`;
 }

@@ -2,9 +2,10 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { DEFAULT_SNAPLEN } from "../../engine/pcap/frame.ts";
 
-function parseSnaplen(text: string): number {
+function parseSnaplen(text: string): number | "auto" {
+  if (text === "auto") return text;
   if (!/^\d+$/.test(text) || Number(text) > DEFAULT_SNAPLEN)
-    throw new InvalidArgumentError(`Expected an integer from 0 to ${DEFAULT_SNAPLEN}.`);
+    throw new InvalidArgumentError(`Expected an integer from 0 to ${DEFAULT_SNAPLEN}, or auto.`);
   return Number(text);
 }
 
@@ -18,10 +19,22 @@ export const captureFilterOption = (): Option =>
   new Option("--capture-filter <expr>", "write only the frames that match a tcpdump filter");
 
 export const snaplenOption = (): Option =>
-  new Option("--snaplen <bytes>", "write only the first bytes of each frame").argParser(parseSnaplen);
+  new Option(
+    "--snaplen <bytes>",
+    "write only the first bytes of each frame; auto writes the payload of a long connection only once",
+  ).argParser(parseSnaplen);
+
+/** Rejects `--snaplen auto` if no file would have the payload. */
+export function requirePayloadFile(command: Command): void {
+  if (command.getOptionValue("snaplen") === "auto" && command.getOptionValue("captureFormat") === "pcap")
+    command.error(
+      "--snaplen auto keeps the payload in connections.pcapng, which --capture-format pcap does not write; omit one of them",
+    );
+}
 
 /** A `preAction` hook that rejects these options without `--captures`. */
 export function requireCaptures(command: Command): void {
+  requirePayloadFile(command);
   if (command.getOptionValue("captures") !== undefined) return;
   for (const option of [captureFormatOption(), captureFilterOption(), snaplenOption()])
     if (command.getOptionValue(option.attributeName()) !== undefined)

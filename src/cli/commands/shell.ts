@@ -3,7 +3,12 @@
 import type { Command } from "commander";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import type { CaptureFlags } from "../capture/capture-settings.ts";
-import { captureFilterOption, captureFormatOption, snaplenOption } from "./capture-options.ts";
+import {
+  captureFilterOption,
+  captureFormatOption,
+  requirePayloadFile,
+  snaplenOption,
+} from "./capture-options.ts";
 import {
   addLabCommand,
   type CommandContext,
@@ -41,6 +46,7 @@ export function addShell(program: Command, context: CommandContext): void {
     .addOption(captureFormatOption())
     .addOption(captureFilterOption())
     .addOption(snaplenOption())
+    .hook("preAction", requirePayloadFile)
     .action(async (file: string, flags: ShellFlags) => {
       const { openShell } = await import("../prompt/shell.ts");
       context.seed = await effectiveSeed(file, flags.seed);

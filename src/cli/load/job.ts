@@ -23,7 +23,8 @@ import { UNRECORDED } from "../../repair/trial/settle.ts";
 import { retypeAtBoot } from "../../repair/trial/typed-lines.ts";
 import { afterVerdict } from "../../util/after-verdict.ts";
 import { UsageError } from "../../util/errors.ts";
-import { CaptureFiles } from "../capture/capture-files.ts";
+import { FileError } from "../../util/file-error.ts";
+import { CaptureFiles, type WrittenCapture } from "../capture/capture-files.ts";
 import { type CaptureFlags, captureSettings } from "../capture/capture-settings.ts";
 import { InterruptedError } from "../failure.ts";
 import { type readInputs, readLabOrDumps } from "../io/lab-or-dumps.ts";
@@ -82,10 +83,11 @@ export interface JobOutput {
   readonly services: readonly string[];
   /** The failures of a group have influenced where or when a task starts. */
   readonly hasMovedTasks: boolean;
-  /** The path of the capture file to open first. */
-  readonly capture: string | undefined;
+  readonly capture?: WrittenCapture;
   /** The internal errors of the captures, which must not cost the result. */
   readonly bugs: readonly unknown[];
+  /** Why the capture could not be written, which must not cost the result either. */
+  readonly captureFailure?: string;
 }
 
 /** Loads the lab and checks the options, without running anything. Throws for bad input. */
@@ -151,19 +153,19 @@ function watchReturn(
   };
 }
 
-function completed(
-  files: CaptureFiles | null,
-): Pick<JobOutput, "bugs"> & { written?: ReturnType<CaptureFiles["close"]> } {
+function completed(files: CaptureFiles | null): Pick<JobOutput, "capture" | "captureFailure" | "bugs"> {
   const bugs: unknown[] = [];
-  return {
-    bugs,
-    written: keepingBugs(bugs, () =>
-      afterVerdict(
-        () => files?.close(null),
-        () => undefined,
-      ),
-    ),
-  };
+  const close = (): WrittenCapture | undefined =>
+    afterVerdict(
+      () => files?.close(null),
+      () => undefined,
+    );
+  try {
+    return { bugs, capture: keepingBugs(bugs, close) };
+  } catch (error) {
+    if (!(error instanceof FileError)) throw error;
+    return { bugs, captureFailure: error.message };
+  }
 }
 
 function runJob(job: LoadJob, terminal: TaskTerminal, skip: SkipCiphers): JobOutput {
@@ -199,13 +201,13 @@ function runJob(job: LoadJob, terminal: TaskTerminal, skip: SkipCiphers): JobOut
     if (measured.failsFromStart && real?.failure !== undefined) throw new UsageError(real.failure, 2);
     const timed = real === null ? measured : withLag(measured, plan, real.lagMs);
     capture?.stop();
-    const { written, bugs } = completed(files);
+    const written = completed(files);
     if (conclude !== null) progress("examining what remains");
     const { result = timed, end } = conclude?.(timed) ?? {};
     real?.close();
     return {
       end,
-      bugs,
+      ...written,
       run: { parameters, setUp, failure, ...(together && { together }), ...result },
       bystanders: path?.bystanders() ?? [],
       services: path?.services() ?? [],
@@ -213,9 +215,8 @@ function runJob(job: LoadJob, terminal: TaskTerminal, skip: SkipCiphers): JobOut
       notes: [
         ...run.results.flatMap(({ problem }) => problem ?? []),
         ...lab.notes.lines,
-        ...(written?.notes ?? []),
+        ...(written.capture?.notes ?? []),
       ],
-      capture: written?.path ?? written?.merged ?? written?.firstInterface ?? undefined,
     };
   } catch (error) {
     real?.close();

@@ -5,13 +5,14 @@ import type { NetworkCapture } from "../../engine/network-capture.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { FileError } from "../../util/file-error.ts";
 import { plural } from "../../util/plural.ts";
-import { CaptureSet, viewingAdvice } from "../capture/capture-set.ts";
+import { CaptureSet, cutText, sizeNotes, viewingAdvice } from "../capture/capture-set.ts";
 import { type CaptureFlags, captureSettings } from "../capture/capture-settings.ts";
 
 export class ShellCaptures {
   /** Whether the files of a capture could not be written. */
   hasFailed = false;
   private readonly live: LiveLab;
+  private readonly flags: CaptureFlags;
   private readonly captures: CaptureSet;
   /** The merged files that have been written, by capture name. */
   private readonly written = new Map<string, string>();
@@ -19,6 +20,7 @@ export class ShellCaptures {
   /** Must be called before any command runs, because it starts recording the managers' TLS connections. */
   constructor(live: LiveLab, directory: string, flags: CaptureFlags) {
     this.live = live;
+    this.flags = flags;
     this.captures = new CaptureSet(
       directory,
       live.lab.orchestrators.recordControlPlane(),
@@ -49,8 +51,12 @@ export class ShellCaptures {
       const written = this.captures.close(capture);
       const { directory, merged, fileCount, notes } = written;
       if (merged !== null) this.written.set(capture.name, merged);
-      const lines = [...notes, `Wrote ${plural(fileCount, "file")} to ${directory}`];
-      return `${lines.join("\n")}\n${viewingAdvice(written)}`;
+      const lines = [
+        ...notes,
+        ...sizeNotes([written], this.flags),
+        `Wrote ${plural(fileCount, "file")} to ${directory}`,
+      ];
+      return `${lines.join("\n")}\n${viewingAdvice(written)}${cutText([written])}`;
     } catch (error) {
       if (!(error instanceof FileError)) throw error;
       this.hasFailed = true;

@@ -23,7 +23,7 @@ import { groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import { userWord } from "../../util/user-shell.ts";
 import { COLUMNS, wrap, wrapError } from "../../util/wrap.ts";
-import { CaptureSet, viewingAdvice } from "../capture/capture-set.ts";
+import { CaptureSet, cutText, sizeNotes, viewingAdvice } from "../capture/capture-set.ts";
 import { type CaptureFlags, captureSettings } from "../capture/capture-settings.ts";
 import { BAD_INPUT, CancelledError } from "../failure.ts";
 import {
@@ -128,7 +128,7 @@ function runOnce(
     }
     // Write the captures and the report anyway, because they show what led to the error.
     for (const capture of run.live.captures) capture.stop();
-    if (captures !== null) closeCaptures(run, captures, options.quiet, terminal);
+    if (captures !== null) closeCaptures(run, captures, options, terminal);
     report?.write();
     throw error;
   } finally {
@@ -137,7 +137,7 @@ function runOnce(
   for (const note of notes.slice(printedNotes)) printNote(note, terminal);
   if (real !== null) run.disturbance = runLagDoubt(run.results, real.lagMs);
   const connections = options.quiet || !traces ? [] : printRequests(run, linked !== null, terminal);
-  if (captures !== null) afterVerdict(() => closeCaptures(run, captures, options.quiet, terminal));
+  if (captures !== null) afterVerdict(() => closeCaptures(run, captures, options, terminal));
   report?.write();
   if (report !== null && !options.quiet) terminal.out(`\nReport: ${options.report} (open it in a browser)\n`);
   let diagnosed: readonly number[] = [];
@@ -283,12 +283,13 @@ function startCaptures(
 function closeCaptures(
   { live: { captures: windows } }: LabFileRun,
   captures: CaptureSet,
-  quiet: boolean,
+  options: RunOptions,
   terminal: Terminal,
 ): void {
   const written = captures.closeAll();
-  for (const note of written.flatMap(({ notes }) => notes)) terminal.err(`${wrap(`note: ${note}`)}\n`);
-  if (quiet || windows.length === 0) return;
+  for (const note of [...written.flatMap(({ notes }) => notes), ...sizeNotes(written, options)])
+    terminal.err(`${wrap(`note: ${note}`)}\n`);
+  if (options.quiet || windows.length === 0) return;
   const files = plural(
     written.reduce((sum, { fileCount }) => sum + fileCount, 0),
     "file",
@@ -301,6 +302,7 @@ function closeCaptures(
   if (printable !== null) terminal.out(`  As text:        npx meshwire pcap ${userWord(printable)}\n`);
   const managers = written.find((one) => one.managers !== null)?.managers ?? null;
   if (managers !== null) terminal.out(`  Control plane:  npx meshwire wireshark ${userWord(managers)}\n`);
+  terminal.out(cutText(written));
 }
 
 /** Returns the counts of commands, checks and mismatches. `diagnosed` has the lines whose requests failed. */

@@ -69,6 +69,22 @@ export interface TraceRecord<Ref = unknown> {
   mark?: number | undefined;
 }
 
+/** Comments name the sequence numbers of an ESP association up to this one. Later packets can then share a comment. */
+const LAST_NAMED_ESP_SEQ = 200;
+
+export const isLateEspSeq = (seq: number): boolean => seq >>> 0 > LAST_NAMED_ESP_SEQ;
+
+/** Reports whether two records with the same `ref` have the same text. */
+export function isSameStep(one: TraceRecord, other: TraceRecord): boolean {
+  const { kind, a, b } = one;
+  if (kind !== other.kind || a !== other.a) return false;
+  if (b === other.b) return true;
+  return (kind === TRACE_XFRM_OUT || kind === TRACE_XFRM_IN) && isLateEspSeq(b) && isLateEspSeq(other.b);
+}
+
+/** A TCP segment is bulk data if this much of its stream comes before it. */
+export const BULK_AFTER_BYTES: number = 1 << 20;
+
 /** Where a packet was when it was dropped. */
 export interface DropPlace {
   /** The input device, or the output device if the packet was being sent. */
@@ -120,6 +136,12 @@ export class PacketTrace {
   rulesEvaluated = 0;
   /** The object at which the packet was dropped because it is not modelled. */
   opaque: Opaque | null = null;
+  /** The packet has been copied or divided, or GRO has appended to it. Only the {@link origin} has it. */
+  isReshaped = false;
+  /** It is a TCP segment after the first {@link BULK_AFTER_BYTES} of its direction. Only the {@link origin} has it. */
+  isBulk = false;
+  /** It was delivered to a TCP socket, which has not yet queued it for reading and can still drop it. */
+  isAtTcp = false;
   /** The {@link tick} at which this copy was made. */
   readonly madeAt: number;
   private ticks = 0;
@@ -188,6 +210,7 @@ export class PacketTrace {
 
   fork(): PacketTrace {
     const copy = new PacketTrace(this);
+    this.origin.isReshaped = true;
     copy.isCaptured = this.isCaptured;
     copy.cleartext = this.cleartext;
     copy.snapshot = this.snapshot;

@@ -191,7 +191,10 @@ export class Gro {
     held.bytes.set(next.bytes.subarray(from, next.tail), held.put(len));
     setTcpFlags(held.view, this.tcp, tcpFlags(held.view, this.tcp) | tcpFlags(next.view, nextTcp));
     this.count++;
-    if (next.trace !== null && held.trace !== null) next.trace.add(TRACE_MERGE, 0, 0, held.trace);
+    if (held.trace !== null) {
+      held.trace.origin.isReshaped = true;
+      next.trace?.add(TRACE_MERGE, 0, 0, held.trace);
+    }
     next.consume();
     return len;
   }

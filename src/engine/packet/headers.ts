@@ -193,6 +193,46 @@ export function walkCaptured(
   return walk(CAPTURED_FORMATS, view, afterEtherType(etherType), off, end);
 }
 
+/** The end of {@link walkCaptured}, found without allocating. It stops at ICMP, and before a malformed header. */
+export class InnermostHeaders {
+  /** The last header and its offset. */
+  name: CapturedHeaderName | undefined = undefined;
+  last = 0;
+  /** The offsets of the last IP header, and of the first byte after all headers. */
+  ip = 0;
+  payload = 0;
+
+  read(view: DataView, etherType: number, start: number, end: number): void {
+    this.name = undefined;
+    this.payload = start;
+    if (etherType === ETH_P_IP && this.readsPlainTcp(view, start, end)) return;
+    let name = afterEtherType(etherType);
+    for (let count = 0; name !== undefined && count < MAX_HEADERS; count++) {
+      const format: Format<CapturedHeaderName> = CAPTURED_FORMATS[name];
+      const off = this.payload;
+      const length = lengthOf(format, view, off, end);
+      if (length === 0) return;
+      if (name === "ip" || name === "ip6") this.ip = off;
+      this.name = name;
+      this.last = off;
+      this.payload = off + length;
+      name = name === "icmp" || name === "icmp6" ? undefined : format.next?.(view, off, end);
+    }
+  }
+
+  /** Most frames of a transfer need no walk. */
+  private readsPlainTcp(view: DataView, ip: number, end: number): boolean {
+    const tcp = ip + IP_HLEN;
+    if (tcp + TCP_HLEN > end || ipHeaderLen(view, ip) !== IP_HLEN) return false;
+    if (ipProtocol(view, ip) !== IPPROTO_TCP || (ipFragOff(view, ip) & IP_OFFSET) !== 0) return false;
+    this.name = "tcp";
+    this.ip = ip;
+    this.last = tcp;
+    this.payload = tcp + tcpDoff(view, tcp);
+    return true;
+  }
+}
+
 function walk<Name extends string>(
   formats: Readonly<Record<Name, Format<Name>>>,
   view: DataView,

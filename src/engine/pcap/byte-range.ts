@@ -1,7 +1,20 @@
 /** A part of a buffer. It stands for a captured frame, because creating a Uint8Array costs more than copying a short frame. */
-import { type ByteWriter, copyShort, isShort } from "./byte-writer.ts";
+import { copyShort, isShort } from "./byte-writer.ts";
 
-export class ByteRange {
+/** A buffer and a view of it. */
+export interface ByteTarget {
+  readonly bytes: Uint8Array;
+  readonly view: DataView;
+}
+
+/** The bytes of a frame, which need not be in one piece. */
+export interface FrameBytes {
+  readonly length: number;
+  /** Copies the first `count` bytes to the offset `at`, which the caller has reserved. */
+  copyTo(out: ByteTarget, at: number, count: number): void;
+}
+
+export class ByteRange implements FrameBytes {
   /** A view of the buffer, in which the range starts at `off`. */
   readonly view: DataView;
   readonly off: number;
@@ -25,10 +38,9 @@ export class ByteRange {
     return this.array;
   }
 
-  /** Copies the bytes to the offset `at`, which the caller has reserved. */
-  copyTo(out: ByteWriter, at: number): void {
-    if (this.array === null && isShort(this.length))
-      copyShort(this.view, this.off, out.view, at, this.length);
-    else out.bytes.set(this.bytes, at);
+  copyTo(out: ByteTarget, at: number, count = this.length): void {
+    if (isShort(count) && (this.array === null || count < this.length))
+      copyShort(this.view, this.off, out.view, at, count);
+    else out.bytes.set(count === this.length ? this.bytes : this.bytes.subarray(0, count), at);
   }
 }

@@ -84,3 +84,12 @@ export function copyShort(from: DataView, off: number, to: DataView, start: numb
   for (; i < last; i += 4) to.setInt32(start + i, from.getInt32(off + i, true), true);
   to.setInt32(start + last, from.getInt32(off + last, true), true);
 }
+
+/** Compares at least 4 bytes without allocating. */
+export function equalBytes(a: DataView, off: number, b: DataView, start: number, lenBytes: number): boolean {
+  const last = lenBytes - 4;
+  let differs = a.getInt32(off + last, true) ^ b.getInt32(start + last, true);
+  for (let i = 0; i < last && differs === 0; i += 4)
+    differs = a.getInt32(off + i, true) ^ b.getInt32(start + i, true);
+  return differs === 0;
+}

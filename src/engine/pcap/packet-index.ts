@@ -26,6 +26,8 @@ export interface Sighting {
   readonly traceCount: number;
   /** Orders the frame among the copies of its packet (`PacketTrace.madeAt`). */
   readonly tick: number;
+  /** The payload at the end of a bulk segment (`PacketTrace.isBulk`), if the recorder looks for that; otherwise 0. */
+  readonly bulkBytes: number;
 }
 
 /** One direction of a connection. */
@@ -99,18 +101,19 @@ class PacketCopy {
 export class PacketIndex {
   private copies = new Map<PacketTrace, PacketCopy>();
   private packets = 0;
-  private frames = 0;
+  /** The number of frames so far. */
+  frameCount = 0;
   /** The copy of the previous frame, which usually has the next one too. */
   private last: PacketCopy | null = null;
 
-  /** Adds the next frame of the capture. */
-  add(sighting: Sighting): IndexedFrame {
+  /** Adds the next frame of the capture, or one that has a number from {@link takeFrameNumber}. */
+  add(sighting: Sighting, number = this.takeFrameNumber()): IndexedFrame {
     const { trace } = sighting;
     if (trace?.records !== this.last?.records) this.last = trace === null ? null : this.copyOf(trace);
     const copy = this.last;
     const frame = {
       sighting,
-      number: this.frames++,
+      number,
       copy,
       from: 0,
       to: ALL_RECORDS,
@@ -124,6 +127,23 @@ export class PacketIndex {
     return frame;
   }
 
+  takeFrameNumber(): number {
+    return this.frameCount++;
+  }
+
+  takePacketId(): number {
+    return ++this.packets;
+  }
+
+  /** Adds a packet that has an ID from {@link takePacketId}, before its frames. */
+  addPacket(trace: PacketTrace, id: number): void {
+    this.copyOf(trace, id);
+  }
+
+  has(trace: PacketTrace): boolean {
+    return trace.records === this.last?.records || this.copies.has(trace);
+  }
+
   /** Forgets all packets but those with these origins. The others must get no further frames. */
   retain(origins: ReadonlySet<PacketTrace>): void {
     const retained = new Map<PacketTrace, PacketCopy>();
@@ -132,13 +152,13 @@ export class PacketIndex {
     this.last = null;
   }
 
-  private copyOf(trace: PacketTrace): PacketCopy {
+  private copyOf(trace: PacketTrace, id?: number): PacketCopy {
     const known = this.copies.get(trace);
     if (known !== undefined) return known;
     const parent = trace.parent === null ? null : this.copyOf(trace.parent);
     const copy = new PacketCopy(
       parent?.packet ?? {
-        id: ++this.packets,
+        id: id ?? this.takePacketId(),
         frames: [],
         isSelected: false,
         flow: null,

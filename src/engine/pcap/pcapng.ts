@@ -2,7 +2,7 @@
 
 import { utf8Encode } from "../../util/utf8.ts";
 import { ip6Word, isIp6 } from "../wire/ip-address.ts";
-import type { ByteRange } from "./byte-range.ts";
+import type { FrameBytes } from "./byte-range.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import { DEFAULT_SNAPLEN } from "./frame.ts";
 import { LINKTYPE_ETHERNET } from "./link-type.ts";
@@ -48,6 +48,8 @@ const NO_COMMENTS = new Uint8Array(0);
 export interface FrameOptions {
   /** The length on the wire, if the frame is truncated. */
   readonly origLen?: number;
+  /** The number of bytes to write, if not all. */
+  readonly keptBytes?: number;
   readonly outgoing?: boolean;
   /** The result of a `CommentEncoder`. */
   readonly comments?: Uint8Array;
@@ -127,15 +129,21 @@ export class PcapngWriter {
     interfaceId: number,
     sec: number,
     nsec: number,
-    bytes: ByteRange,
+    bytes: FrameBytes,
     options: FrameOptions = {},
   ): void {
-    const { origLen = bytes.length, outgoing, comments = NO_COMMENTS, packetId } = options;
+    const {
+      origLen = bytes.length,
+      keptBytes = bytes.length,
+      outgoing,
+      comments = NO_COMMENTS,
+      packetId,
+    } = options;
     const optionBytes =
       comments.length +
       (outgoing === undefined ? 0 : OPTION_HEADER_BYTES + 4) +
       (packetId === undefined ? 0 : OPTION_HEADER_BYTES + 8);
-    const lenBytes = EPB_FIXED_BYTES + padded(bytes.length) + optionBytes + TRAILER_BYTES;
+    const lenBytes = EPB_FIXED_BYTES + padded(keptBytes) + optionBytes + TRAILER_BYTES;
     // Every captured frame passes here, so the block is reserved once and filled in place. `setInt32` writes the same
     // bytes as `setUint32`, which V8's mid-tier compiler does not inline.
     const start = this.out.reserve(lenBytes);
@@ -144,12 +152,12 @@ export class PcapngWriter {
     view.setInt32(start + 4, lenBytes, true);
     view.setInt32(start + 8, interfaceId, true);
     setTimestamp(view, start + 12, sec, nsec);
-    view.setInt32(start + 20, bytes.length, true);
+    view.setInt32(start + 20, keptBytes, true);
     view.setInt32(start + 24, origLen, true);
-    let at = start + EPB_FIXED_BYTES + padded(bytes.length);
+    let at = start + EPB_FIXED_BYTES + padded(keptBytes);
     // The frame overwrites all of its last word except the padding.
-    if (bytes.length > 0) view.setInt32(at - 4, 0);
-    bytes.copyTo(this.out, start + EPB_FIXED_BYTES);
+    if (keptBytes > 0) view.setInt32(at - 4, 0);
+    bytes.copyTo(this.out, start + EPB_FIXED_BYTES, keptBytes);
     if (comments.length > 0) to.set(comments, at);
     at += comments.length;
     if (outgoing !== undefined) {

@@ -15,7 +15,7 @@ import { WaitQueue } from "../sim/wait-queue.ts";
 import { EPOCH_SECONDS } from "../sim/wall-clock.ts";
 import { ETH_P_ARP, ETH_P_IP, isIpEtherType } from "../wire/ethernet.ts";
 import { ByteRange } from "./byte-range.ts";
-import { isShort } from "./byte-writer.ts";
+import { payloadBytesOf } from "./capture-limits.ts";
 import type { CapturedFrame } from "./frame.ts";
 import type { FrameQueue } from "./frame-queue.ts";
 import { LINKTYPE_ETHERNET, LINKTYPE_RAW } from "./link-type.ts";
@@ -52,8 +52,8 @@ export interface RecorderOptions {
 
 /** Receives each frame from its tap. It is called from the packet path, so it must not throw. */
 export interface FrameOutput {
-  /** `copy` has the same bytes, if the recorder has made one. Reading it saves an allocation. */
-  frame(interfaceId: number, timeNs: number, skb: Skb, frameOff: number, copy: Uint8Array | null): void;
+  /** `bulkBytes` is as in `Sighting`. */
+  frame(interfaceId: number, timeNs: number, skb: Skb, frameOff: number, bulkBytes: number): void;
 }
 
 export type FrameDirection = "in" | "out";
@@ -115,7 +115,7 @@ export class Recorder implements BatchTap, LossWatcher {
   /** Such packets of ARP. Their bytes start at its header. */
   readonly unseenArp: PlacedPacket[] = [];
   private tracedFrames = 0;
-  /** Receives all frames, if it is set before the first. */
+  /** Receives all frames, if it is set before the first. It needs traces. */
   queue: FrameQueue | null = null;
   /** Also receives all frames, if it is set before the first. Without a queue, the recorder then holds none. */
   output: FrameOutput | null = null;
@@ -123,6 +123,8 @@ export class Recorder implements BatchTap, LossWatcher {
   filter: FramePredicate | null;
   /** Omits background traffic. Like `filter`, it may change only if the capture is streamed. */
   skipsBackground = false;
+  /** Whether the frames of a queue get their `Sighting.bulkBytes`. */
+  findsBulk = false;
   /** The number of frames that went to the queue or the output, by interface. */
   private readonly queued: number[] = [];
   private readonly sim: Sim;
@@ -258,22 +260,45 @@ export class Recorder implements BatchTap, LossWatcher {
     const timeNs = this.sim.now;
     if (this.isStreamed) this.queued[interfaceId]++;
     if (this.output !== null && this.queue === null) {
-      this.output.frame(interfaceId, timeNs, skb, frameOff, null);
+      this.output.frame(interfaceId, timeNs, skb, frameOff, 0);
       return;
     }
     const type = outgoing ? PACKET_OUTGOING : skb.pktType;
-    const trace = this.hasTraces ? this.capturedTrace(skb) : null;
-    const traceCount = trace === null ? 0 : trace.records.length;
-    const tick = trace === null ? 0 : trace.tick();
     if (this.queue !== null) {
-      const data = this.queue.buffers.add(skb, frameOff);
-      this.output?.frame(interfaceId, timeNs, skb, frameOff, isShort(lenBytes) ? null : data.bytes);
-      this.queue.add({ timeNs, interfaceId, type, data, trace, traceCount, tick });
+      this.enqueue(this.queue, interfaceId, type, skb, frameOff);
       return;
     }
-    this.frames.add(timeNs, interfaceId * 8 + type, skb.words, frameOff, lenBytes, traceCount);
-    this.holdTrace(trace, tick);
+    const trace = this.hasTraces ? this.capturedTrace(skb) : null;
+    this.frames.add(
+      timeNs,
+      interfaceId * 8 + type,
+      skb.words,
+      frameOff,
+      lenBytes,
+      trace?.records.length ?? 0,
+    );
+    this.holdTrace(trace, trace?.tick() ?? 0);
     this.arrived.wake();
+  }
+
+  private enqueue(
+    queue: FrameQueue,
+    interfaceId: number,
+    type: PacketType,
+    skb: Skb,
+    frameOff: number,
+  ): void {
+    const timeNs = this.sim.now;
+    const trace = this.capturedTrace(skb);
+    const bulkBytes =
+      this.findsBulk && trace.origin.isBulk
+        ? payloadBytesOf(this.interfaces[interfaceId].linkType, skb.view, frameOff, skb.tail)
+        : 0;
+    this.output?.frame(interfaceId, timeNs, skb, frameOff, bulkBytes);
+    if (queue.addSteady(interfaceId, type, skb, frameOff, bulkBytes)) return;
+    const data = queue.buffers.add(skb, frameOff);
+    const traceCount = trace.records.length;
+    queue.add({ timeNs, interfaceId, type, data, trace, traceCount, tick: trace.tick(), bulkBytes });
   }
 
   /** Holds a frame that went to the queue. */
@@ -380,6 +405,7 @@ export class Recorder implements BatchTap, LossWatcher {
       trace: this.frameTrace(index),
       traceCount: this.frameTraceCount(index),
       tick: this.frameTick(index),
+      bulkBytes: 0,
     };
   }
 

@@ -98,7 +98,10 @@ function tcpV4Rcv(ns: NetNs, skb: Skb): void {
     skb.drop(DROP.NO_SOCKET);
     return;
   }
-  if (skb.trace !== null) skb.traceDelivery(sk);
+  if (skb.trace !== null) {
+    skb.traceDelivery(sk);
+    skb.trace.isAtTcp = true;
+  }
   if (sk.owned) (sk as TcpSock).backlogQueue.push(skb);
   else if (sk.state === TCP_ESTABLISHED) tcpRcvEstablished(sk as TcpSock, skb, seg);
   else rcvOther(ns, sk, skb, seg);

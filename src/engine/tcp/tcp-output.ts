@@ -4,7 +4,7 @@ import type { Dst } from "../core/dst.ts";
 import { NETIF_F_GSO, NETIF_F_HW_CSUM } from "../core/netdev-features.ts";
 import { skbChecksumDefer } from "../core/skb-checksum.ts";
 import { MIB, snmpAdd, snmpInc } from "../core/snmp.ts";
-import { TRACE_RETRANSMIT } from "../core/trace.ts";
+import { BULK_AFTER_BYTES, type PacketTrace, TRACE_RETRANSMIT } from "../core/trace.ts";
 import { ipOptionsBuild, ipOptionsHop } from "../ipv4/ip-options.ts";
 import { ipBuildHeader, ipDefaultTtl, ipLocalOut } from "../ipv4/ip-output.ts";
 import { ipv4Of } from "../ipv4/ipv4-net.ts";
@@ -142,7 +142,7 @@ export function tcpTransmit(
     skb.senderSeq = seq;
     skb.senderSeqCount = seqCount;
   }
-  if (isRetransmission && skb.trace !== null) skb.trace.add(TRACE_RETRANSMIT, 0, 0, null);
+  if (skb.trace !== null) traceSegment(skb.trace, sk, seq, len, isRetransmission);
   const id = sk.inetId;
   sk.inetId = (id + skb.gsoSegs) & 0xffff;
   const ttl = sk.ttl || ipDefaultTtl(dst, sk.daddr);
@@ -154,6 +154,18 @@ export function tcpTransmit(
   ipLocalOut(ns, skb);
   if (sk.foundQueueFull && len > 0) tcpEnterCwr(sk);
   return true;
+}
+
+function traceSegment(
+  trace: PacketTrace,
+  sk: TcpSock,
+  seq: number,
+  len: number,
+  isRetransmission: boolean,
+): void {
+  if (isRetransmission) trace.add(TRACE_RETRANSMIT, 0, 0, null);
+  const sentBytes = sk.bytesAcked + ((seq - sk.sndUna) | 0);
+  trace.isBulk = len > 0 && sk.daemon === null && sentBytes > BULK_AFTER_BYTES;
 }
 
 /** Cancels the delayed ACK, which any outgoing ACK replaces (tcp_event_ack_sent). */

@@ -92,6 +92,7 @@ function queueRcv(sk: TcpSock, skb: Skb, end: number): void {
   sk.rcvNxt = end;
   sk.rmemAlloc += skb.truesize;
   sk.receiveQueue.push(skb);
+  if (skb.trace !== null) skb.trace.isAtTcp = false;
 }
 
 /**

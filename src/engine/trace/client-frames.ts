@@ -2,12 +2,20 @@
 
 import { dropReasonName } from "../core/drop-reason.ts";
 import { CommentEncoder } from "../pcap/comment-encoder.ts";
-import type { ClientFlow, IndexedFrame } from "../pcap/packet-index.ts";
+import type { ClientFlow, IndexedFrame, IndexedPacket } from "../pcap/packet-index.ts";
+import { IGNORE, type Repeater } from "../pcap/steady-packet.ts";
 import { ClientView, type ViewedCapture } from "./client-view.ts";
 import { joined, type Loss, lossText, ruleComments } from "./comment-summary.ts";
 import { type FrameComment, filterText, repeatText, type WrittenComment } from "./frame-comment.ts";
 import { pathThrough } from "./frame-path.ts";
-import { arrivalText, type CommentedFrames, changesAlong, isSameHop, stepsAlong } from "./hop-comments.ts";
+import {
+  arrivalText,
+  type CommentedFrames,
+  changesAlong,
+  endingOf,
+  isSameHop,
+  stepsAlong,
+} from "./hop-comments.ts";
 import { MERGED_FILE, type MergedWriter } from "./merge.ts";
 import { hasArrived } from "./packet-fate.ts";
 import type { Repeat } from "./retransmissions.ts";
@@ -20,6 +28,8 @@ const MAX_JOURNEYS = 512;
 interface Journey extends WrittenComment {
   readonly hasAllInterfaces: boolean;
   readonly interfaceIds: readonly number[];
+  /** The result of `endingOf`. */
+  readonly ending: number;
   /** The steps from each frame of the path to the next. */
   readonly hops: FrameComment[];
 }
@@ -61,6 +71,18 @@ export class ClientFrames {
     return { frames, comments };
   }
 
+  /** As in `FrameSink`. The repeater adds the frame that the client saw to each of the `writers`. */
+  repeaterOf({ frames, flow }: IndexedPacket, writers: readonly MergedWriter[]): Repeater {
+    const shown = frames.findIndex((frame) => this.view.shows(frame));
+    if (shown < 0) return IGNORE;
+    const journey = this.journeyOf(frames);
+    return (frame) => {
+      if (frame.index !== shown) return;
+      const { options } = this.withNews(journey, flow!, frames[frames.length - 1], null);
+      for (let i = 0; i < writers.length; i++) writers[i].repeat(frame, options);
+    };
+  }
+
   private noteIfLost(first: IndexedFrame, flow: ClientFlow): void {
     const { frames, id } = first.copy!.packet;
     for (let i = frames.length - 1; i > 0; i--) if (this.view.isAtClient(frames[i], flow)) return;
@@ -80,11 +102,20 @@ export class ClientFrames {
       if (this.journeys.size >= MAX_JOURNEYS) this.journeys.clear();
       this.journeys.set(flow, journey);
     }
-    const lost = this.lostReplies.get(flow.client);
-    const repeat = this.merged.retransmissions.of(frame.copy!.packet);
+    return this.withNews(journey, flow, path.at(-1)!, this.merged.retransmissions.of(frame.copy!.packet));
+  }
+
+  /** Adds the cause of a retransmission, and the lost replies that no frame has reported. */
+  private withNews(
+    journey: Journey,
+    { client }: ClientFlow,
+    last: IndexedFrame,
+    repeat: Repeat | null,
+  ): WrittenComment {
+    const lost = this.lostReplies.get(client);
     if (lost === undefined && repeat === null) return journey;
-    this.lostReplies.delete(flow.client);
-    return this.withLosses(journey, path.at(-1)!, repeat, lost ?? []);
+    this.lostReplies.delete(client);
+    return this.withLosses(journey, last, repeat, lost ?? []);
   }
 
   /** Puts the losses first. The summary of the journey becomes the second comment. */
@@ -129,6 +160,7 @@ export class ClientFrames {
   private describes(journey: Journey, path: readonly IndexedFrame[]): boolean {
     if (journey.hops.length !== path.length || journey.hasAllInterfaces !== this.capture.hasAllInterfaces)
       return false;
+    if (journey.ending !== endingOf(path[path.length - 1])) return false;
     for (let i = 0; i < path.length; i++) {
       if (journey.interfaceIds[i] !== path[i].sighting.interfaceId) return false;
       const hop = this.merged.comments.ofHop(path, i);
@@ -147,7 +179,8 @@ export class ClientFrames {
     const texts = [joined(outcome, changesAlong(this.capture, along)), ...stepsAlong(this.capture, along)];
     const interfaceIds = path.map(({ sighting }) => sighting.interfaceId);
     const { hasAllInterfaces } = this.capture;
-    return { interfaceIds, hops, hasAllInterfaces, options: this.encoder.encode(texts), tunnels: [] };
+    const ending = endingOf(path.at(-1)!);
+    return { interfaceIds, ending, hops, hasAllInterfaces, options: this.encoder.encode(texts), tunnels: [] };
   }
 }
 

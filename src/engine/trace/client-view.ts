@@ -51,8 +51,13 @@ export class ClientView {
   selects(frame: IndexedFrame): boolean {
     const { packet } = frame.copy!;
     if (packet.frames[0] === frame) packet.flow = this.classify(frame);
-    if (packet.flow === null) return false;
-    return packet.flow.isReply ? this.isArrival(frame, packet.flow) : isDeparture(frame);
+    return this.shows(frame);
+  }
+
+  /** Like {@link selects}, for any frame of a packet whose first frame has been there. */
+  shows(frame: IndexedFrame): boolean {
+    const { flow } = frame.copy!.packet;
+    return flow !== null && (flow.isReply ? this.isArrival(frame, flow) : isDeparture(frame));
   }
 
   /** Reports whether a frame of a reply is in the client's namespace, and travels toward the client. */

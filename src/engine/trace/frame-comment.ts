@@ -1,6 +1,7 @@
 /** Words and encodes the comments of frames. The connections to a server mostly have the same comment at an interface. */
 
 import {
+  isSameStep,
   TRACE_CT_NEW,
   TRACE_DROP,
   TRACE_IPVS,
@@ -240,8 +241,8 @@ function describes(
   for (let i = 0; i < records.length; i++) {
     const other = all[from + i];
     if (records[i] === other) continue;
-    const { kind, a, b, ref } = records[i];
-    if (kind !== other.kind || a !== other.a || b !== other.b) return false;
+    const { ref } = records[i];
+    if (!isSameStep(records[i], other)) return false;
     if (ref !== other.ref && !readsAlike(other, ref)) return false;
   }
   return depth === null || depth === tunnelDepthAt(all, from);

@@ -1,27 +1,29 @@
 /**
- * Chooses the frames of a streamed capture that stay in memory, for the connection summary and the report. A small
- * capture stays whole. Of a large one, the start of each conversation stays, and the packets that open or close a
- * connection, are retransmitted or are dropped. A packet stays with all its frames or with none.
+ * Chooses the frames of a streamed capture that stay in memory, for the connection summary and the report. The start of
+ * each conversation stays, and the packets that open or close a connection, are retransmitted or are dropped. A packet
+ * stays with all its frames or with none.
  */
 import { type PacketTrace, TRACE_RETRANSMIT, type TraceRecord } from "../core/trace.ts";
 import { viewOf } from "../packet/decode.ts";
 import { FRAME_OVERHEAD_BYTES, type FrameSink } from "../pcap/frame-queue.ts";
 import type { IndexedFrame, IndexedPacket } from "../pcap/packet-index.ts";
 import type { Recorder } from "../pcap/recorder.ts";
+import { IGNORE, type Repeater } from "../pcap/steady-packet.ts";
 import { TCP_ACK, TCP_FIN, TCP_RST, TCP_SYN } from "../wire/tcp.ts";
 import { isHarmless } from "./drop-text.ts";
 import { eventOf } from "./events.ts";
 import { tcpFlagsAt } from "./frame-fate.ts";
 import { conversationKey, endpointsAt, innermostIp } from "./inner-packet.ts";
 
-/** Up to this much memory, every frame stays. */
-const WHOLE_BYTES = 16 << 20;
+/** Up to this much memory, the start of a conversation is longer. */
+const SMALL_BYTES = 16 << 20;
 /** Up to this much, new conversations are admitted. It is enough for about 2000 HTTP requests. */
 const ADMIT_BYTES = 112 << 20;
 /** Beyond this much, nothing stays. */
 const MAX_BYTES = 128 << 20;
 /** The number of packets that stay from the start of a conversation. */
 const HEAD_PACKETS = 64;
+const HEAD_PACKETS_IF_SMALL = 200;
 
 interface Conversation {
   packets: number;
@@ -62,8 +64,13 @@ export class FrameSelection implements FrameSink {
     }
   }
 
-  end(frames: readonly IndexedFrame[]): void {
-    this.write(frames);
+  /** After one uneventful packet of a conversation was not selected, no later one is. */
+  repeaterOf({ isSelected }: IndexedPacket): Repeater | null {
+    return isSelected ? null : IGNORE;
+  }
+
+  end(writeRest: () => void): void {
+    writeRest();
   }
 
   private selects(packet: IndexedPacket): boolean {
@@ -74,8 +81,7 @@ export class FrameSelection implements FrameSink {
     const conversation = isSyn ? undefined : this.conversations.get(headers.key);
     if (conversation === undefined) return this.admit(packet);
     return (
-      ++conversation.packets <= HEAD_PACKETS ||
-      this.heldBytes <= WHOLE_BYTES ||
+      ++conversation.packets <= (this.heldBytes <= SMALL_BYTES ? HEAD_PACKETS_IF_SMALL : HEAD_PACKETS) ||
       (headers.flags & (TCP_SYN | TCP_FIN | TCP_RST)) !== 0 ||
       hasLoss(packet)
     );

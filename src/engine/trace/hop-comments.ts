@@ -73,3 +73,12 @@ export function isSameHop(a: FrameComment, b: FrameComment): boolean {
       a.changes.every(({ text }, i) => text === b.changes[i]?.text))
   );
 }
+
+/**
+ * Returns the kind of the last record of a packet whose last frame this is, or else -1. Packets with the same steps up to
+ * a frame have the same {@link arrivalText} only if it is equal.
+ */
+export function endingOf(frame: IndexedFrame): number {
+  const { lastFrame, records } = frame.copy!;
+  return lastFrame === frame ? (records.at(-1)?.kind ?? 0) : -1;
+}

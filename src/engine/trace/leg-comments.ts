@@ -8,7 +8,14 @@ import type { ViewedCapture } from "./client-view.ts";
 import { joined, type Loss, lossText } from "./comment-summary.ts";
 import { kindOf } from "./events.ts";
 import { type FrameComment, repeatText, type WrittenComment } from "./frame-comment.ts";
-import { arrivalText, type CommentedFrames, changesAlong, isSameHop, stepsAlong } from "./hop-comments.ts";
+import {
+  arrivalText,
+  type CommentedFrames,
+  changesAlong,
+  endingOf,
+  isSameHop,
+  stepsAlong,
+} from "./hop-comments.ts";
 import type { LegFrame } from "./legs.ts";
 import type { MergedWriter } from "./merge.ts";
 import { hasArrived } from "./packet-fate.ts";
@@ -24,6 +31,8 @@ type Hops = CommentedFrames<FrameComment>;
 interface CachedComment extends WrittenComment {
   readonly interfaceIds: readonly number[];
   readonly hops: readonly FrameComment[];
+  /** The result of `endingOf`. */
+  readonly ending: number;
   readonly hasAllInterfaces: boolean;
 }
 
@@ -53,6 +62,7 @@ export class LegComments {
       tunnels: [],
       interfaceIds: covered.map(({ frame }) => frame.sighting.interfaceId),
       hops,
+      ending: endingOf(covered.at(-1)!.frame),
       hasAllInterfaces: this.capture.hasAllInterfaces,
     };
     if (this.cache.size >= MAX_CACHED_LEGS) this.cache.clear();
@@ -67,6 +77,7 @@ export class LegComments {
   ): boolean {
     if (known.hops.length !== hops.length || known.hasAllInterfaces !== this.capture.hasAllInterfaces)
       return false;
+    if (known.ending !== endingOf(covered[covered.length - 1].frame)) return false;
     for (let i = 0; i < hops.length; i++)
       if (
         known.interfaceIds[i] !== covered[i].frame.sighting.interfaceId ||

@@ -5,12 +5,19 @@
 
 import { PACKET_OUTGOING } from "../core/skb.ts";
 import { viewOf } from "../packet/decode.ts";
-import { ByteRange } from "../pcap/byte-range.ts";
-import { type CaptureLimits, NO_LIMITS } from "../pcap/capture-limits.ts";
+import type { ByteRange } from "../pcap/byte-range.ts";
+import { type CaptureLimits, keptBytesOf, NO_LIMITS } from "../pcap/capture-limits.ts";
 import { CommentEncoder } from "../pcap/comment-encoder.ts";
-import { claimRecords, type IndexedFrame, PacketIndex, type Sighting } from "../pcap/packet-index.ts";
+import {
+  claimRecords,
+  type IndexedFrame,
+  type IndexedPacket,
+  PacketIndex,
+  type Sighting,
+} from "../pcap/packet-index.ts";
 import { PcapngWriter, TLS_KEY_LOG, WIREGUARD_KEY_LOG } from "../pcap/pcapng.ts";
 import { type Recorder, wallNsec, wallSec } from "../pcap/recorder.ts";
+import type { Repeater, SteadyFrame } from "../pcap/steady-packet.ts";
 import { wireguardKeyLog } from "../pcap/wireguard-keys.ts";
 import { SEC } from "../sim/sim.ts";
 import { CommentCache, type CommentSource, type FrameComment, type WrittenComment } from "./frame-comment.ts";
@@ -95,6 +102,8 @@ export class MergedWriter {
   frameCount = 0;
   private eventCount = 0;
   private interfaceCount = 0;
+  /** Whether this batch has had its {@link writeDeclarations}. */
+  private hasDeclarations = false;
   /** The comments of the latest batch. */
   comments: CommentCache;
   readonly retransmissions: Retransmissions;
@@ -109,12 +118,20 @@ export class MergedWriter {
     this.limits = source.limits ?? NO_LIMITS;
   }
 
-  /** Returns the next part of the file. The bytes are valid until the next call. */
-  write(
-    frames: readonly IndexedFrame[],
-    comments: readonly WrittenComment[] = this.commentsOf(frames),
-  ): Uint8Array {
-    this.writeDeclarations();
+  /** Adds frames, and returns the next part of the file as {@link drain} does. */
+  write(frames: readonly IndexedFrame[], comments?: readonly WrittenComment[]): Uint8Array {
+    this.add(frames, comments);
+    return this.drain();
+  }
+
+  /** Ends a batch, and returns its part of the file. The bytes are valid until the next frame is added. */
+  drain(): Uint8Array {
+    this.hasDeclarations = false;
+    return this.writer.drain();
+  }
+
+  add(frames: readonly IndexedFrame[], comments: readonly WrittenComment[] = this.commentsOf(frames)): void {
+    if (!this.hasDeclarations) this.writeDeclarations();
     const later: MissingHandshake[] = [];
     for (const missing of this.readTunnels(frames, comments))
       if (missing.handshake.timeNs > frames[0].sighting.timeNs) later.unshift(missing);
@@ -123,7 +140,31 @@ export class MergedWriter {
       if (later.length > 0 && later.at(-1)!.frame === frames[i]) this.writeHandshake(later.pop()!, frames[i]);
       this.writeFrame(frames[i], comments[i]);
     }
-    return this.writer.drain();
+  }
+
+  /** Adds a frame of a steady packet, with the comments `options`. */
+  repeat(frame: SteadyFrame, options: Uint8Array): void {
+    if (!this.hasDeclarations) this.writeDeclarations();
+    const { timeNs, length } = frame;
+    this.frameCount++;
+    this.writer.addFrame(frame.interfaceId, wallSec(timeNs), wallNsec(timeNs), frame, {
+      origLen: length,
+      keptBytes: keptBytesOf(length, frame.bulkBytes, this.limits),
+      outgoing: frame.type === PACKET_OUTGOING,
+      comments: this.withEvents(options, frame.number),
+      packetId: frame.packetId,
+    });
+  }
+
+  /** As in `FrameSink`. The filter and the reader need the bytes of each frame, and a handshake needs its keys. */
+  repeaterOf({ frames }: IndexedPacket): Repeater | null {
+    const { reader } = this.source;
+    const isDecoded = ({ sighting }: IndexedFrame): boolean =>
+      reader?.mayDecode(sighting.data, this.linkTypeOf(sighting)) === true;
+    if (this.limits.filter !== null || frames.some(isDecoded)) return null;
+    const comments = frames.map((_, i) => this.comments.ofHop(frames, i));
+    if (comments.some(({ tunnels }) => tunnels.some(({ keys }) => keys !== undefined))) return null;
+    return (frame) => this.repeat(frame, comments[frame.index].options);
   }
 
   /** Returns a complete file with these frames. Nothing may have been written before. */
@@ -202,15 +243,14 @@ export class MergedWriter {
   }
 
   private addFrame(
-    { timeNs, interfaceId, type, data, origLen = data.length }: Sighting,
+    { timeNs, interfaceId, type, data, origLen = data.length, bulkBytes }: Sighting,
     comments: Uint8Array,
     packetId?: number,
   ): void {
-    const { snapLen } = this.limits;
-    const kept = data.length > snapLen ? new ByteRange(data.view, data.off, snapLen, null) : data;
     this.frameCount++;
-    this.writer.addFrame(interfaceId, wallSec(timeNs), wallNsec(timeNs), kept, {
+    this.writer.addFrame(interfaceId, wallSec(timeNs), wallNsec(timeNs), data, {
       origLen,
+      keptBytes: keptBytesOf(data.length, bulkBytes, this.limits),
       outgoing: type === PACKET_OUTGOING,
       comments,
       packetId,
@@ -220,6 +260,7 @@ export class MergedWriter {
   /** Writes the interfaces, secrets and names that are new. */
   private writeDeclarations(): void {
     const { source, writer } = this;
+    this.hasDeclarations = true;
     for (const added of source.interfaces.slice(this.interfaceCount))
       writer.addInterface(interfaceLabel(added), "", added.linkType, this.limits.snapLen);
     this.interfaceCount = source.interfaces.length;

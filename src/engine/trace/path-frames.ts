@@ -6,9 +6,11 @@
 
 import { viewOf } from "../packet/decode.ts";
 import { ByteRange } from "../pcap/byte-range.ts";
+import { payloadBytesOf } from "../pcap/capture-limits.ts";
 import { withLinkHeader } from "../pcap/link-header.ts";
 import type { IndexedFrame, IndexedPacket } from "../pcap/packet-index.ts";
-import type { Recorder } from "../pcap/recorder.ts";
+import type { PlacedPacket, Recorder } from "../pcap/recorder.ts";
+import type { Repeater, SteadyPacket } from "../pcap/steady-packet.ts";
 import { isStray, leadsTo, pathThrough } from "./frame-path.ts";
 import type { CommentedFrames } from "./hop-comments.ts";
 import { arpEndpoints } from "./inner-packet.ts";
@@ -25,6 +27,13 @@ export interface PathCapture {
   readonly hasAllInterfaces: boolean;
 }
 
+/** The position of a frame. `packet` is null for a steady packet, which has no fragments. */
+interface Ahead {
+  readonly number: number;
+  readonly timeNs: number;
+  readonly packet: IndexedPacket | null;
+}
+
 export class PathFrames {
   private readonly recorder: Recorder;
   private readonly singles: SingleFrames;
@@ -33,7 +42,7 @@ export class PathFrames {
   /** A packet's frames are selected at its first frame, so some wait for a later batch. */
   private readonly waiting: Row[] = [];
   /** The latest waiting frame inside a tunnel, for each leg. */
-  private readonly inTunnel = new Map<string, IndexedFrame>();
+  private readonly inTunnel = new Map<string, Ahead>();
   /** The number of the latest frame. */
   private last = -1;
   /** The number of packets without a frame that have been added. */
@@ -53,25 +62,79 @@ export class PathFrames {
     for (const frame of batch) {
       const { packet } = frame.copy!;
       const { frames, dividedFrames } = packet;
-      if (dividedFrames < frames.length && frames[dividedFrames] === frame) this.addPacket(packet);
+      if (dividedFrames < frames.length && frames[dividedFrames] === frame) {
+        this.advanceTo(frame.number - 1);
+        this.addPacket(packet);
+      }
     }
     const last = batch.at(-1)?.number ?? this.last;
-    this.last = last;
-    this.addUnseen("unseen");
-    this.addUnseen("unseenArp");
-    this.addUnseen("waiting");
+    this.advanceTo(last);
     waiting.sort((a, b) => a.frame.number - b.frame.number);
     const rows = waiting.splice(0, waiting.findLastIndex(({ frame }) => frame.number <= last) + 1);
     for (const [key, { number }] of inTunnel) if (number <= last) inTunnel.delete(key);
     return { frames: rows.map(({ frame }) => frame), comments: rows.map(({ comment }) => comment) };
   }
 
-  /** Such a packet has the number of the frame before it, so it must be added after that. */
-  private addUnseen(kind: keyof PathFrames["added"]): void {
+  /** As in `FrameSink`. The repeater adds the frames of the file to `writer`. */
+  repeaterOf(model: IndexedPacket, writer: MergedWriter): Repeater | null {
+    const { frames } = model;
+    const shown = legsOf(frames, this.recorder.interfaces).flatMap((leg) => this.piecesOf(leg, frames));
+    if (
+      this.recorder.wasUnderWay(frames[0].sighting.trace!) ||
+      shown.some(({ cleartext }) => cleartext !== null)
+    )
+      return null;
+    const comments = frames.map((frame) => {
+      const piece = shown.find((one) => one.frame === frame);
+      return piece === undefined ? null : this.comments.of(piece, piece.leg!.frames).options;
+    });
+    const tunnelled = shown
+      .filter(({ form }) => form!.showsTunnel)
+      .map(({ frame, leg }) => ({ index: frames.indexOf(frame), key: leg!.key }));
+    return (frame) => {
+      if (frame.index === 0)
+        for (let i = 0; i < tunnelled.length; i++)
+          this.noteInTunnel(tunnelled[i].key, frame.packet!, tunnelled[i].index);
+      const options = comments[frame.index];
+      if (options !== null) {
+        this.writeRowsBefore(frame.number, writer);
+        writer.repeat(frame, options);
+      }
+      this.last = frame.number;
+    };
+  }
+
+  private noteInTunnel(key: string, packet: SteadyPacket, index: number): void {
+    const number = packet.numberAt(index);
+    if ((this.inTunnel.get(key)?.number ?? -1) < number)
+      this.inTunnel.set(key, { number, timeNs: packet.timeNsAt(index), packet: null });
+  }
+
+  /** Rows that have no frame of their own can come between the frames of steady packets. */
+  private writeRowsBefore(number: number, writer: MergedWriter): void {
+    const count = this.waiting.length;
+    this.advanceTo(number - 1);
+    if (this.waiting.length === count && (count === 0 || this.waiting[0].frame.number >= number)) return;
+    const { frames, comments } = this.select([]);
+    writer.add(frames, comments);
+  }
+
+  /** Adds the packets without a frame up to this frame. Each has the number of the frame before it. */
+  private advanceTo(last: number): void {
+    const { recorder } = this;
     const added = this.added;
-    const packets = this.recorder[kind];
-    while (added[kind] < packets.length && packets[added[kind]].frameCount <= this.last + 1)
-      this.add(this.singles.unseen(packets[added[kind]++], kind === "unseenArp"));
+    this.last = last;
+    added.unseen = this.addUnseen(recorder.unseen, added.unseen, false);
+    added.unseenArp = this.addUnseen(recorder.unseenArp, added.unseenArp, true);
+    added.waiting = this.addUnseen(recorder.waiting, added.waiting, false);
+  }
+
+  /** Adds those that are due from the index `from`, and returns the next index. */
+  private addUnseen(packets: readonly PlacedPacket[], from: number, isArp: boolean): number {
+    let next = from;
+    while (next < packets.length && packets[next].frameCount <= this.last + 1)
+      this.add(this.singles.unseen(packets[next++], isArp));
+    return next;
   }
 
   private add(row: Row | null): void {
@@ -125,10 +188,10 @@ export class PathFrames {
     const { form, leg } = shown;
     const frame = this.readable(shown);
     const ahead = this.inTunnel.get(leg!.key);
-    const isInTunnel =
-      form!.showsTunnel || (form!.isLaterFragment && ahead?.copy?.packet === frame.copy!.packet);
+    const isInTunnel = form!.showsTunnel || (form!.isLaterFragment && ahead?.packet === frame.copy!.packet);
     if (ahead === undefined || ahead.number < frame.number) {
-      if (isInTunnel) this.inTunnel.set(leg!.key, frame);
+      const { number, sighting, copy } = frame;
+      if (isInTunnel) this.inTunnel.set(leg!.key, { number, timeNs: sighting.timeNs, packet: copy!.packet });
       return frame;
     }
     if (isInTunnel || form!.isLaterFragment) return frame;
@@ -136,7 +199,7 @@ export class PathFrames {
     return {
       ...frame,
       number: ahead.number,
-      sighting: { ...frame.sighting, data, timeNs: ahead.sighting.timeNs },
+      sighting: { ...frame.sighting, data, timeNs: ahead.timeNs },
     };
   }
 
@@ -146,7 +209,8 @@ export class PathFrames {
     const { sighting } = frame;
     const { linkType } = this.recorder.interfaces[sighting.interfaceId];
     const data = ByteRange.of(withLinkHeader(cleartext.data.bytes, linkType, sighting.data.bytes));
-    return { ...frame, sighting: { ...sighting, data } };
+    const bulkBytes = sighting.bulkBytes === 0 ? 0 : payloadBytesOf(linkType, data.view, 0, data.length);
+    return { ...frame, sighting: { ...sighting, data, bulkBytes } };
   }
 }
 

@@ -93,6 +93,7 @@ export class SingleFrames {
       trace,
       traceCount: 0,
       tick: 0,
+      bulkBytes: 0,
     };
     const lines = traceLines(trace.records);
     const loss = lossOf(lines, null, false);

@@ -4,6 +4,7 @@
  */
 import type { NetDevice } from "../core/net-device.ts";
 import {
+  isLateEspSeq,
   TRACE_IPTUNNEL_DECAP,
   TRACE_IPTUNNEL_ENCAP,
   TRACE_VXLAN_DECAP,
@@ -131,8 +132,11 @@ export function tunnelDepthAt(records: readonly TraceRecord[], count: number): n
 /** Returns the line of a frame comment, such as `vxlan encap vni 4096 to 10.0.0.7`. */
 export function tunnelText({ type, isEncap, proto, remote, port, vni, esp }: Tunnel): string {
   const action = `${type} ${isEncap ? "en" : "de"}${TUNNEL_TYPES[type].encrypts ? "crypt" : "cap"}`;
-  if (esp !== undefined)
-    return `${action} spi 0x${(esp.state.spec.spi >>> 0).toString(16).padStart(8, "0")} seq ${esp.seq}${proto === IPPROTO_UDP ? " in udp" : ""}`;
+  if (esp !== undefined) {
+    const spi = (esp.state.spec.spi >>> 0).toString(16).padStart(8, "0");
+    const seq = isLateEspSeq(esp.seq) ? "" : ` seq ${esp.seq}`;
+    return `${action} spi 0x${spi}${seq}${proto === IPPROTO_UDP ? " in udp" : ""}`;
+  }
   const peer = `${isEncap ? "to" : "from"} ${vni !== undefined || port === 0 ? formatIp(remote) : formatIpPort(remote, port)}`;
   return vni === undefined ? `${action} ${peer}` : `${action} vni ${vni} ${peer}`;
 }

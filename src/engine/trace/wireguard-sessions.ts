@@ -153,7 +153,7 @@ export function handshakeFrames(
       isInitiation ? macs : swapped(macs),
     );
     const type = isOutgoing === isInitiation ? PACKET_OUTGOING : PACKET_HOST;
-    return { ...frame.sighting, interfaceId, type, data: ByteRange.of(bytes) };
+    return { ...frame.sighting, interfaceId, type, data: ByteRange.of(bytes), bulkBytes: 0 };
   };
   return [
     ...[...toResponder, ...toInitiator].map((view) => frameOf(view, true)),

@@ -53,6 +53,11 @@ function isOtherTraffic({ view, off, length }: ByteRange): boolean {
   );
 }
 
+function gossipIn(frame: Uint8Array, linkType: number): FramePayload | null {
+  const payload = framePayload(frame, linkType);
+  return payload?.sport === GOSSIP_PORT || payload?.dport === GOSSIP_PORT ? payload : null;
+}
+
 /** Tries each key in turn and records the keys that decrypt a message. */
 class TrialKeyring {
   readonly used = new Set<string>();
@@ -116,14 +121,15 @@ export class GossipReader implements FrameReader {
   }
 
   mayDecode(frame: ByteRange, linkType: number): boolean {
-    return linkType !== LINKTYPE_ETHERNET || !isOtherTraffic(frame);
+    if (linkType === LINKTYPE_ETHERNET && isOtherTraffic(frame)) return false;
+    return fragmentIn(frame.bytes, linkType) !== null || gossipIn(frame.bytes, linkType) !== null;
   }
 
   lines(frame: Uint8Array, linkType: number, interfaceId: number): readonly string[] {
     const fragment = fragmentIn(frame, linkType);
     if (fragment !== null) return this.fragment(fragment.slice(), interfaceId);
-    const payload = framePayload(frame, linkType);
-    if (payload === null || (payload.sport !== GOSSIP_PORT && payload.dport !== GOSSIP_PORT)) return [];
+    const payload = gossipIn(frame, linkType);
+    if (payload === null) return [];
     if (payload.isTcp) return this.segment(payload, frame, interfaceId);
     if (payload.isTruncated) return ["gossip, truncated in the capture"];
     return this.datagram(payload.bytes);

@@ -81,7 +81,7 @@ test("joined comments equal comments that were encoded together", () => {
 
 test("frames of each length survive the buffers and the writer", () => {
   const { pool } = makeBox();
-  const [buffers, writer, copies] = [new FrameBuffers(), new PcapWriter(), new ByteWriter()];
+  const [buffers, writer, copies] = [new FrameBuffers({ frameCount: 0 }), new PcapWriter(), new ByteWriter()];
   const frames = Array.from({ length: 200 }, (_, length) => counting(length));
   for (const frame of frames) {
     const skb = pool.from(frame);
@@ -159,7 +159,7 @@ test("a streaming recorder keeps the headers of at most 20,000 lost packets", ()
   const { sim, pool } = makeBox();
   const skb = pool.from(counting(20));
   Object.assign(skb, { protocol: 0x0800, netOff: skb.data, trace: new PacketTrace() });
-  const counts = [new FrameQueue(pool, []), null].map((queue) => {
+  const counts = [new FrameQueue({ sim, pool, interfaces: [], version: () => 0 }, []), null].map((queue) => {
     const recorder = Object.assign(new Recorder(sim), { queue });
     for (let i = 0; i < 20_001; i++) recorder.lost(skb);
     return recorder.unseen.length;

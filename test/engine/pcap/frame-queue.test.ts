@@ -5,10 +5,12 @@ import { PacketTrace, TRACE_FORWARD, TRACE_LOCAL } from "../../../src/engine/cor
 import { ByteRange } from "../../../src/engine/pcap/byte-range.ts";
 import { FrameBuffers } from "../../../src/engine/pcap/frame-buffers.ts";
 import { FRAME_OVERHEAD_BYTES, FrameQueue } from "../../../src/engine/pcap/frame-queue.ts";
+import { LINKTYPE_ETHERNET } from "../../../src/engine/pcap/link-type.ts";
 import type { IndexedFrame } from "../../../src/engine/pcap/packet-index.ts";
+import { Sim } from "../../../src/engine/sim/sim.ts";
 
 const MIB = 1 << 20;
-const NO_BYTES = new DataView(new ArrayBuffer(0));
+const ZEROS = new DataView(new ArrayBuffer(64));
 
 /** `batches` has the numbers of the frames of each write. */
 function stream() {
@@ -19,9 +21,10 @@ function stream() {
     frames.push(...batch);
     batches.push(batch.map(({ number }) => number).join(" "));
   };
-  const queue = new FrameQueue(pool, [{ write, end: write }]);
+  const source = { sim: new Sim(), pool, interfaces: [{ linkType: LINKTYPE_ETHERNET }], version: () => 0 };
+  const queue = new FrameQueue(source, [{ write, end: (writeRest) => writeRest() }]);
   const add = (trace: PacketTrace | null, timeNs = 0, queuedBytes = 1000): void => {
-    const data = new ByteRange(NO_BYTES, 0, queuedBytes - FRAME_OVERHEAD_BYTES, null);
+    const data = new ByteRange(ZEROS, 0, queuedBytes - FRAME_OVERHEAD_BYTES, null);
     queue.add({
       timeNs,
       interfaceId: 0,
@@ -30,6 +33,7 @@ function stream() {
       trace,
       traceCount: trace?.records.length ?? 0,
       tick: 0,
+      bulkBytes: 0,
     });
   };
   const underWay = () => Object.assign(pool.alloc(1), { trace: new PacketTrace() });
@@ -50,6 +54,17 @@ test("a packet that is under way holds back its frame and all later ones, until 
   trace.add(TRACE_LOCAL, 0, 0, null);
   for (let i = 0; i < 2; i++) queue.flush();
   expect(batches).toEqual(["0", "1 2"]);
+});
+
+test("a full batch waits for a segment that TCP can still drop, and a flush between events does not", () => {
+  const { queue, add, batches, underWay } = stream();
+  const { trace } = underWay();
+  trace.add(TRACE_LOCAL, 0, 0, null);
+  trace.isAtTcp = true;
+  add(trace, 0, 2 * MIB);
+  expect(batches).toEqual([]);
+  queue.flush();
+  expect(batches).toEqual(["0"]);
 });
 
 test("a flush can stop waiting for old frames, and the end waits for none", () => {
@@ -93,10 +108,16 @@ test("copies of a packet share its ID, and each record belongs to one frame", ()
 });
 
 test("a buffer is used again only after its last frame has been written", () => {
-  const [buffers, skb] = [new FrameBuffers(), new SkbPool().from(new Uint8Array(60_000))];
-  const fill = (): ByteRange => Array.from({ length: 4 }, () => buffers.add(skb, skb.data))[0];
+  const counter = { frameCount: 0 };
+  const [buffers, skb] = [new FrameBuffers(counter), new SkbPool().from(new Uint8Array(60_000))];
+  const add = (): ByteRange => {
+    const copy = buffers.add(skb, skb.data);
+    counter.frameCount++;
+    return copy;
+  };
+  const fill = (): ByteRange => Array.from({ length: 4 }, add)[0];
   const [first, second, third] = [fill(), fill(), fill()];
-  buffers.releaseBefore(second);
+  buffers.releaseBefore(7);
   const views = [first, second, third, fill(), fill()].map(({ view }) => view);
   expect(views.map((view) => views.indexOf(view))).toEqual([0, 1, 2, 0, 4]);
 });

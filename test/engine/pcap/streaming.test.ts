@@ -37,8 +37,14 @@ describe("a capture that is streamed in many batches", () => {
   );
   const writer = streamed.mergedWriter();
   const parts: Uint8Array[] = [];
-  const write = (frames: readonly IndexedFrame[]) => void parts.push(writer.write(frames).slice());
-  streamed.streamAndSelect([{ write, end: write }]);
+  streamed.streamAndSelect([
+    {
+      write: (frames) => writer.add(frames),
+      repeaterOf: (model) => writer.repeaterOf(model),
+      endBatch: () => void parts.push(writer.drain().slice()),
+      end: (writeRest) => writeRest(),
+    },
+  ]);
   run.run();
   held.stop();
   streamed.stop();
@@ -81,7 +87,7 @@ test("a later batch names a device by its new name", () => {
   const parts: string[] = [];
   const write = (frames: readonly IndexedFrame[]) =>
     void parts.push(Buffer.from(writer.write(frames)).toString());
-  capture.stream([{ write, end: write }]);
+  capture.stream([{ write, end: (writeRest) => writeRest() }]);
   run.live.shell("r", "sysctl -qw net.ipv4.ip_forward=1");
   run.live.shell("a", "ip route replace default via 10.1.0.1; ping -c 2 10.2.0.2");
   capture.recorder.queue!.flush();

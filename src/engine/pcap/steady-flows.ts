@@ -1,0 +1,141 @@
+/** Finds the long flows of a capture, and decides which of their packets become the models of later ones. */
+import type { PacketTrace, TraceRecord } from "../core/trace.ts";
+import { isSameStep, TRACE_LOCAL, TRACE_RETRANSMIT } from "../core/trace.ts";
+import { InnermostHeaders } from "../packet/headers.ts";
+import { ipDaddr, ipIsFragment, ipSaddr } from "../wire/inet.ts";
+import { l4Ports } from "../wire/ports.ts";
+import { TCP_FIN, TCP_RST, TCP_SYN, tcpFlags } from "../wire/tcp.ts";
+import { etherTypeOf, linkHeaderOf } from "./link-header.ts";
+import type { IndexedPacket } from "./packet-index.ts";
+import type { Model, Repeater, Stop } from "./steady-packet.ts";
+
+/** A shorter flow gets no model, which costs as much as a few packets. */
+const LONG_PACKETS = 64;
+/** A model is dropped after this many packets in a row have differed from it, because each of them is stored twice. */
+const MAX_MISSES = 64;
+/** After the sinks have declined a model, they are asked again at least this often, in packets. */
+const RETRY_PACKETS = 128;
+/** With more flows, all are forgotten. The long ones soon return. */
+const MAX_FLOWS = 1 << 14;
+const NO_RECORDS: readonly TraceRecord[] = [];
+
+/** The packets that have the same innermost addresses and ports at the same first interface. */
+export class Flow {
+  model: Model | null = null;
+  /** The packets since the last one that matched the model. */
+  misses = 0;
+  /** The interface and the protocol. */
+  readonly place: number;
+  readonly saddr: number;
+  readonly daddr: number;
+  readonly ports: number;
+  private packets = 0;
+  /** The records of the latest packet that differed from the model, and the number of packets since then that had them. */
+  private records = NO_RECORDS;
+  private alike = 0;
+
+  constructor(place: number, saddr: number, daddr: number, ports: number) {
+    this.place = place;
+    this.saddr = saddr;
+    this.daddr = daddr;
+    this.ports = ports;
+  }
+
+  /** Counts a packet with ordinary frames that has ended, and reports whether it should become the model. */
+  proposes({ frames }: IndexedPacket, version: number): boolean {
+    if (++this.packets < LONG_PACKETS) return false;
+    const trace = frames[0].sighting.trace!;
+    const { model } = this;
+    // The packets that were under way when the model was made have ordinary frames too.
+    if (model !== null && follows(trace, model, version) && hasStops(frames, model.stops)) return false;
+    if (++this.misses > MAX_MISSES) this.model = null;
+    if (!isUneventful(trace)) return false;
+    this.alike = haveSameSteps(this.records, trace.records) ? this.alike + 1 : 0;
+    this.records = trace.records;
+    return this.alike % RETRY_PACKETS === 1;
+  }
+
+  setModel({ frames }: IndexedPacket, version: number, repeaters: readonly Repeater[]): void {
+    const earlier = this.model?.stops;
+    const stops =
+      earlier !== undefined && hasStops(frames, earlier)
+        ? earlier
+        : frames.map(({ sighting: { interfaceId, type, traceCount } }) => ({
+            interfaceId,
+            type,
+            traceCount,
+          }));
+    // TCP can still add a drop to the packet's own records.
+    this.model = { stops, records: this.records.slice(), version, repeaters };
+    this.misses = 0;
+    this.alike = 0;
+  }
+}
+
+export class SteadyFlows {
+  /** By a hash of their keys. Of two flows with the same hash, the later one stays. */
+  private readonly flows = new Map<number, Flow>();
+  private readonly headers = new InnermostHeaders();
+
+  /**
+   * Returns the flow of the frame `view[off, end)`. Only whole UDP datagrams have one, and TCP segments that neither open
+   * nor close a connection.
+   */
+  of(interfaceId: number, linkType: number, view: DataView, off: number, end: number): Flow | null {
+    const headers = this.headers;
+    const link = linkHeaderOf(linkType)!;
+    if (end - off <= link.length) return null;
+    headers.read(view, etherTypeOf(link, view, off), off + link.length, end);
+    const { ip, name, last } = headers;
+    const isTcp = name === "tcp";
+    if (isTcp ? (tcpFlags(view, last) & (TCP_SYN | TCP_FIN | TCP_RST)) !== 0 : name !== "udp") return null;
+    if (ipIsFragment(view, ip)) return null;
+    const place = 2 * interfaceId + Number(isTcp);
+    const saddr = ipSaddr(view, ip);
+    const daddr = ipDaddr(view, ip);
+    const ports = l4Ports(view, last);
+    const hash = mixed(mixed(mixed(place, saddr), daddr), ports) >> 2;
+    const known = this.flows.get(hash);
+    if (known?.place === place && known.saddr === saddr && known.daddr === daddr && known.ports === ports)
+      return known;
+    if (this.flows.size >= MAX_FLOWS) this.flows.clear();
+    const flow = new Flow(place, saddr, daddr, ports);
+    this.flows.set(hash, flow);
+    return flow;
+  }
+}
+
+function mixed(hash: number, word: number): number {
+  const product = Math.imul(hash ^ word, 0x9e3779b1);
+  return product ^ (product >>> 15);
+}
+
+/** Reports whether a packet has stayed one buffer, and is no background traffic, whose contents captures decode. */
+export const isPlain = (trace: PacketTrace): boolean =>
+  !trace.origin.isReshaped && trace.daemon === null && trace.icmpError === null;
+
+/** Reports whether a packet has taken the steps of a model that is still current. */
+export const follows = (trace: PacketTrace, model: Model, version: number): boolean =>
+  model.version === version && isPlain(trace) && haveSameSteps(model.records, trace.records);
+
+const isUneventful = (trace: PacketTrace): boolean =>
+  isPlain(trace) &&
+  trace.records.at(-1)?.kind === TRACE_LOCAL &&
+  trace.records.every(({ kind }) => kind !== TRACE_RETRANSMIT);
+
+function haveSameSteps(a: readonly TraceRecord[], b: readonly TraceRecord[]): boolean {
+  if (a.length !== b.length) return false;
+  for (let i = 0; i < a.length; i++)
+    if (a[i] !== b[i] && (a[i].ref !== b[i].ref || !isSameStep(a[i], b[i]))) return false;
+  return true;
+}
+
+function hasStops(frames: IndexedPacket["frames"], stops: readonly Stop[]): boolean {
+  return (
+    frames.length === stops.length &&
+    frames.every(
+      ({ sighting: { interfaceId, type, traceCount } }, i) =>
+        interfaceId === stops[i].interfaceId && type === stops[i].type && traceCount === stops[i].traceCount,
+    )
+  );
+}
