@@ -1,11 +1,13 @@
 /** The object of a fault: what must change. Two faults with equal objects are one cause. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import type { ServiceInfo } from "../../engine/ctl/ipvs.ts";
 import { type FibAlias, RT_TABLE_MAIN } from "../../engine/inet/fib.ts";
 import type { FibRule } from "../../engine/inet/fib-rules.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
-import { formatIpPrefix } from "../../engine/wire/ip-address.ts";
+import { formatIpPort, formatIpPrefix } from "../../engine/wire/ip-address.ts";
+import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import type { RuleAction } from "../../lab/rules/action.ts";
 import { dropRule, programOf, type RuleView, ruleAt, specText } from "../../lab/rules/view.ts";
 import { policyRuleSpec } from "../fix/route-edits.ts";
@@ -41,8 +43,9 @@ export type ObjectKind =
   | "source-nat"
   | "conntrack"
   | "fdb"
-  | "ipvs"
   | "ipsec"
+  // A service or a real server as `ipvsadm` selects it, without its method and weight.
+  | "ipvs"
   // What real probes have lost on machines without a dump.
   | "path"
   // A machine has one of each: the rules that a program has lost, its modules, its membership and its advertised address.
@@ -106,6 +109,16 @@ export function dropObject({
 export function translatorAt(hop: Hop, ...actions: RuleAction[]): FaultObject {
   const rule = ruleAt(hop, ...actions);
   return rule === undefined ? objectAt(hop, "conntrack", hop.before.dport) : ruleObject(rule);
+}
+
+export function ipvsObject(
+  ns: NetNs,
+  { fwmark, protocol, addr, port }: ServiceInfo["key"],
+  server: { readonly addr: number; readonly port: number } | null,
+): FaultObject {
+  const service =
+    fwmark === 0 ? `${protocol === IPPROTO_UDP ? "-u" : "-t"} ${formatIpPort(addr, port)}` : `-f ${fwmark}`;
+  return objectAt(ns, "ipvs", server ? `${service} -r ${formatIpPort(server.addr, server.port)}` : service);
 }
 
 export const policyRuleObject = (ns: NetNs, rule: FibRule): FaultObject =>

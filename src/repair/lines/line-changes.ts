@@ -8,7 +8,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { chainKey } from "../../search/corrections/flaws.ts";
 import { settingsIn } from "../../search/settings/configuration.ts";
-import type { Setting } from "../../search/settings/setting.ts";
+import type { ListedSetting } from "../../search/settings/setting.ts";
 import { candidateEdits, isListingOf, type Line, linesIn } from "./source-line.ts";
 
 /** Returns the value of the kernel parameter or the MTU that a fault names. */
@@ -21,7 +21,7 @@ function scalarOf(lab: Lab, { object: { machine, netns, kind, key } }: Fault): s
       : undefined;
 }
 
-const chainOf = ({ rule }: Setting): string | undefined => rule && chainKey(rule);
+const chainOf = ({ rule }: ListedSetting): string | undefined => rule && chainKey(rule);
 
 /** Returns the edits that delete the lines of a fault's object, and write them again where the fix has put it. */
 function relocation(loaded: LoadedLabFile, labs: readonly Lab[], found: Fault): LineEdit[] {
@@ -29,7 +29,7 @@ function relocation(loaded: LoadedLabFile, labs: readonly Lab[], found: Fault): 
     const ns = namespaceOf(lab, found.object.machine, found.object.netns);
     return ns === undefined ? [] : settingsIn(lab, ns);
   });
-  const linesOf = (one: Setting | undefined): Line[] =>
+  const linesOf = (one: ListedSetting | undefined): Line[] =>
     linesIn(loaded, one?.makers.slice(0, 1).map(writtenAt) ?? []);
   const own = before.find((one) => isListingOf(found, one));
   if (own === undefined) return [];

@@ -3,7 +3,7 @@
 import { COUNTS, tests } from "../../lab/rules/conditions.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
 import { isDrop } from "../listers/rules.ts";
-import type { Setting } from "../settings/setting.ts";
+import type { ListedSetting } from "../settings/setting.ts";
 import { atPackets, corrected, doubtful, withControl } from "./correction.ts";
 import { copiesMark } from "./marks.ts";
 import { concerns } from "./near-misses.ts";
@@ -15,7 +15,7 @@ interface Confusion {
   readonly predicate: string;
   /** What the rule may be for as it stands. */
   readonly purpose: string;
-  applies(rule: RuleView, others: readonly Setting[]): boolean;
+  applies(rule: RuleView, others: readonly ListedSetting[]): boolean;
 }
 
 const CONFUSIONS: readonly Confusion[] = [

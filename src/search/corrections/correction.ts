@@ -3,13 +3,14 @@
 import { fault } from "../../inspect/failure/failure.ts";
 import type { FaultObject } from "../../inspect/failure/object.ts";
 import type { Step } from "../../inspect/fix/remedy.ts";
+import { deletion } from "../../inspect/fix/rule-edits.ts";
 import type { CauseCode, Correction } from "../../inspect/types.ts";
 import type { Role } from "../../lab/rules/clause.ts";
 import { placeText } from "../../util/place-text.ts";
 import { editDistance } from "../../util/suggestion.ts";
 import type { Edit } from "../listers/edit.ts";
 import { bare, type Configuration } from "../settings/configuration.ts";
-import type { Field, Listed, Setting } from "../settings/setting.ts";
+import type { Field, Listed, ListedSetting } from "../settings/setting.ts";
 import type { SeenPacket } from "./packets.ts";
 
 /** A failed connection in its lab. */
@@ -160,9 +161,11 @@ export const NOUNS: Readonly<Partial<Record<Role, string>>> = {
   "in-table": "the table",
 };
 
-/** Marks edits that must cure by making a setting match, and not by making it miss another packet. */
-export const withControl = (setting: Setting, edits: readonly Edit[]): Edit[] =>
-  edits.map((one) => ({ ...one, control: setting.remove?.() }));
+/** Marks edits that must cure by making a rule or route match, and not by making it miss another packet. */
+export function withControl({ rule, object, unset }: ListedSetting, edits: readonly Edit[]): Edit[] {
+  const removal = object.kind === "route" || object.kind === "policy-rule" ? unset : undefined;
+  return edits.map((one) => ({ ...one, control: rule ? deletion(rule) : removal }));
+}
 
 export type Finder = (scene: Scene, packet: SeenPacket) => Edit[];
 

@@ -14,17 +14,17 @@ import { tests } from "../../lab/rules/conditions.ts";
 import { programOf, type RuleView } from "../../lab/rules/view.ts";
 import { distinct } from "../../util/group-by.ts";
 import type { Configuration } from "../settings/configuration.ts";
-import { type Field, fieldsOf, type Setting, valuesOf } from "../settings/setting.ts";
+import { type Field, fieldsOf, type ListedSetting, valuesOf } from "../settings/setting.ts";
 
 export const chainKey = (rule: RuleView): string =>
   `${programOf(rule)} ${rule.origin.tool === "nft" ? rule.origin.chain.table.family : ""} ${rule.table} ${rule.chain}`;
 
 /** Returns the rules of a rule's chain, itself included. */
-export const siblingsOf = (config: Configuration, rule: RuleView): Setting[] =>
+export const siblingsOf = (config: Configuration, rule: RuleView): ListedSetting[] =>
   config.in(rule.ns).filter((one) => one.rule?.chain === rule.chain && chainKey(one.rule) === chainKey(rule));
 
 /** Returns the rules that jump to a rule's chain. */
-export const callersOf = (config: Configuration, rule: RuleView): Setting[] =>
+export const callersOf = (config: Configuration, rule: RuleView): ListedSetting[] =>
   config
     .in(rule.ns)
     .filter((one) => one.rule?.table === rule.table && valuesOf(one, "chain").includes(rule.chain));
@@ -37,13 +37,13 @@ export function hookOf(config: Configuration, rule: RuleView): RuleView["hook"] 
 }
 
 /** Returns the only value of a role. */
-export function soleValue(setting: Setting, role: Role): string | undefined {
+export function soleValue(setting: ListedSetting, role: Role): string | undefined {
   const values = valuesOf(setting, role);
   return values.length === 1 ? values[0] : undefined;
 }
 
 /** Reports whether the interfaces and addresses of a rule exclude each other, or its chain. */
-export function isContradictory(config: Configuration, setting: Setting): boolean {
+export function isContradictory(config: Configuration, setting: ListedSetting): boolean {
   const { ns, rule } = setting;
   if (rule === undefined) return false;
   const hook = hookOf(config, rule);
@@ -95,7 +95,7 @@ export function isContradictory(config: Configuration, setting: Setting): boolea
 }
 
 /** Reports whether each packet that matches `narrow` also matches `wide`. */
-export function includes(wide: Setting, narrow: Setting): boolean {
+export function includes(wide: ListedSetting, narrow: ListedSetting): boolean {
   const selectors = wide.clauses.filter(({ roles }) => isMatchRole(roles[0]));
   const isRead = (wide.rule?.conditions ?? []).every(
     ({ roles, isOriginal }) =>
@@ -125,9 +125,9 @@ export const isFinal = ({ action }: RuleView): boolean =>
   letsPass(action) || discards(action) || translates(action);
 
 /** Reports whether a rule is contradictory, or selects the same packets as another of its chain. */
-export function isUseless(config: Configuration, setting: Setting): boolean {
+export function isUseless(config: Configuration, setting: ListedSetting): boolean {
   const { rule } = setting;
-  const isTwin = (other: Setting): boolean =>
+  const isTwin = (other: ListedSetting): boolean =>
     other !== setting &&
     other.rule!.action === rule!.action &&
     includes(other, setting) &&

@@ -13,7 +13,7 @@ import { distinct } from "../../util/group-by.ts";
 import type { Edit } from "../listers/edit.ts";
 import { isDrop } from "../listers/rules.ts";
 import { type Configuration, isUplink } from "../settings/configuration.ts";
-import { fieldsOf, type PlacedClause, rewritten, type Setting } from "../settings/setting.ts";
+import { fieldsOf, type ListedSetting, type PlacedClause, rewritten } from "../settings/setting.ts";
 import type { Likelihood, Scene } from "./correction.ts";
 import { COSTS, corrected, doubtful, NOUNS, withControl } from "./correction.ts";
 import { hookOf, soleValue } from "./flaws.ts";
@@ -21,10 +21,10 @@ import { concerns, nounOf } from "./near-misses.ts";
 import type { SeenPacket } from "./packets.ts";
 import { missedClauses, seenValue } from "./packets.ts";
 
-const isNft = ({ rule }: Setting): boolean => rule!.origin.tool === "nft";
+const isNft = ({ rule }: ListedSetting): boolean => rule!.origin.tool === "nft";
 
 /** Returns the listing with the negation of one clause. */
-function negated(setting: Setting, { keyword, at, set }: PlacedClause): string {
+function negated(setting: ListedSetting, { keyword, at, set }: PlacedClause): string {
   const { text } = setting;
   const [sign, offset] = isNft(setting)
     ? ["!= ", at + keyword.length + 1]
@@ -35,7 +35,12 @@ function negated(setting: Setting, { keyword, at, set }: PlacedClause): string {
 const isInvertible = ({ roles, keyword, isNegated }: PlacedClause): boolean =>
   !isNegated && keyword !== "" && /^(src|dst|in|out)$/.test(roles.join());
 
-function inversion(setting: Setting, clause: PlacedClause, packet: SeenPacket, likelihood: Likelihood): Edit {
+function inversion(
+  setting: ListedSetting,
+  clause: PlacedClause,
+  packet: SeenPacket,
+  likelihood: Likelihood,
+): Edit {
   const role = clause.roles[0] as MatchRole;
   const predicate = `lacks a negation: the ${nounOf(packet)} had ${NOUNS[role]} ${seenValue(setting, packet, role)}`;
   return corrected(setting, negated(setting, clause), predicate, likelihood);
@@ -44,7 +49,7 @@ function inversion(setting: Setting, clause: PlacedClause, packet: SeenPacket, l
 /** A translation or a mark applies only to the packets that it should exempt. In a filter, this would admit strangers. */
 function lostExemption(
   config: Configuration,
-  setting: Setting,
+  setting: ListedSetting,
   clause: PlacedClause,
   packet: SeenPacket,
 ): Edit[] {
@@ -83,7 +88,7 @@ function lostExemption(
 }
 
 /** A guard stops just the packets that it should let through: those of a tunnel's own peer, or of a later rule's clients. */
-function invertedGuard(setting: Setting, packet: SeenPacket): Edit[] {
+function invertedGuard(setting: ListedSetting, packet: SeenPacket): Edit[] {
   const rule = setting.rule!;
   const isGuard =
     rule.stage === "filter" &&
@@ -95,7 +100,7 @@ function invertedGuard(setting: Setting, packet: SeenPacket): Edit[] {
     );
 }
 
-function withInterface(setting: Setting, role: "in" | "out", name: string): string {
+function withInterface(setting: ListedSetting, role: "in" | "out", name: string): string {
   const traffic = role === "in" ? { input: name } : { output: name };
   return isNft(setting)
     ? [...nftMatch(traffic), setting.text].join(" ")
@@ -105,7 +110,7 @@ function withInterface(setting: Setting, role: "in" | "out", name: string): stri
 }
 
 /** A rule without an interface also changes the packets of the other direction, or those of a tunnel. */
-function lostInterface({ config, packets }: Scene, setting: Setting, packet: SeenPacket): Edit[] {
+function lostInterface({ config, packets }: Scene, setting: ListedSetting, packet: SeenPacket): Edit[] {
   const { ns, rule } = setting;
   const role = isSourceNat(rule!) ? "out" : "in";
   if (
@@ -155,7 +160,7 @@ function lostInterface({ config, packets }: Scene, setting: Setting, packet: See
 }
 
 /** A list of outside clients stops the site's own hosts, because it applies to another interface than the uplink, or to all. */
-function inwardList({ config }: Scene, setting: Setting, packet: SeenPacket): Edit[] {
+function inwardList({ config }: Scene, setting: ListedSetting, packet: SeenPacket): Edit[] {
   const { ns, rule, text, clauses } = setting;
   const listed = clauses.flatMap(({ isNegated, roles, choices }) =>
     isNegated && roles.join() === "src" ? choices.flat() : [],
@@ -176,7 +181,7 @@ function inwardList({ config }: Scene, setting: Setting, packet: SeenPacket): Ed
 }
 
 /** A rule that should keep the outside out drops the replies of the site instead. */
-function inwardDrop(setting: Setting, packet: SeenPacket): Edit[] {
+function inwardDrop(setting: ListedSetting, packet: SeenPacket): Edit[] {
   const { ns, rule, text } = setting;
   const [field] = fieldsOf(setting, "in", "out");
   if (

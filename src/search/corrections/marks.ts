@@ -3,7 +3,7 @@
 import type { Role } from "../../lab/rules/clause.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
 import { type Configuration, valuesIn } from "../settings/configuration.ts";
-import type { Field, Setting } from "../settings/setting.ts";
+import type { Field, ListedSetting } from "../settings/setting.ts";
 
 /** Both are int32. */
 export function bitsOf({ value, mask: own }: Pick<Field, "value" | "mask">): { mark: number; mask: number } {
@@ -15,7 +15,7 @@ export const passesMark = (test: Field, mark: number): boolean =>
   (mark & bitsOf(test).mask) === bitsOf(test).mark;
 
 /** Reports whether a rule copies the mark from the packet to its connection, or back. */
-export function copiesMark({ rule }: Setting, mode: "save" | "restore"): boolean {
+export function copiesMark({ rule }: ListedSetting, mode: "save" | "restore"): boolean {
   if (rule === undefined) return false;
   if (rule.origin.tool === "nft")
     return rule.origin.rule!.statements.some(

@@ -23,7 +23,7 @@ import type { Edit } from "../listers/edit.ts";
 import { isDefaultDeny, isDrop, screensClients } from "../listers/rules.ts";
 import type { Configuration } from "../settings/configuration.ts";
 import { addedPolicyRules, MAIN_PRIORITY, policyRuleSetting } from "../settings/network-settings.ts";
-import type { Setting } from "../settings/setting.ts";
+import type { ListedSetting } from "../settings/setting.ts";
 import { valuesOf } from "../settings/setting.ts";
 import {
   COSTS,
@@ -45,7 +45,7 @@ function placedText(rule: RuleView, place: RuleView, isAfter: boolean): string {
 }
 
 const moved = (
-  setting: Setting,
+  setting: ListedSetting,
   place: RuleView,
   predicate: string,
   likelihood: Likelihood,
@@ -60,7 +60,7 @@ const moved = (
   );
 
 /** A rule that hides `later` ones may lack a condition, unless the firewall needs it as its last. */
-function isComplete(config: Configuration, rule: RuleView, later: readonly Setting[]): boolean {
+function isComplete(config: Configuration, rule: RuleView, later: readonly ListedSetting[]): boolean {
   const deniesAnyway =
     later.some((one) => isDrop(one.rule!)) ||
     hasDropPolicy(rule) ||
@@ -72,11 +72,11 @@ function isComplete(config: Configuration, rule: RuleView, later: readonly Setti
 }
 
 /** An earlier rule of its chain has decided. That is a mistake if it always does, or if the later one is an exception to nothing. */
-function shadowed(config: Configuration, setting: Setting, packet: SeenPacket): Edit[] {
+function shadowed(config: Configuration, setting: ListedSetting, packet: SeenPacket): Edit[] {
   const rule = setting.rule!;
   if (packet.visits?.has(rule.origin.rule!)) return [];
   const chain = siblingsOf(config, rule);
-  const isDeciding = ({ rule: one }: Setting): boolean =>
+  const isDeciding = ({ rule: one }: ListedSetting): boolean =>
     [...packet.met, packet.drop].some(
       (met) =>
         met !== undefined &&
@@ -94,7 +94,7 @@ function shadowed(config: Configuration, setting: Setting, packet: SeenPacket): 
   // It ends its chain, as in DOCKER-USER. In front, it would turn the other rules off.
   if (rule.conditions.length === 0 && letsPass(rule.action)) return [];
   // In front of a list of clients, it would admit those that the list keeps out.
-  const lifts = ({ rule: list }: Setting): boolean =>
+  const lifts = ({ rule: list }: ListedSetting): boolean =>
     screensClients(list!) &&
     !(tests(list, "src") && (tests(rule, "src") || (tests(rule, "in") && isDefaultDeny(list!)))) &&
     !(packet.isReply && lists(rule, { state: "ESTABLISHED" }));
@@ -142,7 +142,7 @@ const denies = (config: Configuration, rule: RuleView): boolean =>
   hasDropPolicy(rule) || siblingsOf(config, rule).some((one) => isDrop(one.rule!));
 
 /** Reports whether a filter rule has no effect in its own chain. */
-function isIdle(config: Configuration, setting: Setting, { protocol, after }: SeenPacket): boolean {
+function isIdle(config: Configuration, setting: ListedSetting, { protocol, after }: SeenPacket): boolean {
   const { ns, rule } = setting;
   const isOpen =
     rule!.hook !== -1 &&
@@ -161,7 +161,7 @@ function isIdle(config: Configuration, setting: Setting, { protocol, after }: Se
 }
 
 /** Only policy rules test the mark, and they have run before this chain. */
-function marksTooLate(config: Configuration, setting: Setting): boolean {
+function marksTooLate(config: Configuration, setting: ListedSetting): boolean {
   const { ns, rule } = setting;
   const readers = config
     .in(ns)
@@ -177,7 +177,7 @@ const isSourceHook = (hook: RuleView["hook"]): boolean =>
   hook === NF_INET_POST_ROUTING || hook === NF_INET_LOCAL_IN;
 
 /** The rule is in the chain of another hook, such as INPUT for a forwarded packet. */
-function inOtherChain(config: Configuration, setting: Setting, packet: SeenPacket): Edit[] {
+function inOtherChain(config: Configuration, setting: ListedSetting, packet: SeenPacket): Edit[] {
   const rule = setting.rule!;
   const { drop, met } = packet;
   if (met.some((one) => isSameRule(one, rule)) && rule.stage !== "mangle") return [];
@@ -237,7 +237,7 @@ function inOtherChain(config: Configuration, setting: Setting, packet: SeenPacke
 }
 
 /** nftables lets a chain of any name have any hook, so a port forward may see only the gateway's own requests. */
-function atOtherHook(setting: Setting, packet: SeenPacket): Edit[] {
+function atOtherHook(setting: ListedSetting, packet: SeenPacket): Edit[] {
   const rule = setting.rule!;
   const hook = isSourceHook(rule.hook) ? NF_INET_POST_ROUTING : NF_INET_PRE_ROUTING;
   if (

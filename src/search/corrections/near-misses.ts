@@ -22,9 +22,9 @@ import { bare, type Configuration, isHost, isUplink, valuesIn } from "../setting
 import {
   type Field,
   fieldsOf,
+  type ListedSetting,
   type PlacedClause,
   rewritten,
-  type Setting,
   valuesOf,
 } from "../settings/setting.ts";
 import {
@@ -56,7 +56,7 @@ const USUAL_PORTS = ["21", "22", "25", "53", "67", "68", "80", "123", "443"];
 /** One field of a setting, and the value that the packet has in its place. */
 interface Miss {
   readonly config: Configuration;
-  readonly setting: Setting;
+  readonly setting: ListedSetting;
   readonly packet: SeenPacket;
   readonly field: Field;
   readonly seen: string;
@@ -127,7 +127,7 @@ function addresses(miss: Miss): Proposal[] {
   if (isPublic && field.role === "dst" && isHost(prefix)) return [[moved, { ...purpose, isInUse: true }]];
 
   // A route names the prefix that NETMAP hides, and not the one that the packets have.
-  const isMapping = (one: Setting): boolean =>
+  const isMapping = (one: ListedSetting): boolean =>
     valuesOf(one, "src").includes(field.value) && valuesOf(one, "map").includes(moved);
   if (setting.object.kind === "route" && config.settings.some(isMapping)) return [[moved, purpose]];
 
@@ -185,9 +185,9 @@ function ports(miss: Miss): Proposal[] {
     return [[seen, tests(setting.rule, "dst") ? USELESS : doubtful(`port ${field.value}`)]];
   if (isUseless(config, setting) && !isContradictory(config, setting)) return [[seen, USELESS]];
   // The packet's port has a forward of its own, so this one is for another service.
-  const isForward = (one: Setting): boolean =>
+  const isForward = (one: ListedSetting): boolean =>
     one.rule?.action === "DNAT" && one.rule.chain === setting.rule?.chain;
-  const isOwnForward = (one: Setting): boolean =>
+  const isOwnForward = (one: ListedSetting): boolean =>
     isForward(one) && valuesOf(one, "dport").includes(seen) && missedClauses(one, packet).length === 0;
   if (config.in(setting.ns).some(isOwnForward)) return [];
   const isShared = config.agreeing(field).some(({ owner }) => owner.ns === setting.ns);
@@ -221,7 +221,7 @@ function protocols(miss: Miss): Proposal[] {
 }
 
 /** Hardly anybody means to admit all that comes from the uplink. */
-const isWideOpen = (setting: Setting): boolean =>
+const isWideOpen = (setting: ListedSetting): boolean =>
   setting.rule?.action === "ACCEPT" &&
   testsOnly(setting.rule, "in", "out") &&
   valuesOf(setting, "in").some((name) => isUplink(setting.ns, name));
@@ -290,7 +290,7 @@ export const nounOf = ({ isReply, isOuter }: SeenPacket): string =>
 /** Corrects a field of a clause, so that it lists the packet's value. */
 function fieldEdits(
   config: Configuration,
-  setting: Setting,
+  setting: ListedSetting,
   { choices, isNegated }: PlacedClause,
   packet: SeenPacket,
 ): Edit[] {
@@ -332,7 +332,7 @@ const OPPOSITES: ReadonlyMap<string, string> = new Map(
 );
 
 /** Reports whether a rule has the direction that every site needs. */
-function guardsSite(setting: Setting, packet: SeenPacket): boolean {
+function guardsSite(setting: ListedSetting, packet: SeenPacket): boolean {
   const { ns, rule } = setting;
   if (tests(rule, "dport")) return false;
   // It lets the internet's replies in.
@@ -349,7 +349,7 @@ function guardsSite(setting: Setting, packet: SeenPacket): boolean {
 /** Turns round the clauses that miss a packet, if it then matches. */
 function swapEdits(
   config: Configuration,
-  setting: Setting,
+  setting: ListedSetting,
   missed: readonly PlacedClause[],
   packet: SeenPacket,
 ): Edit[] {
@@ -400,7 +400,7 @@ function swapEdits(
 }
 
 /** Reports whether a packet may have been meant to match a setting. A filter matters only where it has dropped one. */
-export function concerns(config: Configuration, { ns, rule }: Setting, packet: SeenPacket): boolean {
+export function concerns(config: Configuration, { ns, rule }: ListedSetting, packet: SeenPacket): boolean {
   if (ns !== packet.ns || rule === undefined) return ns === packet.ns;
   if (packet.protocol === "" || !isOfFamily(rule, packet)) return false;
   if (rule.action === "MARK" && rule.stage === "filter") return true;

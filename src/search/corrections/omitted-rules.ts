@@ -26,7 +26,7 @@ import {
 import { isDefaultDeny, isDrop } from "../listers/rules.ts";
 import { bare, covers, isUplink, valuesIn } from "../settings/configuration.ts";
 import { setElements } from "../settings/rule-settings.ts";
-import { fieldsOf, type Setting, valuesOf } from "../settings/setting.ts";
+import { fieldsOf, type ListedSetting, valuesOf } from "../settings/setting.ts";
 import type { Finder } from "./correction.ts";
 import { atPackets, COSTS, completion, corrected, PRIVATE_PORTS } from "./correction.ts";
 import { callersOf, hookOf, siblingsOf, soleValue } from "./flaws.ts";
@@ -137,7 +137,7 @@ const admissions: Finder = ({ config }, { ns, met, drop, after, out = "", protoc
   )
     return [];
   // A filter rule for some outside clients shows that the author limits forwards there.
-  const selects = (one: Setting): boolean =>
+  const selects = (one: ListedSetting): boolean =>
     one.rule?.stage === "filter" &&
     hookOf(config, one.rule) !== NF_INET_LOCAL_IN &&
     tests(one.rule, "src") &&

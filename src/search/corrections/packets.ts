@@ -17,7 +17,7 @@ import { has } from "../../lab/rules/ranges.ts";
 import { dropRule, type RuleView, rulesAt, tableFamilyOf } from "../../lab/rules/view.ts";
 import { type MarkChange, markChanges, type Visit, visitsOf } from "../../lab/rules/visits.ts";
 import { distinct } from "../../util/group-by.ts";
-import type { Field, PlacedClause, Setting } from "../settings/setting.ts";
+import type { Field, ListedSetting, PlacedClause } from "../settings/setting.ts";
 
 export interface SeenPacket {
   readonly ns: NetNs;
@@ -185,19 +185,19 @@ export function packetsOf(lab: Lab, { trails = [], object, unrouted }: Fault): S
 }
 
 /** Reports whether a setting sees a packet before its destination is translated. */
-const isEarly = ({ rule, object }: Setting): boolean =>
+const isEarly = ({ rule, object }: ListedSetting): boolean =>
   rule === undefined
     ? object.kind === "ipvs"
     : rule.hook === NF_INET_PRE_ROUTING ||
       rule.action === "DNAT" ||
       (rule.stage !== "filter" && rule.hook === NF_INET_LOCAL_OUT);
 
-const visitTo = ({ rule }: Setting, { visits }: SeenPacket): Visit | undefined =>
+const visitTo = ({ rule }: ListedSetting, { visits }: SeenPacket): Visit | undefined =>
   rule && visits?.get(rule.origin.rule!);
 
 /** Returns what a setting sees in a field of a packet, or undefined if that is unknown. */
 export function seenValue(
-  setting: Setting,
+  setting: ListedSetting,
   packet: SeenPacket,
   role: MatchRole,
   isOriginal = false,
@@ -248,7 +248,7 @@ export function admits({ role, value }: Pick<Field, "role" | "value">, seen: str
 }
 
 /** Returns the fields of one choice that a packet does not have. */
-export const missedFields = (setting: Setting, choice: readonly Field[], packet: SeenPacket): Field[] =>
+export const missedFields = (setting: ListedSetting, choice: readonly Field[], packet: SeenPacket): Field[] =>
   choice.filter((field) => {
     const seen = isMatchRole(field.role)
       ? seenValue(setting, packet, field.role, field.isOriginal)
@@ -260,7 +260,7 @@ export const missedFields = (setting: Setting, choice: readonly Field[], packet:
  * Returns the clauses of a setting that reject a packet. The engine decides that for each rule which the packet has reached.
  * The values decide for any other setting, and among the clauses of one match.
  */
-export function missedClauses(setting: Setting, packet: SeenPacket): PlacedClause[] {
+export function missedClauses(setting: ListedSetting, packet: SeenPacket): PlacedClause[] {
   const lacksValue = ({ roles, choices, isNegated }: PlacedClause): boolean =>
     isMatchRole(roles[0]) &&
     choices.some((choice) => missedFields(setting, choice, packet).length === 0) === isNegated;
@@ -274,7 +274,7 @@ export function missedClauses(setting: Setting, packet: SeenPacket): PlacedClaus
 }
 
 /** Reports whether the result of each condition of a setting is known for a packet. */
-export function isRead(setting: Setting, packet: SeenPacket): boolean {
+export function isRead(setting: ListedSetting, packet: SeenPacket): boolean {
   const visit = visitTo(setting, packet);
   return visit === undefined
     ? setting.clauses.every(({ roles }) =>

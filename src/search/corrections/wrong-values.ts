@@ -41,7 +41,7 @@ import { editDistance } from "../../util/suggestion.ts";
 import type { Edit } from "../listers/edit.ts";
 import { isDrop } from "../listers/rules.ts";
 import { bare, type Configuration, covers, isHost, valuesIn } from "../settings/configuration.ts";
-import { type Field, fieldsOf, rewritten, type Setting, valuesOf } from "../settings/setting.ts";
+import { type Field, fieldsOf, type ListedSetting, rewritten, valuesOf } from "../settings/setting.ts";
 import {
   COSTS,
   corrected,
@@ -62,7 +62,7 @@ import { missedClauses, type SeenPacket } from "./packets.ts";
 const NEAREST = 3;
 
 interface Doubted extends Scene {
-  readonly setting: Setting;
+  readonly setting: ListedSetting;
   readonly field: Field;
 }
 
@@ -264,13 +264,13 @@ function gateway(doubted: Doubted): DeadEnd | null {
 }
 
 /** Returns the settings of the tunnels of the same kind on other machines. */
-export const otherEnds = (config: Configuration, { ns, dev }: Setting): Setting[] =>
+export const otherEnds = (config: Configuration, { ns, dev }: ListedSetting): ListedSetting[] =>
   config.settings.filter(
     (one) => one.ns !== ns && one.object.kind === "tunnel" && one.dev!.ops.kind === dev?.ops.kind,
   );
 
 /** Returns the addresses at which a tunnel could call its other ends. */
-export const remoteAddresses = (config: Configuration, setting: Setting): Attachment[] =>
+export const remoteAddresses = (config: Configuration, setting: ListedSetting): Attachment[] =>
   config.addresses.filter(
     ({ dev, machine, addr }) =>
       !isTunnelDevice(dev) &&
@@ -287,7 +287,7 @@ const remote = (doubted: Doubted): DeadEnd | null =>
 
 /** The two ends of a tunnel must agree. The port of WireGuard's endpoint is the one on which the other end listens. */
 function sharedValue({ config, setting, field }: Doubted): DeadEnd | null {
-  const isCaller = (one: Setting): boolean => fieldsOf(one, "remote").length > 0;
+  const isCaller = (one: ListedSetting): boolean => fieldsOf(one, "remote").length > 0;
   const ends = otherEnds(config, setting).filter(
     (one) => wgOf(one.dev!) === null || isCaller(one) !== isCaller(setting),
   );
@@ -477,7 +477,7 @@ function overwritten({ config, packets, setting, field }: Doubted): DeadEnd | nu
   };
 }
 
-const selectsAll = (setting: Setting): boolean =>
+const selectsAll = (setting: ListedSetting): boolean =>
   fieldsOf(setting, "table").length > 0 &&
   valuesOf(setting, "src", "dst", "mark", "in").every((one) => one === "all");
 

@@ -3,7 +3,6 @@
 import { bridgePortOf } from "../../engine/bridge/br-private.ts";
 import { IFF_NOARP, type NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { fdbDump } from "../../engine/ctl/fdb.ts";
 import { serviceList } from "../../engine/ctl/ipvs.ts";
 import { neighbourDump } from "../../engine/ctl/neighbour.ts";
 import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
@@ -12,11 +11,10 @@ import { NUD_NOARP, NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import { formatMac } from "../../engine/wire/address.ts";
 import { formatIp, formatIpPort } from "../../engine/wire/ip-address.ts";
-import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { ipvsConntrackFault } from "../../inspect/causes/conntrack.ts";
 import { staleNeighbourFault } from "../../inspect/causes/neighbour.ts";
 import { hasDecision } from "../../inspect/failure/nat-rules.ts";
-import { objectAt, parameterObject } from "../../inspect/failure/object.ts";
+import { ipvsObject, objectAt, parameterObject } from "../../inspect/failure/object.ts";
 import { bridgeNetfilterOn, NF_CALL, parameterCode } from "../../inspect/fix/parameters.ts";
 import { bridgeLink, ipLink, run, step, sysctl } from "../../inspect/fix/remedy.ts";
 import { wordsOf } from "../../inspect/fix/shell-line.ts";
@@ -35,7 +33,7 @@ import { tests } from "../../lab/rules/conditions.ts";
 import { everyRule, isSourceNat } from "../../lab/rules/view.ts";
 import { FORWARD_OPTION } from "../../userland/net/ipvsadm/render.ts";
 import { isInternet } from "../exchange/internet.ts";
-import { FALLBACK_DEVICES } from "../settings/tunnel-settings.ts";
+import { addedFdbEntries, FALLBACK_DEVICES } from "../settings/tunnel-settings.ts";
 import { type Edit, edit, metBy, type Rank, type Site } from "./edit.ts";
 
 /** Counters, aliases, a delay that stops nothing, and the values for interfaces that do not exist yet. */
@@ -225,8 +223,8 @@ export const neighbours = ({ ns }: Site): Edit[] =>
 
 /** Returns the entries that pin the address of another device to a bridge port. */
 export const bridgeEntries = ({ ns }: Site): Edit[] =>
-  fdbDump(ns).flatMap(({ dev, macHi, macLo, master, state }) => {
-    if (state === "" || master === null || (dev.addrHi === macHi && dev.addrLo === macLo)) return [];
+  addedFdbEntries(ns).flatMap(({ dev, macHi, macLo, master, state }) => {
+    if (master === null) return [];
     const entry = `${formatMac(macHi, macLo)} dev ${dev.name} master`;
     const steps = run("entry", ns, entry, "bridge", "fdb", "del", ...wordsOf(entry));
     const text = `has the FDB entry \`${entry} ${state}\``;
@@ -234,27 +232,22 @@ export const bridgeEntries = ({ ns }: Site): Edit[] =>
   });
 
 /** Returns the real servers that are drained, limited, or reached by another method than masquerading. */
-export const realServers = ({ ns }: Site): Edit[] =>
-  serviceList(ns).flatMap(({ key, dests }) => {
-    const service =
-      key.fwmark === 0
-        ? `${key.protocol === IPPROTO_UDP ? "-u" : "-t"} ${formatIpPort(key.addr, key.port)}`
-        : `-f ${key.fwmark}`;
-    return dests.flatMap(({ addr, port, forward, weight }) => {
-      const [server, method] = [`${service} -r ${formatIpPort(addr, port)}`, FORWARD_OPTION[forward]];
+export const realServers = ({ lab, ns }: Site): Edit[] =>
+  serviceList(ns).flatMap(({ key, dests }) =>
+    dests.flatMap((dest) => {
+      const { addr, port, forward, weight } = dest;
+      const [server, method] = [ipvsObject(ns, key, dest), FORWARD_OPTION[forward]];
       if (weight > 0 && method === "-m") return [];
       const wanted = weight === 0 ? `${method} -w 1` : `-m -w ${weight}`;
-      const steps = step("ipvs", ns, formatIpPort(addr, port), `ipvsadm -e ${server} ${wanted}`);
-      const text = `has the real server \`${server} ${method} -w ${weight}\``;
+      const steps = step("ipvs", ns, formatIpPort(addr, port), `ipvsadm -e ${server.key} ${wanted}`);
+      const text = `has the real server \`${server.key} ${method} -w ${weight}\``;
       const isDrained = ({ after: { dst, dport } }: Hop): boolean =>
         weight === 0 && dst === formatIp(key.addr) && dport === key.port;
-      return metBy(
-        edit(objectAt(ns, "ipvs"), "no-backend", "plausible", text, steps),
-        "plausible",
-        isDrained,
-      );
-    });
-  });
+      // An orchestrator writes its whole table, so that is the object of its detectors too.
+      const object = actsAsHost(lab, ns) && !ns.device("kube-ipvs0") ? server : objectAt(ns, "ipvs");
+      return metBy(edit(object, "no-backend", "plausible", text, steps), "plausible", isDrained);
+    }),
+  );
 
 /** By default IPVS discards the conntrack entries of its connections, which source NAT and stateful rules need. */
 export function ipvsConntrack({ ns }: Site): Edit[] {

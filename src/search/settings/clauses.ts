@@ -2,7 +2,7 @@
 
 import { parseIpSpan } from "../../engine/wire/ip-number.ts";
 import { type Choice, type Clause, clauseOf, prefixOfSpan } from "../../lab/rules/clause.ts";
-import type { Field, Listed, NamedSet, PlacedClause, Setting } from "./setting.ts";
+import type { Field, Listed, ListedSetting, NamedSet, PlacedClause, Setting } from "./setting.ts";
 
 /** Returns the offset of a whole word, or -1. */
 function offsetOf(text: string, word: string, from: number): number {
@@ -36,11 +36,11 @@ export type SetEditor = (name: string) => NamedSet & { elementOf(text: string): 
 
 /** The clauses must be in the order of the listing. One that it spells in another way, or only implies, has no value to correct. */
 export function settingOf(
-  owner: Listed,
+  owner: Setting & Listed,
   clauses: readonly Clause[],
   comment = "",
   editor?: SetEditor,
-): Setting {
+): ListedSetting {
   const text =
     comment === "" ? owner.text : owner.text.replace(`"${comment}"`, (all) => " ".repeat(all.length));
   let cursor = 0;

@@ -35,11 +35,11 @@ import {
   routeSettings,
 } from "./network-settings.ts";
 import { ruleSettings } from "./rule-settings.ts";
-import { type Field, type Setting, valuesOf } from "./setting.ts";
+import { type Field, type ListedSetting, valuesOf } from "./setting.ts";
 import { tunnelSettings } from "./tunnel-settings.ts";
 
 /** Returns the operator's objects in a namespace; none in one that an orchestrator has made. */
-export function settingsIn(lab: Lab, ns: NetNs): Setting[] {
+export function settingsIn(lab: Lab, ns: NetNs): ListedSetting[] {
   if (!isOperators(lab, ns)) return [];
   return [
     ...ruleSettings(lab, ns),
@@ -74,11 +74,11 @@ export const isHost = ({ prefixLen, family }: IpPrefix): boolean => prefixLen ==
 export class Configuration {
   readonly lab: Lab;
   readonly namespaces: readonly NetNs[];
-  readonly settings: readonly Setting[];
+  readonly settings: readonly ListedSetting[];
   readonly addresses: readonly Attachment[];
   /** Dumps lack some machines, so an address without an owner proves little. */
   readonly isPartial: boolean;
-  private readonly byNs: ReadonlyMap<NetNs, readonly Setting[]>;
+  private readonly byNs: ReadonlyMap<NetNs, readonly ListedSetting[]>;
   private readonly byValue: ReadonlyMap<string, readonly Field[]>;
 
   /** Reads the namespaces of some machines, and the addresses of all. */
@@ -97,7 +97,7 @@ export class Configuration {
     this.byValue = indexBy(fields, ({ role, value }) => bare(role, value));
   }
 
-  in(ns: NetNs): readonly Setting[] {
+  in(ns: NetNs): readonly ListedSetting[] {
     return this.byNs.get(ns) ?? [];
   }
 

@@ -8,9 +8,7 @@ import { behaviourOf } from "../../engine/nat-gateway/presets.ts";
 import { ipSetsOf } from "../../engine/netfilter/ipset/ip-sets.ts";
 import { nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { xtOf } from "../../engine/netfilter/x-tables.ts";
-import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { stateCopy, stateId, tunnelText } from "../../inspect/causes/ipsec.ts";
-import { peerKey, peerStep } from "../../inspect/causes/wireguard.ts";
 import { objectAt, ruleObject } from "../../inspect/failure/object.ts";
 import { run, type Step, setGateway } from "../../inspect/fix/remedy.ts";
 import { newChain, newPolicy } from "../../inspect/fix/rule-edits.ts";
@@ -23,9 +21,11 @@ import { policyIdText } from "../../userland/net/ip/ip-xfrm-format.ts";
 import { optionsText } from "../../userland/net/ipset/types.ts";
 import { chainProperties, namedChains } from "../../userland/net/nft/list.ts";
 import { setProperties } from "../../userland/net/nft/list-set.ts";
-import { parameterSetting, parametersOf, quoted, type Setting, settingsOf } from "./changes.ts";
+import { parameterSetting, parametersOf, settingsOf } from "./changes.ts";
 import { settingsIn } from "./configuration.ts";
 import { setElements } from "./rule-settings.ts";
+import type { Setting } from "./setting.ts";
+import { wireguardOptions } from "./tunnel-settings.ts";
 
 export interface Item extends Setting {
   readonly ns: NetNs;
@@ -36,62 +36,12 @@ export type Inventory = ReadonlyMap<string, Item>;
 
 const FORWARDING = ["net.ipv4.ip_forward", "net.ipv6.conf.all.forwarding"];
 
-/** Describes a setting that has no value, so that its text is its key. */
-const named = (text: string, rest: Omit<Setting, "key" | "text">): Setting => ({ key: text, text, ...rest });
-
-/** The corrections list the operator's rules, tunnels and IPVS entries already. */
-const written = (lab: Lab, ns: NetNs): Setting[] =>
-  settingsIn(lab, ns).flatMap((listed): Setting | [] => {
-    const { object, text, rule, dev } = listed;
-    if (rule)
-      return {
-        ...quoted(`${rule.origin.tool === "nft" ? "nftables" : rule.table} rule`, listed),
-        key: `${tableFamilyOf(rule)} ${object.key}`,
-        rule,
-      };
-    if (object.kind === "ipvs")
-      return {
-        ...quoted("IPVS entry", listed),
-        key: `ipvs ${text}`,
-        set: run("ipvs", ns, text, "ipvsadm", ...wordsOf(text)),
-      };
-    if (object.kind !== "tunnel" || wgOf(dev!)) return [];
-    const [removal, ...set] = listed.replace(text);
-    return {
-      ...quoted("tunnel", listed),
-      key: `${dev!.name} tunnel`,
-      set,
-      unset: [removal],
-      isExclusive: true,
-    };
-  });
-
-function wireguard(dev: NetDevice): Setting[] {
-  const [wg, { ns, name }] = [wgOf(dev), dev];
-  if (wg === null) return [];
-  const value = (key: string, words: string, set: Step[], code: Setting["code"] = "link-down"): Setting => ({
-    key: `${name} ${key}`,
-    object: objectAt(ns, "tunnel", name),
-    code,
-    text: `the WireGuard ${words} on ${name}`,
-    set,
-  });
-  const port = run("wireguard", ns, name, "wg", "set", name, "listen-port", wg.port);
-  return [
-    ...(wg.hasRandomPort ? [] : [value("port", `listen-port ${wg.port}`, port)]),
-    ...wg.peers.flatMap((peer) => {
-      const { endpoint, keepaliveSec } = peer;
-      const option = (word: string, text: string, code?: Setting["code"]): Setting =>
-        value(`${word} ${peerKey(peer)}`, `${word} ${text}`, peerStep(peer, word, text), code);
-      return [
-        ...(keepaliveSec === 0 ? [] : [option("persistent-keepalive", `${keepaliveSec}`, "nat-expired")]),
-        ...(endpoint.addr === 0
-          ? []
-          : [{ ...option("endpoint", formatIpPort(endpoint.addr, endpoint.port)), mayBeLearned: true }]),
-      ];
-    }),
-  ];
-}
+/** Describes a setting that has no value, so that its phrase is its key. */
+const named = (phrase: string, rest: Omit<Setting, "key" | "phrase">): Setting => ({
+  key: phrase,
+  phrase,
+  ...rest,
+});
 
 function ipsec(ns: NetNs): Setting[] {
   const edit = (id: string, words: string): Step[] => run("ipsec", ns, id, "ip", "xfrm", ...wordsOf(words));
@@ -99,7 +49,7 @@ function ipsec(ns: NetNs): Setting[] {
     key: `ipsec ${id}`,
     object: objectAt(ns, "ipsec", id),
     code: "firewall",
-    text: `the IPsec ${kind} \`${text}\``,
+    phrase: `the IPsec ${kind} \`${text}\``,
     set,
     unset: edit(id, `${kind} delete ${id}`),
     isExclusive: true,
@@ -173,13 +123,8 @@ function containers(ns: NetNs): Setting[] {
     ...[...names]
       .flatMap((name) => setElements(ns, name))
       .map((listed) => {
-        const { object, code, text } = listed;
-        return named(`the element \`${text}\` in the set ${object.key}`, {
-          object,
-          code,
-          listed,
-          set: listed.replace(text).slice(1),
-        });
+        const set = listed.replace(listed.text).slice(1);
+        return named(`the element \`${listed.text}\` in the set ${listed.object.key}`, { ...listed, set });
       }),
   ];
 }
@@ -192,7 +137,7 @@ function gateway(lab: Lab, ns: NetNs): Setting[] {
     key: `gateway ${key} ${entry}`,
     object: objectAt(ns, "gateway", key),
     code: "nat-no-mapping",
-    text: `the setting \`${key}=${value}\``,
+    phrase: `the setting \`${key}=${value}\``,
     set: setGateway(ns.kernel.name, key, value),
   });
   return [
@@ -216,14 +161,14 @@ function gateway(lab: Lab, ns: NetNs): Setting[] {
 function listed(lab: Lab, ns: NetNs): Setting[] {
   const { orchestrators } = lab;
   const isNode = orchestrators.nodes().some(({ name }) => name === ns.kernel.name);
-  const isOwn = (dev: NetDevice | null | undefined): boolean =>
+  const isOwn = (dev: NetDevice | undefined): boolean =>
     !dev || !(orchestrators.isInternalDevice(dev) || orchestrators.isInternalDevice(dev.master ?? dev));
-  const all = written(lab, ns);
+  const written = settingsIn(lab, ns);
   const forwarding = FORWARDING.filter((key) => ns.sysctl.has(key)).map(
     (key): Setting => ({ ...parameterSetting(ns, key, ns.sysctl.get(key)), code: "forwarding-off" }),
   );
   return [
-    ...all.filter(({ object }) => object.kind === "tunnel"),
+    ...written.filter(({ object, dev }) => object.kind === "tunnel" && !wgOf(dev!)),
     ...ns
       .devices()
       .filter(isOwn)
@@ -238,12 +183,15 @@ function listed(lab: Lab, ns: NetNs): Setting[] {
     ...forwarding,
     ...[...parametersOf(ns)].map(([key, value]) => parameterSetting(ns, key, value)),
     ...settingsOf(ns).filter(({ dev }) => isOwn(dev)),
-    ...ns.devices().flatMap(wireguard),
+    ...ns
+      .devices()
+      .flatMap((dev) => wgOf(dev) ?? [])
+      .flatMap(wireguardOptions),
     ...(isNode ? [] : ipsec(ns)),
     ...containers(ns).filter(
       ({ object }) => !(isNode && object.kind === "set" && object.key.startsWith("KUBE-")),
     ),
-    ...all.filter(({ object }) => object.kind !== "tunnel"),
+    ...written.filter(({ object }) => object.kind === "rule" || object.kind === "ipvs"),
     ...gateway(lab, ns),
   ];
 }

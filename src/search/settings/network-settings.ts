@@ -11,7 +11,7 @@ import { hopsOf, RTPROT_RA } from "../../engine/ipv6/fib6.ts";
 import { ipvsOf } from "../../engine/ipvs/ip-vs.ts";
 import { markText } from "../../engine/netfilter/xt/match/mark.ts";
 import { formatIp, formatIpPort, formatIpPrefix, isIp6 } from "../../engine/wire/ip-address.ts";
-import { objectAt, policyRuleObject, routeObject } from "../../inspect/failure/object.ts";
+import { ipvsObject, objectAt, policyRuleObject, routeObject } from "../../inspect/failure/object.ts";
 import { ipAddr, run, type Step, wait } from "../../inspect/fix/remedy.ts";
 import { policyRuleEdit, policyRuleSpec, routeEdit, routeSpec } from "../../inspect/fix/route-edits.ts";
 import { wordsOf } from "../../inspect/fix/shell-line.ts";
@@ -32,7 +32,7 @@ import { deviceArguments } from "../../userland/net/ip/link-args.ts";
 import { destination } from "../../userland/net/ip/route-format.ts";
 import { byAddress, FORWARD_OPTION, renderRules } from "../../userland/net/ipvsadm/render.ts";
 import { settingOf } from "./clauses.ts";
-import type { Listed, Setting } from "./setting.ts";
+import { type Listed, type ListedSetting, quoted, type Setting } from "./setting.ts";
 
 /** Returns the routes that commands have added. */
 export const addedRoutes = (ns: NetNs): FibAlias[] =>
@@ -64,10 +64,15 @@ function routeClauses(route: FibAlias): Clause[] {
 /** `ip route replace` finds the old route only if a correction has kept these words. */
 const keyOf = (text: string): string => `${text.match(/^(local )?\S+| table \S+/g)}`;
 
-export function listedRoute(ns: NetNs, route: FibAlias): Listed {
+export function listedRoute(ns: NetNs, route: FibAlias): Setting & Listed {
   const spec = routeSpec(ns, route);
-  return {
+  return quoted("route", {
     ns,
+    key: `route${route.family ?? 4} ${route.table} ${route.dst}/${route.prefixLen} ${route.metric}`,
+    dev: route.dev ?? undefined,
+    prefix: { addr: route.dst, prefixLen: route.prefixLen },
+    set: routeEdit(ns, "replace", route, spec),
+    unset: routeEdit(ns, "del", route, spec),
     object: routeObject(ns, route),
     code: "no-route",
     title: "A route",
@@ -77,21 +82,17 @@ export function listedRoute(ns: NetNs, route: FibAlias): Listed {
       keyOf(text) === keyOf(spec)
         ? routeEdit(ns, "replace", route, text)
         : [...routeEdit(ns, "add", route, text), ...routeEdit(ns, "del", route)],
-  };
+  });
 }
 
-export const routeSettings = (lab: Lab, ns: NetNs): Setting[] =>
+export const routeSettings = (lab: Lab, ns: NetNs): ListedSetting[] =>
   addedRoutes(ns)
     .filter(({ dev }) => dev !== null && !lab.orchestrators.isInternalDevice(dev))
     .filter(
       ({ prefixLen, gateway, table }) =>
         prefixLen > 0 || table !== RT_TABLE_MAIN || !isDeclaredGateway(lab, gateway),
     )
-    .map((route) => ({
-      ...settingOf(listedRoute(ns, route), routeClauses(route)),
-      dev: route.dev!,
-      remove: () => routeEdit(ns, "del", route),
-    }));
+    .map((route) => settingOf(listedRoute(ns, route), routeClauses(route)));
 
 /** The priorities of the rules that every namespace starts with. */
 export const MAIN_PRIORITY = 32766;
@@ -104,17 +105,23 @@ export const addedPolicyRules = (ns: NetNs): FibRule[] =>
     ({ priority, action }) => action === "lookup" && !DEFAULT_PRIORITIES.includes(priority),
   );
 
-export const listedPolicyRule = (ns: NetNs, rule: FibRule): Listed => ({
-  ns,
-  object: policyRuleObject(ns, rule),
-  code: "no-route",
-  title: "A policy rule",
-  makers: makersOf(rule),
-  text: policyRuleSpec(ns, rule),
-  replace: (text) => [...policyRuleEdit(ns, "del", rule), ...policyRuleEdit(ns, "add", rule, text)],
-});
+export function listedPolicyRule(ns: NetNs, rule: FibRule): Setting & Listed {
+  const [text, unset] = [policyRuleSpec(ns, rule), policyRuleEdit(ns, "del", rule)];
+  return quoted("policy rule", {
+    ns,
+    key: `rule${rule.family ?? 4} ${text}`,
+    set: policyRuleEdit(ns, "add", rule),
+    unset,
+    object: policyRuleObject(ns, rule),
+    code: "no-route",
+    title: "A policy rule",
+    makers: makersOf(rule),
+    text,
+    replace: (other) => [...unset, ...policyRuleEdit(ns, "add", rule, other)],
+  });
+}
 
-export function policyRuleSetting(ns: NetNs, rule: FibRule): Setting {
+export function policyRuleSetting(ns: NetNs, rule: FibRule): ListedSetting {
   const selectors = [
     ...option("from", ["src", rule.srcLen === 0 ? "all" : prefixText(rule, rule.src, rule.srcLen)]),
     ...option("to", ["dst", rule.dstLen && prefixText(rule, rule.dst, rule.dstLen)]),
@@ -125,13 +132,11 @@ export function policyRuleSetting(ns: NetNs, rule: FibRule): Setting {
     ...option("dport", ["dport", rule.dportMin && spanText([rule.dportMin, rule.dportMax], "-")]),
   ];
   const lookup = option("lookup", ["table", DEFAULT_IP_OPTIONS.tables.text(rule.table)]);
-  return {
-    ...settingOf(listedPolicyRule(ns, rule), rule.invert ? lookup : [...selectors, ...lookup]),
-    remove: () => policyRuleEdit(ns, "del", rule),
-  };
+  return settingOf(listedPolicyRule(ns, rule), rule.invert ? lookup : [...selectors, ...lookup]);
 }
 
-export function listedAddress({ dev, addr, prefixLen }: Attachment): Listed {
+export function listedAddress(address: Attachment): Setting & Listed {
+  const { dev, addr, prefixLen } = address;
   const { ns } = dev;
   const cidr = formatIpPrefix(addr, prefixLen);
   const replace = (text: string): Step[] => {
@@ -154,6 +159,13 @@ export function listedAddress({ dev, addr, prefixLen }: Attachment): Listed {
   };
   return {
     ns,
+    dev,
+    address,
+    key: `${dev.name} ${addr}`,
+    phrase: `the address ${cidr} on ${dev.name}`,
+    set: ipAddr(ns, "add", cidr, dev.name),
+    unset: ipAddr(ns, "del", cidr, dev.name),
+    isAdditive: true,
     object: objectAt(ns, "address", formatIp(addr)),
     code: "no-neighbour",
     title: "An address entry",
@@ -164,7 +176,7 @@ export function listedAddress({ dev, addr, prefixLen }: Attachment): Listed {
 }
 
 /** The addresses of a lab's front matter describe the network, and are no commands. */
-export function addressSettings(lab: Lab, ns: NetNs): Setting[] {
+export function addressSettings(lab: Lab, ns: NetNs): ListedSetting[] {
   const { nics } = lab.spec.machines.find(({ name }) => name === ns.kernel.name)!;
   return addressesIn(ns)
     .filter(
@@ -178,13 +190,13 @@ export function addressSettings(lab: Lab, ns: NetNs): Setting[] {
         ...option("", ["address", formatIpPrefix(addr, prefixLen)]),
         ...option("dev", ["device", dev.name]),
       ];
-      return { ...settingOf(listedAddress(own), clauses), dev };
+      return settingOf(listedAddress(own), clauses);
     });
 }
 
 const DUPLICATE_DETECTION_S = 3;
 
-export const portSettings = (lab: Lab, ns: NetNs): Setting[] =>
+export const portSettings = (lab: Lab, ns: NetNs): ListedSetting[] =>
   ns
     .devices()
     .filter(({ master }) => master !== null && !lab.orchestrators.isInternalDevice(master))
@@ -194,10 +206,13 @@ export const portSettings = (lab: Lab, ns: NetNs): Setting[] =>
       const [object, text] = [objectAt(ns, "interface", dev.name), `${dev.name} master ${dev.master!.name}`];
       const makers = makersOf(dev, "master");
       const listed: Listed = { ns, object, code: "link-down", title: "A bridge port", makers, text, replace };
-      return { ...settingOf(listed, option("master", ["bridge", dev.master!.name])), dev };
+      return settingOf(
+        quoted("bridge port", { ...listed, dev }),
+        option("master", ["bridge", dev.master!.name]),
+      );
     });
 
-export const ipvsSettings = (ns: NetNs): Setting[] =>
+export const ipvsSettings = (ns: NetNs): ListedSetting[] =>
   (ns.device("kube-ipvs0") ? [] : serviceList(ns)).flatMap((info, index) => {
     const made = ipvsOf(ns).services[index];
     const dests = info.dests.toSorted(byAddress);
@@ -208,19 +223,25 @@ export const ipvsSettings = (ns: NetNs): Setting[] =>
     // The words 1 and 2 name a service, and the next two a real server.
     const [service, servers] = [lastLine(), dests.map((dest) => lastLine(dest))];
     const ipvsadm = (...words: string[]): Step[] => run("ipvs", ns, service[2], "ipvsadm", ...words);
-    const listed = (title: string, words: string[], edit: (words: string[]) => Step[]): Listed => ({
-      ns,
-      object: objectAt(ns, "ipvs", words.join(" ")),
-      code: "no-backend",
-      title,
-      makers: makersOf(made.dests[info.dests.indexOf(dests[servers.indexOf(words)])] ?? made),
-      text: words.join(" "),
-      replace: (text) => edit(wordsOf(text)),
-    });
+    const listed = (
+      words: string[],
+      dest: (typeof dests)[number] | null,
+      edit: (words: string[]) => Step[],
+    ) =>
+      quoted("IPVS entry", {
+        ns,
+        object: ipvsObject(ns, info.key, dest),
+        code: "no-backend",
+        title: dest ? "A real server of IPVS" : "An IPVS service",
+        makers: makersOf(dest ? made.dests[info.dests.indexOf(dest)] : made),
+        text: words.join(" "),
+        set: ipvsadm(...words),
+        replace: (text) => edit(wordsOf(text)),
+      });
     const { fwmark, addr, port } = info.key;
     return [
       settingOf(
-        listed("An IPVS service", service, (words) => [
+        listed(service, null, (words) => [
           ...ipvsadm(...words),
           ...servers.flatMap((server) => ipvsadm(...server.toSpliced(1, 2, ...words.slice(1, 3)))),
           ...ipvsadm("-D", ...service.slice(1, 3)),
@@ -234,7 +255,7 @@ export const ipvsSettings = (ns: NetNs): Setting[] =>
       ),
       ...dests.map((dest, i) =>
         settingOf(
-          listed("A real server of IPVS", servers[i], (words) => [
+          listed(servers[i], dest, (words) => [
             ...ipvsadm("-d", ...servers[i].slice(1, 5)),
             ...ipvsadm(...words),
           ]),

@@ -8,16 +8,23 @@ import { type NftTable, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { objectAt, ruleObject } from "../../inspect/failure/object.ts";
 import { isFirewallds } from "../../inspect/fix/firewalld.ts";
 import { run, type Step } from "../../inspect/fix/remedy.ts";
-import { deletion, replacement } from "../../inspect/fix/rule-edits.ts";
+import { replacement } from "../../inspect/fix/rule-edits.ts";
 import { chainsOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { tests } from "../../lab/rules/conditions.ts";
-import { everyRule, isInRefusal, positionText, type RuleView, specText } from "../../lab/rules/view.ts";
+import {
+  everyRule,
+  isInRefusal,
+  positionText,
+  type RuleView,
+  specText,
+  tableFamilyOf,
+} from "../../lab/rules/view.ts";
 import { elementText } from "../../userland/net/ipset/elements.ts";
 import { setElementText } from "../../userland/net/nft/list-set.ts";
 import { type SetEditor, settingOf } from "./clauses.ts";
 import { enforcesEncryption, isManaged } from "./managed-rules.ts";
-import type { Listed, Setting } from "./setting.ts";
+import { type Listed, type ListedSetting, quoted } from "./setting.ts";
 
 /** `edit` returns the steps that add or delete an element. */
 function elementOf(
@@ -82,19 +89,22 @@ export function setElements(ns: NetNs, name: string): Listed[] {
   ];
 }
 
-function ruleSetting(rule: RuleView): Setting {
+function ruleSetting(rule: RuleView): ListedSetting {
   const { ns, origin, stage } = rule;
-  const listed: Listed = {
+  const object = ruleObject(rule);
+  const listed = quoted(`${origin.tool === "nft" ? "nftables" : rule.table} rule`, {
     ns,
-    object: ruleObject(rule),
+    rule,
+    object,
+    key: `${tableFamilyOf(rule)} ${object.key}`,
     code: stage === "nat" ? "nat-no-mapping" : "firewall",
     title: `Rule ${positionText(rule)}`,
     text: specText(rule),
     makers: makersOf(origin.tool === "nft" ? origin.rule!.text : origin.rule!),
     replace: (text) => replacement(rule, text),
-  };
+  });
   const editor = origin.tool === "nft" ? nftSets(ns, origin.chain.table) : ipSets(ns);
-  return { ...settingOf(listed, rule.clauses, rule.comment, editor), rule, remove: () => deletion(rule) };
+  return settingOf(listed, rule.clauses, rule.comment, editor);
 }
 
 /** An orchestrator, ufw and firewalld write their own rules again, and the jumps to them. */
@@ -119,7 +129,7 @@ function isWritten(lab: Lab, rule: RuleView): boolean {
 }
 
 /** The lab has only a placeholder for an opaque rule. */
-export const ruleSettings = (lab: Lab, ns: NetNs): Setting[] =>
+export const ruleSettings = (lab: Lab, ns: NetNs): ListedSetting[] =>
   everyRule(ns)
     .filter(
       (rule) =>

@@ -1,12 +1,14 @@
-/** One form for all the objects that an operator writes, so that one set of corrections serves them all. */
+/** One form for all the objects that an operator writes. The corrections edit it, and the history compares it. */
 
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Passage } from "../../engine/core/provenance.ts";
+import type { Cidr } from "../../engine/wire/address.ts";
 import { formatIpNumber, parseIpSpan } from "../../engine/wire/ip-number.ts";
 import type { FaultObject } from "../../inspect/failure/object.ts";
 import type { Step } from "../../inspect/fix/remedy.ts";
 import type { CauseCode } from "../../inspect/types.ts";
+import type { Attachment } from "../../lab/network/underlay.ts";
 import type { Clause, Role } from "../../lab/rules/clause.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
 
@@ -51,17 +53,47 @@ export interface NamedSet {
   add(values: readonly string[], protocol: string): Step[];
 }
 
-export interface Setting extends Listed {
-  readonly clauses: readonly PlacedClause[];
-  readonly rule?: RuleView;
-  /** Returns the steps that remove a rule, a route or a policy rule. */
-  remove?(): Step[];
-  /** The interface that it is, or belongs to. */
+/** One kernel object, or one value of it. It has the fields of {@link Listed} if a tool lists it in words that can be edited. */
+export interface Setting extends Partial<Listed> {
+  readonly object: FaultObject;
+  readonly code: CauseCode;
+  /** Settings with the same key replace each other. */
+  readonly key: string;
+  /** A noun phrase that follows "has". It includes the value. */
+  readonly phrase: string;
+  /** The steps that make and remove it; absent if that is never a repair. */
+  readonly set?: Step[];
+  readonly unset?: Step[];
+  /** Making it leaves another value in place. */
+  readonly isAdditive?: true;
+  /** Another value must be removed first. */
+  readonly isExclusive?: true;
+  /** Packets can change it, as they do the endpoint of a WireGuard peer. */
+  readonly mayBeLearned?: boolean;
+  /** It only holds rules or elements. */
+  readonly isContainer?: true;
+  /** The interface that it belongs to. With `isDevice`, it is the existence of that interface. */
   readonly dev?: NetDevice;
+  readonly isDevice?: true;
+  /** A rule has no `set` and `unset`, because its steps depend on its neighbours. */
+  readonly rule?: RuleView;
+  /** The destinations of a route. */
+  readonly prefix?: Cidr;
+  /** Present if the setting is an address of an interface. */
+  readonly address?: Attachment;
+}
+
+/** A setting with the place of each value in its listing. */
+export type ListedSetting = Setting & Listed & { readonly clauses: readonly PlacedClause[] };
+
+/** Returns a setting whose phrase quotes its listing. Without a `key`, no other setting replaces it. */
+export function quoted(noun: string, listed: Listed & Partial<Setting>): Setting & Listed {
+  const phrase = `the ${noun} \`${listed.text}\``;
+  return { key: phrase, phrase, ...listed };
 }
 
 /** Returns the fields with these roles, except the negated ones and those of conntrack's tuple. */
-export function fieldsOf({ clauses }: Setting, ...roles: Role[]): Field[] {
+export function fieldsOf({ clauses }: ListedSetting, ...roles: Role[]): Field[] {
   // The finders call this for each pair of rules, and `flatMap` is several times slower.
   const found: Field[] = [];
   for (const { isNegated, choices } of clauses)
@@ -70,7 +102,7 @@ export function fieldsOf({ clauses }: Setting, ...roles: Role[]): Field[] {
   return found;
 }
 
-export const valuesOf = (setting: Setting, ...roles: Role[]): string[] =>
+export const valuesOf = (setting: ListedSetting, ...roles: Role[]): string[] =>
   fieldsOf(setting, ...roles).map(({ value }) => value);
 
 /** Returns a listing with other words in place of some. */

@@ -3,17 +3,18 @@
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { makersOf } from "../../engine/core/provenance.ts";
-import { fdbDump } from "../../engine/ctl/fdb.ts";
+import { type FdbDumpEntry, fdbDump } from "../../engine/ctl/fdb.ts";
 import { neighbourDump } from "../../engine/ctl/neighbour.ts";
 import { type IpTunnelParms, ipTunnelOf } from "../../engine/drivers/ip-tunnel.ts";
 import { type WgDevice, wgOf } from "../../engine/drivers/wireguard/device.ts";
+import type { WgPeer } from "../../engine/drivers/wireguard/peer.ts";
 import { NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
 import { type VxlanConfig, vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { formatMac } from "../../engine/wire/address.ts";
 import { GRE_CSUM, GRE_KEY } from "../../engine/wire/gre.ts";
 import { formatIp, formatIpPort, formatIpPrefix, ipIsMulticast } from "../../engine/wire/ip-address.ts";
-import { allowedOf, peerStep } from "../../inspect/causes/wireguard.ts";
-import { type FaultObject, objectAt } from "../../inspect/failure/object.ts";
+import { allowedOf, peerKey, peerStep } from "../../inspect/causes/wireguard.ts";
+import { objectAt } from "../../inspect/failure/object.ts";
 import { ipAddr, ipLink, run, type Step, wait } from "../../inspect/fix/remedy.ts";
 import { routeEdit } from "../../inspect/fix/route-edits.ts";
 import { wordsOf } from "../../inspect/fix/shell-line.ts";
@@ -23,7 +24,7 @@ import { type Clause, clauseOf, option, type Role } from "../../lab/rules/clause
 import { deviceArguments } from "../../userland/net/ip/link-args.ts";
 import { settingOf } from "./clauses.ts";
 import { addedRoutes } from "./network-settings.ts";
-import type { Listed, Setting } from "./setting.ts";
+import { type Listed, type ListedSetting, quoted, type Setting } from "./setting.ts";
 
 /** WireGuard starts no handshake sooner after a failed one. */
 export const HANDSHAKE_S = 6;
@@ -85,10 +86,16 @@ function ipTunnelOptions(
   };
 }
 
-/** Returns the entries that commands have added to a VXLAN device. */
+/** Returns the entries that commands have added: those of a VXLAN device, and those that pin another device's address. */
+export const addedFdbEntries = (ns: NetNs, only?: NetDevice): FdbDumpEntry[] =>
+  fdbDump(ns, { dev: only }).filter(
+    ({ dev, macHi, macLo, master, dst, state }) =>
+      state !== "" && (dst !== null || (master !== null && (dev.addrHi !== macHi || dev.addrLo !== macLo))),
+  );
+
 const fdbEntries = (dev: NetDevice): Options[] =>
-  fdbDump(dev.ns, { dev }).flatMap(({ macHi, macLo, dst, port, vni, via, state }) =>
-    dst === null || state === "" || (macHi === 0 && macLo === 0 && dst === vxlanOf(dev)!.cfg.remote)
+  addedFdbEntries(dev.ns, dev).flatMap(({ macHi, macLo, dst, port, vni, via }) =>
+    dst === null || (macHi === 0 && macLo === 0 && dst === vxlanOf(dev)!.cfg.remote)
       ? []
       : {
           [formatMac(macHi, macLo)]: true,
@@ -142,101 +149,120 @@ const DEVICE: Readonly<Record<string, Role>> = {
   dstport: "tunnel-port",
 };
 
-const settingOn = (
-  dev: NetDevice,
-  object: FaultObject,
-  title: string,
-  text: string,
-  clauses: readonly Clause[],
-  replace: Listed["replace"],
-): Setting => {
-  const code =
-    object.kind === "allowed-ips" ? "no-route" : object.kind === "fdb" ? "no-neighbour" : "link-down";
-  const makers = makersOf(dev, wgOf(dev) === null ? object.kind : "wireguard");
-  return { ...settingOf({ ns: dev.ns, object, code, title, makers, text, replace }, clauses), dev };
-};
+/** An option of `wg set`, for a device or one of its peers. */
+type WgOption = readonly [peer: WgPeer | null, name: string, value: string];
 
-function wireguardSettings(wg: WgDevice): Setting[] {
+const wgSet = ({ dev: { ns, name } }: WgDevice, peer: WgPeer | null, ...words: string[]): Step[] =>
+  peer ? peerStep(peer, ...words) : run("wireguard", ns, name, "wg", "set", name, ...words);
+
+function wgSetting(wg: WgDevice, [peer, name, value]: WgOption): Setting {
   const { dev } = wg;
-  const { ns, name } = dev;
-  const object = objectAt(ns, "tunnel", name);
+  return {
+    key: `${dev.name} ${name} ${peer && peerKey(peer)}`,
+    object: objectAt(dev.ns, "tunnel", dev.name),
+    code: name === "persistent-keepalive" ? "nat-expired" : name === "allowed-ips" ? "no-route" : "link-down",
+    phrase: `the WireGuard ${name} ${value} on ${dev.name}`,
+    set: wgSet(wg, peer, name, value),
+    mayBeLearned: name === "endpoint",
+  };
+}
 
-  return [
-    settingOn(
+export function peerSetting(peer: WgPeer): Setting {
+  const allowed = allowedOf(peer).join();
+  return {
+    ...wgSetting(peer.wg, [peer, "allowed-ips", allowed]),
+    phrase: `a WireGuard peer of ${peer.wg.dev.name} with the allowed IPs ${allowed || "(none)"}`,
+    unset: peerStep(peer, "remove"),
+  };
+}
+
+/** Returns the port, the keepalives and the endpoints that are set. */
+export function wireguardOptions(wg: WgDevice): Setting[] {
+  const ofPeers = wg.peers.flatMap((peer): WgOption[] => [
+    [peer, "persistent-keepalive", `${peer.keepaliveSec || ""}`],
+    [peer, "endpoint", endpointOf(peer)],
+  ]);
+  const all: WgOption[] = [[null, "listen-port", wg.hasRandomPort ? "" : `${wg.port}`], ...ofPeers];
+  return all.filter(([, , value]) => value !== "").map((one) => wgSetting(wg, one));
+}
+
+const endpointOf = ({ endpoint: { addr, port } }: WgPeer): string =>
+  addr === 0 ? "" : formatIpPort(addr, port);
+
+function listedWireguard(wg: WgDevice): ListedSetting[] {
+  const { dev } = wg;
+  const listed = (own: WgOption, clauses: readonly Clause[]): ListedSetting => {
+    const [peer, name, value] = own;
+    const title = peer ? `A WireGuard peer of ${dev.name}` : `The WireGuard device ${dev.name}`;
+    const pause = name === "allowed-ips" ? [] : wait(HANDSHAKE_S);
+    const replace = (text: string): Step[] => [...wgSet(wg, peer, ...wordsOf(text)), ...pause];
+    const listing = {
+      ns: dev.ns,
       dev,
-      object,
-      `The WireGuard device ${name}`,
-      `listen-port ${wg.port}`,
+      title,
+      makers: makersOf(dev, "wireguard"),
+      text: `${name} ${value}`,
+      replace,
+    };
+    const object = name === "allowed-ips" && { object: objectAt(dev.ns, name, value) };
+    return settingOf({ ...wgSetting(wg, own), ...listing, ...object }, clauses);
+  };
+  return [
+    listed(
+      [null, "listen-port", `${wg.port}`],
       option("listen-port", ["tunnel-port", !wg.hasRandomPort && wg.port]),
-      (text) => [...run("wireguard", ns, name, "wg", "set", name, ...wordsOf(text)), ...wait(HANDSHAKE_S)],
     ),
     ...wg.peers.flatMap((peer) => {
-      const [title, { addr, port }, allowed] = [
-        `A WireGuard peer of ${name}`,
-        peer.endpoint,
-        allowedOf(peer).join(),
-      ];
-      const replace = (text: string): Step[] => peerStep(peer, ...wordsOf(text));
+      const [{ addr, port }, allowed] = [peer.endpoint, allowedOf(peer)];
+      const prefixes = allowed.length === 0 ? [] : [clauseOf("peer", "allowed-ips", () => allowed)];
+      const remote = option("endpoint", ["remote", formatIp(addr)], ["tunnel-port", port]);
       return [
-        settingOn(
-          dev,
-          objectAt(ns, "allowed-ips", allowed),
-          title,
-          `allowed-ips ${allowed}`,
-          allowed === "" ? [] : [clauseOf("peer", "allowed-ips", () => allowedOf(peer))],
-          replace,
-        ),
-        ...(addr === 0
-          ? []
-          : [
-              settingOn(
-                dev,
-                object,
-                title,
-                `endpoint ${formatIpPort(addr, port)}`,
-                option("endpoint", ["remote", formatIp(addr)], ["tunnel-port", port]),
-                (text) => [...replace(text), ...wait(HANDSHAKE_S)],
-              ),
-            ]),
+        listed([peer, "allowed-ips", allowed.join()], prefixes),
+        ...(addr === 0 ? [] : [listed([peer, "endpoint", endpointOf(peer)], remote)]),
       ];
     }),
   ];
 }
 
-function settingsOf(dev: NetDevice): Setting[] {
+function settingsOf(dev: NetDevice): ListedSetting[] {
   const { ns, name, ops } = dev;
-  const [vxlan, tunnel, wg, object] = [
-    vxlanOf(dev),
-    ipTunnelOf(dev),
-    wgOf(dev),
-    objectAt(ns, "tunnel", name),
-  ];
-  if (wg !== null) return wireguardSettings(wg);
+  const [vxlan, tunnel, wg] = [vxlanOf(dev), ipTunnelOf(dev), wgOf(dev)];
+  if (wg !== null) return listedWireguard(wg);
   const options = vxlan ? vxlanOptions(vxlan.cfg) : tunnel && ipTunnelOptions(ns, tunnel.parms);
   if (options === null) return [];
-  return [
-    settingOn(
-      dev,
-      object,
-      `The tunnel ${name}`,
-      `${name} type ${ops.kind} ${optionsOf(options)}`,
-      clausesOf(options, DEVICE),
-      (text) => recreation(dev, text),
-    ),
-    ...fdbEntries(dev).map((entry) =>
-      settingOn(
-        dev,
-        objectAt(ns, "fdb", optionsOf(entry)),
-        "An FDB entry",
-        optionsOf(entry),
-        clausesOf(entry, { dst: "remote", port: "tunnel-port", vni: "id" }),
-        (text) => [...fdbEdit(dev, "del", optionsOf(entry)), ...fdbEdit(dev, "append", text)],
-      ),
-    ),
-  ];
+  const text = `${name} type ${ops.kind} ${optionsOf(options)}`;
+  const [removal, ...set] = recreation(dev, text);
+  const device = quoted("tunnel", {
+    ns,
+    dev,
+    key: `${name} tunnel`,
+    set,
+    unset: [removal],
+    isExclusive: true,
+    object: objectAt(ns, "tunnel", name),
+    code: "link-down",
+    title: `The tunnel ${name}`,
+    makers: makersOf(dev, "tunnel"),
+    text,
+    replace: (other) => recreation(dev, other),
+  });
+  const entries = fdbEntries(dev).map((entry) => {
+    const text = optionsOf(entry);
+    const replace = (other: string): Step[] => [
+      ...fdbEdit(dev, "del", text),
+      ...fdbEdit(dev, "append", other),
+    ];
+    const [object, makers] = [objectAt(ns, "fdb", text), makersOf(dev, "fdb")];
+    const listed: Listed = { ns, object, code: "no-neighbour", title: "An FDB entry", makers, text, replace };
+    return settingOf(
+      quoted("FDB entry", { ...listed, dev }),
+      clausesOf(entry, { dst: "remote", port: "tunnel-port", vni: "id" }),
+    );
+  });
+  return [settingOf(device, clausesOf(options, DEVICE)), ...entries];
 }
 
-export const tunnelSettings = (lab: Lab, ns: NetNs): Setting[] =>
+export const tunnelSettings = (lab: Lab, ns: NetNs): ListedSetting[] =>
   ns
     .devices()
     .filter((dev) => !lab.orchestrators.isInternalDevice(dev) && !FALLBACK_DEVICES.test(dev.name))

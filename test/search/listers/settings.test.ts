@@ -14,6 +14,7 @@ import {
   realServers,
   wrongNeighbours,
 } from "../../../src/search/listers/settings.ts";
+import { ipvsSettings } from "../../../src/search/settings/network-settings.ts";
 import { FALLBACK_DEVICES } from "../../../src/search/settings/tunnel-settings.ts";
 import { distinct } from "../../../src/util/group-by.ts";
 import { changed, hostOf, paused, ROUTED, startLab } from "../../check/labs.ts";
@@ -129,6 +130,13 @@ test.each<[string, Lister, string, string]>([
   ],
 ])("`%s` gives one edit", (line, list, ...expected) => {
   expect(distinct(listed(list, line).flatMap((one) => [editText(one), causeText(one)]))).toEqual(expected);
+});
+
+test("the edit of a real server has the object of its setting", () => {
+  const ns = hostOf(lab, "app");
+  const line = balancing("-t 10.1.0.10:80", "-m -w 0");
+  const [, server] = changed(lab, `app$ ${line}`, () => ipvsSettings(ns));
+  expect(listed(realServers, line).map(({ fault }) => fault.object)).toEqual([server.object]);
 });
 
 test.each<[string, Lister]>([

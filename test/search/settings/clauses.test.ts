@@ -3,9 +3,9 @@
 import { expect, test } from "vitest";
 import { type Clause, clauseOf, option } from "../../../src/lab/rules/clause.ts";
 import { settingOf } from "../../../src/search/settings/clauses.ts";
-import { fieldsOf, type Listed, rewritten } from "../../../src/search/settings/setting.ts";
+import { fieldsOf, rewritten } from "../../../src/search/settings/setting.ts";
 
-const parsed = (text: string, clauses: Clause[]) => settingOf({ text } as Listed, clauses, "to 80");
+const parsed = (text: string, clauses: Clause[]) => settingOf({ text } as never, clauses, "to 80");
 const PORT = option("to", ["dport", 80]);
 
 test.each<[string, Clause[], string[]]>([

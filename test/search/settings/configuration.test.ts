@@ -5,12 +5,12 @@ import type { Role } from "../../../src/lab/rules/clause.ts";
 import { admits, isRead, missedClauses } from "../../../src/search/corrections/packets.ts";
 import { bare, isUplink } from "../../../src/search/settings/configuration.ts";
 import { setElements } from "../../../src/search/settings/rule-settings.ts";
-import type { Setting } from "../../../src/search/settings/setting.ts";
+import type { ListedSetting } from "../../../src/search/settings/setting.ts";
 import { hostOf, linesOf } from "../../check/labs.ts";
 import { allow, dnat, FORWARDED, GRE, inScene, lab, mark, nft, wireguard } from "../corrections/scenes.ts";
 
 /** Returns the clauses as `ROLE=VALUE`, with `!` for a negation and `|` between choices. */
-const fieldsText = ({ clauses }: Setting): string =>
+const fieldsText = ({ clauses }: ListedSetting): string =>
   clauses
     .map(({ isNegated, choices }) => {
       // Each value is read from its offset, on which a correction relies.
@@ -453,14 +453,14 @@ test.each<[string, string[]]>([
     ["listen-port", "allowed-ips", "endpoint"],
   ],
 ])("keywords tell equal values apart after `%s`", (commands, expected) => {
-  const keywordsOf = ({ clauses }: Setting) => clauses.map(({ keyword }) => keyword).join(" ");
+  const keywordsOf = ({ clauses }: ListedSetting) => clauses.map(({ keyword }) => keyword).join(" ");
   expect(inScene(commands, null, ({ config }) => config.settings.map(keywordsOf))).toEqual(expected);
 });
 
 test("a route and a policy rule can be removed", () => {
   const commands = "ip rule add pref 9 lookup 7; ip route add 172.16.0.0/12 via 10.1.0.20";
   expect(
-    inScene(commands, null, ({ config }) => linesOf(config.settings.flatMap((one) => one.remove!()))),
+    inScene(commands, null, ({ config }) => linesOf(config.settings.flatMap((one) => one.unset!))),
   ).toEqual([
     "gw$ ip rule del priority 9 from all lookup 7",
     "gw$ ip route del 172.16.0.0/12 via 10.1.0.20 dev eth1",

@@ -6,20 +6,22 @@
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { type Fault, fault } from "../../../inspect/failure/failure.ts";
 import type { Trail } from "../../../inspect/failure/trail.ts";
-import { remedy, type Step } from "../../../inspect/fix/remedy.ts";
+import { remedy } from "../../../inspect/fix/remedy.ts";
 import { ownAddresses, routesOf } from "../../../inspect/reach/watch/routes.ts";
 import type { LabFileCommand } from "../../../lab/file/parse.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { addressesIn, contains, interfacesWith, namespaceOf } from "../../../lab/network/underlay.ts";
 import {
+  type Change,
+  changeText,
   hostEntries,
   parameterSetting,
   parametersOf,
-  type Setting,
   settingsOf,
+  undoOf,
 } from "../../../search/settings/changes.ts";
+import type { Setting } from "../../../search/settings/setting.ts";
 import type { Suspect } from "../../../search/suspects/visit.ts";
-import { placeText } from "../../../util/place-text.ts";
 
 /** Matches the command lines that configure the network by hand. What an orchestrator sets up is no suspect. */
 const CONFIGURES =
@@ -31,14 +33,12 @@ import { type Recorder, Trial } from "../../../repair/trial/trial.ts";
 
 const MAX_CLAUSES = 3;
 
-/** The last change of a setting. `before` is its latest earlier value, even if it was absent in between. */
-interface Change {
+/** The last change of a setting. `old` is its latest earlier value, even if it was absent in between. */
+interface LineChange extends Change {
   readonly ns: NetNs;
   readonly line: number;
   /** Follows "Since". */
   readonly place: string;
-  readonly before: Setting | undefined;
-  readonly after: Setting | undefined;
 }
 
 /** A suspect that undoes what one line of the lab file did, with the same for each of its changes if it made several. */
@@ -47,18 +47,9 @@ export interface Revert extends Suspect {
   readonly parts: readonly Revert[];
 }
 
-/** Deleting the old address last keeps the routes of the interface. */
-const undoOf = ({ before, after }: Change): Step[] =>
-  [before?.set ?? [], before?.set && !before.isAdditive ? [] : (after?.unset ?? [])].flat();
-
-function changeText({ before, after }: Change): string {
-  if (after === undefined) return `no longer has ${before!.text}`;
-  return `has ${after.text}${before?.set === undefined ? "" : ` instead of ${before.text}`}`;
-}
-
 export class History {
   /** The changes of each namespace, by the key of their setting. */
-  private readonly changes = new Map<NetNs, Map<string, Change>>();
+  private readonly changes = new Map<NetNs, Map<string, LineChange>>();
   private readonly lastLines = new Map<string, number>();
   /** The settings after the previous command, if it was recorded. */
   private latest: { machine: string; settings: ReturnType<typeof snapshotOf> } | null = null;
@@ -91,12 +82,17 @@ export class History {
     const place = call === undefined ? inFile : "a call of `shell`";
     this.lastLines.set(machine, line);
     this.latest = { machine, settings: snapshotOf(lab, machine) };
-    for (const [ns, now] of this.latest.settings) {
-      const changes = this.changes.get(ns) ?? new Map<string, Change>();
+    for (const [ns, settings] of this.latest.settings) {
+      const changes = this.changes.get(ns) ?? new Map<string, LineChange>();
       this.changes.set(ns, changes);
-      const all = [...parameterDifferences(ns, written.get(ns)), ...differences(earlier.get(ns) ?? [], now)];
-      for (const [key, before, after] of all)
-        changes.set(key, { ns, line, place, before: before ?? changes.get(key)?.before, after });
+      const all = [
+        ...parameterDifferences(ns, written.get(ns)),
+        ...differences(earlier.get(ns) ?? [], settings),
+      ];
+      for (const { old, now } of all) {
+        const { key } = (old ?? now)!;
+        changes.set(key, { ns, line, place, old: old ?? changes.get(key)?.old, now });
+      }
     }
   }
 
@@ -114,13 +110,13 @@ export class History {
     const all = [...this.changes]
       .filter(([ns]) => namespaceOf(lab, ns.kernel.name, ns.name) === ns)
       .flatMap(([, changes]) => [...changes.values()])
-      .filter((change) => change.before?.text !== change.after?.text && undoOf(change).length > 0)
+      .filter((change) => change.old?.phrase !== change.now?.phrase && undoOf(change).length > 0)
       .filter((change) => !hasMoved(lab, change));
-    const revertOf = (changes: readonly Change[]): Revert => {
+    const revertOf = (changes: readonly LineChange[]): Revert => {
       const [{ line, ns }] = changes;
       const later = passed.find((machine) => machine !== ns.kernel.name && this.lastLineOn(machine) > line);
       // Parameters that one line sets usually belong together.
-      const isWhole = changes.length === 1 || changes.every(({ after }) => after?.set?.[0].kind === "sysctl");
+      const isWhole = changes.length === 1 || changes.every(({ now }) => now?.set?.[0].kind === "sysctl");
       const parts = isWhole ? [] : changes.map((change) => revertOf([change]));
       const doubt = doubtOf(changes[0], trails[0], later);
       return { ...faultOf(lab, changes), trails, doubt, isUnusual: false, line, parts };
@@ -140,10 +136,10 @@ export class History {
     ];
     const bystanders = bystandersOf(lab, hops, inPackets);
     // A route that covers no address of the lab or its packets is not worth a fresh run. Nor is the set-up of a bystander.
-    const mayMatter = ({ ns, before, after }: Change): boolean => {
+    const mayMatter = ({ ns, old, now }: LineChange): boolean => {
       if (hops.length === 0) return true;
-      if (before === undefined && bystanders.has(ns)) return false;
-      const { prefix } = (after ?? before)!;
+      if (old === undefined && bystanders.has(ns)) return false;
+      const { prefix } = (now ?? old)!;
       return !prefix?.prefixLen || addresses.some((one) => contains(prefix, one));
     };
     return [...new Set(all.filter(mayMatter).map(({ line }) => line))]
@@ -170,14 +166,12 @@ function bystandersOf(lab: Lab, hops: Trail["request"]["hops"], inPackets: reado
   );
 }
 
-type Difference = readonly [key: string, before: Setting | undefined, after: Setting | undefined];
-
-function differences(before: readonly Setting[], after: readonly Setting[]): Difference[] {
+function differences(before: readonly Setting[], after: readonly Setting[]): Change[] {
   if (before.length === after.length && before.every((one, i) => one === after[i])) return [];
   const [old, now] = [before, after].map((all) => new Map(all.map((setting) => [setting.key, setting])));
   return [...new Set([...old.keys(), ...now.keys()])]
-    .filter((key) => old.get(key)?.text !== now.get(key)?.text)
-    .map((key) => [key, old.get(key), now.get(key)]);
+    .filter((key) => old.get(key)?.phrase !== now.get(key)?.phrase)
+    .map((key) => ({ old: old.get(key), now: now.get(key) }));
 }
 
 /** Runs a command, and returns the earlier sysctls of the namespaces in which it has written one. Each has hundreds. */
@@ -195,15 +189,14 @@ function parametersBeforeWrites(
   return earlier;
 }
 
-function parameterDifferences(ns: NetNs, earlier: ReadonlyMap<string, string> | undefined): Difference[] {
+function parameterDifferences(ns: NetNs, earlier: ReadonlyMap<string, string> | undefined): Change[] {
   if (earlier === undefined) return [];
   return [...parametersOf(ns)]
     .filter(([key, value]) => earlier.has(key) && earlier.get(key) !== value)
-    .map(([key, value]) => [
-      key,
-      parameterSetting(ns, key, earlier.get(key)!),
-      parameterSetting(ns, key, value),
-    ]);
+    .map(([key, value]) => ({
+      old: parameterSetting(ns, key, earlier.get(key)!),
+      now: parameterSetting(ns, key, value),
+    }));
 }
 
 function snapshotOf(lab: Lab, name: string): Map<NetNs, Setting[]> {
@@ -223,43 +216,35 @@ const otherOwner = (lab: Lab, ns: NetNs, addr: number): string | undefined =>
   )?.machine;
 
 /** Reports whether a removed address is now elsewhere or has a successor. The fault is then with the machine that still uses it. */
-function hasMoved(lab: Lab, { ns, before, after }: Change): boolean {
-  if (before?.address === undefined || after !== undefined) return false;
-  const { addr, dev } = before.address;
+function hasMoved(lab: Lab, { ns, old, now }: LineChange): boolean {
+  if (old?.address === undefined || now !== undefined) return false;
+  const { addr, dev } = old.address;
   const isNew = addressesIn(ns).some((own) => own.addr === addr || (own.dev === dev && contains(own, addr)));
   return isNew || otherOwner(lab, ns, addr) !== undefined;
 }
 
 /** Returns the sign that a change was intended. `later` is another machine on the path that a later line configures. */
 function doubtOf(
-  { before, after }: Change,
+  { old, now }: LineChange,
   trail: Trail | undefined,
   later: string | undefined,
 ): string | undefined {
-  if (
-    before === undefined &&
-    after?.address !== undefined &&
-    after.address.addr === trail?.connection.address
-  )
+  if (old === undefined && now?.address !== undefined && now.address.addr === trail?.connection.address)
     return "the fault may be with the machine that answers the request without this address";
-  return later !== undefined && (after ?? before)!.code === "no-route"
+  return later !== undefined && (now ?? old)!.code === "no-route"
     ? `later lines configure ${later}, so the fault may be that they do not allow for this change`
     : undefined;
 }
 
 /** Describes the changes that one line made. The first is the one that the others usually follow from. */
-function faultOf(lab: Lab, changes: readonly Change[]): Fault {
-  const [{ ns, place, before, after }] = changes;
-  const machine = ns.kernel.name;
-  const clauses = changes.map(
-    (change) => `${placeText({ machine, netns: change.ns.name })} ${changeText(change)}`,
-  );
-  const twin = after?.address && otherOwner(lab, ns, after.address.addr);
-  const message = `Since ${place}, ${clauses.slice(0, MAX_CLAUSES).join(", and ")}`;
+function faultOf(lab: Lab, changes: readonly LineChange[]): Fault {
+  const [{ ns, place, old, now }] = changes;
+  const twin = now?.address && otherOwner(lab, ns, now.address.addr);
+  const message = `Since ${place}, ${changes.slice(0, MAX_CLAUSES).map(changeText).join(", and ")}`;
   const undo = remedy(...changes.map(undoOf));
   return twin === undefined
-    ? fault((after ?? before)!.code, (after ?? before)!.object, message, [undo])
-    : fault("no-neighbour", (after ?? before)!.object, `${message}. ${twin} has the same address`, [
+    ? fault((now ?? old)!.code, (now ?? old)!.object, message, [undo])
+    : fault("no-neighbour", (now ?? old)!.object, `${message}. ${twin} has the same address`, [
         { ...undo, disruption: `moves all traffic for the address to ${twin}` },
       ]);
 }

@@ -9,6 +9,11 @@ import type { RuleAction } from "../../../lab/rules/action.ts";
 import { hasSameConditions, onlyValue } from "../../../lab/rules/conditions.ts";
 import { everyRule, isBeside, type RuleView, specText, tableFamilyOf } from "../../../lab/rules/view.ts";
 import { isDrop } from "../../../search/listers/rules.ts";
+import {
+  type Change as SettingChange,
+  changeText as settingChangeText,
+  undoOf,
+} from "../../../search/settings/changes.ts";
 import type { Inventory, Item } from "../../../search/settings/inventory.ts";
 import { changedPart } from "../../../userland/shell/runtime/volatile.ts";
 import { placeText } from "../../../util/place-text.ts";
@@ -27,10 +32,8 @@ export interface Part {
   readonly isBan?: boolean;
 }
 
-/** A setting before the event and at the end. At least one is present. */
-export interface Change {
-  readonly old: Item | undefined;
-  readonly now: Item | undefined;
+/** A setting before the event and at the end. */
+export interface Change extends SettingChange<Item> {
   /** The event's own action has made it, and not a later one. */
   readonly isOwn: boolean;
 }
@@ -39,8 +42,9 @@ export interface Change {
 export const changesOf = (before: Inventory, after: Inventory, end: Inventory): Change[] =>
   [...new Set([...end.keys()].filter((key) => !before.has(key))), ...before.keys()].flatMap((key) => {
     const [old, now] = [before.get(key), end.get(key)];
-    if (old?.text === now?.text || ((old ?? now)!.object.kind === "parameter" && !(old && now))) return [];
-    return { old, now, isOwn: after.get(key)?.text !== old?.text };
+    if (old?.phrase === now?.phrase || ((old ?? now)!.object.kind === "parameter" && !(old && now)))
+      return [];
+    return { old, now, isOwn: after.get(key)?.phrase !== old?.phrase };
   });
 
 const isInChainOf = (a: RuleView, b: RuleView | undefined): b is RuleView =>
@@ -107,11 +111,9 @@ function stepsFor(
   changes: readonly Change[],
   earlier: readonly Action[],
 ): Step[] {
-  if (old === undefined) return now!.unset ?? [];
-  const { rule, set = [] } = old;
-  if (old.isDevice) return recreation(old, earlier);
-  if (rule === undefined)
-    return [old.isExclusive && now?.unset, set, old.isAdditive && now?.unset].flatMap((steps) => steps || []);
+  if (old?.isDevice) return recreation(old, earlier);
+  const rule = old?.rule;
+  if (rule === undefined) return undoOf({ old, now });
   if (now !== undefined) return replacement(now.rule!, specText(rule));
   // Without the lost bans before it, a rule would admit more than it ever has.
   const bans = changes.flatMap(({ old: { rule: other } = {} }) =>
@@ -120,11 +122,10 @@ function stepsFor(
   return [...bans, rule].flatMap((one) => reinsertion(lab, one));
 }
 
-export function changeText({ old, now }: Change, file: string): string {
-  const place = placeText((old ?? now)!.object);
-  if (now !== undefined) return `${place} has ${now.text}${old ? ` instead of ${old.text}` : ""}`;
-  const [made] = old!.listed?.makers.map(writtenAt) ?? [];
-  return `${place} no longer has ${old!.text}${made?.file === file ? ` of line ${made.first}` : ""}`;
+/** Describes a change, and cites the line of `file` that has made a lost setting. */
+export function changeText(change: Change, file: string): string {
+  const [made] = change.now ? [] : (change.old!.makers?.map(writtenAt) ?? []);
+  return `${settingChangeText(change)}${made?.file === file ? ` of line ${made.first}` : ""}`;
 }
 
 /** A smaller link, a new router, another MAC address and an address that has moved are facts of the network. */
@@ -168,16 +169,16 @@ export const updatedSteps = (steps: readonly Step[], item: Item, all: readonly S
 /** Returns the parts for the settings that still have a former address or name. */
 export const following = (end: Inventory, all: readonly Succession[]): Part[] =>
   [...end.values()]
-    .filter((item) => updated(item.text, item, all) !== item.text)
+    .filter((item) => updated(item.phrase, item, all) !== item.phrase)
     .map((item) => {
-      const { listed, set = [], unset = [], isExclusive, isAdditive } = item;
-      const steps = listed?.replace(updated(listed.text, item, all)) ?? [
+      const { set = [], unset = [], isExclusive, isAdditive } = item;
+      const steps = item.replace?.(updated(item.text!, item, all)) ?? [
         ...(isExclusive || isAdditive ? unset : []),
         ...updatedSteps(set, item, all),
       ];
       return {
         item,
-        text: `${placeText(item.object)} still has ${item.text}`,
+        text: `${placeText(item.object)} still has ${item.phrase}`,
         steps,
         isBan: item.rule !== undefined && isDrop(item.rule),
       };
