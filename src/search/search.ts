@@ -6,7 +6,7 @@ import { defeatsFailover } from "../inspect/fix/floating.ts";
 import { type Step, stepsKey } from "../inspect/fix/remedy.ts";
 import type { WrittenRules } from "../inspect/state/missing-rules.ts";
 import type { CauseCode } from "../inspect/types.ts";
-import { contains, ownerOf, underlayOf } from "../lab/network/underlay.ts";
+import { contains, isInvented, ownerOf, underlayOf } from "../lab/network/underlay.ts";
 import type { RuleView } from "../lab/rules/view.ts";
 import { distinct } from "../util/group-by.ts";
 import { COSTS } from "./corrections/correction.ts";
@@ -281,7 +281,7 @@ export class CauseSearch<E extends Exchange> {
       (one) =>
         one.steps.length > 0 &&
         !used.includes(keyOf(one)) &&
-        !this.listing.isInvented(one.steps[0].machine) &&
+        !isInvented(this.testbed.lab, one.steps[0].machine) &&
         counts(one, loss),
     );
   }

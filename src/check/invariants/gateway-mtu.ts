@@ -1,11 +1,10 @@
 /** Warns of a gateway with a smaller MTU than its nodes. A lab's NICs accept larger frames, as virtio_net does, but many real ones drop them. */
 
 import type { Lab } from "../../lab/lab.ts";
-import { matchingRoute, underlayOf } from "../../lab/network/underlay.ts";
+import { isInvented, matchingRoute, underlayOf } from "../../lab/network/underlay.ts";
 
 export function gatewayMtuWarnings(lab: Lab): string[] {
-  const invented = lab.spec.machines.filter(({ isInvented }) => isInvented).map(({ name }) => name);
-  const hosts = underlayOf(lab).filter(({ machine }) => !invented.includes(machine));
+  const hosts = underlayOf(lab).filter(({ machine }) => !isInvented(lab, machine));
   const warnings = lab.orchestrators.nodes().flatMap(({ machine }) => {
     const { dev, gateway } = matchingRoute(machine.hostNs, 0) ?? {};
     const router = hosts.find(({ addr }) => addr === gateway);

@@ -10,7 +10,7 @@ import { remedy, run } from "../../inspect/fix/remedy.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
 import { learnedMacOf } from "../../lab/import/import-routes.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { segmentOf, underlayOf } from "../../lab/network/underlay.ts";
+import { isInvented, segmentOf, underlayOf } from "../../lab/network/underlay.ts";
 import type { CheckResult, Finding } from "../duties/finding.ts";
 
 /** Returns the fault of an entry, null if it is right, or undefined if nothing shows the neighbour's MAC address. */
@@ -18,10 +18,7 @@ function entryFault(lab: Lab, { dev, ip, haHi, haLo }: Neighbour): Fault | null 
   const peers = underlayOf(lab).filter(
     (one) => one.dev !== dev && segmentOf(lab, one.dev) === segmentOf(lab, dev),
   );
-  const owner = peers.find(
-    ({ addr, machine }) =>
-      addr === ip && !lab.spec.machines.some((one) => one.name === machine && one.isInvented),
-  );
+  const owner = peers.find(({ addr, machine }) => addr === ip && !isInvented(lab, machine));
   if (owner !== undefined) return staleNeighbourFault(dev, owner);
   const [machine, address, mac] = [dev.ns.kernel.name, formatIp4(ip), formatMac(haHi, haLo)];
   const witnesses = peers.flatMap((peer) => {

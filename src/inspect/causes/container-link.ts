@@ -26,7 +26,8 @@ import {
 import { type DiagnosisContext, type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt, parameterObject } from "../failure/object.ts";
 import { ipRoute, remedy, restoration, run, sysctl } from "../fix/remedy.ts";
-import { downUplinkFault, textOf, wiringFault } from "./container-wiring.ts";
+import { placeOf } from "../reach/traced-rules.ts";
+import { downUplinkFault, wiringFault } from "./container-wiring.ts";
 import { qdiscFault } from "./link.ts";
 import { arpOffFault } from "./neighbour.ts";
 
@@ -56,7 +57,7 @@ export function containerRouteFault(
   const isClosed = route === undefined || CLOSED_ROUTES.has(route.type);
   const links = linksOf(lab, ns);
   const found = (what: string, prefix: string, hop: string): Fault => ({
-    ...fault("no-route", objectAt(ns, "route", prefix), `${textOf(ns)} lacks ${what}`, [
+    ...fault("no-route", objectAt(ns, "route", prefix), `${placeOf(ns)} lacks ${what}`, [
       restoration(ipRoute(ns, "replace", prefix, hop)),
     ]),
     isFromCluster: true,
@@ -107,7 +108,7 @@ function permanentEntryFault(lab: Lab, ns: NetNs, address: number): Fault | null
   if (owners.length === 0 || owners.some(({ dev }) => dev.addrHi === entry.haHi && dev.addrLo === entry.haLo))
     return null;
   const [ip, { dev }] = [formatIp(entry.ip), owners[0]];
-  const message = `${textOf(ns)} has a permanent neighbour entry for ${ip} with the MAC address ${formatMac(entry.haHi, entry.haLo)}, but ${textOf(dev.ns)} has ${formatMac(dev.addrHi, dev.addrLo)}`;
+  const message = `${placeOf(ns)} has a permanent neighbour entry for ${ip} with the MAC address ${formatMac(entry.haHi, entry.haLo)}, but ${placeOf(dev.ns)} has ${formatMac(dev.addrHi, dev.addrLo)}`;
   return fault("no-neighbour", objectAt(ns, "neighbour", ip), message, [
     restoration(run("entry", ns, ip, "ip", "neigh", "del", ip, "dev", entry.dev.name)),
   ]);
@@ -133,7 +134,7 @@ function ttlFault({ lab, reason, journey: { hops } }: Failure): Fault | null {
   const ns = reason === "TTL_EXPIRED" ? namespaceOf(lab, hops[0].machine, hops[0].netns) : undefined;
   const ttl = Number(ns?.sysctl.get(DEFAULT_TTL));
   if (ns === undefined || ttl >= Math.min(USUAL_TTL, hops.length)) return null;
-  const message = `The packets of ${textOf(ns)} expire before their destination: ${DEFAULT_TTL} is ${ttl}`;
+  const message = `The packets of ${placeOf(ns)} expire before their destination: ${DEFAULT_TTL} is ${ttl}`;
   return fault("no-route", parameterObject(ns, DEFAULT_TTL), message, [
     remedy(sysctl(ns, DEFAULT_TTL, USUAL_TTL)),
   ]);

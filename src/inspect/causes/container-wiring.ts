@@ -15,16 +15,14 @@ import {
   matchingRoute,
   subnetText,
 } from "../../lab/network/underlay.ts";
-import { placeText } from "../../util/place-text.ts";
 import { type Fault, fault } from "../failure/failure.ts";
 import { objectAt, routeObject } from "../failure/object.ts";
 import { disruptive, ipAddr, ipLink, ipRoute, restoration } from "../fix/remedy.ts";
+import { placeOf } from "../reach/traced-rules.ts";
 import { downLinkFault } from "./link.ts";
 
 /** Selects the bridges that give their containers a default route. */
 type IsGateway = (bridge: string) => boolean;
-
-export const textOf = ({ kernel, name }: NetNs): string => placeText({ machine: kernel.name, netns: name });
 
 /** Some runtimes route to each veth, so a missing bridge is a fault only for a namespace that the orchestrator needs. */
 function detachedFault(lab: Lab, link: Attachment, { ns, name }: NetDevice): Fault | null {
@@ -36,7 +34,7 @@ function detachedFault(lab: Lab, link: Attachment, { ns, name }: NetDevice): Fau
       : lab.orchestrators.roleOf(ns.name) === "overlay"
         ? ns.devices().find(({ ops }) => ops.kind === "bridge")
         : undefined;
-  const veth = `${name}, the peer of ${link.dev.name} in ${textOf(link.dev.ns)},`;
+  const veth = `${name}, the peer of ${link.dev.name} in ${placeOf(link.dev.ns)},`;
   if (bridge !== undefined)
     return fault("link-down", objectAt(ns, "interface", name), `${veth} is no port of ${bridge.name}`, [
       restoration(ipLink(ns, name, `master ${bridge.name}`)),
@@ -55,7 +53,7 @@ function gatewayFault(lab: Lab, link: Attachment, bridge: NetDevice): Fault | nu
   );
   if (route === undefined) return null;
   const cidr = formatCidr(route.gateway, link.prefixLen);
-  const message = `${name} on ${textOf(ns)} has lost its address ${cidr}, the gateway of its containers`;
+  const message = `${name} on ${placeOf(ns)} has lost its address ${cidr}, the gateway of its containers`;
   return fault("no-route", objectAt(ns, "address", formatIp4(route.gateway)), message, [
     restoration(ipAddr(ns, "add", cidr, name)),
   ]);
@@ -95,7 +93,7 @@ function shadowedFault(lab: Lab, host: NetNs, link: Attachment): Fault | null {
   const route = matchingRoute(host, link.addr);
   if (!route?.dev || route.dev === bridge || route.prefixLen <= link.prefixLen) return null;
   const prefix = formatCidr(route.dst, route.prefixLen);
-  const message = `${textOf(host)} routes ${prefix} to ${route.dev.name}, but ${textOf(link.dev.ns)} has ${formatIp4(link.addr)} on ${bridge.name}`;
+  const message = `${placeOf(host)} routes ${prefix} to ${route.dev.name}, but ${placeOf(link.dev.ns)} has ${formatIp4(link.addr)} on ${bridge.name}`;
   const deletion = ipRoute(host, "del", prefix, `dev ${route.dev.name}`);
   return fault("no-route", routeObject(host, route), message, [
     disruptive(`makes ${prefix} unreachable through ${route.dev.name}`, deletion),

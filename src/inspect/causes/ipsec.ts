@@ -17,13 +17,13 @@ import type { Lab } from "../../lab/lab.ts";
 import { contains, interfacesWith, namespaceOf, ownerOf } from "../../lab/network/underlay.ts";
 import { hex } from "../../userland/net/dig/dig-text.ts";
 import { policyIdText } from "../../userland/net/ip/ip-xfrm-format.ts";
-import { placeText } from "../../util/place-text.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { hasDecision } from "../failure/nat-rules.ts";
 import { type FaultObject, objectAt, translatorAt } from "../failure/object.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";
 import { remedy, restoration, run, type Step, step, withStandIn } from "../fix/remedy.ts";
 import { placeholder, type Word, wordsOf } from "../fix/shell-line.ts";
+import { placeOf } from "../reach/traced-rules.ts";
 import { namespacesOf } from "../sandbox/sandbox.ts";
 import { downTunnelFault } from "./link.ts";
 
@@ -66,8 +66,6 @@ function selectedHeaders(lab: Lab, { hops }: Journey): Headers {
   );
 }
 
-const nameOf = (ns: NetNs): string => placeText({ machine: ns.kernel.name, netns: ns.name });
-
 /** A gateway can be a machine, or a namespace of one. */
 const holderOf = (lab: Lab, address: number): NetNs | undefined => interfacesWith(lab, address).at(0)?.dev.ns;
 
@@ -94,7 +92,7 @@ export const stateId = (state: XfrmStateSpec): string =>
 function missingPolicyFault(ns: NetNs, dir: string, other: XfrmPolicySpec, effect: string): Fault {
   const [from, to] = subnetsOf(other);
   const line = `ip xfrm policy add src ${from} dst ${to} dir ${dir} tmpl ${tunnelText(other.tmpl!)} mode tunnel`;
-  const message = `${nameOf(ns)} has no IPsec \`${dir}\` policy from ${from} to ${to}, ${effect}`;
+  const message = `${placeOf(ns)} has no IPsec \`${dir}\` policy from ${from} to ${to}, ${effect}`;
   return fault("firewall", objectAt(ns, "ipsec", `${dir} ${from} ${to}`), message, [
     remedy(step("ipsec", ns, `${dir} ${from} ${to}`, line)),
   ]);
@@ -114,7 +112,7 @@ export function translatedFault({ lab, journey, request, nodes }: Failure): Faul
     const policy = evadedPolicy(ns, before, after);
     if (ns === undefined || policy === undefined) continue;
     const [from, to] = subnetsOf(policy);
-    const message = `${nameOf(ns)} translates the source to ${after.src} before its IPsec policy from ${from} to ${to} sees the packet, so it leaves unencrypted`;
+    const message = `${placeOf(ns)} translates the source to ${after.src} before its IPsec policy from ${from} to ${to} sees the packet, so it leaves unencrypted`;
     // The gossip of a cluster keeps its conntrack entries alive, and with them the translation.
     const forget = nodes.length === 0 ? [] : [`conntrack -D --orig-src ${from} --orig-dst ${to} || true`];
     return fault("firewall", translatorAt(hop!, "SNAT", "MASQUERADE"), message, [
@@ -155,7 +153,7 @@ function policyFault({ lab, ns, packet, journey }: Failure): Fault | null {
   const sender = expected && holderOf(lab, expected.tmpl!.saddr);
   return expected === undefined || sender === undefined || policyFor(sender, headers, true) !== undefined
     ? null
-    : missingPolicyFault(sender, "out", expected, `so it sends cleartext, which ${nameOf(ns)} drops`);
+    : missingPolicyFault(sender, "out", expected, `so it sends cleartext, which ${placeOf(ns)} drops`);
 }
 
 /** Returns the step that gives a machine a state of its peer. The lab's key is a secret or a substitute, so it is not printed. */
@@ -195,14 +193,14 @@ function stateFault({ lab, ns, journey }: Failure): Fault | null {
     const clash = own.some(({ spi }) => spi === state.spi);
     const id = stateId(state);
     const removal = clash ? [`ip xfrm state delete ${id}`] : [];
-    return remedy(step("ipsec", ns, id, ...removal), stateCopy(ns, nameOf(peer!), id, state));
+    return remedy(step("ipsec", ns, id, ...removal), stateCopy(ns, placeOf(peer!), id, state));
   });
   const direction = `from ${formatIp(tunnel.saddr)} to ${formatIp(tunnel.daddr)}`;
   const problem =
     own.length === 0
       ? "no IPsec state"
-      : `another SPI or key than ${peer ? nameOf(peer) : "its peer"} in its IPsec state`;
-  const message = `${nameOf(ns)} has ${problem} ${direction}`;
+      : `another SPI or key than ${peer ? placeOf(peer) : "its peer"} in its IPsec state`;
+  const message = `${placeOf(ns)} has ${problem} ${direction}`;
   return fault("link-down", objectAt(ns, "ipsec", direction), message, copies);
 }
 
@@ -295,7 +293,7 @@ export function blockedSocketFault(ns: NetNs, startNs: number): Fault | null {
   );
   if (policy === undefined) return null;
   const { object, text, steps } = blockingPolicy(ns, policy);
-  return fault("firewall", object, `${nameOf(ns)} ${text}`, [{ steps, effect: "removes" }]);
+  return fault("firewall", object, `${placeOf(ns)} ${text}`, [{ steps, effect: "removes" }]);
 }
 
 /**

@@ -16,6 +16,7 @@ import { actsAsHost } from "../../lab/network/named-hosts.ts";
 import {
   applianceOn,
   attachmentsIn,
+  isInvented,
   matchingRoute,
   namespaceOf,
   overlaps,
@@ -37,7 +38,7 @@ import { dropObject, objectAt } from "../failure/object.ts";
 import { type MarkedPacket, wasLost } from "../failure/outcome.ts";
 import { ipLink, iptables, type Remedy, remedy, run } from "../fix/remedy.ts";
 import { mtuRemoval, routeSpec } from "../fix/route-edits.ts";
-import { textOf } from "./container-wiring.ts";
+import { placeOf } from "../reach/traced-rules.ts";
 import { acceptBeforeDrop, addressesToAccept } from "./firewall.ts";
 import { gatewaySetting } from "./gateway.ts";
 
@@ -142,10 +143,11 @@ function widerRoute(
 
 function linkText({ lab }: Failure, { dev, mtu, route, ipsec }: Bottleneck): string {
   if (ipsec !== undefined) return `the MTU ${mtu} of ${ipsecTunnelText(ipsec)}`;
-  if (route !== undefined) return `the MTU of the route \`${routeSpec(dev.ns, route)}\` on ${textOf(dev.ns)}`;
-  if (dev.mtu > mtu) return `the path MTU ${mtu} beyond ${dev.name} on ${textOf(dev.ns)}`;
+  if (route !== undefined)
+    return `the MTU of the route \`${routeSpec(dev.ns, route)}\` on ${placeOf(dev.ns)}`;
+  if (dev.mtu > mtu) return `the path MTU ${mtu} beyond ${dev.name} on ${placeOf(dev.ns)}`;
   const segment = segmentOf(lab, dev);
-  return `the MTU ${mtu} of ${dev.name} on ${textOf(dev.ns)}${segment === undefined ? "" : ` (segment ${segment.name})`}`;
+  return `the MTU ${mtu} of ${dev.name} on ${placeOf(dev.ns)}${segment === undefined ? "" : ` (segment ${segment.name})`}`;
 }
 
 /** IPsec fragments before or after it has added its headers, so that length would not compare with the tunnel's MTU. */
@@ -294,9 +296,8 @@ function peersMtu({ lab, nodes }: Failure, dev: NetDevice): number | null {
   if (!nodes.some(({ name }) => name === dev.ns.kernel.name)) return null;
   const segment = segmentOf(lab, dev);
   // A router that the import has invented says nothing about the real link.
-  const invented = lab.spec.machines.filter(({ isInvented }) => isInvented).map(({ name }) => name);
   const peers = underlayOf(lab).filter(
-    (one) => one.dev !== dev && segmentOf(lab, one.dev) === segment && !invented.includes(one.machine),
+    (one) => one.dev !== dev && segmentOf(lab, one.dev) === segment && !isInvented(lab, one.machine),
   );
   const mtu = Math.min(segment?.options.mtu ?? 0, ...peers.map((one) => one.dev.mtu));
   return peers.length > 0 && mtu > dev.mtu ? mtu : null;
@@ -404,7 +405,7 @@ function oversizedFrameFault(failure: Failure): Fault | null {
   if (dev === undefined) return null;
   const segment = segmentOf(lab, dev);
   if (segment === undefined) {
-    const message = `A packet of ${journey.packet.length} bytes exceeds the MTU of the link at ${dev.name} on ${textOf(dev.ns)}`;
+    const message = `A packet of ${journey.packet.length} bytes exceeds the MTU of the link at ${dev.name} on ${placeOf(dev.ns)}`;
     return fault("mtu", objectAt(dev.ns, "mtu", dev.name), message, mssClamp(failure, { dev, mtu: dev.mtu }));
   }
   const { mtu } = segment.options;

@@ -14,7 +14,7 @@ import { BusyError, WaitBudget } from "../../lab/experiment-wait.ts";
 import { DumpEvidence } from "../../lab/import/evidence.ts";
 import type { Surroundings } from "../../lab/import/surroundings.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { namespaceOf } from "../../lab/network/underlay.ts";
+import { isInvented, namespaceOf } from "../../lab/network/underlay.ts";
 import { mayMatch, tests } from "../../lab/rules/conditions.ts";
 import { type RuleView, rulesOf } from "../../lab/rules/view.ts";
 import type { Doubt } from "../../lab/verdict.ts";
@@ -94,9 +94,7 @@ function claimOf(lab: Lab, fault: Fault): Fault {
   const ns = namespaceOf(lab, lost.fate.machine, lost.fate.netns);
   const isBySource = (rule: RuleView) =>
     rule.action === "ACCEPT" && tests(rule, "src") && mayMatch(rule, { protocol: IPPROTO_ICMPV6 });
-  const isGuessed =
-    lab.spec.surroundings?.source === undefined &&
-    lab.spec.machines.some(({ name, isInvented }) => isInvented && name === lost.hops[0].machine);
+  const isGuessed = lab.spec.surroundings?.source === undefined && isInvented(lab, lost.hops[0].machine);
   if (isGuessed && ns && rulesOf(ns, "filter", 6).some(isBySource)) return fault;
   return { ...fault, trails: [{ ...waiting, lost }] };
 }

@@ -9,7 +9,7 @@ import { Chain, Rule, xtOf } from "../../engine/netfilter/x-tables.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceAt } from "../../lab/network/underlay.ts";
 import { discards } from "../../lab/rules/action.ts";
-import { isSourceNat, type RuleView, rulesIn } from "../../lab/rules/view.ts";
+import { everyRule, isSourceNat, type RuleView, rulesIn } from "../../lab/rules/view.ts";
 import { inSandbox, namespacesOf } from "../sandbox/sandbox.ts";
 import { fateOfSource, type SourceFate, type SourceRequest, sourceFates } from "./source-fates.ts";
 import { iptablesRule, nftablesRule } from "./traced-rules.ts";
@@ -20,9 +20,6 @@ const MAX_DROPS = 8;
 
 const chainsIn = (ns: NetNs): (Chain | NftChain)[] =>
   [...xtOf(ns).tables, ...nftOf(ns).tables].flatMap(({ chains }): readonly (Chain | NftChain)[] => chains);
-
-const rulesWhere = (ns: NetNs, test: (rule: RuleView) => boolean): RuleView[] =>
-  chainsIn(ns).flatMap((chain) => rulesIn(ns, chain).filter(test));
 
 /** Replaces the action of a rule. With null, the rule only keeps its number. */
 function setAction({ ns, number, origin }: RuleView, name: "DROP" | null): void {
@@ -74,7 +71,7 @@ const jumpsToRefusal = ({ action, clauses }: RuleView): boolean =>
 /** Runs `work` in a sandbox in which the sender translates no source, so that a NAT router can stand for its neighbours. */
 export function withoutOwnNat<T>(lab: Lab, { from }: Pick<SourceRequest, "from">, work: () => T): T {
   return inSandbox(lab, () => {
-    for (const rule of rulesWhere(namespaceAt(lab, from)!, isSourceNat)) setAction(rule, null);
+    for (const rule of everyRule(namespaceAt(lab, from)!).filter(isSourceNat)) setAction(rule, null);
     return work();
   });
 }
@@ -83,8 +80,7 @@ export function withoutOwnNat<T>(lab: Lab, { from }: Pick<SourceRequest, "from">
 export function openedFates(lab: Lab, request: SourceRequest): SourceFate[] {
   return withoutOwnNat(lab, request, () => {
     // Bans often share the chain that logs and drops with the firewall's default.
-    for (const rule of namespacesOf(lab).flatMap((ns) => rulesWhere(ns, jumpsToRefusal)))
-      setAction(rule, "DROP");
+    for (const rule of namespacesOf(lab).flatMap(everyRule).filter(jumpsToRefusal)) setAction(rule, "DROP");
     for (let count = 0; ; count++) {
       const fates = sourceFates(lab, request);
       const drop = fateOfSource(fates, request.source)?.drop;

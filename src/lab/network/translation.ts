@@ -13,6 +13,7 @@ import {
   applianceOn,
   contains,
   gatewayOn,
+  isInvented,
   isNatGateway,
   isPrivate,
   ownerOf,
@@ -58,10 +59,7 @@ export const translates = (lab: Lab, router: string, address: number): boolean =
 /** Returns the public address of the first NAT gateway among `routers` that has one. Stand-ins do not count. */
 export const publicExit = (lab: Lab, routers: readonly string[]): Attachment | undefined =>
   routers
-    .filter(
-      (name) =>
-        isNatGateway(lab, name) && !lab.spec.machines.some((one) => one.name === name && one.isInvented),
-    )
+    .filter((name) => isNatGateway(lab, name) && !isInvented(lab, name))
     .flatMap((name) => exitOf(lab, name) ?? [])
     .find(({ addr }) => !isPrivate(addr));
 

@@ -77,6 +77,10 @@ export function underlayOf(lab: Lab, like: IpAddr = 0): Attachment[] {
     .filter(({ dev }) => !lab.orchestrators.isInternalDevice(dev));
 }
 
+/** Reports whether the import has added a machine around its dumps. */
+export const isInvented = ({ spec }: Lab, machine: string): boolean =>
+  spec.machines.some((one) => one.name === machine && one.isInvented);
+
 export const hasAddress = (nic: NicSpec, addr: IpAddr): boolean =>
   addr !== 0 && (nic.address === addr || nic.address6 === addr);
 

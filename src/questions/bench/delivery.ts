@@ -1,7 +1,6 @@
 /** Traces the benchmark's packets to find the sockets that receive them and the places that drop them. */
 
 import type { PacketTrace } from "../../engine/core/trace.ts";
-import { NetworkCapture } from "../../engine/network-capture.ts";
 import { LINKTYPE_ETHERNET } from "../../engine/pcap/link-type.ts";
 import type { Recorder } from "../../engine/pcap/recorder.ts";
 import type { Sock } from "../../engine/socket/sock.ts";
@@ -12,6 +11,7 @@ import { ipHeaderLen, ipProtocol } from "../../engine/wire/inet.ts";
 import { IP_HLEN, IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import { udpDport, udpSport } from "../../engine/wire/udp.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { traced } from "../path/origin.ts";
 
 /** The number of packets dropped at one place for one reason. */
 export interface DropCount {
@@ -49,13 +49,7 @@ export function traceDelivery(
   ports: ReadonlySet<number>,
   work: () => void,
 ): Delivery {
-  const capture = new NetworkCapture(lab, "bench", { promiscuous: false, traces: true });
-  try {
-    work();
-  } finally {
-    capture.stop();
-  }
-  return deliveryOf(capture.recorder, protocol, ports);
+  return deliveryOf(traced(lab, work)[1], protocol, ports);
 }
 
 function deliveryOf(recorder: Recorder, protocol: number, ports: ReadonlySet<number>): Delivery {

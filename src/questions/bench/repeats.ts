@@ -7,14 +7,12 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Reads } from "../../engine/core/reads.ts";
 import type { NftStatement } from "../../engine/netfilter/nft/nft-rule.ts";
 import { lookupOf } from "../../engine/netfilter/nft/nft-set.ts";
-import { nftOf } from "../../engine/netfilter/nft/nft-table.ts";
-import { xtOf } from "../../engine/netfilter/x-tables.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { Process } from "../../host/process.ts";
 import { readsOf } from "../../inspect/reach/watch/matches.ts";
 import { ipvsPools, type Pool, readPools } from "../../inspect/state/pools.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { type RuleView, rulesIn } from "../../lab/rules/view.ts";
+import { everyRule, type RuleView } from "../../lab/rules/view.ts";
 import { sum } from "../../util/sum.ts";
 import { isRandom, linksOf } from "../conditions/links.ts";
 import { REQUEST_BITS } from "./load-plan.ts";
@@ -54,10 +52,7 @@ function ruleVaries({ origin, conditions }: RuleView): boolean {
     : origin.rule!.spec.matches.some((match) => varies(readsOf(match)));
 }
 
-const hasVaryingRule = (ns: NetNs): boolean =>
-  [...xtOf(ns).tables, ...nftOf(ns).tables].some(({ chains }) =>
-    chains.some((chain) => rulesIn(ns, chain).some(ruleVaries)),
-  );
+const hasVaryingRule = (ns: NetNs): boolean => everyRule(ns).some(ruleVaries);
 
 /** Reports whether a table or a port range could fill, if no entry ever expired. */
 function mayFill(pools: readonly Pool[], sent: number, total: number): boolean {

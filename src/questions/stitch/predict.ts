@@ -1,11 +1,11 @@
 /** Replays the packets that stopped in a dumped machine, to predict the rule that dropped them. */
+
 import { NamespaceContext } from "../../engine/api/context.ts";
 import { inject, send } from "../../engine/api/send.ts";
 import type { SendOptions } from "../../engine/api/types.ts";
 import { RTN_LOCAL } from "../../engine/core/dst.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { EMPTY_ROUTE_QUERY, routeGet } from "../../engine/ctl/route-get.ts";
 import { inetAddrType } from "../../engine/ipv4/route/route.ts";
 import { decode, viewOf } from "../../engine/packet/decode.ts";
 import { walkCaptured } from "../../engine/packet/headers.ts";
@@ -18,7 +18,7 @@ import { formatIp, isIp6 } from "../../engine/wire/ip-address.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import { DumpEvidence } from "../../lab/import/evidence.ts";
-import { SysError } from "../../util/errors.ts";
+import { routeTo } from "../../lab/network/underlay.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { withSurroundings } from "../dump-request.ts";
 import { isSyn } from "./connections.ts";
@@ -205,18 +205,8 @@ function entranceOf(
   if (ifindex !== 0) return ns.deviceByIndex(ifindex);
   const isAddressed = ({ addrHi, addrLo }: NetDevice): boolean =>
     addrHi === ethDstHi(frame, 0) && addrLo === ethDstLo(frame, 0);
-  return (
-    ns.device(name) ?? (linkType === LINKTYPE_ETHERNET ? ns.devices().find(isAddressed) : routeTo(ns, sender))
-  );
-}
-
-function routeTo(ns: NetNs, daddr: number): NetDevice | undefined {
-  try {
-    return routeGet(ns, { ...EMPTY_ROUTE_QUERY, daddr }).dst.dev;
-  } catch (error) {
-    if (error instanceof SysError) return undefined;
-    throw error;
-  }
+  const isEthernet = linkType === LINKTYPE_ETHERNET;
+  return ns.device(name) ?? (isEthernet ? ns.devices().find(isAddressed) : routeTo(ns, sender)?.dst.dev);
 }
 
 /** Fills in what the snap length cut off, and the checksums that were offloaded. Returns null if the packet is not whole. */

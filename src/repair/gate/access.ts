@@ -15,6 +15,7 @@ import {
   applianceOn,
   contains,
   interfacesWith,
+  isInvented,
   matchingRoute,
   subnetText,
   underlayOf,
@@ -41,10 +42,7 @@ interface Access extends Login {
 
 /** Returns the addresses of the hosts, except those that only stand for the surroundings of dumps. */
 function hostAddresses(lab: Lab): Attachment[] {
-  const invented = lab.spec.machines.filter(({ isInvented }) => isInvented).map(({ name }) => name);
-  return [...underlayOf(lab), ...underlayOf(lab, REMOTE6)].filter(
-    ({ machine }) => !invented.includes(machine),
-  );
+  return [...underlayOf(lab), ...underlayOf(lab, REMOTE6)].filter(({ machine }) => !isInvented(lab, machine));
 }
 
 /** Returns an address that no host has, and for which a route is the best of its table. */

@@ -4,7 +4,7 @@ import { publicPeerOf } from "../../check/observed/unseen-gateways.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { isPrivate, isTunnelDevice } from "../../lab/network/underlay.ts";
+import { isInvented, isPrivate, isTunnelDevice } from "../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import { forwardOf } from "../design/forwards.ts";
@@ -57,10 +57,9 @@ function dumpedKind(lab: Lab, hosts: readonly Host[]): Site["kind"] {
 
 function siteOf(lab: Lab, hosts: readonly Host[]): Site {
   if (hosts.every(isPublic)) return { hosts, kind: "public", isGuessed: false };
-  const isInvented = (name: string) => lab.spec.machines.some((one) => one.name === name && one.isInvented);
   const isGuessed = hosts.some(
     ({ crossings, publicAddress }) =>
-      publicAddress === null || crossings.some(({ gateway }) => isInvented(gateway)),
+      publicAddress === null || crossings.some(({ gateway }) => isInvented(lab, gateway)),
   );
   return { hosts, kind: isGuessed ? guessedKind(hosts) : dumpedKind(lab, hosts), isGuessed };
 }

@@ -14,7 +14,7 @@ import { distinct } from "../../util/group-by.ts";
 import type { Edit } from "../listers/edit.ts";
 import { bare, type Configuration } from "../settings/configuration.ts";
 import { fieldsOf, valuesOf } from "../settings/setting.ts";
-import { FALLBACK_DEVICES, fdbEdit, HANDSHAKE_S } from "../settings/tunnel-settings.ts";
+import { fdbEdit, HANDSHAKE_S, isOperatorsDevice } from "../settings/tunnel-settings.ts";
 import { COSTS, completion, corrected, type Scene, USELESS } from "./correction.ts";
 import { otherEnds, remoteAddresses } from "./wrong-values.ts";
 
@@ -22,12 +22,7 @@ const isUnaddressed = ({ addresses }: Configuration, dev: NetDevice): boolean =>
   dev.master === null && !addresses.some((one) => one.dev === dev);
 
 const ownDevices = ({ lab, namespaces }: Configuration): NetDevice[] =>
-  namespaces
-    .flatMap((ns) => ns.devices())
-    .filter(
-      (dev) =>
-        dev.name !== "lo" && !FALLBACK_DEVICES.test(dev.name) && !lab.orchestrators.isInternalDevice(dev),
-    );
+  namespaces.flatMap((ns) => ns.devices()).filter((dev) => dev.name !== "lo" && isOperatorsDevice(lab, dev));
 
 /** A device has neither an address nor a bridge. */
 const bridgePorts = ({ config }: Scene): Edit[] =>

@@ -12,8 +12,8 @@ import {
   parseIp,
   parseIpPrefix,
 } from "../../engine/wire/ip-address.ts";
-import { textOf } from "../../inspect/causes/container-wiring.ts";
 import { isSameRule } from "../../inspect/failure/object.ts";
+import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import { WIREGUARD_PORT } from "../../kube/node/flannel-wireguard.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
 import { unansweredOf } from "../../lab/import/shared-links.ts";
@@ -94,7 +94,11 @@ function addressAmong(
   const values = textsOf(fitting.filter(({ addr }) => ipFamily(addr) === ipFamily(address)));
   const [owner] = config.within(field.value);
   if (owner !== undefined)
-    return { problem: `${textOf(owner.dev.ns)} ${lack}`, values, likelihood: doubtful(textOf(owner.dev.ns)) };
+    return {
+      problem: `${placeOf(owner.dev.ns)} ${lack}`,
+      values,
+      likelihood: doubtful(placeOf(owner.dev.ns)),
+    };
   // A machine that is off, or has lost its address, is a fault of its own.
   if (config.lab.spec.machines.some(({ nics }) => nics.some((nic) => hasAddress(nic, address)))) return null;
   // Dumps lack most machines. A next hop is absent only if it has failed to answer, and another address only if it looks mistyped.
@@ -211,7 +215,7 @@ function likelyPorts({ config, field }: Doubted, { protocol, before, after }: Se
       isTypo(called, port) || isExpected(port) || isKept(port) || isLost(port) || twins.includes(port),
   );
   return {
-    problem: `${textOf(owner.dev.ns)} has no server on ${called}/${protocol}`,
+    problem: `${placeOf(owner.dev.ns)} has no server on ${called}/${protocol}`,
     values,
     likelihood: {
       ...doubtful("a server that has stopped"),

@@ -4,7 +4,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import { type WrittenRules, writtenAfresh } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { attachmentsIn, isRouter } from "../../lab/network/underlay.ts";
+import { attachmentsIn, isInvented, isRouter } from "../../lab/network/underlay.ts";
 import { indexBy } from "../../util/group-by.ts";
 import type { Edit, Site } from "./edit.ts";
 import { absentLocalRoutes, attachments, netmasks } from "./links.ts";
@@ -101,10 +101,6 @@ export class Listing {
     return PACKET_LISTERS.flatMap((list) => sites.flatMap(list));
   }
 
-  isInvented(machine: string): boolean {
-    return this.lab.spec.machines.some(({ name, isInvented }) => isInvented && name === machine);
-  }
-
   private sitesOf(selects: (ns: NetNs) => boolean, written: readonly WrittenRules[]): Site[] {
     const { lab } = this;
     return [...this.roles.values()].flatMap((group) =>
@@ -123,7 +119,7 @@ export class Listing {
 
   /** No command can enter a namespace without a file. */
   private isEditable({ name, path, kernel }: NetNs): boolean {
-    return (name === "host" || path !== "") && !this.isInvented(kernel.name);
+    return (name === "host" || path !== "") && !isInvented(this.lab, kernel.name);
   }
 
   private roleOf(ns: NetNs): string {

@@ -7,7 +7,7 @@ import { routeDump } from "../../engine/ctl/route.ts";
 import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import { formatMac } from "../../engine/wire/address.ts";
 import { formatIp, formatIpPrefix, ipFamily, ipNetwork } from "../../engine/wire/ip-address.ts";
-import { type FaultObject, objectAt, parameterObject } from "../../inspect/failure/object.ts";
+import { objectAt, parameterObject } from "../../inspect/failure/object.ts";
 import { parameterCode } from "../../inspect/fix/parameters.ts";
 import { ipLink, ipRoute, run, type Step, step, sysctl } from "../../inspect/fix/remedy.ts";
 import { wordsOf } from "../../inspect/fix/shell-line.ts";
@@ -69,13 +69,11 @@ function once(object: object, state: readonly unknown[], describe: () => Setting
   return byState.get(key)!;
 }
 
-/** Describes a setting that is only ever removed. */
-const defect = (object: FaultObject, code: CauseCode, phrase: string, unset: Step[]): Setting => ({
+/** Describes a setting that has no value, so that its phrase is its key. */
+export const named = (phrase: string, rest: Omit<Setting, "key" | "phrase">): Setting => ({
   key: phrase,
-  object,
-  code,
   phrase,
-  unset,
+  ...rest,
 });
 
 function deviceSettings(dev: NetDevice): Setting[] {
@@ -93,21 +91,16 @@ function describeDevice(dev: NetDevice, qdisc: string | undefined): Setting[] {
     phrase: `the ${noun} ${value} on ${name}`,
     set: ipLink(ns, name, `${option} ${value}`),
   });
-  const unqueue = run("interface", ns, name, "tc", "qdisc", "del", "dev", name, "root");
+  const [link, queue] = [objectAt(ns, "interface", name), objectAt(ns, "qdisc", name)];
+  const up = ipLink(ns, name, "up");
+  const unset = run("interface", ns, name, "tc", "qdisc", "del", "dev", name, "root");
   const isDown = !dev.isUp && !FALLBACK_DEVICES.test(name);
   return [
     attribute("mtu", "mtu", "MTU", mtu),
     attribute("no-neighbour", "address", "MAC address", formatMac(dev.addrHi, dev.addrLo)),
     master && attribute("link-down", "master", "master", master.name),
-    isDown &&
-      defect(
-        objectAt(ns, "interface", name),
-        "link-down",
-        `the interface ${name} down`,
-        ipLink(ns, name, "up"),
-      ),
-    qdisc &&
-      defect(objectAt(ns, "qdisc", name), "loss", `a ${qdisc} queueing discipline on ${name}`, unqueue),
+    isDown && named(`the interface ${name} down`, { object: link, code: "link-down", unset: up }),
+    qdisc && named(`a ${qdisc} queueing discipline on ${name}`, { object: queue, code: "loss", unset }),
   ].flatMap((setting) => (setting ? { ...setting, dev } : []));
 }
 
@@ -125,7 +118,7 @@ const addresses = (ns: NetNs): Setting[] =>
     if (isRouted || !dev.isUp || cidr === formatIpPrefix(addr)) return [address];
     const unset = ipRoute(ns, "add", subnet, `dev ${dev.name} src ${formatIp(addr)}`);
     const phrase = `no route to the subnet ${subnet} of ${dev.name}`;
-    return [address, { ...defect(objectAt(ns, "route", subnet), "no-route", phrase, unset), dev }];
+    return [address, named(phrase, { object: objectAt(ns, "route", subnet), code: "no-route", unset, dev })];
   });
 
 const fdbEntries = (ns: NetNs): Setting[] =>
@@ -148,7 +141,8 @@ const fdbEntries = (ns: NetNs): Setting[] =>
 export const hostEntries = (ns: NetNs, file: string = ""): Setting[] =>
   [...file.matchAll(/^([\da-f.:]+)[ \t]+([\w.-]+)/gm)].map(([, address, name]) => {
     const unset = step("file", ns, "hosts", `sed -i '/^${address}[[:space:]]*${name}/d' /etc/hosts`);
-    return defect(objectAt(ns, "name", name), "dns", `the entry \`${address} ${name}\` in /etc/hosts`, unset);
+    const object = objectAt(ns, "name", name);
+    return named(`the entry \`${address} ${name}\` in /etc/hosts`, { object, code: "dns", unset });
   });
 
 /** Returns the settings in an order in which they can be made, without sysctls and netfilter's rules. Traces name the rules. */

@@ -21,7 +21,7 @@ import { policyIdText } from "../../userland/net/ip/ip-xfrm-format.ts";
 import { optionsText } from "../../userland/net/ipset/types.ts";
 import { chainProperties, namedChains } from "../../userland/net/nft/list.ts";
 import { setProperties } from "../../userland/net/nft/list-set.ts";
-import { parameterSetting, parametersOf, settingsOf } from "./changes.ts";
+import { named, parameterSetting, parametersOf, settingsOf } from "./changes.ts";
 import { settingsIn } from "./configuration.ts";
 import { setElements } from "./rule-settings.ts";
 import type { Setting } from "./setting.ts";
@@ -35,13 +35,6 @@ export interface Item extends Setting {
 export type Inventory = ReadonlyMap<string, Item>;
 
 const FORWARDING = ["net.ipv4.ip_forward", "net.ipv6.conf.all.forwarding"];
-
-/** Describes a setting that has no value, so that its phrase is its key. */
-const named = (phrase: string, rest: Omit<Setting, "key" | "phrase">): Setting => ({
-  key: phrase,
-  phrase,
-  ...rest,
-});
 
 function ipsec(ns: NetNs): Setting[] {
   const edit = (id: string, words: string): Step[] => run("ipsec", ns, id, "ip", "xfrm", ...wordsOf(words));

@@ -262,8 +262,8 @@ function settingsOf(dev: NetDevice): ListedSetting[] {
   return [settingOf(device, clausesOf(options, DEVICE)), ...entries];
 }
 
+export const isOperatorsDevice = (lab: Lab, dev: NetDevice): boolean =>
+  !lab.orchestrators.isInternalDevice(dev) && !FALLBACK_DEVICES.test(dev.name);
+
 export const tunnelSettings = (lab: Lab, ns: NetNs): ListedSetting[] =>
-  ns
-    .devices()
-    .filter((dev) => !lab.orchestrators.isInternalDevice(dev) && !FALLBACK_DEVICES.test(dev.name))
-    .flatMap(settingsOf);
+  ns.devices().flatMap((dev) => (isOperatorsDevice(lab, dev) ? settingsOf(dev) : []));

@@ -78,6 +78,7 @@ export function emptyFault(cluster: ClusterState, node: NodeState, frontend: Fro
     .filter((other) => other.frontendAt.get(place)?.lacks === null && staleness(other) === null)
     .map(({ name }) => name);
   const manifest = manifestOf(cluster, node, frontend);
+  const service = objectAt(node.name, "service", frontend.service || frontend.port);
   // A dump in IPVS mode does not tell the two apart.
   const isLocal = frontend.lacks === "local-endpoints" || (frontend.service === "" && serving.length > 0);
   if (isLocal) {
@@ -86,12 +87,7 @@ export function emptyFault(cluster: ClusterState, node: NodeState, frontend: Fro
     const message = `${subject} has no local endpoints on ${node.name}, and its ${key} is Local, so ${node.name} does not forward requests for ${frontendText(frontend)}.${others} Use a node with a pod, run a pod on every node, or set ${key} to Cluster`;
     const warning = `the ${serviceText(frontend)} has no local endpoints on ${node.name}, and its ${key} is Local`;
     return {
-      ...fault(
-        "no-backend",
-        objectAt(node.name, "service", frontend.service || frontend.port),
-        message,
-        manifest?.patch({ [key]: "Cluster" }),
-      ),
+      ...fault("no-backend", service, message, manifest?.patch({ [key]: "Cluster" })),
       warning,
     };
   }
@@ -103,12 +99,7 @@ export function emptyFault(cluster: ClusterState, node: NodeState, frontend: Fro
     return outdated(node, `${subject} has endpoints, but none in the rules of ${node.name}`);
   const { reason, remedies, isMistake }: Emptiness = why;
   const message = `${subject} has no endpoints, so kube-proxy rejects its requests: ${reason}`;
-  const found = fault(
-    "no-backend",
-    objectAt(node.name, "service", frontend.service || frontend.port),
-    message,
-    remedies,
-  );
+  const found = fault("no-backend", service, message, remedies);
   return isMistake
     ? found
     : { ...found, warning: `the ${serviceText(frontend)} has no endpoints: ${reason}` };
@@ -156,31 +147,24 @@ export function endpointFault(
     reachable.some((socket) => socket.port === servedPort(pod, frontend.protocol, port))
   )
     return null;
+  const object = objectAt(pod.dev.ns, "socket", `${port}/${protoName(frontend.protocol)}`);
   if (builtCluster(cluster.lab)?.pods.some((one) => one.address === address && one.isTerminating)) {
     const message = `${podText(pod)} is terminating and no longer listens, but it is still an endpoint of the ${serviceText(frontend)}`;
-    return fault(
-      "no-listener",
-      objectAt(pod.dev.ns, "socket", `${port}/${protoName(frontend.protocol)}`),
-      message,
-    );
+    return fault("no-listener", object, message);
   }
   const other = socketsOf(cluster, pod)!.find(
     (socket) => socket.port === port && socket.protocol !== protoName(frontend.protocol),
   );
   if (other !== undefined) {
     const message = `The ${serviceText(frontend)} has the targetPort ${port}/${protoName(frontend.protocol)}, but ${podText(pod)} listens on ${listenerText(other)}. Set \`protocol: ${other.protocol.toUpperCase()}\` for that port`;
-    return fault(
-      "no-listener",
-      objectAt(pod.dev.ns, "socket", `${port}/${protoName(frontend.protocol)}`),
-      message,
-    );
+    return fault("no-listener", object, message);
   }
   const open = [...new Set(sockets.map(listenerText))];
   const ports = [...new Set(reachable.map((socket) => socket.port))];
   const isMisbound = sockets.some((socket) => socket.port === port);
   return fault(
     "no-listener",
-    objectAt(pod.dev.ns, "socket", `${port}/${protoName(frontend.protocol)}`),
+    object,
     `The ${serviceText(frontend)} has the targetPort ${port}/${protoName(frontend.protocol)}, but ${podText(pod)} ${open.length === 0 ? "does not listen on it" : `listens ${isMisbound ? "only " : ""}on ${open.join(", ")}`}`,
     isMisbound
       ? []
