@@ -8,7 +8,6 @@ segments: { lan: { subnet: 10.1.0.0/24 } }
 machines: { a: { lan: 10.1.0.2 }, b: { lan: 10.1.0.3 }, c: { lan: 10.1.0.4 } }
 ---
 ~~~sh up.sh
-ip link add d0 up type dummy
 cat >/etc/keepalived/keepalived.conf <<END
 vrrp_script slow {
   script "/bin/sleep 2"
@@ -38,7 +37,7 @@ ${["lab$ wait 10s", ...events, "lab$ wait 10s"].join("\n")}
 }
 
 test.each([
-  ["nopreempt\ntrack_interface {\nd0\n}", ["a$ ip link set d0 down", "a$ ip link set d0 up"]],
+  ["nopreempt\ndont_track_primary", ["a$ ip link set eth0 down", "a$ ip link set eth0 up"]],
   ["preempt_delay 300", ["a$ systemctl stop keepalived", "lab$ wait 5s", "a$ systemctl start keepalived"]],
 ])("%j leaves a request undecided only after an outage", (settings, events) => {
   expect([verdictAfter(settings), verdictAfter(settings, ...events)]).toEqual(["true", "undecided"]);

@@ -55,11 +55,26 @@ const CUT = "ip link set eth1 down";
 
 test.each([
   [GROUP, "true", ""],
-  [GROUP, CUT, "vrrp_sync_group"],
-  [GROUP, `${CUT}; ip link set eth1 up; sleep 5`, ""],
+  [GROUP, CUT, ""],
   [instance(0, "track_interface { eth1 }; garp_master_delay 1; notify_stop x; version 2"), "true", ""],
-  [instance(0, "track_interface { eth1 }"), CUT, "track_interface"],
-  [instance(0, "notify_stop x"), "pkill keepalived", "notify_stop"],
+  [instance(0, "track_interface { eth1 }"), CUT, ""],
+  [instance(0, "notify_stop x"), "pkill keepalived; sleep 1", "x"],
+  [instance(0, "notify_master /opt/up.sh"), "true", "/opt/up.sh"],
+  [
+    instance(0, 'notify_master "/bin/sh -c \\"conntrackd -c && true\\""'),
+    "true",
+    expect.stringContaining("conntrackd"),
+  ],
+  [instance(0, "notify_master /bin/true nobody"), "true", expect.stringMatching(/^nobody/)],
+  [instance(0, "notify_master /bin/false"), "true", ""],
+  [tracking("script_user nobody", "/bin/true"), "true", expect.stringMatching(/^nobody/)],
+  [`include /etc/none.conf; ${instance(0)}`, "true", expect.stringContaining("/etc/none.conf")],
+  [`include /etc/none/*.conf; no_such_word; ${instance(0, "state SLAVE; priority 999")}`, "true", ""],
+  [
+    "vrrp_instance six { interface eth0; virtual_router_id 6; version 3; virtual_ipaddress { fd00::1 } }",
+    "true",
+    "",
+  ],
   [`vrrp_track_process p { process nc }; ${instance(0, "track_process { p }")}`, "true", "track_process"],
   [`global_defs { vrrp_strict }; ${instance(0)}`, "true", "vrrp_strict"],
   [instance(0, "virtual_routes { 10.5.0.0/16 via 10.0.0.3 }"), "true", "virtual_routes"],
@@ -71,4 +86,39 @@ test.each([
   [instance(0, "advert_int 0.5"), "true", expect.stringContaining("advert_int 0.5")],
 ])("keepalived with %s, after `%s`, leaves a doubt about %j", (file, commands, expected) => {
   expect(doubted(file, `keepalived -f /root/x.conf && sleep 5 && ${commands}`)).toEqual(expected);
+});
+
+const virtual = (port: number, more: string): string =>
+  `virtual_server 10.0.0.80 ${port} { protocol TCP; real_server 10.0.0.3 80 { }; ${more} }; `;
+
+test.each([
+  [virtual(81, "hysteresis 1"), "10.0.0.80:81", "hysteresis"],
+  [virtual(81, "hysteresis 1"), "10.0.0.80:80", ""],
+  [virtual(81, "lb_algo mh"), "10.0.0.80:81", expect.stringContaining("lb_algo mh")],
+  [virtual(81, "lb_algo mh"), "10.0.0.80:80", ""],
+  [instance(1, "use_vmac"), "10.1.0.80", "use_vmac"],
+  [instance(1, "use_vmac"), "10.0.0.80", ""],
+])("keepalived's %s leaves a request for %s with a doubt about %j", (block, to, expected) => {
+  const file = instance(0) + virtual(80, "") + block;
+  expect(doubted(file, "keepalived -f /root/x.conf && sleep 5", `curl -s -m 1 ${to}`)).toEqual(expected);
+});
+
+test.each([
+  [`$A=x; $B=\${A}y; $B`, ["xy"]],
+  ["$TWO= \\; one \\; two; $TWO", ["one", "two"]],
+  ["~SEQ(N, 2, 3, 8) w$N", ["w2", "w5", "w8"]],
+  ["@a mine; @b theirs; @^b others", ["mine", "others"]],
+  ["word=secret # comment", ["word"]],
+])("keepalived reads %j as %j", (file, words) => {
+  const live = startLab(TOPOLOGY);
+  const { stderr } = live.shell(
+    "a",
+    `printf '%s\\n' '${file.replaceAll("; ", "' '")}' >x; keepalived -t -f x`,
+  );
+  expect([...stderr.matchAll(/Unknown keyword '(.*)'/g)].map(([, word]) => word)).toEqual(words);
+});
+
+test.each(["include x", "$A=$A $A\\n$A"])("keepalived rejects %j, which refers to itself", (file) => {
+  const { stderr } = startLab(TOPOLOGY).shell("a", `printf '${file}' >x; keepalived -f x`);
+  expect(stderr).toContain("does not end");
 });

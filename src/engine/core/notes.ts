@@ -2,7 +2,6 @@
 
 import type { Doubt } from "../../util/doubt.ts";
 import type { Effect } from "../../util/setting-table.ts";
-import type { NetNs } from "./net-ns.ts";
 import type { Passage } from "./provenance.ts";
 
 /** Something that is not modelled, or a step of the set-up that did not happen. */
@@ -39,12 +38,17 @@ export const stepOmission = (step: Doubt): Omission => ({ what: step.what, effec
 /** The mark of a claim about every path through the kernels, which sends no traffic to programs. */
 export const NO_TRAFFIC = Infinity;
 
+/** A namespace, or a counter of some of its packets. */
+interface Receiver {
+  receivedPackets(): number;
+}
+
 /** Remembers when traffic last met an omission. */
 export class Meetings {
   /** The mark that was current at the last meeting, or -1. */
   private lastMark = -1;
   /** The namespaces that it applies to, with their packet counts at the last poll. */
-  private readonly packets = new Map<NetNs, number>();
+  private readonly packets = new Map<Receiver, number>();
   private readonly notes: Notes;
 
   constructor(notes: Notes) {
@@ -57,7 +61,7 @@ export class Meetings {
   }
 
   /** Reports that every packet which a namespace receives from now on meets it. */
-  meetIn(ns: NetNs): void {
+  meetIn(ns: Receiver): void {
     if (!this.packets.has(ns)) this.packets.set(ns, ns.receivedPackets());
   }
 

@@ -2,7 +2,15 @@
 
 import type { RawPacket } from "../../../engine/socket/raw-sock.ts";
 import { inetChecksum } from "../../../engine/wire/checksum.ts";
-import { IP_HLEN, ipDaddr, ipHeaderLen, ipTtl, setIpDaddr, setIpSaddr } from "../../../engine/wire/ipv4.ts";
+import {
+  IP_HLEN,
+  ipDaddr,
+  ipHeaderLen,
+  ipSaddr,
+  ipTtl,
+  setIpDaddr,
+  setIpSaddr,
+} from "../../../engine/wire/ipv4.ts";
 import { asciiBytes } from "../../../host/ascii.ts";
 import type { InstanceConfig } from "./config.ts";
 
@@ -21,11 +29,14 @@ const CHECKSUM = 6;
 const TTL = 255;
 const TOS_INTERNETWORK_CONTROL = 0xc0;
 
-function encode({ vrid, addresses, password, intervalSec }: InstanceConfig, priority: number): Uint8Array {
+function encode(
+  { vrid, advertised: addresses, password, intervalSec }: InstanceConfig,
+  priority: number,
+): Uint8Array {
   const bytes = new Uint8Array(HEADER_LEN + 4 * addresses.length + PASSWORD_LEN);
   const view = new DataView(bytes.buffer);
   bytes.set([VERSION_AND_TYPE, vrid, priority, addresses.length, password === null ? 0 : 1, intervalSec]);
-  for (const [i, { local }] of addresses.entries()) view.setInt32(HEADER_LEN + 4 * i, local);
+  for (const [i, local] of addresses.entries()) view.setInt32(HEADER_LEN + 4 * i, local);
   bytes.set(asciiBytes((password ?? "").slice(0, PASSWORD_LEN)), bytes.length - PASSWORD_LEN);
   view.setUint16(CHECKSUM, inetChecksum(view, 0, bytes.length));
   return bytes;
@@ -71,6 +82,8 @@ export function priorityOf(
   if (iif !== config.dev.ifindex || message[VRID] !== config.vrid) return "foreign";
   if (config.peers.length === 0 && ipDaddr(view, 0) !== VRRP_GROUP) return "foreign";
   if (config.peers.length === 0 && ipTtl(view, 0) !== TTL) return "invalid";
+  if (config.checksSource && config.peers.length > 0 && !config.peers.includes(ipSaddr(view, 0)))
+    return "invalid";
   if (inetChecksum(view, start, message.length) !== 0) return "invalid";
   return settingsOf(message) === settingsOf(encode(config, 0)) ? message[PRIORITY] : "invalid";
 }

@@ -1,36 +1,40 @@
-/** The VRRP instances and tracking scripts of a keepalived.conf. */
+/** The VRRP instances and sync groups of a keepalived.conf. */
 
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { parseCidr } from "../../../engine/wire/address.ts";
-import { configError, type Statement } from "./blocks.ts";
-import { addressOf, deviceOf, find, integerOf, required, unmodelled } from "./values.ts";
+import { complain, type Statement, shownWord } from "./blocks.ts";
+import { memberTracking, type Notify, notifyOf, type Tracking, trackingOf } from "./tracking.ts";
+import {
+  addressOf,
+  deviceOf,
+  find,
+  firstOfEach,
+  globalsOf,
+  integerOf,
+  itemsOf,
+  required,
+  requiredInteger,
+  unmodelled,
+} from "./values.ts";
+
+export type { VrrpState } from "./tracking.ts";
 
 export interface VirtualAddress {
   /** The address as an int32. */
   readonly local: number;
   readonly prefixLen: number;
-  readonly dev: NetDevice;
+  /** A new device of the same name replaces it. */
+  dev: NetDevice;
   readonly label: string;
+  /** Whether the instance is in the FAULT state while that device is down. */
+  readonly isTracked: boolean;
 }
 
-/** A command whose exit status decides whether an instance may be master (`vrrp_script`). */
-export interface ScriptConfig {
+export interface InstanceConfig extends Tracking {
   readonly name: string;
-  readonly command: string;
-  readonly intervalSec: number;
-  /** Added to the priority while the script succeeds or, if negative, while it fails. With 0, failure is a fault. */
-  readonly weight: number;
-  /** The numbers of consecutive successes and failures that change the result. */
-  readonly rise: number;
-  readonly fall: number;
-}
-
-export type VrrpState = "BACKUP" | "MASTER" | "FAULT";
-
-export interface InstanceConfig {
-  readonly name: string;
-  readonly dev: NetDevice;
+  /** A new device of the same name replaces it. */
+  dev: NetDevice;
   readonly vrid: number;
   readonly priority: number;
   readonly intervalSec: number;
@@ -40,76 +44,116 @@ export interface InstanceConfig {
   /** The cleartext password, or null without authentication. */
   readonly password: string | null;
   readonly addresses: readonly VirtualAddress[];
+  /** The addresses that advertisements list, as int32s. They lack those of `virtual_ipaddress_excluded`. */
+  readonly advertised: readonly number[];
   /** The source address as an int32, or 0 for the interface's first address. */
   readonly source: number;
   /** The unicast destinations of advertisements. If there are none, they are multicast. */
   readonly peers: readonly number[];
-  readonly scripts: readonly ScriptConfig[];
-  /** The command to run on entering each state. */
-  readonly notify: Readonly<Record<VrrpState, string | undefined>>;
+  /** Whether only the peers' advertisements count. */
+  readonly checksSource: boolean;
+  readonly notify: Notify;
 }
 
-/** Parses `ADDRESS[/LENGTH] [dev NAME] [label LABEL]`. */
-function virtualAddress(statement: Statement, own: NetDevice): VirtualAddress {
+export interface GroupConfig {
+  readonly name: string;
+  readonly block: Statement;
+  /** The names of its instances. */
+  readonly members: readonly string[];
+  readonly notify: Notify;
+}
+
+const VALUED_OPTIONS = /^(?:dev|label|scope|brd|broadcast)$/;
+const OTHER_OPTIONS =
+  /^(?:peer|home|-nodad|mngtmpaddr|noprefixroute|autojoin|preferred_lft|track_group|use_vmac)$/;
+
+/** Parses `ADDRESS[/LENGTH] [OPTION]...`. Returns nothing for a line that keepalived skips. */
+function virtualAddress(statement: Statement, own: NetDevice): VirtualAddress[] {
   const { keyword, args } = statement;
   const options = new Map<string, string>();
-  for (let i = 0; i < args.length; i += 2) options.set(args[i], args[i + 1]);
-  if (options.get("scope") === "global") options.delete("scope");
-  if (keyword.includes(":") || [...options.keys()].some((key) => key !== "dev" && key !== "label"))
-    throw unmodelled(statement);
+  for (let i = 0; i < args.length; i++)
+    if (VALUED_OPTIONS.test(args[i])) options.set(args[i], args[++i]);
+    else if (OTHER_OPTIONS.test(args[i])) throw unmodelled(statement);
+    else if (args[i] !== "no_track") complain(statement, `Unknown option '${shownWord(args[i])}' - ignoring`);
+  if (keyword.includes(":") || (options.get("scope") ?? "global") !== "global") throw unmodelled(statement);
   const cidr = parseCidr(keyword.includes("/") ? keyword : `${keyword}/32`);
-  if (cidr === null) throw configError(statement, `'${keyword}' is not an IPv4 address`);
+  if (cidr === null) {
+    complain(statement, `'${shownWord(keyword)}' is not an IPv4 address - ignoring`);
+    return [];
+  }
   const dev = options.has("dev") ? deviceOf(own.ns, statement, options.get("dev")) : own;
-  return { local: cidr.addr, prefixLen: cidr.prefixLen, dev, label: options.get("label") ?? dev.name };
+  const label = options.get("label") ?? dev.name;
+  return [{ local: cidr.addr, prefixLen: cidr.prefixLen, dev, label, isTracked: !args.includes("no_track") }];
 }
 
 /** keepalived ignores a prefix length here. */
 const hostOf = (statement: Statement, text = ""): number => addressOf(statement, text.split("/")[0]);
 
-function passwordOf(authentication: Statement | undefined): string | null {
-  if (authentication === undefined) return null;
-  const type = find(authentication, "auth_type");
-  return type === undefined ? null : (find(authentication, "auth_pass")?.args[0] ?? "");
+function passwordOf(instance: Statement): string | null {
+  const settings = { ...instance, block: itemsOf(instance, "authentication") };
+  return find(settings, "auth_type") === undefined ? null : (find(settings, "auth_pass")?.args[0] ?? "");
 }
 
-function trackedScript(use: Statement, all: readonly Statement[]): ScriptConfig {
-  const script = all.find(({ keyword, args }) => keyword === "vrrp_script" && args[0] === use.keyword);
-  if (script === undefined) throw configError(use, `there is no vrrp_script ${use.keyword}`);
-  if (use.args.length > 0) throw unmodelled(use);
-  return {
-    name: use.keyword,
-    command: required(script, "script").args.join(" "),
-    intervalSec: integerOf(find(script, "interval"), 1, 86400),
-    weight: integerOf(find(script, "weight"), -253, 253, 0),
-    rise: integerOf(find(script, "rise"), 1, 255),
-    fall: integerOf(find(script, "fall"), 1, 255),
-  };
+/** Returns the blocks with a keyword. Of those with the same name, only the first counts. */
+export const namedBlocks = (all: readonly Statement[], keyword: string): Statement[] =>
+  firstOfEach(
+    all.filter((one) => one.keyword === keyword),
+    ({ args }) => `${keyword} ${args[0]}`,
+  );
+
+/** Returns the sync groups. An instance belongs to the first one that lists it. */
+export function groupsOf(all: readonly Statement[]): GroupConfig[] {
+  const free = new Set(namedBlocks(all, "vrrp_instance").map(({ args }) => args[0]));
+  return namedBlocks(all, "vrrp_sync_group").map((block) => {
+    const [list] = firstOfEach(
+      block.block.filter(({ keyword }) => keyword === "group"),
+      () => "group",
+    );
+    const members: string[] = [];
+    for (const line of list?.block ?? [])
+      for (const name of [line.keyword, ...line.args])
+        if (free.delete(name)) members.push(name);
+        else complain(line, `the instance ${name} does not exist, or already has a group - ignoring`);
+    return { name: block.args[0], block, members, notify: notifyOf(block) };
+  });
 }
 
-/** Throws UsageError for an invalid block, or NotModelledError. */
-export function instanceOf(instance: Statement, all: readonly Statement[], ns: NetNs): InstanceConfig {
+/** Throws UsageError for a block with which keepalived does not start, or NotModelledError. */
+export function instanceOf(instance: Statement, groups: readonly GroupConfig[], ns: NetNs): InstanceConfig {
+  const [name] = instance.args;
+  const source = find(instance, "unicast_src_ip", "mcast_src_ip");
+  if (source !== undefined && find(instance, "unicast_peer") && !find(instance, "interface"))
+    throw unmodelled({ ...instance, args: [name, "without an interface"] });
   const link = required(instance, "interface");
   const dev = deviceOf(ns, link, link.args[0]);
-  const source = find(instance, "unicast_src_ip") ?? find(instance, "mcast_src_ip");
-  const items = (keyword: string): Statement[] => find(instance, keyword)?.block ?? [];
-  const command = (state: string): string | undefined => find(instance, `notify_${state}`)?.args[0];
   const interval = find(instance, "advert_int");
   if (interval !== undefined && Number(interval.args[0]) % 1 > 0) throw unmodelled(interval);
   const startsAsMaster = find(instance, "state")?.args[0] === "MASTER";
+  const group = groups.find(({ members }) => members.includes(name));
+  const tracking = group === undefined ? trackingOf(instance, ns) : memberTracking(instance, group.block, ns);
+  if (tracking.links.some((one) => one.name === dev.name && one.weight !== 0))
+    throw unmodelled({ ...link, keyword: "a weight for the instance's own interface" });
+  const [advertised, excluded] = ["virtual_ipaddress", "virtual_ipaddress_excluded"].map((keyword) =>
+    itemsOf(instance, keyword).flatMap((line) => virtualAddress(line, dev)),
+  );
   return {
-    name: instance.args[0],
+    ...tracking,
+    name,
     dev,
-    vrid: integerOf(required(instance, "virtual_router_id"), 1, 255),
+    vrid: requiredInteger(required(instance, "virtual_router_id"), 1, 255),
     priority: integerOf(find(instance, "priority"), 1, 255, 100),
     intervalSec: integerOf(interval, 1, 255),
     startsAsMaster,
     // keepalived ignores nopreempt on an instance that is configured to start as master.
-    preempts: startsAsMaster || find(instance, "nopreempt") === undefined,
-    password: passwordOf(find(instance, "authentication")),
-    addresses: required(instance, "virtual_ipaddress").block.map((line) => virtualAddress(line, dev)),
+    preempts: startsAsMaster || find(instance, "nopreempt", "preempt")?.keyword !== "nopreempt",
+    password: passwordOf(instance),
+    addresses: [...advertised, ...excluded],
+    advertised: advertised.map(({ local }) => local),
     source: source === undefined ? 0 : hostOf(source, source.args[0]),
-    peers: items("unicast_peer").map((peer) => hostOf(peer, peer.keyword)),
-    scripts: items("track_script").map((use) => trackedScript(use, all)),
-    notify: { MASTER: command("master"), BACKUP: command("backup"), FAULT: command("fault") },
+    peers: itemsOf(instance, "unicast_peer").map((peer) => hostOf(peer, peer.keyword)),
+    checksSource:
+      (find(instance, "check_unicast_src") ?? globalsOf(instance.file, "vrrp_check_unicast_src")[0]) !==
+      undefined,
+    notify: notifyOf(instance),
   };
 }

@@ -14,8 +14,10 @@ import { SysError } from "../../../util/errors.ts";
 import { advertisement, priorityOf, VRRP_GROUP } from "./advertisement.ts";
 import { cloudWatch } from "./cloud-watch.ts";
 import type { InstanceConfig, VrrpState } from "./config.ts";
+import type { Script } from "./script.ts";
 import type { SyncDaemons } from "./sync-daemon.ts";
 import { TrackedScript } from "./tracked-script.ts";
+import { adjustmentOf } from "./tracking.ts";
 
 /** The priority of the router that owns the addresses, and the one with which a master resigns. */
 const PRIORITY_OWNER = 255;
@@ -28,8 +30,8 @@ const NEVER = Number.POSITIVE_INFINITY;
 /** The services of the daemon that an instance uses. */
 export interface InstanceHost {
   log(text: string): void;
-  /** Starts a command without waiting for it. */
-  notify(command: string): void;
+  /** Starts a script, if there is one, without waiting for it. */
+  notify(script: Script | undefined, moreArgs?: readonly string[]): void;
   report(kind: ProgramEvent["kind"], subject: string): void;
 }
 
@@ -41,6 +43,10 @@ export class VrrpInstance {
   /** The IPVS daemons that follow its state. */
   syncDaemons: SyncDaemons | null = null;
   state: VrrpState | null = null;
+  /** The instances of its `vrrp_sync_group`, itself included. They change their state together. */
+  group: readonly VrrpInstance[] = [this];
+  /** It is a backup that hears no master, and waits for the rest of its group. */
+  private wantsMaster = false;
   /** The time of a master's next advertisement, or the time at which a backup takes over. */
   private timerNs = NEVER;
   private garpNs = NEVER;
@@ -54,8 +60,7 @@ export class VrrpInstance {
     this.sk = sk;
     this.host = host;
     this.scripts = config.scripts.map((script) => new TrackedScript(script, sk.ns.kernel.sim));
-    sk.boundDev = config.dev;
-    if (config.peers.length === 0) sk.joinGroup(config.dev, VRRP_GROUP);
+    this.bind();
     // A daemon that was killed leaves its addresses behind.
     this.removeAddresses();
   }
@@ -65,23 +70,46 @@ export class VrrpInstance {
     return Math.min(this.timerNs, this.garpNs);
   }
 
-  /** Reacts to the state of the interface and scripts, to received advertisements, and to expired timers. */
+  /** The name of an interface that is down or missing, and so keeps its group in the FAULT state. */
+  get downLink(): string | undefined {
+    const { dev, addresses, links } = this.config;
+    return [
+      dev.name,
+      ...addresses.flatMap((one) => (one.isTracked ? one.dev.name : [])),
+      ...links.flatMap(({ name, weight }) => (weight === 0 ? name : [])),
+    ].find((name) => !this.isLinkUp(name));
+  }
+
+  /** Whether the cause of a FAULT state is its own, and not only that of its group. */
+  get hasFault(): boolean {
+    return this.downLink !== undefined || this.source === 0 || this.scripts.some((one) => one.isFault);
+  }
+
+  /** Moves to the devices that have replaced deleted ones of the same name. */
+  followDevices(): void {
+    const { config, sk } = this;
+    for (const user of [config, ...config.addresses]) user.dev = sk.ns.device(user.dev.name) ?? user.dev;
+    if (sk.boundDev !== config.dev) this.attempt(() => this.bind());
+  }
+
+  /** Reacts to the state of the interfaces and scripts, to received advertisements, and to expired timers. */
   update(): void {
-    const { dev, startsAsMaster } = this.config;
+    const { group } = this;
     // The first state depends on the scripts that can cause a fault.
-    if (this.scripts.some((one) => one.isFault && one.succeeds === null)) return;
-    const isFault = !dev.isUp || !dev.carrier || this.source === 0 || this.scripts.some((one) => one.isFault);
+    if (group.some(({ scripts }) => scripts.some((one) => one.isFault && one.succeeds === null))) return;
+    const isFault = group.some((one) => one.hasFault);
     if (isFault && this.state !== "FAULT") {
-      // keepalived resigns once as it leaves the MASTER state, and once more as it enters the FAULT state.
-      if (this.state === "MASTER") this.advertise(PRIORITY_RESIGN);
+      // keepalived resigns once as it enters the FAULT state, and once before if the fault is the instance's own.
+      if (this.state === "MASTER" && this.hasFault) this.advertise(PRIORITY_RESIGN);
       this.resign();
       this.enter("FAULT", NEVER);
     } else if (!isFault && (this.state === null || this.state === "FAULT")) {
-      if (startsAsMaster && this.priority === PRIORITY_OWNER) this.takeOver();
+      if (group.every(({ config }) => config.startsAsMaster && config.priority === PRIORITY_OWNER))
+        this.takeOver();
       else this.enter("BACKUP", this.masterDownNs);
     } else if (this.state === "MASTER" && !this.hasAddresses) {
-      this.resign();
-      this.enter("BACKUP", this.masterDownNs);
+      this.advertise(PRIORITY_RESIGN);
+      this.stepDown();
     }
     for (let packet = this.sk.receive(); packet !== null; packet = this.sk.receive()) {
       const priority = priorityOf(this.config, packet);
@@ -94,17 +122,55 @@ export class VrrpInstance {
       }
     }
     if (this.now >= this.timerNs) {
-      if (this.state === "BACKUP") this.takeOver();
+      if (this.state === "BACKUP") this.claim();
       else this.advertise(this.priority);
     }
     if (this.now >= this.garpNs) this.announce(NEVER);
   }
 
+  /** Ends the instance when the daemon stops. */
+  stop(): void {
+    this.resign();
+    this.notify("STOP");
+  }
+
   /** Gives up the addresses if this is the master, and tells the backups to take over at once. */
-  resign(): void {
+  private resign(): void {
     if (this.state !== "MASTER") return;
     this.advertise(PRIORITY_RESIGN);
     this.removeAddresses();
+  }
+
+  private bind(): void {
+    const { dev, peers } = this.config;
+    if (peers.length === 0) this.sk.joinGroup(dev, VRRP_GROUP);
+    this.sk.boundDev = dev;
+  }
+
+  private isLinkUp(name: string): boolean {
+    const dev = this.sk.ns.device(name);
+    return dev?.isUp === true && dev.carrier;
+  }
+
+  /** A group takes over only when none of its instances hears a master. */
+  private claim(): void {
+    this.wantsMaster = true;
+    this.timerNs = this.now + this.masterDownNs;
+    if (this.group.every((one) => one.wantsMaster)) for (const one of this.group) one.takeOver();
+  }
+
+  /** The other instances of the group fall silent too, without resigning. */
+  private stepDown(): void {
+    for (const one of this.group) {
+      one.removeAddresses();
+      one.enter("BACKUP", one.masterDownNs);
+    }
+  }
+
+  private notify(state: VrrpState | "STOP"): void {
+    const { name, notify } = this.config;
+    this.host.notify(notify[state]);
+    this.host.notify(notify.ANY, ["INSTANCE", name, state, String(this.priority)]);
   }
 
   private get now(): number {
@@ -123,9 +189,10 @@ export class VrrpInstance {
   }
 
   private get priority(): number {
-    const { priority } = this.config;
+    const { priority, links } = this.config;
     if (priority === PRIORITY_OWNER) return priority;
-    const adjusted = this.scripts.reduce((sum, { adjustment }) => sum + adjustment, priority);
+    let adjusted = this.scripts.reduce((sum, { adjustment }) => sum + adjustment, priority);
+    for (const { name, weight } of links) adjusted += adjustmentOf(weight, this.isLinkUp(name));
     return Math.min(Math.max(adjusted, 1), PRIORITY_OWNER - 1);
   }
 
@@ -141,28 +208,29 @@ export class VrrpInstance {
   private receive(priority: number, from: number): void {
     if (this.state === "BACKUP") {
       if (priority === PRIORITY_RESIGN) this.timerNs = this.now + this.skewNs;
-      else if (!this.config.preempts || priority >= this.priority)
+      else if (!this.config.preempts || priority >= this.priority) {
         this.timerNs = this.now + this.masterDownNs;
+        this.wantsMaster = false;
+      }
     } else if (this.state === "MASTER") {
       if (priority > this.priority || (priority === this.priority && from >>> 0 > this.source >>> 0)) {
-        this.removeAddresses();
-        this.enter("BACKUP", this.masterDownNs);
+        this.stepDown();
         return;
       }
       this.advertise(this.priority);
       // The other master has redirected the neighbours to itself.
-      if (priority !== PRIORITY_RESIGN) this.announce(this.now + GARP_DELAY_NS);
+      if (priority !== PRIORITY_RESIGN) for (const one of this.group) one.announce(this.now + GARP_DELAY_NS);
     }
   }
 
   private enter(state: VrrpState, timeoutNs: number): void {
     this.log(`Entering ${state} STATE${this.state === null && state === "BACKUP" ? " (init)" : ""}`);
     this.state = state;
+    this.wantsMaster = false;
     this.timerNs = this.now + timeoutNs;
     this.garpNs = NEVER;
     this.syncDaemons?.run([state === "MASTER" ? "master" : "backup"]);
-    const command = this.config.notify[state];
-    if (command !== undefined) this.host.notify(command);
+    this.notify(state);
   }
 
   private takeOver(): void {

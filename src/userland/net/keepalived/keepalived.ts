@@ -7,30 +7,32 @@ import { asBackground } from "../../../host/background.ts";
 import { type Coroutine, KilledError, type Process } from "../../../host/process.ts";
 import type { ProgramEvent } from "../../../host/program-event.ts";
 import { openRaw } from "../../../host/socket.ts";
-import { NotModelledError, UsageError } from "../../../util/errors.ts";
+import { UsageError } from "../../../util/errors.ts";
 import { OptionReader } from "../../command/options.ts";
-import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import { hostnameIn, type Tool, type ToolContext, type ToolOutput } from "../../command/tool.ts";
 import type { Unit } from "../../command/unit.ts";
 import { formatUsage } from "../usage.ts";
 import { IPPROTO_VRRP } from "./advertisement.ts";
-import { parseStatements, type Statement } from "./blocks.ts";
-import { type InstanceConfig, instanceOf } from "./config.ts";
+import { type ConfigFile, parseConfig, type Statement } from "./blocks.ts";
+import { type GroupConfig, groupsOf, type InstanceConfig, instanceOf, namedBlocks } from "./config.ts";
+import { dormantSettings } from "./dormant.ts";
 import { watchServer } from "./health-check.ts";
 import { type InstanceHost, VrrpInstance } from "./instance.ts";
 import { noteRun } from "./latest-runs.ts";
-import { dormantSettings, noteKeywords, readBlocks } from "./omissions.ts";
+import { type Line, LineReader } from "./lines.ts";
+import { keywordName, noteMistakes, Omissions } from "./omissions.ts";
+import { runScript, type Script } from "./script.ts";
 import { type SyncDaemonConfig, SyncDaemons, syncDaemonOf } from "./sync-daemon.ts";
+import { SyncGroup } from "./sync-group.ts";
 import { VirtualServer } from "./virtual-server.ts";
 import { type VirtualServerConfig, virtualServerOf } from "./virtual-server-config.ts";
 
 const NAME = "keepalived";
 const DEFAULT_FILE = "/etc/keepalived/keepalived.conf";
 const PID_FILE = "/run/keepalived.pid";
+const EXIT_CONFIG_TEST = 5;
 const EXIT_NO_CONFIG = 6;
 const SIGKILL = 9;
-
-/** The status of the shell for a command that does not exist. */
-const NOT_FOUND = 127;
 
 const LONGS = {
   "use-file": "f",
@@ -39,17 +41,31 @@ const LONGS = {
   "log-detail": "D",
   vrrp: "P",
   check: "C",
+  "config-id": "i",
   "config-test": "t",
   help: "h",
 };
 const USAGE = formatUsage("keepalived [OPTION]...", {
   Options: Object.entries(LONGS).map(
-    ([name, letter]) => `-${letter}|--${name}${letter === "f" ? " FILE" : ""}`,
+    ([name, letter]) => `-${letter}|--${name}${{ f: " FILE", i: " ID" }[letter] ?? ""}`,
   ),
 });
 
 const isRunning = ({ machine, files }: ToolContext): boolean =>
   machine.processes.some(({ pid }) => pid === Number(files.get(PID_FILE)));
+
+interface Config {
+  readonly file: ConfigFile;
+  /** The `include` lines without a file. */
+  readonly unmatched: readonly Line[];
+  /** The top-level statements of the subsystems that run. */
+  readonly statements: readonly Statement[];
+  readonly instances: readonly InstanceConfig[];
+  readonly groups: readonly GroupConfig[];
+  readonly virtuals: readonly VirtualServerConfig[];
+  readonly sync: SyncDaemonConfig | null;
+  readonly omissions: Omissions;
+}
 
 class Daemon implements InstanceHost {
   private readonly context: ToolContext;
@@ -72,17 +88,24 @@ class Daemon implements InstanceHost {
     this.process.machine.observer?.event({ kind, source: "keepalived", subject });
   }
 
-  notify(command: string): void {
-    this.fork(this.runScript(command));
+  notify(script: Script | undefined, moreArgs?: readonly string[]): void {
+    if (script === undefined) return;
+    if (script.user === null)
+      this.process.ns.kernel
+        .noteIfMet(keywordName("enable_script_security"), "a script without a user runs as root", "any")
+        .meetAlways();
+    this.fork(runScript(this.context, script, moreArgs));
   }
 
   /** Runs until a signal arrives. Unless it is SIGKILL, the masters then resign and the services are deleted. */
-  *run(
-    configs: readonly InstanceConfig[],
-    virtuals: readonly VirtualServerConfig[],
-    sync: SyncDaemonConfig | null,
-    statements: readonly Statement[],
-  ): Coroutine<number> {
+  *run({
+    instances: configs,
+    groups: groupConfigs,
+    virtuals,
+    sync,
+    statements,
+    omissions,
+  }: Config): Coroutine<number> {
     const { process } = this;
     // Woken when an interface, an address or the result of a script changes.
     const changed = new WaitQueue();
@@ -93,13 +116,14 @@ class Daemon implements InstanceHost {
       return new VrrpInstance(config, sk, this);
     });
     noteRun({ process, instances });
-    const run = (command: string): Coroutine<number> => this.runTracked(command);
+    const groups = groupConfigs.map((config) => new SyncGroup(config, instances, this));
+    const run = (script: Script): Coroutine<number> => runScript(this.context, script);
     const watchers = instances.flatMap(({ scripts }) =>
       scripts.map((script) => this.fork(script.watch(run, () => changed.wake()))),
     );
     const host: InstanceHost = {
       log: (text) => this.log(text, "Keepalived_healthcheckers"),
-      notify: (command) => this.notify(command),
+      notify: (script) => this.notify(script),
       report: (kind, subject) => this.report(kind, subject),
     };
     const usable = virtuals.filter(({ options }) => ns.kernel.modules.request(`ip_vs_${options.scheduler}`));
@@ -111,23 +135,27 @@ class Daemon implements InstanceHost {
       if (topic === "link" || topic === "address") changed.wake();
     };
     ns.rtnlListeners.push(listener);
-    const dormant = dormantSettings(statements, instances, process);
+    const { hooks } = omissions;
+    for (const hook of hooks) ns.hooks.register(hook);
+    const parts = [...instances, ...groups, ...dormantSettings(statements, instances, process)];
     const queues = [changed, ...instances.map(({ sk }) => sk.wq)];
     try {
       for (;;) {
-        for (const instance of instances) instance.update();
-        for (const setting of dormant) setting.update();
+        for (const instance of instances) instance.followDevices();
+        for (const part of parts) part.update();
         const waitNs = Math.min(...instances.map(({ dueNs }) => dueNs)) - ns.kernel.sim.now;
         yield Number.isFinite(waitNs) ? { queues, timeoutNs: waitNs } : { queues };
       }
     } catch (error) {
       if (!(error instanceof KilledError) || error.signal === SIGKILL) throw error;
-      for (const instance of instances) instance.resign();
+      for (const instance of instances) instance.stop();
+      for (const group of groups) group.notify("STOP");
       for (const service of services) service.remove();
       syncDaemons?.run([]);
       return 0;
     } finally {
       ns.rtnlListeners.splice(ns.rtnlListeners.indexOf(listener), 1);
+      for (const hook of hooks) ns.hooks.unregister(hook);
       for (const watcher of watchers) watcher.kill(SIGKILL);
     }
   }
@@ -171,68 +199,59 @@ class Daemon implements InstanceHost {
       NAME,
     );
   }
-
-  /** keepalived ignores a script that it does not find, but the real machine probably has one that the lab lacks. */
-  private *runTracked(command: string): Coroutine<number> {
-    const status = yield* this.runScript(command);
-    if (status === NOT_FOUND)
-      this.context.ns.kernel
-        .noteIfMet(
-          `the missing keepalived script \`${command.split(" ")[0]}\``,
-          "it counts as failed",
-          "any",
-          "add it to the lab",
-        )
-        .meetAlways();
-    return status;
-  }
-
-  /** Runs a command and returns its exit status. One that is not modelled fails, with a note. */
-  private *runScript(command: string): Coroutine<number> {
-    const { exec, ns } = this.context;
-    try {
-      return (yield* exec(["sh", "-c", command], ns, undefined, { noStdin: true, onOutput: () => false }))
-        .status;
-    } catch (error) {
-      if (!(error instanceof NotModelledError)) throw error;
-      ns.kernel.noteIfMet(`the keepalived script \`${command}\``, "it counts as failed", "any").meetAlways();
-      return 1;
-    }
-  }
 }
 
 function parse(argv: readonly string[]): ReadonlyMap<string, string> {
-  const reader = new OptionReader(NAME, argv, "f:nlDPCth", 1, LONGS);
+  const reader = new OptionReader(NAME, argv, "f:i:nlDPCth", 1, LONGS);
   const options = new Map(reader.options().map(({ option, value }) => [option, value]));
   if (reader.rest.length > 0) throw new UsageError(`Unexpected argument(s): ${reader.rest.join(" ")}`, 1);
   return options;
 }
 
-function* run(options: ReadonlyMap<string, string>, context: ToolContext): Coroutine<ToolOutput> {
-  const { files, machine, ns, print, printError = print } = context;
-  const done = (stderr = ""): ToolOutput => ({ stdout: "", stderr, status: 0 });
-  if (options.has("h")) return done(USAGE);
-  const file = options.get("f") ?? DEFAULT_FILE;
-  const text = files.get(file);
-  if (text === undefined) throw new UsageError(`Config files missing '${file}'.`, EXIT_NO_CONFIG);
+/** Throws UsageError for a file with which keepalived does not start, or NotModelledError. */
+function readConfig(options: ReadonlyMap<string, string>, context: ToolContext): Config {
+  const { files, ns } = context;
+  const name = options.get("f") ?? DEFAULT_FILE;
+  const text = files.get(name);
+  if (text === undefined) throw new UsageError(`Config files missing '${name}'.`, EXIT_NO_CONFIG);
+  const reader = new LineReader(files, options.get("i") ?? hostnameIn(context).split(".")[0]);
+  reader.read(name, text);
+  const file = parseConfig(reader.lines);
   // -P and -C each select one of the two subsystems.
   const [onlyVrrp, onlyChecks] = [
     options.has("P") && !options.has("C"),
     options.has("C") && !options.has("P"),
   ];
-  const statements = parseStatements(file, text).filter(
+  const statements = file.statements.filter(
     ({ keyword }) =>
       !(onlyChecks && keyword.startsWith("vrrp_")) && !(onlyVrrp && keyword === "virtual_server"),
   );
-  noteKeywords(statements, ns);
-  const configs = readBlocks(statements, "vrrp_instance", ns, (block) => instanceOf(block, statements, ns));
-  const virtuals = readBlocks(statements, "virtual_server", ns, (block) => virtualServerOf(block, ns));
-  const sync = syncDaemonOf(statements);
-  if (options.has("t")) return done();
+  const groups = groupsOf(statements);
+  const omissions = new Omissions(ns, groups);
+  const instances = omissions.read(namedBlocks(statements, "vrrp_instance"), (block) =>
+    instanceOf(block, groups, ns),
+  );
+  const virtuals = omissions.read(
+    statements.filter(({ keyword }) => keyword === "virtual_server"),
+    (block) => virtualServerOf(block, ns),
+  );
+  const sync = syncDaemonOf(file);
+  return { file, unmatched: reader.unmatched, statements, instances, groups, virtuals, sync, omissions };
+}
+
+function* run(options: ReadonlyMap<string, string>, context: ToolContext): Coroutine<ToolOutput> {
+  const { files, machine, ns, print, printError = print } = context;
+  const done = (stderr = "", status = 0): ToolOutput => ({ stdout: "", stderr, status });
+  if (options.has("h")) return done(USAGE);
+  const config = readConfig(options, context);
+  const complaints = [...config.file.complaints];
+  if (options.has("t"))
+    return complaints.length === 0 ? done() : done(`${complaints.join("\n")}\n`, EXIT_CONFIG_TEST);
   if (isRunning(context)) return done("daemon is already running\n");
+  noteMistakes(ns, config.file, config.unmatched);
+  config.omissions.note(config.statements, config.instances);
   const console = options.has("l") && options.has("n") ? printError : null;
-  const serve = (process: Process): Coroutine<number> =>
-    new Daemon(context, process, console).run(configs, virtuals, sync, statements);
+  const serve = (process: Process): Coroutine<number> => new Daemon(context, process, console).run(config);
   const process = options.has("n") ? context.process : machine.spawn(NAME, ns, serve);
   files.set(PID_FILE, `${process.pid}\n`);
   if (options.has("n")) yield* serve(process);

@@ -12,8 +12,9 @@ import {
 } from "../../../engine/ctl/ipvs-sync.ts";
 import { moduleLoad } from "../../../engine/ctl/module.ts";
 import { ERRNO_NUMBER, SysError, strerror } from "../../../util/errors.ts";
-import { configError, type Statement } from "./blocks.ts";
-import { addressOf, find, integerOf, unmodelled } from "./values.ts";
+import type { ConfigFile } from "./blocks.ts";
+import { configError } from "./lines.ts";
+import { addressOf, find, globalsOf, requiredInteger, unmodelled } from "./values.ts";
 
 export interface SyncDaemonConfig extends SyncOptions {
   /** The VRRP instance whose state selects the daemon. Without one, both daemons run. */
@@ -23,10 +24,15 @@ export interface SyncDaemonConfig extends SyncOptions {
 const KEYWORDS: readonly string[] = ["inst", "id", "maxlen", "port", "ttl", "group"];
 
 /** Returns the setting of a file, or null if it has none. Throws UsageError or NotModelledError. */
-export function syncDaemonOf(all: readonly Statement[]): SyncDaemonConfig | null {
-  const statement = all
-    .filter(({ keyword }) => keyword === "global_defs")
-    .flatMap((globals) => find(globals, "lvs_sync_daemon") ?? [])[0];
+export function syncDaemonOf(file: ConfigFile): SyncDaemonConfig | null {
+  // The old form is a keyword of the instance.
+  const oldForms = file.statements.flatMap((owner) => {
+    const found = find(owner, "lvs_sync_daemon_interface");
+    return found === undefined ? [] : { ...found, args: [found.args[0], "inst", owner.args[0]] };
+  });
+  const statement = [...globalsOf(file, "lvs_sync_daemon"), ...oldForms]
+    .sort((a, b) => a.order - b.order)
+    .at(0);
   if (statement === undefined) return null;
   const [device, ...words] = statement.args;
   if (device === undefined) throw configError(statement, "lvs_sync_daemon needs an interface");
@@ -40,7 +46,7 @@ export function syncDaemonOf(all: readonly Statement[]): SyncDaemonConfig | null
   }
   const number = (keyword: string, min: number, max: number): number | undefined =>
     values.has(keyword)
-      ? integerOf({ ...statement, keyword, args: [values.get(keyword)!] }, min, max)
+      ? requiredInteger({ ...statement, keyword, args: [values.get(keyword)!] }, min, max)
       : undefined;
   return {
     device,

@@ -13,17 +13,28 @@ import {
 import { SEC } from "../../../engine/sim/sim.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
-import { configError, type Statement } from "./blocks.ts";
+import { complain, type Statement } from "./blocks.ts";
 import type { CheckConfig, HttpCheck } from "./health-check.ts";
-import { addressOf, deviceOf, find, integerOf, required, unmodelled } from "./values.ts";
+import { configError } from "./lines.ts";
+import { notifyScript, type Script } from "./script.ts";
+import {
+  addressOf,
+  deviceOf,
+  find,
+  firstOfEach,
+  integerOf,
+  required,
+  requiredInteger,
+  unmodelled,
+} from "./values.ts";
 
 export interface RealServerConfig {
   readonly dest: DestSpec;
   readonly checks: readonly CheckConfig[];
   /** Whether a failed server stays in the table with weight 0 (`inhibit_on_failure`). */
   readonly inhibits: boolean;
-  readonly notifyUp: string | undefined;
-  readonly notifyDown: string | undefined;
+  readonly notifyUp: Script | undefined;
+  readonly notifyDown: Script | undefined;
 }
 
 export interface VirtualServerConfig {
@@ -33,8 +44,8 @@ export interface VirtualServerConfig {
   /** The total weight of live servers below which the sorry server replaces them. */
   readonly quorum: number;
   readonly sorryServer: DestSpec | null;
-  readonly quorumUp: string | undefined;
-  readonly quorumDown: string | undefined;
+  readonly quorumUp: Script | undefined;
+  readonly quorumDown: Script | undefined;
 }
 
 /** A block followed by those that enclose it, from which it inherits settings. */
@@ -56,7 +67,8 @@ function timerNs(scope: Scope, keyword: string, otherwiseNs: number, minNs = 0):
   if (statement === undefined) return otherwiseNs;
   const ns = Math.round(Number(statement.args[0]) * SEC);
   if (Number.isFinite(ns) && ns >= minNs) return ns;
-  throw configError(statement, `${keyword} must be a ${minNs > 0 ? "positive " : ""}number of seconds`);
+  complain(statement, `${keyword} must be a ${minNs > 0 ? "positive " : ""}number of seconds - ignoring`);
+  return otherwiseNs;
 }
 
 /** Parses the arguments `ADDRESS [PORT]`. */
@@ -69,8 +81,10 @@ function endpointOf(statement: Statement, defaultPort: number): { addr: number; 
 function keyOf(virtual: Statement): ServiceKey {
   const [kind, ...rest] = virtual.args;
   if (kind === "group") throw unmodelled(virtual);
+  const family = find(virtual, "ip_family");
+  if (family?.args[0] === "inet6") throw unmodelled(family);
   if (kind === "fwmark")
-    return fwmarkService(integerOf({ ...virtual, keyword: kind, args: rest }, 1, 0xffffffff) | 0);
+    return fwmarkService(requiredInteger({ ...virtual, keyword: kind, args: rest }, 1, 0xffffffff) | 0);
   const protocol = find(virtual, "protocol");
   const name = protocol?.args[0]?.toUpperCase() ?? "UDP";
   if (name !== "TCP" && name !== "UDP") throw unmodelled(protocol!);
@@ -97,15 +111,19 @@ function optionsOf(virtual: Statement): ServiceOptions {
 function destOf(server: Statement, virtual: Statement, key: ServiceKey): DestSpec {
   const method = inherited([server, virtual], "lb_kind", "lvs_method");
   const [name = "NAT", ...tunnel] = method?.args ?? [];
-  if (!Object.hasOwn(FORWARDS, name)) throw configError(method!, `${method!.keyword} must be NAT, DR or TUN`);
-  if (tunnel.length > 0 && tunnel.join(" ") !== "type ipip") throw unmodelled(method!);
+  if (name === "TUN" && tunnel.length > 0 && tunnel.join(" ") !== "type ipip") throw unmodelled(method!);
   const { addr, port } = endpointOf(server, key.port);
   return {
     addr,
     // Only NAT can change the port.
     port: name === "NAT" ? port : key.port,
     forward: FORWARDS[name],
-    weight: integerOf(find(server, "weight"), 0, MAX_INT, 1),
+    weight: integerOf(
+      server.keyword === "real_server" ? inherited([server, virtual], "weight") : undefined,
+      0,
+      MAX_INT,
+      1,
+    ),
     upperThreshold: integerOf(find(server, "uthreshold"), 0, MAX_INT),
     lowerThreshold: integerOf(find(server, "lthreshold"), 0, MAX_INT),
   };
@@ -146,7 +164,7 @@ function checkOf(scope: Scope, server: { addr: number; port: number }, ns: NetNs
     startsDown: isOn(inherited(scope, "alpha")),
     intervalNs,
     warmupNs: timerNs(scope, "warmup", intervalNs),
-    retries: integerOf(inherited(scope, "retry"), 0, MAX_INT, 1),
+    retries: integerOf(inherited(scope, "retry", "nb_get_retry"), 0, MAX_INT, 1),
     retryDelayNs: timerNs(scope, "delay_before_retry", (isHttp ? 3 : 1) * SEC),
   };
 }
@@ -157,8 +175,8 @@ function realServerOf(real: Statement, virtual: Statement, key: ServiceKey, ns: 
     dest: destOf(real, virtual, key),
     checks: checks.map((check) => checkOf([check, real, virtual], endpointOf(real, key.port), ns)),
     inhibits: isOn(inherited([real, virtual], "inhibit_on_failure")),
-    notifyUp: find(real, "notify_up")?.args[0],
-    notifyDown: find(real, "notify_down")?.args[0],
+    notifyUp: notifyScript(real, "notify_up"),
+    notifyDown: notifyScript(real, "notify_down"),
   };
 }
 
@@ -169,14 +187,17 @@ export function virtualServerOf(virtual: Statement, ns: NetNs): VirtualServerCon
   if (key.fwmark === 0 && key.port === 0 && options.persistentSec === 0)
     throw configError(virtual, "a virtual_server without a port needs a persistence_timeout");
   const sorry = find(virtual, "sorry_server");
-  const reals = virtual.block.filter(({ keyword }) => keyword === "real_server");
+  const reals = firstOfEach(
+    virtual.block.filter(({ keyword }) => keyword === "real_server"),
+    ({ args }) => `real_server ${args.join(" ")}`,
+  );
   return {
     key,
     options,
     servers: reals.map((real) => realServerOf(real, virtual, key, ns)),
     quorum: integerOf(find(virtual, "quorum"), 1, MAX_INT),
     sorryServer: sorry === undefined ? null : destOf(sorry, virtual, key),
-    quorumUp: find(virtual, "quorum_up")?.args[0],
-    quorumDown: find(virtual, "quorum_down")?.args[0],
+    quorumUp: notifyScript(virtual, "quorum_up"),
+    quorumDown: notifyScript(virtual, "quorum_down"),
   };
 }

@@ -61,7 +61,7 @@ export class VirtualServer {
       this.host.log(
         isUp ? `Adding service ${name} to VS ${virtual}` : `Removing service ${name} from VS ${virtual}`,
       );
-    this.notify(isUp ? server.notifyUp : server.notifyDown);
+    this.host.notify(isUp ? server.notifyUp : server.notifyDown);
     this.update();
   }
 
@@ -79,7 +79,7 @@ export class VirtualServer {
         ? `Gained quorum ${quorum}+0=${quorum} <=`
         : `Lost quorum ${quorum}-0=${quorum} >`;
       this.host.log(`${comparison} ${weight} for VS ${this.name}`);
-      this.notify(this.hasQuorum ? quorumUp : quorumDown);
+      this.host.notify(this.hasQuorum ? quorumUp : quorumDown);
     }
     const isSorry = sorryServer !== null && !this.hasQuorum;
     // The sorry server may have the address of a real server, so it leaves first and enters last.
@@ -109,10 +109,6 @@ export class VirtualServer {
       if (!(error instanceof SysError)) throw error;
       this.host.log(`IPVS rejected service ${this.nameOf(dest)} of VS ${this.name}: ${strerror(error.code)}`);
     }
-  }
-
-  private notify(command: string | undefined): void {
-    if (command !== undefined) this.host.notify(command);
   }
 
   private get name(): string {
