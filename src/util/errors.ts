@@ -62,7 +62,9 @@ export type Errno =
 /** The numbers of the errors of sockets, which some logs show. */
 export const ERRNO_NUMBER: Readonly<Partial<Record<Errno, number>>> = {
   EPERM: 1,
+  ENOENT: 2,
   ENODEV: 19,
+  ENOTDIR: 20,
   EINVAL: 22,
   EADDRINUSE: 98,
   ENETUNREACH: 101,

@@ -8,6 +8,7 @@ import type { Endpoint } from "../../lab/declared/settings.ts";
 import { flattened, nginxConfig, nginxView, upstreamsOf } from "../../lab/declared/upstreams.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 import { checkDirectives } from "../../userland/servers/nginx/check.ts";
+import { isDirective } from "../../userland/servers/nginx/directive-names.ts";
 import { PACKAGED } from "../../userland/servers/nginx/files.ts";
 import type { Directive } from "../../userland/servers/nginx/syntax.ts";
 import { UsageError } from "../../util/errors.ts";
@@ -189,7 +190,8 @@ function proxyOf(
   let config: Directive[] = [];
   try {
     if (name === "nginx") config = nginxConfig(nginxView(all, use.env, (path) => absent.push(path)));
-    checkDirectives(config);
+    const isForeign = checkDirectives(config).some((one) => !isDirective(one.name));
+    if (isForeign && isGuessed) return "nginx rejects its configuration";
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     if (isGuessed) return "nginx rejects its configuration";

@@ -102,7 +102,11 @@ test("reloads its configuration", () => {
 const server = (text: string): string => `events {}\nhttp { server { listen 80; ${text} } }`;
 test.each([
   ["server { listen 80; }", '"server" directive is not allowed here in /root/c.conf:1'],
-  [server("locaton / { }"), 'unknown directive "locaton" in /root/c.conf:2'],
+  [
+    server("access_log /var/log/shop/a.log;"),
+    'open() "/var/log/shop/a.log" failed (2: No such file or directory)',
+  ],
+  [server("error_log /srv/none/e.log;"), 'open() "/srv/none/e.log" failed (2: No such file or directory)'],
   [
     server("location / { proxy_pass http://nosuch; }"),
     'host not found in upstream "nosuch" in /root/c.conf:2',

@@ -23,7 +23,7 @@ const METHODS: Readonly<Record<string, (text: string, value: string) => boolean>
 const METHOD_SUFFIX = /_(beg|end|sub|dom|reg|str)(?=\(|$)/;
 
 /** Parses an ACL such as `hdr(host) -i a.example b.example` or `path_beg /api`. Throws NotModelledError. */
-export function aclOf([criterion = "", ...values]: readonly string[]): Acl {
+function aclOf([criterion = "", ...values]: readonly string[]): Acl {
   if (counterLimitsIn([criterion, ...values]).length > 0) return () => false;
   const sample = sampleOf(criterion.replace(METHOD_SUFFIX, ""));
   let ignoreCase = false;

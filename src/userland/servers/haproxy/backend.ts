@@ -141,7 +141,7 @@ function defaultsToRandom({ files }: ToolContext): boolean {
   return version === "latest" || major > 3 || (major === 3 && minor >= 3);
 }
 
-/** Throws UsageError if a server's name does not resolve, and NotModelledError for another algorithm. */
+/** Throws UsageError if a server's name does not resolve. */
 export function* poolOf(
   settings: ProxySettings,
   file: string,
@@ -149,9 +149,7 @@ export function* poolOf(
   context: ToolContext,
 ): Coroutine<ServerPool> {
   const { kernel } = context.machine;
-  const algorithm = settings.value("balance") ?? "roundrobin";
-  const balance = BALANCES[algorithm];
-  if (balance === undefined) throw new NotModelledError(`balance ${algorithm} of haproxy`);
+  const balance = BALANCES[settings.value("balance") ?? ""] ?? "roundrobin";
   const servers: ProxiedServer[] = [];
   const unsupported: Use[] = [];
   for (const line of settings.section.lines)

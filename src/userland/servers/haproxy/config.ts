@@ -4,6 +4,7 @@
  */
 import { TIME_UNITS } from "../../../engine/sim/time-units.ts";
 import { UsageError } from "../../../util/errors.ts";
+import { Conditionals } from "./conditionals.ts";
 
 /** A tokenized line and its line number. */
 export interface ConfigLine {
@@ -29,27 +30,73 @@ const OTHERS: ReadonlySet<string> = new Set([
   "ring",
   "log-forward",
   "fcgi-app",
+  // Releases after 2.6 have these.
+  "acme",
+  "crt-store",
+  "log-profile",
+  "traces",
 ]);
 
 const ESCAPES: Readonly<Record<string, string>> = { r: "\r", n: "\n" };
 
+/** Separates the words of a variable with `[*]` until the line is split. */
+const BREAK = "\0";
+
+const expanded = (text: string, env: ReadonlyMap<string, string>): string =>
+  text.replace(
+    /\\(.)|\$(?:\{(\w+)(\[\*\])?(?:-([^}]*))?\}|(\w+))/g,
+    (_, letter, braced, isList, otherwise = "", bare) => {
+      if (letter !== undefined) return ESCAPES[letter] ?? letter;
+      const value: string = env.get(braced ?? bare) ?? otherwise;
+      return isList === undefined ? value : value.trim().replace(/\s+/g, BREAK);
+    },
+  );
+
 /**
  * Splits a line into tokens. Quotes and backslashes preserve spaces, `#` starts a comment, and `$NAME`
- * expands in double quotes.
+ * expands in double quotes. Parts without a space between them are one token.
  */
 function tokenize(line: string, env: ReadonlyMap<string, string>): string[] {
-  const found = line.matchAll(/"((?:[^"\\]|\\.)*)"|'([^']*)'|(#.*)|((?:[^\s"'#\\]|\\.)+)/g);
-  const tokens: string[] = [];
-  for (const [, double, single, comment, bare] of found) {
-    if (comment !== undefined) break;
-    const text = (double ?? bare ?? single).replace(/\\(.)/g, (_, letter) => ESCAPES[letter] ?? letter);
-    tokens.push(
-      double === undefined
-        ? text
-        : text.replace(/\$(?:\{(\w+)\}|(\w+))/g, (_, a, b) => env.get(a ?? b) ?? ""),
+  const words = line.match(/#.*|(?:"(?:[^"\\]|\\.)*"|'[^']*'|[^\s"'#\\]|\\.)+/g) ?? [];
+  return words
+    .filter((word) => !word.startsWith("#"))
+    .flatMap((word) =>
+      word
+        .replace(/"((?:[^"\\]|\\.)*)"|'([^']*)'|\\(.)/g, (_, double, single, letter) =>
+          double === undefined ? (single ?? ESCAPES[letter] ?? letter) : expanded(double, env),
+        )
+        .split(BREAK),
     );
+}
+
+/** Applies `setenv` and its relatives, which change how later lines expand. */
+function changeEnvironment(env: Map<string, string>, [keyword, ...args]: readonly string[]): void {
+  if (keyword === "setenv" || (keyword === "presetenv" && !env.has(args[0]))) env.set(args[0], args[1] ?? "");
+  if (keyword === "unsetenv" || keyword === "resetenv")
+    for (const name of [...env.keys()])
+      if (args.includes(name) === (keyword === "unsetenv")) env.delete(name);
+}
+
+/** Returns the lines outside the branches that do not count, and those with a condition that is not modelled. */
+function linesOf(text: string, given: ReadonlyMap<string, string>): [ConfigLine[], guessed: ConfigLine[]] {
+  const [lines, guessed]: ConfigLine[][] = [[], []];
+  const env = new Map(given);
+  const conditionals = new Conditionals();
+  for (const [i, row] of text.split(/\r?\n/).entries()) {
+    const line = { tokens: tokenize(row, env), number: i + 1 };
+    const [first = ""] = line.tokens;
+    if (/^\.(?:if|elif|else|endif)$/.test(first)) {
+      if (!conditionals.follow(line.tokens, env)) guessed.push(line);
+    } else if (
+      conditionals.isActive &&
+      line.tokens.length > 0 &&
+      !/^\.(?:diag|notice|warning)$/.test(first)
+    ) {
+      changeEnvironment(env, line.tokens);
+      lines.push(line);
+    }
   }
-  return tokens;
+  return [lines, guessed];
 }
 
 /** HAProxy 2.6 only warns of text after the unit, as in `15min`. */
@@ -66,9 +113,8 @@ function timeoutProblem([keyword, name, value = ""]: readonly string[]): string 
 /** Throws UsageError with HAProxy's message for a line outside a section, or an invalid timeout. */
 export function sectionsOf(text: string, file: string, env: ReadonlyMap<string, string>): Section[] {
   const sections: (Section & { readonly lines: ConfigLine[] })[] = [];
-  text.split("\n").forEach((line, i) => {
-    const tokens = tokenize(line.replace(/\r$/, ""), env);
-    if (tokens.length === 0) return;
+  const [lines, guessed] = linesOf(text, env);
+  for (const { tokens, number } of lines) {
     const [first, name = ""] = tokens;
     if (KINDS.has(first) || OTHERS.has(first)) {
       const kind = KINDS.has(first) ? (first as Section["kind"]) : "other";
@@ -77,19 +123,20 @@ export function sectionsOf(text: string, file: string, env: ReadonlyMap<string, 
       const latest = sections.findLast((section) => section.kind === "defaults");
       const isImplied =
         more.length === 0 || (kind !== "defaults" && more.join(" ") === `from ${latest?.name}`);
-      sections.push({ kind, name, lines: isImplied ? [] : [{ tokens: more, number: i + 1 }] });
-      return;
+      sections.push({ kind, name, lines: isImplied ? [] : [{ tokens: more, number }] });
+      continue;
     }
     const problem =
       sections.length === 0 ? `unknown keyword '${first}' out of section.` : timeoutProblem(tokens);
     if (problem !== null)
       throw new UsageError(
-        `[ALERT]    (1) : config : parsing [${file}:${i + 1}]${sections.length === 0 ? "" : " "}: ${problem}\n[ALERT]    (1) : config : Error(s) found in configuration file : ${file}\n[ALERT]    (1) : config : Fatal errors found in configuration.`,
+        `[ALERT]    (1) : config : parsing [${file}:${number}]${sections.length === 0 ? "" : " "}: ${problem}\n[ALERT]    (1) : config : Error(s) found in configuration file : ${file}\n[ALERT]    (1) : config : Fatal errors found in configuration.`,
         1,
       );
-    sections.at(-1)!.lines.push({ tokens, number: i + 1 });
-  });
-  return sections;
+    sections.at(-1)!.lines.push({ tokens, number });
+  }
+  // Another branch could change any section.
+  return guessed.length === 0 ? sections : [...sections, { kind: "global", name: "", lines: guessed }];
 }
 
 /** Parses a time such as `2s` or `5000` into ns. Returns 0 for anything else. */

@@ -5,7 +5,6 @@ import type { Coroutine, Process } from "../../../host/process.ts";
 import { anyIp6, type BindAddress } from "../../../host/socket.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext } from "../../command/tool.ts";
-import { aclOf } from "./acl.ts";
 import { addressesOf } from "./backend.ts";
 import { parametersOf } from "./config.ts";
 import type { Listener, ServerPool } from "./proxies.ts";
@@ -57,7 +56,7 @@ const backlogOf = (bind: ReadonlyMap<string, string>, settings: ProxySettings): 
     .map(Number)
     .find((limit) => limit > 0) ?? Infinity;
 
-/** Throws NotModelledError for an ACL that is not modelled, and for a relative `mss`. */
+/** Throws NotModelledError for a relative `mss`. */
 export function* listenersOf(
   settings: ProxySettings,
   pools: readonly ServerPool[],
@@ -67,7 +66,6 @@ export function* listenersOf(
 ): Coroutine<Listener[]> {
   const { process } = context;
   const { kernel } = context.machine;
-  for (const [, ...test] of settings.lines("acl")) aclOf(test);
   const common = {
     http: settings.value("mode") === "http",
     timeout: settings.timeout,

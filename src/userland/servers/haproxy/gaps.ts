@@ -10,7 +10,7 @@ import { type Section, timeOf } from "./config.ts";
 import { type CounterLimit, counterLimitsIn, periodOf } from "./counters.ts";
 import type { ProxySettings } from "./proxy-settings.ts";
 import type { Traffic } from "./samples.ts";
-import { HAPROXY_SUPPORT, isUnknown, type Use, usesOf } from "./support.ts";
+import { HAPROXY_SUPPORT, type Use, usesOf } from "./support.ts";
 
 /** A connection or request in a section. It has the facts that are known at its stage. */
 export interface Visit extends Pick<Traffic, "ends" | "request"> {
@@ -42,7 +42,7 @@ const exceeds = (count: number | undefined, limit: string): boolean =>
   count !== undefined && limit !== "0" && !(count <= Number(limit));
 
 export class Gaps {
-  /** The gaps of the `global` section, and the unknown words, on which the real program probably exits. */
+  /** The gaps of the `global` section, and of the others that are no proxies. */
   private readonly everywhere: Gap<Visit>[];
   private readonly ns: NetNs;
   private readonly rates: RateWatch;
@@ -50,11 +50,10 @@ export class Gaps {
   constructor(sections: readonly Section[], ns: NetNs) {
     this.ns = ns;
     this.rates = new RateWatch(ns.kernel.sim);
-    this.everywhere = sections.flatMap((section) => {
-      const isShared = section.kind === "global" || section.kind === "other";
-      const uses = this.usesIn(section).filter(([key]) => isShared || isUnknown(key));
-      return uses.flatMap((use) => this.note(use, null));
-    });
+    this.everywhere = sections
+      .filter(({ kind }) => kind === "global" || kind === "other")
+      .flatMap((section) => this.usesIn(section))
+      .flatMap((use) => this.note(use, null));
     // Any section can feed a table, so all traffic counts.
     const limits = sections.flatMap(({ lines }) => lines).flatMap(({ tokens }) => counterLimitsIn(tokens));
     for (const limit of limits) {
@@ -67,7 +66,9 @@ export class Gaps {
   /** Returns the gaps of a frontend or backend, with those that it inherits. */
   of(settings: ProxySettings): Gap<Visit>[] {
     const uses = settings.sections.flatMap((section) => this.usesIn(section));
-    const isOverridden = ([key, value]: Use): boolean => key === "maxconn" && value !== settings.value(key);
+    const isOverridden = ([key, value]: Use): boolean =>
+      (key === "maxconn" && value !== settings.value(key)) ||
+      (key.startsWith("balance ") && !`balance ${settings.value("balance")}`.startsWith(key));
     const own = uses.filter((use) => !RULE.test(use[0]) && !isOverridden(use) && use[0] !== RESOLVERS);
     if (settings.value("mode") === "http" && settings.hasOption(...OTHER_CHECKS))
       own.push(["a check of another protocol in mode http"]);
@@ -136,6 +137,11 @@ export class Gaps {
         return ({ request }) => request != null && !(headBytes(request) + RESERVED_BYTES <= bytesOf(value));
       case "tune.http.maxhdr":
         return ({ request }) => exceeds(request?.headers.length, value);
+      case "balance hash":
+      case "balance hdr":
+      case "balance rdp-cookie":
+      case "balance uri":
+      case "balance url_param":
       case "stick":
         return () => settings?.lines("server").length !== 1 || settings.lines("server-template").length > 0;
       case "stats auth":

@@ -4,12 +4,17 @@ import { modelled, noEffect, notModelled, SettingTable } from "../../../util/set
 import { parametersOf } from "./config.ts";
 import { httpCheckKey } from "./http-check.ts";
 
-const UNKNOWN = notModelled("any", "*");
+const UNKNOWN = notModelled(
+  "any",
+  "*",
+  "it is ignored, although HAProxy 2.6 does not know it and would not start",
+);
 
 /** `bind X` and `server X` are the parameters of those lines. */
 export const HAPROXY_SUPPORT = new SettingTable([
   modelled(`acl, balance first, balance leastconn, bind, daemon,
     default-server, default_backend, mode http, mode tcp, pidfile, server, server-template, source, use_backend`),
+  modelled("presetenv, resetenv, setenv, unsetenv"),
   modelled("stats enable, stats uri", "the statistics page is a plain list"),
   modelled(
     "balance roundrobin, balance static-rr",
@@ -42,6 +47,16 @@ export const HAPROXY_SUPPORT = new SettingTable([
     "they configure the process or name things",
   ),
   noEffect(
+    `busy-polling, cluster-secret, insecure-setuid-wanted, noevports, nogetaddrinfo, nokqueue, nopoll, noreuseport,
+    numa-cpu-mapping, strict-limits, tune.pattern.cache-size, tune.recv_enough, tune.runqueue-depth, unix-bind,
+    bind expose-fd, bind gid, bind level, bind nice, bind severity-output, bind shards, bind uid, * set-nice`,
+    "they tune the process or its Unix sockets",
+  ),
+  noEffect(
+    `51degrees-*, deviceatlas-*, wurfl-*, tune.quic.*, server log-proto, server non-stick, server stick, * ot-group`,
+    "only the setting that uses them counts",
+  ),
+  noEffect(
     `capture, log-format, log-format-sd, log-send-hostname, log-tag, option dontlog-normal, option dontlognull,
     option log-health-checks, option log-separate-errors, option logasap`,
     "they change only the log",
@@ -53,11 +68,17 @@ export const HAPROXY_SUPPORT = new SettingTable([
   noEffect(
     `ssl-default-*-ciphers, ssl-default-*-ciphersuites, ssl-default-*-curves, ssl-default-*-options, ssl-dh-param-file,
     ssl-load-extra-*, ssl-mode-*, ssl-skip-self-issued-ca, tune.ssl.*, * ciphers, * ciphersuites, * curves,
-    * ssl-min-ver, bind ca-file`,
+    * ssl-min-ver, bind ca-file, ssl-engine, ssl-propquery, ssl-provider, ssl-provider-path, bind ca-ignore-err,
+    bind ca-sign-file, bind ca-sign-pass, bind ca-verify-file, bind crt-ignore-err, bind ecdhe, bind tls-ticket-keys,
+    server allow-0rtt, server force-tlsv12, server force-tlsv13, server ssl-reuse, server tls-tickets`,
     "all handshakes are alike",
   ),
 
-  notModelled("none", "bind alpn, bind npn, server alpn, server check-alpn", "connections use HTTP/1.1"),
+  notModelled(
+    "none",
+    "bind alpn, bind npn, server alpn, server check-alpn, server npn, server ws",
+    "connections use HTTP/1.1",
+  ),
   notModelled("none", "bind verify, server crt", "no client sends a certificate"),
   notModelled(
     "none",
@@ -101,6 +122,14 @@ export const HAPROXY_SUPPORT = new SettingTable([
     tcp-request * set-var*, tcp-request * track-sc*`,
   ),
   notModelled(
+    "none",
+    `h1-accept-payload-with-any-method, h2-workaround-bogus-websocket-clients, max-keep-alive-queue, pp2-never-send-local,
+    option disable-h2-upgrade, option http-use-proxy-header, server max-reuse, server proxy-v2-options,
+    http-request disable-l7-retry, http-request early-hint, http-request sc-set-*, http-request unset-var*,
+    tcp-request * sc-inc-*, tcp-request * sc-set-*, tcp-request * set-log-level, tcp-request * set-priority-*,
+    tcp-request * unset-var*`,
+  ),
+  notModelled(
     "listens",
     "stats socket on a TCP port, bind to a port range or over QUIC, a port of a peers or log-forward section",
     "the port stays closed",
@@ -131,7 +160,27 @@ export const HAPROXY_SUPPORT = new SettingTable([
     http-check *, server observe, server on-*, server slowstart, server track`,
   ),
   notModelled("failover", "server resolvers", "names are resolved only at the start"),
-  notModelled("any", "balance *", "HAProxy does not start"),
+  notModelled(
+    "any",
+    "balance hash, balance hdr, balance rdp-cookie, balance uri, balance url_param",
+    "servers take turns",
+  ),
+  notModelled(
+    "any",
+    ".if, .elif",
+    "a condition other than `defined`, `streq`, `strneq` or a number counts as true",
+  ),
+  notModelled(
+    "any",
+    "bind-process, bind process, clitimeout, contimeout, srvtimeout",
+    "it is ignored, although recent releases reject it",
+  ),
+  notModelled("failover", "bind tcp-ut, server tcp-ut, server resolve-net, server-state-file-name"),
+  notModelled(
+    "filters",
+    `fd-hard-limit, option http-restrict-req-hdr-names, zero-warning, bind force-sslv3, bind force-tlsv10, bind force-tlsv11,
+    server force-sslv3, server force-tlsv10, server force-tlsv11, server ssl-max-ver, * crl-file, * strict-mode`,
+  ),
   notModelled(
     "any",
     "maxconn, maxsslconn, bind maxconn, server maxconn, server minconn, maxconnrate, maxsessrate, maxsslrate, rate-limit",
@@ -149,6 +198,13 @@ export const HAPROXY_SUPPORT = new SettingTable([
     http-request auth, http-request cache-use, http-request do-resolve, http-request lua.*, http-request normalize-uri,
     http-request replace-*, http-request return, http-request set-*, http-request tarpit, http-request use-service,
     http-request wait-for-*, * accept, * expect-proxy, * reject, * silent-drop, tcp-response`,
+  ),
+  notModelled(
+    "any",
+    `lua-load, lua-load-per-thread, persist, transparent, tune.fail-alloc, * namespace, bind accept-netscaler-cip,
+    bind generate-certificates, server check-via-socks4, server socks4, http-request add-acl*, http-request del-acl*,
+    http-request del-map*, * send-spoe-group, * expect-netscaler-cip, tcp-request content do-resolve*,
+    tcp-request content lua.*, tcp-request content switch-mode, tcp-request content use-service, tcp-request * set-*`,
   ),
   UNKNOWN,
 ]);
@@ -219,6 +275,8 @@ export function usesOf(tokens: readonly string[], hasIpv6: boolean): Use[] {
       return /^(?:global|stdout|stderr|fd@|\/|127\.|localhost)/.test(first) ? [] : [["log over the network"]];
     case "no":
       return [[tokens.join(" ")]];
+    case "balance":
+      return [[pair.replace(/\(.*/, "")]];
     case "rate-limit":
       return [[word, second]];
     default:

@@ -53,13 +53,14 @@ function checkArguments({ name, args, block, at }: Directive, { arity: words }: 
 
 /**
  * Validates directives and returns them all, including the nested ones. Throws UsageError with nginx's message for
- * the first error. `context` is a letter from directive-names.ts.
+ * the first error. An unknown directive is none, because the real nginx may have a module for it.
+ * `context` is a letter from directive-names.ts.
  */
 export function checkDirectives(directives: readonly Directive[], context = "m"): Directive[] {
   return directives.flatMap((directive) => {
     const { name, block, at } = directive;
     const rule = RULES.get(name);
-    if (rule === undefined) throw emerg(`unknown directive "${name}"`, at);
+    if (rule === undefined) return [directive];
     if (!rule.contexts.includes(context) && rule.contexts !== "*")
       throw emerg(`"${name}" directive is not allowed here`, at);
     checkArguments(directive, rule);

@@ -4,6 +4,7 @@
 
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { checkDirectives } from "./check.ts";
+import { isDirective } from "./directive-names.ts";
 import type { Tables } from "./exchange.ts";
 import { Gaps } from "./gaps.ts";
 import { resolveNames } from "./host-names.ts";
@@ -14,7 +15,7 @@ import type { Site } from "./site.ts";
 import { checkCertificate, checkKeys } from "./ssl.ts";
 import { type ConfigFiles, type Directive, emerg, readConfig } from "./syntax.ts";
 import { Upstreams } from "./upstreams.ts";
-import { checkVariables, definedVariables, tablesOf } from "./variables.ts";
+import { definedVariables, tablesOf, unknownVariables } from "./variables.ts";
 
 export interface NginxConfig {
   readonly directives: readonly Directive[];
@@ -116,14 +117,17 @@ export function* loadConfig(
   const given = { ...files, read: (name: string) => (name === "command line" ? globals : files.read(name)) };
   const written = [...readConfig("command line", given), ...readConfig(file, files)];
   const { hasIpv6 } = process.ns.kernel;
-  checkDirectives(written);
+  const hasModules = checkDirectives(written).some(
+    ({ name }) => name === "load_module" || !isDirective(name),
+  );
   const directives = yield* resolveNames(written, process);
   if (!directives.some(({ name }) => name === "events"))
     throw emerg('no "events" section in configuration', "");
   const http = within(directives, "http");
   const stream = within(directives, "stream");
   const named = new Set(definedVariables(directives));
-  if (http !== null) checkVariables(http.directives, named);
+  const unknown = unknownVariables(http?.directives ?? [], named);
+  if (unknown.length > 0 && !hasModules) throw emerg(`unknown "${unknown[0].variable}" variable`, "");
   const hasSeveralWorkers = directives.some(
     ({ name, args }) => name === "worker_processes" && args[0] !== "1",
   );
@@ -142,7 +146,7 @@ export function* loadConfig(
   for (const server of [...servers, ...streams]) checkKeys(server, files);
   return {
     directives,
-    gaps: new Gaps(checkDirectives(directives), process.ns),
+    gaps: new Gaps(directives, unknown, process.ns),
     tables: tablesOf(http?.directives ?? []),
     http,
     upstreams,

@@ -178,3 +178,8 @@ up/0 least_conn
 up/012 random
 v/1 pass
 `;
+
+const NAMES: ReadonlySet<string> = new Set(DIRECTIVES.match(/(?<= )\S+/g));
+
+/** Reports whether a word is one of them. Any other is a mistake, or belongs to a further module or release. */
+export const isDirective = (name: string): boolean => NAMES.has(name);

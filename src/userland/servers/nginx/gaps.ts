@@ -2,12 +2,16 @@
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { tlsOf } from "../../../host/tls/session.ts";
+import type { Shortfall } from "../../../util/setting-table.ts";
 import { bytesOf, type Condition, type Gap, headBytes, meetAll, noteGap, RateWatch } from "../gaps.ts";
 import { realRemedy } from "../replaceable.ts";
+import { checkDirectives } from "./check.ts";
+import { isDirective } from "./directive-names.ts";
 import type { Exchange } from "./exchange.ts";
 import { nearest, own, type Scope } from "./scope.ts";
-import { isBlocking, isUnknown, keysOf, NGINX_SUPPORT, warnsOf } from "./support.ts";
+import { isBlocking, keysOf, NGINX_SUPPORT, warnsOf } from "./support.ts";
 import type { Directive } from "./syntax.ts";
+import type { UnknownVariable } from "./variables.ts";
 
 /** A request in a block. A connection of a stream server has none of these facts. */
 interface Visit {
@@ -24,6 +28,14 @@ const OWN_CONNECTIONS = 4;
 /** A limit on the rate of a response counts as not reached from this value on. */
 const AMPLE_BYTES_PER_SEC = 1_000_000;
 
+const UNKNOWN: Shortfall = {
+  instead: "it is ignored, although nginx does not start with it unless a further module provides it",
+  effect: "any",
+};
+
+/** A request has no scope for these blocks, so their unknown directives count for every connection. */
+const UNSCOPED = /^(?:events|if|limit_except)$/;
+
 const parameter = ({ args }: Directive, name: string): string | undefined =>
   args.find((arg) => arg.startsWith(`${name}=`))?.slice(name.length + 1);
 
@@ -35,19 +47,24 @@ export class Gaps {
   private readonly byDirective = new Map<Directive, Gap<Visit>[]>();
   private readonly byBlock = new WeakMap<readonly Directive[], Gap<Visit>[]>();
   private readonly directives: readonly Directive[];
+  private readonly main: readonly Directive[];
+  private readonly unknownVariables: readonly UnknownVariable[];
   private readonly ns: NetNs;
   private readonly rates: RateWatch;
 
-  /** `directives` include the nested ones. */
-  constructor(directives: readonly Directive[], ns: NetNs) {
-    this.directives = directives;
+  /** `main` are the directives of the top level. */
+  constructor(main: readonly Directive[], unknownVariables: readonly UnknownVariable[], ns: NetNs) {
+    this.main = main;
+    this.directives = checkDirectives(main);
+    this.unknownVariables = unknownVariables;
     this.ns = ns;
     this.rates = new RateWatch(ns.kernel.sim);
   }
 
   /** Adds the notes, when the configuration takes effect. */
   note(warn: (text: string) => void): void {
-    for (const directive of this.directives)
+    this.noteUnknown(warn);
+    for (const directive of this.directives.filter(({ name }) => isDirective(name)))
       for (const key of keysOf(directive, this.ns.kernel.hasIpv6)) {
         const shortfall = NGINX_SUPPORT.shortfall(key);
         if (shortfall === null) continue;
@@ -60,11 +77,44 @@ export class Gaps {
           this.conditionOf(key, directive),
           realRemedy("nginx"),
         );
-        if (isUnknown(key) || key === "worker_connections") this.everywhere.push(...gaps);
+        if (key === "worker_connections") this.everywhere.push(...gaps);
         // The response with status 501 reports a blocking directive.
-        else if (!isBlocking(key))
-          this.byDirective.set(directive, [...(this.byDirective.get(directive) ?? []), ...gaps]);
+        else if (!isBlocking(key)) this.attach(directive, gaps);
       }
+  }
+
+  /** Prints a warning for each directive that nginx's own modules lack. */
+  warnOfUnknown(warn: (text: string) => void): void {
+    for (const { name, at } of this.directives)
+      if (!isDirective(name)) warn(`meshwire: not modelled: ${name} of nginx (${at}): ${UNKNOWN.instead}\n`);
+  }
+
+  private noteUnknown(warn: (text: string) => void): void {
+    const { ns } = this;
+    this.warnOfUnknown(warn);
+    const unscoped = new Set(
+      this.directives.flatMap(({ name, block }) => (UNSCOPED.test(name) ? (block ?? []) : [])),
+    );
+    const words = [
+      ...this.directives.flatMap((directive) =>
+        isDirective(directive.name) ? [] : { word: directive.name, directive },
+      ),
+      ...this.unknownVariables.map(({ variable, directive }) => ({ word: `$${variable}`, directive })),
+    ];
+    for (const { word, directive } of words) {
+      const [setting, remedy] = [`\`${word}\` of nginx`, realRemedy("nginx")];
+      const effect = directive.name === "log_format" ? "none" : UNKNOWN.effect;
+      const gaps = noteGap<Visit>(ns, setting, { ...UNKNOWN, effect }, undefined, remedy);
+      // A module's block, such as `rtmp`, can open ports of its own.
+      if (this.main.includes(directive))
+        ns.kernel.noteIfMet(setting, UNKNOWN.instead, effect, remedy).meetIn(ns);
+      else if (unscoped.has(directive)) this.everywhere.push(...gaps);
+      else this.attach(directive, gaps);
+    }
+  }
+
+  private attach(directive: Directive, gaps: readonly Gap<Visit>[]): void {
+    this.byDirective.set(directive, [...(this.byDirective.get(directive) ?? []), ...gaps]);
   }
 
   /** Meets the directives that apply in a block: its own, the inherited ones, and those of its upstream. */

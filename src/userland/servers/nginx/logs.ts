@@ -4,10 +4,13 @@
 
 import { wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { fromByteString } from "../../../host/ascii.ts";
+import { WorkingFiles } from "../../../host/fs/working-files.ts";
+import { ERRNO_NUMBER, PathError, strerror } from "../../../util/errors.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import type { Exchange } from "./exchange.ts";
 import type { Log } from "./proxy-pass.ts";
 import { nearest, type Scope } from "./scope.ts";
+import { type Directive, emerg } from "./syntax.ts";
 import { expandVariables } from "./variables.ts";
 
 const COMBINED =
@@ -24,6 +27,25 @@ const ESCAPES: Record<string, (value: string) => string> = {
   json: (value) => JSON.stringify(value).slice(1, -1),
   none: (value) => value,
 };
+
+/** The logs that are no files, or are opened for each request, or are in the package's own directory. */
+const NOT_OPENED = /^(?:off$|stderr$|syslog:|memory:|\/dev\/|\/proc\/|\/var\/log\/nginx\/[^/]+$)|\$/;
+
+/** Throws nginx's error for a log file that it cannot create when it starts. */
+export function checkLogFiles(directives: readonly Directive[], context: ToolContext): void {
+  const { files, machine } = context;
+  for (const { name, args, block } of directives) {
+    if (block !== null) checkLogFiles(block, context);
+    // An image may have directories that the lab does not know of, and most runs write no error.
+    const isChecked = name === "access_log" || (name === "error_log" && files.fileSystem === machine.files);
+    try {
+      if (isChecked && files instanceof WorkingFiles && !NOT_OPENED.test(args[0])) files.checkParent(args[0]);
+    } catch (error) {
+      if (!(error instanceof PathError)) throw error;
+      throw emerg(`open() "${args[0]}" failed (${ERRNO_NUMBER[error.code]}: ${strerror(error.code)})`, "");
+    }
+  }
+}
 
 export class Logs {
   private readonly context: ToolContext;
@@ -43,7 +65,13 @@ export class Logs {
     if (file === "off") return;
     if (this.isForeground && file === ACCESS) print(text);
     else if (file === "stderr" || (this.isForeground && file === ERRORS)) printError(text);
-    else files.set(file, (files.get(file) ?? "") + text);
+    else
+      try {
+        files.set(file, (files.get(file) ?? "") + text);
+      } catch (error) {
+        // A log that fails after the start costs no request.
+        if (!(error instanceof PathError)) throw error;
+      }
   }
 
   readonly error: Log = (level, text) => {

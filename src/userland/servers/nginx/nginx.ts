@@ -10,7 +10,7 @@ import { hostnameIn, type ToolContext, type ToolOutput } from "../../command/too
 import { replaceable } from "../replaceable.ts";
 import { loadConfig, type NginxConfig } from "./config.ts";
 import { configFiles, renderTemplates } from "./files.ts";
-import { Logs } from "./logs.ts";
+import { checkLogFiles, Logs } from "./logs.ts";
 import { Master, VERSION } from "./master.ts";
 import { newScope, settingOf } from "./scope.ts";
 import type { ConfigFiles } from "./syntax.ts";
@@ -99,11 +99,13 @@ function* run(given: NginxArgs, context: ToolContext): Coroutine<ToolOutput> {
   let config: NginxConfig;
   try {
     config = yield* loadConfig(args.config, args.globals, configured, process);
+    checkLogFiles(config.directives, context);
   } catch (error) {
     if (!args.isTest || !(error instanceof UsageError)) throw error;
     return output(`${error.message}nginx: configuration file ${args.config} test failed\n`, 1);
   }
   if (args.isTest) {
+    config.gaps.warnOfUnknown(context.printError ?? context.print);
     const dump = args.dumps
       ? `# configuration file ${args.config}:\n${fromByteString(configured.read(args.config) ?? "")}\n`
       : "";

@@ -25,8 +25,6 @@ const MISSING = [
     IGNORED,
   ),
 ];
-const UNKNOWN = notModelled("any", "listen *");
-
 /** `listen X` is a parameter of that directive. */
 export const NGINX_SUPPORT = new SettingTable([
   modelled(`absolute_redirect, access_log, add_header, alias, allow, break, daemon, default_type, deny, error_log,
@@ -111,7 +109,7 @@ export const NGINX_SUPPORT = new SettingTable([
     `geo delete, geo proxy, geo ranges, internal, proxy_http_version 2, proxy_ssl_crl, resolver ipv4=off,
     resolver with a port, ssl_alpn`,
   ),
-  UNKNOWN,
+  notModelled("any", "listen *"),
   notModelled("any", "*"),
 ]);
 
@@ -154,9 +152,6 @@ export function keysOf({ name, block, args: [first = "", ...rest] }: Directive, 
 /** Reports whether nginx's own output has a warning too, because a whole feature is missing. */
 export const warnsOf = (key: string): boolean =>
   [BLOCKING, ...MISSING].some(({ keys }) => keys.includes(key));
-
-/** An unknown directive stops the model as it stops nginx, so only a parameter can be unknown. */
-export const isUnknown = (key: string): boolean => NGINX_SUPPORT.find(key) === UNKNOWN;
 
 /** Reports whether requests that the directive applies to are answered with 501. */
 export const isBlocking = (name: string): boolean => BLOCKING.keys.includes(name);

@@ -3,11 +3,12 @@
  * includes.
  */
 import { UsageError } from "../../../util/errors.ts";
+import { isDirective } from "./directive-names.ts";
 
 export interface Directive {
   readonly name: string;
   readonly args: readonly string[];
-  /** Null if the directive has no block. */
+  /** Null if the directive has no block. That of an unknown directive is empty. */
   readonly block: readonly Directive[] | null;
   /** Position as `FILE:LINE`. */
   readonly at: string;
@@ -39,6 +40,18 @@ const ESCAPES: Readonly<Record<string, string>> = {
 const unescaped = (text: string): string =>
   text.replace(/\\([\s\S])/g, (whole, next: string) => ESCAPES[next] ?? whole);
 
+/** Lua's strings and comments, in which a brace does not count, and its braces. */
+const LUA = /(?:--)?\[(=*)\[[\s\S]*?\]\1\]|--.*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|[{}]/g;
+
+/** Returns the code at the start of `text`, up to the brace that ends its block. */
+function luaCode(text: string): string {
+  let depth = 0;
+  for (const { 0: part, index } of text.matchAll(LUA))
+    if (part === "{") depth++;
+    else if (part === "}" && depth-- === 0) return text.slice(0, index);
+  return text;
+}
+
 function tokensOf(text: string, file: string): Token[] {
   const tokens: Token[] = [];
   let line = 1;
@@ -50,7 +63,10 @@ function tokensOf(text: string, file: string): Token[] {
     const word = double ?? single ?? bare;
     if (word !== undefined) tokens.push({ text: unescaped(word), kind: "word", line });
     else if (/^[;{}]$/.test(whole)) tokens.push({ text: whole, kind: "mark", line });
-    line += whole.split("\n").length - 1;
+    const opensLua = whole === "{" && tokens.slice(-3, -1).some((one) => one.text.endsWith("_by_lua_block"));
+    const code = opensLua ? luaCode(text.slice(TOKEN.lastIndex)) : "";
+    TOKEN.lastIndex += code.length;
+    line += (whole + code).split("\n").length - 1;
   }
   return tokens;
 }
@@ -110,8 +126,10 @@ class Reader {
           : emerg(`unexpected "}"`, where);
       }
       if (token.kind === "word") args.push(token.text);
-      else if (token.text === "{") return [{ name, args, block: this.directives(true), at }];
-      else return name === "include" ? this.included(args, at) : [{ name, args, block: null, at }];
+      else if (token.text === "{") {
+        const block = this.directives(true);
+        return [{ name, args, block: isDirective(name) ? block : [], at }];
+      } else return name === "include" ? this.included(args, at) : [{ name, args, block: null, at }];
     }
   }
 

@@ -146,19 +146,33 @@ export const expandVariables = (
       )
     : text;
 
-/** Throws nginx's error for an unknown variable. `named` are the variables that the configuration defines. */
-export function checkVariables(directives: readonly Directive[], named: ReadonlySet<string>): void {
-  for (const { name, args, block } of directives) {
-    for (const text of name === "location" || name === "rewrite" ? args.slice(1) : args)
-      for (const [, braced, bare] of /^~|\$$/.test(text) ? [] : text.matchAll(VARIABLE)) {
-        const variable = braced ?? bare;
-        const isKnown = named.has(variable) || Object.hasOwn(VALUES, variable);
-        if (!isKnown && !FAMILIES.some(([pattern]) => pattern.test(variable)))
-          throw emerg(`unknown "${variable}" variable`, "");
-      }
-    if (block !== null && name !== "types") checkVariables(block, named);
-  }
+export interface UnknownVariable {
+  readonly variable: string;
+  readonly directive: Directive;
 }
+
+/** Returns the uses of variables that nginx's own modules lack. `named` are those that the configuration defines. */
+export const unknownVariables = (
+  directives: readonly Directive[],
+  named: ReadonlySet<string>,
+): UnknownVariable[] =>
+  directives.flatMap((directive) => {
+    const { name, args, block } = directive;
+    const own = (name === "location" || name === "rewrite" ? args.slice(1) : args)
+      .flatMap((text) => (/^~|\$$/.test(text) ? [] : [...text.matchAll(VARIABLE)]))
+      .map(([, braced, bare]) => braced ?? bare)
+      .filter(
+        (one) =>
+          !named.has(one) && !Object.hasOwn(VALUES, one) && !FAMILIES.some(([pattern]) => pattern.test(one)),
+      )
+      .map((variable) => ({ variable, directive }));
+    const inner = block === null || name === "types" ? [] : unknownVariables(block, named);
+    // The rows of a table are no directives.
+    return [
+      ...own,
+      ...(/^(?:map|geo|split_clients)$/.test(name) ? inner.map((one) => ({ ...one, directive })) : inner),
+    ];
+  });
 
 /** Compiles `~text` or `~*text`. Returns null for a literal string. */
 export function patternOf(text: string): RegExp | null {
