@@ -3,7 +3,6 @@
 import { NF_INET_POST_ROUTING, NF_INET_PRE_ROUTING } from "../../engine/core/hooks.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { elementsOf } from "../../engine/netfilter/nft/nft-set.ts";
-import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import { formatIp, formatIpPrefix, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
 import { listensAt } from "../../lab/listeners.ts";
@@ -18,7 +17,6 @@ import {
   isNatGateway,
   isPrivate,
   isRouter,
-  isTunnelDevice,
   matchingRoute,
   namespaceOf,
   ownerOf,
@@ -78,8 +76,8 @@ function masquerade(
   return newNatRule(lab, gateway, { traffic, action: "masquerade" }, connection.address);
 }
 
-const translatorOf = ({ request }: Failure): Hop | undefined =>
-  request.hops.find(({ before, after }) => before.dst !== after.dst || before.dport !== after.dport);
+export const changesDestination = ({ before, after }: Hop): boolean =>
+  before.daddr !== after.daddr || before.dport !== after.dport;
 
 /** Returns the fix for a server whose default route leads to another gateway on the same link; no steps otherwise. */
 function returnRoute({ lab }: Failure, { machine, netns, after }: Hop, server: Attachment): Step[] {
@@ -92,7 +90,7 @@ function returnRoute({ lab }: Failure, { machine, netns, after }: Hop, server: A
 }
 
 /** Returns the fault of a gateway whose translation a reply does not pass. */
-function bypassed(failure: Failure, gateway: Hop, effect: string): Fault {
+export function bypassed(failure: Failure, gateway: Hop, effect: string): Fault {
   const { connection } = failure;
   const { src, dst, saddr, daddr, dport } = gateway.after;
   const server = hostWith(failure.lab, daddr);
@@ -105,11 +103,11 @@ function bypassed(failure: Failure, gateway: Hop, effect: string): Fault {
   const tracking = isIpvs ? sysctl(host, "net.ipv4.vs.conntrack", 1) : [];
   // The replies to all clients on the internet take the same route.
   const client = isHairpin || isPrivate(saddr) ? src : null;
-  const forIpvs = `-I POSTROUTING -m ipvs --vaddr ${gateway.before.dst} --vport ${connection.dport} -j MASQUERADE`;
+  const forIpvs = `-I POSTROUTING -m ipvs --vaddr ${gateway.before.dst} --vport ${gateway.before.dport} -j MASQUERADE`;
   const rule = isIpvs
     ? iptables(host, "nat", forIpvs, connection.address)
     : masquerade(failure, host, client, dst, dport);
-  const cause = `${name} translates the destination ${connection.target} but not the source, so ${effect}`;
+  const cause = `${name} translates the destination ${withPort(gateway.before.dst, gateway.before.dport)} but not the source, so ${effect}`;
   if (isHairpin)
     return fault("hairpin", objectAt(gateway, "source-nat", dst), `Hairpin NAT: ${cause}`, [
       remedy(tracking, rule),
@@ -123,49 +121,21 @@ function bypassed(failure: Failure, gateway: Hop, effect: string): Fault {
   return fault("no-route", objectAt(server!.dev.ns, "route", "default"), detour, [remedy(route), snat]);
 }
 
-/** Finds the reply to a forwarded request that its host sends through another interface, and so away from the gateway. */
-export function strayedReplyFault(failure: Failure): Fault | null {
-  const { lab, packet, request, journey, machine, wire, connection } = failure;
-  const gateway = translatorOf(failure);
-  if (gateway === undefined || !packet.isReply || wire.isTunnel) return null;
-  const keepsSource = request.hops.at(-1)!.before.src === gateway.before.src;
-  if (!keepsSource || journey.hops.some((hop) => hop.machine === gateway.machine)) return null;
-  const plain = request.hops.filter((hop) => hop.netns === "host" && transitOf(hop) === undefined);
-  const [arrival, departure] = [plain.at(-1), journey.hops.find((hop) => hop.netns === "host")];
-  const isAway = machine === connection.at.machine || plain.every((hop) => hop.machine !== machine);
-  if (arrival === undefined || departure?.machine !== arrival.machine || !isAway) return null;
-  const devices = arrival.interfaces.flatMap(
-    (name) => namespaceOf(lab, arrival.machine, "host")?.device(name) ?? [],
-  );
-  const entry = devices.findLast(isTunnelDevice)?.name ?? arrival.interfaces[0];
-  if (departure.interfaces.includes(entry)) return null;
-  const effect = `the reply bypasses it: ${arrival.machine} receives the request on ${entry}, but routes the reply through ${departure.interfaces.at(-1)}`;
-  return bypassed(failure, gateway, effect);
-}
+export const wrongSourceText = ({ wire }: Failure): string =>
+  `the reply bypasses it and reaches the client from ${withPort(formatIp(wire.saddr), hasPorts(wire) ? wire.sport : undefined)}, which the client did not call`;
 
-/** Finds a request that was translated on its way to the server, while the reply bypassed the translation. */
+/** Finds a hairpin whose packets miss no namespace on their way back, but only its translation. */
 function bypassFault(failure: Failure): Fault | null {
-  const { connection, packet, journey, reason, wire } = failure;
-  const gateway = translatorOf(failure);
-  // A tunnel that ends at the client by mistake has not bypassed anything.
+  const { connection, packet, request, reason, wire } = failure;
+  const gateway = request.hops.find(changesDestination);
   if (gateway === undefined || (packet.isReply && wire.isTunnel)) return null;
-  const { src, dst } = gateway.after;
-  const isBypass =
-    packet.isReply &&
-    journey.hops.length > 1 &&
-    !journey.hops.some(({ machine }) => machine === gateway.machine);
+  const { saddr, daddr } = gateway.after;
   // A server that calls its own public address receives a packet with its own address as the source.
-  const isOwnPacket = !packet.isReply && src === dst && (reason === "IP_MARTIAN" || reason === "IP_RPFILTER");
-  if (
-    !isOwnPacket &&
-    !hasUnexpectedSource(connection, packet) &&
-    !(isBypass && failure.machine === connection.at.machine)
-  )
-    return null;
-  const effect = isOwnPacket
-    ? "the server receives a packet from its own address"
-    : `the reply bypasses it and reaches the client from ${withPort(formatIp(wire.saddr), hasPorts(wire) ? wire.sport : undefined)}, which the client did not call`;
-  return bypassed(failure, gateway, effect);
+  if (!packet.isReply && saddr === daddr && (reason === "IP_MARTIAN" || reason === "IP_RPFILTER"))
+    return bypassed(failure, gateway, "the server receives a packet from its own address");
+  return hasUnexpectedSource(connection, packet)
+    ? bypassed(failure, gateway, wrongSourceText(failure))
+    : null;
 }
 
 /** Returns the address and port to which a DNAT rule sends a destination port, also through a map by port. */

@@ -77,7 +77,7 @@ export function staleNeighbourFault(dev: NetDevice, owner: Attachment): Fault | 
   const correction = edit("replace", address, "lladdr", mac, "dev", dev.name, "nud", "permanent");
   const canLearn = arpOffFault(dev) === null && arpOffFault(owner.dev) === null;
   const remedies = state === "stale" ? [removal] : canLearn ? [removal, correction] : [correction];
-  const message = `${placeText({ machine, netns: dev.ns.name })} has a ${state} neighbour entry for ${address} with the MAC address ${formatMac(entry.haHi, entry.haLo)}, but ${owner.machine} has ${mac}`;
+  const message = `${placeText({ machine, netns: dev.ns.name })} has a ${state} neighbour entry for ${address} with the MAC address ${formatMac(entry.haHi, entry.haLo)}, but ${placeText({ machine: owner.machine, netns: owner.dev.ns.name })} has ${mac}`;
   return fault("no-neighbour", objectAt(dev.ns, "neighbour", address), message, remedies);
 }
 

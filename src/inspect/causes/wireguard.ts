@@ -42,7 +42,7 @@ export const devicesOf = (lab: Lab): WgDevice[] =>
     .flatMap((ns) => ns.devices().flatMap((dev) => wgOf(dev) ?? []));
 
 const machineOf = ({ dev }: WgDevice) => dev.ns.kernel.name;
-const nameOf = (wg: WgDevice) =>
+export const nameOf = (wg: WgDevice): string =>
   `${wg.dev.name} on ${placeText({ machine: machineOf(wg), netns: wg.dev.ns.name })}`;
 export const ownKey = ({ identity }: WgDevice): string =>
   identity === null ? "" : keyText(identity.publicKey);
@@ -102,7 +102,7 @@ function copyPresharedKey(peer: WgPeer, other: WgPeer): Remedy {
 }
 
 /** Returns the remedy that adds an address to a peer: its subnet, unless it is an address of the tunnel itself. */
-function allow(lab: Lab, peer: WgPeer, address: number): Remedy {
+export function allow(lab: Lab, peer: WgPeer, address: number): Remedy {
   const owner = ownerOf(lab, address);
   const isSite =
     owner !== undefined && wgOf(owner.dev) === null && !lab.orchestrators.isContainerBridge(owner.dev);

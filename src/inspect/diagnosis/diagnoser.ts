@@ -31,13 +31,13 @@ import { kernelModuleFault } from "../causes/kernel-module.ts";
 import { downBridgeFault, linkFault } from "../causes/link.ts";
 import { lostStateFault } from "../causes/lost-state.ts";
 import { mtuFault } from "../causes/mtu.ts";
-import { morePorts, natFault, strayedReplyFault } from "../causes/nat.ts";
+import { morePorts, natFault } from "../causes/nat.ts";
 import { duplicateAddressFault, isFiltered, neighbourFault } from "../causes/neighbour.ts";
 import { noListenerFault } from "../causes/no-listener.ts";
 import { advertisedAddressFault, nodeAddressFault } from "../causes/node-address.ts";
 import { strayForwardFault, wrongPortFault } from "../causes/port-forward.ts";
 import { publishedClusterPortFault } from "../causes/published-port.ts";
-import { drainedServerFault, removedServerFault } from "../causes/real-server.ts";
+import { removedServerFault } from "../causes/real-server.ts";
 import { missingRouteFault, routingFault } from "../causes/routing.ts";
 import { sourceNatFault } from "../causes/source-nat.ts";
 import { congestionFault, nicsOf, switchDropFault } from "../causes/switch.ts";
@@ -46,6 +46,8 @@ import { tlsFault } from "../causes/tls.ts";
 import { lostCallFault } from "../causes/tunnel-call.ts";
 import { leakedPacketFault, unmasqueradedFault } from "../causes/uplink.ts";
 import { wireguardFault } from "../causes/wireguard.ts";
+import { isIn } from "../choices/choice.ts";
+import { firstWrongChoice } from "../choices/walk.ts";
 import {
   type Connection,
   connectionId,
@@ -108,6 +110,12 @@ function recordedFault(failure: Failure): Fault | null {
   return fullNeighbourFault(failure) ?? (isRenewed ? null : lapse(failure));
 }
 
+/** A right choice looks wrong if an orchestrator has not set up its candidate, so its own detectors decide. */
+function choiceFault(failure: Failure): Fault | null {
+  const found = firstWrongChoice(failure);
+  return found && (stage("networks")(failure) ?? found);
+}
+
 /** Root causes come before the drops that they lead to: a dropped fragment is an MTU fault, not a firewall fault. */
 export const DETECTORS: readonly Detector[] = [
   recordedFault,
@@ -120,6 +128,7 @@ export const DETECTORS: readonly Detector[] = [
   staleEntryFault,
   untrackedFault,
   ipvsUntrackedFault,
+  choiceFault,
   lostCallFault,
   wireguardFault,
   ipsecFault,
@@ -127,7 +136,6 @@ export const DETECTORS: readonly Detector[] = [
   vxlanFault,
   stage("networks"),
   nodeAddressFault,
-  strayedReplyFault,
   unmasqueradedFault,
   sourceNatFault,
   gatewayFault,
@@ -140,7 +148,6 @@ export const DETECTORS: readonly Detector[] = [
   firewallFault,
   checksumFault,
   removedServerFault,
-  drainedServerFault,
   switchDropFault,
   linkFault,
   stage("backends"),
@@ -335,6 +342,10 @@ export class Diagnoser implements DiagnosisContext {
       machine,
       reason,
       ...this.capture,
+      hasClients: (ns) =>
+        this.observed.some(
+          ({ packets: [{ path }] }) => !isIn(path.stops[0].at, ns) && isIn(path.stops.at(-1)!.at, ns),
+        ),
       controlFault: (node) => this.controlFault(node),
       underlayFault: (...target) => this.underlayFault(...target),
       request: journeyOf(packets[0].path, this.live),

@@ -5,6 +5,7 @@ import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import type { BackendFailure, BackendProblem, FailedServer } from "../../host/socket-records.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { strerror } from "../../util/errors.ts";
+import { firstResult } from "../../util/first-result.ts";
 import { placeText } from "../../util/place-text.ts";
 import { limitFault, refusalsIn } from "../causes/table-limit.ts";
 import { type Fault, fault, isKnown } from "../failure/failure.ts";
@@ -59,6 +60,11 @@ function rootFault(diagnoser: Diagnoser, request: Observed, { servers }: Backend
   const refusal =
     ns && hasNoPort && refusalsIn(ns, "local-ports", request.packets[0].path.stops[0].timeNs).at(-1);
   if (refusal) return diagnoser.faultOfDelivered(request, () => limitFault(lab, refusal))!;
+  // Without a route, the proxy has sent no packet.
+  const unrouted = servers.find(({ problem }) => problem.kind === "error" && problem.errno === "ENETUNREACH");
+  const known =
+    ns && unrouted && firstResult(diagnoser.diagnoses, (one) => one.missingRouteFault?.(ns, unrouted.addr));
+  if (known) return diagnoser.faultOfDelivered(request, () => known)!;
   return openedFor(lab, request, observed)
     .map((one) => ({ ...one, ...verdictOfFailed(one.packets, one) }))
     .filter(({ keyPacket, outcome }) => keyPacket >= 0 && outcome !== "lossy")

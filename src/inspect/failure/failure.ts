@@ -102,6 +102,8 @@ export interface Failure extends DiagnosisContext {
   /** The capture that shows it. */
   readonly recorder: Recorder;
   readonly nics: Nics;
+  /** Reports whether that capture has a connection from elsewhere to a namespace. */
+  hasClients(ns: NetNs): boolean;
   /** Set for a probe that stands for the full-size packets of this overlay network, whose smaller packets pass. */
   readonly vni?: number;
 }

@@ -18,7 +18,7 @@ import { isolationFault } from "./causes/isolation.ts";
 import { localAddressFault } from "./causes/local-address.ts";
 import { mixedEnginesFault } from "./causes/mixed-engines.ts";
 import { dockerNameFault } from "./causes/names.ts";
-import { internalNetworkFault, otherNetworkFault } from "./causes/other-network.ts";
+import { internalNetworkFault, otherNetworkFault, outsideOverlayFault } from "./causes/other-network.ts";
 import { overlapFault } from "./causes/overlap.ts";
 import { overlayStateFault } from "./causes/overlay-state.ts";
 import {
@@ -79,7 +79,9 @@ export function swarmDiagnosis(lab: Lab): OrchestratorDiagnosis {
     },
     lookupFault: dockerNameFault,
     missingRouteFault: (ns, address) =>
-      internalNetworkFault(lab, ns, address) ?? containerRouteFault(lab, ns, address, isGateway),
+      internalNetworkFault(lab, ns, address) ??
+      outsideOverlayFault(lab, ns, address) ??
+      containerRouteFault(lab, ns, address, isGateway),
     commandFault: (command) => dockerCommandFault(lab, command),
     fitOverlay: (vni, mtu) => ({
       setting: `${MTU_OPTION}=${mtu}`,

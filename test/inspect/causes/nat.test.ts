@@ -9,7 +9,7 @@ import {
 } from "../../../src/inspect/causes/conntrack.ts";
 import { lostStateFault } from "../../../src/inspect/causes/lost-state.ts";
 import { morePorts, natFault } from "../../../src/inspect/causes/nat.ts";
-import { drainedServerFault } from "../../../src/inspect/causes/real-server.ts";
+import { firstWrongChoice } from "../../../src/inspect/choices/walk.ts";
 import { objectAt } from "../../../src/inspect/failure/object.ts";
 import { startLab, withFields } from "../../check/labs.ts";
 import {
@@ -223,13 +223,6 @@ testDetector(
       forwardMap("meta mark map { 80 : 10.1.0.10 }"),
       inward("c"),
     ],
-    [
-      "the reply to a ping bypasses the gateway",
-      "hairpin on r",
-      "r$ iptables -t nat -A PREROUTING -d 203.0.113.1 -j DNAT --to 10.1.0.10",
-      "c$ iptables -P INPUT DROP",
-      ping("203.0.113.1", "c"),
-    ],
     ["a chain captures the gossip for all destinations", "firewall on r", IN_CHAIN, ...GOSSIP],
     [
       "the jump to that chain tests the interface",
@@ -286,10 +279,25 @@ testDetector(
   ],
 );
 
+testDetector(
+  firstWrongChoice,
+  edge(),
+  [],
+  [
+    [
+      "the reply to a ping bypasses the gateway",
+      "hairpin on r",
+      "r$ iptables -t nat -A PREROUTING -d 203.0.113.1 -j DNAT --to 10.1.0.10",
+      "c$ iptables -P INPUT DROP",
+      ping("203.0.113.1", "c"),
+    ],
+  ],
+);
+
 const TWO_ROUTERS = ROUTED.replace("b: {", "r2: { west: 10.1.0.2, east: 10.2.0.2, forward: true }, b: {");
 
 testDetector(
-  natFault,
+  firstWrongChoice,
   TWO_ROUTERS,
   [serve("b"), "b$ ip route del default; ip route add default via 10.2.0.2 metric 5"],
   [
@@ -320,7 +328,7 @@ const PERSISTENT = [
 const DRAIN = "r$ ipvsadm -e -t 10.1.0.1:80 -r 10.2.0.20 -m -w 0";
 const SPARE = "r$ ipvsadm -a -t 10.1.0.1:80 -r 10.2.0.20:81 -m";
 
-testDetector(drainedServerFault, ROUTED, PERSISTENT, [
+testDetector(firstWrongChoice, ROUTED, PERSISTENT, [
   ["a drained server shares its address with another", "no-backend on r", SPARE, DRAIN, curl("10.1.0.1")],
   ["all servers are drained", "none", DRAIN, curl("10.1.0.1")],
   [

@@ -51,6 +51,11 @@ export const ROWS: Readonly<Record<string, Row>> = {
     "nat-no-mapping on gw",
     "the router masquerades on the wrong interface",
   ],
+  choiceFault: [
+    "the reply to a port forward takes the other uplink",
+    "hairpin on rb",
+    "a catch-all DNAT rule captures outbound requests",
+  ],
   lostCallFault: [
     "the call of a tunnel's peer is lost",
     "no-listener on gw",
@@ -77,11 +82,6 @@ export const ROWS: Readonly<Record<string, Row>> = {
     "a VLAN is configured on one host only",
   ],
   nodeAddressFault: ["kube-nodes-behind-nat", "node-address on n2", "the jump to KUBE-SERVICES is lost"],
-  strayedReplyFault: [
-    "the reply to a port forward takes the other uplink",
-    "hairpin on rb",
-    "a catch-all DNAT rule captures outbound requests",
-  ],
   unmasqueradedFault: [
     "a script does not masquerade",
     "nat-no-mapping on host",
@@ -132,11 +132,6 @@ export const ROWS: Readonly<Record<string, Row>> = {
     "a connection outlives its real server",
     "no-backend on gw",
     "a real server lacks the virtual IP",
-  ],
-  drainedServerFault: [
-    "persistence keeps a drained server",
-    "no-backend on gw",
-    "a catch-all DNAT rule captures outbound requests",
   ],
   switchDropFault: [
     "the link of a known neighbour is down",

@@ -1,4 +1,4 @@
-/** A container calls an address that none of its Docker networks leads to. */
+/** A container or a host calls an address that none of its Docker networks leads to. */
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
@@ -7,11 +7,31 @@ import { ownerOf } from "../../../lab/network/underlay.ts";
 import { TASK_LABEL } from "../../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { placeText } from "../../../util/place-text.ts";
+import { lostAddressFault } from "../../causes/link.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
 import { attachRemedies, containersOn } from "../state.ts";
 
+/** Finds that a host's own namespace calls a container's address in an overlay network. */
+export function outsideOverlayFault(lab: Lab, ns: NetNs, address: number): Fault | null {
+  const network = [...lab.machines.values()]
+    .flatMap((machine) => dockerdOf(machine)?.controller.networks ?? [])
+    .filter(({ driver, ingress }) => driver === "overlay" && !ingress)
+    .find(({ endpoints }) =>
+      endpoints.some(({ addr, service }) => addr === address || service?.virtualIp === address),
+    );
+  if (network === undefined || ns.name !== "host" || ownerOf(lab, address) || lostAddressFault(lab, address))
+    return null;
+  const message = `${formatIp(address)} is in the overlay network ${network.name}, and ${ns.kernel.name} calls it from the host's namespace. Only containers can join that network: run the caller in one, or publish the port`;
+  return fault("no-route", objectAt(ns, "network", network.name), message);
+}
+
 export function otherNetworkFault({ lab, connection: { at, address }, request }: Failure): Fault | null {
+  // A route or a NAT rule may lead a host into an overlay.
+  if (request.hops.every(({ netns, after }) => netns === "host" && after.daddr === address))
+    return request.fate.kind === "arrived"
+      ? null
+      : outsideOverlayFault(lab, lab.machine(at.machine).hostNs, address);
   const client = containersOn(lab, at.machine).find(({ ns }) => ns?.name === at.netns && at.netns !== "host");
   if (client === undefined || request.fate.kind === "arrived" || ownerOf(lab, address) !== undefined)
     return null;

@@ -188,7 +188,8 @@ export class VrrpInstance {
     );
   }
 
-  private get priority(): number {
+  /** The priority with the weights of its scripts and interfaces. */
+  get priority(): number {
     const { priority, links } = this.config;
     if (priority === PRIORITY_OWNER) return priority;
     let adjusted = this.scripts.reduce((sum, { adjustment }) => sum + adjustment, priority);
