@@ -3,7 +3,7 @@
 import { bridgePortOf } from "../../engine/bridge/br-private.ts";
 import { IFF_NOARP, type NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { serviceList } from "../../engine/ctl/ipvs.ts";
+import { type DestInfo, serviceList } from "../../engine/ctl/ipvs.ts";
 import { neighbourDump } from "../../engine/ctl/neighbour.ts";
 import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
 import { vethPeer } from "../../engine/drivers/veth.ts";
@@ -231,20 +231,22 @@ export const bridgeEntries = ({ ns }: Site): Edit[] =>
     return edit(objectAt(ns, "fdb", entry), "no-neighbour", "unusual", text, steps);
   });
 
+const isUnusual = ({ forward, weight }: DestInfo): boolean => weight === 0 || forward !== "Masq";
+
 /** Returns the real servers that are drained, limited, or reached by another method than masquerading. */
 export const realServers = ({ lab, ns }: Site): Edit[] =>
   serviceList(ns).flatMap(({ key, dests }) =>
-    dests.flatMap((dest) => {
+    dests.filter(isUnusual).map((dest, _, all) => {
       const { addr, port, forward, weight } = dest;
       const [server, method] = [ipvsObject(ns, key, dest), FORWARD_OPTION[forward]];
-      if (weight > 0 && method === "-m") return [];
       const wanted = weight === 0 ? `${method} -w 1` : `-m -w ${weight}`;
       const steps = step("ipvs", ns, formatIpPort(addr, port), `ipvsadm -e ${server.key} ${wanted}`);
       const text = `has the real server \`${server.key} ${method} -w ${weight}\``;
       const isDrained = ({ after: { dst, dport } }: Hop): boolean =>
         weight === 0 && dst === formatIp(key.addr) && dport === key.port;
-      // An orchestrator writes its whole table, so that is the object of its detectors too.
-      const object = actsAsHost(lab, ns) && !ns.device("kube-ipvs0") ? server : objectAt(ns, "ipvs");
+      // Several such servers of a service are one fault of the table, and an orchestrator writes its table as a whole.
+      const isSingle = all.length === 1 && actsAsHost(lab, ns) && !ns.device("kube-ipvs0");
+      const object = isSingle ? server : objectAt(ns, "ipvs");
       return metBy(edit(object, "no-backend", "plausible", text, steps), "plausible", isDrained);
     }),
   );

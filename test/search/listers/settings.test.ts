@@ -132,6 +132,12 @@ test.each<[string, Lister, string, string]>([
   expect(distinct(listed(list, line).flatMap((one) => [editText(one), causeText(one)]))).toEqual(expected);
 });
 
+test("two drained servers of a service are one cause, and not rivals", () => {
+  const line = `${balancing("-f 7", "-m -w 0")}; ipvsadm -a -f 7 -r 10.2.0.11:80 -m -w 0`;
+  const [first, second] = listed(realServers, line).map(({ fault }) => fault.object);
+  expect(second).toEqual(first);
+});
+
 test("the edit of a real server has the object of its setting", () => {
   const ns = hostOf(lab, "app");
   const line = balancing("-t 10.1.0.10:80", "-m -w 0");
