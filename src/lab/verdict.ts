@@ -49,6 +49,10 @@ export function formatDoubts(doubts: readonly Doubt[]): string {
   return doubts.map((one) => `${wrap(doubtText(one))}\n`).join("");
 }
 
+/** As {@link formatDoubts}, for a command whose status is 0, because it claims nothing that they could change. */
+export const formatCaveats = (doubts: readonly Doubt[]): string =>
+  doubts.map(({ what, remedy }) => `${wrap(`Caveat: ${what}. To settle it, ${remedy}.`)}\n`).join("");
+
 export const RECOLLECT = "collect the dump again as root, with all tools installed";
 
 export const skipped = (what: string, remedy: string): Doubt => ({ kind: "skipped", what, remedy });

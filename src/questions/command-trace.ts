@@ -22,7 +22,7 @@ import { isResolution } from "../inspect/failure/connections.ts";
 import { factsOf, isBroadcast, isTunnelMessage, type Trail } from "../inspect/failure/trail.ts";
 import type { Cause } from "../inspect/types.ts";
 import type { Lab } from "../lab/lab.ts";
-import { type Doubt, formatDoubts } from "../lab/verdict.ts";
+import { type Doubt, formatCaveats } from "../lab/verdict.ts";
 import { distinct, groupBy } from "../util/group-by.ts";
 import { wrap } from "../util/wrap.ts";
 import { printCause } from "./cause-text.ts";
@@ -119,7 +119,7 @@ export class CommandTrace {
       printCause(cause, "Cause", output);
     }
     if (known.length > 0) output.out("`meshwire explain` searches for a fix.\n");
-    if (this.doubts.length > 0) output.out(`\n${formatDoubts(this.doubts)}`);
+    if (this.doubts.length > 0) output.out(`\n${formatCaveats(this.doubts)}`);
   }
 
   /** Returns the captured conversations, except background traffic. */

@@ -21,7 +21,7 @@ import { type Network, prefixText } from "../../lab/file/around/network.ts";
 import { buildNetwork } from "../../lab/file/around/sites.ts";
 import { type LoadedLabFile, loadLabFile } from "../../lab/file/load.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
-import { type Doubt, formatDoubts } from "../../lab/verdict.ts";
+import { type Doubt, formatCaveats } from "../../lab/verdict.ts";
 import { type StitchOptions, stitch } from "../../questions/stitch/stitch.ts";
 import { UNRECORDED } from "../../repair/trial/settle.ts";
 import { ScenarioError } from "../../util/errors.ts";
@@ -217,7 +217,7 @@ function noFailureText(doubts: readonly Doubt[]): string {
   if (doubts.length === 0) return "The captures have no failed request.";
   const advice =
     "The lab repeats no request, because the captures prove no failure. If one failed, give its command to `meshwire explain`.";
-  return `${formatDoubts(doubts)}${wrap(advice, "")}`;
+  return `${formatCaveats(doubts)}${wrap(advice, "")}`;
 }
 
 /** `labDirectory` is the real path of the lab file's directory. Returns the exit status. Throws for invalid input. */

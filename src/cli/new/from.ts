@@ -10,7 +10,7 @@ import { privateCopies } from "../../generate/private-copies.ts";
 import { oneLine, renderPlan } from "../../generate/render.ts";
 import { isStackText, readStack } from "../../generate/stack/read.ts";
 import { loadWithGivenKeys } from "../../lab/file/given-keys.ts";
-import { type Doubt, formatDoubts, judge, skipped } from "../../lab/verdict.ts";
+import { type Doubt, formatCaveats, judge, skipped } from "../../lab/verdict.ts";
 import { printNote } from "../../questions/output.ts";
 import { settledRun } from "../../repair/trial/settle.ts";
 import { ScenarioError, UsageError } from "../../util/errors.ts";
@@ -122,6 +122,6 @@ export function createLabFrom(
     `Created ${file}. Check its assumptions.\nTo send its requests, and to list the exposed ports:\n\n  npx meshwire run ${userWord(file)}\n  npx meshwire reach ${userWord(file)} --from client\n`,
   );
   for (const note of [...notes, ...warnings]) terminal.out(`\n${wrap(oneLine(note), "")}\n`);
-  if (doubts.length > 0) terminal.out(`\n${formatDoubts(doubts)}`);
+  if (doubts.length > 0) terminal.out(`\n${formatCaveats(doubts)}`);
   return OK;
 }

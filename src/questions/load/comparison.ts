@@ -63,7 +63,7 @@ function conclusionOf(runs: readonly LoadRun[], timeoutMs: number): string {
   const startsEarly = ({ outages }: LoadRun): boolean =>
     outages.some(({ startMs, recovered }) => !recovered && startMs + timeoutMs < FAILURE_MS);
   if (runs.some(startsEarly))
-    return "Single points of failure are undecided, because requests fail without any failure.";
+    return "Single points of failure are unknown, because requests fail without any failure.";
   const down = runs.filter((run) => staysDown(run) && run.evictionMs === undefined);
   const waiting = runs.filter(({ evictionMs }) => evictionMs !== undefined);
   // A further minute lets the new pods start.
@@ -82,13 +82,13 @@ function conclusionOf(runs: readonly LoadRun[], timeoutMs: number): string {
       ? `No single point of failure was found${recurring.length === 0 ? ": every outage recovered" : ""}.`
       : "",
     certain.length > 0 ? `Single points of failure (no recovery within ${waited}): ${list(certain)}.` : "",
-    doubted.length > 0 ? `Possible single points of failure (undecided): ${list(doubted)}.` : "",
+    doubted.length > 0 ? `Possible single points of failure (not proven): ${list(doubted)}.` : "",
     waiting.length > 0
       ? `Requests still fail after ${waited}, but may recover once Kubernetes evicts the lost pods (try --duration ${minutes}m): ${list(waiting)}.`
       : "",
     recurring.length > 0 ? `Requests fail again after a recovery: ${list(recurring)}.` : "",
     late.length > 0
-      ? `Undecided, because the load ended too soon after the last failed request (try another duration): ${list(late)}.`
+      ? `The load ended too soon after the last failed request to show a recovery (try another duration): ${list(late)}.`
       : "",
   ]
     .filter(Boolean)

@@ -17,7 +17,7 @@ const RECOVERED = "No single point of failure was found: every outage recovered.
 const SINGLE = "Single points of failure (no recovery within 50.0 s): a.";
 const AGAIN = "Requests fail again after a recovery: a.";
 const LATE =
-  "Undecided, because the load ended too soon after the last failed request (try another duration): a.";
+  "The load ended too soon after the last failed request to show a recovery (try another duration): a.";
 
 test.each([
   [runOf([]), "none", RECOVERED],
@@ -29,12 +29,12 @@ test.each([
   [
     runOf([outage(7, 60)]),
     "no recovery",
-    "Single points of failure are undecided, because requests fail without any failure.",
+    "Single points of failure are unknown, because requests fail without any failure.",
   ],
   [
     runOf(DOWN, { doubts: [skipped("x", "y")] }),
     "no recovery",
-    "Possible single points of failure (undecided): a.",
+    "Possible single points of failure (not proven): a.",
   ],
   [runOf([outage(10, 57)]), "47.0 s", LATE],
   [runOf([BRIEF, outage(59, 60)]), "2.0 s, 1 more", `${AGAIN} ${LATE}`],
