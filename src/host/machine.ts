@@ -21,6 +21,7 @@ import type { MachineObserver } from "./observer.ts";
 import { Process, type Program } from "./process.ts";
 import { type BackendFailure, type ProxyRefusal, SocketRecords } from "./socket-records.ts";
 import { Pki } from "./tls/pki.ts";
+import { UnitRun } from "./unit-run.ts";
 
 /** Version-dependent output of programs, such as `uname -r` and the user agent of curl. */
 export interface ProgramVersions {
@@ -49,6 +50,9 @@ export const DEBIAN_12: ProgramVersions = {
 
 /** The file from which a machine reads its host name at boot. */
 export const HOSTNAME_FILE = "/etc/hostname";
+
+/** The files that do not survive a boot. */
+const VOLATILE_PATH = /^\/(?:tmp|(?:var\/)?run|dev\/shm)\/./;
 
 export class Machine {
   /** The machine's name in the lab. */
@@ -89,6 +93,10 @@ export class Machine {
   readonly activeUnits = new Map<string, boolean>();
   /** Why each failed unit has failed, by its name without `.service`. It is a clause without a full stop. */
   readonly unitErrors = new Map<string, string>();
+  /** True from a boot until its units have started. */
+  isBooting = false;
+  /** False until the first boot. The start of a lab is none, because it reads no boot files. */
+  hasBooted = false;
   /** The values that the lab file pins for this machine. */
   pins = new MachinePins();
   /** The Docker daemon, or null if there is none. Its type belongs to a higher layer; use `dockerdOf`. */
@@ -96,6 +104,7 @@ export class Machine {
   /** Looks up the lab machine that owns an address, for ssh. The result's type belongs to the shell. */
   findSshTarget: (addr: number) => unknown = () => null;
   private nextPid = 1500;
+  private readonly unitRuns = new Map<string, UnitRun>();
   private readonly hostnameHistory: { readonly atNs: number; readonly hostname: string }[] = [];
   /** Number of namespace inodes assigned so far. */
   netnsInodeCount = 0;
@@ -136,6 +145,22 @@ export class Machine {
     return [...this.running];
   }
 
+  /** True during a boot or a load, when units start as those of the real machine would, and not as a set-up. */
+  get isRecovering(): boolean {
+    return this.isBooting || this.observer !== null;
+  }
+
+  /** The unit of the process that is executing, if it has one. */
+  get runningUnit(): string | null {
+    const { running } = this.cpu;
+    return running instanceof Process ? running.unit : null;
+  }
+
+  unitRun(name: string): UnitRun {
+    if (!this.unitRuns.has(name)) this.unitRuns.set(name, new UnitRun());
+    return this.unitRuns.get(name)!;
+  }
+
   get hostNs(): NetNs {
     return this.kernel.initNs;
   }
@@ -150,6 +175,9 @@ export class Machine {
   /** Starts a program in `ns`. If `promptly` is set, it starts even if the CPU is busy. */
   spawn(comm: string, ns: NetNs, program: Program, promptly = false): Process {
     const process = new Process(this, this.nextPid++, ns, comm);
+    const { running } = this.cpu;
+    // A daemon that detaches has no parent, but stays in its unit.
+    if (running instanceof Process && running.comm === comm) process.unit = running.unit;
     this.running.add(process);
     process.start(program, promptly);
     return process;
@@ -212,6 +240,9 @@ export class Machine {
     this.isOn = true;
     this.activeUnits.clear();
     this.unitErrors.clear();
+    this.unitRuns.clear();
+    for (const entries of [this.files, this.files.symlinks, this.files.owners])
+      for (const path of [...entries.keys()]) if (VOLATILE_PATH.test(path)) entries.delete(path);
     this.rename(/^[^#\s]\S*/m.exec(this.files.get(HOSTNAME_FILE) ?? "")?.[0] ?? this.name);
   }
 

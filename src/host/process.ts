@@ -147,6 +147,7 @@ export class Process implements Waiter, EventSink, Task {
   /** True while the generator is executing. A signal sent during that time stays pending until it yields. */
   private isExecuting = false;
   private pendingSignal = 0;
+  private ownUnit: string | null = null;
   private isWakeDeferred = false;
   private routine: Coroutine<number> | null = null;
   private waitingOn = NO_QUEUES;
@@ -160,6 +161,15 @@ export class Process implements Waiter, EventSink, Task {
     this.ns = ns;
     this.comm = comm;
     this.startedNs = machine.kernel.sim.now;
+  }
+
+  /** The systemd unit whose control group it is in, by its name without `.service`. A child inherits it. */
+  get unit(): string | null {
+    return this.ownUnit ?? this.parent?.unit ?? null;
+  }
+
+  set unit(name: string | null) {
+    this.ownUnit = name;
   }
 
   /** True if a signal is pending. */

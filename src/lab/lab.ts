@@ -347,9 +347,9 @@ export class Lab extends EmulatedNetwork {
 
   /**
    * Powers a machine on with a new kernel and the network configuration of the specification. Its orchestrator
-   * keeps its state on disk, and starts after `beforeOrchestrator` has run.
+   * keeps its state on disk, and starts when `init` calls its argument.
    */
-  boot(name: string, beforeOrchestrator: () => void = () => {}): void {
+  boot(name: string, init: (startOrchestrator: () => void) => void = (start) => start()): void {
     const spec = this.spec.machines.find((one) => one.name === name)!;
     const machine = this.machine(name);
     const { kernel, restarts } = this.restartKernel(name);
@@ -357,8 +357,7 @@ export class Lab extends EmulatedNetwork {
     this.setUp(machine, spec);
     this.linkFaults.apply();
     this.tunnels.reconnect(name);
-    beforeOrchestrator();
-    this.orchestrators.byKey(spec.orchestrator)?.start(machine, restarts);
+    init(() => this.orchestrators.byKey(spec.orchestrator)?.start(machine, restarts));
   }
 
   /** Adds a machine without a NIC, for an experiment that restores `spec` and the machines afterwards. */

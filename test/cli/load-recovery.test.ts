@@ -52,6 +52,71 @@ test.each([
   expect([status, runs[0].failure, runs[0].recovery!.retyped]).toEqual([0, "crash gw", retyped]);
 });
 
+test("a later file overrides a saved parameter, and no repeated line hides that", async () => {
+  const save = (value: number, name: string) =>
+    `gw$ echo net.ipv4.ip_forward=${value} >/etc/sysctl.d/${name}.conf`;
+  const lines = [save(1, "10-own"), save(0, "50-cis"), "gw$ sysctl -p /etc/sysctl.d/10-own.conf"];
+  const { status, runs } = await load(office("", [...unit("gw", "nat", ENABLE, MASQUERADE), ...lines]));
+  expect([status, notBack(runs), runs[0].recovery!.retyped]).toEqual([1, { "crash gw": "lost" }, []]);
+});
+
+test("the cause has the error of the unit that loads the saved rules", async () => {
+  const lines = [
+    "gw$ ipset create own hash:ip; ipset add own 10.1.0.99",
+    `gw$ ${MASQUERADE} -m set --match-set own src`,
+  ];
+  const { status, runs } = await load(office("forward: true", [...lines, "gw$ netfilter-persistent save"]));
+  expect([status, runs[0].recovery!.remains[0]]).toEqual([
+    1,
+    expect.stringMatching(/netfilter-persistent.*Set own/),
+  ]);
+});
+
+test("a proxy's unit has a row, and its unread file counts only where it starts again", async () => {
+  const config = "printf 'listen a\\nbind :80\\nserver s 127.0.0.1:81\\n' >/etc/haproxy/haproxy.cfg";
+  const options = "echo CONFIG=/etc/other.cfg >/etc/default/haproxy";
+  const { runs } = await load(
+    pair("", "srv$ whoami --port 81 &", `srv$ ${config}; ${options}; systemctl ${ENABLE} haproxy`),
+  );
+  expect([runs.length, notBack(runs)]).toEqual([
+    3,
+    { "crash srv": "undecided", "stop haproxy srv": "undecided" },
+  ]);
+});
+
+test("a repeated line still finds its file in /tmp", async () => {
+  const { status } = await load(
+    office("forward: true", [`gw$ echo ${MASQUERADE} >/tmp/nat.sh`, "gw$ sh /tmp/nat.sh"]),
+  );
+  expect(status).toBe(0);
+});
+
+test("too few requests after a failure leave its row undecided", async () => {
+  const slow = pair("", ...unit("srv", "web", ENABLE, "sleep 8", "whoami --port 80 &"));
+  const { status, stderr, runs } = await loadIn(
+    directory,
+    slow,
+    "--for",
+    "100s",
+    "--rate",
+    "0.0087",
+    "--duration",
+    "230s",
+  );
+  expect([status, notBack(runs)["crash srv"]]).toEqual([2, "undecided"]);
+  expect(stderr).toContain("too few requests");
+});
+
+test("a doubt that leaves the status 0 is not called undecided", async () => {
+  const lab = pair("", SERVER, "srv$ sysctl -qw net.core.netdev_max_backlog=100");
+  const { status, stdout, stderr } = await loadIn(directory, lab, "--duration", "2s");
+  expect([status, /undecided/i.test(stdout + stderr), stderr]).toEqual([
+    0,
+    false,
+    expect.stringContaining("Caveat"),
+  ]);
+});
+
 test("each row of a dump is undecided", async () => {
   const live = startLab(
     "segments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { srv: { lan: 10.1.0.10 } }",

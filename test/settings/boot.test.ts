@@ -54,6 +54,8 @@ test("the enabled nftables unit loads its file, and stopping it flushes the rule
 test("a file that does not load adds a note", () => {
   const { lab } = rebooted("mkdir -p /etc/iptables; echo nonsense > /etc/iptables/rules.v4");
   expect(lab.notes).toEqual([
-    "`systemctl restart netfilter-persistent` at the boot of server: exit status 1",
+    expect.stringMatching(
+      /^the unit netfilter-persistent failed at the boot of server \(iptables-restore: .*line 1/,
+    ),
   ]);
 });

@@ -60,6 +60,7 @@ const PACKAGES = {
   socat: "socat",
   ss: "iproute2",
   sysctl: "procps",
+  "systemd-analyze": "systemd",
   taskset: "util-linux",
   tc: "iproute2",
   tcpdump: "tcpdump",

@@ -87,6 +87,8 @@ export class NetNs {
   vxlan: unknown = null;
   /** The interface names and patterns in the user's rules and commands, and whether each has ever matched a device. */
   mentionedDevices: Map<string, boolean> | null = null;
+  /** If set, it is told of each lookup of a device by its name. */
+  lookupWatcher: { lookedUp(name: string): void } | null = null;
   /** Cleanup functions that run when the namespace is deleted (pernet_operations.exit). */
   readonly exits: (() => void)[] = [];
   /** The IP tunnel tables, by device type. */
@@ -133,6 +135,7 @@ export class NetNs {
   }
 
   device(name: string): NetDevice | undefined {
+    this.lookupWatcher?.lookedUp(name);
     return this.byName.get(name);
   }
 

@@ -15,6 +15,8 @@ export class WorkingFiles extends RelativePathMap<string> implements Files {
   readonly owners: PathMap<FileOwner>;
   /** Called with the absolute path of each new file. The path of a directory ends in a slash. */
   onCreate: ((name: string) => void) | null = null;
+  /** If false, a relative path never falls back to the lab's files. */
+  findsLabFiles = true;
 
   /** `home` is the home directory on a machine, and null in a container. */
   constructor(fileSystem: FileSystem, cwd: () => string, home: string | null) {
@@ -29,6 +31,7 @@ export class WorkingFiles extends RelativePathMap<string> implements Files {
     const cwd = this.cwd();
     const files = new ProgramFiles(this.fileSystem, () => cwd, this.home);
     files.onCreate = this.onCreate;
+    files.findsLabFiles = this.findsLabFiles;
     return files;
   }
 
@@ -39,7 +42,7 @@ export class WorkingFiles extends RelativePathMap<string> implements Files {
     if (found !== undefined) noteFileOpened(fileSystem, this.keyOf(name));
     if (found !== undefined || !(fileSystem instanceof MachineFiles)) return found;
     const isOutside = !name.startsWith("/") && (!this.isHome || name.startsWith("../"));
-    return isOutside ? fileSystem.original(name) : undefined;
+    return isOutside && this.findsLabFiles ? fileSystem.original(name) : undefined;
   }
 
   /** Writes a file. Throws PathError as {@link checkParent} does. */

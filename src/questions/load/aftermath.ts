@@ -22,7 +22,7 @@ import { curlOf, type LoadPlan } from "./plan.ts";
 import { type StandingFaults, standingFaultsOf } from "./standing-faults.ts";
 import { answerTimesOf } from "./tally.ts";
 import type { LoadResult } from "./types.ts";
-import { type RunningUnit, runningUnits, type StoppedUnit, stoppedUnits } from "./units.ts";
+import { failedUnits, type RunningUnit, runningUnits, type StoppedUnit, stoppedUnits } from "./units.ts";
 import { lengthMs } from "./wording.ts";
 
 /** The last part of a load, in which every backend must answer. */
@@ -39,7 +39,8 @@ export interface BackendPath {
 export interface Aftermath extends ClusterEnd {
   readonly standing: StandingFaults;
   readonly units: readonly RunningUnit[];
-  /** The units of the control that do not run. */
+  readonly failed: readonly StoppedUnit[];
+  /** The units of the control that do not run, and those that have failed only here. */
   readonly stopped: readonly StoppedUnit[];
   readonly obstacles: readonly string[];
   readonly containers: readonly string[];
@@ -173,11 +174,12 @@ export function aftermathOf(live: LiveLab, plan: LoadPlan, run: LoadResult, cont
     : backends.length < wanted
       ? healthCheckFault(live, plan, run, wanted + 1)
       : undefined;
-  const units = runningUnits(live, control?.units);
+  const units = runningUnits(lab, control?.units);
   const hasCluster = lab.spec.machines.some(({ orchestrator, imported }) => orchestrator || imported?.isNode);
   return {
     standing: standingFaultsOf(lab),
     units,
+    failed: failedUnits(lab),
     ...(hasCluster ? clusterEndOf(lab, null, coldFindings(lab)) : { faults: [], doubts: [] }),
     obstacles: clusterObstacles(lab.orchestrators.all),
     containers,
@@ -188,6 +190,6 @@ export function aftermathOf(live: LiveLab, plan: LoadPlan, run: LoadResult, cont
     backends,
     silenceMs: longestSilenceMs(run),
     lasting,
-    stopped: stoppedUnits(live, units, control?.units),
+    stopped: stoppedUnits(lab, units, control),
   };
 }

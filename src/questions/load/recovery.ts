@@ -1,6 +1,6 @@
 /** Judges whether everything has returned after a failure, by comparing its run with one without a failure. It runs nothing. */
 
-import { SEC } from "../../engine/sim/sim.ts";
+import { MS, SEC } from "../../engine/sim/sim.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import { type Doubt, hasDoubt, judge, skipped } from "../../lab/verdict.ts";
 import { newFaults, type Remainder } from "../../repair/trial/end-state.ts";
@@ -8,11 +8,14 @@ import { distinct } from "../../util/group-by.ts";
 import { type Aftermath, LAST_MS } from "./aftermath.ts";
 import { endsTooSoon, RECOVERY_MS } from "./chance.ts";
 import { QUIET_NS } from "./idle-repeat.ts";
-import { curlOf, type LoadPlan } from "./plan.ts";
+import { curlOf, type LoadPlan, startNsOf } from "./plan.ts";
 import { answerTimesOf } from "./tally.ts";
 import type { LoadResult, Recovery } from "./types.ts";
 import type { StoppedUnit } from "./units.ts";
 import { linesText } from "./wording.ts";
+
+/** Fewer requests after the end of a failure cannot show that it lasts. */
+const MIN_REQUESTS = 3;
 
 /** One run with a failure that has ended. */
 export interface Ended {
@@ -88,10 +91,14 @@ function openQuestions(ended: Ended, control: Aftermath): Doubt[] {
 
 /** Returns what keeps a remainder from being certain. */
 function excuses(
-  { end, retyped, unproven }: Ended,
+  { plan, end, endMs, retyped, unproven }: Ended,
   control: Aftermath,
   [first]: readonly Remainder[],
 ): Doubt[] {
+  // A load ends with its last request, so the lab has not had its time to return either.
+  const needed = first === undefined ? 1 : MIN_REQUESTS;
+  if (plan.requests < needed || startNsOf(plan.requests - needed, plan.rate) <= endMs * MS)
+    return [skipped("too few requests followed the end of a failure", "use a higher --rate")];
   if (control.isDown) return [skipped("requests fail without any failure", "repair that first")];
   if (!end.hasClient) return [skipped("a failure has ended the client itself", "give a machine to --from")];
   if (first === undefined || retyped.length === 0) return [...unproven];

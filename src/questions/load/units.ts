@@ -1,12 +1,18 @@
 /** Lists the systemd units that run in a lab, and their failures. */
 
 import { command } from "../../inspect/fix/shell-line.ts";
-import type { LiveLab } from "../../lab/live/live-lab.ts";
-import { tunnelUnit } from "../../userland/net/wg/wg-quick.ts";
-import { localUnit } from "../../userland/system/local-unit.ts";
-import { findUnit, usedUnits } from "../../userland/system/units.ts";
-import { NotModelledError } from "../../util/errors.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { isUfwEnabled } from "../../userland/net/ufw/settings.ts";
+import { isTunnelUnit } from "../../userland/system/systemd/boot.ts";
+import { enablementOf } from "../../userland/system/systemd/install.ts";
+import { isActive } from "../../userland/system/systemd/jobs.ts";
+import { Units } from "../../userland/system/systemd/loader.ts";
+import type { Unit } from "../../userland/system/systemd/unit.ts";
 import type { Failure, LoadPlan } from "./plan.ts";
+
+const PROXIES = ["haproxy", "nginx"];
+/** They come with every machine, but run only what the user has written. */
+const LOCAL_PACKAGES = ["rc-local", "systemd-modules-load"];
 
 export interface RunningUnit {
   readonly name: string;
@@ -18,62 +24,67 @@ export interface RunningUnit {
   readonly holdsContainers: boolean;
 }
 
-/** Asks each machine's systemctl, also for the `known` units, since a boot forgets those that were only started. */
-export function runningUnits(live: LiveLab, known: readonly RunningUnit[] = []): RunningUnit[] {
-  const { lab } = live;
+const described = (units: Units, unit: Unit, orchestrator?: string): RunningUnit => ({
+  name: unit.name,
+  machine: units.machine.name,
+  isEnabled: unit.name === "rc-local" || enablementOf(units, unit) === "enabled",
+  holdsContainers: unit.name === orchestrator,
+  isLocal: unit.package === undefined || LOCAL_PACKAGES.includes(unit.name),
+});
+
+/** Returns the units that the lab has started or enabled, and the `known` ones, which a boot may have forgotten. */
+export function runningUnits(lab: Lab, known: readonly RunningUnit[] = []): RunningUnit[] {
   const nodes = lab.orchestrators.nodes();
   return lab.spec.machines.flatMap(({ name: machine, orchestrator, imported }) => {
     const host = lab.machine(machine);
     if (imported || !host.isOn || host.isFrozen) return [];
-    const is = (state: string, unit: string): boolean =>
-      live.typeInNewTerminal(machine, command("systemctl", state, unit)).finish().status === 0;
+    const units = new Units(host);
     const isAgent = nodes.some(({ name, isManager }) => name === machine && !isManager);
-    const daemon = orchestrator === "kubernetes" ? `k3s${isAgent ? "-agent" : ""}` : orchestrator;
-    const others = known.flatMap((one) => (one.machine === machine ? one.name : []));
-    return [...new Set([daemon ?? [], usedUnits(host), others].flat())]
-      .filter((name) => is("is-active", name))
-      .map((name) => ({
-        name,
-        machine,
-        isEnabled: is("is-enabled", name),
-        holdsContainers: name === orchestrator,
-        isLocal: localUnit(name, host.files) !== undefined,
-      }));
+    const names = [
+      orchestrator === "kubernetes" ? `k3s${isAgent ? "-agent" : ""}` : (orchestrator ?? []),
+      [...host.activeUnits.keys()],
+      units.entries.flatMap(({ parent, name }) => (parent.endsWith(".wants") ? name : [])),
+      isUfwEnabled(host.files) ? "ufw" : [],
+      known.flatMap((one) => (one.machine === machine ? one.name : [])),
+    ];
+    // A one-shot unit without RemainAfterExit= is inactive once it has done its work.
+    const isDone = ({ name, type, remainsAfterExit }: Unit): boolean =>
+      type === "oneshot" && !remainsAfterExit && host.unitRun(name).hasStarted && !host.unitErrors.has(name);
+    return [...new Set(names.flat().flatMap((name) => units.find(name) ?? []))]
+      .filter((unit) => unit.isService && (isActive(units, unit) || isDone(unit)))
+      .map((unit) => described(units, unit, orchestrator));
   });
 }
 
 export interface StoppedUnit extends RunningUnit {
-  /** The error with which its command fails now. */
+  /** The error with which it has failed. */
   readonly error?: string;
 }
 
-/** systemctl does not say why a unit has failed, so this runs its command. That may start it. */
-function startError(live: LiveLab, { name, machine }: RunningUnit): string | undefined {
-  const { files, isOn, isFrozen } = live.lab.machine(machine);
-  const unit = findUnit(name, files);
-  if (unit === undefined || unit.isDaemon || !isOn || isFrozen) return undefined;
-  try {
-    const { status, stderr } = live
-      .typeInNewTerminal(machine, command("timeout", "90", ...unit.start))
-      .finish();
-    // wg-quick echoes its commands after this mark.
-    const errors = stderr.split("\n").filter((line) => !/^(?:\[#\]|Warning|$)/.test(line));
-    return status === 0 ? undefined : errors[0]?.replace(/\.$/, "");
-  } catch (error) {
-    if (error instanceof NotModelledError) return undefined;
-    throw error;
-  }
-}
+/** Returns the units that have failed. Each counts as local, because only its effects show that it is missed. */
+export const failedUnits = (lab: Lab): StoppedUnit[] =>
+  [...lab.machines.values()].flatMap((machine) => {
+    const units = new Units(machine);
+    return [...machine.unitErrors].flatMap(([name, error]) => {
+      const unit = units.find(name);
+      return unit === undefined ? [] : { ...described(units, unit), isLocal: true, error };
+    });
+  });
 
-/** Returns the `wanted` units that are not `running`. It changes the lab, so call it last. */
-export const stoppedUnits = (
-  live: LiveLab,
+/** Returns the units that run in the control and not here, and those that have failed only here. */
+export function stoppedUnits(
+  lab: Lab,
   running: readonly RunningUnit[],
-  wanted: readonly RunningUnit[] = [],
-): StoppedUnit[] =>
-  wanted
-    .filter(({ name, machine }) => !running.some((one) => one.name === name && one.machine === machine))
-    .map((unit) => ({ ...unit, error: startError(live, unit) }));
+  control?: { readonly units: readonly RunningUnit[]; readonly failed: readonly RunningUnit[] },
+): StoppedUnit[] {
+  if (control === undefined) return [];
+  const notIn = (some: readonly RunningUnit[]) => (unit: RunningUnit) =>
+    !some.some(({ name, machine }) => name === unit.name && machine === unit.machine);
+  const missing = control.units
+    .filter(notIn(running))
+    .map((unit) => ({ ...unit, error: lab.machine(unit.machine).unitErrors.get(unit.name) }));
+  return [...missing, ...failedUnits(lab).filter(notIn([...missing, ...control.failed]))];
+}
 
 /** Returns a row for each built-in unit, except the one that would stop the client's container. */
 export const unitFailures = (units: readonly RunningUnit[], client: LoadPlan): Failure[] =>
@@ -84,7 +95,7 @@ export const unitFailures = (units: readonly RunningUnit[], client: LoadPlan): F
         !(holdsContainers && machine === client.machine && client.netns !== "host"),
     )
     .map(({ name, machine }) => {
-      const verbs = tunnelUnit(name) === undefined ? ["restart"] : ["stop", "start"];
+      const verbs = isTunnelUnit(name) || PROXIES.includes(name) ? ["stop", "start"] : ["restart"];
       const [first, ...undo] = verbs.map((verb) => command("systemctl", verb, name));
       return { name: `${verbs[0]} ${name} ${machine}`, commands: [first], undo, prompt: machine, machine };
     });

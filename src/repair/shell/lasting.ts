@@ -18,7 +18,7 @@ import {
 } from "../../inspect/fix/shell-line.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { CLUSTER_UNITS } from "../../userland/system/local-unit.ts";
+import { CLUSTER_UNITS } from "../../userland/system/systemd/packages.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { HAS_RUN_HERE } from "./journal.ts";
 

@@ -3,6 +3,9 @@
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { makersOf } from "../../engine/core/provenance.ts";
 import { SEC } from "../../engine/sim/sim.ts";
+import type { FileOwner } from "../../host/fs/file-owners.ts";
+import type { Files } from "../../host/fs/file-system.ts";
+import type { Machine } from "../../host/machine.ts";
 import { command as shellCommand } from "../../inspect/fix/shell-line.ts";
 import { fillWildcards } from "../../lab/file/expectation.ts";
 import type { LabFileRun } from "../../lab/file/run.ts";
@@ -11,9 +14,11 @@ import { bootMachine } from "../../lab/live/autostart.ts";
 import { volatileChangesOf } from "../../lab/live/terminal.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
 import { ruleSettings } from "../../search/settings/rule-settings.ts";
+import { bootSettings, bootSysctlFiles } from "../../userland/net/sysctl/boot-settings.ts";
+import { expandPattern, isPattern, readSetting } from "../../userland/net/sysctl/settings.ts";
 import { ProgramLog, ProgramRecorder } from "../../userland/shell/runtime/program-log.ts";
 import type { VolatileChange } from "../../userland/shell/runtime/volatile.ts";
-import { lateBootCommands } from "../../userland/system/units.ts";
+import { savedRules } from "../../userland/system/netfilter-persistent.ts";
 import { indexBy } from "../../util/group-by.ts";
 
 export interface TypedLine {
@@ -38,43 +43,86 @@ export function typedLinesOf({ results, live }: LabFileRun, name: string): Typed
   });
 }
 
-const rulesOf = (lab: Lab, ns: NetNs): string[] =>
-  ruleSettings(lab, ns).map(({ rule, text }) => `${rule!.table} ${rule!.chain} ${text}`);
+const ruleKey = ({ table, chain, text }: { table: string; chain: string; text: string }): string =>
+  `${table} ${chain} ${text}`;
 
-/** What a machine had before its crash. */
+const rulesOf = (lab: Lab, ns: NetNs): string[] =>
+  ruleSettings(lab, ns).map(({ rule, text }) => ruleKey({ table: rule!.table, chain: rule!.chain, text }));
+
+/** Reports whether any boot file has a parameter's value, even if a later file overrides it. */
+function isSaved(files: Files, key: string, value: string): boolean {
+  return bootSettings(files).some(
+    (one) =>
+      one.value.split(/\s+/).join("\t") === value &&
+      (isPattern(one.name) ? expandPattern(one.name, [key], []).length > 0 : one.name === key),
+  );
+}
+
+/** What a machine had before its crash. What the boot makes of a saved value is the real machine's fate too. */
 interface Configured {
   readonly lines: readonly TypedLine[];
+  readonly hasRules: boolean;
+  /** The rules that no boot file has. */
   readonly rules: readonly string[];
+  /** The same for parameters. */
   readonly parameters: readonly (readonly [name: string, value: string])[];
+  /** The files in /tmp, which the lines may read. */
+  readonly temporary: readonly (readonly [path: string, text: string, owner: FileOwner | undefined])[];
 }
 
 function configuredOf(run: LabFileRun, name: string): Configured {
   const lines = typedLinesOf(run, name);
-  if (lines.length === 0) return { lines, rules: [], parameters: [] };
-  const { hostNs } = run.live.lab.machine(name);
+  if (lines.length === 0) return { lines, hasRules: false, rules: [], parameters: [], temporary: [] };
+  const { hostNs, files } = run.live.lab.machine(name);
   const written = hostNs.sysctl.names().filter((key) => makersOf(hostNs.sysctl, key).length > 0);
+  const [rules, saved] = [rulesOf(run.live.lab, hostNs), new Set(savedRules(files).map(ruleKey))];
+  const temporary = [...files.keys()].filter((path) => path.startsWith("/tmp/"));
   return {
     lines,
-    rules: rulesOf(run.live.lab, hostNs),
-    parameters: written.map((key) => [key, hostNs.sysctl.get(key)]),
+    hasRules: rules.length > 0,
+    rules: rules.filter((one) => !saved.has(one)),
+    parameters: written
+      .map((key) => [key, hostNs.sysctl.get(key)] as const)
+      .filter(([key, value]) => !isSaved(files, key, value)),
+    temporary: temporary.map((path) => [path, files.get(path)!, files.owners.get(path)]),
   };
 }
 
-/** Returns the lines that a boot has not repeated, either with the same commands or from saved rules and parameters. */
+/** Reports whether a command of sysctl applies nothing but what the boot files have. */
+function loadsSaved(files: Files, words: string): boolean {
+  const [name, ...args] = words.split(" ");
+  const isSavedOperand = (operand: string): boolean => {
+    const setting = readSetting(operand);
+    return setting ? isSaved(files, setting.name, setting.value) : bootSysctlFiles(files).includes(operand);
+  };
+  return name === "sysctl" && args.every((arg) => /^-[\w-]+$/.test(arg) || isSavedOperand(arg));
+}
+
+/** Returns the lines whose effect is neither in the machine's boot files, nor has come from the commands of its boot. */
 function missingLines(
   lab: Lab,
-  ns: NetNs,
+  { hostNs: ns, files }: Machine,
   before: Configured,
   atBoot: readonly VolatileChange[],
 ): TypedLine[] {
   const [rules, repeated] = [new Set(rulesOf(lab, ns)), new Set(atBoot.map(({ words }) => words))];
   const isRestored: Partial<Record<VolatileChange["kind"], boolean>> = {
-    firewall: before.rules.length > 0 && before.rules.every((one) => rules.has(one)),
+    firewall: before.hasRules && before.rules.every((one) => rules.has(one)),
     parameter: before.parameters.every(([key, value]) => ns.sysctl.has(key) && ns.sysctl.get(key) === value),
   };
   const isRepeated = ({ kind, words, ns: { name } }: VolatileChange): boolean =>
-    (words !== "" && repeated.has(words)) || (name === ns.name && isRestored[kind] === true);
+    (words !== "" && repeated.has(words)) ||
+    (name === ns.name && (isRestored[kind] === true || loadsSaved(files, words)));
   return before.lines.filter(({ changes }) => !changes.every(isRepeated));
+}
+
+/** The lines stand for a real machine's configuration, which would not keep its files in /tmp. */
+function restoreTemporary(files: Files, { temporary }: Configured): void {
+  for (const [path, text, owner] of temporary) {
+    if (files.has(path)) continue;
+    files.set(path, text);
+    if (owner !== undefined) files.owners.set(path, owner);
+  }
 }
 
 const scriptOf = (lines: readonly TypedLine[]): string =>
@@ -116,15 +164,20 @@ function bootWithLines({ live }: LabFileRun, name: string, before: Configured, d
   const { lab } = live;
   const machine = lab.machine(name);
   const log = new ProgramLog();
-  const missing = (): TypedLine[] =>
-    missingLines(lab, machine.hostNs, before, log.changes).filter(({ prompt }) => lab.machine(prompt).isOn);
+  const missing = (): TypedLine[] => {
+    const lines = missingLines(lab, machine, before, log.changes).filter(
+      ({ prompt }) => lab.machine(prompt).isOn,
+    );
+    if (lines.length > 0) restoreTemporary(machine.files, before);
+    return lines;
+  };
   const isNode = lab.spec.machines.some((one) => one.name === name && one.orchestrator !== undefined);
   let early: TypedLine[] = [];
   const starting = bootMachine(lab, name, {
     programs: new ProgramRecorder({ programs: log, stderr: "", isBoot: true }, () => false),
-    beforeOrchestrator() {
+    beforeOrchestrator({ late }) {
       // A later unit may yet repeat a line.
-      if (!isNode || lateBootCommands(machine.files).length > 0) return;
+      if (!isNode || late.length > 0) return;
       early = missing().filter(
         (one) => isEarly(one) && live.typeInNewTerminal(one.prompt, scriptOf([one])).finish().status === 0,
       );

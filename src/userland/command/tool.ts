@@ -13,6 +13,7 @@ import type { FileSystem, Files } from "../../host/fs/file-system.ts";
 import type { Machine } from "../../host/machine.ts";
 import type { PidNs } from "../../host/pid-ns.ts";
 import type { Coroutine, Process } from "../../host/process.ts";
+import type { Launcher } from "./launcher.ts";
 import type { Buffering } from "./stdio.ts";
 
 /** The user-space environment of a container: everything it owns except its network namespace. */
@@ -106,6 +107,8 @@ export interface ToolContext {
     userland?: Userland,
     streams?: StreamOverrides,
   ): Coroutine<ToolOutput>;
+  /** Starts a command of a systemd unit, and does not wait for it. */
+  readonly launch?: Launcher;
 }
 
 export interface ToolOutput {

@@ -1,18 +1,14 @@
 /** The systemd units `k3s` and `k3s-agent`, whose restart applies /etc/rancher/k3s/config.yaml. */
 
-import type { Coroutine } from "../../host/process.ts";
+import type { Machine } from "../../host/machine.ts";
 import { type Cluster, clusterOf } from "../../kube/cluster.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
-import type { ToolContext, ToolOutput } from "../command/tool.ts";
-import { controlUnit } from "../command/unit.ts";
+import type { ToolOutput } from "../command/tool.ts";
+import type { DaemonControl } from "../command/unit.ts";
 
 const SUCCESS: ToolOutput = { stdout: "", stderr: "", status: 0 };
 
-/** Both names work on every node, because installers differ. */
-export const isK3sUnit = (given: string, { machine }: ToolContext): boolean =>
-  /^k3s(?:-agent)?(?:\.service)?$/.test(given) && clusterOf(machine) !== null;
-
-function restart(cluster: Cluster, name: string, { machine }: ToolContext): ToolOutput {
+function restart(cluster: Cluster, name: string, machine: Machine): ToolOutput {
   const [node, isAgentUnit] = [cluster.nodeOf(machine.name)!, name === "k3s-agent"];
   try {
     cluster.restartK3s(node, isAgentUnit);
@@ -25,22 +21,20 @@ function restart(cluster: Cluster, name: string, { machine }: ToolContext): Tool
   }
 }
 
-/** Runs a systemctl command on a unit for which {@link isK3sUnit} holds. Throws NotModelledError. */
-export function* controlK3s(verb: string, given: string, context: ToolContext): Coroutine<ToolOutput> {
-  const name = given.replace(/\.service$/, "");
-  const cluster = clusterOf(context.machine)!;
-  const node = cluster.nodeOf(context.machine.name)!;
-  const isUp = node.isUp && node.startError === null;
-  if (verb === "try-restart" && !isUp) return SUCCESS;
-  if (verb === "restart" || verb === "try-restart" || (verb === "start" && !isUp))
-    return restart(cluster, name, context);
-  if (verb === "stop" || verb === "disable")
-    throw new NotModelledError(`systemctl ${verb} ${name}; use restart, or \`lab$ crash\``);
-  const unit = { name, description: "Lightweight Kubernetes", docs: [], start: ["true"] };
-  return yield* controlUnit(
-    verb,
-    { ...unit, isPreset: true, isDaemon: true, isActive: () => isUp },
-    false,
-    context,
-  );
+/** Returns the daemon of that name if the machine is a node. Both names work on every node, because installers differ. */
+export function k3sControl(name: string, machine: Machine): DaemonControl | undefined {
+  const cluster = clusterOf(machine);
+  if (cluster === null || (name !== "k3s" && name !== "k3s-agent")) return undefined;
+  const node = cluster.nodeOf(machine.name)!;
+  const isActive = (): boolean => node.isUp && node.startError === null;
+  return {
+    description: "Lightweight Kubernetes",
+    isActive,
+    // biome-ignore lint/correctness/useYield: an action is a coroutine even if it never blocks
+    *run(action) {
+      if (action === "stop" || action === "reload")
+        throw new NotModelledError(`systemctl ${action} ${name}; use restart, or \`lab$ crash\``);
+      return action === "start" && isActive() ? SUCCESS : restart(cluster, name, machine);
+    },
+  };
 }

@@ -1,4 +1,5 @@
 /** netfilter-persistent(8) with the plugins of Debian's iptables-persistent: saves and loads the iptables rules. */
+import type { Files } from "../../host/fs/file-system.ts";
 import type { Coroutine } from "../../host/process.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
@@ -9,6 +10,16 @@ export const SAVED_RULES = [
   { plugin: "15-ip4tables", program: "iptables", file: "/etc/iptables/rules.v4" },
   { plugin: "25-ip6tables", program: "ip6tables", file: "/etc/iptables/rules.v6" },
 ] as const;
+
+/** Returns the rules in the saved files. `text` is their line, as `iptables -S` prints it. */
+export const savedRules = (files: Files): { table: string; chain: string; text: string }[] =>
+  SAVED_RULES.flatMap(({ file }) => (files.get(file) ?? "").split(/^\*/m)).flatMap((section) =>
+    [...section.matchAll(/^-A (\S+).*/gm)].map(([text, chain]) => ({
+      table: section.split("\n")[0],
+      chain,
+      text,
+    })),
+  );
 
 type Action = "start" | "save";
 

@@ -1,232 +1,236 @@
-/**
- * systemctl of systemd 252, and service, for the units that lab nodes have: docker.service, docker.socket and
- * those in units.ts. While the socket is active, the next `docker` command restarts a stopped dockerd.
- */
+/** systemctl of systemd 252, and service. */
 import type { Coroutine } from "../../host/process.ts";
 import { parseSignal } from "../../host/signals.ts";
-import { type Dockerd, dockerdOf } from "../../swarm/dockerd/dockerd.ts";
-import { restartDocker, stopDocker } from "../../swarm/dockerd/service.ts";
+import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
+import { modelled, noEffect, notModelled, SettingTable } from "../../util/setting-table.ts";
 import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
-import { controlUnit } from "../command/unit.ts";
-import { controlK3s, isK3sUnit } from "../kubectl/k3s-unit.ts";
-import { nodeUnit } from "../kubectl/units.ts";
-import { unitAdvice } from "./local-unit.ts";
-import { findUnit } from "./units.ts";
+import { unitOutput } from "../command/unit.ts";
+import { DOCKER_SOCKET, dockerVerb } from "./docker-service.ts";
+import { noteUnknownKeys } from "./systemd/doubts.ts";
+import { disable, enable, enablementOf, mask, unmask } from "./systemd/install.ts";
+import { inBackground, isActive, Jobs } from "./systemd/jobs.ts";
+import { Units } from "./systemd/loader.ts";
+import { processesOf } from "./systemd/service.ts";
+import type { Unit } from "./systemd/unit.ts";
 
-const SERVICES: readonly string[] = ["docker", "docker.service"];
-const SOCKET = "docker.socket";
 const INACTIVE = 3;
 const UNKNOWN_UNIT = 5;
 
+export const SYSTEMCTL_SUPPORT: SettingTable = new SettingTable([
+  modelled(`start, stop, restart, try-restart, reload, reload-or-restart, try-reload-or-restart, kill, status, is-active,
+    is-failed, is-enabled, reset-failed, enable, disable, reenable, mask, unmask`),
+  modelled("--now, --no-block, -q, --quiet, -s, --signal"),
+  noEffect("daemon-reload, daemon-reexec, --no-reload", "each command reads the unit files anew"),
+  noEffect(`--system, --no-pager, --no-ask-password, --no-wall, --no-legend, --legend, --plain, -l, --full, -a, --all,
+    -f, --force, -n, --lines, -o, --output`),
+  notModelled(
+    "any",
+    `list-*, show, cat, help, edit, isolate, clean, freeze, thaw, set-property, bind, mount-image, service-log-*,
+    preset, preset-all, link, revert, add-wants, add-requires, get-default, set-default, cancel, *-environment,
+    log-level, log-target, service-watchdogs, is-system-running, default, rescue, emergency, halt, poweroff, reboot,
+    kexec, exit, switch-root, suspend, hibernate, hybrid-sleep, suspend-then-hibernate, -*`,
+    "the command ends with an error",
+  ),
+]);
+
 interface Request {
   readonly verb: string;
-  readonly units: readonly string[];
-  readonly quiet: boolean;
+  readonly names: readonly string[];
+  readonly quiet?: boolean;
   /** --now: `enable` also starts the unit, and `disable` stops it. */
-  readonly now: boolean;
+  readonly now?: boolean;
+  readonly noBlock?: boolean;
   /** The signal for `kill`. */
-  readonly signal: number;
+  readonly signal?: number;
 }
 
-/** A request with its units resolved. */
-interface Target extends Request {
-  readonly dockerd: Dockerd;
-  readonly withService: boolean;
-  readonly withSocket: boolean;
+const DONE = unitOutput("");
+const JOB_VERBS = /^(?:start|stop|(?:try-)?(?:reload-or-)?restart|reload)$/;
+/** The unit that k3s installs asks for this one, which Debian lacks. */
+const ABSENT = /^nm-cloud-setup(?:\.service)?$/;
+
+/** A query passes if it does for one unit, and a change must work for all. */
+function joined(verb: string, outputs: readonly ToolOutput[]): ToolOutput {
+  const statuses = outputs.map(({ status }) => status);
+  return unitOutput(
+    outputs.map(({ stdout }) => stdout).join(verb === "status" ? "\n" : ""),
+    verb.startsWith("is-") ? Math.min(...statuses) : Math.max(0, ...statuses),
+    outputs.map(({ stderr }) => stderr).join(""),
+  );
 }
 
-const outputOf = (stdout: string, status = 0, stderr = ""): ToolOutput => ({ stdout, stderr, status });
-
-type Action = (target: Target) => Coroutine<ToolOutput>;
-
-/** Wraps a function that never blocks as an action. */
-const syncAction = (answer: (target: Target) => ToolOutput): Action =>
-  // biome-ignore lint/correctness/useYield: a verb is a coroutine even if it never blocks
-  function* (target) {
-    return answer(target);
-  };
-
-const STILL_ACTIVATED =
-  "Warning: Stopping docker.service, but it can still be activated by:\n  docker.socket\n";
-
-const FAILURE_REASONS = {
-  "start-limit-hit": "start of the service was attempted too often",
-  signal: "a fatal signal was delivered to the control process",
-  "exit-code": "the control process exited with error code",
-} as const;
-
-function startFailure({ unit: { result } }: Dockerd): ToolOutput {
-  const text =
-    `Job for docker.service failed because ${FAILURE_REASONS[result!]}.\n` +
-    'See "systemctl status docker.service" and "journalctl -xeu docker.service" for details.\n';
-  const force =
-    'To force a start use "systemctl reset-failed docker.service"\nfollowed by "systemctl start docker.service" again.\n';
-  return outputOf("", 1, text + (result === "start-limit-hit" ? force : ""));
+function stateOf(units: Units, unit: Unit): string {
+  const { job } = units.machine.unitRun(unit.name);
+  if (job !== null) return job === "start" ? "activating" : job === "stop" ? "deactivating" : "reloading";
+  if (isActive(units, unit)) return "active";
+  return units.machine.unitErrors.has(unit.name) && !unit.isMasked ? "failed" : "inactive";
 }
 
-function* start({ dockerd, withService }: Target): Coroutine<ToolOutput> {
-  dockerd.socketActive = true;
-  if (withService && (yield* restartDocker(dockerd.machine)) === null) return startFailure(dockerd);
-  return outputOf("");
+function statusText(units: Units, unit: Unit): ToolOutput {
+  const state = stateOf(units, unit);
+  const isRunning = unit.package?.daemon !== undefined || units.machine.unitRun(unit.name).main !== null;
+  const [mark, detail] = {
+    active: ["●", isRunning ? " (running)" : " (exited)"],
+    inactive: ["○", " (dead)"],
+    failed: ["×", " (Result: exit-code)"],
+  }[state] ?? ["●", ""];
+  const enablement = enablementOf(units, unit);
+  const docs = unit
+    .words("Unit.Documentation")
+    .map((page, i) => `${(i === 0 ? "Docs:" : "").padStart(12)} ${page}\n`);
+  const error = state === "failed" ? `\n${units.machine.unitErrors.get(unit.name)}\n` : "";
+  const text = `${mark} ${unit.fullName} - ${unit.value("Unit.Description") ?? unit.name}
+     Loaded: ${unit.isMasked ? `masked (Reason: Unit ${unit.fullName} is masked.)` : `loaded (${unit.path}; ${enablement}; preset: enabled)`}
+     Active: ${state}${detail}
+${docs.join("")}${error}`;
+  return unitOutput(text, state === "active" ? 0 : INACTIVE);
 }
 
-/** The service requires its socket, so stopping the socket also stops the service. */
-function* stop({ dockerd, withService, withSocket, quiet }: Target): Coroutine<ToolOutput> {
-  if (withSocket) dockerd.socketActive = false;
-  yield* stopDocker(dockerd);
-  return outputOf("", 0, withService && dockerd.socketActive && !quiet ? STILL_ACTIVATED : "");
+/** Runs a verb that starts and stops nothing. */
+function manage(units: Units, unit: Unit, { verb, signal }: Request): ToolOutput {
+  const { machine } = units;
+  const state = stateOf(units, unit);
+  if (unit.package?.daemon !== undefined && /^(?:kill|disable)$/.test(verb) && unit.name.startsWith("k3s"))
+    throw new NotModelledError(`systemctl ${verb} ${unit.name}; use restart, or \`lab$ crash\``);
+  switch (verb) {
+    case "status":
+      return statusText(units, unit);
+    case "is-active":
+      return unitOutput(`${state}\n`, /^(?:active|reloading)$/.test(state) ? 0 : INACTIVE);
+    case "is-failed":
+      return unitOutput(`${state}\n`, state === "failed" ? 0 : 1);
+    case "is-enabled": {
+      const enablement = enablementOf(units, unit);
+      return unitOutput(`${enablement}\n`, /^(?:enabled|static)$/.test(enablement) ? 0 : 1);
+    }
+    case "disable":
+      return unitOutput("", 0, disable(units, unit));
+    case "enable":
+    case "reenable":
+      noteUnknownKeys(machine, unit);
+      return unitOutput("", 0, (verb === "reenable" ? disable(units, unit) : "") + enable(units, unit));
+    case "kill":
+      if (unit.package?.daemon !== undefined) throw new NotModelledError(`systemctl kill ${unit.name}`);
+      for (const process of processesOf(machine, unit)) process.kill(signal!);
+      return DONE;
+    default:
+      machine.unitErrors.delete(unit.name);
+      return DONE;
+  }
 }
 
-function* restart(target: Target): Coroutine<ToolOutput> {
-  const wasOn = !target.dockerd.halted;
-  yield* stopDocker(target.dockerd);
-  return yield* start({ ...target, withService: target.withService || wasOn });
+/** Returns what a verb such as `try-reload-or-restart` does to a unit, if anything. */
+function actionOf(verb: string, units: Units, unit: Unit): string | undefined {
+  const isOn = isActive(units, unit);
+  if (verb.startsWith("try-") && !isOn) return undefined;
+  const canReload = isOn && (unit.name === "docker" || unit.commands("Reload").length > 0);
+  return verb.includes("-or-") ? (canReload ? "reload" : "restart") : verb.replace("try-", "");
 }
 
-const enable = (isEnabled: boolean): Action =>
-  function* (target) {
-    const { dockerd, withService, now } = target;
-    if (withService) dockerd.unit.isEnabled = isEnabled;
-    if (!now) return outputOf("");
-    return yield* isEnabled ? start(target) : stop({ ...target, quiet: true });
-  };
-
-function reload({ dockerd }: Target): ToolOutput {
-  if (dockerd.halted) return outputOf("", 1, "docker.service is not active, cannot reload.\n");
-  dockerd.reload();
-  return outputOf("");
+function* runJobs(jobs: Jobs, actions: ReadonlyMap<Unit, string | undefined>): Coroutine<ToolOutput[]> {
+  const outputs: ToolOutput[] = [];
+  const having = (action: string): Unit[] =>
+    [...actions.keys()].filter((unit) => actions.get(unit) === action);
+  for (const unit of having("reload")) outputs.push(yield* jobs.reload(unit));
+  for (const action of ["stop", "restart", "start"] as const)
+    if (having(action).length > 0) outputs.push(...(yield* jobs.run(action, having(action))));
+  return outputs;
 }
 
-type State = "active" | "activating" | "inactive" | "failed";
-
-/** Returns the service's state. systemd restarts a dockerd that exited by itself. */
-function stateOf({ halted, shouldRun: isWanted, unit }: Dockerd): State {
-  if (!halted) return "active";
-  return isWanted ? "activating" : unit.result === null ? "inactive" : "failed";
+function* control(request: Request, context: ToolContext): Coroutine<ToolOutput> {
+  const { verb, names } = request;
+  const { machine } = context;
+  const units = new Units(machine);
+  const dockerd = dockerdOf(machine);
+  if (names.includes(DOCKER_SOCKET)) dockerd!.socketActive = verb !== "stop";
+  // The service requires its socket, so it follows each job of the socket except a start.
+  const followers = names.filter(
+    (name) => name !== DOCKER_SOCKET || verb === "stop" || (verb !== "start" && !dockerd!.halted),
+  );
+  const actions = new Map(
+    followers.map((name) => units.find(name)!).map((one) => [one, actionOf(verb, units, one)]),
+  );
+  const target = [...actions.keys()].find((unit) => !unit.isService && unit.package?.isPreset);
+  if (target !== undefined) throw new NotModelledError(`systemctl ${verb} ${target.name}`);
+  const jobs = runJobs(new Jobs(units, context.launch!), actions);
+  if (request.noBlock) inBackground(machine, "in a unit of", jobs);
+  const output = request.noBlock ? DONE : joined(verb, yield* jobs);
+  return request.quiet && output.status === 0 ? DONE : output;
 }
 
-function socketState({ socketActive, unit }: Dockerd): State {
-  return socketActive ? "active" : unit.result === null ? "inactive" : "failed";
+/** Throws NotModelledError for a unit that the real machine may have. */
+function missingUnit({ verb, names }: Request, units: Units): ToolOutput | undefined {
+  const name = names.find((one) => units.find(one) === undefined);
+  if (name === undefined) return undefined;
+  if (verb === "is-enabled" && ABSENT.test(name)) return unitOutput("", 1);
+  if (units.canonical(name) !== "docker") throw new NotModelledError(`the service ${name}`);
+  return unitOutput("", UNKNOWN_UNIT, `Failed to ${verb} ${name}.service: Unit not found.\n`);
 }
-
-const statesOf = ({ dockerd, withService, withSocket }: Target): State[] => [
-  ...(withService ? [stateOf(dockerd)] : []),
-  ...(withSocket ? [socketState(dockerd)] : []),
-];
-
-const isActive = (target: Target): ToolOutput => {
-  const states = statesOf(target);
-  const text = target.quiet ? "" : states.map((state) => `${state}\n`).join("");
-  return outputOf(text, states.includes("active") ? 0 : INACTIVE);
-};
-
-const isFailed = (target: Target): ToolOutput => {
-  const states = statesOf(target);
-  const text = target.quiet ? "" : states.map((state) => `${state}\n`).join("");
-  return outputOf(text, states.includes("failed") ? 0 : 1);
-};
-
-const MARKS: Readonly<Record<State, string>> = { active: "●", activating: "●", inactive: "○", failed: "×" };
-
-function statusText(target: Target): ToolOutput {
-  const { dockerd, withService, withSocket } = target;
-  const [service, socket] = [stateOf(dockerd), socketState(dockerd)];
-  const { result, isEnabled } = dockerd.unit;
-  const states: Readonly<Record<State, string>> = {
-    active: "active (running)",
-    activating: "activating (auto-restart)",
-    inactive: "inactive (dead)",
-    failed: `failed (Result: ${result})`,
-  };
-  const loaded = (name: string, enabled: boolean) =>
-    `     Loaded: loaded (/lib/systemd/system/${name}; ${enabled ? "enabled" : "disabled"}; preset: enabled)\n`;
-  const texts = [
-    `${MARKS[service]} docker.service - Docker Application Container Engine
-${loaded("docker.service", isEnabled)}     Active: ${states[service]}
-TriggeredBy: ${MARKS[socket]} docker.socket
-       Docs: https://docs.docker.com
-`,
-    `${MARKS[socket]} docker.socket - Docker Socket for the API
-${loaded(SOCKET, true)}     Active: ${states[socket].replace("Result: ", "Result: service-")}
-   Triggers: ${MARKS[service]} docker.service
-     Listen: /run/docker.sock (Stream)
-`,
-  ];
-  const shown = texts.filter((_, i) => (i === 0 ? withService : withSocket));
-  return outputOf(shown.join("\n"), statesOf(target).every((state) => state === "active") ? 0 : INACTIVE);
-}
-
-const VERBS: Readonly<Record<string, Action>> = {
-  start,
-  stop,
-  restart,
-  "reload-or-restart": (target) => (target.dockerd.halted ? start(target) : syncAction(reload)(target)),
-  "try-restart": (target) =>
-    target.dockerd.halted ? syncAction(() => outputOf(""))(target) : restart(target),
-  reload: syncAction(reload),
-  status: syncAction(statusText),
-  "is-active": syncAction(isActive),
-  "is-failed": syncAction(isFailed),
-  "is-enabled": syncAction(({ dockerd, withService }) => {
-    const isOn = !withService || dockerd.unit.isEnabled;
-    return outputOf(isOn ? "enabled\n" : "disabled\n", isOn ? 0 : 1);
-  }),
-  enable: enable(true),
-  disable: enable(false),
-  kill: syncAction(({ dockerd, withService, signal }) => {
-    if (withService) dockerd.daemon.process.kill(signal);
-    return outputOf("");
-  }),
-  "reset-failed": syncAction(({ dockerd }) => {
-    dockerd.unit.reset();
-    return outputOf("");
-  }),
-  "daemon-reload": syncAction(() => outputOf("")),
-};
-/** Verbs that do not require a unit. */
-const WITHOUT_UNITS: ReadonlySet<string> = new Set(["daemon-reload", "reset-failed"]);
 
 function* execute(request: Request, context: ToolContext): Coroutine<ToolOutput> {
-  const { verb, units, now } = request;
+  const { verb, names, now, quiet } = request;
   const { machine } = context;
-  if (units.length === 1 && isK3sUnit(units[0], context)) return yield* controlK3s(verb, units[0], context);
-  const other =
-    units.length === 1 ? (findUnit(units[0], context.files) ?? nodeUnit(units[0], machine)) : undefined;
-  if (other !== undefined) return yield* controlUnit(verb, other, now, context);
   const dockerd = dockerdOf(machine);
-  const unknown = units.find((unit) => !SERVICES.includes(unit) && unit !== SOCKET);
-  if (unknown !== undefined)
-    throw new NotModelledError(`the service ${unknown}`, unitAdvice(unknown, context.files));
-  if (dockerd === null && units.length === 0) return outputOf("");
-  if (dockerd === null)
-    return outputOf("", UNKNOWN_UNIT, `Failed to ${verb} ${units[0]}.service: Unit not found.\n`);
-  const withSocket = units.includes(SOCKET);
-  const withService = units.some((unit) => unit !== SOCKET);
-  return yield* VERBS[verb]({ ...request, dockerd, withService, withSocket });
+  if (names.length === 0) {
+    if (verb === "reset-failed") machine.unitErrors.clear();
+    if (verb === "reset-failed") dockerd?.unit.reset();
+    return DONE;
+  }
+  const units = new Units(machine);
+  const isMasking = verb === "mask" || verb === "unmask";
+  const missing = isMasking ? undefined : missingUnit(request, units);
+  if (missing !== undefined) return missing;
+  if (JOB_VERBS.test(verb)) return yield* control(request, context);
+  const outputs = names.map((name) => {
+    if (isMasking) return unitOutput("", 0, (verb === "mask" ? mask : unmask)(machine.files, name));
+    const unit = units.find(name)!;
+    return unit.name === "docker" && !unit.isMasked
+      ? dockerVerb(dockerd!, name === DOCKER_SOCKET, verb, request.signal!)
+      : manage(units, unit, request);
+  });
+  const isHushed = quiet && verb !== "status";
+  const output = isHushed ? unitOutput("", joined(verb, outputs).status) : joined(verb, outputs);
+  if (!now || !/^(?:(?:re)?enable|disable|mask)$/.test(verb)) return output;
+  const known = names.filter((name) => units.find(name) !== undefined);
+  const job = { ...request, names: known, verb: verb.endsWith("enable") ? "start" : "stop", quiet: true };
+  return joined(verb, [output, yield* control(job, context)]);
 }
 
-function checkVerb(word: string | undefined, message: string): string {
-  if (word === undefined || !Object.hasOwn(VERBS, word)) throw new UsageError(message);
-  return word;
+function parse(argv: readonly string[]): Request {
+  const options = new Map<string, string>();
+  const words: string[] = [];
+  const rest = [...argv];
+  for (let arg = rest.shift(); arg !== undefined; arg = rest.shift()) {
+    const [, name, value] = /^(--[\w-]+)(?:=(.*))?$/.exec(arg) ?? /^(-\w)(.+)?$/.exec(arg) ?? [];
+    if (name === undefined && arg !== "--") words.push(arg);
+    if (name === undefined) continue;
+    if (SYSTEMCTL_SUPPORT.shortfall(name) !== null) throw new NotModelledError(`systemctl ${name}`);
+    const hasValue = /^(?:-[sno]|--(?:signal|lines|output|legend))$/.test(name);
+    options.set(name, hasValue ? (value ?? rest.shift() ?? "") : "");
+    if (!hasValue && value !== undefined && !name.startsWith("--")) rest.unshift(`-${value}`);
+  }
+  const given = options.get("-s") ?? options.get("--signal") ?? "TERM";
+  const signal = parseSignal(given);
+  if (signal === null) throw new UsageError(`Failed to parse signal string ${given}.`);
+  const [verb = "list-units", ...names] = words;
+  if (SYSTEMCTL_SUPPORT.find(verb) === undefined) throw new UsageError(`Unknown command verb ${verb}.`);
+  if (SYSTEMCTL_SUPPORT.shortfall(verb) !== null)
+    throw new NotModelledError(
+      `systemctl ${verb}`,
+      verb === "reboot" ? "use `lab$ crash` and `lab$ boot`" : undefined,
+    );
+  const isReload = verb.startsWith("daemon-");
+  if (names.length === 0 && !isReload && verb !== "reset-failed") throw new UsageError("Too few arguments.");
+  if (names.length > 0 && isReload) throw new UsageError("Too many arguments.");
+  const quiet = options.has("-q") || options.has("--quiet");
+  return { verb, names, quiet, now: options.has("--now"), noBlock: options.has("--no-block"), signal };
 }
 
 /** `systemctl stop docker` */
 export const systemctl: Tool<Request, ToolOutput> = {
   name: "systemctl",
-  parse(argv): Request {
-    const index = argv.findIndex((word) => word === "-s" || word === "--signal");
-    const given = index < 0 ? argv.find((word) => /^(?:-s|--signal=)./.test(word)) : argv[index + 1];
-    const name = given?.replace(/^(?:-s|--signal=)/, "") ?? "TERM";
-    const signal = parseSignal(name);
-    if (signal === null) throw new UsageError(`Failed to parse signal string ${name}.`);
-    const words = argv.filter((word, i) => !word.startsWith("-") && (index < 0 || i !== index + 1));
-    const verb = checkVerb(words[0], `Unknown command verb ${words[0] ?? ""}.`);
-    if (words.length === 1 && !WITHOUT_UNITS.has(verb)) throw new UsageError("Too few arguments.");
-    if (words.length > 1 && verb === "daemon-reload") throw new UsageError("Too many arguments.");
-    const quiet = argv.includes("-q") || argv.includes("--quiet");
-    return { verb, units: words.slice(1), quiet, now: argv.includes("--now"), signal };
-  },
+  parse,
   run: execute,
   render: (result) => result,
 };
@@ -243,7 +247,7 @@ export const service: Tool<Request, ToolOutput> = {
       throw new NotModelledError(`service ${unit} save`, "use `netfilter-persistent save`");
     const usage = `Usage: /etc/init.d/${unit} {start|stop|restart|status}`;
     if (!["start", "stop", "restart", "reload", "status"].includes(word)) throw new UsageError(usage);
-    return { verb: word, units: [unit], quiet: false, now: false, signal: 0 };
+    return { verb: word, names: [unit] };
   },
   run: execute,
   render: (result) => result,

@@ -11,6 +11,9 @@ import { WG_QUICK_SUPPORT } from "../../../src/userland/net/wg/wg-quick-support.
 import { HAPROXY_SUPPORT } from "../../../src/userland/servers/haproxy/support.ts";
 import { NGINX_SUPPORT } from "../../../src/userland/servers/nginx/support.ts";
 import { TRAEFIK_SUPPORT } from "../../../src/userland/servers/traefik/support.ts";
+import { SYSTEMCTL_SUPPORT } from "../../../src/userland/system/systemctl.ts";
+import { BOOT_PATHS } from "../../../src/userland/system/systemd/boot-paths.ts";
+import { UNIT_SUPPORT } from "../../../src/userland/system/systemd/unit-support.ts";
 import type { Effect, SettingTable, Support } from "../../../src/util/setting-table.ts";
 import { LINK_TABLES } from "../link-options.ts";
 import { code, sentence } from "../markdown.ts";
@@ -21,6 +24,9 @@ export const SETTING_TABLES: Readonly<Record<string, SettingTable>> = {
   ...LINK_TABLES,
   ethtool: ETHTOOL_SUPPORT,
   "daemon.json": DAEMON_SUPPORT,
+  boot: BOOT_PATHS,
+  units: UNIT_SUPPORT,
+  systemctl: SYSTEMCTL_SUPPORT,
   "wg-quick": WG_QUICK_SUPPORT,
   keepalived: KEEPALIVED_SUPPORT,
   haproxy: HAPROXY_SUPPORT,

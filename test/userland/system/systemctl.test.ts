@@ -72,12 +72,3 @@ test("the netns directory of containers persists after docker stops, until the n
   lab.shell("lab", "boot m");
   expect(listNetns().status).toBe(2);
 });
-
-test.each([
-  ["Type=oneshot PartOf=docker.service ExecStart=/bin/true", "remove PartOf= from its file"],
-  ["Type=simple ExecStart=/bin/true", "use Type=oneshot"],
-])("a unit with %s is refused, with the way around", (lines, advice) => {
-  const { m } = dockerLab({}, { swarm: false });
-  m(`mkdir -p /etc/systemd/system; printf '%s\\n' [Service] ${lines} >/etc/systemd/system/own.service`);
-  expect(() => m("systemctl start own.service")).toThrow(`the service own.service; ${advice}`);
-});

@@ -17,7 +17,7 @@ import { isEndOfPath, ROUTING } from "../rank.ts";
 import { cureOf } from "./cure.ts";
 import type { Event, Past } from "./event.ts";
 import { type Change, changesOf, following, isFact, type Part, undoing, updatedSteps } from "./parts.ts";
-import { failoverTexts } from "./programs.ts";
+import { failedUnitTexts, failoverTexts } from "./programs.ts";
 import { type Succession, successionsOf, twinOf } from "./successions.ts";
 import { type Action, linesOf } from "./timeline.ts";
 
@@ -92,9 +92,13 @@ export class Incident {
     return `The request worked before ${place}${inner.length > 0 ? `, which runs line ${inner.at(-1)}` : ""}`;
   }
 
-  /** Adds the failovers since the event to a message. The fault of a withdrawn address has them already. */
+  /** Adds the failovers and the failed units since the event to a message. The fault of a withdrawn address has them already. */
   private withFailovers(message: string): string {
-    const texts = this.symptom.withdrawn ? [] : failoverTexts(this.event.before, this.past.trial.lab);
+    const [{ before }, { lab }] = [this.event, this.past.trial];
+    const texts = [
+      ...(this.symptom.withdrawn ? [] : failoverTexts(before, lab)),
+      ...failedUnitTexts(before, lab),
+    ];
     return [message, ...texts.slice(0, MAX_CLAUSES)].join(". ");
   }
 

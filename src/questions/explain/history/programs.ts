@@ -24,7 +24,6 @@ import {
 } from "../../../lab/network/floating.ts";
 import { namespaceOf } from "../../../lab/network/underlay.ts";
 import type { Move } from "../../../repair/trial/goal.ts";
-import { findUnit, usedUnits } from "../../../userland/system/units.ts";
 import { distinct } from "../../../util/group-by.ts";
 import { placeText } from "../../../util/place-text.ts";
 import type { Event } from "./event.ts";
@@ -87,8 +86,8 @@ export const reunions = ({ before }: Event, lab: Lab, symptom: Fault): Move[] =>
 /** A proxy that no unit runs gets a reload. A restart of keepalived would only move the traffic away from the fault. */
 function proxyRestarts(before: Lab, now: Lab, machine: string): Remedy[] {
   const host = before.machine(machine);
-  const units = usedUnits(host).filter(
-    (name) => name !== "keepalived" && findUnit(name, host.files)?.isDaemon,
+  const units = [...host.activeUnits.keys()].filter(
+    (name) => name !== "keepalived" && host.unitRun(name).main !== null,
   );
   return [
     ...units.map((name) => unitRestart(machine, name, START_S)),
@@ -123,3 +122,11 @@ export function restarts({ before, working }: Event, now: Lab, symptom: Fault): 
   const all = [...named, ...proxies, ...managed];
   return distinct(all, ({ steps }) => stepsKey(steps[0])).map((remedy) => restartMove(symptom, remedy));
 }
+
+/** Returns a sentence, without its full stop, for each unit that has failed since `before`. */
+export const failedUnitTexts = (before: Lab, now: Lab): string[] =>
+  [...now.machines].flatMap(([machine, { unitErrors }]) =>
+    [...unitErrors]
+      .filter(([name, error]) => before.machines.get(machine)?.unitErrors.get(name) !== error)
+      .map(([name, error]) => `The unit ${name} of ${machine} has failed (${error})`),
+  );

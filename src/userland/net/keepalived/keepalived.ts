@@ -10,7 +10,6 @@ import { openRaw } from "../../../host/socket.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { OptionReader } from "../../command/options.ts";
 import { hostnameIn, type Tool, type ToolContext, type ToolOutput } from "../../command/tool.ts";
-import type { Unit } from "../../command/unit.ts";
 import { formatUsage } from "../usage.ts";
 import { IPPROTO_VRRP } from "./advertisement.ts";
 import { type ConfigFile, parseConfig, type Statement } from "./blocks.ts";
@@ -263,14 +262,4 @@ export const keepalived: Tool<ReadonlyMap<string, string>, ToolOutput> = {
   parse,
   run,
   render: (output) => output,
-};
-
-export const KEEPALIVED_UNIT: Unit = {
-  name: NAME,
-  description: "Keepalive Daemon (LVS and VRRP)",
-  docs: ["keepalived(8)", "keepalived.conf(5)"],
-  isDaemon: true,
-  start: [NAME],
-  stop: ["sh", "-c", `kill $(cat ${PID_FILE})`],
-  isActive: isRunning,
 };

@@ -12,7 +12,7 @@ import { NotModelledError } from "../../../util/errors.ts";
 import type { NftCommand } from "./command.ts";
 
 /** In nf_tables, a table exists only once iptables has put something into it. */
-const isInUse = ({ chains, isOtherBackend }: Table): boolean =>
+export const isInUse = ({ chains, isOtherBackend }: Table): boolean =>
   !isOtherBackend && chains.some(({ rules, policy }) => rules.length > 0 || policy !== "ACCEPT");
 
 function remove({ ns, name, family, chains }: Table): void {

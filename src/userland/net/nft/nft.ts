@@ -37,6 +37,7 @@ import { NotModelledError, strerror, UsageError } from "../../../util/errors.ts"
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { CHAIN_END, type NftCommand } from "./command.ts";
 import type { Includes } from "./definitions.ts";
+import { doubtFlush } from "./flush-doubt.ts";
 import { IptablesTables } from "./iptables-tables.ts";
 import { ruleText } from "./list.ts";
 import type { ListOptions } from "./list-options.ts";
@@ -151,7 +152,7 @@ interface Outcome {
   readonly stderr: string;
 }
 
-function run(args: NftArgs, { ns }: ToolContext): Outcome {
+function run(args: NftArgs, { ns, machine }: ToolContext): Outcome {
   if (args.version) return { stdout: "nftables v1.0.6 (Lester Gooch #5)\n", stderr: "" };
   const { handles, numeric, stateless } = args;
   const printed: string[] = [];
@@ -178,6 +179,8 @@ function run(args: NftArgs, { ns }: ToolContext): Outcome {
         }
         if (args.check || errors.length > 0) throw new Rollback();
         iptables.commit();
+        if (commands.some(({ verb, noun }) => verb === "flush" && noun === "ruleset"))
+          doubtFlush(machine, ns);
       });
   } catch (error) {
     if (!(error instanceof Rollback)) throw error;

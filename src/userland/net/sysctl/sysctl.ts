@@ -4,6 +4,7 @@ import type { SysctlTable } from "../../../engine/core/sysctl.ts";
 import { SysError, UsageError } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { formatUsage } from "../usage.ts";
+import { configFiles } from "./boot-settings.ts";
 import {
   canonicalName,
   expandPattern,
@@ -264,26 +265,9 @@ function load(args: SysctlArgs, context: ToolContext, out: Streams): void {
   writeAll(args, all, context, out);
 }
 
-const SYSTEM_DIRS = [
-  "/etc/sysctl.d/",
-  "/run/sysctl.d/",
-  "/usr/local/lib/sysctl.d/",
-  "/usr/lib/sysctl.d/",
-  "/lib/sysctl.d/",
-];
-
-/**
- * Returns the files for --system, sorted by name and followed by /etc/sysctl.conf. If several directories
- * have the same name, the first wins.
- */
+/** Returns the files for --system. Unlike systemd, it reads /etc/sysctl.conf last. */
 function systemFiles({ files }: ToolContext): string[] {
-  const byName = new Map<string, string>();
-  for (const directory of SYSTEM_DIRS)
-    for (const path of files.keys()) {
-      const name = path.startsWith(directory) ? path.slice(directory.length) : "";
-      if (/^[^/]+\.conf$/.test(name) && !byName.has(name)) byName.set(name, path);
-    }
-  const sorted = [...byName.entries()].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, path]) => path);
+  const sorted = configFiles(files, "sysctl.d");
   return files.has(DEFAULT_FILE) ? [...sorted, DEFAULT_FILE] : sorted;
 }
 

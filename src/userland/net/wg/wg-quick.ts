@@ -11,7 +11,6 @@ import type { Machine } from "../../../host/machine.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
-import type { Unit } from "../../command/unit.ts";
 import { familiesOf } from "../ip/args.ts";
 import { formatUsage } from "../usage.ts";
 import { OWN_KEYS, WG_QUICK_SUPPORT } from "./wg-quick-support.ts";
@@ -381,20 +380,3 @@ export const wgQuick: Tool<readonly string[], ToolOutput> = {
   failure: (error) =>
     error instanceof UsageError ? { stdout: "", stderr: `${error.message}\n`, status: 1 } : null,
 };
-
-/**
- * Returns the systemd unit wg-quick@NAME.service, which brings a tunnel up on demand and, if enabled, at boot. Returns
- * undefined for other names.
- */
-export function tunnelUnit(name: string): Unit | undefined {
-  const tunnel = /^wg-quick@([^@/]+)$/.exec(name)?.[1];
-  if (tunnel === undefined) return undefined;
-  return {
-    name,
-    description: `WireGuard via wg-quick(8) for ${tunnel}`,
-    docs: ["wg-quick(8)", "wg(8)"],
-    start: ["wg-quick", "up", tunnel],
-    stop: ["wg-quick", "down", tunnel],
-    isActive: ({ ns }) => ns.device(tunnel) !== undefined,
-  };
-}

@@ -11,8 +11,10 @@ import type { Files } from "../../../host/fs/file-system.ts";
 import { WorkingFiles } from "../../../host/fs/working-files.ts";
 import { isDatabase } from "../../../host/images/server-settings.ts";
 import { type Coroutine, KilledError, type Process, sleep } from "../../../host/process.ts";
-import { NotModelledError } from "../../../util/errors.ts";
+import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { lacksBuiltin } from "../../command/dialect.ts";
+import type { ServiceCommand } from "../../command/launcher.ts";
+import { LimitError } from "../../command/limits.ts";
 import { runTool } from "../../command/run-tool.ts";
 import type { StreamOverrides, Tool, ToolContext, ToolOutput, Userland } from "../../command/tool.ts";
 import { isHttpServer, pythonHttpServer } from "../../servers/python-http.ts";
@@ -26,6 +28,7 @@ import {
   type Child,
   type RunningShell,
   type ShellContext,
+  ShellFlow,
   startChild,
   waitChild,
 } from "../runtime/context.ts";
@@ -290,6 +293,7 @@ function toolContext(shell: RunningShell, process: Process, io: Io, whole: Whole
     reportServerError: (status) => shell.context.programs?.reportServerError(status),
     exec: (argv, inNs, userland, streams = {}) =>
       execWords(shell, argv, inNs, overrideStreams(io, streams), userland),
+    launch: (command) => launchService(shell, io, command),
     // V8 adds the properties after a spread one by one.
     ...(io.out.columns === undefined ? {} : { columns: io.out.columns }),
   };
@@ -314,6 +318,39 @@ function overrideStreams(io: Io, { noStdin = false, input, onOutput }: StreamOve
   const tapped = (stream: "stdout" | "stderr", sink: Sink): Sink =>
     new TappedSink(sink, (text) => onOutput(stream, text));
   return { ...own, out: tapped("stdout", io.out), err: tapped("stderr", io.err) };
+}
+
+/** Runs a program that no script surrounds, so that its usage error is only its own failure. */
+function* runAlone(shell: RunningShell, words: readonly string[], io: Io): Coroutine<number> {
+  try {
+    return yield* runWords(shell, words, io);
+  } catch (error) {
+    if (error instanceof ShellFlow) return error.status;
+    if (!(error instanceof UsageError) || error instanceof LimitError) throw error;
+    io.err.write(`${error.message}\n`);
+    return error.status;
+  }
+}
+
+/** Starts a command of a unit as root, in the machine's own namespace. */
+export function launchService(shell: RunningShell, io: Io, command: ServiceCommand): Child {
+  const { argv, env, cwd, isDetached } = command;
+  const onOutput = (stream: string, text: string): boolean => {
+    if (stream === "stderr") command.onError(text);
+    return false;
+  };
+  const program = (inner: RunningShell): Coroutine<number> => {
+    inner.isPlaceholder = true;
+    return runAlone(inner, argv, overrideStreams(io, { noStdin: true, onOutput }));
+  };
+  const state = new ShellState(env, cwd);
+  state.lenient = shell.state.lenient;
+  state.position.command = shell.state.position.command;
+  const { machine, programs } = shell.context;
+  const own = { isService: true, programs: isDetached && !machine.isBooting ? undefined : programs };
+  const child = shell.spawn(argv[0].replace(/^.*\//, ""), machine.hostNs, state, program, own);
+  child.process.unit = command.unit;
+  return child;
 }
 
 /** Runs a command in a new process in another namespace, for nsenter and docker exec. */

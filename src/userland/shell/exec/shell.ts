@@ -76,6 +76,7 @@ export class Shell implements RunningShell, ParameterContext {
   constructor(context: ShellContext, process: Process, state: ShellState) {
     const home = context.userland === undefined ? HOME : null;
     const files = new WorkingFiles(context.files.fileSystem, () => state.cwd, home);
+    files.findsLabFiles = context.isService !== true;
     files.onCreate = (name) => applyUmask(files, name, state.umask);
     this.context = { ...context, files, pipes: context.pipes ?? new Map() };
     this.process = process;
@@ -194,13 +195,14 @@ export class Shell implements RunningShell, ParameterContext {
     ns: NetNs,
     state: ShellState,
     program: (shell: Shell) => Coroutine<number>,
-    other: Pick<ShellContext, "userland" | "user"> = this.context,
+    other: Pick<ShellContext, "userland" | "user" | "isService" | "programs"> = this.context,
   ): Child {
     const { userland = this.context.userland, user = userland?.user ?? ROOT } = other;
     const files = other.userland?.files ?? this.context.files;
     const machine = userland?.machine ?? this.context.machine;
     const context = {
       ...this.context,
+      ...other,
       machine,
       ns,
       files,

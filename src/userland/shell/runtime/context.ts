@@ -34,6 +34,8 @@ export interface ShellContext {
   readonly terminalErrors?: Sink;
   /** A condition of another shell has started this one. */
   readonly isInCondition?: boolean;
+  /** It belongs to a systemd unit, which cannot reach the lab's files by their relative names. */
+  readonly isService?: boolean;
   /** The container's environment. Absent on the machine itself. */
   readonly userland?: Userland;
   /** Overrides the resolver configuration of the machine or container. */
@@ -126,7 +128,7 @@ export interface RunningShell {
     ns: NetNs,
     state: ShellState,
     program: (shell: RunningShell) => Coroutine<number>,
-    other?: Pick<ShellContext, "userland" | "user">,
+    other?: Pick<ShellContext, "userland" | "user" | "isService" | "programs">,
   ): Child;
 }
 

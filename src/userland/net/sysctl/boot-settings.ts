@@ -1,0 +1,97 @@
+/** The modules and kernel parameters that systemd applies at a boot (modules-load.d(5), sysctl.d(5)). */
+
+import type { NetDevice } from "../../../engine/core/net-device.ts";
+import type { DeviceListener } from "../../../engine/core/net-ns.ts";
+import { sysctlNameOf } from "../../../engine/core/sysctl.ts";
+import type { Files } from "../../../host/fs/file-system.ts";
+import { plainName } from "../../../host/fs/paths.ts";
+import { followSymlinks } from "../../../host/fs/symlinks.ts";
+import type { Machine } from "../../../host/machine.ts";
+import { moduleName } from "../../../host/modprobe-config.ts";
+import { SysError } from "../../../util/errors.ts";
+import { expandPattern, isPattern, readSettings, type Setting } from "./settings.ts";
+
+const ROOTS = ["/etc", "/run", "/usr/local/lib", "/usr/lib", "/lib"];
+
+const textOf = (files: Files, path: string): string | undefined =>
+  files.get(plainName(followSymlinks(files, path)));
+
+/**
+ * Returns the `.conf` files of a directory such as `sysctl.d`, sorted by name. The first root that has a name wins, so a
+ * link to /dev/null masks it. `linked` is the file that Debian links into that directory, after the name of its link.
+ */
+export function configFiles(files: Files, directory: string, linked?: readonly [string, string]): string[] {
+  const paths = [...files.keys(), ...files.symlinks.keys()];
+  const byName = new Map<string, string>();
+  for (const prefix of ROOTS.map((root) => `${root}/${directory}/`)) {
+    for (const path of paths) {
+      const name = path.startsWith(prefix) ? path.slice(prefix.length) : "";
+      if (/^[^/]+\.conf$/.test(name) && !byName.has(name)) byName.set(name, path);
+    }
+    if (linked !== undefined && !byName.has(linked[0])) byName.set(...linked);
+  }
+  return [...byName.keys()]
+    .sort()
+    .map((name) => byName.get(name)!)
+    .filter((path) => textOf(files, path) !== undefined);
+}
+
+export const bootSysctlFiles = (files: Files): string[] =>
+  configFiles(files, "sysctl.d", ["99-sysctl.conf", "/etc/sysctl.conf"]);
+
+export const bootModules = (files: Files): string[] =>
+  configFiles(files, "modules-load.d", ["modules.conf", "/etc/modules"]).flatMap(
+    (path) => textOf(files, path)!.match(/(?<=^[ \t]*)[\w-]+/gm) ?? [],
+  );
+
+/** Returns the settings of all files that a boot applies, in its order. */
+export const bootSettings = (files: Files): (Setting & { readonly path: string })[] =>
+  bootSysctlFiles(files).flatMap((path) =>
+    readSettings(textOf(files, path)!).settings.map((setting) => ({ ...setting, path })),
+  );
+
+/** The keys that a lab always has and a real kernel only with a module, and the modules that load that one. */
+const MODULE_KEYS = [
+  [/^net\.(?:netfilter\.)?nf_conntrack_/, "nf_conntrack", /conntrack|^ip_vs|_nat|MASQUERADE/],
+  [/^net\.ipv4\.vs\./, "ip_vs", /^ip_vs|^xt_ipvs/],
+] as const;
+
+/** Returns the saved keys whose module may not be loaded yet when a real boot applies them. */
+export function keysWithoutModule(files: Files): { name: string; path: string; module: string }[] {
+  const listed = bootModules(files).map(moduleName);
+  return bootSettings(files).flatMap(({ name, path }) =>
+    MODULE_KEYS.filter(([key, , loaders]) => key.test(name) && !listed.some((one) => loaders.test(one))).map(
+      ([, module]) => ({ name, path, module }),
+    ),
+  );
+}
+
+/** Applies the saved keys of each new device, as systemd's rule for udev does. */
+class NewDevices implements DeviceListener {
+  private readonly machine: Machine;
+
+  constructor(machine: Machine) {
+    this.machine = machine;
+  }
+
+  registered(dev: NetDevice): void {
+    const { files, hasBooted, runningUnit } = this.machine;
+    // A lab's first start skips the boot files, so they apply only to the devices of units.
+    const settings = hasBooted || runningUnit !== null ? bootSettings(files) : [];
+    if (settings.length === 0) return;
+    const { sysctl } = dev.ns;
+    const own = sysctl.names().filter((name) => name.split(".")[3] === sysctlNameOf(dev));
+    for (const { name, value } of settings)
+      for (const key of isPattern(name) ? expandPattern(name, own, settings) : [name])
+        try {
+          if (own.includes(key)) sysctl.set(key, value);
+        } catch (error) {
+          if (!(error instanceof SysError)) throw error;
+        }
+  }
+}
+
+export function watchNewDevices(machine: Machine): void {
+  const { listeners } = machine.hostNs;
+  if (!listeners.some((one) => one instanceof NewDevices)) listeners.push(new NewDevices(machine));
+}

@@ -1,0 +1,125 @@
+/** What a boot reads, in which order, and what it doubts. */
+import { expect, test } from "vitest";
+import { ETC, INSTALL, log, logging, machine, ONCE, TUNNEL } from "./lab.ts";
+
+test.each([
+  ["/etc/cron.d/fw", "@reboot root /fw.sh", true],
+  ["/etc/cron.d/backup", "# nightly|MAILTO=|0 3 * * * root /backup.sh", false],
+  ["/etc/network/if-up.d/routes", "ip route add default via 10.1.0.2", true],
+  ["/etc/netplan/01.yaml", "network: {}", true],
+  ["/etc/udev/rules.d/70-net.rules", 'SUBSYSTEM=="net", NAME="lan"', true],
+  ["/etc/default/netfilter-persistent", "FLUSH_ON_STOP=1", false],
+  ["/etc/default/keepalived", 'DAEMON_ARGS="-P"', false],
+  ["/etc/rc.local.bak", "iptables -F", false],
+  [`${ETC}/networking.service.d/a.conf`, "[Service]|ExecStartPost=/fw.sh", true],
+  [`${ETC}/docker.service.d/a.conf`, "[Service]|User=x", false],
+  [`${ETC}/unused.service`, "[Service]|User=x|ExecStart=true", false],
+  ["/etc/sysctl.d/a.conf", "net.netfilter.nf_conntrack_max=9999", true],
+])("%s with `%s` is a doubt of a boot: %s", (path, text, isDoubt) => {
+  const m = machine({ [path]: text });
+  m.run("systemctl restart netfilter-persistent");
+  expect(m.doubts()).toBe("");
+  m.run("reboot");
+  expect(m.doubts()).toEqual(isDoubt ? expect.stringContaining(path) : "");
+});
+
+test("a unit's own file counts for the boots that start it, and an enabled timer for all", () => {
+  const m = machine({
+    "/etc/default/keepalived": 'DAEMON_ARGS="-P"',
+    "/etc/keepalived/keepalived.conf": "global_defs {|}",
+  });
+  m.run(
+    `systemctl enable --now keepalived; mkdir ${ETC}/timers.target.wants; ln -s ../a.timer ${ETC}/timers.target.wants/`,
+  );
+  expect(m.doubts()).toBe("");
+  m.run("reboot");
+  expect(m.doubts()).toMatch(/a\.timer[\s\S]*\/etc\/default\/keepalived/);
+});
+
+test.each([
+  ["WantedBy=multi-user.target", "a"],
+  ["WantedBy=default.target", "a"],
+  ["WantedBy=multiuser.target", ""],
+  ["WantedBy=wg-quick@wg0.service", "a"],
+  ["", ""],
+])("with `%s`, a boot logs `%s`", (line, logged) => {
+  const m = machine({ "a.service": `${ONCE}|ExecStart=${log("a")}|[Install]|${line}` });
+  m.run(`${TUNNEL}; systemctl enable a\nreboot`);
+  expect([m.logged(), m.doubts()]).toEqual([logged, ""]);
+});
+
+test("late units wait only for those that they are ordered after, and rc.local must be executable", () => {
+  const m = machine({
+    "a.service": logging("a", "After=b.service"),
+    "b.service": `${ONCE}|ExecStart=/bin/sleep 0.5|ExecStart=${log("b")}|${INSTALL}`,
+  });
+  m.run(
+    "systemctl enable a b; printf '#!/bin/sh\\necho rc >>/log' >/etc/rc.local\nreboot\nchmod +x /etc/rc.local\nreboot",
+  );
+  expect(m.logged()).toBe("b a rc b a");
+});
+
+const ADDRESS = "/sbin/ip address add 10.99.0.9/24 dev wg0";
+
+test.each([
+  [ADDRESS, "", true],
+  [ADDRESS, "After=network-online.target", true],
+  [ADDRESS, "After=wg-quick@wg0", true],
+  [ADDRESS, "After=wg-quick@wg0.service", false],
+  [ADDRESS, "After=multi-user.target", false],
+  [ADDRESS, "Before=wg-quick@wg0.service", false],
+  ["/sbin/ip route add 10.8.0.0/24 via 10.99.0.2", "", true],
+  ["/bin/sh -c 'nc -l 10.99.0.1 80 & sleep 0.1'", "", true],
+  ["/sbin/iptables -A INPUT -i wg0 -j ACCEPT", "", false],
+])("`%s` with `%s` races with the tunnel: %s", (command, order, isRace) => {
+  const m = machine({ "a.service": `[Unit]|${order}|${ONCE}|ExecStart=${command}|${INSTALL}` });
+  m.run(`${TUNNEL}; systemctl enable a\nreboot`);
+  expect(m.doubts()).toEqual(isRace ? expect.stringContaining("add `After=wg-quick@wg0.service`") : "");
+});
+
+test.each([
+  ["80:80", false],
+  ["10.99.0.1:80:80", true],
+])("a container with -p %s races with the tunnel: %s", (ports, isRace) => {
+  const m = machine({}, "docker: true");
+  m.run(`${TUNNEL}; docker run -d --restart always -p ${ports} whoami\nreboot\nsleep 11`);
+  expect(m.doubts()).toEqual(isRace ? expect.stringContaining("section of docker.service") : "");
+});
+
+test("a boot empties /tmp and /run", () => {
+  const m = machine();
+  expect(
+    m.run("mkdir /run/a; touch /tmp/b /var/run/c /var/tmp/d\nreboot\nls -d /run/a /tmp/b /run/c /var/tmp/d"),
+  ).toBe("/var/tmp/d\n");
+});
+
+test.each([
+  ["hardening.conf", "7"],
+  ["90-a.conf", "9"],
+])("/etc/sysctl.conf sorts as 99-sysctl.conf beside %s", (name, ttl) => {
+  const key = "net.ipv4.ip_default_ttl";
+  const m = machine({ "/etc/sysctl.conf": `${key}=9`, [`/etc/sysctl.d/${name}`]: `${key}=7` });
+  expect(m.run(`reboot\nsysctl -n ${key}`)).toBe(`${ttl}\n`);
+});
+
+test("a device gets its saved keys when it appears, and a listed module allows its keys", () => {
+  const m = machine({
+    "/etc/sysctl.d/a.conf":
+      "net.ipv4.conf.wg0.rp_filter=2|net.ipv4.conf.*.log_martians=1|net.netfilter.nf_conntrack_max=9999",
+    "/etc/modules-load.d/a.conf": "nf_conntrack",
+  });
+  const keys = "sysctl -n net.ipv4.conf.wg0.rp_filter net.ipv4.conf.wg0.log_martians";
+  expect(m.run(`${TUNNEL}\nreboot\n${keys}; systemctl restart wg-quick@wg0; ${keys}`)).toBe("2\n1\n2\n1\n");
+  expect(m.doubts()).toBe("");
+});
+
+test.each([
+  ["true", true],
+  ["update-alternatives --set iptables /usr/sbin/iptables-legacy", false],
+])("after `%s`, `flush ruleset` beside saved rules is a doubt: %s", (choice, isDoubt) => {
+  const m = machine({ "/etc/nftables.conf": "flush ruleset" });
+  m.run(`${choice}; iptables -A INPUT -j ACCEPT; netfilter-persistent save; systemctl enable --now nftables`);
+  expect(m.doubts()).toBe("");
+  m.run("reboot");
+  expect(m.doubts().includes("flush ruleset")).toBe(isDoubt);
+});
