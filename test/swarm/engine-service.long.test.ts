@@ -29,15 +29,13 @@ it("stopping dockerd stops its tasks and triggers an election; socket activation
   lab.shell("lab", "wait 3s");
   expect(nodesOf(lab, "m2")!.get("m1")).toBe("Unknown Unreachable");
   expect(sh(lab, "client", "curl -s 10.9.0.11:8080 | head -1")).toContain("Hostname");
-  expect(sh(lab, "m1", "docker ps -a --format '{{.Status}}'")).toBe("");
+  expect(sh(lab, "m1", "docker ps -a --format '{{.Status}}'")).toMatch(/^Exited \(2\)/);
   lab.shell("lab", "wait 30s");
   expect(nodesOf(lab, "m1")!.get("m1")).toBe("Ready Reachable");
   expect(meshDrops()).toBe("1\n0\n");
   expect(sh(lab, "client", "curl -s 10.9.0.10:8080 | head -1")).toContain("Hostname");
   expect(sh(lab, "m2", "docker service ls --format '{{.Replicas}}'")).toBe("3/3\n");
-  expect(sh(lab, "m2", "docker service ps --no-trunc web")).toMatch(
-    /Failed .* "No such container: web\.\d\.\w{25}"/,
-  );
+  expect(sh(lab, "m2", "docker service ps --no-trunc web")).toMatch(/Failed .* "task: non-zero exit \(2\)"/);
 });
 
 it("a killed dockerd leaves its containers running until systemd restarts it", () => {

@@ -16,7 +16,7 @@ import { restoreContainers } from "./restore.ts";
 const GRACE_NS = 10_000_000_000;
 /** Timeout of the whole shutdown. */
 const SHUTDOWN_NS = 15_000_000_000;
-/** Time that the agent needs to remove exited containers. */
+/** How long dockerd lives after its last container. The agent removes exited containers meanwhile. */
 const REMOVAL_NS = 200_000_000;
 const POLL_NS = 50_000_000;
 const START_NS = 800_000_000;
@@ -128,15 +128,16 @@ function* shutDown(dockerd: Dockerd): Coroutine<void> {
 }
 
 /**
- * Stops all containers: the agent stops and removes those of tasks, and dockerd stops the others (daemon.go
- * Shutdown). The exit status of a task that outlasts the shutdown is lost.
+ * Signals all containers at once (daemon.go Shutdown). The exit status of a task that outlasts the shutdown is lost.
+ * dockerd does not wait for the agent, which removes a task of an overlay only after 2 s. If all containers exit
+ * sooner, that one remains. The next agent reports its exit status, and 0 completes the task.
  */
 function* stopContainers(dockerd: Dockerd): Coroutine<void> {
   const { containers, sim } = dockerd;
   const running = () => containers.filter(({ state }) => state === "running");
   if (running().length > 0) meetLiveRestore(dockerd);
   const standalone = running().filter((one) => !isTaskContainer(one));
-  for (const container of standalone) {
+  for (const container of running()) {
     container.onExit = null;
     container.sendStopSignal();
   }

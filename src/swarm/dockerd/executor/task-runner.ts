@@ -336,7 +336,8 @@ export class TaskRunner {
     this.phase = "stopping";
     if (this.state === "running")
       this.report({ state: "running", message: "started", exitCode: EXIT_CODE_CANCELLED });
-    this.later(RETRY_NS, () => this.end());
+    // An agent that leaves removes its tasks directly (worker.go closeManager).
+    this.later(this.host.isLeaving ? 0 : RETRY_NS, () => this.end());
   }
 
   private end(): void {
