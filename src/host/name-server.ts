@@ -62,6 +62,7 @@ export function nameServer(lookUp: LookUp): Program {
         }
       });
       const sk = openUdp(process, 0, PORT);
+      sk.replySource = "called";
       for (;;) {
         const datagram = yield* recvUdp(sk);
         workers.start(process, function* (self) {

@@ -15,6 +15,8 @@ export interface UdpEchoOptions {
   readonly port: number;
   /** The address and the device of the socket. The default is any. */
   readonly bind?: { readonly addr: BindAddress; readonly dev: NetDevice | null };
+  /** It runs in place of another program, which may choose another source for its replies. */
+  readonly isStandIn?: boolean | undefined;
 }
 
 /** Maximum payload, in bytes, that the reply quotes. */
@@ -24,6 +26,7 @@ export function udpEcho(options: UdpEchoOptions): Program {
   return function* (process: Process): Coroutine<number> {
     const sk = openUdp(process, options.bind?.addr ?? "dual-stack", options.port);
     sk.boundDev = options.bind?.dev ?? null;
+    if (options.isStandIn) sk.replySource = "unknown";
     for (;;) {
       const { data, saddr, sport } = yield* recvUdp(sk);
       const end = data.indexOf(0);

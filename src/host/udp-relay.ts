@@ -26,17 +26,16 @@ export function* relayDatagrams(
   select: (client: number) => DatagramTarget | null,
   keepsAddress = true,
 ): Coroutine<never> {
+  listener.replySource = keepsAddress ? "called" : "route";
   const sessions = new Map<string, { readonly sk: UdpSock; readonly replies: Process }>();
   const open = (key: string, first: Datagram): UdpSock | null => {
-    const { saddr, sport } = first;
-    const target = select(saddr);
+    const target = select(first.saddr);
     if (target === null) return null;
     const sk = openUdp(process);
     const replies = process.machine.spawn(process.comm, process.ns, function* () {
       try {
         for (let reply = yield* recvUdp(sk, idleNs); reply !== null; reply = yield* recvUdp(sk, idleNs))
-          if (keepsAddress) listener.reply(reply.data, first);
-          else listener.send(reply.data, saddr, sport);
+          listener.reply(reply.data, first);
       } catch (error) {
         if (!(error instanceof SysError)) throw error;
       }

@@ -230,6 +230,7 @@ export class IpsecEnd {
     const isTaken = udpSockets(this.ns).some(({ sport }) => sport === NAT_T_PORT);
     sock.bind(0, this.own.endpoint?.port ?? (isTaken ? 0 : NAT_T_PORT));
     sock.userData = this;
+    sock.replySource = "called";
     sock.daemon = "the IKE daemon";
     sock.encapRcv = receive;
     return sock;

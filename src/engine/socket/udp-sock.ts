@@ -77,6 +77,11 @@ export class UdpSock extends Sock {
   recvErr = false;
   readonly errors: SockError[] = [];
   broadcast = false;
+  /**
+   * The source of the program's replies if the socket has no address: that of the `route`, or the `called` address
+   * (IP_PKTINFO). It is `unknown` if the socket only stands in for that of a real program.
+   */
+  replySource: "route" | "called" | "unknown" = "route";
   /** The last datagram that was read, if it was traced or background traffic. */
   private lastRead: ReadDatagram | null = null;
   /** Null if the program never waits for room to send. */
@@ -143,14 +148,11 @@ export class UdpSock extends Sock {
     }
   }
 
-  /**
-   * Answers a datagram from the address that it was sent to (IP_PKTINFO). `send` would take the source from the
-   * route. Throws the errors of `send`.
-   */
+  /** Answers a datagram from the {@link replySource}, or from the called address if that is unknown. Throws the errors of `send`. */
   reply(data: Uint8Array, { saddr, sport, daddr, zone }: Datagram): void {
     const { saddr: bound, boundDev } = this;
     this.boundDev = zone ?? boundDev;
-    if (inetAddrType(this.ns, daddr) === RTN_LOCAL) this.saddr = daddr;
+    if (this.replySource !== "route" && inetAddrType(this.ns, daddr) === RTN_LOCAL) this.saddr = daddr;
     try {
       this.send(data, saddr, sport);
     } finally {

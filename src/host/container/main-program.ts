@@ -117,7 +117,9 @@ function serverProgram(container: MainContainer, files: Files): Program {
   const argv = argvOf(spec, cmdline);
   const [first, ...others] = spec.tcp;
   if (first === undefined) {
-    const [main = forever, ...rest] = spec.udp.map((port) => udpEcho({ hostname, port }));
+    const [main = forever, ...rest] = spec.udp.map((port) =>
+      udpEcho({ hostname, port, isStandIn: spec.quiet }),
+    );
     return function* (process) {
       const children = rest.map((echo) => process.machine.spawn("whoami", process.ns, echo));
       try {
@@ -135,6 +137,7 @@ function serverProgram(container: MainContainer, files: Files): Program {
     hostname,
     port: first,
     udpPorts: spec.udp,
+    isStandIn: spec.quiet,
     page: spec.page,
     ...(spec.quiet ? {} : { print: (text: string) => log.write("stderr", text) }),
     ...(format === null ? {} : { onServed: (served) => log.write("stdout", `${format(served)}\n`) }),

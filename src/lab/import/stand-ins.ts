@@ -41,7 +41,8 @@ export function startStandIns(
       port,
       bind: { addr: bindAddressOf(listener), dev: ns.device(device) ?? null },
     };
-    const server = choose?.(listener) ?? (protocol === "tcp" ? whoami(options) : udpEcho(options));
+    const server =
+      choose?.(listener) ?? (protocol === "tcp" ? whoami(options) : udpEcho({ ...options, isStandIn: true }));
     machine.spawn(protocol === "tcp" ? "whoami" : "udp-echo", ns, function* (process) {
       try {
         return yield* server(process);

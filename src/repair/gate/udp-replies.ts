@@ -18,7 +18,8 @@ import { clusterPorts } from "./strangers.ts";
 /** Tunnels choose their own source, and the checks of a cluster judge its ports. */
 const wildcardPorts = (lab: Lab, ns: NetNs): number[] =>
   udpSockets(ns)
-    .filter((sock) => sock instanceof UdpSock && sock.rcvSaddr === 0 && sock.encapRcv === null)
+    .filter((sock) => sock instanceof UdpSock && sock.encapRcv === null && sock.replySource !== "called")
+    .filter(({ rcvSaddr }) => rcvSaddr === 0)
     .map(({ sport }) => sport)
     .filter((port) => !clusterPorts(lab).includes(`${port}/udp`));
 

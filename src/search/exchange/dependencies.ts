@@ -19,7 +19,10 @@ function runUnder(testbed: Testbed, exchanges: readonly Exchange[], stresses: re
   const frames = new Map<string, Frame>();
   const droppedKeys = new Set(stresses.flatMap(({ dropped }) => dropped ?? []).map(frameKey));
   const working = testbed.onBranches(exchanges, [], (group) => {
-    for (const { strict } of stresses) strict?.sysctl.set(RP_FILTER, "1");
+    for (const { strict, routed } of stresses) {
+      strict?.sysctl.set(RP_FILTER, "1");
+      if (routed !== undefined) routed.replySource = "route";
+    }
     filterFrames(testbed.lab, (frame) => {
       const key = frameKey(frame);
       frames.set(key, frame);
@@ -61,7 +64,8 @@ export function dependenciesOf(testbed: Testbed, exchanges: readonly Exchange[])
       const stressed = runUnder(testbed, group, stresses);
       return working.some((exchange) => !stressed.working.includes(exchange));
     };
-    for (const [kind, stresses] of stressesFor(testbed.lab, frames).entries())
+    const hasUdp = working.some(({ protocol }) => protocol === "udp");
+    for (const [kind, stresses] of stressesFor(testbed.lab, frames, hasUdp).entries())
       byKind[kind] ??= firstBreaking(stresses, breaks);
   }
   return byKind.length === 0 ? null : byKind.flatMap((stress) => stress?.row ?? []);

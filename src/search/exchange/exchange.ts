@@ -127,7 +127,10 @@ export function listen(
   inKernel(ns, () => {
     const sk = protocol === "udp" ? new UdpSock(ns) : tcpNewSock(ns);
     sk.ip6Only = family === 6;
-    if (sk instanceof UdpSock) return sk.bind(addr, port);
+    if (sk instanceof UdpSock) {
+      sk.replySource = "unknown";
+      return sk.bind(addr, port);
+    }
     tcpBind(sk, addr, port);
     tcpListen(sk, BACKLOG);
   });

@@ -36,6 +36,7 @@ function socketOn(lab: Lab, { machine }: TunnelPeer, port: number): UdpSock {
   const sk = known instanceof UdpSock ? known : new UdpSock(ns);
   if (sk !== known) inKernel(ns, () => sk.bind(0, port));
   sk.encapRcv = null;
+  sk.replySource = "called";
   return sk;
 }
 

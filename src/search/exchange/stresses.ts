@@ -3,11 +3,14 @@
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { addressesOf } from "../../engine/ctl/address.ts";
+import { UdpSock } from "../../engine/socket/udp-sock.ts";
 import { formatIp, type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP, IPPROTO_GRE, IPPROTO_IPIP } from "../../engine/wire/ipv4.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
+import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { addressesIn, hasAddress, isRouter } from "../../lab/network/underlay.ts";
+import { socketsIn } from "./exchange.ts";
 import { type Frame, isIcmp } from "./frames.ts";
 import type { Dependency } from "./types.ts";
 
@@ -18,6 +21,8 @@ export interface Stress {
   readonly dropped?: Frame;
   /** This namespace gets a strict reverse path filter. */
   readonly strict?: NetNs;
+  /** This socket takes the source of its replies from the route. */
+  readonly routed?: UdpSock;
 }
 
 /** Linux uses the larger of this value and that of the interface, so a loose interface stays loose. */
@@ -106,8 +111,20 @@ const unfilteredNamespaces = (lab: Lab): NetNs[] =>
     .flatMap(({ name }) => lab.machine(name).kernel.namespaces)
     .filter((ns) => ns.sysctl.get(RP_FILTER) === "0");
 
+/** Exchanges assume that a stand-in's real program replies from the called address. */
+const routedReplies = (lab: Lab): Stress[] =>
+  namespacesOf(lab)
+    .flatMap(socketsIn)
+    .filter((sk) => sk instanceof UdpSock)
+    .filter(({ replySource, rcvSaddr }) => replySource === "unknown" && rcvSaddr === 0)
+    .map((routed) => {
+      const place = placeOf(routed.ns);
+      const message = `The server on ${routed.sport}/udp of ${place} is a stand-in, and the route gives its replies another source than the client called. The real one must reply from the called address (IP_PKTINFO), or be bound to it.`;
+      return { row: { kind: "reply-source", place, message }, routed };
+    });
+
 /** Returns the stresses that could matter to a trial with these frames: one list for each kind, in the frames' order. */
-export function stressesFor(lab: Lab, frames: readonly Frame[]): Stress[][] {
+export function stressesFor(lab: Lab, frames: readonly Frame[], hasUdp: boolean): Stress[][] {
   const dropping = (some: readonly Frame[], rowOf: (frame: Frame) => Dependency | null): Stress[] =>
     some.flatMap((dropped) => {
       const row = rowOf(dropped);
@@ -121,5 +138,6 @@ export function stressesFor(lab: Lab, frames: readonly Frame[]): Stress[][] {
     dropping(traffic, (frame) => sourceCheck(lab, frame)),
     dropping(traffic, (frame) => statefulFirewall(frame, traffic)),
     unfilteredNamespaces(lab).map(strictFilter),
+    hasUdp ? routedReplies(lab) : [],
   ];
 }

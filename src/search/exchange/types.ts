@@ -8,8 +8,9 @@ export interface Dependency {
    * - `foreign-address`: a cloud passes only the address that it has assigned to a NIC.
    * - `asymmetry`: a stateful firewall sees only one direction.
    * - `rp-filter`: the reverse path filter is strict.
+   * - `reply-source`: the real program behind a stand-in takes the source of its UDP replies from the route.
    */
-  readonly kind: "icmp" | "protocol" | "foreign-address" | "asymmetry" | "rp-filter";
+  readonly kind: "icmp" | "protocol" | "foreign-address" | "asymmetry" | "rp-filter" | "reply-source";
   /** As `MACHINE[/NETNS]`. */
   readonly place: string;
   /** What happens there, what would break it, and the remedy. */

@@ -152,6 +152,7 @@ class Server {
 
   *serve(): Coroutine<number> {
     const sk = openUdp(this.process, "dual-stack", this.args.port);
+    sk.replySource = "called";
     for (;;) {
       const datagram = yield* recvUdp(sk);
       const query = decodeDns(datagram.data);

@@ -42,6 +42,7 @@ function router(forwards: boolean) {
     route(ns, `2001:db8:${type}::/64`, { type });
   const [server, listener] = [new UdpSock(ns), tcpNewSock(ns)];
   server.dualStack = listener.dualStack = true;
+  server.replySource = "called";
   server.bind(0, 7);
   tcpBind(listener, 0, 80);
   tcpListen(listener, 9);

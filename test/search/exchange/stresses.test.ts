@@ -37,7 +37,7 @@ const OUT: Frame = {
 const BACK = { ...OUT, from: OUT.to, to: OUT.from, saddr: OUT.daddr, daddr: OUT.saddr };
 
 const rowsOf = (kind: string, ...frames: Frame[]) =>
-  stressesFor(lab, frames)
+  stressesFor(lab, frames, false)
     .flat()
     .flatMap(({ row }) => (row.kind === kind ? `${row.place}: ${row.message}` : []));
 
