@@ -21,7 +21,10 @@ import { type Frontend, isProbed, placeOf } from "../../lab/kubernetes/proxy-rul
 import {
   type Attachment,
   contains,
+  gatewayOn,
   interfacesWith,
+  isInvented,
+  isRouter,
   matchingRoute,
   underlayOf,
 } from "../../lab/network/underlay.ts";
@@ -144,7 +147,7 @@ export class ClusterCalls {
       node !== undefined && (rule !== undefined || (cause === "IP_NOROUTE" && node.dump !== undefined));
     const isOutside =
       duty === "api"
-        ? !this.hasApiServer || !(isStoppedByNode || this.nodes.some((one) => one.owns(endpoint)))
+        ? !this.hasApiServer || !(isStoppedByNode || this.isInLab(endpoint))
         : cluster.nodeWith(endpoint) === undefined &&
           interfacesWith(cluster.lab, endpoint).length === 0 &&
           suspicion.code !== "link-down" &&
@@ -188,6 +191,30 @@ export class ClusterCalls {
         ...(isFinal ? [] : this.nodes.map(({ ns }) => ns)),
       ];
     });
+  }
+
+  /** Returns where the program of an endpoint would run. A built lab starts its programs, and a router only passes calls on. */
+  private placesOf(frontend: Frontend, address: number): NetNs[] {
+    const { cluster } = this;
+    const { lab } = cluster;
+    const all = this.serversOf([{ address, port: 0 }]);
+    const built = builtCluster(lab);
+    if (built === null)
+      return all.filter(({ kernel: { name } }) => !isRouter(lab, name) || isInvented(lab, name));
+    if (isApi(frontend)) return this.hasApiServer ? [] : all;
+    const owner = this.ownerOf(address);
+    return owner !== undefined && cluster.node(owner.machine) !== undefined ? all : [];
+  }
+
+  /** Reports whether a machine of the lab has an address, or a gateway translates it. One that an import has invented does not count. */
+  private isInLab(address: number): boolean {
+    const { lab } = this.cluster;
+    const translates = (name: string): boolean =>
+      gatewayOn(lab, name)?.settings.public.some(({ publicAddr }) => publicAddr === address) ?? false;
+    return [
+      ...interfacesWith(lab, address).map(({ machine }) => machine),
+      ...[...lab.gateways.keys()].filter(translates),
+    ].some((name) => !isInvented(lab, name));
   }
 
   private targetsAt(node: NodeState, kind: Frontend["kind"]): (PublishedPort & Pick<Call, "duty">)[] {
@@ -268,7 +295,7 @@ export class ClusterCalls {
     return groupBy(all, placeOf).flatMap(([{ address, port, frontend }], n): Call[] => {
       const owner = this.ownerOf(address);
       // Whether an endpoint listens is an invariant of its own.
-      for (const ns of this.serversOf([{ address, port }])) listen(ns, protocolOf(frontend), port);
+      for (const ns of this.placesOf(frontend, address)) listen(ns, protocolOf(frontend), port);
       if (
         owner === undefined ||
         cluster.node(owner.machine) === undefined ||

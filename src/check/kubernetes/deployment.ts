@@ -124,7 +124,7 @@ class K3sDeployment implements Deployment {
       state: !cluster.plane.isRegistered(node) ? "absent" : node.isReady ? "ready" : "lost",
       address: this.isServer(node) ? node.publicAddress : node.lease.publicIp,
       dataPath: node.lease.publicIp,
-      ...(this.isServer(node) && { fixedAddress: node.address }),
+      ...(this.isServer(node) && this.keepsInternalIp(node) && { fixedAddress: node.address }),
     }));
     // Only a server can change the backend.
     const maySwitch =
@@ -139,23 +139,22 @@ class K3sDeployment implements Deployment {
 
   flows(layout: Layout): Flow[] {
     const { addresses, transport } = layout;
-    // With a new interface comes `node-ip`, which pins etcd to the present InternalIP.
-    const etcdAddresses = new Map(
-      this.servers.map((node) => [
-        node.name,
-        newInterfaceOf(node, layout) === undefined ? node.peerAddress : node.address,
-      ]),
-    );
+    // With a new interface comes `node-ip`, which is the address of etcd.
+    const etcdAddressOf = (node: KubeNode): number => {
+      if (newInterfaceOf(node, layout) === undefined) return node.peerAddress;
+      return this.keepsInternalIp(node) ? node.address : addresses.get(node.name)!.dataPath;
+    };
+    const etcdAddresses = new Map(this.servers.map((node) => [node.name, etcdAddressOf(node)]));
     return this.members.flatMap((from) =>
       this.members.flatMap((to): Flow[] => {
         const { address, dataPath } = addresses.get(to.name)!;
         const ends = { from: from.name, to: to.name };
-        // A server calls its own API over the loopback interface.
+        const control = { ...ends, protocol: "tcp", use: "management" } as const;
+        // A server calls its own API over the loopback interface, but its pods call the advertised address.
         if (from === to)
           return to.isManager
-            ? [{ ...ends, address: LOOPBACK, protocol: "tcp", port: API_PORT, use: "management" }]
+            ? [LOOPBACK, address].map((one) => ({ ...control, address: one, port: API_PORT }))
             : [];
-        const control = { ...ends, protocol: "tcp", use: "management" } as const;
         const data = { ...ends, address: dataPath, protocol: "udp", port: transport.port } as const;
         return [
           ...(to.isManager ? [{ ...control, address, port: API_PORT, servesClients: true }] : []),
@@ -286,6 +285,12 @@ class K3sDeployment implements Deployment {
     return this.servers.includes(node);
   }
 
+  /** etcd is bound to a server's InternalIP. One that several nodes have, as behind the NAT of VirtualBox, stays only where etcd has recorded it. */
+  private keepsInternalIp(node: KubeNode): boolean {
+    const isShared = this.cluster.nodes.some((other) => other !== node && other.address === node.address);
+    return isShared ? node.isEtcdMember : this.isServer(node) || !this.isHosted;
+  }
+
   /** Returns the options that each node lacks for a layout. */
   private optionsFor(layout: Layout, moved: readonly KubeNode[]): Map<KubeNode, Options> {
     const announces = moved.some((node) => needsExternalIp(node, layout));
@@ -304,8 +309,8 @@ class K3sDeployment implements Deployment {
         // `flannel-external-ip` would bring an external address into force that the node does not announce now.
         const isDormant =
           announces && (node.config.externalIp ?? node.lease.publicIp) !== node.lease.publicIp;
-        const mayRunEtcd = this.isServer(node) || !this.isHosted;
-        const own = moved.includes(node) || isDormant ? addressOptions(node, layout, mayRunEtcd) : {};
+        const own =
+          moved.includes(node) || isDormant ? addressOptions(node, layout, this.keepsInternalIp(node)) : {};
         return [node, { ...own, ...(this.isServer(node) ? serverOptions(node) : agentOptions) }];
       }),
     );

@@ -35,12 +35,15 @@ export function needsExternalIp(node: KubeNode, layout: Layout): boolean {
   return hasOne || !isFirst;
 }
 
-/** `mayRunEtcd` keeps the node's InternalIP, which would otherwise follow `flannel-iface`. */
-export function addressOptions(node: KubeNode, layout: Layout, mayRunEtcd: boolean): Options {
+/** `keepsInternalIp` pins the node's InternalIP, which would otherwise follow `flannel-iface`. */
+export function addressOptions(node: KubeNode, layout: Layout, keepsInternalIp: boolean): Options {
   const dataPath = formatIp4(layout.addresses.get(node.name)!.dataPath);
   const device = newInterfaceOf(node, layout);
   return {
-    ...(device && { "flannel-iface": device, "node-ip": mayRunEtcd ? formatIp4(node.address) : dataPath }),
+    ...(device && {
+      "flannel-iface": device,
+      "node-ip": keepsInternalIp ? formatIp4(node.address) : dataPath,
+    }),
     ...(needsExternalIp(node, layout) && { "node-external-ip": dataPath }),
   };
 }

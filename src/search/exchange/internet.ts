@@ -13,6 +13,7 @@ import type { Lab } from "../../lab/lab.ts";
 import {
   type Attachment,
   attachmentsIn,
+  isInvented,
   isNatGateway,
   isPrivate,
   isRouter,
@@ -67,7 +68,7 @@ export class Internet {
     for (let ns = host; uplink !== undefined; ) {
       if (this.ends.has(ns)) return { ...this.ends.get(ns)!, uplink, routers };
       const hop = routeTo(ns, INTERNET_ADDRESSES[0])?.dst;
-      if (hop === undefined || this.isInvented(ns.kernel.name)) {
+      if (hop === undefined || isInvented(lab, ns.kernel.name)) {
         this.extend(ns);
         continue;
       }
@@ -80,7 +81,7 @@ export class Internet {
         if (!this.leadsOutward(next.dev.ns) && !this.hosts.includes(next.dev.ns))
           return this.beside(own, uplink, routers);
         // A router that the import has invented knows only the networks that the dumps route through it.
-        const near = ns !== host && this.isInvented(next.machine) ? this.beside(own, uplink, routers) : null;
+        const near = ns !== host && isInvented(lab, next.machine) ? this.beside(own, uplink, routers) : null;
         if (near !== null) return near;
         if (routers.includes(next.machine)) return null;
         routers.push(next.machine);
@@ -144,10 +145,6 @@ export class Internet {
     return link.length > 0 && !link.some((one) => this.hosts.includes(one.dev.ns));
   }
 
-  private isInvented(machine: string): boolean {
-    return this.lab.spec.machines.some(({ name, isInvented }) => isInvented && name === machine);
-  }
-
   private linkOf(dev: NetDevice): readonly Attachment[] {
     const segment = segmentOf(this.lab, dev);
     return (segment && this.links.get(segment)) ?? [];
@@ -181,7 +178,7 @@ export class Internet {
       const isOutward = !isPrivate(addr) || lab.gateways.get(ns.kernel.name)?.outside === dev;
       return isOutward && dev.isUp && this.isBeyondHosts(dev);
     });
-    if (outer !== undefined && !this.isInvented(ns.kernel.name) && this.beside(outer, outer.dev, []) !== null)
+    if (outer !== undefined && !isInvented(lab, ns.kernel.name) && this.beside(outer, outer.dev, []) !== null)
       return;
     const name = `${NAME}-${ns.kernel.name}`;
     lab.addSegment(name, {});

@@ -17,7 +17,7 @@ import { listen } from "../../../src/search/exchange/exchange.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { expectText } from "../../support/expect-text.ts";
 import { placeName } from "../calls/call-text.ts";
-import { changed, hostOf, ip, linesOf, type, withFields } from "../labs.ts";
+import { changed, hostOf, ip, linesOf, startLab, type, withFields } from "../labs.ts";
 import { planText } from "../plan-text.ts";
 
 const start = (settings: object, ...commands: string[]) =>
@@ -102,6 +102,7 @@ test("a server gets the API's traffic from all, and etcd's from the other server
       ]);
   expect(flows("n2", 0)).toEqual([
     ["n2 127.0.0.1:6443/tcp management", {}],
+    ["n2 203.0.113.2:6443/tcp management", {}],
     ["n3 203.0.113.2:6443/tcp management", { servesClients: true }],
     ["n3 192.168.1.12:2380/tcp management", {}],
     ["n3 203.0.113.2:8472/udp VXLAN", {}],
@@ -549,4 +550,25 @@ test("the pods of another namespace are replaced there", () => {
   expect(linesOf(deployment.fit(layoutOf(deployment), 1400)[1].steps)).toContain(
     "n1$ kubectl rollout restart deployment/db -n shop",
   );
+});
+
+test("nodes with one address behind NAT do not keep it as their node-ip", () => {
+  const { lab: guests } = startLab(
+    `
+kubernetes: { control-plane: a }
+segments: { natA: { subnet: 10.0.2.0/24 }, natB: { subnet: 10.0.2.0/24 }, hosts: { subnet: 192.168.56.0/24 } }
+machines:
+  a: { natA: 10.0.2.15, hosts: 192.168.56.10, kubernetes: true }
+  b: { natB: 10.0.2.15, hosts: 192.168.56.11, kubernetes: true }`,
+  );
+  const deployment = deploymentIn(guests);
+  const [, change] = deployment.move(
+    layoutOf(deployment, { a: "192.168.56.10", b: "192.168.56.11" }),
+    () => true,
+  );
+  expect(
+    summary(change)
+      .join()
+      .match(/node-ip: [\d.]+/g),
+  ).toEqual(["node-ip: 192.168.56.10", "node-ip: 192.168.56.11"]);
 });
