@@ -130,6 +130,12 @@ test.each([
   expect(textOf(kubernetes(...events))).toMatch(expected);
 });
 
+test("the dump of a Kubernetes server does not pass without a list of nodes", () => {
+  const live = kubernetes(...["a", "b", "c"].map((name) => `${name}$ mv /etc/rancher/k3s/k3s.yaml /root/`));
+  expect(textOf(dumped(live))).toMatch(/^undecided\nthe dump of the server a has no list of nodes/);
+  expect(textOf(dumped(type(live, "b$ export KUBECONFIG=/root/k3s.yaml")))).toMatch(/^true/);
+});
+
 test("the dumps of Kubernetes fail without a quorum, and pass with one", () => {
   expect(textOf(dumped(kubernetes()))).toMatch(/^true/);
   const split = kubernetes("lab$ partition a | b | c", "lab$ wait 3m");

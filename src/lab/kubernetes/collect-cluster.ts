@@ -5,7 +5,7 @@ import { HOST_NETNS } from "../import/dump.ts";
 import { DISCARD_PORT } from "../network/wire-packet.ts";
 
 /** Prints the section that `import/membership.ts` parses. Only a node of the control plane has these files. */
-export const MEMBERSHIP = `for file in ${KUBECONFIG} /etc/kubernetes/admin.conf; do
+export const MEMBERSHIP = `for file in ${KUBECONFIG} /etc/kubernetes/admin.conf \${KUBECONFIG:-}; do
   [ -r $file ] && has kubectl || continue
   query="env KUBECONFIG=$file KUBECACHEDIR=/dev/null kubectl get nodes -o wide --no-headers"
   echo "@section membership"
