@@ -15,11 +15,15 @@ import { searchOr } from "./unfinished.ts";
 
 const MAX_TRIES = 8;
 
-/** `faultsIn` examines another run of the lab. */
+/** Examines another run of the lab. */
+type Examiner = (trial: Trial) => readonly Fault[];
+
+/** `unmetIn` finds the assertions of the question that a run without faults fails. */
 function goalOf(
   client: string | null,
   faults: readonly Fault[],
-  faultsIn: (trial: Trial) => readonly Fault[],
+  faultsIn: Examiner,
+  unmetIn: Examiner,
 ): Goal<Examination> {
   return {
     client,
@@ -27,6 +31,7 @@ function goalOf(
     initial: { faults, trails: () => [] },
     prepare: ({ lab }) => settle(lab),
     examine: (trial) => ({ faults: faultsIn(trial), trails: () => [] }),
+    repeat: (trial) => ({ faults: unmetIn(trial), trails: () => [] }),
     choices: (found) =>
       found.faults.map((cause) =>
         [cause, cause.symptom ?? []]
@@ -45,12 +50,13 @@ function tryFixes(
   loaded: LoadedLabFile,
   client: string | null,
   faults: readonly Fault[],
-  faultsIn: (trial: Trial) => readonly Fault[],
+  faultsIn: Examiner,
+  unmetIn: Examiner = () => [],
 ): readonly Fault[] {
   if (faults.every(({ remedies }) => remedies.length === 0)) return faults;
   const before = settledTrial(loaded);
   if (faultsIn(before).length === 0) return faults;
-  const goal = goalOf(client, faults, faultsIn);
+  const goal = goalOf(client, faults, faultsIn, unmetIn);
   const failing = {
     loaded,
     lab: before.lab,
@@ -60,6 +66,7 @@ function tryFixes(
   const search = new Search(new Baseline(failing, goal), goal, () => {});
   search.repair({ designs: [] });
   const moves = search.fix?.moves ?? [];
+  const unmet = search.fix?.faults ?? [];
   const harm = bestOf(search.outcomes)?.harm;
   const limit = search.fix === undefined && search.isAtLimit ? `. ${search.limitText}` : "";
   const rejection = harm === undefined ? limit : `. A change that works is not offered, because ${harm}`;
@@ -91,6 +98,7 @@ function tryFixes(
       ...disruptions,
     ]).join(" and ");
     const remainder = [
+      own[0] === moves[0] ? unmet.map(({ message }) => `${message}.`) : [],
       opens.length === 0 ? [] : `It also opens ${openedText({ opens }).lines.join("; and ")}.`,
       textsOf(notes, "gain", "passed-over", "unmeasured", "limit"),
       own[0].remedy.remainder ?? [],
@@ -107,14 +115,14 @@ function tryFixes(
           ...(remainder && { remainder }),
         },
       ],
-      isVerified: true,
+      ...(unmet.length === 0 && { isVerified: true }),
     };
   });
 }
 
 /** Keeps only the remedies that work and do no harm. If no fresh run has the faults, nothing can be tried, and all stay. */
-export const withTriedFixes: typeof tryFixes = (loaded, client, faults, faultsIn) =>
+export const withTriedFixes: typeof tryFixes = (loaded, client, faults, ...examiners) =>
   searchOr(
-    () => tryFixes(loaded, client, faults, faultsIn),
+    () => tryFixes(loaded, client, faults, ...examiners),
     (reason) => faults.map((one) => ({ ...one, message: `${one.message}. ${reason}`, remedies: [] })),
   );

@@ -14,6 +14,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { addressesIn, namespaceOf, segmentOf } from "../../lab/network/underlay.ts";
 import { RANK, sampled } from "../../lab/samples.ts";
 import { type Doubt, type Judgement, skipped } from "../../lab/verdict.ts";
+import { settledTrial } from "../../repair/gate/baseline.ts";
 import { coldFaults, coldVerdict } from "../../repair/trial/cold-start.ts";
 import { LISTEN_NS } from "../../repair/trial/settle.ts";
 import type { Trial } from "../../repair/trial/trial.ts";
@@ -39,7 +40,7 @@ import { lookupCaption } from "./captions.ts";
 import { rootFaults, wantedOf, withDefaultDoubted } from "./causes.ts";
 import { discover } from "./discovery.ts";
 import { assumedValues } from "./origin.ts";
-import { PATH_OPTIONS, type PathPlan } from "./plan.ts";
+import { hasAssertion, PATH_OPTIONS, type PathPlan } from "./plan.ts";
 import { Prober } from "./prober.ts";
 import { backendName, isRelay, namespacesOn, type Route } from "./routes.ts";
 import { Survey } from "./survey.ts";
@@ -274,6 +275,25 @@ function faultsIn({ lab, run }: Trial, client: NetNs, server: Destination): Faul
   return distinctFaults(losses.map(({ suspicion }) => suspicion));
 }
 
+/** Asks for the plan's assertions after a fix. The measurements fill tables, so they get a run of their own. */
+function unmetIn({ run, applied }: Trial, client: NetNs, plan: PathPlan): Fault[] {
+  if (!hasAssertion(plan)) return [];
+  const again = settledTrial(run.loaded);
+  again.apply([...applied.keys()]);
+  const { lab } = again;
+  const unmet = (message: string): Fault =>
+    fault("unknown", objectAt(client.kernel.name, "unknown"), message);
+  const from = namespaceOf(lab, client.kernel.name, client.name);
+  const targets = from === undefined ? [] : resolve(again.run.live, from, serverOf(plan)).targets;
+  const result = targets.length === 0 ? null : examineAll(lab, from!, targets, plan, () => {}).result;
+  if (!result?.path) return [unmet("After the fix, the assertions could not be tested")];
+  return result.assertions
+    .filter(({ holds }) => holds !== true)
+    .map(({ name, holds }) =>
+      unmet(`Connections then work, but \`${name}\` ${holds === null ? "is undecided" : "fails"}`),
+    );
+}
+
 function unresolved(fault: Fault): Examined {
   const result = {
     path: null,
@@ -335,7 +355,13 @@ export const PATH_CHECK: Omit<Question<typeof PATH_OPTIONS, PathResult>, "help">
     const faults =
       loaded === undefined
         ? result.faults
-        : withTriedFixes(loaded, from.kernel.name, result.faults, (trial) => faultsIn(trial, from, server));
+        : withTriedFixes(
+            loaded,
+            from.kernel.name,
+            result.faults,
+            (trial) => faultsIn(trial, from, server),
+            (trial) => unmetIn(trial, from, plan),
+          );
     return {
       ...found,
       doubts: [

@@ -42,3 +42,8 @@ export const PATH_OPTIONS = {
 } satisfies Record<keyof PathOptions, Option>;
 
 export type PathPlan = Values<typeof PATH_OPTIONS>;
+
+export const hasAssertion = (plan: PathPlan): boolean =>
+  Object.entries<Option>(PATH_OPTIONS).some(
+    ([key, { role }]) => role === "assertion" && Boolean(plan[key as keyof PathPlan]),
+  );
