@@ -10,7 +10,7 @@ import { sourceFates, sourcesWith } from "../../inspect/reach/source-fates.ts";
 import type { DiffOptions, ReachChange, ReachOutcome, ReachRanges } from "../../inspect/reach/types.ts";
 import { INCOMPLETE_NOTE, reachesSocket, shortList } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { isNatGateway, namespaceAt } from "../../lab/network/underlay.ts";
+import { gatewayOn, isNatGateway, namespaceAt } from "../../lab/network/underlay.ts";
 import {
   addressTexts,
   intersect,
@@ -25,7 +25,7 @@ import { distinct, groupBy } from "../../util/group-by.ts";
 import { type Note, note } from "../trial/goal.ts";
 import { ruleChange } from "./rule-change.ts";
 import { isFiltered } from "./ssh-probes.ts";
-import { type AbsentNetwork, PUBLIC, type StandIn } from "./stand-ins.ts";
+import { type AbsentNetwork, PUBLIC, type StandIn, withSender } from "./stand-ins.ts";
 
 /** The most classes of packets from each sender. */
 const MAX_CLASSES = 2000;
@@ -59,12 +59,28 @@ const isRefused = (one: ReachOutcome, served: readonly ReachOutcome[]): boolean 
     ? served.every((other) => hostOf(other) !== one.at)
     : isFiltered(one) || /^NAT_/.test(one.reason ?? "");
 
+/** A stranger has no route to the hosts behind a gateway, so it calls only the gateway's own and mapped addresses. */
+function searchAsStranger<T>(labs: readonly Lab[], standIn: StandIn, search: (query: DiffOptions) => T): T[] {
+  const { from, networks, facing } = standIn;
+  const sources = ofFamilies(networks[0].sources, 4);
+  const mapped = labs.flatMap((lab) => gatewayOn(lab, facing!.machine)?.settings.public ?? []);
+  const to = distinct([facing!.addr, ...mapped.map(({ publicAddr }) => publicAddr)]).map((one) =>
+    formatIp(one),
+  );
+  const work = (): T => search({ from, source: addressTexts(sources).join(), to: to.join(), onProgress });
+  return sources.length === 0
+    ? []
+    : [labs.reduce((inner, lab) => () => withSender(lab, standIn, inner), work)()];
+}
+
 /** Runs a search from a stand-in in some labs. Returns nothing if it can send from none of its sources. */
 export function searchFrom<T>(
   labs: readonly Lab[],
-  { from, networks }: StandIn,
+  standIn: StandIn,
   search: (query: DiffOptions) => T,
 ): T[] {
+  if (standIn.facing !== undefined) return searchAsStranger(labs, standIn, search);
+  const { from, networks } = standIn;
   const [lab] = labs;
   const { families } = scopeOf({ from, to: "any" }, labs);
   const sources = ofFamilies(union(networks.map((one) => one.sources)), ...families);
@@ -132,7 +148,7 @@ export function lostAbsentPing(
   standIns: readonly StandIn[],
   address: IpAddr,
 ): string | undefined {
-  for (const { from, networks } of standIns) {
+  for (const { from, networks } of standIns.filter(({ facing }) => facing === undefined)) {
     const sources = ofFamilies(union(networks.map((one) => one.sources)), ipFamily(address));
     if (sources.length === 0) continue;
     const request = { from, source: ipOfNumber(sources[0]), address, protocol: "icmp", port: 0 };

@@ -243,7 +243,7 @@ export function banLiftedByPlan(
   onLimit: () => void,
 ): Refusal | undefined {
   const requests = gains
-    .filter((one) => one.before.some(isFiltered))
+    .filter((one) => one.facing === undefined && one.before.some(isFiltered))
     .flatMap(({ from, protocol, destinations, ports }): SourceRequest[] => {
       const address = parseIp(destinations[0].split("-")[0])!;
       const source = routeTo(namespaceAt(before, from)!, address)?.source;

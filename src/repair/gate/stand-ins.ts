@@ -2,14 +2,15 @@
 
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { routeDump } from "../../engine/ctl/route.ts";
+import { routeAdd, routeDump } from "../../engine/ctl/route.ts";
 import type { FibAlias } from "../../engine/inet/fib.ts";
 import { hopsOf } from "../../engine/ipv6/fib6.ts";
+import { parseIp4 } from "../../engine/wire/address.ts";
 import { formatIpPrefix } from "../../engine/wire/ip-address.ts";
 import { ipNumber } from "../../engine/wire/ip-number.ts";
 import { labAddresses } from "../../inspect/reach/defaults.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
-import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
+import { inSandbox, namespacesOf, override } from "../../inspect/sandbox/sandbox.ts";
 import { OUTSIDE } from "../../lab/import/outside.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { actsAsHost, actsAsRouter } from "../../lab/network/named-hosts.ts";
@@ -18,9 +19,16 @@ import {
   addressesIn,
   familiesIn,
   gatewayOn,
+  isInvented,
   isNatGateway,
+  isPrivate,
+  isRouter,
   namespaceAt,
+  pathsTo,
+  routeTo,
+  segmentOf,
   subnetText,
+  underlayOf,
 } from "../../lab/network/underlay.ts";
 import { mayMatch } from "../../lab/rules/conditions.ts";
 import {
@@ -37,10 +45,12 @@ import {
 } from "../../lab/rules/ranges.ts";
 import { isSourceNat, rulesOf } from "../../lab/rules/view.ts";
 import { inventedNic } from "../../lab/uplink.ts";
+import { inKernel } from "../../search/exchange/exchange.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 
 /** An address on the internet that labs do not use (RFC 2544). */
 export const STRANGER = "198.19.254.1";
+const STRANGER_NAME = "the-stranger";
 /** A sender cannot test its own machine, so a second one stands for the same sources. */
 const SENDERS = 2;
 
@@ -65,6 +75,8 @@ export interface StandIn {
   /** `MACHINE` or `MACHINE/NETNS`. */
   readonly from: string;
   readonly networks: readonly AbsentNetwork[];
+  /** Present if the lab lacks the sender, which {@link withSender} then attaches outside this interface of a gateway. */
+  readonly facing?: Attachment;
 }
 
 const subnetOf = ({ addr, prefixLen }: Attachment): Ranges => prefixRange(addr, prefixLen);
@@ -110,6 +122,40 @@ function publicSenders(lab: Lab, hosts: readonly NetNs[]): string[] {
   return ranked.slice(0, SENDERS).filter((from) => rank(from) < 3 || rank(ranked[0]) >= 2);
 }
 
+/** Returns the outer interfaces of routers at which no other of the `senders` arrives. */
+function unfacedLinks(lab: Lab, senders: readonly string[]): Attachment[] {
+  return underlayOf(lab).filter((link) => {
+    const { machine, dev, addr } = link;
+    const isOuter =
+      lab.gateways.get(machine)?.outside === dev || (!isPrivate(addr) && isRouter(lab, machine));
+    if (!isOuter || !dev.isUp || isInvented(lab, machine) || segmentOf(lab, dev) === undefined) return false;
+    const linked = pathsTo(lab, link);
+    return !senders.some((from) => linked.has(from) && routeTo(lab.machine(from).hostNs, addr) !== null);
+  });
+}
+
+/** Attaches the sender of a stand-in to a lab while `work` runs, if the lab lacks it. */
+export function withSender<T>(lab: Lab, { from, facing }: StandIn, work: () => T): T {
+  if (facing === undefined) return work();
+  return inSandbox(lab, () => {
+    const { spec } = lab;
+    const outer = lab.machine(facing.machine).hostNs.device(facing.dev.name)!;
+    const addr = parseIp4(STRANGER)!;
+    const { hostNs } = lab.addStandIn(from);
+    const nic = lab.addNic(hostNs, "eth0", segmentOf(lab, outer)!, { addr, prefixLen: 32 }, null, outer.mtu);
+    const addDefault = (dev: NetDevice, gateway: number): unknown =>
+      inKernel(dev.ns, () => routeAdd(dev.ns, { dst: 0, dstLen: 0, dev, gateway, onlink: true }));
+    addDefault(nic, facing.addr);
+    if (routeTo(outer.ns, addr) === null) addDefault(outer, addr);
+    try {
+      return work();
+    } finally {
+      lab.machines.delete(from);
+      override(lab, { spec });
+    }
+  });
+}
+
 /** `senders` are the places outside the cluster from which a repair is measured, and include the `client`. */
 export function standInsOf(
   before: Lab,
@@ -123,17 +169,15 @@ export function standInsOf(
   const present = union([before, after].map(labAddresses));
   const subnets = union([before, after].flatMap(namespacesOf).flatMap(addressesIn).map(subnetOf));
   const nextHops = nextHopsOf(before, hosts);
+  const neighboursOn = (link: Attachment): AbsentNetwork => ({
+    name: `other hosts of ${subnetText(link)}`,
+    sources: subtract(subnetOf(link), union([present, UNROUTED, ...subnetOf(link).map((end) => [end, end])])),
+  });
   const networksAt = (ns: NetNs): AbsentNetwork[] => {
     const own = addressesIn(ns).filter(({ dev }) => !before.orchestrators.isInternalDevice(dev));
     // The packets of a router itself pass other rules than those of its neighbours.
     const links = actsAsRouter(before, ns) && placeOf(ns) !== client ? [] : own;
-    const neighbours = links.map((link) => ({
-      name: `other hosts of ${subnetText(link)}`,
-      sources: subtract(
-        subnetOf(link),
-        union([present, UNROUTED, ...subnetOf(link).map((end) => [end, end])]),
-      ),
-    }));
+    const neighbours = links.map(neighboursOn);
     const routed = nextHops.flatMap(({ gateway, dev, name, sources }) => {
       const link = own.find(({ addr }) => addr === gateway);
       const isBeside = dev.ns !== ns && neighbours.some((one) => has(one.sources, ipNumber(gateway)));
@@ -158,8 +202,21 @@ export function standInsOf(
   const chosen = groupBy(all, ({ network }) => network.name).flatMap((group) =>
     distinct(group, ({ from }) => from).slice(0, SENDERS),
   );
-  return groupBy(chosen, ({ from }) => from).map((group) => ({
-    from: group[0].from,
-    networks: group.map(({ network }) => network),
-  }));
+  const strangers = (client === OUTSIDE ? [] : unfacedLinks(before, publics))
+    .filter(({ machine, dev }) => namespaceAt(after, machine)?.device(dev.name) !== undefined)
+    .map((facing): StandIn => {
+      const network = isPrivate(facing.addr) ? neighboursOn(facing) : { ...internet, isAssumed: false };
+      return { from: STRANGER_NAME, networks: [network], facing };
+    })
+    .filter(
+      ({ facing, networks: [{ name }] }) =>
+        !isPrivate(facing!.addr) || !all.some(({ network }) => network.name === name),
+    );
+  return [
+    ...groupBy(chosen, ({ from }) => from).map((group) => ({
+      from: group[0].from,
+      networks: group.map(({ network }) => network),
+    })),
+    ...strangers,
+  ];
 }

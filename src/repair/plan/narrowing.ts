@@ -4,7 +4,7 @@ import type { Change } from "../../check/deployment/deployment.ts";
 import { sourceTexts } from "../../engine/nat-gateway/sources.ts";
 import { isIp6 } from "../../engine/wire/ip-address.ts";
 import { withRejectedCorrection } from "../../inspect/failure/failure.ts";
-import { isKind, type PlanStep, RULE_KINDS } from "../../inspect/fix/remedy.ts";
+import { isKind, type PlanStep, RULE_KINDS, setGateway } from "../../inspect/fix/remedy.ts";
 import { exclusion, restrictedCopies } from "../../inspect/fix/rule-edits.ts";
 import { serviceMatch } from "../../inspect/fix/traffic.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
@@ -82,6 +82,21 @@ function forNodes(before: Lab, after: Lab, move: Move): Move {
   return withChanges(narrow, [{ title: `On ${fault.machine}, correct that rule, ${scope}`, steps, note }]);
 }
 
+/** Limits a gateway's new forward of a cluster's port to the nodes. Those behind it come through hairpin NAT. */
+function forwardedForNodes(lab: Lab, step: PlanStep): PlanStep {
+  const { kind, object, machine, operands: [entry = "", ...more] = [] } = step;
+  const isOpenToAll = kind === "gateway" && object === "open" && more.length === 0 && !entry.includes("@");
+  if (!isOpenToAll || !clusterPorts(lab).includes(entry.split(":")[0])) return step;
+  const positions = positionsOf(lab);
+  const inner = lab.orchestrators
+    .nodes()
+    .flatMap(({ name }) => positions.get(name)?.crossings ?? [])
+    .flatMap(({ gateway, inside, outside }) => (gateway === machine ? [inside, outside] : []));
+  const sources = [...inner, ...peersOf(lab, positions, machine).flatMap((peer) => peer.sources)];
+  if (sources.length === 0) return step;
+  return { ...step, ...setGateway(machine, "open", `${entry}@${sourceTexts(distinct(sources)).join("+")}`)[0] };
+}
+
 /** An exception overtakes all later bans. This takes its port out of the dropping rule instead. The nodes keep their exceptions. */
 function withoutOvertaking(lab: Lab, steps: readonly PlanStep[]): PlanStep[] {
   const own = clusterPorts(lab).map((label) => Number.parseInt(label, 10));
@@ -101,10 +116,10 @@ function withoutOvertaking(lab: Lab, steps: readonly PlanStep[]): PlanStep[] {
   );
 }
 
-function behindBans(lab: Lab, move: Move): Move {
+function withSteps(move: Move, edit: (steps: readonly PlanStep[]) => PlanStep[]): Move {
   const narrow = <T extends Pick<Change, "steps">>(part: T): T => ({
     ...part,
-    steps: withoutOvertaking(lab, part.steps),
+    steps: edit(part.steps),
   });
   return move.changes === undefined
     ? { ...move, remedy: narrow(move.remedy) }
@@ -113,4 +128,8 @@ function behindBans(lab: Lab, move: Move): Move {
 
 /** The moves have run in `after`. Those that have no narrower form stay as they are. */
 export const narrowedMoves = (before: Lab, after: Lab, moves: readonly Move[], excess: Excess): Move[] =>
-  moves.map((move) => (excess === "sources" ? forNodes(before, after, move) : behindBans(before, move)));
+  moves.map((move) =>
+    excess === "sources"
+      ? withSteps(forNodes(before, after, move), (steps) => steps.map((one) => forwardedForNodes(after, one)))
+      : withSteps(move, (steps) => withoutOvertaking(before, steps)),
+  );
