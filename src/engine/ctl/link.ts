@@ -83,7 +83,7 @@ export type LinkSpec =
   | (LinkCommon & { readonly kind: "xfrm"; readonly ifId: number; readonly lower: NetDevice | null });
 
 const NET_ADDR_RANDOM = 1;
-const NET_ADDR_SET = 3;
+export const NET_ADDR_SET = 3;
 export const IFNAMSIZ = 16;
 const MAX_VNI = 0xffffff;
 /** Kinds whose newlink function sets the MTU itself. */

@@ -254,7 +254,10 @@ export const ipAddr = (at: NetNs | string, verb: "add" | "del", cidr: string, de
   run("interface", at, cidr, "ip", "addr", verb, cidr, "dev", dev);
 
 export const setGateway = (machine: string, key: string, value: string): Step[] =>
-  step("gateway", machine, key, `set ${machine} ${key}=${value}`).map((one) => ({ ...one, operands: value.split(",") }));
+  step("gateway", machine, key, `set ${machine} ${key}=${value}`).map((one) => ({
+    ...one,
+    operands: value.split(","),
+  }));
 
 /** The time for an orchestrator to replace containers, and for all nodes to learn of it, in seconds. */
 export const CONVERGE_S = 30;

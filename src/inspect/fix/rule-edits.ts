@@ -1,5 +1,6 @@
 /** Writes the steps that change a rule, with the tool that owns it. There are none if that tool cannot make the change. */
 
+import type { NetNs } from "../../engine/core/net-ns.ts";
 import { splitArgs } from "../../engine/iptables-cli/restore.ts";
 import { NF_NAT_RANGE_PROTO_SPECIFIED } from "../../engine/netfilter/nat/nat-range.ts";
 import type { NftChain, NftRule } from "../../engine/netfilter/nft/nft-table.ts";
@@ -16,10 +17,23 @@ import { anyOf, command, outputOf, pipeline, type Word } from "./shell-line.ts";
 import { iptablesMatch, nftMatch, type Traffic } from "./traffic.ts";
 import { ufwAdmission } from "./ufw.ts";
 
+/** `iif` and `oif` store an index. A virtual device gets another one whenever it is created again, as by a restart of its tunnel. */
+const withLastingDevices = (ns: NetNs, text: string): string =>
+  text.replace(
+    /\b([io]if)((?: !=| vmap)? (?:"[^"]+"|\{[^}\d"]*"[^}]*\}))/g,
+    (whole, key, operand: string) => {
+      const isLasting = ([, name]: RegExpMatchArray): boolean =>
+        name === "lo" || ns.device(name)?.ops.kind === "nic";
+      return [...operand.matchAll(/"([^"]+)"/g)].every(isLasting) ? whole : `${key}name${operand}`;
+    },
+  );
+
 function directEdit(rule: RuleView, verb: string, ...words: Word[]): Step[] {
   const { ns, table, chain, origin } = rule;
-  if (origin.tool === "nft")
-    return run("nft", ns, table, "nft", verb, "rule", origin.chain.table.family, table, chain, ...words);
+  if (origin.tool === "nft") {
+    const lasting = words.map((word) => (typeof word === "string" ? withLastingDevices(ns, word) : word));
+    return run("nft", ns, table, "nft", verb, "rule", origin.chain.table.family, table, chain, ...lasting);
+  }
   const program = programOf(rule);
   const start = [program, ...(table === "filter" ? [] : ["-t", table]), verb, chain];
   return run(origin.family === "ip6" ? "ip6tables" : "iptables", ns, table, ...start, ...words).map(
@@ -150,7 +164,7 @@ export function rehooking(rule: RuleView, { table, name, base, rules }: NftChain
     `flush chain ${chain}`,
     `delete chain ${chain}`,
     `add chain ${chain} { type ${base!.type} hook ${hook} priority ${base!.priority}; }`,
-    ...rules.map((one) => `add rule ${chain} ${one.text()}`),
+    ...rules.map((one) => `add rule ${chain} ${withLastingDevices(rule.ns, one.text())}`),
   ];
   return isOwned(rule) ? [] : run("nft", rule.ns, table.name, "nft", commands.join("; "));
 }
@@ -219,11 +233,15 @@ function handleOf(
   { table: { family }, rules }: NftChain,
   rule: NftRule,
 ): Word[] {
+  // nft lists the index of a deleted device, which differs on a real host too.
+  const textOf = (one: NftRule): string => one.text().replace(/\b([io]if) \d+/g, "$1 N");
+  const text = textOf(rule);
   // A rule such as `drop` is also the end of others.
-  const alike = rules.filter((one) => one.text().endsWith(rule.text()));
+  const alike = rules.filter((one) => textOf(one).endsWith(text));
   const lookup = pipeline(
     command(...entering({ ns }), "nft", "-a", "-s", "list", "chain", family, table, chain),
-    command("grep", "-F", `${rule.text()} #`),
+    ...(text === rule.text() ? [] : [command("sed", "-E", "s/([io]if) [0-9]+/\\1 N/g")]),
+    command("grep", "-F", `${text} #`),
     command("awk", `${alike.length > 1 ? `NR == ${alike.indexOf(rule) + 1} ` : ""}{ print $NF }`),
   );
   return ["handle", outputOf(lookup)];

@@ -94,7 +94,10 @@ function forwardedForNodes(lab: Lab, step: PlanStep): PlanStep {
     .flatMap(({ gateway, inside, outside }) => (gateway === machine ? [inside, outside] : []));
   const sources = [...inner, ...peersOf(lab, positions, machine).flatMap((peer) => peer.sources)];
   if (sources.length === 0) return step;
-  return { ...step, ...setGateway(machine, "open", `${entry}@${sourceTexts(distinct(sources)).join("+")}`)[0] };
+  return {
+    ...step,
+    ...setGateway(machine, "open", `${entry}@${sourceTexts(distinct(sources)).join("+")}`)[0],
+  };
 }
 
 /** An exception overtakes all later bans. This takes its port out of the dropping rule instead. The nodes keep their exceptions. */

@@ -4,6 +4,7 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { makersOf } from "../../engine/core/provenance.ts";
 import { type FdbDumpEntry, fdbDump } from "../../engine/ctl/fdb.ts";
+import { NET_ADDR_SET } from "../../engine/ctl/link.ts";
 import { neighbourDump } from "../../engine/ctl/neighbour.ts";
 import { type IpTunnelParms, ipTunnelOf } from "../../engine/drivers/ip-tunnel.ts";
 import { type WgDevice, wgOf } from "../../engine/drivers/wireguard/device.ts";
@@ -110,12 +111,12 @@ const fdbEntries = (dev: NetDevice): Options[] =>
 export const fdbEdit = ({ ns, name }: NetDevice, verb: "append" | "del", text: string): Step[] =>
   run("interface", ns, name, "bridge", "fdb", verb, ...wordsOf(text));
 
-/** Linux cannot change the VNI or the port of a device. A new one needs all that the old one had, and its peers know its MAC address. */
+/** Linux cannot change the VNI or the port of a device. A new one needs all that the old one had, but a random MAC address is only the lab's. */
 function recreation(dev: NetDevice, text: string): Step[] {
   const { ns, name, mtu, master, isUp } = dev;
   const ip = (line: string): Step[] => run("interface", ns, name, "ip", ...wordsOf(line));
   const address =
-    dev.hardHeaderLen > 0 && /vxlan|tap/.test(dev.ops.kind) && formatMac(dev.addrHi, dev.addrLo);
+    dev.addrAssign === NET_ADDR_SET && /vxlan|tap/.test(dev.ops.kind) && formatMac(dev.addrHi, dev.addrLo);
   const neighbours = familiesIn(ns)
     .flatMap((family) => neighbourDump(ns, family))
     .filter((one) => one.dev === dev && one.nudState === NUD_PERMANENT);

@@ -59,17 +59,19 @@ testDetector("flannel", (failure) => flannelFault(state, failure), [
   ["the sender has no tunnel", /^n1 has no VXLAN device/, IN_TUNNEL, without(n1, "tunnel")],
   [
     "a peer without a tunnel gets no entries",
-    /is down\n.*1\.0 dev flannel.1 onlink\n/,
+    /is down\n.*1\.0 dev flannel.1 onlink$/,
     IN_TUNNEL,
     set(n1.tunnel!, { isUp: false }),
     without(n3, "tunnel"),
+    DUMPS[0],
   ],
   [
     "a peer without a subnet gets no entries",
-    /is down\n.*1\.0 dev flannel.1 onlink\n/,
+    /is down\n.*1\.0 dev flannel.1 onlink$/,
     IN_TUNNEL,
     set(n1.tunnel!, { isUp: false }),
     without(n3, "subnet"),
+    DUMPS[0],
   ],
   [
     "no route matches",

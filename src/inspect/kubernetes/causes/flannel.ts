@@ -42,8 +42,10 @@ import type { Traffic } from "../../fix/traffic.ts";
 import { isAimed } from "../../state/rule-aim.ts";
 import type { ClusterState, NodeState } from "./cluster-state.ts";
 
-/** Returns the remedies that write flannel's state by hand, or let it do so. */
+/** Returns the remedies that write flannel's state by hand, or let it do so. Only a dump has the real MAC addresses for its entries. */
 function restore(node: NodeState, ...parts: Step[][]): Remedy[] {
+  if (node.dump === undefined && parts.flat().some(({ kind }) => kind === "entry"))
+    return node.restart("flanneld");
   const persistence = `flanneld writes this state when it starts, so restarting it on ${node.name} has the same effect. If the fault returns, find the program that changes it, such as a network manager or a firewall script.`;
   return [{ ...restoration(...parts), persistence }, ...node.restart("flanneld")];
 }
