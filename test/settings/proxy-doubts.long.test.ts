@@ -47,6 +47,7 @@ test.each([
   ["server t 10.0.0.2:81; crt-store web; load crt a.pem; backend idle", "/", ""],
   ["acl odd url_ip 10.0.0.0/8", "/", ""],
   ["acl odd url_ip 10.0.0.0/8; http-request deny if odd", "/", "deny if odd"],
+  ["server t 10.0.0.2:81; backend idle; default-server ssl verify none sni url_ip", "/", ""],
   ["balance hdr(host)", "/", ""],
   ["balance hdr(host); server t 10.0.0.2:81", "/", "balance hdr"],
   [".if defined(UNSET); wrong; .elif !0 && streq(a,a); retries 1; .else; wrong; .endif", "/", ""],

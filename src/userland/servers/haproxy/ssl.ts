@@ -1,4 +1,5 @@
 /** The TLS parameters of `bind` and `server` lines (src/ssl_sock.c). */
+import type { Kernel } from "../../../engine/core/kernel.ts";
 import type { TlsOptions } from "../../../host/tls/client.ts";
 import type { ALERTS } from "../../../host/tls/connection.ts";
 import {
@@ -7,10 +8,12 @@ import {
   type ServerCertificate,
 } from "../../../host/tls/server-certificate.ts";
 import { certificatesIn } from "../../../host/tls/trust.ts";
+import { NotModelledError } from "../../../util/errors.ts";
 import type { ToolContext } from "../../command/tool.ts";
+import { realRemedy } from "../replaceable.ts";
 import { parametersOf } from "./config.ts";
 import type { ProxySettings } from "./proxy-settings.ts";
-import { sampleOf, type Traffic } from "./samples.ts";
+import { type Sample, sampleOf, type Traffic } from "./samples.ts";
 
 /** Returns the certificate for a server name, or the alert that refuses it. */
 export type BindTls = (serverName: string) => ServerCertificate | keyof typeof ALERTS;
@@ -50,17 +53,28 @@ export function bindTlsOf(
       : (certificateFor(certificates, serverName) ?? fallback);
 }
 
-/** Returns null if the server must be verified but has no `ca-file`. Throws NotModelledError for an unknown sample. */
+/** A sample that is not modelled leaves the connections to its server undecided. */
+function sniOf(text: string, kernel: Kernel): Sample {
+  try {
+    return sampleOf(text);
+  } catch (error) {
+    if (!(error instanceof NotModelledError)) throw error;
+    const meetings = kernel.noteIfMet(error.what, "no server name is sent", "any", realRemedy("haproxy"));
+    return () => void meetings.meet();
+  }
+}
+
+/** Returns null if the server must be verified but has no `ca-file`. */
 export function serverTlsOf(
   given: ReadonlyMap<string, string>,
   settings: ProxySettings,
-  { files }: ToolContext,
+  { files, machine }: ToolContext,
 ): ServerTls | null {
   const verifies = (given.get("verify") ?? settings.global("ssl-server-verify")) !== "none";
   const file = given.get("ca-file");
   if (verifies && file === undefined) return null;
   const roots = certificatesIn(file && files.get(under(settings.global("ca-base"), file)));
-  const sni = sampleOf(given.get("sni") ?? "str()");
+  const sni = sniOf(given.get("sni") ?? "str()", machine.kernel);
   return (traffic) => {
     const serverName = (traffic === null ? given.get("check-sni") : sni(traffic)) ?? "";
     return { host: serverName || (given.get("verifyhost") ?? ""), serverName, verifies, roots };

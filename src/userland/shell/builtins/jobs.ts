@@ -240,6 +240,11 @@ const byName = (kills: boolean): Builtin =>
         "--inverse": "v",
       },
     );
+    if (operands.length > 1)
+      throw new UsageError(
+        `${name}: only one pattern can be provided\nTry \`${name} --help' for more information.`,
+        2,
+      );
     const [pattern = ""] = operands;
     let regex: RegExp;
     try {

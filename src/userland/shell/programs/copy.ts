@@ -89,12 +89,18 @@ function copyOne(
   if (fileView.kind(name.replace(/\/\.?$/, "")) === "directory") {
     if (!isMove && !["r", "R", "a"].some((letter) => flags.has(letter)))
       return `-r not specified; omitting directory '${name}'`;
+    for (const [key] of descendants(shell, name)) {
+      const problem = key.endsWith("/")
+        ? null
+        : errorOf(`cannot open '${key}' for reading`, () => fileView.read(key));
+      if (problem !== null) return problem;
+    }
     return errorOf(`${fails ?? "cannot create directory"} '${target}'`, () => {
       if (fileView.kind(target) === null) files.set(`${target.replace(/\/$/, "")}/`, "");
       for (const [key, rest] of descendants(shell, name)) {
         const copied = `${fileView.resolve(target)}/${rest}`;
         makeParents(shell, fileView.resolve(target), rest);
-        files.set(copied, key.endsWith("/") ? "" : fileView.read(key));
+        files.set(copied, files.get(key)!);
         copyMode(shell, key, copied, preserves);
       }
       if (isMove) removeDirectory(shell, name);

@@ -94,7 +94,13 @@ export class FileView {
   kind(name: string): FileKind | null {
     const path = this.resolve(name);
     if (isDevice(path) || this.pipes.has(path)) return "device";
-    if (this.isDirectory(path)) return "directory";
+    try {
+      if (this.isDirectory(path)) return "directory";
+    } catch (error) {
+      // A link beside the lab file leads out of its directory. A wildcard may meet it, and must go on.
+      if (error instanceof SysError && error.code === "EACCES") return "file";
+      throw error;
+    }
     if (this.tryRead(name) !== null) return "file";
     if (/^(?:\/usr)?\/s?bin\/[^/]+$/.test(path))
       return this.isCommand(path.replace(/^.*\//, "")) ? "file" : null;
