@@ -8,11 +8,19 @@ import { parseSender } from "../../lab/sender.ts";
 import { parseUrl, type Url, urlText } from "../../userland/net/curl/request.ts";
 import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { parseShell } from "../../userland/shell/syntax/parser.ts";
-import { aNumber, anInteger, badArgument, parsed } from "../../util/arguments.ts";
+import { aNumber, anInteger, aString, badArgument, parsed } from "../../util/arguments.ts";
 import { UsageError } from "../../util/errors.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import { SURROUNDINGS } from "../dump-request.ts";
-import { clientOf, FROM, failEndpoint, failUsage, toOption } from "../ends.ts";
+import {
+  clientOf,
+  type Destination,
+  FROM,
+  failEndpoint,
+  failUsage,
+  parseDestination,
+  toOption,
+} from "../ends.ts";
 import { aList, aSwitch, flagOf, type Option, type OptionTable, type Values } from "../options.ts";
 import { FAILURE_MS } from "./comparison.ts";
 import { linkFaultCommands, NO_FAULTS, type StandingFaults } from "./standing-faults.ts";
@@ -68,9 +76,34 @@ const aSpan = parsed(`a duration from 1ms to ${MAX_LOAD_HOURS}h, such as 10s`, (
   const ns = parseDuration(text) ?? 0;
   return ns >= MS && ns <= MAX_LOAD_HOURS * 3600 * SEC ? ns : null;
 });
-const aUrl = parsed("an http:// or https:// URL without a user name", (text) =>
+const anHttpUrl = parsed("an http:// or https:// URL without a user name", (text) =>
   /[^!-~]|^(?!https?:)[^/]*:\/\/|^(?:\w+:\/\/)?[^/]*@/i.test(text) ? null : parseUrl(text),
 );
+
+/** Rejects a UDP server, such as `HOST:53/udp` or `udp://HOST:53`. After `http://`, `/udp` is a path. */
+function rejectUdp(value: unknown, name: string): void {
+  const [, after, before] =
+    /^(?:udp[46]?:(?:\/\/|(?=.*:))([^/]+)\/?|([^/]*:\d+)\/udp[46]?\/?)$/i.exec(`${value}`) ?? [];
+  const server = after ?? before;
+  if (server === undefined) return;
+  const to = `--to ${/:\d+$/.test(server) ? server : `${server}:PORT`}/udp`;
+  throw badArgument(
+    name,
+    `${value} is UDP, but load sends HTTP over TCP; measure it with \`bench ${to}\`, or test it with \`check ${to}\``,
+  );
+}
+
+/** `HOST:PORT/tcp` names a server, as it does for `--to`, and no path. */
+function aUrl(value: unknown, name: string): Url {
+  rejectUdp(value, name);
+  return anHttpUrl(typeof value === "string" ? value.replace(/^([^/]*:\d+)\/tcp$/, "$1") : value, name);
+}
+
+function aServer(value: unknown, name: string): Destination {
+  rejectUdp(value, name);
+  return parseDestination(aString(value, name), false);
+}
+
 const aHost = parsed(
   "a host name such as shop.example",
   (text) => /^[\w.-]+(?::\d+)?$/.exec(text)?.[0] ?? null,
@@ -90,7 +123,7 @@ export function checkMachine({ machines }: LabSpec, machine: string, name: strin
 export const LOAD_OPTIONS = {
   url: { value: "url", help: "the URL", check: aUrl },
   from: FROM,
-  to: toOption("in place of a URL, request / from this server"),
+  to: { ...toOption("in place of a URL, request / from this server"), value: "host:port", check: aServer },
   ...SURROUNDINGS,
   rate: {
     value: "n",
@@ -139,7 +172,6 @@ type Options = Values<typeof LOAD_OPTIONS>;
 function urlOf({ url, to }: Options): Url {
   if (to === undefined) return url ?? failEndpoint("load: give a URL after the files, or --to HOST:PORT");
   if (url !== undefined) failUsage("load: give either a URL or --to");
-  if (to.protocol === "udp") failUsage(`--to ${to.text}: load sends HTTP over TCP; use \`bench\` for UDP`);
   return parseUrl(`${HTTPS_PORTS.includes(to.port) ? "https" : "http"}://${to.text.replace("/tcp", "")}/`)!;
 }
 

@@ -39,17 +39,32 @@ test.each([
   expect(planOf(options)).toMatchObject(plan);
 });
 
+test.each([
+  ["http://web:53/udp", "http://web:53/udp"],
+  ["web/udp", "http://web/udp"],
+  ["udp:8080", "http://udp:8080/"],
+  ["web:8080/tcp", "http://web:8080/"],
+])("%s requests %s", (url, requested) => {
+  expect(curlOf(planOf({ url })).split(" ").at(-1)).toBe(requested);
+});
+
 test("each failure of Kubernetes gets 90 s", () => {
   const { spec } = load(HOME.replace("10.5.0.11", "$&, kubernetes: true"));
   expect([true, false].map((eachFailure) => planOf({ eachFailure }, spec).durationNs)).toEqual([90e9, 60e9]);
 });
 
-test.each([
+test.each<readonly [Record<string, unknown>, string | RegExp]>([
   [{ url: "ftp://a/" }, "expected an http:// or https:// URL"],
   [{ url: "http://me@a/" }, "without a user name"],
   [{ url: undefined }, "give a URL after the files"],
   [{ url: "a", to: "a:80" }, "either a URL or --to"],
-  [{ to: "a:53/udp" }, "use `bench` for UDP"],
+  ...["a:53/udp", "a:53/UDP", "udp://a:53", "udp://a:53/", "UDP4:a:53"].flatMap((text) =>
+    [{ url: text }, { to: text }].map(
+      (given) => [given, /is UDP.*`bench --to a:53\/udp`.*`check --to a:53\/udp`/] as const,
+    ),
+  ),
+  [{ url: "[fd00::1]:53/udp" }, "`bench --to [fd00::1]:53/udp`"],
+  [{ to: "a" }, "NAME:PORT, with IPv6 in brackets"],
   [{ host: "a b" }, "a host name such as"],
   [{ duration: "25h" }, "from 1ms to 24h"],
   [{ timeout: "1us" }, "from 1ms to 24h"],
