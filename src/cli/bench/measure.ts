@@ -21,7 +21,7 @@ import { median } from "../../util/median.ts";
 import { type CacheUse, measureCacheUse } from "./cache-use.ts";
 import { cpuNs } from "./cpu-time.ts";
 import { isNoisy, steadyRounds, timeRounds } from "./rounds.ts";
-import { type PlaceTime, timePlaces } from "./stopwatch.ts";
+import { type PlaceTime, timePlaces, withoutFlowCache } from "./stopwatch.ts";
 import { TcpTraffic } from "./tcp-traffic.ts";
 import { UdpTraffic } from "./udp-traffic.ts";
 
@@ -36,6 +36,8 @@ export interface BenchOptions {
   readonly isWarm?: boolean;
   /** Whether to measure `shares`. Default: true. */
   readonly hasProfile?: boolean;
+  /** Whether an earlier set-up has made V8 optimise the path without the flow cache. */
+  readonly isSlowPathWarm?: boolean;
 }
 
 export interface BenchResult {
@@ -62,6 +64,7 @@ export interface BenchResult {
   /** The receiving sockets, as `machine/netns:port`. */
   readonly receivers: readonly string[];
   readonly flowCache: CacheUse;
+  /** The time per packet without the flow cache, divided among the stages. Empty unless the options ask for it. */
   readonly shares: readonly PlaceTime[];
   readonly more: {
     /** CPU time for the first packet of a UDP flow, or for a TCP handshake. */
@@ -265,8 +268,16 @@ export function measureRates(
   const { lab } = endpoints;
   const { traffic, rate } = measureFlows(endpoints, options, progress);
   progress("measuring without the flow cache");
-  for (const { flowCache } of lab.kernels.values()) flowCache.enabled = false;
-  return { ...rate, uncached: timeTraffic(traffic, lab, options) };
+  return { ...rate, uncached: withoutFlowCache(lab, () => timeTraffic(traffic, lab, options)) };
+}
+
+/** Returns the time per packet that `--packet-rate` measures without the flow cache. */
+function uncachedNs(traffic: Traffic, lab: Lab, options: BenchOptions): number {
+  return withoutFlowCache(lab, () =>
+    options.isSlowPathWarm
+      ? median(timeRounds(traffic, options.roundNs / 5, () => traffic.sendBatch()))
+      : timeTraffic(traffic, lab, { ...options, captures: false }).nsPerPacket,
+  );
 }
 
 /** Throws SysError if a connection breaks. */
@@ -281,6 +292,8 @@ export function measure(
   const isUdp = endpoints.target.protocol === "udp";
   const { traffic, rate } = measureFlows(endpoints, options, progress);
   const sendBatch = () => traffic.sendBatch();
+  if (hasProfile) progress("measuring without the flow cache");
+  const wholeNs = hasProfile ? uncachedNs(traffic, lab, options) : 0;
   // New rules empty the flow cache, which refills sooner while the flows are few.
   progress("measuring with more rules");
   const plainRounds = (): number[] => timeRounds(traffic, roundNs, sendBatch);
@@ -295,12 +308,10 @@ export function measure(
   // This must follow the rate measurements, because its taps and hook wrappers make V8 deoptimise the packet
   // path.
   progress("measuring by namespace and table");
-  const timed = () => {
-    const before = traffic.counts.packets;
+  const timed = (): void => {
     for (const until = cpuNs() + roundNs; cpuNs() < until; ) traffic.sendBatch();
-    return traffic.counts.packets - before;
   };
-  const shares = hasProfile ? timePlaces(lab, endpoints.from, timed) : [];
+  const shares = hasProfile ? timePlaces(lab, endpoints.from, timed, wholeNs) : [];
   return {
     ...rate,
     shares: shares.filter((share) => share.ns > 0),

@@ -23,7 +23,7 @@ function profileLines(shares: readonly PlaceTime[]): string[] {
   });
   const line = (name: string, ns: number) =>
     `  ${name.padEnd(44)}${time(ns).padStart(9)}${percent(ns, total)}`;
-  return namespaces
+  const listed = namespaces
     .filter(({ ns }) => ns >= MIN_FRACTION * total)
     .sort((a, b) => b.ns - a.ns)
     .flatMap(({ namespace, parts, ns }) => [
@@ -33,6 +33,7 @@ function profileLines(shares: readonly PlaceTime[]): string[] {
         .sort((a, b) => b.ns - a.ns)
         .map((part) => line(`  ${part.table}`, part.ns)),
     ]);
+  return [...listed, line("the whole packet, as in --packet-rate", total)];
 }
 
 /** Returns one entry per drop reason, with its percentage of the traced drops. */

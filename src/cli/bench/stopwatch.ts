@@ -10,6 +10,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { addTap, removeTap } from "../../engine/pcap/tap.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceName } from "../../questions/ends.ts";
+import { sum } from "../../util/sum.ts";
 
 export interface PlaceTime {
   /** The namespace, as `machine/netns`. */
@@ -69,14 +70,13 @@ class Stopwatch {
     return watch.ms[place] / watch.readings[place];
   }
 
-  /** Returns the time per packet at each place, given the number of packets. */
-  timesPerPacket(packets: number): PlaceTime[] {
+  /** Divides `wholeNs` among the places, in proportion to their times. */
+  sharesOf(wholeNs: number): PlaceTime[] {
     readingCostMs ??= Stopwatch.readingMs();
     const costMs = readingCostMs;
-    return this.places.slice(1).map(({ namespace, table }, i) => {
-      const ms = this.ms[i + 1] - this.readings[i + 1] * costMs;
-      return { namespace, table, ns: (Math.max(ms, 0) * 1e6) / packets };
-    });
+    const times = this.ms.map((ms, i) => Math.max(ms - this.readings[i] * costMs, 0)).slice(1);
+    const total = sum(times) || 1;
+    return this.places.slice(1).map((place, i) => ({ ...place, ns: (wholeNs * times[i]) / total }));
   }
 }
 
@@ -122,12 +122,20 @@ function replaceEntries(ns: NetNs, old: readonly HookEntry[], replacements: read
   for (const entry of [...replacements].reverse()) ns.hooks.register(entry);
 }
 
+export function withoutFlowCache<T>(lab: Lab, work: () => T): T {
+  const caches = [...lab.kernels.values()].map(({ flowCache }) => flowCache).filter(({ enabled }) => enabled);
+  for (const cache of caches) cache.enabled = false;
+  const result = work();
+  for (const cache of caches) cache.enabled = true;
+  return result;
+}
+
 /**
- * Runs `work` once to warm up and once to measure, and returns the time per packet at each place. `work`
- * returns its packet count, and its packets start in `from`. The flow cache is disabled meanwhile, because
- * replayed packets skip the devices and hooks.
+ * Runs `work` once to warm up and once to measure, and returns each place's share of `wholeNs`. The readings slow a
+ * packet down several times, so only their proportions count. The packets start in `from`. The flow cache is disabled
+ * meanwhile, because replayed packets skip the devices and hooks.
  */
-export function timePlaces(lab: Lab, from: NetNs, work: () => number): PlaceTime[] {
+export function timePlaces(lab: Lab, from: NetNs, work: () => void, wholeNs: number): PlaceTime[] {
   const watch = new Stopwatch();
   const taps: PlaceTap[] = [];
   const undo: (() => void)[] = [];
@@ -137,17 +145,14 @@ export function timePlaces(lab: Lab, from: NetNs, work: () => number): PlaceTime
       for (let hook = 0; hook < NF_INET_NUMHOOKS; hook++) undo.push(timeHook(watch, ns, hook as Hook));
     }
   for (const tap of taps) addTap(tap.dev, tap);
-  const flowCaches = [...lab.machines.values()]
-    .map(({ kernel }) => kernel.flowCache)
-    .filter(({ enabled: isOn }) => isOn);
-  for (const flowCache of flowCaches) flowCache.enabled = false;
-  watch.enter(watch.place(namespaceName(from), ""));
-  work();
-  watch.reset();
-  const packets = work();
-  watch.enter(OUTSIDE);
-  for (const flowCache of flowCaches) flowCache.enabled = true;
+  withoutFlowCache(lab, () => {
+    watch.enter(watch.place(namespaceName(from), ""));
+    work();
+    watch.reset();
+    work();
+    watch.enter(OUTSIDE);
+  });
   for (const tap of taps) removeTap(tap.dev, tap);
   for (const restore of undo) restore();
-  return watch.timesPerPacket(packets);
+  return watch.sharesOf(wholeNs);
 }

@@ -70,7 +70,11 @@ export function timeEmulator(
   options: Pick<BenchOptions, "flows" | "bytes" | "captures" | "hasProfile" | "isWarm">,
   terminal: Terminal,
 ): (BenchResult | null)[] {
-  const measurement = emulatorMeasurement({ ...options, roundNs: ROUND_NS });
+  const measurement = emulatorMeasurement({
+    ...options,
+    roundNs: ROUND_NS,
+    isSlowPathWarm: setUps.length > 1,
+  });
   // A discarded pass lets the first set-up find V8 in the same state as the others do.
   if (setUps.length > 1)
     inTurn(setUps.slice(0, 1), terminal, emulatorMeasurement({ ...options, roundNs: MS }));

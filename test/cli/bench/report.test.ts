@@ -44,6 +44,7 @@ test("the profile omits what takes under 1%, and has the dearest first", () => {
     `  ${"  filter".padEnd(44)}   290 ns    29%`,
     `  ${"  nat".padEnd(44)}    10 ns     1%`,
     `  ${"a/host".padEnd(44)}    10 ns     1%`,
+    `  ${"the whole packet, as in --packet-rate".padEnd(44)}  1000 ns   100%`,
     "",
     "Emulator scaling:",
     "  each new connection: 12.3 µs",

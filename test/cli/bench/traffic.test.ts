@@ -92,11 +92,16 @@ test("the profile has each namespace and hook function, and leaves the lab as it
   const { hooks, kernel } = hostOf(ends.lab, "b");
   const before = [...hooks.list(NF_INET_LOCAL_IN)];
   const cached: boolean[] = [];
-  const places = timePlaces(ends.lab, ends.from, () => {
-    cached.push(kernel.flowCache.enabled);
-    traffic.sendBatch();
-    return 64;
-  });
+  const places = timePlaces(
+    ends.lab,
+    ends.from,
+    () => {
+      cached.push(kernel.flowCache.enabled);
+      traffic.sendBatch();
+    },
+    500,
+  );
+  expect(places.reduce((sum, { ns }) => sum + ns, 0)).toBeCloseTo(500);
   expect(places.map(({ namespace, table }) => `${namespace} ${table}`)).toEqual([
     "a/host ",
     "a/host br_netfilter",
