@@ -1,8 +1,9 @@
 /** Names the set-ups of `--set`, and lays out the text that compares them. */
 
-import type { ParameterValues } from "../lab/file/parameters.ts";
+import type { Declarations, Parameter, ParameterValues } from "../lab/file/parameters.ts";
 import { aligned } from "../util/aligned.ts";
 import { groupBy } from "../util/group-by.ts";
+import { userWord } from "../util/user-shell.ts";
 import { COLUMNS, wrap } from "../util/wrap.ts";
 
 interface Parameterized {
@@ -20,6 +21,40 @@ export function variedNames(setUps: readonly Parameterized[]): string[] {
 /** Returns `mode=host rules=0` for those names. */
 export const setUpText = (parameters: ParameterValues, names: readonly string[]): string =>
   names.map((name) => `${name}=${parameters[name] ?? "(unset)"}`).join(" ");
+
+/** The most values, and the most parameters, that the advice of {@link sharedText} lists. */
+const MAX_ADVISED = { values: 8, parameters: 3 };
+
+/** Returns the option that compares a parameter's declared values, or null if it has no others that `--set` can list. */
+function comparingOption(name: string, { grid, default: first }: Parameter): string | null {
+  const count = Math.min(grid.length, MAX_ADVISED.values);
+  const step = count > 1 ? (grid.length - 1) / (count - 1) : 0;
+  const values = new Set(
+    [first, ...Array.from({ length: count }, (_, i) => grid.at(Math.round(i * step)))].map(String),
+  );
+  if (values.size < 2 || [...values].some((value) => /^$|,|\.\./.test(value))) return null;
+  return `--set ${userWord(`${name}=${[...values].join()}`)}`;
+}
+
+/**
+ * Names the parameters that have one value in all set-ups, which no row shows, and says how to compare others. Returns ""
+ * if there are none.
+ */
+export function sharedText(setUps: readonly Parameterized[], { parameters: declared }: Declarations): string {
+  const [{ parameters }] = setUps;
+  const varied = variedNames(setUps);
+  const names = Object.keys(parameters).filter((name) => name !== "seed" && !varied.includes(name));
+  if (names.length === 0) return "";
+  const values = names.map((name) => {
+    const isDefault = String(declared.get(name)?.default) === String(parameters[name]);
+    return `${name}=${userWord(String(parameters[name]))}${isDefault ? " (default)" : ""}`;
+  });
+  const options = names.flatMap(
+    (name) => (declared.has(name) && comparingOption(name, declared.get(name)!)) || [],
+  );
+  const advice = options.slice(0, MAX_ADVISED.parameters).join(" or ") || `--set ${names[0]}=A,B`;
+  return `Measured with ${values.join(", ")}. To compare other values, use ${advice}.`;
+}
 
 /** Returns `seed 1`, `seeds 1 to 5` or `seeds 1, 4`. */
 export function seedListText(all: readonly number[]): string {

@@ -79,6 +79,7 @@ const RUNS: readonly { readonly args: readonly string[]; readonly input?: string
     ],
   },
   { args: [...words("reach lab.md --ports 80 --json out/reach.json"), ...FROM] },
+  { args: [...words(`load lab.md http://${SERVER} --duration 1s --report out/load.svg`), ...FROM] },
   { args: [...words("diff lab.md lab.md --ports 80 --json out/diff.json"), ...FROM] },
   {
     args: [

@@ -67,7 +67,7 @@ const CONTENTS = [
   /^src\/docs\/.*\.(md|png|svg)$/,
   /^src\/docs\/examples\/[\w.-]+\.ts$/,
   /^src\/cli\/(bin|heap|temporary-files|windows-pipe|launch\/(code-cache|pool-thread|v8-flags|v8-phases))\.js$/,
-  /^dist\/cli\/((main|supervisor|bench-kernel)\.cjs|entry\/worker\.js)$/,
+  /^dist\/cli\/((main|supervisor|bench-kernel|image)\.cjs|entry\/worker\.js)$/,
   /^dist\/(index|node|engine\/index|pcap|vitest|chunks\/(errors|chunk-\w+))\.js$/,
   /^dist\/.*\.d\.ts$/,
   /^dist\/\w+\/(page\.js|style\.css)$/,

@@ -1,6 +1,7 @@
 /** The text that compares the set-ups of `--set`. */
 import { expect, test } from "vitest";
-import { columnsText, seedListText } from "../../src/questions/set-ups.ts";
+import type { Value } from "../../src/lab/file/value-range.ts";
+import { columnsText, seedListText, sharedText } from "../../src/questions/set-ups.ts";
 
 test("what all set-ups have comes before what differs, and no paragraph is empty", () => {
   const column = (mtu: number, cells: [string, string][], details: string[]) => ({
@@ -29,4 +30,39 @@ test.each([
   [[1, 2, 4], "seeds 1, 2, 4"],
 ])("%j are %s", (seeds, text) => {
   expect(seedListText(seeds)).toBe(text);
+});
+
+test.each<[Record<string, Value>[], RegExp]>([
+  [[{}], /^$/],
+  [
+    [
+      { mode: "a", seed: 1 },
+      { mode: "b", seed: 2 },
+    ],
+    /^$/,
+  ],
+  [[{ mode: "a", loss: "1%" }], /^Measured with mode=a \(default\), loss=1%\. .* use --set "?mode=a,b"?\.$/],
+  [
+    [
+      { mode: "a", loss: "0%" },
+      { mode: "b", loss: "0%" },
+    ],
+    /^Measured with loss=0% \(default\)\. .* --set loss=A,B\.$/,
+  ],
+  [[{ mtu: 1500 }], /--set "?mtu=1500,1000,1014,1028,1042,1057,1071,1085,1099"?\.$/],
+])("the parameters that %j share are named", (values, text) => {
+  const declared = (first: Value, grid: Value[]) => ({ default: first, grid, scale: grid });
+  const parameters = new Map([
+    ["mode", declared("a", ["a", "b"])],
+    ["loss", declared("0%", ["0%"])],
+    [
+      "mtu",
+      declared(
+        1500,
+        Array.from({ length: 100 }, (_, i) => 1000 + i),
+      ),
+    ],
+  ]);
+  const setUps = values.map((one) => ({ parameters: one }));
+  expect(sharedText(setUps, { parameters, seeds: null, measures: [] })).toMatch(text);
 });

@@ -26,18 +26,19 @@ import { wrap } from "../../util/wrap.ts";
 import { withoutRepeatedNotes } from "../ask/ask.ts";
 import { sampleDirectories, samplesText } from "../capture/sample-files.ts";
 import { prepareOutputFile, readText } from "../io/files.ts";
+import { checkReportName } from "../io/image.ts";
 import { JsonFile } from "../io/json-file.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { runJobs } from "../launch/thread-pool.ts";
 import type { TypedLine } from "../typed-line.ts";
 import { baselineText, notesOf } from "./comparison.ts";
 import { EXACT_FIGURES, type ExactResult } from "./exact.ts";
-import { brokenText, documentOf, type PathResult, writeFiles } from "./files.ts";
+import { BENCH_FORMATS, brokenText, documentOf, type PathResult, writeFiles } from "./files.ts";
 import { furtherRuns } from "./further-seeds.ts";
 import { kernelLauncher } from "./kernel/kernel.ts";
 import type { BenchRun } from "./run.ts";
 import { addTimes, prepareKernel, type TimeFlags } from "./sections.ts";
-import { type SetUp, type SetUpFlags, setUpsOf } from "./set-up.ts";
+import { type SetUp, type SetUpFlags, setUpsOf, sharedLines } from "./set-up.ts";
 
 const DEFAULT_TOLERANCE_PERCENT = 5;
 /** The first change that a baseline of each method predates. */
@@ -67,6 +68,9 @@ export function printCauses(
     for (const cause of results[same[0]].causes) printCause(cause, "Cause", terminal);
   }
   if (broken.length > 0) terminal.out("`meshwire explain` searches for a fix.\n");
+  // Otherwise the table has named them.
+  if (results.every(({ figures }) => figures === null))
+    for (const text of sharedLines(setUps)) terminal.out(`${wrap(text)}\n`);
 }
 
 const warningsOf = (results: readonly ExactResult[]): string[] =>
@@ -167,6 +171,7 @@ export async function benchLabFile(
   if (flags.tolerance !== undefined && flags.baseline === undefined)
     failUsage("--tolerance needs --baseline");
   // Fail before the labs run.
+  checkReportName(flags.report, BENCH_FORMATS);
   const launcher = flags.kernel ? kernelLauncher() : null;
   const all = setUpsOf(file, flags);
   const stored =
@@ -190,7 +195,8 @@ export async function benchLabFile(
   const measured = <T>(items: readonly T[]): T[] => items.filter((_, i) => results[i].figures !== null);
   const setUps = measured(all);
   const further = await furtherRuns(all, results, flags.jobs, terminal);
-  const overview = (repeats: readonly Repeats[]): Overview => overviewOf(repeats, all, warningsOf(results));
+  const warnings = [...sharedLines(all), ...warningsOf(results)];
+  const overview = (repeats: readonly Repeats[]): Overview => overviewOf(repeats, all, warnings);
   const { runs, summary } = addTimes(
     { setUps, results, further: further.runs, overview },
     kernel,

@@ -8,7 +8,7 @@ import { BENCH, benchEnds, clientsIn } from "../../questions/bench/question.ts";
 import type { Endpoints } from "../../questions/ends.ts";
 import { clientOf, failEndpoint, failUsage } from "../../questions/ends.ts";
 import { checkOptions } from "../../questions/options.ts";
-import { setUpText, variedNames } from "../../questions/set-ups.ts";
+import { setUpText, sharedText, variedNames } from "../../questions/set-ups.ts";
 import { startLab } from "../../questions/start.ts";
 import { comparedRuns } from "../../questions/sweep/plan.ts";
 import type { SweepRun } from "../../questions/sweep/result.ts";
@@ -39,6 +39,8 @@ export interface SetUp {
   readonly parameters: ParameterValues;
   /** Starts its messages, such as `link=wan: `. Empty for a single set-up. */
   readonly prefix: string;
+  /** Names the parameters that all set-ups share. Absent if there are none. */
+  readonly shared?: string;
 }
 
 function start({ file, point, flags }: SetUp, terminal: TaskTerminal, skip: SkipCiphers): LiveLab {
@@ -85,8 +87,13 @@ export function setUpsOf(file: string, flags: SetUpFlags): SetUp[] {
     return { file, flags, point, parameters };
   });
   const names = variedNames(setUps);
+  const shared = sharedText(setUps, declarations) || undefined;
   return setUps.map((setUp) => ({
     ...setUp,
+    shared,
     prefix: setUps.length === 1 ? "" : `${setUpText(setUp.parameters, names)}: `,
   }));
 }
+
+export const sharedLines = ([{ shared }]: readonly SetUp[]): string[] =>
+  shared === undefined ? [] : [shared];

@@ -121,8 +121,20 @@ export const CLI = {
   sourcesContent: false,
 };
 
+/**
+ * Draws the images of `--report NAME.svg`, with the charts of the pages.
+ * @type {import("esbuild").BuildOptions}
+ */
+const IMAGE = {
+  ...COMMON,
+  entryPoints: { "cli/image": "src/questions/image/page/main.ts" },
+  outExtension: { ".js": ".cjs" },
+  format: "cjs",
+  minifyIdentifiers: true,
+};
+
 /** An import cannot start a build, so the library is built with the command. */
-export const PROGRAM = [LIBRARY, PAGES, CLI];
+export const PROGRAM = [LIBRARY, PAGES, IMAGE, CLI];
 /** A checkout builds these on demand. They have no third-party code that the program lacks. */
 export const WEB = [WORKER, WORKER_LIBRARIES];
 

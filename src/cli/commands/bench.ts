@@ -77,7 +77,7 @@ export function addBench(program: Command, context: CommandContext): void {
     .option("--tolerance <percent>", "allowed change from the baseline (default: 5)", parsePercent)
     .option(
       "--report <file>",
-      "write the table as an HTML page with plots, or as Markdown if the name ends in .md",
+      "write an HTML page with plots; NAME.svg gives one image, and NAME.md Markdown",
     )
     .option("--csv <file>", "write a row for each run")
     .option(

@@ -36,7 +36,7 @@ export function addLoad(program: Command, context: CommandContext): void {
     .addOption(realOption())
     .addOption(jobsOption())
     .addOption(watchOption())
-    .option("--report <file>", "write an HTML page with plots")
+    .option("--report <file>", "write an HTML page with plots; NAME.svg gives one image")
     .option("--captures <dir>", "write capture files, in one subdirectory per run")
     .addOption(captureFormatOption())
     .addOption(captureFilterOption())

@@ -25,7 +25,7 @@ function numbersOf(values: readonly Value[]): number[] | null {
 /** Plots a figure against the parameters. `rangeIn` returns null for a set-up without it. */
 export function plotOfRanges<SetUp extends Pick<Repeats, "parameters">>(
   setUps: readonly SetUp[],
-  title: string,
+  quantity: Pick<Figure, "label" | "unit">,
   rangeIn: (setUp: SetUp) => Range | null,
 ): FigurePlot {
   const names = variedNames(setUps);
@@ -51,11 +51,11 @@ export function plotOfRanges<SetUp extends Pick<Repeats, "parameters">>(
       ...range,
     };
   });
-  return { title, axis: axis?.name ?? null, points };
+  return { title: titleOf(quantity), unit: quantity.unit, axis: axis?.name ?? null, points };
 }
 
-const plotOf = (setUps: readonly Repeats[], figure: Figure, title: string): FigurePlot =>
-  plotOfRanges(setUps, title, (setUp) => {
+const plotOf = (setUps: readonly Repeats[], figure: Figure, condition = ""): FigurePlot =>
+  plotOfRanges(setUps, { ...figure, label: figure.label + condition }, (setUp) => {
     if (!isShown(setUp, figure) || hasTooFewSamples(setUp, figure)) return null;
     const { median } = setUp.figures[figure.key];
     const range =
@@ -73,8 +73,8 @@ function areEqual(rows: readonly unknown[]): boolean {
 const varies = ({ points }: FigurePlot): boolean =>
   points.length > 1 && !areEqual(points.map(({ median, min, max }) => [median, min, max]));
 
-/** Returns the plots of those figures in the first table that differ between its rows. */
-export function mainPlotsOf(setUps: readonly Repeats[]): FigurePlot[] {
+/** Returns the plots of those figures in the first table that differ between its rows, or of all that have a value. */
+export function mainPlotsOf(setUps: readonly Repeats[], keepsEqual = false): FigurePlot[] {
   const isUnequal = setUps.some((one) => typicalRun(one).network.unequalBackends);
   const conditionOf = ({ kind, isMoreBetter }: Figure): string => {
     if (kind !== "Network") return kind === "Load" ? ", under load" : "";
@@ -82,17 +82,15 @@ export function mainPlotsOf(setUps: readonly Repeats[]): FigurePlot[] {
     return isUnequal ? ", most distant backend" : ", one connection";
   };
   return mainFigures(setUps)
-    .map((figure) =>
-      plotOf(setUps, figure, titleOf({ ...figure, label: figure.label + conditionOf(figure) })),
-    )
-    .filter(varies);
+    .map((figure) => plotOf(setUps, figure, conditionOf(figure)))
+    .filter((plot) => (keepsEqual ? plot.points.length > 0 : varies(plot)));
 }
 
 /** Returns a plot for each further figure of a section that varies along a numeric parameter. */
 export function plotsOf(setUps: readonly Repeats[], kind: Kind): FigurePlot[] {
   const main = mainFigures(setUps);
   return FIGURES.filter((figure) => figure.kind === kind && !main.includes(figure))
-    .map((figure) => plotOf(setUps, figure, titleOf(figure)))
+    .map((figure) => plotOf(setUps, figure))
     .filter((plot) => plot.axis !== null && varies(plot));
 }
 

@@ -8,12 +8,15 @@ import { splitEqual } from "./rows.ts";
 import { type Repeats, typicalRun } from "./summary.ts";
 import { tableOf } from "./table.ts";
 
+/** An image has no tables, so it plots equal figures if nothing differs. */
 export function reportOf(
   setUps: readonly Repeats[],
   about: Pick<BenchPageData, "file" | "command" | "overview" | "notes">,
+  isImage = false,
 ): BenchPageData {
-  const { heading, parameters, sections } = tableOf(setUps);
+  const { heading, parameters, sections } = tableOf(setUps, isImage);
   const named = parameters.map(rowTexts);
+  const [mainPlots, curvePlots] = [mainPlotsOf(setUps), curvePlotsOf(setUps)];
   return {
     ...about,
     legend: setUps.map((one) =>
@@ -22,8 +25,8 @@ export function reportOf(
         ...(one.runs.length > 1 ? ["seed"] : []),
       ]),
     ),
-    mainPlots: mainPlotsOf(setUps),
-    curvePlots: curvePlotsOf(setUps),
+    mainPlots: isImage && mainPlots.length + curvePlots.length === 0 ? mainPlotsOf(setUps, true) : mainPlots,
+    curvePlots,
     backends: backendBarsOf(setUps),
     heading,
     columns: named[0]?.map((_, i) => named.map((row) => row[i]).join(", ")) ?? ["Figure", "Result"],

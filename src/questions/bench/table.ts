@@ -52,7 +52,10 @@ function endsText({ from, to, address }: SetUpFigures): string {
 }
 
 /** Returns the lines above the table, and the links that do not fit there. */
-function conditionLines(setUps: readonly Repeats[]): { subject: string; heading: string[]; rest: string[] } {
+function conditionLines(
+  setUps: readonly Repeats[],
+  listsAllLinks: boolean,
+): { subject: string; heading: string[]; rest: string[] } {
   const runs = setUps.flatMap((one) => one.runs);
   const seeds = scopedTexts(setUps, (one) => [seedListText(one.runs.map(({ seed }) => seed))])
     .map(withScope)
@@ -63,7 +66,7 @@ function conditionLines(setUps: readonly Repeats[]): { subject: string; heading:
   const listed = (label: string, texts: readonly ScopedText[]): string[] =>
     texts.length === 0 ? [] : [`${label}: ${texts.map(withScope).join(", ")}`];
   const scoped = links.filter(({ scope }) => scope !== "").map(scopedLine);
-  const fits = scoped.length <= MAX_SCOPED_LINES;
+  const fits = listsAllLinks || scoped.length <= MAX_SCOPED_LINES;
   const named = [...new Set(runs.map(({ from, to }) => `${from} -> ${to}`))].join(", ");
   return {
     subject: `${named}, ${releases.join(" and ")}, ${seeds}`,
@@ -203,9 +206,9 @@ function kernelSection(setUps: readonly Repeats[]): Section {
   };
 }
 
-/** Returns the sections that have been measured. A later measurement changes none of the earlier sections. */
-export function tableOf(setUps: readonly Repeats[]): BenchTable {
-  const { subject, heading, rest } = conditionLines(setUps);
+/** Returns the sections that have been measured. A later measurement changes none of the earlier sections. With `listsAllLinks`, no link moves from the heading to a section. */
+export function tableOf(setUps: readonly Repeats[], listsAllLinks = false): BenchTable {
+  const { subject, heading, rest } = conditionLines(setUps, listsAllLinks);
   const hasKernel = setUps.some(({ runs }) => runs[0].kernel !== undefined);
   const sections: Section[] = [
     networkSection(setUps),

@@ -27,6 +27,8 @@ export interface LoadReport {
   readonly heading: string;
   /** A wrapped paragraph with the releases, the links, the tasks and the assumed costs. */
   readonly conditions: string;
+  /** Names the parameters that all runs share; "" if there are none. */
+  readonly parameters: string;
   readonly runs: readonly LoadRun[];
   readonly conclusions: readonly string[];
 }

@@ -141,9 +141,10 @@ export function printSuccess(runs: readonly LoadRun[], output: Output): void {
   );
 }
 
-export function printReport({ heading, conditions, runs, conclusions }: LoadReport, output: Output): void {
+export function printReport(report: LoadReport, output: Output): void {
+  const { heading, conditions, parameters, runs, conclusions } = report;
   const paragraphs = [
-    [wrap(heading), conditions],
+    [wrap(heading), conditions, ...(parameters ? [wrap(parameters)] : [])],
     ...(runs.length === 1 && !runs[0].recovery
       ? runParagraphs(runs[0], output)
       : [tableLines(worstFirst(runs), output)]),

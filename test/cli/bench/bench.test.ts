@@ -52,7 +52,7 @@ test("a single set-up has its endpoints, and a hint at the other figures", async
   expect(await bench()).toEqual({
     status: 0,
     text: expect.stringMatching(
-      /^Goodput Idle ms .* a\/host -> 10.1.0.2:80, Linux \S+, seed 1 --kernel measures the CPU cost of rules and NAT. Use -v for all figures. note: goodput has no value.* note: no link limits the path.* under load $/,
+      /^Goodput Idle ms .* Measured with target=ACCEPT \(default\)\. .* a\/host -> 10.1.0.2:80, Linux \S+, seed 1 --kernel measures the CPU cost of rules and NAT. Use -v for all figures. note: goodput has no value.* note: no link limits the path.* under load $/,
     ),
   });
 });
@@ -85,7 +85,9 @@ test("a broken set-up has its cause in the terminal and in the files", async () 
 test("a lab without any working set-up has no table", async () => {
   expect(await bench({ set: { target: "DROP" }, report: REPORT })).toEqual({
     status: 1,
-    text: expect.stringMatching(/^ a\/host -> 10.1.0.2:80 is broken: .* searches for a fix. $/),
+    text: expect.stringMatching(
+      /^ a\/host -> 10.1.0.2:80 is broken: .* searches for a fix. Measured with target=DROP\. .*A,B. $/,
+    ),
   });
 });
 

@@ -28,7 +28,14 @@ function printed(print: (output: Output) => void): string {
 const report = (...runs: LoadRun[]): string =>
   printed((output) =>
     printReport(
-      { file: "", heading: "Heading", conditions: "Conditions", runs, conclusions: ["Conclusion"] },
+      {
+        file: "",
+        heading: "Heading",
+        conditions: "Conditions",
+        parameters: "",
+        runs,
+        conclusions: ["Conclusion"],
+      },
       output,
     ),
   );

@@ -12,13 +12,14 @@ import { csvText } from "../../../questions/sweep/csv.ts";
 import { wrap } from "../../../util/wrap.ts";
 import { withoutRepeatedNotes } from "../../ask/ask.ts";
 import { prepareOutputFile, writeFile } from "../../io/files.ts";
+import { checkReportName, isImage } from "../../io/image.ts";
 import { JsonFile } from "../../io/json-file.ts";
 import type { Terminal } from "../../io/terminal.ts";
 import { jobProgress } from "../../launch/thread-pool.ts";
 import type { TypedLine } from "../../typed-line.ts";
 import { type BenchFlags, printCauses } from "../bench.ts";
-import { commandText, reportNotes, writeReport } from "../files.ts";
-import { type SetUp, setUpsOf } from "../set-up.ts";
+import { BENCH_FORMATS, commandText, reportNotes, writeReport } from "../files.ts";
+import { type SetUp, setUpsOf, sharedLines } from "../set-up.ts";
 import { ROUND_NS } from "../timed.ts";
 import { measureSetUp, type RateResult } from "./measure.ts";
 import { rateOverview, ratePlots, trafficLines } from "./table.ts";
@@ -102,6 +103,7 @@ function measureAll(setUps: readonly SetUp[], flags: BenchFlags, terminal: Termi
 
 /** Returns the exit status, which is 1 if a path is broken. */
 export function benchPacketRate(file: string, flags: BenchFlags, plain: Terminal, line?: TypedLine): number {
+  checkReportName(flags.report, BENCH_FORMATS);
   const all = setUpsOf(file, flags);
   const setUps = bySetUp(all).map(([first]) => first);
   const json = new JsonFile(flags.json, plain, true);
@@ -111,7 +113,8 @@ export function benchPacketRate(file: string, flags: BenchFlags, plain: Terminal
   const unused = unusedOptions(flags, setUps.length < all.length);
   for (const note of unused) printNote(note, terminal);
   const results = measureAll(setUps, flags, terminal);
-  const [overview, heading] = [rateOverview(results, flags.captureCost), trafficLines(results, flags.flows)];
+  const overview = rateOverview(results, flags.captureCost, sharedLines(all));
+  const heading = trafficLines(results, flags.flows);
   const hasRates = results.some(({ figures }) => figures !== null);
   if (hasRates)
     terminal.out(
@@ -140,7 +143,7 @@ export function benchPacketRate(file: string, flags: BenchFlags, plain: Terminal
       overview,
       heading,
       notes,
-      mainPlots: ratePlots(results),
+      mainPlots: ratePlots(results, isImage(report)),
     };
     writeReport(
       report,

@@ -57,7 +57,11 @@ function caveatsOf({ figures, omitsCipher }: RateResult): string[] {
   ].filter((text) => typeof text === "string");
 }
 
-export function rateOverview(results: readonly RateResult[], captures: boolean): Overview {
+export function rateOverview(
+  results: readonly RateResult[],
+  captures: boolean,
+  warnings: readonly string[] = [],
+): Overview {
   const column = (
     heading: OverviewColumn["heading"],
     cellOf: (rates: Rates) => OverviewCell,
@@ -79,14 +83,20 @@ export function rateOverview(results: readonly RateResult[], captures: boolean):
     column(["Server", "sockets"], ({ receivers }) => textCell(String(receivers.length))),
   ];
   const remarks = [
+    ...warnings,
     `These are meshwire's packets per CPU second on this computer${captures ? ", while it captures all interfaces" : ""}. They do not predict Linux; --kernel measures that.`,
     "± or a range covers five rounds. Runs on a busy computer differ by more.",
     ...scopedTexts(results, caveatsOf).map((one) => `${withScope(one)}.`),
   ];
-  return { columns, remarks, warnings: [], hints: [], limits: [] };
+  return { columns, remarks, warnings, hints: [], limits: [] };
 }
 
-export const ratePlots = (results: readonly RateResult[]): FigurePlot[] =>
-  RATES.map(([title, pick]) =>
-    plotOfRanges(results, `${title} (${UNIT})`, ({ figures }) => figures && rounded(roundsOf(pick(figures)))),
-  ).filter(({ points }) => points.length > 1);
+/** Only an image has plots of a single set-up. */
+export const ratePlots = (results: readonly RateResult[], isImage = false): FigurePlot[] =>
+  RATES.map(([label, pick]) =>
+    plotOfRanges(
+      results,
+      { label, unit: UNIT },
+      ({ figures }) => figures && rounded(roundsOf(pick(figures))),
+    ),
+  ).filter(({ points }) => points.length > (isImage ? 0 : 1));

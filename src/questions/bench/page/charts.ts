@@ -1,19 +1,18 @@
-/** Draws the samples of all set-ups, and a figure against the parameters with its spread. */
+/** Describes the charts of the page and the image: the samples of all set-ups, and a figure against the parameters with its spread. */
 import * as Plot from "@observablehq/plot";
 import { groupBy } from "../../../util/group-by.ts";
 import { numberText } from "../../../util/number-text.ts";
-import { DASHES, STYLE, tickText, widthOf, withGroupRoles } from "../../sweep/page/plots.ts";
+import { DASHES, STYLE, tickText, widthOf } from "../../sweep/page/plots.ts";
 import { curveAxes, parameterAxis } from "./axes.ts";
 import type { CurvePlot, FigurePlot, Point } from "./data.ts";
 
-const CURVES_WIDTH = 520;
-const LINES_WIDTH = 400;
+export const LINES_WIDTH = 400;
 /** Room for the labels of the outer points. */
 const INSET = 30;
 const MAX_BARS = 24;
 /** The height of a value's label, as a fraction of the largest value. */
 const LABEL_HEIGHT = 0.1;
-const MARGIN = { left: 56, right: 32 };
+const MARGIN = { left: 64, right: 32 };
 
 /** The palette of Okabe and Ito, which stays distinct with colour blindness, with violet and grey for its yellow and black. */
 const COLOURS = ["#0a84d0", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#8661c5", "#858585"];
@@ -25,30 +24,36 @@ export const strokeOf = (setUp: number): { stroke: string; strokeDasharray: stri
   strokeDasharray: DASHES[setUp % DASHES.length],
 });
 
-/** Draws the curves of the set-ups with the indexes `shown`. */
-export function curveChart(plot: CurvePlot, shown: readonly number[]): Element {
+const CURVE_UNITS = { rate: "Mbit/s", wait: "ms", requests: "ms", distribution: "Requests answered" };
+
+/** Writes a unit beside the middle of an axis. */
+export const valueLabel = (unit: string | undefined): Plot.ScaleOptions => ({
+  label: unit ?? null,
+  labelAnchor: "center",
+  labelArrow: "none",
+});
+
+/** Has the curves of the set-ups with the indexes `shown`. */
+export function curveChart(plot: CurvePlot, shown: readonly number[], width: number): Plot.PlotOptions {
   const { title, kind, curves } = plot;
   const { x, y } = curveAxes(plot, shown);
   const curve = kind === "distribution" ? "step-after" : "linear";
-  return withGroupRoles(
-    Plot.plot({
-      style: STYLE,
-      ariaLabel: title,
-      width: Math.min(CURVES_WIDTH, window.innerWidth - 70),
-      height: 210,
-      marginLeft: MARGIN.left,
-      marginRight: MARGIN.right,
-      marginTop: 12,
-      marginBottom: 44,
-      x: { ...x, labelAnchor: "center", labelArrow: "none", labelOffset: 38 },
-      y: { ...y, label: null, grid: true },
-      marks: shown.map((i) =>
-        kind === "requests"
-          ? Plot.dot(curves[i], { fill: strokeOf(i).stroke, r: 1.8 })
-          : Plot.line(curves[i], { ...strokeOf(i), curve }),
-      ),
-    }),
-  );
+  return {
+    ariaLabel: title,
+    width,
+    height: 210,
+    marginLeft: MARGIN.left,
+    marginRight: MARGIN.right,
+    marginTop: 12,
+    marginBottom: 44,
+    x: { ...x, labelAnchor: "center", labelArrow: "none", labelOffset: 38 },
+    y: { ...y, ...valueLabel(CURVE_UNITS[kind]), grid: true },
+    marks: shown.map((i) =>
+      kind === "requests"
+        ? Plot.dot(curves[i], { fill: strokeOf(i).stroke, r: 1.8 })
+        : Plot.line(curves[i], { ...strokeOf(i), curve }),
+    ),
+  };
 }
 
 function scaleOf(points: readonly Point[]): Plot.ScaleOptions {
@@ -65,35 +70,44 @@ function labelled(points: readonly Point[]): Point[] {
   return points.filter((point) => ticks.includes(point.x) && !isCovered(point));
 }
 
-/** Reports whether bars can label each value where lines cannot. */
-export const needsBars = (points: readonly Point[]): boolean =>
-  points.length <= MAX_BARS && labelled(points).length < points.length;
+/** A plot has bars without a numeric parameter, and if they can label each value where lines cannot. */
+export const hasBars = ({ axis, points }: FigurePlot): boolean =>
+  axis === null || (points.length <= MAX_BARS && labelled(points).length < points.length);
 
 /** The values of a numeric parameter share one colour. */
 export const asBars = ({ axis, points }: FigurePlot): readonly Point[] =>
   axis === null ? points : points.map((point) => ({ ...point, x: 0, label: `${axis}=${point.label}` }));
 
-export function lineChart(axis: string, points: readonly Point[]): Element {
+/** `legend` lists the lines of several charts that share one, in the order of their colours. Without it, the chart has its own. */
+export function lineChart(
+  { axis, unit, points }: FigurePlot,
+  width: number,
+  legend?: readonly string[],
+): Plot.PlotOptions {
   const lines = groupBy(points, ({ series }) => series).map((line) => line.sort((a, b) => a.x - b.x));
-  const domain = lines.map(([{ series }]) => series);
-  const stroke = lines.length > 1 ? "series" : "var(--bar)";
-  const chart = Plot.plot({
-    style: STYLE,
-    width: LINES_WIDTH,
+  const domain = legend ?? lines.map(([{ series }]) => series);
+  const stroke = domain.length > 1 ? "series" : "var(--bar)";
+  return {
+    width,
     height: 220,
     marginLeft: MARGIN.left,
     marginRight: MARGIN.right,
     marginBottom: 44,
-    x: { ...scaleOf(points), label: axis, inset: INSET },
-    y: { label: null, grid: true, zero: true, nice: true, ticks: 5, tickFormat: tickText },
-    ...(lines.length > 1 && {
-      color: { type: "categorical", domain },
-      symbol: { legend: true, domain, style: STYLE } as Plot.ScaleOptions,
+    x: { ...scaleOf(points), ...valueLabel(axis ?? undefined), labelOffset: 38, inset: INSET },
+    y: { ...valueLabel(unit), grid: true, zero: true, nice: true, ticks: 5, tickFormat: tickText },
+    ...(domain.length > 1 && {
+      color: { type: "categorical", domain, range: COLOURS },
+      symbol: { legend: legend === undefined, domain, style: STYLE } as Plot.ScaleOptions,
     }),
     marks: [
-      ...lines.flatMap((line, i) => [
+      ...lines.flatMap((line) => [
         Plot.areaY(line, { x: "x", y1: "min", y2: "max", fill: stroke, fillOpacity: 0.15 }),
-        Plot.line(line, { x: "x", y: "median", stroke, strokeDasharray: DASHES[i % DASHES.length] }),
+        Plot.line(line, {
+          x: "x",
+          y: "median",
+          stroke,
+          strokeDasharray: strokeOf(domain.indexOf(line[0].series)).strokeDasharray,
+        }),
       ]),
       Plot.ruleX(points, { x: "x", y1: "min", y2: "max", stroke }),
       Plot.text(labelled(points), { x: "x", y: "median", text: ({ median }) => numberText(median), dy: -12 }),
@@ -101,11 +115,10 @@ export function lineChart(axis: string, points: readonly Point[]): Element {
         x: "x",
         y: "median",
         stroke,
-        ...(lines.length > 1 && { symbol: "series" }),
+        ...(domain.length > 1 && { symbol: "series" }),
         r: 4,
         title: ({ series, label, median }) => `${series} ${axis}=${label}: ${numberText(median)}`.trim(),
       }),
     ],
-  });
-  return withGroupRoles(chart);
+  };
 }

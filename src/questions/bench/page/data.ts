@@ -50,6 +50,8 @@ export interface Point {
 
 export interface FigurePlot {
   readonly title: string;
+  /** Absent for a count. */
+  readonly unit?: string;
   /** The numeric parameter along which lines run. Without one, each set-up has a bar. */
   readonly axis: string | null;
   readonly points: readonly Point[];

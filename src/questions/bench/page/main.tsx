@@ -3,9 +3,12 @@
 import { Fragment, type JSX, render } from "preact";
 import { useState } from "preact/hooks";
 import { Drawing } from "../../sweep/page/drawing.tsx";
+import { plotted } from "../../sweep/page/plots.ts";
 import { Bars } from "./bars.tsx";
-import { asBars, curveChart, DISTINCT_CURVES, lineChart, needsBars, strokeOf } from "./charts.ts";
+import { asBars, curveChart, DISTINCT_CURVES, hasBars, LINES_WIDTH, lineChart, strokeOf } from "./charts.ts";
 import type { BenchPageData, CurvePlot, Overview, PageSection } from "./data.ts";
+
+const CURVES_WIDTH = 520;
 
 const withCode = (line: string): (JSX.Element | string)[] =>
   line.split("`").map((part, i) => (i % 2 === 1 ? <code key={i}>{part}</code> : part));
@@ -86,7 +89,10 @@ function Curves({ title, legend, plots }: CurvesProps): JSX.Element {
         {plots.map((plot) => (
           <div key={plot.title}>
             <h3>{plot.title}</h3>
-            <Drawing draw={() => curveChart(plot, shown)} inputs={[shown]} />
+            <Drawing
+              draw={() => plotted(curveChart(plot, shown, Math.min(CURVES_WIDTH, window.innerWidth - 70)))}
+              inputs={[shown]}
+            />
           </div>
         ))}
       </div>
@@ -149,10 +155,10 @@ function Plots({ title, plots }: Pick<PageSection, "title" | "plots">): JSX.Elem
         {plots.map((plot) => (
           <div key={plot.title}>
             <h3>{plot.title}</h3>
-            {plot.axis === null || needsBars(plot.points) ? (
+            {hasBars(plot) ? (
               <Bars points={asBars(plot)} />
             ) : (
-              <Drawing draw={() => lineChart(plot.axis!, plot.points)} inputs={[]} />
+              <Drawing draw={() => plotted(lineChart(plot, LINES_WIDTH))} inputs={[]} />
             )}
           </div>
         ))}
@@ -190,7 +196,7 @@ function Benchmark(data: BenchPageData): JSX.Element {
   const { file, command, overview, mainPlots, legend, curvePlots, backends, heading, sections, notes } = data;
   const distributions = curvePlots.filter(({ kind }) => kind === "distribution");
   const courses = curvePlots.filter(({ kind }) => kind !== "distribution");
-  const plotted = sections.filter(({ plots }) => plots.length > 0);
+  const withPlots = sections.filter(({ plots }) => plots.length > 0);
   return (
     <>
       <header>
@@ -210,7 +216,7 @@ function Benchmark(data: BenchPageData): JSX.Element {
           </section>
         )}
         {courses.length > 0 && <Curves title="The load over time" legend={legend} plots={courses} />}
-        {plotted.map((section) => (
+        {withPlots.map((section) => (
           <Plots key={section.title} {...section} />
         ))}
         <section>

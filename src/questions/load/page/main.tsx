@@ -4,6 +4,7 @@ import { type JSX, render } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { useSize } from "../../../report/page/use-size.ts";
 import { Drawing } from "../../sweep/page/drawing.tsx";
+import { plotted } from "../../sweep/page/plots.ts";
 import { endsTooSoon } from "../chance.ts";
 import {
   type LoadReport,
@@ -22,34 +23,16 @@ import {
   NO_CAUSE,
   outageTitle,
   outlookTexts,
-  percentText,
   returnText,
   secondsText,
   timeOf,
 } from "../wording.ts";
-import {
-  backendColour,
-  backendPlot,
-  LATENCY,
-  type Legend,
-  latencyPlot,
-  markersOf,
-  REQUESTS,
-  requestPlot,
-} from "./plots.ts";
+import { figuresOf, markersOf, panelsOf } from "./plots.ts";
 
 function Figures({ run }: { run: LoadRun }): JSX.Element {
-  const { sent, failed } = run;
-  const figures = [
-    ["Failed requests", `${failed} of ${sent}`, failed > 0],
-    ["Longest outage", longestOutageText(run), failed > 0],
-    ...(["p50", "p95", "p99"] as const).map(
-      (key) => [`Latency ${key}`, latencyText(run, key), false] as const,
-    ),
-  ] as const;
   return (
     <dl>
-      {figures.map(([name, value, isBad]) => (
+      {figuresOf(run).map(([name, value, isBad]) => (
         <div key={name}>
           <dt class="soft">{name}</dt>
           <dd class={isBad ? "bad" : ""}>{value}</dd>
@@ -60,18 +43,9 @@ function Figures({ run }: { run: LoadRun }): JSX.Element {
 }
 
 function Plots({ run, width }: { run: LoadRun; width: number }): JSX.Element {
-  const backends: Legend = run.backends.map(({ at, requests }, i) => [
-    `${at} (${percentText(requests, run.sent - run.failed)})`,
-    backendColour(i),
-  ]);
-  const plots = [
-    ["Requests per second", REQUESTS, requestPlot],
-    ["Latency of successful requests (ms)", LATENCY, latencyPlot],
-    ["Backends", backends, backendPlot],
-  ] as const;
   return (
     <>
-      {plots.map(([title, legend, plot]) => (
+      {panelsOf(run).map(([title, legend, plot]) => (
         <div key={title}>
           <div class="legend">
             <h3>{title}</h3>
@@ -82,7 +56,7 @@ function Plots({ run, width }: { run: LoadRun; width: number }): JSX.Element {
               </span>
             ))}
           </div>
-          <Drawing draw={() => plot(run, width)} inputs={[run, width]} />
+          <Drawing draw={() => plotted(plot(run, width))} inputs={[run, width]} />
         </div>
       ))}
     </>
@@ -197,7 +171,7 @@ function Loss({ remains, lines }: Recovery): JSX.Element {
   );
 }
 
-function Page({ file, heading, conditions, runs, conclusions }: LoadReport): JSX.Element {
+function Page({ file, heading, conditions, parameters, runs, conclusions }: LoadReport): JSX.Element {
   const ranked = worstFirst(runs);
   const [run, show] = useState(ranked[0]);
   const box = useRef<HTMLDivElement>(null);
@@ -208,6 +182,7 @@ function Page({ file, heading, conditions, runs, conclusions }: LoadReport): JSX
         <h1>Load on {file}</h1>
         <p class="soft">{heading}</p>
         <p class="soft">{conditions}</p>
+        {parameters && <p class="soft">{parameters}</p>}
         {runs.length > 1 && (
           <section>
             {conclusions.map((text) => (

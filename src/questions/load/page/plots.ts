@@ -1,8 +1,8 @@
-/** The plots of one run. They share the time axis, the shaded outages and the lines of the events. */
+/** The plots of one run, for the page and the image. They share the time axis, the shaded outages and the lines of the events. */
 import * as Plot from "@observablehq/plot";
-import { STYLE, withGroupRoles } from "../../sweep/page/plots.ts";
+import { type LoadRun, longestOutageText } from "../comparison.ts";
 import type { LoadEvent, LoadInterval, LoadResult } from "../types.ts";
-import { eventText, secondsText } from "../wording.ts";
+import { eventText, latencyText, percentText, secondsText } from "../wording.ts";
 
 export type Legend = readonly (readonly [name: string, colour: string])[];
 
@@ -10,14 +10,13 @@ export const REQUESTS: Legend = [
   ["failed", "var(--lost)"],
   ["successful", "var(--good)"],
 ];
-export const LATENCY = [
+const LATENCY = [
   ["p99", "var(--slow)"],
   ["p50", "var(--accent)"],
 ] as const;
 
 const PALETTE = ["#4e79a7", "#f2b134", "#59a89c", "#a07cc5", "#8cc4ec", "#9c755f", "#e89ac0", "#7a9a2e"];
-export const backendColour = (index: number): string =>
-  PALETTE[index] ?? `hsl(${(index * 137) % 360} 45% 55%)`;
+const backendColour = (index: number): string => PALETTE[index] ?? `hsl(${(index * 137) % 360} 45% 55%)`;
 
 const MARKER_PX = 24;
 
@@ -35,7 +34,18 @@ type Counts = Omit<LoadInterval, "requestMs">;
 
 const SPAN = { x1: "startMs", x2: "endMs" };
 
-function timePlot(run: LoadResult, width: number, y: Plot.ScaleOptions, marks: Plot.Markish[]): Element {
+export const timeAxis = (endMs: number): Plot.ScaleOptions => ({
+  domain: [0, endMs],
+  label: null,
+  tickFormat: (ms: number) => `${ms / 1000} s`,
+});
+
+function timePlot(
+  run: LoadResult,
+  width: number,
+  y: Plot.ScaleOptions,
+  marks: Plot.Markish[],
+): Plot.PlotOptions {
   const markers = markersOf(run, width).map((group, i) => ({
     atMs: group[0].atMs,
     text: `${i + 1}`,
@@ -43,39 +53,32 @@ function timePlot(run: LoadResult, width: number, y: Plot.ScaleOptions, marks: P
     title: group.map((event) => `${secondsText(event.atMs)}: ${eventText(event)}`).join("\n"),
   }));
   const atTop = { x: "atMs", frameAnchor: "top", dy: -14, title: "title" } as const;
-  return withGroupRoles(
-    Plot.plot({
-      style: STYLE,
-      width,
-      height: 175,
-      marginLeft: 52,
-      marginRight: 20,
-      marginTop: 26,
-      marginBottom: 26,
-      x: {
-        domain: [0, run.timeline.at(-1)!.endMs],
-        label: null,
-        tickFormat: (ms: number) => `${ms / 1000} s`,
-      },
-      y: { label: null, grid: true, ticks: 4, tickSize: 0, zero: true, nice: true, ...y },
-      color: { type: "identity" },
-      marks: [
-        Plot.rect(run.outages, { ...SPAN, fill: "var(--bad)", fillOpacity: 0.12, insetTop: -4 }),
-        ...marks,
-        Plot.ruleY([0], { stroke: "var(--soft)" }),
-        Plot.ruleX(markers, { x: "atMs", strokeDasharray: "3 3", strokeOpacity: 0.6, insetTop: -5 }),
-        Plot.dot(markers, { ...atTop, r: 9.5, fill: "fill" }),
-        Plot.text(markers, {
-          ...atTop,
-          text: "text",
-          lineAnchor: "middle",
-          fill: "var(--surface)",
-          fontSize: 11,
-          fontWeight: 600,
-        }),
-      ],
-    }),
-  );
+  return {
+    width,
+    height: 175,
+    marginLeft: 52,
+    marginRight: 20,
+    marginTop: 26,
+    marginBottom: 26,
+    x: timeAxis(run.timeline.at(-1)!.endMs),
+    y: { label: null, grid: true, ticks: 4, tickSize: 0, zero: true, nice: true, ...y },
+    color: { type: "identity" },
+    marks: [
+      Plot.rect(run.outages, { ...SPAN, fill: "var(--bad)", fillOpacity: 0.12, insetTop: -4 }),
+      ...marks,
+      Plot.ruleY([0], { stroke: "var(--soft)" }),
+      Plot.ruleX(markers, { x: "atMs", strokeDasharray: "3 3", strokeOpacity: 0.6, insetTop: -5 }),
+      Plot.dot(markers, { ...atTop, r: 9.5, fill: "fill" }),
+      Plot.text(markers, {
+        ...atTop,
+        text: "text",
+        lineAnchor: "middle",
+        fill: "var(--surface)",
+        fontSize: 11,
+        fontWeight: 600,
+      }),
+    ],
+  };
 }
 
 /** Stacks the counts of each interval, which are divided by `unitOf`. */
@@ -99,7 +102,7 @@ function stack(
   );
 }
 
-export const requestPlot = (run: LoadResult, width: number): Element =>
+const requestPlot = (run: LoadResult, width: number): Plot.PlotOptions =>
   timePlot(run, width, {}, [
     stack(
       run.timeline,
@@ -126,7 +129,7 @@ function pooled(timeline: readonly Counts[]): Counts[] {
   );
 }
 
-export const backendPlot = (run: LoadResult, width: number): Element =>
+const backendPlot = (run: LoadResult, width: number): Plot.PlotOptions =>
   timePlot(
     run,
     width,
@@ -141,7 +144,7 @@ export const backendPlot = (run: LoadResult, width: number): Element =>
     ],
   );
 
-export const latencyPlot = (run: LoadResult, width: number): Element =>
+const latencyPlot = (run: LoadResult, width: number): Plot.PlotOptions =>
   timePlot(
     run,
     width,
@@ -155,3 +158,28 @@ export const latencyPlot = (run: LoadResult, width: number): Element =>
       ),
     ),
   );
+
+type Panel = readonly [
+  title: string,
+  legend: Legend,
+  plot: (run: LoadResult, width: number) => Plot.PlotOptions,
+];
+
+export function panelsOf(run: LoadResult): Panel[] {
+  const backends: Legend = run.backends.map(({ at, requests }, i) => [
+    `${at} (${percentText(requests, run.sent - run.failed)})`,
+    backendColour(i),
+  ]);
+  return [
+    ["Requests per second", REQUESTS, requestPlot],
+    ["Latency of successful requests (ms)", LATENCY, latencyPlot],
+    ["Backends", backends, backendPlot],
+  ];
+}
+
+/** Returns the figures above the plots. */
+export const figuresOf = (run: LoadRun): (readonly [name: string, value: string, isBad: boolean])[] => [
+  ["Failed requests", `${run.failed} of ${run.sent}`, run.failed > 0],
+  ["Longest outage", longestOutageText(run), run.failed > 0],
+  ...(["p50", "p95", "p99"] as const).map((key) => [`Latency ${key}`, latencyText(run, key), false] as const),
+];

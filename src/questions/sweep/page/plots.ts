@@ -158,8 +158,12 @@ export function linePlot(
   return withGroupRoles(plot);
 }
 
+/** Draws a chart for a page. */
+export const plotted = (options: Plot.PlotOptions): Element =>
+  withGroupRoles(Plot.plot({ ...options, style: STYLE }));
+
 /** Plot labels its groups, but ARIA allows a label only on an element with a role. */
-export function withGroupRoles(plot: Element): Element {
+function withGroupRoles(plot: Element): Element {
   for (const group of plot.querySelectorAll("g[aria-label]")) group.setAttribute("role", "group");
   return plot;
 }

@@ -1,0 +1,99 @@
+/** The image of a benchmark: the figures that differ between its set-ups, or else the samples. */
+
+import * as Plot from "@observablehq/plot";
+import { groupBy } from "../../../util/group-by.ts";
+import { numberText } from "../../../util/number-text.ts";
+import { asBars, curveChart, hasBars, lineChart, strokeOf, valueLabel } from "../../bench/page/charts.ts";
+import type { BenchPageData, FigurePlot, Overview } from "../../bench/page/data.ts";
+import { tickText } from "../../sweep/page/plots.ts";
+import { namedRows } from "./rows.ts";
+import { columnWidth, type LegendEntry, Sheet, SOFT, textWidth } from "./sheet.ts";
+
+const WIDTH = columnWidth(2);
+/** As in the table, a smaller spread is omitted. */
+const MIN_SPREAD = 0.01;
+const SPREAD_KEY =
+  "Whiskers and bands show the spread of a figure. One without them is exact, or has too few seeds.";
+
+function barChart(plot: FigurePlot): Plot.PlotOptions {
+  const rows = groupBy(asBars(plot), ({ series }) => series).flatMap((group) => [
+    ...(group[0].series === "" ? [] : [{ ...group[0], name: group[0].series, isHeading: true }]),
+    ...group.map((point) => ({ ...point, name: point.label, isHeading: false })),
+  ]);
+  const { placed, frame, names } = namedRows(rows, WIDTH);
+  const bars = placed.filter(({ isHeading }) => !isHeading);
+  const spreads = bars.filter(({ min, median, max }) => max - min > MIN_SPREAD * median);
+  const text = ({ median }: { median: number }): string => numberText(median);
+  const domain = [0, Math.max(...bars.map(({ max }) => max)) || 1];
+  return {
+    ...frame,
+    marginRight: Math.max(...bars.map((bar) => textWidth(text(bar)))) + 12,
+    x: {
+      domain,
+      nice: true,
+      ticks: 4,
+      grid: true,
+      tickFormat: tickText,
+      ...valueLabel(plot.unit),
+      labelOffset: 38,
+    },
+    marks: [
+      Plot.rect(bars, { x1: 0, x2: "median", y1: "y1", y2: "y2", fill: ({ x }) => strokeOf(x).stroke }),
+      Plot.ruleY(spreads, { y: "y", x1: "min", x2: "max" }),
+      ...["min", "max"].map((x) => Plot.ruleX(spreads, { x, y1: "y1", y2: "y2", inset: 3 })),
+      Plot.text(bars, { x: "max", y: "y", text, textAnchor: "start", dx: 6 }),
+      names,
+    ],
+  };
+}
+
+const legendOf = (names: readonly string[]): LegendEntry[] =>
+  names.flatMap((name, i) => (name === "" ? [] : [[name, strokeOf(i).stroke, strokeOf(i).strokeDasharray]]));
+
+function addFigures(sheet: Sheet, plots: readonly FigurePlot[]): void {
+  const lines = plots.filter((plot) => !hasBars(plot));
+  const series = [...new Set(lines.flatMap(({ points }) => points.map((point) => point.series)))];
+  const chartOf = (plot: FigurePlot): Plot.PlotOptions =>
+    hasBars(plot) ? barChart(plot) : lineChart(plot, WIDTH, series);
+  sheet.legend(legendOf(series));
+  sheet.panels(
+    plots.map((plot) => ({ title: plot.title, chart: chartOf(plot) })),
+    2,
+  );
+}
+
+/** Returns the columns that have one value in all rows, and which therefore have no plot. */
+function equalFigures({ columns }: Overview): string {
+  const texts = columns.flatMap(({ kind, heading, cells }) => {
+    const values = [...new Set(cells.map(({ text, spread }) => `${text} ${spread}`.trim()))];
+    const isShown = kind !== "parameter" && values.length === 1 && values[0] !== "-";
+    return isShown ? `${heading.join(" ").trim()}: ${values[0]}` : [];
+  });
+  if (texts.length === 0) return "";
+  return `${columns[0].cells.length > 1 ? "Equal in all set-ups: " : ""}${texts.join("; ")}.`;
+}
+
+export function benchImage(data: BenchPageData): string {
+  const { file, command, overview, mainPlots, legend, curvePlots, heading, notes } = data;
+  const sheet = new Sheet(`Benchmark of ${file}`);
+  sheet.text(heading[0], SOFT);
+  sheet.text(equalFigures(overview));
+  sheet.gap();
+  if (mainPlots.length > 0) addFigures(sheet, mainPlots);
+  else {
+    sheet.legend(legendOf(legend));
+    sheet.panels(
+      curvePlots.map((plot) => ({ title: plot.title, chart: curveChart(plot, [...legend.keys()], WIDTH) })),
+      2,
+    );
+  }
+  sheet.gap();
+  for (const text of [mainPlots.length > 0 ? SPREAD_KEY : "", ...overview.remarks, ...notes])
+    sheet.text(text, SOFT);
+  sheet.gap();
+  for (const [i, text] of heading.slice(1).entries())
+    sheet.text(i === 0 ? `Conditions: ${text}` : text, SOFT);
+  sheet.gap();
+  sheet.text(command, SOFT);
+  return sheet.toString();
+}

@@ -1,0 +1,128 @@
+/** The image of a load: the failed requests of each run, and the timeline of the worst one. */
+
+import * as Plot from "@observablehq/plot";
+import { endsTooSoon } from "../../load/chance.ts";
+import {
+  type LoadReport,
+  type LoadRun,
+  longestOutageText,
+  runName,
+  worstFirst,
+} from "../../load/comparison.ts";
+import { figuresOf, markersOf, panelsOf, REQUESTS, timeAxis } from "../../load/page/plots.ts";
+import {
+  eventText,
+  failuresText,
+  historyOf,
+  outageTitle,
+  outlookTexts,
+  returnText,
+  secondsText,
+  timeOf,
+} from "../../load/wording.ts";
+import { namedRows } from "./rows.ts";
+import { BOLD, SHEET_WIDTH, Sheet, SOFT, type TextStyle, textWidth } from "./sheet.ts";
+
+/** The most runs, backends or events that a list shows. */
+const MAX_LISTED = 24;
+const BAD: TextStyle = { fill: "var(--bad)" };
+/** A single failed request is visible with this fraction of a row's height. */
+const MIN_HEIGHT = 0.2;
+
+const moreText = ({ length }: readonly unknown[]): string =>
+  length > MAX_LISTED ? `and ${length - MAX_LISTED} more; the HTML report has all` : "";
+
+const resultText = (run: LoadRun): string =>
+  `${run.failed} failed, outage: ${longestOutageText(run)}${run.recovery ? `, back: ${returnText(run.recovery)}` : ""}`;
+
+function runsChart(runs: readonly LoadRun[]): Plot.PlotOptions {
+  const rows = runs.map((run) => ({ run, name: runName(run), endMs: run.timeline.at(-1)!.endMs }));
+  const { placed, frame, names } = namedRows(rows, SHEET_WIDTH);
+  const failures = placed.flatMap(({ run, y1, y2 }) =>
+    run.timeline
+      .filter(({ failed }) => failed > 0)
+      .map((one) => ({ ...one, y1: y2 - Math.max(MIN_HEIGHT, one.failed / one.sent) * (y2 - y1), y2 })),
+  );
+  const [[, lost], [, good]] = REQUESTS;
+  const band = { x2: "endMs", y1: "y1", y2: "y2", shapeRendering: "crispEdges" };
+  const text = ({ run }: { run: LoadRun }): string => resultText(run);
+  return {
+    ...frame,
+    marginRight: Math.max(...rows.map((row) => textWidth(text(row)))) + 12,
+    x: { ...timeAxis(Math.max(...rows.map(({ endMs }) => endMs))), ticks: 6 },
+    marks: [
+      Plot.rect(placed, { ...band, x1: 0, fill: good }),
+      Plot.rect(failures, { ...band, x1: "startMs", fill: lost }),
+      Plot.text(placed, { y: "y", text, frameAnchor: "right", textAnchor: "start", dx: 8 }),
+      names,
+    ],
+  };
+}
+
+function addHistory(sheet: Sheet, run: LoadRun): void {
+  const markers = markersOf(run, SHEET_WIDTH);
+  const history = historyOf(run);
+  // A marker's further reactions go first, so that the commands and the outages stay.
+  const main = history.filter(
+    (entry) => !("atMs" in entry) || entry.kind === "command" || markers.some(([first]) => first === entry),
+  );
+  const listed = (history.length > MAX_LISTED ? main : history).slice(0, MAX_LISTED);
+  for (const entry of listed) {
+    const time = secondsText(timeOf(entry));
+    if ("atMs" in entry)
+      sheet.text(`(${markers.findIndex((group) => group.includes(entry)) + 1}) ${time}: ${eventText(entry)}`);
+    else {
+      const causes = entry.causes.map(({ message }) => ` Cause: ${message}.`).join("");
+      sheet.text(
+        `${outageTitle(entry, endsTooSoon(run))} (shaded), from ${time}: ${failuresText(entry)}.${causes}`,
+        BAD,
+      );
+    }
+  }
+  if (listed.length < history.length)
+    sheet.text(`and ${history.length - listed.length} more; the HTML report has all`, SOFT);
+}
+
+function addRun(sheet: Sheet, run: LoadRun): void {
+  const figures = figuresOf(run).map(([name, value]) => `${name}: ${value}`);
+  sheet.text(`${figures.join("; ")}.`);
+  for (const text of run.violations) sheet.text(`Assertion failed: ${text}.`, BAD);
+  for (const text of run.recovery?.remains ?? []) sheet.text(`Not back: ${text}.`, BAD);
+  for (const text of outlookTexts(run)) sheet.text(text);
+  for (const [title, legend, chart] of panelsOf(run)) {
+    sheet.gap();
+    sheet.text(title, BOLD);
+    sheet.legend(legend.slice(0, MAX_LISTED));
+    sheet.text(moreText(legend), SOFT);
+    sheet.charts([chart(run, SHEET_WIDTH)]);
+  }
+  sheet.gap();
+  addHistory(sheet, run);
+}
+
+export function loadImage({ file, heading, conditions, parameters, runs, conclusions }: LoadReport): string {
+  const ranked = worstFirst(runs);
+  const sheet = new Sheet(`Load on ${file}`);
+  sheet.text(heading, SOFT);
+  sheet.gap();
+  for (const text of conclusions.slice(0, MAX_LISTED)) sheet.text(text);
+  sheet.text(moreText(conclusions), SOFT);
+  if (runs.length > 1) {
+    sheet.gap();
+    sheet.text("Requests of each run over time, worst first", BOLD);
+    sheet.legend(REQUESTS);
+    sheet.charts([runsChart(ranked.slice(0, MAX_LISTED))]);
+    sheet.text(moreText(ranked), SOFT);
+    sheet.gap();
+  }
+  const name = runName(ranked[0]);
+  sheet.text(runs.length > 1 ? `The worst run: ${name}` : name, { ...BOLD, "font-size": 15 });
+  addRun(sheet, ranked[0]);
+  sheet.gap();
+  const doubts = runs.flatMap((run) =>
+    run.doubts.map(({ what, remedy }) => `Undecided: ${what}. To decide, ${remedy}.`),
+  );
+  for (const text of new Set(doubts)) sheet.text(text);
+  for (const text of [conditions, parameters]) sheet.text(text, SOFT);
+  return sheet.toString();
+}

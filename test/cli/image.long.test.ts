@@ -1,0 +1,82 @@
+/** `--report NAME.svg` of `bench` and `load`. */
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { meshwire } from "./in-process.ts";
+import { tempDirectory } from "./program.ts";
+
+const directory = tempDirectory();
+const HOSTILE = '</text><script>alert("&amp;")</script>\u0007';
+writeFileSync(
+  join(directory, "lab.md"),
+  `---
+parameters: { delay: 1ms, label: plain }
+segments: { lan: { subnet: 10.3.0.0/24, bandwidth: 1Mbit, latency: <delay> } }
+machines: { client: { lan: 10.3.0.2 }, server: { lan: 10.3.0.3 } }
+---
+~~~console
+server$ whoami --port 80 & # <label>
+~~~
+`,
+);
+
+const run = (line: string, ...more: string[]) =>
+  meshwire(directory, [...line.split(" "), ..."--from client --to server:80 --jobs 1".split(" "), ...more]);
+
+/** Returns the text of an image, after checking that it has only shapes and text, and that each tag is closed. */
+async function textOf(line: string, ...more: string[]): Promise<string> {
+  expect(await run(line, ...more, "--report", "plot.svg")).toMatchObject({ status: 0 });
+  const svg = readFileSync(join(directory, "plot.svg"), "utf8");
+  expect(svg).toMatch(/^<svg xmlns="http:\/\/www.w3.org\/2000\/svg" width="\d+" height="\d+"/);
+  expect(svg).not.toMatch(/var\(|currentColor|NaN|undefined|&(?!#\d+;)|[^\P{Cc}\n]/u);
+  const open: string[] = [];
+  for (const [, end, name, empty] of svg.matchAll(/<(\/?)(\w*)[^<>]*?(\/?)>/g)) {
+    expect(name).toMatch(/^(svg|title|g|rect|path|line|circle|text|tspan)$/);
+    if (end) expect(open.pop()).toBe(name);
+    else if (!empty) open.push(name);
+  }
+  expect(open).toEqual([]);
+  const text = svg.replace(/(<[^>]*>\s*)+/g, " ");
+  return text.replace(/&#(\d+);/g, (_, code) => String.fromCharCode(code));
+}
+
+test("bars have their units, their names and the conditions, and a hostile name stays text", async () => {
+  const text = await textOf("bench lab.md --streams 0 --set delay=1ms,50ms", "--set", `label=a,${HOSTILE}`);
+  expect(text.replaceAll(" ", "")).toContain(`label=alabel=${HOSTILE.slice(0, -1)}\ufffd`);
+  expect(text).toMatch(/idle \(ms\) .* ms .* Conditions: Linux 6.1, seed 1 With delay=1ms: lan/s);
+});
+
+test.each([
+  [
+    "--set delay=10ms,20ms,30ms",
+    /idle \(ms\) .* ms 10ms 20ms 30ms delay .*Measured with label=plain \(default\)/s,
+  ],
+  ["--set label=a,b", /Equal in all set-ups: Goodput Mbit\/s: 0.9.* label=a label=b/s],
+  ["--seed 1", /Goodput Mbit\/s: 0.9.*Distribution of idle latency .* Latency \(ms\)/s],
+])("bench %s has a plot", async (options, text) => {
+  expect(await textOf(`bench lab.md --streams 0 ${options}`)).toMatch(text);
+});
+
+test("a load has its timeline, its events and its parameters", async () => {
+  const command = `1s server$ : '${HOSTILE}'`;
+  const text = await textOf("load lab.md --duration 9s", "--at", command, "--at", "2s lab$ crash server");
+  expect(text).toMatch(
+    /Requests per second failed successful .* 2 s .*\(2\) 2.0 s: lab\$ crash server .*powered off/s,
+  );
+  expect(text).toMatch(/<script>alert\("&amp;"\).*Measured with delay=1ms \(default\), label=plain/s);
+});
+
+test("several runs have a row each, up to a limit", async () => {
+  const text = await textOf("load lab.md --duration 1s --set seed=1..26");
+  expect(text).toMatch(/worst first .* seed=24 and 2 more.*The worst run: seed=1 /s);
+});
+
+test.each([
+  ["bench lab.md", "plot.png"],
+  ["bench lab.md --packet-rate", "plot.PDF"],
+  ["load lab.md", "plot.jpg"],
+])("%s rejects %s before the run", async (line, name) => {
+  const { status, stdout, stderr } = await run(line, "--report", name);
+  expect([status, stdout, existsSync(join(directory, name))]).toEqual([2, "", false]);
+  expect(stderr).toMatch(/cannot write [A-Z]+;.*NAME\.svg.*NAME\.html/s);
+});
