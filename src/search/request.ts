@@ -14,7 +14,7 @@ import { branchesText } from "./exchange/branches.ts";
 import {
   type ColdSuspicion,
   canStartCold,
-  type Lister,
+  type ExchangeSource,
   tryCold,
   withControl,
 } from "./exchange/cold-trial.ts";
@@ -115,7 +115,7 @@ export const causesOfRequest = (
   });
 
 const listerOf =
-  (wanted: readonly Wanted[]): Lister =>
+  (wanted: readonly Wanted[]): ExchangeSource =>
   (lab) =>
   (testbed) =>
     exchangesFor(

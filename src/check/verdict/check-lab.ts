@@ -12,7 +12,12 @@ import { WaitBudget } from "../../lab/experiment-wait.ts";
 import { DumpEvidence } from "../../lab/import/evidence.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Doubt, hasDoubt, type Judgement, judge, skipped } from "../../lab/verdict.ts";
-import { type ColdSuspicion, type Lister, tryCold, withControl } from "../../search/exchange/cold-trial.ts";
+import {
+  type ColdSuspicion,
+  type ExchangeSource,
+  tryCold,
+  withControl,
+} from "../../search/exchange/cold-trial.ts";
 import { lossDoubts } from "../../search/exchange/testbed.ts";
 import type { ClusterTraffic, Invariants } from "../calls/calls.ts";
 import { coldCalls } from "../calls/cold-calls.ts";
@@ -127,7 +132,7 @@ export type ColdJudge = (suspicion: ColdSuspicion) => Pick<Evidence, "findings" 
 
 /** Lists the calls of the cluster with an index. In another run than `lab`, only new probes give its traffic. */
 const listerOf =
-  (lab: Lab, index: number, known: ClusterTraffic, family: IpFamily | undefined): Lister =>
+  (lab: Lab, index: number, known: ClusterTraffic, family: IpFamily | undefined): ExchangeSource =>
   (run) => {
     const [orchestrator, nodes] = run.orchestrators.clusters()[index];
     const workload = run === lab ? known : checksOf(orchestrator).check(run, nodes, family, null).workload;

@@ -26,7 +26,7 @@ export interface ColdExchange extends Exchange {
 }
 
 /** Lists the same exchanges in any run of a lab. It gets the running lab, and its result gets a testbed of that lab. */
-export type Lister = (lab: Lab) => (testbed: Testbed) => readonly ColdExchange[];
+export type ExchangeSource = (lab: Lab) => (testbed: Testbed) => readonly ColdExchange[];
 
 export interface ColdTrial {
   /** The `endsText` of the exchanges that have failed. */
@@ -37,7 +37,7 @@ export interface ColdTrial {
 
 /** A trial after its control. */
 export interface ColdSuspicion extends ColdTrial {
-  readonly lister: Lister;
+  readonly lister: ExchangeSource;
 }
 
 export interface ColdFailure {
@@ -81,7 +81,7 @@ export function tryCold(testbed: Testbed, exchanges: readonly ColdExchange[]): C
 }
 
 /** The control: forgets nothing, and keeps the paths in use for as long. One that fails all the same was meant to expire. The lab does not change. */
-export function withControl(lab: Lab, trial: ColdTrial, lister: Lister): ColdSuspicion {
+export function withControl(lab: Lab, trial: ColdTrial, lister: ExchangeSource): ColdSuspicion {
   if (trial.failed.size === 0) return { ...trial, lister };
   const list = lister(lab);
   const lasting = inTestbed(lab, { isWarm: true }, (testbed) => {
