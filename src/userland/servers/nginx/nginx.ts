@@ -3,7 +3,7 @@
  */
 
 import { fromByteString } from "../../../host/ascii.ts";
-import type { Coroutine } from "../../../host/process.ts";
+import { type Coroutine, yieldCpu } from "../../../host/process.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { hostnameIn, type ToolContext, type ToolOutput } from "../../command/tool.ts";
@@ -123,6 +123,17 @@ function* run(given: NginxArgs, context: ToolContext): Coroutine<ToolOutput> {
   return yield* serve(config, args, configured, context);
 }
 
+/** Runs a daemon, and keeps the error with which it cannot start. */
+function* detached(daemon: Coroutine<number>, start: { error?: UsageError }): Coroutine<number> {
+  try {
+    return yield* daemon;
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    start.error = error;
+    return error.status;
+  }
+}
+
 /** Runs the server in the foreground or, by default, as a daemon. */
 function* serve(
   config: NginxConfig,
@@ -152,8 +163,12 @@ function* serve(
     } finally {
       end();
     }
-  const child = machine.spawn("nginx", ns, started.program);
+  const start: { error?: UsageError } = {};
+  const child = machine.spawn("nginx", ns, (self) => detached(started.program(self), start));
   child.exited.add({ onWake: end });
+  // The real nginx binds its sockets before it detaches, so the command reports that error.
+  while (child.runs === 0 && child.exitStatus === null) yield* yieldCpu();
+  if (start.error !== undefined) throw start.error;
   return output("");
 }
 

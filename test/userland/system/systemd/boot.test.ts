@@ -86,6 +86,36 @@ test.each([
   expect(m.doubts()).toEqual(isRace ? expect.stringContaining("section of docker.service") : "");
 });
 
+test.each([
+  ["keepalived", "vrrp_instance a {|interface wg0|virtual_router_id 7|virtual_ipaddress {|10.99.0.50|}|}"],
+  ["nginx", "events {}|http { server { listen 10.99.0.1:80; } }"],
+  ["haproxy", "listen a|bind 10.99.0.1:80|server s 127.0.0.1:9"],
+])("%s races with the tunnel that it uses, until a drop-in orders it", (name, text) => {
+  const doubts = (order: string): string => {
+    const m = machine({
+      [`/etc/${name}/${name}.${name === "haproxy" ? "cfg" : "conf"}`]: text,
+      [`${name}.service.d/a.conf`]: `[Unit]|${order}`,
+    });
+    expect(m.run(`${TUNNEL}; systemctl enable ${name}\nreboot\nsystemctl is-active ${name}`)).toBe(
+      "active\n",
+    );
+    return m.doubts();
+  };
+  expect([doubts(""), doubts("After=wg-quick@wg0.service")]).toEqual([
+    expect.stringContaining("the race"),
+    "",
+  ]);
+});
+
+test.each([
+  ["nginx", "/etc/nginx/nginx.conf", "events {}|http { server { listen 10.99.0.1:80; } }"],
+  ["haproxy", "/etc/haproxy/haproxy.cfg", "listen a|bind 10.99.0.1:80|server s 127.0.0.1:9"],
+])("%s fails at a boot without its address", (name, path, text) => {
+  const m = machine({ [path]: text });
+  expect(m.run(`systemctl enable ${name}\nreboot\nsystemctl is-active ${name}`)).toBe("failed\n");
+  expect(m.host.unitErrors.get(name)).toMatch(/assign requested address/i);
+});
+
 test("a boot empties /tmp and /run", () => {
   const m = machine();
   expect(
