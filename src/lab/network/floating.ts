@@ -60,11 +60,14 @@ export const takeoverS = ({ instance: { config } }: Contender): number =>
   Math.max(0, ...config.scripts.map(({ rise, intervalSec }) => rise * intervalSec));
 
 /** Says why a contender does not hold its address, as a clause about its keepalived. */
-export function whyNotHeld(lab: Lab, { machine, state, instance: { config, scripts } }: Contender): string {
+export function whyNotHeld(lab: Lab, { machine, state, instance }: Contender): string {
+  // In a sync group, the fault of one instance is that of all.
+  const { config, scripts, downLink } = instance.group.find((one) => one.hasFault) ?? instance;
   const { dev, name, preempts } = config;
   if (state === "STOPPED") return lab.machine(machine).isOn ? "it is not running" : "its machine is off";
   if (!dev.isUp || !dev.carrier)
     return `its interface ${dev.name} ${dev.isUp ? "has no carrier" : "is down"}`;
+  if (downLink !== undefined) return `the interface ${downLink}, which it tracks, is down`;
   const failed = scripts.filter(({ succeeds }) => succeeds === false);
   const script = failed.find(({ isFault }) => isFault) ?? failed.at(0);
   if (script !== undefined)
