@@ -240,11 +240,12 @@ const byName = (kills: boolean): Builtin =>
         "--inverse": "v",
       },
     );
-    if (operands.length > 1)
-      throw new UsageError(
-        `${name}: only one pattern can be provided\nTry \`${name} --help' for more information.`,
-        2,
+    if (operands.length > 1) {
+      io.err.write(
+        `${name}: only one pattern can be provided\nTry \`${name} --help' for more information.\n`,
       );
+      return 2;
+    }
     const [pattern = ""] = operands;
     let regex: RegExp;
     try {
