@@ -154,3 +154,49 @@ test("a cause that the usual search finds has the line of the event", () => {
     line: 14,
   });
 });
+
+test("a proxy that a unit runs is restarted through that unit", () => {
+  const { commands } = explained(
+    proxied(""),
+    "one$ whoami --port 80 &",
+    "two$ whoami --port 80 &",
+    "host$ echo 192.0.2.11 app >>/etc/hosts; mkdir -p /etc/haproxy; cp proxy.cfg /etc/haproxy/haproxy.cfg",
+    "host$ systemctl start haproxy",
+    WAIT,
+    "host$ sed -i s/2.11/2.12/ /etc/hosts",
+    "one$ pkill whoami",
+  );
+  expect(commands[0]).toBe("host$ systemctl restart haproxy");
+});
+
+test("the advice does not name a boot file that has failed to load", () => {
+  const { fix } = explained(
+    gateway,
+    "edge$ netfilter-persistent save; sed -i '1i nonsense' /etc/iptables/rules.v4",
+    WAIT,
+    "lab$ crash edge",
+    "lab$ boot edge",
+  );
+  expect(fix?.persistence).toEqual([expect.stringContaining("The unit netfilter-persistent fails")]);
+});
+
+test("a container that has failed to start at boot has its error", () => {
+  const { cause } = explained(
+    proxied("docker"),
+    "host$ ip addr add 192.0.2.5/24 dev eth0",
+    "host$ docker run -d --name web --restart always -p 80:80 -p 192.0.2.5:81:80 nginx",
+    "lab$ crash host",
+    "lab$ boot host",
+    WAIT,
+  );
+  expect(JSON.stringify(cause)).toMatch(/It has failed to start: .*cannot assign requested address/);
+});
+
+test("a fix that starts a task does not report that none runs", () => {
+  const { fix } = explained(
+    proxied("docker"),
+    "host$ docker swarm init; docker service create --name web -p 80:80 --replicas 0 nginx",
+  );
+  expect(fix?.verified).toBe(true);
+  expect(fix?.notes.join()).not.toContain("no running task");
+});
