@@ -107,13 +107,24 @@ export function reportCapture(
   };
 }
 
+/** A segment that was lost or late is among the held packets. Without one, the capture has only omitted some. */
+function withoutOmittedGaps(packets: readonly MarkedPacket[]): MarkedPacket[] {
+  const keyOf = ({ isReply, summary: { tcp } }: MarkedPacket, offset: number): string =>
+    `${isReply} ${((tcp?.seq ?? 0) + offset) | 0}`;
+  const ends = new Set(
+    packets.flatMap((one) => (one.summary.tcp?.dataBytes ? keyOf(one, one.summary.tcp.dataBytes) : [])),
+  );
+  return packets.map((one) => (one.mark === "gap" && !ends.has(keyOf(one, 0)) ? { ...one, mark: "" } : one));
+}
+
 function analyse(
   lab: Lab,
   recorder: Recorder,
   conversation: Conversation,
   commands: readonly CommandResult[],
 ): Analysis {
-  const packets = markPackets(conversation);
+  const marked = markPackets(conversation);
+  const packets = recorder.omittedFrames > 0 ? withoutOmittedGaps(marked) : marked;
   const command = commandOf(lab, conversation, commands);
   const observed = verdictOf(lab, recorder, conversation, packets);
   const hasFailed = (commands[command]?.result.status ?? 0) !== 0;

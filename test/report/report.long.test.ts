@@ -207,3 +207,19 @@ test("text from the lab cannot inject markup into the document", () => {
   const json = /id="report">([^<]*)</.exec(html)![1];
   expect(JSON.parse(json)).toEqual(report);
 });
+
+test("the packets that a long connection omits are no missing segments", () => {
+  const { captures } = reportOf(`---
+segments: { lan: { subnet: 10.0.0.0/24 } }
+machines: { a: { lan: 10.0.0.1 }, b: { lan: 10.0.0.2 } }
+---
+\`\`\`console
+b$ whoami --port 80 &
+a$ curl -so /dev/null 'b/data?size=500000'
+lab$ wait 1s
+\`\`\`
+`);
+  const { packets } = captures[0];
+  expect(packets.filter(({ journey }) => journey.packet.tcp?.flags.includes("F"))).toHaveLength(2);
+  expect(packets.filter(({ mark }) => mark !== "")).toEqual([]);
+});
