@@ -46,7 +46,7 @@ test("the probes of check are not findings of the report, but later requests are
   const block = "@worker iptables -I INPUT -p udp --dport 4789 -j DROP";
   shell("swarm.md", block, "check", "report probes.html", "nc -z manager 81", "report later.html");
   expect(readFileSync(join(directory, "probes.html"), "utf8")).toContain('"findings":[]');
-  expect(readFileSync(join(directory, "later.html"), "utf8")).toContain('"findings":[{"capture":0,');
+  expect(readFileSync(join(directory, "later.html"), "utf8")).toContain('"findings":[{"capture":1,');
 });
 
 test("each report has the commands and the drops so far", () => {

@@ -82,18 +82,15 @@ export class CaptureFiles implements FrameOutput, FrameSink {
   }
 
   repeaterOf(model: IndexedPacket): Repeater | null {
-    if (this.failure !== null || this.pcapngs === null) return IGNORE;
-    const repeat = this.pcapngs.repeaterOf(model);
-    if (repeat === null) return null;
-    return (frame) => {
-      if (this.failure === null) repeat(frame);
-    };
+    return this.failure !== null || this.pcapngs === null ? IGNORE : this.pcapngs.repeaterOf(model);
   }
 
   endBatch(): void {
-    if (this.failure !== null || this.pcapngs === null) return;
+    if (this.pcapngs === null) return;
     try {
-      this.pcapngs.endBatch();
+      // Earlier repeaters go on after a failure.
+      if (this.failure === null) this.pcapngs.endBatch();
+      else this.pcapngs.discardBatch();
       this.checkSize(this.pcapngs.sizeBytes);
     } catch (error) {
       this.fail(error);
@@ -127,7 +124,7 @@ export class CaptureFiles implements FrameOutput, FrameSink {
   }
 
   private fail(error: unknown): void {
-    this.failure = error;
+    this.failure ??= error;
     this.discard();
   }
 

@@ -6,7 +6,7 @@ import { type RecordedInterface, wallNsec, wallSec } from "../../engine/pcap/rec
 import type { StagedDirectory, StagedFile } from "./staged-directory.ts";
 
 /** The frames of an interface are written in pieces of about this size. */
-const PIECE_BYTES = 96 << 10;
+const PIECE_BYTES = 64 << 10;
 
 interface InterfaceFile {
   readonly writer: PcapWriter;

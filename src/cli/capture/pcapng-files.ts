@@ -90,6 +90,10 @@ export class PcapngFiles {
     }
   }
 
+  discardBatch(): void {
+    for (const writer of this.writers.values()) writer.drain();
+  }
+
   /** Completes the files, and returns them by name. `managers` is the contents of {@link MANAGERS_FILE}, or null. */
   finish(managers: Uint8Array | null): ReadonlyMap<string, StagedFile> {
     for (const [name, writer] of this.writers)

@@ -142,6 +142,10 @@ export class PacketTrace {
   isBulk = false;
   /** It was delivered to a TCP socket, which has not yet queued it for reading and can still drop it. */
   isAtTcp = false;
+  /** While the packet is on a cached path, which rewrites only its headers: the {@link tick} of its start. Otherwise 0. */
+  replayedFrom = 0;
+  /** The `SteadyPacket.slot` that each capture has given it. Only the {@link origin} has them. */
+  steadySlots: number[] | null = null;
   /** The {@link tick} at which this copy was made. */
   readonly madeAt: number;
   private ticks = 0;

@@ -246,6 +246,7 @@ function countHits({ counters }: Table, { packets, bytes }: PendingCounters, slo
   counters[2 * slot] += packets;
   counters[2 * slot + 1] += bytes;
 }
+countHits.isInTrace = true;
 countHits.cells = ({ counters }: Table, slot: number): CounterCells => ({
   counters,
   packets: [2 * slot],

@@ -89,7 +89,13 @@ export function copyShort(from: DataView, off: number, to: DataView, start: numb
 export function equalBytes(a: DataView, off: number, b: DataView, start: number, lenBytes: number): boolean {
   const last = lenBytes - 4;
   let differs = a.getInt32(off + last, true) ^ b.getInt32(start + last, true);
-  for (let i = 0; i < last && differs === 0; i += 4)
-    differs = a.getInt32(off + i, true) ^ b.getInt32(start + i, true);
+  let i = 0;
+  for (; i + 12 <= last && differs === 0; i += 16)
+    differs =
+      (a.getInt32(off + i, true) ^ b.getInt32(start + i, true)) |
+      (a.getInt32(off + i + 4, true) ^ b.getInt32(start + i + 4, true)) |
+      (a.getInt32(off + i + 8, true) ^ b.getInt32(start + i + 8, true)) |
+      (a.getInt32(off + i + 12, true) ^ b.getInt32(start + i + 12, true));
+  for (; i < last && differs === 0; i += 4) differs = a.getInt32(off + i, true) ^ b.getInt32(start + i, true);
   return differs === 0;
 }

@@ -18,10 +18,12 @@ import {
   type Sighting,
 } from "./packet-index.ts";
 import { type Flow, follows, isPlain, SteadyFlows } from "./steady-flows.ts";
-import { IGNORE, type Repeater, SteadyFrame, SteadyPacket } from "./steady-packet.ts";
+import { IGNORE, type Repeater, SteadyFrame, SteadyPacket, SteadyPackets } from "./steady-packet.ts";
 
 /** The queue is flushed whenever frames of this size have been added. No batch is much larger. */
 const BATCH_BYTES = 2 << 20;
+/** Steady packets are flushed this much more often if that is cheap. They and their output then stay in the processor's cache. */
+const STEADY_BATCHES = 8;
 /** Beyond this size, the oldest frames are passed on although their packets are still under way. */
 const MAX_QUEUED_BYTES = 40 << 20;
 /** An estimate of the memory that a frame and its trace records take besides the frame's bytes. */
@@ -74,14 +76,11 @@ export class FrameQueue {
   /** The number of the frame of the first entry. */
   private firstNumber = 0;
   private queuedBytes = 0;
-  /** The size that the frames since the last flush have as ordinary frames. */
-  private addedBytes = 0;
+  /** The next flush comes after frames that have this size as ordinary frames. */
+  private bytesToFlush = BATCH_BYTES;
   private readonly flows = new SteadyFlows();
   private hasModels = false;
-  /** The steady packets that may get further frames, and the one that got the last. */
-  private readonly steady = new Map<PacketTrace, SteadyPacket>();
-  private latest: SteadyPacket | null = null;
-  private readonly spare: SteadyPacket[] = [];
+  private readonly steady = new SteadyPackets();
   private readonly frame = new SteadyFrame();
   /** During a flush: whether it waits for TCP to accept a segment, and the result of {@link packetsUnderWay}. */
   private waitsForTcp = false;
@@ -104,14 +103,12 @@ export class FrameQueue {
   addSteady(interfaceId: number, type: PacketType, skb: Skb, off: number, bulkBytes: number): boolean {
     if (!this.hasModels) return false;
     const trace = skb.trace!;
-    const known = this.latest?.trace === trace ? this.latest : this.steady.get(trace.origin);
-    const packet = known ?? this.startSteady(interfaceId, skb, off);
+    const packet = this.steady.find(trace.origin) ?? this.startSteady(interfaceId, skb, off);
     if (packet === null) return false;
     if (packet.trace !== trace || !packet.expects(interfaceId, type)) {
       this.expand(packet);
       return false;
     }
-    this.latest = packet;
     this.queuedBytes -= steadySizeOf(packet);
     packet.add(this.source.sim, this.index.takeFrameNumber(), skb, off, bulkBytes);
     this.queuedBytes += steadySizeOf(packet);
@@ -140,12 +137,12 @@ export class FrameQueue {
     this.sinks.forEach((sink, i) => {
       sink.end(() => this.writeBatch(i, rest, firstNumber));
     });
-    this.spare.length = 0;
+    this.steady.clear();
   }
 
   private grow(frameBytes: number): void {
-    this.addedBytes += frameBytes + FRAME_OVERHEAD_BYTES;
-    if (this.addedBytes < this.batchBytes) return;
+    this.bytesToFlush -= frameBytes + FRAME_OVERHEAD_BYTES;
+    if (this.bytesToFlush > 0) return;
     // This flush can come in the middle of TCP's input, or while a segment waits for a hole to be filled.
     this.waitsForTcp = true;
     this.passOn(0);
@@ -158,10 +155,8 @@ export class FrameQueue {
     const { linkType } = this.source.interfaces[interfaceId];
     const flow = this.flows.of(interfaceId, linkType, skb.view, off, skb.tail);
     if (flow === null || flow.model === null) return null;
-    const packet = this.spare.pop() ?? new SteadyPacket();
-    packet.start(this.index.takePacketId(), trace, flow);
+    const packet = this.steady.start(this.index.takePacketId(), trace, flow);
     this.queuedBytes += steadySizeOf(packet);
-    this.steady.set(trace, packet);
     return packet;
   }
 
@@ -183,36 +178,27 @@ export class FrameQueue {
       this.entries[number - this.firstNumber] = ordinary;
       this.queuedBytes += sizeOf(ordinary);
     }
-    this.steady.delete(trace);
     this.queuedBytes -= steadySizeOf(packet);
-    this.recycle(packet);
-  }
-
-  private recycle(packet: SteadyPacket): void {
-    packet.clear();
-    this.spare.push(packet);
+    this.steady.release(packet);
   }
 
   /** Decides whether a packet repeats its flow's model, and expands it otherwise. */
   private settle(packet: SteadyPacket, version: number): void {
     if (packet.model !== null) return;
-    const [trace, flow] = [packet.trace!, packet.flow as Flow];
+    const flow = packet.flow!;
     const { model } = flow;
     if (
       model?.stops === packet.stops &&
       packet.frameCount === model.stops.length &&
-      follows(trace, model, version)
+      follows(packet.trace!, model, version)
     ) {
       packet.model = model;
       flow.misses = 0;
       this.repeated++;
-      this.latest = null;
-      this.steady.delete(trace);
     } else this.expand(packet);
   }
 
   private passOn(waitFromNs: number): void {
-    this.addedBytes = 0;
     const version = this.source.version();
     let count = 0;
     for (let from = -1; from < count; ) {
@@ -221,9 +207,12 @@ export class FrameQueue {
     }
     this.entries.splice(0, count);
     this.firstNumber += count;
+    this.buffers.releaseBefore(this.firstNumber);
+    // Without the search for packets under way, a flush of a short queue costs little.
+    const isCheap = this.hasModels && this.underWay === null && this.queuedBytes < this.batchBytes;
+    this.bytesToFlush = isCheap ? Math.floor(this.batchBytes / STEADY_BATCHES) : this.batchBytes;
     if (this.underWay !== null) this.index.retain(this.underWay);
     this.underWay = null;
-    this.buffers.releaseBefore(this.firstNumber);
   }
 
   /**
@@ -232,41 +221,40 @@ export class FrameQueue {
    */
   private passBatch(from: number, waitFromNs: number, version: number): number {
     const { entries } = this;
+    const ordinary: IndexedFrame[] = [];
     const ended: SteadyPacket[] = [];
     let proposer: Flow | null = null;
+    let roomBytes = 2 * this.batchBytes;
     let to = from;
-    for (
-      let sizeBytes = 0;
-      to < entries.length && sizeBytes < 2 * this.batchBytes && proposer === null;
-      to++
-    ) {
-      const mayWait = this.queuedBytes <= MAX_QUEUED_BYTES;
+    for (; to < entries.length && roomBytes > 0 && proposer === null; to++) {
+      const sinceNs = this.queuedBytes <= MAX_QUEUED_BYTES ? waitFromNs : Number.POSITIVE_INFINITY;
       let entry = entries[to];
       if (entry instanceof SteadyPacket && entry.model === null) {
-        if (mayWait && entry.timeNsAt(0) >= waitFromNs && this.isSteadyUnderWay(entry)) break;
+        if (entry.timeNsAt(0) >= sinceNs && this.isSteadyUnderWay(entry)) break;
         this.settle(entry, version);
         entry = entries[to];
       }
       if (entry instanceof SteadyPacket) {
-        sizeBytes += entry.sizeBytes;
-        if (entry.numberAt(entry.frameCount - 1) !== this.firstNumber + to) continue;
+        if (entry.lastNumber !== this.firstNumber + to) continue;
+        roomBytes -= entry.frameCount * entry.sizeBytes;
         this.queuedBytes -= steadySizeOf(entry);
         ended.push(entry);
         continue;
       }
       const { trace, timeNs } = entry.sighting;
       const isUnderWay = trace !== null && this.packetsUnderWay().has(trace.origin);
-      if (isUnderWay && mayWait && timeNs >= waitFromNs) break;
-      sizeBytes += sizeOf(entry);
+      if (isUnderWay && timeNs >= sinceNs) break;
+      roomBytes -= sizeOf(entry);
       this.queuedBytes -= sizeOf(entry);
+      ordinary.push(entry);
       if (!isUnderWay) proposer = this.flowThatProposes(entry, version);
     }
     if (to === from) return to;
     const batch = entries.slice(from, to);
-    claimRecords(batch.filter(isOrdinary));
+    claimRecords(ordinary);
     for (let i = 0; i < this.sinks.length; i++) this.writeBatch(i, batch, this.firstNumber + from);
-    for (const packet of ended) this.recycle(packet);
-    if (proposer !== null) this.makeModel(proposer, (batch.at(-1) as IndexedFrame).copy!.packet, version);
+    for (const packet of ended) this.steady.release(packet);
+    if (proposer !== null) this.makeModel(proposer, ordinary.at(-1)!.copy!.packet, version);
     return to;
   }
 
@@ -306,7 +294,7 @@ export class FrameQueue {
   private makeModel(flow: Flow, packet: IndexedPacket, version: number): void {
     const repeaters = this.sinks.map((sink) => sink.repeaterOf?.(packet) ?? null);
     if (!repeaters.every((repeater) => repeater !== null)) return;
-    flow.setModel(packet, version, repeaters);
+    flow.setModel(this.flows.stopsOf(packet, flow), version, repeaters);
     this.hasModels = true;
   }
 

@@ -17,6 +17,7 @@ const MAX_MISSES = 64;
 const RETRY_PACKETS = 128;
 /** With more flows, all are forgotten. The long ones soon return. */
 const MAX_FLOWS = 1 << 14;
+const MAX_PATHS = 16;
 const NO_RECORDS: readonly TraceRecord[] = [];
 
 /** The packets that have the same innermost addresses and ports at the same first interface. */
@@ -55,16 +56,7 @@ export class Flow {
     return this.alike % RETRY_PACKETS === 1;
   }
 
-  setModel({ frames }: IndexedPacket, version: number, repeaters: readonly Repeater[]): void {
-    const earlier = this.model?.stops;
-    const stops =
-      earlier !== undefined && hasStops(frames, earlier)
-        ? earlier
-        : frames.map(({ sighting: { interfaceId, type, traceCount } }) => ({
-            interfaceId,
-            type,
-            traceCount,
-          }));
+  setModel(stops: readonly Stop[], version: number, repeaters: readonly Repeater[]): void {
     // TCP can still add a drop to the packet's own records.
     this.model = { stops, records: this.records.slice(), version, repeaters };
     this.misses = 0;
@@ -76,6 +68,22 @@ export class SteadyFlows {
   /** By a hash of their keys. Of two flows with the same hash, the later one stays. */
   private readonly flows = new Map<number, Flow>();
   private readonly headers = new InnermostHeaders();
+  /** The stops of the latest models. Flows on one path share them, which keeps them in the processor's cache. */
+  private readonly paths: (readonly Stop[])[] = [];
+
+  /** Returns the stops of a packet that is to become the model of `flow`. */
+  stopsOf({ frames }: IndexedPacket, { model }: Flow): readonly Stop[] {
+    if (model !== null && hasStops(frames, model.stops)) return model.stops;
+    const known = this.paths.find((stops) => hasStops(frames, stops));
+    if (known !== undefined) return known;
+    const stops = frames.map(({ sighting: { interfaceId, type, traceCount } }) => ({
+      interfaceId,
+      type,
+      traceCount,
+    }));
+    if (this.paths.unshift(stops) > MAX_PATHS) this.paths.pop();
+    return stops;
+  }
 
   /**
    * Returns the flow of the frame `view[off, end)`. Only whole UDP datagrams have one, and TCP segments that neither open

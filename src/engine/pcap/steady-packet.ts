@@ -9,6 +9,8 @@ import type { Sim } from "../sim/sim.ts";
 import type { ByteTarget, FrameBytes } from "./byte-range.ts";
 import { ByteWriter, copyShort, equalBytes, isShort } from "./byte-writer.ts";
 import type { Sighting } from "./packet-index.ts";
+import { wallNsec, wallSec } from "./recorder.ts";
+import type { Flow } from "./steady-flows.ts";
 
 /** The place of a frame on its packet's path. */
 export type Stop = Pick<Sighting, "interfaceId" | "type" | "traceCount">;
@@ -43,6 +45,8 @@ const FIELDS_BYTES = 40;
 
 /** The head of a long frame has the bytes that routers and NAT change. The rest counts as payload. */
 const LONG_HEAD_BYTES = 80;
+/** The headers inside a tunnel can reach this far into that payload. */
+const INNER_HEADER_BYTES = 96;
 /** A head is at least an IPv4 header. */
 const MIN_HEAD_BYTES = 20;
 const NO_BYTES = new Uint8Array(0);
@@ -55,6 +59,9 @@ export class SteadyFrame implements FrameBytes {
   /** As in `IndexedFrame` and `Sighting`. */
   number = 0;
   timeNs = DOUBLE;
+  /** The time as captures have it. Most frames have that of the frame before. */
+  sec = 0;
+  nsec = 0;
   interfaceId = 0;
   type: PacketType = PACKET_HOST;
   tick = 0;
@@ -78,17 +85,19 @@ export class SteadyFrame implements FrameBytes {
   }
 }
 
-/** The queue reuses these objects with their buffers. */
 export class SteadyPacket {
+  /** Its index in its {@link SteadyPackets}. */
+  readonly slot: number;
   id = 0;
   trace: PacketTrace | null = null;
   /** The buffer of its latest frame. The packet has ended or moved if that has another trace. */
   skb: Skb | null = null;
-  /** The holder of its flow's latest model. */
-  flow: { readonly model: Model | null } | null = null;
+  flow: Flow | null = null;
   /** The stops that it is expected to pass. It has passed the first {@link frameCount}. */
   stops: readonly Stop[] = [];
   frameCount = 0;
+  /** The number of its latest frame in the capture. */
+  lastNumber = 0;
   /** Set once the packet has ended, and is known to repeat this model. */
   model: Model | null = null;
   /** The fields of all frames, and then their heads and payloads. */
@@ -96,6 +105,8 @@ export class SteadyPacket {
   /** The position of the latest payload in the store. */
   private payloadAt = 0;
   private payloadBytes = 0;
+  /** The `PacketTrace.replayedFrom` of the latest frame with that payload. */
+  private replayedFrom = 0;
   /** The payload that was read last. The next packet mostly has its own at the same place. */
   private payload: Uint8Array = NO_BYTES;
   private payloadOf: Uint8Array = NO_BYTES;
@@ -103,7 +114,11 @@ export class SteadyPacket {
   /** The index of the frame that was read last. */
   private cursor = 0;
 
-  start(id: number, trace: PacketTrace, flow: { readonly model: Model | null }): void {
+  constructor(slot: number) {
+    this.slot = slot;
+  }
+
+  start(id: number, trace: PacketTrace, flow: Flow): void {
     this.id = id;
     this.trace = trace;
     this.flow = flow;
@@ -141,6 +156,7 @@ export class SteadyPacket {
   add(sim: Sim, number: number, skb: Skb, off: number, bulkBytes: number): void {
     const { store } = this;
     this.skb = skb;
+    this.lastNumber = number;
     const payloadBytes = isShort(skb.tail - off) ? 0 : this.storePayload(skb, off);
     const headBytes = skb.tail - off - payloadBytes;
     const headAt = store.reserve(headBytes);
@@ -177,7 +193,12 @@ export class SteadyPacket {
     frame.packetId = this.id;
     frame.index = this.cursor;
     frame.number = number;
-    frame.timeNs = view.getFloat64(at + TIME, true);
+    const timeNs = view.getFloat64(at + TIME, true);
+    if (timeNs !== frame.timeNs) {
+      frame.timeNs = timeNs;
+      frame.sec = wallSec(timeNs) | 0;
+      frame.nsec = wallNsec(timeNs) | 0;
+    }
     frame.interfaceId = stop.interfaceId;
     frame.type = stop.type;
     frame.tick = view.getInt32(at + TICK, true);
@@ -194,11 +215,14 @@ export class SteadyPacket {
   private storePayload(skb: Skb, off: number): number {
     const { store, payloadBytes } = this;
     const from = skb.tail - payloadBytes;
+    const { replayedFrom } = this.trace!;
+    const isSamePath = replayedFrom !== 0 && replayedFrom === this.replayedFrom;
+    this.replayedFrom = replayedFrom;
     const isStored =
       payloadBytes > 0 &&
       from - off >= MIN_HEAD_BYTES &&
       isShort(from - off) &&
-      equalBytes(skb.view, from, store.view, this.payloadAt, payloadBytes);
+      equalBytes(skb.view, from, store.view, this.payloadAt, isSamePath ? INNER_HEADER_BYTES : payloadBytes);
     if (isStored) return payloadBytes;
     this.payloadAt = store.length;
     this.payloadBytes = skb.tail - off - LONG_HEAD_BYTES;
@@ -214,5 +238,48 @@ export class SteadyPacket {
       this.readPayloadAt = at;
     }
     return this.payload;
+  }
+}
+
+/**
+ * The steady packets of one capture, which it reuses with their buffers. A Map could find them too, but V8 links the
+ * obsolete tables of a busy Map to each other, which would keep all their traces alive until a full collection.
+ */
+export class SteadyPackets {
+  private readonly all: SteadyPacket[] = [];
+  private readonly spare: SteadyPacket[] = [];
+
+  /** Returns the packet with this origin, if it can get further frames. */
+  find(origin: PacketTrace): SteadyPacket | null {
+    const slots = origin.steadySlots;
+    if (slots === null) return null;
+    for (let i = 0; i < slots.length; i++) {
+      const packet = slots[i] < this.all.length ? this.all[slots[i]] : null;
+      if (packet?.trace === origin && packet.model === null) return packet;
+    }
+    return null;
+  }
+
+  start(id: number, trace: PacketTrace, flow: Flow): SteadyPacket {
+    if (this.spare.length === 0) {
+      this.all.push(new SteadyPacket(this.all.length));
+      this.spare.push(this.all[this.all.length - 1]);
+    }
+    const packet = this.spare.pop()!;
+    packet.start(id, trace, flow);
+    if (trace.steadySlots === null) trace.steadySlots = [packet.slot];
+    else trace.steadySlots.push(packet.slot);
+    return packet;
+  }
+
+  release(packet: SteadyPacket): void {
+    packet.clear();
+    this.spare.push(packet);
+  }
+
+  /** Frees the buffers after the last frame. */
+  clear(): void {
+    this.all.length = 0;
+    this.spare.length = 0;
   }
 }

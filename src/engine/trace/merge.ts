@@ -145,9 +145,9 @@ export class MergedWriter {
   /** Adds a frame of a steady packet, with the comments `options`. */
   repeat(frame: SteadyFrame, options: Uint8Array): void {
     if (!this.hasDeclarations) this.writeDeclarations();
-    const { timeNs, length } = frame;
+    const { length } = frame;
     this.frameCount++;
-    this.writer.addFrame(frame.interfaceId, wallSec(timeNs), wallNsec(timeNs), frame, {
+    this.writer.addFrame(frame.interfaceId, frame.sec, frame.nsec, frame, {
       origLen: length,
       keptBytes: keptBytesOf(length, frame.bulkBytes, this.limits),
       outgoing: frame.type === PACKET_OUTGOING,
@@ -164,7 +164,8 @@ export class MergedWriter {
     if (this.limits.filter !== null || frames.some(isDecoded)) return null;
     const comments = frames.map((_, i) => this.comments.ofHop(frames, i));
     if (comments.some(({ tunnels }) => tunnels.some(({ keys }) => keys !== undefined))) return null;
-    return (frame) => this.repeat(frame, comments[frame.index].options);
+    const options = comments.map((comment) => comment.options);
+    return (frame) => this.repeat(frame, options[frame.index]);
   }
 
   /** Returns a complete file with these frames. Nothing may have been written before. */
@@ -298,7 +299,7 @@ export class MergedWriter {
   /** Returns a frame's comments, and one for each earlier event that no frame has named yet. */
   private withEvents(options: Uint8Array, frameNumber: number): Uint8Array {
     const { events } = this.source;
-    if (events === undefined) return options;
+    if (events === undefined || this.eventCount === events.length) return options;
     const from = this.eventCount;
     while (this.eventCount < events.length && events[this.eventCount].frameCount <= frameNumber)
       this.eventCount++;

@@ -35,6 +35,8 @@ export interface Effect<T> {
   (target: T, pending: PendingCounters, arg: number): void;
   /** Describes an effect that only adds to an array, so that a shared path need not call it. */
   cells?(target: T, arg: number): CounterCells;
+  /** Whether trace records show the counter, so that a traced packet cannot defer the effect. */
+  isInTrace?: boolean;
 }
 
 /** The indexes in `counters` that count packets, and those that count bytes. */
@@ -79,10 +81,11 @@ export class EffectList {
     return true;
   }
 
-  copy(): EffectList {
+  /** Omits the effects whose entries in `isOmitted` are true. */
+  copy(isOmitted: readonly boolean[] = []): EffectList {
     const copy = new EffectList();
     for (let i = 0; i < this.effects.length; i++)
-      copy.add(this.effects[i], this.targets[i], this.lengthDeltas[i], this.args[i]);
+      if (!isOmitted[i]) copy.add(this.effects[i], this.targets[i], this.lengthDeltas[i], this.args[i]);
     return copy;
   }
 }
@@ -189,12 +192,18 @@ export class FlowActions {
     "taps",
     "shape",
     "state",
+    "isImmediate",
+    "deferredEffects",
     "effectsBeforeWait",
     "tapsBeforeWait",
     "latestNotes",
   ];
   /** Effects on objects that all flows of the path share: devices, rules and tables. */
   effects = new EffectList();
+  /** For a traced path, which of them each packet applies at once. */
+  isImmediate: readonly boolean[] = [];
+  /** The others, which wait for {@link flushCounters}. */
+  deferredEffects = this.effects;
   /** Effects on the flow's own connections. Each target is an index into {@link owners}. */
   perFlowEffects = new EffectList();
   /** The table that holds each of the flow's connections. */
@@ -280,6 +289,8 @@ export class FlowActions {
   copy(): FlowActions {
     const copy = new FlowActions();
     copy.effects = this.effects.copy();
+    if (this.isTraced) copy.isImmediate = this.effects.effects.map(({ isInTrace }) => isInTrace === true);
+    copy.deferredEffects = this.isTraced ? this.effects.copy(copy.isImmediate) : copy.effects;
     copy.perFlowEffects = this.perFlowEffects.copy();
     copy.owners = this.owners.slice();
     copy.hops = this.hops.slice();
@@ -338,10 +349,11 @@ export class FlowActions {
     return leg > this.backlogWaits ? this.taps.length : this.tapsBeforeWait[leg - 1];
   }
 
-  /** Applies the effects from `from` up to `to` immediately, for one packet. */
+  /** Applies the immediate effects from `from` up to `to`, for one packet. */
   applyNow(from: number, to: number, { tail, data, gsoSegs }: Skb): void {
     const { effects, targets, lengthDeltas, args } = this.effects;
     for (let i = from; i < to; i++) {
+      if (!this.isImmediate[i]) continue;
       scratch.packets = 1;
       scratch.extraSegs = gsoSegs - 1;
       scratch.bytes = tail - data + lengthDeltas[i];
@@ -352,8 +364,8 @@ export class FlowActions {
 
   /** Applies the pending counters to the shared objects and resets them. */
   flushCounters(): void {
-    const { pending, effects } = this;
-    applyEffects(effects, effects.targets, pending);
+    const { pending, deferredEffects } = this;
+    applyEffects(deferredEffects, deferredEffects.targets, pending);
     pending.packets = 0;
     pending.bytes = 0;
     pending.extraSegs = 0;

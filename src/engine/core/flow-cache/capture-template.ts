@@ -74,8 +74,8 @@ interface RuleCounters {
 }
 
 /**
- * Passes the packet to the taps of its current leg. A traced packet also applies its effects here, one by
- * one, because its trace records include the rule counters at each step.
+ * Passes the packet to the taps of its current leg. A traced packet also updates the rule counters here, one by
+ * one, because its trace records include them.
  */
 export function replayTaps(actions: FlowActions, template: CaptureTemplate, skb: Skb): void {
   const { headers, notes } = template;

@@ -412,7 +412,6 @@ export class FlowCache implements RecordingSink {
     }
     if (flow === FLOW_WAITS_REPLAYED) {
       skb.replayLeg++;
-      if (skb.trace !== null) this.store.flushCounters();
       this.advance(this.waitingActions.shift()!, this.waitingTemplates.shift()!, skb, true);
       return;
     }
@@ -500,14 +499,14 @@ export class FlowCache implements RecordingSink {
     if (ct !== null || !actions.startsClean)
       skb.ct = typeof ct === "number" ? store.table.ownerOf(e, ct, actions.owners) : ct;
     if (actions.isTraced) {
-      this.store.flushCounters();
-      skb.trace!.rulesEvaluated += actions.rulesEvaluated;
-    } else {
-      pending.packets++;
-      pending.bytes += lenBytes;
-      if (skb.gsoSize !== 0) pending.extraSegs += skb.gsoSegs - 1;
-      if (!actions.isDirty) store.markDirty(actions);
+      const trace = skb.trace!;
+      trace.rulesEvaluated += actions.rulesEvaluated;
+      trace.replayedFrom = trace.tick();
     }
+    pending.packets++;
+    pending.bytes += lenBytes;
+    if (skb.gsoSize !== 0) pending.extraSegs += skb.gsoSegs - 1;
+    if (!actions.isDirty) store.markDirty(actions);
     const waits = usesBacklog && actions.backlogWaits > 0;
     // If the ID is taken after a backlog wait, `id` holds the generator's bucket until then.
     const isLate = waits && actions.identLeg > 0;
@@ -535,6 +534,7 @@ export class FlowCache implements RecordingSink {
     if (!waits && actions.batchTap !== null) actions.batchTap.packet(template!, 0, actions.taps.length, skb);
     else if (!this.runLegs(actions, template, skb, waits)) return;
     if (template !== null) writeFinalHeaders(actions, template, skb);
+    if (skb.trace !== null) skb.trace.replayedFrom = 0;
     const flowId = skb.replayFlowId;
     skb.clearControlBlock();
     this.finish(actions, skb, flowId);

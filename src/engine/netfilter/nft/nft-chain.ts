@@ -324,6 +324,7 @@ function countCached(counter: NftCounter, { packets, bytes }: PendingCounters): 
   counter.packets += packets;
   counter.bytes += bytes;
 }
+countCached.isInTrace = true;
 
 /** Sets a mark, zone or header field (nft_meta_set_eval, nft_ct_set_eval, nft_payload_set_eval). */
 function setValue(
