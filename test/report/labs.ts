@@ -95,8 +95,10 @@ user$ curl -s 203.0.113.11
 \`\`\`
 `;
 
-export function reportOf(text: string): Report {
+/** With `isStreamed`, the captures hold only a selection of their frames, as those of `meshwire run` do. */
+export function reportOf(text: string, isStreamed = false): Report {
   const run = new LabFileRun(loadLabFile("t.md", text), { traces: true, recordRun: true });
+  if (isStreamed) for (const capture of run.live.captures) capture.streamAndSelect();
   const builder = new ReportBuilder(run);
   run.run(() => builder.after());
   return builder.finish();

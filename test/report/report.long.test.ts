@@ -209,7 +209,7 @@ test("text from the lab cannot inject markup into the document", () => {
 });
 
 test("the packets that a long connection omits are no missing segments", () => {
-  const { captures } = reportOf(`---
+  const lab = `---
 segments: { lan: { subnet: 10.0.0.0/24 } }
 machines: { a: { lan: 10.0.0.1 }, b: { lan: 10.0.0.2 } }
 ---
@@ -218,8 +218,9 @@ b$ whoami --port 80 &
 a$ curl -so /dev/null 'b/data?size=500000'
 lab$ wait 1s
 \`\`\`
-`);
-  const { packets } = captures[0];
-  expect(packets.filter(({ journey }) => journey.packet.tcp?.flags.includes("F"))).toHaveLength(2);
+`;
+  const { packets } = reportOf(lab, true).captures[0];
+  expect(packets.length).toBeLessThan(210);
+  expect(packets.filter(({ label }) => label.includes("FIN"))).not.toEqual([]);
   expect(packets.filter(({ mark }) => mark !== "")).toEqual([]);
 });
