@@ -25,7 +25,7 @@ test("a declared doubt without a machine is one of the whole lab", () => {
   ]);
 });
 
-test("a lab file converts the text files beside it, without the notes and doubts of a script", () => {
+test("a lab file converts the text files beside it, with a note for the byte order mark but no doubt", () => {
   const files: Record<string, string> = { text: "\ufeffa\u00a0b\r\n", binary: "\0" };
   const loaded = loadLabFile(
     "labs/lab.md",
@@ -41,7 +41,7 @@ test("a lab file converts the text files beside it, without the notes and doubts
   );
   expect([stdout, lab.notes.lines, lab.doubts("delivered"), loaded.undecided]).toEqual([
     "a\u00a0b\n\0",
-    [],
+    [expect.stringMatching(/^text has a byte order mark/)],
     [],
     [],
   ]);
