@@ -4,8 +4,8 @@ import { compare, readRecording } from "./compare.ts";
 import { PATHS } from "./paths.ts";
 
 const KNOWN_DIFFERENCES: Record<string, string[]> = {
-  // The ACKs nearly fill the return path, and Linux's own runs range from 612 to 1,432 ms.
-  "ACKs at 1:35": ["p50Ms"],
+  // The ACKs nearly fill the return path, so few more make it overflow. It does in meshwire, and in one of Linux's three runs.
+  "ACKs at 1:35": ["p50Ms", "withLossPercent", "failedPercent"],
   // The cause is unknown.
   "long path, both directions": ["p50Ms"],
 };
