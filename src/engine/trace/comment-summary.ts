@@ -6,6 +6,7 @@ import { type TraceLine, traceLines } from "./comment.ts";
 import { describeDrop } from "./drop-text.ts";
 import { isRewrite, type TraceEvent, translationOf } from "./events.ts";
 import { interfaceLabel, isVerdict, type Place, placeOf } from "./packet-fate.ts";
+import { MISDIRECTED } from "./state-loss.ts";
 import { outerText } from "./step-name.ts";
 
 /** A step that changes the packet. */
@@ -43,6 +44,20 @@ export function changesOf(lines: readonly TraceLine[], depthBefore: number): Cha
     changes.push({ text: isOuter ? outerText(name) : name.text, rewrites, isOuterNat, leavesTunnel });
   }
   return changes;
+}
+
+/** Returns the machine of a step that has a device, or undefined. A link can drop a packet before any step of its receiver. */
+export function machineOf(event: TraceEvent): string | undefined {
+  if (event.kind === "route") return placeOf(event.dst.dev)?.machine;
+  if (event.kind === "bridge") return placeOf(event.port)?.machine;
+  if (event.kind !== "drop" || !MISDIRECTED.has(event.reason)) return undefined;
+  return placeOf(event.place.dev)?.machine;
+}
+
+/** Returns the machines, except `own`, that have routed, bridged or dropped a packet in these steps. */
+export function otherMachinesOf(lines: readonly TraceLine[], own: string): string[] {
+  const machines = new Set(lines.map(({ event }) => machineOf(event) ?? own));
+  return [...machines].filter((machine) => machine !== own);
 }
 
 /** Returns the place and the cause of the packet's drop, or null. `lastSeen` is the interface of its last frame, if it has one. */

@@ -24,6 +24,7 @@ import {
   lossOf,
   lossText,
   nextHopText,
+  otherMachinesOf,
   ruleComments,
 } from "./comment-summary.ts";
 import { eventsOf } from "./events.ts";
@@ -51,6 +52,8 @@ export interface FrameComment extends WrittenComment {
   readonly isDiscard: boolean;
   readonly loss: Loss | null;
   readonly changes: readonly Change[];
+  /** The further machines of its steps. They have no frame if the capture omits them, or had not started or had stopped. */
+  readonly otherMachines: readonly string[];
   /** The number of tunnels around the packet at the first record; null if it does not affect the text. */
   readonly depth: number | null;
   /** One line for each step. */
@@ -165,14 +168,18 @@ export class CommentCache {
   /** Returns the comment of the first frame of a retransmission, whose summary names the lost packet. */
   ofRetransmission(frame: IndexedFrame, repeat: Repeat): FrameComment {
     const comment = this.of(frame);
-    const { loss, changes, steps } = comment;
+    const { loss, steps } = comment;
     const start = joined(lossText(loss), repeatText(repeat));
-    const summary = joined(start, this.changesAt(changes, this.interfaces[frame.sighting.interfaceId]));
+    const summary = joined(start, this.changesAt(comment, this.interfaces[frame.sighting.interfaceId]));
     return { ...comment, options: this.encoder.encode([summary, ...stepComments(steps, loss)]) };
   }
 
-  private changesAt(changes: readonly Change[], { machine }: RecordedInterface): string {
-    return changesText(changes, this.source.hasAllInterfaces?.() === true ? machine : "");
+  private changesAt(
+    { changes, otherMachines }: Pick<FrameComment, "changes" | "otherMachines">,
+    { machine }: RecordedInterface,
+  ): string {
+    const isKnown = this.source.hasAllInterfaces?.() === true && otherMachines.length === 0;
+    return changesText(changes, isKnown ? machine : "");
   }
 
   private commentsOf(connection: unknown): FrameComment[] {
@@ -195,12 +202,24 @@ export class CommentCache {
     const loss = lossOf(lines, at, discards);
     const changes = changesOf(lines, depthBefore);
     const depth = changes.some(({ rewrites }) => rewrites) ? depthBefore : null;
-    const summary = joined(lossText(loss), this.changesAt(changes, at)) || nextHopText(lines);
+    const otherMachines = otherMachinesOf(lines, at.machine);
+    const summary =
+      joined(lossText(loss), this.changesAt({ changes, otherMachines }, at)) || nextHopText(lines);
     const firstStep = summary === "" ? (lines[0]?.text ?? "") : "";
     const further = stepComments(summary === "" ? steps.slice(firstStep.length + 1) : steps, loss);
     const options = this.encoder.encode([summary + firstStep, ...further]);
     const tunnels = eventsOf(records, "tunnel");
-    const comment = { records, tunnels, isDiscard: discards, loss, changes, depth, steps, options };
+    const comment = {
+      records,
+      tunnels,
+      isDiscard: discards,
+      loss,
+      changes,
+      otherMachines,
+      depth,
+      steps,
+      options,
+    };
     this.count++;
     if (loss !== null) this.withDrops.add(recent);
     if (recent.unshift(comment) > CACHED_COMMENTS) recent.pop();
