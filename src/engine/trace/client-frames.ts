@@ -5,7 +5,7 @@ import { CommentEncoder } from "../pcap/comment-encoder.ts";
 import type { ClientFlow, IndexedFrame, IndexedPacket } from "../pcap/packet-index.ts";
 import { IGNORE, type Repeater } from "../pcap/steady-packet.ts";
 import { ClientView, type ViewedCapture } from "./client-view.ts";
-import { joined, type Loss, lossText, ruleComments } from "./comment-summary.ts";
+import { joined, lossText, ruleComments } from "./comment-summary.ts";
 import { type FrameComment, filterText, repeatText, type WrittenComment } from "./frame-comment.ts";
 import { pathThrough } from "./frame-path.ts";
 import {
@@ -16,12 +16,12 @@ import {
   isSameHop,
   stepsAlong,
 } from "./hop-comments.ts";
+import { type LossReport, LostReplies, type LostReply } from "./lost-replies.ts";
 import { MERGED_FILE, type MergedWriter } from "./merge.ts";
 import { hasArrived } from "./packet-fate.ts";
 import type { Repeat } from "./retransmissions.ts";
 
-/** A frame lists at most this many of the replies that were lost before it. */
-const MAX_LOST_REPLIES = 20;
+const NO_LOSSES: LossReport = { listed: [], count: 0 };
 /** The number of flows whose previous journey is kept. */
 const MAX_JOURNEYS = 512;
 
@@ -34,18 +34,13 @@ interface Journey extends WrittenComment {
   readonly hops: FrameComment[];
 }
 
-interface LostReply {
-  readonly packetId: number;
-  readonly loss: Loss;
-}
-
 export class ClientFrames {
   private readonly capture: ViewedCapture;
   private readonly merged: MergedWriter;
   private readonly view: ClientView;
   private readonly encoder = new CommentEncoder();
-  /** A client never sees a lost reply, so the next frame of its connection reports it. */
-  private readonly lostReplies = new WeakMap<ClientFlow["client"], LostReply[]>();
+  /** A client never sees a lost reply, so the first frame of its connection after the drop reports it. */
+  private readonly lostReplies = new WeakMap<ClientFlow["client"], LostReplies>();
   /** The previous journey of each recent flow. The next packet usually has the same. */
   private readonly journeys = new Map<ClientFlow, Journey>();
 
@@ -78,7 +73,7 @@ export class ClientFrames {
     const journey = this.journeyOf(frames);
     return (frame) => {
       if (frame.index !== shown) return;
-      const { options } = this.withNews(journey, flow!, frames[frames.length - 1], null);
+      const { options } = this.withNews(journey, flow!, frame.number, frames[frames.length - 1], null);
       for (let i = 0; i < writers.length; i++) writers[i].repeat(frame, options);
     };
   }
@@ -88,9 +83,9 @@ export class ClientFrames {
     for (let i = frames.length - 1; i > 0; i--) if (this.view.isAtClient(frames[i], flow)) return;
     const path = pathThrough(first);
     const { loss } = this.merged.comments.ofHop(path, path.length - 1);
-    const lost = this.lostReplies.get(flow.client) ?? [];
-    if (loss === null || loss.isDiscard || lost.length >= MAX_LOST_REPLIES) return;
-    lost.push({ packetId: id, loss });
+    if (loss === null || loss.isDiscard) return;
+    const lost = this.lostReplies.get(flow.client) ?? new LostReplies();
+    lost.add({ packetId: id, loss, lastFrame: path.at(-1)!.number }, first.number);
     this.lostReplies.set(flow.client, lost);
   }
 
@@ -102,20 +97,23 @@ export class ClientFrames {
       if (this.journeys.size >= MAX_JOURNEYS) this.journeys.clear();
       this.journeys.set(flow, journey);
     }
-    return this.withNews(journey, flow, path.at(-1)!, this.merged.retransmissions.of(frame.copy!.packet));
+    const repeat = this.merged.retransmissions.of(frame.copy!.packet);
+    return this.withNews(journey, flow, frame.number, path.at(-1)!, repeat);
   }
 
   /** Adds the cause of a retransmission, and the lost replies that no frame has reported. */
   private withNews(
     journey: Journey,
     { client }: ClientFlow,
+    frameNumber: number,
     last: IndexedFrame,
     repeat: Repeat | null,
   ): WrittenComment {
     const lost = this.lostReplies.get(client);
-    if (lost === undefined && repeat === null) return journey;
-    this.lostReplies.delete(client);
-    return this.withLosses(journey, last, repeat, lost ?? []);
+    const report = lost?.takeBefore(frameNumber) ?? null;
+    if (report === null && repeat === null) return journey;
+    if (lost?.isEmpty) this.lostReplies.delete(client);
+    return this.withLosses(journey, last, repeat, report ?? NO_LOSSES);
   }
 
   /** Puts the losses first. The summary of the journey becomes the second comment. */
@@ -123,7 +121,7 @@ export class ClientFrames {
     journey: Journey,
     last: IndexedFrame,
     repeat: Repeat | null,
-    lost: readonly LostReply[],
+    { listed: lost, count }: LossReport,
   ): WrittenComment {
     const { loss } = journey.hops.at(-1)!;
     const [reply] = lost;
@@ -136,7 +134,7 @@ export class ClientFrames {
     const isDropped = loss?.isDiscard === false;
     const parts = [
       isDropped ? lossText(loss) : "",
-      reply === undefined ? "" : lostRepliesText(reply, lost.length),
+      reply === undefined ? "" : lostRepliesText(reply, count),
       reply === undefined || isDropped ? "" : `this later packet ${fate}`,
       // The loss that caused a retransmission is named once.
       reply !== undefined && reply.packetId === repeat?.packetId
