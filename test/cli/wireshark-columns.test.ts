@@ -6,6 +6,22 @@ const PLACE = "Machine/namespace/interface";
 const OUTER = "Outer source 39, Outer destination 39";
 
 test.each([
+  ["connections", true, true],
+  ["connections", false, false],
+  ["path", true, false],
+  ["plain", true, false],
+] as const)("a %s capture with HTTPS %s reassembles after a loss: %s", (kind, mayHaveHttps, expected) => {
+  const { preferences } = profileFiles({
+    kind,
+    interfaceNames: [],
+    mayHaveHttps,
+    espKeys: "",
+    tunnelPorts: [],
+  });
+  expect(preferences.includes("tcp.reassemble_out_of_order: TRUE")).toBe(expected);
+});
+
+test.each([
   [
     "merged",
     "a".repeat(40),

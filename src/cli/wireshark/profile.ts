@@ -193,6 +193,12 @@ const MERGED_HTTPS_PREFERENCES = {
   "http.desegment_body": "FALSE",
 };
 
+/**
+ * Without this, TLS is decrypted only up to the first lost segment. With it, a segment that the file lacks ends the
+ * dissection of its stream, so files without HTTPS and files with only a part of a path do without.
+ */
+const CONNECTIONS_HTTPS_PREFERENCES = { "tcp.reassemble_out_of_order": "TRUE" };
+
 const lines = (texts: readonly string[]): string => texts.map((text) => `${text}\n`).join("");
 
 /** Quotes a field of a user table (UAT), in which `"` and `\` are written in hexadecimal. */
@@ -232,6 +238,7 @@ export function profileFiles(traits: CaptureTraits): Record<string, string> {
     ...PREFERENCES,
     ...(isMerged ? MERGED_PREFERENCES : {}),
     ...(isMerged && mayHaveHttps ? MERGED_HTTPS_PREFERENCES : {}),
+    ...(kind === "connections" && mayHaveHttps ? CONNECTIONS_HTTPS_PREFERENCES : {}),
     ...(hidesWireguard ? { "udp.try_heuristic_first": "TRUE" } : {}),
     "gui.column.format": columns.map(([title, format]) => `"${title}", "${format}"`).join(", "),
   };

@@ -30,6 +30,13 @@ function kindOf(file: string, { interfaces, comment, frames }: CaptureStart): Ca
   return hasPacketIds || interfaces.every(({ name }) => LAB_INTERFACE.test(name)) ? "merged" : "plain";
 }
 
+/** A merged file with another name may have been moved away from its {@link HTTPS_FILE}. */
+function mayHaveHttps(file: string, kind: CaptureKind): boolean {
+  const name = basename(file, ".gz");
+  if (name === HTTPS_FILE || (kind === "merged" && name !== MERGED_FILE)) return true;
+  return existsSync(join(dirname(file), HTTPS_FILE));
+}
+
 const MAX_LISTED = 10;
 
 /** `--captures` writes a directory for each capture, inside one for each set-up. */
@@ -72,7 +79,7 @@ export async function viewFile(file: string, program: string, args: readonly str
     kind,
     interfaceNames: start.interfaces.map(({ name }) => name),
     hasIp6: start.frames.some(isIp6Frame),
-    mayHaveHttps: basename(file, ".gz") !== MERGED_FILE || existsSync(join(dirname(file), HTTPS_FILE)),
+    mayHaveHttps: mayHaveHttps(file, kind),
     espKeys: existsSync(keys) ? readText(keys) : "",
     tunnelPorts: tunnelPortsInComment(
       kind !== "merged" && existsSync(merged) ? (await readCaptureStart(merged)).comment : start.comment,
