@@ -4,9 +4,9 @@ import { DROP } from "../core/drop-reason.ts";
 import type { TraceRecord } from "../core/trace.ts";
 import { viewOf } from "../packet/decode.ts";
 import type { RecordedInterface } from "../pcap/recorder.ts";
-import { ipHeaderLen, ipIsFragment, ipProtocol } from "../wire/inet.ts";
+import { ipHeaderLen, ipIsFragment, ipProtocol, ipTotLen } from "../wire/inet.ts";
 import { IPPROTO_TCP } from "../wire/ipv4.ts";
-import { TCP_HLEN, TCP_PSH, TCP_SYN, tcpFlags } from "../wire/tcp.ts";
+import { TCP_FIN, TCP_HLEN, TCP_RST, TCP_SYN, tcpDoff, tcpFlags } from "../wire/tcp.ts";
 import { isByReceiver, isHarmless } from "./drop-text.ts";
 import { eventOf } from "./events.ts";
 import { innermostIp } from "./inner-packet.ts";
@@ -17,6 +17,27 @@ export function tcpFlagsAt(view: DataView, ip: number): number {
   if (ip < 0 || ipProtocol(view, ip) !== IPPROTO_TCP || ipIsFragment(view, ip)) return 0;
   const tcp = ip + ipHeaderLen(view, ip);
   return tcp + TCP_HLEN <= view.byteLength ? tcpFlags(view, tcp) : 0;
+}
+
+function tcpDataBytesAt(view: DataView, ip: number): number {
+  const headerBytes = ipHeaderLen(view, ip);
+  return ipTotLen(view, ip) - headerBytes - tcpDoff(view, ip + headerBytes);
+}
+
+/**
+ * Reports whether a TCP segment found no socket because an entry on its path had ended, although its connection was still
+ * in use. `isClosing` means that it has FIN or RST. The comments and the connection summary both count this as a loss.
+ */
+export function isLostWithEntry(
+  records: readonly TraceRecord[],
+  dataBytes: number,
+  isClosing: boolean,
+): boolean {
+  return (
+    (dataBytes > 0 || !isClosing) &&
+    eventOf(records.at(-1), "drop")?.reason === DROP.NO_SOCKET &&
+    stateBehindDrop(records) !== null
+  );
 }
 
 /**
@@ -35,8 +56,9 @@ export function isDiscard(
       isHarmless(reason) || isByReceiver(reason) || reason === DROP.TCP_OLD_DATA || reason === DROP.TCP_RESET
     );
   const view = viewOf(frame);
-  const flags = tcpFlagsAt(view, innermostIp(view, at.linkType));
-  // Data for an entry that has expired on the way belongs to a connection that is still in use.
-  if ((flags & TCP_PSH) !== 0 && stateBehindDrop(records) !== null) return false;
-  return flags === 0 ? at.name === "lo" : (flags & TCP_SYN) === 0;
+  const ip = innermostIp(view, at.linkType);
+  const flags = tcpFlagsAt(view, ip);
+  if (flags === 0) return at.name === "lo";
+  const isClosing = (flags & (TCP_FIN | TCP_RST)) !== 0;
+  return (flags & TCP_SYN) === 0 && !isLostWithEntry(records, tcpDataBytesAt(view, ip), isClosing);
 }

@@ -3,7 +3,7 @@
 import { viewOf } from "../../engine/packet/decode.ts";
 import type { Recorder } from "../../engine/pcap/recorder.ts";
 import { kindOf } from "../../engine/trace/events.ts";
-import { tcpFlagsAt } from "../../engine/trace/frame-fate.ts";
+import { isLostWithEntry, tcpFlagsAt } from "../../engine/trace/frame-fate.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
 import { endText, innermostIp, quotedIp } from "../../engine/trace/inner-packet.ts";
 import { interfaceLabel, type PacketDrop, type PacketFate } from "../../engine/trace/packet-fate.ts";
@@ -59,11 +59,26 @@ function silenceText({ connection, packets, keyPacket }: Observed): string {
   return `no reply: the ${key.isReply ? "reply" : "request"} was ${fate}`;
 }
 
+function isLoss(packet: MarkedPacket): boolean {
+  const { summary, path } = packet;
+  if (isIcmpError(summary)) return false;
+  const isClosing = hasFlag(summary, "F") || hasFlag(summary, "R");
+  return wasLost(packet) || isLostWithEntry(path.trace.records, summary.tcp?.dataBytes ?? 0, isClosing);
+}
+
+/** Names the end of a connection whose data stopped. A rejected segment can cause a reset, which spares the client the wait. */
+function stopText({ packets, keyPacket }: Observed): string {
+  const isReset =
+    packets[keyPacket].path.end?.byReceiver === true &&
+    packets.slice(keyPacket).some(({ isReply, mark, path }) => isReply && mark === "reset" && path.arrived);
+  return isReset ? "reset" : "stalled";
+}
+
 /** Counts the lost packets for each place and reason. `key` counts even if a receiver rejected it. */
 function lossesText(packets: readonly MarkedPacket[], key: MarkedPacket | undefined): string {
   const counts = new Map<string, number>();
   for (const packet of packets) {
-    if (packet !== key && (!wasLost(packet) || isIcmpError(packet.summary))) continue;
+    if (packet !== key && !isLoss(packet)) continue;
     const text = dropText(packet.path.end!);
     counts.set(text, (counts.get(text) ?? 0) + 1);
   }
@@ -78,7 +93,7 @@ function endingText(observed: Observed): string {
   if (outcome !== "refused") {
     const reply =
       replies.find(({ summary, path }) => hasFlag(summary, "S") && path.end === null) ?? replies[0];
-    return `${outcome === "stalled" ? "stalled, " : ""}back ${ttlText(reply.path)}${lossesText(packets, key)}`;
+    return `${outcome === "stalled" ? `${stopText(observed)}, ` : ""}back ${ttlText(reply.path)}${lossesText(packets, key)}`;
   }
   const reset = replies.find(({ mark }) => mark === "reset");
   if (reset === undefined) return `refused by ICMP, ${silenceText(observed)}`;
