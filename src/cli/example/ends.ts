@@ -44,9 +44,10 @@ const failureRemark = (works: boolean): string | undefined =>
 const noServer = ({ lab, clients }: Scratch, kind?: string): string =>
   noServerText(lab, clients.length === 1 ? placeOf(clients[0]) : undefined, kind);
 
-/** Reads what it can from a value of `--to`, such as `web`, `8080` or `http://web:8080/`. */
+/** Reads what it can from a value of `--to`, such as `web`, `8080`, `http://web:8080/` or `udp://web:53`. */
 function partialTarget(text: string): PartialTarget {
-  const protocol = (nearest(/\/(\w{3})$/.exec(text)?.[1] ?? "", ["tcp", "udp"]) ?? undefined) as
+  const named = /^(tcp|udp)[46]?:\/\//i.exec(text) ?? /\/(\w{3})[46]?$/.exec(text);
+  const protocol = (nearest(named?.[1].toLowerCase() ?? "", ["tcp", "udp"]) ?? undefined) as
     | Protocol
     | undefined;
   const [authority] = text.replace(/^\w+:\/\//, "").split("/");

@@ -1,0 +1,28 @@
+/** The example that follows a rejected `--to`. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { meshwire } from "./in-process.ts";
+import { tempDirectory } from "./program.ts";
+
+const directory = tempDirectory();
+writeFileSync(
+  join(directory, "lab.md"),
+  `---
+segments: { lan: { subnet: 10.3.0.0/24 } }
+machines: { client: { lan: 10.3.0.2 }, server: { lan: 10.3.0.3 } }
+---
+~~~console
+server$ whoami --port 5300 & nc -u -l -k -p 5300 & sleep 1
+~~~
+`,
+);
+
+test.each([
+  ["udp://server:5300", "server:5300/udp"],
+  ["server:5300/UDP", "server:5300/udp"],
+  ["http://server:5300/", "server:5300"],
+])("%s keeps its protocol as %s", async (given, advised) => {
+  const { stderr } = await meshwire(directory, ["bench", "lab.md", "--from", "client", "--to", given]);
+  expect(/For example:.*--to (\S+)/s.exec(stderr)?.[1]).toBe(advised);
+});
