@@ -36,8 +36,8 @@ export interface BenchOptions {
   readonly isWarm?: boolean;
   /** Whether to measure `shares`. Default: true. */
   readonly hasProfile?: boolean;
-  /** Whether an earlier set-up has made V8 optimise the path without the flow cache. */
-  readonly isSlowPathWarm?: boolean;
+  /** Omits `uncachedNsPerPacket`, whose warm-up takes about a second. */
+  readonly skipsUncached?: boolean;
 }
 
 export interface BenchResult {
@@ -64,7 +64,9 @@ export interface BenchResult {
   /** The receiving sockets, as `machine/netns:port`. */
   readonly receivers: readonly string[];
   readonly flowCache: CacheUse;
-  /** The time per packet without the flow cache, divided among the stages. Empty unless the options ask for it. */
+  /** The time per packet without the flow cache, as `--packet-rate` measures it. */
+  readonly uncachedNsPerPacket?: number;
+  /** That time, or else `nsPerPacket`, divided among the stages. Empty unless the options ask for it. */
   readonly shares: readonly PlaceTime[];
   readonly more: {
     /** CPU time for the first packet of a UDP flow, or for a TCP handshake. */
@@ -96,7 +98,7 @@ const MIN_BITS_PER_SECOND = 10e6;
 export type Rate = Pick<BenchResult, "nsPerPacket" | "spread" | "noisy" | "packetsPerSecond">;
 
 /** The rate of established flows, and what happened to their packets. */
-export type FlowRate = Omit<BenchResult, "shares" | "more">;
+export type FlowRate = Omit<BenchResult, "uncachedNsPerPacket" | "shares" | "more">;
 
 export class NoPacketsError extends UsageError {}
 
@@ -271,15 +273,6 @@ export function measureRates(
   return { ...rate, uncached: withoutFlowCache(lab, () => timeTraffic(traffic, lab, options)) };
 }
 
-/** Returns the time per packet that `--packet-rate` measures without the flow cache. */
-function uncachedNs(traffic: Traffic, lab: Lab, options: BenchOptions): number {
-  return withoutFlowCache(lab, () =>
-    options.isSlowPathWarm
-      ? median(timeRounds(traffic, options.roundNs / 5, () => traffic.sendBatch()))
-      : timeTraffic(traffic, lab, { ...options, captures: false }).nsPerPacket,
-  );
-}
-
 /** Throws SysError if a connection breaks. */
 export function measure(
   live: LiveLab,
@@ -292,8 +285,11 @@ export function measure(
   const isUdp = endpoints.target.protocol === "udp";
   const { traffic, rate } = measureFlows(endpoints, options, progress);
   const sendBatch = () => traffic.sendBatch();
-  if (hasProfile) progress("measuring without the flow cache");
-  const wholeNs = hasProfile ? uncachedNs(traffic, lab, options) : 0;
+  const hasUncached = hasProfile && !options.skipsUncached;
+  if (hasUncached) progress("measuring without the flow cache");
+  const whole = hasUncached
+    ? withoutFlowCache(lab, () => timeTraffic(traffic, lab, { ...options, captures: false }))
+    : rate;
   // New rules empty the flow cache, which refills sooner while the flows are few.
   progress("measuring with more rules");
   const plainRounds = (): number[] => timeRounds(traffic, roundNs, sendBatch);
@@ -311,9 +307,10 @@ export function measure(
   const timed = (): void => {
     for (const until = cpuNs() + roundNs; cpuNs() < until; ) traffic.sendBatch();
   };
-  const shares = hasProfile ? timePlaces(lab, endpoints.from, timed, wholeNs) : [];
+  const shares = hasProfile ? timePlaces(lab, endpoints.from, timed, whole.nsPerPacket) : [];
   return {
     ...rate,
+    ...(hasUncached && { uncachedNsPerPacket: whole.nsPerPacket }),
     shares: shares.filter((share) => share.ns > 0),
     more: { newFlowNs, flows: traffic.flows, flowsNsPerPacket, ...perRule },
   };

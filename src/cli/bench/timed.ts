@@ -70,14 +70,11 @@ export function timeEmulator(
   options: Pick<BenchOptions, "flows" | "bytes" | "captures" | "hasProfile" | "isWarm">,
   terminal: Terminal,
 ): (BenchResult | null)[] {
-  const measurement = emulatorMeasurement({
-    ...options,
-    roundNs: ROUND_NS,
-    isSlowPathWarm: setUps.length > 1,
-  });
+  const skipsUncached = setUps.length > 1;
+  const measurement = emulatorMeasurement({ ...options, roundNs: ROUND_NS, skipsUncached });
   // A discarded pass lets the first set-up find V8 in the same state as the others do.
   if (setUps.length > 1)
-    inTurn(setUps.slice(0, 1), terminal, emulatorMeasurement({ ...options, roundNs: MS }));
+    inTurn(setUps.slice(0, 1), terminal, emulatorMeasurement({ ...options, roundNs: MS, skipsUncached }));
   const results = inTurn(setUps, terminal, measurement);
   for (const { prefix } of setUps.filter((_, i) => results[i] === null))
     printNote(

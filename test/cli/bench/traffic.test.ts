@@ -145,3 +145,15 @@ test("a measurement, on a clock that advances by 1 ms at each reading", () => {
   ]);
   expect(ends.live.shell("a", "iptables -S OUTPUT").stdout).toBe("-P OUTPUT ACCEPT\n");
 });
+
+test("without the uncached time, the stages divide the measured packet", () => {
+  let user = 0;
+  vi.spyOn(process, "cpuUsage").mockImplementation(() => ({ user: (user += 1000), system: 0 }));
+  const ends = path("udp", "b INPUT -p udp --sport 10001 -j DROP");
+  const options = { flows: 2, bytes: 100, captures: false, roundNs: 1e7, skipsUncached: true };
+  const progress: string[] = [];
+  const result = measure(ends.live, ends, options, (text) => progress.push(text));
+  expect(result).not.toHaveProperty("uncachedNsPerPacket");
+  expect(progress.join()).not.toContain("without the flow cache");
+  expect(result.shares.reduce((sum, { ns }) => sum + ns, 0)).toBeCloseTo(result.nsPerPacket);
+});
