@@ -172,7 +172,12 @@ export function questionMethods(subject: Subject, subjectOf: (handle: LabHandle)
       if (result.events.length > 0) subject.live.lab.directCalls.change ??= "load";
       if (!result.failsFromStart) return result;
       const kinds = Object.keys(result.outages[0].kinds).join(", ");
-      return failUsage(`the URL fails before any event (${kinds}); \`explain\` finds the cause`);
+      const { responseMs, outages } = result;
+      const next =
+        responseMs === undefined
+          ? "`explain` finds the cause"
+          : `raise \`timeout\`. ${outages[0].causes[0].message}`;
+      return failUsage(`the URL fails before any event (${kinds}); ${next}`);
     },
   };
   return { ...Object.fromEntries(plain), ...released };

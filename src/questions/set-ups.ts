@@ -37,10 +37,14 @@ function comparingOption(name: string, { grid, default: first }: Parameter): str
 }
 
 /**
- * Names the parameters that have one value in all set-ups, which no row shows, and says how to compare others. Returns ""
- * if there are none.
+ * Names the parameters that have one value in all set-ups, which no row shows, and with `advises` says how to compare
+ * others. Returns "" if there are none.
  */
-export function sharedText(setUps: readonly Parameterized[], { parameters: declared }: Declarations): string {
+export function sharedText(
+  setUps: readonly Parameterized[],
+  { parameters: declared }: Declarations,
+  advises = true,
+): string {
   const [{ parameters }] = setUps;
   const varied = variedNames(setUps);
   const names = Object.keys(parameters).filter((name) => name !== "seed" && !varied.includes(name));
@@ -49,11 +53,13 @@ export function sharedText(setUps: readonly Parameterized[], { parameters: decla
     const isDefault = String(declared.get(name)?.default) === String(parameters[name]);
     return `${name}=${userWord(String(parameters[name]))}${isDefault ? " (default)" : ""}`;
   });
+  const measured = `Measured with ${values.join(", ")}.`;
+  if (!advises) return measured;
   const options = names.flatMap(
     (name) => (declared.has(name) && comparingOption(name, declared.get(name)!)) || [],
   );
   const advice = options.slice(0, MAX_ADVISED.parameters).join(" or ") || `--set ${names[0]}=A,B`;
-  return `Measured with ${values.join(", ")}. To compare other values, use ${advice}.`;
+  return `${measured} To compare other values, use ${advice}.`;
 }
 
 /** Returns `seed 1`, `seeds 1 to 5` or `seeds 1, 4`. */

@@ -36,6 +36,7 @@ async function textOf(line: string, ...more: string[]): Promise<string> {
     else if (!empty) open.push(name);
   }
   expect(open).toEqual([]);
+  expect(svg).not.toMatch(/(use|add) --set/);
   const text = svg.replace(/(<[^>]*>\s*)+/g, " ");
   return text.replace(/&#(\d+);/g, (_, code) => String.fromCharCode(code));
 }
@@ -79,4 +80,31 @@ test.each([
   const { status, stdout, stderr } = await run(line, "--report", name);
   expect([status, stdout, existsSync(join(directory, name))]).toEqual([2, "", false]);
   expect(stderr).toMatch(/cannot write [A-Z]+;.*NAME\.svg.*NAME\.html/s);
+});
+
+test("each row has its p99, and the slowest of equal runs is the worst", async () => {
+  const text = await textOf("load lab.md --duration 1s --set delay=1ms,100ms");
+  expect(text).toMatch(/none, p99: \d{3} ms .* none, p99: .*The worst run: delay=100ms/s);
+});
+
+test("a rough figure is labelled as in the table", async () => {
+  expect(await textOf("bench lab.md --duration 10s --rate 20 --streams 1 --set delay=1ms,20ms")).toMatch(
+    / ms [\d.]+ [\d.]+ delay=1ms .* about \d/,
+  );
+});
+
+test("a slow URL gets the advice of a timeout, and no empty plots", async () => {
+  const { stdout } = await run("load lab.md --rate 1 --duration 20s --set delay=600ms --report slow.svg");
+  expect(stdout.replace(/\s+/g, " ")).toMatch(/stopped after 10 of 20 requests.*try --timeout 5s\. $/);
+  expect(readFileSync(join(directory, "slow.svg"), "utf8")).not.toContain("Latency of successful");
+});
+
+test.each([
+  ["old.svg", []],
+  ["old.md", ["--packet-rate"]],
+])("a broken path says that %s is not its report", async (name, more) => {
+  writeFileSync(join(directory, name), "old");
+  const line = `bench lab.md --from client --to 10.3.0.9:80 --jobs 1 --report ${name}`;
+  const { stdout } = await meshwire(directory, [...line.split(" "), ...more]);
+  expect(stdout.replace(/\s+/g, " ")).toContain(`nothing was measured. ${name} is from an earlier run.`);
 });

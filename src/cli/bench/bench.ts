@@ -26,7 +26,7 @@ import { wrap } from "../../util/wrap.ts";
 import { withoutRepeatedNotes } from "../ask/ask.ts";
 import { sampleDirectories, samplesText } from "../capture/sample-files.ts";
 import { prepareOutputFile, readText } from "../io/files.ts";
-import { checkReportName } from "../io/image.ts";
+import { checkReportName, isImage } from "../io/image.ts";
 import { JsonFile } from "../io/json-file.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { runJobs } from "../launch/thread-pool.ts";
@@ -195,8 +195,8 @@ export async function benchLabFile(
   const measured = <T>(items: readonly T[]): T[] => items.filter((_, i) => results[i].figures !== null);
   const setUps = measured(all);
   const further = await furtherRuns(all, results, flags.jobs, terminal);
-  const warnings = [...sharedLines(all), ...warningsOf(results)];
-  const overview = (repeats: readonly Repeats[]): Overview => overviewOf(repeats, all, warnings);
+  const overview = (repeats: readonly Repeats[], advises = true): Overview =>
+    overviewOf(repeats, all, [...sharedLines(all, advises), ...warningsOf(results)], advises);
   const { runs, summary } = addTimes(
     { setUps, results, further: further.runs, overview },
     kernel,
@@ -213,7 +213,8 @@ export async function benchLabFile(
   const common = commonKeys(judgement, [
     ...new Set([...results.flatMap((result) => result.notes), ...notes]),
   ]);
-  const outcome = { common, setUps: all, results, runs, summary, overview: overview(summary) };
+  const reported = overview(summary, !isImage(flags.report ?? ""));
+  const outcome = { common, setUps: all, results, runs, summary, overview: reported };
   json.write(() => documentOf(outcome));
   writeFiles(outcome, flags, line, terminal);
   for (const { bugs } of results) if (bugs !== undefined) throw bugs[0];

@@ -40,7 +40,7 @@ export interface SetUp {
   /** Starts its messages, such as `link=wan: `. Empty for a single set-up. */
   readonly prefix: string;
   /** Names the parameters that all set-ups share. Absent if there are none. */
-  readonly shared?: string;
+  readonly shared?: { readonly plain: string; readonly withAdvice: string };
 }
 
 function start({ file, point, flags }: SetUp, terminal: TaskTerminal, skip: SkipCiphers): LiveLab {
@@ -87,7 +87,8 @@ export function setUpsOf(file: string, flags: SetUpFlags): SetUp[] {
     return { file, flags, point, parameters };
   });
   const names = variedNames(setUps);
-  const shared = sharedText(setUps, declarations) || undefined;
+  const plain = sharedText(setUps, declarations, false);
+  const shared = plain === "" ? undefined : { plain, withAdvice: sharedText(setUps, declarations) };
   return setUps.map((setUp) => ({
     ...setUp,
     shared,
@@ -95,5 +96,5 @@ export function setUpsOf(file: string, flags: SetUpFlags): SetUp[] {
   }));
 }
 
-export const sharedLines = ([{ shared }]: readonly SetUp[]): string[] =>
-  shared === undefined ? [] : [shared];
+export const sharedLines = ([{ shared }]: readonly SetUp[], advises = true): string[] =>
+  shared === undefined ? [] : [advises ? shared.withAdvice : shared.plain];

@@ -4,11 +4,11 @@ import type { Value } from "../../lab/file/value-range.ts";
 import { parseDuration, parseRate, parseSize } from "../../lab/live/units.ts";
 import { setUpText, variedNames } from "../set-ups.ts";
 import { FIGURES, type Figure, type Kind, titleOf } from "./figures.ts";
-import { hasTooFewSamples, isShown, machineOf, mainFigures } from "./overview/columns.ts";
+import { aboutText, hasTooFewSamples, isShown, machineOf, mainFigures } from "./overview/columns.ts";
 import type { CurvePlot, FigurePlot, Point } from "./page/data.ts";
 import { percentText } from "./rows.ts";
 import type { CurveName } from "./series.ts";
-import { plausibleRange, type Range, type Repeats, scaled, typicalRun } from "./summary.ts";
+import { isRough, plausibleRange, type Range, type Repeats, scaled, typicalRun } from "./summary.ts";
 
 const parsePlain = (text: string): number | null =>
   /^\d*\.?\d+%?$/.test(text) ? Number.parseFloat(text) : null;
@@ -26,7 +26,7 @@ function numbersOf(values: readonly Value[]): number[] | null {
 export function plotOfRanges<SetUp extends Pick<Repeats, "parameters">>(
   setUps: readonly SetUp[],
   quantity: Pick<Figure, "label" | "unit">,
-  rangeIn: (setUp: SetUp) => Range | null,
+  rangeIn: (setUp: SetUp) => (Range & Pick<Point, "medianText">) | null,
 ): FigurePlot {
   const names = variedNames(setUps);
   // A line through two points would suggest the values between them.
@@ -60,7 +60,8 @@ const plotOf = (setUps: readonly Repeats[], figure: Figure, condition = ""): Fig
     const { median } = setUp.figures[figure.key];
     const range =
       figure.kind === "Kernel" ? { median, min: median, max: median } : plausibleRange(setUp.runs, figure);
-    return scaled(range, figure.scale);
+    const shown = scaled(range, figure.scale);
+    return isRough(setUp.runs, figure) ? { ...shown, medianText: aboutText(shown.median) } : shown;
   });
 
 /** Reports whether several set-ups have the same values, to the digits that a table prints. */

@@ -11,7 +11,7 @@ import type { LoadPlan } from "./plan.ts";
 import type { Schedule } from "./schedule.ts";
 import type { Figures } from "./tally.ts";
 import type { Exhaustion, LoadResult, Outage } from "./types.ts";
-import { lengthMs, poolText, secondsText } from "./wording.ts";
+import { lengthMs, poolText, secondsText, slowText } from "./wording.ts";
 
 export const NO_DAEMONS: Doubt = {
   kind: "not-modelled",
@@ -152,17 +152,20 @@ export function judgeDeadUrl(
   { url, assumesHttp }: LoadPlan,
   { outages: [outage] }: Figures,
   since: number,
+  responseMs: number | null = null,
 ): Pick<LoadResult, "ok" | "verdict" | "violations" | "doubts"> {
   const kinds = Object.keys(outage.kinds);
   const isGuess =
     assumesHttp &&
+    responseMs === null &&
     outage.causes.every(
       ({ code }) => code === "unknown" || code === "tls" || kinds[0].startsWith("status 4"),
     ) &&
     kinds.every((kind) => /^(status 4|invalid response|closed|reset|response timeout|tls)/.test(kind));
   const unproven = [...lab.doubts("failed", since), ...(isGuess ? [OTHER_PROTOCOL] : [])];
   const judgement = judge(unproven.length === 0, [...unproven, ...lab.doubts("delivered", since)]);
+  const reason = responseMs === null ? "" : `: ${slowText(responseMs)}`;
   const violations =
-    unproven.length === 0 ? [`${urlText(url)} fails from the start (${kinds.join(", ")})`] : [];
+    unproven.length === 0 ? [`${urlText(url)} fails from the start (${kinds.join(", ")})${reason}`] : [];
   return { ok: false, ...judgement, violations };
 }

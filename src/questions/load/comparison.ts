@@ -27,7 +27,7 @@ export interface LoadReport {
   readonly heading: string;
   /** A wrapped paragraph with the releases, the links, the tasks and the assumed costs. */
   readonly conditions: string;
-  /** Names the parameters that all runs share; "" if there are none. */
+  /** Names the parameters that all runs share; "" if there are none. Except in an image, it also advises `--set`. */
   readonly parameters: string;
   readonly runs: readonly LoadRun[];
   readonly conclusions: readonly string[];
@@ -52,14 +52,28 @@ const returnRank = ({ recovery }: LoadRun): number =>
     ? 0
     : (recovery.afterMs ?? Number.MAX_SAFE_INTEGER - Number(recovery.state !== "lost"));
 
+/** Digits that no table prints must not change the order. */
+const shownP99 = ({ requestMs }: LoadRun): number => Number(requestMs.p99.toPrecision(3));
+
 export const worstFirst = (runs: readonly LoadRun[]): LoadRun[] =>
   runs.toSorted(
     (a, b) =>
       returnRank(b) - returnRank(a) ||
       Number(staysDown(b)) - Number(staysDown(a)) ||
       b.failed - a.failed ||
-      longestMs(b) - longestMs(a),
+      longestMs(b) - longestMs(a) ||
+      shownP99(b) - shownP99(a),
   );
+
+/** Says which runs sent fewer than the planned `requests`, because they failed from the start. */
+export const earlyStopTexts = (runs: readonly LoadRun[], requests: number): string[] =>
+  groupBy(
+    runs.filter(({ failsFromStart, sent }) => failsFromStart && sent < requests),
+    ({ sent }) => `${sent}`,
+  ).map((same) => {
+    const scope = same.length < runs.length ? ` (${same.map(runName).join("; ")})` : "";
+    return `The load stopped after ${same[0].sent} of ${requests} requests, because none had succeeded${scope}.`;
+  });
 
 function conclusionOf(runs: readonly LoadRun[], timeoutMs: number): string {
   const startsEarly = ({ outages }: LoadRun): boolean =>

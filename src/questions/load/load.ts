@@ -24,6 +24,7 @@ import { Outlook } from "./outlook.ts";
 import { type LoadPlan, startNsOf } from "./plan.ts";
 import { Sampler } from "./sampler.ts";
 import { Schedule } from "./schedule.ts";
+import { slowCause, slowResponseMs } from "./slow-response.ts";
 import { type Figures, Tally } from "./tally.ts";
 import type { LoadResult } from "./types.ts";
 import { lengthMs } from "./wording.ts";
@@ -84,19 +85,20 @@ class Load {
 
   run(onProgress: (sent: number) => void): LoadResult {
     const result = this.measure(onProgress);
-    const isDown = result.outages.at(-1)?.recovered === false;
-    const root = isDown ? this.sampler.rootCause(() => this.extraRequest()) : null;
+    const isDown = result.outages.at(-1)?.recovered === false && result.responseMs === undefined;
+    const root = isDown ? this.sampler.rootCause(() => this.extraRequest(this.plan.timeoutNs)) : null;
     if (root === null) return result;
     this.tally.addRoot(root);
     return { ...result, outages: this.tally.figures(this.counted).outages };
   }
 
   /** Makes a request that is not counted, and waits for its end. */
-  private extraRequest(): Request {
+  private extraRequest(timeoutNs: number): Request {
     const { lab, client } = this;
     const request = new Request(this.sent, lab.sim.now);
     client.send(request);
     lab.wait(this.plan.timeoutNs);
+    while (request.endNs === null && lab.sim.now < request.startNs + timeoutNs) lab.wait(STEP_NS);
     if (request.endNs === null) client.expire(request);
     client.closeIdle();
     return request;
@@ -176,18 +178,27 @@ class Load {
   }
 
   private deadResult(since: number): LoadResult {
+    const { lab, plan } = this;
     const figures = this.tally.figures(this.counted);
+    const [outage] = figures.outages;
+    const { connections } = this.client;
+    const events = [...this.log.events];
+    const responseMs = slowResponseMs(lab, plan, outage, (timeoutNs) => this.extraRequest(timeoutNs));
     return {
-      ...judgeDeadUrl(this.lab, this.plan, figures, since),
+      ...judgeDeadUrl(lab, plan, figures, since, responseMs),
       failsFromStart: true,
       seed: this.lab.spec.seed,
       conditions: this.conditions(),
       obstacles: [],
       clusterFaults: this.clusterFaults([]),
       exhaustions: [],
-      connections: this.client.connections,
-      events: this.log.events,
+      connections,
+      events,
       ...figures,
+      ...(responseMs !== null && {
+        responseMs,
+        outages: figures.outages.map((one) => ({ ...one, causes: [slowCause(plan, responseMs)] })),
+      }),
     };
   }
 

@@ -1,14 +1,17 @@
 /** Selects the connections of one failed request of a load, among those of all the others, and has them diagnosed. */
 
 import type { NetworkCapture } from "../../engine/network-capture.ts";
+import { goDuration } from "../../engine/sim/time-units.ts";
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
 import { vetted } from "../../inspect/command/observation.ts";
 import { Diagnoser, isControlTraffic, type Observed } from "../../inspect/diagnosis/diagnoser.ts";
 import { isLookup } from "../../inspect/diagnosis/no-connection.ts";
 import { receiverOf, withUpstreams } from "../../inspect/diagnosis/ownership.ts";
 import { type Caller, requestFaults } from "../../inspect/diagnosis/request.ts";
-import { type Fault, fault, type Nics } from "../../inspect/failure/failure.ts";
+import { hasFlag } from "../../inspect/failure/connections.ts";
+import { type Fault, fault, isKnown, type Nics } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
+import { wasLost } from "../../inspect/failure/outcome.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { placeText } from "../../util/place-text.ts";
@@ -53,6 +56,26 @@ function unknownFault(diagnoser: Diagnoser, own: Observed, { failure }: Request)
   return { ...fault("unknown", objectAt(at.machine, "unknown"), message), trails: [diagnoser.trailOf(own)] };
 }
 
+/** Finds a request whose time ran out while its handshake or its data were still advancing. */
+function lateFault(
+  diagnoser: Diagnoser,
+  connections: readonly Observed[],
+  { machine, timeoutNs }: LoadPlan,
+  { failure }: Request,
+): Fault | undefined {
+  if (failure !== "connect timeout" && failure !== "response timeout") return undefined;
+  if (connections.some(({ packets }) => packets.some(wasLost))) return undefined;
+  // Neither a repetition nor the client's own close is progress.
+  const advances = ({ mark, summary }: Observed["packets"][number]): boolean =>
+    mark !== "retransmission" && (hasFlag(summary, "S") || Boolean(summary.tcp?.dataBytes));
+  const moving = connections.find((one) =>
+    diagnoser.isUnderWay({ ...one, packets: one.packets.filter(advances) }),
+  );
+  if (moving === undefined) return undefined;
+  const message = `The timeout of ${goDuration(timeoutNs)} ended while packets were still on their way, and none was lost; try a longer --timeout`;
+  return { ...fault("unknown", objectAt(machine, "unknown"), message), trails: [diagnoser.trailOf(moving)] };
+}
+
 /** Returns null if the capture does not show the request, or if it is still open and nothing has stopped it yet. */
 export function requestFault(
   lab: Lab,
@@ -71,10 +94,16 @@ export function requestFault(
   const local = others.filter(({ connection }) => connection.at.machine === plan.machine);
   const own = local.filter(({ connection }) => connection.sport === request.sport).slice(0, 1);
   const lookups = client.isUnresolved ? local.filter((one) => isLookup(lab, one)) : [];
-  const found =
-    request.endNs === null
-      ? stoppedFault(diagnoser, [...lookups, ...withUpstreams(lab, own, others)])
-      : (requestFaults(diagnoser, { client, own, earlier: lookups, others })[0] ??
-        (own[0] && unknownFault(diagnoser, own[0], request)));
+  const connections = withUpstreams(lab, own, others);
+  const endedFault = (): Fault | undefined => {
+    const first = requestFaults(diagnoser, { client, own, earlier: lookups, others }).at(0);
+    if (first && (isKnown(first) || first.undecided || first.needsProbes)) return first;
+    return (
+      lateFault(diagnoser, connections, plan, request) ??
+      first ??
+      (own[0] && unknownFault(diagnoser, own[0], request))
+    );
+  };
+  const found = request.endNs === null ? stoppedFault(diagnoser, [...lookups, ...connections]) : endedFault();
   return found === undefined ? null : vetted(lab, [found], plan)[0];
 }

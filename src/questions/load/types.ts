@@ -131,6 +131,8 @@ export interface LoadResult extends Judgement {
   readonly ok: boolean;
   /** Present if no request succeeded before the first command. The load then fails, and ends after 10 s at most. */
   readonly failsFromStart?: true;
+  /** Present if it fails from the start because a response takes this long even without loss, which exceeds the timeout. */
+  readonly responseMs?: number;
   /** The assertions that failed, as clauses. */
   readonly violations: readonly string[];
   /** What may make the figures wrong, whether or not an assertion depends on it. */

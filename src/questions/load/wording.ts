@@ -61,6 +61,10 @@ export const linesText = (lines: readonly number[]): string =>
 export const returnText = ({ state, afterMs }: Recovery): string =>
   ({ back: `after ${secondsText(afterMs ?? 0)}`, lost: "no", undecided: "undecided" })[state];
 
+/** The advised timeout is twice as long, because the first requests also wait for ARP. */
+export const slowText = (responseMs: number): string =>
+  `a response takes ${secondsText(responseMs)}, which is longer than the timeout; try --timeout ${Math.ceil((2 * responseMs) / 1000)}s`;
+
 export const NO_CAUSE = "No cause was found in the traced sample; --captures records every packet";
 
 export function eventText({ kind, source, subject, machines }: LoadEvent): string {

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { skipped } from "../../../src/lab/verdict.ts";
 import {
   conclusionsOf,
+  earlyStopTexts,
   type LoadRun,
   longestOutageText,
   worstFirst,
@@ -128,4 +129,17 @@ test("a paragraph names each set-up once", () => {
   expect(outlookParagraphs([...runs, runOf([])])).toEqual([
     "No recovery: it is off.\n  Runs: x=0, a, b; x=1",
   ]);
+});
+
+test("equal runs are ranked by the printed digits of p99", () => {
+  const runs = [25, 25.001, 800].map((p99) => runOf([], { requestMs: { p50: 1, p95: 2, p99 } }));
+  expect(worstFirst(runs)).toEqual([runs[2], runs[0], runs[1]]);
+});
+
+test("a run that stopped early is named", () => {
+  const dead = runOf([], { failsFromStart: true, sent: 100, setUp: "x=1" });
+  expect(earlyStopTexts([dead, runOf([])], 600)).toEqual([
+    "The load stopped after 100 of 600 requests, because none had succeeded (x=1).",
+  ]);
+  expect(earlyStopTexts([dead], 100)).toEqual([]);
 });

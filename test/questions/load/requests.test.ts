@@ -224,3 +224,35 @@ test("a name whose addresses are all dead has one violation", () => {
       .violations,
   ).toEqual(["http://shop:81/ fails from the start (refused)"]);
 });
+
+const SLOW = "gw$ tc qdisc add dev eth0 root netem delay 600ms";
+
+test.each([
+  ["", ""],
+  [", loss: 20%", ""],
+  ["", " loss 5%"],
+])("a slow path with the link `%s` and netem `%s` misses the timeout", (link, netem) => {
+  const lab = HOME.replace("10.5.0.0/24", `10.5.0.0/24${link}`);
+  const live = startLab(lab, "web$ whoami --port 80 & sleep 1", SLOW + netem);
+  const result = answer(LOAD, { live }, { ...DEFAULTS, url: undefined, to: "10.5.0.11:80", rate: 4 });
+  expect(result).toMatchObject({
+    verdict: "false",
+    responseMs: expect.closeTo(1200, -2),
+    violations: [expect.stringMatching(/takes 1\.2 s.*--timeout 3s$/)],
+    outages: [{ causes: [{ message: expect.stringContaining("misses the timeout of 900ms") }] }],
+  });
+});
+
+test.each([
+  ["web$ iptables -A INPUT -j DROP", "firewall"],
+  ["gw$ tc qdisc add dev eth0 root netem loss 100%", "loss"],
+])("after `%s`, the cause is not the timeout", (line, code) => {
+  const { responseMs, outages } = load({}, "pc$ curl -s 10.5.0.11", line);
+  expect([responseMs, outages[0].causes[0].code]).toEqual([undefined, code]);
+});
+
+test("a path that becomes slow has lost no packet", () => {
+  expect(load({ at: [`500ms ${SLOW}`] }).outages[0].causes).toMatchObject([
+    { message: expect.stringMatching(/still on their way.*--timeout$/) },
+  ]);
+});

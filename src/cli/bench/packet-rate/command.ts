@@ -5,6 +5,7 @@ import { dropCountJson } from "../../../questions/bench/delivery.ts";
 import { valueAt } from "../../../questions/bench/figures.ts";
 import { UNDER_LOAD_OPTIONS } from "../../../questions/bench/load-plan.ts";
 import { remarksText, tablesText } from "../../../questions/bench/overview/text.ts";
+import type { Overview } from "../../../questions/bench/page/data.ts";
 import { bySetUp, withoutSeed } from "../../../questions/bench/summary.ts";
 import { printNote } from "../../../questions/output.ts";
 import { commonKeys } from "../../../questions/question.ts";
@@ -18,7 +19,7 @@ import type { Terminal } from "../../io/terminal.ts";
 import { jobProgress } from "../../launch/thread-pool.ts";
 import type { TypedLine } from "../../typed-line.ts";
 import { type BenchFlags, printCauses } from "../bench.ts";
-import { BENCH_FORMATS, commandText, reportNotes, writeReport } from "../files.ts";
+import { BENCH_FORMATS, commandText, printNoReport, reportNotes, writeReport } from "../files.ts";
 import { type SetUp, setUpsOf, sharedLines } from "../set-up.ts";
 import { ROUND_NS } from "../timed.ts";
 import { measureSetUp, type RateResult } from "./measure.ts";
@@ -113,7 +114,9 @@ export function benchPacketRate(file: string, flags: BenchFlags, plain: Terminal
   const unused = unusedOptions(flags, setUps.length < all.length);
   for (const note of unused) printNote(note, terminal);
   const results = measureAll(setUps, flags, terminal);
-  const overview = rateOverview(results, flags.captureCost, sharedLines(all));
+  const overviewOf = (advises: boolean): Overview =>
+    rateOverview(results, flags.captureCost, sharedLines(all, advises), advises);
+  const overview = overviewOf(true);
   const heading = trafficLines(results, flags.flows);
   const hasRates = results.some(({ figures }) => figures !== null);
   if (hasRates)
@@ -135,12 +138,13 @@ export function benchPacketRate(file: string, flags: BenchFlags, plain: Terminal
   const runs = results.map(runObject);
   json.write(() => ({ ...common, ...(runs.length === 1 ? runs[0] : { runs }) }));
   if (csv !== undefined) writeFile(csv, csvOf(results));
-  if (report !== undefined && hasRates) {
+  if (report !== undefined && !hasRates) printNoReport(report, terminal);
+  else if (report !== undefined) {
     const notes = reportNotes({ common, results, setUps });
     const data = {
       file,
       command: commandText(file, line),
-      overview,
+      overview: overviewOf(!isImage(report)),
       heading,
       notes,
       mainPlots: ratePlots(results, isImage(report)),

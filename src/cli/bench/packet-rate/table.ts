@@ -61,6 +61,7 @@ export function rateOverview(
   results: readonly RateResult[],
   captures: boolean,
   warnings: readonly string[] = [],
+  advises = true,
 ): Overview {
   const column = (
     heading: OverviewColumn["heading"],
@@ -84,7 +85,7 @@ export function rateOverview(
   ];
   const remarks = [
     ...warnings,
-    `These are meshwire's packets per CPU second on this computer${captures ? ", while it captures all interfaces" : ""}. They do not predict Linux; --kernel measures that.`,
+    `These are meshwire's packets per CPU second on this computer${captures ? ", while it captures all interfaces" : ""}. They do not predict Linux${advises ? "; --kernel measures that" : ""}.`,
     "± or a range covers five rounds. Runs on a busy computer differ by more.",
     ...scopedTexts(results, caveatsOf).map((one) => `${withScope(one)}.`),
   ];

@@ -84,6 +84,8 @@ export const hasTooFewSamples = (setUp: Repeats, figure: Figure): boolean =>
 
 const roughText = (value: number): string => value.toLocaleString("en-US", { maximumSignificantDigits: 2 });
 
+export const aboutText = (value: number): string => `${ABOUT} ${roughText(value)}`;
+
 /** A percentile can jump to the time of a retransmission. Beyond this spread, its median and ± would both mislead. */
 const WIDE_SPREAD = 1 / 3;
 export const RANGE_WORD = " to ";
@@ -122,7 +124,7 @@ function figureCell(setUp: Repeats, figure: Figure, isFirst: boolean): OverviewC
     return textCell(percentText(sum(parts, (one) => one.failedRequests) / sum(parts, (one) => one.requests)));
   }
   const value = setUp.figures[key].median / scale;
-  if (isRough(setUp.runs, figure)) return textCell(`${ABOUT} ${roughText(value)}`);
+  if (isRough(setUp.runs, figure)) return textCell(aboutText(value));
   if (kind === "Kernel") return { text: numberText(value), spread: isFirst ? "" : factorText(setUp, figure) };
   const mark = isMoreBetter && setUp.runs.some(restsOnAssumption) ? ASSUMED_MARK : "";
   return spreadCell(scaled(plausibleRange(setUp.runs, figure), scale), mark);

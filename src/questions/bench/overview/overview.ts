@@ -45,7 +45,7 @@ function definitionsOf(setUps: readonly Repeats[], rate: Figure): Entry {
 }
 
 /** Returns what the marks in the cells mean. */
-function marksOf(setUps: readonly Repeats[], columns: readonly OverviewColumn[]): Entry[] {
+function marksOf(setUps: readonly Repeats[], columns: readonly OverviewColumn[], advises: boolean): Entry[] {
   const assumed = setUps
     .flatMap(({ runs }) => runs.flatMap(({ conditions }) => costsOf(conditions)))
     .flatMap(({ text, isAssumed }) => (isAssumed ? text : []));
@@ -54,13 +54,13 @@ function marksOf(setUps: readonly Repeats[], columns: readonly OverviewColumn[])
   if (cells.some(({ text }) => text.startsWith(ABOUT))) {
     const seeds = setUps.every(({ runs }) => runs.length === 1) ? "One seed" : "Too few seeds";
     const advice = `${seeds}. To rank figures under load, add --set seed=1..${MIN_SEEDS}.`;
-    entries.push([advice, advice]);
+    entries.push([advises ? advice : `${seeds}, so figures with "${ABOUT}" cannot be ranked.`, advice]);
   }
   for (const text of new Set(assumed))
     entries.push([`${ASSUMED_MARK} ${text}.`, `${ASSUMED_MARK} The cost of encryption is assumed.`]);
   if (cells.some(({ text }) => text === TOO_FEW)) {
     const need = `${TOO_FEW}: p99 needs ${P99_REQUESTS} responses.`;
-    entries.push([`${need} For more under load, raise --duration or --rate.`, need]);
+    entries.push([advises ? `${need} For more under load, raise --duration or --rate.` : need, need]);
   }
   const hasRange = cells.some(({ text }) => text.includes(RANGE_WORD));
   if (hasRange || cells.some(({ spread }) => spread.includes("±"))) {
@@ -102,11 +102,15 @@ export const parameterColumns = (
     cells: rows.map(({ parameters }) => textCell(String(parameters[name]))),
   }));
 
-/** `planned` also has the runs without figures. `warnings` are sentences about what the figures do not show. */
+/**
+ * `planned` also has the runs without figures. `warnings` are sentences about what the figures do not show. Without
+ * `advises`, the remarks name no options, which the reader of an image cannot use.
+ */
 export function overviewOf(
   setUps: readonly Repeats[],
   planned: readonly { readonly parameters: ParameterValues }[] = setUps,
   warnings: readonly string[] = [],
+  advises = true,
 ): Overview {
   const all = bySetUp(planned).map(([{ parameters }]) => ({ parameters: withoutSeed(parameters) }));
   const names = variedNames(all);
@@ -123,7 +127,7 @@ export function overviewOf(
   const broken = setUps
     .filter(faultIn)
     .map((one) => `${setUpText(one.parameters, names) || "The path"} is broken: ${faultIn(one)}.`);
-  const [definitions, marks] = [definitionsOf(setUps, rate), marksOf(setUps, columns)];
+  const [definitions, marks] = [definitionsOf(setUps, rate), marksOf(setUps, columns, advises)];
   return {
     columns,
     remarks: [...warnings, ...broken, ...[definitions, ...marks].map(([remark]) => remark)],

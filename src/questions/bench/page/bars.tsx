@@ -2,8 +2,7 @@
 
 import type { JSX } from "preact";
 import { groupBy } from "../../../util/group-by.ts";
-import { numberText } from "../../../util/number-text.ts";
-import { strokeOf } from "./charts.ts";
+import { strokeOf, valueText } from "./charts.ts";
 import type { Point } from "./data.ts";
 
 export function Bars({ points }: { points: readonly Point[] }): JSX.Element {
@@ -21,7 +20,7 @@ export function Bars({ points }: { points: readonly Point[] }): JSX.Element {
                 <span class="fill" style={{ width: length(median), background: strokeOf(x).stroke }} />
                 <span class="range" style={{ left: length(min), width: length(max - min) }} />
               </span>
-              <span class="number">{numberText(median)}</span>
+              <span class="number">{valueText(group[i])}</span>
             </div>
           ))}
         </div>

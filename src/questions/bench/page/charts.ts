@@ -26,6 +26,8 @@ export const strokeOf = (setUp: number): { stroke: string; strokeDasharray: stri
 
 const CURVE_UNITS = { rate: "Mbit/s", wait: "ms", requests: "ms", distribution: "Requests answered" };
 
+export const valueText = ({ medianText, median }: Point): string => medianText ?? numberText(median);
+
 /** Writes a unit beside the middle of an axis. */
 export const valueLabel = (unit: string | undefined): Plot.ScaleOptions => ({
   label: unit ?? null,
@@ -57,7 +59,7 @@ export function curveChart(plot: CurvePlot, shown: readonly number[], width: num
 }
 
 function scaleOf(points: readonly Point[]): Plot.ScaleOptions {
-  const labelWidth = widthOf(points.flatMap(({ label, median }) => [label, numberText(median)])) + 4;
+  const labelWidth = widthOf(points.flatMap((point) => [point.label, valueText(point)])) + 4;
   return parameterAxis(points, LINES_WIDTH - MARGIN.left - MARGIN.right - 2 * INSET, labelWidth);
 }
 
@@ -110,14 +112,14 @@ export function lineChart(
         }),
       ]),
       Plot.ruleX(points, { x: "x", y1: "min", y2: "max", stroke }),
-      Plot.text(labelled(points), { x: "x", y: "median", text: ({ median }) => numberText(median), dy: -12 }),
+      Plot.text(labelled(points), { x: "x", y: "median", text: valueText, dy: -12 }),
       Plot.dot(points, {
         x: "x",
         y: "median",
         stroke,
         ...(domain.length > 1 && { symbol: "series" }),
         r: 4,
-        title: ({ series, label, median }) => `${series} ${axis}=${label}: ${numberText(median)}`.trim(),
+        title: (point: Point) => `${point.series} ${axis}=${point.label}: ${valueText(point)}`.trim(),
       }),
     ],
   };

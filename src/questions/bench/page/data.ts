@@ -46,6 +46,8 @@ export interface Point {
   readonly median: number;
   readonly min: number;
   readonly max: number;
+  /** Replaces the median in its label, such as `about 62`. */
+  readonly medianText?: string;
 }
 
 export interface FigurePlot {

@@ -2,8 +2,15 @@
 
 import * as Plot from "@observablehq/plot";
 import { groupBy } from "../../../util/group-by.ts";
-import { numberText } from "../../../util/number-text.ts";
-import { asBars, curveChart, hasBars, lineChart, strokeOf, valueLabel } from "../../bench/page/charts.ts";
+import {
+  asBars,
+  curveChart,
+  hasBars,
+  lineChart,
+  strokeOf,
+  valueLabel,
+  valueText,
+} from "../../bench/page/charts.ts";
 import type { BenchPageData, FigurePlot, Overview } from "../../bench/page/data.ts";
 import { tickText } from "../../sweep/page/plots.ts";
 import { namedRows } from "./rows.ts";
@@ -23,11 +30,10 @@ function barChart(plot: FigurePlot): Plot.PlotOptions {
   const { placed, frame, names } = namedRows(rows, WIDTH);
   const bars = placed.filter(({ isHeading }) => !isHeading);
   const spreads = bars.filter(({ min, median, max }) => max - min > MIN_SPREAD * median);
-  const text = ({ median }: { median: number }): string => numberText(median);
   const domain = [0, Math.max(...bars.map(({ max }) => max)) || 1];
   return {
     ...frame,
-    marginRight: Math.max(...bars.map((bar) => textWidth(text(bar)))) + 12,
+    marginRight: Math.max(...bars.map((bar) => textWidth(valueText(bar)))) + 12,
     x: {
       domain,
       nice: true,
@@ -41,7 +47,7 @@ function barChart(plot: FigurePlot): Plot.PlotOptions {
       Plot.rect(bars, { x1: 0, x2: "median", y1: "y1", y2: "y2", fill: ({ x }) => strokeOf(x).stroke }),
       Plot.ruleY(spreads, { y: "y", x1: "min", x2: "max" }),
       ...["min", "max"].map((x) => Plot.ruleX(spreads, { x, y1: "y1", y2: "y2", inset: 3 })),
-      Plot.text(bars, { x: "max", y: "y", text, textAnchor: "start", dx: 6 }),
+      Plot.text(bars, { x: "max", y: "y", text: valueText, textAnchor: "start", dx: 6 }),
       names,
     ],
   };

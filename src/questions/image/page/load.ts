@@ -14,6 +14,7 @@ import {
   eventText,
   failuresText,
   historyOf,
+  latencyText,
   outageTitle,
   outlookTexts,
   returnText,
@@ -33,7 +34,7 @@ const moreText = ({ length }: readonly unknown[]): string =>
   length > MAX_LISTED ? `and ${length - MAX_LISTED} more; the HTML report has all` : "";
 
 const resultText = (run: LoadRun): string =>
-  `${run.failed} failed, outage: ${longestOutageText(run)}${run.recovery ? `, back: ${returnText(run.recovery)}` : ""}`;
+  `${run.failed} failed, outage: ${longestOutageText(run)}, p99: ${latencyText(run, "p99")}${run.recovery ? `, back: ${returnText(run.recovery)}` : ""}`;
 
 function runsChart(runs: readonly LoadRun[]): Plot.PlotOptions {
   const rows = runs.map((run) => ({ run, name: runName(run), endMs: run.timeline.at(-1)!.endMs }));
@@ -86,7 +87,8 @@ function addHistory(sheet: Sheet, run: LoadRun): void {
 function addRun(sheet: Sheet, run: LoadRun): void {
   const figures = figuresOf(run).map(([name, value]) => `${name}: ${value}`);
   sheet.text(`${figures.join("; ")}.`);
-  for (const text of run.violations) sheet.text(`Assertion failed: ${text}.`, BAD);
+  for (const text of run.violations)
+    sheet.text(`${run.failsFromStart ? "Failed" : "Assertion failed"}: ${text}.`, BAD);
   for (const text of run.recovery?.remains ?? []) sheet.text(`Not back: ${text}.`, BAD);
   for (const text of outlookTexts(run)) sheet.text(text);
   for (const [title, legend, chart] of panelsOf(run)) {

@@ -170,8 +170,11 @@ export function panelsOf(run: LoadResult): Panel[] {
     `${at} (${percentText(requests, run.sent - run.failed)})`,
     backendColour(i),
   ]);
+  const requests: Panel = ["Requests per second", REQUESTS, requestPlot];
+  // The other panels show only successful requests.
+  if (run.failed === run.sent) return [requests];
   return [
-    ["Requests per second", REQUESTS, requestPlot],
+    requests,
     ["Latency of successful requests (ms)", LATENCY, latencyPlot],
     ["Backends", backends, backendPlot],
   ];
