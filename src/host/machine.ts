@@ -12,8 +12,10 @@ import type { Doubt } from "../util/doubt.ts";
 import { SysError } from "../util/errors.ts";
 import type { Prng } from "../util/prng.ts";
 import { Cpu } from "./cpu.ts";
+import { isDirectory } from "./fs/directories.ts";
 import { FileSystem } from "./fs/file-system.ts";
-import { alternativeOf } from "./fs/paths.ts";
+import { absolutePath, alternativeOf, canonicalPath } from "./fs/paths.ts";
+import { followSymlinks } from "./fs/symlinks.ts";
 import { Journal } from "./journal.ts";
 import { MachinePins } from "./machine-pins.ts";
 import { moduleBlock } from "./modprobe-config.ts";
@@ -53,6 +55,14 @@ export const HOSTNAME_FILE = "/etc/hostname";
 
 /** The files that do not survive a boot. */
 const VOLATILE_PATH = /^\/(?:tmp|(?:var\/)?run|dev\/shm)\/./;
+
+/** Learns what the units of a boot need from each other. */
+export interface UnitWatcher {
+  /** `object` is the text of a device, an address, a directory or a chain. */
+  need(unit: string, object: string): void;
+  /** The running unit is about to use a chain of iptables, or to create it. */
+  usesChain(name: string, creates: boolean): void;
+}
 
 export class Machine {
   /** The machine's name in the lab. */
@@ -97,6 +107,7 @@ export class Machine {
   isBooting = false;
   /** False until the first boot. The start of a lab is none, because it reads no boot files. */
   hasBooted = false;
+  unitWatcher: UnitWatcher | null = null;
   /** The values that the lab file pins for this machine. */
   pins = new MachinePins();
   /** The Docker daemon, or null if there is none. Its type belongs to a higher layer; use `dockerdOf`. */
@@ -154,6 +165,18 @@ export class Machine {
   get runningUnit(): string | null {
     const { running } = this.cpu;
     return running instanceof Process ? running.unit : null;
+  }
+
+  /**
+   * Reports whether a directory that `unit` needs is missing because a boot empties its file system. Any other
+   * directory counts as present, since the real machine has many that a lab does not show.
+   */
+  hasLostDirectory(path: string, unit: string | null = this.runningUnit): boolean {
+    if (!this.hasBooted) return false;
+    const directory = canonicalPath(absolutePath(followSymlinks(this.files, absolutePath(path, "/"))));
+    if (!VOLATILE_PATH.test(directory)) return false;
+    if (unit !== null) this.unitWatcher?.need(unit, directory);
+    return !isDirectory(this.files, directory);
   }
 
   unitRun(name: string): UnitRun {

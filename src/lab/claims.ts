@@ -10,8 +10,9 @@ import type { Doubt } from "./verdict.ts";
  * - `timely`: they also arrive in time while servers come and go.
  * - `expected`: the commands of a lab file print what it expects.
  * - `failed`: what failed in the lab would also fail in reality.
+ * - `lasting`: as `failed`, and requests work in reality after a failure if they do in the lab.
  */
-export type Claim = "closed" | "delivered" | "timely" | "expected" | "failed";
+export type Claim = "closed" | "delivered" | "timely" | "expected" | "failed" | "lasting";
 
 interface Threats {
   /** The effects that count wherever the traffic went. */
@@ -24,12 +25,17 @@ interface Threats {
 /** `reach` applies `listens` to the closed ports of the machine concerned. */
 const THREATS: Readonly<Record<Claim, Threats>> = {
   closed: { anywhere: ["any"], met: ["any"], opaque: true },
-  delivered: { anywhere: ["any", "filters"], met: ["any", "filters"], opaque: true },
-  timely: { anywhere: ["any", "filters", "failover"], met: ["any", "filters", "failover"], opaque: true },
+  delivered: { anywhere: ["any", "filters"], met: ["any", "filters", "blocks"], opaque: true },
+  timely: {
+    anywhere: ["any", "filters", "failover"],
+    met: ["any", "filters", "blocks", "failover"],
+    opaque: true,
+  },
   // A lab file may show on purpose what the emulator does with an opaque object.
   // `file/placeholder-responses.ts` judges the status 501 of a proxy.
-  expected: { anywhere: [], met: ["any", "filters"], opaque: false },
+  expected: { anywhere: [], met: ["any", "filters", "blocks"], opaque: false },
   failed: { anywhere: [], met: ["any"], opaque: true },
+  lasting: { anywhere: [], met: ["any", "blocks"], opaque: true },
 };
 
 export { NO_TRAFFIC } from "../engine/core/notes.ts";

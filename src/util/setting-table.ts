@@ -8,10 +8,11 @@ export type Support = "modelled" | "without effect on packets" | "not modelled";
  * - `none`: neither whether nor where a packet or a request arrives.
  * - `listens`: it could only open sockets on a host.
  * - `filters`: it could only drop packets or reject requests.
+ * - `blocks`: it would drop all the traffic that meets it, so that no request can return.
  * - `failover`: it could only change how long an outage lasts.
  * - `any`: anything.
  */
-export type Effect = "none" | "listens" | "filters" | "failover" | "any";
+export type Effect = "none" | "listens" | "filters" | "blocks" | "failover" | "any";
 
 /** How the model differs from a setting. */
 export interface Shortfall {

@@ -58,6 +58,8 @@ test.each([
   [GROUP, CUT, ""],
   [instance(0, "track_interface { eth1 }; garp_master_delay 1; notify_stop x; version 2"), "true", ""],
   [instance(0, "track_interface { eth1 }"), CUT, ""],
+  [instance(0, "track_interface { eth0 weight 50 }"), "true", ""],
+  [`global_defs { shutdown_script /x }; ${instance(0)}`, "pkill keepalived; sleep 1", "shutdown_script"],
   [instance(0, "notify_stop x"), "pkill keepalived; sleep 1", "x"],
   [instance(0, "notify_master /opt/up.sh"), "true", "/opt/up.sh"],
   [
@@ -76,7 +78,6 @@ test.each([
     "",
   ],
   [`vrrp_track_process p { process nc }; ${instance(0, "track_process { p }")}`, "true", "track_process"],
-  [`global_defs { vrrp_strict }; ${instance(0)}`, "true", "vrrp_strict"],
   [instance(0, "virtual_routes { 10.5.0.0/16 via 10.0.0.3 }"), "true", "virtual_routes"],
   [tracking("enable_script_security", "/bin/true"), "true", ""],
   [tracking("enable_script_security", "/bin/false"), "true", "enable_script_security"],
@@ -96,6 +97,9 @@ test.each([
   [virtual(81, "hysteresis 1"), "10.0.0.80:80", ""],
   [virtual(81, "lb_algo mh"), "10.0.0.80:81", expect.stringContaining("lb_algo mh")],
   [virtual(81, "lb_algo mh"), "10.0.0.80:80", ""],
+  ["global_defs { vrrp_strict }", "10.0.0.80", "vrrp_strict"],
+  [instance(1, "no_accept"), "10.1.0.80", "no_accept"],
+  [instance(1, "no_accept"), "10.0.0.80", ""],
   [instance(1, "use_vmac"), "10.1.0.80", "use_vmac"],
   [instance(1, "use_vmac"), "10.0.0.80", ""],
 ])("keepalived's %s leaves a request for %s with a doubt about %j", (block, to, expected) => {

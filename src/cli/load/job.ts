@@ -138,7 +138,7 @@ function watchReturn(
   return (result) => {
     if (result.failsFromStart) return { result };
     const hasDumps = lab.spec.machines.some(({ imported }) => imported);
-    const unproven = [...doubts, ...lab.doubts("failed", since), ...(hasDumps ? [NO_DAEMONS] : [])];
+    const unproven = [...doubts, ...lab.doubts("lasting", since), ...(hasDumps ? [NO_DAEMONS] : [])];
     const end = aftermathOf(run.live, plan, result, control);
     if (control === undefined) return { result, end: { ...end, doubts: [...end.doubts, ...result.doubts] } };
     const retyped = [...lines].sort((a, b) => a - b);

@@ -4,15 +4,9 @@ import { parseIp4 } from "../../engine/wire/address.ts";
 import { continuedLines } from "../../questions/cause-text.ts";
 import { type Port, portLabel } from "../../repair/design/flows.ts";
 import { onlyFrom, onlyInside } from "../../repair/design/host-rules.ts";
-import {
-  afterTunnels,
-  BOOT_NAME,
-  bootLines,
-  scriptPath,
-  unitPath,
-  unitSections,
-} from "../../repair/shell/lasting.ts";
+import { afterTunnels, bootLines, scriptPath, unitPath, unitSections } from "../../repair/shell/lasting.ts";
 import { VPN_DEVICE } from "../../repair/shell/wg-quick.ts";
+import { BOOT_NAME } from "../../repair/trial/typed-lines.ts";
 import type { ClusterKind, Design } from "./clusters.ts";
 import { hasDynamicAddress } from "./kinds.ts";
 import { outsideAddress, type Site, type SiteNode } from "./layout.ts";

@@ -56,6 +56,8 @@ export class FileSystem implements Files {
   /** If false, `directories` is incomplete, and the parent of a new file is assumed to exist. */
   readonly requiresParent: boolean;
   lazyWriter: LazyWriter | null = null;
+  /** If set, it is told of each new entry. */
+  watcher: { created(name: string): void } | null = null;
   private readonly contents: Map<string, string>;
   /** Files whose text is computed on each read. */
   private readonly generators = new Map<string, () => string>();
@@ -123,7 +125,10 @@ export class FileSystem implements Files {
     this.sync();
     this.generators.delete(name);
     const now = this.now();
-    if (!this.contents.has(name)) this.mtimes.set(parentKey(name), now);
+    if (!this.contents.has(name)) {
+      this.mtimes.set(parentKey(name), now);
+      this.watcher?.created(name);
+    }
     this.mtimes.set(name, now);
     this.contents.set(name, text);
   }

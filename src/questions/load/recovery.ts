@@ -1,6 +1,7 @@
 /** Judges whether everything has returned after a failure, by comparing its run with one without a failure. It runs nothing. */
 
 import { MS, SEC } from "../../engine/sim/sim.ts";
+import { command } from "../../inspect/fix/shell-line.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import { type Doubt, hasDoubt, judge, skipped } from "../../lab/verdict.ts";
 import { newFaults, type Remainder } from "../../repair/trial/end-state.ts";
@@ -28,10 +29,11 @@ export interface Ended {
   readonly unproven: readonly Doubt[];
 }
 
-function stoppedUnit({ name, machine, isEnabled, error }: StoppedUnit): Remainder {
+function stoppedUnit({ name, machine, isEnabled, copies, error }: StoppedUnit): Remainder {
+  const removal = copies.length === 0 ? "" : `${command("rm", ...copies)} && `;
   const clauses = [
     `the unit ${name} of ${machine} no longer runs`,
-    ...(isEnabled ? [] : [`is not enabled (\`systemctl enable ${name}\`)`]),
+    ...(isEnabled ? [] : [`is not enabled (\`${removal}systemctl enable ${name}\`)`]),
     ...(error === undefined ? [] : [`fails to start (${error})`]),
   ];
   return { code: "no-listener", machine, message: clauses.join(", and ") };

@@ -4,7 +4,7 @@ import { command } from "../../inspect/fix/shell-line.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { isUfwEnabled } from "../../userland/net/ufw/settings.ts";
 import { isTunnelUnit } from "../../userland/system/systemd/boot.ts";
-import { enablementOf } from "../../userland/system/systemd/install.ts";
+import { copiesOf, enablementOf } from "../../userland/system/systemd/install.ts";
 import { isActive } from "../../userland/system/systemd/jobs.ts";
 import { Units } from "../../userland/system/systemd/loader.ts";
 import type { Unit } from "../../userland/system/systemd/unit.ts";
@@ -18,6 +18,8 @@ export interface RunningUnit {
   readonly name: string;
   readonly machine: string;
   readonly isEnabled: boolean;
+  /** The files that keep `systemctl enable` from making its links. */
+  readonly copies: readonly string[];
   /** It is the user's own command, which need not run again after a boot. */
   readonly isLocal: boolean;
   /** Its restart stops the containers of its machine, which that of k3s does not. */
@@ -28,6 +30,7 @@ const described = (units: Units, unit: Unit, orchestrator?: string): RunningUnit
   name: unit.name,
   machine: units.machine.name,
   isEnabled: unit.name === "rc-local" || enablementOf(units, unit) === "enabled",
+  copies: copiesOf(units, unit),
   holdsContainers: unit.name === orchestrator,
   isLocal: unit.package === undefined || LOCAL_PACKAGES.includes(unit.name),
 });

@@ -20,9 +20,9 @@ import { shortList } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { CLUSTER_UNITS } from "../../userland/system/systemd/packages.ts";
 import { groupBy } from "../../util/group-by.ts";
+import { BOOT_NAME } from "../trial/typed-lines.ts";
 import { HAS_RUN_HERE } from "./journal.ts";
 
-export const BOOT_NAME = "meshwire";
 const VOLATILE: readonly StepKind[] = [
   ...(["iptables", "ip6tables", "nft", "sysctl", "module"] as const),
   ...(["route", "interface", "wireguard", "ipvs"] as const),

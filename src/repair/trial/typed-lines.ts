@@ -19,7 +19,11 @@ import { expandPattern, isPattern, readSetting } from "../../userland/net/sysctl
 import { ProgramLog, ProgramRecorder } from "../../userland/shell/runtime/program-log.ts";
 import type { VolatileChange } from "../../userland/shell/runtime/volatile.ts";
 import { savedRules } from "../../userland/system/netfilter-persistent.ts";
+import { Units } from "../../userland/system/systemd/loader.ts";
 import { indexBy } from "../../util/group-by.ts";
+
+/** The name of the unit that plans and generated labs install. A further one gets a number. */
+export const BOOT_NAME = "meshwire";
 
 export interface TypedLine {
   readonly line: number;
@@ -137,15 +141,26 @@ const scriptOf = (lines: readonly TypedLine[]): string =>
 const isEarly = ({ changes, tookNs }: TypedLine): boolean =>
   tookNs < SEC && changes.every(({ kind, ns }) => kind === "network" && ns.name === "host");
 
+/** Returns the files of the user's own units that have loaded rules. The unit of a plan adds to typed rules by design. */
+function ruleLoaders(machine: Machine, atBoot: readonly VolatileChange[]): string[] {
+  const units = new Units(machine);
+  const names = atBoot.flatMap(({ kind, unit }) => (kind === "firewall" && unit ? unit : []));
+  return [...new Set(names)].flatMap((name) => {
+    if (name === "rc-local") return "/etc/rc.local";
+    const unit = units.find(name);
+    return unit === undefined || unit.package !== undefined || name.startsWith(BOOT_NAME) ? [] : unit.path;
+  });
+}
+
 /** A machine that has saved its rules or parameters shows its real configuration, and that lacks what the lines have typed. */
-function unsavedDoubts(lab: Lab, name: string, before: Configured): Doubt[] {
+function unsavedDoubts(lab: Lab, name: string, before: Configured, loaders: readonly string[]): Doubt[] {
   const { files, hostNs } = lab.machine(name);
   const rules = new Set(rulesOf(lab, hostNs));
   const lost = before.parameters.filter(
     ([key, value]) => hostNs.sysctl.has(key) && hostNs.sysctl.get(key) !== value,
   );
   const isStale = (path: string): boolean =>
-    path === "/etc/iptables/rules.v4"
+    path === "/etc/iptables/rules.v4" || loaders.includes(path)
       ? before.rules.some((one) => !rules.has(one))
       : path.startsWith("/etc/sysctl.") &&
         lost.some(([key]) =>
@@ -185,7 +200,9 @@ function bootWithLines({ live }: LabFileRun, name: string, before: Configured, d
   });
   lab.runUntil(() => starting.every(({ exitStatus }) => exitStatus !== null), SEC);
   const late = missing().filter((one) => !early.includes(one));
-  if (late.length > 0) doubts.push(...unsavedDoubts(lab, name, before));
+  const hasRules = late.some(({ changes }) => changes.some(({ kind }) => kind === "firewall"));
+  const loaders = hasRules ? ruleLoaders(machine, log.changes) : [];
+  if (late.length > 0) doubts.push(...unsavedDoubts(lab, name, before, loaders));
   for (const [prompt, lines] of indexBy(late, (one) => one.prompt))
     live.typeInNewTerminal(prompt, scriptOf(lines));
   return [...early, ...late];

@@ -42,6 +42,7 @@ const CLASSES: readonly (readonly [Support, Effect, heading: string])[] = [
   ["not modelled", "none", "Not modelled; changes no delivery"],
   ["not modelled", "listens", "Not modelled; could open ports"],
   ["not modelled", "filters", "Not modelled; could drop traffic"],
+  ["not modelled", "blocks", "Not modelled; would drop traffic"],
   ["not modelled", "failover", "Not modelled; could change failover"],
   ["not modelled", "any", "Not modelled; could change anything"],
 ];

@@ -42,6 +42,8 @@ interface Outcome {
 function run(command: IptablesCommand, { ns, machine }: ToolContext): Outcome {
   const printed: string[] = [];
   let failed: SysError | null = null;
+  if (ns === machine.hostNs && /^[AIRN]$/.test(command.letter))
+    machine.unitWatcher?.usesChain(command.chain ?? "", command.letter === "N");
   try {
     const variant = ns.kernel.usesNfTables() ? "nf_tables" : "legacy";
     runCommand(ns, command, (text) => printed.push(text), { ...machine.versions.iptables, variant });

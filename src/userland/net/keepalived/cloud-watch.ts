@@ -12,7 +12,7 @@ import type { InstanceConfig } from "./config.ts";
 
 const ELECTION: MulticastUse = {
   what: "VRRP's multicast",
-  effect: "filters",
+  effect: "blocks",
   remedy: "set `unicast_peer` and move the address with the provider's API",
 };
 

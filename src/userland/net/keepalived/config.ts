@@ -132,7 +132,7 @@ export function instanceOf(instance: Statement, groups: readonly GroupConfig[], 
   const group = groups.find(({ members }) => members.includes(name));
   const tracking = group === undefined ? trackingOf(instance, ns) : memberTracking(instance, group.block, ns);
   if (tracking.links.some((one) => one.name === dev.name && one.weight !== 0))
-    throw unmodelled({ ...link, keyword: "a weight for the instance's own interface" });
+    throw unmodelled({ ...link, keyword: "a sync group's weight for its member's own interface" });
   const [advertised, excluded] = ["virtual_ipaddress", "virtual_ipaddress_excluded"].map((keyword) =>
     itemsOf(instance, keyword).flatMap((line) => virtualAddress(line, dev)),
   );

@@ -20,7 +20,7 @@ import { TrackedScript } from "./tracked-script.ts";
 import { adjustmentOf } from "./tracking.ts";
 
 /** The priority of the router that owns the addresses, and the one with which a master resigns. */
-const PRIORITY_OWNER = 255;
+export const PRIORITY_OWNER = 255;
 const PRIORITY_RESIGN = 0;
 /** A new master sends this many gratuitous ARP requests, and repeats them after the delay. */
 const GARP_REPEAT = 5;

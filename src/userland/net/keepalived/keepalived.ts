@@ -19,7 +19,7 @@ import { watchServer } from "./health-check.ts";
 import { type InstanceHost, VrrpInstance } from "./instance.ts";
 import { noteRun } from "./latest-runs.ts";
 import { type Line, LineReader } from "./lines.ts";
-import { keywordName, noteMistakes, Omissions } from "./omissions.ts";
+import { keywordName, noteLastingWords, noteMistakes, Omissions } from "./omissions.ts";
 import { runScript, type Script } from "./script.ts";
 import { type SyncDaemonConfig, SyncDaemons, syncDaemonOf } from "./sync-daemon.ts";
 import { SyncGroup } from "./sync-group.ts";
@@ -98,6 +98,7 @@ class Daemon implements InstanceHost {
 
   /** Runs until a signal arrives. Unless it is SIGKILL, the masters then resign and the services are deleted. */
   *run({
+    file,
     instances: configs,
     groups: groupConfigs,
     virtuals,
@@ -116,7 +117,9 @@ class Daemon implements InstanceHost {
     });
     noteRun({ process, instances });
     const groups = groupConfigs.map((config) => new SyncGroup(config, instances, this));
-    const run = (script: Script): Coroutine<number> => runScript(this.context, script);
+    // A check is meant to fail in an outage, and its first run may precede the start of the server that it watches.
+    const run = (script: Script, isFirst: boolean): Coroutine<number> =>
+      runScript(this.context, script, [], isFirst || process.machine.isRecovering);
     const watchers = instances.flatMap(({ scripts }) =>
       scripts.map((script) => this.fork(script.watch(run, () => changed.wake()))),
     );
@@ -151,6 +154,7 @@ class Daemon implements InstanceHost {
       for (const group of groups) group.notify("STOP");
       for (const service of services) service.remove();
       syncDaemons?.run([]);
+      noteLastingWords(ns, file, "stop");
       return 0;
     } finally {
       ns.rtnlListeners.splice(ns.rtnlListeners.indexOf(listener), 1);
@@ -248,6 +252,7 @@ function* run(options: ReadonlyMap<string, string>, context: ToolContext): Corou
     return complaints.length === 0 ? done() : done(`${complaints.join("\n")}\n`, EXIT_CONFIG_TEST);
   if (isRunning(context)) return done("daemon is already running\n");
   noteMistakes(ns, config.file, config.unmatched);
+  noteLastingWords(ns, config.file, "start");
   config.omissions.note(config.statements, config.instances);
   const console = options.has("l") && options.has("n") ? printError : null;
   const serve = (process: Process): Coroutine<number> => new Daemon(context, process, console).run(config);

@@ -3,15 +3,17 @@
 import type { HookEntry } from "../../../engine/core/hooks.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import type { Meetings } from "../../../engine/core/notes.ts";
+import { serviceList } from "../../../engine/ctl/ipvs.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { IGNORED } from "../../../util/setting-table.ts";
 import { BlockTraffic } from "./block-traffic.ts";
 import type { ConfigFile, Statement } from "./blocks.ts";
 import type { GroupConfig, InstanceConfig } from "./config.ts";
+import { PRIORITY_OWNER } from "./instance.ts";
 import type { Line } from "./lines.ts";
 import { ELECTION, hasKeywords, KEEPALIVED_SUPPORT, keyOf, LAB_WIDE, LEFT_OUT } from "./support.ts";
-import { find, itemsOf } from "./values.ts";
+import { find, globalsOf, itemsOf } from "./values.ts";
 
 const MAX_COMPLAINTS = 5;
 
@@ -33,6 +35,8 @@ export class Omissions {
   private readonly leftOut = new Map<Statement, NotModelledError>();
   private readonly instances = new Map<Statement, InstanceConfig>();
   private readonly traffic = new Map<Statement, BlockTraffic>();
+  /** The packets that the machine itself receives for each virtual address. */
+  private readonly delivered = new Map<number, BlockTraffic>();
 
   constructor(ns: NetNs, groups: readonly GroupConfig[]) {
     this.ns = ns;
@@ -41,7 +45,7 @@ export class Omissions {
 
   /** The hooks that find the traffic of the blocks with a doubt. */
   get hooks(): HookEntry[] {
-    return [...this.traffic.values()].flatMap(({ hooks }) => hooks);
+    return [...this.traffic.values(), ...this.delivered.values()].flatMap(({ hooks }) => hooks);
   }
 
   /** Reads blocks. It leaves out one with a value that is not modelled, such as an IPv6 address. */
@@ -62,6 +66,8 @@ export class Omissions {
     for (const top of statements) {
       const config = top.keyword === "vrrp_instance" && instances.find(({ name }) => name === top.args[0]);
       if (config) this.instances.set(top, config);
+    }
+    for (const top of statements) {
       const error = this.leftOut.get(top);
       if (error === undefined) this.noteKeyword(top, null, top);
       else this.noteLeftOut(top, error);
@@ -92,9 +98,22 @@ export class Omissions {
       const meetings = this.ns.kernel.noteIfMet(keywordName(keyword), group.remark || IGNORED, group.effect);
       if (LAB_WIDE.includes(group)) meetings.meetAlways();
       else if (ELECTION.includes(group)) meetings.meetIn(this.ns);
+      else if (group.effect === "blocks") this.meetAtAddresses(meetings, top);
       else this.meetInBlock(meetings, top);
     }
     if (hasKeywords(keyword)) for (const inner of block) this.noteKeyword(inner, keyword, top);
+  }
+
+  /** Without accept mode, a master still forwards. Strict mode also rejects unicast peers, which changes the election. */
+  private meetAtAddresses(meetings: Meetings, top: Statement): void {
+    for (const [block, { addresses, priority, peers }] of this.instances) {
+      if (top.keyword !== "global_defs" && top !== block) continue;
+      if (peers.length > 0) this.meetInBlock(meetings, block);
+      for (const { local } of priority === PRIORITY_OWNER ? [] : addresses) {
+        if (!this.delivered.has(local)) this.delivered.set(local, BlockTraffic.ofVirtualServer(local, 0));
+        meetings.meetIn(this.delivered.get(local)!);
+      }
+    }
   }
 
   /** Falls back to all packets of the namespace, if a block has no traffic of its own. */
@@ -110,6 +129,18 @@ export class Omissions {
     const addresses = this.instances.get(block)?.addresses ?? [];
     const movesMore = this.isGrouped(block) || find(block, "notify", "notify_master") !== undefined;
     return addresses.length === 0 || movesMore ? null : BlockTraffic.ofInstance(addresses);
+  }
+}
+
+/** Call it while the daemon has no IPVS service. These global words act once, at its start or stop, but with a lasting effect. */
+export function noteLastingWords(ns: NetNs, file: ConfigFile, moment: "start" | "stop"): void {
+  const keywords =
+    moment === "start" ? ["lvs_flush"] : ["lvs_flush_on_stop", "lvs_flush_onstop", "shutdown_script"];
+  for (const { keyword, args } of keywords.flatMap((one) => globalsOf(file, one))) {
+    const isFlush = keyword !== "shutdown_script";
+    if (isFlush && (args[0] === "VS" || serviceList(ns).length === 0)) continue;
+    const { instead } = KEEPALIVED_SUPPORT.shortfall(keyOf("global_defs", keyword))!;
+    ns.kernel.noteIfMet(keywordName(keyword), instead, isFlush ? "blocks" : "any").meetAlways();
   }
 }
 

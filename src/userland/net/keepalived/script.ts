@@ -61,11 +61,12 @@ export function notifyScript({ block }: Statement, keyword: string): Script | un
   return first && scriptOf(first);
 }
 
-/** Runs a script as root, and returns its exit status. Notes a failure, and whatever may differ on the real machine. */
+/** Runs a script as root, and returns its exit status. Notes a failure unless it `mayFail`, and whatever may differ on the real machine. */
 export function* runScript(
   { exec, files, ns }: ToolContext,
   { argv, command, user }: Script,
   moreArgs: readonly string[] = [],
+  mayFail = false,
 ): Coroutine<number> {
   const { kernel } = ns;
   // Messages omit the arguments, which may have a password.
@@ -102,7 +103,8 @@ export function* runScript(
         operator === undefined
           ? ""
           : "; keepalived uses no shell, so redirections and pipes are plain arguments";
-      kernel.notes.add(`the ${name} on ${kernel.name} has failed with status ${status}${hint}`);
+      if (!mayFail || hint !== "")
+        kernel.notes.add(`the ${name} on ${kernel.name} has failed with status ${status}${hint}`);
     }
     return status;
   } catch (error) {

@@ -176,7 +176,7 @@ export const KEEPALIVED_SUPPORT: SettingTable = new SettingTable([
     HTTP_GET.fast_recovery`,
   ),
   notModelled(
-    "filters",
+    "blocks",
     "global_defs.vrrp_strict, vrrp_instance.strict_mode, vrrp_instance.no_accept",
     "no rule drops the packets for a virtual address",
   ),

@@ -36,11 +36,14 @@ export class TrackedScript {
   }
 
   /** Runs the command for ever with `run`, which returns its exit status. Calls `changed` with each new result. */
-  *watch(run: (script: Script) => Coroutine<number>, changed: () => void): Coroutine<never> {
+  *watch(
+    run: (script: Script, isFirst: boolean) => Coroutine<number>,
+    changed: () => void,
+  ): Coroutine<never> {
     const { intervalSec, rise, fall } = this.config;
     for (let streak = 0; ; yield* sleep(intervalSec * SEC)) {
       this.startNs = this.sim.now;
-      const succeeds = (yield* run(this.config)) === 0;
+      const succeeds = (yield* run(this.config, this.succeeds === null)) === 0;
       this.longestNs = Math.max(this.longestNs, this.sim.now - this.startNs);
       this.startNs = Infinity;
       streak = succeeds === this.succeeds ? 0 : streak + 1;

@@ -73,9 +73,13 @@ function trackedScript(use: Statement): ScriptConfig[] {
 
 export function trackingOf(owner: Statement, ns: NetNs): Tracking {
   const uses = (keyword: string): Statement[] => firstOfEach(itemsOf(owner, keyword), (use) => use.keyword);
+  // keepalived ignores an instance's own interface in its list, with any weight.
+  const links = uses("track_interface").filter(
+    ({ keyword }) => keyword !== find(owner, "interface")?.args[0],
+  );
   return {
     scripts: uses("track_script").flatMap(trackedScript),
-    links: uses("track_interface").map((use) => ({
+    links: links.map((use) => ({
       name: deviceOf(ns, use, use.keyword).name,
       weight: weightOf(use, 0),
     })),

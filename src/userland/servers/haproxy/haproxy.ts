@@ -61,6 +61,20 @@ function* balancerOf(
   return new Balancer(listeners, pools, context.printError ?? context.print);
 }
 
+/** Throws HAProxy's error if a boot has deleted the directory of a Unix socket or of `chroot`. */
+function checkDirectories(sections: readonly Section[], { files, machine }: ToolContext): void {
+  if (files.fileSystem !== machine.files) return;
+  const alert = (text: string): UsageError => new UsageError(`[ALERT]    (1) : ${text}`, 1);
+  for (const { tokens } of sections.flatMap(({ lines }) => lines)) {
+    const [keyword, first = "", second = ""] = tokens;
+    const address = keyword === "bind" ? first : keyword === "stats" && first === "socket" ? second : "";
+    for (const path of address.split(",").map((one) => one.replace(/^unix@/, "")))
+      if (path.startsWith("/") && machine.hasLostDirectory(`${path}/..`))
+        throw alert(`cannot bind UNIX socket (No such file or directory) [${path}]`);
+    if (keyword === "chroot" && machine.hasLostDirectory(first)) throw alert(`Cannot chroot(${first}).`);
+  }
+}
+
 /** The output of `-v` on Debian 12. */
 const versionText = ({ versions }: ToolContext["machine"]): string =>
   `HAProxy version 2.6.12-1+deb12u3 2025/10/03 - https://haproxy.org/
@@ -76,6 +90,7 @@ function* run({ files, flags, pidFile, oldPids }: HaproxyArgs, context: ToolCont
   const gaps = flags.has("-c") ? null : new Gaps(sections, ns);
   const balancer = yield* balancerOf(sections, files[0], gaps, context);
   if (flags.has("-c")) return { stdout: "Configuration file is valid\n", stderr: "", status: 0 };
+  checkDirectories(sections, context);
   const sockets = balancer.listen(process);
   for (const old of machine.processes.filter(({ pid }) => oldPids.includes(pid)))
     old.kill(flags.has("-st") ? SIGNALS.TERM : SIGNALS.USR1);

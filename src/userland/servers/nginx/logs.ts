@@ -31,13 +31,16 @@ const ESCAPES: Record<string, (value: string) => string> = {
 /** The logs that are no files, or are opened for each request, or are in the package's own directory. */
 const NOT_OPENED = /^(?:off$|stderr$|syslog:|memory:|\/dev\/|\/proc\/|\/var\/log\/nginx\/[^/]+$)|\$/;
 
-/** Throws nginx's error for a log file that it cannot create when it starts. */
+/** Throws nginx's error for a log file or a PID file that it cannot create when it starts. */
 export function checkLogFiles(directives: readonly Directive[], context: ToolContext): void {
   const { files, machine } = context;
   for (const { name, args, block } of directives) {
     if (block !== null) checkLogFiles(block, context);
     // An image may have directories that the lab does not know of, and most runs write no error.
-    const isChecked = name === "access_log" || (name === "error_log" && files.fileSystem === machine.files);
+    const isHost = files.fileSystem === machine.files;
+    const isChecked =
+      name === "access_log" ||
+      (isHost && (name === "error_log" || (name === "pid" && machine.hasLostDirectory(`${args[0]}/..`))));
     try {
       if (isChecked && files instanceof WorkingFiles && !NOT_OPENED.test(args[0])) files.checkParent(args[0]);
     } catch (error) {

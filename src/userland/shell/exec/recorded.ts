@@ -32,7 +32,7 @@ function noteChange({ context, process: own }: RunningShell, program: ProgramRun
   if (userland !== undefined) return;
   const words = [program.name, ...program.args].join(" ");
   const kind = changedPart(program);
-  if (kind !== undefined) programs!.noteChange({ kind, ns, words });
+  if (kind !== undefined) programs!.noteChange({ kind, ns, words, unit: own.unit });
   else if (context.tools.has(program.name) && !MANAGES_BOOT.test(program.name))
     for (const process of machine.running)
       if (process.comm === program.name && process.startedNs >= startNs && process !== own)

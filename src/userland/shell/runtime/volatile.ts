@@ -9,6 +9,8 @@ export interface VolatileChange {
   readonly ns: NetNs;
   /** The program and its arguments; "" for a job or a write to /proc/sys. */
   readonly words: string;
+  /** The unit whose command has made it, if any. */
+  readonly unit?: string | null;
   /** The server or job. It matters only while it runs. */
   readonly process?: Process;
   /** That process keeps its terminal. */

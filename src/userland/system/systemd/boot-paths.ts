@@ -63,6 +63,9 @@ export const BOOT_PATHS: SettingTable = new SettingTable([
 const IDLE_LINE =
   /^\s*(?:$|#|\w+=(?:""|'')?\s*$|FLUSH_ON_STOP=0|IP6?TABLES_TEST_RULESET=|@(?:daily|weekly|monthly|yearly)\s|\d+\s+\d+\s)/;
 
+/** cron and run-parts skip a name with any character but letters, digits, `_` and `-`. */
+const SKIPPED_NAME = /\/(?:cron\.d|if-[\w-]+\.d|dhclient-\w+-hooks\.d|plugins\.d)\/.*[^\w-]/;
+
 const unitOfPath = (path: string): string | undefined =>
   Object.keys(OF_UNITS).find((name) => OF_UNITS[name].split(", ").some((one) => fnmatch(one, path)));
 
@@ -75,7 +78,7 @@ export const hasContent = (files: Files, path: string): boolean =>
 /** Returns the files that a real start of `unit` would read and the lab's does not. Without a unit, those of the boot itself. */
 export const unreadFiles = (files: Files, unit?: string): { path: string; instead: string }[] =>
   [...files.keys(), ...files.symlinks.keys()].flatMap((path) => {
-    const shortfall = BOOT_PATHS.find(path) && BOOT_PATHS.shortfall(path);
+    const shortfall = !SKIPPED_NAME.test(path) && BOOT_PATHS.find(path) && BOOT_PATHS.shortfall(path);
     const isUnread = shortfall && unitOfPath(path) === unit && hasContent(files, path);
     return isUnread ? { path, instead: shortfall.instead } : [];
   });

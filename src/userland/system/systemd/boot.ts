@@ -12,7 +12,7 @@ import { doubt, doubtBootFiles } from "./doubts.ts";
 import { enablementOf } from "./install.ts";
 import { closure, inBackground, isActive, Jobs } from "./jobs.ts";
 import { Units } from "./loader.ts";
-import { BOOT_SERVICES, BOOT_TARGETS, CLUSTER_UNITS } from "./packages.ts";
+import { BOOT_SERVICES, BOOT_TARGETS, CLUSTER_UNITS, PASSIVE_TARGETS } from "./packages.ts";
 import type { Unit } from "./unit.ts";
 
 /** The time after the last start in which servers and containers bind their addresses. */
@@ -23,16 +23,32 @@ export const isTunnelUnit = (name: string): boolean => name.startsWith("wg-quick
 const isCluster = ({ name }: Unit): boolean => CLUSTER_UNITS.includes(name);
 const isDaemon = (unit: Unit): boolean => unit.package?.daemon !== undefined;
 
-/** Returns the units that the default target pulls in. */
-function unitsOfBoot(units: Units): Unit[] {
+const hasWork = (unit: Unit): boolean =>
+  !unit.package?.isIdle || unit.assignments.some(({ path }) => path !== null);
+
+/** Returns the units that start with the preset services and with `targets`. */
+function unitsOfBoot(units: Units, targets: readonly string[]): Unit[] {
   const found = (names: readonly string[]): Unit[] => names.flatMap((name) => units.find(name) ?? []);
   const services = found(BOOT_SERVICES).filter(
     (unit) => unit.name === "rc-local" || enablementOf(units, unit) !== "disabled",
   );
-  const all = closure([...found(Object.keys(BOOT_TARGETS)), ...services], (unit) =>
-    found(units.wanted(unit)),
-  );
-  return all.filter((unit) => !unit.package?.isIdle || unit.assignments.some(({ path }) => path !== null));
+  const roots = [...found(targets), ...services.filter(hasWork)];
+  return closure(roots, (unit) => found(units.wanted(unit))).filter(hasWork);
+}
+
+/** A real machine may have a unit that wants a passive target, so the lab starts the target's units, with a doubt. */
+function doubtPassiveTargets(units: Units): void {
+  const active = Object.keys(BOOT_TARGETS).filter((name) => !PASSIVE_TARGETS.includes(name));
+  const certain = unitsOfBoot(units, active);
+  for (const target of PASSIVE_TARGETS.flatMap((name) => units.find(name) ?? []))
+    for (const unit of units.wanted(target).flatMap((name) => units.find(name) ?? []))
+      if (hasWork(unit) && !unit.isMasked && !certain.includes(unit))
+        doubt(
+          units.machine,
+          `the start of ${unit.fullName} by ${target.name}`,
+          "a real boot skips both unless another unit wants that target",
+          `add \`WantedBy=multi-user.target\` to the [Install] section of ${unit.fullName} and enable it again`,
+        );
 }
 
 export class Boot {
@@ -56,7 +72,7 @@ export class Boot {
     this.jobs = new Jobs(this.units, launch);
     machine.isBooting = true;
     machine.hasBooted = true;
-    this.order = this.units.sorted(unitsOfBoot(this.units));
+    this.order = this.units.sorted(unitsOfBoot(this.units, Object.keys(BOOT_TARGETS)));
     this.devices = new DeviceOrder(machine, this.order);
     const all = [...this.order.keys()];
     this.daemons = all.filter(isDaemon);
@@ -108,6 +124,7 @@ export class Boot {
     const { machine, units, order } = this;
     watchNewDevices(machine);
     doubtBootFiles(units);
+    doubtPassiveTargets(units);
     for (const [unit, earlier] of order) {
       if (earlier.has(unit)) this.jobs.doubtCycle(unit);
       if (unit.isService) continue;
@@ -159,6 +176,7 @@ export class Boot {
     for (const unit of this.held)
       if (unit !== docker)
         doubt(machine, `a boot at which ${unit.fullName} cannot start`, "it starts anyway");
+    if (docker !== undefined) this.devices.expectDocker();
     this.devices.daemon = this.daemons[0]?.name ?? null;
     try {
       start();

@@ -1,6 +1,6 @@
 /**
- * Finds the races of a boot: a unit needs a device or an address, and nothing orders it after the unit that makes it.
- * systemd starts such units together, so the lab's own order proves nothing.
+ * Finds the races of a boot: a unit needs a device, an address, a directory or Docker's chain, and nothing orders it after
+ * the unit that makes it. systemd starts such units together, so the lab's own order proves nothing.
  */
 
 import type { NetDevice } from "../../../engine/core/net-device.ts";
@@ -8,14 +8,18 @@ import type { DeviceListener, NetNs } from "../../../engine/core/net-ns.ts";
 import type { RtnlListener } from "../../../engine/core/rtnl-notify.ts";
 import { xfrmStateDump } from "../../../engine/ctl/xfrm.ts";
 import type { FibAlias } from "../../../engine/inet/fib.ts";
+import { xtOf } from "../../../engine/netfilter/x-tables.ts";
 import { formatIp, type IpAddr, isIp6 } from "../../../engine/wire/ip-address.ts";
-import type { Machine } from "../../../host/machine.ts";
+import type { Machine, UnitWatcher } from "../../../host/machine.ts";
 import type { Process } from "../../../host/process.ts";
 import { ENCRYPTION_MARK } from "../../../swarm/profile/firewall-rules.ts";
+import { USER } from "../../../swarm/profile/iptables-ops.ts";
 import { doubt } from "./doubts.ts";
 import type { Unit } from "./unit.ts";
 
-export class DeviceOrder implements DeviceListener {
+const USER_CHAIN = `the chain ${USER}`;
+
+export class DeviceOrder implements DeviceListener, UnitWatcher {
   /** The unit whose own code runs now, outside any process. */
   daemon: string | null = null;
   private readonly machine: Machine;
@@ -25,6 +29,8 @@ export class DeviceOrder implements DeviceListener {
   private readonly makers = new Map<string, string>();
   /** The devices and addresses that each unit has needed. */
   private readonly needs = new Map<string, Set<string>>();
+  /** The units that create Docker's chain themselves if it is missing. */
+  private readonly chainMakers = new Set<string>();
   private readonly onChange: RtnlListener = (topic, isDeleted, subject) => {
     if (isDeleted) return;
     if (topic === "address") this.made(formatIp((subject as { ifa: { local: IpAddr } }).ifa.local));
@@ -39,6 +45,26 @@ export class DeviceOrder implements DeviceListener {
     this.ns.listeners.push(this);
     this.ns.rtnlListeners.push(this.onChange);
     this.ns.lookupWatcher = this;
+    machine.unitWatcher = this;
+    machine.files.watcher = this;
+  }
+
+  /** Call it before Docker starts. Saved rules may have created its chain already. */
+  expectDocker(): void {
+    if (xtOf(this.ns).find("filter")?.chain(USER) === undefined) this.makers.set(USER_CHAIN, "docker");
+  }
+
+  usesChain(name: string, creates: boolean): void {
+    const unit = this.machine.runningUnit;
+    if (name !== USER || unit === null) return;
+    const earlier = [...this.order].find(([one]) => one.name === unit)?.[1] ?? [];
+    if (creates) this.chainMakers.add(unit);
+    else if (![unit, ...[...earlier].map((one) => one.name)].some((one) => this.chainMakers.has(one)))
+      this.need(unit, USER_CHAIN);
+  }
+
+  created(name: string): void {
+    if (name.endsWith("/")) this.made(name.slice(0, -1));
   }
 
   registered({ name }: NetDevice): void {
@@ -77,6 +103,8 @@ export class DeviceOrder implements DeviceListener {
     listeners.splice(listeners.indexOf(this), 1);
     rtnlListeners.splice(rtnlListeners.indexOf(this.onChange), 1);
     this.ns.lookupWatcher = null;
+    this.machine.unitWatcher = null;
+    this.machine.files.watcher = null;
   }
 
   private made(object: string): void {
@@ -84,7 +112,7 @@ export class DeviceOrder implements DeviceListener {
     if (unit !== null && !this.makers.has(object)) this.makers.set(object, unit);
   }
 
-  private need(unit: string, object: string): void {
+  need(unit: string, object: string): void {
     this.needs.set(unit, (this.needs.get(unit) ?? new Set<string>()).add(object));
   }
 

@@ -6,9 +6,10 @@ import { type Effect, IGNORED } from "../../../util/setting-table.ts";
 import { hasContent, unreadFiles } from "./boot-paths.ts";
 import { UNKNOWN_SPECIFIER, type Units } from "./loader.ts";
 import { CLUSTER_UNITS } from "./packages.ts";
+import { variableFile } from "./service.ts";
 import { fullName, isUnitName, kindOf, shortName, type Unit } from "./unit.ts";
 import { type Assignment, BAD_HEADER } from "./unit-file.ts";
-import { HARMLESS_VALUES, UNIT_SUPPORT } from "./unit-support.ts";
+import { HARMLESS_VALUES, HARMLESS_VARIABLES, UNIT_SUPPORT } from "./unit-support.ts";
 
 /** The file may come from production, so the remedy is never to delete a line of it. */
 const ASK_REAL = "check its effect on the real machine";
@@ -29,20 +30,19 @@ const DEPENDENCY_KEYS = /^Unit\.(?:After|Before|Wants|Requires|BindsTo|PartOf)$/
 const keyText = ({ key, path }: Assignment, unit: Unit): string =>
   `\`${key.replace(/.*\./, "")}=\` in ${path ?? unit.path}`;
 
-function isHarmless({ key, value }: Assignment, { files }: Machine): boolean {
-  if (key === "Service.EnvironmentFile") return value.startsWith("-") && !hasContent(files, value.slice(1));
+function isHarmless({ key, value }: Assignment): boolean {
   if (/^Service\.(?:Private|Protect|Dynamic)/.test(key)) return /^(?:no|false|off|0)$/.test(value);
   return HARMLESS_VALUES[key]?.test(value) ?? false;
 }
 
 /** Returns the assignments in force whose keys are not modelled, and have that effect. */
-function ignoredKeys(machine: Machine, unit: Unit, effect: Effect): Assignment[] {
+function ignoredKeys(unit: Unit, effect: Effect): Assignment[] {
   const keys = [...new Set(unit.assignments.map(({ key }) => key))].filter(
     (key) => UNIT_SUPPORT.find(key)?.effect === effect && !(unit.package?.daemon && DAEMON_KEYS.test(key)),
   );
   return keys
     .flatMap((key) => unit.current(key).slice(key === "Service.Restart" ? -1 : 0))
-    .filter((one) => !isHarmless(one, machine));
+    .filter((one) => !isHarmless(one));
 }
 
 /** systemd logs a key or a name that it does not know, and goes on. */
@@ -72,6 +72,25 @@ function isMissed(units: Units, name: string, isRequired: boolean): boolean {
   return dev === undefined || !nicOf(dev);
 }
 
+/** The real unit of a package has variables in its commands, and the real machine probably has a file that the lab lacks. */
+function variableGaps(machine: Machine, unit: Unit): string[][] {
+  const isPackage = unit.package !== undefined;
+  const isUnread = ({ value }: Assignment): boolean =>
+    /[*?[]/.test(value) ||
+    (variableFile(machine, value) === undefined
+      ? !value.startsWith("-")
+      : isPackage && hasContent(machine.files, value.replace(/^-/, "")));
+  return [
+    ...unit
+      .current("Service.Environment")
+      .filter(({ value }) => isPackage && !HARMLESS_VARIABLES.test(value)),
+    ...unit.current("Service.EnvironmentFile").filter(isUnread),
+  ].map((one) => [
+    keyText(one, unit),
+    isPackage ? "the package's commands do not use its variables" : `the lab has no file ${one.value}`,
+  ]);
+}
+
 /** Returns each thing that a real start of the unit would obey, with what the lab does instead. */
 function gapsOf(units: Units, unit: Unit): string[][] {
   const { machine } = units;
@@ -80,10 +99,8 @@ function gapsOf(units: Units, unit: Unit): string[][] {
   const isNotifying = type !== undefined && /^(?:notify|dbus)/.test(type.value) && unit.package === undefined;
   const required = units.required(unit);
   return [
-    ...ignoredKeys(machine, unit, "any").map((one) => [
-      keyText(one, unit),
-      UNIT_SUPPORT.shortfall(one.key)!.instead,
-    ]),
+    ...ignoredKeys(unit, "any").map((one) => [keyText(one, unit), UNIT_SUPPORT.shortfall(one.key)!.instead]),
+    ...variableGaps(machine, unit),
     ...(isNotifying ? [[keyText(type, unit), "the unit counts as ready after a second"]] : []),
     ...own
       .filter(
@@ -113,7 +130,7 @@ export function doubtStart(units: Units, unit: Unit): void {
 
 /** Call it when a unit has failed to start, or when its process has ended. */
 export function doubtEnd(machine: Machine, unit: Unit, hasRun: boolean, hasFailed: boolean): void {
-  for (const one of ignoredKeys(machine, unit, "failover")) {
+  for (const one of ignoredKeys(unit, "failover")) {
     const appliesToSuccess = one.key === "Service.Restart" && /^(?:always|on-success)$/.test(one.value);
     // A package's quick retries meet the same error again, until the start limit ends them.
     if ((hasFailed || appliesToSuccess) && (hasRun || one.path !== null))

@@ -26,6 +26,12 @@ const presentLinks = ({ entries, machine: { files } }: Units, unit: Unit): strin
     )
     .map(({ path }) => path);
 
+/** Returns the regular files in the place of the unit's links. systemd neither follows nor replaces them. */
+export const copiesOf = (units: Units, unit: Unit): string[] =>
+  withAlso(units, unit)
+    .flatMap(wantedLinks)
+    .filter((path) => units.machine.files.has(path) && !units.machine.files.symlinks.has(path));
+
 export function enablementOf(units: Units, unit: Unit): Enablement {
   if (unit.isMasked) return "masked";
   const { isPreset, daemon } = unit.package ?? {};
@@ -61,6 +67,8 @@ export function enable(units: Units, unit: Unit): string {
   const invalid = wanting.find((word) => !isUnitName(word));
   if (invalid !== undefined)
     throw new UsageError(`Failed to enable unit: "${invalid}" is not a valid unit name.`, 1);
+  const [copy] = copiesOf(units, unit);
+  if (copy !== undefined) throw new UsageError(`Failed to enable unit: File ${copy} already exists.`, 1);
   for (const name of wanting.filter((one) => units.find(one) === undefined))
     kernel.notes.add(`${unit.fullName} on ${machine} is enabled for ${name}, which no boot of a lab starts`);
   const all = withAlso(units, unit);

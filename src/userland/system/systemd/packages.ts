@@ -132,7 +132,7 @@ const SERVICES: Readonly<Record<string, (files: Files) => Package>> = {
   }),
 };
 
-/** The targets that each boot reaches, with the targets that they follow. */
+/** The targets that a lab's boot reaches, with the targets that they follow. */
 export const BOOT_TARGETS: Readonly<Record<string, string>> = {
   "local-fs.target": "",
   "sysinit.target": "local-fs.target",
@@ -149,6 +149,14 @@ export const BOOT_TARGETS: Readonly<Record<string, string>> = {
   "multi-user.target": "basic.target",
   "graphical.target": "multi-user.target",
 };
+
+/** A real boot reaches these only if a unit wants them (systemd.special(7)). Each network manager wants network.target. */
+export const PASSIVE_TARGETS: readonly string[] = [
+  "network-pre.target",
+  "network-online.target",
+  "nss-lookup.target",
+  "time-sync.target",
+];
 
 /** The units that a boot starts without a link, unless the user has disabled them. */
 export const BOOT_SERVICES: readonly string[] = [

@@ -1,8 +1,9 @@
 /** Runs the commands of one service, without a shell, and keeps its processes (systemd.service(5), systemd.kill(5)). */
 
 import { SEC } from "../../../engine/sim/sim.ts";
-import { plainName } from "../../../host/fs/paths.ts";
+import { canonicalPath, plainName } from "../../../host/fs/paths.ts";
 import { followSymlinks } from "../../../host/fs/symlinks.ts";
+import { WorkingFiles } from "../../../host/fs/working-files.ts";
 import type { Machine } from "../../../host/machine.ts";
 import { type Coroutine, KilledError, type Process, waitFor } from "../../../host/process.ts";
 import { SIGNALS } from "../../../host/signals.ts";
@@ -10,7 +11,14 @@ import type { UnitRun } from "../../../host/unit-run.ts";
 import type { Launched, Launcher } from "../../command/launcher.ts";
 import { isExecutable } from "./packages.ts";
 import type { CommandKey, Unit } from "./unit.ts";
-import { type CommandLine, expandedWords, parseLimit } from "./unit-file.ts";
+import {
+  type CommandLine,
+  expandedWords,
+  parseFlag,
+  parseLimit,
+  parseVariableFile,
+  parseVariables,
+} from "./unit-file.ts";
 
 const DEFAULT_LIMIT_NS = 90 * SEC;
 /** A lab's programs send no notification, so one that stays in the foreground counts as ready after this time. */
@@ -61,6 +69,10 @@ function execError({ files }: Machine, program: string): string | undefined {
     ? undefined
     : `${program}: Exec format error, because it has no #! line`;
 }
+
+/** Returns the text of the file of `EnvironmentFile=`, or undefined if it is missing. */
+export const variableFile = ({ files }: Machine, value: string): string | undefined =>
+  files.get(canonicalPath(plainName(followSymlinks(files, value.replace(/^-/, "")))));
 
 /** Returns the processes of a unit, oldest first. */
 export function processesOf(machine: Machine, unit: Unit): Process[] {
@@ -158,7 +170,45 @@ export class Service {
     for (const process of victims)
       if (!(yield* this.hasEnded(process, this.limitNs("Stop"))))
         for (const left of victims) left.kill(SIGNALS.KILL);
-    return yield* this.runAll("StopPost");
+    const error = yield* this.runAll("StopPost");
+    this.removeRuntimeDirectories();
+    return error;
+  }
+
+  private removeRuntimeDirectories(): void {
+    const { machine, unit } = this;
+    const preserve = unit.value("Service.RuntimeDirectoryPreserve");
+    if (preserve === "restart" || parseFlag(preserve)) return;
+    for (const directory of unit.runtimeDirectories)
+      for (const path of [...machine.files.keys()])
+        if (path.startsWith(`${directory}/`)) machine.files.delete(path);
+  }
+
+  /** Prepares the paths of a command in systemd's order. Returns the error for one that a boot has deleted. */
+  private setUpPaths(): string | undefined {
+    const { machine, unit } = this;
+    const lost = (key: string, path: string | undefined, suffix: string): string | undefined =>
+      path?.startsWith("/") && machine.hasLostDirectory(path + suffix, unit.name)
+        ? `${key}=${path}: No such file or directory`
+        : undefined;
+    const ofOutput = (key: string): string | undefined =>
+      lost(key, /^(?:file|append|truncate):(.*)/.exec(unit.value(`Service.${key}`) ?? "")?.[1], "/..");
+    const error = ofOutput("StandardOutput") ?? ofOutput("StandardError");
+    if (error !== undefined) return error;
+    for (const directory of unit.runtimeDirectories)
+      new WorkingFiles(machine.files, () => "/", null).makeDirectories(directory);
+    return lost("WorkingDirectory", unit.value("Service.WorkingDirectory"), "");
+  }
+
+  /** Each command reads the files anew. They override `Environment=`. */
+  private variables(): [name: string, value: string][] {
+    const { machine, unit } = this;
+    return [
+      ...unit.current("Service.Environment").flatMap(({ value }) => parseVariables(value)),
+      ...unit
+        .current("Service.EnvironmentFile")
+        .flatMap(({ value }) => parseVariableFile(variableFile(machine, value) ?? "")),
+    ];
   }
 
   private limitNs(action: "Start" | "Stop"): number {
@@ -177,13 +227,14 @@ export class Service {
 
   private spawn(command: CommandLine, isDetached: boolean): Running {
     const { machine, unit, run } = this;
-    const env = new Map([["PATH", PATH]]);
+    const env = new Map([["PATH", PATH], ...this.variables()]);
     if (run.main?.exitStatus === null) env.set("MAINPID", String(run.main.pid));
     const cwd = unit.value("Service.WorkingDirectory")?.replace(/^-/, "").replace(/^~$/, "/root") ?? "/";
     const argv = expandedWords(command, env);
     return new Running(
       command,
-      execError(machine, argv[0]) ??
+      this.setUpPaths() ??
+        execError(machine, argv[0]) ??
         ((onError) => this.launch({ argv, env, cwd, unit: unit.name, isDetached, onError })),
     );
   }

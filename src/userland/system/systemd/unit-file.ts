@@ -58,6 +58,32 @@ const unquoted = (word: string): string =>
     ? ";"
     : unescaped(word.replace(/\\.|"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'/g, (all, a, b) => a ?? b ?? all));
 
+const splitWords = (text: string): string[] => (text.match(WORD) ?? []).map(unquoted);
+
+/** Parses the value of `Environment=`. Like systemd, it skips a word that is no assignment. */
+export const parseVariables = (value: string): [name: string, value: string][] =>
+  splitWords(value).flatMap((word) => {
+    const [, name, text] = /^([a-z_]\w*)=(.*)$/is.exec(word) ?? [];
+    return name === undefined ? [] : [[name, text]];
+  });
+
+const QUOTED = /"((?:\\.|[^"\\])*)"[ \t]*|'([^']*)'[ \t]*/gs;
+const FILE_VARIABLE = new RegExp(
+  String.raw`^[ \t]*(?<name>[a-z_]\w*)[ \t]*=[ \t]*(?<quoted>(?:${QUOTED.source})*)(?<rest>(?:\\.|[^\n\\])*)`,
+  "gims",
+);
+
+/** Parses the file of `EnvironmentFile=`. It has a shell's quotes at the start of a value, but no expansions. */
+export function parseVariableFile(text: string): [name: string, value: string][] {
+  const plain = (part: string, escapes: RegExp): string =>
+    part.replace(escapes, (_, letter) => (letter === "\n" ? "" : letter));
+  return [...text.matchAll(FILE_VARIABLE)].map(({ groups }) => {
+    const { name, quoted, rest } = groups!;
+    const start = quoted.replace(QUOTED, (_, double, single) => single ?? plain(double, /\\(["\\`$\n])/g));
+    return [name, start + plain(rest.trimEnd(), /\\(.)/gs)];
+  });
+}
+
 /** Splits the value of a key such as `ExecStart` into its commands. Returns the error if systemd rejects it. */
 export function parseCommands(value: string): CommandLine[] | string {
   // systemd only skips a line whose first word is unbalanced.
@@ -86,7 +112,7 @@ export function expandedWords(
 ): string[] {
   const expand = (word: string): string[] =>
     /^\$\w+$/.test(word)
-      ? (env.get(word.slice(1))?.match(/\S+/g) ?? [])
+      ? splitWords(env.get(word.slice(1)) ?? "")
       : [
           word.replace(/\$\$|\$\{([^}:]*)\}/g, (_, name) =>
             name === undefined ? "$" : (env.get(name) ?? ""),

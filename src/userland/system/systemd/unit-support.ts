@@ -9,6 +9,11 @@ export const UNIT_SUPPORT: SettingTable = new SettingTable([
   modelled(
     "Service.: RemainAfterExit, KillMode, WorkingDirectory, TimeoutSec, TimeoutStartSec, TimeoutStopSec",
   ),
+  modelled(
+    "Service.: Environment, EnvironmentFile",
+    "a missing file, a wildcard, and variables for the unit of a package are not modelled",
+  ),
+  modelled("Service.: RuntimeDirectory, RuntimeDirectoryPreserve", "`restart` counts as `yes`"),
   modelled("Install.: WantedBy, RequiredBy, Alias, Also"),
   noEffect(`Unit.: Description, Documentation, SourcePath, RequiresMountsFor, AllowIsolate, IgnoreOnIsolate,
     CollectMode, OnSuccessJobMode, OnFailureJobMode, OnFailureIsolate, JobTimeoutAction, JobTimeoutRebootArgument,
@@ -17,11 +22,11 @@ export const UNIT_SUPPORT: SettingTable = new SettingTable([
     RestartPreventExitStatus, RebootArgument, PermissionsStartOnly, RootDirectoryStartOnly, TimeoutAbortSec,
     TimeoutCleanSec, TimeoutStartFailureMode, TimeoutStopFailureMode, RuntimeRandomizedExtraSec, SendSIGHUP,
     FinalKillSignal, WatchdogSignal, IgnoreSIGPIPE, USBFunctionDescriptors, USBFunctionStrings, UMask, RemoveIPC,
-    KeyringMode, Personality, CoredumpFilter, UtmpIdentifier, UtmpMode, RuntimeDirectoryPreserve, *DirectoryMode`),
+    KeyringMode, Personality, CoredumpFilter, UtmpIdentifier, UtmpMode, *DirectoryMode`),
   noEffect(
     `Service.: StandardOutput, StandardError, TTY*, Syslog*, LogLevelMax, LogRateLimit*, LogExtraFields,
     LogNamespace`,
-    "a lab keeps no output of a unit, except its error",
+    "a lab keeps no output of a unit, except its error; a file in a directory that a boot has deleted fails the start",
   ),
   noEffect(
     `Service.: Limit*, Nice, OOMPolicy, OOMScoreAdjust, ManagedOOM*, CPU*, StartupCPU*, AllowedCPUs, StartupAllowed*,
@@ -54,11 +59,7 @@ export const UNIT_SUPPORT: SettingTable = new SettingTable([
     StopPropagatedFrom, JoinsNamespaceOf, StopWhenUnneeded, RefuseManualStart, RefuseManualStop, JobTimeoutSec,
     JobRunningTimeoutSec`,
   ),
-  notModelled(
-    "any",
-    "Service.: Environment, EnvironmentFile, PassEnvironment, UnsetEnvironment",
-    "its variables are empty",
-  ),
+  notModelled("any", "Service.: PassEnvironment, UnsetEnvironment"),
   notModelled(
     "any",
     "Service.: User, Group, SupplementaryGroups, DynamicUser, PAMName",
@@ -67,7 +68,7 @@ export const UNIT_SUPPORT: SettingTable = new SettingTable([
   notModelled(
     "any",
     `Service.: Sockets, RuntimeMaxSec, WatchdogSec, KillSignal, RestartKillSignal, SendSIGKILL, StandardInput,
-    StandardInputText, StandardInputData, ExecSearchPath, RuntimeDirectory, StateDirectory, CacheDirectory,
+    StandardInputText, StandardInputData, ExecSearchPath, StateDirectory, CacheDirectory,
     LogsDirectory, ConfigurationDirectory, SetCredential, SetCredentialEncrypted, LoadCredential,
     LoadCredentialEncrypted`,
   ),
@@ -94,6 +95,7 @@ export const HARMLESS_VALUES: Readonly<Record<string, RegExp>> = {
   "Service.Restart": /^no$/,
   "Service.KillSignal": /^(?:SIG)?TERM$/,
   "Service.StandardInput": /^null$/,
-  // A lab pulls no images, and resolves a tunnel's endpoint once.
-  "Service.Environment": /^(?:\s*"?(?:(?:https?|no)_proxy|WG_ENDPOINT_RESOLUTION_RETRIES)=\S*)+$/i,
 };
+
+/** The values of `Environment=` that change no package. A lab pulls no images, and resolves a tunnel's endpoint once. */
+export const HARMLESS_VARIABLES = /^(?:\s*"?(?:(?:https?|no)_proxy|WG_ENDPOINT_RESOLUTION_RETRIES)=\S*)+$/i;

@@ -84,6 +84,13 @@ export class Unit {
     return parseFlag(this.value("Service.RemainAfterExit")) ?? false;
   }
 
+  /** The directories that exist while the service runs. */
+  get runtimeDirectories(): string[] {
+    return this.words("Service.RuntimeDirectory")
+      .filter((word) => /^\w/.test(word) && !word.includes(".."))
+      .map((word) => `/run/${word.replace(/\/*(?::.*)?$/, "")}`);
+  }
+
   get hasDefaultDependencies(): boolean {
     return parseFlag(this.value("Unit.DefaultDependencies")) ?? true;
   }

@@ -5,6 +5,8 @@ import { ETC, INSTALL, log, logging, machine, ONCE, TUNNEL } from "./lab.ts";
 test.each([
   ["/etc/cron.d/fw", "@reboot root /fw.sh", true],
   ["/etc/cron.d/backup", "# nightly|MAILTO=|0 3 * * * root /backup.sh", false],
+  ["/etc/cron.d/fw.disabled", "@reboot root /fw.sh", false],
+  ["/etc/network/if-up.d/routes~", "iptables -F", false],
   ["/etc/network/if-up.d/routes", "ip route add default via 10.1.0.2", true],
   ["/etc/netplan/01.yaml", "network: {}", true],
   ["/etc/udev/rules.d/70-net.rules", 'SUBSYSTEM=="net", NAME="lan"', true],
@@ -152,4 +154,83 @@ test.each([
   expect(m.doubts()).toBe("");
   m.run("reboot");
   expect(m.doubts().includes("flush ruleset")).toBe(isDoubt);
+});
+
+const PROXY = "listen a|bind :80|server s 127.0.0.1:9";
+const withKey = (key: string) => ({ "a.service": `${ONCE}|${key}|ExecStart=true|${INSTALL}` });
+const withGlobal = (line: string) => ({ "/etc/haproxy/haproxy.cfg": `global|${line}|${PROXY}` });
+
+test.each([
+  ["a", withKey("StandardOutput=append:/run/x/log"), "failed"],
+  ["a", withKey("StandardError=file:/var/run/x/log|RuntimeDirectory=x"), "failed"],
+  ["a", withKey("StandardOutput=truncate:/run/log"), "active"],
+  ["a", withKey("StandardOutput=append:/var/log/app/log"), "active"],
+  ["a", withKey("WorkingDirectory=/run/x"), "failed"],
+  ["a", withKey("WorkingDirectory=-/run/x"), "active"],
+  ["a", withKey("WorkingDirectory=/run/x|RuntimeDirectory=x"), "active"],
+  ["haproxy", withGlobal("stats socket /run/x/admin.sock"), "failed"],
+  ["haproxy", withGlobal("chroot /run/x"), "failed"],
+  ["haproxy", withGlobal("stats socket /var/run/haproxy/admin.sock|chroot /var/lib/haproxy"), "active"],
+  [
+    "haproxy",
+    { ...withGlobal("stats socket /run/x/s"), "haproxy.service.d/a.conf": "[Service]|RuntimeDirectory=x" },
+    "active",
+  ],
+  ["nginx", { "/etc/nginx/nginx.conf": "pid /run/x/pid;|events {}" }, "failed"],
+])("after a boot, %s with %j is %s", (name, files, state) => {
+  const m = machine(files);
+  const query = `systemctl is-active ${name}`;
+  expect(m.run(`mkdir /run/x; systemctl enable --now ${name}; ${query}\nreboot\n${query}`)).toBe(
+    `active\n${state}\n`,
+  );
+  expect(m.doubts()).toBe("");
+});
+
+test.each([
+  ["", true],
+  ["Before=haproxy.service", false],
+])("a unit with `%s` that makes HAProxy's directory races with it: %s", (order, isRace) => {
+  const m = machine({
+    ...withGlobal("stats socket /run/x/s"),
+    "a.service": `[Unit]|${order}|${ONCE}|ExecStart=/bin/mkdir -p /run/x|${INSTALL}`,
+  });
+  m.run("systemctl enable a haproxy\nreboot");
+  expect(m.doubts()).toEqual(isRace ? expect.stringContaining("add `After=a.service`") : "");
+});
+
+test.each([
+  ["a", true],
+  ["a b", false],
+])("with `%s` enabled, a unit of network-online.target is a doubt: %s", (names, isDoubt) => {
+  const m = machine({
+    "a.service": `[Unit]|Wants=network-online.target|${ONCE}|ExecStart=true|[Install]|WantedBy=network-online.target`,
+    "b.service": logging("b", "Wants=network-online.target"),
+  });
+  m.run(`systemctl enable ${names}\nreboot`);
+  expect(m.doubts()).toEqual(isDoubt ? expect.stringContaining("a.service by network-online.target") : "");
+});
+
+test.each([
+  ["", "", true],
+  ["After=docker.service", "", false],
+  ["", "ExecStart=-/sbin/iptables -N DOCKER-USER", false],
+])("a rule in DOCKER-USER with `%s%s` races with Docker: %s", (order, first, isRace) => {
+  const rule = "ExecStart=/sbin/iptables -I DOCKER-USER -j RETURN";
+  const m = machine({ "a.service": `[Unit]|${order}|${ONCE}|${first}|${rule}|${INSTALL}` }, "docker: true");
+  m.run("systemctl enable a\nreboot");
+  expect(m.doubts()).toEqual(isRace ? expect.stringContaining("add `After=docker.service`") : "");
+});
+
+test("variables for the unit of a package are a doubt of its boot", () => {
+  const m = machine({ ...withGlobal(""), "haproxy.service.d/a.conf": "[Service]|Environment=CONFIG=/x" });
+  m.run("systemctl enable haproxy\nreboot");
+  expect(m.doubts()).toContain("`Environment=`");
+});
+
+test("a copy in the place of a link keeps a unit from being enabled", () => {
+  const copy = `${ETC}/multi-user.target.wants/a.service`;
+  const m = machine({ "a.service": logging("a"), [copy]: logging("a") });
+  expect(m.run("systemctl enable a 2>&1")).toBe(`Failed to enable unit: File ${copy} already exists.\n`);
+  m.run(`rm ${copy} && systemctl enable a\nreboot`);
+  expect(m.logged()).toBe("a");
 });

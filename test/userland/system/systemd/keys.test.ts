@@ -74,6 +74,30 @@ const EFFECTS: Record<string, readonly [unit: string, script: string, withKey: s
     "/etc",
     "/",
   ],
+  "Service.Environment": [
+    `${ONCE}|Environment="A=x y" B=z|ExecStart=/bin/sh -c "echo $$# $$1 $$B >/log" sh $A`,
+    "systemctl start a",
+    "2 x z",
+    "0",
+  ],
+  "Service.EnvironmentFile": [
+    `${ONCE}|EnvironmentFile=/etc/a|ExecStart=/bin/sh -c "echo \${A}\${B}\${C}\${D}. >/log"`,
+    `printf '%s\\n' '#D=no' 'export D=no' ' A = "x y"' "B='z'" 'C=1\\' '2 ' >/etc/a; systemctl start a`,
+    "x yz12.",
+    ".",
+  ],
+  "Service.RuntimeDirectory": [
+    `${ONCE}|RuntimeDirectory=a|ExecStart=/bin/sh -c "ls -d /run/a >/log"`,
+    "systemctl start a",
+    "/run/a",
+    "",
+  ],
+  "Service.RuntimeDirectoryPreserve": [
+    `${ONCE}|RuntimeDirectory=a|RuntimeDirectoryPreserve=yes|ExecStart=true`,
+    "systemctl start a; systemctl stop a; ls -d /run/a >/log",
+    "/run/a",
+    "",
+  ],
   "Service.TimeoutSec": [`${ONCE}|ExecStart=${SLOW}|TimeoutSec=1`, "systemctl start a; sleep 9", "", "late"],
   "Service.TimeoutStartSec": [
     `${ONCE}|ExecStart=${SLOW}|TimeoutStartSec=1s`,
@@ -124,9 +148,9 @@ test("an unknown key gets a note, and the unit goes on", () => {
 test.each([
   ["User=nobody", true],
   ["User=root", false],
-  ["Environment=A=1", true],
+  ["Environment=A=1", false],
   ["EnvironmentFile=-/etc/default/absent", false],
-  ["EnvironmentFile=-/etc/passwd", true],
+  ["EnvironmentFile=/etc/default/absent", true],
   ["PrivateNetwork=yes", true],
   ["LimitNOFILE=9999|StandardOutput=journal|Restart=on-failure", false],
   ["Restart=on-failure|ExecStart=false", true],
