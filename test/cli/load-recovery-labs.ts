@@ -185,6 +185,12 @@ const generated = (options: string, port: number): Setting => ({
 const lab = (name: string, setting: Setting, ...lost: string[]): RecoveryLab => ({ name, ...setting, lost });
 
 const ROUTE = "ip route add 10.1.0.0/24 dev wg0";
+const AFTER_TUNNEL = file(
+  "srv",
+  "/etc/systemd/system/routes.service.d/order.conf",
+  "[Unit]",
+  "After=wg-quick@wg0.service",
+);
 const savedDrop = (machine: string, rule: string): string =>
   file(machine, "/etc/iptables/rules.v4", "*filter", `-A ${rule} -j DROP`, "COMMIT");
 
@@ -198,7 +204,7 @@ export const FAULTY: readonly RecoveryLab[] = [
   lab("the tunnel is not enabled", vpn({ verb: "start" }), "crash gw"),
   lab(
     "a route goes with the tunnel",
-    vpn({ srv: [PORT, "Table = off"], later: unit("srv", "routes", ENABLE, ROUTE) }),
+    vpn({ srv: [PORT, "Table = off"], later: [...unit("srv", "routes", ENABLE, ROUTE), AFTER_TUNNEL] }),
     "stop wg-quick@wg0 srv",
   ),
   lab(
