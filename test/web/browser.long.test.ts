@@ -176,7 +176,8 @@ describe("the site in a browser", requires("chromium"), () => {
     await see(".why", "Cause on manager");
     await see(".fix", "Verified fix");
     await see(".why", "(confirmed)");
-    await see(".fix", "opens");
+    // The fix restores only what had worked before the rule.
+    expect(await page.locator(".fix", { hasText: "also opens" }).count()).toBe(0);
     expect(await page.locator(".map .cross").count()).toBe(1);
     expect(await accessibilityViolations()).toEqual([]);
     await click("Apply the fix");
