@@ -107,6 +107,7 @@ test("a baseline without pacing passes on a lossy link", async () => {
     conditions: undefined,
     intervals: undefined,
     paced: undefined,
+    tcpRevision: undefined,
   }));
   const directory = tempDirectory();
   writeFileSync(join(directory, "old.json"), JSON.stringify({ version: 1, runs }));
