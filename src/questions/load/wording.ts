@@ -63,7 +63,7 @@ export const returnText = ({ state, afterMs }: Recovery): string =>
 
 /** The advised timeout is twice as long, because the first requests also wait for ARP. */
 export const slowText = (responseMs: number): string =>
-  `a response takes ${secondsText(responseMs)}, which is longer than the timeout; try --timeout ${Math.ceil((2 * responseMs) / 1000)}s`;
+  `a response takes ${secondsText(responseMs)}, which is longer than the timeout; try --timeout ${Math.ceil((2 * responseMs) / 1000)}s, or a lower --rate if the load fills a link`;
 
 export const NO_CAUSE = "No cause was found in the traced sample; --captures records every packet";
 
