@@ -89,6 +89,11 @@ test("each file is one guarded here-document, also that of a hub with many peers
   for (const one of writes) expect(one.text).toMatch(/set -C; cat > \S+ <<'?EOF'?\n.*\nEOF$/s);
 });
 
+test("the pods of a k3s server that is alone behind a router reach the API server", () => {
+  const { live } = play({ site: ["home,public"], cluster: "k3s", connect: "direct" });
+  expect(checkLab(live.lab).findings.map(evidenceText)).toEqual([]);
+});
+
 test("k3s follows its tunnel through a restart, a stop and a reboot", () => {
   const { live } = play({ site: ["aws-sg,home"], cluster: "k3s", connect: "wireguard" });
   const tunnel = (node: string, verb: string) => [node, `systemctl ${verb} wg-quick@wg-mesh`];

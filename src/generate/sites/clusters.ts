@@ -29,6 +29,8 @@ export interface ClusterKind {
   readonly privatePorts: readonly Port[];
   /** Whether the overlay takes its MTU from the NIC of a node. */
   readonly followsNicMtu: boolean;
+  /** Whether the pods of every node, the manager included, call the address that the manager advertises. */
+  readonly podsCallManager: boolean;
   /** The top-level keys of the front matter. */
   keys(design: Design): string;
   machineKey(node: SiteNode, design: Design): string;
@@ -171,6 +173,7 @@ export const CLUSTERS = {
     vxlanPort: udp(4789),
     privatePorts: [tcp(2377), tcp(7946), udp(7946), udp(4789)],
     followsNicMtu: false,
+    podsCallManager: false,
     keys: () => "profile: docker-29",
     machineKey: () => "docker: true",
     tunnelHooks: () => [],
@@ -186,6 +189,7 @@ export const CLUSTERS = {
     // Pods call the TCP ports too.
     privatePorts: [udp(8472)],
     followsNicMtu: true,
+    podsCallManager: true,
     keys: ({ manager }) => `# A node's public-ip stands for --node-external-ip with --flannel-external-ip,
 # and its interface for --flannel-iface.
 kubernetes:

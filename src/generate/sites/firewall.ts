@@ -19,11 +19,17 @@ export function portsOf(node: SiteNode, { connect, manager }: Design, cluster: C
   return [...(node === manager ? [cluster.managerPort] : []), ...cluster.nodePorts];
 }
 
-/** Returns the int32 addresses from which a site gets the calls of the cluster. Without a tunnel, its own nodes use public addresses too. */
-export function sendersOf(site: Site, { nodes, connect }: Design): number[] {
-  const callsItself = site.nodes.length > 1 && (connect === "direct" || site.preset === null);
-  return nodes
-    .filter((node) => callsItself || node.site !== site)
+/** Reports whether a site calls its own public addresses. Behind a gateway, that needs hairpin NAT. */
+export function callsItself(site: Site, { connect, manager }: Design, cluster: ClusterKind): boolean {
+  const hasPeers = site.nodes.length > 1;
+  if (site.preset === null) return hasPeers;
+  return connect === "direct" && (hasPeers || (cluster.podsCallManager && site === manager.site));
+}
+
+/** Returns the int32 addresses from which a site gets the calls of the cluster. */
+export function sendersOf(site: Site, design: Design, cluster: ClusterKind): number[] {
+  return design.nodes
+    .filter((node) => node.site !== site || callsItself(site, design, cluster))
     .map((node) => parseIp4(outsideAddress(node))!);
 }
 
@@ -43,7 +49,7 @@ function rulesOf(node: SiteNode, design: Design, cluster: ClusterKind): string[]
       cluster.privatePorts.some((one) => portLabel(one) === portLabel(port)),
   );
   return [
-    ...(isBare && !admitsAll(site, design) ? onlyFrom(name, sendersOf(site, design), guarded) : []),
+    ...(isBare && !admitsAll(site, design) ? onlyFrom(name, sendersOf(site, design, cluster), guarded) : []),
     ...(design.connect === "wireguard"
       ? onlyInside(name, [VPN_DEVICE], isBare ? cluster.privatePorts : [cluster.vxlanPort])
       : []),

@@ -199,8 +199,11 @@ class Generator {
     const open = [...site.open].map(
       ([port, names]) => `${port}: ${names.length === 1 ? names[0] : `[${names.join(", ")}]`}`,
     );
+    // The pods of a k3s server call the API at its public address.
+    const needsHairpin = !this.isSwarm && site === this.nodes[0].site && site.kind === "router";
     const keys = [
       `like: ${site.preset}`,
+      ...(needsHairpin ? ["hairpin: true"] : []),
       ...(pairs.length > 0 ? [`public: { ${pairs.join(", ")} }`] : []),
       ...(open.length > 0 ? [`open: { ${open.join(", ")} }`] : []),
     ];
