@@ -57,6 +57,7 @@ test.each<[string, Files, string, string]>([
   const { templates, doubts } = new Application({
     path,
     text,
+    overrides: [],
     directory: root,
     nameInLab: () => null,
     readText,

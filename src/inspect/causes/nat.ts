@@ -201,7 +201,7 @@ function unforwardedFault(failure: Failure, ns: NetNs): Fault | null {
 }
 
 /** Finds a port forward that also takes the packets which are only meant to pass through the gateway. */
-function catchAllFault({ lab, nodes, packets, request, connection }: Failure): Fault | null {
+export function catchAllFault({ lab, nodes, packets, request, connection }: Failure): Fault | null {
   const { address, dport, protocol, target } = connection;
   const server = ownerOf(lab, address);
   const hop = request.hops.find(({ before, after }) => before.dst !== after.dst);

@@ -4,7 +4,7 @@ import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import { isTunnelDevice, namespaceOf } from "../../lab/network/underlay.ts";
 import { placeText } from "../../util/place-text.ts";
-import { bypassed, changesDestination, wrongSourceText } from "../causes/nat.ts";
+import { bypassed, catchAllFault, changesDestination, wrongSourceText } from "../causes/nat.ts";
 import type { Failure } from "../failure/failure.ts";
 import type { Choice, ChoiceAt } from "./choice.ts";
 
@@ -47,6 +47,7 @@ export const returnPath: ChoiceAt = (failure, hop, _, later): Choice<Hop> | null
     others: [gateway],
     // A reply that was lost before it passed the gateway may have been on its way there.
     delivers: (one) => one === gateway || (effect === undefined ? undefined : false),
-    fault: () => bypassed(failure, gateway, effect!),
+    // The reply is not at fault if the request should never have been translated.
+    fault: () => catchAllFault(failure) ?? bypassed(failure, gateway, effect!),
   };
 };
