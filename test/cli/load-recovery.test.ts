@@ -60,6 +60,12 @@ test("a later file overrides a saved parameter, and no repeated line hides that"
   expect([status, notBack(runs), runs[0].recovery!.retyped]).toEqual([1, { "crash gw": "lost" }, []]);
 });
 
+test("the fix for a unit without WantedBy= adds that key first", async () => {
+  const typo = "gw$ sed -i s/WantedBy/Wantedby/ /etc/systemd/system/nat.service";
+  const { runs } = await load(office("forward: true", [...unit("gw", "nat", "start", MASQUERADE), typo]));
+  expect(runs[0].recovery!.remains[0]).toMatch(/add `WantedBy=.*\[Install\].*`systemctl enable nat`/);
+});
+
 test("the cause has the error of the unit that loads the saved rules", async () => {
   const lines = [
     "gw$ ipset create own hash:ip; ipset add own 10.1.0.99",

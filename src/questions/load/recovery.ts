@@ -29,11 +29,12 @@ export interface Ended {
   readonly unproven: readonly Doubt[];
 }
 
-function stoppedUnit({ name, machine, isEnabled, copies, error }: StoppedUnit): Remainder {
+function stoppedUnit({ name, machine, isEnabled, isStatic, copies, error }: StoppedUnit): Remainder {
   const removal = copies.length === 0 ? "" : `${command("rm", ...copies)} && `;
+  const install = isStatic ? "add `WantedBy=multi-user.target` to its [Install] section, then run " : "";
   const clauses = [
     `the unit ${name} of ${machine} no longer runs`,
-    ...(isEnabled ? [] : [`is not enabled (\`${removal}systemctl enable ${name}\`)`]),
+    ...(isEnabled ? [] : [`is not enabled (${install}\`${removal}systemctl enable ${name}\`)`]),
     ...(error === undefined ? [] : [`fails to start (${error})`]),
   ];
   return { code: "no-listener", machine, message: clauses.join(", and ") };

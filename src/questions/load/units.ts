@@ -18,6 +18,8 @@ export interface RunningUnit {
   readonly name: string;
   readonly machine: string;
   readonly isEnabled: boolean;
+  /** Its [Install] section asks for no link, so `systemctl enable` does nothing. */
+  readonly isStatic: boolean;
   /** The files that keep `systemctl enable` from making its links. */
   readonly copies: readonly string[];
   /** It is the user's own command, which need not run again after a boot. */
@@ -30,6 +32,7 @@ const described = (units: Units, unit: Unit, orchestrator?: string): RunningUnit
   name: unit.name,
   machine: units.machine.name,
   isEnabled: unit.name === "rc-local" || enablementOf(units, unit) === "enabled",
+  isStatic: enablementOf(units, unit) === "static",
   copies: copiesOf(units, unit),
   holdsContainers: unit.name === orchestrator,
   isLocal: unit.package === undefined || LOCAL_PACKAGES.includes(unit.name),

@@ -44,11 +44,24 @@ export const bootModules = (files: Files): string[] =>
     (path) => textOf(files, path)!.match(/(?<=^[ \t]*)[\w-]+/gm) ?? [],
   );
 
-/** Returns the settings of all files that a boot applies, in its order. */
+/** Returns the settings of all files that a boot reads, in its order. */
 export const bootSettings = (files: Files): (Setting & { readonly path: string })[] =>
   bootSysctlFiles(files).flatMap((path) =>
     readSettings(textOf(files, path)!).settings.map((setting) => ({ ...setting, path })),
   );
+
+/**
+ * Returns the writes of systemd-sysctl, which has one for each key. A repeated value keeps its first position, and
+ * another value moves the key to the end. The order matters where one key changes others, as `ip_forward` does.
+ */
+export function systemdWrites(settings: readonly Setting[]): Setting[] {
+  const byName = new Map<string, Setting>();
+  for (const setting of settings) {
+    if (byName.get(setting.name)?.value !== setting.value) byName.delete(setting.name);
+    byName.set(setting.name, setting);
+  }
+  return [...byName.values()];
+}
 
 /** The keys that a lab always has and a real kernel only with a module, and the modules that load that one. */
 const MODULE_KEYS = [
@@ -77,7 +90,7 @@ class NewDevices implements DeviceListener {
   registered(dev: NetDevice): void {
     const { files, hasBooted, runningUnit } = this.machine;
     // A lab's first start skips the boot files, so they apply only to the devices of units.
-    const settings = hasBooted || runningUnit !== null ? bootSettings(files) : [];
+    const settings = hasBooted || runningUnit !== null ? systemdWrites(bootSettings(files)) : [];
     if (settings.length === 0) return;
     const { sysctl } = dev.ns;
     const own = sysctl.names().filter((name) => name.split(".")[3] === sysctlNameOf(dev));

@@ -4,7 +4,7 @@ import type { SysctlTable } from "../../../engine/core/sysctl.ts";
 import { SysError, UsageError } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { formatUsage } from "../usage.ts";
-import { configFiles } from "./boot-settings.ts";
+import { configFiles, systemdWrites } from "./boot-settings.ts";
 import {
   canonicalName,
   expandPattern,
@@ -262,7 +262,9 @@ function load(args: SysctlArgs, context: ToolContext, out: Streams): void {
     for (const line of bad) out.stderr += `sysctl: ${file}(${line}): invalid syntax, continuing...\n`;
     all.push(...settings);
   }
-  writeAll(args, all, context, out);
+  // In that unit, `sysctl --ignore -p` stands in for systemd's own program.
+  const isSystemd = args.ignoreUnknown && !args.system && context.machine.runningUnit === "systemd-sysctl";
+  writeAll(args, isSystemd ? systemdWrites(all) : all, context, out);
 }
 
 /** Returns the files for --system. Unlike systemd, it reads /etc/sysctl.conf last. */

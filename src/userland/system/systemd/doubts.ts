@@ -1,6 +1,7 @@
 /** Reports what a real start of a unit, or a real boot, would read and the lab's does not. */
 
 import { nicOf } from "../../../engine/drivers/nic.ts";
+import { MS } from "../../../engine/sim/sim.ts";
 import type { Machine } from "../../../host/machine.ts";
 import { type Effect, IGNORED } from "../../../util/setting-table.ts";
 import { hasContent, unreadFiles } from "./boot-paths.ts";
@@ -8,7 +9,7 @@ import { UNKNOWN_SPECIFIER, type Units } from "./loader.ts";
 import { CLUSTER_UNITS } from "./packages.ts";
 import { variableFile } from "./service.ts";
 import { fullName, isUnitName, kindOf, shortName, type Unit } from "./unit.ts";
-import { type Assignment, BAD_HEADER } from "./unit-file.ts";
+import { type Assignment, BAD_HEADER, parseLimit } from "./unit-file.ts";
 import { HARMLESS_VALUES, HARMLESS_VARIABLES, UNIT_SUPPORT } from "./unit-support.ts";
 
 /** The file may come from production, so the remedy is never to delete a line of it. */
@@ -128,12 +129,23 @@ export function doubtStart(units: Units, unit: Unit): void {
     else machine.kernel.noteNotModelled(what, instead, "none");
 }
 
+const DEFAULT_RESTART_NS = 100 * MS;
+/** An error in the text of a configuration, which no retry gets past. */
+const LASTING_ERROR = /\bparsing \[/;
+
+/** By default, the start limit ends the retries within a second, so they all meet the same error. */
+function mayRetrySucceed({ unitErrors }: Machine, unit: Unit): boolean {
+  if (LASTING_ERROR.test(unitErrors.get(unit.name) ?? "")) return false;
+  const pause = unit.value("Service.RestartSec") ?? "";
+  const isSlow = /[1-9]/.test(pause) && parseLimit(pause) > DEFAULT_RESTART_NS;
+  return isSlow || unit.assignments.some(({ key }) => /\.StartLimit(?:Interval|Burst)/.test(key));
+}
+
 /** Call it when a unit has failed to start, or when its process has ended. */
 export function doubtEnd(machine: Machine, unit: Unit, hasRun: boolean, hasFailed: boolean): void {
   for (const one of ignoredKeys(unit, "failover")) {
     const appliesToSuccess = one.key === "Service.Restart" && /^(?:always|on-success)$/.test(one.value);
-    // A package's quick retries meet the same error again, until the start limit ends them.
-    if ((hasFailed || appliesToSuccess) && (hasRun || one.path !== null))
+    if ((hasFailed || appliesToSuccess) && (hasRun || one.path !== null || mayRetrySucceed(machine, unit)))
       doubt(machine, keyText(one, unit), UNIT_SUPPORT.shortfall(one.key)!.instead);
   }
 }

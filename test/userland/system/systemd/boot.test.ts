@@ -134,6 +134,36 @@ test.each([
   expect(m.run(`reboot\nsysctl -n ${key}`)).toBe(`${ttl}\n`);
 });
 
+// The results are those of systemd-sysctl 252.
+test.each([
+  ["1", "0"],
+  ["0", "1"],
+])("a boot that reads ip_forward=%s, all.forwarding=0 and ip_forward=1 ends with %s", (first, result) => {
+  const key = "net.ipv4.ip_forward";
+  const m = machine({
+    "/etc/sysctl.d/10-a.conf": `${key}=${first}`,
+    "/etc/sysctl.d/60-b.conf": "net.ipv4.conf.all.forwarding=0",
+    "/etc/sysctl.conf": `${key}=1`,
+  });
+  expect(m.run(`reboot\nsysctl -n ${key}; sysctl -q --system; sysctl -n ${key}`)).toBe(`${result}\n1\n`);
+});
+
+test.each([
+  ["", "bind 10.99.0.1:80", false],
+  ["RestartSec=100ms", "bind 10.99.0.1:80", false],
+  ["RestartSec=0", "bind 10.99.0.1:80", false],
+  ["RestartSec=3", "bind 10.99.0.1:80", true],
+  ["[Unit]|StartLimitIntervalSec=0", "bind 10.99.0.1:80", true],
+  ["RestartSec=3", "bind :80|timeout client x", false],
+])("with `%s`, the retries of a HAProxy that fails with `%s` are a doubt: %s", (key, line, isDoubt) => {
+  const m = machine({
+    "/etc/haproxy/haproxy.cfg": `listen a|${line}|server s 127.0.0.1:9`,
+    "haproxy.service.d/a.conf": `[Service]|${key}`,
+  });
+  expect(m.run("systemctl enable haproxy\nreboot\nsystemctl is-active haproxy")).toBe("failed\n");
+  expect(m.doubts().includes("`Restart=`"), m.host.unitErrors.get("haproxy")).toBe(isDoubt);
+});
+
 test("a device gets its saved keys when it appears, and a listed module allows its keys", () => {
   const m = machine({
     "/etc/sysctl.d/a.conf":
