@@ -56,7 +56,8 @@ test("only a path through the tunnel omits its cipher", async () => {
 
 test("connections whose data is dropped get no rate", async () => {
   const { status, stdout, stderr } = await bench("--set length=1500 --flows 2");
-  expect([status, stdout]).toEqual([2, ""]);
+  expect([status, stdout]).toEqual([2, expect.stringMatching(/^Measured with length=1500, /)]);
+  expect(stdout).not.toContain("packets/s");
   expect(stderr).toMatch(/^Undecided: .*(stalled|broke)/);
 });
 
