@@ -86,7 +86,7 @@ test("a lab without any working set-up has no table", async () => {
   expect(await bench({ set: { target: "DROP" }, report: REPORT })).toEqual({
     status: 1,
     text: expect.stringMatching(
-      /^ a\/host -> 10.1.0.2:80 is broken: .* searches for a fix. Measured with target=DROP\. .*A,B. $/,
+      /^ a\/host -> 10.1.0.2:80 is broken: .* searches for a fix. Measured with target=DROP\. .*A,B. No report was written/,
     ),
   });
 });

@@ -238,7 +238,7 @@ test.each([
   expect(result).toMatchObject({
     verdict: "false",
     responseMs: expect.closeTo(1200, -2),
-    violations: [expect.stringMatching(/takes 1\.2 s.*--timeout 3s$/)],
+    violations: [expect.stringMatching(/takes 1\.2 s.*--timeout 3s, or a lower --rate/)],
     outages: [{ causes: [{ message: expect.stringContaining("misses the timeout of 900ms") }] }],
   });
 });
