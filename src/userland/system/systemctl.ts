@@ -21,7 +21,7 @@ export const SYSTEMCTL_SUPPORT: SettingTable = new SettingTable([
   modelled(`start, stop, restart, try-restart, reload, reload-or-restart, try-reload-or-restart, kill, status, is-active,
     is-failed, is-enabled, reset-failed, enable, disable, reenable, mask, unmask`),
   modelled("--now, --no-block, -q, --quiet, -s, --signal"),
-  noEffect("daemon-reload, daemon-reexec, --no-reload", "each command reads the unit files anew"),
+  noEffect("daemon-reload, daemon-reexec, --no-reload", "each command reads the unit files again"),
   noEffect(`--system, --no-pager, --no-ask-password, --no-wall, --no-legend, --legend, --plain, -l, --full, -a, --all,
     -f, --force, -n, --lines, -o, --output`),
   notModelled(

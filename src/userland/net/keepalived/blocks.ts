@@ -7,7 +7,7 @@ import { hasKeywords, isKeyword, KEYWORD_VALUES } from "./support.ts";
 export interface ConfigFile {
   readonly statements: Statement[];
   /** The mistakes that keepalived logs and reads past, each with its position. */
-  readonly complaints: Set<string>;
+  readonly mistakes: Set<string>;
 }
 
 export interface Statement extends Line {
@@ -24,14 +24,14 @@ const LISTS =
   /^(?:notification_email|static_\w+|group|unicast_peer|virtual_(?:ipaddress\w*|routes|rules)|track_\w+(?<!_ip))$/;
 
 export function complain({ file, where }: Statement, text: string): void {
-  file.complaints.add(`(${where}) ${text}`);
+  file.mistakes.add(`(${where}) ${text}`);
 }
 
 /** Returns the start of a word for a message. The rest of a mistyped line may be a password. */
 export const shownWord = (word: string): string => /^[\w.:/-]*/.exec(word)![0] || word[0];
 
 class Parser {
-  readonly file: ConfigFile = { statements: [], complaints: new Set() };
+  readonly file: ConfigFile = { statements: [], mistakes: new Set() };
   /** The lines, with each brace as a line of its own. */
   private readonly parts: readonly Line[];
   private at = 0;

@@ -247,9 +247,9 @@ function* run(options: ReadonlyMap<string, string>, context: ToolContext): Corou
   const done = (stderr = "", status = 0): ToolOutput => ({ stdout: "", stderr, status });
   if (options.has("h")) return done(USAGE);
   const config = readConfig(options, context);
-  const complaints = [...config.file.complaints];
+  const mistakes = [...config.file.mistakes];
   if (options.has("t"))
-    return complaints.length === 0 ? done() : done(`${complaints.join("\n")}\n`, EXIT_CONFIG_TEST);
+    return mistakes.length === 0 ? done() : done(`${mistakes.join("\n")}\n`, EXIT_CONFIG_TEST);
   if (isRunning(context)) return done("daemon is already running\n");
   noteMistakes(ns, config.file, config.unmatched);
   noteLastingWords(ns, config.file, "start");

@@ -15,7 +15,7 @@ import type { Line } from "./lines.ts";
 import { ELECTION, hasKeywords, KEEPALIVED_SUPPORT, keyOf, LAB_WIDE, LEFT_OUT } from "./support.ts";
 import { find, globalsOf, itemsOf } from "./values.ts";
 
-const MAX_COMPLAINTS = 5;
+const MAX_MISTAKES = 5;
 
 export const keywordName = (keyword: string): string => `keepalived's \`${keyword}\``;
 
@@ -145,14 +145,10 @@ export function noteLastingWords(ns: NetNs, file: ConfigFile, moment: "start" | 
 }
 
 /** Notes the mistakes that keepalived reads past, and the `include` lines without a file. */
-export function noteMistakes(
-  { kernel }: NetNs,
-  { complaints }: ConfigFile,
-  unmatched: readonly Line[],
-): void {
+export function noteMistakes({ kernel }: NetNs, { mistakes }: ConfigFile, unmatched: readonly Line[]): void {
   const note = (text: string): void => kernel.notes.add(`keepalived on ${kernel.name} goes on after ${text}`);
-  for (const complaint of [...complaints].slice(0, MAX_COMPLAINTS)) note(`a mistake: ${complaint}`);
-  if (complaints.size > MAX_COMPLAINTS) note("further mistakes, which `keepalived -t` lists");
+  for (const mistake of [...mistakes].slice(0, MAX_MISTAKES)) note(`a mistake: ${mistake}`);
+  if (mistakes.size > MAX_MISTAKES) note("further mistakes, which `keepalived -t` lists");
   for (const { text, where } of unmatched)
     if (/[*?[]/.test(text)) note(`an include without files: (${where}) ${text}`);
     // The real machine probably has the file.
