@@ -1,4 +1,4 @@
-/** Finds the units of a machine, and the dependencies between them. Each command reads the files anew. */
+/** Finds the units of a machine, and the dependencies between them. Each command reads the files again. */
 
 import { absolutePath, plainName } from "../../../host/fs/paths.ts";
 import type { Machine } from "../../../host/machine.ts";

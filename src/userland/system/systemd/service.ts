@@ -200,7 +200,7 @@ export class Service {
     return lost("WorkingDirectory", unit.value("Service.WorkingDirectory"), "");
   }
 
-  /** Each command reads the files anew. They override `Environment=`. */
+  /** Each command reads the files again. They override `Environment=`. */
   private variables(): [name: string, value: string][] {
     const { machine, unit } = this;
     return [
