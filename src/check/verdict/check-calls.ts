@@ -2,7 +2,6 @@
 
 import { NF_INET_LOCAL_OUT } from "../../engine/core/hooks.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { parseIp4 } from "../../engine/wire/address.ts";
 import { isIp6 } from "../../engine/wire/ip-address.ts";
 import { type Fault, isKnown, isSameCause } from "../../inspect/failure/failure.ts";
 import { causeKey, endsKey } from "../../inspect/failure/mismatch.ts";
@@ -263,7 +262,12 @@ class FailedCalls {
         ? steps.some((one) => isKind(one, "route", "entry"))
         : /MARK$/.test(rule.action) || (isSourceNat(rule) && exchange.exit === undefined);
     if (!steers || rank === "intended" || steps[0].netns !== null || this.evidence === null) return false;
-    const { machine = "", interface: dev = "", nextHop = "" } = suspicion.trails?.[0].lost?.fate ?? {};
+    const {
+      machine = "",
+      interface: dev = "",
+      nextHop = "",
+      hopAddr = 0,
+    } = suspicion.trails?.[0].lost?.fate ?? {};
     const host = namespaceOf(this.testbed.lab, machine, "host");
     const end = host?.device(place.name);
     if (
@@ -273,7 +277,7 @@ class FailedCalls {
       return false;
     const dump = host && dumpedNetns(this.testbed.lab, host);
     // The dump shows that the gateway is silent, or the route expects the internet on the link.
-    if ((dump && isUnresolved(dump, dev, nextHop)) || exchange.exit?.addresses.includes(parseIp4(nextHop)!))
+    if ((dump && isUnresolved(dump, dev, nextHop)) || exchange.exit?.addresses.includes(hopAddr))
       return false;
     const isBetweenMachines = isTunnelled || exchange.duty === "control" || exchange.option !== undefined;
     return isBetweenMachines && this.evidence.ofPath(suspicion) !== null;

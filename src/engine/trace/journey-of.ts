@@ -38,6 +38,10 @@ export const withAddresses = (
   daddr: IpAddr,
 ): Headers => Object.defineProperties(text as Headers, { saddr: { value: saddr }, daddr: { value: daddr } });
 
+/** Adds the next hop, or a tunnel's other end, as a number, which stays out of JSON for the same reason. */
+const withNextHop = <T extends Fate | Decision>(text: T, hopAddr: IpAddr): T =>
+  Object.defineProperty(text, "hopAddr", { value: hopAddr });
+
 function headersOf({ proto, saddr, daddr, ttl, sport, dport }: Endpoints): Headers {
   const hasPorts = (proto === IPPROTO_TCP || proto === IPPROTO_UDP) && (sport !== 0 || dport !== 0);
   const family = ipFamily(daddr || saddr);
@@ -98,8 +102,9 @@ function decisionOf(event: TraceEvent, text: string, proto: number): Decision {
       return decision;
     }
     case "route": {
-      const via = event.dst.type === RTN_LOCAL ? {} : { via: formatIp(event.nextHop) };
-      return { kind: "route", dev: event.dst.dev.name, ...via, text };
+      const { dst, nextHop } = event;
+      if (dst.type === RTN_LOCAL) return { kind: "route", dev: dst.dev.name, text };
+      return withNextHop({ kind: "route", dev: dst.dev.name, via: formatIp(nextHop), text }, nextHop);
     }
     case "gateway": {
       const { change, ...outcome } = event.decision;
@@ -109,7 +114,7 @@ function decisionOf(event: TraceEvent, text: string, proto: number): Decision {
     case "ipvs":
       return { kind: event.kind, ...changeOf(event.change, proto), text };
     case "tunnel":
-      return { ...tunnelDecision(event), text };
+      return withNextHop({ ...tunnelDecision(event), text }, event.remote);
     case "conntrack":
     case "forward":
     case "bridge":
@@ -219,9 +224,10 @@ export function fateOf(path: PacketPath, live: ReadonlySet<PacketTrace>): Fate {
   const waitsFor = kindOf(path.trace.records.at(-1));
   if (path.arrived) return { kind: "arrived", ...last };
   if (path.end !== null) {
-    const fate = dropFate(path.end, last);
-    const { reason: _, ...waiting } = fate;
-    return waitsFor === "neighbour-wait" ? { ...waiting, kind: "pending" } : fate;
+    const dropped = dropFate(path.end, last);
+    const { reason: _, ...waiting } = dropped;
+    const fate: Fate = waitsFor === "neighbour-wait" ? { ...waiting, kind: "pending" } : dropped;
+    return fate.nextHop === undefined ? fate : withNextHop(fate, path.end.nextHop);
   }
   if (live.has(path.trace))
     return {

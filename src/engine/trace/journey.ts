@@ -139,6 +139,8 @@ export interface RouteDecision {
   readonly dev: string;
   /** The next hop; absent for local delivery. */
   readonly via?: string;
+  /** @internal `via` as an `IpAddr`. It is not enumerable, so JSON and a spread copy lack it. */
+  readonly hopAddr?: number;
 }
 
 /** The packet entered (`encap`) or left (`decap`) a tunnel. */
@@ -149,6 +151,8 @@ export interface TunnelDecision {
   readonly action: "encap" | "decap";
   /** The address of the tunnel's other end. */
   readonly remote: string;
+  /** @internal `remote` as an `IpAddr`. It is not enumerable, so JSON and a spread copy lack it. */
+  readonly hopAddr?: number;
   /** Present for VXLAN. */
   readonly vni?: number;
   /** Present for ESP. */
@@ -181,6 +185,8 @@ export interface Fate {
   readonly byReceiver?: true;
   /** The address that ARP did not resolve, if that is why it was dropped or is pending. */
   readonly nextHop?: string;
+  /** @internal `nextHop` as an `IpAddr`. It is not enumerable, so JSON and a spread copy lack it. */
+  readonly hopAddr?: number;
   /** The table and chain that dropped it. */
   readonly table?: string;
   readonly chain?: string;

@@ -6,7 +6,7 @@ import { EMPTY_ROUTE_QUERY, routeGet } from "../../engine/ctl/route-get.ts";
 import { opaqueOf } from "../../engine/drivers/opaque.ts";
 import { NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
 import { formatMac } from "../../engine/wire/address.ts";
-import { formatIp, type IpAddr, ipFamily, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, type IpAddr, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
 import {
   type Attachment,
@@ -234,8 +234,7 @@ export function neighbourFault(failure: Failure): Fault | null {
     ? lab.machines.get(sentOn?.machine ?? "")?.hostNs.device(sentOn!.name)
     : ns?.device(journey.fate.interface ?? "");
   if (dev === undefined) return null;
-  const nextHop =
-    parseIp(journey.fate.nextHop ?? "") ?? (routeTo(dev.ns, wire.daddr)?.dst.gateway || wire.daddr);
+  const nextHop = journey.fate.hopAddr ?? (routeTo(dev.ns, wire.daddr)?.dst.gateway || wire.daddr);
   const segment = segmentOf(lab, dev);
   const hosts = underlayOf(lab, nextHop);
   const owner = hosts.find((one) => one.addr === nextHop && segmentOf(lab, one.dev) === segment);

@@ -63,9 +63,9 @@ function isUnroutable(failure: Failure): boolean {
   const missing = routingFault(failure);
   if (missing?.code === "no-route") return !isRouter(lab, machine) || missing.remedies.length === 0;
   // The default gateway of a public segment may be outside the lab.
-  const nextHop = parseIp(journey.fate.nextHop ?? "");
+  const nextHop = journey.fate.hopAddr;
   const isOutside =
-    nextHop !== null && ownerOf(lab, nextHop) === undefined && !lostAddressFault(lab, nextHop);
+    nextHop !== undefined && ownerOf(lab, nextHop) === undefined && !lostAddressFault(lab, nextHop);
   return reason.startsWith("NEIGH_") && !isRouter(lab, machine) && isOutside;
 }
 

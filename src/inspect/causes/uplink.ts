@@ -2,7 +2,7 @@
 
 import { addressesOf } from "../../engine/ctl/address.ts";
 import type { Hop, Journey } from "../../engine/trace/journey.ts";
-import { formatIp, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp } from "../../engine/wire/ip-address.ts";
 import { absentUplink, uplinkRemedy } from "../../lab/absent-interfaces.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { isOnInternet6, selectsIp6 } from "../../lab/network/internet6.ts";
@@ -98,7 +98,7 @@ function needsInternet6(
   if (address === undefined || !isOnInternet6(lab, address)) return false;
   if (trail === undefined) return object.netns === "host";
   const { fate } = trail.request;
-  const isOnUplink = fate.nextHop !== undefined && interfacesWith(lab, parseIp(fate.nextHop)!).length === 0;
+  const isOnUplink = fate.hopAddr !== undefined && interfacesWith(lab, fate.hopAddr).length === 0;
   return fate.netns === "host" && (code === "no-route" || fate.machine === INTERNET || isOnUplink);
 }
 
@@ -110,12 +110,12 @@ export function uplinkDoubt(lab: Lab, found: Fault, command: string): Doubt | nu
   if (trail === undefined) return null;
   const { request, lost, connection } = trail;
   const { address } = connection;
-  const isForeign = (one: number | null): boolean => one !== null && interfacesWith(lab, one).length === 0;
+  const isForeign = (one?: number): boolean => one !== undefined && interfacesWith(lab, one).length === 0;
   const passesHost = request.hops.some(({ netns }) => netns === "host");
   const nic = passesHost && isOnInternet(lab, address) ? absentUplink(lab) : undefined;
   if (nic !== undefined)
     return guessed(`the script names the NIC ${nic}, which ${SCRIPT_HOST} lacks`, uplinkRemedy(nic));
-  if (isForeign(parseIp(lost?.fate.nextHop ?? "")) && sharesLink(lab))
+  if (isForeign(lost?.fate.hopAddr) && sharesLink(lab))
     return guessed(`${lost!.fate.nextHop} may be a host on the real network of the uplink`);
   if (machine !== INTERNET) return null;
   const source = exitOf(lab, request)?.after.src ?? UPLINK.address;

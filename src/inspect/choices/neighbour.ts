@@ -3,7 +3,6 @@
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import { vethPeer } from "../../engine/drivers/veth.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
-import { parseIp } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Attachment, forwardingName, interfacesWith, segmentOf } from "../../lab/network/underlay.ts";
 import { staleNeighbourFault } from "../causes/neighbour.ts";
@@ -32,8 +31,8 @@ export const neighbourEntry: ChoiceAt = (
 ): Choice<Attachment | null> | null => {
   const route = hop.decisions.findLast((one) => one.kind === "route");
   const dev = route && ns.device(route.dev);
-  if (route?.via === undefined || !dev?.hardHeaderLen || later.length === 0) return null;
-  const nextHop = parseIp(route.via)!;
+  if (route?.hopAddr === undefined || !dev?.hardHeaderLen || later.length === 0) return null;
+  const nextHop = route.hopAddr;
   const owners = interfacesWith(lab, nextHop);
   const wasAt = (hops: readonly Hop[], all: readonly Attachment[]): boolean =>
     hops.some((one) => all.some((owner) => isIn(one, owner.dev.ns)));

@@ -2,7 +2,6 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { addressesOf } from "../../engine/ctl/address.ts";
-import { formatIp } from "../../engine/wire/ip-address.ts";
 import { dumpedModuleState } from "../../lab/import/import-modules.ts";
 import { rows } from "../../lab/import/names.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -64,8 +63,7 @@ function callsVipFrom(failure: Failure, name: string): boolean {
     connection,
     request: { fate },
   } = failure;
-  if (fate.machine !== name || fate.netns === "host" || fate.nextHop !== formatIp(connection.address))
-    return false;
+  if (fate.machine !== name || fate.netns === "host" || fate.hopAddr !== connection.address) return false;
   return (
     calledServices(failure).length > 0 ||
     nodes.flatMap(balancersOf).flatMap(vipsOf).includes(connection.address)

@@ -66,7 +66,7 @@ function leaving({ hops }: Journey, hop: Hop): Headers {
     .findLast((decision) => decision.kind === "tunnel");
   if (last?.action !== "encap") return hop.after;
   // No interface has seen the outer headers of a packet that waits for ARP.
-  return hop.tunnel?.after ?? { src: "", saddr: 0, dst: last.remote, daddr: parseIp(last.remote)!, ttl: 0 };
+  return hop.tunnel?.after ?? { src: "", saddr: 0, dst: last.remote, daddr: last.hopAddr!, ttl: 0 };
 }
 
 const isIp = ({ request }: Exchange): boolean => !["arp", "ndp"].includes(request.packet.protocol);
@@ -262,7 +262,7 @@ export class DumpEvidence {
       return null;
     const isOnWire = fate.reason === "OTHERHOST" || (fate.kind === "pending" && fate.nextHop === undefined);
     const dev = this.deviceAt(fate, fate.interface ?? hops.at(-1)!.interfaces.at(-1));
-    const neighbours = fate.nextHop === undefined ? null : this.dumped.ownersOf(parseIp(fate.nextHop)!);
+    const neighbours = fate.hopAddr === undefined ? null : this.dumped.ownersOf(fate.hopAddr);
     const hasLeft =
       dev !== undefined &&
       !(isOnWire && hops.at(-1)!.decisions.some((one) => one.kind === "tunnel" && one.action === "decap")) &&
@@ -307,9 +307,9 @@ export class DumpEvidence {
 
   /** Reports whether a dump has a static entry for a next hop, and the dump of that neighbour has another MAC address. */
   private hasWrongStaticEntry(journey: Journey): boolean {
-    const { sender, nextHop = null } = strayOf(journey) ?? {};
+    const { sender, nextHop } = strayOf(journey) ?? {};
     const netns = sender && this.dumped.dumpAt(sender);
-    if (sender === undefined || netns === undefined || nextHop === null) return false;
+    if (sender === undefined || netns === undefined || nextHop === undefined) return false;
     const entry = neighboursOf(netns).find(({ address, isStatic }) => isStatic && address === nextHop);
     const dev = this.deviceAt(sender, sender.interfaces.at(-1));
     if (entry === undefined || dev === undefined) return false;

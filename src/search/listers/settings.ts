@@ -194,7 +194,7 @@ export const wrongNeighbours = ({ lab, ns }: Site): Edit[] =>
       });
       const found = owners.length === 1 ? staleNeighbourFault(dev, owners[0]) : null;
       const isNextHop = ({ decisions }: Hop): boolean =>
-        decisions.some((one) => one.kind === "route" && one.dev === dev.name && one.via === formatIp(ip));
+        decisions.some((one) => one.kind === "route" && one.dev === dev.name && one.hopAddr === ip);
       return (found?.remedies ?? []).map(({ steps }) =>
         metBy(
           { fault: { ...found!, remedies: [{ steps }] }, steps, rank: "plausible" },

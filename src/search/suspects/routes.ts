@@ -4,7 +4,7 @@ import { routeDump } from "../../engine/ctl/route.ts";
 import { ruleDump } from "../../engine/ctl/rule.ts";
 import { RT_TABLE_DEFAULT } from "../../engine/inet/fib.ts";
 import type { Hop, RouteDecision } from "../../engine/trace/journey.ts";
-import { formatIp, formatIpPrefix, ipFamily, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPrefix, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import { objectAt, policyRuleObject, routeObject } from "../../inspect/failure/object.ts";
 import { ipRoute, ipRule, iptables, run } from "../../inspect/fix/remedy.ts";
 import {
@@ -47,7 +47,7 @@ function policyRule(visit: Visit): Suspect[] {
   const { hop, ns, isReply, address } = visit;
   const [taken, main] = [routeOf(hop), matchingRoute(ns, address)];
   if (main?.dev == null || taken?.dev === "lo") return [];
-  if (taken?.dev === main.dev.name && taken.via === formatIp(main.gateway || address)) return [];
+  if (taken?.dev === main.dev.name && taken.hopAddr === (main.gateway || address)) return [];
   const isDropped = hop.decisions.some(({ kind }) => kind === "drop");
   const rules = ownRules(visit).filter(({ table }) =>
     taken === undefined
@@ -107,7 +107,7 @@ function otherWayBack(visit: Visit): Suspect[] {
   const { hops } = trail.request;
   const index = hops.findIndex(({ machine }) => machine === hop.machine);
   const taken = routeOf(hop);
-  if (!isReply || hop.netns !== "host" || index < 1 || taken?.via === undefined || taken.dev === "lo")
+  if (!isReply || hop.netns !== "host" || index < 1 || taken?.hopAddr === undefined || taken.dev === "lo")
     return [];
   // The interface that a tunnel's packet arrives on says nothing about the way back of the packet inside.
   const isHandshake = hop.decisions[0]?.kind === "tunnel" && hop === trail.reply!.hops[0];
@@ -117,7 +117,7 @@ function otherWayBack(visit: Visit): Suspect[] {
     ({ machine, addr }) => machine === hops[index - 1].machine && own !== undefined && contains(own, addr),
   );
   if (own === undefined || previous === undefined) return [];
-  if (interfacesWith(lab, parseIp(taken.via)!).some(({ dev }) => dev === previous.dev)) return [];
+  if (interfacesWith(lab, taken.hopAddr).some(({ dev }) => dev === previous.dev)) return [];
   const back = hopText(own.dev, previous.addr);
   const tables = new Set(routeDump(ns, ipFamily(address)).map(({ table }) => table));
   let table = FIRST_SPARE_TABLE;

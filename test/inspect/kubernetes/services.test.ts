@@ -152,7 +152,11 @@ testDetector("an external IP", (failure) => unroutedServiceFault(state, failure)
     UNROUTED,
     set(n1, { address: ip("10.9.9.9") }),
   ],
-  ["has a silent gateway", "", lost("NEIGH_FAILED", FROM_CLIENT, { fate: { nextHop: "192.168.1.1" } })],
+  [
+    "has a silent gateway",
+    "",
+    lost("NEIGH_FAILED", FROM_CLIENT, { fate: { nextHop: "192.168.1.1", hopAddr: ip("192.168.1.1") } }),
+  ],
   ["is filtered", "", lost("NETFILTER_DROP", FROM_CLIENT)],
   ["is in no rule", "", UNROUTED, noRules(n1), noRules(n2)],
   ["belongs to a machine", "", UNROUTED, "gw$ ip addr add 203.0.113.80/32 dev eth0"],

@@ -18,7 +18,7 @@ const REFUSED = {
   reason: "NO_SOCKET",
   dst: "192.168.1.11",
   dport: 1,
-  nextHop: "",
+  hopAddr: 0,
   isTunnel: false,
 };
 type Row = [end: Partial<typeof REFUSED>, modules: string[]];
@@ -66,7 +66,7 @@ describe("a swarm node", () => {
   const { lab } = startCluster({ nodes: 1 });
   const nodes = lab.orchestrators.nodes();
   const needs = () => swarmModuleNeeds(lab, nodes[0], nodes);
-  const toVip = { netns: "ctr-web", reason: "NEIGH_FAILED", dst: "10.0.1.2", nextHop: "10.0.1.2" };
+  const toVip = { netns: "ctr-web", reason: "NEIGH_FAILED", dst: "10.0.1.2", hopAddr: ip("10.0.1.2") };
 
   test("needs VXLAN and IPVS", () => {
     expectText(textOf(needs()), "dockerd needs vxlan");
@@ -109,8 +109,8 @@ describe("a swarm node", () => {
     [toVip, ["ip_vs"]],
     [{ ...toVip, machine: "client" }, []],
     [{ ...toVip, netns: "host" }, []],
-    [{ ...toVip, nextHop: "172.18.0.1" }, []],
-    [{ ...toVip, dst: "10.0.1.4", nextHop: "10.0.1.4" }, []],
+    [{ ...toVip, hopAddr: ip("172.18.0.1") }, []],
+    [{ ...toVip, dst: "10.0.1.4", hopAddr: ip("10.0.1.4") }, []],
   ])("explains %j by %j", (end, modules) => expect(blamed(lab, needs(), end)).toEqual(modules));
 });
 

@@ -17,7 +17,7 @@ import {
 import { ipvsSettings } from "../../../src/search/settings/network-settings.ts";
 import { FALLBACK_DEVICES } from "../../../src/search/settings/tunnel-settings.ts";
 import { distinct } from "../../../src/util/group-by.ts";
-import { changed, hostOf, paused, ROUTED, startLab } from "../../check/labs.ts";
+import { changed, hostOf, ip, paused, ROUTED, startLab } from "../../check/labs.ts";
 import { causeText, editsOf, editText, type Lister } from "../edits.ts";
 
 const { lab } = paused(startLab(ROUTED, "r2$ ip link set eth0 address 02:00:00:00:00:02"));
@@ -175,7 +175,9 @@ const hop = (dev: string, ...kinds: string[]) => ({
   interfaces: [dev],
   decisions: kinds.map((kind) => ({ kind })),
 });
-const via = (dev: string, via: string) => ({ decisions: [{ kind: "nat" }, { kind: "route", dev, via }] });
+const via = (dev: string, via: string) => ({
+  decisions: [{ kind: "nat" }, { kind: "route", dev, hopAddr: ip(via) }],
+});
 const to = (dst: string, dport: number) => ({ after: { dst, dport } });
 
 test.each<[string, Lister, string[], object, object[]]>([

@@ -1,7 +1,7 @@
 /** In IPVS mode, every node takes the external addresses of Services, even one that belongs to another machine. */
 
 import { addressesOf } from "../../../engine/ctl/address.ts";
-import { formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
+import { formatIp4 } from "../../../engine/wire/address.ts";
 import { IPVS_DEVICE } from "../../../kube/proxy/ipvs/proxier.ts";
 import type { Frontend } from "../../../lab/kubernetes/proxy-rules.ts";
 import { ownerOf } from "../../../lab/network/underlay.ts";
@@ -63,9 +63,9 @@ function takenArpSender(
   cluster: ClusterState,
   { journey, reason, machine }: Failure,
 ): TakenAddress | undefined {
-  const nextHop = reason.startsWith("NEIGH_") ? parseIp4(journey.fate.nextHop ?? "") : null;
+  const nextHop = reason.startsWith("NEIGH_") ? journey.fate.hopAddr : undefined;
   const node =
-    nextHop === null
+    nextHop === undefined
       ? undefined
       : cluster.nodes.find(
           (one) => one.owns(nextHop) || one.frontends.some(({ address }) => address === nextHop),
