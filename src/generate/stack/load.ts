@@ -186,7 +186,7 @@ function declarer(sources: readonly StackFile[], given: Dict): Declarer {
         const { environment, entrypoint, command } = dictOf(dictOf(written.services)[service]);
         return normaliseService(dictOf(interpolated({ environment, entrypoint, command }, values)));
       })
-      .reduce((before, later) => merged(before, later, TEXTS_29.compose.replacedLists));
+      .reduce((before, later) => merged(before, later, TEXTS_29.compose));
     // A variable without a value takes that of the shell.
     const own = Object.entries(dictOf(keys.environment)).map(([name, value]) => [
       name,

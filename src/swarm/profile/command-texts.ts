@@ -53,8 +53,8 @@ export interface ComposeTraits {
   readonly yesIsBoolean: boolean;
   /** Separators allowed between name and address in `extra_hosts`, in order of preference. */
   readonly hostSeparators: string;
-  /** The lists of a service that a later file replaces instead of extending (mergeShellCommand). */
-  readonly replacedLists: readonly string[];
+  /** A later file replaces a service's command and the volume of a target, and its count of 0 overrides. */
+  readonly replacesMore: boolean;
 }
 
 const NOT_WITH_HOST = "container cannot be disconnected from host network or connected to host network";
@@ -218,7 +218,7 @@ export const TEXTS_20_10: CommandTexts = {
     three: "3.0",
     yesIsBoolean: true,
     hostSeparators: ":",
-    replacedLists: [],
+    replacesMore: false,
   },
   convergedWithId: false,
   anyIp6: "::",
@@ -287,7 +287,7 @@ export const TEXTS_28: CommandTexts = {
     three: "3.13",
     yesIsBoolean: false,
     hostSeparators: "=:",
-    replacedLists: ["command", "entrypoint"],
+    replacesMore: true,
   },
   convergedWithId: true,
   anyIp6: "[::]",

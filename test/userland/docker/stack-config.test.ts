@@ -1,4 +1,6 @@
 /** Tests docker stack config against the output of the Docker 28 client. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
 
@@ -48,6 +50,8 @@ services:
       interval: 1m30s
     image: nginx:1.25
     ports:
+      - mode: host
+        target: 90
       - mode: ingress
         target: 80
         published: 8080
@@ -56,17 +60,15 @@ services:
         target: 81
         published: 8081
         protocol: tcp
-      - mode: host
-        target: 90
     restart: always
     volumes:
+      - type: volume
+        source: data
+        target: /data
       - type: bind
         source: /root/conf
         target: /etc/nginx
         read_only: true
-      - type: volume
-        source: data
-        target: /data
 networks:
   default:
     name: pub
@@ -78,6 +80,13 @@ x-common:
 `);
   const old = createLab({ source: source("docker-20.10") });
   expect(() => old.shell("a", "docker stack config -c a.yml")).toThrow("use `profile: docker-28`");
+});
+
+test("each kind of key is merged as by the real client", () => {
+  const recorded = readFileSync(join(import.meta.dirname, "fixtures/merged-stack.md"), "utf8");
+  const [source, expected] = recorded.split(/```console\n.*\n/);
+  const { stdout } = createLab({ source }).shell("a", "docker stack config -c a.yml -c b.yml");
+  expect(`${stdout}\`\`\`\n`).toBe(expected);
 });
 
 test("--skip-interpolation leaves variables unexpanded", () => {

@@ -134,25 +134,15 @@ function keysOf({ services }: Dict): string[] {
   return [...new Set(Object.values(services).flatMap((one) => (isDict(one) ? Object.keys(one) : [])))];
 }
 
-function sectionOf(
-  files: readonly Dict[],
-  key: keyof Sections,
-  { replacedLists }: ComposeTraits,
-): Map<string, Dict> {
+function sectionOf(files: readonly Dict[], key: keyof Sections, compose: ComposeTraits): Map<string, Dict> {
   const section = new Map<string, Dict>();
   for (const file of files)
     for (const [name, given] of Object.entries((file[key] as Dict | undefined) ?? {})) {
       const before = section.get(name);
       const value = (given ?? {}) as Dict;
       const one = key === "services" ? normaliseService(value) : value;
-      section.set(
-        name,
-        before === undefined
-          ? one
-          : key === "services"
-            ? merged(before, one, replacedLists)
-            : { ...before, ...one },
-      );
+      // A later file replaces a network, volume, secret or config as a whole.
+      section.set(name, key === "services" && before !== undefined ? merged(before, one, compose) : one);
     }
   return new Map([...section].sort(([a], [b]) => (a < b ? -1 : 1)));
 }

@@ -61,7 +61,7 @@ const KEYS: Readonly<Record<string, (value: unknown) => unknown>> = {
           .map(([name, addr]) => `${name}:${String(addr)}`)
           .sort(),
   networks: (value) =>
-    Array.isArray(value) ? Object.fromEntries(value.map((name) => [String(name), {}])) : dictOf(value),
+    Array.isArray(value) ? Object.fromEntries(value.map((name) => [String(name), null])) : dictOf(value),
   deploy: (value) => {
     const deploy = dictOf(value);
     return deploy.labels === undefined ? deploy : { ...deploy, labels: labels(deploy.labels) };
