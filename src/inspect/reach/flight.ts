@@ -55,6 +55,8 @@ export class Flight {
   discoveryRule: ReachRule | null = null;
   /** The header with which the host of a rule file routed it. */
   routed: readonly IpNumber[] | null = null;
+  /** It is the reply of a server that is assumed behind that host. */
+  isFromBeyond = false;
 
   constructor(ns: NetNs) {
     this.ns = ns;

@@ -4,6 +4,7 @@ import { ethTypeTrans } from "../../engine/core/dev.ts";
 import { DROP } from "../../engine/core/drop-reason.ts";
 import { RTN_LOCAL } from "../../engine/core/dst.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
+import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Skb } from "../../engine/core/skb.ts";
 import { vlanPushInside } from "../../engine/core/vlan.ts";
 import { ip6BuildHeader } from "../../engine/inet/ip6-header.ts";
@@ -90,6 +91,26 @@ export function receiveProbe(skb: Skb, dev: NetDevice, { port, vlans }: Inlet): 
   port.ns.kernel.netifRx(skb);
 }
 
+/** Routes a probe as a socket of `ns` would, through `dev` if that is given. Returns false if there is no route. */
+export function routeProbe(
+  skb: Skb,
+  ns: NetNs,
+  dev: NetDevice | null,
+  protocol: number,
+  header: readonly IpNumber[],
+): boolean {
+  const [saddr, daddr, sport, dport] = header.map(ipOfNumber);
+  const net = ipv4Of(ns);
+  const source = inetAddrType(ns, saddr) === RTN_LOCAL ? saddr : 0;
+  const flow = net.fl4
+    .initOutput(daddr, source, dev?.ifindex ?? 0, skb.mark, 0)
+    .setTransport(protocol, sport, dport);
+  // Routing would take `::` for 0.0.0.0.
+  const dst = header[DESTINATION] === ALL_ADDRESSES[6][0] ? null : ipRouteOutputKey(net, flow);
+  if (dst !== null) skbSetRoute(skb, dst, daddr);
+  return dst !== null;
+}
+
 /** Sends a probe as `sock` would. `zone` is the link of a link-local destination. */
 export function sendProbe(
   skb: Skb,
@@ -98,22 +119,13 @@ export function sendProbe(
   header: readonly IpNumber[],
   zone: NetDevice | null,
 ): void {
-  const [saddr, daddr, sport, dport] = header.map(ipOfNumber);
   const { ns } = sock;
-  const net = ipv4Of(ns);
   skb.sk = sock;
-  const source = inetAddrType(ns, saddr) === RTN_LOCAL ? saddr : 0;
-  const dev = sock.boundDev ?? (ipNeedsZone(daddr) ? zone : null);
-  const flow = net.fl4
-    .initOutput(daddr, source, dev?.ifindex ?? 0, skb.mark, 0)
-    .setTransport(protocol, sport, dport);
-  // Routing would take `::` for 0.0.0.0.
-  const dst = header[DESTINATION] === ALL_ADDRESSES[6][0] ? null : ipRouteOutputKey(net, flow);
-  if (dst === null) {
+  const dev = sock.boundDev ?? (ipNeedsZone(ipOfNumber(header[DESTINATION])) ? zone : null);
+  if (!routeProbe(skb, ns, dev, protocol, header)) {
     skb.drop(DROP.IP_NOROUTE);
     return;
   }
-  skbSetRoute(skb, dst, daddr);
   skbXfrmLookup(ns, skb);
   ipLocalOut(ns, skb);
 }

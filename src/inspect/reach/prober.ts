@@ -10,7 +10,7 @@ import {
   NF_INET_POST_ROUTING,
   NF_INET_PRE_ROUTING,
 } from "../../engine/core/hooks.ts";
-import type { NetDevice } from "../../engine/core/net-device.ts";
+import { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { PACKET_HOST, PACKET_LOOPBACK, type Skb } from "../../engine/core/skb.ts";
 import { inetInputDev, inetOf } from "../../engine/inet/inet-net.ts";
@@ -38,7 +38,7 @@ import { type Delivery, type Drop, Flight, headerOf, STRAY } from "./flight.ts";
 import type { Dumps } from "./hosts/dumps.ts";
 import type { Cause, Facts } from "./listeners.ts";
 import type { PacketClass } from "./packet-class.ts";
-import { buildProbe, isBareProbe, type Step, sendProbe } from "./probe-packet.ts";
+import { buildProbe, isBareProbe, receiveProbe, type Step, sendProbe } from "./probe-packet.ts";
 import { acceptingRules, droppingRule, placeOf } from "./traced-rules.ts";
 import type { ReachOutcome, ReachRule } from "./types.ts";
 import { type Branches, branchesOf, type Variant, weigh } from "./variants.ts";
@@ -46,7 +46,7 @@ import { NamespaceWatch } from "./watch/namespace.ts";
 import { resolvedAddresses } from "./watch/routes.ts";
 import { bindDumpedSockets, listenerFor, splitByListeners } from "./watch/sockets.ts";
 import { fieldOf, MAX_ALTERNATIVES, type Watcher } from "./watch/watcher.ts";
-import { reachesSocket } from "./wording.ts";
+import { isOpen, reachesSocket } from "./wording.ts";
 
 const MISSING_NODE = "missing node";
 const LAST_PRIORITY = 2 ** 31;
@@ -236,12 +236,11 @@ export class Prober {
     }
     const exit = this.exitOf(request, drop);
     const target = exit === null ? null : (this.entry.listenerBeyond?.(request, point) ?? null);
-    if (target !== null) {
-      this.doubtDiscovery(this.solicitationRule());
-      return [[exit!.ns, { verdict: "open", ...outcome, ...target, forwarded: true }]];
-    }
-    const guess = this.entry.guess?.(request, point) ?? null;
+    const sent = { ns, trace, sock: null, header: request.sent, mark: 0 };
+    const replies = target === null ? null : this.reply(protocol, sent, exit);
+    const guess = replies?.every(isOpen) ? null : (this.entry.guess?.(request, point) ?? null);
     if (guess !== null) this.causes.set(guess.what, guess);
+    if (replies !== null) return replies.map((one) => [exit!.ns, { ...one, ...target, forwarded: true }]);
     if (exit !== null) {
       const isTunnelled = eventsOf(trace.records, "tunnel").at(-1)?.isEncap === true;
       if (isTunnelled && this.dumps.namespaces.has(exit.ns)) approximations.add(MISSING_NODE);
@@ -286,26 +285,38 @@ export class Prober {
     return this.entry.ns;
   }
 
-  private reply(protocol: number, { ns, trace, sock, header, mark }: Delivery): ReachOutcome[] {
+  /** Completes the handshake. With `beyond`, the server is an assumed one behind that device. */
+  private reply(protocol: number, delivery: Delivery, beyond: NetDevice | null = null): ReachOutcome[] {
+    const { ns, trace, sock, header, mark } = delivery;
     const { attempt, packets } = this.watcher;
     const rules = acceptingRules(trace.records);
     const mirrored = (fields: readonly IpNumber[]): IpNumber[] => fields.map((_, i) => fields[i ^ 1]);
     const inherits = protocol === IPPROTO_TCP && tcpOf(ns).fwmarkAccept !== 0;
     const isReversed = attempt.reversed.length > 0;
-    const flight = this.send("reply", sock!, protocol, mirrored(header), sock!.mark || (inherits ? mark : 0));
+    const flight = this.send(
+      "reply",
+      sock ?? beyond,
+      protocol,
+      mirrored(header),
+      sock?.mark || (inherits ? mark : 0),
+    );
     const exit = this.exitOf(flight, this.dropOf(flight));
     const isBack = this.entry.hasReturned(flight, exit, mirrored(packets.point));
     const outcome = {
       at: placeOf(ns),
       port: this.entry.portOf?.(header, packets.point) ?? Number(header[PORT]),
-      ...(this.tellsSource && header[SOURCE] !== packets.point[SOURCE] && { masqueraded: true as const }),
+      ...(this.tellsSource &&
+        beyond === null &&
+        header[SOURCE] !== packets.point[SOURCE] && { masqueraded: true as const }),
     };
     // A firewall may accept the SYN and drop the rest.
     const needsAck = isBack && protocol === IPPROTO_TCP;
     const last = needsAck ? this.send("ack", null, protocol, packets.point, 0) : flight;
-    const isComplete = needsAck
-      ? last.deliveries.some((ack) => ack.ns === ns && ack.header.join() === header.join())
-      : isBack;
+    const hasAck = (): boolean =>
+      beyond === null
+        ? last.deliveries.some((ack) => ack.ns === ns && ack.header.join() === header.join())
+        : last.sent.join() === header.join() && this.exitOf(last, this.dropOf(last)) === beyond;
+    const isComplete = needsAck ? hasAck() : isBack;
     const open: ReachOutcome = { verdict: "open", ...outcome, reason: null, rules };
     if (isComplete) {
       this.doubtDiscovery(this.solicitationRule());
@@ -359,10 +370,10 @@ export class Prober {
     return discoveryRule;
   }
 
-  /** Sends a packet of `server`, or for null one of the client. */
+  /** Sends a packet of `server`, which is a socket or the device behind which one is assumed. For null, the client sends it. */
   private send(
     step: Step,
-    server: Sock | null,
+    server: Sock | NetDevice | null,
     protocol: number,
     header: readonly IpNumber[],
     mark: number,
@@ -373,6 +384,7 @@ export class Prober {
     const skb = this.lab.pool.alloc(0);
     const zone = step === "reply" ? this.flight.inDev : null;
     this.flight = flight;
+    flight.isFromBeyond = server instanceof NetDevice;
     attempt.isReply = step === "reply";
     flight.trace = attempt.origin = skb.trace;
     this.watches.get(server?.ns ?? this.entry.ns)!.enter();
@@ -386,6 +398,7 @@ export class Prober {
         familyOfNumber(header[SOURCE]) === 6 ? ipv6Of(ns).confDefault.hopLimit : ipv4Of(ns).defaultTtl,
       );
       if (server === null) this.entry.transmit(skb, protocol, header);
+      else if (server instanceof NetDevice) receiveProbe(skb, server, { port: server, vlans: [] });
       else sendProbe(skb, server, protocol, header, zone);
       settle(this.lab);
     };

@@ -304,6 +304,23 @@ test("--open judges a forwarded port by the rules, although its server is only a
   expect(verdict(replies, "FORWARD -d 192.168.7.20 -p tcp --dport 80 -j ACCEPT")).not.toBe("true");
 });
 
+const ADMITS = "FORWARD -i wan -o lan -d 192.168.7.20 -j ACCEPT";
+
+test.each([
+  ["pass", [ADMITS, "FORWARD -i lan -o wan -j ACCEPT"], "true"],
+  ["meet the policy", [ADMITS], "false"],
+  [
+    "pass, but not the final ACK",
+    [ADMITS.replace("-j", "-p tcp --syn -j"), "FORWARD -i lan -j ACCEPT"],
+    "false",
+  ],
+  ["may arrive anywhere", ["FORWARD -i wan -j ACCEPT", "FORWARD -i lan -j ACCEPT"], "undecided"],
+])("the replies of a forwarded port %s", (_, rules, verdict) => {
+  const [lab] = labs(nat("DNAT --to-destination 192.168.7.20") + filter(...rules));
+  for (const source of [undefined, "198.51.100.7"])
+    expect(reach(lab, { from, entrance: "wan", source, open: "80/tcp" }).verdict).toBe(verdict);
+});
+
 test.each([
   "10.0.0.0/33",
   "10.0.0.256",

@@ -17,7 +17,7 @@ import { DESTINATION, PORT } from "../../../lab/rules/ranges.ts";
 import type { Entry, Header, Sender } from "../entry.ts";
 import { type Flight, headerOf, STRAY } from "../flight.ts";
 import type { Cause } from "../listeners.ts";
-import { receiveProbe } from "../probe-packet.ts";
+import { receiveProbe, routeProbe } from "../probe-packet.ts";
 import type { ReachOutcome } from "../types.ts";
 import { fieldOf } from "../watch/watcher.ts";
 import { DIALLED_PORT } from "../wording.ts";
@@ -82,7 +82,11 @@ export class RuleFileEntry extends DumpEntry {
   }
 
   override endsAt(ns: NetNs, hook: Hook, skb: Skb, flight: Flight): boolean {
-    if (ns === this.ns && hook === NF_INET_PRE_ROUTING) flight.routed = headerOf(skb);
+    if (ns === this.ns && hook === NF_INET_PRE_ROUTING) {
+      flight.routed = headerOf(skb);
+      // The invented routes know only the default clients, and every reply belongs on the entrance.
+      if (flight.isFromBeyond) routeProbe(skb, ns, this.dev, 0, flight.routed);
+    }
     return super.endsAt(ns, hook, skb, flight);
   }
 

@@ -78,8 +78,8 @@ export function sourceCellsOf(host: NetNs): Partition {
 const SOURCE_NAT_STATEMENTS = ["match", "counter", "nat"];
 
 /**
- * Removes the source NAT of a rule file's host, unless a rule could drop the packet after it. No reply comes from behind
- * that host, so each masqueraded subnet would only repeat all classes. Only for the sandbox.
+ * Removes the source NAT of a rule file's host, unless a rule could drop the packet after it. The filter sees the same
+ * replies without it, so each masqueraded subnet would only repeat all classes. Only for the sandbox.
  */
 export function skipSourceNat(host: NetNs): void {
   const chains = nftChains(host).filter(
