@@ -12,11 +12,13 @@ import type { DeviceListener } from "./core/net-ns.ts";
 import type { PacketTrace } from "./core/trace.ts";
 import { HostNames } from "./host-names.ts";
 import type { EmulatedNetwork } from "./network.ts";
-import { FrameQueue, type FrameSink } from "./pcap/frame-queue.ts";
+import type { FrameSink } from "./pcap/frame-feed.ts";
+import { FrameQueue } from "./pcap/frame-queue.ts";
 import { Recorder } from "./pcap/recorder.ts";
 import { SEC } from "./sim/sim.ts";
 import { FrameSelection } from "./trace/frame-selection.ts";
-import { type CaptureEvent, indexedFrames, MergedWriter, type MergeSource } from "./trace/merge.ts";
+import { heldFile, passHeld, sinkOf } from "./trace/held-frames.ts";
+import { type CaptureEvent, MergedWriter, type MergeSource } from "./trace/merge.ts";
 import { interfaceLabel, type Place } from "./trace/packet-fate.ts";
 import { PACKETS_BY_LEG, PathFrames } from "./trace/path-frames.ts";
 
@@ -179,33 +181,38 @@ export class NetworkCapture {
 
   /** Returns one pcapng file with the frames of all interfaces in time order. */
   pcapng(): Uint8Array {
-    return this.mergedWriter().wholeFile(indexedFrames(this.recorder));
+    return heldFile(this.recorder, this.mergedWriter());
   }
 
   /** Returns a pcapng file with each packet once for each translation. The capture must have traces. */
   pathPcapng(): Uint8Array {
-    const all = indexedFrames(this.recorder);
     const writer = this.mergedWriter({ reader: null, selection: PACKETS_BY_LEG });
     const path = new PathFrames(this, writer);
-    // This pass finds the causes of retransmissions.
-    writer.commentsOf(all);
-    const { frames, comments } = path.select(all);
-    return writer.wholeFile(frames, comments);
+    return heldFile(this.recorder, writer, {
+      write(all) {
+        // This finds the causes of retransmissions.
+        writer.commentsOf(all);
+        const { frames, comments } = path.select(all);
+        writer.add(frames, comments);
+      },
+      repeaterOf: (model) => path.repeaterOf(model, writer),
+    });
   }
 
   /** Returns the IDs that the held packets have in the pcapng files, by the origins of their traces. */
   packetIds(): ReadonlyMap<PacketTrace, number> {
     if (this.selection !== null) return this.selection.packetIds;
     const ids = new Map<PacketTrace, number>();
-    for (const { sighting, copy } of indexedFrames(this.recorder))
-      if (copy !== null) ids.set(sighting.trace!.origin, copy.packet.id);
+    const { log } = this.recorder;
+    for (let i = 0; log !== null && i < log.count; i++)
+      if (log.isFirstOfPacket(i)) ids.set(log.trace(i).origin, ids.size + 1);
     return ids;
   }
 
   /** Returns the keys of the captured ESP packets as Wireshark's `esp_sa` table, or "" if there are none. */
   espKeys(): string {
     const writer = this.mergedWriter();
-    writer.write(indexedFrames(this.recorder));
+    passHeld(this.recorder, { ...sinkOf(writer), endBatch: () => writer.drain() });
     return writer.tunnels.espKeys();
   }
 

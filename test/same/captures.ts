@@ -9,8 +9,10 @@ import { join } from "node:path";
 import { CaptureFiles } from "../../src/cli/capture/capture-files.ts";
 import { captureSettings } from "../../src/cli/capture/capture-settings.ts";
 import { NetworkCapture } from "../../src/engine/network-capture.ts";
-import type { FrameSink } from "../../src/engine/pcap/frame-queue.ts";
+import type { FrameSink } from "../../src/engine/pcap/frame-feed.ts";
 import { readCapture } from "../../src/engine/pcap/read-capture.ts";
+import { indexedFrames } from "../../src/engine/trace/merge.ts";
+import { PACKETS_BY_LEG, PathFrames } from "../../src/engine/trace/path-frames.ts";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
 import { Prng } from "../../src/util/prng.ts";
@@ -51,6 +53,9 @@ export const EVENTS = [
   "a$ timeout 0.02 tcpdump -ni eth0 > /dev/null 2>&1; ping -c 1 10.2.0.99 > /dev/null &",
 ];
 
+/** A queue of this size is full while many packets are under way. */
+const FULL_QUEUE_BYTES = 150_000;
+
 function labText(seed: number, prng: Prng): string {
   const [keys, commands, server] = PATHS[seed % PATHS.length];
   const offloads = seed % 5 === 4;
@@ -88,17 +93,34 @@ const ordinaryOnly = (sink: FrameSink): FrameSink => ({
   end: (writeRest) => sink.end(writeRest),
 });
 
-function logFiles(directory: string, log: string[]): void {
-  for (const name of readdirSync(directory).filter((one) => /\.pcap(ng)?$/.test(one)))
-    for (const [i, frame] of readCapture(readFileSync(join(directory, name))).frames.entries()) {
-      const { sec, nsec, interfaceId, outgoing, origLen, bytes, packetId, comment } = frame;
-      const digest = createHash("md5").update(bytes).digest("hex");
-      const fields = [sec, nsec, interfaceId, outgoing, origLen, bytes.length, digest, packetId];
-      log.push(`${name} frame ${i + 1}\n${fields.join(" ")}\n${comment}`);
-    }
+function logFrames(name: string, file: Uint8Array, log: string[]): void {
+  for (const [i, frame] of readCapture(file).frames.entries()) {
+    const { sec, nsec, interfaceId, outgoing, origLen, bytes, packetId, comment } = frame;
+    const digest = createHash("md5").update(bytes).digest("hex");
+    const fields = [sec, nsec, interfaceId, outgoing, origLen, bytes.length, digest, packetId];
+    log.push(`${name} frame ${i + 1}\n${fields.join(" ")}\n${comment}`);
+  }
 }
 
-/** One capture has the whole transfer. The other starts and stops in the middle of it, and may have only the router. */
+function logFiles(directory: string, log: string[]): void {
+  for (const name of readdirSync(directory).filter((one) => /\.pcap(ng)?$/.test(one)))
+    logFrames(name, readFileSync(join(directory, name)), log);
+}
+
+/** Returns the files of a capture in memory: as the library writes them, or from ordinary frames in one batch. */
+function heldFiles(capture: NetworkCapture, isFast: boolean): [string, Uint8Array][] {
+  if (isFast) return Object.entries({ all: capture.pcapng(), path: capture.pathPcapng() });
+  const [all, byLeg] = [
+    capture.mergedWriter(),
+    capture.mergedWriter({ reader: null, selection: PACKETS_BY_LEG }),
+  ];
+  const ordinary = indexedFrames(capture.recorder);
+  byLeg.commentsOf(ordinary);
+  const { frames, comments } = new PathFrames(capture, byLeg).select(ordinary);
+  return Object.entries({ all: all.wholeFile(ordinary), path: byLeg.wholeFile(frames, comments) });
+}
+
+/** One capture has the whole transfer. Another starts and stops in the middle of it, and may have only the router. A third does so in memory. */
 function play(seed: number, isFast: boolean, directory: string): { log: string[]; repeated: number } {
   const prng = new Prng(seed, "captures");
   const run = new LabFileRun(loadLabFile("lab.md", labText(seed, prng)), { traces: true, recordRun: false });
@@ -115,25 +137,29 @@ function play(seed: number, isFast: boolean, directory: string): { log: string[]
     const files = new CaptureFiles(join(directory, name), capture, settings);
     capture.streamAndSelect([isFast ? files : ordinaryOnly(files)]);
     if (isFast) capture.recorder.queue!.batchBytes = batchBytes;
+    if (seed % 3 === 0) capture.recorder.queue!.maxQueuedBytes = FULL_QUEUE_BYTES;
     return { name, capture, files };
   };
   const captures = [start("whole")];
   run.run();
   live.shell("lab", "wait 60ms");
   captures.push(start("part", prng.pick([undefined, "r"])));
+  const held = new NetworkCapture(live.lab, "held", { promiscuous: false, traces: true });
   live.shell("lab", "wait 70ms");
   const [machine, event] = EVENTS[seed % EVENTS.length].split("$ ");
   const log = [live.shell(machine, event).text];
   live.shell("lab", "wait 30ms");
   captures[1].capture.stop();
+  held.stop();
   live.shell("lab", "wait 5s");
+  for (const [name, file] of heldFiles(held, isFast)) logFrames(name, file, log);
   for (const { name, capture, files } of captures) {
     capture.stop();
     files.close(null);
     logFiles(join(directory, name), log);
     new FrameLog(capture.recorder, log).write();
   }
-  return { log, repeated: captures[0].capture.recorder.queue!.repeated };
+  return { log, repeated: captures[0].capture.recorder.queue!.feed.repeated };
 }
 
 /** `repeated` is the number of steady packets in the capture of the whole transfer. */

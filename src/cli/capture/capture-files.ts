@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import type { Skb } from "../../engine/core/skb.ts";
 import type { NetworkCapture } from "../../engine/network-capture.ts";
-import type { FrameSink } from "../../engine/pcap/frame-queue.ts";
+import type { FrameSink } from "../../engine/pcap/frame-feed.ts";
 import type { IndexedFrame, IndexedPacket } from "../../engine/pcap/packet-index.ts";
 import type { FrameOutput } from "../../engine/pcap/recorder.ts";
 import { IGNORE, type Repeater } from "../../engine/pcap/steady-packet.ts";
@@ -12,6 +12,7 @@ import { FileError, withFileErrors } from "../../util/file-error.ts";
 import { fileNames } from "../io/file-name.ts";
 import type { CaptureSettings } from "./capture-settings.ts";
 import { InterfaceFiles } from "./interface-files.ts";
+import { overdueNotes } from "./overdue-notes.ts";
 import { CONNECTIONS_FILE, HTTPS_FILE, MANAGERS_FILE, PATH_FILE, PcapngFiles } from "./pcapng-files.ts";
 import { type Committed, StagedDirectory } from "./staged-directory.ts";
 
@@ -34,7 +35,7 @@ export interface WrittenCapture {
   readonly sizeBytes: number;
   /** Whether `--snaplen auto` has omitted payload. */
   readonly isCut: boolean;
-  /** Messages about files that could not have their usual names, or could not be removed. */
+  /** Messages about files that could not have their usual names or could not be removed, and about incomplete comments. */
   readonly notes: readonly string[];
 }
 
@@ -169,6 +170,7 @@ export class CaptureFiles implements FrameOutput, FrameSink {
     const taken = (name: string): string =>
       `${join(this.directory, name)} is ${held.has(name) ? "open in another program" : "another file"}`;
     return [
+      ...overdueNotes(this.capture),
       ...wanted.flatMap((name, i) =>
         name === names[i] ? [] : `${taken(name)}, so the capture is in ${names[i]}`,
       ),

@@ -2,14 +2,16 @@
 
 import type { EmulatedNetwork } from "../../engine/network.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
-import type { FrameSink } from "../../engine/pcap/frame-queue.ts";
+import type { FrameSink } from "../../engine/pcap/frame-feed.ts";
 import type { IndexedFrame, IndexedPacket } from "../../engine/pcap/packet-index.ts";
 import type { Repeater } from "../../engine/pcap/steady-packet.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { MergedWriter } from "../../engine/trace/merge.ts";
 import { FileError, systemErrorText } from "../../util/file-error.ts";
 import { plural } from "../../util/plural.ts";
+import { wrap } from "../../util/wrap.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { overdueNotes } from "./overdue-notes.ts";
 import type { StreamOutput } from "./stream-output.ts";
 
 const FLUSH_INTERVAL_MS = 100;
@@ -102,6 +104,7 @@ class LiveCapture implements FrameSink {
     const dropped = this.droppedFrames + (await this.output.close(this.writer));
     if (dropped > 0)
       terminal.err(`The reader of the stream was too slow: ${plural(dropped, "frame")} dropped.\n`);
+    for (const note of overdueNotes(this.capture)) terminal.err(`${wrap(`note: ${note}`)}\n`);
     if (this.failure === null) return;
     const reason = systemErrorText(this.failure);
     throw reason === null ? this.failure : new FileError(`the stream is incomplete: ${reason}`);

@@ -144,8 +144,8 @@ export class PacketTrace {
   isAtTcp = false;
   /** While the packet is on a cached path, which rewrites only its headers: the {@link tick} of its start. Otherwise 0. */
   replayedFrom = 0;
-  /** The `SteadyPacket.slot` that each capture has given it. Only the {@link origin} has them. */
-  steadySlots: number[] | null = null;
+  /** The number of its last frame in each `FrameLog`. Only the {@link origin} has them. */
+  lastFrames: number[] | null = null;
   /** The {@link tick} at which this copy was made. */
   readonly madeAt: number;
   private ticks = 0;

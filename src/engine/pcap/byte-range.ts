@@ -14,8 +14,15 @@ export interface FrameBytes {
   copyTo(out: ByteTarget, at: number, count: number): void;
 }
 
-export class ByteRange implements FrameBytes {
-  /** A view of the buffer, in which the range starts at `off`. */
+/** The bytes of a frame that can be read in one piece. */
+export interface FrameData extends FrameBytes {
+  /** A view of a buffer, in which the frame starts at `off`. */
+  readonly view: DataView;
+  readonly off: number;
+  readonly bytes: Uint8Array;
+}
+
+export class ByteRange implements FrameData {
   readonly view: DataView;
   readonly off: number;
   readonly length: number;

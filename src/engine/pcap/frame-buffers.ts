@@ -3,72 +3,57 @@
  * hundreds of megabytes of dead ones accumulate.
  */
 
-import type { Skb } from "../core/skb.ts";
-import { ByteRange, type ByteTarget, type FrameBytes } from "./byte-range.ts";
-import { copyShort, isShort } from "./byte-writer.ts";
+import type { ByteTarget } from "./byte-range.ts";
 
-/** A multiple of 4 that exceeds the longest frame. */
+/** Most captures are small, so the sizes of the buffers double from this one. */
+const FIRST_BYTES = 1 << 14;
+/** It exceeds the longest frame. */
 const BUFFER_BYTES = 1 << 18;
 
-interface FrameBuffer extends ByteTarget {
-  /** The number of frames that had been captured when it became full. */
-  frameCount: number;
+export interface FrameBuffer extends ByteTarget {
+  /** Its index in {@link FrameBuffers.all}. */
+  readonly id: number;
+  /** The number of the last frame that needs its bytes. */
+  lastUse: number;
 }
 
 export class FrameBuffers {
-  private readonly counter: { readonly frameCount: number };
+  readonly all: FrameBuffer[] = [];
+  current: FrameBuffer = this.create(FIRST_BYTES);
   /** The full buffers, oldest first. */
   private readonly used: FrameBuffer[] = [];
   private readonly free: FrameBuffer[] = [];
-  private current: FrameBuffer | null = null;
-  private length = BUFFER_BYTES;
+  private freeAt = 0;
+  private capacity = FIRST_BYTES;
 
-  /** `counter` has the number of frames that have been captured. */
-  constructor(counter: { readonly frameCount: number }) {
-    this.counter = counter;
+  /** Returns the offset of room in the {@link current} buffer, for the frame with this number. */
+  reserve(lenBytes: number, number: number): number {
+    if (this.freeAt + lenBytes > this.capacity) this.startBuffer(lenBytes);
+    this.current.lastUse = number;
+    this.freeAt += lenBytes;
+    return this.freeAt - lenBytes;
   }
 
-  /** Returns a copy of a packet's bytes from `off` to its tail. It is valid until it is released. */
-  add({ bytes, view: from, tail }: Skb, off: number): ByteRange {
-    const lenBytes = tail - off;
-    const start = this.reserve(lenBytes);
-    const { view, bytes: to } = this.current!;
-    const copy = isShort(lenBytes) ? null : to.subarray(start, start + lenBytes);
-    if (copy === null) copyShort(from, off, view, start, lenBytes);
-    else copy.set(bytes.subarray(off, tail));
-    return new ByteRange(view, start, lenBytes, copy);
-  }
-
-  /** Like {@link add}, for a frame that was captured earlier. */
-  addBytes(frame: FrameBytes): ByteRange {
-    const start = this.reserve(frame.length);
-    frame.copyTo(this.current!, start, frame.length);
-    return new ByteRange(this.current!.view, start, frame.length, null);
-  }
-
-  /** Releases the copies of the frames before the one with this number. */
+  /** Releases the buffers that only frames before the one with this number need. */
   releaseBefore(number: number): void {
-    while (this.used.length > 0 && this.used[0].frameCount <= number) this.free.push(this.used.shift()!);
-  }
-
-  /** Returns the offset of room in the current buffer. */
-  private reserve(lenBytes: number): number {
-    if (this.length + lenBytes >= BUFFER_BYTES) this.startBuffer();
-    this.length += lenBytes;
-    return this.length - lenBytes;
-  }
-
-  private startBuffer(): void {
-    if (this.current !== null) {
-      this.current.frameCount = this.counter.frameCount;
-      this.used.push(this.current);
+    while (this.used.length > 0 && this.used[0].lastUse < number) {
+      const buffer = this.used.shift()!;
+      if (buffer.bytes.length === BUFFER_BYTES) this.free.push(buffer);
     }
-    this.current = this.free.pop() ?? newBuffer();
-    this.length = 0;
   }
-}
 
-function newBuffer(): FrameBuffer {
-  const bytes = new Uint8Array(BUFFER_BYTES);
-  return { bytes, view: new DataView(bytes.buffer), frameCount: 0 };
+  private startBuffer(lenBytes: number): void {
+    const doubled = Math.min(2 * this.capacity, BUFFER_BYTES);
+    this.used.push(this.current);
+    this.current = this.free.pop() ?? this.create(lenBytes > doubled ? BUFFER_BYTES : doubled);
+    this.capacity = this.current.bytes.length;
+    this.freeAt = 0;
+  }
+
+  private create(sizeBytes: number): FrameBuffer {
+    const bytes = new Uint8Array(sizeBytes);
+    const buffer = { id: this.all.length, bytes, view: new DataView(bytes.buffer), lastUse: 0 };
+    this.all.push(buffer);
+    return buffer;
+  }
 }

@@ -5,7 +5,7 @@
 
 import type { PacketType } from "../core/skb.ts";
 import type { PacketTrace, TraceRecord } from "../core/trace.ts";
-import type { ByteRange } from "./byte-range.ts";
+import type { FrameData } from "./byte-range.ts";
 
 /** More records than any trace has. Infinity would be stored as a separate object in every frame. */
 const ALL_RECORDS = 0x3fffffff;
@@ -17,7 +17,7 @@ export interface Sighting {
   readonly interfaceId: number;
   /** PACKET_OUTGOING, or the type of a received frame. */
   readonly type: PacketType;
-  readonly data: ByteRange;
+  readonly data: FrameData;
   /** The length of the whole frame, if `data` has only its start. */
   readonly origLen?: number;
   /** Null in a capture without traces. */
@@ -49,6 +49,8 @@ export interface IndexedPacket {
   readonly frames: IndexedFrame[];
   /** Whether the `FrameSelection` keeps it in memory. */
   isSelected: boolean;
+  /** Whether the `FrameQueue` was full, and passed it on while it was under way. */
+  isOverdue: boolean;
   /** Set by the `ClientView`, except for background traffic. */
   flow: ClientFlow | null;
   /** The number of frames that `PathFrames` has divided into legs, and the keys of those legs. */
@@ -101,13 +103,12 @@ class PacketCopy {
 export class PacketIndex {
   private copies = new Map<PacketTrace, PacketCopy>();
   private packets = 0;
-  /** The number of frames so far. */
-  frameCount = 0;
+  private frameCount = 0;
   /** The copy of the previous frame, which usually has the next one too. */
   private last: PacketCopy | null = null;
 
-  /** Adds the next frame of the capture, or one that has a number from {@link takeFrameNumber}. */
-  add(sighting: Sighting, number = this.takeFrameNumber()): IndexedFrame {
+  /** Adds the next frame of the capture, or the frame with this number. Those of a packet must come in order. */
+  add(sighting: Sighting, number = this.frameCount++): IndexedFrame {
     const { trace } = sighting;
     if (trace?.records !== this.last?.records) this.last = trace === null ? null : this.copyOf(trace);
     const copy = this.last;
@@ -127,40 +128,29 @@ export class PacketIndex {
     return frame;
   }
 
-  takeFrameNumber(): number {
-    return this.frameCount++;
-  }
-
   takePacketId(): number {
     return ++this.packets;
   }
 
-  /** Adds a packet that has an ID from {@link takePacketId}, before its frames. */
-  addPacket(trace: PacketTrace, id: number): void {
-    this.copyOf(trace, id);
-  }
-
-  has(trace: PacketTrace): boolean {
-    return trace.records === this.last?.records || this.copies.has(trace);
-  }
-
   /** Forgets all packets but those with these origins. The others must get no further frames. */
   retain(origins: ReadonlySet<PacketTrace>): void {
+    if (this.copies.size === 0) return;
     const retained = new Map<PacketTrace, PacketCopy>();
     for (const [trace, copy] of this.copies) if (origins.has(trace.origin)) retained.set(trace, copy);
     this.copies = retained;
     this.last = null;
   }
 
-  private copyOf(trace: PacketTrace, id?: number): PacketCopy {
+  private copyOf(trace: PacketTrace): PacketCopy {
     const known = this.copies.get(trace);
     if (known !== undefined) return known;
     const parent = trace.parent === null ? null : this.copyOf(trace.parent);
     const copy = new PacketCopy(
       parent?.packet ?? {
-        id: id ?? this.takePacketId(),
+        id: this.takePacketId(),
         frames: [],
         isSelected: false,
+        isOverdue: false,
         flow: null,
         dividedFrames: 0,
         legKeys: [],

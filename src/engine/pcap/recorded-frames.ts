@@ -1,5 +1,5 @@
 /**
- * The frames of a recorder, in order, stored in blocks that never move. A record is either one frame, or all
+ * The frames of a recorder without traces, in order, stored in blocks that never move. A record is either one frame, or all
  * frames of one packet that the flow cache replayed. In that case the record holds the packet as it arrived,
  * and the headers at each device are reconstructed when a frame is read.
  */
@@ -17,8 +17,8 @@ const PLACE = 2;
 const LENGTH = 3;
 /** Interface * 8 + packet type; for a replayed packet, -1 - the number of its capture template. */
 const TAG = 4;
-/** Length of the trace; for a replayed packet, the index of the tap of its first frame. */
-const DETAIL = 5;
+/** For a replayed packet, the index of the tap of its first frame. */
+const FIRST_TAP = 5;
 /** The checksums and the IP ID of a replayed packet's tunnel header. */
 const CHECKS = 6;
 const IDENT = 7;
@@ -41,14 +41,7 @@ export class RecordedFrames {
   private current = 0;
 
   /** Stores the frame of `lenBytes` that starts at byte `off` of `words`. */
-  add(
-    timeNs: number,
-    tag: number,
-    words: Int32Array,
-    off: number,
-    lenBytes: number,
-    traceLength: number,
-  ): void {
+  add(timeNs: number, tag: number, words: Int32Array, off: number, lenBytes: number): void {
     const block = this.begin();
     const at = (this.records++ & (BLOCK_RECORDS - 1)) * NUMBERS;
     block[at + TIME] = timeNs;
@@ -56,7 +49,6 @@ export class RecordedFrames {
     block[at + PLACE] = this.store.add(words, off, lenBytes);
     block[at + LENGTH] = lenBytes;
     block[at + TAG] = tag;
-    block[at + DETAIL] = traceLength;
   }
 
   /** Stores the frames that taps `from` to `to` capture of a replayed packet (`BatchTap.packet`). */
@@ -70,7 +62,7 @@ export class RecordedFrames {
     block[at + PLACE] = this.store.add(skb.words, start, skb.tail - start);
     block[at + LENGTH] = skb.tail - start;
     block[at + TAG] = -1 - template.number;
-    block[at + DETAIL] = from;
+    block[at + FIRST_TAP] = from;
     block[at + CHECKS] = skb.replayChecksums;
     block[at + IDENT] = skb.replayIdent;
     this.count += to - from;
@@ -87,11 +79,6 @@ export class RecordedFrames {
     if (tag >= 0) return tag;
     const { tap, outgoing, pktType } = this.pointOf(record, index);
     return (tap as NumberedTap).interfaceId * 8 + (outgoing ? PACKET_OUTGOING : pktType);
-  }
-
-  traceLength(index: number): number {
-    const record = this.find(index);
-    return this.read(record, TAG) < 0 ? 0 : this.read(record, DETAIL);
   }
 
   /** Returns the bytes of a frame, which must not be modified. */
@@ -123,7 +110,7 @@ export class RecordedFrames {
   }
 
   private tapOf(record: number, index: number): number {
-    return this.read(record, DETAIL) + index - this.read(record, FIRST);
+    return this.read(record, FIRST_TAP) + index - this.read(record, FIRST);
   }
 
   private pointOf(record: number, index: number): TapPoint {

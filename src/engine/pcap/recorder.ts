@@ -1,6 +1,6 @@
 /**
- * Records the frames of many devices in memory. It stores only numbers and bytes (`recorded-frames.ts`), so
- * capturing a frame costs one copy. With a {@link FrameQueue}, it passes the frames on instead, and holds only those
+ * Records the frames of many devices in memory. It stores only numbers and bytes (`recorded-frames.ts`, or
+ * `frame-log.ts` with traces), so capturing a frame costs one copy. With a {@link FrameQueue}, it passes the frames on instead, and holds only those
  * that a sink gives back.
  */
 
@@ -17,6 +17,7 @@ import { ETH_P_ARP, ETH_P_IP, isIpEtherType } from "../wire/ethernet.ts";
 import { ByteRange } from "./byte-range.ts";
 import { payloadBytesOf } from "./capture-limits.ts";
 import type { CapturedFrame } from "./frame.ts";
+import { FrameLog } from "./frame-log.ts";
 import type { FrameQueue } from "./frame-queue.ts";
 import { LINKTYPE_ETHERNET, LINKTYPE_RAW } from "./link-type.ts";
 import type { Sighting } from "./packet-index.ts";
@@ -134,9 +135,8 @@ export class Recorder implements BatchTap, LossWatcher {
   private readonly ids = new Map<string, number>();
   /** The pool whose packets are traced for this recorder, or null. */
   private tracedPool: SkbPool | null = null;
-  private readonly frames = new RecordedFrames();
-  private readonly traceRefs: (PacketTrace | null)[] = [];
-  private readonly traceTicks: number[] = [];
+  /** The frames that it holds. */
+  private readonly frames: RecordedFrames | FrameLog;
   /** The origins of the packets that were sent before tracing started or resumed. */
   private readonly earlier = new WeakSet<PacketTrace>();
 
@@ -144,6 +144,7 @@ export class Recorder implements BatchTap, LossWatcher {
     this.sim = sim;
     this.options = options;
     this.filter = options.filter ?? null;
+    this.frames = this.hasTraces ? new FrameLog() : new RecordedFrames();
   }
 
   /**
@@ -182,6 +183,11 @@ export class Recorder implements BatchTap, LossWatcher {
   /** Whether packets get traces. */
   get hasTraces(): boolean {
     return this.options.traces === true;
+  }
+
+  /** The frames that it holds, if they have traces. */
+  get log(): FrameLog | null {
+    return this.frames instanceof FrameLog ? this.frames : null;
   }
 
   private startTracing(pool: SkbPool): void {
@@ -257,68 +263,26 @@ export class Recorder implements BatchTap, LossWatcher {
       const { linkType } = this.interfaces[interfaceId];
       if (!this.filter(skb.bytes, skb.view, frameOff, lenBytes, linkType)) return;
     }
-    const timeNs = this.sim.now;
-    if (this.isStreamed) this.queued[interfaceId]++;
-    if (this.output !== null && this.queue === null) {
-      this.output.frame(interfaceId, timeNs, skb, frameOff, 0);
-      return;
-    }
-    const type = outgoing ? PACKET_OUTGOING : skb.pktType;
-    if (this.queue !== null) {
-      this.enqueue(this.queue, interfaceId, type, skb, frameOff);
-      return;
-    }
-    const trace = this.hasTraces ? this.capturedTrace(skb) : null;
-    this.frames.add(
-      timeNs,
-      interfaceId * 8 + type,
-      skb.words,
-      frameOff,
-      lenBytes,
-      trace?.records.length ?? 0,
-    );
-    this.holdTrace(trace, trace?.tick() ?? 0);
-    this.arrived.wake();
-  }
-
-  private enqueue(
-    queue: FrameQueue,
-    interfaceId: number,
-    type: PacketType,
-    skb: Skb,
-    frameOff: number,
-  ): void {
-    const timeNs = this.sim.now;
-    const trace = this.capturedTrace(skb);
-    const bulkBytes =
-      this.findsBulk && trace.origin.isBulk
+    const { sim, queue, output, frames } = this;
+    const tag = interfaceId * 8 + (outgoing ? PACKET_OUTGOING : skb.pktType);
+    if (queue !== null) {
+      const isBulk = this.capturedTrace(skb).origin.isBulk && this.findsBulk;
+      const bulkBytes = isBulk
         ? payloadBytesOf(this.interfaces[interfaceId].linkType, skb.view, frameOff, skb.tail)
         : 0;
-    this.output?.frame(interfaceId, timeNs, skb, frameOff, bulkBytes);
-    if (queue.addSteady(interfaceId, type, skb, frameOff, bulkBytes)) return;
-    const data = queue.buffers.add(skb, frameOff);
-    const traceCount = trace.records.length;
-    queue.add({ timeNs, interfaceId, type, data, trace, traceCount, tick: trace.tick(), bulkBytes });
-  }
-
-  /** Holds a frame that went to the queue. */
-  hold({ timeNs, interfaceId, type, data, trace, traceCount, tick }: Sighting): void {
-    const { buffer, byteOffset } = data.view;
-    this.frames.add(
-      timeNs,
-      interfaceId * 8 + type,
-      new Int32Array(buffer),
-      byteOffset + data.off,
-      data.length,
-      traceCount,
-    );
-    this.holdTrace(trace, tick);
-  }
-
-  private holdTrace(trace: PacketTrace | null, tick: number): void {
-    if (trace === null) return;
-    this.traceRefs.push(trace);
-    this.traceTicks.push(tick);
+      this.queued[interfaceId]++;
+      output?.frame(interfaceId, sim.now, skb, frameOff, bulkBytes);
+      queue.add(tag, skb, frameOff, bulkBytes);
+    } else if (output !== null) {
+      this.queued[interfaceId]++;
+      output.frame(interfaceId, sim.now, skb, frameOff, 0);
+    } else {
+      if (frames instanceof FrameLog) {
+        this.capturedTrace(skb);
+        frames.add(sim, tag, skb, frameOff, 0);
+      } else frames.add(sim.now, tag, skb.words, frameOff, lenBytes);
+      this.arrived.wake();
+    }
   }
 
   /**
@@ -329,7 +293,7 @@ export class Recorder implements BatchTap, LossWatcher {
   }
 
   packet(template: CaptureTemplate, from: number, to: number, skb: Skb): void {
-    this.frames.addPacket(this.sim.now, template, from, to, skb);
+    (this.frames as RecordedFrames).addPacket(this.sim.now, template, from, to, skb);
     this.arrived.wake();
   }
 
@@ -383,28 +347,29 @@ export class Recorder implements BatchTap, LossWatcher {
 
   /** Returns the trace of a frame's packet, or null if it had none. */
   frameTrace(index: number): PacketTrace | null {
-    return this.traceRefs[index] ?? null;
+    return index >= 0 && index < this.frameCount ? (this.log?.trace(index) ?? null) : null;
   }
 
   /** Orders the frame among the copies of its packet (`PacketTrace.madeAt`). */
   frameTick(index: number): number {
-    return this.traceTicks[index] ?? 0;
+    return this.log?.tick(index) ?? 0;
   }
 
   frameTraceCount(index: number): number {
-    return this.frames.traceLength(index);
+    return this.log?.traceCount(index) ?? 0;
   }
 
   /** Returns all that is known about a frame. */
   sightingAt(index: number): Sighting {
+    if (this.frames instanceof FrameLog) return this.frames.sighting(index, null);
     return {
       timeNs: this.frameTimeNs(index),
       interfaceId: this.frameInterface(index),
       type: this.framePacketType(index),
       data: ByteRange.of(this.frameBytes(index)),
-      trace: this.frameTrace(index),
-      traceCount: this.frameTraceCount(index),
-      tick: this.frameTick(index),
+      trace: null,
+      traceCount: 0,
+      tick: 0,
       bulkBytes: 0,
     };
   }

@@ -5,33 +5,29 @@ import { InnermostHeaders } from "../packet/headers.ts";
 import { ipDaddr, ipIsFragment, ipSaddr } from "../wire/inet.ts";
 import { l4Ports } from "../wire/ports.ts";
 import { TCP_FIN, TCP_RST, TCP_SYN, tcpFlags } from "../wire/tcp.ts";
+import { type FrameLog, NO_FRAME } from "./frame-log.ts";
 import { etherTypeOf, linkHeaderOf } from "./link-header.ts";
 import type { IndexedPacket } from "./packet-index.ts";
-import type { Model, Repeater, Stop } from "./steady-packet.ts";
+import type { Model, Repeater } from "./steady-packet.ts";
 
 /** A shorter flow gets no model, which costs as much as a few packets. */
 const LONG_PACKETS = 64;
-/** A model is dropped after this many packets in a row have differed from it, because each of them is stored twice. */
-const MAX_MISSES = 64;
 /** After the sinks have declined a model, they are asked again at least this often, in packets. */
 const RETRY_PACKETS = 128;
 /** With more flows, all are forgotten. The long ones soon return. */
 const MAX_FLOWS = 1 << 14;
-const MAX_PATHS = 16;
 const NO_RECORDS: readonly TraceRecord[] = [];
 
 /** The packets that have the same innermost addresses and ports at the same first interface. */
 export class Flow {
   model: Model | null = null;
-  /** The packets since the last one that matched the model. */
-  misses = 0;
   /** The interface and the protocol. */
   readonly place: number;
   readonly saddr: number;
   readonly daddr: number;
   readonly ports: number;
   private packets = 0;
-  /** The records of the latest packet that differed from the model, and the number of packets since then that had them. */
+  /** The records of the previous packet if it differed from the model, and the number of packets before it that had them. */
   private records = NO_RECORDS;
   private alike = 0;
 
@@ -42,25 +38,32 @@ export class Flow {
     this.ports = ports;
   }
 
-  /** Counts a packet with ordinary frames that has ended, and reports whether it should become the model. */
-  proposes({ frames }: IndexedPacket, version: number): boolean {
-    if (++this.packets < LONG_PACKETS) return false;
-    const trace = frames[0].sighting.trace!;
+  /** Reports whether the packet with this first frame, which has ended and is plain, repeats a current model. */
+  repeats(log: FrameLog, first: number, version: number): boolean {
     const { model } = this;
-    // The packets that were under way when the model was made have ordinary frames too.
-    if (model !== null && follows(trace, model, version) && hasStops(frames, model.stops)) return false;
-    if (++this.misses > MAX_MISSES) this.model = null;
-    if (!isUneventful(trace)) return false;
+    if (model === null || model.version !== version) return false;
+    if (!haveSameSteps(model.records, log.trace(first).records) || !hasStops(log, first, model.stops))
+      return false;
+    this.records = NO_RECORDS;
+    return true;
+  }
+
+  /** Counts any other such packet, and reports whether it should become the model. */
+  proposes(trace: PacketTrace): boolean {
+    if (++this.packets < LONG_PACKETS || !isUneventful(trace)) return false;
     this.alike = haveSameSteps(this.records, trace.records) ? this.alike + 1 : 0;
     this.records = trace.records;
     return this.alike % RETRY_PACKETS === 1;
   }
 
-  setModel(stops: readonly Stop[], version: number, repeaters: readonly Repeater[]): void {
+  setModel({ frames }: IndexedPacket, version: number, repeaters: readonly Repeater[]): void {
+    const stops = frames.flatMap(({ sighting }) => [
+      sighting.interfaceId * 8 + sighting.type,
+      sighting.traceCount,
+    ]);
     // TCP can still add a drop to the packet's own records.
     this.model = { stops, records: this.records.slice(), version, repeaters };
-    this.misses = 0;
-    this.alike = 0;
+    this.records = NO_RECORDS;
   }
 }
 
@@ -68,22 +71,6 @@ export class SteadyFlows {
   /** By a hash of their keys. Of two flows with the same hash, the later one stays. */
   private readonly flows = new Map<number, Flow>();
   private readonly headers = new InnermostHeaders();
-  /** The stops of the latest models. Flows on one path share them, which keeps them in the processor's cache. */
-  private readonly paths: (readonly Stop[])[] = [];
-
-  /** Returns the stops of a packet that is to become the model of `flow`. */
-  stopsOf({ frames }: IndexedPacket, { model }: Flow): readonly Stop[] {
-    if (model !== null && hasStops(frames, model.stops)) return model.stops;
-    const known = this.paths.find((stops) => hasStops(frames, stops));
-    if (known !== undefined) return known;
-    const stops = frames.map(({ sighting: { interfaceId, type, traceCount } }) => ({
-      interfaceId,
-      type,
-      traceCount,
-    }));
-    if (this.paths.unshift(stops) > MAX_PATHS) this.paths.pop();
-    return stops;
-  }
 
   /**
    * Returns the flow of the frame `view[off, end)`. Only whole UDP datagrams have one, and TCP segments that neither open
@@ -122,14 +109,8 @@ function mixed(hash: number, word: number): number {
 export const isPlain = (trace: PacketTrace): boolean =>
   !trace.origin.isReshaped && trace.daemon === null && trace.icmpError === null;
 
-/** Reports whether a packet has taken the steps of a model that is still current. */
-export const follows = (trace: PacketTrace, model: Model, version: number): boolean =>
-  model.version === version && isPlain(trace) && haveSameSteps(model.records, trace.records);
-
 const isUneventful = (trace: PacketTrace): boolean =>
-  isPlain(trace) &&
-  trace.records.at(-1)?.kind === TRACE_LOCAL &&
-  trace.records.every(({ kind }) => kind !== TRACE_RETRANSMIT);
+  trace.records.at(-1)?.kind === TRACE_LOCAL && trace.records.every(({ kind }) => kind !== TRACE_RETRANSMIT);
 
 function haveSameSteps(a: readonly TraceRecord[], b: readonly TraceRecord[]): boolean {
   if (a.length !== b.length) return false;
@@ -138,12 +119,12 @@ function haveSameSteps(a: readonly TraceRecord[], b: readonly TraceRecord[]): bo
   return true;
 }
 
-function hasStops(frames: IndexedPacket["frames"], stops: readonly Stop[]): boolean {
-  return (
-    frames.length === stops.length &&
-    frames.every(
-      ({ sighting: { interfaceId, type, traceCount } }, i) =>
-        interfaceId === stops[i].interfaceId && type === stops[i].type && traceCount === stops[i].traceCount,
-    )
-  );
+function hasStops(log: FrameLog, first: number, stops: readonly number[]): boolean {
+  let number = first;
+  for (let i = 0; i < stops.length; i += 2) {
+    if (number === NO_FRAME || log.tag(number) !== stops[i] || log.traceCount(number) !== stops[i + 1])
+      return false;
+    number = log.nextOfPacket(number);
+  }
+  return number === NO_FRAME;
 }

@@ -1,6 +1,6 @@
 /** Reads what tells the legs of a packet apart: the innermost addresses and ports of a frame, and the tunnel around them. */
 import { type CapturedHeaderName, type Header, walkCaptured } from "../packet/headers.ts";
-import type { ByteRange } from "../pcap/byte-range.ts";
+import type { FrameData } from "../pcap/byte-range.ts";
 import { etherTypeOf, linkHeaderOf } from "../pcap/link-header.ts";
 import { ICMPV6_ECHO_REPLY } from "../wire/icmpv6.ts";
 import { ipDaddr, ipFragOff, ipTotLen } from "../wire/inet.ts";
@@ -39,7 +39,7 @@ export const isIpHeader = ({ name, length }: FrameHeader): boolean =>
   length > 0 && (name === "ip" || name === "ip6");
 
 /** Returns the headers after the link header. Their offsets refer to `view`. */
-export function headersIn({ view, off, length }: ByteRange, linkType: number): FrameHeader[] {
+export function headersIn({ view, off, length }: FrameData, linkType: number): FrameHeader[] {
   const link = linkHeaderOf(linkType)!;
   return length <= link.length
     ? []
@@ -47,7 +47,7 @@ export function headersIn({ view, off, length }: ByteRange, linkType: number): F
 }
 
 /** Returns null for ARP, neighbour discovery, MLD and any frame without IP, also inside a tunnel. */
-export function formOf(data: ByteRange, linkType: number): FrameForm | null {
+export function formOf(data: FrameData, linkType: number): FrameForm | null {
   const { view } = data;
   const headers = headersIn(data, linkType);
   let inner = -1;
@@ -80,7 +80,7 @@ export function formOf(data: ByteRange, linkType: number): FrameForm | null {
 }
 
 /** Reports whether the next frame of a buffer has the form of the one before. Most have, and this test saves their parsing. */
-export function keepsForm({ keyFrom, keyTo }: FrameForm, before: ByteRange, after: ByteRange): boolean {
+export function keepsForm({ keyFrom, keyTo }: FrameForm, before: FrameData, after: FrameData): boolean {
   if (before.length !== after.length) return false;
   for (let at = keyFrom; at + 4 <= keyTo; at += 4)
     if (before.view.getInt32(before.off + at) !== after.view.getInt32(after.off + at)) return false;

@@ -5,7 +5,7 @@
  */
 import { type PacketTrace, TRACE_RETRANSMIT, type TraceRecord } from "../core/trace.ts";
 import { viewOf } from "../packet/decode.ts";
-import { FRAME_OVERHEAD_BYTES, type FrameSink } from "../pcap/frame-queue.ts";
+import { FRAME_OVERHEAD_BYTES, type FrameSink } from "../pcap/frame-feed.ts";
 import type { IndexedFrame, IndexedPacket } from "../pcap/packet-index.ts";
 import type { Recorder } from "../pcap/recorder.ts";
 import { IGNORE, type Repeater } from "../pcap/steady-packet.ts";
@@ -58,7 +58,7 @@ export class FrameSelection implements FrameSink {
         this.packetIds.set(frame.sighting.trace!.origin, packet.id);
       }
       if (!packet.isSelected) continue;
-      this.recorder.hold(frame.sighting);
+      this.recorder.log!.addSighting(frame.sighting);
       this.heldBytes += frame.sighting.data.length + FRAME_OVERHEAD_BYTES;
       if (this.heldBytes > ADMIT_BYTES) this.fullNs ??= frame.sighting.timeNs;
     }

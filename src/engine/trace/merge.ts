@@ -5,9 +5,10 @@
 
 import { PACKET_OUTGOING } from "../core/skb.ts";
 import { viewOf } from "../packet/decode.ts";
-import type { ByteRange } from "../pcap/byte-range.ts";
+import type { FrameData } from "../pcap/byte-range.ts";
 import { type CaptureLimits, keptBytesOf, NO_LIMITS } from "../pcap/capture-limits.ts";
 import { CommentEncoder } from "../pcap/comment-encoder.ts";
+import { MAX_QUEUED_MB } from "../pcap/frame-queue.ts";
 import {
   claimRecords,
   type IndexedFrame,
@@ -38,6 +39,7 @@ export const MERGED_FILE = "all.pcapng";
 /** The file comment of a file that Wireshark can analyse, although it has several interfaces. */
 export const PACKETS_ONCE = "Each packet appears on only one interface.";
 const MAX_HANDSHAKE_FRAME_BYTES = 400;
+const OVERDUE = `The comments of this packet may lack its last steps: it was still under way when later frames took ${MAX_QUEUED_MB} MB of memory.`;
 const NO_LINES: readonly string[] = [];
 
 /** Returns the frames that a recorder holds, or those with the ascending indexes `only`, linked to their packets. */
@@ -59,7 +61,7 @@ export function frameComments(recorder: Recorder): string[] {
 /** Decodes encrypted payloads for frame comments. */
 export interface FrameReader {
   /** A quick test of every frame. If it returns false, `lines` does not need the frame. */
-  mayDecode(frame: ByteRange, linkType: number): boolean;
+  mayDecode(frame: FrameData, linkType: number): boolean;
   /**
    * Returns the decoded lines of a frame, or none if it is of another protocol. Frames of an interface come
    * in order, and `frame` is valid only during the call.
@@ -239,7 +241,9 @@ export class MergedWriter {
       ? reader.lines(data.bytes, linkType, interfaceId)
       : NO_LINES;
     if (!this.accepts(frame)) return;
-    const written = decoded.length === 0 ? comment.options : this.withLines(comment.options, decoded);
+    let written = decoded.length === 0 ? comment.options : this.withLines(comment.options, decoded);
+    if (copy?.packet.isOverdue === true)
+      written = this.encoder.join([written, this.encoder.encode([OVERDUE])]);
     this.addFrame(sighting, this.withEvents(written, number), copy?.packet.id);
   }
 

@@ -10,7 +10,7 @@ import { payloadBytesOf } from "../pcap/capture-limits.ts";
 import { withLinkHeader } from "../pcap/link-header.ts";
 import type { IndexedFrame, IndexedPacket } from "../pcap/packet-index.ts";
 import type { PlacedPacket, Recorder } from "../pcap/recorder.ts";
-import type { Repeater, SteadyPacket } from "../pcap/steady-packet.ts";
+import type { Repeater, SteadyFrame } from "../pcap/steady-packet.ts";
 import { isStray, leadsTo, pathThrough } from "./frame-path.ts";
 import type { CommentedFrames } from "./hop-comments.ts";
 import { arpEndpoints } from "./inner-packet.ts";
@@ -94,7 +94,7 @@ export class PathFrames {
     return (frame) => {
       if (frame.index === 0)
         for (let i = 0; i < tunnelled.length; i++)
-          this.noteInTunnel(tunnelled[i].key, frame.packet!, tunnelled[i].index);
+          this.noteInTunnel(tunnelled[i].key, frame, tunnelled[i].index);
       const options = comments[frame.index];
       if (options !== null) {
         this.writeRowsBefore(frame.number, writer);
@@ -104,10 +104,12 @@ export class PathFrames {
     };
   }
 
-  private noteInTunnel(key: string, packet: SteadyPacket, index: number): void {
-    const number = packet.numberAt(index);
+  private noteInTunnel(key: string, first: SteadyFrame, index: number): void {
+    const { log } = first;
+    let { number } = first;
+    for (let i = 0; i < index; i++) number = log.nextOfPacket(number);
     if ((this.inTunnel.get(key)?.number ?? -1) < number)
-      this.inTunnel.set(key, { number, timeNs: packet.timeNsAt(index), packet: null });
+      this.inTunnel.set(key, { number, timeNs: log.timeNs(number), packet: null });
   }
 
   /** Rows that have no frame of their own can come between the frames of steady packets. */

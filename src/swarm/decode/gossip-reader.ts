@@ -3,7 +3,7 @@
  * datagram captured on several interfaces is decrypted once.
  */
 
-import type { ByteRange } from "../../engine/pcap/byte-range.ts";
+import type { FrameData } from "../../engine/pcap/byte-range.ts";
 import { LINKTYPE_ETHERNET, LINKTYPE_RAW } from "../../engine/pcap/link-type.ts";
 import type { FrameReader } from "../../engine/trace/merge.ts";
 import { ETH_HLEN, ETH_P_IP } from "../../engine/wire/ethernet.ts";
@@ -40,7 +40,7 @@ export function keysInComment(comment: string): string[] {
 const PLAIN_IPV4 = 0x45;
 
 /** Recognises, without allocating, the common Ethernet frame that is neither gossip nor a fragment. */
-function isOtherTraffic({ view, off, length }: ByteRange): boolean {
+function isOtherTraffic({ view, off, length }: FrameData): boolean {
   const ip = off + ETH_HLEN;
   const l4 = ip + IP_HLEN;
   return (
@@ -120,7 +120,7 @@ export class GossipReader implements FrameReader {
     return [...this.keys.used].map((key) => `gossip key ${key}`).join("\n");
   }
 
-  mayDecode(frame: ByteRange, linkType: number): boolean {
+  mayDecode(frame: FrameData, linkType: number): boolean {
     if (linkType === LINKTYPE_ETHERNET && isOtherTraffic(frame)) return false;
     return fragmentIn(frame.bytes, linkType) !== null || gossipIn(frame.bytes, linkType) !== null;
   }

@@ -6,7 +6,7 @@ import { ByteWriter } from "../../../src/engine/pcap/byte-writer.ts";
 import { CommentEncoder } from "../../../src/engine/pcap/comment-encoder.ts";
 import { cookedFrame, cookedGrePacket } from "../../../src/engine/pcap/cooked-frame.ts";
 import { espKeyTable } from "../../../src/engine/pcap/esp-keys.ts";
-import { FrameBuffers } from "../../../src/engine/pcap/frame-buffers.ts";
+import { FrameLog } from "../../../src/engine/pcap/frame-log.ts";
 import { FrameQueue } from "../../../src/engine/pcap/frame-queue.ts";
 import { canonicalLinkType, LINKTYPE_RAW, linkTypeText } from "../../../src/engine/pcap/link-type.ts";
 import { PcapWriter } from "../../../src/engine/pcap/pcap.ts";
@@ -79,13 +79,14 @@ test("joined comments equal comments that were encoded together", () => {
   );
 });
 
-test("frames of each length survive the buffers and the writer", () => {
-  const { pool } = makeBox();
-  const [buffers, writer, copies] = [new FrameBuffers({ frameCount: 0 }), new PcapWriter(), new ByteWriter()];
+test("frames of each length survive the log and the writer", () => {
+  const { sim, pool } = makeBox();
+  const [log, writer, copies] = [new FrameLog(), new PcapWriter(), new ByteWriter()];
   const frames = Array.from({ length: 200 }, (_, length) => counting(length));
   for (const frame of frames) {
     const skb = pool.from(frame);
-    buffers.add(skb, skb.data).copyTo(copies, copies.reserve(frame.length));
+    log.add(sim, 0, Object.assign(skb, { trace: new PacketTrace() }), skb.data, 0);
+    log.sighting(log.count - 1, null).data.copyTo(copies, copies.reserve(frame.length), frame.length);
     writer.add(0, 0, skb.bytes, skb.data, frame.length, frame.length, skb.view);
     skb.consume();
   }

@@ -2,17 +2,15 @@
 import { expect, test } from "vitest";
 import { SkbPool } from "../../../src/engine/core/skb-pool.ts";
 import { PacketTrace, TRACE_FORWARD, TRACE_LOCAL } from "../../../src/engine/core/trace.ts";
-import { ByteRange } from "../../../src/engine/pcap/byte-range.ts";
-import { FrameBuffers } from "../../../src/engine/pcap/frame-buffers.ts";
-import { FRAME_OVERHEAD_BYTES, FrameQueue } from "../../../src/engine/pcap/frame-queue.ts";
+import { FRAME_OVERHEAD_BYTES } from "../../../src/engine/pcap/frame-feed.ts";
+import { FrameQueue } from "../../../src/engine/pcap/frame-queue.ts";
 import { LINKTYPE_ETHERNET } from "../../../src/engine/pcap/link-type.ts";
 import type { IndexedFrame } from "../../../src/engine/pcap/packet-index.ts";
 import { Sim } from "../../../src/engine/sim/sim.ts";
 
-const MIB = 1 << 20;
-const ZEROS = new DataView(new ArrayBuffer(64));
+const BATCH_BYTES = 20_000;
 
-/** `batches` has the numbers of the frames of each write. */
+/** `batches` has the numbers of the frames of each write. A frame without a trace gets one of a packet that has ended. */
 function stream() {
   const pool = new SkbPool();
   const frames: IndexedFrame[] = [];
@@ -23,26 +21,20 @@ function stream() {
   };
   const source = { sim: new Sim(), pool, interfaces: [{ linkType: LINKTYPE_ETHERNET }], version: () => 0 };
   const queue = new FrameQueue(source, [{ write, end: (writeRest) => writeRest() }]);
+  queue.batchBytes = BATCH_BYTES;
   const add = (trace: PacketTrace | null, timeNs = 0, queuedBytes = 1000): void => {
-    const data = new ByteRange(ZEROS, 0, queuedBytes - FRAME_OVERHEAD_BYTES, null);
-    queue.add({
-      timeNs,
-      interfaceId: 0,
-      type: 0,
-      data,
-      trace,
-      traceCount: trace?.records.length ?? 0,
-      tick: 0,
-      bulkBytes: 0,
-    });
+    const skb = new SkbPool().from(new Uint8Array(queuedBytes - FRAME_OVERHEAD_BYTES));
+    skb.trace = trace ?? new PacketTrace();
+    source.sim.now = timeNs;
+    queue.add(0, skb, skb.data, 0);
   };
   const underWay = () => Object.assign(pool.alloc(1), { trace: new PacketTrace() });
   return { queue, frames, batches, add, underWay };
 }
 
-test("frames are written in batches of 2 MiB", () => {
+test("frames are written in batches", () => {
   const { add, batches } = stream();
-  for (const bytes of [MIB, MIB, MIB, MIB - 1, 1000]) add(null, 0, bytes);
+  for (const bytes of [10_000, 10_000, 10_000, 9999, 1000]) add(null, 0, bytes);
   expect(batches).toEqual(["0 1", "2 3 4"]);
 });
 
@@ -61,7 +53,7 @@ test("a full batch waits for a segment that TCP can still drop, and a flush betw
   const { trace } = underWay();
   trace.add(TRACE_LOCAL, 0, 0, null);
   trace.isAtTcp = true;
-  add(trace, 0, 2 * MIB);
+  add(trace, 0, BATCH_BYTES);
   expect(batches).toEqual([]);
   queue.flush();
   expect(batches).toEqual(["0"]);
@@ -76,14 +68,18 @@ test("a flush can stop waiting for old frames, and the end waits for none", () =
   expect(batches).toEqual(["0", "1 2"]);
 });
 
-test("at most 40 MiB wait for a packet", () => {
-  const { add, batches, underWay } = stream();
-  const { trace } = underWay();
-  add(trace, 0, 2 * MIB);
-  add(trace, 0, 38 * MIB);
-  expect(batches).toEqual([]);
-  add(trace, 0, 2 * MIB);
-  expect(batches).toEqual(["0"]);
+test.each([1500, 7000, 1e6])("a packet is overdue at the same frame in batches of %i bytes", (batchBytes) => {
+  const { queue, add, frames, underWay } = stream();
+  Object.assign(queue, { batchBytes, maxQueuedBytes: 40_000 });
+  const [moving, atTcp] = [underWay().trace, underWay().trace];
+  for (let i = 0; i < 10; i++) add(null);
+  for (const trace of [moving, atTcp]) add(trace);
+  atTcp.add(TRACE_LOCAL, 0, 0, null);
+  atTcp.isAtTcp = true;
+  let later = 0;
+  for (; frames.length < 12; later++) add(null);
+  expect([later, queue.feed.overdue]).toEqual([57, 1]);
+  expect(frames.filter(({ copy }) => copy!.packet.isOverdue).map(({ number }) => number)).toEqual([10]);
 });
 
 test("copies of a packet share its ID, and each record belongs to one frame", () => {
@@ -100,26 +96,19 @@ test("copies of a packet share its ID, and each record belongs to one frame", ()
   add(null);
   add(step(new PacketTrace()));
   queue.end();
-  const claims = frames.map(
-    ({ copy: of, from, to }) => of && [of.packet.id, from, Math.min(to, of.records.length)],
-  );
-  expect(claims).toEqual([[1, 0, 1], [1, 1, 2], [1, 2, 3], null, [2, 0, 1]]);
+  const claims = frames.map(({ copy: of, from, to }) => [
+    of!.packet.id,
+    from,
+    Math.min(to, of!.records.length),
+  ]);
+  expect(claims).toEqual([
+    [1, 0, 1],
+    [1, 1, 2],
+    [1, 2, 3],
+    [2, 0, 0],
+    [3, 0, 1],
+  ]);
   expect(frames[0].copy!.packet).toMatchObject({ frames: { length: 3 }, isSelected: false });
-});
-
-test("a buffer is used again only after its last frame has been written", () => {
-  const counter = { frameCount: 0 };
-  const [buffers, skb] = [new FrameBuffers(counter), new SkbPool().from(new Uint8Array(60_000))];
-  const add = (): ByteRange => {
-    const copy = buffers.add(skb, skb.data);
-    counter.frameCount++;
-    return copy;
-  };
-  const fill = (): ByteRange => Array.from({ length: 4 }, add)[0];
-  const [first, second, third] = [fill(), fill(), fill()];
-  buffers.releaseBefore(7);
-  const views = [first, second, third, fill(), fill()].map(({ view }) => view);
-  expect(views.map((view) => views.indexOf(view))).toEqual([0, 1, 2, 0, 4]);
 });
 
 test("a flush forgets the packets that have ended, and keeps the IDs of the others", () => {
@@ -135,7 +124,7 @@ test("a flush forgets the packets that have ended, and keeps the IDs of the othe
 test("frames that wait do not count towards the next batch, and a single frame is flushed too", () => {
   const { queue, add, batches, underWay } = stream();
   const skb = underWay();
-  add(skb.trace, 0, 2 * MIB);
+  add(skb.trace, 0, BATCH_BYTES);
   skb.trace.add(TRACE_LOCAL, 0, 0, null);
   add(null);
   expect(batches).toEqual([]);
