@@ -15,15 +15,6 @@ import { dumpedBridgeOptions } from "../../lab/swarm/dumps.ts";
 import { dumpOf } from "../../lab/swarm/nodes.ts";
 import type { PortConfig } from "../../swarm/api/objects.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
-import {
-  BRIDGE_ICC,
-  BRIDGE_MASQUERADE,
-  GATEWAY_MODE_6,
-  gatewayModeOf,
-  HOST_ADDRESS_6,
-  isOn,
-} from "../../swarm/network/bridge-options.ts";
-import type { NetworkController } from "../../swarm/network/controller.ts";
 import { COMM as PROXY } from "../../swarm/network/docker-proxy.ts";
 import { withoutIptables } from "../../swarm/network/host-firewall.ts";
 import { GW_BRIDGE, writeIngressRules } from "../../swarm/network/ingress.ts";
@@ -155,38 +146,6 @@ function writeInferred6(
   }
 }
 
-/** Writes the ip6tables rules of a running daemon. */
-function writeKnown6(
-  { bridge: driver, networks, subnets6, profile }: NetworkController,
-  hairpin: boolean,
-  ns: NetNs,
-): void {
-  if (subnets6 === null) return;
-  const firewall = driver.firewalls[6];
-  firewall.start(ns, hairpin, 6);
-  for (const { driver: kind, bridge, ip6, internal, options, endpoints } of networks) {
-    if (kind !== "bridge" || ip6 === undefined) continue;
-    const rules: BridgeRules = {
-      family: 6,
-      bridge,
-      subnet: ip6.subnet,
-      prefixLen: ip6.prefixLen,
-      internal,
-      icc: isOn(options.get(BRIDGE_ICC)),
-      masquerade: isOn(options.get(BRIDGE_MASQUERADE)),
-      hostAddress: options.get(HOST_ADDRESS_6),
-      gatewayMode: gatewayModeOf(options.get(GATEWAY_MODE_6), profile.firewall),
-      trusted: [],
-      hairpin,
-    };
-    firewall.addBridge(ns, rules);
-    for (const { addr6, portMappings } of endpoints)
-      for (const port of portMappings)
-        if (addr6 !== 0 && port.hostIp === undefined && !port.toIp4)
-          firewall.programPort(ns, rules, port, addr6, true);
-  }
-}
-
 /** Reports whether a dumped node publishes its mesh ports like any others, as Docker does since 29.8. */
 function publishesMesh(lab: Lab, host: NetNs, ports: readonly PortConfig[]): boolean {
   const isMesh = meshRuleTest(host);
@@ -262,10 +221,7 @@ export function dockerReferences(lab: Lab, name: string): Reference[] {
     writtenAfresh((fresh) => {
       linkAdd(fresh, { kind: "bridge", name: GW_BRIDGE });
       if (dockerd === null) writeInferred(lab, machine.hostNs, bridges, fresh, assumed);
-      else {
-        dockerd.controller.writeRules(fresh);
-        writeKnown6(dockerd.controller, !dockerd.daemon.config["userland-proxy"], fresh);
-      }
+      else dockerd.controller.writeRules(fresh);
     });
   const ns = write();
   // Where docker-proxy serves a port, the DNAT rule leaves the bridge to it.

@@ -121,14 +121,15 @@ export class BridgeDriver {
       throw new DockerError(MISSING_CHAIN_ERROR_6);
   }
 
-  /** Writes the IPv4 rules of a network and its containers into another namespace. */
-  writeRules(ns: NetNs, network: LocalNetwork): void {
-    const firewall = this.firewalls[4];
-    const rules = this.rulesOf(network);
+  /** Writes the rules of a network and its containers into another namespace. */
+  writeRules(ns: NetNs, network: LocalNetwork, family: IpFamily): void {
+    if (family === 6 && network.ip6 === undefined) return;
+    const firewall = this.firewalls[family];
+    const rules = this.rulesOf(network, family);
     firewall.addBridge(ns, rules);
-    for (const { addr, portMappings } of network.endpoints) {
-      firewall.programEndpoint(ns, rules, addr, true);
-      for (const port of portMappings) firewall.programPort(ns, rules, port, addr, true);
+    for (const endpoint of network.endpoints) {
+      if (family === 4) firewall.programEndpoint(ns, rules, endpoint.addr, true);
+      for (const port of endpoint.portMappings) this.programPort(endpoint, port, family, true, ns);
     }
   }
 
@@ -305,11 +306,12 @@ export class BridgeDriver {
     port: PortMapping,
     family: IpFamily,
     add: boolean,
+    ns: NetNs = this.hostNs,
   ): boolean {
     if (family === 6 && (addr6 === 0 || port.hostIp !== undefined || port.toIp4)) return true;
     const rules = this.rulesOf(network, family);
     return trySyscall(() =>
-      this.firewalls[family].programPort(this.hostNs, rules, port, family === 6 ? addr6 : addr, add),
+      this.firewalls[family].programPort(ns, rules, port, family === 6 ? addr6 : addr, add),
     );
   }
 
