@@ -24,10 +24,9 @@ import { type Focus, involves } from "../duties/focus.ts";
 import { checkDefaultRoutes } from "../invariants/default-routes.ts";
 import { checkLostRules, lacksRules } from "../invariants/host-rules.ts";
 import { checkTunnelRate } from "../invariants/tunnel-rate.ts";
-import { isMisaddressed } from "../observed/unseen-gateways.ts";
+import { checkDumpedPaths, isMisaddressed } from "../observed/unseen-gateways.ts";
 import { ClusterCalls } from "./calls.ts";
 import { checkControlPlane, etcdAddressWarnings, optionalPortWarnings } from "./control-check.ts";
-import { checkDumpedPaths } from "./dumped-paths.ts";
 import { inspectNode, inspectNodePorts } from "./inspection.ts";
 import { withNatFindings } from "./nat-check.ts";
 import { checkPodNetwork } from "./pod-network.ts";
@@ -162,7 +161,7 @@ export function checkCluster(
     ...checkNodes(cluster, nodes, altered, focus),
   ];
   if (built?.members.length) evidence.push({ duty: "control", scope: "whole" });
-  const dumped = checkDumpedPaths(cluster);
+  const dumped = checkDumpedPaths(lab, members);
   evidence.push(
     ...dumped.doubts.flatMap((one) => leftOpen(PROBED, one)),
     warningOn("overlay", ...dumped.warnings),

@@ -9,13 +9,21 @@ import { dumpedFdb } from "../../lab/import/announced.ts";
 import { routableAddresses } from "../../lab/import/families.ts";
 import type { Lab, MachineSpec } from "../../lab/lab.ts";
 import { ANYWHERE, publicExit, routersOf, translates } from "../../lab/network/translation.ts";
-import { addressesIn, contains, isPrivate, ownerOf, routeTo } from "../../lab/network/underlay.ts";
+import {
+  addressesIn,
+  contains,
+  isInvented,
+  isPrivate,
+  ownerOf,
+  routeTo,
+} from "../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 import type { Finding } from "../duties/finding.ts";
 import { observedIn } from "./compare.ts";
 import { decidedNodes } from "./coverage.ts";
 import { dumpedMembers } from "./dumped-members.ts";
+import { checkDuplicateAddresses } from "./duplicate-addresses.ts";
 import { pairEvidence } from "./inference.ts";
 import { COLLECT_PROBES } from "./wording.ts";
 
@@ -143,13 +151,12 @@ export const publicPeerOf = (node: ClusterNode, nodes: readonly ClusterNode[]): 
 
 /** An invented router delivers packets from the internet to private addresses, so only received packets show whether the real ones do. */
 function privateAddresses(lab: Lab, nodes: readonly ClusterNode[], decided: readonly string[]): Gateways[] {
-  const isInvented = (name: string) => lab.spec.machines.some((one) => one.name === name && one.isInvented);
   return nodes.flatMap((node): Gateways | [] => {
     const peer = publicPeerOf(node, nodes);
     if (
       peer === undefined ||
       decided.includes(node.name) ||
-      !routersOf(lab, node.name).some(isInvented) ||
+      !routersOf(lab, node.name).some((name) => isInvented(lab, name)) ||
       hasReceivedVxlan(lab, node)
     )
       return [];
@@ -176,14 +183,17 @@ interface Gateways {
 }
 
 /**
- * Checks the addresses by which the dumped ones of a cluster's nodes know each other. `unproven` names the nodes behind unseen gateways.
- * `hasGossip` says that the nodes exchange control traffic. That proves a VPN too, which carries it with all else.
+ * Checks the addresses by which the dumped ones of a cluster's nodes know each other. `unprobed` names the nodes behind unseen gateways.
+ * `tables` are the findings about the tables that gossip fills, in a cluster that has gossip. Gossip that passes proves a VPN too, which carries it with all else.
  */
-export function checkGateways(
+export function checkDumpedPaths(
   lab: Lab,
   all: readonly ClusterNode[],
-  hasGossip: boolean,
-): Gateways & { unproven: string[] } {
+  tables?: readonly Finding[],
+): Gateways & { unprobed: string[]; warnings: string[] } {
+  const stale = tables?.filter(({ isStaleState }) => isStaleState) ?? [];
+  const hasGossip = tables !== undefined && stale.length === 0;
+  const duplicates = checkDuplicateAddresses(lab, all, (name) => stale.some(({ link }) => link?.to === name));
   const nodes = all.filter(({ machine }) => dumpedNetns(lab, machine.hostNs) !== undefined);
   const decided = decidedNodes(
     observedIn(lab),
@@ -198,8 +208,9 @@ export function checkGateways(
   );
   const others = privateAddresses(lab, nodes, decided);
   return {
-    unproven: hidden.map(({ node }) => node.name),
-    findings: [...unusable, ...others.flatMap(({ findings }) => findings)],
+    unprobed: hidden.map(({ node }) => node.name),
+    warnings: duplicates.warnings,
+    findings: [...duplicates.findings, ...unusable, ...others.flatMap(({ findings }) => findings)],
     doubts: [
       ...(hidden.length > 0 ? [gatewayDoubt(lab, hidden, hasGossip)] : []),
       ...others.flatMap(({ doubts }) => doubts),

@@ -1,11 +1,13 @@
 /** The addresses of dumped nodes that another machine has too, that are gone, or that only an unseen gateway can serve. */
 import { describe, expect, test } from "vitest";
 import type { Finding } from "../../../src/check/duties/finding.ts";
-import { checkDumpedPaths as checkKubernetesPaths } from "../../../src/check/kubernetes/dumped-paths.ts";
 import type { Comparison } from "../../../src/check/observed/compare.ts";
 import { checkDuplicateAddresses } from "../../../src/check/observed/duplicate-addresses.ts";
-import { checkGateways, isMisaddressed, publicPeerOf } from "../../../src/check/observed/unseen-gateways.ts";
-import { checkDumpedPaths } from "../../../src/check/swarm/dumped-paths.ts";
+import {
+  checkDumpedPaths,
+  isMisaddressed,
+  publicPeerOf,
+} from "../../../src/check/observed/unseen-gateways.ts";
 import type { ClusterNode } from "../../../src/lab/orchestrator.ts";
 import {
   ADDRESSES,
@@ -155,13 +157,15 @@ function gateways(
   nodes: ClusterNode[],
   { lines = [], sections = {}, probes = [], hasGossip = false }: Case,
 ): string[] {
-  const { findings, doubts, unproven } = changed(lab, lines, () =>
-    withSections(sections, () => withProbes(probes, () => checkGateways(lab, nodes, hasGossip))),
+  const { findings, doubts, unprobed } = changed(lab, lines, () =>
+    withSections(sections, () =>
+      withProbes(probes, () => checkDumpedPaths(lab, nodes, hasGossip ? [] : undefined)),
+    ),
   );
   return [
     ...findings.flatMap(linesOf),
     ...doubts.flatMap(({ kind, what, remedy }) => [`${kind}: ${what}`, remedy]),
-    ...unproven.map((name) => `${name} is unproven`),
+    ...unprobed.map((name) => `${name} is unproven`),
   ];
 }
 
@@ -346,7 +350,7 @@ test.each<[string, ClusterNode[], string[], string | undefined]>([
 
 test("Kubernetes has no gossip that could confirm a stale ARP entry, or a path through NAT", () => {
   const sections = { "a neigh": neighbours(`${ADDRESSES.b} STALE 02:00:00:00:00:99`) };
-  const paths = (member: ClusterNode) => checkKubernetesPaths({ lab, nodes: [{ member }] } as never);
+  const paths = (member: ClusterNode) => checkDumpedPaths(lab, [member]);
   expect(withSections(sections, () => paths(node("b")))).toMatchObject({
     findings: [],
     warnings: { length: 1 },
