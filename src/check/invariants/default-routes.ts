@@ -14,6 +14,7 @@ import { type Fault, fault } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { effectiveValue } from "../../inspect/fix/interface-guards.ts";
 import { ipRoute, remedy, type Step } from "../../inspect/fix/remedy.ts";
+import { rerouting } from "../../inspect/fix/route-edits.ts";
 import { runProbes } from "../../inspect/probe/probe.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
 import { isUnresolved, learnedMacOf } from "../../lab/import/import-routes.ts";
@@ -23,11 +24,11 @@ import {
   attachmentsIn,
   contains,
   hopText,
+  isInvented,
   matchingRoute,
   ownerOf,
   routeTo,
   segmentOf,
-  subnetText,
 } from "../../lab/network/underlay.ts";
 import { DISCARD_PORT } from "../../lab/network/wire-packet.ts";
 import { INTERNET_ADDRESSES } from "../../search/exchange/internet.ts";
@@ -47,16 +48,10 @@ interface NextHop {
 
 const nameOf = ({ dev }: NextHop): string => dev.ns.kernel.name;
 
-/** Returns the interface that has an address, unless its machine only stands in for one without a dump. */
-function realOwnerOf(lab: Lab, address: number): Attachment | undefined {
-  const owner = ownerOf(lab, address);
-  return lab.spec.machines.some(({ name, isInvented }) => name === owner?.machine && !isInvented)
-    ? owner
-    : undefined;
-}
-
 function stateOf(lab: Lab, dev: NetDevice, gateway: number): NextHop["state"] {
-  if (gateway === 0 || realOwnerOf(lab, gateway) !== undefined) return "answers";
+  const owner = ownerOf(lab, gateway);
+  // An invented machine only stands in for one without a dump.
+  if (gateway === 0 || (owner !== undefined && !isInvented(lab, owner.machine))) return "answers";
   const dump = dumpedNetns(lab, dev.ns);
   if (dump === undefined || isUnresolved(dump, dev.name, formatIp4(gateway))) return "silent";
   return learnedMacOf(dump, dev.name, formatIp4(gateway)) === undefined ? "unknown" : "answers";
@@ -83,10 +78,8 @@ const linkTo = (lab: Lab, ns: NetNs, { dev, gateway }: NextHop): Attachment | un
 
 /** Returns the step that points a route, or a new default route, at a better next hop. */
 function follow(lab: Lab, ns: NetNs, better: NextHop, route?: FibAlias): Step[] {
-  const { dst = 0, prefixLen = 0, metric = 0 } = route ?? {};
-  const prefix = prefixLen === 0 ? "default" : subnetText({ addr: dst, prefixLen });
   const hop = hopText(linkTo(lab, ns, better)!.dev, better.gateway);
-  return ipRoute(ns, "replace", prefix, metric === 0 ? hop : `${hop} metric ${metric}`);
+  return route === undefined ? ipRoute(ns, "replace", "default", hop) : rerouting(ns, route, hop);
 }
 
 function unroutedFault(lab: Lab, ns: NetNs, address: number, better: NextHop): Fault {

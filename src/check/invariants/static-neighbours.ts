@@ -6,7 +6,7 @@ import { formatIp4, formatMac } from "../../engine/wire/address.ts";
 import { staleNeighbourFault } from "../../inspect/causes/neighbour.ts";
 import { type Fault, fault } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
-import { remedy, run } from "../../inspect/fix/remedy.ts";
+import { neighbourRemoval, remedy } from "../../inspect/fix/remedy.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
 import { learnedMacOf } from "../../lab/import/import-routes.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -30,9 +30,8 @@ function entryFault(lab: Lab, { dev, ip, haHi, haLo }: Neighbour): Fault | null 
   if (witnesses.some(({ learned }) => learned === mac)) return null;
   const [{ name, learned }] = witnesses;
   const message = `${machine} has a permanent neighbour entry for ${address} with the MAC address ${mac}, but ${name} has learned ${learned}`;
-  return fault("no-neighbour", objectAt(dev.ns, "neighbour", address), message, [
-    remedy(run("entry", dev.ns, address, "ip", "neigh", "del", address, "dev", dev.name)),
-  ]);
+  const removal = remedy(neighbourRemoval(dev, address));
+  return fault("no-neighbour", objectAt(dev.ns, "neighbour", address), message, [removal]);
 }
 
 export function checkStaticNeighbours(lab: Lab): Required<Pick<CheckResult, "findings" | "warnings">> {

@@ -12,7 +12,7 @@ import {
   waitUntil,
 } from "../../inspect/fix/remedy.ts";
 import { command, outputOf, pipeline, WAIT_LIMIT_S } from "../../inspect/fix/shell-line.ts";
-import { workloadArguments } from "../../inspect/kubernetes/restarts.ts";
+import { rolloutRestart, workloadArguments } from "../../inspect/kubernetes/restarts.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import { labName } from "../../kube/api/kinds.ts";
 import type { Workload } from "../../kube/api/schema.ts";
@@ -376,7 +376,7 @@ class K3sDeployment implements Deployment {
       const { name } = workload.metadata;
       const target = workloadArguments(workload);
       return [
-        ...run("workload", machine, PODS, "kubectl", "rollout", "restart", ...target),
+        ...rolloutRestart(machine, PODS, workload),
         ...run("condition", machine, name, "kubectl", "rollout", "status", ...target, "--timeout=30m").map(
           (one) => ({ ...one, isSlow: true }),
         ),

@@ -4,7 +4,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Hop, Journey } from "../../engine/trace/journey.ts";
 import { fault } from "../../inspect/failure/failure.ts";
 import { hasDecision } from "../../inspect/failure/nat-rules.ts";
-import { objectAt } from "../../inspect/failure/object.ts";
+import { isIn, objectAt } from "../../inspect/failure/object.ts";
 import { type Remedy, remedy, sysctl } from "../../inspect/fix/remedy.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import type { DumpNetns, NodeDump } from "../../lab/import/dump.ts";
@@ -125,12 +125,10 @@ export function checkDumpedState(lab: Lab): { findings: Finding[]; warnings: str
   };
 }
 
-const isAt = (hop: Hop, { machine, netns }: Place): boolean => hop.machine === machine && hop.netns === netns;
-
 /** Reports whether the first packet of a connection may need a new entry in a table. */
 function needs({ hops, packet }: Journey, { table, place }: Usage): boolean {
-  if (table === "conntrack") return hops.some((hop) => isAt(hop, place) && hasDecision(hop, "conntrack"));
-  if (table === "ports") return packet.protocol === "tcp" && isAt(hops[0], place);
+  if (table === "conntrack") return hops.some((hop) => isIn(hop, place.ns) && hasDecision(hop, "conntrack"));
+  if (table === "ports") return packet.protocol === "tcp" && isIn(hops[0], place.ns);
   const own = packet.family === "ipv6" ? "ndisc" : "arp";
   return table === own && hops.length > 1 && hops.some(({ machine }) => machine === place.machine);
 }

@@ -14,6 +14,7 @@ import { objectAt, parameterObject, ruleObject } from "../failure/object.ts";
 import { iptables, remedy, step, sysctl } from "../fix/remedy.ts";
 import { insertion } from "../fix/rule-edits.ts";
 import type { Traffic } from "../fix/traffic.ts";
+import { placeOf } from "../reach/traced-rules.ts";
 
 /** Describes the entries that send the datagrams for a port to `actual`. The remedy deletes those of all clients. */
 export function oldEntryFault(ns: NetNs, port: number, intended: string, actual: string): Fault {
@@ -63,8 +64,7 @@ export function untrackedFault({ lab, connection: { protocol }, request }: Failu
 export function ipvsConntrackFault(ns: NetNs, rule: RuleView | undefined): Fault | null {
   const name = "net.ipv4.vs.conntrack";
   if (rule === undefined || ns.sysctl.get(name) !== "0") return null;
-  const machine = ns.kernel.name;
-  const message = `${name} is 0 in ${placeText({ machine, netns: ns.name })}, so conntrack does not see the connections of IPVS, which this rule needs: ${specText(rule)}`;
+  const message = `${name} is 0 in ${placeOf(ns)}, so conntrack does not see the connections of IPVS, which this rule needs: ${specText(rule)}`;
   return fault("nat-no-mapping", parameterObject(ns, name), message, [remedy(sysctl(ns, name, 1))]);
 }
 

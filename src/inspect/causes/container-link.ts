@@ -10,7 +10,6 @@ import { NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
 import { CLOSED_ROUTES } from "../../engine/trace/comment.ts";
 import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
-import { formatMac } from "../../engine/wire/address.ts";
 import { formatIp, isIp6 } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
@@ -24,15 +23,13 @@ import {
   subnetText,
 } from "../../lab/network/underlay.ts";
 import { type DiagnosisContext, type Failure, type Fault, fault } from "../failure/failure.ts";
-import { objectAt, parameterObject } from "../failure/object.ts";
-import { ipRoute, remedy, restoration, run, sysctl } from "../fix/remedy.ts";
+import { objectAt } from "../failure/object.ts";
+import { ipRoute, neighbourRemoval, restoration } from "../fix/remedy.ts";
 import { placeOf } from "../reach/traced-rules.ts";
 import { downUplinkFault, wiringFault } from "./container-wiring.ts";
 import { qdiscFault } from "./link.ts";
-import { arpOffFault } from "./neighbour.ts";
-
-const DEFAULT_TTL = "net.ipv4.ip_default_ttl";
-const USUAL_TTL = 64;
+import { arpOffFault, staleNeighbourFault } from "./neighbour.ts";
+import { lowTtlFault } from "./routing.ts";
 
 /** Returns the addresses that a runtime has given to a namespace of a node, without VIPs. */
 function linksOf(lab: Lab, ns: NetNs): Attachment[] {
@@ -107,11 +104,9 @@ function permanentEntryFault(lab: Lab, ns: NetNs, address: number): Fault | null
   const owners = neighbour.owners.length > 0 ? neighbour.owners : interfacesWith(lab, entry.ip);
   if (owners.length === 0 || owners.some(({ dev }) => dev.addrHi === entry.haHi && dev.addrLo === entry.haLo))
     return null;
-  const [ip, { dev }] = [formatIp(entry.ip), owners[0]];
-  const message = `${placeOf(ns)} has a permanent neighbour entry for ${ip} with the MAC address ${formatMac(entry.haHi, entry.haLo)}, but ${placeOf(dev.ns)} has ${formatMac(dev.addrHi, dev.addrLo)}`;
-  return fault("no-neighbour", objectAt(ns, "neighbour", ip), message, [
-    restoration(run("entry", ns, ip, "ip", "neigh", "del", ip, "dev", entry.dev.name)),
-  ]);
+  const removal = restoration(neighbourRemoval(entry.dev, formatIp(entry.ip)));
+  const found = staleNeighbourFault(entry.dev, owners[0]);
+  return found && { ...found, remedies: [removal] };
 }
 
 /** Finds why a neighbour on the same node does not answer ARP. */
@@ -128,16 +123,6 @@ function silenceFault(
   const queues = [neighbour.link.dev, vethPeer(neighbour.link.dev), vethPeer(dev), dev];
   const [lossy] = queues.flatMap((one) => (one && qdiscFault(one)) ?? []);
   return arpOffFault(dev) ?? lossy ?? containerRouteFault(lab, dev.ns, neighbour.link.addr, isGateway);
-}
-
-function ttlFault({ lab, reason, journey: { hops } }: Failure): Fault | null {
-  const ns = reason === "TTL_EXPIRED" ? namespaceOf(lab, hops[0].machine, hops[0].netns) : undefined;
-  const ttl = Number(ns?.sysctl.get(DEFAULT_TTL));
-  if (ns === undefined || ttl >= Math.min(USUAL_TTL, hops.length)) return null;
-  const message = `The packets of ${placeOf(ns)} expire before their destination: ${DEFAULT_TTL} is ${ttl}`;
-  return fault("no-route", parameterObject(ns, DEFAULT_TTL), message, [
-    remedy(sysctl(ns, DEFAULT_TTL, USUAL_TTL)),
-  ]);
 }
 
 function namespaceAt({ lab, nodes }: DiagnosisContext, { machine, netns }: Hop): NetNs | undefined {
@@ -167,6 +152,6 @@ export const containerLinkDetector =
         permanentEntryFault(lab, ns, address);
       if (found !== null) return { ...found, isFromCluster: true };
     }
-    const found = namespaceAt(failure, last) && (silenceFault(failure, isGateway) ?? ttlFault(failure));
+    const found = namespaceAt(failure, last) && (silenceFault(failure, isGateway) ?? lowTtlFault(failure));
     return found ? { ...found, isFromCluster: true } : null;
   };

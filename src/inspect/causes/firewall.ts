@@ -52,13 +52,13 @@ import {
 import { placeText } from "../../util/place-text.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { dnatTargets, hasDecision } from "../failure/nat-rules.ts";
-import { dropObject } from "../failure/object.ts";
+import { dropObject, isIn } from "../failure/object.ts";
 import { isFirewallds } from "../fix/firewalld.ts";
 import { type Remedy, restoration } from "../fix/remedy.ts";
 import { deletion, insertion, newPolicy } from "../fix/rule-edits.ts";
 import type { Traffic } from "../fix/traffic.ts";
 import { isUfws } from "../fix/ufw.ts";
-import { isAimed } from "../state/rule-aim.ts";
+import { isAimed, precedes } from "../state/rule-aim.ts";
 import { advertisedDevice } from "./routing.ts";
 import { goesToRandomPort } from "./wireguard.ts";
 
@@ -102,7 +102,7 @@ function isAnyPort(failure: Failure): boolean {
 /** Returns the interface with an address, in a namespace that the request or the lost packet passed. */
 const holderOf = ({ lab, request, journey }: Failure, address: number): Attachment | undefined =>
   interfacesWith(lab, address).find(({ dev: { ns } }) =>
-    [...request.hops, ...journey.hops].some((hop) => hop.machine === ns.kernel.name && hop.netns === ns.name),
+    [...request.hops, ...journey.hops].some((hop) => isIn(hop, ns)),
   );
 
 /** Returns the container with an address, if a probe has called it only as one of many. */
@@ -266,8 +266,7 @@ function repliesToAccept(failure: Failure, rule: RuleView | undefined): Traffic[
   if (rule?.ns.name !== "host" || precedesConntrack(rule) || !isForService(failure)) return [];
   const { daddr } = failure.wire;
   const isEarlier = (other: RuleView): boolean =>
-    isBeside(other, rule) &&
-    (rule.number === 0 || (other.chain === rule.chain && other.number < rule.number));
+    rule.number === 0 ? isBeside(other, rule) : precedes(other, rule);
   const isAdmitted = rulesOf(rule.ns, rule.stage, ipFamily(daddr)).some(
     (other) => isEarlier(other) && lists(other, { state: "ESTABLISHED" }),
   );

@@ -16,6 +16,7 @@ import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 import { canSet, timeoutFor } from "../fix/provider-settings.ts";
 import { type Remedy, remedy, setGateway } from "../fix/remedy.ts";
+import type { CauseCode } from "../types.ts";
 import { keepalives } from "./lost-state.ts";
 import { intendedHosts, memberRule, portForward } from "./port-forward.ts";
 import { refusalsIn } from "./table-limit.ts";
@@ -145,6 +146,8 @@ function dropFault(failure: Failure, gateway: NatGateway, record: GatewayRecord)
   const { lab, machine, reason, connection, wire } = failure;
   const set = (key: string, value: string) => gatewaySetting(lab, machine, key, value);
   const detail = gatewayText(record);
+  const refusal = (code: CauseCode, message: string, ...remedies: Remedy[][]): Fault =>
+    fault(code, objectAt(machine, "gateway", reason), message, remedies.flat());
   switch (reason) {
     case "NAT_NO_MAPPING":
     case "NAT_FILTERED":
@@ -155,36 +158,30 @@ function dropFault(failure: Failure, gateway: NatGateway, record: GatewayRecord)
     case "NAT_PORTS_EXHAUSTED":
       if (wire.proto === IPPROTO_ESP) {
         const message = `The NAT gateway ${machine} already translates the ESP of another inside host to ${formatIp(wire.daddr)}, and ESP has no ports to tell them apart`;
-        return fault("nat-no-mapping", objectAt(machine, "gateway", reason), message);
+        return refusal("nat-no-mapping", message);
       }
-      return fault(
+      return refusal(
         "ports-exhausted",
-        objectAt(machine, "gateway", reason),
         `The NAT gateway ${machine} cannot translate a connection to ${connection.target}: ${detail}${limitText(gateway, record)}`,
-        [
-          ...set("quota", String(Math.min(MAX_QUOTA, 16 * gateway.settings.quota))),
-          ...set("ports", "1024-65535"),
-          ...set("per-destination", String(MAX_QUOTA)),
-        ],
+        set("quota", String(Math.min(MAX_QUOTA, 16 * gateway.settings.quota))),
+        set("ports", "1024-65535"),
+        set("per-destination", String(MAX_QUOTA)),
       );
     case "NAT_HAIRPIN":
-      return fault(
+      return refusal(
         "hairpin",
-        objectAt(machine, "gateway", reason),
         `Hairpin NAT: ${machine} does not connect inside hosts by their public address ${formatIp(wire.daddr)}`,
         set("hairpin", "true"),
       );
     case "NAT_PROTOCOL":
-      return fault(
+      return refusal(
         "nat-no-mapping",
-        objectAt(machine, "gateway", reason),
         `The NAT gateway ${machine} cannot map ${portText(wire)}: ${detail}`,
         set("protocols", [...gateway.settings.protocols!, protocolOf(wire)].join(",")),
       );
     case "NAT_ZERO_CSUM":
-      return fault(
+      return refusal(
         "bad-checksum",
-        objectAt(machine, "gateway", reason),
         `The NAT gateway ${machine} drops ${portText(wire)}: ${detail}`,
         set("zero-checksum", "keep"),
       );

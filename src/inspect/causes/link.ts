@@ -39,6 +39,7 @@ import {
   ipAddr,
   ipLink,
   ipRoute,
+  qdiscRemoval,
   remedy,
   run,
   type Step,
@@ -46,13 +47,14 @@ import {
   sysctl,
   wait,
 } from "../fix/remedy.ts";
+import { placeOf } from "../reach/traced-rules.ts";
+import type { CauseCode } from "../types.ts";
 
 /** A WireGuard peer that gets no replies has replaced its session after this many seconds. */
 const REHANDSHAKE_S = 20;
 
 export function downLinkFault({ name, ns }: NetDevice): Fault {
-  const machine = ns.kernel.name;
-  const message = `The interface ${name} of ${placeText({ machine, netns: ns.name })} is down`;
+  const message = `The interface ${name} of ${placeOf(ns)} is down`;
   return fault("link-down", objectAt(ns, "interface", name), message, [
     remedy(ipLink(ns, name, "up"), wait(2)),
   ]);
@@ -214,11 +216,8 @@ export function segmentLossFault(lab: Lab, dev: NetDevice): Fault | null {
 export function qdiscFault(dev: NetDevice): Fault | null {
   const qdisc = qdiscsOf(dev).findLast(({ dropped }) => dropped > 0);
   if (qdisc === undefined) return null;
-  const machine = dev.ns.kernel.name;
-  const message = `The ${qdisc.kind} queueing discipline on ${dev.name} of ${placeText({ machine, netns: dev.ns.name })} drops packets`;
-  return fault("loss", objectAt(dev.ns, "qdisc", dev.name), message, [
-    remedy(run("interface", dev.ns, dev.name, "tc", "qdisc", "del", "dev", dev.name, "root")),
-  ]);
+  const message = `The ${qdisc.kind} queueing discipline on ${dev.name} of ${placeOf(dev.ns)} drops packets`;
+  return fault("loss", objectAt(dev.ns, "qdisc", dev.name), message, [remedy(qdiscRemoval(dev))]);
 }
 
 /** Finds that a packet for a container took another route, because its bridge is down. */
@@ -234,7 +233,8 @@ export function linkFault(failure: Failure): Fault | null {
   const nextHop = routeTo(dev.ns, wire.daddr)?.dst.gateway || wire.daddr;
   const peer = ownerOf(lab, nextHop)?.dev;
   const stopped = peer === undefined ? null : stoppedMachineFault(lab, peer.ns.kernel.name);
-  const place = placeText(journey.fate);
+  const deviceFault = (code: CauseCode, message: string): Fault =>
+    fault(code, objectAt(dev.ns, "interface", dev.name), message);
   switch (reason) {
     case "CABLE_CUT":
     case "DEV_NO_CARRIER":
@@ -243,11 +243,7 @@ export function linkFault(failure: Failure): Fault | null {
         lostAddressFault(lab, nextHop) ??
         (dev.carrier
           ? null
-          : fault(
-              "link-down",
-              objectAt(dev.ns, "interface", dev.name),
-              `The interface ${dev.name} of ${place} has no carrier`,
-            ))
+          : deviceFault("link-down", `The interface ${dev.name} of ${placeOf(dev.ns)} has no carrier`))
       );
     case "DEV_DOWN":
       return dev.isUp ? null : downLinkFault(dev);
@@ -258,11 +254,7 @@ export function linkFault(failure: Failure): Fault | null {
     case "CABLE_QUEUE_FULL":
       return (
         stopped ??
-        fault(
-          "loss",
-          objectAt(dev.ns, "interface", dev.name),
-          `The link at ${dev.name} of ${machine} is congested: its queue is full`,
-        )
+        deviceFault("loss", `The link at ${dev.name} of ${machine} is congested: its queue is full`)
       );
     default:
       return null;

@@ -34,7 +34,7 @@ import { firstResult } from "../../util/first-result.ts";
 import { placeText } from "../../util/place-text.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { isRemote } from "../failure/internet.ts";
-import { dropObject, objectAt } from "../failure/object.ts";
+import { dropObject, isIn, objectAt } from "../failure/object.ts";
 import { type MarkedPacket, wasLost } from "../failure/outcome.ts";
 import { ipLink, iptables, type Remedy, remedy, run } from "../fix/remedy.ts";
 import { mtuRemoval, routeSpec } from "../fix/route-edits.ts";
@@ -83,9 +83,7 @@ function fragmentationOf(failure: Failure) {
 
 /** Returns the destination that a namespace routed the packet by. A packet that has arrived has left its tunnel again. */
 function routedAddress({ packet, wire }: Failure, ns: NetNs): number {
-  const sent = packet.path.stops.findLast(
-    ({ at, outgoing }) => outgoing && at.machine === ns.kernel.name && at.netns === ns.name,
-  );
+  const sent = packet.path.stops.findLast(({ at, outgoing }) => outgoing && isIn(at, ns));
   return (sent?.tunnel ?? (wire.isTunnel ? wire : sent?.ends) ?? wire).daddr;
 }
 
@@ -150,6 +148,9 @@ function linkText({ lab }: Failure, { dev, mtu, route, ipsec }: Bottleneck): str
   return `the MTU ${mtu} of ${dev.name} on ${placeOf(dev.ns)}${segment === undefined ? "" : ` (segment ${segment.name})`}`;
 }
 
+const narrowFault = ({ ns, name }: NetDevice, message: string, remedies: readonly Remedy[]): Fault =>
+  fault("mtu", objectAt(ns, "mtu", name), message, remedies);
+
 /** IPsec fragments before or after it has added its headers, so that length would not compare with the tunnel's MTU. */
 const excessText = (failure: Failure, bottleneck: Bottleneck, lengthBytes: number): string =>
   `${bottleneck.ipsec ? "Large packets" : `Packets of ${lengthBytes} bytes`} exceed ${linkText(failure, bottleneck)}`;
@@ -202,8 +203,13 @@ function oversizedBridge({ lab, request }: Failure): { bridge: NetDevice; uplink
   return null;
 }
 
+const mangleRule = ({ connection }: Failure, at: NetNs | string, chains: string[], rule: string): Remedy =>
+  remedy(...chains.map((chain) => iptables(at, "mangle", `-A ${chain} ${rule}`, connection.address)));
+
 /** Returns the remedy that adds a mangle rule on the last Linux host before the internet that sees the plain request. */
-function onOwnSide({ lab, request: { hops }, connection }: Failure, rule: string): Remedy {
+function onOwnSide(failure: Failure, rule: string): Remedy {
+  const { lab, request } = failure;
+  const { hops } = request;
   const [first] = hops;
   const edge = hops.findIndex(({ machine }) => isRemote(lab, machine, first.machine));
   const router = hops
@@ -212,10 +218,7 @@ function onOwnSide({ lab, request: { hops }, connection }: Failure, rule: string
       (hop) => hop.netns === "host" && transitOf(hop) === undefined && !applianceOn(lab, hop.machine),
     );
   const { machine } = router ?? first;
-  const chains = router === undefined ? ["OUTPUT", "INPUT"] : ["FORWARD"];
-  return remedy(
-    ...chains.map((chain) => iptables(machine, "mangle", `-A ${chain} ${rule}`, connection.address)),
-  );
+  return mangleRule(failure, machine, router === undefined ? ["OUTPUT", "INPUT"] : ["FORWARD"], rule);
 }
 
 /** Returns the remedies that make both ends of the TCP connection send smaller segments. */
@@ -236,13 +239,7 @@ function mssClamp(failure: Failure, { dev, mtu }: Bottleneck): Remedy[] {
   const machine = oversizedBridge(failure)?.bridge.ns.kernel.name ?? router;
   if (isRemote(lab, machine, request.hops[0].machine)) return [onOwnSide(failure, clamp)];
   const clampIn = (ns: NetNs | undefined, ...chains: string[]): Remedy[] =>
-    ns === undefined
-      ? []
-      : [
-          remedy(
-            ...chains.map((chain) => iptables(ns, "mangle", `-A ${chain} ${clamp}`, connection.address)),
-          ),
-        ];
+    ns === undefined ? [] : [mangleRule(failure, ns, chains, clamp)];
   // The handshake need not pass FORWARD on a director or a bridge, but the server sees both of its SYNs.
   const server = namespaceOf(lab, request.fate.machine, request.fate.netns);
   const isOwnHost = server !== undefined && request.fate.kind === "arrived" && actsAsHost(lab, server);
@@ -316,18 +313,17 @@ export function fragmentationFault(failure: Failure, lostBytes?: number): Fault 
     ? "VXLAN over IPv6 does not fragment them. TCP on a plain overlay adapts, but large datagrams without DF are lost"
     : "They are fragmented and still arrive, which costs throughput and fails if a firewall drops fragments";
   const message = `${excessText(failure, bottleneck, lostBytes ?? fragmented.lengthBytes)}. ${effect}`;
-  const { ns, name } = bottleneck.dev;
+  const { dev } = bottleneck;
   const wider = widerRoute(failure, bottleneck, lostBytes ?? fragmented.lengthBytes);
-  if (wider.length > 0) return fault("mtu", objectAt(ns, "mtu", name), message, [...wider, ...smaller]);
-  const usual = peersMtu(failure, bottleneck.dev);
+  if (wider.length > 0) return narrowFault(dev, message, [...wider, ...smaller]);
+  const usual = peersMtu(failure, dev);
   if (usual === null || usual < (lostBytes ?? fragmented.lengthBytes))
-    return fault("mtu", objectAt(ns, "mtu", name), message + advice, smaller);
-  return fault(
-    "mtu",
-    objectAt(ns, "mtu", name),
-    `${message}. The other machines on that link have MTU ${usual}`,
-    [remedy(ipLink(ns, name, `mtu ${usual}`)), ...smaller],
-  );
+    return narrowFault(dev, message + advice, smaller);
+  const raised = remedy(ipLink(dev.ns, dev.name, `mtu ${usual}`));
+  return narrowFault(dev, `${message}. The other machines on that link have MTU ${usual}`, [
+    raised,
+    ...smaller,
+  ]);
 }
 
 /** Finds that the packet was dropped because it had been fragmented, rather than for its addresses or ports. */
@@ -369,8 +365,7 @@ function tooBigFault(failure: Failure): Fault | null {
   const [advice, smaller] = innerPart(failure, bottleneck);
   const start = `Packets for ${formatIp(wire.daddr)} exceed ${linkText(failure, bottleneck)} and may not be fragmented`;
   const others = [...widerRoute(failure, bottleneck, dev.mtu), ...smaller, ...mssClamp(failure, bottleneck)];
-  if (error === undefined || !wasLost(error))
-    return fault("mtu", objectAt(dev.ns, "mtu", dev.name), start + advice, others);
+  if (error === undefined || !wasLost(error)) return narrowFault(dev, start + advice, others);
   const dropper = error.path.end!.place?.machine ?? machine;
   const is6 = error.summary.family === "ipv6";
   const accept = acceptBeforeDrop(error.path, { kind: is6 ? "packet-too-big" : "fragmentation-needed" });
@@ -406,7 +401,7 @@ function oversizedFrameFault(failure: Failure): Fault | null {
   const segment = segmentOf(lab, dev);
   if (segment === undefined) {
     const message = `A packet of ${journey.packet.length} bytes exceeds the MTU of the link at ${dev.name} on ${placeOf(dev.ns)}`;
-    return fault("mtu", objectAt(dev.ns, "mtu", dev.name), message, mssClamp(failure, { dev, mtu: dev.mtu }));
+    return narrowFault(dev, message, mssClamp(failure, { dev, mtu: dev.mtu }));
   }
   const { mtu } = segment.options;
   const [advice, smaller] = innerPart(failure, { dev, mtu: Math.min(mtu, dev.mtu) });
@@ -415,7 +410,7 @@ function oversizedFrameFault(failure: Failure): Fault | null {
       ? `and drops the larger frames that other machines send on segment ${segment.name}`
       : `but segment ${segment.name} carries only ${mtu} bytes and drops larger frames`;
   const message = `${dev.name} of ${machine} has MTU ${dev.mtu}, ${problem}${advice}`;
-  return fault("mtu", objectAt(dev.ns, "mtu", dev.name), message, [
+  return narrowFault(dev, message, [
     remedy(...linkEnds(failure, dev).map(([name, nic]) => ipLink(name, nic, `mtu ${mtu}`))),
     ...smaller,
   ]);

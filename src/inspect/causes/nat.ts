@@ -43,16 +43,8 @@ import { dnatTargets, hasDecision } from "../failure/nat-rules.ts";
 import { objectAt, ruleObject } from "../failure/object.ts";
 import { hasUnexpectedSource } from "../failure/outcome.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";
-import {
-  disruptive,
-  ipAddr,
-  ipRoute,
-  iptables,
-  type Remedy,
-  remedy,
-  type Step,
-  sysctl,
-} from "../fix/remedy.ts";
+import { disruptive, ipAddr, iptables, type Remedy, remedy, type Step, sysctl } from "../fix/remedy.ts";
+import { rerouting } from "../fix/route-edits.ts";
 import { deletion, insertion, natReplacement } from "../fix/rule-edits.ts";
 import { serviceMatch } from "../fix/traffic.ts";
 import { intendedHosts, portForward } from "./port-forward.ts";
@@ -85,8 +77,7 @@ function returnRoute({ lab }: Failure, { machine, netns, after }: Hop, server: A
   const ns = namespaceOf(lab, machine, netns);
   const via = ns && attachmentsLike(ns, server.addr).find(({ addr }) => contains(server, addr));
   if (!via || route?.prefixLen !== 0 || route.dev !== server.dev || route.gateway === via.addr) return [];
-  const metric = route.metric === 0 ? "" : ` metric ${route.metric}`;
-  return ipRoute(server.dev.ns, "replace", "default", hopText(server.dev, via.addr) + metric);
+  return rerouting(server.dev.ns, route, hopText(server.dev, via.addr));
 }
 
 /** Returns the fault of a gateway whose translation a reply does not pass. */

@@ -31,13 +31,15 @@ import {
   confName,
   ipAddr,
   ipLink,
-  type Remedy,
+  neighbourRemoval,
+  permanentNeighbour,
   remedy,
   run,
   type Step,
   sysctl,
   wait,
 } from "../fix/remedy.ts";
+import { placeOf } from "../reach/traced-rules.ts";
 import {
   cutFault,
   downLinkFault,
@@ -46,9 +48,9 @@ import {
   segmentLossFault,
   stoppedMachineFault,
 } from "./link.ts";
-import { divertingRuleText, routeFor } from "./policy-rule.ts";
+import { divertingRuleText } from "./policy-rule.ts";
 import { listensFor, retargetForward } from "./port-forward.ts";
-import { detourFault, missingRouteFault, reversePathFault, routeRemedies } from "./routing.ts";
+import { detourFault, missingRouteFault, reversePathFault, routeFault } from "./routing.ts";
 
 /** The values of `arp_ignore` from this one up suppress all replies. */
 const ARP_IGNORE_ALL = 8;
@@ -67,17 +69,15 @@ export function staleNeighbourFault(dev: NetDevice, owner: Attachment): Fault | 
   const entry = entries.find((one) => one.ip === owner.addr && neighbourHasAddress(one));
   if (entry === undefined || (entry.haHi === owner.dev.addrHi && entry.haLo === owner.dev.addrLo))
     return null;
-  const machine = dev.ns.kernel.name;
   const address = formatIp(owner.addr);
   const mac = formatMac(owner.dev.addrHi, owner.dev.addrLo);
   const state = entry.nudState === NUD_PERMANENT ? "permanent" : "stale";
-  const edit = (...words: string[]): Remedy => remedy(run("entry", dev.ns, address, "ip", "neigh", ...words));
-  const removal = edit("del", address, "dev", dev.name);
+  const removal = remedy(neighbourRemoval(dev, address));
   // A new permanent entry would fail again with the next NIC, but a link may have no ARP.
-  const correction = edit("replace", address, "lladdr", mac, "dev", dev.name, "nud", "permanent");
+  const correction = remedy(permanentNeighbour(dev, address, mac));
   const canLearn = arpOffFault(dev) === null && arpOffFault(owner.dev) === null;
   const remedies = state === "stale" ? [removal] : canLearn ? [removal, correction] : [correction];
-  const message = `${placeText({ machine, netns: dev.ns.name })} has a ${state} neighbour entry for ${address} with the MAC address ${formatMac(entry.haHi, entry.haLo)}, but ${placeText({ machine: owner.machine, netns: owner.dev.ns.name })} has ${mac}`;
+  const message = `${placeOf(dev.ns)} has a ${state} neighbour entry for ${address} with the MAC address ${formatMac(entry.haHi, entry.haLo)}, but ${placeOf(owner.dev.ns)} has ${mac}`;
   return fault("no-neighbour", objectAt(dev.ns, "neighbour", address), message, remedies);
 }
 
@@ -86,8 +86,7 @@ export function arpOffFault(device: NetDevice): Fault | null {
   // The flags of a device that is not modelled are not those of the dump.
   if (opaqueOf(device) !== null) return null;
   const { name, ns, flags } = device;
-  const machine = ns.kernel.name;
-  const place = placeText({ machine, netns: ns.name });
+  const place = placeOf(ns);
   if ((flags & IFF_NOARP) !== 0)
     return fault("no-neighbour", objectAt(ns, "interface", name), `ARP is off on ${name} of ${place}`, [
       remedy(ipLink(ns, name, "arp on")),
@@ -141,16 +140,15 @@ function silentNeighbourFault(failure: Failure, dev: NetDevice, owner: Attachmen
 
 /** Explains a next hop that is not on the link at all. */
 function absentNeighbourFault(failure: Failure, dev: NetDevice, nextHop: number): Fault {
-  const { lab, machine, wire, journey } = failure;
+  const { lab, wire, journey } = failure;
   // A tunnel with `dev` takes a peer without a route for a neighbour.
   if (nextHop === wire.daddr && wire.isTunnel && routeTo(dev.ns, nextHop) === null)
     return missingRouteFault(failure, dev.ns, nextHop);
   const [place, address] = [placeText(journey.fate), formatIp(nextHop)];
   const owner = ownerOf(lab, nextHop);
-  const routes = dev.ns.name === "host" ? routeRemedies(failure, machine, wire.daddr) : [];
   if (owner !== undefined) {
     const message = `${place} looks for ${address} on ${dev.name}, but ${owner.machine} is on another link${divertingRuleText(dev.ns, wire.daddr) || ": a netmask or a route is wrong"}`;
-    return fault("no-neighbour", routeFor(failure.lab, dev.ns, wire.daddr), message, routes);
+    return { ...routeFault(failure, dev.ns, wire.daddr, message), code: "no-neighbour" };
   }
   const forwards = underlayOf(lab, nextHop)
     .filter((host) => nextHop === wire.daddr && contains(host, nextHop) && listensFor(failure, host))
@@ -161,7 +159,8 @@ function absentNeighbourFault(failure: Failure, dev: NetDevice, nextHop: number)
       ? `: no ${dumpedNetns(lab, dev.ns) ? "dump" : "machine"} has that address`
       : "";
   const message = `${place} gets no ${isIp6(nextHop) ? "neighbour advertisement" : "ARP reply"} on ${dev.name} from ${address}${role}${reason || divertingRuleText(dev.ns, wire.daddr)}`;
-  return fault("no-neighbour", routeFor(failure.lab, dev.ns, wire.daddr), message, [...routes, ...forwards]);
+  const found = routeFault(failure, dev.ns, wire.daddr, message);
+  return { ...found, code: "no-neighbour", remedies: [...found.remedies, ...forwards] };
 }
 
 /** Removes an address. The kernel deletes the later addresses of its subnet with it, unless it may promote one. */

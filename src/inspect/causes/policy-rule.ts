@@ -8,11 +8,11 @@ import { CLOSED_ROUTES } from "../../engine/trace/comment.ts";
 import { formatIp, formatIpPrefix, ipFamily, ipInPrefix } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { matchingRoute, ownerOf, routeTo, subnetText } from "../../lab/network/underlay.ts";
-import { placeText } from "../../util/place-text.ts";
 import { type Fault, fault } from "../failure/failure.ts";
 import { type FaultObject, objectAt, policyRuleObject, routeObject } from "../failure/object.ts";
 import { ipRule, type Remedy, remedy } from "../fix/remedy.ts";
 import { policyRuleEdit, policyRuleSpec, routeSpec } from "../fix/route-edits.ts";
+import { placeOf } from "../reach/traced-rules.ts";
 
 /** The number of a rule's selectors that the destination does not decide. */
 const otherSelectors = (rule: FibRule): number =>
@@ -74,8 +74,7 @@ export function discardingRuleFault(ns: NetNs, address: number): Fault | null {
   if (matchingRoute(ns, address)?.dev?.isUp !== true) return null;
   const rule = rulesBeforeMain(ns, address).find((one) => discardText(ns, one, address) !== null);
   if (rule === undefined) return null;
-  const place = placeText({ machine: ns.kernel.name, netns: ns.name });
-  const message = `${place} discards packets for ${formatIp(address)}: it has the policy rule \`${policyRuleSpec(ns, rule)}\`${discardText(ns, rule, address)}`;
+  const message = `${placeOf(ns)} discards packets for ${formatIp(address)}: it has the policy rule \`${policyRuleSpec(ns, rule)}\`${discardText(ns, rule, address)}`;
   // A rule that names no destination or protocol is usually the kill switch of a VPN, which must stay.
   const isAimed =
     !rule.invert && (rule.dstLen !== 0 || (rule.ipProto !== 0 && rule.fwmask === 0 && rule.srcLen === 0));

@@ -41,6 +41,7 @@ import { objectAt, parameterObject } from "../failure/object.ts";
 import { floatingGateway } from "../fix/floating.ts";
 import { effectiveValue, setOnlyOn } from "../fix/interface-guards.ts";
 import { confName, ipRoute, ipRule, type Remedy, remedy, sysctl, wait } from "../fix/remedy.ts";
+import { placeOf } from "../reach/traced-rules.ts";
 import { downLinkFault, lostAddressFault } from "./link.ts";
 import { discardingRuleFault, divertingRuleText, routeFor } from "./policy-rule.ts";
 
@@ -55,7 +56,7 @@ export const RP_STRICT = 1;
 const RP_LOOSE = 2;
 
 /** Returns the routes that lead a machine's packets for an address along a shortest path. */
-export function routeRemedies({ lab }: DiagnosisContext, machine: string, address: number): Remedy[] {
+function routeRemedies({ lab }: DiagnosisContext, machine: string, address: number): Remedy[] {
   const target = ownerOf(lab, address) ?? hostSideOf(lab, address);
   const next = target && pathsTo(lab, target).get(machine);
   if (target === undefined || next === undefined) return [];
@@ -74,6 +75,12 @@ export function routeRemedies({ lab }: DiagnosisContext, machine: string, addres
   const route = ipRoute(machine, "replace", prefix, tunnel === undefined ? hop : hopText(tunnel, 0));
   const rule = ipRule(machine, prefix, `to ${prefix} lookup main priority 1`, address);
   return [remedy(route), remedy(rule, route)];
+}
+
+/** Blames the route or policy rule with which a namespace decides about an address. */
+export function routeFault(context: DiagnosisContext, ns: NetNs, address: number, message: string): Fault {
+  const remedies = ns.name === "host" ? routeRemedies(context, ns.kernel.name, address) : [];
+  return fault("no-route", routeFor(context.lab, ns, address), message, remedies);
 }
 
 /** Returns the interface on which another machine advertises a default route. */
@@ -104,12 +111,9 @@ function advertisementFault(lab: Lab, ns: NetNs): Fault | null {
 
 /** Explains why a namespace has no route to an address. */
 export function missingRouteFault(context: DiagnosisContext, ns: NetNs, address: number): Fault {
-  const machine = ns.kernel.name;
   const { lab } = context;
-  const place = placeText({ machine, netns: ns.name });
   const present = matchingRoute(ns, address);
   const type = CLOSED_ROUTES.get(present?.type ?? 0);
-  const routes = ns.name === "host" ? routeRemedies(context, machine, address) : [];
   const known = firstResult(context.diagnoses, (one) => one.missingRouteFault?.(ns, address));
   if (known !== null) return known;
   // Only a cluster states which traffic it needs.
@@ -118,13 +122,14 @@ export function missingRouteFault(context: DiagnosisContext, ns: NetNs, address:
   if (discarding !== null) return doubt === undefined ? discarding : { ...discarding, doubt, isBlock: true };
   if (present !== undefined && type !== undefined) {
     const route = `${type} ${formatIpPrefix(present.dst, present.prefixLen, present.family)}`;
-    const message = `${place} discards packets for ${formatIp(address)}: it has the route \`${route}\``;
+    const message = `${placeOf(ns)} discards packets for ${formatIp(address)}: it has the route \`${route}\``;
     const removal = remedy(ipRoute(ns, "del", route));
     const hasReplacedLink = attachmentsLike(ns, address).some(
       (own) => own.prefixLen === present.prefixLen && contains(own, address),
     );
-    const remedies = hasReplacedLink ? [...routes, removal] : [removal, ...routes];
-    return { ...fault("no-route", routeFor(lab, ns, address), message, remedies), doubt };
+    const found = routeFault(context, ns, address, message);
+    const remedies = hasReplacedLink ? [...found.remedies, removal] : [removal, ...found.remedies];
+    return { ...found, remedies, doubt };
   }
   const scope =
     routeTo(ns, address) === null
@@ -134,12 +139,7 @@ export function missingRouteFault(context: DiagnosisContext, ns: NetNs, address:
     interfaceFault(context, ns, address) ??
     (isIp6(address) ? advertisementFault(lab, ns) : null) ??
     lostAddressFault(lab, address) ?? {
-      ...fault(
-        "no-route",
-        routeFor(lab, ns, address),
-        `${place} has no route to ${formatIp(address)}${scope}`,
-        routes,
-      ),
+      ...routeFault(context, ns, address, `${placeOf(ns)} has no route to ${formatIp(address)}${scope}`),
       doubt: routeDoubt(lab, ns, address),
     }
   );
@@ -147,16 +147,11 @@ export function missingRouteFault(context: DiagnosisContext, ns: NetNs, address:
 
 /** Finds that a route leads into a dummy device, such as the stand-in for a VPN that is down. */
 function sinkFault(failure: Failure): Fault | null {
-  const { ns, journey, machine, wire } = failure;
+  const { ns, journey, wire } = failure;
   const dev = ns?.device(journey.fate.interface ?? "");
   if (ns === undefined || dev?.ops.kind !== "dummy") return null;
   const message = `${placeText(journey.fate)} routes ${formatIp(wire.daddr)} to ${dev.name}, which discards all packets${divertingRuleText(ns, wire.daddr)}`;
-  return fault(
-    "no-route",
-    routeFor(failure.lab, dev.ns, wire.daddr),
-    message,
-    routeRemedies(failure, machine, wire.daddr),
-  );
+  return routeFault(failure, ns, wire.daddr, message);
 }
 
 /** Finds that the interface which leads to an address is down or has lost its address, and with it its routes. */
@@ -194,12 +189,7 @@ export function detourFault(failure: Failure): Fault | null {
     if (xfrmPolicyDump(lab.machine(machine).hostNs).some(({ spec }) => spec.dir === XFRM_POLICY_FWD))
       return null;
     const message = `${machine} routes ${address} to ${next}, but ${target.machine} is ${here.to.machine === target.machine ? `on ${here.from.dev.name}` : `reached through ${here.to.machine}`}${divertingRuleText(lab.machine(machine).hostNs, wire.daddr)}`;
-    return fault(
-      "no-route",
-      routeFor(failure.lab, here.from.dev.ns, wire.daddr),
-      message,
-      routeRemedies(failure, machine, wire.daddr),
-    );
+    return routeFault(failure, here.from.dev.ns, wire.daddr, message);
   }
   return null;
 }
@@ -224,12 +214,11 @@ export function reversePathFault(
   what: string,
 ): Fault {
   const { ns, name } = dev;
-  const machine = ns.kernel.name;
   const back = routeTo(ns, source);
   if (back === null) return missingRouteFault(context, ns, source);
   const mode = effectiveValue(ns, name, "rp_filter") === RP_STRICT ? "strict" : "loose";
   const hasAddress = attachmentsLike(ns, source).some((own) => own.dev === dev);
-  const filter = `The ${mode} reverse path filter of ${placeText({ machine, netns: ns.name })}`;
+  const filter = `The ${mode} reverse path filter of ${placeOf(ns)}`;
   const paths = `they arrive on ${name}, but the route back uses ${back.dst.dev.name}`;
   const remark = hasAddress ? "" : `. ${name} has no address, so even rp_filter=2 drops them`;
   const remedies = [remedy(setOnlyOn(ns, [name], "rp_filter", hasAddress ? RP_LOOSE : RP_OFF))];
@@ -238,14 +227,14 @@ export function reversePathFault(
     remedies.unshift(remedy(sysctl(ns, confName("all", "src_valid_mark"), 1)));
   const message = `${filter} drops ${what} from ${formatIp(source)}: ${paths}${remark}`;
   const prefix = overridingPrefix(dev, back.dst.dev, source);
-  if (prefix === null)
-    return fault("rp-filter", parameterObject(ns, confName(name, "rp_filter")), message, remedies);
+  const object = parameterObject(ns, confName(name, "rp_filter"));
+  if (prefix === null) return fault("rp-filter", object, message, remedies);
   const removal = remedy(ipRoute(ns, "del", prefix));
   const isOnLink = attachmentsLike(ns, source).some((own) => own.dev === dev && contains(own, source));
   const why = `. The route for ${prefix} overrides a wider one through ${name}`;
   return fault(
     "rp-filter",
-    parameterObject(ns, confName(name, "rp_filter")),
+    object,
     message + why,
     isOnLink ? [removal, ...remedies] : [...remedies, removal],
   );
@@ -331,13 +320,15 @@ export function routingFault(failure: Failure): Fault | null {
 }
 
 /** Finds that the sender gives its packets a TTL that does not last for their path. */
-function lowTtlFault({ lab, journey: { hops }, wire }: Failure): Fault | null {
+export function lowTtlFault({ lab, reason, journey: { hops }, wire }: Failure): Fault | null {
   const [sender] = hops;
   const ns = namespaceOf(lab, sender.machine, sender.netns);
   const name = isIp6(wire.daddr)
     ? confName(sender.interfaces.at(-1), "hop_limit", 6)
     : "net.ipv4.ip_default_ttl";
-  if (!ns?.sysctl.has(name) || wire.isTunnel || Number(ns.sysctl.get(name)) >= hops.length) return null;
+  if (reason !== "TTL_EXPIRED" || wire.isTunnel || !ns?.sysctl.has(name)) return null;
+  // A loop uses up any TTL.
+  if (Number(ns.sysctl.get(name)) >= Math.min(DEFAULT_TTL, hops.length)) return null;
   const message = `The packets of ${placeText(sender)} expire before they reach ${formatIp(wire.daddr)}: ${name} is ${ns.sysctl.get(name)}`;
   return fault("no-route", parameterObject(ns, name), message, [remedy(sysctl(ns, name, DEFAULT_TTL))]);
 }

@@ -54,7 +54,7 @@ export const entryRemoval = (ns: NetNs, hop: Hop, protocol: string): Step[] =>
     ? step("entry", ns, "conntrack", deleteEntryCommand(hop, protocol))
     : [];
 
-const masquerading = (lab: Lab, ns: NetNs, subnet: string, output: string, like: number): Step[] =>
+export const masquerading = (lab: Lab, ns: NetNs, subnet: string, output: string, like: number): Step[] =>
   newNatRule(lab, ns, { traffic: { sources: [subnet], output }, action: "masquerade", isLast: true }, like);
 
 /** Reports whether the reply was lost where no route to a private network belongs: on a public host, or across the internet. */

@@ -17,7 +17,7 @@ import {
 } from "../../lab/tunnel-spec.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
-import { wait } from "../fix/remedy.ts";
+import { thenWait } from "../fix/remedy.ts";
 
 function ipsecEndOf(lab: Lab, { name }: TunnelSpec, { machine }: TunnelPeer): IpsecEnd | undefined {
   const ns = namespaceOf(lab, machine, "host");
@@ -69,7 +69,6 @@ export function lostCallFault(failure: Failure): Fault | null {
   const root = failure.underlayFault(caller.machine, addr, port);
   if (root === null)
     return { ...fault("link-down", objectAt(machine, "tunnel", tunnel.name), message), needsProbes: true };
-  const nextCall = wait(tunnel.keepaliveSec + 1);
-  const remedies = root.remedies.map((remedy) => ({ ...remedy, steps: [...remedy.steps, ...nextCall] }));
+  const remedies = thenWait(root.remedies, tunnel.keepaliveSec + 1);
   return { ...root, evidence: [message, ...root.evidence], remedies };
 }

@@ -27,11 +27,10 @@ import type { Doubt } from "../../lab/verdict.ts";
 import { placeText } from "../../util/place-text.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
-import { newNatRule } from "../fix/new-nat-rule.ts";
 import { remedy, type Step } from "../fix/remedy.ts";
 import { downLinkFault } from "./link.ts";
 import { routeFor } from "./policy-rule.ts";
-import { entryRemoval } from "./source-nat.ts";
+import { entryRemoval, masquerading } from "./source-nat.ts";
 
 /** Returns the hop at which a packet left the script's namespaces for the stand-in. */
 const exitOf = (lab: Lab, { hops, fate }: Journey): Hop | undefined =>
@@ -48,12 +47,7 @@ export function unmasqueradedFault({ lab, request, connection }: Failure): Fault
   if (inside === undefined || ns === undefined) return null;
   const subnet = subnetText(inside);
   const message = `${placeText(hop)} does not masquerade the packets of ${subnet}, so they leave the uplink with the source ${hop.after.src}, which replies cannot reach`;
-  const rule = newNatRule(
-    lab,
-    ns,
-    { traffic: { sources: [subnet], output: hop.interfaces.at(-1)! }, action: "masquerade", isLast: true },
-    source,
-  );
+  const rule = masquerading(lab, ns, subnet, hop.interfaces.at(-1)!, source);
   return fault("nat-no-mapping", objectAt(ns, "source-nat", subnet), message, [
     remedy(rule, entryRemoval(ns, hop, connection.protocol)),
   ]);

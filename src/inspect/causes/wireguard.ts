@@ -21,15 +21,16 @@ import {
   subnetText,
 } from "../../lab/network/underlay.ts";
 import { keyText } from "../../userland/net/wg/keys.ts";
-import { placeText } from "../../util/place-text.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
-import { ipRoute, type Remedy, remedy, type Step, step, wait, withStandIn } from "../fix/remedy.ts";
+import { ipRoute, type Remedy, remedy, type Step, step, thenWait, wait, withStandIn } from "../fix/remedy.ts";
 import { allOf, command, placeholder, redirected, type Word, wordsOf } from "../fix/shell-line.ts";
+import { placeOf } from "../reach/traced-rules.ts";
+import { namespacesOf } from "../sandbox/sandbox.ts";
 import { downTunnelFault, successorOf } from "./link.ts";
 
 /** The time until a peer repeats a handshake that failed, with its jitter, in seconds. */
-const RETRY_S = REKEY_TIMEOUT_NS / SEC + 1;
+export const RETRY_S = REKEY_TIMEOUT_NS / SEC + 1;
 
 const KEEPALIVE_S = 25;
 
@@ -37,13 +38,10 @@ const KEEPALIVE_S = 25;
 const TRIAL_FILE = "/tmp/preshared.key";
 
 export const devicesOf = (lab: Lab): WgDevice[] =>
-  [...lab.machines.values()]
-    .flatMap(({ isOn, kernel }) => (isOn ? kernel.namespaces : []))
-    .flatMap((ns) => ns.devices().flatMap((dev) => wgOf(dev) ?? []));
+  namespacesOf(lab).flatMap((ns) => ns.devices().flatMap((dev) => wgOf(dev) ?? []));
 
 const machineOf = ({ dev }: WgDevice) => dev.ns.kernel.name;
-export const nameOf = (wg: WgDevice): string =>
-  `${wg.dev.name} on ${placeText({ machine: machineOf(wg), netns: wg.dev.ns.name })}`;
+export const nameOf = ({ dev }: WgDevice): string => `${dev.name} on ${placeOf(dev.ns)}`;
 export const ownKey = ({ identity }: WgDevice): string =>
   identity === null ? "" : keyText(identity.publicKey);
 export const peerKey = ({ keys }: WgPeer): string => keyText(keys.publicKey);
@@ -51,6 +49,22 @@ export const allowedOf = (peer: WgPeer): string[] =>
   wgAllowedIps(peer).map(({ addr, bits, family }) => formatIpPrefix(addr, bits, family));
 export const peerFor = (wg: WgDevice, remote: WgDevice): WgPeer | undefined =>
   wg.peers.find((one) => peerKey(one) === ownKey(remote));
+
+/** Returns the entry that the other end of a tunnel has for this one. */
+function reverseOf(lab: Lab, peer: WgPeer): WgPeer | undefined {
+  const remote = devicesOf(lab).find((wg) => ownKey(wg) === peerKey(peer));
+  return remote && peerFor(remote, peer.wg);
+}
+
+const tunnelFault = ({ dev }: WgDevice, message: string, remedies: readonly Remedy[] = []): Fault =>
+  fault("link-down", objectAt(dev.ns, "tunnel", dev.name), message, remedies);
+
+const failedHandshake = (wg: WgDevice, predicate: string, ...remedies: Remedy[]): Fault =>
+  tunnelFault(wg, `The WireGuard handshake fails: ${nameOf(wg)} ${predicate}`, remedies);
+
+/** Reports whether a packet waits for a handshake, or has done so in vain. */
+export const lacksSession = ({ reason, journey }: Failure): boolean =>
+  reason === "WIREGUARD_NO_SESSION" || (reason === "" && journey.fate.kind === "pending");
 
 /** Reports whether a packet goes from WireGuard's fixed port to a peer whose port changes with each start. */
 export function goesToRandomPort({ lab, wire }: Failure): boolean {
@@ -136,10 +150,9 @@ function wrongSourceFault({ lab, machine, packet }: Failure): Fault {
 function keyFault(lab: Lab, wg: WgDevice, remote: WgDevice): Fault | null {
   if (peerFor(wg, remote) !== undefined) return null;
   if (remote.identity === null)
-    return fault(
-      "link-down",
-      objectAt(remote.dev.ns, "tunnel", remote.dev.name),
-      `The WireGuard handshake fails: ${nameOf(remote)} has no private key. Set it with \`wg set ${remote.dev.name} private-key FILE\``,
+    return failedHandshake(
+      remote,
+      `has no private key. Set it with \`wg set ${remote.dev.name} private-key FILE\``,
     );
   const keys = devicesOf(lab).map(ownKey);
   const replacement = (peer: WgPeer) => {
@@ -147,13 +160,8 @@ function keyFault(lab: Lab, wg: WgDevice, remote: WgDevice): Fault | null {
     const endpoint = addr === 0 ? "" : ` endpoint ${formatIpPort(addr, port)}`;
     return setPeer(peer, `remove peer ${ownKey(remote)}${endpoint} allowed-ips ${allowedOf(peer).join(",")}`);
   };
-  const message = `The WireGuard handshake fails: ${nameOf(wg)} has no peer with the public key of ${nameOf(remote)}`;
-  return fault(
-    "link-down",
-    objectAt(wg.dev.ns, "tunnel", wg.dev.name),
-    message,
-    wg.peers.filter((peer) => !keys.includes(peerKey(peer))).map(replacement),
-  );
+  const remedies = wg.peers.filter((peer) => !keys.includes(peerKey(peer))).map(replacement);
+  return failedHandshake(wg, `has no peer with the public key of ${nameOf(remote)}`, ...remedies);
 }
 
 /** Finds that the settings of a peer do not match those of the device that it stands for. */
@@ -167,13 +175,7 @@ function mismatchFault(lab: Lab, peer: WgPeer): Fault | null {
   if (!remote.dev.isUp) return downTunnelFault(lab, remote.dev);
   const keys = keyFault(lab, wg, remote) ?? keyFault(lab, remote, wg);
   if (keys !== null) return keys;
-  const mismatch = (text: string, ...remedies: Remedy[]) =>
-    fault(
-      "link-down",
-      objectAt(wg.dev.ns, "tunnel", wg.dev.name),
-      `The WireGuard handshake fails: ${nameOf(wg)} ${text}`,
-      remedies,
-    );
+  const mismatch = (text: string, ...remedies: Remedy[]) => failedHandshake(wg, text, ...remedies);
   if (keyText(peer.keys.presharedKey) !== keyText(peerFor(remote, wg)!.keys.presharedKey))
     return mismatch(
       `and ${nameOf(remote)} have different preshared keys`,
@@ -214,9 +216,9 @@ function endpointLoopFault({ lab }: Failure, { wg, endpoint }: WgPeer): Fault | 
 
 /** Finds that the other end answers through another interface, and so from another address, than the one called. */
 function wrongUplinkFault(lab: Lab, peer: WgPeer): Fault | null {
-  const remote = devicesOf(lab).find((wg) => ownKey(wg) === peerKey(peer));
-  const caller = remote && peerFor(remote, peer.wg)?.endpoint;
-  if (remote === undefined || caller === undefined) return null;
+  const reverse = reverseOf(lab, peer);
+  if (reverse === undefined) return null;
+  const { wg: remote, endpoint: caller } = reverse;
   const inbound = remote.net.devices().find(({ ifindex }) => ifindex === caller.sourceIf);
   const outbound = routeTo(remote.net, caller.addr, remote.fwmark)?.dst.dev;
   if (caller.source !== 0 || inbound === undefined || outbound === undefined || inbound === outbound)
@@ -237,8 +239,7 @@ function wrongUplinkFault(lab: Lab, peer: WgPeer): Fault | null {
 
 /** Returns the remedy that makes the other end of a tunnel keep it open. */
 function keepalive(lab: Lab, peer: WgPeer): Remedy[] {
-  const remote = devicesOf(lab).find((wg) => ownKey(wg) === peerKey(peer));
-  const reverse = remote && peerFor(remote, peer.wg);
+  const reverse = reverseOf(lab, peer);
   if (reverse === undefined) return [];
   // A running timer keeps its long interval.
   const stop = reverse.keepaliveSec > KEEPALIVE_S ? peerStep(reverse, "persistent-keepalive", "off") : [];
@@ -250,8 +251,7 @@ function callerOf(lab: Lab, peer: WgPeer): WgPeer {
   const canCall = ({ wg, endpoint: { addr } }: WgPeer) =>
     addr !== 0 && hidingGateway(lab, machineOf(wg), addr) === undefined;
   if (canCall(peer)) return peer;
-  const remote = devicesOf(lab).find((wg) => ownKey(wg) === peerKey(peer));
-  const reverse = remote && peerFor(remote, peer.wg);
+  const reverse = reverseOf(lab, peer);
   return reverse !== undefined && reverse.keepaliveSec > 0 && canCall(reverse) ? reverse : peer;
 }
 
@@ -263,15 +263,11 @@ function handshakeFault(failure: Failure, peer: WgPeer): Fault {
   const root =
     mismatch ?? failure.underlayFault(machineOf(peer.wg), addr, port) ?? wrongUplinkFault(failure.lab, peer);
   if (root === null) {
-    const { ns, name } = peer.wg.dev;
     // A declared tunnel has been calling since the start, so a short request can fall between two handshakes.
-    const isDeclared = failure.lab.spec.tunnels?.some((tunnel) => tunnel.name === name);
-    return {
-      ...fault("link-down", objectAt(ns, "tunnel", name), message),
-      ...(isDeclared && { needsProbes: true }),
-    };
+    const isDeclared = failure.lab.spec.tunnels?.some((tunnel) => tunnel.name === peer.wg.dev.name);
+    return { ...tunnelFault(peer.wg, message), ...(isDeclared && { needsProbes: true }) };
   }
-  const retried = root.remedies.map((one) => ({ ...one, ...remedy(one.steps, wait(RETRY_S)) }));
+  const retried = thenWait(root.remedies, RETRY_S);
   // Keepalives hold a NAT's mapping open for one peer, and a port forward opens it for everyone.
   const isGateway =
     gatewayOn(failure.lab, root.machine) !== null || isNatGateway(failure.lab, root.machine, addr);
@@ -281,7 +277,7 @@ function handshakeFault(failure: Failure, peer: WgPeer): Fault {
 }
 
 export function wireguardFault(failure: Failure): Fault | null {
-  const { lab, reason, ns, machine, packet, journey } = failure;
+  const { lab, reason, ns, machine, packet } = failure;
   if (reason === "WIREGUARD_WRONG_SOURCE") return wrongSourceFault(failure);
   if (reason === "NO_SOCKET" && failure.wire.proto === IPPROTO_UDP) {
     const closed = devicesOf(lab).find(
@@ -292,8 +288,7 @@ export function wireguardFault(failure: Failure): Fault | null {
   const { at, outgoing, ends, tunnel } = packet.path.stops.at(-1)!;
   const dev = outgoing ? ns?.device(at.name) : undefined;
   const wg = dev === undefined ? null : wgOf(dev);
-  const isWaiting = reason === "WIREGUARD_NO_SESSION" || (reason === "" && journey.fate.kind === "pending");
-  if (wg === null || (!isWaiting && reason !== "WIREGUARD_NO_PEER")) return null;
+  if (wg === null || (!lacksSession(failure) && reason !== "WIREGUARD_NO_PEER")) return null;
   const { daddr } = tunnel ?? ends;
   const peer = wg.allowedIps.find(daddr);
   if (peer === null) {
@@ -312,5 +307,5 @@ export function wireguardFault(failure: Failure): Fault | null {
       ? "that peer has sent nothing"
       : `it has accepted no call of ${nameOf(caller.wg)}. To learn why, explain a request from that end`;
   const message = `${nameOf(wg)} has no endpoint for the WireGuard peer of ${formatIp(daddr)}, and ${silence}`;
-  return fault("link-down", objectAt(wg.dev.ns, "tunnel", wg.dev.name), message, keepalive(lab, peer));
+  return tunnelFault(wg, message, keepalive(lab, peer));
 }

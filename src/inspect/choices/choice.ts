@@ -18,9 +18,6 @@ export interface Choice<Candidate = unknown> {
 /** Returns the choice of one kind that a hop made, or null. `later` are the hops after it. */
 export type ChoiceAt = (failure: Failure, hop: Hop, ns: NetNs, later: readonly Hop[]) => Choice | null;
 
-export const isIn = ({ machine, netns }: Pick<Hop, "machine" | "netns">, ns: NetNs): boolean =>
-  machine === ns.kernel.name && netns === ns.name;
-
 export const usesWireguard = ({ decisions }: Hop): boolean =>
   decisions.some((one) => one.kind === "tunnel" && one.type === "wireguard");
 

@@ -5,9 +5,10 @@ import type { Lab } from "../../lab/lab.ts";
 import { contains, isRouter, segmentOf, underlayOf } from "../../lab/network/underlay.ts";
 import { devicesOf, peerFor } from "../causes/wireguard.ts";
 import { hasDecision } from "../failure/nat-rules.ts";
+import { isIn } from "../failure/object.ts";
 import type { Trail } from "../failure/trail.ts";
 import type { Step } from "../fix/remedy.ts";
-import { isIn, usesWireguard } from "./choice.ts";
+import { usesWireguard } from "./choice.ts";
 
 /** Reports whether two machines are neighbours, in the tunnel or on the link that `relay` uses. */
 function areNeighbours(lab: Lab, from: Hop, relay: Hop, to: Hop): boolean {

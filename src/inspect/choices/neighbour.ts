@@ -7,7 +7,8 @@ import type { Lab } from "../../lab/lab.ts";
 import { type Attachment, forwardingName, interfacesWith, segmentOf } from "../../lab/network/underlay.ts";
 import { staleNeighbourFault } from "../causes/neighbour.ts";
 import { hasDecision } from "../failure/nat-rules.ts";
-import { type Choice, type ChoiceAt, isIn } from "./choice.ts";
+import { isIn } from "../failure/object.ts";
+import type { Choice, ChoiceAt } from "./choice.ts";
 
 /** Returns the devices that a frame can reach without a router or a tunnel. */
 function linkOf(lab: Lab, start: NetDevice): Set<NetDevice> {

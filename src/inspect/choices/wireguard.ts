@@ -7,8 +7,8 @@ import { actsAsRouter } from "../../lab/network/named-hosts.ts";
 import { addressesIn, contains, isPrivate, matchingRoute } from "../../lab/network/underlay.ts";
 import { allow, allowedOf, devicesOf, nameOf, ownKey, peerFor, peerKey } from "../causes/wireguard.ts";
 import { fault } from "../failure/failure.ts";
-import { objectAt } from "../failure/object.ts";
-import { type Choice, type ChoiceAt, isIn, usesWireguard } from "./choice.ts";
+import { isIn, objectAt } from "../failure/object.ts";
+import { type Choice, type ChoiceAt, usesWireguard } from "./choice.ts";
 
 export const wireguardPeer: ChoiceAt = ({ lab, packet }, hop, ns, later): Choice<WgPeer> | null => {
   const [wg] = hop.interfaces

@@ -46,7 +46,6 @@ import { tlsFault } from "../causes/tls.ts";
 import { lostCallFault } from "../causes/tunnel-call.ts";
 import { leakedPacketFault, unmasqueradedFault } from "../causes/uplink.ts";
 import { wireguardFault } from "../causes/wireguard.ts";
-import { isIn } from "../choices/choice.ts";
 import { firstWrongChoice } from "../choices/walk.ts";
 import {
   type Connection,
@@ -67,7 +66,7 @@ import {
   type Nics,
 } from "../failure/failure.ts";
 import { ownSideFirst } from "../failure/internet.ts";
-import { objectAt } from "../failure/object.ts";
+import { isIn, objectAt } from "../failure/object.ts";
 import type { DetectorStage, OrchestratorDiagnosis } from "../failure/orchestrator.ts";
 import {
   type MarkedPacket,
@@ -171,6 +170,9 @@ export function observe(lab: Lab, recorder: Recorder, connection: Connection): O
   const packets = markPackets(connection);
   return { connection, packets, ...verdictOf(lab, recorder, connection, packets) };
 }
+
+/** Revises the verdict on a connection whose client has failed. */
+export const asFailed = (one: Observed): Observed => ({ ...one, ...verdictOfFailed(one.packets, one) });
 
 /** Reports whether a packet was dropped, or waits for the handshake of a WireGuard device. Any other may still arrive. */
 function isStopped(lab: Lab, { path: { end, stops } }: MarkedPacket): boolean {
@@ -304,7 +306,7 @@ export class Diagnoser implements DiagnosisContext {
     const response = this.observed.findLast(
       ({ connection: { source, target }, keyPacket }) => keyPacket >= 0 && source === from && target === to,
     );
-    const own = { ...sent, ...verdictOfFailed(sent.packets, sent) };
+    const own = asFailed(sent);
     const revised = own.keyPacket < 0 ? (response ?? own) : own;
     // A tunnel whose endpoint is routed into the tunnel itself would be asked about forever.
     if (revised.keyPacket < 0 || this.isInUnderlay) return null;

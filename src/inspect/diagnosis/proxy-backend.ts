@@ -10,9 +10,8 @@ import { placeText } from "../../util/place-text.ts";
 import { limitFault, refusalsIn } from "../causes/table-limit.ts";
 import { type Fault, fault, isKnown } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
-import { verdictOfFailed } from "../failure/outcome.ts";
-import { CONVERGE_S, wait } from "../fix/remedy.ts";
-import type { Diagnoser, Observed } from "./diagnoser.ts";
+import { CONVERGE_S, thenWait } from "../fix/remedy.ts";
+import { asFailed, type Diagnoser, type Observed } from "./diagnoser.ts";
 import { backendFailureOf, openedFor, receiverOf } from "./ownership.ts";
 
 const MAX_NAMED_SERVERS = 3;
@@ -66,7 +65,7 @@ function rootFault(diagnoser: Diagnoser, request: Observed, { servers }: Backend
     ns && unrouted && firstResult(diagnoser.diagnoses, (one) => one.missingRouteFault?.(ns, unrouted.addr));
   if (known) return diagnoser.faultOfDelivered(request, () => known)!;
   return openedFor(lab, request, observed)
-    .map((one) => ({ ...one, ...verdictOfFailed(one.packets, one) }))
+    .map(asFailed)
     .filter(({ keyPacket, outcome }) => keyPacket >= 0 && outcome !== "lossy")
     .slice(0, MAX_UPSTREAMS)
     .map((one) => diagnoser.faultOf(one))
@@ -88,7 +87,6 @@ export function proxyBackendFault(diagnoser: Diagnoser, request: Observed): Faul
     return isChecked ? { ...found, needsProbes: true, awaitsChecks: true } : found;
   }
   // A server returns only after it has passed several checks.
-  const recovery = isChecked ? wait(CONVERGE_S) : [];
-  const remedies = root.remedies.map((one) => ({ ...one, steps: [...one.steps, ...recovery] }));
+  const remedies = thenWait(root.remedies, isChecked ? CONVERGE_S : 0);
   return { ...root, ...(isChecked && { isRoot: true }), remedies, evidence: [...root.evidence, text] };
 }

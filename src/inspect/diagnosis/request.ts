@@ -11,8 +11,7 @@ import { unroutedRequestFault } from "../causes/proxy-refusal.ts";
 import { congestionFault } from "../causes/switch.ts";
 import { tlsFault } from "../causes/tls.ts";
 import { type Fault, isKnown } from "../failure/failure.ts";
-import { verdictOfFailed } from "../failure/outcome.ts";
-import { clusterFault, type Diagnoser, type Observed, stage } from "./diagnoser.ts";
+import { asFailed, clusterFault, type Diagnoser, type Observed, stage } from "./diagnoser.ts";
 import { localPortFault, nameFault, unsentFault } from "./no-connection.ts";
 import { backendFailureOf, withUpstreams } from "./ownership.ts";
 import { proxyBackendFault } from "./proxy-backend.ts";
@@ -81,11 +80,11 @@ function failedConnections(
   client: Caller,
 ): Observed[] {
   const isConclusive = (one: Observed) => isFailed(one) && one.outcome !== "lossy";
-  const revised = own.map((one) => ({ ...one, ...verdictOfFailed(one.packets, one) }));
+  const revised = own.map(asFailed);
   if (!client.hasFailed) {
     const failedOf = (all: readonly Observed[]): Observed[] =>
       all
-        .map((one) => (one.outcome === "one-way" ? { ...one, ...verdictOfFailed(one.packets, one) } : one))
+        .map((one) => (one.outcome === "one-way" ? asFailed(one) : one))
         .map((one) => asFollowed(one, client))
         .filter(isConclusive);
     const failed = failedOf(own);
@@ -115,7 +114,7 @@ function upstreamFault(
     .map(({ packets }) => placeText(packets[0].path.stops.at(-1)!.at));
   return requests
     .filter(({ connection }) => proxies.includes(placeText(connection.at)))
-    .map((one) => ({ ...one, ...verdictOfFailed(one.packets, one) }))
+    .map(asFailed)
     .filter((one) => isFailed(one) && one.outcome !== "lossy")
     .slice(0, MAX_CONNECTIONS)
     .map((one) => diagnoser.faultOf(one))

@@ -83,6 +83,10 @@ export const objectId = ({ machine, netns, kind, key }: FaultObject): string =>
 
 export const isSameObject = (a: FaultObject, b: FaultObject): boolean => objectId(a) === objectId(b);
 
+/** Reports whether a hop or an interface is in a namespace. */
+export const isIn = ({ machine, netns }: Pick<Hop, "machine" | "netns">, ns: NetNs): boolean =>
+  machine === ns.kernel.name && netns === ns.name;
+
 export const ruleObject = (rule: RuleView): FaultObject =>
   objectAt(
     rule.ns,

@@ -250,8 +250,20 @@ export const ipLink = (at: NetNs | string, dev: string, setting: string): Step[]
 export const bridgeLink = ({ ns, name }: NetDevice, setting: string): Step[] =>
   run("interface", ns, name, "bridge", "link", "set", "dev", name, ...wordsOf(setting));
 
+export const permanentNeighbour = ({ ns, name }: NetDevice, ip: string, mac: string): Step[] =>
+  run("entry", ns, ip, "ip", "neigh", "replace", ip, "lladdr", mac, "dev", name, "nud", "permanent");
+
+export const permanentRemote = ({ ns, name }: NetDevice, mac: string, vtep: string): Step[] =>
+  run("entry", ns, mac, "bridge", "fdb", "replace", mac, "dev", name, "dst", vtep, "self", "permanent");
+
 export const ipAddr = (at: NetNs | string, verb: "add" | "del", cidr: string, dev: string): Step[] =>
   run("interface", at, cidr, "ip", "addr", verb, cidr, "dev", dev);
+
+export const neighbourRemoval = ({ ns, name }: NetDevice, address: string): Step[] =>
+  run("entry", ns, address, "ip", "neigh", "del", address, "dev", name);
+
+export const qdiscRemoval = ({ ns, name }: NetDevice): Step[] =>
+  run("interface", ns, name, "tc", "qdisc", "del", "dev", name, "root");
 
 export const setGateway = (machine: string, key: string, value: string): Step[] =>
   step("gateway", machine, key, `set ${machine} ${key}=${value}`).map((one) => ({
@@ -263,6 +275,10 @@ export const setGateway = (machine: string, key: string, value: string): Step[] 
 export const CONVERGE_S = 30;
 
 export const wait = (seconds: number): Step[] => step("wait", "lab", "", `wait ${seconds}s`);
+
+/** Gives each remedy the time in which a daemon or a tunnel notices it, unless that is 0. */
+export const thenWait = (remedies: readonly Remedy[], seconds: number): Remedy[] =>
+  remedies.map((one) => (seconds === 0 ? one : { ...one, steps: [...one.steps, ...wait(seconds)] }));
 
 export const remedy = (...parts: (readonly Step[])[]): Remedy => ({ steps: parts.flat() });
 

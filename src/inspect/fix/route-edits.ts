@@ -3,12 +3,12 @@
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { FibAlias } from "../../engine/inet/fib.ts";
 import type { FibRule } from "../../engine/inet/fib-rules.ts";
-import type { IpFamily } from "../../engine/wire/ip-address.ts";
+import { formatIpPrefix, type IpFamily } from "../../engine/wire/ip-address.ts";
 import { DEFAULT_IP_OPTIONS } from "../../userland/net/ip/ip-options.ts";
 import { ruleText } from "../../userland/net/ip/ip-rule.ts";
 import { parseRouteFilter } from "../../userland/net/ip/route-filter.ts";
 import { routeText } from "../../userland/net/ip/route-format.ts";
-import { run, type Step } from "./remedy.ts";
+import { ipRoute, run, type Step } from "./remedy.ts";
 import { wordsOf } from "./shell-line.ts";
 
 /** The flags that `ip route` prints, but does not accept. */
@@ -31,6 +31,17 @@ export const routeEdit = (
   route: FibAlias,
   spec: string = routeSpec(ns, route),
 ): Step[] => run("route", ns, "routes", ...ip(route.family), "route", verb, ...wordsOf(spec));
+
+/** Returns the step that gives a route of the main table another next hop, such as `via 10.1.0.1 dev eth0`. */
+export function rerouting(ns: NetNs, route: FibAlias, hop: string): Step[] {
+  const { dst, prefixLen, metric } = route;
+  const prefix = prefixLen === 0 ? "default" : formatIpPrefix(dst, prefixLen);
+  return ipRoute(ns, "replace", prefix, metric === 0 ? hop : `${hop} metric ${metric}`);
+}
+
+/** Returns the step that deletes learned gateways and path MTUs. */
+export const cacheFlush = (ns: NetNs, family: IpFamily): Step[] =>
+  run("entry", ns, "routes", ...ip(family), "route", "flush", "cache");
 
 /** Returns the step that leaves the MTU of a route to its device. */
 export const mtuRemoval = (ns: NetNs, route: FibAlias): Step[] =>

@@ -7,7 +7,7 @@ import type { Workload } from "../../kube/api/schema.ts";
 import { type Cluster, isWorkload } from "../../kube/cluster.ts";
 import { podsOf } from "../../kube/control/workloads.ts";
 import { builtCluster } from "../../lab/kubernetes/built.ts";
-import { CONVERGE_S, disruptive, type Remedy, run, wait } from "../fix/remedy.ts";
+import { CONVERGE_S, disruptive, type Remedy, run, type Step, wait } from "../fix/remedy.ts";
 import type { ClusterState } from "./causes/cluster-state.ts";
 
 /** Reports whether `kubectl rollout restart` would end, and would lose no data. */
@@ -30,6 +30,10 @@ export const workloadArguments = ({ kind, metadata: { name, namespace } }: Workl
   ...(namespace === "default" ? [] : ["-n", namespace!]),
 ];
 
+/** `object` is that of the step. */
+export const rolloutRestart = (machine: string, object: string, workload: Workload): Step[] =>
+  run("workload", machine, object, "kubectl", "rollout", "restart", ...workloadArguments(workload));
+
 /** A pod without a workload has no restart, since nothing would create it again. */
 export function kubernetesRestarts({ lab, nodes }: ClusterState, ns: NetNs): Remedy[] {
   const cluster = builtCluster(lab);
@@ -47,15 +51,7 @@ export function kubernetesRestarts({ lab, nodes }: ClusterState, ns: NetNs): Rem
     ...workloads.map((one) =>
       disruptive(
         `restarts the pods of ${labName(one)}`,
-        run(
-          "workload",
-          manager.name,
-          one.metadata.name,
-          "kubectl",
-          "rollout",
-          "restart",
-          ...workloadArguments(one),
-        ),
+        rolloutRestart(manager.name, one.metadata.name, one),
         wait(CONVERGE_S),
       ),
     ),

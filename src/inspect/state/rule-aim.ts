@@ -5,6 +5,10 @@ import { onlyValue, tests } from "../../lab/rules/conditions.ts";
 import { isBeside, type RuleView, rulesOf } from "../../lab/rules/view.ts";
 import { chainsOf } from "./missing-rules.ts";
 
+/** Reports whether a rule comes before another in the same chain. */
+export const precedes = (one: RuleView, other: RuleView): boolean =>
+  isBeside(one, other) && one.chain === other.chain && one.number < other.number;
+
 const singlesOut = (rule: RuleView): boolean =>
   tests(rule, "sport", "dport") ||
   rule.conditions.some(({ set }) => set !== undefined) ||

@@ -38,7 +38,16 @@ import {
 } from "../fix/shell-line.ts";
 import { shortList } from "../reach/wording.ts";
 import { hasLocalData, pinSteps } from "./local-data.ts";
-import { containersOn, isRunning, MTU_OPTION, publishText, type SwarmState, swarmStateOf } from "./state.ts";
+import {
+  containersOn,
+  isRunning,
+  MTU_OPTION,
+  publishText,
+  type SwarmState,
+  setAvailability,
+  swarmNetworks,
+  swarmStateOf,
+} from "./state.ts";
 import { overlay, serviceSpec } from "./subjects.ts";
 
 /** The longest wait for a rolling update that runs in the background, in seconds. */
@@ -289,19 +298,7 @@ function setPaused(swarm: SwarmState, users: readonly ServiceObject[], availabil
   const busy = new Set(tasks.map(({ nodeId }) => nodeId));
   return [...swarm.replica.nodes.values()]
     .filter((node) => node.availability === "pause" && busy.has(node.id))
-    .flatMap(({ hostname }) =>
-      run(
-        "workload",
-        swarm.manager,
-        hostname,
-        "docker",
-        "node",
-        "update",
-        "--availability",
-        availability,
-        hostname,
-      ),
-    );
+    .flatMap(({ hostname }) => setAvailability(swarm, hostname, availability));
 }
 
 function disruptionOf(networks: readonly NetworkObject[], stopped: readonly ServiceObject[]): string {
@@ -525,14 +522,14 @@ export function recreation(
 /** Returns the remedy that recreates the overlay network with that VNI. */
 export function recreateOverlay(lab: Lab, vni: number, change: NetworkChange): Remedy[] {
   const swarm = swarmStateOf(lab);
-  const network = [...(swarm?.replica.networks.values() ?? [])].find((one) => one.vni === vni);
+  const network = swarmNetworks(lab).find((one) => one.vni === vni);
   if (swarm === null || network === undefined) return [];
   const { detach, replace, attach, disruption } = recreation(lab, swarm, [network], change);
   const pins = usersOf(swarm, [network]).flatMap((service) => pinSteps(swarm, service));
   const pinned = shortList(pins.map(({ object }) => object));
   const effect = pins.length === 0 ? "" : `, and keeps ${pinned} on the nodes with the data from now on`;
   const remedy = disruptive(disruption + effect, [...pins, ...detach, ...replace, ...attach]);
-  const others = [...swarm.replica.networks.values()]
+  const others = swarmNetworks(lab)
     .filter(
       (one) => one !== network && one.driver === "overlay" && outerMtuOf(one) > (change.mtu ?? Infinity),
     )

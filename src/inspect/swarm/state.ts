@@ -1,9 +1,17 @@
 /** Reads the services and networks of a lab's swarm, and builds the Docker commands that change them. */
 
 import { SEC } from "../../engine/sim/sim.ts";
+import type { Hop } from "../../engine/trace/journey.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { listenersOf } from "../../lab/listeners.ts";
-import { mayRun, type PortConfig, type ServiceObject, type TaskObject } from "../../swarm/api/objects.ts";
+import {
+  type Availability,
+  mayRun,
+  type NetworkObject,
+  type PortConfig,
+  type ServiceObject,
+  type TaskObject,
+} from "../../swarm/api/objects.ts";
 import type { Container } from "../../swarm/dockerd/container/container.ts";
 import { TASK_LABEL } from "../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
@@ -32,6 +40,23 @@ export function swarmStateOf(lab: Lab): SwarmState | null {
 export const containersOn = (lab: Lab, machine: string): readonly Container[] =>
   dockerdOf(lab.machine(machine))?.containers ?? [];
 
+/** Returns the container that has a namespace of its own at a place. */
+export const containerAt = (
+  lab: Lab,
+  { machine, netns }: Pick<Hop, "machine" | "netns">,
+): Container | undefined =>
+  containersOn(lab, machine).find(({ ns }) => ns?.name === netns && netns !== "host");
+
+export const allContainers = (lab: Lab): { machine: string; container: Container }[] =>
+  [...lab.machines.keys()].flatMap((machine) =>
+    containersOn(lab, machine).map((container) => ({ machine, container })),
+  );
+
+/** Returns the networks that a running manager knows. */
+export const swarmNetworks = (lab: Lab): NetworkObject[] => [
+  ...(swarmStateOf(lab)?.replica.networks.values() ?? []),
+];
+
 /** Returns the service whose task runs in a container, or undefined. */
 export function serviceOfContainer(
   { replica }: SwarmState,
@@ -53,6 +78,12 @@ export const tasksOf = ({ replica }: SwarmState, { id }: ServiceObject): TaskObj
 
 export const isRunning = ({ status }: TaskObject): boolean => status.state === "running";
 
+/** Returns the hostname of the node of each running task. */
+export const hostsOfTasks = (swarm: SwarmState, service: ServiceObject): string[] =>
+  tasksOf(swarm, service)
+    .filter(isRunning)
+    .map(({ nodeId }) => swarm.replica.nodes.get(nodeId)?.hostname ?? "");
+
 /** Returns the time for a rolling update to finish, in seconds. */
 const rolloutS = (swarm: SwarmState, service: ServiceObject): number =>
   Math.max(
@@ -68,6 +99,9 @@ export function publishText({ publishedPort, targetPort, protocol, mode }: PortC
 
 export const updateService = ({ manager }: SwarmState, { spec }: ServiceObject, options: string): Step[] =>
   step("workload", manager, spec.name, `docker service update -d ${options} ${spec.name}`);
+
+export const setAvailability = ({ manager }: SwarmState, node: string, to: Availability): Step[] =>
+  run("workload", manager, node, "docker", "node", "update", "--availability", to, node);
 
 /** Returns a remedy that updates a service and waits for its new tasks. */
 export const serviceUpdate = (swarm: SwarmState, service: ServiceObject, options: string): Remedy =>
@@ -92,8 +126,8 @@ export function containerRestart(lab: Lab, machine: string, container: Container
 
 /** Returns the number of services and containers that listen on a network. */
 function serverCount(lab: Lab, swarm: SwarmState | null, network: string): number {
-  const servers = [...lab.machines.keys()]
-    .flatMap((machine) => containersOn(lab, machine))
+  const servers = allContainers(lab)
+    .map(({ container }) => container)
     .filter(
       ({ networkNames, ns }) => networkNames.includes(network) && ns && listenersOf(lab, ns).length > 0,
     );
@@ -104,12 +138,8 @@ function serverCount(lab: Lab, swarm: SwarmState | null, network: string): numbe
 export function attachRemedies(lab: Lab, machine: string, container: Container, network: string): Remedy[] {
   const swarm = swarmStateOf(lab);
   const service = swarm && serviceOfContainer(swarm, container);
-  const networks = [...(swarm?.replica.networks.values() ?? [])];
-  if (
-    !service &&
-    networks.some(({ name, driver, attachable }) => name === network && driver === "overlay" && !attachable)
-  )
-    return [];
+  const overlay = swarmNetworks(lab).find(({ name, driver }) => name === network && driver === "overlay");
+  if (!service && overlay !== undefined && !overlay.attachable) return [];
   const attach =
     swarm && service
       ? serviceUpdate(swarm, service, `--network-add ${network}`)

@@ -18,7 +18,7 @@ import { isWaiting, silenceText, staleReason } from "../../../lab/kubernetes/nod
 import { cutFault, downLinkFault, stoppedMachineFault } from "../../causes/link.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
-import { remedy, wait } from "../../fix/remedy.ts";
+import { remedy, thenWait, wait } from "../../fix/remedy.ts";
 import type { ClusterState } from "./cluster-state.ts";
 
 /** The longest time until kube-proxy connects again: a dial of 30 s, and a backoff of 60 s. */
@@ -60,8 +60,7 @@ function rootFault(cluster: Cluster, failure: Failure, node: KubeNode, effect: s
   const root = contactFault(cluster, failure, node);
   if (root === null)
     return { ...fault("no-backend", objectAt(node.name, "node"), effect), needsProbes: true };
-  const reconnection = cluster.members.length > 0 ? wait(RECONNECT_SEC) : [];
-  const remedies = root.remedies.map((one) => ({ ...one, steps: [...one.steps, ...reconnection] }));
+  const remedies = thenWait(root.remedies, cluster.members.length > 0 ? RECONNECT_SEC : 0);
   return { ...root, message: `${root.message}. ${effect}`, remedies };
 }
 

@@ -8,7 +8,7 @@ import { type Labels, matches } from "../../../kube/api/selector.ts";
 import type { Cluster } from "../../../kube/cluster.ts";
 import type { Frontend } from "../../../lab/kubernetes/proxy-rules.ts";
 import { nearest } from "../../../util/suggestion.ts";
-import { type Remedy, step, wait } from "../../fix/remedy.ts";
+import { type Remedy, step, thenWait } from "../../fix/remedy.ts";
 import { command } from "../../fix/shell-line.ts";
 import { RECONNECT_SEC } from "./control-plane.ts";
 
@@ -61,11 +61,8 @@ export class ServiceManifest {
   withdraw(address: string): Remedy[] {
     const { externalIPs = [] } = this.service.spec;
     if (!externalIPs.includes(address)) return [];
-    const pause = this.cluster.members.length > 0 ? wait(RECONNECT_SEC) : [];
-    return this.patch({ externalIPs: externalIPs.filter((ip) => ip !== address) }).map((one) => ({
-      ...one,
-      steps: [...one.steps, ...pause],
-    }));
+    const patch = this.patch({ externalIPs: externalIPs.filter((ip) => ip !== address) });
+    return thenWait(patch, this.cluster.members.length > 0 ? RECONNECT_SEC : 0);
   }
 
   /** Returns the remedy that merges `spec` into the Service. */

@@ -10,7 +10,6 @@ import { rulesOf } from "../../../lab/rules/view.ts";
 import type { ServiceObject } from "../../../swarm/api/objects.ts";
 import type { Container } from "../../../swarm/dockerd/container/container.ts";
 import { keepsFailing } from "../../../swarm/dockerd/container/health.ts";
-import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { fitsConstraints } from "../../../swarm/manager/scheduler/constraint.ts";
 import { placeText } from "../../../util/place-text.ts";
@@ -19,16 +18,28 @@ import { EXPIRE_CONNECTIONS } from "../../causes/real-server.ts";
 import { type DiagnosisContext, type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt, parameterObject } from "../../failure/object.ts";
 import type { FailedStart } from "../../failure/orchestrator.ts";
-import { CONVERGE_S, disruptive, type Remedy, remedy, run, sysctl, wait } from "../../fix/remedy.ts";
+import {
+  CONVERGE_S,
+  disruptive,
+  type Remedy,
+  remedy,
+  run,
+  sysctl,
+  thenWait,
+  wait,
+} from "../../fix/remedy.ts";
 import { ingressSandboxOf, meshRuleTest } from "../mesh-rules.ts";
 import {
-  containersOn,
+  allContainers,
+  containerAt,
   dockerRestart,
+  hostsOfTasks,
   isRunning,
   type SwarmState,
   serviceOfContainer,
   servicesCalled,
   serviceUpdate,
+  setAvailability,
   swarmStateOf,
   tasksOf,
   updateService,
@@ -46,10 +57,7 @@ export function staleNodeFault(context: DiagnosisContext, node: string, symptom:
   if (own !== null) return { ...own, isFromCluster: true };
   const root = context.controlFault(node);
   if (root === null) return { ...symptom, needsProbes: true };
-  const remedies = root.remedies.map((one) => ({
-    ...one,
-    steps: [...one.steps, ...wait(3 * CONVERGE_S)],
-  }));
+  const remedies = thenWait(root.remedies, 3 * CONVERGE_S);
   return { ...root, evidence: [...root.evidence, symptom.message], remedies };
 }
 
@@ -58,19 +66,13 @@ const isPlacedAlike = (a: ServiceObject["spec"], b: ServiceObject["spec"]): bool
 
 /** Returns the changes that may let a service's tasks start. None moves them: a constraint often keeps a task with its data. */
 function schedulingRemedies(swarm: SwarmState, service: ServiceObject): Remedy[] {
-  const { manager, replica } = swarm;
   const { spec, previousSpec } = service;
   const update = (options: string) => remedy(updateService(swarm, service, options), wait(CONVERGE_S));
-  const paused = [...replica.nodes.values()].filter(
+  const paused = [...swarm.replica.nodes.values()].filter(
     (node) => node.availability !== "active" && fitsConstraints(spec.task, node),
   );
   return [
-    ...paused.map(({ hostname }) =>
-      remedy(
-        run("workload", manager, hostname, "docker", "node", "update", "--availability", "active", hostname),
-        wait(CONVERGE_S),
-      ),
-    ),
+    ...paused.map(({ hostname }) => remedy(setAvailability(swarm, hostname, "active"), wait(CONVERGE_S))),
     ...(previousSpec !== null && isPlacedAlike(previousSpec, spec) ? [update("--rollback")] : []),
     update("--force"),
   ];
@@ -78,10 +80,7 @@ function schedulingRemedies(swarm: SwarmState, service: ServiceObject): Remedy[]
 
 /** Returns the containers of a service with their machines, oldest first. */
 const containersOf = (lab: Lab, { id }: ServiceObject): { machine: string; container: Container }[] =>
-  [...lab.machines.keys()]
-    .flatMap((machine) =>
-      (dockerdOf(lab.machine(machine))?.containers ?? []).map((container) => ({ machine, container })),
-    )
+  allContainers(lab)
     .filter(({ container }) => container.options.labels.get("com.docker.swarm.service.id") === id)
     .toSorted((a, b) => a.container.createdNs - b.container.createdNs);
 
@@ -238,10 +237,9 @@ function publishes({ lab, machine, connection }: Failure): boolean {
 
 /** Finds that all tasks of a service ran on nodes that have stopped. Managers list them as running for a while. */
 function lostTasksFault(lab: Lab, swarm: SwarmState, service: ServiceObject): Fault | null {
-  const faults = tasksOf(swarm, service)
-    .filter(isRunning)
-    .map(({ nodeId }) => swarm.replica.nodes.get(nodeId)?.hostname ?? "")
-    .map((name) => (lab.machines.has(name) ? stoppedMachineFault(lab, name) : null));
+  const faults = hostsOfTasks(swarm, service).map((name) =>
+    lab.machines.has(name) ? stoppedMachineFault(lab, name) : null,
+  );
   const [first] = faults;
   if (!first || faults.includes(null)) return null;
   const message = `${first.message}, so the service ${service.spec.name} has no task until Swarm starts a replacement`;
@@ -272,9 +270,7 @@ function unbalancedFault(failure: Failure): Fault | null {
   const lost = lostTasksFault(lab, swarm, service);
   if (lost !== null) return lost;
   // A node knows its own tasks without gossip.
-  const isLocal = tasksOf(swarm, service).some(
-    (task) => isRunning(task) && swarm.replica.nodes.get(task.nodeId)?.hostname === machine,
-  );
+  const isLocal = hostsOfTasks(swarm, service).includes(machine);
   const message = isLocal
     ? `The service ${name} has a running task on ${machine}, but the load balancer there has no rule for ${connection.target}`
     : `The service ${name} has running tasks, but ${machine} has not learned of them by gossip (port ${GOSSIP_PORT})`;
@@ -326,9 +322,9 @@ function stoppedTaskFault({ lab, machine, journey: { fate, hops } }: Failure): F
 
 /** Finds that a request went to a paused container. Its kernel accepts connections until the backlog is full. */
 function pausedContainerFault({ lab, request, reason }: Failure): Fault | null {
-  const { machine, netns } = request.fate;
-  if (netns === "host" || (reason !== "" && reason !== "SOCKET_BACKLOG_FULL")) return null;
-  const container = dockerdOf(lab.machine(machine))?.containers.find(({ ns }) => ns?.name === netns);
+  if (reason !== "" && reason !== "SOCKET_BACKLOG_FULL") return null;
+  const { machine } = request.fate;
+  const container = containerAt(lab, request.fate);
   if (container?.isPaused !== true) return null;
   const { name } = container;
   const message = `The container ${name} on ${machine} is paused, so it answers no request`;
@@ -341,7 +337,7 @@ function pausedContainerFault({ lab, request, reason }: Failure): Fault | null {
 function exitingTaskFault({ lab, reason, request: { fate } }: Failure): Fault | null {
   const swarm = reason === "NO_SOCKET" && fate.netns.startsWith("ctr-") ? swarmStateOf(lab) : null;
   if (swarm === null) return null;
-  const container = containersOn(lab, fate.machine).find(({ ns }) => ns?.name === fate.netns);
+  const container = containerAt(lab, fate);
   const service = container && serviceOfContainer(swarm, container);
   return service === undefined ? null : (failedStart(lab, swarm, service)?.cause ?? null);
 }

@@ -10,7 +10,7 @@ import type { ClusterNode } from "../../../lab/orchestrator.ts";
 import { CONVENTIONS } from "../../../lab/swarm/conventions.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { hasDecision } from "../../failure/nat-rules.ts";
-import { objectAt } from "../../failure/object.ts";
+import { isIn, objectAt } from "../../failure/object.ts";
 import { CONVERGE_S, remedy, wait } from "../../fix/remedy.ts";
 import { Coverage } from "../intent/coverage.ts";
 import { checkEntries, checkPortMtus } from "../intent/entries.ts";
@@ -36,9 +36,6 @@ function networksOf({ lab, nodes }: Failure): IntendedNetwork[] {
   return known.get(nodes)!;
 }
 
-const isAt = ({ node, ns }: Pick<Endpoint, "node" | "ns">, { machine, netns }: Hop): boolean =>
-  node.name === machine && ns.name === netns;
-
 /** Returns what a request called, and its hop in the load balancer if it got there. */
 function calledOffer(failure: Failure): { offer: Offer; hop: Hop | undefined } | null {
   const { request, connection } = failure;
@@ -46,13 +43,13 @@ function calledOffer(failure: Failure): { offer: Offer; hop: Hop | undefined } |
     for (const network of networksOf(failure)) {
       const balancer = network.balancers.find(({ endpoint }) => endpoint.node.name === hop.machine);
       const senders = network.isIngress && balancer ? [balancer.endpoint] : network.overlay.endpoints;
-      if (balancer === undefined || !senders.some((one) => isAt(one, hop))) continue;
+      if (balancer === undefined || !senders.some((one) => isIn(hop, one.ns))) continue;
       const offer = offersOf(network, balancer).find(({ frontend }) =>
         typeof frontend === "number"
           ? frontend === hop.before.daddr
           : frontend.port === hop.before.dport && protoName(frontend.proto) === connection.protocol,
       );
-      if (offer) return { offer, hop: request.hops.find((one) => isAt(balancer.endpoint, one)) };
+      if (offer) return { offer, hop: request.hops.find((one) => isIn(one, balancer.endpoint.ns)) };
     }
   return null;
 }
@@ -71,7 +68,7 @@ function offerFault(failure: Failure): Fault | null {
     return finding.needsFailure ? finding.cause : staleNodeFault(failure, finding.ends[0], finding.cause);
   if (hop === undefined || server === null || isDirect(service)) return null;
   if (hop.after.saddr !== balancer.endpoint.ip) return balancerRulesFault(lab, balancer.endpoint);
-  const task = service.tasks.find((one) => isAt(one, request.hops.at(-1)!) && one.ns === failure.ns);
+  const task = service.tasks.find((one) => isIn(request.hops.at(-1)!, one.ns) && one.ns === failure.ns);
   const port = service.ports.find((one) => one === frontend && one.target !== 0);
   return task && port ? taskRulesFault(lab, task, port) : null;
 }
@@ -94,10 +91,10 @@ function entryFault(failure: Failure): Fault | null {
   const { lab, journey, reason } = failure;
   for (const hop of journey.hops.filter(({ netns }) => netns !== "host"))
     for (const { overlay } of networksOf(failure)) {
-      const sender = overlay.endpoints.find((one) => isAt(one, hop));
+      const sender = overlay.endpoints.find((one) => isIn(hop, one.ns));
       const receiver = sender && overlay.endpoints.find(({ ip }) => ip === hop.after.daddr);
       if (!sender || !receiver || sender.node === receiver.node) continue;
-      if (journey.hops.some((one) => isAt(receiver, one)) && reason !== "OTHERHOST") continue;
+      if (journey.hops.some((one) => isIn(one, receiver.ns)) && reason !== "OTHERHOST") continue;
       // A VXLAN device also rejects a frame whose source it expects at another VTEP.
       const [from, to] = reason === "VXLAN_WRONG_VTEP" ? [receiver, sender] : [sender, receiver];
       const part = overlay.parts.find(({ node }) => node === from.node)!;

@@ -9,6 +9,7 @@ import type { Lookup } from "../../failure/orchestrator.ts";
 import { CONVERGE_S, type Remedy, remedy, run, wait } from "../../fix/remedy.ts";
 import { command } from "../../fix/shell-line.ts";
 import {
+  allContainers,
   attachRemedies,
   containersOn,
   idleText,
@@ -75,11 +76,9 @@ function serviceNameFault(context: DiagnosisContext, { name, machine, netns }: L
 
 /** Explains why a container cannot resolve the name of another one. */
 function containerNameFault({ lab }: DiagnosisContext, { name, machine, netns }: Lookup): Fault | null {
-  const target = [...lab.machines.keys()]
-    .flatMap((host) => containersOn(lab, host).map((container) => ({ host, container })))
-    .find(({ container }) => container.name === name);
+  const target = allContainers(lab).find(({ container }) => container.name === name);
   if (target === undefined) return null;
-  const { host, container } = target;
+  const { machine: host, container } = target;
   if (container.state !== "running") {
     const message = `The name ${name} does not resolve, because that container ${idleText(container)}`;
     return fault("dns", objectAt(host, "name", name), message, [

@@ -2,6 +2,7 @@
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
+import type { Machine } from "../../../host/machine.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { ownerOf } from "../../../lab/network/underlay.ts";
 import { TASK_LABEL } from "../../../swarm/dockerd/container/task-container.ts";
@@ -10,16 +11,19 @@ import { placeText } from "../../../util/place-text.ts";
 import { lostAddressFault } from "../../causes/link.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
-import { attachRemedies, containersOn } from "../state.ts";
+import { attachRemedies, containerAt } from "../state.ts";
+
+/** Returns the networks of a machine's daemon in which a container or a service has an address. */
+const networksWith = (machine: Machine, address: number) =>
+  (dockerdOf(machine)?.controller.networks ?? []).filter(({ endpoints }) =>
+    endpoints.some(({ addr, service }) => addr === address || service?.virtualIp === address),
+  );
 
 /** Finds that a host's own namespace calls a container's address in an overlay network. */
 export function outsideOverlayFault(lab: Lab, ns: NetNs, address: number): Fault | null {
   const network = [...lab.machines.values()]
-    .flatMap((machine) => dockerdOf(machine)?.controller.networks ?? [])
-    .filter(({ driver, ingress }) => driver === "overlay" && !ingress)
-    .find(({ endpoints }) =>
-      endpoints.some(({ addr, service }) => addr === address || service?.virtualIp === address),
-    );
+    .flatMap((machine) => networksWith(machine, address))
+    .find(({ driver, ingress }) => driver === "overlay" && !ingress);
   if (network === undefined || ns.name !== "host" || ownerOf(lab, address) || lostAddressFault(lab, address))
     return null;
   const message = `${formatIp(address)} is in the overlay network ${network.name}, and ${ns.kernel.name} calls it from the host's namespace. Only containers can join that network: run the caller in one, or publish the port`;
@@ -32,18 +36,12 @@ export function otherNetworkFault({ lab, connection: { at, address }, request }:
     return request.fate.kind === "arrived"
       ? null
       : outsideOverlayFault(lab, lab.machine(at.machine).hostNs, address);
-  const client = containersOn(lab, at.machine).find(({ ns }) => ns?.name === at.netns && at.netns !== "host");
+  const client = containerAt(lab, at);
   if (client === undefined || request.fate.kind === "arrived" || ownerOf(lab, address) !== undefined)
     return null;
-  const networks = [...lab.machines.values()]
-    .flatMap((machine) =>
-      (dockerdOf(machine)?.controller.networks ?? []).filter(
-        ({ scope }) => scope === "swarm" || machine.name === at.machine,
-      ),
-    )
-    .filter(({ endpoints }) =>
-      endpoints.some(({ addr, service }) => addr === address || service?.virtualIp === address),
-    );
+  const networks = [...lab.machines.values()].flatMap((machine) =>
+    networksWith(machine, address).filter(({ scope }) => scope === "swarm" || machine.name === at.machine),
+  );
   const [network] = networks;
   if (
     network === undefined ||
@@ -64,7 +62,7 @@ export function otherNetworkFault({ lab, connection: { at, address }, request }:
 /** Finds that a container has no default route, because all its networks are internal. */
 export function internalNetworkFault(lab: Lab, ns: NetNs, address: number): Fault | null {
   const machine = ns.kernel.name;
-  const container = containersOn(lab, machine).find((other) => other.ns === ns && ns.name !== "host");
+  const container = containerAt(lab, { machine, netns: ns.name });
   const networks = (dockerdOf(lab.machine(machine))?.controller.networks ?? []).filter(({ name }) =>
     container?.networkNames.includes(name),
   );

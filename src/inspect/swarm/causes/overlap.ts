@@ -29,7 +29,7 @@ import { objectAt } from "../../failure/object.ts";
 import { disruptive, ipRoute, type Remedy, remedy, step } from "../../fix/remedy.ts";
 import { command } from "../../fix/shell-line.ts";
 import { recreateOverlay } from "../recreate-overlay.ts";
-import { containersOn, swarmStateOf } from "../state.ts";
+import { containersOn, swarmNetworks } from "../state.ts";
 
 /** Where the search for an unused /24 starts, and its step: 10.200.0.0, 10.201.0.0 and so on. */
 const FIRST_SPARE = parseIp4("10.200.0.0")!;
@@ -68,13 +68,13 @@ export function routedOverlapOf(lab: Lab, inside: OverlaySubnet, machine: string
 }
 
 function overlayName(lab: Lab, vni: number): string {
-  const overlay = [...(swarmStateOf(lab)?.replica.networks.values() ?? [])].find((one) => one.vni === vni);
+  const overlay = swarmNetworks(lab).find((one) => one.vni === vni);
   return `the overlay network ${overlay?.name ?? `with VNI ${vni}`}`;
 }
 
 /** Returns a subnet that neither the underlay nor an overlay network uses. */
 export function spareSubnet(lab: Lab, prefixLen: number): string {
-  const networks = [...(swarmStateOf(lab)?.replica.networks.values() ?? [])].filter(({ vni }) => vni !== 0);
+  const networks = swarmNetworks(lab).filter(({ vni }) => vni !== 0);
   const used = [
     ...underlayOf(lab),
     ...lab.orchestrators

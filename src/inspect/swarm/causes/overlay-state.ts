@@ -1,35 +1,25 @@
 /** A node drops the packets of an overlay network, although no entry for a running endpoint is wrong. */
 
-import { type Attachment, attachmentsIn } from "../../../lab/network/underlay.ts";
 import { lastVni } from "../../../lab/network/wire-packet.ts";
+import { distinct } from "../../../util/group-by.ts";
 import { natOfEspFault } from "../../causes/checksum.ts";
 import { lacksIpsecState } from "../../causes/ipsec.ts";
 import { stoppedMachineFault } from "../../causes/link.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
 import { CONVERGE_S, remedy, wait } from "../../fix/remedy.ts";
+import { overlaysOf } from "../intent/overlays.ts";
 import { recreateOverlay } from "../recreate-overlay.ts";
 import { dockerRestart } from "../state.ts";
 import { staleNodeFault } from "./backend.ts";
 
-/** Returns the endpoints that have an address: its interfaces in namespaces other than the hosts' and the overlays' own. */
-const endpointsWith = ({ nodes }: Failure, address: number): Attachment[] =>
-  nodes
-    .flatMap(({ machine }) => machine.kernel.namespaces)
-    .filter(({ name }) => name !== "host" && !name.startsWith("ovl-"))
-    .flatMap(attachmentsIn)
-    .filter(({ addr }) => addr === address);
-
-const nodesWith = (failure: Failure, address: number): string[] => [
-  ...new Set(endpointsWith(failure, address).map(({ machine }) => machine)),
-];
-
 /** Finds that two nodes use the address that a packet came from. */
 function duplicateFault(failure: Failure): Fault | null {
-  const { lab, journey, packet } = failure;
+  const { lab, nodes, journey, packet } = failure;
   const { src, saddr } = journey.hops.at(-1)!.after;
-  const owners = nodesWith(failure, saddr);
   const vni = lastVni(packet.path);
+  const endpoints = overlaysOf(nodes).find((one) => one.vni === vni)?.endpoints ?? [];
+  const owners = distinct(endpoints.flatMap(({ ip, node }) => (ip === saddr ? node.name : [])));
   if (owners.length < 2 || vni === undefined) return null;
   const message = `${owners.join(" and ")} both use the address ${src} in one overlay network`;
   return fault("overlay-state", objectAt(owners[1], "network", vni), message, recreateOverlay(lab, vni, {}));

@@ -4,6 +4,7 @@ import { formatIp, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { isReserved, listenersOf } from "../../../lab/listeners.ts";
 import { portText, protocolOf } from "../../../lab/network/wire-packet.ts";
 import type { PortConfig, ServiceObject } from "../../../swarm/api/objects.ts";
+import type { Container } from "../../../swarm/dockerd/container/container.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { staleEntryFault, untrackedFault } from "../../causes/conntrack.ts";
 import { noListenerFault, openPorts } from "../../causes/no-listener.ts";
@@ -11,16 +12,16 @@ import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
 import { type Remedy, remedy, run, wait } from "../../fix/remedy.ts";
 import {
+  containerAt,
   containersOn,
   dockerRestart,
+  hostsOfTasks,
   idleText,
-  isRunning,
   publishText,
   type SwarmState,
   serviceOfContainer,
   serviceUpdate,
   swarmStateOf,
-  tasksOf,
 } from "../state.ts";
 import { noTaskFault } from "./backend.ts";
 
@@ -53,6 +54,12 @@ function republish(
   return { ...first, steps: [...first.steps, ...serviceUpdate(swarm, service, adding(others)).steps] };
 }
 
+const closedPort = ({ machine, wire }: Failure, message: string, ...remedies: Remedy[]): Fault =>
+  fault("no-listener", objectAt(machine, "socket", portText(wire)), message, remedies);
+
+const containerStart = (machine: string, { name }: Container): Remedy =>
+  remedy(run("workload", machine, name, "docker", "start", name), wait(5));
+
 /** Finds that a service publishes the port only on other nodes (mode=host). */
 function hostModeFault(failure: Failure, swarm: SwarmState): Fault | null {
   const { machine, wire } = failure;
@@ -64,17 +71,10 @@ function hostModeFault(failure: Failure, swarm: SwarmState): Fault | null {
         candidate.protocol === protocolOf(wire),
     );
     if (port === undefined) continue;
-    const hosts = tasksOf(swarm, service)
-      .filter(isRunning)
-      .map(({ nodeId }) => swarm.replica.nodes.get(nodeId)?.hostname);
+    const message = `The service ${service.spec.name} publishes ${portText(wire)} only on the nodes that run its tasks (mode=host): ${hostsOfTasks(swarm, service).join(", ")}`;
     return (
       noTaskFault(failure, swarm, service, machine) ??
-      fault(
-        "no-listener",
-        objectAt(machine, "socket", portText(wire)),
-        `The service ${service.spec.name} publishes ${portText(wire)} only on the nodes that run its tasks (mode=host): ${hosts.join(", ")}`,
-        [republish(swarm, service, port, { mode: "ingress" })],
-      )
+      closedPort(failure, message, republish(swarm, service, port, { mode: "ingress" }))
     );
   }
   return null;
@@ -122,23 +122,17 @@ function dockerHostFault(failure: Failure): Fault | null {
   const { hostIp } = container.options.hostPorts.find(isWanted)!;
   if (container.state !== "running") {
     const message = `The container ${container.name}, which publishes ${portText(wire)} on ${machine}, ${idleText(container)}`;
-    return fault("no-listener", objectAt(machine, "socket", portText(wire)), message, [
-      remedy(run("workload", machine, container.name, "docker", "start", container.name), wait(5)),
-    ]);
+    return closedPort(failure, message, containerStart(machine, container));
   }
-  return hostIp
-    ? fault(
-        "no-listener",
-        objectAt(machine, "socket", portText(wire)),
-        `The container ${container.name} publishes ${portText(wire)} only on ${formatIp(hostIp)}`,
-      )
-    : null;
+  if (!hostIp) return null;
+  const message = `The container ${container.name} publishes ${portText(wire)} only on ${formatIp(hostIp)}`;
+  return closedPort(failure, message);
 }
 
 /** Returns the remedies that point a published port at the ports on which its task does listen, or null if it is none. */
 function retargetRemedies(failure: Failure, swarm: SwarmState): Remedy[] | null {
-  const { lab, machine, wire, ns } = failure;
-  const container = containersOn(lab, machine).find((other) => other.ns === ns && ns.name !== "host");
+  const { lab, journey, wire, ns } = failure;
+  const container = containerAt(lab, journey.fate);
   const service = container && serviceOfContainer(swarm, container);
   const published = service?.ports.find(({ targetPort }) => targetPort === wire.dport);
   if (service === undefined || published === undefined) return null;
@@ -164,10 +158,7 @@ export function unreadDatagramFault(failure: Failure): Fault | null {
   const isDelivered = reason === "" && ns?.name === "host" && protocolOf(wire) === "udp" && !wire.isTunnel;
   if (!isDelivered || !isReserved(lab, ns, wire.dport, "udp")) return null;
   const message = `No DNAT rule of ${machine} forwards this datagram for ${portText(wire)}, so it ends at dockerd, which only reserves that port`;
-  const found =
-    staleEntryFault(failure) ??
-    untrackedFault(failure) ??
-    fault("no-listener", objectAt(machine, "socket", portText(wire)), message);
+  const found = staleEntryFault(failure) ?? untrackedFault(failure) ?? closedPort(failure, message);
   return { ...found, isFromCluster: true };
 }
 
@@ -192,7 +183,7 @@ export function publishedPortFault(failure: Failure): Fault | null {
   }
   const starts = containersOn(lab, machine)
     .filter(({ state, options }) => state !== "running" && options.networkMode === "host")
-    .map(({ name }) => remedy(run("workload", machine, name, "docker", "start", name), wait(5)));
+    .map((container) => containerStart(machine, container));
   const isNode = nodes.some(({ name }) => name === machine);
   const offers = swarm !== null && isNode ? publishRemedies(failure, swarm) : [];
   return dockerHostFault(failure) ?? { ...closed, remedies: [...starts, ...closed.remedies, ...offers] };

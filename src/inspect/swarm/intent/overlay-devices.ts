@@ -4,12 +4,12 @@ import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
-import { placeText } from "../../../util/place-text.ts";
 import { downLinkFault } from "../../causes/link.ts";
 import { type Fault, fault } from "../../failure/failure.ts";
 import type { Mismatch } from "../../failure/mismatch.ts";
 import { objectAt } from "../../failure/object.ts";
 import { ipLink, restoration } from "../../fix/remedy.ts";
+import { placeOf } from "../../reach/traced-rules.ts";
 
 export const overlayNamespacesOf = (lab: Lab, { machine }: ClusterNode): NetNs[] =>
   machine.kernel.namespaces.filter(({ name }) => lab.orchestrators.roleOf(name) === "overlay");
@@ -21,8 +21,7 @@ export function overlayDeviceFault(ns: NetNs): Fault | null {
   const down = [bridge, tunnel].find(({ isUp }) => !isUp);
   if (down !== undefined) return downLinkFault(down);
   if (tunnel.master !== null) return null;
-  const { name: node } = ns.kernel;
-  const message = `${tunnel.name} in ${placeText({ machine: node, netns: ns.name })} is no port of ${bridge.name}`;
+  const message = `${tunnel.name} in ${placeOf(ns)} is no port of ${bridge.name}`;
   return fault("link-down", objectAt(ns, "interface", tunnel.name), message, [
     restoration(ipLink(ns, tunnel.name, `master ${bridge.name}`)),
   ]);

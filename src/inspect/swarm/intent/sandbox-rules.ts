@@ -10,11 +10,11 @@ import { type RuleView, specText } from "../../../lab/rules/view.ts";
 import { CONVENTIONS } from "../../../lab/swarm/conventions.ts";
 import { addRedirectRules, programFwMark, setupResolverRules } from "../../../swarm/network/sandbox-rules.ts";
 import { tcpSockets, udpSockets } from "../../../userland/net/socket-table.ts";
-import { placeText } from "../../../util/place-text.ts";
 import { type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
 import { restoration } from "../../fix/remedy.ts";
 import { copy, newChain } from "../../fix/rule-edits.ts";
+import { placeOf } from "../../reach/traced-rules.ts";
 import { chainsOf, chainText, keysIn, missingRules, writtenAfresh } from "../../state/missing-rules.ts";
 import type { CauseCode } from "../../types.ts";
 import { dockerRestart } from "../state.ts";
@@ -39,7 +39,7 @@ function lostRulesFault(lab: Lab, ns: NetNs, code: CauseCode, write: (fresh: Net
     lost.length === 1
       ? `a rule that Docker writes in ${chainText(first)}: ${specText(first)}`
       : `${lost.length} rules that Docker writes in ${[...new Set(lost.map(chainText))].join(", ")}`;
-  return fault(code, objectAt(ns, "lost-rules"), `${placeText({ machine, netns: ns.name })} lacks ${what}`, [
+  return fault(code, objectAt(ns, "lost-rules"), `${placeOf(ns)} lacks ${what}`, [
     restoration(...edits),
     ...dockerRestart(lab, machine),
   ]);
