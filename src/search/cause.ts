@@ -6,8 +6,9 @@ import { isSameRule } from "../inspect/failure/object.ts";
 import { distinctSteps, type Remedy, type Step, stepsKey } from "../inspect/fix/remedy.ts";
 import { blanking, insertion } from "../inspect/fix/rule-edits.ts";
 import type { Traffic } from "../inspect/fix/traffic.ts";
+import { precedes } from "../inspect/state/rule-aim.ts";
 import { lists, SELECTORS, tests, testsOnly } from "../lab/rules/conditions.ts";
-import { everyRule, isBeside, type RuleView, specText } from "../lab/rules/view.ts";
+import { everyRule, type RuleView, specText } from "../lab/rules/view.ts";
 import { distinct, indexBy } from "../util/group-by.ts";
 import { plural } from "../util/plural.ts";
 import { branchesText } from "./exchange/branches.ts";
@@ -29,12 +30,7 @@ const MAX_OBSERVED = 40;
 /** Says that the operator's own exceptions come after a rule that drops everything, or returns "". */
 function unreachedText(rule: RuleView): string {
   const later = everyRule(rule.ns).filter(
-    (one) =>
-      isBeside(one, rule) &&
-      one.chain === rule.chain &&
-      one.number > rule.number &&
-      one.action === "ACCEPT" &&
-      tests(one, "protocol"),
+    (one) => precedes(rule, one) && one.action === "ACCEPT" && tests(one, "protocol"),
   );
   if (rule.number === 0 || rule.conditions.length > 0 || later.length === 0) return "";
   return `. No packet reaches the ${plural(later.length, "ACCEPT rule")} after it, from ${specText(later[0])} on`;

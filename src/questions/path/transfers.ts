@@ -5,12 +5,13 @@ import { MIB } from "../../engine/core/snmp.ts";
 import { routeCacheDump } from "../../engine/ctl/route.ts";
 import { forgetLearned } from "../../engine/forget.ts";
 import { SEC } from "../../engine/sim/sim.ts";
-import { type IpFamily, isIp6 } from "../../engine/wire/ip-address.ts";
+import { isIp6 } from "../../engine/wire/ip-address.ts";
 import type { Connection } from "../../inspect/failure/connections.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { enclosingHost } from "../../lab/network/named-hosts.ts";
+import { familiesIn } from "../../lab/network/underlay.ts";
 import { PART_FRAMES, sampled } from "../../lab/samples.ts";
 import { datagramCaption, transferCaption } from "./captions.ts";
 import { faultOf, observe } from "./discovery.ts";
@@ -45,8 +46,6 @@ function stalls(prober: Prober, probe: Probe, sender: Side): boolean {
 }
 
 const SAMPLE_NAMES: Readonly<Record<Side, string>> = { client: "large-request", server: "large-response" };
-
-const familiesOf = ({ ipv6 }: NetNs): IpFamily[] => (ipv6 === null ? [4] : [4, 6]);
 
 /** The namespaces in `unaware` start each transfer without a learned path MTU, which would lower its MSS and hide a black hole. */
 function stalledRoute(
@@ -178,7 +177,7 @@ export function checkTransfers(
   ];
   if (!prober.isUdp) {
     const unaware = namespaces.filter((ns) =>
-      familiesOf(ns).every((family) => routeCacheDump(ns, family).length === 0),
+      familiesIn(ns).every((family) => routeCacheDump(ns, family).length === 0),
     );
     const response = stallFault(prober, routes, "server", unaware);
     const request = stallFault(prober, routes, "client", unaware);

@@ -1,8 +1,8 @@
 /** Follows the gateways between a machine and the internet, to find where others can call it. */
 
-import { parseIp4 } from "../../engine/wire/address.ts";
 import { mayOpen } from "../../inspect/failure/machine-owner.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { ANYWHERE } from "../../lab/network/translation.ts";
 import {
   type Attachment,
   applianceOn,
@@ -20,8 +20,6 @@ import {
 import { onlyValue } from "../../lab/rules/conditions.ts";
 import { rulesOf } from "../../lab/rules/view.ts";
 
-/** An address that only a default route matches (RFC 2544). */
-const ANYWHERE = parseIp4("198.19.255.1")!;
 const MAX_ROUTERS = 8;
 
 /** A NAT gateway or firewall in front of a machine. Addresses are int32 values. */

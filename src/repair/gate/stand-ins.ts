@@ -2,7 +2,7 @@
 
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { routeAdd, routeDump } from "../../engine/ctl/route.ts";
+import { routeAdd } from "../../engine/ctl/route.ts";
 import type { FibAlias } from "../../engine/inet/fib.ts";
 import { hopsOf } from "../../engine/ipv6/fib6.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
@@ -10,6 +10,7 @@ import { formatIpPrefix } from "../../engine/wire/ip-address.ts";
 import { ipNumber } from "../../engine/wire/ip-number.ts";
 import { labAddresses } from "../../inspect/reach/defaults.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
+import { routesOf } from "../../inspect/reach/watch/routes.ts";
 import { inSandbox, namespacesOf, override } from "../../inspect/sandbox/sandbox.ts";
 import { OUTSIDE } from "../../lab/import/outside.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -17,7 +18,6 @@ import { actsAsHost, actsAsRouter } from "../../lab/network/named-hosts.ts";
 import {
   type Attachment,
   addressesIn,
-  familiesIn,
   gatewayOn,
   isInvented,
   isNatGateway,
@@ -81,8 +81,6 @@ export interface StandIn {
 
 const subnetOf = ({ addr, prefixLen }: Attachment): Ranges => prefixRange(addr, prefixLen);
 
-const routesIn = (ns: NetNs): FibAlias[] => familiesIn(ns).flatMap((family) => routeDump(ns, family));
-
 /** No private source comes from an uplink on which the router translates its own. */
 const leadsToInternet = (lab: Lab, { prefixLen, family }: FibAlias, { ns, name }: NetDevice): boolean =>
   prefixLen === 0 &&
@@ -92,7 +90,7 @@ const leadsToInternet = (lab: Lab, { prefixLen, family }: FibAlias, { ns, name }
 /** Returns each next hop with the sources that can come from there. The default route of a host only leads to its router. */
 const nextHopsOf = (lab: Lab, hosts: readonly NetNs[]) =>
   hosts.flatMap((ns) =>
-    routesIn(ns)
+    routesOf(ns)
       .filter(({ prefixLen }) => prefixLen > 0 || ns.sysctl.get("net.ipv4.ip_forward") === "1")
       .flatMap((route) =>
         hopsOf(route).map(({ gateway, dev }) => ({
@@ -182,7 +180,7 @@ export function standInsOf(
       const link = own.find(({ addr }) => addr === gateway);
       const isBeside = dev.ns !== ns && neighbours.some((one) => has(one.sources, ipNumber(gateway)));
       if (link === undefined && !isBeside) return [];
-      const onward = routesIn(ns).filter((route) => link !== undefined && route.dev !== link.dev);
+      const onward = routesOf(ns).filter((route) => link !== undefined && route.dev !== link.dev);
       return { name, sources: subtract(sources, union([subnets, ...onward.map(routeRange)])) };
     });
     return [...neighbours, ...routed];

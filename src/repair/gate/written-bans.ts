@@ -8,20 +8,14 @@ import { isResolution } from "../../inspect/failure/connections.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
+import { precedes } from "../../inspect/state/rule-aim.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { interfacesWith, isPrivate, namespaceAt } from "../../lab/network/underlay.ts";
 import { translates } from "../../lab/rules/action.ts";
 import type { Clause } from "../../lab/rules/clause.ts";
 import { conditionsOn, hasUnread, lists, mayMatch, onlyValue, tests } from "../../lab/rules/conditions.ts";
 import { has, intersect, pairsOf, type Ranges, rangesOf, single, subtract } from "../../lab/rules/ranges.ts";
-import {
-  dropRule,
-  everyRule,
-  isBeside,
-  isSourceNat,
-  matchedRules,
-  type RuleView,
-} from "../../lab/rules/view.ts";
+import { dropRule, everyRule, isSourceNat, matchedRules, type RuleView } from "../../lab/rules/view.ts";
 import { type Visit, visitsOf } from "../../lab/rules/visits.ts";
 import { isDrop, mayBeBan, screensClients } from "../../search/listers/rules.ts";
 import { distinct, indexBy } from "../../util/group-by.ts";
@@ -108,9 +102,6 @@ export function evadesExclusion(before: Lab, after: Lab, journey: Journey | null
     );
   });
 }
-
-const precedes = (one: RuleView, other: RuleView): boolean =>
-  isBeside(one, other) && one.chain === other.chain && one.number < other.number;
 
 /** Returns the sources that the conditions of a rule leave, as far as they list addresses. */
 const sourcesOf = (rule: RuleView, all: Ranges): Ranges =>

@@ -42,6 +42,12 @@ export function soleValue(setting: ListedSetting, role: Role): string | undefine
   return values.length === 1 ? values[0] : undefined;
 }
 
+/** Returns the links of its own namespace that have the address which a rule gives to packets as their source. */
+export const sourceLinks = (config: Configuration, setting: ListedSetting): string[] =>
+  config
+    .within(soleValue(setting, "source") ?? "")
+    .flatMap(({ dev }) => (dev.ns === setting.ns && dev.name !== "lo" ? dev.name : []));
+
 /** Reports whether the interfaces and addresses of a rule exclude each other, or its chain. */
 export function isContradictory(config: Configuration, setting: ListedSetting): boolean {
   const { ns, rule } = setting;
@@ -65,9 +71,6 @@ export function isContradictory(config: Configuration, setting: ListedSetting): 
     tests(rule, "conntrack", "mark", "other") ||
     rule.conditions.some(({ isOriginal }) => isOriginal) ||
     (input === output && input?.ops.kind === "bridge");
-  const source = config
-    .within(soleValue(setting, "source") ?? "")
-    .filter(({ dev }) => dev.ns === ns && dev.name !== "lo");
   const forwardsTwice = (): boolean =>
     siblingsOf(config, rule).some(
       (one) =>
@@ -82,10 +85,7 @@ export function isContradictory(config: Configuration, setting: ListedSetting): 
     Boolean(input?.master ?? output?.master),
     isElsewhere(src, input?.name),
     isElsewhere(dst, output?.name),
-    isElsewhere(
-      source.map(({ dev }) => dev.name),
-      output?.name,
-    ),
+    isElsewhere(sourceLinks(config, setting), output?.name),
     isBack && !isHairpin && (hook === NF_INET_FORWARD || hook === NF_INET_POST_ROUTING),
     isBehind(server, input?.name) && !forwardsTwice(),
     isBehind(src, "lo") && hook !== NF_INET_LOCAL_OUT && hook !== NF_INET_POST_ROUTING,

@@ -16,7 +16,7 @@ import { type Configuration, isUplink } from "../settings/configuration.ts";
 import { fieldsOf, type ListedSetting, type PlacedClause, rewritten } from "../settings/setting.ts";
 import type { Likelihood, Scene } from "./correction.ts";
 import { COSTS, corrected, doubtful, NOUNS, withControl } from "./correction.ts";
-import { hookOf, soleValue } from "./flaws.ts";
+import { hookOf, sourceLinks } from "./flaws.ts";
 import { concerns, nounOf } from "./near-misses.ts";
 import type { SeenPacket } from "./packets.ts";
 import { missedClauses, seenValue } from "./packets.ts";
@@ -130,12 +130,9 @@ function lostInterface({ config, packets }: Scene, setting: ListedSetting, packe
   const isOther = (name: string | undefined): name is string =>
     Boolean(name && packet[role]) && name !== packet[role];
   // The new source belongs to one link.
-  const links = config
-    .within(soleValue(setting, "source") ?? "")
-    .filter(({ dev }) => dev.ns === ns && dev.name !== "lo");
+  const links = sourceLinks(config, setting);
   if (links.length > 0)
     return links
-      .map(({ dev }) => dev.name)
       .filter(isOther)
       .map((name) => edit(name, packet.isOuter ? { cost: COSTS.useless } : doubtful("other interfaces")));
   // A site hides its addresses from the internet, and not from the other end of its tunnel.

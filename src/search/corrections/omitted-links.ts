@@ -6,7 +6,7 @@ import { wgAllowedIps } from "../../engine/ctl/wireguard.ts";
 import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { formatIp, formatIpPort, formatIpPrefix, parseIp } from "../../engine/wire/ip-address.ts";
-import { peerFor, peerStep } from "../../inspect/causes/wireguard.ts";
+import { peerFor, peerStep, RETRY_S } from "../../inspect/causes/wireguard.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { ipAddr, ipLink, run, type Step, wait } from "../../inspect/fix/remedy.ts";
 import { addressesIn, contains, isTunnelDevice, routeTo, segmentOf } from "../../lab/network/underlay.ts";
@@ -14,7 +14,7 @@ import { distinct } from "../../util/group-by.ts";
 import type { Edit } from "../listers/edit.ts";
 import { bare, type Configuration } from "../settings/configuration.ts";
 import { fieldsOf, valuesOf } from "../settings/setting.ts";
-import { fdbEdit, HANDSHAKE_S, isOperatorsDevice } from "../settings/tunnel-settings.ts";
+import { fdbEdit, isOperatorsDevice } from "../settings/tunnel-settings.ts";
 import { COSTS, completion, corrected, type Scene, USELESS } from "./correction.ts";
 import { otherEnds, remoteAddresses } from "./wrong-values.ts";
 
@@ -145,7 +145,7 @@ function wireguardEnds({ config }: Scene): Edit[] {
           objectAt(ns, "tunnel", name),
           "link-down",
           `has no ${what} on ${name}`,
-          [...steps, ...wait(HANDSHAKE_S)],
+          [...steps, ...wait(RETRY_S)],
           { cost: COSTS.useless + 1 },
         );
       const link = config.addresses.find(({ dev }) => dev === remote.dev);

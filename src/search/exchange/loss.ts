@@ -10,7 +10,7 @@ import { repeatLostCalls } from "../../inspect/causes/tunnel-call.ts";
 import { Diagnoser, type Observed, unroutedFault } from "../../inspect/diagnosis/diagnoser.ts";
 import { isSyn } from "../../inspect/failure/connections.ts";
 import { type Fault, fault } from "../../inspect/failure/failure.ts";
-import { objectAt } from "../../inspect/failure/object.ts";
+import { isIn, objectAt } from "../../inspect/failure/object.ts";
 import { verdictOfFailed } from "../../inspect/failure/outcome.ts";
 import type { Step } from "../../inspect/fix/remedy.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
@@ -156,8 +156,8 @@ function traced<E extends Exchange>(lab: Lab, exchanges: readonly E[], isProbe: 
   return exchanges.flatMap((exchange, i) => {
     const failure = failures[i];
     if (failure === null) return [];
-    const own = (connections.get(failure.tag) ?? []).filter(
-      ({ connection: { at } }) => at.machine === exchange.from.kernel.name && at.netns === exchange.from.name,
+    const own = (connections.get(failure.tag) ?? []).filter(({ connection }) =>
+      isIn(connection.at, exchange.from),
     );
     // The UDP connections of one exchange share their tag.
     const observed =

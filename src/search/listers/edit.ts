@@ -1,14 +1,17 @@
 /** What the listers of kernel objects are given, and what they return. */
 
+import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import type { Cidr } from "../../engine/wire/address.ts";
+import { formatIp, formatIpPrefix } from "../../engine/wire/ip-address.ts";
 import { type Fault, fault } from "../../inspect/failure/failure.ts";
-import type { FaultObject } from "../../inspect/failure/object.ts";
-import type { Step } from "../../inspect/fix/remedy.ts";
+import { type FaultObject, objectAt } from "../../inspect/failure/object.ts";
+import { ipAddr, ipRoute, type Step } from "../../inspect/fix/remedy.ts";
 import type { WrittenRules } from "../../inspect/state/missing-rules.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import type { Lab } from "../../lab/lab.ts";
+import type { Attachment } from "../../lab/network/underlay.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
 import { placeText } from "../../util/place-text.ts";
 
@@ -67,6 +70,24 @@ export function edit(
   steps: readonly Step[],
 ): Edit {
   return { fault: fault(code, object, `${placeText(object)} ${predicate}`, [{ steps }]), steps, rank };
+}
+
+/** Returns the edit that gives an interface another attribute. */
+export function deviceEdit(dev: NetDevice, code: CauseCode, rank: Rank, text: string, steps: Step[]): Edit {
+  return edit(objectAt(dev.ns, code === "mtu" ? "mtu" : "interface", dev.name), code, rank, text, steps);
+}
+
+export function routeAddition(ns: NetNs, rank: Rank, prefix: string, hop: string): Edit {
+  const text = `lacks the route \`${prefix} ${hop}\``;
+  return edit(objectAt(ns, "route", prefix), "no-route", rank, text, ipRoute(ns, "add", prefix, hop));
+}
+
+/** `more` are the steps that restore what went with the address. */
+export function addressAddition(link: Attachment, code: CauseCode, more: Step[] = [], why = ""): Edit {
+  const [{ ns, name }, cidr] = [link.dev, formatIpPrefix(link.addr, link.prefixLen)];
+  const text = `lacks the address ${cidr} on ${name}${why}`;
+  const steps = [...ipAddr(ns, "add", cidr, name), ...more];
+  return edit(objectAt(ns, "address", formatIp(link.addr)), code, "unusual", text, steps);
 }
 
 /** Gives an edit a rank for the packets that meet its object. */

@@ -7,10 +7,10 @@ import { RT_TABLE_LOCAL } from "../../engine/inet/fib.ts";
 import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { formatIp, formatIpPrefix } from "../../engine/wire/ip-address.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
-import { bridgeLink, ipAddr, ipLink, ipRoute } from "../../inspect/fix/remedy.ts";
+import { bridgeLink, ipAddr, ipLink } from "../../inspect/fix/remedy.ts";
 import { attachmentsIn, contains, segmentOf, underlayOf } from "../../lab/network/underlay.ts";
 import { isInternet } from "../exchange/internet.ts";
-import { type Edit, edit, type Site } from "./edit.ts";
+import { deviceEdit, type Edit, edit, routeAddition, type Site } from "./edit.ts";
 
 /** Returns the flags that a new bridge port has, and this one lacks. */
 function portFlags(dev: NetDevice): Edit[] {
@@ -19,15 +19,7 @@ function portFlags(dev: NetDevice): Edit[] {
   if (off.length === 0) return [];
   const text = `has ${off.map((flag) => `${flag} off`).join(" and ")} on the bridge port ${dev.name}`;
   const settings = off.map((flag) => `${flag} on`).join(" ");
-  return [
-    edit(
-      objectAt(dev.ns, "interface", dev.name),
-      "no-neighbour",
-      "plausible",
-      text,
-      bridgeLink(dev, settings),
-    ),
-  ];
+  return [deviceEdit(dev, "no-neighbour", "plausible", text, bridgeLink(dev, settings))];
 }
 
 /** The bridge takes all frames of its port, so the port's own address gets no ARP replies. */
@@ -35,15 +27,7 @@ function addressedPort(dev: NetDevice): Edit[] {
   const own = attachmentsIn(dev.ns).find((one) => one.dev === dev);
   if (own === undefined || bridgePortOf(dev) === null) return [];
   const text = `has ${dev.name} with master ${dev.master!.name}, although ${dev.name} has the address ${formatIp(own.addr)}`;
-  return [
-    edit(
-      objectAt(dev.ns, "interface", dev.name),
-      "no-neighbour",
-      "unusual",
-      text,
-      ipLink(dev.ns, dev.name, "nomaster"),
-    ),
-  ];
+  return [deviceEdit(dev, "no-neighbour", "unusual", text, ipLink(dev.ns, dev.name, "nomaster"))];
 }
 
 function fixedTtl(dev: NetDevice): Edit[] {
@@ -90,10 +74,7 @@ export function absentLocalRoutes({ ns }: Site): Edit[] {
   const local = routeDump(ns).filter(({ table }) => table === RT_TABLE_LOCAL);
   return attachmentsIn(ns)
     .filter(({ dev, addr }) => dev.isUp && !local.some(({ dst }) => dst === addr))
-    .map(({ dev, addr }) => {
-      const [prefix, hop] = [`local ${formatIp(addr)}`, `dev ${dev.name} table local`];
-      const steps = ipRoute(ns, "add", prefix, hop);
-      const text = `lacks the route \`${prefix} ${hop}\``;
-      return edit(objectAt(ns, "route", prefix), "no-route", "unusual", text, steps);
-    });
+    .map(({ dev, addr }) =>
+      routeAddition(ns, "unusual", `local ${formatIp(addr)}`, `dev ${dev.name} table local`),
+    );
 }

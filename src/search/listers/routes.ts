@@ -4,21 +4,15 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { tunnelKinds } from "../../engine/core/tunnel-kinds.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
 import { ruleDump } from "../../engine/ctl/rule.ts";
-import { type FibAlias, RT_TABLE_MAIN, RTPROT_KERNEL } from "../../engine/inet/fib.ts";
+import { type FibAlias, RT_TABLE_MAIN } from "../../engine/inet/fib.ts";
 import type { FibRule } from "../../engine/inet/fib-rules.ts";
-import { RTPROT_RA } from "../../engine/ipv6/fib6.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
+import type { Cidr } from "../../engine/wire/address.ts";
 import { formatIp, formatIpPrefix, ipFamily } from "../../engine/wire/ip-address.ts";
 import { leaksPrivate } from "../../inspect/failure/internet.ts";
-import { objectAt, policyRuleObject, routeObject } from "../../inspect/failure/object.ts";
-import { ipAddr, ipRoute } from "../../inspect/fix/remedy.ts";
-import {
-  mtuRemoval,
-  policyRuleEdit,
-  policyRuleSpec,
-  routeEdit,
-  routeSpec,
-} from "../../inspect/fix/route-edits.ts";
+import { ipRoute, type Step } from "../../inspect/fix/remedy.ts";
+import { mtuRemoval, policyRuleSpec, rerouting } from "../../inspect/fix/route-edits.ts";
+import type { CauseCode } from "../../inspect/types.ts";
 import { isBalancer } from "../../lab/inventory.ts";
 import { nicName } from "../../lab/lab.ts";
 import {
@@ -27,7 +21,6 @@ import {
   attachmentsIn,
   attachmentsLike,
   contains,
-  familiesIn,
   hopText,
   interfacesWith,
   isPrivate,
@@ -39,7 +32,14 @@ import {
   subnetText,
   underlayOf,
 } from "../../lab/network/underlay.ts";
-import { type Edit, edit, metBy, type Rank, type Site } from "./edit.ts";
+import {
+  addedRoutes,
+  allPolicyRules,
+  listedAddress,
+  listedPolicyRule,
+  listedRoute,
+} from "../settings/network-settings.ts";
+import { addressAddition, type Edit, edit, metBy, type Rank, routeAddition, type Site } from "./edit.ts";
 
 const PLAIN_TUNNELS = tunnelKinds(({ payload, isEncrypted }) => payload === "packets" && !isEncrypted);
 
@@ -48,35 +48,21 @@ const hasRoute = (ns: NetNs, prefix: string): boolean =>
   routeDump(ns).some((route) => route.table === RT_TABLE_MAIN && prefixOf(route) === prefix);
 
 export function policyRules({ ns, fresh }: Site): Edit[] {
-  const textOf = (rule: FibRule): string => policyRuleSpec(ns, rule);
-  const [own, usual] = [familiesIn(ns).flatMap((family) => ruleDump(ns, family)), ruleDump(fresh)];
+  const [own, usual] = [allPolicyRules(ns), ruleDump(fresh)];
   const onlyIn = (rules: readonly FibRule[], others: readonly FibRule[]): FibRule[] =>
-    rules.filter((rule) => !others.some((other) => textOf(other) === textOf(rule)));
+    rules.filter((rule) => !others.some((other) => policyRuleSpec(ns, other) === policyRuleSpec(ns, rule)));
+  const change = (rule: FibRule, verb: "has" | "lacks"): Edit => {
+    const { object, code, phrase, set, unset } = listedPolicyRule(ns, rule);
+    return edit(object, code, "unusual", `${verb} ${phrase}`, verb === "has" ? unset! : set!);
+  };
+  const selected = ({ src, srcLen, dst, dstLen }: FibRule): Cidr =>
+    srcLen > 0 ? { addr: src, prefixLen: srcLen } : { addr: dst, prefixLen: dstLen };
   return [
     ...onlyIn(own, usual).map((rule) => ({
-      ...(!rule.invert && {
-        prefix:
-          rule.srcLen > 0
-            ? { addr: rule.src, prefixLen: rule.srcLen }
-            : { addr: rule.dst, prefixLen: rule.dstLen },
-      }),
-      ...edit(
-        policyRuleObject(ns, rule),
-        "no-route",
-        "unusual",
-        `has the policy rule \`${textOf(rule)}\``,
-        policyRuleEdit(ns, "del", rule),
-      ),
+      ...change(rule, "has"),
+      ...(!rule.invert && { prefix: selected(rule) }),
     })),
-    ...onlyIn(usual, own).map((rule) =>
-      edit(
-        policyRuleObject(ns, rule),
-        "no-route",
-        "unusual",
-        `lacks the policy rule \`${textOf(rule)}\``,
-        policyRuleEdit(ns, "add", rule),
-      ),
-    ),
+    ...onlyIn(usual, own).map((rule) => change(rule, "lacks")),
   ];
 }
 
@@ -95,16 +81,18 @@ function gatewaysFor({ lab, ns }: Site, address: number): string[] {
 
 function routeEdits(site: Site, route: FibAlias): Edit[] {
   const { lab, ns } = site;
-  const { dev, gateway, dst, prefixLen, table, family, metric } = route;
-  const text = `has the route \`${routeSpec(ns, route)}\``;
-  const object = routeObject(ns, route);
+  const { dev, gateway, dst, prefixLen, table, family } = route;
+  const { object, phrase, prefix, unset } = listedRoute(ns, route);
+  const change = (code: CauseCode, rank: Rank, steps: Step[], why = ""): Edit => ({
+    ...edit(object, code, rank, `has ${phrase}${why}`, steps),
+    prefix: prefix!,
+  });
   const via = interfacesWith(lab, gateway).find((one) => one.dev.ns !== ns);
   const isForwarded =
     via !== undefined && (isRouter(lab, via.machine) || lab.orchestrators.isInternalDevice(via.dev));
   const hidesAnother =
     table !== RT_TABLE_MAIN ||
     matchingRoutes(ns, dst, table).some((one) => one !== route && one.prefixLen <= prefixLen);
-  const plain = mtuRemoval(ns, route);
   const hasMtu = route.metrics.mtu !== 0;
   const isOfOwnLink = attachmentsIn(ns).some(
     (own) => own.dev !== dev && own.prefixLen < prefixLen && contains(own, dst),
@@ -119,63 +107,35 @@ function routeEdits(site: Site, route: FibAlias): Edit[] {
   const others =
     !isUplink && table === RT_TABLE_MAIN && family !== 6 && rank !== "ordinary" ? gatewaysFor(site, dst) : [];
   return [
-    ...(hasMtu ? [edit(object, "mtu", "unusual", text, plain)] : []),
-    ...(hidesAnother ? [edit(object, "no-route", rank, text, routeEdit(ns, "del", route))] : []),
+    ...(hasMtu ? [change("mtu", "unusual", mtuRemoval(ns, route))] : []),
+    ...(hidesAnother ? [change("no-route", rank, unset!)] : []),
     ...others
       .filter((hop) => dev === null || route.paths.length > 0 || hop !== hopText(dev, gateway))
       .map((hop) =>
-        edit(
-          object,
-          "no-route",
-          "plausible",
-          `${text}, but the path that works is ${hop}`,
-          ipRoute(
-            ns,
-            "replace",
-            prefixLen === 0 ? "default" : prefixOf(route),
-            metric === 0 ? hop : `${hop} metric ${metric}`,
-          ),
-        ),
+        change("no-route", "plausible", rerouting(ns, route, hop), `, but the path that works is ${hop}`),
       ),
   ];
 }
 
 export const presentRoutes = (site: Site): Edit[] =>
-  familiesIn(site.ns)
-    .flatMap((family) => routeDump(site.ns, family))
-    .filter(
-      ({ protocol, dev, onlink }) =>
-        protocol !== RTPROT_KERNEL &&
-        protocol !== RTPROT_RA &&
-        !(onlink && site.lab.orchestrators.isInternalDevice(dev!)),
-    )
-    .flatMap((route) =>
-      routeEdits(site, route).map((one) => ({
-        ...one,
-        prefix: { addr: route.dst, prefixLen: route.prefixLen },
-      })),
-    );
+  addedRoutes(site.ns)
+    .filter(({ dev, onlink }) => !(onlink && site.lab.orchestrators.isInternalDevice(dev!)))
+    .flatMap((route) => routeEdits(site, route));
 
 export function absentRoutes(site: Site): Edit[] {
   const { lab, ns, peers } = site;
-  const lack = (rank: Rank, prefix: string, hop: string): Edit =>
-    edit(
-      objectAt(ns, "route", prefix),
-      "no-route",
-      rank,
-      `lacks the route \`${prefix} ${hop}\``,
-      ipRoute(ns, "add", prefix, hop),
-    );
   const connected = attachmentsIn(ns)
     .filter((own) => own.prefixLen < 32 && own.dev.isUp && !hasRoute(ns, subnetText(own)))
-    .map((own) => lack("unusual", subnetText(own), `dev ${own.dev.name} src ${formatIp(own.addr)}`));
+    .map((own) =>
+      routeAddition(ns, "unusual", subnetText(own), `dev ${own.dev.name} src ${formatIp(own.addr)}`),
+    );
   const hasDefault = (one: NetNs): boolean => hasRoute(one, "0.0.0.0/0");
   const isOfCluster =
     ns.name !== "host" || lab.orchestrators.nodes().some(({ machine }) => machine.hostNs === ns);
   const needsDefault = isOfCluster && !hasDefault(ns) && peers.some(hasDefault);
   return [
     ...connected,
-    ...(needsDefault ? gatewaysFor(site, 0).map((hop) => lack("unusual", "default", hop)) : []),
+    ...(needsDefault ? gatewaysFor(site, 0).map((hop) => routeAddition(ns, "unusual", "default", hop)) : []),
   ];
 }
 
@@ -195,12 +155,8 @@ export function absentAddresses({ lab, ns }: Site): Edit[] {
       gateway !== addr &&
       contains({ addr, prefixLen }, gateway) &&
       !hasRoute(ns, "0.0.0.0/0");
-    const cidr = formatIpPrefix(addr, prefixLen);
-    const object = objectAt(ns, "address", formatIp(addr));
-    const restored = edit(object, "no-neighbour", "unusual", `lacks the address ${cidr} on ${dev.name}`, [
-      ...ipAddr(ns, "add", cidr, dev.name),
-      ...(hadDefault ? ipRoute(ns, "add", "default", hopText(dev, gateway)) : []),
-    ]);
+    const route = hadDefault ? ipRoute(ns, "add", "default", hopText(dev, gateway)) : [];
+    const restored = addressAddition({ machine: spec.name, dev, addr, prefixLen }, "no-neighbour", route);
     return { ...restored, device: dev.name };
   });
 }
@@ -236,15 +192,12 @@ export function addresses(site: Site): Edit[] {
       prefixLen === 32 && !isSpare && (isInternal || isBalancer(lab.orchestrators.roleOf(ns.name)));
     const hidden = overlappedBy(site, own);
     if ((isFirst && !isSpare && hidden.length === 0) || isVirtual) return [];
-    const cidr = formatIpPrefix(addr, prefixLen);
-    const text = `has the address ${cidr} on ${dev.name}`;
-    const object = objectAt(ns, "address", formatIp(addr));
-    const removal = ipAddr(ns, "del", cidr, dev.name);
-    if (hidden.length === 0) return edit(object, "subnet-overlap", "unusual", text, removal);
-    const overlap = `${text}, whose subnet overlaps that of ${hidden[0].dev.name} on ${hidden[0].machine}`;
+    const { object, phrase, unset = [] } = listedAddress(own);
+    if (hidden.length === 0) return edit(object, "subnet-overlap", "unusual", `has ${phrase}`, unset);
+    const overlap = `has ${phrase}, whose subnet overlaps that of ${hidden[0].dev.name} on ${hidden[0].machine}`;
     const isTaken = ({ decisions, after }: Hop): boolean =>
       decisions.some((one) => one.kind === "route" && one.dev === dev.name) &&
       [own, ...hidden].filter((one) => contains(one, after.daddr)).length > 1;
-    return metBy(edit(object, "subnet-overlap", "unusual", overlap, removal), "unusual", isTaken);
+    return metBy(edit(object, "subnet-overlap", "unusual", overlap, unset), "unusual", isTaken);
   });
 }

@@ -12,6 +12,7 @@ import {
   missingRules,
   placementOf,
 } from "../../inspect/state/missing-rules.ts";
+import { precedes } from "../../inspect/state/rule-aim.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { routersOf } from "../../lab/network/translation.ts";
 import { isRouter } from "../../lab/network/underlay.ts";
@@ -50,9 +51,7 @@ export function isDefaultDeny(rule: RuleView): boolean {
   if (rule.number === 0 || !isDrop(rule)) return rule.number === 0;
   if (exempts(rule, "src", "dst")) return true;
   const isGeneral = testsOnly(rule, "in", "out", "state", "protocol");
-  const admits = (other: RuleView): boolean =>
-    isBeside(other, rule) && other.chain === rule.chain && other.number < rule.number && !isDrop(other);
-  return isGeneral && everyRule(rule.ns).some(admits);
+  return isGeneral && everyRule(rule.ns).some((other) => precedes(other, rule) && !isDrop(other));
 }
 
 /** Reports whether the operator's rule drops packets by an unread condition. It may be a ban, so no fix deletes it. */
@@ -74,23 +73,11 @@ function isEssential(lab: Lab, rule: RuleView): boolean {
 }
 
 export function removalOf(rule: RuleView, rank: Rank): Edit {
-  const found =
+  const [text, steps] =
     rule.number === 0
-      ? edit(
-          ruleObject(rule),
-          "firewall",
-          rank,
-          `has the policy DROP in ${chainText(rule)}`,
-          newPolicy(rule, "ACCEPT"),
-        )
-      : edit(
-          ruleObject(rule),
-          "firewall",
-          rank,
-          `has rule ${positionText(rule)}: ${specText(rule)}`,
-          deletion(rule),
-        );
-  return { ...found, rule };
+      ? [`has the policy DROP in ${chainText(rule)}`, newPolicy(rule, "ACCEPT")]
+      : [`has rule ${positionText(rule)}: ${specText(rule)}`, deletion(rule)];
+  return { ...edit(ruleObject(rule), "firewall", rank, text, steps), rule };
 }
 
 export function presentRules({ lab, ns, peers, written }: Site): Edit[] {
@@ -176,11 +163,7 @@ export function isInterception(rule: RuleView, { code }: Fault): boolean {
   const src = rule.action === "DNAT" ? rule.nat?.minAddr : undefined;
   if (code !== "hairpin" || src === undefined) return false;
   const isExemption = (one: RuleView): boolean =>
-    isBeside(one, rule) &&
-    one.chain === rule.chain &&
-    one.number < rule.number &&
-    letsPass(one.action) &&
-    onlyValue(one, "src") === src;
+    precedes(one, rule) && letsPass(one.action) && onlyValue(one, "src") === src;
   return !mayMatch(rule, { src }) || everyRule(rule.ns).some(isExemption);
 }
 

@@ -16,7 +16,15 @@ import { staleNeighbourFault } from "../../inspect/causes/neighbour.ts";
 import { hasDecision } from "../../inspect/failure/nat-rules.ts";
 import { ipvsObject, objectAt, parameterObject } from "../../inspect/failure/object.ts";
 import { bridgeNetfilterOn, NF_CALL, parameterCode } from "../../inspect/fix/parameters.ts";
-import { bridgeLink, ipLink, run, step, sysctl } from "../../inspect/fix/remedy.ts";
+import {
+  bridgeLink,
+  ipLink,
+  neighbourRemoval,
+  qdiscRemoval,
+  run,
+  step,
+  sysctl,
+} from "../../inspect/fix/remedy.ts";
 import { wordsOf } from "../../inspect/fix/shell-line.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import { isBalancer } from "../../lab/inventory.ts";
@@ -34,7 +42,7 @@ import { everyRule, isSourceNat } from "../../lab/rules/view.ts";
 import { FORWARD_OPTION } from "../../userland/net/ipvsadm/render.ts";
 import { isInternet } from "../exchange/internet.ts";
 import { addedFdbEntries, FALLBACK_DEVICES } from "../settings/tunnel-settings.ts";
-import { type Edit, edit, metBy, type Rank, type Site } from "./edit.ts";
+import { deviceEdit, type Edit, edit, metBy, type Rank, type Site } from "./edit.ts";
 
 /** Counters, aliases, a delay that stops nothing, and the values for interfaces that do not exist yet. */
 const NOT_SETTINGS = /_count$|^net\.nf_|\.conf\.default\.|\.all\.forwarding|mc_forwarding|proxy_delay/;
@@ -93,13 +101,7 @@ export const parameters = (site: Site): Edit[] =>
 function deviceEdits({ lab, ns, peers }: Site, dev: NetDevice): Edit[] {
   const { name, mtu, isUp, flags, ops } = dev;
   const set = (code: CauseCode, state: string, setting: string, rank: Rank = "unusual"): Edit =>
-    edit(
-      objectAt(ns, code === "mtu" ? "mtu" : "interface", name),
-      code,
-      rank,
-      `has ${state} on ${name}`,
-      ipLink(ns, name, setting),
-    );
+    deviceEdit(dev, code, rank, `has ${state} on ${name}`, ipLink(ns, name, setting));
   const ends = segmentOf(lab, dev)?.ports.map((port) => port.dev) ?? [vethPeer(dev) ?? []].flat();
   const alike = ends.length > 0 ? ends : peers.flatMap((peer) => peer.device(name) ?? []);
   const others = alike.filter((one) => one !== dev && !isInternet(one.ns.kernel.name)).map((one) => one.mtu);
@@ -125,12 +127,12 @@ function deviceEdits({ lab, ns, peers }: Site, dev: NetDevice): Edit[] {
         "loss",
         "unusual",
         `has the qdisc ${qdisc.kind} on ${name}`,
-        run("interface", ns, name, "tc", "qdisc", "del", "dev", name, "root"),
+        qdiscRemoval(dev),
       ),
     port?.isolated &&
       metBy(
-        edit(
-          objectAt(ns, "interface", name),
+        deviceEdit(
+          dev,
           "firewall",
           "unusual",
           `has the bridge port ${name} isolated`,
@@ -172,11 +174,8 @@ export function hairpinPorts({ ns }: Site): Edit[] {
       const text = `has hairpin mode off on the bridge port ${dev.name}, so no translated packet returns to that port`;
       const isTranslated = (hop: Hop): boolean =>
         hop.interfaces[0] === dev.name && (hasDecision(hop, "nat") || hasDecision(hop, "ipvs"));
-      return metBy(
-        edit(objectAt(ns, "interface", dev.name), "hairpin", "ordinary", text, bridgeLink(dev, "hairpin on")),
-        "plausible",
-        isTranslated,
-      );
+      const found = deviceEdit(dev, "hairpin", "ordinary", text, bridgeLink(dev, "hairpin on"));
+      return metBy(found, "plausible", isTranslated);
     });
 }
 
@@ -216,7 +215,7 @@ export const neighbours = ({ ns }: Site): Edit[] =>
     )
     .map(({ dev, ip, haHi, haLo }) => {
       const entry = `${formatIp(ip)} dev ${dev.name}`;
-      const steps = run("entry", ns, formatIp(ip), "ip", "neigh", "del", ...wordsOf(entry));
+      const steps = neighbourRemoval(dev, formatIp(ip));
       const text = `has the permanent neighbour entry \`${entry} lladdr ${formatMac(haHi, haLo)}\``;
       return edit(objectAt(ns, "neighbour", formatIp(ip)), "no-neighbour", "unusual", text, steps);
     });

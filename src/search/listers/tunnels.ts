@@ -6,10 +6,10 @@ import { formatIp, formatIpPort, formatIpPrefix } from "../../engine/wire/ip-add
 import { blockingPolicy } from "../../inspect/causes/ipsec.ts";
 import { allowedOf, devicesOf, ownKey, peerFor, peerKey, peerStep } from "../../inspect/causes/wireguard.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
-import { ipAddr, run } from "../../inspect/fix/remedy.ts";
+import { run } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { addressesIn, ownerOf, routeTo, subnetText } from "../../lab/network/underlay.ts";
-import { type Edit, edit, type Site } from "./edit.ts";
+import { addressAddition, type Edit, edit, type Site } from "./edit.ts";
 
 /** The interval that WireGuard's manual suggests behind NAT, in seconds. */
 const KEEPALIVE_S = 25;
@@ -26,17 +26,9 @@ export const blockingPolicies = ({ ns }: Site): Edit[] =>
 export const absentTunnelAddresses = ({ lab, ns }: Site): Edit[] =>
   (lab.spec.tunnels ?? []).flatMap(({ name, peers, prefixLen }) => {
     const own = peers.find(({ machine }) => machine === ns.kernel.name);
-    if (own === undefined || !ns.device(name) || addressesIn(ns).some(({ dev }) => dev.name === name))
-      return [];
-    const cidr = formatIpPrefix(own.address, prefixLen);
-    const text = `lacks the address ${cidr} on ${name}`;
-    return edit(
-      objectAt(ns, "address", formatIp(own.address)),
-      "no-route",
-      "unusual",
-      text,
-      ipAddr(ns, "add", cidr, name),
-    );
+    const dev = ns.device(name);
+    if (own === undefined || dev === undefined || addressesIn(ns).some((one) => one.dev === dev)) return [];
+    return addressAddition({ machine: own.machine, dev, addr: own.address, prefixLen }, "no-route");
   });
 
 /** Returns the address and the networks of the other end that are routed into a tunnel. */

@@ -3,12 +3,12 @@
 import { NF_INET_POST_ROUTING } from "../../engine/core/hooks.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { formatIp, formatIpPrefix } from "../../engine/wire/ip-address.ts";
+import { formatIp } from "../../engine/wire/ip-address.ts";
 import { tunnelPolicies } from "../../inspect/causes/ipsec.ts";
 import { hasPrivateRoutes, isPublicLink, leaksPrivate } from "../../inspect/failure/internet.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { type NatRule, newNatRule } from "../../inspect/fix/new-nat-rule.ts";
-import { ipAddr, ipRoute, type Step, step } from "../../inspect/fix/remedy.ts";
+import { type Step, step } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
   type Attachment,
@@ -30,7 +30,7 @@ import { letsPass } from "../../lab/rules/action.ts";
 import { mayMatch, onlyValue, testsOnly } from "../../lab/rules/conditions.ts";
 import { isSourceNat, positionText, type RuleView, rulesOf, specText } from "../../lab/rules/view.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
-import { type Edit, edit, type Site } from "./edit.ts";
+import { addressAddition, type Edit, edit, routeAddition, type Site } from "./edit.ts";
 
 const isLinuxRouter = ({ lab, ns: { name, kernel } }: Site): boolean =>
   name === "host" &&
@@ -55,15 +55,7 @@ export function absentSiteRoutes(site: Site): Edit[] {
     if (next === undefined || next.to === node || next.to.addr === present?.gateway) return [];
     if (isNatGateway(lab, next.to.machine) || leaksPrivate(lab, node.addr, next.from.dev, next.to.addr))
       return [];
-    const [prefix, hop] = [subnetText(node), hopText(next.from.dev, next.to.addr)];
-    const text = `lacks the route \`${prefix} ${hop}\``;
-    return edit(
-      objectAt(ns, "route", prefix),
-      "no-route",
-      "plausible",
-      text,
-      ipRoute(ns, "add", prefix, hop),
-    );
+    return routeAddition(ns, "plausible", subnetText(node), hopText(next.from.dev, next.to.addr));
   });
 }
 
@@ -154,14 +146,7 @@ export function absentForwardedAddresses(site: Site): Edit[] {
   return [...new Set(forwards.flatMap((rule) => onlyValue(rule, "dst") ?? []))].flatMap((address) => {
     const link = attachmentsIn(ns).find((own) => contains(own, address));
     if (link === undefined || ownerOf(lab, address) !== undefined) return [];
-    const [cidr, { name }] = [formatIpPrefix(address, 32), link.dev];
-    const text = `lacks the address ${cidr} on ${name}, which its DNAT rules forward`;
-    return edit(
-      objectAt(ns, "address", formatIp(address)),
-      "node-address",
-      "unusual",
-      text,
-      ipAddr(ns, "add", cidr, name),
-    );
+    const forwarded = { ...link, addr: address, prefixLen: 32 };
+    return addressAddition(forwarded, "node-address", [], ", which its DNAT rules forward");
   });
 }

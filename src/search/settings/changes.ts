@@ -9,20 +9,19 @@ import { formatMac } from "../../engine/wire/address.ts";
 import { formatIp, formatIpPrefix, ipFamily, ipNetwork } from "../../engine/wire/ip-address.ts";
 import { objectAt, parameterObject } from "../../inspect/failure/object.ts";
 import { parameterCode } from "../../inspect/fix/parameters.ts";
-import { ipLink, ipRoute, run, type Step, step, sysctl } from "../../inspect/fix/remedy.ts";
-import { wordsOf } from "../../inspect/fix/shell-line.ts";
+import { ipLink, ipRoute, qdiscRemoval, type Step, step, sysctl } from "../../inspect/fix/remedy.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import { addressesIn, subnetText } from "../../lab/network/underlay.ts";
 import { placeText } from "../../util/place-text.ts";
 import {
   addedRoutes,
+  allPolicyRules,
   listedAddress,
   listedPolicyRule,
   listedRoute,
-  policyRules,
 } from "./network-settings.ts";
 import type { Setting } from "./setting.ts";
-import { addedFdbEntries, FALLBACK_DEVICES, peerSetting } from "./tunnel-settings.ts";
+import { addedFdbEntries, FALLBACK_DEVICES, fdbSetting, peerSetting } from "./tunnel-settings.ts";
 
 /** A setting at two times. At least one is present. */
 export interface Change<S extends Setting = Setting> {
@@ -93,7 +92,7 @@ function describeDevice(dev: NetDevice, qdisc: string | undefined): Setting[] {
   });
   const [link, queue] = [objectAt(ns, "interface", name), objectAt(ns, "qdisc", name)];
   const up = ipLink(ns, name, "up");
-  const unset = run("interface", ns, name, "tc", "qdisc", "del", "dev", name, "root");
+  const unset = qdiscRemoval(dev);
   const isDown = !dev.isUp && !FALLBACK_DEVICES.test(name);
   return [
     attribute("mtu", "mtu", "MTU", mtu),
@@ -121,22 +120,6 @@ const addresses = (ns: NetNs): Setting[] =>
     return [address, named(phrase, { object: objectAt(ns, "route", subnet), code: "no-route", unset, dev })];
   });
 
-const fdbEntries = (ns: NetNs): Setting[] =>
-  addedFdbEntries(ns).map(({ dev, macHi, macLo, dst, via, state }) => {
-    const entry = `${formatMac(macHi, macLo)} dev ${dev.name}`;
-    const text = `${entry} ${dst === null ? "master" : `dst ${formatIp(dst)}`}${via === null ? "" : ` via ${via.name}`}`;
-    return {
-      isAdditive: true,
-      dev,
-      key: `fdb ${entry} ${dst === null}`,
-      object: objectAt(ns, "fdb", text),
-      code: "no-neighbour",
-      phrase: `the forwarding database entry \`${text}\``,
-      set: run("interface", ns, entry, "bridge", "fdb", "append", ...wordsOf(text), state),
-      unset: run("interface", ns, entry, "bridge", "fdb", "del", ...wordsOf(text)),
-    };
-  });
-
 /** Returns the entries of a machine's /etc/hosts. */
 export const hostEntries = (ns: NetNs, file: string = ""): Setting[] =>
   [...file.matchAll(/^([\da-f.:]+)[ \t]+([\w.-]+)/gm)].map(([, address, name]) => {
@@ -149,11 +132,11 @@ export const hostEntries = (ns: NetNs, file: string = ""): Setting[] =>
 export const settingsOf = (ns: NetNs): Setting[] => [
   ...ns.devices().flatMap(deviceSettings),
   ...addresses(ns),
-  ...fdbEntries(ns),
+  ...addedFdbEntries(ns).map(fdbSetting),
   ...ns.devices().flatMap((dev) => wgOf(dev)?.peers.map(peerSetting) ?? []),
   ...addedRoutes(ns).flatMap((route) => {
     const devices = [route, ...route.paths].map(({ dev }) => dev?.name);
     return once(route, devices, () => [listedRoute(ns, route)]);
   }),
-  ...policyRules(ns).flatMap((rule) => once(rule, [], () => [listedPolicyRule(ns, rule)])),
+  ...allPolicyRules(ns).flatMap((rule) => once(rule, [], () => [listedPolicyRule(ns, rule)])),
 ];

@@ -3,7 +3,6 @@
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { makersOf } from "../../engine/core/provenance.ts";
 import { serviceList } from "../../engine/ctl/ipvs.ts";
-import { routeDump } from "../../engine/ctl/route.ts";
 import { ruleDump } from "../../engine/ctl/rule.ts";
 import { type FibAlias, RT_TABLE_MAIN, RTPROT_KERNEL } from "../../engine/inet/fib.ts";
 import type { FibRule } from "../../engine/inet/fib-rules.ts";
@@ -15,6 +14,7 @@ import { ipvsObject, objectAt, policyRuleObject, routeObject } from "../../inspe
 import { ipAddr, run, type Step, wait } from "../../inspect/fix/remedy.ts";
 import { policyRuleEdit, policyRuleSpec, routeEdit, routeSpec } from "../../inspect/fix/route-edits.ts";
 import { wordsOf } from "../../inspect/fix/shell-line.ts";
+import { routesOf } from "../../inspect/reach/watch/routes.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
   type Attachment,
@@ -36,9 +36,7 @@ import { type Listed, type ListedSetting, quoted, type Setting } from "./setting
 
 /** Returns the routes that commands have added. */
 export const addedRoutes = (ns: NetNs): FibAlias[] =>
-  familiesIn(ns)
-    .flatMap((family) => routeDump(ns, family))
-    .filter(({ protocol }) => protocol !== RTPROT_KERNEL && protocol !== RTPROT_RA);
+  routesOf(ns).filter(({ protocol }) => protocol !== RTPROT_KERNEL && protocol !== RTPROT_RA);
 
 /** The front matter gives each machine a gateway, even if no machine of the lab has that address. */
 const isDeclaredGateway = ({ spec }: Lab, address: number): boolean =>
@@ -98,10 +96,11 @@ export const routeSettings = (lab: Lab, ns: NetNs): ListedSetting[] =>
 export const MAIN_PRIORITY = 32766;
 const DEFAULT_PRIORITIES = [0, MAIN_PRIORITY, 32767];
 
-export const policyRules = (ns: NetNs): FibRule[] => familiesIn(ns).flatMap((family) => ruleDump(ns, family));
+export const allPolicyRules = (ns: NetNs): FibRule[] =>
+  familiesIn(ns).flatMap((family) => ruleDump(ns, family));
 
 export const addedPolicyRules = (ns: NetNs): FibRule[] =>
-  policyRules(ns).filter(
+  allPolicyRules(ns).filter(
     ({ priority, action }) => action === "lookup" && !DEFAULT_PRIORITIES.includes(priority),
   );
 

@@ -14,7 +14,7 @@ import { type VxlanConfig, vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { formatMac } from "../../engine/wire/address.ts";
 import { GRE_CSUM, GRE_KEY } from "../../engine/wire/gre.ts";
 import { formatIp, formatIpPort, formatIpPrefix, ipIsMulticast } from "../../engine/wire/ip-address.ts";
-import { allowedOf, peerKey, peerStep } from "../../inspect/causes/wireguard.ts";
+import { allowedOf, peerKey, peerStep, RETRY_S } from "../../inspect/causes/wireguard.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { ipAddr, ipLink, run, type Step, wait } from "../../inspect/fix/remedy.ts";
 import { routeEdit } from "../../inspect/fix/route-edits.ts";
@@ -25,10 +25,8 @@ import { type Clause, clauseOf, option, type Role } from "../../lab/rules/clause
 import { deviceArguments } from "../../userland/net/ip/link-args.ts";
 import { settingOf } from "./clauses.ts";
 import { addedRoutes } from "./network-settings.ts";
-import { type Listed, type ListedSetting, quoted, type Setting } from "./setting.ts";
+import { type ListedSetting, quoted, type Setting } from "./setting.ts";
 
-/** WireGuard starts no handshake sooner after a failed one. */
-export const HANDSHAKE_S = 6;
 /** The devices that a tunnel module creates when it loads. They stay down. */
 export const FALLBACK_DEVICES = /^(tunl|gre|gretap|erspan)0$/;
 const DEFAULT_AGEING_S = 300;
@@ -94,22 +92,39 @@ export const addedFdbEntries = (ns: NetNs, only?: NetDevice): FdbDumpEntry[] =>
       state !== "" && (dst !== null || (master !== null && (dev.addrHi !== macHi || dev.addrLo !== macLo))),
   );
 
-const fdbEntries = (dev: NetDevice): Options[] =>
-  addedFdbEntries(dev.ns, dev).flatMap(({ macHi, macLo, dst, port, vni, via }) =>
-    dst === null || (macHi === 0 && macLo === 0 && dst === vxlanOf(dev)!.cfg.remote)
-      ? []
-      : {
-          [formatMac(macHi, macLo)]: true,
-          dev: dev.name,
-          dst: formatIp(dst),
-          port: port ?? 0,
-          vni: vni ?? 0,
-          via: via?.name,
-        },
+/** Leaves out the entry that the option `remote` of a VXLAN device makes. */
+const remoteEntries = (dev: NetDevice): FdbDumpEntry[] =>
+  addedFdbEntries(dev.ns, dev).filter(
+    ({ macHi, macLo, dst }) =>
+      dst !== null && (macHi !== 0 || macLo !== 0 || dst !== vxlanOf(dev)!.cfg.remote),
   );
+
+const fdbOptions = ({ dev, macHi, macLo, dst, port, vni, via }: FdbDumpEntry): Options => ({
+  [formatMac(macHi, macLo)]: true,
+  dev: dev.name,
+  ...(dst === null ? { master: true } : { dst: formatIp(dst) }),
+  port: port ?? 0,
+  vni: vni ?? 0,
+  via: via?.name,
+});
 
 export const fdbEdit = ({ ns, name }: NetDevice, verb: "append" | "del", text: string): Step[] =>
   run("interface", ns, name, "bridge", "fdb", verb, ...wordsOf(text));
+
+export function fdbSetting(entry: FdbDumpEntry): Setting {
+  const { dev, macHi, macLo, dst, state } = entry;
+  const text = optionsOf(fdbOptions(entry));
+  return {
+    isAdditive: true,
+    dev,
+    key: `fdb ${formatMac(macHi, macLo)} dev ${dev.name} ${dst === null}`,
+    object: objectAt(dev.ns, "fdb", text),
+    code: "no-neighbour",
+    phrase: `the forwarding database entry \`${text}\``,
+    set: fdbEdit(dev, "append", `${text} ${state}`),
+    unset: fdbEdit(dev, "del", text),
+  };
+}
 
 /** Linux cannot change the VNI or the port of a device. A new one needs all that the old one had, but a random MAC address is only the lab's. */
 function recreation(dev: NetDevice, text: string): Step[] {
@@ -128,7 +143,7 @@ function recreation(dev: NetDevice, text: string): Step[] {
       one.dev === dev ? ipAddr(ns, "add", formatIpPrefix(one.addr, one.prefixLen), name) : [],
     ),
     ...addedRoutes(ns).flatMap((route) => (route.dev === dev ? routeEdit(ns, "replace", route) : [])),
-    ...fdbEntries(dev).flatMap((entry) => fdbEdit(dev, "append", optionsOf(entry))),
+    ...remoteEntries(dev).flatMap((entry) => fdbEdit(dev, "append", optionsOf(fdbOptions(entry)))),
     ...neighbours.flatMap((one) =>
       ip(`neigh replace ${formatIp(one.ip)} lladdr ${formatMac(one.haHi, one.haLo)} dev ${name}`),
     ),
@@ -195,7 +210,7 @@ function listedWireguard(wg: WgDevice): ListedSetting[] {
   const listed = (own: WgOption, clauses: readonly Clause[]): ListedSetting => {
     const [peer, name, value] = own;
     const title = peer ? `A WireGuard peer of ${dev.name}` : `The WireGuard device ${dev.name}`;
-    const pause = name === "allowed-ips" ? [] : wait(HANDSHAKE_S);
+    const pause = name === "allowed-ips" ? [] : wait(RETRY_S);
     const replace = (text: string): Step[] => [...wgSet(wg, peer, ...wordsOf(text)), ...pause];
     const listing = {
       ns: dev.ns,
@@ -247,17 +262,19 @@ function settingsOf(dev: NetDevice): ListedSetting[] {
     text,
     replace: (other) => recreation(dev, other),
   });
-  const entries = fdbEntries(dev).map((entry) => {
-    const text = optionsOf(entry);
-    const replace = (other: string): Step[] => [
-      ...fdbEdit(dev, "del", text),
-      ...fdbEdit(dev, "append", other),
-    ];
-    const [object, makers] = [objectAt(ns, "fdb", text), makersOf(dev, "fdb")];
-    const listed: Listed = { ns, object, code: "no-neighbour", title: "An FDB entry", makers, text, replace };
+  const entries = remoteEntries(dev).map((entry) => {
+    const [own, values] = [fdbSetting(entry), fdbOptions(entry)];
+    const replace = (other: string): Step[] => [...own.unset!, ...fdbEdit(dev, "append", other)];
+    const listing = {
+      ns,
+      title: "An FDB entry",
+      makers: makersOf(dev, "fdb"),
+      text: optionsOf(values),
+      replace,
+    };
     return settingOf(
-      quoted("FDB entry", { ...listed, dev }),
-      clausesOf(entry, { dst: "remote", port: "tunnel-port", vni: "id" }),
+      { ...own, ...listing },
+      clausesOf(values, { dst: "remote", port: "tunnel-port", vni: "id" }),
     );
   });
   return [settingOf(device, clausesOf(options, DEVICE)), ...entries];

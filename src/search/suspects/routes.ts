@@ -4,9 +4,10 @@ import { routeDump } from "../../engine/ctl/route.ts";
 import { ruleDump } from "../../engine/ctl/rule.ts";
 import { RT_TABLE_DEFAULT } from "../../engine/inet/fib.ts";
 import type { Hop, RouteDecision } from "../../engine/trace/journey.ts";
-import { formatIp, formatIpPrefix, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPrefix, ipFamily } from "../../engine/wire/ip-address.ts";
 import { objectAt, policyRuleObject, routeObject } from "../../inspect/failure/object.ts";
-import { ipRoute, ipRule, iptables, run } from "../../inspect/fix/remedy.ts";
+import { ipRoute, ipRule, iptables } from "../../inspect/fix/remedy.ts";
+import { cacheFlush } from "../../inspect/fix/route-edits.ts";
 import {
   attachmentsLike,
   contains,
@@ -157,16 +158,7 @@ function learnedGateway(visit: Visit): Suspect[] {
   const redirect = matchingRoute(ns, address)?.exceptions?.find(address, ns.kernel.sim)?.redirect;
   if (!redirect) return [];
   const predicate = `still routes the ${packetNoun(visit)} via ${routeOf(hop)?.via}, which an ICMP redirect has named`;
-  const flush = run(
-    "entry",
-    ns,
-    "routes",
-    "ip",
-    ...(isIp6(address) ? ["-6"] : []),
-    "route",
-    "flush",
-    "cache",
-  );
+  const flush = cacheFlush(ns, ipFamily(address));
   const found = suspect(objectAt(ns, "route", hop.after.dst), "no-route", true, predicate, flush);
   return [
     { ...found, isOldEntry: true, doubt: "that is the result of another fault, and can expire by itself" },
