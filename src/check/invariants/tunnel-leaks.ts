@@ -12,8 +12,7 @@ import type { PathHop } from "../../engine/trace/hops.ts";
 import type { Journey } from "../../engine/trace/journey.ts";
 import { TUNNEL_TYPES } from "../../engine/trace/tunnels.ts";
 import { formatIp, formatIpPrefix, type IpAddr, ip6Constant, isIp6 } from "../../engine/wire/ip-address.ts";
-import { XFRM_POLICY_OUT } from "../../engine/xfrm/xfrm-policy.ts";
-import { tunnelPolicies } from "../../inspect/causes/ipsec.ts";
+import { policiesTo } from "../../inspect/causes/ipsec.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { REMOTE } from "../../inspect/probe/probe.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
@@ -160,12 +159,9 @@ export function missedPolicies(lab: Lab, requests: readonly (readonly PathHop[])
     const ns = namespaceOf(lab, hop.machine, hop.netns);
     if (ns === undefined) continue;
     const { saddr, daddr: address } = hop.tunnel?.edge === "exit" ? hop.after : (hop.tunnel ?? hop).after;
-    const missed = tunnelPolicies(ns).find(
-      ({ dir, sel }) =>
-        dir === XFRM_POLICY_OUT &&
-        contains({ addr: sel.daddr, prefixLen: sel.prefixLenD }, address) &&
-        // A selector for all destinations also has the gateway's own site.
-        !contains({ addr: sel.saddr, prefixLen: sel.prefixLenS || 32 }, address),
+    // A selector for all destinations also has the gateway's own site.
+    const missed = policiesTo(ns, address).find(
+      ({ sel }) => !contains({ addr: sel.saddr, prefixLen: sel.prefixLenS || 32 }, address),
     )?.sel;
     if (missed !== undefined)
       return [

@@ -1,10 +1,12 @@
 /** A built cluster, as the plan of `meshwire check` sees it and changes it through the options of k3s. */
 
-import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
+import { INADDR_LOOPBACK } from "../../engine/ipv4/route/route.ts";
+import { formatIp4 } from "../../engine/wire/address.ts";
 import { VXLAN_OVERHEAD, WIREGUARD_OVERHEAD } from "../../inspect/causes/mtu.ts";
 import {
   ipLink,
   lastingUntil,
+  notAtBoot,
   run,
   type Step,
   scriptOnly,
@@ -13,7 +15,7 @@ import {
 } from "../../inspect/fix/remedy.ts";
 import { command, outputOf, pipeline, WAIT_LIMIT_S } from "../../inspect/fix/shell-line.ts";
 import { rolloutRestart, workloadArguments } from "../../inspect/kubernetes/restarts.ts";
-import { shortList } from "../../inspect/reach/wording.ts";
+import { namesOf, shortList } from "../../inspect/reach/wording.ts";
 import { labName } from "../../kube/api/kinds.ts";
 import type { Workload } from "../../kube/api/schema.ts";
 import { type Cluster, PUBLIC_IP_ANNOTATION } from "../../kube/cluster.ts";
@@ -47,7 +49,6 @@ import {
 
 const VXLAN: Transport = { protocol: "vxlan", port: FLANNEL_PORT };
 const WIREGUARD: Transport = { protocol: "wireguard", port: WIREGUARD_PORT };
-const LOOPBACK = parseIp4("127.0.0.1")!;
 const VXLAN_DEVICE = "flannel.1";
 
 export const OVERLAY_ENDS: OverlayEnds = {
@@ -55,8 +56,6 @@ export const OVERLAY_ENDS: OverlayEnds = {
   enter: "",
   device: '"$net"',
 };
-
-const namesOf = (nodes: readonly KubeNode[]): string => shortList(nodes.map(({ name }) => name));
 
 /** Returns the size of a node's largest packets between nodes, in bytes. */
 function packetBytesOf({ machine: { hostNs } }: KubeNode, { protocol }: Transport): number {
@@ -67,12 +66,7 @@ function packetBytesOf({ machine: { hostNs } }: KubeNode, { protocol }: Transpor
 
 /** A node that has never reached a server has no such device. */
 const deleteVxlan = ({ name }: KubeNode): Step[] =>
-  step("interface", name, VXLAN_DEVICE, `${command("ip", "link", "del", VXLAN_DEVICE)} || true`).map(
-    (one) => ({
-      ...one,
-      atBoot: [],
-    }),
-  );
+  notAtBoot(step("interface", name, VXLAN_DEVICE, `${command("ip", "link", "del", VXLAN_DEVICE)} || true`));
 
 const restarting = (title: string, nodes: readonly KubeNode[], steps: readonly Step[]): Change => ({
   title,
@@ -153,7 +147,7 @@ class K3sDeployment implements Deployment {
         // A server calls its own API over the loopback interface, but its pods call the advertised address.
         if (from === to)
           return to.isManager
-            ? [LOOPBACK, address].map((one) => ({ ...control, address: one, port: API_PORT }))
+            ? [INADDR_LOOPBACK, address].map((one) => ({ ...control, address: one, port: API_PORT }))
             : [];
         const data = { ...ends, address: dataPath, protocol: "udp", port: transport.port } as const;
         return [

@@ -36,6 +36,13 @@ export const tunnelPolicies = (ns: NetNs): XfrmPolicySpec[] =>
     .map(({ spec }) => spec)
     .filter(({ tmpl, ifId = 0 }) => tmpl?.mode === "tunnel" && ifId === 0);
 
+/** Returns the policies that send packets for an address into a tunnel, whatever their source. */
+export const policiesTo = (ns: NetNs, address: number): XfrmPolicySpec[] =>
+  tunnelPolicies(ns).filter(
+    ({ dir, sel }) =>
+      dir === XFRM_POLICY_OUT && contains({ addr: sel.daddr, prefixLen: sel.prefixLenD }, address),
+  );
+
 /** Returns the tunnel-mode policy that selects a packet for encryption (`isOut`), or expects it encrypted. */
 export function policyFor(
   ns: NetNs | undefined,

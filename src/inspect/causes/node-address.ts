@@ -6,14 +6,12 @@ import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import { formatIp, formatIpPrefix, ipFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
-import { XFRM_POLICY_OUT } from "../../engine/xfrm/xfrm-policy.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
 import { unansweredOf } from "../../lab/import/shared-links.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { gatewayBefore } from "../../lab/network/translation.ts";
 import {
   applianceOn,
-  contains,
   hopText,
   isPrivate,
   isTunnelDevice,
@@ -31,7 +29,7 @@ import { hasDecision } from "../failure/nat-rules.ts";
 import { objectAt } from "../failure/object.ts";
 import { type NatRule, newNatRule } from "../fix/new-nat-rule.ts";
 import { ipRoute, type Remedy, remedy, step } from "../fix/remedy.ts";
-import { translatedFault, tunnelPolicies } from "./ipsec.ts";
+import { policiesTo, translatedFault } from "./ipsec.ts";
 
 /** The drops of a packet that found no way to its destination. */
 const UNREACHABLE =
@@ -48,10 +46,7 @@ function hasSilentGateway(lab: Lab, machine: string, address: number): boolean {
 function sendsIntoVpn(ns: NetNs, address: number): boolean {
   const route = matchingRoute(ns, address, routeTo(ns, address)?.table);
   if (route?.dev && route.prefixLen > 0 && isTunnelDevice(route.dev)) return true;
-  return tunnelPolicies(ns).some(
-    ({ dir, sel }) =>
-      dir === XFRM_POLICY_OUT && contains({ addr: sel.daddr, prefixLen: sel.prefixLenD }, address),
-  );
+  return policiesTo(ns, address).length > 0;
 }
 
 /** Reports whether a VPN between routers is meant to join a machine with an address. One of its ends may be broken. */

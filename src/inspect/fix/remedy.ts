@@ -179,6 +179,8 @@ export const withTests = (
 export const lastingUntil = (subjects: readonly string[], steps: readonly Step[]): Step[] =>
   steps.map((one) => ({ ...one, restsOn: [...(one.restsOn ?? []), ...subjects] }));
 
+export const notAtBoot = (steps: readonly Step[]): Step[] => steps.map((one) => ({ ...one, atBoot: [] }));
+
 /** Marks steps that give a subject a new state, which must hold until the next such step. */
 export const altering = (subject: string, steps: readonly Step[]): Step[] =>
   lastingUntil([subject], steps).map((one) => ({ ...one, alters: subject }));

@@ -15,6 +15,9 @@ export const shortList = (items: readonly string[], max = SHORT_LIST): string =>
     ? `${items.slice(0, max - 1).join(", ")} and ${items.length - max + 1} more`
     : items.join(", ");
 
+export const namesOf = (all: readonly { readonly name: string }[]): string =>
+  shortList(all.map(({ name }) => name));
+
 /** A short list of addresses and their ranges. It omits private ones first, because an open port matters most at the others. */
 export function addressList(texts: readonly string[]): string {
   const rank = (text: string): number => Number(isPrivate(parseIp(text.split("-")[0]) ?? 0));

@@ -13,6 +13,7 @@ import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
+import { DISCARD_PORT } from "../../lab/network/wire-packet.ts";
 import { SysError } from "../../util/errors.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
@@ -25,7 +26,6 @@ const MAX_TRIES = 2000;
 const MAX_FAILURES = 24;
 /** A NAT with two ports passes this many trials by luck once in 256 checks. */
 const REMAP_TRIALS = 8;
-const DISCARD_PORT = 9;
 
 export interface Route {
   readonly key: string;

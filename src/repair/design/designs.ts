@@ -5,7 +5,7 @@ import { formatIp } from "../../engine/wire/ip-address.ts";
 import { WIREGUARD_OVERHEAD } from "../../inspect/causes/mtu.ts";
 import { type Fault, withRejectedCorrection } from "../../inspect/failure/failure.ts";
 import { CONVERGE_S, wait } from "../../inspect/fix/remedy.ts";
-import { shortList } from "../../inspect/reach/wording.ts";
+import { namesOf, shortList } from "../../inspect/reach/wording.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { addressesIn } from "../../lab/network/underlay.ts";
@@ -59,9 +59,6 @@ interface NewTunnel {
   /** The probes of its outer flows. */
   readonly calls: readonly Probed[];
 }
-
-const namesOf = (members: readonly Pick<Member, "name">[]): string =>
-  shortList(members.map(({ name }) => name));
 
 const addressKey = ({ addresses }: Layout): string => JSON.stringify([...addresses]);
 

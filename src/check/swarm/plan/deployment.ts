@@ -2,7 +2,7 @@
 
 import { type Step, step, waitUntil } from "../../../inspect/fix/remedy.ts";
 import { command, outputOf, pipeline } from "../../../inspect/fix/shell-line.ts";
-import { shortList } from "../../../inspect/reach/wording.ts";
+import { namesOf, shortList } from "../../../inspect/reach/wording.ts";
 import { canBeHeld, dataPlaces, isSingleTask, pinSteps } from "../../../inspect/swarm/local-data.ts";
 import { converges, outerMtuOf, recreation } from "../../../inspect/swarm/recreate-overlay.ts";
 import {
@@ -35,7 +35,7 @@ import { contentsOf, unpinnedPlaces } from "./contents.ts";
 import { listenAddressOf, membersOf, stoppedJoins } from "./members.ts";
 import { Move } from "./move.ts";
 import { creationsOf, newSwarm, newSwarmObstacle } from "./new-swarm.ts";
-import { awaitLeader, awaitReady, connects, namesOf } from "./node-steps.ts";
+import { awaitLeader, awaitReady, connects } from "./node-steps.ts";
 import { premisesOf } from "./premises.ts";
 import { safeguards, taskData } from "./task-data.ts";
 

@@ -1,7 +1,7 @@
 /** Temporary NAT rules that let managers call each other at the old addresses in their Raft records, until those are replaced. */
 
 import { formatIp } from "../../../engine/wire/ip-address.ts";
-import { altering, type Step, step } from "../../../inspect/fix/remedy.ts";
+import { altering, notAtBoot, type Step, step } from "../../../inspect/fix/remedy.ts";
 import { anyOf, command } from "../../../inspect/fix/shell-line.ts";
 import { MANAGER_PORT } from "../../../swarm/manager/manager-port.ts";
 
@@ -23,6 +23,5 @@ export const detourSteps = (detours: readonly Detour[], verb: "-I" | "-D"): Step
       command("iptables", "-t", "nat", action, chain, ...match, "-j", ...target);
     // A plan that has stopped may have left the rule, and a second copy would outlast this plan. A reboot removes it.
     const line = anyOf(`${verb === "-I" ? "" : "! "}${rule("-C")} 2>/dev/null`, rule(verb));
-    const steps = altering(`${machine} ${rule("-C")}`, step("iptables", machine, "nat", line));
-    return steps.map((one) => ({ ...one, atBoot: [] }));
+    return notAtBoot(altering(`${machine} ${rule("-C")}`, step("iptables", machine, "nat", line)));
   });

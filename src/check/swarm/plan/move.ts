@@ -6,7 +6,7 @@
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import { run, type Step } from "../../../inspect/fix/remedy.ts";
 import { command, concatenated, outputOf } from "../../../inspect/fix/shell-line.ts";
-import { shortList } from "../../../inspect/reach/wording.ts";
+import { namesOf, shortList } from "../../../inspect/reach/wording.ts";
 import { dataPlaces, hasConstraint } from "../../../inspect/swarm/local-data.ts";
 import type { SwarmState } from "../../../inspect/swarm/state.ts";
 import { membership, serviceSpec } from "../../../inspect/swarm/subjects.ts";
@@ -26,7 +26,6 @@ import {
   connects,
   getsReply,
   NodeSteps,
-  namesOf,
   raftBackups,
 } from "./node-steps.ts";
 

@@ -31,7 +31,7 @@ import {
   WAIT_LIMIT_S,
   type Word,
 } from "../../../inspect/fix/shell-line.ts";
-import { shortList } from "../../../inspect/reach/wording.ts";
+import { namesOf, shortList } from "../../../inspect/reach/wording.ts";
 import { containerReattachments } from "../../../inspect/swarm/recreate-overlay.ts";
 import type { SwarmState } from "../../../inspect/swarm/state.ts";
 import { membership } from "../../../inspect/swarm/subjects.ts";
@@ -49,8 +49,6 @@ const CONNECT_LIMIT_S = 40;
 
 /** The object of the step by which a node leaves, which ends all its tasks and its ID. */
 export const NODE_TASKS = "the node's tasks";
-
-export const namesOf = (members: readonly Member[]): string => shortList(members.map(({ name }) => name));
 
 export const docker = (machine: string, ...words: Word[]): Step[] =>
   run("workload", machine, "membership", "docker", ...words);

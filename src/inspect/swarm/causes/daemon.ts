@@ -9,7 +9,7 @@ import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { deviceArguments } from "../../../userland/net/ip/link-args.ts";
 import { type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
-import { run } from "../../fix/remedy.ts";
+import { notAtBoot, run } from "../../fix/remedy.ts";
 import { dockerRestart } from "../state.ts";
 
 /** The name of an overlay's VXLAN device while it is on the host. */
@@ -56,18 +56,8 @@ export function heldVniFault(lab: Lab, name: string, isNeeded?: (vni: number) =>
   const message = `On ${name}, ${isLeftover ? "Docker's leftover" : "the"} device ${holder.name} holds VNI ${vniOf(holder)}, so an overlay network cannot start: ${error}`;
   const object = objectAt(holder.ns, "interface", holder.name);
   if (!isLeftover) return fault("overlay-state", object, `${message}. Give that device another VNI`);
-  const removal = run(
-    "interface",
-    holder.ns,
-    holder.name,
-    "ip",
-    "link",
-    "del",
-    ...deviceArguments(holder.name),
-  ).map((one) => ({
-    ...one,
-    atBoot: [],
-  }));
+  const deletion = ["ip", "link", "del", ...deviceArguments(holder.name)];
+  const removal = notAtBoot(run("interface", holder.ns, holder.name, ...deletion));
   const remedies = dockerRestart(lab, name).map((one) => ({ ...one, steps: [...removal, ...one.steps] }));
   const advice =
     remedies.length > 0 ? "" : `. A restart alone does not help: first run \`${removal[0].line}\``;
