@@ -24,11 +24,12 @@ export interface Members {
   /** Some of those may end by themselves. */
   readonly isLagging: boolean;
   readonly doubts: readonly Doubt[];
+  readonly warnings?: readonly string[];
 }
 
 export interface OrchestratorChecks {
   /** Reads the daemons' own state. No virtual time passes. */
-  members?(lab: Lab): Members;
+  members?(lab: Lab, nodes: readonly ClusterNode[]): Members;
   /** Checks the invariants of its nodes, and lists their traffic. `family` limits that of workloads. Virtual time passes. */
   check(lab: Lab, nodes: readonly ClusterNode[], family?: IpFamily, focus?: Focus): Invariants;
   /** Returns null if the lab has built no cluster. Dumps do not show the settings of containers. */

@@ -9,7 +9,7 @@ import { CHECK } from "../../src/questions/check.ts";
 import { answer } from "../../src/questions/question.ts";
 import { Trial } from "../../src/repair/trial/trial.ts";
 import { subjectOfSource } from "../repair/plan/judge.ts";
-import { dumpsOf, kubeNodes, load, startDumps, startLab, type } from "./labs.ts";
+import { dumpsOf, kubeNodes, load, startDumps, startLab, type, withSection } from "./labs.ts";
 
 const SWARM = `
 profile: docker-29
@@ -134,6 +134,18 @@ test("the dump of a Kubernetes server does not pass without a list of nodes", ()
   const live = kubernetes(...["a", "b", "c"].map((name) => `${name}$ mv /etc/rancher/k3s/k3s.yaml /root/`));
   expect(textOf(dumped(live))).toMatch(/^undecided\nthe dump of the server a has no list of nodes/);
   expect(textOf(dumped(type(live, "b$ export KUBECONFIG=/root/k3s.yaml")))).toMatch(/^true/);
+});
+
+test("the dumps of workers do not pass without a list of nodes, unless their script could not get one", () => {
+  const dumps = dumpsOf(kubernetes(), "d");
+  expect(textOf(startDumps(dumps))).toMatch(/^undecided\n(.*\n)*no dump has a list of nodes/);
+  const old = answer(
+    CHECK,
+    { live: startDumps(dumps.map((one) => withSection(one, "kubeconfig-search", null))) },
+    {},
+  );
+  expect(old.warnings).toContainEqual(expect.stringContaining("no dump has a list of nodes"));
+  expect(JSON.stringify(old.doubts)).not.toContain("list of nodes");
 });
 
 test("the dumps of Kubernetes fail without a quorum, and pass with one", () => {

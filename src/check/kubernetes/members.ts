@@ -3,11 +3,13 @@
 import { fault } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { builtCluster } from "../../lab/kubernetes/built.ts";
+import { LIST_SOUGHT } from "../../lab/kubernetes/collect-cluster.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { realListenersOf } from "../../lab/listeners.ts";
+import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { skipped } from "../../lab/verdict.ts";
 import { absence } from "../duties/finding.ts";
-import { controlOutage, dumpedMembers } from "../observed/dumped-members.ts";
+import { controlOutage, type DumpedMember, dumpedMembers } from "../observed/dumped-members.ts";
 import type { Members } from "../orchestrator.ts";
 
 /** Other errors of kubectl, such as an expired client certificate, say nothing about the cluster. */
@@ -18,16 +20,31 @@ const runsApiServer = (lab: Lab, name: string): boolean =>
     /^(kube-apiserver|k3s-server|kubelite)/.test(program),
   );
 
-function checkDumpedServers(lab: Lab): Pick<Members, "findings" | "doubts"> {
+/** Says what is not known without a list of nodes. An older script could not get one from an external control plane. */
+function withoutList(lab: Lab, nodes: readonly DumpedMember[]): Pick<Members, "doubts" | "warnings"> {
+  const server = nodes.find(({ name }) => runsApiServer(lab, name));
+  const what = `${server ? `the dump of the server ${server.name} has no` : "no dump has a"} list of nodes, so the quorum and their states were not checked`;
+  const remedy = `collect ${server ? "it" : "a server, or one node"} again with kubectl in the PATH, and with KUBECONFIG set`;
+  return server || nodes.some(({ dump }) => dump.runtime.has(LIST_SOUGHT))
+    ? { doubts: [skipped(what, remedy)] }
+    : { doubts: [], warnings: [`${what}; ${remedy}`] };
+}
+
+function checkDumpedServers(
+  lab: Lab,
+  running: readonly ClusterNode[],
+): Pick<Members, "findings" | "doubts" | "warnings"> {
   const members = dumpedMembers(lab.spec, [...lab.machines.keys()]).filter(
     ({ swarmState }) => swarmState === null,
   );
   const failed = members.filter(({ error }) => error !== "");
   const hasQuorum = members.some(({ listed }) => listed.length > 0);
   const down = failed.filter(({ error }) => API_OUTAGE.test(error));
-  const silent = hasQuorum
-    ? []
-    : members.filter(({ name, error }) => error === "" && runsApiServer(lab, name));
+  const nodes = members.filter(
+    ({ name }) => running.some((one) => one.name === name) || runsApiServer(lab, name),
+  );
+  if (nodes.length > 0 && failed.length === 0 && !hasQuorum)
+    return { findings: [], ...withoutList(lab, nodes) };
   return {
     findings: down.map(({ name, error }) =>
       controlOutage(
@@ -37,28 +54,18 @@ function checkDumpedServers(lab: Lab): Pick<Members, "findings" | "doubts"> {
         hasQuorum ? objectAt(name, "node") : undefined,
       ),
     ),
-    doubts: [
-      ...failed
-        .filter((one) => !down.includes(one))
-        .map(({ name, error }) =>
-          skipped(
-            `kubectl could not list the nodes on ${name} (${error}), so the quorum was not checked`,
-            "make `kubectl get nodes` work there",
-          ),
+    doubts: failed
+      .filter((one) => !down.includes(one))
+      .map(({ name, error }) =>
+        skipped(
+          `kubectl could not list the nodes on ${name} (${error}), so the quorum was not checked`,
+          "make `kubectl get nodes` work there",
         ),
-      ...silent
-        .slice(0, 1)
-        .map(({ name }) =>
-          skipped(
-            `the dump of the server ${name} has no list of nodes, so the quorum and their states were not checked`,
-            "collect it again with kubectl in the PATH, and with KUBECONFIG set",
-          ),
-        ),
-    ],
+      ),
   };
 }
 
-export function kubernetesMembers(lab: Lab): Members {
+export function kubernetesMembers(lab: Lab, running: readonly ClusterNode[]): Members {
   const nodes = builtCluster(lab)?.nodes ?? [];
   const off = nodes.filter(({ machine }) => !machine.isOn);
   const absent = nodes
@@ -74,6 +81,6 @@ export function kubernetesMembers(lab: Lab): Members {
     isNoticing: off.some(({ isReady }) => isReady),
     absent,
     isLagging: false,
-    ...checkDumpedServers(lab),
+    ...checkDumpedServers(lab, running),
   };
 }

@@ -16,7 +16,7 @@ const NOTICE_SEC = 90;
 const STEP_SEC = 5;
 
 const membersOf = (lab: Lab): Members[] =>
-  lab.orchestrators.all.flatMap((one) => checksOf(one).members?.(lab) ?? []);
+  lab.orchestrators.all.flatMap((one) => checksOf(one).members?.(lab, one.nodes()) ?? []);
 
 /** Returns true if the condition has ended in time. One more step lets the other nodes learn of that. */
 function waitWhile(lab: Lab, limitSec: number, holds: (lab: Lab) => boolean): boolean {
@@ -47,16 +47,14 @@ export function checkMembers(lab: Lab): Evidence & { absent: readonly Finding[] 
   const all = membersOf(lab);
   const absent = all.flatMap((one) => one.absent);
   const off = all.flatMap(({ poweredOff }) => poweredOff);
+  const offText = `${shortList(off)} ${off.length === 1 ? "is" : "are"} powered off, and not checked`;
   return {
     duty: "control",
     scope: "unused",
     absent,
     findings: [...absent, ...all.flatMap(({ findings }) => findings)],
     doubts: all.flatMap(({ doubts }) => doubts),
-    warnings:
-      off.length === 0
-        ? []
-        : [`${shortList(off)} ${off.length === 1 ? "is" : "are"} powered off, and not checked`],
+    warnings: [...all.flatMap(({ warnings = [] }) => warnings), ...(off.length === 0 ? [] : [offText])],
   };
 }
 

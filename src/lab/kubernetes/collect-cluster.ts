@@ -4,8 +4,12 @@ import { KUBECONFIG } from "../../kube/cluster.ts";
 import { HOST_NETNS } from "../import/dump.ts";
 import { DISCARD_PORT } from "../network/wire-packet.ts";
 
+/** This empty section shows that the script has looked for a list of nodes. The dumps of older scripts lack it. */
+export const LIST_SOUGHT = "kubeconfig-search";
+
 /** Prints the section that `import/membership.ts` parses. Only a node of the control plane has these files. */
-export const MEMBERSHIP = `for file in ${KUBECONFIG} /etc/kubernetes/admin.conf \${KUBECONFIG:-}; do
+export const MEMBERSHIP = `echo "@section ${LIST_SOUGHT}"
+for file in ${KUBECONFIG} /etc/kubernetes/admin.conf \${KUBECONFIG:-}; do
   [ -r $file ] && has kubectl || continue
   query="env KUBECONFIG=$file KUBECACHEDIR=/dev/null kubectl get nodes -o wide --no-headers"
   echo "@section membership"
