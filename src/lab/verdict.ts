@@ -56,3 +56,5 @@ export const formatCaveats = (doubts: readonly Doubt[]): string =>
 export const RECOLLECT = "collect the dump again as root, with all tools installed";
 
 export const skipped = (what: string, remedy: string): Doubt => ({ kind: "skipped", what, remedy });
+
+export const guessed = (what: string, remedy: string): Doubt => ({ kind: "guessed", what, remedy });

@@ -26,6 +26,7 @@ import {
 import { conditionsOn, hasUnread, lists, tests } from "../../lab/rules/conditions.ts";
 import { has } from "../../lab/rules/ranges.ts";
 import { dropsByChance, type RuleView } from "../../lab/rules/view.ts";
+import { guessed } from "../../lab/verdict.ts";
 import type { Exit } from "../../search/exchange/internet.ts";
 import { type Loss, lossText } from "../../search/exchange/loss.ts";
 import type { Edit } from "../../search/listers/edit.ts";
@@ -336,11 +337,7 @@ export class IntendedBlocks {
     if (addressesIn(exit.uplink.ns).some((own) => contains(own, source))) return null;
     const what = `${to} translates the source of its containers to ${formatIp(source)}, which it does not have, and nothing shows whether its router sends that address back to it`;
     return {
-      doubt: {
-        kind: "guessed",
-        what,
-        remedy: `call a host outside the cluster from a container on ${to}, or add its router`,
-      },
+      doubt: guessed(what, `call a host outside the cluster from a container on ${to}, or add its router`),
     };
   }
 
@@ -365,11 +362,10 @@ export class IntendedBlocks {
     const what =
       "containers call the outside with their own addresses, and the dumps do not show whether the routers route those back";
     return {
-      doubt: {
-        kind: "guessed",
+      doubt: guessed(
         what,
-        remedy: "call a host outside the cluster from a container, or add the dump of the nodes' router",
-      },
+        "call a host outside the cluster from a container, or add the dump of the nodes' router",
+      ),
     };
   }
 }

@@ -8,7 +8,7 @@ import { chainText, keysIn } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { addressesIn, contains, isPrivate, underlayOf } from "../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
-import type { Doubt } from "../../util/doubt.ts";
+import { type Doubt, guessed } from "../../lab/verdict.ts";
 import { placeText } from "../../util/place-text.ts";
 import type { CheckResult, Finding } from "../duties/finding.ts";
 import { REMOTE6 } from "./tunnel-leaks.ts";
@@ -55,11 +55,10 @@ export function checkHostRules(
     if (flushed.length === 0 || findings.some(({ ends }) => ends[0] === name)) return [];
     const { program } = flushed[0].reference;
     const chains = [...new Set(flushed.map(({ rule }) => chainText(rule)))];
-    return {
-      kind: "guessed",
-      what: `${name} lacks the rules that ${program} writes in ${chains.join(", ")}, as after a flush, so its containers may not reach other machines, and its open ports may change`,
-      remedy: `restart ${program}, and collect the dump again`,
-    };
+    return guessed(
+      `${name} lacks the rules that ${program} writes in ${chains.join(", ")}, as after a flush, so its containers may not reach other machines, and its open ports may change`,
+      `restart ${program}, and collect the dump again`,
+    );
   });
   return { findings, doubts };
 }

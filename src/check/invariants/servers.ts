@@ -10,7 +10,7 @@ import { shortList } from "../../inspect/reach/wording.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Listener, listenersOf, realListenersOf } from "../../lab/listeners.ts";
-import { type Doubt, RECOLLECT, skipped } from "../../lab/verdict.ts";
+import { type Doubt, guessed, RECOLLECT, skipped } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Finding } from "../duties/finding.ts";
 
@@ -35,11 +35,10 @@ export function listensOn(
     return guess !== undefined && (!listens || guess.replaced.includes(port));
   });
   if (isGuessed)
-    return {
-      kind: "guessed",
-      what: `the defaults of its image do not show ${question}`,
-      remedy: "declare the image's ports under `images:` in the lab file",
-    };
+    return guessed(
+      `the defaults of its image do not show ${question}`,
+      "declare the image's ports under `images:` in the lab file",
+    );
   const dumped = dumpedNetns(lab, ns);
   if (listens || dumped === undefined || dumped.sections.has("sockets")) return listens;
   return skipped(`the dump does not show ${question}`, RECOLLECT);

@@ -7,8 +7,7 @@ import { causeKey } from "../../inspect/failure/mismatch.ts";
 import { objectAt, objectId } from "../../inspect/failure/object.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
-import type { Doubt } from "../../lab/verdict.ts";
-import { skipped } from "../../lab/verdict.ts";
+import { type Doubt, guessed, skipped } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { combine, type Evidence, merged } from "../duties/duties.ts";
 import type { Duty } from "../duties/duty-list.ts";
@@ -106,7 +105,7 @@ function refutedFindings(findings: readonly Finding[], comparisons: readonly Com
 const doubting = (duty: Duty, what: string, remedy: string): Evidence => ({
   duty,
   scope: "part",
-  doubts: [{ kind: "guessed", what, remedy }],
+  doubts: [guessed(what, remedy)],
 });
 
 function modelDoubts(comparisons: readonly Comparison[], refuted: readonly Finding[]): Evidence[] {
@@ -248,8 +247,9 @@ export const probeDoubts = (lab: Lab, machines: readonly string[]): Doubt[] =>
   faultsOutside(observedIn(lab))
     .map((losses) => losses.filter(({ from, to }) => machines.includes(from) && machines.includes(to)))
     .filter(({ length }) => length > 0)
-    .map((losses) => ({
-      kind: "guessed",
-      what: `real probes failed that work in the lab. ${DESCRIBE[losses[0].criterion](losses).message}`,
-      remedy: "run `meshwire check` on the dumps, repair that fault, and repeat the real request",
-    }));
+    .map((losses) =>
+      guessed(
+        `real probes failed that work in the lab. ${DESCRIBE[losses[0].criterion](losses).message}`,
+        "run `meshwire check` on the dumps, repair that fault, and repeat the real request",
+      ),
+    );

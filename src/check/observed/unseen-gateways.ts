@@ -18,7 +18,7 @@ import {
   routeTo,
 } from "../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
-import type { Doubt } from "../../lab/verdict.ts";
+import { type Doubt, guessed } from "../../lab/verdict.ts";
 import type { Finding } from "../duties/finding.ts";
 import { observedIn } from "./compare.ts";
 import { decidedNodes } from "./coverage.ts";
@@ -84,11 +84,7 @@ function gatewayDoubt(lab: Lab, hidden: readonly HiddenNode[], hasGossip: boolea
     unprobed.length > 0
       ? "add each gateway to the lab file, with `import` or `nat`"
       : `${probeFirst(lab)}add the ${gateways.length === 1 ? "dump of the gateway" : "dumps of the gateways"} ${shortList(gateways)}`;
-  return {
-    kind: "guessed",
-    what: sentences.join(". "),
-    remedy,
-  };
+  return guessed(sentences.join(". "), remedy);
 }
 
 /** Says why nothing leads from the address of a node to it any more, if the dumps show that. */
@@ -163,7 +159,7 @@ function privateAddresses(lab: Lab, nodes: readonly ClusterNode[], decided: read
     const start = `${node.name} is known only by the private address ${formatIp(node.dataPath)}, to which ${peer.name} at ${formatIp(peer.dataPath)} has only its default route`;
     if (!hasReceivedVxlan(lab, peer)) {
       const remedy = `${probeFirst(lab)}add the dumps of the routers`;
-      return { findings: [], doubts: [{ kind: "guessed", what: start, remedy }] };
+      return { findings: [], doubts: [guessed(start, remedy)] };
     }
     const finding: Finding = {
       ends: [peer.name, node.name],
