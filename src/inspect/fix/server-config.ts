@@ -2,8 +2,10 @@
 
 import { plainName } from "../../host/fs/paths.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { escapeRegex } from "../../util/escape-regex.ts";
 import { distinct } from "../../util/group-by.ts";
 import { type Remedy, remedy, run, wait } from "./remedy.ts";
+import { command, type Word } from "./shell-line.ts";
 
 export interface ConfigFile {
   readonly text: string;
@@ -35,20 +37,39 @@ export function filesAt(lab: Lab, machine: string, path: string, reload: Remedy)
     }));
 }
 
-/** Returns the servers of a host namespace, each with the path of its configuration. */
-export function hostServers(lab: Lab, machine: string): { name: string; path: string; reload: Remedy }[] {
+interface HostServer {
+  readonly name: string;
+  /** Its configuration. */
+  readonly path: string;
+  readonly start: Remedy;
+  readonly reload: Remedy;
+}
+
+/** Returns the servers of a host namespace. */
+export function hostServers(lab: Lab, machine: string): HostServer[] {
   const running = lab
     .machine(machine)
     .processes.filter(({ ns, exitStatus }) => ns.name === "host" && exitStatus === null);
-  // A server can have several processes.
-  return distinct(running, ({ comm, argv }) => `${comm} ${argv}`).flatMap(({ comm, argv, pid }) => {
-    const after = (option: string) => argv?.find((_, i) => argv[i - 1] === option);
-    const reload = (...args: string[]) => remedy(run("daemon", machine, comm, comm, ...args), wait(1));
-    if (comm === "nginx")
-      return { name: comm, path: after("-c") ?? "/etc/nginx", reload: reload("-s", "reload") };
-    const path = comm === "haproxy" ? after("-f") : undefined;
-    return path === undefined ? [] : { name: comm, path, reload: reload("-D", "-f", path, "-sf", `${pid}`) };
+  const all = running.flatMap(({ comm: name, argv }): HostServer | [] => {
+    const given = (option: string): string[] =>
+      (argv ?? []).flatMap((word, i, words) => (words[i - 1] === option ? [option, word] : []));
+    const call = (...args: Word[]): Remedy => remedy(run("daemon", machine, name, name, ...args), wait(1));
+    const [config, files] = [given("-c"), given("-f")];
+    if (name === "nginx")
+      return {
+        name,
+        path: config[1] ?? "/etc/nginx",
+        start: call(...config),
+        reload: call(...config, "-s", "reload"),
+      };
+    if (name !== "haproxy" || files.length === 0) return [];
+    const args = ["-D", ...files, ...given("-p")];
+    // The real process has another PID. Unquoted, the list also names those that still finish their connections.
+    const pids = { shell: `$(${command("pgrep", "-f", `^[^ ]*haproxy .*-f ${escapeRegex(files[1])}`)})` };
+    return { name, path: files[1], start: call(...args), reload: call(...args, "-sf", pids) };
   });
+  // A server can have several processes.
+  return distinct(all, ({ path }) => path);
 }
 
 export const hostConfigs = (lab: Lab, machine: string): ConfigFile[] =>

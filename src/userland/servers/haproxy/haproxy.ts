@@ -101,6 +101,7 @@ function* run({ files, flags, pidFile, oldPids }: HaproxyArgs, context: ToolCont
   if (!flags.has("-D") && !(mayDetach && setting("daemon") !== undefined))
     return { stdout: "", stderr: "", status: yield* balancer.run(process, sockets) };
   const daemon = machine.spawn("haproxy", ns, (self) => balancer.run(self, sockets));
+  daemon.argv = process.argv;
   for (const sk of sockets) passFd(process, daemon, sk);
   daemon.signalHandler = (signal) => {
     if (signal === SIGNALS.USR1) balancer.stopSoftly();

@@ -165,6 +165,7 @@ function* serve(
     }
   const start: { error?: UsageError } = {};
   const child = machine.spawn("nginx", ns, (self) => detached(started.program(self), start));
+  child.argv = process.argv;
   child.exited.add({ onWake: end });
   // The real nginx binds its sockets before it detaches, so the command reports that error.
   while (child.runs === 0 && child.exitStatus === null) yield* yieldCpu();
