@@ -77,7 +77,7 @@ export interface RequestCauses {
   readonly proven: readonly ProvenCause<Exchange>[];
   /** The proven causes account for all losses. */
   readonly isComplete: boolean;
-  /** The search has used all its experiments before that. */
+  /** The search has used all its experiments before that, or has left candidates out. */
   readonly isAtLimit: boolean;
 }
 
@@ -110,7 +110,7 @@ export const causesOfRequest = (
       paths,
       proven: provenCauses(search),
       isComplete,
-      isAtLimit: !isComplete && search.isAtLimit,
+      isAtLimit: !isComplete && (search.isAtLimit || search.hasSkipped),
     };
   });
 

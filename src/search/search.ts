@@ -70,6 +70,8 @@ export class CauseSearch<E extends Exchange> {
   /** The suspicions that appeared only after other edits. Without those edits, the lab does not have them. */
   private readonly revealed = new Set<Fault>();
   private readonly lastTrial: number;
+  /** It has left out candidates, or the faults behind too many others. */
+  hasSkipped = false;
 
   constructor(testbed: Testbed, options: SearchOptions<E>) {
     this.testbed = testbed;
@@ -154,6 +156,7 @@ export class CauseSearch<E extends Exchange> {
       );
       const ranked = (rank: Rank): Edit[] =>
         candidates.filter((one) => one.rank === rank).slice(0, MAX_PER_RANK);
+      this.hasSkipped ||= depth === MAX_DEPTH - 1 || RANKS.flatMap(ranked).length < candidates.length;
       const onBase = (rank: Rank): Edit[][] => ranked(rank).map((one) => [...base, one]);
       for (const rank of RANKS.slice(0, -1)) {
         const found = this.bestOf(exchange, onBase(rank), others);

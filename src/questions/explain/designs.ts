@@ -75,6 +75,8 @@ export function* designsFor(
   for (const design of designer.designs()) {
     if (design.repairs.length === 0) continue;
     yield [...designer.corrections, ...withDiagnosis(designMoves(design), own), recovery];
-    if (++count === MAX_DESIGNS) return;
+    if (++count < MAX_DESIGNS) continue;
+    goal.isAtLimit = true;
+    return;
   }
 }

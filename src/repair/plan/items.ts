@@ -122,7 +122,9 @@ export function caveatsOf(moves: readonly Move[]): string[] {
       ? []
       : [`Verified only in the lab, and never on the real program: ${unproven.join(", ")}.`]),
     ...notesOf({ steps: stepsOf(moves) }),
-    ...distinct(moves.flatMap(({ remedy }) => (remedy.effect && remedy.remainder) || [])),
+    ...distinct(
+      moves.flatMap(({ remedy }) => ((remedy.effect ?? remedy.isRestoration) && remedy.remainder) || []),
+    ),
   ];
 }
 

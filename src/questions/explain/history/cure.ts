@@ -29,6 +29,8 @@ export interface Cure {
   readonly steps: readonly Step[];
   /** How many of the {@link ENDINGS} it has tried. A smaller fix must not need a later one. */
   readonly endings: number;
+  /** The runs were used up before each part was tried without. */
+  readonly isAtLimit?: boolean;
 }
 
 function tryParts(
@@ -82,5 +84,5 @@ export function cureOf(past: Past, event: Event, all: readonly Part[]): Cure | n
       for (const half of [spare.slice(spare.length >> 1), spare.slice(0, spare.length >> 1)]) omit(half);
   };
   if (best !== null) omit(best.parts);
-  return best?.parts.some(({ isBan }) => !isBan) ? best : null;
+  return best?.parts.some(({ isBan }) => !isBan) ? { ...best, isAtLimit: runs < 0 } : null;
 }

@@ -22,6 +22,8 @@ import { type Succession, successionsOf, twinOf } from "./successions.ts";
 import { type Action, linesOf } from "./timeline.ts";
 
 const MAX_CLAUSES = 3;
+const NOT_MINIMAL =
+  "The search for the smallest fix stopped at its limit, so the request may not need all of these changes.";
 /** These kinds of object have no state besides their listing. */
 const STATIC_KINDS: readonly string[] = ["rule", "parameter", "route", "policy-rule"];
 
@@ -186,9 +188,10 @@ export class Incident {
     if (cure === null) return undefined;
     const restored = new Set(cure.steps.map((one) => stepsKey(one)));
     const left = parts.filter((one) => one.item.rule && !restored.has(stepsKey(one.steps.at(-1)!)));
-    const remainder =
+    const unneeded =
       left[0] &&
       `The fix leaves ${plural(left.length, "other difference")} in the rules, which this request does not need: ${left[0].text}${left.length > 1 ? ", and so on" : ""}.`;
+    const remainder = [cure.isAtLimit && NOT_MINIMAL, unneeded].filter(Boolean).join(" ") || undefined;
     const opensPolicy = cure.parts.some(({ item }) => item.object.kind === "rule" && !item.rule);
     const remedies = [
       {
