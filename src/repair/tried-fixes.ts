@@ -1,7 +1,6 @@
 /** Passes the fixes for one path, or for hosts without a cluster, through the gate of all repairs. */
 
-import type { Fault } from "../inspect/failure/failure.ts";
-import { withRejectedCorrection } from "../inspect/failure/failure.ts";
+import { type Fault, withRejectedCorrection } from "../inspect/failure/failure.ts";
 import type { LoadedLabFile } from "../lab/file/load.ts";
 import { distinct } from "../util/group-by.ts";
 import { Baseline, settledTrial } from "./gate/baseline.ts";

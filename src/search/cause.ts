@@ -1,6 +1,7 @@
 /** Turns an edit that has cured exchanges into a cause with its fixes. The edit itself may open more than it must. */
 
 import { formatIp } from "../engine/wire/ip-address.ts";
+import { detourDoubt } from "../inspect/choices/detour.ts";
 import { type Fault, forRealHosts, isSameCause, joinedCause } from "../inspect/failure/failure.ts";
 import { isSameRule } from "../inspect/failure/object.ts";
 import { distinctSteps, type Remedy, type Step, stepsKey } from "../inspect/fix/remedy.ts";
@@ -14,7 +15,7 @@ import { plural } from "../util/plural.ts";
 import { branchesText } from "./exchange/branches.ts";
 import type { Exchange } from "./exchange/exchange.ts";
 import { INTERNET_ADDRESSES, isInternet } from "./exchange/internet.ts";
-import { type Loss, lossText } from "./exchange/loss.ts";
+import { type Loss, lossText, trailsAfter } from "./exchange/loss.ts";
 import { isForKernel } from "./exchange/testbed.ts";
 import { type Edit, stepsOfEdits } from "./listers/edit.ts";
 import { sampleOf } from "./listers/listing.ts";
@@ -100,9 +101,12 @@ class Proof<E extends Exchange> {
       ? "With the correction, the connections work"
       : `${edit.fault.message}. With that changed, the connections work`;
     const [{ suspicion }] = losses;
+    const detour = this.detour();
+    const message = paths === "" ? found.message : `${found.message}. Connections fail on ${paths}`;
     return forRealHosts(lab, {
       ...found,
-      message: paths === "" ? found.message : `${found.message}. Connections fail on ${paths}`,
+      message: detour === undefined ? message : `${message}; ${detour}`,
+      ...(detour && { isDetour: true as const, doubt: detour }),
       trails: found.trails ?? suspicion.trails ?? [],
       evidence: [...found.evidence, proof],
       remedies: found.remedies.filter(isForAnyHost),
@@ -111,6 +115,14 @@ class Proof<E extends Exchange> {
         symptom: { ...suspicion, remedies: suspicion.remedies.filter(isForAnyHost) },
       }),
     });
+  }
+
+  /** Says that the edit adds an uninvolved machine to the path. */
+  private detour(): string | undefined {
+    const { testbed } = this.search;
+    const working = trailsAfter(testbed, this.losses[0].exchange, [...this.others, ...this.edit.steps]);
+    testbed.reset();
+    return detourDoubt(testbed.lab, this.edit.steps, working);
   }
 
   private mustStay(rule: RuleView): boolean {

@@ -4,7 +4,7 @@ import { forgetLearned } from "../../engine/forget.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { unfitNodes } from "../../inspect/causes/kernel-module.ts";
-import { failedSetUp, isSameCause } from "../../inspect/failure/failure.ts";
+import { failedSetUp, isSameCause, withoutEmulatedMacs } from "../../inspect/failure/failure.ts";
 import { withJoinedCauses } from "../../inspect/failure/mismatch.ts";
 import { takeUnexplainedLosses } from "../../inspect/probe/probe.ts";
 import { diagnosesOf } from "../../inspect/registry.ts";
@@ -251,7 +251,9 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null, judge
   const losses = [...met.flatMap((one) => one.losses), ...takeUnexplainedLosses(lab)];
   if (losses.length > 0) evidence.push({ duty: "overlay", scope: "part", doubts: losses });
   const shared = combine([...evidence, { duty: "settings", scope: "whole", doubts: unmodelled }]);
-  const findings = withKernelFeatures(unfit, withJoinedCauses([...probed, ...shared.findings]));
+  const findings = withKernelFeatures(unfit, withJoinedCauses([...probed, ...shared.findings])).map(
+    (one) => ({ ...one, cause: withoutEmulatedMacs(lab, one.cause) }),
+  );
   const isProven =
     state.findings.length + unfit.length > 0 ||
     (opaque.length === 0 && !findings.every(({ cause }) => failedSetUp(lab, cause)));

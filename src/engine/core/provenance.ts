@@ -65,6 +65,8 @@ export class WrittenTexts {
   isLatin1 = false;
   /** The files of the lab, by name. */
   readonly files = new Map<string, Origin>();
+  /** The user's files and commands, before any expansion or wildcard has added the lab's own values. */
+  readonly verbatim = new Set<string>();
   /** Null for a text that the user has written in several places. */
   private readonly known = new Map<string, Origin | null>();
 
@@ -81,6 +83,7 @@ export class WrittenTexts {
   }
 
   addFile(name: string, text: string, place: Passage): void {
+    this.verbatim.add(text);
     this.files.set(name, this.add(text, place));
   }
 

@@ -10,6 +10,7 @@ import { type Lab, nicName } from "../../lab/lab.ts";
 import {
   type Contender,
   contendersFor,
+  failedScripts,
   isFloating,
   isHeld,
   takeoverS,
@@ -149,6 +150,7 @@ function withdrawnAddressFault(lab: Lab, address: IpAddr): Fault {
   return {
     ...fault("no-neighbour", objectAt(all[0], "address", formatIp(address)), message, remedies),
     withdrawn: address,
+    checks: failedScripts(all),
   };
 }
 

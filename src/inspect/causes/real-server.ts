@@ -1,8 +1,16 @@
-/** IPVS keeps a client on a real server that was taken out of service. */
+/** IPVS keeps a client on a real server that was taken out of service, or keepalived has left it none. */
 
+import {
+  failedHealthChecks,
+  hasRealServer,
+  removedServers,
+  virtualServersIn,
+} from "../../lab/network/virtual-servers.ts";
+import { placeText } from "../../util/place-text.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
-import { parameterObject } from "../failure/object.ts";
+import { ipvsObject, isIn, parameterObject } from "../failure/object.ts";
 import { remedy, sysctl } from "../fix/remedy.ts";
+import { shortList } from "../reach/wording.ts";
 
 export const EXPIRE_CONNECTIONS = "net.ipv4.vs.expire_nodest_conn";
 
@@ -14,4 +22,24 @@ export function removedServerFault({ reason, ns, machine }: Failure): Fault | nu
   return fault("no-backend", parameterObject(ns, EXPIRE_CONNECTIONS), message, [
     remedy(sysctl(ns, EXPIRE_CONNECTIONS, 1)),
   ]);
+}
+
+/** Finds that a request has met a `virtual_server` without a real server. */
+export function emptyVirtualServerFault({ lab, request, reason }: Failure): Fault | null {
+  const met = virtualServersIn(lab).filter(({ ns, config: { key } }) =>
+    request.hops
+      .filter((hop) => isIn(hop, ns))
+      .some(({ before }) =>
+        key.fwmark === 0 ? key.addr === before.daddr && key.port === before.dport : reason === "IPVS_NO_DEST",
+      ),
+  );
+  if (met.length === 0 || met.some(hasRealServer)) return null;
+  const [{ ns, config }] = met;
+  const [object, removed] = [ipvsObject(ns, config.key, null), removedServers(met[0])];
+  const why =
+    removed.length > 0
+      ? `keepalived has removed ${shortList(removed)}`
+      : "keepalived has configured some, and no health check fails";
+  const message = `The IPVS service \`${object.key}\` of ${placeText(object)} has no real server: ${why}`;
+  return { ...fault("no-backend", object, message), checks: failedHealthChecks(lab, config.key) };
 }

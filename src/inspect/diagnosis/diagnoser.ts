@@ -37,7 +37,7 @@ import { noListenerFault } from "../causes/no-listener.ts";
 import { advertisedAddressFault, nodeAddressFault } from "../causes/node-address.ts";
 import { strayForwardFault, wrongPortFault } from "../causes/port-forward.ts";
 import { publishedClusterPortFault } from "../causes/published-port.ts";
-import { removedServerFault } from "../causes/real-server.ts";
+import { emptyVirtualServerFault, removedServerFault } from "../causes/real-server.ts";
 import { missingRouteFault, routingFault } from "../causes/routing.ts";
 import { sourceNatFault } from "../causes/source-nat.ts";
 import { congestionFault, nicsOf, switchDropFault } from "../causes/switch.ts";
@@ -146,6 +146,7 @@ export const DETECTORS: readonly Detector[] = [
   stage("rules"),
   firewallFault,
   checksumFault,
+  emptyVirtualServerFault,
   removedServerFault,
   switchDropFault,
   linkFault,

@@ -9,6 +9,8 @@ import { isIp6 } from "../../engine/wire/ip-address.ts";
 import { inventedValue, withRealKeys } from "../../lab/import/invented-values.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
+import { emulatedMac } from "../../lab/network/emulated-mac.ts";
+import type { FailedChecks } from "../../lab/network/floating.ts";
 import { interfacesWith } from "../../lab/network/underlay.ts";
 import type { WirePacket } from "../../lab/network/wire-packet.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
@@ -38,6 +40,8 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly unrouted?: number;
   /** The floating address that keepalived has withdrawn on all machines. */
   readonly withdrawn?: number | undefined;
+  /** The track scripts or health checks whose failure it follows from. */
+  readonly checks?: FailedChecks;
   /** The other objects whose correction works as well. */
   readonly rivals?: readonly Fault[];
   /** For a proven correction: what the packets themselves have shown. Its remedies remain if the gate rejects the correction. */
@@ -54,6 +58,8 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly awaitsChecks?: true;
   /** Why a remedy that works would not prove that this is the root cause. */
   readonly doubt?: string | undefined;
+  /** The `doubt` is that its remedy adds an uninvolved machine to the path. */
+  readonly isDetour?: true;
   /** A policy rule discards the packets, as a firewall would. */
   readonly isBlock?: true;
   /** It was read from an orchestrator's own state, so its remedies are tried before any experiment. */
@@ -142,6 +148,15 @@ export function fault(
   return { code, machine: object.machine, object, message, evidence: [], remedies };
 }
 
+/** Removes the remedies that need a MAC address of the lab's own. If none remains, the evidence says why. */
+export function withoutEmulatedMacs<T extends Fault>(lab: Lab, found: T): T {
+  const objections = found.remedies.map(({ steps }) => emulatedMac(lab, steps));
+  if (!objections.some(Boolean)) return found;
+  const remedies = found.remedies.filter((_, i) => objections[i] === undefined);
+  const remark = remedies.length > 0 ? [] : [`a fix is not offered, because ${objections[0]}`];
+  return { ...found, remedies, evidence: [...found.evidence, ...remark] };
+}
+
 /** Gives remedies the keys of the dumped machines, removes those that need an invented value or defeat a failover, and marks those of third parties. */
 export function forRealHosts<T extends Fault>(lab: Lab, found: T): T {
   const typed = JSON.stringify(lab.spec.surroundings ?? {});
@@ -153,12 +168,12 @@ export function forRealHosts<T extends Fault>(lab: Lab, found: T): T {
       !commandsOf(all).some((one) => inventedValue(lab, one, typed) || hasInventedAddress(lab, one.command)),
   );
   const real = usable.map((one) => ({ ...one, steps: one.steps.map(rekeyed) }));
-  return { ...found, remedies: withThirdParties(lab, real) };
+  return withoutEmulatedMacs(lab, { ...found, remedies: withThirdParties(lab, real) });
 }
 
-/** A correction that works is only a candidate if another does too, or if its line may be right. So is a drop that may be intended. */
-export const isCandidate = ({ correction, drop, doubt, rivals }: Partial<Fault>): boolean =>
-  (correction ?? drop) !== undefined && (doubt ?? rivals) !== undefined;
+/** A correction that works is only a candidate if another does too, or if its line may be right. So is a drop that may be intended, and a detour. */
+export const isCandidate = ({ correction, drop, isDetour, doubt, rivals }: Partial<Fault>): boolean =>
+  (correction ?? drop ?? isDetour) !== undefined && (doubt ?? rivals) !== undefined;
 
 export const certaintyOf = (found: Partial<Fault>): Cause["certainty"] =>
   found.proof === undefined || isCandidate(found) ? "suspected" : "confirmed";

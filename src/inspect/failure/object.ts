@@ -7,7 +7,7 @@ import type { FibRule } from "../../engine/inet/fib-rules.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { formatIpPort, formatIpPrefix } from "../../engine/wire/ip-address.ts";
-import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import { serviceArguments } from "../../lab/network/virtual-servers.ts";
 import type { RuleAction } from "../../lab/rules/action.ts";
 import { dropRule, programOf, type RuleView, ruleAt, specText } from "../../lab/rules/view.ts";
 import { policyRuleSpec } from "../fix/route-edits.ts";
@@ -117,11 +117,10 @@ export function translatorAt(hop: Hop, ...actions: RuleAction[]): FaultObject {
 
 export function ipvsObject(
   ns: NetNs,
-  { fwmark, protocol, addr, port }: ServiceInfo["key"],
+  key: ServiceInfo["key"],
   server: { readonly addr: number; readonly port: number } | null,
 ): FaultObject {
-  const service =
-    fwmark === 0 ? `${protocol === IPPROTO_UDP ? "-u" : "-t"} ${formatIpPort(addr, port)}` : `-f ${fwmark}`;
+  const service = serviceArguments(key);
   return objectAt(ns, "ipvs", server ? `${service} -r ${formatIpPort(server.addr, server.port)}` : service);
 }
 

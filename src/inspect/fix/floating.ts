@@ -1,9 +1,10 @@
-/** Recognizes the remedies that would work only until keepalived moves an address. */
+/** Recognizes the remedies that would work only until keepalived moves an address, or writes its IPVS table again. */
 
 import { type IpAddr, parseIp } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Contender, contendersFor, contendersIn, isHeld, isOnLink } from "../../lab/network/floating.ts";
 import { addressesIn, contains, routeTo } from "../../lab/network/underlay.ts";
+import { editsVirtualServer } from "../../lab/network/virtual-servers.ts";
 import type { Cause } from "../types.ts";
 import type { Remedy, Step } from "./remedy.ts";
 
@@ -59,8 +60,9 @@ function replacesAddress(lab: Lab, { present, working }: NonNullable<Cause["corr
     .some((one) => !isHeld(lab, one.address) || kept.some((other) => isOwnAddress(one, other)));
 }
 
-/** Reports whether a remedy sets a floating address by hand, or leads its traffic to one contender. */
+/** Reports whether a remedy sets by hand what keepalived maintains, or leads the traffic of a floating address to one contender. */
 export function defeatsFailover(lab: Lab, remedy: Remedy, correction?: Cause["correction"]): boolean {
+  if (remedy.steps.some((one) => editsVirtualServer(lab, one))) return true;
   if (contendersIn(lab).length === 0) return false;
   return (
     (correction !== undefined && replacesAddress(lab, correction)) ||

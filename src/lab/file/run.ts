@@ -496,11 +496,10 @@ export class LabFileRun {
     };
     try {
       this.syncShells(command);
+      const texts = writtenTextsOf(this.live.lab.sim);
+      texts.verbatim.add(command.text);
       if (!this.labFile.isScript)
-        writtenTextsOf(this.live.lab.sim).addTyped(
-          text,
-          wholePassage(this.labFile.source.file, command.line, command.text),
-        );
+        texts.addTyped(text, wholePassage(this.labFile.source.file, command.line, command.text));
       const result = this.type(command, text);
       const notModelled = this.notModelled.shift();
       if (notModelled !== undefined) throw notModelled;

@@ -4,7 +4,7 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
 import type { VrrpState } from "../../userland/net/keepalived/config.ts";
 import type { VrrpInstance } from "../../userland/net/keepalived/instance.ts";
-import { latestRuns } from "../../userland/net/keepalived/latest-runs.ts";
+import { isRunning, latestRuns } from "../../userland/net/keepalived/latest-runs.ts";
 import type { Lab } from "../lab.ts";
 import { interfacesWith, isTunnelDevice } from "./underlay.ts";
 
@@ -23,8 +23,8 @@ export interface Contender {
 /** Returns the contenders for all addresses, in the order of the lab's machines. */
 export const contendersIn = (lab: Lab): Contender[] =>
   [...lab.machines].flatMap(([machine, host]) =>
-    latestRuns(host).flatMap(({ process, instances }) => {
-      const isRunning = host.isOn && process.exitStatus === null && process.ns.kernel === host.kernel;
+    latestRuns(host).flatMap((run) => {
+      const { process, instances } = run;
       return instances.flatMap((instance) =>
         instance.config.addresses.map(
           ({ local, dev }): Contender => ({
@@ -32,7 +32,7 @@ export const contendersIn = (lab: Lab): Contender[] =>
             machine,
             netns: process.ns.name,
             dev,
-            state: isRunning ? (instance.state ?? "BACKUP") : "STOPPED",
+            state: isRunning(run) ? (instance.state ?? "BACKUP") : "STOPPED",
             instance,
           }),
         ),
@@ -58,6 +58,22 @@ export const takeoverS = ({ instance: { config } }: Contender): number =>
   10 +
   4 * config.intervalSec +
   Math.max(0, ...config.scripts.map(({ rise, intervalSec }) => rise * intervalSec));
+
+/** The failing checks of keepalived, as commands. */
+export interface FailedChecks {
+  readonly commands: readonly { machine: string; netns: string; command: string }[];
+  /** The seconds in which keepalived reacts once they pass. */
+  readonly recoveryS: number;
+}
+
+/** Returns the track scripts that keep contenders in the FAULT state. */
+export const failedScripts = (contenders: readonly Contender[]): FailedChecks => ({
+  commands: contenders.flatMap(({ machine, netns, state, instance }) => {
+    const command = instance.scripts.find(({ isFault }) => isFault)?.config.command;
+    return state === "FAULT" && command !== undefined ? { machine, netns, command } : [];
+  }),
+  recoveryS: Math.max(...contenders.map(takeoverS)),
+});
 
 /** Says why a contender does not hold its address, as a clause about its keepalived. */
 export function whyNotHeld(lab: Lab, { machine, state, instance }: Contender): string {

@@ -47,7 +47,7 @@ export function attempt(trial: Trial, request: Request): Attempt {
   return sampled(
     trial.lab,
     "request",
-    () => withScriptFaults(trial.lab, observed(trial, request), (script) => observed(trial, script)),
+    () => withScriptFaults(observed(trial, request), (script) => observed(trial, script)),
     ({ faults }) =>
       faults.some(isKnown)
         ? { text: "the command as it fails, without a fix", rank: RANK.failure }

@@ -1,10 +1,10 @@
-/** If keepalived has withdrawn an address because of its track scripts, their packets show the cause. */
+/** If keepalived has withdrawn an address or removed real servers, its track scripts or health checks have failed. Their packets show the cause. */
 
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { type Fault, isKnown } from "../../inspect/failure/failure.ts";
 import { distinctSteps, type Remedy, wait } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { contendersFor, takeoverS, whyNotHeld } from "../../lab/network/floating.ts";
+import { contendersFor, whyNotHeld } from "../../lab/network/floating.ts";
 import { placeText } from "../../util/place-text.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Request } from "./types.ts";
@@ -17,24 +17,21 @@ function joined([first, ...others]: readonly Fault[]): Fault {
       steps: distinctSteps(
         [own, ...others.flatMap(({ remedies }) => remedies[i] ?? [])].flatMap(({ steps }) => steps),
       ),
-      remainder: own.remainder && "The fix admits the track scripts. Other clients may still fail.",
+      remainder: own.remainder && "The fix admits the checks of keepalived. Other clients may still fail.",
     }),
   );
   const trails = [first, ...others].flatMap((one) => one.trails ?? []);
   return others.length === 0 ? first : { ...first, trails, remedies: [...together, ...first.remedies] };
 }
 
-/** Replaces the fault of a withdrawn address with that of its scripts, which `observe` runs. */
-export function withScriptFaults(lab: Lab, found: Attempt, observe: (script: Request) => Attempt): Attempt {
+/** Replaces such a fault with that of its checks, which `observe` runs. */
+export function withScriptFaults(found: Attempt, observe: (script: Request) => Attempt): Attempt {
   const [symptom] = found.faults;
-  const contenders = contendersFor(lab, symptom?.withdrawn ?? 0);
-  const scripts = contenders.flatMap(({ machine, netns, state, instance }) => {
-    const command = instance.scripts.find(({ isFault }) => isFault)?.config.command;
-    if (state !== "FAULT" || command === undefined) return [];
-    return observe({ machine, netns: netns === "host" ? undefined : netns, command });
-  });
-  if (scripts.length === 0) return found;
-  const takeover = wait(Math.max(...contenders.map(takeoverS)));
+  if (!symptom?.checks?.commands.length) return found;
+  const scripts = symptom.checks.commands.map(({ netns, ...one }) =>
+    observe({ ...one, netns: netns === "host" ? undefined : netns }),
+  );
+  const takeover = wait(symptom.checks.recoveryS);
   if (scripts.some(({ result }) => result.status === 0))
     return { ...found, faults: [{ ...symptom, remedies: [{ steps: takeover }] }] };
   const faults = scripts.flatMap((one) => one.faults.find(isKnown) ?? []);

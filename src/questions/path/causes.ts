@@ -1,8 +1,7 @@
 /** Proves the causes of a path's faults by experiment. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import type { Fault } from "../../inspect/failure/failure.ts";
-import { isSameCause } from "../../inspect/failure/failure.ts";
+import { type Fault, isSameCause } from "../../inspect/failure/failure.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { banOf, withClosestRule } from "../../search/corrections/index.ts";
 import type { RequestCauses, Wanted } from "../../search/request.ts";

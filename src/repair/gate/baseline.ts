@@ -26,7 +26,6 @@ import { settle } from "../trial/settle.ts";
 import { isRequest, type Recheck, Trial } from "../trial/trial.ts";
 import { banLiftedByPlan, liftedBan } from "./bans.ts";
 import { isGuess } from "./correction-gate.ts";
-import { emulatedMac } from "./emulated-mac.ts";
 import { comparing, type Exposure, exposureOf, newlyAdmitted } from "./exposure.ts";
 import { type Candidate, overreach } from "./gate.ts";
 import { lossNotes, lossOf } from "./losses.ts";
@@ -95,10 +94,7 @@ export class Baseline {
   measure(trial: Trial, candidate: Candidate): Measured {
     const { moves } = candidate;
     const { client } = this.goal;
-    const objection =
-      overreach(candidate) ??
-      emulatedMac(this.loaded, moves) ??
-      lossOf(this.failing.deployment, trial, moves);
+    const objection = overreach(candidate) ?? lossOf(this.failing.deployment, trial, moves);
     const losses = lossNotes(this.failing.deployment, trial, moves);
     let broken = this.brokenChecks(trial, this.failing.checks);
     const banNotes = new Set<Note>();

@@ -7,13 +7,13 @@ import { RTN_LOCAL } from "../../engine/core/dst.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { neighbourDump, neighbourHasAddress } from "../../engine/ctl/neighbour.ts";
-import { routeDump } from "../../engine/ctl/route.ts";
 import type { FibAlias } from "../../engine/inet/fib.ts";
 import { hopsOf } from "../../engine/ipv6/fib6.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import { type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
 import { leaksPrivate } from "../../inspect/failure/internet.ts";
 import { thirdPartyAdvice, thirdPartyOf } from "../../inspect/failure/machine-owner.ts";
+import { isIn } from "../../inspect/failure/object.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import {
   effectiveValue,
@@ -23,8 +23,10 @@ import {
   setOnlyOn,
 } from "../../inspect/fix/interface-guards.ts";
 import { RULE_KINDS, type Step } from "../../inspect/fix/remedy.ts";
+import { routesOf } from "../../inspect/reach/watch/routes.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { emulatedMac } from "../../lab/network/emulated-mac.ts";
 import {
   interfacesWith,
   isPrivate,
@@ -61,7 +63,7 @@ interface Weakening extends Changed {
   readonly others: readonly string[];
 }
 
-const isIn = ({ machine, netns }: Step, ns: NetNs): boolean =>
+const runsIn = ({ machine, netns }: Step, ns: NetNs): boolean =>
   machine === ns.kernel.name && netns === (ns.name === "host" ? null : ns.path);
 
 /** Returns the namespaces in which steps of a kind change the user's own settings. */
@@ -69,17 +71,12 @@ function changedBy(candidate: Candidate, kind: Step["kind"]): Changed[] {
   const steps = stepsOf(candidate.moves).filter((one) => one.kind === kind && one.owner === "user");
   return [...candidate.after.machines.values()]
     .flatMap(({ isOn, kernel }) => (isOn ? kernel.namespaces : []))
-    .filter((ns) => steps.some((one) => isIn(one, ns)))
+    .filter((ns) => steps.some((one) => runsIn(one, ns)))
     .flatMap((now) => {
       const old = namespaceOf(candidate.before, now.kernel.name, now.name);
       return old === undefined ? [] : { old, now };
     });
 }
-
-const routesOf = (ns: NetNs): FibAlias[] => [
-  ...routeDump(ns, 4),
-  ...(ns.ipv6 === null ? [] : routeDump(ns, 6)),
-];
 
 function routeKey(route: FibAlias): string {
   const hops = hopsOf(route).map(({ gateway, dev }) => [gateway, dev.name]);
@@ -151,17 +148,15 @@ export function isPossible(candidate: Candidate): boolean {
 
 /** Returns the interfaces on which the request may need another value of a parameter. */
 function neededInterfaces(candidate: Candidate, ns: NetNs, key: string): string[] {
-  const isHere = ({ machine, netns }: Pick<Hop, "machine" | "netns">): boolean =>
-    machine === ns.kernel.name && netns === ns.name;
   const failed = candidate.moves.flatMap(({ fault }) => fault.trails ?? []);
   const filtered = failed
     .flatMap(({ lost }) => lost?.fate ?? [])
-    .filter((fate) => isHere(fate) && fate.reason === "IP_RPFILTER")
+    .filter((fate) => isIn(fate, ns) && fate.reason === "IP_RPFILTER")
     .flatMap((fate) => fate.interface ?? []);
   if (key === "rp_filter" && filtered.length > 0) return filtered;
   return [...failed, ...candidate.trails()]
     .flatMap(({ request, reply }) => [...request.hops, ...(reply?.hops ?? [])])
-    .filter(isHere)
+    .filter((hop) => isIn(hop, ns))
     .flatMap(({ interfaces }) => interfaces)
     .map((name) => ns.device(name)?.master?.name ?? name);
 }
@@ -192,7 +187,7 @@ function weakeningsOf(candidate: Candidate): Weakening[] {
 /** Replaces the last step that sets a parameter with steps for the needed interfaces, and removes the earlier ones. */
 function confine(moves: readonly Move[], { old, now, key, needed }: Weakening): Move[] {
   const isWide = (one: Step): boolean =>
-    one.kind === "sysctl" && isIn(one, now) && one.object.endsWith(`.${key}`);
+    one.kind === "sysctl" && runsIn(one, now) && one.object.endsWith(`.${key}`);
   const last = moves.flatMap(({ remedy }) => remedy.steps).findLast(isWide);
   const narrow = needed.length === 0 ? [] : setOnlyOn(old, needed, key, effectiveValue(now, needed[0], key));
   const confined = (steps: readonly Step[]): Step[] =>
@@ -234,7 +229,7 @@ function openedDrop({ before, after }: Candidate, { fault, remedy }: Move): Rule
   return ruleOf(after, fault.object) === undefined && isDrop(rule) ? rule : undefined;
 }
 
-/** Returns, as a clause, why a fix changes more than it should. */
+/** Returns, as a clause, why a fix changes more than it should, or cannot be typed on a real machine. */
 export function overreach(candidate: Candidate): string | undefined {
   const foreign = thirdPartyOf(candidate.before, stepsOf(candidate.moves));
   if (foreign !== undefined)
@@ -248,7 +243,7 @@ export function overreach(candidate: Candidate): string | undefined {
   if (drop !== undefined)
     return `it opens all that rule ${positionText(drop)} on ${drop.ns.kernel.name} drops`;
   const [weakening] = weakeningsOf(candidate);
-  if (weakening === undefined) return undefined;
+  if (weakening === undefined) return emulatedMac(candidate.before, stepsOf(candidate.moves));
   const { key, others, now } = weakening;
   const where = others[0] === "default" ? "new interfaces" : others[0];
   return `it also weakens ${key} on ${where} of ${now.kernel.name}`;

@@ -69,18 +69,19 @@ export function reasonsOf(
     repairs.find(({ code }) => code === cause.code) ??
     repairs.find(({ machine }) => machine === cause.machine) ??
     repairs[0];
-  return repairs.map((repair, i) => ({
-    code: repair.code,
-    machine: repair.machine,
-    message: repair.message,
-    ...placeOfCause(repair),
-    certainty:
-      commands === null || isCandidate(repair)
-        ? "suspected"
-        : repair.correction
-          ? certaintyOf(repair)
-          : "confirmed",
-    evidence: evidenceOf(findings.filter((finding) => ownerOf(finding) === repair)),
-    fix: commands && { commands: commands[i], verified: true },
-  }));
+  return repairs.map((repair, i) => {
+    const own = findings.filter((finding) => ownerOf(finding) === repair);
+    // A design has reasons of its own, which share the detour of the cause that they replace.
+    const detour = own.find(({ cause }) => cause.isDetour && cause.machine === repair.machine)?.cause.doubt;
+    const isOpen = commands === null || detour !== undefined || isCandidate(repair);
+    return {
+      code: repair.code,
+      machine: repair.machine,
+      message: detour && !repair.isDetour ? `${repair.message}; ${detour}` : repair.message,
+      ...placeOfCause(repair),
+      certainty: isOpen ? "suspected" : repair.correction ? certaintyOf(repair) : "confirmed",
+      evidence: evidenceOf(own),
+      fix: commands && { commands: commands[i], verified: true },
+    };
+  });
 }

@@ -1,7 +1,6 @@
 /** Replaces hashes and chance with choices, so that no seed decides which way a connection takes. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { routeDump } from "../../engine/ctl/route.ts";
 import type { FibAlias } from "../../engine/inet/fib.ts";
 import type { NftRange } from "../../engine/netfilter/nft/nft-rule.ts";
 import { elementsOf, lookupOf } from "../../engine/netfilter/nft/nft-set.ts";
@@ -10,6 +9,7 @@ import { type NftChain, type NftRule, type NftTable, nftOf } from "../../engine/
 import { type Chain, type Rule, xtOf } from "../../engine/netfilter/x-tables.ts";
 import { matchIf } from "../../engine/netfilter/xt/extension.ts";
 import { compileTable } from "../../engine/netfilter/xt-compile.ts";
+import { routesOf } from "../../inspect/reach/watch/routes.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { hopText } from "../../lab/network/underlay.ts";
@@ -103,7 +103,7 @@ function numbers(view: RuleView, { statements }: NftRule, table: NftTable): Choi
 
 /** Returns the alternatives of each such object. An orchestrator's rules choose a server, which an exchange covers itself. */
 function forksIn({ orchestrators }: Lab, ns: NetNs, withLosses: boolean): Choice[][] {
-  const routes = [...routeDump(ns), ...(ns.ipv6 === null ? [] : routeDump(ns, 6))];
+  const routes = routesOf(ns);
   const rules = [...xtOf(ns).tables, ...nftOf(ns).tables]
     .filter(({ name }) => !orchestrators.managesRules(name))
     .flatMap(({ chains }): readonly (Chain | NftChain)[] => chains)

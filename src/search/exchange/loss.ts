@@ -12,6 +12,7 @@ import { isSyn } from "../../inspect/failure/connections.ts";
 import { type Fault, fault } from "../../inspect/failure/failure.ts";
 import { isIn, objectAt } from "../../inspect/failure/object.ts";
 import { verdictOfFailed } from "../../inspect/failure/outcome.ts";
+import type { Trail } from "../../inspect/failure/trail.ts";
 import type { Step } from "../../inspect/fix/remedy.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -177,3 +178,13 @@ export const lossesOf = <E extends Exchange>(
   steps: readonly Step[],
   isProbe: boolean,
 ): Loss<E>[] => testbed.onBranches(exchanges, steps, (group) => traced(testbed.lab, group, isProbe));
+
+/** Returns the connections of an exchange after `steps`. */
+export const trailsAfter = (testbed: Testbed, exchange: Exchange, steps: readonly Step[]): Trail[] =>
+  testbed.onBranches([{ ...exchange, maxConnections: 1, needsOnlyStart: true }], steps, (group) => {
+    const capture = new NetworkCapture(testbed.lab, "check", { promiscuous: false, traces: true });
+    runExchanges(testbed.lab, group);
+    capture.stop();
+    const diagnoser = new Diagnoser(testbed.lab, capture.recorder);
+    return diagnoser.observed.map((one) => diagnoser.trailOf(one));
+  });

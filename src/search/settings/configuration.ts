@@ -22,6 +22,7 @@ import {
   familiesIn,
   overlaps,
 } from "../../lab/network/underlay.ts";
+import { editsVirtualServer } from "../../lab/network/virtual-servers.ts";
 import type { Role } from "../../lab/rules/clause.ts";
 import { distinct, indexBy } from "../../util/group-by.ts";
 import { isInternet } from "../exchange/internet.ts";
@@ -43,7 +44,7 @@ export function settingsIn(lab: Lab, ns: NetNs): ListedSetting[] {
   if (!isOperators(lab, ns)) return [];
   return [
     ...ruleSettings(lab, ns),
-    ...ipvsSettings(ns),
+    ...ipvsSettings(ns).filter(({ set }) => !editsVirtualServer(lab, set![0])),
     ...addedPolicyRules(ns).map((rule) => policyRuleSetting(ns, rule)),
     ...routeSettings(lab, ns),
     ...tunnelSettings(lab, ns),

@@ -273,6 +273,12 @@ const LINUX: Record<string, BrokenLab> = {
     `gw$ (sleep 1; ipvsadm -d ${VIRTUAL} -r 192.168.1.50) &`,
     "client$ (sleep 2; echo x; sleep 2) | nc -w 3 203.0.113.1 80 | grep HTTP",
   ),
+  "keepalived has removed the only real server": labOf(
+    HOME,
+    "gw$ printf '%s\\n' 'virtual_server 203.0.113.1 80 {' 'protocol TCP' 'lb_kind NAT' alpha 'real_server 192.168.1.50 80 {' 'TCP_CHECK {' } } } >k.conf",
+    "gw$ keepalived -f k.conf; sleep 1",
+    TO_VIRTUAL,
+  ),
   "persistence keeps a drained server": director(
     "-m",
     TO_VIRTUAL,

@@ -128,6 +128,11 @@ export const ROWS: Readonly<Record<string, Row>> = {
     "bad-checksum on n1",
     "NOTRACK for a published port",
   ],
+  emptyVirtualServerFault: [
+    "keepalived has removed the only real server",
+    "no-backend on gw",
+    "a real server lacks the virtual IP",
+  ],
   removedServerFault: [
     "a connection outlives its real server",
     "no-backend on gw",

@@ -1,6 +1,13 @@
 /** `explain` leaves to a program what it owns, and restarts it if nothing else helps. */
+
 import { expect, test } from "vitest";
-import { gateway, HAPROXY, pair, proxied, routers, typed } from "./outages.ts";
+import { loadLabFile } from "../../../src/lab/file/load.ts";
+import { attemptAfter } from "../../../src/questions/explain/attempt.ts";
+import { PATH_CHECK } from "../../../src/questions/path/check-path.ts";
+import { answer } from "../../../src/questions/question.ts";
+import { Trial } from "../../../src/repair/trial/trial.ts";
+import { fixesOf } from "../../check/labs.ts";
+import { directors, gateway, HAPROXY, pair, proxied, routers, typed } from "./outages.ts";
 
 const REQUEST = "curl -fsS -m 2 -o /dev/null 192.0.2.1";
 const WAIT = "lab$ wait 10s";
@@ -29,19 +36,52 @@ test("a track script that fails is diagnosed as a request, and the fix serves bo
 });
 
 test("a stopped keepalived is started, and the port forward keeps its address", () => {
-  const stops = ["a", "b"].map((name) => `${name}$ systemctl stop keepalived`);
-  const { cause, commands } = explained(pair, WAIT, ...stops, "lab$ wait 2m");
+  const { cause, commands } = explained(pair, WAIT, ...STOPS, "lab$ wait 2m");
   expect(cause.message).toContain("on a and b it is not running");
   expect(commands.slice(0, 2)).toEqual(
     ["a", "b"].map((name) => `${name}$ systemctl enable --now keepalived`),
   );
 });
 
-test("`check --to` names the withdrawn address too, and has no fix that avoids it", () => {
-  const lab = pair(WAIT, "db$ pkill whoami", "lab$ wait 2m");
-  const text = JSON.stringify(lab.check({ from: "client", to: "192.0.2.1:80" }));
-  expect(text).toContain("keepalived has withdrawn the floating address 10.4.0.50");
-  expect(text).not.toMatch(/addr add|--to\S* 10\.4\.0\.5[12]/);
+const STOPS = ["a", "b"].map((name) => `${name}$ systemctl stop keepalived`);
+const CLOSED_CHECK = "web$ iptables -A INPUT -p tcp --dport 81 -j DROP";
+
+test.each([
+  ["has withdrawn the floating address", pair, "192.0.2.1", [WAIT, "db$ pkill whoami", "lab$ wait 2m"]],
+  ["it is not running", pair, "192.0.2.1", [WAIT, ...STOPS, "lab$ wait 2m"]],
+  ["has no route", routers, "192.0.2.1", ["web$ ip route del default", WAIT]],
+  ["asymmetric", routers, "192.0.2.1", [WAIT, "lab$ cut lan r1", WAIT, "lab$ heal lan r1", WAIT]],
+  ["keepalived has removed", directors(), "10.4.0.50", [WAIT, CLOSED_CHECK, WAIT, WAIT]],
+])("`trace` and `check` say `%s`, and leave to keepalived what it owns", (text, lab, address, lines) => {
+  const loaded = loadLabFile("lab.md", lab.source(...lines));
+  const traced = attemptAfter(loaded, { machine: "client", command: `curl -m 2 ${address}` });
+  const subject = { loaded, live: new Trial(loaded).run.live };
+  for (const { faults } of [traced, answer(PATH_CHECK, subject, { from: "client", to: `${address}:80` })]) {
+    expect(faults[0].message).toContain(text);
+    expect(faults.flatMap(fixesOf).join()).not.toMatch(
+      /addr add|ipvsadm|--to\S* 10\.4\.0\.5[12]|via 10\.4\.0\.[23]\b/,
+    );
+  }
+});
+
+test.each(["", "inhibit_on_failure"])("a failed health check is diagnosed as a request: %s", (option) => {
+  const [lab, lines, command] = [directors(option), [WAIT, CLOSED_CHECK, WAIT, WAIT], "curl -m 2 10.4.0.50"];
+  const { causes, fix } = lab(...lines).explain({ from: "client", command });
+  expect(causes[0].message).toMatch(
+    /keepalived has removed 10\.4\.0\.20:80 \(its TCP_CHECK on port 81 fails\)\. The firewall of web/,
+  );
+  expect(typed(fix?.commands).join()).not.toContain("ipvsadm");
+  expect(lab(...lines, ...typed(fix?.commands), "lab$ crash lb1", WAIT).shell("client", command).status).toBe(
+    0,
+  );
+});
+
+test("keepalived itself restores an IPVS table that was cleared", () => {
+  const { fix } = directors()(WAIT, "lb1$ ipvsadm -C").explain({
+    from: "client",
+    command: "curl -m 2 10.4.0.50",
+  });
+  expect(typed(fix?.commands)[0]).toBe("lb1$ systemctl restart keepalived");
 });
 
 test("addresses that a failover has separated are joined by a restart", () => {
@@ -107,17 +147,26 @@ test("so is a deployment", () => {
   expect(commands[0]).toBe("host$ kubectl rollout restart deployment/edge");
 });
 
-test("so is a proxy on a host", () => {
+const NGINX =
+  "```text n.conf\nevents {}\nhttp { server { listen 80; location / { proxy_pass http://app; } } }\n```\n";
+const MOVE = ["host$ sed -i s/2.11/2.12/ /etc/hosts", "one$ pkill whoami"];
+const RELOAD = /^host\$ haproxy -D -f proxy.cfg -sf \$\(pgrep /;
+
+test.each([
+  ["haproxy -f proxy.cfg &", MOVE, RELOAD],
+  ["haproxy -f proxy.cfg -D", MOVE, RELOAD],
+  ["haproxy -f proxy.cfg -D", ["host$ pkill haproxy"], /^host\$ haproxy -D -f proxy.cfg$/],
+  ["nginx -c /root/n.conf", MOVE, /^host\$ nginx -c \/root\/n.conf -s reload$/],
+])("so is `%s` after %j", (start, event, expected) => {
   const { commands } = explained(
-    proxied(""),
+    proxied("", NGINX),
     "one$ whoami --port 80 &",
     "two$ whoami --port 80 &",
-    "host$ echo 192.0.2.11 app >>/etc/hosts; haproxy -f proxy.cfg &",
+    `host$ echo 192.0.2.11 app >>/etc/hosts; ${start}`,
     WAIT,
-    "host$ sed -i s/2.11/2.12/ /etc/hosts",
-    "one$ pkill whoami",
+    ...event,
   );
-  expect(commands[0]).toMatch(/^host\$ haproxy .* -sf/);
+  expect(commands[0]).toMatch(expected);
 });
 
 const FLUSH = "edge$ iptables -t nat -F";
@@ -139,6 +188,20 @@ test("a search that has skipped points of the past says so", () => {
   expect(JSON.stringify(lab.explain({ from: "client", command: REQUEST }))).toMatch(
     /tried at only \d+ of 70 earlier points/,
   );
+});
+
+test("a fix that was not reduced to the end says so", () => {
+  const jumps = (verb: string): string => `edge$ for i in $(seq 30); do iptables -t nat ${verb}; done`;
+  const { fix } = explained(
+    gateway,
+    `${FLUSH}; iptables -t nat -N c31; iptables -t nat -A c31 -p tcp -j DNAT --to 10.4.0.20`,
+    jumps("-N c$i"),
+    jumps("-A c$i -j c$((i + 1))"),
+    "edge$ iptables -t nat -A PREROUTING -i eth0 -p tcp --dport 80 -j c1",
+    WAIT,
+    FLUSH,
+  );
+  expect(fix?.notes).toContainEqual(expect.stringContaining("smallest fix stopped at its limit"));
 });
 
 test("what worked before the event is not among the openings, but a newer server is", () => {

@@ -1,13 +1,12 @@
 /** Labs in which a program owns a part of the network. */
 import { createLab, type FixCommand } from "../../../src/index.ts";
 
-const labOf =
-  (front: string, files: string, setUp: string[]) =>
-  (...lines: string[]) =>
-    createLab({
-      file: "lab.md",
-      source: `---\n${front}\n---\n${files}\n\`\`\`console\n${[...setUp, ...lines].join("\n")}\n\`\`\`\n`,
-    });
+function labOf(front: string, files: string, setUp: string[]) {
+  const source = (...lines: string[]): string =>
+    `---\n${front}\n---\n${files}\n\`\`\`console\n${[...setUp, ...lines].join("\n")}\n\`\`\`\n`;
+  const start = (...lines: string[]) => createLab({ file: "lab.md", source: source(...lines) });
+  return Object.assign(start, { source });
+}
 
 export const typed = (commands: readonly FixCommand[] = []): string[] =>
   commands.map(({ machine, command }) => `${machine}$ ${command}`);
@@ -93,4 +92,26 @@ machines:
   two: { wan: 192.0.2.12 }`,
     `\`\`\`text proxy.cfg\n${HAPROXY}\`\`\`\n${files}`,
     [],
+  );
+
+/** Two directors balance 10.4.0.50 over one real server by direct routing. They check its port 81. */
+export const directors = (more = "") =>
+  labOf(
+    `segments: { lan: { subnet: 10.4.0.0/24 } }
+machines:
+  client: { lan: 10.4.0.9 }
+  lb1: { lan: 10.4.0.2 }
+  lb2: { lan: 10.4.0.3 }
+  web: { lan: 10.4.0.20 }`,
+    keepalived(
+      `${instance("WEB", 4, "eth0", "10.4.0.50", "")}\nvirtual_server 10.4.0.50 80 {\n protocol TCP\n delay_loop 3\n lb_algo rr\n lb_kind DR\n real_server 10.4.0.20 80 {\n ${more}\n TCP_CHECK {\n connect_port 81\n connect_timeout 1\n }\n }\n}`,
+    ),
+    [
+      "web$ sysctl -qw net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2",
+      "web$ ip addr add 10.4.0.50/32 dev lo",
+      "web$ whoami --port 80 &",
+      "web$ whoami --port 81 &",
+      "lb1$ sh vrrp.sh 150",
+      "lb2$ sh vrrp.sh 100",
+    ],
   );

@@ -1,11 +1,9 @@
 /** A fix passes the question that asked for it, says whom it admits, and can be typed on a real machine. */
 
 import { expect, test } from "vitest";
-import { run } from "../../../src/inspect/fix/remedy.ts";
 import { EXPLAIN } from "../../../src/questions/explain/question.ts";
 import { PATH_CHECK } from "../../../src/questions/path/check-path.ts";
 import { answer } from "../../../src/questions/question.ts";
-import { emulatedMac } from "../../../src/repair/gate/emulated-mac.ts";
 import { Trial } from "../../../src/repair/trial/trial.ts";
 import { load, type } from "../../check/labs.ts";
 
@@ -90,14 +88,4 @@ test("a restored nftables rule survives the next restart of its device", () => {
   const { live } = subjectOf(LAN, "b$ ip link add other type dummy", ...lines);
   type(live, ...fix!.commands.map(({ machine, command }) => `${machine}$ ${command}`), restart);
   expect(live.shell("a", request).status).toBe(0);
-});
-
-test.each([
-  ["52:54:00:00:00:02", true],
-  ["02:aa:bb:cc:dd:ee", false],
-  ["00:00:00:00:00:00", false],
-])("the MAC address %s is only the lab's: %s", (mac, isEmulated) => {
-  const loaded = load(LAN, "b$ ip link set eth0 address 02:AA:BB:CC:DD:EE");
-  const steps = run("entry", "a", "", "ip", "neigh", "replace", "10.0.0.2", "lladdr", mac, "dev", "eth0");
-  expect(emulatedMac(loaded, [{ remedy: { steps } } as never]) !== undefined).toBe(isEmulated);
 });

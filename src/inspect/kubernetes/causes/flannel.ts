@@ -32,20 +32,19 @@ import {
   ipRoute,
   ipRule,
   iptables,
+  permanentNeighbour,
+  permanentRemote,
   type Remedy,
   remedy,
   restoration,
-  run,
   type Step,
 } from "../../fix/remedy.ts";
 import type { Traffic } from "../../fix/traffic.ts";
 import { isAimed } from "../../state/rule-aim.ts";
 import type { ClusterState, NodeState } from "./cluster-state.ts";
 
-/** Returns the remedies that write flannel's state by hand, or let it do so. Only a dump has the real MAC addresses for its entries. */
+/** Returns the remedies that write flannel's state by hand, or let it do so. */
 function restore(node: NodeState, ...parts: Step[][]): Remedy[] {
-  if (node.dump === undefined && parts.flat().some(({ kind }) => kind === "entry"))
-    return node.restart("flanneld");
   const persistence = `flanneld writes this state when it starts, so restarting it on ${node.name} has the same effect. If the fault returns, find the program that changes it, such as a network manager or a firewall script.`;
   return [{ ...restoration(...parts), persistence }, ...node.restart("flanneld")];
 }
@@ -66,36 +65,8 @@ function entriesFor(node: NodeState, peer: NodeState): Record<"route" | "neighbo
   const dev = node.tunnel!.name;
   return {
     route: ipRoute(node.ns, "replace", subnetText(peer.subnet!), `via ${nextHopOf(peer)} dev ${dev} onlink`),
-    neighbour: run(
-      "entry",
-      node.ns,
-      nextHopOf(peer),
-      "ip",
-      "neigh",
-      "replace",
-      nextHopOf(peer),
-      "lladdr",
-      macOf(peer),
-      "dev",
-      dev,
-      "nud",
-      "permanent",
-    ),
-    fdb: run(
-      "entry",
-      node.ns,
-      macOf(peer),
-      "bridge",
-      "fdb",
-      "replace",
-      macOf(peer),
-      "dev",
-      dev,
-      "dst",
-      vtepOf(peer),
-      "self",
-      "permanent",
-    ),
+    neighbour: permanentNeighbour(node.tunnel!, nextHopOf(peer), macOf(peer)),
+    fdb: permanentRemote(node.tunnel!, macOf(peer), vtepOf(peer)),
   };
 }
 

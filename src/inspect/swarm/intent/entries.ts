@@ -16,7 +16,7 @@ import { plural } from "../../../util/plural.ts";
 import { fault } from "../../failure/failure.ts";
 import type { Mismatch } from "../../failure/mismatch.ts";
 import { objectAt } from "../../failure/object.ts";
-import { ipLink, restoration, type Step, step } from "../../fix/remedy.ts";
+import { ipLink, permanentNeighbour, permanentRemote, restoration, type Step } from "../../fix/remedy.ts";
 import { shortList } from "../../reach/wording.ts";
 import { dockerRestart } from "../state.ts";
 import { hasLearnedEntry, isBalancer, LEARNED_DEFECT, unannouncedFault } from "./defects.ts";
@@ -50,7 +50,7 @@ function fdbProblem(entry: FdbDumpEntry | undefined, { node }: Endpoint): string
 const hasChangedMac = (entry: Neighbour | undefined, { dev, ip }: Endpoint): boolean =>
   entry?.haHi === DOCKER_MAC_HI && entry.haLo === ip && macOf(dev) !== formatMac(DOCKER_MAC_HI, ip);
 
-function changedMacFinding(from: ClusterNode, endpoint: Endpoint): EntryFinding {
+function changedMacFinding(lab: Lab, from: ClusterNode, endpoint: Endpoint): EntryFinding {
   const { node, ns, dev, ip } = endpoint;
   const announced = formatMac(DOCKER_MAC_HI, ip);
   const message = `${dev.name} of ${endpointText(endpoint)} has the MAC address ${macOf(dev)}, but Docker has announced ${announced} to the other nodes`;
@@ -59,14 +59,15 @@ function changedMacFinding(from: ClusterNode, endpoint: Endpoint): EntryFinding 
     problem: `its frames for ${endpointText(endpoint)} go to another MAC address`,
     cause: fault("overlay-state", objectAt(ns, "interface", dev.name), message, [
       restoration(ipLink(ns, dev.name, `address ${announced}`)),
+      ...dockerRestart(lab, node.name),
     ]),
     link: { from: from.name, to: node.name, state: "fails" },
     endpoints: [endpoint],
   };
 }
 
-const fdbLine = ({ name }: NetDevice, { dev, node }: Endpoint): string =>
-  `bridge fdb replace ${macOf(dev)} dev ${name} dst ${formatIp(node.dataPath)} self permanent`;
+const fdbSteps = (tunnel: NetDevice, { dev, node }: Endpoint): Step[] =>
+  permanentRemote(tunnel, macOf(dev), formatIp(node.dataPath));
 
 /** `endpoints` are on one node. */
 function learnedFinding(
@@ -77,7 +78,7 @@ function learnedFinding(
 ): EntryFinding {
   const [{ node, ns, tunnel }, [first]] = [part, endpoints];
   const problem = `no permanent FDB entry for ${shortList(endpoints.map(endpointText))}`;
-  const steps = endpoints.map((one) => step("entry", ns, formatIp(one.ip), fdbLine(tunnel, one)));
+  const steps = endpoints.map((one) => fdbSteps(tunnel, one));
   const remedies = [restoration(...steps), ...dockerRestart(lab, node.name)];
   const message = `${node.name} has ${problem}. ${LEARNED_DEFECT}`;
   return {
@@ -142,12 +143,8 @@ export function checkEntries(lab: Lab, overlay: Overlay, part: OverlayNode): Ent
     // If several endpoints have one address, the entries may be those of any.
     if (problem === null || overlay.endpoints.some((one) => one !== endpoint && one.ip === endpoint.ip))
       return [];
-    const address = formatIp(endpoint.ip);
-    const lines = [
-      inArp && `ip neigh replace ${address} lladdr ${mac} dev ${tunnel.name} nud permanent`,
-      inFdb && fdbLine(tunnel, endpoint),
-    ].filter((line) => line !== null);
-    return { endpoint, problem, mac, steps: step("entry", ns, address, ...lines) };
+    const neighbour = inArp ? permanentNeighbour(tunnel, formatIp(endpoint.ip), mac) : [];
+    return { endpoint, problem, mac, steps: [...neighbour, ...(inFdb ? fdbSteps(tunnel, endpoint) : [])] };
   });
   const stale = groupBy(wrong, ({ endpoint }) => endpoint.node.name).map((group): EntryFinding => {
     const [{ endpoint, problem: first, mac }, ...rest] = group;
@@ -165,7 +162,7 @@ export function checkEntries(lab: Lab, overlay: Overlay, part: OverlayNode): Ent
       endpoints: group.map((one) => one.endpoint),
     };
   });
-  return [...changed.map((one) => changedMacFinding(node, one)), ...defects, ...stale];
+  return [...changed.map((one) => changedMacFinding(lab, node, one)), ...defects, ...stale];
 }
 
 /** Returns the endpoints for which `part` has neither a neighbour nor an FDB entry. */

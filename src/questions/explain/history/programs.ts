@@ -23,6 +23,7 @@ import {
   whyNotHeld,
 } from "../../../lab/network/floating.ts";
 import { namespaceOf } from "../../../lab/network/underlay.ts";
+import { virtualServersIn } from "../../../lab/network/virtual-servers.ts";
 import type { Move } from "../../../repair/trial/goal.ts";
 import { distinct } from "../../../util/group-by.ts";
 import { placeText } from "../../../util/place-text.ts";
@@ -83,15 +84,24 @@ export const reunions = ({ before }: Event, lab: Lab, symptom: Fault): Move[] =>
     return restartMove({ ...split, evidence, trails: symptom.trails }, remedy);
   });
 
-/** A proxy that no unit runs gets a reload. A restart of keepalived would only move the traffic away from the fault. */
+/**
+ * A proxy that no unit runs gets a reload, or its own command if it has ended. A restart of keepalived writes its IPVS table
+ * again. Otherwise it would only move the traffic away from the fault, or add a failed server until the next check.
+ */
 function proxyRestarts(before: Lab, now: Lab, machine: string): Remedy[] {
   const host = before.machine(machine);
+  const virtual = virtualServersIn(now).filter(({ ns }) => ns.kernel.name === machine);
+  const rewrites = virtual.length > 0 && virtual.every(({ failed }) => failed.size === 0);
   const units = [...host.activeUnits.keys()].filter(
-    (name) => name !== "keepalived" && host.unitRun(name).main !== null,
+    (name) => (name !== "keepalived" || rewrites) && host.unitRun(name).main !== null,
   );
+  const running = hostServers(now, machine);
+  const servers = distinct([...running, ...hostServers(before, machine)], ({ path }) => path);
   return [
     ...units.map((name) => unitRestart(machine, name, START_S)),
-    ...hostServers(now, machine).flatMap(({ name, reload }) => (units.includes(name) ? [] : reload)),
+    ...servers.flatMap((one) =>
+      units.includes(one.name) ? [] : running.includes(one) ? one.reload : one.start,
+    ),
   ];
 }
 

@@ -115,7 +115,6 @@ class Daemon implements InstanceHost {
       sk.daemon = NAME;
       return new VrrpInstance(config, sk, this);
     });
-    noteRun({ process, instances });
     const groups = groupConfigs.map((config) => new SyncGroup(config, instances, this));
     // A check is meant to fail in an outage, and its first run may precede the start of the server that it watches.
     const run = (script: Script, isFirst: boolean): Coroutine<number> =>
@@ -131,6 +130,7 @@ class Daemon implements InstanceHost {
     const usable = virtuals.filter(({ options }) => ns.kernel.modules.request(`ip_vs_${options.scheduler}`));
     if (usable.length < virtuals.length) host.log("IPVS: Can't initialize ipvs: Protocol not available");
     const services = usable.map((config) => new VirtualServer(config, ns, host));
+    noteRun({ process, instances, services });
     watchers.push(...this.startChecks(services));
     const syncDaemons = sync && this.startSync(sync, instances, services.length > 0);
     const listener: RtnlListener = (topic) => {

@@ -19,9 +19,10 @@ import type { RealServerConfig, VirtualServerConfig } from "./virtual-server-con
 
 export class VirtualServer {
   readonly config: VirtualServerConfig;
-  private readonly ns: NetNs;
+  readonly ns: NetNs;
   private readonly host: InstanceHost;
-  private readonly failed: Set<CheckConfig>;
+  /** The checks whose latest result is a failure. */
+  readonly failed: Set<CheckConfig>;
   /** The weight of each destination that is in the kernel's table. */
   private readonly installed = new Map<DestSpec, number>();
   private hasQuorum = false;

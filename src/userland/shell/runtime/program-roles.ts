@@ -68,7 +68,10 @@ const CLASSIFIERS: readonly (readonly [names: string, Classifier])[] = [
   ["iptables ip6tables iptables-legacy ip6tables-legacy iptables-nft ip6tables-nft", iptables],
   ["nft", nft],
   ["ipset", byVerb({ query: "test list", removal: "del destroy flush -D -X -F", change: "add create" })],
-  ["ipvsadm", byVerb({ query: "-L -Ln -l -ln", removal: "-D -d --delete-service --delete-server" })],
+  [
+    "ipvsadm",
+    byVerb({ query: "-L -Ln -l -ln", removal: "-C -D -d --clear --delete-service --delete-server" }),
+  ],
   [
     "ip tc bridge wg route",
     byVerb({ query: "show get list", removal: "del delete flush", change: "add set change replace" }),

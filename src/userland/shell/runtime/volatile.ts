@@ -39,7 +39,8 @@ export function changedPart(program: Invocation): VolatileChange["kind"] | undef
       ? "network"
       : undefined;
   }
-  if (name === "modprobe") return "network";
+  if (name === "modprobe" || (name === "ipvsadm" && /^(?:-[CR]|--clear|--restore)$/.test(args[0])))
+    return "network";
   return /^(?:ifconfig|brctl|arp|wg-quick|ipvsadm|ethtool)$/.test(name) && args.length > 1
     ? "network"
     : undefined;
