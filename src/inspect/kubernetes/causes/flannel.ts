@@ -22,6 +22,7 @@ import {
 import { tests } from "../../../lab/rules/conditions.ts";
 import { dropRule, dropsByChance, dropText } from "../../../lab/rules/view.ts";
 import { acceptBeforeDrop } from "../../causes/firewall.ts";
+import { downLinkFault } from "../../causes/link.ts";
 import { VXLAN_OVERHEAD } from "../../causes/mtu.ts";
 import { routeFor } from "../../causes/policy-rule.ts";
 import { sourceNatFault } from "../../causes/source-nat.ts";
@@ -91,12 +92,7 @@ function deviceFault({ nodes }: ClusterState, node: NodeState): Fault | null {
     .map((peer) => entriesFor(node, peer))
     .flatMap(({ route, neighbour }) => [neighbour, route]);
   const remedies = restore(node, ipLink(name, tunnel.name, "up"), ...entries);
-  return fault(
-    "link-down",
-    objectAt(name, "interface", tunnel.name),
-    `The interface ${tunnel.name} of ${name} is down`,
-    remedies,
-  );
+  return { ...downLinkFault(tunnel), remedies };
 }
 
 /** Finds that flannel on a node has another subnet than its bridge and pods. Its peers then route only flannel's. */
@@ -137,60 +133,53 @@ function routeFault(node: NodeState, peer: NodeState, address: number): Fault | 
 const staleText = (peer: NodeState, remote: number): string =>
   `a stale forwarding (FDB) entry for ${peer.name}: ${macOf(peer)} leads to ${formatIp4(remote)}, but that node is at ${vtepOf(peer)}`;
 
-function entryFault({ lab }: ClusterState, node: NodeState, peer: NodeState): Fault | null {
-  const dev = node.tunnel!;
-  const neighbour = neighbourDump(node.ns).find(
-    (entry) => entry.dev === dev && formatIp4(entry.ip) === nextHopOf(peer) && neighbourHasAddress(entry),
+/** Returns the MAC address that `node` has for the VXLAN device of `peer`. */
+export function knownMac({ ns, tunnel }: NodeState, peer: NodeState): string | undefined {
+  const entry = neighbourDump(ns).find(
+    (one) =>
+      one.dev === tunnel && peer.subnet && formatIp4(one.ip) === nextHopOf(peer) && neighbourHasAddress(one),
   );
-  const mac = neighbour && formatMac(neighbour.haHi, neighbour.haLo);
-  const remote = fdbDump(node.ns, { dev }).find(
-    ({ macHi, macLo }) => formatMac(macHi, macLo) === macOf(peer),
-  )?.dst;
+  return entry && formatMac(entry.haHi, entry.haLo);
+}
+
+/** Returns the VTEP to which `node` sends the frames for the VXLAN device of `peer`. */
+const remoteOf = ({ ns, tunnel }: NodeState, peer: NodeState): number | null =>
+  fdbDump(ns, { dev: tunnel }).find(({ macHi, macLo }) => formatMac(macHi, macLo) === macOf(peer))?.dst ??
+  null;
+
+function wrongEntries(node: NodeState, peer: NodeState, problem: string, ...parts: Step[][]): Fault {
+  const message = `${node.tunnel!.name} of ${node.name} has ${problem}`;
+  return fault("overlay-state", objectAt(node.name, "fdb", peer.name), message, restore(node, ...parts));
+}
+
+function entryFault({ lab }: ClusterState, node: NodeState, peer: NodeState): Fault | null {
+  const [mac, remote] = [knownMac(node, peer), remoteOf(node, peer)];
   // A router's address is that of a NAT gateway in front of the peer.
-  const owner = remote == null ? undefined : ownerOf(lab, remote)?.machine;
+  const owner = remote === null ? undefined : ownerOf(lab, remote)?.machine;
   const isRight =
-    remote != null && (formatIp4(remote) === vtepOf(peer) || (owner !== undefined && isRouter(lab, owner)));
-  const entries = entriesFor(node, peer);
-  const found = (problem: string, ...parts: Step[][]) =>
-    fault(
-      "overlay-state",
-      objectAt(node.name, "fdb", peer.name),
-      `${dev.name} of ${node.name} has ${problem}`,
-      restore(node, ...parts),
-    );
-  if (mac !== macOf(peer))
-    return found(
+    remote !== null && (formatIp4(remote) === vtepOf(peer) || (owner !== undefined && isRouter(lab, owner)));
+  const { neighbour, fdb } = entriesFor(node, peer);
+  if (mac !== macOf(peer)) {
+    const problem =
       mac === undefined
         ? `no neighbour entry for ${nextHopOf(peer)}, the next hop to the pods of ${peer.name}`
-        : `a stale neighbour entry for ${nextHopOf(peer)}: the MAC address is ${mac}, but the VXLAN device of ${peer.name} has ${macOf(peer)}`,
-      entries.neighbour,
-      ...(isRight ? [] : [entries.fdb]),
-    );
+        : `a stale neighbour entry for ${nextHopOf(peer)}: the MAC address is ${mac}, but the VXLAN device of ${peer.name} has ${macOf(peer)}`;
+    return wrongEntries(node, peer, problem, neighbour, isRight ? [] : fdb);
+  }
   if (isRight) return null;
-  return found(
-    remote == null
-      ? `no forwarding (FDB) entry for ${macOf(peer)}, the VXLAN device of ${peer.name}`
-      : staleText(peer, remote),
-    entries.fdb,
-  );
+  const missing = `no forwarding (FDB) entry for ${macOf(peer)}, the VXLAN device of ${peer.name}`;
+  return wrongEntries(node, peer, remote === null ? missing : staleText(peer, remote), fdb);
 }
 
 /** Finds the FDB entries of a dumped node that lead to another address of a peer's own subnet, which no NAT explains. */
 export function misledEntryFaults({ nodes }: ClusterState, node: NodeState): Fault[] {
   if (node.dump === undefined || node.tunnel === undefined) return [];
-  const entries = fdbDump(node.ns, { dev: node.tunnel });
   return nodes.flatMap((peer) => {
     if (peer === node || peer.tunnel === undefined || peer.subnet === undefined) return [];
-    const remote = entries.find(({ macHi, macLo }) => formatMac(macHi, macLo) === macOf(peer))?.dst;
+    const remote = remoteOf(node, peer);
     const link = attachmentsIn(peer.ns).find(({ addr }) => addr === peer.address);
-    if (remote == null || link === undefined || !contains(link, remote) || peer.owns(remote)) return [];
-    const message = `${node.tunnel!.name} of ${node.name} has ${staleText(peer, remote)}`;
-    return fault(
-      "overlay-state",
-      objectAt(node.name, "fdb", peer.name),
-      message,
-      restore(node, entriesFor(node, peer).fdb),
-    );
+    if (remote === null || link === undefined || !contains(link, remote) || peer.owns(remote)) return [];
+    return wrongEntries(node, peer, staleText(peer, remote), entriesFor(node, peer).fdb);
   });
 }
 
@@ -274,6 +263,7 @@ export function forwardPolicyFault(cluster: ClusterState, failure: Failure): Fau
     pods.length === 2 && !ends.some((addr) => node.owns(addr)) && !tests(rule, "state") && !isAimed(rule, 4);
   if (!isBetweenPods && !(isDefault && rule.hook === NF_INET_FORWARD && pods.length > 0)) return null;
   const accept = (...all: Traffic[]) => acceptBeforeDrop(packet.path, ...all);
+  const restored = (remedies: readonly Remedy[]) => remedies.map(({ steps }) => restoration(steps));
   const wide = accept({ sources: networks }, { destinations: networks });
   // That would let any neighbour with a route reach the pods. Replies and the clients of Services are enough.
   const guarded = accept(
@@ -284,24 +274,12 @@ export function forwardPolicyFault(cluster: ClusterState, failure: Failure): Fau
   const start = `The firewall of ${machine} does not forward the packets of the pod network ${networks.join(", ")}`;
   if (isDefault) {
     const message = `${start}. No rule accepts them, so they meet its default: ${dropText(packet.path)}`;
-    return fault(
-      "firewall",
-      ruleObject(rule),
-      message,
-      [...guarded, ...wide].map(({ steps }) => restoration(steps)),
-    );
+    return fault("firewall", ruleObject(rule), message, restored([...guarded, ...wide]));
   }
   // The rule may be meant for the pods' other traffic.
-  const narrow = accept({ sources: networks, destinations: networks }).map(({ steps }) => restoration(steps));
-  const drop = "traffic between pods";
-  return {
-    ...fault("firewall", ruleObject(rule), `${start}: ${dropText(packet.path)}`, [
-      ...narrow,
-      ...guarded,
-      ...wide,
-    ]),
-    drop,
-  };
+  const remedies = [...restored(accept({ sources: networks, destinations: networks })), ...guarded, ...wide];
+  const found = fault("firewall", ruleObject(rule), `${start}: ${dropText(packet.path)}`, remedies);
+  return { ...found, drop: "traffic between pods" };
 }
 
 /** Finds that a pod's packets leave the cluster with the pod's address. */

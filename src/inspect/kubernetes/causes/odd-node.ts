@@ -3,10 +3,9 @@
  * dumps, where the general detectors would look for the cause.
  */
 
-import { neighbourDump, neighbourHasAddress } from "../../../engine/ctl/neighbour.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import { formatMac } from "../../../engine/wire/address.ts";
-import { contains, interfacesWith, matchingRoute } from "../../../lab/network/underlay.ts";
+import { interfacesWith, matchingRoute } from "../../../lab/network/underlay.ts";
 import { positionText, ruleAt } from "../../../lab/rules/view.ts";
 import { routeFor } from "../../causes/policy-rule.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
@@ -14,7 +13,7 @@ import { objectAt, ruleObject } from "../../failure/object.ts";
 import { ipRule, remedy } from "../../fix/remedy.ts";
 import { deletion } from "../../fix/rule-edits.ts";
 import type { ClusterState, NodeState } from "./cluster-state.ts";
-import { divertedPodsFault, readdressing } from "./flannel.ts";
+import { divertedPodsFault, knownMac, readdressing } from "./flannel.ts";
 
 /** Finds a policy rule that takes a packet for another node's pod away from the tunnel, whatever it selects. */
 function policyFault(cluster: ClusterState, { journey }: Failure): Fault | null {
@@ -59,14 +58,6 @@ function agreed(values: readonly (string | undefined)[]): string | undefined {
 function settingsOf({ tunnel }: NodeState): string | undefined {
   const config = tunnel && vxlanOf(tunnel)!.cfg;
   return config && `VNI ${config.vni} and port ${config.dstPort}`;
-}
-
-/** Returns the MAC address that `peer` has for the tunnel device of `node`. */
-function knownMac(peer: NodeState, { subnet }: NodeState): string | undefined {
-  const entry = neighbourDump(peer.ns).find(
-    (one) => one.dev === peer.tunnel && subnet && contains(subnet, one.ip) && neighbourHasAddress(one),
-  );
-  return entry && formatMac(entry.haHi, entry.haLo);
 }
 
 /** Finds that a node's VXLAN device is not the one that all others expect. */

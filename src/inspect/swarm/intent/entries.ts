@@ -69,6 +69,21 @@ function changedMacFinding(lab: Lab, from: ClusterNode, endpoint: Endpoint): Ent
 const fdbSteps = (tunnel: NetDevice, { dev, node }: Endpoint): Step[] =>
   permanentRemote(tunnel, macOf(dev), formatIp(node.dataPath));
 
+/** The neighbour entries of a VXLAN device by IP address, and its remote FDB entries by MAC address. */
+interface Tables {
+  readonly neighbours: ReadonlyMap<number, Neighbour>;
+  readonly fdb: ReadonlyMap<string, FdbDumpEntry>;
+}
+
+function tablesOf({ ns, tunnel }: OverlayNode): Tables {
+  const resolved = neighbourDump(ns).filter((one) => one.dev === tunnel && neighbourHasAddress(one));
+  const remotes = fdbDump(ns, { dev: tunnel }).filter(({ dst }) => dst !== null);
+  return {
+    neighbours: new Map(resolved.map((one) => [one.ip, one])),
+    fdb: new Map(remotes.map((one) => [formatMac(one.macHi, one.macLo), one])),
+  };
+}
+
 /** `endpoints` are on one node. */
 function learnedFinding(
   lab: Lab,
@@ -92,14 +107,9 @@ function learnedFinding(
   };
 }
 
-/** Returns the findings that a defect of Docker explains. The tables are those of `part`, by IP and by MAC address. */
-function checkDefects(
-  lab: Lab,
-  overlay: Overlay,
-  part: OverlayNode,
-  neighbours: ReadonlyMap<number, Neighbour>,
-  fdb: ReadonlyMap<string, FdbDumpEntry>,
-): EntryFinding[] {
+/** Returns the findings that a defect of Docker explains. */
+function checkDefects(lab: Lab, overlay: Overlay, part: OverlayNode, tables: Tables): EntryFinding[] {
+  const { neighbours, fdb } = tables;
   const { name } = part.node;
   const others = overlay.endpoints.filter(({ node }) => node !== part.node);
   const unannounced = others.flatMap((one): EntryFinding | [] => {
@@ -127,13 +137,10 @@ function checkDefects(
 /** Returns a finding for each node whose endpoints `part` cannot reach. Its remedy writes what dockerd would. */
 export function checkEntries(lab: Lab, overlay: Overlay, part: OverlayNode): EntryFinding[] {
   const { node, ns, tunnel } = part;
-  const resolved = neighbourDump(ns).filter((one) => one.dev === tunnel && neighbourHasAddress(one));
-  const neighbours = new Map(resolved.map((one) => [one.ip, one]));
-  const remotes = fdbDump(ns, { dev: tunnel }).filter(({ dst }) => dst !== null);
-  const fdb = new Map(remotes.map((one) => [formatMac(one.macHi, one.macLo), one]));
+  const { neighbours, fdb } = tablesOf(part);
   const others = overlay.endpoints.filter((one) => one.node !== node);
   const changed = others.filter((one) => hasChangedMac(neighbours.get(one.ip), one));
-  const defects = checkDefects(lab, overlay, part, neighbours, fdb);
+  const defects = checkDefects(lab, overlay, part, { neighbours, fdb });
   const wrong = others.flatMap((endpoint) => {
     if (changed.includes(endpoint) || defects.some((one) => one.endpoints.includes(endpoint))) return [];
     const mac = macOf(endpoint.dev);
@@ -166,14 +173,9 @@ export function checkEntries(lab: Lab, overlay: Overlay, part: OverlayNode): Ent
 }
 
 /** Returns the endpoints for which `part` has neither a neighbour nor an FDB entry. */
-export function unknownEndpoints({ ns, tunnel }: OverlayNode, endpoints: readonly Endpoint[]): Endpoint[] {
-  const resolved = neighbourDump(ns).filter((one) => one.dev === tunnel && neighbourHasAddress(one));
-  const remotes = fdbDump(ns, { dev: tunnel }).filter(({ dst }) => dst !== null);
-  return endpoints.filter(
-    ({ ip, dev }) =>
-      !resolved.some((one) => one.ip === ip) &&
-      !remotes.some(({ macHi, macLo }) => macHi === dev.addrHi && macLo === dev.addrLo),
-  );
+export function unknownEndpoints(part: OverlayNode, endpoints: readonly Endpoint[]): Endpoint[] {
+  const { neighbours, fdb } = tablesOf(part);
+  return endpoints.filter(({ ip, dev }) => !neighbours.has(ip) && !fdb.has(macOf(dev)));
 }
 
 /** A bridge drops a frame that exceeds the MTU of its port, and sends no ICMP error. */
