@@ -1,7 +1,6 @@
 /** Gathers all that dumps say about the calls of one real node to another, and infers from that why they fail. */
 
-import type { IpAddr } from "../../engine/wire/ip-address.ts";
-import { formatIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, type IpAddr } from "../../engine/wire/ip-address.ts";
 import { fault } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { unansweredOf } from "../../lab/import/shared-links.ts";

@@ -16,6 +16,7 @@ import { limitFault, refusalsIn } from "../causes/table-limit.ts";
 import type { Fault } from "../failure/failure.ts";
 import { type Diagnoser, type Observed, unroutedFault } from "./diagnoser.ts";
 import type { Caller } from "./request.ts";
+import { replySourceFault } from "./udp-replies.ts";
 
 /** The offset of the number of answers in a DNS header (RFC 1035, 4.1.1). */
 const ANCOUNT = 6;
@@ -82,7 +83,7 @@ export function nameFault(
     silentServer: silent?.connection.address ?? null,
   });
   if (silent === undefined) return found;
-  const network = diagnoser.faultOf(silent);
+  const network = diagnoser.faultOf(silent, replySourceFault);
   if (network.code === "dns") return network;
   if (netns !== "host" && !name.includes(".")) return found;
   // A server that exists but cannot be reached is a network fault. One that does not exist is a wrong setting.

@@ -3,8 +3,7 @@
 import type { LineEdit } from "../../lab/file/line-edit.ts";
 import { aFunction, type Check } from "../../util/arguments.ts";
 import { commandText } from "../cause-text.ts";
-import type { Option } from "../options.ts";
-import { aSwitch } from "../options.ts";
+import { aSwitch, type Option } from "../options.ts";
 import { findingsOf, type Question } from "../question.ts";
 import { prepareRequest, REQUEST_OPTIONS, requestOf } from "../request.ts";
 import { sampleRequest } from "./attempt.ts";

@@ -5,8 +5,7 @@ import { type FaultObject, isSameObject, ruleObject } from "../../inspect/failur
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
-import type { RuleView } from "../../lab/rules/view.ts";
-import { everyRule } from "../../lab/rules/view.ts";
+import { everyRule, type RuleView } from "../../lab/rules/view.ts";
 
 export interface RuleChange {
   readonly kind: "none" | "removal" | "reordering" | "rewrite" | "addition";

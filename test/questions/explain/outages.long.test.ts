@@ -156,6 +156,7 @@ test.each([
   ["haproxy -f proxy.cfg &", MOVE, RELOAD],
   ["haproxy -f proxy.cfg -D", MOVE, RELOAD],
   ["haproxy -f proxy.cfg -D", ["host$ pkill haproxy"], /^host\$ haproxy -D -f proxy.cfg$/],
+  ["nginx -c /root/n.conf", ["host$ nginx -s stop"], /^host\$ nginx -c \/root\/n.conf$/],
   ["nginx -c /root/n.conf", MOVE, /^host\$ nginx -c \/root\/n.conf -s reload$/],
 ])("so is `%s` after %j", (start, event, expected) => {
   const { commands } = explained(

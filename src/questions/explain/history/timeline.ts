@@ -39,7 +39,7 @@ function programRole(program: ProgramRun): Action["role"] | undefined {
   if (status !== 0 || inner[0] !== program) return undefined;
   if (name === "conntrack")
     return args.some((arg) => /^(-[DF]|--delete|--flush)$/.test(arg)) ? "change" : undefined;
-  if (role === "query" || !(changedPart(program) || MANAGES_BOOT.test(name) || name.includes("kill")))
+  if (role === "query" || !(changedPart(program) || MANAGES_BOOT.test(name) || /kill|^nginx$/.test(name)))
     return undefined;
   return role === "removal" || args.includes("down") || args.includes("restart") ? "removal" : "change";
 }
