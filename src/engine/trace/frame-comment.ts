@@ -49,6 +49,8 @@ export interface WrittenComment {
 
 export interface FrameComment extends WrittenComment {
   readonly records: readonly TraceRecord[];
+  /** The interface of its frames. At the edges of a capture, the same records can follow or precede another one. */
+  readonly at: RecordedInterface;
   readonly isDiscard: boolean;
   readonly loss: Loss | null;
   readonly changes: readonly Change[];
@@ -146,22 +148,23 @@ export class CommentCache {
   /** Returns the comment on the records [from, to) of any copy of the frame's packet. */
   ofRecords(frame: IndexedFrame, all: readonly TraceRecord[], from: number, to: number): FrameComment {
     const { interfaceId, type, data } = frame.sighting;
+    const at = this.interfaces[interfaceId];
     const discards =
       to > from &&
       all[to - 1].kind === TRACE_DROP &&
-      isDiscard(all, data.bytes, this.interfaces[interfaceId]) &&
+      isDiscard(all, data.bytes, at) &&
       !(this.source.hasAllInterfaces?.() === true && isMisaddressed(frame));
     // Most comments name no connection, and these need neither a search for one nor a hash.
     const place = interfaceId * 8 + type;
     while (this.byInterface.length <= place) this.byInterface.push([]);
     const shared = this.byInterface[place];
-    const known = findComment(shared, discards, all, from, to);
+    const known = findComment(shared, at, discards, all, from, to);
     if (known !== null) return known;
     const connection = connectionIn(all, from, to);
     const recent = connection === null ? shared : this.commentsOf(connection);
     return (
-      findComment(recent, discards, all, from, to) ??
-      this.add(recent, all.slice(from, to), tunnelDepthAt(all, from), discards, this.interfaces[interfaceId])
+      findComment(recent, at, discards, all, from, to) ??
+      this.add(recent, all.slice(from, to), tunnelDepthAt(all, from), discards, at)
     );
   }
 
@@ -170,7 +173,7 @@ export class CommentCache {
     const comment = this.of(frame);
     const { loss, steps } = comment;
     const start = joined(lossText(loss), repeatText(repeat));
-    const summary = joined(start, this.changesAt(comment, this.interfaces[frame.sighting.interfaceId]));
+    const summary = joined(start, this.changesAt(comment, comment.at));
     return { ...comment, options: this.encoder.encode([summary, ...stepComments(steps, loss)]) };
   }
 
@@ -211,6 +214,7 @@ export class CommentCache {
     const tunnels = eventsOf(records, "tunnel");
     const comment = {
       records,
+      at,
       tunnels,
       isDiscard: discards,
       loss,
@@ -240,13 +244,15 @@ function connectionIn(all: readonly TraceRecord[], from: number, to: number): un
 
 function findComment(
   recent: readonly FrameComment[],
+  at: RecordedInterface,
   discards: boolean,
   all: readonly TraceRecord[],
   from: number,
   to: number,
 ): FrameComment | null {
   for (let i = 0; i < recent.length; i++)
-    if (recent[i].isDiscard === discards && describes(recent[i], all, from, to)) return recent[i];
+    if (recent[i].at === at && recent[i].isDiscard === discards && describes(recent[i], all, from, to))
+      return recent[i];
   return null;
 }
 
