@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import type { Skb } from "../../engine/core/skb.ts";
 import type { NetworkCapture } from "../../engine/network-capture.ts";
+import { BulkPayloads } from "../../engine/pcap/capture-limits.ts";
 import type { FrameSink } from "../../engine/pcap/frame-feed.ts";
 import type { IndexedFrame, IndexedPacket } from "../../engine/pcap/packet-index.ts";
 import type { FrameOutput } from "../../engine/pcap/recorder.ts";
@@ -59,7 +60,7 @@ export class CaptureFiles implements FrameOutput, FrameSink {
     this.pcaps = new InterfaceFiles(this.staged, capture.recorder.interfaces, settings);
     this.pcapngs = settings.isPlain ? null : new PcapngFiles(this.staged, capture, settings);
     capture.recorder.output = this;
-    capture.recorder.findsBulk = settings.cutsBulk === true;
+    if (settings.cutsBulk === true) capture.recorder.bulk = new BulkPayloads();
   }
 
   frame(interfaceId: number, timeNs: number, skb: Skb, frameOff: number, bulkBytes: number): void {

@@ -2,11 +2,8 @@
 import type { Skb } from "../../engine/core/skb.ts";
 import { type CaptureLimits, keptBytesOf } from "../../engine/pcap/capture-limits.ts";
 import { PcapWriter } from "../../engine/pcap/pcap.ts";
-import { type RecordedInterface, wallNsec, wallSec } from "../../engine/pcap/recorder.ts";
-import type { StagedDirectory, StagedFile } from "./staged-directory.ts";
-
-/** The frames of an interface are written in pieces of about this size. */
-const PIECE_BYTES = 64 << 10;
+import { type RecordedInterface, WallTime } from "../../engine/pcap/recorder.ts";
+import { PIECE_BYTES, type StagedDirectory, type StagedFile } from "./staged-directory.ts";
 
 interface InterfaceFile {
   readonly writer: PcapWriter;
@@ -24,6 +21,7 @@ export class InterfaceFiles {
   private readonly limits: CaptureLimits;
   /** By interface number. An interface without frames has no file. */
   private readonly files: (InterfaceFile | undefined)[] = [];
+  private readonly time = new WallTime();
 
   constructor(staged: StagedDirectory, interfaces: readonly RecordedInterface[], limits: CaptureLimits) {
     this.staged = staged;
@@ -36,12 +34,12 @@ export class InterfaceFiles {
     const { filter } = this.limits;
     const lenBytes = tail - off;
     if (filter !== null && !filter(bytes, view, off, lenBytes, this.interfaces[interfaceId].linkType)) return;
-    const { writer, file } = this.files[interfaceId] ?? this.open(interfaceId);
+    const opened = this.files[interfaceId] ?? this.open(interfaceId);
+    const { writer } = opened;
     const keptBytes = keptBytesOf(lenBytes, bulkBytes, this.limits);
-    writer.add(wallSec(timeNs), wallNsec(timeNs), bytes, off, keptBytes, lenBytes, view);
-    if (writer.length < PIECE_BYTES) return;
-    this.sizeBytes += writer.length;
-    this.staged.append(file, writer.drain());
+    this.time.set(timeNs);
+    writer.add(this.time.sec, this.time.nsec, bytes, off, keptBytes, lenBytes, view);
+    if (writer.length >= PIECE_BYTES) this.writePieces(opened);
   }
 
   has(interfaceId: number): boolean {
@@ -53,6 +51,13 @@ export class InterfaceFiles {
     const { writer, file } = this.files[interfaceId]!;
     this.staged.append(file, writer.drain());
     return file;
+  }
+
+  private writePieces({ writer, file }: InterfaceFile): void {
+    writer.drainPieces(PIECE_BYTES, (pieces) => {
+      this.sizeBytes += pieces.length;
+      this.staged.append(file, pieces);
+    });
   }
 
   private open(interfaceId: number): InterfaceFile {

@@ -9,7 +9,7 @@ import { MERGED_FILE, type MergedWriter, PACKETS_ONCE } from "../../engine/trace
 import { PACKETS_BY_LEG, PathFrames } from "../../engine/trace/path-frames.ts";
 import type { CaptureSettings } from "./capture-settings.ts";
 import { HttpsFrames } from "./https-frames.ts";
-import type { StagedDirectory, StagedFile } from "./staged-directory.ts";
+import { PIECE_BYTES, type StagedDirectory, type StagedFile } from "./staged-directory.ts";
 
 /** The file with each packet once for each translation. */
 export const PATH_FILE = "path.pcapng";
@@ -83,11 +83,11 @@ export class PcapngFiles {
   }
 
   endBatch(): void {
-    for (const [name, writer] of this.writers) {
-      const blocks = writer.drain();
-      if (writer === this.merged) this.sizeBytes += blocks.length;
-      if (blocks.length > 0) this.append(name, blocks);
-    }
+    for (const [name, writer] of this.writers)
+      writer.drainPieces(PIECE_BYTES, (pieces) => {
+        if (writer === this.merged) this.sizeBytes += pieces.length;
+        this.append(name, pieces);
+      });
   }
 
   discardBatch(): void {
@@ -96,9 +96,11 @@ export class PcapngFiles {
 
   /** Completes the files, and returns them by name. `managers` is the contents of {@link MANAGERS_FILE}, or null. */
   finish(managers: Uint8Array | null): ReadonlyMap<string, StagedFile> {
-    for (const [name, writer] of this.writers)
-      if (name !== MERGED_FILE && name !== PATH_FILE && writer.frameCount === 0) this.files.delete(name);
-      else this.staged.replaceStart(this.files.get(name)!, writer.header());
+    for (const [name, writer] of this.writers) {
+      if (name !== MERGED_FILE && name !== PATH_FILE && writer.frameCount === 0) continue;
+      this.append(name, writer.drain());
+      this.staged.replaceStart(this.files.get(name)!, writer.header());
+    }
     if (managers !== null) this.append(MANAGERS_FILE, managers);
     const espKeys = this.merged.tunnels.espKeys();
     if (espKeys !== "") this.append(ESP_KEYS_FILE, espKeys);

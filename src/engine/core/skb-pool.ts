@@ -184,7 +184,10 @@ export class SkbPool {
     skb.sender = null;
     skb.isMeasured = false;
     skb.daemon = null;
-    skb.trace = null;
+    if (skb.trace !== null) {
+      skb.trace.isAtTcp = false;
+      skb.trace = null;
+    }
     skb.next = null;
     skb.bridgePasses = 0;
     skb.lazyEncap = null;

@@ -142,8 +142,10 @@ export class PacketTrace {
   isBulk = false;
   /** It was delivered to a TCP socket, which has not yet queued it for reading and can still drop it. */
   isAtTcp = false;
-  /** While the packet is on a cached path, which rewrites only its headers: the {@link tick} of its start. Otherwise 0. */
-  replayedFrom = 0;
+  /** It is on a cached path, which rewrites only its headers. */
+  isReplayed = false;
+  /** The {@link tick} at which it entered the latest series of cached paths, or 0. */
+  payloadTag = 0;
   /** The number of its last frame in each `FrameLog`. Only the {@link origin} has them. */
   lastFrames: number[] | null = null;
   /** The {@link tick} at which this copy was made. */

@@ -1,3 +1,9 @@
+/**
+ * The end of a buffer that stays unused. V8's mid-tier compiler takes an access of a DataView near its end for one that is out
+ * of bounds, and then no compiler inlines that call again.
+ */
+export const SPARE_BYTES = 256;
+
 /** A growing byte buffer for capture files. It is little-endian; pcap-savefile(5) lets the writer choose. */
 export class ByteWriter {
   /** The buffer and a view of it. {@link reserve} may replace both. */
@@ -5,19 +11,21 @@ export class ByteWriter {
   view = new DataView(this.bytes.buffer);
   /** Bytes written so far. */
   length = 0;
+  private capacity = this.bytes.length - SPARE_BYTES;
 
   /** Makes room for `count` more bytes, which the caller fills, and returns the offset of the first. */
   reserve(count: number): number {
     const at = this.length;
     this.length += count;
-    if (this.length > this.bytes.length) this.grow();
+    if (this.length > this.capacity) this.grow();
     return at;
   }
 
   private grow(): void {
-    const bigger = new Uint8Array(Math.max(this.length, this.bytes.length * 2));
+    const bigger = new Uint8Array(Math.max(this.length + SPARE_BYTES, this.bytes.length * 2));
     bigger.set(this.bytes);
     this.bytes = bigger;
+    this.capacity = bigger.length - SPARE_BYTES;
     this.view = new DataView(bigger.buffer);
   }
 
@@ -54,6 +62,15 @@ export class ByteWriter {
     return bytes;
   }
 
+  /** Passes the bytes to `write` and removes them, except those after the last whole piece of `pieceBytes`. */
+  drainPieces(pieceBytes: number, write: (pieces: Uint8Array) => void): void {
+    const { bytes, length } = this;
+    if (length < pieceBytes) return;
+    this.length %= pieceBytes;
+    write(bytes.subarray(0, length - this.length));
+    bytes.copyWithin(0, length - this.length, length);
+  }
+
   /** Returns a copy of the bytes written. */
   finish(): Uint8Array {
     return this.bytes.slice(0, this.length);
@@ -68,20 +85,22 @@ export const isShort = (lenBytes: number): boolean => lenBytes >= 4 && lenBytes 
 
 /** Copies at least 4 bytes without allocating. */
 export function copyShort(from: DataView, off: number, to: DataView, start: number, lenBytes: number): void {
-  const last = lenBytes - 4;
-  let i = 0;
-  // The overhead of an iteration exceeds the cost of copying one word.
-  for (; i + 12 <= last; i += 16) {
-    const a = from.getInt32(off + i, true);
-    const b = from.getInt32(off + i + 4, true);
-    const c = from.getInt32(off + i + 8, true);
-    const d = from.getInt32(off + i + 12, true);
-    to.setInt32(start + i, a, true);
-    to.setInt32(start + i + 4, b, true);
-    to.setInt32(start + i + 8, c, true);
-    to.setInt32(start + i + 12, d, true);
+  const last = lenBytes - 16;
+  // Doubles need half as many accesses as words, and all but NaN keep their bits. The last step may overlap the one before.
+  for (let i = 0; last >= 0; i = i + 16 < last ? i + 16 : last) {
+    const a = from.getFloat64(off + i, true);
+    const b = from.getFloat64(off + i + 8, true);
+    if (Number.isNaN(a) || Number.isNaN(b)) break;
+    to.setFloat64(start + i, a, true);
+    to.setFloat64(start + i + 8, b, true);
+    if (i === last) return;
   }
-  for (; i < last; i += 4) to.setInt32(start + i, from.getInt32(off + i, true), true);
+  copyWords(from, off, to, start, lenBytes);
+}
+
+function copyWords(from: DataView, off: number, to: DataView, start: number, lenBytes: number): void {
+  const last = lenBytes - 4;
+  for (let i = 0; i < last; i += 4) to.setInt32(start + i, from.getInt32(off + i, true), true);
   to.setInt32(start + last, from.getInt32(off + last, true), true);
 }
 

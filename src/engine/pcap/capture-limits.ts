@@ -1,4 +1,6 @@
 /** Limits what capture files contain, like tcpdump's filter expression and `-s`. */
+import type { Skb } from "../core/skb.ts";
+import type { PacketTrace } from "../core/trace.ts";
 import { InnermostHeaders } from "../packet/headers.ts";
 import { DEFAULT_SNAPLEN } from "./frame.ts";
 import { etherTypeOf, linkHeaderOf } from "./link-header.ts";
@@ -34,4 +36,24 @@ export function payloadBytesOf(linkType: number, view: DataView, off: number, en
   const link = linkHeaderOf(linkType)!;
   headers.read(view, etherTypeOf(link, view, off), off + link.length, end);
   return Math.max(0, end - headers.payload - (headers.name === "udp" ? TUNNEL_HEADER_BYTES : 0));
+}
+
+/** Finds the `Sighting.bulkBytes` of frames. The next frame of a packet mostly has the same headers. */
+export class BulkPayloads {
+  private trace: PacketTrace | null = null;
+  private linkType = 0;
+  private lenBytes = 0;
+  private payloadBytes = 0;
+
+  /** The frame starts at `off` of a traced packet. */
+  bytesOf(linkType: number, { trace, view, tail }: Skb, off: number): number {
+    if (!trace!.origin.isBulk) return 0;
+    if (trace !== this.trace || linkType !== this.linkType || tail - off !== this.lenBytes) {
+      this.trace = trace;
+      this.linkType = linkType;
+      this.lenBytes = tail - off;
+      this.payloadBytes = payloadBytesOf(linkType, view, off, tail);
+    }
+    return this.payloadBytes;
+  }
 }

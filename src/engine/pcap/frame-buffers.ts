@@ -4,6 +4,7 @@
  */
 
 import type { ByteTarget } from "./byte-range.ts";
+import { SPARE_BYTES } from "./byte-writer.ts";
 
 /** Most captures are small, so the sizes of the buffers double from this one. */
 const FIRST_BYTES = 1 << 14;
@@ -28,7 +29,7 @@ export class FrameBuffers {
 
   /** Returns the offset of room in the {@link current} buffer, for the frame with this number. */
   reserve(lenBytes: number, number: number): number {
-    if (this.freeAt + lenBytes > this.capacity) this.startBuffer(lenBytes);
+    if (this.freeAt + lenBytes + SPARE_BYTES > this.capacity) this.startBuffer(lenBytes + SPARE_BYTES);
     this.current.lastUse = number;
     this.freeAt += lenBytes;
     return this.freeAt - lenBytes;

@@ -28,8 +28,8 @@ const HEAD_BYTES = 10;
 const PAYLOAD_BUFFER = 11;
 const PAYLOAD_AT = 12;
 const PAYLOAD_BYTES = 13;
-/** As in `PacketTrace`. */
-const REPLAYED_FROM = 14;
+/** As in `PacketTrace`, or 0 outside a cached path. */
+const PAYLOAD_TAG = 14;
 
 const FIRST_CAPACITY = 64;
 /** The head of a long frame has the bytes that routers and NAT change. The rest counts as payload. */
@@ -61,7 +61,7 @@ export class FrameLog {
   /** Adds the frame from `off` to the tail of a traced packet. */
   add(sim: Sim, tag: number, skb: Skb, off: number, bulkBytes: number): void {
     const trace = skb.trace!;
-    const at = this.append(trace, skb, off, skb.tail, trace.replayedFrom);
+    const at = this.append(trace, skb, off, skb.tail, trace.isReplayed ? trace.payloadTag : 0);
     const { words } = this;
     this.times[at >> 1] = sim.now;
     words[at + TAG] = tag;
@@ -161,8 +161,7 @@ export class FrameLog {
   read(number: number, frame: SteadyFrame): void {
     const { words } = this;
     const at = (number & this.mask) * WORDS;
-    const timeNs = this.times[at >> 1];
-    if (timeNs !== frame.timeNs) frame.setTime(timeNs);
+    frame.time.set(this.times[at >> 1]);
     frame.number = number;
     frame.index = words[at + INDEX];
     frame.interfaceId = words[at + TAG] >> 3;
@@ -206,13 +205,7 @@ export class FrameLog {
   }
 
   /** Links the frame `from[off, end)` to its packet, and stores its bytes. Returns the position of its fields. */
-  private append(
-    trace: PacketTrace,
-    from: ByteTarget,
-    off: number,
-    end: number,
-    replayedFrom: number,
-  ): number {
+  private append(trace: PacketTrace, from: ByteTarget, off: number, end: number, payloadTag: number): number {
     if (this.count - this.first > this.mask) this.grow();
     const { words, mask, buffers } = this;
     const number = this.count;
@@ -224,9 +217,9 @@ export class FrameLog {
     if (previous !== NO_FRAME) words[before + NEXT] = number - previous;
     words[at + INDEX] = previous === NO_FRAME ? 0 : words[before + INDEX] + 1;
     words[at + NEXT] = 0;
-    words[at + REPLAYED_FROM] = replayedFrom;
+    words[at + PAYLOAD_TAG] = payloadTag;
     const isLong = end - off > LONG_HEAD_BYTES && !isShort(end - off);
-    const isShared = isLong && previous !== NO_FRAME && this.endsLike(before, from, off, end, replayedFrom);
+    const isShared = isLong && previous !== NO_FRAME && this.endsLike(before, from, off, end, payloadTag);
     const storedBytes = isShared ? end - off - words[before + PAYLOAD_BYTES] : end - off;
     const headAt = buffers.reserve(storedBytes, number);
     const { current } = buffers;
@@ -245,21 +238,15 @@ export class FrameLog {
   }
 
   /** Reports whether the frame `from[off, end)` ends with the payload of the frame whose fields are at `before`. */
-  private endsLike(
-    before: number,
-    from: ByteTarget,
-    off: number,
-    end: number,
-    replayedFrom: number,
-  ): boolean {
+  private endsLike(before: number, from: ByteTarget, off: number, end: number, payloadTag: number): boolean {
     const { words } = this;
     const payloadBytes = words[before + PAYLOAD_BYTES];
     const start = end - payloadBytes;
     if (payloadBytes === 0 || start - off < MIN_HEAD_BYTES || !isShort(start - off)) return false;
-    // A cached path rewrites only headers.
-    const isSamePath = replayedFrom !== 0 && replayedFrom === words[before + REPLAYED_FROM];
+    // Cached paths rewrite only headers.
+    const isUnchanged = payloadTag !== 0 && payloadTag === words[before + PAYLOAD_TAG];
     const { view } = this.buffers.all[words[before + PAYLOAD_BUFFER]];
-    const lenBytes = isSamePath ? INNER_HEADER_BYTES : payloadBytes;
+    const lenBytes = isUnchanged ? INNER_HEADER_BYTES : payloadBytes;
     return equalBytes(from.view, start, view, words[before + PAYLOAD_AT], lenBytes);
   }
 

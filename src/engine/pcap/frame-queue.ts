@@ -18,8 +18,6 @@ import { FrameLog } from "./frame-log.ts";
 
 /** The queue is flushed whenever frames of this size have been added. No batch is much larger. */
 const BATCH_BYTES = 2 << 20;
-/** Steady packets are flushed this much more often. They and their output then stay in the processor's cache. */
-const STEADY_BATCHES = 4;
 /** A packet is overdue if it is still under way when the later frames take this much memory. */
 export const MAX_QUEUED_MB = 40;
 /** The queue looks for overdue packets this often while that memory fills, whatever the size of a batch. */
@@ -37,9 +35,8 @@ export class FrameQueue implements PacketStates {
   readonly feed: FrameFeed;
   private readonly log = new FrameLog();
   private readonly source: QueueSource;
-  /** The size that the frames since the last flush, and since the last that passed any on, have as ordinary frames. */
+  /** The size that the frames since the last flush have as ordinary frames. */
   private addedBytes = 0;
-  private stalledBytes = 0;
   /** The numbers of frames at the latest marks, and the size of the log at the last. */
   private readonly marks: number[] = [];
   private markedBytes = 0;
@@ -61,7 +58,7 @@ export class FrameQueue implements PacketStates {
     this.log.add(this.source.sim, tag, skb, off, bulkBytes);
     this.addedBytes += skb.tail - off + FRAME_OVERHEAD_BYTES;
     if ((this.log.sizeBytes - this.markedBytes) * MARKS >= this.maxQueuedBytes) this.mark();
-    if (this.addedBytes * (this.feed.hasModels ? STEADY_BATCHES : 1) >= this.batchBytes) this.flushBatch();
+    if (this.addedBytes >= this.batchBytes) this.flushBatch();
   }
 
   /**
@@ -90,14 +87,12 @@ export class FrameQueue implements PacketStates {
     return this.log.timeNs(number) < this.waitFromNs ? "under way" : "waits";
   }
 
-  /** The search of the pool costs much, and steady packets need none. */
+  /** The search of the pool costs much, and delivered packets need none. So it waits until the queue has stopped moving. */
   private flushBatch(): void {
     const { feed } = this;
     const { passed } = feed;
-    this.stalledBytes += this.addedBytes;
-    const maySearch = !feed.hasModels || this.stalledBytes >= this.batchBytes;
-    this.passOn(true, maySearch);
-    if (maySearch || feed.passed > passed) this.stalledBytes = 0;
+    if (feed.hasModels) this.passOn(true, false);
+    if (feed.passed === passed) this.passOn(true, true);
   }
 
   private mark(): void {

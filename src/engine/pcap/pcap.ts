@@ -67,6 +67,11 @@ export class PcapWriter {
     return this.out.drain();
   }
 
+  /** As in `ByteWriter`. */
+  drainPieces(pieceBytes: number, write: (pieces: Uint8Array) => void): void {
+    this.out.drainPieces(pieceBytes, write);
+  }
+
   /** Returns the file written so far. */
   finish(): Uint8Array {
     return this.out.finish();

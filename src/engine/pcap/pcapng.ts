@@ -60,6 +60,11 @@ export interface FrameOptions {
 export class PcapngWriter {
   private readonly out = new ByteWriter();
   private interfaces = 0;
+  /** The time of the latest frame, and its 64 bits of nanoseconds. */
+  private sec = 0;
+  private nsec = 0;
+  private timeHigh = 0;
+  private timeLow = 0;
 
   /**
    * `comment` applies to the whole file; "" writes none. With `roomBytes`, the header has the same length for every
@@ -151,7 +156,9 @@ export class PcapngWriter {
     view.setInt32(start, BLOCK_EPB, true);
     view.setInt32(start + 4, lenBytes, true);
     view.setInt32(start + 8, interfaceId, true);
-    setTimestamp(view, start + 12, sec, nsec);
+    if (nsec !== this.nsec || sec !== this.sec) this.setTime(sec, nsec);
+    view.setInt32(start + 12, this.timeHigh, true);
+    view.setInt32(start + 16, this.timeLow, true);
     view.setInt32(start + 20, keptBytes, true);
     view.setInt32(start + 24, origLen, true);
     let at = start + EPB_FIXED_BYTES + padded(keptBytes);
@@ -170,7 +177,7 @@ export class PcapngWriter {
       if (typeof packetId === "bigint") view.setBigUint64(at + 4, packetId, true);
       else {
         view.setInt32(at + 4, packetId, true);
-        view.setInt32(at + 8, Math.floor(packetId / TWO_32), true);
+        view.setInt32(at + 8, (packetId / TWO_32) | 0, true);
       }
       at += 12;
     }
@@ -183,9 +190,25 @@ export class PcapngWriter {
     return this.out.drain();
   }
 
+  /** As in `ByteWriter`. */
+  drainPieces(pieceBytes: number, write: (pieces: Uint8Array) => void): void {
+    this.out.drainPieces(pieceBytes, write);
+  }
+
   /** Returns the file written so far. */
   finish(): Uint8Array {
     return this.out.finish();
+  }
+
+  /** It multiplies in two halves, which are exact in a double. */
+  private setTime(sec: number, nsec: number): void {
+    const upper = (sec >>> 16) * NS_PER_SEC;
+    const carry = Math.floor(upper / TWO_16);
+    const lower = (upper - carry * TWO_16) * TWO_16 + (sec & 0xffff) * NS_PER_SEC + nsec;
+    this.sec = sec;
+    this.nsec = nsec;
+    this.timeHigh = (carry + Math.floor(lower / TWO_32)) | 0;
+    this.timeLow = lower | 0;
   }
 
   private open(type: number): number {
@@ -212,12 +235,3 @@ export class PcapngWriter {
 }
 
 const optionHeader = (code: number, lenBytes: number): number => code | (lenBytes << 16);
-
-/** Writes a time as 64 bits of nanoseconds. It multiplies in two halves, which are exact in a double. */
-function setTimestamp(view: DataView, at: number, sec: number, nsec: number): void {
-  const upper = (sec >>> 16) * NS_PER_SEC;
-  const carry = Math.floor(upper / TWO_16);
-  const lower = (upper - carry * TWO_16) * TWO_16 + (sec & 0xffff) * NS_PER_SEC + nsec;
-  view.setInt32(at, carry + Math.floor(lower / TWO_32), true);
-  view.setInt32(at + 4, lower, true);
-}

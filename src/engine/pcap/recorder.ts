@@ -15,7 +15,7 @@ import { WaitQueue } from "../sim/wait-queue.ts";
 import { EPOCH_SECONDS } from "../sim/wall-clock.ts";
 import { ETH_P_ARP, ETH_P_IP, isIpEtherType } from "../wire/ethernet.ts";
 import { ByteRange } from "./byte-range.ts";
-import { payloadBytesOf } from "./capture-limits.ts";
+import type { BulkPayloads } from "./capture-limits.ts";
 import type { CapturedFrame } from "./frame.ts";
 import { FrameLog } from "./frame-log.ts";
 import type { FrameQueue } from "./frame-queue.ts";
@@ -124,8 +124,8 @@ export class Recorder implements BatchTap, LossWatcher {
   filter: FramePredicate | null;
   /** Omits background traffic. Like `filter`, it may change only if the capture is streamed. */
   skipsBackground = false;
-  /** Whether the frames of a queue get their `Sighting.bulkBytes`. */
-  findsBulk = false;
+  /** If set, the frames of a queue get their `Sighting.bulkBytes`. */
+  bulk: BulkPayloads | null = null;
   /** The number of frames that went to the queue or the output, by interface. */
   private readonly queued: number[] = [];
   private readonly sim: Sim;
@@ -266,10 +266,8 @@ export class Recorder implements BatchTap, LossWatcher {
     const { sim, queue, output, frames } = this;
     const tag = interfaceId * 8 + (outgoing ? PACKET_OUTGOING : skb.pktType);
     if (queue !== null) {
-      const isBulk = this.capturedTrace(skb).origin.isBulk && this.findsBulk;
-      const bulkBytes = isBulk
-        ? payloadBytesOf(this.interfaces[interfaceId].linkType, skb.view, frameOff, skb.tail)
-        : 0;
+      this.capturedTrace(skb);
+      const bulkBytes = this.bulk?.bytesOf(this.interfaces[interfaceId].linkType, skb, frameOff) ?? 0;
       this.queued[interfaceId]++;
       output?.frame(interfaceId, sim.now, skb, frameOff, bulkBytes);
       queue.add(tag, skb, frameOff, bulkBytes);
@@ -413,4 +411,18 @@ export function wallSec(timeNs: number): number {
 /** Returns the nanoseconds since {@link wallSec}. V8 would compute `%` of doubles in a library call. */
 export function wallNsec(timeNs: number): number {
   return timeNs - Math.floor(timeNs / SEC) * SEC;
+}
+
+/** The timestamp of a frame. Most frames have that of the frame before, and writers are fastest with int32 values. */
+export class WallTime {
+  sec = 0;
+  nsec = 0;
+  private timeNs = Number.NaN;
+
+  set(timeNs: number): void {
+    if (timeNs === this.timeNs) return;
+    this.timeNs = timeNs;
+    this.sec = wallSec(timeNs) | 0;
+    this.nsec = wallNsec(timeNs) | 0;
+  }
 }

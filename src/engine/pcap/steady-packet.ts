@@ -2,7 +2,7 @@
 import { PACKET_HOST, type PacketType } from "../core/skb.ts";
 import type { TraceRecord } from "../core/trace.ts";
 import type { FrameLog } from "./frame-log.ts";
-import { wallNsec, wallSec } from "./recorder.ts";
+import { WallTime } from "./recorder.ts";
 import { SplitBytes } from "./split-frame.ts";
 
 /** Does with a frame what a sink did with that of the model. The frame is valid only during the call. */
@@ -44,19 +44,10 @@ export class SteadyFrame extends SplitBytes {
   interfaceId = 0;
   type: PacketType = PACKET_HOST;
   bulkBytes = 0;
-  timeNs = Number.NaN;
-  /** The time as captures have it. Most frames have that of the frame before. */
-  sec = 0;
-  nsec = 0;
+  readonly time = new WallTime();
 
   constructor(log: FrameLog) {
     super();
     this.log = log;
-  }
-
-  setTime(timeNs: number): void {
-    this.timeNs = timeNs;
-    this.sec = wallSec(timeNs) | 0;
-    this.nsec = wallNsec(timeNs) | 0;
   }
 }

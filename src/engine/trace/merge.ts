@@ -132,6 +132,12 @@ export class MergedWriter {
     return this.writer.drain();
   }
 
+  /** Like {@link drain}, but the bytes after the last whole piece of `pieceBytes` stay. */
+  drainPieces(pieceBytes: number, write: (pieces: Uint8Array) => void): void {
+    this.hasDeclarations = false;
+    this.writer.drainPieces(pieceBytes, write);
+  }
+
   add(frames: readonly IndexedFrame[], comments: readonly WrittenComment[] = this.commentsOf(frames)): void {
     if (!this.hasDeclarations) this.writeDeclarations();
     const later: MissingHandshake[] = [];
@@ -149,7 +155,7 @@ export class MergedWriter {
     if (!this.hasDeclarations) this.writeDeclarations();
     const { length } = frame;
     this.frameCount++;
-    this.writer.addFrame(frame.interfaceId, frame.sec, frame.nsec, frame, {
+    this.writer.addFrame(frame.interfaceId, frame.time.sec, frame.time.nsec, frame, {
       origLen: length,
       keptBytes: keptBytesOf(length, frame.bulkBytes, this.limits),
       outgoing: frame.type === PACKET_OUTGOING,

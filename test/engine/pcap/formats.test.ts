@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { PacketTrace } from "../../../src/engine/core/trace.ts";
-import { ByteWriter } from "../../../src/engine/pcap/byte-writer.ts";
+import { ByteWriter, copyShort } from "../../../src/engine/pcap/byte-writer.ts";
 import { CommentEncoder } from "../../../src/engine/pcap/comment-encoder.ts";
 import { cookedFrame, cookedGrePacket } from "../../../src/engine/pcap/cooked-frame.ts";
 import { espKeyTable } from "../../../src/engine/pcap/esp-keys.ts";
@@ -93,6 +93,26 @@ test("frames of each length survive the log and the writer", () => {
   expect(hex(copies.finish())).toBe(frames.map(hex).join(""));
   expect(writer.length).toBe(24 + 16 * frames.length + copies.length);
   expect(readCapture(writer.drain()).frames.map(({ bytes }) => hex(bytes))).toEqual(frames.map(hex));
+});
+
+test("a short copy keeps the bits of NaN, and of negative zero", () => {
+  const from = Uint8Array.from({ length: 61 }, (_, i) => [0, 0x80, 0xf1, 0xff][(i * i + (i >> 3)) % 4]);
+  from.set([0, 0, 0, 0, 0, 0, 0, 0x80, 1, 0, 0, 0, 0, 0, 0xf0, 0x7f], 20);
+  for (let off = 0; off <= 57; off++) {
+    const to = new Uint8Array(64);
+    copyShort(new DataView(from.buffer), off, new DataView(to.buffer), 1, 61 - off);
+    expect(hex(to)).toBe(`00${hex(from.subarray(off))}`.padEnd(128, "0"));
+  }
+});
+
+test("a writer passes on whole pieces, and keeps the rest", () => {
+  const [writer, written] = [new ByteWriter(), [] as string[]];
+  for (const length of [3, 7, 2]) {
+    writer.copy(counting(length), 0, length);
+    writer.drainPieces(4, (pieces) => written.push(hex(pieces)));
+  }
+  expect(written.map(({ length }) => length / 2)).toEqual([8, 4]);
+  expect(written.join("")).toBe([3, 7, 2].map((length) => hex(counting(length))).join(""));
 });
 
 const FILE = writePcap({ frames: [{ bytes: counting(4) }, { bytes: counting(4) }] });

@@ -192,7 +192,7 @@ export class FlowActions {
     "taps",
     "shape",
     "state",
-    "isImmediate",
+    "nextImmediate",
     "deferredEffects",
     "effectsBeforeWait",
     "tapsBeforeWait",
@@ -200,8 +200,8 @@ export class FlowActions {
   ];
   /** Effects on objects that all flows of the path share: devices, rules and tables. */
   effects = new EffectList();
-  /** For a traced path, which of them each packet applies at once. */
-  isImmediate: readonly boolean[] = [];
+  /** A traced packet applies some of them at once. For each index up to their number, it has that of the next such one. */
+  nextImmediate: readonly number[] = [];
   /** The others, which wait for {@link flushCounters}. */
   deferredEffects = this.effects;
   /** Effects on the flow's own connections. Each target is an index into {@link owners}. */
@@ -289,8 +289,12 @@ export class FlowActions {
   copy(): FlowActions {
     const copy = new FlowActions();
     copy.effects = this.effects.copy();
-    if (this.isTraced) copy.isImmediate = this.effects.effects.map(({ isInTrace }) => isInTrace === true);
-    copy.deferredEffects = this.isTraced ? this.effects.copy(copy.isImmediate) : copy.effects;
+    copy.deferredEffects = copy.effects;
+    if (this.isTraced) {
+      const isImmediate = this.effects.effects.map(({ isInTrace }) => isInTrace === true);
+      copy.deferredEffects = this.effects.copy(isImmediate);
+      copy.nextImmediate = nextIndexes(isImmediate);
+    }
     copy.perFlowEffects = this.perFlowEffects.copy();
     copy.owners = this.owners.slice();
     copy.hops = this.hops.slice();
@@ -350,15 +354,12 @@ export class FlowActions {
   }
 
   /** Applies the immediate effects from `from` up to `to`, for one packet. */
-  applyNow(from: number, to: number, { tail, data, gsoSegs }: Skb): void {
+  applyNow(from: number, to: number, { tail, data }: Skb): void {
     const { effects, targets, lengthDeltas, args } = this.effects;
-    for (let i = from; i < to; i++) {
-      if (!this.isImmediate[i]) continue;
-      scratch.packets = 1;
-      scratch.extraSegs = gsoSegs - 1;
-      scratch.bytes = tail - data + lengthDeltas[i];
-      scratch.lastNs = this.pending.lastNs;
-      effects[i](targets[i], scratch, args[i]);
+    const { nextImmediate } = this;
+    for (let i = nextImmediate[from]; i < to; i = nextImmediate[i + 1]) {
+      onePacket.bytes = tail - data + lengthDeltas[i];
+      effects[i](targets[i], onePacket, args[i]);
     }
   }
 
@@ -374,6 +375,16 @@ export class FlowActions {
 }
 
 const scratch = new PendingCounters();
+/** The counters in a trace count only packets and bytes. */
+const onePacket = new PendingCounters();
+onePacket.packets = 1;
+
+/** Returns, for each index up to the length, the first index from there whose flag is set, or else the length. */
+function nextIndexes(flags: readonly boolean[]): number[] {
+  const next = new Array<number>(flags.length + 1).fill(flags.length);
+  for (let i = flags.length - 1; i >= 0; i--) next[i] = flags[i] ? i : next[i + 1];
+  return next;
+}
 
 /** Calls each effect of the list on `targets[i]` with the given totals. */
 export function applyEffects(

@@ -501,7 +501,9 @@ export class FlowCache implements RecordingSink {
     if (actions.isTraced) {
       const trace = skb.trace!;
       trace.rulesEvaluated += actions.rulesEvaluated;
-      trace.replayedFrom = trace.tick();
+      // A frame that kept its flow ID on a link is unchanged since its previous path.
+      if (trace.payloadTag === 0 || flowIdKey(skb) <= 0) trace.payloadTag = trace.tick();
+      trace.isReplayed = true;
     }
     pending.packets++;
     pending.bytes += lenBytes;
@@ -534,7 +536,7 @@ export class FlowCache implements RecordingSink {
     if (!waits && actions.batchTap !== null) actions.batchTap.packet(template!, 0, actions.taps.length, skb);
     else if (!this.runLegs(actions, template, skb, waits)) return;
     if (template !== null) writeFinalHeaders(actions, template, skb);
-    if (skb.trace !== null) skb.trace.replayedFrom = 0;
+    if (skb.trace !== null) skb.trace.isReplayed = false;
     const flowId = skb.replayFlowId;
     skb.clearControlBlock();
     this.finish(actions, skb, flowId);
