@@ -85,6 +85,10 @@ export function* runScript(
     );
     return 0;
   }
+  if (/(?:^|\/)pidof$/.test(argv[0]))
+    kernel.notes.add(
+      `the ${name} on ${kernel.name} works in the lab, but always fails with keepalived 2.2.7 on Debian 12, where pidof is a link; use \`killall -0 NAME\` there`,
+    );
   let missing: string | undefined;
   const onOutput = (stream: string, text: string): boolean => {
     if (stream === "stderr") missing ??= MISSING_PROGRAM.exec(text)?.slice(1).join("");
