@@ -3,6 +3,7 @@
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import type { Failure, Fault } from "../failure/failure.ts";
 import type { ChoiceAt } from "./choice.ts";
+import { pairedGateway } from "./gateway.ts";
 import { addressHolder } from "./holder.ts";
 import { neighbourEntry } from "./neighbour.ts";
 import { proxyServer, realServer } from "./server.ts";
@@ -14,6 +15,7 @@ const KINDS: readonly ChoiceAt[] = [
   proxyServer,
   realServer,
   wireguardPeer,
+  pairedGateway,
   neighbourEntry,
   addressHolder,
   returnPath,

@@ -9,7 +9,7 @@ import type { Cause } from "../types.ts";
 import type { Remedy, Step } from "./remedy.ts";
 
 /** Reports whether an address is the contender's own one in the subnet of the floating address. */
-const isOwnAddress = ({ dev, address }: Contender, other: IpAddr): boolean =>
+export const isOwnAddress = ({ dev, address }: Contender, other: IpAddr): boolean =>
   other !== address && addressesIn(dev.ns).some((one) => one.addr === other && contains(one, address));
 
 /** Returns the floating address that stands for a router's own, if all its contenders can forward to `target`. */

@@ -94,7 +94,10 @@ function accessesOf(
 ): Access[] {
   const hosts = hostAddresses(before);
   const remaining = hostAddresses(after);
-  const servers = hosts.filter(({ machine }) => after.machine(machine).isOn && !applianceOn(before, machine));
+  // No operator depends on the address of an interface that is down.
+  const servers = hosts.filter(
+    ({ machine, dev }) => dev.isUp && after.machine(machine).isOn && !applianceOn(before, machine),
+  );
   const onChanged = servers.filter(({ machine }) => changed.includes(machine));
   // An operator can call a machine at its new address.
   const called = [...new Set([...onChanged, ...servers])]

@@ -9,12 +9,12 @@ import { addressesIn } from "../../lab/network/underlay.ts";
 
 const MAX_ADDRESSES = 128;
 
-/** Returns the hosts that have each address. */
+/** Returns the hosts that have each address. Nothing depends on that of an interface which is down. */
 function ownersIn(lab: Lab): Map<IpAddr, string> {
   const owners = new Map<IpAddr, string>();
   for (const ns of namespacesOf(lab).filter((one) => actsAsHost(lab, one)))
     for (const { dev, addr } of addressesIn(ns))
-      if (!lab.orchestrators.isInternalDevice(dev))
+      if (dev.isUp && !lab.orchestrators.isInternalDevice(dev))
         owners.set(addr, `${owners.get(addr) ?? ""} ${ns.kernel.name}/${ns.name}`);
   return owners;
 }
