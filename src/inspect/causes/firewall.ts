@@ -8,7 +8,7 @@ import {
 } from "../../engine/core/hooks.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
-import { formatIp, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
+import { formatIp, ipFamily, ipIsMulticast, isIp6 } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
 import { narrowestIpsecTunnel } from "../../lab/network/ipsec-path.ts";
 import { actsAsHost } from "../../lab/network/named-hosts.ts";
@@ -296,7 +296,8 @@ function doubtOf({ lab, ns, machine, packet, request, journey, wire }: Failure):
     return "the rule drops only what conntrack finds invalid, so the fault may be what made the packet invalid";
   const [entry, exit] = [interfaces[0], ns && routeTo(ns, wire.daddr)?.dst.dev.name];
   const isNic = ns?.devices().some((dev) => dev.name === entry && segmentOf(lab, dev));
-  if (isNic && entry === exit && before.dst === after.dst && journey.hops.length > 1)
+  const isForwarded = journey.hops.length > 1 && !ipIsMulticast(wire.daddr);
+  if (isNic && entry === exit && before.dst === after.dst && isForwarded)
     return `the packet would leave ${machine} by the interface that it came in on, so the fault may be what sent it there`;
   const siblings = rule ? rulesOf(rule.ns, "filter", ipFamily(wire.daddr)) : [];
   const isSibling = ({ table, chain }: RuleView) => table === rule?.table && chain === rule.chain;

@@ -8,6 +8,7 @@ import { NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
 import { formatMac } from "../../engine/wire/address.ts";
 import { formatIp, type IpAddr, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
+import { contendersFor } from "../../lab/network/floating.ts";
 import {
   type Attachment,
   addressesIn,
@@ -62,6 +63,10 @@ export const isFiltered = ({ reason, ns, machine, connection: { at, address } }:
   reason === "NETFILTER_DROP" &&
   isIp6(address) &&
   (machine === at.machine || (!!ns && attachmentsLike(ns, address).some(({ addr }) => addr === address)));
+
+/** Sends gratuitous ARP, which corrects the neighbours that have learned another machine for an IPv4 address. */
+export const announcement = ({ ns, name }: NetDevice, address: IpAddr): Step[] =>
+  run("entry", ns, formatIp(address), "arping", "-U", "-c", 2, "-I", name, formatIp(address));
 
 /** Finds that the sender's neighbour table has another MAC address than the owner's. */
 export function staleNeighbourFault(dev: NetDevice, owner: Attachment): Fault | null {
@@ -178,7 +183,9 @@ function addressRemoval(own: Attachment): Step[] {
 export function duplicateAddressFault({ lab, journey, request, packet, wire }: Failure): Fault | null {
   const owners = underlayOf(lab, wire.daddr).filter(({ addr }) => addr === wire.daddr);
   if (owners.length < 2) return null;
+  const masters = contendersFor(lab, wire.daddr).filter(({ state }) => state === "MASTER");
   const isGiven = ({ machine, addr }: Attachment) =>
+    (masters.length === 1 && masters[0].machine === machine) ||
     lab.spec.machines.some(({ name, nics }) => name === machine && nics.some((nic) => hasAddress(nic, addr)));
   const receiver = owners.find((one) => journey.hops.slice(1).some(({ machine }) => machine === one.machine));
   const address = formatIp(wire.daddr);
@@ -196,19 +203,7 @@ export function duplicateAddressFault({ lab, journey, request, packet, wire }: F
     return null;
   if (departure === undefined || isGiven(intended)) {
     const message = `${receiver.machine} has the address ${address} of ${intended.machine} too, and answers ${requestsFor(wire.daddr)} for it`;
-    const arping = run(
-      "entry",
-      intended.machine,
-      address,
-      "arping",
-      "-U",
-      "-c",
-      2,
-      "-I",
-      intended.dev.name,
-      address,
-    );
-    const update = isIp6(wire.daddr) ? wait(2 * CONVERGE_S) : arping;
+    const update = isIp6(wire.daddr) ? wait(2 * CONVERGE_S) : announcement(intended.dev, wire.daddr);
     return fault("no-neighbour", objectAt(receiver.machine, "address", address), message, [
       remedy(addressRemoval(receiver), update),
     ]);

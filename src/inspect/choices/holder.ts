@@ -33,12 +33,19 @@ export const addressHolder: ChoiceAt = (failure, hop, ns, later): Choice<Contend
   if (chosen === undefined) return null;
   return {
     chosen,
-    others: all.filter(({ state }) => state === "BACKUP"),
+    others: all.filter((one) => one !== chosen && (one.state === "BACKUP" || one.state === "MASTER")),
     delivers: (one) => one !== chosen && accepts(failure, one.dev.ns, wire.daddr, wire.dport),
-    fault(backup) {
-      const message = `keepalived keeps ${hop.after.dst} on ${placeText(hop)}, where nothing listens on ${portText(wire)}, although ${placeText(backup)} has a server. ${whyKept(chosen, backup)}`;
-      const evidence = [noListenerFault(failure)!.message];
-      return { ...fault("no-listener", objectAt(ns, "service", "keepalived"), message), evidence };
+    fault(other) {
+      const isSplit = other.state === "MASTER";
+      const why = isSplit
+        ? "Both are masters, so they miss or reject each other's advertisements"
+        : whyKept(chosen, other);
+      const message = `keepalived keeps ${hop.after.dst} on ${placeText(hop)}, where nothing listens on ${portText(wire)}, although ${placeText(other)} has a server. ${why}`;
+      return {
+        ...fault("no-listener", objectAt(ns, "service", "keepalived"), message),
+        evidence: [noListenerFault(failure)!.message],
+        ...(isSplit && { contested: wire.daddr }),
+      };
     },
   };
 };

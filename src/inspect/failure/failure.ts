@@ -40,6 +40,8 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly unrouted?: number;
   /** The floating address that keepalived has withdrawn on all machines. */
   readonly withdrawn?: number | undefined;
+  /** The floating address that has several masters. */
+  readonly contested?: number;
   /** The track scripts or health checks whose failure it follows from. */
   readonly checks?: FailedChecks;
   /** The other objects whose correction works as well. */

@@ -15,6 +15,7 @@ import type { LiveLab } from "../live/live-lab.ts";
 import type { ShellResult } from "../live/results.ts";
 import { awaitAddresses, scriptWatcher } from "../live/script-end.ts";
 import { programsOf } from "../live/terminal.ts";
+import { contestOmissions } from "../network/floating.ts";
 import type { ControlPlaneCapture, Transcript } from "../orchestrator.ts";
 import { SHELL_COMMANDS } from "../registry.ts";
 import { type Doubt, type Judgement, judge } from "../verdict.ts";
@@ -126,6 +127,7 @@ export class LabFileRun {
     this.live.lab.sim.keys.substitutes = loaded.secrets.substitutes;
     this.live.lab.pool.skipsCiphers = loaded.skipsCiphers === true;
     this.live.lab.notes.failSteps(loaded.undecided);
+    this.live.lab.notes.derive(() => contestOmissions(this.live.lab));
     for (const { what, instead, effect } of loaded.replaced) {
       this.live.lab.notes.add(`not modelled: ${what}; ${instead}`);
       this.live.lab.notes.omit({ what, effect, remedy: "measure it on the real system" });

@@ -81,7 +81,9 @@ export const protocolOf = ({ proto }: Endpoints): string =>
 
 /** Formats the destination port, such as `4789/udp`, or the protocol if it has no ports. */
 export const portText = (ends: Endpoints): string =>
-  hasPorts(ends) ? `${ends.dport}/${protocolOf(ends)}` : protocolOf(ends).toUpperCase();
+  hasPorts(ends)
+    ? `${ends.dport}/${protocolOf(ends)}`
+    : protocolOf(ends).toUpperCase().replace(/^\d/, "IP protocol $&");
 
 export const withPort = (address: string, port?: number): string =>
   port === undefined ? address : formatIpPort(parseIp(address)!, port);

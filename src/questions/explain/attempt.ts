@@ -24,6 +24,7 @@ import { RequestWatch } from "../account/request.ts";
 import type { RequestTime } from "../account/types.ts";
 import { wantedOfTrails } from "./dependencies.ts";
 import { withScriptFaults } from "./track-scripts.ts";
+import { withSplitFault } from "./two-masters.ts";
 import type { Request } from "./types.ts";
 
 /** The result of one run of the request. It works if there is no fault. */
@@ -47,7 +48,10 @@ export function attempt(trial: Trial, request: Request): Attempt {
   return sampled(
     trial.lab,
     "request",
-    () => withScriptFaults(observed(trial, request), (script) => observed(trial, script)),
+    () =>
+      withScriptFaults(withSplitFault(trial.lab, observed(trial, request)), (script) =>
+        observed(trial, script),
+      ),
     ({ faults }) =>
       faults.some(isKnown)
         ? { text: "the command as it fails, without a fix", rank: RANK.failure }

@@ -10,7 +10,7 @@ import type { Attempt } from "./attempt.ts";
 import type { Request } from "./types.ts";
 
 /** A failover needs the scripts of all contenders, so the remedies for one come only after those for all. */
-function joined([first, ...others]: readonly Fault[]): Fault {
+export function joined([first, ...others]: readonly Fault[]): Fault {
   const together = first.remedies.map(
     (own, i): Remedy => ({
       ...own,

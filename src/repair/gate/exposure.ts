@@ -3,6 +3,7 @@
 import { divertedNetwork, tunnelLeak } from "../../check/invariants/tunnel-leaks.ts";
 import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
 import { conntrackOf } from "../../engine/netfilter/conntrack/conntrack-net.ts";
+import { formatIp } from "../../engine/wire/ip-address.ts";
 import { ipNumber, ipOfNumber } from "../../engine/wire/ip-number.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
@@ -19,6 +20,7 @@ import { endText, INCOMPLETE_NOTE, isOpen, reachesSocket, shortList } from "../.
 import { namespacesOf, withSharedSnapshots } from "../../inspect/sandbox/sandbox.ts";
 import { OUTSIDE } from "../../lab/import/outside.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { contendersIn } from "../../lab/network/floating.ts";
 import { isNamedHost } from "../../lab/network/named-hosts.ts";
 import {
   addressesIn,
@@ -40,6 +42,7 @@ import {
   subtract,
 } from "../../lab/rules/ranges.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
+import { placeText } from "../../util/place-text.ts";
 import { hasDesign, type Move, type Note, note, type Outcome, remarks, stepsOf } from "../trial/goal.ts";
 import {
   type AbsentAccess,
@@ -355,6 +358,12 @@ const searchNotes = (diffs: readonly Pick<ReachDiff, "notes">[], skipped: readon
 const queryFrom = (from: string, labs: readonly Lab[]): ReachQuery =>
   isAlone({ from }, labs) ? { from, to: "any" } : { from };
 
+/** A machine that gives a floating address up becomes one of its clients, which opens nothing. */
+function openedIn(before: Lab, { from, changes }: ReachDiff): ReachChange[] {
+  const own = contendersIn(before).flatMap((one) => (placeText(one) === from ? formatIp(one.address) : []));
+  return changes.filter((one) => isOpened(one) && !one.destinations.every((to) => own.includes(to)));
+}
+
 /** Compares a lab before and after `moves`. `client` is the machine that ran the request, or null for a whole cluster. */
 export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], client: string | null): Exposure {
   const trails = moves.flatMap(({ fault }) => fault.trails ?? []);
@@ -364,7 +373,7 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
   const diffs = comparing(before, after, () =>
     clients.map((from) => diffReach(before, after, { ...queryFrom(from, [before, after]), ...options })),
   );
-  const opened = diffs.slice(0, senders.length).map(({ changes }) => changes.filter(isOpened));
+  const opened = diffs.slice(0, senders.length).map((diff) => openedIn(before, diff));
   const isAsked = (change: ReachChange): boolean => trails.some((trail) => covers(change, trail));
   const wanted = new Set(opened.flat().flatMap((one) => (isAsked(one) ? one.after.map(endText) : [])));
   const opens = opened.flatMap((changes, i) =>

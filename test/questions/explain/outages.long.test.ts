@@ -35,6 +35,41 @@ test("a track script that fails is diagnosed as a request, and the fix serves bo
   expect(survives("lab$ crash a")).toBe(true);
 });
 
+const DEAF = ["a$ iptables -A INPUT -p 112 -j DROP", "b$ iptables -A INPUT -p 112 -j DROP"];
+const holders = (...lines: string[]): string[] => {
+  const lab = pair(...lines, WAIT);
+  return ["a", "b"].filter((name) => lab.shell(name, "ip addr").stdout.includes("10.4.0.50"));
+};
+
+test.each([
+  ["two masters", DEAF],
+  ["a copy by hand", ["b$ ip addr add 10.4.0.50/24 dev eth0"]],
+])("a request that works with %s is undecided", (_, lines) => {
+  const lab = pair(WAIT, ...lines, WAIT);
+  for (const { verdict, doubts } of [
+    lab.explain({ from: "client", command: REQUEST }),
+    lab.check({ from: "client", to: "192.0.2.1:80" }),
+  ])
+    expect([verdict, doubts[0].what]).toEqual(["undecided", expect.stringContaining("race between a and b")]);
+});
+
+test("a master behind a partition is no rival", () => {
+  expect(explained(pair, WAIT, "lab$ cut lan b", WAIT).verdict).toBe("true");
+});
+
+test("lost advertisements are the cause if the second master has no server", () => {
+  const lines = [WAIT, `client$ ${REQUEST}`, "b$ pkill whoami", ...DEAF, WAIT];
+  const { cause, commands } = explained(pair, ...lines);
+  expect([cause.code, cause.message]).toEqual(["firewall", expect.stringContaining("on both a and b")]);
+  expect(holders(...lines, ...commands)).toEqual(["a"]);
+});
+
+test("a fix leaves one master", () => {
+  const lines = [WAIT, ...["a", "b"].map((name) => `${name}$ iptables -A INPUT ! -s 10.4.0.7 -j DROP`), WAIT];
+  const { fix, commands } = explained(pair, ...lines);
+  expect([fix?.verified, holders(...lines, ...commands)]).toEqual([true, ["a"]]);
+});
+
 test("a stopped keepalived is started, and the port forward keeps its address", () => {
   const { cause, commands } = explained(pair, WAIT, ...STOPS, "lab$ wait 2m");
   expect(cause.message).toContain("on a and b it is not running");
@@ -92,6 +127,18 @@ test("addresses that a failover has separated are joined by a restart", () => {
   expect(commands[0]).toBe("r1$ systemctl restart keepalived");
   expect(fix?.persistence.join()).toContain("vrrp_sync_group");
   expect(survives("lab$ crash r2")).toBe(true);
+});
+
+test("a server behind a failed router's own address gets the floating gateway", () => {
+  const failover = ["r1$ pkill keepalived", "r1$ ip link set eth1 down"];
+  const { cause, commands } = explained(
+    routers,
+    "web$ ip route replace default via 10.4.0.2",
+    WAIT,
+    ...failover,
+    WAIT,
+  );
+  expect([cause.machine, commands[0]]).toEqual(["web", expect.stringContaining("via 10.4.0.1 ")]);
 });
 
 test("a missing route leads through the floating gateway", () => {

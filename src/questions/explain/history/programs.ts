@@ -55,6 +55,23 @@ function moveText(lab: Lab, from: Contender): string {
 export const failoverTexts = (before: Lab, now: Lab): string[] =>
   deposed(before, now).map((one) => moveText(now, one));
 
+/** Returns another address that a machine still holds, after it has lost one. */
+const keptBy = (lab: Lab, from: Contender): Contender | undefined =>
+  contendersIn(lab).find((one) => one.state === "MASTER" && placeText(one) === placeText(from));
+
+const syncAdvice = (...both: Contender[]): string =>
+  `Put the instances ${both.map(({ instance }) => instance.config.name).join(" and ")} into one vrrp_sync_group on each machine`;
+
+/** Returns a clause if a fix has only ended a failover, during which the request failed. */
+export function failbacks(before: Lab, failing: Lab, repaired: Lab): string[] {
+  const left = deposed(failing, repaired).map(({ address }) => address);
+  const from = deposed(before, failing).find(({ address }) => left.includes(address));
+  if (from === undefined) return [];
+  const kept = keptBy(failing, from);
+  const text = `${formatIp(from.address)} returns to ${placeText(from)}. The request failed while it was away, so the next failover can fail too`;
+  return [kept === undefined ? text : `${text}. ${syncAdvice(from, kept)}`];
+}
+
 const unitRestart = (machine: string, unit: string, waitS: number): Remedy =>
   disruptive(
     `restarts ${unit} on ${machine}`,
@@ -71,15 +88,12 @@ const restartMove = (found: Fault, remedy: Remedy): Move => ({
 /** Proposes to restart a healthy keepalived that has lost only some of its addresses, so that the others follow them. */
 export const reunions = ({ before }: Event, lab: Lab, symptom: Fault): Move[] =>
   distinct(deposed(before, lab), placeText).flatMap((from) => {
-    const kept = contendersIn(lab).find(
-      (one) => one.state === "MASTER" && placeText(one) === placeText(from),
-    );
+    const kept = keptBy(lab, from);
     if (from.state !== "BACKUP" || from.netns !== "host" || kept === undefined) return [];
     const message = `${moveText(lab, from)}. ${from.machine} still has ${formatIp(kept.address)}`;
     const evidence = [...(isKnown(symptom) ? [`the result: ${symptom.message}`] : []), ...symptom.evidence];
     const split = fault(symptom.code, objectAt(from.machine, "address", formatIp(from.address)), message);
-    const names = [from, kept].map(({ instance }) => instance.config.name).join(" and ");
-    const persistence = `The next failover can separate the addresses again. Put the instances ${names} into one vrrp_sync_group on each machine.`;
+    const persistence = `The next failover can separate the addresses again. ${syncAdvice(from, kept)}.`;
     const remedy = { ...unitRestart(from.machine, "keepalived", takeoverS(from)), persistence };
     return restartMove({ ...split, evidence, trails: symptom.trails }, remedy);
   });

@@ -177,7 +177,7 @@ export class VrrpInstance {
     return this.sk.ns.kernel.sim.now;
   }
 
-  private get source(): number {
+  get source(): number {
     return this.config.source || (addressesOf(this.config.dev)[0]?.local ?? 0);
   }
 
@@ -206,6 +206,11 @@ export class VrrpInstance {
     return 3 * this.config.intervalSec * SEC + this.skewNs;
   }
 
+  /** Reports whether it stays the master beside one with this priority and address. */
+  outranks(priority: number, from: number): boolean {
+    return priority < this.priority || (priority === this.priority && from >>> 0 <= this.source >>> 0);
+  }
+
   private receive(priority: number, from: number): void {
     if (this.state === "BACKUP") {
       if (priority === PRIORITY_RESIGN) this.timerNs = this.now + this.skewNs;
@@ -214,7 +219,7 @@ export class VrrpInstance {
         this.wantsMaster = false;
       }
     } else if (this.state === "MASTER") {
-      if (priority > this.priority || (priority === this.priority && from >>> 0 > this.source >>> 0)) {
+      if (!this.outranks(priority, from)) {
         this.stepDown();
         return;
       }
