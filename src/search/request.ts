@@ -53,10 +53,10 @@ const exchangesFor = (testbed: Testbed, wanted: readonly Wanted[]): Exchange[] =
 
 /** Without the called address, its translation or its tunnel, another server may answer, or the same one in cleartext. */
 function keepsServer(
-  { rule, steps: [{ kind, object }], rank, isSuggested, cost }: Edit,
+  { rule, steps: [{ kind, object }], rank, isSuggested, cost, fault }: Edit,
   { exchange: { address }, suspicion }: Loss,
 ): boolean {
-  if (cost !== undefined) return true;
+  if (cost !== undefined || ["neighbour", "allowed-ips"].includes(fault.object.kind)) return true;
   if (rule !== undefined && replacesAddress(rule.action, "destination"))
     return !addressesIn(rule.ns).some(({ addr }) => addr === address) && !isInterception(rule, suspicion);
   return (

@@ -4,9 +4,7 @@
  */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { neighbourDump } from "../../engine/ctl/neighbour.ts";
 import { vethPeer } from "../../engine/drivers/veth.ts";
-import { NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
 import { CLOSED_ROUTES } from "../../engine/trace/comment.ts";
 import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
@@ -17,18 +15,17 @@ import {
   attachmentsIn,
   contains,
   hopText,
-  interfacesWith,
   matchingRoute,
   namespaceOf,
   subnetText,
 } from "../../lab/network/underlay.ts";
 import { type DiagnosisContext, type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
-import { ipRoute, neighbourRemoval, restoration } from "../fix/remedy.ts";
+import { ipRoute, restoration } from "../fix/remedy.ts";
 import { placeOf } from "../reach/traced-rules.ts";
 import { downUplinkFault, wiringFault } from "./container-wiring.ts";
 import { qdiscFault } from "./link.ts";
-import { arpOffFault, staleNeighbourFault } from "./neighbour.ts";
+import { arpOffFault } from "./neighbour.ts";
 import { lowTtlFault } from "./routing.ts";
 
 /** Returns the addresses that a runtime has given to a namespace of a node, without VIPs. */
@@ -81,48 +78,22 @@ export function containerRouteFault(
   return route === undefined ? downUplinkFault(ns, isGateway) : null;
 }
 
-/** Returns the link and the next hop for an address, with the interfaces that may be that neighbour. */
-function neighbourOf(
-  lab: Lab,
-  ns: NetNs,
-  address: number,
-): { link: Attachment; nextHop: number; owners: Attachment[] } | null {
-  const nextHop = matchingRoute(ns, address)?.gateway || address;
-  const link = linksOf(lab, ns).find((one) => contains(one, nextHop) && one.addr !== nextHop);
-  if (link === undefined) return null;
-  // Bridge addresses and VIPs repeat on every node.
-  const local = ns.kernel.namespaces.flatMap(attachmentsIn).filter(({ addr }) => addr === nextHop);
-  return { link, nextHop, owners: local };
-}
-
-function permanentEntryFault(lab: Lab, ns: NetNs, address: number): Fault | null {
-  const entries = neighbourDump(ns).filter(({ nudState }) => nudState === NUD_PERMANENT);
-  const neighbour = entries.length === 0 ? null : neighbourOf(lab, ns, address);
-  const entry =
-    neighbour && entries.find(({ dev, ip }) => dev === neighbour.link.dev && ip === neighbour.nextHop);
-  if (!neighbour || !entry) return null;
-  const owners = neighbour.owners.length > 0 ? neighbour.owners : interfacesWith(lab, entry.ip);
-  if (owners.length === 0 || owners.some(({ dev }) => dev.addrHi === entry.haHi && dev.addrLo === entry.haLo))
-    return null;
-  const removal = restoration(neighbourRemoval(entry.dev, formatIp(entry.ip)));
-  const found = staleNeighbourFault(entry.dev, owners[0]);
-  return found && { ...found, remedies: [removal] };
-}
-
 /** Finds why a neighbour on the same node does not answer ARP. */
 function silenceFault(
   { lab, ns, reason, journey }: Failure,
   isGateway: (bridge: string) => boolean,
 ): Fault | null {
   const address = journey.hops.at(-1)!.after.daddr;
-  const neighbour =
-    ns && reason.startsWith("NEIGH_") && !isIp6(address) ? neighbourOf(lab, ns, address) : null;
-  if (neighbour?.owners.length !== 1) return null;
-  const [{ dev }] = neighbour.owners;
-  if (!dev.isUp) return null;
-  const queues = [neighbour.link.dev, vethPeer(neighbour.link.dev), vethPeer(dev), dev];
+  if (ns === undefined || !reason.startsWith("NEIGH_") || isIp6(address)) return null;
+  const nextHop = matchingRoute(ns, address)?.gateway || address;
+  const link = linksOf(lab, ns).find((one) => contains(one, nextHop) && one.addr !== nextHop);
+  // Bridge addresses and VIPs repeat on every node.
+  const owners = ns.kernel.namespaces.flatMap(attachmentsIn).filter(({ addr }) => addr === nextHop);
+  if (link === undefined || owners.length !== 1 || !owners[0].dev.isUp) return null;
+  const [{ dev }] = owners;
+  const queues = [link.dev, vethPeer(link.dev), vethPeer(dev), dev];
   const [lossy] = queues.flatMap((one) => (one && qdiscFault(one)) ?? []);
-  return arpOffFault(dev) ?? lossy ?? containerRouteFault(lab, dev.ns, neighbour.link.addr, isGateway);
+  return arpOffFault(dev) ?? lossy ?? containerRouteFault(lab, dev.ns, link.addr, isGateway);
 }
 
 function namespaceAt({ lab, nodes }: DiagnosisContext, { machine, netns }: Hop): NetNs | undefined {
@@ -146,10 +117,7 @@ export const containerLinkDetector =
       const ns = namespaceAt(failure, hop);
       if (ns === undefined || isIp6(address) || address >>> 24 === 127) continue;
       if (attachmentsIn(ns).some(({ addr }) => addr === address)) continue;
-      const found =
-        wiringFault(lab, ns, hop, isGateway) ??
-        containerRouteFault(lab, ns, address, isGateway) ??
-        permanentEntryFault(lab, ns, address);
+      const found = wiringFault(lab, ns, hop, isGateway) ?? containerRouteFault(lab, ns, address, isGateway);
       if (found !== null) return { ...found, isFromCluster: true };
     }
     const found = namespaceAt(failure, last) && (silenceFault(failure, isGateway) ?? lowTtlFault(failure));

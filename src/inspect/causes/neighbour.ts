@@ -5,6 +5,7 @@ import { neighbourDump, neighbourHasAddress } from "../../engine/ctl/neighbour.t
 import { EMPTY_ROUTE_QUERY, routeGet } from "../../engine/ctl/route-get.ts";
 import { opaqueOf } from "../../engine/drivers/opaque.ts";
 import { NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
+import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { formatMac } from "../../engine/wire/address.ts";
 import { formatIp, type IpAddr, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
@@ -78,9 +79,9 @@ export function staleNeighbourFault(dev: NetDevice, owner: Attachment): Fault | 
   const mac = formatMac(owner.dev.addrHi, owner.dev.addrLo);
   const state = entry.nudState === NUD_PERMANENT ? "permanent" : "stale";
   const removal = remedy(neighbourRemoval(dev, address));
-  // A new permanent entry would fail again with the next NIC, but a link may have no ARP.
+  // A new permanent entry would fail again with the next NIC, but a link may have no ARP. A VXLAN device with such entries seldom floods it.
   const correction = remedy(permanentNeighbour(dev, address, mac));
-  const canLearn = arpOffFault(dev) === null && arpOffFault(owner.dev) === null;
+  const canLearn = vxlanOf(dev) === null && arpOffFault(dev) === null && arpOffFault(owner.dev) === null;
   const remedies = state === "stale" ? [removal] : canLearn ? [removal, correction] : [correction];
   const message = `${placeOf(dev.ns)} has a ${state} neighbour entry for ${address} with the MAC address ${formatMac(entry.haHi, entry.haLo)}, but ${placeOf(owner.dev.ns)} has ${mac}`;
   return fault("no-neighbour", objectAt(dev.ns, "neighbour", address), message, remedies);

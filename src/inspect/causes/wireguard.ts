@@ -21,6 +21,7 @@ import {
   subnetText,
 } from "../../lab/network/underlay.ts";
 import { keyText } from "../../userland/net/wg/keys.ts";
+import { distinct } from "../../util/group-by.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 import { ipRoute, type Remedy, remedy, type Step, step, thenWait, wait, withStandIn } from "../fix/remedy.ts";
@@ -293,12 +294,9 @@ export function wireguardFault(failure: Failure): Fault | null {
   const peer = wg.allowedIps.find(daddr);
   if (peer === null) {
     const message = `No WireGuard peer of ${nameOf(wg)} has ${formatIp(daddr)} in its allowed IPs`;
-    return fault(
-      "no-route",
-      objectAt(machine, "allowed-ips", formatIp(daddr)),
-      message,
-      wg.peers.map((one) => allow(lab, one, daddr)),
-    );
+    const ends = wg.peers.filter((one) => reverseOf(lab, one)?.wg.dev === ownerOf(lab, daddr)?.dev);
+    const remedies = distinct([...ends, ...wg.peers]).map((one) => allow(lab, one, daddr));
+    return fault("no-route", objectAt(machine, "allowed-ips", formatIp(daddr)), message, remedies);
   }
   if (peer.endpoint.addr !== 0) return handshakeFault(failure, callerOf(lab, peer));
   const caller = callerOf(lab, peer);

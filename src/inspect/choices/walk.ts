@@ -5,7 +5,7 @@ import type { Failure, Fault } from "../failure/failure.ts";
 import type { ChoiceAt } from "./choice.ts";
 import { pairedGateway } from "./gateway.ts";
 import { addressHolder } from "./holder.ts";
-import { neighbourEntry } from "./neighbour.ts";
+import { neighbourEntry, vxlanNeighbourEntry } from "./neighbour.ts";
 import { proxyServer, realServer } from "./server.ts";
 import { returnPath } from "./translation.ts";
 import { wireguardPeer } from "./wireguard.ts";
@@ -16,6 +16,7 @@ const KINDS: readonly ChoiceAt[] = [
   realServer,
   wireguardPeer,
   pairedGateway,
+  vxlanNeighbourEntry,
   neighbourEntry,
   addressHolder,
   returnPath,

@@ -1,6 +1,7 @@
 /** Lists the corrections of the operator's own objects that may cure a fault, and chooses among those that do. */
 
 import { ipFamily } from "../../engine/wire/ip-address.ts";
+import type { Machine } from "../../host/machine.ts";
 import { evadedPolicy } from "../../inspect/causes/ipsec.ts";
 import { type Fault, isSameCause } from "../../inspect/failure/failure.ts";
 import { isSameObject, objectId, ruleObject } from "../../inspect/failure/object.ts";
@@ -8,7 +9,7 @@ import { defeatsFailover } from "../../inspect/fix/floating.ts";
 import { stepsKey } from "../../inspect/fix/remedy.ts";
 import { isAimed } from "../../inspect/state/rule-aim.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { namespaceOf } from "../../lab/network/underlay.ts";
+import { isRouter, namespaceOf } from "../../lab/network/underlay.ts";
 import { hasUnread, maySelectClients, tests } from "../../lab/rules/conditions.ts";
 import { baseChainsBeside, everyRule, type RuleView } from "../../lab/rules/view.ts";
 import { hasInventedAddress, inventedNic } from "../../lab/uplink.ts";
@@ -29,7 +30,7 @@ import { omittedRules } from "./omitted-rules.ts";
 import { isRead, packetsOf } from "./packets.ts";
 import { icmpOfIpv4, wrongValues } from "./wrong-values.ts";
 
-/** In a larger lab, only the machines on the packets' path are read. */
+/** In a larger lab, only the routers and the machines on the packets' path are read. */
 const SMALL_LAB_MACHINES = 24;
 
 function sceneOf(lab: Lab, found: Fault): Scene | null {
@@ -38,10 +39,11 @@ function sceneOf(lab: Lab, found: Fault): Scene | null {
     return null;
   const packets = packetsOf(lab, found);
   if (found.isFromCluster && packets.some(({ drop }) => drop && isManaged(lab, drop))) return null;
-  const machines =
-    lab.machines.size <= SMALL_LAB_MACHINES
-      ? [...lab.machines.keys()]
-      : packets.map(({ ns }) => ns.kernel.name);
+  const isExamined = ({ name, isOn }: Machine): boolean =>
+    lab.machines.size <= SMALL_LAB_MACHINES ||
+    (isOn && isRouter(lab, name)) ||
+    packets.some(({ ns }) => ns.kernel.name === name);
+  const machines = [...lab.machines.values()].filter(isExamined).map(({ name }) => name);
   return packets.length === 0 ? null : { config: new Configuration(lab, machines), packets };
 }
 

@@ -83,9 +83,9 @@ export function routeAddition(ns: NetNs, rank: Rank, prefix: string, hop: string
 }
 
 /** `more` are the steps that restore what went with the address. */
-export function addressAddition(link: Attachment, code: CauseCode, more: Step[] = [], why = ""): Edit {
+export function addressAddition(link: Attachment, code: CauseCode, more: Step[] = []): Edit {
   const [{ ns, name }, cidr] = [link.dev, formatIpPrefix(link.addr, link.prefixLen)];
-  const text = `lacks the address ${cidr} on ${name}${why}`;
+  const text = `lacks the address ${cidr} on ${name}`;
   const steps = [...ipAddr(ns, "add", cidr, name), ...more];
   return edit(objectAt(ns, "address", formatIp(link.addr)), code, "unusual", text, steps);
 }

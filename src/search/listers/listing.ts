@@ -20,10 +20,9 @@ import {
   neighbours,
   parameters,
   realServers,
-  wrongNeighbours,
 } from "./settings.ts";
-import { absentAllowedIps, absentPeers, absentTunnelAddresses, blockingPolicies } from "./tunnels.ts";
-import { absentForwardedAddresses, absentSiteRoutes, absentSourceNat } from "./uplinks.ts";
+import { absentPeers, absentTunnelAddresses, blockingPolicies } from "./tunnels.ts";
+import { absentSiteRoutes, absentSourceNat } from "./uplinks.ts";
 
 /** In the order of preference: a parameter such as `rp_filter` often only reacts to a wrong rule or route. */
 const LISTERS = [
@@ -38,16 +37,13 @@ const LISTERS = [
   absentLocalRoutes,
   absentAddresses,
   absentTunnelAddresses,
-  absentForwardedAddresses,
   absentRoutes,
   absentSiteRoutes,
   neighbours,
-  wrongNeighbours,
   bridgeEntries,
   realServers,
   blockingPolicies,
   absentPeers,
-  absentAllowedIps,
   parameters,
   ipvsConntrack,
   bridgeNetfilter,
@@ -64,7 +60,6 @@ const PACKET_LISTERS = [
   devices,
   hairpinPorts,
   bridgeNetfilter,
-  wrongNeighbours,
   parameters,
 ];
 export const MAX_PEERS = 4;

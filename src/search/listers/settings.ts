@@ -12,7 +12,6 @@ import type { Hop } from "../../engine/trace/journey.ts";
 import { formatMac } from "../../engine/wire/address.ts";
 import { formatIp, formatIpPort } from "../../engine/wire/ip-address.ts";
 import { ipvsConntrackFault } from "../../inspect/causes/conntrack.ts";
-import { staleNeighbourFault } from "../../inspect/causes/neighbour.ts";
 import { hasDecision } from "../../inspect/failure/nat-rules.ts";
 import { ipvsObject, objectAt, parameterObject } from "../../inspect/failure/object.ts";
 import { bridgeNetfilterOn, NF_CALL, parameterCode } from "../../inspect/fix/parameters.ts";
@@ -29,14 +28,7 @@ import { wordsOf } from "../../inspect/fix/shell-line.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import { isBalancer } from "../../lab/inventory.ts";
 import { actsAsHost } from "../../lab/network/named-hosts.ts";
-import {
-  attachmentsIn,
-  familiesIn,
-  forwardingName,
-  interfacesWith,
-  isTunnelDevice,
-  segmentOf,
-} from "../../lab/network/underlay.ts";
+import { attachmentsIn, forwardingName, isTunnelDevice, segmentOf } from "../../lab/network/underlay.ts";
 import { tests } from "../../lab/rules/conditions.ts";
 import { everyRule, isSourceNat } from "../../lab/rules/view.ts";
 import { FORWARD_OPTION } from "../../userland/net/ipvsadm/render.ts";
@@ -178,30 +170,6 @@ export function hairpinPorts({ ns }: Site): Edit[] {
       return metBy(found, "plausible", isTranslated);
     });
 }
-
-/** Returns the entries whose MAC address is not that of the address's only owner. */
-export const wrongNeighbours = ({ lab, ns }: Site): Edit[] =>
-  familiesIn(ns)
-    .flatMap((family) => neighbourDump(ns, family))
-    .flatMap(({ dev, ip, nudState }) => {
-      if (dev.hardHeaderLen === 0 || nudState === NUD_NOARP) return [];
-      const owners = interfacesWith(lab, ip).flatMap((owner) => {
-        if (owner.dev.name !== "lo") return owner;
-        // The NIC on the link answers ARP for an address of the loopback device.
-        const nic = segmentOf(lab, dev)?.ports.find((port) => port.dev.ns === owner.dev.ns);
-        return nic === undefined ? [] : { ...owner, dev: nic.dev };
-      });
-      const found = owners.length === 1 ? staleNeighbourFault(dev, owners[0]) : null;
-      const isNextHop = ({ decisions }: Hop): boolean =>
-        decisions.some((one) => one.kind === "route" && one.dev === dev.name && one.hopAddr === ip);
-      return (found?.remedies ?? []).map(({ steps }) =>
-        metBy(
-          { fault: { ...found!, remedies: [{ steps }] }, steps, rank: "plausible" },
-          "unusual",
-          isNextHop,
-        ),
-      );
-    });
 
 /** The entries of a VXLAN device are compared with the orchestrator's state instead. */
 export const neighbours = ({ ns }: Site): Edit[] =>

@@ -2,9 +2,9 @@
 
 import { xfrmPolicyDump } from "../../engine/ctl/xfrm.ts";
 import type { WgDevice } from "../../engine/drivers/wireguard/device.ts";
-import { formatIp, formatIpPort, formatIpPrefix } from "../../engine/wire/ip-address.ts";
+import { formatIpPort, formatIpPrefix } from "../../engine/wire/ip-address.ts";
 import { blockingPolicy } from "../../inspect/causes/ipsec.ts";
-import { allowedOf, devicesOf, ownKey, peerFor, peerKey, peerStep } from "../../inspect/causes/wireguard.ts";
+import { devicesOf, ownKey, peerFor, peerKey } from "../../inspect/causes/wireguard.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { run } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -74,25 +74,4 @@ export function absentPeers({ lab, ns }: Site): Edit[] {
           );
         }),
     );
-}
-
-/** Returns the peers whose allowed IPs lack the address of their own end of the tunnel. */
-export function absentAllowedIps({ lab, ns }: Site): Edit[] {
-  if (!ns.devices().some(({ ops }) => ops.kind === "wireguard")) return [];
-  const all = devicesOf(lab);
-  const pairs = all.filter(({ dev }) => dev.ns === ns).flatMap((wg) => all.map((remote) => ({ wg, remote })));
-  return pairs.flatMap(({ wg, remote }) => {
-    const peer = peerFor(wg, remote);
-    const end = addressesIn(remote.dev.ns).find(({ dev }) => dev === remote.dev);
-    if (peer === undefined || end === undefined || wg.allowedIps.find(end.addr) !== null) return [];
-    const [present, missing] = [allowedOf(peer), formatIpPrefix(end.addr)];
-    const text = `has the allowed IPs ${present.join(", ") || "(none)"} for the WireGuard peer ${end.machine} on ${wg.dev.name}, without ${missing}`;
-    return edit(
-      objectAt(ns, "allowed-ips", formatIp(end.addr)),
-      "no-route",
-      "unusual",
-      text,
-      peerStep(peer, "allowed-ips", [...present, missing].join()),
-    );
-  });
 }

@@ -1,4 +1,4 @@
-/** Lists what a router lacks to connect the sites of a cluster: a route to another site, or source NAT or a public address for its own. */
+/** Lists what a router lacks to connect the sites of a cluster: a route to another site, or source NAT for its own. */
 
 import { NF_INET_POST_ROUTING } from "../../engine/core/hooks.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
@@ -27,10 +27,10 @@ import {
   underlayOf,
 } from "../../lab/network/underlay.ts";
 import { letsPass } from "../../lab/rules/action.ts";
-import { mayMatch, onlyValue, testsOnly } from "../../lab/rules/conditions.ts";
+import { mayMatch, testsOnly } from "../../lab/rules/conditions.ts";
 import { isSourceNat, positionText, type RuleView, rulesOf, specText } from "../../lab/rules/view.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
-import { addressAddition, type Edit, edit, routeAddition, type Site } from "./edit.ts";
+import { type Edit, edit, routeAddition, type Site } from "./edit.ts";
 
 const isLinuxRouter = ({ lab, ns: { name, kernel } }: Site): boolean =>
   name === "host" &&
@@ -136,17 +136,5 @@ export function absentSourceNat(site: Site): Edit[] {
         ...needed.flatMap(({ node }) => forgetTunnel(ns, node)),
       ],
     );
-  });
-}
-
-/** A router answers ARP only for its own addresses, so it needs each address of its links that it forwards. */
-export function absentForwardedAddresses(site: Site): Edit[] {
-  const { lab, ns } = site;
-  const forwards = isLinuxRouter(site) ? rulesOf(ns, "nat").filter(({ action }) => action === "DNAT") : [];
-  return [...new Set(forwards.flatMap((rule) => onlyValue(rule, "dst") ?? []))].flatMap((address) => {
-    const link = attachmentsIn(ns).find((own) => contains(own, address));
-    if (link === undefined || ownerOf(lab, address) !== undefined) return [];
-    const forwarded = { ...link, addr: address, prefixLen: 32 };
-    return addressAddition(forwarded, "node-address", [], ", which its DNAT rules forward");
   });
 }

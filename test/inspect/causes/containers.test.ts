@@ -44,12 +44,6 @@ testCauses(
       inside("ip route add 10.1.0.0/24 via 172.17.0.9"),
       TO_WEB,
     ],
-    [
-      "a permanent entry is wrong",
-      "no-neighbour on b",
-      "b$ ip neigh replace 172.17.0.2 lladdr 02:00:00:00:00:99 dev docker0",
-      TO_WEB,
-    ],
     ["the container ignores ARP", "no-neighbour on b", inside("ip link set eth0 arp off"), TO_WEB],
     ["the veth loses ARP", "loss on b", "b$ tc qdisc add dev $veth root netem loss 100%", TO_WEB],
     [
@@ -138,19 +132,6 @@ testDetector(
       "b$ ip -n web route flush dev eth0",
       within("web", "b$ sysctl -w net.ipv4.conf.all.rp_filter=1"),
       INTO_WEB,
-    ],
-    [
-      "a permanent entry has no owner",
-      "none",
-      "b$ ip neigh add 172.17.0.2 lladdr 02:00:00:00:00:98 dev docker0; ip neigh add 172.17.0.9 lladdr 02:00:00:00:00:99 dev docker0",
-      ping("172.17.0.9", "b"),
-    ],
-    [
-      "a permanent entry for another node's container is wrong",
-      "no-neighbour on b",
-      "a$ ip link set eth0 address 02:00:00:00:00:98; ip addr add 172.17.0.9/32 dev eth0",
-      "b$ ip neigh add 172.17.0.9 lladdr 02:00:00:00:00:99 dev docker0",
-      ping("172.17.0.9", "b"),
     ],
     [
       "only the container's request has a low TTL",

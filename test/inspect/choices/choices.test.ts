@@ -27,6 +27,9 @@ describe("a neighbour entry", () => {
   const SERVICE = moved("10.1.0.50/24", "b", "c", TO_VIP);
   const TO_D = curl("10.2.0.40");
   const GATEWAY = ["a$ ip route replace default via 10.1.0.5", ...moved("10.1.0.5/24", "r1", "r2", TO_D)];
+  const FOREIGN_MAC = "02:00:00:00:00:99";
+  const vxlan = (machine: string, remote: string, address: string): string =>
+    `${machine}$ ip link add vx up type vxlan id 7 dstport 4789 remote ${remote}; ip addr add ${address}/24 dev vx`;
   const TO_VIP6 = curl("-g [fd01::50]");
 
   testCauses(
@@ -83,6 +86,28 @@ describe("a neighbour entry", () => {
         within("old", "a$ sysctl -qw net.ipv4.ip_forward=0"),
         within("new", serve("a")),
         curl("172.17.0.9"),
+      ],
+      [
+        "leads to the former owner of a loopback address",
+        "no-neighbour on a",
+        ...moved("10.1.0.50/32", "b", "c", TO_VIP).map((line) => line.replace("eth0", "lo")),
+        TO_VIP,
+      ],
+      [
+        "has a MAC address that no port of a bridge has",
+        "no-neighbour on a",
+        bridge("a"),
+        tenant("a"),
+        `a$ ip neigh add 172.17.0.2 lladdr ${FOREIGN_MAC} dev docker0`,
+        curl("172.17.0.2"),
+      ],
+      [
+        "of a VXLAN device has another MAC address than its peer",
+        "no-neighbour on a",
+        vxlan("a", "10.1.0.20", "10.9.0.1"),
+        vxlan("b", "10.1.0.10", "10.9.0.2"),
+        `a$ ip neigh add 10.9.0.2 lladdr ${FOREIGN_MAC} dev vx`,
+        curl("10.9.0.2"),
       ],
       [
         "leads to a router with proxy ARP",

@@ -48,12 +48,6 @@ test.each<[string, string[], string, string[]]>([
     `c$ ${CURL} 10.1.0.1`,
     ["unusual: sysctl -w net.ipv4.vs.conntrack=1"],
   ],
-  [
-    "a stale neighbour entry",
-    ["h$ ping -c 1 10.2.0.9", "s$ ip link set eth0 address 02:00:00:00:00:99"],
-    `c$ ${CURL} 10.2.0.9`,
-    ["unusual: ip neigh del 10.2.0.9 dev eth1"],
-  ],
   ["a parameter that only a peer has set", ["s$ sysctl -w net.ipv4.tcp_sack=0"], `c$ ${CURL} 10.1.0.1`, []],
   [
     "parameters",

@@ -12,12 +12,11 @@ import {
   neighbours,
   parameters,
   realServers,
-  wrongNeighbours,
 } from "../../../src/search/listers/settings.ts";
 import { ipvsSettings } from "../../../src/search/settings/network-settings.ts";
 import { FALLBACK_DEVICES } from "../../../src/search/settings/tunnel-settings.ts";
 import { distinct } from "../../../src/util/group-by.ts";
-import { changed, hostOf, ip, paused, ROUTED, startLab } from "../../check/labs.ts";
+import { changed, hostOf, paused, ROUTED, startLab } from "../../check/labs.ts";
 import { causeText, editsOf, editText, type Lister } from "../edits.ts";
 
 const { lab } = paused(startLab(ROUTED, "r2$ ip link set eth0 address 02:00:00:00:00:02"));
@@ -159,13 +158,10 @@ test.each<[string, Lister]>([
   [`ip neigh add 10.1.0.9 dev eth0 lladdr ${MAC} nud stale`, neighbours],
   [`ip link add vx up type vxlan id 1 dstport 4789; ip neigh add 10.9.0.9 dev vx lladdr ${MAC}`, neighbours],
   [`ip link add d0 up type dummy; ip neigh add 10.9.0.9 dev d0 lladdr ${MAC}`, neighbours],
-  ["ip neigh add 10.1.0.2 dev eth0 lladdr 02:00:00:00:00:02", wrongNeighbours],
-  [`ip neigh add 10.1.0.9 dev eth0 lladdr ${MAC}`, wrongNeighbours],
   [`${PORT}; bridge fdb add ${MAC} dev v0 master dynamic`, bridgeEntries],
   [balancing("-f 7", "-m"), realServers],
   [`${balancing("-f 7", "-m")}; ${DNAT}`, ipvsConntrack],
   ["iptables -t nat -A POSTROUTING -j MASQUERADE", ipvsConntrack],
-  [`ip neigh add 10.1.0.2 dev eth0 lladdr ${MAC} nud noarp`, wrongNeighbours],
   [`${PORT}; ${DNAT}; ${filtering(1)}; bridge link set dev v0 hairpin on`, hairpinPorts],
 ])("`%s` gives no edit", (line, list) => {
   expect(listed(list, line)).toEqual([]);
@@ -174,9 +170,6 @@ test.each<[string, Lister]>([
 const hop = (dev: string, ...kinds: string[]) => ({
   interfaces: [dev],
   decisions: kinds.map((kind) => ({ kind })),
-});
-const via = (dev: string, via: string) => ({
-  decisions: [{ kind: "nat" }, { kind: "route", dev, hopAddr: ip(via) }],
 });
 const to = (dst: string, dport: number) => ({ after: { dst, dport } });
 
@@ -201,13 +194,6 @@ test.each<[string, Lister, string[], object, object[]]>([
     ["unusual", "plausible"],
     hop("v0"),
     [hop("eth0")],
-  ],
-  [
-    `ip neigh add 10.1.0.2 dev eth0 lladdr ${MAC}`,
-    wrongNeighbours,
-    ["plausible", "unusual"],
-    via("eth0", "10.1.0.2"),
-    [via("eth0", "10.1.0.1"), via("v0", "10.1.0.2")],
   ],
   [
     balancing("-t 10.1.0.10:80", "-m -w 0"),
@@ -272,19 +258,6 @@ test("of two ends with different MTUs, the smaller one is the likely mistake", (
     "ordinary: ip link set v0 mtu 1400",
     "unusual: ip link set v1 mtu 1500",
   ]);
-});
-
-test.each([
-  [["r2"], MAC, 2],
-  [["r2"], "02:00:00:00:00:02", 0],
-  [["db"], MAC, 0],
-  [["r1", "r2"], MAC, 0],
-])("for a loopback address of %j, a neighbour entry with %s gives %i edits", (owners, mac, count) => {
-  const lines = [
-    ...owners.map((name) => `${name}$ ip addr add 10.1.0.9/32 dev lo`),
-    `app$ ip neigh add 10.1.0.9 dev eth0 lladdr ${mac}`,
-  ];
-  expect(changed(lab, lines, () => editsOf(wrongNeighbours, lab, "app").map(editText))).toHaveLength(count);
 });
 
 test("an FDB entry is the port's own only if the whole address is equal", () => {

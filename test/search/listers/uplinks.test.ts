@@ -1,17 +1,8 @@
 /** What the router of a site lacks, and the allowed IPs of its tunnel. */
 
 import { expect, test } from "vitest";
-import {
-  absentAllowedIps,
-  absentPeers,
-  absentTunnelAddresses,
-  blockingPolicies,
-} from "../../../src/search/listers/tunnels.ts";
-import {
-  absentForwardedAddresses,
-  absentSiteRoutes,
-  absentSourceNat,
-} from "../../../src/search/listers/uplinks.ts";
+import { absentPeers, absentTunnelAddresses, blockingPolicies } from "../../../src/search/listers/tunnels.ts";
+import { absentSiteRoutes, absentSourceNat } from "../../../src/search/listers/uplinks.ts";
 import { changed, paused, startLab } from "../../check/labs.ts";
 import { causeText, editsOf, editText, type Lister } from "../edits.ts";
 
@@ -80,46 +71,6 @@ test.each([
   expect(listed(absentSourceNat, ...lines)).toEqual(expected);
 });
 
-test.each([
-  [
-    "-d 203.0.113.11 -j DNAT --to 10.1.0.11",
-    [
-      "node-address, address: gw lacks the address 203.0.113.11/32 on eth1, which its DNAT rules forward",
-      `unusual: ${PUBLIC}`,
-    ],
-  ],
-  ["-d 203.0.113.11 -j ACCEPT", []],
-  ["-d 203.0.113.9 -j DNAT --to 10.1.0.11", []],
-  ["-d 198.51.100.9 -j DNAT --to 10.1.0.11", []],
-  ["-j DNAT --to 10.1.0.11", []],
-])("the address for the rule %s", (rule, expected) => {
-  expect(listed(absentForwardedAddresses, `iptables -t nat -A PREROUTING ${rule}`)).toEqual(expected);
-});
-
-test.each([
-  ["10.99.0.0/24", []],
-  [
-    "10.7.0.0/24,10.8.0.0/24",
-    [
-      "no-route, allowed-ips: gw has the allowed IPs 10.7.0.0/24, 10.8.0.0/24 for the WireGuard peer far on wg0, without 10.99.0.2/32",
-      expect.stringMatching(
-        /^unusual: wg set wg0 peer \S+ allowed-ips 10.7.0.0\/24,10.8.0.0\/24,10.99.0.2\/32$/,
-      ),
-    ],
-  ],
-  [
-    "''",
-    [
-      "no-route, allowed-ips: gw has the allowed IPs (none) for the WireGuard peer far on wg0, without 10.99.0.2/32",
-      expect.stringMatching(/ allowed-ips 10.99.0.2\/32$/),
-    ],
-  ],
-])("the allowed IPs %s", (allowed, expected) => {
-  expect(listed(absentAllowedIps, `wg set wg0 peer $(wg show wg0 peers) allowed-ips ${allowed}`)).toEqual(
-    expected,
-  );
-});
-
 test.each<[string, Lister, string]>([
   [
     "ip addr flush dev wg0",
@@ -155,7 +106,6 @@ test.each<[string[], Lister, string[]]>([
   ],
   [[NO_PEER, "gw$ wg set wg0 peer $(wg genkey | wg pubkey)"], absentPeers, []],
   [[NO_PEER, "gw$ ip addr flush dev wg0"], absentPeers, []],
-  [["far$ ip addr flush dev wg0"], absentAllowedIps, []],
   [["gw$ ip link del wg0"], absentTunnelAddresses, []],
   [["gw$ ip route del 10.1.0.0/24"], absentSiteRoutes, []],
   [["gw$ ip addr flush dev eth0"], absentSiteRoutes, []],
