@@ -16,6 +16,7 @@ import {
   type Outcome,
   type Proposer,
   stepsOf,
+  withChanges,
 } from "./trial/goal.ts";
 import { Trial } from "./trial/trial.ts";
 
@@ -84,9 +85,7 @@ export const UNTESTED_OVERLAY =
 const withoutFinalTest = (moves: readonly Move[]): Move[] =>
   moves.map((move) => {
     const changes = move.changes?.filter(({ steps }) => !steps.some(({ isFinal }) => isFinal));
-    return changes === undefined || changes.length === move.changes!.length
-      ? move
-      : { ...move, changes, remedy: { ...move.remedy, steps: changes.flatMap(({ steps }) => steps) } };
+    return changes && changes.length < move.changes!.length ? withChanges(move, changes) : move;
   });
 
 const SEARCH_LIMIT_TEXT = "The search for a fix stopped at its limit, so an untried change may work";

@@ -13,6 +13,7 @@ import { freeName } from "../../repair/shell/lasting.ts";
 import { probeOf } from "../../repair/shell/port-test.ts";
 import { changesCluster } from "../../repair/shell/repetition.ts";
 import { AWAIT_PORT, GATEWAY_WAIT_S, LIMIT_S, RUNNER, START } from "../../repair/shell/script-runner.ts";
+import { aligned } from "../../util/aligned.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { wrap } from "../../util/wrap.ts";
 import { type Handover, isManual, type Script, type ScriptItem } from "./script.ts";
@@ -65,34 +66,24 @@ const saying = (lines: readonly string[], call = "say"): string =>
 const paragraph = (text: string, indent = ""): string[] => wrap(text, indent).split("\n");
 
 /** Returns a row for each entry of `set GATEWAY open=PORT:HOST@SOURCES,...`. */
-function ruleRows({ machine, line }: Step): string[][] {
-  return line
-    .slice(line.indexOf("=") + 1)
-    .split(",")
-    .flatMap((entry) => {
-      const [target, sources = "anywhere"] = entry.split("@");
-      const [port, ...host] = target.split(":");
-      return sources
-        .split("+")
-        .map((source) => [
-          machine,
-          source === "none" ? "close" : "open",
-          port,
-          host.join(":"),
-          source === "none" ? "anywhere" : source,
-        ]);
+function ruleRows({ machine, operands }: Step): string[][] {
+  return operands!.flatMap((entry) => {
+    const [target, sources = "anywhere"] = entry.split("@");
+    const [port, ...host] = target.split(":");
+    return sources.split("+").map((source) => {
+      const [action, from] = source === "none" ? ["close", "anywhere"] : ["open", source];
+      return [machine, action, port, host.join(":"), from];
     });
+  });
 }
 
 /** Says what the operator must do by hand. */
 function manualLines(steps: readonly Step[]): string[] {
   const rules = steps.filter(({ kind, object }) => kind === "gateway" && object === "open");
-  const rows =
-    rules.length === 0 ? [] : [["GATEWAY", "ACTION", "PORT", "TO", "FROM"], ...rules.flatMap(ruleRows)];
-  const widthOf = (column: number): number => Math.max(...rows.map((row) => row[column].length));
+  const rows = [["GATEWAY", "ACTION", "PORT", "TO", "FROM"], ...rules.flatMap(ruleRows)];
   return [
     "Make this change yourself, unless you already have:",
-    ...rows.map((row) => `  ${row.map((cell, i) => cell.padEnd(widthOf(i))).join("  ")}`.trimEnd()),
+    ...(rules.length === 0 ? [] : aligned(rows).map((row) => `  ${row}`)),
     ...steps.filter((one) => !rules.includes(one)).map(({ line }) => `  ${line}`),
   ];
 }

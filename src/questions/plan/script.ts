@@ -9,7 +9,7 @@ import { retests } from "../../repair/plan/retests.ts";
 import { UNTESTED_OVERLAY } from "../../repair/search.ts";
 import { withGuards } from "../../repair/shell/guarded.ts";
 import { portTests } from "../../repair/shell/port-test.ts";
-import { Trial } from "../../repair/trial/trial.ts";
+import { isDumped, Trial } from "../../repair/trial/trial.ts";
 import { failUsage } from "../ends.ts";
 
 /** The point at which the script waits for what the operator changes by hand. */
@@ -45,13 +45,13 @@ function triedItems(
   trial: Trial,
   changes: readonly Change[],
   machines: readonly string[],
-  isDumped: boolean,
+  hasDumps: boolean,
 ): ScriptItem[] {
   let manual: Change[] = [];
   return changes.flatMap((change, i): ScriptItem | [] => {
     const isFinal = change.steps.some((one) => one.isFinal);
     // Dumps have no daemons that would refill their tables.
-    const error = isFinal && isDumped ? null : trial.apply(change.steps);
+    const error = isFinal && hasDumps ? null : trial.apply(change.steps);
     if (error !== null && isFinal) return [];
     if (error !== null)
       failUsage(
@@ -91,7 +91,7 @@ export function scriptOf(
       "check: this plan needs a key that only you have, so it cannot be a script; type the commands of --json",
     );
   const nodes = mesh.nodes.map(({ name }) => name);
-  const isDumped = lab.spec.machines.some(({ name, imported }) => imported && nodes.includes(name));
+  const hasDumps = nodes.some((name) => isDumped(lab, name));
   const hasGuards = changes.some(({ opensJournal }) => opensJournal);
   const [whole] = hasGuards ? [changes] : withGuards(lab, nodes, null, [changes]);
   // A script stops at a failure, so it needs none of the tests that precede the deletion of a typed plan's records.
@@ -99,7 +99,7 @@ export function scriptOf(
   const [comparison, opening] = all;
   const machines = comparison.steps.map(({ machine }) => machine);
   const trial = new Trial(loaded);
-  const items = triedItems(trial, all, machines, isDumped);
+  const items = triedItems(trial, all, machines, hasDumps);
   const last = retests(trial, { findings, duties }, nodes);
   return {
     machines,

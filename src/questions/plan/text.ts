@@ -6,6 +6,7 @@ import { formatDoubts, type Verdict } from "../../lab/verdict.ts";
 import { FOR_READING, needsScript, omitsGuards, plainItems } from "../../repair/plan/plain.ts";
 import type { Assessment, Mesh, Plan, PlanCommand, PlanItem } from "../../repair/plan/types.ts";
 import { openedText } from "../../repair/trial/opened-text.ts";
+import { aligned } from "../../util/aligned.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
@@ -58,7 +59,16 @@ type Assessed = Assessment & Pick<LabCheck, "findings" | "warnings" | "doubts" |
 
 const linesOf = (text: string): string[] => text.split("\n");
 
-const numbered = (i: number, text: string): string[] => linesOf(wrap(`  ${i + 1}. ${text}.`, "     "));
+const wrapped = (text: string, indent?: string): string[] => linesOf(wrap(text, indent));
+
+/** Returns a paragraph that belongs to a numbered item. */
+const underItem = (text: string): string[] => wrapped(`     ${text}`, "     ");
+
+/** Counts what only `-v` prints, if there is anything. */
+const omitted = (count: number, indent: string, noun?: string): string[] =>
+  count > 0 ? [`${indent}(${noun ? plural(count, `more ${noun}`) : `${count} more`}; -v prints all)`] : [];
+
+const numbered = (i: number, text: string): string[] => wrapped(`  ${i + 1}. ${text}.`, "     ");
 
 /** Returns the sentence, the table and the entrances. They are known before the search for a plan. */
 function meshLines(mesh: Mesh, outcome: Outcome, output: Pick<Output, "red" | "green">): string[] {
@@ -67,17 +77,16 @@ function meshLines(mesh: Mesh, outcome: Outcome, output: Pick<Output, "red" | "g
     ["from \\ to", ...labels],
     ...rows.map((row, i) => [labels[i], ...row.map(({ text }) => text)]),
   ];
-  const widths = cells[0].map((_, column) => Math.max(...cells.map((row) => row[column].length)));
-  const table = cells.map((row) => `  ${row.map((text, i) => text.padEnd(widths[i])).join("  ")}`.trimEnd());
+  const table = aligned(cells).map((row) => `  ${row}`);
   const headline = wrap(headlineOf(mesh, outcome));
   const entrances = entranceLines(mesh, outcome.findings)
     .slice(0, MAX_ITEMS)
-    .flatMap((line) => linesOf(wrap(line)));
+    .flatMap((line) => wrapped(line));
   const pairs = pairsText(mesh);
   const sections = [
     linesOf({ true: output.green, false: output.red, undecided: String }[outcome.verdict](headline)),
     mesh.nodes.length > 1 ? table : [],
-    [...(pairs === null ? [] : linesOf(wrap(pairs))), ...entrances],
+    [...(pairs === null ? [] : wrapped(pairs)), ...entrances],
   ];
   return sections.flatMap((lines) => (lines.length === 0 ? [] : [...lines, ""]));
 }
@@ -108,7 +117,7 @@ export const stepLines = (steps: readonly PlanItem[], shown: Detail["commands"] 
     if (shown === "except-boot" && isForBoot) return [...numbered(i, title), ...commandLines(commands, 1)];
     return [
       ...numbered(i, title),
-      ...(note === undefined ? [] : linesOf(wrap(`     ${note}`, "     "))),
+      ...(note === undefined ? [] : underItem(note)),
       ...commandLines(commands, Infinity),
     ];
   });
@@ -135,18 +144,15 @@ function effectLines({ plan, mesh }: Assessment, isVerbose: boolean): string[] {
   const isPublished = ({ ports, protocol }: ReachChange): boolean =>
     ports.every((port) => mesh.entrances.some((one) => one.port === `${port}/${protocol}`));
   const opened = openedText({ opens: plan.opens.filter((one) => isVerbose || !isPublished(one)) }).lines;
+  const max = isVerbose ? Infinity : MAX_EFFECTS;
   const shown = (all: readonly string[], indent: string): string[] => [
-    ...all
-      .slice(0, isVerbose ? all.length : MAX_EFFECTS)
-      .flatMap((line) => linesOf(wrap(indent + line, `${indent}  `))),
-    ...(isVerbose || all.length <= MAX_EFFECTS
-      ? []
-      : [`${indent}(${all.length - MAX_EFFECTS} more; -v prints all)`]),
+    ...all.slice(0, max).flatMap((line) => wrapped(indent + line, `${indent}  `)),
+    ...omitted(all.length - max, indent),
   ];
   return [
     ...(breaks.length === 0 ? [] : [BREAKS, ...breaks.flatMap((one) => linesOf(commandText(one, "  ")))]),
     ...(opened.length === 0 ? [] : ["It opens to machines outside the cluster:", ...shown(opened, "  ")]),
-    ...keyNotes.flatMap((note) => linesOf(wrap(note))),
+    ...keyNotes.flatMap((note) => wrapped(note)),
     ...shown(
       notes.filter((note) => !keyNotes.includes(note)),
       "",
@@ -170,10 +176,10 @@ function twoPartLines({ steps, disruptions }: Plan, { commands }: Detail): strin
   return [
     ...(needed.length > 0 ? first : []),
     needed.length > 0 ? "Optional: a smaller MTU (verified too)" : "Plan (verified in a fresh run; optional)",
-    ...linesOf(wrap(`  ${optionalText(disruptions)}`)),
+    ...wrapped(`  ${optionalText(disruptions)}`),
     ...stepLines(optional, commands),
     ...usageLines(optional, commands),
-    ...(needed.length > 0 ? linesOf(wrap(BOTH_PARTS, "")) : []),
+    ...(needed.length > 0 ? wrapped(BOTH_PARTS, "") : []),
     "",
   ];
 }
@@ -185,7 +191,7 @@ function planLines(plan: Plan, detail: Detail): string[] {
   const heading =
     disruptions.length <= 1 && short.length <= COLUMNS
       ? [short]
-      : ["Plan (verified in a fresh run)", ...linesOf(wrap(`  ${disruptionText(disruptions)}`))];
+      : ["Plan (verified in a fresh run)", ...wrapped(`  ${disruptionText(disruptions)}`)];
   const shortcut = freshStart === null ? [] : [FRESH_START, ...newLabLines(freshStart), ""];
   return [...shortcut, ...heading, ...stepLines(steps, commands), ...usageLines(steps, commands), ""];
 }
@@ -203,26 +209,22 @@ function reasonLines({ reasons, plan }: Assessment, { maxItems, maxLines }: Deta
       ...numbered(i, file === undefined ? message : `${file}:${line}: ${message}`),
       ...(fix !== null && !isPlanned && maxLines > 0
         ? [
-            ...linesOf(
-              wrap(
-                `     Fix (${fix.verified ? "verified in a fresh run" : "not verified"}; it ${disruption ?? "restarts nothing"}):`,
-                "     ",
-              ),
+            ...underItem(
+              `Fix (${fix.verified ? "verified in a fresh run" : "not verified"}; it ${disruption ?? "restarts nothing"}):`,
             ),
             ...commandLines(fix.commands, maxLines),
-            ...notes.flatMap((note) => linesOf(wrap(`     ${note}`, "     "))),
+            ...notes.flatMap(underItem),
           ]
         : []),
-      ...(advice === undefined ? [] : linesOf(wrap(`     Fix (not verified): ${advice}`, "     "))),
+      ...(advice === undefined ? [] : underItem(`Fix (not verified): ${advice}`)),
     ]);
-  const more = groups.length > maxReasons ? [`  (${groups.length - maxReasons} more; -v prints all)`] : [];
-  return groups.length === 0 ? [] : ["Why", ...lines, ...more, ""];
+  return groups.length === 0 ? [] : ["Why", ...lines, ...omitted(groups.length - maxReasons, "  "), ""];
 }
 
 function adviceLines({ status, advice, nextCommand }: Plan, verdict: Verdict): string[] {
   if (verdict !== "false" || advice === null) return [];
   return [
-    ...linesOf(wrap(`${status === "impossible" ? "No plan can work" : "No plan was found"}. ${advice}`)),
+    ...wrapped(`${status === "impossible" ? "No plan can work" : "No plan was found"}. ${advice}`),
     ...(nextCommand === undefined ? [] : ["", ...newLabLines(nextCommand)]),
     "",
   ];
@@ -233,17 +235,14 @@ function bodyLines(answer: Assessed, detail: Detail): string[] {
   const { plan, warnings, doubts, verdict } = answer;
   // Beside a fault, doubts do not change the answer.
   const shown = verdict === "false" ? doubts.slice(0, maxItems / 2) : doubts;
-  const hidden = warnings.length - maxItems;
   return [
     ...reasonLines(answer, detail),
     ...(plan.status === "verified" ? planLines(plan, detail) : adviceLines(plan, verdict)),
     ...effectLines(answer, detail === WHOLE),
-    ...warnings.slice(-maxItems).flatMap((warning) => linesOf(wrap(`warning: ${warning}`, "  "))),
-    ...(hidden > 0 ? [`(${plural(hidden, "more warning")}; -v prints all)`] : []),
+    ...warnings.slice(-maxItems).flatMap((warning) => wrapped(`warning: ${warning}`, "  ")),
+    ...omitted(warnings.length - maxItems, "", "warning"),
     ...linesOf(formatDoubts(shown)).slice(0, -1),
-    ...(shown.length < doubts.length
-      ? [`(${plural(doubts.length - shown.length, "more doubt")}; -v prints all)`]
-      : []),
+    ...omitted(doubts.length - shown.length, "", "doubt"),
   ];
 }
 

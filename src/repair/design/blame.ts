@@ -55,7 +55,7 @@ const isIntroduced = ({ transports }: Deployment, { transport }: Layout, { opens
   ) ?? false;
 
 /** A gateway that admits nothing to a new address is no second mistake. One that lacks only some ports is. */
-function followsMove(deployment: Deployment, layout: Layout, { admits }: Repair): boolean {
+function followsMove(deployment: Deployment, layout: Layout, { changes: [{ admits }] }: Repair): boolean {
   const moved = movedMembers(deployment, layout);
   if (!admits?.every(({ to }) => moved.some(({ name }) => name === to))) return false;
   return deployment

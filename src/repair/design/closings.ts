@@ -9,7 +9,7 @@ import { shortList } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { gatewayOn, isTunnelDevice } from "../../lab/network/underlay.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
-import { devicesOf, type Port, type Probed, portLabel } from "./flows.ts";
+import { devicesOf, type Port, type Probed, portLabel, portLabels } from "./flows.ts";
 import { closingEntry, openingsFor } from "./forwards.ts";
 import { onlyFrom, onlyInside } from "./host-rules.ts";
 import { addressNote } from "./repairs.ts";
@@ -35,10 +35,6 @@ interface Inbound {
   readonly lasting: readonly (readonly [Flow, Probed | undefined])[];
 }
 
-const portsOf = <T extends Port>(all: readonly T[]): T[] => groupBy(all, portLabel).map(([first]) => first);
-
-const labelsOf = (ports: readonly Port[]): string => distinct(ports.map(portLabel)).sort().join(", ");
-
 /** Reports whether a gateway admits only its `open` ports to a host, and the operator can close those. */
 function filters(lab: Lab, { gateway, inside, isShared }: Crossing): boolean {
   const settings = gatewayOn(lab, gateway)?.settings;
@@ -54,10 +50,11 @@ const isUnfiltered = (lab: Lab, { publicAddress, crossings }: Position): boolean
 
 function inboundOf(node: Position, { before, flows, passed }: Traffic): Inbound {
   const isIncoming = ({ from, to }: Flow): boolean => to === node.name && from !== to;
+  const ports = distinct([...flows, ...before].filter(isIncoming), portLabel);
   const probes = new Map(passed.map((one) => [one.flow, one]));
   return {
     node,
-    ports: portsOf([...flows, ...before].filter(isIncoming)).filter(({ servesClients }) => !servesClients),
+    ports: ports.filter(({ servesClients }) => !servesClients),
     lasting: flows
       .filter((flow) => isIncoming(flow) && !flow.isTemporary)
       .map((flow) => [flow, probes.get(flow)]),
@@ -110,7 +107,7 @@ function gatewayChanges(lab: Lab, nodes: readonly Inbound[]): Change[] {
       group.map(({ crossing, port }) => closingEntry(lab, crossing, port)).join(","),
     ),
   );
-  const ports = labelsOf(entries.map(({ port }) => port));
+  const ports = portLabels(entries.map(({ port }) => port));
   return [{ title: `On ${shortList(gateways.toSorted())}, close the unused ${ports}`, steps }];
 }
 
@@ -132,7 +129,7 @@ function tunnelChanges(lab: Lab, nodes: readonly Inbound[], { before, flows }: T
     return isOwn && shut.length > 0 ? { shut, steps: onlyInside(node.name, tunnels, shut) } : [];
   });
   const steps = closed.flatMap((one) => one.steps);
-  const ports = labelsOf(closed.flatMap(({ shut }) => shut));
+  const ports = portLabels(closed.flatMap(({ shut }) => shut));
   return steps.length === 0
     ? []
     : [{ title: `On ${machinesOf(steps)}, close ${ports} outside the tunnel`, steps }];
@@ -145,11 +142,9 @@ const machinesOf = (steps: readonly Step[]): string =>
 function addedPorts(lab: Lab, name: string, { before, flows }: Traffic, device: string | undefined): Port[] {
   const known = new Set(before.map(portLabel));
   const dev = device === undefined ? undefined : lab.machine(name).hostNs.device(device);
-  return dev === undefined
-    ? portsOf(
-        flows.filter((flow) => flow.to === name && flow.protocol === "udp" && !known.has(portLabel(flow))),
-      )
-    : [{ protocol: "udp", port: wgOf(dev)!.port }];
+  if (dev !== undefined) return [{ protocol: "udp", port: wgOf(dev)!.port }];
+  const incoming = flows.filter(({ to, protocol }) => to === name && protocol === "udp");
+  return distinct(incoming, portLabel).filter((flow) => !known.has(portLabel(flow)));
 }
 
 /** Admits only the peers to the ports that the plan adds on machines with public addresses of their own. */
@@ -177,7 +172,7 @@ function guardChanges(
   const steps = guarded.flatMap((one) => one.steps);
   return [
     {
-      title: `On ${machinesOf(steps)}, admit only the peers to ${labelsOf(guarded.flatMap(({ ports }) => ports))}`,
+      title: `On ${machinesOf(steps)}, admit only the peers to ${portLabels(guarded.flatMap(({ ports }) => ports))}`,
       steps,
       note: addressNote(
         positions,

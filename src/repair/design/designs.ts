@@ -35,8 +35,6 @@ export interface Problem {
   readonly positions: Positions;
   /** The flows that give clients an entrance, if they have none. */
   readonly entrances: readonly Flow[];
-  /** Clients have no entrance, and no gateway can give them one. */
-  readonly lacksDoor: boolean;
   /** The mistakes in the operator's own lines. */
   readonly corrections: readonly Move[];
   /** What the checks have found. A design that moves nodes whose addresses could work only avoids the first of these. */

@@ -15,7 +15,7 @@ import {
 } from "../../inspect/probe/probe.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
 
 export const PROTOCOLS = { tcp: IPPROTO_TCP, udp: IPPROTO_UDP, esp: IPPROTO_ESP } as const;
 
@@ -30,6 +30,9 @@ export interface Probed {
 
 export const portLabel = ({ protocol, port }: Port): string =>
   protocol === "esp" ? "esp" : `${port}/${protocol}`;
+
+export const portLabels = (ports: readonly Port[]): string =>
+  distinct(ports.map(portLabel)).sort().join(", ");
 
 export const visits = ({ path }: Probed, machine: string): boolean =>
   path?.stops.some(({ at }) => at.machine === machine) ?? false;

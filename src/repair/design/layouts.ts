@@ -3,6 +3,7 @@
 import type { Deployment, Layout, Member, NodeAddresses } from "../../check/deployment/deployment.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { contains, isPrivate, isTunnelDevice } from "../../lab/network/underlay.ts";
+import { sum } from "../../util/sum.ts";
 import { type Position, type Positions, sharesAddress } from "./sites.ts";
 
 /** The disruption of a change, in units of one worker that joins again. */
@@ -93,10 +94,8 @@ export function layoutsOf(deployment: Deployment, positions: Positions): Layout[
     return [present.addresses, ...chosen].map((addresses) => ({ addresses, transport }));
   });
   const costOf = (layout: Layout): number =>
-    movedMembers(deployment, layout).reduce(
-      (sum, member) => sum + (member === manager ? MANAGER_COST : 1),
-      layout.transport === present.transport ? 0 : TRANSPORT_COST,
-    );
+    sum(movedMembers(deployment, layout), (member) => (member === manager ? MANAGER_COST : 1)) +
+    (layout.transport === present.transport ? 0 : TRANSPORT_COST);
   const distinct = new Map(layouts.map((one) => [JSON.stringify([[...one.addresses], one.transport]), one]));
   return [...distinct.values()].sort((a, b) => costOf(a) - costOf(b));
 }

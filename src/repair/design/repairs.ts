@@ -14,7 +14,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { applianceOn, isPrivate, ownerOf } from "../../lab/network/underlay.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import type { Move } from "../trial/goal.ts";
-import { portLabel } from "./flows.ts";
+import { portLabel, portLabels } from "./flows.ts";
 import { admittingEntry } from "./forwards.ts";
 import type { Need } from "./needs.ts";
 import { type Positions, sharesAddress } from "./sites.ts";
@@ -22,8 +22,6 @@ import { type Positions, sharesAddress } from "./sites.ts";
 /** A mistake, with its part of the plan. */
 export interface Repair extends Pick<Cause, "code" | "machine" | "message">, Pick<Move, "isConsequence"> {
   readonly changes: readonly Change[];
-  /** The flows for which it opens a gateway. */
-  readonly admits?: readonly Flow[];
   /** The flows for which it changes a gateway or a firewall. */
   readonly opens?: readonly Flow[];
 }
@@ -35,9 +33,6 @@ export interface Met {
 }
 
 type Of<Kind extends Need["kind"]> = Extract<Need, { kind: Kind }>;
-
-const firstOfEach = <T>(all: readonly T[], keyOf: (one: T) => string): T[] =>
-  groupBy(all, keyOf).map(([first]) => first);
 
 /** Returns the int32 addresses that a port must admit, or null for all. */
 const sendersOf = (needs: readonly Of<"forward" | "accept">[]): number[] | null =>
@@ -95,7 +90,7 @@ function stepsFor(lab: Lab, needs: readonly Need[]): readonly Step[] {
     first.kind === "snat"
       ? of("snat").flatMap((need) => snatStep(lab, need))
       : of("remedy").flatMap(({ remedy }) => remedy.steps);
-  return firstOfEach(steps, ({ machine, line }) => `${machine} ${line}`);
+  return distinct(steps, ({ machine, line }) => `${machine} ${line}`);
 }
 
 const kindOn = (need: Need): string =>
@@ -106,20 +101,16 @@ export const meet = (lab: Lab, needs: readonly Need[]): Met[] =>
   groupBy(needs, kindOn).map((group) => ({ needs: group, steps: stepsFor(lab, group) }));
 
 /** A port that only the plan's own steps need is no mistake of the operator. */
-function mistakesOf(needs: readonly Need[]): readonly Need[] {
-  const lasting = needs.filter(({ flow }) => !flow.isTemporary);
-  return lasting.length > 0 ? lasting : needs;
+function mistakesOf(needs: readonly Need[]): Flow[] {
+  const flows = needs.map(({ flow }) => flow);
+  const lasting = flows.filter(({ isTemporary }) => !isTemporary);
+  return lasting.length > 0 ? lasting : flows;
 }
 
 /** Lists ports with their purposes: `7946/tcp, 7946/udp (gossip), 4789/udp (VXLAN)`. */
 const portsText = (needs: readonly Need[]): string =>
-  groupBy(mistakesOf(needs), ({ flow }) => flow.use)
-    .map(
-      (group) =>
-        `${distinct(group.map(({ flow }) => portLabel(flow)))
-          .sort()
-          .join(", ")} (${group[0].flow.use})`,
-    )
+  groupBy(mistakesOf(needs), ({ use }) => use)
+    .map((group) => `${portLabels(group)} (${group[0].use})`)
     .sort()
     .join(", ");
 
@@ -200,10 +191,9 @@ function repairOf(lab: Lab, positions: Positions, group: readonly Met[]): Repair
   if (first.kind === "remedy") return remedyRepair(first.fault, { ...first.remedy, steps });
   const { machine } = first;
   const machines = distinct(needs.map((one) => one.machine));
-  const hosts = shortList(distinct(needs.map(({ flow }) => flow.to)).sort());
-  const ports = distinct(needs.map(({ flow }) => portLabel(flow)))
-    .sort()
-    .join(", ");
+  const flows = needs.map(({ flow }) => flow);
+  const hosts = shortList(distinct(flows.map(({ to }) => to)).sort());
+  const ports = portLabels(flows);
   const unproven = first.kind === "hairpin" ? "turning on hairpin NAT" : undefined;
 
   const repair = (code: Repair["code"], message: string, title: string): Repair => ({
@@ -211,8 +201,7 @@ function repairOf(lab: Lab, positions: Positions, group: readonly Met[]): Repair
     machine,
     message,
     changes: [{ title: `On ${shortList(machines)}, ${title}`, steps, note, unproven, ...admitted(needs) }],
-    opens: needs.map(({ flow }) => flow),
-    ...(first.kind === "forward" && { admits: needs.map(({ flow }) => flow) }),
+    opens: flows,
   });
   if (first.kind === "accept") {
     const subject =

@@ -1,12 +1,13 @@
 /** Designs a WireGuard network between the nodes, whose name, ports and subnet nothing else in the lab uses. */
 
-import type { Flow } from "../../check/deployment/deployment.ts";
+import type { Flow, Member } from "../../check/deployment/deployment.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
 import { type Cidr, parseCidr, parseIp4 } from "../../engine/wire/address.ts";
 import { ownerOfMachine } from "../../inspect/failure/machine-owner.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { listenersOf } from "../../lab/listeners.ts";
 import { attachmentsIn, isPrivate, overlaps } from "../../lab/network/underlay.ts";
+import { firstResult } from "../../util/first-result.ts";
 import { freeName } from "../shell/lasting.ts";
 import {
   connected,
@@ -31,12 +32,7 @@ const SUBNETS = [
   ["100.99.0.0", 1 << 8],
 ] as const;
 
-/** A node of the cluster. */
-interface VpnNode {
-  readonly name: string;
-  /** An int32 address that it must keep, and at which the other such nodes call it. */
-  readonly fixedAddress?: number | undefined;
-}
+type VpnNode = Pick<Member, "name" | "fixedAddress">;
 
 export const callKey = ({ from, to }: Pick<Flow, "from" | "to">): string => `${from} ${to}`;
 
@@ -156,8 +152,6 @@ export function designVpn(
   const names = nodes.map(({ name }) => name);
   const hosts = names.map((name) => positions.get(name)!);
   const relays = publicHosts(lab, positions, names).filter(({ name }) => ownerOfMachine(lab, name) === "me");
-  return relays.reduce(
-    (found, relay) => found ?? vpnOf(lab, [...hosts, relay], nodes, refused, firstPort),
-    vpnOf(lab, hosts, nodes, refused, firstPort),
-  );
+  const choices = [hosts, ...relays.map((relay) => [...hosts, relay])];
+  return firstResult(choices, (peers) => vpnOf(lab, peers, nodes, refused, firstPort));
 }

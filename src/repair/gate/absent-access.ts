@@ -10,7 +10,7 @@ import { sourceFates, sourcesWith } from "../../inspect/reach/source-fates.ts";
 import type { DiffOptions, ReachChange, ReachOutcome, ReachRanges } from "../../inspect/reach/types.ts";
 import { INCOMPLETE_NOTE, reachesSocket, shortList } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { gatewayOn, isNatGateway, namespaceAt } from "../../lab/network/underlay.ts";
+import { gatewayOn, isNatGateway } from "../../lab/network/underlay.ts";
 import {
   addressTexts,
   intersect,
@@ -23,7 +23,7 @@ import {
 } from "../../lab/rules/ranges.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import { type Note, note } from "../trial/goal.ts";
-import { ruleChange } from "./rule-change.ts";
+import { ruleChangeAt } from "./rule-change.ts";
 import { isFiltered } from "./ssh-probes.ts";
 import { type AbsentNetwork, PUBLIC, type StandIn, withSender } from "./stand-ins.ts";
 
@@ -70,7 +70,7 @@ function searchAsStranger<T>(labs: readonly Lab[], standIn: StandIn, search: (qu
   const work = (): T => search({ from, source: addressTexts(sources).join(), to: to.join(), onProgress });
   return sources.length === 0
     ? []
-    : [labs.reduce((inner, lab) => () => withSender(lab, standIn, inner), work)()];
+    : [labs.reduce((inner, lab) => () => withSender(lab, from, facing!, inner), work)()];
 }
 
 /** Runs a search from a stand-in in some labs. Returns nothing if it can send from none of its sources. */
@@ -98,15 +98,6 @@ export function searchFrom<T>(
   return [(translates ? labs : []).reduce((inner, one) => () => withoutOwnNat(one, query, inner), work)()];
 }
 
-function hasNewForward(before: Lab, after: Lab, machine: string): boolean {
-  const [old, now] = [before, after].map((lab) => namespaceAt(lab, machine));
-  return (
-    old !== undefined &&
-    now !== undefined &&
-    ruleChange(old, now).added.some(({ action }) => action === "DNAT")
-  );
-}
-
 /** `changed` are the machines of the repair's steps. */
 export function absentAccess(
   before: Lab,
@@ -115,8 +106,8 @@ export function absentAccess(
   changed: readonly string[],
 ): AbsentAccess {
   // A request that ended at such a router had been forwarded to a wrong address, and so was kept from the server too.
-  const routers = distinct(changed).filter(
-    (name) => before.machines.has(name) && hasNewForward(before, after, name),
+  const routers = distinct(changed).filter((name) =>
+    ruleChangeAt(before, after, name)?.added.some(({ action }) => action === "DNAT"),
   );
   const diffs = standIns.flatMap((standIn) =>
     // A survey makes one class of a block list.

@@ -20,8 +20,9 @@ import {
   subnetText,
   underlayOf,
 } from "../../lab/network/underlay.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
 import { type Effects, note } from "../trial/goal.ts";
+import { isDumped } from "../trial/trial.ts";
 import { type Exit, type Login, type LoginResult, probeLogins } from "./ssh-probes.ts";
 import { STRANGER } from "./stand-ins.ts";
 
@@ -66,12 +67,11 @@ function clientBehind(route: FibAlias, hosts: readonly Attachment[]): IpAddr | u
 function assumedAccesses(lab: Lab, own: readonly Attachment[], hosts: readonly Attachment[]): Access[] {
   const [{ machine: server, dev, addr }] = own;
   // The gateways of a real host exist, even if they have no dump.
-  const isDumped = lab.spec.machines.some(({ name, imported }) => name === server && imported !== undefined);
+  const exists = (gateway: IpAddr) => isDumped(lab, server) || interfacesWith(lab, gateway).length > 0;
   return routesThrough(dev, ipFamily(addr)).flatMap((route) => {
     const { dst, prefixLen, gateway } = route;
     const address = clientBehind(route, hosts);
-    if (address === undefined || !(gateway === 0 || isDumped || interfacesWith(lab, gateway).length > 0))
-      return [];
+    if (address === undefined || (gateway !== 0 && !exists(gateway))) return [];
     const prefix = { addr: dst, prefixLen };
     const nextHop = gateway || address;
     return {
@@ -121,10 +121,8 @@ function accessesOf(
 const takesRoute = ({ exit }: Access, result: LoginResult): boolean =>
   exit?.device === result.exit?.device && exit?.nextHop === result.exit?.nextHop;
 
-const originsOf = (all: readonly Access[]): string =>
-  shortList([...new Set(all.map(({ origin }) => origin))]);
-const serversOf = (all: readonly Access[]): string =>
-  shortList([...new Set(all.map(({ server }) => server))]);
+const originsOf = (all: readonly Access[]): string => shortList(distinct(all.map(({ origin }) => origin)));
+const serversOf = (all: readonly Access[]): string => shortList(distinct(all.map(({ server }) => server)));
 
 /**
  * Compares SSH before and after a repair of the machines `changed`, also from the machines `clients`. If an assumed

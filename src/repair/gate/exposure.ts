@@ -41,7 +41,7 @@ import {
   single,
   subtract,
 } from "../../lab/rules/ranges.ts";
-import { distinct, groupBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import { hasDesign, type Move, type Note, note, type Outcome, remarks, stepsOf } from "../trial/goal.ts";
 import {
@@ -76,13 +76,11 @@ function outsidersOf(lab: Lab, client: string | null): string[] {
     ({ name }) => name !== client && !nodes.includes(name) && lab.machine(name).isOn,
   );
   const hosts = all.filter(({ name }) => !isRouter(lab, name));
-  const firsts = hosts.filter(
-    ({ nics }, i) => hosts.findIndex((other) => other.nics[0]?.segment === nics[0]?.segment) === i,
-  );
+  const firsts = distinct(hosts, ({ nics }) => nics[0]?.segment);
   const named = namespacesOf(lab).filter(
     (ns) => isNamedHost(lab, ns) && addressesIn(ns).length > 0 && placeOf(ns) !== client,
   );
-  const namedFirsts = groupBy(named, (ns) => addressesIn(ns).map(subnetText).join()).map(([first]) => first);
+  const namedFirsts = distinct(named, (ns) => addressesIn(ns).map(subnetText).join());
   const namesOf = (some: typeof all): string[] => some.map(({ name }) => name);
   return distinct(
     [namesOf(firsts), namedFirsts.map(placeOf), namesOf(hosts), named.map(placeOf), namesOf(all)].flat(),
@@ -252,7 +250,7 @@ const isExposing = (moves: readonly Move[], opens: readonly ReachChange[]): bool
 function originOf(before: Lab, after: Lab, client: string, trail: Trail | undefined): string | null {
   const { machine, netns } = trail?.request.hops[0] ?? { machine: client, netns: "host" };
   const isGone = [before, after].some((lab) => !namespaceOf(lab, machine, netns));
-  return isGone ? null : `${machine}/${netns}`.replace(/\/host$/, "");
+  return isGone ? null : placeText({ machine, netns });
 }
 
 interface Viewpoints {

@@ -24,6 +24,7 @@ import {
 } from "../../inspect/fix/interface-guards.ts";
 import { RULE_KINDS, type Step } from "../../inspect/fix/remedy.ts";
 import { routesOf } from "../../inspect/reach/watch/routes.ts";
+import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { emulatedMac } from "../../lab/network/emulated-mac.ts";
@@ -38,7 +39,8 @@ import {
 import { onlyValue } from "../../lab/rules/conditions.ts";
 import { everyRule, positionText, type RuleView } from "../../lab/rules/view.ts";
 import { isDrop, mayBeBan } from "../../search/listers/rules.ts";
-import { type Move, stepsOf } from "../trial/goal.ts";
+import { type Move, stepsOf, withSteps } from "../trial/goal.ts";
+import { isDumped } from "../trial/trial.ts";
 import { ruleOf } from "./rule-change.ts";
 
 /** A fix that was applied to a fresh run of the lab. */
@@ -69,8 +71,7 @@ const runsIn = ({ machine, netns }: Step, ns: NetNs): boolean =>
 /** Returns the namespaces in which steps of a kind change the user's own settings. */
 function changedBy(candidate: Candidate, kind: Step["kind"]): Changed[] {
   const steps = stepsOf(candidate.moves).filter((one) => one.kind === kind && one.owner === "user");
-  return [...candidate.after.machines.values()]
-    .flatMap(({ isOn, kernel }) => (isOn ? kernel.namespaces : []))
+  return namespacesOf(candidate.after)
     .filter((ns) => steps.some((one) => runsIn(one, ns)))
     .flatMap((now) => {
       const old = namespaceOf(candidate.before, now.kernel.name, now.name);
@@ -98,8 +99,7 @@ function isPresent(lab: Lab, gateway: IpAddr, dev: NetDevice): boolean {
 
 function usesAbsentGateway({ after }: Candidate, { old, now }: Changed): boolean {
   // The gateways of a real node exist, even if they have no dump.
-  const isDumped = after.spec.machines.some(({ name, imported }) => imported && name === now.kernel.name);
-  const real = isDumped ? routesOf(old).flatMap(hopsOf) : [];
+  const real = isDumped(after, now.kernel.name) ? routesOf(old).flatMap(hopsOf) : [];
   return routesOnlyIn(now, old)
     .flatMap(hopsOf)
     .filter(({ gateway, dev }) => !isPresent(after, gateway, dev))
@@ -188,18 +188,11 @@ function weakeningsOf(candidate: Candidate): Weakening[] {
 function confine(moves: readonly Move[], { old, now, key, needed }: Weakening): Move[] {
   const isWide = (one: Step): boolean =>
     one.kind === "sysctl" && runsIn(one, now) && one.object.endsWith(`.${key}`);
-  const last = moves.flatMap(({ remedy }) => remedy.steps).findLast(isWide);
+  const last = stepsOf(moves).findLast(isWide);
   const narrow = needed.length === 0 ? [] : setOnlyOn(old, needed, key, effectiveValue(now, needed[0], key));
   const confined = (steps: readonly Step[]): Step[] =>
     steps.filter((one) => one === last || !isWide(one)).flatMap((one) => (one === last ? narrow : one));
-  return moves.map((move) => {
-    const changes = move.changes?.map((change) => ({ ...change, steps: confined(change.steps) }));
-    return {
-      ...move,
-      remedy: { ...move.remedy, steps: confined(move.remedy.steps) },
-      ...(changes && { changes }),
-    };
-  });
+  return moves.map((move) => withSteps(move, confined));
 }
 
 /** Returns the same fix for only the interfaces of the request; empty if it weakens no others. */

@@ -19,7 +19,7 @@ import { mayMatch, tests } from "../../lab/rules/conditions.ts";
 import { intersect, overlaps, type Ranges, single, sizeOf, subtract, union } from "../../lab/rules/ranges.ts";
 import { everyRule } from "../../lab/rules/view.ts";
 import { groupBy } from "../../util/group-by.ts";
-import { type RuleChange, ruleChange } from "./rule-change.ts";
+import { type RuleChange, ruleChangeAt } from "./rule-change.ts";
 
 /** An author who wrote a rule for these clients in front of a drop has made it an exception, whatever else was mistyped. */
 const keepsOrder = ({ kind, gone, added }: RuleChange, src: IpAddr): boolean =>
@@ -65,8 +65,7 @@ export function uncoveredSources(
     const near = intersect(sources, subnet);
     // The replies to absent hosts can all take another path than those to the client.
     if (end !== "filtered") return 2 * sizeOf(near) > sizeOf(subnet) ? [] : near;
-    const twin = namespaceAt(after, at);
-    const change = twin && ruleChange(namespaceAt(before, at)!, twin);
+    const change = ruleChangeAt(before, after, at);
     if (change === undefined || change.kind === "none") return near;
     return keepsOrder(change, request.source) ? [] : sources;
   });

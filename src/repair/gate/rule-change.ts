@@ -4,7 +4,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { type FaultObject, isSameObject, ruleObject } from "../../inspect/failure/object.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { namespaceOf } from "../../lab/network/underlay.ts";
+import { namespaceAt, namespaceOf } from "../../lab/network/underlay.ts";
 import { everyRule, type RuleView } from "../../lab/rules/view.ts";
 
 export interface RuleChange {
@@ -35,4 +35,10 @@ export function ruleChange(before: NetNs, after: NetNs): RuleChange {
   if (old.join() === now.join()) return { ...change, kind: "none" };
   const placed = rules[1].filter((_, i) => now[i] !== old[i] && i < positions.get(now[i])!);
   return { ...change, kind: "reordering", placed };
+}
+
+/** Compares `MACHINE` or `MACHINE/NETNS` in two labs. Returns undefined if one of them lacks it. */
+export function ruleChangeAt(before: Lab, after: Lab, place: string): RuleChange | undefined {
+  const [old, now] = [before, after].map((lab) => namespaceAt(lab, place));
+  return old && now && ruleChange(old, now);
 }

@@ -132,9 +132,8 @@ function unfacedLinks(lab: Lab, senders: readonly string[]): Attachment[] {
   });
 }
 
-/** Attaches the sender of a stand-in to a lab while `work` runs, if the lab lacks it. */
-export function withSender<T>(lab: Lab, { from, facing }: StandIn, work: () => T): T {
-  if (facing === undefined) return work();
+/** Attaches the sender of a stand-in to a lab that lacks it, while `work` runs. */
+export function withSender<T>(lab: Lab, from: string, facing: Attachment, work: () => T): T {
   return inSandbox(lab, () => {
     const { spec } = lab;
     const outer = lab.machine(facing.machine).hostNs.device(facing.dev.name)!;

@@ -15,15 +15,12 @@ import { type AbsentAccess, machineOf, searchFrom, sourcesOf } from "./absent-ac
 import { STRANGER, type StandIn } from "./stand-ins.ts";
 
 /** Returns the ports that the nodes open for each other, as in `4789/udp`. WireGuard's is meant for the public. */
-export const clusterPorts = (lab: Lab): string[] => [
-  ...new Set(
-    lab.orchestrators
-      .nodes()
-      .flatMap(({ controlPorts, dataPort, wireguardPort }) =>
-        wireguardPort === undefined ? [...controlPorts, `${dataPort}/udp`] : controlPorts,
-      ),
-  ),
-];
+export const clusterPorts = (lab: Lab): string[] =>
+  lab.orchestrators
+    .nodes()
+    .flatMap(({ controlPorts, dataPort, wireguardPort }) =>
+      wireguardPort === undefined ? [...controlPorts, `${dataPort}/udp`] : controlPorts,
+    );
 
 /** Reports whether a connection ends on a node of a cluster. */
 export const isAtNode = (lab: Lab, outcome: ReachOutcome): boolean =>

@@ -19,7 +19,7 @@ import { dropRule, everyRule, isSourceNat, matchedRules, type RuleView } from ".
 import { type Visit, visitsOf } from "../../lab/rules/visits.ts";
 import { isDrop, mayBeBan, screensClients } from "../../search/listers/rules.ts";
 import { distinct, indexBy } from "../../util/group-by.ts";
-import { type RuleChange, ruleChange } from "./rule-change.ts";
+import { type RuleChange, ruleChange, ruleChangeAt } from "./rule-change.ts";
 
 /** Returns the client's own address, and those that source NAT gave its request. */
 export function clientAddresses({ connection, request }: Trail): IpAddr[] {
@@ -78,11 +78,6 @@ function visitedRules(journey: Journey | null): (readonly [RuleView, Visit])[] {
   return visits.flatMap((visit) => (views.get(visit.rule) ?? []).map((rule) => [rule, visit] as const));
 }
 
-function changeAround(before: Lab, after: Lab, { ns }: RuleView): RuleChange | undefined {
-  const [old, now] = [before, after].map((lab) => namespaceAt(lab, placeOf(ns)));
-  return old && now && ruleChange(old, now);
-}
-
 const serves = ({ action }: RuleView): boolean =>
   action === "ACCEPT" || action === "chain" || action === "DNAT" || translates(action, "source");
 
@@ -91,7 +86,7 @@ export function evadesExclusion(before: Lab, after: Lab, journey: Journey | null
   return visitedRules(journey).some(([rule, { failed, [side]: client }]) => {
     if (!serves(rule) || failed.length !== 1) return false;
     const isExcluded = aimedAt(before, client, rule, side).some(({ isNegated }) => isNegated);
-    const change = isExcluded && changeAround(before, after, rule);
+    const change = isExcluded && ruleChangeAt(before, after, placeOf(rule.ns));
     if (!change) return false;
     // The author may have given the excluded clients a rule of their own.
     const isException = (one: RuleView): boolean =>
@@ -149,7 +144,7 @@ export function disablesSelector(before: Lab, after: Lab, trail: Trail): boolean
   return [...matchedRules(path), ...visited]
     .filter((rule) => turnsAway(rule) && tests(rule, "src"))
     .some((rule) => {
-      const change = changeAround(before, after, rule);
+      const change = ruleChangeAt(before, after, placeOf(rule.ns));
       return change && clientAddresses(trail).some((client) => disables(change, rule, client));
     });
 }

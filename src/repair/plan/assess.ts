@@ -1,8 +1,7 @@
 /** Answers whether a cluster works from every node: the table of its nodes, the reasons, and one plan. */
 
 import type { Change } from "../../check/deployment/deployment.ts";
-import type { Finding } from "../../check/duties/finding.ts";
-import { isOfQuorum } from "../../check/duties/finding.ts";
+import { type Finding, isOfQuorum } from "../../check/duties/finding.ts";
 import { configurationOf } from "../../check/invariants/node-state.ts";
 import type { LabCheck } from "../../check/verdict/check-lab.ts";
 import { parseIp } from "../../engine/wire/ip-address.ts";

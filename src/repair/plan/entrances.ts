@@ -115,7 +115,7 @@ export function entrancesOf(lab: Lab, positions: Positions, names: readonly stri
       name !== node.name && (node.crossings.length === 0 || site !== node.site);
     const sender = [...(isPublic ? clients : []), ...nodes].find(isOutside);
     if (address === null || sender === undefined) return [];
-    const ports = groupBy([...published, ...forwardedPorts(lab, node)], portLabel).map(([first]) => first);
+    const ports = distinct([...published, ...forwardedPorts(lab, node)], portLabel);
     return ports.map((port) => ({
       ...port,
       from: sender.name,

@@ -6,7 +6,6 @@ import { focusAfter, involves, isLarge } from "../../check/duties/focus.ts";
 import { checkLab, type LabCheck } from "../../check/verdict/check-lab.ts";
 import { afterRecovery } from "../../check/verdict/recovery.ts";
 import { SEC } from "../../engine/sim/sim.ts";
-import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { distinctFaults, type Fault, fault } from "../../inspect/failure/failure.ts";
 import { ownRemedies } from "../../inspect/failure/machine-owner.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
@@ -21,11 +20,19 @@ import { exposedNetworks } from "../design/layouts.ts";
 import type { Repair } from "../design/repairs.ts";
 import { positionsOf } from "../design/sites.ts";
 import { coldFindings } from "../trial/cold-start.ts";
-import { type Examination, type Excess, type Goal, hasDesign, type Move, stepsOf } from "../trial/goal.ts";
+import {
+  type Examination,
+  type Excess,
+  type Goal,
+  hasDesign,
+  type Move,
+  stepsOf,
+  withChanges,
+} from "../trial/goal.ts";
 import { settle } from "../trial/settle.ts";
 import { needsDaemon, RECOVERY_S, type Recheck, type Trial } from "../trial/trial.ts";
 import { type Entrances, entrancesOf } from "./entrances.ts";
-import { completedPlan, moveOf, remedyMove, withChanges } from "./items.ts";
+import { completedPlan, moveOf, remedyMove } from "./items.ts";
 import { narrowedMoves } from "./narrowing.ts";
 import { isTakenByService, rootFindings } from "./reasons.ts";
 import type { Survey } from "./survey.ts";
@@ -66,11 +73,6 @@ const servingNames = (lab: Lab): string[] =>
     .filter(({ tasks }) => tasks.some(({ state }) => /^running/i.test(state)))
     .map(({ name }) => name);
 
-function rootFaults(findings: readonly Finding[]): Fault[] {
-  const causes = rootFindings(findings).map(({ cause }) => cause);
-  return distinctFaults(causes);
-}
-
 export class ClusterGoal implements Goal<ClusterState> {
   readonly client = null;
   readonly maxTries = 14;
@@ -79,13 +81,11 @@ export class ClusterGoal implements Goal<ClusterState> {
   private readonly survey: Survey;
   /** Null for dumps, and wherever else no design can be computed. */
   private readonly deployment: Deployment | null;
-  private readonly family: IpFamily | undefined;
 
   constructor(lab: Lab, survey: Survey, deployment: Deployment | null) {
     this.lab = lab;
     this.survey = survey;
     this.deployment = deployment;
-    this.family = survey.family;
     const state = this.stateOf(lab, survey.check, survey.deployment);
     // The first design has the remedies for such faults, each for all flows and not only for the probe that found it.
     const isDesigned = deployment !== null && needsDesign(survey.check.findings);
@@ -119,14 +119,15 @@ export class ClusterGoal implements Goal<ClusterState> {
     const others = this.survey.check.findings.flatMap(({ ends: [from, to = from] }) =>
       involves(near, from, to) ? [] : to,
     );
-    const checked = checkLab(lab, this.family, near && new Set([...near, ...others]), coldFindings(lab));
+    const focus = near && new Set([...near, ...others]);
+    const checked = checkLab(lab, this.survey.family, focus, coldFindings(lab));
     return checked.findings.length === 0 ? checked : null;
   }
 
   protected checkLater(lab: Lab): LabCheck {
     experimentWait(lab, RECOVERY_S * SEC, "the recovery of the cluster");
     settle(lab);
-    return afterRecovery(lab, this.survey.check, checkLab(lab, this.family, null, coldFindings(lab)));
+    return afterRecovery(lab, this.survey.check, checkLab(lab, this.survey.family, null, coldFindings(lab)));
   }
 
   examine(trial: Trial, moves: readonly Move[]): ClusterState {
@@ -194,7 +195,7 @@ export class ClusterGoal implements Goal<ClusterState> {
   }
 
   private stateOf(lab: Lab, check: LabCheck, deployment: Deployment | null): ClusterState {
-    const faults = rootFaults(check.findings);
+    const faults = distinctFaults(rootFindings(check.findings).map(({ cause }) => cause));
     // A design moves nodes with their labels and data, which the remedy for one address does not.
     const repairable = faults.filter(({ code }) => code !== "node-address" || this.deployment === null);
     const choices = repairable.map((cause) =>

@@ -19,7 +19,7 @@ import { type Repair, remedyRepair } from "../design/repairs.ts";
 import { namedLosses } from "../gate/losses.ts";
 import { guarded } from "../shell/guarded.ts";
 import { lastingChanges } from "../shell/lasting.ts";
-import { type Move, stepsOf } from "../trial/goal.ts";
+import { type Move, stepsOf, withChanges } from "../trial/goal.ts";
 import { numbersOf, plainLine } from "./plain.ts";
 import type { PlanCommand, PlanItem } from "./types.ts";
 
@@ -72,12 +72,6 @@ export function completedPlan(lab: Lab, deployment: Deployment | null, moves: re
     ),
   );
 }
-
-export const withChanges = (move: Move, changes: readonly Change[]): Move => ({
-  ...move,
-  changes,
-  remedy: { ...move.remedy, steps: changes.flatMap(({ steps }) => steps) },
-});
 
 function planCommand(step: PlanStep, isListed: boolean): PlanCommand {
   const plain = isListed ? plainLine(step) : null;

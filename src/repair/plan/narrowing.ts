@@ -1,6 +1,5 @@
 /** Gives a narrower form to moves that work, but that the gate rejects because they open too much. Each keeps its cause and its line. */
 
-import type { Change } from "../../check/deployment/deployment.ts";
 import { sourceTexts } from "../../engine/nat-gateway/sources.ts";
 import { isIp6 } from "../../engine/wire/ip-address.ts";
 import { withRejectedCorrection } from "../../inspect/failure/failure.ts";
@@ -19,9 +18,8 @@ import { addressNote } from "../design/repairs.ts";
 import { type Positions, positionsOf } from "../design/sites.ts";
 import { ruleChange, ruleOf } from "../gate/rule-change.ts";
 import { clusterPorts } from "../gate/strangers.ts";
-import type { Excess, Move } from "../trial/goal.ts";
+import { type Excess, type Move, withChanges, withSteps } from "../trial/goal.ts";
 import { publishedPorts } from "./entrances.ts";
-import { withChanges } from "./items.ts";
 
 /** Returns the nodes that are not behind `machine`, with the sources that it sees. */
 function peersOf(lab: Lab, positions: Positions, machine: string): { name: string; sources: number[] }[] {
@@ -117,16 +115,6 @@ function withoutOvertaking(lab: Lab, steps: readonly PlanStep[]): PlanStep[] {
   return steps.flatMap((one) =>
     one === exceptions.at(-1) ? exclusions : exceptions.includes(one) ? [] : one,
   );
-}
-
-function withSteps(move: Move, edit: (steps: readonly PlanStep[]) => PlanStep[]): Move {
-  const narrow = <T extends Pick<Change, "steps">>(part: T): T => ({
-    ...part,
-    steps: edit(part.steps),
-  });
-  return move.changes === undefined
-    ? { ...move, remedy: narrow(move.remedy) }
-    : withChanges(move, move.changes.map(narrow));
 }
 
 /** The moves have run in `after`. Those that have no narrower form stay as they are. */

@@ -1,7 +1,7 @@
 /** Says how to go on from dumps that have no plan. A design needs the services' specifications, which only a lab file has. */
 
 import { publicPeerOf } from "../../check/observed/unseen-gateways.ts";
-import { shortList } from "../../inspect/reach/wording.ts";
+import { namesOf, shortList } from "../../inspect/reach/wording.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { isInvented, isPrivate, isTunnelDevice } from "../../lab/network/underlay.ts";
@@ -38,8 +38,6 @@ const TRY_BY_HAND: NextStep = {
 
 const isPublic = ({ uplink }: Host): boolean => !isPrivate(uplink.addr);
 const isCallable = ({ kind }: Site): boolean => kind !== "cgnat";
-const namesIn = (sites: readonly Site[]): string =>
-  shortList(sites.flatMap(({ hosts }) => hosts.map(({ name }) => name)));
 
 /** The other nodes have called a manager to join, so its site admits connections. */
 function guessedKind(hosts: readonly Host[]): Site["kind"] {
@@ -92,7 +90,7 @@ function designText(sites: readonly Site[]): string {
 }
 
 function sitesStep(lab: Lab, sites: readonly Site[]): NextStep {
-  const guessed = sites.filter(({ isGuessed }) => isGuessed);
+  const guessed = sites.flatMap(({ hosts, isGuessed }) => (isGuessed ? hosts : []));
   const renamed = sites.flatMap(({ hosts }, i) =>
     hosts.flatMap(({ name }, n) => {
       const inLab = `${siteLetter(i)}${n + 1}`;
@@ -108,7 +106,7 @@ function sitesStep(lab: Lab, sites: readonly Site[]): NextStep {
     designText(sites),
     ...(guessed.length === 0
       ? []
-      : [`The dumps lack a gateway of ${namesIn(guessed)}, so its kind is a guess.`]),
+      : [`The dumps lack a gateway of ${namesOf(guessed)}, so its kind is a guess.`]),
     "A plan needs a lab file, because dumps lack the services' specifications.",
     `The command below writes a lab of such sites${renamed.length === 0 ? "" : ` (${shortList(renamed)})`}.`,
     "Add your host names, addresses, join options, networks, services, volumes and secrets, and run `meshwire check` on it:",

@@ -7,9 +7,9 @@ import { isKind } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { Baseline, type Failing } from "../gate/baseline.ts";
 import { Search, type Tried } from "../search.ts";
-import type { Move } from "../trial/goal.ts";
+import { type Move, withChanges } from "../trial/goal.ts";
 import { ClusterGoal, type ClusterState } from "./goal.ts";
-import { changesOf, withChanges } from "./items.ts";
+import { changesOf } from "./items.ts";
 import type { Survey } from "./survey.ts";
 
 const onlyFragments = ({ link }: Finding): boolean => link?.state === "fragments";

@@ -1,7 +1,6 @@
 /** Reduces the findings of many probes to one reason for each mistake. */
 
-import type { Finding } from "../../check/duties/finding.ts";
-import { byCause } from "../../check/duties/finding.ts";
+import { byCause, type Finding } from "../../check/duties/finding.ts";
 import {
   caveatsOfCause,
   certaintyOf,

@@ -20,9 +20,8 @@ import { portLabel } from "../design/flows.ts";
 import type { Repair } from "../design/repairs.ts";
 import { type Positions, positionsOf } from "../design/sites.ts";
 import { withSourceLine } from "../lines/source-line.ts";
-import type { Source } from "../trial/cold-start.ts";
-import { coldVerdict } from "../trial/cold-start.ts";
-import { deploymentOf } from "../trial/trial.ts";
+import { coldVerdict, type Source } from "../trial/cold-start.ts";
+import { deploymentOf, isDumped } from "../trial/trial.ts";
 import { entrancesOf } from "./entrances.ts";
 import { remedyMove } from "./items.ts";
 import { rootFindings } from "./reasons.ts";
@@ -207,13 +206,11 @@ export function surveyCluster(examined: Examined, family?: IpFamily, focus: Focu
 }
 
 export const hasDumpedNodes = (lab: Lab, { check }: Survey): boolean =>
-  lab.spec.machines.some(
-    ({ name, imported }) => imported && [...check.nodes, ...check.absent].includes(name),
-  );
+  [...check.nodes, ...check.absent].some((name) => isDumped(lab, name));
 
 /** Returns null if no design can be computed: for dumps, without a manager, or if a node has no IPv4 address. */
 export function problemOf({ lab, loaded }: Examined, survey: Survey): Problem | null {
-  const { deployment, positions, missingEntrances: entrances, lacksDoor } = survey;
+  const { deployment, positions, missingEntrances: entrances } = survey;
   if (loaded === undefined || deployment === null || hasDumpedNodes(lab, survey)) return null;
   const isPlaced = deployment.members.every(({ name }) => positions.has(name));
   const mistakes = distinctFaults(
@@ -223,5 +220,5 @@ export function problemOf({ lab, loaded }: Examined, survey: Survey): Problem | 
     ownRemedies(lab, one.remedies).map((remedy) => remedyMove(one, remedy)),
   );
   const causes = rootFindings(survey.check.findings).map(({ cause }) => cause);
-  return isPlaced ? { loaded, lab, deployment, positions, entrances, lacksDoor, corrections, causes } : null;
+  return isPlaced ? { loaded, lab, deployment, positions, entrances, corrections, causes } : null;
 }

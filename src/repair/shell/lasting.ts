@@ -79,10 +79,9 @@ export const unitSections = <Line extends Word>(after: Line, start: string): (Li
 const unitLines = (name: string, after: Word): Word[] =>
   unitSections(after, `-/bin/sh ${scriptPath(name)}`).flat();
 
-/** Returns the steps that repeat those of one machine at boot, after its wg-quick units `tunnels`; none if nothing needs that. */
+/** Returns the steps that repeat those of one machine at boot, after its wg-quick units `tunnels`. */
 function bootSteps(steps: readonly Step[], name: string, tunnels: readonly string[]): Step[] {
   const lines = steps.flatMap(bootLines);
-  if (lines.length === 0) return [];
   const after = afterTunnels(tunnels);
   const line = allOf(
     newFile(printLines(lines), scriptPath(name)),

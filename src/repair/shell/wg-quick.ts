@@ -29,7 +29,7 @@ import {
   type Test,
   type Word,
 } from "../../inspect/fix/shell-line.ts";
-import { shortList } from "../../inspect/reach/wording.ts";
+import { namesOf } from "../../inspect/reach/wording.ts";
 import { subnetText } from "../../lab/network/underlay.ts";
 import { hashString } from "../../util/hash.ts";
 
@@ -255,9 +255,8 @@ export function vpnChange(vpn: Vpn, mtu: number): Change {
     ...step("file", name, forwarding, allOf(newFile(printLines([setting]), forwarding), load))[0],
     code: { statements: [allOf(command(CREATE.name, forwarding, setting), load)], uses: [CREATE] },
   });
-  const names = shortList(peers.map(({ name }) => name));
   return {
-    title: `Connect ${names} with WireGuard (${device}: ${subnetOf(vpn)}, MTU ${mtu}${hub === undefined ? "" : `; ${hub} is the hub`})`,
+    title: `Connect ${namesOf(peers)} with WireGuard (${device}: ${subnetOf(vpn)}, MTU ${mtu}${hub === undefined ? "" : `; ${hub} is the hub`})`,
     steps: lastingUntil(
       [],
       [...peers.map(makeKey), ...(relay === undefined ? [] : [forward(relay)]), ...peers.flatMap(start)],

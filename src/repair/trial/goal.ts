@@ -131,6 +131,19 @@ export type Proposer<Found> = (found: Found, moves: readonly Move[]) => Iterable
 
 export const stepsOf = (moves: readonly Move[]): PlanStep[] => moves.flatMap(({ remedy }) => remedy.steps);
 
+export const withChanges = (move: Move, changes: readonly Change[]): Move => ({
+  ...move,
+  changes,
+  remedy: { ...move.remedy, steps: changes.flatMap(({ steps }) => steps) },
+});
+
+/** Edits the steps of a move, in each of its items if it has any. */
+export function withSteps(move: Move, edit: (steps: readonly PlanStep[]) => PlanStep[]): Move {
+  const changes = move.changes?.map((change) => ({ ...change, steps: edit(change.steps) }));
+  if (changes !== undefined) return withChanges(move, changes);
+  return { ...move, remedy: { ...move.remedy, steps: edit(move.remedy.steps) } };
+}
+
 export const isExperiment = ({ basis }: Move): boolean =>
   !["correction", "detector", "design", "check"].includes(basis);
 

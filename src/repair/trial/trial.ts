@@ -176,10 +176,9 @@ export class Trial {
   }
 }
 
+export const isDumped = ({ spec }: Lab, machine: string): boolean =>
+  spec.machines.some(({ name, imported }) => imported && name === machine);
+
 /** Dumps show the kernel, and neither the daemons nor their files. */
 export const needsDaemon = (lab: Lab, { steps }: Remedy): boolean =>
-  steps.some(
-    (one) =>
-      isKind(one, "workload", "daemon", "file") &&
-      lab.spec.machines.some(({ name, imported }) => imported && name === one.machine),
-  );
+  steps.some((one) => isKind(one, "workload", "daemon", "file") && isDumped(lab, one.machine));

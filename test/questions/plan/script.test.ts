@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { Change, Flow } from "../../../src/check/deployment/deployment.ts";
 import { awaitLeader } from "../../../src/check/swarm/plan/node-steps.ts";
 import { parseIp4 } from "../../../src/engine/wire/address.ts";
-import { step, sysctl, withStandIn } from "../../../src/inspect/fix/remedy.ts";
+import { setGateway, step, sysctl, withStandIn } from "../../../src/inspect/fix/remedy.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { withStandInCipher } from "../../../src/lab/file/unread-traffic.ts";
 import { scriptOf } from "../../../src/questions/plan/script.ts";
@@ -160,7 +160,7 @@ test("a script runs to its end, and names what it cannot test", requires("coreut
 });
 
 test("a script prints a row for each source of a gateway's rule", () => {
-  const steps = step("gateway", "gw", "open", "set gw open=80/tcp:a,9/udp:b@one+two,7/tcp:a@none");
+  const steps = setGateway("gw", "open", "80/tcp:a,9/udp:b@one+two,7/tcp:a@none");
   const text = scriptText({
     machines: [],
     plan: "",

@@ -77,9 +77,8 @@ function opening(...targets: string[]): Repair {
     code: "nat-no-mapping",
     machine: "gw",
     message: "Closed",
-    changes: [change("Open")],
+    changes: [{ ...change("Open"), admits: flows }],
     opens: flows,
-    admits: flows,
   };
 }
 const ALL_OF_B = opening("b 4789/udp", "b 7946/tcp");
@@ -106,10 +105,10 @@ test.each<[string, Case, string[]]>([
     { moved: "b", ports: [opening("b 4789/udp", "c 7946/tcp")] },
     [CLOSED, MOVED],
   ],
-  ["a host's firewall", { moved: "b", ports: [{ ...ALL_OF_B, admits: undefined }] }, [CLOSED, MOVED]],
+  ["a host's firewall", { moved: "b", ports: [{ ...ALL_OF_B, changes: [change("Open")] }] }, [CLOSED, MOVED]],
   [
     "a remedy without ports",
-    { moved: "b", ports: [{ ...opening(), admits: undefined, opens: undefined }] },
+    { moved: "b", ports: [{ ...opening(), changes: [change("Open")], opens: undefined }] },
     [CLOSED, MOVED],
   ],
   [

@@ -108,7 +108,6 @@ export function start(setup: Setup) {
     deployment: stubCluster(setup),
     positions: positionsOf(lab),
     entrances: setup.entrances ?? [],
-    lacksDoor: false,
     corrections: [],
     causes: [fault("firewall", objectAt("a", "rule"), "A rule drops")],
   };

@@ -222,16 +222,15 @@ test.each<[string, Setup, Flow[], string[]]>([
 
 test("a repair lists the flows for which it opens a gateway, with the source that the gateway sees", () => {
   const setup = { gateway: "nat: { like: home, hairpin: false }", ...dropping("b INPUT -p udp") };
-  const found = opened(setup, [HAIRPIN]).repairs.map(({ code, opens, admits, changes: [change] }) => ({
+  const found = opened(setup, [HAIRPIN]).repairs.map(({ code, opens, changes: [change] }) => ({
     code,
     opens,
-    admits,
-    sources: change.admits?.map(({ source }) => formatIp(source!)),
+    admits: change.admits,
     unproven: change.unproven,
   }));
   expect(found).toEqual([
     { code: "hairpin", opens: [HAIRPIN], unproven: "turning on hairpin NAT" },
-    { code: "nat-no-mapping", opens: [HAIRPIN], admits: [HAIRPIN], sources: [GATEWAY] },
+    { code: "nat-no-mapping", opens: [HAIRPIN], admits: [{ ...HAIRPIN, source: ip(GATEWAY) }] },
     { code: "firewall", opens: [HAIRPIN] },
   ]);
 });
