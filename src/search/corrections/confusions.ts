@@ -4,7 +4,7 @@ import { COUNTS, tests } from "../../lab/rules/conditions.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
 import { isDrop } from "../listers/rules.ts";
 import type { ListedSetting } from "../settings/setting.ts";
-import { atPackets, corrected, doubtful, withControl } from "./correction.ts";
+import { atPackets, atSettings, corrected, doubtful, withControl } from "./correction.ts";
 import { copiesMark } from "./marks.ts";
 import { concerns } from "./near-misses.ts";
 import { missedClauses } from "./packets.ts";
@@ -62,8 +62,8 @@ const CONFUSIONS: readonly Confusion[] = [
   },
 ];
 
-export const confusions = atPackets(({ config }, packet) =>
-  config.in(packet.ns).flatMap((setting) => {
+export const confusions = atPackets(
+  atSettings(({ config }, setting, packet) => {
     const { ns, rule, text } = setting;
     if (
       rule === undefined ||

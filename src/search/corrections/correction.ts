@@ -169,6 +169,12 @@ export function withControl({ rule, object, unset }: ListedSetting, edits: reado
 
 export type Finder = (scene: Scene, packet: SeenPacket) => Edit[];
 
+/** Returns a finder that compares a packet with each setting of its namespace. */
+export const atSettings =
+  (find: (scene: Scene, setting: ListedSetting, packet: SeenPacket) => Edit | Edit[]): Finder =>
+  (scene, packet) =>
+    scene.config.in(packet.ns).flatMap((setting) => find(scene, setting, packet));
+
 /** Joins finders that examine each packet in the operator's namespaces. */
 export const atPackets =
   (...finders: readonly Finder[]) =>

@@ -4,7 +4,7 @@ import { ipFamily } from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { evadedPolicy } from "../../inspect/causes/ipsec.ts";
 import { type Fault, isSameCause } from "../../inspect/failure/failure.ts";
-import { isSameObject, objectId, ruleObject } from "../../inspect/failure/object.ts";
+import { isIn, isSameObject, objectId, ruleObject } from "../../inspect/failure/object.ts";
 import { defeatsFailover } from "../../inspect/fix/floating.ts";
 import { stepsKey } from "../../inspect/fix/remedy.ts";
 import { isAimed } from "../../inspect/state/rule-aim.ts";
@@ -127,15 +127,13 @@ function carriesCleartext({ packets }: Scene, { fault: { object } }: Edit): bool
     ({ ns, before: { saddr, daddr }, after }) =>
       saddr && daddr && after.saddr && evadedPolicy(ns, { saddr, daddr }, { saddr: after.saddr, daddr }),
   );
-  return leak !== undefined && (object.machine !== leak.ns.kernel.name || object.netns !== leak.ns.name);
+  return leak !== undefined && !isIn(object, leak.ns);
 }
 
 /** WireGuard keeps its conntrack entry alive, so it meets a corrected NAT rule only after the removal of that entry. */
 function withEntryRemoval({ packets }: Scene, edit: Edit): Edit[] {
   const { code, object } = edit.fault;
-  const packet = packets.find(
-    ({ ns, isWireguard }) => isWireguard && ns.name === object.netns && ns.kernel.name === object.machine,
-  );
+  const packet = packets.find(({ ns, isWireguard }) => isWireguard && isIn(object, ns));
   if (code !== "nat-no-mapping" || packet === undefined) return [];
   const removal = flowRenewal(packet.ns, [packet.before]);
   const steps = [...edit.steps, ...removal];

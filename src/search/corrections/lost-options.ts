@@ -15,7 +15,7 @@ import { isDrop } from "../listers/rules.ts";
 import { type Configuration, isUplink } from "../settings/configuration.ts";
 import { fieldsOf, type ListedSetting, type PlacedClause, rewritten } from "../settings/setting.ts";
 import type { Likelihood, Scene } from "./correction.ts";
-import { COSTS, corrected, doubtful, NOUNS, withControl } from "./correction.ts";
+import { atPackets, atSettings, COSTS, corrected, doubtful, NOUNS, withControl } from "./correction.ts";
 import { hookOf, sourceLinks } from "./flaws.ts";
 import { concerns, nounOf } from "./near-misses.ts";
 import type { SeenPacket } from "./packets.ts";
@@ -199,18 +199,17 @@ function inwardDrop(setting: ListedSetting, packet: SeenPacket): Edit[] {
   ];
 }
 
-export const lostOptions = (scene: Scene): Edit[] =>
-  scene.packets.flatMap((packet) =>
-    scene.config.in(packet.ns).flatMap((setting) => {
-      if (setting.rule === undefined || !concerns(scene.config, setting, packet)) return [];
-      const [missed, ...more] = missedClauses(setting, packet);
-      if (missed !== undefined)
-        return more.length === 0 ? lostExemption(scene.config, setting, missed, packet) : [];
-      return [
-        ...invertedGuard(setting, packet),
-        ...lostInterface(scene, setting, packet),
-        ...inwardDrop(setting, packet),
-        ...inwardList(scene, setting, packet),
-      ];
-    }),
-  );
+export const lostOptions = atPackets(
+  atSettings((scene, setting, packet) => {
+    if (setting.rule === undefined || !concerns(scene.config, setting, packet)) return [];
+    const [missed, ...more] = missedClauses(setting, packet);
+    if (missed !== undefined)
+      return more.length === 0 ? lostExemption(scene.config, setting, missed, packet) : [];
+    return [
+      ...invertedGuard(setting, packet),
+      ...lostInterface(scene, setting, packet),
+      ...inwardDrop(setting, packet),
+      ...inwardList(scene, setting, packet),
+    ];
+  }),
+);

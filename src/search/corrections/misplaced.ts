@@ -7,7 +7,6 @@ import {
   NF_INET_POST_ROUTING,
   NF_INET_PRE_ROUTING,
 } from "../../engine/core/hooks.ts";
-import type { NetNs } from "../../engine/core/net-ns.ts";
 import { ipFamily } from "../../engine/wire/ip-address.ts";
 import { isSameRule } from "../../inspect/failure/object.ts";
 import { policyRuleSpec } from "../../inspect/fix/route-edits.ts";
@@ -26,9 +25,12 @@ import { addedPolicyRules, MAIN_PRIORITY, policyRuleSetting } from "../settings/
 import type { ListedSetting } from "../settings/setting.ts";
 import { valuesOf } from "../settings/setting.ts";
 import {
+  atPackets,
+  atSettings,
   COSTS,
   corrected,
   doubtful,
+  type Finder,
   type Likelihood,
   type Scene,
   USELESS,
@@ -180,6 +182,7 @@ const isSourceHook = (hook: RuleView["hook"]): boolean =>
 function inOtherChain(config: Configuration, setting: ListedSetting, packet: SeenPacket): Edit[] {
   const rule = setting.rule!;
   const { drop, met } = packet;
+  if (rule.hook === -1) return [];
   if (met.some((one) => isSameRule(one, rule)) && rule.stage !== "mangle") return [];
   const predicate = (place: RuleView): string =>
     `is in ${rule.chain}, but the packet needs it in ${place.chain}`;
@@ -188,25 +191,15 @@ function inOtherChain(config: Configuration, setting: ListedSetting, packet: See
     ...doubtful(`the traffic of ${rule.chain}`),
     isInUse: rule.stage !== "nat" || rule.hook !== NF_INET_LOCAL_OUT,
   };
-  if (rule.stage !== "filter")
-    return rule.hook === -1
-      ? []
-      : baseChainsBeside(rule)
-          .filter(
-            ({ hook }) =>
-              rule.stage !== "nat" ||
-              isSourceHook(hook) === isSourceHook(rule.hook) ||
-              !replacesAddress(rule.action),
-          )
-          .map((place) =>
-            moved(
-              setting,
-              place,
-              predicate(place),
-              isUseless(config, setting) || marksTooLate(config, setting) ? USELESS : purpose,
-            ),
-          );
-  if (drop === undefined || !isBeside(drop, rule) || drop.chain === rule.chain || rule.hook === -1) return [];
+  if (rule.stage !== "filter") {
+    const isPossible = ({ hook }: RuleView): boolean =>
+      rule.stage !== "nat" || isSourceHook(hook) === isSourceHook(rule.hook) || !replacesAddress(rule.action);
+    const likelihood = isUseless(config, setting) || marksTooLate(config, setting) ? USELESS : purpose;
+    return baseChainsBeside(rule)
+      .filter(isPossible)
+      .map((place) => moved(setting, place, predicate(place), likelihood));
+  }
+  if (drop === undefined || !isBeside(drop, rule) || drop.chain === rule.chain) return [];
   // The chain is a program's, or the rule passes on the verdict of such a chain.
   if ((drop.hook === -1 && siblingsOf(config, drop).length === 0) || tests(rule, "mark")) return [];
   const place =
@@ -262,7 +255,7 @@ function atOtherHook(setting: ListedSetting, packet: SeenPacket): Edit[] {
 }
 
 /** The main table nearly always has a route, so a policy rule after it has no effect. */
-const latePolicyRules = (ns: NetNs): Edit[] =>
+const latePolicyRules: Finder = (_, { ns }) =>
   addedPolicyRules(ns)
     .filter(({ priority }) => priority > MAIN_PRIORITY)
     .map((rule) =>
@@ -275,7 +268,7 @@ const latePolicyRules = (ns: NetNs): Edit[] =>
     );
 
 /** An exception comes after the policy rule that selects all its packets. */
-function shadowedPolicyRules(packet: SeenPacket): Edit[] {
+function shadowedPolicyRules(_: Scene, packet: SeenPacket): Edit[] {
   const { ns } = packet;
   const [first, ...later] = addedPolicyRules(ns)
     .filter(
@@ -298,30 +291,25 @@ function shadowedPolicyRules(packet: SeenPacket): Edit[] {
     );
 }
 
-export const misplaced = ({ config, packets }: Scene): Edit[] =>
-  packets.flatMap((packet) => [
-    ...config.in(packet.ns).flatMap((setting) => {
-      const { rule } = setting;
-      if (
-        rule === undefined ||
-        isDrop(rule) ||
-        packet.protocol === "" ||
-        !isOfFamily(rule, packet) ||
-        missedClauses(setting, packet).length > 0
-      )
-        return [];
-      if (rule.stage === "filter" ? packet.drop === undefined : rule.stage === "nat" && packet.isReply)
-        return [];
-      return [
-        ...shadowed(config, setting, packet),
-        ...atOtherHook(setting, packet),
-        ...withControl(setting, inOtherChain(config, setting, packet)),
-      ];
-    }),
-    ...(config.namespaces.includes(packet.ns)
-      ? [...latePolicyRules(packet.ns), ...shadowedPolicyRules(packet)]
-      : []),
-  ]);
+const misplacedRules = atSettings(({ config }, setting, packet) => {
+  const { rule } = setting;
+  if (
+    rule === undefined ||
+    isDrop(rule) ||
+    packet.protocol === "" ||
+    !isOfFamily(rule, packet) ||
+    missedClauses(setting, packet).length > 0
+  )
+    return [];
+  if (rule.stage === "filter" ? packet.drop === undefined : rule.stage === "nat" && packet.isReply) return [];
+  return [
+    ...shadowed(config, setting, packet),
+    ...atOtherHook(setting, packet),
+    ...withControl(setting, inOtherChain(config, setting, packet)),
+  ];
+});
+
+export const misplaced = atPackets(misplacedRules, latePolicyRules, shadowedPolicyRules);
 
 /** A final drop is alone in its chain, while the exceptions of another chain have no drop after them. */
 export const misplacedDenials = ({ config }: Scene): Edit[] =>

@@ -21,13 +21,14 @@ import { isDefaultDeny, isDrop } from "../listers/rules.ts";
 import { bare, type Configuration, isHost, isUplink, valuesIn } from "../settings/configuration.ts";
 import {
   type Field,
-  fieldsOf,
   type ListedSetting,
   type PlacedClause,
   rewritten,
   valuesOf,
 } from "../settings/setting.ts";
 import {
+  atPackets,
+  atSettings,
   COSTS,
   corrected,
   doubtful,
@@ -42,6 +43,7 @@ import {
 import { hookOf, isContradictory, isUseless, siblingsOf } from "./flaws.ts";
 import {
   admits,
+  admitsReplies,
   isOfFamily,
   missedClauses,
   missedFields,
@@ -258,9 +260,7 @@ function interfaces({ config, setting, packet, field, seen }: Miss): Proposal[] 
 function states({ config, setting, packet, field }: Miss): Proposal[] {
   if (setting.rule!.stage !== "filter") return [];
   const isNft = setting.rule!.origin.tool === "nft";
-  const others = siblingsOf(config, setting.rule!).filter((one) =>
-    fieldsOf(one, "state").some((state) => admits(state, "ESTABLISHED")),
-  );
+  const others = siblingsOf(config, setting.rule!).filter(admitsReplies);
   const hasPort = tests(setting.rule, "dport");
   const missing = packet.isReply ? others.length === 0 && !hasPort && "ESTABLISHED" : hasPort && "NEW";
   return missing ? [[`${field.value},${isNft ? missing.toLowerCase() : missing}`, USELESS]] : [];
@@ -320,16 +320,10 @@ const PAIRS = [
   "iifname oifname",
   "from to",
 ].map(wordsOf);
-/** The opposite of each role and keyword that has a direction. */
-const OPPOSITES: ReadonlyMap<string, string> = new Map(
-  PAIRS.flatMap(
-    ([a, b]) =>
-      [
-        [a, b],
-        [b, a],
-      ] as const,
-  ),
-);
+
+/** Returns the opposite of a role or keyword that has a direction. */
+const oppositeOf = (word: string): string | undefined =>
+  PAIRS.find((pair) => pair.includes(word))?.find((other) => other !== word);
 
 /** Reports whether a rule has the direction that every site needs. */
 function guardsSite(setting: ListedSetting, packet: SeenPacket): boolean {
@@ -353,7 +347,7 @@ function swapEdits(
   missed: readonly PlacedClause[],
   packet: SeenPacket,
 ): Edit[] {
-  if (!missed.every(({ keyword }) => OPPOSITES.has(keyword))) return [];
+  if (!missed.every(({ keyword }) => oppositeOf(keyword) !== undefined)) return [];
   // A set that another rule uses in the same direction holds the addresses of that side.
   const isAgreed = ({ set, roles }: PlacedClause): boolean =>
     set !== undefined &&
@@ -364,7 +358,7 @@ function swapEdits(
           other !== setting && other.clauses.some((one) => one.set === set && one.roles[0] === roles[0]),
       );
   if (missed.some(isAgreed)) return [];
-  const turn = (role: Role): Role => OPPOSITES.get(role) as Role;
+  const turn = (role: Role): Role => oppositeOf(role) as Role;
   // A clause that matches, such as `from all`, must make way for the one that takes its place.
   const all = setting.clauses.filter(
     (one) => missed.includes(one) || missed.some(({ roles: [role] }) => turn(role) === one.roles[0]),
@@ -383,7 +377,7 @@ function swapEdits(
   if (!isCertain && guardsSite(setting, packet)) return [];
   const text = rewritten(
     setting.text,
-    all.map(({ keyword, at }) => [{ value: keyword, at }, OPPOSITES.get(keyword)!]),
+    all.map(({ keyword, at }) => [{ value: keyword, at }, oppositeOf(keyword)!]),
   );
   const [role] = roles;
   const predicate = `has the wrong direction: the ${nounOf(packet)} had ${seenValue(setting, packet, turn(role) as MatchRole)} as ${NOUNS[turn(role)]}, and not as ${NOUNS[role]}`;
@@ -410,22 +404,21 @@ export function concerns(config: Configuration, { ns, rule }: ListedSetting, pac
   return hooks !== undefined && (hooks[0] === hooks[1] || hooks.includes(-1));
 }
 
-export const nearMisses = ({ config, packets }: Scene): Edit[] =>
-  packets.flatMap((packet) =>
-    config.in(packet.ns).flatMap((setting) => {
-      const missed = missedClauses(setting, packet);
-      if (missed.length > 0 && setting.rule !== undefined && isDrop(setting.rule)) return [];
-      if (!concerns(config, setting, packet)) return [];
-      // A rule that matches may have a mistyped exception, such as `! -s`.
-      if (missed.length === 0)
-        return setting.clauses.flatMap((one) =>
-          one.isNegated ? fieldEdits(config, setting, one, packet) : [],
-        );
-      const edits = missed.length === 1 ? fieldEdits(config, setting, missed[0], packet) : [];
-      const all = [...edits, ...swapEdits(config, setting, missed, packet)];
-      return all.length === 0 || isUseless(config, setting) ? all : withControl(setting, all);
-    }),
-  );
+export const nearMisses = atPackets(
+  atSettings(({ config }, setting, packet) => {
+    const missed = missedClauses(setting, packet);
+    if (missed.length > 0 && setting.rule !== undefined && isDrop(setting.rule)) return [];
+    if (!concerns(config, setting, packet)) return [];
+    // A rule that matches may have a mistyped exception, such as `! -s`.
+    if (missed.length === 0)
+      return setting.clauses.flatMap((one) =>
+        one.isNegated ? fieldEdits(config, setting, one, packet) : [],
+      );
+    const edits = missed.length === 1 ? fieldEdits(config, setting, missed[0], packet) : [];
+    const all = [...edits, ...swapEdits(config, setting, missed, packet)];
+    return all.length === 0 || isUseless(config, setting) ? all : withControl(setting, all);
+  }),
+);
 
 /** Describes the rules that would have admitted a dropped packet but for one field, and that may be meant for it. */
 export const closestRules = ({ config, packets }: Scene): string[] =>

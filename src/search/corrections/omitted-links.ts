@@ -8,13 +8,13 @@ import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { formatIp, formatIpPort, formatIpPrefix, parseIp } from "../../engine/wire/ip-address.ts";
 import { peerFor, peerStep, RETRY_S } from "../../inspect/causes/wireguard.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
-import { ipAddr, ipLink, run, type Step, wait } from "../../inspect/fix/remedy.ts";
+import { ipAddr, ipLink, type Step, wait } from "../../inspect/fix/remedy.ts";
 import { addressesIn, contains, isTunnelDevice, routeTo, segmentOf } from "../../lab/network/underlay.ts";
 import { distinct } from "../../util/group-by.ts";
 import type { Edit } from "../listers/edit.ts";
 import { bare, type Configuration } from "../settings/configuration.ts";
 import { fieldsOf, valuesOf } from "../settings/setting.ts";
-import { fdbEdit, isOperatorsDevice } from "../settings/tunnel-settings.ts";
+import { fdbEdit, isOperatorsDevice, wgSet } from "../settings/tunnel-settings.ts";
 import { COSTS, completion, corrected, type Scene, USELESS } from "./correction.ts";
 import { otherEnds, remoteAddresses } from "./wrong-values.ts";
 
@@ -52,6 +52,7 @@ function absentAddresses({ config, packets }: Scene): Edit[] {
     .flatMap((text) => {
       const address = parseIp(text)!;
       const links = config.addresses.filter((one) => contains(one, address));
+      if (links.length === 0) return [];
       const names = (ns: NetNs): boolean =>
         config
           .in(ns)
@@ -63,14 +64,12 @@ function absentAddresses({ config, packets }: Scene): Edit[] {
           );
       const devices = [
         ...links.filter(({ dev }) => names(dev.ns)).map(({ dev }) => dev),
-        ...(links.length === 0
-          ? []
-          : ownDevices(config).filter(
-              (dev) =>
-                isUnaddressed(config, dev) &&
-                !segmentOf(config.lab, dev) &&
-                !links.some((one) => one.dev.ns === dev.ns),
-            )),
+        ...ownDevices(config).filter(
+          (dev) =>
+            isUnaddressed(config, dev) &&
+            !segmentOf(config.lab, dev) &&
+            !links.some((one) => one.dev.ns === dev.ns),
+        ),
       ];
       return devices.map(({ ns, name }) =>
         completion(
@@ -167,12 +166,7 @@ function wireguardEnds({ config }: Scene): Edit[] {
             ),
         ),
         ...(wg.hasRandomPort && own.endpoint.addr === 0 && port !== 0
-          ? [
-              lack(
-                `fixed port for the calls of ${other}`,
-                run("wireguard", ns, name, "wg", "set", name, "listen-port", port),
-              ),
-            ]
+          ? [lack(`fixed port for the calls of ${other}`, wgSet(wg, null, "listen-port", port))]
           : []),
       ];
     }),

@@ -26,101 +26,99 @@ import {
 import { isDefaultDeny, isDrop } from "../listers/rules.ts";
 import { bare, covers, isUplink, valuesIn } from "../settings/configuration.ts";
 import { setElements } from "../settings/rule-settings.ts";
-import { fieldsOf, type ListedSetting, valuesOf } from "../settings/setting.ts";
+import { type ListedSetting, valuesOf } from "../settings/setting.ts";
 import type { Finder } from "./correction.ts";
-import { atPackets, COSTS, completion, corrected, PRIVATE_PORTS } from "./correction.ts";
+import { atPackets, atSettings, COSTS, completion, corrected, PRIVATE_PORTS } from "./correction.ts";
 import { callersOf, hookOf, siblingsOf, soleValue } from "./flaws.ts";
 import { concerns } from "./near-misses.ts";
-import { admits, isOfFamily, missedClauses, seenValue } from "./packets.ts";
+import { admits, admitsReplies, isOfFamily, missedClauses, seenValue } from "./packets.ts";
 
 /** A rule would match if its set had an element for the packet. */
-const elements: Finder = ({ config }, packet) =>
-  config.in(packet.ns).flatMap((setting) => {
-    if (!setting.clauses.some(({ set }) => set) || !concerns(config, setting, packet)) return [];
-    const missed = missedClauses(setting, packet);
-    const [clause] = isDrop(setting.rule!)
-      ? missed.length > 0
-        ? []
-        : setting.clauses.filter(({ isNegated }) => isNegated)
-      : missed;
-    if (clause?.set === undefined || missed.length > 1 || !clause.roles.every(isMatchRole)) return [];
-    // A set that holds the client lists clients. With the server in it, the rule would admit everybody.
-    if (clause.roles.join() === "dst" && clause.choices.some(([one]) => admits(one, packet.before.src!)))
-      return [];
-    const { set: name, add, choices: present } = clause;
-    const values = clause.roles.map((role) => seenValue(setting, packet, role) ?? "");
-    const likelihood =
-      present.length === 0
-        ? undefined
-        : { cost: COSTS.omitted + COSTS.unlike + 1, doubt: "the set may leave it out on purpose" };
-    return completion(
-      objectAt(packet.ns, "set", name),
-      setting.code,
-      `looks up a set in rule ${positionText(setting.rule!)}, but the set ${name} ${present.length === 0 ? "is empty" : `does not hold ${values.join(", ")}`}`,
-      add!(values, packet.protocol),
-      likelihood,
-    );
-  });
+const elements = atSettings(({ config }, setting, packet) => {
+  if (!setting.clauses.some(({ set }) => set) || !concerns(config, setting, packet)) return [];
+  const missed = missedClauses(setting, packet);
+  const [clause] = isDrop(setting.rule!)
+    ? missed.length > 0
+      ? []
+      : setting.clauses.filter(({ isNegated }) => isNegated)
+    : missed;
+  if (clause?.set === undefined || missed.length > 1 || !clause.roles.every(isMatchRole)) return [];
+  // A set that holds the client lists clients. With the server in it, the rule would admit everybody.
+  if (clause.roles.join() === "dst" && clause.choices.some(([one]) => admits(one, packet.before.src!)))
+    return [];
+  const { set: name, add, choices: present } = clause;
+  const values = clause.roles.map((role) => seenValue(setting, packet, role) ?? "");
+  const likelihood =
+    present.length === 0
+      ? undefined
+      : { cost: COSTS.omitted + COSTS.unlike + 1, doubt: "the set may leave it out on purpose" };
+  return completion(
+    objectAt(packet.ns, "set", name),
+    setting.code,
+    `looks up a set in rule ${positionText(setting.rule!)}, but the set ${name} ${present.length === 0 ? "is empty" : `does not hold ${values.join(", ")}`}`,
+    add!(values, packet.protocol),
+    likelihood,
+  );
+});
 
 /** A chain has a rule for the packet, but nothing jumps to it. */
-const jumps: Finder = ({ config }, packet) =>
-  config.in(packet.ns).flatMap((setting) => {
-    const { ns, rule } = setting;
-    if (
-      rule?.hook !== -1 ||
-      isDrop(rule) ||
-      missedClauses(setting, packet).length > 0 ||
-      packet.visits?.has(rule.origin.rule!) ||
-      callersOf(config, rule).length > 0
-    )
-      return [];
-    // The author's jump may have had conditions, so the new one has those that the chain's rule lacks.
-    const isOutbound = isUplink(ns, packet.out ?? "") && rule.stage === "filter";
-    // Without its output interface, a neighbour on the uplink could route to every inner network.
-    const isPublished =
-      rule.stage === "filter" && packet.before.dst !== packet.after.dst && !tests(rule, "dst", "out");
-    const service =
-      tests(rule, "dport") || isOutbound || packet.after.dport === undefined || !tests(rule, "src")
-        ? {}
-        : serviceMatch(packet.protocol, packet.after.dport);
-    const others = config
-      .in(ns)
-      .filter((one) => one.rule?.action === "chain" && one.rule.chain === packet.drop?.chain);
-    const isByZone = others.length > 0 && others.every((one) => tests(one.rule, "in"));
-    const entry = ns.device(packet.in);
-    const needsInput =
-      isByZone || (entry !== undefined && isTunnelDevice(entry)) || !tests(rule, "in", "src", "state");
-    const traffic = {
-      ...service,
-      ...(packet.in !== "" && needsInput && !isSourceNat(rule) && { input: packet.in }),
-      ...(packet.out &&
-        (isOutbound || isPublished || (isByZone && others.every((one) => tests(one.rule, "out")))) && {
-          output: packet.out,
-        }),
-    };
-    const targets = config
-      .in(ns)
-      .flatMap((one) => (one.rule?.table === rule.table && !isDrop(one.rule) ? valuesOf(one, "chain") : []));
-    const hasTwinJumps = new Set(targets).size < targets.length;
-    const places =
-      rule.stage === "filter"
-        ? [packet.drop ?? []].flat().filter((one) => isBeside(one, rule))
-        : baseChainsBeside(rule);
-    return places.map((place) =>
-      completion(
-        objectAt(ns, "rule", rule.chain),
-        setting.code,
-        `has the chain ${rule.chain}, but no rule jumps to it`,
-        jumpInsertion(place, traffic, rule.chain),
-        {
-          cost: COSTS.omitted,
-          doubt: hasTwinJumps
-            ? "two rules jump to another chain, and one of them may be meant for this one"
-            : undefined,
-        },
-      ),
-    );
-  });
+const jumps = atSettings(({ config }, setting, packet) => {
+  const { ns, rule } = setting;
+  if (
+    rule?.hook !== -1 ||
+    isDrop(rule) ||
+    missedClauses(setting, packet).length > 0 ||
+    packet.visits?.has(rule.origin.rule!) ||
+    callersOf(config, rule).length > 0
+  )
+    return [];
+  // The author's jump may have had conditions, so the new one has those that the chain's rule lacks.
+  const isOutbound = isUplink(ns, packet.out ?? "") && rule.stage === "filter";
+  // Without its output interface, a neighbour on the uplink could route to every inner network.
+  const isPublished =
+    rule.stage === "filter" && packet.before.dst !== packet.after.dst && !tests(rule, "dst", "out");
+  const service =
+    tests(rule, "dport") || isOutbound || packet.after.dport === undefined || !tests(rule, "src")
+      ? {}
+      : serviceMatch(packet.protocol, packet.after.dport);
+  const others = config
+    .in(ns)
+    .filter((one) => one.rule?.action === "chain" && one.rule.chain === packet.drop?.chain);
+  const isByZone = others.length > 0 && others.every((one) => tests(one.rule, "in"));
+  const entry = ns.device(packet.in);
+  const needsInput =
+    isByZone || (entry !== undefined && isTunnelDevice(entry)) || !tests(rule, "in", "src", "state");
+  const traffic = {
+    ...service,
+    ...(packet.in !== "" && needsInput && !isSourceNat(rule) && { input: packet.in }),
+    ...(packet.out &&
+      (isOutbound || isPublished || (isByZone && others.every((one) => tests(one.rule, "out")))) && {
+        output: packet.out,
+      }),
+  };
+  const targets = config
+    .in(ns)
+    .flatMap((one) => (one.rule?.table === rule.table && !isDrop(one.rule) ? valuesOf(one, "chain") : []));
+  const hasTwinJumps = new Set(targets).size < targets.length;
+  const places =
+    rule.stage === "filter"
+      ? [packet.drop ?? []].flat().filter((one) => isBeside(one, rule))
+      : baseChainsBeside(rule);
+  return places.map((place) =>
+    completion(
+      objectAt(ns, "rule", rule.chain),
+      setting.code,
+      `has the chain ${rule.chain}, but no rule jumps to it`,
+      jumpInsertion(place, traffic, rule.chain),
+      {
+        cost: COSTS.omitted,
+        doubt: hasTwinJumps
+          ? "two rules jump to another chain, and one of them may be meant for this one"
+          : undefined,
+      },
+    ),
+  );
+});
 
 /** A port forward needs a filter rule with the same scope. */
 const admissions: Finder = ({ config }, { ns, met, drop, after, out = "", protocol, isReply, isOuter }) => {
@@ -171,103 +169,88 @@ const admissions: Finder = ({ config }, { ns, met, drop, after, out = "", protoc
 };
 
 /** NETMAP translates one direction, so each site needs two rules. */
-const inverseMaps: Finder = ({ config }, { ns, before, in: input, out }) =>
-  config.in(ns).flatMap((setting) => {
-    const { rule } = setting;
-    const isInbound = rule?.hook === NF_INET_PRE_ROUTING;
-    const [from, to] = [soleValue(setting, isInbound ? "dst" : "src"), soleValue(setting, "map")];
-    if (
-      rule?.origin.tool !== "iptables" ||
-      from === undefined ||
-      to === undefined ||
-      valuesIn(config, ns, "map").includes(from)
-    )
-      return [];
-    const match = isInbound ? `POSTROUTING -o ${out} -s` : `PREROUTING -i ${input} -d`;
-    return completion(
-      objectAt(ns, "rule", `NETMAP ${from}`),
-      "nat-no-mapping",
-      `maps ${from} to ${to}, but not back`,
-      iptables(ns, "nat", `-A ${match} ${to} -j NETMAP --to ${from}`, before.daddr!),
-    );
-  });
+const inverseMaps = atSettings(({ config }, setting, { ns, before, in: input, out }) => {
+  const { rule } = setting;
+  const isInbound = rule?.hook === NF_INET_PRE_ROUTING;
+  const [from, to] = [soleValue(setting, isInbound ? "dst" : "src"), soleValue(setting, "map")];
+  if (
+    rule?.origin.tool !== "iptables" ||
+    from === undefined ||
+    to === undefined ||
+    valuesIn(config, ns, "map").includes(from)
+  )
+    return [];
+  const match = isInbound ? `POSTROUTING -o ${out} -s` : `PREROUTING -i ${input} -d`;
+  return completion(
+    objectAt(ns, "rule", `NETMAP ${from}`),
+    "nat-no-mapping",
+    `maps ${from} to ${to}, but not back`,
+    iptables(ns, "nat", `-A ${match} ${to} -j NETMAP --to ${from}`, before.daddr!),
+  );
+});
 
 /** One-to-one NAT needs a rule for the server's own connections too. */
-const inverseForwards: Finder = ({ config }, { ns, before, out, isReply }) =>
-  config.in(ns).flatMap((setting) => {
-    const outer = bare("dst", soleValue(setting, "dst") ?? "");
-    if (
-      isReply ||
-      setting.rule?.origin.tool !== "iptables" ||
-      tests(setting.rule, "protocol") ||
-      soleValue(setting, "server") !== before.src
-    )
-      return [];
-    if (
-      !config.within(outer).some(({ dev }) => dev.ns === ns && dev.name === out) ||
-      valuesIn(config, ns, "source").includes(outer)
-    )
-      return [];
-    return completion(
-      objectAt(ns, "rule", `SNAT ${outer}`),
-      "nat-no-mapping",
-      `translates ${outer} to ${before.src}, but not back`,
-      iptables(
-        ns,
-        "nat",
-        `-I POSTROUTING -s ${before.src} -o ${out} -j SNAT --to-source ${outer}`,
-        parseIp(outer)!,
-      ),
-    );
-  });
+const inverseForwards = atSettings(({ config }, setting, { ns, before, out, isReply }) => {
+  const outer = bare("dst", soleValue(setting, "dst") ?? "");
+  if (
+    isReply ||
+    setting.rule?.origin.tool !== "iptables" ||
+    tests(setting.rule, "protocol") ||
+    soleValue(setting, "server") !== before.src
+  )
+    return [];
+  if (
+    !config.within(outer).some(({ dev }) => dev.ns === ns && dev.name === out) ||
+    valuesIn(config, ns, "source").includes(outer)
+  )
+    return [];
+  return completion(
+    objectAt(ns, "rule", `SNAT ${outer}`),
+    "nat-no-mapping",
+    `translates ${outer} to ${before.src}, but not back`,
+    iptables(
+      ns,
+      "nat",
+      `-I POSTROUTING -s ${before.src} -o ${out} -j SNAT --to-source ${outer}`,
+      parseIp(outer)!,
+    ),
+  );
+});
 
 /** iptables sees only IPv4, and ip6tables only IPv6. */
-const otherFamily: Finder = ({ config }, packet) =>
-  config.in(packet.ns).flatMap((setting) => {
-    const [{ rule }, { drop }] = [setting, packet];
-    if (
-      rule?.action !== "ACCEPT" ||
-      drop?.chain !== rule.chain ||
-      isOfFamily(rule, packet) ||
-      !isDefaultDeny(drop)
-    )
-      return [];
-    if (
-      rule.origin.tool !== drop.origin.tool ||
-      !(tests(rule, "dport", "state") || (tests(rule, "in") && !isUplink(packet.ns, packet.in))) ||
-      tests(rule, "src", "dst") ||
-      missedClauses(setting, packet).length > 0
-    )
-      return [];
-    const [own, other] = tableFamilyOf(rule) === "ip6" ? ["IPv6", "IPv4"] : ["IPv4", "IPv6"];
-    return corrected(
-      setting,
-      `${setting.text}  # also for ${other}`,
-      `sees only ${own}, but the packet was ${other}`,
-      { cost: COSTS.doubtful, doubt: `the rule may be meant only for ${own}` },
-      duplication(rule, drop),
-    );
-  });
+const otherFamily = atSettings((_, setting, packet) => {
+  const [{ rule }, { drop }] = [setting, packet];
+  if (
+    rule?.action !== "ACCEPT" ||
+    drop?.chain !== rule.chain ||
+    isOfFamily(rule, packet) ||
+    !isDefaultDeny(drop)
+  )
+    return [];
+  if (
+    rule.origin.tool !== drop.origin.tool ||
+    !(tests(rule, "dport", "state") || (tests(rule, "in") && !isUplink(packet.ns, packet.in))) ||
+    tests(rule, "src", "dst") ||
+    missedClauses(setting, packet).length > 0
+  )
+    return [];
+  const [own, other] = tableFamilyOf(rule) === "ip6" ? ["IPv6", "IPv4"] : ["IPv4", "IPv6"];
+  return corrected(
+    setting,
+    `${setting.text}  # also for ${other}`,
+    `sees only ${own}, but the packet was ${other}`,
+    { cost: COSTS.doubtful, doubt: `the rule may be meant only for ${own}` },
+    duplication(rule, drop),
+  );
+});
 
 /** Each chain that drops needs its own rule for replies. */
 const replyRules: Finder = ({ config }, { ns, drop, isReply }) => {
-  if (
-    !isReply ||
-    drop === undefined ||
-    !isDefaultDeny(drop) ||
-    siblingsOf(config, drop).some((one) => tests(one.rule, "state"))
-  )
-    return [];
+  if (!isReply || drop === undefined || drop.hook === -1 || !isDefaultDeny(drop)) return [];
+  if (siblingsOf(config, drop).some((one) => tests(one.rule, "state"))) return [];
   return config.in(ns).flatMap((setting) => {
     const { rule, text } = setting;
-    const admitsReplies = fieldsOf(setting, "state").some((one) => admits(one, "ESTABLISHED"));
-    if (
-      !admitsReplies ||
-      rule!.conditions.length > 1 ||
-      isDrop(rule!) ||
-      !isBeside(rule!, drop) ||
-      drop.hook === -1
-    )
+    if (!admitsReplies(setting) || rule!.conditions.length > 1 || isDrop(rule!) || !isBeside(rule!, drop))
       return [];
     return completion(
       objectAt(ns, "rule", `replies ${drop.chain}`),

@@ -17,7 +17,7 @@ import { has } from "../../lab/rules/ranges.ts";
 import { dropRule, type RuleView, rulesAt, tableFamilyOf } from "../../lab/rules/view.ts";
 import { type MarkChange, markChanges, type Visit, visitsOf } from "../../lab/rules/visits.ts";
 import { distinct } from "../../util/group-by.ts";
-import type { Field, ListedSetting, PlacedClause } from "../settings/setting.ts";
+import { type Field, fieldsOf, type ListedSetting, type PlacedClause } from "../settings/setting.ts";
 
 export interface SeenPacket {
   readonly ns: NetNs;
@@ -246,6 +246,9 @@ export function admits({ role, value }: Pick<Field, "role" | "value">, seen: str
   const [min, max = min] = value.split(/[:-]/).map(Number);
   return !(Number(seen) < min || Number(seen) > max);
 }
+
+export const admitsReplies = (setting: ListedSetting): boolean =>
+  fieldsOf(setting, "state").some((one) => admits(one, "ESTABLISHED"));
 
 /** Returns the fields of one choice that a packet does not have. */
 export const missedFields = (setting: ListedSetting, choice: readonly Field[], packet: SeenPacket): Field[] =>

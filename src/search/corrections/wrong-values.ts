@@ -74,8 +74,6 @@ interface DeadEnd {
   readonly likelihood?: Likelihood;
 }
 
-const textsOf = (all: readonly Attachment[]): string[] => all.map(({ addr }) => formatIp(addr));
-
 /** Returns the packets that a setting selects, if their mark is right. */
 const selected = ({ config, packets, setting }: Doubted): SeenPacket[] =>
   packets.filter(
@@ -91,7 +89,7 @@ function addressAmong(
 ): DeadEnd | null {
   const address = parseIp(field.value);
   if (address === null || fitting.some(({ addr }) => addr === address)) return null;
-  const values = textsOf(fitting.filter(({ addr }) => ipFamily(addr) === ipFamily(address)));
+  const values = fitting.flatMap(({ addr }) => (ipFamily(addr) === ipFamily(address) ? formatIp(addr) : []));
   const [owner] = config.within(field.value);
   if (owner !== undefined)
     return {
@@ -101,20 +99,16 @@ function addressAmong(
     };
   // A machine that is off, or has lost its address, is a fault of its own.
   if (config.lab.spec.machines.some(({ nics }) => nics.some((nic) => hasAddress(nic, address)))) return null;
+  const isMistyped = values.some((one) => isTypo(one, field.value));
   // Dumps lack most machines. A next hop is absent only if it has failed to answer, and another address only if it looks mistyped.
   const dump = dumpedNetns(config.lab, field.owner.ns);
-  if (
-    dump &&
-    !unansweredOf(dump).includes(address) &&
-    (field.role === "gateway" || !values.some((one) => isTypo(one, field.value)))
-  )
-    return null;
+  if (dump && !unansweredOf(dump).includes(address) && (field.role === "gateway" || !isMistyped)) return null;
   const problem = `no ${config.isPartial ? "dump" : "machine"} has that address`;
   return {
     problem,
     values,
     likelihood:
-      config.isPartial || config.agreeing(field).length > 0 || !values.some((one) => isTypo(one, field.value))
+      config.isPartial || config.agreeing(field).length > 0 || !isMistyped
         ? doubtful("a machine that lacks its address here")
         : USELESS,
   };

@@ -18,7 +18,7 @@ import { allowedOf, peerKey, peerStep, RETRY_S } from "../../inspect/causes/wire
 import { objectAt } from "../../inspect/failure/object.ts";
 import { ipAddr, ipLink, run, type Step, wait } from "../../inspect/fix/remedy.ts";
 import { routeEdit } from "../../inspect/fix/route-edits.ts";
-import { wordsOf } from "../../inspect/fix/shell-line.ts";
+import { type Word, wordsOf } from "../../inspect/fix/shell-line.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { addressesIn, familiesIn } from "../../lab/network/underlay.ts";
 import { type Clause, clauseOf, option, type Role } from "../../lab/rules/clause.ts";
@@ -168,7 +168,7 @@ const DEVICE: Readonly<Record<string, Role>> = {
 /** An option of `wg set`, for a device or one of its peers. */
 type WgOption = readonly [peer: WgPeer | null, name: string, value: string];
 
-const wgSet = ({ dev: { ns, name } }: WgDevice, peer: WgPeer | null, ...words: string[]): Step[] =>
+export const wgSet = ({ dev: { ns, name } }: WgDevice, peer: WgPeer | null, ...words: Word[]): Step[] =>
   peer ? peerStep(peer, ...words) : run("wireguard", ns, name, "wg", "set", name, ...words);
 
 function wgSetting(wg: WgDevice, [peer, name, value]: WgOption): Setting {
