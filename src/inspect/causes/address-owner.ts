@@ -9,6 +9,7 @@ import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { hasDecision } from "../failure/nat-rules.ts";
 import { objectAt } from "../failure/object.ts";
 import { ipAddr, ipLink, ipRoute, remedy, run, sysctl } from "../fix/remedy.ts";
+import { wordsOf } from "../fix/shell-line.ts";
 
 const SHIM = "macvlan-host";
 
@@ -58,23 +59,10 @@ export function macvlanFault({ lab, machine, ns, wire, journey, reason }: Failur
   if (owner === undefined || source === undefined) return null;
   const address = formatIp4(own);
   const message = `${placeText({ machine, netns: owner.dev.ns.name })} has ${address} on a macvlan device of ${parent.name}, and Linux passes nothing between a macvlan device and its parent`;
+  const creation = wordsOf(`ip link add ${SHIM} link ${parent.name} type macvlan mode bridge`);
   return fault("no-neighbour", objectAt(machine, "interface", parent.name), message, [
     remedy(
-      run(
-        "interface",
-        machine,
-        SHIM,
-        "ip",
-        "link",
-        "add",
-        SHIM,
-        "link",
-        parent.name,
-        "type",
-        "macvlan",
-        "mode",
-        "bridge",
-      ),
+      run("interface", machine, SHIM, ...creation),
       ipAddr(machine, "add", `${formatIp4(source)}/32`, SHIM),
       ipLink(machine, SHIM, "up"),
       ipRoute(machine, "add", `${address}/32`, `dev ${SHIM}`),

@@ -23,7 +23,7 @@ import { type DiagnosisContext, type Failure, type Fault, fault } from "../failu
 import { objectAt } from "../failure/object.ts";
 import { ipRoute, restoration } from "../fix/remedy.ts";
 import { placeOf } from "../reach/traced-rules.ts";
-import { downUplinkFault, wiringFault } from "./container-wiring.ts";
+import { downUplinkFault, type IsGateway, wiringFault } from "./container-wiring.ts";
 import { qdiscFault } from "./link.ts";
 import { arpOffFault } from "./neighbour.ts";
 import { lowTtlFault } from "./routing.ts";
@@ -43,7 +43,7 @@ export function containerRouteFault(
   lab: Lab,
   ns: NetNs,
   address: number,
-  isGateway: (bridge: string) => boolean,
+  isGateway: IsGateway,
 ): Fault | null {
   const bridges = linksOf(lab, ns.kernel.initNs).filter(({ dev }) => isGateway(dev.name));
   if (bridges.length === 0 || isIp6(address)) return null;
@@ -79,10 +79,7 @@ export function containerRouteFault(
 }
 
 /** Finds why a neighbour on the same node does not answer ARP. */
-function silenceFault(
-  { lab, ns, reason, journey }: Failure,
-  isGateway: (bridge: string) => boolean,
-): Fault | null {
+function silenceFault({ lab, ns, reason, journey }: Failure, isGateway: IsGateway): Fault | null {
   const address = journey.hops.at(-1)!.after.daddr;
   if (ns === undefined || !reason.startsWith("NEIGH_") || isIp6(address)) return null;
   const nextHop = matchingRoute(ns, address)?.gateway || address;
@@ -102,7 +99,7 @@ function namespaceAt({ lab, nodes }: DiagnosisContext, { machine, netns }: Hop):
 
 /** Returns the detector for the nodes of one orchestrator. It examines only IPv4. */
 export const containerLinkDetector =
-  (isGateway: (bridge: string) => boolean) =>
+  (isGateway: IsGateway) =>
   (failure: Failure): Fault | null => {
     const { lab, journey, request, reason } = failure;
     const last = journey.hops.at(-1)!;

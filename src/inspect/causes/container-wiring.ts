@@ -22,7 +22,7 @@ import { placeOf } from "../reach/traced-rules.ts";
 import { downLinkFault } from "./link.ts";
 
 /** Selects the bridges that give their containers a default route. */
-type IsGateway = (bridge: string) => boolean;
+export type IsGateway = (bridge: string) => boolean;
 
 /** Some runtimes route to each veth, so a missing bridge is a fault only for a namespace that the orchestrator needs. */
 function detachedFault(lab: Lab, link: Attachment, { ns, name }: NetDevice): Fault | null {

@@ -44,21 +44,17 @@ export function ipTunnelFault(failure: Failure): Fault | null {
     ({ parms }) => parms.remote === saddr && (parms.local === 0 || parms.local === daddr),
   );
   if (own?.dev.isUp === false) return downLinkFault(own.dev);
+  const object = objectAt(ns, "tunnel", remote);
   const otherKey = own && `The tunnel ${own.dev.name} of ${place} has another key than its peer ${remote}`;
-  if (otherKey) return fault("link-down", objectAt(ns, "tunnel", remote), otherKey);
+  if (otherKey) return fault("link-down", object, otherKey);
   const { name } = tunnels[0].dev;
   const change = run("interface", ns, name, "ip", "tunnel", "change", name, "remote", remote, "local", local);
   const ends = tunnels.map(
     ({ dev, parms }) => `${dev.name} has the remote address ${formatIp4(parms.remote)}`,
   );
   const message = `No ${proto === IPPROTO_GRE ? "GRE" : "IPIP"} tunnel of ${place} accepts packets from ${remote} to ${local}: ${ends.join(", ")}`;
-  return fault(
-    "link-down",
-    objectAt(ns, "tunnel", remote),
-    message,
-    // With several tunnels, the change could take over one that another site uses.
-    tunnels.length > 1 ? [] : [remedy(change)],
-  );
+  // With several tunnels, the change could take over one that another site uses.
+  return fault("link-down", object, message, tunnels.length > 1 ? [] : [remedy(change)]);
 }
 
 /** A tunnel drops the inner packet if the outer one would have no route. */

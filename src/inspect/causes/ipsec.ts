@@ -19,7 +19,7 @@ import { hex } from "../../userland/net/dig/dig-text.ts";
 import { policyIdText } from "../../userland/net/ip/ip-xfrm-format.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { hasDecision } from "../failure/nat-rules.ts";
-import { type FaultObject, objectAt, translatorAt } from "../failure/object.ts";
+import { objectAt, translatorAt } from "../failure/object.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";
 import { remedy, restoration, run, type Step, step, withStandIn } from "../fix/remedy.ts";
 import { placeholder, type Word, wordsOf } from "../fix/shell-line.ts";
@@ -280,16 +280,11 @@ function natTraversalFault(failure: Failure): Fault | null {
 }
 
 /** Describes a policy with `action block`, and its removal. */
-export function blockingPolicy(
-  ns: NetNs,
-  policy: XfrmPolicy,
-): { object: FaultObject; text: string; steps: Step[] } {
+export function blockingPolicyFault(ns: NetNs, policy: XfrmPolicy): Fault {
   const id = policyIdText(policy, ns);
-  return {
-    object: objectAt(ns, "ipsec", id),
-    text: `has the IPsec policy \`${id} action block\``,
-    steps: run("ipsec", ns, id, "ip", "xfrm", "policy", "delete", ...wordsOf(id)),
-  };
+  const message = `${placeOf(ns)} has the IPsec policy \`${id} action block\``;
+  const steps = run("ipsec", ns, id, "ip", "xfrm", "policy", "delete", ...wordsOf(id));
+  return fault("firewall", objectAt(ns, "ipsec", id), message, [{ steps }]);
 }
 
 /** Finds the policy that has refused a local socket since `startNs`. Such a socket gets EPERM, and sends nothing. */
@@ -299,8 +294,8 @@ export function blockedSocketFault(ns: NetNs, startNs: number): Fault | null {
       spec.action === "block" && spec.dir === XFRM_POLICY_OUT && current.useTime >= realSeconds(startNs),
   );
   if (policy === undefined) return null;
-  const { object, text, steps } = blockingPolicy(ns, policy);
-  return fault("firewall", object, `${placeOf(ns)} ${text}`, [{ steps, effect: "removes" }]);
+  const found = blockingPolicyFault(ns, policy);
+  return { ...found, remedies: [{ ...found.remedies[0], effect: "removes" }] };
 }
 
 /**

@@ -6,7 +6,7 @@ import { dumpedModuleState } from "../../lab/import/import-modules.ts";
 import type { MapService } from "../../lab/inventory.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
-import { distinct, groupBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import { type DiagnosisContext, type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 import type { ModuleNeed, OrchestratorDiagnosis } from "../failure/orchestrator.ts";
@@ -31,7 +31,7 @@ function lacksOf(lab: Lab, { name, machine }: ClusterNode, need: ModuleNeed): La
   const { modules } = machine.kernel;
   const obstacles = need.modules.flatMap((module) => modules.obstacle(module) ?? []);
   if (obstacles.length > 0)
-    return groupBy(obstacles, ({ module }) => module).map(([one]) => ({ ...one, need }));
+    return distinct(obstacles, ({ module }) => module).map((one) => ({ ...one, need }));
   if (dump === undefined || !need.wasRequested) return [];
   // A daemon stops at its first failure, so it has not requested the later modules.
   const module = need.modules.find(
@@ -62,18 +62,11 @@ function remediesOf(name: string, lacks: readonly Lack[], unmet: readonly Module
 }
 
 function unfitNode(name: string, lacks: readonly Lack[]): UnfitNode {
-  const join = (texts: readonly string[], separator: string): string => [...new Set(texts)].join(separator);
   const unmet = [...new Set(lacks.map(({ need }) => need))];
   const modules = lacks.map(({ module }) => module);
-  const effects = join(
-    unmet.map(({ effect }) => effect),
-    ", and ",
-  );
-  const daemons = join(
-    unmet.map(({ daemon }) => daemon),
-    " and ",
-  );
-  const message = `${name} cannot load the kernel module${modules.length > 1 ? "s" : ""} ${modules.join(", ")}, so ${effects}. ${join(lacks.map(adviceOf), ". ")}. Then restart ${daemons}`;
+  const effects = distinct(unmet.map(({ effect }) => effect)).join(", and ");
+  const daemons = distinct(unmet.map(({ daemon }) => daemon)).join(" and ");
+  const message = `${name} cannot load the kernel module${modules.length > 1 ? "s" : ""} ${modules.join(", ")}, so ${effects}. ${distinct(lacks.map(adviceOf)).join(". ")}. Then restart ${daemons}`;
   const cause = fault("kernel-module", objectAt(name, "module"), message, remediesOf(name, lacks, unmet));
   return { unmet, modules, cause: { ...cause, isFromCluster: true } };
 }

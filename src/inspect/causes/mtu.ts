@@ -122,11 +122,8 @@ function narrowLink(failure: Failure, dev: NetDevice, mtu: number): Bottleneck {
   const exits = fullPath(failure)
     .stops.filter(({ at, outgoing }) => outgoing && at.machine !== dev.ns.kernel.name)
     .flatMap(({ at }) => namespaceOf(lab, at.machine, at.netns)?.device(at.name) ?? []);
-  for (const exit of [dev, ...exits, ...steps.map(({ from }) => from.dev)]) {
-    const found = ownLimit(failure, exit, mtu);
-    if (found !== undefined) return found;
-  }
-  return { dev, mtu };
+  const devices = [dev, ...exits, ...steps.map(({ from }) => from.dev)];
+  return firstResult(devices, (exit) => ownLimit(failure, exit, mtu)) ?? { dev, mtu };
 }
 
 /** Returns the remedy that removes the MTU of a route, if the links behind it carry packets of `lengthBytes`. */

@@ -147,8 +147,9 @@ function unforwardedFault(failure: Failure, ns: NetNs): Fault | null {
   if (outside === undefined || ns.name !== "host") return null;
   const target = `${portText(wire)} of ${formatIp(wire.daddr)}`;
   const packet = { dport: wire.dport, protocol: wire.proto };
-  const forward = rulesOf(ns, "nat", ipFamily(wire.daddr))
-    .filter((rule) => rule.action === "DNAT" && tests(rule, "in") && mayMatch(rule, packet))
+  const forwards = rulesOf(ns, "nat", ipFamily(wire.daddr)).filter(({ action }) => action === "DNAT");
+  const forward = forwards
+    .filter((rule) => tests(rule, "in") && mayMatch(rule, packet))
     .flatMap((rule) => forwardOf(rule, wire.dport))
     .at(0);
   if (forward?.minAddr && journey.fate.interface !== outside.dev.name && isRouter(lab, machine)) {
@@ -169,10 +170,8 @@ function unforwardedFault(failure: Failure, ns: NetNs): Fault | null {
   const isNat = isNatGateway(lab, machine, wire.daddr);
   const isEdge =
     isRouter(lab, machine) && !isPrivate(wire.daddr) && ns.sysctl.get(forwardingName(wire.daddr)) === "1";
-  // Such a rule may be meant for the request, which the experiments find out.
-  const forwards = (): boolean =>
-    rulesOf(ns, "nat", ipFamily(wire.daddr)).some(({ action }) => action === "DNAT");
-  if (!isNat && (!isEdge || forwards())) return null;
+  // A DNAT rule may be meant for the request, which the experiments find out.
+  if (!isNat && (!isEdge || forwards.length > 0)) return null;
   const hosts = intendedHosts(failure, outside).filter(({ addr }) => isNat || isPrivate(addr));
   const object = objectAt(machine, "forward", `${portText(wire)} ${wire.daddr}`);
   const remedies = hosts.map((host) => portForward(failure, outside, host));

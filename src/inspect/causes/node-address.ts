@@ -104,7 +104,7 @@ function sourceRemedies(
 
 /** Finds that a VXLAN packet reached a node, or was on its way to `receiver`, from another address than its sender advertises. */
 export function wrongSourceFault(context: Failure, receiver: string = context.machine): Fault | null {
-  const { nodes, journey } = context;
+  const { lab, nodes, journey } = context;
   const outer = journey.hops.filter((hop) => transitOf(hop)).map((hop) => ({ ...hop, ...transitOf(hop) }));
   const hops = outer.length > 0 ? outer : journey.hops;
   const peer = nodes.find(({ name }) => name === receiver);
@@ -120,27 +120,26 @@ export function wrongSourceFault(context: Failure, receiver: string = context.ma
   // Providers drop private source addresses, so a private address is the wrong one to advertise to a public peer.
   const isSameScope = isPrivate(node.dataPath) === isPrivate(peer.dataPath);
   const effect = `so ${peer.name} drops its VXLAN packets`;
-  const gateway = hops.find(
-    ({ machine }) => machine !== node.name && machine === ownerOf(context.lab, node.dataPath)?.machine,
-  );
+  const holder = ownerOf(lab, node.dataPath);
+  const gateway = hops.find(({ machine }) => machine !== node.name && machine === holder?.machine);
   if (translation === undefined && gateway !== undefined) {
     const message = `${node.name} advertises ${expected}, but ${gateway.machine} does not translate its source address ${actual}, ${effect}`;
     return fault(
       "node-address",
       objectAt(gateway.machine, "source-nat"),
       message,
-      sourceRemedies(context.lab, gateway, node, peer),
+      sourceRemedies(lab, gateway, node, peer),
     );
   }
   if (translation === undefined) {
     const dst = routeTo(node.machine.hostNs, peer.dataPath)?.dst;
     const hop = dst && hopText(dst.dev, dst.gateway);
     const route = ipRoute(node.name, "replace", formatIpPrefix(peer.dataPath), `${hop} src ${expected}`);
-    const isOwn = ownerOf(context.lab, node.dataPath)?.machine === node.name;
+    const isOwn = holder?.machine === node.name;
     const message = `${node.name} advertises ${expected}, but its route to ${target} has its address ${actual} as the source, ${effect}`;
     // A further address on the same link has brought its own route.
     const isAlias =
-      ownerOf(context.lab, source)?.dev === ownerOf(context.lab, node.dataPath)?.dev &&
+      ownerOf(lab, source)?.dev === holder?.dev &&
       matchingRoute(node.machine.hostNs, peer.dataPath, RT_TABLE_MAIN)?.protocol === RTPROT_KERNEL;
     return fault(
       "node-address",
@@ -153,7 +152,7 @@ export function wrongSourceFault(context: Failure, receiver: string = context.ma
   const unencrypted = translatedFault(context);
   if (unencrypted !== null) return unencrypted;
   const translator = translation.machine;
-  const remedies = sourceRemedies(context.lab, translation, node, peer);
+  const remedies = sourceRemedies(lab, translation, node, peer);
   const message = `${node.name} advertises ${expected}, but ${translator} translates its source address to ${actual}, ${effect}`;
   // A private address is the wrong one to advertise across a public network. Elsewhere, the NAT is what is wrong.
   const isWrongAddress = isPrivate(node.dataPath) && !isPrivate(source);

@@ -38,9 +38,10 @@ export function proxyProtocolFault(failure: Failure): Fault | null {
   const isExpected = listeners.some(({ text }) => expects.test(text));
   const hasHeader = typeof parseProxyHeader(sent) === "object";
   const listener = `${dport}/tcp of ${placeText(server)}`;
+  const object = objectAt(server, "socket", `${dport}/tcp`);
   if (hasHeader && !isExpected && /^(HTTP\/1\.\d 400 |$)/.test(response)) {
     const message = `${placeText(client)} starts the connection with a PROXY header, but the listener on ${listener} does not accept the PROXY protocol`;
-    return fault("no-listener", objectAt(server, "socket", `${dport}/tcp`), message, [
+    return fault("no-listener", object, message, [
       ...replace(listeners, nginx, "& proxy_protocol"),
       ...replace(listeners, haproxy, "& accept-proxy"),
       ...replace(senders, `(${backend}) send-proxy(-v2)?`, "\\1"),
@@ -48,12 +49,7 @@ export function proxyProtocolFault(failure: Failure): Fault | null {
   }
   if (hasHeader || !isExpected || response !== "") return null;
   const message = `The listener on ${listener} accepts only connections that start with a PROXY header, and ${placeText(client)} sends none`;
-  return fault(
-    "no-listener",
-    objectAt(server, "socket", `${dport}/tcp`),
-    message,
-    replace(senders, backend, "& send-proxy"),
-  );
+  return fault("no-listener", object, message, replace(senders, backend, "& send-proxy"));
 }
 
 /** Returns the files that the servers of a namespace read: those of a host's processes, or those given to a container. */

@@ -33,7 +33,8 @@ import { downTunnelFault, successorOf } from "./link.ts";
 /** The time until a peer repeats a handshake that failed, with its jitter, in seconds. */
 export const RETRY_S = REKEY_TIMEOUT_NS / SEC + 1;
 
-const KEEPALIVE_S = 25;
+/** The interval that WireGuard's manual suggests behind NAT, in seconds. */
+export const KEEPALIVE_S = 25;
 
 /** Holds a key while a trial sets it. */
 const TRIAL_FILE = "/tmp/preshared.key";

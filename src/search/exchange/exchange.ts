@@ -23,6 +23,7 @@ import { tcpSendmsg } from "../../engine/tcp/tcp-sendmsg.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { RCV_SHUTDOWN, SEND_SHUTDOWN } from "../../engine/tcp/tcp-sock.ts";
 import type { IpAddr, IpFamily } from "../../engine/wire/ip-address.ts";
+import { asciiBytes } from "../../host/ascii.ts";
 import { DNS_PORT } from "../../inspect/causes/dns.ts";
 import { namespacesOf, override } from "../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -79,13 +80,11 @@ const FRAGMENTED_BYTES = 3000;
 /** One retransmission can be due to a tunnel's handshake. */
 const MIN_DETOURS = 2;
 
-const ascii = (text: string): Uint8Array => Uint8Array.from(text, (one) => one.charCodeAt(0));
-
 /** On a web server's port, the second message and its echo have the words of HTTP, which a rule may search for. */
 const WEB_PORTS = [80, 8080];
 const HTTP = {
-  request: ascii("GET / HTTP/1.1\r\nHost: \r\nUser-Agent: \r\nAccept: */*\r\n\r\n"),
-  response: ascii("HTTP/1.1 200 OK\r\nDate: \r\nContent-Length: \r\nContent-Type: text/\r\n\r\n"),
+  request: asciiBytes("GET / HTTP/1.1\r\nHost: \r\nUser-Agent: \r\nAccept: */*\r\n\r\n"),
+  response: asciiBytes("HTTP/1.1 200 OK\r\nDate: \r\nContent-Length: \r\nContent-Type: text/\r\n\r\n"),
 };
 const HEADER_BYTES = 8;
 /** A random choice misses a given server in this many connections for each server with a probability below 0.001 %. */

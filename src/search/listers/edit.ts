@@ -61,6 +61,9 @@ export interface Site {
   readonly fresh: NetNs;
 }
 
+/** Returns the edit that tries the first remedy of a fault. */
+export const editFor = (fault: Fault, rank: Rank): Edit => ({ fault, steps: fault.remedies[0].steps, rank });
+
 /** `predicate` completes a sentence whose subject is the object's namespace. */
 export function edit(
   object: FaultObject,
@@ -69,7 +72,7 @@ export function edit(
   predicate: string,
   steps: readonly Step[],
 ): Edit {
-  return { fault: fault(code, object, `${placeText(object)} ${predicate}`, [{ steps }]), steps, rank };
+  return editFor(fault(code, object, `${placeText(object)} ${predicate}`, [{ steps }]), rank);
 }
 
 /** Returns the edit that gives an interface another attribute. */

@@ -30,14 +30,13 @@ import {
 import {
   everyRule,
   isBeside,
-  isInRefusal,
   isSourceNat,
   positionText,
   type RuleView,
   specText,
 } from "../../lab/rules/view.ts";
 import { groupBy } from "../../util/group-by.ts";
-import { enforcesEncryption, isManaged } from "../settings/managed-rules.ts";
+import { enforcesEncryption, isChangeable, isManaged } from "../settings/managed-rules.ts";
 import { type Edit, edit, type Rank, type Site } from "./edit.ts";
 
 /** Peers differ in addresses, marks, random ports and the hashes in names. */
@@ -87,9 +86,7 @@ export function presentRules({ lab, ns, peers, written }: Site): Edit[] {
   const shared = new Set(peers.flatMap(everyRule).map(shapeOf));
   return everyRule(ns).flatMap((rule) => {
     const { action, stage } = rule;
-    if (action === "LOG" || isInRefusal(rule) || (stage === "filter" && action === "ACCEPT")) return [];
-    // The lab has only a placeholder for such a rule, which no command could name.
-    if (action === "OPAQUE" || tests(rule, "opaque")) return [];
+    if (!isChangeable(rule) || (stage === "filter" && action === "ACCEPT")) return [];
     if (intended.has(identityOf(rule)) || isEssential(lab, rule)) return [];
     const isUsual = peers.length === 0 || shared.has(shapeOf(rule));
     if (isManaged(lab, rule) && isUsual) return ns.name === "host" ? [] : removalOf(rule, "ordinary");

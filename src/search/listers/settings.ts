@@ -34,7 +34,7 @@ import { everyRule, isSourceNat } from "../../lab/rules/view.ts";
 import { FORWARD_OPTION } from "../../userland/net/ipvsadm/render.ts";
 import { isInternet } from "../exchange/internet.ts";
 import { addedFdbEntries, FALLBACK_DEVICES } from "../settings/tunnel-settings.ts";
-import { deviceEdit, type Edit, edit, metBy, type Rank, type Site } from "./edit.ts";
+import { deviceEdit, type Edit, edit, editFor, metBy, type Rank, type Site } from "./edit.ts";
 
 /** Counters, aliases, a delay that stops nothing, and the values for interfaces that do not exist yet. */
 const NOT_SETTINGS = /_count$|^net\.nf_|\.conf\.default\.|\.all\.forwarding|mc_forwarding|proxy_delay/;
@@ -226,6 +226,5 @@ export function ipvsConntrack({ ns }: Site): Edit[] {
     rules.find((rule) => isSourceNat(rule) || tests(rule, "state")),
   );
   if (fault === null) return [];
-  const { steps } = fault.remedies[0];
-  return [metBy({ fault, steps, rank: "plausible" }, "unusual", (hop) => hasDecision(hop, "ipvs"))];
+  return [metBy(editFor(fault, "plausible"), "unusual", (hop) => hasDecision(hop, "ipvs"))];
 }

@@ -3,24 +3,18 @@
 import { xfrmPolicyDump } from "../../engine/ctl/xfrm.ts";
 import type { WgDevice } from "../../engine/drivers/wireguard/device.ts";
 import { formatIpPort, formatIpPrefix } from "../../engine/wire/ip-address.ts";
-import { blockingPolicy } from "../../inspect/causes/ipsec.ts";
-import { devicesOf, ownKey, peerFor, peerKey } from "../../inspect/causes/wireguard.ts";
+import { blockingPolicyFault } from "../../inspect/causes/ipsec.ts";
+import { devicesOf, KEEPALIVE_S, ownKey, peerFor, peerKey } from "../../inspect/causes/wireguard.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
-import { run } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { addressesIn, ownerOf, routeTo, subnetText } from "../../lab/network/underlay.ts";
-import { addressAddition, type Edit, edit, type Site } from "./edit.ts";
-
-/** The interval that WireGuard's manual suggests behind NAT, in seconds. */
-const KEEPALIVE_S = 25;
+import { wgSet } from "../settings/tunnel-settings.ts";
+import { addressAddition, type Edit, edit, editFor, type Site } from "./edit.ts";
 
 export const blockingPolicies = ({ ns }: Site): Edit[] =>
   xfrmPolicyDump(ns)
     .filter(({ spec }) => spec.action === "block")
-    .map((policy) => {
-      const { object, text, steps } = blockingPolicy(ns, policy);
-      return edit(object, "firewall", "unusual", text, steps);
-    });
+    .map((policy) => editFor(blockingPolicyFault(ns, policy), "unusual"));
 
 /** Returns the addresses that the lab file gives to tunnel devices which now have none. */
 export const absentTunnelAddresses = ({ lab, ns }: Site): Edit[] =>
@@ -65,13 +59,7 @@ export function absentPeers({ lab, ns }: Site): Edit[] {
           if (allowed === "") return [];
           const peer = ["peer", ownKey(remote), "allowed-ips", allowed, ...callSettings(lab, wg, remote)];
           const text = `lacks the WireGuard peer ${remote.dev.ns.kernel.name} on ${name}, with the allowed IPs ${allowed}`;
-          return edit(
-            objectAt(ns, "tunnel", name),
-            "no-route",
-            "unusual",
-            text,
-            run("wireguard", ns, name, "wg", "set", name, ...peer),
-          );
+          return edit(objectAt(ns, "tunnel", name), "no-route", "unusual", text, wgSet(wg, null, ...peer));
         }),
     );
 }

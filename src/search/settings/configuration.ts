@@ -54,15 +54,9 @@ export function settingsIn(lab: Lab, ns: NetNs): ListedSetting[] {
 }
 
 function isOperators(lab: Lab, ns: NetNs): boolean {
-  const machine = lab.spec.machines.find(({ name }) => name === ns.kernel.name);
-  if (
-    machine === undefined ||
-    machine.isInvented ||
-    applianceOn(lab, machine.name) ||
-    isInternet(machine.name)
-  )
-    return false;
-  return actsAsHost(lab, ns);
+  const { name } = ns.kernel;
+  const isDeclared = lab.spec.machines.some((one) => one.name === name && !one.isInvented);
+  return isDeclared && !applianceOn(lab, name) && !isInternet(name) && actsAsHost(lab, ns);
 }
 
 export function covers(value: string, address: number): boolean {

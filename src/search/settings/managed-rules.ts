@@ -1,9 +1,9 @@
-/** Recognizes the rules that an orchestrator has written, which are not the operator's settings. */
+/** Recognizes the rules that are not the operator's settings, such as those that an orchestrator has written. */
 
 import type { Lab } from "../../lab/lab.ts";
 import { actsAsHost } from "../../lab/network/named-hosts.ts";
 import { lists, tests } from "../../lab/rules/conditions.ts";
-import type { RuleView } from "../../lab/rules/view.ts";
+import { isInRefusal, type RuleView } from "../../lab/rules/view.ts";
 
 /** Reports whether a rule is where an orchestrator writes its own. */
 export function isManaged(lab: Lab, { ns, table, chain }: RuleView): boolean {
@@ -24,3 +24,7 @@ export function isManaged(lab: Lab, { ns, table, chain }: RuleView): boolean {
 export const enforcesEncryption = (lab: Lab, rule: RuleView): boolean =>
   tests(rule, "u32", "bpf") &&
   lab.orchestrators.nodes().some(({ dataPort }) => lists(rule, { dport: dataPort }));
+
+/** Reports whether a change of a rule can be a repair. The lab has only a placeholder for an opaque rule, which no command could name. */
+export const isChangeable = (rule: RuleView): boolean =>
+  rule.action !== "OPAQUE" && rule.action !== "LOG" && !tests(rule, "opaque") && !isInRefusal(rule);

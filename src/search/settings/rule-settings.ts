@@ -11,19 +11,11 @@ import { run, type Step } from "../../inspect/fix/remedy.ts";
 import { replacement } from "../../inspect/fix/rule-edits.ts";
 import { chainsOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { tests } from "../../lab/rules/conditions.ts";
-import {
-  everyRule,
-  isInRefusal,
-  positionText,
-  type RuleView,
-  specText,
-  tableFamilyOf,
-} from "../../lab/rules/view.ts";
+import { everyRule, positionText, type RuleView, specText, tableFamilyOf } from "../../lab/rules/view.ts";
 import { elementText } from "../../userland/net/ipset/elements.ts";
 import { setElementText } from "../../userland/net/nft/list-set.ts";
 import { type SetEditor, settingOf } from "./clauses.ts";
-import { enforcesEncryption, isManaged } from "./managed-rules.ts";
+import { enforcesEncryption, isChangeable, isManaged } from "./managed-rules.ts";
 import { type Listed, type ListedSetting, quoted } from "./setting.ts";
 
 /** `edit` returns the steps that add or delete an element. */
@@ -128,15 +120,7 @@ function isWritten(lab: Lab, rule: RuleView): boolean {
   );
 }
 
-/** The lab has only a placeholder for an opaque rule. */
 export const ruleSettings = (lab: Lab, ns: NetNs): ListedSetting[] =>
   everyRule(ns)
-    .filter(
-      (rule) =>
-        rule.action !== "OPAQUE" &&
-        rule.action !== "LOG" &&
-        !tests(rule, "opaque") &&
-        !isWritten(lab, rule) &&
-        !isInRefusal(rule),
-    )
+    .filter((rule) => isChangeable(rule) && !isWritten(lab, rule))
     .map(ruleSetting);

@@ -29,22 +29,18 @@ function source(visit: Visit): Suspect[] {
   )
     return [];
   const selects = (saddr: number) => policyFor(ns, { saddr, daddr: address }, true) !== undefined;
+  if (selects(hop.before.saddr)) return [];
   const owner = ownerOf(lab, address);
   const prefix = owner === undefined || route.gateway === 0 ? hop.before.dst : subnetText(owner);
   return attachmentsLike(ns, address).flatMap(({ addr, dev }) => {
     const src = formatIp(addr);
     if (src === hop.before.src || !dev.isUp || lab.orchestrators.isContainerBridge(dev)) return [];
-    const isIpsec = selects(addr) && !selects(hop.before.saddr);
+    const isIpsec = selects(addr);
     const predicate = `chooses the source ${hop.before.src} for ${hop.before.dst}, ${isIpsec ? "but its IPsec policy selects only sources such as" : "and not its address"} ${src}`;
     const undo = ipRoute(ns, "replace", prefix, `${hopText(route.dev!, route.gateway)} src ${src}`);
     const doubt = isIpsec ? undefined : `the fault may be that the network does not serve ${hop.before.src}`;
-    return selects(hop.before.saddr)
-      ? []
-      : {
-          ...suspect(objectAt(ns, "route", prefix), "no-route", isIpsec, predicate, undo),
-          doubt,
-          isRoutine: true,
-        };
+    const found = suspect(objectAt(ns, "route", prefix), "no-route", isIpsec, predicate, undo);
+    return { ...found, doubt, isRoutine: true };
   });
 }
 

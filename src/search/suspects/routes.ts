@@ -15,6 +15,7 @@ import {
   interfacesWith,
   isPrivate,
   matchingRoute,
+  matchingRoutes,
   overlaps,
   ownerOf,
   subnetText,
@@ -34,10 +35,7 @@ export function routeOf({ decisions }: Hop): RouteDecision | undefined {
   const inner = decisions.slice(decisions.findLastIndex(edge("decap")) + 1);
   // A tunnel's own messages, such as a handshake, have no inner route.
   const end = inner.findIndex((decision, i) => i > 0 && edge("encap")(decision));
-  return inner
-    .slice(0, end < 0 ? undefined : end)
-    .flatMap((decision) => (decision.kind === "route" ? [decision] : []))
-    .at(-1);
+  return inner.slice(0, end < 0 ? undefined : end).findLast((decision) => decision.kind === "route");
 }
 
 const ownRules = ({ ns, address }: Visit) =>
@@ -85,12 +83,7 @@ function specificRoute(visit: Visit): Suspect[] {
 
   if (route.gateway === 0 && connected.some(({ dev }) => dev === route.dev)) return [];
   const text = `${subnetText(subnet)} ${hopText(route.dev, route.gateway)}`;
-  const hidden = routeDump(ns, ipFamily(address))
-    .filter(
-      ({ table, dst, prefixLen }) =>
-        table === route.table && prefixLen < route.prefixLen && contains({ addr: dst, prefixLen }, route.dst),
-    )
-    .sort((a, b) => b.prefixLen - a.prefixLen)[0];
+  const hidden = matchingRoutes(ns, address, route.table).find((one) => one.prefixLen < route.prefixLen);
   if (hidden?.dev == null) return [];
   const owner = ownerOf(visit.lab, address);
   // A route that covers more than the destination's subnet serves others, so it gets an exception.

@@ -66,17 +66,13 @@ export class History {
 
   /** Runs a command with `execute`, and records what it changes on its machine. */
   private record(lab: Lab, { machine, text, line, call }: LabFileCommand, execute: () => void): void {
-    const isRecorded = CONFIGURES.test(text);
-    const earlier = isRecorded
-      ? this.latest?.machine === machine
-        ? this.latest.settings
-        : snapshotOf(lab, machine)
-      : null;
+    const { latest } = this;
     this.latest = null;
-    if (earlier === null) {
+    if (!CONFIGURES.test(text)) {
       execute();
       return;
     }
+    const earlier = latest?.machine === machine ? latest.settings : snapshotOf(lab, machine);
     const written = parametersBeforeWrites([...earlier.keys()], execute);
     const inFile = this.isScript ? "the script has run" : `line ${line} of the lab file`;
     const place = call === undefined ? inFile : "a call of `shell`";
