@@ -21,7 +21,7 @@ import { DISCARD_PORT } from "../../lab/network/wire-packet.ts";
 import type { Orchestrator } from "../../lab/orchestrator.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
 import { type Loss, lossText } from "../../search/exchange/loss.ts";
-import { distinct, groupBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import { combine, type Evidence, merged } from "../duties/duties.ts";
 import type { CheckResult, Finding } from "../duties/finding.ts";
 import { listenersFor } from "../invariants/servers.ts";
@@ -64,10 +64,7 @@ function extractedCalls(
   { containers, servicesCalled }: Applications,
   orchestrator: Orchestrator,
 ): ListedCall[] {
-  const representatives = groupBy(
-    containers(),
-    ({ workload, options }) => `${workload} ${options.image}`,
-  ).map(([one]) => one);
+  const representatives = distinct(containers(), ({ workload, options }) => `${workload} ${options.image}`);
   return representatives.flatMap((container) => {
     const { workload, env, argv, options, ns } = container;
     const proxy = proxyIn(options.spec);

@@ -32,7 +32,7 @@ import {
 } from "../../lab/network/underlay.ts";
 import { DISCARD_PORT } from "../../lab/network/wire-packet.ts";
 import { INTERNET_ADDRESSES } from "../../search/exchange/internet.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
 import type { Evidence } from "../duties/duties.ts";
 import type { Finding } from "../duties/finding.ts";
 
@@ -133,16 +133,11 @@ function pathWarnings(lab: Lab, own: NextHop, near: readonly NextHop[]): string[
   return [];
 }
 
-function checkHost(
-  lab: Lab,
-  ns: NetNs,
-  addresses: readonly number[],
-  all: readonly NextHop[],
-): (Finding | string)[] {
+function checkHost(lab: Lab, ns: NetNs, all: readonly NextHop[]): (Finding | string)[] {
   const { name } = ns.kernel;
   const own = all.filter(({ dev }) => dev.ns === ns);
   const near = all.filter((one) => linkTo(lab, ns, one) !== undefined);
-  const unrouted = addresses.find(
+  const unrouted = INTERNET_ADDRESSES.find(
     (address) => !own.some((one) => one.address === address) && all.some((one) => one.address === address),
   );
   if (unrouted !== undefined) {
@@ -161,18 +156,17 @@ function checkHost(
 /** Checks the nodes that have these container bridges. */
 export function checkDefaultRoutes(lab: Lab, bridges: readonly Attachment[]): Evidence {
   const hosts = [...new Set(bridges.map(({ dev }) => dev.ns))];
-  const addresses = INTERNET_ADDRESSES;
-  const all = hosts.flatMap((ns) => addresses.flatMap((one) => nextHopsOf(lab, ns, one)));
+  const all = hosts.flatMap((ns) => INTERNET_ADDRESSES.flatMap((one) => nextHopsOf(lab, ns, one)));
   // A large cluster has few different next hops.
-  const distinct = (ns: NetNs): NextHop[] => [
+  const hopsFor = (ns: NetNs): NextHop[] => [
     ...all.filter(({ dev }) => dev.ns === ns),
-    ...groupBy(
+    ...distinct(
       all.filter(({ dev }) => dev.ns !== ns),
       (one) => `${one.gateway} ${one.address} ${one.state} ${segments.get(one)}`,
-    ).map(([first]) => first),
+    ),
   ];
   const segments = new Map(all.map((one) => [one, segmentOf(lab, one.dev)?.name]));
-  const results = hosts.flatMap((ns) => checkHost(lab, ns, addresses, distinct(ns)));
+  const results = hosts.flatMap((ns) => checkHost(lab, ns, hopsFor(ns)));
   return {
     duty: "egress",
     scope: "unused",

@@ -2,6 +2,7 @@
 
 import { MS } from "../../engine/sim/sim.ts";
 import { IPPROTO_ESP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import type { Fault } from "../../inspect/failure/failure.ts";
 import { causeKey } from "../../inspect/failure/mismatch.ts";
 import { type Probe, type Sender, sendProbes, traceOnce } from "../../inspect/probe/probe.ts";
 import { sendProbe } from "../../inspect/probe/probe-packet.ts";
@@ -50,18 +51,17 @@ const asOneFlow: Sender = (lab, probes, firstId) =>
     return sendProbe(probe, firstId + i);
   });
 
+/** `contrast` is the sentence that says what passes, and what does not. */
+const throttling = ({ ends }: Stream, problem: string, cause: Fault, contrast: string): Finding[] => [
+  { ends, problem, cause: { ...cause, message: `${cause.message}. ${contrast}` } },
+];
+
 /** Returns the finding if a firewall cuts a flow of a tunnel that is longer than an exchange. */
 function checkLongFlow(lab: Lab, stream: Stream): Finding[] {
   const [{ loss }] = traceOnce(lab, [stream], asOneFlow, FLIGHT_NS);
   if (loss?.cause !== "NETFILTER_DROP") return [];
-  const cause = loss.diagnose();
-  return [
-    {
-      ends: stream.ends,
-      problem: `a flow of ${JUDGED} packets is cut after ${loss.keyPacket}: ${loss.reason}`,
-      cause: { ...cause, message: `${cause.message}. Short flows pass, but long ones lose packets` },
-    },
-  ];
+  const problem = `a flow of ${JUDGED} packets is cut after ${loss.keyPacket}: ${loss.reason}`;
+  return throttling(stream, problem, loss.diagnose(), "Short flows pass, but long ones lose packets");
 }
 
 /** Returns the finding if a firewall drops a part of a stream. A full queue only shows the speed of a link. */
@@ -76,21 +76,18 @@ function checkStream(lab: Lab, stream: Stream): Finding[] {
   );
   // ESP has no ports, so its stream was one flow.
   if (losses.length === 0) return stream.proto === IPPROTO_ESP ? [] : checkLongFlow(lab, stream);
-  const cause = losses[0].diagnose();
   const share = `${Math.max(1, Math.round((100 * losses.length) / JUDGED))} %`;
-  return [
-    {
-      ends: stream.ends,
-      problem: `${share} of a stream of ${PER_MS * 1000} packets per second are dropped: ${losses[0].reason}`,
-      cause: { ...cause, message: `${cause.message}. Single packets pass, but a stream loses packets` },
-    },
-  ];
+  const problem = `${share} of a stream of ${PER_MS * 1000} packets per second are dropped: ${losses[0].reason}`;
+  return throttling(stream, problem, losses[0].diagnose(), "Single packets pass, but a stream loses packets");
 }
 
-/** Returns the streams of which a single packet passes. The other checks report the rest. */
-function openStreams(lab: Lab, streams: readonly Stream[]): Stream[] {
+/** Sends the streams of which a single packet passes. The other checks report the rest. */
+function checkOpenStreams(lab: Lab, counted: readonly Counted<Stream>[]): Finding[] {
+  const streams = counted.map(({ probe }) => probe);
   const losses = sendProbes(lab, streams);
-  return streams.filter((_, i) => losses[i]?.cause !== "NETFILTER_DROP");
+  return streams.flatMap((stream, i) =>
+    losses[i]?.cause === "NETFILTER_DROP" ? [] : checkStream(lab, stream),
+  );
 }
 
 /** Sends a stream wherever a single packet between two nodes meets a rule that counts. `hasEsp` adds IPsec. Virtual time passes. */
@@ -99,15 +96,10 @@ export function checkTunnelRate(lab: Lab, nodes: readonly ClusterNode[], hasEsp 
   const counted = countedProbes(lab, () =>
     nodes.flatMap((from) => nodes.flatMap((to) => (from === to ? [] : streamsTo(from, to, hasEsp)))),
   );
-  const examine = (some: readonly Counted<Stream>[]): Finding[] =>
-    openStreams(
-      lab,
-      some.map(({ probe }) => probe),
-    ).flatMap((stream) => checkStream(lab, stream));
   const findings = groupBy(counted, ({ kind }) => kind).flatMap((alike) => {
     const [first, ...others] = distinct(alike, ({ machines }) => machines);
-    const found = examine([first]);
-    return found.length === 0 ? [] : [...found, ...examine(others)];
+    const found = checkOpenStreams(lab, [first]);
+    return found.length === 0 ? [] : [...found, ...checkOpenStreams(lab, others)];
   });
   return { duty: "rate", scope: "whole", findings: distinct(findings, causeKey) };
 }

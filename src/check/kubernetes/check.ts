@@ -3,7 +3,7 @@
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { downLinkFault } from "../../inspect/causes/link.ts";
 import { isKnown } from "../../inspect/failure/failure.ts";
-import { causeKey, evidenceText, type LinkFault, withJoinedCauses } from "../../inspect/failure/mismatch.ts";
+import { causeKey, evidenceText, type LinkFault } from "../../inspect/failure/mismatch.ts";
 import { ClusterState, type NodeState } from "../../inspect/kubernetes/causes/cluster-state.ts";
 import { ingressPaths } from "../../inspect/kubernetes/causes/ingress.ts";
 import { checkEndpoints } from "../../inspect/kubernetes/intent.ts";
@@ -16,10 +16,10 @@ import type { Lab } from "../../lab/lab.ts";
 import { isPrivate } from "../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { type Doubt, RECOLLECT, skipped } from "../../lab/verdict.ts";
-import { distinct, groupBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import type { ClusterTraffic, Invariants } from "../calls/calls.ts";
 import { combine, type Evidence, faultOn, leftOpen, PROBED, warningOn } from "../duties/duties.ts";
-import type { Finding } from "../duties/finding.ts";
+import { byCause, type Finding } from "../duties/finding.ts";
 import { type Focus, involves } from "../duties/focus.ts";
 import { checkDefaultRoutes } from "../invariants/default-routes.ts";
 import { checkLostRules, lacksRules } from "../invariants/host-rules.ts";
@@ -47,7 +47,7 @@ const MAX_EVIDENCE = 4;
 /** Omits repeated findings, and losses without a cause, which usually follow from one of the others. */
 function listed(cluster: ClusterState, findings: readonly Finding[]): Finding[] {
   const known = findings.filter(({ cause }) => isKnown(cause));
-  return groupBy(withJoinedCauses(known.length > 0 ? known : findings), causeKey).flatMap((group) => {
+  return byCause(known.length > 0 ? known : findings).flatMap((group) => {
     const { code, machine } = group[0].cause;
     // An imported node runs no kube-proxy, so its restart is no remedy that a lab could try.
     const needsAdvice = code === "no-backend" && cluster.node(machine)?.dump !== undefined;

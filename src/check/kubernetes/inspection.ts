@@ -25,7 +25,7 @@ import {
 } from "../../inspect/kubernetes/causes/services.ts";
 import { unprogrammedFault } from "../../inspect/kubernetes/intent.ts";
 import { type Endpoint, type Frontend, isProbed, proxyModeOf } from "../../lab/kubernetes/proxy-rules.ts";
-import { underlayOf } from "../../lab/network/underlay.ts";
+import { ownerOf } from "../../lab/network/underlay.ts";
 import { skipped } from "../../lab/verdict.ts";
 import type { Doubt } from "../../util/doubt.ts";
 import { groupBy } from "../../util/group-by.ts";
@@ -53,9 +53,7 @@ function serverFault(
   endpoint: Endpoint,
 ): Fault | Doubt | null {
   const found = endpointFault(cluster, node, frontend, endpoint);
-  const owner =
-    cluster.podWith(endpoint.address) ??
-    underlayOf(cluster.lab).find(({ addr }) => addr === endpoint.address);
+  const owner = cluster.podWith(endpoint.address) ?? ownerOf(cluster.lab, endpoint.address);
   if (owner === undefined || !isProbed(frontend)) return found;
   if (isApi(frontend) && !(cluster.node(owner.machine)?.dump && showsDaemons(cluster))) return found;
   const protocol = frontend.protocol === IPPROTO_TCP ? "tcp" : "udp";

@@ -34,9 +34,7 @@ function checkDumpedServers(
   lab: Lab,
   running: readonly ClusterNode[],
 ): Pick<Members, "findings" | "doubts" | "warnings"> {
-  const members = dumpedMembers(lab.spec, [...lab.machines.keys()]).filter(
-    ({ swarmState }) => swarmState === null,
-  );
+  const members = dumpedMembers(lab.spec).filter(({ swarmState }) => swarmState === null);
   const failed = members.filter(({ error }) => error !== "");
   const hasQuorum = members.some(({ listed }) => listed.length > 0);
   const down = failed.filter(({ error }) => API_OUTAGE.test(error));

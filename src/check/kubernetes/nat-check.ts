@@ -1,6 +1,7 @@
 /** The checks and the advice of `meshwire check` for nodes that announce a private address behind NAT. */
 
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import { nodePath } from "../../inspect/kubernetes/control-paths.ts";
 import { type ProbeLoss, runProbes } from "../../inspect/probe/probe.ts";
 import type { Cluster } from "../../kube/cluster.ts";
 import { WIREGUARD_PORT } from "../../kube/node/flannel-wireguard.ts";
@@ -30,12 +31,8 @@ function blockedTunnels(lab: Lab, { nodes, settings }: Cluster): Finding[] {
   if (settings.flannel !== "wireguard") return [];
   const running = nodes.filter(({ isRunning }) => isRunning);
   const call = (node: KubeNode, peer: KubeNode) => ({
-    node,
-    peer,
-    from: node.machine.hostNs,
-    address: peer.lease.publicIp,
+    ...nodePath(node, peer, WIREGUARD_PORT, peer.lease.publicIp),
     proto: IPPROTO_UDP,
-    port: WIREGUARD_PORT,
   });
   const inward = running
     .flatMap((node) => running.map((peer) => call(node, peer)))

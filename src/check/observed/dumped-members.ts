@@ -22,9 +22,12 @@ export interface DumpedMember extends Membership {
   readonly dump: NodeDump;
 }
 
-export const dumpedMembers = ({ machines }: LabSpec, names: readonly string[]): DumpedMember[] =>
+/** Without `names`, returns all dumped machines. */
+export const dumpedMembers = ({ machines }: LabSpec, names?: readonly string[]): DumpedMember[] =>
   machines.flatMap(({ name, imported }) =>
-    imported && names.includes(name) ? { name, dump: imported.dump, ...membershipOf(imported.dump) } : [],
+    imported && (names?.includes(name) ?? true)
+      ? { name, dump: imported.dump, ...membershipOf(imported.dump) }
+      : [],
   );
 
 /** Returns the finding for a dumped node that has reached no control plane. A blocked path explains it better. */
@@ -43,10 +46,7 @@ export const controlOutage = (
 
 /** Returns the dumped members of a swarm whose daemon has no running node. */
 export const absentHosts = (spec: LabSpec): string[] =>
-  dumpedMembers(
-    spec,
-    spec.machines.map(({ name }) => name),
-  ).flatMap(({ dump, swarmState, advertised }) =>
+  dumpedMembers(spec).flatMap(({ dump, swarmState, advertised }) =>
     swarmState !== null && advertised === null ? dump.machine : [],
   );
 

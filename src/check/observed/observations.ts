@@ -9,7 +9,7 @@ import { shortList } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Doubt, guessed, skipped } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
-import { combine, type Evidence, merged } from "../duties/duties.ts";
+import { combine, type Evidence, leftOpen, merged } from "../duties/duties.ts";
 import type { Duty } from "../duties/duty-list.ts";
 import type { CheckResult, Finding } from "../duties/finding.ts";
 import { type Comparison, isDescribed, type Observed, observedIn, pairOf } from "./compare.ts";
@@ -23,8 +23,7 @@ import {
   dumpedMembers,
   uncheckedNodeDoubts,
 } from "./dumped-members.ts";
-import type { PairEvidence } from "./inference.ts";
-import { lostNodeAdvice, pairEvidence, rootOf } from "./inference.ts";
+import { lostNodeAdvice, type PairEvidence, pairEvidence, rootOf } from "./inference.ts";
 import type { PathCoverage } from "./types.ts";
 import { COLLECT_PROBES, commonEnd, DESCRIBE, probeText } from "./wording.ts";
 
@@ -102,20 +101,13 @@ function refutedFindings(findings: readonly Finding[], comparisons: readonly Com
   });
 }
 
-const doubting = (duty: Duty, what: string, remedy: string): Evidence => ({
-  duty,
-  scope: "part",
-  doubts: [guessed(what, remedy)],
-});
-
 function modelDoubts(comparisons: readonly Comparison[], refuted: readonly Finding[]): Evidence[] {
   const wrong = comparisons.find(({ outcome }) => outcome === "only-emulated-fails");
   if (wrong === undefined) return [];
   const reason = refuted.length === 0 ? "" : ` (${refuted[0].cause.message})`;
   const what = `from ${wrong.from} to ${wrong.to}, ${probeText(wrong)}, but the lab loses them${reason}, so it differs from the real network`;
-  return [
-    doubting(dutyOf(wrong), what, "collect again while nothing changes, and add the dumps of the routers"),
-  ];
+  const remedy = "collect again while nothing changes, and add the dumps of the routers";
+  return leftOpen([dutyOf(wrong)], guessed(what, remedy));
 }
 
 /** Warns of what slows traffic down without stopping it. */
@@ -177,7 +169,7 @@ export function withObservations(lab: Lab, result: CheckResult): CheckResult {
   const kept = result.findings.filter((one) => !refuted.includes(one));
   const between = (from: string, to: string): PairEvidence => pairEvidence(lab, members, from, to);
   const faults = faultsOutside(observed);
-  const outside = faults.flatMap((group): Evidence | [] => {
+  const outside = faults.flatMap((group): Evidence[] => {
     for (const loss of group) if (kept.some((finding) => isDueTo(finding, loss))) accounted.add(loss.lost[0]);
     const losses = group.filter(({ lost }) => !accounted.has(lost[0]));
     if (losses.length === 0) return [];
@@ -192,13 +184,10 @@ export function withObservations(lab: Lab, result: CheckResult): CheckResult {
       (same) => findingsOf(same.map(({ loss }) => loss)).map((one) => ({ ...one, ...same[0].root })),
     );
     const [{ duty, cause }] = findings;
-    if (!isDescribed(lab.spec)) return { duty: duty!, scope: "part", findings };
+    if (!isDescribed(lab.spec)) return [{ duty: duty!, scope: "part", findings }];
     const what = `real probes failed that work in this lab. ${cause.message}`;
-    return doubting(
-      duty!,
-      what,
-      `give that fault to a router of the lab, or repair it and ${COLLECT_PROBES}`,
-    );
+    const remedy = `give that fault to a router of the lab, or repair it and ${COLLECT_PROBES}`;
+    return leftOpen([duty!], guessed(what, remedy));
   });
   const own = combine([
     ...outside,

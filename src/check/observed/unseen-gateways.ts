@@ -19,6 +19,7 @@ import {
 } from "../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { type Doubt, guessed } from "../../lab/verdict.ts";
+import { distinct } from "../../util/group-by.ts";
 import type { Finding } from "../duties/finding.ts";
 import { observedIn } from "./compare.ts";
 import { decidedNodes } from "./coverage.ts";
@@ -70,9 +71,9 @@ function gatewayDoubt(lab: Lab, hidden: readonly HiddenNode[], hasGossip: boolea
     ...(receivers.length > 0 ? [`VXLAN has recently reached ${shortList(receivers)}`] : []),
   ];
   const unprobed = hidden.filter(({ standIn }) => standIn === undefined).map(({ node }) => node.name);
-  const gateways = [
-    ...new Set(hidden.flatMap(({ standIn }) => (standIn ? formatIp(standIn.nics[0].address) : []))),
-  ];
+  const gateways = distinct(
+    hidden.flatMap(({ standIn }) => (standIn ? formatIp(standIn.nics[0].address) : [])),
+  );
   const sentences = [
     `other nodes call ${shortList(places)}, through NAT that has no dump`,
     ...(facts.length > 0 ? [`The dumps show that ${facts.join(", and that ")}`] : []),

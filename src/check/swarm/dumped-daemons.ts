@@ -63,7 +63,7 @@ function doubtsOf(lab: Lab, members: readonly DumpedMember[]): Doubt[] {
 }
 
 export function checkDumpedDaemons(lab: Lab): { absent: Finding[]; findings: Finding[]; doubts: Doubt[] } {
-  const members = dumpedMembers(lab.spec, [...lab.machines.keys()]);
+  const members = dumpedMembers(lab.spec);
   const hasLeader = members.some(({ swarmState, listed }) => swarmState !== null && listed.length > 0);
   const [absent, findings] = [members.flatMap(absenceOf), members.flatMap((one) => outageOf(one, hasLeader))];
   return { absent, findings, doubts: absent.length + findings.length > 0 ? [] : doubtsOf(lab, members) };

@@ -2,7 +2,7 @@
 
 import type { Overlay } from "../../inspect/swarm/intent/overlays.ts";
 import { encryptsVni } from "../../inspect/swarm/ipsec-rules.ts";
-import { MTU_OPTION, type SwarmState, swarmStateOf } from "../../inspect/swarm/state.ts";
+import { MTU_OPTION, type SwarmState, swarmNetworks, swarmStateOf } from "../../inspect/swarm/state.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import type { NetworkObject } from "../../swarm/api/objects.ts";
@@ -43,9 +43,7 @@ export function usableNetworks(
   overlays: readonly Overlay[],
 ): UsableNetwork[] {
   const swarm = swarmStateOf(lab);
-  const declared = [...(swarm?.replica.networks.values() ?? [])].filter(
-    ({ driver, vni }) => driver === "overlay" && vni !== 0,
-  );
+  const declared = swarmNetworks(lab).filter(({ driver, vni }) => driver === "overlay" && vni !== 0);
   const present = overlays.map(({ vni, endpoints, parts }): UsableNetwork => {
     const network = declared.find((one) => one.vni === vni);
     const users = network === undefined ? nodes : usersOf(swarm!, network, nodes);

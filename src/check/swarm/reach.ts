@@ -19,29 +19,9 @@ import { type Focus, involves } from "../duties/focus.ts";
 import type { UsableNetwork } from "./networks.ts";
 import { type NodeProbe, probeNodes } from "./probes.ts";
 
-interface PortCheck {
-  readonly probe: NodeProbe;
-  /** The port as printed, such as `7946/udp`. */
-  readonly port: string;
+interface PortCheck extends NodeProbe {
   /** The purpose of the port. */
   readonly use: string;
-}
-
-type PortSpec = Pick<NodeProbe, "proto" | "port"> & {
-  readonly use: string;
-  readonly data?: boolean;
-  readonly vni?: number;
-};
-
-function portCheck(from: ClusterNode, to: ClusterNode, spec: PortSpec): PortCheck {
-  const { proto, port, use, data = false, vni = 0 } = spec;
-  const address = data ? to.dataPath : to.address;
-  const name = proto === IPPROTO_ESP ? "ESP" : `${port}/${proto === IPPROTO_TCP ? "tcp" : "udp"}`;
-  return {
-    probe: { from, to, address, proto, port, vni },
-    port: name,
-    use,
-  };
 }
 
 /** `encrypted` are the overlays that IPsec may protect now, and `needsEsp` says that it may do so later. */
@@ -51,27 +31,24 @@ function portChecks(
   encrypted: readonly Overlay[],
   needsEsp: boolean,
 ): PortCheck[] {
-  const tunnel = { proto: IPPROTO_UDP, port: to.dataPort, data: true } as const;
-  const specs: PortSpec[] = [...controlPortsOf(to), { ...tunnel, use: "overlay networks" }];
-  if (needsEsp) specs.push({ proto: IPPROTO_ESP, port: 0, use: "encrypted overlay networks", data: true });
+  const control = { from, to, address: to.address, vni: 0 };
+  const tunnel = { ...control, address: to.dataPath, proto: IPPROTO_UDP, port: to.dataPort };
+  const checks: PortCheck[] = controlPortsOf(to).map((port) => ({ ...control, ...port }));
+  checks.push({ ...tunnel, use: "overlay networks" });
+  if (needsEsp) checks.push({ ...tunnel, proto: IPPROTO_ESP, port: 0, use: "encrypted overlay networks" });
   for (const { vni, parts } of encrypted)
     if ([from, to].every((node) => parts.some((part) => part.node === node)))
-      specs.push({ ...tunnel, use: `overlay network with VNI ${vni}`, vni });
-  return specs.map((spec) => portCheck(from, to, spec));
+      checks.push({ ...tunnel, use: `overlay network with VNI ${vni}`, vni });
+  return checks;
 }
+
+/** Such as `7946/udp`. */
+const serviceText = ({ proto, port }: PortCheck): string =>
+  proto === IPPROTO_ESP ? "ESP" : `${port}/${proto === IPPROTO_TCP ? "tcp" : "udp"}`;
 
 export const atText = ({ place }: ProbeLoss) => (place === null ? "" : ` at ${interfaceLabel(place)}`);
 
-function findingOf(check: PortCheck, loss: ProbeLoss): Finding {
-  const { probe, port, use } = check;
-  return {
-    ends: [probe.from.name, probe.to.name],
-    problem: `${port} (${use}): ${loss.isReply ? "reply dropped" : "dropped"}${atText(loss)}: ${loss.reason}`,
-    cause: loss.fault,
-  };
-}
-
-export const pairsOf = (all: readonly ClusterNode[], focus: Focus = null) => {
+export const pairsOf = (all: readonly ClusterNode[], focus: Focus) => {
   const nodes = all.filter(({ isTranslated }) => !isTranslated);
   return nodes.flatMap((from) =>
     nodes.filter((to) => to !== from && involves(focus, from.name, to.name)).map((to) => [from, to] as const),
@@ -93,21 +70,21 @@ interface FailedCheck {
  */
 function withoutWorkers(nodes: readonly ClusterNode[], failed: readonly FailedCheck[]): FailedCheck[] {
   const isManagerProbe = ({ check }: FailedCheck) =>
-    check.port === `${MANAGER_PORT}/tcp` && check.probe.to.isManager === null;
-  const blocked = new Set(failed.filter(isManagerProbe).map(({ check }) => check.probe.to));
+    serviceText(check) === `${MANAGER_PORT}/tcp` && check.to.isManager === null;
+  const blocked = new Set(failed.filter(isManagerProbe).map(({ check }) => check.to));
   return blocked.size < nodes.length ? failed.filter((one) => !isManagerProbe(one)) : [...failed];
 }
 
 /** Omits the loss of a per-VNI probe if a general probe on the same path was dropped for the same reason. */
 function withoutRepeats(failed: readonly FailedCheck[]): FailedCheck[] {
   return failed.filter(
-    ({ check: { probe }, loss }) =>
-      probe.vni === 0 ||
+    ({ check, loss }) =>
+      check.vni === 0 ||
       !failed.some(
         (other) =>
-          other.check.probe.vni === 0 &&
-          other.check.probe.from === probe.from &&
-          other.check.probe.to === probe.to &&
+          other.check.vni === 0 &&
+          other.check.from === check.from &&
+          other.check.to === check.to &&
           (other.loss.reason === loss.reason ||
             (other.loss.cause === "BAD_CSUM" && loss.cause === "BAD_CSUM")),
       ),
@@ -132,23 +109,22 @@ export function checkReach(
     portChecks(from, to, encrypted, needsEsp(from, to)),
   );
   // ESP has no ports, so one packet opens a stateful firewall for the opposite direction. Each direction starts afresh.
-  const rounds = groupBy(checks, ({ probe }) => String(hasEsp && probe.from.name < probe.to.name));
+  const rounds = groupBy(checks, ({ from, to }) => String(hasEsp && from.name < to.name));
   const failed = rounds
     .flatMap((round) => {
       if (hasEsp) forgetEsp(lab);
-      const losses = probeNodes(
-        lab,
-        round.map(({ probe }) => probe),
-      );
+      const losses = probeNodes(lab, round);
       return round.flatMap((check, i) => (losses[i] === null ? [] : [{ check, loss: losses[i] }]));
     })
     .sort((a, b) => checks.indexOf(a.check) - checks.indexOf(b.check));
   return withoutRepeats(withoutWorkers(nodes, failed)).map(({ check, loss }) => {
-    const { from, to, port, proto, vni } = check.probe;
+    const { from, to, port, proto, vni, use } = check;
     const blocksControl = port === GOSSIP_PORT || port === MANAGER_PORT;
     const isEncrypted = proto === IPPROTO_ESP || secured.some((one) => one.vni === vni);
     return {
-      ...findingOf(check, loss),
+      ends: [from.name, to.name],
+      problem: `${serviceText(check)} (${use}): ${loss.isReply ? "reply dropped" : "dropped"}${atText(loss)}: ${loss.reason}`,
+      cause: loss.fault,
       duty: blocksControl ? "control" : isEncrypted ? "encryption" : "overlay",
       link: { from: from.name, to: to.name, state: "fails" },
       blocksControl,

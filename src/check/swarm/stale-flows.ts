@@ -52,11 +52,12 @@ function checkBalancer(lab: Lab, { endpoint: { ns, node }, services }: Balancer)
   };
 }
 
-function checkHost(
-  lab: Lab,
-  { name, machine: { hostNs } }: ClusterNode,
-  rules: readonly RuleView[],
-): Finding[] {
+const isPublishing = (rule: RuleView): boolean =>
+  rule.action === "DNAT" && rule.nat !== null && lists(rule, { protocol: IPPROTO_UDP });
+
+function checkHost(lab: Lab, { name, machine: { hostNs } }: ClusterNode): Partial<Flows> {
+  const rules = rulesOf(hostNs, "nat").filter(isPublishing);
+  if (rules.length === 0) return {};
   const own = attachmentsIn(hostNs).map(({ addr }) => addr);
   const relayed = listenersFor(lab, hostNs, 4).filter(
     ({ protocol, program }) => protocol === "udp" && program === PROXY,
@@ -73,20 +74,12 @@ function checkHost(
     const cause = oldEntryFault(hostNs, port, formatIp(targets[0]), formatIp(server));
     return { ends: [name], problem: flowText(flow), cause };
   });
-  return distinct(findings, evidenceText);
+  return { findings: distinct(findings, evidenceText), warnings: unknownFlowWarnings(lab, hostNs) };
 }
 
 export function checkFlows(lab: Lab, nodes: readonly ClusterNode[], balancers: readonly Balancer[]): Flows {
-  const isPublishing = (rule: RuleView): boolean =>
-    rule.action === "DNAT" && rule.nat !== null && lists(rule, { protocol: IPPROTO_UDP });
-  const hosts = nodes
-    .map((node) => ({ node, rules: rulesOf(node.machine.hostNs, "nat").filter(isPublishing) }))
-    .filter(({ rules }) => rules.length > 0);
-  const parts: Partial<Flows>[] = [
-    ...hosts.map(({ node, rules }) => ({
-      findings: checkHost(lab, node, rules),
-      warnings: unknownFlowWarnings(lab, node.machine.hostNs),
-    })),
+  const parts = [
+    ...nodes.map((one) => checkHost(lab, one)),
     ...balancers.map((one) => checkBalancer(lab, one)),
   ];
   return {

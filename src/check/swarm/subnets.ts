@@ -22,7 +22,7 @@ import {
 } from "../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { CONVENTIONS } from "../../lab/swarm/conventions.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import type { CheckResult, Finding } from "../duties/finding.ts";
 import type { UsableNetwork } from "./networks.ts";
 
@@ -58,18 +58,11 @@ function bridgesOf({ name, machine }: ClusterNode): (Attachment & Named)[] {
 }
 
 /** Returns one address of each segment, and of each tunnel or other interface of a node. */
-function underlayNetworks(lab: Lab, nodes: readonly ClusterNode[]): Map<string, Attachment> {
-  const networks = new Map<string, Attachment>();
-  const seen = new Set<string>();
-  for (const host of underlayOf(lab)) {
-    const segment = segmentOf(lab, host.dev);
-    const subnet = subnetText(host);
-    if (seen.has(subnet) || (segment === undefined && !nodes.some(({ name }) => name === host.machine)))
-      continue;
-    seen.add(subnet);
-    networks.set(`${segment?.name ?? `${host.dev.name} on ${host.machine}`} (${subnet})`, host);
-  }
-  return networks;
+function underlayNetworks(lab: Lab, nodes: readonly ClusterNode[]): Attachment[] {
+  const hosts = underlayOf(lab).filter(
+    ({ dev, machine }) => segmentOf(lab, dev) !== undefined || nodes.some(({ name }) => name === machine),
+  );
+  return distinct(hosts, subnetText);
 }
 
 function checkExhaustion(overlay: Overlay): Finding[] {
@@ -116,10 +109,10 @@ export function checkRoutedNetworks(
     // `checkSubnets` reports the networks that the lab has.
     .filter((subnet) => !attached.some((host) => overlaps(subnet, host)))
     .flatMap((subnet) =>
-      groupBy(
+      distinct(
         routes.filter((route) => overlaps(subnet, route)),
         subnetText,
-      ).map(([route]) => ({
+      ).map((route) => ({
         subnet,
         route,
         problem: `${subnet.name} (${subnetText(subnet)}) overlaps the route of ${route.name} to ${subnetText(route)}`,
@@ -148,16 +141,17 @@ export function checkSubnets(
   networks: readonly UsableNetwork[],
 ): Finding[] {
   const own = [...subnetsOf(networks), ...nodes.flatMap(bridgesOf)];
-  const underlay = [...underlayNetworks(lab, nodes)];
+  const underlay = underlayNetworks(lab, nodes);
   const found = own.flatMap((subnet) =>
     underlay
-      .filter(([, host]) => overlaps(subnet, host))
-      .map(([name, host]): Finding => {
+      .filter((host) => overlaps(subnet, host))
+      .map((host): Finding => {
+        const name = segmentOf(lab, host.dev)?.name ?? `${host.dev.name} on ${host.machine}`;
         const cause = overlapOf(lab, subnet, host);
         return {
           ends: [cause.machine],
           label: subnetText(subnet),
-          problem: `${subnet.name} overlaps the underlay network ${name}: replies to hosts on it are misrouted`,
+          problem: `${subnet.name} overlaps the underlay network ${name} (${subnetText(host)}): replies to hosts on it are misrouted`,
           // A route to one host is enough for one request, but not for the whole network.
           cause: { ...cause, remedies: cause.remedies.filter(({ disruption }) => disruption !== undefined) },
           advice: subnet.advice,

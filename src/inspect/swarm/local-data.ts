@@ -3,9 +3,9 @@
 import { isWanted, type Mount, type NodeObject, type ServiceObject } from "../../swarm/api/objects.ts";
 import { fitsConstraints } from "../../swarm/manager/scheduler/constraint.ts";
 import { groupBy } from "../../util/group-by.ts";
-import { run, type Step } from "../fix/remedy.ts";
+import type { Step } from "../fix/remedy.ts";
 import { allOf, command, concatenated, outputOf, pipeline, type Word } from "../fix/shell-line.ts";
-import type { SwarmState } from "./state.ts";
+import { runUpdate, type SwarmState } from "./state.ts";
 
 /** Paths that every node has, and that hold no data of a task. */
 const HOST_STATE = /^\/((var\/)?run|proc|sys|dev|etc\/(localtime|timezone))(\/|$)/;
@@ -126,7 +126,7 @@ export function pinSteps(
   );
   // The manager cannot answer while it joins again, or after a reboot until later steps have restored its paths.
   const present = `{ ${tests} || ! ${command("docker", "service", "inspect", name)}; } >/dev/null 2>&1`;
-  const [pin] = run("workload", swarm.manager, name, "docker", "service", "update", "-d", ...options, name);
+  const [pin] = runUpdate(swarm, name, "-d", ...options);
   return [{ ...pin, present, restsOn: [], needsScript: true }];
 }
 

@@ -43,6 +43,7 @@ import {
   isRunning,
   MTU_OPTION,
   publishText,
+  runUpdate,
   type SwarmState,
   setAvailability,
   swarmNetworks,
@@ -323,11 +324,8 @@ const ATTACHMENTS = shellFunction(
   ],
 );
 
-const update = ({ manager }: SwarmState, { spec: { name } }: ServiceObject, ...words: Word[]): Step[] =>
-  run("workload", manager, name, "docker", "service", "update", ...words, name).map((one) => ({
-    ...one,
-    isSlow: !words.includes("-d"),
-  }));
+const update = (swarm: SwarmState, { spec }: ServiceObject, ...words: Word[]): Step[] =>
+  runUpdate(swarm, spec.name, ...words).map((one) => ({ ...one, isSlow: !words.includes("-d") }));
 
 /** `docker service update` also succeeds if the service has rolled back. */
 function attaching({ spec: { name, task }, ports }: ServiceObject, steps: readonly Step[]): Step[] {

@@ -17,6 +17,7 @@ import { TASK_LABEL } from "../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import type { Replica } from "../../swarm/manager/replica.ts";
 import { CONVERGE_S, disruptive, type Remedy, remedy, run, type Step, step, wait } from "../fix/remedy.ts";
+import type { Word } from "../fix/shell-line.ts";
 
 export const MTU_OPTION = "com.docker.network.driver.mtu";
 /** The time that a rolling update takes for each task, in seconds. */
@@ -100,6 +101,10 @@ export function publishText({ publishedPort, targetPort, protocol, mode }: PortC
 export const updateService = ({ manager }: SwarmState, { spec }: ServiceObject, options: string): Step[] =>
   step("workload", manager, spec.name, `docker service update -d ${options} ${spec.name}`);
 
+/** Returns the step that runs `docker service update` with exactly these arguments. */
+export const runUpdate = ({ manager }: SwarmState, name: string, ...words: Word[]): Step[] =>
+  run("workload", manager, name, "docker", "service", "update", ...words, name);
+
 export const setAvailability = ({ manager }: SwarmState, node: string, to: Availability): Step[] =>
   run("workload", manager, node, "docker", "node", "update", "--availability", to, node);
 
@@ -114,6 +119,9 @@ export const serviceUpdate = (swarm: SwarmState, service: ServiceObject, options
 /** Says that a container is not running, with the error of its last start. */
 export const idleText = ({ startError }: Container): string =>
   `is not running${startError === "" ? "" : `. It has failed to start: ${startError.replace(/\.$/, "")}`}`;
+
+export const containerStart = (machine: string, { name }: Container): Remedy =>
+  remedy(run("workload", machine, name, "docker", "start", name), wait(5));
 
 /** Returns the remedy that restarts a container or, if it is a task, its service. */
 export function containerRestart(lab: Lab, machine: string, container: Container): Remedy {

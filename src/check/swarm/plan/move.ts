@@ -4,11 +4,11 @@
  */
 
 import { formatIp } from "../../../engine/wire/ip-address.ts";
-import { run, type Step } from "../../../inspect/fix/remedy.ts";
+import type { Step } from "../../../inspect/fix/remedy.ts";
 import { command, concatenated, outputOf } from "../../../inspect/fix/shell-line.ts";
 import { namesOf, shortList } from "../../../inspect/reach/wording.ts";
 import { dataPlaces, hasConstraint } from "../../../inspect/swarm/local-data.ts";
-import type { SwarmState } from "../../../inspect/swarm/state.ts";
+import { runUpdate, type SwarmState } from "../../../inspect/swarm/state.ts";
 import { membership, serviceSpec } from "../../../inspect/swarm/subjects.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { listenersOf } from "../../../lab/listeners.ts";
@@ -254,17 +254,7 @@ export class Move {
         const id = outputOf(command("docker", "node", "inspect", "-f", "{{.ID}}", record.hostname));
         const old = concatenated(text.slice(0, text.indexOf(record.id)), id);
         const added = `node.hostname${parsed.isEqual ? "==" : "!="}${record.hostname}`;
-        const options = ["-d", "--constraint-rm", old, "--constraint-add", added];
-        const [update] = run(
-          "workload",
-          swarm.manager,
-          name,
-          "docker",
-          "service",
-          "update",
-          ...options,
-          name,
-        );
+        const [update] = runUpdate(swarm, name, "-d", "--constraint-rm", old, "--constraint-add", added);
         return [
           {
             ...update,

@@ -11,6 +11,7 @@ import type { Endpoint, Frontend } from "../../../lab/kubernetes/proxy-rules.ts"
 import { groupBy } from "../../../util/group-by.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
+import type { Remedy } from "../../fix/remedy.ts";
 import type { ClusterState, NodeState } from "./cluster-state.ts";
 import { endpointFault, manifestOf } from "./services.ts";
 
@@ -80,20 +81,18 @@ export function ingressFault(cluster: ClusterState, { request }: Failure): Fault
   const node = cluster.node(machine);
   if (store === undefined || refusal === undefined || node === undefined) return null;
   const { status, host, path, route, problem } = refusal;
-  const answer = `Traefik answers ${host}${path} with status ${status}, because`;
-  if (route === undefined) {
-    const message = `${answer} no Ingress rule matches that host and path. ${rulesText(store, host)}`;
-    return fault("no-backend", objectAt(machine, "service", `${host}${path}`), message);
-  }
+  const because = (reason: string, remedies?: readonly Remedy[]): Fault => {
+    const message = `Traefik answers ${host}${path} with status ${status}, because ${reason}`;
+    return fault("no-backend", objectAt(machine, "service", `${host}${path}`), message, remedies);
+  };
+  if (route === undefined)
+    return because(`no Ingress rule matches that host and path. ${rulesText(store, host)}`);
   const ingress = `the Ingress ${labName(route.ingress)}`;
-  if (problem !== undefined) {
-    const message = `${answer} it skips the rule of ${ingress}: ${problem}`;
-    return fault("no-backend", objectAt(machine, "service", `${host}${path}`), message);
-  }
+  if (problem !== undefined) return because(`it skips the rule of ${ingress}: ${problem}`);
   const frontend = frontendOf(store, node, route);
   const why = frontend && manifestOf(cluster, node, frontend)?.whyEmpty(frontend);
-  const message = `${answer} ${ingress} leads to the Service ${route.backend.service!.name}, which has no ready endpoint${why ? `: ${why.reason}` : ""}`;
-  return fault("no-backend", objectAt(machine, "service", `${host}${path}`), message, why?.remedies);
+  const reason = `${ingress} leads to the Service ${route.backend.service!.name}, which has no ready endpoint${why ? `: ${why.reason}` : ""}`;
+  return because(reason, why?.remedies);
 }
 
 /** Traefik connects to endpoints directly, so no NAT rule names the Service whose targetPort is closed. */

@@ -93,16 +93,11 @@ export class ServiceManifest {
       return {
         reason: "it has no selector, and no Endpoints or EndpointSlice has a ready address for this port",
       };
-    const selected = this.cluster.pods.filter(
-      (pod) => !pod.isTerminating && selects(this.service, pod.object.metadata.labels),
-    );
+    const selected = this.matchingPods().filter(({ isTerminating }) => !isTerminating);
     const pods = selected.filter(({ namespace }) => namespace === metadata.namespace);
     const subject = `its selector ${labelText(spec.selector!)} matches`;
-    const leaving = this.cluster.pods.find(
-      (pod) =>
-        pod.isTerminating &&
-        pod.namespace === metadata.namespace &&
-        selects(this.service, pod.object.metadata.labels),
+    const leaving = this.matchingPods().find(
+      (pod) => pod.isTerminating && pod.namespace === metadata.namespace,
     );
     if (pods.length === 0 && leaving?.isLost)
       return { reason: `none of its pods is ready; ${leaving.name} is lost`, isMistake: true };
@@ -120,13 +115,14 @@ export class ServiceManifest {
     };
   }
 
+  /** Returns the pods of all namespaces that have the labels of its selector. */
+  private matchingPods(): Pod[] {
+    return this.cluster.pods.filter(({ object }) => selects(this.service, object.metadata.labels));
+  }
+
   private whyNoPort(frontend: Frontend): Emptiness | null {
-    const ready = this.cluster.pods.find(
-      (pod) =>
-        pod.isReady &&
-        !pod.isTerminating &&
-        pod.namespace === this.service.metadata.namespace &&
-        selects(this.service, pod.object.metadata.labels),
+    const ready = this.matchingPods().find(
+      (pod) => pod.isReady && !pod.isTerminating && pod.namespace === this.service.metadata.namespace,
     )!;
     const { targetPort, protocol } = this.portOf(frontend) ?? {};
     const declared = containersOf(ready.spec).flatMap(({ ports = [] }) =>

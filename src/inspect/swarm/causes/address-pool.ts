@@ -3,10 +3,11 @@
 import { formatCidr } from "../../../engine/wire/address.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import type { NetworkObject, ServiceObject } from "../../../swarm/api/objects.ts";
+import { firstResult } from "../../../util/first-result.ts";
 import { type Fault, type FinishedCommand, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
 import { recreateOverlay } from "../recreate-overlay.ts";
-import { isRunning, type SwarmState, swarmStateOf, tasksOf } from "../state.ts";
+import { isRunning, type SwarmState, swarmNetworks, swarmStateOf, tasksOf } from "../state.ts";
 import { spareSubnet } from "./overlap.ts";
 
 /** The network, broadcast and gateway addresses of a subnet. */
@@ -54,12 +55,10 @@ export function waitingTasksFault(
   if (!waiting.some(({ allocated }) => !allocated || isRejected)) return null;
   const isPublished = service.spec.ports.some(({ mode }) => mode === "ingress");
   const what = `${waiting.length} of the tasks of ${service.spec.name}`;
-  return (
-    [...swarm.replica.networks.values()]
-      .filter(({ id, ingress }) => (ingress ? isPublished : service.spec.task.networks.includes(id)))
-      .map((network) => poolFault(lab, swarm, network, machine, what))
-      .find((one) => one !== null) ?? null
+  const networks = [...swarm.replica.networks.values()].filter(({ id, ingress }) =>
+    ingress ? isPublished : service.spec.task.networks.includes(id),
   );
+  return firstResult(networks, (network) => poolFault(lab, swarm, network, machine, what));
 }
 
 /** Explains a Docker command that failed to attach a container, or that looks at services whose tasks have no address. */
@@ -71,13 +70,11 @@ export function dockerCommandFault(lab: Lab, { machine, text, result }: Finished
   const all = [...swarm.replica.services.values()];
   const named = all.filter(({ spec }) => isNamed(spec));
   const services = /\bdocker (service|stack)\b/.test(text) ? (named.length > 0 ? named : all) : [];
-  const networks = result.text.includes("attaching to network failed")
-    ? [...swarm.replica.networks.values()]
-    : [];
+  const networks = result.text.includes("attaching to network failed") ? swarmNetworks(lab) : [];
   return (
-    [
-      ...services.map((service) => waitingTasksFault(lab, swarm, service, machine)),
-      ...networks.filter(isNamed).map((network) => poolFault(lab, swarm, network, machine, "the container")),
-    ].find((one) => one !== null) ?? null
+    firstResult(services, (service) => waitingTasksFault(lab, swarm, service, machine)) ??
+    firstResult(networks.filter(isNamed), (network) =>
+      poolFault(lab, swarm, network, machine, "the container"),
+    )
   );
 }

@@ -6,11 +6,12 @@ import { unresolvedFault } from "../../causes/dns.ts";
 import { type DiagnosisContext, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
 import type { Lookup } from "../../failure/orchestrator.ts";
-import { CONVERGE_S, type Remedy, remedy, run, wait } from "../../fix/remedy.ts";
+import { CONVERGE_S, type Remedy, remedy, wait } from "../../fix/remedy.ts";
 import { command } from "../../fix/shell-line.ts";
 import {
   allContainers,
   attachRemedies,
+  containerStart,
   containersOn,
   idleText,
   type SwarmState,
@@ -81,9 +82,7 @@ function containerNameFault({ lab }: DiagnosisContext, { name, machine, netns }:
   const { machine: host, container } = target;
   if (container.state !== "running") {
     const message = `The name ${name} does not resolve, because that container ${idleText(container)}`;
-    return fault("dns", objectAt(host, "name", name), message, [
-      remedy(run("workload", host, name, "docker", "start", name), wait(5)),
-    ]);
+    return fault("dns", objectAt(host, "name", name), message, [containerStart(host, container)]);
   }
   const client = containersOn(lab, machine).find(({ ns }) => ns?.name === netns);
   const attach = (at: string, joining: Container, { networkNames }: Container) =>

@@ -4,15 +4,15 @@ import { formatIp, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { isReserved, listenersOf } from "../../../lab/listeners.ts";
 import { portText, protocolOf } from "../../../lab/network/wire-packet.ts";
 import type { PortConfig, ServiceObject } from "../../../swarm/api/objects.ts";
-import type { Container } from "../../../swarm/dockerd/container/container.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { staleEntryFault, untrackedFault } from "../../causes/conntrack.ts";
 import { noListenerFault, openPorts } from "../../causes/no-listener.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
-import { type Remedy, remedy, run, wait } from "../../fix/remedy.ts";
+import type { Remedy } from "../../fix/remedy.ts";
 import {
   containerAt,
+  containerStart,
   containersOn,
   dockerRestart,
   hostsOfTasks,
@@ -57,19 +57,14 @@ function republish(
 const closedPort = ({ machine, wire }: Failure, message: string, ...remedies: Remedy[]): Fault =>
   fault("no-listener", objectAt(machine, "socket", portText(wire)), message, remedies);
 
-const containerStart = (machine: string, { name }: Container): Remedy =>
-  remedy(run("workload", machine, name, "docker", "start", name), wait(5));
+const isCalled = ({ wire }: Failure, { publishedPort, protocol }: PortConfig): boolean =>
+  publishedPort === wire.dport && protocol === protocolOf(wire);
 
 /** Finds that a service publishes the port only on other nodes (mode=host). */
 function hostModeFault(failure: Failure, swarm: SwarmState): Fault | null {
   const { machine, wire } = failure;
   for (const service of swarm.replica.services.values()) {
-    const port = service.ports.find(
-      (candidate) =>
-        candidate.mode === "host" &&
-        candidate.publishedPort === wire.dport &&
-        candidate.protocol === protocolOf(wire),
-    );
+    const port = service.ports.find((one) => one.mode === "host" && isCalled(failure, one));
     if (port === undefined) continue;
     const message = `The service ${service.spec.name} publishes ${portText(wire)} only on the nodes that run its tasks (mode=host): ${hostsOfTasks(swarm, service).join(", ")}`;
     return (
@@ -113,8 +108,7 @@ function dockerHostFault(failure: Failure): Fault | null {
     const message = `Nothing listens on ${portText(wire)} of ${machine}: dockerd is not running`;
     return fault("no-listener", objectAt(machine, "node"), message, dockerRestart(lab, machine));
   }
-  const isWanted = ({ publishedPort, protocol }: PortConfig) =>
-    publishedPort === wire.dport && protocol === protocolOf(wire);
+  const isWanted = (port: PortConfig) => isCalled(failure, port);
   const swarm = swarmStateOf(lab);
   const hostMode = swarm && hostModeFault(failure, swarm);
   const container = dockerd.containers.find(({ options }) => options.hostPorts.some(isWanted));

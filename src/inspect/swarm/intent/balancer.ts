@@ -24,7 +24,7 @@ export function meshPortOf(rule: RuleView): MeshPort[] {
   return proto === undefined || port === undefined ? [] : [{ proto, port }];
 }
 
-const keyOf = (frontend: Frontend): string =>
+export const keyOf = (frontend: Frontend): string =>
   typeof frontend === "number" ? `${frontend}` : `${frontend.proto} ${frontend.port}`;
 
 export const isForFrontend = (rule: RuleView, frontend: Frontend): boolean =>

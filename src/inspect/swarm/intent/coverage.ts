@@ -5,6 +5,7 @@ import type { Lab } from "../../../lab/lab.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
 import { dumpOf } from "../../../lab/swarm/nodes.ts";
 import { type Doubt, RECOLLECT, skipped } from "../../../lab/verdict.ts";
+import { indexBy } from "../../../util/group-by.ts";
 
 /** The sections that each check reads, and its name in notes. */
 const CHECKS = {
@@ -40,14 +41,10 @@ export class Coverage {
 
   /** Returns a doubt for each missing section: the nodes that lack it, and what was not checked. */
   doubts(): Doubt[] {
-    const groups = new Map<string, { section: Section; nodes: string[] }>();
-    for (const [{ name }, gaps] of this.gaps)
-      for (const gap of gaps) {
-        const group = groups.get(gapText(gap)) ?? { section: gap.section, nodes: [] };
-        group.nodes.push(name);
-        groups.set(gapText(gap), group);
-      }
-    return [...groups].map(([text, { section, nodes }]) => {
+    const all = [...this.gaps].flatMap(([{ name }, gaps]) => gaps.map((gap) => ({ name, gap })));
+    return [...indexBy(all, ({ gap }) => gapText(gap))].map(([text, group]) => {
+      const { section } = group[0].gap;
+      const nodes = group.map(({ name }) => name);
       const checks = (Object.keys(CHECKS) as (keyof typeof CHECKS)[]).filter((check) =>
         needs(check, section),
       );

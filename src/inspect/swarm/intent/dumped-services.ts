@@ -5,7 +5,7 @@ import type { DestInfo } from "../../../engine/ctl/ipvs.ts";
 import { onlyValue } from "../../../lab/rules/conditions.ts";
 import { type RuleView, rulesOf } from "../../../lab/rules/view.ts";
 import { distinct, groupBy } from "../../../util/group-by.ts";
-import { isForFrontend, type MarkService, type MeshPort, meshPortOf } from "./balancer.ts";
+import { isForFrontend, keyOf, type MarkService, type MeshPort, meshPortOf } from "./balancer.ts";
 import { isOnAbsentPeer } from "./entries.ts";
 import type { IntendedService, Members, Promises } from "./intent.ts";
 import type { Endpoint } from "./overlays.ts";
@@ -86,15 +86,14 @@ function targetOf(service: Portless, port: MeshPort): number {
 /** A node votes for the service whose VIP has the mark of a port, and the tasks vote for the ports that they redirect. */
 function withPorts({ balancers }: Members, services: readonly Portless[]): IntendedService[] {
   const claims = services.flatMap((service) => {
-    const byPort = (ports: readonly MeshPort[]): MeshPort[][] =>
-      groupBy(ports, ({ proto, port }) => `${proto} ${port}`);
-    const redirected = byPort(redirectsOf(service).flatMap(meshPortOf)).map(([first]) => first);
+    const redirected = distinct(redirectsOf(service).flatMap(meshPortOf), keyOf);
     const marked = balancers.flatMap((one) => one.portsWith(one.markOf(service.vip)));
-    return byPort([...redirected, ...marked]).map((votes) => ({ ...votes[0], service, votes: votes.length }));
+    const groups = groupBy([...redirected, ...marked], keyOf);
+    return groups.map((votes) => ({ ...votes[0], service, votes: votes.length }));
   });
   const winners = distinct(
     claims.filter(({ votes }) => 2 * votes > balancers.length).sort((a, b) => b.votes - a.votes),
-    ({ proto, port }) => `${proto} ${port}`,
+    keyOf,
   );
   return services.map((service) => ({
     ...service,
@@ -107,9 +106,10 @@ function withPorts({ balancers }: Members, services: readonly Portless[]): Inten
 export function dumpedServices(members: Members): Promises {
   const { balancers, owners, isIngress } = members;
   const aliases = balancers.flatMap(({ endpoint }) => addressesOf(endpoint.dev).slice(1));
-  const vips = [
-    ...new Set([...aliases.map(({ local }) => local), ...balancers.flatMap((one) => one.markedVips())]),
-  ];
+  const vips = distinct([
+    ...aliases.map(({ local }) => local),
+    ...balancers.flatMap((one) => one.markedVips()),
+  ]);
   const services = namedServices(members, vips);
   const remaining = (): number[] => vips.filter((vip) => !services.some((one) => one.vip === vip));
   services.push(...byElimination(members, remaining(), services));

@@ -9,6 +9,7 @@ import { formatIp4 } from "../../../engine/wire/address.ts";
 import { formatIp, formatIpPrefix, ipInPrefix } from "../../../engine/wire/ip-address.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
 import { DOCKER_MAC_HI } from "../../../swarm/network/types.ts";
+import { indexBy } from "../../../util/group-by.ts";
 import { placeText } from "../../../util/place-text.ts";
 import { fault } from "../../failure/failure.ts";
 import type { Mismatch } from "../../failure/mismatch.ts";
@@ -67,13 +68,9 @@ function endpointsOf({ node, ns, tunnel }: OverlayNode): Endpoint[] {
 }
 
 export function overlaysOf(nodes: readonly ClusterNode[]): Overlay[] {
-  const all = nodes.flatMap(overlayNodesOf);
-  return [...new Set(all.map(({ vni }) => vni))]
-    .sort((a, b) => a - b)
-    .map((vni) => {
-      const parts = all.filter((part) => part.vni === vni);
-      return { vni, parts, endpoints: parts.flatMap(endpointsOf) };
-    });
+  const all = nodes.flatMap(overlayNodesOf).sort((a, b) => a.vni - b.vni);
+  const groups = [...indexBy(all, ({ vni }) => vni)];
+  return groups.map(([vni, parts]) => ({ vni, parts, endpoints: parts.flatMap(endpointsOf) }));
 }
 
 export const endpointText = ({ ip, ns, node }: Endpoint): string =>
