@@ -68,7 +68,12 @@ function exposeDoubts(service: Service, { stack: { variables } }: Draft): Doubt[
   if (built?.stage === undefined || proxy !== undefined) return [];
   const ports = offeredPorts(service).filter((port) => ![...variables.values()].includes(String(port)));
   const checked = checkCalls(service).map(({ port }) => String(port));
-  return unexposedDoubts(name, built.stage, ports, { env, argv: [...declared.argv, ...checked] });
+  const { stage } = built;
+  // A right published port must not vouch for the port in a label of Traefik.
+  const isPublished = (port: number): boolean => service.ports.some(({ targetPort }) => targetPort === port);
+  return [ports.filter(isPublished), ports.filter((port) => !isPublished(port))].flatMap((some) =>
+    unexposedDoubts(name, stage, some, { env, argv: [...declared.argv, ...checked] }),
+  );
 }
 
 /** Lets the stand-ins listen on the ports of the calls that the real servers are taken to answer. */
