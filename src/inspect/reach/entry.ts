@@ -43,6 +43,8 @@ export interface Entry {
   obstacle?(request: Flight): Cause | null;
   /** Returns the guess on which the loss of a request rests, or null. */
   guess?(request: Flight, dialled: Header): Cause | null;
+  /** The doubt about an assumed server that is behind the entrance itself. */
+  readonly hairpinDoubt?: Cause;
   /** The `entrance` of outcomes, if the source is tried at several entries. */
   readonly label?: string;
 }

@@ -236,11 +236,13 @@ export class Prober {
     }
     const exit = this.exitOf(request, drop);
     const target = exit === null ? null : (this.entry.listenerBeyond?.(request, point) ?? null);
-    const sent = { ns, trace, sock: null, header: request.sent, mark: 0 };
-    const replies = target === null ? null : this.reply(protocol, sent, exit);
-    const guess = replies?.every(isOpen) ? null : (this.entry.guess?.(request, point) ?? null);
+    const guess = this.entry.guess?.(request, point) ?? null;
+    if (target !== null)
+      return this.repliesBeyond(protocol, request, exit!, guess).map((one) => [
+        exit!.ns,
+        { ...one, ...target, forwarded: true },
+      ]);
     if (guess !== null) this.causes.set(guess.what, guess);
-    if (replies !== null) return replies.map((one) => [exit!.ns, { ...one, ...target, forwarded: true }]);
     if (exit !== null) {
       const isTunnelled = eventsOf(trace.records, "tunnel").at(-1)?.isEncap === true;
       if (isTunnelled && this.dumps.namespaces.has(exit.ns)) approximations.add(MISSING_NODE);
@@ -285,6 +287,34 @@ export class Prober {
     return this.entry.ns;
   }
 
+  /** Lets an assumed server reply. If its place is a `guess`, it is on the first interface from which the rules admit that. */
+  private repliesBeyond(
+    protocol: number,
+    request: Flight,
+    exit: NetDevice,
+    guess: Cause | null,
+  ): ReachOutcome[] {
+    const sent = {
+      ns: exit.ns,
+      trace: this.dropOf(request).trace,
+      sock: null,
+      header: request.sent,
+      mark: 0,
+    };
+    const first = this.reply(protocol, sent, exit);
+    const { hairpinDoubt } = this.entry;
+    if (hairpinDoubt && guess === null && exit === this.entry.dev)
+      this.causes.set(hairpinDoubt.what, hairpinDoubt);
+    if (guess === null || first.every(isOpen)) return first;
+    for (const dev of exit.ns.devices()) {
+      if (dev === exit || dev === this.entry.dev || nicsBelow(dev).length === 0) continue;
+      const outcomes = this.reply(protocol, sent, dev);
+      if (outcomes.every(isOpen)) return outcomes;
+    }
+    this.causes.set(guess.what, guess);
+    return first;
+  }
+
   /** Completes the handshake. With `beyond`, the server is an assumed one behind that device. */
   private reply(protocol: number, delivery: Delivery, beyond: NetDevice | null = null): ReachOutcome[] {
     const { ns, trace, sock, header, mark } = delivery;
@@ -315,7 +345,7 @@ export class Prober {
     const hasAck = (): boolean =>
       beyond === null
         ? last.deliveries.some((ack) => ack.ns === ns && ack.header.join() === header.join())
-        : last.sent.join() === header.join() && this.exitOf(last, this.dropOf(last)) === beyond;
+        : last.sent.join() === header.join() && this.exitOf(last, this.dropOf(last)) !== null;
     const isComplete = needsAck ? hasAck() : isBack;
     const open: ReachOutcome = { verdict: "open", ...outcome, reason: null, rules };
     if (isComplete) {

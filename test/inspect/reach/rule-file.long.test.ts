@@ -314,7 +314,13 @@ test.each([
     [ADMITS.replace("-j", "-p tcp --syn -j"), "FORWARD -i lan -j ACCEPT"],
     "false",
   ],
-  ["may arrive anywhere", ["FORWARD -i wan -j ACCEPT", "FORWARD -i lan -j ACCEPT"], "undecided"],
+  ["pass from one interface", ["FORWARD -i wan -j ACCEPT", "FORWARD -i lan -j ACCEPT"], "true"],
+  ["come from an unknown place", ["FORWARD -i wan -j ACCEPT"], "undecided"],
+  [
+    "come from the entrance",
+    [ADMITS.replace("lan", "wan"), "FORWARD -s 192.168.7.20 -j ACCEPT"],
+    "undecided",
+  ],
 ])("the replies of a forwarded port %s", (_, rules, verdict) => {
   const [lab] = labs(nat("DNAT --to-destination 192.168.7.20") + filter(...rules));
   for (const source of [undefined, "198.51.100.7"])

@@ -22,7 +22,7 @@ import type { ReachOutcome } from "../types.ts";
 import { fieldOf } from "../watch/watcher.ts";
 import { DIALLED_PORT } from "../wording.ts";
 import type { Dumps } from "./dumps.ts";
-import { routeCause } from "./rule-host.ts";
+import { routeCause, SAME_INTERFACE } from "./rule-host.ts";
 
 export class DumpEntry implements Entry {
   readonly ns: NetNs;
@@ -73,6 +73,7 @@ export class DumpEntry implements Entry {
 /** Every port of a rule file's host listens, also behind DNAT. */
 export class RuleFileEntry extends DumpEntry {
   readonly label: string;
+  readonly hairpinDoubt = SAME_INTERFACE;
   private readonly rules: RuleHost;
 
   constructor(rules: RuleHost, ...place: ConstructorParameters<typeof DumpEntry>) {

@@ -8,6 +8,14 @@ import type { Cause } from "../listeners.ts";
 
 export const UNKNOWN_ROUTE = "unknown route";
 
+/** The doubt about a forward that leaves by its entrance. Its reply would need source NAT, or the rule has a wrong interface. */
+export const SAME_INTERFACE: Cause = {
+  name: UNKNOWN_ROUTE,
+  kind: "guessed",
+  what: "the rules put the NAT target on the client's own interface",
+  remedy: "check the output interface of the rule that admits it, or describe the network in a lab file",
+};
+
 export const ruleHostOf = ({ spec }: Lab): RuleHost | undefined => spec.machines[0]?.rules;
 
 /** Returns the doubt about a request that was not delivered, if another route could deliver it. */
