@@ -64,6 +64,16 @@ test("lost advertisements are the cause if the second master has no server", () 
   expect(holders(...lines, ...commands)).toEqual(["a"]);
 });
 
+test("a fix admits the request on the backup too", () => {
+  const blocks = ["a", "b"].map((name) => `${name}$ iptables -A INPUT -p tcp --dport 80 -j DROP`);
+  expect(explained(pair, ...blocks, WAIT).survives("lab$ crash a")).toBe(true);
+});
+
+test("a fix says why the backup cannot serve the request", () => {
+  const { fix } = explained(pair, WAIT, "b$ pkill whoami", "a$ iptables -A INPUT -p tcp --dport 80 -j DROP");
+  expect(fix?.notes).toContainEqual(expect.stringMatching(/^After a failover from a.*listens on 80\/tcp/));
+});
+
 test("a fix leaves one master", () => {
   const lines = [WAIT, ...["a", "b"].map((name) => `${name}$ iptables -A INPUT ! -s 10.4.0.7 -j DROP`), WAIT];
   const { fix, commands } = explained(pair, ...lines);
