@@ -5,7 +5,7 @@
 import type { PacketType, Skb } from "../core/skb.ts";
 import type { PacketTrace } from "../core/trace.ts";
 import type { Sim } from "../sim/sim.ts";
-import { ByteRange, type ByteTarget, type FrameData } from "./byte-range.ts";
+import { ByteRange, type FrameData } from "./byte-range.ts";
 import { copyShort, equalBytes, isShort } from "./byte-writer.ts";
 import { FrameBuffers } from "./frame-buffers.ts";
 import type { Sighting } from "./packet-index.ts";
@@ -36,6 +36,8 @@ const FIRST_CAPACITY = 64;
 const LONG_HEAD_BYTES = 80;
 /** The headers inside a tunnel can reach this far into that payload. */
 const INNER_HEADER_BYTES = 96;
+/** A shorter frame is stored whole, because joining its pieces would cost more. */
+const MIN_SHARED_BYTES = 640;
 /** A head is at least an IPv4 header. */
 const MIN_HEAD_BYTES = 20;
 /** An estimate of the memory that the fields and the trace records of a frame take. */
@@ -61,7 +63,7 @@ export class FrameLog {
   /** Adds the frame from `off` to the tail of a traced packet. */
   add(sim: Sim, tag: number, skb: Skb, off: number, bulkBytes: number): void {
     const trace = skb.trace!;
-    const at = this.append(trace, skb, off, skb.tail, trace.isReplayed ? trace.payloadTag : 0);
+    const at = this.append(trace, skb.view, off, skb.tail, trace.isReplayed ? trace.payloadTag : 0);
     const { words } = this;
     this.times[at >> 1] = sim.now;
     words[at + TAG] = tag;
@@ -72,7 +74,7 @@ export class FrameLog {
 
   /** Adds a frame of another log. */
   addSighting({ timeNs, interfaceId, type, data, trace, traceCount, tick }: Sighting): void {
-    const at = this.append(trace!, ByteRange.of(data.bytes), 0, data.length, 0);
+    const at = this.append(trace!, data.view, data.off, data.off + data.length, 0);
     const { words } = this;
     this.times[at >> 1] = timeNs;
     words[at + TAG] = interfaceId * 8 + type;
@@ -205,7 +207,7 @@ export class FrameLog {
   }
 
   /** Links the frame `from[off, end)` to its packet, and stores its bytes. Returns the position of its fields. */
-  private append(trace: PacketTrace, from: ByteTarget, off: number, end: number, payloadTag: number): number {
+  private append(trace: PacketTrace, from: DataView, off: number, end: number, payloadTag: number): number {
     if (this.count - this.first > this.mask) this.grow();
     const { words, mask, buffers } = this;
     const number = this.count;
@@ -219,12 +221,13 @@ export class FrameLog {
     words[at + NEXT] = 0;
     words[at + PAYLOAD_TAG] = payloadTag;
     const isLong = end - off > LONG_HEAD_BYTES && !isShort(end - off);
-    const isShared = isLong && previous !== NO_FRAME && this.endsLike(before, from, off, end, payloadTag);
+    const mayShare = end - off >= MIN_SHARED_BYTES;
+    const isShared = mayShare && previous !== NO_FRAME && this.endsLike(before, from, off, end, payloadTag);
     const storedBytes = isShared ? end - off - words[before + PAYLOAD_BYTES] : end - off;
     const headAt = buffers.reserve(storedBytes, number);
     const { current } = buffers;
-    if (isShort(storedBytes)) copyShort(from.view, off, current.view, headAt, storedBytes);
-    else current.bytes.set(from.bytes.subarray(off, end), headAt);
+    if (isShort(storedBytes)) copyShort(from, off, current.view, headAt, storedBytes);
+    else current.bytes.set(new Uint8Array(from.buffer, from.byteOffset + off, storedBytes), headAt);
     this.sizeBytes += storedBytes + FIELDS_AND_TRACE_BYTES;
     const headBytes = isLong && !isShared ? LONG_HEAD_BYTES : storedBytes;
     words[at + HEAD_BUFFER] = current.id;
@@ -238,7 +241,7 @@ export class FrameLog {
   }
 
   /** Reports whether the frame `from[off, end)` ends with the payload of the frame whose fields are at `before`. */
-  private endsLike(before: number, from: ByteTarget, off: number, end: number, payloadTag: number): boolean {
+  private endsLike(before: number, from: DataView, off: number, end: number, payloadTag: number): boolean {
     const { words } = this;
     const payloadBytes = words[before + PAYLOAD_BYTES];
     const start = end - payloadBytes;
@@ -247,7 +250,7 @@ export class FrameLog {
     const isUnchanged = payloadTag !== 0 && payloadTag === words[before + PAYLOAD_TAG];
     const { view } = this.buffers.all[words[before + PAYLOAD_BUFFER]];
     const lenBytes = isUnchanged ? INNER_HEADER_BYTES : payloadBytes;
-    return equalBytes(from.view, start, view, words[before + PAYLOAD_AT], lenBytes);
+    return equalBytes(from, start, view, words[before + PAYLOAD_AT], lenBytes);
   }
 
   /**
