@@ -51,8 +51,9 @@ if (isMainThread && (recordsPackets || takesSamples || isWatched || needsWorker(
 } else {
   const { loadCached } = await import("./launch/code-cache.js");
   // This import also sets the flags of `v8-flags.js`.
-  const { startPhases } = await import("./launch/v8-phases.js");
+  const { limitInlining, startPhases } = await import("./launch/v8-phases.js");
   const [command] = argv;
+  if (command === "explain") limitInlining();
   const hasPhases = command === "run" || command === "load" || command === "check";
   const tuneV8 = hasPhases ? startPhases(command, has("--report") && !isWatched) : undefined;
   const { exports, saveCache } = loadCached(BUNDLE);

@@ -29,10 +29,10 @@ const LONG_RUN_FLAGS = [
   "--no-maglev-loop-peeling",
   "--max-maglev-inlined-bytecode-size=30",
 ];
+/** V8's defaults. Short connections and experiments have a flat profile, so more inlining only costs compile time and memory. */
+const DEFAULT_INLINING = ["--max-inlined-bytecode-size=460", "--max-inlined-bytecode-size-cumulative=920"];
 const LOAD_FLAGS = [
-  // V8's defaults. Short connections have a flat profile, so more inlining only costs compile time and memory.
-  "--max-inlined-bytecode-size=460",
-  "--max-inlined-bytecode-size-cumulative=920",
+  ...DEFAULT_INLINING,
   // The run is known to be long, but the code that starts the lab should stay unoptimised.
   ...(HAS_MAGLEV ? [...LONG_RUN_FLAGS, "--invocation-count-for-maglev=400"] : []),
 ];
@@ -41,6 +41,9 @@ const LOAD_FLAGS = [
 function setFlags(...flags) {
   for (const flag of flags) setFlagsFromString(flag);
 }
+
+/** For `explain`, which has no phases. Call it before the bundle loads. */
+export const limitInlining = () => setFlags(...DEFAULT_INLINING);
 
 /**
  * Until its first full collection, V8 keeps lowering its heap limit, and then collects the freshly loaded program once
