@@ -24,7 +24,7 @@ function afterFailover(
     ({ state, netns, dev }) =>
       state === "MASTER" && netns === "host" && hops.some((hop) => isIn(hop, dev.ns)),
   );
-  const backups = contendersFor(trial.lab, master?.address ?? 0).filter(({ state }) => state === "BACKUP");
+  const backups = contendersFor(trial.lab, master?.address ?? 0).filter(({ state }) => state !== "MASTER");
   if (master === undefined || backups.length === 0) return null;
   const stop = run("daemon", master.machine, "keepalived", "pkill", "keepalived");
   if (trial.apply([...stop, ...wait(Math.max(...backups.map(takeoverS)))]) !== null) return null;

@@ -1,11 +1,7 @@
 /** If keepalived has withdrawn an address or removed real servers, its track scripts or health checks have failed. Their packets show the cause. */
 
-import { formatIp } from "../../engine/wire/ip-address.ts";
 import { type Fault, isKnown } from "../../inspect/failure/failure.ts";
 import { distinctSteps, type Remedy, wait } from "../../inspect/fix/remedy.ts";
-import type { Lab } from "../../lab/lab.ts";
-import { contendersFor, whyNotHeld } from "../../lab/network/floating.ts";
-import { placeText } from "../../util/place-text.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Request } from "./types.ts";
 
@@ -44,12 +40,3 @@ export function withScriptFaults(found: Attempt, observe: (script: Request) => A
   });
   return { ...found, faults: [behind(joined(faults))], suspects: scripts[0].suspects.map(behind) };
 }
-
-/** Returns a clause for each contender that still cannot take over the address of a fault. */
-export const unreadyContenders = (lab: Lab, { withdrawn = 0 }: Fault): string[] =>
-  contendersFor(lab, withdrawn)
-    .filter(({ state }) => state === "FAULT" || state === "STOPPED")
-    .map(
-      (one) =>
-        `keepalived on ${placeText(one)} cannot take over ${formatIp(withdrawn)}, because ${whyNotHeld(lab, one)}`,
-    );
