@@ -21,8 +21,8 @@ import { shared } from "./hosts/host-scope.ts";
 import { ipv6Doubts, ipv6Rows } from "./hosts/ipv6.ts";
 import { type Cause, type Facts, NO_TASK, NOT_STARTED } from "./listeners.ts";
 import { missedTargets } from "./missed-targets.ts";
-import { PROTOCOLS, parseServices, publicAddresses, type Scope, uplinkAddresses } from "./query.ts";
-import { mergeRows, type Row } from "./rows.ts";
+import { PROTOCOLS, parseServices, publicAddresses, type Scope, uplinkAddresses, wordsOf } from "./query.ts";
+import { mergeRows, type Row, within } from "./rows.ts";
 import type { ReachCoverage, ReachOptions } from "./types.ts";
 import { endText, isOpen, isUnknown, reachesSocket, serviceText, shortList } from "./wording.ts";
 
@@ -34,11 +34,6 @@ export function machineAddresses(lab: Lab, from: string): Ranges {
   const hosts = [...lab.machines.values()].map(({ hostNs }) => hostNs).filter((ns) => ns !== sender);
   return rangesOf(hosts.flatMap((ns) => uplinkAddresses(lab, ns)));
 }
-
-const restricted = (row: Row<Facts>, ports: Ranges, destinations: Ranges): Row<Facts>[] =>
-  ports.length === 0 || destinations.length === 0
-    ? []
-    : [{ ...row, box: row.box.with(PORT, ports).with(DESTINATION, destinations) }];
 
 function doubtsOf({ facts }: Row<Facts>, mustBeOpen: boolean, isFinal = false): Cause[] {
   const { harmless = [] } = facts;
@@ -105,9 +100,7 @@ function requiredParts(
     throw new UsageError("--open: name the addresses with --to", 2);
   // A sender without a route to a machine's private addresses uses the public one.
   const translated = rangesOf(
-    (to ?? "")
-      .split(",")
-      .map((word) => word.trim())
+    wordsOf(to ?? "")
       .filter((name) => publicAddresses(lab, name, from).length > 0)
       .flatMap((name) => uplinkAddresses(lab, lab.machine(name).hostNs)),
   );
@@ -115,7 +108,7 @@ function requiredParts(
     facts.outcomes.every(({ verdict, at }) => verdict === "leaves" || (at === from && verdict === "dropped"))
       ? subtract(hosts, translated)
       : hosts;
-  return (row) => restricted(row, row.box[PORT], intersect(row.box[DESTINATION], hostsOf(row)));
+  return (row) => within([row], DESTINATION, hostsOf(row));
 }
 
 /** Parses the assertions, and returns the function that checks them, or null if there are none. */
@@ -134,14 +127,8 @@ export function assertionsOf(lab: Lab, scope: Scope, options: ReachOptions, isFi
   const { hosts } = scope;
   const partsOf = requiredParts(lab, scope, options);
   return (rows) => {
-    const others = rows.flatMap((row) =>
-      restricted(row, subtract(row.box[PORT], allowed[row.protocol]), row.box[DESTINATION]),
-    );
-    const listed = rows
-      .flatMap(partsOf)
-      .flatMap((row) =>
-        restricted(row, intersect(row.box[PORT], required[row.protocol]), row.box[DESTINATION]),
-      );
+    const others = rows.flatMap((row) => within([row], PORT, subtract(row.box[PORT], allowed[row.protocol])));
+    const listed = rows.flatMap(partsOf).flatMap((row) => within([row], PORT, required[row.protocol]));
     return {
       failed: [
         ...lines(

@@ -3,7 +3,6 @@
 import type { Lab } from "../../lab/lab.ts";
 import {
   DESTINATION,
-  intersect,
   isSingle,
   overlaps,
   portTexts,
@@ -18,7 +17,7 @@ import { NEUTRAL } from "./doubts.ts";
 import type { ExploredClass } from "./explore.ts";
 import { without } from "./hosts/host-scope.ts";
 import type { Scope } from "./query.ts";
-import { mergeRows, type Row } from "./rows.ts";
+import { mergeRows, type Row, within } from "./rows.ts";
 import { ownAddresses } from "./watch/routes.ts";
 import { isUnknown, RATE_LIMITS, reachesSocket, serviceText, shortList } from "./wording.ts";
 
@@ -32,12 +31,6 @@ export const labAddresses = (lab: Lab): Ranges =>
       ...lab.orchestrators.virtualAddresses(),
     ].map(single),
   );
-
-/** Returns the part of each row in which a variable has one of some values. */
-export const within = <T extends Row<unknown>>(rows: readonly T[], variable: number, set: Ranges): T[] =>
-  rows
-    .filter(({ box }) => overlaps(box[variable], set))
-    .map((row) => ({ ...row, box: row.box.with(variable, intersect(row.box[variable], set)) }));
 
 /** Reports whether something in the lab serves a class, or may do so. The others only leave the lab, or end on their way. */
 export const mayBeServed = ({

@@ -13,9 +13,9 @@ import {
   SOURCE,
   SOURCE_PORT,
 } from "../../lab/rules/ranges.ts";
-import { type Doubt, judge } from "../../lab/verdict.ts";
+import { type Doubt, hasDoubt, judge } from "../../lab/verdict.ts";
 import { indexBy } from "../../util/group-by.ts";
-import { mayBeServed, sourcePortWarnings, within, withoutStrays } from "./defaults.ts";
+import { mayBeServed, sourcePortWarnings, withoutStrays } from "./defaults.ts";
 import { causesOf, NEUTRAL, rowDoubts } from "./doubts.ts";
 import { UNEXPLORED } from "./explore.ts";
 import { type Fold, sampleOf, unfolded } from "./folds.ts";
@@ -29,7 +29,7 @@ import { missedTargets } from "./missed-targets.ts";
 import { coverageNotes, ftpDataNotes, proxyNotes } from "./notes.ts";
 import type { Prober } from "./prober.ts";
 import type { Scope } from "./query.ts";
-import { mergeRows, type Row, rangeKeys } from "./rows.ts";
+import { mergeRows, type Row, rangeKeys, within } from "./rows.ts";
 import { scopeOf } from "./scope.ts";
 import type { DiffOptions, ReachChange, ReachDiff, ReachOutcome, ReachRanges } from "./types.ts";
 import {
@@ -38,9 +38,9 @@ import {
   INCOMPLETE_NOTE,
   isOpen,
   isUnknown,
+  portsText,
   RATE_LIMITS,
   reachesSocket,
-  shortList,
 } from "./wording.ts";
 
 /** ARP fails only because the lab lacks a host. With that host, the connection may work, unlike one that a rule drops. */
@@ -80,9 +80,6 @@ function sharedBox(old: Row<unknown>, { protocol, box }: Row<unknown>, scope: Sc
   return box.map((set, i) => (isFree(i) ? set : intersect(set, old.box[i])));
 }
 
-const isShared = ({ what }: Doubt, others: readonly Doubt[]): boolean =>
-  others.some((other) => other.what === what);
-
 function hidingCauses(own: Facts, other: Facts, isSameDump: boolean): Cause[] {
   const neutral = [
     ...NEUTRAL,
@@ -95,7 +92,7 @@ function hidingCauses(own: Facts, other: Facts, isSameDump: boolean): Cause[] {
       ? []
       : (own.harmless ?? [])),
   ];
-  return causesOf(own).filter((cause) => !neutral.includes(cause.name) || !isShared(cause, causesOf(other)));
+  return causesOf(own).filter((cause) => !neutral.includes(cause.name) || !hasDoubt(causesOf(other), cause));
 }
 
 const dumpTexts = ({ spec }: Lab): string =>
@@ -137,35 +134,19 @@ function sourceDoubts(before: Lab, after: Lab, scope: Scope, options: DiffOption
   // In a cluster, every pod is a named source.
   const isCluster = after.spec.machines.some(({ imported }) => imported?.isNode);
   if (scope.hosts === null || scope.sources !== null || isCluster) return [];
-  const wide = compare(before, after, { ...options, source: "any" }, {});
+  const wide = diffReach(before, after, { ...options, source: "any" }, {});
   const changes = wide.changes.filter((change) =>
     [...change.before, ...change.after].some((outcome) => reachesSocket(outcome) || outcome.translated),
   );
   if (changes.length === 0)
     return ruleHostOf(after) !== undefined || wide.notes.includes(INCOMPLETE_NOTE) ? wide.doubts : [];
-  const services = new Set(
-    changes.flatMap(({ ports, protocol }) => ports.map((range) => `${range}/${protocol}`)),
-  );
   return [
     {
       kind: "guessed",
-      what: `${shortList([...services])} changed for sources that the rules name`,
+      what: `${portsText(changes)} changed for sources that the rules name`,
       remedy: "add --source any",
     },
   ];
-}
-
-/**
- * Compares two running labs from one place, and leaves both as they were. By default it covers the addresses of both.
- * Throws UsageError for a bad query.
- */
-export function diffReach(
-  before: Lab,
-  after: Lab,
-  options: DiffOptions & Partial<Pick<Prober, "tellsSource">>,
-  survey?: Survey,
-): ReachDiff {
-  return compare(before, after, options, survey);
 }
 
 interface ChangedRow extends Row<Omit<ReachChange, keyof ReachRanges>> {
@@ -237,7 +218,16 @@ const socketChanges = (changes: readonly ChangedRow[]): Row<string>[] =>
     return was === is ? [] : { ...row, facts: is ? "opens" : "closes" };
   });
 
-function compare(before: Lab, after: Lab, options: DiffOptions, survey?: Survey): ReachDiff {
+/**
+ * Compares two running labs from one place, and leaves both as they were. By default it covers the addresses of both.
+ * Throws UsageError for a bad query.
+ */
+export function diffReach(
+  before: Lab,
+  after: Lab,
+  options: DiffOptions & Partial<Pick<Prober, "tellsSource">>,
+  survey?: Survey,
+): ReachDiff {
   const scope = withOtherAddresses(scopeOf(options, [before, after]), options, [before, after]);
   const sides = [before, after].map((lab) => sideOf(lab, scope, options, survey));
   const all = changesBetween([sides[0].rows, sides[1].rows], scope);
@@ -253,7 +243,7 @@ function compare(before: Lab, after: Lab, options: DiffOptions, survey?: Survey)
     ...doubtsOf(sides[0], sides[1], scope),
     ...doubtsOf(sides[1], sides[0], scope),
     ...(scope.hosts === null
-      ? missed[0].filter((doubt) => isShared(doubt, missed[1]))
+      ? missed[0].filter((doubt) => hasDoubt(missed[1], doubt))
       : coverageDoubts(scope.hosts, options)),
     ...ipv6ChangeDoubts([before, after], scope, options),
     ...(changes.length === 0 ? sourceDoubts(before, after, scope, options) : []),

@@ -63,6 +63,12 @@ function intercept(ns: NetNs, family: IpFamily, type: "request" | "reply", onEch
   };
 }
 
+function watchEchoes(lab: Lab, type: "request" | "reply", onEcho: (ns: NetNs, skb: Skb) => void): void {
+  spareBystanders(lab, null);
+  for (const ns of namespacesOf(lab))
+    for (const family of familiesIn(ns)) intercept(ns, family, type, (skb) => onEcho(ns, skb));
+}
+
 const echoRequest = (address: IpAddr, id: number): Uint8Array =>
   Uint8Array.of(ECHO[ipFamily(address)].request, 0, 0, 0, id >> 8, id, 0, 1);
 
@@ -82,13 +88,8 @@ function send(ns: NetNs, address: IpAddr, id: number): void {
 export function answeredPings(lab: Lab, pings: readonly Ping[]): Ping[] {
   if (pings.length === 0) return [];
   return inSandbox(lab, () => {
-    spareBystanders(lab, null);
     const receivers = new Map<number, NetNs>();
-    for (const ns of namespacesOf(lab))
-      for (const family of familiesIn(ns))
-        intercept(ns, family, "reply", ({ view, data }) =>
-          receivers.set(view.getUint16(data + ID_OFFSET), ns),
-        );
+    watchEchoes(lab, "reply", (ns, { view, data }) => receivers.set(view.getUint16(data + ID_OFFSET), ns));
     return pings.filter(({ from, address }, i) => {
       const ns = namespaceAt(lab, from)!;
       if (familiesIn(ns).includes(ipFamily(address))) send(ns, address, FIRST_ID + i);
@@ -118,19 +119,16 @@ export function echoOutcomes(
   address: IpAddr,
 ): ReachOutcome[][] {
   return inSandbox(lab, () => {
-    spareBystanders(lab, null);
     const seen: ReachOutcome[] = [];
-    for (const ns of namespacesOf(lab))
-      for (const family of familiesIn(ns))
-        intercept(ns, family, "request", ({ trace }) =>
-          seen.push({
-            verdict: "open",
-            at: placeOf(ns),
-            port: null,
-            reason: null,
-            rules: acceptingRules(trace?.records ?? []),
-          }),
-        );
+    watchEchoes(lab, "request", (ns, { trace }) =>
+      seen.push({
+        verdict: "open",
+        at: placeOf(ns),
+        port: null,
+        reason: null,
+        rules: acceptingRules(trace?.records ?? []),
+      }),
+    );
     const reason = dropReasonName(DROP.NETFILTER_DROP);
     lab.pool.lossWatchers.push({
       lost({ trace }) {

@@ -20,14 +20,14 @@ import { ipv6Of } from "../../engine/ipv6/ipv6-net.ts";
 import type { Sock } from "../../engine/socket/sock.ts";
 import { UdpSock } from "../../engine/socket/udp-sock.ts";
 import { tcpOf } from "../../engine/tcp/tcp-net.ts";
-import { eventOf, eventsOf, kindOf } from "../../engine/trace/events.ts";
+import { eventOf, eventsOf } from "../../engine/trace/events.ts";
 import { ETH_P_IPV6 } from "../../engine/wire/ethernet.ts";
 import { icmpType } from "../../engine/wire/icmp.ts";
 import { isNdiscType } from "../../engine/wire/icmpv6.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { familyOfNumber, type IpNumber } from "../../engine/wire/ip-number.ts";
 import { IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
-import { familiesOf, hooksOf } from "../../lab/import/families.ts";
+import { familiesOf } from "../../lab/import/families.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { DESTINATION, familyOf, Partition, PORT, SOURCE } from "../../lab/rules/ranges.ts";
 import { namespacesOf, settle } from "../sandbox/sandbox.ts";
@@ -41,8 +41,8 @@ import type { PacketClass } from "./packet-class.ts";
 import { buildProbe, isBareProbe, receiveProbe, type Step, sendProbe } from "./probe-packet.ts";
 import { acceptingRules, droppingRule, placeOf } from "./traced-rules.ts";
 import type { ReachOutcome, ReachRule } from "./types.ts";
-import { type Branches, branchesOf, type Variant, weigh } from "./variants.ts";
-import { NamespaceWatch } from "./watch/namespace.ts";
+import { branchesOf, type Variant, weigh } from "./variants.ts";
+import { NamespaceWatch, registerHooks } from "./watch/namespace.ts";
 import { resolvedAddresses } from "./watch/routes.ts";
 import { bindDumpedSockets, listenerFor, splitByListeners } from "./watch/sockets.ts";
 import { fieldOf, MAX_ALTERNATIVES, type Watcher } from "./watch/watcher.ts";
@@ -51,15 +51,7 @@ import { isOpen, reachesSocket } from "./wording.ts";
 const MISSING_NODE = "missing node";
 const LAST_PRIORITY = 2 ** 31;
 
-export interface Probed {
-  readonly outcomes: ReachOutcome[];
-  readonly approximate: string[];
-  /** The causes in `approximate` that do not change whether the request can reach a socket. */
-  readonly harmless?: readonly string[];
-  readonly branches?: Branches;
-  readonly matches?: Facts["matches"];
-  /** The opaque objects that the probe ended at. */
-  readonly causes?: readonly Cause[];
+export interface Probed extends Facts {
   /** Several hosts have the destination, so the outcomes are not alternatives. */
   readonly isAmbiguous?: boolean;
   /** The rules that drop the neighbour discovery that the connection needs. */
@@ -116,7 +108,7 @@ export class Prober {
         new NamespaceWatch(watcher, ns, neighbours, (skb, hook) => this.seen(ns, skb, hook)),
       );
     }
-    for (const ns of namespaces) for (const family of familiesOf(ns)) this.watchExits(ns, family);
+    for (const ns of namespaces) this.watchExits(ns);
     lab.pool.lossWatchers.push({ lost: (skb) => this.lost(skb) });
     // Frames that were on a link can complete an ARP exchange or a handshake.
     settle(lab);
@@ -489,11 +481,10 @@ export class Prober {
   }
 
   /** Shows the probe to its entry after the rules of PREROUTING and POSTROUTING. */
-  private watchExits(ns: NetNs, family: IpFamily): void {
+  private watchExits(ns: NetNs): void {
     const fn: HookFn = (_, skb, hook) =>
       this.watcher.follows(skb) && this.entry.endsAt?.(ns, hook, skb, this.flight) ? NF_DROP : NF_ACCEPT;
-    for (const hook of [NF_INET_PRE_ROUTING, NF_INET_POST_ROUTING] as const)
-      hooksOf(ns, family).register({ name: "reach", hook, priority: LAST_PRIORITY, fn });
+    registerHooks(ns, [NF_INET_PRE_ROUTING, NF_INET_POST_ROUTING], LAST_PRIORITY, fn);
   }
 
   private lost(skb: Skb): void {
@@ -506,8 +497,7 @@ export class Prober {
       return;
     }
     const { records } = trace;
-    const cause = kindOf(records.at(-2)) === "cause" ? eventOf(records.at(-2), "cause") : undefined;
-    const { reason } = cause ?? eventOf(records.at(-1), "drop")!;
+    const { reason } = eventOf(records.at(-2), "cause") ?? eventOf(records.at(-1), "drop")!;
     this.flight.drops.push({ ns, trace, reason });
   }
 

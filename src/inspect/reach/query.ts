@@ -175,6 +175,13 @@ export function parseAddresses(text: string, option: string, labs: readonly Lab[
 export const addressesIn = (texts: readonly string[]): Ranges =>
   setsByTexts.get(texts) ?? parseAddresses(texts.join(), "");
 
+export function cellsOf(set: Ranges, partition: Partition): Ranges[] {
+  const cells: Ranges[] = [];
+  for (let rest = set; rest.length > 0; rest = subtract(rest, cells.at(-1)!))
+    cells.push(intersect(rest, partition.cellOf(rest[0])));
+  return cells;
+}
+
 /** Returns the packets of a scope. By default, each destination has the source that its route selects. */
 export function boxesOf({ sources, destinations, sourcePorts, ports }: Scope, sender: NetNs): Box[] {
   if (sources !== null) return byFamily([sources, destinations, sourcePorts, ports]);
@@ -183,9 +190,8 @@ export function boxesOf({ sources, destinations, sourcePorts, ports }: Scope, se
     .map((addr) => ipNumber(addr))
     .filter((addr) => !has(UNROUTED, addr));
   const bySource = new Map<IpNumber, Ranges>();
-  for (let rest = destinations; rest.length > 0; ) {
-    const cell = intersect(rest, routes.cellOf(rest[0]));
-    const [daddr, family] = [ipOfNumber(rest[0]), familyOfNumber(rest[0])];
+  for (const cell of cellsOf(destinations, routes)) {
+    const [daddr, family] = [ipOfNumber(cell[0]), familyOfNumber(cell[0])];
     const dst =
       family === 4 || (sender.ipv6 !== null && daddr !== 0) ? ipRouteOutput(sender, daddr, 0, 0, 0) : null;
     const source =
@@ -193,7 +199,6 @@ export function boxesOf({ sources, destinations, sourcePorts, ports }: Scope, se
         ? (own.find((addr) => familyOfNumber(addr) === family) ?? ipNumber(0, family))
         : ipNumber(routeSource(dst, daddr), family);
     bySource.set(source, union([bySource.get(source) ?? [], cell]));
-    rest = subtract(rest, cell);
   }
   return [...bySource].map(([source, cells]) => [single(source), cells, sourcePorts, ports]);
 }

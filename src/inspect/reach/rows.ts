@@ -6,9 +6,12 @@ import {
   type Box,
   DESTINATION,
   familyOf,
+  intersect,
   keyOf,
+  overlaps,
   PORT,
   portTexts,
+  type Ranges,
   SOURCE,
   SOURCE_PORT,
   union,
@@ -22,6 +25,12 @@ export interface Row<Facts> {
   readonly box: Box;
   readonly facts: Facts;
 }
+
+/** Returns the part of each row in which a variable has one of some values. */
+export const within = <T extends Row<unknown>>(rows: readonly T[], variable: number, set: Ranges): T[] =>
+  rows
+    .filter(({ box }) => overlaps(box[variable], set))
+    .map((row) => ({ ...row, box: row.box.with(variable, intersect(row.box[variable], set)) }));
 
 /** Merges the rows that have equal facts and differ in one variable, and sorts them. */
 export function mergeRows<Facts>(rows: readonly Row<Facts>[]): Row<Facts>[] {

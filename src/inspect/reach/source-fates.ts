@@ -20,9 +20,9 @@ import {
 } from "../../lab/rules/ranges.ts";
 import { rulesOf } from "../../lab/rules/view.ts";
 import { namespacesOf } from "../sandbox/sandbox.ts";
-import { within } from "./defaults.ts";
 import { echoOutcomes } from "./echo.ts";
 import { search } from "./hosts/search.ts";
+import { within } from "./rows.ts";
 import { scopeOf } from "./scope.ts";
 import type { ReachOptions, ReachOutcome, ReachRule } from "./types.ts";
 

@@ -15,7 +15,7 @@ import {
   union,
 } from "../../lab/rules/ranges.ts";
 import { type Doubt, formatDoubts } from "../../lab/verdict.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { namespacesOf } from "../sandbox/sandbox.ts";
@@ -41,6 +41,7 @@ import {
   isDoubtful,
   isOpen,
   policyName,
+  portsText,
   RATE_LIMITS,
   ruleName,
   shortList,
@@ -273,15 +274,8 @@ function groupLines(
   const lines = listed.flatMap((row, i) => {
     const mark = row.approximate.length > 0 ? "*" : "";
     // Several entrances lead to one end by different rules.
-    const distinct =
-      coverage === undefined
-        ? row.outcomes
-        : groupBy(row.outcomes, (one) => essenceOf([one])).map(([one]) => one);
-    const outcomes = distinct.map((outcome) => [
-      outcome.verdict + mark,
-      endText(outcome),
-      decisionText(outcome),
-    ]);
+    const ends = coverage === undefined ? row.outcomes : distinct(row.outcomes, (one) => essenceOf([one]));
+    const outcomes = ends.map((outcome) => [outcome.verdict + mark, endText(outcome), decisionText(outcome)]);
     return rowLines(
       row,
       group,
@@ -296,7 +290,6 @@ function groupLines(
   const causes = causesOf(listed);
   // A row that is not listed may hide an open port too.
   const hidden = group.rows.filter((row) => !listed.includes(row) && isDoubtful(row));
-  const services = hidden.flatMap(({ ports, protocol }) => ports.map((range) => `${range}/${protocol}`));
   return [
     title(result, group, labs, common ? `, ${common}` : ""),
     ...(lines.length === 0 ? [] : table([["PORTS", "RESULT", "AT", "RULE"], ...lines])),
@@ -304,7 +297,7 @@ function groupLines(
     summary(group.rows, all),
     ...(hidden.length === 0
       ? []
-      : [wrap(`${shortList([...new Set(services)])} may be open. ${approximationText(causesOf(hidden))}`)]),
+      : [wrap(`${portsText(hidden)} may be open. ${approximationText(causesOf(hidden))}`)]),
   ];
 }
 
@@ -387,7 +380,6 @@ export function diffText(result: ReachDiff, { all = false, labs = [] }: TextOpti
   const { from, changes, notes, ok, doubts, coverage } = result;
   const listed = changes.filter(({ before, after }) => all || ![...before, ...after].every(isBlocked));
   const hidden = changes.filter((change) => !listed.includes(change));
-  const services = hidden.flatMap(({ ports, protocol }) => ports.map((range) => `${range}/${protocol}`));
   return joined([
     ...groupsOf(listed, () => true).map((group) => [
       title(result, group, labs),
@@ -401,11 +393,7 @@ export function diffText(result: ReachDiff, { all = false, labs = [] }: TextOpti
       : [],
     hidden.length === 0
       ? []
-      : [
-          wrap(
-            `${shortList([...new Set(services)])} changed only between closed, dropped and rejected. --all lists them.`,
-          ),
-        ],
+      : [wrap(`${portsText(hidden)} changed only between closed, dropped and rejected. --all lists them.`)],
     noteLines(notes),
     doubtLines(doubts),
     coverage === undefined ? [] : coverageLines(coverage),

@@ -11,30 +11,25 @@ import { policyName } from "./wording.ts";
 
 export const placeOf = ({ kernel, name }: NetNs): string => placeText({ machine: kernel.name, netns: name });
 
-/** Describes a rule by its 1-based number, or the policy for null. */
-export function iptablesRule({ name, table, rules, policy }: Chain, number: number | null): ReachRule {
-  const spec = number === null ? `-P ${name} ${policy}` : `-A ${name} ${rules[number - 1].text}`;
-  return {
-    at: placeOf(table.ns),
-    ...(table.family === "ip6" && { family: "ipv6" }),
-    table: table.name,
-    chain: name,
-    rule: number,
-    spec,
-  };
+function described(
+  ns: NetNs,
+  { name, table }: Chain | NftChain,
+  rule: number | null,
+  spec: string,
+): ReachRule {
+  const family = table.family === "ip6" && ({ family: "ipv6" } as const);
+  return { at: placeOf(ns), ...family, table: table.name, chain: name, rule, spec };
 }
 
-export function nftablesRule(ns: NetNs, { name, table, rules }: NftChain, number: number | null): ReachRule {
-  const spec = number === null ? "policy drop" : rules[number - 1].text();
-  return {
-    at: placeOf(ns),
-    ...(table.family === "ip6" && { family: "ipv6" }),
-    table: table.name,
-    chain: name,
-    rule: number,
-    spec,
-  };
+/** Describes a rule by its 1-based number, or the policy for null. */
+export function iptablesRule(chain: Chain, number: number | null): ReachRule {
+  const { name, table, rules, policy } = chain;
+  const spec = number === null ? `-P ${name} ${policy}` : `-A ${name} ${rules[number - 1].text}`;
+  return described(table.ns, chain, number, spec);
 }
+
+export const nftablesRule = (ns: NetNs, chain: NftChain, number: number | null): ReachRule =>
+  described(ns, chain, number, number === null ? "policy drop" : chain.rules[number - 1].text());
 
 /** Returns the filter rule that accepted a packet, or nothing for any other event. */
 function acceptingRule(event: TraceEvent): ReachRule[] {

@@ -3,9 +3,10 @@
 import { parseIp6Words } from "../../engine/wire/address.ts";
 import { parseIp } from "../../engine/wire/ip-address.ts";
 import { isPrivate } from "../../lab/network/underlay.ts";
-import { addressTexts, DESTINATION, PORT, portTexts } from "../../lab/rules/ranges.ts";
+import { addressTexts, DESTINATION, PORT, portTexts, type Ranges } from "../../lab/rules/ranges.ts";
+import { distinct } from "../../util/group-by.ts";
 import type { Row } from "./rows.ts";
-import type { ReachOutcome, ReachRow, ReachRule } from "./types.ts";
+import type { ReachOutcome, ReachRanges, ReachRow, ReachRule } from "./types.ts";
 
 const SHORT_LIST = 4;
 
@@ -24,9 +25,17 @@ export function addressList(texts: readonly string[]): string {
   return shortList(texts.length > SHORT_LIST ? texts.toSorted((a, b) => rank(a) - rank(b)) : texts);
 }
 
+/** Returns texts such as `8000-8010/tcp`. */
+export const portLabels = (ports: Ranges, protocol: string): string[] =>
+  portTexts(ports).map((range) => `${range}/${protocol}`);
+
+/** Returns a short list of the ports of some rows, such as `22/tcp, 53/udp`. */
+export const portsText = (rows: readonly ReachRanges[]): string =>
+  shortList(distinct(rows.flatMap(({ ports, protocol }) => ports.map((range) => `${range}/${protocol}`))));
+
 /** Returns a phrase such as `5432/tcp of 203.0.113.10`. */
 export const serviceText = ({ protocol, box }: Row<unknown>): string =>
-  `${shortList(portTexts(box[PORT]).map((ports) => `${ports}/${protocol}`))} of ${addressList(addressTexts(box[DESTINATION]))}`;
+  `${shortList(portLabels(box[PORT], protocol))} of ${addressList(addressTexts(box[DESTINATION]))}`;
 
 export const ruleName = ({ family, table, chain, rule, lastRule }: ReachRule): string =>
   `${family === undefined ? "" : "ip6 "}${table} ${chain} ${rule === null ? "policy" : `#${rule}`}${lastRule === undefined ? "" : `-${lastRule}`}`;

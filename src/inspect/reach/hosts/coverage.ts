@@ -32,8 +32,9 @@ import {
   subtract,
   union,
 } from "../../../lab/rules/ranges.ts";
-import type { Doubt } from "../../../lab/verdict.ts";
-import { parseAddresses, parsePorts, type Scope } from "../query.ts";
+import { type Doubt, skipped } from "../../../lab/verdict.ts";
+import { distinct } from "../../../util/group-by.ts";
+import { addressesIn, parseAddresses, parsePorts, type Scope } from "../query.ts";
 import type { ReachCoverage, ReachOptions } from "../types.ts";
 import { ownAddresses } from "../watch/routes.ts";
 import { shortList } from "../wording.ts";
@@ -66,9 +67,7 @@ function clientsOf(surfaces: readonly Surface[]): ReachCoverage["clients"] {
 
   return [
     ...addressTexts(remote).map((address) => ({ address, link: null })),
-    ...neighbours.filter(
-      ({ address }, i) => neighbours.findIndex((other) => other.address === address) === i,
-    ),
+    ...distinct(neighbours, ({ address }) => address),
   ];
 }
 
@@ -168,10 +167,7 @@ export function conditionText(
       ? []
       : partText(
           box[SOURCE],
-          subtract(
-            ofFamilies(parseAddresses(sources.join(), ""), family),
-            parseAddresses(martians.join(), ""),
-          ),
+          subtract(ofFamilies(addressesIn(sources), family), addressesIn(martians)),
           "",
           addressTexts,
         )),
@@ -181,7 +177,6 @@ export function conditionText(
 
 /** Returns the doubts about hosts and devices that no probe enters as a real packet would. */
 function entranceDoubts(surface: Surface): Doubt[] {
-  const skipped = (what: string, remedy: string): Doubt => ({ kind: "skipped", what, remedy });
   const entrances = [...new Set(surface.entrances().map(({ dev }) => dev))];
   const unprobed = otherDevices(surface).filter(
     (dev) => opaqueOf(dev) !== null && opaqueOf(dev)!.leaves !== true,

@@ -1,6 +1,5 @@
 /** The defaults of a query from `outside`: everything that a client of dumped hosts can choose. */
 
-import type { IpFamily } from "../../../engine/wire/ip-address.ts";
 import { OUTSIDE } from "../../../lab/import/outside.ts";
 import { parsePublicAddress } from "../../../lab/import/surroundings.ts";
 import type { Lab } from "../../../lab/lab.ts";
@@ -18,8 +17,8 @@ import {
   subtract,
   union,
 } from "../../../lab/rules/ranges.ts";
-import { UsageError } from "../../../util/errors.ts";
 import { suggestion } from "../../../util/suggestion.ts";
+import { fail, type Scope, wordsOf } from "../query.ts";
 import type { ReachQuery } from "../types.ts";
 import { onlyImpliesIpv6 } from "./rule-host.ts";
 import { type Approach, Surface, setOf } from "./surface.ts";
@@ -40,15 +39,9 @@ export interface HostScope {
 }
 
 /** The parsed options of a query. Null stands for the default. */
-interface Given {
-  readonly families: readonly IpFamily[];
-  readonly sources: Ranges | null;
-  readonly to: Ranges | null;
-  readonly sourcePorts: Ranges;
-  readonly ports: Ranges;
-}
+type Given = Pick<Scope, "families" | "sources" | "sourcePorts" | "ports"> & { readonly to: Ranges | null };
 
-const listOf = (text: string | undefined): string[] => text?.split(",").map((word) => word.trim()) ?? [];
+const listOf = (text: string | undefined): string[] => (text === undefined ? [] : wordsOf(text));
 
 export const isFromOutside = ({ from }: ReachQuery, labs: readonly Lab[]): boolean =>
   from === OUTSIDE && labs.every(({ clients }) => clients !== null);
@@ -96,10 +89,7 @@ export function hostScopeOf(
     .filter((name) => name !== "lo");
   for (const name of requested)
     if (!devices.includes(name))
-      throw new UsageError(
-        `--entrance: no host has a device \`${name}\` for clients${suggestion(name, devices)}`,
-        2,
-      );
+      fail(`--entrance: no host has a device \`${name}\` for clients${suggestion(name, devices)}`);
   const privateOf = new Map(
     listOf(families.includes(4) ? query.publicAddress : undefined).map((word) => parsePublic(word, all)),
   );

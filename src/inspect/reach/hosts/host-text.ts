@@ -6,7 +6,6 @@ import {
   type Box,
   intersect,
   overlaps,
-  portTexts,
   SOURCE,
   SOURCE_PORT,
   sizeOf,
@@ -18,7 +17,7 @@ import { wrap } from "../../../util/wrap.ts";
 import { addressesIn, PROTOCOLS, parseAddresses, parsePorts } from "../query.ts";
 import { mergeRows, rangeKeys } from "../rows.ts";
 import type { ReachCoverage, ReachOutcome, ReachRanges, ReachRow } from "../types.ts";
-import { DISCOVERY, essenceOf, isDoubtful, reachesSocket, shortList } from "../wording.ts";
+import { DISCOVERY, essenceOf, isDoubtful, portLabels, reachesSocket, shortList } from "../wording.ts";
 import { EPHEMERAL, shared, without } from "./host-scope.ts";
 
 const MAX_SERVICES = 24;
@@ -89,7 +88,7 @@ function services(rows: readonly ReachRow[], except: readonly ReachRow[] = []): 
     const [own, other] = [rows, except].map((list) =>
       union(list.filter((row) => row.protocol === protocol).map(({ ports }) => parsePorts(ports.join(), ""))),
     );
-    return portTexts(subtract(own, other)).map((range) => `${range}/${protocol}`);
+    return portLabels(subtract(own, other), protocol);
   });
   return shortList(texts, MAX_SERVICES);
 }

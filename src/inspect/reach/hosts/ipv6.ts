@@ -19,7 +19,7 @@ import { groupBy } from "../../../util/group-by.ts";
 import { PROTOCOLS, parsePorts, type Scope } from "../query.ts";
 import { placeOf } from "../traced-rules.ts";
 import type { ReachProtocol, ReachQuery, ReachRow } from "../types.ts";
-import { shortList } from "../wording.ts";
+import { portLabels, shortList } from "../wording.ts";
 import { dumpedLinks, hostsWithoutIpv6State } from "./dumps.ts";
 import type { Surface } from "./surface.ts";
 
@@ -122,9 +122,7 @@ export function ipv6Rows(
 export function ipv6Doubts(rows: readonly ReachRow[], allowed: Record<ReachProtocol, Ranges>): Doubt[] {
   return groupBy(rows, ({ outcomes }) => outcomes[0].at).flatMap((own): Doubt[] => {
     const services = own.flatMap(({ ports, protocol }) =>
-      portTexts(subtract(parsePorts(ports.join(), ""), allowed[protocol])).map(
-        (range) => `${range}/${protocol}`,
-      ),
+      portLabels(subtract(parsePorts(ports.join(), ""), allowed[protocol]), protocol),
     );
     const what = `${shortList(services, 8)} of ${own[0].outcomes[0].at} may be open over IPv6, whose rules are not evaluated`;
     return services.length === 0 ? [] : [{ kind: "not-modelled", what, remedy: REMEDY }];

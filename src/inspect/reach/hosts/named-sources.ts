@@ -8,7 +8,6 @@ import {
   intersect,
   PORT,
   pairsOf,
-  portTexts,
   type Ranges,
   SOURCE,
   sizeOf,
@@ -17,14 +16,13 @@ import {
   union,
 } from "../../../lab/rules/ranges.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
-import { indexBy } from "../../../util/group-by.ts";
 import { causesOf, mayBeOpen } from "../doubts.ts";
 import type { Task } from "../explore.ts";
 import { type Facts, markListeners } from "../listeners.ts";
 import { parseServices, type Scope } from "../query.ts";
-import { mergeRows, type Row } from "../rows.ts";
+import { mergeRows, type Row, within } from "../rows.ts";
 import type { ReachOptions } from "../types.ts";
-import { reachesSocket, shortList } from "../wording.ts";
+import { portLabels, reachesSocket, shortList } from "../wording.ts";
 import { hostScopeOf } from "./host-scope.ts";
 import { search } from "./search.ts";
 import { PRIVATE } from "./surface.ts";
@@ -38,14 +36,8 @@ const omitsNamedSources = ({ hosts, sources }: Scope): boolean =>
 
 const kindOf = ({ protocol, box }: Omit<Row<unknown>, "facts">): string => `${protocol}${familyOf(box)}`;
 
-const withPorts = <T>(row: Row<T>, ports: Ranges): Row<T>[] =>
-  ports.length === 0 ? [] : [{ ...row, box: row.box.with(PORT, ports) }];
-
 const textOf = ({ protocol, box, facts }: Row<string>): string =>
-  `${shortList(
-    portTexts(box[PORT]).map((ports) => `${ports}/${protocol}`),
-    12,
-  )} ${facts} open to ${shortList(addressTexts(box[SOURCE]))}`;
+  `${shortList(portLabels(box[PORT], protocol), 12)} ${facts} open to ${shortList(addressTexts(box[SOURCE]))}`;
 
 function fromAnySource(lab: Lab, scope: Scope, query: ReachOptions): Scope {
   const sources = scope.families.flatMap((family) => ALL_ADDRESSES[family]);
@@ -61,15 +53,12 @@ export function restrictedPorts(
   rows: readonly Row<Facts>[],
 ): { notes: string[]; doubts: Doubt[] } {
   if (!omitsNamedSources(scope)) return { notes: [], doubts: [] };
-  const reportedPorts = new Map<string, Ranges>();
-  for (const [kind, known] of indexBy(
-    rows.filter((row) => mayBeOpen(row)),
-    kindOf,
-  ))
-    reportedPorts.set(kind, union(known.map(({ box }) => box[PORT])));
+  const open = rows.filter((row) => mayBeOpen(row));
+  const reportedPorts = (task: Task): Ranges =>
+    union(open.filter((row) => kindOf(row) === kindOf(task)).map(({ box }) => box[PORT]));
   const narrow = (task: Task): Task => ({
     ...task,
-    box: task.box.with(PORT, subtract(task.box[PORT], reportedPorts.get(kindOf(task)) ?? [])),
+    box: task.box.with(PORT, subtract(task.box[PORT], reportedPorts(task))),
     suffices: ({ outcomes, approximate }) => approximate.length === 0 && outcomes.some(reachesSocket),
   });
   const { classes } = search(lab, fromAnySource(lab, scope, options), options, { narrow });
@@ -86,7 +75,7 @@ export function restrictedPorts(
         (range) => sizeOf(range) >= MIN_SUBNET,
       ),
     )
-    .flatMap((row) => withPorts(row, subtract(row.box[PORT], allowed[row.protocol])))
+    .flatMap((row) => within([row], PORT, subtract(row.box[PORT], allowed[row.protocol])))
     .map(textOf);
   const client = scope.hosts!.boxes.map((box) => formatIpNumber(box[SOURCE][0])).join();
   return {

@@ -4,21 +4,13 @@ import type { IpFamily } from "../../../engine/wire/ip-address.ts";
 import type { RuleHost } from "../../../lab/import/rule-file/types.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import type { Publishing } from "../../../lab/orchestrator.ts";
-import {
-  familyOf,
-  ofFamilies,
-  PORT,
-  portTexts,
-  type Ranges,
-  subtract,
-  union,
-} from "../../../lab/rules/ranges.ts";
+import { familyOf, ofFamilies, PORT, type Ranges, subtract, union } from "../../../lab/rules/ranges.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
 import { mayBeOpen } from "../doubts.ts";
 import type { Task } from "../explore.ts";
 import { parseAddresses, parseServices, type Scope } from "../query.ts";
 import type { ReachOptions, ReachProtocol } from "../types.ts";
-import { shortList } from "../wording.ts";
+import { portLabels, shortList } from "../wording.ts";
 import { lacksPublishedPorts, possibleContainers, publishAllPorts } from "./publishing.ts";
 import { ruleHostOf, UNKNOWN_ROUTE } from "./rule-host.ts";
 import { search } from "./search.ts";
@@ -73,7 +65,7 @@ function admittedServices(
   const admitted = rows.filter((row) => mayBeOpen(row, UNKNOWN_ROUTE));
   return scope.protocols.flatMap((protocol) => {
     const ports = union(admitted.filter((row) => row.protocol === protocol).map(({ box }) => box[PORT]));
-    return portTexts(ports).map((range) => `${range}/${protocol}`);
+    return portLabels(ports, protocol);
   });
 }
 

@@ -47,6 +47,7 @@ import {
   union,
 } from "../../../lab/rules/ranges.ts";
 import { groupBy } from "../../../util/group-by.ts";
+import { cellsOf } from "../query.ts";
 import { ownAddresses } from "../watch/routes.ts";
 import { Dumps } from "./dumps.ts";
 import { ruleHostOf } from "./rule-host.ts";
@@ -185,13 +186,6 @@ function isNeededTunnel(dev: NetDevice, sources: Ranges | null, family: IpFamily
   if (isPlain && subtract(deviceAddresses(dev, family), PRIVATE).length > 0) return true;
   const behind = prefixesOf(routesThrough(dev, family).filter((route) => !isDefault(route)));
   return sources !== null && subtract(ofFamilies(sources, family), behind).length === 0;
-}
-
-function cellsOf(set: Ranges, partition: Partition): Ranges[] {
-  const cells: Ranges[] = [];
-  for (let rest = set; rest.length > 0; rest = subtract(rest, cells.at(-1)!))
-    cells.push(intersect(rest, partition.cellOf(rest[0])));
-  return cells;
 }
 
 /** Packets that arrive in the same way. They have several entrances if several hosts have their destination. */

@@ -33,6 +33,12 @@ import { fieldOf, type Watcher } from "./watcher.ts";
 
 const FIRST_PRIORITY = -0x80000000;
 const CONFIRM_PRIORITY = 0x7fffffff;
+const ALL_HOOKS = Array.from({ length: NF_INET_NUMHOOKS }, (_, hook) => hook as Hook);
+
+export function registerHooks(ns: NetNs, hooks: readonly Hook[], priority: number, fn: HookFn): void {
+  for (const family of familiesOf(ns))
+    for (const hook of hooks) hooksOf(ns, family).register({ name: "reach", hook, priority, fn });
+}
 
 export class NamespaceWatch {
   private readonly watcher: Watcher;
@@ -75,9 +81,7 @@ export class NamespaceWatch {
       onHook(skb, hook);
       return NF_ACCEPT;
     };
-    for (let hook = 0; hook < NF_INET_NUMHOOKS; hook++)
-      for (const family of familiesOf(ns))
-        hooksOf(ns, family).register({ name: "reach", hook: hook as Hook, priority: FIRST_PRIORITY, fn });
+    registerHooks(ns, ALL_HOOKS, FIRST_PRIORITY, fn);
   }
 
   /** Splits the class by all routes. They are few, and the source takes part through rp_filter and the reply. */
@@ -168,13 +172,7 @@ export class NamespaceWatch {
       if (isFlooded && this.watcher.follows(skb)) this.forgetLater(skb);
       return NF_ACCEPT;
     };
-    for (const family of familiesOf(this.ns))
-      hooksOf(this.ns, family).register({
-        name: "reach",
-        hook: NF_INET_PRE_ROUTING,
-        priority: CONFIRM_PRIORITY,
-        fn,
-      });
+    registerHooks(this.ns, [NF_INET_PRE_ROUTING], CONFIRM_PRIORITY, fn);
   }
 
   private forgetLater(skb: Skb): void {

@@ -185,7 +185,6 @@ class NftablesRule implements WatchedRule {
   readonly program: nft.NftExpr[];
   private readonly watcher: Watcher;
   private readonly ns: NetNs;
-  private readonly table: NftTable;
   private readonly chain: NftChain;
   private readonly number: number;
   private readonly constants: nft.NftExpr[] = [];
@@ -206,7 +205,6 @@ class NftablesRule implements WatchedRule {
     const { statements } = chain.rules[index];
     this.watcher = watcher;
     this.ns = ns;
-    this.table = chain.table;
     this.chain = chain;
     this.number = index + 1;
     const conditions: Condition[] = [];
@@ -267,7 +265,7 @@ class NftablesRule implements WatchedRule {
     const terms =
       use === null || statement.kind === "dynamic"
         ? []
-        : elementTerms(this.table, use, this.ns.kernel.sim.now);
+        : elementTerms(this.chain.table, use, this.ns.kernel.sim.now);
     const isCondition = nft.COMPARISONS.has(expr.kind) || expr.kind === nft.X_LOOKUP;
     const uncertain = isCondition ? selectorsOf(expr).filter(isUncertain) : [];
     const watchSelector = (selector: Selector): Selector =>
@@ -346,7 +344,7 @@ class NftablesRule implements WatchedRule {
     if (statement?.kind !== "dynamic" && statement?.kind !== "lookup")
       return uncertain({ cause: test.name ?? "nftables", reads: test.reads, opaque: test.opaque });
     const { set: named } = statement.use;
-    const set = typeof named === "string" ? this.table.set(named)! : named;
+    const set = typeof named === "string" ? this.chain.table.set(named)! : named;
     const own = statement.kind === "dynamic" ? statement.change.states : [];
     const states = (own.length > 0 ? own : (set.spec.life?.states ?? [])).map(({ make }) => make());
     const isStateful = set.updatedByPackets || states.some((state) => state.reads !== "path");
