@@ -2,7 +2,7 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import { staleEntryFault } from "../causes/conntrack.ts";
 import { isFragmentationNeeded } from "../causes/mtu.ts";
@@ -10,7 +10,7 @@ import { proxyProtocolFault } from "../causes/proxy-protocol.ts";
 import { unroutedRequestFault } from "../causes/proxy-refusal.ts";
 import { congestionFault } from "../causes/switch.ts";
 import { tlsFault } from "../causes/tls.ts";
-import { type Fault, isKnown } from "../failure/failure.ts";
+import { type Fault, type FinishedCommand, isKnown } from "../failure/failure.ts";
 import { asFailed, clusterFault, type Diagnoser, type Observed, stage } from "./diagnoser.ts";
 import { localPortFault, nameFault, unsentFault } from "./no-connection.ts";
 import { backendFailureOf, withUpstreams } from "./ownership.ts";
@@ -25,14 +25,9 @@ import {
 } from "./udp-replies.ts";
 
 /** The program that made a request, and what it knows of the result. */
-export interface Caller {
-  readonly machine: string;
+export interface Caller extends Pick<FinishedCommand, "machine" | "startNs" | "endNs" | "exitNs"> {
   /** Undefined if it is not known, or gone. */
   readonly ns: NetNs | undefined;
-  readonly startNs: number;
-  readonly endNs: number;
-  /** When it exited, if its datagrams were then followed until `endNs`. */
-  readonly exitNs?: number | undefined;
   /** It reported a failure. Otherwise the request has failed only if a connection did so outright. */
   readonly hasFailed: boolean;
   /** A lack of source ports may have stopped it. */
@@ -163,8 +158,8 @@ export function requestFaults(diagnoser: Diagnoser, { client, own, earlier, othe
   const requests = withUpstreams(lab, own, others);
   const failed = failedConnections(own, requests, client).slice(0, MAX_CONNECTIONS);
   const faults = failed.map((one) => diagnoser.faultOf(one, replySourceFault));
-  const known = groupBy(faults.filter(isKnown), (one) => `${one.code} ${one.machine}`);
-  if (known.length > 0) return known.map(([one]) => one);
+  const known = distinct(faults.filter(isKnown), (one) => `${one.code} ${one.machine}`);
+  if (known.length > 0) return known;
   // A proxy passes on the error of the next one, so the last record is the nearest to the cause.
   const proxied = requests.findLast((one) => backendFailureOf(lab, one) !== undefined);
   const all = [...earlier, ...own];

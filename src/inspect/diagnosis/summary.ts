@@ -11,6 +11,7 @@ import type { PacketPath, Stop } from "../../engine/trace/packet-paths.ts";
 import { TCP_RST, TCP_SYN } from "../../engine/wire/tcp.ts";
 import type { Lab, LabSpec } from "../../lab/lab.ts";
 import { hasAddress } from "../../lab/network/underlay.ts";
+import { indexBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import { plural } from "../../util/plural.ts";
 import { connectionsOf, hasFlag, isIcmpError, isSyn } from "../failure/connections.ts";
@@ -76,13 +77,9 @@ function stopText({ packets, keyPacket }: Observed): string {
 
 /** Counts the lost packets for each place and reason. `key` counts even if a receiver rejected it. */
 function lossesText(packets: readonly MarkedPacket[], key: MarkedPacket | undefined): string {
-  const counts = new Map<string, number>();
-  for (const packet of packets) {
-    if (packet !== key && !isLoss(packet)) continue;
-    const text = dropText(packet.path.end!);
-    counts.set(text, (counts.get(text) ?? 0) + 1);
-  }
-  return [...counts].map(([text, count]) => `; ${plural(count, "packet")} ${text}`).join("");
+  const lost = packets.filter((packet) => packet === key || isLoss(packet));
+  const byText = indexBy(lost, ({ path }) => dropText(path.end!));
+  return [...byText].map(([text, { length }]) => `; ${plural(length, "packet")} ${text}`).join("");
 }
 
 function endingText(observed: Observed): string {

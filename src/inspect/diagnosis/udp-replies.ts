@@ -13,7 +13,7 @@ import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
 import { placeText } from "../../util/place-text.ts";
 import { missingRouteFault } from "../causes/routing.ts";
-import { type Detector, type Failure, type Fault, fault } from "../failure/failure.ts";
+import { type Detector, type Failure, type Fault, type FinishedCommand, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 import { commandSymptom } from "../failure/symptom.ts";
 import type { Observed } from "./diagnoser.ts";
@@ -106,10 +106,7 @@ export function relaysOf(requests: readonly Observed[], all: readonly Observed[]
 }
 
 /** The start of a client, and its exit if its datagrams were then followed. */
-interface Lifetime {
-  readonly startNs: number;
-  readonly exitNs?: number | undefined;
-}
+type Lifetime = Pick<FinishedCommand, "startNs" | "exitNs">;
 
 /** Reports whether a client has waited for a reply. If its exit is unknown, it may have. */
 export function hasWaited({ packets }: Observed, { startNs, exitNs }: Lifetime): boolean {

@@ -5,7 +5,7 @@ import type { Journey } from "../../engine/trace/journey.ts";
 import { pathBehind } from "../../engine/trace/journey-of.ts";
 import { distinct } from "../../util/group-by.ts";
 import type { Symptom } from "../types.ts";
-import { type Connection, isResolution } from "./connections.ts";
+import { type Connection, connectionId, isResolution } from "./connections.ts";
 
 export interface Trail {
   readonly connection: Connection;
@@ -37,8 +37,7 @@ export function isBroadcast({ connection, isCarrier, request, reply }: Trail): b
 const [FIRST_LINES, LAST_LINES] = [14, 8];
 
 function linesOf({ connection, symptom, request, lost }: Trail): string[] {
-  const { protocol, source, target } = connection;
-  const start = `${protocol} ${source} -> ${target}`;
+  const start = connectionId(connection);
   const reason = symptom?.reason ? `. ${symptom.reason}` : "";
   const path = pathBehind(lost ?? request);
   const lines = path === undefined ? [] : packetLines(path);

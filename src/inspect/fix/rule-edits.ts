@@ -86,20 +86,12 @@ function positioned(steps: Step[], rule: RuleView, words: readonly Word[]): Step
  */
 function insertionOf(before: RuleView, words: readonly Word[], isExact = false): Step[] {
   const { origin, number } = before;
-  if (number === 0) return directEdit(before, origin.tool === "nft" ? "add" : "-A", ...words);
-  if (isExact)
-    return positioned(
-      directEdit(before, origin.tool === "nft" ? "insert" : "-I", ...placeOf(before), ...words),
-      before,
-      words,
-    );
+  const isNft = origin.tool === "nft";
+  if (number === 0) return directEdit(before, isNft ? "add" : "-A", ...words);
   // Unlike a handle, an index is the same in a dump and on its host.
-  const position = number > 1 ? ["index", number - 1] : [];
-  const steps =
-    origin.tool === "nft"
-      ? directEdit(before, "insert", ...position, ...words)
-      : directEdit(before, "-I", number, ...words);
-  return positioned(steps, before, words);
+  const index = number > 1 ? ["index", number - 1] : [];
+  const place = isExact ? placeOf(before) : isNft ? index : [number];
+  return positioned(directEdit(before, isNft ? "insert" : "-I", ...place, ...words), before, words);
 }
 
 const matchWords = ({ origin }: RuleView, traffic: Traffic, target: string, statement: string): Word[] =>
@@ -247,20 +239,16 @@ function handleOf(
   return ["handle", outputOf(lookup)];
 }
 
-export function deletion(rule: RuleView): Step[] {
-  const { origin } = rule;
-  return origin.tool === "nft"
-    ? edit(rule, "delete", ...handleOf(rule, origin.chain, origin.rule!))
-    : edit(rule, "-D", ...splitArgs(origin.rule!.text));
-}
+export const deletion = (rule: RuleView): Step[] =>
+  rule.origin.tool === "nft"
+    ? edit(rule, "delete", ...placeOf(rule))
+    : edit(rule, "-D", ...splitArgs(rule.origin.rule!.text));
 
 /** Replaces a rule with one that only counts, so that the later rules keep their numbers. */
-export function blanking(rule: RuleView): Step[] {
-  const { origin, number } = rule;
-  return origin.tool === "nft"
-    ? edit(rule, "replace", ...handleOf(rule, origin.chain, origin.rule!), "counter")
-    : edit(rule, "-R", number);
-}
+export const blanking = (rule: RuleView): Step[] =>
+  rule.origin.tool === "nft"
+    ? edit(rule, "replace", ...placeOf(rule), "counter")
+    : edit(rule, "-R", rule.number);
 
 /** Replaces a rule that has a `nat` with one that translates differently, or matches only `traffic`. */
 export function natReplacement(rule: RuleView, change: Partial<NatTarget>, traffic: Traffic = {}): Step[] {
@@ -286,16 +274,13 @@ export function natReplacement(rule: RuleView, change: Partial<NatTarget>, traff
 /** Adds a rule to its own chain, at a 0-based position or, for null, at the end. */
 export function copy(rule: RuleView, index: number | null): Step[] {
   const { origin } = rule;
-  if (origin.tool === "nft") {
-    const text = origin.rule!.text();
-    return index === null
-      ? edit(rule, "add", text)
-      : positioned(edit(rule, "insert", "index", index, text), { ...rule, number: 1 }, [text]);
-  }
-  const words = splitArgs(origin.rule!.text);
-  return index === null
-    ? edit(rule, "-A", ...words)
-    : positioned(edit(rule, "-I", index + 1, ...words), { ...rule, number: 1 }, words);
+  const isNft = origin.tool === "nft";
+  const words = isNft ? [origin.rule!.text()] : splitArgs(origin.rule!.text);
+  if (index === null) return edit(rule, isNft ? "add" : "-A", ...words);
+  const steps = isNft
+    ? edit(rule, "insert", "index", index, ...words)
+    : edit(rule, "-I", index + 1, ...words);
+  return positioned(steps, { ...rule, number: 1 }, words);
 }
 
 /** Creates a chain in the iptables table of a rule. */

@@ -9,7 +9,7 @@ import { IPPROTO_TCP, IPPROTO_UDP, ipDaddr, ipId, ipProtocol, ipSaddr } from "..
 import { TCP_HLEN } from "../../engine/wire/tcp.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { PROBE_SEQ, type ProbePacket, RECEIVED } from "./probe-packet.ts";
+import { MAX_IP_BYTES, PROBE_SEQ, type ProbePacket, RECEIVED } from "./probe-packet.ts";
 
 /** A probe as its receiver saw it. Addresses are int32 values. */
 export interface Arrival {
@@ -35,7 +35,6 @@ export type ProbeState = "sent" | "awaits-reply" | "unusual" | "passed";
 const EXPECTED_DROPS = [...RECEIVED].map((name) => DROP[name]);
 const FIRST_STEP_NS = 2 * MS;
 const MAX_STEP_NS = 250 * MS;
-const MAX_IP_BYTES = 0xffff;
 
 export const isComplete = (state: ProbeState): boolean => state === "unusual" || state === "passed";
 

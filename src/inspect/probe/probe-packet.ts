@@ -91,7 +91,7 @@ export const RECEIVED: ReadonlySet<DropReasonName> = new Set<DropReasonName>([
 
 /** The IP payload of a minimal UDP or ESP probe, in bytes. */
 const MIN_PAYLOAD_BYTES = 16;
-const MAX_IP_BYTES = 0xffff;
+export const MAX_IP_BYTES = 0xffff;
 const TTL = 64;
 
 const headerBytes = (address: IpAddr): number => (isIp6(address) ? IP6_HLEN : IP_HLEN);
