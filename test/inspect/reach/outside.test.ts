@@ -330,7 +330,11 @@ test.each<[string, string, Lab, Options]>([
     "Open: 82/tcp. May be open: 81/tcp.",
     ruleLabs(
       table("nat", ...[1, 2].map((i) => `PREROUTING -p tcp --dport 8${i} -j DNAT --to 172.17.0.${i}:80`)) +
-        ruleTable("filter", [], ["FORWARD -d 172.17.0.2 -i wan -o docker0 -j ACCEPT"]),
+        ruleTable(
+          "filter",
+          [],
+          ["FORWARD -d 172.17.0.2 -i wan -o docker0 -j ACCEPT", "FORWARD -i docker0 -j ACCEPT"],
+        ),
     )[0],
     { onlyOpen: "82", source: "16.0.0.1" },
   ],
