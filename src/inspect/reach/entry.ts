@@ -44,7 +44,7 @@ export interface Entry {
   /** Returns the guess on which the loss of a request rests, or null. */
   guess?(request: Flight, dialled: Header): Cause | null;
   /** The doubt about an assumed server that is behind the entrance itself. */
-  readonly hairpinDoubt?: Cause;
+  readonly hairpinDoubt?: Cause | undefined;
   /** The `entrance` of outcomes, if the source is tried at several entries. */
   readonly label?: string;
 }

@@ -333,7 +333,10 @@ test.each<[string, string, Lab, Options]>([
         ruleTable(
           "filter",
           [],
-          ["FORWARD -d 172.17.0.2 -i wan -o docker0 -j ACCEPT", "FORWARD -i docker0 -j ACCEPT"],
+          [
+            "FORWARD -d 172.17.0.2 -i wan -o docker0 -j ACCEPT",
+            "FORWARD -m state --state ESTABLISHED -j ACCEPT",
+          ],
         ),
     )[0],
     { onlyOpen: "82", source: "16.0.0.1" },

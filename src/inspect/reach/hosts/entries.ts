@@ -73,13 +73,15 @@ export class DumpEntry implements Entry {
 /** Every port of a rule file's host listens, also behind DNAT. */
 export class RuleFileEntry extends DumpEntry {
   readonly label: string;
-  readonly hairpinDoubt = SAME_INTERFACE;
+  readonly hairpinDoubt: Cause | undefined;
   private readonly rules: RuleHost;
 
-  constructor(rules: RuleHost, ...place: ConstructorParameters<typeof DumpEntry>) {
+  /** Among several entrances, one is usually the network of the servers, so only the sole one doubts a hairpin. */
+  constructor(rules: RuleHost, isSole: boolean, ...place: ConstructorParameters<typeof DumpEntry>) {
     super(...place);
     this.label = this.dev.name;
     this.rules = rules;
+    this.hairpinDoubt = isSole ? SAME_INTERFACE : undefined;
   }
 
   override endsAt(ns: NetNs, hook: Hook, skb: Skb, flight: Flight): boolean {

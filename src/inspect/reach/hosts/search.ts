@@ -30,11 +30,19 @@ function tasksOf(lab: Lab, scope: Scope, sender: Sender, dumps: Dumps, shadowed:
   // A rule is not shadowed if a packet from any source port reaches it.
   const fallbackPorts = shadowed ? [] : scope.otherSourcePorts;
   const rules = ruleHostOf(lab);
+  const entrances = scope.hosts?.surfaces.get(lab)?.entrances() ?? [];
   const entriesOf = ({ dev, inlets }: Entrance): Entry[] =>
     inlets.map((inlet) =>
       rules === undefined
         ? new DumpEntry(sender, dumps, dev, inlet)
-        : new RuleFileEntry(rules, sender, dumps, dev, inlet),
+        : new RuleFileEntry(
+            rules,
+            entrances.every((one) => one.dev === dev),
+            sender,
+            dumps,
+            dev,
+            inlet,
+          ),
     );
   const starts =
     scope.hosts === null
