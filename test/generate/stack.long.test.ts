@@ -103,10 +103,11 @@ test("labels get a separate Traefik", () => {
   ];
   const services = {
     a: routed([...router("a", "Host(`$DOMAIN`)"), ...limit]),
-    b: routed(router("b", "Host(`b.localhost`)")),
+    b: routed([...router("b", "Host(`b.localhost`)"), "traefik.http.routers.b.tls.certresolver=leProd"]),
   };
   const { failed, output, text } = labFor({ services, networks }, { ".env": "DOMAIN=shop.test" });
   expect(failed).toEqual([]);
+  expect(text).toContain("--certificatesresolvers.leProd.acme.tlschallenge");
   expect(text).toContain("https://shop.test/");
   expect(output.match(/X-Forwarded-For: 10.0.0.2/g)).toHaveLength(2);
 });

@@ -5,7 +5,8 @@ import { externalName } from "../../userland/docker/stack/networks.ts";
 import { dictOf, labelsOf } from "../../userland/docker/stack/normalise.ts";
 import { type Dynamic, withProvider } from "../../userland/servers/traefik/dynamic.ts";
 import { isV2Rule } from "../../userland/servers/traefik/rule.ts";
-import { listAt, treeOf } from "../../userland/servers/traefik/tree.ts";
+import { listAt, textAt, treeOf } from "../../userland/servers/traefik/tree.ts";
+import { distinct } from "../../util/group-by.ts";
 import { sh } from "../plan.ts";
 import type { Service } from "./load.ts";
 import type { Draft } from "./read.ts";
@@ -55,6 +56,14 @@ function entryPorts(dynamic: Dynamic): Map<string, number> {
         entries.set(entry, [...entries.values()].includes(usual) ? 10000 + entries.size : usual);
     }
   return entries;
+}
+
+/** Returns the options that define the certificate resolvers which the routers name. */
+function resolverOptions({ routers, tcpRouters }: Dynamic): string[] {
+  const names = [...routers.values(), ...tcpRouters.values()].flatMap(
+    ({ written }) => textAt(written, "tls", "certresolver") || [],
+  );
+  return distinct(names).map((name) => `--certificatesresolvers.${name}.acme.tlschallenge`);
 }
 
 /** Publishes each port under its own number, unless the stack uses that one. */
@@ -128,7 +137,7 @@ export function addTraefik({ stack, name, nodes, setup, files, doubts }: Draft, 
   const version = versionFor(labels);
   const provider = version < 3 ? "docker" : "swarm";
   const exposesAll = !labels.some(([key]) => key === "traefik.enable");
-  const command = optionsOf(version, networks[0], exposesAll, entries);
+  const command = [...optionsOf(version, networks[0], exposesAll, entries), ...resolverOptions(dynamic)];
   const published = publishedPorts(stack.services, [...entries.values()]);
   const moves = published
     .filter(({ port, target }) => port !== target)
