@@ -1,7 +1,9 @@
 /** Says which steps of a fix a restart undoes, and where Debian and Ubuntu keep such settings. */
 
+import type { Machine } from "../host/machine.ts";
 import type { Remedy, StepKind } from "../inspect/fix/remedy.ts";
 import type { Lab } from "../lab/lab.ts";
+import { bootSettingsOf } from "../userland/net/sysctl/boot-settings.ts";
 
 const NETWORK_CONFIGURATION =
   "the network configuration (netplan, systemd-networkd or /etc/network/interfaces)";
@@ -32,16 +34,24 @@ const LOADERS: Readonly<Partial<Record<keyof typeof HOMES, string>>> = {
   sysctl: "systemd-sysctl",
 };
 
-/** Returns one sentence for each machine and kind of step. `lab` shows which units have failed. */
+/** Returns the file that sets a kernel parameter last at a boot. It could override a new file. */
+function lastFileOf({ files }: Machine, key: string): string | undefined {
+  const path = bootSettingsOf(files, key).findLast(({ name }) => name === key)?.path;
+  // An upgrade replaces the files of packages.
+  return path?.startsWith("/etc/") ? `${path}, which sets ${key} last at a boot` : undefined;
+}
+
+/** Returns one sentence for each machine and kind of step. `lab` shows the boot files, and which units have failed. */
 export function persistenceOf(remedies: readonly Remedy[], lab?: Lab): string[] {
   const steps = remedies.flatMap((remedy) => (remedy.persistence === undefined ? remedy.steps : []));
-  const sentences = steps.flatMap(({ machine, netns, kind, operands }) => {
+  const sentences = steps.flatMap(({ machine, netns, kind, object, operands }) => {
     const tool = netns !== null ? "netns" : operands?.[0] === "ipset" ? "ipset" : kind;
     const [subject, home] = HOMES[tool] ?? [];
     if (subject === undefined) return [];
-    const advice = lab?.machines.get(machine)?.unitErrors.has(LOADERS[tool] ?? "")
+    const host = lab?.machines.get(machine);
+    const advice = host?.unitErrors.has(LOADERS[tool] ?? "")
       ? `The unit ${LOADERS[tool]} fails, so correct its file first. That may have the setting already`
-      : `Make it permanent in ${home}`;
+      : `Make it permanent in ${(host && tool === "sysctl" && lastFileOf(host, object)) || home}`;
     return `A restart of ${machine} undoes ${subject}. ${advice}.`;
   });
   return [...new Set([...sentences, ...remedies.flatMap(({ persistence }) => persistence || [])])];

@@ -14,8 +14,8 @@ import { bootMachine } from "../../lab/live/autostart.ts";
 import { volatileChangesOf } from "../../lab/live/terminal.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
 import { ruleSettings } from "../../search/settings/rule-settings.ts";
-import { bootSettings, bootSysctlFiles } from "../../userland/net/sysctl/boot-settings.ts";
-import { expandPattern, isPattern, readSetting } from "../../userland/net/sysctl/settings.ts";
+import { bootSettingsOf, bootSysctlFiles } from "../../userland/net/sysctl/boot-settings.ts";
+import { readSetting } from "../../userland/net/sysctl/settings.ts";
 import { ProgramLog, ProgramRecorder } from "../../userland/shell/runtime/program-log.ts";
 import type { VolatileChange } from "../../userland/shell/runtime/volatile.ts";
 import { savedRules } from "../../userland/system/netfilter-persistent.ts";
@@ -55,11 +55,7 @@ const rulesOf = (lab: Lab, ns: NetNs): string[] =>
 
 /** Reports whether any boot file has a parameter's value, even if a later file overrides it. */
 function isSaved(files: Files, key: string, value: string): boolean {
-  return bootSettings(files).some(
-    (one) =>
-      one.value.split(/\s+/).join("\t") === value &&
-      (isPattern(one.name) ? expandPattern(one.name, [key], []).length > 0 : one.name === key),
-  );
+  return bootSettingsOf(files, key).some((one) => one.value.split(/\s+/).join("\t") === value);
 }
 
 /** What a machine had before its crash. What the boot makes of a saved value is the real machine's fate too. */

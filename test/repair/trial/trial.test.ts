@@ -150,6 +150,16 @@ test.each<[Partial<PlanStep>, string]>([
   expect(persistenceOf([{ steps, persistence: "Save it." }])).toEqual(["Save it."]);
 });
 
+test.each([
+  [["/etc/sysctl.d/zz.conf", "/etc/sysctl.d/10-router.conf"], "/etc/sysctl.d/zz.conf, which sets"],
+  [["/etc/sysctl.conf", "/etc/sysctl.d/10-router.conf"], "/etc/sysctl.conf, which sets"],
+  [["/usr/lib/sysctl.d/50-default.conf"], "a file in /etc/sysctl.d."],
+])("a kernel parameter that %j save belongs in the last of the user's files", (paths, home) => {
+  const { lab } = start(...paths.map((path) => `app$ echo net.ipv4.ip_forward=0 > ${path}`));
+  const steps = [stepOf("a", { kind: "sysctl", object: "net.ipv4.ip_forward" })];
+  expect(persistenceOf([{ steps }], lab)).toEqual([expect.stringContaining(`permanent in ${home}`)]);
+});
+
 describe("the source of a rule", () => {
   const RULE = "iptables -A INPUT -p tcp --dport 80 -j DROP";
 

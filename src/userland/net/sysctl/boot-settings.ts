@@ -50,6 +50,12 @@ export const bootSettings = (files: Files): (Setting & { readonly path: string }
     readSettings(textOf(files, path)!).settings.map((setting) => ({ ...setting, path })),
   );
 
+/** Returns the saved settings that name a key or match it, in the order of a boot. */
+export const bootSettingsOf = (files: Files, key: string): ReturnType<typeof bootSettings> =>
+  bootSettings(files).filter(({ name }) =>
+    isPattern(name) ? expandPattern(name, [key], []).length > 0 : name === key,
+  );
+
 /**
  * Returns the writes of systemd-sysctl, which has one for each key. A repeated value keeps its first position, and
  * another value moves the key to the end. The order matters where one key changes others, as `ip_forward` does.
