@@ -391,7 +391,7 @@ function labsOf(trials: readonly Trial[], seed: number | null, change: Change): 
         ...rules,
         addresses,
         families,
-        guests: new Set(behind.filter((addr) => guests.has(addr))),
+        guests: new Map([...guests].filter(([addr]) => behind.includes(addr))),
         doubts: [...rules.doubts, ...natDoubts(trial), ...unknowns],
       },
     };

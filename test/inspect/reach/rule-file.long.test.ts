@@ -327,6 +327,14 @@ test.each([
     expect(reach(lab, { from, entrance: "wan", source, open: "80/tcp" }).verdict).toBe(verdict);
 });
 
+test("a pass names the interface on which it has assumed the server", () => {
+  const rules = filter(ADMITS.replace("lan", "lna"), "FORWARD -m conntrack --ctstate ESTABLISHED -j ACCEPT");
+  const [lab] = labs(nat("DNAT --to-destination 192.168.7.20") + rules);
+  const result = reach(lab, { from, entrance: "wan", open: "80/tcp" });
+  expect(result.verdict).toBe("true");
+  expect(result.coverage.assumptions).toContain("lna leads to 192.168.7.20");
+});
+
 test.each([
   "10.0.0.0/33",
   "10.0.0.256",

@@ -4,7 +4,9 @@ import type { IpFamily } from "../../../engine/wire/ip-address.ts";
 import { familyOfNumber, formatIpNumber, type IpNumber } from "../../../engine/wire/ip-number.ts";
 import { OTHER_INTERFACE, type RuleHost } from "../../../lab/import/rule-file/types.ts";
 import type { Lab } from "../../../lab/lab.ts";
+import { groupBy } from "../../../util/group-by.ts";
 import type { Cause } from "../listeners.ts";
+import { shortList } from "../wording.ts";
 
 export const UNKNOWN_ROUTE = "unknown route";
 
@@ -38,8 +40,12 @@ export function routeCause(
   };
 }
 
-export const assumptionsOf = ({ addresses, assumptions, families }: RuleHost): string[] => [
+export const assumptionsOf = ({ addresses, assumptions, families, guests }: RuleHost): string[] => [
   "every port listens, also behind DNAT",
+  // No rule file shows that such an interface is mistyped, so the user must check each one.
+  ...groupBy([...guests], ([, device]) => device).map(
+    (same) => `${same[0][1]} leads to ${shortList(same.map(([addr]) => formatIpNumber(addr)))}`,
+  ),
   "forwarding is on",
   `${addresses.slice(0, families.length).map(formatIpNumber).join(" or ")} stands for the host's address${addresses.length > families.length ? ", and the destinations that its input rules name are its own too" : ""}`,
   `\`${OTHER_INTERFACE}\` is any interface that no rule names`,

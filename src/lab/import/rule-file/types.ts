@@ -26,8 +26,8 @@ export interface RuleHost extends RuleFile {
   readonly mentionsIpv6: boolean;
   /** The invented address of each family, followed by those that rules name. */
   readonly addresses: readonly IpNumber[];
-  /** The other machines whose interface the rules name. */
-  readonly guests: ReadonlySet<IpNumber>;
+  /** The other machines whose interface the rules name, with that interface. */
+  readonly guests: ReadonlyMap<IpNumber, string>;
 }
 
 /** The interface that stands for all those that no rule names. */
