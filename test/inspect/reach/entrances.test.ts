@@ -247,7 +247,7 @@ describe("a rule file", () => {
     [own, own, true, { addresses: [own, addresses("fd00::1")[0]] }, null],
     [own, own, true, {}, `the NAT target ${formatIpNumber(own)} is => ${COLLECT}`],
     [other, other, false, {}, `that address is => leave out --to, or ${COLLECT}`],
-    [own, other, true, { guests: new Set([other]) }, null],
+    [own, other, true, { guests: new Map([[other, "eth1"]]) }, null],
   ])("may lack the route of a request: %#", (dialled, destination, isTranslated, fields, text) => {
     const cause = routeCause({ ...host, ...fields }, dialled, destination, isTranslated);
     expect(cause && doubtText(cause)).toBe(text && `guessed: the rules do not say where ${text}`);

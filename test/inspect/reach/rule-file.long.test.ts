@@ -332,7 +332,7 @@ test("a pass names the interface on which it has assumed the server", () => {
   const [lab] = labs(nat("DNAT --to-destination 192.168.7.20") + rules);
   const result = reach(lab, { from, entrance: "wan", open: "80/tcp" });
   expect(result.verdict).toBe("true");
-  expect(result.coverage.assumptions).toContain("lna leads to 192.168.7.20");
+  expect(result.coverage!.assumptions).toContain("lna leads to 192.168.7.20");
 });
 
 test.each([
