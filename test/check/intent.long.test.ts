@@ -7,6 +7,7 @@ import { commandsOf } from "../../src/inspect/fix/remedy.ts";
 import { type DumpFile, labFileOfDumps } from "../../src/lab/file/dumps.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 import { block, COLLECT } from "../lab/import/round-trip/collect.ts";
+import { runsAll, withFurther } from "../support/sample.ts";
 import { runLab } from "./mutants/clusters.ts";
 import { dumpedLab } from "./mutants/judge.ts";
 
@@ -116,16 +117,22 @@ test("the fix for a published port admits every client", () => {
   expect(live.shell("n1", "curl -m 3 --interface 192.168.10.77 192.168.10.12:8001").status).toBe(0);
 });
 
-test.each([
-  ["iptables -I DOCKER-USER -j DROP", /drops 8001/],
-  [
-    "nft add table inet f; nft add chain inet f fw '{ type filter hook forward priority 0; policy drop; }'",
-    /drops 8001/,
-  ],
-  ["iptables -t raw -A PREROUTING -s 172.16.0.0/12 -j DROP", /drops replies from 8001/],
-  [`${INGRESS} ip link set eth1 down`, /eth1 of n2\/ingress_sbox is down/],
-  ["ip addr flush dev docker_gwbridge", /docker_gwbridge on n2 has lost its address 172.18.0.1\/16/],
-])("the fix for %s restores requests and replies", (line, message) => {
+test.each(
+  withFurther(
+    [
+      ["iptables -I DOCKER-USER -j DROP", /drops 8001/],
+      [`${INGRESS} ip link set eth1 down`, /eth1 of n2\/ingress_sbox is down/],
+    ],
+    [
+      [
+        "nft add table inet f; nft add chain inet f fw '{ type filter hook forward priority 0; policy drop; }'",
+        /drops 8001/,
+      ],
+      ["iptables -t raw -A PREROUTING -s 172.16.0.0/12 -j DROP", /drops replies from 8001/],
+      ["ip addr flush dev docker_gwbridge", /docker_gwbridge on n2 has lost its address 172.18.0.1\/16/],
+    ],
+  ),
+)("the fix for %s restores requests and replies", (line, message) => {
   const live = mutate(swarm(), line);
   applyFixOfDumps(live, message);
   expect(live.shell("n1", "curl -m 3 192.168.10.12:8001").status).toBe(0);
@@ -177,14 +184,15 @@ test("dumps show that a node has lost its IPsec states", () => {
 
 const TWO_PORTS = "docker run -d -p 7001:80 -h one whoami; docker run -d -p 7002:80 -h two whoami; sleep 2";
 
-test("finds a published port that reaches another container", () => {
-  const rule = "-R DOCKER 3 ! -i docker0 -p tcp --dport 7001 -j DNAT --to 172.17.0.3:80";
-  const live = mutate(swarm(), `${TWO_PORTS}; iptables -t nat ${rule}`);
-  expectCause(live, /but it belongs to/);
-  applyFixOfDumps(live, /but it belongs to/);
-  expect(live.shell("n1", "curl -m 3 192.168.10.12:7001").stdout).toContain("Hostname: one");
-  expect(checkLab(live.lab).verdict).toBe("true");
-});
+if (runsAll())
+  test("finds a published port that reaches another container", () => {
+    const rule = "-R DOCKER 3 ! -i docker0 -p tcp --dport 7001 -j DNAT --to 172.17.0.3:80";
+    const live = mutate(swarm(), `${TWO_PORTS}; iptables -t nat ${rule}`);
+    expectCause(live, /but it belongs to/);
+    applyFixOfDumps(live, /but it belongs to/);
+    expect(live.shell("n1", "curl -m 3 192.168.10.12:7001").stdout).toContain("Hostname: one");
+    expect(checkLab(live.lab).verdict).toBe("true");
+  });
 
 test("the fix for published ports admits only the requests that called them", () => {
   const live = mutate(swarm(), `${TWO_PORTS}; iptables -I DOCKER-USER -p tcp --dport 80 -j DROP`);
@@ -225,18 +233,19 @@ test.each([
   expect(replies()).not.toBe(replies());
 });
 
-test("the IPVS entry of a UDP client that has stopped is no fault in dumps", () => {
-  const live = swarm();
-  const once = "echo x | nc -u -w 1 192.168.10.12 514";
-  for (const line of [PUBLISH, once, "docker service update -d --force echo; sleep 60"])
-    live.shell("n1", line);
-  expect(checkLab(dumpsOf(live).lab)).toMatchObject({
-    verdict: "true",
-    warnings: [expect.stringContaining("idle")],
+if (runsAll())
+  test("the IPVS entry of a UDP client that has stopped is no fault in dumps", () => {
+    const live = swarm();
+    const once = "echo x | nc -u -w 1 192.168.10.12 514";
+    for (const line of [PUBLISH, once, "docker service update -d --force echo; sleep 60"])
+      live.shell("n1", line);
+    expect(checkLab(dumpsOf(live).lab)).toMatchObject({
+      verdict: "true",
+      warnings: [expect.stringContaining("idle")],
+    });
+    const withoutConntrack = dumpsOf(live, (text) => text.replace(/ idle$/gm, " unknown"));
+    expect(checkLab(withoutConntrack.lab)).toMatchObject({ verdict: "undecided", findings: [] });
   });
-  const withoutConntrack = dumpsOf(live, (text) => text.replace(/ idle$/gm, " unknown"));
-  expect(checkLab(withoutConntrack.lab)).toMatchObject({ verdict: "undecided", findings: [] });
-});
 
 const CALL_N1 = "docker exec $(docker ps -qf name=api) curl -sS -m 3 192.168.10.11:8001";
 

@@ -9,6 +9,7 @@ import { type LoadedLabFile, loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 import { block, COLLECT } from "../lab/import/round-trip/collect.ts";
+import { sampled } from "../support/sample.ts";
 import { dumpsOf as recordedDumps, recordingOf } from "../truth/kubernetes/recording.ts";
 
 function start(loaded: LoadedLabFile): LiveLab {
@@ -64,15 +65,20 @@ const causesOf = ({ lab }: LiveLab): string[] => checkLab(lab).findings.map(({ c
 const lacking = (module: string, advice = ""): unknown =>
   expect.stringMatching(new RegExp(`^n2 cannot load the kernel module ${module},.*${advice}`));
 
-test.each([
-  ...["vxlan", "ip_vs", "ip_vs_rr", "xt_ipvs"].map((module) => [
-    "Swarm",
-    module,
-    swarm(module),
-    "10.1.0.12:8001",
-  ]),
-  ["Kubernetes", "vxlan", CLUSTER, "10.244.0.2"],
-])("%s without %s has one cause, and its fix works", (_, module, text, target) => {
+test.each(
+  sampled(
+    [
+      ...["vxlan", "ip_vs", "ip_vs_rr", "xt_ipvs"].map((module) => [
+        "Swarm",
+        module,
+        swarm(module),
+        "10.1.0.12:8001",
+      ]),
+      ["Kubernetes", "vxlan", CLUSTER, "10.244.0.2"],
+    ],
+    2,
+  ),
+)("%s without %s has one cause, and its fix works", (_, module, text, target) => {
   const live = labOf(text);
   expect(causesOf(dumpsOf(live))).toEqual([lacking(module, "off.conf")]);
   if (module === "vxlan") {

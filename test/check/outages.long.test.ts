@@ -9,6 +9,7 @@ import { CHECK } from "../../src/questions/check.ts";
 import { answer } from "../../src/questions/question.ts";
 import { Trial } from "../../src/repair/trial/trial.ts";
 import { subjectOfSource } from "../repair/plan/judge.ts";
+import { withFurther } from "../support/sample.ts";
 import { dumpsOf, kubeNodes, load, startDumps, startLab, type, withSection } from "./labs.ts";
 
 const SWARM = `
@@ -50,35 +51,50 @@ const running = (live: LiveLab) =>
 const dumped = (live: LiveLab) => startDumps(dumpsOf(live, ...running(live)));
 const NO_QUORUM = ["lab$ crash m2", "lab$ crash m3", "lab$ wait 60s"];
 
-test.each([
-  [NO_QUORUM, /^false\n.*quorum/],
-  [["w1$ systemctl stop docker.socket docker", "lab$ wait 40s"], /^false\nDocker is not running on w1/],
-  [
-    ["m1$ docker swarm update --autolock", "lab$ wait 5s", "m3$ systemctl restart docker", "lab$ wait 40s"],
-    /^false\nDocker runs on m3.*unlock/,
-  ],
-  [
+test.each(
+  withFurther(
     [
-      "w1$ systemctl stop docker.socket docker; ip link add vx-001000-abcde type vxlan id 4096 dstport 4789; systemctl start docker",
-      "lab$ wait 60s",
+      [NO_QUORUM, /^false\n.*quorum/],
+      [
+        [
+          "m1$ docker swarm update --autolock",
+          "lab$ wait 5s",
+          "m3$ systemctl restart docker",
+          "lab$ wait 40s",
+        ],
+        /^false\nDocker runs on m3.*unlock/,
+      ],
+      [
+        [
+          "w1$ systemctl stop docker.socket docker; ip link add vx-001000-abcde type vxlan id 4096 dstport 4789; systemctl start docker",
+          "lab$ wait 60s",
+        ],
+        /^false\nOn w1, Docker's leftover device vx-001000-abcde .*file exists/,
+      ],
     ],
-    /^false\nOn w1, Docker's leftover device vx-001000-abcde .*file exists/,
-  ],
-])("a swarm and its dumps fail after %s", (events, expected) => {
+    [[["w1$ systemctl stop docker.socket docker", "lab$ wait 40s"], /^false\nDocker is not running on w1/]],
+  ),
+)("a swarm and its dumps fail after %s", (events, expected) => {
   const live = swarm(...events);
   expect(textOf(dumped(live))).toMatch(expected);
   expect(textOf(live)).toMatch(expected);
 });
 
-test.each([
-  [["lab$ crash w1"], /^true\nw1 is powered off/],
-  [["lab$ crash m1"], /^true\nm1 is powered off/],
-  [["lab$ crash m2", "lab$ crash m3"], /^false\nThe swarm has no quorum/],
-  [["lab$ crash m1", "lab$ crash m2", "lab$ crash m3"], /^false\nNo manager is running/],
-  [[...NO_QUORUM, "lab$ boot m2", "lab$ boot m3"], /^true$/],
-  [["lab$ cut lan m1", "lab$ wait 60s", "lab$ heal lan m1"], /^true$/],
-  [["m1$ docker node rm -f w1", "lab$ wait 30s"], /^false\n(.*\n)*No leader has a record of w1/],
-])("after %s, the answer is %s", (events, expected) => {
+test.each(
+  withFurther(
+    [
+      [["lab$ crash w1"], /^true\nw1 is powered off/],
+      [["lab$ crash m2", "lab$ crash m3"], /^false\nThe swarm has no quorum/],
+      [[...NO_QUORUM, "lab$ boot m2", "lab$ boot m3"], /^true$/],
+      [["lab$ cut lan m1", "lab$ wait 60s", "lab$ heal lan m1"], /^true$/],
+      [["m1$ docker node rm -f w1", "lab$ wait 30s"], /^false\n(.*\n)*No leader has a record of w1/],
+    ],
+    [
+      [["lab$ crash m1"], /^true\nm1 is powered off/],
+      [["lab$ crash m1", "lab$ crash m2", "lab$ crash m3"], /^false\nNo manager is running/],
+    ],
+  ),
+)("after %s, the answer is %s", (events, expected) => {
   expect(textOf(swarm(...events))).toMatch(expected);
 });
 

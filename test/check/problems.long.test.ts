@@ -5,7 +5,7 @@ import { CHECK } from "../../src/questions/check.ts";
 import { answer, type Subject } from "../../src/questions/question.ts";
 import { EXPLAINED, explainProblem, PROBLEMS } from "../questions/explain/problems.ts";
 import { subjectOfSource } from "../repair/plan/judge.ts";
-import { oneOfEach } from "../support/sample.ts";
+import { oneOfEach, withFurther } from "../support/sample.ts";
 
 const DIRECTORY = new URL("../../captures/problems/", import.meta.url);
 
@@ -103,7 +103,16 @@ const CAUSE_FROM_PLAN = [
   "wrong-advertise-address",
 ];
 
-const SAMPLE = oneOfEach(EXPLAINED, (name) => PROBLEMS[name][2]!.split(" ")[0]);
+/** Its search takes as long as all the others together. */
+const SLOW = "encrypted-overlay-through-nat";
+
+const SAMPLE = oneOfEach(
+  withFurther(
+    EXPLAINED.filter((name) => name !== SLOW),
+    [SLOW],
+  ),
+  (name) => PROBLEMS[name][2]!.split(" ")[0],
+);
 
 const BEFORE_FIX = oneOfEach(
   Object.keys(ANSWERS).filter((name) => ANSWERS[name][0] === WORKS || ANSWERS[name][0] !== ANSWERS[name][1]),

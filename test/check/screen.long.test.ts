@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { clusterLab, type Orchestrator } from "../../bench/clusters.ts";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
 import { block } from "../lab/import/round-trip/collect.ts";
+import { withFurther } from "../support/sample.ts";
 import { runLab } from "./mutants/clusters.ts";
 
 /** A segment that can lose packets turns screening off, although no machine is on it. */
@@ -17,10 +18,12 @@ function answerOf(orchestrator: Orchestrator, command: string, isScreened = true
   return { verdict, causes: [...causes], links, doubts: doubts.map(({ what }) => what) };
 }
 
-test.each<[Orchestrator, string, string[]]>([
-  ["swarm", "n9$ iptables -I INPUT -s 10.1.0.13 -p udp --dport 4789 -j DROP", ["firewall on n9"]],
-  ["kubernetes", "router$ ip route add 10.2.0.19 dev eth1 mtu 1400", ["mtu on router"]],
-])("%s after %s", (orchestrator, command, causes) => {
+test.each<[Orchestrator, string, string[]]>(
+  withFurther(
+    [["swarm", "n9$ iptables -I INPUT -s 10.1.0.13 -p udp --dport 4789 -j DROP", ["firewall on n9"]]],
+    [["kubernetes", "router$ ip route add 10.2.0.19 dev eth1 mtu 1400", ["mtu on router"]]],
+  ),
+)("%s after %s", (orchestrator, command, causes) => {
   const answer = answerOf(orchestrator, command);
   expect(answer.causes).toEqual(causes);
   expect(answer).toEqual(answerOf(orchestrator, command, false));

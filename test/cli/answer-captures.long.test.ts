@@ -8,6 +8,7 @@ import { expect, test } from "vitest";
 import { compileFilter } from "../../src/analysis/filter/filter.ts";
 import { CaptureStream } from "../../src/engine/pcap/read-capture.ts";
 import { clusterText, nodeAddress, PUBLISHED_PORT } from "../support/cluster.ts";
+import { runsAll, withFurther } from "../support/sample.ts";
 import { meshwire } from "./in-process.ts";
 import { BIN, tempDirectory } from "./program.ts";
 
@@ -29,38 +30,49 @@ r$ ${command}
 const routed = (rule: string): string => natLab(`iptables ${rule}`, "forward: true");
 const DROPPED = routed("-A FORWARD -j DROP");
 
-test.each([
-  [`trace ${ENDS}`, "request", /Delivered via b/, natLab()],
-  [`explain ${ENDS}`, "request", /Dropped by/, DROPPED],
-  [`check ${ENDS}`, "connection", /Dropped by/, DROPPED],
-  [`check ${ENDS}`, "idle-client-speaks", /the client ends the silence/, natLab()],
-  [
-    `check ${ENDS}`,
-    "large-response",
-    /Dropped by/,
-    routed("-A FORWARD -i eth1 -m length --length 1000: -j DROP"),
-  ],
-  [
-    `check ${ENDS}`,
-    "over-capacity",
-    /drop/,
-    routed("-t nat -A POSTROUTING -p tcp -j MASQUERADE --to-ports 2000-2019"),
-  ],
-  [
-    `check --from client --to ${nodeAddress(1)}:${PUBLISHED_PORT}`,
-    "idle-client-speaks",
-    /ends the silence/,
-    clusterText({}),
-  ],
-  [
-    "check",
-    "failed-call-1",
-    /Dropped by/,
-    clusterText({ commands: ["n2$ iptables -I INPUT -p udp --dport 4789 -j DROP"] }),
-  ],
-  [`bench ${ENDS} --set loss=2%,0% --seed 1 --jobs 1`, "1-loss-2/upload", /the measurement starts/, natLab()],
-  [`bench ${ENDS}`, "connection", /Dropped by/, DROPPED],
-])("%s opens %s", async (line, name, comment, lab) => {
+test.each(
+  withFurther(
+    [
+      [`trace ${ENDS}`, "request", /Delivered via b/, natLab()],
+      [`explain ${ENDS}`, "request", /Dropped by/, DROPPED],
+      [`check ${ENDS}`, "connection", /Dropped by/, DROPPED],
+      [`check ${ENDS}`, "idle-client-speaks", /the client ends the silence/, natLab()],
+      [
+        `check ${ENDS}`,
+        "large-response",
+        /Dropped by/,
+        routed("-A FORWARD -i eth1 -m length --length 1000: -j DROP"),
+      ],
+      [
+        `check ${ENDS}`,
+        "over-capacity",
+        /drop/,
+        routed("-t nat -A POSTROUTING -p tcp -j MASQUERADE --to-ports 2000-2019"),
+      ],
+      [
+        "check",
+        "failed-call-1",
+        /Dropped by/,
+        clusterText({ commands: ["n2$ iptables -I INPUT -p udp --dport 4789 -j DROP"] }),
+      ],
+      [`bench ${ENDS}`, "connection", /Dropped by/, DROPPED],
+    ],
+    [
+      [
+        `check --from client --to ${nodeAddress(1)}:${PUBLISHED_PORT}`,
+        "idle-client-speaks",
+        /ends the silence/,
+        clusterText({}),
+      ],
+      [
+        `bench ${ENDS} --set loss=2%,0% --seed 1 --jobs 1`,
+        "1-loss-2/upload",
+        /the measurement starts/,
+        natLab(),
+      ],
+    ],
+  ),
+)("%s opens %s", async (line, name, comment, lab) => {
   const out = `out${readdirSync(root).length}`;
   writeFileSync(join(root, "lab.md"), lab);
   const plain = await meshwire(root, [...line.split(" "), "lab.md"]);
@@ -102,30 +114,31 @@ function framesOf(file: string, expression: string) {
 
 const RESETS = "tcp[tcpflags] & tcp-rst != 0";
 
-test("bench captures the requests of both p99 figures, and most of a transfer at the client alone", async () => {
-  writeFileSync(join(root, "lab.md"), natLab());
-  await meshwire(
-    root,
-    `bench lab.md ${ENDS} --set loss=2% --seed 1 --captures slow --json slow.json`.split(" "),
-  );
-  const { network, loaded } = JSON.parse(readFileSync(join(root, "slow.json"), "utf8"));
-  for (const [name, { requestMs }] of Object.entries({ requests: network, load: loaded })) {
-    const file = `slow/${name}/a__host__eth0.pcap`;
-    const comments = framesOf(`slow/${name}/all.pcapng`, "tcp").map(({ comment }) => comment);
-    const timesMs = comments
-      .join()
-      .match(/(?<=request from port )\d+(?= takes)/g)!
-      .map((port) => {
-        const [syn] = framesOf(file, `src port ${port}`);
-        const [response] = framesOf(file, `dst port ${port} and greater 150`);
-        return 1e3 * (response.sec - syn.sec) + (response.nsec - syn.nsec) / 1e6;
-      });
-    expect(timesMs).toHaveLength(11);
-    expect(timesMs).toContainEqual(expect.closeTo(requestMs.p99, 1));
-  }
-  expect(framesOf("slow/upload/a__host__eth0.pcap", "tcp").length).toBeGreaterThan(3000);
-  expect(framesOf("slow/upload/r__host__eth1.pcap", "tcp").length).toBeLessThan(200);
-});
+if (runsAll())
+  test("bench captures the requests of both p99 figures, and most of a transfer at the client alone", async () => {
+    writeFileSync(join(root, "lab.md"), natLab());
+    await meshwire(
+      root,
+      `bench lab.md ${ENDS} --set loss=2% --seed 1 --captures slow --json slow.json`.split(" "),
+    );
+    const { network, loaded } = JSON.parse(readFileSync(join(root, "slow.json"), "utf8"));
+    for (const [name, { requestMs }] of Object.entries({ requests: network, load: loaded })) {
+      const file = `slow/${name}/a__host__eth0.pcap`;
+      const comments = framesOf(`slow/${name}/all.pcapng`, "tcp").map(({ comment }) => comment);
+      const timesMs = comments
+        .join()
+        .match(/(?<=request from port )\d+(?= takes)/g)!
+        .map((port) => {
+          const [syn] = framesOf(file, `src port ${port}`);
+          const [response] = framesOf(file, `dst port ${port} and greater 150`);
+          return 1e3 * (response.sec - syn.sec) + (response.nsec - syn.nsec) / 1e6;
+        });
+      expect(timesMs).toHaveLength(11);
+      expect(timesMs).toContainEqual(expect.closeTo(requestMs.p99, 1));
+    }
+    expect(framesOf("slow/upload/a__host__eth0.pcap", "tcp").length).toBeGreaterThan(3000);
+    expect(framesOf("slow/upload/r__host__eth1.pcap", "tcp").length).toBeLessThan(200);
+  });
 
 test("check leaves out the resets with which it ends its connections", async () => {
   writeFileSync(join(root, "lab.md"), natLab());

@@ -18,6 +18,7 @@ import { loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
 import { endpoints } from "../support/endpoints.ts";
 import { programPath, requires } from "../support/requires.ts";
+import { runsAll } from "../support/sample.ts";
 
 const FLOWS = 4;
 const runJob = (job: Job) => runJobs([job], 4)[0];
@@ -195,41 +196,43 @@ a$ ip route add default via 10.1.0.254 table far; ip rule add to 10.2.0.0/24 loo
       );
     });
 
-    test("kube-proxy's counters need not exist, and the rate follows from the time", () => {
-      const { job } = routed(
-        "r$ nfacct add seen; iptables -A FORWARD -m nfacct --nfacct-name seen -j ACCEPT; iptables -P FORWARD DROP",
-        "10.2.0.1:53/udp",
-      );
-      const { figures, gaps } = runJob(job());
-      if (typeof figures === "string") throw new Error(figures);
-      expect(gaps).toMatchObject([{ text: expect.stringContaining("nfacct"), isFatal: false }]);
-      expect((figures.rounds.bitsPerSecondPerCore[0] * figures.rounds.nsPerPacket[0]) / 1e9).toBeCloseTo(
-        8 * 18,
-      );
-    });
-
-    test("a long chain makes its copy dearer than the first in every group, and its machine the busiest", () => {
-      const [plain, slow] = [
-        "",
-        "r$ for i in $(seq 1 2000); do iptables -A FORWARD -p tcp --dport 9; done",
-      ].map((commands) => {
-        const { live, ends, traffic } = routed(commands);
-        return copyOf(live, ends, traffic);
+    if (runsAll())
+      test("kube-proxy's counters need not exist, and the rate follows from the time", () => {
+        const { job } = routed(
+          "r$ nfacct add seen; iptables -A FORWARD -m nfacct --nfacct-name seen -j ACCEPT; iptables -P FORWARD DROP",
+          "10.2.0.1:53/udp",
+        );
+        const { figures, gaps } = runJob(job());
+        if (typeof figures === "string") throw new Error(figures);
+        expect(gaps).toMatchObject([{ text: expect.stringContaining("nfacct"), isFatal: false }]);
+        expect((figures.rounds.bitsPerSecondPerCore[0] * figures.rounds.nsPerPacket[0]) / 1e9).toBeCloseTo(
+          8 * 18,
+        );
       });
-      const absent = { job: null, path: [], failure: "no copy" };
-      const results = measureKernel(kernelLauncher(), [plain, ...Array(7).fill(absent), slow], () => {});
-      expect(results.map(({ figures }) => figures.failure)).toEqual([
-        null,
-        ...Array(7).fill("no copy"),
-        null,
-      ]);
-      expect(results[0].summaries["kernel.nsPerPacket"]).toMatchObject({ ratio: 1, differs: false });
-      expect(results[8].summaries["kernel.nsPerPacket"].interval![0]).toBeGreaterThan(1.2);
-      const { machines } = results[8].figures;
-      expect(machines.toSorted((a, b) => b.share - a.share)[0].name).toBe("r");
-      expect(machines.map(({ name }) => name).sort()).toEqual(["a", "b", "r"]);
-      expect(machines.reduce((sum, { share }) => sum + share, 0)).toBeCloseTo(1);
-    });
+
+    if (runsAll())
+      test("a long chain makes its copy dearer than the first in every group, and its machine the busiest", () => {
+        const [plain, slow] = [
+          "",
+          "r$ for i in $(seq 1 2000); do iptables -A FORWARD -p tcp --dport 9; done",
+        ].map((commands) => {
+          const { live, ends, traffic } = routed(commands);
+          return copyOf(live, ends, traffic);
+        });
+        const absent = { job: null, path: [], failure: "no copy" };
+        const results = measureKernel(kernelLauncher(), [plain, ...Array(7).fill(absent), slow], () => {});
+        expect(results.map(({ figures }) => figures.failure)).toEqual([
+          null,
+          ...Array(7).fill("no copy"),
+          null,
+        ]);
+        expect(results[0].summaries["kernel.nsPerPacket"]).toMatchObject({ ratio: 1, differs: false });
+        expect(results[8].summaries["kernel.nsPerPacket"].interval![0]).toBeGreaterThan(1.2);
+        const { machines } = results[8].figures;
+        expect(machines.toSorted((a, b) => b.share - a.share)[0].name).toBe("r");
+        expect(machines.map(({ name }) => name).sort()).toEqual(["a", "b", "r"]);
+        expect(machines.reduce((sum, { share }) => sum + share, 0)).toBeCloseTo(1);
+      });
 
     test("a copy whose work is in kernel threads is timed on all cores, and not divided", () => {
       const { figures } = runJob({ ...routed("").job(), usesWireguard: true });

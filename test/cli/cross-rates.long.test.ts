@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import type { LoadResult } from "../../src/questions/load/types.ts";
 import type { PathLimits } from "../../src/questions/path/types.ts";
 import { chain, SERVER } from "../questions/path/labs.ts";
+import { withFurther } from "../support/sample.ts";
 import { withJson } from "./cross-program.ts";
 import { tempDirectory } from "./program.ts";
 
@@ -63,18 +64,23 @@ async function expectAgreement(lab: string, from: string, setting: RegExp, to = 
 test.each(["gcp-nat", "{ like: azure-lb, quota: 64 }"])("the quota of %s", (nat) =>
   expectAgreement(labWith([], `nat: ${nat}`), "app", /quota/));
 
-test.each([
-  [/port range/, "iptables -t nat -A POSTROUTING -o eth1 -p tcp -j SNAT --to 10.3.0.1:2000-2063"],
-  [
-    /nf_conntrack_max/,
-    "iptables -A FORWARD -m conntrack --ctstate INVALID -j DROP; sysctl -qw net.netfilter.nf_conntrack_max=60",
-  ],
-  [
-    /rule 2 of filter FORWARD/,
-    "iptables -A FORWARD -p tcp --syn -m limit --limit 1/s -j ACCEPT; iptables -A FORWARD -p tcp --syn -j DROP",
-  ],
-])("a router's limit: %s", (setting, command) =>
-  expectAgreement(labWith([`r2$ ${command}`]), "app", setting));
+test.each(
+  withFurther(
+    [
+      [/port range/, "iptables -t nat -A POSTROUTING -o eth1 -p tcp -j SNAT --to 10.3.0.1:2000-2063"],
+      [
+        /nf_conntrack_max/,
+        "iptables -A FORWARD -m conntrack --ctstate INVALID -j DROP; sysctl -qw net.netfilter.nf_conntrack_max=60",
+      ],
+    ],
+    [
+      [
+        /rule 2 of filter FORWARD/,
+        "iptables -A FORWARD -p tcp --syn -m limit --limit 1/s -j ACCEPT; iptables -A FORWARD -p tcp --syn -j DROP",
+      ],
+    ],
+  ),
+)("a router's limit: %s", (setting, command) => expectAgreement(labWith([`r2$ ${command}`]), "app", setting));
 
 test("the ports of a proxy limit the path that starts at the proxy", async () => {
   const proxy = "10.2.0.1:8080";

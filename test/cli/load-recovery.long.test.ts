@@ -54,10 +54,11 @@ test("without --for, a lost quorum is reported, and changes no status", async ()
   expect(stdout).toContain("At the end, the swarm has no leader");
 });
 
-test.runIf(runsAll())("netem's loss between sites fails no final check", { timeout: 300_000 }, async () => {
-  const lab = swarm("router$ tc qdisc add dev eth1 root netem loss 5%");
-  expect(notBack((await loadIn(directory, lab, "--for", "30s")).runs)).toEqual({});
-});
+if (runsAll())
+  test("netem's loss between sites fails no final check", { timeout: 300_000 }, async () => {
+    const lab = swarm("router$ tc qdisc add dev eth1 root netem loss 5%");
+    expect(notBack((await loadIn(directory, lab, "--for", "30s")).runs)).toEqual({});
+  });
 
 const faulty = (start: string): RecoveryLab => FAULTY.find(({ name }) => name.startsWith(start))!;
 
@@ -91,13 +92,14 @@ test("a row is lost if its requests work, but the replies have left the VPN", as
   expect(notBack(runs)).not.toHaveProperty("cut wan srv");
 });
 
-test("the time of a backend's return does not depend on the length of the load", async () => {
-  const lab = HEALTHY.find(({ name }) => name === "HAProxy")!;
-  const { runs } = await loadIn(directory, lab, "--for", "30s", "--duration", "11m");
-  const { afterMs } = runs.find(({ failure }) => failure === "cut lan b")!.recovery!;
-  expect(afterMs).toBeGreaterThan(1000);
-  expect(afterMs).toBeLessThan(10_000);
-});
+if (runsAll())
+  test("the time of a backend's return does not depend on the length of the load", async () => {
+    const lab = HEALTHY.find(({ name }) => name === "HAProxy")!;
+    const { runs } = await loadIn(directory, lab, "--for", "30s", "--duration", "11m");
+    const { afterMs } = runs.find(({ failure }) => failure === "cut lan b")!.recovery!;
+    expect(afterMs).toBeGreaterThan(1000);
+    expect(afterMs).toBeLessThan(10_000);
+  });
 
 const withSpare = (line: string): Setting => {
   const { source, request } = pair("", SERVER, line);

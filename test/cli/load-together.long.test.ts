@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
 import type { LoadRun } from "../../src/questions/load/comparison.ts";
-import { sampled } from "../support/sample.ts";
+import { runsAll, sampled } from "../support/sample.ts";
 import { clusterLab, expectSameOutages, load, randomCase } from "./load-together-labs.ts";
 import { tempDirectory } from "./program.ts";
 
@@ -38,19 +38,22 @@ it("halves a group until it finds the node that matters", async () => {
   expect(crashesOf(runs)).toEqual(["n1", "n2 n3", "n4", "n5"]);
 });
 
-it("halves a group that is so large that Kubernetes evicts none of its pods", async () => {
-  const tolerations = [{ key: "node.kubernetes.io/unreachable", effect: "NoExecute", tolerationSeconds: 5 }];
-  const lab = clusterLab("kubernetes", 5, [WEB, { name: "spare", replicas: 5 }]).replaceAll(
-    '"containers":',
-    `"tolerations":${JSON.stringify(tolerations)},"containers":`,
-  );
-  const crashes = async (duration: string) =>
-    crashesOf(
-      (await load(directory, lab, ["n1:30080", "--rate=1", `--duration=${duration}`, "--together"])).runs,
+if (runsAll())
+  it("halves a group that is so large that Kubernetes evicts none of its pods", async () => {
+    const tolerations = [
+      { key: "node.kubernetes.io/unreachable", effect: "NoExecute", tolerationSeconds: 5 },
+    ];
+    const lab = clusterLab("kubernetes", 5, [WEB, { name: "spare", replicas: 5 }]).replaceAll(
+      '"containers":',
+      `"tolerations":${JSON.stringify(tolerations)},"containers":`,
     );
-  expect(await crashes("30s")).toEqual(["n1", "n2 n3 n4 n5"]);
-  expect(await crashes("100s")).not.toContain("n2 n3 n4 n5");
-});
+    const crashes = async (duration: string) =>
+      crashesOf(
+        (await load(directory, lab, ["n1:30080", "--rate=1", `--duration=${duration}`, "--together"])).runs,
+      );
+    expect(await crashes("30s")).toEqual(["n1", "n2 n3 n4 n5"]);
+    expect(await crashes("100s")).not.toContain("n2 n3 n4 n5");
+  });
 
 it.each([
   ["docker", "docker service scale -d web=2"],

@@ -13,7 +13,7 @@ import { BIN, tempDirectory } from "./program.ts";
 const directory = tempDirectory();
 const SLOW = { timeout: 300_000 };
 const BANS = sampleSize(500, 50_000);
-const DUMPED_PORTS = sampleSize(40, 200);
+const PORTS = sampleSize(40, 200);
 /** The whole process must fit into 1 GB. */
 const HEAP_MB = 700;
 
@@ -62,12 +62,10 @@ test(`diff finds one more ban among ${BANS}`, SLOW, async () => {
 
 const onlyOpen = (ports: number): string => `--only-open=22/tcp,${FIRST_PORT}-${FIRST_PORT + ports - 1}/tcp`;
 
-test("reach decides 200 published ports on 50 bridges in a rule file", SLOW, () => {
-  expect(runLimited("reach", [dockerRules(200, 50)], onlyOpen(200))).toEqual(HOLDS);
+test(`reach decides ${PORTS} published ports on many bridges in a rule file`, SLOW, async () => {
+  expect(await run("reach", [dockerRules(PORTS, PORTS / 4)], onlyOpen(PORTS))).toEqual(HOLDS);
 });
 
-test(`reach decides ${DUMPED_PORTS} published ports in a dump`, SLOW, async () => {
-  expect(await run("reach", [dockerDump(DUMPED_PORTS, DUMPED_PORTS / 4)], onlyOpen(DUMPED_PORTS))).toEqual(
-    HOLDS,
-  );
+test(`reach decides ${PORTS} published ports in a dump`, SLOW, async () => {
+  expect(await run("reach", [dockerDump(PORTS, PORTS / 4)], onlyOpen(PORTS))).toEqual(HOLDS);
 });

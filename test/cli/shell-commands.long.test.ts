@@ -6,6 +6,7 @@ import { beforeAll, expect, test } from "vitest";
 import { Transcript } from "../../src/cli/prompt/transcript.ts";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
+import { runsAll } from "../support/sample.ts";
 import { meshwire as inProcess } from "./in-process.ts";
 import { meshwire, tempDirectory } from "./program.ts";
 
@@ -30,17 +31,18 @@ test("trace runs a command in the current shell and prints the path of its packe
   expect(stdout).toMatch(/\nHOP +DEVICE .*\n1 +b\/host\n/);
 });
 
-test("check finds a problem that a typed command caused", () => {
-  const block = "@worker iptables -I INPUT -p udp --dport 4789 -j DROP";
-  const { stdout } = shell("swarm.md", "check", block, "check");
-  expect(stdout).toMatch(
-    /^The mesh works from every node\. [\s\S]*\n {2}check --from [\s\S]*\nThe mesh does not work from every node/,
-  );
-  expect(stdout).toMatch(
-    /firewall of worker drops 4789\/udp[\s\S]*Fix \(not verified; it restarts nothing\)[\s\S]*No plan was found\. A plan needs fresh runs/,
-  );
-  expect(stdout.split("\n").filter((line) => line.length > 80)).toEqual([]);
-});
+if (runsAll())
+  test("check finds a problem that a typed command caused", () => {
+    const block = "@worker iptables -I INPUT -p udp --dport 4789 -j DROP";
+    const { stdout } = shell("swarm.md", "check", block, "check");
+    expect(stdout).toMatch(
+      /^The mesh works from every node\. [\s\S]*\n {2}check --from [\s\S]*\nThe mesh does not work from every node/,
+    );
+    expect(stdout).toMatch(
+      /firewall of worker drops 4789\/udp[\s\S]*Fix \(not verified; it restarts nothing\)[\s\S]*No plan was found\. A plan needs fresh runs/,
+    );
+    expect(stdout.split("\n").filter((line) => line.length > 80)).toEqual([]);
+  });
 
 test("the probes of check are not findings of the report, but later requests are", () => {
   const block = "@worker iptables -I INPUT -p udp --dport 4789 -j DROP";

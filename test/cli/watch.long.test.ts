@@ -14,7 +14,7 @@ import {
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { sampleSize } from "../support/sample.ts";
+import { runsAll, sampleSize, withFurther } from "../support/sample.ts";
 import { BIN, meshwire, tempDirectory } from "./program.ts";
 
 const ROOT = tempDirectory();
@@ -124,21 +124,27 @@ test("outputs, --update and unrelated files start no run", async () => {
   expect(output).toEqual({ stdout: "", stderr: "" });
 });
 
-test.each([
-  [
-    ["run", "--captures", "out", "--report", "out.html"],
-    shipped("ingress").replaceAll("8080", "8081"),
-    shipped("ingress"),
-  ],
-  [["run", "--report", "out.html"], shipped("udp"), shipped("kubernetes")],
-  [["check", "--report", "out.html"], shipped("kubernetes"), shipped("ingress")],
-  [
-    ["load", ...ENDS, "--duration", "2s", "--set", "seed=1,2", "--captures", "out"],
-    lab(SERVER, "lab$ wait 1s"),
-    lab(SERVER),
-  ],
-  [["bench", ...ENDS], lab("b$ iptables -P INPUT DROP"), lab("b$ iptables -A INPUT -j REJECT")],
-])("%j writes the same bytes as a fresh process", async ([command, ...options], before, after) => {
+test.each(
+  withFurther(
+    [
+      [
+        ["run", "--captures", "out", "--report", "out.html"],
+        shipped("ingress").replaceAll("8080", "8081"),
+        shipped("ingress"),
+      ],
+      [
+        ["load", ...ENDS, "--duration", "2s", "--set", "seed=1,2", "--captures", "out"],
+        lab(SERVER, "lab$ wait 1s"),
+        lab(SERVER),
+      ],
+      [["bench", ...ENDS], lab("b$ iptables -P INPUT DROP"), lab("b$ iptables -A INPUT -j REJECT")],
+    ],
+    [
+      [["run", "--report", "out.html"], shipped("udp"), shipped("kubernetes")],
+      [["check", "--report", "out.html"], shipped("kubernetes"), shipped("ingress")],
+    ],
+  ),
+)("%j writes the same bytes as a fresh process", async ([command, ...options], before, after) => {
   const args = [...options, "--json", "out.json"];
   const { directory, nextRun, save } = watch(before, [command, ...args]);
   await nextRun();
@@ -202,11 +208,12 @@ test.each([
   expect([status, stderr.trimEnd().split("\n")]).toEqual([2, [expect.stringContaining(message)]]);
 });
 
-test("many runs fit in a small heap", async () => {
-  const text = shipped("problems/forward-policy-drop");
-  const { nextRun, save } = watch(text, ["run"], [process.execPath, "--max-old-space-size=96"]);
-  for (let run = 0; run < sampleSize(50, 200); run++) {
-    expect(await nextRun()).toMatchObject({ status: 0, stderr: expect.not.stringContaining("Warning") });
-    save(`${text}\nEdit ${run}.\n`);
-  }
-}, 600_000);
+if (runsAll())
+  test("many runs fit in a small heap", async () => {
+    const text = shipped("problems/forward-policy-drop");
+    const { nextRun, save } = watch(text, ["run"], [process.execPath, "--max-old-space-size=96"]);
+    for (let run = 0; run < sampleSize(50, 200); run++) {
+      expect(await nextRun()).toMatchObject({ status: 0, stderr: expect.not.stringContaining("Warning") });
+      save(`${text}\nEdit ${run}.\n`);
+    }
+  }, 600_000);

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
 import { parseManifests } from "../../src/kube/api/manifest.ts";
 import { runLab } from "../check/mutants/clusters.ts";
+import { withFurther } from "../support/sample.ts";
 import { keepBusy } from "./busy.ts";
 
 const head = (name: string) =>
@@ -33,7 +34,9 @@ test.each([
   expect(() => run(`a$ ${command}`)).toThrow(new RegExp(`^lab.md:6:4: .*${limit}`));
 });
 
-test.each(["wait", "skip"])("%s is refused early if periodic work would make it slow", (verb) => {
+test.each(
+  withFurther(["wait"], ["skip"]),
+)("%s is refused early if periodic work would make it slow", (verb) => {
   expect(() => run(`a$ ping -q -i 0.01 127.0.0.1 &\nlab$ ${verb} 99d`)).toThrow(
     /^lab.md:7:6: .*100 million events: wait for at most \d+d/,
   );

@@ -11,6 +11,7 @@ import { createProjectSync, ts } from "@ts-morph/bootstrap";
 import { transformSync } from "esbuild";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { programPath, requires } from "../support/requires.ts";
+import { runsAll } from "../support/sample.ts";
 import { evaluateInPage } from "./browser.ts";
 import { bundleForBrowser } from "./bundler.ts";
 import { InstalledPackage } from "./installed.ts";
@@ -329,15 +330,16 @@ describe("in a browser", () => {
     );
     expect(`${inBrowser[0][1].join()}\n`).toBe(stdout);
   });
-  test("a lab produces the same captures as in Node.js", requires("chromium"), async () => {
-    const code = await bundleForBrowser(installed.directory, CAPTURES);
-    const source = readFileSync(join(installed.directory, "ingress.md"), "utf8");
-    const inBrowser = await evaluateInPage(programPath("chromium")!, code, source);
-    const { createLab } = await import("../../src/index.ts");
-    const lab = createLab({ source });
-    expect(lab.captures).toHaveLength(3);
-    expect(digests(inBrowser)).toEqual(
-      digests(lab.captures.map((name) => [name, lab.capture(name).pcapng()])),
-    );
-  });
+  if (runsAll())
+    test("a lab produces the same captures as in Node.js", requires("chromium"), async () => {
+      const code = await bundleForBrowser(installed.directory, CAPTURES);
+      const source = readFileSync(join(installed.directory, "ingress.md"), "utf8");
+      const inBrowser = await evaluateInPage(programPath("chromium")!, code, source);
+      const { createLab } = await import("../../src/index.ts");
+      const lab = createLab({ source });
+      expect(lab.captures).toHaveLength(3);
+      expect(digests(inBrowser)).toEqual(
+        digests(lab.captures.map((name) => [name, lab.capture(name).pcapng()])),
+      );
+    });
 });

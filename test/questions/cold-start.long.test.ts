@@ -6,6 +6,7 @@ import { afterAll, describe, expect, test } from "vitest";
 import { runInProcess } from "../cli/in-process.ts";
 import RECORDED from "../rig/strongswan/results.json" with { type: "json" };
 import { admitting, labText, NAT, SELECTS, sitesText, VPNS } from "../rig/strongswan/vpns.ts";
+import { runsAll } from "../support/sample.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "cold-"));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -196,15 +197,16 @@ describe("a swarm", () => {
     );
   });
 
-  test("with a further fault gets a plan that holds from a cold start", async () => {
-    const faults = [
-      "ge$ iptables -A OUTPUT -p gre -m conntrack --ctstate NEW -j DROP",
-      "a$ iptables -I INPUT -p udp --dport 4789 -j DROP",
-    ];
-    expect(await ask(1, swarm(null, [...WARM_GRE, ...faults]), "check", [])).toMatch(
-      /Plan \(verified.* ge\$ iptables .*gre/,
-    );
-  });
+  if (runsAll())
+    test("with a further fault gets a plan that holds from a cold start", async () => {
+      const faults = [
+        "ge$ iptables -A OUTPUT -p gre -m conntrack --ctstate NEW -j DROP",
+        "a$ iptables -I INPUT -p udp --dport 4789 -j DROP",
+      ];
+      expect(await ask(1, swarm(null, [...WARM_GRE, ...faults]), "check", [])).toMatch(
+        /Plan \(verified.* ge\$ iptables .*gre/,
+      );
+    });
 
   test("whose tunnel cannot start is undecided", async () => {
     expect(await ask(2, swarm(WIREGUARD, [...admitting("gw"), PING]), "check", [])).toMatch(

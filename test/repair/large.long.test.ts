@@ -4,6 +4,7 @@ import { clusterLab, ENTRANCE, type Orchestrator } from "../../bench/clusters.ts
 import { createLab } from "../../src/index.ts";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { explainRequest } from "../../src/questions/explain/explain.ts";
+import { withFurther } from "../support/sample.ts";
 
 const NODES = 9;
 
@@ -21,10 +22,9 @@ test("explain confirms a blocked tunnel in one trial", () => {
   });
 });
 
-test.each([
-  "swarm",
-  "kubernetes",
-] as const)("the plan for one pair of %s nodes survives the restarts", (kind) => {
+test.each(
+  withFurther(["kubernetes"] as const, ["swarm"] as const),
+)("the plan for one pair of %s nodes survives the restarts", (kind) => {
   const source = brokenLab(kind).replace("-I INPUT", "-I INPUT -s 10.1.0.13");
   const { mesh, plan } = createLab({ source }).check();
   expect(mesh.links.flat().filter((state) => state !== "ok").length).toBeLessThanOrEqual(2);

@@ -16,15 +16,15 @@ import { surveyCluster } from "../../src/repair/plan/survey.ts";
 import { Search } from "../../src/repair/search.ts";
 import { checkedCommands } from "../../src/repair/trial/trial.ts";
 import { COLLECT } from "../lab/import/round-trip/collect.ts";
+import { runsAll, withFurther } from "../support/sample.ts";
 import { block, dropVxlan, PRIVATE, PUBLIC, routedSwarm } from "./labs.ts";
 
 const changesRouter = (commands: readonly FixCommand[]) =>
   commands.some(({ machine }) => machine === "router");
 
-test.each([
-  [PRIVATE, "", true],
-  [PRIVATE, ", owner: provider", false],
-])("check and explain agree on a router in %s%s", (subnets, keys, isMine) => {
+test.each(
+  withFurther([[PRIVATE, "", true]], [[PRIVATE, ", owner: provider", false]]),
+)("check and explain agree on a router in %s%s", (subnets, keys, isMine) => {
   const lab = createLab({ source: routedSwarm(subnets, [dropVxlan("router", "FORWARD")], keys) });
   const { plan } = lab.check();
   const { fix, causes } = lab.explain("client", `curl -sS -m 3 ${subnets[0]}.11:8080`);
@@ -34,13 +34,17 @@ test.each([
   expect(causes[0]).toMatchObject({ code: "firewall", machine: "router" });
 });
 
-test("explain leaves the other faults of the cluster to check", () => {
-  const source = routedSwarm(PRIVATE, ["lab$ set east mtu=1400", dropVxlan("router", "FORWARD")]);
-  const { fix, causes } = createLab({ source, run: false }).explain("client", "curl -sS -m 3 10.1.0.11:8080");
-  expect(causes.map(({ code }) => code)).toEqual(["firewall"]);
-  expect(fix).toMatchObject({ verified: true, disruptions: [] });
-  expect(fix!.notes.join()).toContain("`meshwire check` still reports");
-});
+if (runsAll())
+  test("explain leaves the other faults of the cluster to check", () => {
+    const source = routedSwarm(PRIVATE, ["lab$ set east mtu=1400", dropVxlan("router", "FORWARD")]);
+    const { fix, causes } = createLab({ source, run: false }).explain(
+      "client",
+      "curl -sS -m 3 10.1.0.11:8080",
+    );
+    expect(causes.map(({ code }) => code)).toEqual(["firewall"]);
+    expect(fix).toMatchObject({ verified: true, disruptions: [] });
+    expect(fix!.notes.join()).toContain("`meshwire check` still reports");
+  });
 
 test("the library has a plan for a fault that a program has made", () => {
   const lab = createLab({ source: routedSwarm(PRIVATE, []) });

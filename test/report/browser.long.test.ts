@@ -9,6 +9,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { meshwire } from "../cli/in-process.ts";
 import { QUIET } from "../package/browser.ts";
 import { programPath, requires } from "../support/requires.ts";
+import { runsAll } from "../support/sample.ts";
 import { officesLab, SWARM, THREE_SITES } from "./labs.ts";
 
 const AXE = readFileSync(fileURLToPath(import.meta.resolve("axe-core/axe.min.js")), "utf8");
@@ -169,15 +170,16 @@ describe("in a browser", requires("chromium"), () => {
     }
   });
 
-  test("the list of failures counts each request of a loop", async () => {
-    await open(
-      officesLab([
-        "desk$ for i in $(seq 600); do curl 10.1.0.10:98; curl 10.1.0.10:99; done",
-        "desk$ curl 10.1.0.10:97",
-      ]),
-    );
-    expect(await text("nav h3")).toBe("1,201 requests failed");
-  });
+  if (runsAll())
+    test("the list of failures counts each request of a loop", async () => {
+      await open(
+        officesLab([
+          "desk$ for i in $(seq 600); do curl 10.1.0.10:98; curl 10.1.0.10:99; done",
+          "desk$ curl 10.1.0.10:97",
+        ]),
+      );
+      expect(await text("nav h3")).toBe("1,201 requests failed");
+    });
 
   test("a capture of more than 10,000 frames is sampled and keeps the failed request", async () => {
     const many = "pc$ for i in $(seq 80); do curl -s 192.168.5.1 > /dev/null; done";

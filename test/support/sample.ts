@@ -6,7 +6,7 @@
 /** The empty tuple makes TypeScript infer the rows of a table as tuples. */
 type Row = [] | NonNullable<unknown>;
 
-/** Reports whether all cases are wanted. Use it with `test.runIf` for a single slow scenario. */
+/** Reports whether all cases are wanted. It can guard a single slow scenario. */
 export const runsAll = (): boolean => process.env["ALL_CASES"] === "1";
 
 /** Returns one case in `step`. Families that share a table can cover it together with different offsets. */

@@ -6,6 +6,7 @@ import { newKeyPair } from "../../src/host/tls/keys.ts";
 import { createLab } from "../../src/index.ts";
 import { crossSign, issueCertificate, newRoot } from "../../src/swarm/rpc/certificates.ts";
 import { Prng } from "../../src/util/prng.ts";
+import { runsAll } from "../support/sample.ts";
 
 const HOUR_NS = 3600e9;
 
@@ -141,8 +142,9 @@ it("the old root validates a new root's certificates only if it cross-signed tha
   expect(validity(bytes)).toEqual({ fromNs: 0, untilNs: (90 * 24 + 1) * HOUR_NS });
 });
 
-it("a node whose certificate expired during a partition is rejected until it rejoins", () => {
-  const body = `m1$ docker swarm ca --rotate --cert-expiry 1h -q
+if (runsAll())
+  it("a node whose certificate expired during a partition is rejected until it rejoins", () => {
+    const body = `m1$ docker swarm ca --rotate --cert-expiry 1h -q
 m1$ docker swarm join-token worker -q
 <now>
 m2$ docker swarm join --token <now> 192.168.200.10:2377
@@ -151,24 +153,24 @@ lab$ wait 62m
 lab$ heal lan m2
 lab$ wait 2m
 `;
-  const lab = createLab({ source: labSource(2, body) });
-  const run = (machine: string, command: string) => lab.shell(machine, command);
-  const states = () => run("m1", "docker node ls --format '{{.Hostname}} {{.Status}}'").stdout;
-  expect(states()).toBe("m1 Ready\nm2 Down\n");
-  const log = (text: string) => run("m2", `journalctl -u docker -o cat -g '${text}' | tail -1`).stdout;
-  const refused = 'error="rpc error: code = Unavailable desc = connection closed" module=node';
-  expect(log("agent: session failed")).toContain(`${refused}/agent`);
-  // The backoff has grown to an hour.
-  lab.wait(HOUR_NS);
-  expect(log("failed to renew the certificate")).toContain(refused);
-  expect(log("certificate is expired")).toContain(
-    'level=warning msg="the current TLS certificate is expired',
-  );
-  expect(run("m2", "docker swarm leave").status).toBe(0);
-  const token = run("m1", "docker swarm join-token worker -q").stdout.trim();
-  expect(run("m2", `docker swarm join --token ${token} 192.168.200.10:2377`).stdout).toContain("joined");
-  expect(states()).toBe("m1 Ready\nm2 Down\nm2 Ready\n");
-});
+    const lab = createLab({ source: labSource(2, body) });
+    const run = (machine: string, command: string) => lab.shell(machine, command);
+    const states = () => run("m1", "docker node ls --format '{{.Hostname}} {{.Status}}'").stdout;
+    expect(states()).toBe("m1 Ready\nm2 Down\n");
+    const log = (text: string) => run("m2", `journalctl -u docker -o cat -g '${text}' | tail -1`).stdout;
+    const refused = 'error="rpc error: code = Unavailable desc = connection closed" module=node';
+    expect(log("agent: session failed")).toContain(`${refused}/agent`);
+    // The backoff has grown to an hour.
+    lab.wait(HOUR_NS);
+    expect(log("failed to renew the certificate")).toContain(refused);
+    expect(log("certificate is expired")).toContain(
+      'level=warning msg="the current TLS certificate is expired',
+    );
+    expect(run("m2", "docker swarm leave").status).toBe(0);
+    const token = run("m1", "docker swarm join-token worker -q").stdout.trim();
+    expect(run("m2", `docker swarm join --token ${token} 192.168.200.10:2377`).stdout).toContain("joined");
+    expect(states()).toBe("m1 Ready\nm2 Down\nm2 Ready\n");
+  });
 
 it("a partitioned node retries its renewal and succeeds soon after the partition heals", () => {
   const body = `m1$ docker swarm ca --rotate --cert-expiry 1h -q

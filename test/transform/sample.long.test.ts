@@ -22,7 +22,10 @@ describe("a mistake", () => {
 
   // These set-ups only list their clients, which no null route or policy rule can do.
   test.each(
-    FOR_MISTAKES.filter((name) => name !== "blackholed" && name !== "prohibited"),
+    sampled(
+      FOR_MISTAKES.filter((name) => name !== "blackholed" && name !== "prohibited"),
+      3,
+    ),
   )("keeps its answer after the transformation %s", (name) => {
     for (let i = 0; i < 2 * SET_UPS.length; i++) {
       askers[i] ??= aboutMistake(mutants.next().value!, 1);

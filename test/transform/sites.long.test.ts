@@ -1,7 +1,7 @@
 /** Faults of a VPN between two sites keep their cause and their fix under each transformation of that VPN. */
 import { describe, expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
-import { sampled } from "../support/sample.ts";
+import { runsAll, sampled } from "../support/sample.ts";
 
 interface Form {
   type?: string;
@@ -68,13 +68,14 @@ describe.each(sampled(FORMS, 3))("a swarm in %s", (_, form) => {
     expect(lab.explain("client", "curl -m 2 10.1.0.10:8080").causes[0].message).toContain(TRANSLATED);
   });
 
-  test("check still names that NAT behind a second fault", () => {
-    const drop = "far$ iptables -A FORWARD -p udp --dport 4789 -j DROP";
-    const { causes, plan } = createLab({ source: page(form, [MASQUERADE, drop, ...SWARM], true) }).check();
-    expect(causes.map(({ message }) => message)).toEqual([
-      expect.stringContaining("far drops 4789/udp"),
-      expect.stringContaining(TRANSLATED),
-    ]);
-    expect(plan.status).toBe("verified");
-  });
+  if (runsAll())
+    test("check still names that NAT behind a second fault", () => {
+      const drop = "far$ iptables -A FORWARD -p udp --dport 4789 -j DROP";
+      const { causes, plan } = createLab({ source: page(form, [MASQUERADE, drop, ...SWARM], true) }).check();
+      expect(causes.map(({ message }) => message)).toEqual([
+        expect.stringContaining("far drops 4789/udp"),
+        expect.stringContaining(TRANSLATED),
+      ]);
+      expect(plan.status).toBe("verified");
+    });
 });

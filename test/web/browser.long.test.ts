@@ -12,6 +12,7 @@ import { LabFileRun } from "../../src/lab/file/run.ts";
 import { newWork, parseWork } from "../../src/web/work.ts";
 import { QUIET } from "../package/browser.ts";
 import { programPath, requires } from "../support/requires.ts";
+import { runsAll, withFurther } from "../support/sample.ts";
 import { labFile, START_PAGE_FILES } from "./labs.ts";
 
 const AXE = readFileSync(fileURLToPath(import.meta.resolve("axe-core/axe.min.js")), "utf8");
@@ -92,19 +93,20 @@ describe("the site in a browser", requires("chromium"), () => {
     await see(".gallery h1", "meshwire");
   });
 
-  test("the check shows its plan on the map, and applies it", async () => {
-    const machines = "machines: { a: { lan: 10.1.0.2, docker: true }, b: { lan: 10.1.0.3, docker: true } }";
-    await open(linkTo(`---\nsegments: { lan: { subnet: 10.1.0.0/24 } }\n${machines}\n---\n`));
-    await type("a", "docker swarm init >/dev/null; iptables -I INPUT -p udp --dport 4789 -j DROP");
-    await ended("4789");
-    await type("b", "docker swarm join --token $(ssh a docker swarm join-token -q worker) 10.1.0.2");
-    await ended("join");
-    await page.getByRole("button", { name: "Check", exact: true }).click();
-    await see(".answer", "The firewall of a drops 4789/udp");
-    await see(".plan-mark", "1");
-    await click("Apply the plan");
-    await see(".answer", "The mesh works from every node");
-  });
+  if (runsAll())
+    test("the check shows its plan on the map, and applies it", async () => {
+      const machines = "machines: { a: { lan: 10.1.0.2, docker: true }, b: { lan: 10.1.0.3, docker: true } }";
+      await open(linkTo(`---\nsegments: { lan: { subnet: 10.1.0.0/24 } }\n${machines}\n---\n`));
+      await type("a", "docker swarm init >/dev/null; iptables -I INPUT -p udp --dport 4789 -j DROP");
+      await ended("4789");
+      await type("b", "docker swarm join --token $(ssh a docker swarm join-token -q worker) 10.1.0.2");
+      await ended("join");
+      await page.getByRole("button", { name: "Check", exact: true }).click();
+      await see(".answer", "The firewall of a drops 4789/udp");
+      await see(".plan-mark", "1");
+      await click("Apply the plan");
+      await see(".answer", "The mesh works from every node");
+    });
 
   test("the port table opens the path of a packet", async () => {
     const machines = "machines: { a: { lan: 10.0.0.2 }, b: { lan: 10.0.0.3 } }";
@@ -116,7 +118,9 @@ describe("the site in a browser", requires("chromium"), () => {
     await see("main", "nc -zv -w 1 10.0.0.3 80");
   });
 
-  test.each(["paste", "drop"])("a rule file from a %s gives its ports and their paths", async (kind) => {
+  test.each(
+    withFurther(["paste"], ["drop"]),
+  )("a rule file from a %s gives its ports and their paths", async (kind) => {
     await open();
     await see(".host-input", "Nothing leaves your browser");
     const text = JSON.stringify(
@@ -192,25 +196,26 @@ describe("the site in a browser", requires("chromium"), () => {
     expect(capture.equals(run.live.capture("run").pcapng())).toBe(true);
   });
 
-  test("on a phone: search, work of a removed lab, and a new lab", async () => {
-    await open();
-    await page.setViewportSize({ width: 390, height: 800 });
-    const work = newWork({ name: "gone.md", text: labFile("# A removed lab", "a$ true"), files: {} });
-    await page.evaluate(`localStorage["meshwire.work.gone"] = ${JSON.stringify(JSON.stringify(work))}`);
-    await page.reload();
-    await see("a[href='#lab=gone']", "A removed lab");
-    await page.getByRole("searchbox").fill("MTU handshakes");
-    await see("[role=status]", "1 lab found");
-    await see("h2", "Large transfers hang");
-    await click("New lab");
-    await page.getByRole("button", { name: "Guide" }).click();
-    await page.locator(".commands button", { hasText: "curl" }).click();
-    await page.locator(".panels").getByText("Request").click();
-    await see("h2", "The request worked");
-    await page.locator(".panels").getByText("Map").click();
-    await see(".map .title", "NAT: home");
-    expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(390);
-  });
+  if (runsAll())
+    test("on a phone: search, work of a removed lab, and a new lab", async () => {
+      await open();
+      await page.setViewportSize({ width: 390, height: 800 });
+      const work = newWork({ name: "gone.md", text: labFile("# A removed lab", "a$ true"), files: {} });
+      await page.evaluate(`localStorage["meshwire.work.gone"] = ${JSON.stringify(JSON.stringify(work))}`);
+      await page.reload();
+      await see("a[href='#lab=gone']", "A removed lab");
+      await page.getByRole("searchbox").fill("MTU handshakes");
+      await see("[role=status]", "1 lab found");
+      await see("h2", "Large transfers hang");
+      await click("New lab");
+      await page.getByRole("button", { name: "Guide" }).click();
+      await page.locator(".commands button", { hasText: "curl" }).click();
+      await page.locator(".panels").getByText("Request").click();
+      await see("h2", "The request worked");
+      await page.locator(".panels").getByText("Map").click();
+      await see(".map .title", "NAT: home");
+      expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(390);
+    });
 
   test("work survives Stop, a reload and a share link", async () => {
     await open(linkTo(labFile("# T", "a$ true")), "dark");
@@ -260,14 +265,15 @@ describe("the site in a browser", requires("chromium"), () => {
     await see("summary:focus", "loss 10 %");
   });
 
-  test("the editor names the line of an error, and restarts with the new file", async () => {
-    const text = labFile("# T", "a$ true");
-    await open(linkTo(text.replace("10.0.0.2", "10.0.0.256")));
-    await see(".problem", "Line 6");
-    await page.getByLabel("Text of the lab file").fill(text.replace("  b:", "  other:"));
-    await click("Start over with this file");
-    await see(".terminals .tabs", "other");
-  });
+  if (runsAll())
+    test("the editor names the line of an error, and restarts with the new file", async () => {
+      const text = labFile("# T", "a$ true");
+      await open(linkTo(text.replace("10.0.0.2", "10.0.0.256")));
+      await see(".problem", "Line 6");
+      await page.getByLabel("Text of the lab file").fill(text.replace("  b:", "  other:"));
+      await click("Start over with this file");
+      await see(".terminals .tabs", "other");
+    });
 
   test("the text of a link stays text, and its size is limited", async () => {
     const prose = "<img src=x onerror=alert(1)> [one](javascript:alert(1)) ![two](/x.png) [three](/y)";

@@ -11,11 +11,11 @@ test.each(
       [8, "a rule that no request notices", 1],
       [9, "only noise", 1],
       [10, "a bridge port, in dumps", 6],
-      [11, "a real server", 6],
       [417_385, "a partition, with the stale tables that follow from it", 6],
       [905_030, "a router in front of nodes that talk in a tunnel", 6],
     ],
     [
+      [11, "a real server", 6],
       [12, "a TTL of 1 after the handshake", 6],
       [36, "a policy rule and a block list", 6],
       [91, "a router's address, with its routes", 6],

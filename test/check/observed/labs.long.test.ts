@@ -7,6 +7,7 @@ import { answer } from "../../../src/questions/question.ts";
 import { subjectOf } from "../../../src/questions/start.ts";
 import { natSource, start } from "../../lab/import/behind-nat.ts";
 import { type ClusterOptions, startCluster } from "../../support/cluster.ts";
+import { withFurther } from "../../support/sample.ts";
 import { checkDumps, PROBE_SCRIPT, probeNodes } from "./probed.ts";
 
 const cluster = (command: string, options: ClusterOptions = {}) =>
@@ -14,46 +15,52 @@ const cluster = (command: string, options: ClusterOptions = {}) =>
 
 const AFTER_16_KB = "-m connbytes --connbytes 16000 --connbytes-dir both --connbytes-mode bytes";
 
-test.each([
-  [
-    /^node-address: n2 .*192.168.2.50/,
-    () =>
-      cluster(
-        "n2$ ip addr add 192.168.2.50/24 dev eth0; ip route replace default via 192.168.2.1 src 192.168.2.50",
-      ),
-  ],
-  [
-    /^no-neighbour: n2 .* 192.168.2.77/,
-    () => cluster("n2$ ip route replace default via 192.168.2.77\nlab$ wait 4s"),
-  ],
-  [
-    /^node-address: .* from n2 to n1 the source 192.168.1.1/,
-    () => cluster("router$ iptables -t nat -A POSTROUTING -o eth0 -j MASQUERADE"),
-  ],
-  [
-    /^node-address: b1 advertises 10.2.0.11/,
-    () => start(loadLabFile("lab.md", natSource({ isSwarm: true, isPrivate: true }))),
-  ],
-  [
-    /^firewall: .* 51820\/udp/,
-    () =>
-      cluster("router$ iptables -A FORWARD -p udp -j DROP", {
-        orchestrator: "kubernetes",
-        settings: { kubernetes: { flannel: "wireguard" } },
-      }),
-  ],
-  [
-    /^loss: .* a part of (a burst of )?4789\/udp/,
-    () =>
-      cluster(
-        "router$ iptables -A FORWARD -p udp -m limit --limit 50/s --limit-burst 50 -j ACCEPT\nrouter$ iptables -A FORWARD -p udp -j DROP",
-      ),
-  ],
-  [
-    /^loss: .* a part of 4789\/udp/,
-    () => cluster(`router$ iptables -A FORWARD -p udp --dport 4789 ${AFTER_16_KB} -j DROP`),
-  ],
-])("the one cause is %s", (cause, build) => {
+test.each(
+  withFurther(
+    [
+      [
+        /^node-address: n2 .*192.168.2.50/,
+        () =>
+          cluster(
+            "n2$ ip addr add 192.168.2.50/24 dev eth0; ip route replace default via 192.168.2.1 src 192.168.2.50",
+          ),
+      ],
+      [
+        /^node-address: .* from n2 to n1 the source 192.168.1.1/,
+        () => cluster("router$ iptables -t nat -A POSTROUTING -o eth0 -j MASQUERADE"),
+      ],
+      [
+        /^node-address: b1 advertises 10.2.0.11/,
+        () => start(loadLabFile("lab.md", natSource({ isSwarm: true, isPrivate: true }))),
+      ],
+      [
+        /^firewall: .* 51820\/udp/,
+        () =>
+          cluster("router$ iptables -A FORWARD -p udp -j DROP", {
+            orchestrator: "kubernetes",
+            settings: { kubernetes: { flannel: "wireguard" } },
+          }),
+      ],
+      [
+        /^loss: .* a part of 4789\/udp/,
+        () => cluster(`router$ iptables -A FORWARD -p udp --dport 4789 ${AFTER_16_KB} -j DROP`),
+      ],
+    ],
+    [
+      [
+        /^no-neighbour: n2 .* 192.168.2.77/,
+        () => cluster("n2$ ip route replace default via 192.168.2.77\nlab$ wait 4s"),
+      ],
+      [
+        /^loss: .* a part of (a burst of )?4789\/udp/,
+        () =>
+          cluster(
+            "router$ iptables -A FORWARD -p udp -m limit --limit 50/s --limit-burst 50 -j ACCEPT\nrouter$ iptables -A FORWARD -p udp -j DROP",
+          ),
+      ],
+    ],
+  ),
+)("the one cause is %s", (cause, build) => {
   expect(checkDumps(probeNodes(build())).causes).toEqual([expect.stringMatching(cause)]);
 });
 

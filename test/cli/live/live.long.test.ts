@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { RealProgram } from "../../support/real-lab.ts";
 import { requires } from "../../support/requires.ts";
+import { sampled } from "../../support/sample.ts";
 import { BIN, meshwire, tempDirectory } from "../program.ts";
 import { SMALL_LAB_FILE } from "./labs.ts";
 
@@ -30,16 +31,21 @@ test("each --forward starts at the --from before it", requires("coreutils"), () 
   expect(stderr).toMatch(/to 10.0.0.2:1 from a.\n.* to 10.0.0.1:2\/udp from b.\n.*not repeatable/);
 });
 
-test.each([
-  ["--forward 0=b:80", "add --from MACHINE"],
-  ["--from c --forward 0=b:80", "unknown machine c; available: a, b"],
-  ["--from a --forward 8080", "expected [HOST:]PORT=ADDRESS:PORT[/udp]"],
-  ["--from a --forward 0=b:70000", "expected ports from 1 to 65535"],
-  ["--from a --forward 0=c:80", "c is not an IP address or a machine"],
-  ["--tap wan=10.0.0.9", "unknown segment wan; available: lan"],
-  ["--tap lan=10.0.0.255", "expected a host address in 10.0.0.0/24"],
-  ["--tap lan=10.0.0.2", "b has this address"],
-])("rejects %s", (args, message) => {
+test.each(
+  sampled(
+    [
+      ["--forward 0=b:80", "add --from MACHINE"],
+      ["--from c --forward 0=b:80", "unknown machine c; available: a, b"],
+      ["--from a --forward 8080", "expected [HOST:]PORT=ADDRESS:PORT[/udp]"],
+      ["--from a --forward 0=b:70000", "expected ports from 1 to 65535"],
+      ["--from a --forward 0=c:80", "c is not an IP address or a machine"],
+      ["--tap wan=10.0.0.9", "unknown segment wan; available: lan"],
+      ["--tap lan=10.0.0.255", "expected a host address in 10.0.0.0/24"],
+      ["--tap lan=10.0.0.2", "b has this address"],
+    ],
+    2,
+  ),
+)("rejects %s", (args, message) => {
   const { status, stderr } = live(...args.split(" "), "--", "true");
   expect([status, stderr]).toEqual([2, expect.stringContaining(message)]);
 });

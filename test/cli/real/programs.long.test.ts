@@ -4,6 +4,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { requires } from "../../support/requires.ts";
+import { runsAll } from "../../support/sample.ts";
 import { meshwire, tempDirectory } from "../program.ts";
 import { HAPROXY, type ProxyLab, runLab, writeLab } from "./lab.ts";
 
@@ -62,14 +63,15 @@ describe("real proxies", requires("tap", "sandbox", "haproxy", "nginx"), () => {
     expect(result).toMatchObject({ status: 2, stderr: expect.stringContaining("'retrys'") });
   });
 
-  test("load does not claim that the program removed no backend", () => {
-    const files = { h: `${HAPROXY}\n  retries 0\n  server a 10.8.0.11:80` };
-    const lab = writeLab(directory, { commands: "lb$ haproxy -D -f h", files });
-    const options = "http://lb/ --from client --duration 12s --rate 5 --real haproxy".split(" ");
-    const { stdout } = meshwire(directory, ["load", lab, ...options, "--at", "1s a$ pkill whoami"]);
-    expect(stdout).toContain("Outage without recovery");
-    expect(stdout).not.toContain("no backend was removed");
-  });
+  if (runsAll())
+    test("load does not claim that the program removed no backend", () => {
+      const files = { h: `${HAPROXY}\n  retries 0\n  server a 10.8.0.11:80` };
+      const lab = writeLab(directory, { commands: "lb$ haproxy -D -f h", files });
+      const options = "http://lb/ --from client --duration 12s --rate 5 --real haproxy".split(" ");
+      const { stdout } = meshwire(directory, ["load", lab, ...options, "--at", "1s a$ pkill whoami"]);
+      expect(stdout).toContain("Outage without recovery");
+      expect(stdout).not.toContain("no backend was removed");
+    });
 
   test("another program is rejected", () => {
     expect(() => runLab(directory, { commands: "" }, "haproxy=/bin/true")).toThrow("true is not haproxy");

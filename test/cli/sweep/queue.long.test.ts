@@ -7,6 +7,7 @@ import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { requires } from "../../support/requires.ts";
+import { runsAll } from "../../support/sample.ts";
 import { meshwire } from "../in-process.ts";
 import { meshwire as runProgram, tempDirectory } from "../program.ts";
 import { LAB, logLines, type Started, start, until } from "./results.ts";
@@ -129,20 +130,21 @@ describe("with Redis", requires("redis-server"), () => {
     ).toBe(1);
   });
 
-  test("a busy worker ends on SIGTERM although Redis does not respond", async () => {
-    const worker = await startWorker();
-    const sweep = await launch(
-      cwd,
-      ["sweep", LAB, "--set", "seed=100..130", "--out", "stopped", "--queue", url],
-      "",
-    );
-    await until(() => logLines(join(cwd, "stopped")).length > 0);
-    redis.child.kill("SIGSTOP");
-    worker.child.kill("SIGTERM");
-    expect(await worker.status).toBe(0);
-    redis.child.kill("SIGCONT");
-    await kill(sweep);
-  });
+  if (runsAll())
+    test("a busy worker ends on SIGTERM although Redis does not respond", async () => {
+      const worker = await startWorker();
+      const sweep = await launch(
+        cwd,
+        ["sweep", LAB, "--set", "seed=100..130", "--out", "stopped", "--queue", url],
+        "",
+      );
+      await until(() => logLines(join(cwd, "stopped")).length > 0);
+      redis.child.kill("SIGSTOP");
+      worker.child.kill("SIGTERM");
+      expect(await worker.status).toBe(0);
+      redis.child.kill("SIGCONT");
+      await kill(sweep);
+    });
 
   test.each([
     [() => url.replace(PASSWORD, `${PASSWORD}x`), "cannot connect to redis://127.0.0.1:"],

@@ -6,7 +6,7 @@ import { inputProblem, limitProblem, runCapped, TIME_CAP_MS } from "./run.ts";
 
 /** At their limits, these take from several seconds to minutes each. `npm run fuzz -- --limits` runs that size. */
 const SLOW =
-  /^(?:iterations|replicas|nodes of|(?:ip|nf)tables|IP set|requests of|elements of awk|(?:objects|bytes) of a manifest|ports of docker|aliases of a manifest|expanded words|(?:elements|values) of jq|bytes of a (?:lab|Compose)|rate of|open requests)/;
+  /^(?:iterations|replicas|nodes of|(?:ip|nf)tables|IP set|requests of|elements of awk|(?:objects|bytes) of a manifest|ports of docker|aliases of|machines|hours of|expanded words|(?:elements|values) of jq|bytes of a (?:lab|Compose)|rate of|open requests)/;
 
 /** These fill the program's own stack, or a table that all labs of a process share. */
 const NEED_PROCESS = ["nested commands", "IPv6 addresses with one checksum"];

@@ -1,6 +1,7 @@
 /** Programs that call themselves end at a limit. */
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
+import { withFurther } from "../../support/sample.ts";
 
 const labOf = (command: string) =>
   createLab({
@@ -30,7 +31,9 @@ test.each([
   });
 });
 
-test.each(["sh f; sh f", "sh f &"])("the script f with `%s` is stopped", { timeout: 120_000 }, (script) => {
+test.each(withFurther(["sh f; sh f"], ["sh f &"]))("the script f with `%s` is stopped", {
+  timeout: 120_000,
+}, (script) => {
   const lab = labOf(`echo '${script}' > f`);
   expect(() => lab.shell("a", "sh f; sleep 100")).toThrow("more than 8192");
 });

@@ -9,7 +9,7 @@ import { createLab } from "../../../src/index.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { complete } from "../../../src/prompt/complete.ts";
-import { sampleSize } from "../../support/sample.ts";
+import { runsAll, sampleSize } from "../../support/sample.ts";
 
 const pod = (name: string, node: string, container: string) =>
   `{ apiVersion: v1, kind: Pod, metadata: { name: ${name}, labels: { app: ${name} } }, spec: { nodeName: ${node}, containers: [{ name: main, ${container} }] } }`;
@@ -130,16 +130,17 @@ test("explain names the namespace of a Service whose short name does not resolve
   ]);
 });
 
-test("the probes of check do not overflow the queue of an unresolved neighbour", () => {
-  const ports = Array.from(
-    { length: sampleSize(120, 400) },
-    (_, i) => `{ name: p${i}, port: ${i + 1}, targetPort: 80 }`,
-  );
-  const { lab } = liveOf(
-    sourceOf("iptables", ...web(`type: NodePort, selector: { app: frontend }, ports: [${ports}]`)),
-  );
-  expect(checkLab(lab).findings).toEqual([]);
-});
+if (runsAll())
+  test("the probes of check do not overflow the queue of an unresolved neighbour", () => {
+    const ports = Array.from(
+      { length: sampleSize(120, 400) },
+      (_, i) => `{ name: p${i}, port: ${i + 1}, targetPort: 80 }`,
+    );
+    const { lab } = liveOf(
+      sourceOf("iptables", ...web(`type: NodePort, selector: { app: frontend }, ports: [${ports}]`)),
+    );
+    expect(checkLab(lab).findings).toEqual([]);
+  });
 
 test("check finds a virtual server that all nodes have lost", () => {
   const deletions = ["n1", "n2", "n3"].map((node) => `${node}$ ipvsadm -D -u 10.96.0.10:53`);

@@ -6,6 +6,7 @@ import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
+import { sampled } from "../../support/sample.ts";
 import { dumpsOf, labFileOf, MODES, type Mode, recordingOf } from "../../truth/kubernetes/recording.ts";
 
 /** The cause of each recorded fault. */
@@ -73,7 +74,7 @@ describe.each(MODES)("%s mode", (mode) => {
     expect(causesOf(labOf(mode, setup))).toEqual([RECORDED[id]]);
   });
 
-  test.each(EXPLAINED[mode])("explain confirms and fixes %s", (id, message, command) => {
+  test.each(sampled(EXPLAINED[mode], 2))("explain confirms and fixes %s", (id, message, command) => {
     const { causes, fix } = explain(mode, id);
     expect(causes.map(({ code, machine, certainty }) => `${code} on ${machine} ${certainty}`)).toEqual([
       `${RECORDED[id]} confirmed`,

@@ -7,7 +7,7 @@ import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { answer } from "../../../src/questions/question.ts";
 import { subjectOf } from "../../../src/questions/start.ts";
-import { oneOfEach } from "../../support/sample.ts";
+import { oneOfEach, runsAll } from "../../support/sample.ts";
 import {
   collectAll,
   labOfDumps,
@@ -86,18 +86,19 @@ test("a node behind NAT may have its public address on lo", () => {
   expect(summaryOfDumps(live, NODES)).toMatchObject({ verdict: "undecided", causes: [] });
 });
 
-test("NAT is the cause of a broken encrypted overlay, also without the gateways' dumps", () => {
-  const live = swarm({
-    after: [
-      "gw-b$ nft add rule ip home in iifname eth1 meta l4proto esp dnat to 10.2.0.11",
-      "a1$ docker network create -d overlay --opt encrypted secret",
-      "a1$ docker service create -d --name vault --mode global --network secret whoami",
-      "lab$ wait 20s",
-    ],
+if (runsAll())
+  test("NAT is the cause of a broken encrypted overlay, also without the gateways' dumps", () => {
+    const live = swarm({
+      after: [
+        "gw-b$ nft add rule ip home in iifname eth1 meta l4proto esp dnat to 10.2.0.11",
+        "a1$ docker network create -d overlay --opt encrypted secret",
+        "a1$ docker service create -d --name vault --mode global --network secret whoami",
+        "lab$ wait 20s",
+      ],
+    });
+    expect(summaryOfDumps(live).causes).toEqual(["bad-checksum on gw-a", "bad-checksum on gw-b"]);
+    expect(summaryOfDumps(live, NODES).causes).toEqual(["bad-checksum on a1"]);
   });
-  expect(summaryOfDumps(live).causes).toEqual(["bad-checksum on gw-a", "bad-checksum on gw-b"]);
-  expect(summaryOfDumps(live, NODES).causes).toEqual(["bad-checksum on a1"]);
-});
 
 test("an IPsec policy that a removed network has left behind is no fault", () => {
   const ends = `src 10.1.0.11 dst ${PUBLIC_B}`;

@@ -6,7 +6,7 @@ import { afterRecovery } from "../../../src/check/verdict/recovery.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { runLab } from "../../check/mutants/clusters.ts";
 import { checkDumps, probeNodes } from "../../check/observed/probed.ts";
-import { sampled } from "../../support/sample.ts";
+import { runsAll, sampled } from "../../support/sample.ts";
 import { collectAll, labOfDumps, natSource, PUBLIC_A, PUBLIC_B, summaryOf } from "./behind-nat.ts";
 import { COLLECT } from "./round-trip/collect.ts";
 
@@ -54,16 +54,17 @@ test.each([
   expect(answer(GATEWAYS).causes).toEqual(["node-address on b1"]);
 });
 
-test("a missing forward is the gateway's only fault, in the lab, in dumps and behind declared gateways", () => {
-  const before = ["gw-b$ iptables -A INPUT -i eth1 -j DROP"];
-  const live = runLab(natSource({ isSwarm: true, forwards: ["tcp 7946", "udp 7946"], before }));
-  const dumps = collectAll(live);
-  const causes = ["nat-no-mapping on gw-b"];
-  expect(summaryOf(live).causes).toEqual(causes);
-  for (const names of [ALL, [...NODES, "gw-b"]])
-    expect(summaryOf(labOfDumps(dumps, names)).causes).toEqual(causes);
+if (runsAll())
+  test("a missing forward is the gateway's only fault, in the lab, in dumps and behind declared gateways", () => {
+    const before = ["gw-b$ iptables -A INPUT -i eth1 -j DROP"];
+    const live = runLab(natSource({ isSwarm: true, forwards: ["tcp 7946", "udp 7946"], before }));
+    const dumps = collectAll(live);
+    const causes = ["nat-no-mapping on gw-b"];
+    expect(summaryOf(live).causes).toEqual(causes);
+    for (const names of [ALL, [...NODES, "gw-b"]])
+      expect(summaryOf(labOfDumps(dumps, names)).causes).toEqual(causes);
 
-  const declared = (open: string): string => `---
+    const declared = (open: string): string => `---
 segments:
   a: { subnet: 10.1.0.0/24 }
   b: { subnet: 10.2.0.0/24 }
@@ -77,9 +78,9 @@ machines:
   isp: { wan-a: 203.0.113.1, wan-b: 198.51.100.1, forward: true }
 ---
 `;
-  expect(summaryOf(runLab(declared(""), dumps)).causes).toEqual(causes);
-  expect(summaryOf(runLab(declared(", 4789/udp: b1"), dumps)).verdict).toBe("true");
-});
+    expect(summaryOf(runLab(declared(""), dumps)).causes).toEqual(causes);
+    expect(summaryOf(runLab(declared(", 4789/udp: b1"), dumps)).verdict).toBe("true");
+  });
 
 test("split gossip is one cause without entries to write, and its repair counts as a cure", () => {
   const rules = ["tcp", "udp"].map((protocol) => `iptables -A FORWARD -p ${protocol} --dport 7946 -j DROP`);

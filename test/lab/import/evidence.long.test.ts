@@ -8,6 +8,7 @@ import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { withSurroundings } from "../../../src/questions/dump-request.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
 import { swarm, web } from "../../questions/explain/reported/sites.ts";
+import { withFurther } from "../../support/sample.ts";
 import { block, COLLECT, snapshotsOf } from "./round-trip/collect.ts";
 import { judgeSnapshot } from "./round-trip/judge.ts";
 
@@ -119,13 +120,17 @@ machines: { n1: { lan: 10.1.0.10, docker: true } }
 });
 
 describe("the round trip from a lab to its dumps", () => {
-  it.each([
-    [
-      "vxlan-port-closed",
-      ["broken: same cause", "broken: undecided", "healthy: works", "healthy: undecided"],
-    ],
-    ["kube-nodes-behind-nat", ["broken: undecided", "healthy: undecided"]],
-  ])("%s", (name, expected) => {
+  it.each(
+    withFurther(
+      [["kube-nodes-behind-nat", ["broken: undecided", "healthy: undecided"]]],
+      [
+        [
+          "vxlan-port-closed",
+          ["broken: same cause", "broken: undecided", "healthy: works", "healthy: undecided"],
+        ],
+      ],
+    ),
+  )("%s", (name, expected) => {
     const results = snapshotsOf(name).flatMap(judgeSnapshot);
     expect([...new Set(results.map(({ result }) => result))]).toEqual(expected);
   });

@@ -11,6 +11,7 @@ import { withSurroundings } from "../../../src/questions/dump-request.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
 import { ReportBuilder } from "../../../src/report/report.ts";
 import { block, COLLECT } from "../../lab/import/round-trip/collect.ts";
+import { runsAll, withFurther } from "../../support/sample.ts";
 
 const sourceOf = (kind: string, keys: string, ...lines: string[]) => `---
 segments: { lan: { subnet: 10.1.0.0/24 }, wan: { subnet: 203.0.113.0/24 } }
@@ -81,10 +82,9 @@ describe("a fix from dumps", () => {
     expect(createLab({ source: source + textOf(fix) }).shell("a", curl("172.17.0.2")).status).toBe(0);
   });
 
-  it.each([
-    "docker-20.10",
-    "docker-28",
-  ])("restores only the options that a request needs after a flush, with %s", (profile) => {
+  it.each(
+    withFurther(["docker-28"], ["docker-20.10"]),
+  )("restores only the options that a request needs after a flush, with %s", (profile) => {
     const source = sourceOf(
       "docker",
       `profile: ${profile}`,
@@ -154,33 +154,34 @@ describe("a host with a full tunnel", () => {
   });
 });
 
-it("finds closed ESP on every node with a stateful firewall, and opens it only for the request", () => {
-  const source = sourceOf(
-    "docker",
-    "",
-    "a$ docker swarm init",
-    "a$ docker swarm join-token -q worker",
-    "<t>",
-    ...["b", "c"].map((node) => `${node}$ docker swarm join --token <t> 10.1.0.11:2377`),
-    "a$ docker network create -d overlay --attachable --subnet 10.5.0.0/24 --opt encrypted o",
-    ...["a", "b", "c"].map(
-      (node, i) => `${node}$ docker run -d --name web --network o --ip 10.5.0.10${i} whoami`,
-    ),
-    "lab$ wait 10s",
-    ...["a", "b", "c"].map(
-      (node) => `${node}$ ufw allow 2377/tcp; ufw allow 7946; ufw allow 4789/udp; ufw --force enable`,
-    ),
-  );
-  expect(
-    checkLab(liveOf(source).lab).findings.filter(({ problem }) => problem.startsWith("ESP")),
-  ).toHaveLength(6);
-  const { fix } = explain(source, "a", `docker exec web ${curl("10.5.0.101")}`);
-  expect(fix!.commands.map(({ machine }) => machine)).not.toContain("c");
-  expect(fix).toMatchObject({
-    verified: true,
-    notes: expect.arrayContaining([expect.stringMatching(/check. still reports: The firewall of c/)]),
+if (runsAll())
+  it("finds closed ESP on every node with a stateful firewall, and opens it only for the request", () => {
+    const source = sourceOf(
+      "docker",
+      "",
+      "a$ docker swarm init",
+      "a$ docker swarm join-token -q worker",
+      "<t>",
+      ...["b", "c"].map((node) => `${node}$ docker swarm join --token <t> 10.1.0.11:2377`),
+      "a$ docker network create -d overlay --attachable --subnet 10.5.0.0/24 --opt encrypted o",
+      ...["a", "b", "c"].map(
+        (node, i) => `${node}$ docker run -d --name web --network o --ip 10.5.0.10${i} whoami`,
+      ),
+      "lab$ wait 10s",
+      ...["a", "b", "c"].map(
+        (node) => `${node}$ ufw allow 2377/tcp; ufw allow 7946; ufw allow 4789/udp; ufw --force enable`,
+      ),
+    );
+    expect(
+      checkLab(liveOf(source).lab).findings.filter(({ problem }) => problem.startsWith("ESP")),
+    ).toHaveLength(6);
+    const { fix } = explain(source, "a", `docker exec web ${curl("10.5.0.101")}`);
+    expect(fix!.commands.map(({ machine }) => machine)).not.toContain("c");
+    expect(fix).toMatchObject({
+      verified: true,
+      notes: expect.arrayContaining([expect.stringMatching(/check. still reports: The firewall of c/)]),
+    });
   });
-});
 
 describe("a Service", () => {
   const deploy = (name: string, replicas: number) =>

@@ -1,12 +1,12 @@
 /** `explain` compares a network with its own past. */
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
-import { sampled } from "../../support/sample.ts";
+import { runsAll, sampled } from "../../support/sample.ts";
 import { FIRST } from "./incidents/first.ts";
 import { judge } from "./incidents/judge.ts";
 import { SECOND } from "./incidents/second.ts";
 
-test.each(sampled(FIRST, 3, 2))("$name is named, cited and restored", (incident) => {
+test.each(sampled(FIRST, 6, 2))("$name is named, cited and restored", (incident) => {
   expect(judge(incident).grades).toMatchObject({
     named: true,
     cited: true,
@@ -72,21 +72,22 @@ test("a replaced rule is replaced again", () => {
   expect(commands).toEqual([expect.stringMatching(/-R PREROUTING .* 10\.1\.0\.2$/)]);
 });
 
-test("a restored rule brings the bans that preceded it, and none of 200 others", () => {
-  const { commands, fix } = explained(
-    FORWARD,
-    ROUTE,
-    "edge iptables -P FORWARD DROP; edge iptables -A FORWARD -s 192.0.2.66 -j DROP",
-    "for port in $(seq 1001 1200); do edge iptables -A FORWARD -p udp --dport $port -j ACCEPT; done",
-    "edge iptables -A FORWARD -p tcp -j ACCEPT",
-    "sleep 1; edge iptables -F",
-  );
-  expect(commands).toEqual([
-    expect.stringContaining("192.0.2.66/32 -j DROP"),
-    expect.stringContaining("-p tcp -j ACCEPT"),
-  ]);
-  expect(fix?.notes.join()).toContain("200 other differences");
-});
+if (runsAll())
+  test("a restored rule brings the bans that preceded it, and none of 200 others", () => {
+    const { commands, fix } = explained(
+      FORWARD,
+      ROUTE,
+      "edge iptables -P FORWARD DROP; edge iptables -A FORWARD -s 192.0.2.66 -j DROP",
+      "for port in $(seq 1001 1200); do edge iptables -A FORWARD -p udp --dport $port -j ACCEPT; done",
+      "edge iptables -A FORWARD -p tcp -j ACCEPT",
+      "sleep 1; edge iptables -F",
+    );
+    expect(commands).toEqual([
+      expect.stringContaining("192.0.2.66/32 -j DROP"),
+      expect.stringContaining("-p tcp -j ACCEPT"),
+    ]);
+    expect(fix?.notes.join()).toContain("200 other differences");
+  });
 
 test("no fix takes back the address that the client still calls", () => {
   const { cause, commands } = explained(

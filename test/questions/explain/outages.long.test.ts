@@ -7,6 +7,7 @@ import { PATH_CHECK } from "../../../src/questions/path/check-path.ts";
 import { answer } from "../../../src/questions/question.ts";
 import { Trial } from "../../../src/repair/trial/trial.ts";
 import { fixesOf } from "../../check/labs.ts";
+import { withFurther } from "../../support/sample.ts";
 import { directors, gateway, HAPROXY, pair, proxied, routers, typed } from "./outages.ts";
 
 const REQUEST = "curl -fsS -m 2 -o /dev/null 192.0.2.1";
@@ -41,10 +42,9 @@ const holders = (...lines: string[]): string[] => {
   return ["a", "b"].filter((name) => lab.shell(name, "ip addr").stdout.includes("10.4.0.50"));
 };
 
-test.each([
-  ["two masters", DEAF],
-  ["a copy by hand", ["b$ ip addr add 10.4.0.50/24 dev eth0"]],
-])("a request that works with %s is undecided", (_, lines) => {
+test.each(
+  withFurther([["two masters", DEAF]], [["a copy by hand", ["b$ ip addr add 10.4.0.50/24 dev eth0"]]]),
+)("a request that works with %s is undecided", (_, lines) => {
   const lab = pair(WAIT, ...lines, WAIT);
   for (const { verdict, doubts } of [
     lab.explain({ from: "client", command: REQUEST }),

@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { clusterLab, ENTRANCE } from "../../../bench/clusters.ts";
 import { createLab, type PathCheck, type PathOptions } from "../../../src/index.ts";
+import { withFurther } from "../../support/sample.ts";
 import { chain, MASQUERADE, problem, SERVER } from "./labs.ts";
 
 const check = (source: string, options: Partial<PathOptions> = {}): PathCheck =>
@@ -75,34 +76,49 @@ test.each([
 const CONTAINER = ["n1$ docker run -d --name c --network app alpine sleep 600"];
 const NODE = "192.168.1.11:8080";
 
-test.each([
-  ["idle-connection-reset", "n1/c", "db:5432", { idle: { clientFirst: { seconds: 900, netns: "lb-app" } } }],
-  ["half-closed-connection", "n1/c", "report:80", { halfClosed: { seconds: 60, netns: "lb-app" } }],
-  [
-    "idle-cloud-gateway",
-    "n1",
-    "db:5432",
-    { idle: { clientFirst: { seconds: 350, machine: "gw", symptom: "reset" } } },
-  ],
-  ["client-address-lost", "client", NODE, { clientAddress: { kept: false } }],
-  ["ipv6-client-hidden", "client", "[2001:db8:1::11]:8080", { clientAddress: { kept: false } }],
-  ["conntrack-full", "client", NODE, { connections: { count: 50, machine: "n1" } }],
-])("finds the limit in %s", (name, from, to, path) => {
+test.each(
+  withFurther(
+    [
+      [
+        "idle-connection-reset",
+        "n1/c",
+        "db:5432",
+        { idle: { clientFirst: { seconds: 900, netns: "lb-app" } } },
+      ],
+      [
+        "idle-cloud-gateway",
+        "n1",
+        "db:5432",
+        { idle: { clientFirst: { seconds: 350, machine: "gw", symptom: "reset" } } },
+      ],
+      ["half-closed-connection", "n1/c", "report:80", { halfClosed: { seconds: 60, netns: "lb-app" } }],
+      ["ipv6-client-hidden", "client", "[2001:db8:1::11]:8080", { clientAddress: { kept: false } }],
+      ["conntrack-full", "client", NODE, { connections: { count: 50, machine: "n1" } }],
+    ],
+    [["client-address-lost", "client", NODE, { clientAddress: { kept: false } }]],
+  ),
+)("finds the limit in %s", (name, from, to, path) => {
   expect(check(problem(name, from === "n1/c" ? CONTAINER : []), { from, to }).path).toMatchObject(path);
 });
 
-test.each([
-  ["mtu-black-hole", "n1/ctr-shell.1", "web:80", "mtu"],
-  ["hairpin-nat", "laptop", "203.0.113.1:80", "hairpin"],
-  ["localhost-hangs", "n1", "[::1]:8080", "no-listener"],
-  ["forward-policy-drop", "client", NODE, "firewall"],
-  ["stateful-firewall", "client", "10.1.0.10:8080", "firewall"],
-  ["vmware-checksum-offload", "client", NODE, "bad-checksum"],
-  ["address-overlap", "near", "10.0.0.11:8080", "subnet-overlap"],
-  ["neighbour-discovery-blocked", "client", "[2001:db8:1::11]:80", "firewall"],
-  ["kube-vxlan-dropped", "n1/pod-client", "web:80", "firewall"],
-  ["kube-local-traffic-policy", "client", "192.168.1.11:30080", "no-backend"],
-])("finds the fault in %s", (name, from, to, code) => {
+test.each(
+  withFurther(
+    [
+      ["hairpin-nat", "laptop", "203.0.113.1:80", "hairpin"],
+      ["localhost-hangs", "n1", "[::1]:8080", "no-listener"],
+      ["forward-policy-drop", "client", NODE, "firewall"],
+      ["stateful-firewall", "client", "10.1.0.10:8080", "firewall"],
+      ["address-overlap", "near", "10.0.0.11:8080", "subnet-overlap"],
+      ["neighbour-discovery-blocked", "client", "[2001:db8:1::11]:80", "firewall"],
+      ["kube-vxlan-dropped", "n1/pod-client", "web:80", "firewall"],
+      ["kube-local-traffic-policy", "client", "192.168.1.11:30080", "no-backend"],
+    ],
+    [
+      ["mtu-black-hole", "n1/ctr-shell.1", "web:80", "mtu"],
+      ["vmware-checksum-offload", "client", NODE, "bad-checksum"],
+    ],
+  ),
+)("finds the fault in %s", (name, from, to, code) => {
   const { verdict, causes } = check(problem(name), { from, to });
   expect([verdict, causes[0]?.code]).toEqual(["false", code]);
 });

@@ -11,8 +11,8 @@ import { expectProven } from "../../truth/plans/proven.ts";
 
 const STATE = "find /var/lib/meshwire; iptables -S; iptables -t mangle -S; docker ps -q";
 
-/** These have each kind of step: a move, a forward, a hub, a new swarm and a smaller MTU. */
-const USUAL = ["private-manager", "missing-forward", "hub", "new-swarm", "wan-mtu"];
+/** These have a move, a forward and a smaller MTU. `truth/plans/replay.long.test.ts` replays the other kinds of step. */
+const USUAL = ["private-manager", "missing-forward", "wan-mtu"];
 
 describe.each(runsAll() ? LABS : USUAL)("the script for %s", (name) => {
   const start = starter(storedLab(name));

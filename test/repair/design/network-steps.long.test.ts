@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { UNRECORDED } from "../../../src/repair/trial/settle.ts";
+import { runsAll } from "../../support/sample.ts";
 import { checkSource, withPlan } from "../plan/judge.ts";
 
 /** Returns a shell in the lab after its plan, and after the reboots of some machines. */
@@ -26,9 +27,10 @@ function strangerReaches(shell: ReturnType<typeof afterPlan>, port: number): boo
   return shell("a1", "iptables-save -c -t security").stdout.match(/^\[(\d+):.* -A INPUT/m)![1] !== "0";
 }
 
-test("a tunnel passes a Linux router, nftables and ufw, and leaves another VPN alone", () => {
-  const shell = afterPlan(
-    `---
+if (runsAll())
+  test("a tunnel passes a Linux router, nftables and ufw, and leaves another VPN alone", () => {
+    const shell = afterPlan(
+      `---
 profile: docker-29
 segments:
   a: { subnet: 10.1.0.0/24 }
@@ -63,13 +65,13 @@ laptop$ ping -c 1 10.99.0.1 | grep -o '1 received'
 1 received
 ~~~
 `,
-    ["ga", "a1", "b1"],
-  );
-  const request = "curl -sS -m 10 '203.0.113.2:8080/data?size=20000' | wc -c";
-  expect([1, 2].map(() => shell("client", request).stdout)).toEqual(["20000\n", "20000\n"]);
-  expect(shell("laptop", "ping -c 1 -w 30 10.99.0.1").status).toBe(0);
-  expect([4789, 7946, 51821].filter((port) => strangerReaches(shell, port))).toEqual([]);
-});
+      ["ga", "a1", "b1"],
+    );
+    const request = "curl -sS -m 10 '203.0.113.2:8080/data?size=20000' | wc -c";
+    expect([1, 2].map(() => shell("client", request).stdout)).toEqual(["20000\n", "20000\n"]);
+    expect(shell("laptop", "ping -c 1 -w 30 10.99.0.1").status).toBe(0);
+    expect([4789, 7946, 51821].filter((port) => strangerReaches(shell, port))).toEqual([]);
+  });
 
 test("a forward of VXLAN is closed if a VPN between the routers carries it", () => {
   const shell = afterPlan(

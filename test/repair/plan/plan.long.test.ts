@@ -5,7 +5,7 @@ import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
 import { colours } from "../../../src/questions/output.ts";
-import { withFurther } from "../../support/sample.ts";
+import { runsAll, withFurther } from "../../support/sample.ts";
 import { checkSource, failedRequest, judgeLab, subjectOfSource, withPlan } from "./judge.ts";
 import { generateLab } from "./labs.ts";
 
@@ -79,33 +79,35 @@ test("a public server becomes the hub, and the answer fits one screen", () => {
   expect(text.split("\n").filter(({ length }) => length > 80)).toEqual([]);
 });
 
-test("explain gives the causes and the plan of check", () => {
-  const source = sites("home", "client");
-  const { plan, reasons } = checkSource(source);
-  const request = { machine: "n2", command: "curl -sS -m 3 10.2.0.10:30080" };
-  const { causes, fix } = explainRequest(loadLabFile("lab.md", source), request);
-  expect(fix).toMatchObject({ verified: true, commands: plan!.commands });
-  expect(causes.map(({ message }) => message)).toEqual(reasons!.map(({ message }) => message));
-});
+if (runsAll())
+  test("explain gives the causes and the plan of check", () => {
+    const source = sites("home", "client");
+    const { plan, reasons } = checkSource(source);
+    const request = { machine: "n2", command: "curl -sS -m 3 10.2.0.10:30080" };
+    const { causes, fix } = explainRequest(loadLabFile("lab.md", source), request);
+    expect(fix).toMatchObject({ verified: true, commands: plan!.commands });
+    expect(causes.map(({ message }) => message)).toEqual(reasons!.map(({ message }) => message));
+  });
 
-test("a closed port of an existing tunnel is opened, and no second tunnel is added", () => {
-  const tunnel = `tunnels:
+if (runsAll())
+  test("a closed port of an existing tunnel is opened, and no second tunnel is added", () => {
+    const tunnel = `tunnels:
   wg0:
     type: wireguard
     peers: { n1: 10.99.0.1/24, n2: 10.99.0.2/24 }
     endpoints: { n1: "203.0.113.2:51820" }
 ---
 ~~~`;
-  const source = sites("home", "client")
-    .replace("---\n~~~", tunnel)
-    .replace("swarm init", "swarm init --advertise-addr 10.99.0.1")
-    .replace("203.0.113.2:2377", "--advertise-addr 10.99.0.2 10.99.0.1:2377");
-  const { plan, reasons, doubts } = checkSource(source);
-  expect(reasons![0].message).toContain("51820/udp (WireGuard)");
-  expect(JSON.stringify(plan!.commands)).not.toMatch(/wg1|force-new-cluster/);
-  expect(doubts).toEqual([]);
-  expect(failedRequest(PAIR, withPlan(source, plan!.commands))).toBeNull();
-});
+    const source = sites("home", "client")
+      .replace("---\n~~~", tunnel)
+      .replace("swarm init", "swarm init --advertise-addr 10.99.0.1")
+      .replace("203.0.113.2:2377", "--advertise-addr 10.99.0.2 10.99.0.1:2377");
+    const { plan, reasons, doubts } = checkSource(source);
+    expect(reasons![0].message).toContain("51820/udp (WireGuard)");
+    expect(JSON.stringify(plan!.commands)).not.toMatch(/wg1|force-new-cluster/);
+    expect(doubts).toEqual([]);
+    expect(failedRequest(PAIR, withPlan(source, plan!.commands))).toBeNull();
+  });
 
 test("a replaced network keeps the aliases and addresses of its containers", () => {
   const { plan } = checkSource(`---
@@ -152,14 +154,15 @@ n1$ docker service create -d --name web --network app -p 30080:80 --mode global 
 ~~~
 `;
 
-  test("gets a new swarm at another data port only if no tunnel is possible", () => {
-    const source = dropping("4789,51820,41820,4500,1194,443");
-    const { commands } = checkSource(source).plan!;
-    expect(JSON.stringify(commands)).toMatch(
-      /--data-path-port 7789.*n2 docker node update --label-add db=1.*--opt encrypted app/,
-    );
-    expect(failedRequest(PAIR, withPlan(source, commands))).toBeNull();
-  });
+  if (runsAll())
+    test("gets a new swarm at another data port only if no tunnel is possible", () => {
+      const source = dropping("4789,51820,41820,4500,1194,443");
+      const { commands } = checkSource(source).plan!;
+      expect(JSON.stringify(commands)).toMatch(
+        /--data-path-port 7789.*n2 docker node update --label-add db=1.*--opt encrypted app/,
+      );
+      expect(failedRequest(PAIR, withPlan(source, commands))).toBeNull();
+    });
 
   test("gets the design in words if a new swarm would delete a secret", () => {
     const source = dropping("4789,51820,41820,4500,1194,443").replace(

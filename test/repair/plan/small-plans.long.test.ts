@@ -5,6 +5,7 @@ import { createLab } from "../../../src/library/create-lab.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { printAssessment } from "../../../src/questions/plan/text.ts";
 import { answer } from "../../../src/questions/question.ts";
+import { runsAll, withFurther } from "../../support/sample.ts";
 import { presetAsRules } from "../../transform/rewrites.ts";
 import { block } from "../labs.ts";
 import { checkSource, subjectOfSource, withPlan } from "./judge.ts";
@@ -47,10 +48,9 @@ function checked(source: string) {
   };
 }
 
-test.each([
-  ["protocol", forward("tcp", 4789)],
-  ["target", forward("udp", 4789, "10.2.0.112")],
-])("a forward with the wrong %s is corrected for the other node only", (_, line) => {
+test.each(
+  withFurther([["target", forward("udp", 4789, "10.2.0.112")]], [["protocol", forward("tcp", 4789)]]),
+)("a forward with the wrong %s is corrected for the other node only", (_, line) => {
   const { plan, reasons, text, repaired } = checked(twoSites("nat: linux", [line, ...GOSSIP]));
   expect([plan.disruptions, reasons.map((one) => one.line)]).toEqual([[], [11]]);
   expect(text).toContain("A smaller change works too, but it opens 4789/udp of n2 to everybody.");
@@ -82,28 +82,35 @@ test("a ban that also holds a node stays in its place", () => {
   ]);
 });
 
-test("one-to-one NAT without its SNAT gets one plan, with the preset and with its rules", () => {
-  const lines = [
-    "gw$ ip addr add 203.0.113.3/24 dev eth1",
-    "gw$ iptables -t nat -A PREROUTING -d 203.0.113.3 -j DNAT --to 10.2.0.12",
-  ];
-  const source = twoSites("nat: linux", lines, { address: "203.0.113.3" });
-  const [preset, typed] = [source, presetAsRules(source.split("\n")).join("\n")].map(
-    (one) => checked(one).plan,
-  );
-  expect(preset.commands).toEqual(typed.commands);
-  expect([preset.disruptions, preset.commands[0].command]).toEqual([
-    [],
-    expect.stringContaining("SNAT --to-source 203.0.113.3"),
-  ]);
-});
+if (runsAll())
+  test("one-to-one NAT without its SNAT gets one plan, with the preset and with its rules", () => {
+    const lines = [
+      "gw$ ip addr add 203.0.113.3/24 dev eth1",
+      "gw$ iptables -t nat -A PREROUTING -d 203.0.113.3 -j DNAT --to 10.2.0.12",
+    ];
+    const source = twoSites("nat: linux", lines, { address: "203.0.113.3" });
+    const [preset, typed] = [source, presetAsRules(source.split("\n")).join("\n")].map(
+      (one) => checked(one).plan,
+    );
+    expect(preset.commands).toEqual(typed.commands);
+    expect([preset.disruptions, preset.commands[0].command]).toEqual([
+      [],
+      expect.stringContaining("SNAT --to-source 203.0.113.3"),
+    ]);
+  });
 
-test.each([
-  ["a join that a wrong target has stopped", 1],
-  ["one-to-one NAT in the wrong chain", 2],
-  ["the forward of a published port", 28],
-  ["a missing source NAT", 32],
-])("%s has one cause, and a plan for the router", (_, seed) => {
+test.each(
+  withFurther(
+    [
+      ["a join that a wrong target has stopped", 1],
+      ["a missing source NAT", 32],
+    ],
+    [
+      ["one-to-one NAT in the wrong chain", 2],
+      ["the forward of a published port", 28],
+    ],
+  ),
+)("%s has one cause, and a plan for the router", (_, seed) => {
   expect(judgeSlip(slipLab(seed))).toMatchObject({
     grade: "small",
     causes: [expect.stringMatching(/gw\d/)],
@@ -170,12 +177,9 @@ ${block([
     expect(text).toContain("rule 1 of filter DOCKER-USER");
   });
 
-  test.each([
-    "7946/tcp",
-    "7946/udp",
-    "2377/tcp",
-    "4789/udp",
-  ])("names a service that publishes %s", (label) => {
+  test.each(
+    withFurther(["7946/tcp", "2377/tcp", "4789/udp"], ["7946/udp"]),
+  )("names a service that publishes %s", (label) => {
     const service = `n1$ docker service create -d --name taker -p ${label.replace("/", ":80/")} whoami`;
     const { reasons, text } = checked(oneSite("forward: true", [service]));
     expect(reasons[0].message).toContain(`The service taker publishes ${label}`);
@@ -189,8 +193,9 @@ ${block([
   });
 });
 
-test("explain moves a readdressed manager, although the gate rejects the return to its old address", () => {
-  const source = `---
+if (runsAll())
+  test("explain moves a readdressed manager, although the gate rejects the return to its old address", () => {
+    const source = `---
 segments: { lan: { subnet: 10.1.0.0/24 } }
 machines: { n1: { lan: 10.1.0.11, docker: true }, n2: { lan: 10.1.0.12, docker: true } }
 ---
@@ -206,9 +211,9 @@ ${block([
   "n1$ docker run -d --name box --network app nicolaka/netshoot sleep 1d",
   "lab$ wait 30s",
 ])}`;
-  const { causes, fix } = createLab({ source, run: false }).explain("n1", "docker exec box curl -m 5 web");
-  expect([causes.map(({ code }) => code), fix?.verified]).toEqual([["node-address"], true]);
-});
+    const { causes, fix } = createLab({ source, run: false }).explain("n1", "docker exec box curl -m 5 web");
+    expect([causes.map(({ code }) => code), fix?.verified]).toEqual([["node-address"], true]);
+  });
 
 test("a Service that takes a node's public address is no reason to obtain a public server", () => {
   const { text } = checked(`---

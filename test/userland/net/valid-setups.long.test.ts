@@ -1,6 +1,7 @@
 /** Tests less common forms of `nft`, `ip` and `iptables` commands that Linux accepts. */
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
+import { runsAll } from "../../support/sample.ts";
 
 function machine() {
   const lab = createLab({
@@ -124,19 +125,21 @@ test("nft adds and deletes elements in the order of its input", () => {
   expect(a("nft list ruleset")).toContain("{ 1, 3 }");
 });
 
-test("nft refuses too many rules before it loads any", () => {
-  const a = machine();
-  expect(a(`nft -f - <<"X"\ntable t { chain c {\n${"drop\n".repeat(500_001)}}\n}\nX`)).toContain(
-    "more than 500000 rules",
-  );
-  expect(a("nft list ruleset")).toBe("");
-});
+if (runsAll())
+  test("nft refuses too many rules before it loads any", () => {
+    const a = machine();
+    expect(a(`nft -f - <<"X"\ntable t { chain c {\n${"drop\n".repeat(500_001)}}\n}\nX`)).toContain(
+      "more than 500000 rules",
+    );
+    expect(a("nft list ruleset")).toBe("");
+  });
 
-test("ipset refuses too many elements", () => {
-  expect(machine()("ipset create s hash:ip maxelem 2000000; ipset add s 10.0.0.0/12")).toContain(
-    "more than 1000000 elements",
-  );
-});
+if (runsAll())
+  test("ipset refuses too many elements", () => {
+    expect(machine()("ipset create s hash:ip maxelem 2000000; ipset add s 10.0.0.0/12")).toContain(
+      "more than 1000000 elements",
+    );
+  });
 
 test("a command takes more words than fit on the call stack", () => {
   expect(machine()("printf '%s\\n' $(echo {1..150000}) | wc -l")).toBe("150000\n");
