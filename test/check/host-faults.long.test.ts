@@ -79,48 +79,55 @@ describe.each(["docker", "kubernetes"] as const)("with %s", (kind) => {
     ]),
   )("%s", (change, message) => expectRepair(cluster(kind, `n3$ ${change}`), message));
 
-  test.runIf(isTurnOf("kubernetes"))("a gateway does not answer", () => {
-    const pings = NODES.map((name) => `${name}$ ping -c 1 10.1.0.1 >/dev/null`);
-    const live = cluster(
-      kind,
-      "n3$ ip route replace default via 10.1.0.77",
-      ...pings,
-      "n3$ ping -c 1 -W 4 10.1.0.77 >/dev/null || true",
-    );
-    expectRepair(live, /(no ARP reply.*|has the next hop) 10\.1\.0\.77/);
-  });
-
-  test.runIf(isTurnOf("docker"))("dumps cannot show whether a router sends a foreign source back", () => {
-    const live = cluster(
-      kind,
-      "n3$ iptables -t nat -I POSTROUTING -o eth0 ! -d 10.0.0.0/8 -j SNAT --to-source 192.0.2.9",
-    );
-    expect(checkLab(dumpsOf(live).lab)).toMatchObject({
-      verdict: "undecided",
-      doubts: [{ what: expect.stringContaining("n3 translates the source of its containers to 192.0.2.9") }],
+  if (isTurnOf("kubernetes"))
+    test("a gateway does not answer", () => {
+      const pings = NODES.map((name) => `${name}$ ping -c 1 10.1.0.1 >/dev/null`);
+      const live = cluster(
+        kind,
+        "n3$ ip route replace default via 10.1.0.77",
+        ...pings,
+        "n3$ ping -c 1 -W 4 10.1.0.77 >/dev/null || true",
+      );
+      expectRepair(live, /(no ARP reply.*|has the next hop) 10\.1\.0\.77/);
     });
-    live.shell("gw", "ip route add 192.0.2.9 via 10.1.0.13");
-    expect(checkLab(live.lab).verdict).toBe("true");
-  });
 
-  test.runIf(isTurnOf("kubernetes"))("a route puts the gateway's other network on the link", () => {
-    const live = cluster(kind, "n3$ ip route add 203.0.113.0/24 dev eth0");
-    const [{ cause }] = checkLab(live.lab).findings;
-    expect(cause.message).toContain("n3 has the route `203.0.113.0/24 dev eth0 scope link`");
-    live.shell("gw", "sysctl -w net.ipv4.conf.eth0.proxy_arp=1");
-    expect(checkLab(live.lab).verdict).toBe("true");
-  });
+  if (isTurnOf("docker"))
+    test("dumps cannot show whether a router sends a foreign source back", () => {
+      const live = cluster(
+        kind,
+        "n3$ iptables -t nat -I POSTROUTING -o eth0 ! -d 10.0.0.0/8 -j SNAT --to-source 192.0.2.9",
+      );
+      expect(checkLab(dumpsOf(live).lab)).toMatchObject({
+        verdict: "undecided",
+        doubts: [
+          { what: expect.stringContaining("n3 translates the source of its containers to 192.0.2.9") },
+        ],
+      });
+      live.shell("gw", "ip route add 192.0.2.9 via 10.1.0.13");
+      expect(checkLab(live.lab).verdict).toBe("true");
+    });
 
-  test.runIf(isTurnOf("docker"))("a gateway with a smaller MTU gets a warning", () => {
-    expect(checkLab(cluster(kind, "gw$ ip link set eth0 mtu 1400").lab).warnings).toContainEqual(
-      expect.stringContaining("eth0 of the gateway gw has MTU 1400, but its nodes have 1500"),
-    );
-  });
+  if (isTurnOf("kubernetes"))
+    test("a route puts the gateway's other network on the link", () => {
+      const live = cluster(kind, "n3$ ip route add 203.0.113.0/24 dev eth0");
+      const [{ cause }] = checkLab(live.lab).findings;
+      expect(cause.message).toContain("n3 has the route `203.0.113.0/24 dev eth0 scope link`");
+      live.shell("gw", "sysctl -w net.ipv4.conf.eth0.proxy_arp=1");
+      expect(checkLab(live.lab).verdict).toBe("true");
+    });
 
-  test.runIf(isTurnOf("kubernetes"))("a cluster without any default route passes", () => {
-    const { lab } = cluster(kind, ...NODES.map((name) => `${name}$ ip route del default`));
-    expect(checkLab(lab)).toMatchObject({ verdict: "true", warnings: [] });
-  });
+  if (isTurnOf("docker"))
+    test("a gateway with a smaller MTU gets a warning", () => {
+      expect(checkLab(cluster(kind, "gw$ ip link set eth0 mtu 1400").lab).warnings).toContainEqual(
+        expect.stringContaining("eth0 of the gateway gw has MTU 1400, but its nodes have 1500"),
+      );
+    });
+
+  if (isTurnOf("kubernetes"))
+    test("a cluster without any default route passes", () => {
+      const { lab } = cluster(kind, ...NODES.map((name) => `${name}$ ip route del default`));
+      expect(checkLab(lab)).toMatchObject({ verdict: "true", warnings: [] });
+    });
 });
 
 test.each([
