@@ -97,12 +97,12 @@ describe.each(["docker", "kubernetes"] as const)("with %s", (kind) => {
         kind,
         "n3$ iptables -t nat -I POSTROUTING -o eth0 ! -d 10.0.0.0/8 -j SNAT --to-source 192.0.2.9",
       );
-      expect(checkLab(dumpsOf(live).lab)).toMatchObject({
-        verdict: "undecided",
-        doubts: [
-          { what: expect.stringContaining("n3 translates the source of its containers to 192.0.2.9") },
-        ],
-      });
+      const { verdict, doubts } = checkLab(dumpsOf(live).lab);
+      expect(verdict).toBe("undecided");
+      expect(doubts).toMatchObject([
+        { what: expect.stringContaining("n3 translates the source of its containers to 192.0.2.9") },
+        ...(kind === "kubernetes" ? [{ what: expect.stringContaining("no dump has a list of nodes") }] : []),
+      ]);
       live.shell("gw", "ip route add 192.0.2.9 via 10.1.0.13");
       expect(checkLab(live.lab).verdict).toBe("true");
     });

@@ -40,7 +40,11 @@ describe.each(["swarm", "k3s"] as const)("%s", (cluster) => {
   )("works %s across %s", (connect, sites) => {
     const run = play({ site: [sites], cluster, connect });
     expect(run.results.at(-1)!.result.text).toContain("Hostname: ");
-    expect(checkLab(run.live.lab).findings.map(evidenceText)).toEqual([]);
+    // flannel takes the MTU 9001 of AWS, but the path between two public addresses has 1500.
+    const fragmented = cluster === "k3s" && connect === "direct" ? ["a1 -> a2", "a2 -> a1"] : [];
+    expect(checkLab(run.live.lab).findings.map(evidenceText)).toEqual(
+      fragmented.map((pair) => `${pair}: a full-size packet (8951 bytes): arrives, but is fragmented`),
+    );
   });
 
   test.each(["direct", "wireguard"] as const)("runs %s, although no site can be called", (connect) => {
