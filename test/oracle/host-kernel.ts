@@ -1,7 +1,8 @@
 /**
  * Finds the ways in which the host differs from the modelled Linux 6.1, and leaves them out of cases. Linux
- * 6.1.176 agrees with meshwire on each. Changes are backported to stable kernels, so they are detected by
- * running a case on the host alone rather than by version; a fault in meshwire cannot hide that way.
+ * 6.1.176 agrees with meshwire on each, unless its comment says otherwise. Changes are backported to stable
+ * kernels, so they are detected by running a case on the host alone rather than by version; a fault in meshwire
+ * cannot hide that way.
  */
 import { readFileSync } from "node:fs";
 import { release } from "node:os";
@@ -62,6 +63,13 @@ const BROADCAST = "error-to-a-broadcast-address-loops-back.json";
 const RESET = "an-inexact-reset-shortens-the-timeout.json";
 const USES_SET = /^ipset | --(?:match|add|del)-set /;
 
+/** The server sends a SYN-ACK, and then answers the same SYN with a RST that has no ACK. */
+function resetInHandshake(): Case {
+  const base = readCase(RESET);
+  const reset = { answer: { back: 1, flags: "R", payload: 0 }, note: "TCP R" };
+  return { ...base, steps: [...base.steps.slice(0, 2), reset] };
+}
+
 const DIFFERENCES: readonly HostDifference[] = [
   {
     text: "UDP-Lite packets, because this kernel does not have the protocol",
@@ -83,6 +91,15 @@ const DIFFERENCES: readonly HostDifference[] = [
     file: RESET,
     isPresent: () => / \d{3} ESTABLISHED /.test(observe(readCase(RESET), "conntrack -L 2>/dev/null").output),
     without: (testCase) => ({ ...testCase, allowsLongResetTimeout: true }),
+  },
+  {
+    // Linux 6.18 agrees with meshwire, and 7.3 does not. No recording of 6.1 has this case.
+    text: "replies with only a RST, because this kernel's conntrack can stay in SYN_RECV after one",
+    isPresent: () => / SYN_RECV /.test(observe(resetInHandshake(), "conntrack -L 2>/dev/null").output),
+    without: (testCase) => ({
+      ...testCase,
+      steps: testCase.steps.filter(({ answer }) => answer?.flags !== "R"),
+    }),
   },
   {
     text: "forwarding over a route with a locked MTU, because Linux 7 uses the MTU of the device",
