@@ -13,6 +13,7 @@ import {
   icmpv6TypeAt,
   PROTO_ARP,
   quotedIp,
+  reversed,
 } from "../../engine/trace/inner-packet.ts";
 import type { PacketSummary } from "../../engine/trace/journey.ts";
 import { summaryOf } from "../../engine/trace/journey-of.ts";
@@ -142,14 +143,6 @@ function fromClient(connection: Connection): Connection {
   const ends = isReply ? reversed(hopsOf(path).at(-1)!.after) : sent;
   return { ...connection, ...endsOf(ends), packets, at };
 }
-
-const reversed = (ends: Endpoints): Endpoints => ({
-  ...ends,
-  saddr: ends.daddr,
-  sport: ends.dport,
-  daddr: ends.saddr,
-  dport: ends.sport,
-});
 
 const endsOf = ({ proto, saddr, sport, daddr, dport }: Endpoints) => ({
   source: endText(saddr, sport, proto),

@@ -5,7 +5,7 @@ import { viewOf } from "../../packet/decode.ts";
 import type { Recorder } from "../../pcap/recorder.ts";
 import { MS, SEC } from "../../sim/sim.ts";
 import { tcpFlagsAt } from "../../trace/frame-fate.ts";
-import { type Endpoints, endpointsAt, innermostIp } from "../../trace/inner-packet.ts";
+import { endpointsAt, innermostIp, reversed } from "../../trace/inner-packet.ts";
 import { csumReplace4 } from "../../wire/checksum.ts";
 import { ipHeaderLen, ipTotLen } from "../../wire/inet.ts";
 import {
@@ -30,14 +30,6 @@ const WAIT_NS = SEC;
 /** Nothing retransmits a replayed segment, so a fast recording must not overflow a link's default queue. */
 const MAX_UNACKED_BYTES = 256 * 1024;
 const TCP_ACK_SEQ = 8;
-
-const reversed = (ends: Endpoints): Endpoints => ({
-  ...ends,
-  saddr: ends.daddr,
-  sport: ends.dport,
-  daddr: ends.saddr,
-  dport: ends.sport,
-});
 
 const dataBytes = (view: DataView, ip: number, tcp: number): number =>
   ip + ipTotLen(view, ip) - tcp - tcpDoff(view, tcp);
