@@ -13,7 +13,6 @@ import {
 import { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { PACKET_HOST, PACKET_LOOPBACK, type Skb } from "../../engine/core/skb.ts";
-import { type RouteSpec, routeAdd, routeDel } from "../../engine/ctl/route.ts";
 import { inetInputDev, inetOf } from "../../engine/inet/inet-net.ts";
 import { neighLookup } from "../../engine/inet/neighbour.ts";
 import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
@@ -39,6 +38,7 @@ import { type Delivery, type Drop, Flight, headerOf, STRAY } from "./flight.ts";
 import type { Dumps } from "./hosts/dumps.ts";
 import type { Cause, Facts } from "./listeners.ts";
 import type { PacketClass } from "./packet-class.ts";
+import { doubtRivals, type Forward, type Repeated, tryPlaces } from "./places.ts";
 import { buildProbe, isBareProbe, receiveProbe, type Step, sendProbe } from "./probe-packet.ts";
 import { acceptingRules, droppingRule, placeOf } from "./traced-rules.ts";
 import type { ReachOutcome, ReachRule } from "./types.ts";
@@ -212,18 +212,9 @@ export class Prober {
     const { point } = this.watcher.packets;
     const request = this.send("request", null, protocol, point, 0);
     const ends = this.endsOf(protocol, request);
-    if (attempt.reversed.length > 0) return ends;
+    if (attempt.reversed.length > 0 || this.entry.rivals === undefined) return ends;
     const outcomes = ends.map(([, outcome]) => outcome);
-    for (const [route, cause] of this.entry.rivals?.(request, point, protocol, outcomes) ?? []) {
-      const both = [outcomes, this.tryPlace(protocol, route).outcomes];
-      // A condition such as an exceeded rate limit closes no port.
-      if (attempt.reversed.length > 0 && outcomes.some(isOpen)) break;
-      const [open, exposed] = [isOpen, reachesSocket].map(
-        (test) => both.filter((one) => one.some(test)).length,
-      );
-      if (open === 1 || exposed === 1)
-        this.causes.set(cause.what, { ...cause, staysClosed: open === 0, mayBeLocal: exposed === 1 });
-    }
+    doubtRivals(this.forwardOf(protocol, request), point, outcomes);
     return ends;
   }
 
@@ -254,7 +245,7 @@ export class Prober {
         exit!.ns,
         { ...one, ...target, forwarded: true },
       ]);
-    const placed = guess === null ? [] : this.tryPlaces(protocol, request, guess);
+    const placed = guess === null ? [] : tryPlaces(this.forwardOf(protocol, request), guess);
     if (placed.length > 0) return placed.map((one) => [ns, one]);
     if (exit !== null) {
       const isTunnelled = eventsOf(trace.records, "tunnel").at(-1)?.isEncap === true;
@@ -317,7 +308,7 @@ export class Prober {
       const outcomes = this.replyFrom(protocol, request, dev);
       if (outcomes.every(isOpen)) return outcomes;
     }
-    const placed = this.tryPlaces(protocol, request, guess);
+    const placed = tryPlaces(this.forwardOf(protocol, request), guess);
     return placed.length > 0 ? placed : first;
   }
 
@@ -326,40 +317,14 @@ export class Prober {
     return this.reply(protocol, { ns: dev.ns, trace, sock: null, header: request.sent, mark: 0 }, dev);
   }
 
-  /**
-   * Returns the outcomes for a server behind an interface that the rules name and admit. Without one, it records the guess
-   * about the server's place, unless the request is lost wherever the server is.
-   */
-  private tryPlaces(protocol: number, request: Flight, guess: Cause): ReachOutcome[] {
-    const { packets } = this.watcher;
-    const places = this.entry.places?.(request, packets.point) ?? null;
-    let cause = places === null ? guess : null;
-    for (const route of places ?? []) {
-      const { again, exit, outcomes } = this.tryPlace(protocol, route);
-      if (exit !== null && outcomes.every(isOpen) && this.entry.mayLeadToServer?.(exit)) {
-        const target = this.entry.listenerBeyond?.(again, packets.point);
-        return outcomes.map((one) => ({ ...one, ...target, forwarded: true, interface: exit.name }));
-      }
-      if (exit === null ? again.deliveries.length > 0 : outcomes.some(isOpen)) cause = guess;
-      else if (exit !== null) cause ??= { ...guess, staysClosed: true };
-    }
-    if (cause !== null) this.causes.set(`${guess.what}${cause === guess ? "" : " one way"}`, cause);
-    return [];
-  }
-
-  /** Repeats the request with a route to the server. Only a request that leaves has outcomes. */
-  private tryPlace(
-    protocol: number,
-    route: RouteSpec,
-  ): { again: Flight; exit: NetDevice | null; outcomes: ReachOutcome[] } {
-    const { attempt, packets } = this.watcher;
-    for (const cleanup of attempt.cleanups.splice(0)) cleanup();
-    routeAdd(this.entry.ns, route);
-    const again = this.send("request", null, protocol, packets.point, 0);
-    const exit = this.exitOf(again, this.dropOf(again));
-    const outcomes = exit === null ? [] : this.replyFrom(protocol, again, exit);
-    routeDel(this.entry.ns, route);
-    return { again, exit, outcomes };
+  private forwardOf(protocol: number, request: Flight): Forward {
+    const { entry, watcher, causes } = this;
+    const repeat = (): Repeated => {
+      const again = this.send("request", null, protocol, watcher.packets.point, 0);
+      const exit = this.exitOf(again, this.dropOf(again));
+      return { again, exit, outcomes: exit === null ? [] : this.replyFrom(protocol, again, exit) };
+    };
+    return { request, protocol, entry, watcher, causes, repeat };
   }
 
   /** Completes the handshake. With `beyond`, the server is an assumed one behind that device. */
