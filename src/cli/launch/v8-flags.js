@@ -34,10 +34,11 @@ if (v8.startsWith("11.3.")) flags.push("--interrupt-budget=600000");
 if (v8.startsWith("12.4.")) flags.push("--invocation-count-for-turbofan=10000");
 // Node.js 24 to 26.
 export const HAS_MAGLEV = /^1[34]\./.test(v8);
+export const TOP_TIER = "--invocation-count-for-turbofan=30000";
 if (HAS_MAGLEV)
   flags.push(
     "--invocation-count-for-maglev=1000",
-    "--invocation-count-for-turbofan=30000",
+    TOP_TIER,
     "--max-maglev-inlined-bytecode-size=100",
     // By default V8 tells four classes apart at one place. There are five kinds of socket, and ten of `SharedStep`.
     "--max-valid-polymorphic-map-count=10",

@@ -4,21 +4,23 @@
  */
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { HAS_MAGLEV, HEAP_GROWTH_PERCENT, IS_RECORDING, YOUNG_GROWTH } from "./v8-flags.js";
+import { HAS_MAGLEV, HEAP_GROWTH_PERCENT, IS_RECORDING, TOP_TIER, YOUNG_GROWTH } from "./v8-flags.js";
 
 const MB = 2 ** 20;
-/** A small lab ends before its heap has this size. */
-const FIRST_COLLECTION_BYTES = 72 * MB;
+/** A small lab ends before its heap has this size, and so does the plan for one. */
+const FIRST_COLLECTION_BYTES = { run: 72 * MB, load: 72 * MB, check: 192 * MB };
 /** V8 would let the heap of a large cluster grow to four times its live size, and keep its dead buffers. With 0, it chooses. */
 const GROWTH_PERCENT = { run: 40, load: 0, check: 50 };
-/** The young generation doubles until it has this size. Few objects of `load` and `check` outlive their request. */
-const YOUNG_BYTES = { run: 12 * MB, load: 6 * MB, check: 6 * MB };
+/** The young generation doubles until it has this size. Few objects of `load` outlive their request. */
+const YOUNG_BYTES = { run: 12 * MB, load: 6 * MB, check: 24 * MB };
 /** Captured frames and their traces wait for their batch. In a smaller generation, all of them would be promoted. */
 const RECORDED_LOAD_YOUNG_BYTES = 24 * MB;
 /** Collecting it takes longer in a large heap, so it may also grow to this fraction of the old generation. */
 const YOUNG_FRACTION = 1 / 5;
-/** After this many batches of up to 64 events, a run is likely to be long. */
-const LONG_RUN_BATCHES = 256;
+/** The heap grows fastest in this many batches of up to 64 events, while the lab starts. */
+const START_BATCHES = 256;
+/** After this many, a run is likely to be long. A plan for a few nodes takes half as many as the value for `check`. */
+const LONG_RUN_BATCHES = { run: START_BATCHES, load: START_BATCHES, check: 4096 };
 
 /** Most of a report's code runs a few thousand times, which does not repay its optimisation. */
 const SHORT_RUN_FLAGS = ["--invocation-count-for-maglev=6000"];
@@ -36,6 +38,8 @@ const LOAD_FLAGS = [
   // The run is known to be long, but the code that starts the lab should stay unoptimised.
   ...(HAS_MAGLEV ? [...LONG_RUN_FLAGS, "--invocation-count-for-maglev=400"] : []),
 ];
+/** Each phase of a check runs other code, and little of it is hot. */
+const SHORT_CHECK_FLAGS = ["--invocation-count-for-maglev=800", "--invocation-count-for-turbofan=100000"];
 
 /** @param {readonly string[]} flags */
 function setFlags(...flags) {
@@ -50,9 +54,10 @@ export const limitInlining = () => setFlags(...DEFAULT_INLINING);
  * or twice. Collecting the nearly empty heap is much cheaper, and is the only way to set the limit of a running thread.
  * V8 computes the limit again when it has swept the heap, which can be long after the load, so the flag stays until the
  * first batch of events.
+ * @param {number} limitBytes
  */
-function deferFullCollection() {
-  const percent = Math.ceil((100 * FIRST_COLLECTION_BYTES) / getHeapStatistics().used_heap_size);
+function deferFullCollection(limitBytes) {
+  const percent = Math.ceil((100 * limitBytes) / getHeapStatistics().used_heap_size);
   setFlags("--expose-gc", `--heap-growing-percent=${percent}`);
   runInNewContext("globalThis.gc?.()");
   setFlags("--no-expose-gc");
@@ -92,7 +97,12 @@ export function startPhases(command, isSingleReport, hasRows) {
   process.on("worker", () => setGrowth(YOUNG_GROWTH));
   if (command !== "run") setFlags(...LOAD_FLAGS);
   else if (isSingleReport && HAS_MAGLEV) setFlags(...SHORT_RUN_FLAGS);
-  deferFullCollection();
+  const isCheck = command === "check";
+  if (isCheck && HAS_MAGLEV) setFlags(...SHORT_CHECK_FLAGS);
+  deferFullCollection(FIRST_COLLECTION_BYTES[command]);
+  // Only incremental marking keeps the hidden classes that have no instance between two labs. Without those, V8 discards
+  // nearly all optimised code.
+  if (hasRows || isCheck) setFlags("--incremental-marking");
   const heapGrowth = `--heap-growing-percent=${HEAP_GROWTH_PERCENT || GROWTH_PERCENT[command]}`;
   // With a pool, this thread may run no event.
   process.once("worker", () => setFlags(heapGrowth));
@@ -100,9 +110,9 @@ export function startPhases(command, isSingleReport, hasRows) {
   let batches = 0;
   return () => {
     if (batches === 0) setFlags(heapGrowth);
-    if (batches === LONG_RUN_BATCHES && HAS_MAGLEV) setFlags(...LONG_RUN_FLAGS);
-    // The heap grows fastest while the lab starts.
-    if (batches % (batches < LONG_RUN_BATCHES ? 8 : 128) === 0)
+    if (batches === LONG_RUN_BATCHES[command] && HAS_MAGLEV)
+      setFlags(...LONG_RUN_FLAGS, ...(isCheck ? [TOP_TIER] : []));
+    if (batches % (batches < START_BATCHES ? 8 : 128) === 0)
       setGrowth(growthFlag(hasRows || isYoungBelow(youngBytes)));
     batches++;
   };
