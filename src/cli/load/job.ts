@@ -93,25 +93,28 @@ export interface JobOutput {
   readonly captureFailure?: string;
 }
 
+/** The lab of the latest set-up, which its rows share. Inputs that were read again are another object. */
+const parsed = new WeakMap<LoadJob["inputs"], { readonly key: string; readonly lab: LoadedLabFile }>();
+
+function labOf({ paths, inputs, point: { seed, parameters } }: LoadJob): LoadedLabFile {
+  const key = JSON.stringify([seed, parameters]);
+  if (parsed.get(inputs)?.key !== key) {
+    const set = Object.keys(parameters).length > 0 ? parameters : undefined;
+    parsed.set(inputs, { key, lab: readLabOrDumps("load", paths, seed, set, inputs) });
+  }
+  return parsed.get(inputs)!.lab;
+}
+
 /** Loads the lab and checks the options, without running anything. Throws for bad input. */
-export function prepare({
-  paths,
-  inputs,
-  url,
-  flags,
-  point,
-  commands = [],
-  undo = [],
-  prompt = "lab",
-}: LoadJob): {
+export function prepare(job: LoadJob): {
   loaded: LoadedLabFile;
   given: Given & { readonly at: readonly string[] };
   plan: LoadPlan;
   /** When the failure is over, with `--for`. */
   endMs: number;
 } {
-  const set = Object.keys(point.parameters).length > 0 ? point.parameters : undefined;
-  const plain = readLabOrDumps("load", paths, point.seed, set, inputs);
+  const { url, flags, commands = [], undo = [], prompt = "lab" } = job;
+  const plain = labOf(job);
   const filled = (text: string): string => fillWildcards(text, (name) => plain.parameters.get(name));
   const forNs = flags.for === undefined || undo.length === 0 ? 0 : LOAD.options.for.check(flags.for, "--for");
   const endMs = FAILURE_MS + forNs / MS;

@@ -3,8 +3,12 @@
 /** The initial working directory of shells on a machine. */
 export const HOME = "/root";
 
+/** Most paths are resolved already. */
+const PLAIN_PATH = /^(?:\/[^/.][^/]*)+$/;
+
 /** Resolves `name` against `cwd`. The result has no `.` or `..` components and no trailing slash. */
 export function absolutePath(name: string, cwd = HOME): string {
+  if (PLAIN_PATH.test(name)) return name;
   const parts: string[] = [];
   for (const part of (name.startsWith("/") ? name : `${cwd}/${name}`).split("/"))
     if (part === "..") parts.pop();

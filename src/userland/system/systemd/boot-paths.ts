@@ -78,7 +78,7 @@ export const hasContent = (files: Files, path: string): boolean =>
 /** Returns the files that a real start of `unit` would read and the lab's does not. Without a unit, those of the boot itself. */
 export const unreadFiles = (files: Files, unit?: string): { path: string; instead: string }[] =>
   [...files.keys(), ...files.symlinks.keys()].flatMap((path) => {
-    const shortfall = !SKIPPED_NAME.test(path) && BOOT_PATHS.find(path) && BOOT_PATHS.shortfall(path);
-    const isUnread = shortfall && unitOfPath(path) === unit && hasContent(files, path);
-    return isUnread ? { path, instead: shortfall.instead } : [];
+    if (SKIPPED_NAME.test(path) || unitOfPath(path) !== unit) return [];
+    const shortfall = BOOT_PATHS.find(path) && BOOT_PATHS.shortfall(path);
+    return shortfall && hasContent(files, path) ? { path, instead: shortfall.instead } : [];
   });
