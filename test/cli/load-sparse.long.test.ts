@@ -23,11 +23,11 @@ import { tempDirectory } from "./program.ts";
 const directory = tempDirectory();
 const SILENT = { progress() {}, err() {} };
 
-/** Runs only the row of the crash, with and without `--rate`. */
-function bothRates(name: string, { source, request, crashed }: LateLab): LoadRun[] {
+/** Runs only the row of the crash, or of the cut of that machine's link to `segment`, with and without `--rate`. */
+function bothRates(name: string, { source, request, crashed }: LateLab, segment?: string): LoadRun[] {
   const paths = [join(directory, `${name}.md`)];
   writeFileSync(paths[0], source);
-  const flags = { from: "client", for: "5s", eachFailure: true, jobs: 1 };
+  const flags = { from: "client", for: segment ? "30s" : "5s", eachFailure: true, jobs: 1 };
   const point = { seed: 1, parameters: {} };
   const job = { paths, inputs: readInputs(paths), url: request, flags, point, parameters: {}, setUp: "" };
   const run = (more: Partial<LoadJob>) => LOAD_RUN.run({ ...job, failure: null, ...more }, SILENT)!;
@@ -35,8 +35,8 @@ function bothRates(name: string, { source, request, crashed }: LateLab): LoadRun
   expect(control?.steady).toBeDefined();
   const row = {
     failure: "crash",
-    commands: [`crash ${crashed}`],
-    undo: [`boot ${crashed}`],
+    commands: [segment ? `cut ${segment} ${crashed}` : `crash ${crashed}`],
+    undo: [segment ? `heal ${segment} ${crashed}` : `boot ${crashed}`],
     machine: crashed,
     control,
   };
@@ -99,6 +99,16 @@ test("a stale conntrack entry that only gossip keeps alive is found", () => {
   const [paced, full] = bothRates("gossip", STALE_GOSSIP);
   expect(full.recovery).toMatchObject({ state: "lost", cause: { machine: "router" } });
   expect(full.outages.at(-1)!.endMs).toBeLessThan(30_000);
+  expect(answerOf(paced)).toEqual(answerOf(full));
+});
+
+test("a row stays sparse if a node only learns of a backend late", async () => {
+  await meshwire(directory, "new sites.md --site aws-sg:1 --site home:2 --connect wireguard".split(" "));
+  const source = readFileSync(join(directory, "sites.md"), "utf8");
+  const lab = { name: "", source, request: "http://203.0.113.11:8080/", crashed: "b1" };
+  const [paced, full] = bothRates("late-backend", lab, "site-b");
+  const late = paced.events.filter(({ atMs }) => atMs > paced.sparse!.fromMs);
+  expect(late.map(({ kind }) => kind)).toEqual(["backend-added"]);
   expect(answerOf(paced)).toEqual(answerOf(full));
 });
 

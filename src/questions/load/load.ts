@@ -243,7 +243,7 @@ class Load {
         this.log.addReaction(event, scope === undefined ? machine.name : null);
         this.sampler.afterReaction(event);
         this.services.afterReaction(event);
-        this.pace?.afterReaction();
+        this.pace?.afterReaction(event);
         this.hasReaction = true;
       },
       served: (sk, index) => {

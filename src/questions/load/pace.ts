@@ -7,6 +7,7 @@ import { isLagging } from "../../check/verdict/members.ts";
 import type { WgPeer } from "../../engine/drivers/wireguard/peer.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import type { Process } from "../../host/process.ts";
+import type { ProgramEvent } from "../../host/program-event.ts";
 import { devicesOf, peerKey } from "../../inspect/causes/wireguard.ts";
 import { TIME_WAIT_SEC } from "../../inspect/state/pools.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -114,9 +115,10 @@ export class Pace {
     this.pause = new RoutinePause(lab);
   }
 
-  afterReaction(): void {
+  /** A node that learns of a backend late is no relapse, and the next round at the full rate shows whether all answer. */
+  afterReaction({ kind }: ProgramEvent): void {
     this.changedNs = this.lab.sim.now;
-    this.hasLateEvent = this.sparse !== undefined;
+    this.hasLateEvent ||= this.sparse !== undefined && kind !== "backend-added";
   }
 
   /** `backend` is null if the request has failed. */
