@@ -1,4 +1,4 @@
-/** The example that follows a rejected `--to`. */
+/** The example that follows a rejected `--to`, or a missing `--from`. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -25,4 +25,20 @@ test.each([
 ])("%s keeps its protocol as %s", async (given, advised) => {
   const { stderr } = await meshwire(directory, ["bench", "lab.md", "--from", "client", "--to", given]);
   expect(/For example:.*--to (\S+)/s.exec(stderr)?.[1]).toBe(advised);
+});
+
+test("a client's failing request to a published port precedes the server's own calls", async () => {
+  writeFileSync(
+    join(directory, "swarm.md"),
+    `---
+segments: { lan: { subnet: 10.0.0.0/24 } }
+machines: { vm: { lan: 10.0.0.10, docker: true }, alice: { lan: 10.0.0.20 }, bob: { lan: 10.0.0.21 } }
+---
+~~~console
+vm$ docker swarm init; docker service create -q --name web -p 8080:80 whoami
+~~~
+`,
+  );
+  const { stderr } = await meshwire(directory, ["bench", "swarm.md"]);
+  expect(stderr).toMatch(/For example:.*--from alice.*--to 10\.0\.0\.10:8080/s);
 });

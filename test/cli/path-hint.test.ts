@@ -42,6 +42,28 @@ test.each([
   );
 });
 
+const DOCKER = `
+segments: { lan: { subnet: 10.1.0.0/24 } }
+machines: { m: { lan: 10.1.0.11, docker: true }, client: { lan: 10.1.0.50 } }`;
+const WEB = "m$ docker run -d --name web -p 8080:80 whoami";
+const INNER_WEB = "m$ docker run -d --name web whoami";
+const BAN = "m$ iptables -I DOCKER-USER -i eth0 -j DROP";
+
+test.each([
+  ["a published port", DOCKER, [WEB], /limits of one path, run:.*--from client --to 10.1.0.11:8080$/s],
+  ["a blocked port", DOCKER, [WEB, BAN], /path fails, run:.*--from client --to 10.1.0.11:8080$/s],
+  ["no other machine", DOCKER.replace(/, client.*?}/, ""), [WEB], /--from m --to 10.1.0.11:8080$/],
+  [
+    "two containers",
+    DOCKER,
+    [INNER_WEB, "m$ docker run -d --name b whoami"],
+    /--from m\/\w+ --to 172.17.0.\d:80$/,
+  ],
+  ["one container without a port", DOCKER, [INNER_WEB], /use --from and --to\.$/],
+])("without a cluster, no host is told to call a container's address: %s", (_, topology, lines, expected) => {
+  expect(pathHint(startLab(topology, ...lines, "lab$ wait 1s").lab, [["check"]])).toMatch(expected);
+});
+
 const UNPUBLISHED = "n1$ docker service update -q --publish-rm 80 web";
 const hintIn = (...commands: string[]) => pathHint(startCluster({ commands }).lab, [["check"]]);
 

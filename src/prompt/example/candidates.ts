@@ -60,6 +60,9 @@ export function serversIn(lab: Lab, ns: NetNs): Listener[] {
 
 export const hasServer = (lab: Lab): boolean => namespacesOf(lab).some((ns) => serversIn(lab, ns).length > 0);
 
+export const isContainer = (lab: Lab, ns: NetNs): boolean =>
+  lab.orchestrators.containers(lab.machine(ns.kernel.name)).some((one) => one.ns === ns);
+
 export function isGateway(lab: Lab, ns: NetNs): boolean {
   const { forward, nat } = specOf(lab, ns);
   return forward || nat !== undefined;

@@ -17,6 +17,7 @@ import { UsageError } from "../../util/errors.ts";
 import { groupBy } from "../../util/group-by.ts";
 import {
   hasServer,
+  isContainer,
   isGateway,
   knownTargets,
   type OwnRequest,
@@ -50,6 +51,8 @@ export interface ExamplePath {
   readonly from: NetNs;
   readonly target: Target;
   readonly connects: boolean;
+  /** No user's traffic takes it. */
+  readonly isDetour?: boolean;
 }
 
 /** Returns null if `attempt` throws UsageError. */
@@ -115,7 +118,7 @@ function rankOf({ from, target }: ExamplePath): number {
   return from.kernel.namespaces.some((ns) => owns(ns, target)) ? 1 : 0;
 }
 
-/** Yields the paths that connect, the best examples first, and then those that fail. */
+/** Yields the paths that connect, the best examples first, then those that fail, a server's calls to itself, and detours. */
 export function* examplePaths(search: PathSearch): Generator<ExamplePath> {
   const { lab } = search;
   const deferred: ExamplePath[] = [];
@@ -123,25 +126,37 @@ export function* examplePaths(search: PathSearch): Generator<ExamplePath> {
     for (const target of targetsFrom(search, from)) {
       const outcomes = outcomesOf({ lab, from, target });
       const connects = outcomes.length > 0 && outcomes.every((one) => isServed(lab, one));
-      const path = { from, target, connects };
-      if (connects && rankOf(path) === 0) yield path;
+      const isDetour = !carriesTraffic(search, { from, target, connects });
+      const path = { from, target, connects, isDetour };
+      if (connects && !isDetour && rankOf(path) === 0) yield path;
       else deferred.push(path);
     }
-  yield* deferred.sort((a, b) => Number(b.connects) - Number(a.connects) || rankOf(a) - rankOf(b));
+  const groupOf = ({ isDetour, from, target, connects }: ExamplePath): number =>
+    isDetour ? 3 : owns(from, target) ? 2 : Number(!connects);
+  yield* deferred.sort(
+    (a, b) => groupOf(a) - groupOf(b) || Number(b.connects) - Number(a.connects) || rankOf(a) - rankOf(b),
+  );
 }
 
+/** A host calls a container's own address, or a container its own host. Neither meets the NAT and the rules that clients do. */
+const avoidsPublishing = (lab: Lab, { from, target }: ExamplePath): boolean =>
+  from.name === "host"
+    ? interfacesWith(lab, target.addr).some(({ dev }) => isContainer(lab, dev.ns))
+    : isContainer(lab, from) && owns(from.kernel.initNs, target);
+
 /**
- * Reports whether the lab file requests a path, or a cluster's users would: through a published port, or from a
- * container to another service's virtual IP. Any other path into a cluster avoids its load balancer.
+ * Reports whether the lab file requests a path, or users would: through a published port, or from a container to another
+ * container or service. In a cluster, that needs the virtual IP, because any other address avoids the load balancer.
  */
-function carriesTraffic({ lab, requests }: PathSearch, { from, target }: ExamplePath): boolean {
+function carriesTraffic({ lab, requests }: PathSearch, path: ExamplePath): boolean {
+  const { from, target } = path;
   const { orchestrators } = lab;
-  const nodes = orchestrators.nodes().map(({ name }) => name);
-  if (nodes.length === 0) return true;
   if (requestedTargets(lab, requests, from).some((one) => targetText(one) === targetText(target)))
     return true;
   if (orchestrators.virtualAddresses().includes(target.addr))
     return from.name !== "host" && outcomesOf({ lab, from, target }).every(({ at }) => at !== placeOf(from));
+  if (avoidsPublishing(lab, path)) return false;
+  const nodes = orchestrators.nodes().map(({ name }) => name);
   const onNodes = interfacesWith(lab, target.addr).filter(({ machine }) => nodes.includes(machine));
   if (onNodes.some(({ dev }) => dev.ns.name !== "host" || orchestrators.isInternalDevice(dev))) return false;
   return (
@@ -153,8 +168,10 @@ function carriesTraffic({ lab, requests }: PathSearch, { from, target }: Example
 export function endToEndPath(search: PathSearch): ExamplePath | undefined {
   let first: ExamplePath | undefined;
   for (const path of examplePaths(search)) {
-    if (!carriesTraffic(search, path)) continue;
-    if (!isGateway(search.lab, path.from) && !owns(path.from, path.target)) return path;
+    if (path.isDetour) break;
+    const { lab } = search;
+    if (!isGateway(lab, path.from) && !owns(path.from, path.target) && !avoidsPublishing(lab, path))
+      return path;
     first ??= path;
   }
   return first;

@@ -10,7 +10,14 @@ import { nearestSegments } from "../../questions/load/sites.ts";
 import { PRIVATE_PORTS } from "../../search/corrections/correction.ts";
 import { lineContinuation, userWord } from "../../util/user-shell.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
-import { hasServer, likelyClients, type OwnRequest, ownRequests, serversIn } from "./candidates.ts";
+import {
+  hasServer,
+  isContainer,
+  likelyClients,
+  type OwnRequest,
+  ownRequests,
+  serversIn,
+} from "./candidates.ts";
 import { type ExamplePath, endToEndPath, probedPath } from "./paths.ts";
 import { isHttps, workingPage } from "./requests.ts";
 
@@ -101,7 +108,10 @@ export function pathHint(
   const path = isLarge(lab) ? probedPath(search) : endToEndPath(search);
   const purpose = "To find the idle timeouts and other limits of one path";
   if (path === undefined) {
-    const hasInnerServers = isLarge(lab) || (lab.orchestrators.nodes().length > 0 && hasServer(lab));
+    const hasInnerServers =
+      isLarge(lab) ||
+      (lab.orchestrators.nodes().length > 0 && hasServer(lab)) ||
+      search.clients.some((ns) => isContainer(lab, ns) && serversIn(lab, ns).length > 0);
     return `${purpose}, use --from and --to.${hasInnerServers ? "" : `\n${noServerText(lab, undefined)}`}`;
   }
   const ends = [
