@@ -40,6 +40,21 @@ const isUrgent = ({ kind, machine }: Need, _: number, all: readonly Need[]): boo
     (one) => one.kind === "remedy" && one.machine === machine && one.fault.object.kind === "source-nat",
   );
 
+/** Returns the repairs of a source NAT that follow a rule for the source which they replace. */
+const lateTranslations = (met: readonly Met[]): Met[] =>
+  met.filter(({ needs }, i) => {
+    const admitted = met.slice(0, i).flatMap((one) => one.needs.filter((need) => "source" in need));
+    return needs.some(
+      (one) =>
+        (one.kind === "snat" || (one.kind === "remedy" && one.fault.code === "node-address")) &&
+        admitted.some(({ flow }) => flow === one.flow),
+    );
+  });
+
+interface Rounds extends Omit<Opened, "repairs"> {
+  readonly met: readonly Met[];
+}
+
 export class Workbench {
   private trial: Trial | null = null;
   private readonly loaded: LoadedLabFile;
@@ -77,8 +92,33 @@ export class Workbench {
 
   /** Changes what the operator owns until all flows pass, or one meets an obstacle. */
   open(flows: readonly Flow[]): Opened {
+    const earlier = [...this.started().applied.keys()];
+    const first = this.inRounds(flows, []);
+    const { met, ...rest } = this.withNatFirst(flows, earlier, lateTranslations(first.met)) ?? first;
+    return { repairs: repairsOf(this.lab, this.positions, met), ...rest };
+  }
+
+  /** Starts again from the `earlier` steps and the `translations`, so that only the rules for the final sources remain. */
+  private withNatFirst(
+    flows: readonly Flow[],
+    earlier: readonly PlanStep[],
+    translations: readonly Met[],
+  ): Rounds | null {
+    if (translations.length === 0) return null;
+    const { trial } = this;
+    this.trial = new Trial(this.loaded);
+    // A test among them may fail again.
+    for (const one of earlier) this.apply([one]);
+    const isApplied = this.apply(translations.flatMap(({ steps }) => steps)).length === 0;
+    const rounds = isApplied ? this.inRounds(flows, translations) : null;
+    if (rounds?.obstacles.length === 0) return rounds;
+    this.trial = trial;
+    return null;
+  }
+
+  private inRounds(flows: readonly Flow[], applied: readonly Met[]): Rounds {
     const { lab } = this;
-    const met: Met[] = [];
+    const met = [...applied];
     const passed: Probed[] = [];
     const tried = new Set<string>();
     let pending = flows;
@@ -91,12 +131,12 @@ export class Workbench {
       const next = meet(lab, needs);
       const obstacles = outcomes.filter(isObstacle);
       if (obstacles.length === 0) obstacles.push(...this.apply(next.flatMap(({ steps }) => steps)));
-      if (obstacles.length > 0) return { repairs: [], passed, obstacles };
+      if (obstacles.length > 0) return { met: [], passed, obstacles };
       for (const need of needs) tried.add(needKey(need));
       met.push(...next);
       pending = lost.flatMap((group) => group.map(({ flow }) => flow));
     }
-    return { repairs: repairsOf(lab, this.positions, met), passed, obstacles: [] };
+    return { met, passed, obstacles: [] };
   }
 
   /** Each group holds the flows of which one must pass. */
