@@ -88,6 +88,8 @@ export interface Change {
   readonly isForBoot?: true;
   /** No failed probe has asked for it, so a trial omits it, together with the other changes of this name. */
   readonly part?: string;
+  /** No restart alters what it changes, so a trial without it needs no restart to show that it is optional. */
+  readonly isStatic?: true;
   /** The keys of {@link Deployment.contents} that it is known to delete. */
   readonly loses?: readonly string[] | undefined;
   /** Its kind of step, as a noun phrase such as "the options of k3s", if that never ran on the real program. */

@@ -90,7 +90,14 @@ export interface Recreation extends Reattachment<PlanStep> {
   readonly outages: readonly string[];
   /** The kinds of steps in each phase that never ran on real Docker. */
   readonly unproven: Reattachment<string>;
+  /** Sentences about the commands of `attach`. */
+  readonly notes: readonly string[];
 }
+
+/** The lab does not keep these options, so no command can repeat them. */
+export const RECONNECTION_NOTE =
+  "If a container had --link or --driver-opt, add that to its network connect.";
+const ROLLBACK_NOTE = "The update without options only keeps a rollback from detaching the service again.";
 
 /** Returns the options of `service update`; none if the service does not use the network. */
 function serviceOptions({ spec, ports }: ServiceObject, network: NetworkObject): Reattachment<string> {
@@ -532,6 +539,10 @@ export function recreation(
       ],
       attach: stopped.every(isScalable) ? [] : ["starting them again"],
     },
+    notes: [
+      ...(containers.length > 0 ? [RECONNECTION_NOTE] : []),
+      ...(users.some((one) => forgetDetached(swarm, one).length > 0) ? [ROLLBACK_NOTE] : []),
+    ],
   };
 }
 
@@ -540,7 +551,7 @@ export function recreateOverlay(lab: Lab, vni: number, change: NetworkChange): R
   const swarm = swarmStateOf(lab);
   const network = swarmNetworks(lab).find((one) => one.vni === vni);
   if (swarm === null || network === undefined) return [];
-  const { detach, replace, attach, disruption } = recreation(lab, swarm, [network], change);
+  const { detach, replace, attach, disruption, notes } = recreation(lab, swarm, [network], change);
   const pins = usersOf(swarm, [network]).flatMap((service) => pinSteps(swarm, service));
   const pinned = shortList(pins.map(({ object }) => object));
   const effect = pins.length === 0 ? "" : `, and keeps ${pinned} on the nodes with the data from now on`;
@@ -551,6 +562,7 @@ export function recreateOverlay(lab: Lab, vni: number, change: NetworkChange): R
   const remedy = {
     ...disruptive(disruption + addressLoss(moved) + effect, [...pins, ...detach, ...replace, ...attach]),
     action: `recreate the network ${network.name}${setting ?? ""}`,
+    ...(notes.length > 0 && { note: notes.join(" ") }),
   };
   const others = swarmNetworks(lab)
     .filter(

@@ -33,7 +33,7 @@ const MAX_ITEMS = 4;
 const MAX_EFFECTS = 2;
 const COMMAND_INDENT = "       ";
 const BOTH_PARTS =
-  "The script applies both parts. If you have typed the first, add it to the lab file before you write the script.";
+  "The script applies both parts, in the order of the numbers. If you have typed the first, add it to the lab file before you write the script.";
 
 /** How much of an answer is printed. */
 interface Detail {

@@ -53,11 +53,18 @@ function marked(change: Change, deployment: Deployment | null): Change {
   return { ...change, unproven: deployment?.unproven ?? (kinds.filter(Boolean).join(", ") || undefined) };
 }
 
+const closingsOf = (moves: readonly Move[]): readonly Change[] =>
+  moves.find((move) => move.closings !== undefined)?.closings ?? [];
+
+/** Returns the steps of moves, and then those that close the unused ports. */
+export const closedSteps = (moves: readonly Move[]): PlanStep[] => [
+  ...stepsOf(moves),
+  ...closingsOf(moves).flatMap(({ steps }) => steps),
+];
+
 /** Returns the moves of a plan, the first of which compares the cluster and saves endangered data, and the last of which closes ports and makes all steps permanent. `lab` is the one before the plan. */
 export function completedPlan(lab: Lab, deployment: Deployment | null, moves: readonly Move[]): Move[] {
-  const closings = moves.find((move) => move.closings !== undefined)?.closings ?? [];
-  const steps = [...stepsOf(moves), ...closings.flatMap((change) => change.steps)];
-  const ending = [...closings, ...lastingChanges(lab, steps)];
+  const ending = [...closingsOf(moves), ...lastingChanges(lab, closedSteps(moves))];
   const last = moves.findLastIndex(({ remedy }) => !onlyWaits(remedy));
   const start = deployment?.safeguards?.(changesOf(moves)) ?? [];
   const groups = moves.map((move, i) => [

@@ -5,12 +5,14 @@ import type { Finding } from "../../check/duties/finding.ts";
 import type { LabCheck } from "../../check/verdict/check-lab.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { Baseline, type Failing } from "../gate/baseline.ts";
 import { Search, type Tried } from "../search.ts";
 import { hasDesign, type Move, stepsOf, withChanges } from "../trial/goal.ts";
+import { Trial } from "../trial/trial.ts";
 import { ClusterGoal, type ClusterState } from "./goal.ts";
-import { changesOf } from "./items.ts";
+import { changesOf, closedSteps } from "./items.ts";
 import type { Survey } from "./survey.ts";
 
 const onlyFragments = ({ link }: Finding): boolean => link?.state === "fragments";
@@ -75,7 +77,29 @@ function without(moves: readonly Move[], omitted: readonly Change[], prelude: re
   return rest.with(0, withChanges(rest[0], [...start, ...rest[0].changes!]));
 }
 
-/** Omits the parts without which `check` passes, and marks those that only avoid fragments. Each trial has the gate and the restarts. */
+/** Runs the steps without their guards and the gate. Returns what `check` then finds. */
+function remainderAfter(
+  { loaded }: Failing,
+  goal: RequestsGoal,
+  moves: readonly Move[],
+): "faults" | "fragments" | "nothing" {
+  try {
+    const trial = new Trial(loaded);
+    if (trial.apply(closedSteps(moves)) !== null || goal.examine(trial, moves).faults.length > 0)
+      return "faults";
+    return goal.isWhole ? "nothing" : "fragments";
+  } catch (error) {
+    if (error instanceof UsageError || error instanceof NotModelledError) return "faults";
+    throw error;
+  }
+}
+
+/** A plan that serves every request. It is `verified` if it has passed the gate and the restarts, and `check` too. */
+interface Smaller extends Pick<Tried<ClusterState>, "moves" | "completed"> {
+  readonly verified?: Tried<ClusterState>;
+}
+
+/** Omits the parts without which `check` passes, and marks those that only avoid fragments. */
 export function trimmed(
   failing: Failing,
   survey: Survey,
@@ -83,31 +107,39 @@ export function trimmed(
   outcome: Tried<ClusterState>,
   onTry: (tries: number, moves: readonly Move[]) => void,
 ): Trimmed {
-  const trials = new Map<string, (Tried<ClusterState> & { isWhole: boolean }) | null>();
-  const tryWithout = (omitted: readonly Change[]) => {
+  const run = (moves: readonly Move[], omitted: readonly Change[]): Smaller | null => {
+    const goal = new RequestsGoal(failing.lab, survey, deployment);
+    // With an outage, the rest is not offered as a plan of its own.
+    if (moves.some(disrupts) && omitted.every(({ isStatic }) => isStatic)) {
+      onTry(1, moves);
+      const remainder = remainderAfter(failing, goal, moves);
+      if (remainder !== "nothing") return remainder === "fragments" ? { moves, completed: moves } : null;
+    }
+    const tried = new Search(new Baseline(failing, goal), goal, onTry).tryOut(moves);
+    if (!tried?.verified || tried.harm !== undefined || tried.breaksRequest) return null;
+    return { moves: tried.moves, completed: tried.completed, ...(goal.isWhole && { verified: tried }) };
+  };
+  const trials = new Map<string, Smaller | null>();
+  const tryWithout = (omitted: readonly Change[]): Smaller | null => {
     const moves = without(outcome.moves, omitted, deployment?.prelude ?? []);
     const key = JSON.stringify(stepsOf(moves));
     // The survey was the trial without any step.
     if (moves.length === 0 && !survey.check.findings.every(onlyFragments)) return null;
-    if (!trials.has(key)) {
-      const goal = new RequestsGoal(failing.lab, survey, deployment);
-      const tried = new Search(new Baseline(failing, goal), goal, onTry).tryOut(moves);
-      const isGood = tried?.verified && tried.harm === undefined && !tried.breaksRequest;
-      trials.set(key, isGood ? { ...tried, isWhole: goal.isWhole } : null);
-    }
-    return trials.get(key);
+    if (!trials.has(key)) trials.set(key, run(moves, omitted));
+    return trials.get(key)!;
   };
-  let [whole, small] = [outcome, outcome];
+  let whole = outcome;
+  let small: Smaller = { ...outcome, verified: outcome };
   let [needless, spare]: Change[][] = [[], []];
   for (const part of partsOf(outcome.moves)) {
     const least = tryWithout([...spare, ...part]);
     if (!least) continue;
     [small, spare] = [least, [...spare, ...part]];
-    const omitted = least.isWhole ? spare : [...needless, ...part];
-    const rest = tryWithout(omitted);
-    if (rest?.isWhole) [whole, needless] = [rest, omitted];
+    const omitted = least.verified ? spare : [...needless, ...part];
+    const rest = tryWithout(omitted)?.verified;
+    if (rest) [whole, needless] = [rest, omitted];
   }
-  if (small === whole) return { outcome: whole };
+  if (small.verified === whole) return { outcome: whole };
   const [all, needed] = [whole.completed, small.completed].map(titlesOf);
   const isOutageOptional = !small.moves.some(disrupts) && needed.every((title) => all.includes(title));
   // The steps that complete a plan can have other titles in its two forms.

@@ -135,7 +135,7 @@ describe("a subnet that overlaps the clients' network", () => {
       "lab$ wait 5s",
       "vm$ docker network create -d overlay --ingress --subnet 10.0.0.0/24 ingress",
     );
-    expect(notesOf(explain(outside, "alice", CALL).fix!.steps)).toEqual([]);
+    expect(notesOf(explain(outside, "alice", CALL).fix!.steps)).toEqual([expect.not.stringMatching(/pool/)]);
   });
 
   test("gets a route if it is that of docker0, which says whom it serves", () => {

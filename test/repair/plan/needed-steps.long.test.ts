@@ -76,6 +76,50 @@ test.each(
   expect(needless.map(({ title }) => title)).toEqual([]);
 });
 
+test("the overlay's MTU in the plan's own tunnel is optional if the nodes reassemble fragments", () => {
+  const source = swarm("cgnat", 1500, []);
+  const steps = plainItems(checkSource(source).plan!.steps);
+  expect(steps.filter(({ title }) => /with WireGuard/.test(title))).toHaveLength(1);
+  expect(steps.filter(({ isOptional }) => isOptional).map(({ title }) => title)).toEqual([
+    "Take all services and containers off ingress",
+    "Create ingress again with com.docker.network.driver.mtu=1420",
+    "Attach them again",
+  ]);
+});
+
+test("that MTU is required if a node cannot reassemble them", () => {
+  const source = swarm("cgnat", 1500, [
+    "n1$ sysctl -w net.ipv4.ipfrag_low_thresh=0 net.ipv4.ipfrag_high_thresh=0",
+  ]);
+  const steps = plainItems(checkSource(source).plan!.steps);
+  expect(steps.filter(({ title }) => /^Create ingress again/.test(title))).toHaveLength(1);
+  expect(steps.filter(({ isOptional }) => isOptional)).toEqual([]);
+});
+
+test("a plan admits no source that its own NAT rule replaces", () => {
+  const { plan } = checkSource(`---
+segments: { a: { subnet: 192.168.8.0/24 }, b: { subnet: 192.168.9.0/24 } }
+machines:
+  n1: { b: 192.168.9.11, docker: true, gateway: 192.168.9.2 }
+  gw: { a: 192.168.8.1, b: 192.168.9.2, forward: true }
+  n2: { a: 192.168.8.12, docker: true }
+---
+${block([
+  "n1$ docker swarm init >/dev/null; docker swarm join-token -q worker",
+  "<token>",
+  "n2$ docker swarm join --token <token> 192.168.9.11:2377",
+  "n1$ docker service create -q --name web -p 8080:80 --mode global whoami",
+  "gw$ iptables -t nat -A POSTROUTING -o eth1 -j MASQUERADE",
+  "n1$ iptables -A INPUT -p udp --dport 4789 -j DROP",
+  "lab$ wait 200s",
+])}`);
+  const [translation, admission] = plainItems(plan!.steps);
+  expect([translation.machines, admission.commands.map(({ command }) => command)]).toEqual([
+    ["gw"],
+    ["iptables -I INPUT 1 -s 192.168.8.12 -p udp --dport 4789 -j ACCEPT"],
+  ]);
+});
+
 test("a plan omits a correction and its cause if its tunnel makes them needless", () => {
   const forward = (protocol: string, port: number, to: string) =>
     `gw$ iptables -t nat -A PREROUTING -i eth1 -p ${protocol} --dport ${port} -j DNAT --to ${to}`;

@@ -83,7 +83,7 @@ function fitNetworks(
   ready: readonly Step[],
 ): Change[] {
   if (networks.length === 0) return [];
-  const { detach, replace, attach, disruption, outages, unproven } = recreation(lab, swarm, networks, {
+  const { detach, replace, attach, disruption, outages, unproven, notes } = recreation(lab, swarm, networks, {
     mtu,
     asksCluster: true,
   });
@@ -103,6 +103,7 @@ function fitNetworks(
     {
       title: "Attach them again",
       steps: attach,
+      note: notes.join(" ") || undefined,
       unproven: unproven.attach.join(", ") || undefined,
     },
   ];
@@ -258,8 +259,7 @@ class SwarmDeployment implements Deployment {
     );
     const oversized = this.overlays.filter((one) => outerMtuOf(one) > pathMtu);
     const changes = fitNetworks(lab, swarm, oversized, pathMtu, [...paths, ...this.awaitMembers()]);
-    // Without these changes, the plan's own tunnel would fragment packets, and no plan may add a fault.
-    return layout.newTunnel === undefined ? changes.map((one) => ({ ...one, part: "overlays" })) : changes;
+    return changes.map((one) => ({ ...one, part: "overlays", isStatic: true }));
   }
 
   restart(names: readonly string[]): Change {

@@ -29,7 +29,14 @@ import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
 import { disruptive, ipRoute, type Remedy, remedy, step } from "../../fix/remedy.ts";
 import { command } from "../../fix/shell-line.ts";
-import { addressFlags, addressLoss, aliasFlags, recreateOverlay, requestsOn } from "../recreate-overlay.ts";
+import {
+  addressFlags,
+  addressLoss,
+  aliasFlags,
+  RECONNECTION_NOTE,
+  recreateOverlay,
+  requestsOn,
+} from "../recreate-overlay.ts";
 import { gatewayDevice, swarmNetworks, swarmStateOf } from "../state.ts";
 
 /** Where the search for an unused /24 starts, and its step: 10.200.0.0, 10.201.0.0 and so on. */
@@ -65,7 +72,7 @@ function moveOverlay(lab: Lab, vni: number, old: Pick<Attachment, "addr" | "pref
     pool &&
     `The swarm's address pool ${subnetText(pool)} can assign ${subnetText(old)} again, so give each new overlay network a --subnet, also in stack files.`;
   const remedies = recreateOverlay(lab, vni, { subnet: spareSubnet(lab, old.prefixLen) });
-  return remedies.map((one) => ({ ...one, ...(note && { note }) }));
+  return remedies.map((one) => ({ ...one, ...(note && { note: `${note} ${one.note ?? ""}`.trim() }) }));
 }
 
 /** Describes the overlap of an overlay's subnet with a network that a node has a route to. */
@@ -137,7 +144,10 @@ function recreateBridge(lab: Lab, machine: string, inside: Attachment): Remedy[]
   const move =
     users.length === 0
       ? remedy(steps)
-      : disruptive(`disconnects the containers on ${name}${addressLoss(users)}`, steps);
+      : {
+          ...disruptive(`disconnects the containers on ${name}${addressLoss(users)}`, steps),
+          note: RECONNECTION_NOTE,
+        };
   return [{ ...move, action: `recreate the network ${name} with the subnet ${subnet}` }];
 }
 
