@@ -11,7 +11,7 @@ const OPTIONS = new Map(
 );
 /** Options of Docker, iptables, k3s and Traefik. */
 const FOREIGN =
-  /^--(add-host|(advertise|listen)-addr|data-path-port|exec-root|sysctl|cluster-cidr|\w+-external-ip|ping|pol)$/;
+  /^--(add-host|(advertise|listen)-addr|data-path-port|driver-opt|exec-root|sysctl|cluster-cidr|\w+-external-ip|ping|pol)$/;
 
 /**
  * The commands that print the messages of a file. The first row that matches counts. A file that is named after a command,
