@@ -1,4 +1,4 @@
-/** Words the verdict of `meshwire run` for its report. */
+/** Words the verdict of `meshwire run` for its first line and its report. */
 
 import type { CommandResult } from "../lab/file/command-result.ts";
 import type { LabFileRun } from "../lab/file/run.ts";
@@ -23,12 +23,15 @@ export const isUncheckedFailure = ({ ok, problem, result }: CommandResult): bool
   result.status !== 0 &&
   !isHarmlessFailure(result.status, programsOf(result));
 
-function headlineOf({ results, failures, problems }: LabFileRun, verdict: Verdict): string {
+/** `updated` is the number of mismatches that `--update` accepts. */
+function headlineOf({ results, failures, problems }: LabFileRun, verdict: Verdict, updated: number): string {
   const checked = results.filter(({ ok, problem }) => ok !== null && problem === null).length;
   const wrong = failures - problems;
   const counts = [
     ...(problems > 0 ? [`${plural(problems, "command")} could not run`] : []),
-    ...(wrong > 0 ? [`${wrong} of ${plural(checked, "checked command")} not as expected`] : []),
+    ...(wrong > 0
+      ? [`${wrong} of ${plural(checked, "checked command")} ${updated > 0 ? "updated" : "not as expected"}`]
+      : []),
   ];
   if (counts.length === 0)
     counts.push(
@@ -41,7 +44,7 @@ function headlineOf({ results, failures, problems }: LabFileRun, verdict: Verdic
 }
 
 /** `end` is the judgement of the run, or the message of the error that has ended it. */
-export function runAnswer(run: LabFileRun, end: Judgement | string): RunAnswer {
+export function runAnswer(run: LabFileRun, end: Judgement | string, updated: number = 0): RunAnswer {
   const mismatches = run.results
     .filter(({ ok }) => ok === false)
     .map(
@@ -55,5 +58,5 @@ export function runAnswer(run: LabFileRun, end: Judgement | string): RunAnswer {
   if (typeof end === "string")
     return { verdict: "undecided", headline: "The run ended with an error.", remarks: [end], mismatches };
   const { verdict, doubts } = end;
-  return { verdict, headline: headlineOf(run, verdict), remarks: doubts.map(doubtText), mismatches };
+  return { verdict, headline: headlineOf(run, verdict, updated), remarks: doubts.map(doubtText), mismatches };
 }

@@ -33,7 +33,10 @@ ${lines.join("\n")}
 \`\`\`
 `;
 const SERVER = `b$ echo "events {} http { server { listen 80; return 200 ok; } }" > n.conf; nginx -c /root/n.conf`;
-const ENDLESS = lab("b$ iperf3 -s -D", "a$ echo started", "a$ iperf3 -c 10.1.0.2 -t 3000");
+const ENDLESS = lab("b$ iperf3 -s -D", "a$ iperf3 -c 10.1.0.2 -t 3000");
+
+const capturesStarted = (directory: string) =>
+  vi.waitUntil(() => /partial-\d+.\d/.test(readdirSync(directory, { recursive: true }).join()), 30_000);
 const ENDS = ["--from", "a", "--to", "10.1.0.2:80"];
 const shipped = (name: string): string =>
   readFileSync(new URL(`../../captures/${name}.md`, import.meta.url), "utf8");
@@ -162,14 +165,8 @@ test.each(
 });
 
 test("a change cancels a run, which leaves no files", async () => {
-  const { directory, nextRun, save, printed } = watch(ENDLESS, [
-    "run",
-    "--captures",
-    "out",
-    "--snaplen",
-    "60",
-  ]);
-  await printed("stdout", "started");
+  const { directory, nextRun, save } = watch(ENDLESS, ["run", "--captures", "out", "--snaplen", "60"]);
+  await capturesStarted(directory);
   save("---\nmachines: [\n---\n");
   expect((await nextRun()).stderr).toMatch(/^\nwatch: lab.md changed; cancelled/);
   expect(Object.keys(filesIn(directory))).toEqual(["lab.md"]);
@@ -193,8 +190,8 @@ test("a change cancels the jobs of all threads", async () => {
 });
 
 test("Ctrl-C lets a run complete its captures", async () => {
-  const { directory, printed, interrupt } = watch(ENDLESS, ["run", "--captures", "out", "--snaplen", "60"]);
-  await printed("stdout", "started");
+  const { directory, interrupt } = watch(ENDLESS, ["run", "--captures", "out", "--snaplen", "60"]);
+  await capturesStarted(directory);
   expect(await interrupt()).toBe(130);
   expect(Object.keys(filesIn(directory)).join()).toContain("all.pcapng");
 });

@@ -3,8 +3,14 @@
 import type { LabFileRun } from "../../lab/file/run.ts";
 import { type Judgement, judge, skipped } from "../../lab/verdict.ts";
 
-/** A command that could not run, or a pin that had no effect, is bad input. That has the status of an undecided run. */
-export function finalJudgement({ results, failures, judgement, live }: LabFileRun): Judgement {
+/**
+ * A command that could not run, or a pin that had no effect, is bad input. That has the status of an undecided run.
+ * `updated` is the number of mismatches that `--update` accepts.
+ */
+export function finalJudgement(run: LabFileRun, updated: number): Judgement {
+  const { results, live } = run;
+  const failures = run.failures - updated;
+  const judgement = run.judgeFailures(failures);
   const badInput = [
     ...results.flatMap(({ problem, command: { line } }) =>
       problem === null ? [] : skipped(`the command on line ${line} could not run`, "correct or remove it"),

@@ -2,19 +2,16 @@
 
 import { dirname, join, relative, sep } from "node:path";
 import type { LabFileRun } from "../../lab/file/run.ts";
-import type { Report } from "../../report/model.ts";
+import type { Report, RunAnswer } from "../../report/model.ts";
 import { ReportBuilder } from "../../report/report.ts";
-import { runAnswer } from "../../report/run-answer.ts";
 import { fileNames } from "../io/file-name.ts";
 import { writeFileWithParents } from "../io/files.ts";
 import { htmlPage } from "../io/html-page.ts";
-import { finalJudgement } from "./judgement.ts";
 
 export interface ReportFile {
   /** Must be called after each command. */
   after(): void;
-  /** `error` is the message of the error that has ended the run. */
-  write(error?: string): void;
+  write(answer: RunAnswer): void;
 }
 
 /**
@@ -30,8 +27,7 @@ export function reportFile(path: string, run: LabFileRun, captures: string | nul
   const builder = new ReportBuilder(run, pcapngOf);
   return {
     after: () => builder.after(),
-    write: (error) =>
-      writeReport(path, { ...builder.finish(), run: runAnswer(run, error ?? finalJudgement(run)) }),
+    write: (answer) => writeReport(path, { ...builder.finish(), run: answer }),
   };
 }
 

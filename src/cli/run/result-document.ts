@@ -5,12 +5,18 @@ import { connectionLine, tcpConnections } from "../../report/summary.ts";
 import type { CaptureSet } from "../capture/capture-set.ts";
 
 /** Returns the results of a run as JSON data, without the common keys. Times are in ns of virtual time since the lab started. */
-export function resultDocument(file: string, run: LabFileRun, written: CaptureSet | null = null): object {
+export function resultDocument(
+  file: string,
+  run: LabFileRun,
+  written: CaptureSet | null = null,
+  updated: number = 0,
+): object {
   const { lab, captures: windows } = run.live;
   return {
     lab: file,
     seed: lab.seed,
     virtualNs: lab.sim.now,
+    ...(updated > 0 && { updated }),
     commands: run.results.map(({ command, result, ok, diff, atNs, tookNs }) => ({
       machine: command.machine,
       command: command.text,

@@ -10,10 +10,10 @@ import { labReaders, writeLabFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 
 /**
- * Replaces the expected output that did not match. Throws FileError and leaves the file alone if it was
- * edited during the run, or if the result would not load, as when a wildcard that a command uses is gone.
+ * Returns a function that replaces the expected output that did not match. Throws FileError if the result would not
+ * load, as when a wildcard that a command uses is gone. The function throws it if the file was edited during the run.
  */
-export function updateLabFile(run: LabFileRun, parameters: ParameterValues, terminal: Terminal): void {
+export function prepareUpdate(run: LabFileRun, parameters: ParameterValues, terminal: Terminal): () => void {
   const { source } = run.labFile;
   const { file } = source;
   if (run.labFile.isScript)
@@ -29,5 +29,5 @@ export function updateLabFile(run: LabFileRun, parameters: ParameterValues, term
     throw new FileError(`${file} was not updated, because it would then have this error:\n${error.message}`);
   }
   const { secrets } = run.loaded;
-  writeLabFile(file, secrets.labText, secrets.restore(text));
+  return () => writeLabFile(file, secrets.labText, secrets.restore(text));
 }
