@@ -72,7 +72,11 @@ export function printWarnings(warnings: readonly string[], output: Output): void
 }
 
 /** Prints the remedy of one fault of a dumped host. */
-export function printRemedy(fix: Remedy, { isVerified, warnings = [] }: TriedFault, output: Output): void {
+export function printRemedy(
+  fix: Remedy,
+  { isVerified, doubt, warnings = [] }: TriedFault,
+  output: Output,
+): void {
   const { disruption, thirdParty } = fix;
   if (thirdParty !== undefined) {
     output.out(`${wrap(`No safe fix: ${thirdPartyAdvice(thirdParty)}.`)}\n`);
@@ -80,7 +84,9 @@ export function printRemedy(fix: Remedy, { isVerified, warnings = [] }: TriedFau
   }
   output.out(isVerified ? `${output.green("Fix:")}\n` : "Not tried:\n");
   for (const command of commandsOf(fix)) output.out(`${commandText(command, "  ")}\n`);
-  const notes = [notesOf(fix), fix.note ?? [], fix.remainder ?? []].flat().map(asWarning);
+  // A cause with a tried fix has already printed its doubt.
+  const isStated = isVerified && doubt !== undefined && fix.remainder?.endsWith(` ${doubt}.`);
+  const notes = [notesOf(fix), fix.note ?? [], (!isStated && fix.remainder) || []].flat().map(asWarning);
   printWarnings([...(disruption === undefined ? [] : [`it ${disruption}`]), ...notes, ...warnings], output);
 }
 

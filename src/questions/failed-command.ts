@@ -20,7 +20,7 @@ export function afterFailure<Found extends Pick<Fault, "code" | "message">>(
     const place = written ? `${written.file}:${written.first}` : `line ${command.line}`;
     const words = [failed.name, ...failed.args.slice(0, 2)].join(" ");
     const error = errorLine(failed.error) ?? `status ${failed.status}`;
-    const message = `\`${words}\` failed at ${place} (${error}), which may be the cause. ${fault.message}`;
+    const message = `\`${words}\` failed at ${place} (${error}), before the request. ${fault.message}`;
     return { ...fault, message };
   }
   return fault;

@@ -89,7 +89,7 @@ const withoutFinalTest = (moves: readonly Move[]): Move[] =>
     return changes && changes.length < move.changes!.length ? withChanges(move, changes) : move;
   });
 
-const SEARCH_LIMIT_TEXT = "The search for a fix stopped at its limit, so an untried change may work";
+const SEARCH_LIMIT_TEXT = "Further fixes were not examined, because the search reached its limit";
 
 /** Where a branch of the search stands. */
 interface Branch<Found> {
@@ -288,10 +288,7 @@ export class Search<Found extends Examination> {
       if (isPlan || !(error instanceof UsageError || error instanceof NotModelledError)) throw error;
       if (error instanceof BusyError) this.busy.push(error);
       const notes = [
-        note(
-          "unmeasured",
-          `The side effects of the fix were not measured: ${error.message.replace(/\.$/, "")}.`,
-        ),
+        note("unmeasured", `The effects of the fix were not examined: ${error.message.replace(/\.$/, "")}.`),
       ];
       return { ...UNMEASURED, harm: overreach(candidate), notes, isUnmeasured: true };
     }

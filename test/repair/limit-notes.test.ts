@@ -16,7 +16,7 @@ test("a cause with untried remedies says so, and keeps its proof", () => {
     {
       ...faults[0],
       remedies: [],
-      message: "Closed. The search for a fix stopped at its limit, so an untried change may work",
+      message: "Closed. Further fixes were not examined, because the search reached its limit",
     },
   ]);
 });
@@ -26,7 +26,7 @@ test("a correction that fails the gate loses its proof", () => {
   const faults = [
     { ...faultNamed("Closed", { ...touch("a"), effect: "exposes" }), proof: "proof", correction },
   ];
-  const rejection = ". A change that works is not offered, because it also exposes another service";
+  const rejection = ". No safe fix: a change works, but it also exposes another service";
   expect(withTriedFixes(loaded, faults, ({ applied }) => (applied.size > 0 ? [] : faults))).toEqual([
     {
       ...faultNamed("Closed"),

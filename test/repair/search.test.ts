@@ -406,5 +406,5 @@ test("an error of the gate leaves the fix, with a note", () => {
   const search = new Search(new Baseline(failing, { ...goal, clusterFaults }), goal, () => {});
   search.repair({ designs: [] });
   expect(search.fix).toMatchObject({ verified: true, isUnmeasured: true });
-  expect(JSON.stringify(search.fix?.notes)).toContain("were not measured: db is off.");
+  expect(JSON.stringify(search.fix?.notes)).toContain("were not examined: db is off.");
 });

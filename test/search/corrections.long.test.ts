@@ -302,7 +302,7 @@ test("a correction that would close another server's port is only a suspected ca
   expect(causes[1]).toMatchObject({
     line: 12,
     certainty: "suspected",
-    evidence: [expect.stringContaining("not offered")],
+    evidence: [expect.stringContaining("is not safe")],
   });
   expect(fix!.commands[0].command).toContain("-s 192.0.2.0/24");
 });

@@ -78,7 +78,7 @@ function unansweredArp(lab: Lab, lost: ClusterNode, others: readonly ClusterNode
   const old = asked.find(({ address }) => link && contains(link, address) && !ownerOf(lab, address));
   if (old === undefined) return undefined;
   const [former, present] = [old.address, lost.address].map((one) => formatIp(one));
-  const message = `Gossip with ${lost.name} has split, and ${old.name} gets no ARP reply from ${former}: ${lost.name} has probably changed its address to ${present}`;
+  const message = `Gossip with ${lost.name} has split, and ${old.name} gets no ARP reply from ${former}, while ${lost.name} has the address ${present}`;
   return {
     cause: fault("node-address", objectAt(lost.name, "node-address"), message),
     advice: `run ${ASK_ADDRESS} on ${lost.name}. If it prints ${former}, restore that address, or join the swarm again`,
@@ -96,7 +96,7 @@ function explain(lab: Lab, lost: ClusterNode, others: readonly ClusterNode[]): E
   const direct = all.filter(({ name, address }) => ownerOf(lab, address)?.machine === name);
   const unroutable = all.find((one) => publicPeerOf(one, direct) !== undefined);
   if (unroutable !== undefined) {
-    const message = `${split}. ${unroutable.name} seems to advertise its private address ${formatIp(unroutable.address)} to a peer on the internet`;
+    const message = `${split}. ${unroutable.name} has the private address ${formatIp(unroutable.address)}, and a peer on the internet`;
     return {
       cause: fault("node-address", objectAt(unroutable.name, "node-address"), message),
       advice: ADVICE,
@@ -113,7 +113,7 @@ function explain(lab: Lab, lost: ClusterNode, others: readonly ClusterNode[]): E
       cause: fault("overlay-state", objectAt(lost.name, "node"), split),
       advice: `${AFTER_RESTART} ${ADVICE}`,
     };
-  const message = `${split}. Its ports are open at ${formatIp(hidden.address)}, so ${hidden.name} or a peer probably advertises a private address`;
+  const message = `${split}. Its ports are open at ${formatIp(hidden.address)}, but ${hidden.name} is behind NAT, where a private advertised address has this effect`;
   const advice = `run ${ASK_ADDRESS} on each node. Join one that prints a private address again, with \`--advertise-addr\` and its public one, such as ${formatIp(hidden.address)} for ${hidden.name}`;
   return { cause: fault("node-address", objectAt(hidden.name, "node-address"), message), advice };
 }

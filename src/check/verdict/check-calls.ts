@@ -40,7 +40,7 @@ const MAX_TRIALS = 300;
 /** A trial of a large cluster takes about a second. */
 const MAX_LARGE_TRIALS = 40;
 const SEARCH_LIMIT_WARNING =
-  "the search for causes stopped at its limit, so some are only suspected or missing; check again after the fixes";
+  "further causes were not examined, because the search reached its limit; check again after the fixes";
 /** The most failed calls of one duty that are listed for a cause. */
 const MAX_EVIDENCE = 4;
 /** The most failed calls that are traced, if they must work. */

@@ -107,7 +107,7 @@ function hopFault(failure: Failure, hop: Hop, ns: NetNs): Fault | null {
   const effect = `so they leave ${outside.dev.name} with the source ${after.src}, which replies cannot reach`;
   const forget = entryRemoval(ns, hop, protocol);
   const isOld = forget.length > 0 && usesOldEntry(hop);
-  const message = `${placeText(hop)} does not masquerade the packets of ${subnet}, ${effect}${isOld ? ". Their conntrack entry may be older than the rule" : ""}`;
+  const message = `${placeText(hop)} does not masquerade the packets of ${subnet}, ${effect}${isOld ? ". They follow an existing conntrack entry, which no later rule changes" : ""}`;
   const first = isOld ? [remedy(forget)] : [];
   const isFlushed = bridge && lab.orchestrators.isContainerBridge(bridge.dev) && !rulesOf(ns, "nat").length;
   const hint = isFlushed ? ". Its nat table is empty: after a flush, restart the container engine" : "";

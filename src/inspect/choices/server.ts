@@ -59,7 +59,7 @@ export const proxyServer: ChoiceAt = (failure, hop, ns): Choice<Attachment | nul
     fault(better) {
       const state =
         chosen === null ? "no container of its network has that address" : "nothing listens there";
-      const message = `The proxy ${proxy.comm} (${placeText(hop)}) sends requests to ${target}, but ${state}. ${placeText({ machine: better!.machine, netns: better!.dev.ns.name })} listens on that port at ${formatIp(better!.addr)}, so the proxy's list of servers may be out of date`;
+      const message = `The proxy ${proxy.comm} (${placeText(hop)}) sends requests to ${target}, but ${state}. ${placeText({ machine: better!.machine, netns: better!.dev.ns.name })} listens on that port at ${formatIp(better!.addr)} instead`;
       return fault("no-backend", objectAt(ns, "service"), message, [remedy(wait(CONVERGE_S))]);
     },
   };

@@ -155,7 +155,7 @@ export function withoutEmulatedMacs<T extends Fault>(lab: Lab, found: T): T {
   const objections = found.remedies.map(({ steps }) => emulatedMac(lab, steps));
   if (!objections.some(Boolean)) return found;
   const remedies = found.remedies.filter((_, i) => objections[i] === undefined);
-  const remark = remedies.length > 0 ? [] : [`a fix is not offered, because ${objections[0]}`];
+  const remark = remedies.length > 0 ? [] : [`no safe fix: ${objections[0]}`];
   return { ...found, remedies, evidence: [...found.evidence, ...remark] };
 }
 
@@ -232,7 +232,7 @@ export type Nics = ReadonlyMap<NetDevice, string>;
 export const caveatsOfCause = ({ correction, doubt, rivals = [] }: Fault): string[] =>
   correction === undefined
     ? []
-    : [doubt ?? [], rivals.map(({ message }) => `another correction works as well. ${message}`)].flat();
+    : [doubt ?? [], rivals.map(({ message }) => `another correction works too. ${message}`)].flat();
 
 /** Returns the failed command of the set-up that may explain a fault: one on its machine, on its path, or at the address that it calls. */
 export function failedSetUp(lab: Lab, { machine, trails = [] }: Fault): Doubt | null {

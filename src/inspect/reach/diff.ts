@@ -267,7 +267,7 @@ export function diffReach(
         : []),
       ...(causes.length === 0 || verdict === "true"
         ? []
-        : [`Some outcomes are approximate (${causes.join(", ")}), so a change may be missing.`]),
+        : [`Some changes were not examined (${causes.join(", ")}).`]),
       ...new Set([before, after].flatMap((lab) => coverageNotes(lab, options.from))),
       ...proxyNotes(sides.map(({ lab, marked }) => ({ lab, rows: marked }))),
       ...ftpDataNotes([before, after], merged),

@@ -43,7 +43,7 @@ const alternative = (cause: Cause): Cause => ({ ...cause, isAlternative: true })
 
 const rivalCause = (rival: Fault): Cause => ({
   ...alternative(suspected(rival, "another correction works too")),
-  evidence: ["this correction also cures the request, but what it opens and closes was not measured"],
+  evidence: ["the effects of this correction were not examined"],
 });
 
 /** Returns the other corrections that cure the request, but have failed the gate. */
@@ -87,7 +87,7 @@ const rivalText = ({ code, machine, message }: Fault): string =>
 const candidateCause = ({ moves, harm }: Outcome, locate: (fault: Fault) => Fault): Cause => ({
   ...alternative(causeOf(withRejectedCorrection(locate(moves[0].fault)))),
   doubt: `its correction is not safe: ${harm}`,
-  evidence: [`this correction is not offered, because ${harm}`],
+  evidence: [`this correction is not safe: ${harm}`],
 });
 
 // A cause is confirmed if its trial is a proof, it is the only explanation, and its object cannot be right as it is.
@@ -112,9 +112,9 @@ function doubtOf(
   rival?: Fault,
 ): string | undefined {
   if (fault.doubt) return fault.doubt;
-  if (rival !== undefined) return `${rivalPlace(rival)} also cures the request`;
+  if (rival !== undefined) return `${rivalPlace(rival)} works too`;
   if (!best.verified) return "the request still fails after a change against it";
-  if (best.isUnmeasured) return "the side effects of its fix were not measured";
+  if (best.isUnmeasured) return "the effects of its fix were not examined";
   if (!isProof(best)) return "the only change that cures the request is not safe";
   if (fault.needsProbes) return "it can be the result of blocked control traffic";
   if (fault.code === "rp-filter" && move.remedy.thirdParty !== undefined)
@@ -129,14 +129,13 @@ function doubtOf(
 /** Joins a root with the `first` fault that the packets met. */
 function behind(root: Fault, first: Fault): Fault {
   if (!isEndOfPath(first) && first.code !== root.code)
-    return { ...first, doubt: `the fix may only avoid this cause. ${root.message}` };
+    return { ...first, doubt: `the fix changes another object. ${root.message}` };
   const message = isKnown(first) ? `${root.message}. The result: ${first.message}` : root.message;
   const doubt = root.doubt ?? (isSameDecision(first, root) ? first.doubt : undefined);
   return { ...root, message, evidence: first.evidence, doubt };
 }
 
-const ONLY_PLACE =
-  "an ACCEPT in front of the drop proves only where the packet was dropped, not that the rule is wrong";
+const ACCEPTED_IN_FRONT = "the trial put an ACCEPT in front of the drop, and left the rule itself as it is";
 
 const pathLines = (faults: readonly Fault[]): string[] =>
   faults.flatMap(({ trails = [] }) => trails.flatMap(({ evidence = [] }) => evidence));
@@ -190,7 +189,7 @@ export function conclude<Tried extends Outcome>(
     fault.rivals?.some((rival) => faults.some((one) => isSameCause(one, rival))),
   );
   const competing = [...rivals, ...[...likelier, ...disputed].map((one) => one.moves[0].fault)];
-  const rejection = best.harm && `a change against this cause is not offered, because ${best.harm}`;
+  const rejection = best.harm && `a change against this cause is not safe: ${best.harm}`;
   const tested = moves.flatMap((move, i): Cause[] => {
     const fault = locate(move.basis === "root" ? behind(move.fault, first[0]) : move.fault);
     if (move.basis !== "design" && move.basis !== "correction" && !isOwn(fault, i)) return [];
@@ -199,7 +198,7 @@ export function conclude<Tried extends Outcome>(
     const remarks = [
       // The notes of the fix have the doubt of a correction.
       !fault.correction && fault.doubt,
-      doubt && move.remedy.effect === "admits" && ONLY_PLACE,
+      doubt && move.remedy.effect === "admits" && ACCEPTED_IN_FRONT,
       ...(i === 0 ? new Set(rivals.map(rivalText)) : []),
       i === 0 && rejection,
     ].flatMap((remark) => remark || []);

@@ -42,7 +42,7 @@ import { disablesSelector } from "./written-bans.ts";
 
 const UNEXAMINED_BANS = note(
   "limit",
-  "It is undecided whether the fix lifts a ban, because the search for bans stopped at its limit. After the fix, repeat the request from a banned client.",
+  "Some bans that the fix could lift were not examined. After the fix, repeat the request from a banned client.",
 );
 
 const ofPublicHost = (name: string): Note =>

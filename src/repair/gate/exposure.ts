@@ -363,7 +363,7 @@ function absentLoss(
 }
 
 const UNMEASURED =
-  "The search for the effects of the fix stopped at its limit. `meshwire diff` of the lab with and without the fix searches further.";
+  "Some effects of the fix were not examined. `meshwire diff` of the lab with and without the fix searches further.";
 
 /** `explain` prints no source ports, and lacks the options that narrow a search. */
 const searchNotes = (diffs: readonly Pick<ReachDiff, "notes">[], skipped: readonly string[]): Note[] => [
@@ -374,7 +374,7 @@ const searchNotes = (diffs: readonly Pick<ReachDiff, "notes">[], skipped: readon
     ),
   ...(skipped.length === 0
     ? []
-    : [note("limit", `The fix was not measured from ${shortList(skipped, MAX_NAMED)}.`)]),
+    : [note("limit", `The effects of the fix were not examined from ${shortList(skipped, MAX_NAMED)}.`)]),
 ];
 
 /** A search skips the sender's own addresses by default, but a lab may have no others. */

@@ -89,7 +89,7 @@ function editOf(
       : `${reason}: \`${present}\` must be \`${working}\``;
   const effect = present === null || isInUse ? "completes" : "corrects";
   const found = fault(code, object, message, [
-    { steps, effect, ...(doubt && { remainder: `Review it: ${doubt}.` }) },
+    { steps, effect, ...(doubt && { remainder: `The cause is not confirmed, because ${doubt}.` }) },
   ]);
   return {
     fault: { ...found, correction, doubt },

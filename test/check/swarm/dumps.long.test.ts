@@ -118,7 +118,7 @@ describe("gossip", () => {
     [
       "192.168.1.77",
       "node-address",
-      /from 192.168.1.77: n2 has probably changed its address to 192.168.1.12/,
+      /from 192.168.1.77, while n2 has the address 192.168.1.12/,
       /NodeAddr.* on n2. If it prints 192.168.1.77/,
     ],
   ])("has split if n1 knows no endpoint of n2; with %s unresolved, the cause is %s", (address, code, message, advice) => {
@@ -157,7 +157,7 @@ describe("gossip", () => {
     expect(cause).toMatchObject({
       code: "node-address",
       machine: "n1",
-      message: expect.stringContaining("n1 seems to advertise its private address 192.168.1.11"),
+      message: expect.stringContaining("n1 has the private address 192.168.1.11"),
     });
   });
 

@@ -30,7 +30,7 @@ test.each<[Partial<Fault>, string, string[]]>([
   [{ drop: "80/tcp", doubt: "why" }, "suspected", []],
   [{ correction }, "confirmed", []],
   [{ correction, doubt: "why" }, "suspected", ["why"]],
-  [{ correction, rivals: [BASE] }, "suspected", ["another correction works as well. A rule drops"]],
+  [{ correction, rivals: [BASE] }, "suspected", ["another correction works too. A rule drops"]],
 ])("a fault with %j is %s", (fields, certainty, caveats) => {
   const found = { ...BASE, proof: "a trial", ...fields };
   expect([certaintyOf(found), caveatsOfCause(found)]).toEqual([certainty, caveats]);

@@ -90,5 +90,5 @@ test("reach names the policy that allows or denies a port", () => {
 test("explain does not claim to have measured from a pod that is gone", () => {
   const command = "kubectl run once --rm -i --restart=Never --image=nicolaka/netshoot -- curl -sS -m 8 web";
   const { fix } = createLab({ source: sourceOf(), run: false }).explain("n1", command);
-  expect(fix!.notes.join()).toMatch(/not measured from the client's container/);
+  expect(fix!.notes.join()).toMatch(/not examined from the client's container/);
 });

@@ -78,7 +78,7 @@ test.each<[string, string[], string[], Partial<DiffOptions>, verdict: string, ch
 
 test("a note names the approximations, except rate limits", () => {
   expect(diff([...input("-m recent --rcheck -j DROP"), ...CONNLIMIT], hours("00:00")).notes).toEqual([
-    "Some outcomes are approximate (connlimit, time), so a change may be missing.",
+    "Some changes were not examined (connlimit, time).",
   ]);
 });
 

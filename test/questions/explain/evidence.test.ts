@@ -13,7 +13,7 @@ const corrected = (name: string, fields: Partial<Fault> = {}) =>
   });
 const harmful = (...moves: Move[]): Outcome => ({ ...trial(...moves), harm: "it harms" });
 const partial = (one: Move, ...faults: Fault[]): Outcome => ({ ...trial(one), verified: false, faults });
-const REFUSED = "y? this correction is not offered, because it harms";
+const REFUSED = "y? this correction is not safe: it harms";
 const RIVAL = "the command also works after a change against another cause, no-route on b: r";
 
 /** A suspected cause has a question mark before its evidence. */
@@ -48,13 +48,13 @@ test.each<[string, Outcome[], string[]]>([
   [
     "an unmeasured rival",
     [trial(corrected("x", { rivals: [rule("y")] }))],
-    ["x?", "y? this correction also cures the request, but what it opens and closes was not measured"],
+    ["x?", "y? the effects of this correction were not examined"],
   ],
   ["an exception", [trial(move(X, "detector", { effect: "admits" }))], ["x"]],
   [
     "a harmful fix",
     [harmful(move(X), move(rule("y")))],
-    ["x? a change against this cause is not offered, because it harms", "y?"],
+    ["x? a change against this cause is not safe: it harms", "y?"],
   ],
   [
     "a provider's source check",
@@ -82,12 +82,12 @@ test.each<[string, Outcome[], string[]]>([
   [
     "a rule of the user beside a provider's",
     [harmful(move(X, "detector", { thirdParty: "a" }), move(rule("y")))],
-    ["x? a change against this cause is not offered, because it harms", "y?"],
+    ["x? a change against this cause is not safe: it harms", "y?"],
   ],
   [
     "an experiment at a provider",
     [harmful(move(X, "suspect", { thirdParty: "a" }))],
-    ["x? a change against this cause is not offered, because it harms"],
+    ["x? a change against this cause is not safe: it harms"],
   ],
   [
     "a dispute about one of two moves",
@@ -113,7 +113,7 @@ test.each([
   [rule("x", { evidence: ["seen"], doubt: "d" }), "r. The result: x seen"],
   [{ ...route("s"), doubt: "d" }, "r. The result: s? d"],
   [rule("x", { code: "unknown" }), "r"],
-  [rule("x", { code: "mtu" }), "x? the fix may only avoid this cause. r"],
+  [rule("x", { code: "mtu" }), "x? the fix changes another object. r"],
 ])("a root joins the first fault (%#)", (first, cause) => {
   expect(causesOf(first, [trial(move(route("r"), "root"))])).toEqual([cause]);
 });

@@ -259,7 +259,7 @@ test("a fix that was not reduced to the end says so", () => {
     WAIT,
     FLUSH,
   );
-  expect(fix?.notes).toContainEqual(expect.stringContaining("smallest fix stopped at its limit"));
+  expect(fix?.notes).toContainEqual(expect.stringContaining("needs each of these changes was not examined"));
 });
 
 test("what worked before the event is not among the openings, but a newer server is", () => {

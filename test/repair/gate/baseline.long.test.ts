@@ -115,8 +115,7 @@ describe("the fixes of dumped hosts", () => {
     expect(
       tried(80, { ...WORKS, steps: onDb("-R INPUT 1 -p tcp --dport 81 -j DROP") }, foreign),
     ).toMatchObject({
-      message:
-        "closed. A change that works is not offered, because it closes 81/tcp of 10.1.0.20 from 10.1.0.10",
+      message: "closed. No safe fix: a change works, but it closes 81/tcp of 10.1.0.20 from 10.1.0.10",
       remedies: [foreign],
     });
   });

@@ -206,7 +206,9 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
       { fault: cause({ request: { hops: [{ ...trail.request.hops[0], netns: "gone" }] } }) },
     );
     const notes = textsOf(found.notes, "limit");
-    expect(notes).toEqual(["The fix was not measured from the client's container, which has exited."]);
+    expect(notes).toEqual([
+      "The effects of the fix were not examined from the client's container, which has exited.",
+    ]);
   });
 
   test("an opened port is described, and is new unless an earlier measurement has it", () => {
@@ -307,7 +309,7 @@ test("a repair is measured from one host of each segment first, and from routers
   const topology = `${ROUTED.replace("  r1:", `${hosts}  r1:`)}\n  node: { east: 10.2.0.20, kubernetes: true }`;
   const [before, after] = [0, 1].map(() => startLab(topology, "lab$ wait 30s").lab);
   expect(exposureOf(before, after, [moveOf([])], null).notes).toEqual([
-    note("limit", "The fix was not measured from pc3, r1, r2."),
+    note("limit", "The effects of the fix were not examined from pc3, r1, r2."),
   ]);
 });
 
@@ -383,5 +385,5 @@ test("one namespace of each subnet precedes the other hosts, and neither the cli
   const trails = [{ request: { hops: [{ machine: "app", netns: "client" }] } } as never];
   expect(
     exposureOf(before, after, [moveOf([], { fault: { ...faultNamed("a"), trails } })], "app").notes,
-  ).toEqual([note("limit", "The fix was not measured from pc, app/a2.")]);
+  ).toEqual([note("limit", "The effects of the fix were not examined from pc, app/a2.")]);
 });

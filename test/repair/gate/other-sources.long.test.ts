@@ -138,7 +138,7 @@ test("a ban behind too many drops is undecided", () => {
   const rules = [...Array(9).fill("INPUT -p icmp -j DROP"), `INPUT ${OTHER}`];
   const { notes } = measured(rules, [`-I INPUT ${PINGS}`]);
   expect(textsOf(notes, "unmeasured", "limit")).toEqual([
-    expect.stringContaining("undecided whether the fix lifts a ban"),
+    expect.stringContaining("bans that the fix could lift were not examined"),
   ]);
 });
 

@@ -31,7 +31,7 @@ function searchAfter(latest: Search<ClusterState>["latest"], outcomes: Tried<Clu
   return search;
 }
 
-const limitText = "The search for a fix stopped at its limit, so an untried change may work";
+const limitText = "Further fixes were not examined, because the search reached its limit";
 
 test.each([
   ["a harm", outcomeOf({ harm: "it opens" }), 1, ["it opens", "it opens"]],
@@ -124,8 +124,8 @@ test.each<[string, Tried<ClusterState>[], Search<ClusterState>["latest"], object
 
 test.each([
   [false, 1, "impossible", /^Obtain one\.$/],
-  [false, 2, "not-found", /^Obtain one\. .* stopped at its limit/],
-  [true, 1, "not-found", /stopped at its limit/],
+  [false, 2, "not-found", /^Obtain one\. .* reached its limit/],
+  [true, 1, "not-found", /reached its limit/],
 ])("a search that has left out a candidate (%s) after %i of 2 tries is %s", (isAtLimit, tries, status, advice) => {
   const search = { isAtLimit, tries, goal: { maxTries: 2 } };
   expect(
@@ -139,7 +139,7 @@ test.each([
 test("the limit can be the only advice", () => {
   expect(
     withLimit({ status: "not-found", reason: null }, { isAtLimit: true, limitText } as never).advice,
-  ).toBe("The search for a fix stopped at its limit, so an untried change may work.");
+  ).toBe("Further fixes were not examined, because the search reached its limit.");
 });
 
 test("another transport or address replaces the network", () => {

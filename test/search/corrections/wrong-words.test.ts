@@ -400,7 +400,7 @@ test.each([
     masquerade("-o eth2"),
     OUTBOUND,
     "corrects",
-    expect.stringMatching(/^Review it: the line may be meant as it is/),
+    expect.stringMatching(/^The cause is not confirmed, because the line may be meant as it is/),
   ],
   ["-A FORWARD -i eth1 -j DROP", byRule(REPLY), "completes", expect.stringContaining("own requests")],
   [`${SNAT} 192.0.2.1`, { ...TO_DMZ, isOuter: true }, "corrects", undefined],

@@ -22,8 +22,7 @@ import { type Succession, successionsOf, twinOf } from "./successions.ts";
 import { type Action, linesOf } from "./timeline.ts";
 
 const MAX_CLAUSES = 3;
-const NOT_MINIMAL =
-  "The search for the smallest fix stopped at its limit, so the request may not need all of these changes.";
+const NOT_MINIMAL = "Whether the request needs each of these changes was not examined.";
 /** These kinds of object have no state besides their listing. */
 const STATIC_KINDS: readonly string[] = ["rule", "parameter", "route", "policy-rule"];
 
