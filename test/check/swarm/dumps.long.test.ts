@@ -169,7 +169,7 @@ describe("gossip", () => {
     });
   });
 
-  test("has probably split for a private address, if a known gateway translates the public one", () => {
+  test("names a private address, if a known gateway translates the public one", () => {
     const apart = [nodes[0], { ...nodes[1], address: ip("203.0.113.2") }];
     const lines = [
       forget("ovl-app"),
@@ -184,7 +184,7 @@ describe("gossip", () => {
     );
     expect([`${cause.code} on ${cause.machine}: ${cause.message}`, advice]).toEqual(
       matching([
-        /^node-address on n2: .*Its ports are open at 203.0.113.2, so n2 or a peer/,
+        /^node-address on n2: .*Its ports are open at 203.0.113.2, but n2 is behind NAT/,
         /such as 203.0.113.2 for n2$/,
       ]),
     );

@@ -490,7 +490,7 @@ describe("diff", () => {
     );
     const result = before.diff(after, { from: "server", to: "192.0.2.0/24" });
     expect(result.doubts.map(({ what }) => what).join()).toContain("(time)");
-    expect(result.notes).toEqual([expect.stringContaining("approximate (time)")]);
+    expect(result.notes).toEqual([expect.stringContaining("not examined (time)")]);
   });
 
   test.each([

@@ -38,7 +38,10 @@ test.each<[number, string, number, boolean, Partial<CommandResult>?]>([
 });
 
 test.each([
-  [["b$ sysctl -w x=1", "b$ sysctl -w y=1"], /^`sysctl -w x=1` failed at \S+:\d+ \(.+\), before the request\. \w/],
+  [
+    ["b$ sysctl -w x=1", "b$ sysctl -w y=1"],
+    /^`sysctl -w x=1` failed at \S+:\d+ \(.+\), before the request\. \w/,
+  ],
   [["b$ sysctl -w x=1", "...", "[1]"], /^`sysctl/],
   [["b$ sysctl -w x=1 || true", "a$ nc -z -w1 b 81"], /^[^`]/],
 ])("after %j, a cause starts with %s", (lines, start) => {
