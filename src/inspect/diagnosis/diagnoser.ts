@@ -225,12 +225,21 @@ export class Diagnoser implements DiagnosisContext {
     this.arp = all.filter(({ connection }) => isResolution(connection.protocol));
   }
 
-  /** Returns the cause of a connection's failure. Its `keyPacket` must not be -1. `first` is asked before `DETECTORS`. */
-  faultOf(observed: Observed, first: Detector = () => null): Fault {
+  /**
+   * Returns the cause of a connection's failure. Its `keyPacket` must not be -1. `first` is asked before `DETECTORS`.
+   * `reuse` may return what the detectors have found for a like connection, in place of calling them.
+   */
+  faultOf(
+    observed: Observed,
+    first: Detector = () => null,
+    reuse: (detect: () => Fault) => Fault = (detect) => detect(),
+  ): Fault {
     const failure = this.failureOf(observed);
-    const found =
-      firstFault([kernelModuleFault, publishedClusterPortFault, first, ...DETECTORS], failure) ??
-      unknownFault(failure);
+    const found = reuse(
+      () =>
+        firstFault([kernelModuleFault, publishedClusterPortFault, first, ...DETECTORS], failure) ??
+        unknownFault(failure),
+    );
     const arp = this.arpOf(failure);
     // ARP is the first traffic to find that a tunnel is broken. Neighbour discovery also passes the firewall.
     const isLost =

@@ -27,6 +27,7 @@ import type { Detector, Fault } from "../failure/failure.ts";
 import { hasUnexpectedSource, type MarkedPacket } from "../failure/outcome.ts";
 import { diagnosesOf } from "../registry.ts";
 import { Arrivals, isComplete, type WatchedProbe } from "./arrivals.ts";
+import { Fates } from "./fates.ts";
 import { ANSWER_NS, RECEIVED, sendProbe, spiOf, takeIds } from "./probe-packet.ts";
 import { isScreenable, screen } from "./screen.ts";
 
@@ -185,7 +186,13 @@ export interface Traced {
 }
 
 /** Sends at most 2,000 probes under a traced capture. It judges them once all are complete, or `waitNs` after the last. */
-export function traceOnce(lab: Lab, probes: readonly Probe[], sender: Sender, waitNs = ANSWER_NS): Traced[] {
+export function traceOnce(
+  lab: Lab,
+  probes: readonly Probe[],
+  sender: Sender,
+  waitNs = ANSWER_NS,
+  fates: Fates = new Fates(lab),
+): Traced[] {
   const firstId = takeIds(lab, probes.length);
   // An `Observation` may discard frames, and a probe without frames would pass.
   const capture = new NetworkCapture(lab, "check", { promiscuous: false, traces: true });
@@ -219,7 +226,10 @@ export function traceOnce(lab: Lab, probes: readonly Probe[], sender: Sender, wa
     const { keyPacket, detector } = deviation;
     const { packets } = observed;
     const outcome = observed.keyPacket < 0 && detector === undefined ? "unanswered" : observed.outcome;
-    const diagnose = () => diagnoser.faultOf({ ...observed, outcome, keyPacket }, detector);
+    const diagnose = () =>
+      diagnoser.faultOf({ ...observed, outcome, keyPacket }, detector, (detect) =>
+        fates.faultOf(probe, observed, deviation, detect),
+      );
     return { ...deviation, isReply: packets[keyPacket].isReply, packets, diagnose };
   };
   return probes.map((probe, i) => ({ loss: lossOf(probe, i), isComplete: isComplete(arrivals.states[i]) }));
@@ -232,11 +242,11 @@ function isDamaged({ loss }: Traced): boolean {
 }
 
 /** The probes may have filled a queue themselves, so those that one has dropped are repeated one by one. */
-function traceBatch(lab: Lab, probes: readonly Probe[]): Traced[] {
+function traceBatch(lab: Lab, probes: readonly Probe[], fates: Fates): Traced[] {
   const results = sampled(
     lab,
     "lost-probes",
-    () => traceOnce(lab, probes, sendAll),
+    () => traceOnce(lab, probes, sendAll, ANSWER_NS, fates),
     (all) =>
       all.some(isDamaged)
         ? { text: "single packets, of which some are dropped or fragmented", rank: RANK.weakness }
@@ -297,11 +307,13 @@ function probeAll<T>(lab: Lab, probes: readonly Probe[], finish: (loss: Undiagno
   const results = Array<T | null>(probes.length).fill(null);
   const { open, lost } = screenAll(lab, probes);
   const explained = new Set<string>();
+  const fates = new Fates(lab);
   const trace = (indexes: readonly number[]): void => {
     for (const batch of batchesOf(indexes))
       for (const [n, { loss, isComplete }] of traceBatch(
         lab,
         batch.map((i) => probes[i]),
+        fates,
       ).entries()) {
         if (loss !== null) results[batch[n]] ??= finish(loss);
         if (lost.length > 0 && (loss !== null || !isComplete)) explained.add(turnKey(probes[batch[n]]));
