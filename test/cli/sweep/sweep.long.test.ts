@@ -138,7 +138,7 @@ test("a run that exceeds the time limit is a timeout, and the sweep continues", 
     "{ count: [100000000, 1] }",
     "a$ ping -q -i 0.002 -c <count> -s 60000 10.0.0.1 >/dev/null\n[0]",
   );
-  expect((await run("sweep", "slow.md", "--jobs", "1", "--timeout", "4")).status).toBe(2);
+  expect((await run("sweep", "slow.md", "--jobs", "1", "--timeout", "4s")).status).toBe(2);
   expect(
     lines("slow-sweep")
       .map((line) => JSON.parse(line).verdict)
