@@ -40,7 +40,7 @@ test("every row sends all its datagrams, and the lines of a lost row reproduce i
   const { status, stdout, stderr } = await meshwire(directory, words);
   const runs: LoadRun[] = JSON.parse(stdout).runs;
   expect([status, notBack(runs)]).toEqual([1, { "crash edge": "lost" }]);
-  expect(runs.map(({ sent, sparse }) => sparse ?? sent)).toEqual(runs.map(() => 1350));
+  expect(runs.map(({ sent }) => sent)).toEqual(runs.map(() => 1350));
   expect(stderr).toMatch(/FAILED +FLOWS .*\ncrash edge +\d+ +both +no recovery +no +nat-no-mapping at edge/);
 
   const { lines } = runs.find(({ failure }) => failure === "crash edge")!.recovery!;

@@ -2,7 +2,7 @@
 
 import type { Lab } from "../../lab/lab.ts";
 import { groupBy, indexBy } from "../../util/group-by.ts";
-import { focusOfCalls, involves, isLarge } from "../duties/focus.ts";
+import { isLarge } from "../duties/focus.ts";
 import { configurationOf } from "../invariants/node-state.ts";
 import type { Call } from "./calls.ts";
 
@@ -38,6 +38,6 @@ export function thinned(lab: Lab, calls: Call[]): Call[] {
     }),
   );
   return calls
-    .filter((call) => !skipped.has(call) && involves(focusOfCalls(lab), call.from.kernel.name, call.to))
+    .filter((call) => !skipped.has(call))
     .map((call) => (represented.has(call.to) ? { maxConnections: 1, ...call } : call));
 }

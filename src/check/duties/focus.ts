@@ -9,17 +9,7 @@ export type Focus = ReadonlySet<string> | null;
 /** In a larger cluster, each fresh run and each copy of the kernels takes seconds, so the questions take shortcuts. */
 const MAX_SMALL_NODES = 8;
 
-const screened = new WeakMap<Lab, Focus>();
-
-export const isLarge = (lab: Lab): boolean =>
-  screened.has(lab) || lab.orchestrators.nodes().length > MAX_SMALL_NODES;
-
-/** Makes all later checks of a lab take those shortcuts, and limits their calls. Single packets still test each pair of nodes. */
-export function takeShortcuts(lab: Lab, calls: Focus): void {
-  screened.set(lab, calls);
-}
-
-export const focusOfCalls = (lab: Lab): Focus => screened.get(lab) ?? null;
+export const isLarge = (lab: Lab): boolean => lab.orchestrators.nodes().length > MAX_SMALL_NODES;
 
 export const involves = (focus: Focus, ...machines: string[]): boolean =>
   focus === null || machines.some((name) => focus.has(name));

@@ -37,45 +37,18 @@ export class QuietTime {
   }
 }
 
-/** Pauses the routine work of the lab's daemons, such as gossip and heartbeats. */
-export class RoutinePause {
-  private readonly lab: Lab;
-  private paused: readonly Daemon[] = [];
-
-  constructor(lab: Lab) {
-    this.lab = lab;
-  }
-
-  start(daemons: readonly Daemon[]): void {
-    if (this.paused.length > 0) return;
-    this.paused = daemons;
-    for (const { routine } of daemons) routine.pause();
-  }
-
-  stop(): void {
-    const { sim } = this.lab;
-    for (const { routine, machine } of this.paused) {
-      sim.enter(machine.kernel.owner);
-      routine.resume();
-    }
-    sim.leave();
-    this.paused = [];
-  }
-}
-
 export class Skip {
   private readonly lab: Lab;
   private readonly quiet: QuietTime;
   private readonly resumeNs: number;
   private readonly endNs: number;
-  private readonly pause: RoutinePause;
   private checkNs: number;
+  private paused: readonly Daemon[] = [];
 
   /** With `shared`, the daemons stay paused to the end, so the tables then lack the entries of their traffic. */
   constructor(lab: Lab, durationNs: number, shared?: QuietTime) {
     this.lab = lab;
     this.quiet = shared ?? new QuietTime(lab);
-    this.pause = new RoutinePause(lab);
     this.checkNs = lab.sim.now;
     this.endNs = lab.sim.now + durationNs;
     this.resumeNs = this.endNs - (shared === undefined ? SETTLE_NS : 0);
@@ -101,15 +74,24 @@ export class Skip {
     const { now } = lab.sim;
     const daemons = lab.orchestrators.daemons();
     const isIdle = this.quiet.hasSettled(daemons) && now < this.resumeNs;
-    if (isIdle) this.pause.start(daemons);
-    else this.stop();
+    if (!isIdle) this.stop();
+    else if (this.paused.length === 0) {
+      this.paused = daemons;
+      for (const { routine } of daemons) routine.pause();
+    }
     this.checkNs = Math.min(lab.sim.nextNs() + CHECK_NS, isIdle ? this.resumeNs : this.endNs);
     return now >= this.endNs;
   }
 
   /** Resumes the daemons' routine work. Call it when the command is interrupted. */
   stop(): void {
-    this.pause.stop();
+    const { sim } = this.lab;
+    for (const { routine, machine } of this.paused) {
+      sim.enter(machine.kernel.owner);
+      routine.resume();
+    }
+    sim.leave();
+    this.paused = [];
   }
 }
 

@@ -24,7 +24,7 @@ const PERIOD_REQUESTS = 20;
 /** A shorter period shows only how the load starts. */
 const MIN_PERIOD_NS = SEC / 2;
 
-export const poolsOf = (lab: Lab): Pool[] => [...readPools(lab), ...realNamespaces(lab).flatMap(ipvsPools)];
+const poolsOf = (lab: Lab): Pool[] => [...readPools(lab), ...realNamespaces(lab).flatMap(ipvsPools)];
 
 const hasRefused = ({ history }: Pool["ns"], key: Pool["gatewayKey"], sinceNs: number): boolean =>
   history.events(sinceNs).some(({ kind, setting }) => kind === "refused" && setting === key);

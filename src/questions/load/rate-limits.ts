@@ -1,4 +1,4 @@
-/** Finds what treats requests by their rate or number. State that a boot loses can exempt the control from it. */
+/** Finds what treats requests by their rate or number. */
 
 import { counts, onlyLogs } from "../../check/invariants/counting-rules.ts";
 import { qdiscsOf } from "../../engine/ctl/qdisc.ts";

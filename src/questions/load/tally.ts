@@ -109,10 +109,7 @@ export function mainCauseAfter(outages: readonly Outage[], ms: number): Cause | 
 /** Converts to milliseconds with three decimals. */
 export const msOf = (ns: number): number => Math.round(ns / 1000) / 1000;
 
-const NOT_SENT = -1;
-
-function summaryOf(planned: Float64Array): { sent: number; failed: number; requestMs: RequestTimes } {
-  const tookNs = planned.filter((ns) => ns !== NOT_SENT);
+function summaryOf(tookNs: Float64Array): { sent: number; failed: number; requestMs: RequestTimes } {
   const sorted = tookNs.filter((ns) => !Number.isNaN(ns)).sort();
   const at = (percent: number): number => msOf(sorted[Math.ceil((sorted.length * percent) / 100) - 1] ?? 0);
   return {
@@ -122,9 +119,9 @@ function summaryOf(planned: Float64Array): { sent: number; failed: number; reque
   };
 }
 
-function p99Of(planned: Float64Array, limitNs: number): LoadResult["p99"] {
+function p99Of(tookNs: Float64Array, limitNs: number): LoadResult["p99"] {
   // NaN is sorted last.
-  const sorted = planned.filter((ns) => ns !== NOT_SENT).sort();
+  const sorted = tookNs.toSorted();
   const p99Ns = sorted[Math.ceil((sorted.length * 99) / 100) - 1];
   const slow = sorted.filter((ns) => Number.isNaN(ns) || ns > limitNs);
   return { ms: Number.isNaN(p99Ns) ? null : msOf(p99Ns), slowRequests: slow.length };
@@ -140,7 +137,7 @@ export const answerTimesOf = (backend: Backend): readonly number[] => answerTime
 export class Tally {
   private readonly plan: Pick<LoadPlan, "rate" | "requests" | "durationNs"> &
     Partial<Pick<LoadPlan, "maxP99Ns">>;
-  /** NaN for a request that failed, and NOT_SENT for one that was never added. */
+  /** NaN for a request that failed. */
   private readonly tookNs: Float64Array;
   private readonly perInterval: number;
   /** The successful requests of each backend, by interval. */
@@ -155,7 +152,7 @@ export class Tally {
 
   constructor(plan: Tally["plan"]) {
     this.plan = plan;
-    this.tookNs = new Float64Array(plan.requests).fill(NOT_SENT);
+    this.tookNs = new Float64Array(plan.requests);
     const stepNs = plan.rate >= 100 ? 100 * MS : SEC;
     const intervalNs = Math.ceil(plan.durationNs / MAX_INTERVALS / stepNs) * stepNs;
     this.perInterval = Math.ceil((plan.rate * intervalNs) / SEC);

@@ -151,7 +151,7 @@ function gateway(lab: Lab, ns: NetNs): Setting[] {
   ];
 }
 
-function listed(lab: Lab, ns: NetNs, hasSysctls: boolean): Setting[] {
+function listed(lab: Lab, ns: NetNs): Setting[] {
   const { orchestrators } = lab;
   const isNode = orchestrators.nodes().some(({ name }) => name === ns.kernel.name);
   const isOwn = (dev: NetDevice | undefined): boolean =>
@@ -174,7 +174,7 @@ function listed(lab: Lab, ns: NetNs, hasSysctls: boolean): Setting[] {
         }),
       ),
     ...forwarding,
-    ...[...(hasSysctls ? parametersOf(ns) : [])].map(([key, value]) => parameterSetting(ns, key, value)),
+    ...[...parametersOf(ns)].map(([key, value]) => parameterSetting(ns, key, value)),
     ...settingsOf(ns).filter(({ dev }) => isOwn(dev)),
     ...ns
       .devices()
@@ -189,11 +189,11 @@ function listed(lab: Lab, ns: NetNs, hasSysctls: boolean): Setting[] {
   ];
 }
 
-export const inventoryOf = (lab: Lab, hasSysctls = true): Inventory =>
+export const inventoryOf = (lab: Lab): Inventory =>
   new Map(
     namespacesOf(lab)
       .filter((ns) => actsAsHost(lab, ns))
       .flatMap((ns) =>
-        listed(lab, ns, hasSysctls).map((one) => [`${ns.kernel.name}/${ns.name} ${one.key}`, { ...one, ns }]),
+        listed(lab, ns).map((one) => [`${ns.kernel.name}/${ns.name} ${one.key}`, { ...one, ns }]),
       ),
   );
