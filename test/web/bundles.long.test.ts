@@ -29,6 +29,7 @@ test("the start page has a terminal and a Markdown renderer, and no emulator", a
   const emulator = /^src\/(engine(?!\/wire|\/packet)|host|swarm|kube|userland|cli)\//;
   expect(sources.filter((path) => emulator.test(path))).toEqual([]);
   expect(packages).toEqual([
+    "@exodus/bytes",
     "@xterm/addon-fit",
     "@xterm/xterm",
     "entities",
@@ -45,12 +46,15 @@ test("the worker has no code of the program or of a page, and no library that it
   expect(sources.filter((path) => /^src\/cli\/|\.tsx$/.test(path))).toEqual([]);
   expect(packages).toEqual([
     "@bufbuild/protobuf",
+    "@exodus/bytes",
     "@noble/ciphers",
     "@noble/curves",
     "@noble/hashes",
+    "ansi-regex",
     "diff",
     "ip-num",
     "smol-toml",
+    "strip-ansi",
     "ts-pattern",
     "yaml",
     "zod",

@@ -1,26 +1,14 @@
-/** Unpacks gzipped text files, such as dumps, and rejects the other kinds of archive by name. */
+/** Unpacks gzipped text files, such as dumps. */
 
 import { constants, gunzipSync } from "node:zlib";
 import { isGzip } from "../../engine/pcap/read-capture.ts";
 import { FileError } from "../../util/file-error.ts";
 
-/** The first bytes of other archives, in hexadecimal, with the program that unpacks each. */
-const ARCHIVES = {
-  fd377a585a00: "unxz",
-  "28b52ffd": "unzstd",
-  "504b0304": "unzip",
-  "425a683931415926": "bunzip2",
-};
-const MAGIC_BYTES = 8;
 /** The start of a file needs this much of its compressed form, which unpacks to at most 4 MiB. */
 const START_BYTES = 4096;
 
 /** Returns the bytes themselves unless they are gzipped. Throws FileError if they are damaged, or unpack to more than `maxMib`. */
 export function unpacked(path: string, bytes: Uint8Array, maxMib: number): Uint8Array {
-  const magic = Buffer.from(bytes.subarray(0, MAGIC_BYTES)).toString("hex");
-  const [, program] = Object.entries(ARCHIVES).find(([start]) => magic.startsWith(start)) ?? [];
-  if (program !== undefined)
-    throw new FileError(`${path}: only gzip is supported; unpack it with ${program}`);
   if (!isGzip(bytes)) return bytes;
   try {
     return gunzipSync(bytes, { maxOutputLength: maxMib * 2 ** 20 });

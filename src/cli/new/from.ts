@@ -20,7 +20,7 @@ import { distinct } from "../../util/group-by.ts";
 import { userWord } from "../../util/user-shell.ts";
 import { wrap } from "../../util/wrap.ts";
 import { OK } from "../failure.ts";
-import { createFile, labReaders, readStdin, readText, STDIN } from "../io/files.ts";
+import { createFile, labReaders, readProjectFile, readStdin, readText, STDIN } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { createLabFromDumps } from "./from-dumps.ts";
 import { hasRecordings } from "./recordings.ts";
@@ -93,7 +93,7 @@ export function createLabFrom(
   if (text === null && hasRecordings(path))
     return createLabFromDumps(file, path, directory, terminal, { unfiltered });
   if (unfiltered) throw new FileError(`${path}: --unfiltered needs a directory of dumps and captures`);
-  const input = { path, text, overrides, directory, nameInLab, readText };
+  const input = { path, text, overrides, directory, nameInLab, readText: readProjectFile };
   const plan = firstResult(READERS, (read) => read(input));
   if (plan === null)
     throw new FileError(

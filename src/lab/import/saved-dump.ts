@@ -1,5 +1,6 @@
 /** Finds a dump in a file as people save it: from a terminal, after a banner or sudo's lecture, or indented in a page. */
 
+import stripAnsi from "strip-ansi";
 import { plainText } from "../../util/plain-text.ts";
 
 /** Matches the first marker, which can follow a password prompt on its line. The script's own `echo` of it ends with a quote. */
@@ -7,19 +8,12 @@ const START = /^([ \t]*)(?:@meshwire-dump\b|.*: ?(?=@meshwire-dump \d+$))/m;
 /** Matches the messages of the collect script. A terminal merges them into its output. */
 const MESSAGE = /^collect: .*/gm;
 
-const ESC = "\u001b";
-const BEL = "\u0007";
-/** Matches the escape sequences of ECMA-48: control sequences, strings such as a window title, and the short ones. */
-const ESCAPE = new RegExp(
-  String.raw`${ESC}(?:\[[0-?]*[ -/]*[@-~]|[\]Pk_][^${ESC}${BEL}\n]*(?:${BEL}|${ESC}\\)|[ -/]*[0-~])`,
-  "g",
-);
 /** A terminal ends a command's echo with a carriage return, and some send other controls after a reset. */
 const LEADING_CONTROLS = /^(?:\r|[^\P{Cc}\s])+/gmu;
 
 /** Removes a terminal's escape sequences and a web page's no-break spaces. */
 export const undecorated = (text: string): string =>
-  plainText(text.replace(ESCAPE, "").replaceAll("\u00a0", " ")).replace(LEADING_CONTROLS, "");
+  plainText(stripAnsi(text).replaceAll("\u00a0", " ")).replace(LEADING_CONTROLS, "");
 
 /** Undoes the conversion of each carriage return into a line feed. The script prints no blank line after its first marker. */
 function singleSpaced(dump: string): string {
