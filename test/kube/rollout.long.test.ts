@@ -136,4 +136,16 @@ describe("a probe", () => {
     expect(ready(cluster)).toBe(status);
     expect(cluster.lab.notes.join()).toMatch(note);
   });
+
+  test("has substitutes for its credentials", () => {
+    const cluster = new ClusterLab();
+    const capture = cluster.lab.startCapture();
+    const headers = "[{ name: Host, value: shop }, { name: X-Key, value: hunter2 }]";
+    const probe = `{ httpGet: { port: 8080, path: '/up?t=hunter3', httpHeaders: ${headers} } }`;
+    cluster.apply(pod("web", "", `image: app, readinessProbe: ${probe}`));
+    expect(ready(cluster)).toBe("True");
+    const frames = Buffer.from(capture.pcapng()).toString("latin1");
+    expect(frames).toMatch(/GET \/up\?\*{8}0 HTTP\/1.1\r\nHost: shop\r\n.*X-Key: \*{6}0\r\n/s);
+    expect(frames).not.toContain("hunter");
+  });
 });

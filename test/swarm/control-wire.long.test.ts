@@ -2,6 +2,7 @@
 
 import { expect, it } from "vitest";
 import { createLab } from "../../src/index.ts";
+import { leaksIn, planted } from "../cli/planted.ts";
 import { requires } from "../support/requires.ts";
 import { withTshark } from "../support/tshark.ts";
 
@@ -36,7 +37,7 @@ lab$ capture stop
 \`\`\`
 `;
 
-it("Wireshark decrypts the gRPC method names and a task's environment", requires("tshark"), () => {
+it("Wireshark decrypts the gRPC method names and a task's constraint", requires("tshark"), () => {
   withTshark({ "all.pcapng": createLab({ source: SOURCE }).capture("join").pcapng() }, (tshark) => {
     const paths = new Set(tshark("-T", "fields", "-e", "http2.headers.path").split(/[\s,]+/));
     for (const call of [
@@ -48,11 +49,42 @@ it("Wireshark decrypts the gRPC method names and a task's environment", requires
       "Dispatcher/Heartbeat",
     ])
       expect(paths).toContain(`/docker.swarmkit.v1.${call}`);
-    expect(tshark("-Y", 'http2 && frame contains "GREETING"')).toBe("");
-    expect(tshark("-Y", 'http2.data.data contains "GREETING=hello"')).not.toBe("");
+    expect(tshark("-Y", 'http2 && frame contains "node.hostname"')).toBe("");
+    expect(tshark("-Y", 'http2.data.data contains "node.hostname==m2"')).not.toBe("");
     expect(tshark("-Y", "_ws.malformed || tls.alert_message.desc > 0")).toBe("");
   });
 });
+
+const PLANTED = planted({
+  lab: `${NODES}m2$ echo § | docker secret create --label a=§ word - && echo § | docker config create conf -
+m2$ docker network create -d overlay --label a=§ back && docker node update --label-add a=§ m1
+m2$ docker service create -d --name web --constraint node.hostname==m1 --network back --secret word --config conf -e A=§ -e B=é -e C= --label a=§ --container-label § --health-cmd 'true §' --log-driver json-file --log-opt tag=§ --mount type=volume,dst=/a,volume-label=a=§,volume-driver=local,volume-opt=o=§ --entrypoint sh alpine -c 'echo $A $B $(cat /run/secrets/word); sleep 1d' § 7
+m2$ docker service create -d --name bad --restart-condition none alpine A=§
+lab$ wait 40s
+m2$ docker service logs --raw web
+lab$ capture stop
+\`\`\`
+`,
+})["lab"];
+
+it(
+  "the control plane has substitutes for the user's values, and tasks get the originals",
+  requires("tshark"),
+  () => {
+    const [lab, second] = [PLANTED, PLANTED].map((source) => createLab({ source }));
+    const bytes = lab.capture("join").pcapng();
+    expect(Buffer.compare(second.capture("join").pcapng(), bytes)).toBe(0);
+    expect(lab.shell("m2", "docker service logs --raw web").stdout).toBe("zq9x5w é zq9x0w\n");
+    withTshark({ "all.pcapng": bytes }, (tshark) => {
+      const hex = tshark("-T", "fields", "-e", "http2.data.data").replace(/[^\da-f]/g, "");
+      const text = Buffer.from(hex, "hex").toString("latin1");
+      expect(text).toContain("node.hostname==m1");
+      // A=zq9x5w, after its length
+      expect(text).toContain("\x08*******0");
+      expect(leaksIn(text)).toEqual([]);
+    });
+  },
+);
 
 it(
   "a capture with latency and jitter has no malformed packets once segments are reordered",

@@ -4,12 +4,14 @@
  */
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
+import type { TextSubstitutes } from "../../src/engine/sim/key-ring.ts";
 import type { NetworkObject } from "../../src/swarm/api/objects.ts";
 import { cluster, file } from "../../src/swarm/manager/codec/cluster.ts";
 import { network } from "../../src/swarm/manager/codec/network.ts";
 import { nodeFromWire, nodeMessage, nodeToWire, storedNode } from "../../src/swarm/manager/codec/node.ts";
 import { service } from "../../src/swarm/manager/codec/service.ts";
 import { storedTask, taskFromWire, taskMessage, taskToWire } from "../../src/swarm/manager/codec/task.ts";
+import { withSubstitutes } from "../../src/swarm/rpc/private-text.ts";
 import type { MessageKind } from "../../src/swarm/rpc/protobuf.ts";
 
 const roundTrip =
@@ -46,12 +48,15 @@ const readable = (bytes: Uint8Array): string =>
 /** Go encodes maps in random order, so the bytes are compared as a multiset. */
 const sorted = (bytes: Uint8Array): string => bytes.toSorted().join();
 
+/** A real manager sends every text as it is. */
+const UNCHANGED = { onWire: (text) => text, original: (text) => text } as TextSubstitutes;
+
 const objects = readFileSync(`${import.meta.dirname}/fixtures/store-objects.txt`, "utf8")
   .split(/\n(?=[a-z]+ )/)
   .map((text) => /^(\S+) (\S+)\n(.+)$/s.exec(text)!);
 
 it.each(objects.map(([, kind, name, text]) => ({ kind, name, text })))("$kind $name", ({ kind, text }) => {
   const real = Uint8Array.from(Buffer.from(text, "base64"));
-  const ours = ROUND_TRIPS[kind](real);
+  const ours = withSubstitutes(UNCHANGED, () => ROUND_TRIPS[kind](real));
   expect(sorted(ours) === sorted(real) ? readable(real) : readable(ours)).toBe(readable(real));
 });

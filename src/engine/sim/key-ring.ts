@@ -72,7 +72,37 @@ export class Substitutes {
   }
 }
 
+/** The texts that substitutes have replaced in the control traffic of one lab. */
+export class TextSubstitutes {
+  private readonly byOriginal = new Map([["", ""]]);
+  private readonly bySubstitute = new Map([["", ""]]);
+  /** The next number for each length in bytes. */
+  private readonly counts = new Map<number, number>();
+
+  /** Returns a number after asterisks, as long as `original`. A hash would let a reader test guesses of a password. */
+  onWire(original: string): string {
+    let substitute = this.byOriginal.get(original);
+    if (substitute !== undefined) return substitute;
+    const { length } = utf8Encode(original);
+    let count = this.counts.get(length) ?? 0;
+    // A number that outgrows a text of one or two bytes may equal the substitute of a longer one.
+    do substitute = (count++).toString(36).padStart(length, "*");
+    while (this.bySubstitute.has(substitute));
+    this.counts.set(length, count);
+    this.byOriginal.set(original, substitute);
+    this.bySubstitute.set(substitute, original);
+    return substitute;
+  }
+
+  original(substitute: string): string {
+    return this.bySubstitute.get(substitute) ?? substitute;
+  }
+}
+
 export class KeyRing {
+  /** Encoded messages are cached, so they outlive the return to a snapshot. */
+  static readonly unsaved = ["texts"];
+  readonly texts = new TextSubstitutes();
   substitutes = new Substitutes();
   /** Whether real programs can be peers. They need the given keys on the wire, so captures then lack those keys. */
   hasRealPeers = false;

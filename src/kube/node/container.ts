@@ -189,6 +189,7 @@ export class PodContainer implements ContainerStatus {
       spec: this.spec,
       main,
       hasOnlyIndex: isServer && spec.runs === "nginx" && !container.isConfigured,
+      isConfigured: container.isConfigured,
       onChange: () => host.onChange(),
       onDead: ({
         terminationGracePeriodSeconds = host.pod.spec.terminationGracePeriodSeconds ?? GRACE_SEC,

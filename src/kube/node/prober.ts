@@ -1,5 +1,6 @@
 /** The probes of one run of a container, which kubelet sends from the node (pkg/kubelet/prober, pkg/probe). */
 
+import type { TextSubstitutes } from "../../engine/sim/key-ring.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
 import { asciiBytes } from "../../host/ascii.ts";
@@ -29,9 +30,27 @@ export interface Probed {
   readonly main: Process;
   /** True if the server answers every path, although the real one has only a welcome page. */
   readonly hasOnlyIndex: boolean;
+  /** True if the server follows the user's configuration, which may test any part of a request. */
+  readonly isConfigured: boolean;
   onChange(): void;
   /** Called when a startup or liveness probe has failed too often. */
   onDead(probe: Probe): void;
+}
+
+/** Returns a probe whose credentials are substitutes, because captures show it. */
+function withoutSecrets(probe: Probe, texts: TextSubstitutes): Probe {
+  if (probe.httpGet === undefined) return probe;
+  const { path = "", httpHeaders = [] } = probe.httpGet;
+  const httpGet = {
+    ...probe.httpGet,
+    // The built-in server reads the size of its response, and its delay.
+    path: path.replace(/\?(?!(?:s|size)=[\d.]+$)(.+)/s, (_, query) => `?${texts.onWire(query)}`),
+    httpHeaders: httpHeaders.map(({ name, value }) => ({
+      name,
+      value: /^host$/i.test(name) ? value : texts.onWire(value),
+    })),
+  };
+  return { ...probe, httpGet };
 }
 
 /** Returns why the probe fails, or null. Throws SysError. */
@@ -115,7 +134,7 @@ export class Prober {
   private *work(process: Process, kind: ProbeKind): Coroutine<number> {
     const { pod, spec, main, onChange, onDead } = this.target;
     const { sim, notes } = main.machine.kernel;
-    const probe = spec[kind]!;
+    const probe = this.target.isConfigured ? spec[kind]! : withoutSecrets(spec[kind]!, sim.keys.texts);
     let dueNs = main.startedNs + FIRST_PROBE_NS + (probe.initialDelaySeconds ?? 0) * SEC;
     for (let streak = 0; ; ) {
       yield* sleep(Math.max(0, dueNs - sim.now));

@@ -7,18 +7,8 @@ import { SEC } from "../../engine/sim/sim.ts";
 import { EPOCH_SECONDS } from "../../engine/sim/wall-clock.ts";
 import { formatCidr, parseCidr } from "../../engine/wire/address.ts";
 import { formatIp, parseIp } from "../../engine/wire/ip-address.ts";
-import {
-  as,
-  blob,
-  type Fields,
-  type Kind,
-  labels,
-  long,
-  message,
-  oneOf,
-  text,
-  uint,
-} from "../rpc/protobuf.ts";
+import { privateLabels } from "../rpc/private-text.ts";
+import { as, blob, type Fields, type Kind, long, message, oneOf, text, uint } from "../rpc/protobuf.ts";
 import type { EncryptionKey, Meta, Role } from "./objects.ts";
 
 /** First field number of meshwire's extensions. Real SwarmKit messages have no fields in this range. */
@@ -82,7 +72,7 @@ export const role: Kind<Role> = oneOf(["worker", "manager"]);
 /** A network, log or volume driver. */
 export const driver = message<{ name: string; options: ReadonlyMap<string, string> }>({
   name: [1, text],
-  options: [2, labels],
+  options: [2, privateLabels],
 });
 
 export const encryptionKey = message<EncryptionKey>({

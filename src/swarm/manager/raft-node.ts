@@ -19,6 +19,7 @@ import {
   type Storage,
 } from "../raft/messages.ts";
 import { Raft } from "../raft/raft.ts";
+import { withSubstitutes } from "../rpc/private-text.ts";
 import type { RaftMember } from "./api.ts";
 import { DEFAULT_SETTINGS } from "./cluster-object.ts";
 import { entryBytes } from "./codec/raft.ts";
@@ -93,7 +94,7 @@ export class RaftNode {
       electionTick: ELECTION_TICK,
       heartbeatTick: 1,
       maxMessageBytes: MAX_MESSAGE_BYTES,
-      sizeOf: entryBytes,
+      sizeOf: (entry: Entry) => withSubstitutes(sim.keys.texts, () => entryBytes(entry)),
       randomInt: (bound: number) => prng.below(bound),
       logger: (text: string, level: "info" | "warning" | "panic" = "info") =>
         host.daemon.log(level, text, { module: "raft", "node.id": host.nodeId }),

@@ -3,6 +3,7 @@
  * prefix, and the status is in the trailers. Forwarded calls carry the original caller's identity (swarmkit
  * ca/forward.go).
  */
+import type { TextSubstitutes } from "../../engine/sim/key-ring.ts";
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import { concat, readUint } from "../../util/bytes.ts";
 import type { Prng } from "../../util/prng.ts";
@@ -14,6 +15,8 @@ import {
   type StreamListener,
 } from "./http2/connection.ts";
 import type { Headers } from "./http2/hpack.ts";
+import { withSubstitutes } from "./private-text.ts";
+import type { MessageKind } from "./protobuf.ts";
 import {
   type CallOptions,
   type ClientCall,
@@ -57,7 +60,11 @@ const FORWARDED = {
 } as const;
 const UNIT_PREFIX = "swarm-";
 
-const framed = (message: Uint8Array): Uint8Array => concat([0, "length32", message]);
+const framed = <T>(kind: MessageKind<T>, message: T, texts: TextSubstitutes): Uint8Array =>
+  concat([0, "length32", withSubstitutes(texts, () => kind.encode(message))]);
+
+const decoded = <T>(kind: MessageKind<T>, bytes: Uint8Array, texts: TextSubstitutes): T =>
+  withSubstitutes(texts, () => kind.decode(bytes));
 
 /** Reassembles length-prefixed messages from a byte stream. */
 class MessageReader {
@@ -101,13 +108,21 @@ export class GrpcClient {
   readonly http2: Http2Connection;
   private readonly authority: string;
   private readonly prng: Prng;
+  private readonly texts: TextSubstitutes;
 
   /**
    * @param later see {@link Http2Host.later}
    * @param authority the target, such as `10.0.0.1:2377`, or the requested server name
    */
-  constructor(send: (bytes: Uint8Array) => void, later: Http2Host["later"], authority: string, prng: Prng) {
+  constructor(
+    send: (bytes: Uint8Array) => void,
+    later: Http2Host["later"],
+    authority: string,
+    prng: Prng,
+    texts: TextSubstitutes,
+  ) {
     this.prng = prng;
+    this.texts = texts;
     const opened = (): StreamListener => ({ headers: () => {}, data: () => {}, reset: () => {} });
     this.http2 = new Http2Connection({ send, opened, later }, true);
     this.authority = authority;
@@ -133,7 +148,8 @@ export class GrpcClient {
         if (isLast) finish(parseStatus(fields));
       },
       data: (bytes) => {
-        for (const message of reader.read(bytes)) if (!isDone) onReply({ message: response.decode(message) });
+        for (const message of reader.read(bytes))
+          if (!isDone) onReply({ message: decoded(response, message, this.texts) });
       },
       reset: () => finish(new RpcError("Unavailable", "stream terminated by RST_STREAM")),
     });
@@ -149,7 +165,7 @@ export class GrpcClient {
         ...(timeoutNs === undefined ? [] : [["grpc-timeout", this.timeoutText(timeoutNs)] as const]),
         ...(onBehalfOf === undefined ? [] : forwarded(onBehalfOf)),
       ]);
-      stream.data(framed(kind.encode(request)), !isStreamed);
+      stream.data(framed(kind, request, this.texts), !isStreamed);
       if (isStreamed && !keepOpen) stream.data(EMPTY, true);
     });
     return {
@@ -161,7 +177,7 @@ export class GrpcClient {
       send: (message, isLast) => {
         if (isDone) return;
         http2.batch(() => {
-          stream.data(framed(kind.encode(message as Q)));
+          stream.data(framed(kind, message as Q, this.texts));
           if (isLast) stream.data(EMPTY, true);
         });
       },
@@ -196,7 +212,8 @@ export class GrpcServer implements Http2Host {
   private readonly service: RpcService;
   private readonly methods: Methods;
   private readonly caller: () => Identity;
-  private readonly calls = new Set<GrpcCall>();
+  readonly texts: TextSubstitutes;
+  readonly calls = new Set<GrpcCall>();
 
   /** @param caller returns the identity of the connection's peer */
   constructor(
@@ -205,7 +222,9 @@ export class GrpcServer implements Http2Host {
     service: RpcService,
     methods: Methods,
     caller: () => Identity,
+    texts: TextSubstitutes,
   ) {
+    this.texts = texts;
     this.send = send;
     this.later = later;
     this.service = service;
@@ -248,13 +267,13 @@ export class GrpcServer implements Http2Host {
           fields.get(FORWARDED.remote) ?? own.remote,
         )
       : own;
-    const call = new GrpcCall(this.http2, stream, method, path, caller, isForwarded, this.calls);
+    const call = new GrpcCall(this, stream, method, path, caller, isForwarded);
     if (method === undefined) call.end(new RpcError("Unimplemented", `unknown method ${path}`));
     // Only managers may forward calls for other nodes.
     else if (isForwarded && own.role !== "manager")
       call.end(new RpcError("PermissionDenied", "Permission denied: unauthorized peer role"));
     else {
-      call.request = method.request.decode(message);
+      call.request = decoded(method.request, message, this.texts);
       this.service.serve(call);
     }
     return call;
@@ -269,41 +288,38 @@ class GrpcCall implements ServerCall {
   readonly more = new RequestStream();
   request: unknown = null;
   isOpen = true;
-  private readonly http2: Http2Connection;
+  private readonly server: GrpcServer;
   private readonly stream: Http2Stream;
   private readonly method: Method<unknown, unknown> | undefined;
-  private readonly calls: Set<GrpcCall>;
   private headersSent = false;
 
   constructor(
-    http2: Http2Connection,
+    server: GrpcServer,
     stream: Http2Stream,
     method: Method<unknown, unknown> | undefined,
     path: string,
     caller: Identity,
     isForwarded: boolean,
-    calls: Set<GrpcCall>,
   ) {
-    this.http2 = http2;
+    this.server = server;
     this.stream = stream;
     this.method = method;
     this.path = path;
     this.caller = caller;
     this.isForwarded = isForwarded;
-    this.calls = calls;
-    calls.add(this);
+    server.calls.add(this);
   }
 
   receive(message: Uint8Array): void {
-    if (this.isOpen) this.more.push(this.method!.request.decode(message));
+    if (this.isOpen) this.more.push(decoded(this.method!.request, message, this.server.texts));
   }
 
   reply(message: unknown, isLast = false): void {
     if (!this.isOpen) return;
-    this.http2.batch(() => {
+    this.server.http2.batch(() => {
       if (!this.headersSent) this.stream.headers(RESPONSE_HEADERS);
       this.headersSent = true;
-      this.stream.data(framed(this.method!.response.encode(message)));
+      this.stream.data(framed(this.method!.response, message, this.server.texts));
       if (isLast) this.end(null);
     });
   }
@@ -311,15 +327,15 @@ class GrpcCall implements ServerCall {
   end(error: RpcError | null): void {
     if (!this.isOpen) return;
     this.isOpen = false;
-    this.calls.delete(this);
+    this.server.calls.delete(this);
     this.stream.headers([...(this.headersSent ? [] : RESPONSE_HEADERS), ...trailers(error)], true);
-    this.http2.closeStream(this.stream);
+    this.server.http2.closeStream(this.stream);
   }
 
   /** Ends a call that the client has cancelled or disconnected from. */
   drop(): void {
     this.isOpen = false;
-    this.calls.delete(this);
+    this.server.calls.delete(this);
     this.ended.wake();
   }
 }

@@ -137,9 +137,9 @@ export function list<T>(kind: Kind<T>): Kind<readonly T[]> {
   };
 }
 
-/** Returns a codec for a map with string keys, which preserves insertion order. */
-function mapOf<V>(kind: Kind<V>): Kind<Map<string, V>> {
-  const entry = message<{ key: string; value: V }>({ key: [1, always(text)], value: [2, always(kind)] });
+/** Returns a codec for a map of strings, which preserves insertion order. */
+export function mapOf(kind: Kind<string>): Kind<Map<string, string>> {
+  const entry = message<{ key: string; value: string }>({ key: [1, always(kind)], value: [2, always(kind)] });
   return {
     write: (writer, fieldNo, values) => {
       for (const [key, value] of values) entry.write(writer, fieldNo, { key, value });

@@ -72,7 +72,13 @@ class SecureChannel implements RpcChannel {
       true,
     );
     const later = (fn: () => void, isAck: boolean) => void after(sim, isAck ? ACK_DELAY_NS : 0, fn);
-    this.grpc = new GrpcClient((bytes) => this.tls.write(bytes), later, authority, config.prng);
+    this.grpc = new GrpcClient(
+      (bytes) => this.tls.write(bytes),
+      later,
+      authority,
+      config.prng,
+      sim.keys.texts,
+    );
     pipe.start((bytes) => this.tls.receive(bytes));
     this.tls.begin(serverName);
   }
@@ -166,9 +172,10 @@ export function serveRpc(
     },
     false,
   );
+  const { sim } = daemon.machine.kernel;
   // Deferring the flush suppresses replies to frames that arrive together with a close_notify.
-  const later = (fn: () => void) => void after(daemon.machine.kernel.sim, 0, fn);
-  const grpc = new GrpcServer((bytes) => tls.write(bytes), later, service, methods, caller);
+  const later = (fn: () => void) => void after(sim, 0, fn);
+  const grpc = new GrpcServer((bytes) => tls.write(bytes), later, service, methods, caller, sim.keys.texts);
   pipe.ended.add({ onWake: () => grpc.close() });
   pipe.start((bytes) => tls.receive(bytes));
   return pipe;

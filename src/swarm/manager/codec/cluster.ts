@@ -9,12 +9,12 @@ import type { DriverConfig } from "../../api/container-settings.ts";
 import { cidr, driver, duration, encryptionKey, META } from "../../api/kinds.ts";
 import type { ClusterObject, FileObject, Role } from "../../api/objects.ts";
 import { digestFrom, fingerprint } from "../../api/root-digest.ts";
+import { privateLabels, privateText } from "../../rpc/private-text.ts";
 import {
   as,
   bool,
   converted,
   type Kind,
-  labels,
   list,
   long,
   type MessageKind,
@@ -39,8 +39,8 @@ const TICKS = { slowEntries: 500, heartbeatTick: 1, electionTick: 10 };
 
 /** The protocol field is omitted because CFSSL is its zero value. */
 export const externalAuthority = message<ExternalAuthority>({
-  url: [2, text],
-  options: [3, labels],
+  url: [2, privateText],
+  options: [3, privateLabels],
   caCert: [4, text],
 });
 
@@ -94,7 +94,7 @@ const clusterFields = message<ClusterOnWire>({
   id: [1, text],
   ...META,
   settings: [3, settings],
-  rootKey: [[4, 1], text],
+  rootKey: [[4, 1], privateText],
   rootCertificate: [[4, 2], text],
   rootDigest: [[4, 3], rootHash],
   joinTokens: [[4, 4], message<Readonly<Record<Role, string>>>({ worker: [1, text], manager: [2, text] })],
@@ -103,7 +103,7 @@ const clusterFields = message<ClusterOnWire>({
     optional(
       message<NonNullable<ClusterOnWire["rotation"]>>({
         certificate: [1, text],
-        key: [2, text],
+        key: [2, privateText],
         crossSigned: [3, text],
       }),
     ),
@@ -150,8 +150,8 @@ export const file = message<FileObject>({
   id: [1, text],
   ...META,
   name: [[3, 1, 1], text],
-  labels: [[3, 1, 2], labels],
-  data: [[3, 2], text],
+  labels: [[3, 1, 2], privateLabels],
+  data: [[3, 2], privateText],
   templating: [[3, 3], optional(text)],
   driver: [[3, 4], optional(driver as Kind<DriverConfig>)],
 });

@@ -6,6 +6,7 @@
 import type { ClusterSettings } from "../../api/cluster-settings.ts";
 import type { DriverConfig } from "../../api/container-settings.ts";
 import { address, cidr, driver, duration, EXTENSION_FIELD, role, timestamp } from "../../api/kinds.ts";
+import { privateLabels, privateText } from "../../rpc/private-text.ts";
 import {
   bool,
   converted,
@@ -71,13 +72,13 @@ const clusterInfo = message<ClusterInfo>({
 const nodeChange = message<NodeChange>({
   availability: [1, optional(oneOf(["active", "pause", "drain"]))],
   role: [2, optional(role)],
-  addLabels: [3, optional(labels)],
-  removeLabels: [4, optional(list(text))],
+  addLabels: [3, optional(privateLabels)],
+  removeLabels: [4, optional(list(privateText))],
 });
 
 const networkSpec = message<NetworkSpec>({
   name: [[1, 1], text],
-  labels: [[1, 2], labels],
+  labels: [[1, 2], privateLabels],
   driver: [[2, 1], text],
   options: [[2, 2], labels],
   internal: [4, bool],
@@ -91,8 +92,8 @@ const networkSpec = message<NetworkSpec>({
 const fileKind: Kind<FileKind> = oneOf(["secret", "config"]);
 const fileSpec = message<FileSpec>({
   name: [[1, 1], text],
-  labels: [[1, 2], labels],
-  data: [2, text],
+  labels: [[1, 2], privateLabels],
+  data: [2, privateText],
   templating: [3, optional(text)],
   driver: [4, optional(driver as Kind<DriverConfig>)],
 });
@@ -144,7 +145,7 @@ const FUNCTIONS: { readonly [K in keyof ControlService]: ControlFunction<K> } = 
   updateCluster: changes("UpdateCluster", args(changedSettings), done),
   unlockKey: reads("GetUnlockKey", args(), result(text)),
   rotateUnlockKey: changes("RotateUnlockKey", args(), done),
-  rotateRoot: changes("RotateRootCA", args(text, text), done),
+  rotateRoot: changes("RotateRootCA", args(text, privateText), done),
   listNodes: reads("ListNodes", args(), result(list(node))),
   getNode: reads("GetNode", args(text), result(node)),
   updateNode: changes("UpdateNode", args(text, nodeChange), done),

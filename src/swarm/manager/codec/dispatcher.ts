@@ -5,6 +5,7 @@
 
 import { address, duration, encryptionKey, timestamp } from "../../api/kinds.ts";
 import type { FileObject, NetworkObject } from "../../api/objects.ts";
+import { privateText } from "../../rpc/private-text.ts";
 import {
   bool,
   converted,
@@ -208,7 +209,7 @@ const logMessage = message<LogMessage>({
   taskId: [[1, 3], text],
   atNs: [2, timestamp],
   stream: [3, oneOf(["stdout", "stderr"], [1, 2]) as Kind<LogMessage["stream"]>],
-  data: [4, text],
+  data: [4, privateText],
 });
 export const logMessages = message<{ readonly messages: readonly LogMessage[] }>({
   messages: [1, list(logMessage)],

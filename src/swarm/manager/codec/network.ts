@@ -6,6 +6,7 @@
 import { address, type Cidr, cidr, EXTENSION_FIELD, META } from "../../api/kinds.ts";
 import { type NetworkExtras, VXLAN_ID_LIST } from "../../api/network-extras.ts";
 import type { NetworkObject } from "../../api/objects.ts";
+import { privateLabels } from "../../rpc/private-text.ts";
 import {
   bool,
   converted,
@@ -54,7 +55,7 @@ const FIELDS: Fields<NetworkOnWire> = {
   id: [1, text],
   ...META,
   name: [[3, 1, 1], text],
-  labels: [[3, 1, 2], labels],
+  labels: [[3, 1, 2], privateLabels],
   driver: [[3, 2, 1], text],
   options: [[3, 2, 2], labels],
   ipv6: [[3, 3], bool],

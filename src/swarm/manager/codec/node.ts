@@ -8,6 +8,7 @@ import { toBase64 } from "../../../util/base64.ts";
 import { address, META, role } from "../../api/kinds.ts";
 import type { EngineDescription, ManagerStatus, NodeObject } from "../../api/objects.ts";
 import type { TlsInfo } from "../../rpc/certificates.ts";
+import { privateLabels } from "../../rpc/private-text.ts";
 import {
   as,
   blob,
@@ -15,7 +16,6 @@ import {
   converted,
   type Fields,
   type Kind,
-  labels,
   list,
   long,
   type MessageKind,
@@ -58,7 +58,7 @@ export const PLATFORM = { architecture: "x86_64", os: "linux" };
 export const platform = message<typeof PLATFORM>({ architecture: [1, text], os: [2, text] });
 export const engine = message<EngineDescription>({
   version: [1, text],
-  labels: [2, labels],
+  labels: [2, privateLabels],
   plugins: [3, list(message<EngineDescription["plugins"][number]>({ type: [1, text], name: [2, text] }))],
 });
 
@@ -88,7 +88,7 @@ function nodeFields<N>(kind: Kind<N>): Fields<NodeOnWire<N>> {
   return {
     id: [1, text],
     ...META,
-    labels: [[3, 1, 2], labels],
+    labels: [[3, 1, 2], privateLabels],
     desiredRole: [[3, 2], role],
     isAccepted: [[3, 3], bool],
     availability: [[3, 4], oneOf(["active", "pause", "drain"])],

@@ -11,12 +11,12 @@ import {
   type UpdateStatus,
   type VirtualIp,
 } from "../../api/objects.ts";
+import { privateLabels } from "../../rpc/private-text.ts";
 import {
   always,
   converted,
   float,
   type Kind,
-  labels,
   list,
   long,
   type MessageKind,
@@ -92,7 +92,7 @@ const unlessDefault = (config: UpdateConfig): UpdateConfig | undefined =>
 export const serviceSpec: MessageKind<ServiceSpec> = converted(
   message<SpecOnWire>({
     name: [[1, 1], text],
-    labels: [[1, 2], labels],
+    labels: [[1, 2], privateLabels],
     task: [2, taskSpec],
     replicated: [3, optional(message<{ replicas: number }>({ replicas: [1, uint] }))],
     global: [4, optional(NOTHING)],

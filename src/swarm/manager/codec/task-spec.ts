@@ -14,6 +14,7 @@ import {
   type RestartPolicy,
   type TaskSpec,
 } from "../../api/objects.ts";
+import { privateLabels, privateText } from "../../rpc/private-text.ts";
 import {
   always,
   as,
@@ -33,6 +34,7 @@ import {
 } from "../../rpc/protobuf.ts";
 
 const texts = list(text);
+const privateTexts = list(privateText);
 
 const restart = message<RestartPolicy>({
   condition: [1, oneOf(["none", "on-failure", "any"])],
@@ -53,7 +55,7 @@ const mountFields = message<MountOnWire>({
   propagation: [[5, 1], optional(oneOf(PROPAGATIONS))],
   nonRecursive: [[5, 2], optional(bool)],
   noCopy: [[6, 1], optional(bool)],
-  labels: [[6, 2], optional(labels)],
+  labels: [[6, 2], optional(privateLabels)],
   driver: [[6, 3], optional(driver as Kind<DriverConfig>)],
   sizeBytes: [[7, 1], optional(long)],
   mode: [[7, 2], optional(uint)],
@@ -108,7 +110,7 @@ const dns = message<NonNullable<ContainerSettings["dns"]>>({
   options: [3, texts],
 });
 const healthcheck = message<NonNullable<ContainerSettings["healthcheck"]>>({
-  test: [1, texts],
+  test: [1, privateTexts],
   intervalNs: [2, always(duration)],
   timeoutNs: [3, always(duration)],
   retries: [4, uint],
@@ -181,10 +183,10 @@ interface SpecOnWire extends Spec, ContainerSettings {
 const FIELDS: Fields<SpecOnWire> = {
   ...SETTINGS,
   image: [[1, 1], text],
-  containerLabels: [[1, 2], labels],
-  command: [[1, 3], texts],
-  args: [[1, 4], texts],
-  env: [[1, 5], texts],
+  containerLabels: [[1, 2], privateLabels],
+  command: [[1, 3], privateTexts],
+  args: [[1, 4], privateTexts],
+  env: [[1, 5], privateTexts],
   mounts: [[1, 8], optional(list(mount))],
   stopGraceNs: [[1, 9], optional(duration)],
   secrets: [[1, 12], optional(list(file))],

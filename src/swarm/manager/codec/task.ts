@@ -9,11 +9,11 @@ import {
   type TaskState,
   type TaskStatus,
 } from "../../api/objects.ts";
+import { privateLabels, privateText } from "../../rpc/private-text.ts";
 import {
   converted,
   type Fields,
   type Kind,
-  labels,
   list,
   long,
   type MessageKind,
@@ -58,7 +58,8 @@ export const taskStatus: MessageKind<TaskStatus> = converted(
     atNs: [1, timestamp],
     state: [2, taskState],
     message: [3, text],
-    err: [4, text],
+    // An error can quote the command or the options of a mount.
+    err: [4, privateText],
     container: [
       5,
       optional(message<ContainerStatus>({ containerId: [1, text], pid: [2, uint], exitCode: [3, long] })),
@@ -98,7 +99,7 @@ function taskFields<N>(kind: Kind<N>): Fields<TaskOnWire<N>> {
     slot: [5, uint],
     nodeId: [6, text],
     serviceName: [[8, 1], text],
-    serviceLabels: [[8, 2], optional(labels)],
+    serviceLabels: [[8, 2], optional(privateLabels)],
     status: [9, taskStatus],
     desired: [10, taskState],
     networks: [11, list(attachment(kind))],
