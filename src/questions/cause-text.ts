@@ -8,7 +8,7 @@ import { thirdPartyAdvice } from "../inspect/failure/machine-owner.ts";
 import { commandsOf, notesOf, type Remedy } from "../inspect/fix/remedy.ts";
 import type { Cause, FixCommand } from "../inspect/types.ts";
 import type { TriedFault } from "../repair/tried-fixes.ts";
-import { asWarning } from "../repair/warnings.ts";
+import { asWarning, type Worded } from "../repair/warnings.ts";
 import { placeText } from "../util/place-text.ts";
 import { COLUMNS, wrap } from "../util/wrap.ts";
 import { commandParts } from "./command-clauses.ts";
@@ -71,12 +71,18 @@ export function printWarnings(warnings: readonly string[], output: Output): void
   for (const warning of warnings) output.out(`${wrap(`warning: ${warning}`, "  ")}\n`);
 }
 
+/** Prints what follows the commands of a fix. */
+export function printEffects({ scope, warnings }: Worded, output: Output): void {
+  if (scope !== undefined) output.out(`${wrap(`${scope.replace(/^i/, "I")}.`)}\n`);
+  printWarnings(
+    warnings.filter((one) => one !== scope),
+    output,
+  );
+}
+
 /** Prints the remedy of one fault of a dumped host. */
-export function printRemedy(
-  fix: Remedy,
-  { isVerified, doubt, warnings = [] }: TriedFault,
-  output: Output,
-): void {
+export function printRemedy(fix: Remedy, tried: TriedFault, output: Output): void {
+  const { isVerified, doubt, warnings = [] } = tried;
   const { disruption, thirdParty } = fix;
   if (thirdParty !== undefined) {
     output.out(`${wrap(`No safe fix: ${thirdPartyAdvice(thirdParty)}.`)}\n`);
@@ -87,7 +93,8 @@ export function printRemedy(
   // A cause with a tried fix has already printed its doubt.
   const isStated = isVerified && doubt !== undefined && fix.remainder?.endsWith(` ${doubt}.`);
   const notes = [notesOf(fix), fix.note ?? [], (!isStated && fix.remainder) || []].flat().map(asWarning);
-  printWarnings([...(disruption === undefined ? [] : [`it ${disruption}`]), ...notes, ...warnings], output);
+  const own = [...(disruption === undefined ? [] : [`it ${disruption}`]), ...notes];
+  printEffects({ ...tried, warnings: [...own, ...warnings] }, output);
 }
 
 /** Appends shell words to `start`. A long line continues after a backslash, so that it can be pasted. */

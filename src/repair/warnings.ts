@@ -2,16 +2,19 @@
 
 import { formatIp } from "../engine/wire/ip-address.ts";
 import { distance, ipOfNumber, parseIpSpan } from "../engine/wire/ip-number.ts";
+import type { Trail } from "../inspect/failure/trail.ts";
 import { REMOTE } from "../inspect/probe/probe.ts";
 import { placeOf } from "../inspect/reach/traced-rules.ts";
 import type { ReachChange } from "../inspect/reach/types.ts";
-import { isOpen } from "../inspect/reach/wording.ts";
+import { isOpen, reachesSocket } from "../inspect/reach/wording.ts";
 import type { Lab } from "../lab/lab.ts";
 import { addressesIn, interfacesWith, isPrivate, namespaceOf, routeTo } from "../lab/network/underlay.ts";
 import { overlaps, subtract } from "../lab/rules/ranges.ts";
 import { distinct, groupBy } from "../util/group-by.ts";
 import { listText } from "../util/list-text.ts";
+import { placeText } from "../util/place-text.ts";
 import { hostOf, isGain } from "./gate/absent-access.ts";
+import { covers, isKeptOut } from "./gate/exposure.ts";
 import { type Clients, INTERNET, PUBLIC } from "./gate/stand-ins.ts";
 import type { Effects } from "./trial/goal.ts";
 
@@ -41,9 +44,11 @@ function sourcesOf(lab: Lab, { sources }: ReachChange, server: string): Source[]
     if (size > 0) return { name: text, addresses };
     const owners = interfacesWith(lab, ipOfNumber(addresses[0])).map(({ dev }) => dev.ns);
     if (owners.some((ns) => [server, server.split("/")[0]].includes(placeOf(ns)))) return [];
-    const owner = owners.find(
+    const real = distinct(owners).filter(
       ({ kernel }) => !lab.spec.machines.some((one) => one.name === kernel.name && one.isInvented),
     );
+    // Sites with overlapping subnets can each have the address.
+    const owner = real.length === 1 ? real[0] : undefined;
     const isOutside = isPublic && !(owner && addressesIn(owner).some(({ addr }) => isPrivate(addr)));
     return { name: owner ? placeOf(owner) : text, addresses, host: isOutside ? "outside" : "inside" };
   });
@@ -67,6 +72,7 @@ interface Opening {
   readonly port: string;
   readonly server: string;
   readonly clients: readonly Source[];
+  readonly change: ReachChange;
 }
 
 const openingsOf = (change: ReachChange, clientsOf: (server: string) => readonly Source[]): Opening[] =>
@@ -82,6 +88,7 @@ const openingsOf = (change: ReachChange, clientsOf: (server: string) => readonly
       port: `${range}/${change.protocol}${mapping(range)}`,
       server,
       clients,
+      change,
     }));
   });
 
@@ -102,25 +109,40 @@ function servicesText(all: readonly Opening[]): string {
     .join(", and ");
 }
 
-/** A rule without `-d` takes the connections for other hosts too. */
-const isForManyAddresses = ({ destinations }: ReachChange): boolean =>
-  destinations.some((text) => distance(...parseIpSpan(text)!) >= MAX_LISTED_ADDRESSES);
+/** Reports whether an opening is of the service that one of the requests calls, at any of its addresses. */
+const isCalled = ({ change, server }: Opening, trails: readonly Trail[]): boolean =>
+  trails.some(
+    (trail) =>
+      covers(change, trail) ||
+      (change.protocol === trail.connection.protocol &&
+        server === hostOf({ at: placeText(trail.request.fate) }) &&
+        change.after.some(({ port }) => port === trail.request.hops.at(-1)!.after.dport)),
+  );
 
-/** Returns one warning for each set of clients that gains a service, in the lab or beyond it. */
-function openingWarnings(lab: Lab, { opens, notes }: Pick<Effects, "opens" | "notes">): string[] {
-  const gains = notes.filter(isGain).flatMap((one) => one.gains);
-  const all = [
-    ...gains.flatMap(({ change, clients }) => openingsOf(change, () => clients)),
-    ...opens.flatMap((change) => openingsOf(change, (server) => sourcesOf(lab, change, server))),
-  ];
+/** The user's rules already let such a request through. It only lacked a route, or lost its reply. */
+const wasAllowed = ({ change, clients }: Opening): boolean =>
+  !clients.some((one) => one === INTERNET || one.host === "outside") &&
+  change.before.every((one) => reachesSocket(one) || !isKeptOut(one));
+
+/** Returns a phrase such as `80/tcp of web to the internet` for each set of clients. */
+function openedTexts(all: readonly Opening[]): string[] {
   const services = groupBy(all, ({ port, server }) => `${port} ${server}`)
     .map((group) => ({ ...group[0], to: sourcesText(group.flatMap(({ clients }) => clients)) }))
     .filter(({ to }) => to !== "");
-  const caught = opens.filter(isForManyAddresses).flatMap((change) => openingsOf(change, () => []));
-  return [
-    ...groupBy(services, ({ to }) => to).map((group) => `it opens ${servicesText(group)} to ${group[0].to}`),
-    ...(caught.length > 0 ? [`connections to other addresses then reach ${servicesText(caught)} too`] : []),
-  ];
+  return groupBy(services, ({ to }) => to).map((group) => `${servicesText(group)} to ${group[0].to}`);
+}
+
+/** A forward without `-d` also takes the connections that the hosts behind its gateway make to others. */
+function diversionWarnings(all: readonly Opening[]): string[] {
+  const caught = all.filter(({ change }) =>
+    change.destinations.some((text) => distance(...parseIpSpan(text)!) >= MAX_LISTED_ADDRESSES),
+  );
+  const isInside = ({ host }: Source): boolean => host === "inside";
+  const taken = caught.filter(({ clients }) => clients.some(isInside));
+  const senders = sourcesText(taken.flatMap(({ clients }) => clients).filter(isInside));
+  return taken.length === 0
+    ? []
+    : [`connections from ${senders} end at ${servicesText(taken)}, even if they are meant for other hosts`];
 }
 
 /** Warns of each default route that a fix replaces. The lab has few of the connections that the old gateway carries. */
@@ -136,13 +158,42 @@ export function gatewayWarnings(before: Lab, after: Lab, machines: readonly stri
   });
 }
 
-/** Returns the warnings about the effects that the gate has measured. `lab` names the machines behind addresses. */
-export const effectWarnings = (lab: Lab, effects: Pick<Effects, "opens" | "notes" | "breaks">): string[] => [
-  ...effects.breaks.map(
-    ({ machine, command }) => `\`${machine}$ ${command}\` then no longer gives its expected result`,
-  ),
-  ...openingWarnings(lab, effects),
-  ...effects.notes
-    .filter((one) => !isGain(one) && one.kind !== "passed-over")
-    .map(({ text }) => asWarning(text)),
-];
+/** The effects of a fix in words. */
+export interface Worded {
+  /** The opening that the fix is meant to make. It is also among `warnings`, which scripts read, but is printed as no warning. */
+  readonly scope?: string;
+  readonly warnings: readonly string[];
+}
+
+/** Words the effects that the gate has measured. `lab` names the machines behind addresses, and `trails` are the fix's requests. */
+export function wordedEffects(
+  lab: Lab,
+  { opens, notes, breaks }: Pick<Effects, "opens" | "notes" | "breaks">,
+  trails: readonly Trail[],
+): Worded {
+  const gains = notes.filter(isGain).flatMap((one) => one.gains);
+  const all = [
+    ...gains.flatMap(({ change, clients }) => openingsOf(change, () => clients)),
+    ...opens.flatMap((change) => openingsOf(change, (server) => sourcesOf(lab, change, server))),
+  ];
+  const called = all.filter((one) => isCalled(one, trails));
+  const further = groupBy(all, ({ port, server }) => `${port} ${server}`)
+    .filter((group) => !group.some((one) => called.includes(one)) && !group.every(wasAllowed))
+    .flat();
+  const intended = openedTexts(distinct([...called, ...all]).filter((one) => !further.includes(one)));
+  const scope = intended.length === 0 ? undefined : `it opens ${intended.join("; and ")}`;
+  return {
+    ...(scope && { scope }),
+    warnings: [
+      ...(scope === undefined ? [] : [scope]),
+      ...breaks.map(
+        ({ machine, command }) => `\`${machine}$ ${command}\` then no longer gives its expected result`,
+      ),
+      ...openedTexts(further).map((text) => `it also opens ${text}`),
+      ...diversionWarnings(all),
+      ...notes
+        .filter((one) => !isGain(one) && one.kind !== "passed-over" && one.kind !== "detail")
+        .map(({ text }) => asWarning(text)),
+    ],
+  };
+}

@@ -213,7 +213,7 @@ describe("a swarm", () => {
 
   test("whose own traffic opens its tunnel passes, and names what it assumes", async () => {
     expect(await ask(0, swarm(null, WARM_GRE, "a", "b"), "check", [])).toMatch(
-      /firewall .*2377\/tcp, 7946\/tcp, 7946\/udp, 4789\/udp\. .*collect --probe`, .*captures\/problems\/README\.md\)\. $/,
+      /firewall .*2377\/tcp, 7946\/tcp, 7946\/udp, 4789\/udp, which `meshwire collect --probe` tests\. $/,
     );
   });
 

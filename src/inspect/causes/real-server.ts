@@ -17,7 +17,7 @@ export const EXPIRE_CONNECTIONS = "net.ipv4.vs.expire_nodest_conn";
 
 /** A datagram that finds no task confirms a conntrack entry without Docker's SNAT, and each later one refreshes it. */
 const COST_OF_EXPIRY =
-  "With this setting, old UDP flows never return once the service has had no task, as in an update of its only replica. Use --update-order start-first, a replica on another node, or --publish mode=host.";
+  "First give the service --update-order start-first or a replica on another node, or use --publish mode=host. Otherwise, with expire_nodest_conn, old UDP flows never return once it has had no task.";
 
 /** Returns the remedy for IPVS connections whose real server was removed. `isOfTasks` says that the servers are a swarm's. */
 export const connectionExpiry = (ns: NetNs, isOfTasks: boolean): Remedy => ({

@@ -21,6 +21,7 @@ export function inScriptTerms(lab: Lab, explanation: Explanation): Explanation {
       ...fix,
       commands: fix.commands.map((one) => ({ ...one, command: withRealNic(lab, one.command) })),
       notes: reworded(fix.notes),
+      ...(fix.scope && { scope: withUplinkRoles(lab, fix.scope) }),
       warnings: reworded(fix.warnings),
     },
   };

@@ -72,6 +72,9 @@ function fixText(fix: Remedy): string {
   const commands = commandsOf(fix);
   const lines = commands.map(({ command }) => `\`${command}\``).join(" and ");
   const place = commands[0].machine === "lab" ? "in the lab's console" : `on ${commands[0].machine}`;
+  // A setting lasts, so what makes it safe comes first.
+  if (fix.note !== undefined && fix.steps[0].kind === "sysctl")
+    return `${fix.note} Then run ${lines} ${place}`;
   return `To remove it, run ${lines} ${place}${fix.note === undefined ? "" : `. ${fix.note.replace(/\.$/, "")}`}`;
 }
 

@@ -3,7 +3,6 @@
 import type { Sock } from "../../engine/socket/sock.ts";
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import type { BackendPool } from "../../host/process.ts";
-import { mayBeProxy } from "../../host/proxy-programs.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import type { ReachOutcome } from "../../inspect/reach/types.ts";
 import { isOpen, isUnknown, shortList } from "../../inspect/reach/wording.ts";
@@ -17,15 +16,14 @@ import { pausedServers, processOf } from "../sockets.ts";
 import { backendName, forwards, isRelay, type Route } from "./routes.ts";
 import type { PathAssertion } from "./types.ts";
 
+/** Returns one warning for each program that passes the connection on. */
 export function proxyWarnings(lab: Lab, routes: readonly Route[]): string[] {
-  return routes.flatMap(({ backend }) => {
-    const { owner } = backend;
-    if (owner === null) return [];
-    if (isRelay(lab, backend))
-      return `the path ends at ${owner.comm}, which sees the address above and calls the container from its own; to check the rest, call the container directly`;
-    if (!mayBeProxy(owner.comm)) return [];
-    return `the path ends at ${owner.comm}; if it is a proxy, its own timeouts and the path to its backends were not checked; check that path with --from ${placeOf(backend.ns)}`;
-  });
+  const proxies = routes.map(({ backend }) => backend).filter((one) => forwards(lab, one));
+  return distinct(proxies, ({ owner }) => owner!.comm).map((proxy) =>
+    isRelay(lab, proxy)
+      ? `the path ends at ${proxy.owner!.comm}, which sees the address above and calls the container from its own; to check the rest, call the container directly`
+      : `the path ends at ${proxy.owner!.comm}; its own timeouts and the path to its backends were not checked; check that path with --from ${placeOf(proxy.ns)}`,
+  );
 }
 
 /** Leaves the limits undecided that are asserted at a proxy. */

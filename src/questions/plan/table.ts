@@ -6,6 +6,7 @@ import type { LabCheck } from "../../check/verdict/check-lab.ts";
 import type { Assumption } from "../../lab/verdict.ts";
 import type { Entrance, LinkState, Mesh, Plan } from "../../repair/plan/types.ts";
 import { groupBy } from "../../util/group-by.ts";
+import { listText } from "../../util/list-text.ts";
 
 /** A table of more nodes has a row and a column for each site. */
 const MAX_NODES = 6;
@@ -99,21 +100,19 @@ export const disruptionText = (disruptions: readonly string[]): string =>
     .map(([first, ...rest]) => `It ${[first, ...rest.map((one) => one.replace(/^\S+ /, ""))].join(" and ")}.`)
     .join(" ") || "It restarts nothing.";
 
-const ONLY_FRAGMENTS =
-  "This part repairs no request. Without it, full-size packets are fragmented, so check still fails.";
-
 /** Says what the optional steps of a plan are for, and what they cost. */
 export const optionalText = (disruptions: readonly string[]): string =>
-  `${ONLY_FRAGMENTS} ${disruptionText(disruptions)}`;
+  `This part only avoids fragments. ${disruptionText(disruptions)}`;
 
 /** Returns what a plan disrupts, and which of its steps are optional. */
 export function costText({ steps, disruptions, isOutageOptional }: Plan): string {
-  const numbers = steps.flatMap(({ isOptional, number }) => (isOptional ? number! : []));
+  const numbers = steps.flatMap(({ isOptional, number }) => (isOptional ? `${number}` : []));
   if (numbers.length === 0) return disruptionText(disruptions);
-  const optional = `The smaller MTU is optional (${numbers.length === 1 ? "step" : "steps"} ${numbers.join(", ")}), although the script applies it too.`;
-  return isOutageOptional
-    ? `${optional} ${optionalText(disruptions)}`
-    : `${disruptionText(disruptions)} ${optional} ${ONLY_FRAGMENTS}`;
+  const optional =
+    numbers.length === 1
+      ? `The optional step ${numbers[0]} only avoids fragments.`
+      : `The optional steps ${listText(numbers)} only avoid fragments.`;
+  return `${disruptionText(disruptions)} ${optional}${isOutageOptional ? " The other steps restart nothing." : ""}`;
 }
 
 /** Returns a sentence for the addresses at which each published port is open, and one for those at which it is closed. */

@@ -36,7 +36,7 @@ function callOf(lab: Lab, { wg, endpoint: { addr, port } }: WgPeer, callee: WgDe
 }
 
 /** Of the flows between two peers, the one that the operator most likely meant comes first. */
-function wireguardFlows(lab: Lab, { addresses }: Layout): Flow[] {
+export function wireguardFlows(lab: Lab, { addresses }: Pick<Layout, "addresses">): Flow[] {
   const devices = [...lab.machines.values()]
     .flatMap(({ isOn, hostNs }) => (isOn ? hostNs.devices() : []))
     .flatMap((dev) => (dev.isUp && wgOf(dev)) || []);

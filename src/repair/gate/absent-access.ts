@@ -1,5 +1,6 @@
 /** Compares the access of the hosts that a lab lacks, without and with a repair. It reads no rule. */
 
+import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import { formatIp, type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
 import { familyOfNumber, ipOfNumber } from "../../engine/wire/ip-number.ts";
 import { diffReach } from "../../inspect/reach/diff.ts";
@@ -48,7 +49,7 @@ export interface AbsentAccess {
 export const machineOf = ({ at }: ReachOutcome): string => at.split("/")[0];
 
 /** A container has another name in each run in which it has restarted, so only its machine counts. */
-export const hostOf = ({ at }: ReachOutcome): string => at.replace(/\/(ctr|pod)-.*/, "");
+export const hostOf = ({ at }: Pick<ReachOutcome, "at">): string => at.replace(/\/(ctr|pod)-.*/, "");
 
 export const sourcesOf = ({ sources }: ReachRanges): Ranges => parseAddresses(sources.join(), "");
 
@@ -117,6 +118,16 @@ function isFromTunnelEnd(lab: Lab, change: AbsentChange): boolean {
   });
 }
 
+/** A NAT gateway maps the outgoing tunnel of a host behind it without being `changed`, and WireGuard answers only its peers there. */
+export const isTunnelMapping = (lab: Lab, change: ReachChange, changed: readonly string[]): boolean =>
+  change.protocol === "udp" &&
+  change.before.every(({ at, reason }) => reason?.startsWith("NAT_") && !changed.includes(at)) &&
+  change.after.every(({ at, port }) =>
+    namespaceAt(lab, at)
+      ?.devices()
+      .some((dev) => wgOf(dev)?.port === port),
+  );
+
 /** Returns the gains, and the arrivals at each service that `opens` to a public host of the lab, which is only one of many. */
 export function statedGains(
   { gains, arrivals }: AbsentAccess,
@@ -161,7 +172,8 @@ export function absentAccess(
       const change = side === "after" ? "opened" : "lost";
       return { ...one, change, [side]: served.map((outcome) => ({ ...outcome, verdict: "open" })) };
     });
-  const isReal = (one: AbsentChange): boolean => !isFromTunnelEnd(after, one);
+  const isReal = (one: AbsentChange): boolean =>
+    !isFromTunnelEnd(after, one) && !isTunnelMapping(after, one, changed);
   return {
     standIns,
     gains: servedOn("after", "before", true).filter(isReal),

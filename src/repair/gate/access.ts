@@ -4,7 +4,7 @@ import { REMOTE6 } from "../../check/invariants/tunnel-leaks.ts";
 import { addressesOf } from "../../engine/ctl/address.ts";
 import type { FibAlias } from "../../engine/inet/fib.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
-import { type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
+import { formatIp, type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
 import { ipNumber, ipOfNumber, plus, prefixSpan } from "../../engine/wire/ip-number.ts";
 import { isRealServersVip } from "../../inspect/causes/address-owner.ts";
 import { routesThrough } from "../../lab/import/entrances.ts";
@@ -131,8 +131,6 @@ const takesRoute = ({ exit }: Access, result: LoginResult): boolean =>
   exit?.device === result.exit?.device && exit?.nextHop === result.exit?.nextHop;
 
 const MAX_NAMED = 4;
-const originsOf = (all: readonly Access[]): string =>
-  listText(distinct(all.map(({ origin }) => origin)), MAX_NAMED);
 const serversOf = (all: readonly Access[]): string =>
   listText(distinct(all.map(({ server }) => server)), MAX_NAMED);
 
@@ -169,11 +167,15 @@ export function accessEffects(
     listenersOf(before, before.machine(server).hostNs).some(
       ({ protocol, port }) => protocol === "tcp" && port === SSH_PORT,
     );
-  const lossText = (one: Access | undefined): string | undefined =>
-    one &&
-    (hasSshd(one)
-      ? `it cuts off SSH from ${one.origin} to ${one.server}`
-      : `it stops connections from ${one.origin} to ${one.server} itself, such as a login`);
+  const reaches = ({ origin, server }: Access, when: "was" | "is"): boolean =>
+    compared.some((one) => one.origin === origin && one.server === server && one[when].isServed);
+  const lossText = (one: Access | undefined): string | undefined => {
+    if (one === undefined) return undefined;
+    const target = reaches(one, "is") ? `the address ${formatIp(one.address)} of ${one.server}` : one.server;
+    return hasSshd(one)
+      ? `it cuts off SSH from ${one.origin} to ${target}`
+      : `it stops connections from ${one.origin} to ${target}, such as a login`;
+  };
   // If the repair connects the lab's hosts of a prefix, only the clients on the old interface lose their route.
   const placeOfLoss = ({ server, origin, exit, neighbours = [] }: Access): string =>
     compared.some(
@@ -182,13 +184,12 @@ export function accessEffects(
     )
       ? `on ${exit!.device}`
       : `in ${origin}`;
-  const admitted = compared.filter(({ was, is }) => was.isFiltered && is.isServed);
-  const admission = admitted.some(hasSshd)
-    ? `The fix also admits SSH from ${originsOf(admitted)} to ${serversOf(admitted)}.`
-    : `The fix also admits ${originsOf(admitted)} to port ${SSH_PORT} of ${serversOf(admitted)}, where nothing listens yet.`;
+  const admitted = compared.filter(
+    (one) => one.was.isFiltered && one.is.isServed && !reaches(one, "was") && hasSshd(one),
+  );
   return {
     harm: lossText(locked.find((one) => !isOfRouter(one))),
-    routerLoss: lossText(locked.find(isOfRouter)),
+    routerLoss: lossText(locked.find((one) => isOfRouter(one) && !reaches(one, "is"))),
     disruptions: groupBy(
       lost.filter(({ client }) => typeof client !== "string"),
       placeOfLoss,
@@ -196,6 +197,9 @@ export function accessEffects(
       (group) =>
         `cuts ${serversOf(group)} off from any client ${placeOfLoss(group[0])}${group.some(hasSshd) ? ", including SSH" : ""}`,
     ),
-    notes: admitted.length === 0 ? [] : [note("remark", admission)],
+    notes: groupBy(admitted, ({ server }) => server).map((group) => {
+      const origins = listText(distinct(group.map(({ origin }) => origin)), MAX_NAMED);
+      return note("remark", `The fix also admits SSH from ${origins} to ${group[0].server}.`);
+    }),
   };
 }

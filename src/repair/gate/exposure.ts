@@ -44,12 +44,13 @@ import {
 } from "../../lab/rules/ranges.ts";
 import { distinct } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
-import { hasDesign, type Move, type Note, note, type Outcome, remarks, stepsOf } from "../trial/goal.ts";
+import { hasDesign, type Move, type Note, note, type Outcome, stepsOf } from "../trial/goal.ts";
 import {
   type AbsentAccess,
   type AbsentChange,
   absentAccess,
   gainNotes,
+  isTunnelMapping,
   lostAbsentPing,
   machineOf,
   onProgress,
@@ -99,7 +100,7 @@ export function senderLimit(lab: Lab, count: number): number {
 const setsOf = ({ destinations, ports }: ReachChange) =>
   [parseAddresses(destinations.join(), ""), parsePorts(ports.join(), "")] as const;
 
-function covers(change: ReachChange, { connection: { protocol, address, dport } }: Trail): boolean {
+export function covers(change: ReachChange, { connection: { protocol, address, dport } }: Trail): boolean {
   const [destinations, ports] = setsOf(change);
   return change.protocol === protocol && has(destinations, ipNumber(address)) && has(ports, dport);
 }
@@ -120,7 +121,7 @@ function besides(change: ReachChange, trail: Trail): ReachChange[] {
 }
 
 /** A missing route or a lost reply is a fault. These outcomes are what someone has configured. */
-const isKeptOut = ({ verdict, reason }: ReachOutcome): boolean =>
+export const isKeptOut = ({ verdict, reason }: ReachOutcome): boolean =>
   ["closed", "rejected", "open"].includes(verdict) ||
   (verdict === "dropped" && /^(NETFILTER_DROP|NAT_)/.test(reason ?? ""));
 
@@ -365,12 +366,20 @@ function absentLoss(
 const UNMEASURED =
   "Some effects of the fix were not examined. `meshwire diff` of the lab with and without the fix searches further.";
 
+/** A change for unusual source ports comes on top of the fix's purpose. The other notes of `diff` are about its search. */
+function diffNote(text: string): Note {
+  const [, service, verb, ports] = /^(.*) (opens|closes) only from (source port.*)/.exec(text) ?? [];
+  return service === undefined
+    ? note("detail", text)
+    : note("remark", `It also ${verb} ${service} for senders that use the ${ports}`);
+}
+
 /** `explain` prints no source ports, and lacks the options that narrow a search. */
 const searchNotes = (diffs: readonly Pick<ReachDiff, "notes">[], skipped: readonly string[]): Note[] => [
   ...distinct(diffs.flatMap(({ notes }) => notes))
     .filter((text) => text !== FTP_DATA_NOTE)
     .flatMap((text) =>
-      text === INCOMPLETE_NOTE ? note("unmeasured", UNMEASURED) : remarks(withoutOptionAdvice([text])),
+      text === INCOMPLETE_NOTE ? note("unmeasured", UNMEASURED) : withoutOptionAdvice([text]).map(diffNote),
     ),
   ...(skipped.length === 0
     ? []
@@ -437,7 +446,10 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
   const viewpoints = viewpointsOf(before, after, moves, client);
   const { origin, from, senders, rerouted, clients, skipped } = viewpoints;
   const diffs = diffsFrom(before, after, clients, moves.some(isGuess));
-  const opened = diffs.slice(0, senders.length).map((diff) => openedIn(before, diff));
+  const changed = steps.map(({ machine }) => machine);
+  const opened = diffs
+    .slice(0, senders.length)
+    .map((diff) => openedIn(before, diff).filter((one) => !isTunnelMapping(after, one, changed)));
   const isAsked = (change: ReachChange): boolean => trails.some((trail) => covers(change, trail));
   const wanted = new Set(opened.flat().flatMap((one) => (isAsked(one) ? one.after.map(endText) : [])));
   const opens = besidesRequest(opened, viewpoints, trails);
@@ -454,7 +466,6 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
   const closed = closedConnections(before, moves, diffs, routers);
   const isCorrected = moves.every(({ remedy }) => remedy.effect === "corrects");
   const exposes = isExposing(moves, opens) || (isJudged && opens.some(reachesAnother));
-  const changed = steps.map(({ machine }) => machine);
   const operators = clients.filter((one) => one === from || !one.includes("/"));
   const access = accessEffects(before, after, changed, operators, routers);
   const isIdle = exposes || steps.every((one) => isKind(one, "wait", "condition", "hardware"));

@@ -47,15 +47,22 @@ function refusesAbsentHost(lab: Lab, trail: Trail, client: Attachment): boolean 
   return outcomes.length > 0 && outcomes.every((one) => isFiltered(one) && one.at !== from);
 }
 
-/** Returns the first other host of the client's subnet, if its request fails. Routers and servers are of another kind. */
+/** Returns the rules that stop a request, each with its place. */
+const stoppersOf = (outcomes: readonly ReachOutcome[]): string[] =>
+  outcomes.filter(isFiltered).map(({ at, rules }) => `${at} ${rules.at(-1)?.chain} ${rules.at(-1)?.spec}`);
+
+/**
+ * Returns the first other host of the client's subnet, if its request fails. Routers and servers are of another kind, and
+ * a host that another rule stops than the client's is kept out on purpose.
+ */
 function failingNeighbour(
-  { after, trails }: Candidate,
+  { before, after, trails }: Candidate,
   trail: Trail,
   client: Attachment,
 ): string | undefined {
   const { protocol, address } = trail.connection;
   const passed = [trail, ...trails()].flatMap(({ request }) => request.hops.map(({ machine }) => machine));
-  const from = underlayOf(after, client.addr).find(
+  const neighbour = underlayOf(after, client.addr).find(
     ({ machine, dev, addr }) =>
       contains(client, addr) &&
       dev.isUp &&
@@ -63,14 +70,17 @@ function failingNeighbour(
       !passed.includes(machine) &&
       !isRouter(after, machine) &&
       !isInvented(after, machine),
-  )?.machine;
-  if (from === undefined) return undefined;
+  );
+  if (neighbour === undefined) return undefined;
+  const from = neighbour.machine;
   const isPing = protocol !== "tcp" && protocol !== "udp";
-  const outcomes = outcomesOf(after, trail, from);
+  const outcomes = outcomesOf(after, trail, from, isPing ? neighbour.addr : undefined);
   const fails = isPing
     ? answeredPings(after, [{ from, address }]).length === 0
     : outcomes.length > 0 && !outcomes.some(isOpen);
-  return fails ? from : undefined;
+  if (!fails) return undefined;
+  const causes = stoppersOf(outcomesOf(before, trail, placeOf(client.dev.ns), client.addr));
+  return stoppersOf(outcomes).every((one) => causes.includes(one)) ? from : undefined;
 }
 
 /** Returns a note if the request of `machine` works after a fix, but that of a second client in its subnet does not. */

@@ -93,6 +93,7 @@ export const refusal = (harm: string | undefined): Refusal | undefined => (harm 
  *   passed-over: why a smaller change is not offered.
  *   unmeasured: the gate cannot tell which ports it opens.
  *   limit: another measurement is incomplete.
+ *   detail: what `diff` says about its own search. Only `-v` prints it.
  *   remaining: a fault that the cluster still has.
  */
 export interface Note {
@@ -103,6 +104,7 @@ export interface Note {
     | "passed-over"
     | "unmeasured"
     | "limit"
+    | "detail"
     | "remaining"
     | "remark";
   readonly text: string;

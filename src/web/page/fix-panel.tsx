@@ -68,7 +68,9 @@ function Result({ client, summary, ok, fix, obstacle }: FixPanelProps & Explanat
         ))}
       </pre>
       {fix.warnings.map((line) => (
-        <p key={line}>Warning: {line}.</p>
+        <p key={line}>
+          {line === fix.scope ? "Effect" : "Warning"}: {line}.
+        </p>
       ))}
       <ApplyButton commands={fix.commands} onClick={apply}>
         Apply the fix and try again

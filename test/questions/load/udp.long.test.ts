@@ -79,7 +79,7 @@ const STALE: [string, Service, string[], string, RegExp][] = [
     swarm(),
     ["2s n1$ docker service scale -d echo=4"],
     "n1",
-    /IPVS connection on n1\/ingress_sbox .* a deleted entry .* 300 s.*expire_nodest_conn.*start-first/,
+    /IPVS connection on n1\/ingress_sbox .* a deleted entry .* 300 s.*start-first.*expire_nodest_conn=1/,
   ],
 ];
 
@@ -93,7 +93,7 @@ test.each(
     oldFlowCause: { machine, message: expect.stringMatching(message) },
   });
   expect(stuck.outages[0].flows?.new?.endMs ?? 0).toBeLessThan(10_000);
-  const advice = stuck.oldFlowCause!.message.split("To remove it")[1];
+  const advice = stuck.oldFlowCause!.message.split(/To remove it|Then run/)[1];
   const prompt = advice.endsWith("console") ? "lab" : machine;
   const cure = [...advice.matchAll(/`(.*?)`/g)].map(([, command]) => `14s ${prompt}$ ${command}`);
   const cured = load(service, { at: [...at, ...cure], maxOutage: "15s" });

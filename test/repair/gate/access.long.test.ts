@@ -26,7 +26,7 @@ ${block([
 ])}`).lab;
 
 const BEFORE = labWith();
-const harm = (origin: string) => [`it stops connections from ${origin} to host itself, such as a login`];
+const harm = (origin: string) => [`it stops connections from ${origin} to host, such as a login`];
 const disruption = (prefix: string) => [`cuts host off from any client in ${prefix}`];
 
 test.each([
@@ -40,10 +40,8 @@ test.each([
   ["host$ ip route del fd06::/64", disruption("fd06::/64")],
   ["host$ ip route del 10.10.0.1/32", disruption("10.10.0.1/32")],
   ["host$ ip route del 10.11.0.0/24", disruption("10.11.0.0/24")],
-  [
-    "host$ iptables -F INPUT",
-    ["The fix also admits 10.9.0.0/24 to port 22 of host, where nothing listens yet."],
-  ],
+  // Nothing listens on the port.
+  ["host$ iptables -F INPUT", []],
   // The default route has the same gateway.
   ["host$ ip route del 10.7.0.0/24", []],
   // Nobody was served behind a dead gateway, or a firewall.
@@ -97,5 +95,7 @@ tunnels:
 ---
 ${block([`host$ ${command}`])}`).lab,
   );
-  expect([accessEffects(before, after, ["host"], ["admin"]).harm]).toEqual(harm("admin"));
+  expect([accessEffects(before, after, ["host"], ["admin"]).harm]).toEqual([
+    "it stops connections from admin to the address 10.9.0.2 of host, such as a login",
+  ]);
 });

@@ -88,12 +88,7 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
     ["-F", { steps: wait(1), effect: "removes" }, ["81"], EXPOSES],
     [CLOSE, {}, [], CLOSES],
     [CLOSE, { disruption: "restarts" }, [], CLOSES],
-    [
-      "-A INPUT -p tcp --dport 22 -j DROP",
-      {},
-      [],
-      "it stops connections from app to db itself, such as a login",
-    ],
+    ["-A INPUT -p tcp --dport 22 -j DROP", {}, [], "it stops connections from app to db, such as a login"],
     [
       "-F; iptables -A OUTPUT -p tcp --sport 81 -j DROP",
       { effect: "completes" },

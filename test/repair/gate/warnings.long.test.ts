@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
+import type { Fix } from "../../../src/questions/explain/types.ts";
 
 const explained = (network: string, to: string, ...lines: string[]) =>
   createLab({ source: `---${network}\n---\n\`\`\`console\n${lines.join("\n")}\n\`\`\`\n` }).explain({
@@ -85,4 +86,53 @@ machines: { app: { a: 10.1.0.9 }, gw: { a: 10.1.0.1, b: 10.2.0.1, forward: true 
   );
   expect(causes[0].message).not.toContain("--pktinfo");
   expect(fix!.disruptions).toContain("cuts web off from any client on br0");
+});
+
+const SITE = `
+segments: { wan: { subnet: 192.0.2.0/24 }, a: { subnet: 10.1.0.0/24 }, b: { subnet: 10.2.0.0/24 } }
+machines:
+  gw: { wan: 192.0.2.1, a: 10.1.0.1, b: 10.2.0.1, forward: true }
+  app: { a: 10.1.0.9 }
+  pc: { a: 10.1.0.10 }
+  web: { b: 10.2.0.8 }`;
+
+const printedWarnings = (fix: Fix | null) => fix!.warnings.filter((one) => one !== fix!.scope).join();
+
+test("the called service and what the rules allow are the scope of a fix, and no warning", () => {
+  const servers = [80, 81].map((port) => `web$ whoami --port ${port} &`);
+  const { fix } = explained(SITE, "10.2.0.8:80", ...servers, "web$ ip route del default");
+  expect(fix!.scope).toMatch(/^it opens 80\/tcp of web to /);
+  expect(fix!.warnings).toContain(fix!.scope);
+  expect(printedWarnings(fix)).not.toContain("opens");
+});
+
+test("another service that a rule had closed gets a warning", () => {
+  const { fix } = explained(
+    SITE,
+    "10.2.0.8:80",
+    ...[80, 81].map((port) => `web$ whoami --port ${port} &`),
+    "gw$ iptables -P FORWARD DROP; iptables -A FORWARD -m state --state ESTABLISHED -j ACCEPT",
+    "gw$ iptables -A FORWARD -s 10.1.0.0/24 -d 10.2.0.8 -p udp -m multiport --dports 80,81 -j ACCEPT",
+  );
+  expect(fix!.scope).not.toContain("81/tcp");
+  expect(printedWarnings(fix)).toContain("it also opens 81/tcp of web to the LAN 10.1.0.0/24");
+});
+
+test("a forward without a destination takes the other connections of the hosts behind it", () => {
+  const { fix } = explained(
+    SITE,
+    "192.0.2.1:80",
+    "web$ whoami --port 80 &",
+    "gw$ iptables -t nat -A PREROUTING -p udp --dport 80 -j DNAT --to 10.2.0.8",
+  );
+  expect(printedWarnings(fix)).toContain(
+    "app and pc end at 80/tcp of web, even if they are meant for other hosts",
+  );
+});
+
+test("a banned neighbour is meant to fail", () => {
+  const ban = "gw$ iptables -A FORWARD -s 10.1.0.10 -j DROP";
+  const { fix } = explained(SITE, "10.2.0.8:80", "web$ whoami --port 80 &", ban, "web$ ip route del default");
+  expect(fix!.verified).toBe(true);
+  expect(fix!.warnings.join()).not.toContain("still fails");
 });

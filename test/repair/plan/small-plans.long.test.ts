@@ -145,7 +145,7 @@ test("the smaller MTU is optional also beside another outage", () => {
   expect(optional.map(({ title }) => title).join()).toContain("mtu=1492");
   expect([plan.isOutageOptional, text]).toEqual([
     undefined,
-    expect.stringContaining("MTU is optional (step"),
+    expect.stringMatching(/The optional steps .* only avoid fragments/),
   ]);
 });
 

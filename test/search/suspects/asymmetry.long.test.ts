@@ -31,7 +31,8 @@ test.each([
   expect(causes[0]).toMatchObject({ code: "no-route", machine: "db" });
   expect(causes[0].message).toContain("asymmetric routing");
   expect(fix!.commands.map(({ machine }) => machine)).toEqual(["db"]);
-  expect(fix!.warnings.join()).toContain("a router's own traffic");
+  // db still reaches each router at its near address.
+  expect(fix!.warnings.join()).not.toMatch(/such as a login|port 22/);
   expect([works("ann"), works("bob")]).toEqual([true, true]);
 });
 

@@ -156,9 +156,10 @@ export const HAPROXY_SUPPORT = new SettingTable([
   ),
   notModelled(
     "failover",
-    `external-check, option allbackups, option persist, option redispatch *, server agent-*,
+    `external-check, option allbackups, option persist, server agent-*,
     http-check *, server observe, server on-*, server slowstart, server track`,
   ),
+  notModelled("failover", "option redispatch *", "the option applies, but its interval is ignored"),
   notModelled("failover", "server resolvers", "names are resolved only at the start"),
   notModelled(
     "any",
