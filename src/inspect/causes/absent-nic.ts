@@ -14,7 +14,7 @@ import { absentNics, isSlipFor, namingRemedy, unnamedNics } from "../../lab/abse
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { discards, letsPass } from "../../lab/rules/action.ts";
-import type { Clause, Role } from "../../lab/rules/clause.ts";
+import { valuesWith } from "../../lab/rules/clause.ts";
 import { conditionsOn, mayMatch } from "../../lab/rules/conditions.ts";
 import { isBeside, isSourceNat, type RuleView, rulesAt, rulesOf } from "../../lab/rules/view.ts";
 import { type Doubt, guessed } from "../../lab/verdict.ts";
@@ -41,14 +41,8 @@ interface Meeting {
   readonly isDropped: boolean;
 }
 
-/** A map or a concatenation has the values of several roles. */
-const valuesIn = ({ roles, spell }: Clause, wanted: Role): string[] =>
-  (roles.includes(wanted) ? (spell?.() ?? []) : []).flatMap(({ values }) =>
-    values.flatMap(([role, value]) => (role === wanted ? value : [])),
-  );
-
 const jumpsTo = (caller: RuleView, rule: RuleView): boolean =>
-  isBeside(caller, rule) && caller.clauses.some((one) => valuesIn(one, "chain").includes(rule.chain));
+  isBeside(caller, rule) && caller.clauses.some((one) => valuesWith(one, "chain").includes(rule.chain));
 
 function hooksAt(input: string, output: string): number[] {
   if (input === "") return [NF_INET_LOCAL_OUT, NF_INET_POST_ROUTING];
@@ -70,7 +64,7 @@ function meetingsAt(lab: Lab, journey: Journey, hop: Hop, isReply: boolean): Mee
       .filter((role) => unnamed.includes(nics[role]))
       .flatMap((role) =>
         conditionsOn(rule, role).flatMap((clause) => {
-          const name = (clause.names ?? valuesIn(clause, role)).find((one) => absent.includes(one));
+          const name = (clause.names ?? valuesWith(clause, role)).find((one) => absent.includes(one));
           return name === undefined ? [] : { clause, name, nic: nics[role] };
         }),
       );

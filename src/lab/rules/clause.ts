@@ -79,6 +79,12 @@ export interface Clause {
   readonly spell?: (() => Choice[]) | undefined;
 }
 
+/** Returns the values of one role. A map or a concatenation has the values of several roles. */
+export const valuesWith = ({ roles, spell }: Clause, wanted: Role): string[] =>
+  (roles.includes(wanted) ? (spell?.() ?? []) : []).flatMap(({ values }) =>
+    values.flatMap(([role, value]) => (role === wanted ? value : [])),
+  );
+
 export const clauseOf = (
   role: Role,
   keyword = "",

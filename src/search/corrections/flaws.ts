@@ -23,16 +23,16 @@ export const chainKey = (rule: RuleView): string =>
 export const siblingsOf = (config: Configuration, rule: RuleView): ListedSetting[] =>
   config.in(rule.ns).filter((one) => one.rule?.chain === rule.chain && chainKey(one.rule) === chainKey(rule));
 
-/** Returns the rules that jump to a rule's chain. */
-export const callersOf = (config: Configuration, rule: RuleView): ListedSetting[] =>
+/** Returns the rules that jump to a rule's chain, also those that a program has written. */
+export const callersOf = (config: Configuration, rule: RuleView): RuleView[] =>
   config
-    .in(rule.ns)
-    .filter((one) => one.rule?.table === rule.table && valuesOf(one, "chain").includes(rule.chain));
+    .jumpsTo(rule.ns, rule.chain)
+    .filter((one) => chainKey({ ...one, chain: rule.chain }) === chainKey(rule));
 
 /** Returns the only hook from which packets reach a rule, or -1. */
 export function hookOf(config: Configuration, rule: RuleView): RuleView["hook"] {
   if (rule.hook !== -1) return rule.hook;
-  const hooks = distinct(callersOf(config, rule).map((one) => hookOf(config, one.rule!)));
+  const hooks = distinct(callersOf(config, rule).map((one) => hookOf(config, one)));
   return hooks.length === 1 ? hooks[0] : -1;
 }
 

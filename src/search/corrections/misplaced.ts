@@ -67,7 +67,7 @@ function isComplete(config: Configuration, rule: RuleView, later: readonly Liste
   const deniesAnyway =
     later.some((one) => isDrop(one.rule!)) ||
     hasDropPolicy(rule) ||
-    callersOf(config, rule).some((one) => denies(config, one.rule!));
+    callersOf(config, rule).some((one) => denies(config, one));
   return (
     (isDrop(rule) && !deniesAnyway) ||
     (rule.action !== "DROP" && rule.action !== "chain" && rule.conditions.length === 0)
@@ -204,9 +204,12 @@ function inOtherChain(config: Configuration, setting: ListedSetting, packet: See
   if (drop === undefined || !isBeside(drop, rule) || drop.chain === rule.chain) return [];
   // The chain is a program's, or the rule passes on the verdict of such a chain.
   if ((drop.hook === -1 && siblingsOf(config, drop).length === 0) || tests(rule, "mark")) return [];
+  const callers = callersOf(config, drop);
+  const isCaller = ({ rule }: ListedSetting) =>
+    callers.some(({ origin }) => origin.rule === rule?.origin.rule);
   const place =
     drop.hook === -1 && drop.conditions.length === 0 && siblingsOf(config, drop).length === 1
-      ? (callersOf(config, drop).findLast((one) => concerns(config, one, packet))?.rule ?? drop)
+      ? (config.in(drop.ns).findLast((one) => isCaller(one) && concerns(config, one, packet))?.rule ?? drop)
       : drop;
   const called = config
     .in(rule.ns)

@@ -23,7 +23,8 @@ import {
   overlaps,
 } from "../../lab/network/underlay.ts";
 import { editsVirtualServer } from "../../lab/network/virtual-servers.ts";
-import type { Role } from "../../lab/rules/clause.ts";
+import { type Role, valuesWith } from "../../lab/rules/clause.ts";
+import { everyRule, type RuleView } from "../../lab/rules/view.ts";
 import { distinct, indexBy } from "../../util/group-by.ts";
 import { isInternet } from "../exchange/internet.ts";
 import {
@@ -75,6 +76,7 @@ export class Configuration {
   readonly isPartial: boolean;
   private readonly byNs: ReadonlyMap<NetNs, readonly ListedSetting[]>;
   private readonly byValue: ReadonlyMap<string, readonly Field[]>;
+  private readonly jumps = new Map<NetNs, ReadonlyMap<string, readonly { readonly rule: RuleView }[]>>();
 
   /** Reads the namespaces of some machines, and the addresses of all. */
   constructor(lab: Lab, machines: readonly string[]) {
@@ -94,6 +96,20 @@ export class Configuration {
 
   in(ns: NetNs): readonly ListedSetting[] {
     return this.byNs.get(ns) ?? [];
+  }
+
+  /** Returns all rules that jump to a chain of this name. The settings lack those that no edit may change. */
+  jumpsTo(ns: NetNs, chain: string): RuleView[] {
+    if (!this.jumps.has(ns)) {
+      const all = everyRule(ns).flatMap((rule) =>
+        rule.clauses.flatMap((one) => valuesWith(one, "chain")).map((target) => ({ rule, target })),
+      );
+      this.jumps.set(
+        ns,
+        indexBy(all, ({ target }) => target),
+      );
+    }
+    return (this.jumps.get(ns)!.get(chain) ?? []).map(({ rule }) => rule);
   }
 
   /** Returns the fields of other objects that have the value of a field, or another value in its role. A copy of the same word proves nothing. */

@@ -31,6 +31,12 @@ const BY_SET = "-m set --match-set s src";
 const UNLISTED = "-A FORWARD -m set ! --match-set s src";
 
 test.each<Row>([
+  [
+    "a chain to which only a program's rule jumps",
+    `iptables -N ufw-forward; iptables -N c; iptables -A ufw-forward -j c; iptables -A c ${WEB} -j ACCEPT`,
+    dropped(INBOUND),
+    [],
+  ],
   ["an empty set", `${ipset()}; ${allow(BY_SET)}`, dropped(INBOUND), ["3 certain: ipset add s 192.0.2.70"]],
   [
     "a set of others",
