@@ -48,7 +48,7 @@ import { disruptive, ipAddr, iptables, type Remedy, remedy, type Step, sysctl } 
 import { rerouting } from "../fix/route-edits.ts";
 import { deletion, insertion, natReplacement } from "../fix/rule-edits.ts";
 import { serviceMatch } from "../fix/traffic.ts";
-import { unforwardedRemoval } from "./conntrack.ts";
+import { ipvsConntrackFault, unforwardedRemoval } from "./conntrack.ts";
 import { doubleNatText, intendedHosts, portForward } from "./port-forward.ts";
 
 /** Returns the subnet of a client, or its address if the lab lacks it. */
@@ -124,15 +124,21 @@ export const wrongSourceText = ({ wire }: Failure): string =>
 
 /** Finds a hairpin whose packets miss no namespace on their way back, but only its translation. */
 function bypassFault(failure: Failure): Fault | null {
-  const { connection, packet, request, reason, wire } = failure;
+  const { lab, connection, packet, request, journey, reason, wire } = failure;
   const gateway = request.hops.find(changesDestination);
   if (gateway === undefined || (packet.isReply && wire.isTunnel)) return null;
   const { saddr, daddr } = gateway.after;
   // A server that calls its own public address receives a packet with its own address as the source.
   if (!packet.isReply && saddr === daddr && (reason === "IP_MARTIAN" || reason === "IP_RPFILTER"))
     return bypassed(failure, gateway, "the server receives a packet from its own address");
-  return hasUnexpectedSource(connection, packet)
-    ? bypassed(failure, gateway, wrongSourceText(failure))
+  if (!hasUnexpectedSource(connection, packet)) return null;
+  const back = journey.hops.find((hop) => placeText(hop) === placeText(gateway));
+  // A reply that only crosses a bridge of the gateway still bypasses its IP stack.
+  if (back === undefined || !hasDecision(back, "route"))
+    return bypassed(failure, gateway, wrongSourceText(failure));
+  const ns = namespaceOf(lab, gateway.machine, gateway.netns);
+  return ns && hasDecision(gateway, "ipvs")
+    ? ipvsConntrackFault(ns, ruleAt(gateway, "DNAT", "REDIRECT"))
     : null;
 }
 

@@ -134,6 +134,13 @@ testCauses(
   [
     ["a translation is flushed", "nat-expired on r", FORWARD, "r$ (sleep 1; conntrack -F) &", IDLE],
     [
+      "IPVS discards the entry of a DNAT before it",
+      "nat-no-mapping on r",
+      BALANCE.replaceAll("0.1:80", "0.1:81").replace("0.20", "0.20:80"),
+      dnat("-i eth0", "10.1.0.1:81"),
+      curl("10.1.0.1"),
+    ],
+    [
       "an IPVS connection expires",
       "nat-expired on r",
       BALANCE,
