@@ -3,7 +3,7 @@
 import { setFlagsFromString } from "node:v8";
 import { SEC } from "../../engine/sim/sim.ts";
 import { CONVERGE_S } from "../../inspect/fix/remedy.ts";
-import { ignoredErrorDoubts } from "../../lab/file/doubts.ts";
+import { ignoredErrorDoubts, leftoverDoubts } from "../../lab/file/doubts.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { loadRuleFiles } from "../../lab/file/rule-host.ts";
@@ -131,7 +131,7 @@ export function diffFiles(
   for (const { machine, netns, command } of commands) {
     const result = second.shell(machine, command, netns);
     const { status, text } = result;
-    second.lab.notes.failSteps(ignoredErrorDoubts("--run", command, result));
+    second.lab.notes.failSteps([...ignoredErrorDoubts("--run", command, result), ...leftoverDoubts(result)]);
     if (status !== 0)
       throw new UsageError(
         `--run: \`${command}\` failed on ${machine} with status ${status}\n${text}`.trimEnd(),

@@ -11,6 +11,7 @@ import {
   ignoredError,
   ignoredFailure,
   isHarmlessFailure,
+  jobDoubts,
   NETWORK_TOOLS,
   notFoundError,
 } from "../live/failed-step.ts";
@@ -96,9 +97,14 @@ export function usageError(result: ShellResult): string | null {
   return programsOf(result).some((run) => expectsAbsence(run) && run.error.includes(misuse)) ? null : misuse;
 }
 
+/** Returns a doubt if the job of an earlier command line has failed while this one ran. */
+export const leftoverDoubts = (result: ShellResult): Doubt[] =>
+  jobDoubts(programsOf(result).filter(({ isLeftover }) => isLeftover));
+
 /** Returns a doubt for an error that the exit status does not show, as in a script without `set -e`. */
 export function ignoredErrorDoubts(place: string, command: string, result: ShellResult): Doubt[] {
-  const error = usageError(result)?.split("\n")[0] ?? ignoredError(programsOf(result));
+  const own = programsOf(result).filter(({ isLeftover }) => !isLeftover);
+  const error = usageError(result)?.split("\n")[0] ?? ignoredError(own);
   if (error === undefined) return [];
   return [
     {

@@ -1,5 +1,6 @@
 /** Decides from the shell's record whether a command line left the lab as its author meant. */
 
+import { writtenAt } from "../../engine/core/provenance.ts";
 import type { ProgramRun } from "../../userland/shell/runtime/program-log.ts";
 import type { Doubt } from "../verdict.ts";
 
@@ -74,11 +75,14 @@ export function notFoundError(programs: readonly ProgramRun[]): string | null {
 export const errorLine = (text: string): string | undefined =>
   text.split("\n").findLast((line) => !TRAILER.test(line) && !line.includes("--help"));
 
-/** `programs` have ended since the last command of the machine. */
-export function jobDoubts(machine: string, programs: readonly ProgramRun[]): Doubt[] {
-  const error = ignoredError(programs);
-  if (error === undefined) return [];
-  const what = `a job on ${machine} reported an error (${error})`;
+/** Returns a doubt if one of the programs of background jobs has failed. It cites the job's own line. */
+export function jobDoubts(programs: readonly ProgramRun[]): Doubt[] {
+  const failed = ignoredFailure(programs);
+  if (failed === undefined) return [];
+  const { name, passage, ns } = failed;
+  const written = passage && writtenAt(passage);
+  const place = written ? `${written.file}:${written.first}: ` : "";
+  const what = `${place}the job \`${name}\`${ns ? ` on ${ns.kernel.name}` : ""} reported an error (${ignoredError([failed])})`;
   return [{ kind: "failed", what, remedy: "correct its command" }];
 }
 

@@ -115,8 +115,8 @@ export class LiveLab {
     });
     this.traces = traces;
     this.lab.notes.derive(() =>
-      [...this.consoles]
-        .flatMap(([name, { terminal }]) => jobDoubts(name, terminal.programs.runs))
+      [...this.consoles.values()]
+        .flatMap(({ terminal }) => jobDoubts(terminal.programs.runs))
         .map(stepOmission),
     );
     for (const orchestrator of this.lab.orchestrators.all)

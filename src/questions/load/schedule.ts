@@ -1,7 +1,7 @@
 /** Runs the commands of a load at their times. Each has its own terminal, so none waits for another. */
 import { SEC } from "../../engine/sim/sim.ts";
 import { goDuration } from "../../engine/sim/time-units.ts";
-import { ignoredErrorDoubts } from "../../lab/file/doubts.ts";
+import { ignoredErrorDoubts, leftoverDoubts } from "../../lab/file/doubts.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import type { RunningCommand } from "../../lab/live/terminal.ts";
 import type { Doubt } from "../../lab/verdict.ts";
@@ -70,6 +70,7 @@ export class Schedule {
           ignoredErrorDoubts("", command.text, result).length > 0
         )
           this.fail(command, `reported an error (${error})`);
+        this.failures.push(...leftoverDoubts(result));
       });
     return {
       failed: this.failures,
