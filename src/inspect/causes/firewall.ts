@@ -31,6 +31,7 @@ import {
 } from "../../lab/network/wire-packet.ts";
 import { letsPass } from "../../lab/rules/action.ts";
 import {
+  conditionsOn,
   exempts,
   hasUnread,
   lists,
@@ -40,6 +41,7 @@ import {
   tests,
   testsOnly,
 } from "../../lab/rules/conditions.ts";
+import { has, portTexts, rangesOf, sizeOf } from "../../lab/rules/ranges.ts";
 import {
   dropRule,
   dropsByChance,
@@ -50,6 +52,7 @@ import {
   ruleAt,
   rulesOf,
 } from "../../lab/rules/view.ts";
+import { visitedRules } from "../../lab/rules/visits.ts";
 import { placeText } from "../../util/place-text.ts";
 import { exhaustedAccept } from "../failure/exceeded-limit.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
@@ -401,6 +404,23 @@ function sourcePortText({ journey, wire }: Failure, rule: RuleView | undefined):
     : "";
 }
 
+/** Says that a stateless ACCEPT has refused a reply only for the client's port, or returns "". */
+function clientPortText({ packet, journey, request, wire, ns }: Failure): string {
+  if (!packet.isReply || wire.isTunnel || !hasPorts(wire)) return "";
+  for (const [rule, visit] of visitedRules(journey)) {
+    const [clause] = conditionsOn(rule, "dport");
+    if (rule.action !== "ACCEPT" || visit.ns !== ns || !clause?.ranges || clause.isNegated) continue;
+    const ports = rangesOf(clause.ranges);
+    // A smaller range is that of a service.
+    if (sizeOf(ports) <= 1024 || has(ports, wire.dport) || visit.failed.join() !== `${clause.part}`) continue;
+    const nat = request.hops.find(
+      ({ before, after }) => before.sport !== wire.dport && after.sport === wire.dport,
+    );
+    return `. Rule ${positionText(rule)} accepts only the ports ${portTexts(ports).join(", ")}, but the request had the source port ${wire.dport}${nat ? `, which the NAT of ${placeText(nat)} chose` : ""}`;
+  }
+  return "";
+}
+
 /** Returns the wider sources of a match for one client; undefined for any other match. */
 function widerSources(failure: Failure, match: Traffic): string[] | undefined {
   const { wire, packet, journey } = failure;
@@ -446,6 +466,7 @@ export function firewallFault(failure: Failure): Fault | null {
     message +
     why +
     sourcePortText(failure, rule) +
+    clientPortText(failure) +
     limitText(failure) +
     (asymmetry || (isDiscovery ? "" : statelessText(failure, rule)));
   // A firewall that keeps state is right to drop a reply whose request it has not seen.

@@ -55,5 +55,8 @@ export function noListenerFault(failure: Failure): Fault | null {
     before.dst === after.dst &&
     before.dport === after.dport;
   const message = `Nothing listens on ${portText(wire)} of ${placeText(journey.fate)}${isIp6(wire.daddr) ? " over IPv6" : ""}${isUnforwarded ? ", and no rule of that router forwards it" : ""}${detail}${origin || ""}`;
-  return fault("no-listener", objectAt(journey.fate, "socket", portText(wire)), message);
+  return {
+    ...fault("no-listener", objectAt(journey.fate, "socket", portText(wire)), message),
+    lacksServer: true,
+  };
 }

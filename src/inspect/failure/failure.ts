@@ -62,6 +62,8 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly doubt?: string | undefined;
   /** The `doubt` is that its remedy adds an uninvolved machine to the path. */
   readonly isDetour?: true;
+  /** The request has arrived, and no program of the lab serves its port. */
+  readonly lacksServer?: true;
   /** A policy rule discards the packets, as a firewall would. */
   readonly isBlock?: true;
   /** It was read from an orchestrator's own state, so its remedies are tried before any experiment. */

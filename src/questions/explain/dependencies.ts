@@ -46,7 +46,7 @@ export const failedRepetitions = (lab: Lab, trails: readonly Trail[]): Doubt[] =
     .slice(0, 1)
     .map(({ connection: { target } }) =>
       skipped(
-        `further connections to ${target} with more data fail`,
+        `some further connections to ${target} fail`,
         "ask `meshwire check` with --from and --to for the cause",
       ),
     );

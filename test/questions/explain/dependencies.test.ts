@@ -19,7 +19,7 @@ const ending = (fields: object): Trail => ({
   request: { ...trail.request, fate: { ...trail.request.fate, ...fields } },
 });
 const DOUBT = {
-  what: "further connections to 10.2.0.10:80 with more data fail",
+  what: "some further connections to 10.2.0.10:80 fail",
   remedy: "ask `meshwire check` with --from and --to for the cause",
 };
 

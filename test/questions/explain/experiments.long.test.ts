@@ -302,9 +302,8 @@ test("lists two rules of one firewall as two causes, and says why each is suspec
   const drop = (chain: string) => `srv$ iptables -A ${chain} -s 203.0.113.0/24 -j DROP`;
   const { causes } = explain([WEB, drop("PREROUTING -t raw"), drop("INPUT")], "out", curl("10.1.0.10"));
   expect(causes.map(({ message }) => /of (raw|filter)/.exec(message)![1])).toEqual(["raw", "filter"]);
-  expect(causes.map(({ certainty, doubt }) => (certainty === "suspected") === (doubt !== undefined))).toEqual(
-    [true, true],
-  );
+  const suspected = { certainty: "suspected", doubt: expect.any(String) };
+  expect(causes).toMatchObject([suspected, suspected]);
 });
 
 test("withholds a change that closes a working connection", () => {

@@ -94,6 +94,6 @@ test("a handshake that hides a black hole gets a warning", () => {
   expect([verdict, dependencies, warnings]).toEqual([
     "true",
     null,
-    [expect.stringContaining("10.2.0.10:80 with more data fail")],
+    [expect.stringContaining("10.2.0.10:80 fail")],
   ]);
 });
