@@ -3,14 +3,11 @@
  */
 import { createCipheriv } from "node:crypto";
 import { describe, expect, it } from "vitest";
-import { Sim } from "../../src/engine/sim/sim.ts";
 import { parseIp4 } from "../../src/engine/wire/address.ts";
 import { aesGcm } from "../../src/engine/xfrm/aes-gcm.ts";
 import { BroadcastQueue } from "../../src/swarm/gossip/broadcast-queue.ts";
-import { ClusterLog } from "../../src/swarm/gossip/cluster-log.ts";
 import { lzwCompress, lzwDecompress } from "../../src/swarm/gossip/lzw.ts";
 import { type MemberUpdate, suspicionTimeout } from "../../src/swarm/gossip/members.ts";
-import { ClusterNodes } from "../../src/swarm/gossip/nodes.ts";
 import {
   decodePacket,
   encodePacket,
@@ -18,10 +15,7 @@ import {
   encodeUpdate,
   GossipKeys,
 } from "../../src/swarm/gossip/packets.ts";
-import { Daemon } from "../../src/swarm/process/daemon.ts";
-import { readDaemonConfig } from "../../src/swarm/process/daemon-config.ts";
 import { Prng } from "../../src/util/prng.ts";
-import { ROUTED, startLab } from "../check/labs.ts";
 
 describe("the suspicion timeout", () => {
   it("is 4 s when there are too few nodes to confirm it", () => {
@@ -136,38 +130,4 @@ it("LZW round-trips data, also when its table is full", () => {
   }
   const same = new Uint8Array(5000).fill(65);
   expect(lzwDecompress(lzwCompress(same))).toEqual(same);
-});
-
-describe("a node name displaced by a stale event about its previous incarnation", () => {
-  const [now, former] = ["now", "former"].map((name) => ({ name, ip: 1 }));
-
-  function displaced(): { nodes: ClusterNodes; counted: Set<string> } {
-    const counted = new Set<string>();
-    const machine = startLab(ROUTED).lab.machine("app");
-    const log = new ClusterLog(new Daemon(machine, readDaemonConfig(machine, null, false)));
-    const nodes = new ClusterNodes(new Sim(), new Prng(1, "nodes"), log, {
-      admitNode: (name) => counted.add(name),
-      forgetNode: (name) => counted.delete(name),
-      suspendNode: (name) => counted.delete(name),
-      reconnectNode: () => {},
-    });
-    nodes.handleJoin(now);
-    nodes.handleJoin(former);
-    expect([...counted]).toEqual(["former"]);
-    return { nodes, counted };
-  }
-
-  it("is readmitted when the previous incarnation fails or leaves", () => {
-    const [failed, left] = [displaced(), displaced()];
-    failed.nodes.handleLeave(former);
-    left.nodes.handleEvent({ node: "former", leave: true, ltime: 1 });
-    expect([...failed.counted, ...left.counted]).toEqual(["now", "now"]);
-  });
-
-  it("is not readmitted if it has died in the meantime", () => {
-    const { nodes, counted } = displaced();
-    nodes.handleLeave(now);
-    nodes.handleLeave(former);
-    expect([...counted]).toEqual([]);
-  });
 });

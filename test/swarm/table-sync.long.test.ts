@@ -9,6 +9,7 @@ import { encodeNetworkEvent } from "../../src/swarm/gossip/db-messages.ts";
 import { GossipDb } from "../../src/swarm/gossip/gossip-db.ts";
 import { TableSync } from "../../src/swarm/gossip/table-sync.ts";
 import type { TableEvent } from "../../src/swarm/network/network-db.ts";
+import { DOCKER_20_10 } from "../../src/swarm/profile/docker-20-10.ts";
 import { DOCKER_29, DOCKER_29_8_0 } from "../../src/swarm/profile/docker-29.ts";
 import type { Profile } from "../../src/swarm/profile/profile.ts";
 import { Prng } from "../../src/util/prng.ts";
@@ -53,9 +54,12 @@ it("a node that joins a network receives all its records at once", () => {
   expect(second.seen.size).toBe(RECORDS);
 });
 
-it("a node's records recover from a stale leave event for a network that it has rejoined", () => {
+it.each([
+  ["Docker 29 learns again", DOCKER_29, ["a"]],
+  ["Docker 20.10 loses", DOCKER_20_10, []],
+])("after a stale leave event, %s the records of a node that has rejoined", (_, profile, left) => {
   const lab = swarmLab();
-  const [first, second] = pair(lab);
+  const [first, second] = pair(lab, profile);
   const join = ({ daemon, db }: typeof first): void => void daemon.go(() => db.joinNetwork("net"));
   first.db.start(null);
   join(first);
@@ -72,7 +76,7 @@ it("a node's records recover from a stale leave event for a network that it has 
   second.db.notifyMessage(encodeNetworkEvent(leave));
   expect([...second.seen]).toEqual([]);
   lab.wait(61 * SEC);
-  expect([...second.seen]).toEqual(["a"]);
+  expect([...second.seen]).toEqual(left);
 });
 
 /** Starts two nodes on one network. The first has the record "a". */

@@ -7,8 +7,11 @@ import { formatIp, isIp6 } from "../../engine/wire/ip-address.ts";
 import { fault } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
+import { displacedFaults, displacedText } from "../../inspect/swarm/causes/daemon.ts";
 import { unknownEndpoints } from "../../inspect/swarm/intent/entries.ts";
 import type { Overlay } from "../../inspect/swarm/intent/overlays.ts";
+import { restartEffect } from "../../inspect/swarm/state.ts";
+import { membershipOf } from "../../lab/import/membership.ts";
 import { unansweredOf } from "../../lab/import/shared-links.ts";
 import { dumpedSockets } from "../../lab/import/sockets.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -134,6 +137,24 @@ function silentDaemons(lab: Lab, nodes: readonly ClusterNode[]): Finding[] {
   });
 }
 
+/** Finds the nodes that gossip has dropped. A healthy node is among its own peers, even if it reaches no other. */
+function displacedNodes(lab: Lab, dumped: readonly ClusterNode[]): Finding[] {
+  const recorded = dumped.flatMap(({ name }): Explanation | [] => {
+    const { advertised, peers } = membershipOf(dumpOf(lab, name)!);
+    if (advertised === null || peers.length === 0 || peers.includes(advertised)) return [];
+    return {
+      cause: fault("overlay-state", objectAt(name, "node"), displacedText(name, advertised)),
+      advice: `give each node its own address, and restart dockerd on ${name}, which ${restartEffect(name)}`,
+    };
+  });
+  return [...displacedFaults(lab).map((cause) => ({ cause })), ...recorded].map((one) => ({
+    ...one,
+    ends: [one.cause.machine],
+    problem: "it takes no part in gossip",
+    blocksControl: true,
+  }));
+}
+
 /**
  * Replaces the findings about the tables of dumped nodes that have lost each other with one cause. That cause is itself
  * stale state, so any finding that blocks control traffic takes its place. `nodes` have complete tables in their dumps.
@@ -146,6 +167,8 @@ export function withGossipSplit(
 ): Finding[] {
   const dumped = nodes.filter(({ name }) => dumpOf(lab, name) !== undefined);
   const found = silentDaemons(lab, dumped);
+  const displaced = displacedNodes(lab, dumped);
+  if (displaced.length > 0) return [...found, ...displaced];
   const splits = tables.some(({ isStaleState }) => isStaleState) ? splitsOf(lab, dumped, overlays) : [];
   const involves = (one: ClusterNode) => (split: Split) => split.node === one || split.peer === one;
   for (let left = splits; left.length > 0; ) {

@@ -1,6 +1,5 @@
 /** Collects the commands of a load and the lab's reactions. */
 
-import { formatIp } from "../../engine/wire/ip-address.ts";
 import type { ProgramEvent } from "../../host/program-event.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { TimedCommand } from "./plan.ts";
@@ -15,13 +14,12 @@ export class EventLog {
   readonly events: (LoadEvent & { readonly machines: string[] })[] = [];
   private readonly nowMs: () => number;
   private readonly orchestrators: Lab["orchestrators"];
-  /** Gossip knows nodes by their addresses, and the task of a global service has its node's ID in its name. */
-  private readonly nodeNames: Map<string, string>;
+  /** The task of a global service has its node's ID in its name. */
+  private readonly nodeNames = new Map<string, string>();
 
   constructor({ sim, orchestrators }: Lab) {
     const startNs = sim.now;
     this.nowMs = () => msOf(sim.now - startNs);
-    this.nodeNames = new Map(orchestrators.nodes().map(({ address, name }) => [formatIp(address), name]));
     this.orchestrators = orchestrators;
     this.learnAliases();
   }

@@ -12,6 +12,7 @@ import type { Program } from "../../host/process.ts";
 import { type CodecCache, MemoryCodecCache } from "../../util/codec-cache.ts";
 import type { Prng } from "../../util/prng.ts";
 import { SecretLog, type SecretSink } from "../decode/secret-log.ts";
+import { GossipNames } from "../gossip/names.ts";
 import { AnswerOrder } from "../network/answer-order.ts";
 import type { Profile } from "../profile/profile.ts";
 import { DEFAULT_PROFILE } from "../profile/profiles.ts";
@@ -44,6 +45,7 @@ export interface SwarmFabric {
   readonly profile: Profile;
   /** Results of gossip and TLS computations, which spare the lab's nodes from repeating them. */
   readonly codecCache: CodecCache;
+  readonly gossipNames: GossipNames;
   /** Receives connection secrets, so that captures can be decrypted. */
   readonly secrets: SecretSink;
   /** Shuffles the addresses in responses of the embedded DNS servers. */
@@ -67,6 +69,7 @@ export class LabFabric implements SwarmFabric {
   readonly images: ImageTable;
   readonly profile: Profile;
   readonly codecCache = new MemoryCodecCache();
+  readonly gossipNames = new GossipNames();
   readonly secrets: SecretLog;
   readonly answers: AnswerOrder;
   runCommand: SwarmFabric["runCommand"] = null;

@@ -7,6 +7,7 @@ import { formatIp } from "../../engine/wire/ip-address.ts";
 import type { SysError } from "../../util/errors.ts";
 import { dialText } from "../errors/dial-errors.ts";
 import type { Daemon } from "../process/daemon.ts";
+import { GossipNames } from "./names.ts";
 import { GOSSIP_PORT } from "./packets.ts";
 
 export interface Node {
@@ -21,8 +22,10 @@ export class ClusterLog {
   private readonly daemon: Daemon;
   /** This node's gossip name, or "" if it has none yet. */
   private readonly nodeName: string;
+  private readonly names: GossipNames;
 
-  constructor(daemon: Daemon, nodeName = "") {
+  constructor(daemon: Daemon, nodeName = "", names = new GossipNames()) {
+    this.names = names;
     this.daemon = daemon;
     this.nodeName = nodeName;
   }
@@ -38,7 +41,7 @@ export class ClusterLog {
 
   joined(node: Node): void {
     this.info(`Node ${formatNode(node)}, joined gossip cluster`);
-    this.daemon.machine.observer?.event({ kind: "node-up", source: "gossip", subject: formatIp(node.ip) });
+    this.report("node-up", node);
   }
 
   added(node: Node): void {
@@ -60,7 +63,7 @@ export class ClusterLog {
 
   failed(node: Node): void {
     this.info(`Node ${formatNode(node)}, added to failed nodes list`);
-    this.daemon.machine.observer?.event({ kind: "node-down", source: "gossip", subject: formatIp(node.ip) });
+    this.report("node-down", node);
   }
 
   /** Logs a node's own leave event. */
@@ -87,6 +90,10 @@ export class ClusterLog {
   bulkSyncFailed({ name, ip }: Node, error: SysError): void {
     const reason = `failed to send a TCP message during bulk sync: ${dialText(ip, GOSSIP_PORT, error)}`;
     this.daemon.log("warning", `bulk sync to node ${name} failed: ${reason}`);
+  }
+
+  private report(kind: "node-up" | "node-down", { name }: Node): void {
+    this.daemon.machine.observer?.event({ kind, source: "gossip", subject: this.names.machineOf(name) });
   }
 
   private info(message: string): void {

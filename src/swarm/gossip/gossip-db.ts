@@ -33,6 +33,7 @@ import {
 } from "./db-messages.ts";
 import { GOSSIP_INTERVAL_NS, Memberlist, PACKET_BUDGET } from "./memberlist.ts";
 import type { Member, MemberDelegate } from "./members.ts";
+import { GossipNames } from "./names.ts";
 import { ClusterNodes, type NodesOwner } from "./nodes.ts";
 import { GossipKeys } from "./packets.ts";
 import { type Entry, Records } from "./records.ts";
@@ -54,6 +55,7 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
   readonly cache: CodecCache;
   readonly traits: GossipTraits;
   private readonly daemon: Daemon;
+  private readonly names: GossipNames;
   private readonly keys: GossipKeys;
   /** Woken when the first keys arrive. Nothing can be sent before that. */
   private readonly keysReceived = new WaitQueue();
@@ -93,7 +95,9 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     gossipNs: number | undefined,
     traits: GossipTraits,
     cache = NO_CACHE,
+    names = new GossipNames(),
   ) {
+    this.names = names;
     this.traits = traits;
     this.daemon = daemon;
     this.prng = prng;
@@ -101,7 +105,8 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     this.cache = cache;
     this.nodeName = prng.hex(12);
     const { sim, pool } = daemon.machine.kernel;
-    this.log = new ClusterLog(daemon, this.nodeName);
+    names.add(this.nodeName, daemon.machine.name);
+    this.log = new ClusterLog(daemon, this.nodeName, names);
     this.nodes = new ClusterNodes(sim, prng, this.log, this);
     this.tables = new TableSync(this, daemon, this.log);
     const memberPrng = prng.stream("members");
@@ -198,6 +203,7 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
 
   halt(): void {
     for (const timer of [this.gossipTimer, this.bulkTimer]) timer.cancel();
+    this.names.stop(this.nodeName);
     this.nodes.halt();
     this.members.halt();
     this.leftCluster.wake();
@@ -285,13 +291,22 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     if (this.nodes.handleEvent(event)) this.members.broadcast(encodeNodeEvent(event), NODE_EVENT_BYTES, "");
   }
 
+  hasStopped(name: string): boolean {
+    return this.names.hasStopped(name);
+  }
+
+  hasLeft(name: string): boolean {
+    return this.nodes.hasLeft(name);
+  }
+
   admitNode(name: string): void {
     this.attachments.addNode(name);
     if (this.suspended.delete(name)) this.reportRecords(name, "create");
   }
 
   suspendNode(name: string): void {
-    if (this.traits.remembersFailedNodes && name !== this.nodeName) {
+    if (name === this.nodeName) return;
+    if (this.traits.remembersFailedNodes) {
       this.suspended.set(name, this.daemon.machine.kernel.sim.now + REAP_SEC * 1e9);
       this.reportRecords(name, "delete");
     } else this.forgetNode(name);
@@ -305,7 +320,6 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
 
   /** Deletes a node's records and network attachments. */
   forgetNode(name: string): void {
-    if (name === this.nodeName) return;
     this.deleteNodeRecords(name, null);
     this.attachments.forgetNode(name);
     this.suspended.delete(name);
@@ -328,11 +342,7 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     if (isGossip) this.sendNetworkEvent(event);
   }
 
-  /**
-   * Deletes a node's records. For one network, they become tombstones for nodes that missed the event; for
-   * all networks (null), they are dropped. Records that the owner created after rejoining, but before its
-   * leave event arrived, are restored by the next bulk sync.
-   */
+  /** Deletes a node's records of one network, or of all (null). */
   private deleteNodeRecords(owner: string, networkId: string | null): void {
     for (const entry of [...this.records.values()]) {
       const { record, reapNs } = entry;
@@ -340,8 +350,8 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
       if (event.owner !== owner || (networkId !== null && event.networkId !== networkId)) continue;
       const shouldNotify =
         reapNs < 0 && this.attachments.hasJoined(event.networkId) && !this.suspended.has(owner);
-      if (networkId === null) this.records.delete(entry);
-      else if (reapNs < 0) this.store(tableRecord({ ...event, kind: "delete" }, ltime - 1, this.cache));
+      if (networkId === null || !this.traits.buriesLeavers) this.records.delete(entry);
+      else if (reapNs < 0) this.store(tableRecord({ ...event, kind: "delete" }, ltime, this.cache));
       if (shouldNotify) this.watcher.tableEvent({ ...event, kind: "delete" });
     }
   }

@@ -18,10 +18,6 @@ interface KnownNode {
   ltime: number;
   /** Time at which the node left or failed. */
   downNs: number;
-  /** True if the node was marked as left because another node has its address. */
-  isReplaced: boolean;
-  /** True while memberlist considers the node alive. */
-  isMember: boolean;
 }
 
 /** Time for which a departed node is remembered and, if it failed, retried (nodeReapInterval). */
@@ -40,6 +36,8 @@ const REPLACED: readonly (readonly [NodeState, string])[] = [
 
 /** Callbacks to the database that owns the node table. */
 export interface NodesOwner {
+  /** Reports whether the daemon with this name has stopped. Stale gossip about it displaces nobody. */
+  hasStopped(name: string): boolean;
   /** Starts accepting a node's network events. */
   admitNode(name: string): void;
   /** Discards the state of a node that is gone for good. */
@@ -71,21 +69,17 @@ export class ClusterNodes {
     this.reconnectTimer.cancel();
   }
 
+  hasLeft(name: string): boolean {
+    return this.nodes.get(name)?.state === "Left";
+  }
+
   /** Handles memberlist's join notification. */
   handleJoin(node: Node): void {
     this.log.joined(node);
     const known = this.nodes.get(node.name);
-    if (known !== undefined) known.isMember = true;
     if (known !== undefined && this.changeState(known, "Active")) return;
-    this.replace(node);
-    this.nodes.set(node.name, {
-      node,
-      state: "Active",
-      ltime: 0,
-      downNs: 0,
-      isReplaced: false,
-      isMember: true,
-    });
+    if (!this.owner.hasStopped(node.name)) this.replace(node);
+    this.nodes.set(node.name, { node, state: "Active", ltime: 0, downNs: 0 });
     this.owner.admitNode(node.name);
     this.log.added(node);
   }
@@ -94,11 +88,9 @@ export class ClusterNodes {
   handleLeave(node: Node): void {
     this.log.gone(node);
     const known = this.nodes.get(node.name);
-    if (known !== undefined) known.isMember = false;
     if (known?.state !== "Active") return;
     this.changeState(known, "Failed");
     this.log.failed(node);
-    this.reinstateDisplaced(node);
     if (!this.reconnectTimer.armed) this.reconnectTimer.armIn(RECONNECT_NS);
   }
 
@@ -107,7 +99,6 @@ export class ClusterNodes {
     const known = this.nodes.get(name);
     if (known === undefined || known.ltime >= ltime) return false;
     known.ltime = ltime;
-    if (!leave && this.reinstate(known)) return true;
     if (known.state !== "Active") {
       this.log.unknown(name);
       return false;
@@ -115,7 +106,6 @@ export class ClusterNodes {
     if (!leave) return false;
     this.changeState(known, "Left");
     this.log.leaves(known.node);
-    this.reinstateDisplaced(known.node);
     return true;
   }
 
@@ -142,38 +132,14 @@ export class ClusterNodes {
   }
 
   /**
-   * Reactivates a node that was displaced when a peer with stale state gossiped the machine's old name.
-   * libnetwork never reactivates it; meshwire does once no active node has the address. Returns false if the
-   * node was not displaced or its address is in use.
-   */
-  private reinstate(known: KnownNode): boolean {
-    const { ip } = known.node;
-    if (!known.isReplaced) return false;
-    if ([...this.nodes.values()].some(({ node, state }) => state === "Active" && node.ip === ip))
-      return false;
-    this.replace(known.node);
-    return this.changeState(known, "Active");
-  }
-
-  /**
-   * Reinstates the members that a departed node had displaced. In a large swarm their next event can be
-   * minutes away, so it is enough that memberlist considers them alive.
-   */
-  private reinstateDisplaced({ name, ip }: Node): void {
-    for (const known of this.nodes.values())
-      if (known.isMember && known.node.ip === ip && known.node.name !== name) this.reinstate(known);
-  }
-
-  /**
    * Marks the previous node at this address as left. A restarted machine gets a new name and never reuses the
-   * old one.
+   * old one. A node that still runs stays out until it restarts, and may be this one (purgeReincarnation).
    */
   private replace(node: Node): void {
     for (const [state, label] of REPLACED)
       for (const known of this.nodes.values()) {
         if (known.state !== state || known.node.ip !== node.ip || known.node.name === node.name) continue;
         this.log.replaced(known.node, node, label);
-        known.isReplaced = true;
         this.changeState(known, "Left");
         return;
       }
@@ -185,7 +151,6 @@ export class ClusterNodes {
     known.state = state;
     this.log.changed(known.node, before, state);
     if (state === "Active") {
-      known.isReplaced = false;
       this.owner.admitNode(known.node.name);
       return true;
     }

@@ -37,7 +37,7 @@ import {
   updateService,
 } from "../state.ts";
 import { waitingTasksFault } from "./address-pool.ts";
-import { daemonFault, heldVniFault, ingressErrorFault } from "./daemon.ts";
+import { daemonFault, displacedFaults, heldVniFault, ingressErrorFault } from "./daemon.ts";
 
 /**
  * Returns the fault that keeps a node from learning the state of the swarm. If none is known, returns `symptom`,
@@ -47,6 +47,8 @@ export function staleNodeFault(context: DiagnosisContext, node: string, symptom:
   const { lab } = context;
   const own = daemonFault(lab, node) ?? heldVniFault(lab, node) ?? ingressErrorFault(lab, node);
   if (own !== null) return { ...own, isFromCluster: true };
+  const [displaced] = displacedFaults(lab);
+  if (displaced !== undefined) return { ...displaced, evidence: [symptom.message], isFromCluster: true };
   const root = context.controlFault(node);
   if (root === null) return { ...symptom, needsProbes: true };
   const remedies = thenWait(root.remedies, 3 * CONVERGE_S);
@@ -261,7 +263,7 @@ function unbalancedFault(failure: Failure): Fault | null {
   if (known !== null) return known;
   const lost = lostTasksFault(lab, swarm, service);
   if (lost !== null) return lost;
-  // A node knows its own tasks without gossip.
+  // A node knows its own tasks without gossip, unless gossip has dropped it.
   const isLocal = hostsOfTasks(swarm, service).includes(machine);
   const message = isLocal
     ? `The service ${name} has a running task on ${machine}, but the load balancer there has no rule for ${connection.target}`
@@ -273,7 +275,8 @@ function unbalancedFault(failure: Failure): Fault | null {
     ...dockerRestart(lab, machine),
   ];
   const symptom = fault("no-backend", objectAt(machine, "service", name), message, remedies);
-  return isLocal ? symptom : staleNodeFault(failure, machine, symptom);
+  const isDropped = displacedFaults(lab).some((one) => one.machine === machine);
+  return isLocal && !isDropped ? symptom : staleNodeFault(failure, machine, symptom);
 }
 
 /** Describes a load balancer that keeps flows on a real server which it no longer has. */

@@ -2,6 +2,7 @@
 
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
+import { formatIp, type IpAddr } from "../../../engine/wire/ip-address.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { VXLAN_ID_LIST } from "../../../swarm/api/network-extras.ts";
 import { LOCKED } from "../../../swarm/dockerd/cluster/swarm-errors.ts";
@@ -35,6 +36,23 @@ export function daemonFault(lab: Lab, name: string): Fault | null {
   return error === null
     ? null
     : fault("no-listener", object, exitText(name, error), dockerRestart(lab, name));
+}
+
+export const displacedText = (name: string, address: IpAddr): string =>
+  `Gossip has dropped ${name}, because another node has advertised its address ${formatIp(address)}`;
+
+/** Finds the running daemons that a member of gossip takes for gone. A restart cures none whose address is still shared. */
+export function displacedFaults(lab: Lab): Fault[] {
+  const members = [...lab.machines.values()].flatMap((machine) => {
+    const db = dockerdOf(machine)?.membership?.db;
+    return db?.members.isOpen ? { name: machine.name, db, ip: db.members.ip } : [];
+  });
+  return members
+    .filter((one) => members.some(({ db }) => db.hasLeft(one.db.nodeName)))
+    .filter((one) => !members.some((other) => other !== one && other.ip === one.ip))
+    .map(({ name, ip }) =>
+      fault("overlay-state", objectAt(name, "node"), displacedText(name, ip), dockerRestart(lab, name)),
+    );
 }
 
 const vniOf = (dev: NetDevice): number => vxlanOf(dev)?.cfg.vni ?? -1;

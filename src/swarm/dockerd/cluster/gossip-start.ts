@@ -55,6 +55,7 @@ export function startGossip(
     gossipNs,
     fabric.profile.gossip,
     fabric.codecCache,
+    fabric.gossipNames,
   );
   if (!isGossipPortFree(daemon, listen.addr)) return db;
   db.start(seeds, listen.addr);

@@ -159,11 +159,9 @@ export function* issue(
         channel ??= yield* dial();
         const issued = yield* callRpc(daemon, channel, CERTIFICATE_STATUS, { nodeId }, CALL_TIMEOUT_NS);
         const [certificate, crossSigned] = allFromPem(issued.certificate);
+        // If an abandoned request has overwritten this one, SwarmKit asks for the status forever.
         if (issued.csr === csr)
           return { nodeId, role: issued.role, credentials: { key, certificate, crossSigned } };
-        // An abandoned request arrived after this one. SwarmKit would wait forever, so send the request
-        // again.
-        yield* callRpc(daemon, channel, ISSUE_CERTIFICATE, request, CALL_TIMEOUT_NS);
       } catch (error) {
         if (!(error instanceof SysError) && !(error instanceof RpcError)) throw error;
         if (!(error instanceof SysError) || error.code !== "ETIMEDOUT") {
