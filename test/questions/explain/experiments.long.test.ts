@@ -239,15 +239,14 @@ test("finds a setting that no detector knows", () => {
   expect(steps).toEqual(["gw$ tc qdisc del dev eth1 root"]);
 });
 
-test("confirms neither of two causes that each explain the failure, and prefers the later change", () => {
-  const { found, causes, fix } = explain(
+test("blames the firewall to which a route leads, and keeps that route", () => {
+  const { found, steps } = explain(
     [OUT, "lb$ iptables -P FORWARD DROP", "srv$ ip route add 203.0.113.0/24 via 10.1.0.5"],
     "srv",
     curl("203.0.113.9"),
   );
-  expect(found).toEqual(["no-route on srv, suspected"]);
-  expect(causes[0].evidence.at(-1)).toMatch(/another cause, firewall on lb/);
-  expect(fix!.verified).toBe(true);
+  expect(found[0]).toBe("firewall on lb, suspected");
+  expect(steps.join()).not.toContain("route del");
 });
 
 test("only suspects a firewall that admits other sources", () => {
