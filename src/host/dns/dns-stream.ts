@@ -11,22 +11,19 @@ export function frameDns(message: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/**
- * Reads a message and strips its length prefix. Returns null at the end of the stream or after `timeoutNs`
- * without data.
- */
-export function* readDnsFrame(sk: TcpSock, timeoutNs: number): Coroutine<Uint8Array | null> {
-  let bytes = new Uint8Array(0);
-  for (;;) {
-    if (bytes.length >= 2) {
-      const length = (bytes[0] << 8) | bytes[1];
-      if (bytes.length >= 2 + length) return bytes.slice(2, 2 + length);
-    }
-    const more = yield* recvTcp(sk, 65537, timeoutNs);
+function* readExactly(sk: TcpSock, length: number, timeoutNs: number): Coroutine<Uint8Array | null> {
+  const bytes = new Uint8Array(length);
+  for (let at = 0; at < length; ) {
+    const more = yield* recvTcp(sk, length - at, timeoutNs);
     if (more === null || more.length === 0) return null;
-    const joined = new Uint8Array(bytes.length + more.length);
-    joined.set(bytes);
-    joined.set(more, bytes.length);
-    bytes = joined;
+    bytes.set(more, at);
+    at += more.length;
   }
+  return bytes;
+}
+
+/** Reads one message without its length prefix. Returns null at the end of the stream or after `timeoutNs` without data. */
+export function* readDnsFrame(sk: TcpSock, timeoutNs: number): Coroutine<Uint8Array | null> {
+  const prefix = yield* readExactly(sk, 2, timeoutNs);
+  return prefix && (yield* readExactly(sk, (prefix[0] << 8) | prefix[1], timeoutNs));
 }

@@ -270,7 +270,7 @@ function* queryServers(
 const RETRY_RCODES: ReadonlySet<number> = new Set([DNS_SERVFAIL, DNS_NOTIMP, DNS_REFUSED]);
 
 /**
- * Makes one attempt at one server. Reuses the socket of the previous attempt unless that timed out or failed.
+ * Makes one attempt at one server. Reuses the socket of the previous attempt unless that had an error.
  */
 function* queryServer(
   process: Process,
@@ -281,7 +281,6 @@ function* queryServer(
 ): Coroutine<DnsMessage[] | FailedAttempt> {
   const sk = sockets.get(server) ?? openUdp(process);
   sockets.set(server, sk);
-  let succeeded = false;
   const failure = (error: SysError): FailedAttempt => ({ server, from: sk.saddr, fromPort: sk.sport, error });
   try {
     sk.connect(server, DNS_PORT);
@@ -295,16 +294,13 @@ function* queryServer(
     for (let i = 0; i < messages.length; i++)
       if ((messages[i].flags & DNS_TC) !== 0)
         messages[i] = (yield* queryOverTcp(process, server, queries[i], timeoutNs)) ?? messages[i];
-    succeeded = true;
     return messages;
   } catch (error) {
-    if (error instanceof SysError) return failure(error);
-    throw error;
-  } finally {
-    if (!succeeded) {
-      sockets.delete(server);
-      closeSocket(process, sk);
-    }
+    if (!(error instanceof SysError)) throw error;
+    const failed = failure(error);
+    sockets.delete(server);
+    closeSocket(process, sk);
+    return failed;
   }
 }
 

@@ -4,8 +4,7 @@
  * program.
  */
 
-import { SEC } from "../../engine/sim/sim.ts";
-import type { Datagram, UdpSock } from "../../engine/socket/udp-sock.ts";
+import type { UdpSock } from "../../engine/socket/udp-sock.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import {
   DNS_A,
@@ -26,18 +25,17 @@ import {
 } from "../../engine/wire/dns.ts";
 import { IP6_LOOPBACK, type IpAddr, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
 import { frameDns, readDnsFrame } from "../../host/dns/dns-stream.ts";
-import { meetNameServers } from "../../host/dns/other-servers.ts";
-import { openQuerySocket, resolverConfigOf, reverseDomain } from "../../host/dns/resolver.ts";
+import { resolverConfigOf, reverseDomain } from "../../host/dns/resolver.ts";
 import { inNetwork, ip6Groups } from "../../host/host-text.ts";
 import { Workers } from "../../host/http/workers.ts";
 import { Ip6Error, KEY_HINT, rejectIp6 } from "../../host/ipv6.ts";
 import { servedDatagram } from "../../host/observer.ts";
 import type { Coroutine, Process } from "../../host/process.ts";
-import { closeSocket, connectTcp, listenTcp, openUdp, recvUdp, sendTcp } from "../../host/socket.ts";
-import { concat } from "../../util/bytes.ts";
+import { closeSocket, listenTcp, openUdp, recvUdp, sendTcp } from "../../host/socket.ts";
 import { NotModelledError, SysError, strerror, UsageError } from "../../util/errors.ts";
 import { readOptions } from "../command/options.ts";
 import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
+import { CHILD_LIFETIME_NS, Forwarder, reply } from "./dnsmasq-forwarder.ts";
 
 interface DnsmasqArgs {
   readonly foreground: boolean;
@@ -66,13 +64,7 @@ const LONGS = {
   "log-queries": "q::",
   user: "u:",
 };
-/** Within this time, an identical query waits for the answer to the first. That also ends a forwarding loop. */
-const MERGE_NS = 2 * SEC;
-const FORWARD_TIMEOUT_NS = 10 * SEC;
 const TCP_BACKLOG = 32;
-/** The process of a TCP connection ends after this time. */
-const CHILD_LIFETIME_NS = 150 * SEC;
-const ID_BYTES = 2;
 const EDNS_SIZE = 1232;
 /** The extended DNS error "Not Ready" (RFC 8914), which accompanies REFUSED. */
 const NOT_READY = [0, 15, 0, 2, 0, 14];
@@ -131,12 +123,20 @@ class Server {
   private readonly args: DnsmasqArgs;
   private readonly process: Process;
   private readonly records: readonly (readonly [string, number])[];
-  private readonly servers: readonly number[];
-  /** The queries that wait for an upstream server, by their bytes after the ID. */
-  private readonly pending = new Map<string, { readonly sentNs: number; readonly queries: Datagram[] }>();
+  private readonly forwarder: Forwarder;
+  /** The number of answers so far for each name and type. Each one starts with the next record. */
+  private readonly turns = new Map<string, number>();
 
   constructor(args: DnsmasqArgs, process: Process) {
-    const { nameservers, hosts = new Map<string, number>(), ip6Hosts = [] } = resolverConfigOf(process);
+    const {
+      nameservers,
+      hosts = new Map<string, number>(),
+      furtherHosts,
+      ip6Hosts = [],
+    } = resolverConfigOf(process);
+    const further = [...(furtherHosts ?? [])].flatMap(([name, addrs]) =>
+      addrs.map((addr) => [name, addr] as const),
+    );
     const hosts6 =
       process.ns.ipv6 === null
         ? []
@@ -145,11 +145,11 @@ class Server {
     this.process = process;
     this.records = [
       ...args.records,
-      ...(args.readsHosts ? [...hosts, ...hosts6, ["localhost", 0x7f000001] as const] : []),
+      ...(args.readsHosts ? [...hosts, ...further, ...hosts6, ["localhost", 0x7f000001] as const] : []),
     ];
     // Skip loopback servers, so that it does not forward to itself.
-    this.servers =
-      args.servers ?? nameservers.filter((addr) => addr !== IP6_LOOPBACK && !inNetwork("127.0.0.0/8", addr));
+    const others = nameservers.filter((addr) => addr !== IP6_LOOPBACK && !inNetwork("127.0.0.0/8", addr));
+    this.forwarder = new Forwarder(process, args.servers ?? others, args.servers === null);
   }
 
   *serve(): Coroutine<number> {
@@ -166,29 +166,15 @@ class Server {
   }
 
   private *serveStream(process: Process, client: TcpSock): Coroutine<void> {
+    // A child process serves the connection, so its answers do not count in the parent.
+    const turns = new Map(this.turns);
     for (;;) {
       const bytes = yield* readDnsFrame(client, CHILD_LIFETIME_NS);
       const query = bytes && decodeDns(bytes);
       if (!query || query.questions.length !== 1) return;
-      const answer = this.answer(query) ?? (yield* this.forwardStream(process, bytes));
+      const answer = this.answer(query, turns) ?? (yield* this.forwarder.forwardStream(process, bytes));
       yield* sendTcp(client, frameDns(answer ?? response(query, DNS_REFUSED)));
     }
-  }
-
-  /** A query that came over TCP is forwarded over TCP. Returns null if no server answers. */
-  private *forwardStream(process: Process, query: Uint8Array): Coroutine<Uint8Array | null> {
-    if (!this.args.servers) meetNameServers(process.ns.kernel);
-    for (const server of this.servers)
-      try {
-        const upstream = yield* connectTcp(process, server, 53, { timeoutNs: FORWARD_TIMEOUT_NS });
-        yield* sendTcp(upstream, frameDns(query));
-        const answer = yield* readDnsFrame(upstream, FORWARD_TIMEOUT_NS);
-        closeSocket(process, upstream);
-        if (answer !== null) return answer;
-      } catch (error) {
-        if (!(error instanceof SysError)) throw error;
-      }
-    return null;
   }
 
   private *serveDatagrams(sk: UdpSock): Coroutine<number> {
@@ -198,70 +184,42 @@ class Server {
       const query = decodeDns(datagram.data);
       if (query === null || query.questions.length !== 1) continue;
       servedDatagram(this.process.machine.observer, sk, datagram);
-      const answer = this.answer(query);
-      if (answer === null && !this.args.servers) meetNameServers(sk.ns.kernel);
-      if (answer !== null) reply(sk, answer, datagram);
-      else if (this.servers.length === 0) reply(sk, response(query, DNS_REFUSED), datagram);
-      else this.forward(sk, datagram, query);
+      const answer = this.answer(query, this.turns);
+      if (answer === null) this.forwarder.forward(sk, datagram, response(query, DNS_REFUSED));
+      else reply(sk, answer, datagram);
     }
   }
 
   /** Answers from local data. Returns null if the query must be forwarded. */
-  private answer(query: DnsMessage): Uint8Array | null {
+  private answer(query: DnsMessage, turns: Map<string, number>): Uint8Array | null {
     const [{ name, type }] = query.questions;
     const lower = name.toLowerCase().replace(/\.$/, "");
     if (type === DNS_PTR) {
       const known = this.records.find(([, addr]) => reverseDomain(addr) === `${lower}.`);
-      return known === undefined ? null : this.found(query, { kind: "name", name: `${known[0]}.` });
+      return known === undefined ? null : this.found(query, [{ kind: "name", name: `${known[0]}.` }]);
     }
     const isAsked = (addr: IpAddr): boolean => type === (isIp6(addr) ? DNS_AAAA : DNS_A);
-    const record = this.records.find(([known, addr]) => known === lower && isAsked(addr));
-    if (record !== undefined) return this.found(query, recordData(record[1]));
+    const records = this.records.filter(([known, addr]) => known === lower && isAsked(addr));
+    if (records.length > 0) {
+      const all = [...new Set(records.map(([, addr]) => addr))].map(recordData);
+      const turn = turns.get(`${type} ${lower}`) ?? 0;
+      turns.set(`${type} ${lower}`, (turn + 1) % all.length);
+      return this.found(query, [...all.slice(turn), ...all.slice(0, turn)]);
+    }
     // Use the most specific matching domain, and `#` last.
     for (let domain = lower; ; domain = domain.includes(".") ? domain.slice(domain.indexOf(".") + 1) : "#") {
       const addrs = this.args.domains.filter(([known]) => known === domain).map(([, addr]) => addr);
-      const addr = addrs.find((one) => one !== null && isAsked(one)) ?? null;
-      if (addr !== null) return this.found(query, recordData(addr));
+      const asked = addrs.filter((one) => one !== null).filter(isAsked);
+      if (asked.length > 0) return this.found(query, asked.map(recordData).reverse());
       if (addrs.includes(null)) return response(query, addrs.every((one) => one === null) ? DNS_NXDOMAIN : 0);
       if (domain === "#") return null;
     }
   }
 
-  private found(query: DnsMessage, data: DnsData): Uint8Array {
+  private found(query: DnsMessage, records: readonly DnsData[]): Uint8Array {
     const [{ name, type }] = query.questions;
-    return response(query, DNS_AA, [{ name, type, class: DNS_CLASS_IN, ttl: this.args.ttlSec, data }]);
-  }
-
-  private forward(sk: UdpSock, datagram: Datagram, query: DnsMessage): void {
-    const [pending, server] = [this.pending, this.servers[0]];
-    const { machine, ns } = this.process;
-    const key = datagram.data.subarray(ID_BYTES).join();
-    const sentNs = machine.kernel.sim.now;
-    const earlier = pending.get(key);
-    if (earlier !== undefined && sentNs < earlier.sentNs + MERGE_NS) {
-      earlier.queries.push(datagram);
-      return;
-    }
-    const forwarded = { sentNs, queries: [datagram] };
-    pending.set(key, forwarded);
-    machine.spawn("dnsmasq", ns, function* (process) {
-      let answer: Uint8Array | undefined;
-      try {
-        const upstream = openQuerySocket(process);
-        upstream.connect(server, 53);
-        upstream.send(datagram.data);
-        answer = (yield* recvUdp(upstream, FORWARD_TIMEOUT_NS))?.data;
-        closeSocket(process, upstream);
-      } catch (error) {
-        if (!(error instanceof SysError)) throw error;
-        // dnsmasq's own socket is not connected, so it does not see ICMP errors.
-        if (error.code !== "ECONNREFUSED") answer = response(query, DNS_REFUSED);
-      }
-      if (pending.get(key) === forwarded) pending.delete(key);
-      for (const asked of answer === undefined ? [] : forwarded.queries)
-        reply(sk, concat([asked.data.subarray(0, ID_BYTES), answer!.subarray(ID_BYTES)]), asked);
-      return 0;
-    });
+    const answers = records.map((data) => ({ name, type, class: DNS_CLASS_IN, ttl: this.args.ttlSec, data }));
+    return response(query, DNS_AA, answers);
   }
 }
 
@@ -288,15 +246,6 @@ function response(query: DnsMessage, flags: number, answers: DnsMessage["answers
     },
     true,
   );
-}
-
-function reply(sk: UdpSock, answer: Uint8Array, query: Datagram): void {
-  try {
-    sk.reply(answer, query);
-  } catch (error) {
-    // There is no route back to the client.
-    if (!(error instanceof SysError)) throw error;
-  }
 }
 
 function* run(args: DnsmasqArgs, { machine, ns, process }: ToolContext): Coroutine<ToolOutput> {
