@@ -25,7 +25,7 @@ import {
 } from "../../engine/wire/dns.ts";
 import { IP6_LOOPBACK, type IpAddr, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
 import { frameDns, readDnsFrame } from "../../host/dns/dns-stream.ts";
-import { resolverConfigOf, reverseDomain } from "../../host/dns/resolver.ts";
+import { type ResolverConfig, resolverConfigOf, reverseDomain } from "../../host/dns/resolver.ts";
 import { inNetwork, ip6Groups } from "../../host/host-text.ts";
 import { Workers } from "../../host/http/workers.ts";
 import { Ip6Error, KEY_HINT, rejectIp6 } from "../../host/ipv6.ts";
@@ -127,13 +127,8 @@ class Server {
   /** The number of answers so far for each name and type. Each one starts with the next record. */
   private readonly turns = new Map<string, number>();
 
-  constructor(args: DnsmasqArgs, process: Process) {
-    const {
-      nameservers,
-      hosts = new Map<string, number>(),
-      furtherHosts,
-      ip6Hosts = [],
-    } = resolverConfigOf(process);
+  constructor(args: DnsmasqArgs, process: Process, config: ResolverConfig) {
+    const { nameservers, hosts = new Map<string, number>(), furtherHosts, ip6Hosts = [] } = config;
     const further = [...(furtherHosts ?? [])].flatMap(([name, addrs]) =>
       addrs.map((addr) => [name, addr] as const),
     );
@@ -249,11 +244,12 @@ function response(query: DnsMessage, flags: number, answers: DnsMessage["answers
 }
 
 function* run(args: DnsmasqArgs, { machine, ns, process }: ToolContext): Coroutine<ToolOutput> {
-  if (args.foreground) yield* new Server(args, process).serve();
+  const config = resolverConfigOf(process);
+  if (args.foreground) yield* new Server(args, process, config).serve();
   else {
     // Report a port that is in use before the server daemonizes.
     for (const probe of listen(process, args.port)) closeSocket(process, probe);
-    machine.spawn("dnsmasq", ns, (self) => new Server(args, self).serve());
+    machine.spawn("dnsmasq", ns, (self) => new Server(args, self, config).serve());
   }
   return { stdout: "", stderr: "", status: 0 };
 }
