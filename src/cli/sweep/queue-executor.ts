@@ -2,10 +2,13 @@
  * Hands jobs to `meshwire worker` processes through a BullMQ queue. A job's ID is the hash of its data, so adding it
  * again, after a restart or a lost connection, never queues it twice.
  */
+import { constants } from "node:os";
 import type { Job, Queue, QueueEvents } from "bullmq";
 import type { JobOutput, SweepJob } from "../../questions/sweep/run-job.ts";
 import { UsageError } from "../../util/errors.ts";
+import { InterruptedError } from "../failure.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { handleSignals } from "../signals.ts";
 import { buildVersion, digest, type Executor } from "./executor.ts";
 import {
   awaitClosing,
@@ -48,6 +51,11 @@ export class QueueExecutor implements Executor {
   private readonly events: QueueEvents;
   private readonly pending = new Map<string, Pending>();
   private readonly timer: NodeJS.Timeout;
+  /** The sweep then ends with {@link close}. A second signal ends it at once. */
+  private readonly releaseSignals = handleSignals((signal) => {
+    this.releaseSignals();
+    for (const { reject } of this.pending.values()) reject(new InterruptedError(constants.signals[signal]));
+  });
   private isReconciling = false;
   private hasWarned = false;
 
@@ -81,9 +89,13 @@ export class QueueExecutor implements Executor {
     });
   }
 
+  /** Removes the jobs that still wait, because the next sweep would wait behind them. Redis keeps those that are running. */
   async close(): Promise<void> {
+    this.releaseSignals();
     clearInterval(this.timer);
+    const abandoned = [...this.pending];
     this.pending.clear();
+    await awaitClosing(...abandoned.map(([id, { updated }]) => updated.then(() => this.queue.remove(id))));
     await awaitClosing(this.events.close(), this.queue.close());
     leaveQueue(this.redis);
   }

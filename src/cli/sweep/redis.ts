@@ -34,7 +34,7 @@ function within(ms: number, work: Promise<unknown>): Promise<boolean> {
 }
 
 /** Waits for BullMQ's objects to close, unless the server fails or does not respond. */
-export async function awaitClosing(...closing: Promise<void>[]): Promise<void> {
+export async function awaitClosing(...closing: Promise<unknown>[]): Promise<void> {
   await within(CLOSE_MS, Promise.allSettled(closing));
 }
 

@@ -117,6 +117,18 @@ describe("with Redis", requires("redis-server"), () => {
     expect([await second.status, logLines(join(cwd, "rejected")).length]).toEqual([1, 6]);
   });
 
+  test("a cancelled sweep removes its waiting jobs", async () => {
+    const connection = new Redis(url);
+    const queue = new Queue("meshwire", { connection });
+    await queue.obliterate({ force: true });
+    const sweep = await launch(cwd, ["sweep", LAB, "--seed", "79", "--out", "cancelled", "--queue", url], "");
+    await expect.poll(() => queue.getWaitingCount(), { timeout: 60_000 }).toBe(6);
+    sweep.child.kill("SIGINT");
+    expect([await sweep.status, await queue.getWaitingCount()]).toEqual([130, 0]);
+    await queue.close();
+    connection.disconnect();
+  });
+
   test("a worker reports the errors of Redis, pauses between attempts, and recovers", async () => {
     const connection = new Redis(url);
     await connection.call("ACL", "SETUSER", "default", "-@scripting");
