@@ -9,6 +9,7 @@ import { programOf } from "./commands/program.ts";
 import { singleQuoteAdvice } from "./commands/quoting.ts";
 import { addRun } from "./commands/run.ts";
 import { BAD_INPUT, OK, reportFailure } from "./failure.ts";
+import { takeFailedOutputs } from "./io/failed-outputs.ts";
 import { processTerminal, type Terminal } from "./io/terminal.ts";
 import { IS_WATCHED, throwIfCancelled } from "./io/watched-inputs.ts";
 import { joinMainThread } from "./launch/lab-thread.ts";
@@ -39,6 +40,11 @@ export async function main(argv: readonly string[], beforeBatch?: () => void): P
 
 /** Runs a command line with this terminal, and resolves to the exit status. */
 export async function runOnce(argv: readonly string[], terminal: Terminal): Promise<number> {
+  const status = await runCommand(argv, terminal);
+  return Math.max(status, ...takeFailedOutputs().map((error) => reportFailure(error, terminal, argv)));
+}
+
+async function runCommand(argv: readonly string[], terminal: Terminal): Promise<number> {
   const context: CommandContext = { terminal, status: OK, seed: null };
   // The definitions of the questions load their code, which would slow a small lab down.
   const program =

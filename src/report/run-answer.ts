@@ -1,4 +1,4 @@
-/** Words the verdict of `meshwire run` for its first line and its report. */
+/** Words the verdict of `meshwire run` for its last line and its report. */
 
 import type { CommandResult } from "../lab/file/command-result.ts";
 import type { LabFileRun } from "../lab/file/run.ts";

@@ -31,7 +31,7 @@ describe("run", () => {
       labFile("good.md", "a$ echo hello | tr a-z A-Z\nHELLO\na$ false\n[1]\n"),
     ]);
     expect(stdout).toBe(
-      "The run passes: 2 checked commands as expected.\n\na$ echo hello | tr a-z A-Z\nHELLO\na$ false\n[1]\n\ngood.md: 2 commands, 2 checked, all as expected (seed 4, 0.000 s)\n",
+      "a$ echo hello | tr a-z A-Z\nHELLO\na$ false\n[1]\n\ngood.md: 2 commands, 2 checked, all as expected (seed 4, 0.000 s)\nThe run passes: 2 checked commands as expected.\n",
     );
     expect(stderr).toBe("");
     expect(status).toBe(0);
@@ -248,7 +248,7 @@ describe("the other commands", () => {
     const lab = labFile("unread.md", "a$ seq 20000\na$ echo one\ntwo\n");
     const line = `"${process.execPath}" "${BIN}" run ${lab} | head -1; echo "\${PIPESTATUS[0]}"`;
     const { stdout, stderr } = spawnSync("bash", ["-c", line], { cwd: directory, encoding: "utf8" });
-    expect(stdout).toBe("The run fails: 1 of 1 checked command not as expected.\n1\n");
+    expect(stdout).toBe("a$ seq 20000\n1\n");
     expect(stderr).toBe("");
     const closedStderr = `"${process.execPath}" "${BIN}" run nosuch.md 2>&1 | true; exit "\${PIPESTATUS[0]}"`;
     expect(spawnSync("bash", ["-c", closedStderr], { cwd: directory }).status).toBe(2);

@@ -3,6 +3,7 @@ import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
   chmodSync,
+  existsSync,
   linkSync,
   lstatSync,
   mkdirSync,
@@ -61,8 +62,38 @@ test("a FIFO and standard output are written as streams", requires("coreutils"),
   await once(reader, "spawn");
   writeFile(at("fifo"), "through");
   expect(await text(reader.stdout)).toBe("through");
-  const { stdout } = runProgram(directory, ["run", "p.md", "--quiet", "--json", "/dev/stdout"]);
+  const { stdout } = runProgram(directory, ["run", "p.md", "--json", "/dev/stdout"]);
   expect(JSON.parse(stdout).commands).toHaveLength(1);
+  expect(runProgram(directory, ["run", "p.md", "--report", "-"]).stdout).toMatch(
+    /^<!doctype.*<\/html>\s*$/is,
+  );
+});
+
+test.each(["--stream", "--report", "--json"])(
+  "a full disk for %s costs neither the verdict nor another output",
+  requires("coreutils"),
+  async (failing) => {
+    const pathOf = (option: string) => (option === failing ? "/dev/full" : `without${failing}${option}`);
+    const options = ["--stream", "--report", "--json", "--captures"];
+    const { status, stdout, stderr } = await meshwire(directory, [
+      "run",
+      "p.md",
+      ...options.flatMap((one) => [one, pathOf(one)]),
+    ]);
+    expect([status, stderr]).toEqual([2, expect.stringMatching(/No space left on device\n$/)]);
+    expect(stdout).toMatch(/The run passes.*\n$/);
+    expect(options.filter((one) => one !== failing && !existsSync(at(pathOf(one))))).toEqual([]);
+  },
+);
+
+test("the transcript has the file's prompt inside a nested shell", async () => {
+  writeFileSync(
+    at("nested.md"),
+    lab("ip netns add red; ip netns exec red bash\nroot@a:/# true\n/ # exit\nroot@a:~# true"),
+  );
+  const { stdout } = await meshwire(directory, ["run", "nested.md"]);
+  expect(stdout).toContain("bash\nroot@a:/# true\n/ # exit\n");
+  expect(stdout).toContain("\na$ true\n");
 });
 
 test("a write that fails leaves the old contents and no temporary file", () => {

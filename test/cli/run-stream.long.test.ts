@@ -51,7 +51,7 @@ test(
 
 test("a reader that leaves early does not change the result", requires("coreutils"), () => {
   writeLab();
-  expect(pipeInto("head -c 100 >/dev/null").stderr).toMatch(/all as expected \(.*\)\nstatus 0\n$/);
+  expect(pipeInto("head -c 100 >/dev/null").stderr).toMatch(/The run passes.*\nstatus 0\n$/);
 });
 
 test("a VPN device gets a note that names a file for tcpdump", async () => {
@@ -64,7 +64,7 @@ test.each([
   ["run lab.md --captures -", "meshwire run LAB --stream -"],
   ["shell lab.md --captures -", "meshwire shell LAB --stream -"],
   ["bench lab.md --captures -", "meshwire run LAB --stream -"],
-  ["run lab.md --stream - --json -", "cannot share standard output"],
+  ["run lab.md --stream - --json /dev/stdout", "both name standard output"],
   ["run lab.md --stream lab.md", "lab.md"],
 ])("`%s` is rejected", async (line, text) => {
   writeLab();

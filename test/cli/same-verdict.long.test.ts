@@ -108,10 +108,8 @@ describe.each(seeds)("with seed %i", (seed) => {
     const lab = labOf(random, seed, [...request, ...request, ...endings[seed % endings.length]]);
     const { verdict, json, lines, written } = await outputsOf(lab, ["run"], "out.html");
     const answer = (dataOf(written!) as Report).run!;
-    expect(lines.slice(0, lines.indexOf("")).join(" ")).toBe(answer.headline);
-    expect([answer.verdict, verdictIn(answer.headline), verdictIn(lines.at(-1)!)]).toEqual(
-      Array(3).fill(verdict),
-    );
+    expect(lines.join(" ").slice(-answer.headline.length)).toBe(answer.headline);
+    expect([answer.verdict, verdictIn(answer.headline)]).toEqual([verdict, verdict]);
     const failed = json.commands.filter(({ ok }: { ok: unknown }) => ok === false);
     expect(answer.mismatches).toMatchObject(failed.map(({ line, diff }: never) => ({ line, diff })));
     if (verdict === "true") expect(failed).toEqual([]);
@@ -122,7 +120,10 @@ describe.each(seeds)("with seed %i", (seed) => {
     const lab = labOf(new Prng(seed, "verdicts"), seed, endings[seed % endings.length]);
     const { verdict, json, lines, written } = await outputsOf(lab, ["run", "--update"], "out.html");
     const answer = (dataOf(written!) as Report).run!;
-    expect([answer.verdict, verdictIn(lines[0])]).toEqual([verdict, verdict]);
+    expect([answer.verdict, verdictIn(lines.findLast((line) => line.startsWith("The run "))!)]).toEqual([
+      verdict,
+      verdict,
+    ]);
     const failed = json.commands.filter(({ ok }: { ok: unknown }) => ok === false);
     if (verdict === "true") expect(failed).toHaveLength(json.updated ?? 0);
   });

@@ -98,7 +98,7 @@ test.each(NODES)("the watch survives an invalid and a removed lab file, until Ct
   const { directory, nextRun, save, interrupt } = watch("---\nmachines: [\n---\n", ["run"], [node]);
   expect((await nextRun()).status).toBe(2);
   save(lab("a$ echo one", "one"));
-  expect((await nextRun()).stdout).toMatch(/all as expected.*\n$/);
+  expect((await nextRun()).stdout).toMatch(/The run passes.*\n$/);
   rmSync(join(directory, "lab.md"));
   expect((await nextRun()).stderr).toContain("No such file");
   save(lab("a$ echo one", "two"));

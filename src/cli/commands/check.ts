@@ -6,6 +6,7 @@ import { failUsage } from "../../questions/ends.ts";
 import type { Given } from "../../questions/options.ts";
 import type { Subject } from "../../questions/question.ts";
 import type { Assessed } from "../../repair/plan/assess.ts";
+import { tryOutput } from "../io/failed-outputs.ts";
 import type { LabFlags } from "../setup.ts";
 import { type CommandContext, setUpOptions, watchOption } from "./common.ts";
 import { addFiles, describeQuestion } from "./question.ts";
@@ -46,10 +47,12 @@ export function addCheck(program: Command, context: CommandContext): void {
           return setUps;
         };
         const write = (answer: object, { loaded, live }: Subject): string => {
-          if (report !== undefined) writeReport(report, checkReport(loaded!, live.lab, answer as Checked));
+          const hasReport =
+            report !== undefined &&
+            tryOutput(() => writeReport(report, checkReport(loaded!, live.lab, answer as Checked)));
           const written =
             script === undefined ? "" : writeScript(script, loaded!, live.lab, answer as Assessed);
-          return report === undefined ? written : `Report: ${report}\n${written}`;
+          return hasReport ? `Report: ${report}\n${written}` : written;
         };
         // A script that an option names would be read as an input of the lab.
         context.status = askFiles(

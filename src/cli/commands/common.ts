@@ -12,7 +12,7 @@ import { repeatable } from "./repeats.ts";
 
 /** The output of a command, and the results that it leaves for `main`. */
 export interface CommandContext {
-  readonly terminal: Terminal;
+  terminal: Terminal;
   /** The exit status. */
   status: number;
   /** The lab's seed, once it is known. It is printed if the command fails with an internal error. */

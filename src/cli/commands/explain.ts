@@ -18,23 +18,16 @@ export function addExplain(program: Command, context: CommandContext): void {
         const { askFiles } = await import("../ask/ask.ts");
         const { writePatch } = await import("../ask/patch.ts");
         const { readSetUps } = await import("../setup.ts");
-        const { STDOUT_PATH } = await import("../io/atomic-write.ts");
         const { prepareOutputFile } = await import("../io/files.ts");
-        const { STDOUT, withTextOnStderr } = await import("../io/json-file.ts");
-        const isPrinted = patch === STDOUT;
-        if (isPrinted && flags.json === STDOUT)
-          failUsage("explain: --patch and --json both name standard output; give one of them a file");
-        const path = isPrinted ? STDOUT_PATH : patch;
-        const terminal = isPrinted ? withTextOnStderr(context.terminal) : context.terminal;
         const read: typeof readSetUps = (...args) => {
           const setUps = readSetUps(...args);
           if (patch !== undefined && setUps.length > 1)
             failUsage("explain: --patch needs one lab; give one value to each --set");
-          if (patch !== undefined && !isPrinted) prepareOutputFile(patch);
+          if (patch !== undefined) prepareOutputFile(patch);
           return setUps;
         };
-        context.status = askFiles(EXPLAIN, operands, flags, terminal, read, (answer) =>
-          path === undefined ? "" : writePatch(path, (answer as Explanation).fix?.edits),
+        context.status = askFiles(EXPLAIN, operands, flags, context.terminal, read, (answer) =>
+          patch === undefined ? "" : writePatch(patch, (answer as Explanation).fix?.edits),
         );
       },
     );

@@ -8,6 +8,7 @@ import { watchTypedLine } from "../typed-line.ts";
 import type { CommandContext } from "./common.ts";
 import { quotingAdvice } from "./quoting.ts";
 import { handleRepeats } from "./repeats.ts";
+import { claimStandardOutput } from "./standard-output.ts";
 
 export type Definition = (program: Command, context: CommandContext) => void;
 
@@ -59,6 +60,7 @@ export function programOf(
   program.commandsGroup("Help:").helpCommand("help [command]", "show the options of a command");
   for (const command of program.commands) {
     handleRepeats(command, context.terminal);
+    command.hook("preAction", () => claimStandardOutput(command, context));
     watchTypedLine(command, (line) => {
       context.line = line;
     });

@@ -1,6 +1,7 @@
 /** The destination of `--json`: a file, or standard output for `-`. */
 
 import type { CommonKeys } from "../../questions/question.ts";
+import { tryOutput } from "./failed-outputs.ts";
 import { assertWritableFile, prepareOutputFile, writeFile } from "./files.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -34,7 +35,8 @@ export class JsonFile {
 
   /** For a document that could exceed the longest string. */
   writeChunks(chunks: () => Iterable<string>): void {
-    if (this.path === STDOUT) for (const chunk of chunks()) this.stdout(chunk);
-    else if (this.path !== undefined) writeFile(this.path, chunks);
+    const path = this.path;
+    if (path === STDOUT) for (const chunk of chunks()) this.stdout(chunk);
+    else if (path !== undefined) tryOutput(() => writeFile(path, chunks));
   }
 }

@@ -4,6 +4,7 @@ import { dirname, join, relative, sep } from "node:path";
 import type { LabFileRun } from "../../lab/file/run.ts";
 import type { Report, RunAnswer } from "../../report/model.ts";
 import { ReportBuilder } from "../../report/report.ts";
+import { tryOutput } from "../io/failed-outputs.ts";
 import { fileNames } from "../io/file-name.ts";
 import { writeFileWithParents } from "../io/files.ts";
 import { htmlPage } from "../io/html-page.ts";
@@ -11,7 +12,8 @@ import { htmlPage } from "../io/html-page.ts";
 export interface ReportFile {
   /** Must be called after each command. */
   after(): void;
-  write(answer: RunAnswer): void;
+  /** Returns whether the file was written. */
+  write(answer: RunAnswer): boolean;
 }
 
 /**
@@ -27,7 +29,7 @@ export function reportFile(path: string, run: LabFileRun, captures: string | nul
   const builder = new ReportBuilder(run, pcapngOf);
   return {
     after: () => builder.after(),
-    write: (answer) => writeReport(path, { ...builder.finish(), run: answer }),
+    write: (answer) => tryOutput(() => writeReport(path, { ...builder.finish(), run: answer })),
   };
 }
 

@@ -9,6 +9,7 @@ import { printNote } from "../../questions/output.ts";
 import { withFileErrors } from "../../util/file-error.ts";
 import { LiveCapture } from "../capture/live-capture.ts";
 import { assertReplaceable, failOnTerminal, finishFile, STDOUT } from "../capture/stream-output.ts";
+import { tryOutput } from "../io/failed-outputs.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { throwIfInterrupted } from "../launch/lab-thread.ts";
 import { isWindowsPipe } from "../windows-pipe.js";
@@ -67,7 +68,7 @@ export function startStream(network: EmulatedNetwork, path: string, terminal: Te
   });
   return () => {
     capture.stop();
-    if (fd !== STDOUT_FD) finishFile(fd, capture.writer);
+    if (fd !== STDOUT_FD) tryOutput(() => withFileErrors(path, () => finishFile(fd, capture.writer)));
     for (const note of tcpdumpNotes(capture.interfaces)) printNote(note, terminal);
     capture.report(0, terminal);
   };

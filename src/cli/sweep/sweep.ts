@@ -18,6 +18,7 @@ import { badArgument } from "../../util/arguments.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
 import { lockDirectory } from "../io/directory-lock.ts";
+import { tryOutput } from "../io/failed-outputs.ts";
 import {
   labReaders,
   prepareOutputFile,
@@ -87,7 +88,7 @@ function prepare(file: string, source: string, flags: SweepFlags): { plan: Sweep
   const overrides = new Map(
     Object.entries(flags.set ?? {}).map(([name, text]) => [
       name,
-      parseValues(name, text, name === flags.bisect),
+      parseValues(name, text, name === flags.bisect, declarations.parameters.get(name)),
     ]),
   );
   if (flags.seed !== undefined) overrides.set("seed", [flags.seed]);
@@ -205,7 +206,7 @@ function summarize(
     if (!unexpected.has(result)) unexpected.set(result, { ...result, message });
   if (junit !== undefined) {
     const reported = results.map((result) => unexpected.get(result) ?? result);
-    writeFile(junit, sweepJunit(reported, file, [...unexpected.values()]));
+    tryOutput(() => writeFile(junit, sweepJunit(reported, file, [...unexpected.values()])));
   }
   const lines = [
     ...rateLines(results),
@@ -244,18 +245,16 @@ async function runGrid(sweep: GridSweep, runner: Runner, flags: SweepFlags, json
   const resultsOf = (some: readonly SweepRun[]): SweepResult[] =>
     some.flatMap((run) => log.results.get(runKey(run)) ?? []);
   const all = resultsOf(grid);
-  writeFile(join(out, CSV_FILE), sweepCsv(all));
-  writeFile(
-    join(out, PAGE_FILE),
-    htmlPage({
-      name: "sweep",
-      title: `${PAGE_TITLE} ${file}`,
-      data: { file, results: all } satisfies SweepPageData,
-      fallback: `${CSV_FILE} has the same results.`,
-    }),
-  );
+  const page = htmlPage({
+    name: "sweep",
+    title: `${PAGE_TITLE} ${file}`,
+    data: { file, results: all } satisfies SweepPageData,
+    fallback: `${CSV_FILE} has the same results.`,
+  });
+  const hasCsv = tryOutput(() => writeFile(join(out, CSV_FILE), sweepCsv(all)));
+  const hasPage = tryOutput(() => writeFile(join(out, PAGE_FILE), page));
   const common = summarize(sweep, resultsOf(runs), flags, terminal);
-  terminal.out(`Results: ${join(out, PAGE_FILE)}, ${CSV_FILE} and ${LOG_FILE}\n`);
+  if (hasCsv && hasPage) terminal.out(`Results: ${join(out, PAGE_FILE)}, ${CSV_FILE} and ${LOG_FILE}\n`);
   json.write(() => ({ ...common, results: resultsOf(runs) }));
   return VERDICT_STATUS[common.verdict];
 }

@@ -22,7 +22,7 @@ function singleSpaced(dump: string): string {
 }
 
 /** A lab file can hold dumps after its front matter. */
-const hasFrontMatter = (text: string): boolean =>
+export const hasFrontMatter = (text: string): boolean =>
   /^---/m.test(text) && /\b(?:machines|segments)"? *:/.test(text);
 
 /** Reports whether a text has the sections of a dump, even if its start is missing. */

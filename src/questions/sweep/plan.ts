@@ -1,6 +1,6 @@
 /** Expands the declarations of a lab file and the user's overrides into the runs of a sweep. */
 
-import { areSeeds, checkOverride, type Declarations } from "../../lab/file/parameters.ts";
+import { areSeeds, checkOverride, type Declarations, type Parameter } from "../../lab/file/parameters.ts";
 import { parseRange, parseValue, type Value, type Values } from "../../lab/file/value-range.ts";
 import { badArgument } from "../../util/arguments.ts";
 import type { SweepRun } from "./result.ts";
@@ -20,14 +20,16 @@ export interface Shard {
 const toArray = (values: Values): Value[] => Array.from({ length: values.length }, (_, i) => values.at(i)!);
 
 /** Parses the `A,B,C` or `FROM..TO[:STEP]` of `--set`. Throws UsageError. */
-export function parseValues(name: string, text: string, isBisected = false): Values {
+export function parseValues(name: string, text: string, isBisected = false, declared?: Parameter): Values {
   const items = text.split(",");
   // Two numbers for a bisection are the ends of its range.
   const ends =
     isBisected && items.length === 2 ? [items.join(".."), items.toReversed().join("..")].map(parseRange) : [];
   const range = ends.find((values) => typeof values === "object" && values !== null) ?? parseRange(text);
   if (typeof range === "string") throw badArgument(`--set ${name}`, range);
-  if (range === null && items.includes(""))
+  const mayBeEmpty =
+    declared?.default === "" || (Array.isArray(declared?.grid) && declared.grid.includes(""));
+  if (range === null && items.includes("") && !mayBeEmpty)
     throw badArgument(`--set ${name}`, "expected values separated by commas, or FROM..TO[:STEP]");
   return range ?? items.map(parseValue);
 }
@@ -114,7 +116,12 @@ export function comparedRuns(
   labSeed: number,
   set: Readonly<Record<string, string>>,
 ): { readonly point: SweepRun; readonly parameters: SweepRun["parameters"] }[] {
-  const overrides = new Map(Object.entries(set).map(([name, text]) => [name, parseValues(name, text)]));
+  const overrides = new Map(
+    Object.entries(set).map(([name, text]) => [
+      name,
+      parseValues(name, text, false, declarations.parameters.get(name)),
+    ]),
+  );
   const count = [...overrides.values()].reduce((product, { length }) => product * length, 1);
   if (count > MAX_SET_UPS)
     throw badArgument("--set", `${count} set-ups exceed the limit of ${MAX_SET_UPS}; use fewer values`);

@@ -18,6 +18,11 @@ test.each([
   expect(parseValues("a", text, isBisected).length).toBe(count);
 });
 
+test("a list may have an empty value that the lab declares", () => {
+  const grid = ["x", ""];
+  expect(parseValues("a", ",x", false, { default: "x", grid, scale: grid })).toEqual(["", "x"]);
+});
+
 test.each<[string | RegExp, () => unknown]>([
   [/--set a.*separated by commas/, () => parseValues("a", "1,")],
   ["--set a", () => parseValues("a", "5..1")],

@@ -13,6 +13,7 @@ import { scopedTexts, withScope } from "../../../questions/set-ups.ts";
 import { csvText } from "../../../questions/sweep/csv.ts";
 import { wrap } from "../../../util/wrap.ts";
 import { withoutRepeatedNotes } from "../../ask/ask.ts";
+import { tryOutput } from "../../io/failed-outputs.ts";
 import { prepareOutputFile, writeFile } from "../../io/files.ts";
 import { checkReportName, isImage } from "../../io/image.ts";
 import { JsonFile } from "../../io/json-file.ts";
@@ -143,7 +144,7 @@ export function benchPacketRate(file: string, flags: BenchFlags, plain: Terminal
   terminal.err(formatDoubts(judgement.doubts));
   const runs = results.map(runObject);
   json.write(() => ({ ...common, ...(runs.length === 1 ? runs[0] : { runs }) }));
-  if (csv !== undefined) writeFile(csv, csvOf(results));
+  if (csv !== undefined) tryOutput(() => writeFile(csv, csvOf(results)));
   if (report !== undefined && !hasRates) printNoReport(report, terminal);
   else if (report !== undefined) {
     const notes = reportNotes({ common, results });

@@ -1,0 +1,31 @@
+/** Recognizes the files that a user has recorded or written. They become outputs by mistake, as in `--json *.dump`. */
+
+import { isPcap } from "../../engine/pcap/pcap.ts";
+import { isPcapng } from "../../engine/pcap/pcapng-decoder.ts";
+import { APPLICATION } from "../../engine/pcap/pcapng-format.ts";
+import { isRuleFile } from "../../lab/import/rule-file/rule-file.ts";
+import { hasFrontMatter, isDumpText } from "../../lab/import/saved-dump.ts";
+import { decodeText } from "../../util/decode-text.ts";
+import { unixText } from "../../util/plain-text.ts";
+
+/** The option shb_userappl with its length, as meshwire writes it. */
+const OWN_CAPTURE = `\x04\0${String.fromCharCode(APPLICATION.length)}\0${APPLICATION}`;
+/** The start of JSON, of a page or an image, of a patch, and of the script of a plan. They may quote the user's files. */
+const RESULT = /^(?:\{\n {2}"|<[!?]|<svg|--- a\/|#!.*\n# This script applies a plan of `meshwire check`)/;
+const COMMANDS = /^#!|^ *(?:```|~~~) *(?:console|shell|bash|sh)\b|^(?:sudo )?ip (?:netns|link|addr|route) /m;
+
+/**
+ * Returns what a file is, if no output may replace it, or else null. `start` has its first bytes. With `isCapture`, the
+ * output may replace a capture of meshwire.
+ */
+export function usersFileKind(start: Uint8Array, isCapture: boolean): string | null {
+  if (isPcap(start) || isPcapng(start)) {
+    if (!isCapture) return "a capture";
+    return Buffer.from(start).includes(OWN_CAPTURE, 0, "latin1") ? null : "a capture of another program";
+  }
+  const text = unixText(decodeText(start));
+  if (RESULT.test(text)) return null;
+  if (isDumpText(text)) return "a node dump";
+  if (hasFrontMatter(text) || COMMANDS.test(text)) return "a lab file or a script";
+  return isRuleFile(text) ? "a rule file" : null;
+}

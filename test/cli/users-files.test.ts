@@ -1,0 +1,40 @@
+/** Tests which existing files an output may replace. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { gzipSync } from "node:zlib";
+import { expect, test } from "vitest";
+import { meshwire } from "./in-process.ts";
+import { tempDirectory } from "./program.ts";
+
+const directory = tempDirectory();
+const LAB = "---\nsegments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { a: { lan: 10.1.0.1 } }\n---\n";
+writeFileSync(join(directory, "lab.md"), `${LAB}~~~console\na$ echo 1\n1\n~~~\n`);
+const run = (...args: string[]) => meshwire(directory, ["run", "lab.md", ...args]);
+
+const DUMP = "@meshwire-dump 1\n@machine db\n@section links\n";
+const PCAP = Buffer.from("d4c3b2a10200040000000000000000000000040001000000", "hex");
+const PCAPNG = Buffer.from("0a0d0d0a1c0000004d3c2b1a01000000ffffffffffffffff1c000000", "hex");
+
+test.each([
+  ["--json", "a node dump", DUMP],
+  ["--report", "a node dump", gzipSync(DUMP)],
+  ["--json", "a node dump", Buffer.from(`\ufeff${DUMP}`, "utf16le")],
+  ["--json", "a lab file", LAB],
+  ["--report", "a lab file", "# Notes\n\n```console\n$ ip a\n```\n"],
+  ["--json", "a lab file", "ip netns add red\n"],
+  ["--json", "a rule file", "*filter\n:INPUT DROP [0:0]\nCOMMIT\n"],
+  ["--report", "a rule file", "table inet filter {\n}\n"],
+  ["--json", "a capture", PCAPNG],
+  ["--stream", "a capture of another program", PCAP],
+  ["--stream", "a capture of another program", Buffer.concat([PCAPNG, Buffer.from("meshwire")])],
+])("%s does not replace %s", async (option, kind, content) => {
+  writeFileSync(join(directory, "mine"), content);
+  const { status, stderr } = await run(option, "mine");
+  expect([status, stderr]).toEqual([2, expect.stringContaining(`mine: the output would replace ${kind}`)]);
+  expect(readFileSync(join(directory, "mine"))).toEqual(Buffer.from(content));
+});
+
+test.each(["--json", "--report", "--stream"])("%s replaces its earlier result", async (option) => {
+  const name = `${option.slice(2)}.out`;
+  expect([(await run(option, name)).status, (await run(option, name)).status]).toEqual([0, 0]);
+});
