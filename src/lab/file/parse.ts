@@ -4,9 +4,8 @@
  */
 
 import { plainText } from "../../util/plain-text.ts";
-import { isRuleFile } from "../import/rule-file/rule-file.ts";
-import { isDumpText } from "../import/saved-dump.ts";
 import { type Block, blockCommands } from "./block.ts";
+import { TOPOLOGY_KEY, whyNoLab } from "./other-files.ts";
 import { isToolInvocation, namedPrompt, type Prompt } from "./prompt.ts";
 import type { SourceText } from "./source-text.ts";
 
@@ -50,7 +49,7 @@ export interface ShellCall {
 
 export interface LabFile {
   readonly source: SourceText;
-  /** The offsets of the YAML between the `---` lines. */
+  /** The offsets of the YAML between the `---` lines. They are 0 for Markdown that has no topology. */
   readonly frontMatter: readonly [number, number];
   readonly commands: readonly LabFileCommand[];
   /**
@@ -85,11 +84,10 @@ const SHELLS: ReadonlySet<string> = new Set([
 const FUNCTION = /^[ \t]*(?:function ([\w-]+)|([\w-]+) ?\(\))/gm;
 const FILE_NAME = /^[\w.~@/-]+$/;
 
-/** Parses a lab file. Throws ScenarioError if the front matter is missing or a code block is unterminated. */
+/** Parses a lab file. Throws ScenarioError for another kind of file, or an unterminated code block. */
 export function parseLabFile(source: SourceText): LabFile {
   const { lines } = source;
   const end = frontMatterEnd(source);
-  const from = source.text.indexOf("\n") + 1;
   const commands: LabFileCommand[] = [];
   const ambiguousBlocks: number[] = [];
   const files = new Map<string, string>();
@@ -125,9 +123,13 @@ export function parseLabFile(source: SourceText): LabFile {
     }
     i = close + 1;
   }
+  const hasTopology = end > 0 && !isForeignHeader(lines.slice(1, end).join("\n"));
+  // A misplaced topology must not give way to that of a script.
+  if (!hasTopology && (commands.length === 0 || TOPOLOGY_KEY.test(source.text)))
+    throw source.error(1, 1, whyNoLab(source));
   return {
     source,
-    frontMatter: [from, offsetOfLine(source.text, end)],
+    frontMatter: hasTopology ? [offsetOfLine(source.text, 1), offsetOfLine(source.text, end)] : [0, 0],
     commands,
     ambiguousBlocks: ambiguousBlocks,
     files,
@@ -141,7 +143,8 @@ function unfencedBlock(lines: readonly string[], from: number, inList: boolean):
   if (span !== undefined) return span.trim().includes(" ") ? { lines: [span], from, indent: "" } : null;
   const indent = /^(?: {4}|\t)\s*(?=\S)/.exec(lines[from])?.[0];
   // Indented text directly below a paragraph continues it.
-  if (indent === undefined || FENCE.test(lines[from]) || !/^(?:\s*$|#)/.test(lines[from - 1])) return null;
+  if (indent === undefined || FENCE.test(lines[from]) || !/^(?:\s*$|#)/.test(lines[from - 1] ?? ""))
+    return null;
   let end = from + 1;
   while (
     end < lines.length &&
@@ -156,38 +159,19 @@ function unfencedBlock(lines: readonly string[], from: number, inList: boolean):
   return isCode ? { lines: inside, from, indent } : null;
 }
 
-const RULES_ONLY =
-  "a rule file has no addresses, routes or sockets, so only `meshwire reach` and `meshwire diff` accept it; `meshwire collect` saves a whole host";
+/** The posts of a blog have a front matter too, and a manifest can start with `---`. */
+const isForeignHeader = (yaml: string): boolean =>
+  /^(?:title|apiVersion|services):/m.test(yaml) && !TOPOLOGY_KEY.test(yaml);
 
-/** The error for dumps in the place of a lab file. `subject` says what was given. */
-export const dumpsOnly = (subject: string): string =>
-  `${subject}, not a lab file. Only check, explain, trace, reach, diff and load accept dumps. For other commands, write a lab file with \`segments:\` and a machine such as \`node1: { import: node1.dump }\` for each dump`;
-
-const NO_FRONT_MATTER = `no front matter: a lab file must start with \`segments:\` and \`machines:\` between two \`---\` lines. For example:
-
----
-segments:
-  lan: { subnet: 192.168.1.0/24 }
-machines:
-  client: { lan: 192.168.1.10 }
-  server: { lan: 192.168.1.20 }
----`;
-
-function whyNoFrontMatter({ file, lines }: SourceText): string {
-  const text = lines.join("\n");
-  if (isDumpText(text)) return dumpsOnly("this is a node dump");
-  if (text.includes("\0\0"))
-    return "this is binary data, not a lab file. For a capture, use `meshwire stitch`";
-  // Notes often quote rules, but a rule file has no code blocks.
-  const isMarkdown = /\.(?:md|markdown)$/i.test(file) || lines.some((line) => FENCE.test(line));
-  return !isMarkdown && isRuleFile(text) ? RULES_ONLY : NO_FRONT_MATTER;
-}
-
-/** Returns the index of the line that closes the front matter. */
+/** Returns the index of the line that closes the front matter, or -1 for Markdown without one. */
 function frontMatterEnd(source: SourceText): number {
-  const { lines } = source;
-  if (lines[0]?.trimEnd() !== "---") throw source.error(1, 1, whyNoFrontMatter(source));
+  const { file, lines } = source;
+  if (lines[0]?.trimEnd() !== "---") {
+    if (/\.(?:md|markdown)$/i.test(file) || lines.some((line) => FENCE.test(line))) return -1;
+    throw source.error(1, 1, whyNoLab(source));
+  }
   const end = lines.findIndex((line, i) => i > 0 && line.trimEnd() === "---");
+  if (end < 0 && isForeignHeader(source.text)) return -1;
   if (end < 0) throw source.error(1, 1, "unterminated front matter: add a closing `---` line");
   return end;
 }

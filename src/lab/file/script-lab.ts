@@ -40,13 +40,12 @@ export function mayCreateUplink(text: string): boolean {
   return /\beth(?![1-9a-z])|\b(?:read|source|-?batch)\b|(?:^|[\s;])\. |\.sh\b/.test(rest);
 }
 
-/** Throws UsageError unless the values of `--set` suit a script. */
-export function checkScriptParameters({
-  args = "",
-  uplink = USUAL_UPLINK,
-  profile: _,
-  ...others
-}: ParameterValues): void {
+/** Throws UsageError unless the values of `--set` suit a script, or else a tutorial. */
+export function checkScriptParameters(
+  { args = "", uplink = USUAL_UPLINK, profile: _, ...others }: ParameterValues,
+  isScript = true,
+): void {
+  if (args !== "" && !isScript) throw badArgument(`args=${args}`, "only a script has arguments");
   for (const [name, value] of Object.entries(others))
     throw badArgument(`${name}=${value}`, "a script has only the parameters args, uplink and profile");
   if (!/^[A-Za-z][\w.-]{0,14}$/.test(`${uplink}`) || uplink === "lo" || typeof uplink !== "string")

@@ -154,7 +154,7 @@ function findCommand(args: readonly string[], tool: ToolContext): Found {
   if (Object.hasOwn(TOP, first)) return { command: forRelease(TOP[first], newer), rest };
   if (first === "compose")
     throw new NotModelledError(
-      "docker compose; use `docker stack deploy -c FILE NAME` to run a Compose file in the swarm",
+      "docker compose; use `docker network create NET` and, for each service, `docker run -d --network NET --name SERVICE`, which have the same packet path",
     );
   if (Object.hasOwn(UNSUPPORTED, first)) throw new NotModelledError(`docker ${first}; ${UNSUPPORTED[first]}`);
   if (first === "") throw new UsageError(dockerHelp(), 0);

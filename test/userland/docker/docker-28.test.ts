@@ -20,9 +20,9 @@ test.each([
   expect(nodes.startsWith(profile === "docker-28" ? '[{"ID":' : "json\n")).toBe(true);
 });
 
-test("docker compose is rejected with a pointer to docker stack deploy", () => {
+test("docker compose is rejected with a pointer to the same packet path", () => {
   const lab = createLab({ source: source("docker-28") });
-  expect(() => lab.shell("a", "docker compose up -d")).toThrow("`docker stack deploy -c FILE NAME`");
+  expect(() => lab.shell("a", "docker compose up -d")).toThrow("`docker network create NET`");
 });
 
 test("containers inherit the search list and options of the host's resolv.conf", () => {
