@@ -84,3 +84,11 @@ test("images can be filtered by reference, and none is dangling", () => {
   expect(list("reference=traefik/*:latest")).toBe("traefik/whoami\n");
   expect(list("dangling=true")).toBe("");
 });
+
+test("waiting for a task that no node accepts ends with its reason", () => {
+  const lab = createLab({ source: SOURCE });
+  lab.shell("m", "docker swarm init");
+  const { status, stderr } = lab.shell("m", "docker service create --constraint node.role==worker nginx");
+  expect([status, stderr]).toEqual([1, expect.stringContaining("Ctrl-C: no suitable node")]);
+  expect(lab.shell("m", "docker service ls --format '{{.Replicas}}'").stdout).toBe("0/1\n");
+});

@@ -23,6 +23,8 @@ const POLL_NS = 200_000_000;
 const MAX_LINES = 20;
 /** Time limit for convergence. The real client waits forever, until the user presses Ctrl-C. */
 const CONVERGE_TIMEOUT_NS = 3600 * SEC;
+/** The limit for a task that no node accepts, and for an unknown image. */
+const STUCK_NS = 60 * SEC;
 const SIGINT = 2;
 /** Rows have a progress bar on terminals wider than this (jsonmessage). */
 const BAR_COLUMNS = 110;
@@ -171,7 +173,7 @@ function reasonOf(task: TaskObject | undefined): string {
 
 /**
  * Prints progress until the service has converged and stayed stable for the monitor period. Ctrl-C stops only
- * the wait. Returns an error message if the update paused, or null otherwise.
+ * the wait. Returns an error message as {@link converge} does.
  */
 export function* waitForService(
   reference: string,
@@ -191,8 +193,7 @@ export function* waitForService(
 }
 
 /**
- * Polls until the service converges. Returns an error message if the update paused, or null. Throws
- * UsageError on timeout.
+ * Polls until the service converges. Returns an error message if the update paused or the wait is endless, or null.
  */
 function* converge(reference: string, first: DockerContext, view: View): Coroutine<string | null> {
   let context = first;
@@ -214,7 +215,8 @@ function* converge(reference: string, first: DockerContext, view: View): Corouti
         context.tool.print("job complete\n");
         return null;
       }
-      checkTimeout(service, progress?.rows ?? [], sim.now - startNs, context);
+      const endless = whyEndless(service, progress?.rows ?? [], sim.now - startNs, context);
+      if (endless !== null) return endless;
       yield* sleep(POLL_NS);
       continue;
     }
@@ -242,37 +244,36 @@ function* converge(reference: string, first: DockerContext, view: View): Corouti
     } else {
       if (convergedNs >= 0) view.note("verify", "Detected task failure");
       convergedNs = -1;
-      checkTimeout(service, progress.rows, sim.now - startNs, context);
+      const endless = whyEndless(service, progress.rows, sim.now - startNs, context);
+      if (endless !== null) return endless;
     }
     yield* sleep(POLL_NS);
   }
 }
 
 /**
- * Throws UsageError if a non-interactive wait has taken too long. The real client keeps waiting, but a lab
- * file has no user to interrupt it.
+ * Returns why a non-interactive wait would never end, or null. The real client keeps waiting, but a lab file has no user to
+ * interrupt it. Throws UsageError if the lab file has not declared the image.
  */
-function checkTimeout(
-  service: ServiceObject,
+function whyEndless(
+  { spec }: ServiceObject,
   rows: readonly Row[],
   waitedNs: number,
-  context: DockerContext,
-): void {
-  const { image } = service.spec.task;
-  const isMissing = context.dockerd.findImage(image) === null;
-  if (
-    context.tool.columns !== undefined ||
-    waitedNs < (isMissing ? CONVERGE_TIMEOUT_NS / 60 : CONVERGE_TIMEOUT_NS)
-  )
-    return;
-  const name = image.replace(/:[^:/]*$/, "");
-  const reason = isMissing
-    ? `the image ${name} is unknown`
-    : (rows.map(({ failed }) => reasonOf(failed)).find(Boolean) ?? "tasks fail");
-  const fix = isMissing
-    ? `declare it in the lab file: \`images: { ${name}: { http: 80 } }\``
-    : "add a `^C` line below the command to stop waiting, or use `-d`";
-  throw new UsageError(`docker: the service does not converge: ${reason}; ${fix}`);
+  { dockerd, tool }: DockerContext,
+): string | null {
+  if (tool.columns !== undefined || waitedNs < STUCK_NS) return null;
+  const name = spec.task.image.replace(/:[^:/]*$/, "");
+  if (dockerd.findImage(spec.task.image) === null)
+    throw new UsageError(
+      `docker: the service does not converge: the image ${name} is unknown; declare it in the lab file: \`images: { ${name}: { http: 80 } }\``,
+    );
+  const waiting = rows.filter(({ task }) => task?.status.state !== "running");
+  const isStuck = waiting.some(
+    ({ task }) => task?.status.state === "pending" && dockerd.sim.now - task.status.atNs >= STUCK_NS,
+  );
+  if (!isStuck && waitedNs < CONVERGE_TIMEOUT_NS) return null;
+  const reason = waiting.map(({ task, failed }) => task?.status.err || failed?.status.err).find(Boolean);
+  return `meshwire: the service ${spec.name} does not converge, so the lab has pressed Ctrl-C: ${reason ?? "its tasks do not keep running"}`;
 }
 
 function count(
