@@ -131,4 +131,8 @@ function managerTool(name: Manager): Tool<PackageArgs, void> {
   };
 }
 
-export const PACKAGE_MANAGERS = (["apk", "apt", "apt-get", "dnf", "yum"] as const).map(managerTool);
+export const PACKAGE_MANAGERS = [
+  ...(["apk", "apt", "apt-get", "dnf", "yum"] as const).map(managerTool),
+  // A repository installs nothing, so all that remains of this command is its `apt update`.
+  { ...managerTool("apt"), name: "add-apt-repository", parse: () => parse("apt", ["update"]) },
+];

@@ -40,7 +40,7 @@ export function parseBridge(argv: readonly string[]): BridgeArgs {
     else if ("pretty".startsWith(arg)) flags.pretty = true;
     else if (arg.length > 2 && "compressvlans".startsWith(arg)) flags.compress = true;
     else if (arg === "V" || arg === "Version") return { ...flags, object: "version", operands: [], netns };
-    else throw new NotModelledError(`bridge ${argv[i]}`);
+    else if (!/^c(?:olor)?(?:=(?:never|auto))?$/.test(arg)) throw new NotModelledError(`bridge ${argv[i]}`);
   }
   const object = argv[i] ?? "";
   if (object === "") throw new UsageError(USAGE, FAILED);

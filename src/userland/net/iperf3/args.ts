@@ -40,15 +40,21 @@ export interface IperfArgs {
   readonly length: number;
   /** Congestion control algorithm of both sides, or null for each side's default. */
   readonly congestion: CongestionControl | null;
+  readonly title: string | undefined;
+  /** The strftime format that starts each line of text. */
+  readonly timestamps: string;
+  /** These two change only the use of the CPU, but the client reports them to the server. */
+  readonly zerocopy: boolean;
+  readonly serverCpu: number | undefined;
 }
 
-const MODELLED = "6scpvD1tP4iuRJblnkOwfCN";
+const MODELLED = [..."6scpvD1tP4iuRJblnkOwfCNZAT", "timestamps", "forceflush"];
 export const UNMODELLED_LONGS =
-  `affinity authorized-users-path bidir bind bind-dev connect-timeout cport debug dont-fragment dscp extra-data file
-  flowlabel forceflush fq-rate get-server-output help idle-timeout logfile nstreams pacing-timer pidfile
+  `authorized-users-path bidir bind bind-dev connect-timeout cport debug dont-fragment dscp extra-data file
+  flowlabel fq-rate get-server-output help idle-timeout logfile nstreams pacing-timer pidfile
   rcv-timeout repeating-payload rsa-private-key-path rsa-public-key-path sctp server-bitrate-limit set-mss snd-timeout
-  time-skew-threshold timestamps title tos udp-counters-64bit username verbose xbind zerocopy`.split(/\s+/);
-const CLIENT_OPTIONS = ["u", "R", "b", "t", "P", "l", "n", "k", "O", "w", "C", "N"];
+  time-skew-threshold tos udp-counters-64bit username verbose xbind`.split(/\s+/);
+const CLIENT_OPTIONS = ["u", "R", "b", "t", "P", "l", "n", "k", "O", "w", "C", "N", "Z", "T"];
 const MAX_WINDOW = 512 * 1024 * 1024;
 const MAX_OMIT = 60;
 const UDP_RATE = 1024 * 1024;
@@ -72,7 +78,7 @@ function amount(text: string, step: number): number {
 /** Returns the option values by letter. Throws NotModelledError for unsupported options. */
 function optionsOf(argv: readonly string[]): ReadonlyMap<string, string> {
   const { options } = readOptions("iperf3", argv, {
-    letters: "sc:p:vD1i:B:t:uP:46b:n:k:l:JRM:w:f:ZO:C:NVS:",
+    letters: "sc:p:vD1i:B:t:uP:46b:n:k:l:JRM:w:f:ZO:C:NVS:A:T:",
     longs: {
       server: "s",
       version4: "4",
@@ -98,13 +104,18 @@ function optionsOf(argv: readonly string[]): ReadonlyMap<string, string> {
       reverse: "R",
       "no-delay": "N",
       congestion: "C:",
+      zerocopy: "Z",
+      affinity: "A:",
+      title: "T:",
+      timestamps: "timestamps::",
+      forceflush: "forceflush",
       ...Object.fromEntries(UNMODELLED_LONGS.map((name) => [name, `${name}::`])),
     },
   });
   const found = new Map<string, string>();
   for (const { option: letter, value } of options) {
-    if (letter.length > 1) throw new NotModelledError(`iperf3 --${letter}`);
-    if (!MODELLED.includes(letter)) throw new NotModelledError(`iperf3 -${letter}`);
+    if (!MODELLED.includes(letter))
+      throw new NotModelledError(`iperf3 ${letter.length > 1 ? "--" : "-"}${letter}`);
     found.set(letter, value);
   }
   return found;
@@ -143,7 +154,12 @@ export function parseIperf(argv: readonly string[]): IperfArgs {
   const format = found.get("f") ?? "";
   if (found.has("f") && !/^[kmgtKMGT]$/.test(format))
     reject("bad format specifier (valid formats are in the set [kmgtKMGT])");
+  const serverCpu = found.get("A")?.split(",")[1];
   return {
+    title: found.get("T"),
+    timestamps: found.has("timestamps") ? found.get("timestamps") || "%c " : "",
+    zerocopy: found.has("Z"),
+    serverCpu: serverCpu === undefined ? undefined : Number.parseInt(serverCpu, 10) || 0,
     bytes: amount(found.get("n") ?? "0", 1024),
     blocks: amount(found.get("k") ?? "0", 1024),
     omit,

@@ -41,11 +41,27 @@ const HELLO_NS = 30 * SEC;
 const COOKIE = `${"meshwire".repeat(5).slice(0, COOKIE_SIZE - 1)}`;
 
 const parametersOf = (
-  { udp, reverse, rate, seconds, streams, omit, bytes, blocks, window, congestion, noDelay }: IperfArgs,
+  {
+    udp,
+    reverse,
+    rate,
+    seconds,
+    streams,
+    omit,
+    bytes,
+    blocks,
+    window,
+    congestion,
+    noDelay,
+    title,
+    zerocopy,
+    serverCpu,
+  }: IperfArgs,
   len: number,
 ): Parameters => ({
   ...(udp ? { udp: true } : { tcp: true }),
   omit,
+  ...(serverCpu === undefined ? {} : { server_affinity: serverCpu }),
   time: seconds,
   num: bytes,
   blockcount: blocks,
@@ -55,8 +71,10 @@ const parametersOf = (
   len,
   ...(window > 0 ? { window } : {}),
   ...(rate > 0 ? { bandwidth: rate } : {}),
-  ...(congestion === null ? {} : { congestion }),
   pacing_timer: 1000,
+  ...(title === undefined ? {} : { title }),
+  ...(congestion === null ? {} : { congestion }),
+  ...(zerocopy ? { zerocopy: 1 } : {}),
   client_version: "3.12",
 });
 
@@ -166,7 +184,8 @@ export function* runClient(args: IperfArgs, context: ToolContext): Coroutine<Too
   yield* sendState(control, DONE);
   for (const stream of streams) stream.close(process);
   closeSocket(process, control);
+  print("\niperf Done.\n");
   const stdout =
-    report instanceof JsonReport ? report.text(startJson(parameters, peer, context)) : "\niperf Done.\n";
+    report instanceof JsonReport ? report.text(startJson(parameters, peer, context), args.title) : "";
   return { stdout, stderr: "", status: 0 };
 }

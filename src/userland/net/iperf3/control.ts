@@ -29,6 +29,7 @@ export interface Parameters {
   readonly tcp?: true;
   readonly udp?: true;
   readonly omit: number;
+  readonly server_affinity?: number;
   readonly time: number;
   readonly num: number;
   readonly blockcount: number;
@@ -38,8 +39,10 @@ export interface Parameters {
   readonly len: number;
   readonly window?: number;
   readonly bandwidth?: number;
-  readonly congestion?: CongestionControl;
   readonly pacing_timer: number;
+  readonly title?: string;
+  readonly congestion?: CongestionControl;
+  readonly zerocopy?: 1;
   readonly client_version: string;
 }
 
@@ -72,12 +75,20 @@ export function* sendJson(sk: TcpSock, value: object): Coroutine<void> {
   yield* sendTcp(sk, text);
 }
 
-/** Reads a JSON message. Throws EPIPE if the peer disconnects. */
+/** Four letters of another protocol give a length far above this. */
+const MAX_JSON = 1 << 20;
+
+/** Reads a JSON message. Throws EPIPE if the peer disconnects, or speaks another protocol. */
 export function* readJson<T>(sk: TcpSock): Coroutine<T> {
   const size = yield* readBytes(sk, 4);
   if (size.length < 4) throw new SysError("EPIPE");
-  const text = yield* readBytes(sk, new DataView(size.buffer).getUint32(0));
-  return JSON.parse(asciiText(text)) as T;
+  const length = new DataView(size.buffer).getUint32(0);
+  const text = length > MAX_JSON ? "" : asciiText(yield* readBytes(sk, length));
+  try {
+    return JSON.parse(text) as T;
+  } catch {
+    throw new SysError("EPIPE");
+  }
 }
 
 interface ResultsOnWire {

@@ -4,6 +4,7 @@ import { ResolveError } from "../../../host/dns/resolver.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import { formatDate } from "../../text/date-text.ts";
 import { type IperfArgs, NO_CONGESTION, parseIperf } from "./args.ts";
 import { runClient } from "./client.ts";
 import { cJson } from "./json-report.ts";
@@ -11,8 +12,17 @@ import { serve } from "./server.ts";
 
 const VERSION = "iperf 3.12 (cJSON 1.7.15)\n";
 
-function* run(args: IperfArgs, context: ToolContext): Coroutine<ToolOutput> {
+/** Starts each printed line with the time and the title (iperf_printf). */
+function withPrefix({ json, timestamps, title }: IperfArgs, context: ToolContext): ToolContext {
+  if (json || (timestamps === "" && title === undefined)) return context;
+  const prefix = (): string =>
+    formatDate(timestamps, context.machine.kernel.sim.now) + (title === undefined ? "" : `${title}:  `);
+  return { ...context, print: (text) => context.print(text.replace(/.*\n/g, (line) => prefix() + line)) };
+}
+
+function* run(args: IperfArgs, plain: ToolContext): Coroutine<ToolOutput> {
   if (args.version) return { stdout: VERSION, stderr: "", status: 0 };
+  const context = withPrefix(args, plain);
   if (args.host !== "") return yield* runClient(args, context);
   if (!args.daemon) return yield* serve(args, context);
   const { machine, ns } = context;

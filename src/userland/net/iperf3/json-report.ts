@@ -174,7 +174,7 @@ export class JsonReport implements Report {
   }
 
   /** Returns the complete report. `start` is the `start` section. */
-  text(start: object): string {
+  text(start: object, title?: string): string {
     const connected = this.streams.map(({ socket, sk }) => ({
       socket,
       local_host: formatIp(sk.saddr),
@@ -182,7 +182,7 @@ export class JsonReport implements Report {
       remote_host: formatIp(sk.daddr),
       remote_port: sk.dport,
     }));
-    return `${cJson({ start: { connected, ...start }, intervals: this.intervals, end: this.end })}\n`;
+    return `${cJson({ start: { connected, ...start }, intervals: this.intervals, end: this.end, ...(title !== undefined && { title }) })}\n`;
   }
 }
 

@@ -9,7 +9,7 @@ export const OPTIONAL_PROGRAMS: readonly string[] = (
 /** Commands of a Debian machine or a busybox container that meshwire does not model. */
 export const UNMODELLED: ReadonlySet<string> = new Set(
   (
-    "add-apt-repository add-shell addpart agetty ansible ansible-playbook arpd arptables " +
+    "add-shell addpart agetty ansible ansible-playbook arpd arptables " +
     "b2sum base32 basenc bind blkdiscard blkid blkzone blockdev bzip2 cal caller captoinfo chage chcon " +
     "chcpu chfn chgpasswd chgrp chmem choom chown chpasswd chroot chrt chsh cksum col colcrt colrm " +
     "compgen complete containerd coproc cpgr cppw crontab csplit ctr ctrlaltdel ctstat dcb delpart " +
