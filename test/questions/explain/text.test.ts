@@ -140,7 +140,7 @@ test("only -v prints the hops, the other changes that work, further suspects and
   };
   const parts = ["own", "a rival", "a hop", "c drops it", "the end", "b$ repair", "Save it"];
   const found = (isVerbose: boolean) => parts.filter((one) => textOf(fields, false, isVerbose).includes(one));
-  expect([found(false), found(true)]).toEqual([["own"], parts]);
+  expect([found(false), found(true)]).toEqual([["own", "the end"], parts]);
   expect(textOf(fields)).toContain("1 further suspect");
 });
 
