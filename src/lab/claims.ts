@@ -33,7 +33,7 @@ const THREATS: Readonly<Record<Claim, Threats>> = {
   },
   // A lab file may show on purpose what the emulator does with an opaque object.
   // `file/placeholder-responses.ts` judges the status 501 of a proxy.
-  expected: { anywhere: [], met: ["any", "filters", "blocks"], opaque: false },
+  expected: { anywhere: ["any", "filters"], met: ["any", "filters", "blocks"], opaque: false },
   failed: { anywhere: [], met: ["any"], opaque: true },
   lasting: { anywhere: [], met: ["any", "blocks"], opaque: true },
 };
@@ -43,6 +43,8 @@ export { NO_TRAFFIC } from "../engine/core/notes.ts";
 export function threatens({ effect, isOpaque, meetings, step }: Omission, claim: Claim): boolean {
   const { anywhere, met, opaque } = THREATS[claim];
   if (isOpaque || step?.mayCauseFailures) return opaque;
+  // The run of a lab file judges its own steps.
+  if (claim === "expected" && step !== undefined) return false;
   return (meetings === undefined || step !== undefined ? anywhere : met).includes(effect);
 }
 

@@ -16,6 +16,7 @@ import {
 import { cidrRange, firstOf, lastOf, rangeHas } from "../../engine/wire/cidr.ts";
 import { formatIp, ipInPrefix, parseIp } from "../../engine/wire/ip-address.ts";
 import type { FileReader } from "../../host/fs/machine-files.ts";
+import { LOCALHOST_IPV6 } from "../../userland/net/localhost-note.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import type { Guess } from "../import/guesses.ts";
 import { type LabSpec, type MachineSpec, type NicSpec, nicName, OWNERS, type SegmentSpec } from "../lab.ts";
@@ -102,7 +103,8 @@ export function labSpec(
     orchestrators,
     profile,
     encryptionNs,
-    assumedHarmless: data["assume-harmless"],
+    assumedHarmless:
+      data.ipv6 === false ? [...(data["assume-harmless"] ?? []), LOCALHOST_IPV6] : data["assume-harmless"],
     calls: listedCalls(data),
     guesses: guessesOf(data, locations),
     ...ipv6Switch(data, segments, machines, tunnels, locations),

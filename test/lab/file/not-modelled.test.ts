@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 import { loadLabFile } from "../../../src/lab/file/load.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 
-function ran(commands: string): LabFileRun {
+function ran(commands: string, keys = ""): LabFileRun {
   const source = `---
 segments: { lan: { subnet: 192.0.2.0/24 } }
-machines: { a: { lan: 192.0.2.1, docker: true } }
+machines: { a: { lan: 192.0.2.1, docker: true }, b: { lan: 192.0.2.2 } }${keys && `\n${keys}`}
 ---
 ~~~console
 ${commands}
@@ -56,4 +56,19 @@ test.each([
   ["echo ${!X*}", "the expansion"],
 ])("`%s` ends the lab file, also as its last command", (command, what) => {
   expect(() => ran(`a$ ${command}`)).toThrow(`x.md:6:4: meshwire: not modelled: ${what}`);
+});
+
+const BRIDGE_TABLE =
+  "nft 'add table bridge f; add chain bridge f c { type filter hook forward priority 0; policy drop; }'";
+const MESH = "a$ docker swarm init >/dev/null; docker service create -p 81:80 whoami >/dev/null";
+const LOCALHOST = `${MESH}\na$ curl -s -o /dev/null localhost:81\n[0]`;
+
+test.each([
+  [`b$ ${BRIDGE_TABLE}\na$ ping -c1 b >/dev/null\n[0]`, "", "undecided"],
+  [`b$ ${BRIDGE_TABLE}\na$ ping -c1 b >/dev/null\n[0]`, 'assume-harmless: ["table bridge f"]', "true"],
+  [`b$ ${BRIDGE_TABLE}\na$ ping -c1 127.0.0.1 >/dev/null\n[0]`, "", "true"],
+  [LOCALHOST, "", "undecided"],
+  [LOCALHOST, "ipv6: false", "true"],
+])("%j with the keys %j is %s", (commands, keys, verdict) => {
+  expect(ran(commands, keys).judgement.verdict).toBe(verdict);
 });
