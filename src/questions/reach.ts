@@ -39,7 +39,7 @@ const QUERY = {
     "addresses",
     "sources, such as 10.0.0.0/8 or any (default: the sender's address; from outside, neighbours and a remote client)",
   ),
-  sourcePorts: someOf("ports", "source ports (default: 32768-60999; from outside, all)"),
+  sourcePorts: someOf("ports", "source ports (default: all; for --open, 32768-60999)"),
   family: aChoice(["ipv4", "ipv6"], "examine one IP family (default: those of the sender)"),
   entrance: aText(
     "devices",
@@ -161,7 +161,7 @@ function assertedConnections(
 /** A row stays open if its connection cannot start from a cold start. Only the assertion is in doubt. */
 function reachFromCold(subject: Subject, query: ReachOptions, isFinal = false): ReachResult {
   const { lab } = subject.live;
-  const found = reach(lab, query, isFinal);
+  const found = reach(lab, { ...query, withHoles: true }, isFinal);
   if (!found.ok || query.open === undefined || !canStartCold(lab)) return found;
   const { doubts, warnings } = coldVerdict(
     lab,
@@ -228,7 +228,7 @@ export const DIFF: Question<typeof DIFF_OPTIONS, ReachDiff, Comparison> = {
   ask({ live, after }, options) {
     const { query, fault } = queryOf([live, after], options, undefined);
     if (fault !== null) failUsage(`--to ${options.to}: neither lab can resolve it. ${fault.message}`);
-    return findingsOf(diffReach(live.lab, after.lab, query));
+    return findingsOf(diffReach(live.lab, after.lab, { ...query, withHoles: true }));
   },
 
   print: (answer, output, { all }, { live, after }) =>

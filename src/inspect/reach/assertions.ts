@@ -6,10 +6,12 @@ import { isReserved } from "../../lab/listeners.ts";
 import {
   DESTINATION,
   intersect,
+  overlaps,
   PORT,
   portTexts,
   type Ranges,
   rangesOf,
+  SOURCE_PORT,
   subtract,
 } from "../../lab/rules/ranges.ts";
 import { senderOf } from "../../lab/sender.ts";
@@ -24,7 +26,15 @@ import { missedTargets } from "./missed-targets.ts";
 import { PROTOCOLS, parseServices, publicAddresses, type Scope, uplinkAddresses, wordsOf } from "./query.ts";
 import { mergeRows, type Row, within } from "./rows.ts";
 import type { ReachCoverage, ReachOptions } from "./types.ts";
-import { endText, isOpen, isUnknown, reachesSocket, serviceText, shortList } from "./wording.ts";
+import {
+  endText,
+  isOpen,
+  isUnknown,
+  reachesSocket,
+  serviceText,
+  shortList,
+  sourcePortText,
+} from "./wording.ts";
 
 type Check = (rows: readonly Row<Facts>[]) => { failed: string[]; doubts: Doubt[] };
 
@@ -130,13 +140,19 @@ export function assertionsOf(lab: Lab, scope: Scope, options: ReachOptions, isFi
   const partsOf = requiredParts(lab, scope, options);
   return (rows) => {
     const others = rows.flatMap((row) => within([row], PORT, subtract(row.box[PORT], allowed[row.protocol])));
-    const listed = rows.flatMap(partsOf).flatMap((row) => within([row], PORT, required[row.protocol]));
+    const listed = within(rows, SOURCE_PORT, scope.sourcePorts)
+      .flatMap(partsOf)
+      .flatMap((row) => within([row], PORT, required[row.protocol]));
     return {
       failed: [
         ...lines(
           "--only-open",
           others,
-          (row) => failureOf(lab, row, false),
+          (row) => {
+            const text = failureOf(lab, row, false);
+            const isUsual = overlaps(row.box[SOURCE_PORT], scope.sourcePorts);
+            return text === null || isUsual ? text : `${text}, from ${sourcePortText(row)}`;
+          },
           coverageOf(scope, options).coverage,
         ),
         ...lines("--open", listed, (row) => failureOf(lab, row, true, isFinal)),

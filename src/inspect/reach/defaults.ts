@@ -1,25 +1,16 @@
 /** From a lab's machine, the search covers every address and source port. This selects what the answer is about. */
 
 import type { Lab } from "../../lab/lab.ts";
-import {
-  DESTINATION,
-  isSingle,
-  overlaps,
-  portTexts,
-  type Ranges,
-  rangesOf,
-  SOURCE_PORT,
-  single,
-} from "../../lab/rules/ranges.ts";
+import { DESTINATION, overlaps, type Ranges, rangesOf, SOURCE_PORT, single } from "../../lab/rules/ranges.ts";
 import { INTERNET } from "../../lab/uplink.ts";
 import { namespacesOf } from "../sandbox/sandbox.ts";
 import { NEUTRAL } from "./doubts.ts";
 import type { ExploredClass } from "./explore.ts";
 import { without } from "./hosts/host-scope.ts";
 import type { Scope } from "./query.ts";
-import { mergeRows, type Row, within } from "./rows.ts";
+import { type Row, within } from "./rows.ts";
 import { ownAddresses } from "./watch/routes.ts";
-import { isUnknown, RATE_LIMITS, reachesSocket, serviceText, shortList } from "./wording.ts";
+import { isUnknown, RATE_LIMITS, reachesSocket } from "./wording.ts";
 
 /** Returns the addresses of a lab's interfaces and services. */
 export const labAddresses = (lab: Lab): Ranges =>
@@ -50,23 +41,18 @@ export const withoutStrays = <T extends Row<unknown>>(
   isKept: (row: T) => boolean,
 ): T[] => rows.flatMap((row) => (owned === null || isKept(row) ? row : within([row], DESTINATION, owned)));
 
-/** Returns a warning for the connections among `rows` that need a source port outside the default. `facts` is a predicate, such as `is open`. */
-export function sourcePortWarnings(
+/** Returns the rows that only the source ports outside the default have, without the addresses and ports of `usual`. */
+export function holesIn<T extends Row<unknown>>(
   { sourcePorts, otherSourcePorts }: Scope,
-  rows: readonly Row<string>[],
-): string[] {
-  const usual = within(rows, SOURCE_PORT, sourcePorts);
+  rows: readonly T[],
+  usual: readonly Row<unknown>[] = [],
+): T[] {
   const others = rows.filter(({ box }) => !overlaps(box[SOURCE_PORT], sourcePorts));
-  const holes = within(others, SOURCE_PORT, otherSourcePorts).flatMap((row) =>
+  return within(others, SOURCE_PORT, otherSourcePorts).flatMap((row) =>
     usual
-      .filter(({ protocol, facts }) => protocol === row.protocol && facts === row.facts)
+      .filter(({ protocol }) => protocol === row.protocol)
       .map(({ box }) => box.with(SOURCE_PORT, otherSourcePorts))
       .reduce((rest, known) => rest.flatMap((box) => without(box, known)), [row.box])
       .map((box) => ({ ...row, box })),
   );
-  return mergeRows(holes).map((row) => {
-    const ports = row.box[SOURCE_PORT];
-    const from = `source port${isSingle(ports) ? "" : "s"} ${shortList(portTexts(ports))}`;
-    return `${serviceText(row)} ${row.facts} only from ${from}. That counts with --source-ports any.`;
-  });
 }

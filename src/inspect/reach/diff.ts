@@ -1,23 +1,33 @@
 /** `diff`: the connections whose outcome differs between two labs. */
 
 import type { Omission } from "../../engine/core/notes.ts";
+import { ALL_ADDRESSES, ipNumber, prefixSpan } from "../../engine/wire/ip-number.ts";
 import { NO_TRAFFIC, omissionDoubt, threatens } from "../../lab/claims.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { addressesIn } from "../../lab/network/underlay.ts";
+import { conditionsOn } from "../../lab/rules/conditions.ts";
 import {
+  addressTexts,
   type Box,
   DESTINATION,
   intersect,
   isSingle,
   overlaps,
+  type Range,
   type Ranges,
+  rangesOf,
   SOURCE,
   SOURCE_PORT,
+  sizeOf,
+  subtract,
+  union,
 } from "../../lab/rules/ranges.ts";
+import { everyRule } from "../../lab/rules/view.ts";
 import { type Doubt, hasDoubt, judge } from "../../lab/verdict.ts";
 import { indexBy } from "../../util/group-by.ts";
-import { mayBeServed, sourcePortWarnings, withoutStrays } from "./defaults.ts";
+import { holesIn, mayBeServed, withoutStrays } from "./defaults.ts";
 import { causesOf, NEUTRAL, rowDoubts } from "./doubts.ts";
-import { UNEXPLORED } from "./explore.ts";
+import { UNEXPLORED, usedPorts } from "./explore.ts";
 import { type Fold, sampleOf, unfolded } from "./folds.ts";
 import { coverageDoubts, coverageOf } from "./hosts/coverage.ts";
 import { ipv6ChangeDoubts } from "./hosts/ipv6.ts";
@@ -31,7 +41,7 @@ import type { Prober } from "./prober.ts";
 import type { Scope } from "./query.ts";
 import { mergeRows, type Row, rangeKeys, within } from "./rows.ts";
 import { scopeOf } from "./scope.ts";
-import type { DiffOptions, ReachChange, ReachDiff, ReachOutcome, ReachRanges } from "./types.ts";
+import type { DiffOptions, ReachChange, ReachDiff, ReachOutcome, ReachRanges, WithHoles } from "./types.ts";
 import {
   DISCOVERY,
   essenceOf,
@@ -51,7 +61,7 @@ const keyOfOutcomes = (outcomes: readonly ReachOutcome[]): string =>
     ...new Set(outcomes.flatMap(({ replyEnd, reason }) => (replyEnd ? `${replyEnd} ${reason}` : [])).sort()),
   ].join(" ");
 
-function sideOf(lab: Lab, scope: Scope, options: DiffOptions, survey?: Survey) {
+function sideOf(lab: Lab, scope: Scope, options: Parameters<typeof search>[2] & WithHoles, survey?: Survey) {
   const { classes, isComplete } = search(lab, scope, options, survey);
   const explored = classes.filter(({ facts }) => !facts.outcomes.every(isUnknown));
   const all = explored.map((row) => ({
@@ -62,7 +72,11 @@ function sideOf(lab: Lab, scope: Scope, options: DiffOptions, survey?: Survey) {
     ...mergeRows(all.filter(({ fold }) => fold === undefined)),
     ...all.filter(({ fold }) => fold !== undefined),
   ];
-  const judged = within(withoutStrays(scope, classes, mayBeServed), SOURCE_PORT, scope.sourcePorts);
+  const served = withoutStrays(scope, classes, mayBeServed);
+  const judged = [
+    ...within(served, SOURCE_PORT, scope.sourcePorts),
+    ...(options.withHoles ? holesIn(scope, served) : []),
+  ];
   return {
     rows: rows.map((row) => ({ ...row, essence: keyOfOutcomes(row.facts.outcomes) })),
     isComplete,
@@ -133,12 +147,30 @@ function changeOf(before: readonly ReachOutcome[], after: readonly ReachOutcome[
   return after.some(isOpen) ? "opened" : "lost";
 }
 
+/** Returns the subnets of containers and pods. The rules of a cluster name each pod, and the whole range as an exception. */
+const clusterSubnets = ({ machines, orchestrators }: Lab): Range[] =>
+  [...machines.values()].flatMap(({ hostNs }) => [
+    ...addressesIn(hostNs)
+      .filter(({ dev }) => orchestrators.isContainerBridge(dev))
+      .map(({ addr, prefixLen }) => prefixSpan(ipNumber(addr), prefixLen)),
+    ...everyRule(hostNs)
+      .filter(({ table, chain }) => [table, chain].some((name) => orchestrators.managesRules(name)))
+      .flatMap((rule) => conditionsOn(rule, "src"))
+      .flatMap(({ isNegated, ranges = [] }) => (isNegated ? ranges : [])),
+  ]);
+
 /** Returns the doubts about a host that may differ only for sources that the rules name. */
 function sourceDoubts(before: Lab, after: Lab, scope: Scope, options: DiffOptions): readonly Doubt[] {
-  // In a cluster, every pod is a named source.
+  if (scope.hosts === null || scope.sources !== null) return [];
   const isCluster = after.spec.machines.some(({ imported }) => imported?.isNode);
-  if (scope.hosts === null || scope.sources !== null || isCluster) return [];
-  const wide = diffReach(before, after, { ...options, source: "any" }, {});
+  const own = rangesOf(isCluster ? [before, after].flatMap(clusterSubnets) : []);
+  const others = subtract(union(scope.families.map((family) => ALL_ADDRESSES[family])), own);
+  const wide = diffReach(
+    before,
+    after,
+    { ...options, source: isCluster ? addressTexts(others).join() : "any" },
+    {},
+  );
   const changes = wide.changes.filter((change) =>
     [...change.before, ...change.after].some((outcome) => reachesSocket(outcome) || outcome.translated),
   );
@@ -153,7 +185,7 @@ function sourceDoubts(before: Lab, after: Lab, scope: Scope, options: DiffOption
   ];
 }
 
-interface ChangedRow extends Row<Omit<ReachChange, keyof ReachRanges>> {
+export interface ChangedRow extends Row<Omit<ReachChange, keyof ReachRanges>> {
   /** Something serves these packets on one side. */
   readonly isServed: boolean;
 }
@@ -215,29 +247,39 @@ function changesBetween([before, after]: readonly SideRow[][], scope: Scope): Ch
   return changes;
 }
 
-/** Returns the changes that let a request reach a socket, or keep it from there. */
-const socketChanges = (changes: readonly ChangedRow[]): Row<string>[] =>
-  changes.flatMap((row) => {
-    const [was, is] = [row.facts.before, row.facts.after].map((outcomes) => outcomes.some(reachesSocket));
-    return was === is ? [] : { ...row, facts: is ? "opens" : "closes" };
-  });
+/** More sockets make it too slow to try each open port from the ports of all others, which their replies meet in the rules. */
+const MAX_CROSSED_PORTS = 32;
+
+function crossedPorts(labs: readonly Lab[], { otherSourcePorts }: Scope): Ranges {
+  const used = intersect(union(labs.map(usedPorts)), otherSourcePorts);
+  return sizeOf(used) > MAX_CROSSED_PORTS ? used : [];
+}
 
 /**
  * Compares two running labs from one place, and leaves both as they were. By default it covers the addresses of both.
- * Throws UsageError for a bad query.
+ * Without `withHoles`, the changes for unusual source ports are apart, in `holes`. Throws UsageError for a bad query.
  */
 export function diffReach(
   before: Lab,
   after: Lab,
-  options: DiffOptions & Partial<Pick<Prober, "tellsSource" | "tellsReplyEnd">>,
+  options: DiffOptions & WithHoles & Partial<Pick<Prober, "tellsSource" | "tellsReplyEnd">>,
   survey?: Survey,
-): ReachDiff {
+): ReachDiff & { readonly holes?: readonly ChangedRow[] } {
   const scope = withOtherAddresses(scopeOf(options, [before, after]), options, [before, after]);
-  const sides = [before, after].map((lab) => sideOf(lab, scope, options, survey));
+  const query = options.withHoles
+    ? { ...options, fallbackPorts: crossedPorts([before, after], scope) }
+    : options;
+  const sides = [before, after].map((lab) => sideOf(lab, scope, query, survey));
   const all = changesBetween([sides[0].rows, sides[1].rows], scope);
   const served = withoutStrays(scope, all, ({ isServed }) => isServed);
-  const changes = within(served, SOURCE_PORT, scope.sourcePorts);
-  const merged = mergeRows(options.all === true ? within(all, SOURCE_PORT, scope.sourcePorts) : changes);
+  const usual = within(served, SOURCE_PORT, scope.sourcePorts);
+  const atSockets = served.filter(({ facts }) => [...facts.before, ...facts.after].some(reachesSocket));
+  const holes = holesIn(scope, atSockets, within(atSockets, SOURCE_PORT, scope.sourcePorts));
+  const counted = options.withHoles ? holes : [];
+  const changes = [...usual, ...counted];
+  const merged = mergeRows(
+    options.all === true ? [...within(all, SOURCE_PORT, scope.sourcePorts), ...counted] : changes,
+  );
   const isComplete = sides.every((side) => side.isComplete);
   const causes = [...new Set(sides.flatMap((side) => side.causes))].filter(
     (cause) => cause !== UNEXPLORED && !RATE_LIMITS.includes(cause),
@@ -259,7 +301,6 @@ export function diffReach(
     verdict,
     doubts,
     notes: [
-      ...sourcePortWarnings(scope, socketChanges(served)),
       ...(merged.length > 0 && sides.some(({ rows }) => rows.some(({ fold }) => fold !== undefined))
         ? [
             "NETMAP maps many prefixes to the same hosts. A change of one host is listed for the first prefix only.",
@@ -275,5 +316,6 @@ export function diffReach(
     ],
     ...coverageOf(scope, options),
     changes: merged.map((row) => ({ ...rangeKeys(row), ...row.facts })),
+    ...(!options.withHoles && holes.length > 0 && { holes }),
   };
 }

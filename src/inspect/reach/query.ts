@@ -48,7 +48,7 @@ export interface Scope {
   /** If the destinations are all addresses by default: those of the labs' interfaces and services. */
   readonly owned: Ranges | null;
   readonly sourcePorts: Ranges;
-  /** The source ports that the default leaves out. They are searched too, but only for warnings. */
+  /** The source ports that the default leaves out. A hole is a connection that only they can make. */
   readonly otherSourcePorts: Ranges;
   readonly ports: Ranges;
   /** Set for a query from `outside`, whose default sources and destinations it replaces. */

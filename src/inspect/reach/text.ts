@@ -20,6 +20,7 @@ import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { namespacesOf } from "../sandbox/sandbox.ts";
 import { conditionText } from "./hosts/coverage.ts";
+import { EPHEMERAL } from "./hosts/host-scope.ts";
 import { answerLines, boxOf, bySocket, coverageLines, passingRows } from "./hosts/host-text.ts";
 import { UNPROBED } from "./hosts/ipv6.ts";
 import { addressesIn, parsePorts, uplinkAddresses } from "./query.ts";
@@ -145,7 +146,9 @@ function portCells(row: ReachRanges, group: Group<ReachRanges>): string[] {
   return [
     ...serviceCells(row),
     ...(group.varying.includes("sources") ? listCells(firstSources(row.sources), " from ") : []),
-    ...(group.varying.includes("sourcePorts") ? listCells(row.sourcePorts, " from port ") : []),
+    ...(group.varying.includes("sourcePorts") || !overlaps(parsePorts(row.sourcePorts.join(), ""), EPHEMERAL)
+      ? listCells(row.sourcePorts, " from port ")
+      : []),
   ];
 }
 

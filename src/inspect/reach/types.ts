@@ -16,7 +16,7 @@ export interface ReachQuery {
   readonly protocol?: ReachProtocol;
   /** Default: the sender's own address; from `outside`, a remote client and a neighbour at each entrance. */
   readonly source?: string;
-  /** Default: `32768-60999`; from `outside`, all. */
+  /** Default: all, but `open` tests only `32768-60999`. */
   readonly sourcePorts?: string;
   /** Default: every family of the sender; from `outside`, those of the hosts. */
   readonly family?: "ipv4" | "ipv6";
@@ -37,6 +37,11 @@ export interface ReachOptions extends ReachQuery {
   readonly shadowed?: boolean;
   /** Called regularly with the number of classes of packets so far. Returning false leaves the rest unexplored. */
   readonly onProgress?: (classes: number) => unknown;
+}
+
+export interface WithHoles {
+  /** Also lists and judges the connections that need an unusual source port. Without it, the client is an ordinary program. */
+  readonly withHoles?: boolean;
 }
 
 export type DiffOptions = ReachQuery & Pick<ReachOptions, "onProgress">;

@@ -3,7 +3,15 @@
 import { parseIp6Words } from "../../engine/wire/address.ts";
 import { parseIp } from "../../engine/wire/ip-address.ts";
 import { isPrivate } from "../../lab/network/underlay.ts";
-import { addressTexts, DESTINATION, PORT, portTexts, type Ranges } from "../../lab/rules/ranges.ts";
+import {
+  addressTexts,
+  DESTINATION,
+  isSingle,
+  PORT,
+  portTexts,
+  type Ranges,
+  SOURCE_PORT,
+} from "../../lab/rules/ranges.ts";
 import { distinct } from "../../util/group-by.ts";
 import type { Row } from "./rows.ts";
 import type { ReachOutcome, ReachRanges, ReachRow, ReachRule } from "./types.ts";
@@ -88,3 +96,6 @@ export const isDoubtful = ({ approximate, harmless }: ReachRow): boolean =>
 
 export const INCOMPLETE_NOTE =
   "The search stopped at its limit, and the rest is unexplored. Narrow it with --to, --source or --ports.";
+
+export const sourcePortText = ({ box: { [SOURCE_PORT]: ports } }: Row<unknown>): string =>
+  `source port${isSingle(ports) ? "" : "s"} ${shortList(portTexts(ports))}`;

@@ -9,14 +9,23 @@ import type { Fault } from "../../inspect/failure/failure.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { isKind, RULE_KINDS, setGateway } from "../../inspect/fix/remedy.ts";
 import { withoutOptionAdvice } from "../../inspect/reach/advice.ts";
-import { diffReach } from "../../inspect/reach/diff.ts";
+import { type ChangedRow, diffReach } from "../../inspect/reach/diff.ts";
 import { FTP_DATA_NOTE, idleServiceNotes } from "../../inspect/reach/notes.ts";
 import { parseAddresses, parsePorts } from "../../inspect/reach/query.ts";
 import { reach } from "../../inspect/reach/reach.ts";
+import { mergeRows } from "../../inspect/reach/rows.ts";
 import { isAlone } from "../../inspect/reach/scope.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import type { ReachChange, ReachDiff, ReachOutcome, ReachQuery } from "../../inspect/reach/types.ts";
-import { endText, INCOMPLETE_NOTE, isOpen, reachesSocket, shortList } from "../../inspect/reach/wording.ts";
+import {
+  endText,
+  INCOMPLETE_NOTE,
+  isOpen,
+  reachesSocket,
+  serviceText,
+  shortList,
+  sourcePortText,
+} from "../../inspect/reach/wording.ts";
 import { namespacesOf, withSharedSnapshots } from "../../inspect/sandbox/sandbox.ts";
 import { OUTSIDE } from "../../lab/import/outside.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -366,20 +375,30 @@ function absentLoss(
 const UNMEASURED =
   "Some effects of the fix were not examined. `meshwire diff` of the lab with and without the fix searches further.";
 
-/** A change for unusual source ports comes on top of the fix's purpose. The other notes of `diff` are about its search. */
-function diffNote(text: string): Note {
-  const [, service, verb, ports] = /^(.*) (opens|closes) only from (source port.*)/.exec(text) ?? [];
-  return service === undefined
-    ? note("detail", text)
-    : note("remark", `It also ${verb} ${service} for senders that use the ${ports}`);
+/** A change for unusual source ports comes on top of the fix's purpose. */
+function holeNotes(holes: readonly ChangedRow[]): Note[] {
+  const rows = holes.flatMap((row) => {
+    const [was, is] = [row.facts.before, row.facts.after].map((outcomes) => outcomes.some(reachesSocket));
+    return was === is ? [] : { ...row, facts: is ? "opens" : "closes" };
+  });
+  const texts = mergeRows(rows).map(
+    (row) => `It also ${row.facts} ${serviceText(row)} for senders that use the ${sourcePortText(row)}.`,
+  );
+  return distinct(texts).map((text) => note("remark", text));
 }
 
 /** `explain` prints no source ports, and lacks the options that narrow a search. */
-const searchNotes = (diffs: readonly Pick<ReachDiff, "notes">[], skipped: readonly string[]): Note[] => [
+const searchNotes = (
+  diffs: readonly Pick<ReturnType<typeof diffReach>, "notes" | "holes">[],
+  skipped: readonly string[],
+): Note[] => [
+  ...holeNotes(diffs.flatMap(({ holes = [] }) => holes)),
   ...distinct(diffs.flatMap(({ notes }) => notes))
     .filter((text) => text !== FTP_DATA_NOTE)
     .flatMap((text) =>
-      text === INCOMPLETE_NOTE ? note("unmeasured", UNMEASURED) : withoutOptionAdvice([text]).map(diffNote),
+      text === INCOMPLETE_NOTE
+        ? note("unmeasured", UNMEASURED)
+        : withoutOptionAdvice([text]).map((one) => note("detail", one)),
     ),
   ...(skipped.length === 0
     ? []

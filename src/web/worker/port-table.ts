@@ -74,7 +74,11 @@ function hostRowOf(row: ReachRow, destination: IpNumber, coverage: ReachCoverage
 /** Throws UsageError. */
 export function portTable(lab: Lab, from: string, nowMs: () => number): PortTable {
   const endMs = nowMs() + TIME_LIMIT_MS;
-  const { rows: all, notes, coverage } = reach(lab, { from, onProgress: () => nowMs() < endMs });
+  const {
+    rows: all,
+    notes,
+    coverage,
+  } = reach(lab, { from, withHoles: true, onProgress: () => nowMs() < endMs });
   const rows = coverage === undefined ? all : mergedBySocket(all);
   const reachesSocket = (row: ReachRow): number => Number(row.outcomes.some(({ port }) => port !== null));
   const bySocket = (a: readonly ReachRow[], b: readonly ReachRow[]): number =>

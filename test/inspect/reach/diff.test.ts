@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { diffReach } from "../../../src/inspect/reach/diff.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
-import type { DiffOptions } from "../../../src/inspect/reach/types.ts";
+import type { DiffOptions, ReachOptions } from "../../../src/inspect/reach/types.ts";
 import { INCOMPLETE_NOTE } from "../../../src/inspect/reach/wording.ts";
 import { changed, paused, startLab } from "../../check/labs.ts";
 import { outcomesText } from "./rows.ts";
@@ -90,17 +90,31 @@ test("masquerading is a change only on request", () => {
   ]);
 });
 
-test("a port that is open only from another source port gets a warning", () => {
-  const hole = (ports: string) => input(`! --sport ${ports} -j DROP`);
-  const warning = (text: string) => ({
-    ok: true,
-    notes: [`80/tcp of 10.0.0.2 ${text}. That counts with --source-ports any.`],
+const hole = (ports: string) => input(`! --sport ${ports} -j DROP`);
+
+test.each<[string[], string[], changes: string[]]>([
+  [DROP, hole("443"), ["opened 443"]],
+  [hole("1:9"), DROP, ["lost 1-9"]],
+  [input("--sport 53 -j ACCEPT"), input("--sport 53 -j DROP"), ["lost 53"]],
+  [hole("443"), hole("443"), []],
+  [DROP, input("--sport 443 -j REJECT", "-j DROP"), []],
+])("from %j to %j, unusual source ports have the changes %j", (was, is, expected) => {
+  const { ok, changes } = diff(was, is, { withHoles: true });
+  expect(changes.map(({ change, sourcePorts }) => `${change} ${sourcePorts}`)).toEqual(expected);
+  expect(ok).toBe(expected.length === 0);
+});
+
+test("--only-open covers all source ports, and --open only those of a client", () => {
+  const ask = (lines: string[], options: Partial<ReachOptions>) =>
+    changed(after, lines, () => reach(after, { ...QUERY, withHoles: true, ...options }));
+  expect(ask(hole("443"), { onlyOpen: "none" })).toMatchObject({
+    rows: [{ sourcePorts: ["443"] }, { sourcePorts: ["32768-60999"] }],
+    assertions: { failed: ["--only-open: 80/tcp of 10.0.0.2 is open at db:80, from source port 443"] },
   });
-  const ask = (lines: string[]) => changed(after, lines, () => reach(after, { ...QUERY, onlyOpen: "none" }));
-  expect(diff(DROP, hole("443"))).toMatchObject(warning("opens only from source port 443"));
-  expect(diff(hole("1:9"), DROP)).toMatchObject(warning("closes only from source ports 1-9"));
-  expect(ask(hole("443"))).toMatchObject(warning("reaches a socket only from source port 443"));
-  expect(ask(input("--sport 443 -j ACCEPT")).notes).toEqual([]);
+  const timed = input("--sport 443 -m time --timestart 08:00 --timestop 18:00 -j ACCEPT", "-j DROP");
+  expect(ask(timed, { onlyOpen: "none" }).verdict).toBe("undecided");
+  expect(ask(hole("443"), { onlyOpen: "none", sourcePorts: "32768-60999" }).ok).toBe(true);
+  expect(ask(input("--sport 1:1023 -j DROP"), { open: "80/tcp" }).ok).toBe(true);
 });
 
 const netmap = (prefix: string) =>

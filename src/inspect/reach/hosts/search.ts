@@ -26,9 +26,7 @@ import { arrivalsOf } from "./host-scope.ts";
 import { ruleHostOf } from "./rule-host.ts";
 import { namedAddresses, skipSourceNat, sourceCellsOf } from "./shortcuts.ts";
 
-function tasksOf(lab: Lab, scope: Scope, sender: Sender, dumps: Dumps, shadowed: boolean): Task[] {
-  // A rule is not shadowed if a packet from any source port reaches it.
-  const fallbackPorts = shadowed ? [] : scope.otherSourcePorts;
+function tasksOf(lab: Lab, scope: Scope, sender: Sender, dumps: Dumps, fallbackPorts: Ranges): Task[] {
   const rules = ruleHostOf(lab);
   const entrances = scope.hosts?.surfaces.get(lab)?.entrances() ?? [];
   const entriesOf = ({ dev, inlets }: Entrance): Entry[] =>
@@ -94,7 +92,8 @@ export function search(
   lab: Lab,
   scope: Scope,
   options: Pick<ReachOptions, "from" | "open" | "onlyOpen" | "shadowed" | "onProgress"> &
-    Partial<Pick<Prober, "tellsSource" | "tellsReplyEnd">>,
+    Partial<Pick<Prober, "tellsSource" | "tellsReplyEnd">> &
+    Pick<Task, "fallbackPorts">,
   survey?: Survey,
 ): Exploration {
   const ns = senderOf(lab, options.from);
@@ -102,7 +101,14 @@ export function search(
   const [exploration, ...taken] = inSandbox(lab, () => {
     const sender = new Sender(lab, ns);
     const dumps = new Dumps(lab);
-    const all = tasksOf(lab, scope, sender, dumps, shadowed);
+    // A rule is not shadowed if a packet from any source port reaches it.
+    const all = tasksOf(
+      lab,
+      scope,
+      sender,
+      dumps,
+      shadowed ? [] : (options.fallbackPorts ?? scope.otherSourcePorts),
+    );
     for (const entry of all.flatMap(({ entries }) => entries))
       if (entry instanceof DumpEntry) entry.expectsServers = options.open !== undefined;
     const tasks = survey === undefined ? all : surveyed(all, survey);
