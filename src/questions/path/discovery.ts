@@ -13,9 +13,10 @@ import { type Fault, fault } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import type { ReachOutcome } from "../../inspect/reach/types.ts";
-import { isOpen } from "../../inspect/reach/wording.ts";
+import { isOpen, shortList } from "../../inspect/reach/wording.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { portTexts, type Ranges } from "../../lab/rules/ranges.ts";
 import { sampled } from "../../lab/samples.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
 import { placeText } from "../../util/place-text.ts";
@@ -26,9 +27,10 @@ import { Footprint } from "./entries.ts";
 import { mayLimitRate } from "./meters.ts";
 import { packetsOf, statesOf } from "./origin.ts";
 import { type Probe, SIDES } from "./probe.ts";
-import type { Prober } from "./prober.ts";
+import type { ChosenEnds, Prober } from "./prober.ts";
 import { backendName, namespacesOn, type Route, routeKey, routeOf } from "./routes.ts";
 import { passTime } from "./silence.ts";
+import { failingPorts } from "./source-ports.ts";
 
 /** The search ends after this many connections without news, and two more for each route. */
 const QUIET_CONNECTIONS = 12;
@@ -131,13 +133,31 @@ class Search {
     );
   }
 
-  private connect(): void {
+  /** Opens a connection from each set of source ports that `reach` sees fail. */
+  trySourcePorts(): void {
+    const { prober } = this;
+    // A socket of the client may hold the first port.
+    for (const target of this.answering)
+      for (const ports of failingPorts(prober, target).slice(0, MAX_FAILURES))
+        for (const sport of new Set([ports[0], ports.at(-1)]))
+          if (this.faults.size === 0)
+            sampled(
+              prober.lab,
+              "connection",
+              () => this.connect({ target, sport: Number(sport), ports }),
+              () => connectionCaption(this.faults.size > 0),
+            );
+    prober.clear();
+  }
+
+  private connect(chosen?: ChosenEnds & { readonly ports: Ranges }): void {
     const { prober } = this;
     prober.run(prober.pauseNs);
     const observation = observe(prober);
     this.recent++;
     try {
-      const probe = prober.open();
+      const probe = prober.open(undefined, chosen);
+      if (chosen && probe.errors.client === "EADDRINUSE") return void prober.discard(probe);
       const packets = packetsOf(probe, observation.capture.recorder);
       const refusal = exhaustionOf(prober.lab, packets);
       if (refusal !== undefined) {
@@ -152,7 +172,7 @@ class Search {
       const isNew = probe.isAnswered && !this.routes.has(routeKey(prober, probe));
       if (isNew) this.addRoute(probe, observation);
       if (probe.isAnswered) this.seen.set(formatIp(probe.seenAddr), probe.seenAddr === probe.client.saddr);
-      else if (this.countsFailures) this.addFault(probe, observation);
+      else if (this.countsFailures) this.addFault(probe, observation, chosen?.ports);
       if (!probe.isAnswered || !prober.keepsOthersOpen) prober.discard(probe);
     } finally {
       observation.stop();
@@ -192,7 +212,7 @@ class Search {
     prober.rttNs = Math.max(prober.rttNs, lab.sim.now - startNs);
   }
 
-  private addFault(probe: Probe, observation: Observation): void {
+  private addFault(probe: Probe, observation: Observation, ports?: Ranges): void {
     const { prober } = this;
     const found = faultOf(
       prober,
@@ -201,7 +221,10 @@ class Search {
       `A request to ${targetText(probe.target)} gets no response`,
     );
     const key = `${found.code} ${found.machine}`;
-    if (!this.faults.has(key)) this.faults.set(key, found);
+    const extent = ports
+      ? `. That stops the connections from the source ports ${shortList(portTexts(ports))}`
+      : "";
+    if (!this.faults.has(key)) this.faults.set(key, { ...found, message: found.message + extent });
     this.failures++;
   }
 }
@@ -231,6 +254,7 @@ export function discover(prober: Prober): Discovery {
     prober.pauseNs = pauseNs;
     search = sample(prober, outcomes);
   }
+  if (search.faults.size === 0) search.trySourcePorts();
   const unmet = (): ReachOutcome[] =>
     outcomes.length > 1 && search.routes.size > 0 ? search.unmet(outcomes) : [];
   search.run((quiet) => quiet >= RARE_BACKEND_CONNECTIONS || unmet().length === 0);

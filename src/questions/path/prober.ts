@@ -47,6 +47,11 @@ export class Unfinished extends Error {
   }
 }
 
+export interface ChosenEnds {
+  readonly target: Target;
+  readonly sport: number;
+}
+
 export class Prober implements Endpoints {
   readonly lab: Lab;
   readonly from: NetNs;
@@ -94,10 +99,11 @@ export class Prober implements Endpoints {
     return 2 * this.rttNs + MS;
   }
 
-  /** Starts a connection with its first request. The kernel chooses the source port if `sport` is 0. */
-  start(sport = 0): Probe {
+  /** Starts a connection with its first request. By default, the targets take turns, and the kernel chooses the source port. */
+  start(chosen?: ChosenEnds): Probe {
     const { woken, from, targets } = this;
-    const target = targets[this.started++ % targets.length];
+    const next = targets[this.started++ % targets.length];
+    const { target, sport } = chosen ?? { target: next, sport: 0 };
     const probe = this.isUdp
       ? new UdpProbe(woken, from, target, this.started - 1, sport)
       : new TcpProbe(woken, from, target, sport);
@@ -109,8 +115,8 @@ export class Prober implements Endpoints {
   }
 
   /** Starts a connection, and waits for its first response. Aborts it if there is none. */
-  open(limitNs = CONNECT_NS + 2 * this.flightNs, sport = 0): Probe {
-    const probe = this.start(sport);
+  open(limitNs = CONNECT_NS + 2 * this.flightNs, chosen?: ChosenEnds): Probe {
+    const probe = this.start(chosen);
     const isOver = (): boolean => probe.isAnswered || probe.errors.client !== null;
     const tries = this.isUdp && limitNs >= CONNECT_NS ? DATAGRAM_TRIES : 1;
     for (let i = 1; !this.run(limitNs / tries, isOver) && i < tries; i++) probe.request();

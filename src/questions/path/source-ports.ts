@@ -1,46 +1,29 @@
-/** Finds source ports of the client that never get a response, as behind a stateless filter with too small a range. */
+/** Asks `reach` for the client's source ports that fail, as behind a stateless filter with too small a range. */
 
 import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
-import { type Prober, Unfinished } from "./prober.ts";
+import { formatIp } from "../../engine/wire/ip-address.ts";
+import { search } from "../../inspect/reach/hosts/search.ts";
+import { mergeRows } from "../../inspect/reach/rows.ts";
+import { scopeOf } from "../../inspect/reach/scope.ts";
+import { placeOf } from "../../inspect/reach/traced-rules.ts";
+import { isOpen } from "../../inspect/reach/wording.ts";
+import { portTexts, type Ranges, rangesOf, SOURCE_PORT, subtract } from "../../lab/rules/ranges.ts";
+import type { Target } from "../ends.ts";
+import type { Prober } from "./prober.ts";
 
-/** Ports at this many equal distances meet any blocked range at an end of the client's, and a large one inside it. */
-const STEPS = 16;
-
-export function spreadPorts({ from }: Prober): number[] {
-  const [low, high] = ipv4Of(from).localPortRange;
-  return Array.from({ length: STEPS + 1 }, (_, i) => low + Math.round((i * (high - low)) / STEPS));
-}
-
-/** Returns null if the client cannot bind the port. */
-function isAnswered(prober: Prober, port: number): boolean | null {
-  const probe = prober.open(2 * prober.flightNs, port);
-  const result = probe.errors.client === "EADDRINUSE" ? null : probe.isAnswered;
-  prober.discard(probe);
-  return result;
-}
-
-/**
- * Throws Unfinished if one of `ports` and a neighbour fail, while `workingPort` works before and after each. A full table
- * or a rate limit would fail that one too, and a rule for a single port is meant for a service.
- */
-export function assertSourcePorts(prober: Prober, ports: readonly number[], workingPort: number): void {
-  // A rate limit needs a long pause before each connection.
-  if (prober.pauseNs > 0) return;
-  const [low, high] = ipv4Of(prober.from).localPortRange;
-  const controlWorks = (): boolean => isAnswered(prober, workingPort) === true;
-  const failsAlone = (port: number): boolean =>
-    port >= low && port <= high && isAnswered(prober, port) === false && controlWorks();
-  try {
-    for (const port of ports) {
-      if (isAnswered(prober, port) !== false) continue;
-      if (!controlWorks()) return;
-      if (failsAlone(port) && [port + 1, port - 1].some(failsAlone))
-        throw new Unfinished(
-          `connections from source ports such as ${port} get no response, although no table is full and port ${workingPort} works`,
-          `look for a filter that omits a part of the client's ports, ${low} to ${high}`,
-        );
-    }
-  } finally {
-    prober.clear();
-  }
+/** Returns a set of source ports for each kind of failure that other source ports do not have. */
+export function failingPorts({ lab, from }: Prober, { addr, port, protocol }: Target): Ranges[] {
+  const { localPortRange, reservedRanges } = ipv4Of(from);
+  const own = subtract(localPortRange, rangesOf(reservedRanges));
+  if (own.length === 0) return [];
+  const query = {
+    from: placeOf(from),
+    to: formatIp(addr),
+    ports: `${port}`,
+    protocol,
+    sourcePorts: portTexts(own).join(),
+  };
+  const { classes } = search(lab, scopeOf(query, [lab]), query);
+  const failing = classes.filter(({ facts }) => !facts.outcomes.every(isOpen));
+  return failing.length === classes.length ? [] : mergeRows(failing).map(({ box }) => box[SOURCE_PORT]);
 }

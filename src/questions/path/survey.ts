@@ -14,7 +14,6 @@ import { RateSearch } from "./rate.ts";
 import { backendNames, entriesOn, isRelay, onEachRoute } from "./routes.ts";
 import { shareSilence } from "./shared-silence.ts";
 import { passTime } from "./silence.ts";
-import { assertSourcePorts, spreadPorts } from "./source-ports.ts";
 import { checkStateLoss } from "./state-loss.ts";
 import { checkTransfers } from "./transfers.ts";
 import type { PathAssertion, PathLimits, PathRow, TimeLimit } from "./types.ts";
@@ -156,14 +155,9 @@ export class Survey {
     prober.rttNs = rttNs;
     prober.run(prober.pauseNs);
     const holding = holdConnections(prober, routes, this.plan.minConnections ?? 0, Math.max(1, shortestSec));
-    this.assertPorts(holding.refusedPorts, holding);
+    if (holding.limit?.machine === "" && this.discovery.faults.length > 0)
+      throw new Unfinished("the connections that fail hide any limit on their number", "repair them first");
     return holding;
-  }
-
-  /** A backend that fails would make any port look blocked. */
-  private assertPorts(ports: readonly number[], { workingPort }: Holding): void {
-    if (ports.length > 0 && this.discovery.faults.length === 0)
-      assertSourcePorts(this.prober, ports, workingPort);
   }
 
   private capacities(): Pick<PathLimits, "connections" | "rate"> {
@@ -178,10 +172,7 @@ export class Survey {
           "assert fewer connections, or test with `meshwire load`",
         );
       });
-    const capacities = this.withRate(holding);
-    if (holding !== null)
-      this.attempt("source ports", () => this.assertPorts(spreadPorts(this.prober), holding));
-    return capacities;
+    return this.withRate(holding);
   }
 
   private withRate(holding: Holding | null): Pick<PathLimits, "connections" | "rate"> {

@@ -91,8 +91,6 @@ function searchAfter(line: string): RateSearch {
     symptom: "error",
   } as const;
   const holding: Holding = {
-    workingPort: 40_000,
-    refusedPorts: [],
     limit: null,
     held: 1,
     wasRefused: false,
@@ -177,8 +175,6 @@ test("without a pool that can fill, there is no rate", () => {
       held: 1,
       wasRefused: false,
       budgets: [],
-      workingPort: 40_000,
-      refusedPorts: [],
     }).limit(),
   ).toBeNull();
 });

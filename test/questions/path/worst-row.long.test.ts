@@ -104,11 +104,11 @@ test("a location whose only backend is dead is a doubt", () => {
 });
 
 test.each([
-  [TCP, "-p tcp --dport 60900:65535", "undecided"],
-  [TCP, "-p tcp --dport 1024:32800", "undecided"],
-  [TCP, "-p tcp --sport 41000:44000", "undecided"],
-  [UDP, "-p udp --dport 50000:50300", "undecided"],
-  [TCP, "-p tcp --dport 32768", "true"],
+  [TCP, "-p tcp --dport 60900:65535", "false"],
+  [TCP, "-p tcp --dport 1024:32800", "false"],
+  [TCP, "-p tcp --sport 41000:44000", "false"],
+  [UDP, "-p udp --dport 50000:50300", "false"],
+  [TCP, "-p tcp --dport 45678", "false"],
   [TCP, "-p tcp --dport 61000:65535", "true"],
   [TCP, "-p tcp --syn -m connlimit --connlimit-above 20", "true"],
 ])("for %s, a filter with %s gives the verdict %s", (to, match, verdict) => {
