@@ -199,8 +199,8 @@ test.each([
 
 const tunnel = (type: string, options: string, address = "10.9.0.1/24") =>
   [
-    `out$ ip link add t up type ${type} remote 192.0.2.1; out$ ip addr add 10.9.0.2/24 dev t`,
-    `ip link add t up type ${options}; ip addr add ${address} dev t; whoami --port 80 &`,
+    `out$ ip link add name t up type ${type} remote 192.0.2.1; out$ ip addr add 10.9.0.2/24 dev t`,
+    `ip link add name t up type ${options}; ip addr add ${address} dev t; whoami --port 80 &`,
   ].join("; ");
 const VXLAN = "vxlan id 7 dstport 4789";
 
@@ -218,7 +218,7 @@ test.each([
     /^suspected -A INPUT ! -s 192.0.2.70/,
   ],
   [
-    `${tunnel(VXLAN, VXLAN)}; ip link add b up type bridge; ip link set t master b`,
+    `${tunnel(VXLAN, VXLAN)}; ip link add name b up type bridge; ip link set dev t master b`,
     /^confirmed 10.9.0.1\/24 dev b$/,
   ],
   [

@@ -32,7 +32,7 @@ describe("tc", () => {
 
   test("a u32 filter reads the IP header on a layer 3 tunnel", () => {
     const run = client();
-    run(`ip tunnel add t mode ipip remote ${SERVER}; ip addr add 10.9.0.1/24 dev t; ip link set t up`);
+    run(`ip tunnel add t mode ipip remote ${SERVER}; ip addr add 10.9.0.1/24 dev t; ip link set dev t up`);
     run("tc qdisc add dev t root handle 1: prio");
     run("tc filter add dev t parent 1: protocol ip u32 match ip dst 10.9.0.2 flowid 1:3");
     run("ping -c 1 -W 1 10.9.0.2; ping -c 1 -W 1 10.9.0.3");

@@ -56,7 +56,7 @@ test.each<[string, number, string | RegExp]>([
     "qlen 1\nqlen 2\nqlen 3\n",
   ],
   ["ip link set lo broadcast x", 1, '"x" is invalid lladdr.\n'],
-  ["ip link add a type dummy; ip link set a name d0; ip -br link show d0", 0, /^d0 /],
+  ["ip link add name a type dummy; ip link set dev a name d0; ip -br link show d0", 0, /^d0 /],
   [
     "printf 'create  s hash:ip comment\\r\\nadd s 10.0.0.1 comment \"a b\"\\r\\n' | ipset restore; ipset save | tail -1",
     0,

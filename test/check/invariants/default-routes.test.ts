@@ -91,7 +91,7 @@ test.each([
   ],
   [
     [
-      "b$ ip link add d up type dummy; ip route replace default nexthop via 10.1.0.1 nexthop via 10.9.0.1 dev d onlink; ip link set d down",
+      "b$ ip link add name d up type dummy; ip route replace default nexthop via 10.1.0.1 nexthop via 10.9.0.1 dev d onlink; ip link set dev d down",
     ],
     [],
   ],

@@ -61,10 +61,14 @@ const ESP =
   "proto esp spi 1 mode transport aead 'rfc4106(gcm(aes))' 0x0102030405060708090a0b0c0d0e0f1011121314 128";
 
 test.each<[string, (n: number) => string, boolean]>([
-  ["VXLAN", (n) => `ip link add t type vxlan id 1 dstport 4789 dev eth0 remote ${other(n)} udpcsum`, true],
+  [
+    "VXLAN",
+    (n) => `ip link add name t type vxlan id 1 dstport 4789 dev eth0 remote ${other(n)} udpcsum`,
+    true,
+  ],
   ["a VLAN", () => "ip link add link eth0 name t type vlan id 5", true],
-  ["GRE", (n) => `ip link add t type gre remote ${other(n)}`, false],
-  ["IP-in-IP", (n) => `ip link add t type ipip remote ${other(n)}`, false],
+  ["GRE", (n) => `ip link add name t type gre remote ${other(n)}`, false],
+  ["IP-in-IP", (n) => `ip link add name t type ipip remote ${other(n)}`, false],
 ])("data arrives intact through %s", (_, add, isWhole) => {
   for (const link of [{}, { loss: "2%" }]) {
     const lab = pair(true, true, link);
@@ -72,7 +76,7 @@ test.each<[string, (n: number) => string, boolean]>([
       [1, "a"],
       [2, "b"],
     ] as const)
-      shell(lab, machine, `${add(n)} && ip addr add 10.9.0.${n}/24 dev t && ip link set t up`);
+      shell(lab, machine, `${add(n)} && ip addr add 10.9.0.${n}/24 dev t && ip link set dev t up`);
     const { sent, received } = transfer(lab, "10.9.0.2");
     expect([sent > FRAME + 4, received > FRAME + 4]).toEqual([isWhole, isWhole]);
   }

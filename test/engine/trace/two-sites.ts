@@ -60,7 +60,7 @@ export const GRE: Sites = {
   target: "10.2.0.10",
   setUp: ["gw", "ge"].map(
     (host, i) =>
-      `${host}$ ip link add t type gre local 203.0.113.${i + 1} remote 203.0.113.${2 - i}; ip link set t up; ip route add 10.${2 - i}.0.0/24 dev t; iptables -t mangle -A FORWARD -p tcp --tcp-flags SYN SYN -j TCPMSS --set-mss 1400`,
+      `${host}$ ip link add name t type gre local 203.0.113.${i + 1} remote 203.0.113.${2 - i}; ip link set dev t up; ip route add 10.${2 - i}.0.0/24 dev t; iptables -t mangle -A FORWARD -p tcp --tcp-flags SYN SYN -j TCPMSS --set-mss 1400`,
   ),
 };
 

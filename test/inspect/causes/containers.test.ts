@@ -123,7 +123,7 @@ testDetector(
     [
       "the container routes through its own device",
       "none",
-      "b$ ip -n web link add d up type dummy; ip -n web route add 10.1.0.0/24 dev d",
+      "b$ ip -n web link add name d up type dummy; ip -n web route add 10.1.0.0/24 dev d",
       FROM_WEB,
     ],
     [
@@ -148,7 +148,7 @@ testDetector(
     [
       "a container that is down has another default route",
       "link-down on b",
-      "b$ ip -n web link set eth0 down; ip -n web link add d up type dummy; ip -n web route add default dev d",
+      "b$ ip -n web link set eth0 down; ip -n web link add name d up type dummy; ip -n web route add default dev d",
       INTO_WEB,
     ],
     [

@@ -52,7 +52,7 @@ testCauses(
     [
       "ARP fails the reverse path filter",
       "rp-filter on b",
-      "b$ sysctl -w net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.eth0.rp_filter=1; ip link add d up type dummy; ip route add 10.1.0.10 dev d",
+      "b$ sysctl -w net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.eth0.rp_filter=1; ip link add name d up type dummy; ip route add 10.1.0.10 dev d",
       TO_B,
     ],
     ["no machine is the gateway", "no-neighbour on a", ping("10.7.0.1")],
@@ -179,7 +179,7 @@ testDetector(
       "ARP announces the address of the link",
       "rp-filter on b",
       "a$ ip addr add 10.7.0.1/32 dev lo; sysctl -w net.ipv4.conf.all.arp_announce=2",
-      "b$ sysctl -w net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.eth0.rp_filter=1; ip link add d up type dummy; ip route add 10.1.0.10 dev d",
+      "b$ sysctl -w net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.eth0.rp_filter=1; ip link add name d up type dummy; ip route add 10.1.0.10 dev d",
       ping("-I 10.7.0.1 10.1.0.20"),
     ],
   ],

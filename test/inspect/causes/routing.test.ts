@@ -8,7 +8,7 @@ import { curl, edge, failureOf, ping, ROUTED, ROUTED6, testCauses, vxlan } from 
 import { bridge, tenant, testDetector } from "./scene.ts";
 
 const TO_B = ping("10.2.0.20");
-const DUMMY = "r$ ip link add d up type dummy";
+const DUMMY = "r$ ip link add name d up type dummy";
 const rule = (spec: string): string => `r$ ip rule add ${spec}`;
 
 testCauses(
@@ -99,7 +99,7 @@ testCauses(
     [
       "a narrow route fails the reverse path filter",
       "rp-filter on b",
-      "b$ sysctl -w net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.eth0.rp_filter=1; ip link add d up type dummy; ip route add 10.1.0.0/24 dev d",
+      "b$ sysctl -w net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.eth0.rp_filter=1; ip link add name d up type dummy; ip route add 10.1.0.0/24 dev d",
       TO_B,
     ],
   ],
@@ -167,7 +167,7 @@ testCauses(
 );
 
 const STRICT =
-  "b$ sysctl -w net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.eth0.rp_filter=1; ip link add d up type dummy";
+  "b$ sysctl -w net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.eth0.rp_filter=1; ip link add name d up type dummy";
 
 testDetector(
   routingFault,

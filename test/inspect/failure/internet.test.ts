@@ -29,7 +29,7 @@ test.each<[string, boolean, gateway?: string, address?: string]>([
   ["b$ ip route add 10.8.0.0/24 dev eth0", true],
   ["b$ ip route add default via 203.0.113.1", false],
   ["b$ ip route add default via 203.0.113.9", true],
-  ["b$ ip link add d up type dummy; ip route add default via 203.0.113.1 dev d onlink", true],
+  ["b$ ip link add name d up type dummy; ip route add default via 203.0.113.1 dev d onlink", true],
 ])("after `%s`, a new route of the router leaks: %s (%#)", (line, expected, gateway = "203.0.113.20", address = "10.7.0.1") => {
   expect(
     changed(lab, line, () => leaksPrivate(lab, ip(address), hostOf(lab, "r").device("eth1")!, ip(gateway))),
@@ -40,7 +40,7 @@ test.each([
   ["dummy", true],
   ["ipip remote 203.0.113.20", false],
 ])("a device of type %s can be a leased line: %s", (kind, expected) => {
-  const line = `r$ ip link add d up type ${kind}; ip addr add 16.0.0.1/24 dev d; ip route add 10.8.0.0/24 via 16.0.0.2`;
+  const line = `r$ ip link add name d up type ${kind}; ip addr add 16.0.0.1/24 dev d; ip route add 10.8.0.0/24 via 16.0.0.2`;
   expect(changed(lab, line, () => hasPrivateRoutes(lab, hostOf(lab, "r").device("d")!, 0))).toBe(expected);
 });
 

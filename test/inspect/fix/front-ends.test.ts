@@ -137,7 +137,7 @@ describe("the rules of firewalld", () => {
   ])("get an exception in the uplink's zone before `%s -j DROP`: %s", (match, expected) => {
     const lines = [
       ZONE,
-      "a$ ip link add d up type dummy; ip route add 0.0.0.0/1 dev d",
+      "a$ ip link add name d up type dummy; ip route add 0.0.0.0/1 dev d",
       "a$ iptables -A INPUT_ZONES -i d -g IN_work; iptables -A INPUT_ZONES -i eth0 -g IN_dmz",
       `a$ iptables -A INPUT ${match} -j DROP`,
     ];

@@ -43,7 +43,7 @@ test("a link needs eight ports for filters", () => {
     hostOf(lab, "h6")
       .devices()
       .filter((dev) => bridgePortOf(dev)?.skipsFlood).length;
-  expect([spared(count), spared(count, "h6$ ip link add d master br0 type dummy")]).toEqual([0, 7]);
+  expect([spared(count), spared(count, "h6$ ip link add name d master br0 type dummy")]).toEqual([0, 7]);
   expect(spared(() => portsOf("wan").some(({ skipsFlood }) => skipsFlood))).toBe(false);
 });
 

@@ -61,7 +61,7 @@ test.each([
   ["ip neigh add proxy 10.1.0.7 dev eth0", "10.1.0.7"],
   ["ip route add local 16.0.0.0/24 dev lo", "16.0.0.0/24"],
   ["ip route add 16.0.0.0/24 dev eth0", ""],
-  ["ip link add d mtu 60 type dummy", ""],
+  ["ip link add name d mtu 60 type dummy", ""],
 ])("after `%s`, ARP also tells apart %j", (line, list) => {
   expect(added(resolvedAddresses, line)).toEqual(parsed(list));
 });

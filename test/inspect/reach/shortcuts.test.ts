@@ -31,7 +31,7 @@ const { lab } = paused(
   ),
 );
 const ROUTER =
-  "sysctl -w net.ipv4.ip_forward=1; ip link add d up type dummy; ip route add 10.3.0.99 dev d; iptables -A FORWARD -j REJECT";
+  "sysctl -w net.ipv4.ip_forward=1; ip link add name d up type dummy; ip route add 10.3.0.99 dev d; iptables -A FORWARD -j REJECT";
 
 test.each([
   ["true", "10.3.0.2"],

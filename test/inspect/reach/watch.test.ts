@@ -134,7 +134,7 @@ test.each([
   [nft("counter ct original ip saddr 16.0.0.4 drop"), "16.0.0.4 dropped"],
   [`${input("-m recent ! --update")} && ${drop("-m recent --rcheck")}`, "closed recent"],
   [
-    "app$ ip link add d type dummy; ip link set d up; ip route add 10.0.0.2 nexthop dev d nexthop dev eth0; ip link set d down",
+    "app$ ip link add name d type dummy; ip link set dev d up; ip route add 10.0.0.2 nexthop dev d nexthop dev eth0; ip link set dev d down",
     "",
   ],
   [nft("ip ttl vmap { 1 : drop }"), "closed ip ttl"],
@@ -417,7 +417,7 @@ test.each([
 
 test("a device sends through the NICs below it", () => {
   const line =
-    "db$ ip link add v link eth0 type vlan id 7; ip link add m link v type macvlan; ip link add x type vxlan id 1 dstport 9 dev eth0";
+    "db$ ip link add v link eth0 type vlan id 7; ip link add name m link v type macvlan; ip link add x type vxlan id 1 dstport 9 dev eth0";
   expect(
     changed(lab, line, () =>
       ["v", "m", "x"].map((name) => nicsBelow(hostOf(lab, "db").device(name)!).map((dev) => dev.name)),
@@ -454,7 +454,7 @@ test.each([
   ["10.0.0.2", "iptables -t raw -A PREROUTING -j CT --zone 1"],
 ])("probes for %s through a filtering bridge form one class after `%s`", (to, line) => {
   const lines = [
-    "db$ modprobe br_netfilter; ip link add br0 up type bridge; ip link set eth0 master br0; ip link add d up master br0 type dummy",
+    "db$ modprobe br_netfilter; ip link add br0 up type bridge; ip link set eth0 master br0; ip link add name d up master br0 type dummy",
     `db$ ip addr flush dev eth0; ip addr add 10.0.0.2/24 dev br0; ${line}`,
     "db$ iptables -A INPUT -m conntrack --ctstate NEW -m statistic --mode nth --every 2 --packet 0 -j DROP",
   ];

@@ -10,7 +10,7 @@ import { withOtherBackend } from "../../../src/userland/net/iptables/backend.ts"
 import { changed, hostOf, ip, paused, startLab } from "../../check/labs.ts";
 import { PAIR } from "../cause-table.ts";
 
-const { lab } = paused(startLab(PAIR, "a$ ip link add d up type dummy"));
+const { lab } = paused(startLab(PAIR, "a$ ip link add name d up type dummy"));
 const [a, b] = [hostOf(lab, "a"), hostOf(lab, "b")];
 const NARROW = ["10.1.0.16/28"];
 

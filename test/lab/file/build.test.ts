@@ -35,10 +35,7 @@ test("a lab file converts the text files beside it, with a note for the byte ord
   );
   const live = buildLab(loaded, UNRECORDED);
   const { lab } = live;
-  const { stdout } = live.shell(
-    "db",
-    "cat text binary; read a <<< café; . ../lib.sh; ip link add b type bridge",
-  );
+  const { stdout } = live.shell("db", "cat text binary; read a <<< café; . ../lib.sh");
   expect([stdout, lab.notes.lines, lab.doubts("delivered"), loaded.undecided]).toEqual([
     "a\u00a0b\n\0",
     [expect.stringMatching(/^text has a byte order mark/)],

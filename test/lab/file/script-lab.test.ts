@@ -95,8 +95,6 @@ const ASKED = 'failed: up.sh has asked for arguments; give the script its argume
 const CORRECT = "correct the command, or append `|| true` if it may fail";
 const noDevice = (name: string, remedy = CORRECT) =>
   `failed: up.sh:1: \`ip\` failed (Cannot find device "${name}"); ${remedy}`;
-const ABBREVIATED =
-  "skipped: the real `ip link` fails for the device `b`, because it reads that name as an abbreviated keyword; write `dev b`, or use a longer name";
 
 test.each([
   ['[ "$1" ] || echo "Usage: up NIC"', [ASKED]],
@@ -110,8 +108,7 @@ test.each([
     [noDevice("eno1", "add `--set uplink=eno1` if that is the NIC of your computer")],
   ],
   ["iptables -A INPUT -i eno1; ip link set v0 up; true", [noDevice("v0")]],
-  ["ip link add b type bridge; ip link set b up", [ABBREVIATED]],
-  ["ip link add name b type bridge; ip link set b up", [ABBREVIATED]],
+  ["ip link add name b type bridge; ip link set b up", [expect.stringContaining('"up" is invalid lladdr')]],
   [
     "ip link add dev b type bridge; ip link set dev b up; ip link add 'a|b' type bridge; ip link add c type bridge",
     [],
@@ -142,7 +139,6 @@ test.each([
   ],
   ["printf café | read a; true", []],
   ["echo $1 usage_of up; echo use-less", []],
-  ["ip link add t type bridge", [ABBREVIATED.replaceAll("b`", "t`")]],
   ["read a <inner", []],
 ])("the doubts after %j", (script, doubts) => {
   expect(
@@ -224,15 +220,12 @@ test.each([
   );
 });
 
-test.each([
-  ["echo Usage: $1", ASKED],
-  ["ip link add b type bridge; ip link set b up", ABBREVIATED],
-])("the doubt after %j is also a note", (script, doubt) => {
-  expect(runScript(script).live.lab.notes.lines).toEqual([doubt.replace(/^\w+: /, "")]);
+test("the doubt about missing arguments is also a note", () => {
+  expect(runScript("echo Usage: $1").live.lab.notes.lines).toEqual([ASKED.replace(/^\w+: /, "")]);
 });
 
 test.each([
-  ["ip link add b type bridge", "undecided"],
+  ["ip link add b type bridge", "false"],
   ["read a <<< café", "true"],
 ])("the run of %j is %s", (script, verdict) => {
   expect(runScript(script).judgement.verdict).toBe(verdict);

@@ -76,7 +76,7 @@ test.each([0, 1])("a director with rp_filter=%i gets replies from its own addres
 test("the tunnel of a director gets its MTU named, and a clamp on the server", () => {
   const answer = labOf(
     ROUTED.replace("web: {", "web: { front: 192.0.2.11,"),
-    "web$ ip link add t up type ipip local 10.5.0.11; ip addr add 203.0.113.80/32 dev t; iperf3 -s -D",
+    "web$ ip link add name t up type ipip local 10.5.0.11; ip addr add 203.0.113.80/32 dev t; iperf3 -s -D",
     "r$ iptables -t mangle -A PREROUTING -d 203.0.113.80 -j MARK --set-mark 4",
     "r$ ip rule add fwmark 4 table 40; ip route add local default dev lo table 40",
     "r$ ipvsadm -A -f 4; ipvsadm -a -f 4 -r 10.5.0.11 -i",

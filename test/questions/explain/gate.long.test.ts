@@ -111,8 +111,8 @@ test("a value for one interface never changes that of another", () => {
 test("turns a loose filter off only on the tunnel that has no address", () => {
   const lines = [
     "gw$ sysctl -w net.ipv4.conf.default.rp_filter=2",
-    "gw$ ip link add t type ipip local 192.168.1.1 remote 192.168.1.50; ip link set t up",
-    "laptop$ ip link add t type ipip local 192.168.1.50 remote 192.168.1.1; ip link set t up",
+    "gw$ ip link add name t type ipip local 192.168.1.1 remote 192.168.1.50; ip link set dev t up",
+    "laptop$ ip link add name t type ipip local 192.168.1.50 remote 192.168.1.1; ip link set dev t up",
     "laptop$ ip route add 203.0.113.1 dev t",
   ];
   const { cause, steps } = explain(HOME, lines, "laptop", "ping -c 1 -W 1 203.0.113.1");

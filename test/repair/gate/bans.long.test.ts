@@ -47,8 +47,8 @@ const NAT = "iptables -t nat";
 test.each([
   ["db", "ip route add blackhole @.0/24", "ip route del @.0/24", "@.0/24"],
   ["db", "ip route add @.8/29 dev lo", "ip route del @.8/29", "@.8/29"],
-  ["db", "ip link add d up type dummy; ip route add @.8/29 dev d", "ip link del d", "@.8/29"],
-  ["db", "ip link add d up type dummy; ip addr add @.9/29 dev d", "ip link del d", undefined],
+  ["db", "ip link add name d up type dummy; ip route add @.8/29 dev d", "ip link del dev d", "@.8/29"],
+  ["db", "ip link add name d up type dummy; ip addr add @.9/29 dev d", "ip link del dev d", undefined],
   ["db", "ip route add local @.8/29 dev lo", "ip route del local @.8/29 dev lo", undefined],
   ["db", "ip route add @.8/29 dev eth0", "ip route del @.8/29", undefined],
   ["db", "ip route replace blackhole default", "ip route replace default via 10.2.0.1", undefined],

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { includes, isContradictory, isUseless } from "../../../src/search/corrections/flaws.ts";
 import { allow, dnat, inScene, mark, masquerade, nft } from "./scenes.ts";
 
-const BRIDGE = "ip link add b up type bridge; ip link add p up master b type dummy";
+const BRIDGE = "ip link add name b up type bridge; ip link add p up master b type dummy";
 
 test.each([
   [allow("-i eth0 -o eth1 -s 192.0.2.70 -d 10.1.0.20"), false],

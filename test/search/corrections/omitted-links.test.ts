@@ -10,8 +10,8 @@ const check = (...[, commands, packet, expected]: Row) =>
     inScene(commands, packet, omittedLinks).flatMap((one) => [shortForm(one), one.fault.correction!.reason]),
   ).toEqual(expected);
 
-const BRIDGE = "ip link add b up type bridge";
-const DUMMY = "ip link add d up type dummy";
+const BRIDGE = "ip link add name b up type bridge";
+const DUMMY = "ip link add name d up type dummy";
 const calling = (address: string) => ({ ...INBOUND, to: `${address} 80` });
 
 test.each<Row>([
@@ -21,7 +21,7 @@ test.each<Row>([
     null,
     ["3 certain: ip link set dev d master b", "gw has d without an address, and in no bridge"],
   ],
-  ["a port of a bridge", `${BRIDGE}; ${DUMMY}; ip link set d master b`, null, []],
+  ["a port of a bridge", `${BRIDGE}; ${DUMMY}; ip link set dev d master b`, null, []],
   ["a device with an address", `${BRIDGE}; ${DUMMY}; ip addr add 172.16.0.1/24 dev d`, null, []],
   ["a bridge on another machine", `db$ ${BRIDGE}; ${DUMMY}`, null, []],
   [
@@ -65,7 +65,7 @@ const vxlan = (machine: string, more = "") =>
 const PEER = vxlan("out", "remote 192.0.2.1");
 const flooding = (machine: string, address: string) =>
   `${machine}$ bridge fdb append 00:00:00:00:00:00 dev v dst ${address}`;
-const gre = (machine: string, options: string) => `${machine}$ ip link add t up type gre ${options}`;
+const gre = (machine: string, options: string) => `${machine}$ ip link add name t up type gre ${options}`;
 
 test.each<Row>([
   ["both remote addresses", `${PEER}; ${vxlan("gw", "remote 192.0.2.70")}`, null, []],
@@ -80,7 +80,7 @@ test.each<Row>([
   ],
   [
     "no remote address of IPIP",
-    "out$ ip link add t type ipip remote 192.0.2.1; ip link add t type ipip local 192.0.2.1",
+    "out$ ip link add name t type ipip remote 192.0.2.1; ip link add name t type ipip local 192.0.2.1",
     null,
     [
       "1 certain: t type ipip local 192.0.2.1 remote 192.0.2.70",
@@ -167,7 +167,7 @@ test.each<Row>([
   ],
   [
     "GRE beside VXLAN",
-    `${vxlan("gw")}; ${flooding("gw", "192.0.2.70")}; ip link add t type gre local 192.0.2.1; ${gre("out", "remote 192.0.2.1")}`,
+    `${vxlan("gw")}; ${flooding("gw", "192.0.2.70")}; ip link add name t type gre local 192.0.2.1; ${gre("out", "remote 192.0.2.1")}`,
     null,
     ["t type gre local 192.0.2.1 remote 192.0.2.70"],
   ],

@@ -68,7 +68,7 @@ test.each<Row>([
   ["the host of a namespace", NAMESPACE, TO_REMOTE, []],
   [
     "an empty table beside a tunnel that needs ARP",
-    `ip link add t up type gretap remote 192.0.2.70; ip addr add 10.9.0.1/24 dev t; ${RULE}`,
+    `ip link add name t up type gretap remote 192.0.2.70; ip addr add 10.9.0.1/24 dev t; ${RULE}`,
     TO_REMOTE,
     [],
   ],

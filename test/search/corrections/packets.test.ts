@@ -33,7 +33,7 @@ function packetText({
 }
 
 const tunnel = (machine: string, name: string, options: string, address: string) =>
-  `${machine}$ ip link add ${name} up type ${options}; ip addr add ${address}/24 dev ${name}`;
+  `${machine}$ ip link add name ${name} up type ${options}; ip addr add ${address}/24 dev ${name}`;
 const GRE = [
   tunnel("app", "t", "gre remote 10.2.0.10", "10.9.0.1"),
   tunnel("db", "t", "gre remote 10.1.0.10", "10.9.0.2"),
@@ -84,7 +84,7 @@ test.each<[string, string[], string, string[]]>([
   [
     "a bridge",
     [
-      "r1$ ip link add b up type bridge; ip link set eth0 master b; ip addr flush dev eth0; ip addr add 10.1.0.1/24 dev b; iptables -P FORWARD DROP",
+      "r1$ ip link add name b up type bridge; ip link set eth0 master b; ip addr flush dev eth0; ip addr add 10.1.0.1/24 dev b; iptables -P FORWARD DROP",
     ],
     "10.2.0.10",
     ["app >eth0 udp 10.2.0.10", "r1 b>eth1 udp 10.2.0.10 dropped by FORWARD 0"],

@@ -41,7 +41,7 @@ const check =
   };
 
 const TABLE = "ip route add default dev eth0 table 7";
-const GRE_BACK = "out$ ip link add t up type gre remote 192.0.2.1";
+const GRE_BACK = "out$ ip link add name t up type gre remote 192.0.2.1";
 const RESTORE = "-t mangle -A PREROUTING -j CONNMARK --restore-mark";
 
 test.each<Row>([
@@ -119,13 +119,13 @@ test.each<Row>([
     "has the prefix 10.1.1.0/24, but nothing else has that prefix",
   ],
   [
-    "ip link add a type bridge; ip link add b type bridge; ip link set eth2 master a",
+    "ip link add name a type bridge; ip link add name b type bridge; ip link set eth2 master a",
     null,
     "has the bridge a, but its neighbours are on another",
     "a",
   ],
   [
-    `${GRE_BACK}; ip link add t type gre remote 192.0.2.7`,
+    `${GRE_BACK}; ip link add name t type gre remote 192.0.2.7`,
     null,
     "has the remote address 192.0.2.7, but no machine has that address",
   ],

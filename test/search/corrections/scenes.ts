@@ -69,7 +69,7 @@ export const mark = (match: string, value = "1", chain = "PREROUTING"): string =
   `-t mangle -A ${chain} ${match} -j MARK --set-mark ${value}`;
 export const ipset = (...elements: string[]): string =>
   ["ipset create s hash:net", ...elements.map((one) => `ipset add s ${one}`)].join("; ");
-export const GRE = "ip link add t up type gre remote 192.0.2.70";
+export const GRE = "ip link add name t up type gre remote 192.0.2.70";
 
 /** Adds the chain `c` to the table `t`. `base` is its type and hook. */
 export const nft = (base: string, rule: string, family = "ip"): string =>

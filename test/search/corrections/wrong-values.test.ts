@@ -250,7 +250,7 @@ const snat = (to: string) => `-t nat -A POSTROUTING -j SNAT --to ${to}`;
 const AT_WEB = { ...OUTBOUND, on: "web", in: "" };
 const route = (hop: string) => `web$ ip route add 192.0.2.0/24 ${hop}`;
 const TO_REMOTE = { ...OUTBOUND, to: "172.16.0.9 80" };
-const GRE_BACK = "out$ ip link add t up type gre remote 192.0.2.1";
+const GRE_BACK = "out$ ip link add name t up type gre remote 192.0.2.1";
 
 test.each<Row>([
   ["SNAT to the link's address", snat("192.0.2.1"), OUTBOUND, []],
@@ -340,7 +340,7 @@ test.each<Row>([
 const vxlan = (machine: string, options: string, name = "v") =>
   `${machine}$ ip link add ${name} up type vxlan ${options}`;
 const PEER = vxlan("out", "id 7 dstport 4789 remote 192.0.2.1");
-const gre = (options: string) => `${GRE_BACK}; ip link add t up type gre ${options}`;
+const gre = (options: string) => `${GRE_BACK}; ip link add name t up type gre ${options}`;
 
 test.each<Row>([
   ["equal ends", `${PEER}; ${vxlan("gw", "id 7 dstport 4789 remote 192.0.2.70 dev eth0")}`, null, []],
@@ -416,7 +416,7 @@ test.each<Row>([
   ],
   [
     "a group on a device without a link",
-    `ip link add d up type dummy; ${vxlan("gw", "id 7 dstport 4789 group 239.0.0.1 dev d")}`,
+    `ip link add name d up type dummy; ${vxlan("gw", "id 7 dstport 4789 group 239.0.0.1 dev d")}`,
     null,
     [
       "2.5 certain: v type vxlan id 7 group 239.0.0.1 dev eth0 dstport 4789 (its peers are behind another)",
@@ -427,8 +427,8 @@ test.each<Row>([
 ])("a tunnel with %s", check);
 
 const dummy = (machine: string, address: string) =>
-  `${machine}$ ip link add d up type dummy; ${machine}$ ip addr add ${address} dev d`;
-const BRIDGES = "ip link add a up type bridge; ip link add p up master a type dummy";
+  `${machine}$ ip link add name d up type dummy; ${machine}$ ip addr add ${address} dev d`;
+const BRIDGES = "ip link add name a up type bridge; ip link add p up master a type dummy";
 
 test.each<Row>([
   ["an alias", alias("10.1.0.21"), null, []],
@@ -500,7 +500,7 @@ test.each<Row>([
   ],
   [
     "a port beside another bridge",
-    `${BRIDGES}; ip link add b up type bridge`,
+    `${BRIDGES}; ip link add name b up type bridge`,
     null,
     ["6 in use: p master b (its neighbours are on another)"],
   ],
@@ -691,13 +691,13 @@ test.each<Row>([
   ["a route's source on its own link", "ip route add 192.0.2.70 dev eth0 src 192.0.2.1", OUTBOUND, []],
   [
     "the local address of a lone tunnel",
-    "web$ ip link add t type gre local 10.1.0.200; web$ ip addr add 10.9.0.1/24 dev t; web$ -A INPUT -d 10.1.0.20",
+    "web$ ip link add name t type gre local 10.1.0.200; web$ ip addr add 10.9.0.1/24 dev t; web$ -A INPUT -d 10.1.0.20",
     null,
     ["t type gre local 10.1.0.20"],
   ],
   [
     "a remote address behind NAT",
-    "out$ ip link add t type gre remote 192.0.2.11; -t nat -A POSTROUTING -j MASQUERADE",
+    "out$ ip link add name t type gre remote 192.0.2.11; -t nat -A POSTROUTING -j MASQUERADE",
     null,
     ["192.0.2.1", "10.1.0.1", "10.2.0.1"].map((one) => `t type gre remote ${one}`),
   ],
@@ -733,7 +733,7 @@ test.each<Row>([
   ],
   [
     "the address of a bridge port",
-    "web$ ip link add b up type bridge; web$ ip addr add 172.16.0.1/24 dev b; web$ ip link add d up master b type dummy; web$ ip addr add 192.168.7.1/24 dev d",
+    "web$ ip link add name b up type bridge; web$ ip addr add 172.16.0.1/24 dev b; web$ ip link add name d up master b type dummy; web$ ip addr add 192.168.7.1/24 dev d",
     null,
     ["192.168.7.1/24 dev b"],
   ],
@@ -788,7 +788,11 @@ test.each<Row>([
     { ...AT_WEB, in: "eth0", to: "10.1.0.22 80" },
     ["10.1.0.22/24 dev eth0"],
   ],
-  ...["ip route add default via", "ip link add t type gre remote", "-t nat -A POSTROUTING -j SNAT --to"].map(
+  ...[
+    "ip route add default via",
+    "ip link add name t type gre remote",
+    "-t nat -A POSTROUTING -j SNAT --to",
+  ].map(
     (start): Row => [
       `an address that is like that of \`${start}\``,
       `${alias("10.1.0.21")}; ${start} 10.1.0.22`,

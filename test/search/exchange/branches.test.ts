@@ -47,7 +47,11 @@ test.each<[string[], BranchOptions, string[]]>([
   ],
   [[2, 3, 4, 5].map(multipath), {}, expect.objectContaining({ length: 16 })],
   [[numgen("mod 15")], {}, ["0", "2", "4", "6", "8", "10", "12", "14"]],
-  [["app$ ip link add d up type dummy", `${multipath(2)} nexthop dev d; ip link set d down`], {}, ["1", "2"]],
+  [
+    ["app$ ip link add name d up type dummy", `${multipath(2)} nexthop dev d; ip link set dev d down`],
+    {},
+    ["1", "2"],
+  ],
   [["r1$ nft 'table ip t { chain c { tcp dport 80 reject; }; }'"], {}, [""]],
   [
     [

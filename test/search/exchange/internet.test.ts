@@ -97,7 +97,7 @@ test.each([
     "a public address on no link",
     [router("")],
     "",
-    "ip link add d up type dummy; ip addr add 203.0.113.2/24 dev d",
+    "ip link add name d up type dummy; ip addr add 203.0.113.2/24 dev d",
     true,
   ],
   ["a discarded prefix", [router(WAN)], "", "ip route add blackhole 10.7.0.0/24", false],
@@ -116,7 +116,7 @@ test.each([
 test("a neighbour needs a segment and a free address", () => {
   const { lab } = startLab(
     topology(),
-    "app$ ip addr add 10.7.0.1/30 dev eth0; ip link add d up type dummy; ip addr add 10.8.0.1/24 dev d",
+    "app$ ip addr add 10.7.0.1/30 dev eth0; ip link add name d up type dummy; ip addr add 10.8.0.1/24 dev d",
   );
   const internet = new Internet(lab, []);
   expect(attachmentsIn(hostOf(lab, "app")).map((own) => internet.neighbourOf(own)?.kernel.name)).toEqual([

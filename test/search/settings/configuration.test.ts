@@ -136,7 +136,9 @@ test.each([
   "gre remote 192.0.2.70 key 0",
 ])("a tunnel keeps all options of `%s`", (options) => {
   expect(
-    inScene(`ip link add t type ${options}`, null, ({ config }) => config.settings.map(({ text }) => text)),
+    inScene(`ip link add name t type ${options}`, null, ({ config }) =>
+      config.settings.map(({ text }) => text),
+    ),
   ).toEqual([`t type ${options}`]);
 });
 
@@ -144,7 +146,7 @@ const VXLAN =
   "ip link add v address 02:00:00:00:00:07 mtu 1400 up type vxlan id 7 dstport 4789 remote 192.0.2.70";
 const FDB = "bridge fdb append 02:00:00:00:00:09 dev v dst 192.0.2.71 port 4790 vni 9";
 const DUMMY =
-  "ip link add d up type dummy; ip addr add 10.9.0.1/24 dev d; ip route add 172.16.0.0/12 via 10.9.0.2";
+  "ip link add name d up type dummy; ip addr add 10.9.0.1/24 dev d; ip route add 172.16.0.0/12 via 10.9.0.2";
 
 test.each<[string, string, string, string[]]>([
   [
@@ -165,7 +167,7 @@ test.each<[string, string, string, string[]]>([
   [
     "id 7",
     "id 8",
-    `${VXLAN}; ip link add b type bridge; ip link set v master b down`,
+    `${VXLAN}; ip link add name b type bridge; ip link set v master b down`,
     [
       "The tunnel v: link-down, tunnel",
       "gw$ ip link del v",
@@ -281,7 +283,7 @@ test.each<[string, string, string, string[]]>([
   [
     "master a",
     "master b",
-    "ip link add a type bridge; ip link add d master a type dummy",
+    "ip link add name a type bridge; ip link add name d master a type dummy",
     ["A bridge port: link-down, interface", "gw$ ip link set dev d master b"],
   ],
   [
@@ -446,7 +448,10 @@ test.each<[string, string[]]>([
     ["from to fwmark iif oif sport dport lookup"],
   ],
   ["ip route add default via 10.1.0.20 table 7 src 10.1.0.1", [" via dev table src"]],
-  ["ip link add b type bridge; ip link set eth1 master b; ip addr add 10.9.0.1/24 dev b", [" dev", "master"]],
+  [
+    "ip link add name b type bridge; ip link set eth1 master b; ip addr add 10.9.0.1/24 dev b",
+    [" dev", "master"],
+  ],
   ["ipvsadm -A -f 1; ipvsadm -a -f 1 -r 10.1.0.20", ["-f", "-r "]],
   [
     wireguard("gw", "listen-port 5", "allowed-ips 10.8.0.0/24 endpoint 192.0.2.70:5"),
@@ -468,7 +473,7 @@ test("a route and a policy rule can be removed", () => {
 });
 
 test.each<[string, string[]]>([
-  [`${VXLAN}; ${FDB}; ip link add b type bridge; ip link set v master b`, ["interface v"]],
+  [`${VXLAN}; ${FDB}; ip link add name b type bridge; ip link set v master b`, ["interface v"]],
   ["ipvsadm -A -f 1; ipvsadm -a -f 1 -r 10.1.0.20", ["ipvs 1"]],
   ["ip link add w type wireguard", ["wireguard w"]],
 ])("the steps that replace `%s` name their object", (commands, expected) => {

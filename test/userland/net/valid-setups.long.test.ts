@@ -39,14 +39,14 @@ test("a string must end before --to", () => {
 
 test("a device moves under a new name to a namespace named host", () => {
   const a = machine();
-  a("ip netns add host; ip -n host link add d type dummy; ip link add d type dummy");
-  expect(a("ip link set d netns host name e; ip -n host -br link show e")).toMatch(/^e +DOWN/);
+  a("ip netns add host; ip -n host link add name d type dummy; ip link add name d type dummy");
+  expect(a("ip link set dev d netns host name e; ip -n host -br link show e")).toMatch(/^e +DOWN/);
 });
 
 test("a macvlan that starts before its parent follows the parent's carrier", () => {
   const a = machine();
-  a("ip link add p type veth peer name q; ip link add m link p type macvlan mode bridge");
-  expect(a("ip link set m up && ip link show m")).toContain("NO-CARRIER");
+  a("ip link add p type veth peer name q; ip link add name m link p type macvlan mode bridge");
+  expect(a("ip link set dev m up && ip link show m")).toContain("NO-CARRIER");
   expect(a("ip link set p up; ip link set q up; ip link show m")).toContain("LOWER_UP");
 });
 

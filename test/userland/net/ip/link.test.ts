@@ -32,9 +32,9 @@ function shell(): { world: World; machine: Machine; sh: (line: string) => string
 
 test("a veth pair can be created, configured, shown and deleted", () => {
   const { world, sh } = shell();
-  sh("ip link add a type veth peer name b");
-  sh("ip link set a address 02:00:00:00:00:0a");
-  sh("ip link set b address 02:00:00:00:00:0b");
+  sh("ip link add name a type veth peer name b");
+  sh("ip link set dev a address 02:00:00:00:00:0a");
+  sh("ip link set dev b address 02:00:00:00:00:0b");
   expect(sh("ip link show a")).toBe(
     "3: a@b: <BROADCAST,MULTICAST,M-DOWN> mtu 1500 qdisc noop state DOWN mode DEFAULT group default qlen 1000\n" +
       "    link/ether 02:00:00:00:00:0a brd ff:ff:ff:ff:ff:ff\n",
@@ -43,7 +43,7 @@ test("a veth pair can be created, configured, shown and deleted", () => {
   expect(sh("ip -br link show dev a")).toBe(
     "a@b              LOWERLAYERDOWN 02:00:00:00:00:0a <NO-CARRIER,BROADCAST,MULTICAST,UP,M-DOWN> \n",
   );
-  sh("ip link set b up promisc on");
+  sh("ip link set dev b up promisc on");
   sh("ip addr add 10.0.0.1/24 brd + dev a");
   expect(sh("ip -br addr show a")).toBe("a@b              UP             10.0.0.1/24 \n");
   expect(sh("ip -4 -o addr show dev a")).toBe(
@@ -52,7 +52,7 @@ test("a veth pair can be created, configured, shown and deleted", () => {
   expect(sh("ip link show b").split("\n")[0]).toBe(
     "2: b@a: <BROADCAST,MULTICAST,PROMISC,UP,LOWER_UP> mtu 1500 qdisc noqueue state UP mode DEFAULT group default qlen 1000",
   );
-  sh("ip link del b");
+  sh("ip link del dev b");
   expect(sh("ip link show a")).toBe('Device "a" does not exist.\n1');
   world.done();
 });
@@ -73,8 +73,8 @@ test.each([
 
 test("ip -s link shows the device counters", () => {
   const { world, machine, sh } = shell();
-  sh("ip link add d type dummy");
-  sh("ip link set d up");
+  sh("ip link add name d type dummy");
+  sh("ip link set dev d up");
   send(world, machine.hostNs.device("d")!, frame("ff:ff:ff:ff:ff:ff", "02:00:00:00:00:01"));
   expect(sh("ip -s link show d").split("\n").slice(2)).toEqual([
     "    RX:  bytes packets errors dropped  missed   mcast           ",
@@ -140,6 +140,6 @@ test("errors have the messages and exit statuses of iproute2", () => {
     "RTNETLINK answers: Operation not supported\n255",
   );
   expect(sh("bridge fdb add 02:00:00:00:00:01")).toBe("Device and address are required arguments.\n255");
-  expect(() => sh("ip link add t type erspan")).toThrow("not modelled");
+  expect(() => sh("ip link add name t type erspan")).toThrow("not modelled");
   world.done();
 });
