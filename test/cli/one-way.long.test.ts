@@ -79,11 +79,11 @@ test.each(
 )("%s fails for a service that never gets healthy, by address and by name", async (name) => {
   const sick = "docker service create -d --health-cmd false --health-interval 2s --network app";
   const path = lab(
-    "n1$ docker network create -d overlay --attachable app; docker run -d --name c --network app nicolaka/netshoot sleep 1d",
+    "n1$ docker network create -d overlay --attachable app; docker run -d --name cc --network app nicolaka/netshoot sleep 1d",
     `n1$ ${sick} --name a -p 8080:80 whoami; ${sick} --name b --endpoint-mode dnsrr whoami`,
   );
   expect(await meshwire(name, path, "--to", "10.1.0.1:8080")).toMatchObject({ status: 1 });
-  expect(await meshwire(name, path, "--from", "n1/c", "--to", "b:80")).toMatchObject({ status: 1 });
+  expect(await meshwire(name, path, "--from", "n1/cc", "--to", "b:80")).toMatchObject({ status: 1 });
 });
 
 test("a node that the last command boots gets time to start its tasks", async () => {

@@ -56,7 +56,7 @@ test.each([
   [
     "two containers",
     DOCKER,
-    [INNER_WEB, "m$ docker run -d --name b whoami"],
+    [INNER_WEB, "m$ docker run -d --name bb whoami"],
     /--from m\/\w+ --to 172.17.0.\d:80$/,
   ],
   ["one container without a port", DOCKER, [INNER_WEB], /use --from and --to\.$/],

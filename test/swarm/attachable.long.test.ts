@@ -161,36 +161,36 @@ describe("attachment errors", () => {
 describe("docker network connect and disconnect", () => {
   const { m, w } = swarm();
   w("docker network create mine");
-  w("docker run -d --name a -p 8000:80 whoami; docker run -d --name b --network mine busybox sleep 100000");
+  w("docker run -d --name aa -p 8000:80 whoami; docker run -d --name bb --network mine busybox sleep 100000");
 
   it("adds an overlay to a container on a bridge, which keeps its default route", () => {
-    expect(w("docker network connect --ip 10.9.0.40 --alias aa back a").status).toBe(0);
-    m("docker run -d --name c --network back busybox sleep 100000");
-    expect(m("docker exec c wget -qO- http://aa/").stdout).toContain("IP: 10.9.0.40");
-    expect(w("docker exec a ip route").stdout).toContain("default via 172.17.0.1 dev eth0");
-    expect(w("docker network connect back a").stderr).toBe(
-      "Error response from daemon: a is already attached to network back\n",
+    expect(w("docker network connect --ip 10.9.0.40 --alias alias back aa").status).toBe(0);
+    m("docker run -d --name cc --network back busybox sleep 100000");
+    expect(m("docker exec cc wget -qO- http://alias/").stdout).toContain("IP: 10.9.0.40");
+    expect(w("docker exec aa ip route").stdout).toContain("default via 172.17.0.1 dev eth0");
+    expect(w("docker network connect back aa").stderr).toBe(
+      "Error response from daemon: aa is already attached to network back\n",
     );
   });
 
   it("moves a container that loses its bridge to docker_gwbridge, with its published ports", () => {
     expect(m("curl -s 192.168.200.11:8000").stdout).toContain("Hostname");
-    expect(w("docker network disconnect bridge a").status).toBe(0);
-    expect(w("docker exec a ip route").stdout).toContain("default via 172.18.0.1 dev eth2");
+    expect(w("docker network disconnect bridge aa").status).toBe(0);
+    expect(w("docker exec aa ip route").stdout).toContain("default via 172.18.0.1 dev eth2");
     expect(m("curl -s 192.168.200.11:8000").stdout).toContain("IP: 172.18.0.3");
-    expect(w("docker network disconnect back a").status).toBe(0);
-    expect(addresses(w("docker exec a ip -4 -o addr"))).toEqual(["127.0.0.1/8"]);
+    expect(w("docker network disconnect back aa").status).toBe(0);
+    expect(addresses(w("docker exec aa ip -4 -o addr"))).toEqual(["127.0.0.1/8"]);
   });
 
   it("lets containers on a user-defined bridge resolve each other", () => {
-    expect(w("docker network connect mine a").status).toBe(0);
-    expect(w("docker exec b ping -c 1 a").stdout).toContain("1 packets received");
-    expect(w("docker network connect mine a").stderr).toBe(
-      "Error response from daemon: endpoint with name a already exists in network mine\n",
+    expect(w("docker network connect mine aa").status).toBe(0);
+    expect(w("docker exec bb ping -c 1 aa").stdout).toContain("1 packets received");
+    expect(w("docker network connect mine aa").stderr).toBe(
+      "Error response from daemon: endpoint with name aa already exists in network mine\n",
     );
-    w("docker network disconnect mine a");
-    expect(w("docker exec b ping -c 1 a").stderr).toContain("bad address");
-    expect(w("docker network disconnect mine a").stderr).toMatch(
+    w("docker network disconnect mine aa");
+    expect(w("docker exec bb ping -c 1 aa").stderr).toContain("bad address");
+    expect(w("docker network disconnect mine aa").stderr).toMatch(
       /^Error response from daemon: container [0-9a-f]{64} is not connected to network mine\n$/,
     );
     expect(w("docker network connect mine nobody").stderr).toBe(
@@ -199,9 +199,9 @@ describe("docker network connect and disconnect", () => {
   });
 
   it("disconnects containers from swarm networks when the node leaves the swarm", () => {
-    w("docker run -d --name d --network back busybox sleep 100000");
+    w("docker run -d --name dd --network back busybox sleep 100000");
     w("docker swarm leave");
-    expect(addresses(w("docker exec d ip -4 -o addr"))).toEqual(["127.0.0.1/8"]);
+    expect(addresses(w("docker exec dd ip -4 -o addr"))).toEqual(["127.0.0.1/8"]);
     expect(w("docker network ls -f driver=overlay -q").stdout).toBe("");
     expect(w("docker run -d --network back busybox sleep 1").stderr).toBe(
       "docker: Error response from daemon: network back not found.\n",

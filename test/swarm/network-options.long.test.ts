@@ -48,20 +48,20 @@ describe.each(["docker-20.10", "docker-28"])("with %s", (profile) => {
 
   it("a running container's new interface is named according to the release", () => {
     m(
-      "docker network create one; docker network create two; docker run -d --name c --network one busybox sleep 1000",
+      "docker network create one; docker network create two; docker run -d --name cc --network one busybox sleep 1000",
     );
-    m("docker network connect two c; docker network disconnect one c; docker network connect one c");
-    const names = m("docker exec c ls /sys/class/net").stdout.trim().split(/\s+/);
+    m("docker network connect two cc; docker network disconnect one cc; docker network connect one cc");
+    const names = m("docker exec cc ls /sys/class/net").stdout.trim().split(/\s+/);
     expect(names).toEqual([profile === "docker-28" ? "eth0" : "eth2", "eth1", "lo"].sort());
   });
 
   it("removing a network in use fails with the release's message", () => {
     const { stderr, status } = m("docker network rm two");
     const id = m("docker network inspect -f '{{.Id}}' two").stdout.trim();
-    const endpoint = m("docker inspect -f '{{.NetworkSettings.Networks.two.EndpointID}}' c").stdout;
+    const endpoint = m("docker inspect -f '{{.NetworkSettings.Networks.two.EndpointID}}' cc").stdout;
     const why =
       profile === "docker-28"
-        ? `network two has active endpoints (name:"c" id:"${endpoint.slice(0, 12)}")\nexit status 1\n`
+        ? `network two has active endpoints (name:"cc" id:"${endpoint.slice(0, 12)}")\nexit status 1\n`
         : `network two id ${id} has active endpoints\n`;
     expect({ stderr, status }).toEqual({
       stderr: `Error response from daemon: error while removing network: ${why}`,

@@ -130,6 +130,6 @@ it.each([
   ["29.8.0", "healthy"],
 ])("a container of %s with a long start interval is %s after its start period", (engine, status) => {
   const { sh } = swarm(engine);
-  sh("docker run -d --name c --health-cmd true --health-start-period 5s --health-start-interval 60s whoami");
-  expect(sh("sleep 6; docker inspect -f '{{.State.Health.Status}}' c")).toBe(status);
+  sh("docker run -d --name cc --health-cmd true --health-start-period 5s --health-start-interval 60s whoami");
+  expect(sh("sleep 6; docker inspect -f '{{.State.Health.Status}}' cc")).toBe(status);
 });

@@ -28,18 +28,18 @@ test.each([
     lab.shell("client", `echo x | nc -u -w 1 -p ${from} 10.1.0.2 ${port}`).stdout;
   const flows = (): string => lab.shell("n1", "conntrack -L").stdout;
   send(10000);
-  lab.shell("n1", `docker run -d --name c -p ${port}:9555/udp collector; sleep 1`);
+  lab.shell("n1", `docker run -d --name cc -p ${port}:9555/udp collector; sleep 1`);
   expect(send(10000)).toContain(`from=${sender}:`);
   send(10001);
   expect(flows()).toContain("src=172.17.0.2");
-  lab.shell("n1", "docker rm -f c");
+  lab.shell("n1", "docker rm -f cc");
   expect(flows()).not.toContain("172.17.0.2");
 });
 
 test("the client of a container that stops gets its FIN, and no reset", () => {
   const lab = labOf("docker-28");
-  lab.shell("n1", "docker run -d --name c -p 80:80 whoami");
+  lab.shell("n1", "docker run -d --name cc -p 80:80 whoami");
   lab.shell("client", "(sleep 99 | nc 10.1.0.2 80) & sleep 1");
-  expect(lab.shell("n1", "docker stop c; sleep 1; conntrack -L").stdout).not.toContain("dport=80");
+  expect(lab.shell("n1", "docker stop cc; sleep 1; conntrack -L").stdout).not.toContain("dport=80");
   expect(lab.shell("client", "ss -tan").stdout).toContain("CLOSE-WAIT");
 });

@@ -27,7 +27,7 @@ const { lab } = paused(
       "n1$ docker run -d --name single -p 81:80 -p 53:53/udp whoami",
       "n1$ docker service create -d --name idle --replicas 0 -p 82:80 whoami",
       "n1$ docker network create -d overlay --opt encrypted apart; docker service create -d --name never --network apart --constraint node.role==worker whoami",
-      ...["b", "c"].map((name) => `n1$ docker run -d --name ${name} --network app alpine sleep 9999`),
+      ...["bb", "cc"].map((name) => `n1$ docker run -d --name ${name} --network app alpine sleep 9999`),
       "lab$ wait 3s",
     ],
   }),

@@ -142,11 +142,11 @@ test("MASQUERADE takes an address that another machine has", () => {
     "nat: home",
     "pc$ whoami --port 80 &",
     "srv$ ip addr flush dev eth0; ip addr add 192.168.7.60/24 dev eth0; ip addr add 192.168.7.11/24 dev eth0",
-    "srv$ ip route replace default via 192.168.7.1 src 192.168.7.11; docker run -d --name c nicolaka/netshoot sleep 1d",
+    "srv$ ip route replace default via 192.168.7.1 src 192.168.7.11; docker run -d --name cc nicolaka/netshoot sleep 1d",
     "srv$ ping -c 1 203.0.113.99",
     "tv$ ping -c 1 192.168.7.1",
   );
-  const { causes, text } = chain(source, "srv", "docker exec c curl -fsS -m 3 203.0.113.99");
+  const { causes, text } = chain(source, "srv", "docker exec cc curl -fsS -m 3 203.0.113.99");
   expect(causes).toEqual(["no-neighbour on srv"]);
   expect(text).toContain("192.168.7.60, which tv has too");
 });

@@ -48,8 +48,8 @@ const CRASH = "docker run -d -p 80:80 alpine false";
 const forward = (match: string) =>
   `gateway$ sysctl -w net.ipv4.ip_forward=1; iptables -t nat -A PREROUTING -p ${match}`;
 const OVERLAY =
-  "docker swarm init; docker network create -d overlay --attachable net; docker run -d --name a --network net whoami";
-const TO_VIP = { from: "server/a", to: "10.0.1.4", onlyOpen: "6379" };
+  "docker swarm init; docker network create -d overlay --attachable net; docker run -d --name aa --network net whoami";
+const TO_VIP = { from: "server/aa", to: "10.0.1.4", onlyOpen: "6379" };
 const CONNLIMIT = "iptables -A INPUT -p tcp --dport 80 -m connlimit --connlimit-above 9 -j DROP";
 const LATE = "(sleep 60; nc -lk 80) &";
 const PROXIED = daemon({ iptables: false });
@@ -137,7 +137,7 @@ describe("reach", () => {
     ["a crashed container", ["docker run -d -p 80:80 alpine false", DENY], NONE, " 80/tcp.*exited"],
     ["a crashed container on loopback", ["docker run -d -p 127.0.0.1:80:80 alpine false"], NONE, true],
     ["a finished container", ["docker run -d -p 80:80 alpine true"], NONE, true],
-    ["a stopped container", ["docker run -d --name a -p 80:80 whoami", "docker stop a"], NONE, true],
+    ["a stopped container", ["docker run -d --name aa -p 80:80 whoami", "docker stop aa"], NONE, true],
     ["a guessed task", [`${SWARM} -p 81:81 redis`, "sleep 5"], CLUSTER, "81/tcp.*guessed"],
     ["a task that cannot start", [`${SWARM} -p 80:80 unknown`, DENY], CLUSTER, "no running task"],
     [
@@ -186,8 +186,8 @@ describe("reach", () => {
     ["a machine that is off", ["lab$ crash server"], { to: "192.0.2.10", ...NONE }, "no running machine"],
     [
       "an isolated container",
-      ["docker run -d --name a --network none whoami"],
-      { from: "server/a", to: "192.0.2.99", ...NONE },
+      ["docker run -d --name aa --network none whoami"],
+      { from: "server/aa", to: "192.0.2.99", ...NONE },
       true,
     ],
     ["a machine without a route to it", ["client$ ip route flush dev eth0"], NONE, true],
@@ -344,7 +344,7 @@ describe("reach", () => {
     ["a failure's own message", ["docker run -d unknown"], NONE, "status 125 .*unknown image"],
     [
       "a stopped guess",
-      ["docker run -d --name a --network host -e PORT=81 redis", "docker stop a"],
+      ["docker run -d --name aa --network host -e PORT=81 redis", "docker stop aa"],
       NONE,
       true,
     ],
@@ -422,7 +422,7 @@ describe("diff", () => {
 
   test.each<[string, string[], string[], boolean | string]>([
     ["another rule with the same effect", [DENY], ["iptables -A INPUT -j DROP"], true],
-    ["another backend", [backend("a")], [backend("b")], false],
+    ["another backend", [backend("aa")], [backend("bb")], false],
     [
       "another port of the backend",
       TWO,

@@ -77,8 +77,8 @@ describe("the prompt selects the machine", () => {
 
   test("a container prompt selects the inner shell, and a host prompt closes it", () => {
     const lines = [
-      "root@node-a:~# docker run -d --name c --hostname box alpine sleep 999 > /dev/null",
-      "root@node-a:~# docker exec -it c sh",
+      "root@node-a:~# docker run -d --name cc --hostname box alpine sleep 999 > /dev/null",
+      "root@node-a:~# docker exec -it cc sh",
       "/ # hostname",
       "box",
       "/ # ",
@@ -204,7 +204,7 @@ describe("code blocks", () => {
         `    docker swarm join --token ${token} 10.1.0.1:2377`,
         `pi@node-b:~$ docker swarm join --token ${token} 10.1.0.1:2377`,
         "This node joined a swarm as a worker.",
-        "pi@node-a:~$ docker run -d --name c --hostname box alpine sleep 99",
+        "pi@node-a:~$ docker run -d --name cc --hostname box alpine sleep 99",
         "cac4be28ced7".padEnd(64, "0"),
         "pi@node-a:~$ docker ps -q",
         "cac4be28ced7",

@@ -70,11 +70,11 @@ describe("a subnet that overlaps the clients' network", () => {
 
   test.each(MODES)("names the containers that lose a fixed address after %j", (lines) => {
     const fixed = [
-      "vm$ docker run -d --name a --network front --ip 172.30.0.9 nginx",
-      "vm$ docker run -d --name b --network front --mac-address 02:00:00:00:00:09 nginx",
+      "vm$ docker run -d --name aa --network front --ip 172.30.0.9 nginx",
+      "vm$ docker run -d --name bb --network front --mac-address 02:00:00:00:00:09 nginx",
     ];
     const { fix } = explain(host("172.30.0", [...lines, ...FRONT, ...fixed]), "alice", CALL);
-    expect(fix!.disruptions.join()).toMatch(/fixed IP or MAC address of b, a$/);
+    expect(fix!.disruptions.join()).toMatch(/fixed IP or MAC address of bb, aa$/);
   });
 
   test("names them for an overlay network too", () => {

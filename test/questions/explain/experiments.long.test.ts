@@ -185,9 +185,9 @@ test("names the macvlan device that its host cannot reach", () => {
 
 test("names the source of a reply that the client discards", () => {
   const { causes } = explain(
-    ["h$ docker run -d -p 54:53/udp resolver", "h$ docker run -d --name c nicolaka/netshoot sleep 1d"],
+    ["h$ docker run -d -p 54:53/udp resolver", "h$ docker run -d --name cc nicolaka/netshoot sleep 1d"],
     "h",
-    "docker exec c dig +tries=1 +time=1 -p 54 @10.1.0.11 a.test",
+    "docker exec cc dig +tries=1 +time=1 -p 54 @10.1.0.11 a.test",
     DOCKER,
   );
   expect(causes[0].message).toMatch(/replies from 172\.17\.0\.1:54, but the client called 10\.1\.0\.11:54/);
@@ -344,9 +344,9 @@ test("does not route around a NAT instance", () => {
 test("overrides none of Docker's isolation rules", () => {
   const lines = [
     "h$ docker network create --subnet 172.30.0.0/24 -o com.docker.network.bridge.enable_icc=false a",
-    "h$ docker run -d --network a whoami; docker run -d --name c --network a nicolaka/netshoot sleep 1d",
+    "h$ docker run -d --network a whoami; docker run -d --name cc --network a nicolaka/netshoot sleep 1d",
   ];
-  const { causes, fix } = explain(lines, "h", `docker exec c ${curl("172.30.0.2")}`, DOCKER);
+  const { causes, fix } = explain(lines, "h", `docker exec cc ${curl("172.30.0.2")}`, DOCKER);
   expect(fix).toBeNull();
   expect(causes[0].message).toMatch(/\(icc\) is off/);
 });

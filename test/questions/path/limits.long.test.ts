@@ -72,7 +72,7 @@ test.each([
   expect([39, 43].map(arrives)).toEqual([true, false]);
 });
 
-const CONTAINER = ["n1$ docker run -d --name c --network app alpine sleep 600"];
+const CONTAINER = ["n1$ docker run -d --name cc --network app alpine sleep 600"];
 const NODE = "192.168.1.11:8080";
 
 test.each(
@@ -80,7 +80,7 @@ test.each(
     [
       [
         "idle-connection-reset",
-        "n1/c",
+        "n1/cc",
         "db:5432",
         { idle: { clientFirst: { seconds: 900, netns: "lb-app" } } },
       ],
@@ -90,14 +90,14 @@ test.each(
         "db:5432",
         { idle: { clientFirst: { seconds: 350, machine: "gw", symptom: "reset" } } },
       ],
-      ["half-closed-connection", "n1/c", "report:80", { halfClosed: { seconds: 60, netns: "lb-app" } }],
+      ["half-closed-connection", "n1/cc", "report:80", { halfClosed: { seconds: 60, netns: "lb-app" } }],
       ["ipv6-client-hidden", "client", "[2001:db8:1::11]:8080", { clientAddress: { kept: false } }],
       ["conntrack-full", "client", NODE, { connections: { count: 50, machine: "n1" } }],
     ],
     [["client-address-lost", "client", NODE, { clientAddress: { kept: false } }]],
   ),
 )("finds the limit in %s", (name, from, to, path) => {
-  expect(check(problem(name, from === "n1/c" ? CONTAINER : []), { from, to }).path).toMatchObject(path);
+  expect(check(problem(name, from === "n1/cc" ? CONTAINER : []), { from, to }).path).toMatchObject(path);
 });
 
 test.each(

@@ -8,29 +8,31 @@ beforeAll(() => {
 });
 
 test("attach streams new output and exits with the container's status", () => {
-  d.m("docker run -d --name a busybox sh -c 'echo early; sleep 5; echo late; exit 3'; sleep 1");
-  expect(d.m("docker attach a")).toMatchObject({ stdout: "late\n", status: 3 });
-  expect(d.m("docker attach a").stderr).toContain("You cannot attach to a stopped container, start it first");
-  expect(d.m("docker start -a a")).toMatchObject({ stdout: "early\nlate\n", status: 3 });
-  d.m("docker run -d --name w nginx; timeout -s INT 2 docker attach w; sleep 1");
-  expect(d.text("docker inspect -f '{{.State.Status}} {{.State.ExitCode}}' w")).toBe("exited 0\n");
+  d.m("docker run -d --name aa busybox sh -c 'echo early; sleep 5; echo late; exit 3'; sleep 1");
+  expect(d.m("docker attach aa")).toMatchObject({ stdout: "late\n", status: 3 });
+  expect(d.m("docker attach aa").stderr).toContain(
+    "You cannot attach to a stopped container, start it first",
+  );
+  expect(d.m("docker start -a aa")).toMatchObject({ stdout: "early\nlate\n", status: 3 });
+  d.m("docker run -d --name ww nginx; timeout -s INT 2 docker attach ww; sleep 1");
+  expect(d.text("docker inspect -f '{{.State.Status}} {{.State.ExitCode}}' ww")).toBe("exited 0\n");
 });
 
 test("stats refreshes until it is interrupted", () => {
-  d.m("docker run -d --name s busybox top");
+  d.m("docker run -d --name ss busybox top");
   const shown = d
-    .text("timeout 4 docker stats --format '{{.Name}} {{.PIDs}}' s")
+    .text("timeout 4 docker stats --format '{{.Name}} {{.PIDs}}' ss")
     .split("\x1b[2J\x1b[H")
     .slice(1);
   expect(shown.length).toBeGreaterThan(2);
-  expect(new Set(shown)).toEqual(new Set(["s 1\n"]));
+  expect(new Set(shown)).toEqual(new Set(["ss 1\n"]));
 });
 
 test("diff lists written files and history lists the image's instructions", () => {
   d.m(
-    "docker run -d --name f nginx; docker exec f sh -c 'echo 1 > /etc/x; mkdir /srv/new; echo 2 > /srv/new/a; echo 3 > /etc/nginx/nginx.conf'",
+    "docker run -d --name ff nginx; docker exec ff sh -c 'echo 1 > /etc/x; mkdir /srv/new; echo 2 > /srv/new/a; echo 3 > /etc/nginx/nginx.conf'",
   );
-  expect(d.text("docker diff f")).toBe(
+  expect(d.text("docker diff ff")).toBe(
     "C /etc\nC /etc/nginx\nC /etc/nginx/nginx.conf\nA /etc/x\nC /srv\nA /srv/new\nA /srv/new/a\n",
   );
   expect(d.text("docker history --format '{{.CreatedBy}}' --no-trunc nginx")).toBe(

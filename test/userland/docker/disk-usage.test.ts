@@ -5,7 +5,9 @@ import { type DockerLab, dockerLab } from "./lab.ts";
 let d: DockerLab;
 beforeAll(() => {
   d = dockerLab({}, { swarm: false });
-  d.m("docker run -d --name a -v data:/data -v /srv:/x whoami; docker run --name b -v data:/d busybox true");
+  d.m(
+    "docker run -d --name aa -v data:/data -v /srv:/x whoami; docker run --name bb -v data:/d busybox true",
+  );
   d.m("docker volume create lone; docker tag busybox my:1");
 });
 

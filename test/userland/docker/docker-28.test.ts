@@ -132,8 +132,8 @@ test.each([
   ],
 ])("%s reports a container that is not running", (profile, started, asked) => {
   const lab = createLab({ source: source(profile) });
-  expect(lab.shell("a", "docker run -d --name c --network no nginx").stderr).toBe(started);
-  expect(lab.shell("a", "docker exec c ip addr").stderr.replace(/\b[0-9a-f]{64}\b/, "ID")).toBe(asked);
+  expect(lab.shell("a", "docker run -d --name cc --network no nginx").stderr).toBe(started);
+  expect(lab.shell("a", "docker exec cc ip addr").stderr.replace(/\b[0-9a-f]{64}\b/, "ID")).toBe(asked);
 });
 
 test.each([
@@ -141,10 +141,10 @@ test.each([
   ["docker-20.10", "eth0@if5 4"],
 ])("a container's veth has the expected interface indexes in %s", (profile, wanted) => {
   const lab = createLab({ source: source(profile) });
-  lab.shell("a", "docker run -d --name c busybox sleep 99");
+  lab.shell("a", "docker run -d --name cc busybox sleep 99");
   const { stdout } = lab.shell(
     "a",
-    "docker exec c ip link show eth0 | awk '{print $2, $1}' | tr -d : | head -1",
+    "docker exec cc ip link show eth0 | awk '{print $2, $1}' | tr -d : | head -1",
   );
   expect(stdout).toBe(`${wanted}\n`);
 });
@@ -175,23 +175,23 @@ test.each([
   ["docker-20.10", ""],
 ])("a published port has two proxies in %s, one of them on [::]", (profile, more) => {
   const lab = createLab({ source: source(profile) });
-  lab.shell("a", "docker run -d --name c -p 8090:80 nginx");
+  lab.shell("a", "docker run -d --name cc -p 8090:80 nginx");
   const proxy = (host: string) =>
     `/usr/sbin/docker-proxy -proto tcp -host-ip ${host} -host-port 8090 -container-ip 172.17.0.2 -container-port 80${more}\n`;
   expect(lab.shell("a", "ps -C docker-proxy -o args=").stdout).toBe(proxy("0.0.0.0") + proxy("::"));
   expect(lab.shell("a", "ss -ltnH | grep 8090").stdout.replaceAll(/ +/g, " ")).toBe(
     "LISTEN 0 4096 0.0.0.0:8090 0.0.0.0:*\nLISTEN 0 4096 [::]:8090 [::]:*\n",
   );
-  lab.shell("a", "docker rm -f c");
+  lab.shell("a", "docker rm -f cc");
   expect(lab.shell("a", "ss -ltnH | grep -c 8090").stdout).toBe("0\n");
 });
 
 test("a veth created inside a container uses up a host interface index when it is removed", () => {
   const lab = createLab({ source: source("docker-28") });
   const numbers = () =>
-    lab.shell("a", "docker network create n; docker run -d --name c --network n nginx; ip link").stdout;
+    lab.shell("a", "docker network create n; docker run -d --name cc --network n nginx; ip link").stdout;
   expect(numbers()).toMatch(/^4: br-.*\n.*\n5: veth\w+@if2:/m);
-  lab.shell("a", "docker rm -f c; docker network rm n");
+  lab.shell("a", "docker rm -f cc; docker network rm n");
   expect(numbers()).toMatch(/^7: br-.*\n.*\n8: veth\w+@if2:/m);
 });
 

@@ -39,8 +39,8 @@ test("events that match the filter are streamed as they happen", () => {
 
 test("volume, image and container operations emit events", () => {
   d.m("docker events --format '{{.Type}} {{.Action}}' > all & sleep 1");
-  d.m("docker run --name v -v data:/data busybox true; docker start -a v; docker update --cpus 1 v");
-  d.m("docker rm v; docker volume rm data; docker tag busybox my; docker rmi my");
+  d.m("docker run --name vv -v data:/data busybox true; docker start -a vv; docker update --cpus 1 vv");
+  d.m("docker rm vv; docker volume rm data; docker tag busybox my; docker rmi my");
   const run = ["network connect", "volume mount", "container start", "container die", "network disconnect"];
   expect(d.text("cat all").trim().split("\n")).toEqual([
     ...["volume create", "container create", "container attach", ...run, "volume unmount"],
@@ -78,18 +78,18 @@ test("filters validate their keys and require a value", () => {
   expect(d.text("docker node ls -f node.label=zone=a -f node.label=disk --format '{{.Hostname}}'")).toBe(
     "m\n",
   );
-  d.m("docker run -d --name p -p 8080:80 -l x=1 -l y=2 nginx; docker create --name q busybox false");
+  d.m("docker run -d --name pp -p 8080:80 -l x=1 -l y=2 nginx; docker create --name qq busybox false");
   for (const filter of [
     "publish=8080",
     "publish=8000-9000",
     "expose=80",
     "label=x=1 -f label=y",
-    "since=q",
+    "since=qq",
     "ancestor=nginx",
   ])
-    expect(d.text(`docker ps -f ${filter} --format '{{.Names}}'`)).toBe(filter === "since=q" ? "" : "p\n");
+    expect(d.text(`docker ps -f ${filter} --format '{{.Names}}'`)).toBe(filter === "since=qq" ? "" : "pp\n");
   expect(d.text("docker ps -n 1 --format '{{.Names}}'; docker ps -aqf status=created | wc -l")).toBe(
-    "q\n1\n",
+    "qq\n1\n",
   );
   expect(d.text("docker network ls -qf type=custom -f driver=bridge | wc -l")).toBe("1\n");
 });

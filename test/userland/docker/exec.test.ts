@@ -23,16 +23,16 @@ test("--user determines id, whoami, HOME and ps", () => {
       "uid=65534(nobody) gid=65534(nobody) groups=65534(nobody),18(audio)",
     ],
     [
-      "docker run -d --name c -u 1000:1000 alpine sleep 1000 | wc -l; docker exec c id -u; docker exec -u 0 c whoami",
+      "docker run -d --name cc -u 1000:1000 alpine sleep 1000 | wc -l; docker exec cc id -u; docker exec -u 0 cc whoami",
       "1\n1000\nroot",
     ],
-    ["docker exec c ps | awk '{print $2, $4}'", "USER COMMAND\n1000 sleep\n1000 ps"],
+    ["docker exec cc ps | awk '{print $2, $4}'", "USER COMMAND\n1000 sleep\n1000 ps"],
     [
       "docker run --rm -u app shop/backend:2 id; docker run -d --name web nginx > id; docker exec -u nginx web id",
       "uid=1000(app) gid=1000(app) groups=1000(app)\nuid=101(nginx) gid=101(nginx) groups=101(nginx)",
     ],
     [
-      "docker exec -u nosuch c id; echo $?",
+      "docker exec -u nosuch cc id; echo $?",
       "unable to find user nosuch: no matching entries in passwd file\r\n126",
     ],
     [
@@ -51,18 +51,18 @@ test("--user determines id, whoami, HOME and ps", () => {
 test("exec --workdir requires an existing directory", () => {
   const d = dockerLab({}, { swarm: false });
   d.m(
-    "docker run -d --name c -w /srv/app alpine sleep 1000; docker exec c sh -c 'mkdir /data; echo > /data/x'",
+    "docker run -d --name cc -w /srv/app alpine sleep 1000; docker exec cc sh -c 'mkdir /data; echo > /data/x'",
   );
-  expect(d.text("docker exec c pwd; docker exec -w /data c ls; docker exec -w /proc/sys/net c pwd")).toBe(
+  expect(d.text("docker exec cc pwd; docker exec -w /data cc ls; docker exec -w /proc/sys/net cc pwd")).toBe(
     "/srv/app\nx\n/proc/sys/net\n",
   );
   const refused = (dir: string, why: string) => ({
     stdout: `OCI runtime exec failed: exec failed: unable to start container process: chdir to cwd ("${dir}") set in config.json failed: ${why}: unknown\r\n`,
     status: 126,
   });
-  expect(d.m("docker exec -w /nope c ls")).toMatchObject(refused("/nope", "no such file or directory"));
-  expect(d.m("docker exec -w /data/x c ls")).toMatchObject(refused("/data/x", "not a directory"));
-  expect(d.m("docker exec -dw /nope c ls")).toMatchObject({ stdout: "", status: 1 });
-  d.m("docker exec -d -w /data -e A=1 -u 7 c sh -c 'echo $A $(id -u) > here'; sleep 1");
-  expect(d.text("docker exec c cat /data/here")).toBe("1 7\n");
+  expect(d.m("docker exec -w /nope cc ls")).toMatchObject(refused("/nope", "no such file or directory"));
+  expect(d.m("docker exec -w /data/x cc ls")).toMatchObject(refused("/data/x", "not a directory"));
+  expect(d.m("docker exec -dw /nope cc ls")).toMatchObject({ stdout: "", status: 1 });
+  d.m("docker exec -d -w /data -e A=1 -u 7 cc sh -c 'echo $A $(id -u) > here'; sleep 1");
+  expect(d.text("docker exec cc cat /data/here")).toBe("1 7\n");
 });

@@ -21,7 +21,7 @@ test("tag adds a name and rmi removes it", () => {
       `localhost:5000/web   v1        ${id}   N/A       N/A\n`,
   );
   expect(
-    m("docker run -d --name a -p 80:80 localhost:5000/web:v1; curl -s 127.0.0.1 | grep -c Hostname").stdout,
+    m("docker run -d --name aa -p 80:80 localhost:5000/web:v1; curl -s 127.0.0.1 | grep -c Hostname").stdout,
   ).toMatch(/\n1\n$/);
   expect(m("docker run -d localhost:5000/web").stderr).toMatch(
     /^Unable to find image 'localhost:5000\/web:latest' locally\n/,
@@ -49,9 +49,9 @@ test("an image has the same ID on every machine and can be named by an ID prefix
   for (const id of ids) expect(id).toMatch(/^sha256:[0-9a-f]{64}$/);
   const lab = createLab({ source: SOURCE });
   const m = (command: string) => lab.shell("m", command).stdout;
-  m("docker run -d --name a $(docker images -q whoami)");
+  m("docker run -d --name aa $(docker images -q whoami)");
   const id = m("docker images -q --no-trunc whoami").trim();
-  expect(m("docker inspect -f '{{.Image}} {{.Config.Image}}' a")).toBe(`${id} ${id.slice(7, 19)}\n`);
+  expect(m("docker inspect -f '{{.Image}} {{.Config.Image}}' aa")).toBe(`${id} ${id.slice(7, 19)}\n`);
   expect(m("docker inspect -f '{{.RepoTags}} {{.Config.Entrypoint}}' nginx")).toBe(
     "[nginx:latest] [/docker-entrypoint.sh]\n",
   );
@@ -61,9 +61,9 @@ test("a Docker Hub image is listed once a container has been created from it", (
   const lab = createLab({ source: SOURCE });
   const m = (command: string) => lab.shell("m", command).stdout;
   expect(m("docker images -q redis")).toBe("");
-  m("docker run -d --name r -p 6379:6379 redis:3.2; docker run -dit --name u library/ubuntu:14.04");
+  m("docker run -d --name rr -p 6379:6379 redis:3.2; docker run -dit --name uu library/ubuntu:14.04");
   expect(m("docker ps --format '{{.Names}} {{.Command}} {{.Ports}}'")).toBe(
-    'u "/bin/bash" \nr "docker-entrypoint.s…" 0.0.0.0:6379->6379/tcp, :::6379->6379/tcp\n',
+    'uu "/bin/bash" \nrr "docker-entrypoint.s…" 0.0.0.0:6379->6379/tcp, :::6379->6379/tcp\n',
   );
   expect(m("nc -vz 127.0.0.1 6379; docker images redis --format '{{.Tag}}'")).toBe("3.2\n");
 });
@@ -71,7 +71,7 @@ test("a Docker Hub image is listed once a container has been created from it", (
 test("waiting for a service with an unknown image ends with a hint", () => {
   const lab = createLab({ source: SOURCE });
   lab.shell("m", "docker swarm init");
-  expect(lab.shell("m", "docker service create example/app").stderr).toBe(
+  expect(lab.shell("m", "docker service create --no-resolve-image example/app").stderr).toBe(
     "docker: the service does not converge: the image example/app is unknown; declare it in the lab file: `images: { example/app: { http: 80 } }`\n",
   );
 });
@@ -91,4 +91,12 @@ test("waiting for a task that no node accepts ends with its reason", () => {
   const { status, stderr } = lab.shell("m", "docker service create --constraint node.role==worker nginx");
   expect([status, stderr]).toEqual([1, expect.stringContaining("Ctrl-C: no suitable node")]);
   expect(lab.shell("m", "docker service ls --format '{{.Replicas}}'").stdout).toBe("0/1\n");
+});
+
+test("the warning about a digest precedes the service's ID", () => {
+  const lab = createLab({ source: SOURCE });
+  lab.shell("m", "docker swarm init");
+  expect(lab.shell("m", "docker service create -d example/app").text).toMatch(
+    /^image example.*\n\n\w{25}\n$/s,
+  );
 });

@@ -8,8 +8,8 @@ beforeAll(() => {
 });
 
 test("wait prints the exit codes", () => {
-  d.m("docker run -d --name a busybox sleep 5; docker run -d --name b busybox sh -c 'exit 3'");
-  expect(d.text("docker wait a b")).toBe("0\n3\n");
+  d.m("docker run -d --name aa busybox sleep 5; docker run -d --name bb busybox sh -c 'exit 3'");
+  expect(d.text("docker wait aa bb")).toBe("0\n3\n");
 });
 
 test("rename works unless the name is in use", () => {

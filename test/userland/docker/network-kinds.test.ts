@@ -7,14 +7,14 @@ test("macvlan containers are reachable on the physical network, except from thei
   const options =
     "--subnet 192.168.200.0/24 --ip-range 192.168.200.64/28 --gateway 192.168.200.1 --aux-address x=192.168.200.65";
   d.m(`docker network create -d macvlan ${options} -o parent=eth0 mv`);
-  d.m("docker run -d --name a --network mv whoami; docker run -d --name b --network mv whoami");
-  expect(d.text("docker inspect -f '{{.NetworkSettings.Networks.mv.IPAddress}}' a b")).toBe(
+  d.m("docker run -d --name aa --network mv whoami; docker run -d --name bb --network mv whoami");
+  expect(d.text("docker inspect -f '{{.NetworkSettings.Networks.mv.IPAddress}}' aa bb")).toBe(
     "192.168.200.64\n192.168.200.66\n",
   );
   const received = (command: string): string =>
     d.text(`${command} | grep -o '. packets received\\|. received'`);
-  expect(received("docker exec a ping -c1 b")).toBe("1 packets received\n");
-  expect(received("docker exec a ping -c1 -W1 192.168.200.10")).toBe("0 packets received\n");
+  expect(received("docker exec aa ping -c1 bb")).toBe("1 packets received\n");
+  expect(received("docker exec aa ping -c1 -W1 192.168.200.10")).toBe("0 packets received\n");
   expect(received("ping -c1 -W1 192.168.200.64")).toBe("0 received\n");
   expect(d.lab.shell("pc", "curl -s 192.168.200.64 | sed -n 3p; arp -n 192.168.200.66 | wc -l").stdout).toBe(
     "IP: 192.168.200.64\n1\n",
@@ -22,7 +22,7 @@ test("macvlan containers are reachable on the physical network, except from thei
   expect(d.m("docker network create -d macvlan -o parent=eth0 --subnet 10.9.0.0/24 other").stderr).toContain(
     "is already using parent interface eth0",
   );
-  d.m("docker rm -f a b; docker network rm mv");
+  d.m("docker rm -f aa bb; docker network rm mv");
   expect(received("ping -c1 -W1 192.168.200.1")).toBe("1 received\n");
 });
 
@@ -31,8 +31,8 @@ test("--config-from applies the settings of a config-only network", () => {
   d.m(
     "docker network create --config-only --subnet 10.77.0.0/16 --ip-range 10.77.5.0/24 cfg; docker network create --config-from cfg n",
   );
-  d.m("docker run -d --name c --network n whoami");
-  expect(d.text("docker inspect -f '{{.NetworkSettings.Networks.n.IPAddress}}' c")).toBe("10.77.5.1\n");
+  d.m("docker run -d --name cc --network n whoami");
+  expect(d.text("docker inspect -f '{{.NetworkSettings.Networks.n.IPAddress}}' cc")).toBe("10.77.5.1\n");
   expect(d.text("docker network ls --format '{{.Name}} {{.Driver}}' --filter type=custom")).toBe(
     "cfg null\nn bridge\n",
   );

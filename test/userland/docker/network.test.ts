@@ -9,10 +9,10 @@ test("a bridge gets the configured name, addresses and MTU", () => {
   text(
     `docker network create --subnet 10.5.0.0/16 --ip-range 10.5.7.0/24 --gateway 10.5.0.1 --aux-address x=10.5.7.0 --aux-address y=10.5.7.1 -o ${BRIDGE}.name=br5 -o com.docker.network.driver.mtu=1400 --label a=b five`,
   );
-  text("docker run -d --name a --network five busybox top");
+  text("docker run -d --name aa --network five busybox top");
   expect(
     text(
-      "docker exec a ip -4 -o addr show eth0 | awk '{print $4}'; docker exec a cat /sys/class/net/eth0/mtu",
+      "docker exec aa ip -4 -o addr show eth0 | awk '{print $4}'; docker exec aa cat /sys/class/net/eth0/mtu",
     ),
   ).toBe("10.5.7.2/16\n1400\n");
   expect(
@@ -43,12 +43,12 @@ test("published ports work over a docker_gwbridge with a custom subnet", () => {
 test("publishing fails without Docker's chains and releases the port", () => {
   const { m, text } = dockerLab({}, { swarm: false });
   m("iptables -t nat -F; iptables -t nat -X");
-  const refused = m("docker run -d --name a -p 81:80 nginx");
+  const refused = m("docker run -d --name aa -p 81:80 nginx");
   expect(refused.status).toBe(125);
   expect(refused.stderr.replace(/[0-9a-f]{64}/, "ID")).toBe(
-    "docker: Error response from daemon: driver failed programming external connectivity on endpoint a (ID):  (iptables failed: iptables --wait -t nat -A DOCKER -p tcp -d 0/0 --dport 81 -j DNAT --to-destination 172.17.0.2:80 ! -i docker0: iptables: No chain/target/match by that name.\n (exit status 1)).\n",
+    "docker: Error response from daemon: driver failed programming external connectivity on endpoint aa (ID):  (iptables failed: iptables --wait -t nat -A DOCKER -p tcp -d 0/0 --dport 81 -j DNAT --to-destination 172.17.0.2:80 ! -i docker0: iptables: No chain/target/match by that name.\n (exit status 1)).\n",
   );
-  expect(text("iptables -t nat -N DOCKER; docker start a")).toBe("a\n");
+  expect(text("iptables -t nat -N DOCKER; docker start aa")).toBe("aa\n");
 });
 
 test("prune removes swarm networks first and keeps config-only networks", () => {
@@ -63,12 +63,12 @@ test("prune removes swarm networks first and keeps config-only networks", () => 
 
 test("network connect validates its options for a stopped container", () => {
   const { m } = dockerLab({}, { swarm: false });
-  m("docker network create plain; docker create --name c alpine");
-  expect(m("docker network connect --ip 172.18.0.9 plain c").stderr).toContain(
+  m("docker network create plain; docker create --name cc alpine");
+  expect(m("docker network connect --ip 172.18.0.9 plain cc").stderr).toContain(
     "supported only when connecting to networks with user configured subnets",
   );
   expect(
-    m("docker network connect --alias x plain c && docker network connect --alias x bridge c").stderr,
+    m("docker network connect --alias x plain cc && docker network connect --alias x bridge cc").stderr,
   ).toContain("network-scoped alias is supported only for containers in user defined networks");
 });
 

@@ -45,12 +45,12 @@ describe("a host address in --publish", () => {
     text("docker run -d -p 127.0.0.1:8080:80 nginx");
     expect(on("a", "docker run -d -p 192.168.200.1:8080:80 nginx").status).toBe(0);
     const publishError = (place: string): string =>
-      on("a", `docker run -d --name x -p ${place}:80 nginx; docker rm x`).stderr.replace(
+      on("a", `docker run -d --name xx -p ${place}:80 nginx; docker rm xx`).stderr.replace(
         /\([0-9a-f]+\)/,
         "(ID)",
       );
     const head =
-      "docker: Error response from daemon: driver failed programming external connectivity on endpoint x (ID)";
+      "docker: Error response from daemon: driver failed programming external connectivity on endpoint xx (ID)";
     expect(publishError("127.0.0.1:8080")).toBe(
       `${head}: Bind for 127.0.0.1:8080 failed: port is already allocated.\n`,
     );

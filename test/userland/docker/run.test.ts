@@ -12,45 +12,52 @@ test("options that do not affect packets are accepted and shown by inspect", () 
   const args =
     "-m 64m --cpus 1.5 --pids-limit 100 --shm-size 1g --security-opt seccomp=unconfined --ulimit nofile=1024:2048 " +
     "--cap-add net_admin --read-only --tmpfs /run --log-driver json-file --log-opt max-size=1m --restart on-failure:3 --user 1000 --workdir /srv --init";
-  expect(d.m(`docker run -d --name a ${args} nginx`)).toMatchObject({ stderr: "", status: 0 });
+  expect(d.m(`docker run -d --name aa ${args} nginx`)).toMatchObject({ stderr: "", status: 0 });
   const shown =
     "{{.HostConfig.Memory}} {{.HostConfig.NanoCpus}} {{.HostConfig.CapAdd}} {{json .HostConfig.LogConfig}}";
-  expect(d.text(`docker inspect -f '${shown} {{.HostConfig.RestartPolicy.Name}} {{.Config.User}}' a`)).toBe(
+  expect(d.text(`docker inspect -f '${shown} {{.HostConfig.RestartPolicy.Name}} {{.Config.User}}' aa`)).toBe(
     '67108864 1500000000 [CAP_NET_ADMIN] {"Config":{"max-size":"1m"},"Type":"json-file"} on-failure 1000\n',
   );
   expect(d.m("docker run -m much nginx").stderr).toContain("invalid size: 'much'");
 });
 
+test("a container's name needs two characters", () => {
+  expect(dockerLab().m("docker run -d --name a nginx")).toMatchObject({
+    stderr: expect.stringContaining("Invalid container name (a)"),
+    status: 125,
+  });
+});
+
 test("a well-known image listens on its server's ports", () => {
   d.m(
-    "docker run -d --name es elasticsearch:7.17.0; docker run -d --name r redis:6-alpine redis-server --port 7000",
+    "docker run -d --name es elasticsearch:7.17.0; docker run -d --name rr redis:6-alpine redis-server --port 7000",
   );
   const address = (name: string): string =>
     d.text(`docker inspect -f '{{range.NetworkSettings.Networks}}{{.IPAddress}}{{end}}' ${name}`).trim();
-  for (const place of [`${address("es")} 9200`, `${address("es")} 9300`, `${address("r")} 7000`])
+  for (const place of [`${address("es")} 9200`, `${address("es")} 9300`, `${address("rr")} 7000`])
     expect(d.m(`nc -zv -w 2 ${place}`).status).toBe(0);
-  expect(d.m(`nc -z -w 2 ${address("r")} 6379`).status).toBe(1);
+  expect(d.m(`nc -z -w 2 ${address("rr")} 6379`).status).toBe(1);
   expect(d.m("docker run acme/own:1").stderr).toMatch(/images: \{ acme\/own: \{ http: 80 \} \}`\n$/);
 });
 
 test("arguments after the image go to its entrypoint or replace its command", () => {
-  d.m("docker run -d --name a -p 8080:80 containous/whoami -name hello");
+  d.m("docker run -d --name aa -p 8080:80 containous/whoami -name hello");
   expect(d.text("curl -s 127.0.0.1:8080 | head -1")).toBe("Name: hello\n");
   expect(d.text("docker run --rm --entrypoint cat nginx /etc/hostname")).toMatch(/^[0-9a-f]{12}\n$/);
   expect(d.text("docker run --rm redis echo hi")).toBe("hi\n");
 });
 
 test("the host, container and none network modes work", () => {
-  d.m("docker run -d --name h --network host nginx; docker run -d --name a nginx");
+  d.m("docker run -d --name hh --network host nginx; docker run -d --name aa nginx");
   expect(d.lab.shell("pc", "curl -s 192.168.200.10 | head -1").stdout).toBe("Hostname: m\n");
-  expect(d.text("docker inspect -f '{{.HostConfig.NetworkMode}} {{.NetworkSettings.SandboxKey}}' h")).toBe(
+  expect(d.text("docker inspect -f '{{.HostConfig.NetworkMode}} {{.NetworkSettings.SandboxKey}}' hh")).toBe(
     "host /var/run/docker/netns/default\n",
   );
-  expect(d.text("docker run --rm --network container:a busybox wget -qO- 127.0.0.1 | head -1")).toMatch(
+  expect(d.text("docker run --rm --network container:aa busybox wget -qO- 127.0.0.1 | head -1")).toMatch(
     /^Hostname: /,
   );
   expect(d.text("docker run --rm --network none busybox ip -o link | wc -l")).toBe("1\n");
-  expect(d.text("docker rm -f h; ip link show docker0 | wc -l")).toBe("h\n2\n");
+  expect(d.text("docker rm -f hh; ip link show docker0 | wc -l")).toBe("hh\n2\n");
 });
 
 test("container network mode shares the hostname and name servers", () => {
@@ -63,8 +70,8 @@ test("container network mode shares the hostname and name servers", () => {
 });
 
 test("--add-host, --dns, --dns-search and --link configure name resolution", () => {
-  const args = "--add-host db:10.9.9.9 --dns 9.9.9.9 --dns-search corp.example --link a:web";
-  d.m("docker run -d --name a nginx");
+  const args = "--add-host db:10.9.9.9 --dns 9.9.9.9 --dns-search corp.example --link aa:web";
+  d.m("docker run -d --name aa nginx");
   const text = d.text(
     `docker run --rm ${args} busybox sh -c 'cat /etc/resolv.conf; grep -E "db|web" /etc/hosts'`,
   );
@@ -72,8 +79,8 @@ test("--add-host, --dns, --dns-search and --link configure name resolution", () 
 });
 
 test("a container restarts according to its restart policy", () => {
-  d.m("docker run -d --name a --restart on-failure:2 busybox sh -c 'echo run; exit 3'; sleep 5");
-  expect(d.text("docker logs a; docker inspect -f '{{.RestartCount}} {{.State.ExitCode}}' a")).toBe(
+  d.m("docker run -d --name aa --restart on-failure:2 busybox sh -c 'echo run; exit 3'; sleep 5");
+  expect(d.text("docker logs aa; docker inspect -f '{{.RestartCount}} {{.State.ExitCode}}' aa")).toBe(
     "run\nrun\nrun\n2 3\n",
   );
 });
@@ -100,27 +107,27 @@ test("connect and disconnect work on a stopped container and persist across rest
   const interfaces = (name: string): string =>
     d.text(`docker exec ${name} ip -4 -o addr show | grep -o 'eth.*/24'`).replaceAll(/ +inet /g, " ");
   d.m("docker network create --subnet 10.5.1.0/24 one; docker network create --subnet 10.5.2.0/24 two");
-  d.m("docker run -d --name a --network one nginx; docker network disconnect one a");
-  d.m("docker network connect --ip 10.5.1.9 one a; docker restart a");
-  expect(interfaces("a")).toBe("eth0 10.5.1.9/24\n");
-  expect(d.text("docker inspect -f '{{.NetworkSettings.Networks.one.IPAMConfig.IPv4Address}}' a")).toBe(
+  d.m("docker run -d --name aa --network one nginx; docker network disconnect one aa");
+  d.m("docker network connect --ip 10.5.1.9 one aa; docker restart aa");
+  expect(interfaces("aa")).toBe("eth0 10.5.1.9/24\n");
+  expect(d.text("docker inspect -f '{{.NetworkSettings.Networks.one.IPAMConfig.IPv4Address}}' aa")).toBe(
     "10.5.1.9\n",
   );
-  d.m("docker stop a; docker network connect two a; docker network disconnect one a");
+  d.m("docker stop aa; docker network connect two aa; docker network disconnect one aa");
   expect(
-    d.text("docker inspect -f '{{range $name, $at := .NetworkSettings.Networks}}{{$name}}{{end}}' a"),
+    d.text("docker inspect -f '{{range $name, $at := .NetworkSettings.Networks}}{{$name}}{{end}}' aa"),
   ).toBe("two\n");
-  expect(d.m("docker network disconnect one a").stderr).toContain("is not connected to the network one");
-  d.m("docker start a");
-  expect(interfaces("a")).toBe("eth0 10.5.2.2/24\n");
+  expect(d.m("docker network disconnect one aa").stderr).toContain("is not connected to the network one");
+  d.m("docker start aa");
+  expect(interfaces("aa")).toBe("eth0 10.5.2.2/24\n");
 });
 
 test("published ports are discarded in host mode and rejected in container mode", () => {
-  expect(d.m("docker run -d --name h --network host -p 80:80 nginx")).toMatchObject({
+  expect(d.m("docker run -d --name hh --network host -p 80:80 nginx")).toMatchObject({
     stderr: "WARNING: Published ports are discarded when using host network mode\n",
     status: 0,
   });
-  expect(d.m("docker run -d --network container:h -p 80:80 nginx").stderr).toContain(
+  expect(d.m("docker run -d --network container:hh -p 80:80 nginx").stderr).toContain(
     "conflicting options: port publishing and the container type network mode",
   );
 });
@@ -182,7 +189,7 @@ test.each([
   expect(createLab({ source }).shell("m", `${args}; ${shown}`).stdout).toBe("hi\nbind /srv/html\n");
 });
 
-test("docker stop with a negative timeout never kills", () => {
+test("docker stop with aa negative timeout never kills", () => {
   d.m("docker run -d --name aa busybox sleep 100");
   expect(d.text("SECONDS=0; docker stop -t -1 aa; echo $SECONDS")).toMatch(/^aa\n(?:99|100)\n$/);
 });

@@ -95,7 +95,9 @@ Endpoint Mode:	vip
 
 test("nginx exits with 0 on stop, and a Go server without a handler exits with 2", () => {
   d.m(
-    "docker run -d --name n nginx; docker run -d --name w whoami; docker stop n w; docker run -d --name k nginx; docker kill k",
+    "docker run -d --name nn nginx; docker run -d --name ww whoami; docker stop nn ww; docker run -d --name kk nginx; docker kill kk",
   );
-  expect(d.text("docker inspect -f '{{.Name}} {{.State.ExitCode}}' n w k")).toBe("/n 0\n/w 2\n/k 137\n");
+  expect(d.text("docker inspect -f '{{.Name}} {{.State.ExitCode}}' nn ww kk")).toBe(
+    "/nn 0\n/ww 2\n/kk 137\n",
+  );
 });

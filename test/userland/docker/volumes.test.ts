@@ -147,19 +147,19 @@ test.each([
 });
 
 test("writing a file requires its directory to exist", () => {
-  text("docker run -d --name c -v /srv/web:/data alpine sleep 1000");
-  expect(text("echo one > /srv/web/a; docker exec c ls /data")).toBe("a\n");
-  expect(m("docker exec c sh -c 'echo > /none/x; echo > /opt/x; ls /opt'")).toMatchObject({
+  text("docker run -d --name cc -v /srv/web:/data alpine sleep 1000");
+  expect(text("echo one > /srv/web/a; docker exec cc ls /data")).toBe("a\n");
+  expect(m("docker exec cc sh -c 'echo > /none/x; echo > /opt/x; ls /opt'")).toMatchObject({
     stdout: "x\n",
     stderr: "sh: can't create /none/x: nonexistent directory\n",
   });
-  expect(text("docker cp c:/data/a /tmp; docker cp /tmp/a c:/tmp/b; docker exec c ls /tmp; ls /tmp")).toBe(
+  expect(text("docker cp cc:/data/a /tmp; docker cp /tmp/a cc:/tmp/b; docker exec cc ls /tmp; ls /tmp")).toBe(
     "b\na\n",
   );
-  expect(m("docker cp c:/data/a /none/x; docker cp /tmp/a c:/none/x").stderr).toBe(
-    'invalid output path: directory "/none" does not exist\nError: No such container:path: c:/none\n',
+  expect(m("docker cp cc:/data/a /none/x; docker cp /tmp/a cc:/none/x").stderr).toBe(
+    'invalid output path: directory "/none" does not exist\nError: No such container:path: cc:/none\n',
   );
-  expect(m("docker run -d --cidfile /none/x --name d alpine").stderr).toMatch(
+  expect(m("docker run -d --cidfile /none/x --name dd alpine").stderr).toMatch(
     /^docker: failed to create the container ID file: open \/none\/x: no such file or directory\.\n/,
   );
   expect(text("docker ps -aq --filter name=d")).toBe("");

@@ -10,12 +10,12 @@ const a = (command: string): string => lab.shell("a", command).text;
 
 test("hostname shows and sets the name and lists addresses", () => {
   expect(a("hostname; hostname -f; hostname -I")).toBe("a\na\n10.0.0.1 172.17.0.1 \n");
-  a("docker run -d --name c busybox sleep 1000");
-  expect(a("docker exec c hostname -i")).toBe("172.17.0.2\n");
+  a("docker run -d --name cc busybox sleep 1000");
+  expect(a("docker exec cc hostname -i")).toBe("172.17.0.2\n");
   expect(a("hostname b.c.d; hostname; hostname -s; hostname -d; uname -n; hostname a")).toBe(
     "b.c.d\nb\nc.d\nb.c.d\n",
   );
-  expect(a("hostname a_b; docker exec c hostname x; hostname")).toBe(
+  expect(a("hostname a_b; docker exec cc hostname x; hostname")).toBe(
     "hostname: the specified hostname is invalid\nhostname: sethostname: Operation not permitted\na\n",
   );
   expect(() => a("hostnamectl")).toThrow("not modelled: hostnamectl");

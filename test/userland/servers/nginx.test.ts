@@ -125,16 +125,16 @@ test.each([
 
 test("a container that started without a configuration reads one after a restart", () => {
   d.m(
-    "docker run -d --name n -p 99:80 nginx; docker exec n sh -c 'echo \"server { listen 80; return 200 own; }\" > /etc/nginx/conf.d/default.conf'",
+    "docker run -d --name nn -p 99:80 nginx; docker exec nn sh -c 'echo \"server { listen 80; return 200 own; }\" > /etc/nginx/conf.d/default.conf'",
   );
-  expect(d.m("docker exec n nginx -s reload").stderr).toContain("run `docker restart n` to load it");
+  expect(d.m("docker exec nn nginx -s reload").stderr).toContain("run `docker restart nn` to load it");
   expect(pc("curl -s 192.168.200.10:99 | head -c 8")).toBe("Hostname");
-  d.m("docker restart n");
+  d.m("docker restart nn");
   expect(pc("curl -s 192.168.200.10:99")).toBe("own");
 });
 
 test("serves files from a bind mount and from a swarm config", () => {
-  d.m("mkdir /srv/www; docker run -d --name w -p 97:80 -v /srv/www:/usr/share/nginx/html nginx; sleep 1");
+  d.m("mkdir /srv/www; docker run -d --name ww -p 97:80 -v /srv/www:/usr/share/nginx/html nginx; sleep 1");
   expect(d.text("echo later > /srv/www/index.html; curl -s localhost:97")).toBe("later\n");
   d.m("echo hello > index.html; docker config create page index.html");
   d.m(

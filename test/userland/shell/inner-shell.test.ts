@@ -23,11 +23,11 @@ function typing(...setUp: string[]) {
   return type;
 }
 
-const CONTAINER = "docker run -d --name c --hostname box -e COLOUR=red alpine sleep 9999";
+const CONTAINER = "docker run -d --name cc --hostname box -e COLOUR=red alpine sleep 9999";
 
 test("docker exec -it opens a shell with the container's name, variables and addresses", () => {
   const type = typing(CONTAINER, "export COLOUR=host");
-  expect(type("docker exec -it -e SIZE=2 c sh")).toBe("");
+  expect(type("docker exec -it -e SIZE=2 cc sh")).toBe("");
   expect(type("hostname; echo $COLOUR $SIZE $HOME")).toBe("box\nred 2 /root");
   expect(type("ip -4 addr show eth0 | grep -c 172.17.0.2")).toBe("1");
   expect(type("nosuch")).toBe("sh: nosuch: not found[127]");
@@ -50,7 +50,7 @@ test("exit leaves one nested shell, and the outer command line continues", () =>
 
 test("docker run -it ends with its shell; without -i the shell has no input", () => {
   const type = typing();
-  type("docker run -it --rm --name t alpine");
+  type("docker run -it --rm --name tt alpine");
   expect(type("exit 3")).toBe("[3]");
   expect(type("docker ps -a | wc -l")).toBe("1");
   expect(type("docker run --rm alpine sh; hostname")).toBe("m");
@@ -77,14 +77,14 @@ test("a nested shell survives unsupported and non-terminating commands", () => {
 });
 
 test("open shells exit at the end of a lab file", () => {
-  const page = `${PAGE}\`\`\`console\nm$ ${CONTAINER} > /dev/null\nm$ docker exec -it c sh\nm$ hostname\nbox\n\`\`\`\n`;
+  const page = `${PAGE}\`\`\`console\nm$ ${CONTAINER} > /dev/null\nm$ docker exec -it cc sh\nm$ hostname\nbox\n\`\`\`\n`;
   const lab = createLab({ source: page });
   expect(lab.results.map(({ ok }) => ok)).toEqual([null, null, true]);
   expect(lab.shell("m", "hostname").text).toBe("m\n");
 });
 
 test("ps in a container lists only its processes, with container PIDs", () => {
-  const type = typing(CONTAINER, "sleep 999 &", "docker exec -it c sh", "sleep 500 &");
+  const type = typing(CONTAINER, "sleep 999 &", "docker exec -it cc sh", "sleep 500 &");
   expect(type("ps | awk '{ print $1, $4, $5 }'")).toBe("PID COMMAND \n1 sleep 9999\n2 sh \n3 sh \n4 ps");
   expect(type("echo $$ $!; kill $!; kill 99")).toBe("2 3\nsh: kill: (99) - No such process[1]");
   type("exit");
@@ -93,16 +93,16 @@ test("ps in a container lists only its processes, with container PIDs", () => {
 });
 
 test("a container has its own root directory, and its processes end with it", () => {
-  const type = typing(CONTAINER, "docker exec -it c sh");
+  const type = typing(CONTAINER, "docker exec -it cc sh");
   expect(type("ls / | head -3; ls -p /etc | grep -v /; [ -d /home ] && echo there")).toBe(
     "bin\ndev\netc\ngroup\nhostname\nhosts\npasswd\nresolv.conf\nthere",
   );
-  const other = typing(CONTAINER, "docker exec c sleep 800 &", "sleep 1", "docker kill c");
+  const other = typing(CONTAINER, "docker exec cc sleep 800 &", "sleep 1", "docker kill cc");
   expect(other("ps | grep -c sleep")).toBe("0[1]");
 });
 
 test("edits to /etc/hosts and /etc/resolv.conf apply to their own machine or container", () => {
-  const type = typing(CONTAINER, "docker exec -it c sh");
+  const type = typing(CONTAINER, "docker exec -it cc sh");
   type("echo 192.168.200.10 boss >> /etc/hosts");
   expect(type("tail -2 /etc/hosts; ping -c1 boss | head -1")).toBe(
     "172.17.0.2\tbox\n192.168.200.10 boss\nPING boss (192.168.200.10): 56 data bytes",
@@ -118,9 +118,9 @@ test("edits to /etc/hosts and /etc/resolv.conf apply to their own machine or con
 });
 
 test("docker run -dit keeps its shell running; options after the image go to its server", () => {
-  const type = typing("docker run -dit --name d alpine", "docker run -d --name e alpine sh", "sleep 2");
-  expect(type("docker ps --format '{{.Names}}'")).toBe("d");
-  type("docker exec -it d sh");
+  const type = typing("docker run -dit --name dd alpine", "docker run -d --name ee alpine sh", "sleep 2");
+  expect(type("docker ps --format '{{.Names}}'")).toBe("dd");
+  type("docker exec -it dd sh");
   expect(type("ps | sed -n 2p; exit")).toBe("    1 root      0:00 /bin/sh");
   type("docker run -d -p 8080:90 containous/whoami -name hello --port=90");
   expect(type("curl -s 127.0.0.1:8080 | head -1")).toBe("Name: hello");

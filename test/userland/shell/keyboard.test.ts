@@ -12,7 +12,7 @@ machines: { m: { lan: 192.168.200.10, docker: true } }
 
 const { live } = new LabFileRun(loadLabFile("x.md", PAGE), { traces: false, recordRun: false });
 live.watchTerminal("m", () => {}, 80);
-for (const command of ["seq 3 > f", "docker swarm init", "docker run -d --name a nginx"])
+for (const command of ["seq 3 > f", "docker swarm init", "docker run -d --name aa nginx"])
   live.shell("m", command);
 
 /** Runs a command until it exits or waits for input, for at most one minute. */
@@ -33,7 +33,7 @@ test.each([
   "sort",
   "read x",
   "nc -l 99 & sleep 1; nc 127.0.0.1 99",
-  "docker exec -i a cat",
+  "docker exec -i aa cat",
   "iptables-restore",
 ])("%s waits for input", (command) => {
   expect(outcomeOf(command)).toBe("reads");
@@ -41,8 +41,8 @@ test.each([
 
 test.each([
   "cat f; grep 1 f; head -1 f; awk '{ print }' f; sed -n 1p f; sort f; wc -l f; column f; diff f f; tee g < f",
-  "seq 2 | xargs -n1 echo; while read l; do docker exec a hostname; done < f; for i in 1 2; do sh -c 'cat f'; done",
-  "docker exec a cat; docker run --rm alpine cat; docker ps; docker service ls",
+  "seq 2 | xargs -n1 echo; while read l; do docker exec aa hostname; done < f; for i in 1 2; do sh -c 'cat f'; done",
+  "docker exec aa cat; docker run --rm alpine cat; docker ps; docker service ls",
   "docker network create x; docker network rm x",
   "iptables -S; iptables-save | iptables-restore; ipvsadm -Ln; sysctl -p; ip -batch f; nft list ruleset; nft -f f",
   "curl -s 127.0.0.1:99; nc -z 127.0.0.1 22; ping -c1 127.0.0.1; dig +time=1 +tries=1 x",

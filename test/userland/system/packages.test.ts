@@ -20,8 +20,8 @@ docker.io is already the newest version (N/A).
 0 upgraded, 0 newly installed, 0 to remove and 0 not upgraded.
 `,
   );
-  a("docker run -d --name web nginx; docker run -d --name c alpine sleep 1d");
-  const ask = "docker exec c sh -c 'apk add --no-cache -q curl && curl -s 172.17.0.2 | head -1'";
+  a("docker run -d --name web nginx; docker run -d --name cc alpine sleep 1d");
+  const ask = "docker exec cc sh -c 'apk add --no-cache -q curl && curl -s 172.17.0.2 | head -1'";
   expect(a(ask)).toBe(`Hostname: ${a("docker ps -qf name=web")}`);
 });
 

@@ -116,12 +116,9 @@ function containerSettings(flags: Flags, verb: Verb, context: DockerContext): Co
   };
 }
 
-/**
- * Validates a container name and strips its leading slash. Throws DockerError. Unlike the real daemon, this
- * accepts one-character names.
- */
+/** Validates a container name and strips its leading slash. Throws DockerError. */
 export function containerName(given: string): string {
-  if (!/^\/?[a-zA-Z0-9][\w.-]*$/.test(given))
+  if (!/^\/?[a-zA-Z0-9][\w.-]+$/.test(given))
     throw new DockerError(`Invalid container name (${given}), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed`);
   return given.replace("/", "");
 }

@@ -39,22 +39,16 @@ export function digestWarning(image: string): string {
 /** Prints the service name or ID and, unless detached, waits for it to converge. */
 function* printAndWait(
   service: string,
-  stderr: string,
+  warning: string,
   flags: Flags,
   context: DockerContext,
 ): Coroutine<ToolOutput> {
-  const quiet = flags.on("quiet");
-  const detached = flags.on("detach");
-  const { columns, isTerminal, print, printError } = context.tool;
-  const isScreen = columns !== undefined && !quiet && !detached;
-  // The warning normally comes first. Existing lab files expect it after the other output.
-  const warnsFirst = printError !== undefined && (isScreen || isTerminal === false);
-  if (warnsFirst) printError(stderr);
-  const left = warnsFirst ? "" : stderr;
-  if (detached) return ok(`${service}\n`, left);
+  const { print, printError = print } = context.tool;
+  printError(warning);
+  if (flags.on("detach")) return ok(`${service}\n`);
   print(`${service}\n`);
-  const error = yield* waitForService(service, context, quiet);
-  return error === null ? ok("", left) : failed(`${left}${error}`, 1);
+  const error = yield* waitForService(service, context, flags.on("quiet"));
+  return error === null ? ok("") : failed(error, 1);
 }
 
 /** Resolves the values of each network flag in `options`. */

@@ -187,8 +187,8 @@ test("wg-quick works in a container", () => {
   lab.shell("pc", `printf '${conf.replaceAll("\n", "\\n")}' > /etc/wireguard/wg0.conf`);
   lab.shell(
     "pc",
-    "docker run -d --name c --privileged -v /etc/wireguard:/etc/wireguard nicolaka/netshoot sleep 1d",
+    "docker run -d --name cc --privileged -v /etc/wireguard:/etc/wireguard nicolaka/netshoot sleep 1d",
   );
-  expect(lab.shell("pc", "docker exec c wg-quick up wg0").status).toBe(0);
-  expect(lab.shell("pc", "docker exec c wg show wg0 peers").stdout).toBe(`${B.pub}\n`);
+  expect(lab.shell("pc", "docker exec cc wg-quick up wg0").status).toBe(0);
+  expect(lab.shell("pc", "docker exec cc wg show wg0 peers").stdout).toBe(`${B.pub}\n`);
 });
