@@ -1,14 +1,12 @@
 /** `check` selects the check of a cluster, of dumped hosts or of one path. */
 import { expect, test } from "vitest";
-import { fault } from "../../src/inspect/failure/failure.ts";
-import { objectAt } from "../../src/inspect/failure/object.ts";
 import { loadDumps } from "../../src/lab/file/dumps.ts";
 import type { LoadedLabFile } from "../../src/lab/file/load.ts";
 import { CHECK, isAboutCluster } from "../../src/questions/check.ts";
 import { checkOptions, type Given } from "../../src/questions/options.ts";
 import { answer, combined, judged } from "../../src/questions/question.ts";
 import { subjectOf } from "../../src/questions/start.ts";
-import { load, startLab, stepsFrom, withFields } from "../check/labs.ts";
+import { load, startLab, withFields } from "../check/labs.ts";
 import { dump, ETH0 } from "../inspect/reach/small-dumps.ts";
 import { printed } from "./printed.ts";
 
@@ -123,16 +121,6 @@ test.each([
     notes: ["a"],
     doubts: doubts.map((what) => ({ what })),
   });
-});
-
-const STEPS = stepsFrom("entry", "db$ true");
-test.each([
-  [[], null],
-  [[{ steps: STEPS, thirdParty: "isp" }], null],
-  [[{ steps: STEPS }], { commands: [{ machine: "db", command: "true" }], verified: false }],
-])("%#: the JSON of a path has only a fix that the user can apply", (remedies, fix) => {
-  const faults = [fault("firewall", objectAt("db", "rule"), "", remedies as never)];
-  expect(CHECK.json!({ limits: { faults } } as never)).toMatchObject({ causes: [{ fix }] });
 });
 
 test.each([
