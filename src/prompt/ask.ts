@@ -49,7 +49,7 @@ export function parseOptions<Table extends OptionTable>(
 export function askAtPrompt(
   question: Question,
   live: LiveLab,
-  typed: TypedCommands,
+  typed: Pick<TypedCommands, "labFile">,
   machine: string,
   args: string,
   output: Output,

@@ -19,8 +19,8 @@ export interface Job {
   readonly text: string;
   finish(result: ShellResult): void;
   abort(): void;
-  /** Receives each line that the user types for the command to read. */
-  input?(line: string): void;
+  /** Receives each line that the user types for the command to read, and null for Ctrl-D. */
+  input?(line: string | null): void;
   /** Called when the user presses Ctrl-C. */
   interrupted?(): void;
 }
@@ -34,7 +34,7 @@ export interface CommandHistory {
 
 /** Records the commands and their packets. */
 export interface CommandLog {
-  readonly typed: TypedCommands;
+  readonly typed: Pick<TypedCommands, "labFile">;
   /** Called when a command starts. */
   begin(machine: string, text: string): Job;
   /** Runs `work`, whose packets are not requests of the user. */

@@ -48,10 +48,14 @@ export class LabWait {
     return new LabWait(lab, now + durationNs, screen, new Skip(lab, durationNs));
   }
 
-  advance(): void {
+  /** Works for one slice of real time, and no further than `limitNs`. */
+  advance(limitNs = Number.POSITIVE_INFINITY): void {
     const startMs = this.screen.wall.nowMs();
-    while (!this.isDone && this.screen.wall.nowMs() - startMs < SLICE_MS)
-      if (this.skip?.advance(STEPS) ?? this.lab.advance(this.untilNs, STEPS)) this.end();
+    const { lab } = this;
+    while (!this.isDone && lab.sim.now < limitNs && this.screen.wall.nowMs() - startMs < SLICE_MS) {
+      const isThere = this.skip?.advance(STEPS) ?? lab.advance(Math.min(this.untilNs, limitNs), STEPS);
+      if (isThere && lab.sim.now >= this.untilNs) this.end();
+    }
     if (this.isDone) return;
     const seconds = (ns: number) => `${Math.floor((ns - this.fromNs) / 1e9)} s`;
     const text = `${seconds(this.lab.sim.now)} of ${seconds(this.untilNs)}`;

@@ -42,18 +42,39 @@ export class PromptGroup {
     return [...this.members].some(({ busyMachine }) => busyMachine === machine);
   }
 
+  /** Advances at full speed towards `untilNs`, and stops at the latest when a command ends. */
+  hurry(untilNs: number): void {
+    const wait = this.running().find((one) => one instanceof LabWait);
+    if (wait !== undefined) wait.advance(untilNs);
+    else this.step(untilNs, Number.POSITIVE_INFINITY);
+    for (const member of this.members) member.poll();
+  }
+
+  private running(): (RunningCommand | LabWait)[] {
+    return [...this.members].flatMap(({ running }) => running ?? []);
+  }
+
+  /** Runs events up to `untilNs` or the first end of a command. Returns false if it stopped after `steps` instead. */
+  private step(untilNs: number, steps: number): boolean {
+    const commands = this.running().filter((one) => one instanceof RunningCommand);
+    if (commands.length === 0) return this.live.lab.advance(untilNs, steps);
+    // The commands take turns, because each checks only its own limits.
+    for (let i = 0; i < steps; i++)
+      if (commands.some(({ isDone }) => isDone) || commands[i % commands.length].advance(untilNs, 1))
+        return true;
+    return false;
+  }
+
   private advance(): void {
     if (this.isHeld) return;
     const { clock } = this;
-    const running = [...this.members].map((member) => member.running);
+    const running = this.running();
     const wait = running.find((one) => one instanceof LabWait);
-    const commands = running.filter((one) => one instanceof RunningCommand);
     if (wait !== undefined) {
       wait.advance();
       clock.wake();
-    } else if (commands.length > 0)
-      clock.advance((untilNs, steps) => commands.every((one) => one.advance(untilNs, steps)));
-    else if (!clock.frozen) clock.advance();
+    } else if (running.length > 0 || !clock.frozen)
+      clock.advance((untilNs, steps) => this.step(untilNs, steps));
     for (const member of this.members) member.poll();
   }
 }

@@ -22,6 +22,8 @@ export interface PromptOptions {
   /** The machine at which the prompt starts, or `lab`. */
   readonly machine: string;
   readonly dispatcher: Dispatcher;
+  /** Called with each command before the dispatcher gets it. */
+  onCommand?(machine: string, command: string): void;
   /** Called when the outermost shell exits. Returns false to show the prompt again. */
   onExit(status: number): boolean;
   /** Called for an internal error. */
@@ -31,6 +33,8 @@ export interface PromptOptions {
 export class Prompt implements GroupMember {
   running: RunningCommand | LabWait | null = null;
   busyMachine: string | null = null;
+  /** True while a program reads from the keyboard. */
+  programReads = false;
   readonly keys: Keys;
   private readonly group: PromptGroup;
   private readonly live: LiveLab;
@@ -46,8 +50,6 @@ export class Prompt implements GroupMember {
   private isClosed = false;
   /** The output on the cursor's line. */
   private lastLine = "";
-  /** True while a program reads from the keyboard. */
-  private programReads = false;
   /** True during work that ends within one call, such as Ctrl-D. Output during that time is foreground output. */
   private isWorking = false;
 
@@ -90,10 +92,7 @@ export class Prompt implements GroupMember {
    * machine or this prompt is busy, and whatever `work` throws.
    */
   perform<T>(machine: string, command: string, work: () => T): T {
-    this.assertIdle(this.busyMachine ?? machine);
-    this.watch(machine);
-    this.write(`\r\x1b[J${this.promptOf(machine)}${command.replaceAll("\n", "\n> ")}\n`);
-    this.addToHistory(command);
+    this.echo(machine, command);
     this.isWorking = true;
     try {
       return work();
@@ -102,6 +101,14 @@ export class Prompt implements GroupMember {
       this.group.clock.synchronize();
       this.showPrompt();
     }
+  }
+
+  /** Starts a command as if it had been typed. Throws UsageError if the machine or this prompt is busy. */
+  enter(machine: string, command: string): void {
+    this.echo(machine, command);
+    this.keys.hold();
+    this.attempt(() => this.execute(machine, command));
+    if (this.running === null) this.showPrompt();
   }
 
   /** Shows the prompt if the command has ended, or lets the user answer it. */
@@ -124,6 +131,19 @@ export class Prompt implements GroupMember {
     this.showPrompt();
   }
 
+  private echo(machine: string, command: string): void {
+    this.assertIdle(this.busyMachine ?? machine);
+    this.watch(machine);
+    const at = machine === this.machine ? "" : `@${machine} `;
+    this.write(`\r\x1b[J${this.promptOf(this.machine)}${at}${command.replaceAll("\n", "\n> ")}\n`);
+    this.addToHistory(command);
+  }
+
+  private dispatch(machine: string, command: string): Job | null {
+    this.options.onCommand?.(machine, command);
+    return this.options.dispatcher.dispatch(machine, command);
+  }
+
   private promptOf(machine: string): string {
     return this.live.innerShells(machine).at(-1)?.prompt ?? `${machine}$ `;
   }
@@ -144,7 +164,7 @@ export class Prompt implements GroupMember {
   private sendInput(text: string | null): void {
     this.programReads = false;
     this.keys.hold();
-    if (text !== null) this.job?.input?.(text);
+    this.job?.input?.(text);
     if (this.running instanceof RunningCommand) this.running.input(text);
     this.wake();
   }
@@ -274,7 +294,7 @@ export class Prompt implements GroupMember {
     this.watch(machine);
     group.release();
     const before = live.lab.sim.now;
-    this.job = this.options.dispatcher.dispatch(machine, command);
+    this.job = this.dispatch(machine, command);
     // `check` and `trace` advance virtual time, and the wall clock must not have to catch up.
     if (live.lab.sim.now > before) group.clock.synchronize();
     if (this.job === null) return;
@@ -329,7 +349,7 @@ export class Prompt implements GroupMember {
   /** Ends the innermost shell, and records that as its `exit` command. */
   private endShell(): void {
     this.assertIdle(this.machine);
-    this.job = this.options.dispatcher.dispatch(this.machine, "exit");
+    this.job = this.dispatch(this.machine, "exit");
     this.isWorking = true;
     try {
       const result = this.live.endShell(this.machine);

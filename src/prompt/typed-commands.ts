@@ -8,25 +8,26 @@ import { ShellCalls, withCommands } from "../lab/file/shell-calls.ts";
 import type { Job } from "./dispatcher.ts";
 
 /** A loop survives Ctrl-C while its program handles the signal, as `ping` does. */
-export const LOOP = /\bdone\s*$/;
+const LOOP = /\bdone\s*$/;
 
 const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
 /**
- * Returns a command line that gets SIGINT after `seconds`, and exits with its own status. A loop gets SIGTERM instead
+ * Returns a command line that gets a signal after `seconds`, and exits with its own status. A loop gets SIGTERM instead
  * and exits with 0, so that it is judged by its packets.
  */
-export function withTimeLimit(text: string, seconds: number): string {
-  const command = /[;|&\n]/.test(text) ? `sh -c ${quoted(text)}` : text;
-  if (LOOP.test(text)) return `timeout ${seconds} ${command}; true`;
-  return `timeout --preserve-status -s INT ${seconds} ${command}`;
+export function withTimeLimit(text: string, seconds: number, signal = "INT"): string {
+  const isList = /[;|&\n]/.test(text);
+  // A new shell lacks the variables that are not exported.
+  const names = new Set(isList ? text.match(/(?<=\$\{?)[A-Za-z_]\w*/g) : []);
+  const timeout = `${[...names].map((name) => `${name}="$${name}" `).join("")}timeout`;
+  const command = isList ? `sh -c ${quoted(text)}` : text;
+  if (LOOP.test(text)) return `${timeout} ${seconds} ${command}; true`;
+  return `${timeout} --preserve-status -s ${signal} ${seconds} ${command}`;
 }
 
-/** Returns a command line that supplies the lines which the user typed for `text` to read. */
-export function withInput(text: string, lines: readonly string[]): string {
-  if (lines.length === 0) return text;
-  return `printf %s ${lines.map(quoted).join(" ")} | { ${text}; }`;
-}
+/** Returns a command that prints the lines which the user typed for a program. */
+export const printing = (lines: readonly string[]): string => `printf %s ${lines.map(quoted).join(" ")}`;
 
 export class TypedCommands {
   private readonly run: LabFileRun;
@@ -51,7 +52,7 @@ export class TypedCommands {
     return {
       ...job,
       input(line) {
-        input.push(line);
+        if (line !== null) input.push(line);
         job.input?.(line);
       },
       interrupted() {
@@ -59,7 +60,7 @@ export class TypedCommands {
         job.interrupted?.();
       },
       finish: (result) => {
-        const text = withInput(job.text, input);
+        const text = input.length === 0 ? job.text : `${printing(input)} | { ${job.text}; }`;
         const seconds = Math.max(1, Math.round((sim.now - atNs) / SEC));
         const limited = machine === "lab" ? `wait ${seconds}s` : withTimeLimit(text, seconds);
         const ended = isInterrupted && LOOP.test(text) ? { ...result, status: 0 } : result;

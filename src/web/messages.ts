@@ -2,7 +2,7 @@
 import type { Cause, FixCommand } from "../inspect/types.ts";
 import type { ExplainProgress, Explanation, Request } from "../questions/explain/types.ts";
 import type { Report, ReportCapture, ReportCheck } from "../report/model.ts";
-import type { JournalEntry, LabSource, Work } from "./work.ts";
+import type { LabSource, Work } from "./work.ts";
 
 /** An error in a lab file. */
 export interface LabFileProblem {
@@ -15,6 +15,7 @@ export interface LabFileProblem {
 export interface GuideCommand extends FixCommand {
   /** The index of the first line of its code block. */
   readonly block: number;
+  readonly isRequest: boolean;
 }
 
 /** A command that sent requests, or that tried to. */
@@ -130,6 +131,8 @@ export interface LabStatus {
   readonly progress: { readonly done: number; readonly total: number; readonly text: string } | null;
   /** The error in the text that was opened or validated last. */
   readonly problem: LabFileProblem | null;
+  /** The last text that was valid, and the terminals of its lab. */
+  readonly validated: { readonly text: string; readonly terminals: readonly string[] } | null;
 }
 
 export type WorkerMessage =
@@ -138,12 +141,7 @@ export type WorkerMessage =
   | { readonly kind: "output"; readonly terminal: string; readonly text: string }
   /** A command that was not typed starts in this terminal. */
   | { readonly kind: "reveal"; readonly terminal: string }
-  /** `running` has the commands that have not ended, as if they had been interrupted now. */
-  | {
-      readonly kind: "journal";
-      readonly journal: readonly JournalEntry[];
-      readonly running: readonly JournalEntry[];
-    }
+  | { readonly kind: "journal"; readonly journal: Work["journal"] }
   | ({ readonly kind: "walk" } & HostWalk)
   | { readonly kind: "notice"; readonly text: string }
   | { readonly kind: "file"; readonly name: string; readonly content: Uint8Array | string }

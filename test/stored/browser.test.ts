@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { unpackWork } from "../../src/web/page/share-link.ts";
-import { storedDraft, storedWork } from "../../src/web/page/storage.ts";
-import type { Work } from "../../src/web/work.ts";
+import { OpenWork, storedWork } from "../../src/web/page/storage.ts";
+import { commandsOf, type Work } from "../../src/web/work.ts";
 import { Session } from "../../src/web/worker/session.ts";
 
 const read = (name: string): string => readFileSync(new URL(`browser/${name}`, import.meta.url), "utf8");
@@ -21,7 +21,10 @@ function replayed(work: Work): string {
 }
 
 function expectWhole(work: Work): void {
-  expect(work).toMatchObject({ name, text, files, journal });
+  expect(work).toMatchObject({ name, text, files });
+  expect(commandsOf(work.journal)).toMatchObject(
+    journal.map(({ interrupted, ...entry }: Record<string, unknown>) => entry),
+  );
   const shown = replayed(work);
   for (const entry of journal) expect(shown).toContain(entry.text);
   expect(shown).toContain("2 packets transmitted, 2 received");
@@ -35,5 +38,5 @@ test("stored work of format 1 has them too, and its draft", () => {
   vi.stubGlobal("localStorage", { getItem: (key: string) => STORAGE[key] ?? null });
   onTestFinished(() => void vi.unstubAllGlobals());
   expectWhole(storedWork("hosts")!);
-  expect(storedDraft("hosts")).toContain("# Three hosts in a café");
+  expect(new OpenWork("hosts", storedWork("hosts")!).draft).toContain("# Three hosts in a café");
 });

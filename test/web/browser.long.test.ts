@@ -2,14 +2,14 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { deflateRawSync } from "node:zlib";
-import { type Browser, chromium, type Page } from "playwright-core";
+import { type Browser, type BrowserContext, chromium, type Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { galleryLabs } from "../../src/cli/web/gallery.ts";
 import { type SiteServer, serveSite } from "../../src/cli/web/server.ts";
 import { siteFiles } from "../../src/cli/web/site-files.ts";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
-import { newWork, parseWork } from "../../src/web/work.ts";
+import { commandsOf, newWork, parseWork } from "../../src/web/work.ts";
 import { QUIET } from "../package/browser.ts";
 import { programPath, requires } from "../support/requires.ts";
 import { runsAll, withFurther } from "../support/sample.ts";
@@ -36,13 +36,18 @@ describe("the site in a browser", requires("chromium"), () => {
     server.close();
   });
   afterEach(async () => {
-    await page.close();
+    await page.context().close();
     expect(problems.splice(0)).toEqual([]);
   });
 
   /** Opens the site with empty storage. Console messages, errors and requests to other hosts fail the test. */
   async function open(fragment = "", colorScheme: "light" | "dark" = "light"): Promise<void> {
-    page = await browser.newPage({ viewport: { width: 1280, height: 800 }, colorScheme });
+    const profile = await browser.newContext({ viewport: { width: 1280, height: 800 }, colorScheme });
+    await openTab(profile, fragment);
+  }
+
+  async function openTab(profile: BrowserContext, fragment: string): Promise<void> {
+    page = await profile.newPage();
     page.setDefaultTimeout(TIMEOUT_MS);
     page.on("console", (message) => problems.push(message.text()));
     page.on("pageerror", (error) => problems.push(error.message));
@@ -51,7 +56,8 @@ describe("the site in a browser", requires("chromium"), () => {
   }
 
   const click = (text: string) => page.getByText(text).first().click();
-  const see = (selector: string, hasText: string) => page.locator(selector, { hasText }).first().waitFor();
+  const see = (selector: string, hasText: string | RegExp) =>
+    page.locator(selector, { hasText }).first().waitFor();
 
   async function type(machine: string, line: string): Promise<void> {
     await page.locator(".terminals .tabs").getByText(machine, { exact: true }).click();
@@ -60,13 +66,19 @@ describe("the site in a browser", requires("chromium"), () => {
     await page.keyboard.press("Enter");
   }
 
-  /** Waits until the stored journal has a command with this text that has ended by itself. */
+  /** Waits until the stored journal has a command with this text that has ended. */
   async function ended(text: string): Promise<void> {
     const journal = async () =>
-      parseWork(await page.evaluate<string>("Object.values(localStorage)[0]")).journal;
+      commandsOf(
+        parseWork(
+          await page.evaluate<string>(`localStorage["meshwire.work." + decodeURI(location.hash.slice(5))]`),
+        ).journal,
+      );
     await expect
       .poll(journal, { timeout: TIMEOUT_MS })
-      .toContainEqual(expect.objectContaining({ text: expect.stringContaining(text), interrupted: false }));
+      .toContainEqual(
+        expect.objectContaining({ text: expect.stringContaining(text), endIndex: expect.any(Number) }),
+      );
   }
 
   test("the start page downloads only the files whose size is limited", async () => {
@@ -231,9 +243,138 @@ describe("the site in a browser", requires("chromium"), () => {
     expect(await accessibilityViolations()).toEqual([]);
     await page.getByRole("button", { name: "Share" }).click();
     const link = await page.getByLabel("Link", { exact: true }).inputValue();
-    await page.close();
+    await page.context().close();
     await open(new URL(link).hash);
     await see(".xterm-rows", "set42");
+  });
+
+  const show = (machine: string) =>
+    page.locator(".terminals .tabs").getByText(machine, { exact: true }).click();
+  const button = (name: string) => page.getByRole("button", { name }).click();
+
+  /** Clicks a button, answers its question, and returns that. */
+  async function answer(name: string, reply: "accept" | "dismiss"): Promise<string> {
+    const question = page.waitForEvent("dialog").then(async (dialog) => {
+      await dialog[reply]();
+      return dialog.message();
+    });
+    await button(name);
+    return await question;
+  }
+
+  test("a server in another terminal is there in the search for a fix, a reload and a link", async () => {
+    await open(linkTo(labFile("# T", "a$ true")));
+    await type("b", "iptables -A INPUT -p tcp --dport 9000 -j DROP");
+    await type("b", "whoami --port 9000");
+    await type("a", "curl -s -m 1 10.0.0.2:9000");
+    await see(".fix.verified", "iptables -D INPUT");
+    expect(await page.locator(".why").count()).toBe(1);
+    await type("b", "");
+    await page.keyboard.press("Control+C");
+    await type("b", "iptables -F; whoami --port 9000");
+    await type("a", "curl -s -m 1 10.0.0.2:9000 | head -1");
+    await ended("head");
+    await page.reload();
+    await see(".xterm-rows", "Hostname: b");
+    await button("Share");
+    const link = await page.getByLabel("Link", { exact: true }).inputValue();
+    await page.context().close();
+    await open(new URL(link).hash);
+    await see(".xterm-rows", "Hostname: b");
+    await type("a", "curl -s 10.0.0.2:9000 | grep -c Hostname | sed s/1/still-there/");
+    await see(".xterm-rows > div", /^still-there/);
+  });
+
+  test("two tabs of one lab keep their own commands", async () => {
+    await open(linkTo(labFile("# T", "a$ true")));
+    await type("a", "echo shared >> f");
+    await ended("shared");
+    const first = page;
+    await openTab(page.context(), new URL(page.url()).hash);
+    const second = page;
+    for (const [tab, word] of [
+      [second, "two"],
+      [first, "one"],
+    ] as const) {
+      page = tab;
+      await type("a", `echo ${word} >> f`);
+      await ended(word);
+    }
+    await see(".status", "its own copy");
+    for (const [tab, word] of [
+      [first, "one"],
+      [second, "two"],
+    ] as const) {
+      page = tab;
+      await page.reload();
+      await type("a", "echo =$(cat f)=");
+      await see(".xterm-rows", `=shared ${word}=`);
+    }
+  });
+
+  test("an edit is marked until it is applied, and no button discards work without a question", async () => {
+    const text = labFile("# T", "a$ true");
+    const edited = text.replace("10.0.0.1", "10.0.0.7");
+    await open(linkTo(text));
+    await type("a", "hostname -I");
+    await type("b", "true");
+    await ended("true");
+    await button("Edit the lab file");
+    await page.getByLabel("Text of the lab file").fill(edited.replace("  b:", "  c:"));
+    expect(await answer("Apply and repeat", "dismiss")).toMatch(/\?\s+b\$ true$/);
+    await page.getByLabel("Text of the lab file").fill(edited);
+    await answer("Revert", "dismiss");
+    expect(await answer("Start over with this file", "dismiss")).toContain("a$ hostname -I");
+    await page.reload();
+    await see(".banner", "not applied");
+    await button("Share");
+    await see("dialog", "The link lacks your edit");
+    await button("Close");
+    expect(String(await download("with your edit"))).toBe(edited);
+    expect(String(await download("This lab file, without"))).toBe(text);
+    expect(await accessibilityViolations()).toEqual([]);
+    await button("Show the edit");
+    await button("Apply and repeat");
+    await see(".guide", "true");
+    await show("a");
+    await see(".xterm-rows", "10.0.0.7");
+    expect(await page.locator(".banner").count()).toBe(0);
+    await click("All labs");
+    await answer("Discard", "dismiss");
+    await see(".tiles", "2 commands");
+    await answer("Discard", "accept");
+    expect(await page.evaluate("localStorage.length")).toBe(0);
+  });
+
+  test("a full storage is reported", async () => {
+    await open(linkTo(labFile("# T", "a$ true")));
+    await button("Edit the lab file");
+    await page.evaluate(`for (let size = 1 << 23; size > 0; size >>= 1)
+      try { localStorage["filler" + size] = "x".repeat(size); } catch {}`);
+    await page.getByLabel("Text of the lab file").fill(labFile("# An edit", "a$ true"));
+    await see(".banner", "storage is full");
+  });
+
+  test("the start page opens a lab file with its files", async () => {
+    await open();
+    const files = { "mine.md": labFile("# Mine", "a$ cat note"), note: "from the note" };
+    await page.locator("[type=file]").setInputFiles(
+      Object.entries(files).map(([name, text]) => ({
+        name,
+        mimeType: "text/plain",
+        buffer: Buffer.from(text),
+      })),
+    );
+    await see(".xterm-rows", "from the note");
+    await page.goBack();
+    await see(".tiles", "Mine");
+  });
+
+  test("a request before the guide's commands offers to run them", async () => {
+    await open(linkTo(labFile("# T", "b$ whoami --port 80 &\na$ curl 10.0.0.2")));
+    await type("a", "curl 10.0.0.2");
+    await button("Run them and try again");
+    await see("h2", "The request worked");
   });
 
   test("the share dialog shows the files and commands in the link", async () => {

@@ -38,6 +38,7 @@ test("the start page has a terminal and a Markdown renderer, and no emulator", a
     "preact",
     "punycode.js",
     "uc.micro",
+    "zod",
   ]);
 });
 

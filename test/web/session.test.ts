@@ -1,55 +1,10 @@
 /** Tests the worker's session without a browser, on a wall clock that the test advances. */
 import { expect, test } from "vitest";
 import { explainRequest } from "../../src/questions/explain/explain.ts";
-import type { LabStatus, WorkerMessage } from "../../src/web/messages.ts";
-import { newWork, parseWork, type Work } from "../../src/web/work.ts";
+import { commandsOf, newWork, parseWork } from "../../src/web/work.ts";
 import { loadSource } from "../../src/web/worker/lab-source.ts";
-import { Session } from "../../src/web/worker/session.ts";
 import { labFile } from "./labs.ts";
-
-const WORK = newWork({ name: "t.md", text: labFile("# T", "a$ echo 41\n<n>\nb$ echo <n>0"), files: {} });
-
-class User {
-  readonly session: Session;
-  readonly status: Partial<LabStatus> = {};
-  readonly messages: WorkerMessage[] = [];
-  private nowMs = 0;
-  private readonly timers = new Set<{ atMs: number; callback: () => void }>();
-
-  constructor(work: Work = WORK) {
-    const setTimer = (callback: () => void, delayMs: number) => {
-      const timer = { atMs: this.nowMs + delayMs, callback };
-      this.timers.add(timer);
-      return () => void this.timers.delete(timer);
-    };
-    this.session = new Session(work, { nowMs: () => this.nowMs, setTimer }, (message) => {
-      this.messages.push(structuredClone(message));
-      if (message.kind === "status") Object.assign(this.status, message.status);
-    });
-    this.session.start();
-  }
-
-  /** Types keys, lets `ms` pass, and returns the new output of that terminal. */
-  async type(terminal: string, keys: string, ms = 100): Promise<string> {
-    const from = this.messages.length;
-    this.session.handle({ kind: "keys", terminal, keys });
-    for (const endMs = this.nowMs + ms; this.nowMs < endMs; this.nowMs += 10)
-      for (const timer of [...this.timers])
-        if (timer.atMs <= this.nowMs && this.timers.delete(timer)) timer.callback();
-    await Promise.resolve();
-    return this.messages
-      .slice(from)
-      .map((message) => (message.kind === "output" && message.terminal === terminal ? message.text : ""))
-      .join("");
-  }
-
-  last<Kind extends WorkerMessage["kind"]>(kind: Kind) {
-    return this.messages.findLast((message) => message.kind === kind) as Extract<
-      WorkerMessage,
-      { kind: Kind }
-    >;
-  }
-}
+import { User, WORK } from "./user.ts";
 
 test("a line can be edited, completed and recalled", async () => {
   const user = new User();
@@ -136,7 +91,7 @@ test.each([
     { command: typed, state: "ok", note: expect.stringContaining(note) },
   ]);
   expect(user.last("output").text).toContain(`Hostname: ${server}`);
-  expect(user.last("journal").journal.at(-1)).toMatchObject({ text: typed, interrupted: false });
+  expect(user.last("journal").journal.at(-1)).toMatchObject({ text: typed, endIndex: expect.any(Number) });
 });
 
 test("a repeat of an endless request is interrupted, and keeps its command", async () => {
@@ -145,7 +100,10 @@ test("a repeat of an endless request is interrupted, and keeps its command", asy
   await user.type("a", "\x03");
   user.session.handle({ kind: "repeat", request: user.status.requests![0].id, fix: [] });
   expect(user.status.requests![1]).toMatchObject({ command: "ping 10.0.0.2", state: "ok" });
-  expect(user.last("journal").journal.at(-1)).toMatchObject({ text: "ping 10.0.0.2", interrupted: true });
+  expect(user.last("journal").journal.slice(-2)).toMatchObject([
+    { text: "ping 10.0.0.2" },
+    { input: "\x03" },
+  ]);
 });
 
 test("a fix is verified for a loop that another terminal broke while it ran", async () => {
@@ -200,23 +158,13 @@ test("a request does not show the connections of earlier or concurrent ones", as
 test("a click does not repeat the commands above it that have run", () => {
   const user = new User({ ...WORK, setup: 1 });
   user.session.handle({ kind: "run-guide", index: 1 });
-  expect(user.last("journal").journal.map(({ index }) => index)).toEqual([0, 1]);
+  expect(commandsOf(user.last("journal").journal).map(({ index }) => index)).toEqual([0, 1]);
 });
 
 test("the failure of a command that runs before the clicked one is reported", () => {
   const user = new User({ ...WORK, text: labFile("# T", "a$ cat missing\nb$ true") });
   user.session.handle({ kind: "run-guide", index: 1 });
   expect(user.last("notice").text).toMatch(/failed on a: cat: missing/);
-});
-
-test("a reload keeps the effects of a command that has not ended", async () => {
-  const user = new User();
-  await user.type("a", "echo kept > note; while :; do ping 10.0.0.2; sleep 1; done\r", 1000);
-  const { journal, running } = user.last("journal");
-  expect(journal).toEqual([]);
-  const again = new User({ ...WORK, journal: running });
-  expect(await again.type("a", "cat note\r")).toContain("\nkept\n");
-  expect(again.status.clock!.nowNs).toBeLessThan(5e9);
 });
 
 test("the journal restores wildcards, typed input and interrupted commands", async () => {
@@ -227,14 +175,14 @@ test("the journal restores wildcards, typed input and interrupted commands", asy
   await user.type("a", "\x04");
   await user.type("a", "ping 10.0.0.2 > log\r", 2500);
   await user.type("a", "\x03");
-  const again = new User(parseWork(JSON.stringify({ ...WORK, journal: user.last("journal").journal })));
+  const again = new User(user.stored());
   expect(await again.type("a", "cat note; grep -c icmp_seq log\r")).toContain("it's\n3\n");
   again.session.handle({ kind: "run-guide", index: 1 });
   expect(again.last("journal").journal.at(-1)).toMatchObject({ text: "echo 410", index: 1 });
 });
 
 test.each([
-  [{ ...WORK, version: 2 }, "needs a newer meshwire"],
+  [{ ...WORK, version: 3 }, "needs a newer meshwire"],
   [{ ...WORK, journal: [{ machine: "a" }] }, "does not contain a lab"],
   [null, "does not contain a lab"],
 ])("invalid work %# is rejected", (work, message) => {

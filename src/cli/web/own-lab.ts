@@ -143,7 +143,10 @@ export function ownLab(file: string, warn: (text: string) => void, whole: readon
   );
   const rekeyed = [...(siteText === text ? [] : [name]), ...changed.filter((one) => !redacted.includes(one))];
   const work = newWork(source, use.commands.length);
-  // Work that the browser has stored must not hide a change to the files.
-  const hash = createHash("sha256").update(JSON.stringify(work)).digest("hex").slice(0, 8);
+  // Work that the browser has stored must not hide a change to the files. A new format must not hide that work.
+  const hash = createHash("sha256")
+    .update(JSON.stringify({ ...work, version: 1 }))
+    .digest("hex")
+    .slice(0, 8);
   return { id: `${name}-${hash}`, title: name, group: "Your lab", work, redacted, rekeyed, exposure };
 }

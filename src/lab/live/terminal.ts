@@ -221,10 +221,10 @@ export class RunningCommand {
    * Sends Ctrl-C: the innermost process gets SIGINT. If that kills it, its parent gets SIGINT too, as in a
    * shell. A process with a handler keeps running.
    */
-  interrupt(): void {
+  interrupt(signal = SIGINT): void {
     this.machineConsole.terminal.echo("^C");
     for (const process of this.running.reverse()) {
-      process.kill(SIGINT, true);
+      process.kill(signal, true);
       if (process.killedBy === 0) return;
     }
     this.machineConsole.terminal.echo("\n");

@@ -1,27 +1,22 @@
 /** The editor of the lab file. It marks the line of the first error while the user types. */
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
+import { commandsOf, type JournalCommand } from "../work.ts";
 import type { LabClient } from "./lab-client.ts";
-import { storeDraft, storedDraft } from "./storage.ts";
 
 const VALIDATE_AFTER_MS = 300;
 
 interface EditorProps {
-  readonly id: string;
   readonly client: LabClient;
   /** The text before the user changed it. */
   readonly original: string;
-  readonly onApply: (text: string) => void;
+  readonly onApply: (keepsCommands: boolean) => void;
 }
 
-export function Editor({ id, client, original, onApply }: EditorProps) {
-  const { work, problem } = client.state;
-  const [text, setText] = useState(() => storedDraft(id) ?? work.text);
+export function Editor({ client, original, onApply }: EditorProps) {
+  const { problem } = client.state;
+  const text = client.open.draft;
   const area = useRef<HTMLTextAreaElement>(null);
   const lines = text.split("\n");
-  const change = (next: string) => {
-    setText(next);
-    storeDraft(id, next);
-  };
   useEffect(() => {
     const validate = () => client.post({ kind: "validate", lab: { ...client.state.work, text } });
     // Without a lab, the error may be one that only building it reveals.
@@ -47,7 +42,7 @@ export function Editor({ id, client, original, onApply }: EditorProps) {
           wrap="off"
           rows={lines.length + 1}
           value={text}
-          onInput={(event) => change(event.currentTarget.value)}
+          onInput={(event) => client.edit(event.currentTarget.value)}
         />
       </div>
       <div role="alert">
@@ -57,20 +52,52 @@ export function Editor({ id, client, original, onApply }: EditorProps) {
           </button>
         )}
       </div>
-      <p class="actions">
+      <Actions client={client} original={original} onApply={onApply} />
+    </div>
+  );
+}
+
+function Actions({ client, original, onApply }: EditorProps) {
+  const { work, problem, validated, stopped } = client.state;
+  const { draft, isEdited } = client.open;
+  const typed = commandsOf(work.journal).filter(({ index }) => index < 0);
+  const apply = (lost: readonly JournalCommand[], keepsCommands: boolean) => {
+    const lines = lost.map(({ machine, text }) => `${machine}$ ${text}`).join("\n");
+    if (lost.length === 0 || confirm(`Discard these commands?\n\n${lines}`)) onApply(keepsCommands);
+  };
+  const homeless = typed.filter(({ machine, terminal }) =>
+    [machine, terminal].some((name) => validated?.terminals.includes(name) === false),
+  );
+  const canApply = problem === null && (validated?.text === draft || !isEdited || stopped !== "");
+  const revert = () => {
+    if (!isEdited) client.edit(original);
+    else if (confirm("Discard the edit that you have not applied?")) client.edit(work.text);
+  };
+  return (
+    <p class="actions">
+      {typed.length > 0 && (
         <button
           type="button"
           class="button primary"
-          disabled={problem !== null}
-          onClick={() => onApply(text)}
+          disabled={!canApply}
+          onClick={() => apply(homeless, true)}
         >
-          Start over with this file
+          Apply and repeat my commands
         </button>
-        <button type="button" class="button" disabled={text === original} onClick={() => change(original)}>
-          Revert
-        </button>
-      </p>
-    </div>
+      )}
+      <button
+        type="button"
+        class={typed.length > 0 ? "button" : "button primary"}
+        disabled={!canApply}
+        onClick={() => apply(typed, false)}
+      >
+        Start over with this file
+      </button>
+      <button type="button" class="button" disabled={!isEdited && draft === original} onClick={revert}>
+        Revert
+      </button>
+      {isEdited && <em>Not applied</em>}
+    </p>
   );
 }
 

@@ -4,6 +4,7 @@ import { useEffect } from "preact/hooks";
 import { formatDoubts } from "../../lab/verdict.ts";
 import type { Explanation } from "../../questions/explain/types.ts";
 import type { RequestSummary } from "../messages.ts";
+import { commandsFileOf } from "../work.ts";
 import { ApplyButton } from "./apply-button.tsx";
 import { CommandText } from "./command-text.tsx";
 import type { LabClient } from "./lab-client.ts";
@@ -12,6 +13,15 @@ interface FixPanelProps {
   readonly client: LabClient;
   readonly summary: RequestSummary;
 }
+
+/** Names the file of a line number, and the page's own means in place of a command. */
+export const inPageTerms = (text: string, { state }: LabClient): string =>
+  text
+    .replace(
+      /(?<!runs )\b(line \d+)(?: of the lab file|\b(?! of))/g,
+      (_, line) => `${line} of ${commandsFileOf(state.work)}`,
+    )
+    .replaceAll("`meshwire check`", "the Check tab");
 
 export function FixPanel({ client, summary }: FixPanelProps) {
   const { fixes, progress, stopped } = client.state;
@@ -25,7 +35,7 @@ export function FixPanel({ client, summary }: FixPanelProps) {
       <>
         {search.explanation.doubts.map((doubt) => (
           <p class="fix" key={doubt.what}>
-            {formatDoubts([doubt])}
+            {inPageTerms(formatDoubts([doubt]), client)}
           </p>
         ))}
         <Result client={client} summary={summary} {...search.explanation} />
@@ -50,7 +60,9 @@ function Result({ client, summary, ok, fix, obstacle }: FixPanelProps & Explanat
     );
   if (fix === null)
     return (
-      <p class="fix">{obstacle !== undefined && `No safe fix: ${obstacle}. `}Follow the packet below.</p>
+      <p class="fix">
+        {obstacle !== undefined && `No safe fix: ${inPageTerms(obstacle, client)}. `}Follow the packet below.
+      </p>
     );
   const apply = ({ currentTarget }: { currentTarget: HTMLElement }) => {
     // The button is about to be removed, and would take the keyboard focus with it.
@@ -69,7 +81,7 @@ function Result({ client, summary, ok, fix, obstacle }: FixPanelProps & Explanat
       </pre>
       {fix.warnings.map((line) => (
         <p key={line}>
-          {line === fix.scope ? "Effect" : "Warning"}: {line}.
+          {line === fix.scope ? "Effect" : "Warning"}: {inPageTerms(line, client)}.
         </p>
       ))}
       <ApplyButton commands={fix.commands} onClick={apply}>

@@ -4,20 +4,18 @@ import { useState } from "preact/hooks";
 import { countText } from "../../report/page/view.ts";
 import type { HostFile } from "../messages.ts";
 import { type GalleryLab, matchingLabs, type Site } from "../site.ts";
-import { titleOf } from "../work.ts";
+import { commandsOf, titleOf } from "../work.ts";
 import { HostInput } from "./host-input.tsx";
-import { discardWork, draftAsWork, storedIds, storedWork } from "./storage.ts";
-
-const hrefOf = (id: string) => `#${new URLSearchParams({ lab: id })}`;
+import { discardWork, draftAsWork, hrefOf, originalId, storedIds, storedWork } from "./storage.ts";
 
 export function Gallery({
   site: { labs },
   error,
-  onHost,
+  onFiles,
 }: {
   site: Site;
   error: string;
-  onHost: (file: HostFile) => void;
+  onFiles: (files: HostFile[]) => void;
 }) {
   const [first, ...others] = labs;
   const [search, setSearch] = useState("");
@@ -46,7 +44,7 @@ export function Gallery({
           </a>
         </div>
       </div>
-      <HostInput onHost={onHost} />
+      <HostInput onFiles={onFiles} />
       <input
         type="search"
         aria-label="Search the labs"
@@ -81,10 +79,22 @@ function Group({ heading, labs }: { heading: string; labs: readonly GalleryLab[]
   );
 }
 
+function summaryOf(id: string, labs: readonly GalleryLab[]): { title: string; size: string } {
+  try {
+    const work = (storedWork(id) ?? draftAsWork(id))!;
+    const title = labs.find((lab) => lab.id === originalId(id))?.title ?? titleOf(work);
+    const size = countText(commandsOf(work.journal).length, "command");
+    return { title: id === originalId(id) ? title : `${title} (copy)`, size };
+  } catch (error) {
+    return { title: id, size: (error as Error).message };
+  }
+}
+
 function StoredWork({ labs }: { labs: readonly GalleryLab[] }) {
   const [ids, setIds] = useState(storedIds);
   if (ids.length === 0) return null;
-  const discard = (id: string) => {
+  const discard = (id: string, title: string) => {
+    if (!confirm(`Discard your commands and edits of "${title}"?`)) return;
     discardWork(id);
     setIds(storedIds());
   };
@@ -93,19 +103,18 @@ function StoredWork({ labs }: { labs: readonly GalleryLab[] }) {
       <h2>Continue your work</h2>
       <ul class="tiles">
         {ids.map((id) => {
-          const work = storedWork(id) ?? draftAsWork(id);
-          const title = labs.find((lab) => lab.id === id)?.title ?? (work === null ? id : titleOf(work));
+          const { title, size } = summaryOf(id, labs);
           return (
             <li key={id}>
               <a href={hrefOf(id)}>
                 {title}
-                <small>{countText(work?.journal.length ?? 0, "command")}</small>
+                <small>{size}</small>
               </a>
               <button
                 type="button"
                 class="button"
                 aria-label={`Discard ${title}`}
-                onClick={() => discard(id)}
+                onClick={() => discard(id, title)}
               >
                 Discard
               </button>

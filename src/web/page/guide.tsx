@@ -1,7 +1,7 @@
 /** The prose of the lab file, with a button for each of its commands. */
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { useSize } from "../../report/page/use-size.ts";
-import { nextGuideIndex } from "../work.ts";
+import { guideIndexes, nextGuideIndex } from "../work.ts";
 import { CommandText } from "./command-text.tsx";
 import type { LabClient } from "./lab-client.ts";
 import { renderMarkdown } from "./markdown.tsx";
@@ -15,7 +15,7 @@ export function Guide({ client }: { client: LabClient }) {
     [useSize(article).h],
   );
   const content = useMemo(() => {
-    const done = new Set(work.journal.map(({ index }) => index));
+    const done = new Set(guideIndexes(work.journal));
     const indexes = [...guide.keys()];
     const next = nextGuideIndex(work.journal);
     const runTo = (index: number) => client.post({ kind: "run-guide", index });

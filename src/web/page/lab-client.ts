@@ -3,6 +3,7 @@ import type { ExplainProgress, Explanation } from "../../questions/explain/types
 import type { ReportCheck } from "../../report/model.ts";
 import type { FixQuery, LabStatus, PageMessage, WorkerMessage } from "../messages.ts";
 import type { LabSource, Work } from "../work.ts";
+import type { OpenWork } from "./storage.ts";
 import { TerminalSet } from "./terminal-set.ts";
 
 /** The search for the fix of one request. */
@@ -48,13 +49,13 @@ export class LabClient {
   readonly terminals = new TerminalSet((message) => this.post(message));
   onChange: () => void = () => {};
   private readonly worker = startWorker((message) => this.receive(message));
-  /** Stores the work, and returns false if it cannot. */
-  private readonly store: (work: Work) => boolean;
+  readonly open: OpenWork;
   private search: { readonly request: number; readonly worker: Worker } | null = null;
   private checker: Worker | null = null;
 
-  constructor(work: Work, store: LabClient["store"]) {
-    this.store = store;
+  constructor(open: OpenWork) {
+    const { work } = open;
+    this.open = open;
     this.state = {
       work,
       guide: [],
@@ -67,6 +68,7 @@ export class LabClient {
       ports: null,
       progress: { done: 0, total: 1, text: "Starting the machines" },
       problem: null,
+      validated: null,
       fixes: {},
       check: null,
       notice: "",
@@ -83,6 +85,12 @@ export class LabClient {
 
   update(change: Partial<LabState>): void {
     this.state = { ...this.state, ...change };
+    this.onChange();
+  }
+
+  /** Keeps the text of the editor. */
+  edit(draft: string): void {
+    this.open.save({ draft });
     this.onChange();
   }
 
@@ -125,13 +133,9 @@ export class LabClient {
     else if (message.kind === "check-query") this.startCheck(message.lab);
     else if (message.kind === "failed") this.stop(`The lab has stopped with an error: ${message.text}`);
     else if (message.kind === "journal") {
-      const work = { ...this.state.work, journal: message.journal };
-      // A reload repeats the unfinished commands too. Resuming after Stop does not, since one may be the reason.
-      const isStored = this.store({ ...work, journal: [...message.journal, ...message.running] });
-      const warning = {
-        notice: "The browser cannot store your work. Download it before you close the page.",
-      };
-      this.update({ work, ...(!isStored && warning) });
+      const work = { ...this.state.work, journal: message.journal, earlierGuide: undefined };
+      this.open.save({ work });
+      this.update({ work });
     }
   }
 

@@ -1,21 +1,26 @@
 /** The page of one lab: the guide or the editor, the live map, the terminals and the requests. */
 import { useEffect, useLayoutEffect, useMemo, useReducer, useState } from "preact/hooks";
-import { newWork, type Work } from "../work.ts";
+import { newWork, type Work, withoutRunning } from "../work.ts";
 import { CheckPanel } from "./check-panel.tsx";
 import { Editor } from "./editor.tsx";
 import { Guide } from "./guide.tsx";
 import { LabClient } from "./lab-client.ts";
 import { LiveMap } from "./live-map.tsx";
 import { PortPanel } from "./port-panel.tsx";
-import { discardWork, storeWork } from "./storage.ts";
+import type { OpenWork } from "./storage.ts";
 import { TerminalPanel } from "./terminal-panel.tsx";
 import { Toolbar } from "./toolbar.tsx";
 
 const TABS = { guide: "Guide", ports: "Ports", check: "Check", edit: "Edit the lab file" };
 
+const UNSAVED =
+  "The browser's storage is full or forbidden, so your work is lost when you leave. Use Download or Share to keep it.";
+const NOT_APPLIED = "Your edit of the lab file is not applied.";
+const OWN_COPY =
+  "Another tab has changed this lab, so this tab now has its own copy. The start page lists both.";
+
 interface LabPageProps {
-  readonly id: string;
-  readonly initial: Work;
+  readonly open: OpenWork;
   /** The lab before the user changed it. */
   readonly original: Work;
   readonly startsInEditor?: boolean;
@@ -24,14 +29,17 @@ interface LabPageProps {
 /** A narrow window shows one of these above the terminals. The keys are the classes of the panels. */
 const PANELS = { side: "Lab file", network: "Map", requests: "Request" };
 
-/** Runs `start` until the component is removed or gets other work, and renders it whenever the state changes. */
-function useClient(id: string, start: Work): LabClient {
-  const client = useMemo(() => new LabClient(start, (work) => storeWork(id, work)), [id, start]);
+/** Runs the lab until the component is removed or `starts` changes, and renders it whenever the state changes. */
+function useClient(open: OpenWork, starts: number): LabClient {
+  const client = useMemo(() => new LabClient(open), [open, starts]);
   const [, rerender] = useReducer<number, void>((count) => count + 1, 0);
   useLayoutEffect(() => {
     client.onChange = rerender;
     document.title = `${client.state.work.name} - meshwire`;
+    const follow = (event: StorageEvent) => open.avoid(event) && client.update({ notice: OWN_COPY });
+    addEventListener("storage", follow);
     return () => {
+      removeEventListener("storage", follow);
       client.onChange = () => {};
       client.stop("closed");
       client.terminals.dispose();
@@ -40,33 +48,40 @@ function useClient(id: string, start: Work): LabClient {
   return client;
 }
 
-export function LabPage({ id, initial, original, startsInEditor = false }: LabPageProps) {
-  const [start, setStart] = useState({ work: initial, count: 0 });
+export function LabPage({ open, original, startsInEditor = false }: LabPageProps) {
+  const [starts, setStarts] = useState(0);
   const [tab, setTab] = useState<keyof typeof TABS>(startsInEditor ? "edit" : "guide");
   const [panel, setPanel] = useState("side");
-  const client = useClient(id, start.work);
-  const { work, problem, stopped } = client.state;
+  const client = useClient(open, starts);
+  const { work, guide, problem, stopped } = client.state;
   useEffect(() => void (problem !== null && setTab("edit")), [problem]);
   const restart = (next: Work) => {
-    storeWork(id, next);
-    setStart({ work: { ...next }, count: start.count + 1 });
+    open.save({ work: next });
+    setStarts(starts + 1);
   };
-  const startOver = () => restart(newWork(work, work.setup));
-  const apply = (text: string) => {
-    if (text === original.text) discardWork(id);
-    restart(newWork({ ...work, text }, work.setup));
+  const apply = (keepsCommands: boolean) => {
+    const earlierGuide = work.earlierGuide ?? (guide.length > 0 ? [...guide] : undefined);
+    const edited = { ...(stopped === "" ? work : withoutRunning(work)), text: open.draft, earlierGuide };
+    restart(keepsCommands ? edited : newWork(edited, work.setup));
     setTab("guide");
   };
+  const showEditor = () => {
+    setPanel("side");
+    setTab("edit");
+  };
   return (
-    <div class="lab" key={start.count}>
-      <Toolbar client={client} onStartOver={startOver} />
+    <div class="lab" key={starts}>
+      <Toolbar client={client} onStartOver={() => restart(newWork(work, work.setup))} />
       {stopped !== "" && (
-        <p class="banner" role="alert">
-          {stopped}
-          <button type="button" class="button primary" onClick={() => restart(work)}>
-            Resume after the last finished command
-          </button>
-        </p>
+        <Banner
+          text={stopped}
+          action="Resume after the last finished command"
+          onClick={() => restart(withoutRunning(work))}
+        />
+      )}
+      {open.isUnsaved && <Banner text={UNSAVED} />}
+      {open.isEdited && tab !== "edit" && (
+        <Banner text={NOT_APPLIED} action="Show the edit" onClick={showEditor} />
       )}
       <main data-panel={panel}>
         <PanelTabs client={client} panel={panel} onPanel={setPanel} />
@@ -81,13 +96,26 @@ export function LabPage({ id, initial, original, startsInEditor = false }: LabPa
           {tab === "guide" && <Guide client={client} />}
           {tab === "ports" && <PortPanel client={client} />}
           {tab === "check" && <CheckPanel client={client} />}
-          {tab === "edit" && <Editor id={id} client={client} original={original.text} onApply={apply} />}
+          {tab === "edit" && <Editor client={client} original={original.text} onApply={apply} />}
         </section>
         <LiveMap client={client} />
         <TerminalPanel client={client} />
       </main>
       <Status client={client} />
     </div>
+  );
+}
+
+function Banner({ text, action, onClick }: { text: string; action?: string; onClick?: () => void }) {
+  return (
+    <p class="banner" role="alert">
+      {text}
+      {action !== undefined && (
+        <button type="button" class="button primary" onClick={onClick}>
+          {action}
+        </button>
+      )}
+    </p>
   );
 }
 

@@ -7,12 +7,14 @@ import { render } from "preact";
 import type { HostFile } from "../messages.ts";
 import { NEW_LAB } from "../new-lab.ts";
 import type { Site } from "../site.ts";
+import { newWork, type Work } from "../work.ts";
 import { showsReport } from "./captures.ts";
 import { Gallery } from "./gallery.tsx";
+import { isLabFile } from "./host-input.tsx";
 import { HostPage } from "./host-page.tsx";
 import { LabPage } from "./lab-page.tsx";
 import { unpackWork } from "./share-link.ts";
-import { draftAsWork, storedWork, storeWork } from "./storage.ts";
+import { draftAsWork, OpenWork, originalId, storedWork } from "./storage.ts";
 
 const root = document.getElementById("page")!;
 
@@ -24,30 +26,41 @@ function openHost(file: HostFile): void {
   render(<HostPage file={file} />, root);
 }
 
+/** Opens work that the site does not have, under a new ID. */
+function openNew(kind: "new" | "shared" | "file", work: Work): void {
+  const open = new OpenWork(`${kind}-${Date.now()}`, work);
+  open.saveAs(open.id);
+  render(<LabPage key={open.id} open={open} original={work} startsInEditor={kind === "new"} />, root);
+}
+
+/** Opens a lab file with the files next to it, or else a dump or rule file. */
+function openFiles(all: HostFile[]): void {
+  const lab = all.find(isLabFile);
+  if (lab === undefined) openHost(all[0]);
+  else {
+    const files = Object.fromEntries(all.filter((one) => one !== lab).map(({ name, text }) => [name, text]));
+    history.pushState(null, "", "#file");
+    openNew("file", newWork({ ...lab, files }, Number.MAX_SAFE_INTEGER));
+  }
+}
+
 async function route(site: Site): Promise<void> {
   const fragment = new URLSearchParams(location.hash.slice(1));
   const shared = fragment.get("share");
   const id = location.hash === "" ? site.home : fragment.get("lab");
   try {
     if (fragment.has("host") && host !== null) openHost(host);
-    else if (shared !== null || fragment.has("new")) {
-      const work = shared === null ? NEW_LAB : await unpackWork(shared);
-      const newId = `${shared === null ? "new" : "shared"}-${Date.now()}`;
-      // From now on, a reload continues with the user's own commands.
-      if (storeWork(newId, work)) history.replaceState(null, "", `#lab=${newId}`);
-      render(
-        <LabPage key={newId} id={newId} initial={work} original={work} startsInEditor={shared === null} />,
-        root,
-      );
-    } else if (id !== null) {
-      const original = site.labs.find((lab) => lab.id === id)?.work;
+    else if (shared !== null) openNew("shared", await unpackWork(shared));
+    else if (fragment.has("new")) openNew("new", NEW_LAB);
+    else if (id !== null) {
+      const original = site.labs.find((lab) => lab.id === originalId(id))?.work;
       const work = storedWork(id) ?? original ?? draftAsWork(id);
       if (work === null)
         throw new Error("This browser does not have that lab. Use Share to make a link to a lab.");
-      render(<LabPage key={id} id={id} initial={work} original={original ?? work} />, root);
-    } else render(<Gallery site={site} error="" onHost={openHost} />, root);
+      render(<LabPage key={id} open={new OpenWork(id, work)} original={original ?? work} />, root);
+    } else render(<Gallery site={site} error="" onFiles={openFiles} />, root);
   } catch (error) {
-    render(<Gallery site={site} error={(error as Error).message} onHost={openHost} />, root);
+    render(<Gallery site={site} error={(error as Error).message} onFiles={openFiles} />, root);
   }
 }
 

@@ -5,8 +5,9 @@ import { PathSummary } from "../../report/page/path-summary.tsx";
 import type { Selection } from "../../report/page/selection.ts";
 import { type CaptureView, OUTCOME_LABELS } from "../../report/page/view.ts";
 import type { RequestSummary } from "../messages.ts";
+import { nextGuideIndex } from "../work.ts";
 import { unfolded } from "./command-text.tsx";
-import { FixPanel } from "./fix-panel.tsx";
+import { FixPanel, inPageTerms } from "./fix-panel.tsx";
 import type { LabClient } from "./lab-client.ts";
 
 const HEADINGS = {
@@ -128,6 +129,26 @@ function Outcome({ client, summary: { id, state } }: SummaryProps) {
   );
 }
 
+/** Offers the commands that the guide runs before its first request, if they have not all run. */
+function MissingSetup({ client, summary }: SummaryProps) {
+  const { guide, work } = client.state;
+  const first = guide.findIndex(({ isRequest }) => isRequest);
+  const index = (first < 0 ? guide.length : first) - 1;
+  if (nextGuideIndex(work.journal) > index) return null;
+  const run = () => {
+    client.post({ kind: "run-guide", index });
+    client.post({ kind: "repeat", request: summary.id, fix: [] });
+  };
+  return (
+    <div class="fix">
+      <p>The guide's commands that set up this lab have not run yet.</p>
+      <button type="button" class="button primary" onClick={run}>
+        Run them and try again
+      </button>
+    </div>
+  );
+}
+
 function Failure({ client, summary }: SummaryProps) {
   const search = client.state.fixes[summary.id];
   // The search can probe the lab, and can find causes that the first one hides.
@@ -139,18 +160,19 @@ function Failure({ client, summary }: SummaryProps) {
       : [];
   return (
     <>
+      <MissingSetup client={client} summary={summary} />
       {(found.length > 0 ? found : summary.causes).map(({ machine, message, evidence, certainty, doubt }) => (
         <details class="why" key={message}>
           <summary>
             <strong>
               {found.length > 0 ? `Cause on ${machine} (${certainty}):` : `Seen on ${machine}:`}
             </strong>{" "}
-            {message}.
+            {inPageTerms(message, client)}.
             {certainty === "suspected" && doubt !== undefined && ` Not confirmed, because ${doubt}.`}
           </summary>
           <ul>
             {evidence.map((line) => (
-              <li key={line}>{line}</li>
+              <li key={line}>{inPageTerms(line, client)}</li>
             ))}
           </ul>
         </details>

@@ -18,7 +18,9 @@ function Part({ title, text }: { title: string; text: string }) {
 }
 
 function Contents({ work }: { work: Work }) {
-  const commands = work.journal.map(({ machine, text }) => `${machine}$ ${text}`);
+  const commands = work.journal.flatMap((entry) =>
+    "text" in entry ? `${entry.machine}$ ${entry.text}` : (entry.input.match(/.*(?=\n)/g) ?? []),
+  );
   return (
     <div class="shared">
       <Part title={work.name} text={work.text} />
@@ -34,7 +36,7 @@ export function Share({ client }: { client: LabClient }) {
   const [shared, setShared] = useState<{ work: Work; link: string } | null>(null);
   const { work } = client.state;
   const share = () =>
-    packWork(work).then(
+    packWork({ ...work, earlierGuide: undefined }).then(
       (data) => setShared({ work, link: new URL(`#share=${data}`, location.href).href }),
       () => client.update({ notice: "This lab is too large for a link. Download the lab file instead." }),
     );
@@ -54,6 +56,9 @@ export function Share({ client }: { client: LabClient }) {
             Anyone who has the link can read all of the following. Check it for secrets first, because a link
             cannot be revoked.
           </p>
+          {client.open.isEdited && (
+            <p class="banner">The link lacks your edit of the lab file, because you have not applied it.</p>
+          )}
           <Contents work={shared.work} />
           <form method="dialog">
             <input

@@ -5,7 +5,7 @@ const WORK = "meshwire.work.";
 /** Text in the editor that has not been applied. */
 const DRAFT = "meshwire.draft.";
 
-/** Returns null if the browser forbids storage, the storage is full, or its contents are invalid. */
+/** Returns null if the browser forbids storage, or the storage is full. */
 function withStorage<T>(action: (storage: Storage) => T): T | null {
   try {
     return action(localStorage);
@@ -14,12 +14,22 @@ function withStorage<T>(action: (storage: Storage) => T): T | null {
   }
 }
 
-export const storedWork = (id: string): Work | null =>
-  withStorage((storage) => parseWork(storage.getItem(WORK + id) ?? ""));
+const read = (key: string): string | null => withStorage((storage) => storage.getItem(key));
 
-/** Returns false if the work could not be stored. */
-export const storeWork = (id: string, work: Work): boolean =>
-  withStorage((storage) => storage.setItem(WORK + id, JSON.stringify(work))) !== null;
+/** Returns the ID of the lab of which `id` may be a copy. */
+export const originalId = (id: string): string => id.replace(/~\w+$/, "");
+
+export const hrefOf = (id: string): string => `#${new URLSearchParams({ lab: id })}`;
+
+/** Throws an Error with a message for the user if the work cannot be read. */
+export function storedWork(id: string): Work | null {
+  const json = read(WORK + id);
+  try {
+    return json === null ? null : parseWork(json);
+  } catch (error) {
+    throw new Error(`Your work on ${id} ${error instanceof RangeError ? error.message : "is damaged"}.`);
+  }
+}
 
 /** Returns the IDs of the labs that have work or a draft. */
 export function storedIds(): string[] {
@@ -29,19 +39,64 @@ export function storedIds(): string[] {
   return [...new Set([WORK, DRAFT].flatMap(idsAfter))].sort();
 }
 
-export const storedDraft = (id: string): string | null =>
-  withStorage((storage) => storage.getItem(DRAFT + id));
-
 /** Returns the draft as work, for a lab that the site no longer has. */
 export function draftAsWork(id: string): Work | null {
-  const text = storedDraft(id);
+  const text = read(DRAFT + id);
   return text === null ? null : newWork({ name: `${id}.md`, text, files: {} });
-}
-
-export function storeDraft(id: string, text: string): void {
-  withStorage((storage) => storage.setItem(DRAFT + id, text));
 }
 
 export function discardWork(id: string): void {
   for (const prefix of [WORK, DRAFT]) withStorage((storage) => storage.removeItem(prefix + id));
+}
+
+/** The work that this tab has open. */
+export class OpenWork {
+  id: string;
+  work: Work;
+  /** The text in the editor. */
+  draft: string;
+  /** The last attempt to store it has failed. */
+  isUnsaved = false;
+  private isInUrl = true;
+
+  constructor(id: string, work: Work) {
+    this.id = id;
+    this.work = work;
+    this.draft = read(DRAFT + id) ?? work.text;
+  }
+
+  /** The editor has changes that are not applied. */
+  get isEdited(): boolean {
+    return this.draft !== this.work.text;
+  }
+
+  save(change: { readonly work?: Work; readonly draft?: string } = {}): void {
+    Object.assign(this, change);
+    const write = (storage: Storage) => {
+      storage.setItem(WORK + this.id, JSON.stringify(this.work));
+      if (this.isEdited) storage.setItem(DRAFT + this.id, this.draft);
+      else storage.removeItem(DRAFT + this.id);
+    };
+    this.isUnsaved = withStorage(write) === null;
+    if (this.isUnsaved || this.isInUrl) return;
+    history.replaceState(null, "", hrefOf(this.id));
+    this.isInUrl = true;
+  }
+
+  /** Stores the work under a new ID, with which a reload continues. */
+  saveAs(id: string): void {
+    this.id = id;
+    this.isInUrl = false;
+    this.save();
+  }
+
+  /**
+   * Continues in a copy if another tab has changed this work, and reports whether it has. A Web Lock would not do,
+   * because a site on plain HTTP has none.
+   */
+  avoid({ key }: StorageEvent): boolean {
+    if (key !== WORK + this.id && key !== DRAFT + this.id) return false;
+    this.saveAs(`${originalId(this.id)}~${Math.random().toString(36).slice(2)}`);
+    return true;
+  }
 }

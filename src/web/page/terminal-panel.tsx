@@ -15,16 +15,18 @@ export function TerminalPanel({ client }: { client: LabClient }) {
   return (
     <section class="terminals" aria-label="Terminals">
       <div class="tabs">
-        {terminals.map((name) => (
-          <button
-            type="button"
-            key={name}
-            aria-pressed={latest.includes(name)}
-            onClick={() => openTerminal(client, name)}
-          >
-            {name === "lab" ? "lab console" : name}
-          </button>
-        ))}
+        <div>
+          {terminals.map((name) => (
+            <button
+              type="button"
+              key={name}
+              aria-pressed={latest.includes(name)}
+              onClick={() => openTerminal(client, name)}
+            >
+              {name === "lab" ? "lab console" : name}
+            </button>
+          ))}
+        </div>
         <label>
           <input type="checkbox" checked={isSplit} onChange={() => setSplit(!isSplit)} /> Show two
         </label>

@@ -27,12 +27,19 @@ export function Toolbar({ client, onStartOver }: { client: LabClient; onStartOve
     ...captures.map(
       (name): MenuItem => [`Packets: ${name} (pcapng)`, () => client.post({ kind: "save-capture", name })],
     ),
-    ["Your commands, as a lab file", () => client.post({ kind: "save-commands" })],
+    [
+      `Your commands, as a lab file${client.open.isEdited ? ", without your edit" : ""}`,
+      () => client.post({ kind: "save-commands" }),
+    ],
   ];
-  const labFile: MenuItem = [
-    "This lab file",
-    () => saveFile(work.name.replace(/(?:\.md)?$/, ".md"), work.text),
-  ];
+  const { draft, isEdited } = client.open;
+  const save = (text: string) => () => saveFile(work.name.replace(/(?:\.md)?$/, ".md"), text);
+  const labFiles: MenuItem[] = isEdited
+    ? [
+        ["This lab file, with your edit", save(draft)],
+        ["This lab file, without your edit", save(work.text)],
+      ]
+    : [["This lab file", save(draft)]];
   return (
     <header>
       <a class="button" href="#labs">
@@ -52,7 +59,7 @@ export function Toolbar({ client, onStartOver }: { client: LabClient; onStartOve
         {clock.isPaused ? "Continue" : "Pause"}
       </button>
       <Menu items={forward}>Fast-forward</Menu>
-      <Menu items={[...(stopped === "" ? fromWorker : []), labFile]}>Download</Menu>
+      <Menu items={[...(stopped === "" ? fromWorker : []), ...labFiles]}>Download</Menu>
       <Share client={client} />
       <button
         type="button"

@@ -1,46 +1,60 @@
-/** Repeats the commands of a journal: in a running lab, or as a lab file. */
-import { SEC } from "../../engine/sim/sim.ts";
+/** Writes a journal as a lab file. That runs one command at a time, so a command that overlaps another becomes a job. */
+import { MS, SEC } from "../../engine/sim/sim.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
-import type { LiveLab } from "../../lab/live/live-lab.ts";
-import type { ShellResult } from "../../lab/live/results.ts";
-import { LOOP, withTimeLimit } from "../../prompt/typed-commands.ts";
-import type { JournalEntry } from "../work.ts";
+import { printing, withTimeLimit } from "../../prompt/typed-commands.ts";
+import { CTRL_C, CTRL_D, commandsOf, type JournalCommand, type JournalEntry, KILL } from "../work.ts";
+
+type JournalInput = Exclude<JournalEntry, JournalCommand>;
 
 /** Longer pauses between commands omit the swarm's routine traffic, so that they are quick to repeat. */
 const LONG_PAUSE_NS = 300 * SEC;
-const MAX_INTERRUPTS = 10;
-/** The time that a repeat of an interrupted request gets. */
-export const REPEAT_LIMIT_S = 5;
+/** The first steps of a command line that change its shell, which they would not do in a job. */
+const SHELL_CHANGES = /^(?:\s*(?:(?:cd|export) [^;&|()'"`\n]*|\w+=[^;&|()'"`\s]*) *(?:;|&&))*/;
 
-/** Returns the console commands that advance from `nowNs` to `atNs`. */
-export function pauseCommands(nowNs: number, atNs: number): string[] {
-  if (atNs <= nowNs) return [];
-  const wait = `wait until ${(atNs / SEC).toFixed(9).replace(/\.?0+$/, "")}s`;
-  return atNs - nowNs > LONG_PAUSE_NS ? [`skip ${Math.floor((atNs - nowNs) / SEC) - 1}s`, wait] : [wait];
-}
+const seconds = (ns: number): string => (ns / SEC).toFixed(9).replace(/\.?0+$/, "");
 
-/** Runs a typed command again, and interrupts it after the same time if the user did. */
-export function repeatCommand(live: LiveLab, entry: JournalEntry): ShellResult {
-  if (!entry.interrupted) return live.shell(entry.machine, entry.text);
-  return runWithLimit(live, entry.machine, entry.text, entry.endNs - entry.atNs);
-}
+export const isSignal = ({ input }: JournalInput): boolean => input === CTRL_C || input === KILL;
 
-/** Types a command, and presses Ctrl-C if it has not ended after `limitNs`. */
-export function runWithLimit(
-  live: LiveLab,
-  machine: string,
-  text: string,
-  limitNs: number,
-  onInterrupt?: () => void,
-): ShellResult {
-  const command = live.type(machine, text);
-  command.advance(live.lab.sim.now + limitNs, Number.POSITIVE_INFINITY);
-  if (!command.isDone) onInterrupt?.();
-  for (let left = LOOP.test(text) ? MAX_INTERRUPTS : 1; left > 0 && !command.isDone; left--) {
-    command.interrupt();
-    command.advance(live.lab.sim.now + SEC / 2, Number.POSITIVE_INFINITY);
+/** Reports whether a command of the lab file has `^C` below it. */
+export const interruptsItself = ({ labFile }: LoadedLabFile, { machine, index }: JournalCommand): boolean =>
+  machine !== "lab" && labFile.commands[index]?.expected.some((line) => line.startsWith("^C")) === true;
+
+/** Returns the input that a command of the journal received. */
+export function inputsOf(journal: readonly JournalEntry[], command: JournalCommand): JournalInput[] {
+  const inputs: JournalInput[] = [];
+  for (const entry of journal.slice(journal.indexOf(command) + 1)) {
+    if (entry.terminal !== command.terminal) continue;
+    if ("text" in entry) break;
+    inputs.push(entry);
   }
-  return command.finish();
+  return inputs;
+}
+
+/** Returns the console command, if any, that covers most of a pause. */
+export const skipCommands = (pauseNs: number): string[] =>
+  pauseNs > LONG_PAUSE_NS ? [`skip ${Math.floor(pauseNs / SEC) - 1}s`] : [];
+
+const grouped = (text: string): string => `{ ${text}${/[#\n]|[;&]\s*$/.test(text) ? "\n" : "; "}}`;
+
+/** Returns a command line that gets its input and its signal at their times. */
+function unattended(entry: JournalCommand, inputs: readonly JournalInput[], isJob: boolean): string {
+  if (inputs.length === 0 && !isJob) return entry.command;
+  const [changes] = SHELL_CHANGES.exec(entry.command)!;
+  let text = entry.command.slice(changes.length).trim();
+  const signal = entry.endIndex === null ? undefined : inputs.findLast(isSignal);
+  if (signal !== undefined) {
+    const limit = Number(seconds(Math.max(MS, signal.atNs - entry.atNs)));
+    text = withTimeLimit(text, limit, signal.input === KILL ? "KILL" : "INT");
+  }
+  const typing = inputs
+    .filter((one) => !isSignal(one))
+    .flatMap(({ input, atNs }, i, typed) => [
+      `sleep ${seconds(atNs - (typed[i - 1] ?? entry).atNs)}`,
+      ...(input === CTRL_D ? [] : [printing([input])]),
+    ]);
+  if (/[;&|#\n]/.test(text)) text = grouped(text);
+  if (typing.length > 0) text = `{ ${typing.join("; ")}; } | ${text}`;
+  return `${changes.replace(/ *&&$/, ";")} ${text}${isJob ? " &" : ""}`.trim();
 }
 
 function fenced(info: string, body: string): string {
@@ -56,16 +70,31 @@ export function journalLabFile(
   untilNs: number,
 ): string {
   const { source, frontMatter, files } = loaded.labFile;
+  const commands = commandsOf(journal).filter(({ command }) => command !== "");
   const lines: string[] = [];
+  /** By machine, the end of its last command if that is a job. */
+  const jobEnds = new Map<string, number | null>();
   let nowNs = 0;
-  const pause = (atNs: number) => lines.push(...pauseCommands(nowNs, atNs).map((text) => `lab$ ${text}`));
-  for (const { machine, text, atNs, endNs, index, interrupted, misuseStatus } of journal) {
+  const pause = (atNs: number) => {
+    if (atNs <= nowNs) return;
+    for (const text of [...skipCommands(atNs - nowNs), `wait until ${seconds(atNs)}s`])
+      lines.push(`lab$ ${text}`);
+    nowNs = atNs;
+  };
+  for (const [i, entry] of commands.entries()) {
+    const { machine, atNs, endNs, index, endIndex, misuseStatus } = entry;
+    const inputs = inputsOf(journal, entry);
+    const isJob = endIndex === null || endNs > (commands[i + 1]?.atNs ?? untilNs) || inputs.some(isSignal);
+    // Such a console command only waits, as the pause before the next command does.
+    if (machine === "lab" && isJob) continue;
     // The time of a typed command does not include the delay that a lab file puts before it.
     pause(machine === "lab" || index >= 0 ? atNs : atNs - loaded.paceNs);
-    const isEndless = interrupted && LOOP.test(text);
-    const line = isEndless ? withTimeLimit(text, Math.max(1, Math.round((endNs - atNs) / SEC))) : text;
-    lines.push(`${machine}$ ${line.replace(/\n(?!$)/g, "\n> ")}`);
-    if (interrupted && !isEndless) lines.push("^C");
+    // A command that was typed ahead began at that very end, which the job reaches a little later.
+    if (jobEnds.get(machine) === atNs) lines.push(`${machine}$ wait $! || true`);
+    jobEnds.set(machine, isJob ? endNs : null);
+    lines.push(`${machine}$ ${unattended(entry, inputs, isJob).replace(/\n(?!$)/g, "\n> ")}`);
+    if (isJob) continue;
+    if (interruptsItself(loaded, entry)) lines.push("^C");
     else if (misuseStatus !== 0) lines.push(`[${misuseStatus}]`);
     nowNs = Math.max(nowNs, endNs);
   }

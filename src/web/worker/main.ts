@@ -7,7 +7,8 @@ import { EXPLAIN } from "../../questions/explain.ts";
 import { answer } from "../../questions/question.ts";
 import { subjectOf } from "../../questions/start.ts";
 import { reportCheck } from "../../report/check-report.ts";
-import type { PageMessage, Send } from "../messages.ts";
+import type { LabStatus, PageMessage, Send } from "../messages.ts";
+import type { LabSource } from "../work.ts";
 import { capturesReport } from "./captures.ts";
 import { hostPorts, hostWalk } from "./host.ts";
 import { loadSource, problemOf } from "./lab-source.ts";
@@ -25,6 +26,17 @@ const WALL_CLOCK: WallClock = {
 
 let session: Session | null = null;
 
+function validation(lab: LabSource): Partial<LabStatus> {
+  let validated = null;
+  const problem = problemOf(() => {
+    validated = {
+      text: lab.text,
+      terminals: [...loadSource(lab).spec.machines.map(({ name }) => name), "lab"],
+    };
+  });
+  return { problem, validated };
+}
+
 function handle(message: PageMessage): void {
   if (message.kind === "open") {
     const problem = problemOf(() => {
@@ -32,8 +44,7 @@ function handle(message: PageMessage): void {
     });
     send({ kind: "status", status: { problem, ...(problem !== null && { progress: null }) } });
     session?.start();
-  } else if (message.kind === "validate")
-    send({ kind: "status", status: { problem: problemOf(() => loadSource(message.lab)) } });
+  } else if (message.kind === "validate") send({ kind: "status", status: validation(message.lab) });
   else if (message.kind === "stitch") send({ kind: "stitched", report: capturesReport(message.files) });
   else if (message.kind === "host-ports")
     send({ kind: "status", status: { ports: hostPorts(message.file, WALL_CLOCK.nowMs) } });

@@ -16,7 +16,7 @@ import { reportCapture } from "../../report/capture.ts";
 import type { ReportCapture } from "../../report/model.ts";
 import { MapBuilder } from "../../report/network-map.ts";
 import type { LiveView, RequestSummary } from "../messages.ts";
-import type { JournalEntry } from "../work.ts";
+import type { JournalCommand, JournalEntry } from "../work.ts";
 
 const MAX_REQUESTS = 20;
 const MAX_FRAMES = 10_000;
@@ -28,6 +28,7 @@ export interface LoggedRequest {
   readonly id: number;
   readonly machine: string;
   readonly text: string;
+  readonly entry: JournalCommand;
   readonly capture: NetworkCapture;
   /** Marks the start of its traffic in the lab's notes. */
   readonly since: number;
@@ -68,7 +69,8 @@ export class RequestLog {
   }
 
   /** Starts capturing for a command and selects it. Returns null if it is not a network client. */
-  begin(machine: string, text: string): LoggedRequest | null {
+  begin(entry: JournalCommand): LoggedRequest | null {
+    const { machine, command: text } = entry;
     if (machine === "lab" || !isRequest(this.live.lab, text)) return null;
     const running = this.requests.filter((other) => other.end === null && other.machine !== machine);
     for (const { concurrent } of running) concurrent.add(machine);
@@ -76,6 +78,7 @@ export class RequestLog {
       id: this.nextId++,
       machine,
       text,
+      entry,
       capture: boundedCapture(this.live.lab, "request", MAX_FRAMES),
       since: this.live.lab.notes.mark(),
       origin: this.now(),
@@ -129,9 +132,10 @@ export class RequestLog {
     const { connections } = this.packetsOf({ ...request, end: { ...end, state: "ok" } });
     const isClean = connections.every(({ keyPacket }) => keyPacket < 0);
     request.end = { ...end, state: causes.length > 0 ? "failed" : isClean ? "ok" : "lossy" };
-    // A command that ran meanwhile may be the cause. A background job has an entry of its own by now.
-    const ownEntries = request.job === null ? 0 : 1;
-    if (this.journal.length > request.origin.entries + ownEntries) request.origin = this.now();
+    // What happened meanwhile may be the cause.
+    const meanwhile = this.journal.slice(request.origin.entries);
+    if (meanwhile.some((one) => "text" in one || one.terminal !== request.entry.terminal))
+      request.origin = this.now();
     request.wasInterrupted = wasInterrupted;
     if (isMistyped(result) || (causes.length === 0 && connections.length === 0)) this.remove(request);
   }

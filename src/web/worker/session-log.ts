@@ -1,81 +1,88 @@
 /** Records each command of a session in the journal and, if it sends requests, in the request log. */
-import { SEC } from "../../engine/sim/sim.ts";
+import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { LabFileRun } from "../../lab/file/run.ts";
+import { ShellCalls, withCommands } from "../../lab/file/shell-calls.ts";
 import type { CommandLog, Job } from "../../prompt/dispatcher.ts";
-import { TypedCommands, withInput } from "../../prompt/typed-commands.ts";
 import { UsageError } from "../../util/errors.ts";
-import type { JournalEntry } from "../work.ts";
+import {
+  CTRL_C,
+  CTRL_D,
+  commandsFileOf,
+  commandsOf,
+  type JournalCommand,
+  type JournalEntry,
+  type LabSource,
+} from "../work.ts";
+import { inputsOf, interruptsItself, isSignal, journalLabFile } from "./journal.ts";
+import { loadSource } from "./lab-source.ts";
 import { RequestLog } from "./request-log.ts";
-
-/** A reload repeats at most this much of an unfinished command, so that a forgotten `ping` does not delay it. */
-const MAX_UNFINISHED_NS = 60 * SEC;
 
 export class SessionLog implements CommandLog {
   readonly journal: JournalEntry[] = [];
   readonly requests: RequestLog;
-  readonly typed: TypedCommands;
+  readonly typed = { labFile: () => this.repeatable() };
   private readonly run: LabFileRun;
+  private readonly source: LabSource;
   private readonly onFinish: () => void;
-  /** For each running command, a function that returns its entry if it were interrupted now. */
-  private readonly unfinished = new Set<() => JournalEntry>();
 
   /** `onFinish` is called after each command. */
-  constructor(run: LabFileRun, onFinish: () => void) {
+  constructor(run: LabFileRun, source: LabSource, onFinish: () => void) {
     this.run = run;
+    this.source = source;
     this.onFinish = onFinish;
     this.requests = new RequestLog(run.live, this.journal);
-    this.typed = new TypedCommands(run);
   }
 
-  /** `index` is that of a command of the lab file. */
-  begin(machine: string, text: string, index = -1): Job {
+  /** Records a line before the prompt examines it. `index` is that of a command of the lab file. */
+  enter(terminal: string, machine: string, text: string, index = -1): void {
+    // A command of the lab file must begin as it does in `meshwire run`.
+    const atNs = index < 0 ? this.settledNow() : this.run.live.lab.sim.now;
+    const state = { atNs, endNs: atNs, endIndex: this.journal.length + 1, misuseStatus: 0 };
+    this.journal.push({ terminal, machine, text, command: "", index, ...state });
+  }
+
+  /** Records what the running command of a terminal is about to receive. */
+  send(terminal: string, input: string): void {
+    this.journal.push({ terminal, input, atNs: this.settledNow() });
+  }
+
+  /** Starts the command of the line that was just entered. */
+  begin(_machine: string, text: string): Job {
     const { sim } = this.run.live.lab;
-    const own = this.run.labFile.commands[index];
-    const atNs = sim.now;
+    const entry = Object.assign(this.journal.at(-1) as JournalCommand, { command: text, endIndex: null });
     this.requests.collectJobs();
-    const request = this.requests.begin(machine, text);
-    const input: string[] = [];
-    let interrupted = false;
-    const entry = (): JournalEntry => ({
-      machine,
-      text: withInput(text, input),
-      atNs,
-      endNs: sim.now,
-      index,
-      interrupted,
-      misuseStatus: 0,
-    });
-    const soFar = () => ({
-      ...entry(),
-      interrupted: true,
-      endNs: Math.min(sim.now, atNs + MAX_UNFINISHED_NS),
-    });
-    if (machine !== "lab") this.unfinished.add(soFar);
-    const job: Job = {
+    const request = this.requests.begin(entry);
+    return {
       text,
-      input: (line) => input.push(line),
-      interrupted: () => {
-        interrupted = true;
-      },
+      input: (line) => this.send(entry.terminal, line ?? CTRL_D),
+      interrupted: () => this.send(entry.terminal, CTRL_C),
       finish: (result) => {
-        this.unfinished.delete(soFar);
-        if (request !== null) this.requests.finish(request, result, interrupted);
         const misuseStatus = result.misuse === null ? 0 : result.status;
-        // The time of the next entry accounts for an interrupted wait.
-        if (machine !== "lab" || !interrupted) this.journal.push({ ...entry(), misuseStatus });
-        if (own !== undefined) this.typed.add(own);
+        Object.assign(entry, { endNs: sim.now, endIndex: this.journal.length, misuseStatus });
+        const wasInterrupted =
+          inputsOf(this.journal, entry).some(isSignal) || interruptsItself(this.run.loaded, entry);
+        if (request !== null) this.requests.finish(request, result, wasInterrupted);
         this.onFinish();
       },
       abort: () => {
-        if (this.unfinished.delete(soFar) && request !== null) this.requests.remove(request);
+        if (entry.endIndex !== null) return;
+        Object.assign(entry, { command: "", endNs: sim.now, endIndex: this.journal.length });
+        if (request !== null) this.requests.remove(request);
       },
     };
-    return own === undefined ? this.typed.watch(machine, job) : job;
   }
 
-  /** Returns the entries that the running commands would get if they were interrupted now. */
-  running(): JournalEntry[] {
-    return [...this.unfinished].map((soFar) => soFar());
+  /** Returns the journal, in which the running commands have reached the present. */
+  current(): JournalEntry[] {
+    for (const entry of commandsOf(this.journal))
+      if (entry.endIndex === null) entry.endNs = this.run.live.lab.sim.now;
+    return this.journal;
+  }
+
+  /** Returns the lab file that repeats a journal up to a time. */
+  labSource(journal = this.journal, untilNs = this.run.live.lab.sim.now): LabSource {
+    const text = journalLabFile(this.run.loaded, journal, untilNs);
+    return { name: commandsFileOf(this.source), files: this.source.files, text };
   }
 
   /** Requests are captured for each command, so the packets of `work` belong to none. */
@@ -88,5 +95,19 @@ export class SessionLog implements CommandLog {
       "report: not available in a browser; download the commands for `meshwire run --report`",
       2,
     );
+  }
+
+  /** The lab file ends with a call, so that a fix consists of commands, and of no edits. */
+  private repeatable(): LoadedLabFile {
+    const loaded = loadSource(this.labSource());
+    const { labFile } = loaded;
+    return withCommands(loaded, [...labFile.commands, ...new ShellCalls(this.run.live, labFile).untilNow()]);
+  }
+
+  /** Runs the events that are due, so that the time alone tells a replay where an entry belongs. */
+  private settledNow(): number {
+    const { lab } = this.run.live;
+    lab.wait(0);
+    return lab.sim.now;
   }
 }

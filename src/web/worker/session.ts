@@ -1,28 +1,29 @@
 /** A running lab in the worker. It handles the page's messages and tells the page what has changed. */
 import type { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
+import { isRequest } from "../../inspect/diagnosis/command-line.ts";
 import type { FixCommand } from "../../inspect/types.ts";
 import { fillWildcards } from "../../lab/file/expectation.ts";
-import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import { boundedCapture, MAX_RECORDED_FRAMES } from "../../lab/live/bounded-capture.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import type { WallClock } from "../../lab/live/paced-clock.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
-import type { Job } from "../../prompt/dispatcher.ts";
 import { PromptGroup } from "../../prompt/prompt-group.ts";
 import { withTimeLimit } from "../../prompt/typed-commands.ts";
 import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
 import type { LabStatus, PageMessage, Send } from "../messages.ts";
 import { type JournalEntry, nextGuideIndex, type Work } from "../work.ts";
-import { journalLabFile, pauseCommands, REPEAT_LIMIT_S, repeatCommand, runWithLimit } from "./journal.ts";
 import { loadSource } from "./lab-source.ts";
 import { portTable } from "./port-table.ts";
+import { Replay, successors } from "./replay.ts";
 import { retryOnRepairedPath } from "./retry.ts";
 import { SessionLog } from "./session-log.ts";
 import { Terminals } from "./terminals.ts";
 
 const REFRESH_MS = 500;
+/** The time that a repeat of an interrupted request gets. */
+const REPEAT_LIMIT_S = 5;
 /** The name of the capture of the whole session. No capture of the user can have it. */
 const WHOLE_SESSION = "whole session";
 
@@ -34,23 +35,19 @@ interface Step extends FixCommand {
 const isUserError = (error: unknown): error is Error =>
   error instanceof UsageError || error instanceof NotModelledError || error instanceof ScenarioError;
 
-/** Returns a text that changes when a command ends or an unfinished one advances. */
-const journalFingerprint = (journal: readonly JournalEntry[], running: readonly JournalEntry[]): string =>
-  JSON.stringify([journal.length, running]);
-
 export class Session {
   private readonly work: Work;
   private readonly send: Send;
-  private readonly loaded: LoadedLabFile;
   private readonly run: LabFileRun;
   private readonly live: LiveLab;
   private readonly recording: NetworkCapture;
   private readonly group: PromptGroup;
   private readonly log: SessionLog;
   private readonly terminals: Terminals;
+  private readonly replay: Replay;
   /** The fingerprint of the view that the page has. */
   private shownView = "";
-  /** The fingerprint of the journal that the page has. */
+  /** The journal that the page has, as JSON. */
   private sentJournal: string;
   /** While true, the page has more of the journal than the log does. */
   private isRestoring = false;
@@ -59,14 +56,14 @@ export class Session {
   constructor(work: Work, wall: WallClock, send: Send) {
     this.work = work;
     this.send = send;
-    this.sentJournal = journalFingerprint(work.journal, []);
-    this.loaded = loadSource(work);
-    this.run = new LabFileRun(this.loaded, { traces: true, recordRun: false });
+    this.sentJournal = work.earlierGuide === undefined ? JSON.stringify(work.journal) : "";
+    this.run = new LabFileRun(loadSource(work), { traces: true, recordRun: false });
     this.live = this.run.live;
     this.recording = boundedCapture(this.live.lab, WHOLE_SESSION, MAX_RECORDED_FRAMES);
     this.group = new PromptGroup(this.live, wall);
-    this.log = new SessionLog(this.run, () => this.commandEnded());
+    this.log = new SessionLog(this.run, work, () => this.commandEnded());
     this.terminals = new Terminals(this.group, this.log, send, (error) => this.fail(error));
+    this.replay = new Replay(this.group, this.terminals.prompts, this.log, (action) => this.attempt(action));
     this.live.onCaptureStopped = ({ name }) => `Capture ${name} is in the Download menu.\n`;
     this.live.onNotModelled = ({ message }) => this.notify(message);
     this.live.lab.notes.watch((note) => this.notify(`Note: ${note}`));
@@ -74,21 +71,25 @@ export class Session {
 
   /** Repeats the journal, or else runs the setup commands, and starts the clock. */
   start(): void {
-    const { journal, setup } = this.work;
+    const { journal, setup, earlierGuide } = this.work;
     const guide = this.run.labFile.commands.map(({ machine, text, block }) => ({
       machine,
       command: text,
       block,
+      isRequest: machine !== "lab" && isRequest(this.live.lab, text),
     }));
     this.update({ guide, terminals: [...this.terminals.prompts.keys()] });
     // Time starts with the first command, so that the lab file's commands give the same packets as `meshwire run`.
     this.group.isHeld = true;
     this.isRestoring = journal.length > 0;
+    const indexes = successors(earlierGuide ?? guide, guide);
     this.runSteps(
       this.isRestoring
-        ? journal.map((entry) => this.journalStep(entry))
+        ? journal.flatMap((entry, i) => this.journalSteps(entry, i, indexes))
         : guide.slice(0, setup).map((_, index) => this.guideStep(index)),
     );
+    this.replay.finish(journal);
+    this.terminals.flush();
     if (!this.isRestoring && setup > 0 && guide.length > 0)
       this.send({ kind: "reveal", terminal: guide[0].machine });
     this.isRestoring = false;
@@ -109,11 +110,13 @@ export class Session {
     else if (message.kind === "pause") this.pause(message.isPaused);
     else if (message.kind === "select") this.select(message.request);
     else if (message.kind === "query-fix") this.queryFix(message.request);
-    else if (message.kind === "query-check") this.queryCheck();
+    else if (message.kind === "query-check") this.send({ kind: "check-query", lab: this.log.labSource() });
     else if (message.kind === "reach") this.listPorts(message.from);
     else if (message.kind === "save-capture") this.saveCapture(message.name);
-    else if (message.kind === "save-commands")
-      this.saveFile("commands.md", journalLabFile(this.loaded, this.log.journal, this.live.lab.sim.now));
+    else if (message.kind === "save-commands") {
+      const { name, text } = this.log.labSource();
+      this.send({ kind: "file", name, content: text });
+    }
   }
 
   private update(status: Partial<LabStatus>): void {
@@ -151,11 +154,10 @@ export class Session {
   }
 
   private sendJournal(): void {
-    const { journal } = this.log;
-    const running = this.log.running();
-    const fingerprint = journalFingerprint(journal, running);
-    if (fingerprint !== this.sentJournal) this.send({ kind: "journal", journal, running });
-    this.sentJournal = fingerprint;
+    const journal = this.log.current();
+    const json = JSON.stringify(journal);
+    if (json !== this.sentJournal) this.send({ kind: "journal", journal });
+    this.sentJournal = json;
   }
 
   private commandEnded(): void {
@@ -193,33 +195,33 @@ export class Session {
     }
     for (const [done, { machine, command, run }] of steps.entries()) {
       this.update({ progress: { done, total: steps.length, text: `${machine}$ ${command}` } });
-      if (machine !== "lab") this.send({ kind: "reveal", terminal: machine });
-      try {
-        run();
-      } catch (error) {
-        if (!isUserError(error)) throw error;
-        this.notify(error.message);
-      }
+      if (machine !== "lab" && this.terminals.prompts.has(machine))
+        this.send({ kind: "reveal", terminal: machine });
+      this.attempt(run);
       this.terminals.flush();
       if (!this.group.clock.frozen) this.group.release();
     }
     this.update({ progress: null });
   }
 
+  private attempt(action: () => void): void {
+    try {
+      action();
+    } catch (error) {
+      if (!isUserError(error)) throw error;
+      this.notify(error.message);
+    }
+  }
+
   /** Shows a command in its machine's terminal, runs it with `work`, and records it. */
-  private perform(
-    machine: string,
-    text: string,
-    entry: Partial<JournalEntry>,
-    work: (job: Job) => ShellResult,
-  ): void {
+  private perform(machine: string, text: string, index: number, work: () => ShellResult): void {
     const prompt = this.terminals.prompts.get(machine);
     if (prompt === undefined) throw new UsageError(`unknown machine ${machine}`, 2);
     prompt.perform(machine, text, () => {
-      const job = this.log.begin(machine, text, entry.index);
-      if (entry.interrupted === true) job.interrupted?.();
+      this.log.enter(machine, machine, text, index);
+      const job = this.log.begin(machine, text);
       try {
-        const result = work(job);
+        const result = work();
         if (machine === "lab") prompt.print(result.text);
         job.finish(result);
       } finally {
@@ -229,7 +231,7 @@ export class Session {
   }
 
   private commandStep({ machine, command }: FixCommand): Step {
-    const run = () => this.perform(machine, command, {}, () => this.live.shell(machine, command));
+    const run = () => this.perform(machine, command, -1, () => this.live.shell(machine, command));
     return { machine, command, run };
   }
 
@@ -240,7 +242,7 @@ export class Session {
     const run = () => {
       const text = fillWildcards(command.text, (name) => this.run.wildcards.get(name));
       const interrupted = machine !== "lab" && expected.some((line) => line.startsWith("^C"));
-      this.perform(machine, text, { index, interrupted }, () => {
+      this.perform(machine, text, index, () => {
         const { result, problem } = this.run.runOne(command);
         if (problem !== null) this.notify(problem);
         else if (isImplied && result.status !== 0 && command.status === null && !interrupted)
@@ -254,14 +256,24 @@ export class Session {
     return { machine, command: command.text, run };
   }
 
-  private journalStep(entry: JournalEntry): Step {
-    const { machine, text, index, atNs } = entry;
-    const run = () => {
-      for (const pause of pauseCommands(this.live.lab.sim.now, atNs)) this.live.runConsole(pause);
-      if (this.run.labFile.commands[index] !== undefined) this.guideStep(index).run();
-      else this.perform(machine, text, entry, () => repeatCommand(this.live, entry));
-    };
-    return { machine, command: text, run };
+  /** `indexes` has the commands of the lab file that stand for each index of the journal. */
+  private journalSteps(
+    entry: JournalEntry,
+    position: number,
+    indexes: readonly (readonly number[])[],
+  ): Step[] {
+    if ("input" in entry || entry.index < 0) {
+      const command = "text" in entry ? entry.text : "";
+      return [{ machine: entry.terminal, command, run: () => this.replay.type(entry, position) }];
+    }
+    return (indexes[entry.index] ?? []).map((index) => {
+      const step = this.guideStep(index);
+      const run = () => {
+        this.replay.advance(entry.atNs, position);
+        step.run();
+      };
+      return { ...step, run };
+    });
   }
 
   private repeat(id: number, fix: readonly FixCommand[]): void {
@@ -269,11 +281,11 @@ export class Session {
     const logged = requests.find(id);
     if (logged === undefined) return;
     const { machine, repeat: command, wasInterrupted } = logged;
-    const runLimited = (job: Job) =>
-      runWithLimit(this.live, machine, command, REPEAT_LIMIT_S * SEC, job.interrupted);
-    const runAgain = wasInterrupted
-      ? () => this.perform(machine, command, {}, runLimited)
-      : this.commandStep({ machine, command }).run;
+    const runLimited = () => {
+      this.terminals.prompts.get(machine)!.enter(machine, command);
+      this.replay.end(machine, this.live.lab.sim.now + REPEAT_LIMIT_S * SEC);
+    };
+    const runAgain = wasInterrupted ? runLimited : this.commandStep({ machine, command }).run;
     const run = fix.length === 0 ? runAgain : () => retryOnRepairedPath(requests, logged, runAgain);
     this.runSteps([...fix.map((step) => this.commandStep(step)), { machine, command, run }]);
     this.commandEnded();
@@ -284,22 +296,15 @@ export class Session {
     const { requests, journal } = this.log;
     const logged = requests.find(id);
     if (logged === undefined) return;
-    const { machine, repeat, wasInterrupted, origin, isInner } = logged;
-    const { name, files } = this.work;
-    const lab = {
-      name,
-      files,
-      text: journalLabFile(this.loaded, journal.slice(0, origin.entries), origin.atNs),
-    };
+    const { machine, repeat, wasInterrupted, origin, isInner, entry } = logged;
+    // The search runs the request itself.
+    const before = journal
+      .slice(0, origin.entries)
+      .map((one) => (one === entry ? { ...entry, command: "" } : one));
+    const lab = this.log.labSource(before, origin.atNs);
     const command = wasInterrupted ? withTimeLimit(repeat, REPEAT_LIMIT_S) : repeat;
     const request = { machine, command, netns: isInner ? requests.namespaceOf(logged) : undefined };
     this.send({ kind: "fix-query", request: id, query: { lab, request } });
-  }
-
-  private queryCheck(): void {
-    const { name, files } = this.work;
-    const text = journalLabFile(this.loaded, this.log.journal, this.live.lab.sim.now);
-    this.send({ kind: "check-query", lab: { name, files, text } });
   }
 
   private listPorts(from: string): void {
@@ -315,10 +320,7 @@ export class Session {
     const capture = name === WHOLE_SESSION ? this.recording : this.live.capture(name);
     if (capture === this.recording && capture.stoppedNs !== null)
       this.notify(`The capture has only the first ${MAX_RECORDED_FRAMES.toLocaleString("en")} frames.`);
-    this.saveFile(`${name.replace(" ", "-")}.pcapng`, capture.pcapng());
-  }
-
-  private saveFile(suffix: string, content: Uint8Array | string): void {
-    this.send({ kind: "file", name: `${this.work.name.replace(/\.md$/, "")}-${suffix}`, content });
+    const file = `${this.work.name.replace(/\.md$/, "")}-${name.replace(" ", "-")}.pcapng`;
+    this.send({ kind: "file", name: file, content: capture.pcapng() });
   }
 }

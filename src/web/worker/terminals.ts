@@ -1,5 +1,5 @@
 /** Creates the prompts behind the page's terminals: one for each machine, and one for the lab console. */
-import { type CommandLog, Dispatcher } from "../../prompt/dispatcher.ts";
+import { Dispatcher } from "../../prompt/dispatcher.ts";
 import { Prompt } from "../../prompt/prompt.ts";
 import type { PromptGroup } from "../../prompt/prompt-group.ts";
 import type { Screen } from "../../prompt/screen.ts";
@@ -7,6 +7,7 @@ import { colours } from "../../questions/output.ts";
 import { COLUMNS } from "../../util/wrap.ts";
 import type { Send } from "../messages.ts";
 import { AnsiLineEditor } from "./line-editor.ts";
+import type { SessionLog } from "./session-log.ts";
 
 /** The most output that waits for one terminal. A program that prints faster loses its oldest lines. */
 const MAX_PENDING_CHARS = 200_000;
@@ -18,7 +19,7 @@ export class Terminals {
   /** The output that has not been sent yet, by terminal. */
   private readonly pending = new Map<string, string>();
 
-  constructor(group: PromptGroup, log: CommandLog, send: Send, onError: (error: unknown) => void) {
+  constructor(group: PromptGroup, log: SessionLog, send: Send, onError: (error: unknown) => void) {
     this.send = send;
     for (const machine of [...group.live.lab.machines.keys(), "lab"]) {
       const screen = this.screenOf(machine);
@@ -29,7 +30,14 @@ export class Terminals {
         err: screen.write,
         ...colours(true),
       });
-      const prompt = new Prompt(group, screen, { machine, dispatcher, onExit: () => false, onError });
+      const onCommand = (target: string, text: string) => log.enter(machine, target, text);
+      const prompt = new Prompt(group, screen, {
+        machine,
+        dispatcher,
+        onCommand,
+        onExit: () => false,
+        onError,
+      });
       this.prompts.set(machine, prompt);
       prompt.watch(machine);
       prompt.showPrompt();
