@@ -4,6 +4,7 @@ import { goDuration } from "../../engine/sim/time-units.ts";
 import type { Cause } from "../../inspect/types.ts";
 import { endsTooSoon } from "../../questions/load/chance.ts";
 import {
+  hasTable,
   type LoadReport,
   type LoadRun,
   longestOutageText,
@@ -108,7 +109,7 @@ function runParagraphs(run: LoadRun, heading: string, headline: string, output: 
 }
 
 /** If something remains after a failure, the cause of the outage itself no longer matters. */
-function causeCell({ outages, recovery }: LoadRun): string {
+export function causeCell({ outages, recovery }: LoadRun): string {
   const textOf = ({ code, machine }: Pick<Cause, "code" | "machine">): string => `${code} at ${machine}`;
   if (recovery?.remains.length) return recovery.cause === null ? "see below" : textOf(recovery.cause);
   const [main] = mainCounts(outages);
@@ -158,13 +159,20 @@ function outlookLines(runs: readonly LoadRun[]): string[] {
 
 const DEFINITIONS = [
   "A request fails without a good response within its timeout. Its time includes the work of the server, which `bench` omits.",
-  "An outage is a series of failed requests less than 5 s apart. It is partial if a tenth of its requests succeed. OUTAGE is the longest.",
+  "An outage is a series of failed requests less than 5 s apart. It is partial if a tenth of its requests succeed.",
 ];
 const BACK =
   "BACK is the time from the end of the failure until no request fails, and as many backends answer as without it.";
 
-export const definitionsOf = (runs: readonly LoadRun[]): string[] =>
-  runs.some(({ recovery }) => recovery) ? [...DEFINITIONS, BACK] : DEFINITIONS;
+export function definitionsOf(runs: readonly LoadRun[]): string[] {
+  const [request, outage] = DEFINITIONS;
+  if (!hasTable(runs)) return DEFINITIONS;
+  return [
+    request,
+    `${outage} OUTAGE is the longest.`,
+    ...(runs.some(({ recovery }) => recovery) ? [BACK] : []),
+  ];
+}
 
 export function printVerdict({ verdict, headline, reasons }: LoadReport["verdict"], output: Output): void {
   const lines = [
@@ -189,7 +197,7 @@ export function printReport(report: LoadReport, output: Output): void {
     ),
   );
   const findings = [conclusions.map((text) => wrap(text)), outlook];
-  const isHistory = runs.length === 1 && !(runs[0].recovery && runs[0].failure);
+  const isHistory = !hasTable(runs);
   const paragraphs = [
     ...(isHistory
       ? runParagraphs(runs[0], heading, verdict.headline, output).toSpliced(2, 0, ...findings)

@@ -4,14 +4,12 @@ import { Fragment, type JSX, render } from "preact";
 import { useState } from "preact/hooks";
 import { Drawing } from "../../sweep/page/drawing.tsx";
 import { plotted } from "../../sweep/page/plots.ts";
+import { withCode } from "../../sweep/page/with-code.tsx";
 import { Bars } from "./bars.tsx";
 import { asBars, curveChart, DISTINCT_CURVES, haveBars, LINES_WIDTH, lineChart, strokeOf } from "./charts.ts";
 import type { BenchPageData, CurvePlot, Overview, PageSection } from "./data.ts";
 
 const CURVES_WIDTH = 520;
-
-const withCode = (line: string): (JSX.Element | string)[] =>
-  line.split("`").map((part, i) => (i % 2 === 1 ? <code key={i}>{part}</code> : part));
 
 function OverviewTable({ columns, remarks, limits }: Overview): JSX.Element {
   return (

@@ -5,9 +5,11 @@ import { useRef, useState } from "preact/hooks";
 import { useSize } from "../../../report/page/use-size.ts";
 import { Drawing } from "../../sweep/page/drawing.tsx";
 import { plotted } from "../../sweep/page/plots.ts";
+import { withCode } from "../../sweep/page/with-code.tsx";
 import { endsTooSoon } from "../chance.ts";
 import {
-  type LoadReport,
+  hasTable,
+  type LoadPage,
   type LoadRun,
   longestOutageText,
   runName,
@@ -78,7 +80,9 @@ function History({ run, width }: { run: LoadRun; width: number }): JSX.Element {
             <span>{marker >= 0 && <b class={isCommand ? "marker command" : "marker"}>{marker + 1}</b>}</span>
             <span class="soft number">{secondsText(timeOf(entry))}</span>
             {"atMs" in entry ? (
-              <div>{entry.kind === "command" ? <code>{eventText(entry)}</code> : eventText(entry)}</div>
+              <div>
+                {entry.kind === "command" ? <code>{eventText(entry)}</code> : withCode(eventText(entry))}
+              </div>
             ) : (
               <div>
                 <strong class="bad">{outageTitle(entry, endsTooSoon(run))}</strong>
@@ -86,7 +90,7 @@ function History({ run, width }: { run: LoadRun; width: number }): JSX.Element {
                 {entry.causes.length === 0 && <p class="soft">{NO_CAUSE}.</p>}
                 {entry.causes.map(({ message, evidence }) => (
                   <div key={message}>
-                    <p>Seen: {message}.</p>
+                    <p>Seen: {withCode(message)}.</p>
                     {evidence.length > 0 && (
                       <details>
                         <summary>Packets</summary>
@@ -105,28 +109,30 @@ function History({ run, width }: { run: LoadRun; width: number }): JSX.Element {
 }
 
 function Runs({
-  runs,
+  report,
   shown,
   show,
 }: {
-  runs: readonly LoadRun[];
+  report: LoadPage;
   shown: LoadRun;
   show(run: LoadRun): void;
 }): JSX.Element {
+  const { runs, causes } = report;
   return (
     <div class="runs">
       <table>
         <thead>
           <tr>
-            <th>{shown.failure === null ? "Set-up" : "Failure"}, worst first</th>
-            <th class="number">Failed</th>
-            <th class="number">Longest outage</th>
-            <th class="number">{shown.recovery ? "Back" : "p99"}</th>
+            <th>{shown.failure === null ? "SET-UP" : "FAILURE"}, worst first</th>
+            <th class="number">FAILED</th>
+            <th class="number">OUTAGE</th>
+            <th class="number">{shown.recovery ? "BACK" : "P99"}</th>
+            <th>CAUSE</th>
             <th>Failed requests over time</th>
           </tr>
         </thead>
         <tbody>
-          {runs.map((run) => (
+          {worstFirst(runs).map((run) => (
             <tr key={runName(run)} class={run === shown ? "shown" : ""}>
               <td>
                 <button type="button" aria-pressed={run === shown} onClick={() => show(run)}>
@@ -138,6 +144,7 @@ function Runs({
               <td class={run.recovery?.state === "lost" ? "number bad" : "number"}>
                 {run.recovery ? returnText(run.recovery) : latencyText(run, "p99")}
               </td>
+              <td>{causes[runs.indexOf(run)]}</td>
               <td>
                 <svg viewBox={`0 0 ${run.timeline.length} 1`} preserveAspectRatio="none" aria-hidden="true">
                   <path
@@ -160,7 +167,7 @@ function Loss({ remains, lines }: Recovery): JSX.Element {
     <>
       {remains.map((text) => (
         <p key={text} class="bad">
-          Not back: {text}.
+          Not back: {withCode(text)}.
         </p>
       ))}
       {lines.length > 0 && (
@@ -176,10 +183,9 @@ function Loss({ remains, lines }: Recovery): JSX.Element {
   );
 }
 
-function Page(report: LoadReport): JSX.Element {
+function Page(report: LoadPage): JSX.Element {
   const { file, verdict, heading, conditions, parameters, runs, conclusions, assumptions } = report;
-  const ranked = worstFirst(runs);
-  const [run, show] = useState(ranked[0]);
+  const [run, show] = useState(worstFirst(runs)[0]);
   const box = useRef<HTMLDivElement>(null);
   const width = useSize(box).w;
   return (
@@ -187,24 +193,19 @@ function Page(report: LoadReport): JSX.Element {
       <header>
         <h1>Load on {file}</h1>
         <p class={verdict.verdict === "false" ? "bad" : ""}>
-          <strong>{verdict.headline}</strong>
+          <strong>{withCode(verdict.headline)}</strong>
         </p>
         <p class="soft">{heading}</p>
-        {runs.length > 1 && (
+        {hasTable(runs) && (
           <section>
             {conclusions.map((text) => (
               <p key={text}>
-                <strong>{text}</strong>
+                <strong>{withCode(text)}</strong>
               </p>
             ))}
-            <Runs runs={ranked} shown={run} show={show} />
+            <Runs report={report} shown={run} show={show} />
           </section>
         )}
-        {[...assumptions, parameters, conditions].filter(Boolean).map((text) => (
-          <p key={text} class="soft">
-            {text}
-          </p>
-        ))}
       </header>
       <main>
         <section>
@@ -213,16 +214,16 @@ function Page(report: LoadReport): JSX.Element {
           {run.together && <p>Tried together, and not one by one: {run.together.join(", ")}.</p>}
           {run.violations.map((text) => (
             <p key={text} class="bad">
-              Failed: {text}.
+              Failed: {withCode(text)}.
             </p>
           ))}
           {run.recovery?.state === "lost" && <Loss {...run.recovery} />}
           {outlookTexts(run).map((text) => (
-            <p key={text}>{text}</p>
+            <p key={text}>{withCode(text)}</p>
           ))}
           {run.doubts.map(({ what, remedy }) => (
             <p key={what}>
-              <strong>{run.ok ? "Caveat" : "Undecided"}:</strong> {what}. To decide, {remedy}.
+              <strong>{run.ok ? "Caveat" : "Undecided"}:</strong> {withCode(`${what}. To decide, ${remedy}.`)}
             </p>
           ))}
           <div ref={box}>
@@ -234,9 +235,14 @@ function Page(report: LoadReport): JSX.Element {
         <h2>Events and outages</h2>
         <History run={run} width={width} />
       </aside>
+      <footer class="soft">
+        {[...assumptions, parameters, conditions].filter(Boolean).map((text) => (
+          <p key={text}>{withCode(text)}</p>
+        ))}
+      </footer>
     </>
   );
 }
 
-const data = JSON.parse(document.getElementById("load")!.textContent!) as LoadReport;
+const data = JSON.parse(document.getElementById("load")!.textContent!) as LoadPage;
 render(<Page {...data} />, document.getElementById("page")!);
