@@ -33,11 +33,11 @@ test("an unlisted setting can have any effect", () => {
 
 test("a setting counts only for the traffic that meets it", () => {
   const lab = labOf([serve(), TINY_BACKLOG]);
-  expect(lab.judge().verdict).toBe("true");
+  expect(lab.judge()).toMatchObject({ verdict: "true", ok: true });
   expect(loadOf(lab, "10.0.0.3").verdict).toBe("undecided");
   lab.shell("lab", "wait 1s");
   expect(loadOf(lab, "10.0.0.2").verdict).toBe("true");
-  expect(lab.judge().verdict).toBe("undecided");
+  expect(lab.judge()).toMatchObject({ verdict: "undecided", ok: false });
 });
 
 test("a filter puts open ports in doubt, but neither closed ports nor failures", () => {
