@@ -2,7 +2,6 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { MIB } from "../../engine/core/snmp.ts";
-import { routeCacheDump } from "../../engine/ctl/route.ts";
 import { forgetLearned } from "../../engine/forget.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { isIp6 } from "../../engine/wire/ip-address.ts";
@@ -11,7 +10,6 @@ import type { Fault } from "../../inspect/failure/failure.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { enclosingHost } from "../../lab/network/named-hosts.ts";
-import { familiesIn } from "../../lab/network/underlay.ts";
 import { PART_FRAMES, sampled } from "../../lab/samples.ts";
 import { datagramCaption, transferCaption } from "./captions.ts";
 import { faultOf, observe } from "./discovery.ts";
@@ -47,30 +45,20 @@ function stalls(prober: Prober, probe: Probe, sender: Side): boolean {
 
 const SAMPLE_NAMES: Readonly<Record<Side, string>> = { client: "large-request", server: "large-response" };
 
-/** The namespaces in `unaware` start each transfer without a learned path MTU, which would lower its MSS and hide a black hole. */
-function stalledRoute(
-  prober: Prober,
-  routes: readonly Route[],
-  sender: Side,
-  unaware: readonly NetNs[],
-): Route | undefined {
+/** Each transfer starts without a learned path MTU, which would lower its MSS and hide a black hole. */
+function stalledRoute(prober: Prober, routes: readonly Route[], sender: Side): Route | undefined {
   return routes.find((route) => {
-    for (const ns of unaware) forgetLearned(ns, ["routes"]);
+    for (const ns of namespacesOn(routes)) forgetLearned(ns, ["routes"]);
     const transfer = (): boolean =>
       onEachRoute(prober, [route], ([probe]) => stalls(prober, probe, sender)) === true;
     return sampled(prober.lab, SAMPLE_NAMES[sender], transfer, transferCaption, PART_FRAMES.steady);
   });
 }
 
-function stallFault(
-  prober: Prober,
-  routes: readonly Route[],
-  sender: Side,
-  unaware: readonly NetNs[],
-): Fault | null {
-  const route = stalledRoute(prober, routes, sender, unaware);
+function stallFault(prober: Prober, routes: readonly Route[], sender: Side): Fault | null {
+  const route = stalledRoute(prober, routes, sender);
   if (route === undefined) return null;
-  for (const ns of unaware) forgetLearned(ns, ["routes"]);
+  for (const ns of namespacesOn(routes)) forgetLearned(ns, ["routes"]);
   // Only a transfer that has stalled is repeated in a capture.
   const observation = observe(prober);
   try {
@@ -176,16 +164,8 @@ export function checkTransfers(
     ),
   ];
   if (!prober.isUdp) {
-    const unaware = namespaces.filter((ns) =>
-      familiesIn(ns).every((family) => routeCacheDump(ns, family).length === 0),
-    );
-    const response = stallFault(prober, routes, "server", unaware);
-    const request = stallFault(prober, routes, "client", unaware);
-    const mayRestOnCache = request === null && response === null && unaware.length < namespaces.length;
-    if (mayRestOnCache && SIDES.some((sender) => stalledRoute(prober, routes, sender, namespaces)))
-      prober.warnings.add(
-        "large transfers pass only because of a path MTU that other traffic has learned, and stall once it expires",
-      );
+    const response = stallFault(prober, routes, "server");
+    const request = stallFault(prober, routes, "client");
     const faults = [request, response].filter((one) => one !== null);
     return { request: request === null, response: response === null, fragmentedBy: fragmenting(), faults };
   }

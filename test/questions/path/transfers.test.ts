@@ -56,8 +56,7 @@ test.each([
   expect([...prober.warnings]).toEqual([]);
 });
 
-test("a learned path MTU that hides a black hole gets a warning", () => {
+test("a learned path MTU hides no black hole", () => {
   const { prober, routes } = probed([narrow(2), "app$ ! ping -c 1 -M do -s 1472 srv", NO_ICMP]);
-  expect(checkTransfers(prober, routes)).toMatchObject({ request: true, response: true, faults: [] });
-  expect([...prober.warnings]).toEqual([expect.stringContaining("pass only because of a path MTU")]);
+  expect(checkTransfers(prober, routes)).toMatchObject({ request: false, faults: [{ code: "mtu" }] });
 });
