@@ -15,6 +15,8 @@ export interface Member {
   suspectedNs: number;
   /** Time at which the member was last marked dead. */
   diedNs: number;
+  /** Consecutive direct pings without an ack in time. Only `meshwire check` reads it. */
+  missedPings: number;
 }
 
 /** An alive, suspect, dead or left message about a member. */
@@ -40,6 +42,7 @@ export function newMember(name: string, ip: number, incarnation: number): Member
     suspicion: 0,
     suspectedNs: 0,
     diedNs: 0,
+    missedPings: 0,
   };
 }
 

@@ -184,8 +184,10 @@ export class Prober {
 
   private probeIndirectly(): void {
     const { probing, host } = this;
-    if (probing === null || probing.acked) return;
+    if (probing === null) return;
     const { seq, target } = probing;
+    target.missedPings = probing.acked ? 0 : target.missedPings + 1;
+    if (probing.acked) return;
     const helpers = host.others().filter((member) => member !== target && member.state === "alive");
     const asked = this.prng.shuffle(helpers).slice(0, INDIRECT_CHECKS);
     probing.helpers = asked.length;

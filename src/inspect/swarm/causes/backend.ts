@@ -316,10 +316,11 @@ function stoppedTaskFault({ lab, machine, journey: { fate, hops } }: Failure): F
 /** Finds that a request went to a paused container. Its kernel accepts connections until the backlog is full. */
 function pausedContainerFault({ lab, request, reason }: Failure): Fault | null {
   if (reason !== "" && reason !== "SOCKET_BACKLOG_FULL") return null;
-  const { machine } = request.fate;
   const container = containerAt(lab, request.fate);
-  if (container?.isPaused !== true) return null;
-  const { name } = container;
+  return container?.isPaused ? pausedFault(request.fate.machine, container) : null;
+}
+
+export function pausedFault(machine: string, { name }: Container): Fault {
   const message = `The container ${name} on ${machine} is paused, so it answers no request`;
   return fault("no-backend", objectAt(machine, "service", name), message, [
     remedy(run("workload", machine, name, "docker", "unpause", name)),
