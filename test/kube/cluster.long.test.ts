@@ -264,7 +264,8 @@ describe("the cluster's DNS", () => {
 
   test("notes a query for a record that it lacks", () => {
     cluster.run("kubectl exec cli -- dig SRV _http._tcp.web.shop.svc.cluster.local");
-    expect(cluster.lab.notes).toEqual([expect.stringMatching(/^not modelled: SRV/)]);
+    expect(cluster.lab.notes).toEqual([expect.stringMatching(/^not modelled: a query for an SRV/)]);
+    expect(cluster.lab.judge().verdict).toBe("undecided");
   });
 
   test("is asked for an outside name in three search domains first, over the tunnel", () => {

@@ -160,6 +160,12 @@ test("an option that is not modelled is a doubt", () => {
   expect(doubts).not.toMatch(/hunter2|option token/);
 });
 
+test("a pass is undecided until a failed restart has been corrected", () => {
+  const failed = `${restart("agent", "flannel-backend: vxlan")} 2> /dev/null || true\nagent$ hostname\nagent`;
+  expect(play(failed).judgement.doubts[0].what).toContain("without k3s on agent");
+  expect(play(failed, restart("agent", "")).judgement.verdict).toBe("true");
+});
+
 test("kubectl annotate adds, protects and removes an annotation", () => {
   const annotate = "server$ kubectl annotate node server flannel.alpha.coreos.com/public-ip-overwrite";
   const count = "server$ kubectl get node server -o yaml | grep overwrite | grep -o '203.*' | wc -l";

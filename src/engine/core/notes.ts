@@ -14,6 +14,8 @@ export interface Omission {
   readonly effect: Effect;
   /** The machine that it concerns, if it is a setting of one. */
   readonly machine?: string;
+  /** The only port that it could open, such as `80/tcp`. */
+  readonly port?: string;
   /** Its content, if that can change under the same name. */
   readonly definition?: string;
   /** What would decide it, as an imperative. The default is to try it on the real host. */

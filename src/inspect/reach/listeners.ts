@@ -177,7 +177,10 @@ const omissionMarks = (lab: Lab): Mark[] =>
     .filter(({ effect }) => effect === "listens")
     .map((omission) => ({
       cause: { name: GUESSED_PORTS, ...omissionDoubt(omission) },
-      ports: ({ at, verdict }) => (verdict === "closed" && at === omission.machine ? ALL_PORTS : []),
+      ports({ at, verdict }, { protocol }) {
+        if (verdict !== "closed" || at !== omission.machine) return [];
+        return omission.port === undefined ? ALL_PORTS : publishedPorts([omission.port], protocol);
+      },
     }));
 
 /** Returns the ports of a protocol in labels such as `8080->80/tcp`. Port 0 is chosen at the start. */

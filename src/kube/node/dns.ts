@@ -80,8 +80,10 @@ function* lookUp(
   const lower = name.toLowerCase();
   const isOurs = lower === ZONE || lower.endsWith(`.${ZONE}`);
   if (isOurs && (type === DNS_SRV || lower.endsWith(`.pod.${ZONE}`)))
-    process.machine.kernel.notes.add(
-      "not modelled: SRV and pod records in the cluster's DNS; it has the addresses of Services and their endpoints",
+    process.machine.kernel.noteMet(
+      "a query for an SRV or pod record",
+      "the cluster's DNS has the addresses of Services and their endpoints",
+      "any",
     );
   const own = zone.filter((known) => known.name === lower);
   const [first] = own;

@@ -135,7 +135,23 @@ export function omissionsOf(lab: Lab): Omission[] {
   return [
     ...objects.flatMap((object) => omissionsIn(object, objects, cluster.settings, cluster.exposure)),
     ...cluster.nodes.flatMap(doubtfulProbes),
+    ...cluster.nodes.flatMap((node) => [...nodeOmissions(node)]),
   ];
+}
+
+function* nodeOmissions({ name, isUp, startError }: KubeNode): Generator<Omission> {
+  if (!isUp) return;
+  const what = `kubelet's server on ${name}`;
+  const remedy = "block 10250/tcp, or list it as open";
+  yield { what, effect: "listens", machine: name, port: "10250/tcp", remedy };
+  // A failed restart keeps the former process.
+  if (startError !== null)
+    yield {
+      what: `running without k3s on ${name}`,
+      effect: "filters",
+      machine: name,
+      remedy: "make k3s start",
+    };
 }
 
 export function idlePods(lab: Lab): IdleWorkload[] {

@@ -1,6 +1,7 @@
 /** Describes Docker's containers and services in the lab's terms. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import type { Omission } from "../../engine/core/notes.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { mayRun, type PortConfig, type ServiceObject, type TaskObject } from "../../swarm/api/objects.ts";
@@ -152,6 +153,17 @@ export function idleWorkloadsOf(lab: Lab): IdleWorkload[] {
     ];
   });
 }
+
+/** A real daemon exits without that route, and systemd gives up after three starts. */
+export const omissionsOf = (lab: Lab): Omission[] =>
+  [...lab.machines.values()]
+    .filter((machine) => machine.isOn && dockerdOf(machine)?.swarm.lackedRoute)
+    .map(({ name }) => ({
+      what: `the exit of dockerd on ${name} without a route to its manager`,
+      effect: "filters",
+      machine: name,
+      remedy: "start Docker after that route exists",
+    }));
 
 export function updatingServicesOf(lab: Lab): string[] {
   return managersOf(lab)

@@ -62,7 +62,7 @@ const atBoot = (rule: string) =>
 const nftHours = (start: string) =>
   `nft 'add table t; add chain t c { type filter hook input priority 0; }; add rule t c tcp dport 80 meta hour "${start}"-"18:00" drop'`;
 const NONE = { onlyOpen: "none" };
-const CLUSTER = { onlyOpen: "2377,7946,4789,8472" };
+const CLUSTER = { onlyOpen: "2377,7946,4789,8472,10250" };
 const WEB = { to: "server", open: "80/tcp" };
 
 /** `expected` is a verdict, or a part of the doubt that leaves it undecided. */
@@ -148,7 +148,8 @@ describe("reach", () => {
     ],
     ["a task without ports", [`${SWARM} unknown`], CLUSTER, true],
     ["a pod that cannot start", [pod("unknown"), NODE_PORT], CLUSTER, "30080/tcp"],
-    ["its port, if listed", [pod("unknown"), NODE_PORT], { onlyOpen: "8472,30080/tcp" }, true],
+    ["its port, if listed", [pod("unknown"), NODE_PORT], { onlyOpen: "8472,10250,30080/tcp" }, true],
+    ["the port of kubelet", [service({})], { onlyOpen: "8472" }, "10250/tcp"],
     ["its port, if required", [pod("unknown"), NODE_PORT], { ...WEB, open: "30080/tcp" }, "not started"],
     [
       "its port, if dropped before DNAT",

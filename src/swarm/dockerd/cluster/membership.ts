@@ -35,7 +35,12 @@ import {
   type StateDir,
   type SwarmDisk,
 } from "../state-dir/disk.ts";
-import { currentAddresses, type JoinAddresses, startConfig } from "../state-dir/node-addresses.ts";
+import {
+  currentAddresses,
+  type JoinAddresses,
+  sourceAddressFor,
+  startConfig,
+} from "../state-dir/node-addresses.ts";
 import { expiryError, readBackup, readStateDir } from "../state-dir/read.ts";
 import { type StateDirOwner, syncStateDir } from "../state-dir/write.ts";
 import { type Certificate, type JoinRequest, obtainCertificate } from "./join.ts";
@@ -83,6 +88,8 @@ export class Membership implements StateDirOwner {
   locked: LockedStateDir | null = null;
   /** The state from which the node failed to start, and the error. */
   failed: { readonly disk: SwarmDisk | DamagedStateDir; readonly error: string } | null = null;
+  /** It started without a route to its manager, from which the real daemon takes its local address. */
+  lackedRoute = false;
   /**
    * State for `--force-new-cluster` while no node runs: left by a failed attempt, or restored from a backup.
    */
@@ -406,6 +413,10 @@ export class Membership implements StateDirOwner {
     }
     const { addresses, joinAddr } = disk;
     disk.addresses = currentAddresses(startConfig(addresses, joinAddr), addresses, this.dockerd.machine);
+    this.lackedRoute =
+      joinAddr !== "" &&
+      addresses.listen.addr === 0 &&
+      sourceAddressFor(joinAddr, this.dockerd.machine) === null;
     const node = new SwarmNode(this.dockerd, disk);
     this.node = node;
     try {
