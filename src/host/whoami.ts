@@ -1,6 +1,6 @@
 /**
  * The server of the `whoami` image. It answers an HTTP/1.1 request with its own identity and the client's
- * address, then closes the connection. `/data?size=N` returns N bytes, and `/wait?s=N` delays the response by
+ * address, then closes the connection, unless a GET asks it not to. `/data?size=N` returns N bytes, and `/wait?s=N` delays the response by
  * N seconds. It can also echo UDP.
  */
 
@@ -144,6 +144,11 @@ const BAD_REQUEST = "HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n";
 const REQUEST_LINE = /^([A-Z]+) (\S+) HTTP\/1/;
 const LOAD_REQUEST = new RegExp(`^${LOAD_HEADER}: (\\d+)(; keep-alive)?`, "im");
 
+/** The server reads neither a body nor a pipelined request, so it closes after either. */
+const asksToKeep = (request: string): boolean =>
+  /^connection:[ \t]*keep-alive\s*$/im.test(request) &&
+  !/\n\r?\n.|^(?:content-length|transfer-encoding):/ims.test(request);
+
 /** Answers one request, and returns what becomes of the connection. */
 function* respond(
   process: Process,
@@ -167,7 +172,10 @@ function* respond(
   const size = numberAfter(request, "/data?size=");
   const delay = numberAfter(request, "/wait?s=");
   const load = LOAD_REQUEST.exec(request);
-  const staysOpen = load?.[2] !== undefined && !/^connection: close| HTTP\/1\.0\r$/im.test(request);
+  const staysOpen =
+    load === null
+      ? line?.[1] === "GET" && asksToKeep(request)
+      : load[2] !== undefined && !/^connection: close| HTTP\/1\.0\r$/im.test(request);
   // The stand-in's CPU time would cap a load at 200 requests per second, which says nothing about the real server.
   const spend = load === null ? work : sleep;
   if (load !== null) process.machine.observer?.served(sk, Number(load[1]), undefined, RESPONSE_NS);

@@ -173,13 +173,14 @@ const NEEDS_REPLY =
 /** The causes that a server leaves if it is absent or never replies. */
 const SILENT_SERVER: readonly CauseCode[] = ["unknown", "no-listener"];
 
-/** Judges a load in which no request succeeded before the first command. That fails even without an assertion. */
+/** Judges a load in which no request succeeded. That fails even without an assertion. */
 export function judgeDeadUrl(
   lab: Lab,
   plan: LoadPlan,
   { outages: [outage] }: Figures,
   since: number,
   responseMs: number | null = null,
+  { failed, unfinished }: Record<"failed" | "unfinished", readonly Doubt[]> = { failed: [], unfinished: [] },
 ): Pick<LoadResult, "ok" | "verdict" | "violations" | "doubts"> {
   const kinds = Object.keys(outage.kinds);
   const isGuess =
@@ -189,8 +190,12 @@ export function judgeDeadUrl(
       ({ code }) => code === "unknown" || code === "tls" || kinds[0].startsWith("status 4"),
     ) &&
     kinds.every((kind) => /^(status 4|invalid response|closed|reset|response timeout|tls)/.test(kind));
-  const unproven = [...lab.doubts("failed", since), ...(isGuess ? [OTHER_PROTOCOL] : [])];
-  const judgement = judge(unproven.length === 0, [...unproven, ...lab.doubts("delivered", since)]);
+  const unproven = [...failed, ...lab.doubts("failed", since), ...(isGuess ? [OTHER_PROTOCOL] : [])];
+  const judgement = judge(unproven.length === 0, [
+    ...unproven,
+    ...unfinished,
+    ...lab.doubts("delivered", since),
+  ]);
   const mayLackServer = kinds[0] !== "dns" && outage.causes.every(({ code }) => SILENT_SERVER.includes(code));
   const advice = plan.protocol === "udp" && responseMs === null && mayLackServer ? NEEDS_REPLY : null;
   if (advice !== null && unproven.length > 0) lab.notes.add(advice);

@@ -7,11 +7,13 @@ import { msOf } from "./tally.ts";
 import type { LoadEvent } from "./types.ts";
 
 const MAX_EVENTS = 1000;
+const MAX_OUTPUT = 1_000_000;
 /** The same decision of several machines within this time is one event. */
 const MERGE_MS = 1000;
 
 export class EventLog {
-  readonly events: (LoadEvent & { readonly machines: string[] })[] = [];
+  readonly events: (LoadEvent & { readonly machines: string[]; output?: string })[] = [];
+  private readonly positions = new Map<TimedCommand, number>();
   private readonly nowMs: () => number;
   private readonly orchestrators: Lab["orchestrators"];
   /** The task of a global service has its node's ID in its name. */
@@ -24,8 +26,21 @@ export class EventLog {
     this.learnAliases();
   }
 
-  addCommand(kind: "command" | "command-ended", { machine, text }: TimedCommand): void {
-    this.events.push({ atMs: this.nowMs(), kind, source: machine, subject: text, machines: [] });
+  addCommand(kind: "command" | "command-ended", command: TimedCommand): void {
+    if (kind === "command") this.positions.set(command, this.events.length);
+    this.events.push({
+      atMs: this.nowMs(),
+      kind,
+      source: command.machine,
+      subject: command.text,
+      machines: [],
+    });
+  }
+
+  addOutput(command: TimedCommand, text: string): void {
+    if (text === "") return;
+    const rest = text.length > MAX_OUTPUT ? `\n[and ${text.length - MAX_OUTPUT} more characters]\n` : "";
+    this.events[this.positions.get(command)!].output = text.slice(0, MAX_OUTPUT) + rest;
   }
 
   addReaction({ kind, source, subject: given }: ProgramEvent, machine: string | null): void {

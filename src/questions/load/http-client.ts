@@ -1,5 +1,5 @@
 /** The HTTP client of a load. Each connection is a process, so a slow response delays no other request. */
-import { SEC } from "../../engine/sim/sim.ts";
+import { MS, SEC } from "../../engine/sim/sim.ts";
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
@@ -15,13 +15,17 @@ import { TlsError } from "../../host/tls/session.ts";
 import { localPortCount, localPortsKey, type Pool, TIME_WAIT_SEC } from "../../inspect/state/pools.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { SysError } from "../../util/errors.ts";
-import { type Client, failureOf, lookUpServer, type Request, SIGKILL, spawnClient } from "./client.ts";
+import { plural } from "../../util/plural.ts";
+import { type Client, failureOf, lookUpServer, Request, SIGKILL, spawnClient } from "./client.ts";
 import { OwnPorts } from "./own-ports.ts";
 import type { LoadPlan } from "./plan.ts";
+import { ConnectionPool } from "./pool.ts";
 import type { RequestFailure } from "./types.ts";
 
 /** The time that a server has to close first, so that the TIME-WAIT is its own and holds no port of the client. */
 const LINGER_NS = SEC;
+/** A pool opens one connection in this time, because a burst could overflow the server's backlog. */
+const OPENING_NS = MS;
 
 interface IdleConnection {
   readonly process: Process;
@@ -38,20 +42,43 @@ export class HttpClient implements Client {
   private readonly plan: LoadPlan;
   private readonly onEnd: (request: Request) => void;
   private readonly idle: IdleConnection[] = [];
+  private readonly pool: ConnectionPool | null = null;
 
   constructor(lab: Lab, plan: LoadPlan, onEnd: (request: Request) => void) {
     this.lab = lab;
     this.plan = plan;
     this.onEnd = onEnd;
+    if (plan.connections === undefined) return;
+    this.pool = new ConnectionPool(plan.connections, (request, process) =>
+      this.sendOn(
+        this.idle.findIndex((one) => one.process === process),
+        request,
+      ),
+    );
   }
 
+  /** Opens the pool. A request that has already ended makes its process connect, and send nothing. */
   start(): boolean {
+    const { lab, plan, pool } = this;
+    if (pool === null) return false;
+    for (let i = 0; i < plan.connections!; i++) {
+      pool.send(Object.assign(new Request(-1, lab.sim.now), { endNs: lab.sim.now }));
+      lab.wait(OPENING_NS);
+    }
+    lab.runUntil(() => pool.busy.size === 0, plan.timeoutNs);
+    for (const late of pool.busy) this.abandon(late);
     return false;
   }
 
   send(request: Request): void {
-    const connection = this.idle.pop();
-    if (connection !== undefined) {
+    if (this.pool === null) this.sendOn(this.idle.length - 1, request);
+    else this.pool.send(request);
+  }
+
+  /** `index` is that of an idle connection, or -1 for a new one. */
+  private sendOn(index: number, request: Request): void {
+    if (index >= 0) {
+      const [connection] = this.idle.splice(index, 1);
       connection.request = request;
       request.process = connection.process;
       connection.assigned.wake();
@@ -69,8 +96,11 @@ export class HttpClient implements Client {
     return kind === "local-ports" && ns === this.latest?.ns && key === localPortsKey(this.latest);
   }
 
-  /** Explains why the load can exceed the rate that `check --to` finds for the client's ports. */
   notes(): string[] {
+    if (this.pool?.delayed)
+      return [
+        `every connection of the pool was busy for ${plural(this.pool.delayed, "request")}, whose times include the wait`,
+      ];
     if (this.latest === null || this.plan.keepAlive) return [];
     const ports = localPortCount(this.latest.ns);
     // The timer wheel can end TIME-WAIT up to an eighth late, which the trials of `check --to` meet.
@@ -82,7 +112,12 @@ export class HttpClient implements Client {
 
   expire(request: Request): void {
     this.end(request, request.failure);
+    this.abandon(request);
+  }
+
+  private abandon(request: Request): void {
     request.process?.kill(SIGKILL);
+    this.pool?.release(request);
   }
 
   closeIdle(): void {
@@ -101,16 +136,18 @@ export class HttpClient implements Client {
     try {
       sk = yield* this.connect(process, request);
       const reader = new MessageReader(sk);
-      while (yield* this.exchange(reader, request)) {
-        const next = yield* this.awaitRequest(process, sk);
+      while (request.endNs !== null || (yield* this.exchange(reader, request))) {
+        const next = yield* this.awaitRequest(process, sk, request);
         if (next === null) break;
         request = next;
       }
+      this.pool?.release(request);
       yield* awaitClose(sk);
       closeSocket(process, sk);
     } catch (error) {
       if (!(error instanceof SysError || error instanceof ResolveError)) throw error;
       if (request.endNs === null) this.end(request, failureOf(error) ?? request.failure);
+      this.pool?.release(request);
     } finally {
       if (sk !== null && !hasPeerClosed(sk)) this.ports.closedFirst(sk);
     }
@@ -159,9 +196,10 @@ export class HttpClient implements Client {
   }
 
   /** Returns the next request for an idle connection, or null once the server has closed it. */
-  private *awaitRequest(process: Process, sk: TcpSock): Coroutine<Request | null> {
+  private *awaitRequest(process: Process, sk: TcpSock, ended: Request): Coroutine<Request | null> {
     const connection: IdleConnection = { process, assigned: new WaitQueue(), request: null };
     this.idle.push(connection);
+    this.pool?.release(ended);
     try {
       while (connection.request === null && !readableTcp(sk)) yield { queues: [connection.assigned, sk.wq] };
       return connection.request;

@@ -21,7 +21,7 @@ export const mayHaveIdleTunnel = ({ lab }: LiveLab): boolean =>
 
 function repeatIdle(live: LiveLab, plan: LoadPlan): boolean {
   const { lab } = live;
-  const schedule = new Schedule(live, plan.commands, new EventLog(lab));
+  const schedule = new Schedule(live, plan, new EventLog(lab));
   const startNs = lab.sim.now + QUIET_NS - schedule.nextNs;
   while (schedule.nextNs < Infinity) {
     lab.wait(Math.max(0, startNs + schedule.nextNs - lab.sim.now));

@@ -34,11 +34,12 @@ export const MAX_LOAD_HOURS = 24;
 export const MAX_REQUESTS = 1_000_000;
 /** In an outage, each holds a socket and a process until its timeout. */
 export const MAX_OPEN_REQUESTS = 20_000;
+export const MAX_POOL = 10_000;
 /** Kubernetes notices a lost node only after 50 s. */
 const KUBERNETES_NS = 90 * SEC;
 /** The time that everything gets to return after a failure of `--for`. Healthy labs have needed less than half of it. */
 export const RETURN_NS = 120 * SEC;
-const HTTP_OPTIONS = ["host", "insecure"] as const;
+const HTTP_OPTIONS = ["host", "insecure", "connections"] as const;
 const HTTPS_PORTS: readonly number[] = [443, 8443];
 
 export interface TimedCommand {
@@ -64,6 +65,8 @@ export interface LoadPlan {
   readonly allowedServices: readonly string[];
   readonly timeoutNs: number;
   readonly keepAlive: boolean;
+  /** The size of the pool. Without one, the client opens a connection whenever none is idle. */
+  readonly connections: number | undefined;
   readonly host: string | undefined;
   readonly insecure: boolean;
   /** In the order of their times. */
@@ -156,9 +159,15 @@ export const LOAD_OPTIONS = {
   },
   timeout: { value: "time", help: "time limit of one request (default: 2s)", check: aSpan },
   keepAlive: aSwitch("reuse connections; for UDP, use only old flows"),
+  connections: {
+    value: "n",
+    help: "hold this many connections, and use them in turn",
+    check: anInteger(1, MAX_POOL),
+    isNumber: true,
+  },
   host: { value: "name", help: "name for the Host header and TLS", check: aHost, role: "subject" },
   insecure: { ...aSwitch("accept any certificate"), short: "k" },
-  at: aList("command", 'run a command at a given time, such as "10s lab$ crash n2"'),
+  at: aList("command", 'run a command at a given time and show its output, such as "10s lab$ crash n2"'),
   allowService: aList("name", "count a response from this other service as a success"),
   maxOutage: {
     value: "time",
@@ -292,7 +301,16 @@ export function planLoad(
       `open requests could exceed the limit of ${MAX_OPEN_REQUESTS}; lower the rate or the timeout`,
     );
   const commands = (options.at ?? []).map((line) => aTimedCommand(line, nameOf("at")));
-  for (const command of commands) checkCommand(spec, command, startNsOf(requests - 1, rate), nameOf("at"));
+  // A command at the very end can read a counter. As a failure, it would pass any assertion.
+  const mayFollow = (options.maxOutage ?? options.maxFailed ?? options.maxP99 ?? options.for) === undefined;
+  const lastNs = startNsOf(requests - 1, rate);
+  for (const command of commands)
+    checkCommand(
+      spec,
+      command,
+      mayFollow && command.machine !== "lab" && command.atNs === durationNs ? durationNs : lastNs,
+      nameOf("at"),
+    );
   const protocol = serverOf(options)?.protocol ?? "tcp";
   for (const key of protocol === "udp" ? HTTP_OPTIONS : [])
     if (options[key])
@@ -309,7 +327,8 @@ export function planLoad(
     isOpenEnded: options.duration === undefined,
     allowedServices: options.allowService ?? [],
     timeoutNs,
-    keepAlive: options.keepAlive ?? false,
+    keepAlive: options.keepAlive || options.connections !== undefined,
+    connections: options.connections,
     host: options.host,
     insecure: options.insecure ?? HTTPS_PORTS.includes(options.to?.port ?? 0),
     commands: commands.sort((a, b) => a.atNs - b.atNs),

@@ -147,7 +147,7 @@ export class Sampler {
     )
       this.attempts.delete(kind);
     const attempts = this.attempts.get(kind) ?? 0;
-    if (failure === "client down" || startNs < this.changedNs) return;
+    if (failure === "client down" || failure === "pool busy" || startNs < this.changedNs) return;
     // A datagram can be lost while a command still runs, and the lab works again by its timeout.
     const isLostDatagram = request.flow !== null && failure === "response timeout";
     if (isLostDatagram && startNs < this.repairNs + this.plan.timeoutNs) return;

@@ -7,7 +7,7 @@ import type { RunningCommand } from "../../lab/live/terminal.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import type { EventLog } from "./event-log.ts";
-import type { TimedCommand } from "./plan.ts";
+import type { LoadPlan, TimedCommand } from "./plan.ts";
 
 const nameOf = ({ atNs, machine, text }: TimedCommand): string =>
   `\`${machine}$ ${text}\` at ${goDuration(atNs)}`;
@@ -15,6 +15,7 @@ const nameOf = ({ atNs, machine, text }: TimedCommand): string =>
 export class Schedule {
   private readonly live: LiveLab;
   private readonly log: EventLog;
+  private readonly plan: Pick<LoadPlan, "commands" | "durationNs" | "timeoutNs">;
   private readonly waiting: TimedCommand[];
   private readonly started = new Map<TimedCommand, RunningCommand>();
   private readonly unfinished = new Set<TimedCommand>();
@@ -22,15 +23,27 @@ export class Schedule {
   /** The time of the first command that is not modelled. */
   private skippedNs = Infinity;
 
-  constructor(live: LiveLab, commands: readonly TimedCommand[], log: EventLog) {
+  constructor(live: LiveLab, plan: Schedule["plan"], log: EventLog) {
     this.live = live;
-    this.waiting = [...commands];
+    this.plan = plan;
+    this.waiting = [...plan.commands];
     this.log = log;
   }
 
-  /** The time of the next command, since the start of the load. */
+  /** The time of the next command, since the start of the load. One at its very end waits for `runLast`. */
   get nextNs(): number {
-    return this.waiting[0]?.atNs ?? Infinity;
+    const atNs = this.waiting[0]?.atNs ?? Infinity;
+    return atNs < this.plan.durationNs ? atNs : Infinity;
+  }
+
+  /** Runs the commands that follow the last response. Each has as much time as a request. */
+  runLast(startNs: number): void {
+    if (this.waiting.length === 0) return;
+    const { lab } = this.live;
+    lab.wait(Math.max(0, startNs + this.plan.durationNs - lab.sim.now));
+    while (this.waiting.length > 0) this.startNext();
+    lab.runUntil(() => [...this.started.values()].every(({ isDone }) => isDone), this.plan.timeoutNs);
+    this.poll(lab.sim.now - startNs);
   }
 
   startNext(): void {
@@ -38,7 +51,7 @@ export class Schedule {
     const { machine, text } = command;
     this.log.addCommand("command", command);
     this.attempt(command, () => {
-      if (machine === "lab") return void this.live.runConsole(text);
+      if (machine === "lab") return this.log.addOutput(command, this.live.runConsole(text).text);
       this.started.set(command, this.live.typeInNewTerminal(machine, text));
       this.unfinished.add(command);
     });
@@ -62,6 +75,7 @@ export class Schedule {
     for (const [command, running] of this.started)
       this.attempt(command, () => {
         const result = running.result();
+        this.log.addOutput(command, result.text);
         const error = result.stderr.split("\n").findLast((line) => line !== "" && !line.includes("--help"));
         if (result.status !== 0)
           this.fail(command, `failed with status ${result.status}${error ? ` (${error})` : ""}`);

@@ -201,7 +201,9 @@ export class Tally {
     }
     const finding = cause && (isRoot ? this.addRoot(cause) : addFinding(streak, cause, index, request.entry));
     if (finding && isSymptom && !isRoot) finding.isSymptom = true;
-    addShare(streak, kindOf(request), finding);
+    // A request that found no free connection has the cause of those that held them.
+    const held = failure === "pool busy" ? streak.shares.at(-1)?.kind : undefined;
+    addShare(streak, held ?? kindOf(request), finding);
   }
 
   /** Replaces the symptoms of the last outage with their root cause. */

@@ -23,30 +23,33 @@ import {
   outageTitle,
   percentText,
   returnText,
-  timeOf,
 } from "../../questions/load/wording.ts";
 import { aligned } from "../../util/aligned.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
+import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import type { Output } from "../output.ts";
 import { outlookParagraphs } from "./outlook-text.ts";
 import { mainCounts } from "./tally.ts";
+import type { LoadEvent } from "./types.ts";
 
 const MAX_LISTED = 20;
 const MAX_REACTIONS = 40;
+/** Without `-v`, longer output of a command loses its middle. */
+const MAX_PRINTED = 24;
 const INDENT = " ".repeat(11);
 
 export function headingOf(
   url: string,
-  { rate, durationNs, timeoutNs, machine, netns, keepAlive, host, protocol }: LoadPlan,
+  { rate, durationNs, timeoutNs, machine, netns, keepAlive, connections, host, protocol }: LoadPlan,
 ): string {
   const target = host === undefined ? url : `${url} (${host})`;
   const from = placeText({ machine, netns });
   const [start, flows] =
     protocol === "udp"
       ? ["Datagrams to", keepAlive ? ", old flows" : ", old and new flows"]
-      : ["GET", keepAlive ? ", keep-alive" : ""];
+      : ["GET", connections ? `, ${plural(connections, "connection")}` : keepAlive ? ", keep-alive" : ""];
   return `${start} ${target} from ${from}, ${rate}/s for ${goDuration(durationNs)}, timeout ${goDuration(timeoutNs)}${flows}`;
 }
 
@@ -57,7 +60,29 @@ const moreLines = (hidden: number): string[] =>
 
 const causeLine = ({ message }: Cause): string => `Seen: ${message}.`;
 
-function historyLines({ events, outages, timeline }: LoadRun, output: Output): string[] {
+const timeText = (ms: number): string => `${(ms / 1000).toFixed(1)} s  `.padStart(INDENT.length);
+
+/** What a command has printed keeps its own columns, so it is not wrapped. */
+function eventLines(event: LoadEvent, isFull: boolean): string[] {
+  const printed = event.output?.replace(/\n+$/, "").split("\n") ?? [];
+  const hidden = isFull ? 0 : printed.length - MAX_PRINTED;
+  if (hidden > 1) printed.splice(MAX_PRINTED / 2, hidden, `[${hidden} more lines; -v prints them]`);
+  return [
+    wrap(timeText(event.atMs) + plain(eventText(event)), INDENT),
+    ...printed.map((line) => `${INDENT}  ${line.replace(/[^\P{Cc}\t]+/gu, " ")}`.trimEnd()),
+  ];
+}
+
+/** A table has no history, so the output of the commands follows it. Runs with the same output share a paragraph. */
+function outputParagraphs(runs: readonly LoadRun[], isFull: boolean): string[][] {
+  const linesOf = ({ events }: LoadRun): string[] =>
+    events.flatMap((event) => (event.output === undefined ? [] : eventLines(event, isFull)));
+  return groupBy(runs, (run) => linesOf(run).join("\n"))
+    .map((same) => [wrap(`${same.map(runName).join("; ")}:`), ...linesOf(same[0])])
+    .filter(({ length }) => length > 1);
+}
+
+function historyLines({ events, outages, timeline }: LoadRun, isFull: boolean, output: Output): string[] {
   const isCutShort = endsTooSoon({ outages, timeline });
   const history = historyOf({
     events: events.filter(({ kind }, i) => i < MAX_REACTIONS || kind === "command"),
@@ -65,8 +90,8 @@ function historyLines({ events, outages, timeline }: LoadRun, output: Output): s
   });
   let earlier: readonly Cause[] = [];
   const lines = history.flatMap((entry) => {
-    const time = `${(timeOf(entry) / 1000).toFixed(1)} s  `.padStart(INDENT.length);
-    if ("atMs" in entry) return wrap(time + plain(eventText(entry)), INDENT);
+    if ("atMs" in entry) return eventLines(entry, isFull);
+    const time = timeText(entry.startMs);
     const isRepeated = earlier.length > 0 && `${entry.causes.map(causeLine)}` === `${earlier.map(causeLine)}`;
     const causes = isRepeated
       ? ["Seen: as above."]
@@ -86,24 +111,31 @@ function historyLines({ events, outages, timeline }: LoadRun, output: Output): s
 }
 
 /** `headline` may already have the count. */
-function runParagraphs(run: LoadRun, heading: string, headline: string, output: Output): string[][] {
-  const { sent, failed, backends } = run;
+function runParagraphs(
+  run: LoadRun,
+  heading: string,
+  headline: string,
+  isFull: boolean,
+  output: Output,
+): string[][] {
+  const { sent, failed, backends, idleBackends = [] } = run;
   const latency = (["p50", "p95", "p99"] as const).map((key) => `${key} ${latencyText(run, key)}`);
   const shares = backends
     .slice(0, MAX_LISTED)
     .map(({ at, requests }) => [at, `${requests}`, percentText(requests, sent - failed)]);
+  const idle = idleBackends.slice(0, MAX_LISTED).map((at) => [at, "0", "0%"]);
   return [
     [
       wrap(heading),
       ...(headline.endsWith(failedText(run)) ? [] : [wrap(`${failedText(run)}.`)]),
       ...(failed < sent ? [`Successful requests: ${latency.join(", ")}.`] : []),
     ],
-    historyLines(run, output),
+    historyLines(run, isFull, output),
     shares.length === 0
       ? []
       : [
-          ...aligned([["BACKEND", "REQUESTS", "SHARE"], ...shares]),
-          ...moreLines(backends.length - MAX_LISTED),
+          ...aligned([["BACKEND", "REQUESTS", "SHARE"], ...shares, ...idle]),
+          ...moreLines(backends.length + idleBackends.length - shares.length - idle.length),
         ],
   ];
 }
@@ -185,7 +217,7 @@ export function printVerdict({ verdict, headline, reasons }: LoadReport["verdict
 }
 
 /** Prints what follows the verdict. The findings about several runs precede their table. */
-export function printReport(report: LoadReport, output: Output): void {
+export function printReport(report: LoadReport, output: Output, isFull = false): void {
   const { verdict, heading, conditions, parameters, runs, conclusions, assumptions } = report;
   const outlook = outlookLines(
     worstFirst(runs).map((run) =>
@@ -200,8 +232,13 @@ export function printReport(report: LoadReport, output: Output): void {
   const isHistory = !hasTable(runs);
   const paragraphs = [
     ...(isHistory
-      ? runParagraphs(runs[0], heading, verdict.headline, output).toSpliced(2, 0, ...findings)
-      : [...findings, [wrap(heading)], tableLines(worstFirst(runs), output)]),
+      ? runParagraphs(runs[0], heading, verdict.headline, isFull, output).toSpliced(2, 0, ...findings)
+      : [
+          ...findings,
+          [wrap(heading)],
+          tableLines(worstFirst(runs), output),
+          ...outputParagraphs(runs, isFull),
+        ]),
     [...[...assumptions, parameters].filter(Boolean).map((text) => wrap(text)), conditions],
   ];
   for (const lines of paragraphs) if (lines.length > 0) output.out(`\n${lines.join("\n")}\n`);

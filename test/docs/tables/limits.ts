@@ -24,6 +24,7 @@ import { COMMAND_LIMIT_NS } from "../../../src/lab/live/terminal.ts";
 import {
   MAX_LOAD_HOURS,
   MAX_OPEN_REQUESTS,
+  MAX_POOL,
   MAX_RATE,
   MAX_REQUESTS,
 } from "../../../src/questions/load/plan.ts";
@@ -70,7 +71,7 @@ const GROUPS: Readonly<Record<string, readonly (readonly [resource: string, limi
     ["`all.pcapng` of one capture, or its pcap files together", `${MAX_CAPTURE_GIB} GiB`],
     [
       "One run of `load`",
-      `${count(MAX_RATE)} requests per second, ${MAX_LOAD_HOURS} hours, ${count(MAX_REQUESTS)} requests`,
+      `${count(MAX_RATE)} requests per second, ${MAX_LOAD_HOURS} hours, ${count(MAX_REQUESTS)} requests, a pool of ${count(MAX_POOL)} connections`,
     ],
     ["Rate times timeout of `load`", count(MAX_OPEN_REQUESTS)],
     ["Runs of one `load`", count(MAX_LOAD_RUNS)],

@@ -41,7 +41,8 @@ test.each([
 test.each([
   [{ url: "web:81", duration: "1m" }, { refused: 10 }],
   [{ url: "web:81", duration: "1m", rate: 0.1 }, { refused: 3 }],
-  [{ url: "web:81", at: ["2s pc$ true"] }, { refused: 2 }],
+  [{ url: "web:81", at: ["2s lab$ crash gw"] }, { refused: 2 }],
+  [{ url: "web:81", at: ["2s pc$ true"] }, { refused: 3 }],
   [{ url: "nowhere.example" }, { dns: 3 }],
   [{ url: "https://web:80" }, { tls: 3 }],
   [{ url: "web/wait?s=5" }, { "response timeout": 3 }],
@@ -254,4 +255,34 @@ test("a path that becomes slow has lost no packet", () => {
   expect(load({ at: [`500ms ${SLOW}`] }).outages[0].causes).toMatchObject([
     { message: expect.stringMatching(/still on their way.*--timeout$/) },
   ]);
+});
+
+test("a load waits for a server that a command starts", () => {
+  const result = load({ url: "web:81", duration: "30s", at: ["14500ms web$ whoami --port 81 &"] });
+  expect(result).toMatchObject({
+    verdict: "true",
+    outages: [{ startMs: 0, endMs: 15_000, recovered: true }],
+  });
+  expect(result).not.toHaveProperty("failsFromStart");
+});
+
+test("a dead URL is undecided if the command that could have started its server has failed", () => {
+  expect(load({ url: "web:81", at: ["1s web$ whoamii --port 81"] })).toMatchObject({
+    verdict: "undecided",
+    failsFromStart: true,
+    events: [{ output: expect.stringContaining("whoamii") }],
+  });
+});
+
+test("each command has its output, and one at the very end follows the last response", () => {
+  const count = "web$ nstat -az TcpPassiveOpens | awk '/Tcp/ { print $2 }'";
+  const at = [`0 ${count}`, "1s web$ true", "1500ms lab$ nat gw", "2s pc$ echo a; echo b >&2", `3s ${count}`];
+  expect(load({ at }).events.map(({ output }) => output)).toEqual([
+    "0\n",
+    undefined,
+    expect.stringContaining("192.168.1.9"),
+    "a\nb\n",
+    "3\n",
+  ]);
+  expect(() => load({ at: ["3s web$ pkill whoami"], maxFailed: 0 })).toThrow("no request starts after 3s");
 });

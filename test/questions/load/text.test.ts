@@ -231,3 +231,15 @@ test("a row names the kind of failure if most of its failed requests have no cau
   const rows = [runOf([outage(10, 12, rare)], { failure: "crash web" }), runOf([], { failure: "crash db" })];
   expect(report(...rows)).toMatch(/crash web .* refused\n/);
 });
+
+test("the output of a command follows it, or the table, without its middle and without control characters", () => {
+  const output = `${Array.from({ length: 30 }, (_, i) => `line\t${i}\u001b`).join("\n")}\n`;
+  const run = runOf([], { events: [event("command", { output })] });
+  const text = report(run);
+  expect(text).toMatch(
+    /Swarm\$ x\n {13}line\t0\n.*line\t11\n +\[6 more lines; -v prints them\]\n +line\t18\n/s,
+  );
+  expect(report({ ...run, setUp: "n=1" }, { ...run, setUp: "n=2" })).toMatch(
+    /\nn=1; n=2:\n.*\$ x\n +line\t0\n/,
+  );
+});

@@ -82,6 +82,7 @@ function History({ run, width }: { run: LoadRun; width: number }): JSX.Element {
             {"atMs" in entry ? (
               <div>
                 {entry.kind === "command" ? <code>{eventText(entry)}</code> : withCode(eventText(entry))}
+                {entry.output && <pre class="output">{entry.output}</pre>}
               </div>
             ) : (
               <div>

@@ -1,0 +1,45 @@
+/** Gives the connections of `--connections` their turns. A broken one keeps its turn, in which the client replaces it. */
+import type { Process } from "../../host/process.ts";
+import type { Request } from "./client.ts";
+
+/** Sends a request on the connection of a process, or on a new one if that has ended. */
+type Dispatch = (request: Request, process: Process | null) => void;
+
+export class ConnectionPool {
+  /** The requests that have a connection. */
+  readonly busy = new Set<Request>();
+  /** The number of requests that have found every connection busy. */
+  delayed = 0;
+  private readonly free: (Process | null)[];
+  private readonly waiting: Request[] = [];
+  private readonly dispatch: Dispatch;
+
+  constructor(size: number, dispatch: Dispatch) {
+    this.free = new Array(size).fill(null);
+    this.dispatch = dispatch;
+  }
+
+  send(request: Request): void {
+    if (this.free.length > 0) this.lend(request, this.free.shift()!);
+    else {
+      request.failure = "pool busy";
+      this.waiting.push(request);
+      this.delayed++;
+    }
+  }
+
+  /** Call it once a request has ended, and its connection is idle or closed. Further calls do nothing. */
+  release(request: Request): void {
+    if (this.waiting[0] === request) this.waiting.shift();
+    if (!this.busy.delete(request)) return;
+    // The oldest request would time out on the connection and break it, so a backlog would outlast its outage.
+    const next = this.waiting.pop();
+    if (next === undefined) this.free.push(request.process);
+    else this.lend(next, request.process);
+  }
+
+  private lend(request: Request, process: Process | null): void {
+    this.busy.add(request);
+    this.dispatch(request, process);
+  }
+}
