@@ -26,14 +26,18 @@ const OLD_PORT = 40_000;
 /** A name server ignores anything but a query. These ports end as its own does, such as 5353 and the NodePort 30053. */
 const mayBeDns = (port: number): boolean => port % 100 === 53;
 
-/** CoreDNS answers for this domain without an upstream server. */
-const queryOf = (id: number, label: string): Uint8Array => {
-  const questions = [{ name: `${label}.cluster.local.`, type: DNS_A, class: DNS_CLASS_IN }];
+/** A forwarder passes such a name on. It may answer for `local` itself, also when its upstream server is down. */
+export const PUBLIC_DOMAIN = "example.net";
+
+const queryOf = (id: number, label: string, domain: string): Uint8Array => {
+  const questions = [{ name: `${label}.${domain}.`, type: DNS_A, class: DNS_CLASS_IN }];
   return encodeDns({ id, flags: DNS_RD, questions, answers: [], authorities: [], additionals: [] }, false);
 };
 
-export const payloadOf = (port: number, request: number): Uint8Array =>
-  mayBeDns(port) ? queryOf(request & 0xffff, loadMark(request)) : asciiBytes(`${loadMark(request)}\n`);
+export const payloadOf = (port: number, request: number, domain: string): Uint8Array =>
+  mayBeDns(port)
+    ? queryOf(request & 0xffff, loadMark(request), domain)
+    : asciiBytes(`${loadMark(request)}\n`);
 
 /** Returns the result code of a name server's reply from a port; null for any other reply, such as an echo. */
 export function rcodeOf(port: number, reply: Uint8Array): number | null {
@@ -42,10 +46,10 @@ export function rcodeOf(port: number, reply: Uint8Array): number | null {
 }
 
 /** Returns a command that sends such a datagram, with `isOld` always from one port. It fails without a reply. */
-export function datagramCommand({ url, timeoutNs }: LoadPlan, isOld: boolean): string {
+export function datagramCommand({ url, timeoutNs, domain }: LoadPlan, isOld: boolean): string {
   const escaped = (bytes: Uint8Array): string =>
     asciiText(bytes).replace(/[^a-z]/g, (char) => `\\${char.charCodeAt(0).toString(8)}`);
-  const writer = mayBeDns(url.port) ? `printf '${escaped(queryOf(1, "test"))}'` : "echo test";
+  const writer = mayBeDns(url.port) ? `printf '${escaped(queryOf(1, "test", domain))}'` : "echo test";
   const options = `-u -w ${Math.ceil(timeoutNs / SEC)}${isOld ? ` -p ${OLD_PORT}` : ""}`;
   return `${writer} | nc ${options} ${quotedWord(url.host.replace(/[[\]]/g, ""))} ${url.port} | grep -q .`;
 }

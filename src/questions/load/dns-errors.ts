@@ -39,7 +39,7 @@ export class DnsErrors {
   notes(): string[] {
     if (this.hasAnswer || this.excused.size === 0) return [];
     return [
-      `every successful request got the DNS error ${[...this.excused].map(nameOf).join(" or ")}, so the load tests only that the server replies; to test its lookups, let it forward cluster.local to a server that answers, or run dig in the lab file`,
+      `every successful request got the DNS error ${[...this.excused].map(nameOf).join(" or ")}, so the load tests only that the server replies; to test its lookups, give it an upstream server that answers, or run dig in the lab file`,
     ];
   }
 

@@ -2,6 +2,7 @@
 
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { goDuration, parseDuration } from "../../engine/sim/time-units.ts";
+import { DOMAIN } from "../../kube/api/settings.ts";
 import type { LabSpec } from "../../lab/lab.ts";
 import { parseLabCommand } from "../../lab/live/lab-command.ts";
 import { parseSender } from "../../lab/sender.ts";
@@ -24,7 +25,7 @@ import {
 } from "../ends.ts";
 import { aList, aSwitch, flagOf, type Option, type OptionTable, type Values } from "../options.ts";
 import { FAILURE_MS } from "./comparison.ts";
-import { datagramCommand } from "./datagram.ts";
+import { datagramCommand, PUBLIC_DOMAIN } from "./datagram.ts";
 import { linkFaultCommands, NO_FAULTS, type StandingFaults } from "./standing-faults.ts";
 import type { LoadOptions } from "./types.ts";
 
@@ -69,6 +70,8 @@ export interface LoadPlan {
   readonly connections: number | undefined;
   readonly host: string | undefined;
   readonly insecure: boolean;
+  /** That of DNS queries. CoreDNS answers for its cluster without an upstream server. */
+  readonly domain: string;
   /** In the order of their times. */
   readonly commands: readonly TimedCommand[];
   readonly maxOutageNs: number | undefined;
@@ -262,13 +265,11 @@ function checkCommand(
   }
 }
 
-function durationOf(
-  { machines }: LabSpec,
-  { duration, eachFailure, for: forNs }: Options,
-  name: string,
-): number {
-  const isKubernetes = machines.some(({ orchestrator }) => orchestrator === "kubernetes");
-  if (forNs === undefined) return duration ?? (eachFailure && isKubernetes ? KUBERNETES_NS : 60 * SEC);
+const hasKubernetes = ({ machines }: LabSpec): boolean =>
+  machines.some(({ orchestrator }) => orchestrator === "kubernetes");
+
+function durationOf(spec: LabSpec, { duration, eachFailure, for: forNs }: Options, name: string): number {
+  if (forNs === undefined) return duration ?? (eachFailure && hasKubernetes(spec) ? KUBERNETES_NS : 60 * SEC);
   const neededNs = FAILURE_MS * MS + forNs + RETURN_NS;
   if (duration !== undefined && duration < neededNs)
     throw badArgument(
@@ -331,6 +332,7 @@ export function planLoad(
     connections: options.connections,
     host: options.host,
     insecure: options.insecure ?? HTTPS_PORTS.includes(options.to?.port ?? 0),
+    domain: hasKubernetes(spec) ? DOMAIN : PUBLIC_DOMAIN,
     commands: commands.sort((a, b) => a.atNs - b.atNs),
     maxOutageNs: options.maxOutage,
     maxFailed: options.maxFailed,

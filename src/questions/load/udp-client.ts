@@ -20,8 +20,9 @@ import { udpSockets } from "../../userland/net/socket-table.ts";
 import { SysError } from "../../util/errors.ts";
 import { addToGroup } from "../../util/group-by.ts";
 import { numberText } from "../../util/number-text.ts";
+import { servicesAt } from "../conditions/watch.ts";
 import { type Client, failureOf, lookUpServer, Request, SIGKILL, serverKey, spawnClient } from "./client.ts";
-import { payloadOf, rcodeOf } from "./datagram.ts";
+import { PUBLIC_DOMAIN, payloadOf, rcodeOf } from "./datagram.ts";
 import { DnsErrors } from "./dns-errors.ts";
 import type { LoadPlan } from "./plan.ts";
 import { bindAfter, maxNewRate } from "./source-ports.ts";
@@ -79,12 +80,14 @@ export class UdpClient implements Client {
   private newShare: number;
   /** The time in which the new flows use each source port once. */
   private portsLastMs = Infinity;
-  private readonly dnsErrors = new DnsErrors();
+  private dnsErrors = new DnsErrors();
+  private domain: string;
 
   constructor(lab: Lab, plan: LoadPlan, onEnd: (request: Request) => void) {
     this.lab = lab;
     this.plan = plan;
     this.onEnd = onEnd;
+    this.domain = plan.domain;
     this.newShare = plan.keepAlive ? 0 : NEW_SHARE;
   }
 
@@ -117,6 +120,7 @@ export class UdpClient implements Client {
         const [flow, known, index] = [new Flow(true), paths.size, plan.requests + tries];
         tried = new Request(index, lab.sim.now);
         if (this.tryOut(flow, tried, Math.min(hasReply ? TRY_NS : Infinity, plan.timeoutNs))) hasReply = true;
+        if (servers.size > 0) this.chooseDomain([...servers.values()]);
         const path = reached?.request === index ? reached.path : null;
         if (path === null && tries <= wanted) silent.push(flow);
         else if (path !== null && (paths.get(path)?.length ?? 0) < wanted) addToGroup(paths, path, flow);
@@ -138,6 +142,15 @@ export class UdpClient implements Client {
     this.limitNewFlows();
     this.connections = this.old.length;
     return hasReply;
+  }
+
+  /** Keeps the cluster's domain only if a query has reached the cluster's own name server. */
+  private chooseDomain(reached: readonly Sock[]): void {
+    const isClusterDns = ({ ns }: Sock): boolean =>
+      servicesAt(this.lab, ns).some((one) => one.includes("kube-dns"));
+    if (this.domain === PUBLIC_DOMAIN || reached.some(isClusterDns)) return;
+    this.domain = PUBLIC_DOMAIN;
+    this.dnsErrors = new DnsErrors();
   }
 
   private limitNewFlows(): void {
@@ -241,7 +254,7 @@ export class UdpClient implements Client {
     request.failure = "response timeout";
     request.sport = sk.sport;
     request.addresses = [sk.daddr];
-    sk.send(payloadOf(sk.dport, request.index));
+    sk.send(payloadOf(sk.dport, request.index, this.domain));
   }
 
   /** Connects to the first address of the server that has a route. */

@@ -369,7 +369,8 @@ test.each([
 });
 
 test.each([
-  ["--local=/local/", true],
+  ["--local=/net/", true],
+  ["--local=/local/", false],
   ["", false],
 ])("a resolver with `%s` answers the test's name itself, which a note says: %s", (option, isNoted) => {
   const server = behindEdge(
@@ -379,6 +380,20 @@ test.each([
   );
   const { notes } = load(server, { duration: "2s" });
   expect(notes.join().includes("got the DNS error NXDOMAIN")).toBe(isNoted);
+});
+
+test("a forwarder that answers for `local` itself fails with its upstream server", () => {
+  const server = behindEdge(
+    "203.0.113.1:53",
+    "a$ dnsmasq --no-resolv --address=/#/10.0.0.1",
+    "edge$ dnsmasq --no-resolv --server=10.1.0.10 --local=/local/",
+  );
+  expect(load(server, { duration: "8s", maxOutage: "1s", at: ["1s lab$ crash a"] }).verdict).toBe("false");
+});
+
+test("a cluster's own name server is asked for its domain, so it needs no upstream server", () => {
+  const { failed, notes } = load(KUBERNETES, { to: "10.96.0.10:53/udp", duration: "2s" });
+  expect([failed, notes.join()]).toEqual([0, expect.stringContaining("NXDOMAIN")]);
 });
 
 test("a known cause of a dead server comes without the advice to start one", () => {
