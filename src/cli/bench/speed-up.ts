@@ -7,6 +7,7 @@ import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
 import { SEGMENT_DEFAULTS } from "../../engine/drivers/segment.ts";
 import { Fifo } from "../../engine/sched/fifo.ts";
 import { Fq } from "../../engine/sched/fq.ts";
+import { FqCodel } from "../../engine/sched/fq-codel.ts";
 import { Htb } from "../../engine/sched/htb.ts";
 import { Netem } from "../../engine/sched/netem.ts";
 import type { Qdisc } from "../../engine/sched/qdisc.ts";
@@ -32,6 +33,8 @@ function liftLimit(qdisc: Qdisc): void {
   if (qdisc instanceof Tbf) qdisc.change({ ...qdisc.options, rate, peakRate: 0, limit });
   else if (qdisc instanceof Fifo) qdisc.limit = limit;
   else if (qdisc instanceof Fq) qdisc.change({ maxRate: 0 });
+  // CoDel would take the wait of a batch for a standing queue.
+  else if (qdisc instanceof FqCodel) qdisc.change({ limit, memoryLimit: limit, targetNs: Infinity });
   else if (qdisc instanceof Htb)
     for (const one of qdisc.classes.values()) one.options = { ...one.options, rate, ceil: rate };
   else if (qdisc instanceof Netem) {

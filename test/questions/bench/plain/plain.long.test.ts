@@ -52,7 +52,8 @@ test.each(withFurther([1, 2, 6, 9], [8, 11, 12]))("the forecast of `load` in lab
   expectEqual(compareOutlook(seed));
 });
 
-test.each(withFurther([2, 12], [3, 8, 11, 20]))(
+// In 3, a batch waits in fq_codel for longer than its target.
+test.each(withFurther([2, 3, 12], [8, 11, 20]))(
   "the emulator is timed without loss in lab %i",
   OPTIONS,
   (seed) => {
