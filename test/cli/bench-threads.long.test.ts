@@ -36,7 +36,7 @@ test.each([
 });
 
 test("no output replaces a file that a thread has read", async () => {
-  expect((await bench("--set seed=1,2 --jobs 2 --report input.txt")).stderr).toContain(
+  expect((await bench("--set seed=1,2 --jobs 2 --csv input.txt")).stderr).toContain(
     "is an input of the command",
   );
   expect(readFileSync(join(directory, "input.txt"), "utf8")).toBe("kept\n");

@@ -1,6 +1,6 @@
 /** Recognizes the name of an image, and loads the code that draws one. */
 import { createRequire } from "node:module";
-import { join } from "node:path";
+import { extname, join } from "node:path";
 import type { BenchPageData } from "../../questions/bench/page/data.ts";
 import type { LoadReport } from "../../questions/load/comparison.ts";
 import { badArgument } from "../../util/arguments.ts";
@@ -14,12 +14,16 @@ interface Images {
 
 export const isImage = (path: string): boolean => /\.svg$/i.test(path);
 
-/** Throws UsageError for an image format that meshwire does not write. `formats` lists those of the command. */
-export function checkReportName(path: string | undefined, formats: string): void {
-  const [, format] =
-    /\.(a?png|jpe?g|jxl|pdf|gif|webp|avif|heic|bmp|tiff?|ico|e?ps|emf|wmf|svgz)$/i.exec(path ?? "") ?? [];
-  if (format !== undefined)
-    throw badArgument(`--report ${path}`, `cannot write ${format.toUpperCase()}; use ${formats}`);
+const FORMATS = { svg: "an image", html: "a page", md: "Markdown" } as const;
+
+/** Throws UsageError unless a report's name has one of the command's `formats`. One without an extension gets a page. */
+export function checkReportName(path: string | undefined, formats: readonly (keyof typeof FORMATS)[]): void {
+  const format = extname(path ?? "")
+    .slice(1)
+    .toLowerCase();
+  if (["", "htm", ...formats].includes(format)) return;
+  const names = formats.map((one) => `NAME.${one} for ${FORMATS[one]}`).join(", or ");
+  throw badArgument(`--report ${path}`, `cannot write ${format.toUpperCase()}; use ${names}`);
 }
 
 /** The charts have a bundle of their own, so that no other command has to load them. */
