@@ -124,7 +124,7 @@ export function judgeBench(
     ...broken,
     ...overloads,
     ...violations,
-    ...(hasPassed && hasLimit(limits) ? [limitsHeldText(limits)] : []),
+    ...(hasPassed && hasLimit(limits) ? [limitsHeldText(limits, summary)] : []),
     ...(compared?.outcome === undefined ? [] : [compared.outcome]),
     ...(hasFailedCommand
       ? ["a command of the lab file failed, so the figures may be those of another lab"]

@@ -13,11 +13,12 @@ import { DOWNLOAD, type Figure, figureAt, quantityText, UPLOAD } from "./figures
 import type { UnderLoadOptions } from "./load-plan.ts";
 import { P99_REQUESTS } from "./request.ts";
 import { hasTooFewSamples, isAbout, MIN_SEEDS, plausibleRange, type Repeats, requestsOf } from "./summary.ts";
+import { flowWord } from "./table.ts";
 
 export const ASSERTION_OPTIONS = {
   minGoodput: {
     value: "rate",
-    help: "fail if a goodput of the table is lower, such as 80Mbit",
+    help: "fail if the goodput of one connection is lower, such as 80Mbit",
     check: parsed(QUANTITIES.bandwidth.example, QUANTITIES.bandwidth.parse),
     role: "assertion",
   },
@@ -86,7 +87,7 @@ function goodputFindings(setUp: Repeats, { minGoodput, direction = "up" }: Limit
   if (minGoodput === undefined) return [];
   return { up: [UPLOAD], down: [DOWNLOAD], both: [UPLOAD, DOWNLOAD] }[direction].flatMap(
     (figure): Finding[] => {
-      const name = figure === UPLOAD ? "the goodput" : "the goodput of a download";
+      const name = `the goodput of one ${figure === UPLOAD ? flowWord([setUp]) : "download"}`;
       return figure.key in setUp.figures
         ? compared(setUp, figure, name, minGoodput)
         : [
@@ -178,10 +179,11 @@ export function judgeLimits(setUp: Repeats, limits: Limits): LimitResult {
   };
 }
 
-/** Returns the limits as a clause, such as `the goodput is at least 80 Mbit/s`. */
-export const limitsHeldText = ({ minGoodput, maxP99 }: Limits): string =>
+/** Returns the limits as a clause, such as `the goodput of one connection is at least 80 Mbit/s`. */
+export const limitsHeldText = ({ minGoodput, maxP99 }: Limits, setUps: readonly Repeats[]): string =>
   [
-    minGoodput !== undefined && `the goodput is at least ${quantityText(minGoodput / UPLOAD.scale!, UPLOAD)}`,
+    minGoodput !== undefined &&
+      `the goodput of one ${flowWord(setUps)} is at least ${quantityText(minGoodput / UPLOAD.scale!, UPLOAD)}`,
     maxP99 !== undefined && `the p99 is at most ${quantityText(maxP99 / MS, IDLE_P99)}`,
   ]
     .filter(Boolean)

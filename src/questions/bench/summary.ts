@@ -72,9 +72,14 @@ function figureRange(runs: readonly SetUpFigures[], { key, kind }: Figure): Rang
 export const isRough = (runs: readonly SetUpFigures[], { kind }: Figure): boolean =>
   kind === "Load" && runs.length < MIN_SEEDS;
 
-/** Reports whether a figure is {@link isRough}, unless it is a time that the load has not changed. */
+/** Reports whether a figure is {@link isRough}, unless it is a steady rate, or a time that the load has not changed. */
 export function isAbout({ runs, figures }: Repeats, figure: Figure): boolean {
   if (!isRough(runs, figure)) return false;
+  if (figure.isMoreBetter)
+    return runs.some(({ intervals }) => {
+      const [low, high] = intervals?.[figure.key] ?? [0, 0];
+      return high - low > 2 * EQUAL_SPREAD * figures[figure.key].median;
+    });
   const idle = figure.percentile && figures[`network.requestMs.p${figure.percentile}`];
   return !idle || Math.abs(figures[figure.key].median - idle.median) > UNCHANGED_TIME * idle.median;
 }

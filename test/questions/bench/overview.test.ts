@@ -32,15 +32,16 @@ test("each set-up has a row with its own values", () => {
   );
   expect(overviewText(table)).toMatch(/^c +2\.70 ±0\.27 .* loss on wan$/m);
   expect(overviewText(table) + limitsText(table)).toMatchInlineSnapshot(`
-    "      Goodput     Idle ms  Idle ms  Loaded ms  Goodput
-    mode   Mbit/s        mean      p99        p99  limit
-    a      941              4        4   about 70  rate of lan
-    b      937              4        4   about 70  rate of lan
-    c     2.70 ±0.27        4        4          -  loss on wan
-    d     2.50 ±0.25        4        4          -  loss on wan
+    "      1 stream    2 streams  Idle ms  Idle ms  Loaded ms  Goodput
+    mode    Mbit/s       Mbit/s     mean      p99        p99  limit
+    a      941              941        4        4   about 70  rate of lan
+    b      937              937        4        4   about 70  rate of lan
+    c     2.70 ±0.27          -        4        4          -  loss on wan
+    d     2.50 ±0.25          -        4        4          -  loss on wan
 
     Goodput is that of one connection. Times are those of a request on a new
-      connection, which the server answers in no time. The load is 2 streams.
+      connection, which the server answers in no time. The load is 2 streams, whose
+      goodput is their sum.
     about: from 1 seed; another seed can halve or double the figure. To rank such
       figures, add --set seed=1..5.
     ± is how far chance can move a figure. Do not rank rows that overlap.
@@ -59,8 +60,8 @@ describe("beside a plain set-up of 100 Mbit/s", () => {
 
   test.each<[Variation, Record<string, string>]>([
     [{ network: { responseBitsPerSecond: 50e6, unequalBackends: true } }, {}],
-    [{ loaded: { goodputBitsPerSecond: 200e6, ...QUEUED } }, {}],
-    [LOSSY, { "Goodput Mbit/s": "100|100 ±10" }],
+    [{ loaded: { goodputBitsPerSecond: 200e6, ...QUEUED } }, { "2 streams Mbit/s": "100|200" }],
+    [LOSSY, { "1 stream Mbit/s": "100|100 ±10" }],
     [
       { ms: 6, tailMs: 60 },
       { "Idle ms mean": "4|6", "Idle ms p99": "4|60" },
@@ -71,7 +72,8 @@ describe("beside a plain set-up of 100 Mbit/s", () => {
     [
       { assumed: ["encryption-cost"] },
       {
-        "Goodput Mbit/s": "100|100*",
+        "1 stream Mbit/s": "100|100*",
+        "2 streams Mbit/s": "100|100*",
         "Idle ms mean": "4|4*",
         "Idle ms p99": "4|4*",
         "Loaded ms p99": "about 70|about 70*",
@@ -79,7 +81,7 @@ describe("beside a plain set-up of 100 Mbit/s", () => {
     ],
     [
       { network: { goodputBitsPerSecond: null, account: [] } },
-      { "Goodput Mbit/s": "100|-", "Goodput limit": "rate of lan|-" },
+      { "1 stream Mbit/s": "100|-", "Goodput limit": "rate of lan|-" },
     ],
   ])("%j changes the columns %j", (variation, changed) => {
     expect(cellsOf(overview(plain, runsOf("b", [100], { loaded: {}, ...variation })))).toEqual({
@@ -136,11 +138,11 @@ test("downloads have their own limit and backend", () => {
   };
   const table = overview(runsOf("a", [5], { network, loaded: { direction: "down" } }));
   expect(cellsOf(table)).toMatchObject({
-    "Download Mbit/s": "5",
+    "1 download Mbit/s": "5",
     "Download limit": "tbf",
   });
   expect(table.remarks).toEqual([
-    expect.stringMatching(/most distant backend: c, with 0%.* 2 streams from the server\.$/),
+    expect.stringMatching(/most distant backend: c, with 0%.* 2 streams from the server, whose/),
     expect.stringMatching(/^about: from 1 seed;/),
   ]);
 });
@@ -207,8 +209,8 @@ test("columns without room continue in a second table", () => {
     overview(runsOf("a", [9]), runsOf("x".repeat(45), [9], { loaded: { requests: 99 } })),
   );
   expect(text.match(/^mode.*/gm)!.map((line) => line.replace(/ +/g, " "))).toEqual([
-    "mode Mbit/s mean p99",
-    "mode p99 limit",
+    "mode Mbit/s Mbit/s mean",
+    "mode p99 p99 limit",
   ]);
   expect(text).toContain("too few: p99 needs 100 responses.");
   expect(text).not.toMatch(/.{81}/);

@@ -1,6 +1,7 @@
 /** The columns of the first table. Each limit, backend and queue comes from the run that gave the figure beside it. */
 
 import { numberText } from "../../../util/number-text.ts";
+import { plural } from "../../../util/plural.ts";
 import { sum } from "../../../util/sum.ts";
 import type { TimePart } from "../../account/types.ts";
 import { DOWNLOAD, type Figure, faultOf, figureAt, UPLOAD } from "../figures.ts";
@@ -32,6 +33,7 @@ export const TOO_FEW = "too few";
 const HEADINGS: Readonly<Record<string, OverviewColumn["heading"]>> = {
   [UPLOAD.key]: ["Goodput", "Mbit/s"],
   [DOWNLOAD.key]: ["Download", "Mbit/s"],
+  [STREAMS.key]: ["All streams", "Mbit/s"],
   "network.requestMs.p50": ["Idle ms", "median"],
   "network.meanRequestMs": ["Idle ms", "mean"],
   "network.requestMs.p99": ["Idle ms", "p99"],
@@ -43,6 +45,18 @@ const HEADINGS: Readonly<Record<string, OverviewColumn["heading"]>> = {
   "kernel.nsPerPacket": ["CPU µs", "per packet"],
   "kernel.nsPerConnection": ["CPU µs", "per conn."],
 };
+
+const streamCount = (setUps: Rows): number =>
+  Math.max(0, ...setUps.map((one) => one?.runs[0].loaded?.streamBitsPerSecond.length ?? 0));
+
+/** Beside the sum of several streams, each goodput says how many it covers. */
+function headingOf(rows: Rows, figure: Figure): OverviewColumn["heading"] {
+  const [name, unit] = HEADINGS[figure.key];
+  const count = streamCount(rows);
+  if (count < 2) return [name, unit];
+  if (figure === STREAMS) return [plural(count, "stream"), unit];
+  return [figure === UPLOAD ? "1 stream" : figure === DOWNLOAD ? "1 download" : name, unit];
+}
 
 const countsFailures = ({ key }: Figure): boolean => key.endsWith(".failedRequests");
 
@@ -61,6 +75,7 @@ export function mainFigures(setUps: readonly Repeats[], hasMedians: boolean): Fi
     .filter((figure) => {
       if (figure === UPLOAD) return direction !== "down";
       if (figure === DOWNLOAD) return direction !== "up";
+      if (figure === STREAMS && streamCount(setUps) < 2) return false;
       if (figure === RULES)
         return setUps.some((a, i) => setUps.slice(i + 1).some((b) => differOnlyInRules(a, b)));
       const { key, percentile } = figure;
@@ -151,7 +166,7 @@ export function figureColumn(rows: Rows, figure: Figure): OverviewColumn {
   const first = rows.find((one) => one !== undefined);
   return {
     kind: "figure",
-    heading: HEADINGS[figure.key],
+    heading: headingOf(rows, figure),
     cells: rows.map((one) =>
       one && isShown(one, figure) ? figureCell(one, figure, one === first) : textCell(),
     ),

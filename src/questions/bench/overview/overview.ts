@@ -37,7 +37,8 @@ function conditionsOf(setUps: readonly Repeats[], shared: string): string {
   return `Conditions: ${clauses.filter(Boolean).join(", ")}.`;
 }
 
-function definitionsOf(setUps: readonly Repeats[], rate: Figure): string {
+function definitionsOf(setUps: readonly Repeats[], figures: readonly Figure[]): string {
+  const [rate] = figures;
   const loads = loadsOf(setUps);
   const farthest = scopedTexts(setUps, (one) => farthestBackend(one, rate))
     .map(withScope)
@@ -46,7 +47,9 @@ function definitionsOf(setUps: readonly Repeats[], rate: Figure): string {
   return [
     `Goodput is that of one ${flow}${farthest && ` to the most distant backend: ${farthest}`}.`,
     `Times are those of a request on a new ${flow}, which the server answers in no time.`,
-    ...(loads === "" ? [] : [`The load is ${loads}.`]),
+    ...(loads === ""
+      ? []
+      : [`The load is ${loads}${figures.includes(STREAMS) ? ", whose goodput is their sum" : ""}.`]),
   ].join(" ");
 }
 
@@ -138,7 +141,7 @@ export function overviewOf(
     columns,
     remarks:
       form === "full"
-        ? [...advice, definitionsOf(setUps, rate), ...marks]
+        ? [...advice, definitionsOf(setUps, figures), ...marks]
         : [...marks, conditionsOf(setUps, setUpText(parameters, shared))],
     limits: limitsOf(setUps),
   };
