@@ -202,3 +202,15 @@ describe("in an edited lab", () => {
     expect(user.screen("a").match(/^\d$/gm)!.join(" ")).toBe(printed);
   });
 });
+
+test.each([
+  ["t.md", "```console\n$ ip netns add x\n$ ip -n x link set lo up\n```\n"],
+  ["t.sh", "#!/bin/sh\nip netns add x\nip -n x link set lo up\n"],
+])("%s has no front matter, and a fix is found in its copy", async (name, text) => {
+  const user = new User(newWork({ name, text, files: {} }, 2));
+  await user.type("host", "ip netns exec x iptables -A INPUT -j DROP\r");
+  await user.type("host", "ip netns exec x ping -c 1 -W 1 127.0.0.1\r", 2000);
+  user.session.handle({ kind: "query-fix", request: user.status.requests![0].id });
+  const { lab, request } = user.last("fix-query").query;
+  expect(explainRequest(loadSource(lab), request)).toMatchObject({ fix: { verified: true }, doubts: [] });
+});

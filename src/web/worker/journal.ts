@@ -1,6 +1,7 @@
 /** Writes a journal as a lab file. That runs one command at a time, so a command that overlaps another becomes a job. */
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
+import { isTutorial } from "../../lab/file/tutorial.ts";
 import { printing, withTimeLimit } from "../../prompt/typed-commands.ts";
 import { CTRL_C, CTRL_D, commandsOf, type JournalCommand, type JournalEntry, KILL } from "../work.ts";
 
@@ -70,6 +71,8 @@ export function journalLabFile(
   untilNs: number,
 ): string {
   const { source, frontMatter, files } = loaded.labFile;
+  // Without a topology, the commands run on the machine of a script again.
+  const hasTopology = !loaded.labFile.isScript && !isTutorial(loaded.labFile);
   const commands = commandsOf(journal).filter(({ command }) => command !== "");
   const lines: string[] = [];
   /** By machine, the end of its last command if that is a job. */
@@ -100,7 +103,8 @@ export function journalLabFile(
   }
   pause(untilNs);
   return [
-    `---\n${source.text.slice(...frontMatter)}---\n# Commands from the browser\n`,
+    ...(hasTopology ? [`---\n${source.text.slice(...frontMatter)}---`] : []),
+    "# Commands from the browser\n",
     ...[...files].map(([name, text]) => fenced(`text ${name}`, text.replace(/\n$/, ""))),
     ...(lines.length === 0 ? [] : [fenced("console", lines.join("\n"))]),
   ].join("\n");

@@ -1,9 +1,8 @@
 /** A running lab in the worker. It handles the page's messages and tells the page what has changed. */
 import type { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
-import { isRequest } from "../../inspect/diagnosis/command-line.ts";
+import { namesClient } from "../../inspect/diagnosis/command-line.ts";
 import type { FixCommand } from "../../inspect/types.ts";
-import { fillWildcards } from "../../lab/file/expectation.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import { boundedCapture, MAX_RECORDED_FRAMES } from "../../lab/live/bounded-capture.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
@@ -76,7 +75,7 @@ export class Session {
       machine,
       command: text,
       block,
-      isRequest: machine !== "lab" && isRequest(this.live.lab, text),
+      isRequest: machine !== "lab" && namesClient(text),
     }));
     this.update({ guide, terminals: [...this.terminals.prompts.keys()] });
     // Time starts with the first command, so that the lab file's commands give the same packets as `meshwire run`.
@@ -240,7 +239,7 @@ export class Session {
     const command = this.run.labFile.commands[index];
     const { machine, expected } = command;
     const run = () => {
-      const text = fillWildcards(command.text, (name) => this.run.wildcards.get(name));
+      const text = this.run.textOf(command);
       const interrupted = machine !== "lab" && expected.some((line) => line.startsWith("^C"));
       this.perform(machine, text, index, () => {
         const { result, problem } = this.run.runOne(command);
