@@ -6,8 +6,8 @@ import { defeatsFailover } from "../inspect/fix/floating.ts";
 import { type Step, stepsKey } from "../inspect/fix/remedy.ts";
 import type { WrittenRules } from "../inspect/state/missing-rules.ts";
 import type { CauseCode } from "../inspect/types.ts";
-import { contains, isInvented, ownerOf, underlayOf } from "../lab/network/underlay.ts";
-import type { RuleView } from "../lab/rules/view.ts";
+import { contains, isInvented, namespaceOf, ownerOf, underlayOf } from "../lab/network/underlay.ts";
+import { everyRule, type RuleView, specText } from "../lab/rules/view.ts";
 import { distinct } from "../util/group-by.ts";
 import { COSTS } from "./corrections/correction.ts";
 import { bestCorrection, correctionsOf } from "./corrections/index.ts";
@@ -142,7 +142,9 @@ export class CauseSearch<E extends Exchange> {
         this.revealed.add(loss.suspicion);
       // A removal can leave a loose end that the lab never had, or make a right line look wrong.
       const isAltered = base.some(({ cost }) => cost === undefined);
-      const corrections = this.correctionsFor(loss).filter(({ rank }) => !isAltered || rank === "unusual");
+      const corrections = this.correctionsFor(loss, base).filter(
+        ({ rank }) => !isAltered || rank === "unusual",
+      );
       const correction = bestCorrection(corrections, (one) => {
         const needed = this.bestOf(exchange, [[...base, one]], []);
         return needed?.includes(one) === true && (!isAltered || needed.length > 1);
@@ -177,13 +179,24 @@ export class CauseSearch<E extends Exchange> {
   }
 
   /** The testbed must be as the loss has left it. */
-  private correctionsFor(loss: Loss<E>): Edit[] {
+  private correctionsFor(loss: Loss<E>, base: readonly Edit[]): Edit[] {
     const { counts = () => true, isProbe } = this.options;
     const { lab } = this.testbed;
     // No gate follows that could show what a rule still serves.
-    return correctionsOf(lab, loss.suspicion).filter(
+    const all = correctionsOf(lab, loss.suspicion).filter(
       (one) => (one.rank !== "ordinary" || !isProbe) && counts(one, loss),
     );
+    const suggested = [...this.edits, ...base].filter(({ isSuggested }) => isSuggested);
+    if (suggested.length === 0) return all;
+    // A rule that only a detector's remedy has added is no mistake of the operator.
+    const isListed = ({ fault: { object, correction } }: Edit): boolean => {
+      const ns = namespaceOf(lab, object.machine, object.netns);
+      return ns !== undefined && everyRule(ns).some((rule) => specText(rule) === correction?.present);
+    };
+    const listed = all.filter(isListed);
+    if (listed.length > 0)
+      this.testbed.reset(stepsOfEdits([...this.edits, ...base].filter((one) => !one.isSuggested)));
+    return all.filter((one) => !listed.includes(one) || isListed(one));
   }
 
   /** Returns a correction of a useless object that takes a packet past the fault that has stopped it, if there is one. */
