@@ -2,7 +2,7 @@
 
 import { NF_INET_LOCAL_OUT } from "../../engine/core/hooks.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { isIp6 } from "../../engine/wire/ip-address.ts";
+import { isIp6, parseIpPrefix } from "../../engine/wire/ip-address.ts";
 import { type Fault, isKnown, isSameCause } from "../../inspect/failure/failure.ts";
 import { causeKey, endsKey } from "../../inspect/failure/mismatch.ts";
 import { isSameObject, objectId } from "../../inspect/failure/object.ts";
@@ -13,7 +13,7 @@ import { dumpedNetns } from "../../lab/dumped-netns.ts";
 import { DumpEvidence } from "../../lab/import/evidence.ts";
 import { isUnresolved } from "../../lab/import/import-routes.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { namespaceOf } from "../../lab/network/underlay.ts";
+import { isNatGateway, isPrivate, namespaceOf } from "../../lab/network/underlay.ts";
 import { dropsByChance, everyRule, isSourceNat, rulesOf, specText } from "../../lab/rules/view.ts";
 import { type ProvenCause, provenCauses } from "../../search/cause.ts";
 import { POLITE_PAUSE_NS } from "../../search/exchange/exchange.ts";
@@ -125,7 +125,8 @@ class FailedCalls {
       differences: known.filter(({ duty }) => duty === "tables").map(({ cause }) => cause),
       classOf: ({ option, exit }) => `${option} ${exit === undefined}`,
       isWanted: (loss) => this.exemptionOf(loss) === null,
-      counts: (edit, loss) => this.intent.counts(edit, loss) && !this.restsOnGuess(edit, loss),
+      counts: (edit, loss) =>
+        this.intent.counts(edit, loss) && !this.restsOnGuess(edit, loss) && !this.takesPublicAddress(edit),
     });
     const left = search.run(losses);
     if (left.length > 0 && search.isAtLimit)
@@ -250,6 +251,17 @@ class FailedCalls {
       });
       return false;
     });
+  }
+
+  /** A provider assigns a router's public address. If a node advertises another, that one is more likely out of date. */
+  private takesPublicAddress({ fault: { object, doubt } }: Edit): boolean {
+    const own = object.kind === "address" && doubt !== undefined ? parseIpPrefix(object.key) : null;
+    return (
+      own !== null &&
+      !isPrivate(own.addr) &&
+      isNatGateway(this.testbed.lab, object.machine) &&
+      this.known.some(({ cause }) => cause.code === "node-address")
+    );
   }
 
   /** Reports whether an edit only steers the packets between machines around the network that the import has invented. */
