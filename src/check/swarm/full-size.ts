@@ -3,8 +3,9 @@
 import { vxlanHeadroom } from "../../engine/vxlan/vxlan-private.ts";
 import { ipFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
-import { causeKey, endsKey } from "../../inspect/failure/mismatch.ts";
+import { causeKey, endsKey, type LinkFault } from "../../inspect/failure/mismatch.ts";
 import type { ProbeLoss } from "../../inspect/probe/probe.ts";
+import { onlyNetworks } from "../../inspect/swarm/state.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { GOSSIP_PORT } from "../../swarm/gossip/packets.ts";
@@ -27,7 +28,11 @@ function probeOf(from: ClusterNode, to: ClusterNode, network: UsableNetwork): Si
   return { from, to, address: to.dataPath, ...service, vni, lengthBytes, network };
 }
 
-function findingOf({ from, to, network, lengthBytes }: SizeProbe, loss: ProbeLoss): Finding {
+function findingOf(
+  { from, to, network, lengthBytes }: SizeProbe,
+  loss: ProbeLoss,
+  scope: Pick<LinkFault, "networks">,
+): Finding {
   const isFragmented = loss.cause === "FRAGMENTED";
   const fate = isFragmented ? "still arrives, but is fragmented" : "is dropped";
   const size = `MTU ${network.mtu}, ${lengthBytes} bytes with ${network.isEncrypted ? "ESP" : "VXLAN"}`;
@@ -35,7 +40,7 @@ function findingOf({ from, to, network, lengthBytes }: SizeProbe, loss: ProbeLos
     ends: [from.name, to.name],
     problem: `a full-size overlay packet (${size}) ${fate}${atText(loss)}: ${loss.reason}`,
     cause: loss.fault,
-    link: { from: from.name, to: to.name, state: isFragmented ? "fragments" : "fails" },
+    link: { from: from.name, to: to.name, state: isFragmented ? "fragments" : "fails", ...scope },
   };
 }
 
@@ -81,7 +86,13 @@ export function checkFullSize(
     ),
   ];
   const losses = probeNodes(lab, probes);
-  const findings = probes.flatMap((probe, i) => (losses[i] === null ? [] : findingOf(probe, losses[i])));
+  const encrypted = onlyNetworks(
+    lab,
+    sorted.filter(({ isEncrypted }) => isEncrypted),
+  );
+  const findings = probes.flatMap((probe, i) =>
+    losses[i] === null ? [] : findingOf(probe, losses[i], probe.network.isEncrypted ? encrypted : {}),
+  );
   // A narrow path stops both kinds of packet.
   return distinct(findings, (one) => `${endsKey(one)} ${causeKey(one)}`);
 }

@@ -8,6 +8,7 @@ import { interfaceLabel } from "../../engine/trace/packet-fate.ts";
 import { IPPROTO_ESP, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { forgetEsp, type ProbeLoss } from "../../inspect/probe/probe.ts";
 import type { Overlay } from "../../inspect/swarm/intent/overlays.ts";
+import { onlyNetworks } from "../../inspect/swarm/state.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { controlPortsOf } from "../../lab/swarm/nodes.ts";
@@ -102,11 +103,11 @@ export function checkReach(
   const encrypted = nodes.some(hasIpsec) ? overlays : [];
   const secured = networks.filter(({ isEncrypted }) => isEncrypted);
   // Docker can leave IPsec states behind when it removes a network, so only a marking rule shows a need for ESP.
-  const needsEsp = (...pair: ClusterNode[]): boolean =>
-    secured.some((one) => pair.every((node) => one.nodes.includes(node)));
+  const securedBetween = (...pair: ClusterNode[]): UsableNetwork[] =>
+    secured.filter((one) => pair.every((node) => one.nodes.includes(node)));
   const hasEsp = encrypted.length + secured.length > 0;
   const checks = pairsOf(nodes, focus).flatMap(([from, to]) =>
-    portChecks(from, to, encrypted, needsEsp(from, to)),
+    portChecks(from, to, encrypted, securedBetween(from, to).length > 0),
   );
   // ESP has no ports, so one packet opens a stateful firewall for the opposite direction. Each direction starts afresh.
   const rounds = groupBy(checks, ({ from, to }) => String(hasEsp && from.name < to.name));
@@ -121,12 +122,13 @@ export function checkReach(
     const { from, to, port, proto, vni, use } = check;
     const blocksControl = port === GOSSIP_PORT || port === MANAGER_PORT;
     const isEncrypted = proto === IPPROTO_ESP || secured.some((one) => one.vni === vni);
+    const concerned = proto === IPPROTO_ESP ? securedBetween(from, to) : vni ? [{ vni }] : [];
     return {
       ends: [from.name, to.name],
       problem: `${serviceText(check)} (${use}): ${loss.isReply ? "reply dropped" : "dropped"}${atText(loss)}: ${loss.reason}`,
       cause: loss.fault,
       duty: blocksControl ? "control" : isEncrypted ? "encryption" : "overlay",
-      link: { from: from.name, to: to.name, state: "fails" },
+      link: { from: from.name, to: to.name, state: "fails", ...onlyNetworks(lab, concerned) },
       blocksControl,
     };
   });

@@ -27,6 +27,8 @@ export interface LinkFault {
   readonly to: string;
   /** `unchecked` if it is lost only in the network that the import has invented around dumps. */
   readonly state: "fails" | "fragments" | "unchecked";
+  /** The overlay networks that it concerns, if those of the published ports are not among them. Absent for all traffic. */
+  readonly networks?: readonly string[];
 }
 
 export const endsKey = ({ ends }: Pick<Mismatch, "ends">): string => ends.join(" -> ");

@@ -18,6 +18,9 @@ import { TASK_LABEL } from "../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import type { Replica } from "../../swarm/manager/replica.ts";
 import { GW_BRIDGE } from "../../swarm/network/ingress.ts";
+import { distinct } from "../../util/group-by.ts";
+import { listText } from "../../util/list-text.ts";
+import type { LinkFault } from "../failure/mismatch.ts";
 import { CONVERGE_S, disruptive, type Remedy, remedy, run, type Step, step, wait } from "../fix/remedy.ts";
 import type { Word } from "../fix/shell-line.ts";
 
@@ -63,6 +66,16 @@ export const allContainers = (lab: Lab): { machine: string; container: Container
 export const swarmNetworks = (lab: Lab): NetworkObject[] => [
   ...(swarmStateOf(lab)?.replica.networks.values() ?? []),
 ];
+
+/** Returns the key of a fault between two nodes that concerns only the overlays with these VNIs. */
+export function onlyNetworks(
+  lab: Lab,
+  concerned: readonly { readonly vni: number }[],
+): Pick<LinkFault, "networks"> {
+  const found = concerned.map(({ vni }) => swarmNetworks(lab).find((one) => one.vni === vni));
+  const isOwn = found.length > 0 && found.every((one) => one?.ingress === false);
+  return isOwn ? { networks: found.map((one) => one!.name) } : {};
+}
 
 /** Returns the service whose task runs in a container, or undefined. */
 export function serviceOfContainer(
@@ -138,14 +151,16 @@ export function containerRestart(lab: Lab, machine: string, container: Container
   return disruptive(`restarts ${name}`, run("workload", machine, name, "docker", "restart", name), wait(5));
 }
 
-/** Returns the number of services and containers that listen on a network. */
-function serverCount(lab: Lab, swarm: SwarmState | null, network: string): number {
+const MAX_NAMED = 6;
+
+/** Names the services and containers that listen on a network. */
+function serversOn(lab: Lab, swarm: SwarmState | null, network: string): string[] {
   const servers = allContainers(lab)
     .map(({ container }) => container)
     .filter(
       ({ networkNames, ns }) => networkNames.includes(network) && ns && listenersOf(lab, ns).length > 0,
     );
-  return new Set(servers.map((server) => (swarm && serviceOfContainer(swarm, server)) ?? server)).size;
+  return distinct(servers.map((one) => (swarm && serviceOfContainer(swarm, one)?.spec.name) ?? one.name));
 }
 
 /** Returns the remedy that attaches a container to a network, through its service if it is a task; none if Docker would reject it. */
@@ -161,7 +176,9 @@ export function attachRemedies(lab: Lab, machine: string, container: Container, 
           step("workload", machine, network, `docker network connect ${network} ${container.name}`),
           wait(5),
         );
-  return [serverCount(lab, swarm, network) > 1 ? { ...attach, effect: "exposes" } : attach];
+  const servers = serversOn(lab, swarm, network);
+  const note = `It lets ${service?.spec.name ?? container.name} reach all of the network ${network}: ${listText(servers, MAX_NAMED)}.`;
+  return [servers.length > 1 ? { ...attach, note } : attach];
 }
 
 /** Describes what a restart of dockerd disturbs on swarm nodes. A real manager took 28 s to rejoin gossip. */

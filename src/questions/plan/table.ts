@@ -58,7 +58,7 @@ export type Outcome = Pick<LabCheck, "verdict" | "findings" | "observed"> & {
 };
 
 export function headlineOf(
-  { nodes, links }: Mesh,
+  { nodes, links, failingNetworks }: Mesh,
   { verdict, findings, observed, assumed = [], doubts = [] }: Outcome,
 ): string {
   const states = links.flat();
@@ -77,6 +77,8 @@ export function headlineOf(
   if (verdict === "undecided")
     return `The check is incomplete: it is undecided whether the mesh works ${scope}.`;
   const quorum = findings.some(isOfQuorum) ? " The control plane has no quorum." : "";
+  if (failingNetworks !== undefined)
+    return `Overlay traffic in ${listText(failingNetworks, MAX_PAIRS)} does not work ${scope}.${quorum}`;
   if (states.includes("fails") || nodes.length === 1) return `The mesh does not work ${scope}.${quorum}`;
   return states.includes("fragments") && findings.every(({ cause }) => cause.code === "mtu")
     ? "The nodes reach each other, but full-size packets are fragmented."
@@ -117,13 +119,18 @@ export function costText({ steps, disruptions, isOutageOptional }: Plan): string
 
 /** Returns a sentence for the addresses at which each published port is open, and one for those at which it is closed. */
 export function entranceLines(
-  { nodes, links, entrances }: Mesh,
+  { nodes, links, failingNetworks, entrances }: Mesh,
   findings: Outcome["findings"] = [],
 ): string[] {
-  const mayFail = findings.some(({ duty }) => /^(published-ports|services|subnets)$/.test(duty ?? ""));
+  // The calls inside a failing network have its cause.
+  const inner = findings.filter(({ link }) => link?.networks).map(({ cause }) => cause);
+  const mayFail = findings.some(
+    ({ duty = "", cause }) =>
+      /^(published-ports|subnets)$/.test(duty) || (duty === "services" && !inner.includes(cause)),
+  );
   const isCutOff = ({ node }: Entrance): boolean => {
     const i = nodes.findIndex(({ name }) => name === node);
-    return links.some((row, j) => row[i] === "fails" || links[i]?.[j] === "fails");
+    return !failingNetworks && links.some((row, j) => row[i] === "fails" || links[i]?.[j] === "fails");
   };
   const byPort = groupBy(entrances, ({ port, isOpen }) => `${port} ${isOpen}`).map((group) => {
     const addresses = group.map(({ address }) => address);

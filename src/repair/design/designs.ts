@@ -96,6 +96,14 @@ export class Designer {
     this.bench = new Workbench(problem.loaded, problem.positions, stepsOf(problem.corrections));
   }
 
+  /** Reports whether only a provider's drop of the data port stops a layout, and the cluster could have another port. */
+  mayChangePort(): boolean {
+    const { deployment } = this.problem;
+    return (
+      this.drops.size > 0 && deployment.transports.some((transport) => isOtherPort(deployment, { transport }))
+    );
+  }
+
   /** Makes the next call of {@link designs} start from the lab as it is. */
   dropCorrections(): void {
     this.corrections = [];
@@ -256,7 +264,14 @@ export class Designer {
         ? [{ ...last, machine: underlay.machine, message: excessText(packetBytes, underlay) }]
         : [];
     const rest = repairs.slice(0, repairs.length - narrow.length);
-    const firewalls = rest.filter(({ code }) => code === "firewall");
+    // The tunnel's addresses need rules of their own, so only a drop in the lab as it is counts as a cause.
+    const opened = changesOf(rest.filter(({ code, opens }) => code === "firewall" && opens)).flatMap(
+      ({ steps }) => steps,
+    );
+    const drops = this.problem.causes.filter(
+      ({ code, machine }) => code === "firewall" && opened.some((one) => one.machine === machine),
+    );
+    const firewalls = distinct(drops, ({ machine }) => machine);
     return [joined(this.addressReason(), firewalls, [...changes, ...changesOf(rest)]), ...narrow];
   }
 

@@ -16,8 +16,10 @@ export const presentLayout = ({ members, transports }: Deployment): Layout => ({
 });
 
 /** Reports whether a layout keeps the present protocol, at another port. The cluster must then be created again. */
-export const isOtherPort = ({ transports: [present] }: Deployment, { transport }: Layout): boolean =>
-  transport.protocol === present.protocol && transport.port !== present.port;
+export const isOtherPort = (
+  { transports: [present] }: Deployment,
+  { transport }: Pick<Layout, "transport">,
+): boolean => transport.protocol === present.protocol && transport.port !== present.port;
 
 export const movedMembers = ({ members }: Deployment, { addresses }: Layout): Member[] =>
   members.filter(({ name, address, dataPath }) => {

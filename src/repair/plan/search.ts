@@ -149,6 +149,11 @@ export function withLimit(
   };
 }
 
+const OTHER_PORT = note(
+  "passed-over",
+  "If the provider passes another UDP port, a new swarm with that `--data-path-port` needs no tunnel.",
+);
+
 /** Adds why the search has passed over a smaller repair than this one, if it has. */
 function withPassedOver(
   fix: Tried<ClusterState>,
@@ -198,10 +203,12 @@ export function searchPlan(
     const layout = tried.find(({ design }) => design.closings === closings)?.design.layout;
     const isSwitched =
       layout?.transport.protocol === "wireguard" && layout.transport !== problem?.deployment.transports[0];
+    const fix = withPassedOver(plan.outcome, search, tried);
+    const notes = layout?.newTunnel !== undefined && designer!.mayChangePort() ? [OTHER_PORT] : [];
     return {
       ...plan,
       status: "verified",
-      outcome: withUndumped(search, withPassedOver(plan.outcome, search, tried)),
+      outcome: withUndumped(search, { ...fix, notes: [...notes, ...fix.notes] }),
       addsTunnel: layout?.newTunnel !== undefined || isSwitched,
     };
   }

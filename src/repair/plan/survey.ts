@@ -155,6 +155,22 @@ export function linksOf(
   return names.map((from) => names.map((to) => stateOf(from, to)));
 }
 
+function failingNetworksOf(
+  check: LabCheck,
+  names: readonly string[],
+  members: readonly Member[],
+): Pick<Mesh, "failingNetworks"> {
+  const general = linksOf(
+    { ...check, links: check.links.filter(({ networks }) => !networks) },
+    names,
+    members,
+  );
+  const failing = distinct(
+    check.links.flatMap(({ state, networks = [] }) => (state === "fails" ? networks : [])),
+  );
+  return failing.length === 0 || general.flat().includes("fails") ? {} : { failingNetworks: failing };
+}
+
 /** Probes the cluster. Virtual time passes. */
 export function surveyCluster(examined: Examined, family?: IpFamily, focus: Focus = null): Survey {
   const { lab, results = [] } = examined;
@@ -192,10 +208,16 @@ export function surveyCluster(examined: Examined, family?: IpFamily, focus: Focu
     ...whole,
     findings: whole.findings.map((one) => ({ ...one, cause: located.get(one.cause) ?? one.cause })),
   };
+  const members = deployment?.members ?? [];
   const nodes = names.map((name) => ({ name, site: positions.get(name)?.site ?? name }));
   return {
     check,
-    mesh: { nodes, links: linksOf(check, names, deployment?.members ?? []), entrances },
+    mesh: {
+      nodes,
+      links: linksOf(check, names, members),
+      ...failingNetworksOf(check, names, members),
+      entrances,
+    },
     assumed: assumptionsOf(lab),
     deployment,
     positions,

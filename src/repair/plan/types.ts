@@ -23,6 +23,8 @@ export interface Mesh {
   readonly nodes: readonly { readonly name: string; readonly site: string }[];
   /** A row for each sender, with a column for each receiver, in the order of `nodes`. The diagonal is `ok`. */
   readonly links: readonly (readonly LinkState[])[];
+  /** Present if the links fail only for these overlay networks, which carry no published port. */
+  readonly failingNetworks?: readonly string[];
   readonly entrances: readonly Entrance[];
 }
 

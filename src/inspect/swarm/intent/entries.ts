@@ -18,7 +18,7 @@ import type { Mismatch } from "../../failure/mismatch.ts";
 import { objectAt } from "../../failure/object.ts";
 import { ipLink, permanentNeighbour, permanentRemote, restoration, type Step } from "../../fix/remedy.ts";
 import { shortList } from "../../reach/wording.ts";
-import { dockerRestart } from "../state.ts";
+import { dockerRestart, onlyNetworks } from "../state.ts";
 import { hasLearnedEntry, isBalancer, LEARNED_DEFECT, unannouncedFault } from "./defects.ts";
 import { type Endpoint, endpointText, type Overlay, type OverlayNode } from "./overlays.ts";
 
@@ -120,7 +120,7 @@ function checkDefects(lab: Lab, overlay: Overlay, part: OverlayNode, tables: Tab
       ends: [name],
       problem,
       cause,
-      link: { from: one.node.name, to: name, state: "fails" },
+      link: { from: one.node.name, to: name, state: "fails", ...onlyNetworks(lab, [overlay]) },
       endpoints: [one],
       // In dumps, blocked gossip can look the same, and its finding then takes the place of this one.
       ...(dumpOf(lab, name) !== undefined && { isStaleState: true as const }),
@@ -164,7 +164,7 @@ export function checkEntries(lab: Lab, overlay: Overlay, part: OverlayNode): Ent
       ends: [node.name],
       problem,
       cause: fault("overlay-state", objectAt(ns, "fdb", formatIp4(endpoint.ip)), message, remedies),
-      link: { from: node.name, to: endpoint.node.name, state: "fails" },
+      link: { from: node.name, to: endpoint.node.name, state: "fails", ...onlyNetworks(lab, [overlay]) },
       isStaleState: true,
       endpoints: group.map((one) => one.endpoint),
     };
