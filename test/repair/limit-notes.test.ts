@@ -24,9 +24,13 @@ test("a cause with untried remedies says so, and keeps its proof", () => {
 test("a correction that fails the gate loses its proof", () => {
   const correction = { reason: "Wrong", present: "old", working: "new" };
   const faults = [
-    { ...faultNamed("Closed", { ...touch("a"), effect: "exposes" }), proof: "proof", correction },
+    {
+      ...faultNamed("Closed", remedy(step("iptables", "db", "filter", "iptables -A INPUT -j DROP"))),
+      proof: "proof",
+      correction,
+    },
   ];
-  const rejection = ". No safe fix: a change works, but it also exposes another service";
+  const rejection = ". No safe fix: a change works, but it stops connections from app to db, such as a login";
   expect(withTriedFixes(loaded, faults, ({ applied }) => (applied.size > 0 ? [] : faults))).toEqual([
     {
       ...faultNamed("Closed"),

@@ -40,6 +40,8 @@ export interface Reference extends WrittenRules {
   readonly heldPorts?: readonly number[];
   /** The remedies that make the program write them again. */
   readonly restart: readonly Remedy[];
+  /** That restart deletes a container, or the anonymous volume of a task. */
+  readonly losesData?: boolean;
 }
 
 export type References = (machine: string) => Reference[];
@@ -50,7 +52,7 @@ interface LostRule extends MissingRule {
   readonly isInferred: boolean;
 }
 
-/** A longer list of commands is less useful than a restart that disrupts nothing. */
+/** A longer list of commands is less useful than a restart that loses no data. */
 const MAX_COMMANDS = 8;
 const MAX_LISTED = 4;
 /** Each trial saves the whole lab. This limits the requests of one diagnosis, and the rules that are tried singly. */
@@ -99,14 +101,18 @@ function faultOf(lost: readonly LostRule[], needed: readonly LostRule[], { place
   const persistence = caveat + rewriteAdvice(program);
   const edits = placements.flatMap(placement);
   const byHand = { ...restoration(edits), persistence };
-  const restarts = [...new Set(lost.map((one) => one.reference))].flatMap(({ restart }) => restart);
+  const references = distinct(lost.map((one) => one.reference));
+  const restarts = references.flatMap(({ restart }) => restart);
   const disruption = restarts.flatMap((one) => one.disruption ?? []).join(" and ");
   const restart =
     restarts.length === 0
       ? []
       : [{ ...restoration(...restarts.map(({ steps }) => steps)), ...(disruption && { disruption }) }];
-  const remedies =
-    edits.length > MAX_COMMANDS && disruption === "" ? [...restart, byHand] : [byHand, ...restart];
+  const prefersRestart =
+    edits.length > MAX_COMMANDS && restart.length > 0 && !references.some(({ losesData }) => losesData);
+  const remedies: Remedy[] = prefersRestart
+    ? [...restart, { ...byHand, ...(disruption !== "" && { isWorkaround: true }) }]
+    : [byHand, ...restart];
   const evidence = needed
     .slice(0, lost.length > 1 ? MAX_LISTED : 0)
     .map((one) => `missing on ${machineOf(one)}, table ${one.rule.table}: ${specText(one.rule)}`);

@@ -103,18 +103,17 @@ export interface Remedy {
   /**
    * - `removes` the faulty setting for all senders. `explain` prefers that if it opens nothing else in the lab.
    * - `admits` packets ahead of the rule that dropped them, which proves only where they were dropped.
-   * - `exposes` several servers, of which the request needs one.
    * - `reconnects` the ports of a bridge that nobody meant to filter, so what it opens is intended.
    * - `completes` the author's own objects. If that is certain, it may open what they were written to open.
    * - `corrects` one of them that serves no machine of the lab, with the same freedom.
    * - `resumes` a tunnel as the lab declares it, so a path that has only bypassed it is no loss.
    */
-  readonly effect?: "completes" | "corrects" | "removes" | "admits" | "exposes" | "reconnects" | "resumes";
+  readonly effect?: "completes" | "corrects" | "removes" | "admits" | "reconnects" | "resumes";
   /** What its steps do together, as an imperative such as `recreate the network web`. Default: a list of their kinds. */
   readonly action?: string;
   /** What the operator must observe from then on, in sentences. A plan prints it with the steps. */
   readonly note?: string;
-  /** It leaves the cause in place and serves only some clients, so even a disruptive remedy comes first. */
+  /** It serves only some clients, or imitates a program at length, so even a disruptive remedy comes first. */
   readonly isWorkaround?: true;
   /** The part of the fault that it leaves, in sentences. */
   readonly remainder?: string;

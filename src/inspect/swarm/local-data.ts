@@ -1,6 +1,14 @@
 /** Finds the tasks whose data is on their node's disk. Swarm places a new task without regard to that. */
 
-import { isWanted, type Mount, type NodeObject, type ServiceObject } from "../../swarm/api/objects.ts";
+import type { Lab } from "../../lab/lab.ts";
+import {
+  isWanted,
+  type Mount,
+  type NodeObject,
+  type ServiceObject,
+  type TaskObject,
+} from "../../swarm/api/objects.ts";
+import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import { fitsConstraints } from "../../swarm/manager/scheduler/constraint.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Step } from "../fix/remedy.ts";
@@ -9,6 +17,8 @@ import { runUpdate, type SwarmState } from "./state.ts";
 
 /** Paths that every node has, and that hold no data of a task. */
 const HOST_STATE = /^\/((var\/)?run|proc|sys|dev|etc\/(localtime|timezone))(\/|$)/;
+/** From this version on, the image of PostgreSQL declares the parent of its data directory. */
+const POSTGRES_PARENT_SINCE = 18;
 
 /** The tasks of one service on one node. */
 export interface DataPlace {
@@ -32,6 +42,28 @@ export function isLocal({ type, source, readOnly, options }: Mount): boolean {
 /** Reports whether a service's tasks can move away from their data. Those of a global service cannot. */
 export const hasLocalData = ({ spec }: ServiceObject): boolean =>
   (spec.task.mounts ?? []).some(isLocal) && spec.replicas !== null && spec.job === undefined;
+
+export function pathInRelease(image: string, declared: string): string {
+  const isOld = Number(/:(\d+)[^/]*$/.exec(image.split("@")[0])?.[1]) < POSTGRES_PARENT_SINCE;
+  return isOld ? declared : declared.replace(/(?<=postgresql)\/data$/, "");
+}
+
+/** Returns the paths at which the task's image gets an anonymous volume. */
+export function imageVolumes(
+  lab: Lab,
+  swarm: SwarmState,
+  { image, mounts = [] }: TaskObject["spec"],
+): string[] {
+  const declared = dockerdOf(lab.machine(swarm.manager))!.findImage(image)?.volume;
+  if (declared === undefined) return [];
+  const path = pathInRelease(image, declared);
+  return mounts.some(({ target }) => `${target}/`.startsWith(`${path}/`)) ? [] : [path];
+}
+
+/** Reports whether a restart loses data of a service, because each new task gets a new anonymous volume. */
+export const hasFleetingData = (lab: Lab, swarm: SwarmState, { spec: { task } }: ServiceObject): boolean =>
+  imageVolumes(lab, swarm, task).length > 0 ||
+  (task.mounts ?? []).some(({ type, source }) => type === "volume" && source === "");
 
 export const isSingleTask = (places: readonly DataPlace[]): boolean =>
   places.length === 1 && places[0].tasks === 1;

@@ -13,6 +13,7 @@ import { CONVENTIONS } from "../../lab/swarm/conventions.ts";
 import { dumpedBridgeOptions } from "../../lab/swarm/dumps.ts";
 import { dumpOf } from "../../lab/swarm/nodes.ts";
 import type { PortConfig } from "../../swarm/api/objects.ts";
+import { TASK_LABEL } from "../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import { COMM as PROXY } from "../../swarm/network/docker-proxy.ts";
 import { withoutIptables } from "../../swarm/network/host-firewall.ts";
@@ -23,9 +24,11 @@ import { FIREWALL_29 } from "../../swarm/profile/firewall-29.ts";
 import { chainExists, DOCKER, INGRESS, ISOLATION_1 } from "../../swarm/profile/iptables-ops.ts";
 import type { BridgeRules, HostFirewall } from "../../swarm/profile/profile.ts";
 import type { Reference } from "../causes/lost-rules.ts";
+import { run, wait } from "../fix/remedy.ts";
 import { chainsOf, writtenAfresh } from "../state/missing-rules.ts";
+import { hasFleetingData } from "./local-data.ts";
 import { ingressSandboxOf, meshRuleTest } from "./mesh-rules.ts";
-import { dockerRestart } from "./state.ts";
+import { containersOn, dockerRestart, serviceOfContainer, swarmStateOf } from "./state.ts";
 
 /** Tells the release by its chains, which survive a flush. Without any, the daemon may leave iptables alone. */
 function firewallOf(host: NetNs): HostFirewall {
@@ -206,6 +209,26 @@ function writeInferred(
       firewall.programPort(ns, options, port, gateway.addr, true);
 }
 
+/** After a restart, a container without a restart policy must be started by hand. */
+function restartOf(lab: Lab, machine: string): Pick<Reference, "restart" | "losesData"> {
+  const swarm = swarmStateOf(lab);
+  const running = containersOn(lab, machine).filter(({ state }) => state === "running");
+  const stopped = running.flatMap(({ name, options: { labels, autoRemove, restart } }) =>
+    labels.has(TASK_LABEL) || autoRemove || /^(always|unless-stopped)$/.test(restart?.name ?? "") ? [] : name,
+  );
+  const start =
+    stopped.length === 0
+      ? []
+      : [...run("workload", machine, "containers", "docker", "start", ...stopped), ...wait(5)];
+  return {
+    restart: dockerRestart(lab, machine).map((one) => ({ ...one, steps: [...one.steps, ...start] })),
+    losesData: running.some((container) => {
+      const service = swarm && serviceOfContainer(swarm, container);
+      return service ? hasFleetingData(lab, swarm, service) : container.options.autoRemove;
+    }),
+  };
+}
+
 export function dockerReferences(lab: Lab, name: string): Reference[] {
   const machine = lab.machine(name);
   const dockerd = dockerdOf(machine);
@@ -221,7 +244,7 @@ export function dockerReferences(lab: Lab, name: string): Reference[] {
   const heldPorts = rulesOf(ns, "nat").flatMap(
     (rule) => (rule.action === "DNAT" && !tests(rule, "in") && onlyValue(rule, "dport")) || [],
   );
-  const reference = { program: "Docker", ns, heldPorts, restart: dockerRestart(lab, name) };
+  const reference = { program: "Docker", ns, heldPorts, ...restartOf(lab, name) };
   if (dockerd !== null) return [reference];
   const guessed = bridges.filter(
     ({ dev }) => dev.name !== GW_BRIDGE && dumpedBridgeOptions(dumpOf(lab, name)!, dev.name) === null,

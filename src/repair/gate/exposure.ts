@@ -259,7 +259,7 @@ export function newlyAdmitted(
 }
 
 const isExposing = (moves: readonly Move[], opens: readonly ReachChange[]): boolean =>
-  moves.some(({ remedy: { effect } }) => effect === "exposes" || (effect === "removes" && opens.length > 0));
+  moves.some(({ remedy: { effect } }) => effect === "removes" && opens.length > 0);
 
 /** Returns the namespace from which a request came, as `MACHINE[/NETNS]`; null if it has exited. */
 function originOf(before: Lab, after: Lab, client: string, trail: Trail | undefined): string | null {

@@ -199,11 +199,11 @@ testFault("a health check fails", () => given(STARTING, () => taskFault(lab, "si
   ],
 ]);
 
-test("joining a network exposes others only if it has a second server", () => {
-  const effects = ["back", "front"].map(
-    (network) => attachRemedies(lab, "n1", containerOf("jail"), network)[0].effect,
+test("joining a network names its servers if it has several", () => {
+  const notes = ["back", "front"].map(
+    (network) => attachRemedies(lab, "n1", containerOf("jail"), network)[0].note,
   );
-  expect(effects).toEqual([undefined, "exposes"]);
+  expect(notes).toEqual([undefined, expect.stringMatching(/^It lets jail reach all of the network front: /)]);
 });
 
 test.each([

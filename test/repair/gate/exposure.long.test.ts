@@ -77,7 +77,6 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
   test.each<[string, Partial<Remedy>, string[], string | undefined]>([
     [ADMIT, {}, [], undefined],
     [ADMIT, { effect: "removes" }, [], undefined],
-    [ADMIT, { effect: "exposes" }, [], "it also exposes another service"],
     ["-F", {}, ["81"], EXPOSES],
     ["-F", { effect: "completes" }, ["81"], undefined],
     ["-F", { effect: "corrects" }, ["81"], undefined],

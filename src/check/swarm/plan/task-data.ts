@@ -3,7 +3,13 @@
 import { isKind, type PlanStep, step } from "../../../inspect/fix/remedy.ts";
 import { allOf, command, concatenated } from "../../../inspect/fix/shell-line.ts";
 import { shortList } from "../../../inspect/reach/wording.ts";
-import { canBeHeld, dataPlaces, isLocal } from "../../../inspect/swarm/local-data.ts";
+import {
+  canBeHeld,
+  dataPlaces,
+  imageVolumes,
+  isLocal,
+  pathInRelease,
+} from "../../../inspect/swarm/local-data.ts";
 import type { SwarmState } from "../../../inspect/swarm/state.ts";
 import { membership, serviceSpec } from "../../../inspect/swarm/subjects.ts";
 import type { Lab } from "../../../lab/lab.ts";
@@ -17,8 +23,6 @@ import { recordsOf } from "./members.ts";
 import { NODE_TASKS } from "./node-steps.ts";
 
 const BACKUPS = "/var/backups/volumes";
-/** From this version on, the image of PostgreSQL declares the parent of its data directory. */
-const POSTGRES_PARENT_SINCE = 18;
 
 /** A volume or a writable bind mount of one task. */
 export interface TaskData {
@@ -31,19 +35,6 @@ export interface TaskData {
   readonly target: string;
   /** The object whose successor starts with an empty volume; null if the volume's name lasts. */
   readonly endsWith: "task" | "node" | null;
-}
-
-function pathInRelease(image: string, declared: string): string {
-  const isOld = Number(/:(\d+)[^/]*$/.exec(image.split("@")[0])?.[1]) < POSTGRES_PARENT_SINCE;
-  return isOld ? declared : declared.replace(/(?<=postgresql)\/data$/, "");
-}
-
-/** Returns the paths at which the task's image gets an anonymous volume. */
-function imageVolumes(lab: Lab, swarm: SwarmState, { image, mounts = [] }: TaskObject["spec"]): string[] {
-  const declared = dockerdOf(lab.machine(swarm.manager))!.findImage(image)?.volume;
-  if (declared === undefined) return [];
-  const path = pathInRelease(image, declared);
-  return mounts.some(({ target }) => `${target}/`.startsWith(`${path}/`)) ? [] : [path];
 }
 
 /** Returns the paths at which a service may have anonymous volumes that a plan saves. The lab's images have no releases. */

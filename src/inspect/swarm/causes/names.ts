@@ -8,6 +8,7 @@ import { objectAt } from "../../failure/object.ts";
 import type { Lookup } from "../../failure/orchestrator.ts";
 import { CONVERGE_S, type Remedy, remedy, wait } from "../../fix/remedy.ts";
 import { command } from "../../fix/shell-line.ts";
+import { hasFleetingData } from "../local-data.ts";
 import {
   allContainers,
   attachRemedies,
@@ -15,13 +16,14 @@ import {
   containersOn,
   idleText,
   type SwarmState,
+  serviceOfContainer,
   servicesCalled,
   serviceUpdate,
   swarmStateOf,
 } from "../state.ts";
 import { noTaskFault, staleNodeFault } from "./backend.ts";
 
-/** Returns the remedies that attach the client to a service's network, or the service to one of the client's. */
+/** Returns the remedies that attach the client to a service's network, or the service to one of the client's. One that loses data comes last. */
 function sharingRemedies(
   { lab }: DiagnosisContext,
   swarm: SwarmState,
@@ -38,10 +40,15 @@ function sharingRemedies(
     (network) =>
       !own.includes(network) && (client?.networkNames.includes(network.name) ?? network.attachable),
   );
-  return [
-    ...(client === undefined ? [] : own.flatMap(({ name }) => attachRemedies(lab, machine, client, name))),
-    ...theirs.map(({ name }) => serviceUpdate(swarm, service, command("--network-add", name))),
-  ];
+  const joins =
+    client === undefined ? [] : own.flatMap(({ name }) => attachRemedies(lab, machine, client, name));
+  const moves = theirs.map(({ name }) => ({
+    ...serviceUpdate(swarm, service, command("--network-add", name)),
+    ...(own.length > 0 && { note: `Every container on ${name} then reaches ${service.spec.name}.` }),
+  }));
+  const caller = client && serviceOfContainer(swarm, client);
+  const losesData = (one: ServiceObject | undefined) => one !== undefined && hasFleetingData(lab, swarm, one);
+  return losesData(caller) && !losesData(service) ? [...moves, ...joins] : [...joins, ...moves];
 }
 
 /** Explains why Docker's embedded DNS server does not know the name of a service. */
@@ -90,12 +97,11 @@ function containerNameFault({ lab }: DiagnosisContext, { name, machine, netns }:
       .filter((network) => network !== "bridge")
       .flatMap((network) => attachRemedies(lab, at, joining, network));
   const message = `The name ${name} resolves only on user-defined networks that the client shares with that container`;
-  return fault(
-    "dns",
-    objectAt(machine, "name", name),
-    message,
-    client === undefined ? [] : [...attach(machine, client, container), ...attach(host, container, client)],
-  );
+  const remedies =
+    client === undefined ? [] : [...attach(machine, client, container), ...attach(host, container, client)];
+  // A container joins a network without a restart, so the one that reaches no further server comes first.
+  const sorted = remedies.toSorted((a, b) => Number(a.note !== undefined) - Number(b.note !== undefined));
+  return fault("dns", objectAt(machine, "name", name), message, sorted);
 }
 
 const DESKTOP_NAMES = ["host.docker.internal", "gateway.docker.internal"];
