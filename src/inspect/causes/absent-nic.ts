@@ -1,154 +1,155 @@
-/** Pasted rules name the NICs of a real machine. If the lab has other names, those rules match nothing, and may still be right. */
+/**
+ * Pasted rules name the NICs of a real machine. If the lab has other names, those rules match nothing, and may still be
+ * right. An experiment gives the NICs those names in the sandbox, and repeats the request.
+ */
 
-import {
-  NF_INET_FORWARD,
-  NF_INET_LOCAL_IN,
-  NF_INET_LOCAL_OUT,
-  NF_INET_POST_ROUTING,
-  NF_INET_PRE_ROUTING,
-} from "../../engine/core/hooks.ts";
-import type { Hop, Journey } from "../../engine/trace/journey.ts";
-import { ipFamily } from "../../engine/wire/ip-address.ts";
-import { IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import { UdpSock } from "../../engine/socket/udp-sock.ts";
+import { tcpBind, tcpListen, tcpNewSock } from "../../engine/tcp/tcp.ts";
+import { pathBehind } from "../../engine/trace/journey-of.ts";
+import { isIp6 } from "../../engine/wire/ip-address.ts";
 import { absentNics, isSlipFor, namingRemedy, unnamedNics } from "../../lab/absent-interfaces.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
-import { discards, letsPass } from "../../lab/rules/action.ts";
 import { valuesWith } from "../../lab/rules/clause.ts";
-import { conditionsOn, mayMatch } from "../../lab/rules/conditions.ts";
-import { isBeside, isSourceNat, type RuleView, rulesAt, rulesOf } from "../../lab/rules/view.ts";
+import { conditionsOn } from "../../lab/rules/conditions.ts";
+import { everyRule } from "../../lab/rules/view.ts";
 import { type Doubt, guessed } from "../../lab/verdict.ts";
+import { SysError } from "../../util/errors.ts";
 import { distinct } from "../../util/group-by.ts";
+import { placeText } from "../../util/place-text.ts";
 import type { Fault } from "../failure/failure.ts";
 import type { Trail } from "../failure/trail.ts";
+import { answeredPings, echoOutcomes } from "../reach/echo.ts";
+import { placeOf } from "../reach/traced-rules.ts";
+import type { ReachOutcome } from "../reach/types.ts";
 import { shortList } from "../reach/wording.ts";
+import { inSandbox, withSharedSnapshots } from "../sandbox/sandbox.ts";
+import { requestOf } from "./lost-rules.ts";
+import { tryWith } from "./rule-trial.ts";
 
-const PROTOCOLS: Readonly<Record<string, number>> = {
-  tcp: IPPROTO_TCP,
-  udp: IPPROTO_UDP,
-  icmp: IPPROTO_ICMP,
-  icmpv6: IPPROTO_ICMPV6,
-};
+type Naming = readonly (readonly [nic: string, name: string])[];
+/** Reports whether a name for a NIC of a machine is worth a doubt. */
+type Filter = (machine: string, nic: string, name: string) => boolean;
 
-/** A rule whose result would change if a NIC that a packet has passed had a name which the machine lacks. */
-interface Meeting {
-  readonly rule: RuleView;
-  readonly name: string;
-  /** The name of that NIC in the lab. */
-  readonly nic: string;
-  readonly isNegated: boolean;
-  /** The firewall of this machine has dropped the packet. */
-  readonly isDropped: boolean;
-}
-
-const jumpsTo = (caller: RuleView, rule: RuleView): boolean =>
-  isBeside(caller, rule) && caller.clauses.some((one) => valuesWith(one, "chain").includes(rule.chain));
-
-function hooksAt(input: string, output: string): number[] {
-  if (input === "") return [NF_INET_LOCAL_OUT, NF_INET_POST_ROUTING];
-  return [
-    NF_INET_PRE_ROUTING,
-    ...(output === "" ? [NF_INET_LOCAL_IN] : [NF_INET_FORWARD, NF_INET_POST_ROUTING]),
-  ];
-}
-
-function meetingsAt(lab: Lab, journey: Journey, hop: Hop, isReply: boolean): Meeting[] {
-  const absent = hop.netns === "host" ? absentNics(lab, hop.machine) : [];
-  if (absent.length === 0) return [];
-  const ns = namespaceOf(lab, hop.machine, hop.netns)!;
-  const exit = hop.decisions.findLast((one) => one.kind === "route")?.dev ?? "";
-  const nics = { in: hop === journey.hops[0] ? "" : hop.interfaces[0], out: exit === "lo" ? "" : exit };
-  const unnamed = unnamedNics(lab, hop.machine);
-  const openClauses = (rule: RuleView) =>
-    (["in", "out"] as const)
-      .filter((role) => unnamed.includes(nics[role]))
-      .flatMap((role) =>
-        conditionsOn(rule, role).flatMap((clause) => {
-          const name = (clause.names ?? valuesWith(clause, role)).find((one) => absent.includes(one));
-          return name === undefined ? [] : { clause, name, nic: nics[role] };
-        }),
-      );
-  const packets = [hop.before, hop.after].flatMap(({ daddr: dst, dport }) =>
-    (isReply ? ["ESTABLISHED"] : ["NEW", "DNAT"]).map((state) => {
-      const { saddr: src, sport } = hop.before;
-      return { ...nics, src, sport, dst, dport, state, protocol: PROTOCOLS[journey.packet.protocol] };
-    }),
+/** Returns each way to give `count` of the NICs one of the names. */
+function namings(nics: readonly string[], names: readonly string[], count: number): Naming[] {
+  if (count === 0) return [[]];
+  return nics.flatMap((nic, i) =>
+    names.flatMap((name, j) =>
+      namings(nics.slice(i + 1), names.toSpliced(j, 1), count - 1).map(
+        (rest): Naming => [[nic, name], ...rest],
+      ),
+    ),
   );
-  // Only the first packet of a connection passes the NAT rules.
-  const stages = isReply ? (["mangle", "filter"] as const) : (["nat", "mangle", "filter"] as const);
-  const rules = stages.flatMap((stage) => rulesOf(ns, stage, ipFamily(hop.before.daddr)));
-  const verdicts = rulesAt(hop).filter(({ action }) => letsPass(action) || discards(action));
-  const meets = (rule: RuleView, callees: readonly RuleView[] = []): boolean => {
-    const open = openClauses(rule).map(({ clause }) => clause);
-    const conditions = rule.conditions.filter((one) => !open.includes(one));
-    const isEarlier = (one: RuleView): boolean =>
-      isBeside(one, rule) && one.chain === rule.chain && one.number > 0 && one.number < rule.number;
-    if (verdicts.some(isEarlier) || !packets.some((packet) => mayMatch({ conditions }, packet))) return false;
-    if (rule.hook !== -1) return hooksAt(nics.in, nics.out).includes(rule.hook);
-    return rules
-      .filter((one) => jumpsTo(one, rule) && !callees.includes(one))
-      .some((caller) => meets(caller, [...callees, rule]));
+}
+
+/** Replaces a server that has ended after its one client, as `nc -l` does. */
+function serve(lab: Lab, { connection, request: { fate, hops } }: Trail): void {
+  const ns = namespaceOf(lab, fate.machine, fate.netns);
+  const { daddr, dport } = hops.at(-1)!.after;
+  if (ns === undefined || fate.kind !== "arrived" || dport === undefined) return;
+  const sk = connection.protocol === "udp" ? new UdpSock(ns) : tcpNewSock(ns);
+  sk.ip6Only = isIp6(daddr);
+  try {
+    if (sk instanceof UdpSock) sk.bind(0, dport);
+    else {
+      tcpBind(sk, 0, dport);
+      tcpListen(sk, 1);
+    }
+  } catch (error) {
+    if (!(error instanceof SysError)) throw error;
+  }
+}
+
+const endOf = ({ verdict, at, port, reason, rules }: ReachOutcome): string =>
+  [verdict, at, port, reason, reason === "NETFILTER_DROP" && rules.at(-1)?.spec].join(" ");
+
+/** Returns a text that says where the request ends if a machine's NICs have other names. */
+function fateWith(lab: Lab, trail: Trail, machine: string, naming: Naming): string {
+  const { connection } = trail;
+  const isPing = connection.protocol.startsWith("icmp");
+  const path = pathBehind(trail.request);
+  const request = path && requestOf(lab, isPing ? { ...connection, protocol: "icmp" } : connection, path);
+  if (!request) return "";
+  const client = () => {
+    const { hostNs } = lab.machine(machine);
+    for (const [nic, name] of naming) {
+      const dev = hostNs.device(nic);
+      if (dev !== undefined) hostNs.renameDevice(dev, name.replace("+", "0"));
+    }
+    if (!isPing) serve(lab, trail);
+    return request.from();
   };
-  const isDropped = hop === journey.hops.at(-1) && journey.fate.reason === "NETFILTER_DROP";
-  return rules
-    .filter((rule) => rule.action !== "LOG" && openClauses(rule).length > 0 && meets(rule))
-    .flatMap((rule) =>
-      openClauses(rule).map(({ clause: { isNegated }, name, nic }) => ({
-        rule,
-        name,
-        nic,
-        isNegated,
-        isDropped,
-      })),
-    );
+  if (!isPing) return `${tryWith(lab, [], { ...request, from: client })?.outcomes.map(endOf)}`;
+  return inSandbox(lab, () => {
+    const [from, { source, address }] = [placeOf(client()), request];
+    if (answeredPings(lab, [{ from, address }]).length > 0) return "answered";
+    return `${echoOutcomes(lab, from, [source], address)[0].map(endOf)}`;
+  });
 }
 
-const meetingsOf = (lab: Lab, trails: readonly Pick<Trail, "request" | "reply">[]): Meeting[] =>
-  trails.flatMap(({ request, reply }) =>
-    [request, reply ?? []]
-      .flat()
-      .flatMap((journey) => journey.hops.flatMap((hop) => meetingsAt(lab, journey, hop, journey === reply))),
-  );
+/** Returns the fewest absent names of a machine that change the fate of a request. */
+function decidingNames(lab: Lab, trail: Trail, machine: string, counts: Filter): string[] {
+  const passed = [...trail.request.hops, ...(trail.reply?.hops ?? [])]
+    .filter((hop) => hop.machine === machine)
+    .flatMap(({ interfaces, decisions }) => [
+      ...interfaces,
+      ...decisions.flatMap((one) => (one.kind === "route" ? one.dev : [])),
+    ]);
+  const nics = unnamedNics(lab, machine).filter((nic) => passed.includes(nic));
+  const fate = fateWith(lab, trail, machine, []);
+  const decides = (naming: Naming): boolean => {
+    if (!naming.some(([nic, name]) => counts(machine, nic, name))) return false;
+    const other = fateWith(lab, trail, machine, naming);
+    // Any new name also takes a NIC from the rules that have its present one.
+    const control = naming.map(([nic], i) => [nic, `unnamed${i}`] as const);
+    return other !== fate && other !== fateWith(lab, trail, machine, control);
+  };
+  for (let count = 1; count <= nics.length; count++) {
+    const found = namings(nics, absentNics(lab, machine), count).filter(decides);
+    if (found.length > 0) return distinct(found.flat().map(([, name]) => name));
+  }
+  return [];
+}
 
-function doubtAbout(lab: Lab, meetings: readonly Meeting[]): Doubt | null {
-  if (meetings.length === 0) return null;
-  const machine = meetings[0].rule.ns.kernel.name;
-  const names = distinct(meetings.flatMap(({ rule, name }) => (rule.ns.kernel.name === machine ? name : [])));
-  return guessed(
-    `the request meets rules for ${shortList(names)}, but ${machine} has no such NIC`,
-    namingRemedy(lab, machine),
+/** The experiment sends no large packets, so it cannot show what a rule for their size would do. */
+function clampedNames(lab: Lab, machine: string, counts: Filter): string[] {
+  const named = everyRule(lab.machine(machine).hostNs)
+    .flatMap((rule) => (rule.action === "TCPMSS" ? conditionsOn(rule, "in", "out") : []))
+    .flatMap((clause) => clause.names ?? valuesWith(clause, clause.roles[0]));
+  return absentNics(lab, machine).filter(
+    (name) => named.includes(name) && unnamedNics(lab, machine).some((nic) => counts(machine, nic, name)),
   );
 }
 
-/** A filter explains only a drop on its own machine, and source NAT no closed port. */
-const meetingsBehind = (lab: Lab, { code, trails = [] }: Fault): Meeting[] =>
-  meetingsOf(lab, trails).filter(({ rule, isDropped }) =>
-    rule.stage === "filter" ? isDropped : !(isSourceNat(rule) && code === "no-listener"),
-  );
+function doubtAbout(lab: Lab, trails: readonly Trail[], counts: Filter, isOfSize = false): Doubt | null {
+  const keyOf = ({ connection, request }: Trail) =>
+    `${placeText(connection.at)} ${connection.target} ${placeText(request.fate)}`;
+  return withSharedSnapshots(() => {
+    for (const trail of distinct(trails, keyOf)) {
+      const machines = [...trail.request.hops, ...(trail.reply?.hops ?? [])].map(({ machine }) => machine);
+      for (const machine of distinct(machines).filter((one) => absentNics(lab, one).length > 0)) {
+        const names = isOfSize
+          ? clampedNames(lab, machine, counts)
+          : decidingNames(lab, trail, machine, counts);
+        const what = `the request meets rules for ${shortList(names)}, but ${machine} has no such NIC`;
+        if (names.length > 0) return guessed(what, namingRemedy(lab, machine));
+      }
+    }
+    return null;
+  });
+}
 
 /** Returns a doubt if such a rule may have caused a fault. A name that may be a slip is left to the corrections. */
-export const absentNicDoubt = (lab: Lab, found: Fault): Doubt | null =>
-  doubtAbout(
-    lab,
-    meetingsBehind(lab, found).filter(({ name, nic }) => !isSlipFor(name, nic)),
-  );
+export const absentNicDoubt = (lab: Lab, { trails = [], code }: Fault): Doubt | null =>
+  doubtAbout(lab, trails, (_, nic, name) => !isSlipFor(name, nic), code === "mtu");
 
 /** Returns such a doubt for the rules of one machine, whatever the name. */
-export const absentNicOn = (lab: Lab, found: Fault, machine: string): Doubt | null =>
-  doubtAbout(
-    lab,
-    meetingsBehind(lab, found).filter(({ rule }) => rule.ns.kernel.name === machine),
-  );
+export const absentNicOn = (lab: Lab, { trails = [], code }: Fault, machine: string): Doubt | null =>
+  doubtAbout(lab, trails, (one) => one === machine, code === "mtu");
 
 /** Returns a doubt if such a rule could stop or divert connections that work. */
-export function absentNicDoubts(
-  lab: Lab,
-  trails: () => readonly Pick<Trail, "request" | "reply">[],
-): Doubt[] {
+export function absentNicDoubts(lab: Lab, trails: () => readonly Trail[]): Doubt[] {
   if (lab.spec.machines.every(({ name }) => absentNics(lab, name).length === 0)) return [];
-  const mayStop = ({ rule, isNegated }: Meeting): boolean =>
-    isNegated
-      ? letsPass(rule.action)
-      : !letsPass(rule.action) && !isSourceNat(rule) && rule.action !== "TCPMSS";
-  return [doubtAbout(lab, meetingsOf(lab, trails()).filter(mayStop)) ?? []].flat();
+  return [doubtAbout(lab, trails(), () => true) ?? []].flat();
 }

@@ -5,6 +5,7 @@
 
 import { NF_INET_FORWARD } from "../../engine/core/hooks.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
+import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { type IpAddr, type IpFamily, ipFamily } from "../../engine/wire/ip-address.ts";
 import { gapsOf } from "../../lab/import/gaps.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -215,7 +216,10 @@ export class RuleComparison {
       journey.fate.chain,
     ]);
     const key = this.results.has(end) ? end : `${end} ${connection.target}`;
-    const wanted = this.results.has(key) || this.results.size >= MAX_TRIALS ? null : requestOf(failure);
+    const wanted =
+      this.results.has(key) || this.results.size >= MAX_TRIALS
+        ? null
+        : requestOf(failure.lab, failure.connection, failure.packets[0].path);
     if (wanted === null) return this.results.get(key) ?? null;
     const found = this.examine(wanted, [...path, ...nodes.map(({ name }) => name)]);
     this.results.set(found === null ? key : end, found);
@@ -223,9 +227,14 @@ export class RuleComparison {
   }
 }
 
-function requestOf({ lab, connection: { at, protocol }, packets }: Failure): Request | null {
+/** Returns the request that repeats the first packet of a connection in the sandbox. */
+export function requestOf(
+  lab: Lab,
+  { at, protocol }: Failure["connection"],
+  first: PacketPath,
+): Request | null {
   if (protocol !== "icmp" && protocol !== "tcp" && protocol !== "udp") return null;
-  const { before } = hopsOf(packets[0].path)[0];
+  const { before } = hopsOf(first)[0];
   const target = {
     address: before.daddr,
     service:

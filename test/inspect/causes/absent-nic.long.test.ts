@@ -73,3 +73,41 @@ test.each([
   const lab = createLab({ source: `---${ROUTER}\n---\n~~~console\n${lines}\n~~~\n` });
   expect(lab.check({ from: "guest", to: "app:80" }).verdict).toBe(verdict);
 });
+
+const SERVER = "app$ whoami --port 80 &";
+const CURL = "curl -s -m 3 10.3.0.5";
+
+test.each([
+  ["undecided", "guest", "ping -c1 10.3.0.5", "fw$ iptables -A FORWARD -i ens18 -p icmp -j DROP"],
+  ["true", "guest", "ping -c1 10.3.0.5", "fw$ iptables -A FORWARD -i ens18 -p udp -j DROP"],
+  [
+    "undecided",
+    "guest",
+    "nc -z 10.3.0.5 80",
+    "app$ nc -l 80 &\nfw$ iptables -A FORWARD -i ens19 -p tcp --sport 80 -j DROP",
+  ],
+  [
+    "true",
+    "guest",
+    CURL,
+    `${SERVER}\nfw$ iptables -P FORWARD DROP; for i in eth0 eth1 ens18; do iptables -A FORWARD -i $i -p tcp -j ACCEPT; done`,
+  ],
+  [
+    "undecided",
+    "guest",
+    `docker run --rm nicolaka/netshoot ${CURL}`,
+    `${SERVER}\nguest$ iptables -I DOCKER-USER -i ens18 -j DROP`,
+  ],
+  [
+    "undecided",
+    "guest",
+    `${CURL}/data?size=100000`,
+    `${SERVER}\napp$ iptables -A INPUT -p icmp -j DROP\nfw$ ip route change 192.0.2.0/24 dev eth0 mtu lock 1400; iptables -t mangle -A FORWARD -o ppp0 -p tcp --syn -j TCPMSS --clamp-mss-to-pmtu`,
+  ],
+])("it is %s that on %s, `%s` works after %j", (verdict, from, command, lines) => {
+  const topology = command.includes("docker") ? ROUTER.replace("0.2.60", "$&, docker: true") : ROUTER;
+  const lab = createLab({ source: `---${topology}\n---\n~~~console\n${lines}\n~~~\n` });
+  const answer = lab.explain({ from, command });
+  expect(answer.verdict).toBe(verdict);
+  expect(answer.doubts.every(({ what }) => what.includes("no such NIC"))).toBe(true);
+});
