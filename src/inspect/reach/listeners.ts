@@ -25,6 +25,7 @@ import { tcpSockets, udpSockets } from "../../userland/net/socket-table.ts";
 import { UNKNOWN_TEXT } from "../../userland/shell/runtime/planned-programs.ts";
 import { type Invocation, roleOf } from "../../userland/shell/runtime/program-roles.ts";
 import { delayedPrograms } from "../../userland/shell/runtime/upcoming.ts";
+import { commandLabel } from "../../userland/shell/syntax/command-label.ts";
 import type { Row } from "./rows.ts";
 import { placeOf } from "./traced-rules.ts";
 import type { ReachOutcome, ReachRow } from "./types.ts";
@@ -123,7 +124,8 @@ function delayMarks(lab: Lab): Mark[] {
           cause: {
             name: "starting",
             kind: "skipped",
-            what: `a job in ${place} has not run \`${command}\` yet`,
+            // The arguments of a container's program may be secrets.
+            what: `a job in ${place} has not run \`${onlyListens ? command : commandLabel(command)}\` yet`,
             remedy: "end the lab file with a `lab$ wait` that outlasts its `sleep`, or stop the job",
           },
           ports({ at, verdict }, { box }) {
