@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { meshwire } from "./in-process.ts";
-import { tempDirectory } from "./program.ts";
+import { meshwire as runProgram, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 const LAB = "---\nsegments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { a: { lan: 10.1.0.1 } }\n---\n";
@@ -25,6 +25,7 @@ test.each([
   ["--json", "a rule file", "*filter\n:INPUT DROP [0:0]\nCOMMIT\n"],
   ["--report", "a rule file", "table inet filter {\n}\n"],
   ["--json", "a capture", PCAPNG],
+  ["--json", "a binary file", "\xfd7zXZ\0"],
   ["--stream", "a capture of another program", PCAP],
   ["--stream", "a capture of another program", Buffer.concat([PCAPNG, Buffer.from("meshwire")])],
 ])("%s does not replace %s", async (option, kind, content) => {
@@ -32,6 +33,21 @@ test.each([
   const { status, stderr } = await run(option, "mine");
   expect([status, stderr]).toEqual([2, expect.stringContaining(`mine: the output would replace ${kind}`)]);
   expect(readFileSync(join(directory, "mine"))).toEqual(Buffer.from(content));
+});
+
+test("a table of results is replaced, even if it quotes a script", async () => {
+  writeFileSync(
+    join(directory, "results.csv"),
+    'seed,verdict,line,message\n1,fail,7,"got\nip netns add red"\n',
+  );
+  expect((await run("--json", "results.csv")).status).toBe(0);
+});
+
+test("the report of the prompt does not replace a dump", () => {
+  writeFileSync(join(directory, "db.dump"), DUMP);
+  expect(runProgram(directory, ["shell", "lab.md"], "@lab report db.dump\n").stderr).toContain(
+    "would replace a node dump",
+  );
 });
 
 test.each(["--json", "--report", "--stream"])("%s replaces its earlier result", async (option) => {

@@ -10,8 +10,9 @@ import { unixText } from "../../util/plain-text.ts";
 
 /** The option shb_userappl with its length, as meshwire writes it. */
 const OWN_CAPTURE = `\x04\0${String.fromCharCode(APPLICATION.length)}\0${APPLICATION}`;
-/** The start of JSON, of a page or an image, of a patch, and of the script of a plan. They may quote the user's files. */
-const RESULT = /^(?:\{\n {2}"|<[!?]|<svg|--- a\/|#!.*\n# This script applies a plan of `meshwire check`)/;
+/** The start of JSON, CSV, a report, a patch, and the script of a plan. They may quote the user's files. */
+const RESULT =
+  /^(?:\{\s*"|[\w.-]+(?:,[^\s,]+){3}|<[!?]|<svg|# Benchmark of |--- a\/|#!.*\n# .*`meshwire check`)/;
 const COMMANDS = /^#!|^ *(?:```|~~~) *(?:console|shell|bash|sh)\b|^(?:sudo )?ip (?:netns|link|addr|route) /m;
 
 /**
@@ -24,6 +25,8 @@ export function usersFileKind(start: Uint8Array, isCapture: boolean): string | n
     return Buffer.from(start).includes(OWN_CAPTURE, 0, "latin1") ? null : "a capture of another program";
   }
   const text = unixText(decodeText(start));
+  // It may be a compressed recording, or one in another format.
+  if (text.includes("\0")) return "a binary file";
   if (RESULT.test(text)) return null;
   if (isDumpText(text)) return "a node dump";
   if (hasFrontMatter(text) || COMMANDS.test(text)) return "a lab file or a script";

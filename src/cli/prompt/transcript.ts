@@ -13,6 +13,7 @@ import { ReportBuilder } from "../../report/report.ts";
 import { UsageError } from "../../util/errors.ts";
 import { FileError } from "../../util/file-error.ts";
 import { wrap } from "../../util/wrap.ts";
+import { assertNotUsersFile } from "../io/files.ts";
 import { writeReport } from "../run/report.ts";
 
 export class Transcript implements CommandLog {
@@ -43,6 +44,7 @@ export class Transcript implements CommandLog {
   report(file: string): string {
     const path = file.replace(/^~(?=\/)/, homedir);
     try {
+      assertNotUsersFile(path);
       const note = this.write(path);
       return `Report: ${path} (open it in a browser)\n${note === null ? "" : `${wrap(`note: ${note}`)}\n`}`;
     } catch (error) {
