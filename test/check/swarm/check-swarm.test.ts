@@ -214,6 +214,7 @@ const CLEARED = {
   "published-ports": "unused",
   egress: "unused",
   subnets: "whole",
+  workloads: "unused",
 };
 const FORGET = `${enter("n2", "ovl-ingress")} ip neigh flush dev vxlan0 nud permanent`;
 
