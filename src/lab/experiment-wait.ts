@@ -11,6 +11,7 @@ import { type Doubt, skipped } from "./verdict.ts";
 
 /** Heartbeats and health checks stay below this many events per machine and second. The limits count only the excess. */
 const ROUTINE_EVENTS = 200;
+const SEGMENT_BYTES = 1448;
 const MAX_EXCESS_EVENTS = 2_000_000;
 /** A wait that costs less leaves the benchmarks alone. */
 const TRICKLE_EVENTS = 50_000;
@@ -49,6 +50,38 @@ function busiestPrograms(lab: Lab, before: ReadonlyMap<Process, number>): string
   return distinct(busy.map(programText)).slice(0, MAX_NAMED);
 }
 
+/** Returns a function that measures the excess from now on. A segment of a benchmark costs as much as an event. */
+function meterOf({ sim, machines }: Lab): () => number {
+  const { now, scheduled, benchmarkBytes } = sim;
+  return () =>
+    Math.max(
+      sim.scheduled - scheduled - (ROUTINE_EVENTS * machines.size * (sim.now - now)) / SEC,
+      (sim.benchmarkBytes - benchmarkBytes) / SEGMENT_BYTES,
+    );
+}
+
+/** About half a minute of CPU time. An ordinary lab file has no excess at all. */
+const MAX_FRESH_EVENTS = 8_000_000;
+
+/** The events that the fresh runs of one search may use together. Each repeats all traffic of the lab file. */
+export class RunBudget {
+  private leftEvents: number;
+  private programs: readonly string[] = [];
+
+  constructor(events: number = MAX_FRESH_EVENTS) {
+    this.leftEvents = events;
+  }
+
+  /** Runs a lab file in a new lab. Throws BusyError instead, if earlier runs have used up the events. */
+  spend(lab: Lab, run: () => void): void {
+    if (this.leftEvents < 0) throw new BusyError("further runs of the lab file", this.programs);
+    const excessSoFar = meterOf(lab);
+    run();
+    this.leftEvents -= excessSoFar();
+    if (this.leftEvents < 0) this.programs = busiestPrograms(lab, new Map());
+  }
+}
+
 /** The events that some waits may use together. */
 export class WaitBudget {
   leftEvents: number = MAX_EXCESS_EVENTS;
@@ -75,13 +108,13 @@ export class WaitBudget {
   spend<T>(wait: () => T): T {
     const { lab, leftEvents } = this;
     const { sim } = lab;
-    const { checkpoint, now, scheduled } = sim;
+    const { checkpoint } = sim;
+    const excessSoFar = meterOf(lab);
     const runs = new Map(processesOf(lab).map((one) => [one, one.runs]));
     let endTrickle: (() => void) | undefined;
     sim.checkpoint = () => {
       checkpoint?.();
-      const routine = (ROUTINE_EVENTS * lab.machines.size * (sim.now - now)) / SEC;
-      const excess = Math.max(0, sim.scheduled - scheduled - routine);
+      const excess = excessSoFar();
       if (excess > TRICKLE_EVENTS && this.benchmarks === "trickle") endTrickle ??= startTrickle(sim);
       if (excess > leftEvents && this.leftEvents >= 0) this.programs = busiestPrograms(lab, runs);
       this.leftEvents = leftEvents - excess;

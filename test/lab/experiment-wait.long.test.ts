@@ -1,7 +1,7 @@
 /** The limit on the work of an experiment's wait, and the benchmarks that trickle during it. */
 import { expect, test } from "vitest";
 import { SEC } from "../../src/engine/sim/sim.ts";
-import { experimentWait, WaitBudget } from "../../src/lab/experiment-wait.ts";
+import { experimentWait, RunBudget, WaitBudget } from "../../src/lab/experiment-wait.ts";
 import { Trial } from "../../src/repair/trial/trial.ts";
 import { load } from "../check/labs.ts";
 
@@ -45,4 +45,16 @@ test.each([
   expect(() => budget.spend(() => lab.wait(630 * SEC))).toThrow(name);
   expect(() => budget.check()).toThrow(name);
   expect(lab.sim.checkpoint).toBeNull();
+});
+
+test.each([
+  "iperf3 -c b -t 5",
+  "iperf3 -s -D; iperf3 -c 127.0.0.1 -t 5",
+])("fresh runs with `%s` stop, and name it", (job) => {
+  const budget = new RunBudget(10_000);
+  const { lab: quiet } = busyLab("true");
+  for (let i = 0; i < 3; i++) budget.spend(quiet, () => quiet.wait(10 * SEC));
+  const { lab } = busyLab(job);
+  budget.spend(lab, () => lab.wait(SEC));
+  expect(() => budget.spend(quiet, () => {})).toThrow(/too much other traffic \(.*iperf3 on [ab]/);
 });

@@ -158,6 +158,8 @@ export class Sim {
   isArriving = false;
   /** The computation so far that {@link scheduled} does not reflect, as a number of ordinary events. */
   extraWork = 0;
+  /** What iperf3 has sent over TCP. Within one machine, that is much work with hardly any event. */
+  benchmarkBytes = 0;
   /** Called between batches of events. It can end a run by throwing. */
   checkpoint: (() => void) | null = null;
   /** Called when an event has thrown, before the exception leaves the event loop. */

@@ -26,7 +26,7 @@ import { persistenceOf } from "../persistence.ts";
 import type { Tried } from "../search.ts";
 import { type Move, type Note, textsOf } from "../trial/goal.ts";
 import { isDumped, needsDaemon, RECOVERY_S } from "../trial/trial.ts";
-import { searchOr } from "../unfinished.ts";
+import { searchOr } from "../trial/unfinished.ts";
 import { freshStartCommand } from "./fresh-start.ts";
 import type { ClusterState } from "./goal.ts";
 import { caveatsOf, changesOf, lossClauses, moveOf, planItems } from "./items.ts";

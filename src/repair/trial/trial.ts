@@ -19,6 +19,7 @@ import { ORCHESTRATORS } from "../../lab/registry.ts";
 import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
 import { endedCommand } from "./ended-command.ts";
 import { UNRECORDED } from "./settle.ts";
+import { freshRun } from "./unfinished.ts";
 
 /** The time that a cluster gets after a plan, in seconds. */
 export const RECOVERY_S = 120;
@@ -92,7 +93,9 @@ export class Trial {
   /** Runs the commands of the lab file. Throws ScenarioError if one cannot run. */
   constructor(loaded: LoadedLabFile, record: Recorder = (_lab, _command, execute) => execute()) {
     this.run = new LabFileRun(loaded, UNRECORDED);
-    for (const command of loaded.labFile.commands) record(this.lab, command, () => this.run.runNext());
+    freshRun(this.lab, () => {
+      for (const command of loaded.labFile.commands) record(this.lab, command, () => this.run.runNext());
+    });
     this.run.finish();
     this.results = [...this.run.results];
   }

@@ -98,6 +98,7 @@ export class TcpStream extends Stream {
     const count = tcpSendmsg(this.sk, block, block.length - this.pending);
     this.pending -= count;
     this.bytes += count;
+    this.sk.ns.kernel.sim.benchmarkBytes += count;
   }
 
   receive(counts: boolean): boolean {
