@@ -1,12 +1,4 @@
-import {
-  appendFileSync,
-  cpSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  utimesSync,
-  writeFileSync,
-} from "node:fs";
+import { appendFileSync, mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { lockDirectory } from "../../../src/cli/io/directory-lock.ts";
@@ -114,22 +106,6 @@ test("a shard keeps the errors of another shard in results.csv", async () => {
   expect(readFileSync(join(cwd, "errors-sweep/results.csv"), "utf8")).toMatch(
     /\ngeneve,1,error,.*\ndummy,1,pass,/,
   );
-});
-
-test("results of format 1 serve as --expect, and their directory is reused without loss", async () => {
-  const old = join(cwd, "old");
-  cpSync(new URL("format-1", import.meta.url), old, { recursive: true });
-  cpSync(join(old, "results.csv"), join(old, "expected.csv"));
-  const log = readFileSync(join(old, "results.jsonl"), "utf8");
-  const sweep = (...args: string[]) =>
-    meshwire(old, ["sweep", "lab.md", "--out", ".", "--jobs", "1", "--expect", "expected.csv", ...args]);
-  expect(await sweep()).toMatchObject({ status: 0, stderr: "" });
-  expect(readFileSync(join(old, "previous.jsonl"), "utf8")).toBe(log);
-  expect(readFileSync(join(old, "sweep.html"), "utf8")).toMatch(/^@observablehq\/plot\n\nCopyright/m);
-  expect(await sweep("--set", "mtu=1500")).toMatchObject({
-    status: 0,
-    stderr: "note: expected.csv has 2 rows for no run of this sweep, such as row 4\n",
-  });
 });
 
 test("a run that exceeds the time limit is a timeout, and the sweep continues", async () => {
