@@ -36,10 +36,7 @@ test("the CSV of bench has every column of format 1", async () => {
   const file = join(directory, "bench.csv");
   await bench(`lab.md ${ENDS} --duration 1s --csv ${file}`);
   const columnsOf = (csv: string): string[] => csv.split("\n")[0].split(",");
-  // Only --packet-rate measures CPU time.
-  expect(missingFrom(columnsOf(readFileSync(file, "utf8")), columnsOf(stored("bench-1.csv")))).toEqual([
-    "nsPerPacket",
-  ]);
+  expect(missingFrom(columnsOf(readFileSync(file, "utf8")), columnsOf(stored("bench-1.csv")))).toEqual([]);
 });
 
 test("the JSON of load has every key of format 1", async () => {
