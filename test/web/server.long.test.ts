@@ -1,6 +1,6 @@
 /** Tests what `meshwire web` serves and exports. */
 import { once } from "node:events";
-import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
 import { basename, join } from "node:path";
 import { afterAll, expect, test } from "vitest";
@@ -128,16 +128,13 @@ test.each([
   expect(readFileSync(join(site, name), "utf8")).toBe("mine");
 });
 
-test("an export without a manifest is recognised by its page", () => {
+test("an export replaces only the files of its manifest", () => {
   const site = join(directory, "first");
-  mkdirSync(join(site, "web"), { recursive: true });
-  writeFileSync(join(site, "web/worker.js"), "earlier");
-  expect(() => exportSite(site, files)).toThrow("worker.js is not part of an earlier export");
-  cpSync(new URL("first-export", import.meta.url), site, { recursive: true });
   exportSite(site, files);
-  expect(readFileSync(join(site, "web/worker.js"), "utf8")).toBe(files.get("web/worker.js"));
   exportSite(site, new Map(files).set("site.json", "{}"));
   expect(readFileSync(join(site, "site.json"), "utf8")).toBe("{}");
+  writeFileSync(join(site, "web/worker.js"), "mine");
+  expect(() => exportSite(site, files)).toThrow("worker.js is not part of an earlier export");
 });
 
 test("--export replaces an earlier export, but not another site", async () => {

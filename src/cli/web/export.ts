@@ -8,13 +8,6 @@ import { readOwnOutput, writeFileWithParents } from "../io/files.ts";
 /** `{ version, files: { PATH: SHA-256 } }` */
 const MANIFEST = "web/export.json";
 const MANIFEST_VERSION = 1;
-/** The hash of index.html in exports that have no manifest. */
-const FIRST_INDEX_HASH = "138b595fea438dc1ce3d54d38e20d291bce0d517c928426e7be0120a92dcbbbf";
-/** The start of the other files in those exports. */
-const FIRST_PREFIXES: Readonly<Record<string, string>> = {
-  "site.json": '{"labs":[{"id":',
-  "licences.txt": "@bufbuild/protobuf\n",
-};
 
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 
@@ -35,25 +28,15 @@ function readManifest(path: string): Readonly<Record<string, unknown>> {
   throw refusal(path);
 }
 
-/** Returns a test for the files that an earlier export wrote to `directory`. */
-function earlierExport(directory: string): (name: string, text: string) => boolean {
-  const [manifest, index] = [join(directory, MANIFEST), join(directory, "index.html")];
-  if (existsSync(manifest)) {
-    const hashes = readManifest(manifest);
-    return (name, text) => hashes[name] === sha256(text);
-  }
-  const isExport = existsSync(index) && sha256(readOwnOutput(index)) === FIRST_INDEX_HASH;
-  return (name, text) => isExport && text.startsWith(FIRST_PREFIXES[name] ?? "");
-}
-
 /** Returns the number of files. Throws FileError, and UsageError before any write if a user's file is in the way. */
 export function exportSite(directory: string, files: ReadonlyMap<string, string>): number {
-  const isExported = earlierExport(directory);
+  const manifest = join(directory, MANIFEST);
+  const exported = existsSync(manifest) ? readManifest(manifest) : {};
   for (const [name, text] of files) {
     const path = join(directory, name);
     const old = existsSync(path) ? readOwnOutput(path) : text;
     // An interrupted export leaves new files with the old manifest.
-    if (old !== text && !isExported(name, old)) throw refusal(path);
+    if (old !== text && exported[name] !== sha256(old)) throw refusal(path);
   }
   const hashes = Object.fromEntries([...files].map(([name, text]) => [name, sha256(text)]));
   const all = new Map(files).set(MANIFEST, JSON.stringify({ version: MANIFEST_VERSION, files: hashes }));
