@@ -209,13 +209,17 @@ function writeInferred(
       firewall.programPort(ns, options, port, gateway.addr, true);
 }
 
-/** After a restart, a container without a restart policy must be started by hand. */
+/** After a restart, a container without a restart policy must be started by hand. The oldest comes first, to get its address again. */
 function restartOf(lab: Lab, machine: string): Pick<Reference, "restart" | "losesData"> {
   const swarm = swarmStateOf(lab);
   const running = containersOn(lab, machine).filter(({ state }) => state === "running");
-  const stopped = running.flatMap(({ name, options: { labels, autoRemove, restart } }) =>
-    labels.has(TASK_LABEL) || autoRemove || /^(always|unless-stopped)$/.test(restart?.name ?? "") ? [] : name,
-  );
+  const stopped = running
+    .toReversed()
+    .flatMap(({ name, options: { labels, autoRemove, restart } }) =>
+      labels.has(TASK_LABEL) || autoRemove || /^(always|unless-stopped)$/.test(restart?.name ?? "")
+        ? []
+        : name,
+    );
   const start =
     stopped.length === 0
       ? []
