@@ -121,3 +121,17 @@ test("an empty rule file is reported as such", async () => {
   const { status, stderr } = await meshwire(directory, ["reach", "empty.rules"]);
   expect([status, stderr]).toEqual([2, expect.stringContaining("empty.rules is empty")]);
 });
+
+test.each([
+  ["198.51.100.7", 2],
+  ["172.17.0.9", 0],
+])(
+  "the diff of a cluster's dumps for a rule that blocks %s has the status %i",
+  async (source, status) => {
+    const dumps = writeDumps(`blocked-${source}`, SOCKETS);
+    const rule = `swarm-manager$ iptables -t raw -I PREROUTING -s ${source} -j DROP`;
+    const args = ["diff", dumps, ...QUERY, "--ports", "22", "--protocol", "tcp", "--run", rule];
+    expect((await meshwire(directory, args)).status).toBe(status);
+  },
+  120_000,
+);
