@@ -307,8 +307,10 @@ test("a correction that would close another server's port is only a suspected ca
   expect(fix!.commands[0].command).toContain("-s 192.0.2.0/24");
 });
 
-test("an element of a set has its own line", () => {
-  expect(explain(`ipset create s hash:ip; ipset add s 192.0.2.79; ${IN_SET}`).causes[0].line).toBe(10);
+test("a set keeps an element that may be mistyped, and the cause names it", () => {
+  const { causes, fix } = explain(`ipset create s hash:ip; ipset add s 192.0.2.79; ${IN_SET}`);
+  expect(causes[0].message).toContain("`192.0.2.79` in the set s");
+  expect(fix!.commands).toMatchObject([{ command: "ipset add s 192.0.2.70" }]);
 });
 
 test("an exception for one client says so, and names the rule that is closest", () => {

@@ -137,6 +137,19 @@ export const addition = (
 ): Edit =>
   editOf(object, code, { reason, present: null, working: steps.at(-1)?.line ?? "" }, steps, likelihood);
 
+/** Returns the edit that keeps a rule or an element, and adds one with the listing `working`. */
+export function extended(
+  { object, code, text }: Listed,
+  working: string,
+  predicate: string,
+  likelihood: Likelihood,
+  steps: readonly Step[],
+): Edit {
+  const place = object.kind === "set" ? ` in the set ${object.key}` : "";
+  const reason = `${placeText(object)} has \`${text}\`${place}, which ${predicate}`;
+  return editOf(object, code, { reason, present: null, working }, steps, likelihood);
+}
+
 export const NOUNS: Readonly<Partial<Record<Role, string>>> = {
   src: "the source",
   dst: "the destination",

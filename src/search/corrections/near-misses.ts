@@ -10,6 +10,7 @@ import {
   parseIp,
   parseIpPrefix,
 } from "../../engine/wire/ip-address.ts";
+import { duplication } from "../../inspect/fix/rule-edits.ts";
 import { wordsOf } from "../../inspect/fix/shell-line.ts";
 import { iptablesMatch, nftMatch } from "../../inspect/fix/traffic.ts";
 import type { Attachment } from "../../lab/network/underlay.ts";
@@ -19,7 +20,7 @@ import { mayMatch, onlyValue, tests, testsOnly } from "../../lab/rules/condition
 import { isSourceNat, type RuleView } from "../../lab/rules/view.ts";
 import type { Edit } from "../listers/edit.ts";
 import { isDefaultDeny, isDrop } from "../listers/rules.ts";
-import { bare, type Configuration, isHost, isUplink, valuesIn } from "../settings/configuration.ts";
+import { bare, type Configuration, covers, isHost, isUplink, valuesIn } from "../settings/configuration.ts";
 import {
   type Field,
   type ListedSetting,
@@ -33,6 +34,7 @@ import {
   COSTS,
   corrected,
   doubtful,
+  extended,
   isTypo,
   type Likelihood,
   NOUNS,
@@ -65,7 +67,8 @@ interface Miss {
   readonly seen: string;
 }
 
-type Proposal = readonly [value: string, likelihood: Likelihood];
+/** `isUnlike` says that no slip explains the difference. */
+type Proposal = readonly [value: string, likelihood: Likelihood, isUnlike?: boolean];
 
 /** Reports whether a field of a filter or of source NAT has the packet's value from the other side of NAT. */
 function isUntranslated({ setting: { rule }, field, packet: { before, after } }: Miss): boolean {
@@ -152,7 +155,7 @@ function addresses(miss: Miss): Proposal[] {
     return [[moved, isContradictory(config, setting) ? { ...purpose, cost: COSTS.useless } : purpose]];
   const isBeside =
     !isHost(prefix) && config.addresses.some((one) => contains(one, address) && contains(one, prefix.addr));
-  if (isUnused && isBeside) return [[moved, purpose]];
+  if (isUnused && isBeside) return [[moved, purpose, true]];
   // Nothing in the lab or in the object tells which clients the author has meant.
   if (isAdmission && !isAlike && !miss.packet.isOuter) return [];
   const isOwn = field.owner.text === setting.text;
@@ -163,7 +166,9 @@ function addresses(miss: Miss): Proposal[] {
   if (!isAlike && setting.rule?.stage === "filter" && !tests(setting.rule, "dport", "sport", "src"))
     return [];
   if (isUnused)
-    return isOwn && (setting.dev === undefined || sharesMost(field.value, moved)) ? [[moved, purpose]] : [];
+    return isOwn && (setting.dev === undefined || sharesMost(field.value, moved))
+      ? [[moved, purpose, true]]
+      : [];
   return isAlike && isOwn && others.length === 0 ? [[moved, { ...purpose, isInUse: true }]] : [];
 }
 
@@ -203,7 +208,9 @@ function ports(miss: Miss): Proposal[] {
       ? tests(setting.rule, "src")
       : packet.before.dst !== packet.after.dst && tests(setting.rule, "dst"));
   const isInner = valuesOf(setting, "server-port").includes(field.value) && seen.includes(field.value);
-  return ((isAlike || isAimed) && !isShared) || isInner ? [[seen, doubtful(`port ${field.value}`)]] : [];
+  return ((isAlike || isAimed) && !isShared) || isInner
+    ? [[seen, doubtful(`port ${field.value}`), !isAlike && !isInner]]
+    : [];
 }
 
 function protocols(miss: Miss): Proposal[] {
@@ -351,9 +358,22 @@ function fieldEdits(
     const isPublic = !isNegated && needsPublicPort(miss);
     const isLate = role.startsWith("d") && !packet.isReply && !field.isOriginal && isUntranslated(miss);
     const predicate = `${isNegated ? "exempts" : "wants"} ${NOUNS[role]} ${bare(role, protocolNamed(field.value))}, but the ${nounOf(packet)} had ${seen}${isLate ? " after DNAT" : ""}`;
-    return PROPOSERS[role](miss).map(([value, likelihood]) => {
+    return PROPOSERS[role](miss).map(([value, likelihood, isUnlike]) => {
+      const weight = weighed(config, field, value, likelihood);
       const working = isPublic ? withPublicPort(miss, value) : withValue(field, value);
-      return corrected(field.owner, working, predicate, weighed(config, field, value, likelihood));
+      const isListed = choices.length > 1 && choice.length === 1 && /^(src|dst)$/.test(role);
+      const isWidened = covers(value, parseIpPrefix(field.value)?.addr ?? 0);
+      if (weight.doubt === undefined || isWidened || isUntranslated(miss))
+        return corrected(field.owner, working, predicate, weight);
+      // A lab lacks most real hosts, so a value that nothing in it uses stays beside the new one.
+      const kept = { ...weight, doubt: `${bare(role, field.value)} may be mistyped, or the block intended` };
+      if (field.owner.object.kind === "set")
+        return extended(field.owner, working, predicate, kept, field.owner.replace(working).slice(1));
+      if (isListed && setting.rule?.origin.tool === "nft")
+        return corrected(field.owner, withValue(field, `${field.value}, ${value}`), predicate, kept);
+      return isUnlike && setting.rule && !isNegated
+        ? extended(field.owner, working, predicate, kept, duplication(setting.rule, setting.rule, working))
+        : corrected(field.owner, working, predicate, weight);
     });
   });
 }

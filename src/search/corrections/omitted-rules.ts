@@ -4,7 +4,7 @@ import { NF_INET_LOCAL_IN, NF_INET_PRE_ROUTING } from "../../engine/core/hooks.t
 import { ipSetsOf } from "../../engine/netfilter/ipset/ip-sets.ts";
 import { lookupOf } from "../../engine/netfilter/nft/nft-set.ts";
 import { nftOf } from "../../engine/netfilter/nft/nft-table.ts";
-import { parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIpPrefix, ipNetwork, parseIp, parseIpPrefix } from "../../engine/wire/ip-address.ts";
 import { isSameRule, objectAt } from "../../inspect/failure/object.ts";
 import { iptables } from "../../inspect/fix/remedy.ts";
 import { duplication, insertion, jumpInsertion } from "../../inspect/fix/rule-edits.ts";
@@ -24,7 +24,7 @@ import {
   tableFamilyOf,
 } from "../../lab/rules/view.ts";
 import { isDefaultDeny, isDrop } from "../listers/rules.ts";
-import { bare, covers, isUplink, valuesIn } from "../settings/configuration.ts";
+import { bare, type Configuration, covers, isHost, isUplink, valuesIn } from "../settings/configuration.ts";
 import { setElements } from "../settings/rule-settings.ts";
 import { type ListedSetting, valuesOf } from "../settings/setting.ts";
 import type { Finder } from "./correction.ts";
@@ -32,6 +32,18 @@ import { atPackets, atSettings, COSTS, completion, corrected } from "./correctio
 import { callersOf, hookOf, siblingsOf, soleValue } from "./flaws.ts";
 import { concerns } from "./near-misses.ts";
 import { admits, admitsReplies, isOfFamily, missedClauses, seenValue } from "./packets.ts";
+
+/** Returns the subnet of an address if the `others` in its set are all subnets. It is no wider than the narrowest of them. */
+function likeElements(config: Configuration, value: string, others: readonly string[]): string {
+  const [prefixes, [owner]] = [
+    others.map((one) => parseIpPrefix(one)),
+    parseIp(value) === null ? [] : config.within(value),
+  ];
+  if (owner === undefined || prefixes.length === 0 || prefixes.some((one) => one === null || isHost(one)))
+    return value;
+  const length = Math.max(owner.prefixLen, ...prefixes.map((one) => one!.prefixLen));
+  return formatIpPrefix(ipNetwork(owner.addr, length), length);
+}
 
 /** A rule would match if its set had an element for the packet. */
 const elements = atSettings(({ config }, setting, packet) => {
@@ -56,7 +68,16 @@ const elements = atSettings(({ config }, setting, packet) => {
     objectAt(packet.ns, "set", name),
     setting.code,
     `looks up a set in rule ${positionText(setting.rule!)}, but the set ${name} ${present.length === 0 ? "is empty" : `does not hold ${values.join(", ")}`}`,
-    add!(values, packet.protocol),
+    add!(
+      values.map((value, i) =>
+        likeElements(
+          config,
+          value,
+          present.map((choice) => choice[i]?.value ?? ""),
+        ),
+      ),
+      packet.protocol,
+    ),
     likelihood,
   );
 });
