@@ -102,13 +102,15 @@ export function missingVipFault({ lab, request: { hops }, connection }: Failure)
   if (index < 0) return null;
   const [director, ...later] = hops.slice(index);
   const isTunnelled = hasTunnelEnd(director, "encap");
-  const server = later.find((hop) => !isTunnelled || hasTunnelEnd(hop, "decap"));
-  if (server === undefined || server.machine === director.machine) return null;
-  const ns = namespaceOf(lab, server.machine, "host");
-  if (ns === undefined || server.before.dst !== server.after.dst) return null;
   // Direct routing hands the packet to the next hop, which is a router if the real server is on another link.
   const chosen = director.decisions.flatMap((one) => (one.kind === "ipvs" ? one.to.split(":")[0] : []));
-  if (!isTunnelled && !attachmentsIn(ns).some(({ addr }) => chosen.includes(formatIp4(addr)))) return null;
+  const isChosen = ({ machine, netns }: Hop): boolean => {
+    const ns = namespaceOf(lab, machine, netns);
+    return ns !== undefined && attachmentsIn(ns).some(({ addr }) => chosen.includes(formatIp4(addr)));
+  };
+  const server = later.find((hop) => (isTunnelled ? hasTunnelEnd(hop, "decap") : isChosen(hop)));
+  const ns = server && namespaceOf(lab, server.machine, server.netns);
+  if (!server || !ns || server.before.dst !== server.after.dst) return null;
   if (routeTo(ns, connection.address)?.dst.dev.name === "lo") return null;
   const vip = formatIp4(connection.address);
   const tunnel = ns.devices().find((dev) => isTunnelDevice(dev) && server.interfaces.includes(dev.name));
@@ -117,7 +119,7 @@ export function missingVipFault({ lab, request: { hops }, connection }: Failure)
   if (!isTunnelled || attachmentsIn(ns).some((own) => contains(own, connection.address)))
     steps.unshift(...arpSilence(ns));
   const method = isTunnelled ? "through a tunnel" : "by direct routing";
-  const message = `${director.machine} forwards the request to ${server.machine} ${method}, but that real server does not have the virtual IP ${vip}`;
+  const message = `${placeText(director)} forwards the request to ${placeText(server)} ${method}, but that real server does not have the virtual IP ${vip}`;
   return fault("no-route", objectAt(server, "address", vip), message, [remedy(steps)]);
 }
 

@@ -43,6 +43,7 @@ import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { dnatTargets, hasDecision } from "../failure/nat-rules.ts";
 import { objectAt, ruleObject } from "../failure/object.ts";
 import { hasUnexpectedSource } from "../failure/outcome.ts";
+import { floatingGateway } from "../fix/floating.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";
 import { disruptive, ipAddr, iptables, type Remedy, remedy, type Step, sysctl } from "../fix/remedy.ts";
 import { rerouting } from "../fix/route-edits.ts";
@@ -82,8 +83,11 @@ function returnRoute({ lab }: Failure, { machine, netns, after }: Hop, server: A
   const route = matchingRoute(server.dev.ns, after.saddr);
   const ns = namespaceOf(lab, machine, netns);
   const via = ns && attachmentsLike(ns, server.addr).find(({ addr }) => contains(server, addr));
-  if (!via || route?.prefixLen !== 0 || route.dev !== server.dev || route.gateway === via.addr) return [];
-  return rerouting(server.dev.ns, route, hopText(server.dev, via.addr));
+  if (!via || route?.prefixLen !== 0 || route.dev !== server.dev) return [];
+  const gateway = floatingGateway(lab, server.machine, via.addr, 0) ?? via.addr;
+  return [via.addr, gateway].includes(route.gateway)
+    ? []
+    : rerouting(server.dev.ns, route, hopText(server.dev, gateway));
 }
 
 /** Returns the fault of a gateway whose translation a reply does not pass. */
@@ -113,7 +117,8 @@ export function bypassed(failure: Failure, gateway: Hop, effect: string): Fault 
   const message = `${cause}. The return path is asymmetric`;
   const hidden = client === null || isIpvs ? "every client's address" : "the client's address";
   const snat = disruptive(`hides ${hidden} from the server`, tracking, rule);
-  const route = server === undefined || isIpvs ? [] : returnRoute(failure, gateway, server);
+  const route =
+    server === undefined || (isIpvs && failure.nodes.length > 0) ? [] : returnRoute(failure, gateway, server);
   if (route.length === 0) return fault("hairpin", objectAt(gateway, "source-nat", dst), message, [snat]);
   const detour = `${message}, because the default route of ${server!.machine} leads to another gateway`;
   return fault("no-route", objectAt(server!.dev.ns, "route", "default"), detour, [remedy(route), snat]);

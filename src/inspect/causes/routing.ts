@@ -42,6 +42,7 @@ import { isBroken } from "../failure/outcome.ts";
 import { floatingGateway } from "../fix/floating.ts";
 import { effectiveValue, setOnlyOn } from "../fix/interface-guards.ts";
 import { confName, ipRoute, ipRule, type Remedy, remedy, sysctl, wait } from "../fix/remedy.ts";
+import { replyTable } from "../fix/route-edits.ts";
 import { placeOf } from "../reach/traced-rules.ts";
 import { downLinkFault, lostAddressFault } from "./link.ts";
 import { discardingRuleFault, divertingRuleText, routeFor } from "./policy-rule.ts";
@@ -207,12 +208,31 @@ function forwardingFault({ ns, journey, wire }: Failure): Fault | null {
   return fault("forwarding-off", parameterObject(ns, name), message, [on]);
 }
 
+/** Returns the remedy that leads the replies to a request back through its last router, so that the filter can stay strict. */
+function returnRoute({ lab, nodes, packet, journey: { hops }, wire }: Failure, dev: NetDevice): Remedy[] {
+  const { saddr, daddr } = wire;
+  if (packet.isReply || wire.isTunnel || nodes.length > 0 || matchingRoute(dev.ns, saddr)?.prefixLen !== 0)
+    return [];
+  const links = attachmentsLike(dev.ns, saddr).filter((own) => own.dev === dev);
+  const router = hops
+    .slice(1, -1)
+    .flatMap(({ machine, netns }) => namespaceOf(lab, machine, netns) ?? [])
+    .flatMap((ns) => attachmentsLike(ns, saddr))
+    .findLast(({ addr }) => links.some((own) => contains(own, addr)));
+  if (router === undefined) return [];
+  const called = links.find(({ addr }) => addr === daddr);
+  if (called) return [remedy(replyTable(called, router.addr, `from ${formatIp(daddr)}`, saddr))];
+  const site = isPrivate(saddr) ? ownerOf(lab, saddr) : undefined;
+  return site ? [remedy(ipRoute(dev.ns, "add", subnetText(site), hopText(dev, router.addr)))] : [];
+}
+
 /** Explains why the reverse path filter of an interface drops `what`, a plural noun, from an address. */
 export function reversePathFault(
   context: DiagnosisContext,
   dev: NetDevice,
   source: number,
   what: string,
+  routes: readonly Remedy[] = [],
 ): Fault {
   const { ns, name } = dev;
   const back = routeTo(ns, source);
@@ -222,7 +242,7 @@ export function reversePathFault(
   const filter = `The ${mode} reverse path filter of ${placeOf(ns)}`;
   const paths = `they arrive on ${name}, but the route back uses ${back.dst.dev.name}`;
   const remark = hasAddress ? "" : `. ${name} has no address, so even rp_filter=2 drops them`;
-  const remedies = [remedy(setOnlyOn(ns, [name], "rp_filter", hasAddress ? RP_LOOSE : RP_OFF))];
+  const remedies = [...routes, remedy(setOnlyOn(ns, [name], "rp_filter", hasAddress ? RP_LOOSE : RP_OFF))];
   // The filter ignores a packet's mark unless it is told otherwise, and that keeps it strict.
   if (ruleDump(ns).some(({ fwmask }) => fwmask !== 0))
     remedies.unshift(remedy(sysctl(ns, confName("all", "src_valid_mark"), 1)));
@@ -307,7 +327,8 @@ export function routingFault(failure: Failure): Fault | null {
       const dev = failure.ns?.device(failure.journey.fate.interface ?? "");
       return dev === undefined
         ? null
-        : (ownSourceFault(failure) ?? reversePathFault(failure, dev, wire.saddr, "packets"));
+        : (ownSourceFault(failure) ??
+            reversePathFault(failure, dev, wire.saddr, "packets", returnRoute(failure, dev)));
     }
     case "IP_MARTIAN":
       return localnetFault(failure) ?? ownSourceFault(failure);

@@ -35,7 +35,9 @@ export const returnPath: ChoiceAt = (failure, hop, _, later): Choice<Hop> | null
   const gateway = request.hops[index];
   if (gateway === undefined || gateway.before.saddr !== gateway.after.saddr) return null;
   const [outside, inside] = [request.hops.slice(0, index), request.hops.slice(index)];
-  const beyond = journey.hops.find((one) => isOn(outside, one) && !isOn(inside, one));
+  // A server next to the gateway has no reason to hand its reply to another router.
+  const isDetour = inside.length === 2 && journey.hops.length === 2 && !isOn(request.hops, hop);
+  const beyond = isDetour ? hop : journey.hops.find((one) => isOn(outside, one) && !isOn(inside, one));
   const effect =
     strayText(failure, gateway) ??
     (beyond &&

@@ -1,18 +1,23 @@
 /** Names existing routes and policy rules as `ip` does, and returns the steps that change them. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import { routeDump } from "../../engine/ctl/route.ts";
+import { ruleDump } from "../../engine/ctl/rule.ts";
 import type { FibAlias } from "../../engine/inet/fib.ts";
 import type { FibRule } from "../../engine/inet/fib-rules.ts";
-import { formatIpPrefix, type IpFamily } from "../../engine/wire/ip-address.ts";
+import { formatIpPrefix, type IpAddr, type IpFamily, ipFamily } from "../../engine/wire/ip-address.ts";
+import { type Attachment, hopText, matchingRoute, subnetText } from "../../lab/network/underlay.ts";
 import { DEFAULT_IP_OPTIONS } from "../../userland/net/ip/ip-options.ts";
 import { ruleText } from "../../userland/net/ip/ip-rule.ts";
 import { parseRouteFilter } from "../../userland/net/ip/route-filter.ts";
 import { routeText } from "../../userland/net/ip/route-format.ts";
-import { ipRoute, run, type Step } from "./remedy.ts";
+import { ipRoute, ipRule, run, type Step } from "./remedy.ts";
 import { wordsOf } from "./shell-line.ts";
 
 /** The flags that `ip route` prints, but does not accept. */
 const STATES = ["linkdown", "dead"];
+
+const FIRST_SPARE_TABLE = 100;
 
 const ip = (family: IpFamily | undefined): string[] => (family === 6 ? ["ip", "-6"] : ["ip"]);
 
@@ -37,6 +42,23 @@ export function rerouting(ns: NetNs, route: FibAlias, hop: string): Step[] {
   const { dst, prefixLen, metric } = route;
   const prefix = prefixLen === 0 ? "default" : formatIpPrefix(dst, prefixLen);
   return ipRoute(ns, "replace", prefix, metric === 0 ? hop : `${hop} metric ${metric}`);
+}
+
+/** Returns the steps that send the replies which `selector` picks through a `gateway` on the link of `own`, for all clients like `client`. */
+export function replyTable(own: Attachment, gateway: IpAddr, selector: string, client: IpAddr): Step[] {
+  const [{ ns, name }, family] = [own.dev, ipFamily(client)];
+  const tables = new Set(routeDump(ns, family).map(({ table }) => table));
+  let table = FIRST_SPARE_TABLE;
+  while (tables.has(table)) table++;
+  const priority = (ruleDump(ns, family).find((one) => one.priority > 0)?.priority ?? 1) - 1;
+  // The replies must still reach the machine's other networks.
+  const keepLocal = `${selector} lookup main suppress_prefixlength 0 priority ${priority - 1}`;
+  return [
+    ...ipRoute(ns, "add", subnetText(own), `dev ${name} table ${table}`),
+    ...ipRoute(ns, "add", "default", `${hopText(own.dev, gateway)} table ${table}`),
+    ...(matchingRoute(ns, client)?.prefixLen === 0 ? ipRule(ns, "rules", keepLocal, client) : []),
+    ...ipRule(ns, "rules", `${selector} lookup ${table} priority ${priority}`, client),
+  ];
 }
 
 /** Returns the step that deletes learned gateways and path MTUs. */

@@ -5,6 +5,7 @@ import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
 import { conntrackOf } from "../../engine/netfilter/conntrack/conntrack-net.ts";
 import { formatIp, type IpAddr } from "../../engine/wire/ip-address.ts";
 import { ipNumber, ipOfNumber } from "../../engine/wire/ip-number.ts";
+import { changesDestination } from "../../inspect/causes/nat.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { isKind, RULE_KINDS, setGateway } from "../../inspect/fix/remedy.ts";
@@ -422,6 +423,13 @@ function openedIn(before: Lab, { from, changes }: ReachDiff): ReachChange[] {
   return changes.filter((one) => isOpened(one) && !one.destinations.every((to) => own.includes(to)));
 }
 
+/** A server reaches its own service at the translated address only through the detour that loses the replies of others. */
+const isOwnService = (from: string, change: ReachChange, moves: readonly Move[]): boolean =>
+  moves
+    .flatMap(({ fault }) => fault.trails ?? [])
+    .filter(({ request: { hops } }) => hops.some(changesDestination) && placeText(hops.at(-1)!) === from)
+    .some((trail) => besides(change, trail).length === 0);
+
 /** Describes, as clauses, the first lost connection among the traffic of `routers`, and the first other one. */
 function closedConnections(
   before: Lab,
@@ -432,7 +440,9 @@ function closedConnections(
   const [ofRouter, other] = [true, false].map((isOfRouter) => {
     const lost = diffs
       .flatMap(({ from, changes }) =>
-        changes.filter((one) => routers.hasConnection(from, one) === isOfRouter),
+        changes.filter(
+          (one) => routers.hasConnection(from, one) === isOfRouter && !isOwnService(from, one, moves),
+        ),
       )
       .find((change) => isLost(before, change, moves));
     return lost && `it closes ${rangeText(lost)}`;

@@ -1,14 +1,14 @@
 /** The routing decisions on a packet's way: policy rules, routes, and a request and a reply that take different ways. */
 
-import { routeDump } from "../../engine/ctl/route.ts";
 import { ruleDump } from "../../engine/ctl/rule.ts";
 import { RT_TABLE_DEFAULT } from "../../engine/inet/fib.ts";
 import type { Hop, RouteDecision } from "../../engine/trace/journey.ts";
 import { formatIp, formatIpPrefix, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
+import { changesDestination } from "../../inspect/causes/nat.ts";
 import { objectAt, policyRuleObject, routeObject } from "../../inspect/failure/object.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { ipRoute, ipRule, iptables, run, type Step } from "../../inspect/fix/remedy.ts";
-import { cacheFlush } from "../../inspect/fix/route-edits.ts";
+import { cacheFlush, replyTable } from "../../inspect/fix/route-edits.ts";
 import {
   type Attachment,
   attachmentsLike,
@@ -28,7 +28,6 @@ import { type RuleView, ruleAt, rulesOf } from "../../lab/rules/view.ts";
 import { MAIN_PRIORITY } from "../settings/network-settings.ts";
 import { packetNoun, type Suspect, suspect, type Visit } from "./visit.ts";
 
-const FIRST_SPARE_TABLE = 100;
 const FIRST_REPLY_MARK = 0x1000;
 const REPLY_CHAIN = "mark_replies";
 
@@ -124,29 +123,14 @@ function specificRoute(visit: Visit): Suspect[] {
 }
 
 /** Sends the replies of a server, or of a port forward, back through the neighbour from which their request came. That serves all clients. */
-function policyRouting(visit: Visit, arrival: Hop, own: Attachment, back: string): Step[] {
-  const { trail, hop, ns, address } = visit;
-  const tables = new Set(routeDump(ns, ipFamily(address)).map(({ table }) => table));
-  let table = FIRST_SPARE_TABLE;
-  while (tables.has(table)) table++;
-  const priority = (ownRules(visit)[0]?.priority ?? MAIN_PRIORITY) - 1;
+function policyRouting(visit: Visit, { arrival, own, previous }: WayBack): Step[] {
+  const { trail, hop, address } = visit;
   // The server's address would also select its replies for the other uplink.
   const forward = hop === trail.reply!.hops[0] ? undefined : ruleAt(arrival, "DNAT");
   const { steps = [], selector = `from ${hop.before.src}` } = forward
     ? replyMark(visit, forward, arrival.before.dst)
     : {};
-  // A server behind a router must still reach the router's other networks.
-  const isForwarded = forward !== undefined || hop.machine !== trail.reply!.hops[0].machine;
-  const keepLocal = `${selector} lookup main suppress_prefixlength 0 priority ${priority - 1}`;
-  return [
-    ...steps,
-    ...ipRoute(ns, "add", subnetText(own), `dev ${own.dev.name} table ${table}`),
-    ...ipRoute(ns, "add", "default", `${back} table ${table}`),
-    ...(isForwarded && matchingRoute(ns, address)?.prefixLen === 0
-      ? ipRule(ns, "rules", keepLocal, address)
-      : []),
-    ...ipRule(ns, "rules", `${selector} lookup ${table} priority ${priority}`, address),
-  ];
+  return [...steps, ...replyTable(own, previous.addr, selector, address)];
 }
 
 /** Reports whether a firewall has dropped the reply before it was back on the path of its request. */
@@ -237,7 +221,7 @@ function otherWayBack(visit: Visit): Suspect[] {
   const isMultihomed = own.dev.name !== taken.dev && isServer;
   const predicate = `has asymmetric routing: it receives the request from ${previous.machine} on ${own.dev.name}, but its return route leads via ${taken.via} on ${taken.dev}`;
   const { route, site, isSpecific, replaced, symmetric } = symmetricRoute(visit, taken, back);
-  const byPolicy = policyRouting(visit, arrival, own, back);
+  const byPolicy = policyRouting(visit, way);
   // A client can call either address of a machine with two uplinks, so no route for that client suits both.
   const hasTwoUplinks =
     isMultihomed || (own.dev.name !== taken.dev && ruleAt(arrival, "DNAT") && !isSpecific);
@@ -246,8 +230,13 @@ function otherWayBack(visit: Visit): Suspect[] {
   const undos = hasTwoUplinks ? [byPolicy] : isBesideDefault ? symmetric : [...symmetric, byPolicy];
   const object =
     replaced && !hasTwoUplinks ? routeObject(ns, replaced) : objectAt(ns, "policy-rule", hop.before.src);
+  // The diagnosis gives a server behind NAT that gateway as its default.
+  const isBehindNat =
+    isServer && symmetric.length === 0 && trail.request.hops.slice(-2, -1).some(changesDestination);
   const isUnusual =
-    isMultihomed || isDroppedOnDetour(visit) || (symmetric.length > 0 && halfSeenAt(trail) !== undefined);
+    isMultihomed ||
+    (isDroppedOnDetour(visit) && !isBehindNat) ||
+    (symmetric.length > 0 && halfSeenAt(trail) !== undefined);
   const found = suspect(object, "no-route", isUnusual, predicate, ...undos);
   // Routing the reply by hand works around almost any fault of the way back.
   return [{ ...found, isRoutine: true }];

@@ -309,7 +309,7 @@ testDetector(
   [serve("b"), "b$ ip route del default; ip route add default via 10.2.0.2 metric 5"],
   [
     ["a private client's reply takes another gateway", "no-route on b", FORWARD, curl("10.1.0.1")],
-    ["a real server's reply takes another gateway", "hairpin on r", BALANCE, curl("10.1.0.1")],
+    ["a real server's reply takes another gateway", "no-route on b", BALANCE, curl("10.1.0.1")],
   ],
 );
 testDetector(
