@@ -7,16 +7,21 @@ import {
   NF_IP_PRI_CONNTRACK,
 } from "../../engine/core/hooks.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
+import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { formatIp, type IpAddr, ipFamily, ipIsMulticast, isIp6 } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
+import type { Lab } from "../../lab/lab.ts";
 import { narrowestIpsecTunnel } from "../../lab/network/ipsec-path.ts";
 import { actsAsHost } from "../../lab/network/named-hosts.ts";
 import {
   type Attachment,
   addressesIn,
+  attachmentsLike,
   bridgesFor,
+  contains,
   interfacesWith,
+  isPrivate,
   routeTo,
   segmentOf,
   subnetText,
@@ -53,6 +58,7 @@ import {
   rulesOf,
 } from "../../lab/rules/view.ts";
 import { visitedRules } from "../../lab/rules/visits.ts";
+import { inventedNic } from "../../lab/uplink.ts";
 import { placeText } from "../../util/place-text.ts";
 import { exhaustedAccept } from "../failure/exceeded-limit.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
@@ -241,6 +247,14 @@ function isOnlyForwarded({ lab, nodes, ns, journey }: Failure, rule: RuleView | 
   return isOwn && (isHairpin || nodes.length === 0);
 }
 
+/** Such a packet arrives on the outer interface, where anybody can send one with the same addresses. */
+function isDecrypted(failure: Failure): boolean {
+  const tunnel = failure.journey.hops.at(-1)!.decisions.findLast((one) => one.kind === "tunnel");
+  const hook = dropRule(failure.packet.path)?.hook;
+  const isInbound = hook !== NF_INET_LOCAL_OUT && tunnel?.type === "esp" && tunnel.action === "decap";
+  return isInbound && !failure.wire.isTunnel && clusterUse(failure) === "";
+}
+
 /** Returns matches from the narrowest to the widest. A wider one is needed if the client's address varies. */
 function matchesOf(failure: Failure): Traffic[] {
   const { wire } = failure;
@@ -252,7 +266,11 @@ function matchesOf(failure: Failure): Traffic[] {
     ? tests(rule, "protocol") && { protocol }
     : { protocol, ...port, calledPort: calledPortOf(failure) };
   // Without the state, the rule would also admit the client to the server's own address.
-  const state: Traffic = isOnlyForwarded(failure, rule) ? { kind: "translated" } : {};
+  const state: Traffic = isOnlyForwarded(failure, rule)
+    ? { kind: "translated" }
+    : isDecrypted(failure) && rule?.origin.tool === "iptables" && !isFirewallds(rule)
+      ? { kind: "decrypted" }
+      : {};
   const match: Traffic = { ...addressesToAccept(failure), ...service, ...state };
   // `established` repairs the replies to all connections, and admits no new one. It has no effect on untracked packets.
   const answers: Traffic = match.protocol === "tcp" && match.port ? { ...match, kind: "answer" } : match;
@@ -267,7 +285,12 @@ function matchesOf(failure: Failure): Traffic[] {
   const anySource = match.sources!.length === 0 || isUnauthenticated ? [] : [{ ...match, sources: [] }];
   return isAnyPort(failure) && general.length > 0
     ? [...general, ...anySource]
-    : [match, ...anySource, ...general];
+    : [
+        ...(isCutOff(failure, rule) ? [{ kind: "established" } as const] : []),
+        match,
+        ...anySource,
+        ...general,
+      ];
 }
 
 /** Reports whether an earlier rule takes established connections past a rule or policy. */
@@ -277,6 +300,19 @@ const admitsEstablished = (rule: RuleView, address: IpAddr): boolean =>
       (rule.number === 0 ? isBeside(other, rule) : precedes(other, rule)) &&
       lists(other, { state: "ESTABLISHED" }),
   );
+
+/** Reports whether a firewall has admitted the start of a connection, and then applies its default. */
+const isCutOff = (failure: Failure, rule: RuleView | undefined): boolean =>
+  (isFromService(failure) ||
+    (!failure.packet.isReply && !failure.wire.isTunnel && failure.request.fate.kind === "arrived")) &&
+  rule?.stage === "filter" &&
+  rule.conditions.length === 0;
+
+/** Says that a firewall admits no established connections at all, or returns "". */
+const statelessText = (failure: Failure, rule: RuleView | undefined): string =>
+  isCutOff(failure, rule) && !admitsEstablished(rule!, failure.wire.daddr)
+    ? ". No earlier rule accepts the state ESTABLISHED"
+    : "";
 
 /** Returns the replies if the rule or policy that drops a service's forwarded requests would drop those too. */
 function repliesToAccept(failure: Failure, rule: RuleView | undefined): Traffic[] {
@@ -339,20 +375,48 @@ function filteredBridge({ lab, ns, journey }: Failure, rule: RuleView | undefine
 
 const UFW_HOST_CHAINS = /^ufw.*-(input|output)$/;
 
-/** Returns the remedy for all traffic within a bridge, unless rules for single flows show that it is filtered on purpose. */
-function bridgeRemedies({ lab, packet, wire }: Failure, { ns, name }: NetDevice): Remedy[] {
-  const flow = { in: name, out: name };
+/** A container runtime loads br_netfilter and sets the forward policy for its own bridges. */
+const hasRuntime = (lab: Lab, ns: NetNs): boolean =>
+  ns.devices().some((dev) => lab.orchestrators.isContainerBridge(dev));
+
+/** Returns the match for a subnet whose way to the internet only that policy has closed. */
+function wayOut(failure: Failure, rule: RuleView | undefined): Traffic | undefined {
+  const { lab, wire, packet, journey } = failure;
+  if (rule?.number !== 0 || rule.hook !== NF_INET_FORWARD || !hasRuntime(lab, rule.ns)) return undefined;
+  const link = attachmentsLike(rule.ns, wire.saddr).find((own) => contains(own, wire.saddr));
+  const output = routeTo(rule.ns, wire.daddr)?.dst.dev.name;
+  const isOutbound =
+    !packet.isReply && isPrivate(wire.saddr) && !isPrivate(journey.hops.at(-1)!.before.daddr);
+  if (
+    !link ||
+    !output ||
+    !isOutbound ||
+    isPrivate(wire.daddr) ||
+    lab.orchestrators.isContainerBridge(link.dev)
+  )
+    return undefined;
+  return {
+    sources: [subnetText(link)],
+    input: link.dev.name,
+    ...(output !== inventedNic(lab) && { output }),
+  };
+}
+
+/** Returns the remedy for all traffic between two interfaces, unless rules for single flows show that it is filtered on purpose. */
+function forwardRemedies({ lab, packet, wire }: Failure, ns: NetNs, traffic: Traffic): Remedy[] {
   const isSelective = rulesOf(ns, "filter", ipFamily(wire.daddr))
     .filter(
       ({ hook, action }) => action === "ACCEPT" && hook !== NF_INET_LOCAL_IN && hook !== NF_INET_LOCAL_OUT,
     )
     .filter(({ chain }) => !lab.orchestrators.managesRules(chain) && !UFW_HOST_CHAINS.test(chain))
-    .some((rule) => tests(rule, "src", "dst", "dport") && mayMatch(rule, flow));
-  if (isSelective) return [];
-  // A container runtime loads br_netfilter and sets the policy for its own bridges.
-  const isSideEffect = ns.devices().some((dev) => lab.orchestrators.isContainerBridge(dev));
-  const accepts = acceptBeforeDrop(packet.path, { input: name, output: name });
-  return isSideEffect ? accepts.map((one) => ({ ...one, effect: "reconnects" })) : accepts;
+    .some(
+      (rule) =>
+        tests(rule, "src", "dst", "dport") && mayMatch(rule, { in: traffic.input, out: traffic.output }),
+    );
+  const replies: Traffic[] =
+    traffic.input === traffic.output ? [] : [{ output: traffic.input!, kind: "established" }];
+  const accepts = isSelective ? [] : acceptBeforeDrop(packet.path, traffic, ...replies);
+  return hasRuntime(lab, ns) ? accepts.map((one) => ({ ...one, effect: "reconnects" })) : accepts;
 }
 
 function trafficText(failure: Failure): string {
@@ -376,15 +440,6 @@ function asymmetryText({ machine, packet, request, journey, wire }: Failure): st
   if (!packet.isReply || wire.isTunnel || there.includes(machine) || other === undefined) return "";
   return `. With asymmetric routing, the request passed ${other}, so ${machine} has no state for the reply`;
 }
-
-/** Says that a firewall admits no replies at all, or returns "". */
-const statelessText = (failure: Failure, rule: RuleView | undefined): string =>
-  isFromService(failure) &&
-  rule?.stage === "filter" &&
-  rule.conditions.length === 0 &&
-  !admitsEstablished(rule, failure.wire.daddr)
-    ? ". No earlier rule accepts the state ESTABLISHED"
-    : "";
 
 /** Says that an ACCEPT has refused the packet only for its limit, or returns "". */
 function limitText({ journey }: Failure): string {
@@ -431,17 +486,23 @@ function widerSources(failure: Failure, match: Traffic): string[] | undefined {
     : undefined;
 }
 
+const ADMITS_CLEARTEXT =
+  "While the IPsec policies are absent, the new rule admits unencrypted packets too. In nftables, prevent that with `meta ipsec exists`, which is not modelled.";
+
 /** Returns the exception for a match. If it admits one client, its steps have a wider form. */
 function exceptionFor(failure: Failure, match: Traffic): Remedy[] {
   const { path } = failure.packet;
   const replies = repliesToAccept(failure, dropRule(path));
   const sources = widerSources(failure, match);
   const [wider] = sources === undefined ? [] : acceptBeforeDrop(path, { ...match, sources }, ...replies);
-  return acceptBeforeDrop(path, match, ...replies).map((one) =>
-    wider?.steps.length === one.steps.length
-      ? { ...one, steps: one.steps.map((step, i) => ({ ...step, wider: wider.steps[i] })) }
-      : one,
-  );
+  const isUnchecked = match.kind === undefined && isDecrypted(failure);
+  return acceptBeforeDrop(path, match, ...replies).map((one) => ({
+    ...one,
+    steps: one.steps.map((step, i) =>
+      wider?.steps.length === one.steps.length ? { ...step, wider: wider.steps[i] } : step,
+    ),
+    ...(isUnchecked && { remainder: ADMITS_CLEARTEXT }),
+  }));
 }
 
 export function firewallFault(failure: Failure): Fault | null {
@@ -458,6 +519,7 @@ export function firewallFault(failure: Failure): Fault | null {
     ? acceptBeforeDrop(packet.path, ...discoveryTraffic(failure))
     : matchesOf(failure).flatMap((match) => exceptionFor(failure, match));
   const bridge = filteredBridge(failure, rule);
+  const forwarded = bridge ? { input: bridge.name, output: bridge.name } : wayOut(failure, rule);
   const why = bridge
     ? `. The packet only crosses the bridge ${bridge.name}, but br_netfilter passes it to the firewall`
     : "";
@@ -473,7 +535,7 @@ export function firewallFault(failure: Failure): Fault | null {
   const isRight = asymmetry !== "" && rule !== undefined && admitsEstablished(rule, wire.daddr);
   const found = fault("firewall", dropObject(failure), text, [
     ...policyRemedies(failure, rule),
-    ...(bridge ? bridgeRemedies(failure, bridge) : []),
+    ...(forwarded ? forwardRemedies(failure, rule!.ns, forwarded) : []),
     ...(isRight ? [] : accepts),
     ...removal(rule),
   ]);

@@ -2,15 +2,25 @@
 
 import { NF_INET_FORWARD, NF_INET_LOCAL_IN } from "../../engine/core/hooks.ts";
 import { ipFamily } from "../../engine/wire/ip-address.ts";
-import { ipNumber, prefixSpan } from "../../engine/wire/ip-number.ts";
+import { ipNumber, ipOfNumber, prefixSpan } from "../../engine/wire/ip-number.ts";
 import { type Attachment, addressesIn, isPrivate, subnetText } from "../../lab/network/underlay.ts";
 import { PRIVATE_PORTS } from "../../lab/network/wire-packet.ts";
 import { discards, letsPass } from "../../lab/rules/action.ts";
 import { prefixOfSpan } from "../../lab/rules/clause.ts";
-import { conditionsOn, mayMatch, maySelectClients, tests } from "../../lab/rules/conditions.ts";
+import {
+  conditionsOn,
+  exempts,
+  hasUnread,
+  lists,
+  mayMatch,
+  maySelectClients,
+  tests,
+} from "../../lab/rules/conditions.ts";
 import { has, overlaps, type Range, sizeOf } from "../../lab/rules/ranges.ts";
-import { type RuleView, rulesOf } from "../../lab/rules/view.ts";
+import { jumpsTo, matchedRules, type RuleView, ruleAt, rulesOf } from "../../lab/rules/view.ts";
 import type { Failure } from "../failure/failure.ts";
+import { hasDecision } from "../failure/nat-rules.ts";
+import { isIn } from "../failure/object.ts";
 import type { Traffic } from "../fix/traffic.ts";
 
 /** The sources that one condition lists. */
@@ -27,20 +37,60 @@ const listedIn = (rule: RuleView): Listed[] =>
     ranges.map((range) => ({ rule, range, isAdmitted: letsPass(rule.action) !== isNegated })),
   );
 
+/** The author's own chains may select the clients of a port. */
+const selectsChain = (rule: RuleView): boolean =>
+  tests(rule, "src", "dport") && rule.clauses.some(({ roles }) => roles.includes("chain"));
+
+/** Reports whether the author names the clients of a port, or public clients in a chain to which the port may lead. */
+const namesClients = ({ rule, range, isAdmitted }: Listed): boolean =>
+  isAdmitted && (tests(rule, "dport") || (rule.hook === -1 && !(range && isPrivate(ipOfNumber(range[0])))));
+
+const admitsSource = (rule: RuleView, address: Range[0]): boolean =>
+  listedIn(rule).length === 0 ||
+  listedIn(rule).some(({ range }) => range !== undefined && has(range, address));
+
+/** Returns the ACCEPT rules for the port of a request, in a base chain of its `hook`, or in a chain to which any source would get. */
+function offersOf({ packets, request, wire }: Failure, rules: readonly RuleView[], hook: number): RuleView[] {
+  const matched = matchedRules(packets[0].path);
+  const isReached = (rule: RuleView): boolean =>
+    matched.some(({ origin }) => origin.rule === rule.origin.rule) &&
+    !jumpsTo(packets[0].path, rule).some((jump) => maySelectClients(jump) || tests(jump, "in"));
+  const input = (rule: RuleView) => request.hops.find((hop) => isIn(hop, rule.ns))?.interfaces[0];
+  return rules.filter(
+    (rule) =>
+      rule.action === "ACCEPT" &&
+      !hasUnread(rule) &&
+      !exempts(rule, "src") &&
+      !tests(rule, "sport", "out") &&
+      lists(rule, { dport: wire.dport, ...(tests(rule, "in") && { in: input(rule) }) }) &&
+      (rule.hook === hook || isReached(rule)),
+  );
+}
+
+/** Reports whether a forward, a published port or a virtual service has taken the request without asking for its source. */
+const isPublished = ({ request }: Failure): boolean =>
+  request.hops.some((hop) => {
+    const forward = ruleAt(hop, "DNAT");
+    return forward ? !maySelectClients(forward) : hasDecision(hop, "ipvs");
+  });
+
 /**
  * Returns the sources of all clients of the caller's kind, or none for everybody. Returns undefined if the rules around
  * `drop` leave that open. The last parameter is the match for the client alone.
  */
 export function clientsLike(
-  { lab, wire }: Failure,
+  failure: Failure,
   client: Attachment,
   drop: RuleView,
-  { kind, calledPort }: Traffic,
+  { kind }: Traffic,
 ): string[] | undefined {
+  const { lab, wire } = failure;
   // Such a rule may ban the client's neighbours too.
   if (maySelectClients(drop)) return undefined;
   const isLocal = addressesIn(drop.ns).some(({ addr }) => addr === wire.daddr);
-  const otherHook = isLocal ? NF_INET_FORWARD : NF_INET_LOCAL_IN;
+  const [hook, otherHook] = isLocal
+    ? [NF_INET_LOCAL_IN, NF_INET_FORWARD]
+    : [NF_INET_FORWARD, NF_INET_LOCAL_IN];
   const rules = rulesOf(drop.ns, drop.stage, ipFamily(wire.daddr))
     .filter((rule) => !lab.orchestrators.managesRules(rule.chain) && mayMatch(rule, { dport: wire.dport }))
     // A rule that names this port for some clients may only be in the wrong chain.
@@ -56,6 +106,14 @@ export function clientsLike(
   )
     return undefined;
   const listed = rules.flatMap(listedIn);
+  const servesPort = (rule: RuleView): boolean => mayMatch(rule, { dst: wire.daddr, protocol: wire.proto });
+  // A drop that names the port takes an offer back.
+  const offer = tests(drop, "dport")
+    ? undefined
+    : offersOf(failure, rules.filter(servesPort), hook).find((rule) => admitsSource(rule, address));
+  const isSelective = listed.some((one) => one.rule !== offer && servesPort(one.rule) && namesClients(one));
+  const offered = offer && listedIn(offer).map(({ range }) => range && prefixOfSpan(range));
+  if (offered?.length && !isSelective && offered.every((one) => one !== undefined)) return offered;
   // A jump to a chain that admits nothing is a ban.
   const isBanChain =
     drop.hook === -1 &&
@@ -64,7 +122,7 @@ export function clientsLike(
     );
   // These show that the author decides about less than a whole subnet. A single host for all ports is an administrator.
   const parts = listed.filter(({ rule, range, isAdmitted }) => {
-    const isForServer = isAdmitted && mayMatch(rule, { dst: wire.daddr });
+    const isForServer = isAdmitted && servesPort(rule);
     if (range === undefined) return isForServer;
     if (sizeOf(range) >= sizeOf(subnet)) return !isAdmitted && has(range, address) && isBanChain;
     // The gate keeps the ban of a neighbour. A jump or a drop of the client divides the subnet.
@@ -80,13 +138,9 @@ export function clientsLike(
     const prefix = isAccepted && sizeOf(own.range!) > 1 ? prefixOfSpan(own.range!) : undefined;
     return prefix === undefined ? undefined : [prefix];
   }
-  // Docker publishes a port for everybody, so its DNAT rule says nothing about the clients.
-  if (kind !== "translated" || calledPort !== undefined || isPrivate(client.addr))
-    return [subnetText(client)];
-  // The author's own chains may select the clients of a port forward.
-  if (rules.some(({ clauses }) => clauses.some(({ roles }) => roles.includes("chain")))) return undefined;
-  const isSelective =
-    PRIVATE_PORTS.includes(wire.dport) ||
-    listed.some(({ rule, isAdmitted }) => isAdmitted && tests(rule, "dport"));
-  return isSelective ? [subnetText(client)] : [];
+  // An exception without a source would admit the clients of other interfaces too, which matters little for a public port.
+  if (offered?.length === 0 && !isSelective && !(tests(offer, "in") && isPrivate(client.addr))) return [];
+  if (isPrivate(client.addr) || !(kind === "translated" || isPublished(failure))) return [subnetText(client)];
+  if (rules.some(selectsChain)) return undefined;
+  return isSelective || PRIVATE_PORTS.includes(wire.dport) ? [subnetText(client)] : [];
 }

@@ -6,6 +6,7 @@ import type { Word } from "./shell-line.ts";
 const KINDS = {
   established: ["-m conntrack --ctstate RELATED,ESTABLISHED", "ct state established,related"],
   translated: ["-m conntrack --ctstate DNAT", "ct status dnat"],
+  decrypted: ["-m policy --dir in --pol ipsec", "meta ipsec exists"],
   answer: ["! --syn", "tcp flags & (fin | syn | rst | ack) != syn"],
   fragment: ["-f", "ip frag-off & 0x1fff != 0"],
   "fragmentation-needed": [
