@@ -189,7 +189,7 @@ export function wordedEffects(
       ...breaks.map(
         ({ machine, command }) => `\`${machine}$ ${command}\` then no longer gives its expected result`,
       ),
-      ...openedTexts(further).map((text) => `it also opens ${text}`),
+      ...openedTexts(further).map((text) => `it ${scope === undefined ? "" : "also "}opens ${text}`),
       ...diversionWarnings(all),
       ...notes
         .filter((one) => !isGain(one) && one.kind !== "passed-over" && one.kind !== "detail")
