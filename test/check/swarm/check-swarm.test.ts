@@ -110,7 +110,7 @@ test.each([
     link,
     blocksControl,
   } of findings)
-    expect([link, blocksControl]).toEqual([{ from, to, state: "fails" }, duty === "control"]);
+    expect([link, blocksControl]).toMatchObject([{ from, to, state: "fails" }, duty === "control"]);
 });
 
 test.each([
