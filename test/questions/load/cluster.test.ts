@@ -9,7 +9,7 @@ import { PathWatch } from "../../../src/questions/load/path-watch.ts";
 import { watchPlacements } from "../../../src/questions/load/placements.ts";
 import type { Given } from "../../../src/questions/options.ts";
 import { startLab, type } from "../../check/labs.ts";
-import { nodeAddress, PUBLISHED_PORT, startCluster } from "../../support/cluster.ts";
+import { PUBLISHED_PORT, startCluster } from "../../support/cluster.ts";
 import { HOME, planOf, request } from "./runs.ts";
 
 const load = (live: LiveLab, options: Given) =>
@@ -63,9 +63,9 @@ test.each([
   expect(watch.bystanders()).toEqual(bystanders);
 });
 
-test("equal decisions within a second are one event, which names the node", () => {
+test("equal decisions within a second are one event", () => {
   const log = new EventLog(swarm.lab);
-  const down = { kind: "node-down", source: "gossip", subject: nodeAddress(2) } as const;
+  const down = { kind: "node-down", source: "gossip", subject: "n2" } as const;
   for (const machine of ["n1", "n3", "n1", null]) log.addReaction(down, machine);
   for (const other of [{ kind: "node-up" }, { source: "Swarm" }, { subject: "x" }] as const)
     log.addReaction({ ...down, ...other }, null);
