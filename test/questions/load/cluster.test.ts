@@ -9,7 +9,7 @@ import { PathWatch } from "../../../src/questions/load/path-watch.ts";
 import { watchPlacements } from "../../../src/questions/load/placements.ts";
 import type { Given } from "../../../src/questions/options.ts";
 import { startLab, type } from "../../check/labs.ts";
-import { PUBLISHED_PORT, startCluster } from "../../support/cluster.ts";
+import { nodeAddress, PUBLISHED_PORT, startCluster } from "../../support/cluster.ts";
 import { HOME, planOf, request } from "./runs.ts";
 
 const load = (live: LiveLab, options: Given) =>
