@@ -45,9 +45,7 @@ test("every link leads to an existing file and heading", () => {
 
 test("pages in the package link only to files in the package", () => {
   expect(manualPages().filter(({ path }) => !SHIPPED.has(path))).toEqual([]);
-  // README.md is also the repository's front page, and its table of the engine leads to the sources.
-  const links = LINKS.filter(({ from, path }) => !(from === "README.md" && path.startsWith("src/engine/")));
-  expect(links.filter(({ from, path }) => SHIPPED.has(from) && !SHIPPED.has(path))).toEqual([]);
+  expect(LINKS.filter(({ from, path }) => SHIPPED.has(from) && !SHIPPED.has(path))).toEqual([]);
 });
 
 test.each([

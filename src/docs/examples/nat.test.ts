@@ -1,5 +1,5 @@
-/** Tests a home router's NAT rules with single packets, and two gateways with a connection. Run it with `npx vitest run`. */
-import { createLab, createNetwork, ip, tcp } from "meshwire";
+/** Tests NAT with single packets, in a tunnel, and with a connection. Run it with `npx vitest run`. */
+import { createLab, createNetwork, ip, tcp, udp } from "meshwire";
 import { expect, test } from "vitest";
 import "meshwire/vitest";
 
@@ -71,6 +71,34 @@ test("the eleventh connection finds no free port", () => {
     net.at("laptop").send(ip({ dst: "203.0.113.9" }, tcp({ sport, dport: 443 })));
   for (let i = 0; i < 10; i++) expect(connectFrom(30000 + i)).toArriveAt("internet");
   expect(connectFrom(30010)).toBeDropped({ at: "router", reason: "CONNTRACK_CONFIRM" });
+});
+
+test("NAT between two nodes changes only the outer source of VXLAN", () => {
+  const lab = createLab({
+    topology: {
+      segments: { west: { subnet: "10.1.0.0/24" }, east: { subnet: "10.2.0.0/24" } },
+      machines: {
+        n1: { west: "10.1.0.10" },
+        gw: { west: "10.1.0.1", east: "10.2.0.1", forward: true },
+        n2: { east: "10.2.0.10" },
+      },
+    },
+  });
+  lab.shell("gw", "iptables -t nat -A POSTROUTING -o eth1 -j MASQUERADE");
+  for (const [own, peer] of [
+    [1, 2],
+    [2, 1],
+  ]) {
+    lab.shell(`n${own}`, `ip link add vx0 up type vxlan id 7 remote 10.${peer}.0.10 dstport 4789 nolearning`);
+    lab.shell(`n${own}`, `ip addr add 10.0.0.${own}/24 dev vx0`);
+  }
+  lab.shell("n2", "whoami --udp 9999 &");
+
+  const journey = lab.at("n1").send(ip({ dst: "10.0.0.2" }, udp({ dport: 9999 })));
+  // Matchers see the inner packet of a tunnel. The outer header is in the hops.
+  const outer = journey.hops.find(({ machine }) => machine === "gw")?.tunnel;
+  expect([outer?.before.src, outer?.after.src]).toEqual(["10.1.0.10", "10.2.0.1"]);
+  expect(journey).toArriveAt("n2", { src: "10.0.0.1" });
 });
 
 const source = `---
