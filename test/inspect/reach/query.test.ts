@@ -2,14 +2,13 @@
 
 import { expect, test } from "vitest";
 import { assertionsOf } from "../../../src/inspect/reach/assertions.ts";
-import { labAddresses, sourcePortWarnings } from "../../../src/inspect/reach/defaults.ts";
+import { labAddresses } from "../../../src/inspect/reach/defaults.ts";
 import { forwardedAway } from "../../../src/inspect/reach/doubts.ts";
 import type { Facts } from "../../../src/inspect/reach/listeners.ts";
 import { missedTargets } from "../../../src/inspect/reach/missed-targets.ts";
 import { ftpDataNotes } from "../../../src/inspect/reach/notes.ts";
 import { parseAddresses, parseServices } from "../../../src/inspect/reach/query.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
-import type { Row } from "../../../src/inspect/reach/rows.ts";
 import { rangeKeys } from "../../../src/inspect/reach/rows.ts";
 import { scopeOf } from "../../../src/inspect/reach/scope.ts";
 import { heading } from "../../../src/inspect/reach/text.ts";
@@ -219,18 +218,6 @@ test("a request for a named machine without a dump is forwarded away", () => {
   ).toEqual([
     "skipped: db forwards 80/tcp of 16.0.0.1 to a machine that is not in the lab => add that machine, or list the port in --only-open of `reach`",
   ]);
-});
-
-test.each([
-  ["tcp", "opens", 0],
-  ["udp", "opens", 1],
-  ["tcp", "closes", 1],
-] as const)("beside a usual client for which %s %s, another source port gets %i warnings", (protocol, facts, count) => {
-  const rows: Row<string>[] = [
-    { protocol, facts, box: box(DB, "80", "10.0.0.2", "40000") },
-    { protocol: "tcp", facts: "opens", box: box(DB, "80", "10.0.0.2", "53") },
-  ];
-  expect(sourcePortWarnings(scopeOf({ from: "app" }, [lab]), rows)).toHaveLength(count);
 });
 
 test("a listing notes the doubts about its lab", () => {

@@ -246,7 +246,7 @@ test("blames the firewall to which a route leads, and keeps that route", () => {
     curl("203.0.113.9"),
   );
   expect(found[0]).toBe("firewall on lb, suspected");
-  expect(steps.join()).not.toContain("route del");
+  expect(steps?.join()).not.toContain("route del");
 });
 
 test("only suspects a firewall that admits other sources", () => {
