@@ -61,7 +61,7 @@ export interface Cause {
   /** A change in words, which no trial has run. */
   readonly advice?: string | undefined;
   readonly correction?: Correction;
-  /** The lab file or script, and its 1-based line, that made the object. Absent for dumps, and for a missing object. */
+  /** The lab file or script, and its 1-based `line`, that made the object. Absent for dumps, and for a missing object. */
   readonly file?: string;
   readonly line?: number;
 }

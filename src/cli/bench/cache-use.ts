@@ -4,7 +4,7 @@ import type { Lab } from "../../lab/lab.ts";
 
 /** The lookups that missed at one place for one reason. */
 export interface CacheMiss {
-  /** The machine, followed by the namespace and the rule if an iptables rule is the cause. */
+  /** Where and why. The place is the machine, followed by the namespace and the rule if an iptables rule is the cause. */
   readonly place: string;
   readonly reason: string;
   /** The fraction of all lookups, from 0 to 1. */

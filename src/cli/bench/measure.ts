@@ -48,7 +48,9 @@ export interface BenchResult {
   /** The number of flows that were established, out of `flowsWanted`. */
   readonly flows: number;
   readonly flowsWanted: number;
+  /** The payload of a packet. */
   readonly bytes: number;
+  /** The CPU time in the median round. */
   readonly nsPerPacket: number;
   /** The times per packet of the fastest and the slowest round. */
   readonly spread: { readonly minNs: number; readonly maxNs: number };
@@ -75,6 +77,7 @@ export interface BenchResult {
   readonly more: {
     /** CPU time for the first packet of a UDP flow, or for a TCP handshake. */
     readonly newFlowNs: number;
+    /** A larger number of flows, and the time per packet with them. */
     readonly flows: number;
     readonly flowsNsPerPacket: number;
     /** CPU time per packet for each additional rule that does not match; 0 if it is below the resolution. */

@@ -81,7 +81,7 @@ export interface ReachOutcome {
   readonly translated?: true;
   /** In the effects of a fix: the socket sees another source address than the client's. */
   readonly masqueraded?: true;
-  /** Only inside the gate: where the reply to an unanswered request was dropped, as `MACHINE[/NETNS]`. */
+  /** @internal Only inside the gate: where the reply to an unanswered request was dropped, as `MACHINE[/NETNS]`. */
   readonly replyEnd?: string;
   /** The filter rules that accepted the request, and then the rule or policy that dropped it or its reply. */
   readonly rules: readonly ReachRule[];

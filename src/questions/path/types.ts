@@ -77,22 +77,26 @@ export interface PathLimits {
   readonly clientAddress: {
     readonly kept: boolean;
     readonly seen: readonly string[];
-    /** Each as `MACHINE[/NETNS]`, in the order of the path. */
+    /** The places that translate it, as `MACHINE[/NETNS]`, in the order of the path. */
     readonly changedBy: readonly string[];
   };
   readonly largeTransfer: LargeTransfer;
   readonly idle: {
+    /** The limit on a silence after which the client, or the server, sends first. */
     readonly clientFirst: TimeLimit | null;
     readonly serverFirst: TimeLimit | null;
     /** For UDP: `serverFirst` after several exchanges instead of one. Absent if no entry can make it differ. */
     readonly stream?: TimeLimit | null;
+    /** The longest silence that was tested. */
     readonly examinedSeconds: number;
     /** For TCP: the client's `net.ipv4.tcp_keepalive_time`. */
     readonly keepaliveSeconds?: number;
   };
-  /** Always null for UDP. */
+  /** The limit on a half-closed TCP connection. */
   readonly halfClosed: TimeLimit | null;
+  /** The limit on open connections. */
   readonly connections: (Capacity & { readonly count: number }) | null;
+  /** The limit on new connections. */
   readonly rate: (Capacity & { readonly perSecond: number }) | null;
   /** For each machine in the middle that has state: whether a connection survives its loss, by the next speaker. */
   readonly stateLoss: readonly {

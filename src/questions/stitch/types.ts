@@ -1,4 +1,4 @@
-/** The result of `meshwire stitch`, as its JSON has it. docs/reference/json.md describes the keys. */
+/** The result of `meshwire stitch`, as its JSON has it. */
 import type { Fate } from "../../engine/trace/journey.ts";
 import type { Direction, Form } from "./frames.ts";
 
@@ -15,15 +15,18 @@ export type Outcome =
 export interface FileResult {
   readonly name: string;
   readonly frames: number;
+  /** How far its clock is ahead of the first file's, at its own first frame. Null if no packets link them. */
   readonly offsetNs: number | null;
+  /** How fast its clock gains time. */
   readonly driftPpm: number | null;
+  /** The largest error that asymmetric delays can cause. Null if packets passed in only one direction. */
   readonly uncertaintyNs: number | null;
 }
 
 export interface LinkResult {
   readonly from: string;
   readonly to: string;
-  /** Includes the lost packets. */
+  /** The packets between these consecutive files, and the lost ones among them. */
   readonly packets: number;
   readonly lost: number;
   /** Null if no packet arrived. */
@@ -60,15 +63,20 @@ export interface Stop {
   readonly reply: boolean;
   readonly file: string;
   readonly direction: Direction;
+  /** The file that should have shown it next. */
   readonly missingAt: string | null;
 }
 
 export interface Signs {
+  /** The connection stalled, but smaller packets still pass. The sizes are outer IP lengths. */
   readonly mtu?: { readonly passedBytes: number; readonly lostBytes: number };
+  /** The failure followed at least 2 s of silence. `survivedNs` is the longest harmless one, or null. */
   readonly idle?: { readonly idleNs: number; readonly survivedNs: number | null };
+  /** NAT gave the connection a new source. */
   readonly remapped?: { readonly from: string; readonly to: string };
+  /** The reply came from an address or port that the client had not called. */
   readonly wrongSource?: { readonly from: string };
-  /** `after` is the file before the one that ignored the frame. It is the sender if no router lies between them. */
+  /** The frame was for another host. `after` is the previous file, and `isSender` says that no router follows it. */
   readonly wrongMac?: { readonly after: string; readonly isSender: boolean };
 }
 
@@ -80,7 +88,7 @@ export interface Forgery {
   readonly before: string;
 }
 
-/** What was lost, if it was not the packet as a whole. `stop` then locates that. */
+/** A lost ARP message inside a tunnel, a lost later fragment, or the first damaged copy. `stop` then locates that. */
 export type Loss =
   | { readonly kind: "arp"; readonly target: string; readonly reply: boolean }
   | { readonly kind: "fragment"; readonly offsetBytes: number }
@@ -103,8 +111,9 @@ export interface ConnectionResult {
   readonly src: string;
   readonly dst: string;
   readonly outcome: Outcome;
+  /** The distinct headers of the first request, in path order. */
   readonly forms: readonly FormResult[];
-  /** Those of the first request and of the first reply. */
+  /** Each outer `field` that changed `from` one value `to` another between the files `before` and `after`. */
   readonly tunnelTranslations: readonly TunnelTranslation[];
   readonly stop: Stop | null;
   readonly signal: Signal | null;
@@ -114,6 +123,7 @@ export interface ConnectionResult {
   readonly reason: string | null;
   /** What an answered connection is worth naming for, such as `HTTP 503`. */
   readonly symptoms: readonly string[];
+  /** What becomes of the packet in the dump. */
   prediction: Fate | null;
 }
 

@@ -11,7 +11,7 @@ export type LinkState = "ok" | "fragments" | "fails" | "unchecked";
 
 /** A published port at an address that clients outside the cluster would call. */
 export interface Entrance {
-  /** Such as `8080/tcp`. */
+  /** The port, such as `8080/tcp`, with the address and its node. */
   readonly port: string;
   readonly address: string;
   readonly node: string;
