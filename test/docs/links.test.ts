@@ -48,6 +48,18 @@ test("pages in the package link only to files in the package", () => {
   expect(LINKS.filter(({ from, path }) => SHIPPED.has(from) && !SHIPPED.has(path))).toEqual([]);
 });
 
+test("pages in the package name a contributors' page only as part of a clone", () => {
+  const mentions = PAGES.filter(({ path }) => SHIPPED.has(path)).flatMap(({ path, prose }) =>
+    prose
+      .split("\n")
+      .filter((line) => !line.includes("clone"))
+      .flatMap((line) => line.match(/(?<![\w/])(?:src|test|bench)\/[\w/-]+\.md/g) ?? [])
+      .filter((named) => !SHIPPED.has(named))
+      .map((named) => `${path}: ${named}`),
+  );
+  expect(mentions).toEqual([]);
+});
+
 test.each([
   ["src/docs/README.md", "src/docs/*/**/*.md"],
   ["captures/README.md", "captures/*.{md,pcap,pcapng}"],
