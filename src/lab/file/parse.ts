@@ -3,6 +3,7 @@
  * blocks (CommonMark) hold commands with expected output. Other modules validate the contents.
  */
 
+import { groupBy } from "../../util/group-by.ts";
 import { plainText } from "../../util/plain-text.ts";
 import { type Block, blockCommands } from "./block.ts";
 import { TOPOLOGY_KEY, whyNoLab } from "./other-files.ts";
@@ -127,13 +128,32 @@ export function parseLabFile(source: SourceText): LabFile {
   // A misplaced topology must not give way to that of a script.
   if (!hasTopology && (commands.length === 0 || TOPOLOGY_KEY.test(source.text)))
     throw source.error(1, 1, whyNoLab(source));
-  return {
+  const labFile: LabFile = {
     source,
     frontMatter: hasTopology ? [offsetOfLine(source.text, 1), offsetOfLine(source.text, end)] : [0, 0],
     commands,
     ambiguousBlocks: ambiguousBlocks,
     files,
     fileLines,
+  };
+  return hasTopology ? labFile : withoutDisabled(labFile);
+}
+
+/**
+ * Where commands have no prompt, a block of nothing but `#` lines may be disabled, and no root session. Without a space
+ * after `#`, it is a comment. With one, it is ambiguous.
+ */
+function withoutDisabled(labFile: LabFile): LabFile {
+  const markOf = ({ prompt }: LabFileCommand): string | null => (prompt.kind === "bare" ? prompt.mark : null);
+  if (!labFile.commands.some((one) => markOf(one) === "")) return labFile;
+  const disabled = groupBy(labFile.commands, ({ block }) => `${block}`).filter((all) =>
+    all.every((one) => markOf(one) === "#" && one.expected.every((line) => line.startsWith("#"))),
+  );
+  const ambiguous = disabled.filter((all) => all.some(({ col, indent }) => col > indent.length + 2));
+  return {
+    ...labFile,
+    commands: labFile.commands.filter((one) => !disabled.some((all) => all.includes(one))),
+    ambiguousBlocks: [...labFile.ambiguousBlocks, ...ambiguous.map(([{ block }]) => block + 1)],
   };
 }
 

@@ -45,6 +45,15 @@ test("a cause cites the line of the tutorial", () => {
   expect([causes[0].line, fix?.verified]).toEqual([12, true]);
 });
 
+test.each([
+  ["#", "true"],
+  ["# ", "undecided"],
+])("beside commands without a prompt, a block of `%s` lines does not run", (mark, verdict) => {
+  const lab = createLab({ source: fenced(["ip netns add a"]) + fenced([`${mark}sudo ip netns del a`]) });
+  expect(lab.shell("host", "ip netns").stdout).toBe("a\n");
+  expect(lab.explain("host", "ping -c 1 8.8.8.8").verdict).toBe(verdict);
+});
+
 test("a tutorial may create an eth0 of its own", () => {
   const lab = createLab({ source: fenced(["ip netns add a", "ip link add eth0 type veth peer name eth1"]) });
   expect(lab.shell("host", "ip -o link show eth0").stdout).toContain("eth0@eth1");
