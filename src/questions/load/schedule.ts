@@ -40,10 +40,12 @@ export class Schedule {
   runLast(startNs: number): void {
     if (this.waiting.length === 0) return;
     const { lab } = this.live;
-    lab.wait(Math.max(0, startNs + this.plan.durationNs - lab.sim.now));
+    // A counter must include the segments that close the last connection.
+    lab.wait(Math.max(0, startNs + this.plan.durationNs - lab.sim.now) + SEC);
+    const lateNs = lab.sim.now - this.plan.durationNs;
     while (this.waiting.length > 0) this.startNext();
     lab.runUntil(() => [...this.started.values()].every(({ isDone }) => isDone), this.plan.timeoutNs);
-    this.poll(lab.sim.now - startNs);
+    this.poll(lab.sim.now - lateNs);
   }
 
   startNext(): void {
