@@ -142,7 +142,8 @@ function withdrawnAddressFault(lab: Lab, address: IpAddr): Fault {
   const reasons = groupBy(all, (one) => whyNotHeld(lab, one)).map(
     (same) => `on ${same.map(placeText).join(" and ")} ${whyNotHeld(lab, same[0])}`,
   );
-  const message = `keepalived has withdrawn the floating address ${formatIp(address)}, because ${reasons.join(", and ")}`;
+  const verb = all.every(({ state }) => state === "BACKUP") ? "has not yet added" : "has withdrawn";
+  const message = `keepalived ${verb} the floating address ${formatIp(address)}, because ${reasons.join(", and ")}`;
   // A failover needs all contenders.
   const steps = all.flatMap((one) => comeback(lab, one));
   const mayTakeOver = steps.length > 0 || all.some(({ state }) => state === "BACKUP");
