@@ -23,3 +23,7 @@ test("the server of iperf3 survives a client of another protocol", () => {
   expect(lab.shell("host", "curl -s -m 2 127.0.0.1:5201/a-long-enough-path").status).not.toBe(0);
   expect(lab.shell("host", "iperf3 -c 127.0.0.1 -n 1K").status).toBe(0);
 });
+
+test.each(["add h type bridge", "show he"])("`ip link %s` asks for help, and names no device", (words) => {
+  expect(() => createLab({ source: SOURCE }).shell("host", `ip link ${words}`)).toThrow("not modelled");
+});

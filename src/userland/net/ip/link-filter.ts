@@ -129,7 +129,7 @@ function parseFilterOption(arg: string, reader: InetReader, filter: LinkFilter, 
     const { addr, len } = reader.prefix();
     filter.family = reader.family;
     filter.to = { addr, prefixLen: len };
-  } else if (arg === "help") throw new NotModelledError("ip show help");
+  } else if (isCommand(arg, "help")) throw new NotModelledError("ip show help");
   else return false;
   return true;
 }
