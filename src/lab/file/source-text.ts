@@ -34,13 +34,15 @@ export class SourceText {
 
   /** Returns the text with each line range [from, to) replaced. `changes` must be in descending order. */
   withLines(changes: readonly { from: number; to: number; lines: readonly string[] }[]): string {
-    const end = this.text.includes("\r\n") ? "\r" : "";
     let all = this.text.split("\n");
-    for (const { from, to, lines } of changes)
+    for (const { from, to, lines } of changes) {
+      // A file can mix both line ends, so the neighbour decides.
+      const end = all[Math.min(from, all.length - 2)]?.endsWith("\r") ? "\r" : "";
       all = all.slice(0, from).concat(
         lines.map((line) => line + end),
         all.slice(to),
       );
+    }
     return this.mark + all.join("\n");
   }
 
