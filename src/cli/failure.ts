@@ -9,7 +9,6 @@ import { heapFullText } from "./heap.js";
 import { launcherWords } from "./typed-line.ts";
 
 export const OK = 0;
-export const EXPECTATION_FAILED = 1;
 export const BAD_INPUT = 2;
 export const BUG = 70;
 

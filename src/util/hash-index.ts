@@ -67,11 +67,6 @@ export class HashIndex {
     return false;
   }
 
-  clear(): void {
-    this.slots.fill(0);
-    this.used = 0;
-  }
-
   private scan(start: number, hash: number): number {
     const { slots, mask } = this;
     for (let slot = start; slots[2 * slot + 1] !== 0; slot = (slot + 1) & mask)

@@ -51,8 +51,6 @@ export class DissectContext {
   view: DataView;
   /** End of the readable bytes: the end of the capture or of the enclosing packet, whichever is first. */
   snapEnd = 0;
-  /** Offset of the innermost IP header. */
-  ipOff = 0;
   /** Text that closes an open list after the truncation marker. */
   listEnd = "";
   /** Protocol name for the truncation marker. */

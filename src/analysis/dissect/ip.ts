@@ -111,7 +111,6 @@ function printIp4Body(ctx: DissectContext, off: number, headerLen: number, total
     ctx.put(` [remaining caplen(${ctx.snapEnd - off}) < header length(${headerLen})] [|ip]`);
     return;
   }
-  ctx.ipOff = off;
   const fragmented = (fragment & IP_MF) !== 0;
   const packet: IpPayload = { ipOff: off, version: 4, ttl: ctx.u8(off + 8), fragmented };
   printIpPayload(ctx, packet, protocol, off + headerLen, total - headerLen);

@@ -38,7 +38,6 @@ export const NF_IP_PRI_NAT_DST = -100;
 export const NF_IP_PRI_FILTER = 0;
 export const NF_IP_PRI_SECURITY = 50;
 export const NF_IP_PRI_NAT_SRC = 100;
-export const NF_IP_PRI_CONNTRACK_HELPER = 300;
 export const NF_IP_PRI_CONNTRACK_CONFIRM = 0x7fffffff;
 
 /**
@@ -150,12 +149,9 @@ function meetsNeed(needs: typeof HOOK_NEEDS_NF_BRIDGE | typeof HOOK_NEEDS_FRAGME
   return (ipFragOff(skb.view, skb.netOff) & (IP_MF | IP_OFFSET)) !== 0;
 }
 
-/** The lowest priority value, which selects all entries. */
-const FIRST = -0x80000000;
-
 /**
- * Runs the entries of `hook` with a priority of at least `minPriority`. Unless the result is NF_ACCEPT, the
- * packet has been dropped or stolen. `skb.protocol` selects the family.
+ * Runs the entries of `hook`. Unless the result is NF_ACCEPT, the packet has been dropped or stolen.
+ * `skb.protocol` selects the family.
  */
 export function nfHook(
   ns: NetNs,
@@ -163,12 +159,9 @@ export function nfHook(
   skb: Skb,
   inDev: NetDevice | null,
   outDev: NetDevice | null,
-  minPriority = FIRST,
 ): Verdict {
   const list = (skb.protocol === ETH_P_IPV6 ? ns.hooks6 : ns.hooks).slots[hook];
-  let i = 0;
-  if (minPriority !== FIRST) while (i < list.length && list[i].priority < minPriority) i++;
-  for (; i < list.length; i++) {
+  for (let i = 0; i < list.length; i++) {
     const slot = list[i];
     const { needs } = slot;
     if (needs === HOOK_NEEDS_CT ? skb.ct === null : needs !== HOOK_NEEDS_NOTHING && !meetsNeed(needs, skb))

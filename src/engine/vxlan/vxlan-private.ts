@@ -113,13 +113,11 @@ export function vxlanSockKey({ dstPort, family, zeroCsum6Rx }: VxlanConfig): num
 
 /** A UDP socket, shared by all VXLAN devices of the namespace that have its key. */
 export class VxlanSock {
-  readonly port: number;
   readonly sock: UdpSock;
   /** The devices that are up, by VNI. */
   readonly devs = new Map<number, VxlanDev>();
 
-  constructor(port: number, sock: UdpSock) {
-    this.port = port;
+  constructor(sock: UdpSock) {
     this.sock = sock;
   }
 }

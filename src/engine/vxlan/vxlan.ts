@@ -167,7 +167,7 @@ function vxlanOpen(dev: NetDevice): void {
     sock.ip6Only = family === 6;
     sock.noCheck6Rx = zeroCsum6Rx;
     sock.bind(0, dstPort);
-    vs = new VxlanSock(dstPort, sock);
+    vs = new VxlanSock(sock);
     sock.userData = vs;
     sock.encapRcv = vxlanRcv;
     socks.set(vxlanSockKey(vxlan.cfg), vs);

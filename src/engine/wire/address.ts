@@ -138,16 +138,6 @@ export function formatIp6(view: DataView, off: number): string {
   return formatIp6Words(words);
 }
 
-/**
- * Formats the link-local IPv6 address for a MAC address, such as `fe80::42:aff:fe00:7` (addrconf_ifid_eui48).
- */
-export function formatIp6LinkLocal(hi: number, lo: number): string {
-  const first = hi ^ 0x0200;
-  const second = ((lo >>> 16) & 0xff00) | 0xff;
-  const third = 0xfe00 | ((lo >>> 16) & 0xff);
-  return formatIp6Words([0xfe80, 0, 0, 0, first, second, third, lo & 0xffff]);
-}
-
 /** Reports whether an int32 address is private (RFC 1918) or in the shared range of carriers (RFC 6598). */
 export const isPrivateIp4 = (addr: number): boolean =>
   addr >>> 24 === 10 || addr >>> 20 === 0xac1 || addr >>> 16 === 0xc0a8 || addr >>> 22 === 0x191;

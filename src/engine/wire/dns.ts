@@ -29,7 +29,6 @@ export const DNS_AD = 0x0020;
 export const DNS_CD = 0x0010;
 
 export const DNS_NOERROR = 0;
-export const DNS_FORMERR = 1;
 export const DNS_SERVFAIL = 2;
 export const DNS_NXDOMAIN = 3;
 export const DNS_NOTIMP = 4;

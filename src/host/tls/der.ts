@@ -6,7 +6,6 @@ export const SET = 0x31;
 export const INTEGER = 2;
 const BIT_STRING = 3;
 export const OCTET_STRING = 4;
-export const NULL = 5;
 const OBJECT_ID = 6;
 export const UTF8_STRING = 12;
 export const PRINTABLE_STRING = 19;

@@ -84,13 +84,6 @@ export class CaptureView {
     return placeText({ machine: this.data.map.machines[machine].name, netns: name });
   }
 
-  /** Returns the device that has the address, or -1. */
-  deviceWith(address: string): number {
-    return this.data.map.devices.findIndex(({ addresses }) =>
-      addresses.some((one) => one.startsWith(`${address}/`)),
-    );
-  }
-
   timeOf(packet: Packet, step: number): number {
     const { frames } = this.data;
     const at =

@@ -9,11 +9,11 @@ const MIN_WIDTH = 10;
 const PADDING = 3;
 
 /** Pads every cell except the last in each row to its column width. */
-function tabwriter(rows: readonly (readonly string[])[], minWidth = MIN_WIDTH, padding = PADDING): string {
+function tabwriter(rows: readonly (readonly string[])[]): string {
   const widths: number[] = [];
   for (const row of rows)
     for (let i = 0; i < row.length - 1; i++)
-      widths[i] = Math.max(widths[i] ?? minWidth, [...row[i]].length + padding);
+      widths[i] = Math.max(widths[i] ?? MIN_WIDTH, [...row[i]].length + PADDING);
   let text = "";
   for (const row of rows) {
     row.forEach((cell, i) => {

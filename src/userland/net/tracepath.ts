@@ -70,7 +70,6 @@ function number(text: string, min: number, max: number): number {
 type Outcome = "done" | "next" | "silent";
 
 class TraceRun {
-  readonly args: TracepathArgs;
   readonly machine: Machine;
   readonly sk: UdpSock;
   readonly addr: number;
@@ -85,7 +84,6 @@ class TraceRun {
   stdout = "";
 
   constructor(args: TracepathArgs, machine: Machine, sk: UdpSock, addr: number) {
-    this.args = args;
     this.machine = machine;
     this.sk = sk;
     this.addr = addr;

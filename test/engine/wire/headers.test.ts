@@ -4,7 +4,6 @@ import { describe, expect, test } from "vitest";
 import {
   formatCidr,
   formatIp4,
-  formatIp6LinkLocal,
   formatIp6Words,
   formatMac,
   maskToPrefix,
@@ -73,8 +72,6 @@ describe("addresses", () => {
   });
 
   test("IPv6 addresses are formatted according to RFC 5952", () => {
-    expect(formatIp6LinkLocal(0x0242, 0x0a000007)).toBe("fe80::42:aff:fe00:7");
-    expect(formatIp6LinkLocal(0x5254, 0x00c8000a)).toBe("fe80::5054:ff:fec8:a");
     expect(formatIp6Words([0, 0, 0, 0, 0, 0, 0, 0])).toBe("::");
     expect(formatIp6Words([0x2001, 0xdb8, 0, 1, 1, 1, 1, 1])).toBe("2001:db8:0:1:1:1:1:1");
     expect(formatIp6Words([1, 0, 0, 2, 0, 0, 0, 3])).toBe("1:0:0:2::3");
