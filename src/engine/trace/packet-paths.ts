@@ -3,6 +3,7 @@
  * packet, the path is that of the copy that got farthest.
  */
 
+import { addToGroup } from "../../util/group-by.ts";
 import type { SkbPool } from "../core/skb-pool.ts";
 import type { PacketTrace, TraceRecord } from "../core/trace.ts";
 import { viewOf } from "../packet/decode.ts";
@@ -79,9 +80,7 @@ export function packetPaths(
   for (let i = 0; i < recorder.frameCount; i++) {
     const trace = recorder.frameTrace(i);
     if (trace === null) continue;
-    const known = frames.get(trace.origin);
-    if (known === undefined) frames.set(trace.origin, [i]);
-    else known.push(i);
+    addToGroup(frames, trace.origin, i);
   }
   const paths: PacketPath[] = [];
   for (const [origin, own] of frames) {

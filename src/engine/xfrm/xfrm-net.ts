@@ -1,5 +1,6 @@
 /** The IPsec policies and states of a namespace (struct netns_xfrm), and their lookup. */
 
+import { addToGroup } from "../../util/group-by.ts";
 import type { Prng } from "../../util/prng.ts";
 import type { Dst, XfrmRefusal } from "../core/dst.ts";
 import type { Kernel } from "../core/kernel.ts";
@@ -55,8 +56,8 @@ export class XfrmNet {
   insertState(x: XfrmState): void {
     ipv4Of(this.ns).flushRoutes();
     this.states.unshift(x);
-    addTo(this.bySpi, x.spec.spi, x);
-    addTo(this.byDaddr, x.spec.daddr, x);
+    addToGroup(this.bySpi, x.spec.spi, x);
+    addToGroup(this.byDaddr, x.spec.daddr, x);
   }
 
   removeState(x: XfrmState): void {
@@ -129,12 +130,6 @@ export class XfrmNet {
 /** Prefers a state within its soft limits, and then the newer one (xfrm_state_look_at). */
 function isBetter(x: XfrmState, other: XfrmState): boolean {
   return x.isDying === other.isDying ? x.current.addTime > other.current.addTime : other.isDying;
-}
-
-function addTo(map: Map<number, XfrmState[]>, key: number, x: XfrmState): void {
-  const list = map.get(key);
-  if (list === undefined) map.set(key, [x]);
-  else list.push(x);
 }
 
 function removeFrom<T>(list: T[], item: T): void {

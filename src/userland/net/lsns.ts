@@ -3,6 +3,7 @@
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Process } from "../../host/process.ts";
 import { NotModelledError } from "../../util/errors.ts";
+import { addToGroup } from "../../util/group-by.ts";
 import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
 import { inodeText } from "./netns-files.ts";
 
@@ -36,9 +37,7 @@ function rows({ machine }: ToolContext): Record<string, string>[] {
   const found = new Map<NetNs, Process[]>();
   for (const process of machine.processes) {
     if (process.partOf !== null) continue;
-    const own = found.get(process.ns);
-    if (own === undefined) found.set(process.ns, [process]);
-    else own.push(process);
+    addToGroup(found, process.ns, process);
   }
   return [...found].map(([ns, processes]) => {
     const isHost = ns === machine.hostNs;

@@ -1,5 +1,6 @@
 /** A growing index of set elements with concatenated ranges, for overlap checks while a set loads. */
 
+import { addToGroup } from "../../../util/group-by.ts";
 import { prefixMask } from "../rule-index.ts";
 import { isRange6 } from "./nft-interval.ts";
 import type { NftElement, NftKeyPart } from "./nft-set.ts";
@@ -31,9 +32,7 @@ export class NftRangeBuckets {
     const table = this.tables.get(String(masks)) ?? { masks, buckets: new Map<string, NftElement[]>() };
     this.tables.set(String(masks), table);
     const name = bucketOf(element.key, masks);
-    const bucket = table.buckets.get(name);
-    if (bucket === undefined) table.buckets.set(name, [element]);
-    else bucket.push(element);
+    addToGroup(table.buckets, name, element);
   }
 
   /** Returns the elements that may contain `point`, a key without ranges. */

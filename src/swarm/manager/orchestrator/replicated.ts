@@ -2,6 +2,7 @@
  * The orchestrator for replicated services, which keeps one slot with a live task per replica (swarmkit
  * manager/orchestrator/replicated).
  */
+import { indexBy } from "../../../util/group-by.ts";
 import type { ServiceObject, TaskObject } from "../../api/objects.ts";
 import { hasGivenUp, restartIfNeeded } from "./restart.ts";
 import { isLive, newTask, type OrchestratorContext, setDesired } from "./tasks.ts";
@@ -30,12 +31,7 @@ export function trimSlots(context: OrchestratorContext, service: ServiceObject):
 
 /** Returns the slots that need no new task, with their tasks. */
 function liveSlots(context: OrchestratorContext, service: ServiceObject): Map<number, TaskObject[]> {
-  const all = new Map<number, TaskObject[]>();
-  for (const task of context.store.tasksOf(service.id)) {
-    const tasks = all.get(task.slot);
-    if (tasks === undefined) all.set(task.slot, [task]);
-    else tasks.push(task);
-  }
+  const all = indexBy(context.store.tasksOf(service.id), ({ slot }) => slot);
   const slots = new Map<number, TaskObject[]>();
   for (const [slot, tasks] of all) {
     const live = tasks.filter(isLive);

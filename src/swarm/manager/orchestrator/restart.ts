@@ -3,6 +3,7 @@
  * shut down and replaced in its slot. The replacement is prepared immediately and started after the restart
  * delay.
  */
+import { indexBy } from "../../../util/group-by.ts";
 import { isTerminal, type NodeObject, type ServiceObject, type TaskObject } from "../../api/objects.ts";
 import { fitsConstraints } from "../scheduler/constraint.ts";
 import { isLive, newTask, type OrchestratorContext, setDesired } from "./tasks.ts";
@@ -82,14 +83,7 @@ export const slotKey = ({ spec }: ServiceObject, { slot, nodeId }: TaskObject): 
   spec.replicas === null ? nodeId : String(slot);
 
 export function groupBySlot(service: ServiceObject, tasks: readonly TaskObject[]): Map<string, TaskObject[]> {
-  const slots = new Map<string, TaskObject[]>();
-  for (const task of tasks) {
-    const key = slotKey(service, task);
-    const list = slots.get(key);
-    if (list === undefined) slots.set(key, [task]);
-    else list.push(task);
-  }
-  return slots;
+  return indexBy(tasks, (task) => slotKey(service, task));
 }
 
 /**

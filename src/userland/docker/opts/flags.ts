@@ -1,5 +1,7 @@
 /** Flag parser of the docker command (spf13/pflag, cli/cobra.go). */
+
 import { NotModelledError } from "../../../util/errors.ts";
+import { addToGroup } from "../../../util/group-by.ts";
 import { badCount, badFlag, HelpRequested, shorthandWarning } from "../usage-errors.ts";
 
 /**
@@ -49,9 +51,7 @@ export class Flags {
   readonly args: string[] = [];
 
   add(name: string, value: string): void {
-    const list = this.values.get(name);
-    if (list === undefined) this.values.set(name, [value]);
-    else list.push(value);
+    addToGroup(this.values, name, value);
   }
 
   /** Names of the flags that were given. */
