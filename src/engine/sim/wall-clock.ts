@@ -18,8 +18,8 @@ export interface WallTime {
 /** Virtual time 0 as a Unix time in seconds. */
 export const EPOCH_SECONDS = 1_795_233_600;
 
-const DAYS = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"];
-const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+export const DAYS = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"];
+export const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
 /** Returns the current Unix time in seconds. */
 export function unixSeconds(sim: Sim): number {
@@ -82,32 +82,35 @@ export function daysFromCivil(year: number, month: number, day: number): number 
   );
 }
 
+const two = (n: number): string => String(n).padStart(2, "0");
+
+/** Formats a time as `04:09:59`. */
+export const formatClock = (time: WallTime): string =>
+  `${two(time.hour)}:${two(time.minute)}:${two(time.second)}`;
+
+/** Formats a time as `2026-11-21 04:09:59`. */
+export const formatDateTime = (time: WallTime, between: string = " "): string =>
+  `${time.year}-${two(time.month)}-${two(time.day)}${between}${formatClock(time)}`;
+
 /** Formats a time as ctime(3) does, without the newline: `Sat Nov 21 04:09:59 2026`. */
 export function formatCtime(time: WallTime): string {
-  const two = (n: number): string => String(n).padStart(2, "0");
   const day = String(time.day).padStart(2, " ");
-  const clock = `${two(time.hour)}:${two(time.minute)}:${two(time.second)}`;
-  return `${DAYS[time.weekday]} ${MONTHS[time.month - 1]} ${day} ${clock} ${time.year}`;
+  return `${DAYS[time.weekday]} ${MONTHS[time.month - 1]} ${day} ${formatClock(time)} ${time.year}`;
 }
 
 /** Formats a time as `2026-11-21T04:09:59.000000000Z`. */
 export function formatRfc3339(time: WallTime): string {
-  const part = (n: number, width = 2): string => String(n).padStart(width, "0");
-  const date = `${time.year}-${part(time.month)}-${part(time.day)}`;
-  return `${date}T${part(time.hour)}:${part(time.minute)}:${part(time.second)}.${part(time.nanosecond, 9)}Z`;
+  return `${formatDateTime(time, "T")}.${String(time.nanosecond).padStart(9, "0")}Z`;
 }
 
 /** Formats a syslog timestamp: `Nov 21 04:09:59`. */
 export function formatSyslog(time: WallTime): string {
-  const two = (n: number): string => String(n).padStart(2, "0");
-  return `${MONTHS[time.month - 1]} ${two(time.day)} ${two(time.hour)}:${two(time.minute)}:${two(time.second)}`;
+  return `${MONTHS[time.month - 1]} ${two(time.day)} ${formatClock(time)}`;
 }
 
 /** Formats a time as `Sat, 21 Nov 2026 04:09:59 GMT`. */
 export function formatRfc1123(time: WallTime): string {
-  const two = (n: number): string => String(n).padStart(2, "0");
-  const clock = `${two(time.hour)}:${two(time.minute)}:${two(time.second)}`;
-  return `${DAYS[time.weekday]}, ${two(time.day)} ${MONTHS[time.month - 1]} ${time.year} ${clock} GMT`;
+  return `${DAYS[time.weekday]}, ${two(time.day)} ${MONTHS[time.month - 1]} ${time.year} ${formatClock(time)} GMT`;
 }
 
 /** Parses an RFC 1123 date into a Unix time in seconds. Returns null if it is invalid. */

@@ -3,7 +3,7 @@
  * nanoseconds).
  */
 import { SEC } from "../../engine/sim/sim.ts";
-import { daysFromCivil, EPOCH_SECONDS, wallTimeAt } from "../../engine/sim/wall-clock.ts";
+import { daysFromCivil, EPOCH_SECONDS, formatDateTime, wallTimeAt } from "../../engine/sim/wall-clock.ts";
 
 /** Formats a duration as `5 minutes`, `About an hour` or `Less than a second`. */
 export function humanDuration(ns: number): string {
@@ -23,22 +23,18 @@ export function humanDuration(ns: number): string {
   return `${Math.floor(seconds / 3600 / 24 / 365)} years`;
 }
 
-const pad2 = (n: number): string => String(n).padStart(2, "0");
-
 /** Formats a time as `2026-11-21T04:04:04.500864728Z`, without trailing zeros in the fraction. */
 export function rfc3339(atNs: number): string {
   const t = wallTimeAt(atNs);
   const fraction = String(atNs % SEC)
     .padStart(9, "0")
     .replace(/0+$/, "");
-  const date = `${t.year}-${pad2(t.month)}-${pad2(t.day)}`;
-  return `${date}T${pad2(t.hour)}:${pad2(t.minute)}:${pad2(t.second)}${fraction === "" ? "" : `.${fraction}`}Z`;
+  return `${formatDateTime(t, "T")}${fraction === "" ? "" : `.${fraction}`}Z`;
 }
 
 /** Formats a time as `2026-11-21 04:04:04 +0000 UTC`, as in table columns. */
 export function goTime(atNs: number): string {
-  const t = wallTimeAt(atNs);
-  return `${t.year}-${pad2(t.month)}-${pad2(t.day)} ${pad2(t.hour)}:${pad2(t.minute)}:${pad2(t.second)} +0000 UTC`;
+  return `${formatDateTime(wallTimeAt(atNs))} +0000 UTC`;
 }
 
 /** Formats a time as RFC 3339 with all nine fractional digits, as in log lines. */

@@ -2,10 +2,9 @@
 import { SEC } from "../../engine/sim/sim.ts";
 import { daysFromCivil, EPOCH_SECONDS, formatCtime, wallTimeAt } from "../../engine/sim/wall-clock.ts";
 
-const WEEKDAYS = "Sunday Monday Tuesday Wednesday Thursday Friday Saturday".split(" ");
-const MONTHS = "January February March April May June July August September October November December".split(
-  " ",
-);
+export const WEEKDAYS = "Sunday Monday Tuesday Wednesday Thursday Friday Saturday".split(" ");
+export const MONTHS =
+  "January February March April May June July August September October November December".split(" ");
 
 const two = (n: number): string => String(n).padStart(2, "0");
 const blank = (n: number): string => String(n).padStart(2);

@@ -7,7 +7,7 @@ import { monitorNamespace } from "../../../engine/ctl/monitor.ts";
 import { inDevOf } from "../../../engine/ipv4/in-device.ts";
 import { in6DevOf } from "../../../engine/ipv6/inet6-device.ts";
 import { WaitQueue } from "../../../engine/sim/wait-queue.ts";
-import { formatCtime, wallTime } from "../../../engine/sim/wall-clock.ts";
+import { formatCtime, formatDateTime, wallTime } from "../../../engine/sim/wall-clock.ts";
 import { type IpFamily, ipFamily } from "../../../engine/wire/ip-address.ts";
 import { type Coroutine, waitFor } from "../../../host/process.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
@@ -162,8 +162,5 @@ function timeText({ timestamp }: IpOptions, { machine }: ToolContext): string {
   const time = wallTime(machine.kernel.sim);
   const micros = Math.floor(time.nanosecond / 1000);
   if (timestamp === "long") return `Timestamp: ${formatCtime(time)} ${micros} usec\n`;
-  const two = (value: number): string => String(value).padStart(2, "0");
-  const date = `${time.year}-${two(time.month)}-${two(time.day)}`;
-  const clock = `${two(time.hour)}:${two(time.minute)}:${two(time.second)}`;
-  return `[${date}T${clock}.${String(micros).padStart(6, "0")}] `;
+  return `[${formatDateTime(time, "T")}.${String(micros).padStart(6, "0")}] `;
 }

@@ -1,7 +1,7 @@
 /** Formats states and policies for `ip xfrm` (iproute2 6.1 ip/ipxfrm.c). */
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
-import { EPOCH_SECONDS, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
+import { formatDateTime, wallTimeOf } from "../../../engine/sim/wall-clock.ts";
 import { formatIp, type IpFamily, ipFamily } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_ICMP, IPPROTO_ICMPV6 } from "../../../engine/wire/ipv4.ts";
 import {
@@ -103,10 +103,7 @@ function limitText(limit: number): string {
 
 function timeText(seconds: number): string {
   if (seconds === 0) return "-";
-  const time = wallTimeAt((seconds - EPOCH_SECONDS) * 1e9);
-  const two = (n: number): string => String(n).padStart(2, "0");
-  const date = `${time.year}-${two(time.month)}-${two(time.day)}`;
-  return `${date} ${two(time.hour)}:${two(time.minute)}:${two(time.second)}`;
+  return formatDateTime(wallTimeOf(seconds));
 }
 
 function lifetimeText(limits: XfrmLimits, current: XfrmLifetime): string {

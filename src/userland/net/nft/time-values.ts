@@ -2,8 +2,7 @@
  * Parses and formats nft(8) times and tc class IDs: `1h30m`, `"17:00"`, `"2019-06-21 17:00:00"`, `1:10`
  * (src/datatype.c, src/meta.c).
  */
-import { SEC } from "../../../engine/sim/sim.ts";
-import { daysFromCivil, EPOCH_SECONDS, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
+import { daysFromCivil, formatDateTime, wallTimeOf } from "../../../engine/sim/wall-clock.ts";
 import { type Cursor, NftTextError, type Token } from "./tokens.ts";
 
 /** `root`, `none`, `1:10` */
@@ -47,8 +46,7 @@ export function readDate(token: Token): number {
 }
 
 export function dateText(seconds: number): string {
-  const { year, month, day, hour, minute, second } = wallTimeAt((seconds - EPOCH_SECONDS) * SEC);
-  return `"${year}-${two(month)}-${two(day)} ${two(hour)}:${two(minute)}:${two(second)}"`;
+  return `"${formatDateTime(wallTimeOf(seconds))}"`;
 }
 
 /** Joins the tokens of a class ID into one: `1:10`, `:beef`, `root`, 5. */

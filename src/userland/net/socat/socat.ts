@@ -4,7 +4,7 @@
  */
 
 import { SEC } from "../../../engine/sim/sim.ts";
-import { wallTime } from "../../../engine/sim/wall-clock.ts";
+import { formatDateTime, wallTime } from "../../../engine/sim/wall-clock.ts";
 import { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
 import { passFd } from "../../../host/fd-table.ts";
@@ -66,9 +66,7 @@ function parseSocat(argv: readonly string[], { ns }: ToolContext): SocatArgs {
 
 /** Formats an error line of socat's log. */
 function logLine({ machine, pid }: Process, text: string): string {
-  const { year, month, day, hour, minute, second } = wallTime(machine.kernel.sim);
-  const two = (n: number): string => String(n).padStart(2, "0");
-  const stamp = `${year}/${two(month)}/${two(day)} ${two(hour)}:${two(minute)}:${two(second)}`;
+  const stamp = formatDateTime(wallTime(machine.kernel.sim)).replaceAll("-", "/");
   return `${stamp} socat[${pid}] E ${text}\n`;
 }
 

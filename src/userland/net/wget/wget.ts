@@ -1,7 +1,7 @@
 /** GNU wget 1.21 for HTTP and HTTPS. */
 
 import { SEC } from "../../../engine/sim/sim.ts";
-import { wallTimeAt } from "../../../engine/sim/wall-clock.ts";
+import { formatDateTime, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { formatIp, type IpAddr, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { asciiBytes, fromByteString, toByteString } from "../../../host/ascii.ts";
@@ -56,11 +56,8 @@ function requestText({ options, headers }: WgetArgs, url: Url, from: number): st
   return `${[`${method} ${url.path} HTTP/1.1`, ...lines, ...more].map(toByteString).join("\r\n")}\r\n\r\n${body ?? ""}`;
 }
 
-const two = (value: number): string => String(value).padStart(2, "0");
-
 function clock(context: ToolContext): string {
-  const t = wallTimeAt(context.machine.kernel.sim.now);
-  return `${t.year}-${two(t.month)}-${two(t.day)} ${two(t.hour)}:${two(t.minute)}:${two(t.second)}`;
+  return formatDateTime(wallTimeAt(context.machine.kernel.sim.now));
 }
 
 /** Reports whether the output is standard output or /dev/null rather than a file. */

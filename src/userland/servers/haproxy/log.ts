@@ -3,12 +3,11 @@
  * stdout or stderr.
  */
 
-import { formatRfc3339, formatSyslog, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
+import { formatRfc3339, formatSyslog, MONTHS, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { formatSocketIp } from "../../../host/host-text.ts";
 import type { ConfigLine, Section } from "./config.ts";
 import type { ServedConnection } from "./proxies.ts";
 
-const MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
 const OUTPUT = /^(?:stdout|stderr|fd@[12])$/;
 const INFO = 6;
 /** Syslog facility numbers (RFC 3164). */

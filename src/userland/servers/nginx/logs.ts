@@ -2,7 +2,7 @@
  * nginx's access log, in its configured format, and its error log (ngx_http_log_module.c, core/ngx_log.c).
  */
 
-import { wallTimeAt } from "../../../engine/sim/wall-clock.ts";
+import { formatDateTime, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { fromByteString } from "../../../host/ascii.ts";
 import { WorkingFiles } from "../../../host/fs/working-files.ts";
 import { ERRNO_NUMBER, PathError, strerror } from "../../../util/errors.ts";
@@ -78,9 +78,7 @@ export class Logs {
   }
 
   readonly error: Log = (level, text) => {
-    const { year, month, day, hour, minute, second } = wallTimeAt(this.context.machine.kernel.sim.now);
-    const two = (n: number): string => String(n).padStart(2, "0");
-    const time = `${year}/${two(month)}/${two(day)} ${two(hour)}:${two(minute)}:${two(second)}`;
+    const time = formatDateTime(wallTimeAt(this.context.machine.kernel.sim.now)).replaceAll("-", "/");
     const { pid } = this.context.process;
     this.write(this.errorFile, `${time} [${level}] ${pid}#${pid}: *${++this.connections} ${text}\n`);
   };

@@ -2,6 +2,7 @@
 
 import { EPOCH_SECONDS, formatRfc3339, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { parseIp, parseIpPrefix } from "../../../engine/wire/ip-address.ts";
+import { logTime } from "../../../host/container/access-log.ts";
 import { formatSocketIp, inNetwork } from "../../../host/host-text.ts";
 import { headerOf } from "../../../host/http/http-message.ts";
 import { CIPHER_SUITE, schemeOf, tlsOf } from "../../../host/tls/session.ts";
@@ -10,17 +11,9 @@ import { settingOf } from "./scope.ts";
 import { type Directive, emerg } from "./syntax.ts";
 
 const VARIABLE = /\$(?:\{(\w+)\}|(\w+))/g;
-const MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
 const SEC = 1e9;
 
 const seconds = (ns: number): string => (ns / SEC).toFixed(3);
-
-/** Formats a time as `21/Nov/2026:04:00:07 +0000`. */
-function logTime(atNs: number): string {
-  const { year, month, day, hour, minute, second } = wallTimeAt(atNs);
-  const two = (n: number): string => String(n).padStart(2, "0");
-  return `${two(day)}/${MONTHS[month - 1]}/${year}:${two(hour)}:${two(minute)}:${two(second)} +0000`;
-}
 
 const now = ({ process }: Exchange): number => process.machine.kernel.sim.now;
 const header = ({ request }: Exchange, name: string): string => headerOf(request.headers, name) ?? "";

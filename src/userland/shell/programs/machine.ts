@@ -1,6 +1,6 @@
 /** Commands that describe the machine: nproc, printenv and uname (coreutils 9.1), and timedatectl. */
 
-import { wallTimeAt } from "../../../engine/sim/wall-clock.ts";
+import { DAYS, formatDateTime, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { getopt } from "../../text/utility.ts";
 import { type Builtin, syncBuiltin } from "../runtime/builtin.ts";
@@ -27,12 +27,8 @@ const printenv = syncBuiltin((shell, argv, io) => {
 
 const timedatectl = syncBuiltin((shell, argv, io) => {
   if (argv.some((word) => word !== "status")) throw new NotModelledError(`timedatectl ${argv.join(" ")}`);
-  const { year, month, day, hour, minute, second, weekday } = wallTimeAt(
-    shell.context.machine.kernel.sim.now,
-  );
-  const two = (n: number) => String(n).padStart(2, "0");
-  const names = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"];
-  const time = `${names[weekday]} ${year}-${two(month)}-${two(day)} ${two(hour)}:${two(minute)}:${two(second)}`;
+  const now = wallTimeAt(shell.context.machine.kernel.sim.now);
+  const time = `${DAYS[now.weekday]} ${formatDateTime(now)}`;
   const lines: readonly (readonly [string, string])[] = [
     ["Local time", `${time} UTC`],
     ["Universal time", `${time} UTC`],

@@ -4,7 +4,7 @@
  */
 
 import { MS, SEC } from "../../../engine/sim/sim.ts";
-import { wallTimeAt } from "../../../engine/sim/wall-clock.ts";
+import { formatCtime, MONTHS, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { userName } from "../../../host/fs/accounts.ts";
 import { sleep } from "../../../host/process.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
@@ -18,19 +18,11 @@ const two = (n: number): string => String(n).padStart(2, "0");
 const seconds = (ns: number): number => Math.floor(ns / SEC);
 const clock = (total: number): string =>
   `${two(Math.floor(total / 3600))}:${two(Math.floor(total / 60) % 60)}:${two(total % 60)}`;
-const MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
-const DAYS = "Sun Mon Tue Wed Thu Fri Sat".split(" ");
 
 /** Formats the start time, or the start date if it is more than a day ago. */
 function startOf({ startedNs }: ProcessRow, nowNs: number): string {
   const { hour, minute, day, month } = wallTimeAt(startedNs);
   return nowNs - startedNs < 86400 * SEC ? `${two(hour)}:${two(minute)}` : `${MONTHS[month - 1]}${two(day)}`;
-}
-
-function longStart({ startedNs }: ProcessRow): string {
-  const { year, month, day, weekday, hour, minute, second } = wallTimeAt(startedNs);
-  const date = `${DAYS[weekday]} ${MONTHS[month - 1]} ${String(day).padStart(2)}`;
-  return `${date} ${two(hour)}:${two(minute)}:${two(second)} ${year}`;
 }
 
 /** `[[DD-]HH:]MM:SS` */
@@ -73,7 +65,7 @@ const COLUMNS: Record<string, Column> = {
   s: column("S", 1, ({ stat }) => stat[0]),
   stime: column("STIME", 5, startOf),
   start_time: column("START", 5, startOf),
-  lstart: column("STARTED", -24, longStart),
+  lstart: column("STARTED", -24, ({ startedNs }) => formatCtime(wallTimeAt(startedNs))),
   time: column("TIME", -8, work),
   bsdtime: column(
     "TIME",

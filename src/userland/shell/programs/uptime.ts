@@ -1,5 +1,5 @@
 /** uptime of procps 4.0.2. */
-import { wallTimeAt } from "../../../engine/sim/wall-clock.ts";
+import { formatClock, formatDateTime, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { uptimeNs } from "../../procfs/kernel-files.ts";
 import { syncBuiltin } from "../runtime/builtin.ts";
@@ -34,11 +34,9 @@ export const uptime = syncBuiltin((shell, argv, io) => {
   if (unsupported !== undefined) throw new NotModelledError(`uptime ${unsupported}`);
   if (argv.includes("-p") || argv.includes("--pretty")) io.out.write(`${prettyTime(upNs / 1e9)}\n`);
   else if (argv.length > 0) {
-    const { year, month, day, hour, minute, second } = wallTimeAt(kernel.sim.now - upNs);
-    io.out.write(`${year}-${two(month)}-${two(day)} ${two(hour)}:${two(minute)}:${two(second)}\n`);
+    io.out.write(`${formatDateTime(wallTimeAt(kernel.sim.now - upNs))}\n`);
   } else {
-    const { hour, minute, second } = wallTimeAt(kernel.sim.now);
-    const clock = `${two(hour)}:${two(minute)}:${two(second)}`;
+    const clock = formatClock(wallTimeAt(kernel.sim.now));
     io.out.write(` ${clock} ${shortTime(upNs / 1e9)},  1 user,  load average: 0.00, 0.00, 0.00\n`);
   }
   return 0;

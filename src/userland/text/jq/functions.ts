@@ -1,7 +1,9 @@
 /** The natively implemented functions of jq (builtin.c). */
+
 import { daysFromCivil, EPOCH_SECONDS, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { utf8Encode } from "../../../util/utf8.ts";
+import { MONTHS, WEEKDAYS } from "../date-text.ts";
 import type { Ast } from "./ast.ts";
 import { FORMATS } from "./formats.ts";
 import { compare, dump, isArray, isObject, type Json, parseJson, typeOf } from "./json.ts";
@@ -99,11 +101,6 @@ function mktime(value: Json): Json {
   return daysFromCivil(year, month + 1, day) * 86400 + hour * 3600 + minute * 60 + Math.floor(second);
 }
 
-const DAYS = "Sunday Monday Tuesday Wednesday Thursday Friday Saturday".split(" ");
-const MONTHS = "January February March April May June July August September October November December".split(
-  " ",
-);
-
 function strftime(value: Json, format: Json): Json {
   const parts = (typeof value === "number" ? gmtime(value) : value) as number[];
   if (!isArray(parts)) return fail("strftime/1 requires parsed datetime inputs");
@@ -119,8 +116,8 @@ function strftime(value: Json, format: Json): Json {
     S: () => two(second),
     Z: () => "UTC",
     z: () => "+0000",
-    A: () => DAYS[weekday],
-    a: () => DAYS[weekday].slice(0, 3),
+    A: () => WEEKDAYS[weekday],
+    a: () => WEEKDAYS[weekday].slice(0, 3),
     B: () => MONTHS[month],
     b: () => MONTHS[month].slice(0, 3),
     j: () => String(dayOfYear + 1).padStart(3, "0"),
