@@ -2,11 +2,9 @@
  * Fields: source, destination, SPI, cipher with ICV length, key with salt. AES-GCM needs no separate
  * authentication.
  */
+import { toHex } from "../../util/bytes.ts";
 import { formatIp, ipFamily } from "../wire/ip-address.ts";
 import type { XfrmStateSpec } from "../xfrm/xfrm-state.ts";
-
-const hex = (bytes: Uint8Array): string =>
-  Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 
 function line({ saddr, daddr, spi, icvBits, key }: XfrmStateSpec, hasAddresses: boolean): string {
   const number = `0x${(spi >>> 0).toString(16).padStart(8, "0")}`;
@@ -16,7 +14,7 @@ function line({ saddr, daddr, spi, icvBits, key }: XfrmStateSpec, hasAddresses: 
     ...[saddr, daddr].map((addr) => (hasAddresses ? formatIp(addr) : "*")),
     number,
     cipher,
-    `0x${hex(key)}`,
+    `0x${toHex(key)}`,
     "NULL",
     "",
   ];

@@ -15,8 +15,8 @@ import { XFRM_POLICY_OUT, type XfrmPolicy, type XfrmPolicySpec } from "../../eng
 import { realSeconds, type XfrmState, type XfrmStateSpec } from "../../engine/xfrm/xfrm-state.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { contains, interfacesWith, namespaceOf, ownerOf } from "../../lab/network/underlay.ts";
-import { hex } from "../../userland/net/dig/dig-text.ts";
 import { policyIdText } from "../../userland/net/ip/ip-xfrm-format.ts";
+import { toHex } from "../../util/bytes.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { hasDecision } from "../failure/nat-rules.ts";
 import { objectAt, translatorAt } from "../failure/object.ts";
@@ -181,7 +181,7 @@ export function stateCopy(
   const lineWith = (key: Word): Word[] => [...start, state.algorithm, key, state.icvBits];
   const note = `Replace <key> with the key that \`ip xfrm state\` prints on ${peer} for the SPI ${spi}.`;
   const printed = step("ipsec", machine, id, lineWith(placeholder("key")));
-  return withStandIn(printed, lineWith(`0x${hex(state.givenKey ?? state.key)}`), note);
+  return withStandIn(printed, lineWith(`0x${toHex(state.givenKey ?? state.key)}`), note);
 }
 
 /** Finds that the machine lacks the state that the other end of the tunnel has for this direction. */

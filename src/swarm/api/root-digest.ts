@@ -6,6 +6,7 @@
 
 import { pem } from "../../host/tls/certificate.ts";
 import { primitives } from "../../host/tls/primitives.ts";
+import { toHex } from "../../util/bytes.ts";
 import { utf8Encode } from "../../util/utf8.ts";
 import { serialOf } from "../rpc/certificates.ts";
 
@@ -15,7 +16,7 @@ const SERIAL_BYTES = 20;
 /** Returns the SHA-256 digest of a root certificate in token form. */
 export function digestOf(root: Uint8Array): string {
   const hash = primitives.sha256(utf8Encode(pem("CERTIFICATE", root)));
-  return digestFrom(hex(hash));
+  return digestFrom(toHex(hash));
 }
 
 /** Converts a digest of 64 hex digits to token form. */
@@ -30,7 +31,7 @@ export function serialFor(digest: string): Uint8Array {
 
 /** Reports whether a token's `digest` identifies this root. */
 export function matchesDigest(root: Uint8Array, digest: string): boolean {
-  return hex(serialOf(root)) === hex(serialFor(digest)) || digestOf(root) === digest;
+  return toHex(serialOf(root)) === toHex(serialFor(digest)) || digestOf(root) === digest;
 }
 
 /** Converts a digest from token form to hex, as in error messages and the cluster object. */
@@ -39,6 +40,3 @@ export function fingerprint(digest: string): string {
   for (const digit of digest) value = value * 36n + BigInt(Number.parseInt(digit, 36));
   return value.toString(16).padStart(64, "0");
 }
-
-const hex = (bytes: Uint8Array): string =>
-  Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");

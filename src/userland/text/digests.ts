@@ -1,14 +1,13 @@
 /** md5sum, sha1sum, sha256sum, sha512sum of coreutils 9.1. */
+
 import { md5, sha1 } from "@noble/hashes/legacy.js";
 import { sha256, sha512 } from "@noble/hashes/sha2.js";
+import { toHex } from "../../util/bytes.ts";
 import { SysError, strerror } from "../../util/errors.ts";
 import { utf8Encode } from "../../util/utf8.ts";
 import { getopt, linesOf, type Utility, type UtilityContext } from "./utility.ts";
 
 type Digest = (bytes: Uint8Array) => Uint8Array;
-
-const hex = (bytes: Uint8Array): string =>
-  [...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join("");
 
 /** Implements `-c`: verifies the files named in a checksum list. */
 function check(name: string, list: string, digest: (path: string) => string, quiet: boolean) {
@@ -36,7 +35,7 @@ const checksumUtility =
       "--text": "t",
     });
     const sumOf = (path: string): string =>
-      hex(digest(utf8Encode(path === "-" ? context.stdin : context.read(path))));
+      toHex(digest(utf8Encode(path === "-" ? context.stdin : context.read(path))));
     const paths = operands.length === 0 ? ["-"] : operands;
     if (flags.has("c"))
       return check(name, paths.map((path) => context.read(path)).join(""), sumOf, flags.has("quiet"));

@@ -2,11 +2,13 @@
  * docker swarm ca (cli/command/swarm ca.go, progress/root_rotation.go): shows or rotates the swarm's root
  * certificate.
  */
+
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type Coroutine, sleep } from "../../../host/process.ts";
 import { p256Certificate } from "../../../host/tls/given-root.ts";
 import type { NodeObject } from "../../../swarm/api/objects.ts";
 import type { RootInfo } from "../../../swarm/manager/control-api.ts";
+import { toHex } from "../../../util/bytes.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { utf8Encode } from "../../../util/utf8.ts";
 import type { ToolOutput } from "../../command/tool.ts";
@@ -23,8 +25,7 @@ const NEEDS_CERTIFICATE =
   "to add an external CA with the current root CA certificate, use the `update` command instead";
 const ROTATION_FLAGS = ["ca-cert", "ca-key", "cert-expiry", "external-ca"] as const;
 
-const digestOf = (text: string): string =>
-  `sha256:${Array.from(sha256(utf8Encode(text)), (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
+const digestOf = (text: string): string => `sha256:${toHex(sha256(utf8Encode(text)))}`;
 
 /**
  * Counts of nodes with a certificate from the new root, and of nodes that trust the new root, which happens

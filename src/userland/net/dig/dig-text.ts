@@ -1,6 +1,7 @@
 /**
  * Formats the output of `dig`: the DNS message in columns (lib/dns/masterdump.c, message.c) and the banner.
  */
+
 import { formatIp4, formatIp6Words } from "../../../engine/wire/address.ts";
 import {
   DNS_AA,
@@ -19,6 +20,7 @@ import {
   type DnsRecord,
   dnsRcode,
 } from "../../../engine/wire/dns.ts";
+import { toHex } from "../../../util/bytes.ts";
 import type { DigArgs } from "./dig-args.ts";
 
 const VERSION = "9.18.49-1~deb12u3-Debian";
@@ -93,12 +95,8 @@ export function rdataText(data: DnsData): string {
     case "soa":
       return `${data.mname} ${data.rname} ${data.times.join(" ")}`;
     case "raw":
-      return `\\# ${data.bytes.length} ${hex(data.bytes).toUpperCase()}`;
+      return `\\# ${data.bytes.length} ${toHex(data.bytes).toUpperCase()}`;
   }
-}
-
-export function hex(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
 function recordLine(record: DnsRecord): string {
@@ -145,7 +143,7 @@ function optText(message: DnsMessage): string {
     const code = (bytes[at] << 8) | bytes[at + 1];
     const length = (bytes[at + 2] << 8) | bytes[at + 3];
     const value = bytes.subarray(at + 4, at + 4 + length);
-    text += code === 10 ? `; COOKIE: ${hex(value)} (good)\n` : `; OPT=${code}: ${hex(value)}\n`;
+    text += code === 10 ? `; COOKIE: ${toHex(value)} (good)\n` : `; OPT=${code}: ${toHex(value)}\n`;
     at += 4 + length;
   }
   return text;
