@@ -5,7 +5,7 @@
 
 import { SEC } from "../../engine/sim/sim.ts";
 import { EPOCH_SECONDS } from "../../engine/sim/wall-clock.ts";
-import { formatCidr, parseCidr } from "../../engine/wire/address.ts";
+import { type Cidr, formatCidr, parseCidr } from "../../engine/wire/address.ts";
 import { formatIp, parseIp } from "../../engine/wire/ip-address.ts";
 import { privateLabels } from "../rpc/private-text.ts";
 import { as, blob, type Fields, type Kind, long, message, oneOf, text, uint } from "../rpc/protobuf.ts";
@@ -44,11 +44,6 @@ export const address: Kind<number> = as(
   (addr: number) => (addr === 0 ? "" : formatIp(addr)),
   (value) => parseIp(value) ?? 0,
 );
-
-export interface Cidr {
-  readonly addr: number;
-  readonly prefixLen: number;
-}
 
 /** A prefix, encoded as `10.0.1.5/24`. A length of 0 means none. */
 export const cidr: Kind<Cidr> = as(

@@ -3,10 +3,10 @@
  * drivers/overlay/overlay.proto).
  */
 
-import { formatMac } from "../../engine/wire/address.ts";
+import { type Cidr, formatMac } from "../../engine/wire/address.ts";
 import { formatIp, parseIp } from "../../engine/wire/ip-address.ts";
 import { type Cacheable, type CodecCache, NO_CACHE } from "../../util/codec-cache.ts";
-import { address, type Cidr, cidr } from "../api/kinds.ts";
+import { address, cidr } from "../api/kinds.ts";
 import type { PortConfig } from "../api/objects.ts";
 import type { EndpointRecord, PeerRecord, TableEvent, TableName } from "../network/network-db.ts";
 import {

@@ -17,7 +17,7 @@ import { type Coroutine, waitFor } from "../../host/process.ts";
 import { closeSocket, openUdp } from "../../host/socket.ts";
 import { SysError, UsageError } from "../../util/errors.ts";
 import { readOptions } from "../command/options.ts";
-import type { Tool, ToolContext } from "../command/tool.ts";
+import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
 
 interface TracepathArgs {
   host: string;
@@ -25,12 +25,6 @@ interface TracepathArgs {
   maxHops: number;
   mtu: number;
   basePort: number;
-}
-
-interface TracepathResult {
-  readonly stdout: string;
-  readonly stderr: string;
-  readonly status: number;
 }
 
 const BASE_PORT = 44444;
@@ -200,7 +194,7 @@ function* traceHop(run: TraceRun, ttl: number): Coroutine<Outcome> {
   return outcome;
 }
 
-function* runTracepath(args: TracepathArgs, context: ToolContext): Coroutine<TracepathResult> {
+function* runTracepath(args: TracepathArgs, context: ToolContext): Coroutine<ToolOutput> {
   const addr = yield* destination(args, context);
   if (ipNeedsZone(addr)) rejectIp6(args.host);
   const sk = openUdp(context.process);
@@ -230,7 +224,7 @@ function* destination({ host, family }: TracepathArgs, context: ToolContext): Co
 }
 
 /** Unlike the real program, this one always prints numeric addresses. */
-export const tracepath: Tool<TracepathArgs, TracepathResult> = {
+export const tracepath: Tool<TracepathArgs, ToolOutput> = {
   name: "tracepath",
   parse: (argv) => parseTracepath(argv),
   run: runTracepath,

@@ -3,7 +3,8 @@
  * NetworkAttachment).
  */
 
-import { address, type Cidr, cidr, EXTENSION_FIELD, META } from "../../api/kinds.ts";
+import type { Cidr } from "../../../engine/wire/address.ts";
+import { address, cidr, EXTENSION_FIELD, META } from "../../api/kinds.ts";
 import { type NetworkExtras, VXLAN_ID_LIST } from "../../api/network-extras.ts";
 import type { NetworkObject } from "../../api/objects.ts";
 import { privateLabels } from "../../rpc/private-text.ts";

@@ -1,6 +1,7 @@
 /** Codecs for services (swarmkit api/objects.proto Service, api/specs.proto ServiceSpec). */
 
-import { address, type Cidr, cidr, duration, EXTENSION_FIELD, META, timestamp } from "../../api/kinds.ts";
+import type { Cidr } from "../../../engine/wire/address.ts";
+import { address, cidr, duration, EXTENSION_FIELD, META, timestamp } from "../../api/kinds.ts";
 import {
   DEFAULT_UPDATE,
   type JobStatus,

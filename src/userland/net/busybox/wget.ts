@@ -5,13 +5,14 @@ import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { formatIp, formatIpPort, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { asciiBytes, fromByteString, toByteString } from "../../../host/ascii.ts";
 import { type HttpResponse, readResponse } from "../../../host/http/client.ts";
-import { DEFAULT_PORTS, type Scheme } from "../../../host/http/http-message.ts";
+import { DEFAULT_PORTS } from "../../../host/http/http-message.ts";
 import { type Coroutine, work } from "../../../host/process.ts";
 import { closeSocket, connectTcp, sendTcp } from "../../../host/socket.ts";
 import { startTls } from "../../../host/tls/client.ts";
 import { type Errno, NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { Url } from "../curl/request.ts";
 import { keeperOf } from "../download.ts";
 import { formatUsage } from "../usage.ts";
 import { longOptionsUsage } from "../wget/args.ts";
@@ -29,13 +30,6 @@ interface WgetArgs {
   headers: string[];
   userAgent: string;
   body: string | null;
-}
-
-interface Url {
-  readonly scheme: Scheme;
-  readonly host: string;
-  readonly port: number;
-  readonly path: string;
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Collects the options of conntrack(8) 1.4.7 one by one. args.ts validates their combination. */
-import type { ConntrackFilter, Masked } from "../../../engine/ctl/conntrack.ts";
+import type { ConntrackFilter, Masked, NatTo } from "../../../engine/ctl/conntrack.ts";
 import { inetAton } from "../../../engine/libxtables/values.ts";
 import type { ConntrackEventType } from "../../../engine/netfilter/conntrack/ecache.ts";
 import { protoHasPorts, protoIsIcmp } from "../../../engine/netfilter/conntrack/tuple.ts";
@@ -12,7 +12,6 @@ import {
   EVENT_TYPES,
   looseNumber,
   loosePort,
-  type NatAddress,
   PROTOCOL_NAMES,
   parseAddress,
   parseCreateOnly,
@@ -51,8 +50,8 @@ export interface ParsedOptions {
   readonly createOnly: Map<string, number>;
   bufferBytes: number;
   state?: number;
-  srcNat?: NatAddress;
-  dstNat?: NatAddress;
+  srcNat?: NatTo;
+  dstNat?: NatTo;
   readonly filter: Filter;
   readonly given: Set<string>;
   warnings: string;

@@ -1,5 +1,5 @@
 /** Parsers for the option values of conntrack(8) 1.4.7: numbers, addresses and names. */
-import type { Masked } from "../../../engine/ctl/conntrack.ts";
+import type { Masked, NatTo } from "../../../engine/ctl/conntrack.ts";
 import { ip6NetHandles } from "../../../engine/libxtables/ip6-hosts.ts";
 import { leadingNumber } from "../../../engine/libxtables/names.ts";
 import { inetAton } from "../../../engine/libxtables/values.ts";
@@ -27,12 +27,6 @@ import {
 import { UsageError } from "../../../util/errors.ts";
 
 export const CONNTRACK_VERSION = "conntrack v1.4.7 (conntrack-tools)";
-
-/** The `ADDRESS[:PORT]` argument of -n, -g and -j. */
-export interface NatAddress {
-  readonly addr: Masked;
-  readonly port?: number;
-}
 
 export const PROTOCOLS: Readonly<Record<string, number>> = {
   tcp: IPPROTO_TCP,
@@ -134,7 +128,8 @@ export function parseProtocol(text: string): number {
   return proto;
 }
 
-export function parseNat(text: string): NatAddress {
+/** Parses the `ADDRESS[:PORT]` argument of -n, -g and -j. */
+export function parseNat(text: string): NatTo {
   const [address, port] =
     /^\[(.*)\](?::(.*))?$/.exec(text)?.slice(1) ?? (/:.*:/.test(text) ? [text] : text.split(":"));
   if (port === undefined) return { addr: parseAddress(address) };

@@ -25,12 +25,6 @@ import { icmp6ErrorText, icmpErrorText } from "../icmp-text.ts";
 import { type PingArgs, parsePing } from "./args.ts";
 import { OptionsText, requestOptions } from "./options.ts";
 
-interface PingResult {
-  readonly stdout: string;
-  readonly stderr: string;
-  readonly status: number;
-}
-
 /** The message for EACCES, which results from a broadcast address or a prohibit route. */
 const BROADCAST_HINT = "Do you want to ping broadcast? Then -b. If not, check your local firewall rules";
 /** Size of the IP and ICMP headers without options. */
@@ -272,7 +266,7 @@ function echoSocket(args: PingArgs, family: IpFamily, { process }: ToolContext):
 
 const PROBE_PORT = 1025;
 
-function* runPing(args: PingArgs, context: ToolContext): Coroutine<PingResult> {
+function* runPing(args: PingArgs, context: ToolContext): Coroutine<ToolOutput> {
   if (args.showVersion) return { stdout: VERSION, stderr: "", status: 0 };
   const [addr] = yield* resolveOrFail(
     args.host,
@@ -358,7 +352,7 @@ function lingerUntil(run: PingRun): number {
   return last + Math.min(wait, run.args.waitNs);
 }
 
-export const ping: Tool<PingArgs, PingResult> = {
+export const ping: Tool<PingArgs, ToolOutput> = {
   name: "ping",
   parse: (argv) => parsePing(argv),
   run: runPing,
@@ -373,7 +367,7 @@ export const ping: Tool<PingArgs, PingResult> = {
   },
 };
 
-export const ping6: Tool<PingArgs, PingResult> = {
+export const ping6: Tool<PingArgs, ToolOutput> = {
   ...ping,
   name: "ping6",
   parse: (argv) => parsePing(["-6", ...argv]),
