@@ -5,8 +5,8 @@ import { fault } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import { dumpedFlows, dumpedNetns } from "../../lab/dumped-netns.ts";
-import { dumpedFdb } from "../../lab/import/announced.ts";
 import { routableAddresses } from "../../lab/import/families.ts";
+import { entriesOf } from "../../lab/import/shared-links.ts";
 import type { Lab, MachineSpec } from "../../lab/lab.ts";
 import { ANYWHERE, publicExit, routersOf, translates } from "../../lab/network/translation.ts";
 import {
@@ -52,7 +52,7 @@ function hasReceivedVxlan(lab: Lab, { name, machine, dataPort }: ClusterNode): b
   return (
     dumpedFlows(lab, machine.hostNs).some(({ port }) => port === dataPort) ||
     dump.namespaces
-      .flatMap(dumpedFdb)
+      .flatMap((netns) => entriesOf(netns, "fdb"))
       .some(({ ifname, master, state }) => /^vxlan/.test(String(ifname)) && master !== undefined && !state)
   );
 }

@@ -8,15 +8,8 @@ import { DROP } from "../core/drop-reason.ts";
 import { RTN_BROADCAST, RTN_MULTICAST } from "../core/dst.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import { nfBridgeOf } from "../core/nf-bridge.ts";
-import {
-  hasConntrack,
-  IP_CT_ESTABLISHED_REPLY,
-  IP_CT_RELATED,
-  IP_CT_RELATED_REPLY,
-  IPSKB_FORWARDED,
-  type Skb,
-} from "../core/skb.ts";
-import { icmpSend } from "../ipv4/icmp.ts";
+import { hasConntrack, IPSKB_FORWARDED, type Skb } from "../core/skb.ts";
+import { attachConntrack, icmpSend } from "../ipv4/icmp.ts";
 import { ipBuildHeader, ipDefaultTtl, ipLocalOut, ipRouteMeHarder } from "../ipv4/ip-output.ts";
 import { ipv4Of } from "../ipv4/ipv4-net.ts";
 import { ipRouteOutput } from "../ipv4/route/route.ts";
@@ -207,9 +200,7 @@ function resetHeader(skb: Skb, old: Skb, tcp: number, flags: number): void {
  * Attaches the reply to the rejected packet's connection, in the opposite direction (nf_conntrack_attach).
  */
 function attachConnection(skb: Skb, old: Skb): void {
-  if (!hasConntrack(old)) return;
-  skb.ct = old.ct;
-  skb.ctInfo = old.ctInfo < IP_CT_ESTABLISHED_REPLY ? IP_CT_RELATED_REPLY : IP_CT_RELATED;
+  if (hasConntrack(old)) attachConntrack(skb, old);
 }
 
 /**

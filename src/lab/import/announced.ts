@@ -3,23 +3,17 @@
 import { isPrivateIp4, parseIp4 } from "../../engine/wire/address.ts";
 import { isIp6 } from "../../engine/wire/ip-address.ts";
 import { groupBy } from "../../util/group-by.ts";
-import type { DumpNetns, NodeDump } from "./dump.ts";
-import { ip4Addresses, isJson, jsonList, linksOf, type Values, values } from "./link-json.ts";
+import type { NodeDump } from "./dump.ts";
+import { ip4Addresses, linksOf } from "./link-json.ts";
 import { membershipOf } from "./membership.ts";
 import { rows } from "./names.ts";
 import { Problems } from "./problems.ts";
-import { macsOf } from "./shared-links.ts";
+import { entriesOf, macsOf } from "./shared-links.ts";
 
 export interface Announced {
   readonly address: number;
   /** For WireGuard, the port that its peers call, and the one that it listens on. */
   readonly ports?: readonly [outer: number, inner: number];
-}
-
-/** Returns the FDB entries of a namespace. The importer reports a malformed section. */
-export function dumpedFdb({ sections }: DumpNetns): Values[] {
-  const section = sections.get("fdb");
-  return section === undefined || !isJson(section) ? [] : jsonList(section, values, new Problems(""));
 }
 
 /** Returns the IPv4 addresses of a dump's host namespace. A host behind NAT may have its gateway's public one on `lo`, which is omitted. */
@@ -52,10 +46,12 @@ function endpointsOf(dump: NodeDump, others: readonly NodeDump[]): Announced[] {
 /** Returns, for each dump, the advertised address, the VTEP and the WireGuard endpoints by which the others know it, unless they are its own. */
 export function announcedAddresses(dumps: readonly NodeDump[]): Map<NodeDump, Announced[]> {
   const entries = dumps.flatMap((by) =>
-    by.namespaces.flatMap(dumpedFdb).flatMap(({ mac, dst }) => {
-      const address = parseIp4(String(dst));
-      return address === null ? [] : { by, mac: String(mac), address };
-    }),
+    by.namespaces
+      .flatMap((netns) => entriesOf(netns, "fdb"))
+      .flatMap(({ mac, dst }) => {
+        const address = parseIp4(String(dst));
+        return address === null ? [] : { by, mac: String(mac), address };
+      }),
   );
   return new Map(
     dumps.map((dump) => {

@@ -21,7 +21,7 @@ export interface DumpedNeighbour {
 }
 
 /** The importer reports a malformed section. */
-function entriesOf({ sections }: DumpNetns, name: string = "neigh"): Values[] {
+export function entriesOf({ sections }: DumpNetns, name: string = "neigh"): Values[] {
   const section = sections.get(name);
   return section === undefined || !isJson(section) ? [] : jsonList(section, values, new Problems(""));
 }

@@ -3,13 +3,12 @@
  * variables, validates the schema and merges multiple files.
  */
 import type { ComposeTraits } from "../../../swarm/profile/command-texts.ts";
-import { UsageError } from "../../../util/errors.ts";
 import type { DockerContext } from "../command.ts";
 import { absoluteName, readFile } from "../local-files.ts";
 import { composeYaml } from "./compose-yaml.ts";
 import { checkDeclared } from "./declared.ts";
 import { merged } from "./merge.ts";
-import { type Dict, isDict, normaliseService } from "./normalise.ts";
+import { type Dict, fail, isDict, normaliseService } from "./normalise.ts";
 import { COMPOSE } from "./schema.ts";
 import { schemaError } from "./schema-check.ts";
 import { type Environment, interpolated } from "./variables.ts";
@@ -57,10 +56,6 @@ const FORBIDDEN: Readonly<Record<string, string>> = {
   mem_limit: BY_DEPLOY,
   memswap_limit: BY_DEPLOY,
 };
-
-function fail(text: string): never {
-  throw new UsageError(text, 1);
-}
 
 /**
  * Reads and merges the Compose files. `interpolates` enables variable substitution. Throws UsageError with

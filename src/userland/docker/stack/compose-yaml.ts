@@ -11,10 +11,9 @@ import {
   type Tags,
 } from "yaml";
 import type { ComposeTraits } from "../../../swarm/profile/command-texts.ts";
-import { UsageError } from "../../../util/errors.ts";
 import { aliasProblem, yamlLengthProblem } from "../../../util/yaml-limits.ts";
 import { withIndentedContinuations } from "../../../util/yaml-text.ts";
-import { type Dict, isDict } from "./normalise.ts";
+import { type Dict, fail, isDict } from "./normalise.ts";
 import { duplicateKeyErrors, yamlErrorMessage } from "./yaml-errors.ts";
 
 const FLOAT = /^[-+]?(?:\.\d+|\d+(?:\.\d*)?)(?:[eE][-+]?\d+)?$/;
@@ -37,10 +36,6 @@ const plainTags = (tags: Tags, { yesIsBoolean: yesIsSwitch }: ComposeTraits): Ta
     const isFloat = tag.tag === "tag:yaml.org,2002:float" && tag.format === undefined;
     return [isFloat && tag.test?.test(".") === true ? ({ ...tag, test: FLOAT } as ScalarTag) : tag];
   });
-
-const fail = (text: string): never => {
-  throw new UsageError(text, 1);
-};
 
 /** Returns the first non-string mapping key and its path, or null if there is none. */
 function nonStringKey(node: unknown, path: string): { readonly path: string; readonly key: unknown } | null {

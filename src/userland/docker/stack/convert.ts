@@ -25,7 +25,17 @@ import type { ComposeFile } from "./compose-file.ts";
 import { environmentOf } from "./environment.ts";
 import { mountsOf } from "./mounts.ts";
 import type { StackNetwork } from "./networks.ts";
-import { bytesOf, type Dict, dictOf, durationOf, isDict, labelsOf, listOf, textsOf } from "./normalise.ts";
+import {
+  bytesOf,
+  type Dict,
+  dictOf,
+  durationOf,
+  fail,
+  isDict,
+  labelsOf,
+  listOf,
+  textsOf,
+} from "./normalise.ts";
 
 export const IMAGE_LABEL = "com.docker.stack.image";
 
@@ -34,10 +44,6 @@ export interface StackParts {
   /** Networks by their name in the Compose file. */
   readonly networks: ReadonlyMap<string, StackNetwork & { readonly id: string }>;
   filesOf(kind: "secret" | "config", service: Dict): readonly FileReference[];
-}
-
-function fail(text: string): never {
-  throw new UsageError(text, 1);
 }
 
 export function stackService(

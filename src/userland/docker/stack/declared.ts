@@ -1,10 +1,5 @@
 /** Checks on a Compose file that go beyond its schema (cli/compose/loader/loader.go). */
-import { UsageError } from "../../../util/errors.ts";
-import { type Dict, dictOf, isDict, listOf } from "./normalise.ts";
-
-const fail = (text: string): never => {
-  throw new UsageError(text, 1);
-};
+import { type Dict, dictOf, fail, isDict, listOf } from "./normalise.ts";
 
 /** The version 3.N from which `external: { name: … }` is deprecated. */
 const SINCE = { networks: 5, volumes: 4, secrets: 5, configs: 5 } as const;

@@ -1,6 +1,7 @@
 /**
  * Normalises values that have several spellings in a Compose file (cli/compose/loader transform functions).
  */
+import { UsageError } from "../../../util/errors.ts";
 import { parseDuration } from "../opts/flag-values.ts";
 import { ramBytes } from "../opts/resources.ts";
 import { shellWords } from "../opts/shell-words.ts";
@@ -86,3 +87,8 @@ export const durationOf = (value: unknown): number | undefined =>
   value === undefined || value === null ? undefined : parseDuration(String(value), "duration");
 
 export const bytesOf = (value: unknown): number => ramBytes(String(value)) ?? 0;
+
+/** Rejects a Compose file, as the docker client does. */
+export function fail(text: string): never {
+  throw new UsageError(text, 1);
+}

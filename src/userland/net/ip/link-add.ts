@@ -1,20 +1,17 @@
 /** `ip link add` (iproute2 6.1 ip/iplink.c, link_veth.c). */
 
 import { BRIDGE_OPTIONS } from "../../../engine/bridge/bridge-options.ts";
-import { IFF_ALLMULTI, IFF_PROMISC, type NetDevice } from "../../../engine/core/net-device.ts";
+import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { TUNNEL_KINDS } from "../../../engine/core/tunnel-kinds.ts";
 import {
   type LinkSpec,
   linkAdd,
   linkDel,
-  linkSetAllmulti,
-  linkSetFlag,
   linkSetGroup,
   linkSetMaster,
   linkSetMtu,
   linkSetNetns,
-  linkSetPromisc,
   linkSetUp,
 } from "../../../engine/ctl/link.ts";
 import { linkSetBridge } from "../../../engine/ctl/link-bridge.ts";
@@ -28,6 +25,7 @@ import { isIfname, type LinkRequest, macOf, parseLinkRequest } from "./link-args
 import { parseBridgeOptions } from "./link-bridge.ts";
 import { parseGre } from "./link-gre.ts";
 import { ipTunnelSettings, parseIpip } from "./link-iptnl.ts";
+import { applyFlags } from "./link-set.ts";
 import { parseVlan } from "./link-vlan.ts";
 import { parseVxlan } from "./link-vxlan.ts";
 import { VETH_USAGE } from "./usage.ts";
@@ -87,11 +85,7 @@ export function addLink(argv: readonly string[], family: IpFamily | 0, context: 
 function configureNewLink(dev: NetDevice, moveTo: NetNs | null, request: LinkRequest): void {
   if (request.group !== null) linkSetGroup(dev, request.group);
   if (moveTo !== null) linkSetNetns(dev, moveTo);
-  for (const [flag, on] of request.flags) {
-    if (flag === IFF_PROMISC) linkSetPromisc(dev, on);
-    else if (flag === IFF_ALLMULTI) linkSetAllmulti(dev, on);
-    else linkSetFlag(dev, flag, on);
-  }
+  applyFlags(dev, request);
   if (request.up === true) linkSetUp(dev);
   if (request.master) linkSetMaster(dev, request.master);
 }

@@ -72,11 +72,7 @@ function apply(dev: NetDevice, request: LinkRequest): void {
   if (request.group !== null) linkSetGroup(dev, request.group);
   if (request.name !== null && request.name !== dev.name) linkSetName(dev, request.name);
   if (request.alias !== null) linkSetAlias(dev, request.alias);
-  for (const [flag, on] of request.flags) {
-    if (flag === IFF_PROMISC) linkSetPromisc(dev, on);
-    else if (flag === IFF_ALLMULTI) linkSetAllmulti(dev, on);
-    else linkSetFlag(dev, flag, on);
-  }
+  applyFlags(dev, request);
   if (request.up !== null) (request.up ? linkSetUp : linkSetDown)(dev);
   if (request.master !== undefined) linkSetMaster(dev, request.master);
   if (request.carrier !== null) linkSetCarrier(dev, request.carrier);
@@ -110,4 +106,12 @@ function parseTypeOptions(kind: string, reader: ArgReader, context: ToolContext)
   if (kind !== "bridge") throw new NotModelledError(`ip link set type ${kind}`);
   const values = parseBridgeOptions(BRIDGE_OPTIONS, reader, context.ns);
   return (dev) => linkSetBridge(dev, values);
+}
+
+export function applyFlags(dev: NetDevice, request: LinkRequest): void {
+  for (const [flag, on] of request.flags) {
+    if (flag === IFF_PROMISC) linkSetPromisc(dev, on);
+    else if (flag === IFF_ALLMULTI) linkSetAllmulti(dev, on);
+    else linkSetFlag(dev, flag, on);
+  }
 }

@@ -1,8 +1,8 @@
 /** `tc filter`: the u32 (f_u32.c), fw (f_fw.c) and matchall classifiers. */
 import type { Filter, FilterList, U32Key } from "../../../engine/sched/filter.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
-import { NotModelledError, UsageError } from "../../../util/errors.ts";
-import { classIdText, parseClassId } from "./units.ts";
+import { NotModelledError } from "../../../util/errors.ts";
+import { classIdText, illegal, parseClassId } from "./units.ts";
 
 const PROTOCOLS: Readonly<Record<string, number>> = {
   ip: 0x0800,
@@ -22,10 +22,6 @@ const FIELDS: Readonly<Record<string, readonly [off: number, size: number]>> = {
   "ip dport": [22, 2],
   "ip icmp_type": [20, 1],
   "ip icmp_code": [21, 1],
-};
-
-const illegal = (what: string): never => {
-  throw new UsageError(`Illegal "${what}"`, 1);
 };
 
 function numberOf(text: string | undefined): number {

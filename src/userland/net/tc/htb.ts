@@ -1,7 +1,7 @@
 /** Parses and formats the HTB qdisc and its classes (q_htb.c). */
 import type { Htb, HtbClass, HtbOptions } from "../../../engine/sched/htb.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
-import { burstText, classIdText, parseRate, parseSize, rateText, ticksOf } from "./units.ts";
+import { burstText, classIdText, illegal, parseRate, parseSize, rateText, ticksOf } from "./units.ts";
 
 const TICK_NS = 64;
 const MTU = 1600;
@@ -11,9 +11,6 @@ const MAX_QUANTUM = 200_000;
 const requireNumber = (name: string, value: string | undefined): string => {
   if (value === undefined) throw new UsageError('Command line is not complete. Try option "help"', 255);
   return /^\d+$/.test(value) ? value : illegal(name);
-};
-const illegal = (name: string): never => {
-  throw new UsageError(`Illegal "${name}"`, 1);
 };
 
 /** Parses the qdisc's options. The default class is hexadecimal. */

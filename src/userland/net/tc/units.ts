@@ -126,3 +126,7 @@ export function classIdText(id: number): string {
   const minor = id & 0xffff;
   return `${(id >>> 16).toString(16)}:${minor === 0 ? "" : minor.toString(16)}`;
 }
+
+export const illegal = (what: string): never => {
+  throw new UsageError(`Illegal "${what}"`, 1);
+};

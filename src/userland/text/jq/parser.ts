@@ -3,6 +3,7 @@
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { MAX_NESTING } from "../../command/limits.ts";
 import type { Ast, Definition, Pattern } from "./ast.ts";
+import { boundBy } from "./patterns.ts";
 import { join, OPERATORS } from "./precedence.ts";
 import { isKeyword, type Token, Tokens } from "./tokens.ts";
 
@@ -377,12 +378,4 @@ export class Parser {
   }
 }
 
-/** Returns the variables that a pattern binds. */
-function namesOf(pattern: Pattern): string[] {
-  if (pattern.kind === "name") return [`$${pattern.name}`];
-  if (pattern.kind === "elements") return pattern.elements.flatMap(namesOf);
-  return pattern.members.flatMap(({ name, pattern: inner }) => [
-    ...(name === null ? [] : [`$${name}`]),
-    ...(inner === null ? [] : namesOf(inner)),
-  ]);
-}
+const namesOf = (pattern: Pattern): string[] => boundBy(pattern).map((name) => `$${name}`);

@@ -81,7 +81,8 @@ function* members(
   }
 }
 
-function boundBy(pattern: Pattern): string[] {
+/** Returns the variables that a pattern binds. */
+export function boundBy(pattern: Pattern): string[] {
   if (pattern.kind === "name") return [pattern.name];
   if (pattern.kind === "elements") return pattern.elements.flatMap(boundBy);
   return pattern.members.flatMap(({ name, pattern: inner }) => [
