@@ -83,19 +83,19 @@ test("resolves host names and the interface's broadcast address", () => {
 
 describe("rejects invalid filters with tcpdump's message", () => {
   test.each([
-    ["foo bar", "tcpdump: can't parse filter expression: syntax error", 1],
-    ["host foo", "tcpdump: unknown host 'foo'", 6],
-    ["port foo", "tcpdump: unknown port 'foo'", 6],
-    ["port", "tcpdump: can't parse filter expression: syntax error", 5],
-    ["net 10.0.0.1/24", 'tcpdump: non-network bits set in "10.0.0.1/24"', 5],
-    ["net 300.1.1.1", "tcpdump: invalid IPv4 address '300.1.1.1'", 5],
-    ["port 99999", "tcpdump: illegal port number 99999 > 65535", 6],
-    ["(port 80", "tcpdump: can't parse filter expression: syntax error", 9],
-    ["tcp[13] &", "tcpdump: can't parse filter expression: syntax error", 4],
-    ["len", "tcpdump: can't parse filter expression: syntax error", 1],
-    ["ip[0:3]=1", "tcpdump: data size must be 1, 2, or 4", 1],
-    ["tcp port 80 udp", "tcpdump: can't parse filter expression: syntax error", 13],
-  ])("%s", (filter, message, column) => {
+    ["foo bar", "tcpdump: can't parse filter expression: syntax error"],
+    ["host foo", "tcpdump: unknown host 'foo'"],
+    ["port foo", "tcpdump: unknown port 'foo'"],
+    ["port", "tcpdump: can't parse filter expression: syntax error"],
+    ["net 10.0.0.1/24", 'tcpdump: non-network bits set in "10.0.0.1/24"'],
+    ["net 300.1.1.1", "tcpdump: invalid IPv4 address '300.1.1.1'"],
+    ["port 99999", "tcpdump: illegal port number 99999 > 65535"],
+    ["(port 80", "tcpdump: can't parse filter expression: syntax error"],
+    ["tcp[13] &", "tcpdump: can't parse filter expression: syntax error"],
+    ["len", "tcpdump: can't parse filter expression: syntax error"],
+    ["ip[0:3]=1", "tcpdump: data size must be 1, 2, or 4"],
+    ["tcp port 80 udp", "tcpdump: can't parse filter expression: syntax error"],
+  ])("%s", (filter, message) => {
     let error: unknown = null;
     try {
       compileFilter(filter);
@@ -104,7 +104,6 @@ describe("rejects invalid filters with tcpdump's message", () => {
     }
     expect(error).toBeInstanceOf(FilterError);
     expect((error as FilterError).message).toBe(message);
-    expect((error as FilterError).column).toBe(column);
   });
 });
 

@@ -116,13 +116,13 @@ export class ArithmeticParser {
     return true;
   }
 
-  protected syntaxError(token = this.peek()): never {
-    throw new FilterError("can't parse filter expression: syntax error", token.column);
+  protected syntaxError(): never {
+    throw new FilterError("can't parse filter expression: syntax error");
   }
 
   protected number(): number {
     const token = this.next();
-    if (token.kind !== "number") this.syntaxError(token);
+    if (token.kind !== "number") this.syntaxError();
     return token.value;
   }
 
@@ -144,14 +144,14 @@ export class ArithmeticParser {
     const operators = isOperand ? GREEDY : LEVELS[level];
     let left = isOperand ? this.factor() : this.sum(level + 1);
     while (left !== null) {
-      const { text, column } = this.peek();
+      const { text } = this.peek();
       const operator = operators.get(text);
       if (operator === undefined) return left;
       this.at++;
       const right = this.sum(isOperand ? 0 : level + 1);
       if (right === null) return null;
       const error = operandError(text, right.first);
-      if (error !== null) throw new FilterError(error, column);
+      if (error !== null) throw new FilterError(error);
       left = apply(operator, left, right);
     }
     return null;
@@ -182,7 +182,7 @@ export class ArithmeticParser {
     if (this.accept(":")) {
       size = this.number();
       if (size !== 1 && size !== 2 && size !== 4) {
-        throw new FilterError("data size must be 1, 2, or 4", proto.column);
+        throw new FilterError("data size must be 1, 2, or 4");
       }
     }
     if (!this.accept("]")) this.syntaxError();
@@ -191,7 +191,7 @@ export class ArithmeticParser {
 }
 
 /** Compiles a load of `size` bytes at `index` in a protocol's header. */
-function loadOf({ text, column }: FilterToken, index: Arith, size: number): Pick<Arith, "value" | "has"> {
+function loadOf({ text }: FilterToken, index: Arith, size: number): Pick<Arith, "value" | "has"> {
   if (LINK_WORDS.has(text)) return { value: (f) => load(f, index.value(f), size), has: index.has };
   const network = ETHER_TYPES.get(text);
   if (network !== undefined) {
@@ -199,8 +199,8 @@ function loadOf({ text, column }: FilterToken, index: Arith, size: number): Pick
     return { value: (f) => loadPacket(f, index.value(f), size), has };
   }
   const transport = TRANSPORTS.get(text);
-  if (transport === undefined) throw new FilterError("can't parse filter expression: syntax error", column);
-  if (text === "esp" || text === "ah") throw new FilterError("unsupported index operation", column);
+  if (transport === undefined) throw new FilterError("can't parse filter expression: syntax error");
+  if (text === "esp" || text === "ah") throw new FilterError("unsupported index operation");
   const [protocol, type] = transport;
   if (type === ETH_P_IPV6)
     return {

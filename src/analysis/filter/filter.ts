@@ -116,7 +116,7 @@ class FilterParser extends ArithmeticParser {
     }
     const proto = this.protoWord();
     const cast = this.accept("broadcast") ? "broadcast" : this.accept("multicast") ? "multicast" : "";
-    if (cast !== "") return this.skipTags(this.cast(cast, proto, token.column));
+    if (cast !== "") return this.skipTags(this.cast(cast, proto));
     const direction = this.direction();
     const type = TYPE_WORDS.has(this.peek().text) ? this.next().text : "";
     if (direction !== null || type !== "") {
@@ -134,8 +134,7 @@ class FilterParser extends ArithmeticParser {
       const limit = this.number();
       return word === "less" ? (f) => f.length <= limit : (f) => f.length >= limit;
     }
-    if (word === "gateway")
-      throw new FilterError("'gateway' not supported in this configuration", this.peek().column);
+    if (word === "gateway") throw new FilterError("'gateway' not supported in this configuration");
     if (word === "vlan") return this.vlan();
     if (word === "stp") {
       this.at++;
@@ -148,9 +147,9 @@ class FilterParser extends ArithmeticParser {
 
   /** Parses `vlan [id]`, which shifts the offsets of the rest of the expression. */
   private vlan(): Test {
-    const { column } = this.next();
+    this.next();
     const id = this.peek().kind === "number" ? this.number() : -1;
-    if (id > MAX_VLAN) throw new FilterError(`VLAN tag ${id} greater than maximum ${MAX_VLAN}`, column);
+    if (id > MAX_VLAN) throw new FilterError(`VLAN tag ${id} greater than maximum ${MAX_VLAN}`);
     const test = this.skipTags(
       (f) => VLAN_TYPES.includes(etherType(f)) && (id < 0 || (loadPacket(f, 0, 2) & MAX_VLAN) === id),
     );
@@ -158,11 +157,11 @@ class FilterParser extends ArithmeticParser {
     return test;
   }
 
-  private cast(kind: string, proto: string, column: number): Test {
+  private cast(kind: string, proto: string): Test {
     const isLink = proto === "" || LINK_WORDS.has(proto);
     if (kind === "broadcast") {
       if (isLink) return (f) => matchMac(f, 0xffff, -1, "dst");
-      if (proto !== "ip") throw new FilterError("only link-layer/IP broadcast filters supported", column);
+      if (proto !== "ip") throw new FilterError("only link-layer/IP broadcast filters supported");
       const hostBits = ~this.env.netmask;
       const isAll = (bits: number) => bits === 0 || bits === hostBits;
       return (f) => etherType(f) === ETH_P_IP && isAll(loadPacket(f, 16, 4) & hostBits);
@@ -171,12 +170,12 @@ class FilterParser extends ArithmeticParser {
     if (proto === "ip") return (f) => etherType(f) === ETH_P_IP && loadPacket(f, 16, 1) >= 224;
     if (proto === "ip6") return (f) => etherType(f) === ETH_P_IPV6 && loadPacket(f, 24, 1) === 255;
     const links = "ethernet/FDDI/token ring/ARCNET/802.11/ATM LANE/Fibre Channel";
-    throw new FilterError(`link-layer multicast filters supported only on ${links}`, column);
+    throw new FilterError(`link-layer multicast filters supported only on ${links}`);
   }
 
   /** Parses an id that inherits the previous qualifiers, as in `port 80 or 443`. */
   private bareId(): Test {
-    if (this.last === null) throw new FilterError("syntax error in filter expression", this.peek().column);
+    if (this.last === null) throw new FilterError("syntax error in filter expression");
     return this.id(this.last);
   }
 
@@ -213,7 +212,7 @@ class FilterParser extends ArithmeticParser {
 
   private single(q: Qualifiers): Test {
     const token = this.next();
-    if (token.kind === "keyword" || token.kind === "symbol" || token.kind === "end") this.syntaxError(token);
+    if (token.kind === "keyword" || token.kind === "symbol" || token.kind === "end") this.syntaxError();
     if (token.kind === "address" || token.kind === "address6") {
       if (this.accept("/")) return netTest(q, token, this.number());
       if (token.kind === "address" && this.accept("mask")) {

@@ -4,13 +4,11 @@ import { parseIp6Words } from "../../engine/wire/address.ts";
 import { UsageError } from "../../util/errors.ts";
 import { CONSTANTS, KEYWORDS } from "./keywords.ts";
 
-/** A filter compilation error, with tcpdump's message and a 1-based column. */
+/** A filter compilation error, with tcpdump's message. */
 export class FilterError extends UsageError {
-  readonly column: number;
-  constructor(message: string, column: number) {
+  constructor(message: string) {
     super(`tcpdump: ${message}`, 1);
     this.name = "FilterError";
-    this.column = column;
   }
 }
 
@@ -20,7 +18,6 @@ export interface FilterToken {
   readonly text: string;
   /** Value of a number token. */
   readonly value: number;
-  readonly column: number;
 }
 
 const SPACE = /^[ \r\n\t]+/;
@@ -40,11 +37,11 @@ const PATTERNS: readonly (readonly [FilterToken["kind"], RegExp])[] = [
 ];
 
 /** Parses a number. A leading 0 means octal. */
-function numberValue(text: string, column: number): number {
+function numberValue(text: string): number {
   const isOctal = /^0[0-9]/.test(text);
-  if (isOctal && /[89]/.test(text)) throw new FilterError(`number ${text} contains non-octal digit`, column);
+  if (isOctal && /[89]/.test(text)) throw new FilterError(`number ${text} contains non-octal digit`);
   const value = isOctal ? Number.parseInt(text, 8) : Number(text);
-  if (value > 0xffffffff) throw new FilterError(`number ${text} overflows 32 bits`, column);
+  if (value > 0xffffffff) throw new FilterError(`number ${text} overflows 32 bits`);
   return value;
 }
 
@@ -58,27 +55,27 @@ function longest(rest: string): readonly [FilterToken["kind"], string] {
   return found;
 }
 
-function tokenAt(rest: string, column: number): FilterToken {
+function tokenAt(rest: string): FilterToken {
   const [kind, text] = longest(rest);
   const constant = CONSTANTS.get(text);
-  if (constant !== undefined) return { kind: "number", text, value: constant, column };
-  if (kind === "number") return { kind, text, value: numberValue(text, column), column };
+  if (constant !== undefined) return { kind: "number", text, value: constant };
+  if (kind === "number") return { kind, text, value: numberValue(text) };
   const symbol = kind === "end" ? SYMBOL.exec(rest)?.[0] : undefined;
-  if (symbol !== undefined) return { kind: "symbol", text: symbol, value: 0, column };
-  if (kind === "end") throw new FilterError("can't parse filter expression: syntax error", column);
-  return { kind: KEYWORDS.has(text) ? "keyword" : kind, text, value: 0, column };
+  if (symbol !== undefined) return { kind: "symbol", text: symbol, value: 0 };
+  if (kind === "end") throw new FilterError("can't parse filter expression: syntax error");
+  return { kind: KEYWORDS.has(text) ? "keyword" : kind, text, value: 0 };
 }
 
 /** Tokenizes an expression. Throws FilterError for an invalid character. */
 export function lexFilter(text: string): FilterToken[] {
   const tokens: FilterToken[] = [];
   for (let at = SPACE.exec(text)?.[0].length ?? 0; at < text.length; ) {
-    const token = tokenAt(text.slice(at), at + 1);
+    const token = tokenAt(text.slice(at));
     const isEscaped = token.text.startsWith("\\");
     tokens.push(isEscaped ? { ...token, text: token.text.slice(1) } : token);
     at += token.text.length;
     at += SPACE.exec(text.slice(at))?.[0].length ?? 0;
   }
-  tokens.push({ kind: "end", text: "", value: 0, column: text.length + 1 });
+  tokens.push({ kind: "end", text: "", value: 0 });
   return tokens;
 }
