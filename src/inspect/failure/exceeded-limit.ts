@@ -6,7 +6,9 @@ import { conditionsOn, RATES } from "../../lab/rules/conditions.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
 import { visitedRules } from "../../lab/rules/visits.ts";
 
-const limitsOf = (rule: RuleView) => conditionsOn(rule, ...RATES, "connlimit");
+/** A `recent` match that only looks an address up is a list of clients, and has their role first. */
+const limitsOf = (rule: RuleView) =>
+  conditionsOn(rule, ...RATES, "connlimit", "recent").filter(({ roles }) => !/^(src|dst)$/.test(roles[0]));
 
 /** Reports whether a rule admits or refuses packets by their rate, or by the number of connections. */
 export const isLimit = (rule: RuleView): boolean =>

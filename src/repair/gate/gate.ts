@@ -24,6 +24,7 @@ import {
   setOnlyOn,
 } from "../../inspect/fix/interface-guards.ts";
 import { isKind, RULE_KINDS, type Step } from "../../inspect/fix/remedy.ts";
+import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import { routesOf } from "../../inspect/reach/watch/routes.ts";
 import { purposeOf } from "../../inspect/registry.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
@@ -280,10 +281,9 @@ export function overreach(candidate: Candidate): string | undefined {
     deletedBans(candidate, one),
   );
   if (ban !== undefined)
-    return `it deletes rule ${positionText(ban)} on ${ban.ns.kernel.name}, which may be a ban`;
+    return `it deletes rule ${positionText(ban)} on ${placeOf(ban.ns)}, which may be a ban`;
   const [drop] = candidate.moves.flatMap((move) => openedDrop(candidate, move) ?? []);
-  if (drop !== undefined)
-    return `it opens all that rule ${positionText(drop)} on ${drop.ns.kernel.name} drops`;
+  if (drop !== undefined) return `it opens all that rule ${positionText(drop)} on ${placeOf(drop.ns)} drops`;
   const [weakening] = weakeningsOf(candidate);
   if (weakening === undefined)
     return (

@@ -172,6 +172,8 @@ export function dormantBan(
   const unread = now.filter(
     (one) =>
       mayBeBan(after, one) &&
+      // Rules that have overtaken another together keep their order.
+      !placed.includes(one) &&
       placed.some((rule) => !isDrop(rule) && precedes(rule, one) && covers(one, rule)),
   );
   return [...outdated, ...unread].find((rule) => sourcesOf(rule, freed).length > 0);
