@@ -121,10 +121,9 @@ function addresses(miss: Miss): Proposal[] {
   const moved = field.value.includes("/")
     ? formatIpPrefix(ipNetwork(address, prefix.prefixLen), prefix.prefixLen)
     : seen;
-  // A gateway is no client of its own rules.
-  const members = config
-    .within(field.value)
-    .filter(({ dev }) => dev.ns !== setting.ns || (field.role !== "src" && isHost(prefix)));
+  // A gateway is no client of its own rules, but a policy rule also routes its own packets.
+  const isForOwn = isHost(prefix) && (field.role !== "src" || setting.object.kind === "policy-rule");
+  const members = config.within(field.value).filter(({ dev }) => dev.ns !== setting.ns || isForOwn);
   const others = config.agreeing(field).filter(({ role }) => role !== "address" && role !== "gateway");
   const purpose = doubtful(bare(field.role, field.value));
   if (isUntranslated(miss)) return [[moved, USELESS]];

@@ -28,7 +28,7 @@ import { addedPolicyRules, addedRoutes } from "../settings/network-settings.ts";
 import { fieldsOf } from "../settings/setting.ts";
 import type { Finder } from "./correction.ts";
 import { atPackets, COSTS, completion } from "./correction.ts";
-import { isLoose } from "./marks.ts";
+import { bitsOf, isLoose } from "./marks.ts";
 
 /** Returns the marks or tables that some object has in one role, and none in the other. */
 const unpaired = (config: Configuration, ns: NetNs, role: Role, other: Role): string[] =>
@@ -143,7 +143,7 @@ const rulesForTables: Finder = ({ config }, { ns, before }) => {
 };
 
 /** An IPVS service or a policy rule waits for a mark that the packet does not get. */
-const marking: Finder = ({ config }, { ns, before, protocol, isReply, in: input }) => {
+const marking: Finder = ({ config }, { ns, before, protocol, isReply, in: input, marks }) => {
   const add = (match: string, target: string, predicate: string): Edit =>
     completion(
       objectAt(ns, "rule", target),
@@ -168,6 +168,8 @@ const marking: Finder = ({ config }, { ns, before, protocol, isReply, in: input 
         ]
       : [];
   return unpaired(config, ns, "mark", "new-mark").flatMap((mark) => {
+    // The user's rules have given the packet another mark in those bits.
+    if ((marks?.at(-1)?.after ?? 0) & bitsOf({ value: mark }).mask) return [];
     const predicate = `waits for the mark ${mark}, but no rule sets it`;
     // A virtual service is for all its clients. Nothing shows who else may take a special route.
     const isRouted = input !== "" && !config.in(ns).some(({ object }) => object.kind === "ipvs");

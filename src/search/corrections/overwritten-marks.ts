@@ -2,6 +2,7 @@
 
 import { isSameRule } from "../../inspect/failure/object.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
+import type { MarkChange } from "../../lab/rules/visits.ts";
 import type { Edit } from "../listers/edit.ts";
 import { type Field, fieldsOf, type ListedSetting, rewritten } from "../settings/setting.ts";
 import { COSTS, corrected, type Scene, titleOf } from "./correction.ts";
@@ -37,7 +38,7 @@ function skipping({ rule, text }: ListedSetting, test: Field): string {
 function overwrittenBy(
   { config, packets }: Scene,
   { ns, rule }: ListedSetting,
-): { test: Field; setter: RuleView | undefined } | undefined {
+): { test: Field; setter: RuleView | undefined; change: MarkChange } | undefined {
   if (rule === undefined) return undefined;
   const isMissed = (one: ListedSetting): boolean =>
     one.rule === undefined ||
@@ -51,28 +52,48 @@ function overwrittenBy(
       .filter(isMissed)
       .flatMap((one) => fieldsOf(one, "mark"))
       .find((one) => bitsOf(one).mark !== 0 && passesMark(one, before) && !passesMark(one, after));
-    if (test !== undefined) return { test, setter: marks[at - 1]?.rule };
+    if (test !== undefined) return { test, setter: marks[at - 1]?.rule, change: marks[at] };
   }
   return undefined;
 }
 
+/** Warns of an object that acts on the packet with its `old` mark, and no longer with the mark that an edit leaves it. */
+function withLostTest(edit: Edit, readers: readonly ListedSetting[], old: number, now: number): Edit {
+  const test = readers
+    .flatMap((one) => fieldsOf(one, "mark"))
+    .find((one) => passesMark(one, old) && !passesMark(one, now));
+  if (test === undefined) return edit;
+  const note = `The request then no longer has the mark ${hex(old)}, which ${titleOf(test)} tests.`;
+  return {
+    ...edit,
+    fault: { ...edit.fault, remedies: edit.fault.remedies.map((one) => ({ ...one, note })) },
+  };
+}
+
 export function overwriteEdit(scene: Scene, setting: ListedSetting): Edit | null {
-  const { test, setter } = overwrittenBy(scene, setting) ?? {};
-  if (test === undefined) return null;
+  const found = overwrittenBy(scene, setting);
+  if (found === undefined) return null;
+  const {
+    test,
+    setter,
+    change: { before, after },
+  } = found;
+  const settings = scene.config.in(setting.ns);
   const predicate = `overwrites the mark ${test.value}, which ${titleOf(test)} tests`;
   const listing = masked(setting, test);
-  if (listing !== undefined)
-    return corrected(setting, listing, predicate, {
-      cost: COSTS.useless / 2,
-      doubt: "the line may be meant to replace the whole mark",
-    });
+  if (listing !== undefined) {
+    const doubt = "the line may be meant to replace the whole mark";
+    const edit = corrected(setting, listing, predicate, { cost: COSTS.useless / 2, doubt });
+    return withLostTest(edit, settings, after, after | (before & bitsOf(test).mask));
+  }
   // A narrower rule after a general one is meant to override it.
-  const earlier = scene.config.in(setting.ns).find(({ rule }) => isSameRule(rule, setter));
+  const earlier = settings.find(({ rule }) => isSameRule(rule, setter));
   if (earlier !== undefined && includes(earlier, setting) && !includes(setting, earlier)) return null;
-  return corrected(setting, skipping(setting, test), predicate, {
+  const edit = corrected(setting, skipping(setting, test), predicate, {
     cost: COSTS.doubtful + COSTS.unlike,
     doubt: "the line may be meant to replace that mark",
   });
+  return withLostTest(edit, settings, after, before);
 }
 
 export const overwrittenMarks = (scene: Scene): Edit[] =>
