@@ -1,21 +1,32 @@
 /** Words what a fix opens, breaks and leaves failing. A warning starts in lower case, and has no final full stop. */
 
-import { formatIp } from "../engine/wire/ip-address.ts";
-import { distance, ipOfNumber, parseIpSpan } from "../engine/wire/ip-number.ts";
+import { formatIp, parseIp } from "../engine/wire/ip-address.ts";
+import { distance, ipNumber, ipOfNumber, parseIpSpan } from "../engine/wire/ip-number.ts";
 import type { Trail } from "../inspect/failure/trail.ts";
 import { REMOTE } from "../inspect/probe/probe.ts";
+import { fateOfSource, sourceFates, sourcesWith } from "../inspect/reach/source-fates.ts";
 import { placeOf } from "../inspect/reach/traced-rules.ts";
 import type { ReachChange } from "../inspect/reach/types.ts";
 import { isOpen, reachesSocket } from "../inspect/reach/wording.ts";
+import { namespacesOf } from "../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../lab/lab.ts";
-import { addressesIn, interfacesWith, isPrivate, namespaceOf, routeTo } from "../lab/network/underlay.ts";
-import { overlaps, subtract } from "../lab/rules/ranges.ts";
+import { actsAsRouter } from "../lab/network/named-hosts.ts";
+import {
+  addressesIn,
+  contains,
+  interfacesWith,
+  isPrivate,
+  namespaceAt,
+  namespaceOf,
+  routeTo,
+} from "../lab/network/underlay.ts";
+import { has, overlaps, prefixRange, subtract, union } from "../lab/rules/ranges.ts";
 import { distinct, groupBy } from "../util/group-by.ts";
 import { listText } from "../util/list-text.ts";
 import { placeText } from "../util/place-text.ts";
 import { hostOf, isGain } from "./gate/absent-access.ts";
 import { covers, isKeptOut } from "./gate/exposure.ts";
-import { type Clients, INTERNET, PUBLIC } from "./gate/stand-ins.ts";
+import { type Clients, INTERNET, PUBLIC, STRANGER } from "./gate/stand-ins.ts";
 import type { Effects } from "./trial/goal.ts";
 
 /** A larger range of addresses is named by its kind. */
@@ -124,6 +135,54 @@ const wasAllowed = ({ change, clients }: Opening): boolean =>
   !clients.some((one) => one === INTERNET || one.host === "outside") &&
   change.before.every((one) => reachesSocket(one) || !isKeptOut(one));
 
+/** Removes the neighbours of a server from an opening at another address if they can call that server directly. */
+function withoutNeighbours(lab: Lab, opening: Opening): Opening {
+  const { change, server, clients } = opening;
+  const { at, port } = change.after.find((one) => hostOf(one) === server && isOpen(one))!;
+  const ns = namespaceAt(lab, at);
+  const links = ns && port ? addressesIn(ns) : [];
+  if (links.some(({ addr }) => change.destinations.some((text) => has(parseIpSpan(text)!, ipNumber(addr)))))
+    return opening;
+  const direct = links.flatMap((link) => {
+    const subnet = prefixRange(link.addr, link.prefixLen);
+    if (!clients.some(({ addresses }) => subtract(addresses, subnet).length === 0)) return [];
+    const peer = namespacesOf(lab)
+      .flatMap(addressesIn)
+      .find(({ dev, addr }) => dev.ns !== ns && contains(link, addr) && !actsAsRouter(lab, dev.ns));
+    if (peer === undefined) return [];
+    const request = {
+      from: placeOf(peer.dev.ns),
+      source: peer.addr,
+      address: link.addr,
+      protocol: change.protocol,
+      port: port!,
+    };
+    const refused = sourcesWith(sourceFates(lab, request), ({ end }) => end === "filtered");
+    return [subtract(subnet, refused)];
+  });
+  return {
+    ...opening,
+    clients: clients.filter(({ addresses }) => subtract(addresses, union(direct)).length > 0),
+  };
+}
+
+/** A lab may lack the route back to other public addresses. No comparison then shows that they gain what a public subnet gains. */
+function admitsStrangers(lab: Lab, { connection, request, isCarrier }: Trail, server: string): boolean {
+  const [first] = request.hops;
+  const { protocol, address, dport: port } = connection;
+  if (isCarrier || isPrivate(first.before.saddr) || namespaceAt(lab, placeText(first)) === undefined)
+    return false;
+  const fates = sourceFates(lab, {
+    from: placeText(first),
+    source: first.before.saddr,
+    address,
+    protocol,
+    port,
+  });
+  const fate = fateOfSource(fates, parseIp(STRANGER)!);
+  return fate?.end === "arrives" && hostOf(fate) === server && fate.drop === undefined;
+}
+
 /** Returns a phrase such as `80/tcp of web to the internet` for each set of clients. */
 function openedTexts(all: readonly Opening[]): string[] {
   const services = groupBy(all, ({ port, server }) => `${port} ${server}`)
@@ -180,8 +239,17 @@ export function wordedEffects(
   const further = groupBy(all, ({ port, server }) => `${port} ${server}`)
     .filter((group) => !group.some((one) => called.includes(one)) && !group.every(wasAllowed))
     .flat();
-  const intended = openedTexts(distinct([...called, ...all]).filter((one) => !further.includes(one)));
-  const scope = intended.length === 0 ? undefined : `it opens ${intended.join("; and ")}`;
+  const meant = distinct([...called, ...all]).filter((one) => !further.includes(one));
+  const intended = openedTexts(meant.map((one) => withoutNeighbours(lab, one)));
+  const publics = called
+    .flatMap(({ clients }) => clients)
+    .filter(({ addresses }) => overlaps(addresses, PUBLIC));
+  const isUnbounded =
+    publics.some(({ host }) => host === undefined) &&
+    !publics.some(({ name }) => name.startsWith(INTERNET.name)) &&
+    admitsStrangers(lab, trails[0], called[0].server);
+  const rest = isUnbounded ? ", and no rule keeps out the rest of the internet" : "";
+  const scope = intended.length === 0 ? undefined : `it opens ${intended.join("; and ")}${rest}`;
   return {
     ...(scope && { scope }),
     warnings: [

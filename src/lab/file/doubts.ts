@@ -50,7 +50,7 @@ export function skippedInCallDoubt({ what, passage }: Omission): Doubt {
   const place = written ? `${written.file}:${written.first}: ` : "";
   return {
     kind: "not-modelled",
-    what: `${place}a script continued after something that is not modelled (${what})`,
+    what: `${place}a script used something that is not modelled (${what})`,
     remedy: "try that part on the real host, or skip it in a copy of the script",
   };
 }

@@ -125,7 +125,7 @@ test.each([
     "true\nlsns\ntrue",
     [
       expect.stringMatching(
-        /^not-modelled: up.sh:2: a script continued after something that is not modelled \(lsns.*; try that part on the real host, .*$/,
+        /^not-modelled: up.sh:2: a script used something that is not modelled \(lsns.*; try that part on the real host, .*$/,
       ),
     ],
   ],
