@@ -201,7 +201,7 @@ const EXCEPTIONS: Partial<Record<keyof typeof EXAMPLES, Cells>> = {
   Kubernetes: {
     reach: { both: [0, /open n2\/pod-traefik.* The path ends at traefik/] },
     diff: { both: [0, /Nothing changes for connections from client.* The path ends at traefik/] },
-    bench: { both: [0, /the path ends at traefik; .* use `load`/] },
+    bench: { both: [0, /the path ends at traefik; use `load`/] },
     "check --to": { both: [0, /path ends at traefik/] },
   },
   NAT: { check: { both: [2, /no machine is part of a swarm .* --to /] } },

@@ -44,7 +44,7 @@ const knocking = (seconds: number): string[] => [
 ];
 
 describe("a path", () => {
-  test("that needs a learned path MTU gets no advice of keepalives, which would not renew it", async () => {
+  test("that needs a learned path MTU fails, without the advice of keepalives, which would not renew it", async () => {
     const lab = `---
 segments: { lan: { subnet: 10.1.0.0/24 }, wan: { subnet: 203.0.113.0/24, mtu: 1400 }, dc: { subnet: 10.2.0.0/24 } }
 machines:
@@ -61,7 +61,9 @@ gw$ ip route replace 10.2.0.0/24 via 203.0.113.2
 a$ tracepath -n 10.2.0.10 >/dev/null
 ~~~
 `;
-    expect(await ask(2, lab, "check")).toMatch(/exceed the MTU 1400 .* To decide, remove that cause\./);
+    const answer = await ask(1, lab, "check");
+    expect(answer).toMatch(/Cause: mtu on ge .* exceed the MTU 1400/);
+    expect(answer).not.toContain("keepalive");
   });
 
   test.each<[string, string | null, string[], RegExp]>([

@@ -156,7 +156,7 @@ test("removes a rule only if that opens nothing else", () => {
 
 test.each([
   ["-g", "no-route on srv, confirmed", /does not have the virtual IP 10\.1\.0\.100/],
-  ["-m", "hairpin on lb, confirmed", /^lb translates the destination/],
+  ["-m", "no-route on srv, confirmed", /^lb translates the destination.* default route of srv/],
 ])("explains an IPVS real server (%s) that is not set up for its director", (method, cause, message) => {
   const director = `lb$ ip addr add 10.1.0.100/32 dev eth0; ipvsadm -A -t 10.1.0.100:80; ipvsadm -a -t 10.1.0.100:80 -r 10.1.0.10 ${method}`;
   const { found, causes } = explain([WEB, director], "out", curl("10.1.0.100"));

@@ -75,7 +75,7 @@ test("a request for a machine that is diverted to a proxy is undecided", () => {
 
 test("a server that ends during the check leaves rows and assertions undecided", () => {
   expect(
-    check(["srv$ timeout 100 nc -lk -p 82 &"], { to: "srv:82", minConnections: 1, minRate: 1 }),
+    check(["srv$ timeout 100 nc -lk -p 82 & sleep 0.1"], { to: "srv:82", minConnections: 1, minRate: 1 }),
   ).toMatchObject({
     verdict: "undecided",
     path: {
