@@ -28,11 +28,6 @@ export class Ring<T> {
     return item;
   }
 
-  /** Returns the element at `index`, counted from the oldest. */
-  at(index: number): T | undefined {
-    return index < this.length ? this.items[(this.head + index) & (this.items.length - 1)] : undefined;
-  }
-
   private grow(): void {
     const old = this.items;
     const size = old.length;

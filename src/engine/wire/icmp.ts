@@ -27,19 +27,13 @@ export const ICMP_PROT_UNREACH = 2;
 export const ICMP_PORT_UNREACH = 3;
 export const ICMP_FRAG_NEEDED = 4;
 export const ICMP_SR_FAILED = 5;
-export const ICMP_NET_UNKNOWN = 6;
-export const ICMP_HOST_UNKNOWN = 7;
-export const ICMP_HOST_ISOLATED = 8;
 export const ICMP_NET_ANO = 9;
 export const ICMP_HOST_ANO = 10;
-export const ICMP_NET_UNR_TOS = 11;
-export const ICMP_HOST_UNR_TOS = 12;
 export const ICMP_PKT_FILTERED = 13;
 export const ICMP_PREC_VIOLATION = 14;
 export const ICMP_PREC_CUTOFF = 15;
 
 /** Codes of ICMP_REDIRECT. */
-export const ICMP_REDIR_NET = 0;
 export const ICMP_REDIR_HOST = 1;
 
 /** Codes of ICMP_TIME_EXCEEDED. */

@@ -174,7 +174,6 @@ describe("Ring", () => {
             model.push(step);
           }
           expect(ring.length).toBe(model.length);
-          expect(ring.at(0)).toBe(model[0]);
         }
       }),
     );
