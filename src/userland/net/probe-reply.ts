@@ -22,7 +22,7 @@ import { ipBaseHeaderLen, ipDaddr, ipHeaderLen, ipProtocol, ipSaddr, ipTtl } fro
 import { type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
 
 /** A reply with the type and code of ICMP. An ICMPv6 code without a counterpart is negated. */
-interface IcmpReply {
+export interface IcmpReply {
   readonly from: IpAddr;
   readonly type: number;
   readonly code: number;

@@ -32,7 +32,7 @@ import { closeSocket, openRaw, openUdp } from "../../../host/socket.ts";
 import { SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
-import { readProbeReply } from "../probe-reply.ts";
+import { type IcmpReply, readProbeReply } from "../probe-reply.ts";
 import { formatUsage } from "../usage.ts";
 import { busyboxAddress, busyboxNumber } from "./lib.ts";
 
@@ -116,17 +116,6 @@ function parse(argv: readonly string[], { machine }: ToolContext): TracerouteArg
   return args;
 }
 
-/** The ICMP response to a probe. */
-interface ProbeReply {
-  readonly from: number;
-  readonly type: number;
-  readonly code: number;
-  /** Next-hop MTU of "fragmentation needed". */
-  readonly info: number;
-  readonly ttl: number;
-  readonly atNs: number;
-}
-
 class Tracer {
   readonly args: TracerouteArgs;
   readonly addr: number;
@@ -169,7 +158,7 @@ class Tracer {
   }
 
   /** Sends a probe and waits for its response. Returns null on timeout. */
-  *probe(ttl: number): Coroutine<ProbeReply | null> {
+  *probe(ttl: number): Coroutine<IcmpReply | null> {
     const seq = ++this.seq;
     const data = new Uint8Array(this.args.length - ipBaseHeaderLen(this.addr) - 8);
     data[0] = seq & 0xff;
@@ -202,7 +191,7 @@ class Tracer {
   }
 
   /** Returns the response if the ICMP packet belongs to probe `seq`, or null. */
-  private match(packet: RawPacket, seq: number): ProbeReply | null {
+  private match(packet: RawPacket, seq: number): IcmpReply | null {
     const reply = readProbeReply(packet);
     if (reply === null) return null;
     const { view } = packet;
@@ -220,7 +209,7 @@ class Tracer {
  * Returns the annotation for a response. `end` means that the target was reached, and `unreachable` that the
  * path ends here.
  */
-function verdict(reply: ProbeReply): { text: string; end: boolean; unreachable: boolean } {
+function verdict(reply: IcmpReply): { text: string; end: boolean; unreachable: boolean } {
   if (reply.type === ICMP_TIME_EXCEEDED) return { text: "", end: false, unreachable: false };
   if (reply.type === ICMP_ECHOREPLY)
     return { text: reply.ttl <= 1 ? " !" : "", end: true, unreachable: false };
