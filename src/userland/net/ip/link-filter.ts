@@ -20,7 +20,7 @@ import type { Cidr } from "../../../engine/wire/address.ts";
 import { type IpFamily, ipInPrefix } from "../../../engine/wire/ip-address.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { fnmatch } from "../../../util/fnmatch.ts";
-import { InetReader, invarg, SCOPES } from "./args.ts";
+import { InetReader, invarg, isCommand, SCOPES } from "./args.ts";
 import { parseGroup } from "./link-args.ts";
 
 export interface LinkFilter {
