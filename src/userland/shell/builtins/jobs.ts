@@ -65,20 +65,23 @@ const wait: Builtin = function* (shell, argv, io) {
   }
 };
 
+/** Returns the job with the number of a word such as `%1`. */
+const jobOf = ({ state }: RunningShell, word: string): Process | undefined =>
+  [...state.jobs].find(([, number]) => word[0] === "%" && Number(word.slice(1)) === number)?.[0];
+
 function* waitForJobs(shell: RunningShell, argv: readonly string[], io: Io): Coroutine<number> {
-  const { jobs } = shell.state;
+  const jobs = [...shell.state.jobs.keys()];
   if (argv[0] === "-n") {
     while (jobs.length > 0 && jobs.every((job) => job.exitStatus === null))
       yield { queues: jobs.map((job) => job.exited) };
-    const ended = jobs.findIndex((job) => job.exitStatus !== null);
-    return ended < 0 ? 127 : jobs.splice(ended, 1)[0].exitStatus!;
+    const ended = jobs.find((job) => job.exitStatus !== null);
+    if (ended !== undefined) shell.state.jobs.delete(ended);
+    return ended?.exitStatus ?? 127;
   }
   const words = argv.filter((word) => !word.startsWith("-"));
   let status = 0;
   for (const word of words.length === 0 ? jobs.map((job) => String(pidOf(shell.context, job))) : words) {
-    const job = word.startsWith("%")
-      ? jobs[Number(word.slice(1)) - 1]
-      : jobs.find((candidate) => pidOf(shell.context, candidate) === Number(word));
+    const job = jobOf(shell, word) ?? jobs.find((one) => pidOf(shell.context, one) === Number(word));
     const before = shell.state.reaped.get(Number(word));
     if (job === undefined && before !== undefined) {
       status = before;
@@ -91,7 +94,7 @@ function* waitForJobs(shell: RunningShell, argv: readonly string[], io: Io): Cor
     }
     while (job.exitStatus === null) yield { queues: [job.exited] };
     status = words.length > 0 ? job.exitStatus : 0;
-    jobs.splice(jobs.indexOf(job), 1);
+    shell.state.jobs.delete(job);
     shell.state.reaped.set(pidOf(shell.context, job), job.exitStatus);
   }
   return status;
@@ -132,10 +135,11 @@ const signalTo = syncBuiltin((shell, argv, io) => {
       2,
     );
   for (const target of targets) {
-    const job = target.startsWith("%") ? shell.state.jobs[Number(target.slice(1)) - 1] : undefined;
+    const job = jobOf(shell, target);
     const pid = Math.abs(job === undefined ? Number(target) : pidOf(shell.context, job));
     if (Number.isNaN(pid)) {
-      io.err.write(`${shell.prefix()}kill: ${target}: arguments must be process or job IDs\n`);
+      const problem = /^%\d+$/.test(target) ? "no such job" : "arguments must be process or job IDs";
+      io.err.write(`${shell.prefix()}kill: ${target}: ${problem}\n`);
       status = 1;
       continue;
     }
@@ -164,12 +168,13 @@ const kill: Builtin = function* (shell, argv, io, run) {
 };
 
 const jobs = syncBuiltin((shell, argv, io) => {
-  const running = shell.state.shownJobs.filter((job) => job.exitStatus === null);
+  const { shownJobs } = shell.state;
+  const running = [...shownJobs.keys()].filter((job) => job.exitStatus === null);
   for (const job of running)
     io.out.write(
       argv.includes("-p")
         ? `${pidOf(shell.context, job)}\n`
-        : `[${running.indexOf(job) + 1}]${job === running.at(-1) ? "+" : job === running.at(-2) ? "-" : " "}  Running                 ${job.argv?.join(" ") ?? job.comm} &\n`,
+        : `[${shownJobs.get(job)}]${job === running.at(-1) ? "+" : job === running.at(-2) ? "-" : " "}  Running                 ${job.argv?.join(" ") ?? job.comm} &\n`,
     );
   return 0;
 });

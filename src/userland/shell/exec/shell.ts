@@ -296,7 +296,7 @@ export class Shell implements RunningShell, ParameterContext {
         for (const pipe of held) pipe.release();
       }
     });
-    this.state.jobs.push(setJobCommandLine(child.process, list));
+    this.state.addJob(setJobCommandLine(child.process, list));
     if (this.context.userland === undefined)
       this.context.programs?.noteChange({
         kind: "process",

@@ -81,7 +81,7 @@ export function processRows(shell: RunningShell): ProcessRow[] {
       hasTerminal,
       stat: leads
         ? (DOCKER_STATS[process.comm] ?? "Ss")
-        : ancestors.some((one) => state.jobs.includes(one))
+        : ancestors.some((one) => state.jobs.has(one))
           ? "S"
           : "S+",
       startedNs,

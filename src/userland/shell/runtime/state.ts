@@ -76,10 +76,10 @@ export class ShellState {
   positional: readonly string[] = ["bash"];
   /** `$?` */
   status = 0;
-  /** Background jobs that `wait` has not reaped. */
-  readonly jobs: Process[] = [];
+  /** Background jobs that `wait` has not reaped, with their numbers; NaN for one that was freed. */
+  readonly jobs = new Map<Process, number>();
   /** Jobs of the parent shell, which `$(jobs -p)` lists. */
-  private outerJobs: readonly Process[] = [];
+  private outerJobs: ReadonlyMap<Process, number> = this.jobs;
   /** Exit statuses of the jobs that `wait` has reaped, by PID. */
   readonly reaped = new Map<number, number>();
   /** `$!` */
@@ -186,8 +186,18 @@ export class ShellState {
     return texts;
   }
 
-  get shownJobs(): readonly Process[] {
-    return this.jobs.length > 0 ? this.jobs : this.outerJobs;
+  get shownJobs(): ReadonlyMap<Process, number> {
+    return this.jobs.size > 0 ? this.jobs : this.outerJobs;
+  }
+
+  /** An ended job frees its number when bash reports it, which a script does only after a signal. */
+  addJob(job: Process): void {
+    let highest = 0;
+    for (const [old, number] of this.jobs)
+      if (old.exitStatus === null || ((this.isScript || this.lenient) && old.killedBy === 0))
+        highest = number;
+      else this.jobs.set(old, Number.NaN);
+    this.jobs.set(job, highest + 1);
   }
 
   /** True if execution continues after a feature that is not modelled. */
