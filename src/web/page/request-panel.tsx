@@ -5,7 +5,7 @@ import { PathSummary } from "../../report/page/path-summary.tsx";
 import type { Selection } from "../../report/page/selection.ts";
 import { type CaptureView, OUTCOME_LABELS } from "../../report/page/view.ts";
 import type { RequestSummary } from "../messages.ts";
-import { nextGuideIndex } from "../work.ts";
+import { commandsOf, nextGuideIndex } from "../work.ts";
 import { unfolded } from "./command-text.tsx";
 import { FixPanel, inPageTerms } from "./fix-panel.tsx";
 import type { LabClient } from "./lab-client.ts";
@@ -129,12 +129,16 @@ function Outcome({ client, summary: { id, state } }: SummaryProps) {
   );
 }
 
-/** Offers the commands that the guide runs before its first request, if they have not all run. */
+/** Offers the commands that the guide runs before its first request, unless the user has run them or the like. */
 function MissingSetup({ client, summary }: SummaryProps) {
   const { guide, work } = client.state;
   const first = guide.findIndex(({ isRequest }) => isRequest);
   const index = (first < 0 ? guide.length : first) - 1;
-  if (nextGuideIndex(work.journal) > index) return null;
+  const missing = guide.slice(nextGuideIndex(work.journal), index + 1);
+  const typed = commandsOf(work.journal).filter((entry) => entry.index < 0);
+  const starts = missing.map(({ command }) => command.split(" ", 2).join(" "));
+  if (missing.length === 0 || typed.some(({ command }) => starts.some((one) => command.includes(one))))
+    return null;
   const run = () => {
     client.post({ kind: "run-guide", index });
     client.post({ kind: "repeat", request: summary.id, fix: [] });
