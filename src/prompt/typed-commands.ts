@@ -13,21 +13,21 @@ const LOOP = /\bdone\s*$/;
 const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
 /**
- * Returns a command line that gets a signal after `seconds`, and exits with its own status. A loop gets SIGTERM instead
+ * Returns a command line that gets SIGINT after `seconds`, and exits with its own status. A loop gets SIGTERM instead
  * and exits with 0, so that it is judged by its packets.
  */
-export function withTimeLimit(text: string, seconds: number, signal = "INT"): string {
+export function withTimeLimit(text: string, seconds: number): string {
   const isList = /[;|&\n]/.test(text);
   // A new shell lacks the variables that are not exported.
   const names = new Set(isList ? text.match(/(?<=\$\{?)[A-Za-z_]\w*/g) : []);
   const timeout = `${[...names].map((name) => `${name}="$${name}" `).join("")}timeout`;
   const command = isList ? `sh -c ${quoted(text)}` : text;
   if (LOOP.test(text)) return `${timeout} ${seconds} ${command}; true`;
-  return `${timeout} --preserve-status -s ${signal} ${seconds} ${command}`;
+  return `${timeout} --preserve-status -s INT ${seconds} ${command}`;
 }
 
 /** Returns a command that prints the lines which the user typed for a program. */
-export const printing = (lines: readonly string[]): string => `printf %s ${lines.map(quoted).join(" ")}`;
+const printing = (lines: readonly string[]): string => `printf %s ${lines.map(quoted).join(" ")}`;
 
 export class TypedCommands {
   private readonly run: LabFileRun;

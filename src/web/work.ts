@@ -31,11 +31,13 @@ const COMMAND = z.object({
   /** Its index among the commands of the lab file, or -1 if it was typed. */
   index: z.number(),
   atNs: z.number(),
+  /** When the machine began it, which `trace` delays. */
+  startNs: z.optional(z.number()),
   /** While it runs, the time that it has reached. */
   endNs: z.number(),
   /** The length of the journal at its end, which orders events of the same time; null while it runs. */
   endIndex: z.nullable(z.number()),
-  /** Its exit status if it was used incorrectly, and otherwise 0. */
+  /** Its exit status if it was used incorrectly or not found, and otherwise 0. */
   misuseStatus: z.number(),
 });
 

@@ -25,6 +25,12 @@ function outputOfCommands(user: User): string {
   return run.results.map(({ result }) => result.text).join("");
 }
 
+/** Returns the results in a terminal's text, without its prompts and typed lines. */
+const resultsIn = (text: string) =>
+  text
+    .replaceAll("^C", "")
+    .match(/^(?:got|state|curl:|Hostname:|RemoteAddr:|\[\d\].|\d+ (?:bytes|packets?)|[\d:.]+ IP) .*/gm);
+
 describe("overlapping commands", () => {
   const lab = newWork({ ...WORK, text: WORK.text.replace("  b:", "  c: { lan: 10.0.0.3 }\n  b:") });
 
@@ -53,13 +59,17 @@ describe("overlapping commands", () => {
       "@lab crash c",
       "@lab boot c",
       "if then",
+      "pnig",
+      "sleep 1; x=$RANDOM; cd /tmp",
+      "echo state $? $x $PWD $!",
+      "jobs; kill %1",
     ];
     return lines[random.below(lines.length)];
   }
 
   test.each(
     Array.from({ length: Number(process.env["SEEDS"] ?? 12) }, (_, seed) => seed),
-  )("give the same transcripts and captures after a replay, seed %i", async (seed) => {
+  )("give the same transcripts and captures after a replay, and outputs in the lab file, seed %i", async (seed) => {
     const random = new Prng(seed, "keys");
     const user = new User(lab);
     const machines = ["a", "b", "c"];
@@ -85,6 +95,13 @@ describe("overlapping commands", () => {
     expect(screens(again)).toEqual(screens(user));
     expect(capture(again).equals(capture(user))).toBe(true);
     expect(again.status.requests).toEqual(user.status.requests);
+    const text = download(user, { kind: "save-commands" }) as string;
+    const copy = new LabFileRun(loadLabFile("commands.md", text), { traces: false, recordRun: false });
+    const printed = machines.map(() => "");
+    for (const [i, name] of machines.entries())
+      copy.live.watchTerminal(name, (output) => (printed[i] += output));
+    copy.run();
+    expect(printed.map(resultsIn), text).toEqual(screens(user).map(resultsIn));
     // A replay may notice earlier that a command has ended, and then stores its own journal.
     if (again.last("journal") !== undefined)
       expect(screens(new User(again.stored(lab)))).toEqual(screens(user));
@@ -150,6 +167,38 @@ test("the lab file has typed input and Ctrl-C at their times", async () => {
   expect(text).toContain("it's early\n");
   expect(text).not.toContain("late");
   expect(text).toContain("4 packets transmitted");
+});
+
+test("overlapping commands keep their shell's state and job numbers in the lab file", async () => {
+  const user = new User();
+  await user.type("b", "sleep 1; X=after; cd /tmp\r");
+  await user.type("a", "true\r", 2000);
+  await user.type("b", "whoami --port 82\r");
+  await user.type("a", "true\r");
+  await user.type("b", "\x03");
+  await user.type("b", "echo state $? $X $PWD; whoami --port 9000 &\r");
+  await user.type("b", "kill %1\r");
+  await user.type("a", CURL);
+  expect(outputOfCommands(user)).toMatch(/^state 130 after \/tmp\n.*status=7/ms);
+});
+
+test("the lab file omits the pins that the session has not used", async () => {
+  const text = WORK.text.replace("machines:", "pins: { ports: { a: [40000], b: [40001] } }\nmachines:");
+  const user = new User(newWork({ ...WORK, text }));
+  await user.type("b", "whoami --port 9000 &\r");
+  await user.type("a", "curl -s 10.0.0.2:9000\r");
+  const copy = loadLabFile("commands.md", download(user, { kind: "save-commands" }) as string);
+  const run = new LabFileRun(copy, { traces: false, recordRun: false });
+  run.run();
+  run.checkPins();
+  expect(run.results.map(({ result }) => result.text).join("")).toContain("10.0.0.1:40000");
+});
+
+test("the lab file of a script keeps the times of its commands", async () => {
+  const user = new User(newWork({ name: "t.sh", text: "#!/bin/sh\ntrue\n", files: {} }, 1));
+  for (const ms of [100, 3000, 500, 100]) await user.type("host", "echo state $EPOCHREALTIME\r", ms);
+  expect(resultsIn(user.screen("host"))).toHaveLength(4);
+  expect(resultsIn(outputOfCommands(user))).toEqual(resultsIn(user.screen("host")));
 });
 
 test("a command runs on after a reload, and ends after Stop", async () => {

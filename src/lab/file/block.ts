@@ -170,8 +170,12 @@ function countTrailingComments(lines: readonly string[]): number {
   return lines.slice(0, from).some((line) => COMMENT.test(line)) ? 0 : lines.length - from;
 }
 
-function expectationOf(lines: readonly string[]): Pick<LabFileCommand, "expected" | "status"> {
+function expectationOf(
+  lines: readonly string[],
+): Pick<LabFileCommand, "expected" | "status" | "keepsRunning"> {
   const expected = trimBlank(lines);
+  if (expected.join("\n").trimEnd() === "[running]")
+    return { expected: [], status: null, keepsRunning: true };
   const status = STATUS.exec(expected.at(-1)?.trimEnd() ?? "");
   if (status !== null) expected.pop();
   return { expected, status: status === null ? null : Number(status[1]) };

@@ -89,7 +89,12 @@ function checkShellCommand(
       `\`${placeholder[0]}\` is a placeholder: replace it with a value`,
     );
   }
-  if (command.expected.some((line) => line.includes("not found"))) return;
+  if (
+    command.status === 127 ||
+    command.keepsRunning ||
+    command.expected.some((line) => line.includes("not found"))
+  )
+    return;
   const { words, functions } = commandWords(script);
   for (const name of functions) known.add(name);
   for (const word of words) {

@@ -33,6 +33,8 @@ export interface LabFileCommand {
   readonly expected: readonly string[];
   /** The expected exit status, written as `[7]`, or null if none is given. */
   readonly status: number | null;
+  /** It has `[running]` below it, so the lab file continues without waiting for it. */
+  readonly keepsRunning?: true;
   /** The expected output occupies the line indices [outputFrom, outputTo). */
   readonly outputFrom: number;
   readonly outputTo: number;

@@ -4,6 +4,7 @@ import type { SegmentOptions } from "../../engine/drivers/segment.ts";
 import { type InterfaceName, parseInterfaceName } from "../../engine/interface-name.ts";
 import type { NatOptions } from "../../engine/nat-gateway/options.ts";
 import { GATEWAY_KEYS, GatewayKeyError, gatewayOptions } from "../../engine/nat-gateway/settings.ts";
+import { SIGNALS } from "../../host/signals.ts";
 import { UsageError } from "../../util/errors.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import type { LabSpec } from "../lab.ts";
@@ -14,6 +15,9 @@ import { parseDuration } from "./units.ts";
 export type LabCommand =
   | { readonly kind: "help" }
   | { readonly kind: "wait-converged" }
+  | { readonly kind: "wait-for"; readonly machine: string }
+  /** `input` is a line with its newline, null for Ctrl-D, or a signal. */
+  | { readonly kind: "type"; readonly machine: string; readonly input: string | null | number }
   | { readonly kind: "wait" | "skip"; readonly durationNs: number }
   /** `atNs` counts from the start of the lab. */
   | { readonly kind: "wait-until"; readonly atNs: number }
@@ -67,6 +71,7 @@ export const CONSOLE_COMMANDS: readonly ConsoleCommand[] = [
   form("wait DURATION", "advance virtual time, such as 30s or 200ms"),
   form("wait until TIME", "advance to a time since the lab started"),
   form("wait until converged", "wait until gossip has reached every node"),
+  form("wait for MACHINE", "wait for a [running] command, print its output"),
   form("skip DURATION", "like wait, but omit an idle swarm's traffic"),
   form("capture start NAME [--promiscuous] [IFACE...]", "start a capture, or add interfaces to it"),
   form("capture stop [NAME [IFACE...]]", "stop a capture, or remove interfaces from it"),
@@ -81,6 +86,7 @@ export const CONSOLE_COMMANDS: readonly ConsoleCommand[] = [
   form("boot MACHINE", "power on a machine"),
   form("freeze MACHINE", "pause a machine, like a paused VM"),
   form("thaw MACHINE", "resume a frozen machine"),
+  form("type MACHINE INPUT", 'give a [running] command "LINE", ^C, ^D or KILL'),
   form("help", "list the console commands"),
 ];
 
@@ -163,7 +169,7 @@ class ArgumentReader {
 export function parseLabCommand(text: string, spec: LabSpec): LabCommand {
   const reader = new ArgumentReader(text);
   const verb = reader.oneOf("console command", CONSOLE_COMMAND_NAMES);
-  const command = parseVerb(verb, reader, spec);
+  const command = verb === "type" ? parseType(reader, spec, text) : parseVerb(verb, reader, spec);
   reader.finish();
   return command;
 }
@@ -175,7 +181,7 @@ function parseVerb(verb: string, reader: ArgumentReader, spec: LabSpec): LabComm
     case "help":
       return { kind: "help" };
     case "wait":
-      return parseWait(reader);
+      return parseWait(reader, machines);
     case "skip":
       return { kind: "skip", durationNs: timeOf(reader.next("duration"), "duration") };
     case "capture":
@@ -205,8 +211,27 @@ function parseVerb(verb: string, reader: ArgumentReader, spec: LabSpec): LabComm
   }
 }
 
-function parseWait(reader: ArgumentReader): LabCommand {
+const KEYS: Record<string, number | null> = { "^C": SIGNALS.INT, "^D": null, KILL: SIGNALS.KILL };
+
+function parseType(reader: ArgumentReader, spec: LabSpec, text: string): LabCommand {
+  const machine = reader.oneOf(
+    "machine",
+    spec.machines.map(({ name }) => name),
+  );
+  const offset = reader.rest[0]?.offset ?? reader.end;
+  if (text[offset] !== '"')
+    return { kind: "type", machine, input: KEYS[reader.oneOf("key", Object.keys(KEYS))] };
+  while (reader.rest.length > 0) reader.next("line");
+  try {
+    return { kind: "type", machine, input: `${JSON.parse(text.slice(offset))}\n` };
+  } catch {
+    throw reader.usageError("expected one line in double quotes, as in JSON", offset);
+  }
+}
+
+function parseWait(reader: ArgumentReader, machines: readonly string[]): LabCommand {
   const first = reader.next("duration");
+  if (first.text === "for") return { kind: "wait-for", machine: reader.oneOf("machine", machines) };
   if (first.text !== "until") return { kind: "wait", durationNs: timeOf(first, "duration") };
   const time = reader.next("time");
   return time.text === "converged"

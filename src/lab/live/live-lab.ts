@@ -76,6 +76,7 @@ const PASSIVE_COMMANDS: ReadonlySet<LabCommand["kind"]> = new Set([
   "wait",
   "wait-until",
   "wait-converged",
+  "wait-for",
   "skip",
   "capture-start",
   "capture-stop",
@@ -96,6 +97,8 @@ export class LiveLab {
   boot: (name: string) => void = (name) => void bootMachine(this.lab, name);
   private readonly traces: boolean;
   private readonly consoles = new Map<string, Console>();
+  /** By machine, the command that was left running. */
+  private readonly left = new Map<string, RunningCommand>();
 
   /**
    * `files` are copied to every machine, and `readAdjacent` supplies further files on demand. `traces` records
@@ -216,7 +219,22 @@ export class LiveLab {
     }
     if (reaction === null) return running.finish();
     note("it keeps running in a terminal of its own, whose further output is not shown");
-    const { state, files, terminal, tty } = this.consoles.get(machineName)!;
+    const result = this.leave(machineName, running);
+    this.vacate(machineName);
+    return result;
+  }
+
+  /** Starts a command line that keeps its shell and the keyboard, while the lab continues. */
+  shellRunning(machineName: string, command: string): ShellResult {
+    const running = this.type(machineName, command);
+    running.isLeft = true;
+    running.machineConsole.tty.keyboard.isAttended = true;
+    return this.leave(machineName, running);
+  }
+
+  /** Returns the output so far of a command that keeps running. */
+  private leave(machineName: string, running: RunningCommand): ShellResult {
+    const { terminal, tty } = running.machineConsole;
     const process = tty.foreground!;
     terminal.programs.changes.push({
       kind: "process",
@@ -225,14 +243,38 @@ export class LiveLab {
       process,
       isForeground: true,
     });
+    this.left.set(machineName, running);
+    return terminal.take(0);
+  }
+
+  /** Waits for the command that was left running, if any, and returns its further output. */
+  private waitFor(machineName: string): string {
+    const running = this.left.get(machineName);
+    if (running === undefined) return "";
+    this.left.delete(machineName);
+    const { terminal, tty } = running.machineConsole;
+    try {
+      return running.finish().text;
+    } finally {
+      running.isLeft = false;
+      tty.keyboard.isAttended = terminal.out.columns !== undefined;
+    }
+  }
+
+  /** Frees a machine's terminal for the next command. One that still runs keeps the old terminal. */
+  private vacate(machineName: string): void {
+    const running = this.left.get(machineName);
+    if (running === undefined || running.machineConsole !== this.consoles.get(machineName)) return;
+    if (running.isDone) return void this.waitFor(machineName);
+    const { state, files, terminal } = running.machineConsole;
     this.consoles.set(machineName, newConsole(state.fork(), files));
     this.watchTerminal(machineName, terminal.listener, terminal.out.columns);
     terminal.listener = null;
-    return terminal.take(0);
   }
 
   /** Starts a command line on a machine. The caller advances virtual time. */
   type(machineName: string, command: string, netns = "host", isScript = false): RunningCommand {
+    this.vacate(machineName);
     const machineConsole = this.consoles.get(machineName);
     if (machineConsole === undefined)
       throw new UsageError(
@@ -276,7 +318,10 @@ export class LiveLab {
       tools: TOOLS,
       files,
       resolver: resolverAt(this.lab, machine, ns),
-      programs: new ProgramRecorder(terminal, (): boolean => child.process.exitStatus !== null),
+      programs: new ProgramRecorder(
+        terminal,
+        (): boolean => child.process.exitStatus !== null || running.isLeft,
+      ),
       onUsageError: terminal.recordUsageError,
       onLimit: tty.limited,
       terminal: io.out,
@@ -297,7 +342,7 @@ export class LiveLab {
       return status;
     });
     child.process.promptPid = machineConsole.state.pid || child.process.pid;
-    const running = new RunningCommand(this.lab, machineConsole, child);
+    const running: RunningCommand = new RunningCommand(this.lab, machineConsole, child);
     machineConsole.tty.foreground = child.process;
     return running;
   }
@@ -362,6 +407,7 @@ export class LiveLab {
 
   /** Sends Ctrl-D to the innermost shell. Returns null if no inner shell is open. */
   endShell(machineName: string): ShellResult | null {
+    this.vacate(machineName);
     const machineConsole = this.consoles.get(machineName);
     if (
       machineConsole === undefined ||
@@ -383,6 +429,7 @@ export class LiveLab {
   execute(command: LabCommand): ShellResult {
     let text = "";
     if (command.kind === "capture-stop") text = this.stopCapture(command.name, command.interfaces);
+    else if (command.kind === "wait-for") text = this.waitFor(command.machine);
     else if (command.kind === "help") text = consoleHelp();
     else if (command.kind === "nat-list") text = gatewayListing(this.lab.gateways.get(command.machine)!);
     else this.perform(command);
@@ -458,7 +505,9 @@ export class LiveLab {
     throw new EndpointError(`${machineName} has no namespace ${netns}; available: ${names.join(", ")}`);
   }
 
-  private perform(command: Exclude<LabCommand, { kind: "capture-stop" | "help" | "nat-list" }>): void {
+  private perform(
+    command: Exclude<LabCommand, { kind: "capture-stop" | "help" | "nat-list" | "wait-for" }>,
+  ): void {
     const { lab } = this;
     match(command)
       .with({ kind: "wait" }, ({ durationNs }) => limitedWait(lab, durationNs))
@@ -474,6 +523,12 @@ export class LiveLab {
       )
       .with({ kind: "set" }, ({ segment, options }) => {
         Object.assign(lab.segments.get(segment)!.options, options);
+      })
+      .with({ kind: "type" }, ({ machine, input }) => {
+        const running = this.left.get(machine);
+        if (running === undefined || running.isDone) return;
+        if (typeof input === "number") running.interrupt(input);
+        else running.input(input);
       })
       .with({ kind: "nat-flush" }, ({ machine }) => lab.gateways.get(machine)!.flush())
       .with({ kind: "nat-set" }, ({ machine, changes }) => {

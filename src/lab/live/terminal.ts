@@ -126,8 +126,10 @@ export interface Console {
 export class RunningCommand {
   /** Whether `exit` ended the machine's outermost shell. */
   exited = false;
+  /** Whether the lab has continued without waiting for it. */
+  isLeft = false;
+  readonly machineConsole: Console;
   private readonly lab: Lab;
-  private readonly machineConsole: Console;
   private readonly child: Child;
   private readonly startNs: number;
 

@@ -1,16 +1,20 @@
-/** Writes a journal as a lab file. That runs one command at a time, so a command that overlaps another becomes a job. */
-import { MS, SEC } from "../../engine/sim/sim.ts";
+/** Writes a journal as a lab file. A command that overlaps another, or gets input, stays `[running]` in its shell. */
+import { parseDocument } from "yaml";
+import { SEC } from "../../engine/sim/sim.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
-import { isTutorial } from "../../lab/file/tutorial.ts";
-import { printing, withTimeLimit } from "../../prompt/typed-commands.ts";
-import { CTRL_C, CTRL_D, commandsOf, type JournalCommand, type JournalEntry, KILL } from "../work.ts";
+import type { LabFileRun } from "../../lab/file/run.ts";
+import { isTutorial, TUTORIAL_PACE_NS } from "../../lab/file/tutorial.ts";
+import { CTRL_C, CTRL_D, type JournalCommand, type JournalEntry, KILL } from "../work.ts";
 
 type JournalInput = Exclude<JournalEntry, JournalCommand>;
 
 /** Longer pauses between commands omit the swarm's routine traffic, so that they are quick to repeat. */
 const LONG_PAUSE_NS = 300 * SEC;
-/** The first steps of a command line that change its shell, which they would not do in a job. */
-const SHELL_CHANGES = /^(?:\s*(?:(?:cd|export) [^;&|()'"`\n]*|\w+=[^;&|()'"`\s]*) *(?:;|&&))*/;
+const KEYS = new Map([
+  [CTRL_C, "^C"],
+  [CTRL_D, "^D"],
+  [KILL, "KILL"],
+]);
 
 const seconds = (ns: number): string => (ns / SEC).toFixed(9).replace(/\.?0+$/, "");
 
@@ -35,27 +39,17 @@ export function inputsOf(journal: readonly JournalEntry[], command: JournalComma
 export const skipCommands = (pauseNs: number): string[] =>
   pauseNs > LONG_PAUSE_NS ? [`skip ${Math.floor(pauseNs / SEC) - 1}s`] : [];
 
-const grouped = (text: string): string => `{ ${text}${/[#\n]|[;&]\s*$/.test(text) ? "\n" : "; "}}`;
-
-/** Returns a command line that gets its input and its signal at their times. */
-function unattended(entry: JournalCommand, inputs: readonly JournalInput[], isJob: boolean): string {
-  if (inputs.length === 0 && !isJob) return entry.command;
-  const [changes] = SHELL_CHANGES.exec(entry.command)!;
-  let text = entry.command.slice(changes.length).trim();
-  const signal = entry.endIndex === null ? undefined : inputs.findLast(isSignal);
-  if (signal !== undefined) {
-    const limit = Number(seconds(Math.max(MS, signal.atNs - entry.atNs)));
-    text = withTimeLimit(text, limit, signal.input === KILL ? "KILL" : "INT");
-  }
-  const typing = inputs
-    .filter((one) => !isSignal(one))
-    .flatMap(({ input, atNs }, i, typed) => [
-      `sleep ${seconds(atNs - (typed[i - 1] ?? entry).atNs)}`,
-      ...(input === CTRL_D ? [] : [printing([input])]),
-    ]);
-  if (/[;&|#\n]/.test(text)) text = grouped(text);
-  if (typing.length > 0) text = `{ ${typing.join("; ")}; } | ${text}`;
-  return `${changes.replace(/ *&&$/, ";")} ${text}${isJob ? " &" : ""}`.trim();
+/** Returns the front matter without the pins that the session has not used, which would fail the run. */
+function frontMatterOf({ labFile, live }: LabFileRun): string {
+  const text = labFile.source.text.slice(...labFile.frontMatter);
+  const unused = live.lab.pinProblems().map(({ path }) => ["pins", ...path]);
+  if (unused.length === 0) return text;
+  const document = parseDocument(text);
+  // Even an unused pin reserves its addresses, so the lab would differ without it.
+  const reserves = (pin: unknown) => /"(?:addresses|vips)":/.test(JSON.stringify(pin));
+  for (const path of unused.reverse())
+    if (document.hasIn(path) && !reserves(document.getIn(path))) document.deleteIn(path);
+  return document.toString({ lineWidth: 0 });
 }
 
 function fenced(info: string, body: string): string {
@@ -64,48 +58,66 @@ function fenced(info: string, body: string): string {
   return `${fence}${info}\n${body}\n${fence}\n`;
 }
 
-/** Returns a lab file with the topology of `loaded` that runs the commands at their times, and ends at `untilNs`. */
-export function journalLabFile(
-  loaded: LoadedLabFile,
-  journal: readonly JournalEntry[],
-  untilNs: number,
-): string {
-  const { source, frontMatter, files } = loaded.labFile;
-  // Without a topology, the commands run on the machine of a script again.
-  const hasTopology = !loaded.labFile.isScript && !isTutorial(loaded.labFile);
-  const commands = commandsOf(journal).filter(({ command }) => command !== "");
+/** Returns a lab file with the topology of `run` that runs the commands at their times, and ends at `untilNs`. */
+export function journalLabFile(run: LabFileRun, journal: readonly JournalEntry[], untilNs: number): string {
+  const { loaded, labFile } = run;
+  // Without a topology, the commands run on the machine of a script again, as a tutorial.
+  const hasTopology = !labFile.isScript && !isTutorial(labFile);
+  const paceNs = hasTopology ? loaded.paceNs : TUTORIAL_PACE_NS;
   const lines: string[] = [];
-  /** By machine, the end of its last command if that is a job. */
-  const jobEnds = new Map<string, number | null>();
+  /** The `[running]` commands, by terminal. */
+  const running = new Map<string, JournalCommand>();
   let nowNs = 0;
   const pause = (atNs: number) => {
-    if (atNs <= nowNs) return;
+    // Even a wait of no time lets the running commands catch up.
+    if (atNs < nowNs || (atNs === nowNs && running.size === 0)) return;
     for (const text of [...skipCommands(atNs - nowNs), `wait until ${seconds(atNs)}s`])
       lines.push(`lab$ ${text}`);
     nowNs = atNs;
   };
-  for (const [i, entry] of commands.entries()) {
-    const { machine, atNs, endNs, index, endIndex, misuseStatus } = entry;
-    const inputs = inputsOf(journal, entry);
-    const isJob = endIndex === null || endNs > (commands[i + 1]?.atNs ?? untilNs) || inputs.some(isSignal);
+  const endsBefore = ({ endIndex, endNs }: JournalCommand, position: number) =>
+    endIndex !== null && endIndex <= position && endNs <= untilNs;
+  const awaitEnded = (position: number) => {
+    for (const entry of running.values()) {
+      if (!endsBefore(entry, position)) continue;
+      lines.push(`lab$ wait for ${entry.machine}`);
+      running.delete(entry.terminal);
+      nowNs = Math.max(nowNs, entry.endNs);
+    }
+  };
+  for (const [position, entry] of journal.entries()) {
+    awaitEnded(position);
+    if ("input" in entry) {
+      const { terminal, input, atNs } = entry;
+      if (!running.has(terminal)) continue;
+      pause(atNs);
+      lines.push(
+        `lab$ type ${running.get(terminal)!.machine} ${KEYS.get(input) ?? JSON.stringify(input.slice(0, -1))}`,
+      );
+      continue;
+    }
+    const { machine, command, startNs: atNs = entry.atNs, endNs, index, misuseStatus } = entry;
+    const overlaps = !endsBefore(entry, position + 1);
     // Such a console command only waits, as the pause before the next command does.
-    if (machine === "lab" && isJob) continue;
-    // The time of a typed command does not include the delay that a lab file puts before it.
-    pause(machine === "lab" || index >= 0 ? atNs : atNs - loaded.paceNs);
-    // A command that was typed ahead began at that very end, which the job reaches a little later.
-    if (jobEnds.get(machine) === atNs) lines.push(`${machine}$ wait $! || true`);
-    jobEnds.set(machine, isJob ? endNs : null);
-    lines.push(`${machine}$ ${unattended(entry, inputs, isJob).replace(/\n(?!$)/g, "\n> ")}`);
-    if (isJob) continue;
-    if (interruptsItself(loaded, entry)) lines.push("^C");
+    if (command === "" || (machine === "lab" && overlaps)) continue;
+    // Only a `[running]` command begins without the delay of a lab file. The time of a guide's command includes that.
+    const delayNs = machine === "lab" ? 0 : paceNs - (index < 0 ? 0 : loaded.paceNs);
+    const isLeft = index < 0 && (overlaps || (delayNs > 0 && atNs - delayNs < nowNs));
+    const isRunning = isLeft || labFile.commands[index]?.keepsRunning;
+    pause(isRunning ? atNs : atNs - delayNs);
+    lines.push(`${machine}$ ${command.replace(/\n(?!$)/g, "\n> ")}`);
+    if (isRunning) lines.push("[running]");
+    else if (interruptsItself(loaded, entry)) lines.push("^C");
     else if (misuseStatus !== 0) lines.push(`[${misuseStatus}]`);
-    nowNs = Math.max(nowNs, endNs);
+    if (isLeft) running.set(entry.terminal, entry);
+    else nowNs = Math.max(nowNs, endNs);
   }
+  awaitEnded(journal.length);
   pause(untilNs);
   return [
-    ...(hasTopology ? [`---\n${source.text.slice(...frontMatter)}---`] : []),
+    ...(hasTopology ? [`---\n${frontMatterOf(run)}---`] : []),
     "# Commands from the browser\n",
-    ...[...files].map(([name, text]) => fenced(`text ${name}`, text.replace(/\n$/, ""))),
+    ...[...labFile.files].map(([name, text]) => fenced(`text ${name}`, text.replace(/\n$/, ""))),
     ...(lines.length === 0 ? [] : [fenced("console", lines.join("\n"))]),
   ].join("\n");
 }

@@ -49,7 +49,11 @@ export class SessionLog implements CommandLog {
   /** Starts the command of the line that was just entered. */
   begin(_machine: string, text: string): Job {
     const { sim } = this.run.live.lab;
-    const entry = Object.assign(this.journal.at(-1) as JournalCommand, { command: text, endIndex: null });
+    const entry = Object.assign(this.journal.at(-1) as JournalCommand, {
+      command: text,
+      startNs: sim.now,
+      endIndex: null,
+    });
     this.requests.collectJobs();
     const request = this.requests.begin(entry);
     return {
@@ -57,7 +61,7 @@ export class SessionLog implements CommandLog {
       input: (line) => this.send(entry.terminal, line ?? CTRL_D),
       interrupted: () => this.send(entry.terminal, CTRL_C),
       finish: (result) => {
-        const misuseStatus = result.misuse === null ? 0 : result.status;
+        const misuseStatus = result.misuse === null && result.status !== 127 ? 0 : result.status;
         Object.assign(entry, { endNs: sim.now, endIndex: this.journal.length, misuseStatus });
         const wasInterrupted =
           inputsOf(this.journal, entry).some(isSignal) || interruptsItself(this.run.loaded, entry);
@@ -81,7 +85,7 @@ export class SessionLog implements CommandLog {
 
   /** Returns the lab file that repeats a journal up to a time. */
   labSource(journal = this.journal, untilNs = this.run.live.lab.sim.now): LabSource {
-    const text = journalLabFile(this.run.loaded, journal, untilNs);
+    const text = journalLabFile(this.run, journal, untilNs);
     return { name: commandsFileOf(this.source), files: this.source.files, text };
   }
 

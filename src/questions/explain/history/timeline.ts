@@ -28,7 +28,8 @@ export interface Action {
 
 function consoleRole({ kind }: LabCommand): Action["role"] | undefined {
   if (kind.startsWith("wait") || kind === "skip") return "pause";
-  if (kind.startsWith("capture") || kind === "nat-list" || kind === "help") return undefined;
+  if (kind.startsWith("capture") || kind === "nat-list" || kind === "help" || kind === "type")
+    return undefined;
   return kind === "crash" ? "removal" : "change";
 }
 
