@@ -37,7 +37,7 @@ function reachable(root: object, borders: ReadonlySet<object>): Map<object, stri
   return found;
 }
 
-/** Returns the objects that all machines share by design: the clock, the switch for encryption, the fabric, links, buffers and the CA for HTTPS. */
+/** Returns the objects that all machines share by design: the clock, the switch for encryption, the substitutes, the fabric, links, buffers and the CA for HTTPS. */
 function bordersOf(lab: Lab): Set<object> {
   const { sim, pool } = lab;
   const { fabric } = dockerdOf(lab.machine(MACHINES.at(-1)!))!;
@@ -52,6 +52,7 @@ function bordersOf(lab: Lab): Set<object> {
     lab,
     sim,
     sim.keys,
+    sim.keys.texts,
     pool,
     fabric,
     ...Object.values(fabric),
