@@ -74,6 +74,18 @@ test("an ACCEPT with a tight limit is corrected, although another line also cure
   expect(commands).toMatch(/-R FORWARD .*--dport 443 -m limit/);
 });
 
+test("no plain ACCEPT stands in for a limited one that names the public address and port", () => {
+  const { fix, obstacle } = answerTo(
+    "client",
+    "203.0.113.2 8443",
+    FORWARD,
+    `gw$ iptables -P FORWARD DROP; iptables -A FORWARD ${ESTABLISHED}`,
+    "gw$ iptables -A FORWARD -d 203.0.113.2 -p tcp --dport 8443 -m limit --limit 1/min -j ACCEPT",
+  );
+  expect(fix).toBeNull();
+  expect(obstacle).toContain("bypasses rule 2 of filter FORWARD on gw");
+});
+
 test("a request keeps the second provider that its mark has chosen", () => {
   const { commands, causes } = answerTo(
     "pc",
