@@ -122,7 +122,11 @@ function clampedNames(lab: Lab, machine: string, counts: Filter): string[] {
   );
 }
 
+const lacksNics = (lab: Lab): boolean =>
+  lab.spec.machines.some(({ name }) => absentNics(lab, name).length > 0);
+
 function doubtAbout(lab: Lab, trails: readonly Trail[], counts: Filter, isOfSize = false): Doubt | null {
+  if (!lacksNics(lab)) return null;
   const keyOf = ({ connection, request }: Trail) =>
     `${placeText(connection.at)} ${connection.target} ${placeText(request.fate)}`;
   return withSharedSnapshots(() => {
@@ -150,6 +154,5 @@ export const absentNicOn = (lab: Lab, { trails = [], code }: Fault, machine: str
 
 /** Returns a doubt if such a rule could stop or divert connections that work. */
 export function absentNicDoubts(lab: Lab, trails: () => readonly Trail[]): Doubt[] {
-  if (lab.spec.machines.every(({ name }) => absentNics(lab, name).length === 0)) return [];
-  return [doubtAbout(lab, trails(), () => true) ?? []].flat();
+  return lacksNics(lab) ? [doubtAbout(lab, trails(), () => true) ?? []].flat() : [];
 }
