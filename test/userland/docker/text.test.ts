@@ -64,7 +64,8 @@ describe("docker", () => {
   });
 
   it("prints service progress line by line without a terminal", () => {
-    const lines = created.split("\n");
+    // The warning about the digest comes first.
+    const lines = created.split("\n\n")[1].split("\n");
     expect(lines.slice(1, 5)).toEqual([
       "overall progress: 0 out of 2 tasks",
       "1/2:  ",
