@@ -190,7 +190,7 @@ describe("the examples in the manual", () => {
     const run = installed.withPackage("vitest", () =>
       spawnSync(process.execPath, args, { cwd: installed.directory, encoding: "utf8", env }),
     );
-    expect(run.stdout).toMatch(/Tests +8 passed/);
+    expect(run.stdout).toMatch(/Tests +9 passed/);
   });
 });
 

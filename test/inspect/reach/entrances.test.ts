@@ -351,7 +351,7 @@ test("a host without an entrance is in doubt beside one that has it", () => {
   expect(coverageDoubts(hosts!, query)).toMatchObject([{ what: "no NIC of m leads to an IPv4 address" }]);
 });
 
-test("a forward that changes for a named source is a doubt, except in a cluster", () => {
+test("a forward that changes for a named source is a doubt, also in a cluster", () => {
   const forwarding = labOf([ETH0], {
     sysctl: "net.ipv4.ip_forward = 1",
     iptables: table("nat", "PREROUTING -s 16.0.0.1 -j DNAT --to 16.0.0.2"),
@@ -363,7 +363,7 @@ test("a forward that changes for a named source is a doubt, except in a cluster"
       ),
     ),
   );
-  expect(isDoubted).toEqual([true, false]);
+  expect(isDoubted).toEqual([true, true]);
 });
 
 test("a client outside is never alone", () => {

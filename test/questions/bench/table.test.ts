@@ -210,9 +210,9 @@ describe("the files", () => {
     const { mainPlots, sections } = reportOf(setUps, about);
     expect([...mainPlots, ...sections.flatMap(({ plots }) => plots)].map(({ title }) => title)).toEqual([
       "Goodput, most distant backend (Mbit/s)",
+      "Goodput, under load (Mbit/s)",
       "Request latency, p99, idle (ms)",
       "Request latency, p95 (ms)",
-      "Goodput (Mbit/s)",
     ]);
   });
 

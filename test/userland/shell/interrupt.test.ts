@@ -65,7 +65,7 @@ test("watch prints its last frame", () => {
 
 test.each(["^C", "^C\n"])("service creation continues after its client is interrupted (%j)", (typed) => {
   const [, created] = run(`a$ docker swarm init
-a$ docker service create --name w --replicas 3 nginx
+a$ docker service create --name w --replicas 3 nginx 2>/dev/null
 <id>
 overall progress: 0 out of 3 tasks
 ...

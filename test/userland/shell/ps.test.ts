@@ -40,5 +40,5 @@ test("pgrep, pkill and jobs match program names and command lines", () => {
   );
   expect(
     out('[ "$(pgrep -n sleep)" = $! ] && echo same; pkill -f "sleep 5"; sleep .1; jobs; pidof sleep | wc -w'),
-  ).toBe("same\n[1]+  Running                 sleep 600 &\n1\n");
+  ).toBe("same\n[2]+  Running                 sleep 600 &\n1\n");
 });
