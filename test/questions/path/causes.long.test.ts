@@ -62,7 +62,8 @@ test.each([
     onlyUplink,
     ...rules.map((rule) => `-t nat -A PREROUTING ${rule}`),
   ).result;
-  expect(explained!.causes[0].code === "hairpin").toBe(isProxy);
+  const [{ code, certainty }] = explained!.causes;
+  expect(code === "hairpin" && certainty === "confirmed").toBe(isProxy);
 });
 
 test.each([
