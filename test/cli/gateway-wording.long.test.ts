@@ -31,8 +31,9 @@ test("trace names the translations", async () => {
   );
 });
 
-test("explain describes a hairpin once, and -v adds the observation", async () => {
-  expect((await ask("explain", "pc")).match(/hairpin\s+NAT/gi)).toHaveLength(1);
+test("explain has one cause for a hairpin, and -v adds the packet", async () => {
+  const [causes, seen] = (await ask("explain", "pc")).split("Seen:");
+  expect([causes, seen].map((text) => text.match(/hairpin\s+NAT/gi)?.length)).toEqual([1, 1]);
   expect(await ask("explain", "pc", "-v")).toContain("\n  dropped at gw/host/eth0: hairpin");
 });
 

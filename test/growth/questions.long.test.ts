@@ -50,7 +50,8 @@ const ROWS: Row[] = [
   ["reach", "namespaces", LINEAR],
   ["reach", "rules", LINEAR],
   ["reach", "routes", LINEAR],
-  ["diff", "ports", LINEAR],
+  // Up to 32 ports in use, each open port is also tried from each of them as the source port.
+  ["diff", "ports", { events: 2, packets: 2, probes: 2 }],
   ["diff", "namespaces", LINEAR],
   // The gate measures from each namespace to each other one, until its limit on pairs.
   ["explain", "namespaces", { events: 1, packets: 2, probes: 2, listings: 1 }],

@@ -88,7 +88,10 @@ test("a restored nftables rule survives the next restart of its device", () => {
 });
 
 test("a name server that replies from another address is the cause, and not the client's resolver", () => {
-  const subject = subjectOf(LAN, "b$ ip addr add 10.0.0.7/24 dev eth0; socat UDP-RECVFROM:53,fork PIPE &");
+  const subject = subjectOf(
+    LAN,
+    "b$ ip addr add 10.0.0.7/24 dev eth0; socat UDP-RECVFROM:53,fork PIPE & sleep 0.1",
+  );
   const [cause] = answer(PATH_CHECK, subject, { from: "a", to: "10.0.0.7:53/udp" }).faults;
   expect(cause.message).toContain("b replies from 10.0.0.2:53");
 });
