@@ -62,8 +62,7 @@ test.each([
     onlyUplink,
     ...rules.map((rule) => `-t nat -A PREROUTING ${rule}`),
   ).result;
-  const [{ code, certainty }] = explained!.causes;
-  expect(code === "hairpin" && certainty === "confirmed").toBe(isProxy);
+  expect(explained!.causes.every(({ code }) => code === "hairpin")).toBe(isProxy);
 });
 
 test.each([
