@@ -313,6 +313,31 @@ test("a set keeps an element that may be mistyped, and the cause names it", () =
   expect(fix!.commands).toMatchObject([{ command: "ipset add s 192.0.2.70" }]);
 });
 
+const virtualServer = (service: string) =>
+  `ipvsadm -A ${service} -s rr; ipvsadm -a ${service} -r 10.1.0.20:8080 -m`;
+const NO_WAY_BACK = `${DNAT}; web$ ip route del default`;
+
+test.each([
+  [`${NO_WAY_BACK}; web$ ip route add 192.0.177.0/24 via 10.1.0.1`, ["ip route add 192.0.2.0/24"]],
+  [
+    `${NO_WAY_BACK}; web$ ip route add 192.0.3.0/24 via 10.1.0.1`,
+    ["ip route add 192.0.2.0/24", "ip route del 192.0.3.0/24"],
+  ],
+  [
+    `${NO_WAY_BACK}; web$ ip route add default via 10.1.0.1 table 5; web$ ip rule add to 172.20.9.0/24 lookup 5`,
+    ["ip rule add"],
+  ],
+  [virtualServer("-t 192.0.2.188:8000"), ["ipvsadm -A -t 192.0.2.1:8000", "ipvsadm -a -t 192.0.2.1:8000"]],
+  [
+    `web$ ip addr add 10.1.0.177/24 dev eth0; ${DNAT.replace(".20:", ".55:")}; -A FORWARD -d 10.1.0.55 -j ACCEPT`,
+    ["ip addr add 10.1.0.55/24"],
+  ],
+])("only a slip removes an object that the lab does not use: %s", (commands, starts) => {
+  expect(explain(commands).fix!.commands).toMatchObject(
+    starts.map((start) => ({ command: expect.stringContaining(start) })),
+  );
+});
+
 test("an exception for one client says so, and names the rule that is closest", () => {
   const { causes, fix } = explain(admitting("-s 198.51.100.9 -p tcp --dport 8080"));
   expect(causes[0].certainty).toBe("suspected");

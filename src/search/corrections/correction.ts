@@ -137,17 +137,19 @@ export const addition = (
 ): Edit =>
   editOf(object, code, { reason, present: null, working: steps.at(-1)?.line ?? "" }, steps, likelihood);
 
-/** Returns the edit that keeps a rule or an element, and adds one with the listing `working`. */
-export function extended(
-  { object, code, text }: Listed,
-  working: string,
-  predicate: string,
-  likelihood: Likelihood,
-  steps: readonly Step[],
-): Edit {
+/** A lab lacks most real hosts, so a value that nothing in it uses stays beside the new one. */
+export const kept = ({ role, value }: Field, likelihood: Likelihood): Likelihood => ({
+  ...likelihood,
+  doubt: `${bare(role, value)} may be mistyped, or the block intended`,
+});
+
+/** Returns the edit that keeps the object of a field, and adds one with the listing `working`, if there can be two. */
+export function extended(field: Field, working: string, predicate: string, likelihood: Likelihood): Edit {
+  const { object, code, text, extend } = field.owner;
+  if (extend === undefined) return corrected(field.owner, working, predicate, likelihood);
   const place = object.kind === "set" ? ` in the set ${object.key}` : "";
   const reason = `${placeText(object)} has \`${text}\`${place}, which ${predicate}`;
-  return editOf(object, code, { reason, present: null, working }, steps, likelihood);
+  return editOf(object, code, { reason, present: null, working }, extend(working), kept(field, likelihood));
 }
 
 export const NOUNS: Readonly<Partial<Record<Role, string>>> = {

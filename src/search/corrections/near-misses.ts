@@ -10,7 +10,6 @@ import {
   parseIp,
   parseIpPrefix,
 } from "../../engine/wire/ip-address.ts";
-import { duplication } from "../../inspect/fix/rule-edits.ts";
 import { wordsOf } from "../../inspect/fix/shell-line.ts";
 import { iptablesMatch, nftMatch } from "../../inspect/fix/traffic.ts";
 import type { Attachment } from "../../lab/network/underlay.ts";
@@ -36,6 +35,7 @@ import {
   doubtful,
   extended,
   isTypo,
+  kept,
   type Likelihood,
   NOUNS,
   type Scene,
@@ -226,7 +226,7 @@ function protocols(miss: Miss): Proposal[] {
   const [port = `${packet.after.dport}`] = valuesOf(setting, "server-port");
   // DNS and QUIC use one port with both protocols.
   const likelihood = ["53", "443"].includes(port) ? doubtful(`${port}/${old}`) : USELESS;
-  return setting.rule !== undefined && isServed(miss, old, port) ? [] : [[value, likelihood]];
+  return setting.rule !== undefined && isServed(miss, old, port) ? [] : [[value, likelihood, !setting.rule]];
 }
 
 /** Hardly anybody means to admit all that comes from the uplink. */
@@ -364,14 +364,12 @@ function fieldEdits(
       const isWidened = covers(value, parseIpPrefix(field.value)?.addr ?? 0);
       if (weight.doubt === undefined || isWidened || isUntranslated(miss))
         return corrected(field.owner, working, predicate, weight);
-      // A lab lacks most real hosts, so a value that nothing in it uses stays beside the new one.
-      const kept = { ...weight, doubt: `${bare(role, field.value)} may be mistyped, or the block intended` };
-      if (field.owner.object.kind === "set")
-        return extended(field.owner, working, predicate, kept, field.owner.replace(working).slice(1));
-      if (isListed && setting.rule?.origin.tool === "nft")
-        return corrected(field.owner, withValue(field, `${field.value}, ${value}`), predicate, kept);
-      return isUnlike && setting.rule && !isNegated
-        ? extended(field.owner, working, predicate, kept, duplication(setting.rule, setting.rule, working))
+      if (role === "peer" || (isListed && setting.rule?.origin.tool === "nft")) {
+        const list = withValue(field, [field.value, value].join(role === "peer" ? "," : ", "));
+        return corrected(field.owner, list, predicate, kept(field, weight));
+      }
+      return field.owner.object.kind === "set" || (isUnlike && !isNegated)
+        ? extended(field, working, predicate, weight)
         : corrected(field.owner, working, predicate, weight);
     });
   });

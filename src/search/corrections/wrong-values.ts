@@ -47,6 +47,7 @@ import {
   COSTS,
   corrected,
   doubtful,
+  extended,
   isTypo,
   type Likelihood,
   NOUNS,
@@ -557,6 +558,10 @@ function editsOf(doubted: Doubted): Edit[] {
   const { config, field } = doubted;
   const { problem, values = [], likelihood = USELESS } = FINDERS[field.role]?.(doubted) ?? {};
   const predicate = `has ${NOUNS[field.role]} ${field.value.replace("/0xffffffff", "")}, but ${problem}`;
+  // These roles say whom an object serves, so another value makes another object.
+  const mayServeOthers =
+    field.role === "address" ||
+    (likelihood.doubt !== undefined && /^(remote|mark|in-table)$/.test(field.role));
   return distinct(values)
     .filter(
       (value) =>
@@ -565,14 +570,14 @@ function editsOf(doubted: Doubted): Edit[] {
     )
     .sort((a, b) => editDistance(a, field.value) - editDistance(b, field.value))
     .slice(0, NEAREST)
-    .map((value) =>
-      corrected(
-        field.owner,
-        rewritten(field.owner.text, [[field, value]]),
-        predicate,
-        weighed(config, field, value, likelihood),
-      ),
-    );
+    .map((value) => {
+      const isSlip = isTypo(bare(field.role, field.value), bare(field.role, value));
+      const working = rewritten(field.owner.text, [[field, value]]);
+      const weight = weighed(config, field, value, likelihood);
+      return mayServeOthers && !isSlip
+        ? extended(field, working, predicate, weight)
+        : corrected(field.owner, working, predicate, weight);
+    });
 }
 
 /** A route names the outer address of a tunnel's other end, so its packets travel beside the tunnel. */

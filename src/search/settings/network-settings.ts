@@ -80,6 +80,7 @@ export function listedRoute(ns: NetNs, route: FibAlias): Setting & Listed {
       keyOf(text) === keyOf(spec)
         ? routeEdit(ns, "replace", route, text)
         : [...routeEdit(ns, "add", route, text), ...routeEdit(ns, "del", route)],
+    extend: (text) => routeEdit(ns, "add", route, text),
   });
 }
 
@@ -117,6 +118,7 @@ export function listedPolicyRule(ns: NetNs, rule: FibRule): Setting & Listed {
     makers: makersOf(rule),
     text,
     replace: (other) => [...unset, ...policyRuleEdit(ns, "add", rule, other)],
+    extend: (other) => policyRuleEdit(ns, "add", rule, other),
   });
 }
 
@@ -138,8 +140,12 @@ export function listedAddress(address: Attachment): Setting & Listed {
   const { dev, addr, prefixLen } = address;
   const { ns } = dev;
   const cidr = formatIpPrefix(addr, prefixLen);
+  const extend = (text: string): Step[] => [
+    ...ipAddr(ns, "add", wordsOf(text)[0], wordsOf(text)[2]),
+    ...(isIp6(addr) ? wait(DUPLICATE_DETECTION_S) : []),
+  ];
   const replace = (text: string): Step[] => {
-    const [other, , name] = wordsOf(text);
+    const [, , name] = wordsOf(text);
     // Without `promote_secondaries`, a new address would vanish with the old one. An interface's routes go with its last address.
     const isLast = !isIp6(addr) && attachmentsIn(ns).filter((one) => one.dev === dev).length === 1;
     const isMoved = ({ gateway }: FibAlias): boolean =>
@@ -149,11 +155,10 @@ export function listedAddress(address: Attachment): Setting & Listed {
     );
     return [
       ...ipAddr(ns, "del", cidr, dev.name),
-      ...ipAddr(ns, "add", other, name),
+      ...extend(text),
       ...routes.flatMap((route) =>
         routeEdit(ns, "replace", route, routeSpec(ns, route).replace(` dev ${dev.name}`, ` dev ${name}`)),
       ),
-      ...(isIp6(addr) ? wait(DUPLICATE_DETECTION_S) : []),
     ];
   };
   return {
@@ -171,6 +176,7 @@ export function listedAddress(address: Attachment): Setting & Listed {
     makers: makersOf(dev, `address ${addr}`),
     text: `${cidr} dev ${dev.name}`,
     replace,
+    extend,
   };
 }
 
@@ -222,12 +228,14 @@ export const ipvsSettings = (ns: NetNs): ListedSetting[] =>
     // The words 1 and 2 name a service, and the next two a real server.
     const [service, servers] = [lastLine(), dests.map((dest) => lastLine(dest))];
     const ipvsadm = (...words: string[]): Step[] => run("ipvs", ns, service[2], "ipvsadm", ...words);
-    const listed = (
-      words: string[],
-      dest: (typeof dests)[number] | null,
-      edit: (words: string[]) => Step[],
-    ) =>
-      quoted("IPVS entry", {
+    const listed = (words: string[], dest: (typeof dests)[number] | null) => {
+      const extend = (text: string): Step[] => [
+        ...ipvsadm(...wordsOf(text)),
+        ...(dest ? [] : servers).flatMap((one) =>
+          ipvsadm(...one.toSpliced(1, 2, ...wordsOf(text).slice(1, 3))),
+        ),
+      ];
+      return quoted("IPVS entry", {
         ns,
         object: ipvsObject(ns, info.key, dest),
         code: "no-backend",
@@ -235,16 +243,17 @@ export const ipvsSettings = (ns: NetNs): ListedSetting[] =>
         makers: makersOf(dest ? made.dests[info.dests.indexOf(dest)] : made),
         text: words.join(" "),
         set: ipvsadm(...words),
-        replace: (text) => edit(wordsOf(text)),
+        replace: (text) =>
+          dest
+            ? [...ipvsadm("-d", ...words.slice(1, 5)), ...extend(text)]
+            : [...extend(text), ...ipvsadm("-D", ...words.slice(1, 3))],
+        extend,
       });
+    };
     const { fwmark, addr, port } = info.key;
     return [
       settingOf(
-        listed(service, null, (words) => [
-          ...ipvsadm(...words),
-          ...servers.flatMap((server) => ipvsadm(...server.toSpliced(1, 2, ...words.slice(1, 3)))),
-          ...ipvsadm("-D", ...service.slice(1, 3)),
-        ]),
+        listed(service, null),
         fwmark === 0
           ? [
               ...option("", ["dst", formatIp(addr)], ["dport", `${port}`]),
@@ -253,16 +262,10 @@ export const ipvsSettings = (ns: NetNs): ListedSetting[] =>
           : option("-f", ["mark", fwmark >>> 0]),
       ),
       ...dests.map((dest, i) =>
-        settingOf(
-          listed(servers[i], dest, (words) => [
-            ...ipvsadm("-d", ...servers[i].slice(1, 5)),
-            ...ipvsadm(...words),
-          ]),
-          [
-            ...option("-r", ["server", formatIp(dest.addr)], ["server-port", `${dest.port}`]),
-            ...option("", ["method", FORWARD_OPTION[dest.forward]]),
-          ],
-        ),
+        settingOf(listed(servers[i], dest), [
+          ...option("-r", ["server", formatIp(dest.addr)], ["server-port", `${dest.port}`]),
+          ...option("", ["method", FORWARD_OPTION[dest.forward]]),
+        ]),
       ),
     ];
   });

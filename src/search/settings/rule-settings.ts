@@ -8,7 +8,7 @@ import { type NftTable, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { objectAt, ruleObject } from "../../inspect/failure/object.ts";
 import { isFirewallds } from "../../inspect/fix/firewalld.ts";
 import { run, type Step } from "../../inspect/fix/remedy.ts";
-import { replacement } from "../../inspect/fix/rule-edits.ts";
+import { duplication, replacement } from "../../inspect/fix/rule-edits.ts";
 import { chainsOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { everyRule, positionText, type RuleView, specText, tableFamilyOf } from "../../lab/rules/view.ts";
@@ -25,7 +25,6 @@ function elementOf(
   text: string,
   edit: (isAdded: boolean, text: string) => Step[],
 ): Listed {
-  const replace = (other: string): Step[] => [...edit(false, text), ...edit(true, other)];
   return {
     ns,
     object: objectAt(ns, "set", name),
@@ -33,7 +32,8 @@ function elementOf(
     title: `An element of the set ${name}`,
     makers: makersOf(ns, `set ${name}`),
     text,
-    replace,
+    replace: (other) => [...edit(false, text), ...edit(true, other)],
+    extend: (other) => edit(true, other),
   };
 }
 
@@ -94,6 +94,7 @@ function ruleSetting(rule: RuleView): ListedSetting {
     text: specText(rule),
     makers: makersOf(origin.tool === "nft" ? origin.rule!.text : origin.rule!),
     replace: (text) => replacement(rule, text),
+    extend: (text) => duplication(rule, rule, text),
   });
   const editor = origin.tool === "nft" ? nftSets(ns, origin.chain.table) : ipSets(ns);
   return settingOf(listed, rule.clauses, rule.comment, editor);

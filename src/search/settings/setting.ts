@@ -46,6 +46,8 @@ export interface Listed {
   readonly makers: readonly Passage[];
   /** Returns the steps that put the object with another listing in its place. */
   replace(text: string): Step[];
+  /** Returns the steps that keep it, and add one with another listing. It is absent if there can be only one. */
+  readonly extend?: ((text: string) => Step[]) | undefined;
 }
 
 export interface NamedSet {

@@ -264,13 +264,14 @@ function settingsOf(dev: NetDevice): ListedSetting[] {
   });
   const entries = remoteEntries(dev).map((entry) => {
     const [own, values] = [fdbSetting(entry), fdbOptions(entry)];
-    const replace = (other: string): Step[] => [...own.unset!, ...fdbEdit(dev, "append", other)];
+    const append = (other: string): Step[] => fdbEdit(dev, "append", other);
     const listing = {
       ns,
       title: "An FDB entry",
       makers: makersOf(dev, "fdb"),
       text: optionsOf(values),
-      replace,
+      replace: (other: string) => [...own.unset!, ...append(other)],
+      extend: entry.macHi === 0 && entry.macLo === 0 ? append : undefined,
     };
     return settingOf(
       { ...own, ...listing },

@@ -81,19 +81,18 @@ test.each<Row>([
     "wants the protocol udp, but the request had tcp",
     "443/udp",
   ],
-  [
-    wireguard("gw", "", "allowed-ips 192.0.3.0/24"),
-    { ...OUTBOUND, out: "w" },
-    "wants the address 192.0.3.0/24, but the request had 192.0.2.70",
-    "192.0.3.0/24",
-  ],
-  [
-    wireguard("gw", "", "allowed-ips 192.0.3.0/24"),
-    { ...INBOUND, in: "w" },
-    "wants the address 192.0.3.0/24, but the request had 192.0.2.70",
-    "192.0.3.0/24",
-  ],
 ])("the near miss `%s`", check(nearMisses));
+
+test.each([
+  { ...OUTBOUND, out: "w" },
+  { ...INBOUND, in: "w" },
+])("a WireGuard peer keeps its allowed IPs: $from", (packet) => {
+  const [{ fault }] = inScene(wireguard("gw", "", "allowed-ips 192.0.3.0/24"), packet, nearMisses);
+  expect(fault.correction).toMatchObject({
+    reason: expect.stringContaining("wants the address 192.0.3.0/24, but the request had 192.0.2.70"),
+    working: "allowed-ips 192.0.3.0/24,192.0.2.0/24",
+  });
+});
 
 test.each<Row>([
   [
