@@ -1,18 +1,9 @@
-/**
- * Runs the three phases of a command: parse, run and render. Kernel and usage errors become the real
- * command's message and exit status.
- */
+/** Parses and runs a command. Kernel and usage errors become the real command's message and exit status. */
 
 import type { Coroutine } from "../../host/process.ts";
 import { PathError, SysError, strerror, UsageError } from "../../util/errors.ts";
 import { rejectIp6Arguments } from "./ipv6-arguments.ts";
 import type { Tool, ToolContext, ToolOutput } from "./tool.ts";
-
-function isCoroutine(value: unknown): value is Coroutine<unknown> {
-  return (
-    typeof value === "object" && value !== null && typeof (value as { next?: unknown }).next === "function"
-  );
-}
 
 /**
  * Runs `tool`. `argv` excludes the command name. NotModelledError, KilledError and internal errors propagate.
@@ -28,8 +19,8 @@ function* runPhases(tool: Tool, argv: readonly string[], context: ToolContext): 
   try {
     args = tool.parse(argv, context);
     const started = tool.run(args, context);
-    const result = isCoroutine(started) ? yield* started : started;
-    return tool.render(result, args, context);
+    const result = typeof started === "object" && "next" in started ? yield* started : started;
+    return typeof result === "string" ? { stdout: result, stderr: "", status: 0 } : result;
   } catch (error) {
     const isExpected = error instanceof SysError || error instanceof UsageError;
     if (!isExpected) throw error;

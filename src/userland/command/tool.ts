@@ -1,7 +1,7 @@
 /**
- * The interface of a command. `parse` reads the arguments, `run` queries or changes the kernel through
- * `engine/ctl` (or uses sockets, as a coroutine that may block), and `render` formats the real command's
- * output. `runTool` calls the three.
+ * The interface of a command. `parse` reads the arguments. `run` queries or changes the kernel through
+ * `engine/ctl` (or uses sockets, as a coroutine that may block), and returns the real command's output.
+ * `runTool` calls both.
  */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
@@ -93,7 +93,7 @@ export interface ToolContext {
   readonly files: Files;
   /** Environment variables. */
   readonly env?: ReadonlyMap<string, string>;
-  /** Writes to standard output without buffering. The output of `render` follows when the command ends. */
+  /** Writes to standard output without buffering. The result of `run` follows when the command ends. */
   print(text: string): void;
   /** Writes to standard error without buffering. If absent, both streams use `print`. */
   printError?(text: string): void;
@@ -121,7 +121,8 @@ export interface ToolOutput {
   readonly usageError?: string;
 }
 
-export interface Tool<Args = unknown, Result = unknown> {
+/** A `Result` that is a string is the standard output of a command that succeeded. */
+export interface Tool<Args = unknown, Result extends ToolOutput | string = ToolOutput | string> {
   readonly name: string;
   /** True if writes to a file or pipe are unbuffered, as in Go programs. */
   readonly isUnbuffered?: boolean;
@@ -129,7 +130,6 @@ export interface Tool<Args = unknown, Result = unknown> {
   parse(argv: readonly string[], context: ToolContext): Args;
   /** Runs the command and throws SysError on failure. Returns a coroutine if it consumes virtual time. */
   run(args: Args, context: ToolContext): Result | Coroutine<Result>;
-  render(result: Result, args: Args, context: ToolContext): ToolOutput;
   /** Formats an error as the real command does. The default is `NAME: strerror`. */
   failure?(error: Error, args: Args | null): ToolOutput | null;
 }

@@ -75,27 +75,28 @@ export const dockerTool: Tool<DockerArgs, ToolOutput> = {
     }
   },
 
-  *run({ command, flags }, tool: ToolContext): Coroutine<ToolOutput> {
-    const context = command.isLocal === true ? localContext(tool) : yield* dockerContext(tool);
-    if (context === null) return failed(NO_DAEMON);
-    if (flags.get("format") === "json" && !context.dockerd.fabric.profile.texts.jsonFormat)
-      flags.add("format", '{{"json"}}');
-    try {
-      const started = command.run(flags, context);
-      if ("status" in started) return started;
-      if (command.onDisconnect === undefined) return yield* started;
-      return (yield* whileConnected(context, started)) ?? command.onDisconnect(flags, context);
-    } catch (error) {
-      return failed(daemonError(forClientRelease(error, command, tool)));
-    }
-  },
-
-  render(result, _, tool): ToolOutput {
+  *run(args, tool): Coroutine<ToolOutput> {
+    const result = yield* runCommand(args, tool);
     return isNewer(tool) ? { ...result, stderr: toDocker28Stderr(result.stderr) } : result;
   },
 
   failure: (error) => (error instanceof HelpRequested ? ok(error.message) : null),
 };
+
+function* runCommand({ command, flags }: DockerArgs, tool: ToolContext): Coroutine<ToolOutput> {
+  const context = command.isLocal === true ? localContext(tool) : yield* dockerContext(tool);
+  if (context === null) return failed(NO_DAEMON);
+  if (flags.get("format") === "json" && !context.dockerd.fabric.profile.texts.jsonFormat)
+    flags.add("format", '{{"json"}}');
+  try {
+    const started = command.run(flags, context);
+    if ("status" in started) return started;
+    if (command.onDisconnect === undefined) return yield* started;
+    return (yield* whileConnected(context, started)) ?? command.onDisconnect(flags, context);
+  } catch (error) {
+    return failed(daemonError(forClientRelease(error, command, tool)));
+  }
+}
 
 /** Reports whether the machine has the Docker 28 client. */
 const isNewer = ({ machine }: ToolContext): boolean =>

@@ -228,5 +228,4 @@ export const kubectl: Tool<CommandLine, ToolOutput> = {
       throw error instanceof FieldError ? new UsageError(`error: ${error.text}`) : error;
     }
   },
-  render: (output) => output,
 };

@@ -184,5 +184,4 @@ export const arping: Tool<ArpingArgs, ToolOutput> = {
   name: "arping",
   parse: (argv) => parseArping(argv),
   run: runArping,
-  render: (result) => result,
 };

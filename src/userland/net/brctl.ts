@@ -11,7 +11,7 @@ import { leadingNumber } from "../../engine/libxtables/names.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { formatMac } from "../../engine/wire/address.ts";
 import { NotModelledError, SysError, strerror, UsageError } from "../../util/errors.ts";
-import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
+import type { Tool, ToolContext } from "../command/tool.ts";
 import { packedBridgeId } from "./ip/link-bridge.ts";
 import { formatUsage } from "./usage.ts";
 
@@ -209,5 +209,4 @@ export const brctl: Tool<Args, string> = {
     if (run === null) throw new NotModelledError(`brctl ${name}`);
     return run(operands, context);
   },
-  render: (stdout): ToolOutput => ({ stdout, stderr: "", status: 0 }),
 };

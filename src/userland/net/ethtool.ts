@@ -10,7 +10,7 @@ import { devLoad } from "../../engine/ctl/module.ts";
 import { nicOf } from "../../engine/drivers/nic.ts";
 import { VMXNET3_FEATURES } from "../../engine/drivers/vmxnet3.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
-import type { Tool, ToolOutput } from "../command/tool.ts";
+import type { Tool } from "../command/tool.ts";
 import { ethtoolShortfall } from "./ethtool-support.ts";
 
 /** Offload features. Those with a short name can also be set by it (`-K eth0 tx off`). */
@@ -138,23 +138,21 @@ function noSuchDevice(request: string): UsageError {
   return new UsageError(`${`${message}\n`.repeat(5)}No data available`, 75);
 }
 
-export const ethtool: Tool<readonly string[], ToolOutput> = {
+export const ethtool: Tool<readonly string[], string> = {
   name: "ethtool",
   parse(argv) {
     if (argv.length === 0)
       throw new UsageError("ethtool: bad command line argument(s)\nFor more information run ethtool -h", 1);
     return argv;
   },
-  run([first, name, ...args], { ns }): ToolOutput {
-    const success = (stdout: string): ToolOutput => ({ stdout, stderr: "", status: 0 });
-    if (!first.startsWith("-")) return success(link(deviceOf(ns, first)));
+  run([first, name, ...args], { ns }) {
+    if (!first.startsWith("-")) return link(deviceOf(ns, first));
     if (FEATURE_CHANGES.has(first)) {
       setFeatures(deviceOf(ns, name, first), args);
-      return success("");
+      return "";
     }
     const show = SHOW_COMMANDS[first];
     if (show === undefined) throw new NotModelledError(`ethtool ${first}`);
-    return success(show(deviceOf(ns, name, first)));
+    return show(deviceOf(ns, name, first));
   },
-  render: (output) => output,
 };

@@ -142,5 +142,4 @@ export const getent: Tool<readonly string[], ToolOutput> = {
     }
     return { stdout, stderr: "", status };
   },
-  render: (output) => output,
 };

@@ -45,5 +45,5 @@ function unmodelledInterpreter(name: string, image: string): readonly [string, T
   const reject = (): never => {
     throw new NotModelledError(`${name} in ${image}; declare the server under \`images:\` in the lab file`);
   };
-  return [name, { name, parse: reject, run: reject, render: reject }];
+  return [name, { name, parse: reject, run: reject }];
 }

@@ -4,7 +4,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Process } from "../../host/process.ts";
 import { NotModelledError } from "../../util/errors.ts";
 import { addToGroup } from "../../util/group-by.ts";
-import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
+import type { Tool, ToolContext } from "../command/tool.ts";
 import { inodeText } from "./netns-files.ts";
 
 interface LsnsArgs {
@@ -56,11 +56,11 @@ function rows({ machine }: ToolContext): Record<string, string>[] {
   });
 }
 
-export const lsns: Tool<LsnsArgs, Record<string, string>[]> = {
+export const lsns: Tool<LsnsArgs, string> = {
   name: "lsns",
   parse: parseLsns,
-  run: (_args, context) => rows(context).sort((a, b) => Number(a.NS) - Number(b.NS)),
-  render(found, { columns, header }): ToolOutput {
+  run({ columns, header }, context) {
+    const found = rows(context).sort((a, b) => Number(a.NS) - Number(b.NS));
     const titles = Object.fromEntries(COLUMNS.map((name) => [name, name]));
     const lines = header ? [titles, ...found] : found;
     const width = (name: string) => Math.max(...lines.map((line) => line[name].length));
@@ -73,6 +73,6 @@ export const lsns: Tool<LsnsArgs, Record<string, string>[]> = {
         .join(" ")
         .trimEnd(),
     );
-    return { stdout: text.map((line) => `${line}\n`).join(""), stderr: "", status: 0 };
+    return text.map((line) => `${line}\n`).join("");
   },
 };

@@ -7,7 +7,7 @@ import { parseIp4 } from "../../engine/wire/address.ts";
 import { formatIp, IP6_LOOPBACK, isIp6 } from "../../engine/wire/ip-address.ts";
 import { inNetwork } from "../../host/host-text.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
-import type { Tool, ToolOutput } from "../command/tool.ts";
+import type { Tool } from "../command/tool.ts";
 import { socketInode, tcpSockets, udpSockets } from "./socket-table.ts";
 
 const STATES: Readonly<Record<number, string>> = {
@@ -166,12 +166,11 @@ function render(found: readonly OpenSocket[], args: LsofArgs): string {
     .join("");
 }
 
-export const lsof: Tool<LsofArgs, readonly OpenSocket[]> = {
+export const lsof: Tool<LsofArgs> = {
   name: "lsof",
   parse: parseLsof,
-  run: (args, { ns }) => openSockets(args, ns),
-  render: (found, args): ToolOutput =>
-    found.length === 0
-      ? { stdout: "", stderr: "", status: 1 }
-      : { stdout: render(found, args), stderr: "", status: 0 },
+  run(args, { ns }) {
+    const found = openSockets(args, ns);
+    return found.length === 0 ? { stdout: "", stderr: "", status: 1 } : render(found, args);
+  },
 };

@@ -83,7 +83,6 @@ export const nfacct: Tool<readonly string[], string> = {
     return argv;
   },
   run: perform,
-  render: (stdout) => ({ stdout, stderr: "", status: 0 }),
   failure: (error) =>
     error instanceof SysError
       ? { stdout: "", stderr: `${VERSION}: error: ${strerror(error.code)}\n`, status: 1 }

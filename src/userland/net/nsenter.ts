@@ -67,7 +67,6 @@ export const nsenter: Tool<NsenterArgs, ToolOutput> = {
   name: "nsenter",
   parse,
   run,
-  render: (output) => output,
   failure(error, args): ToolOutput | null {
     if (!(error instanceof SysError) || args?.path == null) return null;
     return {

@@ -124,5 +124,4 @@ export const nstat: Tool<NstatArgs, string> = {
     if (letters.has("j")) return json(shown, letters.has("p"));
     return `#kernel\n${shown.map(({ name, value, overflow }) => line(name, value, overflow)).join("")}`;
   },
-  render: (stdout) => ({ stdout, stderr: "", status: 0 }),
 };

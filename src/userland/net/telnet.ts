@@ -63,5 +63,4 @@ export const telnet: Tool<{ readonly host: string; readonly port: number }, Tool
     }
     return { stdout: CLOSED, stderr: "", status: 1 };
   },
-  render: (output) => output,
 };

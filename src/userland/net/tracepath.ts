@@ -228,5 +228,4 @@ export const tracepath: Tool<TracepathArgs, ToolOutput> = {
   name: "tracepath",
   parse: (argv) => parseTracepath(argv),
   run: runTracepath,
-  render: (result) => result,
 };

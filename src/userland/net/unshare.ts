@@ -33,5 +33,4 @@ export const unshare: Tool<{ readonly isNet: boolean; readonly command: readonly
       machine.kernel.deleteNs(own);
     }
   },
-  render: (output) => output,
 };

@@ -258,7 +258,6 @@ export const dnsmasq: Tool<DnsmasqArgs, ToolOutput> = {
   name: "dnsmasq",
   parse,
   run,
-  render: (output) => output,
   failure(error, args): ToolOutput | null {
     if (!(error instanceof SysError)) return null;
     const why = `failed to create listening socket for port ${args?.port}: ${strerror(error.code)}`;

@@ -130,7 +130,7 @@ function handlerFor(directory: string, { files, machine, printError }: ToolConte
   };
 }
 
-function* run({ host, port, directory }: ServerArgs, context: ToolContext): Coroutine<void> {
+function* run({ host, port, directory }: ServerArgs, context: ToolContext): Coroutine<string> {
   const { process } = context;
   const handler = handlerFor(directory, context);
   const listener = listenTcp(process, yield* listenAddress({ host, family: 0 }, context), port, BACKLOG);
@@ -139,13 +139,13 @@ function* run({ host, port, directory }: ServerArgs, context: ToolContext): Coro
   // In a file or a pipe, this line stays in Python's buffer.
   if (context.isTerminal) context.print(`Serving HTTP on ${shown} port ${listener.sport} (${url}) ...\n`);
   yield* untilInterrupted(serveEach(process, listener, (sk, child) => serveHttp(handler, child, sk)));
+  return "\nKeyboard interrupt received, exiting.\n";
 }
 
-export const pythonHttpServer: Tool<ServerArgs, void> = {
+export const pythonHttpServer: Tool<ServerArgs, string> = {
   name: "python3",
   parse,
   run,
-  render: () => ({ stdout: "\nKeyboard interrupt received, exiting.\n", stderr: "", status: 0 }),
   failure: (error) =>
     error instanceof SysError
       ? { stdout: "", stderr: `OSError: ${strerror(error.code)}\n`, status: 1 }

@@ -44,6 +44,5 @@ export function replaceable<Args>(model: Model<Args>): Tool<readonly string[], T
         throw error;
       }
     },
-    render: (output) => output,
   };
 }

@@ -3,6 +3,7 @@
  * until it is signalled, and a UDP echo with `--udp PORT`. With `--pktinfo`, the echo replies from the called
  * address. Without a port, it prints the user name like coreutils.
  */
+
 import { type AccountFiles, userName } from "../../host/fs/accounts.ts";
 import type { Coroutine } from "../../host/process.ts";
 import { whoami as server } from "../../host/whoami.ts";
@@ -54,7 +55,6 @@ export const whoami: Tool<WhoamiArgs, ToolOutput> = {
       status: yield* server({ hostname: hostnameIn(context), ...args })(process),
     };
   },
-  render: (output) => output,
   failure(error): ToolOutput | null {
     if (!(error instanceof SysError)) return null;
     return { stdout: "", stderr: `bind: ${strerror(error.code)}\n`, status: 1 };

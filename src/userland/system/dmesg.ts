@@ -41,5 +41,4 @@ export const dmesg: Tool<DmesgArgs, string> = {
     if (args.clear) log.length = 0;
     return args.print ? text : "";
   },
-  render: (stdout) => ({ stdout, stderr: "", status: 0 }),
 };

@@ -182,5 +182,4 @@ export const journalctl: Tool<JournalArgs, string> = {
     if (chosen.length === 0) return "-- No entries --\n";
     return textOf(args.reverse ? chosen.reverse() : chosen, args, context.machine);
   },
-  render: (stdout) => ({ stdout, stderr: "", status: 0 }),
 };

@@ -44,5 +44,4 @@ export const netfilterPersistent: Tool<Action, ToolOutput> = {
     throw new UsageError("Usage: /usr/sbin/netfilter-persistent (start|stop|restart|reload|flush|save)");
   },
   run,
-  render: (output) => output,
 };

@@ -7,7 +7,7 @@
 import { WorkingFiles } from "../../host/fs/working-files.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import { NotModelledError } from "../../util/errors.ts";
-import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
+import type { Tool, ToolContext } from "../command/tool.ts";
 
 /** Packages whose programs are all available, by their Debian, Alpine and Red Hat names. */
 const PRESENT: ReadonlySet<string> = new Set(
@@ -113,21 +113,17 @@ function skipPackage(name: string, manager: Manager, { machine, ns, files }: Too
   machine.kernel.noteNotModelled(what, "nothing is installed or started", mayListen ? "listens" : "none");
 }
 
-function managerTool(name: Manager): Tool<PackageArgs, void> {
+function managerTool(name: Manager): Tool<PackageArgs, string> {
   const format = name.startsWith("apt") ? OUTPUT.apt : name === "apk" ? OUTPUT.apk : OUTPUT.yum;
   return {
     name,
     parse: (argv) => parse(name, argv),
-    run({ verb, packages }, context) {
+    run(args, context) {
       checkSystem(name, context);
-      if (verb === "update") return;
-      for (const one of packages) if (!PRESENT.has(one)) skipPackage(one, name, context);
+      if (args.verb !== "update")
+        for (const one of args.packages) if (!PRESENT.has(one)) skipPackage(one, name, context);
+      return args.isQuiet ? "" : `${format(args).join("\n")}\n`;
     },
-    render: (_, args): ToolOutput => ({
-      stdout: args.isQuiet ? "" : `${format(args).join("\n")}\n`,
-      stderr: "",
-      status: 0,
-    }),
   };
 }
 

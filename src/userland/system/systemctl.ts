@@ -234,7 +234,6 @@ export const systemctl: Tool<Request, ToolOutput> = {
   name: "systemctl",
   parse,
   run: execute,
-  render: (result) => result,
 };
 
 /** `service docker stop` */
@@ -252,5 +251,4 @@ export const service: Tool<Request, ToolOutput> = {
     return { verb: word, names: [unit] };
   },
   run: execute,
-  render: (result) => result,
 };

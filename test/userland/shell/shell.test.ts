@@ -20,18 +20,13 @@ import { NotModelledError } from "../../../src/util/errors.ts";
 import { Prng } from "../../../src/util/prng.ts";
 
 /** A tool that sleeps for the given milliseconds and prints its namespace. */
-const where: Tool<number, number> = {
+const where: Tool<number> = {
   name: "where",
   parse: (argv) => Number(argv[0] ?? 0),
-  *run(ms) {
+  *run(ms, context) {
     yield* sleep(ms * MS);
-    return ms;
+    return { stdout: `${context.ns.name} ${ms} ${context.stdin}\n`, stderr: "", status: ms === 13 ? 4 : 0 };
   },
-  render: (_result, ms, { ns, stdin }) => ({
-    stdout: `${ns.name} ${ms} ${stdin}\n`,
-    stderr: "",
-    status: ms === 13 ? 4 : 0,
-  }),
 };
 
 const inside: Tool<readonly string[], { stdout: string; stderr: string; status: number }> = {
@@ -40,7 +35,6 @@ const inside: Tool<readonly string[], { stdout: string; stderr: string; status: 
   *run(argv, context) {
     return yield* context.exec(argv, context.machine.netns("box"));
   },
-  render: (result) => result,
 };
 
 function createShell(files: Record<string, string> = {}) {

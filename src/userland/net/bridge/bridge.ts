@@ -43,7 +43,6 @@ export const bridge: Tool<BridgeArgs, ToolOutput> = {
     const result = RUNNERS[args.object](args, context);
     return args.json && args.pretty ? { ...result, stdout: prettyLines(result.stdout) } : result;
   },
-  render: (result) => result,
   failure: (error, args) =>
     error instanceof SysError ? rtnetlinkFailure(error, isFdbGet(args) ? GET_FAILED : FAILED) : null,
 };

@@ -50,5 +50,4 @@ export const busybox: Tool<readonly string[], ToolOutput> = {
     if (name !== undefined) return yield* context.exec(argv, context.ns);
     return { stdout: "BusyBox v1.35.0 multi-call binary.\n", stderr: "", status: 0 };
   },
-  render: (output) => output,
 };

@@ -4,10 +4,9 @@ import { IFF_BROADCAST, IFF_LOOPBACK, type NetDevice } from "../../../engine/cor
 import { addresses6Of, addressesOf } from "../../../engine/ctl/address.ts";
 import { formatIp4, formatMac, parseIp4, prefixToMask } from "../../../engine/wire/address.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
-import type { Coroutine } from "../../../host/process.ts";
 import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
-import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { Tool, ToolContext } from "../../command/tool.ts";
 import { statsJson } from "../ip/link-stats.ts";
 import { type ArpArgs, arpEntries, changeArp, isComplete, isPermanent, parseArp } from "../net-tools/arp.ts";
 import { ifconfig } from "../net-tools/ifconfig.ts";
@@ -19,7 +18,6 @@ import { routeTable } from "../net-tools/route-table.ts";
 import { formatUsage } from "../usage.ts";
 
 const BANNER = "BusyBox v1.35.0 (Debian 1:1.35.0-4+deb12u1+b1) multi-call binary.\n\n";
-const ok = (stdout: string): ToolOutput => ({ stdout, stderr: "", status: 0 });
 
 function hardwareText(dev: NetDevice): string {
   if (dev.hardHeaderLen === 0) throw new NotModelledError("busybox ifconfig output for a tunnel");
@@ -54,12 +52,12 @@ function countLines(dev: NetDevice): string[] {
   ];
 }
 
-export const busyboxIfconfig: Tool<readonly string[], ToolOutput> = {
+export const busyboxIfconfig: Tool<readonly string[]> = {
   name: "ifconfig",
   parse: (argv) => argv,
-  run(argv, context): ToolOutput {
+  run(argv, context) {
     const operands = argv.filter((arg) => arg !== "-a");
-    if (operands.length > 1) return ok(ifconfig.run(argv, context) as string);
+    if (operands.length > 1) return ifconfig.run(argv, context);
     const all = operands.length < argv.length || operands.length === 1;
     const shown = interfacesOf(context.ns, all).filter(
       ({ name }) => operands.length === 0 || name === operands[0],
@@ -69,9 +67,8 @@ export const busyboxIfconfig: Tool<readonly string[], ToolOutput> = {
         `ifconfig: ${operands[0]}: error fetching interface information: Device not found`,
         1,
       );
-    return ok(shown.map(interfaceText).join(""));
+    return shown.map(interfaceText).join("");
   },
-  render: (result) => result,
   failure: (error) =>
     error instanceof SysError
       ? { stdout: "", stderr: `ifconfig: SIOCSIFADDR: ${strerror(error.code)}\n`, status: 1 }
@@ -89,16 +86,15 @@ function orNotModelled<T>(what: string, action: () => T): T {
   }
 }
 
-export const busyboxRoute: Tool<RouteArgs, ToolOutput> = {
+export const busyboxRoute: Tool<RouteArgs> = {
   name: "route",
   parse: (argv) => orNotModelled("route", () => parseRouteArgs(argv)),
-  *run(args, context): Coroutine<ToolOutput> {
-    if (args.kind === "show") return ok(yield* routeTable(args.numeric, args.extended, context, true));
+  *run(args, context) {
+    if (args.kind === "show") return yield* routeTable(args.numeric, args.extended, context, true);
     const { kind, operands: words } = args;
     orNotModelled("route", () => changeRoute(kind, words, context));
-    return ok("");
+    return "";
   },
-  render: (result) => result,
   failure(error, args) {
     if (!(error instanceof SysError) || args === null) return null;
     const call = args.kind === "del" ? "SIOCDELRT" : "SIOCADDRT";
@@ -106,10 +102,10 @@ export const busyboxRoute: Tool<RouteArgs, ToolOutput> = {
   },
 };
 
-export const busyboxArp: Tool<ArpArgs, ToolOutput> = {
+export const busyboxArp: Tool<ArpArgs> = {
   name: "arp",
   parse: (argv) => orNotModelled("arp", () => parseArp(argv)),
-  *run(args, context): Coroutine<ToolOutput> {
+  *run(args, context) {
     if (args.verb !== "show") return orNotModelled("arp", () => changeArp(args, context));
     const all = arpEntries(context.ns);
     const [host] = args.operands;
@@ -118,7 +114,7 @@ export const busyboxArp: Tool<ArpArgs, ToolOutput> = {
         (host === undefined || n.ip === parseIp4(host)) && (args.device === "" || n.dev.name === args.device),
     );
     if (shown.length === 0 && (host !== undefined || args.device !== ""))
-      return ok(`No match found in ${all.length} entries\n`);
+      return `No match found in ${all.length} entries\n`;
     const addrs = shown.map(({ ip }) => ip);
     const names = yield* addressTexts(addrs, args.numeric, context.process);
     const lines = shown.map((n) => {
@@ -127,9 +123,8 @@ export const busyboxArp: Tool<ArpArgs, ToolOutput> = {
       const hardware = isComplete(n) ? `${formatMac(n.haHi, n.haLo)} [ether]` : "<incomplete>";
       return `${name === number ? "?" : name} (${number}) at ${hardware} ${isPermanent(n) ? "PERM" : ""} on ${n.dev.name}\n`;
     });
-    return ok(lines.join(""));
+    return lines.join("");
   },
-  render: (result) => result,
 };
 
 const NETSTAT_USAGE =
@@ -144,12 +139,11 @@ function netstatLetters(argv: readonly string[]): ReadonlySet<string> {
   return letters;
 }
 
-export const busyboxNetstat: Tool<ReadonlySet<string>, ToolOutput> = {
+export const busyboxNetstat: Tool<ReadonlySet<string>> = {
   name: "netstat",
   parse: netstatLetters,
-  *run(letters, context: ToolContext): Coroutine<ToolOutput> {
-    if (letters.has("r")) return ok(yield* routeTable(letters.has("n"), true, context, true));
-    return ok(socketTable(letters, context, true));
+  *run(letters, context: ToolContext) {
+    if (letters.has("r")) return yield* routeTable(letters.has("n"), true, context, true);
+    return socketTable(letters, context, true);
   },
-  render: (result) => result,
 };

@@ -227,5 +227,4 @@ export const busyboxNslookup: Tool<NslookupArgs, ToolOutput> = {
   name: "nslookup",
   parse: (argv) => parse(argv),
   run,
-  render: (output) => output,
 };

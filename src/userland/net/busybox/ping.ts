@@ -173,7 +173,6 @@ export const busyboxPing: Tool<PingArgs, ToolOutput> = {
   name: "ping",
   parse: (argv) => parse(argv),
   run: runPing,
-  render: (output) => output,
 };
 
 export const busyboxPing6: Tool<PingArgs, ToolOutput> = {

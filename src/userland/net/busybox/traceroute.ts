@@ -285,5 +285,4 @@ export const busyboxTraceroute: Tool<TracerouteArgs, ToolOutput> = {
   name: "traceroute",
   parse,
   run,
-  render: (output) => output,
 };

@@ -232,5 +232,4 @@ export const busyboxWget: Tool<WgetArgs, ToolOutput> = {
   name: "wget",
   parse: (argv) => parse(argv),
   run,
-  render: (output) => output,
 };

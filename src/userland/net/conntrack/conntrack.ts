@@ -219,17 +219,14 @@ const ERROR_MESSAGES: Readonly<Record<string, string>> = {
   EOPNOTSUPP: "Operation not supported",
 };
 
-export const conntrack: Tool<ConntrackArgs, ConntrackResult> = {
+export const conntrack: Tool<ConntrackArgs, ToolOutput> = {
   name: "conntrack",
   parse: (argv) => parseConntrackArgs(argv),
-  run(args, context) {
+  *run(args, context) {
     if (args.filter.family === 6 && context.ns.ipv6 === null)
       throw new Ip6Error(`IPv6 in conntrack${KEY_HINT}`);
-    return args.command === "event" && args.table === "conntrack"
-      ? listen(args, context)
-      : perform(args, context);
-  },
-  render({ entries, text, shown }, args): ToolOutput {
+    const isListening = args.command === "event" && args.table === "conntrack";
+    const { entries, text, shown } = isListening ? yield* listen(args, context) : perform(args, context);
     const events = `${CONNTRACK_VERSION}: ${shown} flow events have been shown.\n`;
     const stderr = args.warnings + (shown === undefined ? summary(args, entries.length, text) : events);
     const needsMatch = ["get", "delete", "update"].includes(args.command);

@@ -389,5 +389,4 @@ export const curl: Tool<CurlArgs, ToolOutput> = {
   name: "curl",
   parse: parseCurl,
   run: runCurl,
-  render: (result) => result,
 };

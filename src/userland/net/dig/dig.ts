@@ -37,7 +37,6 @@ export const dig: Tool<DigArgs, ToolOutput> = {
   name: "dig",
   parse: (argv) => parseDig(argv),
   run: runDig,
-  render: (output) => output,
   failure(error): ToolOutput | null {
     if (!(error instanceof UsageError)) return null;
     return { stdout: "", stderr: `${error.message}\n`, status: error.status };

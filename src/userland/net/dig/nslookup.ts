@@ -171,12 +171,10 @@ export const nslookup: Tool<LookupArgs, ToolOutput> = {
   name: "nslookup",
   parse: (argv) => parseLookupArgs("nslookup", argv, [DNS_A, DNS_AAAA]),
   run: runNslookup,
-  render: (output) => output,
 };
 
 export const host: Tool<LookupArgs, ToolOutput> = {
   name: "host",
   parse: (argv) => parseLookupArgs("host", argv, [DNS_A, DNS_AAAA, DNS_MX]),
   run: runHost,
-  render: (output) => output,
 };

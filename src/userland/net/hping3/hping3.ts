@@ -358,5 +358,4 @@ export const hping3: Tool<HpingArgs, ToolOutput> = {
   name: "hping3",
   parse: parseHping,
   run,
-  render: (output) => output,
 };

@@ -191,6 +191,5 @@ export const ip: Tool<IpArgs, ToolOutput> = {
   name: "ip",
   parse,
   run,
-  render: (result) => result,
   failure,
 };

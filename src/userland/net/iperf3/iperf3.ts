@@ -47,7 +47,6 @@ export const iperf3: Tool<IperfArgs, ToolOutput> = {
   name: "iperf3",
   parse: (argv) => parseIperf(argv),
   run,
-  render: (result) => result,
   failure(error, args): ToolOutput | null {
     if (!(error instanceof SysError) && !(error instanceof ResolveError)) return null;
     const reason = reasonOf(error, args);

@@ -180,7 +180,6 @@ export const ipset: Tool<IpsetArgs, ToolOutput> = {
     return parseIpset(argv);
   },
   run: perform,
-  render: (output) => output,
   failure: (error, args) => {
     const quiet = args?.quiet === true;
     const output = (text: string, status: number): ToolOutput => ({

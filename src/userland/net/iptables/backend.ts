@@ -8,7 +8,7 @@ import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { type Table, xtOf } from "../../../engine/netfilter/x-tables.ts";
 import { alternativeOf } from "../../../host/fs/paths.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
-import type { Tool, ToolOutput } from "../../command/tool.ts";
+import type { Tool } from "../../command/tool.ts";
 
 export type Variant = "legacy" | "nft";
 
@@ -69,7 +69,7 @@ interface Selection {
   readonly path: string;
 }
 
-export const updateAlternatives: Tool<Selection, void> = {
+export const updateAlternatives: Tool<Selection, string> = {
   name: "update-alternatives",
   parse(argv) {
     const [command, program, path = ""] = argv;
@@ -84,10 +84,6 @@ export const updateAlternatives: Tool<Selection, void> = {
   },
   run({ program, path }, { machine }) {
     machine.files.symlinks.set(alternativeOf(program), path);
+    return `update-alternatives: using ${path} to provide /usr/sbin/${program} (${program}) in manual mode\n`;
   },
-  render: (_, { program, path }): ToolOutput => ({
-    stdout: `update-alternatives: using ${path} to provide /usr/sbin/${program} (${program}) in manual mode\n`,
-    stderr: "",
-    status: 0,
-  }),
 };

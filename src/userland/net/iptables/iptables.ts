@@ -33,40 +33,26 @@ function errorOutput(error: Error, program: string): ToolOutput | null {
   return null;
 }
 
-/** A command's output and the error that ended it, if any. */
-interface Outcome {
-  readonly stdout: string;
-  readonly error: SysError | null;
-}
-
-function run(command: IptablesCommand, { ns, machine }: ToolContext): Outcome {
+function run(command: IptablesCommand, { ns, machine }: ToolContext): ToolOutput {
+  const { warnings, family } = command;
   const printed: string[] = [];
-  let failed: SysError | null = null;
   if (ns === machine.hostNs && /^[AIRN]$/.test(command.letter))
     machine.unitWatcher?.usesChain(command.chain ?? "", command.letter === "N");
   try {
     const variant = ns.kernel.usesNfTables() ? "nf_tables" : "legacy";
     runCommand(ns, command, (text) => printed.push(text), { ...machine.versions.iptables, variant });
   } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    failed = error;
+    const output = error instanceof SysError ? failure(error, programOf(family), warnings) : null;
+    if (output === null) throw error;
+    return { ...output, stdout: printed.join("") };
   }
-  return { stdout: printed.join(""), error: failed };
+  return { stdout: printed.join(""), stderr: warnings, status: 0 };
 }
 
-function render({ stdout, error }: Outcome, command: IptablesCommand): ToolOutput {
-  const { warnings, family } = command;
-  if (error === null) return { stdout, stderr: warnings, status: 0 };
-  const output = failure(error, programOf(family), warnings);
-  if (output === null) throw error;
-  return { ...output, stdout };
-}
-
-const toolOf = (family: Family): Tool<IptablesCommand, Outcome> => ({
+const toolOf = (family: Family): Tool<IptablesCommand, ToolOutput> => ({
   name: programOf(family),
   parse: (argv, { ns }) => parseCommand(ns, argv, family),
   run,
-  render,
   failure: (error, args) => failure(error, programOf(family), args?.warnings ?? ""),
 });
 

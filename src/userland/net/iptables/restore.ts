@@ -80,7 +80,6 @@ const toolOf = (family: Family): Tool<RestoreArgs, ToolOutput> => ({
     const stdout = restorer.run();
     return { stdout, stderr: args.warnings + restorer.warnings.join(""), status: 0 };
   },
-  render: (output) => output,
   failure: (error, args): ToolOutput | null =>
     error instanceof RestoreError
       ? { stdout: error.stdout, stderr: (args?.warnings ?? "") + error.message, status: error.status }

@@ -77,7 +77,6 @@ const toolOf = (family: Family): Tool<SaveArgs, string> => ({
     const program = `${programOf(family)}-save v${machine.versions.iptables.version}`;
     return keys.map((key) => saveTable(ns, key, counters, program)).join("");
   },
-  render: (stdout) => ({ stdout, stderr: "", status: 0 }),
   failure: (error) => saveFailure(error, `${programOf(family)}-save`),
 });
 

@@ -54,7 +54,6 @@ export const ipvsadm: Tool<IpvsadmArgs, string> = {
   name: "ipvsadm",
   parse: (argv, context) => parseIpvsadm(argv, hostNames(context)),
   run: perform,
-  render: (stdout) => ({ stdout, stderr: "", status: 0 }),
   failure,
 };
 
@@ -78,7 +77,6 @@ export const ipvsadmRestore: Tool<IpvsadmArgs, string> = {
     flush(context.ns);
     return restore(context, stdin);
   },
-  render: (stdout) => ({ stdout, stderr: "", status: 0 }),
   failure,
 };
 
@@ -92,7 +90,6 @@ export const ipvsadmSave: Tool<IpvsadmArgs, string> = {
     return { kind: "save", numeric: argv.includes("-n") };
   },
   run: perform,
-  render: (stdout) => ({ stdout, stderr: "", status: 0 }),
   failure,
 };
 

@@ -274,5 +274,4 @@ export const keepalived: Tool<ReadonlyMap<string, string>, ToolOutput> = {
   name: NAME,
   parse,
   run,
-  render: (output) => output,
 };

@@ -327,7 +327,6 @@ export const nc: Tool<NcArgs, NcOutput> = {
   name: "nc",
   parse: parseNc,
   run: runNc,
-  render: (result): ToolOutput => result,
   failure(error): ToolOutput | null {
     if (!(error instanceof SysError)) return null;
     return { stdout: "", stderr: `nc: ${strerror(error.code)}\n`, status: 1 };

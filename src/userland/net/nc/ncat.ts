@@ -13,7 +13,7 @@ import { acceptTcp, closeSocket, connectTcp, listenTcp, sendTcp } from "../../..
 import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { byteText, utf8Encode } from "../../../util/utf8.ts";
 import { readOptions } from "../../command/options.ts";
-import type { Tool, ToolContext } from "../../command/tool.ts";
+import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { destinations, listenAddress, pump, pumpInput, runNc } from "./nc.ts";
 import { type NcArgs, parseNc } from "./nc-args.ts";
 
@@ -177,24 +177,23 @@ function* connect(
   }
 }
 
-function* run(args: NcatArgs, context: ToolContext): Coroutine<number> {
+function* run(args: NcatArgs, context: ToolContext): Coroutine<ToolOutput | string> {
   log(args, context, "Version 7.93 ( https://nmap.org/ncat )");
   // With -v, nc would send probes.
-  if (args.udp) return (yield* runNc({ ...args, verbose: false }, context)).status;
+  if (args.udp) return { ...(yield* runNc({ ...args, verbose: false }, context)), stdout: "", stderr: "" };
   if (args.listen) yield* listen(args, context);
   else {
     const sk = yield* connect(args, yield* destinations(args, context), context);
     log(args, context, `Connected to ${formatIpPort(sk.daddr, sk.dport)}.`);
     if (!args.scan) yield* talk(args, sk, context);
   }
-  return 0;
+  return "";
 }
 
-export const ncat: Tool<NcatArgs, number> = {
+export const ncat: Tool<NcatArgs> = {
   name: "ncat",
   parse,
   run,
-  render: (status) => ({ stdout: "", stderr: "", status }),
   failure(error, args) {
     if (!(error instanceof SysError) || args === null) return null;
     const reason = error.code === "ETIMEDOUT" ? "TIMEOUT" : strerror(error.code);

@@ -86,28 +86,21 @@ function bsdLine(n: Neighbour, name: string, number: string): string {
   return `${shown} (${number}) at ${hardware}${isPermanent(n) ? "PERM " : ""}on ${n.dev.name}\n`;
 }
 
-function* show(args: ArpArgs, context: ToolContext): Coroutine<ToolOutput> {
+function* show(args: ArpArgs, context: ToolContext): Coroutine<string> {
   const all = arpEntries(context.ns);
   const [host] = args.operands;
   const addr = host === undefined ? null : addressOf(host);
   const shown = all.filter(
     (n) => (addr === null || n.ip === addr) && (args.device === "" || n.dev.name === args.device),
   );
-  if (addr !== null && shown.length === 0)
-    return { stdout: `${host} (${host}) -- no entry\n`, stderr: "", status: 0 };
-  if (args.device !== "" && shown.length === 0)
-    return { stdout: `arp: in ${all.length} entries no match found.\n`, stderr: "", status: 0 };
+  if (addr !== null && shown.length === 0) return `${host} (${host}) -- no entry\n`;
+  if (args.device !== "" && shown.length === 0) return `arp: in ${all.length} entries no match found.\n`;
   const addrs = shown.map(({ ip }) => ip);
   const names = yield* addressTexts(addrs, args.numeric, context.process);
   const numbers = yield* addressTexts(addrs, true, context.process);
-  if (args.bsd)
-    return {
-      stdout: shown.map((n) => bsdLine(n, names.get(n.ip)!, numbers.get(n.ip)!)).join(""),
-      stderr: "",
-      status: 0,
-    };
+  if (args.bsd) return shown.map((n) => bsdLine(n, names.get(n.ip)!, numbers.get(n.ip)!)).join("");
   const lines = shown.map((n) => tableLine(n, names.get(n.ip)!)).join("");
-  return { stdout: lines === "" ? "" : HEAD + lines, stderr: "", status: 0 };
+  return lines === "" ? "" : HEAD + lines;
 }
 
 function addressOf(host: string): number {
@@ -150,14 +143,10 @@ export function changeArp(args: ArpArgs, context: ToolContext): ToolOutput {
   return args.verb === "set" ? set(args, context) : remove(args, context);
 }
 
-export const arp: Tool<ArpArgs, ToolOutput> = {
+export const arp: Tool<ArpArgs> = {
   name: "arp",
   parse: parseArp,
-  *run(args, context): Coroutine<ToolOutput> {
-    if (args.verb === "show") return yield* show(args, context);
-    return changeArp(args, context);
-  },
-  render: (result) => result,
+  run: (args, context) => (args.verb === "show" ? show(args, context) : changeArp(args, context)),
   failure(error, args) {
     if (!(error instanceof SysError)) return null;
     const call = args?.verb === "delete" ? "SIOCDARP" : "SIOCSARP";

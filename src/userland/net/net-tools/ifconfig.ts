@@ -106,7 +106,6 @@ export const ifconfig: Tool<readonly string[], string> = {
   name: "ifconfig",
   parse: (argv) => argv,
   run: perform,
-  render: (stdout) => ({ stdout, stderr: "", status: 0 }),
   failure: (error) =>
     error instanceof SysError
       ? { stdout: "", stderr: `SIOCSIFADDR: ${strerror(error.code)}\n`, status: 255 }

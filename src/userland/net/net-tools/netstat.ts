@@ -10,7 +10,7 @@ import { requireIp6 } from "../../../host/ipv6.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
-import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { Tool, ToolContext } from "../../command/tool.ts";
 import { shownState, socketInode, socketQueues, tcpSockets, udpSockets } from "../socket-table.ts";
 import { interfaceTable } from "./interfaces.ts";
 import { routeTable } from "./route-table.ts";
@@ -139,5 +139,4 @@ export const netstat: Tool<ReadonlySet<string>, string> = {
     if (letters.has("r")) return yield* routeTable(letters.has("n"), true, context);
     return socketTable(letters, context);
   },
-  render: (stdout): ToolOutput => ({ stdout, stderr: "", status: 0 }),
 };

@@ -8,10 +8,9 @@ import { addressesOf } from "../../../engine/ctl/address.ts";
 import { devLoad } from "../../../engine/ctl/module.ts";
 import { type RouteSpec, routeAdd, routeDel } from "../../../engine/ctl/route.ts";
 import { formatIp4, parseIp4, prefixToMask } from "../../../engine/wire/address.ts";
-import type { Coroutine } from "../../../host/process.ts";
 import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
-import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { Tool, ToolContext } from "../../command/tool.ts";
 import { formatUsage } from "../usage.ts";
 import { routeTable } from "./route-table.ts";
 
@@ -149,16 +148,14 @@ export function changeRoute(kind: "add" | "del", operands: readonly string[], co
   }
 }
 
-export const route: Tool<Args, ToolOutput> = {
+export const route: Tool<Args, string> = {
   name: "route",
   parse: parseRouteArgs,
-  *run(args, context): Coroutine<ToolOutput> {
-    if (args.kind === "show")
-      return { stdout: yield* routeTable(args.numeric, args.extended, context), stderr: "", status: 0 };
+  run(args, context) {
+    if (args.kind === "show") return routeTable(args.numeric, args.extended, context);
     changeRoute(args.kind, args.operands, context);
-    return { stdout: "", stderr: "", status: 0 };
+    return "";
   },
-  render: (result) => result,
   failure(error, args) {
     if (!(error instanceof SysError) || args === null) return null;
     const call = args.kind === "del" ? "SIOCDELRT" : "SIOCADDRT";

@@ -146,14 +146,8 @@ function included(
   return /[*?]/.test(name) ? [] : null;
 }
 
-/** The output and error messages of an invocation. */
-interface Outcome {
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
-function run(args: NftArgs, { ns, machine }: ToolContext): Outcome {
-  if (args.version) return { stdout: "nftables v1.0.6 (Lester Gooch #5)\n", stderr: "" };
+function run(args: NftArgs, { ns, machine }: ToolContext): ToolOutput | string {
+  if (args.version) return "nftables v1.0.6 (Lester Gooch #5)\n";
   const { handles, numeric, stateless } = args;
   const printed: string[] = [];
   const parser = new CommandParser(ns, args.text, args.includes);
@@ -185,12 +179,16 @@ function run(args: NftArgs, { ns, machine }: ToolContext): Outcome {
   } catch (error) {
     if (!(error instanceof Rollback)) throw error;
   }
-  if (errors.length === 0) return { stdout: printed.join(""), stderr: "" };
+  if (errors.length === 0) return printed.join("");
   // Syntax errors are printed first. Kernel errors are printed only if there are no other errors.
   const byStage = [0, 1, 2].map((stage) => errors.filter(({ message }) => stageOf(message) === stage));
   const shown = byStage[0].length + byStage[1].length > 0 ? [...byStage[0], ...byStage[1]] : byStage[2];
   const lines = args.text.split("\n");
-  return { stdout: "", stderr: shown.map((error) => errorText(lines, args.source, error)).join("") };
+  return {
+    stdout: "",
+    stderr: shown.map((error) => errorText(lines, args.source, error)).join(""),
+    status: 1,
+  };
 }
 
 /**
@@ -367,9 +365,8 @@ function addRule(ns: NetNs, command: NftCommand): void {
     );
 }
 
-export const nft: Tool<NftArgs, Outcome> = {
+export const nft: Tool<NftArgs> = {
   name: "nft",
   parse,
   run,
-  render: ({ stdout, stderr }): ToolOutput => ({ stdout, stderr, status: stderr === "" ? 0 : 1 }),
 };

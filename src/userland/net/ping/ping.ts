@@ -356,7 +356,6 @@ export const ping: Tool<PingArgs, ToolOutput> = {
   name: "ping",
   parse: (argv) => parsePing(argv),
   run: runPing,
-  render: (result) => result,
   failure(error, args): ToolOutput | null {
     if (!(error instanceof SysError)) return null;
     const text =

@@ -197,5 +197,4 @@ export const socat: Tool<SocatArgs, ToolOutput> = {
   name: "socat",
   parse: parseSocat,
   run: runSocat,
-  render: (result) => result,
 };

@@ -8,7 +8,7 @@ import { formatSocketIp } from "../../../host/host-text.ts";
 import { requireIp6 } from "../../../host/ipv6.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
-import type { Tool, ToolOutput } from "../../command/tool.ts";
+import type { Tool } from "../../command/tool.ts";
 import { namedNetns } from "../ip/ip-netns.ts";
 import { shownState, socketQueues, tcpSockets, udpSockets } from "../socket-table.ts";
 import { extendedText, infoText, timerText } from "./details.ts";
@@ -272,5 +272,4 @@ export const ss: Tool<SsArgs, string> = {
     const ns = args.netns === "" ? context.ns : namedNetns(context, args.netns);
     return args.summary ? summaryText(ns) : renderRows(args, rowsOf(args, ns));
   },
-  render: (stdout): ToolOutput => ({ stdout, stderr: "", status: 0 }),
 };

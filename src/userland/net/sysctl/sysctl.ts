@@ -3,7 +3,7 @@
 import type { SysctlTable } from "../../../engine/core/sysctl.ts";
 import { SysError, UsageError } from "../../../util/errors.ts";
 import { readOptions, type Syntax } from "../../command/options.ts";
-import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { Tool, ToolContext } from "../../command/tool.ts";
 import { formatUsage } from "../usage.ts";
 import { configFiles, systemdWrites, withLoadedModules } from "./boot-settings.ts";
 import {
@@ -284,5 +284,4 @@ export const sysctl: Tool<SysctlArgs, Streams> = {
   name: "sysctl",
   parse,
   run,
-  render: (result): ToolOutput => result,
 };

@@ -17,7 +17,7 @@ import { Htb } from "../../../engine/sched/htb.ts";
 import { PRIOMAP, Prio } from "../../../engine/sched/prio.ts";
 import { majorOf, ROOT } from "../../../engine/sched/qdisc.ts";
 import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
-import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { Tool, ToolContext } from "../../command/tool.ts";
 import { namedNamespace } from "../netns-files.ts";
 import { formatUsage } from "../usage.ts";
 import { fqCodelOptions, fqOptions } from "./fair.ts";
@@ -261,7 +261,6 @@ export const tc: Tool<TcArgs, string> = {
   name: "tc",
   parse: parseTc,
   run: (args, context) => OBJECTS[args.object](args, namespaceOf(args, context)),
-  render: (stdout): ToolOutput => ({ stdout, stderr: "", status: 0 }),
   failure(error, args) {
     if (!(error instanceof SysError)) return null;
     const operands = error.detail.startsWith("Error: ")

@@ -35,14 +35,6 @@ import { dumpText } from "./dump-text.ts";
 
 const SIGPIPE = 13;
 
-interface TcpdumpResult {
-  /** The formatted frames, without trailing newlines. */
-  readonly lines: readonly string[];
-  readonly captured: number;
-  /** The stderr banner that precedes the frames of a file. */
-  readonly banner: string;
-}
-
 function dissectOptions(args: TcpdumpArgs): DissectOptions {
   const { link, verbose, quiet, absoluteSeq, stamp, unchecked, dump } = args;
   return { link, verbose, quiet, absoluteSeq, stamp, unchecked, dumped: /hex|both/.test(dump.kind) };
@@ -73,7 +65,7 @@ function deviceLines({ ns }: ToolContext): string[] {
     .filter((dev) => dev.ops.kind === "loopback" && dev.isUp)
     .map(({ name }) => `${name} [Up, Running, Loopback]`);
   const any = "any (Pseudo-device that captures on all interfaces) [Up, Running]";
-  return [...listed, any, ...loopback].map((line, i) => `${i + 1}.${line}`);
+  return [...listed, any, ...loopback].map((line, i) => `${i + 1}.${line}\n`);
 }
 
 function bannerText(args: TcpdumpArgs, device: string, linkType: number): string {
@@ -181,7 +173,7 @@ function bufferingOf(args: TcpdumpArgs, context: ToolContext): Buffering {
   return context.buffering ?? (context.isTerminal === false ? "block" : "line");
 }
 
-function* capture(args: TcpdumpArgs, filter: FramePredicate, context: ToolContext): Coroutine<TcpdumpResult> {
+function* capture(args: TcpdumpArgs, filter: FramePredicate, context: ToolContext): Coroutine<ToolOutput> {
   const devices = devicesOf(args, context);
   const { promiscuous, direction } = args;
   const { sim, pool } = context.machine.kernel;
@@ -206,7 +198,7 @@ function* capture(args: TcpdumpArgs, filter: FramePredicate, context: ToolContex
     writeCapture(args, frames, args.device === "any" ? LINKTYPE_LINUX_SLL2 : linkType, context);
   } else if (interrupted) stdio.print("\n");
   stdio.flush();
-  return { lines: [], captured, banner: "" };
+  return { stdout: "", stderr: summaryText(captured), status: 0 };
 }
 
 function writeCapture(
@@ -237,7 +229,7 @@ function linkTypeOf({ interfaces }: CaptureFile, { interfaceId }: CapturedFrame)
 }
 
 /** Reads a capture file (-r) and prints its frames or copies them to another file. */
-function readFile(args: TcpdumpArgs, filter: FramePredicate, context: ToolContext): TcpdumpResult {
+function readFile(args: TcpdumpArgs, filter: FramePredicate, context: ToolContext): ToolOutput | string {
   const name = args.readFile!;
   const text = name === "-" ? context.stdin : context.files.get(name);
   if (text === undefined) throw new UsageError(`tcpdump: ${name}: No such file or directory`, 1);
@@ -252,16 +244,16 @@ function readFile(args: TcpdumpArgs, filter: FramePredicate, context: ToolContex
   const banner = `${readingFromText(name, snapLen, linkType)}\n`;
   if (args.writeFile !== null) {
     writeCapture(args, frames, linkType, context);
-    return { lines: [], captured: frames.length, banner };
+    return { stdout: "", stderr: banner, status: 0 };
   }
-  if (args.countsOnly) return { lines: [packets(frames.length)], captured: frames.length, banner: "" };
+  if (args.countsOnly) return `${packets(frames.length)}\n`;
   const dissector = new Dissector(dissectOptions(args));
   const lines = frames.map((frame, i) => {
     const type = linkTypeOf(file, frame);
     const text = dissector.text(frame, type) + dumpText(args.dump, frame.bytes, type);
-    return numberText(args, i + 1) + text;
+    return `${numberText(args, i + 1)}${text}\n`;
   });
-  return { lines, captured: lines.length, banner };
+  return { stdout: lines.join(""), stderr: banner, status: 0 };
 }
 
 const packets = (count: number): string => `${count} packet${count === 1 ? "" : "s"}`;
@@ -291,24 +283,13 @@ function* filterOf(args: TcpdumpArgs, context: ToolContext): Coroutine<FramePred
   }
 }
 
-export const tcpdump: Tool<TcpdumpArgs, TcpdumpResult> = {
+export const tcpdump: Tool<TcpdumpArgs> = {
   name: "tcpdump",
-
-  parse(argv) {
-    return parseTcpdumpArgs(argv);
-  },
-
+  parse: parseTcpdumpArgs,
   *run(args, context) {
-    if (args.listsDevices) return { lines: deviceLines(context), captured: 0, banner: "" };
+    if (args.listsDevices) return deviceLines(context).join("");
     const filter = yield* filterOf(args, context);
     if (args.readFile !== null) return readFile(args, filter, context);
     return yield* capture(args, filter, context);
-  },
-
-  render(result, args): ToolOutput {
-    const text = result.lines.map((line) => `${line}\n`).join("");
-    if (args.readFile !== null || args.listsDevices)
-      return { stdout: text, stderr: result.banner, status: 0 };
-    return { stdout: text, stderr: summaryText(result.captured), status: 0 };
   },
 };

@@ -256,5 +256,4 @@ export const traceroute: Tool<TracerouteArgs, ToolOutput> = {
   name: "traceroute",
   parse: parseTraceroute,
   run,
-  render: (output) => output,
 };

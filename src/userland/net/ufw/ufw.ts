@@ -3,7 +3,7 @@
 import { programOf } from "../../../engine/libxtables/options.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { NotModelledError, type UsageError } from "../../../util/errors.ts";
-import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { Tool, ToolContext } from "../../command/tool.ts";
 import { formatUsage } from "../usage.ts";
 import {
   blockIpv6,
@@ -254,17 +254,16 @@ export const ufw: Tool<readonly string[], string> = {
     return args;
   },
   *run(args, context) {
-    if (/^(?:-h|(?:--)?help)$/.test(args[0])) return USAGE.trimEnd();
+    if (/^(?:-h|(?:--)?help)$/.test(args[0])) return USAGE;
     const settings = readSettings(context.files, context.ns.ipv6 !== null);
     const message = yield* execute(args, settings, context);
     if (args[0] !== "status") writeSettings(context.files, settings);
-    return message;
+    return `${message}\n`;
   },
-  render: (message): ToolOutput => ({ stdout: `${message}\n`, stderr: "", status: 0 }),
 };
 
 /** `ufw-init start|stop` loads or unloads the rules without changing the settings. The systemd unit runs it. */
-export const ufwInit: Tool<string, void> = {
+export const ufwInit: Tool<string, string> = {
   name: "ufw-init",
   parse([verb = ""]) {
     if (verb !== "start" && verb !== "stop") throw new NotModelledError(`ufw-init ${verb}`);
@@ -274,6 +273,6 @@ export const ufwInit: Tool<string, void> = {
     const settings = readSettings(context.files, context.ns.ipv6 !== null);
     if (verb === "start" && settings.isEnabled && !isLoaded(context.ns)) yield* start(settings, context);
     else if (verb === "stop" && isLoaded(context.ns)) filtersOf(context.ns).forEach(unloadChains);
+    return "";
   },
-  render: (): ToolOutput => ({ stdout: "", stderr: "", status: 0 }),
 };

@@ -384,7 +384,6 @@ export const wgQuick: Tool<readonly string[], ToolOutput> = {
     }
     return { stdout: "", stderr: "", status: 0 };
   },
-  render: (result) => result,
   failure: (error) =>
     error instanceof UsageError ? { stdout: "", stderr: `${error.message}\n`, status: 1 } : null,
 };

@@ -193,7 +193,6 @@ export const wg: Tool<readonly string[], ToolOutput> = {
     const { stdout, stderr, status } = "next" in result ? yield* result : result;
     return output(stdout, warnings + stderr, status);
   },
-  render: (result) => result,
   failure(error) {
     if (error instanceof UsageError) return output("", `${error.message}\n`, 1);
     return error instanceof SysError

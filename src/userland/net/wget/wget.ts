@@ -446,5 +446,4 @@ export const wget: Tool<WgetArgs, ToolOutput> = {
   name: "wget",
   parse,
   run: (args, context) => new Download(args, context).run(),
-  render: (output) => output,
 };

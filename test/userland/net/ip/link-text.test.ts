@@ -22,7 +22,7 @@ import { parseIp4, parseMac } from "../../../../src/engine/wire/address.ts";
 import { FileSystem } from "../../../../src/host/fs/file-system.ts";
 import { Machine } from "../../../../src/host/machine.ts";
 import type { Process } from "../../../../src/host/process.ts";
-import type { ToolContext } from "../../../../src/userland/command/tool.ts";
+import type { ToolContext, ToolOutput } from "../../../../src/userland/command/tool.ts";
 import { bridge as bridgeTool } from "../../../../src/userland/net/bridge/bridge.ts";
 import { ipAddr } from "../../../../src/userland/net/ip/ip-addr.ts";
 import { ipLink } from "../../../../src/userland/net/ip/ip-link.ts";
@@ -154,7 +154,7 @@ test("ip -j -d addr and link match the recordings of an overlay namespace", () =
 
 function bridge(argv: readonly string[], ctx: ToolContext): string {
   const args = bridgeTool.parse(argv, ctx);
-  return bridgeTool.render(bridgeTool.run(args, ctx) as never, args, ctx).stdout;
+  return (bridgeTool.run(args, ctx) as ToolOutput).stdout;
 }
 
 /** Adds the FDB entries that gossip creates for remote tasks, and the addresses learned on the ports. */
