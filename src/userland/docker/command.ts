@@ -1,4 +1,5 @@
 /** The command interface and helpers shared by all docker subcommands. */
+
 import type { Coroutine } from "../../host/process.ts";
 import type { Container } from "../../swarm/dockerd/container/container.ts";
 import { type Dockerd, dockerdOf } from "../../swarm/dockerd/dockerd.ts";
@@ -7,6 +8,7 @@ import { DockerError, NoSuchObjectError } from "../../swarm/errors/docker-error.
 import { RpcError } from "../../swarm/errors/rpc-error.ts";
 import type { ToolContext, ToolOutput } from "../command/tool.ts";
 import type { CommandSpec, Flags } from "./opts/flags.ts";
+import { rfc3339 } from "./time.ts";
 import { toDocker28Stderr } from "./usage-errors.ts";
 
 export interface DockerContext {
@@ -16,7 +18,7 @@ export interface DockerContext {
   readonly now: number;
 }
 
-export interface DockerCommand extends CommandSpec {
+export interface DockerCommand extends Omit<CommandSpec, "path" | "isNewer"> {
   /** Whether the command runs in the client alone and so works while dockerd is down. */
   readonly isLocal?: boolean;
   /**
@@ -166,3 +168,11 @@ export function* forEachNameUnbuffered(
     }
   return failures;
 }
+
+/** The fields that the JSON of every swarm object starts with. */
+export const metaJson = (object: { id: string; version: number; createdNs: number; updatedNs: number }) => ({
+  ID: object.id,
+  Version: { Index: object.version },
+  CreatedAt: rfc3339(object.createdNs),
+  UpdatedAt: rfc3339(object.updatedNs),
+});

@@ -20,7 +20,7 @@ import { whileConnected } from "./disconnect.ts";
 import { checkFlagValues } from "./flag-check.ts";
 import { GROUPS, TOP } from "./groups.ts";
 import { commandHelp, dockerHelp, groupHelp } from "./help.ts";
-import { type Flags, forRelease, inRelease, parseFlags } from "./opts/flags.ts";
+import { type CommandSpec, type Flags, inRelease, parseFlags } from "./opts/flags.ts";
 import { USE_LOCAL_DAEMON, withoutGlobalOptions } from "./opts/global-options.ts";
 import { version } from "./system/system-info.ts";
 import {
@@ -65,13 +65,14 @@ export const dockerTool: Tool<DockerArgs, ToolOutput> = {
   isUnbuffered: true,
 
   parse(argv, tool): DockerArgs {
-    const { command, rest } = findCommand(argv, tool);
+    const { path, command, rest } = findCommand(argv, tool);
+    const spec = { ...command, path, flags: inRelease(command.flags, isNewer(tool)), isNewer: isNewer(tool) };
     try {
-      const flags = parseFlags(command, rest);
-      checkFlagValues(flags, command);
+      const flags = parseFlags(spec, rest);
+      checkFlagValues(flags);
       return { command, flags };
     } catch (error) {
-      throw forClientRelease(error, command, tool);
+      throw forClientRelease(error, spec);
     }
   },
 
@@ -94,7 +95,7 @@ function* runCommand({ command, flags }: DockerArgs, tool: ToolContext): Corouti
     if (command.onDisconnect === undefined) return yield* started;
     return (yield* whileConnected(context, started)) ?? command.onDisconnect(flags, context);
   } catch (error) {
-    return failed(daemonError(forClientRelease(error, command, tool)));
+    return failed(daemonError(forClientRelease(error, flags.command)));
   }
 }
 
@@ -103,12 +104,12 @@ const isNewer = ({ machine }: ToolContext): boolean =>
   dockerdOf(machine)?.fabric.profile.texts.isNewer === true;
 
 /** Appends the command's help to a help request, and rewords a usage error for the machine's client release. */
-function forClientRelease(error: unknown, command: DockerCommand, tool: ToolContext): unknown {
+function forClientRelease(error: unknown, command: CommandSpec): unknown {
   if (error instanceof HelpRequested) return new HelpRequested(error.message + commandHelp(command));
-  return isNewer(tool) && error instanceof UsageError ? toDocker28Error(error, command) : error;
+  return command.isNewer && error instanceof UsageError ? toDocker28Error(error, command) : error;
 }
 
-/** Subcommand aliases and their canonical names. */
+/** Aliases of subcommands. One applies only in a group where both names are the same command. */
 const ALIASES: Readonly<Record<string, string>> = {
   list: "ls",
   ps: "ls",
@@ -116,13 +117,6 @@ const ALIASES: Readonly<Record<string, string>> = {
   up: "deploy",
   down: "rm",
 };
-
-/**
- * Returns the command path as invoked: `docker ps` becomes `docker container ls` when called through the
- * group.
- */
-const pathIn = (group: string, name: string, { path }: DockerCommand): string =>
-  path.startsWith(`docker ${group} `) ? path : `docker ${group} ${ALIASES[name] ?? name}`;
 
 /** Subcommands of the real client that are not modelled. */
 const UNSUPPORTED_SUBCOMMANDS: readonly string[] = [
@@ -139,6 +133,7 @@ const alternativeTo = (group: string, name: string): string => {
 };
 
 interface Found {
+  readonly path: string;
   readonly command: DockerCommand;
   readonly rest: readonly string[];
 }
@@ -149,10 +144,11 @@ function findCommand(args: readonly string[], tool: ToolContext): Found {
   const newer = isNewer(tool);
   const argv = withoutGlobalOptions(args, tool.env);
   const [first = "", ...rest] = argv;
-  if (first === "--version" || first === "-v") return { command: version, rest: ["--format", VERSION_LINE] };
+  if (first === "--version" || first === "-v")
+    return { path: "docker version", command: version, rest: ["--format", VERSION_LINE] };
   if (first === "help" && rest.length > 0) return findCommand([...rest, "--help"], tool);
   if (Object.hasOwn(GROUPS, first)) return findInGroup(first, rest, newer);
-  if (Object.hasOwn(TOP, first)) return { command: forRelease(TOP[first], newer), rest };
+  if (Object.hasOwn(TOP, first)) return { path: `docker ${first}`, command: TOP[first], rest };
   if (first === "compose")
     throw new NotModelledError(
       "docker compose; use `docker network create NET` and, for each service, `docker run -d --network NET --name SERVICE`, which have the same packet path",
@@ -168,8 +164,8 @@ function findInGroup(name: string, rest: readonly string[], newer: boolean): Fou
   const group = GROUPS[name];
   const [second = ""] = rest;
   if (Object.hasOwn(group, second)) {
-    const path = pathIn(name, second, group[second]);
-    return { command: { ...forRelease(group[second], newer), path }, rest: rest.slice(1) };
+    const canonical = group[ALIASES[second]] === group[second] ? ALIASES[second] : second;
+    return { path: `docker ${name} ${canonical}`, command: group[second], rest: rest.slice(1) };
   }
   if (inRelease(UNSUPPORTED_SUBCOMMANDS, newer).includes(`${name} ${second}`))
     throw new NotModelledError(`docker ${name} ${second}${alternativeTo(name, second)}`);

@@ -6,15 +6,13 @@ import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { checkTemplate } from "./go-template.ts";
 import { extraHost, parseUlimit } from "./opts/container-options.ts";
 import { goInteger, parseDuration } from "./opts/flag-values.ts";
-import { type CommandSpec, type Flags, fullName } from "./opts/flags.ts";
+import type { CommandSpec, Flags, Reject } from "./opts/flags.ts";
 import { mountFields } from "./opts/mount-option.ts";
 import { parsePort } from "./opts/port-option.ts";
 import { nanoCpusOf, ramBytes } from "./opts/resources.ts";
 import { shellWords } from "./opts/shell-words.ts";
 import { parseNetworkOption } from "./service/networks.ts";
-import { badFlag } from "./usage-errors.ts";
 
-type Reject = (why: string) => UsageError;
 /** Throws the error that `reject` builds if `text` is not a valid value for the flag `name`. */
 type Check = (text: string, reject: Reject, name: string, spec: CommandSpec) => unknown;
 
@@ -105,10 +103,7 @@ const SHARED: readonly [string, Check][] = [
     if (text.trim() !== "." && !DOMAIN.test(text.trim()))
       throw reject(`${text.trim()} is not a valid domain`);
   }, "dns-search dns-search-add"),
-  ...forFlags(
-    (text, reject, _, { isNewer }) => extraHost(text, reject, isNewer === true),
-    "host host-add add-host",
-  ),
+  ...forFlags((text, reject, _, { isNewer }) => extraHost(text, reject, isNewer), "host host-add add-host"),
   ...forFlags(parseUlimit, "ulimit ulimit-add"),
 ];
 
@@ -181,20 +176,13 @@ function checksOf(path: string): ReadonlyMap<string, Check> {
 const MOUNTS = ["mount", "mount-add"];
 
 /** Throws UsageError for the first invalid flag value. */
-export function checkFlagValues(flags: Flags, spec: CommandSpec): void {
-  const { path } = spec;
+export function checkFlagValues(flags: Flags): void {
+  const { path } = flags.command;
   if (path.endsWith(" inspect")) checkFormat(flags.get("format"), path);
   const commandChecks = checksOf(path);
   for (const name of MOUNTS) for (const text of flags.list(name)) mountFields(text, path, name);
   for (const name of flags.names) {
     const check = COMMON_CHECKS.get(name) ?? commandChecks.get(name);
-    for (const text of check === undefined ? [] : flags.list(name)) {
-      check!(
-        text,
-        (why) => badFlag(spec, `invalid argument ${quoted(text)} for "${fullName(spec, name)}" flag: ${why}`),
-        name,
-        spec,
-      );
-    }
+    for (const text of flags.list(name)) check?.(text, flags.rejecter(name, text), name, flags.command);
   }
 }

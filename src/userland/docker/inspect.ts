@@ -89,14 +89,11 @@ const TYPES: Readonly<Record<string, string>> = {
 /** Object types that only a manager can look up. */
 const SWARM_KINDS: ReadonlySet<string> = new Set(["service", "task", "node", "secret", "config"]);
 
-function inspector(path: string, what: string, flags: readonly string[], type: string): DockerCommand {
+function inspector(what: string, flags: readonly string[], type: string): DockerCommand {
   return {
-    path,
     usage: `[OPTIONS] ${what} [${what}...]`,
     short: `Print ${type || "object"}s as JSON`,
     flags: ["format,f=", ...flags],
-    min: 1,
-    max: -1,
     *run(given, context): Coroutine<ToolOutput> {
       const wanted = given.get("type", type);
       const { isNewer } = context.dockerd.fabric.profile.texts;
@@ -124,17 +121,14 @@ function inspector(path: string, what: string, flags: readonly string[], type: s
   };
 }
 
-export const inspect = inspector("docker inspect", "NAME|ID", ["size,s", "type="], "");
-export const containerInspect = inspector("docker container inspect", "CONTAINER", ["size,s"], "container");
-export const imageInspect = inspector("docker image inspect", "IMAGE", ["+platform=!"], "image");
+export const inspect = inspector("NAME|ID", ["size,s", "type="], "");
+export const containerInspect = inspector("CONTAINER", ["size,s"], "container");
+export const imageInspect = inspector("IMAGE", ["+platform=!"], "image");
 
 export const serviceInspect: DockerCommand = {
-  path: "docker service inspect",
   usage: "[OPTIONS] SERVICE [SERVICE...]",
   short: "Print the spec and state of services",
   flags: ["format,f=", "pretty"],
-  min: 1,
-  max: -1,
   run(flags, context): Coroutine<ToolOutput> {
     const find = function* (name: string) {
       const control = context.dockerd.control();

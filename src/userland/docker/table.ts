@@ -2,8 +2,10 @@
  * Formats tables as the docker client does (cli formatter; text/tabwriter with minimum width 10 and padding
  * 3).
  */
+
 import { UsageError } from "../../util/errors.ts";
 import { checkRowTemplate, renderRow } from "./go-template.ts";
+import type { Flags } from "./opts/flags.ts";
 
 const MIN_WIDTH = 10;
 const PADDING = 3;
@@ -136,3 +138,13 @@ export function ellipsis(text: string, length: number): string {
   const chars = [...text];
   return chars.length <= length ? text : `${chars.slice(0, length - 1).join("")}…`;
 }
+
+/** Renders a table as the flags `--format` and `--quiet` ask. */
+export const listing = <T>(shape: TableShape<T>, rows: readonly T[], flags: Flags): string =>
+  renderTable(shape, rows, flags.get("format"), flags.on("quiet"));
+
+export const labelsColumn = <T>(labelsOf: (row: T) => ReadonlyMap<string, string> | null): Column<T> => ({
+  field: "Labels",
+  heading: "LABELS",
+  cell: (row) => [...(labelsOf(row) ?? [])].map((pair) => pair.join("=")).join(","),
+});

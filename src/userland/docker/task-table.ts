@@ -9,7 +9,7 @@ import { capitalise, type DockerContext } from "./command.ts";
 import { portStatus } from "./inspect/task-json.ts";
 import { enumFilter, filterOf, hasLabel } from "./opts/filters.ts";
 import type { Flags } from "./opts/flags.ts";
-import { type Column, ellipsis, naturalCompare, renderTable } from "./table.ts";
+import { type Column, ellipsis, listing, naturalCompare } from "./table.ts";
 import { humanDuration } from "./time.ts";
 
 const MAX_ERROR = 30;
@@ -97,12 +97,8 @@ export function* taskTable(
       node: plain ? task.nodeId : hostname(task),
     }),
   );
-  return renderTable(
-    { columns: columns(noTrunc, context.now), shown: DEFAULT_COLUMNS, raw: RAW, struct: "task.taskContext" },
-    rows,
-    flags.get("format"),
-    flags.on("quiet"),
-  );
+  const shape = { columns: columns(noTrunc, context.now), shown: DEFAULT_COLUMNS, raw: RAW };
+  return listing({ ...shape, struct: "task.taskContext" }, rows, flags);
 }
 
 function columns(noTrunc: boolean, now: number): Column<TaskRow>[] {

@@ -39,12 +39,9 @@ export function newOutputReader({ log, options }: Container, { tool }: DockerCon
 export const proxiesSignals = (flags: Flags): boolean => !flags.has("sig-proxy") || flags.on("sig-proxy");
 
 export const attach: DockerCommand = {
-  path: "docker attach",
   usage: "[OPTIONS] CONTAINER",
   short: "Stream a running container's output until it exits",
   flags: ["detach-keys=", "no-stdin", "sig-proxy"],
-  min: 1,
-  max: 1,
   onDisconnect: () => STREAM_EOF,
   *run(flags, context): Coroutine<ToolOutput> {
     const container = requireContainer(flags.args[0], context);

@@ -95,13 +95,10 @@ function writeError(error: unknown, to: CopyPath, target: WorkingFiles): unknown
 }
 
 export const cp: DockerCommand = {
-  path: "docker cp",
   usage: "[OPTIONS] CONTAINER:SRC_PATH DEST_PATH|-\n\tdocker cp [OPTIONS] SRC_PATH|- CONTAINER:DEST_PATH",
   short: "Transfer files to or from a container",
   // These flags have no effect: lab files keep their own owners, and symlinks are always followed.
   flags: ["archive,a", "follow-link,L", "+quiet,q"],
-  min: 2,
-  max: 2,
   run(flags, { dockerd, tool }): ToolOutput {
     const [from, to] = flags.args.map(parseCopyPath);
     if (from.path === "") throw new UsageError("source can not be empty", 1);

@@ -10,12 +10,9 @@ import { type DockerCommand, ok, requireContainer } from "../command.ts";
 const BIND_MOUNTED = new Set(["/etc/hostname", "/etc/hosts", "/etc/resolv.conf"]);
 
 export const diff: DockerCommand = {
-  path: "docker diff",
   usage: "CONTAINER",
   short: "Show the files that were written in a container",
   flags: [],
-  min: 1,
-  max: 1,
   run(flags, context): ToolOutput {
     const container = requireContainer(flags.args[0], context);
     const { dockerd } = context;

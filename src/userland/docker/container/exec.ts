@@ -73,7 +73,6 @@ function execOptions(
 }
 
 export const exec: DockerCommand = {
-  path: "docker exec",
   usage: "[OPTIONS] CONTAINER COMMAND [ARG...]",
   short: "Start an additional process inside a container",
   flags: [
@@ -87,8 +86,6 @@ export const exec: DockerCommand = {
     "workdir,w=",
     "privileged",
   ],
-  min: 2,
-  max: -1,
   stopAtArgument: true,
   *run(flags, context): Coroutine<ToolOutput> {
     const { dockerd, tool } = context;

@@ -83,12 +83,9 @@ function stopQuery(flags: Flags): string {
 }
 
 export const stop: DockerCommand = {
-  path: "docker stop",
   usage: "[OPTIONS] CONTAINER [CONTAINER...]",
   short: "Signal containers to exit, and kill them after a timeout",
   flags: STOP_FLAGS,
-  min: 1,
-  max: -1,
   *run(flags, context): Coroutine<ToolOutput> {
     // Look the containers up first: one started with --rm no longer exists after it stops.
     const found = new Map(flags.args.map((name) => [name, context.dockerd.findContainer(name)]));
@@ -103,12 +100,9 @@ export const stop: DockerCommand = {
 };
 
 export const restart: DockerCommand = {
-  path: "docker restart",
   usage: "[OPTIONS] CONTAINER [CONTAINER...]",
   short: "Stop containers and start them again",
   flags: STOP_FLAGS,
-  min: 1,
-  max: -1,
   *run(flags, { tool }): Coroutine<ToolOutput> {
     return yield* forEachNameBlocking(flags.args, function* (name) {
       const path = `containers/${name}/restart${stopQuery(flags)}`;
@@ -131,12 +125,9 @@ function* restartOne(name: string, flags: Flags, context: DockerContext): Corout
 }
 
 export const start: DockerCommand = {
-  path: "docker start",
   usage: "[OPTIONS] CONTAINER [CONTAINER...]",
   short: "Start containers that are not running",
   flags: ["attach,a", "interactive,i", "detach-keys="],
-  min: 1,
-  max: -1,
   *run(flags, context): Coroutine<ToolOutput> {
     if (flags.on("attach") || flags.on("interactive")) return yield* startAttached(flags.args, context);
     const failures = yield* forEachNameUnbuffered(flags.args, context, function* (name) {
@@ -166,12 +157,9 @@ function* startAttached(names: readonly string[], context: DockerContext): Corou
 }
 
 export const wait: DockerCommand = {
-  path: "docker wait",
   usage: "CONTAINER [CONTAINER...]",
   short: "Wait for containers to exit and print each exit code",
   flags: [],
-  min: 1,
-  max: -1,
   onDisconnect: () => STREAM_EOF,
   run(flags, context): Coroutine<ToolOutput> {
     return forEachNameBlocking(flags.args, function* (name) {
@@ -183,12 +171,9 @@ export const wait: DockerCommand = {
 };
 
 export const pause: DockerCommand = {
-  path: "docker pause",
   usage: "CONTAINER [CONTAINER...]",
   short: "Freeze the processes of containers",
   flags: [],
-  min: 1,
-  max: -1,
   run(flags, context): ToolOutput {
     return forEachName(flags.args, (name) => {
       const container = requireContainer(name, context);
@@ -202,12 +187,9 @@ export const pause: DockerCommand = {
 };
 
 export const unpause: DockerCommand = {
-  path: "docker unpause",
   usage: "CONTAINER [CONTAINER...]",
   short: "Resume frozen containers",
   flags: [],
-  min: 1,
-  max: -1,
   run(flags, context): ToolOutput {
     return forEachName(flags.args, (name) => {
       const container = requireContainer(name, context);
@@ -219,12 +201,9 @@ export const unpause: DockerCommand = {
 };
 
 export const kill: DockerCommand = {
-  path: "docker kill",
   usage: "[OPTIONS] CONTAINER [CONTAINER...]",
   short: "Send a signal to containers (default: SIGKILL)",
   flags: ["signal,s="],
-  min: 1,
-  max: -1,
   run(flags, context): ToolOutput {
     const signalName = flags.get("signal", "KILL");
     const signal = parseSignal(signalName);
@@ -242,12 +221,9 @@ export const kill: DockerCommand = {
 };
 
 export const rm: DockerCommand = {
-  path: "docker rm",
   usage: "[OPTIONS] CONTAINER [CONTAINER...]",
   short: "Delete containers",
   flags: ["force,f", "volumes,v", "link,l!"],
-  min: 1,
-  max: -1,
   *run(flags, context): Coroutine<ToolOutput> {
     const isForced = flags.on("force");
     let stderr = "";

@@ -14,7 +14,7 @@ import {
   isOn,
   matchesPattern,
 } from "../opts/filters.ts";
-import { type Column, ellipsis, renderTable, tryTemplate } from "../table.ts";
+import { type Column, ellipsis, labelsColumn, listing, tryTemplate } from "../table.ts";
 import { goTime, humanDuration } from "../time.ts";
 import { displayablePorts } from "./ports.ts";
 
@@ -41,11 +41,7 @@ export function containerColumns(
     { field: "Command", heading: "COMMAND", cell: (c) => `"${truncate(c.argv.join(" "), 20)}"` },
     { field: "RunningFor", heading: "CREATED", cell: (c) => `${humanDuration(now - c.createdNs)} ago` },
     { field: "CreatedAt", heading: "CREATED AT", cell: (c) => goTime(c.createdNs) },
-    {
-      field: "Labels",
-      heading: "LABELS",
-      cell: ({ options }) => [...options.labels].map((pair) => pair.join("=")).join(","),
-    },
+    labelsColumn(({ options }) => options.labels),
     {
       field: "Mounts",
       heading: "MOUNTS",
@@ -110,12 +106,9 @@ const RAW =
   "status: {{- pad .Status 1 0}}\nnames: {{.Names}}\nlabels: {{- pad .Labels 1 0}}\nports: {{- pad .Ports 1 0}}\n";
 
 export const ps: DockerCommand = {
-  path: "docker ps",
   usage: "[OPTIONS]",
   short: "Show the containers on this machine",
   flags: ["all,a", "filter,f=", "format=", "last,n=", "latest,l", "no-trunc", "quiet,q", "size,s"],
-  min: 0,
-  max: 0,
   run(flags, context): ToolOutput {
     const { dockerd, now } = context;
     const { containers } = dockerd;
@@ -158,7 +151,6 @@ export const ps: DockerCommand = {
       labelsOf: ({ options }: Container) => options.labels,
     };
     tryTemplate(shape, flags.get("format"));
-    const text = renderTable(shape, rows, flags.get("format"), flags.on("quiet"));
-    return ok(text);
+    return ok(listing(shape, rows, flags));
   },
 };

@@ -96,12 +96,9 @@ export class LogReader {
 }
 
 export const logs: DockerCommand = {
-  path: "docker logs",
   usage: "[OPTIONS] CONTAINER",
   short: "Print a container's output",
   flags: ["details", ...LOG_FLAGS, "until="],
-  min: 1,
-  max: 1,
   onDisconnect: () => STREAM_EOF,
   *run(flags, { dockerd, tool, now }): Coroutine<ToolOutput> {
     const [name] = flags.args;

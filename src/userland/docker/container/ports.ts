@@ -82,12 +82,9 @@ const bindings = (port: PortMapping, anyIp6: string): string[] =>
   hostBindings(port, anyIp6).map((binding) => `${binding.ip}:${binding.port || ""}`);
 
 export const port: DockerCommand = {
-  path: "docker port",
   usage: "CONTAINER [PRIVATE_PORT[/PROTO]]",
   short: "Show the host addresses of a container's published ports",
   flags: [],
-  min: 1,
-  max: 2,
   run(flags, { dockerd }): ToolOutput {
     const [name, wanted] = flags.args;
     const container = dockerd.findContainer(name);

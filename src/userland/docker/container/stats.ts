@@ -3,6 +3,7 @@
 import { type Coroutine, sleep } from "../../../host/process.ts";
 import type { Container } from "../../../swarm/dockerd/container/container.ts";
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
+import { sum } from "../../../util/sum.ts";
 import type { ToolOutput } from "../../command/tool.ts";
 import { type DockerCommand, ok, requireContainer } from "../command.ts";
 import { humanSize } from "../opts/resources.ts";
@@ -21,9 +22,8 @@ const DEFAULT_COLUMNS = ["ID", "Name", "CPUPerc", "MemUsage", "MemPerc", "NetIO"
 function netIo({ ns, options }: Container): string {
   const devices = options.networkMode === "host" ? [] : (ns?.devices() ?? []);
   const nics = devices.filter(({ name }) => name !== "lo");
-  const sum = (of: (dev: (typeof nics)[number]) => number): string =>
-    humanSize(nics.reduce((total, dev) => total + of(dev), 0));
-  return `${sum(({ rxBytes }) => rxBytes)} / ${sum(({ txBytes }) => txBytes)}`;
+  const [received, sent] = [sum(nics, (dev) => dev.rxBytes), sum(nics, (dev) => dev.txBytes)];
+  return `${humanSize(received)} / ${humanSize(sent)}`;
 }
 
 /** The client's placeholder for unknown values. CPU time, memory and block I/O are not modelled. */
@@ -46,12 +46,9 @@ const columns = (noTrunc: boolean, nameOf: (one: Container) => string): readonly
 ];
 
 export const stats: DockerCommand = {
-  path: "docker stats",
   usage: "[OPTIONS] [CONTAINER...]",
   short: "Show the network I/O and process count of containers",
   flags: ["all,a", "no-stream", "no-trunc", "format="],
-  min: 0,
-  max: -1,
   onDisconnect: () => ok(""),
   *run(flags, context): Coroutine<ToolOutput> {
     const requested = new Map(flags.args.map((name) => [requireContainer(name, context), name]));
@@ -72,12 +69,9 @@ export const stats: DockerCommand = {
 };
 
 export const top: DockerCommand = {
-  path: "docker top",
   usage: "CONTAINER [ps OPTIONS]",
   short: "Show the processes in a container",
   flags: [],
-  min: 1,
-  max: -1,
   stopAtArgument: true,
   run(flags, context): ToolOutput {
     const container = requireContainer(flags.args[0], context);

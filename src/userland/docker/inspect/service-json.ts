@@ -4,8 +4,7 @@ import { formatCidr } from "../../../engine/wire/address.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import type { NetworkObject, PortConfig, ServiceObject, UpdateConfig } from "../../../swarm/api/objects.ts";
 import { RpcError } from "../../../swarm/errors/rpc-error.ts";
-import type { DockerContext } from "../command.ts";
-import { mapJson } from "../command.ts";
+import { type DockerContext, mapJson, metaJson } from "../command.ts";
 import { rfc3339 } from "../time.ts";
 import { taskSpecJson } from "./task-spec-json.ts";
 
@@ -80,10 +79,7 @@ export function serviceJson(service: ServiceObject, networks: readonly NetworkOb
   const prefix = (id: string): number => networks.find((network) => network.id === id)?.prefixLen ?? 24;
   const { updateStatus, jobStatus } = service;
   return {
-    ID: service.id,
-    Version: { Index: service.version },
-    CreatedAt: rfc3339(service.createdNs),
-    UpdatedAt: rfc3339(service.updatedNs),
+    ...metaJson(service),
     Spec: specJson(service.spec),
     ...(service.previousSpec === null
       ? {}

@@ -12,7 +12,7 @@ import {
   taskContainerName,
 } from "../../../swarm/api/objects.ts";
 import { sameSpec } from "../../../swarm/manager/orchestrator/tasks.ts";
-import { mapJson } from "../command.ts";
+import { mapJson, metaJson } from "../command.ts";
 import { rfc3339 } from "../time.ts";
 import { iterationJson } from "./service-json.ts";
 import { taskSpecJson } from "./task-spec-json.ts";
@@ -33,10 +33,7 @@ export function taskJson(task: TaskObject, networks: readonly NetworkObject[]) {
       : [{ Network: networkObjectJson(network), Addresses: [formatCidr(addr, prefixLen)] }];
   });
   return {
-    ID: task.id,
-    Version: { Index: task.version },
-    CreatedAt: rfc3339(task.createdNs),
-    UpdatedAt: rfc3339(task.updatedNs),
+    ...metaJson(task),
     Labels: {},
     Spec: givenSpecJson(task.spec),
     ServiceID: task.serviceId,
@@ -100,10 +97,7 @@ function networkObjectJson(network: NetworkObject) {
   };
   const options = mapJson(network.options);
   return {
-    ID: network.id,
-    Version: { Index: network.version },
-    CreatedAt: rfc3339(network.createdNs),
-    UpdatedAt: rfc3339(network.updatedNs),
+    ...metaJson(network),
     Spec: {
       Name: network.name,
       Labels: mapJson(network.labels),

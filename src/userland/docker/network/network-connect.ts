@@ -66,12 +66,9 @@ export function networkRequest(flags: Flags | null, spec: string, context: Docke
 }
 
 export const networkConnect: DockerCommand = {
-  path: "docker network connect",
   usage: "[OPTIONS] NETWORK CONTAINER",
   short: "Attach a container to a network",
   flags: ["ip=", "alias=", "ip6=!", "link=!", "link-local-ip=!", "driver-opt=!", "+gw-priority=!"],
-  min: 2,
-  max: 2,
   *run(flags, context): Coroutine<ToolOutput> {
     const [target, reference] = flags.args;
     const request = networkRequest(flags, target, context);
@@ -81,12 +78,9 @@ export const networkConnect: DockerCommand = {
 };
 
 export const networkDisconnect: DockerCommand = {
-  path: "docker network disconnect",
   usage: "[OPTIONS] NETWORK CONTAINER",
   short: "Detach a container from a network",
   flags: ["force,f"],
-  min: 2,
-  max: 2,
   run(flags, context): ToolOutput {
     const [target, reference] = flags.args;
     const { dockerd } = context;

@@ -22,7 +22,6 @@ import { type DockerCommand, type DockerContext, labelMap, ok } from "../command
 import type { Flags } from "../opts/flags.ts";
 
 export const networkCreate: DockerCommand = {
-  path: "docker network create",
   usage: "[OPTIONS] NETWORK",
   short: "Add a bridge, macvlan or overlay network",
   flags: [
@@ -44,8 +43,6 @@ export const networkCreate: DockerCommand = {
     "config-from=",
     "config-only",
   ],
-  min: 1,
-  max: 1,
   *run(flags, context): Coroutine<ToolOutput> {
     const [name] = flags.args;
     const driver = flags.get("driver", flags.on("config-only") ? "null" : "bridge");

@@ -27,7 +27,7 @@ import {
 } from "../opts/filters.ts";
 import type { Flags } from "../opts/flags.ts";
 import { Prompter } from "../prompt.ts";
-import { type Column, renderTable } from "../table.ts";
+import { type Column, labelsColumn, listing } from "../table.ts";
 import { goTime } from "../time.ts";
 
 /** Networks that exist on every node. */
@@ -69,11 +69,7 @@ const columns = (noTrunc: boolean, showsIp4: boolean): Column<NetworkRow>[] => [
   ...(showsIp4 ? [{ field: "IPv4", heading: "IPV4", cell: () => "true" }] : []),
   { field: "IPv6", heading: "IPV6", cell: ({ extras }) => String(extras?.ipv6 === true) },
   { field: "CreatedAt", heading: "CREATED AT", cell: ({ createdNs }) => goTime(createdNs) },
-  {
-    field: "Labels",
-    heading: "LABELS",
-    cell: ({ labels }) => [...labels].map(([key, value]) => `${key}=${value}`).join(","),
-  },
+  labelsColumn(({ labels }) => labels),
 ];
 
 const RAW = "network_id: {{.ID}}\nname: {{.Name}}\ndriver: {{.Driver}}\nscope: {{.Scope}}\n";
@@ -81,12 +77,9 @@ const RAW = "network_id: {{.ID}}\nname: {{.Name}}\ndriver: {{.Driver}}\nscope: {
 const BAD_DANGLING = `invalid value for filter 'dangling', must be "true" (or "1"), or "false" (or "0")`;
 
 export const networkLs: DockerCommand = {
-  path: "docker network ls",
   usage: "[OPTIONS]",
   short: "Show the networks that this node knows",
   flags: ["filter,f=", "format=", "no-trunc", "quiet,q"],
-  min: 0,
-  max: 0,
   *run(flags, context): Coroutine<ToolOutput> {
     const used = (id: string): boolean =>
       (context.dockerd.controller.findNetwork(id)?.endpoints ?? []).some(
@@ -114,19 +107,9 @@ export const networkLs: DockerCommand = {
     const rows = (yield* allNetworks(context)).filter(filter).sort((a, b) => (a.name < b.name ? -1 : 1));
     const shown = ["ID", "Name", "Driver", "Scope"];
     const { enableIp4 } = context.dockerd.fabric.profile.texts.network;
+    const shape = { columns: columns(flags.on("no-trunc"), enableIp4), shown, raw: RAW };
     return ok(
-      renderTable(
-        {
-          columns: columns(flags.on("no-trunc"), enableIp4),
-          shown,
-          raw: RAW,
-          struct: "network.networkContext",
-          labelsOf: ({ labels }) => labels,
-        },
-        rows,
-        flags.get("format"),
-        flags.on("quiet"),
-      ),
+      listing({ ...shape, struct: "network.networkContext", labelsOf: ({ labels }) => labels }, rows, flags),
     );
   },
 };
@@ -147,12 +130,9 @@ function* findNetwork(reference: string, context: DockerContext): Coroutine<Loca
 }
 
 export const networkInspect: DockerCommand = {
-  path: "docker network inspect",
   usage: "[OPTIONS] NETWORK [NETWORK...]",
   short: "Print the settings and endpoints of networks",
   flags: ["format,f=", "verbose,v"],
-  min: 1,
-  max: -1,
   *run(flags, context): Coroutine<ToolOutput> {
     const { found, errors } = yield* inspectEach(
       flags.args,
@@ -177,12 +157,9 @@ const INGRESS_WARNING =
   "version. Otherwise, removal may not be effective and functionality of newly create ingress networks will be impaired.\n";
 
 export const networkRm: DockerCommand = {
-  path: "docker network rm",
   usage: "NETWORK [NETWORK...]",
   short: "Delete networks",
   flags: ["+force,f"],
-  min: 1,
-  max: -1,
   *run(flags, context): Coroutine<ToolOutput> {
     const prompter = new Prompter(context.tool);
     const failures = yield* forEachNameUnbuffered(flags.args, context, function* (name) {
@@ -241,12 +218,9 @@ export function* pruneNetworks(flags: Flags, context: DockerContext): Coroutine<
 }
 
 export const networkPrune: DockerCommand = {
-  path: "docker network prune",
   usage: "[OPTIONS]",
   short: "Delete networks that have no containers",
   flags: ["force,f", "filter="],
-  min: 0,
-  max: 0,
   *run(flags, context): Coroutine<ToolOutput> {
     const warning = "WARNING! This will remove all custom networks not used by at least one container.\n";
     if (!flags.on("force") && !(yield* new Prompter(context.tool).confirm(warning))) return ok("");

@@ -5,7 +5,7 @@ import type { Healthcheck, Ulimit } from "../../../swarm/api/container-settings.
 import type { RestartRule } from "../../../swarm/dockerd/container/container.ts";
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
 import { UsageError } from "../../../util/errors.ts";
-import { parseDuration } from "./flag-values.ts";
+import { durationFlag } from "./flag-values.ts";
 import type { Flags } from "./flags.ts";
 
 const ULIMITS: ReadonlySet<string> = new Set(
@@ -74,19 +74,17 @@ export function healthcheckOf(flags: Flags, old?: Healthcheck): Healthcheck | un
   }
   if (!given) return old;
   const before = old ?? none;
-  const duration = (name: string, value: number): number =>
-    flags.has(name) ? parseDuration(flags.get(name), name) : value;
   const command = flags.get("health-cmd");
-  const startIntervalNs = duration("health-start-interval", before.startIntervalNs ?? 0);
+  const startIntervalNs = durationFlag(flags, "health-start-interval") ?? before.startIntervalNs ?? 0;
   return {
     test: flags.has("health-cmd")
       ? command === ""
         ? []
         : ["CMD-SHELL", command]
       : before.test.filter((word) => word !== "NONE"),
-    intervalNs: duration("health-interval", before.intervalNs),
-    timeoutNs: duration("health-timeout", before.timeoutNs),
-    startPeriodNs: duration("health-start-period", before.startPeriodNs),
+    intervalNs: durationFlag(flags, "health-interval") ?? before.intervalNs,
+    timeoutNs: durationFlag(flags, "health-timeout") ?? before.timeoutNs,
+    startPeriodNs: durationFlag(flags, "health-start-period") ?? before.startPeriodNs,
     ...(startIntervalNs === 0 ? {} : { startIntervalNs }),
     retries: flags.has("health-retries") ? Number(flags.get("health-retries")) : before.retries,
   };

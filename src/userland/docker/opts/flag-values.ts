@@ -1,6 +1,8 @@
 /** Parses integers, durations and CSV values as Go does. */
+
 import { TIME_UNITS } from "../../../engine/sim/time-units.ts";
 import { UsageError } from "../../../util/errors.ts";
+import type { Flags } from "./flags.ts";
 
 const POSITIVE: ReadonlySet<string> = new Set([
   "health-interval",
@@ -74,3 +76,7 @@ export function csvFields(text: string, reject: (reason: string) => UsageError):
     at = end;
   }
 }
+
+/** Returns the value of a duration flag in nanoseconds, if it is given. */
+export const durationFlag = (flags: Flags, name: string): number | undefined =>
+  flags.has(name) ? parseDuration(flags.get(name), name) : undefined;

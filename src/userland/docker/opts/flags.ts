@@ -1,6 +1,7 @@
 /** Flag parser of the docker command (spf13/pflag, cli/cobra.go). */
 
-import { NotModelledError } from "../../../util/errors.ts";
+import { quoted } from "../../../swarm/go-template/quote.ts";
+import { NotModelledError, type UsageError } from "../../../util/errors.ts";
 import { addToGroup } from "../../../util/group-by.ts";
 import { badCount, badFlag, HelpRequested, shorthandWarning } from "../usage-errors.ts";
 
@@ -11,33 +12,26 @@ import { badCount, badFlag, HelpRequested, shorthandWarning } from "../usage-err
  */
 export type FlagSpec = string;
 
+/** Makes the error for an invalid value. */
+export type Reject = (reason: string) => UsageError;
+
 export interface CommandSpec {
   /** Command path, such as `docker service create`. */
   readonly path: string;
-  /** Argument synopsis, such as `[OPTIONS] IMAGE [COMMAND] [ARG...]`. */
+  /** Argument synopsis, such as `[OPTIONS] IMAGE [COMMAND] [ARG...]`. It determines how many arguments are valid. */
   readonly usage: string;
   /** One-line summary for help texts. */
   readonly short: string;
   readonly flags: readonly FlagSpec[];
-  readonly min: number;
-  /** Maximum number of arguments, or -1 for no limit. */
-  readonly max: number;
   /** Whether flag parsing stops at the first positional argument. */
   readonly stopAtArgument?: boolean;
-  /** Whether the Docker 28 client runs the command. Set by {@link forRelease}. */
-  readonly isNewer?: boolean;
+  /** Whether the Docker 28 client runs the command. */
+  readonly isNewer: boolean;
 }
 
 /** Keeps the names that exist in a release. A `+` prefix marks Docker 28 only, and `-` older clients only. */
 export const inRelease = (names: readonly string[], isNewer: boolean): string[] =>
   names.filter((name) => !name.startsWith(isNewer ? "-" : "+")).map((name) => name.replace(/^[-+]/, ""));
-
-/** Returns the command with the flags of one client release. */
-export const forRelease = <T extends CommandSpec>(spec: T, isNewer: boolean): T => ({
-  ...spec,
-  flags: inRelease(spec.flags, isNewer),
-  isNewer,
-});
 
 export interface Flag {
   readonly name: string;
@@ -49,6 +43,19 @@ export interface Flag {
 export class Flags {
   private readonly values = new Map<string, string[]>();
   readonly args: string[] = [];
+  readonly command: CommandSpec;
+
+  constructor(command: CommandSpec) {
+    this.command = command;
+  }
+
+  /** Returns a function that makes the error for an invalid value of a flag. */
+  rejecter(name: string, text: string): Reject {
+    const short = this.command.flags.map(parseSpec).find((flag) => flag.name === name)?.short ?? "";
+    const flag = short === "" ? `--${name}` : `-${short}, --${name}`;
+    return (reason) =>
+      badFlag(this.command, `invalid argument ${quoted(text)} for "${flag}" flag: ${reason}`);
+  }
 
   add(name: string, value: string): void {
     addToGroup(this.values, name, value);
@@ -85,7 +92,7 @@ export class Flags {
  */
 export function parseFlags(spec: CommandSpec, argv: readonly string[]): Flags {
   const flags = spec.flags.map(parseSpec);
-  const result = new Flags();
+  const result = new Flags(spec);
   let i = 0;
   while (i < argv.length) {
     const arg = argv[i++];
@@ -130,7 +137,7 @@ function longFlag(
   if (flag === undefined) throw badFlag(spec, `unknown flag: --${name}`);
   checkModelled(spec, flag);
   if (equals >= 0 && flag.value) result.add(name, arg.slice(equals + 1));
-  else if (equals >= 0) result.add(name, parseBool(spec, flag, arg.slice(equals + 1)));
+  else if (equals >= 0) result.add(name, parseBool(result, name, arg.slice(equals + 1)));
   else if (!flag.value) result.add(name, "true");
   else {
     if (next >= argv.length) throw badFlag(spec, `flag needs an argument: --${name}`);
@@ -140,21 +147,11 @@ function longFlag(
   return next;
 }
 
-/** Returns the flag's name as error messages show it, such as `-e, --env`. */
-export function fullName({ flags }: Pick<CommandSpec, "flags">, name: string): string {
-  const short = flags.map(parseSpec).find((flag) => flag.name === name)?.short ?? "";
-  return short === "" ? `--${name}` : `-${short}, --${name}`;
-}
-
 /** Normalises a boolean value to `true` or `false` (strconv.ParseBool). */
-function parseBool(spec: CommandSpec, { name }: Flag, text: string): string {
+function parseBool(flags: Flags, name: string, text: string): string {
   if (/^(?:1|t|T|TRUE|true|True)$/.test(text)) return "true";
   if (/^(?:0|f|F|FALSE|false|False)$/.test(text)) return "false";
-  const reason = `strconv.ParseBool: parsing ${JSON.stringify(text)}: invalid syntax`;
-  throw badFlag(
-    spec,
-    `invalid argument ${JSON.stringify(text)} for "${fullName(spec, name)}" flag: ${reason}`,
-  );
+  throw flags.rejecter(name, text)(`strconv.ParseBool: parsing ${JSON.stringify(text)}: invalid syntax`);
 }
 
 function shortFlags(
@@ -167,8 +164,7 @@ function shortFlags(
 ): number {
   for (let k = 1; k < arg.length; k++) {
     const flag = flags.find((candidate) => candidate.short === arg[k]);
-    if (flag === undefined && arg[k] === "h")
-      throw new HelpRequested(shorthandWarning(spec.isNewer === true));
+    if (flag === undefined && arg[k] === "h") throw new HelpRequested(shorthandWarning(spec.isNewer));
     if (flag === undefined) throw badFlag(spec, `unknown shorthand flag: '${arg[k]}' in ${arg}`);
     checkModelled(spec, flag);
     if (!flag.value) {
@@ -192,13 +188,17 @@ function checkModelled(spec: CommandSpec, flag: Flag): void {
 }
 
 function checkCount(spec: CommandSpec, count: number): void {
-  const { min, max } = spec;
-  if (count >= min && (max < 0 || count <= max)) return;
+  // A further line of the synopsis is another form with the same number of arguments.
+  const [synopsis] = spec.usage.replace("[OPTIONS]", "").split("\n");
+  const countWords = (text: string): number => text.match(/\S+/g)?.length ?? 0;
+  const min = countWords(synopsis.split(" [")[0]);
+  const max = spec.stopAtArgument || synopsis.includes("...") ? Infinity : countWords(synopsis);
+  if (count >= min && count <= max) return;
   const plural = (n: number): string => (n === 1 ? "argument" : "arguments");
   let wants: string;
   if (max === 0) wants = "accepts no arguments";
   else if (min === max) wants = `requires exactly ${min} ${plural(min)}`;
-  else if (max < 0) wants = `requires at least ${min} ${plural(min)}`;
+  else if (max === Infinity) wants = `requires at least ${min} ${plural(min)}`;
   else if (min === 0) wants = `requires at most ${max} ${plural(max)}`;
   else wants = `requires at least ${min} and at most ${max} ${plural(max)}`;
   throw badCount(spec, wants);

@@ -5,10 +5,10 @@ import { WorkingFiles } from "../../../host/fs/working-files.ts";
 import type { Mount, MountOptions } from "../../../swarm/api/objects.ts";
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
 import { quoted } from "../../../swarm/go-template/quote.ts";
-import type { UsageError } from "../../../util/errors.ts";
 import type { DockerContext } from "../command.ts";
 import { badFlag } from "../usage-errors.ts";
 import { csvFields, goInteger } from "./flag-values.ts";
+import type { Reject } from "./flags.ts";
 import { ramBytes } from "./resources.ts";
 
 const TYPES: ReadonlySet<string> = new Set(["bind", "volume", "tmpfs"]);
@@ -26,8 +26,6 @@ const VALUES: ReadonlySet<string> = new Set(
   ).split(" "),
 );
 const TRUE = /^(?:1|t|true)$/i;
-
-type Reject = (reason: string) => UsageError;
 
 /** Groups the `KEY=VALUE` fields by canonical key, keeping the order of the values. */
 function fieldsOf(text: string, reject: Reject): Map<string, string[]> {

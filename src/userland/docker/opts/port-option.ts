@@ -4,12 +4,10 @@ import { parseIp4 } from "../../../engine/wire/address.ts";
 import { rejectIp6 } from "../../../host/ipv6.ts";
 import type { PortConfig, Protocol } from "../../../swarm/api/objects.ts";
 import { UsageError } from "../../../util/errors.ts";
+import type { Reject } from "./flags.ts";
 
 const MAX_PORT = 65535;
 const PROTOCOLS: readonly string[] = ["tcp", "udp", "sctp"];
-
-/** Builds the error for an invalid value. */
-type Reject = (reason: string) => UsageError;
 
 /** Default error builder. flag-check.ts has already validated flag values. */
 const usageError: Reject = (reason) => new UsageError(reason, 125);

@@ -2,8 +2,9 @@
  * Parses and formats memory sizes and CPU amounts (docker/go-units, cli/opts). Limits are stored but not
  * enforced, since no program in a lab reaches them.
  */
+
 import type { ResourceLimits } from "../../../swarm/api/objects.ts";
-import type { UsageError } from "../../../util/errors.ts";
+import { UsageError } from "../../../util/errors.ts";
 
 const UNITS = "bkmgtp";
 
@@ -65,13 +66,12 @@ export interface ResourceValues {
 /** Applies the given values to the existing amounts. `reject` builds the error for an invalid value. */
 export function amountsOf(
   { cpus, memory, pids }: ResourceValues,
-  reject: (what: "cpu" | "memory", text: string, reason: string) => UsageError,
   old: ResourceLimits = { nanoCpus: 0, memoryBytes: 0 },
 ): ResourceLimits | undefined {
   const nanoCpus = cpus === undefined ? old.nanoCpus : nanoCpusOf(cpus);
-  if (typeof nanoCpus === "string") throw reject("cpu", cpus!, nanoCpus);
+  if (typeof nanoCpus === "string") throw new UsageError(nanoCpus);
   const memoryBytes = memory === undefined ? old.memoryBytes : ramBytes(memory);
-  if (memoryBytes === null) throw reject("memory", memory!, `invalid size: '${memory}'`);
+  if (memoryBytes === null) throw new UsageError(`invalid size: '${memory}'`);
   const count = pids === undefined ? (old.pids ?? 0) : Number(pids);
   if (nanoCpus + memoryBytes + count === 0) return undefined;
   return { nanoCpus, memoryBytes, ...(count === 0 ? {} : { pids: count }) };

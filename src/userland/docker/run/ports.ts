@@ -3,10 +3,8 @@
 import type { ImageSpec } from "../../../host/images/image-spec.ts";
 import type { PortConfig, Protocol } from "../../../swarm/api/objects.ts";
 import type { UsageError } from "../../../util/errors.ts";
-import type { Flags } from "../opts/flags.ts";
+import type { Flags, Reject } from "../opts/flags.ts";
 import { exposedPorts, parseBinding } from "../opts/port-option.ts";
-
-type Reject = (reason: string) => UsageError;
 
 /**
  * Parses the `--publish` values and sorts them by port name. The long syntax is first converted to

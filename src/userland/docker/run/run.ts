@@ -19,12 +19,9 @@ const NOT_FOUND = 127;
 const NOT_STARTED = 126;
 
 export const create: DockerCommand = {
-  path: "docker create",
   usage: "[OPTIONS] IMAGE [COMMAND] [ARG...]",
   short: "Set up a container without starting it",
   flags: CREATE_FLAGS,
-  min: 1,
-  max: -1,
   stopAtArgument: true,
   run(flags, context): ToolOutput {
     const created = createContainer(flags, context, "create");
@@ -33,12 +30,9 @@ export const create: DockerCommand = {
 };
 
 export const run: DockerCommand = {
-  path: "docker run",
   usage: "[OPTIONS] IMAGE [COMMAND] [ARG...]",
   short: "Set up a container and start it",
   flags: ["detach,d", "detach-keys=", "sig-proxy", ...CREATE_FLAGS],
-  min: 1,
-  max: -1,
   stopAtArgument: true,
   *run(flags, context): Coroutine<ToolOutput> {
     const { dockerd } = context;

@@ -18,12 +18,9 @@ import { containerName, nameTaken } from "./create.ts";
 import { LIMIT_FLAGS, limitsOf } from "./options.ts";
 
 export const rename: DockerCommand = {
-  path: "docker rename",
   usage: "CONTAINER NEW_NAME",
   short: "Change the name of a container",
   flags: [],
-  min: 2,
-  max: 2,
   run({ args: [reference, name] }, context): ToolOutput {
     try {
       renameContainer(requireContainer(reference, context), containerName(name), context);
@@ -46,12 +43,9 @@ function renameContainer(container: Container, name: string, { dockerd }: Docker
 }
 
 export const update: DockerCommand = {
-  path: "docker update",
   usage: "[OPTIONS] CONTAINER [CONTAINER...]",
   short: "Change the restart policy or resource limits of containers",
   flags: ["restart=", ...LIMIT_FLAGS],
-  min: 1,
-  max: -1,
   run(flags, context): ToolOutput {
     if (flags.names.length === 0)
       throw new UsageError("you must provide one or more flags when using this command", 1);

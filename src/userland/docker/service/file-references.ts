@@ -1,12 +1,10 @@
 /** Parses `--secret` and `--config` (cli/opts/secret.go, config.go; cli/command/service/parse.go). */
 import type { Coroutine } from "../../../host/process.ts";
 import type { FileReference } from "../../../swarm/api/container-settings.ts";
-import { quoted } from "../../../swarm/go-template/quote.ts";
 import type { ControlApi, FileKind } from "../../../swarm/manager/control-api.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { csvFields, goInteger } from "../opts/flag-values.ts";
-import type { Flags } from "../opts/flags.ts";
-import { badFlag } from "../usage-errors.ts";
+import type { Flags, Reject } from "../opts/flags.ts";
 
 /** A reference to a secret or config whose ID is not resolved yet. */
 export type UnresolvedFile = Omit<FileReference, "id">;
@@ -14,9 +12,7 @@ export type UnresolvedFile = Omit<FileReference, "id">;
 const MODE = 0o444;
 
 /** Parses `NAME` or `source=NAME,target=FILE,uid=0,gid=0,mode=0400`. */
-function parseReference(text: string, kind: FileKind, option: string, path: string): UnresolvedFile {
-  const reject = (reason: string): UsageError =>
-    badFlag({ path }, `invalid argument ${quoted(text)} for "--${option}" flag: ${reason}`);
+function parseReference(text: string, kind: FileKind, reject: Reject): UnresolvedFile {
   const fields = csvFields(text, reject);
   if (fields.length === 1 && !fields[0].includes("="))
     return { name: fields[0], target: fields[0], uid: "0", gid: "0", mode: MODE };
@@ -72,11 +68,10 @@ export function* filesFromFlags(
   flags: Flags,
   old: readonly FileReference[],
   control: ControlApi,
-  path: string,
 ): Coroutine<FileReference[]> {
   const removed = flags.list(`${kind}-rm`);
   const wanted = [kind, `${kind}-add`].flatMap((option) =>
-    flags.list(option).map((text) => parseReference(text, kind, option, path)),
+    flags.list(option).map((text) => parseReference(text, kind, flags.rejecter(option, text))),
   );
   return [
     ...old.filter(({ name }) => !removed.includes(name)),

@@ -5,7 +5,7 @@ import type { ToolOutput } from "../../command/tool.ts";
 import { type DockerCommand, failed, ok } from "../command.ts";
 import { filterOf, hasLabel } from "../opts/filters.ts";
 import type { Flags } from "../opts/flags.ts";
-import { type Column, naturalCompare, renderTable } from "../table.ts";
+import { type Column, listing, naturalCompare } from "../table.ts";
 import { tasksOf, taskTable } from "../task-table.ts";
 import { modeName } from "./mode.ts";
 
@@ -92,12 +92,9 @@ function serviceRow(service: ServiceObject, tasks: readonly TaskObject[]): Servi
 }
 
 export const serviceLs: DockerCommand = {
-  path: "docker service ls",
   usage: "[OPTIONS]",
   short: "Show the services of the swarm",
   flags: ["filter,f=", "format=", "quiet,q"],
-  min: 0,
-  max: 0,
   *run(flags, { dockerd }): Coroutine<ToolOutput> {
     const control = dockerd.control();
     return ok(serviceTable(yield* control.listServices(), flags, yield* control.listTasks()));
@@ -119,21 +116,14 @@ export function serviceTable(
   });
   const shown = services.filter(filter).sort((a, b) => naturalCompare(a.spec.name, b.spec.name));
   const rows = shown.map((service) => serviceRow(service, tasks));
-  return renderTable(
-    { columns: COLUMNS, shown: DEFAULT_COLUMNS, raw: RAW, struct: "service.serviceContext" },
-    rows,
-    flags.get("format"),
-    flags.on("quiet"),
-  );
+  const shape = { columns: COLUMNS, shown: DEFAULT_COLUMNS, raw: RAW, struct: "service.serviceContext" };
+  return listing(shape, rows, flags);
 }
 
 export const servicePs: DockerCommand = {
-  path: "docker service ps",
   usage: "[OPTIONS] SERVICE [SERVICE...]",
   short: "Show the tasks of services",
   flags: ["filter,f=", "format=", "no-resolve", "no-trunc", "quiet,q"],
-  min: 1,
-  max: -1,
   *run(flags, context): Coroutine<ToolOutput> {
     const control = context.dockerd.control();
     const services = yield* control.listServices();

@@ -84,12 +84,9 @@ class PrefixCache {
 }
 
 export const serviceLogs: DockerCommand = {
-  path: "docker service logs",
   usage: "[OPTIONS] SERVICE|TASK",
   short: "Print the output of a service's tasks, or of one task",
   flags: ["details", ...LOG_FLAGS, "no-resolve", "no-task-ids", "no-trunc", "raw"],
-  min: 1,
-  max: 1,
   onDisconnect: () => STREAM_EOF,
   *run(flags, context): Coroutine<ToolOutput> {
     const control = context.dockerd.control();

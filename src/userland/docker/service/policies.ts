@@ -2,7 +2,7 @@
 
 import type { TaskSpec, UpdateConfig } from "../../../swarm/api/objects.ts";
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
-import { parseDuration } from "../opts/flag-values.ts";
+import { durationFlag } from "../opts/flag-values.ts";
 import type { Flags } from "../opts/flags.ts";
 
 /** Applies `--restart-*` to the existing policy. */
@@ -10,14 +10,10 @@ export function restartOf(flags: Flags, old: TaskSpec["restart"]): TaskSpec["res
   const condition = flags.get("restart-condition", old.condition);
   if (condition !== "none" && condition !== "on-failure" && condition !== "any")
     throw new DockerError(`invalid RestartCondition: "${condition}"`);
-  const windowNs = flags.has("restart-window")
-    ? parseDuration(flags.get("restart-window"), "restart-window")
-    : old.windowNs;
+  const windowNs = durationFlag(flags, "restart-window") ?? old.windowNs;
   return {
     condition,
-    delayNs: flags.has("restart-delay")
-      ? parseDuration(flags.get("restart-delay"), "restart-delay")
-      : old.delayNs,
+    delayNs: durationFlag(flags, "restart-delay") ?? old.delayNs,
     maxAttempts: Number(flags.get("restart-max-attempts", String(old.maxAttempts))),
     ...(windowNs === undefined ? {} : { windowNs }),
   };
@@ -25,10 +21,6 @@ export function restartOf(flags: Flags, old: TaskSpec["restart"]): TaskSpec["res
 
 /** Applies `--update-*` or `--rollback-*` to the existing policy. */
 export function updateOf(flags: Flags, prefix: "update" | "rollback", old: UpdateConfig): UpdateConfig {
-  const duration = (name: string, value: number): number =>
-    flags.has(`${prefix}-${name}`)
-      ? parseDuration(flags.get(`${prefix}-${name}`), `${prefix}-${name}`)
-      : value;
   const action = flags.get(`${prefix}-failure-action`, old.failureAction);
   if (action !== "pause" && action !== "continue" && action !== "rollback")
     throw new DockerError(`unrecognized update failure action ${action}`);
@@ -37,9 +29,9 @@ export function updateOf(flags: Flags, prefix: "update" | "rollback", old: Updat
     throw new DockerError(`unrecognized update order ${order}`);
   return {
     parallelism: Number(flags.get(`${prefix}-parallelism`, String(old.parallelism))),
-    delayNs: duration("delay", old.delayNs),
+    delayNs: durationFlag(flags, `${prefix}-delay`) ?? old.delayNs,
     failureAction: action,
-    monitorNs: duration("monitor", old.monitorNs),
+    monitorNs: durationFlag(flags, `${prefix}-monitor`) ?? old.monitorNs,
     maxFailureRatio: Number(flags.get(`${prefix}-max-failure-ratio`, String(old.maxFailureRatio))),
     order,
   };

@@ -5,27 +5,14 @@ import type { Flags } from "../opts/flags.ts";
 import { amountsOf, type ResourceValues } from "../opts/resources.ts";
 
 /** Applies `--limit-*`, `--reserve-*` and `--generic-resource` to the existing values. */
-export function resourcesOf(
-  flags: Flags,
-  path: string,
-  old?: TaskSpec,
-): Pick<TaskSpec, "limits" | "reservations"> {
+export function resourcesOf(flags: Flags, old?: TaskSpec): Pick<TaskSpec, "limits" | "reservations"> {
   const valuesOf = (prefix: "limit" | "reserve"): ResourceValues => {
     const given = (name: string): string | undefined =>
       flags.has(`${prefix}-${name}`) ? flags.get(`${prefix}-${name}`) : undefined;
     return { cpus: given("cpu"), memory: given("memory"), pids: given("pids") };
   };
-  const reject =
-    (prefix: string) =>
-    (what: string, text: string, reason: string): UsageError => {
-      const see = `See '${path} --help'.`;
-      return new UsageError(
-        `invalid argument "${text}" for "--${prefix}-${what}" flag: ${reason}\n${see}\n`,
-        125,
-      );
-    };
-  const limits = amountsOf(valuesOf("limit"), reject("limit"), old?.limits);
-  const amounts = amountsOf(valuesOf("reserve"), reject("reserve"), old?.reservations);
+  const limits = amountsOf(valuesOf("limit"), old?.limits);
+  const amounts = amountsOf(valuesOf("reserve"), old?.reservations);
   const generic = genericOf(flags, old?.reservations?.generic);
   const reservations =
     amounts === undefined && generic === undefined

@@ -78,23 +78,19 @@ function checkImage(image: string, { dockerd }: DockerContext): void {
 }
 
 export const serviceCreate: DockerCommand = {
-  path: "docker service create",
   usage: "[OPTIONS] IMAGE [COMMAND] [ARG...]",
   short: "Add a service to the swarm",
   flags: CREATE_FLAGS,
-  min: 1,
-  max: -1,
   stopAtArgument: true,
   *run(flags, context): Coroutine<ToolOutput> {
     const control = context.dockerd.control();
     const [image] = flags.args;
     checkImage(image, context);
-    const { path } = serviceCreate;
     const [networks] = yield* networksOf(flags, ["network"], context);
     const spec = createSpec(flags, randomName(context.dockerd.prng), {
       networks,
-      secrets: yield* filesFromFlags("secret", flags, [], control, path),
-      configs: yield* filesFromFlags("config", flags, [], control, path),
+      secrets: yield* filesFromFlags("secret", flags, [], control),
+      configs: yield* filesFromFlags("config", flags, [], control),
       env: environmentOf(flags, context),
       baseDir: mountBaseDir(context),
     });
@@ -110,12 +106,9 @@ export const serviceCreate: DockerCommand = {
 const ROLLBACK_FLAGS: ReadonlySet<string> = new Set(["rollback", "detach", "quiet"]);
 
 export const serviceUpdate: DockerCommand = {
-  path: "docker service update",
   usage: "[OPTIONS] SERVICE",
   short: "Change a service's spec and roll the change out",
   flags: UPDATE_FLAGS,
-  min: 1,
-  max: 1,
   *run(flags, context): Coroutine<ToolOutput> {
     const control = context.dockerd.control();
     const service = yield* control.getService(flags.args[0]);
@@ -134,8 +127,8 @@ export const serviceUpdate: DockerCommand = {
         removed,
         env: withValues(flags.list("env-add"), context),
         baseDir: mountBaseDir(context),
-        secrets: yield* filesFromFlags("secret", flags, secrets, control, serviceUpdate.path),
-        configs: yield* filesFromFlags("config", flags, configs, control, serviceUpdate.path),
+        secrets: yield* filesFromFlags("secret", flags, secrets, control),
+        configs: yield* filesFromFlags("config", flags, configs, control),
       });
       yield* control.updateService(service.id, service.version, spec);
     }
@@ -145,12 +138,9 @@ export const serviceUpdate: DockerCommand = {
 };
 
 export const serviceRollback: DockerCommand = {
-  path: "docker service rollback",
   usage: "[OPTIONS] SERVICE",
   short: "Return a service to its previous spec",
   flags: ["detach,d", "quiet,q"],
-  min: 1,
-  max: 1,
   *run(flags, context): Coroutine<ToolOutput> {
     const control = context.dockerd.control();
     const service = yield* control.getService(flags.args[0]);
@@ -160,17 +150,14 @@ export const serviceRollback: DockerCommand = {
 };
 
 export const serviceScale: DockerCommand = {
-  path: "docker service scale",
   usage: "SERVICE=REPLICAS [SERVICE=REPLICAS...]",
   short: "Set the replica count of services",
   flags: ["detach,d"],
-  min: 1,
-  max: -1,
   *run(flags, context): Coroutine<ToolOutput> {
     const specifiers = flags.args.map((arg) => {
       const match = /^([^=]*)=(.*)$/s.exec(arg);
       if (match !== null) return { name: match[1], count: match[2] };
-      const { path, usage, short } = serviceScale;
+      const { path, usage, short } = flags.command;
       const help = `See '${path} --help'.\n\nUsage:  ${path} ${usage}\n\n${short}\n`;
       throw new UsageError(`Invalid scale specifier '${arg}'.\n${help}`, 1);
     });
@@ -216,12 +203,9 @@ function* scaleOne(name: string, replicas: number, { dockerd }: DockerContext): 
 }
 
 export const serviceRm: DockerCommand = {
-  path: "docker service rm",
   usage: "SERVICE [SERVICE...]",
   short: "Delete services and stop their tasks",
   flags: [],
-  min: 1,
-  max: -1,
   run(flags, { dockerd }): Coroutine<ToolOutput> {
     const control = dockerd.control();
     return forEachNameBlocking(flags.args, function* (name) {

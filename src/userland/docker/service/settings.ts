@@ -71,16 +71,16 @@ function hostsOf(flags: Flags, old: readonly string[]): readonly string[] {
 }
 
 /** Applies the flags to a map of `NAME=VALUE` pairs. Returns undefined if the result is empty. */
-function pairsOf(
+export function updatedPairs(
   flags: Flags,
   name: string,
-  old: ReadonlyMap<string, string> = new Map(),
-): ReadonlyMap<string, string> | undefined {
+  old?: ReadonlyMap<string, string>,
+): Map<string, string> {
   const pairs = new Map(old);
   for (const key of flags.list(`${name}-rm`)) pairs.delete(key);
   for (const [key, value] of labelMap([...flags.list(name), ...flags.list(`${name}-add`)]))
     pairs.set(key, value);
-  return pairs.size === 0 ? undefined : pairs;
+  return pairs;
 }
 
 const ALL = "ALL";
@@ -128,6 +128,7 @@ export function settingsOf(flags: Flags, old: ContainerSettings = {}): Container
     const one = parseUlimit(text, usageError);
     ulimits.set(one.name, one);
   }
+  const sysctls = updatedPairs(flags, "sysctl", old.sysctls);
   const all: ContainerSettings = {
     ...Object.fromEntries([...texts, ...switches]),
     oomScoreAdj: Number(flags.get("oom-score-adj", String(old.oomScoreAdj ?? 0))) || undefined,
@@ -135,7 +136,7 @@ export function settingsOf(flags: Flags, old: ContainerSettings = {}): Container
     hosts: nonEmpty(hostsOf(flags, old.hosts ?? [])),
     dns: dnsOf(flags, old.dns),
     healthcheck: healthcheckOf(flags, old.healthcheck),
-    sysctls: pairsOf(flags, "sysctl", old.sysctls),
+    sysctls: sysctls.size === 0 ? undefined : sysctls,
     ...capabilitiesOf(flags, old),
     ulimits: nonEmpty([...ulimits.values()].sort((a, b) => (a.name < b.name ? -1 : 1))),
   };

@@ -13,7 +13,7 @@ import {
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { labelMap } from "../command.ts";
-import { parseDuration } from "../opts/flag-values.ts";
+import { durationFlag } from "../opts/flag-values.ts";
 import type { Flags } from "../opts/flags.ts";
 import { parseMount, withAbsoluteSource } from "../opts/mount-option.ts";
 import { parsePort } from "../opts/port-option.ts";
@@ -46,14 +46,11 @@ export function endpointModeOf(flags: Flags, fallback: "vip" | "dnsrr"): "vip" |
  * Returns the mounts. An added mount replaces one with the same target, and an update sorts by source
  * (updateMounts).
  */
-function mountsOf(
-  flags: Flags,
-  path: string,
-  baseDir: string | null,
-  old: TaskSpec | undefined,
-): readonly Mount[] {
+function mountsOf(flags: Flags, baseDir: string | null, old: TaskSpec | undefined): readonly Mount[] {
   const option = old === undefined ? "mount" : "mount-add";
-  const added = flags.list(option).map((text) => withAbsoluteSource(parseMount(text, path, option), baseDir));
+  const added = flags
+    .list(option)
+    .map((text) => withAbsoluteSource(parseMount(text, flags.command.path, option), baseDir));
   if (old === undefined) return added;
   if (new Set(added.map(({ target }) => target)).size < added.length)
     throw new UsageError("duplicate mount target");
@@ -71,27 +68,21 @@ function mountsOf(
  */
 export function extrasOf(
   flags: Flags,
-  path: string,
   { secrets, configs, baseDir }: Pick<ResolvedInputs, "secrets" | "configs" | "baseDir">,
   old?: TaskSpec,
 ): Pick<TaskSpec, "mounts" | "limits" | "reservations" | "settings" | "logDriver" | "secrets" | "configs"> {
-  const mounts = mountsOf(flags, path, baseDir, old);
+  const mounts = mountsOf(flags, baseDir, old);
   const settings = settingsOf(flags, old?.settings);
   const logDriver = logDriverOf(flags, old?.logDriver);
   return {
     ...(mounts.length === 0 ? {} : { mounts }),
-    ...resourcesOf(flags, path, old),
+    ...resourcesOf(flags, old),
     ...(settings === undefined ? {} : { settings }),
     ...(secrets.length === 0 ? {} : { secrets }),
     ...(configs.length === 0 ? {} : { configs }),
     ...(logDriver === undefined ? {} : { logDriver }),
   };
 }
-
-export const stopGraceOf = (flags: Flags, fallback: number = DEFAULT_STOP_GRACE_NS): number =>
-  flags.has("stop-grace-period")
-    ? parseDuration(flags.get("stop-grace-period"), "stop-grace-period")
-    : fallback;
 
 /** Keeps only the last value of each variable. */
 const lastValues = (env: readonly string[]): string[] =>
@@ -115,9 +106,9 @@ export function createSpec(flags: Flags, name: string, resolved: ResolvedInputs)
     preferences: flags.list("placement-pref").map((text) => text.replace(/^spread=/, "")),
     maxReplicasPerNode: Number(flags.get("replicas-max-per-node", "0")),
     ...networkFields(resolved.networks),
-    ...extrasOf(flags, "docker service create", resolved),
+    ...extrasOf(flags, resolved),
     containerLabels: labelMap(flags.list("container-label")),
-    stopGraceNs: stopGraceOf(flags),
+    stopGraceNs: durationFlag(flags, "stop-grace-period") ?? DEFAULT_STOP_GRACE_NS,
     restart: restartOf(flags, DEFAULT_RESTART),
     forceUpdate: 0,
   };

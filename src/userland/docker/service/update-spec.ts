@@ -3,14 +3,15 @@
 import { withTag } from "../../../host/images/images.ts";
 import type { PortConfig, ServiceSpec, TaskSpec } from "../../../swarm/api/objects.ts";
 import { UsageError } from "../../../util/errors.ts";
-import { labelMap } from "../command.ts";
+import { durationFlag } from "../opts/flag-values.ts";
 import type { Flags } from "../opts/flags.ts";
 import { parsePort } from "../opts/port-option.ts";
 import { shellWords } from "../opts/shell-words.ts";
 import { changedMode } from "./mode.ts";
 import { attachedNetworks, networkFields, type ResolvedNetwork } from "./networks.ts";
 import { restartOf, updateOf } from "./policies.ts";
-import { endpointModeOf, extrasOf, type ResolvedInputs, stopGraceOf } from "./spec.ts";
+import { updatedPairs } from "./settings.ts";
+import { endpointModeOf, extrasOf, type ResolvedInputs } from "./spec.ts";
 
 const portText = ({ publishedPort, targetPort, protocol, mode }: PortConfig): string =>
   `${publishedPort}:${targetPort}/${protocol}/${mode}`;
@@ -37,7 +38,7 @@ export function updatedSpec(flags: Flags, old: ServiceSpec, resolved: ResolvedCh
   const ports = changed ? [...kept, ...added].sort(byPortText) : old.ports;
   return {
     ...old,
-    labels: changedMap(old.labels, flags.list("label-add"), flags.list("label-rm")),
+    labels: updatedPairs(flags, "label", old.labels),
     ...changedMode(flags, old),
     endpointMode: endpointModeOf(flags, old.endpointMode),
     ports,
@@ -92,25 +93,10 @@ function updatedTask(flags: Flags, old: TaskSpec, resolved: ResolvedChanges): Ta
     ],
     maxReplicasPerNode: Number(flags.get("replicas-max-per-node", String(old.maxReplicasPerNode))),
     ...networkFields(networks),
-    ...extrasOf(flags, "docker service update", resolved, old),
-    containerLabels: changedMap(
-      old.containerLabels,
-      flags.list("container-label-add"),
-      flags.list("container-label-rm"),
-    ),
-    stopGraceNs: stopGraceOf(flags, old.stopGraceNs),
+    ...extrasOf(flags, resolved, old),
+    containerLabels: updatedPairs(flags, "container-label", old.containerLabels),
+    stopGraceNs: durationFlag(flags, "stop-grace-period") ?? old.stopGraceNs,
     restart: restartOf(flags, old.restart),
     forceUpdate: old.forceUpdate + (flags.on("force") ? 1 : 0),
   };
-}
-
-function changedMap(
-  old: ReadonlyMap<string, string>,
-  add: readonly string[],
-  remove: readonly string[],
-): ReadonlyMap<string, string> {
-  const map = new Map(old);
-  for (const key of remove) map.delete(key);
-  for (const [key, value] of labelMap(add)) map.set(key, value);
-  return map;
 }

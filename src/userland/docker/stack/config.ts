@@ -256,12 +256,9 @@ function parsesAsString(text: string): boolean {
 }
 
 export const stackConfig: DockerCommand = {
-  path: "docker stack config",
   usage: "[OPTIONS]",
   short: "Print Compose files after merging and variable substitution",
   flags: ["compose-file,c=", "skip-interpolation"],
-  min: 0,
-  max: 0,
   run(flags, context): ToolOutput {
     if (context.dockerd.fabric.profile.texts.compose.newest < 13)
       throw new NotModelledError("docker stack config, which Docker 20.10 lacks; use `profile: docker-28`");

@@ -224,13 +224,11 @@ function settingsOf(service: Dict, hostSeparators: string): ContainerSettings {
 function resourcesOf(resources: Dict): Pick<TaskSpec, "limits" | "reservations"> {
   const amounts = (value: unknown): ResourceReservations | undefined => {
     const { cpus, memory, pids, generic_resources: generic } = dictOf(value);
-    const bytes = memory === undefined ? undefined : String(bytesOf(memory));
-    const values = {
-      ...(cpus === undefined ? {} : { cpus: String(cpus) }),
-      ...(bytes === undefined ? {} : { memory: bytes }),
-      ...(pids === undefined ? {} : { pids: String(pids) }),
-    };
-    const found = amountsOf(values, (_what, _text, reason) => new UsageError(reason, 1));
+    const found = amountsOf({
+      cpus: cpus?.toString(),
+      memory: memory === undefined ? undefined : String(bytesOf(memory)),
+      pids: pids?.toString(),
+    });
     const kinds = listOf(generic).map((one) => dictOf(dictOf(one).discrete_resource_spec));
     if (kinds.length === 0) return found;
     return {

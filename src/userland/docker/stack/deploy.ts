@@ -34,7 +34,6 @@ function warn(messages: readonly string[], { tool, now }: DockerContext): void {
 }
 
 export const stackDeploy: DockerCommand = {
-  path: "docker stack deploy",
   usage: "[OPTIONS] STACK",
   short: "Create or update the services of a Compose file",
   flags: [
@@ -46,8 +45,6 @@ export const stackDeploy: DockerCommand = {
     "+detach,d",
     "+quiet,q",
   ],
-  min: 1,
-  max: 1,
   *run(flags, context): Coroutine<ToolOutput> {
     const [stack] = flags.args;
     checkStackName(stack);

@@ -14,7 +14,7 @@ import { type DockerCommand, type DockerContext, daemonError, failed, ok } from 
 import { NAMESPACE_LABEL } from "../inspect/task-spec-json.ts";
 import { removeNetwork } from "../network/network.ts";
 import { serviceTable } from "../service/list.ts";
-import { type Column, naturalCompare, renderTable } from "../table.ts";
+import { type Column, listing, naturalCompare } from "../table.ts";
 import { tasksOf, taskTable } from "../task-table.ts";
 import { networksOf } from "./networks.ts";
 
@@ -51,12 +51,9 @@ function* filesOf(
 }
 
 export const stackRm: DockerCommand = {
-  path: "docker stack rm",
   usage: "[OPTIONS] STACK [STACK...]",
   short: "Delete stacks with their services, networks, secrets and configs",
   flags: ["orchestrator=", "+detach,d"],
-  min: 1,
-  max: -1,
   *run(flags, context): Coroutine<ToolOutput> {
     const control = context.dockerd.control();
     const { tool } = context;
@@ -116,12 +113,9 @@ const OLDER_COLUMNS: readonly Column<StackRow>[] = [
 ];
 
 export const stackLs: DockerCommand = {
-  path: "docker stack ls",
   usage: "[OPTIONS]",
   short: "Show the stacks of the swarm",
   flags: ["format=", "orchestrator="],
-  min: 0,
-  max: 0,
   *run(flags, { dockerd }): Coroutine<ToolOutput> {
     const counts = new Map<string, number>();
     for (const { spec } of yield* dockerd.control().listServices()) {
@@ -134,19 +128,14 @@ export const stackLs: DockerCommand = {
     const { isNewer } = dockerd.fabric.profile.texts;
     const shown = ["Name", "Services", ...(isNewer ? [] : ["Orchestrator"])];
     const columns = isNewer ? STACK_COLUMNS : OLDER_COLUMNS;
-    return ok(
-      renderTable({ columns, shown, struct: "formatter.stackContext" }, rows, flags.get("format"), false),
-    );
+    return ok(listing({ columns, shown, struct: "formatter.stackContext" }, rows, flags));
   },
 };
 
 export const stackPs: DockerCommand = {
-  path: "docker stack ps",
   usage: "[OPTIONS] STACK",
   short: "Show the tasks of a stack",
   flags: ["filter,f=", "format=", "no-resolve", "no-trunc", "quiet,q", "orchestrator="],
-  min: 1,
-  max: 1,
   *run(flags, context): Coroutine<ToolOutput> {
     const [stack] = flags.args;
     checkStackName(stack);
@@ -162,12 +151,9 @@ export const stackPs: DockerCommand = {
 };
 
 export const stackServices: DockerCommand = {
-  path: "docker stack services",
   usage: "[OPTIONS] STACK",
   short: "Show the services of a stack",
   flags: ["filter,f=", "format=", "quiet,q", "orchestrator="],
-  min: 1,
-  max: 1,
   *run(flags, { dockerd }): Coroutine<ToolOutput> {
     const control = dockerd.control();
     const [stack] = flags.args;

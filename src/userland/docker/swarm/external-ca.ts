@@ -2,33 +2,22 @@
 
 import type { ExternalAuthority } from "../../../swarm/api/cluster-settings.ts";
 import { parseAuthorityUrl } from "../../../swarm/manager/external-authorities.ts";
-import { NotModelledError, type UsageError } from "../../../util/errors.ts";
+import { NotModelledError } from "../../../util/errors.ts";
 import type { DockerContext } from "../command.ts";
 import { readFile } from "../local-files.ts";
 import { csvFields } from "../opts/flag-values.ts";
-import type { CommandSpec, Flags } from "../opts/flags.ts";
-import { badFlag } from "../usage-errors.ts";
+import type { Flags, Reject } from "../opts/flags.ts";
 
 /** Returns the external CAs on the command line. Older clients read the `cacert` file but discard it. */
-export function externalAuthorities(
-  flags: Flags,
-  context: DockerContext,
-  spec: Pick<CommandSpec, "path">,
-): ExternalAuthority[] {
+export function externalAuthorities(flags: Flags, context: DockerContext): ExternalAuthority[] {
   const { isNewer } = context.dockerd.fabric.profile.texts;
   return flags.list("external-ca").map((text) => {
-    const authority = parseExternalCa(text, context, (reason) =>
-      badFlag(spec, `invalid argument ${JSON.stringify(text)} for "--external-ca" flag: ${reason}`),
-    );
+    const authority = parseExternalCa(text, context, flags.rejecter("external-ca", text));
     return isNewer ? authority : { ...authority, caCert: "" };
   });
 }
 
-function parseExternalCa(
-  text: string,
-  context: DockerContext,
-  reject: (reason: string) => UsageError,
-): ExternalAuthority {
+function parseExternalCa(text: string, context: DockerContext, reject: Reject): ExternalAuthority {
   const options = new Map<string, string>();
   let protocol: string | null = null;
   let url: string | null = null;
@@ -51,7 +40,7 @@ function parseExternalCa(
   return { url, options, caCert };
 }
 
-function certificateIn(file: string, context: DockerContext, reject: (reason: string) => UsageError): string {
+function certificateIn(file: string, context: DockerContext, reject: Reject): string {
   const text = readFile(file, context);
   if (text === null)
     throw reject(`unable to read CA cert for external CA: open ${file}: no such file or directory`);

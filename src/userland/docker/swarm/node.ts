@@ -15,12 +15,13 @@ import {
   forEachNameBlocking,
   labelMap,
   mapJson,
+  metaJson,
   ok,
 } from "../command.ts";
 import { inspectSwarmObjects } from "../inspect/output.ts";
 import { enumFilter, filterOf, hasLabel } from "../opts/filters.ts";
 import type { Flags } from "../opts/flags.ts";
-import { type Column, naturalCompare, renderTable } from "../table.ts";
+import { type Column, listing, naturalCompare } from "../table.ts";
 import { taskTable } from "../task-table.ts";
 import { rfc3339 } from "../time.ts";
 import { tlsJson } from "./swarm-info.ts";
@@ -68,12 +69,9 @@ const RAW =
   "node_id: {{.ID}}\nhostname: {{.Hostname}}\nstatus: {{.Status}}\navailability: {{.Availability}}\nmanager_status: {{.ManagerStatus}}\n";
 
 export const nodeLs: DockerCommand = {
-  path: "docker node ls",
   usage: "[OPTIONS]",
   short: "Show the members of the swarm",
   flags: ["filter,f=", "format=", "quiet,q"],
-  min: 0,
-  max: 0,
   *run(flags, { dockerd }): Coroutine<ToolOutput> {
     const filter = filterOf<NodeObject>(
       flags,
@@ -105,7 +103,7 @@ export const nodeLs: DockerCommand = {
       raw: RAW,
       struct: "node.nodeContext",
     };
-    return ok(renderTable(table, rows, format, flags.on("quiet")));
+    return ok(listing(table, rows, flags));
   },
 };
 
@@ -115,12 +113,9 @@ function* findNode({ dockerd }: DockerContext, reference: string): Coroutine<Nod
 }
 
 export const nodeInspect: DockerCommand = {
-  path: "docker node inspect",
   usage: "[OPTIONS] self|NODE [NODE...]",
   short: "Print the spec and state of nodes",
   flags: ["format,f=", "pretty"],
-  min: 1,
-  max: -1,
   run(flags, context): Coroutine<ToolOutput> {
     return inspectSwarmObjects(flags, context, (name) => findNode(context, name), {
       json: nodeJson,
@@ -133,10 +128,7 @@ export const nodeInspect: DockerCommand = {
 export function nodeJson(node: NodeObject) {
   const { managerStatus } = node;
   return {
-    ID: node.id,
-    Version: { Index: node.version },
-    CreatedAt: rfc3339(node.createdNs),
-    UpdatedAt: rfc3339(node.updatedNs),
+    ...metaJson(node),
     Spec: {
       Labels: mapJson(node.labels),
       Role: node.desiredRole,
@@ -210,12 +202,9 @@ function prettyNode(node: NodeObject): string {
 }
 
 export const nodeUpdate: DockerCommand = {
-  path: "docker node update",
   usage: "[OPTIONS] NODE",
   short: "Change the role, availability or labels of a node",
   flags: ["availability=", "role=", "label-add=", "label-rm="],
-  min: 1,
-  max: 1,
   *run(flags, context): Coroutine<ToolOutput> {
     const node = yield* context.dockerd.control().getNode(flags.args[0]);
     const role = oneOf(flags, "role", ["worker", "manager"]);
@@ -246,14 +235,11 @@ function oneOf<const T extends string>(flags: Flags, name: string, known: readon
   return found;
 }
 
-function changeRole(path: string, short: string, role: Role): DockerCommand {
+function changeRole(short: string, role: Role): DockerCommand {
   return {
-    path,
     usage: "NODE [NODE...]",
     short,
     flags: [],
-    min: 1,
-    max: -1,
     *run(flags, context): Coroutine<ToolOutput> {
       let stdout = "";
       try {
@@ -277,16 +263,13 @@ function changeRole(path: string, short: string, role: Role): DockerCommand {
   };
 }
 
-export const nodePromote = changeRole("docker node promote", "Turn workers into managers", "manager");
-export const nodeDemote = changeRole("docker node demote", "Turn managers into workers", "worker");
+export const nodePromote = changeRole("Turn workers into managers", "manager");
+export const nodeDemote = changeRole("Turn managers into workers", "worker");
 
 export const nodeRm: DockerCommand = {
-  path: "docker node rm",
   usage: "[OPTIONS] NODE [NODE...]",
   short: "Delete nodes from the member list",
   flags: ["force,f"],
-  min: 1,
-  max: -1,
   run(flags, context): Coroutine<ToolOutput> {
     return forEachNameBlocking(flags.args, function* (name) {
       const { id } = yield* context.dockerd.control().getNode(name);
@@ -297,12 +280,9 @@ export const nodeRm: DockerCommand = {
 };
 
 export const nodePs: DockerCommand = {
-  path: "docker node ps",
   usage: "[OPTIONS] [NODE...]",
   short: "Show the tasks on nodes (default: this node)",
   flags: ["filter,f=", "format=", "no-resolve", "no-trunc", "quiet,q"],
-  min: 0,
-  max: -1,
   *run(flags, context): Coroutine<ToolOutput> {
     const names = flags.args.length === 0 ? ["self"] : flags.args;
     const all = yield* context.dockerd.control().listTasks();

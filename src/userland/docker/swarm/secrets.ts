@@ -18,14 +18,15 @@ import {
   forEachNameBlocking,
   labelMap,
   mapJson,
+  metaJson,
   ok,
 } from "../command.ts";
 import { inspectSwarmObjects } from "../inspect/output.ts";
 import { readFile } from "../local-files.ts";
 import { filterOf, hasLabel } from "../opts/filters.ts";
 import type { Flags } from "../opts/flags.ts";
-import { type Column, naturalCompare, renderTable } from "../table.ts";
-import { goTime, humanDuration, rfc3339 } from "../time.ts";
+import { type Column, labelsColumn, listing, naturalCompare } from "../table.ts";
+import { goTime, humanDuration } from "../time.ts";
 
 /** Finds a secret or config by name, ID or unique ID prefix. Returns null if there is none. */
 export function findFile(files: readonly FileObject[], reference: string): FileObject | null {
@@ -66,12 +67,9 @@ function dataOf(kind: FileKind, flags: Flags, context: DockerContext): string {
 function create(kind: FileKind): DockerCommand {
   const isSecret = kind === "secret";
   return {
-    path: `docker ${kind} create`,
     usage: isSecret ? "[OPTIONS] SECRET [file|-]" : "[OPTIONS] CONFIG file|-",
     short: `Store a file or standard input as a ${kind}`,
     flags: ["label,l=", "template-driver=", ...(isSecret ? ["driver,d="] : [])],
-    min: isSecret ? 1 : 2,
-    max: 2,
     *run(flags, context): Coroutine<ToolOutput> {
       const data = dataOf(kind, flags, context);
       const { id } = yield* context.dockerd.control().createFile(kind, {
@@ -100,22 +98,15 @@ const columnsAt = (kind: FileKind, now: number): readonly Column<FileObject>[] =
   ...(kind === "secret" ? [DRIVER] : []),
   { field: "CreatedAt", heading: "CREATED", cell: ({ createdNs }) => ago(now, createdNs) },
   { field: "UpdatedAt", heading: "UPDATED", cell: ({ updatedNs }) => ago(now, updatedNs) },
-  {
-    field: "Labels",
-    heading: "LABELS",
-    cell: ({ labels }) => [...labels].map((pair) => pair.join("=")).join(","),
-  },
+  labelsColumn(({ labels }) => labels),
 ];
 
 function list(kind: FileKind): DockerCommand {
   const shown = ["ID", "Name", ...(kind === "secret" ? ["Driver"] : []), "CreatedAt", "UpdatedAt"];
   return {
-    path: `docker ${kind} ls`,
     usage: "[OPTIONS]",
     short: `Show the ${kind}s of the swarm`,
     flags: ["filter,f=", "format=", "quiet,q"],
-    min: 0,
-    max: 0,
     *run(flags, { dockerd, now }): Coroutine<ToolOutput> {
       const filter = filterOf<FileObject>(flags, {
         id: ({ id }, value) => id.startsWith(value),
@@ -126,31 +117,17 @@ function list(kind: FileKind): DockerCommand {
       const rows = (yield* dockerd.control().listFiles(kind))
         .filter(filter)
         .sort((a, b) => naturalCompare(a.name, b.name));
-      return ok(
-        renderTable(
-          {
-            columns: columnsAt(kind, now),
-            shown,
-            struct: `${kind}.${kind}Context`,
-            labelsOf: ({ labels }) => labels,
-          },
-          rows,
-          flags.get("format"),
-          flags.on("quiet"),
-        ),
-      );
+      const shape = { columns: columnsAt(kind, now), shown, struct: `${kind}.${kind}Context` };
+      return ok(listing({ ...shape, labelsOf: ({ labels }) => labels }, rows, flags));
     },
   };
 }
 
 /** Returns the inspect JSON of a secret or config. A secret's data is never shown. */
 export function fileJson(kind: FileKind, file: FileObject) {
-  const { id, version, createdNs, updatedNs, name, labels, data, driver, templating } = file;
+  const { name, labels, data, driver, templating } = file;
   return {
-    ID: id,
-    Version: { Index: version },
-    CreatedAt: rfc3339(createdNs),
-    UpdatedAt: rfc3339(updatedNs),
+    ...metaJson(file),
     Spec: {
       Name: name,
       Labels: mapJson(labels),
@@ -186,12 +163,9 @@ function pretty(
 function inspect(kind: FileKind): DockerCommand {
   const placeholder = kind.toUpperCase();
   return {
-    path: `docker ${kind} inspect`,
     usage: `[OPTIONS] ${placeholder} [${placeholder}...]`,
     short: `Print the spec of ${kind}s`,
     flags: ["format,f=", "pretty"],
-    min: 1,
-    max: -1,
     run(flags, context): Coroutine<ToolOutput> {
       const find = function* (name: string): Coroutine<FileObject> {
         const file = yield* fetchFile(kind, name, context);
@@ -211,12 +185,9 @@ function inspect(kind: FileKind): DockerCommand {
 function remove(kind: FileKind): DockerCommand {
   const placeholder = kind.toUpperCase();
   return {
-    path: `docker ${kind} rm`,
     usage: `${placeholder} [${placeholder}...]`,
     short: `Delete ${kind}s`,
     flags: [],
-    min: 1,
-    max: -1,
     run(flags, context): Coroutine<ToolOutput> {
       return forEachNameBlocking(flags.args, function* (name) {
         const file = yield* fetchFile(kind, name, context);

@@ -87,15 +87,12 @@ function pemOf(name: string, flags: Flags, context: DockerContext): string {
 }
 
 export const swarmCa: DockerCommand = {
-  path: "docker swarm ca",
   usage: "[OPTIONS]",
   short: "Print or replace the swarm's root certificate",
   flags: ["rotate", "detach,d", "quiet,q", "cert-expiry=", "ca-cert=", "ca-key=", "external-ca="],
-  min: 0,
-  max: 0,
   *run(flags, context): Coroutine<ToolOutput> {
     const [certificate, key] = [pemOf("ca-cert", flags, context), pemOf("ca-key", flags, context)];
-    const authorities = externalAuthorities(flags, context, swarmCa);
+    const authorities = externalAuthorities(flags, context);
     const control = context.dockerd.control();
     if (flags.on("rotate")) {
       if (authorities.length > 0 && certificate === "") throw new UsageError(NEEDS_CERTIFICATE, 1);

@@ -8,8 +8,8 @@ import type { Dockerd } from "../../../swarm/dockerd/dockerd.ts";
 import { RpcError } from "../../../swarm/errors/rpc-error.ts";
 import type { ClusterInfo } from "../../../swarm/manager/control-api.ts";
 import type { TlsInfo } from "../../../swarm/rpc/certificates.ts";
-import { mapJson } from "../command.ts";
-import { humanDuration, rfc3339 } from "../time.ts";
+import { mapJson, metaJson } from "../command.ts";
+import { humanDuration } from "../time.ts";
 
 const ZERO_TIME = "0001-01-01T00:00:00Z";
 const TWO_MANAGERS = `WARNING: Running Swarm in a two-manager configuration. This configuration provides
@@ -96,10 +96,7 @@ const unlessZero = <K extends string>(key: K, value: number) =>
 
 function clusterJson({ settings, root, ...cluster }: ClusterInfo) {
   return {
-    ID: cluster.id,
-    Version: { Index: cluster.version },
-    CreatedAt: rfc3339(cluster.createdNs),
-    UpdatedAt: rfc3339(cluster.updatedNs),
+    ...metaJson(cluster),
     Spec: {
       Name: "default",
       Labels: {},

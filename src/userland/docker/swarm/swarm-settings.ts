@@ -67,15 +67,12 @@ export function unlockText(key: string, { fabric }: Dockerd): string {
 }
 
 export const swarmUpdate: DockerCommand = {
-  path: "docker swarm update",
   usage: "[OPTIONS]",
   short: "Change the settings of the swarm",
   flags: [...SETTING_FLAGS],
-  min: 0,
-  max: 0,
   *run(flags, context): Coroutine<ToolOutput> {
     const { dockerd } = context;
-    const settings = settingsOf(flags, externalAuthorities(flags, context, swarmUpdate));
+    const settings = settingsOf(flags, externalAuthorities(flags, context));
     if (!SETTING_FLAGS.some((flag) => flags.has(flag.replace(/=.*/, "")))) throw new HelpRequested();
     const control = dockerd.control();
     const { autolock } = (yield* control.info()).settings;
@@ -86,12 +83,9 @@ export const swarmUpdate: DockerCommand = {
 };
 
 export const swarmUnlockKey: DockerCommand = {
-  path: "docker swarm unlock-key",
   usage: "[OPTIONS]",
   short: "Print or replace the key that unlocks managers",
   flags: ["quiet,q", "rotate"],
-  min: 0,
-  max: 0,
   *run(flags, { dockerd }): Coroutine<ToolOutput> {
     let done = "";
     if (flags.on("rotate")) {
@@ -113,12 +107,9 @@ export const swarmUnlockKey: DockerCommand = {
 };
 
 export const swarmUnlock: DockerCommand = {
-  path: "docker swarm unlock",
   usage: "",
   short: "Unlock this manager with a key from standard input",
   flags: [],
-  min: 0,
-  max: 0,
   *run(_flags, { dockerd, tool }): Coroutine<ToolOutput> {
     if (dockerd.swarm.locked === null)
       return failed(

@@ -22,7 +22,6 @@ const MAX_SUBNET_SIZE = 29;
 const TOKEN = /^SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}$/;
 
 export const swarmInit: DockerCommand = {
-  path: "docker swarm init",
   usage: "[OPTIONS]",
   short: "Start a new swarm with this node as its manager",
   flags: [
@@ -34,12 +33,10 @@ export const swarmInit: DockerCommand = {
     "default-addr-pool=",
     "default-addr-pool-mask-length=",
   ],
-  min: 0,
-  max: 0,
   *run(flags, context): Coroutine<ToolOutput> {
     const { dockerd } = context;
     const { swarm } = dockerd;
-    const settings = withoutZeros(settingsOf(flags, externalAuthorities(flags, context, swarmInit)));
+    const settings = withoutZeros(settingsOf(flags, externalAuthorities(flags, context)));
     const pools = poolFlags(flags);
     const availability = availabilityFlag(flags);
     swarm.findBackup(flags.on("force-new-cluster"));
@@ -79,12 +76,9 @@ export const swarmInit: DockerCommand = {
 };
 
 export const swarmJoin: DockerCommand = {
-  path: "docker swarm join",
   usage: "[OPTIONS] HOST:PORT",
   short: "Add this node to an existing swarm",
   flags: [...ADDRESS_FLAGS, "availability=", "token="],
-  min: 1,
-  max: 1,
   onDisconnect: (_, context) => failed(noResponseError("swarm/join", context).message),
   *run(flags, context): Coroutine<ToolOutput> {
     const { dockerd } = context;
@@ -113,12 +107,9 @@ function availabilityFlag(flags: Flags): Availability {
 }
 
 export const swarmJoinToken: DockerCommand = {
-  path: "docker swarm join-token",
   usage: "[OPTIONS] (worker|manager)",
   short: "Print or replace the token for joining",
   flags: ["quiet,q", "rotate"],
-  min: 1,
-  max: 1,
   *run(flags, { dockerd }): Coroutine<ToolOutput> {
     const role = flags.args[0];
     if (role !== "worker" && role !== "manager") throw new UsageError("unknown role " + role);
@@ -137,12 +128,9 @@ export const swarmJoinToken: DockerCommand = {
 };
 
 export const swarmLeave: DockerCommand = {
-  path: "docker swarm leave",
   usage: "[OPTIONS]",
   short: "Take this node out of its swarm",
   flags: ["force,f"],
-  min: 0,
-  max: 0,
   *run(flags, { dockerd }): Coroutine<ToolOutput> {
     yield* dockerd.swarm.leave(flags.on("force"));
     return ok("Node left the swarm.\n");

@@ -45,12 +45,9 @@ const OLDER: readonly Column<Endpoint>[] = [
 const NEWER: readonly Column<Endpoint>[] = [{ field: "Error", heading: "ERROR", cell: () => "" }];
 
 export const contextLs: DockerCommand = {
-  path: "docker context ls",
   usage: "[OPTIONS]",
   short: "Show the client's contexts (only `default` exists)",
   flags: ["format=", "quiet,q"],
-  min: 0,
-  max: 0,
   isLocal: true,
   run(flags, context): ToolOutput {
     const columns = [...COLUMNS, ...(isNewer(context) ? NEWER : OLDER)];
@@ -68,23 +65,17 @@ export const contextLs: DockerCommand = {
 };
 
 export const contextShow: DockerCommand = {
-  path: "docker context show",
   usage: "",
   short: "Print the active context's name",
   flags: [],
-  min: 0,
-  max: 0,
   isLocal: true,
   run: () => ok(`${DEFAULT}\n`),
 };
 
 export const contextInspect: DockerCommand = {
-  path: "docker context inspect",
   usage: "[OPTIONS] [CONTEXT] [CONTEXT...]",
   short: "Print the settings of contexts",
   flags: ["format,f="],
-  min: 0,
-  max: -1,
   isLocal: true,
   run(flags, context): ToolOutput {
     const names = flags.args.length === 0 ? [DEFAULT] : flags.args;
@@ -108,12 +99,9 @@ export const contextInspect: DockerCommand = {
 };
 
 export const contextUse: DockerCommand = {
-  path: "docker context use",
   usage: "CONTEXT",
   short: "Select the active context",
   flags: [],
-  min: 1,
-  max: 1,
   isLocal: true,
   run(flags, context): ToolOutput {
     const [name] = flags.args;

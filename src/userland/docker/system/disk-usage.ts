@@ -2,10 +2,12 @@
  * docker system df (cli/command/system/df.go, cli/command/formatter/disk_usage.go). It counts objects only,
  * because images and volumes have no size in a lab.
  */
+
 import type { Container } from "../../../swarm/dockerd/container/container.ts";
 import type { Volume } from "../../../swarm/dockerd/container/volumes.ts";
 import type { Dockerd } from "../../../swarm/dockerd/dockerd.ts";
 import { NotModelledError } from "../../../util/errors.ts";
+import { distinct } from "../../../util/group-by.ts";
 import type { ToolOutput } from "../../command/tool.ts";
 import { type DockerCommand, type DockerContext, ok } from "../command.ts";
 import { containerColumns } from "../container/list.ts";
@@ -70,10 +72,6 @@ function summary(dockerd: Dockerd): readonly Usage[] {
 const withCell = <T>(columns: readonly Column<T>[], field: string, cell: (row: T) => string): Column<T>[] =>
   columns.map((column) => (column.field === field ? { ...column, cell } : column));
 
-/** Keeps one row per image, under its first name. */
-const firstNames = (rows: readonly ImageRow[]): ImageRow[] =>
-  rows.filter(({ id }, i) => rows.findIndex((other) => other.id === id) === i);
-
 /** The build cache table, which is always empty. */
 const BUILD_CACHE: TableShape<never> = {
   columns: ["CACHE ID", "CACHE TYPE", "SIZE", "CREATED", "LAST USED", "USAGE", "SHARED"].map((heading) => ({
@@ -99,7 +97,7 @@ function details(format: string, { dockerd, now }: DockerContext): string {
     columns: withCell(VOLUME_COLUMNS, "Links", ({ name }) => String(linksOf(dockerd, name))),
     shown: ["Name", "Links", "Size"],
   };
-  const [imagesHere, volumesHere] = [firstNames(imageRows(dockerd)), dockerd.volumes.list()];
+  const [imagesHere, volumesHere] = [distinct(imageRows(dockerd), ({ id }) => id), dockerd.volumes.list()];
   if (isTable)
     return (
       `Images space usage:\n\n${renderTable(images, imagesHere, "", false)}\n` +
@@ -117,12 +115,9 @@ function details(format: string, { dockerd, now }: DockerContext): string {
 }
 
 export const diskUsage: DockerCommand = {
-  path: "docker system df",
   usage: "[OPTIONS]",
   short: "Count images, containers and volumes",
   flags: ["format=", "verbose,v"],
-  min: 0,
-  max: 0,
   run(flags, context): ToolOutput {
     const format = flags.get("format");
     if (flags.on("verbose")) return ok(details(format, context));

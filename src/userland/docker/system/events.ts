@@ -101,12 +101,9 @@ function checkEventTemplate(format: string): void {
 }
 
 export const events: DockerCommand = {
-  path: "docker events",
   usage: "[OPTIONS]",
   short: "Stream the events of dockerd",
   flags: ["filter,f=", "format=", "since=", "until="],
-  min: 0,
-  max: 0,
   onDisconnect: () => STREAM_EOF,
   *run(flags, { dockerd, tool, now }): Coroutine<ToolOutput> {
     const filter = filterOf(flags, FILTERS);

@@ -4,7 +4,7 @@ import type { ImageSpec } from "../../../host/images/image-spec.ts";
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
 import type { ToolOutput } from "../../command/tool.ts";
 import { type DockerCommand, ok } from "../command.ts";
-import { type Column, renderTable } from "../table.ts";
+import { type Column, ellipsis, listing } from "../table.ts";
 
 interface Step {
   readonly id: string;
@@ -32,27 +32,20 @@ const columns = (noTrunc: boolean): readonly Column<Step>[] => [
     cell: ({ id }) => (id.startsWith("<") ? id : noTrunc ? `sha256:${id}` : id.slice(0, 12)),
   },
   { field: "CreatedSince", heading: "CREATED", cell: () => "N/A" },
-  {
-    field: "CreatedBy",
-    heading: "CREATED BY",
-    cell: ({ by }) => (noTrunc || by.length <= BY_WIDTH ? by : `${by.slice(0, BY_WIDTH - 1)}…`),
-  },
+  { field: "CreatedBy", heading: "CREATED BY", cell: ({ by }) => (noTrunc ? by : ellipsis(by, BY_WIDTH)) },
   { field: "Size", heading: "SIZE", cell: () => "0B" },
   { field: "Comment", heading: "COMMENT", cell: () => "" },
 ];
 
 export const history: DockerCommand = {
-  path: "docker history",
   usage: "[OPTIONS] IMAGE",
   short: "Show the known build steps of an image",
   flags: ["format=", "human,H", "no-trunc", "quiet,q", "+platform=!"],
-  min: 1,
-  max: 1,
   run(flags, { dockerd }): ToolOutput {
     const image = dockerd.findImage(flags.args[0]);
     if (image === null) throw new DockerError(`No such image: ${flags.args[0]}`);
     const shown = ["ID", "CreatedSince", "CreatedBy", "Size", "Comment"];
     const list = { columns: columns(flags.on("no-trunc")), shown };
-    return ok(renderTable(list, stepsOf(image), flags.get("format"), flags.on("quiet")));
+    return ok(listing(list, stepsOf(image), flags));
   },
 };

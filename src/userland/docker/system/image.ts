@@ -12,7 +12,7 @@ import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolOutput } from "../../command/tool.ts";
 import { type DockerCommand, failed, forEachName, ok } from "../command.ts";
 import { booleanFilter, type FilterTable, filterOf, isOn } from "../opts/filters.ts";
-import { type Column, renderTable } from "../table.ts";
+import { type Column, listing } from "../table.ts";
 
 const REFERENCE = /^[a-z0-9]+(?:[._/:-][a-z0-9]+)*(?::[\w][\w.-]{0,127})?$/;
 
@@ -103,12 +103,9 @@ function matches(name: string, pattern: string): boolean {
 }
 
 export const images: DockerCommand = {
-  path: "docker images",
   usage: "[OPTIONS] [REPOSITORY[:TAG]]",
   short: "Show the images on this machine",
   flags: ["format=", "quiet,q", "all,a", "no-trunc", "filter,f=", "digests", "+tree!"],
-  min: 0,
-  max: 1,
   run(flags, { dockerd }): ToolOutput {
     const [wanted] = flags.args;
     const isSelected = ({ repository, tag }: ImageRow): boolean =>
@@ -128,27 +125,17 @@ export const images: DockerCommand = {
     const filter = filterOf(flags, matchers, { dangling: booleanFilter("dangling", isNewer) });
     const rows = imageRows(dockerd).filter(isSelected).filter(filter);
     const format = flags.get("format");
-    const list = imageColumns(flags.on("no-trunc"));
+    const columns = imageColumns(flags.on("no-trunc"));
     const shown =
       flags.on("quiet") && format === "" ? ["ID"] : flags.on("digests") ? WITH_DIGEST : DEFAULT_COLUMNS;
-    return ok(
-      renderTable(
-        { columns: list, shown, raw: RAW, struct: "formatter.imageContext" },
-        rows,
-        format,
-        flags.on("quiet"),
-      ),
-    );
+    return ok(listing({ columns, shown, raw: RAW, struct: "formatter.imageContext" }, rows, flags));
   },
 };
 
 export const tag: DockerCommand = {
-  path: "docker tag",
   usage: "SOURCE_IMAGE[:TAG] TARGET_IMAGE[:TAG]",
   short: "Give an image another name",
   flags: [],
-  min: 2,
-  max: 2,
   run(flags, { dockerd }): ToolOutput {
     const [source, target] = flags.args;
     if (!REFERENCE.test(target))
@@ -165,12 +152,9 @@ export const tag: DockerCommand = {
 };
 
 export const rmi: DockerCommand = {
-  path: "docker rmi",
   usage: "[OPTIONS] IMAGE [IMAGE...]",
   short: "Delete image tags",
   flags: ["force,f", "no-prune", "+platform=!"],
-  min: 1,
-  max: -1,
   run(flags, { dockerd }): ToolOutput {
     const output = forEachName(flags.args, (name) => {
       const reference = withTag(name);
@@ -189,12 +173,9 @@ export const rmi: DockerCommand = {
 };
 
 export const pull: DockerCommand = {
-  path: "docker pull",
   usage: "[OPTIONS] NAME[:TAG|@DIGEST]",
   short: "Fetch an image from the lab's registry",
   flags: ["quiet,q", "platform=", "all-tags,a!", "disable-content-trust"],
-  min: 1,
-  max: 1,
   *run(flags, { dockerd }): Coroutine<ToolOutput> {
     const [name] = flags.args;
     const reference = withTag(name);

@@ -36,16 +36,13 @@ function* confirmPrune(flags: Flags, { tool }: DockerContext, warning: string): 
   return flags.on("force") || (yield* new Prompter(tool).confirm(`WARNING! This will remove${warning}`));
 }
 
-const PRUNE = { usage: "[OPTIONS]", min: 0, max: 0 } as const;
-
 const containerFilter = (flags: Flags, { now }: DockerContext): ((one: Container) => boolean) =>
   pruneFilter(flags, now, ({ options, createdNs }) => ({ labels: options.labels, createdNs }));
 const volumeFilter = (flags: Flags, { now }: DockerContext): ((one: Volume) => boolean) =>
   pruneFilter(flags, now, ({ labels, createdNs }) => ({ labels: labels ?? new Map(), createdNs }));
 
 export const containerPrune: DockerCommand = {
-  ...PRUNE,
-  path: "docker container prune",
+  usage: "[OPTIONS]",
   short: "Delete containers that are not running",
   flags: ["force,f", "filter="],
   *run(flags, context): Coroutine<ToolOutput> {
@@ -55,8 +52,7 @@ export const containerPrune: DockerCommand = {
 };
 
 export const volumePrune: DockerCommand = {
-  ...PRUNE,
-  path: "docker volume prune",
+  usage: "[OPTIONS]",
   short: "Delete volumes that no container uses",
   flags: ["force,f", "+all,a", "filter="],
   *run(flags, context): Coroutine<ToolOutput> {
@@ -68,8 +64,7 @@ export const volumePrune: DockerCommand = {
 };
 
 export const imagePrune: DockerCommand = {
-  ...PRUNE,
-  path: "docker image prune",
+  usage: "[OPTIONS]",
   short: "Delete dangling images (a lab has none)",
   flags: ["force,f", "all,a", "filter="],
   *run(flags, context): Coroutine<ToolOutput> {
@@ -78,8 +73,7 @@ export const imagePrune: DockerCommand = {
 };
 
 export const systemPrune: DockerCommand = {
-  ...PRUNE,
-  path: "docker system prune",
+  usage: "[OPTIONS]",
   short: "Delete stopped containers and unused networks",
   flags: ["force,f", "all,a", "volumes", "filter="],
   *run(flags, context): Coroutine<ToolOutput> {

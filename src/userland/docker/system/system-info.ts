@@ -10,12 +10,9 @@ import { swarmInfo, swarmText } from "../swarm/swarm-info.ts";
 import { templateOf } from "../table.ts";
 
 export const info: DockerCommand = {
-  path: "docker info",
   usage: "[OPTIONS]",
   short: "Print the state and configuration of dockerd",
   flags: ["format,f="],
-  min: 0,
-  max: 0,
   *run(flags, context): Coroutine<ToolOutput> {
     if (!flags.has("format")) return yield* infoText(context);
     const type = context.dockerd.fabric.profile.texts.isNewer ? "system.dockerInfo" : "system.info";
@@ -165,12 +162,9 @@ ${pools.length === 0 ? "" : ` Default Address Pools:\n${pools.join("")}`}
 }
 
 export const version: DockerCommand = {
-  path: "docker version",
   usage: "[OPTIONS]",
   short: "Print the versions of the client and dockerd",
   flags: ["format,f=", "-kubeconfig=!"],
-  min: 0,
-  max: 0,
   run(flags, context): ToolOutput {
     const { versions, experimentalClient } = context.dockerd.fabric.profile.texts;
     if (flags.has("format")) {

@@ -14,7 +14,7 @@ import {
   isOn,
   matchesPattern,
 } from "../opts/filters.ts";
-import { type Column, renderTable } from "../table.ts";
+import { type Column, labelsColumn, renderTable } from "../table.ts";
 import { rfc3339 } from "../time.ts";
 
 const mountpointOf = (name: string): string => `/var/lib/docker/volumes/${name}/_data`;
@@ -26,12 +26,9 @@ const CLUSTER_VOLUME_FLAGS = [
 ].map((name) => `+${name}=!`);
 
 export const volumeCreate: DockerCommand = {
-  path: "docker volume create",
   usage: "[OPTIONS] [VOLUME]",
   short: "Add a local volume",
   flags: ["driver,d=", "label=", "opt,o=", "name=", ...CLUSTER_VOLUME_FLAGS],
-  min: 0,
-  max: 1,
   run(flags, { dockerd }): ToolOutput {
     const [argument = flags.get("name")] = flags.args;
     if (flags.has("name") && flags.args.length > 0)
@@ -46,15 +43,12 @@ export const volumeCreate: DockerCommand = {
   },
 };
 
-const labelsText = ({ labels }: Volume): string =>
-  [...(labels ?? [])].map((pair) => pair.join("=")).join(",");
-
 export const VOLUME_COLUMNS: readonly Column<Volume>[] = [
   { field: "Driver", heading: "DRIVER", cell: () => "local" },
   { field: "Name", heading: "VOLUME NAME", cell: ({ name }) => name },
   { field: "Scope", heading: "SCOPE", cell: () => "local" },
   { field: "Mountpoint", heading: "MOUNTPOINT", cell: ({ name }) => mountpointOf(name) },
-  { field: "Labels", heading: "LABELS", cell: labelsText },
+  labelsColumn(({ labels }) => labels),
   { field: "Links", heading: "LINKS", cell: () => "N/A" },
   { field: "Size", heading: "SIZE", cell: () => "N/A" },
 ];
@@ -62,12 +56,9 @@ export const VOLUME_COLUMNS: readonly Column<Volume>[] = [
 const RAW = "name: {{.Name}}\ndriver: {{.Driver}}\n";
 
 export const volumeLs: DockerCommand = {
-  path: "docker volume ls",
   usage: "[OPTIONS]",
   short: "Show the volumes on this machine",
   flags: ["filter,f=", "format=", "quiet,q", "+cluster!"],
-  min: 0,
-  max: 0,
   run(flags, { dockerd }): ToolOutput {
     const used = new Set(
       dockerd.containers.flatMap(({ options }) => options.mounts.map(({ source }) => source)),
@@ -113,12 +104,9 @@ export function volumeJson({ name, createdNs, labels, options }: Volume) {
 }
 
 export const volumeInspect: DockerCommand = {
-  path: "docker volume inspect",
   usage: "[OPTIONS] VOLUME [VOLUME...]",
   short: "Print the settings of volumes",
   flags: ["format,f="],
-  min: 1,
-  max: -1,
   run(flags, context): ToolOutput {
     const { dockerd } = context;
     const type = dockerd.fabric.profile.texts.isNewer ? "volume.Volume" : "types.Volume";
@@ -135,12 +123,9 @@ export const volumeInspect: DockerCommand = {
 };
 
 export const volumeRm: DockerCommand = {
-  path: "docker volume rm",
   usage: "[OPTIONS] VOLUME [VOLUME...]",
   short: "Delete volumes",
   flags: ["force,f"],
-  min: 1,
-  max: -1,
   run(flags, { dockerd }): ToolOutput {
     return forEachName(flags.args, (name) => {
       const volume = dockerd.volumes.find(name);
