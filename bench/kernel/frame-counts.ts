@@ -1,5 +1,5 @@
-/** Checks that a side of a captured row has written each packet once for each interface. */
-import { readdirSync, readFileSync } from "node:fs";
+/** Checks that a side of a captured row has written each packet once for each interface, and measures its files. */
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { ETH_HLEN, ETH_P_IP, ethType } from "../../src/engine/wire/ethernet.ts";
 import { ipProtocol, ipTotLen } from "../../src/engine/wire/inet.ts";
@@ -26,9 +26,19 @@ function countIn(file: string): number {
   return count;
 }
 
+const namesIn = (directory: string): string[] =>
+  readdirSync(directory, { recursive: true, encoding: "utf8" });
+
+/** Returns the size of all pcap and pcapng files in `directory`. */
+export function capturedBytes(directory: string): number {
+  return namesIn(directory)
+    .filter((name) => /\.pcap(ng)?$/.test(name))
+    .reduce((sum, name) => sum + statSync(join(directory, name)).size, 0);
+}
+
 /** Throws unless exactly `interfaces` of the pcap files in `directory` have any of the packets, and each has all of them. */
 export function expectCaptured(side: string, directory: string, interfaces: number, packets: number): void {
-  const counts = readdirSync(directory, { recursive: true, encoding: "utf8" })
+  const counts = namesIn(directory)
     .filter((name) => name.endsWith(".pcap"))
     .map((name) => ({ name, count: countIn(join(directory, name)) }))
     .filter(({ count }) => count > 0);

@@ -11,7 +11,7 @@ import { enableOffloads } from "../../src/engine/core/netdev-features.ts";
 import { NetworkCapture } from "../../src/engine/network-capture.ts";
 import type { IngressLab } from "../ingress-lab.ts";
 import { BulkStream, ShortConnections } from "../tcp-workloads.ts";
-import { expectCaptured, FRAME_BYTES } from "./frame-counts.ts";
+import { capturedBytes, expectCaptured, FRAME_BYTES } from "./frame-counts.ts";
 import { type Measurement, ROWS, type RowName } from "./rows.ts";
 import { type Chunk, MIB, meshwireRound, meshwireUnits, Sides } from "./sides.ts";
 import { Tcpdumps } from "./tcpdumps.ts";
@@ -37,16 +37,26 @@ function alternate(sides: Sides, kernel: () => number, meshwire: Chunk): Measure
   return timeRounds(sides, kernel, meshwire);
 }
 
-/** Warms both sides up, then runs their rounds alternately on one lab. */
-function timeRounds(sides: Sides, kernel: () => number, meshwire: Chunk): Measurement {
+/** Warms both sides up, then runs their rounds alternately on one lab. `systemFraction` is that of meshwire's rounds. */
+function timeRounds(
+  sides: Sides,
+  kernel: () => number,
+  meshwire: Chunk,
+): Measurement & { systemFraction: number } {
   const coldNs = meshwireUnits(meshwire, COLD_SHARE * warmUp);
   meshwireUnits(meshwire, (1 - COLD_SHARE) * warmUp);
   kernel();
-  const rounds = Array.from({ length: ROUNDS }, () => ({
-    kernelNs: kernel(),
-    meshwireNs: meshwireRound(meshwire),
-  }));
-  return { coldNs, rounds, notes: notesOf(sides) };
+  let [userUs, systemUs] = [0, 0];
+  const rounds = Array.from({ length: ROUNDS }, () => {
+    const kernelNs = kernel();
+    const start = process.cpuUsage();
+    const meshwireNs = meshwireRound(meshwire);
+    const { user, system } = process.cpuUsage(start);
+    userUs += user;
+    systemUs += system;
+    return { kernelNs, meshwireNs };
+  });
+  return { coldNs, rounds, notes: notesOf(sides), systemFraction: systemUs / (userUs + systemUs) };
 }
 
 function udp(flows: number, prepare?: (lab: IngressLab) => void): Measurement {
@@ -138,18 +148,27 @@ function capturedFiles(captureFormat: "pcap" | "pcapng"): Measurement {
     const files = new CaptureFiles(ours, capture, settings);
     if (!settings.isPlain) capture.streamAndSelect([files]);
     const frames = sides.lab.frames(64, FRAME_BYTES);
-    const measurement = timeRounds(
+    const { systemFraction, ...measurement } = timeRounds(
       sides,
       () => sides.kernelCaptured(frames, tcpdumps),
       sides.meshwireUdp(frames),
     );
+    const [sender, writers] = [sides.kernelTime, tcpdumps.totalTime()];
+    const kernelFraction = 1 - (sender.userNs + writers.userNs) / (sender.ns + writers.ns);
     // After a failed write, as on a full disk, the capture only discards its frames. Closing it throws that error.
     capture.stop();
     files.close(null);
     tcpdumps.finish();
     expectCaptured("kernel", kernels, devices.length, sides.kernelTapped);
-    expectCaptured("meshwire", ours, devices.length, sides.lab.delivered - before);
-    return measurement;
+    const delivered = sides.lab.delivered - before;
+    expectCaptured("meshwire", ours, devices.length, delivered);
+    return {
+      ...measurement,
+      files: {
+        kernel: { bytes: capturedBytes(kernels) / sides.kernelTapped, systemFraction: kernelFraction },
+        meshwire: { bytes: capturedBytes(ours) / delivered, systemFraction },
+      },
+    };
   } finally {
     tcpdumps.stop();
     rmSync(directory, { recursive: true });

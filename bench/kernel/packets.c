@@ -125,12 +125,18 @@ static long long apart_ns(void) {
   return softirq * (1000000000LL / sysconf(_SC_CLK_TCK));
 }
 
+/* The user time between the first and the last call of spent_ns, which enclose the round. */
+static long long first_user_ns = -1, round_user_ns;
+
+static long long timeval_ns(struct timeval time) { return time.tv_sec * 1000000000LL + time.tv_usec * 1000LL; }
+
 static long long spent_ns(void) {
   struct rusage usage;
   getrusage(RUSAGE_SELF, &usage);
-  long long micros = (usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) * 1000000LL + usage.ru_utime.tv_usec +
-                     usage.ru_stime.tv_usec;
-  return micros * 1000 + ksoftirqd_ns() + apart_ns();
+  long long user = timeval_ns(usage.ru_utime);
+  if (first_user_ns < 0) first_user_ns = user;
+  round_user_ns = user - first_user_ns;
+  return user + timeval_ns(usage.ru_stime) + ksoftirqd_ns() + apart_ns();
 }
 
 static void option(int fd, int level, int name, int value, const char *what) {
@@ -216,7 +222,7 @@ static void read_frames(void) {
 }
 
 static void report(long long ns, long sent, long arrived) {
-  printf("{\"ns\":%lld,\"sent\":%ld,\"arrived\":%ld}\n", ns, sent, arrived);
+  printf("{\"ns\":%lld,\"userNs\":%lld,\"sent\":%ld,\"arrived\":%ld}\n", ns, round_user_ns, sent, arrived);
 }
 
 static void udp(char **argv) {

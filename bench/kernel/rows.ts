@@ -44,10 +44,20 @@ export interface Round {
   readonly meshwireNs: number;
 }
 
+/** What one side of a row with files has written. */
+export interface Writing {
+  /** The size of its files for each packet. */
+  readonly bytes: number;
+  /** The fraction of its CPU time that is system time. */
+  readonly systemFraction: number;
+}
+
 export interface Measurement {
   /** meshwire's CPU time per unit at the start of its warm-up, in ns. */
   readonly coldNs: number;
   readonly rounds: readonly Round[];
   /** How the kernel's side differs from the lab. */
   readonly notes: readonly string[];
+  /** Only the rows that write files have it. */
+  readonly files?: { readonly kernel: Writing; readonly meshwire: Writing };
 }

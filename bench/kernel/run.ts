@@ -10,10 +10,22 @@ import { parseArgs } from "node:util";
 import { median } from "../../src/util/median.ts";
 import { bundleProgram, V8_FLAGS } from "../bundle.ts";
 import { compilePackets, missing } from "./requirements.ts";
-import { type Measurement, ROWS, type RowName } from "./rows.ts";
+import { type Measurement, ROWS, type RowName, type Writing } from "./rows.ts";
 
 const USAGE = "usage: npm run bench:kernel [-- [--json FILE] [--default-v8] [ROW...]]";
 const COLUMNS = ["Row", "Unit", "Kernel", "meshwire", "Ratio", "Rounds", "Cold ratio", "Warm-up", "Traffic"];
+const FILE_COLUMNS = ["Row", "Side", "Bytes per packet", "Time", "System time"];
+
+/** A row of the JSON file. */
+interface Result {
+  readonly name: RowName;
+  readonly kernelNs: number;
+  readonly meshwireNs: number;
+  readonly ratio: number;
+  readonly coldNs: number;
+  readonly coldRatio: number;
+  readonly files: Measurement["files"];
+}
 
 function refuse(...lines: string[]): never {
   process.stderr.write(`${lines.join("\n")}\n`);
@@ -36,8 +48,34 @@ const printCells = (cells: readonly string[]): boolean => process.stdout.write(`
 const timeText = (ns: number): string => `${Number((ns / 1000).toPrecision(3))} µs`;
 const ratioText = (ratio: number): string => (ratio < 10 ? ratio.toFixed(2) : ratio.toFixed(0));
 
-/** Prints a row of the table, and returns it as the JSON file has it. */
-function report(name: RowName, { coldNs, rounds }: Measurement): object {
+function printHeader(columns: readonly string[]): void {
+  printCells(columns);
+  printCells(columns.map(() => "---"));
+}
+
+/** Prints what both sides wrote, since the page cache can take most of the time of a row with files. */
+function reportFiles(rows: readonly Result[]): void {
+  const cellsOf = ({ bytes, systemFraction }: Writing, ns: number): string[] => [
+    Math.round(bytes).toLocaleString("en-US"),
+    timeText(ns),
+    timeText(ns * systemFraction),
+  ];
+  const lines = rows.flatMap(({ name, files, kernelNs, meshwireNs }) =>
+    files === undefined
+      ? []
+      : [
+          [`\`${name}\``, "Kernel", ...cellsOf(files.kernel, kernelNs)],
+          [`\`${name}\``, "meshwire", ...cellsOf(files.meshwire, meshwireNs)],
+        ],
+  );
+  if (lines.length === 0) return;
+  process.stdout.write("\n");
+  printHeader(FILE_COLUMNS);
+  for (const cells of lines) printCells(cells);
+}
+
+/** Prints a row of the table. */
+function report(name: RowName, { coldNs, rounds, files }: Measurement): Result {
   const { unit, warmUp, traffic } = ROWS[name];
   const kernelNs = median(rounds.map((round) => round.kernelNs));
   const meshwireNs = median(rounds.map((round) => round.meshwireNs));
@@ -46,7 +84,7 @@ function report(name: RowName, { coldNs, rounds }: Measurement): object {
   const spread = `${ratioText(Math.min(...ratios))} to ${ratioText(Math.max(...ratios))}`;
   const figures = [timeText(kernelNs), timeText(meshwireNs), ratioText(ratio), spread, ratioText(coldRatio)];
   printCells([`\`${name}\``, unit, ...figures, warmUp.toLocaleString("en-US"), traffic]);
-  return { name, kernelNs, meshwireNs, ratio, coldNs, coldRatio };
+  return { name, kernelNs, meshwireNs, ratio, coldNs, coldRatio, files };
 }
 
 async function main(): Promise<void> {
@@ -63,8 +101,7 @@ async function main(): Promise<void> {
   process.stdout.write(
     `${cpus()[0].model}, Linux ${release()}, Node.js ${process.versions.node}\nV8 with ${flags}\n\n`,
   );
-  printCells(COLUMNS);
-  printCells(COLUMNS.map(() => "---"));
+  printHeader(COLUMNS);
   const notes = new Set<string>();
   const rows = all
     .filter((name) => names.length === 0 || names.includes(name))
@@ -78,6 +115,7 @@ async function main(): Promise<void> {
       for (const note of measurement.notes) notes.add(note);
       return report(name, measurement);
     });
+  reportFiles(rows);
   for (const note of notes) process.stdout.write(`\nNote: ${note}\n`);
   if (file !== undefined) writeFileSync(file, `${JSON.stringify({ rows }, null, 1)}\n`);
 }

@@ -29,6 +29,8 @@ export const MIB = 1 << 20;
 
 interface Report {
   readonly ns: number;
+  /** The part of `ns` outside the kernel. */
+  readonly userNs: number;
   readonly sent: number;
   readonly arrived: number;
 }
@@ -64,6 +66,8 @@ export class Sides {
   readonly twin: KernelTwin;
   /** The packets that `kernelCaptured` has sent. */
   kernelTapped = 0;
+  /** The CPU time of all rounds of `packets.c`, and its part outside the kernel. */
+  readonly kernelTime = { ns: 0, userNs: 0 };
   private readonly packets: string;
   /** The count of the kernel's last round. */
   private lastSent = 0;
@@ -149,9 +153,11 @@ export class Sides {
       encoding: "utf8",
     });
     if (error !== undefined || status !== 0) throw new Error(`kernel, ${kind}: ${error?.message ?? stderr}`);
-    const { ns, sent, arrived } = JSON.parse(stdout) as Report;
+    const { ns, userNs, sent, arrived } = JSON.parse(stdout) as Report;
     expectAll("kernel", sent, arrived);
     this.lastSent = sent;
+    this.kernelTime.ns += ns;
+    this.kernelTime.userNs += userNs;
     return ns / sent;
   }
 

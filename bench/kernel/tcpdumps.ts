@@ -6,6 +6,8 @@ import type { KernelNamespace } from "../../src/cli/bench/kernel/namespace.ts";
 
 /** The capture buffer in KiB. It holds a whole round, so that no frame is lost while tcpdump waits for a CPU. */
 const BUFFER_KIB = 16_384;
+/** The unit of the times in /proc/PID/stat (USER_HZ). */
+const TICK_NS = 1e7;
 const POLL_MS = 20;
 const TIMEOUT_MS = 10_000;
 /** The kernel hands a partly filled buffer to tcpdump after one or two periods of a second. */
@@ -46,6 +48,15 @@ export class Tcpdumps {
       0,
     );
     return this.countedNs - before;
+  }
+
+  /** Returns the CPU time of all processes until the last `takeCpuNs`, and their user time until now. */
+  totalTime(): { ns: number; userNs: number } {
+    // utime is the 14th field, and the name "tcpdump" has no space.
+    const ticks = this.processes.map(({ pid }) =>
+      Number(readFileSync(`/proc/${pid}/stat`, "utf8").split(" ")[13]),
+    );
+    return { ns: this.countedNs, userNs: TICK_NS * ticks.reduce((sum, one) => sum + one) };
   }
 
   /** Waits until all files are complete. */
