@@ -6,11 +6,14 @@ import { parseArgs } from "node:util";
 import { type Figures, measure } from "./measure.ts";
 import { buildNs3, MESHWIRE, type Side, type Work } from "./sides.ts";
 
-const ROWS = new Map<string, Omit<Work, "amount">>([
+/** Start-up and V8's warm-up take half of `short`, so a second row has this many times its connections. */
+const MANY = 10;
+const ROWS = new Map<string, Omit<Work, "amount"> & { readonly times?: number }>([
   ["bulk", { kind: "bulk", isCaptured: false }],
   ["bulk-pcap", { kind: "bulk", isCaptured: true }],
   ["short", { kind: "short", isCaptured: false }],
   ["short-pcap", { kind: "short", isCaptured: true }],
+  ["short-many", { kind: "short", isCaptured: false, times: MANY }],
 ]);
 const USAGE = `usage: npm run bench:ns3 -- [ROW]... [--mib N] [--connections N] [--json FILE]
 rows: ${[...ROWS.keys()].join(" ")}`;
@@ -54,12 +57,13 @@ async function compare(scratch: string): Promise<void> {
   if (values.json !== undefined) accessSync(dirname(values.json), constants.W_OK);
   const sides = [buildNs3(scratch), MESHWIRE];
   console.log(`Through three routers: ${amounts.bulk} MiB of TCP, or ${amounts.short} short connections.`);
+  console.log(`The row short-many has ${MANY * amounts.short} connections.`);
   console.log("The ratio is ns-3's CPU time over meshwire's. performance.md has the caveats.\n");
   printLine("Row", "Program", "CPU s", "Memory MB", "pcap MB", "Frames", "Ratio");
   const rows = [];
   for (const name of positionals.length > 0 ? positionals : ROWS.keys()) {
-    const row = ROWS.get(name)!;
-    const amount = amounts[row.kind];
+    const { times = 1, ...row } = ROWS.get(name)!;
+    const amount = times * amounts[row.kind];
     // A first run reads both programs from the disk, and builds meshwire.
     await measureAll(sides, { ...row, amount: 1 }, scratch);
     // meshwire rewrites its bytecode cache after the longest run so far, which the measured run must not be.

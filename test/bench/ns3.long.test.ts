@@ -33,6 +33,7 @@ test("measures all rows on both sides", {
     { name: "short", amount: 50 },
     // meshwire also sends an ARP request, and receives the reply.
     { name: "short-pcap", ns3: { frames: 500 }, meshwire: { frames: 502 } },
+    { name: "short-many", amount: 500 },
   ]);
   for (const { ratio, ns3, meshwire } of rows) expect(ratio).toBe(ns3.cpuSeconds / meshwire.cpuSeconds);
 });
