@@ -25,6 +25,10 @@ export const OTHERS = {
   conntrack: "one lookup among up to a million conntrack entries",
   labs: "one run of a whole lab file",
   joins: "one node that joins a swarm, in `meshwire run`",
+  "lib-setup": "the library: one host, rule, route or other object of many",
+  "lib-send": "the library: one packet or connection, also in large networks",
+  "lib-capture": "the library: one frame of a capture, from recording to replay",
+  "lib-labs": "the library: one swarm of `createLab`, or one call in it",
 } as const;
 
 export const BENCHMARKS = { ...PATHS, ...OTHERS };
@@ -32,5 +36,8 @@ export const BENCHMARKS = { ...PATHS, ...OTHERS };
 export type PathName = keyof typeof PATHS;
 export type OtherName = keyof typeof OTHERS;
 export type Name = PathName | OtherName;
+
+/** These run with V8's default flags, as a user's program does. */
+export const isLibrary = (name: string): boolean => name.startsWith("lib-");
 
 export const isPath = (name: string): name is PathName => Object.hasOwn(PATHS, name);

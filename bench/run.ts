@@ -6,7 +6,7 @@ import { parseArgs } from "node:util";
 import { ROOT } from "../src/cli/build/stale.js";
 import { wrap } from "../src/util/wrap.ts";
 import { bundleProgram, V8_FLAGS } from "./bundle.ts";
-import { BENCHMARKS, isPath, type Name, OTHERS, PATHS } from "./catalogue.ts";
+import { BENCHMARKS, isLibrary, isPath, type Name, OTHERS, PATHS } from "./catalogue.ts";
 import { calibrate } from "./measure.ts";
 import { LEGEND, PEAK_LEGEND, PROCESSES, type Summary, summarize, tableLines } from "./table.ts";
 
@@ -53,8 +53,9 @@ function readArguments(): { file: string | undefined; lists: boolean; names: Nam
 
 /** Measures benchmarks that share their processes, and prints their table. */
 function report(program: string, names: readonly Name[], rateTitle: string): Summary[] {
+  const flags = isLibrary(names[0]) ? [] : V8_FLAGS;
   const processes = Array.from({ length: PROCESSES }, () => {
-    const { status, stdout } = spawnSync(process.execPath, [...V8_FLAGS, program, ...names], {
+    const { status, stdout } = spawnSync(process.execPath, [...flags, program, ...names], {
       cwd: ROOT,
       encoding: "utf8",
       stdio: ["ignore", "pipe", "inherit"],

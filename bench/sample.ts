@@ -5,6 +5,7 @@ import { floorRow } from "./floor.ts";
 import { IngressLab } from "./ingress-lab.ts";
 import { joinRows } from "./joins.ts";
 import { labRows } from "./labs.ts";
+import { libraryRows } from "./library.ts";
 import { expectNoLeak, type Row } from "./measure.ts";
 import { pathRows } from "./paths.ts";
 import { pcapFileRows } from "./pcap-files.ts";
@@ -33,6 +34,10 @@ const MEASURES: Record<OtherName, () => Row[]> = {
   conntrack: conntrackRows,
   labs: labRows,
   joins: joinRows,
+  "lib-setup": () => libraryRows("lib-setup"),
+  "lib-send": () => libraryRows("lib-send"),
+  "lib-capture": () => libraryRows("lib-capture"),
+  "lib-labs": () => libraryRows("lib-labs"),
 };
 
 async function rowsOf(names: readonly string[]): Promise<Row[]> {

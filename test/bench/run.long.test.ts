@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { BENCHMARKS, PATHS, type PathName } from "../../bench/catalogue.ts";
+import { LIBRARY_TASKS, libraryRows } from "../../bench/library.ts";
 import { pathRows } from "../../bench/paths.ts";
 import { pcapFileRows } from "../../bench/pcap-files.ts";
 import { tempDirectory } from "../cli/program.ts";
@@ -26,6 +27,14 @@ test("each path delivers its packets, once from the flow cache and once without 
 
 test("both pcap writers write all frames", async () => {
   expect((await pcapFileRows()).map(({ name }) => name.split(", ")[1])).toEqual(["meshwire", "pcap-writer"]);
+});
+
+test.each(
+  Object.keys(LIBRARY_TASKS) as (keyof typeof LIBRARY_TASKS)[],
+)("each task of %s does its work at two sizes", (group) => {
+  expect(libraryRows(group, 0.01).map(({ name }) => name)).toEqual(
+    Object.keys(LIBRARY_TASKS[group]).flatMap((name) => [name, name]),
+  );
 });
 
 test("--list names every benchmark in 80 columns", () => {
