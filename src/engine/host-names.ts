@@ -17,7 +17,6 @@ export class HostNames {
 
   constructor(network: EmulatedNetwork) {
     this.network = network;
-    this.addVirtual();
   }
 
   /** Adds the names of the addresses that these devices have now. */
@@ -41,7 +40,8 @@ export class HostNames {
     return named.length === 0 ? null : named.map(([addr]) => addr);
   }
 
-  private addVirtual(): void {
+  /** Adds the names of the addresses that no device has. */
+  addVirtual(): void {
     for (const [addr, name] of this.network.virtualNames()) this.addName(addr, name);
   }
 

@@ -32,6 +32,11 @@ export interface CaptureOptions {
   readonly promiscuous: boolean;
   /** Records packet traces, for the packet comments of the pcapng file. */
   readonly traces: boolean;
+  /**
+   * Taps an interface only when a frame reaches it, so that idle ones cost nothing and stay out of the files. A network
+   * runs one such capture at a time, on all interfaces and without a pause.
+   */
+  readonly isLazy?: boolean;
 }
 
 /** The number of packets without a frame that a streamed capture keeps. */
@@ -56,11 +61,12 @@ export class NetworkCapture {
   /** Interfaces added and removed, in order. The last match wins. */
   private readonly selections: { readonly selector: InterfaceName; readonly enabled: boolean }[] = [];
   private readonly selectsAll: boolean;
+  private readonly isLazy: boolean;
   private isPaused = false;
   private pendingAtStop: Pending | null = null;
   private readonly watcher: DeviceListener;
   private readonly hostNames: HostNames;
-  /** When the names of all addresses were last looked up. */
+  /** When the names of all addresses were last looked up. It is infinite once they are final. */
   private namedNs = Number.NEGATIVE_INFINITY;
   private readonly events: CaptureEvent[] = [];
   private readonly onEvent = (text: string): void => {
@@ -83,12 +89,18 @@ export class NetworkCapture {
       },
       unregistering: (dev) => {
         this.hostNames.add([dev]);
-        this.recorder.detach(dev);
+        this.detach(dev);
       },
     };
-    const { interfaces = [] } = options;
+    const { interfaces = [], isLazy = false } = options;
+    this.isLazy = isLazy;
     this.selectsAll = interfaces.length === 0;
     network.watchers.push(this.watcher);
+    if (isLazy) {
+      this.tapOnDemand();
+      return;
+    }
+    this.hostNames.addVirtual();
     this.select(interfaces, true);
   }
 
@@ -105,7 +117,7 @@ export class NetworkCapture {
       this.selections.push({ selector, enabled });
     }
     for (const dev of devices)
-      if (!this.isSelected(dev)) this.recorder.detach(dev);
+      if (!this.isSelected(dev)) this.detach(dev);
       else if (dev.isUp) this.attach(dev);
   }
 
@@ -168,7 +180,8 @@ export class NetworkCapture {
     this.recorder.tracer?.keepWaiting();
     this.pendingAtStop = pendingPackets(this.network.pool);
     this.removeTaps();
-    this.hostNames.addAll();
+    if (this.isLazy) this.network.pool.beforeFrame = null;
+    else this.addNames();
     this.queue?.end();
   }
 
@@ -273,12 +286,23 @@ export class NetworkCapture {
 
   /** Returns the names so far. It looks for addresses that were added to running devices once per second. */
   private currentNames(): ReadonlyMap<number, string> {
-    const { now } = this.network.sim;
-    if (this.stoppedNs === null && now >= this.namedNs + SEC) {
-      this.hostNames.addAll();
-      this.namedNs = now;
-    }
+    if (this.network.sim.now >= this.namedNs + SEC) this.addNames();
     return this.hostNames.names;
+  }
+
+  private addNames(): void {
+    this.hostNames.addAll();
+    this.namedNs = this.stoppedNs === null ? this.network.sim.now : Number.POSITIVE_INFINITY;
+  }
+
+  private tapOnDemand(): void {
+    const { pool, kernels } = this.network;
+    // A cached flow would pass its devices unnoticed.
+    for (const kernel of kernels.values()) kernel.invalidateFlows();
+    this.recorder.tracer?.start(pool);
+    pool.beforeFrame = (dev) => {
+      if (!this.recorder.devices.has(dev)) this.watcher.up!(dev);
+    };
   }
 
   private removeTaps(): void {
@@ -293,6 +317,12 @@ export class NetworkCapture {
   private attach(dev: NetDevice): void {
     if (this.isPaused || !this.isSelected(dev)) return;
     this.recorder.attach(dev, dev.ns.kernel.name, dev.ns.name);
+  }
+
+  /** Without any interface, the capture also keeps no packets that are lost. */
+  private detach(dev: NetDevice): void {
+    this.recorder.detach(dev);
+    if (this.recorder.devices.size === 0 && !this.isLazy) this.recorder.stop();
   }
 }
 

@@ -62,7 +62,7 @@ export class Probe {
 
   private constructor(network: EmulatedNetwork, call: string) {
     this.network = network;
-    this.capture = new NetworkCapture(network, call, { promiscuous: false, traces: true });
+    this.capture = new NetworkCapture(network, call, { promiscuous: false, traces: true, isLazy: true });
   }
 
   /**

@@ -70,6 +70,7 @@ export function netifReceiveSkb(skb: Skb): void {
   skb.macLen = dev.hardHeaderLen;
   skb.netOff = skb.data;
   if (isVlanProtocol(skb.protocol) && !skbVlanUntag(skb)) return;
+  skb.pool.beforeFrame?.(dev);
   if (dev.tap !== null && skb.pktType !== PACKET_LOOPBACK) tapFrame(dev.tap, dev, skb, skb.macOff, false);
   if (dev.ingressHook !== null && !dev.ingressHook.passes(skb, 0)) return;
   if (skb.vlanProto !== 0) {
@@ -166,6 +167,7 @@ export function devHardStartXmit(skb: Skb): void {
     skbChecksumRefresh(skb, skb.csumStart - IP_HLEN);
   }
   skb.macOff = skb.data;
+  skb.pool.beforeFrame?.(dev);
   if (dev.tap !== null) tapFrame(dev.tap, dev, skb, skb.data, true);
   kernel.enter();
   kernel.xmitRecursion++;

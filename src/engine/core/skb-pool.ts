@@ -3,6 +3,7 @@ import { assert } from "../../util/assert.ts";
 import { DROP_REASON_COUNT, type DropReason } from "./drop-reason.ts";
 import { FLOW_NONE } from "./flow-cache/flow-id.ts";
 import { applyLazyEncap } from "./flow-cache/lazy-encap.ts";
+import type { NetDevice } from "./net-device.ts";
 import { Skb } from "./skb.ts";
 import { hasCaptor, PacketTrace } from "./trace.ts";
 
@@ -48,6 +49,8 @@ export class SkbPool {
   readonly lossWatchers: LossWatcher[] = [];
   /** If set, it sees each dropped packet before that is freed (the kfree_skb tracepoint). */
   onDrop: ((skb: Skb, reason: DropReason) => void) | null = null;
+  /** If set, it may give a device a tap just before a frame passes it. */
+  beforeFrame: ((dev: NetDevice) => void) | null = null;
   /** If set, it gets each IPv4 packet on the way to its transport protocol, and must pass it on. */
   witness: ((skb: Skb, receiver: Receiver) => void) | null = null;
   /** All buffers, whether in use or free. */

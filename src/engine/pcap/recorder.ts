@@ -116,19 +116,24 @@ export class Recorder extends Recording {
     return id;
   }
 
-  /** Stops recording a device. Without any, the recorder also keeps no packets that are lost. */
+  /** Stops recording a device. */
   detach(dev: NetDevice): void {
     const tap = this.taps.get(dev);
     if (tap === undefined) return;
     this.taps.delete(dev);
     removeTap(dev, tap);
     if (this.isPromiscuous) devSetPromiscuity(dev, -1);
-    if (this.taps.size === 0) this.tracer?.stop();
   }
 
   /** Stops recording all devices. Recorded frames remain readable. */
   stop(): void {
     for (const dev of this.taps.keys()) this.detach(dev);
+    this.tracer?.stop();
+  }
+
+  /** The devices that are being recorded. */
+  get devices(): Pick<ReadonlySet<NetDevice>, "has" | "size"> {
+    return this.taps;
   }
 
   /** Records the frame from `frameOff` to the packet's tail. */

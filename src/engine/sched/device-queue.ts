@@ -73,6 +73,7 @@ export class DeviceQueue implements EgressQueue {
         const skb = root.dequeue(now);
         if (skb === null) break;
         skb.wmem?.wmemFree(skb);
+        skb.pool.beforeFrame?.(dev);
         if (dev.tap !== null) applyLazyEncap(skb);
         devHardStartXmit(skb);
       }

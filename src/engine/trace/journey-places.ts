@@ -8,7 +8,7 @@ import type { NetNs } from "../core/net-ns.ts";
 import { nftOf } from "../netfilter/nft/nft-table.ts";
 import { HOOK_CHAIN_NAMES, TABLE_NAMES, xtOf } from "../netfilter/x-tables.ts";
 import type { Fate, Journey } from "./journey.ts";
-import { namespaceNames, sourceOf } from "./journey-source.ts";
+import { sourceOf } from "./journey-source.ts";
 
 /** A namespace, by the names that journeys use. */
 type JourneyPlace = Pick<Fate, "machine" | "netns">;
@@ -34,13 +34,12 @@ export function namespaceIn(
   const kernels = [...places.kernels.values()].filter((kernel) => kernel.name === (machine ?? kernel.name));
   if (kernels.length === 0)
     throw badArgument(name, `no machine \`${machine}\`; available: ${[...places.kernels.keys()].join(", ")}`);
-  const known = new Set(
-    kernels.flatMap((kernel) => [
-      ...namespaceNames(kernel),
-      ...(places.earlier.get(kernel.name) ?? []),
-      ...journey.hops.filter((hop) => hop.machine === kernel.name).map((hop) => hop.netns),
-    ]),
-  );
+  const met = journey.hops.filter((hop) => hop.machine === (machine ?? hop.machine)).map((hop) => hop.netns);
+  if (met.includes(netns)) return netns;
+  const namespaces = [...kernels.map((kernel) => kernel.namespaces), ...places.earlier]
+    .flat()
+    .filter(({ kernel }) => kernel.name === (machine ?? kernel.name));
+  const known = new Set([...namespaces.map((ns) => ns.name), ...met]);
   if (known.has(netns)) return netns;
   const [aliased] = kernels.flatMap((kernel) => kernel.findNs(netns) ?? []);
   if (aliased !== undefined) return aliased.name;

@@ -1,5 +1,6 @@
 /** Links the library's journeys, which are plain data, to their capture and their network. */
 import type { Kernel } from "../core/kernel.ts";
+import type { NetNs } from "../core/net-ns.ts";
 import type { SkbPool } from "../core/skb-pool.ts";
 import type { Recorder } from "../pcap/recorder.ts";
 import type { Fate, Journey } from "./journey.ts";
@@ -12,7 +13,7 @@ export interface JourneySource {
   readonly capture: { readonly recorder: Recorder; mergedWriter(): MergedWriter };
   readonly kernels: ReadonlyMap<string, Kernel>;
   /** The namespaces of each machine when the journey ended. Some may have been deleted since. */
-  readonly earlier: ReadonlyMap<string, readonly string[]>;
+  readonly earlier: readonly (readonly NetNs[])[];
 }
 
 /** The key is the fate, which a shallow copy of a journey shares. */
@@ -21,14 +22,12 @@ const sources = new WeakMap<Fate, JourneySource>();
 /** Returns undefined for a journey that was read from JSON. */
 export const sourceOf = ({ fate }: Journey): JourneySource | undefined => sources.get(fate);
 
-export const namespaceNames = ({ namespaces }: Kernel): string[] => namespaces.map(({ name }) => name);
-
 /** Returns a function that makes the journey of a path in the capture. It is valid until virtual time advances. */
 export function journeyMaker(
   { kernels, pool }: Pick<JourneySource, "kernels"> & { readonly pool: SkbPool },
   capture: JourneySource["capture"],
 ): (path: PacketPath) => Journey {
-  const earlier = new Map([...kernels].map(([machine, kernel]) => [machine, namespaceNames(kernel)]));
+  const earlier = Array.from(kernels.values(), ({ namespaces }) => namespaces.slice());
   const live = liveTraces(pool);
   // A packet in a queue has passed rules since its last frame.
   pool.eachLive((skb) => {

@@ -146,6 +146,24 @@ test("the pcapng file has the packet and its reply, with comments", () => {
   expect(readCapture(pcapngOf(journey.replies[0])).frames).toHaveLength(4);
 });
 
+test("a send taps only the interfaces that it meets, and its file still names every machine", () => {
+  const { net, client, router, server } = routed();
+  for (let i = 0; i < 20; i++)
+    router.addVeth(`v${i}`, { peer: { netns: router.addNamespace(`idle${i}`), name: "eth0" } });
+  net.addHost("bystander").connect(net.addSegment("other"), "10.9.0.2/24");
+  server.listenTcp(80);
+  const journey = client.send(ip({ dst }, tcp({ dport: 80 })));
+  expect(journey).not.toPassThrough("router/idle7");
+  const file = pcapngOf(journey);
+  expect(readCapture(file).interfaces.map(({ name }) => name)).toEqual([
+    "client/host/eth0",
+    "router/host/eth0",
+    "router/host/eth1",
+    "server/host/eth0",
+  ]);
+  expect(Buffer.from(file).includes("bystander")).toBe(true);
+});
+
 test("a journey prints as in `trace`", () => {
   const text = formatJourney(clamped().journey);
   expect(text).toContain("MASQUERADE 10.1.0.2 -> 10.2.0.1");
