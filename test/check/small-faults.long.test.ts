@@ -46,6 +46,28 @@ test.each([
   expect(checkLab(startCluster({ orchestrator: "kubernetes", machines, commands }).lab).verdict).toBe("true");
 });
 
+const FEW = "40000:40499";
+
+test.each([
+  ["swarm", `iptables -I INPUT -p udp --dport 4789 --sport ${FEW} -j DROP`, /--sport 40000:40499/],
+  ["swarm", `iptables -I FORWARD -p tcp --sport ${FEW} -j DROP`, /--sport 40000:40499/],
+  ["swarm", `iptables -I INPUT -p tcp --dport ${FEW} -j DROP`, /--dport 40000:40499/],
+  ["kubernetes", "iptables -I INPUT -p udp --dport 8472 ! --sport 1024:60500 -j DROP", /--sport 1024:60500/],
+  [
+    "kubernetes",
+    "nft 'add table ip t; add set ip t s { type inet_service; flags interval; elements = { 22, 50000-50099 }; }; add chain ip t c { type filter hook input priority 0; }; add rule ip t c udp sport @s drop'",
+    /udp sport @s/,
+  ],
+  ["swarm", `iptables -I INPUT -p tcp --syn --dport 40000:40029 -j DROP`, null],
+  ["kubernetes", `iptables -I INPUT -p udp --dport 5060 --sport ${FEW} -j DROP`, null],
+] as const)("a few source ports of %s: `%s`", (orchestrator, command, message) => {
+  const { verdict, findings } = checkLab(startCluster({ orchestrator, commands: [`n2$ ${command}`] }).lab);
+  expect([...new Set(findings.map(({ cause }) => cause.message))]).toEqual(
+    message === null ? [] : [expect.stringMatching(message)],
+  );
+  expect(verdict).toBe(message === null ? "true" : "false");
+});
+
 const SANDBOX = "nsenter --net=/var/run/docker/netns/ingress_sbox";
 const TASK = "nsenter --net=$(docker inspect -f '{{.NetworkSettings.SandboxKey}}' $(docker ps -q))";
 const limitServers = (count: number) =>

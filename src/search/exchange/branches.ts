@@ -2,6 +2,7 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { FibAlias } from "../../engine/inet/fib.ts";
+import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
 import type { NftRange } from "../../engine/netfilter/nft/nft-rule.ts";
 import { elementsOf, lookupOf } from "../../engine/netfilter/nft/nft-set.ts";
 import { NftNumber } from "../../engine/netfilter/nft/nft-source.ts";
@@ -13,8 +14,20 @@ import { routesOf } from "../../inspect/reach/watch/routes.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { hopText } from "../../lab/network/underlay.ts";
+import { discards, letsPass } from "../../lab/rules/action.ts";
+import { conditionsOn } from "../../lab/rules/conditions.ts";
+import {
+  intersect,
+  pairsOf,
+  type Range,
+  type Ranges,
+  rangesOf,
+  sizeOf,
+  subtract,
+} from "../../lab/rules/ranges.ts";
 import { dropsByChance, positionText, type RuleView, rulesIn } from "../../lab/rules/view.ts";
 import type { Doubt } from "../../util/doubt.ts";
+import { distinct } from "../../util/group-by.ts";
 import { shortened } from "./shortened.ts";
 
 /** One alternative of a route or a rule. */
@@ -23,6 +36,8 @@ interface Choice {
   readonly text: string;
   /** Sends all packets this way. Returns the function that undoes it. */
   force(): () => void;
+  /** It leaves the clients only a few source ports. */
+  readonly limitsPorts?: true;
 }
 
 /** One alternative of each object that has several. */
@@ -101,28 +116,62 @@ function numbers(view: RuleView, { statements }: NftRule, table: NftTable): Choi
   }));
 }
 
-/** Returns the alternatives of each such object. An orchestrator's rules choose a server, which an exchange covers itself. */
-function forksIn({ orchestrators }: Lab, ns: NetNs, withLosses: boolean): Choice[][] {
-  const routes = routesOf(ns);
-  const rules = [...xtOf(ns).tables, ...nftOf(ns).tables]
+/** An orchestrator's rules choose a server, which an exchange covers itself. */
+const operatorRules = ({ orchestrators }: Lab, ns: NetNs): RuleView[] =>
+  [...xtOf(ns).tables, ...nftOf(ns).tables]
     .filter(({ name }) => !orchestrators.managesRules(name))
     .flatMap(({ chains }): readonly (Chain | NftChain)[] => chains)
-    .flatMap((chain) => (orchestrators.managesRules(chain.name) ? [] : rulesIn(ns, chain)))
-    .filter(({ action }) => withLosses || action !== "DROP");
+    .flatMap((chain) => (orchestrators.managesRules(chain.name) ? [] : rulesIn(ns, chain)));
+
+/** Returns the few of the `local` ports that a rule treats worse than the rest, as the sources of requests or the destinations of replies. */
+const rarePorts = (rule: RuleView, local: Ranges): Range[] =>
+  conditionsOn(rule, "sport", "dport").flatMap(({ ranges = [], isNegated }) => {
+    const matched = (isNegated ? subtract : intersect)(local, rangesOf(ranges));
+    const isRare = 2 * sizeOf(matched) < sizeOf(local);
+    // A rule that drops most ports needs no help.
+    if (rule.stage === "nat" || (isRare ? letsPass(rule.action) : discards(rule.action))) return [];
+    const spans = pairsOf(isRare ? matched : subtract(local, matched));
+    return spans.filter((span) => sizeOf(span) >= MIN_PROBABILITY * sizeOf(local)).slice(0, 1);
+  });
+
+/** The kernels take the source ports of clients and of VXLAN from one range, which each choice narrows. */
+function sourcePorts(lab: Lab, rules: readonly RuleView[]): Choice[] {
+  const rangeIn = (ns: NetNs): Range => ipv4Of(ns).localPortRange;
+  const locals = distinct(namespacesOf(lab).map(rangeIn), String);
+  const spans = locals.flatMap((local) => rules.flatMap((rule) => rarePorts(rule, local)));
+  const narrow = (ns: NetNs, span: Range): (() => void) | [] => {
+    const [low, high] = intersect(span, rangeIn(ns)).map(Number);
+    return low === undefined ? [] : set(ipv4Of(ns), { localPortRange: [low, high] });
+  };
   return [
-    ...routes.map((route) => nextHops(ns, route)),
+    { text: "", force: () => together([]) },
+    ...distinct(spans, String).map(
+      (span): Choice => ({
+        text: `the source ports ${span.join("-")}`,
+        force: () => together(namespacesOf(lab).flatMap((ns) => narrow(ns, span))),
+        limitsPorts: true,
+      }),
+    ),
+  ];
+}
+
+/** Returns the alternatives of each route and rule. */
+function forksIn(lab: Lab, ns: NetNs, withLosses: boolean): Choice[][] {
+  const rules = operatorRules(lab, ns).filter(({ action }) => withLosses || action !== "DROP");
+  return [
+    ...routesOf(ns).map((route) => nextHops(ns, route)),
     ...rules.map((view) =>
       view.origin.tool === "nft"
         ? numbers(view, view.origin.rule!, view.origin.chain.table)
         : statistic(view, view.origin.rule!),
     ),
-  ].filter(({ length }) => length > 1);
+  ];
 }
 
 export interface BranchOptions {
   /** Default: all machines. */
   readonly machines?: readonly string[];
-  /** A rule that drops by chance has branches too. That is a fault of a cluster, but one request survives it by retransmission. */
+  /** A rule that drops by chance or for a few source ports has branches too. One request survives the first, and asks `reach` about the second. */
   readonly withLosses?: boolean;
 }
 
@@ -132,9 +181,16 @@ export function branchesIn(
   { machines, withLosses = false }: BranchOptions = {},
   doubts: Doubt[] = [],
 ): Branch[] {
-  const forks = namespacesOf(lab)
-    .filter(({ kernel }) => machines?.includes(kernel.name) ?? true)
-    .flatMap((ns) => forksIn(lab, ns, withLosses));
+  const examined = namespacesOf(lab).filter(({ kernel }) => machines?.includes(kernel.name) ?? true);
+  const forks = [
+    ...examined.flatMap((ns) => forksIn(lab, ns, withLosses)),
+    withLosses
+      ? sourcePorts(
+          lab,
+          examined.flatMap((ns) => operatorRules(lab, ns)),
+        )
+      : [],
+  ].filter(({ length }) => length > 1);
   if (forks.reduce((product, { length }) => product * length, 1) <= MAX_COMBINATIONS)
     return forks.reduce<Branch[]>(
       (all, fork) => fork.flatMap((choice) => all.map((one) => [...one, choice])),

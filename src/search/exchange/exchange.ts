@@ -227,7 +227,10 @@ class Client {
 
   private attempt(work: () => void): void {
     const error = inKernel(this.exchange.from, work);
-    if (error !== null && error.code !== "EMSGSIZE") this.fail(error);
+    // Only the branch has left too few ports.
+    if (error?.code.startsWith("EADDR") && this.exchange.branch?.some(({ limitsPorts }) => limitsPorts))
+      this.end();
+    else if (error !== null && error.code !== "EMSGSIZE") this.fail(error);
   }
 
   private connect(): void {
