@@ -118,3 +118,13 @@ test("an update that would lose a wildcard of a later command is refused", async
   expect((await meshwire(directory, ["run", "wild.md", "--update"])).status).toBe(2);
   expect(read("wild.md")).toBe(before);
 });
+
+test("an update that cannot be written costs no other output, and its mismatch stands", async () => {
+  writeFileSync(at("latin.md"), `${lab("echo new\nold")}\u00e9\n`, "latin1");
+  const args = "run latin.md --update --json latin.json --report latin.html".split(" ");
+  const { status, stdout, stderr } = await meshwire(directory, args);
+  expect([status, stderr]).toEqual([2, expect.stringContaining("latin.md was not updated")]);
+  expect(stdout).toContain("1 not as expected");
+  const json = JSON.parse(read("latin.json"));
+  expect([json.verdict, json.updated, existsSync(at("latin.html"))]).toEqual(["false", undefined, true]);
+});
