@@ -55,9 +55,9 @@ export class EndpointJoins {
       if (network.scope === "local") this.name(endpoint, true);
     }
     network.endpoints.push(endpoint);
-    sandbox.join(endpoint);
-    if (record !== null) agent!.publishPeer(endpoint, record);
     try {
+      sandbox.join(endpoint);
+      if (record !== null) agent!.publishPeer(endpoint, record);
       this.reconcileGateway(sandbox, before);
     } catch (error) {
       this.leave(sandbox, endpoint);

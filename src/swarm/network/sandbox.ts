@@ -8,10 +8,15 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { addressAdd, addressDel } from "../../engine/ctl/address.ts";
 import { iptChains } from "../../engine/ctl/iptables.ts";
 import { linkGet } from "../../engine/ctl/link.ts";
-import { type RouteSpec, routeAdd, routeDel } from "../../engine/ctl/route.ts";
+import { type RouteSpec, routeAdd, routeDel, routeDump } from "../../engine/ctl/route.ts";
+import { RT_TABLE_MAIN } from "../../engine/inet/fib.ts";
+import type { Cidr } from "../../engine/wire/address.ts";
+import { formatIp, formatIpPrefix } from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
 import type { PortConfig } from "../api/objects.ts";
+import { DockerError } from "../errors/docker-error.ts";
 import { trySyscall } from "../errors/try-syscall.ts";
+import { areOverlapping } from "./ipam.ts";
 import { addInterface, announce, setupNamespace } from "./links.ts";
 import { EmbeddedResolver, type ResolverHost } from "./resolver.ts";
 import { addRedirectRules, setupResolverRules } from "./sandbox-rules.ts";
@@ -160,6 +165,7 @@ export class Sandbox {
     const ns = this.ns!;
     if (this.resolver === null && endpoint.network.name !== "bridge") this.startResolver(ns);
     const { addr, addr6, network, dev } = endpoint;
+    checkRouteConflict(ns, dev!.name, { addr, prefixLen: network.prefixLen });
     const ip6 = addr6 === 0 ? undefined : { addr: addr6, prefixLen: network.ip6!.prefixLen };
     addInterface(dev!, ns, this.interfaceName(), { addr, prefixLen: network.prefixLen, ip6 });
     for (const own of endpoint.addresses) announce(dev!, own, this.names.profile.announcements);
@@ -183,6 +189,22 @@ export class Sandbox {
     if (this.names.profile.listsFilterTable) iptChains(ns, "filter");
     setupResolverRules(ns, this.resolver.udpPort, this.resolver.tcpPort);
   }
+}
+
+/** Throws DockerError if the subnet of a new interface overlaps a route, as it does in a second network with that subnet. */
+function checkRouteConflict(ns: NetNs, device: string, own: Cidr): void {
+  const route = routeDump(ns).find(
+    ({ table, dst, prefixLen }) =>
+      table === RT_TABLE_MAIN && prefixLen > 0 && areOverlapping(own, { addr: dst, prefixLen }),
+  );
+  if (route === undefined || own.prefixLen === 0) return;
+  const address = formatIpPrefix(own.addr, own.prefixLen);
+  const [src, gateway] = [route.prefSrc, route.gateway].map((one) => (one ? formatIp(one) : "<nil>"));
+  throw new DockerError(
+    `failed to add interface ${device} to sandbox: error setting interface "${device}" IP to ${address}: ` +
+      `cannot program address ${address} in sandbox interface because it conflicts with existing route ` +
+      `{Ifindex: ${route.dev?.ifindex ?? 0} Dst: ${formatIpPrefix(route.dst, route.prefixLen)} Src: ${src} Gw: ${gateway} Flags: [] Table: 254 Realm: 0}`,
+  );
 }
 
 /** Returns the VIP that a task holds itself for direct server return, or 0. */

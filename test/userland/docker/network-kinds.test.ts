@@ -84,6 +84,25 @@ test("a swarm-scope macvlan has per-node settings and addresses but swarm-wide n
   expect(d.m("docker network rm mv").status).toBe(0);
 });
 
+test.each(["docker-20.10", "docker-28"])("nothing joins two networks with one subnet: %s", (profile) => {
+  const d = dockerLab({ profile });
+  for (const [name, start] of [
+    ["low", 0],
+    ["high", 128],
+  ])
+    d.m(
+      `docker network create -d overlay --attachable --subnet 10.7.0.0/24 --ip-range 10.7.0.${start}/25 ${name}`,
+    );
+  const conflict =
+    /cannot program address 10\.7\.0\.\d+\/24 in sandbox interface because it conflicts with existing route \{Ifindex: \d+ Dst: 10\.7\.0\.0\/24 Src: 10/;
+  d.m("docker run -d --name aa --network low whoami");
+  expect(d.m("docker network connect high aa").stderr).toMatch(conflict);
+  expect(d.text("docker exec aa ip -4 -o addr | grep -c ' 10.7'")).toBe("1\n");
+  d.m("docker service create -d --name web --network low --network high whoami; sleep 9");
+  expect(d.text("docker service ps --no-trunc web")).toMatch(conflict);
+  expect(d.text("docker ps -q -f name=web")).toBe("");
+});
+
 test("a swarm-scope bridge works, and a task is rejected on a node without the config network", () => {
   const d = dockerLab();
   d.m(

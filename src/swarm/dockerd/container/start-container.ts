@@ -145,11 +145,11 @@ function joinNetworks(
   if (!early) sandbox.createNs(options.nsName, options.nsAliases);
   try {
     for (const attachment of attachments) controller.connect(sandbox, name, attachment);
+    if (early) sandbox.createNs(options.nsName, options.nsAliases);
   } catch (error) {
     if (!(error instanceof DockerError)) throw error;
     return error.message;
   }
-  if (early) sandbox.createNs(options.nsName, options.nsAliases);
   return null;
 }
 
