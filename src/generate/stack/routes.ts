@@ -2,13 +2,7 @@
 
 import type { Doubt } from "../../lab/verdict.ts";
 import { dictOf, labelsOf, textsOf } from "../../userland/docker/stack/normalise.ts";
-import {
-  addInstance,
-  addTree,
-  type Dynamic,
-  emptyConfig,
-  qualified,
-} from "../../userland/servers/traefik/dynamic.ts";
+import { addInstance, addTree, Dynamic, qualified } from "../../userland/servers/traefik/dynamic.ts";
 import { readTree, staticOptions } from "../../userland/servers/traefik/options.ts";
 import { isV2Rule } from "../../userland/servers/traefik/rule.ts";
 import { listensOn } from "../../userland/servers/traefik/tls.ts";
@@ -52,7 +46,7 @@ export const configText = ({ files, env }: Service): string =>
 
 /** Returns what the labels and files ask of Traefik. The address of a server is the name of its service. */
 export function traefikConfig(services: readonly Service[], doubts: Doubt[]): Dynamic {
-  const dynamic = emptyConfig();
+  const dynamic = new Dynamic();
   const log = (text: string) =>
     doubts.push({ kind: "failed", what: `Traefik reports: ${text}`, remedy: "correct the router" });
   // The version is not known yet, so each rule has the syntax that suits it, and `@swarm` stands for `@docker`.

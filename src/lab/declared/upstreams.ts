@@ -4,7 +4,7 @@ import type { ProxyName } from "../../host/images/image-spec.ts";
 import { parametersOf, sectionsOf } from "../../userland/servers/haproxy/config.ts";
 import { substituted, TEMPLATE } from "../../userland/servers/nginx/files.ts";
 import { type ConfigFiles, type Directive, readConfig } from "../../userland/servers/nginx/syntax.ts";
-import { addTree, emptyConfig } from "../../userland/servers/traefik/dynamic.ts";
+import { addTree, Dynamic } from "../../userland/servers/traefik/dynamic.ts";
 import { readTree } from "../../userland/servers/traefik/options.ts";
 import { isV2Rule } from "../../userland/servers/traefik/rule.ts";
 import { textAt } from "../../userland/servers/traefik/tree.ts";
@@ -106,7 +106,7 @@ function haproxyUpstreams(path: string, text: string, env: Texts): Upstream[] {
 }
 
 function traefikUpstreams(path: string, text: string): Upstream[] {
-  const dynamic = emptyConfig();
+  const dynamic = new Dynamic();
   addTree(dynamic, readTree(path, text), {
     provider: "file",
     log() {},

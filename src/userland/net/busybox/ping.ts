@@ -13,19 +13,19 @@ import { bindEchoSource } from "../ping/ping.ts";
 import { formatUsage } from "../usage.ts";
 import { busyboxAddress, busyboxNumber } from "./lib.ts";
 
-interface PingArgs {
-  host: string;
-  family: FamilyHint;
-  count: number;
-  size: number;
-  ttl: number;
-  intervalNs: number;
+class PingArgs {
+  host: string = "";
+  family: FamilyHint = 0;
+  count: number = 0;
+  size: number = 56;
+  ttl: number = 0;
+  intervalNs: number = SEC;
   /** Time to wait for the last reply. */
-  lingerNs: number;
+  lingerNs: number = 10 * SEC;
   /** Overall time limit (`-w`), or 0 for none. */
-  deadlineNs: number;
-  source: string;
-  quiet: boolean;
+  deadlineNs: number = 0;
+  source: string = "";
+  quiet: boolean = false;
 }
 
 const STAMP_BYTES = 4;
@@ -35,18 +35,7 @@ const USAGE = formatUsage("ping [OPTIONS] HOST", {
 });
 
 function parse(argv: readonly string[]): PingArgs {
-  const args: PingArgs = {
-    host: "",
-    family: 0,
-    count: 0,
-    size: 56,
-    ttl: 0,
-    intervalNs: SEC,
-    lingerNs: 10 * SEC,
-    deadlineNs: 0,
-    source: "",
-    quiet: false,
-  };
+  const args = new PingArgs();
   const { options, operands } = readOptions("busybox ping", argv, { letters: "46nqvAc:s:t:w:W:I:p:i:" });
   for (const { option, value } of options)
     if (option === "4" || option === "6") args.family = option === "4" ? 4 : 6;

@@ -36,21 +36,21 @@ import { type IcmpReply, readProbeReply } from "../probe-reply.ts";
 import { formatUsage } from "../usage.ts";
 import { busyboxAddress, busyboxNumber } from "./lib.ts";
 
-interface TracerouteArgs {
-  host: string;
-  family: FamilyHint;
+class TracerouteArgs {
+  host: string = "";
+  family: FamilyHint = 0;
   /** The source address and the interface, or "" to let the route decide. */
-  source: string;
-  device: string;
-  numeric: boolean;
-  icmp: boolean;
-  firstTtl: number;
-  maxTtl: number;
-  probes: number;
-  waitNs: number;
-  port: number;
+  source: string = "";
+  device: string = "";
+  numeric: boolean = false;
+  icmp: boolean = false;
+  firstTtl: number = 1;
+  maxTtl: number = 30;
+  probes: number = 3;
+  waitNs: number = 3 * SEC;
+  port: number = 33434;
   /** IP length of a probe. */
-  length: number;
+  length: number = HEADERS + PROBE_DATA;
 }
 
 const HEADERS = IP_HLEN + 8;
@@ -73,20 +73,7 @@ const USAGE = formatUsage("traceroute [OPTIONS] HOST [BYTES]", {
 });
 
 function parse(argv: readonly string[], { machine }: ToolContext): TracerouteArgs {
-  const args: TracerouteArgs = {
-    host: "",
-    family: 0,
-    source: "",
-    device: "",
-    numeric: false,
-    icmp: false,
-    firstTtl: 1,
-    maxTtl: 30,
-    probes: 3,
-    waitNs: 3 * SEC,
-    port: 33434,
-    length: HEADERS + PROBE_DATA,
-  };
+  const args = new TracerouteArgs();
   const { options, operands } = readOptions("busybox traceroute", argv, {
     letters: "46FIlnrvm:p:q:s:w:t:z:f:i:d",
   });

@@ -18,18 +18,18 @@ import { formatUsage } from "../usage.ts";
 import { longOptionsUsage } from "../wget/args.ts";
 import { busyboxAddress, busyboxNumber } from "./lib.ts";
 
-interface WgetArgs {
-  urls: string[];
-  quiet: boolean;
-  insecure: boolean;
-  spider: boolean;
-  showHead: boolean;
+class WgetArgs {
+  urls: string[] = [];
+  quiet: boolean = false;
+  insecure: boolean = false;
+  spider: boolean = false;
+  showHead: boolean = false;
   /** Output file. "" derives the name from the URL, and "-" is standard output. */
-  output: string;
-  timeoutSec: number;
-  headers: string[];
-  userAgent: string;
-  body: string | null;
+  output: string = "";
+  timeoutSec: number = 900;
+  headers: string[] = [];
+  userAgent: string = "Wget";
+  body: string | null = null;
 }
 
 /**
@@ -58,18 +58,7 @@ const LONG = {
 const USAGE = formatUsage("wget [OPTIONS] URL...", { Options: longOptionsUsage(SHORT, LONG) });
 
 function parse(argv: readonly string[]): WgetArgs {
-  const args: WgetArgs = {
-    urls: [],
-    quiet: false,
-    insecure: false,
-    spider: false,
-    showHead: false,
-    output: "",
-    timeoutSec: 900,
-    headers: [],
-    userAgent: "Wget",
-    body: null,
-  };
+  const args = new WgetArgs();
   const { options, operands } = readOptions("busybox wget", argv, { letters: SHORT, longs: LONG });
   for (const { option, value } of options)
     if (option === "q") args.quiet = true;

@@ -5,7 +5,7 @@ import { protoHasPorts, protoIsIcmp } from "../../../engine/netfilter/conntrack/
 import { IPPROTO_GRE } from "../../../engine/wire/ipv4.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { COMMANDS, type ConntrackCommand, checkOptions, OPTION_NAMES } from "./options.ts";
-import { type OutputOptions, type ParsedOptions, parseOption, setTable } from "./parse-option.ts";
+import { type OutputOptions, ParsedOptions, parseOption, setTable } from "./parse-option.ts";
 import { CREATE_ONLY, EVENT_TYPES, PROTOCOL_NAMES, STATES, usageError } from "./values.ts";
 
 export interface ConntrackArgs {
@@ -170,17 +170,7 @@ function finish(parsed: ParsedOptions): ConntrackArgs {
 
 /** Parses the command line. Throws a UsageError with the message that conntrack prints. */
 export function parseConntrackArgs(argv: readonly string[]): ConntrackArgs {
-  const parsed: ParsedOptions = {
-    command: null,
-    table: "conntrack",
-    output: { extended: false, timestamp: false, id: false },
-    unreplied: false,
-    createOnly: new Map(),
-    bufferBytes: 0,
-    filter: {},
-    given: new Set(),
-    warnings: "",
-  };
+  const parsed = new ParsedOptions();
   try {
     return parseArgs(parsed, splitArgs(argv));
   } catch (error) {

@@ -36,25 +36,25 @@ export interface OutputOptions {
 }
 
 /** The options parsed so far. */
-export interface ParsedOptions {
-  command: ConntrackCommand | null;
+export class ParsedOptions {
+  command: ConntrackCommand | null = null;
   /** `none` selects the dying or unconfirmed table. Both are always empty when a command runs. */
-  table: "conntrack" | "expect" | "none";
-  readonly output: OutputOptions;
+  table: "conntrack" | "expect" | "none" = "conntrack";
+  readonly output: OutputOptions = { extended: false, timestamp: false, id: false };
   mark?: Masked;
   timeoutS?: number;
   status?: number;
-  unreplied: boolean;
+  unreplied: boolean = false;
   events?: readonly ConntrackEventType[];
   /** Options that are valid only with -I. */
-  readonly createOnly: Map<string, number>;
-  bufferBytes: number;
+  readonly createOnly: Map<string, number> = new Map();
+  bufferBytes: number = 0;
   state?: number;
   srcNat?: NatTo;
   dstNat?: NatTo;
-  readonly filter: Filter;
-  readonly given: Set<string>;
-  warnings: string;
+  readonly filter: Filter = {};
+  readonly given: Set<string> = new Set();
+  warnings: string = "";
 }
 
 type NumberKey = "origSport" | "origDport" | "replSport" | "replDport" | "icmpType" | "icmpCode" | "icmpId";

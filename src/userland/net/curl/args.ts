@@ -8,80 +8,84 @@ import type { ToolContext } from "../../command/tool.ts";
 import { checkField, type FormField } from "./form.ts";
 import type { ProgressKind } from "./progress.ts";
 
-export interface CurlArgs {
-  readonly urls: string[];
-  showVersion: boolean;
-  silent: boolean;
-  family: FamilyHint;
-  insecure: boolean;
+export class CurlArgs {
+  readonly urls: string[] = [];
+  showVersion: boolean = false;
+  silent: boolean = false;
+  family: FamilyHint = 0;
+  insecure: boolean = false;
   /** The file of `--cacert`, or "". */
-  caFile: string;
-  progress: ProgressKind;
-  showError: boolean;
-  verbose: boolean;
-  include: boolean;
-  head: boolean;
-  fail: boolean;
+  caFile: string = "";
+  progress: ProgressKind = "table";
+  showError: boolean = false;
+  verbose: boolean = false;
+  include: boolean = false;
+  head: boolean = false;
+  fail: boolean = false;
   /** Whether `--fail` still writes the body (`--fail-with-body`). */
-  failWithBody: boolean;
+  failWithBody: boolean = false;
   /** Whether to follow redirects (`-L`). */
-  followRedirects: boolean;
-  maxRedirects: number;
+  followRedirects: boolean = false;
+  maxRedirects: number = 50;
   /** HTTP version. */
-  version: "1.0" | "1.1";
+  version: "1.0" | "1.1" = "1.1";
   /** Whether the data goes into the URL's query string (`-G`). */
-  asQuery: boolean;
-  compressed: boolean;
-  authorization: string;
-  referer: string;
-  readonly cookies: string[];
+  asQuery: boolean = false;
+  compressed: boolean = false;
+  authorization: string = "";
+  referer: string = "";
+  readonly cookies: string[] = [];
   /** Files to read cookies from. Naming one also turns on the cookie engine. */
-  readonly cookieFiles: string[];
+  readonly cookieFiles: string[] = [];
   /** File to write cookies to, or "". */
-  cookieJar: string;
+  cookieJar: string = "";
   /** Whether to discard session cookies when loading (`-j`). */
-  junkSessionCookies: boolean;
-  readonly form: FormField[];
+  junkSessionCookies: boolean = false;
+  readonly form: FormField[] = [];
   /** Whether to create the directories of output files. */
-  createDirs: boolean;
+  createDirs: boolean = false;
   /** File for the response headers, or "". */
-  dumpHeader: string;
+  dumpHeader: string = "";
   /** Whether to name output files after the last URL segment (`-O`). */
-  remoteName: boolean;
-  method: string;
-  body: string | null;
+  remoteName: boolean = false;
+  method: string = "";
+  body: string | null = null;
   /** File to upload with PUT, `-` for standard input, or "". */
-  upload: string;
+  upload: string = "";
   /** Byte range such as `0-99`, or "" for the whole resource. */
-  range: string;
+  range: string = "";
   /** A date, or a file whose modification time is used. A leading minus requests If-Unmodified-Since. */
-  timeCondition: string;
-  readonly headers: string[];
+  timeCondition: string = "";
+  readonly headers: string[] = [];
   userAgent: string;
-  readonly outputs: string[];
-  writeOut: string;
+  readonly outputs: string[] = [];
+  writeOut: string = "";
   /** Time limit in seconds, or 0 for none. */
-  maxTimeSec: number;
-  connectTimeoutSec: number;
+  maxTimeSec: number = 0;
+  connectTimeoutSec: number = 0;
   /** Idle seconds before TCP keepalive probes, or 0 to disable them. */
-  keepAliveSec: number;
-  retries: number;
+  keepAliveSec: number = 60;
+  retries: number = 0;
   /** Delay between retries. 0 selects exponential backoff from one second. */
-  retryDelaySec: number;
-  retryRefused: boolean;
-  retriesAll: boolean;
+  retryDelaySec: number = 0;
+  retryRefused: boolean = false;
+  retriesAll: boolean = false;
   /** Seconds during which a retry may start, or 0 for no limit. */
-  retryMaxSec: number;
+  retryMaxSec: number = 0;
   /** Whether `[1-9]` and `{a,b}` in a URL expand to several URLs. */
-  globs: boolean;
+  globs: boolean = true;
   /** Whether `..` stays in the path. */
-  pathAsIs: boolean;
-  localPorts: [number, number] | null;
-  interface: string;
+  pathAsIs: boolean = false;
+  localPorts: [number, number] | null = null;
+  interface: string = "";
   /** `--resolve` entries, as `HOST:PORT:ADDRESS`. */
-  readonly resolve: string[];
+  readonly resolve: string[] = [];
   /** `--connect-to` entries, as `HOST:PORT:HOST:PORT`. */
-  readonly connectTo: string[];
+  readonly connectTo: string[] = [];
+
+  constructor(userAgent: string) {
+    this.userAgent = userAgent;
+  }
 }
 
 const LONGS: Record<string, string> = {
@@ -158,63 +162,8 @@ const TWO_BODIES =
   "Warning: (-d, --data) and multipart formpost (-F, --form).";
 const TRY = "curl: try 'curl --help' or 'curl --manual' for more information";
 
-/** Returns the default options. `version` is curl's version, for the User-Agent. */
-const defaults = (version: string): CurlArgs => ({
-  urls: [],
-  showVersion: false,
-  silent: false,
-  family: 0,
-  insecure: false,
-  caFile: "",
-  progress: "table",
-  showError: false,
-  verbose: false,
-  include: false,
-  head: false,
-  fail: false,
-  failWithBody: false,
-  followRedirects: false,
-  maxRedirects: 50,
-  version: "1.1",
-  asQuery: false,
-  compressed: false,
-  authorization: "",
-  referer: "",
-  cookies: [],
-  cookieFiles: [],
-  cookieJar: "",
-  junkSessionCookies: false,
-  form: [],
-  createDirs: false,
-  dumpHeader: "",
-  remoteName: false,
-  method: "",
-  body: null,
-  upload: "",
-  range: "",
-  timeCondition: "",
-  headers: [],
-  userAgent: `curl/${version}`,
-  outputs: [],
-  writeOut: "",
-  maxTimeSec: 0,
-  connectTimeoutSec: 0,
-  keepAliveSec: 60,
-  retries: 0,
-  retryDelaySec: 0,
-  retryRefused: false,
-  retriesAll: false,
-  retryMaxSec: 0,
-  globs: true,
-  pathAsIs: false,
-  localPorts: null,
-  interface: "",
-  resolve: [],
-  connectTo: [],
-});
-
 export function parseCurl(argv: readonly string[], context: ToolContext): CurlArgs {
-  const args = defaults(context.machine.versions.curl.version);
+  const args = new CurlArgs(`curl/${context.machine.versions.curl.version}`);
   const { options, operands } = readOptions("curl", argv, {
     letters: "sSvo:w:iIX:d:H:A:m:fkL46NgD:0Gu:e:b:Or:T:z:#Vc:jF:",
     longs: LONGS,

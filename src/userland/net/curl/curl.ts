@@ -35,7 +35,7 @@ import {
 import { Retries } from "./retry.ts";
 import { adviceFor } from "./tls.ts";
 import { expandGlobs, outputName } from "./url-glob.ts";
-import { newTransfer, type Transfer, writeOut } from "./write-out.ts";
+import { Transfer, writeOut } from "./write-out.ts";
 
 /**
  * Median processing times on the recorded machines: from connect to request, for the response headers, for
@@ -283,7 +283,7 @@ function* transferOne(
   const { sim } = context.machine.kernel;
   const isShown = !args.silent && !isToTerminal({ output }, context);
   const progress = new Progress(isShown ? args.progress : "none", sim.now, isRepeated);
-  const transfer = newTransfer(text, sim.now, output, index, progress);
+  const transfer = new Transfer(text, sim.now, output, index, progress);
   try {
     const url = parseUrl(text, args.pathAsIs);
     if (url === null) throw new CurlError(3, "URL using bad/illegal format or missing URL");

@@ -8,96 +8,59 @@ import type { Progress } from "./progress.ts";
  * The output and statistics of one transfer. Times are in ns from its start, and 0 if the phase was not
  * reached.
  */
-export interface Transfer {
-  status: number;
+export class Transfer {
+  status: number = 0;
   /** The -v and progress output that precedes the body. */
-  before: string;
-  stdout: string;
-  stderr: string;
-  httpCode: number;
-  size: number;
+  before: string = "";
+  stdout: string = "";
+  stderr: string = "";
+  httpCode: number = 0;
+  size: number = 0;
   startNs: number;
-  lookupNs: number;
-  connectNs: number;
-  handshakeNs: number;
+  lookupNs: number = 0;
+  connectNs: number = 0;
+  handshakeNs: number = 0;
   /** The result of the certificate's verification, as OpenSSL numbers it. */
-  verifyResult: number;
-  certificates: readonly WebCertificate[];
-  requestNs: number;
-  firstNs: number;
-  endNs: number;
-  remoteIp: string;
-  remotePort: number;
-  localIp: string;
-  localPort: number;
+  verifyResult: number = 0;
+  certificates: readonly WebCertificate[] = [];
+  requestNs: number = 0;
+  firstNs: number = 0;
+  endNs: number = 0;
+  remoteIp: string = "";
+  remotePort: number = 0;
+  localIp: string = "";
+  localPort: number = 0;
   url: string;
   /** The URL with scheme and path filled in. */
   fullUrl: string;
-  error: string;
-  method: string;
-  requestBytes: number;
-  uploadBytes: number;
+  error: string = "";
+  method: string = "GET";
+  requestBytes: number = 0;
+  uploadBytes: number = 0;
   /** Status line and headers of the last response (`head`) and of all responses (`heads`). */
-  head: string;
-  heads: string;
-  redirects: number;
+  head: string = "";
+  heads: string = "";
+  redirects: number = 0;
   /** The redirect target that was not followed. */
-  redirectUrl: string;
-  connects: number;
+  redirectUrl: string = "";
+  connects: number = 0;
   /** Releases the transfer's connection. */
-  end: () => void;
+  end: () => void = () => {};
   output: string;
   readonly progress: Progress;
   /** The -v lines for body data that does not go to a terminal. */
-  pieces: string;
+  pieces: string = "";
   /** Index among the command's URLs, from 0. */
   index: number;
-}
 
-export function newTransfer(
-  url: string,
-  startNs: number,
-  output: string,
-  index: number,
-  progress: Progress,
-): Transfer {
-  return {
-    status: 0,
-    before: "",
-    stdout: "",
-    stderr: "",
-    httpCode: 0,
-    size: 0,
-    startNs,
-    lookupNs: 0,
-    connectNs: 0,
-    handshakeNs: 0,
-    verifyResult: 0,
-    certificates: [],
-    requestNs: 0,
-    firstNs: 0,
-    endNs: 0,
-    remoteIp: "",
-    remotePort: 0,
-    localIp: "",
-    localPort: 0,
-    url,
-    fullUrl: url,
-    error: "",
-    method: "GET",
-    requestBytes: 0,
-    uploadBytes: 0,
-    head: "",
-    heads: "",
-    redirects: 0,
-    redirectUrl: "",
-    connects: 0,
-    end: () => {},
-    output,
-    progress,
-    pieces: "",
-    index,
-  };
+  constructor(url: string, startNs: number, output: string, index: number, progress: Progress) {
+    this.url = url;
+    this.fullUrl = url;
+    this.startNs = startNs;
+    this.output = output;
+    this.index = index;
+    this.progress = progress;
+  }
 }
 
 /** A time that keeps all six decimals, also in JSON. */

@@ -8,58 +8,50 @@ import { parseIp6 } from "../../../engine/wire/ip-address.ts";
 import { type FamilyHint, reverseDomain } from "../../../host/dns/resolver.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 
-export interface DigArgs {
+export class DigArgs {
   /** The server after `@`, or "" for the resolver's name servers. */
-  server: string;
-  family: FamilyHint;
+  server: string = "";
+  family: FamilyHint = 0;
   /** Fully qualified query name. */
-  name: string;
+  name: string = "";
   /** True if the name was given without the final dot. */
-  isRelative: boolean;
-  type: number;
-  port: number;
-  tcp: boolean;
-  tries: number;
-  timeoutSec: number;
-  edns: boolean;
+  isRelative: boolean = false;
+  type: number = DNS_A;
+  port: number = 53;
+  tcp: boolean = false;
+  tries: number = 3;
+  timeoutSec: number = 5;
+  edns: boolean = true;
   /** Advertised UDP payload size. */
-  bufferSize: number;
+  bufferSize: number = 1232;
   /** Client cookie in hexadecimal. "" selects a random cookie and null sends none. */
-  cookie: string | null;
+  cookie: string | null = "";
   /** Query ID, or -1 for a random one. */
-  queryId: number;
-  recurse: boolean;
-  adFlag: boolean;
+  queryId: number = -1;
+  recurse: boolean = true;
+  adFlag: boolean = true;
   /** Whether to accept a truncated response instead of retrying over TCP. */
-  ignoreTruncation: boolean;
+  ignoreTruncation: boolean = false;
   /** Whether to try the search list of resolv.conf. */
-  search: boolean;
-  short: boolean;
-  readonly shown: Sections;
+  search: boolean = false;
+  short: boolean = false;
+  readonly shown: Sections = new Sections();
   /** The command line, which the banner repeats. */
-  commandLine: string;
+  commandLine: string = "";
 }
 
 /** The output sections to print. */
-export interface Sections {
-  cmd: boolean;
-  comments: boolean;
-  question: boolean;
-  answer: boolean;
-  authority: boolean;
-  additional: boolean;
-  stats: boolean;
+export class Sections {
+  cmd: boolean = true;
+  comments: boolean = true;
+  question: boolean = true;
+  answer: boolean = true;
+  authority: boolean = true;
+  additional: boolean = true;
+  stats: boolean = true;
 }
 
-const PARTS: readonly (keyof Sections)[] = [
-  "cmd",
-  "comments",
-  "question",
-  "answer",
-  "authority",
-  "additional",
-  "stats",
-];
+const PARTS = Object.keys(new Sections()) as (keyof Sections)[];
 
 /** Returns the PTR name for `-x`. */
 function reverseName(text: string): string {
@@ -77,36 +69,8 @@ function setName(args: DigArgs, name: string): void {
 }
 
 export function parseDig(argv: readonly string[]): DigArgs {
-  const args: DigArgs = {
-    server: "",
-    family: 0,
-    name: "",
-    isRelative: false,
-    type: DNS_A,
-    port: 53,
-    tcp: false,
-    tries: 3,
-    timeoutSec: 5,
-    edns: true,
-    bufferSize: 1232,
-    cookie: "",
-    queryId: -1,
-    recurse: true,
-    adFlag: true,
-    ignoreTruncation: false,
-    search: false,
-    short: false,
-    shown: {
-      cmd: true,
-      comments: true,
-      question: true,
-      answer: true,
-      authority: true,
-      additional: true,
-      stats: true,
-    },
-    commandLine: argv.join(" "),
-  };
+  const args = new DigArgs();
+  args.commandLine = argv.join(" ");
   let typed = false;
   let transportSet = false;
   for (let i = 0; i < argv.length; i++) {

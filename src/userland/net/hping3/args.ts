@@ -13,35 +13,35 @@ import {
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
 
-export interface HpingArgs {
-  host: string;
-  mode: "tcp" | "udp" | "icmp";
-  count: number;
-  intervalNs: number;
-  flags: number;
+export class HpingArgs {
+  host: string = "";
+  mode: "tcp" | "udp" | "icmp" = "tcp";
+  count: number = 0;
+  intervalNs: number = 1e9;
+  flags: number = 0;
   /** Base source port; 0 selects a random one. */
-  sport: number;
+  sport: number = 0;
   /** -k: do not increment the source port. */
-  keep: boolean;
-  dport: number;
+  keep: boolean = false;
+  dport: number = 0;
   /** TCP sequence number; null selects a random one. */
-  seq: number | null;
-  ack: number | null;
-  window: number;
+  seq: number | null = null;
+  ack: number | null = null;
+  window: number = 512;
   /** Value of the TCP MSS option; 0 omits the option. */
-  mss: number;
-  timestamp: boolean;
-  ttl: number;
-  tos: number;
+  mss: number = 0;
+  timestamp: boolean = false;
+  ttl: number = 64;
+  tos: number = 0;
   /** IP ID; null selects a random one. */
-  id: number | null;
-  dontFragment: boolean;
-  dataBytes: number;
-  quiet: boolean;
+  id: number | null = null;
+  dontFragment: boolean = false;
+  dataBytes: number = 0;
+  quiet: boolean = false;
   /** -n: skip reverse DNS lookups. */
-  numeric: boolean;
+  numeric: boolean = false;
   /** -I: the interface whose address is the source, or "" to let the route decide. */
-  device: string;
+  device: string = "";
 }
 
 /** TCP flags and their letters, in output order. */
@@ -139,29 +139,7 @@ function setOption(args: HpingArgs, option: string, value: string): void {
 }
 
 export function parseHping(argv: readonly string[]): HpingArgs {
-  const args: HpingArgs = {
-    host: "",
-    mode: "tcp",
-    count: 0,
-    intervalNs: 1e9,
-    flags: 0,
-    sport: 0,
-    keep: false,
-    dport: 0,
-    seq: null,
-    ack: null,
-    window: 512,
-    mss: 0,
-    timestamp: false,
-    ttl: 64,
-    tos: 0,
-    id: null,
-    dontFragment: false,
-    dataBytes: 0,
-    quiet: false,
-    numeric: false,
-    device: "",
-  };
+  const args = new HpingArgs();
   const { options, operands } = readOptions("hping3", argv, {
     letters: "12SAFRPUXYc:i:t:s:p:kM:L:w:d:o:N:yqnVI:rWfDzZ0xGQbjJBuT8:9:a:g:m:H:C:K:O:E:e:",
     longs: LONG,

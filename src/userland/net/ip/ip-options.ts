@@ -3,50 +3,36 @@ import { type SysError, strerror } from "../../../util/errors.ts";
 import type { ToolOutput } from "../../command/tool.ts";
 import { BUILT_IN_TABLES, type TableNames } from "./table-names.ts";
 
-export interface IpOptions {
+export class IpOptions {
   /** -d: show details. */
-  readonly details: boolean;
+  readonly details: boolean = false;
   /** -s: show statistics. */
-  readonly stats: boolean;
+  readonly stats: boolean = false;
   /** -s -s: also break errors down by type. */
-  readonly moreStats: boolean;
+  readonly moreStats: boolean = false;
   /** -br: use the brief format. */
-  readonly brief: boolean;
+  readonly brief: boolean = false;
   /** -o: print each record on one line, with `\` in place of newlines. */
-  readonly oneline: boolean;
+  readonly oneline: boolean = false;
   /** -j: print JSON. */
-  readonly json: boolean;
+  readonly json: boolean = false;
   /** -p: indent JSON output. */
-  readonly pretty: boolean;
+  readonly pretty: boolean = false;
   /** -h: scale counters by powers of 1000. */
-  readonly human: boolean;
+  readonly human: boolean = false;
   /** -iec: scale by powers of 1024 instead. */
-  readonly iec: boolean;
+  readonly iec: boolean = false;
   /** -a: apply `ip netns exec` to every namespace. */
-  readonly all: boolean;
+  readonly all: boolean = false;
   /** -t, -ts: the timestamp format of `ip monitor`. */
-  readonly timestamp: "none" | "long" | "short";
+  readonly timestamp: "none" | "long" | "short" = "none";
   /** -4, -6: the address family, or 0 if unspecified. */
-  readonly family: 0 | 4 | 6;
-  readonly tables: TableNames;
+  readonly family: 0 | 4 | 6 = 0;
+  readonly tables: TableNames = BUILT_IN_TABLES;
 }
 
 /** The options of `ip` without flags, on a machine without table names of its own. */
-export const DEFAULT_IP_OPTIONS: IpOptions = {
-  details: false,
-  stats: false,
-  moreStats: false,
-  brief: false,
-  oneline: false,
-  json: false,
-  pretty: false,
-  human: false,
-  iec: false,
-  all: false,
-  timestamp: "none",
-  family: 0,
-  tables: BUILT_IN_TABLES,
-};
+export const DEFAULT_IP_OPTIONS = new IpOptions();
 
 /** Returns the result of a successful command. */
 export function ipOutput(stdout: string): ToolOutput {

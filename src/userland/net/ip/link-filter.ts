@@ -23,20 +23,20 @@ import { fnmatch } from "../../../util/fnmatch.ts";
 import { InetReader, invarg, isCommand, SCOPES } from "./args.ts";
 import { parseGroup } from "./link-args.ts";
 
-export interface LinkFilter {
-  family: IpFamily | 0;
-  dev: NetDevice | null;
-  up: boolean;
-  master: NetDevice | null;
-  noMaster: boolean;
-  kind: string | null;
-  slaveKind: string | null;
-  group: number | null;
-  scope: number | null;
-  label: string | null;
-  to: Cidr | null;
+export class LinkFilter {
+  family: IpFamily | 0 = 0;
+  dev: NetDevice | null = null;
+  up: boolean = false;
+  master: NetDevice | null = null;
+  noMaster: boolean = false;
+  kind: string | null = null;
+  slaveKind: string | null = null;
+  group: number | null = null;
+  scope: number | null = null;
+  label: string | null = null;
+  to: Cidr | null = null;
   /** Flags that an address must have (true) or lack (false). */
-  readonly flags: Map<string, boolean>;
+  readonly flags: Map<string, boolean> = new Map();
 }
 
 export type AnyIfAddr = IfAddr | Inet6Addr;
@@ -79,20 +79,8 @@ export function addressFlagNames(dev: NetDevice, ifa: AnyIfAddr): string[] {
  * exist.
  */
 export function parseLinkFilter(argv: readonly string[], ns: NetNs, family: IpFamily | 0 = 0): LinkFilter {
-  const filter: LinkFilter = {
-    family,
-    dev: null,
-    up: false,
-    master: null,
-    noMaster: false,
-    kind: null,
-    slaveKind: null,
-    group: null,
-    scope: null,
-    label: null,
-    to: null,
-    flags: new Map(),
-  };
+  const filter = new LinkFilter();
+  filter.family = family;
   const reader = new InetReader(argv, ns, family);
   let dev: string | null = null;
   while (!reader.done) {

@@ -18,26 +18,30 @@ import {
 } from "./args.ts";
 import type { TableNames } from "./table-names.ts";
 
-export interface RouteFilter {
+export class RouteFilter {
   readonly ns: NetNs;
-  families: readonly IpFamily[];
+  families: readonly IpFamily[] = [];
   /** Table ID; 0 selects all tables. */
-  table: number;
-  cache: boolean;
-  dev: NetDevice | null;
+  table: number = 254;
+  cache: boolean = false;
+  dev: NetDevice | null = null;
   /** For `protocol`, `scope`, `type` and `metric`, -1 matches any value. */
-  protocol: number;
-  scope: number;
-  type: number;
-  via: number | null;
-  src: number | null;
-  metric: number;
+  protocol: number = -1;
+  scope: number = -1;
+  type: number = -1;
+  via: number | null = null;
+  src: number | null = null;
+  metric: number = -1;
   /**
    * `root` selects routes within the prefix, `match` routes that cover it, and `exact` routes equal to it.
    */
-  root: Prefix | null;
-  match: Prefix | null;
-  exact: Prefix | null;
+  root: Prefix | null = null;
+  match: Prefix | null = null;
+  exact: Prefix | null = null;
+
+  constructor(ns: NetNs) {
+    this.ns = ns;
+  }
 }
 
 export function parseRouteFilter(
@@ -46,22 +50,7 @@ export function parseRouteFilter(
   tables: TableNames,
   family: IpFamily | 0 = 0,
 ): RouteFilter {
-  const filter: RouteFilter = {
-    ns,
-    families: [],
-    table: 254,
-    cache: false,
-    dev: null,
-    protocol: -1,
-    scope: -1,
-    type: -1,
-    via: null,
-    src: null,
-    metric: -1,
-    root: null,
-    match: null,
-    exact: null,
-  };
+  const filter = new RouteFilter(ns);
   const reader = new InetReader(argv, ns, family);
   while (!reader.done) parseOption(filter, reader.next(), reader, ns, tables);
   // Without -6, only `table all` includes IPv6.

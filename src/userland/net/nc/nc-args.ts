@@ -6,33 +6,33 @@ import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
 import { formatUsage } from "../usage.ts";
 
-export interface NcArgs {
-  listen: boolean;
-  udp: boolean;
-  scan: boolean;
-  verbose: boolean;
-  keep: boolean;
-  shutdownAtEof: boolean;
+export class NcArgs {
+  listen: boolean = false;
+  udp: boolean = false;
+  scan: boolean = false;
+  verbose: boolean = false;
+  keep: boolean = false;
+  shutdownAtEof: boolean = false;
   /** Seconds between end of input and shutting down the connection, or -1 if not given. */
-  quitSec: number;
+  quitSec: number = -1;
   /** Whether to skip name lookups. */
-  numeric: boolean;
-  family: FamilyHint;
+  numeric: boolean = false;
+  family: FamilyHint = 0;
   /** Whether to ignore standard input (`-d`). */
-  noStdin: boolean;
+  noStdin: boolean = false;
   /** Whether to send line endings as CRLF. */
-  crlf: boolean;
+  crlf: boolean = false;
   /** Number of packets to receive before exiting, or 0 for no limit. */
-  packets: number;
-  tos: number;
-  ttl: number;
+  packets: number = 0;
+  tos: number = 0;
+  ttl: number = 0;
   /** Timeout in seconds, or 0 for none. */
-  waitSec: number;
-  source: string;
-  sourcePort: number;
-  host: string;
+  waitSec: number = 0;
+  source: string = "";
+  sourcePort: number = 0;
+  host: string = "";
   /** The ports to connect to in turn, or the one to listen on. */
-  ports: readonly number[];
+  ports: readonly number[] = [];
 }
 
 const USAGE = formatUsage("nc [OPTIONS] [HOST] PORT[-PORT]...", {
@@ -41,31 +41,9 @@ const USAGE = formatUsage("nc [OPTIONS] [HOST] PORT[-PORT]...", {
   Transfer: ["-C", "-d", "-N", "-q SECONDS", "-v", "-w SECONDS", "-W PACKETS"],
 });
 
-const DEFAULTS: NcArgs = {
-  listen: false,
-  udp: false,
-  scan: false,
-  verbose: false,
-  keep: false,
-  shutdownAtEof: false,
-  quitSec: -1,
-  numeric: false,
-  family: 0,
-  noStdin: false,
-  crlf: false,
-  packets: 0,
-  tos: 0,
-  ttl: 0,
-  waitSec: 0,
-  source: "",
-  sourcePort: 0,
-  host: "",
-  ports: [],
-};
-
 /** Parses the command line. Throws UsageError. */
 export function parseNc(argv: readonly string[]): NcArgs {
-  const args = { ...DEFAULTS };
+  const args = new NcArgs();
   const { options, operands: rest } = readOptions("nc", argv, {
     letters: "lup:zvw:kns:Nq:46hdtCW:T:M:bDFrSUi:I:m:O:P:V:X:x:",
     usage: USAGE,

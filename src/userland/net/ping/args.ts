@@ -15,47 +15,47 @@ import { readOptions } from "../../command/options.ts";
 import { formatUsage } from "../usage.ts";
 import { TIMESTAMP_KINDS } from "./options.ts";
 
-export interface PingArgs {
-  host: string;
-  count: number;
-  size: number;
-  intervalNs: number;
-  waitNs: number;
-  deadlineNs: number;
+export class PingArgs {
+  host: string = "";
+  count: number = 0;
+  size: number = 56;
+  intervalNs: number = SEC;
+  waitNs: number = 10 * SEC;
+  deadlineNs: number = 0;
   /** -t: the TTL, or -1 for the default. */
-  ttl: number;
-  quiet: boolean;
+  ttl: number = -1;
+  quiet: boolean = false;
   /** -O: also report unanswered requests. */
-  outstanding: boolean;
+  outstanding: boolean = false;
   /** -D: prefix lines with a timestamp. */
-  stamps: boolean;
+  stamps: boolean = false;
   /** -V: print the version. */
-  showVersion: boolean;
+  showVersion: boolean = false;
   /** -n: print addresses instead of names. */
-  numeric: boolean;
+  numeric: boolean = false;
   /** -v: verbose output. */
-  verbose: boolean;
+  verbose: boolean = false;
   /** -a: ring the bell for each reply. */
-  audible: boolean;
+  audible: boolean = false;
   /** -b: allow a broadcast destination. */
-  broadcast: boolean;
+  broadcast: boolean = false;
   /** -B: keep the source address fixed and print it in the first line. */
-  sticky: boolean;
-  tos: number;
-  mark: number;
+  sticky: boolean = false;
+  tos: number = 0;
+  mark: number = 0;
   /** -e: the ICMP identifier, or -1 to let the kernel choose. */
-  ident: number;
+  ident: number = -1;
   /** -p: the fill pattern, or null for incrementing bytes. */
-  pattern: Uint8Array | null;
-  source: string;
-  discovery: PmtuDiscovery | -1;
+  pattern: Uint8Array | null = null;
+  source: string = "";
+  discovery: PmtuDiscovery | -1 = -1;
   /** Intermediate hops for a source route or prespecified timestamps. */
-  hops: string[];
-  recordRoute: boolean;
-  timestamp: number | null;
-  family: FamilyHint;
+  hops: string[] = [];
+  recordRoute: boolean = false;
+  timestamp: number | null = null;
+  family: FamilyHint = 0;
   /** An option that affects only IPv6 and is not modelled, or "". */
-  ip6Option: string;
+  ip6Option: string = "";
 }
 
 const INT_MAX = 0x7fff_ffff;
@@ -80,35 +80,7 @@ const USAGE = formatUsage("ping [OPTION]... HOST", {
 });
 
 export function parsePing(argv: readonly string[]): PingArgs {
-  const args: PingArgs = {
-    host: "",
-    count: 0,
-    size: 56,
-    intervalNs: SEC,
-    waitNs: 10 * SEC,
-    deadlineNs: 0,
-    ttl: -1,
-    quiet: false,
-    outstanding: false,
-    stamps: false,
-    showVersion: false,
-    numeric: false,
-    verbose: false,
-    audible: false,
-    broadcast: false,
-    sticky: false,
-    tos: 0,
-    mark: 0,
-    ident: -1,
-    pattern: null,
-    source: "",
-    discovery: -1,
-    hops: [],
-    recordRoute: false,
-    timestamp: null,
-    family: 0,
-    ip6Option: "",
-  };
+  const args = new PingArgs();
   const { options, operands } = readOptions("ping", argv, {
     letters: "c:s:i:W:w:t:I:M:Q:T:p:m:e:S:F:N:l:RqnabBd4vOULDVAfrhC6",
     status: 2,

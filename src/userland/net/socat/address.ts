@@ -17,26 +17,26 @@ const KEEPALIVE_OPTIONS: Readonly<Record<string, keyof KeepAlive>> = {
   keepcnt: "probes",
 };
 
-export interface SocketOptions {
-  bindAddr: number;
+export class SocketOptions {
+  bindAddr: number = 0;
   /** IPV6_V6ONLY, if it is given. */
   isIp6Only?: boolean;
-  bindPort: number;
-  reuseAddr: boolean;
-  discovery: PmtuDiscovery | -1;
-  ttl: number;
-  tos: number;
+  bindPort: number = 0;
+  reuseAddr: boolean = false;
+  discovery: PmtuDiscovery | -1 = -1;
+  ttl: number = 0;
+  tos: number = 0;
   /** SO_LINGER with a zero timeout, so that closing sends RST. */
-  reset: boolean;
+  reset: boolean = false;
   /** Whether a child process serves each peer. */
-  fork: boolean;
-  device: string;
+  fork: boolean = false;
+  device: string = "";
   /** Whether EOF from the other address is not forwarded (shut-none). */
-  staysOpen: boolean;
-  noDelay: boolean;
+  staysOpen: boolean = false;
+  noDelay: boolean = false;
   /** Whether TCP keepalive is on. `keepAlive` holds its timers. */
-  useKeepAlive: boolean;
-  keepAlive: KeepAlive;
+  useKeepAlive: boolean = false;
+  keepAlive: KeepAlive = {};
   /** The time limit of a TCP connection attempt, in ns. */
   connectTimeoutNs?: number;
   /** Whether the socket passes ESP to IPsec, as that of an IKE daemon does. */
@@ -163,21 +163,7 @@ function enablesEsp(kind: Address["kind"], name: string, value: string): boolean
 }
 
 function socketOptions(kind: Address["kind"], options: readonly string[]): SocketOptions {
-  const found: SocketOptions = {
-    bindAddr: 0,
-    bindPort: 0,
-    reuseAddr: false,
-    discovery: -1,
-    ttl: 0,
-    tos: 0,
-    reset: false,
-    fork: false,
-    device: "",
-    staysOpen: false,
-    noDelay: false,
-    useKeepAlive: false,
-    keepAlive: {},
-  };
+  const found = new SocketOptions();
   for (const option of options) {
     const [name, value = ""] = option.split("=");
     if (name === "bind") {

@@ -16,28 +16,26 @@ import {
   writeValue,
 } from "./settings.ts";
 
-interface SysctlArgs {
-  readonly all: boolean;
+class SysctlArgs {
+  all: boolean = false;
   /** --system: load the files in all system directories. */
-  readonly system: boolean;
+  system: boolean = false;
   /** -p: the operands are files to load. */
-  readonly load: boolean;
-  readonly dryRun: boolean;
-  readonly write: boolean;
-  readonly quiet: boolean;
-  readonly ignoreUnknown: boolean;
+  load: boolean = false;
+  dryRun: boolean = false;
+  write: boolean = false;
+  quiet: boolean = false;
+  ignoreUnknown: boolean = false;
   /** "value" for -n, "name" for -N. */
-  readonly show: "both" | "value" | "name";
+  show: "both" | "value" | "name" = "both";
   /** -b: print values without newlines. */
-  readonly binary: boolean;
+  binary: boolean = false;
   /** Output to print instead of doing anything else, as for --help. */
-  readonly earlyOutput: Streams | null;
-  readonly pattern: RegExp | null;
-  readonly files: readonly string[];
-  readonly operands: readonly string[];
+  earlyOutput: Streams | null = null;
+  pattern: RegExp | null = null;
+  files: string[] = [];
+  operands: string[] = [];
 }
-
-type MutableArgs = { -readonly [K in keyof SysctlArgs]: SysctlArgs[K] };
 
 /** The accumulated output and exit status. */
 interface Streams {
@@ -48,7 +46,7 @@ interface Streams {
 
 const stdoutOnly = (stdout: string): Streams => ({ stdout, stderr: "", status: 0 });
 
-const FLAGS: Readonly<Record<string, (args: MutableArgs) => void>> = {
+const FLAGS: Readonly<Record<string, (args: SysctlArgs) => void>> = {
   a: (args) => (args.all = true),
   A: (args) => (args.all = true),
   w: (args) => (args.write = true),
@@ -101,23 +99,8 @@ const SYNTAX: Syntax = { letters: "aAbdef::hnNop::qr:VwxX", longs: { ...LONG_FLA
 const DEFAULT_FILE = "/etc/sysctl.conf";
 
 function parse(argv: readonly string[]): SysctlArgs {
-  const files: string[] = [];
-  const operands: string[] = [];
-  const args: MutableArgs = {
-    all: false,
-    system: false,
-    load: false,
-    dryRun: false,
-    write: false,
-    quiet: false,
-    ignoreUnknown: false,
-    show: "both",
-    binary: false,
-    earlyOutput: null,
-    pattern: null,
-    files,
-    operands,
-  };
+  const args = new SysctlArgs();
+  const { files, operands } = args;
   try {
     const given = readOptions("sysctl", argv, SYNTAX);
     operands.push(...given.operands);

@@ -9,38 +9,36 @@ import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
 import type { DumpFormat } from "./dump-text.ts";
 
-export interface TcpdumpArgs {
+export class TcpdumpArgs {
   /** -i: the device, or null for the default. */
-  readonly device: string | null;
-  readonly count: number | null;
-  readonly link: boolean;
-  readonly verbose: number;
-  readonly quiet: boolean;
-  readonly absoluteSeq: boolean;
-  readonly stamp: StampStyle;
-  readonly promiscuous: boolean;
+  device: string | null = null;
+  count: number | null = null;
+  link: boolean = false;
+  verbose: number = 0;
+  quiet: boolean = false;
+  absoluteSeq: boolean = false;
+  stamp: StampStyle = 0;
+  promiscuous: boolean = true;
   /** -Q: capture only inbound or outbound frames; null captures both. */
-  readonly direction: FrameDirection | null;
+  direction: FrameDirection | null = null;
   /** -#: number the frames. */
-  readonly numbered: boolean;
+  numbered: boolean = false;
   /** --count: print only the number of frames in a file. */
-  readonly countsOnly: boolean;
+  countsOnly: boolean = false;
   /** -K: do not verify checksums. */
-  readonly unchecked: boolean;
+  unchecked: boolean = false;
   /** -A, -x, -X: the format of the packet dump. */
-  readonly dump: DumpFormat;
+  dump: DumpFormat = { kind: "", withLink: false };
   /** -D: list the devices. */
-  readonly listsDevices: boolean;
+  listsDevices: boolean = false;
   /** -l, -U: flush the output after each line. */
-  readonly lineBuffered: boolean;
+  lineBuffered: boolean = false;
   /** -s: the maximum number of bytes captured per packet. */
-  readonly snapLen: number;
-  readonly writeFile: string | null;
-  readonly readFile: string | null;
-  readonly filter: string;
+  snapLen: number = DEFAULT_SNAPLEN;
+  writeFile: string | null = null;
+  readFile: string | null = null;
+  filter: string = "";
 }
-
-type MutableArgs = { -readonly [K in keyof TcpdumpArgs]: TcpdumpArgs[K] };
 
 const WITH_VALUE = "BcCEFGijMQrsTVwWyzZ";
 const FLAGS = "AbdDefhHIJKlLnNOpqStuUvxX#";
@@ -65,7 +63,7 @@ const LONGS = {
   "immediate-mode": "n",
 };
 
-function flag(args: MutableArgs, letter: string): void {
+function flag(args: TcpdumpArgs, letter: string): void {
   switch (letter) {
     case "e":
       args.link = true;
@@ -112,7 +110,7 @@ function flag(args: MutableArgs, letter: string): void {
   }
 }
 
-function value(args: MutableArgs, letter: string, text: string): void {
+function value(args: TcpdumpArgs, letter: string, text: string): void {
   switch (letter) {
     case "i":
       args.device = text;
@@ -149,27 +147,7 @@ function value(args: MutableArgs, letter: string, text: string): void {
 
 /** Parses the command line. Throws a UsageError with tcpdump's message. */
 export function parseTcpdumpArgs(argv: readonly string[]): TcpdumpArgs {
-  const args: MutableArgs = {
-    device: null,
-    count: null,
-    link: false,
-    verbose: 0,
-    quiet: false,
-    absoluteSeq: false,
-    stamp: 0,
-    promiscuous: true,
-    direction: null,
-    numbered: false,
-    countsOnly: false,
-    unchecked: false,
-    dump: { kind: "", withLink: false },
-    listsDevices: false,
-    lineBuffered: false,
-    snapLen: DEFAULT_SNAPLEN,
-    writeFile: null,
-    readFile: null,
-    filter: "",
-  };
+  const args = new TcpdumpArgs();
   const letters = WITH_VALUE.replace(/./g, "$&:") + FLAGS;
   const { options, operands } = readOptions("tcpdump", argv, { letters, longs: LONGS });
   for (const { option, value: text } of options)

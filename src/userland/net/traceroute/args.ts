@@ -8,36 +8,36 @@ import { formatUsage } from "../usage.ts";
 /** The probe type: UDP to incrementing ports, UDP to a fixed port, ICMP echo or TCP SYN. */
 export type TraceMethod = "default" | "udp" | "icmp" | "tcp";
 
-export interface TracerouteArgs {
-  host: string;
-  family: FamilyHint;
-  method: TraceMethod;
-  numeric: boolean;
-  firstTtl: number;
-  maxTtl: number;
-  probesPerHop: number;
+export class TracerouteArgs {
+  host: string = "";
+  family: FamilyHint = 0;
+  method: TraceMethod = "default";
+  numeric: boolean = false;
+  firstTtl: number = 1;
+  maxTtl: number = 30;
+  probesPerHop: number = 3;
   /** -N: the maximum number of probes in flight. */
-  simultaneous: number;
+  simultaneous: number = 16;
   /**
    * -w: the maximum wait in seconds, and the factors applied to the round-trip time of the same hop and of
    * later hops.
    */
-  waitSec: number;
-  hereFactor: number;
-  nearFactor: number;
+  waitSec: number = 5;
+  hereFactor: number = 3;
+  nearFactor: number = 10;
   /** The destination port, or 0 for the method's default. */
-  port: number;
-  sourcePort: number;
-  tos: number;
-  dontFragment: boolean;
+  port: number = 0;
+  sourcePort: number = 0;
+  tos: number = 0;
+  dontFragment: boolean = false;
   /** The IP length of a probe, or 0 for the default. */
-  length: number;
+  length: number = 0;
   /** The source address (-s) and outgoing device (-i), or "" if not given. */
-  source: string;
-  device: string;
-  showVersion: boolean;
+  source: string = "";
+  device: string = "";
+  showVersion: boolean = false;
   /** -g: the gateways of a loose source route. */
-  gateways: string[];
+  gateways: string[] = [];
 }
 
 const LONG = {
@@ -124,28 +124,7 @@ function checkLimits({ firstTtl, maxTtl, probesPerHop }: TracerouteArgs): void {
 }
 
 export function parseTraceroute(argv: readonly string[]): TracerouteArgs {
-  const args: TracerouteArgs = {
-    host: "",
-    family: 0,
-    method: "default",
-    numeric: false,
-    firstTtl: 1,
-    maxTtl: 30,
-    probesPerHop: 3,
-    simultaneous: 16,
-    waitSec: 5,
-    hereFactor: 3,
-    nearFactor: 10,
-    port: 0,
-    sourcePort: 0,
-    tos: 0,
-    dontFragment: false,
-    length: 0,
-    source: "",
-    device: "",
-    showVersion: false,
-    gateways: [],
-  };
+  const args = new TracerouteArgs();
   const { options, operands } = readOptions("traceroute", argv, {
     letters: "46dFf:g:Ii:m:N:np:t:l:w:q:rs:z:eATUM:O:VDP:",
     longs: LONG,

@@ -21,14 +21,14 @@ import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { parseTraceroute, type TracerouteArgs } from "./args.ts";
 import { type ProbeReply, Prober } from "./probe.ts";
 
-interface Probe {
-  id: number;
+class Probe {
+  id: number = -1;
   /** The send time, or -1 if the probe has not been sent. */
-  sentNs: number;
-  done: boolean;
+  sentNs: number = -1;
+  done: boolean = false;
   /** Whether the reply ends the trace: it came from the target or reported it unreachable. */
-  final: boolean;
-  reply: ProbeReply | null;
+  final: boolean = false;
+  reply: ProbeReply | null = null;
 }
 
 /** Added to a round-trip time before the wait factor is applied (DEF_WAIT_PREC). */
@@ -71,13 +71,7 @@ class Trace {
     this.prober = prober;
     this.context = context;
     const count = args.maxTtl * args.probesPerHop;
-    this.probes = Array.from({ length: count }, () => ({
-      id: -1,
-      sentNs: -1,
-      done: false,
-      final: false,
-      reply: null,
-    }));
+    this.probes = Array.from({ length: count }, () => new Probe());
     this.start = (args.firstTtl - 1) * args.probesPerHop;
     this.end = count;
     this.stdout = `traceroute to ${args.host} (${formatIp(prober.addr)}), ${args.maxTtl} hops max, ${prober.length} byte packets`;

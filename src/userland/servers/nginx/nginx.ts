@@ -15,14 +15,14 @@ import { Master, VERSION } from "./master.ts";
 import { newScope, settingOf } from "./scope.ts";
 import type { ConfigFiles } from "./syntax.ts";
 
-interface NginxArgs {
-  readonly config: string;
-  readonly globals: string;
+class NginxArgs {
+  config: string = "/etc/nginx/nginx.conf";
+  globals: string = "";
   /** True for `-t` and `-T`. */
-  readonly isTest: boolean;
-  readonly dumps: boolean;
-  readonly signal: string;
-  readonly version: boolean;
+  isTest: boolean = false;
+  dumps: boolean = false;
+  signal: string = "";
+  version: boolean = false;
 }
 
 const SIGNALS: readonly string[] = ["stop", "quit", "reopen", "reload"];
@@ -39,14 +39,7 @@ function fail(text: string): never {
 }
 
 function parse(argv: readonly string[]): NginxArgs {
-  const found = {
-    config: "/etc/nginx/nginx.conf",
-    globals: "",
-    isTest: false,
-    dumps: false,
-    signal: "",
-    version: false,
-  };
+  const found = new NginxArgs();
   const rest = [...argv];
   for (let arg = rest.shift(); arg !== undefined; arg = rest.shift()) {
     if (!/^-./.test(arg)) fail(`invalid option: "${arg}"`);

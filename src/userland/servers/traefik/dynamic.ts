@@ -70,38 +70,24 @@ export interface Skipped {
   readonly hosts: readonly string[];
 }
 
-export interface Dynamic {
-  readonly routers: Map<string, Router>;
-  readonly services: Map<string, Service>;
-  readonly middlewares: Map<string, Tree>;
-  readonly tcpRouters: Map<string, TcpRouter>;
-  readonly transports: Map<string, Tree>;
+export class Dynamic {
+  readonly routers: Map<string, Router> = new Map();
+  readonly services: Map<string, Service> = new Map();
+  readonly middlewares: Map<string, Tree> = new Map();
+  readonly tcpRouters: Map<string, TcpRouter> = new Map();
+  readonly transports: Map<string, Tree> = new Map();
   /** The top-level `tls` sections, with certificate files, stores and options. */
-  readonly tlsSections: Tree[];
+  readonly tlsSections: Tree[] = [];
   /** Certificates whose contents a provider supplies. */
-  readonly certificates: DeclaredCertificate[];
+  readonly certificates: DeclaredCertificate[] = [];
   /** Why a host name lacks the certificate that a provider should have supplied. */
-  readonly missingCertificates: Map<string, string>;
-  readonly skipped: Skipped[];
+  readonly missingCertificates: Map<string, string> = new Map();
+  readonly skipped: Skipped[] = [];
   /** The defined objects in their own case, as `http.middlewares NAME@PROVIDER`. */
-  readonly defined: Set<string>;
+  readonly defined: Set<string> = new Set();
   /** The routers that take no requests, each with Traefik's error. */
-  readonly disabled: Map<Router | TcpRouter, string>;
+  readonly disabled: Map<Router | TcpRouter, string> = new Map();
 }
-
-export const emptyConfig = (): Dynamic => ({
-  routers: new Map(),
-  services: new Map(),
-  middlewares: new Map(),
-  tcpRouters: new Map(),
-  transports: new Map(),
-  tlsSections: [],
-  certificates: [],
-  missingCertificates: new Map(),
-  skipped: [],
-  defined: new Set(),
-  disabled: new Map(),
-});
 
 /** A task or container that can receive requests. */
 export interface Instance {

@@ -13,7 +13,7 @@ import { SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { hostnameIn, type ToolContext } from "../../command/tool.ts";
 import { realRemedy, replaceable } from "../replaceable.ts";
 import { addDocker, type DockerOptions, dockerOptions, type ProviderTools } from "./docker-provider.ts";
-import { addTree, type Dynamic, emptyConfig, type Router } from "./dynamic.ts";
+import { addTree, Dynamic, type Router } from "./dynamic.ts";
 import { type EntryPoint, Routing } from "./entry-point.ts";
 import { Gaps } from "./gaps.ts";
 import { addIngresses } from "./ingress-provider.ts";
@@ -179,7 +179,7 @@ class Traefik {
     const hostname = hostnameIn(context);
     const logs = at(options, "accesslog") !== undefined;
     this.routing = new Routing(
-      emptyConfig(),
+      new Dynamic(),
       new Gaps(context.ns, readsOrchestrator(options) ? undefined : realRemedy("traefik")),
       hostname,
       upstreamOptions(options, this.workers),
@@ -248,7 +248,7 @@ class Traefik {
 
   /** Collects the current configuration from all providers. */
   private *collect(): Coroutine<Dynamic> {
-    const dynamic = emptyConfig();
+    const dynamic = new Dynamic();
     const { gaps } = this.routing;
     gaps.add(this.options);
     for (const provider of this.docker) yield* addDocker(dynamic, provider, this.context);

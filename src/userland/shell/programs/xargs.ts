@@ -6,18 +6,22 @@ import { type Child, waitChild } from "../runtime/context.ts";
 import { Input } from "../runtime/streams.ts";
 import { execProgram } from "./wrappers.ts";
 
-interface XargsArgs {
-  perRun: number;
+class XargsArgs {
+  perRun: number = Number.POSITIVE_INFINITY;
   /** Input lines per invocation, or 0 to count arguments instead. */
-  lines: number;
-  placeholder: string;
-  always: boolean;
+  lines: number = 0;
+  placeholder: string = "";
+  always: boolean = true;
   /** Item separator. "" splits at blanks and removes quotes. */
-  separator: string;
-  parallel: number;
-  isShown: boolean;
-  file: string | null;
+  separator: string = "";
+  parallel: number = 1;
+  isShown: boolean = false;
+  file: string | null = null;
   readonly words: string[];
+
+  constructor(words: string[]) {
+    this.words = words;
+  }
 }
 
 const SEPARATORS: Readonly<Record<string, string>> = { "\\n": "\n", "\\t": "\t", "\\0": "\0" };
@@ -31,17 +35,7 @@ function count(letter: string, text: string): number {
 
 function parse(argv: readonly string[]): XargsArgs {
   const words = [...argv];
-  const args: XargsArgs = {
-    perRun: Number.POSITIVE_INFINITY,
-    lines: 0,
-    placeholder: "",
-    always: true,
-    separator: "",
-    parallel: 1,
-    isShown: false,
-    file: null,
-    words,
-  };
+  const args = new XargsArgs(words);
   while (/^-./.test(words[0] ?? "")) {
     const option = words.shift()!;
     if (option === "--") break;

@@ -37,44 +37,29 @@ const OTHER_TYPES: ReadonlySet<string> = new Set(
 const FLAGS: readonly string[] = ["constant", "interval", "dynamic", "timeout"];
 const VERDICTS: ReadonlySet<string> = new Set(["accept", "drop", "return", "jump", "goto", "continue"]);
 
-interface Draft {
-  types: readonly NftType[];
-  typeWords: string;
-  data: NftSetSpec["data"];
-  dataWords: string;
-  intervalData: boolean;
-  flags: Set<string>;
-  autoMerge: boolean;
-  small: boolean;
-  size: number;
-  comment: string;
+class Draft {
+  types: readonly NftType[] = [];
+  typeWords: string = "";
+  data: NftSetSpec["data"] = null;
+  dataWords: string = "";
+  intervalData: boolean = false;
+  flags: Set<string> = new Set();
+  autoMerge: boolean = false;
+  small: boolean = false;
+  size: number = 0;
+  comment: string = "";
   /** Default element timeout in nanoseconds. */
-  timeout: number;
-  gcInterval: number;
-  states: readonly NftStatefulExpr[];
+  timeout: number = 0;
+  gcInterval: number = 0;
+  states: readonly NftStatefulExpr[] = [];
   /** The elements parsed from `elements = { … }`. */
-  read: ParsedElements;
+  read: ParsedElements = NO_ELEMENTS;
 }
 
 /** Parses the block after the name of a set or map. */
 export function readSetBlock(ns: NetNs, cursor: Cursor, isMap: boolean): ParsedSet {
   const first = cursor.expect("{");
-  const draft: Draft = {
-    types: [],
-    typeWords: "",
-    data: null,
-    dataWords: "",
-    intervalData: false,
-    flags: new Set(),
-    autoMerge: false,
-    small: false,
-    size: 0,
-    comment: "",
-    timeout: 0,
-    gcInterval: 0,
-    states: [],
-    read: NO_ELEMENTS,
-  };
+  const draft = new Draft();
   for (cursor.skipLines(); !cursor.is("}"); cursor.skipLines()) {
     const needsSeparator = !cursor.is("elements") && !cursor.is("auto-merge");
     readOption(ns, cursor, draft, isMap);
