@@ -199,3 +199,22 @@ export class InvariantError extends Error {
     this.name = "InvariantError";
   }
 }
+
+/** Runs `action`, and replaces its SysError with the error that `errorOf` makes from the text of strerror. */
+export function withSysError<T>(action: () => T, errorOf: (reason: string) => Error): T {
+  try {
+    return action();
+  } catch (error) {
+    throw error instanceof SysError ? errorOf(strerror(error.code)) : error;
+  }
+}
+
+/** Runs `action`, and returns undefined if it throws SysError. */
+export function unlessSysError<T>(action: () => T): T | undefined {
+  try {
+    return action();
+  } catch (error) {
+    if (!(error instanceof SysError)) throw error;
+    return undefined;
+  }
+}

@@ -363,3 +363,22 @@ export function openQuerySocket(process: Process): UdpSock {
 /** Returns the hint for a program's `-4` or `-6`. In a lab without IPv6, `-4` keeps the AAAA query of its captures. */
 export const familyOption = (ns: NetNs, family: FamilyHint): FamilyHint =>
   ns.ipv6 === null && family === 4 ? 0 : family;
+
+/** Runs a lookup, and replaces its ResolveError with the error that `errorOf` makes from the text of gai_strerror. */
+export function* withResolveError<T>(lookup: Coroutine<T>, errorOf: (reason: string) => Error): Coroutine<T> {
+  try {
+    return yield* lookup;
+  } catch (error) {
+    throw error instanceof ResolveError ? errorOf(error.reason) : error;
+  }
+}
+
+/** Like {@link getAddrInfo}, but returns no address if the lookup fails. */
+export function* addressesIfAny(process: Process, name: string, family: FamilyHint = 0): Coroutine<IpAddr[]> {
+  try {
+    return yield* getAddrInfo(process, name, family);
+  } catch (error) {
+    if (!(error instanceof ResolveError)) throw error;
+    return [];
+  }
+}

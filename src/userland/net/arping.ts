@@ -20,7 +20,7 @@ import {
   arpTpa,
 } from "../../engine/wire/arp.ts";
 import { ETH_HLEN, ETH_P_ARP, ethType } from "../../engine/wire/ethernet.ts";
-import { ResolveError, resolveHost } from "../../host/dns/resolver.ts";
+import { resolveHost, withResolveError } from "../../host/dns/resolver.ts";
 import { type Coroutine, waitFor } from "../../host/process.ts";
 import { UsageError } from "../../util/errors.ts";
 import { readOptions } from "../command/options.ts";
@@ -141,18 +141,11 @@ class Arping {
   }
 }
 
-function* resolveTarget({ host }: ArpingArgs, { process }: ToolContext): Coroutine<number> {
-  try {
-    return (yield* resolveHost(process, host, 4))[0];
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    throw new UsageError(`arping: ${host}: Name or service not known`, 2);
-  }
-}
-
 function* runArping(args: ArpingArgs, context: ToolContext): Coroutine<ToolOutput> {
   const dev = selectDevice(args, context);
-  const run = new Arping(args, yield* resolveTarget(args, context), dev, context);
+  const unknown = () => new UsageError(`arping: ${args.host}: Name or service not known`, 2);
+  const [target] = yield* withResolveError(resolveHost(context.process, args.host, 4), unknown);
+  const run = new Arping(args, target, dev, context);
   const { sim } = context.machine.kernel;
   const deadline = args.deadlineNs > 0 ? sim.now + args.deadlineNs : Number.POSITIVE_INFINITY;
   try {

@@ -10,7 +10,7 @@ import { devLoad } from "../../engine/ctl/module.ts";
 import { leadingNumber } from "../../engine/libxtables/names.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { formatMac } from "../../engine/wire/address.ts";
-import { NotModelledError, SysError, strerror, UsageError } from "../../util/errors.ts";
+import { NotModelledError, strerror, UsageError, withSysError } from "../../util/errors.ts";
 import type { Tool, ToolContext } from "../command/tool.ts";
 import { packedBridgeId } from "./ip/link-bridge.ts";
 import { formatUsage } from "./usage.ts";
@@ -141,12 +141,8 @@ function addPorts([name, ...ports]: readonly string[], { ns }: ToolContext): str
     const bridge = requireBridge(name, ns, `bridge ${name} does not exist!`);
     if (bridgePortOf(dev) !== null)
       fail(`device ${port} is already a member of a bridge; can't enslave it to bridge ${name}.`);
-    try {
-      linkSetMaster(dev, bridge);
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-      fail(`can't add ${port} to bridge ${name}: ${strerror(error.code)}`);
-    }
+    const errorOf = (reason: string) => new UsageError(`can't add ${port} to bridge ${name}: ${reason}`);
+    withSysError(() => linkSetMaster(dev, bridge), errorOf);
   }
   return "";
 }
@@ -182,14 +178,9 @@ function setter(usage: string, option: string, what: string, valueName = `${what
       ? Math.round(Number.parseFloat(text) * 100)
       : (leadingNumber(text)?.value ?? -1);
     if (!(value >= 0 && value < 2 ** 32)) fail(`bad ${valueName}`);
-    try {
-      (count === 2 ? linkSetBridge : linkSetBrport)(linkGet(ns, name), {
-        [option]: option === "priority" ? value & 0xffff : value,
-      });
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-      fail(`set ${what} failed: ${strerror(error.code)}`);
-    }
+    const values = { [option]: option === "priority" ? value & 0xffff : value };
+    const errorOf = (reason: string) => new UsageError(`set ${what} failed: ${reason}`);
+    withSysError(() => (count === 2 ? linkSetBridge : linkSetBrport)(linkGet(ns, name), values), errorOf);
     return "";
   };
   return { usage, min: count, max: count, run };

@@ -3,10 +3,9 @@
 import { serviceName, servicePort } from "../../engine/libxtables/services.ts";
 import { formatIp, IP6_LOOPBACK, ip6FromWords, parseIp } from "../../engine/wire/ip-address.ts";
 import {
+  addressesIfAny,
   type FamilyHint,
   familyOption,
-  getAddrInfo,
-  ResolveError,
   resolverConfigOf,
   reverseName,
 } from "../../host/dns/resolver.ts";
@@ -30,18 +29,8 @@ const PROTOCOLS: readonly (readonly [name: string, number: number])[] = [
   ["sctp", 132],
 ];
 
-function* addressesOf(
-  name: string,
-  { process }: ToolContext,
-  family: FamilyHint,
-): Coroutine<readonly number[]> {
-  try {
-    return yield* getAddrInfo(process, name, familyOption(process.ns, family));
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    return [];
-  }
-}
+const addressesOf = (name: string, { process }: ToolContext, family: FamilyHint): Coroutine<number[]> =>
+  addressesIfAny(process, name, familyOption(process.ns, family));
 
 const line = (addr: number, text: string): string => `${formatIp(addr).padEnd(15)} ${text}`.trimEnd();
 

@@ -10,7 +10,7 @@ import { ICMP_TIME_EXCEEDED } from "../../engine/wire/icmp.ts";
 import { ICMPV6_TIME_EXCEED } from "../../engine/wire/icmpv6.ts";
 import { ipBaseHeaderLen } from "../../engine/wire/inet.ts";
 import { formatIp, ipNeedsZone, isIp6 } from "../../engine/wire/ip-address.ts";
-import { type FamilyHint, familyOption, getAddrInfo, ResolveError } from "../../host/dns/resolver.ts";
+import { type FamilyHint, familyOption, getAddrInfo, withResolveError } from "../../host/dns/resolver.ts";
 import { rejectIp6 } from "../../host/ipv6.ts";
 import type { Machine } from "../../host/machine.ts";
 import { type Coroutine, waitFor } from "../../host/process.ts";
@@ -195,7 +195,9 @@ function* traceHop(run: TraceRun, ttl: number): Coroutine<Outcome> {
 }
 
 function* runTracepath(args: TracepathArgs, context: ToolContext): Coroutine<ToolOutput> {
-  const addr = yield* destination(args, context);
+  const errorOf = (reason: string) => new UsageError(`tracepath: ${args.host}: ${reason}`, 1);
+  const lookup = getAddrInfo(context.process, args.host, familyOption(context.ns, args.family));
+  const [addr] = yield* withResolveError(lookup, errorOf);
   if (ipNeedsZone(addr)) rejectIp6(args.host);
   const sk = openUdp(context.process);
   sk.pmtuDisc = IP_PMTUDISC_DO;
@@ -211,15 +213,6 @@ function* runTracepath(args: TracepathArgs, context: ToolContext): Coroutine<Too
     return { stdout: `${run.stdout}\n`, stderr: "", status: 0 };
   } finally {
     closeSocket(context.process, sk);
-  }
-}
-
-function* destination({ host, family }: TracepathArgs, context: ToolContext): Coroutine<number> {
-  try {
-    return (yield* getAddrInfo(context.process, host, familyOption(context.ns, family)))[0];
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    throw new UsageError(`tracepath: ${host}: ${error.reason}`, 1);
   }
 }
 

@@ -9,7 +9,7 @@ import { openQuerySocket } from "../../host/dns/resolver.ts";
 import type { Coroutine, Process } from "../../host/process.ts";
 import { closeSocket, connectTcp, recvUdp, sendTcp } from "../../host/socket.ts";
 import { concat, readUint } from "../../util/bytes.ts";
-import { SysError } from "../../util/errors.ts";
+import { SysError, unlessSysError } from "../../util/errors.ts";
 
 /** Within this time, an identical query waits for the answer to the first. That also ends a forwarding loop. */
 const MERGE_NS = 2 * SEC;
@@ -34,12 +34,8 @@ interface Pending {
 }
 
 export function reply(sk: UdpSock, answer: Uint8Array, query: Datagram): void {
-  try {
-    sk.reply(answer, query);
-  } catch (error) {
-    // There is no route back to the client.
-    if (!(error instanceof SysError)) throw error;
-  }
+  // There may be no route back to the client.
+  unlessSysError(() => sk.reply(answer, query));
 }
 
 export class Forwarder {

@@ -1,6 +1,6 @@
 /** diff, in normal and unified (-u) format, and cmp of diffutils 3.8. */
 import { formatRfc3339, wallTimeAt } from "../../engine/sim/wall-clock.ts";
-import { SysError, UsageError } from "../../util/errors.ts";
+import { UsageError, withSysError } from "../../util/errors.ts";
 import { LimitError } from "../command/limits.ts";
 import { getopt, lastValue, output, type Utility, type UtilityContext } from "./utility.ts";
 
@@ -159,12 +159,8 @@ export const diff: Utility = (argv, context) => {
 
 function readOperand(context: UtilityContext, name: string, command: string): string {
   if (name === "-") return context.stdin;
-  try {
-    return context.read(name);
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    throw new UsageError(`${command}: ${name}: No such file or directory`, 2);
-  }
+  const missing = () => new UsageError(`${command}: ${name}: No such file or directory`, 2);
+  return withSysError(() => context.read(name), missing);
 }
 
 export const cmp: Utility = (argv, context) => {

@@ -1,5 +1,5 @@
 /** sort of coreutils 9.1. */
-import { SysError, UsageError } from "../../util/errors.ts";
+import { UsageError, withSysError } from "../../util/errors.ts";
 import { shuffled } from "./reshape.ts";
 import {
   getopt,
@@ -181,12 +181,8 @@ const LONG = {
 
 function written(file: string | undefined, text: string, { write }: UtilityContext) {
   if (file === undefined) return output(text);
-  try {
-    write(file, text);
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    throw sortError(`open failed: ${file}: No such file or directory`);
-  }
+  const missing = () => sortError(`open failed: ${file}: No such file or directory`);
+  withSysError(() => write(file, text), missing);
   return output("");
 }
 

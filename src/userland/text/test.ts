@@ -2,7 +2,7 @@
  * test(1) and `[` (POSIX XCU, bash 5.2). Short expressions are decided by argument count, longer ones by
  * operator precedence.
  */
-import { SysError, UsageError } from "../../util/errors.ts";
+import { UsageError, unlessSysError } from "../../util/errors.ts";
 import type { Dialect } from "../command/dialect.ts";
 import { output, type Utility, type UtilityContext } from "./utility.ts";
 
@@ -49,12 +49,7 @@ export function fileTest(op: string, word: string, files: Omit<Files, "mtimeNs">
 }
 
 function textOf(path: string, read: Read): string {
-  try {
-    return read(path);
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    return "";
-  }
+  return unlessSysError(() => read(path)) ?? "";
 }
 
 const NUMBERS: Record<string, (a: bigint, b: bigint) => boolean> = {

@@ -10,7 +10,7 @@ import type { Mount } from "../../../swarm/api/objects.ts";
 import type { Container, RestartRule } from "../../../swarm/dockerd/container/container.ts";
 import { imagesWithSkippedChecks } from "../../../swarm/dockerd/container/health.ts";
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
-import { SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { UsageError, withSysError } from "../../../util/errors.ts";
 import type { ToolOutput } from "../../command/tool.ts";
 import { type DockerContext, failed, labelMap, requireContainer } from "../command.ts";
 import { readLines } from "../local-files.ts";
@@ -229,13 +229,9 @@ function makeIdFile(flags: Flags, reject: (reason: string) => UsageError, { tool
   const name = flags.get("cidfile");
   if (tool.files.has(name))
     throw reject(`container ID file found, make sure the other container isn't running or delete ${name}`);
-  try {
-    tool.files.set(name, "");
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    const reason = strerror(error.code).toLowerCase();
-    throw reject(`failed to create the container ID file: open ${name}: ${reason}`);
-  }
+  const errorOf = (reason: string) =>
+    reject(`failed to create the container ID file: open ${name}: ${reason.toLowerCase()}`);
+  withSysError(() => tool.files.set(name, ""), errorOf);
 }
 
 /**

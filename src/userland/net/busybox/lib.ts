@@ -1,6 +1,6 @@
 /** Number parsing and name resolution shared by busybox applets (libbb/xatonum.c, xconnect.c). */
 
-import { type FamilyHint, familyOption, getAddrInfo, ResolveError } from "../../../host/dns/resolver.ts";
+import { type FamilyHint, familyOption, getAddrInfo, withResolveError } from "../../../host/dns/resolver.ts";
 import { bareHost } from "../../../host/host-text.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { UsageError } from "../../../util/errors.ts";
@@ -18,10 +18,6 @@ export function* busyboxAddress(
   process: Process,
   family: FamilyHint = 0,
 ): Coroutine<number> {
-  try {
-    return (yield* getAddrInfo(process, bareHost(host), familyOption(process.ns, family)))[0];
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    throw new UsageError(`${applet}: bad address '${host}'`, 1);
-  }
+  const lookup = getAddrInfo(process, bareHost(host), familyOption(process.ns, family));
+  return (yield* withResolveError(lookup, () => new UsageError(`${applet}: bad address '${host}'`, 1)))[0];
 }

@@ -29,7 +29,7 @@ import { dnsQuery, type FamilyHint, reverseDomain } from "../../../host/dns/reso
 import { rejectIp6 } from "../../../host/ipv6.ts";
 import { type Coroutine, waitFor } from "../../../host/process.ts";
 import { closeSocket, openRaw, openUdp } from "../../../host/socket.ts";
-import { SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { SysError, strerror, UsageError, withSysError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { type IcmpReply, readProbeReply } from "../probe-reply.ts";
@@ -126,13 +126,8 @@ class Tracer {
     sk.boundDev = sk.ns.device(device) ?? null;
     if (device !== "" && sk.boundDev === null)
       throw new UsageError(`traceroute: can't bind to interface ${device}: No such device`, 1);
-    try {
-      if (source !== 0) sk.bind(source, 0);
-    } catch (error) {
-      throw error instanceof SysError
-        ? new UsageError(`traceroute: bind: ${strerror(error.code)}`, 1)
-        : error;
-    }
+    const errorOf = (reason: string) => new UsageError(`traceroute: bind: ${reason}`, 1);
+    if (source !== 0) withSysError(() => sk.bind(source, 0), errorOf);
   }
 
   get now(): number {

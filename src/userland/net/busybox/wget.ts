@@ -9,7 +9,7 @@ import { DEFAULT_PORTS } from "../../../host/http/http-message.ts";
 import { type Coroutine, work } from "../../../host/process.ts";
 import { closeSocket, connectTcp, sendTcp } from "../../../host/socket.ts";
 import { startTls } from "../../../host/tls/client.ts";
-import { type Errno, NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, SysError, strerror, UsageError, withSysError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import type { Url } from "../curl/request.ts";
@@ -161,13 +161,9 @@ function progress(name: string, size: number): string {
 
 /** Writes the download. Only `-O` overwrites an existing file. */
 function write(name: string, text: string, isNamed: boolean, { files }: ToolContext): void {
-  const openError = (code: Errno): UsageError => die(`can't open '${name}': ${strerror(code)}`);
-  if (!isNamed && files.has(name)) throw openError("EEXIST");
-  try {
-    files.set(name, text);
-  } catch (error) {
-    throw error instanceof SysError ? openError(error.code) : error;
-  }
+  const openError = (reason: string): UsageError => die(`can't open '${name}': ${reason}`);
+  if (!isNamed && files.has(name)) throw openError(strerror("EEXIST"));
+  withSysError(() => files.set(name, text), openError);
 }
 
 /** Saves or prints the body, and returns the status messages. */

@@ -15,7 +15,7 @@ import {
   isIp6,
   parseIp,
 } from "../../../engine/wire/ip-address.ts";
-import { familyOption, getAddrInfo, ResolveError } from "../../../host/dns/resolver.ts";
+import { addressesIfAny, familyOption } from "../../../host/dns/resolver.ts";
 import { raceFamilies } from "../../../host/happy-eyeballs.ts";
 import { bareHost, literalOf, zoneOf } from "../../../host/host-text.ts";
 import { KEY_HINT, rejectIp6 } from "../../../host/ipv6.ts";
@@ -192,14 +192,10 @@ export class Connections {
     const local = localhostAddresses(process.machine, ns, host);
     if (local !== null) return local;
     const family = literalOf(host) === null ? familyOption(ns, this.args.family) : 0;
-    try {
-      const found = yield* getAddrInfo(process, host, family);
-      this.resolved.set(`${host}:${port}`, found);
-      return found;
-    } catch (error) {
-      if (error instanceof ResolveError) throw new CurlError(6, `Could not resolve host: ${host}`);
-      throw error;
-    }
+    const found = yield* addressesIfAny(process, host, family);
+    if (found.length === 0) throw new CurlError(6, `Could not resolve host: ${host}`);
+    this.resolved.set(`${host}:${port}`, found);
+    return found;
   }
 
   /** Returns the first connection that succeeds. */

@@ -23,7 +23,7 @@ import {
   l4ChecksumSet,
 } from "../../../engine/wire/ipv4.ts";
 import { TCP_HLEN } from "../../../engine/wire/tcp.ts";
-import { ResolveError, resolveHost, reverseName } from "../../../host/dns/resolver.ts";
+import { resolveHost, reverseName, withResolveError } from "../../../host/dns/resolver.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { closeSocket, openRaw } from "../../../host/socket.ts";
 import { SysError, strerror, UsageError } from "../../../util/errors.ts";
@@ -330,13 +330,8 @@ function addressOfDevice({ ns }: Process, name: string): number {
 }
 
 function* run(args: HpingArgs, context: ToolContext): Coroutine<ToolOutput> {
-  let addr: number;
-  try {
-    addr = (yield* resolveHost(context.process, args.host))[0];
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    throw new UsageError(`Unable to resolve '${args.host}'`, 1);
-  }
+  const unknown = () => new UsageError(`Unable to resolve '${args.host}'`, 1);
+  const [addr] = yield* withResolveError(resolveHost(context.process, args.host), unknown);
   const hping = new HpingRun(args, addr, context);
   try {
     yield* loop(hping);

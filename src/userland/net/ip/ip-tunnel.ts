@@ -14,9 +14,9 @@ import {
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import { GRE_KEY } from "../../../engine/wire/gre.ts";
 import { IPPROTO_GRE, IPPROTO_IPIP } from "../../../engine/wire/ipv4.ts";
-import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, SysError, UsageError, withSysError } from "../../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
-import { ArgReader, isCommand } from "./args.ts";
+import { ArgReader, garbage, isCommand } from "./args.ts";
 import { type IpOptions, ipOutput } from "./ip-options.ts";
 import { freeName } from "./link-add.ts";
 import { toJson } from "./link-format.ts";
@@ -76,8 +76,7 @@ function parseTunnel(argv: readonly string[], context: ToolContext, old: IpTunne
     if (arg === "mode") kind = parseMode(reader.next(), kind);
     else if (arg === "external") throw new NotModelledError("ip tunnel external");
     else if (!parseTunnelOption(arg, reader, parms, context)) {
-      if (name !== "" && arg !== "name")
-        throw new UsageError(`Error: either "name" is duplicate, or "${arg}" is a garbage.`, 255);
+      if (name !== "" && arg !== "name") throw garbage("name", arg);
       name = arg === "name" ? reader.next() : arg;
     }
   }
@@ -169,12 +168,7 @@ function deleteTunnel(argv: readonly string[], context: ToolContext): ToolOutput
 
 /** Runs a tunnel request and converts a kernel error to the message that `ip` prints. */
 function withTunnelErrors<T>(verb: string, name: string, run: () => T): T {
-  try {
-    return run();
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    throw new UsageError(`${verb} tunnel "${name}" failed: ${strerror(error.code)}`, 1);
-  }
+  return withSysError(run, (reason) => new UsageError(`${verb} tunnel "${name}" failed: ${reason}`, 1));
 }
 
 function request(verb: string, name: string, run: () => void): ToolOutput {

@@ -2,7 +2,7 @@
 
 import type { RouteMetrics } from "../../../engine/core/dst.ts";
 import { tcpCaFind } from "../../../engine/tcp/tcp-cong-names.ts";
-import { SysError } from "../../../util/errors.ts";
+import { SysError, withSysError } from "../../../util/errors.ts";
 import { type InetReader, invarg, parseNumberArg } from "./args.ts";
 
 export const ROUTE_METRICS: ReadonlySet<string> = new Set([
@@ -22,13 +22,8 @@ function parseRtoMin(text: string): number {
 }
 
 function parseCongctl(name: string): string {
-  try {
-    return tcpCaFind(name);
-  } catch (error) {
-    throw error instanceof SysError
-      ? new SysError("EINVAL", "Error: Unknown tcp congestion algorithm.")
-      : error;
-  }
+  const unknown = () => new SysError("EINVAL", "Error: Unknown tcp congestion algorithm.");
+  return withSysError(() => tcpCaFind(name), unknown);
 }
 
 /** Reads the lock and the value of one of {@link ROUTE_METRICS}. */

@@ -2,7 +2,7 @@
 
 import { type CongestionControl, tcpCaFind } from "../../../engine/tcp/tcp-cong-names.ts";
 import type { FamilyHint } from "../../../host/dns/resolver.ts";
-import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, UsageError, withSysError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
 
 export interface IperfArgs {
@@ -122,12 +122,8 @@ function optionsOf(argv: readonly string[]): ReadonlyMap<string, string> {
 }
 
 function congestionOf(name: string): CongestionControl {
-  try {
-    return tcpCaFind(name);
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    throw new UsageError(`iperf3: error - ${NO_CONGESTION}`, 1);
-  }
+  const unknown = () => new UsageError(`iperf3: error - ${NO_CONGESTION}`, 1);
+  return withSysError(() => tcpCaFind(name), unknown);
 }
 
 /** Parses the command line. Throws UsageError with iperf3's message. */

@@ -12,7 +12,7 @@ import {
 import { moduleLoad } from "../../../engine/ctl/module.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import { IPPROTO_TCP } from "../../../engine/wire/ipv4.ts";
-import { SysError, strerror } from "../../../util/errors.ts";
+import { SysError, strerror, unlessSysError } from "../../../util/errors.ts";
 import type { CheckConfig } from "./health-check.ts";
 import type { InstanceHost } from "./instance.ts";
 import type { RealServerConfig, VirtualServerConfig } from "./virtual-server-config.ts";
@@ -42,11 +42,7 @@ export class VirtualServer {
   }
 
   remove(): void {
-    try {
-      serviceDel(this.ns, this.config.key);
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-    }
+    unlessSysError(() => serviceDel(this.ns, this.config.key));
   }
 
   /** Records the result of a check. A server is alive while all of its checks succeed. */

@@ -6,7 +6,7 @@ import type { WaitQueue } from "../../../engine/sim/wait-queue.ts";
 import type { UdpSock } from "../../../engine/socket/udp-sock.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { formatIp, type IpAddr, isIp6 } from "../../../engine/wire/ip-address.ts";
-import { familyOption, getAddrInfo, ResolveError } from "../../../host/dns/resolver.ts";
+import { familyOption, getAddrInfo, withResolveError } from "../../../host/dns/resolver.ts";
 import { formatSocketIp, literalOf, zoneOf } from "../../../host/host-text.ts";
 import { Ip6Error, KEY_HINT, rejectIp6, requireIp6 } from "../../../host/ipv6.ts";
 import { type Coroutine, sleep, type Wait } from "../../../host/process.ts";
@@ -24,7 +24,7 @@ import {
   sendTcp,
   shutdownTcp,
 } from "../../../host/socket.ts";
-import { SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { SysError, strerror, UsageError, withSysError } from "../../../util/errors.ts";
 import { byteText, utf8Encode } from "../../../util/utf8.ts";
 import type { StandardInput, Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { type NcArgs, parseNc } from "./nc-args.ts";
@@ -63,31 +63,22 @@ export function* listenAddress(
   if (family === 6) requireIp6(ns, "IPv6 (nc -6)");
   if (host === "") return family === 6 ? anyIp6(ns) : 0;
   if (host.includes("%")) throw new Ip6Error("nc -l with a zone");
-  try {
-    const [addr] = yield* getAddrInfo(process, host, familyOption(ns, family));
-    return addr === 0 && host.includes(":") ? anyIp6(ns) : addr;
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    throw new UsageError(`nc: getaddrinfo: ${error.reason}`, 1);
-  }
+  const lookup = getAddrInfo(process, host, familyOption(ns, family));
+  const [addr] = yield* withResolveError(lookup, (reason) => new UsageError(`nc: getaddrinfo: ${reason}`, 1));
+  return addr === 0 && host.includes(":") ? anyIp6(ns) : addr;
 }
 
 export function* destinations(
   { host, numeric, family, source, ports }: NcArgs,
   context: ToolContext,
 ): Coroutine<IpAddr[]> {
-  const fail = (reason: string): never => {
-    throw new UsageError(`nc: getaddrinfo for host "${host}" port ${ports[0]}: ${reason}`, 1);
-  };
+  const errorOf = (reason: string): UsageError =>
+    new UsageError(`nc: getaddrinfo for host "${host}" port ${ports[0]}: ${reason}`, 1);
   if (context.ns.ipv6 === null) rejectIp6(source, KEY_HINT);
-  if (numeric && literalOf(host) === null) fail("Name or service not known");
-  try {
-    const addrs = yield* getAddrInfo(context.process, host, familyOption(context.ns, family));
-    return addrs.some(isIp6) ? addrs : addrs.slice(0, 1);
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    return fail(error.reason);
-  }
+  if (numeric && literalOf(host) === null) throw errorOf("Name or service not known");
+  const lookup = getAddrInfo(context.process, host, familyOption(context.ns, family));
+  const addrs = yield* withResolveError(lookup, errorOf);
+  return addrs.some(isIp6) ? addrs : addrs.slice(0, 1);
 }
 
 /** Formats the peer, adding the address after a host name. */
@@ -316,11 +307,8 @@ function* listenUdp(args: NcArgs, context: ToolContext, out: NcOutput): Coroutin
 }
 
 function connectToPeer(sk: UdpSock, addr: number, port: number): void {
-  try {
-    sk.connect(addr, port);
-  } catch (error) {
-    throw error instanceof SysError ? new UsageError(`nc: connect: ${strerror(error.code)}`, 1) : error;
-  }
+  const errorOf = (reason: string) => new UsageError(`nc: connect: ${reason}`, 1);
+  withSysError(() => sk.connect(addr, port), errorOf);
 }
 
 export const nc: Tool<NcArgs, NcOutput> = {

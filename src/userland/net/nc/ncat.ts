@@ -10,7 +10,7 @@ import { serveEach } from "../../../host/forking-server.ts";
 import { literalOf } from "../../../host/host-text.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { acceptTcp, closeSocket, connectTcp, listenTcp, sendTcp } from "../../../host/socket.ts";
-import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, SysError, strerror, UsageError, unlessSysError } from "../../../util/errors.ts";
 import { byteText, utf8Encode } from "../../../util/utf8.ts";
 import { readOptions } from "../../command/options.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
@@ -91,16 +91,6 @@ function parse(argv: readonly string[], { input }: ToolContext): NcatArgs {
   };
 }
 
-/** Returns the result of a socket call, or `fallback` if the connection has failed. */
-function unlessReset<T>(call: () => T, fallback: T): T {
-  try {
-    return call();
-  } catch (error) {
-    if (error instanceof SysError) return fallback;
-    throw error;
-  }
-}
-
 /** Runs a command with the connection as its standard input and output. */
 function* execOn(sk: TcpSock, command: readonly string[], context: ToolContext): Coroutine<void> {
   const variables = [
@@ -112,14 +102,16 @@ function* execOn(sk: TcpSock, command: readonly string[], context: ToolContext):
   const unsent: Uint8Array[] = [];
   const flush = (): void => {
     while (unsent.length > 0) {
-      unsent[0] = unsent[0].subarray(unlessReset(() => tcpSendmsg(sk, unsent[0], 0), Infinity));
+      unsent[0] = unsent[0].subarray(unlessSysError(() => tcpSendmsg(sk, unsent[0], 0)) ?? Infinity);
       if (unsent[0].length > 0) return;
       unsent.shift();
     }
   };
   const take = (): string | null => {
     flush();
-    const data = unlessReset(() => tcpRecvmsg(sk, 65536), new Uint8Array());
+    const data = unlessSysError(() => tcpRecvmsg(sk, 65536));
+    // A reset ends the input.
+    if (data === undefined) return null;
     return data === null ? "" : byteText(data) || null;
   };
   yield* context.exec(["env", ...variables, ...command], context.ns, undefined, {

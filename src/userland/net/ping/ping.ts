@@ -14,12 +14,12 @@ import { ICMP_REDIRECT } from "../../../engine/wire/icmp.ts";
 import { formatIp, type IpAddr, type IpFamily, ipNeedsZone, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { IP_OPTIONS_MAX } from "../../../engine/wire/ip-options.ts";
 import { IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
-import { type FamilyHint, familyOption, getAddrInfo, ResolveError } from "../../../host/dns/resolver.ts";
+import { type FamilyHint, familyOption, getAddrInfo, withResolveError } from "../../../host/dns/resolver.ts";
 import { type EchoError, type EchoReply, EchoSocket } from "../../../host/echo.ts";
 import { literalOf, zoneOf } from "../../../host/host-text.ts";
 import { type Coroutine, untilInterrupted, waitFor } from "../../../host/process.ts";
 import { toHex } from "../../../util/bytes.ts";
-import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, SysError, strerror, UsageError, withSysError } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { icmp6ErrorText, icmpErrorText } from "../icmp-text.ts";
 import { type PingArgs, parsePing } from "./args.ts";
@@ -226,16 +226,10 @@ export function bindEchoSource(run: EchoSocket, source: string): void {
   if (source === "") return;
   const addr = source.includes(":") === (run.sk.family === 6) ? literalOf(source) : null;
   if (addr !== null) {
-    try {
-      run.sk.boundDev = zoneOf(run.sk.ns, source) ?? run.sk.boundDev;
-      run.sk.bind(addr);
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-      throw new UsageError(
-        `ping: bind${run.sk.family === 6 ? " icmp socket" : ""}: ${strerror(error.code)}`,
-        2,
-      );
-    }
+    run.sk.boundDev = zoneOf(run.sk.ns, source) ?? run.sk.boundDev;
+    const call = run.sk.family === 6 ? "bind icmp socket" : "bind";
+    const errorOf = (reason: string) => new UsageError(`ping: ${call}: ${reason}`, 2);
+    withSysError(() => run.sk.bind(addr), errorOf);
     return;
   }
   const dev = devLoad(run.sk.ns, source);
@@ -312,13 +306,9 @@ function hasAddress(dev: NetDevice, addr: number): boolean {
   return addressesOf(dev).some(({ local }) => local === addr);
 }
 
-function* resolveOrFail(host: string, family: FamilyHint, context: ToolContext): Coroutine<number[]> {
-  try {
-    return yield* getAddrInfo(context.process, host, familyOption(context.ns, family));
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    throw new UsageError(`ping: ${host}: ${error.reason}`, 2);
-  }
+function resolveOrFail(host: string, family: FamilyHint, context: ToolContext): Coroutine<number[]> {
+  const lookup = getAddrInfo(context.process, host, familyOption(context.ns, family));
+  return withResolveError(lookup, (reason) => new UsageError(`ping: ${host}: ${reason}`, 2));
 }
 
 /** Sends requests until all are answered or the time is up. */

@@ -6,7 +6,7 @@ import type { PmtuDiscovery } from "../../../engine/socket/sock.ts";
 import type { Datagram, UdpSock } from "../../../engine/socket/udp-sock.ts";
 import { formatIpPort, type IpAddr, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { espInUdpRcv } from "../../../engine/xfrm/udp-encap.ts";
-import { getAddrInfo, ResolveError } from "../../../host/dns/resolver.ts";
+import { getAddrInfo, withResolveError } from "../../../host/dns/resolver.ts";
 import { ip6Groups, zoneOf } from "../../../host/host-text.ts";
 import { servedDatagram } from "../../../host/observer.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
@@ -76,15 +76,12 @@ export function* openEndpoint(
 }
 
 function* resolve({ kind, host, family }: Remote, process: Process): Coroutine<number> {
-  try {
-    // socat 1.7 prefers IPv4.
-    const addrs = yield* getAddrInfo(process, host, family);
-    return addrs.find((addr) => !isIp6(addr)) ?? addrs[0];
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    const hints = `1,${family === 4 ? 2 : family === 6 ? 10 : 0},${kind === "tcp" ? "1,6" : "2,17"}`;
-    throw new CallError(`getaddrinfo("${host}", "NULL", {${hints}}, {}): ${error.reason}`);
-  }
+  const hints = `1,${family === 4 ? 2 : family === 6 ? 10 : 0},${kind === "tcp" ? "1,6" : "2,17"}`;
+  const errorOf = (reason: string) =>
+    new CallError(`getaddrinfo("${host}", "NULL", {${hints}}, {}): ${reason}`);
+  const addrs = yield* withResolveError(getAddrInfo(process, host, family), errorOf);
+  // socat 1.7 prefers IPv4.
+  return addrs.find((addr) => !isIp6(addr)) ?? addrs[0];
 }
 
 function* connect(

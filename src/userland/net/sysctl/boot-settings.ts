@@ -8,7 +8,7 @@ import { plainName } from "../../../host/fs/paths.ts";
 import { followSymlinks } from "../../../host/fs/symlinks.ts";
 import type { Machine } from "../../../host/machine.ts";
 import { moduleName } from "../../../host/modprobe-config.ts";
-import { SysError } from "../../../util/errors.ts";
+import { unlessSysError } from "../../../util/errors.ts";
 import { expandPattern, isPattern, readSettings, type Setting } from "./settings.ts";
 
 const ROOTS = ["/etc", "/run", "/usr/local/lib", "/usr/lib", "/lib"];
@@ -110,11 +110,7 @@ class NewDevices implements DeviceListener {
     const own = sysctl.names().filter((name) => name.split(".")[3] === sysctlNameOf(dev));
     for (const { name, value } of settings)
       for (const key of isPattern(name) ? expandPattern(name, own, settings) : [name])
-        try {
-          if (own.includes(key)) sysctl.set(key, value);
-        } catch (error) {
-          if (!(error instanceof SysError)) throw error;
-        }
+        if (own.includes(key)) unlessSysError(() => sysctl.set(key, value));
   }
 }
 

@@ -24,7 +24,7 @@ import { PcapWriter } from "../../../engine/pcap/pcap.ts";
 import { readCapture } from "../../../engine/pcap/read-capture.ts";
 import { type FramePredicate, Recorder } from "../../../engine/pcap/recorder.ts";
 import { ETH_HLEN } from "../../../engine/wire/ethernet.ts";
-import { ResolveError, resolveHost } from "../../../host/dns/resolver.ts";
+import { resolveHost, withResolveError } from "../../../host/dns/resolver.ts";
 import { type Coroutine, KilledError, waitFor } from "../../../host/process.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { byteText, utf8Encode } from "../../../util/utf8.ts";
@@ -274,11 +274,7 @@ function* filterOf(args: TcpdumpArgs, context: ToolContext): Coroutine<FramePred
       return compileFilter(args.filter, site);
     } catch (error) {
       if (!(error instanceof UnknownHostError)) throw error;
-      try {
-        found.set(error.host, yield* resolveHost(context.process, error.host));
-      } catch (failure) {
-        throw failure instanceof ResolveError ? error : failure;
-      }
+      found.set(error.host, yield* withResolveError(resolveHost(context.process, error.host), () => error));
     }
   }
 }

@@ -30,7 +30,7 @@ import {
 import { TCP_HLEN, TCP_SYN } from "../../../engine/wire/tcp.ts";
 import type { Process } from "../../../host/process.ts";
 import { closeSocket, openRaw, openUdp } from "../../../host/socket.ts";
-import { SysError } from "../../../util/errors.ts";
+import { unlessSysError } from "../../../util/errors.ts";
 import { readProbeReply } from "../probe-reply.ts";
 import type { TracerouteArgs } from "./args.ts";
 
@@ -242,12 +242,7 @@ export class Prober {
   answered(id: number): boolean {
     const sk = this.sockets.get(id);
     if (sk === undefined || sk.protocol !== IPPROTO_UDP) return false;
-    try {
-      return (sk as UdpSock).receive() !== null;
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-      return false;
-    }
+    return unlessSysError(() => (sk as UdpSock).receive()) != null;
   }
 
   /** Returns the wait queue of the probe's UDP socket, if it has one. */

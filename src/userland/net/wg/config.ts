@@ -4,7 +4,7 @@ import type { NetNs } from "../../../engine/core/net-ns.ts";
 import type { WgChange, WgPeerChange } from "../../../engine/ctl/wireguard.ts";
 import { KEY_LEN } from "../../../engine/drivers/wireguard/noise.ts";
 import { type IpFamily, ipNetwork, parseIp } from "../../../engine/wire/ip-address.ts";
-import { getAddrInfo, ResolveError } from "../../../host/dns/resolver.ts";
+import { addressesIfAny } from "../../../host/dns/resolver.ts";
 import { requireIp6 } from "../../../host/ipv6.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
@@ -183,13 +183,9 @@ function* endpointOf(text: string, { process }: ToolContext): Coroutine<{ addr: 
   if (/^fe80:/i.test(host)) throw new NotModelledError(`wg: the link-local endpoint ${text}`);
   const literal = parseIp(host);
   if (literal !== null) return { addr: literal, port };
-  try {
-    const [addr] = yield* getAddrInfo(process, host);
-    return { addr, port };
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    throw usageError(`Name or service not known: \`${text}'`);
-  }
+  const [addr] = yield* addressesIfAny(process, host);
+  if (addr === undefined) throw usageError(`Name or service not known: \`${text}'`);
+  return { addr, port };
 }
 
 /** Reads a key file. An empty file removes the key. */

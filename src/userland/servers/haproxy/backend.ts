@@ -2,7 +2,7 @@
 
 import { SEC } from "../../../engine/sim/sim.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
-import { familyOption, getAddrInfo, ResolveError } from "../../../host/dns/resolver.ts";
+import { addressesIfAny, familyOption } from "../../../host/dns/resolver.ts";
 import { bareHost } from "../../../host/host-text.ts";
 import { HAPROXY_VERSION_FILE } from "../../../host/images/image-files.ts";
 import { KEY_HINT, rejectIp6 } from "../../../host/ipv6.ts";
@@ -30,18 +30,9 @@ const INTERVAL_NS = 2 * SEC;
 const RETRIES = "3";
 
 /** Resolves a host name or address. Returns no address if the name is unknown. */
-export function* addressesOf(host: string, process: Process): Coroutine<number[]> {
+export function addressesOf(host: string, process: Process): Coroutine<number[]> {
   const family = host.startsWith("ipv6@") ? 6 : host.startsWith("ipv4@") ? 4 : 0;
-  try {
-    return yield* getAddrInfo(
-      process,
-      bareHost(host.replace(/^ipv[46]@/, "")),
-      familyOption(process.ns, family),
-    );
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    return [];
-  }
+  return addressesIfAny(process, bareHost(host.replace(/^ipv[46]@/, "")), familyOption(process.ns, family));
 }
 
 /** Parses `ADDRESS[:PORT]` of `source`. A range of ports leaves the choice to the kernel. */

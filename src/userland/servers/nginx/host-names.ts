@@ -2,7 +2,7 @@
 
 import { parseIp4 } from "../../../engine/wire/address.ts";
 import { formatIp, isIp6 } from "../../../engine/wire/ip-address.ts";
-import { getAddrInfo, ResolveError } from "../../../host/dns/resolver.ts";
+import { addressesIfAny } from "../../../host/dns/resolver.ts";
 import { bareHost } from "../../../host/host-text.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { type Directive, emerg } from "./syntax.ts";
@@ -16,14 +16,9 @@ const HOST_AND_PORT = /^(?!\d+$|unix:)([\w.-]+)(:\d+)?$/;
 function* expand(text: string, what: string, at: string, process: Process): Coroutine<string[]> {
   const [, host, port = ""] = HOST_AND_PORT.exec(text) ?? [];
   if (host === undefined || parseIp4(host) !== null) return [text];
-  try {
-    return (yield* getAddrInfo(process, host)).map(
-      (addr) => (isIp6(addr) ? `[${formatIp(addr)}]` : formatIp(addr)) + port,
-    );
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    throw emerg(`host not found in ${what}`, at);
-  }
+  const addrs = yield* addressesIfAny(process, host);
+  if (addrs.length === 0) throw emerg(`host not found in ${what}`, at);
+  return addrs.map((addr) => (isIp6(addr) ? `[${formatIp(addr)}]` : formatIp(addr)) + port);
 }
 
 /** Resolves the names in `listen`, `set_real_ip_from` and `resolver`. Throws UsageError for an unknown host. */

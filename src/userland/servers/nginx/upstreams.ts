@@ -7,7 +7,7 @@ import { SEC } from "../../../engine/sim/sim.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
 import { DNS_A, DNS_AAAA, dnsRcode } from "../../../engine/wire/dns.ts";
 import { parseIp } from "../../../engine/wire/ip-address.ts";
-import { addressesIn, dnsQuery, getAddrInfo, ResolveError } from "../../../host/dns/resolver.ts";
+import { addressesIn, dnsQuery, getAddrInfo, withResolveError } from "../../../host/dns/resolver.ts";
 import { bareHost, splitHostPort } from "../../../host/host-text.ts";
 import { ConnectionPool } from "../../../host/http/connection-pool.ts";
 import { Workers } from "../../../host/http/workers.ts";
@@ -66,13 +66,9 @@ function parametersOf({ args, at }: Directive): typeof PEER_DEFAULTS {
 }
 
 /** Resolves a name with the system resolver. nginx does this once, at startup. */
-function* addressesOf(process: Process, host: string, text: string, at: string): Coroutine<number[]> {
-  try {
-    return yield* getAddrInfo(process, bareHost(host));
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    throw emerg(`host not found in upstream "${text}"`, at);
-  }
+function addressesOf(process: Process, host: string, text: string, at: string): Coroutine<number[]> {
+  const unknown = () => emerg(`host not found in upstream "${text}"`, at);
+  return withResolveError(getAddrInfo(process, bareHost(host)), unknown);
 }
 
 export class Upstreams {

@@ -5,9 +5,8 @@
 
 import { MS, SEC } from "../../../engine/sim/sim.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
-import type { IpAddr } from "../../../engine/wire/ip-address.ts";
 import { asciiBytes } from "../../../host/ascii.ts";
-import { getAddrInfo, ResolveError } from "../../../host/dns/resolver.ts";
+import { addressesIfAny } from "../../../host/dns/resolver.ts";
 import { dialHost } from "../../../host/happy-eyeballs.ts";
 import { bareHost } from "../../../host/host-text.ts";
 import { serveHttp } from "../../../host/http/http-server.ts";
@@ -36,16 +35,6 @@ const KEEP_ALIVE = { idleSec: 180, intervalSec: 180 };
 /** The time that one side has to finish after the other has sent its FIN (terminationDelay). */
 const TERMINATION_NS = 100 * MS;
 const DIAL = { timeoutNs: 30 * SEC, keepAlive: GO_KEEP_ALIVE };
-
-/** Returns null if the name is unknown. */
-function* addressesOf(process: Process, host: string): Coroutine<IpAddr[] | null> {
-  try {
-    return yield* getAddrInfo(process, bareHost(host));
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    return null;
-  }
-}
 
 export function tcpServer(entry: EntryPoint, routing: Routing): Serve {
   const { gaps } = routing;
@@ -149,8 +138,8 @@ function* proxy(
   preamble: Preamble,
 ): Coroutine<void> {
   const [, host, port] = /(\[.*\]|[^/:]+):(\d+)$/.exec(routing.choose(service, null) ?? "") ?? [];
-  const addrs = host === undefined ? null : yield* addressesOf(process, host);
-  if (addrs === null) return;
+  const addrs = host === undefined ? [] : yield* addressesIfAny(process, bareHost(host));
+  if (addrs.length === 0) return;
   const other = yield* dialHost(process, addrs, Number(port), DIAL);
   try {
     const header = service.sendProxy === null ? "" : proxyHeader(service.sendProxy, preamble.ends ?? client);

@@ -2,7 +2,7 @@
 
 import { formatRfc3339, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { isIp6 } from "../../../engine/wire/ip-address.ts";
-import { getAddrInfo, ResolveError } from "../../../host/dns/resolver.ts";
+import { addressesIfAny } from "../../../host/dns/resolver.ts";
 import { bareHost } from "../../../host/host-text.ts";
 import { Workers } from "../../../host/http/workers.ts";
 import { TRAEFIK_VERSION_FILE } from "../../../host/images/image-files.ts";
@@ -112,14 +112,10 @@ const listenError = ({ name }: Port, detail: string): UsageError =>
 /** Resolves the host of an entry point. Throws UsageError if it is unknown. */
 function* listenAddress(entry: Port, process: Process): Coroutine<BindAddress> {
   if (entry.host === "" || (entry.host.startsWith("[") && process.ns.ipv6 === null)) return "dual-stack";
-  try {
-    // Go prefers a name's IPv4 address, and opens both families for either wildcard.
-    const addrs = yield* getAddrInfo(process, bareHost(entry.host));
-    return (addrs.find((addr) => !isIp6(addr)) ?? addrs[0]) || "dual-stack";
-  } catch (error) {
-    if (!(error instanceof ResolveError)) throw error;
-    throw listenError(entry, `: lookup ${entry.host}: no such host`);
-  }
+  const addrs = yield* addressesIfAny(process, bareHost(entry.host));
+  if (addrs.length === 0) throw listenError(entry, `: lookup ${entry.host}: no such host`);
+  // Go prefers a name's IPv4 address, and opens both families for either wildcard.
+  return (addrs.find((addr) => !isIp6(addr)) ?? addrs[0]) || "dual-stack";
 }
 
 /** Opens the socket of an entry point. Throws UsageError. */

@@ -3,7 +3,7 @@
  * it is restarted after each command finishes, and its earlier reads and writes are replayed from a log.
  */
 import type { Coroutine } from "../../../host/process.ts";
-import { SysError } from "../../../util/errors.ts";
+import { unlessSysError } from "../../../util/errors.ts";
 import { type RunningShell, systemShell, waitChild } from "../runtime/context.ts";
 import { Input, type Sink, TextSink } from "../runtime/streams.ts";
 
@@ -85,11 +85,6 @@ export class CalledCommands {
   }
 
   private read(path: string): string {
-    try {
-      return this.shell.fileView.read(path);
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-      return "";
-    }
+    return unlessSysError(() => this.shell.fileView.read(path)) ?? "";
   }
 }

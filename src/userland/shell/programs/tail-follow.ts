@@ -2,7 +2,7 @@
 
 import { SEC } from "../../../engine/sim/sim.ts";
 import { type Coroutine, sleep } from "../../../host/process.ts";
-import { SysError } from "../../../util/errors.ts";
+import { unlessSysError } from "../../../util/errors.ts";
 import type { RunningShell } from "../runtime/context.ts";
 import type { Io } from "../runtime/streams.ts";
 
@@ -25,14 +25,7 @@ export function withoutFollowOptions(argv: readonly string[]): readonly string[]
 export function* follow(shell: RunningShell, words: readonly string[], io: Io): Coroutine<number> {
   const status = yield* shell.program(["tail", ...words], io);
   const names = words.filter((word, i) => !word.startsWith("-") && !/^-[nc]$/.test(words[i - 1] ?? ""));
-  const read = (name: string): string => {
-    try {
-      return shell.fileView.read(name);
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-      return "";
-    }
-  };
+  const read = (name: string): string => unlessSysError(() => shell.fileView.read(name)) ?? "";
   const files = names.map((name) => ({ name, length: read(name).length }));
   if (files.length === 0 || status !== 0) return status;
   let last = files.at(-1);

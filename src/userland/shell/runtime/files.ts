@@ -11,7 +11,7 @@ import { followSymlinks } from "../../../host/fs/symlinks.ts";
 import { fixedDirectory, pathsMatching } from "../../../host/fs/wildcards.ts";
 import type { WorkingFiles } from "../../../host/fs/working-files.ts";
 import type { Process } from "../../../host/process.ts";
-import { SysError } from "../../../util/errors.ts";
+import { SysError, unlessSysError } from "../../../util/errors.ts";
 import { byteCharacter, utf8Encode } from "../../../util/utf8.ts";
 import { INFINITE_FILE_BYTES } from "../../command/limits.ts";
 import type { FileKind } from "../../command/tool.ts";
@@ -312,12 +312,7 @@ export class FileView {
   }
 
   private tryRead(path: string): string | null {
-    try {
-      return this.read(path);
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-      return null;
-    }
+    return unlessSysError(() => this.read(path)) ?? null;
   }
 
   private sysctl(path: string): string {

@@ -1,6 +1,6 @@
 /** awk (mawk 1.3.4): runs a program over files or piped input. */
 
-import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, UsageError, withSysError } from "../../../util/errors.ts";
 import { LimitError } from "../../command/limits.ts";
 import {
   ByLine,
@@ -36,12 +36,8 @@ function awkOptions(argv: readonly string[]): Options {
 }
 
 function programOf(name: string, context: UtilityContext): string {
-  try {
-    return context.read(name);
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    throw new UsageError(`awk: cannot open ${name} (${strerror(error.code)})`, 2);
-  }
+  const errorOf = (reason: string) => new UsageError(`awk: cannot open ${name} (${reason})`, 2);
+  return withSysError(() => context.read(name), errorOf);
 }
 
 class AwkRun {

@@ -1,6 +1,6 @@
 /** jq 1.6: option parsing, the input loop and output formatting. */
 
-import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, UsageError, withSysError } from "../../../util/errors.ts";
 import { output, type Streaming, type StreamUtility, type Utility, type UtilityContext } from "../utility.ts";
 import { ALLOCATION_STEPS } from "../work.ts";
 import type { Ast } from "./ast.ts";
@@ -115,12 +115,8 @@ class ArgumentParser {
 }
 
 function read(context: UtilityContext, path: string): string {
-  try {
-    return context.read(path);
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    throw new UsageError(`jq: error: Could not open file ${path}: ${strerror(error.code)}`, 2);
-  }
+  const errorOf = (reason: string) => new UsageError(`jq: error: Could not open file ${path}: ${reason}`, 2);
+  return withSysError(() => context.read(path), errorOf);
 }
 
 function valuesOf(text: string): Json[] {

@@ -1,5 +1,5 @@
 /** GNU sed 4.9, on files, in place (-i) or on piped input. */
-import { SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { SysError, strerror, UsageError, unlessSysError } from "../../../util/errors.ts";
 import {
   ByLine,
   getopt,
@@ -68,14 +68,7 @@ function parse(given: readonly string[], context: UtilityContext): SedArgs {
 function fileAccess({ read, write }: UtilityContext): FileAccess & { finish(): void } {
   const written = new Map<string, string>();
   return {
-    read: (file) => {
-      try {
-        return written.get(file) ?? read(file);
-      } catch (error) {
-        if (!(error instanceof SysError)) throw error;
-        return null;
-      }
-    },
+    read: (file) => written.get(file) ?? unlessSysError(() => read(file)) ?? null,
     write: (file, text) => void written.set(file, (written.get(file) ?? "") + text),
     finish: () => {
       for (const [file, text] of written) {

@@ -1,6 +1,6 @@
 /** GNU tar 1.34: creates, extracts and lists archives, with gzip compression for -z. */
 import { gzip, ungzip } from "pako";
-import { SysError, strerror, UsageError } from "../../../../util/errors.ts";
+import { strerror, UsageError, withSysError } from "../../../../util/errors.ts";
 import { byteText, utf8Encode } from "../../../../util/utf8.ts";
 import { archiveBytes, type Entry, readArchive } from "../../../text/tar-archive.ts";
 import { getopt, lastValue, type Options } from "../../../text/utility.ts";
@@ -53,12 +53,9 @@ const isGzip = (bytes: Uint8Array): boolean => bytes[0] === 0x1f && bytes[1] ===
 
 /** Performs I/O on the archive. A failure is fatal. */
 function opened<T>(name: string, act: () => T): T {
-  try {
-    return act();
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    throw new UsageError(`tar: ${name}: Cannot open: ${strerror(error.code)}\n${FATAL}`, FAILURE);
-  }
+  const errorOf = (reason: string) =>
+    new UsageError(`tar: ${name}: Cannot open: ${reason}\n${FATAL}`, FAILURE);
+  return withSysError(act, errorOf);
 }
 
 /** Decompresses gzip data after checking the uncompressed size in its trailer (RFC 1952, section 2.3.1). */
