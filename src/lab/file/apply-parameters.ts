@@ -11,7 +11,7 @@ import type { LabFile } from "./parse.ts";
  */
 export function applyParameters(
   labFile: LabFile,
-  { declarations, values, used, locations }: ParsedFrontMatter,
+  { declarations, values, used, root }: ParsedFrontMatter,
 ): LabFile {
   const { commands, files } = labFile;
   const inOutput = commands.flatMap(({ expected }) => expected.flatMap(wildcardNames));
@@ -19,16 +19,16 @@ export function applyParameters(
   const mentioned = new Set(["profile", ...used, ...inInput, ...inOutput]);
   for (const name of declarations.parameters.keys())
     if (!mentioned.has(name))
-      throw locations.errorAtKey(
-        ["parameters", name],
-        `parameter \`${name}\` is never used: write \`<${name}>\` where its value belongs`,
-      );
+      throw root
+        .at("parameters", name)
+        .keyError(`parameter \`${name}\` is never used: write \`<${name}>\` where its value belongs`);
   for (const name of declarations.measures)
     if (!inOutput.includes(name))
-      throw locations.errorAtKey(
-        ["sweep", "measure"],
-        `no expected output has the wildcard \`<${name}>\`${suggestion(name, [...new Set(inOutput)])}`,
-      );
+      throw root
+        .at("sweep", "measure")
+        .keyError(
+          `no expected output has the wildcard \`<${name}>\`${suggestion(name, [...new Set(inOutput)])}`,
+        );
   return {
     ...labFile,
     commands: commands.map((command) => ({ ...command, text: fillParameters(command.text, values) })),

@@ -4,7 +4,7 @@
  * value.
  */
 
-import { type Document, isMap, isNode, isPair, isScalar, parseDocument, visit } from "yaml";
+import { type Document, isMap, isNode, isScalar, parseDocument, visit } from "yaml";
 import * as z from "zod";
 import { MAX_SEGMENT_MTU } from "../../engine/drivers/segment.ts";
 import { builtInImage } from "../../host/images/images.ts";
@@ -13,6 +13,7 @@ import { yamlLengthProblem } from "../../util/yaml-limits.ts";
 import { endpointOf } from "../declared/settings.ts";
 import type { ListedCall } from "../lab.ts";
 import { MAX_MACHINES } from "../limits.ts";
+import type { YamlPlace } from "../orchestrator.ts";
 import { ORCHESTRATORS, PROFILE_NAMES } from "../registry.ts";
 import {
   chooseValues,
@@ -156,46 +157,28 @@ function withoutSiteKeys(value: unknown): unknown {
 
 type Path = readonly PropertyKey[];
 
-/** Locates the keys and values of the front matter in the lab file. */
-export class FrontMatterLocations {
-  private readonly document: Document;
-  private readonly offset: number;
-  readonly source: SourceText;
-
-  constructor(document: Document, offset: number, source: SourceText) {
-    this.document = document;
-    this.offset = offset;
-    this.source = source;
-  }
-
-  /** Returns an error located at the value of `path`. */
-  errorAtValue(path: Path, message: string): Error {
-    const node = this.document.getIn(path as string[], true);
-    const at = isNode(node) ? node.range?.[0] : undefined;
-    return at === undefined ? this.errorAtKey(path, message) : this.source.errorAt(this.offset + at, message);
-  }
-
-  /** Returns an error located at the last key of `path` that exists. */
-  errorAtKey(path: Path, message: string): Error {
-    for (let length = path.length; length > 0; length--) {
-      const parent =
-        length === 1
-          ? this.document.contents
-          : this.document.getIn(path.slice(0, length - 1) as string[], true);
-      if (!isMap(parent)) continue;
-      const pair = parent.items.find(
-        (item) => isPair(item) && isScalar(item.key) && String(item.key.value) === String(path[length - 1]),
-      );
-      if (pair !== undefined && isNode(pair.key))
-        return this.source.errorAt(this.offset + (pair.key.range?.[0] ?? 0), message);
-    }
-    return this.source.errorAt(this.offset, message);
-  }
+/** Returns the root of a front matter that starts at `offset` of `source`. */
+function rootOf(document: Document, offset: number, source: SourceText): YamlPlace {
+  const startOf = (node: unknown): number | undefined => (isNode(node) ? node.range?.[0] : undefined);
+  const keyStart = (path: Path): number => {
+    if (path.length === 0) return 0;
+    const parent = document.getIn(path.slice(0, -1), true);
+    const pairs = isMap(parent) ? parent.items : [];
+    const pair = pairs.find(({ key }) => isScalar(key) && String(key.value) === String(path.at(-1)));
+    return startOf(pair?.key) ?? keyStart(path.slice(0, -1));
+  };
+  const placeOf = (path: Path): YamlPlace => ({
+    at: (...keys) => placeOf([...path, ...keys]),
+    error: (message) =>
+      source.errorAt(offset + (startOf(document.getIn(path, true)) ?? keyStart(path)), message),
+    keyError: (message) => source.errorAt(offset + keyStart(path), message),
+  });
+  return placeOf([]);
 }
 
 export interface ParsedFrontMatter {
   readonly data: FrontMatter;
-  readonly locations: FrontMatterLocations;
+  readonly root: YamlPlace;
   readonly declarations: Declarations;
   /** The value of each parameter in this run. */
   readonly values: ReadonlyMap<string, Value>;
@@ -224,31 +207,31 @@ export function parseFrontMatter(
       `invalid YAML in the front matter: ${syntaxError.message}`,
     );
   rejectUnsupportedNodes(document, from, source);
-  const locations = new FrontMatterLocations(document, from, source);
-  const declared = validate(declarationsSchema, document, locations);
-  const declarations = parseDeclarations(declared, (path, message) => locations.errorAtKey(path, message));
+  const root = rootOf(document, from, source);
+  const declared = validate(declarationsSchema, document, root);
+  const declarations = parseDeclarations(declared, root);
   const values = chooseValues(declarations, overrides);
   const used = fillFrontMatter(document, values);
-  const data = validate(schema, document, locations);
+  const data = validate(schema, document, root);
   const extra = Object.keys(data.machines).at(MAX_MACHINES);
   if (extra !== undefined)
-    throw locations.errorAtKey(["machines", extra], `a lab cannot have more than ${MAX_MACHINES} machines`);
+    throw root.at("machines", extra).keyError(`a lab cannot have more than ${MAX_MACHINES} machines`);
   const profile = PROFILE_NAMES.find((name) => name === values.get("profile")) ?? data.profile;
   const seed = data.seed ?? (declarations.seeds?.at(0) as number | undefined);
-  return { data: { ...data, profile, seed }, locations, declarations, values, used };
+  return { data: { ...data, profile, seed }, root, declarations, values, used };
 }
 
-function validate<T>(shape: z.ZodType<T>, document: Document, locations: FrontMatterLocations): T {
+function validate<T>(shape: z.ZodType<T>, document: Document, root: YamlPlace): T {
   const value = withoutSiteKeys(document.toJS() ?? {});
   const result = shape.safeParse(value);
   if (result.success) return result.data;
-  const violations = schemaViolations(result.error);
+  const violations = result.error.issues;
   // A misspelt key also shows up as a missing key. Report the misspelling, which is more helpful.
   const [first] = violations;
   const misspelt = violations.find(
     ({ code, path }) => code === "unrecognized_keys" && path.join() === first.path.slice(0, -1).join(),
   );
-  throw violationError(misspelt ?? first, value, locations);
+  throw violationError(misspelt ?? first, value, root);
 }
 
 /** Rejects the YAML features that lab files do not support: aliases and non-scalar keys. */
@@ -270,22 +253,6 @@ function rejectUnsupportedNodes(document: Document, from: number, source: Source
   });
 }
 
-/** Returns the schema violations in schema order. The message of a ZodError lists them as JSON. */
-function schemaViolations(error: z.ZodError): Violation[] {
-  return JSON.parse(error.message) as Violation[];
-}
-
-interface Violation {
-  readonly code: string;
-  readonly path: (string | number)[];
-  readonly message: string;
-  readonly keys?: string[];
-  readonly expected?: string;
-  readonly values?: unknown[];
-  readonly minimum?: number;
-  readonly maximum?: number;
-}
-
 /** The valid keys at each path of the schema. "*" matches a user-defined name. */
 export const KNOWN_KEYS: Readonly<Record<string, readonly string[]>> = {
   "": Object.keys(schema.shape),
@@ -298,8 +265,7 @@ export const KNOWN_KEYS: Readonly<Record<string, readonly string[]>> = {
 };
 
 function describeValue(value: unknown): string {
-  if (value === undefined) return "nothing";
-  if (value === null) return "nothing";
+  if (value === undefined || value === null) return "nothing";
   if (Array.isArray(value)) return "a list";
   return typeof value === "object" ? "a mapping" : `\`${String(value)}\``;
 }
@@ -318,25 +284,23 @@ const MAPPINGS: Readonly<Record<string, string>> = {
   "images/*": "`{ http: 80 }`",
 };
 
-function violationError(violation: Violation, value: unknown, locations: FrontMatterLocations): Error {
+function violationError(violation: z.core.$ZodIssue, value: unknown, root: YamlPlace): Error {
   const { path } = violation;
+  const place = root.at(...path);
   const pattern = path.map((part, i) => (isName(path, i) ? "*" : String(part))).join("/");
   if (violation.code === "unrecognized_keys") {
-    const key = violation.keys![0];
-    return locations.errorAtKey(
-      [...path, key],
-      `unknown key \`${key}\`${suggestion(key, KNOWN_KEYS[pattern] ?? [])}`,
-    );
+    const key = violation.keys[0];
+    return place.at(key).keyError(`unknown key \`${key}\`${suggestion(key, KNOWN_KEYS[pattern] ?? [])}`);
   }
   const name = String(path.at(-1) ?? "front matter");
   const found = path.reduce<unknown>(
     (at, key) => (at as Record<PropertyKey, unknown> | undefined)?.[key],
     value,
   );
-  if (found === undefined) return locations.errorAtKey(path, `\`${name}\` is missing${missingKeyHint(name)}`);
+  if (found === undefined) return place.keyError(`\`${name}\` is missing${missingKeyHint(name)}`);
   const wanted = expectation(violation);
   const example = wanted === MAPPING && pattern in MAPPINGS ? ` such as ${MAPPINGS[pattern]}` : "";
-  return locations.errorAtValue(path, `\`${name}\`: ${wanted}${example}, found ${describeValue(found)}`);
+  return place.error(`\`${name}\`: ${wanted}${example}, found ${describeValue(found)}`);
 }
 
 /** Reports whether an element of a path is a user-defined name. */
@@ -356,13 +320,14 @@ function missingKeyHint(name: string): string {
 
 const MAPPING = "expected a mapping";
 
-function expectation(violation: Violation): string {
+function expectation(violation: z.core.$ZodIssue): string {
   if (violation.code === "invalid_value")
-    return `expected ${(violation.values ?? []).map((value) => `\`${String(value)}\``).join(" or ")}`;
+    return `expected ${violation.values.map((value) => `\`${String(value)}\``).join(" or ")}`;
   if (violation.code === "too_small") return `must be at least ${violation.minimum}`;
   if (violation.code === "too_big") return `must be at most ${violation.maximum}`;
-  if (violation.expected === "record" || violation.expected === "object") return MAPPING;
   const typeNames: Record<string, string> = {
+    record: "a mapping",
+    object: "a mapping",
     int: "an integer",
     number: "a number",
     string: "a string",
@@ -370,7 +335,7 @@ function expectation(violation: Violation): string {
     boolean: "true or false",
   };
   if (violation.code === "invalid_type")
-    return `expected ${typeNames[violation.expected ?? ""] ?? violation.expected}`;
+    return `expected ${typeNames[violation.expected] ?? violation.expected}`;
   if (violation.code === "invalid_union" && /^(?:http|udp-echo)$/.test(String(violation.path.at(-1))))
     return "expected a port or a list of ports";
   return violation.code === "invalid_union" ? "expected a string or a number" : violation.message;

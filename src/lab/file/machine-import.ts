@@ -12,8 +12,8 @@ import { type ListenSpec, nicsOf } from "../import/import-machine.ts";
 import { basename, nameNamespaces } from "../import/names.ts";
 import { portHolder, type StandInChooser } from "../import/stand-ins.ts";
 import type { MachineSpec, NicSpec, SegmentSpec } from "../lab.ts";
+import type { YamlPlace } from "../orchestrator.ts";
 import { ORCHESTRATORS } from "../registry.ts";
-import type { FrontMatterLocations } from "./front-matter.ts";
 
 /** The machine keys that a dump determines. The lab file must not set them, or an address. */
 const DUMP_KEYS = [...ORCHESTRATORS.map(({ syntax }) => syntax.machineKey), "forward", "gateway"];
@@ -46,28 +46,22 @@ const firstIn = (
 export function importedMachine(
   keys: Record<string, unknown>,
   segments: readonly SegmentSpec[],
-  path: readonly string[],
-  locations: FrontMatterLocations,
+  place: YamlPlace,
   readFile: FileReader,
 ): Pick<MachineSpec, "nics" | "imported"> {
   const file = keys.import;
   if (typeof file !== "string" || file === "")
-    throw locations.errorAtValue(
-      [...path, "import"],
-      "`import`: expected the name of a dump file, such as node1.dump",
-    );
+    throw place.at("import").error("`import`: expected the name of a dump file, such as node1.dump");
   for (const key of Object.keys(keys))
     if (DUMP_KEYS.includes(key) || (segments.some(({ name }) => name === key) && !isDeviceName(keys[key])))
-      throw locations.errorAtKey(
-        [...path, key],
-        `\`${key}\` cannot be set on an imported machine, because the dump determines it: remove the key`,
-      );
+      throw place
+        .at(key)
+        .keyError(
+          `\`${key}\` cannot be set on an imported machine, because the dump determines it: remove the key`,
+        );
   const text = readFile(file);
   if (text === null)
-    throw locations.errorAtValue(
-      [...path, "import"],
-      `dump file \`${file}\` not found: the path is relative to the lab file`,
-    );
+    throw place.at("import").error(`dump file \`${file}\` not found: the path is relative to the lab file`);
   const dump = parseDump(file, text);
   const namespaces = nameNamespaces(
     dump,
@@ -82,15 +76,12 @@ export function importedMachine(
   const servers =
     keys.listen === "dumped"
       ? { listen: {}, standIns: { except: PORT_HOLDERS, choose: chooseStandIn } }
-      : { listen: listenOf(keys.listen, names, [...path, "listen"], locations) };
+      : { listen: listenOf(keys.listen, names, place.at("listen")) };
   const dumpNics = nicsOf(dump);
   const devices = dumpNics.map(({ name }) => name);
   for (const { name } of segments)
     if (isDeviceName(keys[name]) && !devices.includes(keys[name]))
-      throw locations.errorAtValue(
-        [...path, name],
-        `the dump has no NIC \`${keys[name]}\`${suggestion(keys[name], devices)}`,
-      );
+      throw place.at(name).error(`the dump has no NIC \`${keys[name]}\`${suggestion(keys[name], devices)}`);
   const nics = dumpNics.flatMap(({ name, mac, addresses, addresses6 }): NicSpec[] => {
     const named = segments.find((segment) => keys[segment.name] === name);
     if (named !== undefined)
@@ -104,60 +95,46 @@ export function importedMachine(
     return [];
   });
   if (nics.length === 0 && dumpNics.some(({ addresses }) => addresses.length > 0))
-    throw locations.errorAtValue(
-      [...path, "import"],
-      `no NIC in \`${file}\` has an address in any segment: add a segment with the subnet of one of its NICs`,
-    );
-  const observed = observedOf(keys, segments, path, locations);
+    throw place
+      .at("import")
+      .error(
+        `no NIC in \`${file}\` has an address in any segment: add a segment with the subnet of one of its NICs`,
+      );
+  const observed = observedOf(keys, segments, place);
   return { nics, imported: { dump, namespaces, isNode, ...servers, ...observed } };
 }
 
 function observedOf(
   { observed }: Record<string, unknown>,
   segments: readonly SegmentSpec[],
-  path: readonly string[],
-  locations: FrontMatterLocations,
+  place: YamlPlace,
 ): { observed?: string[] } {
   if (observed === undefined || segments.some(({ name }) => name === "observed")) return {};
   if (!Array.isArray(observed) || observed.some((code) => typeof code !== "string"))
-    throw locations.errorAtValue(
-      [...path, "observed"],
-      "`observed`: expected a list of cause codes, such as [nat-expired]",
-    );
+    throw place.at("observed").error("`observed`: expected a list of cause codes, such as [nat-expired]");
   return { observed };
 }
 
 function listenOf(
   value: unknown,
   names: ReadonlyMap<string, string>,
-  path: readonly string[],
-  locations: FrontMatterLocations,
+  place: YamlPlace,
 ): Record<string, ListenSpec> {
   if (value === undefined) return {};
   if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw locations.errorAtValue(
-      path,
-      "`listen`: expected `dumped`, or a mapping such as { ctr-web.1: { http: 80 } }",
-    );
+    throw place.error("`listen`: expected `dumped`, or a mapping such as { ctr-web.1: { http: 80 } }");
   for (const [name, servers] of Object.entries(value as Record<string, unknown>)) {
     if (!names.has(name))
-      throw locations.errorAtKey(
-        [...path, name],
-        `the dump has no namespace \`${name}\`${suggestion(name, [...new Set(names.values())])}`,
-      );
+      throw place
+        .at(name)
+        .keyError(`the dump has no namespace \`${name}\`${suggestion(name, [...new Set(names.values())])}`);
     if (typeof servers !== "object" || servers === null)
-      throw locations.errorAtValue([...path, name], "expected servers such as { http: 80, udp-echo: 5353 }");
+      throw place.at(name).error("expected servers such as { http: 80, udp-echo: 5353 }");
     for (const [server, port] of Object.entries(servers)) {
       if (!SERVERS.includes(server))
-        throw locations.errorAtKey(
-          [...path, name, server],
-          `unknown server \`${server}\`${suggestion(server, SERVERS)}`,
-        );
+        throw place.at(name, server).keyError(`unknown server \`${server}\`${suggestion(server, SERVERS)}`);
       if (!Number.isInteger(port) || (port as number) < 1 || (port as number) > MAX_PORT)
-        throw locations.errorAtValue(
-          [...path, name, server],
-          `\`${server}\`: expected a port from 1 to 65535`,
-        );
+        throw place.at(name, server).error(`\`${server}\`: expected a port from 1 to 65535`);
     }
   }
   return Object.fromEntries(Object.entries(value).map(([name, servers]) => [names.get(name), servers]));

@@ -5,7 +5,7 @@ import { GatewayKeyError, gatewayOptions, gatewaySettings } from "../../engine/n
 import { isPrivateIp4 } from "../../engine/wire/address.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import type { MachineSpec } from "../lab.ts";
-import type { FrontMatterLocations } from "./front-matter.ts";
+import type { YamlPlace } from "../orchestrator.ts";
 
 /** Names each other machine by its address on an inside segment, or else by its first address. */
 function hostsBehind(gateway: MachineSpec, outside: string, machines: readonly MachineSpec[]): HostLookup {
@@ -48,17 +48,14 @@ export function withGateway(
   machine: MachineSpec,
   value: unknown,
   machines: readonly MachineSpec[],
-  locations: FrontMatterLocations,
+  root: YamlPlace,
 ): MachineSpec {
-  const path = ["machines", machine.name, "nat"];
+  const place = root.at("machines", machine.name, "nat");
   const segments = [...new Set(machine.nics.map(({ segment }) => segment))];
   try {
     const options = gatewayOptions(value);
     if (segments.length < 2)
-      throw locations.errorAtKey(
-        path,
-        "a NAT gateway needs an address on an inside and on an outside segment",
-      );
+      throw place.keyError("a NAT gateway needs an address on an inside and on an outside segment");
     const outside = String(options.outside ?? machine.nics.at(-1)!.segment);
     if (!segments.includes(outside))
       throw new GatewayKeyError(
@@ -70,6 +67,6 @@ export function withGateway(
     return { ...machine, forward: true, nat: { outside, settings, note } };
   } catch (error) {
     if (!(error instanceof GatewayKeyError)) throw error;
-    throw locations.errorAtValue(typeof value === "object" ? [...path, error.key] : path, error.message);
+    throw (typeof value === "object" ? place.at(error.key) : place).error(error.message);
   }
 }

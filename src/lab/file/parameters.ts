@@ -4,6 +4,7 @@ import { type Document, isPair, isScalar, visit } from "yaml";
 import * as z from "zod";
 import { badArgument } from "../../util/arguments.ts";
 import { nearest, suggestion } from "../../util/suggestion.ts";
+import type { YamlPlace } from "../orchestrator.ts";
 import { PROFILE_NAMES } from "../registry.ts";
 import { fillWildcards, wildcardNames } from "./expectation.ts";
 import { parseRange, type Value, type Values, valueRange } from "./value-range.ts";
@@ -39,9 +40,6 @@ export interface Declarations {
   readonly measures: readonly string[];
 }
 
-/** Returns an error that is located at a key of the front matter. */
-type Locate = (path: readonly string[], message: string) => Error;
-
 const RANGE_KEYS = ["default", "from", "to", "step"];
 /** These names are columns of a sweep's results. */
 export const RESULT_COLUMNS = ["seed", "verdict", "line", "cause", "machine", "message"];
@@ -49,32 +47,27 @@ export const RESULT_COLUMNS = ["seed", "verdict", "line", "cause", "machine", "m
 const isValue = (value: unknown): value is Value => ["string", "number", "boolean"].includes(typeof value);
 const listOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : [value]);
 
-function listParameter(values: readonly unknown[], path: readonly string[], locate: Locate): Parameter {
+function listParameter(values: readonly unknown[], place: YamlPlace): Parameter {
   if (values.length === 0 || !values.every(isValue))
-    throw locate(
-      path,
+    throw place.keyError(
       "expected a list of numbers or strings, such as [1500, 1400], or { from: 1200, to: 1500 }",
     );
-  if (new Set(values.map(String)).size < values.length) throw locate(path, "the list has a value twice");
+  if (new Set(values.map(String)).size < values.length) throw place.keyError("the list has a value twice");
   return { default: values[0], grid: values, scale: values };
 }
 
-function rangeParameter(
-  keys: Readonly<Record<string, unknown>>,
-  path: readonly string[],
-  locate: Locate,
-): Parameter {
+function rangeParameter(keys: Readonly<Record<string, unknown>>, place: YamlPlace): Parameter {
   for (const [key, value] of Object.entries(keys)) {
     if (!RANGE_KEYS.includes(key))
-      throw locate([...path, key], `unknown key \`${key}\`${suggestion(key, RANGE_KEYS)}`);
+      throw place.at(key).keyError(`unknown key \`${key}\`${suggestion(key, RANGE_KEYS)}`);
     if (!isValue(value))
-      throw locate([...path, key], `\`${key}\`: expected a number, with or without a unit`);
+      throw place.at(key).keyError(`\`${key}\`: expected a number, with or without a unit`);
   }
   const { from, to, step, default: initial = from } = keys as Partial<Record<string, Value>>;
   if (from === undefined || to === undefined || initial === undefined)
-    throw locate(path, "a range needs `from` and `to`");
+    throw place.keyError("a range needs `from` and `to`");
   const scale = valueRange(from, to, step);
-  if (typeof scale === "string") throw locate(path, scale);
+  if (typeof scale === "string") throw place.keyError(scale);
   return { default: initial, grid: step === undefined ? [initial] : scale, scale };
 }
 
@@ -84,43 +77,42 @@ export const areSeeds = (values: Values): boolean =>
     (seed) => Number.isSafeInteger(seed) && seed >= 0,
   );
 
-function seedsOf(value: unknown, locate: Locate): Values {
-  const path = ["sweep", "seed"];
+function seedsOf(value: unknown, place: YamlPlace): Values {
   const seeds =
-    (typeof value === "string" ? parseRange(value) : null) ?? listParameter(listOf(value), path, locate).grid;
-  if (typeof seeds === "string") throw locate(path, seeds);
+    (typeof value === "string" ? parseRange(value) : null) ?? listParameter(listOf(value), place).grid;
+  if (typeof seeds === "string") throw place.keyError(seeds);
   if (!areSeeds(seeds))
-    throw locate(path, "`seed`: expected a range such as 1..20, or a list of non-negative integers");
+    throw place.keyError("`seed`: expected a range such as 1..20, or a list of non-negative integers");
   return seeds;
 }
 
 /** Validates both keys. `profile` is the top-level profile, which stays the default. */
 export function parseDeclarations(
   data: { parameters?: Record<string, unknown>; sweep?: z.infer<typeof sweepSchema>; profile?: unknown },
-  locate: Locate,
+  root: YamlPlace,
 ): Declarations {
   const parameters = new Map<string, Parameter>();
   for (const [name, value] of Object.entries(data.parameters ?? {})) {
-    const path = ["parameters", name];
+    const place = root.at("parameters", name);
     if (wildcardNames(`<${name}>`)[0] !== name)
-      throw locate(path, `invalid name \`${name}\`: start with a letter, and use letters, digits, - and _`);
-    if (name === "profile" || name === "seed") throw locate(path, `\`${name}\` belongs under \`sweep:\``);
+      throw place.keyError(`invalid name \`${name}\`: start with a letter, and use letters, digits, - and _`);
+    if (name === "profile" || name === "seed") throw place.keyError(`\`${name}\` belongs under \`sweep:\``);
     if (RESULT_COLUMNS.includes(name))
-      throw locate(path, `\`${name}\` is a column of the results; choose another name`);
+      throw place.keyError(`\`${name}\` is a column of the results; choose another name`);
     const isRange = typeof value === "object" && value !== null && !Array.isArray(value);
     parameters.set(
       name,
-      isRange
-        ? rangeParameter(value as Record<string, unknown>, path, locate)
-        : listParameter(listOf(value), path, locate),
+      isRange ? rangeParameter(value as Record<string, unknown>, place) : listParameter(listOf(value), place),
     );
   }
   const { profile, seed, measure = [] } = data.sweep ?? {};
   if (profile !== undefined) {
     const names: readonly unknown[] = PROFILE_NAMES;
     if (!listOf(profile).every((one) => names.includes(one)))
-      throw locate(["sweep", "profile"], `\`profile\`: expected a list of ${PROFILE_NAMES.join(", ")}`);
-    const listed = listParameter(listOf(profile), ["sweep", "profile"], locate);
+      throw root
+        .at("sweep", "profile")
+        .keyError(`\`profile\`: expected a list of ${PROFILE_NAMES.join(", ")}`);
+    const listed = listParameter(listOf(profile), root.at("sweep", "profile"));
     parameters.set(
       "profile",
       names.includes(data.profile) ? { ...listed, default: data.profile as string } : listed,
@@ -129,11 +121,10 @@ export function parseDeclarations(
   const measures = listOf(measure).map(String);
   const taken = measures.find((name) => parameters.has(name) || RESULT_COLUMNS.includes(name));
   if (taken !== undefined)
-    throw locate(
-      ["sweep", "measure"],
-      `\`${taken}\` is already a column of the results; rename the wildcard`,
-    );
-  return { parameters, seeds: seed === undefined ? null : seedsOf(seed, locate), measures };
+    throw root
+      .at("sweep", "measure")
+      .keyError(`\`${taken}\` is already a column of the results; rename the wildcard`);
+  return { parameters, seeds: seed === undefined ? null : seedsOf(seed, root.at("sweep", "seed")), measures };
 }
 
 /** Throws UsageError unless the lab file accepts this value for `name`. */

@@ -24,9 +24,10 @@ import { suggestion } from "../../util/suggestion.ts";
 import type { MachineSpec, SegmentSpec } from "../lab.ts";
 import { MAX_TUNNEL_LINKS } from "../limits.ts";
 import { NAME, NAME_RULE } from "../live/lab-command.ts";
+import type { YamlPlace } from "../orchestrator.ts";
 import { ORCHESTRATORS } from "../registry.ts";
 import { DEFAULT_TUNNEL_MTU, type TunnelPeer, type TunnelSpec, tunnelLinks } from "../tunnel-spec.ts";
-import type { FrontMatter, FrontMatterLocations } from "./front-matter.ts";
+import type { FrontMatter } from "./front-matter.ts";
 import { subnetText } from "./ipv6-check.ts";
 import { parseRoutes, RouteCheck } from "./tunnel-routes.ts";
 
@@ -43,7 +44,7 @@ export function tunnelSpecs(
   tunnels: FrontMatter["tunnels"] = {},
   segments: readonly SegmentSpec[],
   machines: readonly MachineSpec[],
-  locations: FrontMatterLocations,
+  root: YamlPlace,
 ): TunnelSpec[] {
   const names = machines.map(({ name }) => name);
   const subnets = new Map<string, (Subnet & { readonly name: string })[]>(
@@ -58,25 +59,27 @@ export function tunnelSpecs(
   );
   let links = 0;
   const specs = Object.entries(tunnels).map(([name, keys]) => {
-    const tunnel = tunnelSpec(name, keys, names, locations);
+    const tunnel = tunnelSpec(name, keys, names, root);
     for (const { machine } of tunnel.peers) {
       const other = subnets.get(machine)!.find((subnet) => overlap(subnet, tunnel));
       if (other !== undefined)
-        throw locations.errorAtValue(
-          ["tunnels", name, "peers", machine],
-          `${subnetText(tunnel)} overlaps \`${other.name}\` (${subnetText(other)}): use a separate subnet for the tunnel`,
-        );
+        throw root
+          .at("tunnels", name, "peers", machine)
+          .error(
+            `${subnetText(tunnel)} overlaps \`${other.name}\` (${subnetText(other)}): use a separate subnet for the tunnel`,
+          );
       subnets.get(machine)!.push(tunnel);
     }
     links += tunnelLinks(tunnel).length;
     if (links > MAX_TUNNEL_LINKS)
-      throw locations.errorAtKey(
-        ["tunnels", name, "endpoints"],
-        `tunnels cannot connect more than ${MAX_TUNNEL_LINKS} pairs of peers: list fewer endpoints`,
-      );
+      throw root
+        .at("tunnels", name, "endpoints")
+        .keyError(
+          `tunnels cannot connect more than ${MAX_TUNNEL_LINKS} pairs of peers: list fewer endpoints`,
+        );
     return tunnel;
   });
-  new RouteCheck(specs, segments, machines).run(locations);
+  new RouteCheck(specs, segments, machines).run(root);
   return specs;
 }
 
@@ -86,24 +89,23 @@ function tunnelSpec(
   name: string,
   keys: TunnelKeys,
   machines: readonly string[],
-  locations: FrontMatterLocations,
+  root: YamlPlace,
 ): TunnelSpec {
-  const path = ["tunnels", name];
+  const place = root.at("tunnels", name);
   const problem = deviceNameProblem(name);
-  if (problem !== null) throw locations.errorAtKey(path, `invalid tunnel name \`${name}\`: ${problem}`);
+  if (problem !== null) throw place.keyError(`invalid tunnel name \`${name}\`: ${problem}`);
   const members = Object.keys(keys.peers);
   const unknown = members.find((machine) => !machines.includes(machine));
   if (unknown !== undefined)
-    throw locations.errorAtKey(
-      [...path, "peers", unknown],
-      `unknown machine \`${unknown}\`${suggestion(unknown, machines)}`,
-    );
-  if (members.length < 2) throw locations.errorAtKey([...path, "peers"], "a tunnel needs at least two peers");
-  const { subnet, addresses } = addressesOf(keys.peers, [...path, "peers"], locations);
+    throw place
+      .at("peers", unknown)
+      .keyError(`unknown machine \`${unknown}\`${suggestion(unknown, machines)}`);
+  if (members.length < 2) throw place.at("peers").keyError("a tunnel needs at least two peers");
+  const { subnet, addresses } = addressesOf(keys.peers, place.at("peers"));
   if (isIp6(subnet.network) && keys.mtu !== undefined && keys.mtu < IPV6_MIN_MTU)
-    throw locations.errorAtValue([...path, "mtu"], `IPv6 needs an MTU of at least ${IPV6_MIN_MTU}`);
-  const endpoints = endpointsOf(keys, subnet, [...path, "endpoints"], locations);
-  const routes = parseRoutes(keys.routes ?? {}, members, subnet.network, [...path, "routes"], locations);
+    throw place.at("mtu").error(`IPv6 needs an MTU of at least ${IPV6_MIN_MTU}`);
+  const endpoints = endpointsOf(keys, subnet, place.at("endpoints"));
+  const routes = parseRoutes(keys.routes ?? {}, members, subnet.network, place.at("routes"));
   const tunnel: TunnelSpec = {
     name,
     type: keys.type,
@@ -116,33 +118,33 @@ function tunnelSpec(
       routes: routes.get(machine) ?? [],
     })),
     mtu: keys.mtu ?? DEFAULT_TUNNEL_MTU,
-    keepaliveSec: keepaliveOf(keys.keepalive, [...path, "keepalive"], locations),
+    keepaliveSec: keepaliveOf(keys.keepalive, place.at("keepalive")),
   };
-  if (tunnel.type === "ipsec") checkIpsec(tunnel, locations);
-  if (tunnel.isByPolicy) checkPolicies(tunnel, locations);
+  if (tunnel.type === "ipsec") checkIpsec(tunnel, root);
+  if (tunnel.isByPolicy) checkPolicies(tunnel, root);
   return tunnel;
 }
 
-function checkPolicies({ name, type, peers }: TunnelSpec, locations: FrontMatterLocations): void {
-  const error = (message: string): Error => locations.errorAtValue(["tunnels", name, "select"], message);
+function checkPolicies({ name, type, peers }: TunnelSpec, root: YamlPlace): void {
+  const { error } = root.at("tunnels", name, "select");
   if (type !== "ipsec") throw error("WireGuard has no policies: remove `select`, or use `type: ipsec`");
   if (peers.filter(({ routes }) => routes.length > 0).length < 2)
     throw error("`select: policy` joins pairs of subnets: list those of at least two peers in `routes`");
 }
 
-function checkIpsec({ name, peers }: TunnelSpec, locations: FrontMatterLocations): void {
+function checkIpsec({ name, peers }: TunnelSpec, root: YamlPlace): void {
   if (peers.some(({ address, endpoint }) => isIp6(address) || isIp6(endpoint?.addr ?? 0)))
-    throw locations.errorAtValue(
-      ["tunnels", name, "type"],
-      "an IPsec tunnel with IPv6 is not modelled: use IPv4 addresses, or `type: wireguard`",
-    );
+    throw root
+      .at("tunnels", name, "type")
+      .error("an IPsec tunnel with IPv6 is not modelled: use IPv4 addresses, or `type: wireguard`");
   const plain = peers.find(({ endpoint }) => endpoint?.port === 0);
   const other = peers.find(({ endpoint }) => endpoint?.port !== 0);
   if (plain !== undefined && other !== undefined)
-    throw locations.errorAtValue(
-      ["tunnels", name, "endpoints", plain.machine],
-      `an endpoint without a port means plain ESP, so \`${other.machine}\` needs such an endpoint too. For ESP in UDP, write "${formatIpPort(plain.endpoint!.addr, NAT_T_PORT)}"`,
-    );
+    throw root
+      .at("tunnels", name, "endpoints", plain.machine)
+      .error(
+        `an endpoint without a port means plain ESP, so \`${other.machine}\` needs such an endpoint too. For ESP in UDP, write "${formatIpPort(plain.endpoint!.addr, NAT_T_PORT)}"`,
+      );
 }
 
 /** Returns why the front matter cannot give a device this name, or null. `example` is a name that it can. */
@@ -161,15 +163,11 @@ function isPeerAddress({ family, addr, prefixLen }: IpPrefix): boolean {
 }
 
 /** Parses the addresses of the peers, in their order. The first one determines the subnet. */
-function addressesOf(
-  peers: TunnelKeys["peers"],
-  path: readonly string[],
-  locations: FrontMatterLocations,
-): { subnet: Subnet; addresses: number[] } {
+function addressesOf(peers: TunnelKeys["peers"], place: YamlPlace): { subnet: Subnet; addresses: number[] } {
   let subnet: Subnet | undefined;
   const owners = new Map<number, string>();
   for (const [machine, text] of Object.entries(peers)) {
-    const error = (message: string): Error => locations.errorAtValue([...path, machine], message);
+    const { error } = place.at(machine);
     const cidr = text.includes("/") ? parseIpPrefix(text) : null;
     if (cidr === null || !isPeerAddress(cidr))
       throw error(`invalid address \`${text}\`: expected one with the tunnel's prefix, such as 10.99.0.1/24`);
@@ -196,18 +194,16 @@ function addressesOf(
 function endpointsOf(
   { type, peers, endpoints }: TunnelKeys,
   subnet: Subnet,
-  path: readonly string[],
-  locations: FrontMatterLocations,
+  place: YamlPlace,
 ): Map<string, TunnelPeer["endpoint"]> {
   const parsed = new Map<string, TunnelPeer["endpoint"]>();
   const owners = new Map<string, string>();
   for (const [machine, text] of Object.entries(endpoints)) {
-    const error = (message: string): Error => locations.errorAtValue([...path, machine], message);
+    const { error } = place.at(machine);
     if (!Object.hasOwn(peers, machine))
-      throw locations.errorAtKey(
-        [...path, machine],
-        `\`${machine}\` is not in \`peers\`${suggestion(machine, Object.keys(peers))}`,
-      );
+      throw place
+        .at(machine)
+        .keyError(`\`${machine}\` is not in \`peers\`${suggestion(machine, Object.keys(peers))}`);
     if (text === "none") continue;
     const [, host = type === "ipsec" ? text : "", digits = "0"] = /^(.*):([1-9]\d*)$/.exec(text) ?? [];
     const addr = /^\[.*\]$/.test(host) ? parseIp6(host.slice(1, -1)) : parseIp4(host);
@@ -224,21 +220,16 @@ function endpointsOf(
     parsed.set(machine, { addr, port: Number(digits) });
   }
   if (parsed.size === 0)
-    throw locations.errorAtKey(path, "a tunnel needs at least one endpoint: a peer that the others can call");
+    throw place.keyError("a tunnel needs at least one endpoint: a peer that the others can call");
   return parsed;
 }
 
-function keepaliveOf(
-  text: string | undefined,
-  path: readonly string[],
-  locations: FrontMatterLocations,
-): number {
+function keepaliveOf(text: string | undefined, place: YamlPlace): number {
   if (text === undefined) return DEFAULT_KEEPALIVE_SEC;
   if (text === "off") return 0;
   const seconds = /^\d+$/.test(text) ? Number(text) : (parseDuration(text) ?? Number.NaN) / SEC;
   if (Number.isInteger(seconds) && seconds <= 65535) return seconds;
-  throw locations.errorAtValue(
-    path,
+  throw place.error(
     `invalid keepalive \`${text}\`: expected whole seconds up to 65535, such as \`25s\`, or \`off\``,
   );
 }

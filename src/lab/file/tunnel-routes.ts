@@ -13,8 +13,8 @@ import {
 import { indexBy } from "../../util/group-by.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import type { MachineSpec, SegmentSpec } from "../lab.ts";
+import type { YamlPlace } from "../orchestrator.ts";
 import type { TunnelPeer, TunnelSpec } from "../tunnel-spec.ts";
-import type { FrontMatterLocations } from "./front-matter.ts";
 
 /** A subnet with its description in messages. */
 interface Named extends IpPrefix {
@@ -41,11 +41,10 @@ export function parseRoutes(
   routes: Readonly<Record<string, string | readonly string[]>>,
   members: readonly string[],
   network: IpAddr,
-  path: readonly string[],
-  locations: FrontMatterLocations,
+  place: YamlPlace,
 ): Map<string, IpPrefix[]> {
   const parse = (machine: string, text: string): IpPrefix => {
-    const error = (message: string): Error => locations.errorAtValue([...path, machine], message);
+    const { error } = place.at(machine);
     const prefix = text.includes("/") ? parseIpPrefix(text) : null;
     if (prefix === null) throw error(`invalid subnet \`${text}\`: expected one such as 10.1.0.0/24`);
     if (prefix.family !== ipFamily(network))
@@ -59,10 +58,7 @@ export function parseRoutes(
   return new Map(
     Object.entries(routes).map(([machine, texts]) => {
       if (!members.includes(machine))
-        throw locations.errorAtKey(
-          [...path, machine],
-          `\`${machine}\` is not in \`peers\`${suggestion(machine, members)}`,
-        );
+        throw place.at(machine).keyError(`\`${machine}\` is not in \`peers\`${suggestion(machine, members)}`);
       return [machine, [texts].flat().map((text) => parse(machine, text))];
     }),
   );
@@ -93,15 +89,14 @@ export class RouteCheck {
   }
 
   /** Throws ScenarioError for the first route that cannot work. */
-  run(locations: FrontMatterLocations): void {
+  run(root: YamlPlace): void {
     for (const tunnel of this.tunnels) {
       const earlier = [named(tunnel.name, tunnel)];
       for (const peer of tunnel.peers)
         for (const route of peer.routes) {
           const problem =
             this.conflict(tunnel, peer, route, earlier) ?? this.unreachable(tunnel, peer, route);
-          if (problem !== null)
-            throw locations.errorAtValue(["tunnels", tunnel.name, "routes", peer.machine], problem);
+          if (problem !== null) throw root.at("tunnels", tunnel.name, "routes", peer.machine).error(problem);
           earlier.push({ ...route, label: `${textOf(route)} behind \`${peer.machine}\`` });
         }
       for (const { machine, routes } of tunnel.peers) {

@@ -15,7 +15,7 @@ import type { NodeOptions } from "../../kube/node/node.ts";
 import { NO_SERVER } from "../../userland/kubectl/kubectl.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import { type MachineSpec, nicName } from "../lab.ts";
-import type { FrontMatter, FrontMatterLocations, LabFileSyntax } from "../orchestrator.ts";
+import type { FrontMatter, LabFileSyntax, YamlPlace } from "../orchestrator.ts";
 import { MACHINE_KEY, runsKubernetes } from "./conventions.ts";
 
 const PUBLIC_IP = "public-ip";
@@ -83,14 +83,10 @@ export interface ClusterSpec {
 }
 
 /** Returns the names in the key `control-plane`. Throws ScenarioError. */
-function readMembers(
-  given: unknown,
-  nodes: readonly MachineSpec[],
-  locations: FrontMatterLocations,
-): string[] | undefined {
+function readMembers(given: unknown, nodes: readonly MachineSpec[], root: YamlPlace): string[] | undefined {
   if (given === undefined) return undefined;
   const fail = (problem: string) =>
-    locations.errorAtValue([MACHINE_KEY, CONTROL_PLANE], `\`${CONTROL_PLANE}\`: ${problem}`);
+    root.at(MACHINE_KEY, CONTROL_PLANE).error(`\`${CONTROL_PLANE}\`: ${problem}`);
   const items: unknown[] = [given].flat();
   if (items.length === 0 || items.some((item) => typeof item !== "string" && typeof item !== "number"))
     throw fail("expected the name of a node, or a list such as [n1, n2, n3]");
@@ -110,12 +106,13 @@ const BACKEND_HINTS = new Map([
 ]);
 
 /** Throws ScenarioError. */
-function readBackend(given: string | undefined, locations: FrontMatterLocations): ClusterSettings["flannel"] {
+function readBackend(given: string | undefined, root: YamlPlace): ClusterSettings["flannel"] {
   if (given === undefined || given === "vxlan" || given === "wireguard") return given;
-  throw locations.errorAtValue(
-    [MACHINE_KEY, "flannel"],
-    `\`flannel\`: expected \`vxlan\` or \`wireguard\`, found \`${given}\`${BACKEND_HINTS.get(given) ?? ""}`,
-  );
+  throw root
+    .at(MACHINE_KEY, "flannel")
+    .error(
+      `\`flannel\`: expected \`vxlan\` or \`wireguard\`, found \`${given}\`${BACKEND_HINTS.get(given) ?? ""}`,
+    );
 }
 
 /** Returns why flannel cannot start on a node, or null. */
@@ -152,11 +149,11 @@ function interfaceProblem(
 export function readCluster(
   data: FrontMatter,
   machines: readonly MachineSpec[],
-  locations: FrontMatterLocations,
+  root: YamlPlace,
 ): ClusterSpec | null {
   const given = (data[MACHINE_KEY] ?? {}) as z.infer<typeof schema>;
   const nodes = machines.filter(runsKubernetes);
-  const flannel = readBackend(given.flannel, locations);
+  const flannel = readBackend(given.flannel, root);
   const rangeOf = (key: keyof typeof RANGES): Cidr => {
     const [fallback, longest] = RANGES[key];
     const range = parseCidr(given[key] ?? fallback);
@@ -167,19 +164,21 @@ export function readCluster(
       (range.addr & ~prefixToMask(range.prefixLen)) === 0
     )
       return range;
-    throw locations.errorAtValue(
-      [MACHINE_KEY, key],
-      `\`${key}\`: expected a subnet from /8 to /${longest}, such as ${fallback}, found \`${given[key]}\``,
-    );
+    throw root
+      .at(MACHINE_KEY, key)
+      .error(
+        `\`${key}\`: expected a subnet from /8 to /${longest}, such as ${fallback}, found \`${given[key]}\``,
+      );
   };
   const [pods, services] = [rangeOf("pods"), rangeOf("services")];
   if (cidrHas(pods, services.addr) || cidrHas(services, pods.addr))
-    throw locations.errorAtKey(
-      [MACHINE_KEY, "services"],
-      `\`services\` (${cidrText(services)}) overlaps \`pods\` (${cidrText(pods)}): use separate ranges`,
-    );
+    throw root
+      .at(MACHINE_KEY, "services")
+      .keyError(
+        `\`services\` (${cidrText(services)}) overlaps \`pods\` (${cidrText(pods)}): use separate ranges`,
+      );
   const fail = ({ name }: MachineSpec, message: string) =>
-    locations.errorAtKey(["machines", name, MACHINE_KEY], message);
+    root.at("machines", name, MACHINE_KEY).keyError(message);
   const extra = nodes.at(2 ** (NODE_PREFIX_LEN - pods.prefixLen));
   if (extra !== undefined)
     throw fail(extra, `${cidrText(pods)} has no /24 left for this node: give \`pods\` a shorter prefix`);
@@ -191,7 +190,7 @@ export function readCluster(
     const problem = interfaceProblem(data, node, flannel ?? "vxlan");
     if (problem !== null) throw fail(node, problem);
   }
-  const controlPlane = readMembers(given[CONTROL_PLANE], nodes, locations);
+  const controlPlane = readMembers(given[CONTROL_PLANE], nodes, root);
   if (nodes.length === 0) return null;
   const optionsOf = ({ name, sysctl }: MachineSpec): NodeOptions => ({
     publicIp: publicIpOf(data.machines[name][MACHINE_KEY]) ?? undefined,

@@ -11,7 +11,7 @@ import { suggestion } from "../../util/suggestion.ts";
 import { withoutPrototypes } from "../../util/without-prototypes.ts";
 import type { LabPins, MachineSpec } from "../lab.ts";
 import { parseDuration } from "../live/units.ts";
-import type { FrontMatterLocations, PinProblem } from "../orchestrator.ts";
+import type { PinProblem, YamlPlace } from "../orchestrator.ts";
 import { unusedPin } from "../orchestrator-set.ts";
 import { runsDocker } from "./conventions.ts";
 
@@ -57,7 +57,6 @@ export const pinsSchema = z.strictObject({
 });
 
 export type PinsData = z.infer<typeof pinsSchema>;
-type Path = readonly (string | number)[];
 
 /** The valid keys at each path of the schema. "*" matches a user-defined name. */
 export const PIN_KEYS: Record<string, readonly string[]> = {
@@ -116,23 +115,19 @@ const UPTIME: ValueType<number> = {
 export type CheckedPins = Pins & LabPins;
 
 /** Validates the pins against the machines. Throws ScenarioError for the first invalid pin. */
-export function checkPins(
-  data: PinsData,
-  machines: readonly MachineSpec[],
-  locations: FrontMatterLocations,
-): CheckedPins {
+export function checkPins(data: PinsData, machines: readonly MachineSpec[], root: YamlPlace): CheckedPins {
   const docker = machines.filter(runsDocker);
   const names = (list: readonly MachineSpec[]) => list.map(({ name }) => name);
-  return new PinValidator(locations, names(machines), names(docker)).check(data);
+  return new PinValidator(root.at("pins"), names(machines), names(docker)).check(data);
 }
 
 class PinValidator {
-  private readonly locations: FrontMatterLocations;
+  private readonly pins: YamlPlace;
   private readonly machines: readonly string[];
   private readonly docker: readonly string[];
 
-  constructor(locations: FrontMatterLocations, machines: readonly string[], docker: readonly string[]) {
-    this.locations = locations;
+  constructor(pins: YamlPlace, machines: readonly string[], docker: readonly string[]) {
+    this.pins = pins;
     this.machines = machines;
     this.docker = docker;
   }
@@ -140,14 +135,13 @@ class PinValidator {
   check(data: PinsData): CheckedPins {
     const tasks = this.tasks(data.tasks ?? {});
     for (const [service, pin] of Object.entries(data.services ?? {}))
-      this.addresses(pin.vips ?? {}, ["pins", "services", service, "vips"]);
+      this.addresses(pin.vips ?? {}, this.pins.at("services", service, "vips"));
     const nodes = this.nodes(data.nodes ?? {});
     for (const [network, pin] of Object.entries(data.networks ?? {}))
       if (pin.subnet !== undefined && parseCidr(pin.subnet) === null)
-        throw this.locations.errorAtValue(
-          ["pins", "networks", network, "subnet"],
-          `invalid subnet \`${pin.subnet}\`: expected an IPv4 subnet such as 10.0.1.0/24`,
-        );
+        throw this.pins
+          .at("networks", network, "subnet")
+          .error(`invalid subnet \`${pin.subnet}\`: expected an IPv4 subnet such as 10.0.1.0/24`);
     const pins: Pins = {
       ...(data.tasks === undefined ? {} : { tasks }),
       ...(data.services === undefined ? {} : { services: data.services }),
@@ -171,18 +165,17 @@ class PinValidator {
   private tasks(data: NonNullable<PinsData["tasks"]>): Record<string, TaskPin> {
     const tasks: Record<string, TaskPin> = {};
     for (const [task, { id, up, ...pin }] of Object.entries(data)) {
-      const path = ["pins", "tasks", task];
+      const place = this.pins.at("tasks", task);
       if (!/^\S+\.\d+(\/([2-9]|\d\d+))?$/.test(task))
-        throw this.locations.errorAtKey(
-          path,
+        throw place.keyError(
           `invalid task name \`${task}\`: expected SERVICE.SLOT such as \`web.1\`, or \`web.1/2\` for the second task in that slot`,
         );
-      if (pin.node !== undefined) this.checkDockerMachine(pin.node, [...path, "node"], false);
-      this.addresses(pin.addresses ?? {}, [...path, "addresses"]);
+      if (pin.node !== undefined) this.checkMachine(pin.node, this.docker, place.at("node").error);
+      this.addresses(pin.addresses ?? {}, place.at("addresses"));
       tasks[task] = {
         ...(pin as TaskPin),
-        ...(id === undefined ? {} : { id: this.value(id, TASK_ID, [...path, "id"]) }),
-        ...(up === undefined ? {} : { upNs: this.value(up, DURATION, [...path, "up"]) }),
+        ...(id === undefined ? {} : { id: this.value(id, TASK_ID, place.at("id")) }),
+        ...(up === undefined ? {} : { upNs: this.value(up, DURATION, place.at("up")) }),
       };
     }
     return tasks;
@@ -191,33 +184,31 @@ class PinValidator {
   private nodes(data: NonNullable<PinsData["nodes"]>): Record<string, NodePin> {
     const nodes: Record<string, NodePin> = {};
     for (const [node, pin] of Object.entries(data)) {
-      const path = ["pins", "nodes", node];
-      this.checkMachine(node, path, true, this.machines);
-      if (pin.lb !== undefined || pin.gossip !== undefined) this.checkDockerMachine(node, path, true);
-      this.addresses(pin.lb ?? {}, [...path, "lb"]);
+      const place = this.pins.at("nodes", node);
+      this.checkMachine(
+        node,
+        pin.lb !== undefined || pin.gossip !== undefined ? this.docker : this.machines,
+        place.keyError,
+      );
+      this.addresses(pin.lb ?? {}, place.at("lb"));
       nodes[node] = {
         ...(pin.lb === undefined ? {} : { lb: pin.lb }),
-        ...(pin.uptime === undefined
-          ? {}
-          : { uptimeNs: this.value(pin.uptime, UPTIME, [...path, "uptime"]) }),
+        ...(pin.uptime === undefined ? {} : { uptimeNs: this.value(pin.uptime, UPTIME, place.at("uptime")) }),
         ...(pin.gossip === undefined
           ? {}
-          : { gossipNs: this.value(pin.gossip, DURATION, [...path, "gossip"]) }),
+          : { gossipNs: this.value(pin.gossip, DURATION, place.at("gossip")) }),
       };
     }
     return nodes;
   }
 
-  private addresses(byNetwork: Readonly<Record<string, string>>, path: Path): void {
+  private addresses(byNetwork: Readonly<Record<string, string>>, place: YamlPlace): void {
     const taken = new Map<string, string>();
     for (const [network, addr] of Object.entries(byNetwork)) {
-      this.value(addr, ADDRESS, [...path, network]);
+      this.value(addr, ADDRESS, place.at(network));
       const other = taken.get(addr);
       if (other !== undefined)
-        throw this.locations.errorAtValue(
-          [...path, network],
-          `${addr} is already pinned for network \`${other}\``,
-        );
+        throw place.at(network).error(`${addr} is already pinned for network \`${other}\``);
       taken.set(addr, network);
     }
   }
@@ -228,11 +219,8 @@ class PinValidator {
     kind: ValueType<T>,
     names: readonly string[],
   ): Record<string, PinnedPart<T>[]> {
-    for (const machine of Object.keys(data ?? {})) {
-      const path = ["pins", key, machine];
-      if (names === this.docker) this.checkDockerMachine(machine, path, true);
-      else this.checkMachine(machine, path, true, names);
-    }
+    for (const machine of Object.keys(data ?? {}))
+      this.checkMachine(machine, names, this.pins.at(key, machine).keyError);
     return this.lists(key, data, kind);
   }
 
@@ -243,54 +231,44 @@ class PinValidator {
   ): Record<string, PinnedPart<T>[]> {
     const out: Record<string, PinnedPart<T>[]> = {};
     for (const [name, value] of Object.entries(data ?? {}))
-      out[name] = this.parts(value, kind, ["pins", key, name]);
+      out[name] = this.parts(name, value, kind, this.pins.at(key, name));
     return out;
   }
 
   /** Parses a list, or a mapping from start times to lists. */
-  private parts<T>(value: unknown, kind: ValueType<T>, path: Path): PinnedPart<T>[] {
-    if (Array.isArray(value)) return [{ fromNs: 0, values: this.values(value, kind, path) }];
+  private parts<T>(name: string, value: unknown, kind: ValueType<T>, place: YamlPlace): PinnedPart<T>[] {
+    if (Array.isArray(value)) return [{ fromNs: 0, values: this.values(value, kind, place) }];
     if (typeof value !== "object" || value === null)
-      throw this.locations.errorAtValue(
-        path,
-        `\`${path.at(-1)}\`: expected a list, or a mapping from start times to lists such as { 90s: [...] }`,
+      throw place.error(
+        `\`${name}\`: expected a list, or a mapping from start times to lists such as { 90s: [...] }`,
       );
     const parts = Object.entries(value).map(([startTime, list]) => {
       const fromNs = parseDuration(/^[\d.]+$/.test(startTime) ? `${startTime}s` : startTime);
       if (fromNs === null)
-        throw this.locations.errorAtKey(
-          [...path, startTime],
-          `\`${startTime}\`: expected a time such as \`90s\``,
-        );
-      if (!Array.isArray(list))
-        throw this.locations.errorAtValue([...path, startTime], `\`${startTime}\`: expected a list`);
-      return { fromNs, values: this.values(list, kind, [...path, startTime]) };
+        throw place.at(startTime).keyError(`\`${startTime}\`: expected a time such as \`90s\``);
+      if (!Array.isArray(list)) throw place.at(startTime).error(`\`${startTime}\`: expected a list`);
+      return { fromNs, values: this.values(list, kind, place.at(startTime)) };
     });
     return parts.sort((a, b) => a.fromNs - b.fromNs);
   }
 
-  private values<T>(list: readonly unknown[], kind: ValueType<T>, path: Path): T[] {
-    return list.map((value, i) => this.value(value, kind, [...path, i]));
+  private values<T>(list: readonly unknown[], kind: ValueType<T>, place: YamlPlace): T[] {
+    return list.map((value, i) => this.value(value, kind, place.at(i)));
   }
 
-  private value<T>(value: unknown, kind: ValueType<T>, path: Path): T {
+  private value<T>(value: unknown, kind: ValueType<T>, place: YamlPlace): T {
     const parsed = kind.parse(value);
     if (parsed !== null) return parsed;
     const shown = typeof value === "object" ? JSON.stringify(value) : String(value);
-    throw this.locations.errorAtValue(path, `\`${shown}\`: expected ${kind.example}`);
+    throw place.error(`\`${shown}\`: expected ${kind.example}`);
   }
 
-  private checkDockerMachine(name: string, path: Path, atKey: boolean): void {
-    this.checkMachine(name, path, atKey, this.machines);
-    if (this.docker.includes(name)) return;
-    const message = `\`${name}\` does not run Docker: add \`docker: true\` to the machine`;
-    throw atKey ? this.locations.errorAtKey(path, message) : this.locations.errorAtValue(path, message);
-  }
-
-  private checkMachine(name: string, path: Path, atKey: boolean, names: readonly string[]): void {
-    if (names.includes(name)) return;
-    const message = `unknown machine \`${name}\`${suggestion(name, names)}`;
-    throw atKey ? this.locations.errorAtKey(path, message) : this.locations.errorAtValue(path, message);
+  /** `allowed` is either all machines, or those that run Docker. */
+  private checkMachine(name: string, allowed: readonly string[], error: YamlPlace["error"]): void {
+    if (!this.machines.includes(name))
+      throw error(`unknown machine \`${name}\`${suggestion(name, this.machines)}`);
+    if (!allowed.includes(name))
+      throw error(`\`${name}\` does not run Docker: add \`docker: true\` to the machine`);
   }
 }
 
