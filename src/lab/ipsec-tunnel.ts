@@ -38,6 +38,7 @@ import { NO_LIMITS } from "../engine/xfrm/xfrm-state.ts";
 import { udpSockets } from "../userland/net/socket-table.ts";
 import { SysError } from "../util/errors.ts";
 import type { Prng } from "../util/prng.ts";
+import { unlessThrown } from "../util/unless-thrown.ts";
 import type { MachineSpec } from "./lab.ts";
 import { directPeers, prefixesVia, type TunnelPeer, type TunnelSpec } from "./tunnel-spec.ts";
 
@@ -237,12 +238,8 @@ export class IpsecEnd {
   }
 
   private send({ local, remote, port }: Session, data: Uint8Array): void {
-    try {
-      this.sock!.reply(data, { data, saddr: remote, sport: port, daddr: local });
-    } catch (error) {
-      // A rule or a missing route has stopped it, and the next keepalive tries again.
-      if (!(error instanceof SysError)) throw error;
-    }
+    // If a rule or a missing route stops it, the next keepalive tries again.
+    unlessThrown(SysError, () => this.sock!.reply(data, { data, saddr: remote, sport: port, daddr: local }));
   }
 
   private moveToEndpoint(session: Session): void {

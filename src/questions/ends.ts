@@ -22,6 +22,7 @@ import { parseSender, senderOf } from "../lab/sender.ts";
 import { isOnInternet } from "../lab/uplink.ts";
 import { aString } from "../util/arguments.ts";
 import { EndpointError, SysError, UsageError } from "../util/errors.ts";
+import { unlessThrown } from "../util/unless-thrown.ts";
 import { aText, type Option } from "./options.ts";
 
 export type Protocol = "tcp" | "udp";
@@ -166,15 +167,12 @@ export function addressesOf(lab: Lab, from: NetNs, host: string): IpAddr[] {
 
 /** Returns an outcome for each choice that the rules and load balancers can make. No time passes. */
 export function outcomesOf({ lab, from, target }: Endpoints): readonly ReachOutcome[] {
-  const sk = new UdpSock(from);
-  try {
-    const { source } = skRouteOutput(sk, target.addr, false, target.port);
-    const service = [target.protocol === "udp" ? IPPROTO_UDP : IPPROTO_TCP, target.port] as const;
+  const service = [target.protocol === "udp" ? IPPROTO_UDP : IPPROTO_TCP, target.port] as const;
+  const outcomes = (): readonly ReachOutcome[] => {
+    const { source } = skRouteOutput(new UdpSock(from), target.addr, false, target.port);
     return tryWith(lab, [], { from: () => from, source, address: target.addr, service })?.outcomes ?? [];
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    return [];
-  }
+  };
+  return unlessThrown(SysError, outcomes, []);
 }
 
 /** Leaves out an IP family that refuses every connection at once, because programs then use the other. IPv4 is first. */

@@ -3,6 +3,7 @@
 import { constants, gunzipSync } from "node:zlib";
 import { isGzip } from "../../engine/pcap/read-capture.ts";
 import { FileError } from "../../util/file-error.ts";
+import { ignoringErrors } from "../../util/unless-thrown.ts";
 
 /** The start of a file needs this much of its compressed form, which unpacks to at most 4 MiB. */
 const START_BYTES = 4096;
@@ -24,9 +25,8 @@ export function unpacked(path: string, bytes: Uint8Array, maxMib: number): Uint8
 /** Unpacks the start of a file as far as possible. */
 export function unpackedStart(bytes: Uint8Array): Uint8Array {
   if (!isGzip(bytes)) return bytes;
-  try {
-    return gunzipSync(bytes.subarray(0, START_BYTES), { finishFlush: constants.Z_SYNC_FLUSH });
-  } catch {
-    return bytes;
-  }
+  return ignoringErrors(
+    () => gunzipSync(bytes.subarray(0, START_BYTES), { finishFlush: constants.Z_SYNC_FLUSH }),
+    bytes,
+  );
 }

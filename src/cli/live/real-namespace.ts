@@ -5,6 +5,7 @@
 import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync, readlinkSync } from "node:fs";
+import { ignoringErrors } from "../../util/unless-thrown.ts";
 import { type NamespaceSupport, TUN } from "../io/namespace-support.ts";
 import { unshareOptions } from "../io/system-programs.ts";
 
@@ -16,13 +17,8 @@ const TUN_FD = 3;
 const HOLDER_SCRIPT = `echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6; while read -r _; do exec ${TUN_FD}<>${TUN}; echo; done`;
 
 /** Returns the identity of a process's network namespace, or null if it has exited or is not ours to inspect. */
-function namespaceOf(pid: number): string | null {
-  try {
-    return readlinkSync(`/proc/${pid}/ns/net`);
-  } catch {
-    return null;
-  }
-}
+const namespaceOf = (pid: number): string | null =>
+  ignoringErrors(() => readlinkSync(`/proc/${pid}/ns/net`), null);
 
 export class RealNamespace {
   private readonly support: NamespaceSupport;
@@ -77,18 +73,12 @@ export class RealNamespace {
     const identity = this.identity;
     // Once the holder has ended, another namespace may have got the same identity.
     if (identity !== null && namespaceOf(holder.pid!) === identity)
+      // It may have exited in the meantime.
       for (const pid of readdirSync("/proc").map(Number))
-        if (pid !== holder.pid && namespaceOf(pid) === identity) killIfRunning(pid);
+        if (pid !== holder.pid && namespaceOf(pid) === identity)
+          ignoringErrors(() => process.kill(pid, "SIGKILL"));
     holder.stdin.end();
     holder.stdout.resume();
     await this.holderEnded;
-  }
-}
-
-function killIfRunning(pid: number): void {
-  try {
-    process.kill(pid, "SIGKILL");
-  } catch {
-    // It has exited in the meantime.
   }
 }

@@ -6,6 +6,7 @@
 import { appendFileSync, chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
+import { ignoringErrors } from "../../util/unless-thrown.ts";
 
 const MAX_LINES = 1000;
 const PRIVATE = 0o600;
@@ -22,15 +23,6 @@ export function historyFile(env: NodeJS.ProcessEnv, platform: NodeJS.Platform, h
   );
 }
 
-/** Ignores errors, because the prompt works without a history file. */
-function ignoreErrors<T>(action: () => T, otherwise: T): T {
-  try {
-    return action();
-  } catch {
-    return otherwise;
-  }
-}
-
 export class History {
   /** The lines of this and earlier runs, oldest first. */
   readonly lines: string[];
@@ -38,14 +30,11 @@ export class History {
 
   constructor(file: string) {
     this.file = file;
-    const text = file === "" ? "" : ignoreErrors(() => readFileSync(file, "utf8"), "");
+    const text = file === "" ? "" : ignoringErrors(() => readFileSync(file, "utf8"), "");
     const all = text.split("\n").filter((line) => line !== "");
     this.lines = all.slice(-MAX_LINES);
     if (all.length > 2 * MAX_LINES)
-      ignoreErrors(
-        () => writeFileSync(file, `${all.slice(-MAX_LINES).join("\n")}\n`, { mode: PRIVATE }),
-        undefined,
-      );
+      ignoringErrors(() => writeFileSync(file, `${all.slice(-MAX_LINES).join("\n")}\n`, { mode: PRIVATE }));
   }
 
   /** Stores a line. As in many shells, a line that starts with a space is not stored. */
@@ -53,10 +42,10 @@ export class History {
     if (line.trim() === "" || line.startsWith(" ")) return;
     this.lines.push(line);
     if (this.file === "") return;
-    ignoreErrors(() => {
+    ignoringErrors(() => {
       mkdirSync(dirname(this.file), { recursive: true, mode: 0o700 });
       appendFileSync(this.file, `${line}\n`, { mode: PRIVATE });
       chmodSync(this.file, PRIVATE);
-    }, undefined);
+    });
   }
 }

@@ -6,6 +6,7 @@ import type { ToolContext } from "../../userland/command/tool.ts";
 import { renderTemplates } from "../../userland/servers/nginx/files.ts";
 import { readsOrchestrator, staticOptions } from "../../userland/servers/traefik/options.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import { labFiles, wordsIn, workingDirectory } from "./files.ts";
 import type { FileTree } from "./sandbox.ts";
 
@@ -91,13 +92,8 @@ function launchTraefik(
   { env = new Map(), files, machine }: ToolContext,
 ): Launch | null {
   if (args[0] === "healthcheck") return { args, isControl: true };
-  try {
-    if (!readsOrchestrator(staticOptions(args, env, files))) return { args };
-  } catch (error) {
-    // The real program judges what the model cannot read.
-    if (error instanceof UsageError) return { args };
-    throw error;
-  }
+  // The real program judges what the model cannot read.
+  if (!unlessThrown(UsageError, () => readsOrchestrator(staticOptions(args, env, files)))) return { args };
   machine.kernel.noteNotModelled(
     "the API of Docker or Kubernetes for the real traefik",
     "the model runs",

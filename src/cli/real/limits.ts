@@ -1,6 +1,8 @@
 /** The limits of a sandbox on memory and processes. They need no cgroup, which an ordinary user may be unable to create. */
 import { readdirSync, readFileSync } from "node:fs";
 import { release } from "node:os";
+import { sum } from "../../util/sum.ts";
+import { ignoringErrors } from "../../util/unless-thrown.ts";
 
 const GIB = 2 ** 30;
 /** For the private memory of each process, and for the resident memory of all together. */
@@ -32,29 +34,15 @@ export function limitCommand(): string[] {
 }
 
 /** Returns "" for a process that has ended. */
-function readProc(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
-}
-
-function entriesOf(directory: string): string[] {
-  try {
-    return readdirSync(directory);
-  } catch {
-    return [];
-  }
-}
+export const readProc = (path: string): string => ignoringErrors(() => readFileSync(path, "utf8"), "");
 
 /** Reports whether the processes of a sandbox have too much memory together. `initPid` is the host's PID of its init. */
 export function exceedsMemory(initPid: number): boolean {
   const proc = `/proc/${initPid}/root/proc`;
-  const sizesKib = entriesOf(proc)
+  const sizesKib = ignoringErrors(() => readdirSync(proc), [])
     .filter((name) => /^\d+$/.test(name))
     .flatMap((pid) => [
       ...readProc(`${proc}/${pid}/status`).matchAll(/^(?:RssAnon|RssShmem|VmSwap):\s+(\d+)/gm),
     ]);
-  return sizesKib.reduce((sum, [, kib]) => sum + Number(kib) * 1024, 0) > MEMORY_GIB * GIB;
+  return sum(sizesKib, ([, kib]) => Number(kib) * 1024) > MEMORY_GIB * GIB;
 }

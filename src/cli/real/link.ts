@@ -1,11 +1,10 @@
 /** Joins an emulated namespace to a real one at the transport layer. Routing and netfilter stay emulated. */
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
-import { EMPTY_ROUTE_QUERY, routeGet } from "../../engine/ctl/route-get.ts";
 import { inDevOf } from "../../engine/ipv4/in-device.ts";
 import { OutsideStack } from "../../engine/socket/outside-stack.ts";
 import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
-import { SysError } from "../../util/errors.ts";
+import { routeTo } from "../../lab/network/underlay.ts";
 import { DEVICE, type TunNamespace } from "./namespace.ts";
 
 const MAX_PACKET_BYTES = 65_536;
@@ -29,13 +28,10 @@ function routesOf(ns: NetNs): Map<string, string> {
   const routes = new Map<string, string>();
   for (const { dst: prefix, prefixLen } of routeDump(ns)) {
     const daddr = prefixLen === 0 ? REMOTE : prefixLen === 32 ? prefix : prefix + 1;
-    try {
-      const { dst, source } = routeGet(ns, { ...EMPTY_ROUTE_QUERY, daddr });
-      const mtu = Math.min(dst.dev.mtu, MAX_MTU);
-      routes.set(formatCidr(prefix, prefixLen), `src ${formatIp4(source)} mtu ${mtu}`);
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-    }
+    const route = routeTo(ns, daddr);
+    if (route === null) continue;
+    const mtu = Math.min(route.dst.dev.mtu, MAX_MTU);
+    routes.set(formatCidr(prefix, prefixLen), `src ${formatIp4(route.source)} mtu ${mtu}`);
   }
   return routes;
 }

@@ -2,9 +2,9 @@
  * A real network namespace whose only link is a TUN device. A shell of our own holds and configures it. That shell gets
  * only numbers from a lab, and ends when its input closes.
  */
-import { readFileSync } from "node:fs";
 import { type NamespaceSupport, TUN } from "../io/namespace-support.ts";
 import { unshareOptions } from "../io/system-programs.ts";
+import { readProc } from "./limits.ts";
 import { quoted, Shell } from "./shell.ts";
 
 export const DEVICE = "lab0";
@@ -73,8 +73,9 @@ export class TunNamespace {
 
   /** Returns the number of TCP and UDP sockets. */
   socketCount(): number {
+    // A kernel without IPv6 lacks the second file.
     const counts = ["sockstat", "sockstat6"].flatMap((name) => [
-      ...this.readNet(name).matchAll(/^(?:TCP|UDP)6?: inuse (\d+)/gm),
+      ...readProc(`/proc/${this.holder.pid}/net/${name}`).matchAll(/^(?:TCP|UDP)6?: inuse (\d+)/gm),
     ]);
     return counts.reduce((sum, [, count]) => sum + Number(count), 0);
   }
@@ -82,14 +83,5 @@ export class TunNamespace {
   close(): void {
     this.support.linux.close(this.fd);
     this.holder.close();
-  }
-
-  private readNet(name: string): string {
-    try {
-      return readFileSync(`/proc/${this.holder.pid}/net/${name}`, "utf8");
-    } catch {
-      // The kernel has no IPv6.
-      return "";
-    }
   }
 }

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { runKey, type SweepResult, type SweepRun } from "../../questions/sweep/result.ts";
 import { UsageError } from "../../util/errors.ts";
+import { ignoringErrors } from "../../util/unless-thrown.ts";
 import { appendFile, readOwnOutput, writeFile } from "../io/files.ts";
 import { buildVersion, digest } from "./executor.ts";
 import type { FinishedRun } from "./runner.ts";
@@ -20,16 +21,12 @@ interface Entry extends SweepResult {
 }
 
 function parseEntry(line: string): Entry | null {
-  try {
-    const entry = JSON.parse(line);
-    return typeof entry?.version === "number" &&
-      typeof entry.parameters === "object" &&
-      entry.parameters !== null
-      ? entry
-      : null;
-  } catch {
-    return null;
-  }
+  const entry = ignoringErrors(() => JSON.parse(line));
+  return typeof entry?.version === "number" &&
+    typeof entry.parameters === "object" &&
+    entry.parameters !== null
+    ? entry
+    : null;
 }
 
 export class ResultLog {

@@ -2,6 +2,7 @@
 import type { SweepResult, SweepRun } from "../../questions/sweep/result.ts";
 import type { SweepInput } from "../../questions/sweep/run-job.ts";
 import { SysError } from "../../util/errors.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import { digest, type Executor } from "./executor.ts";
 
 /** A result, with a hash of each file that it tried to read, even if that did not exist. */
@@ -61,14 +62,11 @@ export class Runner {
   }
 
   private contentsOf(name: string): Contents {
-    if (!this.known.has(name)) {
-      try {
-        this.known.set(name, this.read(name));
-      } catch (error) {
-        if (!(error instanceof SysError)) throw error;
-        this.known.set(name, false);
-      }
-    }
+    if (!this.known.has(name))
+      this.known.set(
+        name,
+        unlessThrown(SysError, () => this.read(name), false as const),
+      );
     return this.known.get(name)!;
   }
 }

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../util/errors.ts";
+import { ignoringErrors } from "../../util/unless-thrown.ts";
 import { readOwnOutput, writeFileWithParents } from "../io/files.ts";
 
 /** `{ version, files: { PATH: SHA-256 } }` */
@@ -19,12 +20,9 @@ const refusal = (path: string): UsageError =>
 
 function readManifest(path: string): Readonly<Record<string, unknown>> {
   const text = readOwnOutput(path);
-  try {
-    const { version, files } = JSON.parse(text);
-    if (version === MANIFEST_VERSION && typeof files["index.html"] === "string") return files;
-  } catch {
-    // The file is the user's own.
-  }
+  const { version, files } = ignoringErrors(() => JSON.parse(text)) ?? {};
+  if (version === MANIFEST_VERSION && typeof files?.["index.html"] === "string") return files;
+  // The file is the user's own.
   throw refusal(path);
 }
 

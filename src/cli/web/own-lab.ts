@@ -9,6 +9,7 @@ import type { LabFileCommand } from "../../lab/file/parse.ts";
 import { LabSecrets } from "../../lab/file/secrets.ts";
 import { SysError, UsageError } from "../../util/errors.ts";
 import { plainText } from "../../util/plain-text.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import type { GalleryLab } from "../../web/site.ts";
 import { newWork } from "../../web/work.ts";
 import { labReaders, readLabText } from "../io/files.ts";
@@ -39,7 +40,7 @@ function readNamed(text: string, directory: string, read: FileReader, seen = new
   const isFile = (name: string): boolean => {
     if (name === "" || name.startsWith("/") || name.endsWith("/")) return false;
     const path = posix.join(directory, name);
-    const content = readInside(read, path);
+    const content = unlessThrown(SysError, () => read(path), null);
     if (content !== null && STACK_FILE.test(path) && !seen.has(path))
       readNamed(content, posix.dirname(path), read, seen.add(path));
     return content !== null;
@@ -47,16 +48,6 @@ function readNamed(text: string, directory: string, read: FileReader, seen = new
   for (const [quoted] of text.matchAll(WORD)) {
     const word = quoted.replace(QUOTING, "$1$2$3");
     if (!isFile(word)) for (const part of word.split(SEPARATOR)) isFile(part);
-  }
-}
-
-/** Returns null for a path that is not a file in the lab's directory. */
-function readInside(read: FileReader, path: string): string | null {
-  try {
-    return read(path);
-  } catch (error) {
-    if (error instanceof SysError) return null;
-    throw error;
   }
 }
 

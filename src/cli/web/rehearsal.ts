@@ -4,6 +4,7 @@ import { PLACEHOLDER } from "../../generate/allowlist/placeholders.ts";
 import type { LoadedLabFile } from "../../lab/file/load.ts";
 import type { LabFileCommand } from "../../lab/file/parse.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
+import { ignoringErrors } from "../../util/unless-thrown.ts";
 
 export const REHEARSAL_MS = 10_000;
 /** A status line, or a status that curl prints alone. */
@@ -57,11 +58,7 @@ export function rehearse(
       outcomes.push(lastOutcome(run));
     }
   };
-  try {
-    // Only `vm` can interrupt a loop that never waits.
-    runInNewContext("runAll()", { runAll }, { timeout: timeoutMs });
-  } catch {
-    // The site shows the error when it runs the same command.
-  }
+  // Only `vm` can interrupt a loop that never waits. The site shows an error when it runs the same command.
+  ignoringErrors(() => runInNewContext("runAll()", { runAll }, { timeout: timeoutMs }));
   return outcomes;
 }

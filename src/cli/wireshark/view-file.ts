@@ -9,6 +9,7 @@ import { PACKETS_BY_LEG } from "../../engine/trace/path-frames.ts";
 import { tunnelPortsInComment } from "../../engine/trace/tunnel-keys.ts";
 import { ETH_HLEN, ETH_P_IPV6, ethType } from "../../engine/wire/ethernet.ts";
 import { UsageError } from "../../util/errors.ts";
+import { ignoringErrors } from "../../util/unless-thrown.ts";
 import { type CaptureStart, readCaptureStart } from "../capture/capture-input.ts";
 import { ESP_KEYS_FILE, HTTPS_FILE, MANAGERS_FILE, PATH_FILE } from "../capture/pcapng-files.ts";
 import { readText } from "../io/files.ts";
@@ -43,16 +44,11 @@ const MAX_LISTED = 10;
 const MAX_DEPTH = 2;
 
 function capturesIn(directory: string, depth: number): string[] {
-  try {
-    return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
-      const path = join(directory, entry.name);
-      if (entry.isDirectory()) return depth < MAX_DEPTH ? capturesIn(path, depth + 1) : [];
-      return /\.(pcapng|p?cap)(\.gz)?$/.test(path) ? [path] : [];
-    });
-  } catch {
-    // A directory that the user cannot read has nothing to offer.
-    return [];
-  }
+  return ignoringErrors(() => readdirSync(directory, { withFileTypes: true }), []).flatMap((entry) => {
+    const path = join(directory, entry.name);
+    if (entry.isDirectory()) return depth < MAX_DEPTH ? capturesIn(path, depth + 1) : [];
+    return /\.(pcapng|p?cap)(\.gz)?$/.test(path) ? [path] : [];
+  });
 }
 
 /** Lists the paths and then the other pcapng files first, because they have dozens of plain files beside them. */

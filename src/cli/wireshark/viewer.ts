@@ -7,6 +7,7 @@ import { constants as osConstants, tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { UsageError } from "../../util/errors.ts";
 import { withFileErrors } from "../../util/file-error.ts";
+import { ignoringErrors } from "../../util/unless-thrown.ts";
 import { BAD_INPUT } from "../failure.ts";
 import { handleSignals } from "../signals.ts";
 import { temporaryPath } from "../temporary-files.js";
@@ -15,15 +16,6 @@ import { type CaptureTraits, PROFILE_NAME, profileFiles, WINDOW_SETTINGS } from 
 /** The installers for macOS and Windows do not add these directories to PATH. */
 const INSTALL_DIRECTORIES = ["/Applications/Wireshark.app/Contents/MacOS", "C:\\Program Files\\Wireshark"];
 
-function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return true;
-  } catch {
-    return false;
-  }
-}
-
 /** Returns the path of `wireshark` or `tshark`. Throws UsageError if it is not installed. */
 export function findViewer(name: string): string {
   const file = process.platform === "win32" ? `${name}.exe` : name;
@@ -31,7 +23,7 @@ export function findViewer(name: string): string {
   const found = directories
     .filter((one) => one !== "")
     .map((one) => join(one, file))
-    .find(isExecutable);
+    .find((path) => ignoringErrors(() => accessSync(path, constants.X_OK), false) !== false);
   if (found !== undefined) return found;
   const advice = [
     `${name} is not installed, or is not in PATH. To get it:`,

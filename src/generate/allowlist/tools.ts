@@ -6,6 +6,7 @@ import type { ToolContext } from "../../userland/command/tool.ts";
 import { ADDRESS_TYPES } from "../../userland/net/socat/address.ts";
 import { TOOLS } from "../../userland/registry.ts";
 import { NotModelledError, SysError, UsageError } from "../../util/errors.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import { PLACEHOLDER, type Placeholders } from "./placeholders.ts";
 import { allowedRequest } from "./requests.ts";
 import { ADDRESS, allowedRoute, anyOf, QUANTITY, shapeOf } from "./values.ts";
@@ -47,12 +48,8 @@ function scratchContext(): ToolContext {
 function parsed(program: string, args: readonly string[]): unknown {
   scratch ??= scratchContext();
   const argv = args.map((word) => shapeOf(word).replace(VARIABLE, "2"));
-  try {
-    return TOOLS.get(program)?.parse(argv, scratch) ?? null;
-  } catch (error) {
-    if ([UsageError, NotModelledError, SysError].some((type) => error instanceof type)) return null;
-    throw error;
-  }
+  const parse = () => TOOLS.get(program)?.parse(argv, scratch);
+  return unlessThrown([UsageError, NotModelledError, SysError], parse) ?? null;
 }
 
 const isNumeric = (value: string): boolean =>

@@ -8,6 +8,7 @@ import {
   type PropertyInstruction,
 } from "dockerfile-ast";
 import { portOf } from "../../lab/declared/settings.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 
 /** An instruction that can change files. `directory` is the working directory. */
 export type BuildStep = { readonly line: number; readonly directory: string } & (
@@ -47,13 +48,8 @@ export const withVariables = (text: string, values: ReadonlyMap<string, string>)
 
 /** Returns null unless the arguments are a JSON array. dockerfile-ast would drop the spaces in its strings. */
 function listedWords(instruction: Instruction): string[] | null {
-  try {
-    const listed: unknown = JSON.parse(writtenWords(instruction).join(" "));
-    return Array.isArray(listed) ? listed.map(String) : null;
-  } catch (error) {
-    if (error instanceof SyntaxError) return null;
-    throw error;
-  }
+  const listed: unknown = unlessThrown(SyntaxError, () => JSON.parse(writtenWords(instruction).join(" ")));
+  return Array.isArray(listed) ? listed.map(String) : null;
 }
 
 const writtenWords = (instruction: Instruction): string[] =>

@@ -4,6 +4,7 @@
  */
 import type { FileReader } from "../../host/fs/machine-files.ts";
 import { ScenarioError, SysError } from "../../util/errors.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import { type LoadedLabFile, loadLabFile } from "./load.ts";
 import { LabFileRun } from "./run.ts";
 
@@ -25,11 +26,7 @@ export function withScripts(command: string, read: FileReader): string[] {
   const texts = new Set([command]);
   for (const text of texts)
     for (const name of text.match(SCRIPT_NAME) ?? [])
-      try {
-        texts.add(read(name.replace(/^\.\//, "")) ?? "");
-      } catch (error) {
-        if (!(error instanceof SysError)) throw error;
-      }
+      texts.add(unlessThrown(SysError, () => read(name.replace(/^\.\//, ""))) ?? "");
   return [...texts];
 }
 
@@ -54,14 +51,12 @@ export function loadWithGivenKeys(...args: Parameters<typeof loadLabFile>): Load
   const length = trialLength(loaded);
   if (length === 0) return loaded;
   let given: readonly Uint8Array[] = [];
-  try {
+  // The real run reports the error at its place.
+  unlessThrown(ScenarioError, () => {
     const run = new LabFileRun(loaded, { traces: false, recordRun: false });
     given = run.live.lab.sim.keys.given;
     while (run.results.length < length && !run.isFinished) run.runNext();
-  } catch (error) {
-    // The real run reports the error at its place.
-    if (!(error instanceof ScenarioError)) throw error;
-  }
+  });
   const [file, text, seed, readFile, readAdjacent, overrides] = args;
   return loadLabFile(file, text, seed, readFile, readAdjacent, overrides, given);
 }

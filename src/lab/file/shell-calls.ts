@@ -3,6 +3,7 @@
 import { SEC } from "../../engine/sim/sim.ts";
 import { commandLabel } from "../../userland/shell/syntax/command-label.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import { isHarmlessFailure } from "../live/failed-step.ts";
 import type { LiveLab } from "../live/live-lab.ts";
 import type { ShellResult } from "../live/results.ts";
@@ -101,23 +102,11 @@ export function withCommands(loaded: LoadedLabFile, commands: readonly LabFileCo
   return { ...loaded, labFile: { ...labFile, commands: [...commands] }, spec: { ...spec, machines } };
 }
 
-function resultOf(
-  live: LiveLab,
-  { machine, text }: LabFileCommand,
-  { netns }: ShellCall,
-): ShellResult | null {
-  try {
-    return live.shell(machine, text, netns);
-  } catch (error) {
-    if (!(error instanceof UsageError || error instanceof NotModelledError)) throw error;
-    return null;
-  }
-}
-
 /** Repeats a call in a fresh run. If it ends differently, all answers about that run are undecided. */
 export function repeatCall(live: LiveLab, command: LabFileCommand, call: ShellCall): ShellResult {
   live.lab.wait(call.pauseNs);
-  const result = resultOf(live, command, call);
+  const shell = (): ShellResult => live.shell(command.machine, command.text, call.netns);
+  const result = unlessThrown([UsageError, NotModelledError], shell, null);
   // The console only fails differently for a capture that the program has started itself.
   if (command.machine !== "lab" && (result !== null && hasWorked(result)) !== call.hasWorked) {
     const what = `\`${commandLabel(command.text)}\` on ${command.machine} ends differently in a fresh run`;

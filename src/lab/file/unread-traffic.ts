@@ -3,6 +3,7 @@
  * messages that are already in flight, so a reader that this file misses costs a second run.
  */
 import { SysError } from "../../util/errors.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import { withScripts } from "./given-keys.ts";
 import type { LoadedLabFile } from "./load.ts";
 
@@ -13,14 +14,8 @@ const FILE_NAME = /(?<=(?:<|\bcat|\bsource|-restore|\s-[cfv]|--compose-file|--fi
 
 /** Reports whether a command has a file beside the lab as its input, which may have rules or name further files. */
 function namesFile(text: string, { readAdjacent }: LoadedLabFile): boolean {
-  try {
-    return (text.match(FILE_NAME) ?? []).some(
-      (name) => (readAdjacent(name) ?? readAdjacent(`${name}/`)) !== null,
-    );
-  } catch (error) {
-    if (error instanceof SysError) return true;
-    throw error;
-  }
+  const exists = (name: string): boolean => (readAdjacent(name) ?? readAdjacent(`${name}/`)) !== null;
+  return (text.match(FILE_NAME) ?? []).some((name) => unlessThrown(SysError, () => exists(name), true));
 }
 
 /**

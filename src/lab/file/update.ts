@@ -1,6 +1,7 @@
 /** Implements `--update`, which replaces mismatched expected output with the actual output. */
 
 import { ScenarioError } from "../../util/errors.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import { updatedLines } from "./alignment.ts";
 import type { CommandResult } from "./command-result.ts";
 import { ANY_LINES } from "./expectation.ts";
@@ -73,16 +74,11 @@ function readsBack(
   original: readonly LabFileCommand[],
   updates: readonly Update[],
 ): boolean {
-  let commands: readonly LabFileCommand[];
-  try {
-    ({ commands } = parseLabFile(new SourceText(source.file, updatedText(source, updates))));
-  } catch (error) {
-    if (error instanceof ScenarioError) return false;
-    throw error;
-  }
+  const parse = () => parseLabFile(new SourceText(source.file, updatedText(source, updates)));
+  const commands = unlessThrown(ScenarioError, parse)?.commands;
   const byLine = new Map(updates.map((update) => [update.command.line, update]));
   return (
-    commands.length === original.length &&
+    commands?.length === original.length &&
     original.every(({ line, text, expected }, i) => {
       const lines = byLine.get(line)?.lines ?? expected;
       return (

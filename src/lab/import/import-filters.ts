@@ -6,6 +6,7 @@ import { ALWAYS, type NetemChange } from "../../engine/sched/netem.ts";
 import { ROOT } from "../../engine/sched/qdisc.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { FAMILIES } from "../../engine/wire/ip-number.ts";
+import { ignoringErrors } from "../../util/unless-thrown.ts";
 import { importLegacyFilters } from "./import-legacy-filters.ts";
 import { type ImportedNs, lineOf } from "./imported-ns.ts";
 import { isBondSlave, kindOf } from "./link-json.ts";
@@ -16,11 +17,7 @@ type AddFilter = (device: string, side: DeviceSide, line: number, name: string) 
 
 /** Returns null for anything else, because some releases of these tools print text or invalid JSON. */
 export function listOf<T>(text: string | undefined, schema: z.ZodType<T>): T[] | null {
-  try {
-    return z.array(schema).parse(JSON.parse(text?.trim() || "[]"));
-  } catch {
-    return null;
-  }
+  return ignoringErrors(() => z.array(schema).parse(JSON.parse(text?.trim() || "[]")), null);
 }
 
 const control = z.object({ type: z.string() }).optional();

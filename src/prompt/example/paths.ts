@@ -14,7 +14,8 @@ import { senderOf } from "../../lab/sender.ts";
 import { publishedTargets } from "../../questions/bench/defaults.ts";
 import { addressesOf, outcomesOf, type Protocol, type Target, targetText } from "../../questions/ends.ts";
 import { UsageError } from "../../util/errors.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import {
   hasServer,
   isContainer,
@@ -56,14 +57,7 @@ export interface ExamplePath {
 }
 
 /** Returns null if `attempt` throws UsageError. */
-export function unlessRejected<T>(attempt: () => T): T | null {
-  try {
-    return attempt();
-  } catch (error) {
-    if (error instanceof UsageError) return null;
-    throw error;
-  }
-}
+export const unlessRejected = <T>(attempt: () => T): T | null => unlessThrown(UsageError, attempt, null);
 
 const owns = (ns: NetNs, { addr }: Target): boolean => addressesIn(ns).some((own) => own.addr === addr);
 
@@ -91,8 +85,7 @@ function discoveredTargets(lab: Lab, from: NetNs, addr: number | undefined): Tar
 }
 
 const bestTargets = (targets: readonly Target[]): Target[] =>
-  groupBy(targets, targetText)
-    .map(([first]) => first)
+  distinct(targets, targetText)
     .sort((a, b) => Number(SYSTEM_PORTS.includes(a.port)) - Number(SYSTEM_PORTS.includes(b.port)))
     .slice(0, MAX_TARGETS);
 

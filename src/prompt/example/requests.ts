@@ -3,7 +3,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { formatIp, formatIpPort } from "../../engine/wire/ip-address.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import { type OwnRequest, SYSTEM_PORTS } from "./candidates.ts";
 import type { ExamplePath } from "./paths.ts";
 
@@ -39,9 +39,7 @@ export function workingPage(
   });
   const pages = [
     ...["http", "https"].map((scheme) => ({ url: `${scheme}://${server}/`, host })),
-    ...groupBy(own, curlCommand)
-      .slice(0, MAX_OWN_PAGES)
-      .map(([first]) => first),
+    ...distinct(own, curlCommand).slice(0, MAX_OWN_PAGES),
   ];
   return pages.find((page) => statusAt(live, from, curlCommand(page)) === 0);
 }

@@ -10,6 +10,7 @@ import { namespaceOf } from "../../lab/network/underlay.ts";
 import { withVisits } from "../../lab/rules/visits.ts";
 import { steadyLink, withContainersKept, withLinks } from "../../search/exchange/conditions.ts";
 import { groupBy } from "../../util/group-by.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import { type Destination, resolve, type Target } from "../ends.ts";
 import type { Explanation, Request } from "../explain/types.ts";
 import { discover } from "./discovery.ts";
@@ -58,13 +59,8 @@ function probed<T>(
   if (from === undefined) return [];
   const { targets } = resolve(live, from, server);
   const observe = (prober: Prober): readonly T[] => {
-    try {
-      return experiment(prober);
-    } catch (error) {
-      // An experiment that cannot end has observed nothing.
-      if (error instanceof BusyError || error instanceof Unfinished) return [];
-      throw error;
-    }
+    // An experiment that cannot end has observed nothing.
+    return unlessThrown([BusyError, Unfinished], () => experiment(prober), []);
   };
   return withVisits(live.lab, () => inEachFamily(live.lab, from, targets, observe));
 }

@@ -1,4 +1,6 @@
 /** Packs work into the fragment of a URL, as JSON in DEFLATE (RFC 1951) in base64url (RFC 4648). */
+
+import { toBase64 } from "../../util/base64.ts";
 import { parseWork, type Work } from "../work.ts";
 
 /** The limits on the fragment and on its JSON. A few kilobytes of DEFLATE can expand to many megabytes. */
@@ -32,8 +34,7 @@ export async function packWork(work: Work): Promise<string> {
   const json = new TextEncoder().encode(JSON.stringify(work));
   if (json.length > MAX_WORK_BYTES) throw new RangeError(TOO_LARGE);
   const bytes = await transform(json, new CompressionStream("deflate-raw"), (MAX_LINK_CHARS * 3) / 4);
-  const base64 = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
-  return base64.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+  return toBase64(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 }
 
 /** Unpacks untrusted text. Throws an Error with a message for the user. */

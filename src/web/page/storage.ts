@@ -1,4 +1,6 @@
 /** Keeps the user's work in the browser's local storage, by lab ID. */
+
+import { ignoringErrors } from "../../util/unless-thrown.ts";
 import { newWork, parseWork, type Work } from "../work.ts";
 
 const WORK = "meshwire.work.";
@@ -6,13 +8,8 @@ const WORK = "meshwire.work.";
 const DRAFT = "meshwire.draft.";
 
 /** Returns null if the browser forbids storage, or the storage is full. */
-function withStorage<T>(action: (storage: Storage) => T): T | null {
-  try {
-    return action(localStorage);
-  } catch {
-    return null;
-  }
-}
+const withStorage = <T>(action: (storage: Storage) => T): T | null =>
+  ignoringErrors(() => action(localStorage), null);
 
 const read = (key: string): string | null => withStorage((storage) => storage.getItem(key));
 
