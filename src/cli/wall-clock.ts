@@ -13,3 +13,7 @@ export const NODE_WALL_CLOCK: WallClock = {
     return () => clearTimeout(timeout);
   },
 };
+const NEVER_CHANGED = new Int32Array(new SharedArrayBuffer(4));
+
+/** Sleeps without returning to the event loop. */
+export const blockFor = (ms: number): void => void Atomics.wait(NEVER_CHANGED, 0, 0, ms);

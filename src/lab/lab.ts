@@ -122,6 +122,17 @@ export interface MachineSpec {
   readonly hasCommands?: boolean;
 }
 
+/** Returns a machine that no lab file declares. It has no NICs. */
+export const inventedMachine = (name: string): MachineSpec => ({
+  name,
+  nics: [],
+  isInvented: true,
+  forward: false,
+  nameservers: [],
+  gateway: null,
+  sysctl: [],
+});
+
 /** A release of an orchestrator, with the kernel and the programs that all machines of the lab then have. */
 export interface LabProfile {
   readonly name: string;
@@ -367,15 +378,7 @@ export class Lab extends EmulatedNetwork {
 
   /** Adds a machine without a NIC, for an experiment that restores `spec` and the machines afterwards. */
   addStandIn(name: string): Machine {
-    const spec = {
-      name,
-      nics: [],
-      isInvented: true,
-      forward: false,
-      nameservers: [],
-      gateway: null,
-      sysctl: [],
-    };
+    const spec = inventedMachine(name);
     Object.assign(this, { spec: { ...this.spec, machines: [...this.spec.machines, spec] } });
     this.machines.set(name, this.build(spec));
     return this.machine(name);

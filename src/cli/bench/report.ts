@@ -2,7 +2,9 @@
 
 import { type DropCount, lossText } from "../../questions/bench/delivery.ts";
 import type { Protocol } from "../../questions/ends.ts";
+import { indexBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
+import { sum } from "../../util/sum.ts";
 import { wrap } from "../../util/wrap.ts";
 import type { CacheUse } from "./cache-use.ts";
 import type { BenchResult } from "./measure.ts";
@@ -16,11 +18,12 @@ const count = (value: number): string => Math.round(value).toLocaleString("en-US
 const percent = (part: number, total: number): string => `${((100 * part) / total).toFixed(0)}%`.padStart(7);
 
 function profileLines(shares: readonly PlaceTime[]): string[] {
-  const total = shares.reduce((sum, { ns }) => sum + ns, 0);
-  const namespaces = [...new Set(shares.map(({ namespace }) => namespace))].map((namespace) => {
-    const parts = shares.filter((share) => share.namespace === namespace);
-    return { namespace, parts, ns: parts.reduce((sum, { ns }) => sum + ns, 0) };
-  });
+  const total = sum(shares, ({ ns }) => ns);
+  const namespaces = [...indexBy(shares, ({ namespace }) => namespace)].map(([namespace, parts]) => ({
+    namespace,
+    parts,
+    ns: sum(parts, ({ ns }) => ns),
+  }));
   const line = (name: string, ns: number): string => `  ${name.padEnd(44)}${percent(ns, total)}`;
   return namespaces
     .filter(({ ns }) => ns >= MIN_FRACTION * total)
@@ -36,7 +39,7 @@ function profileLines(shares: readonly PlaceTime[]): string[] {
 
 /** Returns one entry per drop reason, with its percentage of the traced drops. */
 function reasonLines(losses: readonly DropCount[]): string[] {
-  const traced = losses.reduce((sum, loss) => sum + loss.count, 0);
+  const traced = sum(losses, (loss) => loss.count);
   return losses.map((loss) => wrap(`${percent(loss.count, traced)}  ${lossText(loss)}`, " ".repeat(9)));
 }
 

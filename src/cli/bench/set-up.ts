@@ -7,6 +7,7 @@ import { checkUnderLoad, UNDER_LOAD_OPTIONS } from "../../questions/bench/load-p
 import { BENCH, benchEnds, clientsIn } from "../../questions/bench/question.ts";
 import type { Endpoints } from "../../questions/ends.ts";
 import { clientOf, failEndpoint, failUsage } from "../../questions/ends.ts";
+import type { Given } from "../../questions/options.ts";
 import { checkOptions } from "../../questions/options.ts";
 import { setUpText, sharedText, variedNames } from "../../questions/set-ups.ts";
 import { startLab } from "../../questions/start.ts";
@@ -19,18 +20,12 @@ import { readLabFile } from "../io/files.ts";
 import type { TaskTerminal } from "../launch/task.ts";
 import { type SkipCiphers, skippingCiphers } from "../skip-ciphers.ts";
 
-export type SetUpFlags = SampleFlags & {
-  readonly from?: string;
-  readonly to?: string;
-  readonly set?: Readonly<Record<string, string>>;
-  readonly captureCost?: boolean;
-  readonly streams?: number;
-  readonly direction?: string;
-  readonly rate?: number;
-  readonly duration?: string;
-  readonly minGoodput?: string;
-  readonly maxP99?: string;
-};
+export type SetUpFlags = SampleFlags &
+  Given & {
+    readonly from?: string;
+    readonly set?: Readonly<Record<string, string>>;
+    readonly captureCost?: boolean;
+  };
 
 export interface SetUp {
   readonly file: string;

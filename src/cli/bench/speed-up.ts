@@ -13,7 +13,6 @@ import { Netem } from "../../engine/sched/netem.ts";
 import type { Qdisc } from "../../engine/sched/qdisc.ts";
 import { Tbf } from "../../engine/sched/tbf.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { devicesOf } from "../../questions/conditions/links.ts";
 
 /** A slower link holds a batch for so long that control traffic times out. */
 const MIN_BITS_PER_SECOND = 10e6;
@@ -46,7 +45,7 @@ function liftLimit(qdisc: Qdisc): void {
 
 /** Lets whole batches pass, at the pace of the slowest link. Losses at random and by rules remain. */
 export function liftShapers(lab: Lab): void {
-  for (const qdisc of devicesOf(lab).flatMap((dev) => qdiscsOf(dev))) liftLimit(qdisc);
+  for (const qdisc of lab.devices().flatMap((dev) => qdiscsOf(dev))) liftLimit(qdisc);
   for (const { options } of lab.segments.values())
     options.queueBytes = Math.max(options.queueBytes, SEGMENT_DEFAULTS.queueBytes);
 }

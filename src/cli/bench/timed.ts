@@ -17,7 +17,7 @@ import { endpointsOf, type SetUp, withSetUp } from "./set-up.ts";
 
 export const ROUND_NS = 15 * MS;
 
-/** Shows only the progress of a set-up. Its notes have been printed by its first run. */
+/** Shows only the progress of a set-up. Its notes are dropped, because they were printed with the exact figures. */
 const quietly = (terminal: Terminal, index: number, count: number): TaskTerminal => ({
   err() {},
   progress: jobProgress(terminal, index, count),

@@ -1,6 +1,7 @@
 /** Defines the options that accompany `--captures`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { DEFAULT_SNAPLEN } from "../../engine/pcap/frame.ts";
+import { flagOf } from "../../questions/options.ts";
 
 function parseSnaplen(text: string): number | "auto" {
   if (text === "auto") return text;
@@ -8,21 +9,6 @@ function parseSnaplen(text: string): number | "auto" {
     throw new InvalidArgumentError(`Expected an integer from 0 to ${DEFAULT_SNAPLEN}, or auto.`);
   return Number(text);
 }
-
-export const captureFormatOption = (): Option =>
-  new Option(
-    "--capture-format <name>",
-    "write all files (pcapng), or only the plain file of each interface (pcap, faster)",
-  ).choices(["pcapng", "pcap"]);
-
-export const captureFilterOption = (): Option =>
-  new Option("--capture-filter <expr>", "write only the frames that match a tcpdump filter");
-
-export const snaplenOption = (): Option =>
-  new Option(
-    "--snaplen <bytes>",
-    "write only the first bytes of each frame; auto writes the payload of a long connection only once",
-  ).argParser(parseSnaplen);
 
 /** Rejects `--captures -`, and `--snaplen auto` if no file would have the payload. */
 export function requirePayloadFile(command: Command): void {
@@ -37,19 +23,29 @@ export function requirePayloadFile(command: Command): void {
 }
 
 /** A `preAction` hook that rejects these options without `--captures`. */
-export function requireCaptures(command: Command): void {
+function requireCaptures(command: Command): void {
   requirePayloadFile(command);
   if (command.getOptionValue("captures") !== undefined) return;
-  for (const option of [captureFormatOption(), captureFilterOption(), snaplenOption()])
-    if (command.getOptionValue(option.attributeName()) !== undefined)
-      command.error(`${option.long} needs --captures DIR`);
+  for (const key of ["captureFormat", "captureFilter", "snaplen"])
+    if (command.getOptionValue(key) !== undefined) command.error(`${flagOf(key)} needs --captures DIR`);
 }
 
-/** Adds `--captures` and these options to a question. */
-export const addSampleOptions = (command: Command): Command =>
+/** Adds the options that shape the files of `--captures`. */
+export const addCaptureOptions = (
+  command: Command,
+  check: (command: Command) => void = requireCaptures,
+): Command =>
   command
-    .option("--captures <dir>", "write captures of the traffic behind the answer")
-    .addOption(captureFormatOption())
-    .addOption(captureFilterOption())
-    .addOption(snaplenOption())
-    .hook("preAction", requireCaptures);
+    .addOption(
+      new Option(
+        "--capture-format <name>",
+        "write all files (pcapng), or only the plain file of each interface (pcap, faster)",
+      ).choices(["pcapng", "pcap"]),
+    )
+    .option("--capture-filter <expr>", "write only the frames that match a tcpdump filter")
+    .option(
+      "--snaplen <bytes>",
+      "write only the first bytes of each frame; auto writes the payload of a long connection only once",
+      parseSnaplen,
+    )
+    .hook("preAction", check);

@@ -8,7 +8,7 @@ import { unixText } from "../../util/plain-text.ts";
 import type { StreamOutput } from "../capture/stream-output.ts";
 import type { Terminal } from "../io/terminal.ts";
 import type { TypedLine } from "../typed-line.ts";
-import { repeatable } from "./repeats.ts";
+import { listOption } from "./repeats.ts";
 
 /** The output of a command, and the results that it leaves for `main`. */
 export interface CommandContext {
@@ -143,9 +143,7 @@ export const withExample = (command: Command, args: string): Command =>
   command.addHelpText("after", `\nExample:\n  meshwire ${command.name()} ${args}`);
 
 export const realOption = (): Option =>
-  repeatable(
-    new Option(
-      "--real <name[=path]>",
-      "run the installed haproxy, nginx or traefik in place of its model (Linux; repeatable)",
-    ).argParser((text, earlier: readonly string[] = []) => [...earlier, text]),
+  listOption(
+    "--real <name[=path]>",
+    "run the installed haproxy, nginx or traefik in place of its model (Linux; repeatable)",
   );

@@ -71,9 +71,5 @@ async function capture(
   if (extcapCaptureFilter !== "") throw new UsageError(NO_FILTERS, 2);
   const { runLive } = await import("../live/live.ts");
   // Wireshark shows anything on standard error as a failure.
-  return await runLive(
-    lab,
-    { seed: null, stream, forwards: [], taps: [], command: [] },
-    { ...terminal, err: () => {} },
-  );
+  return await runLive(lab, { stream, forwards: [], taps: [], command: [] }, { ...terminal, err: () => {} });
 }

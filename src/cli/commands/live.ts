@@ -1,6 +1,6 @@
 /** Defines `meshwire live`. */
 import { type Command, Option } from "commander";
-import type { ParameterValues } from "../../lab/file/parameters.ts";
+import type { LiveOptions } from "../live/live.ts";
 import {
   addLabCommand,
   type CommandContext,
@@ -13,12 +13,9 @@ import {
   streamOutput,
   withExample,
 } from "./common.ts";
-import { repeatable } from "./repeats.ts";
+import { listOption, repeatable } from "./repeats.ts";
 
-interface LiveFlags {
-  readonly real?: readonly string[];
-  readonly seed?: number;
-  readonly set?: ParameterValues;
+interface LiveFlags extends Pick<LiveOptions, "seed" | "set" | "real"> {
   readonly stream?: string;
   readonly tap?: readonly string[];
 }
@@ -51,11 +48,9 @@ export function addLive(program: Command, context: CommandContext): void {
       ),
     )
     .addOption(
-      repeatable(
-        new Option(
-          "--tap <segment=address>",
-          "run the command in a new network namespace with an interface on this segment (Linux; repeatable)",
-        ).argParser((text: string, earlier: readonly string[] = []) => [...earlier, text]),
+      listOption(
+        "--tap <segment=address>",
+        "run the command in a new network namespace with an interface on this segment (Linux; repeatable)",
       ),
     )
     .addOption(streamOption())
@@ -70,7 +65,6 @@ export function addLive(program: Command, context: CommandContext): void {
         command,
         forwards: forwards.map(({ text, origin }) => ({ text, from: origins.at(origin) ?? null })),
         taps: flags.tap ?? [],
-        seed: flags.seed ?? null,
         stream: await streamOutput(flags.stream),
       };
       context.status = await runLive(file, options, context.terminal);

@@ -2,16 +2,11 @@
 import { type Command, Option } from "commander";
 import { LOAD } from "../../questions/load/question.ts";
 import type { LoadFlags } from "../load/job.ts";
-import {
-  captureFilterOption,
-  captureFormatOption,
-  requireCaptures,
-  snaplenOption,
-} from "./capture-options.ts";
+import { addCaptureOptions } from "./capture-options.ts";
 import { type CommandContext, jobsOption, realOption, setUpOptions, watchOption } from "./common.ts";
 import { groupOptions } from "./option-groups.ts";
 import { addFiles, describeQuestion } from "./question.ts";
-import { repeatable } from "./repeats.ts";
+import { listOption } from "./repeats.ts";
 
 const OPTION_GROUPS = {
   "Main options:": ["--from", "--to", "--set", "--report", "--json", "--verbose"],
@@ -20,8 +15,6 @@ const OPTION_GROUPS = {
   "Assertions:": ["--max-outage", "--max-failed", "--max-p99", "--allow-service"],
   "Captures:": ["--captures", "--capture-format", "--capture-filter", "--snaplen"],
 };
-
-const collect = (text: string, before: string[] = []): string[] => [...before, text];
 
 export function addLoad(program: Command, context: CommandContext): void {
   const command = setUpOptions(addFiles(describeQuestion(program, LOAD), LOAD))
@@ -36,25 +29,20 @@ export function addLoad(program: Command, context: CommandContext): void {
       }),
     )
     .addOption(
-      repeatable(
-        new Option("--site <name=machines>", "like --sites, for a site such as west=n1,n2 (repeatable)"),
-      )
-        .argParser(collect)
-        .implies({ eachFailure: true }),
+      listOption(
+        "--site <name=machines>",
+        "like --sites, for a site such as west=n1,n2 (repeatable)",
+      ).implies({ eachFailure: true }),
     )
     .addOption(realOption())
     .addOption(jobsOption())
     .addOption(watchOption())
     .option("-v, --verbose", "also print the links, the tasks and the definitions of the figures")
     .option("--report <file>", "write an HTML page with plots; NAME.svg gives one image")
-    .option("--captures <dir>", "write capture files, in one subdirectory per run")
-    .addOption(captureFormatOption())
-    .addOption(captureFilterOption())
-    .addOption(snaplenOption())
-    .hook("preAction", requireCaptures)
-    .action(async (words: string[], flags: LoadFlags) => {
-      const all = flags.for === undefined ? flags : { ...flags, eachFailure: true };
-      context.status = await (await import("../load/load.ts")).loadFiles(words, all, context.terminal);
-    });
+    .option("--captures <dir>", "write capture files, in one subdirectory per run");
+  addCaptureOptions(command).action(async (words: string[], flags: LoadFlags) => {
+    const all = flags.for === undefined ? flags : { ...flags, eachFailure: true };
+    context.status = await (await import("../load/load.ts")).loadFiles(words, all, context.terminal);
+  });
   groupOptions(command, OPTION_GROUPS);
 }

@@ -6,7 +6,7 @@ import type { SitesOptions } from "../../generate/sites/lab-text.ts";
 import { UsageError } from "../../util/errors.ts";
 import type { TemplateName } from "../new/new.ts";
 import { type CommandContext, withExample } from "./common.ts";
-import { repeatable } from "./repeats.ts";
+import { listOption } from "./repeats.ts";
 
 interface NewOptions extends Omit<SitesOptions, "site"> {
   readonly template: TemplateName;
@@ -15,19 +15,13 @@ interface NewOptions extends Omit<SitesOptions, "site"> {
   readonly site?: string[];
 }
 
-const collect = (text: string, earlier: readonly string[] = []): string[] => [...earlier, text];
-
 function addSiteOptions(command: Command): Command {
   return command
     .addOption(
-      repeatable(
-        new Option(
-          "--site <gateway[:nodes]>",
-          "the gateway of a site and its number of nodes, such as aws-sg:2 (repeatable)",
-        )
-          .argParser(collect)
-          .conflicts(["template", "from"]),
-      ),
+      listOption(
+        "--site <gateway[:nodes]>",
+        "the gateway of a site and its number of nodes, such as aws-sg:2 (repeatable)",
+      ).conflicts(["template", "from"]),
     )
     .addOption(
       new Option("--cluster <kind>", "the orchestrator for --site")
@@ -57,14 +51,10 @@ export function addNew(program: Command, context: CommandContext): void {
         .default("swarm"),
     )
     .addOption(
-      repeatable(
-        new Option(
-          "--from <path>",
-          "a stack file (repeat it to merge several), a file or directory of Kubernetes manifests, or a directory of dumps (NAME.dump) and captures (NAME.pcap); - for standard input",
-        )
-          .argParser(collect)
-          .conflicts("template"),
-      ),
+      listOption(
+        "--from <path>",
+        "a stack file (repeat it to merge several), a file or directory of Kubernetes manifests, or a directory of dumps (NAME.dump) and captures (NAME.pcap); - for standard input",
+      ).conflicts("template"),
     )
     .option("--unfiltered", "with --from: declare that tcpdump ran without a filter");
   addSiteOptions(command).action(async (file: string, options: NewOptions) => {

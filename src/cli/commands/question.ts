@@ -4,7 +4,7 @@ import { type Command, Option } from "commander";
 import { flagOf, type Given, type Option as QuestionOption, valueOfTexts } from "../../questions/options.ts";
 import type { Question } from "../../questions/question.ts";
 import type { LabFlags } from "../setup.ts";
-import { addSampleOptions } from "./capture-options.ts";
+import { addCaptureOptions } from "./capture-options.ts";
 import { addLabCommand, type CommandContext, jsonOption, setUpOptions, withExample } from "./common.ts";
 import { withRepeats } from "./repeats.ts";
 
@@ -41,7 +41,8 @@ export function describeQuestion(
     for (const [key, { repeats }] of Object.entries(options))
       if (repeats === "any" && command.getOptionValue(key) === "") command.setOptionValue(key, undefined);
   });
-  if (hasSamples) addSampleOptions(command);
+  if (hasSamples)
+    addCaptureOptions(command.option("--captures <dir>", "write captures of the traffic behind the answer"));
   return withExample(command, help.example).addOption(jsonOption());
 }
 

@@ -1,6 +1,6 @@
 /** Handles an option that is given more than once. Commander alone would silently keep the last value. */
 
-import type { Command, Option } from "commander";
+import { type Command, Option } from "commander";
 import type { Option as QuestionOption } from "../../questions/options.ts";
 import { printNote } from "../../questions/output.ts";
 import type { Terminal } from "../io/terminal.ts";
@@ -18,6 +18,12 @@ export function withRepeats(option: Option, rule: Repeats): Option {
 }
 
 export const repeatable = (option: Option): Option => withRepeats(option, { addsUp: true });
+
+/** Returns an option that collects its values in a list. */
+export const listOption = (flags: string, help: string): Option =>
+  repeatable(
+    new Option(flags, help).argParser((text, earlier: readonly string[] = []) => [...earlier, text]),
+  );
 
 /** A repeated assertion would drop the first one. */
 export const asserting = (option: Option): Option => withRepeats(option, { role: "assertion" });

@@ -1,14 +1,8 @@
 /** Defines `meshwire shell`. */
 
 import type { Command } from "commander";
-import type { ParameterValues } from "../../lab/file/parameters.ts";
-import type { CaptureFlags } from "../capture/capture-settings.ts";
-import {
-  captureFilterOption,
-  captureFormatOption,
-  requirePayloadFile,
-  snaplenOption,
-} from "./capture-options.ts";
+import type { ShellOptions } from "../prompt/shell.ts";
+import { addCaptureOptions, requirePayloadFile } from "./capture-options.ts";
 import {
   addLabCommand,
   type CommandContext,
@@ -21,17 +15,8 @@ import {
   withExample,
 } from "./common.ts";
 
-interface ShellFlags extends CaptureFlags {
-  readonly seed?: number;
-  readonly set?: ParameterValues;
-  readonly stream?: string;
-  readonly run: boolean;
-  readonly freeze: boolean;
-  readonly captures: string;
-}
-
 export function addShell(program: Command, context: CommandContext): void {
-  withExample(addLabCommand(program, "shell"), "my-lab.md")
+  const command = withExample(addLabCommand(program, "shell"), "my-lab.md")
     .summary("open an interactive prompt in a lab")
     .description(
       "Run a lab file, then open an interactive prompt on its machines. If standard input is not a terminal, read commands from it as a script.",
@@ -42,15 +27,13 @@ export function addShell(program: Command, context: CommandContext): void {
     .addOption(setOption())
     .option("--no-run", "build the lab, but do not run the lab file's commands")
     .option("--freeze", "pause virtual time between commands", false)
-    .option("--captures <dir>", "directory for the files of `@lab capture`", "out")
-    .addOption(captureFormatOption())
-    .addOption(captureFilterOption())
-    .addOption(snaplenOption())
-    .hook("preAction", requirePayloadFile)
-    .action(async (file: string, flags: ShellFlags) => {
+    .option("--captures <dir>", "directory for the files of `@lab capture`", "out");
+  addCaptureOptions(command, requirePayloadFile).action(
+    async (file: string, flags: Omit<ShellOptions, "stream"> & { readonly stream?: string }) => {
       const { openShell } = await import("../prompt/shell.ts");
       context.seed = await effectiveSeed(file, flags.seed);
-      const options = { ...flags, seed: flags.seed ?? null, stream: await streamOutput(flags.stream) };
+      const options = { ...flags, stream: await streamOutput(flags.stream) };
       context.status = await openShell(file, options, context.terminal);
-    });
+    },
+  );
 }

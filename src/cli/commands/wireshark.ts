@@ -1,6 +1,6 @@
 /** Defines `meshwire wireshark`. */
 import type { Command } from "commander";
-import type { ParameterValues } from "../../lab/file/parameters.ts";
+import type { LabChoice } from "../io/files.ts";
 import {
   addLabCommand,
   type CommandContext,
@@ -10,9 +10,7 @@ import {
   withExample,
 } from "./common.ts";
 
-interface WiresharkFlags {
-  readonly seed?: number;
-  readonly set?: ParameterValues;
+interface WiresharkFlags extends LabChoice {
   readonly tshark: boolean;
 }
 
@@ -38,7 +36,7 @@ export function addWireshark(program: Command, context: CommandContext): void {
       }
       const { viewLab } = await import("../wireshark/view-lab.ts");
       context.seed = await effectiveSeed(file, seed);
-      const options = { seed: seed ?? null, set, program: viewer, args, isTshark: tshark };
+      const options = { seed, set, program: viewer, args, isTshark: tshark };
       context.status = await viewLab(file, options, context.terminal);
     });
 }

@@ -4,7 +4,6 @@
  */
 
 import { formatIp4 } from "../../engine/wire/address.ts";
-import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import { PacedClock } from "../../lab/live/paced-clock.ts";
 import { runSetup } from "../../questions/start.ts";
@@ -12,6 +11,7 @@ import { plural } from "../../util/plural.ts";
 import { whileStreaming } from "../capture/live-capture.ts";
 import type { StreamOutput } from "../capture/stream-output.ts";
 import { OK } from "../failure.ts";
+import type { LabChoice } from "../io/files.ts";
 import { readLabFile } from "../io/files.ts";
 import { Linux } from "../io/linux.ts";
 import { namespaceSupport } from "../io/namespace-support.ts";
@@ -19,14 +19,14 @@ import type { Terminal } from "../io/terminal.ts";
 import { useRealPrograms } from "../real/real-programs.ts";
 import { NODE_WALL_CLOCK } from "../wall-clock.ts";
 import { runProgram, waitForSignal } from "./foreground.ts";
+import { ForwardLog } from "./forward-log.ts";
+import type { Listener } from "./forward-rule.ts";
 import { type ForwardOption, parseForward } from "./forward-rule.ts";
-import { Forwards } from "./forwards.ts";
+import { openForward } from "./forwards.ts";
 import { TapHost } from "./tap-host.ts";
 import { parseTapLinks } from "./tap-link.ts";
 
-export interface LiveOptions {
-  readonly seed: number | null;
-  readonly set?: ParameterValues;
+export interface LiveOptions extends LabChoice {
   readonly forwards: readonly ForwardOption[];
   /** The values of `--tap`. */
   readonly taps: readonly string[];
@@ -64,12 +64,13 @@ async function serve(
   const { lab } = run.live;
   const clock = new PacedClock(lab, NODE_WALL_CLOCK);
   const host = support === null ? null : new TapHost(lab, clock, support);
-  const forwards = new Forwards(lab, clock, terminal);
+  const log = new ForwardLog(lab, terminal);
+  const listeners: Listener[] = [];
   const failure = new Promise<never>((_, reject) => clock.start(reject));
   // `runForeground` awaits it later.
   failure.catch(() => {});
   try {
-    for (const rule of rules) await forwards.open(rule);
+    for (const rule of rules) listeners.push(await openForward(rule, clock, log, terminal));
     await host?.connect(links);
     for (const [i, { segment, address }] of links.entries())
       terminal.err(`New network namespace: eth${i} is ${formatIp4(address)} on segment ${segment.name}.\n`);
@@ -78,7 +79,8 @@ async function serve(
     return await runForeground(options, host, failure, terminal);
   } finally {
     clock.stop();
-    forwards.close();
+    log.close();
+    for (const listener of listeners) listener.close();
     await host?.close();
   }
 }

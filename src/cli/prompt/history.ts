@@ -23,6 +23,7 @@ export function historyFile(env: NodeJS.ProcessEnv, platform: NodeJS.Platform, h
   );
 }
 
+/** Ignores errors of the file, because the prompt works without it. */
 export class History {
   /** The lines of this and earlier runs, oldest first. */
   readonly lines: string[];

@@ -5,7 +5,6 @@
 
 import { constants } from "node:os";
 import { createInterface } from "node:readline";
-import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import { Dispatcher } from "../../prompt/dispatcher.ts";
 import { printNotes, runSetup } from "../../questions/start.ts";
@@ -15,6 +14,7 @@ import type { CaptureFlags } from "../capture/capture-settings.ts";
 import { whileStreaming } from "../capture/live-capture.ts";
 import type { StreamOutput } from "../capture/stream-output.ts";
 import { BAD_INPUT, InterruptedError, OK } from "../failure.ts";
+import type { LabChoice } from "../io/files.ts";
 import { readLabFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { handleSignals } from "../signals.ts";
@@ -25,9 +25,7 @@ import { ScriptRunner } from "./script-runner.ts";
 import { runTerminalPrompt, type TerminalOptions } from "./terminal-prompt.ts";
 import { Transcript } from "./transcript.ts";
 
-export interface ShellOptions extends CaptureFlags {
-  readonly seed: number | null;
-  readonly set?: ParameterValues;
+export interface ShellOptions extends CaptureFlags, LabChoice {
   /** Runs the lab file's commands first. */
   readonly run: boolean;
   /** Pauses virtual time between commands. */

@@ -6,6 +6,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { hostnameIn, type ToolContext } from "../../userland/command/tool.ts";
 import { replaceModels } from "../../userland/servers/replaceable.ts";
 import { NotModelledError } from "../../util/errors.ts";
+import { blockFor } from "../wall-clock.ts";
 import { findInstallation, type Installation } from "./installation.ts";
 import { Instance } from "./instance.ts";
 import { type Launch, PROXIES } from "./launch.ts";
@@ -13,7 +14,7 @@ import { canLimitProcesses } from "./limits.ts";
 import { Link } from "./link.ts";
 import { TunNamespace } from "./namespace.ts";
 import { Sandbox } from "./sandbox.ts";
-import { blockFor, blockUntil } from "./shell.ts";
+import { blockUntil } from "./shell.ts";
 import { ANY_KEY } from "./signature.ts";
 
 const TICK_NS = 2 * MS;

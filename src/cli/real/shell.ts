@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { StringDecoder } from "node:string_decoder";
 import { UsageError } from "../../util/errors.ts";
 import type { Linux } from "../io/linux.ts";
+import { blockFor } from "../wall-clock.ts";
 
 const READ_BYTES = 65_536;
 const REPLY_LIMIT_MS = 30_000;
@@ -14,12 +15,6 @@ export const realError = (problem: string): UsageError => new UsageError(`--real
 
 /** Quotes a word for any POSIX shell. */
 export const quoted = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
-
-const NEVER = new Int32Array(new SharedArrayBuffer(4));
-
-export function blockFor(ms: number): void {
-  Atomics.wait(NEVER, 0, 0, ms);
-}
 
 /** Blocks until a condition holds, and returns false if it does not within the limit. */
 export function blockUntil(condition: () => boolean, limitMs: number): boolean {

@@ -12,12 +12,12 @@ import { assertReplaceable, failOnTerminal, finishFile, STDOUT } from "../captur
 import { tryOutput } from "../io/failed-outputs.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { throwIfInterrupted } from "../launch/lab-thread.ts";
+import { blockFor } from "../wall-clock.ts";
 import { isWindowsPipe } from "../windows-pipe.js";
 
 const STDOUT_FD = 1;
 /** Node.js makes a pipe on standard output non-blocking, so a full one is tried again after this time. */
 const RETRY_MS = 2;
-const NEVER_CHANGED = new Int32Array(new SharedArrayBuffer(4));
 
 /** For a FIFO, it waits for a reader. Throws FileError and UsageError. */
 function open(path: string): number {
@@ -37,7 +37,7 @@ function writeAll(fd: number, bytes: Uint8Array): boolean {
       if (code === "EPIPE" || code === "EOF" || code === "ECONNRESET") return false;
       if (code !== "EAGAIN") throw error;
       throwIfInterrupted();
-      Atomics.wait(NEVER_CHANGED, 0, 0, RETRY_MS);
+      blockFor(RETRY_MS);
     }
   return true;
 }

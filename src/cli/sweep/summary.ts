@@ -16,10 +16,9 @@ import { aligned } from "../../util/aligned.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { numberText } from "../../util/number-text.ts";
 import { plural } from "../../util/plural.ts";
-import { wrap } from "../../util/wrap.ts";
+import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { launcherWords } from "../typed-line.ts";
 
-const COLUMNS = 80;
 const MAX_ROWS = 40;
 const MAX_LISTED = 10;
 const BAR_WIDTH = 24;

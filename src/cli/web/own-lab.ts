@@ -40,6 +40,7 @@ function readNamed(text: string, directory: string, read: FileReader, seen = new
   const isFile = (name: string): boolean => {
     if (name === "" || name.startsWith("/") || name.endsWith("/")) return false;
     const path = posix.join(directory, name);
+    // Null for a path that is not a file in the lab's directory.
     const content = unlessThrown(SysError, () => read(path), null);
     if (content !== null && STACK_FILE.test(path) && !seen.has(path))
       readNamed(content, posix.dirname(path), read, seen.add(path));

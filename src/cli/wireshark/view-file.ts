@@ -44,6 +44,7 @@ const MAX_LISTED = 10;
 const MAX_DEPTH = 2;
 
 function capturesIn(directory: string, depth: number): string[] {
+  // A directory that the user cannot read has nothing to offer.
   return ignoringErrors(() => readdirSync(directory, { withFileTypes: true }), []).flatMap((entry) => {
     const path = join(directory, entry.name);
     if (entry.isDirectory()) return depth < MAX_DEPTH ? capturesIn(path, depth + 1) : [];

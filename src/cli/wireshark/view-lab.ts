@@ -1,22 +1,20 @@
 /** `meshwire wireshark LAB.md`: streams a running lab to Wireshark or tshark. */
 
 import { tunnelPortsInComment } from "../../engine/trace/tunnel-keys.ts";
-import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import { runSetup } from "../../questions/start.ts";
 import { whileStreaming } from "../capture/live-capture.ts";
 import { PipeOutput } from "../capture/pipe-output.ts";
 import type { StreamOutput } from "../capture/stream-output.ts";
 import { OK } from "../failure.ts";
+import type { LabChoice } from "../io/files.ts";
 import { readLabFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { runLive } from "../live/live.ts";
 import { openShell } from "../prompt/shell.ts";
 import { startViewer } from "./viewer.ts";
 
-export interface ViewLabOptions {
-  readonly seed: number | null;
-  readonly set?: ParameterValues;
+export interface ViewLabOptions extends LabChoice {
   /** The path of the viewer, and further arguments for it. */
   readonly program: string;
   readonly args: readonly string[];

@@ -48,7 +48,7 @@ function scratchContext(): ToolContext {
 function parsed(program: string, args: readonly string[]): unknown {
   scratch ??= scratchContext();
   const argv = args.map((word) => shapeOf(word).replace(VARIABLE, "2"));
-  const parse = () => TOOLS.get(program)?.parse(argv, scratch);
+  const parse = () => TOOLS.get(program)?.parse(argv, scratch!);
   return unlessThrown([UsageError, NotModelledError, SysError], parse) ?? null;
 }
 

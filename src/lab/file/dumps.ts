@@ -3,6 +3,7 @@
 import { parseDump } from "../import/dump.ts";
 import { OUTSIDE } from "../import/outside.ts";
 import type { MachineSpec } from "../lab.ts";
+import { inventedMachine } from "../lab.ts";
 import { DumpedHost, subnets6Of } from "./around/dumped-host.ts";
 import type { Network } from "./around/network.ts";
 import { buildNetwork } from "./around/sites.ts";
@@ -75,15 +76,6 @@ export function loadDumps(
 export function addOutside(loaded: LoadedLabFile, forward = false): LoadedLabFile {
   const { spec } = loaded;
   if (spec.machines.some(({ isOutside }) => isOutside)) return loaded;
-  const outside = {
-    name: OUTSIDE,
-    isOutside: true,
-    isInvented: true,
-    nics: [],
-    forward,
-    nameservers: [],
-    gateway: null,
-    sysctl: [],
-  };
+  const outside = { ...inventedMachine(OUTSIDE), isOutside: true, forward };
   return { ...loaded, spec: { ...spec, machines: [...spec.machines, outside] } };
 }

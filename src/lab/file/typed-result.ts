@@ -3,6 +3,9 @@ import type { ShellResult } from "../live/results.ts";
 import type { CommandResult } from "./command-result.ts";
 import { NO_BINDINGS } from "./expectation.ts";
 
+/** The part of a result whose command has no expected output. */
+export const UNCHECKED = { lines: [], ok: null, problem: null, diff: [], bindings: NO_BINDINGS } as const;
+
 /** Returns the result of a command that ran from `atNs` to `endNs`. It has no position and no expected output. */
 export function typedResult(
   machine: string,
@@ -12,22 +15,7 @@ export function typedResult(
   endNs: number,
 ): CommandResult {
   const position = { block: 0, indent: "", line: 0, col: 0, outputFrom: 0, outputTo: 0 };
-  return {
-    command: {
-      prompt: { kind: "machine", name: machine },
-      machine,
-      text,
-      expected: [],
-      status: null,
-      ...position,
-    },
-    result,
-    lines: [],
-    ok: null,
-    problem: null,
-    diff: [],
-    atNs,
-    tookNs: endNs - atNs,
-    bindings: NO_BINDINGS,
-  };
+  const prompt = { kind: "machine", name: machine } as const;
+  const command = { prompt, machine, text, expected: [], status: null, ...position };
+  return { ...UNCHECKED, command, result, atNs, tookNs: endNs - atNs };
 }

@@ -11,8 +11,10 @@ import type { Headers, Hop, Journey } from "../../engine/trace/journey.ts";
 import { formatIp4, isPrivateIp4, parseIp4 } from "../../engine/wire/address.ts";
 import { ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
+import { firstResult } from "../../util/first-result.ts";
 import { placeText } from "../../util/place-text.ts";
 import type { Doubt } from "../verdict.ts";
+import { guessed } from "../verdict.ts";
 import { DumpedNetwork, type ImportedLab, isOnLink } from "./dumped-network.ts";
 import { gapsOf, gapText, ipv6Gaps, reasonOfGap } from "./gaps.ts";
 import { isObserved } from "./guesses.ts";
@@ -51,7 +53,6 @@ const OWNER_MATCH = /-m (?:owner|cgroup) |\bsk[ug]id\b|\bcgroupv2\b/;
 const FIRST_EPHEMERAL_PORT = 32768;
 const DNS_PORT = 53;
 
-const guessed = (what: string, remedy: string): Doubt => ({ kind: "guessed", what, remedy });
 const endText = (address: string, port?: number): string =>
   port ? `${address.includes(":") ? `[${address}]` : address}:${port}` : address;
 /** Names from a dump appear in commands that the user pastes. */
@@ -73,10 +74,6 @@ const isIp = ({ request }: Exchange): boolean => !["arp", "ndp"].includes(reques
 
 const journeysOf = ({ request, reply, lost }: Exchange): Journey[] =>
   [request, reply, lost].filter((journey) => journey !== null);
-
-function firstOf<T>(items: readonly T[], doubtOf: (item: T) => Doubt | null): Doubt | null {
-  return items.reduce<Doubt | null>((found, item) => found ?? doubtOf(item), null);
-}
 
 export class DumpEvidence {
   private readonly lab: ImportedLab;
@@ -109,10 +106,10 @@ export class DumpEvidence {
     return (
       this.ofPath(claim) ??
       this.missingSection([client, ...trails.flatMap(journeysOf).flatMap(({ hops }) => hops)]) ??
-      firstOf(trails.flatMap(journeysOf), (journey) => this.missingIpv6Section(journey)) ??
-      firstOf(trails.slice(-1), (exchange) => this.program(claim, exchange)) ??
-      firstOf(trails, (exchange) => this.localSender(exchange, text)) ??
-      firstOf(trails, (exchange) => this.inventedSender(claim, exchange))
+      firstResult(trails.flatMap(journeysOf), (journey) => this.missingIpv6Section(journey)) ??
+      firstResult(trails.slice(-1), (exchange) => this.program(claim, exchange)) ??
+      firstResult(trails, (exchange) => this.localSender(exchange, text)) ??
+      firstResult(trails, (exchange) => this.inventedSender(claim, exchange))
     );
   }
 
@@ -120,14 +117,14 @@ export class DumpEvidence {
   ofPath(claim: Claim): Doubt | null {
     const { machine, trails = [] } = claim;
     return (
-      firstOf(trails, (one) => this.guessedLoss(claim, one.lost ?? one.request)) ??
-      firstOf(trails.filter(isIp), ({ request }) => this.unknownTarget(request)) ??
-      firstOf(trails.toReversed(), (one) =>
+      firstResult(trails, (one) => this.guessedLoss(claim, one.lost ?? one.request)) ??
+      firstResult(trails.filter(isIp), ({ request }) => this.unknownTarget(request)) ??
+      firstResult(trails.toReversed(), (one) =>
         one.lost || isIp(one) ? this.lostOutside(claim, one.lost ?? one.request) : null,
       ) ??
-      firstOf(trails.flatMap(journeysOf), (journey) => this.sharedAddress(journey)) ??
+      firstResult(trails.flatMap(journeysOf), (journey) => this.sharedAddress(journey)) ??
       (this.dumped.isInvented(machine)
-        ? (firstOf(trails.flatMap(journeysOf), (journey) => this.crossing(journey)) ??
+        ? (firstResult(trails.flatMap(journeysOf), (journey) => this.crossing(journey)) ??
           guessed(
             `the request fails in \`${machine}\`, which stands in for the machines without a dump`,
             "run `ip route get ADDRESS` on the real client, or add its dump",
@@ -138,7 +135,7 @@ export class DumpEvidence {
 
   /** Returns a doubt if connections that work needed a stand-in for a router or a server, or passed a gap. */
   ofSuccess(exchanges: readonly Exchange[]): Doubt[] {
-    const doubt = firstOf(
+    const doubt = firstResult(
       exchanges,
       ({ request }) =>
         this.unknownTarget(request) ??
@@ -358,7 +355,7 @@ export class DumpEvidence {
     const onLinks = this.dumped.entrances.filter(({ dev }) =>
       used.some((one) => this.dumped.areLinked(one, dev)),
     );
-    return firstOf(
+    return firstResult(
       onLinks.flatMap(({ dev }) => addressesOf(dev).map(({ local }) => ({ dev, local }))),
       ({ dev, local }) => {
         const [machine, netns] = [dev.ns.kernel.name, dev.ns.name];
@@ -376,7 +373,7 @@ export class DumpEvidence {
 
   /** Returns a doubt if a dump lacks a section that could affect a packet in these places. */
   missingSection(places: readonly Place[]): Doubt | null {
-    return firstOf([...new Set(places.map(({ machine }) => machine))], (machine) => {
+    return firstResult([...new Set(places.map(({ machine }) => machine))], (machine) => {
       const imported = this.dumped.importOf(machine);
       if (imported === undefined) return null;
       const visited = places.flatMap(
@@ -401,7 +398,7 @@ export class DumpEvidence {
   }
 
   private missingIpv6Section({ packet, hops, fate }: Journey): Doubt | null {
-    return firstOf(packet.family === "ipv6" ? hops : [], (hop) => {
+    return firstResult(packet.family === "ipv6" ? hops : [], (hop) => {
       const netns = this.dumped.dumpAt(hop);
       const [section] = netns === undefined ? [] : ipv6Gaps(netns, fate.reason);
       if (section === undefined) return null;

@@ -17,6 +17,7 @@ import { type Sources, sourceText } from "../../engine/nat-gateway/sources.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { formatIp, parseIpPrefix } from "../../engine/wire/ip-address.ts";
+import { aligned } from "../../util/aligned.ts";
 
 function scalar(text: string): string | number | boolean {
   if (text === "true" || text === "false") return text === "true";
@@ -82,16 +83,6 @@ export function checkChanges(initial: GatewaySettings, changes: NatOptions): voi
   for (const single of singles) changedSettings(initial, { ...changes, open: single });
 }
 
-function columns(rows: readonly (readonly string[])[]): string[] {
-  const widths = rows[0].map((_, i) => rows.reduce((width, row) => Math.max(width, row[i].length), 0));
-  return rows.map((row) =>
-    row
-      .map((cell, i) => cell.padEnd(widths[i]))
-      .join("  ")
-      .trimEnd(),
-  );
-}
-
 const fromText = (sources: Sources): string =>
   sources === null ? "" : ` from ${sources.map(sourceText).join(", ")}`;
 
@@ -138,11 +129,11 @@ export function gatewayListing(gateway: NatGateway): string {
     ]);
   return [
     `${name}: ${settings.preset} (${PRESETS[settings.preset].summary}), outside ${outside.name}`,
-    ...columns([["KEY", "VALUE", "SOURCE"], ...settingRows(gateway)]),
+    ...aligned([["KEY", "VALUE", "SOURCE"], ...settingRows(gateway)]),
     "",
     ...(sessions.length === 0
       ? ["no mappings"]
-      : columns([["PROTO", "INSIDE", "PUBLIC", "REMOTE", "EXPIRES"], ...sessions])),
+      : aligned([["PROTO", "INSIDE", "PUBLIC", "REMOTE", "EXPIRES"], ...sessions])),
     "",
   ].join("\n");
 }

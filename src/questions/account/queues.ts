@@ -8,7 +8,7 @@ import type { Qdisc } from "../../engine/sched/qdisc.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { sum } from "../../util/sum.ts";
-import { devicesOf, queueOf } from "../conditions/links.ts";
+import { queueOf } from "../conditions/links.ts";
 import { queueLimitText, queueSizeText } from "../conditions/text.ts";
 import { deviceName } from "../ends.ts";
 
@@ -105,7 +105,8 @@ export class QueueLog {
 /** Returns a log for each interface that has a link or a qdisc. */
 export function queueLogsOf(lab: Lab): QueueLog[] {
   const ports = new Map([...lab.segments.values()].flatMap((one) => one.ports).map((one) => [one.dev, one]));
-  return devicesOf(lab)
+  return lab
+    .devices()
     .filter((dev) => ports.has(dev) || qdiscsOf(dev).length > 0)
     .map((dev) => new QueueLog(dev, ports.get(dev)));
 }

@@ -12,7 +12,6 @@ import { SEC, US } from "../../engine/sim/sim.ts";
 import { ETH_HLEN } from "../../engine/wire/ethernet.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { numberText } from "../../util/number-text.ts";
-import { devicesOf } from "../conditions/links.ts";
 import { rateText } from "../conditions/text.ts";
 import { deviceName } from "../ends.ts";
 
@@ -95,6 +94,6 @@ function shaperResources(dev: NetDevice, qdisc: Qdisc): Resource[] {
 }
 
 export const resourcesOf = (lab: Lab): Resource[] => [
-  ...devicesOf(lab).flatMap((dev) => qdiscsOf(dev).flatMap((qdisc) => shaperResources(dev, qdisc))),
+  ...lab.devices().flatMap((dev) => qdiscsOf(dev).flatMap((qdisc) => shaperResources(dev, qdisc))),
   ...[...lab.segments.values()].flatMap((one) => one.ports.flatMap(({ dev }) => portResources(one, dev))),
 ];

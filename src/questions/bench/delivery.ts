@@ -2,7 +2,6 @@
 
 import type { PacketTrace } from "../../engine/core/trace.ts";
 import { LINKTYPE_ETHERNET } from "../../engine/pcap/link-type.ts";
-import type { Recorder } from "../../engine/pcap/recorder.ts";
 import type { Sock } from "../../engine/socket/sock.ts";
 import { eventOf } from "../../engine/trace/events.ts";
 import { interfaceLabel, type PacketDrop, PacketFates, type Place } from "../../engine/trace/packet-fate.ts";
@@ -49,10 +48,7 @@ export function traceDelivery(
   ports: ReadonlySet<number>,
   work: () => void,
 ): Delivery {
-  return deliveryOf(traced(lab, work)[1], protocol, ports);
-}
-
-function deliveryOf(recorder: Recorder, protocol: number, ports: ReadonlySet<number>): Delivery {
+  const [, recorder] = traced(lab, work);
   /** Whether each packet belongs to the benchmark, judged by its first frame, before any translation. */
   const known = new Map<PacketTrace, boolean>();
   const receivers = new Set<Sock>();

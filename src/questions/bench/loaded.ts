@@ -14,7 +14,6 @@ import { sum } from "../../util/sum.ts";
 import { accountOf } from "../account/account.ts";
 import { DropLog } from "../account/drops.ts";
 import { type Recording, TransferWatch } from "../account/watch.ts";
-import { devicesOf } from "../conditions/links.ts";
 import { deviceName, type Endpoints } from "../ends.ts";
 import { startNsOf } from "../load/plan.ts";
 import { BurstWatch } from "../path/meters.ts";
@@ -282,7 +281,7 @@ class LoadedRun {
     const arrived = (): number => sum(this.senders, ({ arrivedBytes }) => arrivedBytes);
     const limits = new BurstWatch(
       this.lab,
-      devicesOf(this.lab).filter((dev) => this.isOnPath(dev)),
+      this.lab.devices().filter((dev) => this.isOnPath(dev)),
     );
     for (;;) {
       const [stepNs, before] = [Math.ceil(Math.max(rttNs, (sim.now - startNs) / 4, 1000)), arrived()];

@@ -21,7 +21,7 @@ import { steadyLink, withLinks } from "../../search/exchange/conditions.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { sum } from "../../util/sum.ts";
 import { type Resource, resourcesOf } from "../account/resources.ts";
-import { devicesOf, type Link, linksAt, linksOf } from "../conditions/links.ts";
+import { type Link, linksAt, linksOf } from "../conditions/links.ts";
 import type { Conditions, LinkCondition } from "../conditions/types.ts";
 import { type Connection, pollUntil, TcpConnection } from "./connection.ts";
 import { REPLY_TIMEOUT_NS } from "./traffic.ts";
@@ -132,7 +132,7 @@ function linksOn(
   links: readonly Link[],
   interfaces: ReadonlySet<string>,
 ): Pick<BackendPath, "bitsPerSecond" | "ports" | "devices" | "links"> {
-  const traced = new Set(devicesOf(lab).filter((dev) => interfaces.has(interfaceLabel(placeOf(dev)!))));
+  const traced = new Set(lab.devices().filter((dev) => interfaces.has(interfaceLabel(placeOf(dev)!))));
   // A packet's path omits tagged frames, but the link belongs to the device below the VLAN.
   for (const dev of traced) if (dev.ops.kind === "vlan") traced.add(dev.link!);
   const devices = [...traced];

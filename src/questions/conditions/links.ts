@@ -83,16 +83,13 @@ export interface Link {
   readonly condition: LinkCondition;
 }
 
-export const devicesOf = ({ kernels }: Lab): NetDevice[] =>
-  [...kernels.values()].flatMap(({ namespaces }) => namespaces).flatMap((ns) => ns.devices());
-
 /** Returns all segments, and then all qdiscs, as they are now. */
 export const linksOf = (lab: Lab): Link[] => [
   ...[...lab.segments.values()].map((segment) => ({
     devices: segment.ports.map(({ dev }) => dev),
     condition: segmentCondition(segment),
   })),
-  ...devicesOf(lab).flatMap((dev) =>
+  ...lab.devices().flatMap((dev) =>
     qdiscsOf(dev).map((qdisc) => ({
       devices: [dev],
       condition: { name: deviceName(dev), kind: qdisc.kind, ...PLAIN, ...qdiscSettings(qdisc) },

@@ -5,7 +5,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { xfrmStateDump } from "../../engine/ctl/xfrm.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { followsProfile, PROFILES } from "../../lab/registry.ts";
-import { devicesOf, type Link, linksAt, linksOf } from "./links.ts";
+import { type Link, linksAt, linksOf } from "./links.ts";
 import type { Conditions } from "./types.ts";
 
 type Tasks = NonNullable<Conditions["tasks"]>;
@@ -44,13 +44,13 @@ export class ConditionsWatch {
     this.lab = lab;
     this.links = linksOf(lab);
     this.tasks = tasksByService(lab);
-    for (const dev of devicesOf(lab)) this.packets.set(dev, dev.txPackets);
+    for (const dev of lab.devices()) this.packets.set(dev, dev.txPackets);
     for (const { state } of statesOf(lab)) this.packets.set(state, state.current.packets);
   }
 
   /** Returns the interfaces that have sent packets since the start, including those of the lab's own traffic. */
   activeDevices(): NetDevice[] {
-    return devicesOf(this.lab).filter((dev) => dev.txPackets > (this.packets.get(dev) ?? 0));
+    return this.lab.devices().filter((dev) => dev.txPackets > (this.packets.get(dev) ?? 0));
   }
 
   /** `path` has the interfaces of the traffic, and `servers` has the services of each server that answered. */

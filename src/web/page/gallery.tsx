@@ -6,6 +6,7 @@ import type { HostFile } from "../messages.ts";
 import { type GalleryLab, matchingLabs, type Site } from "../site.ts";
 import { commandsOf, titleOf } from "../work.ts";
 import { HostInput } from "./host-input.tsx";
+import { Banner } from "./lab-page.tsx";
 import { discardWork, draftAsWork, hrefOf, originalId, storedIds, storedWork } from "./storage.ts";
 
 export function Gallery({
@@ -24,11 +25,7 @@ export function Gallery({
   document.title = "meshwire";
   return (
     <main class="gallery">
-      {error !== "" && (
-        <p class="banner" role="alert">
-          {error}
-        </p>
-      )}
+      {error !== "" && <Banner text={error} />}
       <div class="hero">
         <h1>meshwire</h1>
         <p>

@@ -5,6 +5,7 @@ import { MapPanel } from "../../report/page/map/panel.tsx";
 import { CaptureView } from "../../report/page/view.ts";
 import type { HostFile, HostWalk, PageMessage, PortRow, PortTable } from "../messages.ts";
 import { startWorker } from "./lab-client.ts";
+import { Banner } from "./lab-page.tsx";
 import { wholePath } from "./live-map.tsx";
 import { PortGroups } from "./port-panel.tsx";
 
@@ -35,11 +36,7 @@ export function HostPage({ file }: { file: HostFile }) {
         <h1>Ports of {file.name}</h1>
         <p class="hint">Nothing leaves your browser, and nothing is stored.</p>
       </header>
-      {error !== "" && (
-        <p class="banner" role="alert">
-          {error}
-        </p>
-      )}
+      {error !== "" && <Banner text={error} />}
       {ports === null ? (
         error === "" && <progress aria-label="Examining all ports" />
       ) : (

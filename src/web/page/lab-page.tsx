@@ -106,7 +106,7 @@ export function LabPage({ open, original, startsInEditor = false }: LabPageProps
   );
 }
 
-function Banner({ text, action, onClick }: { text: string; action?: string; onClick?: () => void }) {
+export function Banner({ text, action, onClick }: { text: string; action?: string; onClick?: () => void }) {
   return (
     <p class="banner" role="alert">
       {text}

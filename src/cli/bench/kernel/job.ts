@@ -3,6 +3,7 @@
  * does then slows the same round of each copy alike.
  */
 import { median } from "../../../util/median.ts";
+import { sum } from "../../../util/sum.ts";
 import { allCoresNs, busyClock, TICK_NS } from "./clocks.ts";
 import { type FlowSpec, Flows } from "./flows.ts";
 import type { KernelNamespace } from "./namespace.ts";
@@ -199,8 +200,7 @@ function machineShares(job: Job): { name: string; share: number }[] {
 
 /** Adds up the samples without the slow ones, in which an interruption counts for the machine that it hit. */
 function sharesOf(samples: readonly ReadonlyMap<string, number>[]): { name: string; share: number }[] {
-  const totalOf = (times: ReadonlyMap<string, number>): number =>
-    [...times.values()].reduce((a, b) => a + b, 0);
+  const totalOf = (times: ReadonlyMap<string, number>): number => sum([...times.values()]);
   const limit = SLOW_SAMPLE * median(samples.map(totalOf));
   const sums = new Map<string, number>();
   for (const sample of samples.filter((one) => totalOf(one) <= limit))

@@ -6,6 +6,7 @@ import type { NetDevice } from "../../../engine/core/net-device.ts";
 import { sockOf } from "../../../engine/socket/sock.ts";
 import { isIp6 } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
+import { namespacesOf } from "../../../inspect/sandbox/sandbox.ts";
 import type { LiveLab } from "../../../lab/live/live-lab.ts";
 import type { FigureSummary, KernelFigures } from "../../../questions/bench/figures.ts";
 import type { Summaries } from "../../../questions/bench/summary.ts";
@@ -13,6 +14,7 @@ import { FIRST_PORT, type Traffic } from "../../../questions/bench/traffic.ts";
 import type { Endpoints } from "../../../questions/ends.ts";
 import { deviceName, failUsage, namespaceName } from "../../../questions/ends.ts";
 import { NotModelledError } from "../../../util/errors.ts";
+import { indexBy } from "../../../util/group-by.ts";
 import { median } from "../../../util/median.ts";
 import { loadKoffi } from "../../io/koffi.ts";
 import {
@@ -74,9 +76,7 @@ export function kernelLauncher(platform: string = process.platform): string[] {
 
 /** Sends traffic in the lab, and returns the devices that carried a receiver's share of it. */
 function pathOf({ lab }: Endpoints, traffic: Traffic): NetDevice[] {
-  const devices = [...lab.machines.values()]
-    .flatMap(({ kernel }) => kernel.namespaces)
-    .flatMap((ns) => ns.devices());
+  const devices = lab.devices();
   const counts = () => devices.map(({ rxPackets, txPackets }) => rxPackets + txPackets);
   const before = counts();
   const packetsBefore = traffic.counts.packets;
@@ -92,9 +92,8 @@ function serversOf({ lab, target }: Endpoints, { receivers }: Traffic): Job["ser
   const protocol = target.protocol === "udp" ? IPPROTO_UDP : IPPROTO_TCP;
   const ports = [...new Set(receivers.map(({ sport }) => sport))];
   const reachesHost = receivers.some(({ ns }) => ns.id === 0);
-  return [...lab.machines.values()]
-    .filter(({ isOn }) => isOn)
-    .flatMap(({ kernel }) => kernel.namespaces.filter(({ id }) => id !== 0 || reachesHost))
+  return namespacesOf(lab)
+    .filter(({ id }) => id !== 0 || reachesHost)
     .flatMap((ns) =>
       ports
         .filter((port) => sockOf(ns).isBound(protocol, port))
@@ -147,10 +146,8 @@ function runChild([program, ...options]: readonly string[], copies: readonly Cop
 
 /** Returns one note for each text, with all its namespaces. */
 function gapNotes(gaps: readonly Gap[]): string[] {
-  const namespacesWith = (text: string) =>
-    gaps.filter((gap) => gap.text === text).map(({ namespace }) => namespace);
-  return [...new Set(gaps.map(({ text }) => text))].map(
-    (text) => `${namespacesWith(text).join(", ")}: ${text}`,
+  return [...indexBy(gaps, ({ text }) => text)].map(
+    ([text, same]) => `${same.map(({ namespace }) => namespace).join(", ")}: ${text}`,
   );
 }
 

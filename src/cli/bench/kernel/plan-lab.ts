@@ -3,6 +3,7 @@ import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { nfacctObjects } from "../../../engine/ctl/nfacct.ts";
 import { natGatewayOf } from "../../../engine/nat-gateway/gateway.ts";
 import { usesRules } from "../../../engine/nat-gateway/linux-rules.ts";
+import { namespacesOf } from "../../../inspect/sandbox/sandbox.ts";
 import type { LiveLab } from "../../../lab/live/live-lab.ts";
 import { namespaceName } from "../../../questions/ends.ts";
 import { type Gap, type NamespacePlan, type Plan, type RelayPort, TwinError } from "./plan.ts";
@@ -186,9 +187,7 @@ class LabPlanner {
 export function planLab(live: LiveLab, isRelayed = false): Plan {
   const { lab } = live;
   const planner = new LabPlanner(live);
-  const namespaces = [...lab.machines.values()]
-    .filter(({ isOn }) => isOn)
-    .flatMap(({ kernel }) => kernel.namespaces);
+  const namespaces = namespacesOf(lab);
   const plans: NamespacePlan[] = [
     { ...SWITCH_PLAN, ...NO_TABLES, links: [], ip: [] },
     ...namespaces.map((ns) => planner.tablesOf(ns)),

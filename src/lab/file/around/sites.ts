@@ -3,7 +3,7 @@
 import { MAX_SEGMENT_MTU } from "../../../engine/drivers/segment.ts";
 import { type Cidr, formatIp4, isPrivateIp4, parseCidr } from "../../../engine/wire/address.ts";
 import { isIp6 } from "../../../engine/wire/ip-address.ts";
-import { groupBy } from "../../../util/group-by.ts";
+import { distinct, groupBy } from "../../../util/group-by.ts";
 import { announcedAddresses, dumpedAddresses } from "../../import/announced.ts";
 import type { DumpedNic } from "../../import/import-machine.ts";
 import { byLink } from "../../import/shared-links.ts";
@@ -358,10 +358,10 @@ class Sites {
     const edges = [...this.edges.values()];
     for (const gap of new Set(edges.map((edge) => edge.gap))) {
       // One router cannot be at two sites of a subnet.
-      const nics = groupBy(
+      const nics = distinct(
         edges.filter((edge) => edge.gap === gap),
         ({ segment }) => JSON.stringify(segment.subnet),
-      ).map(([first]) => first);
+      );
       const isCalled =
         nics[0].segment === this.network.transit ||
         traffic?.ends.some(({ address }) => address === nics[0].address);
