@@ -34,10 +34,7 @@ export function reportFile(path: string, run: LabFileRun, captures: string | nul
 }
 
 /** Writes a report as one HTML file, creating its parent directories. */
-export function writeReport(
-  path: string,
-  report: Report,
-  fallback: string = "`meshwire trace` prints packet paths as text.",
-): void {
+export function writeReport(path: string, report: Report): void {
+  const fallback = "`meshwire trace` prints packet paths as text.";
   writeFileWithParents(path, htmlPage({ name: "report", title: report.title, data: report, fallback }));
 }

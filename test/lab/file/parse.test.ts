@@ -8,12 +8,8 @@ import { SourceText } from "../../../src/lab/file/source-text.ts";
 function spec(frontMatter: string) {
   const source = new SourceText("lab.md", `---\n${frontMatter}\n---\n`);
   const labFile = parseLabFile(source);
-  const { data, locations: places } = parseFrontMatter(
-    source,
-    labFile.frontMatter[0],
-    labFile.frontMatter[1],
-  );
-  return labSpec(data, places, null);
+  const { data, root } = parseFrontMatter(source, labFile.frontMatter[0], labFile.frontMatter[1]);
+  return labSpec(data, root, null);
 }
 
 const GOOD = `seed: 7

@@ -23,12 +23,8 @@ images: { whoami: { http: 80 } }
 function specOf(pins: string) {
   const source = new SourceText("p.md", `---\n${HEAD}pins:\n${pins}\n---\n`);
   const labFile = parseLabFile(source);
-  const { data, locations: places } = parseFrontMatter(
-    source,
-    labFile.frontMatter[0],
-    labFile.frontMatter[1],
-  );
-  return labSpec(data, places, null);
+  const { data, root } = parseFrontMatter(source, labFile.frontMatter[0], labFile.frontMatter[1]);
+  return labSpec(data, root, null);
 }
 
 /** Runs the commands on `n1` with these pins. Returns the error message, or "" if there is none. */
