@@ -10,8 +10,8 @@ import {
   type NftDynamicSetSpec,
   NftElementState,
 } from "../netfilter/nft/nft-dynamic-set.ts";
-import { ascending, mergeIntervals } from "../netfilter/nft/nft-interval.ts";
-import { NftRangeBuckets } from "../netfilter/nft/nft-range-buckets.ts";
+import type { NftElementStore } from "../netfilter/nft/nft-element-store.ts";
+import { mergeIntervals, withNeighbours } from "../netfilter/nft/nft-interval.ts";
 import {
   lookupOf,
   type NftElement,
@@ -23,9 +23,6 @@ import {
 import type { NftTable } from "../netfilter/nft/nft-table.ts";
 import { checkSetSize } from "../netfilter/size-limits.ts";
 import { anyStatement, checkNames, NftError, type NftTableRef, nftTable, nftValidate } from "./nft.ts";
-
-/** Below this number of new elements, scanning a set for overlaps is cheaper than indexing it. */
-const MIN_INDEXED = 16;
 
 export function nftSet(ns: NetNs, ref: NftTableRef, name: string): NftSet {
   const found = nftTable(ns, ref).set(name);
@@ -73,61 +70,47 @@ export function nftAddElements(
   noteMade(ns, `set ${name}`);
   const set = nftSet(ns, ref, name);
   const table = nftTable(ns, ref);
-  const { spec } = set;
+  const { spec, store, limit } = set;
   const { now } = ns.kernel.sim;
-  checkChangeable(table, set);
-  const all = liveElements(ns, set);
-  const renewed = new Map<NftElement, NftElement>();
-  const known = indexCandidates(all, elements);
-  const mayOverlap =
-    spec.interval && (spec.types.length > 1 || elements.length === 1 || !areDisjoint([...all, ...elements]));
-  const isIndexed = mayOverlap && spec.types.length > 1 && elements.length >= MIN_INDEXED;
-  const buckets = isIndexed ? new NftRangeBuckets(all) : null;
-  elements.forEach((input, i) => {
+  const add = (input: NftElement, i: number): void => {
     if ((input.life?.timeout || input.life?.expires) && !hasTimeouts(spec.life))
       throw new NftError("EINVAL", "element", i);
     const element = spec.life === null ? input : withLifetime(input, spec.life, now);
-    const existing = known.get(String(element.key));
-    if (existing !== undefined && (create || !sameData(existing, element)))
-      throw new NftError("EEXIST", "element", i);
-    if (existing !== undefined) {
+    const met = store.overlapping(element.key, now);
+    const slot = met.find((one) => sameKey(store.at(one).key, element.key));
+    if (slot !== undefined) {
+      const existing = store.at(slot);
+      if (create || !sameData(existing, element)) throw new NftError("EEXIST", "element", i);
       const isChanged = input.life?.expires || element.life?.timeout !== existing.life?.timeout;
-      if (isChanged && ns.kernel.nftUpdatesTimeouts) renewed.set(existing, withTimeoutOf(existing, element));
+      if (isChanged && ns.kernel.nftUpdatesTimeouts) store.put(slot, withTimeoutOf(existing, element));
       return;
     }
     checkData(table, spec, element, i);
-    if (!spec.autoMerge && set.limit > 0 && all.length >= set.limit)
-      throw new NftError("ENFILE", "element", i);
-    if (mayOverlap) checkOverlap(spec, all, buckets, element, i);
-    buckets?.add(element);
-    checkSetSize(all.push(element));
-    known.set(String(element.key), element);
+    if (!spec.autoMerge && limit > 0 && store.holds(limit)) throw new NftError("ENFILE", "element", i);
+    if (spec.interval && met.length > 0) checkOverlap(set, element, now, i);
+    checkSetSize(store.size + 1);
+    store.add(element);
+  };
+  changeElements(ns, table, set, () => {
+    elements.forEach(add);
+    if (!spec.autoMerge) return;
+    mergeAround(store, elements, now);
+    if (limit > 0 && store.holds(limit + 1)) throw new NftError("ENFILE", "element", elements.length - 1);
   });
-  const updated = renewed.size === 0 ? all : all.map((one) => renewed.get(one) ?? one);
-  const result = spec.autoMerge ? merged(updated) : updated;
-  if (spec.autoMerge && set.limit > 0 && result.length > set.limit)
-    throw new NftError("ENFILE", "element", elements.length - 1);
-  set.elements = result;
-  if (spec.data === "verdict") nftValidate(table);
+  if (elements.some(({ data }) => data?.kind === "verdict" && data.chain !== "")) nftValidate(table);
 }
 
-/** Indexes by key the elements of `old` that `added` may repeat, so that a small change stays cheap. */
-function indexCandidates(old: readonly NftElement[], added: readonly NftElement[]): Map<string, NftElement> {
-  // V8 hashes only the low bits of a bigint, which are 0 in most IPv6 prefixes.
-  const startOf = ({ key: [part] }: NftElement) => (typeof part === "string" ? part : Number(part[0]));
-  const starts = new Set(added.map(startOf));
-  return new Map(old.filter((one) => starts.has(startOf(one))).map((one) => [String(one.key), one]));
-}
-
-/** Reports whether the ranges of the first key field are disjoint, apart from exact repeats. */
-function areDisjoint(elements: readonly NftElement[]): boolean {
-  const ranges = elements
-    .map(({ key }) => key[0])
-    .filter((part) => typeof part !== "string")
-    .sort((a, b) => ascending(a[0], b[0]));
-  return ranges.every(
-    (range, i) => i === 0 || range[0] > ranges[i - 1][1] || sameKey([range], [ranges[i - 1]]),
-  );
+/** A failed command changes no element, because the import of a rule file goes on after it. */
+function changeElements(ns: NetNs, table: NftTable, set: NftSet, change: () => void): void {
+  checkChangeable(table, set);
+  set.store.beginChange(ns.kernel.sim.now);
+  const undo = set.store.checkpoint();
+  try {
+    change();
+  } catch (error) {
+    undo();
+    throw error;
+  }
 }
 
 /**
@@ -161,24 +144,14 @@ function checkChangeable(table: NftTable, { name, spec }: NftSet): void {
 }
 
 /**
- * Rejects overlapping ranges. For concatenations, only the new element's first and last keys are looked up
+ * Throws if a key that overlaps others is illegal. For concatenations, only its first and last keys are looked up
  * (nft_pipapo_insert).
  */
-function checkOverlap(
-  spec: NftSetSpec,
-  elements: readonly NftElement[],
-  buckets: NftRangeBuckets | null,
-  { key }: NftElement,
-  i: number,
-): void {
-  if (spec.types.length === 1) {
-    if (!spec.autoMerge && elements.some((one) => overlap(one.key, key)))
-      throw new NftError("EEXIST", "overlap", i);
-    return;
-  }
-  for (const point of [boundaryKey(key, 0), boundaryKey(key, 1)])
-    if ((buckets?.near(point) ?? elements).some((one) => overlap(one.key, point)))
-      throw new NftError("EEXIST", "element", i);
+function checkOverlap({ spec, store }: NftSet, { key }: NftElement, now: number, i: number): void {
+  if (key.length === 1) {
+    if (!spec.autoMerge) throw new NftError("EEXIST", "overlap", i);
+  } else if (([0, 1] as const).some((end) => store.overlapping(boundaryKey(key, end), now).length > 0))
+    throw new NftError("EEXIST", "element", i);
 }
 
 /** Returns the first (`end` 0) or last (`end` 1) key of a range. */
@@ -196,19 +169,18 @@ function checkData(table: NftTable, spec: NftSetSpec, { data }: NftElement, i: n
   if (data !== null) checkNames(table, data, "element", i);
 }
 
-function overlap(a: readonly NftKeyPart[], b: readonly NftKeyPart[]): boolean {
-  return a.every((part, i) => {
-    const other = b[i];
-    if (typeof part === "string" || typeof other === "string") return part === other;
-    return part[0] <= other[1] && other[0] <= part[1];
-  });
-}
-
-function merged(elements: readonly NftElement[]): readonly NftElement[] {
-  if (elements.some(({ key }) => key.length > 1 || typeof key[0] === "string")) return elements;
-  return mergeIntervals(elements, ({ key }) => key[0] as Exclude<NftKeyPart, string>, true).map(
-    ({ first, range }) => (range === first.key[0] ? first : { ...first, key: [range] }),
+/** Merges new intervals with those that they overlap or touch. */
+function mergeAround(store: NftElementStore, added: readonly NftElement[], now: number): void {
+  const near = added.flatMap(({ key: [part, ...rest] }) =>
+    typeof part === "string" || rest.length > 0 ? [] : store.overlapping([withNeighbours(part)], now),
   );
+  const slots = [...new Set(near)].sort((a, b) => a - b);
+  const merged = mergeIntervals(slots, (slot) => store.at(slot).key[0] as Exclude<NftKeyPart, string>, true);
+  const kept = new Set<number>();
+  for (const { first, range } of merged)
+    if (range === store.at(first).key[0]) kept.add(first);
+    else store.add({ ...store.at(first), key: [range] });
+  for (const slot of slots) if (!kept.has(slot)) store.put(slot, null);
 }
 
 export function nftDeleteElements(
@@ -218,30 +190,24 @@ export function nftDeleteElements(
   elements: readonly NftElement[],
 ): void {
   const set = nftSet(ns, ref, name);
-  checkChangeable(nftTable(ns, ref), set);
-  const live = liveElements(ns, set);
-  const known = indexCandidates(live, elements);
-  const deleted = new Set<NftElement>();
-  elements.forEach(({ key }, i) => {
-    const { interval } = set.spec;
-    const first = boundaryKey(key, 0);
+  const { spec, store } = set;
+  const remove = ({ key }: NftElement, i: number): void => {
     // For concatenated ranges, the kernel deletes the element that contains the first key
     // (nft_pipapo_deactivate).
-    const removed =
-      interval && key.length > 1
-        ? live.find((one) => overlap(one.key, first) && !deleted.has(one))
-        : known.get(String(key));
-    if (removed === undefined || deleted.has(removed))
-      throw new NftError("ENOENT", interval && key.length === 1 ? "interval" : "element", i);
-    deleted.add(removed);
-  });
-  set.elements = live.filter((one) => !deleted.has(one));
+    const slot = store
+      .overlapping(boundaryKey(key, 0), ns.kernel.sim.now)
+      .find((one) => (spec.interval && key.length > 1) || sameKey(store.at(one).key, key));
+    if (slot === undefined)
+      throw new NftError("ENOENT", spec.interval && key.length === 1 ? "interval" : "element", i);
+    store.put(slot, null);
+  };
+  changeElements(ns, nftTable(ns, ref), set, () => elements.forEach(remove));
 }
 
 export function nftFlushSet(ns: NetNs, ref: NftTableRef, name: string): void {
   const set = nftSet(ns, ref, name);
   checkChangeable(nftTable(ns, ref), set);
-  set.elements = [];
+  set.store.replaceAll([]);
 }
 
 export function nftDeleteSet(ns: NetNs, ref: NftTableRef, name: string): void {
@@ -258,10 +224,10 @@ export function nftGetElements(
   name: string,
   keys: readonly NftElement[],
 ): readonly NftElement[] {
-  const elements = liveElements(ns, nftSet(ns, ref, name));
+  const { store } = nftSet(ns, ref, name);
   return keys.map(({ key }) => {
-    const found = elements.find((one) => overlap(one.key, key));
-    if (found === undefined) throw new NftError("ENOENT", "command");
-    return found;
+    const [slot] = store.overlapping(key, ns.kernel.sim.now);
+    if (slot === undefined) throw new NftError("ENOENT", "command");
+    return store.at(slot);
   });
 }

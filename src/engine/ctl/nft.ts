@@ -17,7 +17,7 @@ import { conntrackOf } from "../netfilter/conntrack/conntrack.ts";
 import { selectorsIn } from "../netfilter/nft/nft-family.ts";
 import { needsAccounting, statementHolds } from "../netfilter/nft/nft-holds.ts";
 import type { NftStatement } from "../netfilter/nft/nft-rule.ts";
-import { elementsOf, lookupOf, type NftData, type NftSetLookup } from "../netfilter/nft/nft-set.ts";
+import { elementsOf, lookupOf, type NftData, type NftSetLookup, setOf } from "../netfilter/nft/nft-set.ts";
 import {
   NFT_INGRESS,
   type NftBase,
@@ -333,8 +333,8 @@ function initRule(
 }
 
 /** Marks a set as updated from the packet path (nft_dynset_init). */
-function markDynamic(table: NftTable, { set }: NftSetLookup): void {
-  const changed = typeof set === "string" ? table.set(set)! : set;
+function markDynamic(table: NftTable, use: NftSetLookup): void {
+  const changed = setOf(table, use)!;
   changed.updatedByPackets = true;
   if (changed.limit === 0) changed.limit = DYNAMIC_SIZE;
 }

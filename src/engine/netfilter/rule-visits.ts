@@ -96,22 +96,22 @@ function iptablesVisit(
 
 /** Returns whether an expression lets its rule go on, without its side effects. */
 function exprResult({ ns, skb, inDev, outDev }: HookState, expr: NftExpr): boolean | null {
-  const { kind, selector, second, keys, test, index } = expr;
-  if (index === null && !CONDITIONS.has(kind)) return true;
+  const { kind, selector, second, keys, test, store } = expr;
+  if (store === null && !CONDITIONS.has(kind)) return true;
   const inputs =
     test instanceof NftMasked || test instanceof NftAddressMatch
       ? [test.selector]
       : [selector, second, test, ...keys];
   if (!inputs.every((one) => one === null || isStateless(one.reads))) return null;
-  if (index !== null && kind !== X_LOOKUP) return lookup(expr, ns, skb, inDev, outDev) >= 0;
+  if (store !== null && kind !== X_LOOKUP) return Boolean(lookup(expr, ns, skb, inDev, outDev));
   return nftEval(expr, ns, skb, inDev, outDev) === 0;
 }
 
 function nftablesVisit(state: HookState, rule: NftRule, exprs: readonly NftExpr[]): RuleVisit {
   // A condition after a statement that changes the packet would see another packet.
   const change = exprs.findIndex(({ kind }) => [X_SET_MARK, X_SET_CT_MARK, X_SET_FIELD].includes(kind));
-  const isLate = ({ kind, index }: NftExpr, i: number): boolean =>
-    change >= 0 && i > change && (index !== null || CONDITIONS.has(kind));
+  const isLate = ({ kind, store }: NftExpr, i: number): boolean =>
+    change >= 0 && i > change && (store !== null || CONDITIONS.has(kind));
   return visitOf(
     rule,
     exprs.map((expr, i) => [i, isLate(expr, i) ? null : exprResult(state, expr)]),

@@ -349,7 +349,7 @@ export class NftablesProxy implements Proxier {
       const [set, wanted] = [table.set(name)!, [...elements.get(name)!.values()]];
       nftFlushSet(ns, TABLE, name);
       // The keys are distinct and their chains exist, so only a set that the user declared needs the checks.
-      if (set.spec === spec) set.elements = wanted;
+      if (set.spec === spec) set.store.replaceAll(wanted);
       else nftAddElements(ns, TABLE, name, wanted);
     }
     const specs = new Map<number, NftSetSpec>();

@@ -45,13 +45,12 @@ import {
   X_VMAP,
 } from "./nft-compile.ts";
 import { registerDeviceChain } from "./nft-device-chain.ts";
-import { isAlive } from "./nft-dynamic-set.ts";
 import { TABLE_FAMILIES } from "./nft-family.ts";
-import { loadKey } from "./nft-key.ts";
+import { loadedKey, loadKey } from "./nft-key.ts";
 import { CT_LOADS, LOAD_BREAK, setCtZone } from "./nft-load-ct.ts";
 import { nftPayloadSet } from "./nft-payload-set.ts";
 import { isPort, loadValue, nftLoad, recordLoad } from "./nft-selector.ts";
-import { lookupKey } from "./nft-set.ts";
+import type { NftElement } from "./nft-set.ts";
 import { NFT_INGRESS, type NftChain, type NftCounter, NftTables, nftOf } from "./nft-table.ts";
 import { nftTrace } from "./nft-trace.ts";
 
@@ -66,7 +65,7 @@ function decide(
   chain: NftChain,
   number: number,
   drops: boolean,
-  element: number,
+  element: NftElement | null,
 ): Verdict {
   if (skb.trace !== null && (drops || chain.rules.length > 0))
     nftTrace(skb.trace, ns, chain, number, drops ? "DROP" : "ACCEPT", element, drops);
@@ -86,19 +85,19 @@ function evalTarget(
   inDev: NetDevice | null,
   outDev: NetDevice | null,
 ): Verdict | typeof XT_CONTINUE | typeof NO_ELEMENT {
-  const n = expr.index === null ? -1 : lookup(expr, ns, skb, inDev, outDev);
-  if (expr.index !== null && n < 0) return NO_ELEMENT;
-  const target = expr.index === null ? expr.target! : expr.index.targets[n];
+  const element = expr.store === null ? null : lookup(expr, ns, skb, inDev, outDev);
+  if (expr.store !== null && !element) return NO_ELEMENT;
+  const target = (element?.data ? expr.mapped!(element.data) : expr).target!;
   const { trace } = skb;
   if (trace === null) return runTarget(target, ns, skb, hook, inDev, outDev);
   // These two are traced with their result. Any other rule must precede the records of its target.
   const isMark = target.name === "MARK";
-  if (!isMark && target.name !== "REJECT") nftTrace(trace, ns, chain, number, target, -1, false);
+  if (!isMark && target.name !== "REJECT") nftTrace(trace, ns, chain, number, target, null, false);
   const headers = tracedHeaders(skb, skb.data);
   const verdict = runTarget(target, ns, skb, hook, inDev, outDev);
   if (headers !== null && verdict === XT_CONTINUE) traceHeaderChanges(skb, skb.data, headers);
   if (isMark || (verdict === NF_DROP && trace.opaque === null))
-    nftTrace(trace, ns, chain, number, isMark ? skb.mark : target, -1, !isMark);
+    nftTrace(trace, ns, chain, number, isMark ? skb.mark : target, null, !isMark);
   return verdict;
 }
 
@@ -149,7 +148,7 @@ function nftDoChain(
     }
     if (trace !== null) traceRules({ ns, skb, hook, inDev, outDev }, chain, program, first, r);
     if (r >= program.length) {
-      if (stack.top === bottom) return decide(ns, skb, base, 0, base.drops, -1);
+      if (stack.top === bottom) return decide(ns, skb, base, 0, base.drops, null);
       chain = stack.chains[--stack.top];
       r = stack.rules[stack.top];
       candidate = -1;
@@ -169,12 +168,11 @@ function nftDoChain(
       }
       let result = kind;
       let jumpTarget = expr.chain;
-      let n = -1;
+      let element: NftElement | null = null;
       if (kind === X_VMAP) {
-        n = lookup(expr, ns, skb, inDev, outDev);
-        if (n < 0) break;
-        result = expr.index!.kinds[n];
-        jumpTarget = expr.index!.chains[n];
+        element = lookup(expr, ns, skb, inDev, outDev) ?? null;
+        if (!element?.data) break;
+        ({ kind: result, chain: jumpTarget } = expr.mapped!(element.data));
       } else if (trace !== null && isAssignment(kind))
         result = setTraced(expr, chain, r, ns, skb, inDev, outDev);
       else if (kind < X_ACCEPT) result = nftEval(expr, ns, skb, inDev, outDev);
@@ -182,9 +180,9 @@ function nftDoChain(
       if (result === BREAK) break;
       if (result === X_ACCEPT || result === X_DROP) {
         stack.top = bottom;
-        return decide(ns, skb, chain, r, result === X_DROP, n);
+        return decide(ns, skb, chain, r, result === X_DROP, element);
       }
-      if (trace !== null && result !== X_RETURN) nftTrace(trace, ns, chain, r, jumpTarget!, n, false);
+      if (trace !== null && result !== X_RETURN) nftTrace(trace, ns, chain, r, jumpTarget!, element, false);
       if (result === X_JUMP) {
         stack.chains[stack.top] = chain;
         stack.rules[stack.top++] = r;
@@ -218,9 +216,11 @@ export function nftEval(
     case X_SET_CT_MARK:
     case X_SET_FIELD:
       return setValue(expr, ns, skb, inDev, outDev);
-    case X_LOOKUP:
+    case X_LOOKUP: {
+      const element = lookup(expr, ns, skb, inDev, outDev);
       // A packet without the field fails both the lookup and its negation.
-      return lookupResult(lookup(expr, ns, skb, inDev, outDev), expr.negate);
+      return element !== undefined && (element !== null) !== expr.negate ? NEXT : BREAK;
+    }
     case X_OBJECTS:
       return countByMap(expr, ns, skb, inDev, outDev);
     default:
@@ -269,34 +269,19 @@ function inRanges(ranges: Uint32Array, value: number): boolean {
   return false;
 }
 
-const ABSENT = -2;
-
-/**
- * Returns the index of the matching element, -1 if there is none, or {@link ABSENT} if the packet lacks a
- * field (nft_lookup_eval).
- */
+/** Returns the matching element, null if there is none, or undefined if the packet lacks a field (nft_lookup_eval). */
 export function lookup(
-  { keys, index, nameIds }: NftExpr,
+  { keys, store }: NftExpr,
   ns: NetNs,
   skb: Skb,
   inDev: NetDevice | null,
   outDev: NetDevice | null,
-) {
-  for (let i = 0; i < keys.length; i++) {
-    const value = loadKey(keys[i], nameIds!, skb, inDev, outDev);
-    if (value === LOAD_BREAK) return ABSENT;
-    lookupKey[i] = value;
-  }
-  const n = index!.find();
-  const { expiring } = index!;
-  if (n < 0 || expiring === null) return n;
-  if (rec !== null) rec.abort("a dynamic set");
-  return isAlive(expiring[n], ns.kernel.sim.now) ? n : -1;
-}
-
-function lookupResult(n: number, negate: boolean): number {
-  if (n === ABSENT) return BREAK;
-  return n >= 0 !== negate ? NEXT : BREAK;
+): NftElement | null | undefined {
+  if (!loadKey(keys, store!.names, skb, inDev, outDev)) return undefined;
+  const slot = store!.find(loadedKey, ns.kernel.sim.now);
+  const element = slot < 0 ? null : store!.at(slot);
+  if (rec !== null && element?.life?.expires) rec.abort("a dynamic set");
+  return element;
 }
 
 /** Updates the counter that a map selects for the packet (nft_objref_map_eval). */
@@ -307,9 +292,9 @@ function countByMap(
   inDev: NetDevice | null,
   outDev: NetDevice | null,
 ): number {
-  const n = lookup(expr, ns, skb, inDev, outDev);
-  if (n < 0) return BREAK;
-  count(expr.index!.counters[n]!, skb);
+  const element = lookup(expr, ns, skb, inDev, outDev);
+  if (!element?.data) return BREAK;
+  count(expr.mapped!(element.data).counter!, skb);
   return NEXT;
 }
 
@@ -335,10 +320,10 @@ function setValue(
   outDev: NetDevice | null,
 ): number {
   let { value } = expr;
-  if (expr.index !== null) {
-    const n = lookup(expr, ns, skb, inDev, outDev);
-    if (n < 0) return BREAK;
-    value = expr.index.values[n];
+  if (expr.store !== null) {
+    const element = lookup(expr, ns, skb, inDev, outDev);
+    if (!element) return BREAK;
+    value = element.data?.kind === "values" ? element.data.values[0] : 0;
   } else if (expr.selector !== null) value = nftLoad(expr.selector, skb, inDev, outDev);
   if (value === LOAD_BREAK) return BREAK;
   if (expr.second?.load === CT_LOADS.zone) {
@@ -374,7 +359,7 @@ function setTraced(
   const result = setValue(expr, ns, skb, inDev, outDev);
   if (result !== NEXT || (isField && headers === null)) return result;
   const action = isField ? "MANGLE" : expr.kind === X_SET_MARK ? skb.mark : "CONNMARK";
-  nftTrace(skb.trace!, ns, chain, number, action, -1, false);
+  nftTrace(skb.trace!, ns, chain, number, action, null, false);
   if (headers !== null) traceHeaderChanges(skb, skb.data, headers);
   return NEXT;
 }

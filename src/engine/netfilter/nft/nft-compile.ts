@@ -10,20 +10,14 @@ import type { NatTarget } from "../xt/target/nat.ts";
 import type { ExtensionTarget } from "../xt/targets.ts";
 import { NftChainIndex } from "./nft-chain-index.ts";
 import { NftDynamic, NftDynamicLookup } from "./nft-dynamic.ts";
+import { NftElementStore } from "./nft-element-store.ts";
 import { statementsFor, targetFor } from "./nft-family.ts";
 import { IP6_MAX, type NftRange6 } from "./nft-interval.ts";
 import { linkStatements } from "./nft-link-rules.ts";
 import { NftNames } from "./nft-names.ts";
 import type { NftMatch, NftOp, NftRange, NftRight, NftStatement, NftVerdictName } from "./nft-rule.ts";
 import { L_MAC, type Selector } from "./nft-selector.ts";
-import {
-  elementsOf,
-  type NftElement,
-  NftIndex,
-  type NftNameIds,
-  type NftSet,
-  type NftSetLookup,
-} from "./nft-set.ts";
+import { type NftData, type NftSetLookup, setOf } from "./nft-set.ts";
 import type { NftChain, NftCounter, NftTable } from "./nft-table.ts";
 import { NftAddressMatch, NftConstant, NftMacMatch, type NftTest } from "./nft-test.ts";
 
@@ -89,8 +83,9 @@ export class NftExpr {
   chain: NftChain | null = null;
   /** The fields that form the lookup key. */
   keys: readonly Selector[] = [];
-  index: NftIndex | null = null;
-  nameIds: NftNameIds | null = null;
+  store: NftElementStore | null = null;
+  /** Returns the verdict, counter or target that the value of a map element stands for. */
+  mapped: ((data: NftData) => NftExpr) | null = null;
   test: NftTest | null = null;
 
   constructor(kind: number) {
@@ -140,33 +135,32 @@ function compile(chain: NftChain, statement: NftStatement, family: IpFamily): Nf
       return counterExpr(statement.counter);
     case "object":
       return counterExpr(chain.table.counter(statement.name)!);
-    case "verdict": {
-      if (statement.verdict === "continue") return testExpr(new NftConstant(false));
-      const expr = new NftExpr(VERDICTS[statement.verdict]);
-      expr.chain = chain.table.chain(statement.chain) ?? null;
-      return expr;
-    }
+    case "verdict":
+      return statement.verdict === "continue"
+        ? testExpr(new NftConstant(false))
+        : verdictExpr(chain.table, statement);
     case "set":
       return compileSet(chain.table, statement);
-    case "dynamic": {
-      const { set, keys } = statement.use;
-      const changed = typeof set === "string" ? chain.table.set(set)! : set;
-      return testExpr(new NftDynamic(changed, keys, chain.table.nameIds, statement.change));
-    }
+    case "dynamic":
+      return testExpr(
+        new NftDynamic(setOf(chain.table, statement.use)!, statement.use.keys, statement.change),
+      );
     case "lookup": {
-      const dynamic = dynamicSetOf(chain.table, statement.use);
-      if (dynamic !== null)
-        return testExpr(
-          new NftDynamicLookup(dynamic, statement.use.keys, chain.table.nameIds, statement.negate),
-        );
+      const set = setOf(chain.table, statement.use);
+      if (set?.updatedByPackets || set?.spec.life)
+        return testExpr(new NftDynamicLookup(set, statement.use.keys, statement.negate));
       const expr = useExpr(X_LOOKUP, chain.table, statement.use);
       expr.negate = statement.negate;
       return expr;
     }
     case "vmap":
-      return useExpr(X_VMAP, chain.table, statement.use);
+      return useExpr(X_VMAP, chain.table, statement.use, (data) =>
+        verdictExpr(chain.table, data as NftVerdict),
+      );
     case "objects":
-      return useExpr(X_OBJECTS, chain.table, statement.use);
+      return useExpr(X_OBJECTS, chain.table, statement.use, (data) =>
+        compile(chain, data as NftData & { kind: "object" }, family),
+      );
     case "nat":
       return compileNat(chain.table, statement);
     case "notrack":
@@ -180,12 +174,6 @@ function compile(chain: NftChain, statement: NftStatement, family: IpFamily): Nf
     default:
       return targetExpr(targetFor(statement.target, family));
   }
-}
-
-/** Returns the named set if its elements can expire or be changed by packets, and null otherwise. */
-function dynamicSetOf(table: NftTable, { set }: NftSetLookup): NftSet | null {
-  const named = typeof set === "string" ? table.set(set) : undefined;
-  return named !== undefined && (named.updatedByPackets || named.spec.life !== null) ? named : null;
 }
 
 function compileSet(table: NftTable, statement: NftStatement & { kind: "set" }): NftExpr {
@@ -202,17 +190,13 @@ function compileSet(table: NftTable, statement: NftStatement & { kind: "set" }):
 function compileNat(table: NftTable, statement: NftStatement & { kind: "nat" }): NftExpr {
   const { map } = statement;
   const target: NatTarget = statement.isPrefix ? { ...statement.target, name: "NETMAP" } : statement.target;
-  const expr = useExpr(X_TARGET, table, map);
+  const expr = useExpr(X_TARGET, table, map, (data) => targetExpr(mappedNat(target, data)));
   expr.target = compileXtTarget(target);
-  if (map !== null)
-    expr.index!.targets = elementsOf(table, map).map((element) =>
-      compileXtTarget(mappedNat(target, element)),
-    );
   return expr;
 }
 
-function mappedNat(target: NatTarget, { data }: NftElement): NatTarget {
-  if (data?.kind !== "values") return target;
+function mappedNat(target: NatTarget, data: NftData): NatTarget {
+  if (data.kind !== "values") return target;
   const [addr, port] = data.values;
   const ports =
     port === undefined
@@ -221,26 +205,29 @@ function mappedNat(target: NatTarget, { data }: NftElement): NatTarget {
   return { ...target, minAddr: addr | 0, maxAddr: (data.last ?? addr) | 0, ...ports };
 }
 
-function useExpr(kind: number, table: NftTable, use: NftSetLookup | null): NftExpr {
-  const expr = new NftExpr(kind);
-  if (use === null) return expr;
-  expr.keys = use.keys;
-  expr.nameIds = table.nameIds;
-  expr.index = indexOf(table, use);
+type NftVerdict = Extract<NftData, { kind: "verdict" }>;
+
+function verdictExpr(table: NftTable, { verdict, chain }: NftVerdict): NftExpr {
+  const expr = new NftExpr(VERDICTS[verdict]);
+  expr.chain = table.chain(chain) ?? null;
   return expr;
 }
 
-/** Builds a lookup index. It is private to one rule, because its NAT targets carry that rule's flags. */
-function indexOf(table: NftTable, use: NftSetLookup): NftIndex {
-  const elements = elementsOf(table, use);
-  const index = new NftIndex(use.keys.length, elements, table.nameIds);
-  for (const { data } of elements) {
-    index.kinds.push(data?.kind === "verdict" ? VERDICTS[data.verdict] : 0);
-    index.chains.push((data?.kind === "verdict" && table.chain(data.chain)) || null);
-    index.counters.push((data?.kind === "object" && table.counter(data.name)) || null);
-    index.values.push(data?.kind === "values" ? data.values[0] : 0);
-  }
-  return index;
+/** A map's value is compiled when a packet first selects it, so that a change of a large map stays cheap. */
+function useExpr(
+  kind: number,
+  table: NftTable,
+  use: NftSetLookup | null,
+  compileData?: (data: NftData) => NftExpr,
+): NftExpr {
+  const expr = new NftExpr(kind);
+  if (use === null) return expr;
+  expr.keys = use.keys;
+  expr.store = setOf(table, use)?.store ?? new NftElementStore();
+  if (compileData === undefined) return expr;
+  const compiled = new Map<NftData, NftExpr>();
+  expr.mapped = (data) => compiled.get(data) ?? compiled.set(data, compileData(data)).get(data)!;
+  return expr;
 }
 
 function counterExpr(counter: NftCounter): NftExpr {

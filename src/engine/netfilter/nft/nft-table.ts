@@ -13,7 +13,7 @@ import type { NftExpr } from "./nft-compile.ts";
 import { objectHolds } from "./nft-holds.ts";
 import type { NftObject, NftObjectKind } from "./nft-object.ts";
 import type { NftStatement } from "./nft-rule.ts";
-import { type NftElement, NftNameIds, type NftSet } from "./nft-set.ts";
+import type { NftSet } from "./nft-set.ts";
 
 export type NftFamily = "ip" | "inet" | "ip6" | "arp" | "bridge" | "netdev";
 export type NftChainType = "filter" | "nat" | "route";
@@ -116,7 +116,6 @@ export class NftTable {
   sets: readonly NftSet[] = [];
   /** Table flags. The chains of a `dormant` table are not registered. */
   flags = "";
-  readonly nameIds = new NftNameIds();
   /** True while a transaction validates only at its end (NFT_VALIDATE_NEED). */
   isValidatedLater = false;
   /**
@@ -218,7 +217,7 @@ interface NftSnapshot {
       readonly drops: boolean;
     }[];
     readonly sets: readonly NftSet[];
-    readonly elements: readonly (readonly NftElement[])[];
+    readonly undoElements: readonly (() => void)[];
   }[];
 }
 
@@ -276,7 +275,7 @@ export class NftTables {
         flags,
         contents,
         sets: [...sets],
-        elements: sets.map((set) => set.elements),
+        undoElements: sets.map(({ store }) => store.checkpoint()),
       };
     });
     return { tables: this.tables, parts };
@@ -285,16 +284,14 @@ export class NftTables {
   /** Rolls back to a snapshot. Handles that were allocated since then are not reused. */
   restore(state: NftSnapshot): void {
     this.tables = state.tables;
-    state.parts.forEach(({ chains, counters, objects, flags, contents, sets, elements }, i) => {
+    state.parts.forEach(({ chains, counters, objects, flags, contents, sets, undoElements }, i) => {
       const table = this.tables[i];
       table.objects = objects;
       table.flags = flags;
       table.chains = chains;
       table.counters = counters;
       table.sets = sets;
-      elements.forEach((those, at) => {
-        sets[at].elements = those;
-      });
+      for (const undo of undoElements) undo();
       contents.forEach(({ name, base, rules, count, drops }, at) => {
         chains[at].name = name;
         chains[at].base = base;

@@ -17,8 +17,10 @@ import { ctOf } from "../conntrack/conntrack.ts";
 import { Tuple } from "../conntrack/tuple.ts";
 import { ConnectionCounter } from "../xt/match/connlimit.ts";
 import { fibDevice, fibType } from "./nft-fib.ts";
-import { Ip6Ranks, mergeIntervals, type NftRange6 } from "./nft-interval.ts";
+import { mergeIntervals, type NftRange6 } from "./nft-interval.ts";
+import { loadedKey } from "./nft-key.ts";
 import { LOAD_BREAK } from "./nft-load-ct.ts";
+import { NftRangeTree } from "./nft-range-tree.ts";
 import { hasEthernet, nftLoad, type Selector } from "./nft-selector.ts";
 import type { NftCounter } from "./nft-table.ts";
 
@@ -92,22 +94,23 @@ export class NftMacMatch implements NftTest {
 export class NftAddressMatch implements NftTest {
   readonly reads: Reads;
   readonly selector: Selector;
-  /** Ascending, with gaps between them, so the addresses in them have odd ranks. */
+  /** Ascending, with gaps between them. */
   readonly ranges: readonly NftRange6[];
   readonly negate: boolean;
-  private readonly ranks: Ip6Ranks;
+  private readonly tree: NftRangeTree;
 
   constructor(selector: Selector, ranges: readonly NftRange6[], negate: boolean) {
     this.reads = selector.reads!;
     this.selector = selector;
     this.ranges = mergeIntervals(ranges, (range) => range, true).map(({ range }) => range);
     this.negate = negate;
-    this.ranks = new Ip6Ranks(this.ranges);
+    this.tree = new NftRangeTree(this.ranges.map((range) => [range]));
   }
 
   matches(skb: Skb, _: NetNs, inDev: NetDevice | null, outDev: NetDevice | null): boolean {
     const addr = nftLoad(this.selector, skb, inDev, outDev);
-    return addr !== LOAD_BREAK && (this.ranks.rankOf(addr | 0) % 2 === 1) !== this.negate;
+    loadedKey[0] = addr;
+    return addr !== LOAD_BREAK && this.tree.searchFields(loadedKey) > 0 !== this.negate;
   }
 }
 

@@ -5,7 +5,7 @@ import { type PacketTrace, TRACE_NFT_DROP, TRACE_NFT_RULE } from "../../core/tra
 import { formatIp, isIp6 } from "../../wire/ip-address.ts";
 import { NF_NAT_RANGE_MAP_IPS, NF_NAT_RANGE_PROTO_SPECIFIED } from "../nat/nat-range.ts";
 import type { CompiledTarget } from "../xt/run.ts";
-import { elementsOf } from "./nft-set.ts";
+import type { NftElement } from "./nft-set.ts";
 import type { NftChain, NftCounter, NftRule } from "./nft-table.ts";
 
 /** What a rule or the policy of a chain did. */
@@ -47,8 +47,8 @@ function actionText(action: Action): string {
 }
 
 /**
- * Records that a rule acted on a packet. `number` is the rule's 1-based position, or 0 for the policy. `element` is
- * the index of the element that its verdict map selected, or -1.
+ * Records that a rule acted on a packet. `number` is the rule's 1-based position, or 0 for the policy. `selected` is
+ * the element of its verdict map.
  */
 export function nftTrace(
   trace: PacketTrace,
@@ -56,12 +56,10 @@ export function nftTrace(
   chain: NftChain,
   number: number,
   action: Action,
-  element: number,
+  selected: NftElement | null,
   isDrop: boolean,
 ): void {
   const rule = chain.rules[number - 1] ?? null;
-  const vmap = element < 0 ? undefined : rule?.statements.findLast((statement) => statement.kind === "vmap");
-  const selected = vmap && elementsOf(chain.table, vmap.use)[element];
   let known = steps.get(rule ?? chain);
   if (known === undefined || known.size > MAX_STEPS) {
     known = new Map();

@@ -75,8 +75,7 @@ function nftablesDestinations(table: NftTable, family: IpFamily): Ranges[] {
   const found: Ranges[] = [];
   const bases = table.chains.filter(({ base }) => base?.type === "nat" && base.hook === NF_INET_PRE_ROUTING);
   const reached = new Set(bases);
-  const isDestinationNat = ({ target, index }: nft.NftExpr): boolean =>
-    translates((target ?? index?.targets[0])?.spec.name, "destination");
+  const isDestinationNat = ({ target }: nft.NftExpr): boolean => translates(target?.spec.name, "destination");
   // A verdict map may lead to any regular chain, so their own NAT rules count too.
   const visit = (chain: NftTable["chains"][number], followsJumps: boolean): void => {
     for (const [i, exprs] of programOf(chain, family).entries()) {

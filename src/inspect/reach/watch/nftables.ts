@@ -285,8 +285,9 @@ class NftablesRule implements WatchedRule {
     if (terms.length > 0) reports.push(splitter(watcher, terms));
     if (expr.test !== null) expr.test = this.watchTest(expr.test, statement);
     expr.target &&= watchTarget(watcher, expr.target);
-    if (expr.index !== null)
-      expr.index.targets = expr.index.targets.map((target) => watchTarget(watcher, target));
+    const { mapped } = expr;
+    if (mapped !== null && expr.target !== null)
+      expr.mapped = (data) => ({ ...mapped(data), target: watchTarget(watcher, mapped(data).target!) });
     if (uncertain.length === 0) return [...reports.map(reportExpr), expr];
     const supposed = testExpr((skb, ns, inDev, outDev) => {
       const usual = nftEval(expr, ns, skb, inDev, outDev) === 0;

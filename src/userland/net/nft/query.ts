@@ -92,9 +92,7 @@ export function listObjects(options: ListOptions, { ref, family, object }: NftCo
 export function getElements(options: ListOptions, { ref, name, elements }: NftCommand): string {
   const { ns } = options;
   const set = nftSet(ns, ref, name);
-  const found = Object.assign(new NftSet(set.name, set.handle, set.spec, []), {
-    elements: nftGetElements(ns, ref, name, elements),
-  });
+  const found = new NftSet(set.name, set.handle, set.spec, nftGetElements(ns, ref, name, elements));
   return tableText(withoutHandle(options), nftTable(ns, ref), setText(options, found));
 }
 

@@ -2,9 +2,7 @@
 import { expect, test } from "vitest";
 import { LOAD_BREAK } from "../../../../src/engine/netfilter/nft/nft-load-ct.ts";
 import { nftPayloadSet } from "../../../../src/engine/netfilter/nft/nft-payload-set.ts";
-import { NftRangeBuckets } from "../../../../src/engine/netfilter/nft/nft-range-buckets.ts";
 import { constantPort, nftLoad, SELECTORS } from "../../../../src/engine/netfilter/nft/nft-selector.ts";
-import type { NftKeyPart } from "../../../../src/engine/netfilter/nft/nft-set.ts";
 import { NftFlowHash, NftNumber } from "../../../../src/engine/netfilter/nft/nft-source.ts";
 import { makeBox, packet, udp } from "../lab.ts";
 
@@ -129,26 +127,4 @@ test.each([
   const skb = packet(pool, { proto: 99, l4: new Uint8Array(length) });
   expect(nftPayloadSet(SELECTORS.get(text)!, skb, 0x100)).toBe(expected);
   expect(skb.bytes[skb.data + 22]).toBe(Number(expected));
-});
-
-test("the buckets of ranges offer each element that contains a point, and no distant one", () => {
-  const element = (...key: NftKeyPart[]) => ({ key, data: null, comment: "" });
-  const elements = [
-    element("a", [0, 7], [0n, 255n]),
-    element("a", [8, 15], [0n, 255n]),
-    element("a", [0, 7], [256n, 511n]),
-    element("b", [0, 7], [0n, 255n]),
-    element("a", [1, 2], [0n, 255n]),
-    element("a", [5, 9], [0n, 255n]),
-  ];
-  const buckets = new NftRangeBuckets(elements);
-  const near = (name: string, port: number, address: bigint): number[] =>
-    buckets.near([name, [port, port], [address, address]]).map((one) => elements.indexOf(one as never));
-  // The last two ranges are not prefixes, so they share a bucket.
-  expect([near("a", 7, 255n), near("a", 8, 0n), near("a", 0, 256n), near("b", 0, 0n)]).toEqual([
-    [0, 4, 5],
-    [1, 4, 5],
-    [2],
-    [3],
-  ]);
 });

@@ -6,7 +6,7 @@ import { FTP } from "../../../../src/engine/netfilter/conntrack/helper/ftp.ts";
 import { nftInit } from "../../../../src/engine/netfilter/nft/nft-chain.ts";
 import { NftAssignHelper } from "../../../../src/engine/netfilter/nft/nft-object.ts";
 import { isNftType, SELECTORS, tupleIndexOf } from "../../../../src/engine/netfilter/nft/nft-selector.ts";
-import { lookupKey, NftIndex, NftNameIds, sameKey } from "../../../../src/engine/netfilter/nft/nft-set.ts";
+import { sameKey } from "../../../../src/engine/netfilter/nft/nft-set.ts";
 import { NftClock, NftSocket } from "../../../../src/engine/netfilter/nft/nft-source.ts";
 import { nftOf } from "../../../../src/engine/netfilter/nft/nft-table.ts";
 import {
@@ -130,37 +130,6 @@ test("each selector has a name, a known type and a kind of input", () => {
     11,
     undefined,
   ]);
-});
-
-test.each([
-  [1, 0],
-  [1, 3],
-  [2, 0],
-  [2, 2],
-  [2, 3],
-])("an index of %i fields with ranges of width %i finds what a scan finds", (fields, width) => {
-  const keys = Array.from({ length: 40 }, (_, n) =>
-    [7, 11]
-      .slice(0, fields)
-      .map((step): [number, number] => [8 * ((n * step) % 40), 8 * ((n * step) % 40) + width]),
-  );
-  const index = new NftIndex(
-    fields,
-    keys.map((key) => ({ key, data: null, comment: "" })),
-    new NftNameIds(),
-  );
-  const points = keys.flatMap((key) =>
-    [-1, 0, width, width + 1].map((offset) => key.map(([low], i) => low + (i === fields - 1 ? offset : 0))),
-  );
-  const found = points.map((point) => {
-    lookupKey.set(point);
-    return index.find();
-  });
-  expect(found).toEqual(
-    points.map((point) =>
-      keys.findIndex((key) => key.every(([low, high], i) => low <= point[i] && point[i] <= high)),
-    ),
-  );
 });
 
 test("keys are equal only if each name and both ends of each range are", () => {
