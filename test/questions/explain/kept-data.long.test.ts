@@ -48,3 +48,12 @@ test.each([
   ]);
   expect(commands.map(({ command }) => command).join()).toMatch(expected);
 });
+
+test("the fix for `nft flush ruleset` restarts Docker", () => {
+  const { commands } = fixOf("pc", "n1:8080", [
+    "update-alternatives --set iptables /usr/sbin/iptables-nft",
+    "docker run -d --name shop -p 8080:80 whoami",
+    "nft flush ruleset; iptables -P INPUT DROP",
+  ]);
+  expect(commands[0].command).toBe("systemctl restart docker");
+});

@@ -18,6 +18,7 @@ const { lab } = paused(startLab(ROUTED));
 const multipath = (net: number) =>
   `app$ ip route add 10.${net}.0.0/24 nexthop via 10.1.0.1 nexthop via 10.1.0.2`;
 const statistic = (rest: string) => `r1$ iptables -A FORWARD -m statistic --mode ${rest}`;
+const ports = (rest: string) => `r1$ iptables -A FORWARD -p udp ${rest}`;
 const numgen = (rest: string) =>
   `r1$ nft 'add table ip t; add chain ip t c; add rule ip t c numgen random ${rest} == 1 reject'`;
 
@@ -32,6 +33,14 @@ test.each<[string[], BranchOptions, string[]]>([
   ],
   [[statistic("random --probability 0.5 -j DROP")], {}, [""]],
   [[statistic("random --probability 0.5 -j DROP")], { withLosses: true }, ["", "matches"]],
+  [[ports("--sport 40000:40499 -j DROP")], {}, [""]],
+  [[ports("--sport 40000:40499 -j DROP")], { withLosses: true }, ["", "40000-40499"]],
+  [[ports("--dport 1024:60500 -j ACCEPT")], { withLosses: true }, ["", "60501-60999"]],
+  [
+    ["--dport 49152:50000 -j ACCEPT", "--dport 51820 -j DROP", "--sport 1024:65535 -j ACCEPT"].map(ports),
+    { withLosses: true },
+    [""],
+  ],
   [[statistic("random --probability 0.0005"), statistic("random --probability 0.9995")], {}, [""]],
   [[statistic("nth --every 1000 --packet 0")], {}, ["", "matches"]],
   [[statistic("nth --every 1001 --packet 0")], {}, [""]],
@@ -86,6 +95,16 @@ test.each([
       return onBranch(branchesIn(lab)[i], () => runExchanges(lab, [call]))[0] !== null;
     });
   expect([0, 1].map(fails)).toEqual(expected);
+});
+
+test("no call fails because its branch has fewer source ports than there are calls", () => {
+  const [from, db] = [hostOf(lab, "app"), hostOf(lab, "db")];
+  changed(lab, ports("--dport 5060 --sport 40000:40029 -j DROP"), () => {
+    listen(db, "udp", 53);
+    const [, branch] = branchesIn(lab, { withLosses: true });
+    const call = { from, protocol: "udp", address: ip("10.2.0.10"), port: 53, servers: [db], branch };
+    expect(onBranch(branch, () => runExchanges(lab, Array(40).fill(call)))).toEqual(Array(40).fill(null));
+  });
 });
 
 test("a branch takes all flows, until its work ends", () => {
