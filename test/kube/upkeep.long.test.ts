@@ -1,6 +1,6 @@
 /** kube-proxy and flanneld restore their rules, but not during a question that looks for the fault. */
 import { expect, test } from "vitest";
-import { ClusterLab } from "./cluster-lab.ts";
+import { ClusterLab, pod } from "./cluster-lab.ts";
 
 const WIPE = "for t in nat filter mangle; do iptables -t $t -F; iptables -t $t -X; done";
 const URL = "http://10.1.0.11/";
@@ -63,4 +63,15 @@ test("a check finds the fault, and the repair follows it", () => {
 
 test("kube-proxy raises the size of the conntrack table", () => {
   expect(new ClusterLab().run("sysctl -n net.netfilter.nf_conntrack_max")).toBe("131072");
+});
+
+test("a new pod is not modelled while cni0 has another address", () => {
+  const c = served();
+  const newPod = (name: string) => {
+    c.apply(pod(name, "nodeName: n1"));
+    return c.lab.notes.join();
+  };
+  expect(newPod("first")).not.toContain("cni0");
+  c.run("ip addr flush dev cni0; ip addr add 10.42.0.1/24 dev cni0");
+  expect(newPod("second")).toContain("a new pod while cni0 has another address");
 });

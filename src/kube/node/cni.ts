@@ -4,7 +4,7 @@ import { sha512 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { addressAdd, addressReplace, broadcastOf } from "../../engine/ctl/address.ts";
+import { addressAdd, addressesOf, addressReplace, broadcastOf } from "../../engine/ctl/address.ts";
 import { linkAdd, linkGet, linkSetMaster, linkSetUp } from "../../engine/ctl/link.ts";
 import { linkSetBrport } from "../../engine/ctl/link-bridge.ts";
 import { routeAdd } from "../../engine/ctl/route.ts";
@@ -67,6 +67,9 @@ export class PodNetwork {
       this.host.device(BRIDGE) ??
       linkAdd(this.host, { kind: "bridge", name: BRIDGE, mtu: this.mtu, address: randomMac(this.prng) });
     linkSetUp(dev);
+    // kube-flannel's plugin then sets up no pod, and that of k3s deletes the address.
+    if (addressesOf(dev).some(({ local }, i) => i === 0 && local !== this.subnet + 1))
+      this.host.kernel.noteMet(`a new pod while ${BRIDGE} has another address`, "the pod starts", "any");
     addressReplace(dev, inSubnet(this.subnet + 1));
     return dev;
   }
