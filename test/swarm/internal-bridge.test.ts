@@ -23,3 +23,21 @@ test.each([
   lab.shell("a", "docker network rm inside");
   expect(rules()).toEqual([""]);
 });
+
+test.each([
+  "bridge",
+  "overlay --attachable",
+])("the host forwards no query from an internal %s alone", (driver) => {
+  const source = `---\nprofile: docker-28\nsegments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { a: { lan: 10.1.0.1, docker: true }, ns: { lan: 10.1.0.53 } }\n---\n`;
+  const lab = createLab({ source });
+  const run = (line: string): string => lab.shell("a", line).stdout;
+  lab.shell("ns", "dnsmasq --address=/db.example/10.1.0.9");
+  run("echo nameserver 10.1.0.53 > /etc/resolv.conf; docker swarm init --advertise-addr 10.1.0.1");
+  run(`docker network create --internal -d ${driver} inside; docker network create -d ${driver} outside`);
+  run("docker run -d --name app --network inside alpine sleep 900");
+  const lookUp = (name: string): string => run(`docker exec app nslookup -type=a ${name} 2>&1`);
+  expect(lookUp("db.example")).toContain("SERVFAIL");
+  expect(lookUp("app")).toMatch(/Name:\s+app/);
+  run("docker network connect outside app");
+  expect(lookUp("db.example")).toContain("10.1.0.9");
+});

@@ -72,6 +72,8 @@ export interface ResolverSandbox {
    * search list.
    */
   readonly searches: boolean;
+  /** Returns null if the container has only internal networks. */
+  gatewayEndpoint(): object | null;
 }
 
 /** The parts of the network controller that the resolver uses. */
@@ -261,7 +263,11 @@ export class EmbeddedResolver {
   private get upstream(): Upstream {
     const given = addressesIn(this.sandbox.nameservers);
     if (given.length > 0) return { from: "container", servers: given };
-    return this.host.profile.resolver.upstream(this.machine.nameservers);
+    const upstream = this.host.profile.resolver.upstream(this.machine.nameservers);
+    // The host forwards no query for a container that has no way out (SetForwardingPolicy).
+    return upstream.from === "host" && !this.sandbox.gatewayEndpoint()
+      ? { ...upstream, servers: [] }
+      : upstream;
   }
 
   /** The namespace from which upstream servers are queried. */
