@@ -4,7 +4,7 @@ import type { NetDevice } from "../engine/core/net-device.ts";
 import { parseIp4 } from "../engine/wire/address.ts";
 import type { Machine } from "../host/machine.ts";
 import { firstResult } from "../util/first-result.ts";
-import type { NamespaceRole } from "./inventory.ts";
+import type { MapService, NamespaceRole } from "./inventory.ts";
 import type {
   ClusterNode,
   ControlPlaneCapture,
@@ -68,10 +68,13 @@ export class Orchestrators {
     return this.collect((orchestrator) => orchestrator.containers(machine));
   }
 
+  services(): MapService[] {
+    return this.collect((orchestrator) => orchestrator.services());
+  }
+
   /** Returns the int32 virtual IPs of all services. They can exist in rules alone, on no interface. */
   virtualAddresses(): number[] {
-    const services = this.collect((orchestrator) => orchestrator.services());
-    return services.flatMap(({ vips }) => vips.flatMap((vip) => parseIp4(vip.split(" ")[0]) ?? []));
+    return this.services().flatMap(({ vips }) => vips.flatMap((vip) => parseIp4(vip.split(" ")[0]) ?? []));
   }
 
   daemons(): Daemon[] {

@@ -15,18 +15,20 @@ import {
   addressesIn,
   contains,
   interfacesWith,
+  isInvented,
   isPrivate,
   namespaceAt,
   namespaceOf,
   routeTo,
 } from "../lab/network/underlay.ts";
 import { has, overlaps, prefixRange, subtract, union } from "../lab/rules/ranges.ts";
-import { distinct, groupBy } from "../util/group-by.ts";
+import { distinct, groupBy, indexBy } from "../util/group-by.ts";
 import { listText } from "../util/list-text.ts";
 import { placeText } from "../util/place-text.ts";
 import { hostOf, isGain } from "./gate/absent-access.ts";
 import { covers, isKeptOut } from "./gate/exposure.ts";
 import { type Clients, INTERNET, PUBLIC, STRANGER } from "./gate/stand-ins.ts";
+import { firstRequestOf } from "./gate/written-bans.ts";
 import type { Effects } from "./trial/goal.ts";
 
 /** A larger range of addresses is named by its kind. */
@@ -55,9 +57,7 @@ function sourcesOf(lab: Lab, { sources }: ReachChange, server: string): Source[]
     if (size > 0) return { name: text, addresses };
     const owners = interfacesWith(lab, ipOfNumber(addresses[0])).map(({ dev }) => dev.ns);
     if (owners.some((ns) => [server, server.split("/")[0]].includes(placeOf(ns)))) return [];
-    const real = distinct(owners).filter(
-      ({ kernel }) => !lab.spec.machines.some((one) => one.name === kernel.name && one.isInvented),
-    );
+    const real = distinct(owners).filter(({ kernel }) => !isInvented(lab, kernel.name));
     // Sites with overlapping subnets can each have the address.
     const owner = real.length === 1 ? real[0] : undefined;
     const isOutside = isPublic && !(owner && addressesIn(owner).some(({ addr }) => isPrivate(addr)));
@@ -109,15 +109,11 @@ function servicesText(all: readonly Opening[]): string {
     name: group[0].server,
     ports: listText(distinct(group.map(({ port }) => port)), MAX_NAMES),
   }));
-  return groupBy(servers, ({ ports }) => ports)
-    .map(
-      (group) =>
-        `${group[0].ports} of ${listText(
-          group.map(({ name }) => name),
-          MAX_NAMES,
-        )}`,
-    )
-    .join(", and ");
+  const phrases = [...indexBy(servers, ({ ports }) => ports)].map(([ports, group]) => {
+    const names = group.map(({ name }) => name);
+    return `${ports} of ${listText(names, MAX_NAMES)}`;
+  });
+  return phrases.join(", and ");
 }
 
 /** Reports whether an opening is of the service that one of the requests calls, at any of its addresses. */
@@ -167,19 +163,11 @@ function withoutNeighbours(lab: Lab, opening: Opening): Opening {
 }
 
 /** A lab may lack the route back to other public addresses. No comparison then shows that they gain what a public subnet gains. */
-function admitsStrangers(lab: Lab, { connection, request, isCarrier }: Trail, server: string): boolean {
-  const [first] = request.hops;
-  const { protocol, address, dport: port } = connection;
-  if (isCarrier || isPrivate(first.before.saddr) || namespaceAt(lab, placeText(first)) === undefined)
+function admitsStrangers(lab: Lab, trail: Trail, server: string): boolean {
+  const request = firstRequestOf(trail);
+  if (trail.isCarrier || isPrivate(request.source) || namespaceAt(lab, request.from) === undefined)
     return false;
-  const fates = sourceFates(lab, {
-    from: placeText(first),
-    source: first.before.saddr,
-    address,
-    protocol,
-    port,
-  });
-  const fate = fateOfSource(fates, parseIp(STRANGER)!);
+  const fate = fateOfSource(sourceFates(lab, request), parseIp(STRANGER)!);
   return fate?.end === "arrives" && hostOf(fate) === server && fate.drop === undefined;
 }
 

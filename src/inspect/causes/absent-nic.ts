@@ -18,7 +18,7 @@ import { SysError } from "../../util/errors.ts";
 import { distinct } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import type { Fault } from "../failure/failure.ts";
-import type { Trail } from "../failure/trail.ts";
+import { hopsThereAndBack, type Trail } from "../failure/trail.ts";
 import { answeredPings, echoOutcomes } from "../reach/echo.ts";
 import { placeOf } from "../reach/traced-rules.ts";
 import type { ReachOutcome } from "../reach/types.ts";
@@ -90,7 +90,7 @@ function fateWith(lab: Lab, trail: Trail, machine: string, naming: Naming): stri
 
 /** Returns the fewest absent names of a machine that change the fate of a request. */
 function decidingNames(lab: Lab, trail: Trail, machine: string, counts: Filter): string[] {
-  const passed = [...trail.request.hops, ...(trail.reply?.hops ?? [])]
+  const passed = hopsThereAndBack(trail)
     .filter((hop) => hop.machine === machine)
     .flatMap(({ interfaces, decisions }) => [
       ...interfaces,
@@ -131,7 +131,7 @@ function doubtAbout(lab: Lab, trails: readonly Trail[], counts: Filter, isOfSize
     `${placeText(connection.at)} ${connection.target} ${placeText(request.fate)}`;
   return withSharedSnapshots(() => {
     for (const trail of distinct(trails, keyOf)) {
-      const machines = [...trail.request.hops, ...(trail.reply?.hops ?? [])].map(({ machine }) => machine);
+      const machines = hopsThereAndBack(trail).map(({ machine }) => machine);
       for (const machine of distinct(machines).filter((one) => absentNics(lab, one).length > 0)) {
         const names = isOfSize
           ? clampedNames(lab, machine, counts)

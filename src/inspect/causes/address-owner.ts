@@ -1,5 +1,6 @@
 /** A packet reaches a machine whose host does not have the address in it, cannot reach it, or must not announce it. */
 
+import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { serviceList } from "../../engine/ctl/ipvs.ts";
 import { isMacvlan } from "../../engine/drivers/macvlan.ts";
@@ -41,7 +42,7 @@ const arpSilence = (ns: NetNs): Step[] => [
 ];
 
 /** Reports whether IPVS passes the packets for a virtual IP on unchanged, by direct routing or a tunnel. */
-const directs = (ns: NetNs, vip: number): boolean =>
+export const directs = (ns: NetNs, vip: number): boolean =>
   serviceList(ns).some(
     ({ key, dests }) =>
       // A service for a mark names no address, so it can have any of its director's.
@@ -53,10 +54,13 @@ const directs = (ns: NetNs, vip: number): boolean =>
 const directorsOf = (lab: Lab, vip: number): Attachment[] =>
   interfacesWith(lab, vip).filter(({ dev }) => directs(dev.ns, vip));
 
+/** A real server without NAT has the virtual IP on such a device. */
+export const lacksLink = (dev: NetDevice): boolean =>
+  dev.name === "lo" || dev.ops.kind === "dummy" || isTunnelDevice(dev);
+
 /** Reports whether an address is the copy of a virtual IP that a real server needs, even while that server is drained or the director lacks the address. */
 export const isRealServersVip = (lab: Lab, { dev, addr }: Attachment): boolean =>
-  (dev.name === "lo" || dev.ops.kind === "dummy" || isTunnelDevice(dev)) &&
-  namespacesOf(lab).some((ns) => ns !== dev.ns && directs(ns, addr));
+  lacksLink(dev) && namespacesOf(lab).some((ns) => ns !== dev.ns && directs(ns, addr));
 
 /** Finds a request that has bypassed the director, because a real server on its link has answered ARP for the virtual IP. */
 export function arpFluxFault({ lab, request: { hops } }: Failure): Fault | null {

@@ -90,7 +90,7 @@ export function calledServices({ lab, nodes, connection, request }: Failure): Ma
   const isCalled = (text: string): boolean =>
     ports.includes(Number.parseInt(text, 10)) && text.endsWith(connection.protocol);
   return lab.orchestrators
-    .collect((orchestrator) => orchestrator.services())
+    .services()
     .filter(
       (service) => service.vips.some((text) => text.split(/[ /]/)[0] === vip) || service.ports.some(isCalled),
     );

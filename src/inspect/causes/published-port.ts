@@ -30,7 +30,7 @@ export function publishedClusterPortFault({
   const { port, protocol } = taken;
   const label = `${port}/${protocol}`;
   const service = lab.orchestrators
-    .collect((orchestrator) => orchestrator.services())
+    .services()
     .find(({ ports, hostPorts }) =>
       [...ports, ...hostPorts].some((one) => one.replace(/->\d+/, "") === label),
     );

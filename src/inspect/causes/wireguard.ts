@@ -42,7 +42,7 @@ const TRIAL_FILE = "/tmp/preshared.key";
 export const devicesOf = (lab: Lab): WgDevice[] =>
   namespacesOf(lab).flatMap((ns) => ns.devices().flatMap((dev) => wgOf(dev) ?? []));
 
-const machineOf = ({ dev }: WgDevice) => dev.ns.kernel.name;
+export const machineOf = ({ dev }: WgDevice): string => dev.ns.kernel.name;
 export const nameOf = ({ dev }: WgDevice): string => `${dev.name} on ${placeOf(dev.ns)}`;
 export const ownKey = ({ identity }: WgDevice): string =>
   identity === null ? "" : keyText(identity.publicKey);

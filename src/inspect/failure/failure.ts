@@ -27,7 +27,7 @@ import { withThirdParties } from "./machine-owner.ts";
 import { type FaultObject, isSameObject } from "./object.ts";
 import type { OrchestratorDiagnosis } from "./orchestrator.ts";
 import type { MarkedPacket } from "./outcome.ts";
-import type { Trail } from "./trail.ts";
+import { hopsThereAndBack, type Trail } from "./trail.ts";
 
 /** A cause, with the changes that may remove it. */
 export interface Fault extends Omit<Cause, "certainty"> {
@@ -240,14 +240,10 @@ export const caveatsOfCause = ({ correction, doubt, rivals = [] }: Fault): strin
 export function failedSetUp(lab: Lab, { machine, trails = [] }: Fault): Doubt | null {
   const failed = lab.doubts("delivered").filter(({ unconfigured }) => unconfigured !== undefined);
   if (failed.length === 0) return null;
-  const places = trails.flatMap(({ request, reply, connection }) => [
-    ...request.hops,
-    ...(reply?.hops ?? []),
-    ...interfacesWith(lab, connection.address),
+  const places = trails.flatMap((one) => [
+    ...hopsThereAndBack(one),
+    ...interfacesWith(lab, one.connection.address),
   ]);
-  return (
-    failed.find(
-      ({ unconfigured }) => unconfigured === machine || places.some((one) => one.machine === unconfigured),
-    ) ?? null
-  );
+  const machines = [machine, ...places.map((one) => one.machine)];
+  return failed.find(({ unconfigured }) => machines.includes(unconfigured!)) ?? null;
 }

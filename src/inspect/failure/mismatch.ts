@@ -31,6 +31,16 @@ export interface LinkFault {
   readonly networks?: readonly string[];
 }
 
+/** Returns a finding on the machine of its cause. */
+export function localFinding(problem: string, cause: Fault): Mismatch {
+  return { ends: [cause.machine], problem, cause };
+}
+
+/** Returns a finding about the traffic from one node to another, which is lost. */
+export function pathFinding(from: string, to: string, problem: string, cause: Fault): Mismatch {
+  return { ends: [from, to], problem, cause, link: { from, to, state: "fails" } };
+}
+
 export const endsKey = ({ ends }: Pick<Mismatch, "ends">): string => ends.join(" -> ");
 
 export const evidenceText = (found: Mismatch): string => `${found.label ?? endsKey(found)}: ${found.problem}`;

@@ -1,7 +1,7 @@
 /** What was observed of one connection. Unlike a cause, it involves no inference. */
 
 import { packetLines } from "../../analysis/trace/conversation-text.ts";
-import type { Journey } from "../../engine/trace/journey.ts";
+import type { Hop, Journey } from "../../engine/trace/journey.ts";
 import { pathBehind } from "../../engine/trace/journey-of.ts";
 import { distinct } from "../../util/group-by.ts";
 import type { Symptom } from "../types.ts";
@@ -21,6 +21,12 @@ export interface Trail {
   /** The lines that describe it in the evidence of its cause. */
   readonly evidence?: readonly string[];
 }
+
+/** Returns the hops of the request, and then those of the reply. */
+export const hopsThereAndBack = ({ request, reply }: Trail): Hop[] => [
+  ...request.hops,
+  ...(reply?.hops ?? []),
+];
 
 /** Reports whether a trail is an ARP request that shows only one of its many receivers, and not the place of a loss. */
 export function isBroadcast({ connection, isCarrier, request, reply }: Trail): boolean {

@@ -314,6 +314,10 @@ export const onlyWaits = ({ steps }: Remedy): boolean => steps.every(({ kind }) 
 
 export const isForConsole = (one: Step): boolean => isKind(one, ...CONSOLE_KINDS);
 
+/** Reports whether a step runs in a namespace. */
+export const runsIn = ({ machine, netns }: Step, ns: NetNs): boolean =>
+  machine === ns.kernel.name && netns === (ns.name === "host" ? null : ns.path);
+
 /** Returns a line that runs in the namespace of a step. */
 export const entered = ({ netns }: Step, line: string): string =>
   netns === null ? line : `${command("nsenter", `--net=${netns}`)} ${line}`;

@@ -136,7 +136,7 @@ export function unfilteredIpv6Notes(
 /** Returns a note for each published service without a running task, such as one that was just created. */
 export const idleServiceNotes = (lab: Lab): string[] =>
   lab.orchestrators
-    .collect((orchestrator) => orchestrator.services())
+    .services()
     .filter(({ ports, hostPorts }) => ports.length + hostPorts.length > 0)
     .filter(({ tasks }) => !tasks.some(({ state }) => /^running/i.test(state)))
     .map(({ name }) => `The service ${name} has no running task. Its ports may open when one starts.`);

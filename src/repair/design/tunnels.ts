@@ -1,9 +1,10 @@
 /** Lists the outer flows of the tunnels that the lab already has, and that a layout depends on. */
 
 import type { Flow, Layout } from "../../check/deployment/deployment.ts";
-import { type WgDevice, wgOf } from "../../engine/drivers/wireguard/device.ts";
+import type { WgDevice } from "../../engine/drivers/wireguard/device.ts";
 import type { WgPeer } from "../../engine/drivers/wireguard/peer.ts";
 import { isIp6 } from "../../engine/wire/ip-address.ts";
+import { devicesOf, machineOf, peerFor } from "../../inspect/causes/wireguard.ts";
 import type { Step } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { attachmentsIn, contains, routeTo } from "../../lab/network/underlay.ts";
@@ -18,12 +19,6 @@ import {
 import { groupBy } from "../../util/group-by.ts";
 import { pingSteps } from "../shell/wg-quick.ts";
 
-const machineOf = ({ net }: WgDevice): string => net.kernel.name;
-
-/** Returns the entry that one device has for another. */
-const peerOf = ({ peers }: WgDevice, { identity }: WgDevice): WgPeer | undefined =>
-  peers.find(({ keys }) => identity?.publicKey.every((byte, i) => byte === keys.publicKey[i]));
-
 /** Returns the flow that starts a session; none if the caller knows no endpoint that would outlast a restart. */
 function callOf(lab: Lab, { wg, endpoint: { addr, port } }: WgPeer, callee: WgDevice): Flow[] {
   const [from, to] = [machineOf(wg), machineOf(callee)];
@@ -37,14 +32,12 @@ function callOf(lab: Lab, { wg, endpoint: { addr, port } }: WgPeer, callee: WgDe
 
 /** Of the flows between two peers, the one that the operator most likely meant comes first. */
 export function wireguardFlows(lab: Lab, { addresses }: Pick<Layout, "addresses">): Flow[] {
-  const devices = [...lab.machines.values()]
-    .flatMap(({ isOn, hostNs }) => (isOn ? hostNs.devices() : []))
-    .flatMap((dev) => (dev.isUp && wgOf(dev)) || []);
+  const devices = devicesOf(lab).filter(({ dev }) => dev.isUp && dev.ns.name === "host");
   const used = [...addresses.values()].flatMap(({ address, dataPath }) => [address, dataPath]);
   const leadsToNode = (peer: WgPeer) => used.some((addr) => peer.wg.allowedIps.find(addr) === peer);
   return devices.flatMap((one, i) =>
     devices.slice(0, i).flatMap((other) => {
-      const [forth, back] = [peerOf(one, other), peerOf(other, one)];
+      const [forth, back] = [peerFor(one, other), peerFor(other, one)];
       if (forth === undefined || back === undefined) return [];
       const calls = [
         { peer: forth, callee: other },

@@ -115,31 +115,12 @@ function endpointOf(from: Position, to: Position): Endpoint | null {
   return { address: to.publicAddress, cost: to.crossings.length + Number(sharesAddress(to)) };
 }
 
-function vpnOf(
-  lab: Lab,
-  hosts: readonly Position[],
-  nodes: readonly VpnNode[],
-  refused: ReadonlySet<string>,
-  firstPort: number,
-): Vpn<Flow> | null {
-  const { subnet, overlapsRoute } = freeSubnet(lab);
-  const peers = peersOf(lab, hosts, nodes, subnet, firstPort);
-  const device = freeName(VPN_DEVICE, (one) =>
+const freeDevice = (lab: Lab, hosts: readonly Position[]): string =>
+  freeName(VPN_DEVICE, (one) =>
     hosts
       .map(({ name }) => lab.machine(name))
       .some(({ hostNs, files }) => hostNs.device(one) || vpnFiles(one).some((path) => files.has(path))),
   );
-  const vpn = connected(device, peers, (i, j) =>
-    refused.has(callKey({ from: hosts[i].name, to: hosts[j].name })) ? null : endpointOf(hosts[i], hosts[j]),
-  );
-  return (
-    vpn && {
-      ...vpn,
-      overlapsRoute,
-      calls: vpn.calls.map((call) => ({ ...call, protocol: "udp", use: "WireGuard" })),
-    }
-  );
-}
 
 /** Returns null if no machine can be the hub. `refused` has the {@link callKey} of each call that is known to fail. */
 export function designVpn(
@@ -150,8 +131,17 @@ export function designVpn(
   firstPort: number,
 ): Vpn<Flow> | null {
   const names = nodes.map(({ name }) => name);
-  const hosts = names.map((name) => positions.get(name)!);
+  const own = names.map((name) => positions.get(name)!);
   const relays = publicHosts(lab, positions, names).filter(({ name }) => ownerOfMachine(lab, name) === "me");
-  const choices = [hosts, ...relays.map((relay) => [...hosts, relay])];
-  return firstResult(choices, (peers) => vpnOf(lab, peers, nodes, refused, firstPort));
+  const { subnet, overlapsRoute } = freeSubnet(lab);
+  const vpn = firstResult([own, ...relays.map((relay) => [...own, relay])], (hosts) =>
+    connected(freeDevice(lab, hosts), peersOf(lab, hosts, nodes, subnet, firstPort), (i, j) =>
+      refused.has(callKey({ from: hosts[i].name, to: hosts[j].name }))
+        ? null
+        : endpointOf(hosts[i], hosts[j]),
+    ),
+  );
+  if (vpn === null) return null;
+  const calls = vpn.calls.map((call): Flow => ({ ...call, protocol: "udp", use: "WireGuard" }));
+  return { ...vpn, overlapsRoute, calls };
 }

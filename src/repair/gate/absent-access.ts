@@ -53,6 +53,9 @@ export const hostOf = ({ at }: Pick<ReachOutcome, "at">): string => at.replace(/
 
 export const sourcesOf = ({ sources }: ReachRanges): Ranges => parseAddresses(sources.join(), "");
 
+export const destinationsOf = ({ destinations }: ReachRanges): Ranges =>
+  parseAddresses(destinations.join(), "");
+
 /** No absent host answers ARP, so only a reply that a rule drops counts as lost. */
 const isServed = (one: ReachOutcome): boolean => reachesSocket(one) && !isFiltered(one);
 
@@ -110,7 +113,7 @@ function fromInternet(change: AbsentChange): AbsentChange | [] {
 /** A public host that ends a tunnel stands for the internet only outside it. No stranger has its routes to the other site. */
 function isFromTunnelEnd(lab: Lab, change: AbsentChange): boolean {
   const ns = change.facing === undefined ? namespaceAt(lab, change.from) : undefined;
-  const destinations = parseAddresses(change.destinations.join(), "");
+  const destinations = destinationsOf(change);
   if (!ns || overlaps(destinations, PUBLIC) || subtract(sourcesOf(change), PUBLIC).length > 0) return false;
   return destinations.every((bound) => {
     const dev = routeTo(ns, ipOfNumber(bound))?.dst.dev;

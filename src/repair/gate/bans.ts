@@ -6,6 +6,7 @@
 import { pathBehind } from "../../engine/trace/journey-of.ts";
 import { formatIp, type IpAddr, parseIp } from "../../engine/wire/ip-address.ts";
 import { ipNumber } from "../../engine/wire/ip-number.ts";
+import { changesDestination } from "../../inspect/causes/nat.ts";
 import { isResolution } from "../../inspect/failure/connections.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { isKind, RULE_KINDS } from "../../inspect/fix/remedy.ts";
@@ -24,7 +25,6 @@ import type { Lab } from "../../lab/lab.ts";
 import { interfacesWith, namespaceAt, namespaceOf, routeTo } from "../../lab/network/underlay.ts";
 import { conditionsOn } from "../../lab/rules/conditions.ts";
 import {
-  addressTexts,
   has,
   intersect,
   pairsOf,
@@ -36,11 +36,13 @@ import {
   union,
 } from "../../lab/rules/ranges.ts";
 import { dropRule, positionText, type RuleView } from "../../lab/rules/view.ts";
+import { firstResult } from "../../util/first-result.ts";
 import { distinct, indexBy } from "../../util/group-by.ts";
+import { placeText } from "../../util/place-text.ts";
 import { type Move, type Refusal, refusal } from "../trial/goal.ts";
 import type { AbsentChange } from "./absent-access.ts";
-import { uncoveredSources } from "./hidden-bans.ts";
-import { type RuleChange, ruleChange } from "./rule-change.ts";
+import { uncoveredBan } from "./hidden-bans.ts";
+import { type RuleChange, ruleChangeAt } from "./rule-change.ts";
 import { isFiltered } from "./ssh-probes.ts";
 import {
   clientAddresses,
@@ -49,6 +51,7 @@ import {
   evadesExclusion,
   evadesNamedBan,
   evadesUnread,
+  firstRequestOf,
 } from "./written-bans.ts";
 
 /** The request of a client that only the move lets through. */
@@ -65,14 +68,11 @@ interface Comparison {
 }
 
 /** Returns the place that gave the request another destination, if the move has only removed or moved rules there. */
-function undoneDiversion(before: Lab, after: Lab, { request }: Trail): string | undefined {
-  for (const hop of request.hops) {
-    if (hop.before.dst === hop.after.dst && hop.before.dport === hop.after.dport) continue;
-    const [old, now] = [before, after].map((lab) => namespaceOf(lab, hop.machine, hop.netns));
-    if (old && now && ["removal", "reordering"].includes(ruleChange(old, now).kind)) return placeOf(old);
-  }
-  return undefined;
-}
+const undoneDiversion = (before: Lab, after: Lab, { request }: Trail): string | undefined =>
+  request.hops
+    .filter(changesDestination)
+    .map(placeText)
+    .find((place) => ["removal", "reordering"].includes(ruleChangeAt(before, after, place)?.kind ?? ""));
 
 const fatesIn = (lab: Lab, request: SourceRequest): SourceFate[] =>
   withoutOwnNat(lab, request, () => sourceFates(lab, request));
@@ -95,8 +95,9 @@ function compare(
   const called = interfacesWith(before, request.address).map(({ dev }) => placeOf(dev.ns));
   const isRefused = (fate: SourceFate): boolean =>
     fate.end === "filtered" || (fate.end === "arrives" && called.includes(fate.at) && !isServed(fate));
-  const [ns, twin] = [before, after].map((lab) => namespaceAt(lab, isDiverted ? diverter : own.at));
-  if (!(isDiverted || isRefused(own)) || ns === undefined || twin === undefined) return null;
+  const change =
+    (isDiverted || isRefused(own)) && ruleChangeAt(before, after, isDiverted ? diverter : own.at);
+  if (!change) return null;
   const [served, refused] = [isServed, isRefused].map((test) => sourcesWith(old, test));
   const accepted = indexBy(now.filter(isServed), ({ rules }) => rules);
   const apart = old
@@ -106,7 +107,7 @@ function compare(
     );
   return {
     client: request.source,
-    change: ruleChange(ns, twin),
+    change,
     fates: old,
     own,
     freed: intersect(refused, sourcesWith(now, isServed)),
@@ -199,20 +200,16 @@ export function liftedBan(
 ): Refusal | undefined {
   const trail = trailOf(after, move);
   if (trail === undefined) return undefined;
-  const [{ machine, netns, before: packet }] = trail.request.hops;
-  const sender = namespaceOf(after, machine, netns);
-  if (sender === undefined) return undefined;
-  const [before, from] = [without(), placeOf(sender)];
-  if (namespaceAt(before, from) === undefined) return undefined;
-  const source = packet.saddr;
-  const lifted = refusal(liftedText(source));
+  const request = { ...firstRequestOf(trail), onLimit };
+  if (namespaceAt(after, request.from) === undefined) return undefined;
+  const before = without();
+  if (namespaceAt(before, request.from) === undefined) return undefined;
+  const lifted = refusal(liftedText(request.source));
   const isException = move.remedy.effect === "admits";
   const evades = (client: IpAddr): boolean =>
     evadesNamedBan(before, after, trail, client, isException ? ["src", "dst"] : ["dst"]);
   if (clientAddresses(trail).some(evades) || evadesExclusion(before, after, trail.reply, "dst"))
     return lifted;
-  const { protocol, address, dport: port } = trail.connection;
-  const request = { from, source, address, protocol, port, onLimit };
   const isCertain = move.fault.correction !== undefined && move.fault.doubt === undefined;
   if (!isCertain && evadesExclusion(before, after, trail.request, "src")) return lifted;
   if (!isException && !isCertain) {
@@ -231,16 +228,6 @@ export function liftedBan(
   return undefined;
 }
 
-function uncoveredBan(
-  before: Lab,
-  after: Lab,
-  request: SourceRequest,
-  now: readonly SourceFate[],
-): Refusal | undefined {
-  const [freed] = addressTexts(uncoveredSources(before, after, request, now));
-  return freed === undefined ? undefined : { harm: `it also lifts the ban of ${freed}`, excess: "bans" };
-}
-
 /** The most requests of one plan for which bans are sought. */
 const MAX_REQUESTS = 16;
 
@@ -256,22 +243,11 @@ export function banLiftedByPlan(
     .flatMap(({ from, protocol, destinations, ports }): SourceRequest[] => {
       const address = parseIp(destinations[0].split("-")[0])!;
       const source = routeTo(namespaceAt(before, from)!, address)?.source;
-      return source
-        ? ports.map((range) => ({
-            from,
-            source,
-            address,
-            protocol,
-            port: Number.parseInt(range, 10),
-            onLimit,
-          }))
-        : [];
+      const request = source && { from, source, address, protocol, onLimit };
+      return request ? ports.map((range) => ({ ...request, port: Number.parseInt(range, 10) })) : [];
     });
   const all = distinct(requests, (one) => JSON.stringify(one));
   if (all.length > MAX_REQUESTS) onLimit();
-  for (const request of all.slice(0, MAX_REQUESTS)) {
-    const found = uncoveredBan(before, after, request, fatesIn(after, request));
-    if (found !== undefined) return found;
-  }
-  return undefined;
+  const uncover = (one: SourceRequest) => uncoveredBan(before, after, one, fatesIn(after, one));
+  return firstResult(all.slice(0, MAX_REQUESTS), uncover) ?? undefined;
 }

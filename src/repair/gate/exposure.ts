@@ -12,7 +12,7 @@ import { isKind, RULE_KINDS, setGateway } from "../../inspect/fix/remedy.ts";
 import { withoutOptionAdvice } from "../../inspect/reach/advice.ts";
 import { type ChangedRow, diffReach } from "../../inspect/reach/diff.ts";
 import { FTP_DATA_NOTE, idleServiceNotes } from "../../inspect/reach/notes.ts";
-import { parseAddresses, parsePorts } from "../../inspect/reach/query.ts";
+import { parsePorts } from "../../inspect/reach/query.ts";
 import { reach } from "../../inspect/reach/reach.ts";
 import { mergeRows } from "../../inspect/reach/rows.ts";
 import { isAlone } from "../../inspect/reach/scope.ts";
@@ -54,11 +54,12 @@ import {
 } from "../../lab/rules/ranges.ts";
 import { distinct } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
-import { hasDesign, type Move, type Note, note, type Outcome, stepsOf } from "../trial/goal.ts";
+import { failedTrails, hasDesign, type Move, type Note, note, type Outcome, stepsOf } from "../trial/goal.ts";
 import {
   type AbsentAccess,
   type AbsentChange,
   absentAccess,
+  destinationsOf,
   gainNotes,
   isTunnelMapping,
   lostAbsentPing,
@@ -68,6 +69,7 @@ import {
 } from "./absent-access.ts";
 import { accessEffects } from "./access.ts";
 import { blockedPath, correctionHarm, isGuess, rangeText } from "./correction-gate.ts";
+import type { Candidate } from "./gate.ts";
 import { lostPing } from "./pings.ts";
 import { type RouterTraffic, routerNotes, routerTraffic } from "./routers.ts";
 import { isFiltered } from "./ssh-probes.ts";
@@ -107,8 +109,8 @@ export function senderLimit(lab: Lab, count: number): number {
   return Math.max(MIN_OUTSIDERS, Math.min(MAX_OUTSIDERS, affordable));
 }
 
-const setsOf = ({ destinations, ports }: ReachChange) =>
-  [parseAddresses(destinations.join(), ""), parsePorts(ports.join(), "")] as const;
+const setsOf = (change: ReachChange) =>
+  [destinationsOf(change), parsePorts(change.ports.join(), "")] as const;
 
 export function covers(change: ReachChange, { connection: { protocol, address, dport } }: Trail): boolean {
   const [destinations, ports] = setsOf(change);
@@ -129,6 +131,9 @@ function besides(change: ReachChange, trail: Trail): ReachChange[] {
     },
   ].filter((part) => part.destinations.length > 0 && part.ports.length > 0);
 }
+
+const besidesRequests = (changes: ReachChange[], trails: readonly Trail[]): ReachChange[] =>
+  trails.reduce((rest, trail) => rest.flatMap((change) => besides(change, trail)), changes);
 
 /** A missing route or a lost reply is a fault. These outcomes are what someone has configured. */
 export const isKeptOut = ({ verdict, reason }: ReachOutcome): boolean =>
@@ -282,7 +287,7 @@ interface Viewpoints {
 }
 
 function viewpointsOf(before: Lab, after: Lab, moves: readonly Move[], client: string | null): Viewpoints {
-  const [trail] = moves.flatMap(({ fault }) => fault.trails ?? []);
+  const [trail] = failedTrails(moves);
   const steps = stepsOf(moves).filter(({ owner }) => owner === "user");
   const origin = client === null ? null : originOf(before, after, client, trail);
   const from = origin ?? client;
@@ -302,39 +307,32 @@ function viewpointsOf(before: Lab, after: Lab, moves: readonly Move[], client: s
   return { origin, from, senders, rerouted, clients, skipped };
 }
 
-/** Describes, as a clause, one of the selected pings that the moves stop. `diffs` has the changes of each client. */
+/** Two labs, and the connections of each client that differ between them. */
+interface Measurement extends Omit<Candidate, "trails"> {
+  readonly diffs: readonly ReachDiff[];
+  readonly routers: RouterTraffic;
+}
+
+/** Describes, as a clause, a ping that the moves stop: one among the traffic of `routers`, or else any other. */
 function stoppedPing(
-  before: Lab,
-  after: Lab,
-  moves: readonly Move[],
-  diffs: readonly ReachDiff[],
-  isTried: (from: string, address: IpAddr) => boolean,
+  { before, after, moves, diffs, routers }: Measurement,
+  isOfRouter: boolean,
 ): string | undefined {
   if (hasDesign(moves)) return undefined;
-  const trails = moves.flatMap(({ fault }) => fault.trails ?? []);
-  const called = trails.map(({ connection }) => connection.address);
+  const called = failedTrails(moves).map(({ connection }) => connection.address);
   // Without its NAT rule, a gateway answers for the public address of a server.
   const forwarded = moves.some(({ fault }) => fault.code === "nat-no-mapping") ? called : [];
-  return lostPing(
-    before,
-    after,
-    diffs.map(({ from }) => from),
-    forwarded,
-    moves.some(({ fault }) => fault.rivals !== undefined),
-    isTried,
-  );
+  const clients = diffs.map(({ from }) => from);
+  const hasRival = moves.some(({ fault }) => fault.rivals !== undefined);
+  const isTried = (from: string, address: IpAddr): boolean => routers.hasPacket(from, address) === isOfRouter;
+  return lostPing(before, after, clients, forwarded, hasRival, isTried);
 }
 
 /** Describes, as a clause, a path without a server that the moves cut. */
-function lostPath(
-  before: Lab,
-  after: Lab,
-  moves: readonly Move[],
-  diffs: readonly ReachDiff[],
-  routers: RouterTraffic,
-): string | undefined {
+function lostPath(measurement: Measurement): string | undefined {
+  const { before, after, moves, diffs, routers } = measurement;
   if (hasDesign(moves)) return undefined;
-  const ping = stoppedPing(before, after, moves, diffs, (from, address) => !routers.hasPacket(from, address));
+  const ping = stoppedPing(measurement, false);
   const rewritesRule = (move: Move): boolean =>
     isGuess(move) && move.fault.correction!.present !== null && move.fault.code === "firewall";
   if (ping !== undefined || !moves.some(rewritesRule)) return ping;
@@ -351,12 +349,8 @@ function lostPath(
 
 /** Describes, as a clause, what a host outside the lab loses. Where its stand-in has the same connection, that one is judged. */
 function absentLoss(
-  before: Lab,
-  after: Lab,
-  moves: readonly Move[],
+  { before, after, moves, diffs, routers }: Measurement,
   { losses, standIns }: AbsentAccess,
-  diffs: readonly ReachDiff[],
-  routers: RouterTraffic,
 ): string | undefined {
   const isShared = (loss: AbsentChange): boolean =>
     diffs
@@ -367,9 +361,7 @@ function absentLoss(
     .filter((one) => !routers.hasConnection(null, one))
     .find((one) => !isShared(one) && !isForPeers(before, one) && isLost(before, one, moves));
   if (lost !== undefined) return `it closes ${rangeText(lost)}, which may be a client`;
-  const ping = moves
-    .flatMap(({ fault }) => fault.trails ?? [])
-    .find(({ connection }) => connection.protocol.startsWith("icmp"));
+  const ping = failedTrails(moves).find(({ connection }) => connection.protocol.startsWith("icmp"));
   return ping && lostAbsentPing(before, after, standIns, ping.connection.address);
 }
 
@@ -425,29 +417,23 @@ function openedIn(before: Lab, { from, changes }: ReachDiff): ReachChange[] {
 
 /** A server reaches its own service at the translated address only through the detour that loses the replies of others. */
 const isOwnService = (from: string, change: ReachChange, moves: readonly Move[]): boolean =>
-  moves
-    .flatMap(({ fault }) => fault.trails ?? [])
+  failedTrails(moves)
     .filter(({ request: { hops } }) => hops.some(changesDestination) && placeText(hops.at(-1)!) === from)
     .some((trail) => besides(change, trail).length === 0);
 
-/** Describes, as clauses, the first lost connection among the traffic of `routers`, and the first other one. */
-function closedConnections(
-  before: Lab,
-  moves: readonly Move[],
-  diffs: readonly ReachDiff[],
-  routers: RouterTraffic,
-): Record<"ofRouter" | "other", string | undefined> {
-  const [ofRouter, other] = [true, false].map((isOfRouter) => {
-    const lost = diffs
-      .flatMap(({ from, changes }) =>
-        changes.filter(
-          (one) => routers.hasConnection(from, one) === isOfRouter && !isOwnService(from, one, moves),
-        ),
-      )
-      .find((change) => isLost(before, change, moves));
-    return lost && `it closes ${rangeText(lost)}`;
-  });
-  return { ofRouter, other };
+/** Describes, as a clause, the first lost connection among the traffic of `routers`, or else the first other one. */
+function closedConnection(
+  { before, moves, diffs, routers }: Measurement,
+  isOfRouter: boolean,
+): string | undefined {
+  const lost = diffs
+    .flatMap(({ from, changes }) =>
+      changes.filter(
+        (one) => routers.hasConnection(from, one) === isOfRouter && !isOwnService(from, one, moves),
+      ),
+    )
+    .find((change) => isLost(before, change, moves));
+  return lost && `it closes ${rangeText(lost)}`;
 }
 
 /** A correction of NAT also translates the packets of its router, which is no client. */
@@ -456,24 +442,11 @@ const changesOfHosts = (lab: Lab, diffs: readonly ReachDiff[], client: string | 
     from === client || !actsAsRouter(lab, namespaceAt(lab, from)!) ? changes : [],
   );
 
-/** Returns the connections that open for the `senders`, except the request of `from`. `opened` has those of each sender. */
-const besidesRequest = (
-  opened: readonly ReachChange[][],
-  { senders, from }: Viewpoints,
-  trails: readonly Trail[],
-): ReachChange[] =>
-  opened.flatMap((changes, i) =>
-    senders[i] === from
-      ? trails.reduce((rest, trail) => rest.flatMap((change) => besides(change, trail)), changes)
-      : changes,
-  );
-
 /** Compares a lab before and after `moves`. `client` is the machine that ran the request, or null for a whole cluster. */
 export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], client: string | null): Exposure {
-  const trails = moves.flatMap(({ fault }) => fault.trails ?? []);
+  const trails = failedTrails(moves);
   const steps = stepsOf(moves).filter(({ owner }) => owner === "user");
-  const viewpoints = viewpointsOf(before, after, moves, client);
-  const { origin, from, senders, rerouted, clients, skipped } = viewpoints;
+  const { origin, from, senders, rerouted, clients, skipped } = viewpointsOf(before, after, moves, client);
   const diffs = diffsFrom(before, after, clients, moves.some(isGuess));
   const changed = steps.map(({ machine }) => machine);
   const opened = diffs
@@ -481,7 +454,9 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
     .map((diff) => openedIn(before, diff).filter((one) => !isTunnelMapping(after, one, changed)));
   const isAsked = (change: ReachChange): boolean => trails.some((trail) => covers(change, trail));
   const wanted = new Set(opened.flat().flatMap((one) => (isAsked(one) ? one.after.map(endText) : [])));
-  const opens = besidesRequest(opened, viewpoints, trails);
+  const opens = opened.flatMap((changes, i) =>
+    senders[i] === from ? besidesRequests(changes, trails) : changes,
+  );
   const reachesAnother = (change: ReachChange) =>
     (change.before.every(isKeptOut) || moves.some(({ fault }) => fault.isBlock)) &&
     change.after.some((now) => reachesSocket(now) && !wanted.has(endText(now)));
@@ -492,7 +467,7 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
     moves.some(editsFilter) &&
     !trails.some(({ isCarrier }) => isCarrier);
   const routers = routerTraffic(before, moves, from);
-  const closed = closedConnections(before, moves, diffs, routers);
+  const measurement = { before, after, moves, diffs, routers };
   const isCorrected = moves.every(({ remedy }) => remedy.effect === "corrects");
   const exposes = isExposing(moves, opens) || (isJudged && opens.some(reachesAnother));
   const operators = clients.filter((one) => one === from || !one.includes("/"));
@@ -508,7 +483,7 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
     harm: () =>
       exposes
         ? `it also exposes another service${opens.some(reachesAnother) ? `, ${rangeText(opens.find(reachesAnother)!)}` : ""}`
-        : (closed.other ??
+        : (closedConnection(measurement, false) ??
           correctionHarm(moves, {
             changes: changesOfHosts(before, diffs, from),
             asked: diffs[0]?.changes.filter(isAsked) ?? [],
@@ -518,14 +493,12 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
           access.harm ??
           tunnelLeak(before, after, rerouted, trails) ??
           divertedNetwork(before, after, rerouted, trails) ??
-          lostPath(before, after, moves, diffs, routers) ??
-          absentLoss(before, after, moves, absent, diffs, routers) ??
+          lostPath(measurement) ??
+          absentLoss(measurement, absent) ??
           lostUdpReply(before, after, clients) ??
           (origin === null || isCorrected ? undefined : lostReply(after, origin, trails[0]))),
     routerNotes: () =>
-      routerNotes(
-        closed.ofRouter ?? access.routerLoss ?? stoppedPing(before, after, moves, diffs, routers.hasPacket),
-      ),
+      routerNotes(closedConnection(measurement, true) ?? access.routerLoss ?? stoppedPing(measurement, true)),
     notes: [
       ...gainNotes(client === null ? absent.gains : statedGains(absent, opened.flat())),
       ...access.notes,

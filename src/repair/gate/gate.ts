@@ -15,7 +15,7 @@ import { absentNicOn } from "../../inspect/causes/absent-nic.ts";
 import { leaksPrivate } from "../../inspect/failure/internet.ts";
 import { thirdPartyAdvice, thirdPartyOf } from "../../inspect/failure/machine-owner.ts";
 import { isIn } from "../../inspect/failure/object.ts";
-import type { Trail } from "../../inspect/failure/trail.ts";
+import { hopsThereAndBack, type Trail } from "../../inspect/failure/trail.ts";
 import {
   effectiveValue,
   GUARDS,
@@ -23,7 +23,7 @@ import {
   ownValue,
   setOnlyOn,
 } from "../../inspect/fix/interface-guards.ts";
-import { isKind, RULE_KINDS, type Step } from "../../inspect/fix/remedy.ts";
+import { isKind, RULE_KINDS, runsIn, type Step } from "../../inspect/fix/remedy.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import { routesOf } from "../../inspect/reach/watch/routes.ts";
 import { purposeOf } from "../../inspect/registry.ts";
@@ -43,7 +43,7 @@ import { onlyValue } from "../../lab/rules/conditions.ts";
 import { everyRule, positionText, type RuleView } from "../../lab/rules/view.ts";
 import { isDrop, mayBeBan } from "../../search/listers/rules.ts";
 import { isMeshNamespace } from "../../search/settings/managed-rules.ts";
-import { type Move, stepsOf, withSteps } from "../trial/goal.ts";
+import { failedTrails, type Move, stepsOf, withSteps } from "../trial/goal.ts";
 import { isDumped } from "../trial/trial.ts";
 import { balancerHarm } from "./balancers.ts";
 import { ruleOf } from "./rule-change.ts";
@@ -71,9 +71,6 @@ interface Weakening extends Changed {
   readonly others: readonly string[];
 }
 
-const runsIn = ({ machine, netns }: Step, ns: NetNs): boolean =>
-  machine === ns.kernel.name && netns === (ns.name === "host" ? null : ns.path);
-
 /** Returns the namespaces in which steps of a kind change the user's own settings. */
 function changedBy(candidate: Candidate, kind: Step["kind"]): Changed[] {
   const steps = stepsOf(candidate.moves).filter((one) => one.kind === kind && one.owner === "user");
@@ -84,6 +81,9 @@ function changedBy(candidate: Candidate, kind: Step["kind"]): Changed[] {
       return old === undefined ? [] : { old, now };
     });
 }
+
+const changedRules = (candidate: Candidate): Changed[] =>
+  RULE_KINDS.flatMap((kind) => changedBy(candidate, kind));
 
 function routeKey(route: FibAlias): string {
   const hops = hopsOf(route).map(({ gateway, dev }) => [gateway, dev.name]);
@@ -128,7 +128,7 @@ function leaksPrivateRange({ before }: Candidate, { old, now }: Changed): boolea
 
 /** Reports whether a request for another host works only because its sender now has the address, or a correction leads back there. */
 export function answersItself({ before, after, moves, trails }: Candidate): boolean {
-  const [failed] = moves.flatMap(({ fault }) => fault.trails ?? []);
+  const [failed] = failedTrails(moves);
   if (failed === undefined) return false;
   const { at, address } = failed.connection;
   const isSender = ({ machine, netns }: Pick<Hop, "machine" | "netns">): boolean =>
@@ -154,14 +154,14 @@ export function isPossible(candidate: Candidate): boolean {
 
 /** Returns the interfaces on which the request may need another value of a parameter. */
 function neededInterfaces(candidate: Candidate, ns: NetNs, key: string): string[] {
-  const failed = candidate.moves.flatMap(({ fault }) => fault.trails ?? []);
+  const failed = failedTrails(candidate.moves);
   const filtered = failed
     .flatMap(({ lost }) => lost?.fate ?? [])
     .filter((fate) => isIn(fate, ns) && fate.reason === "IP_RPFILTER")
     .flatMap((fate) => fate.interface ?? []);
   if (key === "rp_filter" && filtered.length > 0) return filtered;
   return [...failed, ...candidate.trails()]
-    .flatMap(({ request, reply }) => [...request.hops, ...(reply?.hops ?? [])])
+    .flatMap(hopsThereAndBack)
     .filter((hop) => isIn(hop, ns))
     .flatMap(({ interfaces }) => interfaces)
     .map((name) => ns.device(name)?.master?.name ?? name);
@@ -248,11 +248,11 @@ function departure(candidate: Candidate): string | undefined {
 /** Returns, as a clause, what the new rules for a request admit besides its service. The checks of a cluster judge a plan. */
 function excessOpening(candidate: Candidate): string | undefined {
   const { before, moves } = candidate;
-  const changed = RULE_KINDS.flatMap((kind) => changedBy(candidate, kind));
+  const changed = changedRules(candidate);
   if (changed.length === 0 || moves.some(({ changes }) => changes !== undefined)) return undefined;
   // A service of a cluster has servers at changing addresses.
   const nodes = before.orchestrators.nodes().map(({ name }) => name);
-  const hops = [...moves.flatMap(({ fault }) => fault.trails ?? []), ...candidate.trails()]
+  const hops = [...failedTrails(moves), ...candidate.trails()]
     .flatMap(({ request }) => request.hops)
     .filter(({ machine }) => !nodes.includes(machine));
   const isRestored = moves.every(({ remedy }) => remedy.isRestoration);
@@ -261,14 +261,11 @@ function excessOpening(candidate: Candidate): string | undefined {
 
 /** The real machine may have the rule already, under the real name of its NIC. */
 function ruleBesideAbsentNic(candidate: Candidate): string | undefined {
-  const [doubt] = RULE_KINDS.flatMap((kind) => changedBy(candidate, kind))
-    .flatMap((changed) =>
-      candidate.moves.map(({ fault }) => ({
-        ...changed,
-        doubt: absentNicOn(candidate.before, fault, changed.now.kernel.name),
-      })),
-    )
-    .flatMap(({ old, now, doubt }) => (doubt && everyRule(now).length > everyRule(old).length ? doubt : []));
+  const [doubt] = changedRules(candidate)
+    .filter(({ old, now }) => everyRule(now).length > everyRule(old).length)
+    .flatMap(({ now }) =>
+      candidate.moves.flatMap(({ fault }) => absentNicOn(candidate.before, fault, now.kernel.name) ?? []),
+    );
   return doubt && `${doubt.what}; ${doubt.remedy}`;
 }
 
@@ -277,9 +274,7 @@ export function overreach(candidate: Candidate): string | undefined {
   const foreign = thirdPartyOf(candidate.before, stepsOf(candidate.moves));
   if (foreign !== undefined)
     return `it changes ${foreign}, which seems to belong to a third party; ${thirdPartyAdvice(foreign)}`;
-  const [ban] = RULE_KINDS.flatMap((kind) => changedBy(candidate, kind)).flatMap((one) =>
-    deletedBans(candidate, one),
-  );
+  const [ban] = changedRules(candidate).flatMap((one) => deletedBans(candidate, one));
   if (ban !== undefined)
     return `it deletes rule ${positionText(ban)} on ${placeOf(ban.ns)}, which may be a ban`;
   const [drop] = candidate.moves.flatMap((move) => openedDrop(candidate, move) ?? []);

@@ -16,9 +16,18 @@ import type { ReachRule } from "../../inspect/reach/types.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { interfacesWith, namespaceAt } from "../../lab/network/underlay.ts";
 import { mayMatch, tests } from "../../lab/rules/conditions.ts";
-import { intersect, overlaps, type Ranges, single, sizeOf, subtract, union } from "../../lab/rules/ranges.ts";
+import {
+  addressTexts,
+  intersect,
+  overlaps,
+  single,
+  sizeOf,
+  subtract,
+  union,
+} from "../../lab/rules/ranges.ts";
 import { everyRule } from "../../lab/rules/view.ts";
 import { groupBy } from "../../util/group-by.ts";
+import type { Refusal } from "../trial/goal.ts";
 import { type RuleChange, ruleChangeAt } from "./rule-change.ts";
 
 /** An author who wrote a rule for these clients in front of a drop has made it an exception, whatever else was mistyped. */
@@ -36,21 +45,21 @@ const selectsReceiver = (lab: Lab, { at, chain, rule }: ReachRule): boolean =>
     (one) => one.chain === chain && one.number === rule && tests(one, "dst"),
   );
 
-/** Returns the banned sources that the move frees. `now` has the fates after it. */
-export function uncoveredSources(
+/** Names the first banned sources that the move frees. `now` has the fates after it. */
+export function uncoveredBan(
   before: Lab,
   after: Lab,
   request: SourceRequest,
   now: readonly SourceFate[],
-): Ranges {
+): Refusal | undefined {
   const cured = fateOfSource(now, request.source);
   const isServed = ({ end, at, drop }: SourceFate): boolean =>
     end === "arrives" && at === cured?.at && drop === undefined;
   const others = subtract(sourcesWith(now, isServed), single(request.source));
-  if (others.length === 0) return [];
+  if (others.length === 0) return undefined;
   const opened = openedFates(before, request);
   const own = fateOfSource(opened, request.source);
-  if (own === undefined || !isServed(own)) return [];
+  if (own === undefined || !isServed(own)) return undefined;
   const [nic] = interfacesWith(before, request.source);
   const subnet = nic === undefined ? [] : prefixSpan(ipNumber(request.source), nic.prefixLen);
   const drops = opened.filter(
@@ -70,5 +79,8 @@ export function uncoveredSources(
     return keepsOrder(change, request.source) ? [] : sources;
   });
   // No client has the first or last address of the subnet.
-  return subtract(intersect(union(freed), others), union(subnet.map((end) => [end, end])));
+  const [lifted] = addressTexts(
+    subtract(intersect(union(freed), others), union(subnet.map((end) => [end, end]))),
+  );
+  return lifted === undefined ? undefined : { harm: `it also lifts the ban of ${lifted}`, excess: "bans" };
 }

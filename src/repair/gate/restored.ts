@@ -1,6 +1,6 @@
 /** Separates what a fix opens from the connections that it only restores after an event. */
 
-import { parseAddresses, parsePorts } from "../../inspect/reach/query.ts";
+import { parsePorts } from "../../inspect/reach/query.ts";
 import type { ReachChange } from "../../inspect/reach/types.ts";
 import { reachesSocket } from "../../inspect/reach/wording.ts";
 import {
@@ -14,7 +14,7 @@ import {
   SOURCE,
 } from "../../lab/rules/ranges.ts";
 import { note } from "../trial/goal.ts";
-import { gainNotes, sourcesOf } from "./absent-access.ts";
+import { destinationsOf, gainNotes, sourcesOf } from "./absent-access.ts";
 import type { Exposure } from "./exposure.ts";
 
 const RESTORED = note("remark", "It also restores other connections that worked before the event.");
@@ -24,7 +24,7 @@ const ANY = parsePorts("1-65535", "");
 
 const boxOf = (change: ReachChange): Box => [
   sourcesOf(change),
-  parseAddresses(change.destinations.join(), ""),
+  destinationsOf(change),
   ANY,
   parsePorts(change.ports.join(), ""),
 ];

@@ -1,7 +1,7 @@
 /** A standby router's own traffic often takes the path that a fix has to change. Its loss is a warning for all parts of the gate, and no harm. */
 
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
-import { parseAddresses } from "../../inspect/reach/query.ts";
+import { runsIn } from "../../inspect/fix/remedy.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import type { ReachChange } from "../../inspect/reach/types.ts";
 import { reachesSocket } from "../../inspect/reach/wording.ts";
@@ -11,6 +11,7 @@ import { actsAsHost, actsAsRouter } from "../../lab/network/named-hosts.ts";
 import { addressesIn, forwardingName } from "../../lab/network/underlay.ts";
 import { rangesOf, single, subtract } from "../../lab/rules/ranges.ts";
 import { type Move, type Note, note, stepsOf } from "../trial/goal.ts";
+import { destinationsOf } from "./absent-access.ts";
 
 /** Recognizes the traffic that starts or ends at a router which the fix leaves alone. `from` is `MACHINE[/NETNS]`, or null for an absent host. */
 export interface RouterTraffic {
@@ -30,20 +31,15 @@ export function routerTraffic(lab: Lab, moves: readonly Move[], client: string |
   const routers = (client === null ? [] : namespacesOf(lab))
     .filter((ns) => actsAsHost(lab, ns) && actsAsRouter(lab, ns) && ns.sysctl.get(forwardingName(0)) === "1")
     .filter((ns) => placeOf(ns) !== client && !nodes.includes(ns.kernel.name))
-    .filter(
-      ({ kernel, name, path }) =>
-        !steps.some(
-          ({ machine, netns }) => machine === kernel.name && netns === (name === "host" ? null : path),
-        ),
-    );
+    .filter((ns) => !steps.some((one) => runsIn(one, ns)));
   const places: (string | null)[] = routers.map(placeOf);
   const addresses = routers.flatMap(addressesIn).map(({ addr }) => addr);
   const own = rangesOf(addresses.map(single));
   return {
     hasPacket: (from, address) => places.includes(from) || addresses.includes(address),
-    hasConnection: (from, { destinations, before }) =>
+    hasConnection: (from, change) =>
       places.includes(from) ||
-      (subtract(parseAddresses(destinations.join(), ""), own).length === 0 &&
-        before.filter(reachesSocket).every(({ at }) => places.includes(at))),
+      (subtract(destinationsOf(change), own).length === 0 &&
+        change.before.filter(reachesSocket).every(({ at }) => places.includes(at))),
   };
 }

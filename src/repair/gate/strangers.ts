@@ -6,7 +6,6 @@ import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { ipNumber } from "../../engine/wire/ip-number.ts";
 import { vxlansOn } from "../../inspect/causes/port-forward.ts";
-import { parseAddresses } from "../../inspect/reach/query.ts";
 import { reach } from "../../inspect/reach/reach.ts";
 import type { ReachChange, ReachOutcome, ReachRanges } from "../../inspect/reach/types.ts";
 import { reachesSocket } from "../../inspect/reach/wording.ts";
@@ -14,7 +13,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { isTunnelDevice, namespaceAt, ownerOf, underlayOf } from "../../lab/network/underlay.ts";
 import { has, isSingle, rangesOf, single, subtract } from "../../lab/rules/ranges.ts";
 import { type Move, type Refusal, refusal } from "../trial/goal.ts";
-import { type AbsentAccess, machineOf, searchFrom, sourcesOf } from "./absent-access.ts";
+import { type AbsentAccess, destinationsOf, machineOf, searchFrom, sourcesOf } from "./absent-access.ts";
 import { STRANGER, type StandIn } from "./stand-ins.ts";
 
 /** Returns the ports that the nodes open for each other, as in `4789/udp`. WireGuard's is meant for the public. */
@@ -71,12 +70,9 @@ const openPorts = (
 const isPublic = ({ networks }: StandIn): boolean => !networks.some(({ isAssumed }) => isAssumed);
 
 /** Only a tunnel's peer can send to the addresses inside it. */
-const isInTunnel = (lab: Lab, { destinations }: ReachRanges): boolean => {
+const isInTunnel = (lab: Lab, row: ReachRanges): boolean => {
   const inner = [...underlayOf(lab), ...underlayOf(lab, REMOTE6)].filter(({ dev }) => isTunnelDevice(dev));
-  return (
-    subtract(parseAddresses(destinations.join(), ""), rangesOf(inner.map(({ addr }) => single(addr))))
-      .length === 0
-  );
+  return subtract(destinationsOf(row), rangesOf(inner.map(({ addr }) => single(addr)))).length === 0;
 };
 
 /** Finds such a port among the `gains`, or one that a cluster has left behind when it moved into a tunnel. */

@@ -4,26 +4,23 @@ import { NF_INET_LOCAL_IN, NF_INET_LOCAL_OUT } from "../../engine/core/hooks.ts"
 import type { Hop } from "../../engine/trace/journey.ts";
 import { ipFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import { changesDestination } from "../../inspect/causes/nat.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { fateOfSource, sourceFates, sourcesWith } from "../../inspect/reach/source-fates.ts";
-import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { namespaceOf } from "../../lab/network/underlay.ts";
+import { namespaceAt, namespaceOf } from "../../lab/network/underlay.ts";
 import { mayMatch } from "../../lab/rules/conditions.ts";
 import { type Ranges, single, subtract } from "../../lab/rules/ranges.ts";
 import { type RuleView, rulesOf } from "../../lab/rules/view.ts";
 import { screensClients } from "../../search/listers/rules.ts";
 import type { Candidate } from "./gate.ts";
-import { sourcesOf } from "./written-bans.ts";
+import { firstRequestOf, sourcesOf } from "./written-bans.ts";
 
 /** Returns the filter rules that miss a forwarded request only because this hop has translated it. */
-export function missedAt(
-  lab: Lab,
-  { machine, netns, interfaces, before, after }: Hop,
-  protocol: number,
-): RuleView[] {
-  const ns = namespaceOf(lab, machine, netns);
-  if (ns === undefined || (before.daddr === after.daddr && before.dport === after.dport)) return [];
+export function missedAt(lab: Lab, hop: Hop, protocol: number): RuleView[] {
+  const { interfaces, before, after } = hop;
+  const ns = namespaceOf(lab, hop.machine, hop.netns);
+  if (ns === undefined || !changesDestination(hop)) return [];
   const matches = (rule: RuleView, dst: Hop["after"]["daddr"], dport: number | undefined): boolean =>
     mayMatch(rule, { protocol, in: interfaces[0], dst, dport });
   return rulesOf(ns, "filter", ipFamily(after.daddr)).filter(
@@ -35,19 +32,16 @@ export function missedAt(
   );
 }
 
-function missedBy({ before, after }: Candidate, { connection, request }: Trail): RuleView | undefined {
-  const { protocol, address, dport: port } = connection;
+function missedBy({ before, after }: Candidate, trail: Trail): RuleView | undefined {
+  const { protocol } = trail.connection;
   if (protocol !== "tcp" && protocol !== "udp") return undefined;
   const number = protocol === "tcp" ? IPPROTO_TCP : IPPROTO_UDP;
-  const bans = request.hops
+  const bans = trail.request.hops
     .slice(1, -1)
     .flatMap((hop) => missedAt(after, hop, number))
     .filter(screensClients);
-  if (bans.length === 0) return undefined;
-  const [{ machine, netns, before: packet }] = request.hops;
-  const sender = namespaceOf(before, machine, netns);
-  if (sender === undefined) return undefined;
-  const asked = { from: placeOf(sender), source: packet.saddr, address, protocol, port };
+  const asked = firstRequestOf(trail);
+  if (bans.length === 0 || namespaceAt(before, asked.from) === undefined) return undefined;
   const [old, now] = [before, after].map((lab) => sourceFates(lab, asked));
   const server = fateOfSource(now, asked.source)?.at;
   const [known, served]: Ranges[] = [old, now].map((fates) =>

@@ -6,6 +6,7 @@ import { formatIp, type IpAddr, ipFamily, parseIp } from "../../engine/wire/ip-a
 import { ALL_ADDRESSES, ipNumber, prefixSpan } from "../../engine/wire/ip-number.ts";
 import { isResolution } from "../../inspect/failure/connections.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
+import type { SourceRequest } from "../../inspect/reach/source-fates.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import { precedes } from "../../inspect/state/rule-aim.ts";
@@ -19,12 +20,19 @@ import { dropRule, isSourceNat, matchedRules, type RuleView } from "../../lab/ru
 import { visitedRules } from "../../lab/rules/visits.ts";
 import { isDrop, mayBeBan, screensClients } from "../../search/listers/rules.ts";
 import { distinct } from "../../util/group-by.ts";
+import { placeText } from "../../util/place-text.ts";
 import { type RuleChange, ruleChange, ruleChangeAt } from "./rule-change.ts";
 
 /** Returns the client's own address, and those that source NAT gave its request. */
 export function clientAddresses({ connection, request }: Trail): IpAddr[] {
   if (isResolution(connection.protocol)) return [parseIp(connection.source) ?? []].flat();
   return distinct(request.hops.flatMap(({ before, after }) => [before.saddr, after.saddr]));
+}
+
+/** Returns the first packet of a connection, as its client has sent it. */
+export function firstRequestOf({ connection: { protocol, address, dport }, request }: Trail): SourceRequest {
+  const [first] = request.hops;
+  return { from: placeText(first), source: first.before.saddr, address, protocol, port: dport };
 }
 
 /** Reports whether some addresses are aimed at a client. A whole private subnet is more often the site's own network. */

@@ -51,6 +51,8 @@ function keyNotesOf(notes: readonly Note[]): Pick<Plan, "keyNotes"> {
   return keyNotes.length === 0 ? {} : { keyNotes };
 }
 
+const remediesOf = (moves: readonly Move[]): Remedy[] => moves.map(({ remedy }) => remedy);
+
 const withoutCommands = (status: Plan["status"], advice: string | null): Plan => ({
   status,
   commands: [],
@@ -118,12 +120,7 @@ export function withPlan(
   );
   const moves = outcome.completed.length > 0 ? outcome.completed : [waiting(check)];
   const reasons = triedReasons(moves, outcome, check.findings);
-  const persistence = hasDumpedNodes(lab, survey)
-    ? persistenceOf(
-        moves.map(({ remedy }) => remedy),
-        lab,
-      )
-    : [];
+  const persistence = hasDumpedNodes(lab, survey) ? persistenceOf(remediesOf(moves), lab) : [];
   const plan: Plan = {
     status: "verified",
     commands: reasons.flatMap(({ fix }) => fix!.commands),
@@ -210,10 +207,7 @@ export function withoutPlan(
   const { completed: moves, breaks, opens, disruptions = [] } = partial;
   const notes = [
     ...caveatsOf(moves),
-    ...persistenceOf(
-      moves.map(({ remedy }) => remedy),
-      lab,
-    ),
+    ...persistenceOf(remediesOf(moves), lab),
     ...disruptions.map((clause) => `A fix ${clause}.`),
     ...textsOf(partial.notes),
   ];

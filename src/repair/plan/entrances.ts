@@ -26,9 +26,7 @@ export interface Entrances {
 }
 
 export function publishedPorts(lab: Lab): Port[] {
-  const labels = lab.orchestrators
-    .collect((orchestrator) => orchestrator.services())
-    .flatMap(({ ports }) => ports);
+  const labels = lab.orchestrators.services().flatMap(({ ports }) => ports);
   return distinct(labels).flatMap((label) => {
     const [, port, protocol] = /^(\d+)(?:->.*)?\/(tcp|udp)$/.exec(label) ?? [];
     return port === undefined ? [] : { protocol: protocol as Port["protocol"], port: Number(port) };

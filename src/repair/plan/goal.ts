@@ -32,7 +32,7 @@ import {
 import { settle } from "../trial/settle.ts";
 import { needsDaemon, RECOVERY_S, type Recheck, type Trial } from "../trial/trial.ts";
 import { type Entrances, entrancesOf } from "./entrances.ts";
-import { completedPlan, moveOf, remedyMove } from "./items.ts";
+import { completedPlan, designFault, moveOf, remedyMove } from "./items.ts";
 import { narrowedMoves } from "./narrowing.ts";
 import { isTakenByService, rootFindings } from "./reasons.ts";
 import type { Survey } from "./survey.ts";
@@ -69,7 +69,7 @@ const isKernelRepair = ({ remedy: { disruption, steps } }: Move): boolean =>
 /** Returns the names of the services that have a running task. */
 const servingNames = (lab: Lab): string[] =>
   lab.orchestrators
-    .collect((orchestrator) => orchestrator.services())
+    .services()
     .filter(({ tasks }) => tasks.some(({ state }) => /^running/i.test(state)))
     .map(({ name }) => name);
 
@@ -156,8 +156,7 @@ export class ClusterGoal implements Goal<ClusterState> {
     const { shut, relay = null, lacksDoor = false } = this.entrancesIn(lab) ?? {};
     if (shut !== undefined) return { ...state, faults: [shut] };
     if (relay === null) return { ...state, lacksDoor };
-    const { code, machine, message } = relay;
-    return { ...state, faults: [fault(code, objectAt(machine, "design"), message)], further: [relay] };
+    return { ...state, faults: [designFault(relay)], further: [relay] };
   }
 
   /** Probes the entrances again if the survey has missed one. Only the design tells whether there is a hub through which clients can enter. */

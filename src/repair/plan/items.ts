@@ -23,10 +23,14 @@ import { type Move, stepsOf, withChanges } from "../trial/goal.ts";
 import { numbersOf, plainLine } from "./plain.ts";
 import type { PlanCommand, PlanItem } from "./types.ts";
 
-export function moveOf({ code, machine, message, changes }: Repair, basis: Move["basis"]): Move {
+export const designFault = ({ code, machine, message }: Repair): Fault =>
+  fault(code, objectAt(machine, "design"), message);
+
+export function moveOf(repair: Repair, basis: Move["basis"]): Move {
+  const { changes } = repair;
   const disruption = changes.find((change) => change.disruption !== undefined)?.disruption;
   const remedy = { steps: changes.flatMap(({ steps }) => steps), ...(disruption && { disruption }) };
-  return { fault: fault(code, objectAt(machine, "design"), message), remedy, basis, changes };
+  return { fault: designFault(repair), remedy, basis, changes };
 }
 
 export const changesOf = (moves: readonly Move[]): Change[] =>

@@ -3,10 +3,11 @@
 import { sourceTexts } from "../../engine/nat-gateway/sources.ts";
 import { isIp6 } from "../../engine/wire/ip-address.ts";
 import { withRejectedCorrection } from "../../inspect/failure/failure.ts";
-import { isKind, type PlanStep, RULE_KINDS, setGateway } from "../../inspect/fix/remedy.ts";
+import { isKind, type PlanStep, RULE_KINDS, runsIn, setGateway } from "../../inspect/fix/remedy.ts";
 import { exclusion, restrictedCopies } from "../../inspect/fix/rule-edits.ts";
 import { serviceMatch } from "../../inspect/fix/traffic.ts";
 import { placeOf } from "../../inspect/reach/traced-rules.ts";
+import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { isPrivate, namespaceAt } from "../../lab/network/underlay.ts";
@@ -101,12 +102,11 @@ function forwardedForNodes(lab: Lab, step: PlanStep): PlanStep {
 /** An exception overtakes all later bans. This takes its port out of the dropping rule instead. The nodes keep their exceptions. */
 function withoutOvertaking(lab: Lab, steps: readonly PlanStep[]): PlanStep[] {
   const own = clusterPorts(lab).map((label) => Number.parseInt(label, 10));
-  const overtaken = ({ machine, netns, passes }: PlanStep): RuleView | undefined =>
-    lab
-      .machine(machine)
-      .kernel.namespaces.filter((ns) => netns === (ns.name === "host" ? null : ns.path))
+  const overtaken = (step: PlanStep): RuleView | undefined =>
+    namespacesOf(lab)
+      .filter((ns) => runsIn(step, ns))
       .flatMap(everyRule)
-      .find((rule) => identityOf(rule) === passes!.rule);
+      .find((rule) => identityOf(rule) === step.passes!.rule);
   const exceptions = steps.filter((one) => one.passes && !own.includes(one.passes.port) && overtaken(one));
   const exclusions = groupBy(
     exceptions,

@@ -9,6 +9,7 @@ import { checkLab, type LabCheck } from "../../check/verdict/check-lab.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { distinctFaults, type Fault, fault } from "../../inspect/failure/failure.ts";
 import { ownRemedies } from "../../inspect/failure/machine-owner.ts";
+import { localFinding } from "../../inspect/failure/mismatch.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -23,7 +24,7 @@ import { withSourceLine } from "../lines/source-line.ts";
 import { coldVerdict, type Source } from "../trial/cold-start.ts";
 import { deploymentOf, isDumped } from "../trial/trial.ts";
 import { entrancesOf } from "./entrances.ts";
-import { remedyMove } from "./items.ts";
+import { designFault, remedyMove } from "./items.ts";
 import { rootFindings } from "./reasons.ts";
 import type { LinkState, Mesh } from "./types.ts";
 
@@ -91,38 +92,26 @@ export function withIntent(
   const absent = (deployment?.members ?? []).filter(
     ({ name, state }) => state === "absent" && !check.nodes.includes(name),
   );
-  const added = [
-    ...absent.flatMap(({ name }) =>
-      joinFaults(lab, name).map(
-        (cause): Finding => ({
-          ends: [name],
-          problem: "it is not in the cluster",
-          cause,
-          duty: "control",
-          ...(cause.correction && { blocksControl: true }),
-        }),
-      ),
-    ),
-    ...shut.map((flow): Finding => {
-      const cause = entranceFault(lab, flow);
-      return {
-        ends: [flow.from, flow.to],
-        problem: `${portLabel(flow)} (${flow.use}) is closed`,
+  const joins = absent.flatMap(({ name }) =>
+    joinFaults(lab, name).map(
+      (cause): Finding => ({
+        ends: [name],
+        problem: "it is not in the cluster",
         cause,
-        duty: "published-ports",
-      };
+        duty: "control",
+        ...(cause.correction && { blocksControl: true }),
+      }),
+    ),
+  );
+  const closed = shut.map(
+    (flow): Finding => ({
+      ends: [flow.from, flow.to],
+      problem: `${portLabel(flow)} (${flow.use}) is closed`,
+      cause: entranceFault(lab, flow),
     }),
-    ...(relay === null
-      ? []
-      : [
-          {
-            ends: [relay.machine] as const,
-            problem: "it forwards no published port",
-            cause: fault(relay.code, objectAt(relay.machine, "design"), relay.message),
-            duty: "published-ports" as const,
-          },
-        ]),
-  ];
+  );
+  if (relay !== null) closed.push(localFinding("it forwards no published port", designFault(relay)));
+  const added = [...joins, ...closed.map((one): Finding => ({ ...one, duty: "published-ports" }))];
   const doubts = check.doubts.filter(({ line }) => !deployment?.stoppedJoins?.some((one) => one === line));
   const findings = [...check.findings, ...added];
   // Findings without the verdict `false` rest on something that is not modelled.
@@ -155,19 +144,9 @@ export function linksOf(
   return names.map((from) => names.map((to) => stateOf(from, to)));
 }
 
-function failingNetworksOf(
-  check: LabCheck,
-  names: readonly string[],
-  members: readonly Member[],
-): Pick<Mesh, "failingNetworks"> {
-  const general = linksOf(
-    { ...check, links: check.links.filter(({ networks }) => !networks) },
-    names,
-    members,
-  );
-  const failing = distinct(
-    check.links.flatMap(({ state, networks = [] }) => (state === "fails" ? networks : [])),
-  );
+/** `general` has the states of the links without the faults of single networks. */
+function failingNetworksOf({ links }: LabCheck, general: LinkState[][]): Pick<Mesh, "failingNetworks"> {
+  const failing = distinct(links.flatMap(({ state, networks = [] }) => (state === "fails" ? networks : [])));
   return failing.length === 0 || general.flat().includes("fails") ? {} : { failingNetworks: failing };
 }
 
@@ -189,14 +168,8 @@ export function surveyCluster(examined: Examined, family?: IpFamily, focus: Focu
   ];
   const names = [...lab.machines.keys()].filter((name) => intended.includes(name));
   // Dumps do not show the gateways.
-  const {
-    entrances: all,
-    missing,
-    lacksDoor,
-    relay,
-  } = deployment === null || family === 6
-    ? { entrances: [], missing: [], lacksDoor: false, relay: null }
-    : entrancesOf(lab, positions, names);
+  const outside = deployment === null || family === 6 ? undefined : entrancesOf(lab, positions, names);
+  const { entrances: all = [], missing = [], lacksDoor = false, relay = null } = outside ?? {};
   // A node that has yet to join can become the entrance, but is none now.
   const entrances = all.filter(({ node }) => probed.nodes.includes(node));
   const whole = withIntent(lab, probed, deployment, missing, relay);
@@ -209,13 +182,14 @@ export function surveyCluster(examined: Examined, family?: IpFamily, focus: Focu
     findings: whole.findings.map((one) => ({ ...one, cause: located.get(one.cause) ?? one.cause })),
   };
   const members = deployment?.members ?? [];
+  const general = { ...check, links: check.links.filter(({ networks }) => !networks) };
   const nodes = names.map((name) => ({ name, site: positions.get(name)?.site ?? name }));
   return {
     check,
     mesh: {
       nodes,
       links: linksOf(check, names, members),
-      ...failingNetworksOf(check, names, members),
+      ...failingNetworksOf(check, linksOf(general, names, members)),
       entrances,
     },
     assumed: assumptionsOf(lab),

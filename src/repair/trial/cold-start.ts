@@ -3,6 +3,7 @@
 import type { ColdJudge } from "../../check/verdict/check-lab.ts";
 import { clientsOf } from "../../inspect/diagnosis/command-line.ts";
 import { type Fault, fault, isKnown } from "../../inspect/failure/failure.ts";
+import { localFinding } from "../../inspect/failure/mismatch.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import { BusyError } from "../../lab/experiment-wait.ts";
@@ -181,12 +182,5 @@ export const coldFindings =
   (lab: Lab): ColdJudge =>
   (suspicion) => {
     const { faults, warnings } = coldFaults(lab, suspicion);
-    return {
-      findings: faults.map((cause) => ({
-        ends: [cause.machine],
-        problem: "it fails from a cold start",
-        cause,
-      })),
-      warnings,
-    };
+    return { findings: faults.map((cause) => localFinding("it fails from a cold start", cause)), warnings };
   };

@@ -6,6 +6,7 @@ import { type ColdJudge, checkLab } from "../../check/verdict/check-lab.ts";
 import type { Cause } from "../../inspect/types.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { Doubt } from "../../lab/verdict.ts";
+import { distinct } from "../../util/group-by.ts";
 import { settle } from "./settle.ts";
 
 /** Something that is wrong at the end. */
@@ -29,14 +30,8 @@ export function clusterEndOf(
 ): ClusterEnd {
   settle(lab);
   const { findings, doubts } = checkLab(lab, undefined, focus, judgeCold);
-  const ordered = [
-    ...new Set(
-      findings
-        .filter(counts)
-        .sort((a, b) => rankOf(a) - rankOf(b))
-        .map(({ cause }) => cause),
-    ),
-  ];
+  const counted = findings.filter(counts).sort((a, b) => rankOf(a) - rankOf(b));
+  const ordered = distinct(counted.map(({ cause }) => cause));
   return { faults: ordered.map(({ code, machine, message }) => ({ code, machine, message })), doubts };
 }
 

@@ -144,6 +144,10 @@ export type Proposer<Found> = (found: Found, moves: readonly Move[]) => Iterable
 
 export const stepsOf = (moves: readonly Move[]): PlanStep[] => moves.flatMap(({ remedy }) => remedy.steps);
 
+/** Returns the connections whose failure the moves are meant to cure. */
+export const failedTrails = (moves: readonly Move[]): Trail[] =>
+  moves.flatMap(({ fault }) => fault.trails ?? []);
+
 export const withChanges = (move: Move, changes: readonly Change[]): Move => ({
   ...move,
   changes,
