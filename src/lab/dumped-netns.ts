@@ -1,10 +1,14 @@
-/** Finds the part of a dump from which a namespace of a lab was imported. */
+/** Finds the dump from which a machine or a namespace of a lab was imported. */
 
 import type { NetNs } from "../engine/core/net-ns.ts";
 import { parseIp4 } from "../engine/wire/address.ts";
-import type { DumpNetns } from "./import/dump.ts";
+import type { DumpNetns, NodeDump } from "./import/dump.ts";
 import { rowsOf } from "./import/state/sections.ts";
 import type { Lab } from "./lab.ts";
+
+/** Returns the dump that a machine was imported from. */
+export const dumpOf = (lab: Lab, name: string): NodeDump | undefined =>
+  lab.spec.machines.find((machine) => machine.name === name)?.imported?.dump;
 
 export function dumpedNetns({ spec }: Lab, ns: NetNs): DumpNetns | undefined {
   const imported = spec.machines.find(({ name }) => name === ns.kernel.name)?.imported;

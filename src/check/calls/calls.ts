@@ -34,7 +34,7 @@ import { type Exit, INTERNET_ADDRESSES, Internet } from "../../search/exchange/i
 import type { Loss } from "../../search/exchange/loss.ts";
 import { shortened } from "../../search/exchange/shortened.ts";
 import type { Doubt } from "../../util/doubt.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
 import type { Duty } from "../duties/duty-list.ts";
 import type { CheckResult } from "../duties/finding.ts";
 import { isLarge } from "../duties/focus.ts";
@@ -145,12 +145,21 @@ export const withServer = (call: Call): Call => ({
   },
 });
 
+/** Returns a call of one namespace, which gets a socket for it. */
+export const directCall = (
+  duty: Duty,
+  what: string,
+  from: NetNs,
+  server: NetNs,
+  target: Pick<Call, "protocol" | "address" | "port" | "isOneWay">,
+): Call => withServer({ ...target, duty, what, from, to: server.kernel.name, servers: [server] });
+
 /** Returns the distinct ports on which other machines can call a namespace at an IPv4 address. */
 export const servedPorts = (lab: Lab, ns: NetNs, address: number): Pick<Call, "protocol" | "port">[] =>
-  groupBy(
+  distinct(
     listenersFor(lab, ns, 4).filter(({ addr }) => addr === 0 || addr === address),
     portText,
-  ).map(([{ protocol, port }]) => ({ protocol, port }));
+  ).map(({ protocol, port }) => ({ protocol, port }));
 
 export const portText = ({ protocol, port }: Pick<Call, "protocol" | "port">): string =>
   `${port}/${protocol}`;
@@ -211,14 +220,13 @@ export class OuterCalls {
     this.doubts = doubts;
     this.lab = lab;
     this.workload = workload;
-    this.nodes = lab.orchestrators.nodes().map(({ name }) => name);
+    const nodes = lab.orchestrators.nodes();
+    this.nodes = nodes.map(({ name }) => name);
     this.isSampled = isLarge(lab);
     this.advertised = new Map(
-      lab.orchestrators
-        .nodes()
-        .flatMap(({ name, dataPath }) =>
-          isIp6(dataPath) || ownerOf(lab, dataPath)?.machine === name ? [] : [[name, dataPath]],
-        ),
+      nodes.flatMap(({ name, dataPath }) =>
+        isIp6(dataPath) || ownerOf(lab, dataPath)?.machine === name ? [] : [[name, dataPath]],
+      ),
     );
     this.underlay = [...underlayOf(lab), ...(lab.hasIpv6 ? underlayOf(lab, REMOTE6) : [])];
     const hosts = lab.spec.machines
@@ -239,10 +247,8 @@ export class OuterCalls {
       "hosts outside the cluster",
       ({ machine }) => machine,
     ).map((one) => ({ ...one, linked: pathsTo(lab, one) }));
-    this.internet = new Internet(
-      lab,
-      this.nodes.map((name) => lab.machine(name).hostNs),
-    );
+    const nodeHosts = nodes.map(({ machine }) => machine.hostNs);
+    this.internet = new Internet(lab, nodeHosts);
     this.exits = new Map(workload.bridges.map(({ machine, dev }) => [machine, this.internet.exitOf(dev.ns)]));
   }
 

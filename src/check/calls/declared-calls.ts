@@ -8,7 +8,7 @@ import { proxyIn } from "../../host/images/image-spec.ts";
 import { callText } from "../../host/images/start-script.ts";
 import { DNS_PORT, lookupFault } from "../../inspect/causes/dns.ts";
 import { type Fault, fault } from "../../inspect/failure/failure.ts";
-import { evidenceText } from "../../inspect/failure/mismatch.ts";
+import { evidenceText, localFinding } from "../../inspect/failure/mismatch.ts";
 import { isSameObject, objectAt } from "../../inspect/failure/object.ts";
 import type { FailedStart } from "../../inspect/failure/orchestrator.ts";
 import { diagnosesOf } from "../../inspect/registry.ts";
@@ -20,20 +20,13 @@ import { addressesIn } from "../../lab/network/underlay.ts";
 import { DISCARD_PORT } from "../../lab/network/wire-packet.ts";
 import type { Orchestrator } from "../../lab/orchestrator.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
-import { type Loss, lossText } from "../../search/exchange/loss.ts";
+import { lossText } from "../../search/exchange/loss.ts";
 import { distinct } from "../../util/group-by.ts";
 import { combine, type Evidence, merged } from "../duties/duties.ts";
 import type { CheckResult, Finding } from "../duties/finding.ts";
 import { listenersFor } from "../invariants/servers.ts";
 import type { Applications, RunningContainer } from "./applications.ts";
-import {
-  type Call,
-  type ClusterTraffic,
-  type Exemption,
-  type Invariants,
-  portText,
-  withServer,
-} from "./calls.ts";
+import { type Call, type ClusterTraffic, type Invariants, portText, withServer } from "./calls.ts";
 import { representedNodes } from "./sampling.ts";
 
 const NO_CALLS =
@@ -108,9 +101,7 @@ class DeclaredCalls {
     );
     for (const { workload, host, cause } of this.failedStarts)
       this.findings.push({
-        ends: [cause.machine],
-        problem: `${workload} calls ${host}: the name does not resolve`,
-        cause,
+        ...localFinding(`${workload} calls ${host}: the name does not resolve`, cause),
         advice: cause.advice!,
       });
     let represented: Set<string> | undefined;
@@ -146,7 +137,10 @@ class DeclaredCalls {
     return {
       ...workload,
       calls: (doubts) => [...workload.calls(doubts), ...calls],
-      exemption: (loss) => this.exemption(loss) ?? workload.exemption?.(loss) ?? null,
+      exemption: (loss) =>
+        loss.exchange.isOptional
+          ? { warning: `if ${loss.exchange.what}, that fails: ${lossText(loss)}` }
+          : (workload.exemption?.(loss) ?? null),
       revise: (result) => this.withFindings(workload.revise?.(result) ?? result),
     };
   }
@@ -164,12 +158,6 @@ class DeclaredCalls {
       }
       return 0;
     });
-  }
-
-  private exemption(loss: Loss<Call>): Exemption | null {
-    return loss.exchange.isOptional
-      ? { warning: `if ${loss.exchange.what}, that fails: ${lossText(loss)}` }
-      : null;
   }
 
   private fail(

@@ -74,7 +74,7 @@ function routerKeepsClientsOut({ rule, isStandIn, worksElsewhere, servesOthers }
   return isStandIn ? rule !== "port" || !worksElsewhere : rule === "default" && worksElsewhere;
 }
 
-/** Reports whether a block is clearly intended. Each line is one sentence of "Intended blocks" in ../README.md. */
+/** Reports whether a block is clearly intended. Each line is one sentence of "Intended blocks" in README.md. */
 export function isIntended(block: Block): boolean {
   const { option, at, packet, isBan } = block;
   if (isBan || at === "host") return true;

@@ -2,6 +2,7 @@
 
 import { conntrackOf } from "../../engine/netfilter/conntrack/conntrack-net.ts";
 import { fault } from "../../inspect/failure/failure.ts";
+import { localFinding } from "../../inspect/failure/mismatch.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { remedy, sysctl } from "../../inspect/fix/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -20,11 +21,7 @@ export const checkConntrackRoom = (lab: Lab, known: readonly Finding[]): Finding
     const isKnown = known.some(({ cause }) => cause.code === "conntrack-full" && cause.machine === name);
     if (max === 0 || max >= keptSec || isKnown) return [];
     const message = `${name} has ${LIMIT} = ${max}. A closed connection keeps its entry for ${keptSec} s, so one connection per second fills the table`;
-    return {
-      ends: [name],
-      problem: "the kernel drops new connections once its conntrack table is full",
-      cause: fault("conntrack-full", objectAt(name, "parameter", LIMIT), message, [
-        remedy(sysctl(name, LIMIT, USUAL_LIMIT)),
-      ]),
-    };
+    const remedies = [remedy(sysctl(name, LIMIT, USUAL_LIMIT))];
+    const cause = fault("conntrack-full", objectAt(name, "parameter", LIMIT), message, remedies);
+    return localFinding("the kernel drops new connections once its conntrack table is full", cause);
   });

@@ -11,6 +11,7 @@ import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import { divertingRuleText, routeFor } from "../../inspect/causes/policy-rule.ts";
 import { RP_STRICT } from "../../inspect/causes/routing.ts";
 import { type Fault, fault } from "../../inspect/failure/failure.ts";
+import { localFinding } from "../../inspect/failure/mismatch.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { effectiveValue } from "../../inspect/fix/interface-guards.ts";
 import { ipRoute, remedy, type Step } from "../../inspect/fix/remedy.ts";
@@ -110,11 +111,8 @@ function checkGateway(lab: Lab, hops: readonly NextHop[], near: readonly NextHop
   const remedies = routes.every(({ table }) => table === RT_TABLE_MAIN)
     ? [remedy(...routes.map((route) => follow(lab, dev.ns, better, route)))]
     : [];
-  return {
-    ends: [name],
-    problem: `container to ${formatIp4(address)}: its next hop does not answer`,
-    cause: fault("no-neighbour", routeFor(lab, dev.ns, address), message, remedies),
-  };
+  const cause = fault("no-neighbour", routeFor(lab, dev.ns, address), message, remedies);
+  return localFinding(`container to ${formatIp4(address)}: its next hop does not answer`, cause);
 }
 
 /** No container's call follows a default route into a tunnel, so a node that leaves by another interface than its neighbours gets a warning. */

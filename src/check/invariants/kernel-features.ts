@@ -1,7 +1,7 @@
 /** Reports the nodes that lack a kernel module, in place of the findings that follow from that. */
 
 import type { UnfitNode } from "../../inspect/causes/kernel-module.ts";
-import { endsKey, type LinkFault } from "../../inspect/failure/mismatch.ts";
+import { endsKey, type LinkFault, localFinding } from "../../inspect/failure/mismatch.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import type { Finding } from "../duties/finding.ts";
 
@@ -34,15 +34,11 @@ export function linksWithoutVxlan(unfit: readonly UnfitNode[], nodes: readonly s
 }
 
 export function withKernelFeatures(unfit: readonly UnfitNode[], findings: readonly Finding[]): Finding[] {
+  const own = unfit.map(({ modules, cause }) =>
+    localFinding(`its kernel lacks ${modules.join(", ")}`, cause),
+  );
   return [
-    ...unfit.map(
-      ({ modules, cause }): Finding => ({
-        ends: [cause.machine],
-        problem: `its kernel lacks ${modules.join(", ")}`,
-        cause,
-        duty: "kernel",
-      }),
-    ),
+    ...own.map((one): Finding => ({ ...one, duty: "kernel" })),
     ...findings.filter((finding) => !unfit.some(({ cause }) => follows(finding, cause.machine))),
   ];
 }

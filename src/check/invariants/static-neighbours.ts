@@ -5,6 +5,7 @@ import { type Neighbour, NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
 import { formatIp4, formatMac } from "../../engine/wire/address.ts";
 import { staleNeighbourFault } from "../../inspect/causes/neighbour.ts";
 import { type Fault, fault } from "../../inspect/failure/failure.ts";
+import { localFinding } from "../../inspect/failure/mismatch.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { neighbourRemoval, remedy } from "../../inspect/fix/remedy.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
@@ -41,12 +42,7 @@ export function checkStaticNeighbours(lab: Lab): Required<Pick<CheckResult, "fin
     for (const entry of neighbourDump(machine.hostNs)) {
       if (entry.nudState !== NUD_PERMANENT || segmentOf(lab, entry.dev) === undefined) continue;
       const [cause, address] = [entryFault(lab, entry), formatIp4(entry.ip)];
-      if (cause)
-        findings.push({
-          ends: [name],
-          problem: `its frames for ${address} go to another MAC address`,
-          cause,
-        });
+      if (cause) findings.push(localFinding(`its frames for ${address} go to another MAC address`, cause));
       else if (cause === undefined)
         warnings.push(
           `the permanent neighbour entry of ${name} for ${address} was not checked; compare it with \`arping\``,

@@ -37,11 +37,11 @@ import { groupBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import {
   type Call,
+  directCall,
   type Exemption,
   type FloatingPort,
   type PublishedPort,
   partnersOf,
-  withServer,
 } from "../calls/calls.ts";
 import { singledOutIn, withOwnRules } from "../calls/singled-out.ts";
 import { isLarge } from "../duties/focus.ts";
@@ -241,32 +241,14 @@ export class ClusterCalls {
   private controlCalls(): Call[] {
     const built = builtCluster(this.cluster.lab);
     return (built === null ? [] : controlPaths(built)).map(({ from, peer, address, port }) =>
-      withServer({
-        duty: "control",
-        from,
-        to: peer.name,
-        what: `${port}/tcp`,
-        protocol: "tcp",
-        address,
-        port,
-        servers: [peer.machine.hostNs],
-      }),
+      directCall("control", `${port}/tcp`, from, peer.machine.hostNs, { protocol: "tcp", address, port }),
     );
   }
 
   private podCalls(clients: ReadonlyMap<NodeState, Attachment>, failed: readonly LinkFault[]): Call[] {
     const call = (from: NetNs, to: NodeState, protocol: Call["protocol"], what: string): Call => {
       const { addr: address, dev } = clients.get(to)!;
-      return withServer({
-        duty: "overlay",
-        from,
-        to: to.name,
-        what,
-        protocol,
-        address,
-        port: SPARE_PORT,
-        servers: [dev.ns],
-      });
+      return directCall("overlay", what, from, dev.ns, { protocol, address, port: SPARE_PORT });
     };
     const nodes = [...clients.keys()];
     return [
@@ -322,18 +304,11 @@ export class ClusterCalls {
       }
       const target = `the ${isApi(frontend) ? "API server" : serviceText(frontend)} at ${formatIpPort(address, port)}`;
       return callers.flatMap(([node, pod]): Call[] => {
-        const fromPod: Call = {
-          ...call,
-          duty: isApi(frontend) ? "api" : "services",
-          from: pod.dev.ns,
-          what: `pod to ${target}`,
-        };
-        const fromNode: Call = {
-          ...call,
-          duty: isApi(frontend) ? "control" : "services",
-          from: node.ns,
-          what: `node to ${target}`,
-        };
+        const [podDuty, nodeDuty] = isApi(frontend)
+          ? (["api", "control"] as const)
+          : (["services", "services"] as const);
+        const fromPod: Call = { ...call, duty: podDuty, from: pod.dev.ns, what: `pod to ${target}` };
+        const fromNode: Call = { ...call, duty: nodeDuty, from: node.ns, what: `node to ${target}` };
         // A built node has its own address for the API server.
         return isApi(frontend) && node.dump === undefined ? [fromPod] : [fromPod, fromNode];
       });
@@ -410,17 +385,8 @@ export class ClusterCalls {
         const pod = this.cluster.podWith(address);
         if (pod === undefined) return [];
         const what = `Ingress ${ingress} to ${podText(pod)}`;
-        return withServer({
-          duty: "services",
-          purpose: "declared",
-          from,
-          to: pod.machine,
-          what,
-          protocol: "tcp",
-          address,
-          port,
-          servers: [pod.dev.ns],
-        });
+        const call = directCall("services", what, from, pod.dev.ns, { protocol: "tcp", address, port });
+        return { ...call, purpose: "declared" };
       }),
     );
   }

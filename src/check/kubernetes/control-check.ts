@@ -1,6 +1,7 @@
 /** The checks of `meshwire check` on the paths to the control plane, and on what the nodes have learnt from it. */
 
 import { type Fault, fault } from "../../inspect/failure/failure.ts";
+import { pathFinding } from "../../inspect/failure/mismatch.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { controlPaths, type NodePath, nodePath } from "../../inspect/kubernetes/control-paths.ts";
 import { type Probe, runProbes, unanswered } from "../../inspect/probe/probe.ts";
@@ -66,14 +67,8 @@ export function checkControlPlane(lab: Lab, cluster: Cluster): Finding[] {
     const { node, peer, port } = probes[i];
     const cause = loss.fault;
     roots.set(node, cause);
-    const link = { from: node.name, to: peer.name, state: "fails" } as const;
-    findings.push({
-      ends: [node.name, peer.name],
-      problem: `${port}/tcp: ${loss.reason}`,
-      cause,
-      link,
-      blocksControl: true,
-    });
+    const finding = pathFinding(node.name, peer.name, `${port}/tcp: ${loss.reason}`, cause);
+    findings.push({ ...finding, blocksControl: true });
   }
   const { outage } = cluster.plane;
   if (outage !== null) {

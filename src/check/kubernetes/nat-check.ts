@@ -1,6 +1,7 @@
 /** The checks and the advice of `meshwire check` for nodes that announce a private address behind NAT. */
 
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import { pathFinding } from "../../inspect/failure/mismatch.ts";
 import { nodePath } from "../../inspect/kubernetes/control-paths.ts";
 import { type ProbeLoss, runProbes } from "../../inspect/probe/probe.ts";
 import type { Cluster } from "../../kube/cluster.ts";
@@ -44,12 +45,8 @@ function blockedTunnels(lab: Lab, { nodes, settings }: Cluster): Finding[] {
     // WireGuard discards a probe that arrives.
     if (loss === null || loss.cause.startsWith("WIREGUARD_") || admitsBySourcePort(loss)) return [];
     const { node, peer } = outward[i];
-    return {
-      ends: [node.name, peer.name],
-      link: { from: node.name, to: peer.name, state: "fails" },
-      problem: `a new WireGuard handshake (${WIREGUARD_PORT}/udp): ${loss.reason}`,
-      cause: loss.fault,
-    };
+    const problem = `a new WireGuard handshake (${WIREGUARD_PORT}/udp): ${loss.reason}`;
+    return pathFinding(node.name, peer.name, problem, loss.fault);
   });
 }
 

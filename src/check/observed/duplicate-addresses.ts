@@ -2,6 +2,7 @@
 
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { fault } from "../../inspect/failure/failure.ts";
+import { pathFinding } from "../../inspect/failure/mismatch.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { ipAddr, remedy, run } from "../../inspect/fix/remedy.ts";
 import { dumpedNetns } from "../../lab/dumped-netns.ts";
@@ -51,14 +52,18 @@ function findingOf(witness: Host, owner: Host, mac: string, twin: Host | undefin
       run("entry", owner.machine, address, ...announcement),
     ),
   ];
+  const cause = fault(
+    "no-neighbour",
+    objectAt((twin ?? owner).machine, "address", address),
+    message,
+    remedies,
+  );
   return {
-    ends: [witness.machine, owner.machine],
-    problem,
-    cause: fault("no-neighbour", objectAt((twin ?? owner).machine, "address", address), message, remedies),
+    ...pathFinding(witness.machine, owner.machine, problem, cause),
     ...(twin === undefined && {
       advice: `find the machine with ${mac} and give it another address; then run \`${announcement.join(" ")}\` on ${owner.machine}`,
     }),
-    link: { from: witness.machine, to: owner.machine, state: "fails" },
+
     blocksControl: true,
   };
 }

@@ -3,7 +3,7 @@
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
 import { fault } from "../../inspect/failure/failure.ts";
-import { causeKey } from "../../inspect/failure/mismatch.ts";
+import { causeKey, pathFinding } from "../../inspect/failure/mismatch.ts";
 import { objectAt, objectId } from "../../inspect/failure/object.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -59,23 +59,16 @@ function findingsOf(losses: readonly PathLoss[]): Finding[] {
     groupBy(loss.lost, dutyOf).flatMap(([first]) => {
       const { from, to } = loss;
       // The request or its reply may have been lost, whichever node has sent the probe.
-      const ways = loss.isDirected
-        ? [{ from, to }]
-        : [
-            { from, to },
-            { from: to, to: from },
-          ];
+      const ways = [[from, to], ...(loss.isDirected ? [] : [[to, from]])];
       const duty = dutyOf(first);
+      const problem = `on ${first.observation.protocol === "udp" ? first.to : first.from}, ${probeText(first)}, although the lab delivers the same packets`;
       return ways.map(
-        (way): Finding => ({
-          ends: [way.from, way.to],
-          problem: `on ${first.observation.protocol === "udp" ? first.to : first.from}, ${probeText(first)}, although the lab delivers the same packets`,
-          cause,
+        ([sender, receiver]): Finding => ({
+          ...pathFinding(sender, receiver, problem, cause),
           advice: losses.some(({ isDirected }) => isDirected)
             ? advice
             : `${advice} The probes do not show the direction.`,
           duty,
-          link: { ...way, state: "fails" },
           blocksControl: duty === "control" || duty === "api",
         }),
       );

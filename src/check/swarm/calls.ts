@@ -19,12 +19,12 @@ import type { Doubt } from "../../util/doubt.ts";
 import { groupBy } from "../../util/group-by.ts";
 import {
   type Call,
+  directCall,
   type Exemption,
   MAX_PORTS,
   partnersOf,
   portText,
   servedPorts,
-  withServer,
 } from "../calls/calls.ts";
 import { singledOutIn, withOwnRules } from "../calls/singled-out.ts";
 import type { Finding } from "../duties/finding.ts";
@@ -50,14 +50,9 @@ export function controlCalls(
     { protocol: "udp", port: GOSSIP_PORT, isOneWay: true, use: "gossip" },
   ] as const;
   const call = (from: ClusterNode, to: ClusterNode, { use, ...service }: (typeof ports)[number]): Call =>
-    withServer({
+    directCall("control", `${portText(service)} (${use})`, from.machine.hostNs, to.machine.hostNs, {
       ...service,
-      duty: "control",
-      from: from.machine.hostNs,
-      to: to.name,
       address: to.address,
-      servers: [to.machine.hostNs],
-      what: `${portText(service)} (${use})`,
     });
   const [management, ...gossip] = ports;
   const managers = nodes.filter(({ isManager }) => isManager === true);

@@ -11,6 +11,7 @@ import { displacedFaults, displacedText } from "../../inspect/swarm/causes/daemo
 import { unknownEndpoints } from "../../inspect/swarm/intent/entries.ts";
 import type { Overlay } from "../../inspect/swarm/intent/overlays.ts";
 import { restartEffect } from "../../inspect/swarm/state.ts";
+import { dumpOf } from "../../lab/dumped-netns.ts";
 import { membershipOf } from "../../lab/import/membership.ts";
 import { unansweredOf } from "../../lab/import/shared-links.ts";
 import { dumpedSockets } from "../../lab/import/sockets.ts";
@@ -18,7 +19,6 @@ import type { Lab } from "../../lab/lab.ts";
 import { routersOf } from "../../lab/network/translation.ts";
 import { addressesIn, contains, isNatGateway, ownerOf } from "../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
-import { dumpOf } from "../../lab/swarm/nodes.ts";
 import { GOSSIP_PORT } from "../../swarm/gossip/packets.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Finding } from "../duties/finding.ts";

@@ -1,11 +1,12 @@
 /** Compares the IPsec keys of dumped nodes. A dump has no keys, but Docker derives each SPI from the key's serial number. */
 
 import { fault } from "../../inspect/failure/failure.ts";
+import { pathFinding } from "../../inspect/failure/mismatch.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
+import { dumpOf } from "../../lab/dumped-netns.ts";
 import { dumpedSpis, overlayPoliciesOf } from "../../lab/import/import-ipsec.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
-import { dumpOf } from "../../lab/swarm/nodes.ts";
 import type { CheckResult, Finding } from "../duties/finding.ts";
 
 export function checkIpsecKeys(
@@ -26,16 +27,12 @@ export function checkIpsecKeys(
       // The probes find a node without any state.
       if (!receiver || !accepted?.length || accepted.includes(spi)) continue;
       const to = receiver.name;
-      findings.push({
-        ends: [from, to],
-        problem: `no IPsec state has the SPI 0x${spi.toString(16)}`,
-        cause: fault(
-          "overlay-state",
-          objectAt(to, "ipsec", from),
-          `${to} lacks the IPsec key that ${from} uses`,
-        ),
-        link: { from, to, state: "fails" },
-      });
+      const cause = fault(
+        "overlay-state",
+        objectAt(to, "ipsec", from),
+        `${to} lacks the IPsec key that ${from} uses`,
+      );
+      findings.push(pathFinding(from, to, `no IPsec state has the SPI 0x${spi.toString(16)}`, cause));
     }
   const warning =
     "encrypted overlays were checked with substitute keys; dumps from the current `meshwire collect` also show their SPIs";

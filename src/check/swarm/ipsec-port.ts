@@ -1,5 +1,6 @@
 /** An old Docker cannot encrypt on another data path port. No probe shows that while a network has containers on only one node. */
 
+import { localFinding } from "../../inspect/failure/mismatch.ts";
 import { otherPortFault } from "../../inspect/swarm/ipsec-rules.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import type { Finding } from "../duties/finding.ts";
@@ -13,9 +14,7 @@ export function checkIpsecPort(networks: readonly UsableNetwork[]): Finding[] {
     .filter(
       ({ machine, dataPort }) => (dockerdOf(machine)?.fabric.profile.encryptedPort ?? dataPort) !== dataPort,
     )
-    .map(({ name, dataPort }) => ({
-      ends: [name],
-      problem: `its IPsec policy does not select ${dataPort}/udp`,
-      cause: otherPortFault(name),
-    }));
+    .map(({ name, dataPort }) =>
+      localFinding(`its IPsec policy does not select ${dataPort}/udp`, otherPortFault(name)),
+    );
 }

@@ -4,17 +4,18 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { vethPeer } from "../../engine/drivers/veth.ts";
 import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { fault } from "../../inspect/failure/failure.ts";
+import { localFinding } from "../../inspect/failure/mismatch.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { dumpedLinks } from "../../inspect/reach/hosts/dumps.ts";
 import { heldVniFault, ingressErrorFault } from "../../inspect/swarm/causes/daemon.ts";
 import { overlayNamespacesOf } from "../../inspect/swarm/intent/overlay-devices.ts";
 import { restartEffect } from "../../inspect/swarm/state.ts";
-import { dumpedNetns } from "../../lab/dumped-netns.ts";
+import { dumpedNetns, dumpOf } from "../../lab/dumped-netns.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { rulesOf } from "../../lab/rules/view.ts";
 import { dumpedSandboxes } from "../../lab/swarm/dumps.ts";
-import { dumpOf, isMember, isNodeWithoutVxlan } from "../../lab/swarm/nodes.ts";
+import { isMember, isNodeWithoutVxlan } from "../../lab/swarm/nodes.ts";
 import { RECOLLECT, skipped } from "../../lab/verdict.ts";
 import type { Doubt } from "../../util/doubt.ts";
 import type { Finding } from "../duties/finding.ts";
@@ -53,9 +54,7 @@ function blockedOverlay(lab: Lab, node: ClusterNode, vnis: readonly number[]): F
   const cause =
     heldVniFault(lab, node.name, (vni) => hasFailed || vnis.includes(vni)) ??
     ingressErrorFault(lab, node.name);
-  return cause === null
-    ? undefined
-    : { ends: [node.name], problem: "it cannot create an overlay network", cause };
+  return cause === null ? undefined : localFinding("it cannot create an overlay network", cause);
 }
 
 /** Every node serves the ports that one of them publishes. */

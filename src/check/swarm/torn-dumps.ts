@@ -3,13 +3,12 @@
 import { opaqueOf } from "../../engine/drivers/opaque.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
 import type { Overlay, OverlayNode } from "../../inspect/swarm/intent/overlays.ts";
-import { dumpedNetns } from "../../lab/dumped-netns.ts";
+import { dumpedNetns, dumpOf } from "../../lab/dumped-netns.ts";
 import { kindOf } from "../../lab/import/link-json.ts";
 import { linksOfNode } from "../../lab/import/node-links.ts";
 import { Problems } from "../../lab/import/problems.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { dumpedSandboxes } from "../../lab/swarm/dumps.ts";
-import { dumpOf } from "../../lab/swarm/nodes.ts";
 import { skipped } from "../../lab/verdict.ts";
 import type { Invariants } from "../calls/calls.ts";
 import type { Finding } from "../duties/finding.ts";

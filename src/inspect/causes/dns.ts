@@ -46,19 +46,10 @@ export function unresolvedFault(context: DiagnosisContext, lookup: Lookup): Faul
   if (host !== undefined && netns !== "host")
     reason += `. Containers do not know the names of machines, so use ${formatIp(host.addr)}`;
   const message = `${subject} does not resolve on ${placeText(place)}: ${reason}`;
-  return fault("dns", objectAt(place, "name", name), message, [
-    ...serverRemedies(context, lookup),
-    ...(host === undefined || netns !== "host"
-      ? []
-      : [
-          remedy(
-            step(
-              "file",
-              machine,
-              "hosts",
-              redirected(command("echo", `${formatIp(host.addr)} ${name}`), ">>", "/etc/hosts"),
-            ),
-          ),
-        ]),
-  ]);
+  const remedies = serverRemedies(context, lookup);
+  if (host !== undefined && netns === "host") {
+    const line = redirected(command("echo", `${formatIp(host.addr)} ${name}`), ">>", "/etc/hosts");
+    remedies.push(remedy(step("file", machine, "hosts", line)));
+  }
+  return fault("dns", objectAt(place, "name", name), message, remedies);
 }

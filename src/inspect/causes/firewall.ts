@@ -101,9 +101,8 @@ function containerSubnets({ lab, wire }: Failure): Traffic[] {
 
 /** Reports whether the port is only that of a probe, and so must appear in no cause or remedy. */
 function isAnyPort(failure: Failure): boolean {
-  const { isProbe, connection, wire, packet } = failure;
+  const { isProbe, connection, wire, rule } = failure;
   if (!isProbe || wire.isTunnel || wire.proto === IPPROTO_ESP) return false;
-  const rule = dropRule(packet.path);
   const isByAddress = tests(rule, "src", "dst") && !tests(rule, "sport", "dport");
   return (
     [DISCARD_PORT, SPARE_PORT].includes(connection.dport) ||
@@ -164,8 +163,7 @@ function isFromService(failure: Failure): boolean {
 }
 
 /** Reports whether a firewall admits only some sources on purpose. */
-function selectsSources({ packet, wire }: Failure): boolean {
-  const rule = dropRule(packet.path);
+function selectsSources({ rule, wire }: Failure): boolean {
   if (rule === undefined) return false;
   const isException = (other: RuleView): boolean =>
     isBeside(other, rule) &&
@@ -188,7 +186,7 @@ function isForService(failure: Failure): boolean {
 }
 
 /** Returns the remedy for a policy in a container whose firewall admits nothing of its own, and so was not designed. */
-function policyRemedies({ lab, nodes, machine, wire }: Failure, rule: RuleView | undefined): Remedy[] {
+function policyRemedies({ lab, nodes, machine, wire, rule }: Failure): Remedy[] {
   if (rule?.number !== 0 || rule.origin.tool !== "iptables" || actsAsHost(lab, rule.ns)) return [];
   const own = addressesIn(rule.ns).map(({ addr }) => addr);
   // An orchestrator's rules in a container are about one of its addresses.
@@ -229,14 +227,14 @@ function fromBridge({ lab, journey, wire }: Failure): Traffic[] {
 }
 
 /** Returns the match for all traffic between the networks of two containers, if the rule stops more than this request. */
-function betweenContainers(failure: Failure, rule: RuleView | undefined): Traffic[] {
-  const { wire } = failure;
+function betweenContainers(failure: Failure): Traffic[] {
+  const { wire, rule } = failure;
   if (rule === undefined || wire.isTunnel) return [];
   return isAnyPort(failure) || !isAimed(rule, ipFamily(wire.daddr)) ? containerSubnets(failure) : [];
 }
 
 /** Reports whether an exception must admit only what the router has translated. ufw and firewalld cannot match that. */
-function isOnlyForwarded({ lab, nodes, ns, journey }: Failure, rule: RuleView | undefined): boolean {
+function isOnlyForwarded({ lab, nodes, ns, journey, rule }: Failure): boolean {
   const hop = journey.hops.at(-1)!;
   if (!ns || !actsAsHost(lab, ns) || rule === undefined || isFirewallds(rule) || isUfws(rule)) return false;
   const forward = ruleAt(hop, "DNAT");
@@ -250,23 +248,22 @@ function isOnlyForwarded({ lab, nodes, ns, journey }: Failure, rule: RuleView | 
 /** Such a packet arrives on the outer interface, where anybody can send one with the same addresses. */
 function isDecrypted(failure: Failure): boolean {
   const tunnel = failure.journey.hops.at(-1)!.decisions.findLast((one) => one.kind === "tunnel");
-  const hook = dropRule(failure.packet.path)?.hook;
-  const isInbound = hook !== NF_INET_LOCAL_OUT && tunnel?.type === "esp" && tunnel.action === "decap";
+  const isInbound =
+    failure.rule?.hook !== NF_INET_LOCAL_OUT && tunnel?.type === "esp" && tunnel.action === "decap";
   return isInbound && !failure.wire.isTunnel && clusterUse(failure) === "";
 }
 
 /** Returns matches from the narrowest to the widest. A wider one is needed if the client's address varies. */
 function matchesOf(failure: Failure): Traffic[] {
-  const { wire } = failure;
+  const { wire, rule } = failure;
   const field = isFromService(failure) ? "sport" : "dport";
   const port: Traffic = hasPorts(wire) ? { port: [field, wire[field]] } : {};
-  const rule = dropRule(failure.packet.path);
   const protocol = protocolOf(wire);
   const service = isAnyPort(failure)
     ? tests(rule, "protocol") && { protocol }
     : { protocol, ...port, calledPort: calledPortOf(failure) };
   // Without the state, the rule would also admit the client to the server's own address.
-  const state: Traffic = isOnlyForwarded(failure, rule)
+  const state: Traffic = isOnlyForwarded(failure)
     ? { kind: "translated" }
     : isDecrypted(failure) && rule?.origin.tool === "iptables" && !isFirewallds(rule)
       ? { kind: "decrypted" }
@@ -276,7 +273,7 @@ function matchesOf(failure: Failure): Traffic[] {
   const answers: Traffic = match.protocol === "tcp" && match.port ? { ...match, kind: "answer" } : match;
   if (field === "sport" && precedesConntrack(rule)) return [...fromBridge(failure), answers];
   if (field === "sport") return [{ kind: "established" }, answers];
-  const general = betweenContainers(failure, rule);
+  const general = betweenContainers(failure);
   // VXLAN, GRE and IPIP accept whatever arrives.
   const isUnauthenticated =
     wire.isTunnel &&
@@ -285,12 +282,7 @@ function matchesOf(failure: Failure): Traffic[] {
   const anySource = match.sources!.length === 0 || isUnauthenticated ? [] : [{ ...match, sources: [] }];
   return isAnyPort(failure) && general.length > 0
     ? [...general, ...anySource]
-    : [
-        ...(isCutOff(failure, rule) ? [{ kind: "established" } as const] : []),
-        match,
-        ...anySource,
-        ...general,
-      ];
+    : [...(isCutOff(failure) ? [{ kind: "established" } as const] : []), match, ...anySource, ...general];
 }
 
 /** Reports whether an earlier rule takes established connections past a rule or policy. */
@@ -302,25 +294,25 @@ const admitsEstablished = (rule: RuleView, address: IpAddr): boolean =>
   );
 
 /** Reports whether a firewall has admitted the start of a connection, and then applies its default. */
-const isCutOff = (failure: Failure, rule: RuleView | undefined): boolean =>
+const isCutOff = (failure: Failure): boolean =>
   (isFromService(failure) ||
     (!failure.packet.isReply && !failure.wire.isTunnel && failure.request.fate.kind === "arrived")) &&
-  rule?.stage === "filter" &&
-  rule.conditions.length === 0;
+  failure.rule?.stage === "filter" &&
+  failure.rule.conditions.length === 0;
 
 /** Says that a firewall admits no established connections at all, or returns "". */
-const statelessText = (failure: Failure, rule: RuleView | undefined): string =>
-  isCutOff(failure, rule) && !admitsEstablished(rule!, failure.wire.daddr)
+const statelessText = (failure: Failure): string =>
+  isCutOff(failure) && !admitsEstablished(failure.rule!, failure.wire.daddr)
     ? ". No earlier rule accepts the state ESTABLISHED"
     : "";
 
 /** Returns the replies if the rule or policy that drops a service's forwarded requests would drop those too. */
-function repliesToAccept(failure: Failure, rule: RuleView | undefined): Traffic[] {
+function repliesToAccept(failure: Failure): Traffic[] {
+  const { rule, wire } = failure;
   if (rule?.ns.name !== "host" || precedesConntrack(rule) || !isForService(failure)) return [];
-  const { daddr } = failure.wire;
   const isBlanket = testsOnly(rule, "protocol");
-  const isForwarded = !addressesIn(rule.ns).some(({ addr }) => addr === daddr);
-  return isBlanket && isForwarded && !admitsEstablished(rule, daddr) ? [{ kind: "established" }] : [];
+  const isForwarded = !addressesIn(rule.ns).some(({ addr }) => addr === wire.daddr);
+  return isBlanket && isForwarded && !admitsEstablished(rule, wire.daddr) ? [{ kind: "established" }] : [];
 }
 
 /** Returns the remedy that deletes a rule which drops the port or the address for everyone, or nothing. Other conditions show an intent. */
@@ -335,8 +327,7 @@ function removal(rule: RuleView | undefined): Remedy[] {
 }
 
 /** Returns the sign that the rule is right, and that the packet should not have met it as it did. */
-function doubtOf({ lab, ns, machine, packet, request, journey, wire }: Failure): string | undefined {
-  const rule = dropRule(packet.path);
+function doubtOf({ lab, ns, machine, packet, request, journey, wire, rule }: Failure): string | undefined {
   const { before, after, interfaces } = journey.hops.at(-1)!;
   if (packet.isReply && !wire.isTunnel && request.hops.every((hop) => hop.machine !== machine))
     return `the request did not pass ${machine}, so the fault may be the route of the reply`;
@@ -364,7 +355,7 @@ function discoveryTraffic({ lab, ns }: Failure): Traffic[] {
 }
 
 /** Returns the user's bridge whose frame br_netfilter has passed to the forward policy of the IP firewall. */
-function filteredBridge({ lab, ns, journey }: Failure, rule: RuleView | undefined): NetDevice | undefined {
+function filteredBridge({ lab, ns, journey, rule }: Failure): NetDevice | undefined {
   if (rule?.number !== 0 || rule.hook !== NF_INET_FORWARD) return undefined;
   if (rule.origin.tool === "nft" && rule.origin.chain.table.family === "bridge") return undefined;
   const hop = journey.hops.at(-1)!;
@@ -380,21 +371,13 @@ const hasRuntime = (lab: Lab, ns: NetNs): boolean =>
   ns.devices().some((dev) => lab.orchestrators.isContainerBridge(dev));
 
 /** Returns the match for a subnet whose way to the internet only that policy has closed. */
-function wayOut(failure: Failure, rule: RuleView | undefined): Traffic | undefined {
-  const { lab, wire, packet, journey } = failure;
+function wayOut({ lab, wire, packet, journey, rule }: Failure): Traffic | undefined {
   if (rule?.number !== 0 || rule.hook !== NF_INET_FORWARD || !hasRuntime(lab, rule.ns)) return undefined;
   const link = attachmentsLike(rule.ns, wire.saddr).find((own) => contains(own, wire.saddr));
   const output = routeTo(rule.ns, wire.daddr)?.dst.dev.name;
-  const isOutbound =
-    !packet.isReply && isPrivate(wire.saddr) && !isPrivate(journey.hops.at(-1)!.before.daddr);
-  if (
-    !link ||
-    !output ||
-    !isOutbound ||
-    isPrivate(wire.daddr) ||
-    lab.orchestrators.isContainerBridge(link.dev)
-  )
-    return undefined;
+  const called = journey.hops.at(-1)!.before.daddr;
+  const isOutbound = !packet.isReply && isPrivate(wire.saddr) && ![called, wire.daddr].some(isPrivate);
+  if (!link || !output || !isOutbound || lab.orchestrators.isContainerBridge(link.dev)) return undefined;
   return {
     sources: [subnetText(link)],
     input: link.dev.name,
@@ -420,8 +403,7 @@ function forwardRemedies({ lab, packet, wire }: Failure, ns: NetNs, traffic: Tra
 }
 
 function trafficText(failure: Failure): string {
-  const { wire, isProbe, packet } = failure;
-  const rule = dropRule(packet.path);
+  const { wire, isProbe, rule } = failure;
   if (isProbe && rule !== undefined && dropsByChance(rule)) return "a share of the packets";
   if (!isAnyPort(failure))
     return isFromService(failure)
@@ -448,7 +430,7 @@ function limitText({ journey }: Failure): string {
 }
 
 /** Says that the rule matches only a translated source port, or returns "". */
-function sourcePortText({ journey, wire }: Failure, rule: RuleView | undefined): string {
+function sourcePortText({ journey, wire, rule }: Failure): string {
   if (rule === undefined || !hasPorts(wire) || !tests(rule, "sport")) return "";
   const translator = journey.hops.findLast((hop) => {
     const { before, after } = (wire.isTunnel && hop.tunnel) || hop;
@@ -478,8 +460,8 @@ function clientPortText({ packet, journey, request, wire, ns }: Failure): string
 
 /** Returns the wider sources of a match for one client; undefined for any other match. */
 function widerSources(failure: Failure, match: Traffic): string[] | undefined {
-  const { wire, packet, journey } = failure;
-  const [client, rule] = [holderOf(failure, wire.saddr), dropRule(packet.path)];
+  const { wire, packet, journey, rule } = failure;
+  const client = holderOf(failure, wire.saddr);
   const isForOne = match.sources?.join() === formatIp(wire.saddr) && !packet.isReply && !wire.isTunnel;
   return isForOne && client && rule && clusterUse(failure) === "" && journey.hops.length > 1
     ? clientsLike(failure, client, rule, match)
@@ -492,7 +474,7 @@ const ADMITS_CLEARTEXT =
 /** Returns the exception for a match. If it admits one client, its steps have a wider form. */
 function exceptionFor(failure: Failure, match: Traffic): Remedy[] {
   const { path } = failure.packet;
-  const replies = repliesToAccept(failure, dropRule(path));
+  const replies = repliesToAccept(failure);
   const sources = widerSources(failure, match);
   const [wider] = sources === undefined ? [] : acceptBeforeDrop(path, { ...match, sources }, ...replies);
   const isUnchecked = match.kind === undefined && isDecrypted(failure);
@@ -506,9 +488,8 @@ function exceptionFor(failure: Failure, match: Traffic): Remedy[] {
 }
 
 export function firewallFault(failure: Failure): Fault | null {
-  const { reason, packet, wire, journey } = failure;
+  const { reason, packet, wire, journey, rule } = failure;
   if (reason !== "NETFILTER_DROP") return null;
-  const rule = dropRule(packet.path);
   const called = calledPortOf(failure);
   const use = called === undefined ? clusterUse(failure) : `the published port ${called}`;
   const isDiscovery = failure.connection.protocol === "ndp" && !wire.isTunnel;
@@ -518,8 +499,8 @@ export function firewallFault(failure: Failure): Fault | null {
   const accepts = isDiscovery
     ? acceptBeforeDrop(packet.path, ...discoveryTraffic(failure))
     : matchesOf(failure).flatMap((match) => exceptionFor(failure, match));
-  const bridge = filteredBridge(failure, rule);
-  const forwarded = bridge ? { input: bridge.name, output: bridge.name } : wayOut(failure, rule);
+  const bridge = filteredBridge(failure);
+  const forwarded = bridge ? { input: bridge.name, output: bridge.name } : wayOut(failure);
   const why = bridge
     ? `. The packet only crosses the bridge ${bridge.name}, but br_netfilter passes it to the firewall`
     : "";
@@ -527,14 +508,14 @@ export function firewallFault(failure: Failure): Fault | null {
   const text =
     message +
     why +
-    sourcePortText(failure, rule) +
+    sourcePortText(failure) +
     clientPortText(failure) +
     limitText(failure) +
-    (asymmetry || (isDiscovery ? "" : statelessText(failure, rule)));
+    (asymmetry || (isDiscovery ? "" : statelessText(failure)));
   // A firewall that keeps state is right to drop a reply whose request it has not seen.
   const isRight = asymmetry !== "" && rule !== undefined && admitsEstablished(rule, wire.daddr);
   const found = fault("firewall", dropObject(failure), text, [
-    ...policyRemedies(failure, rule),
+    ...policyRemedies(failure),
     ...(forwarded ? forwardRemedies(failure, rule!.ns, forwarded) : []),
     ...(isRight ? [] : accepts),
     ...removal(rule),

@@ -122,12 +122,9 @@ function remappedFault(failure: Failure): Fault | null {
     const decisions = path.trace.records.map((record) => eventOf(record, "gateway")?.decision);
     const index = decisions.findIndex((decision) => decision?.event === "remapped");
     const stop = path.stops.findLast(({ count }) => count <= index);
-    if (stop !== undefined && path !== failure.packets[0].path)
-      return withAssumptions(
-        failure,
-        expiredFault(failure, stop.at.machine, decisions[index]!),
-        decisions[index]!,
-      );
+    if (stop === undefined || path === failure.packets[0].path) continue;
+    const record = decisions[index]!;
+    return withAssumptions(failure, expiredFault(failure, stop.at.machine, record), record);
   }
   return null;
 }

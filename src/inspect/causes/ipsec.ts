@@ -17,6 +17,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { contains, interfacesWith, namespaceOf, ownerOf } from "../../lab/network/underlay.ts";
 import { policyIdText } from "../../userland/net/ip/ip-xfrm-format.ts";
 import { toHex } from "../../util/bytes.ts";
+import { firstResult } from "../../util/first-result.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { hasDecision } from "../failure/nat-rules.ts";
 import { objectAt, translatorAt } from "../failure/object.ts";
@@ -72,6 +73,10 @@ function selectedHeaders(lab: Lab, { hops }: Journey): Headers {
       .findLast(isSelected) ?? hops.at(-1)!.after
   );
 }
+
+/** Returns the first policy on a packet's way that selects these headers for encryption. */
+const sendingPolicy = (lab: Lab, { hops }: Journey, headers: Headers): XfrmPolicySpec | null =>
+  firstResult(hops, (hop) => policyFor(namespaceOf(lab, hop.machine, hop.netns), headers, true));
 
 /** A gateway can be a machine, or a namespace of one. */
 const holderOf = (lab: Lab, address: number): NetNs | undefined => interfacesWith(lab, address).at(0)?.dev.ns;
@@ -146,18 +151,10 @@ function policyFault({ lab, ns, packet, journey }: Failure): Fault | null {
     if (dev?.isUp === false) return downTunnelFault(lab, dev);
     // Behind NAT, the ends know the tunnel by different addresses.
     const { saddr, daddr } = decrypted.esp!.state.spec;
-    const [sent] = journey.hops.flatMap(
-      (hop) => policyFor(namespaceOf(lab, hop.machine, hop.netns), headers, true) ?? [],
-    );
+    const sent = sendingPolicy(lab, journey, headers);
     const dir = inetAddrType(ns, headers.daddr) === RTN_LOCAL ? "in" : "fwd";
-    return sent === undefined
-      ? null
-      : missingPolicyFault(
-          ns,
-          dir,
-          { ...sent, tmpl: { ...sent.tmpl!, saddr, daddr } },
-          "so it drops the decrypted packets",
-        );
+    const other = sent && { ...sent, tmpl: { ...sent.tmpl!, saddr, daddr } };
+    return other && missingPolicyFault(ns, dir, other, "so it drops the decrypted packets");
   }
   const expected = policyFor(ns, headers, false);
   const sender = expected && holderOf(lab, expected.tmpl!.saddr);
@@ -186,10 +183,7 @@ export function stateCopy(
 
 /** Finds that the machine lacks the state that the other end of the tunnel has for this direction. */
 function stateFault({ lab, ns, journey }: Failure): Fault | null {
-  const headers = selectedHeaders(lab, journey);
-  const tunnel = journey.hops
-    .map((hop) => policyFor(namespaceOf(lab, hop.machine, hop.netns), headers, true)?.tmpl)
-    .find((one) => one != null);
+  const tunnel = sendingPolicy(lab, journey, selectedHeaders(lab, journey))?.tmpl;
   if (tunnel == null || ns === undefined) return null;
   const statesOn = (end: NetNs | undefined) =>
     (end === undefined ? [] : xfrmStateDump(end))

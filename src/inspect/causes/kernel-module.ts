@@ -2,12 +2,13 @@
 
 import type { ModuleObstacle } from "../../engine/core/kernel-modules.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
+import { dumpOf } from "../../lab/dumped-netns.ts";
 import { dumpedModuleState } from "../../lab/import/import-modules.ts";
 import type { MapService } from "../../lab/inventory.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { distinct } from "../../util/group-by.ts";
-import { type DiagnosisContext, type Failure, type Fault, fault } from "../failure/failure.ts";
+import { type Failure, type Fault, fault, perDiagnosis } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 import type { ModuleNeed, OrchestratorDiagnosis } from "../failure/orchestrator.ts";
 import { type Remedy, run } from "../fix/remedy.ts";
@@ -27,7 +28,7 @@ export interface UnfitNode {
 
 /** Returns the modules that a node cannot use, of those that `need` lists. */
 function lacksOf(lab: Lab, { name, machine }: ClusterNode, need: ModuleNeed): Lack[] {
-  const dump = lab.spec.machines.find((spec) => spec.name === name)?.imported?.dump;
+  const dump = dumpOf(lab, name);
   const { modules } = machine.kernel;
   const obstacles = need.modules.flatMap((module) => modules.obstacle(module) ?? []);
   if (obstacles.length > 0)
@@ -100,11 +101,7 @@ export function calledServices({ lab, nodes, connection, request }: Failure): Ma
 export const waitsForNode = ({ tasks }: MapService, name: string): boolean =>
   tasks.some(({ node }) => node === name) && !tasks.some(({ state }) => state === "running");
 
-/** One diagnosis has one list of nodes, and examines them once for all of its connections. */
-const KNOWN = new WeakMap<DiagnosisContext["nodes"], UnfitNode[]>();
+const unfitIn = perDiagnosis(({ lab, diagnoses }) => unfitNodes(lab, diagnoses));
 
-export function kernelModuleFault(failure: Failure): Fault | null {
-  const unfit = KNOWN.get(failure.nodes) ?? unfitNodes(failure.lab, failure.diagnoses);
-  KNOWN.set(failure.nodes, unfit);
-  return unfit.find(({ unmet }) => unmet.some((need) => need.explains(failure)))?.cause ?? null;
-}
+export const kernelModuleFault = (failure: Failure): Fault | null =>
+  unfitIn(failure).find(({ unmet }) => unmet.some((need) => need.explains(failure)))?.cause ?? null;

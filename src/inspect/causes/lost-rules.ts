@@ -7,6 +7,7 @@ import { NF_INET_FORWARD } from "../../engine/core/hooks.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { type IpAddr, type IpFamily, ipFamily } from "../../engine/wire/ip-address.ts";
+import { dumpOf } from "../../lab/dumped-netns.ts";
 import { gapsOf } from "../../lab/import/gaps.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
@@ -17,11 +18,17 @@ import {
   namespaceOf,
 } from "../../lab/network/underlay.ts";
 import { DISCARD_PORT, hasPorts } from "../../lab/network/wire-packet.ts";
-import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { tests } from "../../lab/rules/conditions.ts";
-import { dropRule, specText } from "../../lab/rules/view.ts";
+import { specText } from "../../lab/rules/view.ts";
 import { distinct } from "../../util/group-by.ts";
-import { type Detector, type Failure, type Fault, fault } from "../failure/failure.ts";
+import {
+  type Detector,
+  type DiagnosisContext,
+  type Failure,
+  type Fault,
+  fault,
+  perDiagnosis,
+} from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 import { type Remedy, restoration, rewriteAdvice } from "../fix/remedy.ts";
 import { placement } from "../fix/rule-edits.ts";
@@ -147,7 +154,7 @@ export class RuleComparison {
   private compare(machine: string): LostRule[] {
     const host = namespaceOf(this.lab, machine, "host");
     if (this.family === 6 && !host?.ipv6) return [];
-    const dump = this.lab.spec.machines.find(({ name }) => name === machine)?.imported?.dump;
+    const dump = dumpOf(this.lab, machine);
     if (host === undefined || (dump && gapsOf(dump).some(({ section }) => section === "iptables"))) return [];
     const all = this.referencesOf(machine).flatMap((reference) =>
       missingRules(host, reference.ns, this.family)
@@ -199,22 +206,16 @@ export class RuleComparison {
   }
 
   explain(failure: Failure): Fault | null {
-    const { request, journey, nodes, packet, connection } = failure;
+    const { request, journey, nodes, packet, connection, rule } = failure;
     const path = [...request.hops, ...journey.hops].map(({ machine }) => machine);
     const lost = path.flatMap((machine) => this.lostOn(machine));
     if (lost.length === 0) return null;
     // A rule of another release could overtake a rule that drops this packet on purpose.
-    const rule = dropRule(packet.path);
     const isAimed = tests(rule, "src", "dst", "dport") && rule?.hook === NF_INET_FORWARD;
     if (isAimed && lost.some(({ isInferred }) => isInferred)) return null;
     // Connections that end alike share a cause once one is known.
-    const end = JSON.stringify([
-      packet.isReply,
-      journey.fate.machine,
-      journey.fate.netns,
-      failure.reason,
-      journey.fate.chain,
-    ]);
+    const { fate } = journey;
+    const end = JSON.stringify([packet.isReply, fate.machine, fate.netns, failure.reason, fate.chain]);
     const key = this.results.has(end) ? end : `${end} ${connection.target}`;
     const wanted =
       this.results.has(key) || this.results.size >= MAX_TRIALS
@@ -249,18 +250,11 @@ export function requestOf(
     : null;
 }
 
-export function lostRuleDetector(referencesOf: (failure: Failure, machine: string) => Reference[]): Detector {
-  // One diagnosis has one list of nodes.
-  const known = {
-    4: new WeakMap<readonly ClusterNode[], RuleComparison>(),
-    6: new WeakMap<readonly ClusterNode[], RuleComparison>(),
-  };
-  return (failure) => {
-    const { lab, nodes, connection } = failure;
-    const family = ipFamily(connection.address);
-    const comparisons = known[family];
-    if (!comparisons.has(nodes))
-      comparisons.set(nodes, new RuleComparison(lab, (machine) => referencesOf(failure, machine), family));
-    return comparisons.get(nodes)!.explain(failure);
-  };
+export function lostRuleDetector(
+  referencesOf: (context: DiagnosisContext, machine: string) => Reference[],
+): Detector {
+  const comparisonIn = (family: IpFamily) =>
+    perDiagnosis((context) => new RuleComparison(context.lab, (name) => referencesOf(context, name), family));
+  const comparisons = { 4: comparisonIn(4), 6: comparisonIn(6) };
+  return (failure) => comparisons[ipFamily(failure.connection.address)](failure).explain(failure);
 }

@@ -12,10 +12,10 @@ import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { tests } from "../../lab/rules/conditions.ts";
 import { rulesOf } from "../../lab/rules/view.ts";
-import { placeText } from "../../util/place-text.ts";
 import type { Failure, Fault } from "../failure/failure.ts";
 import type { MarkedPacket } from "../failure/outcome.ts";
 import { type Remedy, remedy, step, sysctl } from "../fix/remedy.ts";
+import { placeOf } from "../reach/traced-rules.ts";
 import { limitFault, stateFault } from "./table-limit.ts";
 
 /** Returns the remedies that make either end of a TCP connection send keepalives before a timeout. */
@@ -27,7 +27,7 @@ export function keepalives({ lab, request, connection }: Failure, timeoutS: numb
     .map((ns) => {
       const change = remedy(sysctl(ns, "net.ipv4.tcp_keepalive_time", seconds));
       if (lab.orchestrators.roleOf(ns.name) !== "container") return change;
-      const persistence = `A restart of ${placeText({ machine: ns.kernel.name, netns: ns.name })} undoes the kernel parameter. Make it permanent with \`--sysctl\`, or under \`sysctls\` in its Compose file or pod manifest.`;
+      const persistence = `A restart of ${placeOf(ns)} undoes the kernel parameter. Make it permanent with \`--sysctl\`, or under \`sysctls\` in its Compose file or pod manifest.`;
       return { ...change, persistence };
     });
 }

@@ -27,7 +27,6 @@ import {
 import { hasPorts, portText, protocolOf, withPort } from "../../lab/network/wire-packet.ts";
 import { mayMatch, tests } from "../../lab/rules/conditions.ts";
 import {
-  dropRule,
   isBeside,
   isSourceNat,
   jumpsTo,
@@ -275,12 +274,12 @@ export function morePorts(failure: Failure): Remedy[] {
 }
 
 /** Reports whether a gateway's filter dropped a packet for a node that advertises the gateway's address. Admitting it would not help. */
-function isMeantForNode({ lab, nodes, machine, reason, wire, packet }: Failure): boolean {
+function isMeantForNode({ lab, nodes, machine, reason, wire, rule }: Failure): boolean {
   const node = nodes.find(({ address, dataPath }) => address === wire.daddr || dataPath === wire.daddr);
   if (node === undefined || node.name === machine || reason !== "NETFILTER_DROP") return false;
   const isOfCluster =
     lab.orchestrators.isControlPort(wire.dport) || [node.dataPort, node.wireguardPort].includes(wire.dport);
-  return isOfCluster && dropRule(packet.path)?.stage === "filter";
+  return isOfCluster && rule?.stage === "filter";
 }
 
 export function natFault(failure: Failure): Fault | null {

@@ -10,6 +10,7 @@ import { placeText } from "../../util/place-text.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
 import { isBroken } from "../failure/outcome.ts";
+import { changesDestination } from "./nat.ts";
 
 const accepts = ({ protocol, addr }: Listener, { wire }: Failure): boolean =>
   protocol === protocolOf(wire) && (addr === 0 || addr === wire.daddr);
@@ -46,14 +47,12 @@ export function noListenerFault(failure: Failure): Fault | null {
   const origin =
     rule?.ns.name === "host" &&
     `. A NAT rule of ${rule.ns.kernel.name} sent the request there: ${specText(rule)}`;
-  const { before, after } = journey.hops.at(-1)!;
   const isUnforwarded =
     ns !== undefined &&
     actsAsHost(lab, ns) &&
     actsAsRouter(lab, ns) &&
     journey.hops.length > 1 &&
-    before.dst === after.dst &&
-    before.dport === after.dport;
+    !changesDestination(journey.hops.at(-1)!);
   const message = `Nothing listens on ${portText(wire)} of ${placeText(journey.fate)}${isIp6(wire.daddr) ? " over IPv6" : ""}${isUnforwarded ? ", and no rule of that router forwards it" : ""}${detail}${origin || ""}`;
   return {
     ...fault("no-listener", objectAt(journey.fate, "socket", portText(wire)), message),

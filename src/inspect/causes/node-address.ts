@@ -2,7 +2,6 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { RT_TABLE_MAIN, RTPROT_KERNEL } from "../../engine/inet/fib.ts";
-import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import { formatIp, formatIpPrefix, ipFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
@@ -23,9 +22,9 @@ import {
 } from "../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { lists } from "../../lab/rules/conditions.ts";
-import { dropRule, rulesOf } from "../../lab/rules/view.ts";
+import { rulesOf } from "../../lab/rules/view.ts";
 import { type DiagnosisContext, type Failure, type Fault, fault } from "../failure/failure.ts";
-import { hasDecision } from "../failure/nat-rules.ts";
+import { hasDecision, outerHops } from "../failure/nat-rules.ts";
 import { objectAt } from "../failure/object.ts";
 import { type NatRule, newNatRule } from "../fix/new-nat-rule.ts";
 import { ipRoute, type Remedy, remedy, step } from "../fix/remedy.ts";
@@ -105,7 +104,7 @@ function sourceRemedies(
 /** Finds that a VXLAN packet reached a node, or was on its way to `receiver`, from another address than its sender advertises. */
 export function wrongSourceFault(context: Failure, receiver: string = context.machine): Fault | null {
   const { lab, nodes, journey } = context;
-  const outer = journey.hops.filter((hop) => transitOf(hop)).map((hop) => ({ ...hop, ...transitOf(hop) }));
+  const outer = outerHops(journey);
   const hops = outer.length > 0 ? outer : journey.hops;
   const peer = nodes.find(({ name }) => name === receiver);
   const passed = journey.hops.flatMap((hop) => nodes.filter(({ name }) => name === hop.machine));
@@ -164,7 +163,7 @@ export function wrongSourceFault(context: Failure, receiver: string = context.ma
 /** Finds that a firewall admits the advertised address of a node, whose packets NAT has given another one by mistake. */
 function unlistedSourceFault(failure: Failure): Fault | null {
   const { lab, nodes, packet, wire, connection, machine } = failure;
-  const drop = packet.isReply ? undefined : dropRule(packet.path);
+  const drop = packet.isReply ? undefined : failure.rule;
   const sender = nodes.find(({ name }) => name === connection.at.machine);
   if (drop === undefined || sender === undefined || ownerOf(lab, wire.saddr)?.machine === sender.name)
     return null;

@@ -37,6 +37,7 @@ import { lists, mayMatch, tests } from "../../lab/rules/conditions.ts";
 import { ruleAt, rulesOf } from "../../lab/rules/view.ts";
 import { distinct } from "../../util/group-by.ts";
 import { type Failure, type Fault, fault } from "../failure/failure.ts";
+import { outerHops } from "../failure/nat-rules.ts";
 import { translatorAt } from "../failure/object.ts";
 import { newNatRule } from "../fix/new-nat-rule.ts";
 import { type Remedy, remedy, setGateway } from "../fix/remedy.ts";
@@ -198,9 +199,7 @@ export const listensFor = (failure: Failure, host: Attachment): boolean =>
 /** Returns the remedy that points the port forward which the packet used at another address and port; none if it used none. */
 export function retargetForward({ lab, journey, wire }: Failure, address: number, port: number): Remedy[] {
   // The translations of the packet inside a tunnel are not the ones that led it astray.
-  const hops = wire.isTunnel
-    ? journey.hops.filter((one) => transitOf(one)).map((one) => ({ ...one, ...transitOf(one) }))
-    : journey.hops;
+  const hops = wire.isTunnel ? outerHops(journey) : journey.hops;
   const hop = hops.findLast(({ before, after, netns }) => netns === "host" && before.dst !== after.dst);
   if (hop === undefined) return [];
   const target = formatIpPort(address, port);
@@ -208,16 +207,8 @@ export function retargetForward({ lab, journey, wire }: Failure, address: number
   const entry = applianceOn(lab, hop.machine)?.settings.open.find(
     (one) => one.port === dport && one.proto === wire.proto,
   );
-  if (entry !== undefined)
-    return [
-      remedy(
-        setGateway(
-          hop.machine,
-          "open",
-          `${dport}/${protocolOf(wire)}:${target}${sourcesSuffix([entry], [])}`,
-        ),
-      ),
-    ];
+  const opening = entry && `${dport}/${protocolOf(wire)}:${target}${sourcesSuffix([entry], [])}`;
+  if (opening) return [remedy(setGateway(hop.machine, "open", opening))];
   const rule = ruleAt(hop, "DNAT");
   const change = { minAddr: address, maxAddr: address, minPort: port, maxPort: port };
   return rule?.nat ? [remedy(natReplacement(rule, change))] : [];

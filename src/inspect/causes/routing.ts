@@ -165,8 +165,7 @@ function interfaceFault({ lab }: DiagnosisContext, ns: NetNs, address: number): 
   if (own !== undefined && !own.dev.isUp) return downLinkFault(own.dev);
   if (step !== undefined || ns.name !== "host") return null;
   const { nics } = lab.spec.machines.find(({ name }) => name === machine)!;
-  const given = nics.map((nic) => (isIp6(address) ? nic.address6 : nic.address));
-  return given.flatMap((one) => lostAddressFault(lab, one) ?? [])[0] ?? null;
+  return firstResult(nics, (nic) => lostAddressFault(lab, isIp6(address) ? nic.address6 : nic.address));
 }
 
 /** Finds the first machine on the path that sent the packet away from its destination. */

@@ -10,6 +10,7 @@ import { lostAddressFault } from "../causes/link.ts";
 import { type Failure, fault } from "../failure/failure.ts";
 import { objectAt, parameterObject } from "../failure/object.ts";
 import { CONVERGE_S, remedy, sysctl, wait } from "../fix/remedy.ts";
+import { placeOf } from "../reach/traced-rules.ts";
 import { accepts, type Choice, type ChoiceAt, metClosedPort } from "./choice.ts";
 
 const EXPIRE_TEMPLATES = "net.ipv4.vs.expire_quiescent_template";
@@ -59,7 +60,7 @@ export const proxyServer: ChoiceAt = (failure, hop, ns): Choice<Attachment | nul
     fault(better) {
       const state =
         chosen === null ? "no container of its network has that address" : "nothing listens there";
-      const message = `The proxy ${proxy.comm} (${placeText(hop)}) sends requests to ${target}, but ${state}. ${placeText({ machine: better!.machine, netns: better!.dev.ns.name })} listens on that port at ${formatIp(better!.addr)} instead`;
+      const message = `The proxy ${proxy.comm} (${placeText(hop)}) sends requests to ${target}, but ${state}. ${placeOf(better!.dev.ns)} listens on that port at ${formatIp(better!.addr)} instead`;
       return fault("no-backend", objectAt(ns, "service"), message, [remedy(wait(CONVERGE_S))]);
     },
   };

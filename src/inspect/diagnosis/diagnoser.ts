@@ -13,6 +13,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf, routeTo } from "../../lab/network/underlay.ts";
 import { VXLAN_PORT, wirePacketOf, withPort } from "../../lab/network/wire-packet.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
+import { dropRule } from "../../lab/rules/view.ts";
 import { firstResult } from "../../util/first-result.ts";
 import { placeText } from "../../util/place-text.ts";
 import { arpFluxFault, macvlanFault, missingVipFault } from "../causes/address-owner.ts";
@@ -67,7 +68,7 @@ import {
   type Nics,
 } from "../failure/failure.ts";
 import { ownSideFirst } from "../failure/internet.ts";
-import { isIn, objectAt } from "../failure/object.ts";
+import { devicesAt, isIn, objectAt } from "../failure/object.ts";
 import type { DetectorStage, OrchestratorDiagnosis } from "../failure/orchestrator.ts";
 import {
   type MarkedPacket,
@@ -180,9 +181,8 @@ export const asFailed = (one: Observed): Observed => ({ ...one, ...verdictOfFail
 
 /** Reports whether a packet was dropped, or waits for the handshake of a WireGuard device. Any other may still arrive. */
 function isStopped(lab: Lab, { path: { end, stops } }: MarkedPacket): boolean {
-  const { at, outgoing } = stops.at(-1)!;
-  const dev = outgoing ? namespaceOf(lab, at.machine, at.netns)?.device(at.name) : undefined;
-  return end !== null || (dev !== undefined && wgOf(dev) !== null);
+  const exits = stops.slice(-1).filter(({ outgoing }) => outgoing);
+  return end !== null || devicesAt(lab, exits).some((dev) => wgOf(dev) !== null);
 }
 
 /** Reports whether a connection belongs to an orchestrator's control plane. */
@@ -364,6 +364,7 @@ export class Diagnoser implements DiagnosisContext {
       controlFault: (node) => this.controlFault(node),
       underlayFault: (...target) => this.underlayFault(...target),
       request: journeyOf(packets[0].path, this.live),
+      rule: dropRule(packet.path),
       wire: wirePacketOf(packet.path, nodes[0]?.dataPort ?? VXLAN_PORT),
       ns: namespaceOf(lab, machine, netns),
     };

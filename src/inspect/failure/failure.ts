@@ -14,6 +14,7 @@ import type { FailedChecks } from "../../lab/network/floating.ts";
 import { interfacesWith } from "../../lab/network/underlay.ts";
 import type { WirePacket } from "../../lab/network/wire-packet.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
+import type { RuleView } from "../../lab/rules/view.ts";
 import { hasInventedAddress } from "../../lab/uplink.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 import type { ProgramRun } from "../../userland/shell/runtime/program-log.ts";
@@ -105,6 +106,8 @@ export interface Failure extends DiagnosisContext {
   /** The machine where the journey ended, and the namespace if it still exists. */
   readonly machine: string;
   readonly ns: NetNs | undefined;
+  /** The rule or policy that dropped `packet`. */
+  readonly rule: RuleView | undefined;
   /** The drop reason; "" if the packet was not dropped. A packet that waits for ARP counts as dropped. */
   readonly reason: NonNullable<Journey["fate"]["reason"]> | "";
   /** The connection is a probe of `check`, whose client stands for others like it. */
@@ -137,6 +140,15 @@ export interface FinishedCommand {
 
 /** Recognizes one family of causes. Returns null if the failure is not of that family. */
 export type Detector = (failure: Failure) => Fault | null;
+
+/** Makes the connections of one diagnosis share a result. They have one list of nodes. */
+export function perDiagnosis<T>(compute: (context: DiagnosisContext) => T): (context: DiagnosisContext) => T {
+  const known = new WeakMap<DiagnosisContext["nodes"], T>();
+  return (context) => {
+    if (!known.has(context.nodes)) known.set(context.nodes, compute(context));
+    return known.get(context.nodes)!;
+  };
+}
 
 /** Keeps a detector from connections over IPv6. */
 export function ip4Only(detect: Detector): Detector {

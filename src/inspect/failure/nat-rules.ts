@@ -1,7 +1,8 @@
 /** Compares what NAT and conntrack did with a packet to what the rules would do. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import type { Headers, Hop } from "../../engine/trace/journey.ts";
+import { transitOf } from "../../engine/trace/hops.ts";
+import type { Headers, Hop, Journey } from "../../engine/trace/journey.ts";
 import { formatIp, ipFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { mayMatch, tests } from "../../lab/rules/conditions.ts";
@@ -9,6 +10,10 @@ import { ruleAt, rulesOf } from "../../lab/rules/view.ts";
 
 export const hasDecision = ({ decisions }: Hop, kind: Hop["decisions"][number]["kind"]): boolean =>
   decisions.some((one) => one.kind === kind);
+
+/** Returns the hops at which a packet was inside a tunnel, with the outer headers. */
+export const outerHops = ({ hops }: Journey): Hop[] =>
+  hops.filter((hop) => transitOf(hop)).map((hop) => ({ ...hop, ...transitOf(hop) }));
 
 /** Returns the addresses to which the DNAT rules for its port would send the packet that entered `hop`. */
 export function dnatTargets(ns: NetNs, hop: Hop, protocol: string): string[] {

@@ -1,5 +1,6 @@
 /** The object of a fault: what must change. Two faults with equal objects are one cause. */
 
+import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { ServiceInfo } from "../../engine/ctl/ipvs.ts";
 import { type FibAlias, RT_TABLE_MAIN } from "../../engine/inet/fib.ts";
@@ -7,6 +8,8 @@ import type { FibRule } from "../../engine/inet/fib-rules.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { formatIpPort, formatIpPrefix } from "../../engine/wire/ip-address.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { namespaceOf } from "../../lab/network/underlay.ts";
 import { serviceArguments } from "../../lab/network/virtual-servers.ts";
 import type { RuleAction } from "../../lab/rules/action.ts";
 import { dropRule, programOf, type RuleView, ruleAt, specText } from "../../lab/rules/view.ts";
@@ -86,6 +89,10 @@ export const isSameObject = (a: FaultObject, b: FaultObject): boolean => objectI
 /** Reports whether a hop or an interface is in a namespace. */
 export const isIn = ({ machine, netns }: Pick<Hop, "machine" | "netns">, ns: NetNs): boolean =>
   machine === ns.kernel.name && netns === ns.name;
+
+/** Returns the interfaces of some stops of a packet, as far as they still exist. */
+export const devicesAt = (lab: Lab, stops: PacketPath["stops"]): NetDevice[] =>
+  stops.flatMap(({ at }) => namespaceOf(lab, at.machine, at.netns)?.device(at.name) ?? []);
 
 export const ruleObject = (rule: RuleView): FaultObject =>
   objectAt(

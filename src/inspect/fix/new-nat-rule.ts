@@ -6,7 +6,7 @@ import { type NftTable, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { type IpAddr, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { rulesOf } from "../../lab/rules/view.ts";
-import { iptables, run, type Step } from "./remedy.ts";
+import { iptables, nft, type Step } from "./remedy.ts";
 import { iptablesMatch, nftMatch, type Traffic } from "./traffic.ts";
 
 export interface NatRule {
@@ -41,11 +41,10 @@ export function forwardAdmission(lab: Lab, machine: string, traffic: Traffic): S
   const { hostNs } = lab.machine(machine);
   const tables = userTables(lab, hostNs, 0);
   const text = [...nftMatch(traffic), "accept"].join(" ");
-  const native = tables.flatMap(({ family, name, chains }) =>
-    chains
-      .filter(({ base }) => base?.hook === NF_INET_FORWARD)
-      .flatMap((chain) => run("nft", hostNs, name, "nft", "insert", "rule", family, name, chain.name, text)),
-  );
+  const native = tables
+    .flatMap(({ chains }) => chains)
+    .filter(({ base }) => base?.hook === NF_INET_FORWARD)
+    .flatMap(({ table, name }) => nft(hostNs, table, "insert", "rule", name, text));
   const usesIptables =
     tables.length === 0 || rulesOf(hostNs, "filter").some(({ origin }) => origin.tool === "iptables");
   const words = ["-I", "FORWARD", ...iptablesMatch(traffic), "-j", "ACCEPT"];
@@ -65,18 +64,23 @@ export function newNatRule(lab: Lab, at: string | NetNs, rule: NatRule, like: Ip
     const start = [isLast ? "-A" : "-I", hookName.toUpperCase()];
     return iptables(hostNs, "nat", [...start, ...iptablesMatch(traffic), "-j", ...target], like);
   }
-  const { family, name, chains } = table;
+  const { family, chains } = table;
   const hook = action === "dnat" ? NF_INET_PRE_ROUTING : NF_INET_POST_ROUTING;
   const present = chains.find(({ base }) => base?.type === "nat" && base.hook === hook)?.name;
   const chain = present ?? `nat_${hookName}`;
-  const nft = (verb: string, noun: string, text: string) =>
-    run("nft", hostNs, name, "nft", verb, noun, family, name, chain, text);
   const version = family === "inet" ? ` ${isIp6(like) ? "ip6" : "ip"}` : "";
   const verb = isPrefix ? `${action}${version || " ip"} prefix` : action + version;
   const statement = to === undefined ? action : `${verb} to ${to}`;
   const head = `{ type nat hook ${hookName} priority ${action === "dnat" ? -100 : 100}; }`;
   return [
-    ...(present === undefined ? nft("add", "chain", head) : []),
-    ...nft(isLast ? "add" : "insert", "rule", [...nftMatch(traffic), statement].join(" ")),
+    ...(present === undefined ? nft(hostNs, table, "add", "chain", chain, head) : []),
+    ...nft(
+      hostNs,
+      table,
+      isLast ? "add" : "insert",
+      "rule",
+      chain,
+      [...nftMatch(traffic), statement].join(" "),
+    ),
   ];
 }

@@ -2,6 +2,7 @@
 
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import type { NftTable } from "../../engine/netfilter/nft/nft-table.ts";
 import { type IpAddr, type IpFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import { deviceArguments } from "../../userland/net/ip/link-args.ts";
 import { iptablesProgram } from "../../userland/net/iptables/backend.ts";
@@ -241,6 +242,10 @@ export function iptables(at: NetNs | string, table: string, args: string | Word[
     ...(typeof args === "string" ? wordsOf(args) : args),
   ).map((one) => ({ ...one, program }));
 }
+
+/** Returns the step `nft VERB NOUN FAMILY TABLE WORDS`. */
+export const nft = (ns: NetNs, table: NftTable, verb: string, noun: string, ...words: Word[]): Step[] =>
+  run("nft", ns, table.name, "nft", verb, noun, table.family, table.name, ...words);
 
 export const ipRule = (at: NetNs | string, object: string, args: string, like: IpAddr): Step[] =>
   run("route", at, object, ...wordsOf(`ip ${isIp6(like) ? "-6 " : ""}rule add ${args}`));

@@ -14,7 +14,7 @@ import { ruleText } from "../../userland/net/nft/list.ts";
 import { HOOK_NAMES } from "../../userland/net/nft/parse/hook.ts";
 import { identityOf, type Placement } from "../state/missing-rules.ts";
 import { firewalldAdmission, isFirewallds } from "./firewalld.ts";
-import { run, type Step } from "./remedy.ts";
+import { nft, run, type Step } from "./remedy.ts";
 import { anyOf, command, outputOf, pipeline, type Word } from "./shell-line.ts";
 import { iptablesMatch, nftMatch, type Traffic } from "./traffic.ts";
 import { ufwAdmission } from "./ufw.ts";
@@ -34,7 +34,7 @@ function directEdit(rule: RuleView, verb: string, ...words: Word[]): Step[] {
   const { ns, table, chain, origin } = rule;
   if (origin.tool === "nft") {
     const lasting = words.map((word) => (typeof word === "string" ? withLastingDevices(ns, word) : word));
-    return run("nft", ns, table, "nft", verb, "rule", origin.chain.table.family, table, chain, ...lasting);
+    return nft(ns, origin.chain.table, verb, "rule", chain, ...lasting);
   }
   const program = programOf(rule);
   const start = [program, ...(table === "filter" ? [] : ["-t", table]), verb, chain];
@@ -116,20 +116,9 @@ function substitution(rule: RuleView, words: readonly string[]): Step[] {
   const place = placeOf(rule);
   if (origin.tool === "iptables") return positioned(edit(rule, "-R", ...place, ...words), rule, words);
   // `replace` aborts nft 1.0.6 if the rule has an anonymous set of intervals. Both commands are one transaction.
+  const removal = [";", "delete", "rule", origin.chain.table.family, table, chain, ...place];
   const steps = words[0].includes("{")
-    ? edit(
-        rule,
-        "insert",
-        ...place,
-        ...words,
-        ";",
-        "delete",
-        "rule",
-        origin.chain.table.family,
-        table,
-        chain,
-        ...place,
-      )
+    ? edit(rule, "insert", ...place, ...words, ...removal)
     : edit(rule, "replace", ...place, ...words);
   return positioned(steps, rule, words);
 }
@@ -144,7 +133,7 @@ export const duplication = (rule: RuleView, place: RuleView, listing: string = s
 
 /** Appends a copy of a NAT or mark rule to the chain of another hook in its table. With nftables, it creates a missing one. */
 export function copyAtHook(rule: RuleView, hook: Hook, listing: string): Step[] {
-  const { ns, table, origin, stage } = rule;
+  const { ns, origin, stage } = rule;
   const present = baseChainsBeside(rule).find((one) => one.hook === hook && one.stage === stage);
   if (present !== undefined) return duplication(rule, present, listing);
   if (origin.tool !== "nft" || isOwned(rule)) return [];
@@ -154,7 +143,7 @@ export function copyAtHook(rule: RuleView, hook: Hook, listing: string): Step[] 
   const chain = own.chain(hookName) === undefined ? hookName : `${type}_${hookName}`;
   const head = `{ type ${type} hook ${hookName} priority ${base!.priority}; }`;
   return [
-    ...run("nft", ns, table, "nft", "add", "chain", own.family, table, chain, head),
+    ...nft(ns, own, "add", "chain", chain, head),
     ...duplication(rule, { ...rule, chain, number: 0 }, listing),
   ];
 }
@@ -312,18 +301,7 @@ export const placement = ({ rule, newChains, index }: Placement): Step[] => [
 ];
 
 export function newPolicy(view: RuleView, policy: "ACCEPT"): Step[] {
-  const { ns, table, chain, origin } = view;
+  const { ns, chain, origin } = view;
   if (origin.tool === "iptables" || isOwned(view)) return edit(view, "-P", policy);
-  return run(
-    "nft",
-    ns,
-    table,
-    "nft",
-    "add",
-    "chain",
-    origin.chain.table.family,
-    table,
-    chain,
-    "{ policy accept; }",
-  );
+  return nft(ns, origin.chain.table, "add", "chain", chain, "{ policy accept; }");
 }

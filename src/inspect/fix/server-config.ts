@@ -22,16 +22,8 @@ export function filesAt(lab: Lab, machine: string, path: string, reload: Remedy)
     .map((key) => ({
       text: files.get(key) ?? "",
       edit: (script) => {
-        const sed = run(
-          "file",
-          machine,
-          key,
-          "sed",
-          "-i",
-          "-E",
-          script,
-          key.startsWith("/") ? key : `/root/${key}`,
-        );
+        const path = key.startsWith("/") ? key : `/root/${key}`;
+        const sed = run("file", machine, key, "sed", "-i", "-E", script, path);
         return [{ ...reload, ...remedy(sed, reload.steps) }];
       },
     }));

@@ -5,10 +5,9 @@ import { builtCluster } from "../../lab/kubernetes/built.ts";
 import { CONVENTIONS, MACHINE_KEY } from "../../lab/kubernetes/conventions.ts";
 import { KUBERNETES } from "../../lab/kubernetes/kind.ts";
 import type { Lab } from "../../lab/lab.ts";
-import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { containerLinkDetector, containerRouteFault } from "../causes/container-link.ts";
 import { lostRuleDetector } from "../causes/lost-rules.ts";
-import type { Detector, Failure, Fault } from "../failure/failure.ts";
+import { type Detector, type Failure, type Fault, perDiagnosis } from "../failure/failure.ts";
 import type { OrchestratorDiagnosis } from "../failure/orchestrator.ts";
 import { bridgeFault, lostBridgeFault } from "./causes/bridge.ts";
 import { ClusterState } from "./causes/cluster-state.ts";
@@ -42,18 +41,16 @@ const metStrangerFault: ClusterDetector = (cluster, failure) => strangerFault(cl
 
 export function kubernetesDiagnosis(lab: Lab): OrchestratorDiagnosis {
   const stateNow = () => new ClusterState(lab, lab.orchestrators.byKey(MACHINE_KEY)!.nodes());
-  // One diagnosis has one list of nodes, and reads their rules once for all of its connections.
-  const states = new WeakMap<readonly ClusterNode[], ClusterState>();
+  const stateIn = perDiagnosis(stateNow);
   const detector =
     (detect: ClusterDetector): Detector =>
     (failure) => {
-      const cluster = states.get(failure.nodes) ?? stateNow();
-      states.set(failure.nodes, cluster);
+      const cluster = stateIn(failure);
       const found =
         cluster.nodes.length === 0 || isIp6(failure.connection.address) ? null : detect(cluster, failure);
       return found && { ...found, isFromCluster: true };
     };
-  const lostRules = lostRuleDetector(({ nodes }, name) => kubernetesReferences(states.get(nodes)!, name));
+  const lostRules = lostRuleDetector((context, name) => kubernetesReferences(stateIn(context), name));
   const lostRuleFault: ClusterDetector = (_, failure) => lostRules(failure);
   return {
     kind: KUBERNETES,

@@ -4,6 +4,7 @@ import { addressesOf } from "../../engine/ctl/address.ts";
 import { serviceList } from "../../engine/ctl/ipvs.ts";
 import { ipInPrefix } from "../../engine/wire/ip-address.ts";
 import { clusterOf } from "../../kube/cluster.ts";
+import { dumpOf } from "../../lab/dumped-netns.ts";
 import type { NodeDump } from "../../lab/import/dump.ts";
 import { frontendsOf } from "../../lab/kubernetes/proxy-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -94,6 +95,6 @@ export function kubernetesModuleNeeds(
   node: ClusterNode,
   nodes: readonly ClusterNode[],
 ): ModuleNeed[] {
-  const dump = lab.spec.machines.find(({ name }) => name === node.name)?.imported?.dump;
+  const dump = dumpOf(lab, node.name);
   return [...flannelNeeds(node, nodes, dump), ...proxyNeeds(node, nodes, dump)];
 }

@@ -7,21 +7,17 @@ import { ruleDump } from "../../engine/ctl/rule.ts";
 import { xfrmPolicyDump } from "../../engine/ctl/xfrm.ts";
 import { type FibAlias, RT_TABLE_MAIN, RTPROT_KERNEL } from "../../engine/inet/fib.ts";
 import { CLOSED_ROUTES } from "../../engine/trace/comment.ts";
+import type { Cidr } from "../../engine/wire/address.ts";
 import { type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { contains, familiesIn, interfacesWith, subnetText } from "../../lab/network/underlay.ts";
 
 const DISCARDING: readonly string[] = ["blackhole", "prohibit", "unreachable"];
 
-interface Prefix {
-  readonly addr: IpAddr;
-  readonly prefixLen: number;
-}
-
 /** Routing that discards the packets of a client on purpose. */
 export interface RoutingBlock {
   /** The prefix that holds the client. A policy rule may select it by a mark or an interface instead. */
-  readonly prefix: Prefix | null;
+  readonly prefix: Cidr | null;
   /** What it selects, as a noun. */
   readonly text: string;
 }

@@ -2,11 +2,11 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { addressesOf } from "../../engine/ctl/address.ts";
+import { dumpOf } from "../../lab/dumped-netns.ts";
 import { dumpedModuleState } from "../../lab/import/import-modules.ts";
 import { rows } from "../../lab/import/names.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
-import { dumpOf } from "../../lab/swarm/nodes.ts";
 import { calledServices, waitsForNode } from "../causes/kernel-module.ts";
 import type { Failure } from "../failure/failure.ts";
 import type { ModuleNeed } from "../failure/orchestrator.ts";

@@ -13,6 +13,7 @@ import {
   type TaskState,
 } from "../../swarm/api/objects.ts";
 import { isTaskContainer } from "../../swarm/dockerd/dockerd.ts";
+import { listText } from "../../util/list-text.ts";
 import {
   altering,
   disruptive,
@@ -40,6 +41,7 @@ import { shortList } from "../reach/wording.ts";
 import { hasLocalData, pinSteps } from "./local-data.ts";
 import {
   containersOn,
+  docker,
   isRunning,
   MTU_OPTION,
   publishText,
@@ -147,8 +149,7 @@ export function containerReattachments(
   return users
     .sort((a, b) => Number(b.addr !== 0) - Number(a.addr !== 0))
     .map(({ machine, name, aliases, addr }) => {
-      const docker = (...words: string[]) =>
-        run("workload", machine, network, "docker", "network", ...words, network, name);
+      const change = (...words: string[]) => docker(machine, network, "network", ...words, network, name);
       const flags = [...aliasFlags(aliases), ...(addr === 0 ? [] : ["--ip", formatIp4(addr)])];
       const isConnected = pipeline(
         command("docker", "inspect", "-f", CONNECTIONS_FORMAT, name),
@@ -156,8 +157,8 @@ export function containerReattachments(
       );
       const subject = `the container ${name} of ${machine} on ${network}`;
       return {
-        detach: altering(subject, withTests(docker("disconnect"), { present: `! ${isConnected}` })),
-        attach: altering(subject, withTests(docker("connect", ...flags), { present: isConnected })),
+        detach: altering(subject, withTests(change("disconnect"), { present: `! ${isConnected}` })),
+        attach: altering(subject, withTests(change("connect", ...flags), { present: isConnected })),
       };
     });
 }
@@ -220,18 +221,7 @@ function replacement(
     plain: `! ${exists}`,
     failure: `The network ${name} still exists. Find its users with docker network inspect.`,
   };
-  const creation = run(
-    "workload",
-    manager,
-    name,
-    "docker",
-    "network",
-    "create",
-    "-d",
-    "overlay",
-    ...flags,
-    name,
-  );
+  const creation = docker(manager, name, "network", "create", "-d", "overlay", ...flags, name);
   const hasMtu = pipeline(
     `${command("docker", "network", "inspect", "-f", `{{index .Options "${MTU_OPTION}"}}`, name)} 2>/dev/null`,
     `grep -qx ${mtu}`,
@@ -338,7 +328,7 @@ function disruptionOf(networks: readonly NetworkObject[], stopped: readonly Serv
     ...(services.length > 0 ? [`stops ${shortList(services)} meanwhile`] : []),
     ...(jobs.length > 0 ? [`runs ${shortList(jobs)} once more`] : []),
   ];
-  return effects.length === 1 ? effects[0] : `${effects.slice(0, -1).join(", ")} and ${effects.at(-1)}`;
+  return listText(effects);
 }
 
 const ATTACHMENTS = shellFunction(

@@ -4,6 +4,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
 import { protoName } from "../../engine/trace/comment.ts";
 import { formatIp, ipFamily, ipNetwork, isIp6 } from "../../engine/wire/ip-address.ts";
+import { dumpOf } from "../../lab/dumped-netns.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { realListenersOf } from "../../lab/listeners.ts";
 import { type Attachment, addressesIn, attachmentsIn, contains } from "../../lab/network/underlay.ts";
@@ -11,7 +12,6 @@ import { exempts, lists, onlyValue, tests } from "../../lab/rules/conditions.ts"
 import { isSourceNat, type RuleView, rulesOf } from "../../lab/rules/view.ts";
 import { CONVENTIONS } from "../../lab/swarm/conventions.ts";
 import { dumpedBridgeOptions } from "../../lab/swarm/dumps.ts";
-import { dumpOf } from "../../lab/swarm/nodes.ts";
 import type { PortConfig } from "../../swarm/api/objects.ts";
 import { TASK_LABEL } from "../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
@@ -24,11 +24,11 @@ import { FIREWALL_29 } from "../../swarm/profile/firewall-29.ts";
 import { chainExists, DOCKER, INGRESS, ISOLATION_1 } from "../../swarm/profile/iptables-ops.ts";
 import type { BridgeRules, HostFirewall } from "../../swarm/profile/profile.ts";
 import type { Reference } from "../causes/lost-rules.ts";
-import { run, wait } from "../fix/remedy.ts";
+import { wait } from "../fix/remedy.ts";
 import { chainsOf, writtenAfresh } from "../state/missing-rules.ts";
 import { hasFleetingData } from "./local-data.ts";
 import { ingressSandboxOf, meshRuleTest } from "./mesh-rules.ts";
-import { containersOn, dockerRestart, serviceOfContainer, swarmStateOf } from "./state.ts";
+import { containersOn, docker, dockerRestart, serviceOfContainer, swarmStateOf } from "./state.ts";
 
 /** Tells the release by its chains, which survive a flush. Without any, the daemon may leave iptables alone. */
 function firewallOf(host: NetNs): HostFirewall {
@@ -221,9 +221,7 @@ function restartOf(lab: Lab, machine: string): Pick<Reference, "restart" | "lose
         : name,
     );
   const start =
-    stopped.length === 0
-      ? []
-      : [...run("workload", machine, "containers", "docker", "start", ...stopped), ...wait(5)];
+    stopped.length === 0 ? [] : [...docker(machine, "containers", "start", ...stopped), ...wait(5)];
   return {
     restart: dockerRestart(lab, machine).map((one) => ({ ...one, steps: [...one.steps, ...start] })),
     losesData: running.some((container) => {

@@ -122,10 +122,10 @@ export const updateService = ({ manager }: SwarmState, { spec }: ServiceObject, 
 
 /** Returns the step that runs `docker service update` with exactly these arguments. */
 export const runUpdate = ({ manager }: SwarmState, name: string, ...words: Word[]): Step[] =>
-  run("workload", manager, name, "docker", "service", "update", ...words, name);
+  docker(manager, name, "service", "update", ...words, name);
 
 export const setAvailability = ({ manager }: SwarmState, node: string, to: Availability): Step[] =>
-  run("workload", manager, node, "docker", "node", "update", "--availability", to, node);
+  docker(manager, node, "node", "update", "--availability", to, node);
 
 /** Returns a remedy that updates a service and waits for its new tasks. */
 export const serviceUpdate = (swarm: SwarmState, service: ServiceObject, options: string): Remedy =>
@@ -140,7 +140,7 @@ export const idleText = ({ startError }: Container): string =>
   `is not running${startError === "" ? "" : `. It has failed to start: ${startError.replace(/\.$/, "")}`}`;
 
 export const containerStart = (machine: string, { name }: Container): Remedy =>
-  remedy(run("workload", machine, name, "docker", "start", name), wait(5));
+  remedy(docker(machine, name, "start", name), wait(5));
 
 /** Returns the remedy that restarts a container or, if it is a task, its service. */
 export function containerRestart(lab: Lab, machine: string, container: Container): Remedy {
@@ -148,7 +148,7 @@ export function containerRestart(lab: Lab, machine: string, container: Container
   const service = swarm && serviceOfContainer(swarm, container);
   if (swarm && service) return serviceUpdate(swarm, service, "--force");
   const { name } = container;
-  return disruptive(`restarts ${name}`, run("workload", machine, name, "docker", "restart", name), wait(5));
+  return disruptive(`restarts ${name}`, docker(machine, name, "restart", name), wait(5));
 }
 
 const MAX_NAMED = 6;
@@ -207,3 +207,6 @@ export function dockerRestart(lab: Lab, machine: string): Remedy[] {
     ),
   ];
 }
+
+export const docker = (machine: string, object: string, ...words: Word[]): Step[] =>
+  run("workload", machine, object, "docker", ...words);

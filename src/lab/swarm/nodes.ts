@@ -11,7 +11,7 @@ import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import { GOSSIP_PORT } from "../../swarm/gossip/packets.ts";
 import { MANAGER_PORT } from "../../swarm/manager/manager-port.ts";
 import { groupBy } from "../../util/group-by.ts";
-import { dumpedFlows } from "../dumped-netns.ts";
+import { dumpedFlows, dumpOf } from "../dumped-netns.ts";
 import type { NodeDump } from "../import/dump.ts";
 import { routableAddresses } from "../import/families.ts";
 import { dumpedModuleState } from "../import/import-modules.ts";
@@ -73,10 +73,6 @@ function namedAddress(machine: Machine, all: readonly FdbEntry[]): number | unde
   );
   return named ?? groupBy(votes, ({ dst }) => `${dst}`).sort((a, b) => b.length - a.length)[0]?.[0].dst;
 }
-
-/** Returns the dump that a machine was imported from. */
-export const dumpOf = (lab: Lab, name: string): NodeDump | undefined =>
-  lab.spec.machines.find((machine) => machine.name === name)?.imported?.dump;
 
 /** Reports whether the dump shows a listener on the manager port. Returns null if it lists no sockets. */
 function isDumpedManager({ namespaces }: NodeDump): boolean | null {

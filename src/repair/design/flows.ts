@@ -6,6 +6,7 @@ import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { IPPROTO_ESP, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { wrongSourceFault } from "../../inspect/causes/node-address.ts";
 import type { Observed } from "../../inspect/diagnosis/diagnoser.ts";
+import { devicesAt } from "../../inspect/failure/object.ts";
 import {
   type Deviation,
   endOf,
@@ -14,7 +15,6 @@ import {
   type UndiagnosedLoss,
 } from "../../inspect/probe/probe.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { namespaceOf } from "../../lab/network/underlay.ts";
 import { distinct, groupBy } from "../../util/group-by.ts";
 
 export const PROTOCOLS = { tcp: IPPROTO_TCP, udp: IPPROTO_UDP, esp: IPPROTO_ESP } as const;
@@ -38,8 +38,7 @@ export const visits = ({ path }: Probed, machine: string): boolean =>
   path?.stops.some(({ at }) => at.machine === machine) ?? false;
 
 /** Returns the interfaces that a probe crossed, in order. */
-export const devicesOf = (lab: Lab, { path }: Probed): NetDevice[] =>
-  (path?.stops ?? []).flatMap(({ at }) => namespaceOf(lab, at.machine, at.netns)?.device(at.name) ?? []);
+export const devicesOf = (lab: Lab, { path }: Probed): NetDevice[] => devicesAt(lab, path?.stops ?? []);
 
 /** Detects a probe that was delivered to the wrong machine, or with a wrong source address in either direction. */
 function misdelivery({ to, address, source, use }: Flow, observed: Observed): Deviation | null {

@@ -5,21 +5,13 @@ import { formatIp } from "../../../engine/wire/ip-address.ts";
 import { run, type Step, step } from "../../../inspect/fix/remedy.ts";
 import { printed } from "../../../inspect/fix/shell-line.ts";
 import { isPinned } from "../../../inspect/swarm/local-data.ts";
-import type { SwarmState } from "../../../inspect/swarm/state.ts";
+import { docker, type SwarmState } from "../../../inspect/swarm/state.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import type { ClusterObject } from "../../../swarm/api/objects.ts";
 import { DEFAULT_SETTINGS } from "../../../swarm/manager/cluster-object.ts";
 import type { Change, Layout, Member, PastCommand } from "../../deployment/deployment.ts";
 import { SWARM_ITSELF } from "./contents.ts";
-import {
-  awaitManager,
-  awaitReady,
-  connects,
-  docker,
-  getsReply,
-  NodeSteps,
-  raftBackups,
-} from "./node-steps.ts";
+import { awaitManager, awaitReady, connects, getsReply, NodeSteps, raftBackups } from "./node-steps.ts";
 
 const SAVED = "saved";
 const IS_SAVED = printed(SAVED, SAVED, "The manager has not saved the state of the swarm.");
@@ -113,7 +105,9 @@ export function newSwarm(
       ...members
         .toReversed()
         .flatMap((node) => steps.leave(node, IS_SAVED, ...(node.isManager ? ["--force"] : []))),
-      ...steps.entering(lead, docker(lead.name, "swarm", "init", ...flags), { DataPathPort: port }),
+      ...steps.entering(lead, docker(lead.name, "membership", "swarm", "init", ...flags), {
+        DataPathPort: port,
+      }),
       ...others.flatMap((node) =>
         node.isManager
           ? [...steps.join(node, lead, "manager"), ...awaitManager(lab, node, lead)]

@@ -29,11 +29,10 @@ import {
   printed,
   type Test,
   WAIT_LIMIT_S,
-  type Word,
 } from "../../../inspect/fix/shell-line.ts";
 import { namesOf, shortList } from "../../../inspect/reach/wording.ts";
 import { containerReattachments } from "../../../inspect/swarm/recreate-overlay.ts";
-import type { SwarmState } from "../../../inspect/swarm/state.ts";
+import { docker, type SwarmState } from "../../../inspect/swarm/state.ts";
 import { membership } from "../../../inspect/swarm/subjects.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { isTunnelDevice, underlayOf } from "../../../lab/network/underlay.ts";
@@ -49,9 +48,6 @@ const CONNECT_LIMIT_S = 40;
 
 /** The object of the step by which a node leaves, which ends all its tasks and its ID. */
 export const NODE_TASKS = "the node's tasks";
-
-export const docker = (machine: string, ...words: Word[]): Step[] =>
-  run("workload", machine, "membership", "docker", ...words);
 
 const ANSWERS = shellFunction(
   "answers ADDRESS PORT passes if a TCP port sends any segment, even a reset.",
@@ -313,7 +309,7 @@ export class NodeSteps {
       "xargs -r docker network rm >/dev/null",
     );
     const done = reports("LocalNodeState", "inactive", `${node.name} is still in the swarm.`);
-    const leaving = run("workload", node.name, NODE_TASKS, "docker", "swarm", "leave", ...flags);
+    const leaving = docker(node.name, NODE_TASKS, "swarm", "leave", ...flags);
     return [
       ...altering(membership(node.name), withTests(leaving, { guard, done })),
       ...lastingUntil(
@@ -345,15 +341,8 @@ export class NodeSteps {
     this.joined.add(node);
     const target = formatIpPort(this.addressOf(via), MANAGER_PORT);
     const flags = this.flags(node, availability);
-    const join = docker(
-      node.name,
-      "swarm",
-      "join",
-      "--token",
-      placeholder(tokenName(role)),
-      ...flags,
-      target,
-    );
+    const token = placeholder(tokenName(role));
+    const join = docker(node.name, "membership", "swarm", "join", "--token", token, ...flags, target);
     const { address, dataPath } = this.layout.addresses.get(node.name)!;
     const options = {
       AdvertiseAddr: formatIpPort(address, MANAGER_PORT),

@@ -20,7 +20,7 @@ import {
   subnetText,
 } from "../../../lab/network/underlay.ts";
 import { tests } from "../../../lab/rules/conditions.ts";
-import { dropRule, dropsByChance, dropText } from "../../../lab/rules/view.ts";
+import { dropsByChance, dropText } from "../../../lab/rules/view.ts";
 import { acceptBeforeDrop } from "../../causes/firewall.ts";
 import { downLinkFault } from "../../causes/link.ts";
 import { VXLAN_OVERHEAD } from "../../causes/mtu.ts";
@@ -250,8 +250,7 @@ export function flannelFault(cluster: ClusterState, { journey, reason }: Failure
 
 /** Finds that a node's firewall does not forward the traffic of pods, whatever its ports. */
 export function forwardPolicyFault(cluster: ClusterState, failure: Failure): Fault | null {
-  const { packet, wire, machine, ns } = failure;
-  const rule = dropRule(packet.path);
+  const { packet, wire, machine, ns, rule } = failure;
   const node = cluster.node(machine);
   if (node === undefined || ns !== node.ns || rule === undefined || wire.isTunnel) return null;
   if (dropsByChance(rule)) return null;

@@ -3,7 +3,7 @@
 import { NF_INET_LOCAL_IN } from "../../../engine/core/hooks.ts";
 import { cidrHas, cidrText } from "../../../kube/api/settings.ts";
 import { builtCluster } from "../../../lab/kubernetes/built.ts";
-import { dropRule, dropText } from "../../../lab/rules/view.ts";
+import { dropText } from "../../../lab/rules/view.ts";
 import { acceptBeforeDrop } from "../../causes/firewall.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { ruleObject } from "../../failure/object.ts";
@@ -13,11 +13,10 @@ import type { ClusterState } from "./cluster-state.ts";
 /** Finds a default that drops the pods' requests for all cluster IPs. One rule also admits those of later Services. */
 export function inputPolicyFault(
   cluster: ClusterState,
-  { packet, wire, machine, ns }: Failure,
+  { packet, wire, machine, ns, rule }: Failure,
 ): Fault | null {
   const [settings, node] = [builtCluster(cluster.lab)?.settings, cluster.node(machine)];
   if (settings?.proxy !== "ipvs" || node === undefined || ns !== node.ns) return null;
-  const rule = dropRule(packet.path);
   if (rule?.hook !== NF_INET_LOCAL_IN || rule.conditions.length > 0) return null;
   if (!cidrHas(settings.pods, wire.saddr) || !cidrHas(settings.services, wire.daddr)) return null;
   const message = `The firewall of ${machine} does not admit its pods to the cluster IPs, whose requests pass INPUT in IPVS mode: ${dropText(packet.path)}`;

@@ -10,7 +10,6 @@ import {
 } from "../../../kube/control/network-policy.ts";
 import { nameHash, podChain } from "../../../kube/node/policy-rules.ts";
 import { builtCluster } from "../../../lab/kubernetes/built.ts";
-import { dropRule } from "../../../lab/rules/view.ts";
 import { DNS_PORT } from "../../causes/dns.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { dropObject } from "../../failure/object.ts";
@@ -69,9 +68,8 @@ function remediesOf(commands: readonly string[], machine: string, direction: Dir
 }
 
 export function networkPolicyFault({ lab }: ClusterState, failure: Failure): Fault | null {
-  const { journey, machine, connection, packet } = failure;
+  const { journey, machine, connection, packet, rule } = failure;
   const cluster = builtCluster(lab);
-  const rule = dropRule(packet.path);
   // The chain of a pod also drops invalid packets, whatever the policies are.
   if (!cluster?.settings.networkPolicy || rule?.action !== "REJECT") return null;
   const { src, dst, saddr, daddr, dport } = journey.hops.at(-1)!.after;

@@ -7,11 +7,11 @@ import { formatIp4 } from "../../../engine/wire/address.ts";
 import { clusterOf } from "../../../kube/cluster.ts";
 import { isServiceLb } from "../../../kube/node/ingress-controller.ts";
 import { IPVS_DEVICE } from "../../../kube/proxy/ipvs/proxier.ts";
-import { dumpedListeners } from "../../../lab/import/sockets.ts";
+import { dumpedNetns, dumpOf } from "../../../lab/dumped-netns.ts";
 import { builtCluster } from "../../../lab/kubernetes/built.ts";
 import { staleReason, staleText } from "../../../lab/kubernetes/node-contact.ts";
 import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "../../../lab/kubernetes/proxy-rules.ts";
-import { type Listener, listenersOf, listenerText } from "../../../lab/listeners.ts";
+import { type Listener, listenersOf, listenerText, realListenersOf } from "../../../lab/listeners.ts";
 import {
   type Attachment,
   attachmentsIn,
@@ -22,6 +22,7 @@ import {
 import { mayMatch } from "../../../lab/rules/conditions.ts";
 import { positionText, ruleAt, rulesOf } from "../../../lab/rules/view.ts";
 import { ipvsConntrackFault } from "../../causes/conntrack.ts";
+import { changesDestination } from "../../causes/nat.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { dropObject, objectAt, ruleObject } from "../../failure/object.ts";
 import { hasUnexpectedSource } from "../../failure/outcome.ts";
@@ -107,10 +108,8 @@ export function emptyFault(cluster: ClusterState, node: NodeState, frontend: Fro
 
 /** Returns the sockets of a pod. Those of a dump count too, although the lab may run no server for them. */
 function socketsOf({ lab }: ClusterState, { machine, dev: { ns } }: Attachment): Listener[] | null {
-  const imported = lab.spec.machines.find(({ name }) => name === machine)!.imported;
-  if (imported === undefined) return listenersOf(lab, ns);
-  const text = imported.dump.namespaces.find(({ path }) => path === ns.path)?.sections.get("sockets")?.text;
-  return text === undefined ? null : [...dumpedListeners(text), ...listenersOf(lab, ns)];
+  const isUnknown = dumpOf(lab, machine) !== undefined && !dumpedNetns(lab, ns)?.sections.has("sockets");
+  return isUnknown ? null : [...realListenersOf(lab, ns), ...listenersOf(lab, ns)];
 }
 
 /** Returns the port on which a pod must listen. The rules of a sidecar redirect the target port to another. */
@@ -138,25 +137,22 @@ export function endpointFault(
     const message = `${owner.bare[0].name} on ${owner.name} has no address, and no pod has the endpoint ${text}. Delete that pod, so that its workload creates a new one`;
     return fault("no-neighbour", objectAt(owner.bare[0], "address"), message);
   }
-  const sockets = socketsOf(cluster, pod)?.filter(
-    ({ protocol }) => protocol === protoName(frontend.protocol),
-  );
+  const [all, protocol] = [socketsOf(cluster, pod), protoName(frontend.protocol)];
+  const sockets = all?.filter((one) => one.protocol === protocol);
   const reachable = sockets?.filter(({ addr }) => addr === 0 || addr === address) ?? [];
   if (
     sockets === undefined ||
     reachable.some((socket) => socket.port === servedPort(pod, frontend.protocol, port))
   )
     return null;
-  const object = objectAt(pod.dev.ns, "socket", `${port}/${protoName(frontend.protocol)}`);
+  const object = objectAt(pod.dev.ns, "socket", `${port}/${protocol}`);
   if (builtCluster(cluster.lab)?.pods.some((one) => one.address === address && one.isTerminating)) {
     const message = `${podText(pod)} is terminating and no longer listens, but it is still an endpoint of the ${serviceText(frontend)}`;
     return fault("no-listener", object, message);
   }
-  const other = socketsOf(cluster, pod)!.find(
-    (socket) => socket.port === port && socket.protocol !== protoName(frontend.protocol),
-  );
+  const other = all!.find((socket) => socket.port === port && socket.protocol !== protocol);
   if (other !== undefined) {
-    const message = `The ${serviceText(frontend)} has the targetPort ${port}/${protoName(frontend.protocol)}, but ${podText(pod)} listens on ${listenerText(other)}. Set \`protocol: ${other.protocol.toUpperCase()}\` for that port`;
+    const message = `The ${serviceText(frontend)} has the targetPort ${port}/${protocol}, but ${podText(pod)} listens on ${listenerText(other)}. Set \`protocol: ${other.protocol.toUpperCase()}\` for that port`;
     return fault("no-listener", object, message);
   }
   const open = [...new Set(sockets.map(listenerText))];
@@ -165,7 +161,7 @@ export function endpointFault(
   return fault(
     "no-listener",
     object,
-    `The ${serviceText(frontend)} has the targetPort ${port}/${protoName(frontend.protocol)}, but ${podText(pod)} ${open.length === 0 ? "does not listen on it" : `listens ${isMisbound ? "only " : ""}on ${open.join(", ")}`}`,
+    `The ${serviceText(frontend)} has the targetPort ${port}/${protocol}, but ${podText(pod)} ${open.length === 0 ? "does not listen on it" : `listens ${isMisbound ? "only " : ""}on ${open.join(", ")}`}`,
     isMisbound
       ? []
       : ports.flatMap((target) => manifestOf(cluster, node, frontend)?.retarget(frontend, target) ?? []),
@@ -335,11 +331,10 @@ function unmaskedFault(
 export function serviceFault(cluster: ClusterState, failure: Failure): Fault | null {
   const { request, connection, reason, packet, wire } = failure;
   const visits = cluster.visits(request);
-  const isTranslated = ({ before, after }: Hop) => before.dst !== after.dst || before.dport !== after.dport;
   for (const { hop, node } of visits) {
     const frontend = frontendOf(node, hop, connection.protocol);
     if (frontend === undefined) continue;
-    if (!isTranslated(hop))
+    if (!changesDestination(hop))
       return frontend.endpoints.length === 0
         ? emptyFault(cluster, node, frontend)
         : bypassFault(cluster, failure, hop, frontend);
@@ -355,7 +350,7 @@ export function serviceFault(cluster: ClusterState, failure: Failure): Fault | n
       (isUnclaimed ? endpointFault(cluster, node, frontend, endpoint) : null)
     );
   }
-  if (visits.length === 0 || visits.some(({ hop }) => isTranslated(hop))) return null;
+  if (visits.length === 0 || visits.some(({ hop }) => changesDestination(hop))) return null;
   const { hop, node } = visits.find(({ hop, node }) => node.owns(hop.before.daddr)) ?? visits[0];
   return unknownServiceFault(cluster, node, hop, connection.protocol);
 }

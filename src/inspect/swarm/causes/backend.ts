@@ -19,11 +19,13 @@ import { type DiagnosisContext, type Failure, type Fault, fault } from "../../fa
 import { objectAt, parameterObject } from "../../failure/object.ts";
 import type { FailedStart } from "../../failure/orchestrator.ts";
 import { isBroken } from "../../failure/outcome.ts";
-import { CONVERGE_S, disruptive, type Remedy, remedy, run, thenWait, wait } from "../../fix/remedy.ts";
+import { CONVERGE_S, disruptive, type Remedy, remedy, type Step, thenWait, wait } from "../../fix/remedy.ts";
+import { placeOf } from "../../reach/traced-rules.ts";
 import { ingressSandboxOf, meshRuleTest } from "../mesh-rules.ts";
 import {
   allContainers,
   containerAt,
+  docker,
   dockerRestart,
   hostsOfTasks,
   isRunning,
@@ -54,6 +56,11 @@ export function staleNodeFault(context: DiagnosisContext, node: string, symptom:
   const remedies = thenWait(root.remedies, 3 * CONVERGE_S);
   return { ...root, evidence: [...root.evidence, symptom.message], remedies };
 }
+
+const scaling = ({ manager }: SwarmState, name: string, count: number): Step[] => [
+  ...docker(manager, name, "service", "scale", "-d", `${name}=${count}`),
+  ...wait(CONVERGE_S),
+];
 
 const isPlacedAlike = (a: ServiceObject["spec"], b: ServiceObject["spec"]): boolean =>
   a.task.constraints.join() === b.task.constraints.join();
@@ -123,8 +130,7 @@ export function noTaskFault(
   if (tasks.some(isRunning)) return null;
   const found = (state: string, remedies: Remedy[]): Fault =>
     fault("no-backend", objectAt(machine, "service", name), `The service ${name} has ${state}`, remedies);
-  const scale = run("workload", swarm.manager, name, "docker", "service", "scale", "-d", `${name}=1`);
-  if (replicas === 0) return found("no tasks: it is scaled to 0", [remedy(scale, wait(CONVERGE_S))]);
+  if (replicas === 0) return found("no tasks: it is scaled to 0", [remedy(scaling(swarm, name, 1))]);
   const exhausted = waitingTasksFault(context.lab, swarm, service, machine);
   const known = exhausted ?? failedStart(context.lab, swarm, service)?.cause;
   if (known !== undefined) return known;
@@ -161,16 +167,11 @@ export function noTaskFault(
   const node = swarm.replica.nodes.get(assigned?.nodeId ?? "");
   if (node?.state === "ready") return staleNodeFault(context, node.hostname, symptom);
   const isUnplaced = tasks.every(({ nodeId }) => swarm.replica.nodes.get(nodeId)?.state !== "ready");
-  const down = [...swarm.replica.nodes.values()].find(
-    (one) =>
-      one.state !== "ready" &&
-      one.availability === "active" &&
-      context.lab.machines.has(one.hostname) &&
-      fitsConstraints(spec, one),
+  const eligible = [...swarm.replica.nodes.values()].filter(
+    (one) => one.availability === "active" && fitsConstraints(spec, one),
   );
-  const hasOther = [...swarm.replica.nodes.values()].some(
-    (one) => one.state === "ready" && one.availability === "active" && fitsConstraints(spec, one),
-  );
+  const down = eligible.find((one) => one.state !== "ready" && context.lab.machines.has(one.hostname));
+  const hasOther = eligible.some((one) => one.state === "ready");
   if (down === undefined || (hasOther && !(isUnplaced && error !== undefined))) return symptom;
   return downNodeFault(context, down.hostname, name, symptom);
 }
@@ -209,11 +210,8 @@ function serviceCalled(
 }
 
 /** Returns the remedy that makes all nodes forget a service and learn it again. */
-function rescale({ manager }: SwarmState, { spec: { name, replicas } }: ServiceObject): Remedy[] {
-  const scale = (count: number) => [
-    ...run("workload", manager, name, "docker", "service", "scale", "-d", `${name}=${count}`),
-    ...wait(CONVERGE_S),
-  ];
+function rescale(swarm: SwarmState, { spec: { name, replicas } }: ServiceObject): Remedy[] {
+  const scale = (count: number) => scaling(swarm, name, count);
   return replicas === null ? [] : [disruptive(`stops all tasks of ${name}`, scale(0), scale(replicas))];
 }
 
@@ -281,7 +279,7 @@ function unbalancedFault(failure: Failure): Fault | null {
 
 /** Describes a load balancer that keeps flows on a real server which it no longer has. */
 export function tiedFlowFault(ns: NetNs): Fault {
-  const message = `The load balancer (IPVS) in ${placeText({ machine: ns.kernel.name, netns: ns.name })} keeps the client's address and port tied to a task that was removed`;
+  const message = `The load balancer (IPVS) in ${placeOf(ns)} keeps the client's address and port tied to a task that was removed`;
   return fault("no-backend", parameterObject(ns, EXPIRE_CONNECTIONS), message, [connectionExpiry(ns, true)]);
 }
 
@@ -323,7 +321,7 @@ function pausedContainerFault({ lab, request, reason }: Failure): Fault | null {
 export function pausedFault(machine: string, { name }: Container): Fault {
   const message = `The container ${name} on ${machine} is paused, so it answers no request`;
   return fault("no-backend", objectAt(machine, "service", name), message, [
-    remedy(run("workload", machine, name, "docker", "unpause", name)),
+    remedy(docker(machine, name, "unpause", name)),
   ]);
 }
 

@@ -7,7 +7,7 @@ import { saveRule } from "../../../engine/netfilter/xt/save-rule.ts";
 import { routeTo } from "../../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
 import { tests } from "../../../lab/rules/conditions.ts";
-import { dropRule, positionText, type RuleView, rulesAt } from "../../../lab/rules/view.ts";
+import { positionText, type RuleView, rulesAt } from "../../../lab/rules/view.ts";
 import { ENCRYPTION_MARK } from "../../../swarm/profile/firewall-rules.ts";
 import { wrongSourceFault } from "../../causes/node-address.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
@@ -44,9 +44,8 @@ const hasMarkRule = (node: ClusterNode, selector: string): boolean =>
   markRules(node).some((spec) => selectorOf(spec) === selector);
 
 /** Returns the rule that has dropped a packet, if it is the one that protects an encrypted overlay. */
-export function cleartextRule({ reason, packet }: Failure): RuleView | undefined {
-  const rule = reason === "NETFILTER_DROP" ? dropRule(packet.path) : undefined;
-  return rule && tests(rule, "policy") && tests(rule, "u32", "bpf") ? rule : undefined;
+export function cleartextRule({ reason, rule }: Failure): RuleView | undefined {
+  return reason === "NETFILTER_DROP" && tests(rule, "policy") && tests(rule, "u32", "bpf") ? rule : undefined;
 }
 
 /**

@@ -6,9 +6,9 @@ import { protoName } from "../../../engine/trace/comment.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import { attachmentsIn, contains, namespaceOf } from "../../../lab/network/underlay.ts";
-import type { ClusterNode } from "../../../lab/orchestrator.ts";
 import { CONVENTIONS } from "../../../lab/swarm/conventions.ts";
-import { type Failure, type Fault, fault } from "../../failure/failure.ts";
+import { firstResult } from "../../../util/first-result.ts";
+import { type Failure, type Fault, fault, perDiagnosis } from "../../failure/failure.ts";
 import { hasDecision } from "../../failure/nat-rules.ts";
 import { isIn, objectAt } from "../../failure/object.ts";
 import { CONVERGE_S, remedy, wait } from "../../fix/remedy.ts";
@@ -22,19 +22,12 @@ import { checkOffer, isDirect, type Offer, offersOf } from "../intent/real-serve
 import { balancerRulesFault, resolverRulesFault, taskRulesFault } from "../intent/sandbox-rules.ts";
 import { staleNodeFault } from "./backend.ts";
 
-/** One diagnosis has one list of nodes, and reads their state once for all of its connections. */
-const known = new WeakMap<readonly ClusterNode[], IntendedNetwork[]>();
-
-function networksOf({ lab, nodes }: Failure): IntendedNetwork[] {
-  if (!known.has(nodes)) {
-    const coverage = new Coverage(lab, nodes);
-    const complete = coverage
-      .nodesFor("backends")
-      .filter((node) => coverage.nodesFor("forwarding").includes(node));
-    known.set(nodes, intendedNetworks(lab, overlaysOf(complete)));
-  }
-  return known.get(nodes)!;
-}
+const networksOf = perDiagnosis(({ lab, nodes }): IntendedNetwork[] => {
+  const coverage = new Coverage(lab, nodes);
+  const forwarding = coverage.nodesFor("forwarding");
+  const complete = coverage.nodesFor("backends").filter((node) => forwarding.includes(node));
+  return intendedNetworks(lab, overlaysOf(complete));
+});
 
 /** Returns what a request called, and its hop in the load balancer if it got there. */
 function calledOffer(failure: Failure): { offer: Offer; hop: Hop | undefined } | null {
@@ -125,7 +118,7 @@ function resolverFault({ lab, request: { hops } }: Failure): Fault | null {
 
 function dnatFault({ lab, nodes, request, connection }: Failure): Fault | null {
   const hops = request.hops.filter(({ machine }) => nodes.some(({ name }) => name === machine));
-  return hops.flatMap((hop) => wrongDnatFault(lab, hop, connection.protocol) ?? []).at(0) ?? null;
+  return firstResult(hops, (hop) => wrongDnatFault(lab, hop, connection.protocol));
 }
 
 /** Examines the overlay networks that have a destination of the packet, on the nodes that it passed. */

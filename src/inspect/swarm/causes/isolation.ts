@@ -1,6 +1,5 @@
 /** Docker's own rules drop a packet on purpose. No remedy overrides them. */
 
-import { dropRule } from "../../../lab/rules/view.ts";
 import { firewallFault } from "../../causes/firewall.ts";
 import type { Failure, Fault } from "../../failure/failure.ts";
 import { type Purpose, purposeOf } from "../own-rules.ts";
@@ -19,7 +18,7 @@ const REASONS: Partial<Record<Purpose, string>> = {
 };
 
 export function isolationFault(failure: Failure): Fault | null {
-  const rule = dropRule(failure.packet.path);
+  const { rule } = failure;
   const purpose = rule && purposeOf(failure.lab, rule);
   const reason = purpose && REASONS[purpose];
   const found = reason ? firewallFault(failure) : null;

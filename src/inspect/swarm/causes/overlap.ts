@@ -28,7 +28,7 @@ import { swarmPools } from "../../../swarm/network/ipam.ts";
 import { CONFIG_FILE } from "../../../swarm/process/daemon-config.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
-import { CONVERGE_S, disruptive, ipRoute, type Remedy, remedy, run, step, wait } from "../../fix/remedy.ts";
+import { CONVERGE_S, disruptive, ipRoute, type Remedy, remedy, step, wait } from "../../fix/remedy.ts";
 import { command } from "../../fix/shell-line.ts";
 import {
   addressFlags,
@@ -38,7 +38,7 @@ import {
   recreateOverlay,
   requestsOn,
 } from "../recreate-overlay.ts";
-import { containersOn, gatewayDevice, restartStep, swarmNetworks, swarmStateOf } from "../state.ts";
+import { containersOn, docker, gatewayDevice, restartStep, swarmNetworks, swarmStateOf } from "../state.ts";
 
 /** Where the search for an unused /24 starts, and its step: 10.200.0.0, 10.201.0.0 and so on. */
 const FIRST_SPARE = parseIp4("10.200.0.0")!;
@@ -171,7 +171,7 @@ function moveDefaultBridge(lab: Lab, machine: string, inside: Attachment): Remed
     `restarts all containers on ${machine}`,
     step("file", machine, CONFIG_FILE, edit),
     restartStep(lab, machine),
-    running.length === 0 ? [] : run("workload", machine, "containers", "docker", "start", ...running),
+    running.length === 0 ? [] : docker(machine, "containers", "start", ...running),
     wait(CONVERGE_S),
   );
   const note = `If ${CONFIG_FILE} exists, the first command fails; add "bip" to that file before the restart.`;

@@ -1,9 +1,9 @@
 /** Decides which checks the dumps have the data for, so that no finding rests on a section that is missing. */
 
+import { dumpOf } from "../../../lab/dumped-netns.ts";
 import { type Gap, gapsOf, gapText, type Section } from "../../../lab/import/gaps.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
-import { dumpOf } from "../../../lab/swarm/nodes.ts";
 import { type Doubt, RECOLLECT, skipped } from "../../../lab/verdict.ts";
 import { indexBy } from "../../../util/group-by.ts";
 

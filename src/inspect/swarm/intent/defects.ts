@@ -2,11 +2,10 @@
 
 import { neighbourDump } from "../../../engine/ctl/neighbour.ts";
 import { formatIp4, formatMac } from "../../../engine/wire/address.ts";
-import { dumpedNetns } from "../../../lab/dumped-netns.ts";
+import { dumpedNetns, dumpOf } from "../../../lab/dumped-netns.ts";
 import { learnedRemotes } from "../../../lab/import/import-routes.ts";
 import { membershipOf } from "../../../lab/import/membership.ts";
 import type { Lab } from "../../../lab/lab.ts";
-import { dumpOf } from "../../../lab/swarm/nodes.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";

@@ -7,14 +7,14 @@ import { vethPeer } from "../../../engine/drivers/veth.ts";
 import type { Neighbour } from "../../../engine/inet/neighbour.ts";
 import { formatIp4, formatMac } from "../../../engine/wire/address.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
+import { dumpOf } from "../../../lab/dumped-netns.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
-import { dumpOf } from "../../../lab/swarm/nodes.ts";
 import { DOCKER_MAC_HI } from "../../../swarm/network/types.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import { plural } from "../../../util/plural.ts";
 import { fault } from "../../failure/failure.ts";
-import type { Mismatch } from "../../failure/mismatch.ts";
+import { localFinding, type Mismatch } from "../../failure/mismatch.ts";
 import { objectAt } from "../../failure/object.ts";
 import { ipLink, permanentNeighbour, permanentRemote, restoration, type Step } from "../../fix/remedy.ts";
 import { shortList } from "../../reach/wording.ts";
@@ -193,13 +193,10 @@ export function checkPortMtus({ endpoints, vni }: Overlay, { node, ns, tunnel }:
     if (port.mtu >= needed) return [];
     const problem = `${port.name} in ${ns.name} has MTU ${port.mtu}, but the endpoints of VNI ${vni} send up to ${needed} bytes`;
     const steps: Step[] = ipLink(ns, port.name, `mtu ${needed}`);
-    return {
-      ends: [node.name],
-      problem,
-      cause: fault("mtu", objectAt(port.ns, "mtu", port.name), `On ${node.name}, ${problem}`, [
-        restoration(steps),
-      ]),
-    };
+    const cause = fault("mtu", objectAt(port.ns, "mtu", port.name), `On ${node.name}, ${problem}`, [
+      restoration(steps),
+    ]);
+    return localFinding(problem, cause);
   });
 }
 

@@ -1,10 +1,10 @@
 /** The services that a swarm intends to offer: from a manager in a lab, and from the nodes' own evidence in dumps. */
 
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
+import { dumpOf } from "../../../lab/dumped-netns.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { dumpedServiceAt } from "../../../lab/swarm/dumps.ts";
 import { servicesAt } from "../../../lab/swarm/map-state.ts";
-import { dumpOf } from "../../../lab/swarm/nodes.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { isRunning, type SwarmState, tasksOf } from "../state.ts";
 import { Balancer, type MeshPort } from "./balancer.ts";

@@ -12,7 +12,7 @@ import { DOCKER_MAC_HI } from "../../../swarm/network/types.ts";
 import { indexBy } from "../../../util/group-by.ts";
 import { placeText } from "../../../util/place-text.ts";
 import { fault } from "../../failure/failure.ts";
-import type { Mismatch } from "../../failure/mismatch.ts";
+import { localFinding, type Mismatch } from "../../failure/mismatch.ts";
 import { objectAt } from "../../failure/object.ts";
 import { ipAddr, restoration } from "../../fix/remedy.ts";
 
@@ -98,10 +98,6 @@ export const checkAddresses = ({ endpoints }: Overlay): Mismatch[] =>
       const cidr = formatIpPrefix(ip, prefixLen);
       const problem = `${dev.name} of ${ns.name} has lost its address ${cidr}`;
       const remedies = [restoration(ipAddr(ns, "add", cidr, dev.name))];
-      const message = `On ${node.name}, ${problem}`;
-      return {
-        ends: [node.name],
-        problem,
-        cause: fault("overlay-state", objectAt(ns, "address", formatIp4(ip)), message, remedies),
-      };
+      const object = objectAt(ns, "address", formatIp4(ip));
+      return localFinding(problem, fault("overlay-state", object, `On ${node.name}, ${problem}`, remedies));
     });

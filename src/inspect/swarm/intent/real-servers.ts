@@ -9,7 +9,7 @@ import { addressesIn } from "../../../lab/network/underlay.ts";
 import { type Doubt, skipped } from "../../../lab/verdict.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { fault } from "../../failure/failure.ts";
-import type { Mismatch } from "../../failure/mismatch.ts";
+import { localFinding, type Mismatch } from "../../failure/mismatch.ts";
 import { objectAt } from "../../failure/object.ts";
 import { ipAddr, iptables, restoration, type Step, step } from "../../fix/remedy.ts";
 import { deletion } from "../../fix/rule-edits.ts";
@@ -179,12 +179,8 @@ function findingOf(
     ...(isComplete ? [restoration(...differences.map(({ steps }) => steps))] : []),
     ...dockerRestart(lab, node.name),
   ];
-  return {
-    ends: [node.name],
-    problem: `${ns.name} ${problem}`,
-    cause: fault(code, objectAt(ns, "ipvs"), `The load balancer of ${node.name} ${problem}`, remedies),
-    isStaleState: true,
-  };
+  const cause = fault(code, objectAt(ns, "ipvs"), `The load balancer of ${node.name} ${problem}`, remedies);
+  return { ...localFinding(`${ns.name} ${problem}`, cause), isStaleState: true };
 }
 
 function absentService(lab: Lab, offer: Offer): OfferFinding | null {
