@@ -1,8 +1,8 @@
 /** The dumps of three plain hosts. A row edits their sections in place, which costs much less than a new import. */
 import { type Comparison, observedIn } from "../../src/check/observed/compare.ts";
+import { dumpOf } from "../../src/lab/dumped-netns.ts";
 import type { DumpSection } from "../../src/lab/import/dump.ts";
 import type { ClusterNode } from "../../src/lab/orchestrator.ts";
-import { dumpOf } from "../../src/lab/swarm/nodes.ts";
 import { dumpsOf, ip, paused, startDumps, startLab, withFields } from "./labs.ts";
 import { runOf } from "./observed/comparisons.ts";
 

@@ -24,9 +24,8 @@ import { override } from "../../../src/inspect/sandbox/sandbox.ts";
 import { intendedNetworks } from "../../../src/inspect/swarm/intent/intent.ts";
 import { overlaysOf } from "../../../src/inspect/swarm/intent/overlays.ts";
 import { dockerReferences } from "../../../src/inspect/swarm/reference-rules.ts";
-import { dumpedNetns } from "../../../src/lab/dumped-netns.ts";
+import { dumpedNetns, dumpOf } from "../../../src/lab/dumped-netns.ts";
 import { namespaceOf } from "../../../src/lab/network/underlay.ts";
-import { dumpOf } from "../../../src/lab/swarm/nodes.ts";
 import { startCluster } from "../../support/cluster.ts";
 import {
   changed,
