@@ -4,13 +4,13 @@ import { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { DropLog } from "../../questions/account/drops.ts";
+import type { Traffic } from "../../questions/bench/traffic.ts";
 import { BATCH } from "../../questions/bench/traffic.ts";
 import { steadyLink, withLinks } from "../../search/exchange/conditions.ts";
 import { median } from "../../util/median.ts";
 import { sum } from "../../util/sum.ts";
 import { cpuNs } from "./cpu-time.ts";
 import { withoutFlowCache } from "./stopwatch.ts";
-import type { TcpTraffic } from "./tcp-traffic.ts";
 import { UdpTraffic } from "./udp-traffic.ts";
 
 const PART_FLOWS = 8 * BATCH;
@@ -50,7 +50,7 @@ export interface ConnectionRates {
 class RefusedError extends Error {}
 
 /** Opens flows and closes them again. Returns the CPU time of opening one, in ns. */
-function timePart(lab: Lab, traffic: TcpTraffic | UdpTraffic, captures: boolean): number {
+function timePart(lab: Lab, traffic: Traffic, captures: boolean): number {
   const [drops, before] = [new DropLog(lab, "all"), traffic.flows];
   const capture = captures ? new NetworkCapture(lab, "bench", { promiscuous: false, traces: false }) : null;
   const startNs = cpuNs();
@@ -88,7 +88,7 @@ export function warmUpFlows(round: () => readonly number[], minParts: number, un
 /** Adds flows to `traffic`, with the flow cache and then without it. */
 export function measureConnections(
   lab: Lab,
-  traffic: TcpTraffic | UdpTraffic,
+  traffic: Traffic,
   { captures, roundNs }: { readonly captures: boolean; readonly roundNs: number },
 ): ConnectionRates {
   /** Returns the time per flow of each part. */

@@ -207,7 +207,7 @@ function locateDrops(traffic: Traffic, { lab, target }: Endpoints): readonly Dro
 export function openTraffic(
   endpoints: Endpoints,
   { flows, bytes }: Pick<BenchOptions, "flows" | "bytes">,
-): { traffic: TcpTraffic | UdpTraffic; setupDrops: readonly DropCount[] } {
+): { traffic: Traffic; setupDrops: readonly DropCount[] } {
   speedUpLinks(endpoints.lab);
   const traffic =
     endpoints.target.protocol === "udp"
@@ -234,7 +234,7 @@ function measureFlows(
   endpoints: Endpoints,
   options: BenchOptions,
   progress: (text: string) => void,
-): { traffic: TcpTraffic | UdpTraffic; rate: FlowRate } {
+): { traffic: Traffic; rate: FlowRate } {
   const { lab } = endpoints;
   progress("tracing the first packets");
   const { traffic, setupDrops } = openTraffic(endpoints, options);

@@ -8,17 +8,7 @@ import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import { isPeerOf } from "../../questions/bench/connection.ts";
 import { type Delivery, type DropCount, traceDelivery } from "../../questions/bench/delivery.ts";
-import {
-  BATCH,
-  type Counts,
-  FIRST_PORT,
-  freePort,
-  MAX_FLOWS,
-  pauseNs,
-  REPLY_TIMEOUT_NS,
-  type Traffic,
-  waitUntilQuiet,
-} from "../../questions/bench/traffic.ts";
+import { BATCH, pauseNs, REPLY_TIMEOUT_NS, Traffic } from "../../questions/bench/traffic.ts";
 import type { Endpoints } from "../../questions/ends.ts";
 import { failUsage } from "../../questions/ends.ts";
 import { tcpListeners } from "../../questions/sockets.ts";
@@ -32,34 +22,14 @@ interface Attempt {
   server?: TcpSock;
 }
 
-export class TcpTraffic implements Traffic {
-  readonly counts: Counts = { packets: 0, sent: 0, arrived: 0, resent: 0 };
-  readonly receivers: TcpSock[] = [];
-  private readonly endpoints: Endpoints;
+export class TcpTraffic extends Traffic<TcpSock> {
   private readonly requestedBytes: number | null;
-  private payload = new Uint8Array(0);
-  private pauseNs = 0;
-  private readonly clients: TcpSock[] = [];
   private readonly servers: TcpSock[] = [];
-  private next = 0;
-  private nextPort = FIRST_PORT;
 
   /** @param bytes the payload size, or null for the MSS */
   constructor(endpoints: Endpoints, bytes: number | null) {
-    this.endpoints = endpoints;
+    super(endpoints);
     this.requestedBytes = bytes;
-  }
-
-  get flows(): number {
-    return this.clients.length;
-  }
-
-  get ports(): Set<number> {
-    return new Set(this.clients.map(({ sport }) => sport));
-  }
-
-  get bytes(): number {
-    return this.payload.length;
   }
 
   open(flows: number, traced: boolean): Delivery {
@@ -89,12 +59,11 @@ export class TcpTraffic implements Traffic {
   }
 
   /** Resets all connections but the first `count`. */
-  keepFirst(count: number): void {
+  protected closeAfter(count: number): void {
     for (const sk of [...this.clients.splice(count), ...this.servers.splice(count)]) {
       sk.lingerReset = true;
       tcpClose(sk);
     }
-    if (this.nextPort > FIRST_PORT + MAX_FLOWS) this.nextPort = FIRST_PORT;
   }
 
   sendBatch(): void {
@@ -111,10 +80,8 @@ export class TcpTraffic implements Traffic {
     counts.resent += this.endpoints.from.mib[MIB.TcpRetransSegs] - retransSegs;
   }
 
-  drain(): void {
-    waitUntilQuiet(this.endpoints.lab, this.counts, () => {
-      for (const server of this.servers) this.counts.arrived += read(server);
-    });
+  protected receive(): void {
+    for (const server of this.servers) this.counts.arrived += read(server);
   }
 
   /** Opens `count` connections at once and waits until each is established or has failed. */
@@ -145,8 +112,7 @@ export class TcpTraffic implements Traffic {
     const client = tcpNewSock(from);
     client.usesPins = false;
     client.noDelay = true;
-    tcpBind(client, 0, freePort(from, IPPROTO_TCP, this.nextPort));
-    this.nextPort = client.sport + 1;
+    tcpBind(client, 0, this.takePort(IPPROTO_TCP));
     tcpConnect(client, target.addr, target.port);
     return client;
   }

@@ -4,44 +4,15 @@ import { sockOf } from "../../engine/socket/sock.ts";
 import { UdpSock, udpOf } from "../../engine/socket/udp-sock.ts";
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { type Delivery, type DropCount, traceDelivery } from "../../questions/bench/delivery.ts";
-import {
-  BATCH,
-  type Counts,
-  FIRST_PORT,
-  freePort,
-  MAX_FLOWS,
-  pauseNs,
-  REPLY_TIMEOUT_NS,
-  type Traffic,
-  waitUntilQuiet,
-} from "../../questions/bench/traffic.ts";
+import { BATCH, pauseNs, REPLY_TIMEOUT_NS, Traffic } from "../../questions/bench/traffic.ts";
 import type { Endpoints } from "../../questions/ends.ts";
 import { SysError } from "../../util/errors.ts";
 
-export class UdpTraffic implements Traffic {
-  readonly counts: Counts = { packets: 0, sent: 0, arrived: 0, resent: 0 };
-  readonly receivers: UdpSock[] = [];
-  readonly bytes: number;
-  private readonly endpoints: Endpoints;
-  private readonly payload: Uint8Array;
-  private readonly pauseNs: number;
-  private readonly clients: UdpSock[] = [];
-  private next = 0;
-  private nextPort = FIRST_PORT;
-
+export class UdpTraffic extends Traffic<UdpSock> {
   constructor(endpoints: Endpoints, bytes: number) {
-    this.endpoints = endpoints;
-    this.bytes = bytes;
+    super(endpoints);
     this.payload = new Uint8Array(bytes);
     this.pauseNs = pauseNs(endpoints.lab, bytes);
-  }
-
-  get flows(): number {
-    return this.clients.length;
-  }
-
-  get ports(): Set<number> {
-    return new Set(this.clients.map(({ sport }) => sport));
   }
 
   open(flows: number, traced: boolean): Delivery {
@@ -50,8 +21,7 @@ export class UdpTraffic implements Traffic {
     for (let i = first; i < first + flows; i++) {
       const client = new UdpSock(from);
       client.usesPins = false;
-      client.bind(0, freePort(from, IPPROTO_UDP, this.nextPort));
-      this.nextPort = client.sport + 1;
+      client.bind(0, this.takePort(IPPROTO_UDP));
       client.connect(target.addr, target.port);
       this.clients.push(client);
     }
@@ -81,9 +51,8 @@ export class UdpTraffic implements Traffic {
   }
 
   /** Closes all sockets but the first `count`. */
-  keepFirst(count: number): void {
+  protected closeAfter(count: number): void {
     for (const client of this.clients.splice(count)) client.close();
-    if (this.nextPort > FIRST_PORT + MAX_FLOWS) this.nextPort = FIRST_PORT;
   }
 
   sendBatch(): void {
@@ -93,10 +62,6 @@ export class UdpTraffic implements Traffic {
     }
     this.endpoints.lab.wait(this.pauseNs);
     this.receive();
-  }
-
-  drain(): void {
-    waitUntilQuiet(this.endpoints.lab, this.counts, () => this.receive());
   }
 
   private send(client: UdpSock): void {
@@ -125,7 +90,7 @@ export class UdpTraffic implements Traffic {
     this.receivers.push(own);
   }
 
-  private receive(): void {
+  protected receive(): void {
     for (const receiver of this.receivers) {
       const { receiveQueue } = receiver;
       for (let skb = receiveQueue.shift(); skb !== null; skb = receiveQueue.shift()) {

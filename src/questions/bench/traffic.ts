@@ -8,6 +8,7 @@ import { xfrmStateDump } from "../../engine/ctl/xfrm.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { type Sock, sockOf } from "../../engine/socket/sock.ts";
 import type { Lab } from "../../lab/lab.ts";
+import type { Endpoints } from "../ends.ts";
 import type { Delivery } from "./delivery.ts";
 
 /** The number of packets that are sent at the same instant. */
@@ -33,21 +34,57 @@ export interface Counts {
   resent: number;
 }
 
-export interface Traffic {
-  readonly counts: Counts;
-  readonly flows: number;
-  /** The source ports of the flows. */
-  readonly ports: ReadonlySet<number>;
+export abstract class Traffic<Client extends Sock = Sock> {
+  readonly counts: Counts = { packets: 0, sent: 0, arrived: 0, resent: 0 };
   /** The sockets that receive the packets. */
-  readonly receivers: readonly Sock[];
-  /** Payload bytes per packet. */
-  readonly bytes: number;
+  readonly receivers: Client[] = [];
+  protected readonly endpoints: Endpoints;
+  protected readonly clients: Client[] = [];
+  protected payload = new Uint8Array(0);
+  protected pauseNs = 0;
+  protected next = 0;
+  private nextPort = FIRST_PORT;
+
+  constructor(endpoints: Endpoints) {
+    this.endpoints = endpoints;
+  }
+
   /** Adds flows by sending their first packets or handshakes. The result is empty unless `traced` is set. */
-  open(flows: number, traced: boolean): Delivery;
+  abstract open(flows: number, traced: boolean): Delivery;
   /** Sends up to {@link BATCH} packets, round robin over the flows, and reads those that have arrived. */
-  sendBatch(): void;
+  abstract sendBatch(): void;
+  protected abstract receive(): void;
+  protected abstract closeAfter(count: number): void;
+
+  get flows(): number {
+    return this.clients.length;
+  }
+
+  /** The source ports of the flows. */
+  get ports(): Set<number> {
+    return new Set(this.clients.map(({ sport }) => sport));
+  }
+
+  /** Payload bytes per packet. */
+  get bytes(): number {
+    return this.payload.length;
+  }
+
   /** Waits for the packets in flight. */
-  drain(): void;
+  drain(): void {
+    waitUntilQuiet(this.endpoints.lab, this.counts, () => this.receive());
+  }
+
+  /** Ends all flows but the first `count`. */
+  keepFirst(count: number): void {
+    this.closeAfter(count);
+    if (this.nextPort > FIRST_PORT + MAX_FLOWS) this.nextPort = FIRST_PORT;
+  }
+
+  protected takePort(protocol: number): number {
+    this.nextPort = freePort(this.endpoints.from, protocol, this.nextPort);
+    return this.nextPort++;
+  }
 }
 
 /**
