@@ -6,7 +6,7 @@ import { formatIp4 } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { mayRun, type PortConfig, type ServiceObject, type TaskObject } from "../../swarm/api/objects.ts";
 import { isOnHost } from "../../swarm/dockerd/container/task-container.ts";
-import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
+import { type Dockerd, dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import type { Manager } from "../../swarm/manager/manager.ts";
 import type { Replica } from "../../swarm/manager/replica.ts";
 import type { Profile } from "../../swarm/profile/profile.ts";
@@ -14,6 +14,9 @@ import { userlandOf } from "../../userland/docker/userland.ts";
 import type { IdleWorkload, MapService, MapTask } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import type { LabContainer, PublishedPort } from "../orchestrator.ts";
+
+export const dockerdsOf = ({ machines }: Lab): Dockerd[] =>
+  [...machines.values()].flatMap((machine) => dockerdOf(machine) ?? []);
 
 function portText({ publishedPort, targetPort, protocol, hostIp }: PortConfig): string {
   const published = hostIp === undefined ? publishedPort : `${formatIp4(hostIp)}:${publishedPort}`;
@@ -49,23 +52,16 @@ export function publishedPortsOf(machine: Machine): PublishedPort[] {
 /** Returns the services of every swarm in the lab, each from the state of one manager. */
 export function servicesOf(lab: Lab): MapService[] {
   const known = new Map<string, MapService>();
-  for (const machine of lab.machines.values()) {
-    const dockerd = machine.isOn ? dockerdOf(machine) : null;
-    const manager = dockerd?.membership?.manager ?? null;
-    if (manager === null) continue;
-    for (const service of manager.replica.services.values())
-      if (!known.has(service.id)) known.set(service.id, serviceOf(service, manager.replica));
-  }
+  for (const { replica } of managersOf(lab))
+    for (const service of replica.services.values())
+      if (!known.has(service.id)) known.set(service.id, serviceOf(service, replica));
   return [...known.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 export const taskIdsOf = (lab: Lab, services: readonly string[]): string[] =>
-  [...lab.machines.values()].flatMap((machine) => {
-    const tasks = machine.isOn ? dockerdOf(machine)?.membership?.manager?.replica.tasks : undefined;
-    return [...(tasks?.values() ?? [])].flatMap(({ id, serviceName }) =>
-      services.includes(serviceName) ? id : [],
-    );
-  });
+  managersOf(lab)
+    .flatMap(({ replica }) => [...replica.tasks.values()])
+    .flatMap(({ id, serviceName }) => (services.includes(serviceName) ? id : []));
 
 function serviceOf(service: ServiceObject, { networks: allNetworks, nodes, tasks }: Replica): MapService {
   const networks = new Map([...allNetworks.values()].map(({ id, name }) => [id, name]));
@@ -88,19 +84,14 @@ function serviceOf(service: ServiceObject, { networks: allNetworks, nodes, tasks
   };
 }
 
-export const managersOf = ({ machines }: Lab): Manager[] =>
-  [...machines.values()].flatMap(
-    (machine) => (machine.isOn && dockerdOf(machine)?.membership?.manager) || [],
-  );
+export const managersOf = (lab: Lab): Manager[] =>
+  dockerdsOf(lab).flatMap(({ machine, membership }) => (machine.isOn && membership?.manager) || []);
 
 export const releaseOf = ({ texts }: Profile): string =>
   `Docker ${texts.versions.engine.version.split("+")[0]}`;
 
-export function releasesOf({ machines }: Lab): string[] {
-  return [...machines.values()]
-    .flatMap((machine) => dockerdOf(machine) ?? [])
-    .map(({ fabric }) => releaseOf(fabric.profile));
-}
+export const releasesOf = (lab: Lab): string[] =>
+  dockerdsOf(lab).map(({ fabric }) => releaseOf(fabric.profile));
 
 function idleTasks(replica: Replica, everywhere: readonly string[]): IdleWorkload[] {
   return [...replica.services.values()].flatMap((service) => {
@@ -121,11 +112,9 @@ function idleTasks(replica: Replica, everywhere: readonly string[]): IdleWorkloa
 
 /** Returns the tasks that have not started, and the other containers that ended with an error. */
 export function idleWorkloadsOf(lab: Lab): IdleWorkload[] {
-  const machines = [...lab.machines.values()].filter(
-    (machine) => machine.isOn && dockerdOf(machine) !== null,
-  );
-  return machines.flatMap((machine) => {
-    const { containers, membership } = dockerdOf(machine)!;
+  const running = dockerdsOf(lab).filter(({ machine }) => machine.isOn);
+  const names = running.map(({ machine }) => machine.name);
+  return running.flatMap(({ machine, containers, membership }) => {
     const replica = membership?.manager?.replica;
     const crashed = containers.filter(
       // A signal, or the end of the daemon, gives a status above 128.
@@ -137,12 +126,7 @@ export function idleWorkloadsOf(lab: Lab): IdleWorkload[] {
         !options.labels.has("com.docker.swarm.task.id"),
     );
     return [
-      ...(replica === undefined
-        ? []
-        : idleTasks(
-            replica,
-            machines.map(({ name }) => name),
-          )),
+      ...(replica === undefined ? [] : idleTasks(replica, names)),
       ...crashed.map(({ name, exitCode, options }) => ({
         what: `the container ${name} exited with status ${exitCode}`,
         machines: [machine.name],
@@ -156,9 +140,9 @@ export function idleWorkloadsOf(lab: Lab): IdleWorkload[] {
 
 /** A real daemon exits without that route, and systemd gives up after three starts. */
 export const omissionsOf = (lab: Lab): Omission[] =>
-  [...lab.machines.values()]
-    .filter((machine) => machine.isOn && dockerdOf(machine)?.swarm.lackedRoute)
-    .map(({ name }) => ({
+  dockerdsOf(lab)
+    .filter(({ machine, swarm }) => machine.isOn && swarm.lackedRoute)
+    .map(({ machine: { name } }) => ({
       what: `the exit of dockerd on ${name} without a route to its manager`,
       effect: "filters",
       machine: name,
@@ -182,8 +166,7 @@ export function servicesAt(lab: Lab, ns: NetNs): string[] {
 }
 
 export function nodeIdsOf(lab: Lab): [id: string, machine: string][] {
-  return [...lab.machines.values()].flatMap((machine) => {
-    const id = dockerdOf(machine)?.membership?.nodeId;
-    return id === undefined ? [] : [[id, machine.name]];
-  });
+  return dockerdsOf(lab).flatMap(({ machine, membership }) =>
+    membership ? [[membership.nodeId, machine.name]] : [],
+  );
 }

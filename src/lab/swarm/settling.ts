@@ -6,7 +6,7 @@ import { keepsFailing } from "../../swarm/dockerd/container/health.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";
-import { managersOf } from "./map-state.ts";
+import { dockerdsOf, managersOf } from "./map-state.ts";
 
 const TASK_LABEL = "com.docker.swarm.task.id";
 /** A node that has booted needs this long to rejoin its swarm and to replace its tasks. */
@@ -14,8 +14,8 @@ const REJOIN_NS = 15 * SEC;
 
 /** A task that no node accepts, that keeps failing its check, or that replaces one which failed, may never start. Only a leader can start one. */
 export function hasStartingTask(lab: Lab, sinceNs: number): boolean {
-  const failing = [...lab.machines.values()]
-    .flatMap((machine) => dockerdOf(machine)?.containers ?? [])
+  const failing = dockerdsOf(lab)
+    .flatMap(({ containers }) => containers)
     .filter((container) => keepsFailing(container, sinceNs))
     .map(({ options }) => options.labels.get(TASK_LABEL));
   const slotOf = ({ serviceId, slot, nodeId }: TaskObject): string => `${serviceId} ${slot || nodeId}`;
@@ -37,9 +37,8 @@ export function hasStartingTask(lab: Lab, sinceNs: number): boolean {
 /** Reports whether a node has just booted, or a node that the leader reaches still runs a task that it should stop. */
 export function isChanging(lab: Lab): boolean {
   const leaders = managersOf(lab).filter(({ leading }) => leading !== null);
-  return [...lab.machines.values()].some((machine) => {
-    const dockerd = machine.isOn && !machine.isFrozen ? dockerdOf(machine) : null;
-    if (dockerd === null) return false;
+  return dockerdsOf(lab).some(({ machine, containers }) => {
+    if (!machine.isOn || machine.isFrozen) return false;
     const { upSinceNs } = machine.kernel;
     if (upSinceNs > 0 && lab.sim.now < upSinceNs + REJOIN_NS) return true;
     const leader = leaders.find(({ replica }) =>
@@ -47,7 +46,7 @@ export function isChanging(lab: Lab): boolean {
         ({ hostname, state }) => hostname === machine.name && state === "ready",
       ),
     );
-    return dockerd.containers.some(({ state, options }) => {
+    return containers.some(({ state, options }) => {
       const id = options.labels.get(TASK_LABEL);
       if (leader === undefined || id === undefined || state !== "running") return false;
       const task = leader.replica.tasks.get(id);
