@@ -132,9 +132,10 @@ const CAPTURE: Section = {
   steps: [{ machine: "lab", command: "capture start run" }],
 };
 
+export const part = (heading: string, blocks: readonly string[]): string[] =>
+  blocks.length === 0 ? [] : [`## ${heading}`, ...blocks];
+
 export function renderPlan(title: string, plan: LabPlan): string {
-  const part = (heading: string, blocks: readonly string[]) =>
-    blocks.length === 0 ? [] : [`## ${heading}`, ...blocks];
   const assumptions = [
     "The client and the nodes share one segment, without a firewall.",
     ...plan.assumptions,

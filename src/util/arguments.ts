@@ -12,7 +12,7 @@ type Checked<C extends Checks> = { [K in keyof C]: ReturnType<C[K]> };
 export const badArgument = (name: string, problem: string): UsageError =>
   new UsageError(`${name}: ${problem}`, 2);
 
-const isObject = (value: unknown): value is Record<string, unknown> =>
+export const isObject = (value: unknown): value is Record<string, unknown> =>
   typeof value === "object" && value !== null && !Array.isArray(value) && !ArrayBuffer.isView(value);
 
 function shown(value: unknown): string {

@@ -6,7 +6,7 @@ import { standInOf, topologyOf } from "../../lab/file/around/topology.ts";
 import { natRules, type StandInRouter } from "../../lab/import/stand-in-router.ts";
 import { wrap } from "../../util/wrap.ts";
 import type { Section } from "../plan.ts";
-import { prose, section } from "../render.ts";
+import { part, prose, section } from "../render.ts";
 
 /** An entry of the lab key `undecided`. */
 export interface MissingInput {
@@ -95,8 +95,6 @@ export function labText(
   requests: readonly Section[] = [],
   doubts: readonly MissingInput[] = [],
 ): string {
-  const part = (heading: string, blocks: readonly string[]): string[] =>
-    blocks.length === 0 ? [] : [`## ${heading}`, ...blocks];
   const blocksOf = (one: Section): string[] =>
     one.steps.length > 0 ? section(one) : [wrap(prose(one.text), "")];
   const guessed = network.machines.filter(({ dumped }) => dumped === undefined);

@@ -2,7 +2,7 @@
 
 import { dirname } from "node:path";
 import { stringify } from "yaml";
-import { servicesCalled } from "../../check/kubernetes/applications.ts";
+import { declaredVariables, servicesCalled } from "../../check/kubernetes/applications.ts";
 import { kindOf, WORKLOAD_KINDS } from "../../kube/api/kinds.ts";
 import { FieldError, isMapping, type Manifest, parseManifests, sortedJson } from "../../kube/api/manifest.ts";
 import type { ContainerSpec, KubeObject, PodSpec, Service } from "../../kube/api/schema.ts";
@@ -43,6 +43,8 @@ interface ManifestFile extends SelectedFile {
 
 export const titleOf = ({ kind, metadata: { name, namespace = "default" } }: KubeObject): string =>
   `the ${kind} ${name}${namespace === "default" ? "" : ` in ${namespace}`}`;
+
+export const argvOf = ({ command = [], args = [] }: ContainerSpec): string[] => [...command, ...args];
 
 export class Application {
   readonly store = new Store();
@@ -92,6 +94,10 @@ export class Application {
 
   doubt(kind: Doubt["kind"], what: string, remedy: string): void {
     this.doubts.push({ kind, what, remedy });
+  }
+
+  variablesOf({ owner }: Template, container: ContainerSpec, withSecrets = false): Map<string, string> {
+    return declaredVariables(this.store, owner.metadata.namespace, container, withSecrets);
   }
 
   selectedBy({ metadata, spec: { selector = {} } }: Service): Template[] {

@@ -1,6 +1,5 @@
 /** Gives the containers of an application what their Dockerfiles show, and finds the proxies that the lab cannot run. */
 
-import { declaredVariables } from "../../check/kubernetes/applications.ts";
 import { proxyIn } from "../../host/images/image-spec.ts";
 import { builtInImage, type ImageDecl, imageKey } from "../../host/images/images.ts";
 import { isLoopback } from "../../host/images/start-script.ts";
@@ -14,7 +13,7 @@ import { Project } from "../build/project.ts";
 import { Sources } from "../build/sources.ts";
 import { entrypointObstacle, type Start, startDoubt } from "../build/start.ts";
 import type { ReadText } from "../plan.ts";
-import { type Application, type Template, titleOf } from "./application.ts";
+import { type Application, argvOf, type Template, titleOf } from "./application.ts";
 import { probesOf } from "./startup.ts";
 
 export const mountedFiles = (
@@ -34,14 +33,11 @@ function reach(app: Application, pod: Template, { host, port }: Endpoint): Retur
   return service.spec.ports?.some((one) => one.port === port) ? "yes" : "no";
 }
 
-function startOf({ store }: Application, { owner }: Template, container: ContainerSpec): Start {
-  const { command = [], args = [] } = container;
-  return {
-    env: declaredVariables(store, owner.metadata.namespace, container, false),
-    argv: [...command, ...args],
-    hasEntrypoint: command.length > 0,
-  };
-}
+const startOf = (app: Application, pod: Template, container: ContainerSpec): Start => ({
+  env: app.variablesOf(pod, container),
+  argv: argvOf(container),
+  hasEntrypoint: Boolean(container.command?.length),
+});
 
 /** Fills `app.built`. `directory` holds the manifests. */
 export function readBuilds(app: Application, directory: string, readText: ReadText): void {
@@ -53,21 +49,18 @@ export function readBuilds(app: Application, directory: string, readText: ReadTe
   for (const pod of app.templates)
     for (const container of containersOf(pod.spec)) {
       const { name, image, ports = [], volumeMounts = [] } = container;
-      const { metadata } = pod.owner;
-      const source = sources.find(
-        image,
-        containersOf(pod.spec).length === 1 ? [metadata.name, name] : [name],
-        ports.map(({ containerPort }) => containerPort),
-      );
+      const isAlone = containersOf(pod.spec).length === 1;
+      const declared = ports.map(({ containerPort }) => containerPort);
+      const source = sources.find(image, isAlone ? [pod.owner.metadata.name, name] : [name], declared);
       if (source === null) continue;
-      const targets = containersOf(pod.spec).length === 1 ? app.targetPortsOf(pod) : [];
+      const targets = isAlone ? app.targetPortsOf(pod) : [];
       const built = builtImage(project, source, {
         image,
         ...startOf(app, pod, container),
         mounts: volumeMounts.map(({ mountPath }) => mountPath),
         mounted: () => mountedFiles(app, pod, container),
         // A containerPort is only a note, and is often out of date.
-        ports: targets.length > 0 ? targets : ports.map(({ containerPort }) => containerPort),
+        ports: targets.length > 0 ? targets : declared,
         nameServer: "kube-dns.kube-system.svc.cluster.local",
         probed: probesOf(container).flatMap((probe) => probe?.httpGet?.path ?? []),
         reaches: (server) => reach(app, pod, server),

@@ -1,6 +1,6 @@
 /** Plans the calls of Services that an application's pods declare. */
 
-import { declaredVariables, servicesCalled } from "../../check/kubernetes/applications.ts";
+import { servicesCalled } from "../../check/kubernetes/applications.ts";
 import { proxyIn } from "../../host/images/image-spec.ts";
 import { builtInImage } from "../../host/images/images.ts";
 import { awaitedIn, callText, isLoopback } from "../../host/images/start-script.ts";
@@ -14,7 +14,7 @@ import type { ListedCall } from "../../lab/lab.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { clientCommand, commandEnd, isInternalName, noteUnserved, strayLoopbackCalls } from "../calls.ts";
 import { type Section, sh } from "../plan.ts";
-import { type Application, type Template, titleOf } from "./application.ts";
+import { type Application, argvOf, type Template, titleOf } from "./application.ts";
 import { mountedFiles } from "./builds.ts";
 import { kubectl } from "./entrances.ts";
 
@@ -33,11 +33,9 @@ export interface PodCall extends ListedCall {
 }
 
 function callsOf(app: Application, pod: Template, container: ContainerSpec): ContainerCall[] {
-  const [env, open] = [true, false].map((withSecrets) =>
-    declaredVariables(app.store, pod.owner.metadata.namespace, container, withSecrets),
-  );
+  const [env, open] = [true, false].map((withSecrets) => app.variablesOf(pod, container, withSecrets));
   const built = app.built.get(container);
-  const argv = [...(container.command ?? []), ...(container.args ?? [])];
+  const argv = argvOf(container);
   const proxy = proxyIn(builtInImage(built?.stage?.base ?? container.image));
   const files = new Map([...(built?.proxy?.files ?? []), ...mountedFiles(app, pod, container)]);
   const shown = declaredCalls({ env: open, argv, proxy, files }).map(callText);

@@ -1,6 +1,5 @@
 /** Declares the ports of unknown images. A Service counts only if the pod names no port, so a wrong targetPort stays wrong. */
 
-import { declaredVariables } from "../../check/kubernetes/applications.ts";
 import { guessPorts } from "../../host/images/guessed-ports.ts";
 import { type ImageSpec, proxyIn } from "../../host/images/image-spec.ts";
 import {
@@ -13,10 +12,11 @@ import {
 import { containersOf } from "../../kube/api/pod.ts";
 import type { ContainerSpec } from "../../kube/api/schema.ts";
 import { hasFixedPorts, listening } from "../../lab/declared/listeners.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
 import { proxyImages } from "../build/image.ts";
 import { runsOwnProgram, standInDoubts, unexposedDoubts } from "../images.ts";
-import { type Application, type Template, titleOf } from "./application.ts";
+import { type Application, argvOf, type Template, titleOf } from "./application.ts";
+import { probesOf } from "./startup.ts";
 
 interface Port {
   readonly port: number;
@@ -44,9 +44,8 @@ const OWN_PORT =
   /(?:^| )--?(?:(?:http|server|listen)[-.])?(?:port|listen|bind)[= ](?:[\d.]*:)?([1-9]\d*)(?= |$)/;
 
 const tcp = (port: number): Port => ({ port, protocol: "TCP" });
-const numbersOf = (ports: readonly Port[], wanted: string): number[] => [
-  ...new Set(ports.flatMap(({ port, protocol }) => (protocol === wanted ? port : []))),
-];
+const numbersOf = (ports: readonly Port[], wanted: string): number[] =>
+  distinct(ports.flatMap(({ port, protocol }) => (protocol === wanted ? port : [])));
 const lacks = (ports: readonly Port[], { port, protocol }: Port): boolean =>
   !numbersOf(ports, protocol).includes(port);
 
@@ -63,11 +62,11 @@ interface Listeners {
 /** A well-known image can have more ports than its usual ones, or be configured for others. */
 function knownListeners(
   app: Application,
-  owner: Template["owner"],
+  pod: Template,
   container: ContainerSpec,
   image: ImageSpec,
 ): Listeners {
-  const { ports = [], command = [], args = [], volumeMounts = [] } = container;
+  const { ports = [], volumeMounts = [] } = container;
   const named = ports.map(({ containerPort: port, protocol }) => ({ port, protocol }));
   const defaults = [...image.tcp.map(tcp), ...image.udp.map((port) => ({ port, protocol: "UDP" }))];
   const isGuess = image.closed && image.runs === undefined;
@@ -77,8 +76,8 @@ function knownListeners(
   const server = {
     image,
     ports: isInformed ? named.map(({ port }) => port) : [],
-    env: declaredVariables(app.store, owner.metadata.namespace, container, true),
-    argv: [...command, ...args],
+    env: app.variablesOf(pod, container, true),
+    argv: argvOf(container),
     mounts: volumeMounts.map(({ mountPath }) => mountPath),
   };
   const further = named.filter(
@@ -87,7 +86,7 @@ function knownListeners(
   for (const { port } of further.filter((one) => listening(server, one.port) !== "yes"))
     app.doubt(
       "guessed",
-      `${titleOf(owner)} has the containerPort ${port}, which is no usual port of ${repositoryOf(container.image)}`,
+      `${titleOf(pod.owner)} has the containerPort ${port}, which is no usual port of ${repositoryOf(container.image)}`,
       "correct the port, or delete this entry if the program listens there",
     );
   const isMoved =
@@ -100,16 +99,9 @@ function knownListeners(
   };
 }
 
-function listenersOf(app: Application, { owner }: Template, container: ContainerSpec): Listeners {
-  const {
-    ports = [],
-    env = [],
-    command = [],
-    args = [],
-    startupProbe,
-    readinessProbe,
-    livenessProbe,
-  } = container;
+function listenersOf(app: Application, pod: Template, container: ContainerSpec): Listeners {
+  const { owner } = pod;
+  const { ports = [], env = [], command = [], args = [] } = container;
   const named = ports.map(({ containerPort: port, protocol }) => ({ port, protocol }));
   const settings = JSON.stringify([env, command, args]);
   const isSet = ({ port }: Port): boolean => new RegExp(`\\b${port}\\b`).test(settings);
@@ -129,8 +121,8 @@ function listenersOf(app: Application, { owner }: Template, container: Container
   const known = knownImage(container);
   if (!isController && proxyIn(known) === undefined && named.length > 0)
     app.doubts.push(...standInDoubts(container.image, app.built.get(container)));
-  if (known !== null) return knownListeners(app, owner, container, known);
-  const probed = [startupProbe, readinessProbe, livenessProbe].flatMap((probe) => {
+  if (known !== null) return knownListeners(app, pod, container, known);
+  const probed = probesOf(container).flatMap((probe) => {
     const port = (probe?.httpGet ?? probe?.tcpSocket ?? probe?.grpc)?.port;
     return typeof port === "number" ? tcp(port) : [];
   });
@@ -156,10 +148,9 @@ function builtListeners(app: Application, pod: Template, container: ContainerSpe
   if (proxy !== undefined) return { container, ports: [], isGuess: false, isDeclared: false };
   const found = listenersOf(app, pod, container);
   if (stage === undefined) return found;
-  const env = declaredVariables(app.store, pod.owner.metadata.namespace, container, true);
-  const argv = [...(container.command ?? []), ...(container.args ?? [])];
+  const env = app.variablesOf(pod, container, true);
   const targets = containersOf(pod.spec).length === 1 ? app.targetPortsOf(pod) : [];
-  app.doubts.push(...unexposedDoubts(titleOf(pod.owner), stage, targets, { env, argv }));
+  app.doubts.push(...unexposedDoubts(titleOf(pod.owner), stage, targets, { env, argv: argvOf(container) }));
   // `containerPort` is only documentation too, and may be the one that is wrong.
   const exposed = stage.exposed.filter(({ port }) => found.ports.length > 0 && targets.includes(port));
   return {

@@ -1,6 +1,5 @@
 /** Finds what pods wait for before they listen: time, which the lab lets pass, and servers that may be missing. */
 
-import { declaredVariables } from "../../check/kubernetes/applications.ts";
 import { builtInImage, type ImageDecl, repositoryOf } from "../../host/images/images.ts";
 import {
   awaitedIn,
@@ -19,19 +18,12 @@ import { variablesOf } from "../../kube/node/environment.ts";
 import { dictOf, textsOf } from "../../userland/docker/stack/normalise.ts";
 import { deadlockDoubt, isStockNginx, missingPageDoubts } from "../images.ts";
 import type { Section } from "../plan.ts";
-import { type Application, type Template, titleOf } from "./application.ts";
+import { type Application, argvOf, type Template, titleOf } from "./application.ts";
 
-const lineOf = ({ command = [], args = [] }: ContainerSpec): string => [...command, ...args].join(" ");
+const lineOf = (container: ContainerSpec): string => argvOf(container).join(" ");
 
 const configData = ({ store }: Application, { owner }: Template, name: unknown): Record<string, string> =>
   (typeof name === "string" ? store.get("ConfigMap", owner.metadata.namespace, name)?.data : undefined) ?? {};
-
-/** Returns a container's variables, with those from ConfigMaps. Secrets stay out of the lab file. */
-const variablesIn = (
-  { store }: Application,
-  { owner }: Template,
-  container: ContainerSpec,
-): Map<string, string> => declaredVariables(store, owner.metadata.namespace, container, false);
 
 /** The name of a Service, or of one of its pods, resolves. */
 function isDefined({ store }: Application, { owner }: Template, { host, port }: Call): boolean {
@@ -53,7 +45,7 @@ export function doubtWaits(app: Application): void {
       ...initContainers.filter(({ restartPolicy }) => restartPolicy !== "Always"),
       ...containers.filter(({ image }) => builtInImage(image)?.closed !== false),
     ];
-    const calls = skipped.flatMap((one) => awaitedIn(lineOf(one), variablesIn(app, pod, one)));
+    const calls = skipped.flatMap((one) => awaitedIn(lineOf(one), app.variablesOf(pod, one)));
     for (const server of new Set(calls.filter((call) => !isDefined(app, pod, call)).map(callText)))
       app.doubt(
         "skipped",
@@ -77,7 +69,7 @@ export function doubtCircularWaits(app: Application): void {
       ...initContainers.filter(({ restartPolicy }) => restartPolicy !== "Always"),
       ...(containers.length === 1 ? containers : []),
     ]
-      .flatMap((one) => prerequisitesIn(lineOf(one), variablesIn(app, pod, one)))
+      .flatMap((one) => prerequisitesIn(lineOf(one), app.variablesOf(pod, one)))
       .map((call) => serversOf(pod, call));
   };
   const stuck = deadlocked(new Map(app.templates.map((pod) => [pod, waitsOf(pod)])));

@@ -9,6 +9,7 @@ import type { ListedCall } from "../../lab/lab.ts";
 import { networkNames } from "../../userland/docker/stack/convert.ts";
 import { dictOf, textsOf } from "../../userland/docker/stack/normalise.ts";
 import { groupBy } from "../../util/group-by.ts";
+import { imageStart } from "../build/start.ts";
 import { clientCommand, commandEnd, isInternalName, noteUnserved, strayLoopbackCalls } from "../calls.ts";
 import { runsOwnProgram } from "../images.ts";
 import { type Section, sh } from "../plan.ts";
@@ -79,12 +80,7 @@ function listeningOf(server: Service, port: number, { stack }: Draft): Listening
     {
       image: isOwn ? null : image,
       env: new Map([...(built?.stage?.env ?? []), ...declared.env]),
-      argv: [
-        ...declared.argv,
-        checkLineOf(server),
-        ...(built?.stage?.entrypoint ?? []),
-        ...(built?.stage?.command ?? []),
-      ],
+      argv: [...declared.argv, checkLineOf(server), ...(built?.stage ? imageStart(built.stage).argv : [])],
       ports: namedPorts(server),
       mounts: mountsOf(keys, stack.compose).map(([, target]) => target),
     },
@@ -141,19 +137,20 @@ function withPort(call: Matched, draft: Draft): ServiceCall {
 function matchedCalls(caller: Service, draft: Draft): Matched[] {
   const { stack, name } = draft;
   const unserved: DeclaredCall[] = [];
+  const from = `${name}_${caller.name}`;
   const calls = callsOf(caller);
   const matched = calls.flatMap((call): Matched | [] => {
     const named = stack.services.filter((one) => hasName(one, call.host, name));
     if (isLoopback(call) || named.includes(caller) || isExtraHost(caller, call.host)) return [];
     const server = named.find((one) => sharesNetwork(stack, caller, one) && !isStopped(one)) ?? named.at(0);
-    if (server !== undefined) return { ...call, from: `${name}_${caller.name}`, caller, server };
+    if (server !== undefined) return { ...call, from, caller, server };
     unserved.push(call);
     return [];
   });
   // `check` then knows that the name is the user's, if the proxy exits because of it.
   for (const call of caller.proxy === undefined ? [] : unserved)
     if (call.source === "proxy" && call.host !== "" && isInternalName(call.host))
-      draft.unlinked.push({ ...call, from: `${name}_${caller.name}`, isOptional: true });
+      draft.unlinked.push({ ...call, from, isOptional: true });
   // `waitDoubts` reports the servers that a command waits for.
   const awaited = awaitedIn(caller.declared.argv.join(" "), caller.env).map(({ host }) => host);
   noteUnserved(
@@ -171,10 +168,7 @@ function matchedCalls(caller: Service, draft: Draft): Matched[] {
     .filter((one) => one !== caller && !matched.some(({ server }) => server === one))
     .map((one) => ({ ...one, ports: namedPorts(one) }));
   const stray = strayLoopbackCalls({ name: caller.name, ports: offeredPorts(caller) }, calls, peers, draft);
-  return [
-    ...matched,
-    ...stray.map((call) => ({ ...call, from: `${name}_${caller.name}`, caller, server: caller })),
-  ];
+  return [...matched, ...stray.map((call) => ({ ...call, from, caller, server: caller }))];
 }
 
 /** Returns the calls that the lab makes. A call that may not be needed and cannot work becomes a warning. */

@@ -7,6 +7,7 @@ import { hasFixedPorts } from "../../lab/declared/listeners.ts";
 import type { ImageTopology } from "../../lab/file/topology.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 import { escapeRegex } from "../../util/escape-regex.ts";
+import { distinct } from "../../util/group-by.ts";
 import { proxyImages } from "../build/image.ts";
 import { startDoubt } from "../build/start.ts";
 import { runsOwnProgram, standInDoubts, unexposedDoubts } from "../images.ts";
@@ -23,14 +24,12 @@ function expectedPorts(service: Service, { stack, name }: Draft): number[] {
     `(?://|(?:server|_pass|set)\\s+(?:\\S+ +)?"?|tasks\\.)(?:${name}_)?${escapeRegex(service.name)}(?::(\\d+)|(?=[;/"]))`,
     "g",
   );
-  return [
-    ...new Set([
-      ...offeredPorts(service),
-      ...stack.services
-        .flatMap((one) => [...configText(one).matchAll(upstream)])
-        .map(([, port = 80]) => Number(port)),
-    ]),
-  ].filter((port) => port > 0 && port < 65536);
+  return distinct([
+    ...offeredPorts(service),
+    ...stack.services
+      .flatMap((one) => [...configText(one).matchAll(upstream)])
+      .map(([, port = 80]) => Number(port)),
+  ]).filter((port) => port > 0 && port < 65536);
 }
 
 /** A stand-in listens wherever Traefik calls it, which would hide a mix-up of the published and the target port. */

@@ -10,6 +10,7 @@ import { isV2Rule } from "../../userland/servers/traefik/rule.ts";
 import { textAt } from "../../userland/servers/traefik/tree.ts";
 import { UsageError } from "../../util/errors.ts";
 import { fnmatch } from "../../util/fnmatch.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import { type Endpoint, endpointOf, urlEndpoints } from "./settings.ts";
 
 /** Files by their paths in the container, or variables by name. */
@@ -122,14 +123,12 @@ function traefikUpstreams(path: string, text: string): Upstream[] {
 
 /** Returns none for an invalid configuration, which the proxy reports itself. */
 export function upstreamsOf(proxy: ProxyName, files: Texts, env: Texts): Upstream[] {
-  try {
+  const read = (): Upstream[] => {
     if (proxy === "nginx") return nginxUpstreams(nginxConfig(nginxView(files, env)));
     return [...files].flatMap(([path, text]) => {
       if (proxy === "haproxy") return path.endsWith(".cfg") ? haproxyUpstreams(path, text, env) : [];
       return /\.(?:toml|ya?ml)$/.test(path) ? traefikUpstreams(path, text) : [];
     });
-  } catch (error) {
-    if (error instanceof UsageError) return [];
-    throw error;
-  }
+  };
+  return unlessThrown(UsageError, read, []);
 }

@@ -17,6 +17,7 @@ import { cidrRange, firstOf, lastOf, rangeHas } from "../../engine/wire/cidr.ts"
 import { formatIp, ipInPrefix, parseIp } from "../../engine/wire/ip-address.ts";
 import type { FileReader } from "../../host/fs/machine-files.ts";
 import { LOCALHOST_IPV6 } from "../../userland/net/localhost-note.ts";
+import { isObject } from "../../util/arguments.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import type { Guess } from "../import/guesses.ts";
 import { type LabSpec, type MachineSpec, type NicSpec, nicName, OWNERS, type SegmentSpec } from "../lab.ts";
@@ -364,13 +365,8 @@ function nicSpec(value: unknown, segment: SegmentSpec, place: YamlPlace): NicSpe
     };
   if (typeof value === "string")
     return { segment: segment.name, address: addressIn(value, segment, place), mac: null };
-  const fields = value as Record<string, unknown> | null;
-  if (
-    typeof fields !== "object" ||
-    fields === null ||
-    Array.isArray(fields) ||
-    typeof (fields["address"] ?? fields["address6"]) !== "string"
-  )
+  const fields = isObject(value) ? value : {};
+  if (typeof (fields["address"] ?? fields["address6"]) !== "string")
     throw place.error("expected an address, { address: …, mac: … }, or a list of them");
   for (const key of Object.keys(fields))
     if (!NIC_KEYS.includes(key))
@@ -439,8 +435,7 @@ function nameserversOf(value: unknown, place: YamlPlace): number[] {
 
 function sysctlOf(value: unknown, place: YamlPlace): (readonly [string, string])[] {
   if (value === undefined) return [];
-  if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw place.error("`sysctl`: expected a mapping such as { net.ipv4.ip_forward: 1 }");
+  if (!isObject(value)) throw place.error("`sysctl`: expected a mapping such as { net.ipv4.ip_forward: 1 }");
   return Object.entries(value).map(([name, setting]) => [name, String(setting)] as const);
 }
 

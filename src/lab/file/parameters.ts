@@ -2,7 +2,7 @@
 
 import { type Document, isPair, isScalar, visit } from "yaml";
 import * as z from "zod";
-import { badArgument } from "../../util/arguments.ts";
+import { badArgument, isObject } from "../../util/arguments.ts";
 import { nearest, suggestion } from "../../util/suggestion.ts";
 import type { YamlPlace } from "../orchestrator.ts";
 import { PROFILE_NAMES } from "../registry.ts";
@@ -99,11 +99,8 @@ export function parseDeclarations(
     if (name === "profile" || name === "seed") throw place.keyError(`\`${name}\` belongs under \`sweep:\``);
     if (RESULT_COLUMNS.includes(name))
       throw place.keyError(`\`${name}\` is a column of the results; choose another name`);
-    const isRange = typeof value === "object" && value !== null && !Array.isArray(value);
-    parameters.set(
-      name,
-      isRange ? rangeParameter(value as Record<string, unknown>, place) : listParameter(listOf(value), place),
-    );
+    const parameter = isObject(value) ? rangeParameter(value, place) : listParameter(listOf(value), place);
+    parameters.set(name, parameter);
   }
   const { profile, seed, measure = [] } = data.sweep ?? {};
   if (profile !== undefined) {

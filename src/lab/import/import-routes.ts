@@ -24,7 +24,8 @@ import {
   type Values,
   values,
 } from "./link-json.ts";
-import { Problems, succeeds } from "./problems.ts";
+import { type Problems, succeeds } from "./problems.ts";
+import { entriesOf } from "./shared-links.ts";
 
 const IFA_F_NOPREFIXROUTE = 0x200;
 
@@ -140,10 +141,8 @@ export function importFdb(at: ImportedNs, problems: Problems): void {
 }
 
 /** Returns the MAC addresses for which a VXLAN device has only learned a VTEP. The import omits those entries. */
-export function learnedRemotes({ sections }: DumpNetns): string[] {
-  const section = sections.get("fdb");
-  const entries = section !== undefined && isJson(section) ? jsonList(section, values, new Problems("")) : [];
-  return entries.flatMap(({ mac, dst, state }) =>
+export function learnedRemotes(dump: DumpNetns): string[] {
+  return entriesOf(dump, "fdb").flatMap(({ mac, dst, state }) =>
     dst !== undefined && state !== "permanent" && state !== "static" ? String(mac) : [],
   );
 }

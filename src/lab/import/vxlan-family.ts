@@ -4,8 +4,8 @@
  */
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import type { ImportedNs } from "./imported-ns.ts";
-import { isJson, jsonList, type LinkJson, values } from "./link-json.ts";
-import { Problems } from "./problems.ts";
+import type { LinkJson } from "./link-json.ts";
+import { entriesOf } from "./shared-links.ts";
 import { dumpedSockets } from "./sockets.ts";
 
 const ADDRESS_KEYS = ["local", "remote", "group"];
@@ -15,9 +15,7 @@ export function vxlanFamilies(at: ImportedNs, underlay: ImportedNs, link: LinkJs
   const settings = link.linkinfo?.info_data ?? {};
   if (ADDRESS_KEYS.some((key) => `${key}6` in settings)) return [6];
   if (!underlay.hasIpv6 || ADDRESS_KEYS.some((key) => key in settings)) return [4];
-  const fdb = at.dump.sections.get("fdb");
-  // The importer of FDB entries reports a malformed section.
-  const entries = fdb !== undefined && isJson(fdb) ? jsonList(fdb, values, new Problems("")) : [];
+  const entries = entriesOf(at.dump, "fdb");
   const remote = entries.find((entry) => (entry.ifname ?? entry.dev) === link.ifname && "dst" in entry);
   if (remote !== undefined) return [String(remote.dst).includes(":") ? 6 : 4];
   const bound = dumpedSockets(underlay.dump.sections.get("sockets")?.text ?? "")

@@ -6,6 +6,7 @@ import type { NatOptions } from "../../engine/nat-gateway/options.ts";
 import { GATEWAY_KEYS, GatewayKeyError, gatewayOptions } from "../../engine/nat-gateway/settings.ts";
 import { SIGNALS } from "../../host/signals.ts";
 import { UsageError } from "../../util/errors.ts";
+import { distinct } from "../../util/group-by.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import type { LabSpec } from "../lab.ts";
 import { checkChanges, gatewayValue } from "./nat-console.ts";
@@ -91,9 +92,7 @@ export const CONSOLE_COMMANDS: readonly ConsoleCommand[] = [
 ];
 
 /** The names of the console commands. */
-export const CONSOLE_COMMAND_NAMES: readonly string[] = [
-  ...new Set(CONSOLE_COMMANDS.map(({ name }) => name)),
-];
+export const CONSOLE_COMMAND_NAMES: readonly string[] = distinct(CONSOLE_COMMANDS.map(({ name }) => name));
 
 /** The column of the summaries in `help`. A longer usage has a line of its own, so that the text fits 80 columns. */
 const SUMMARY_COLUMN = 32;

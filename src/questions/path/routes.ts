@@ -17,8 +17,9 @@ import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { DISCARD_PORT } from "../../lab/network/wire-packet.ts";
 import { SysError } from "../../util/errors.ts";
-import { indexBy } from "../../util/group-by.ts";
+import { distinct, indexBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import { processOf } from "../sockets.ts";
 import { type Entry, endpoint, entriesOf, Footprint } from "./entries.ts";
 import type { Probe, Side } from "./probe.ts";
@@ -72,9 +73,8 @@ export function forwards(lab: Lab, backend: Sock): boolean {
   return processOf(lab, backend)?.forwards?.(sport) ?? (owner.comm !== "nginx" || isDumped);
 }
 
-export const namespacesOn = (routes: readonly Route[]): NetNs[] => [
-  ...new Set(routes.flatMap(({ namespaces }) => namespaces)),
-];
+export const namespacesOn = (routes: readonly Route[]): NetNs[] =>
+  distinct(routes.flatMap(({ namespaces }) => namespaces));
 
 export function routeKey({ lab, statelessNats }: Prober, { backend, client }: Probe): string {
   const places = new Footprint(statelessNats)
@@ -153,13 +153,8 @@ function reopenTunnel(prober: Prober, { backend, seenAddr }: Route): void {
   const sk = new UdpSock(backend.ns);
   sk.usesPins = false;
   sk.dualStack = isIp6(seenAddr);
-  try {
-    sk.send(new Uint8Array(1), seenAddr, DISCARD_PORT);
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-  } finally {
-    sk.close();
-  }
+  unlessThrown(SysError, () => sk.send(new Uint8Array(1), seenAddr, DISCARD_PORT));
+  sk.close();
   prober.run(SEC + prober.flightNs);
 }
 

@@ -70,6 +70,10 @@ export const isSyn = ({ flags }: Frames, frame: number): boolean =>
 export const isSignal = ({ flags, kind }: Frames, frame: number): boolean =>
   kind[frame] >= REJECTION || (flags[frame] & TCP_RST) !== 0;
 
+/** Returns the packets of one side, without RSTs and ICMP errors. */
+export const sentBy = (frames: Frames, packets: readonly Packet[], isServer: boolean): Packet[] =>
+  packets.filter(({ isReply, first }) => isReply === isServer && !isSignal(frames, first));
+
 export const passesFile = (frames: Frames, { path }: Packet, file: number): boolean =>
   path.some((frame) => frames.fileOf(frame) === file);
 

@@ -1,7 +1,7 @@
 /** Judges the connections that the network answered by what their clients experienced. */
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { TCP_FIN, TCP_RST } from "../../engine/wire/tcp.ts";
-import { isSignal, type Packet } from "./connections.ts";
+import { isSignal, type Packet, sentBy } from "./connections.ts";
 import { bytesOf, Dialogue, TLS_CONTROL_BYTES } from "./dialogue.ts";
 import { forgeryOf } from "./forgery.ts";
 import { DATAGRAM, type Frames, REJECTION, SEGMENT } from "./frames.ts";
@@ -309,9 +309,7 @@ class Client {
     const { frames } = this;
     if (frames.zeroWindows.size === 0) return undefined;
     for (const side of [false, true]) {
-      const sent = this.dialogue.segments.filter(
-        ({ isReply, first }) => isReply === side && !isSignal(frames, first),
-      );
+      const sent = sentBy(frames, this.dialogue.segments, side);
       const closed = sent[sent.findLastIndex(({ first }) => !frames.zeroWindows.has(first)) + 1];
       if (closed !== undefined && this.nsBetween(closed, sent.at(-1)!) >= MIN_WAIT_NS) return closed;
     }

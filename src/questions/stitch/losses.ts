@@ -1,6 +1,6 @@
 /** Tells the packets that the network lost from those that a capture missed. */
 import { groupBy } from "../../util/group-by.ts";
-import { type Connection, isSignal, type Packet, passesFile } from "./connections.ts";
+import { type Connection, isSignal, type Packet, passesFile, sentBy } from "./connections.ts";
 import { DATAGRAM, type Frames, PING, PONG, SEGMENT } from "./frames.ts";
 import { hasInitialTtl, type Routes } from "./routes.ts";
 
@@ -88,11 +88,7 @@ class LossFinder {
       for (const frame of path) seenBySide[Number(isReply)].add(frames.fileOf(frame));
     const seen = new Set([...seenBySide[0], ...seenBySide[1]]);
     const unreliable = new Set<number>();
-    for (const side of [false, true])
-      this.findSkips(
-        packets.filter(({ isReply, first }) => isReply === side && !isSignal(frames, first)),
-        unreliable,
-      );
+    for (const side of [false, true]) this.findSkips(sentBy(frames, packets, side), unreliable);
     const hasRepeats = packets.some(({ isRepeat }) => isRepeat);
     const absences: Absence[] = [];
     for (const [i, packet] of packets.entries()) {

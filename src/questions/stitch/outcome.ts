@@ -1,6 +1,6 @@
 /** Decides how a connection ended, and which packet shows it. */
 import { TCP_ACK, TCP_FIN, TCP_RST, TCP_SYN } from "../../engine/wire/tcp.ts";
-import { type Connection, isSignal, isSyn, type Packet } from "./connections.ts";
+import { type Connection, isSignal, isSyn, type Packet, sentBy } from "./connections.ts";
 import type { Culprit } from "./culprit.ts";
 import { payloadsOf } from "./dialogue.ts";
 import { type Frames, PING, REJECTION, SEGMENT } from "./frames.ts";
@@ -52,7 +52,7 @@ export class Exchange {
     const { frames, packets } = this;
     if (frames.kind[packets[0].first] === SEGMENT) return [];
     const [requests, replies] = [false, true].map((side) => {
-      const sent = packets.filter(({ isReply, first }) => isReply === side && !isSignal(frames, first));
+      const sent = sentBy(frames, packets, side);
       return sent.slice(sent.findLastIndex((packet) => !this.hasStopped(packet)) + 1);
     });
     return replies.length > requests.length ? replies : requests;
@@ -106,11 +106,10 @@ export class Exchange {
   private brokenHandshake(): Ending | null {
     const { frames, packets, reply } = this;
     if (!reply?.isRepeated) return null;
-    const segments = packets.filter(({ first }) => !isSignal(frames, first));
-    const replies = segments.filter(({ isReply }) => isReply);
+    const replies = sentBy(frames, packets, true);
     const isOpen = replies.some(({ first }) => (frames.flags[first] & TCP_SYN) === 0);
     if (isOpen || replies.length < STALL_TRANSMISSIONS) return null;
-    const acks = segments.filter(({ isReply, first }) => !isReply && !isSyn(frames, first));
+    const acks = sentBy(frames, packets, false).filter(({ first }) => !isSyn(frames, first));
     // A client that has given up resets the SYN-ACK that gets through.
     if (acks.length === 0)
       return packets.some(({ isReply, first }) => !isReply && isSignal(frames, first)) ? null : UNKNOWN;
@@ -186,7 +185,7 @@ export class Exchange {
     const { frames, packets, request } = this;
     if (frames.kind[packets[0].first] === REJECTION) return { outcome: "refused", key: packets[0] };
     if (request === undefined) return packets.every(({ missingAt }) => missingAt >= 0) ? UNKNOWN : ANSWERED;
-    const requests = packets.filter(({ isReply, first }) => !isReply && !isSignal(frames, first));
+    const requests = sentBy(frames, packets, false);
     const hasHandshake = isSyn(frames, request.first);
     if (hasHandshake && requests.some(({ first }) => (frames.flags[first] & TCP_ACK) !== 0)) return ANSWERED;
 

@@ -19,7 +19,7 @@ import type { LoadedLabFile } from "../../lab/file/load.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import { DumpEvidence } from "../../lab/import/evidence.ts";
 import { routeTo } from "../../lab/network/underlay.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
 import { withSurroundings } from "../dump-request.ts";
 import { isSyn } from "./connections.ts";
 import { type Frames, type Place, REJECTION, SEGMENT } from "./frames.ts";
@@ -101,9 +101,7 @@ export function predict(stitched: Stitched, ...labs: readonly LoadedLabFile[]): 
     else if (machines.includes(file)) all.push(found);
     else obstacles.push({ connection, why: `there is no dump of ${file}` });
   }
-  const firsts = groupBy(all, ({ connection }) => `${connection.stop!.file} ${connection.dst}`).map(
-    ([one]) => one,
-  );
+  const firsts = distinct(all, ({ connection }) => `${connection.stop!.file} ${connection.dst}`);
   const chosen = [...new Set([...firsts, ...all])]
     .sort((a, b) => Number(isRefused(a)) - Number(isRefused(b)))
     .slice(0, MAX_PREDICTIONS);

@@ -1,4 +1,5 @@
 /** Recognises a parameter's value, or a measure, in a cell that a spreadsheet has reformatted. */
+import { indexBy } from "../../util/group-by.ts";
 
 const QUANTITY = /^([-+]?\.?\d[\d.,'\s]*(?:e[-+]?\d+)?)([^\d.]*)$/;
 const DECIMAL_POINT = /^[-+]?(?:[1-9]\d{0,2}(?:[,'\s]\d{3})+|\d*)(?:\.\d*)?(?:e[-+]?\d+)?$/;
@@ -31,11 +32,7 @@ export const numbersOf = (cell: string): number[] =>
 
 /** Returns a function that lists the values that a cell may stand for. An exact match excludes all others. */
 export function valueFinder(values: ReadonlySet<string>): (cell: string) => string[] {
-  const byMeaning = new Map<string, string[]>();
-  for (const value of values) {
-    const [key] = readings(value);
-    byMeaning.set(key, [...(byMeaning.get(key) ?? []), value]);
-  }
+  const byMeaning = indexBy([...values], (value) => readings(value)[0]);
   return (cell) =>
     values.has(cell) ? [cell] : [...new Set(readings(cell).flatMap((key) => byMeaning.get(key) ?? []))];
 }

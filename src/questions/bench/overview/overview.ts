@@ -1,6 +1,7 @@
 /** The first table of a benchmark, with a row for each set-up. It gives no advice, because a parameter need not be a choice. */
 
 import type { ParameterValues } from "../../../lab/file/parameters.ts";
+import { distinct } from "../../../util/group-by.ts";
 import { plural } from "../../../util/plural.ts";
 import { scopedTexts, setUpText, variedNames, withScope } from "../../set-ups.ts";
 import { DOWNLOAD, type Figure, type SetUpFigures, UPLOAD } from "../figures.ts";
@@ -23,13 +24,11 @@ import {
 } from "./columns.ts";
 
 const loadsOf = (setUps: readonly Repeats[]): string =>
-  [
-    ...new Set(
-      setUps
-        .flatMap(({ runs }) => runs.flatMap(({ loaded }) => loaded ?? []))
-        .map((one) => streamsText(one) || `${one.requestsPerSecond} requests per second`),
-    ),
-  ].join(" or ");
+  distinct(
+    setUps
+      .flatMap(({ runs }) => runs.flatMap(({ loaded }) => loaded ?? []))
+      .map((one) => streamsText(one) || `${one.requestsPerSecond} requests per second`),
+  ).join(" or ");
 
 /** `shared` has the parameters that no row shows. */
 function conditionsOf(setUps: readonly Repeats[], shared: string): string {
