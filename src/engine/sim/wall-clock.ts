@@ -82,7 +82,7 @@ export function daysFromCivil(year: number, month: number, day: number): number 
   );
 }
 
-const two = (n: number): string => String(n).padStart(2, "0");
+export const two = (n: number): string => String(n).padStart(2, "0");
 
 /** Formats a time as `04:09:59`. */
 export const formatClock = (time: WallTime): string =>

@@ -3,12 +3,10 @@
  * mod_log_config).
  */
 
-import { MONTHS, wallTimeAt } from "../../engine/sim/wall-clock.ts";
+import { MONTHS, two, wallTimeAt } from "../../engine/sim/wall-clock.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { type CommandLine, type ImageSpec, programName } from "../images/image-spec.ts";
 import type { ServedRequest } from "../whoami.ts";
-
-const two = (n: number): string => String(n).padStart(2, "0");
 
 /** Formats a time as `21/Nov/2026:04:00:07 +0000`. */
 export function logTime(atNs: number): string {

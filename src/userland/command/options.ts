@@ -34,6 +34,10 @@ export interface Syntax {
 
 export const tryHelp = (program: string): string => `Try '${program} --help' for more information.`;
 
+/** Returns the error of a GNU program, which ends with the advice to try `--help`. */
+export const helpError = (program: string, what: string, status = 1): UsageError =>
+  new UsageError(`${program}: ${what}\n${tryHelp(program)}`, status);
+
 /** Returns the colons after a letter of a getopt string, or undefined if it lacks the letter. */
 function colonsOf({ letters }: Syntax, letter: string): string | undefined {
   const at = ":+".includes(letter) ? -1 : letters.indexOf(letter);

@@ -1,5 +1,5 @@
 /** comm and paste of coreutils 9.1, which merge the lines of files into columns. */
-import { UsageError } from "../../util/errors.ts";
+import { helpError } from "../command/options.ts";
 import { getopt, joinLines, lastValue, linesOf, output, type Utility } from "./utility.ts";
 
 /** Compares two sorted files. The columns are: only in the first, only in the second, in both. */
@@ -12,7 +12,7 @@ export const comm: Utility = (argv, context) => {
   const { operands, flags } = options;
   if (operands.length < 2) {
     const what = operands.length === 0 ? "missing operand" : `missing operand after ‘${operands[0]}’`;
-    throw new UsageError(`comm: ${what}\nTry 'comm --help' for more information.`, 1);
+    throw helpError("comm", what);
   }
   const delimiter = lastValue(options, "output-delimiter") ?? "\t";
   const files = operands.slice(0, 2).map((path) => linesOf(context.read(path)));

@@ -1,9 +1,6 @@
 /** cut of coreutils 9.1. */
-import { UsageError } from "../../util/errors.ts";
+import { helpError } from "../command/options.ts";
 import { getopt, lastValue, mapText, recordsOf, type Utility } from "./utility.ts";
-
-const usageError = (what: string): UsageError =>
-  new UsageError(`cut: ${what}\nTry 'cut --help' for more information.`, 1);
 
 interface Range {
   readonly from: number;
@@ -14,15 +11,16 @@ interface Range {
 function rangesOf(text: string, what: "fields" | "byte/character positions"): Range[] {
   return text.split(/[, ]/).map((part) => {
     const found = /^(\d*)(-?)(\d*)$/.exec(part);
-    if (part === "-") throw usageError("invalid range with no endpoint: -");
+    if (part === "-") throw helpError("cut", "invalid range with no endpoint: -");
     if (found === null || part === "")
-      throw usageError(
+      throw helpError(
+        "cut",
         what === "fields" ? `invalid field value ‘${part}’` : `invalid byte/character position ‘${part}’`,
       );
     const from = Number(found[1] || 1);
     const to = found[2] === "" ? from : found[3] === "" ? Number.POSITIVE_INFINITY : Number(found[3]);
-    if (from === 0) throw usageError(`${what} are numbered from 1`);
-    if (to < from) throw usageError("invalid decreasing range");
+    if (from === 0) throw helpError("cut", `${what} are numbered from 1`);
+    if (to < from) throw helpError("cut", "invalid decreasing range");
     return { from, to };
   });
 }
@@ -43,15 +41,15 @@ export const cut: Utility = (argv, context) => {
   });
   const { flags, operands } = options;
   const lists = ["f", "c", "b"].flatMap((letter) => options.values.get(letter) ?? []);
-  if (lists.length === 0) throw usageError("you must specify a list of bytes, characters, or fields");
-  if (lists.length > 1) throw usageError("only one list may be specified");
+  if (lists.length === 0) throw helpError("cut", "you must specify a list of bytes, characters, or fields");
+  if (lists.length > 1) throw helpError("cut", "only one list may be specified");
   const byField = options.values.has("f");
   const ranges = rangesOf(lists[0], byField ? "fields" : "byte/character positions");
   const isWanted = (index: number): boolean => isIn(ranges, index) !== flags.has("complement");
   const delimiter = lastValue(options, "d") ?? "\t";
-  if (delimiter.length > 1) throw usageError("the delimiter must be a single character");
+  if (delimiter.length > 1) throw helpError("cut", "the delimiter must be a single character");
   if (!byField && options.values.has("d"))
-    throw usageError("an input delimiter may be specified only when operating on fields");
+    throw helpError("cut", "an input delimiter may be specified only when operating on fields");
   const between = lastValue(options, "output-delimiter");
   const fields = (line: string): string[] => {
     if (!line.includes(delimiter || "\0")) return flags.has("s") ? [] : [line];

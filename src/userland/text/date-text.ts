@@ -1,12 +1,11 @@
 /** Formats times like strftime(3), for date(1), awk and printf. */
 import { SEC } from "../../engine/sim/sim.ts";
-import { daysFromCivil, EPOCH_SECONDS, formatCtime, wallTimeAt } from "../../engine/sim/wall-clock.ts";
+import { daysFromCivil, EPOCH_SECONDS, formatCtime, two, wallTimeAt } from "../../engine/sim/wall-clock.ts";
 
 export const WEEKDAYS = "Sunday Monday Tuesday Wednesday Thursday Friday Saturday".split(" ");
 export const MONTHS =
   "January February March April May June July August September October November December".split(" ");
 
-const two = (n: number): string => String(n).padStart(2, "0");
 const blank = (n: number): string => String(n).padStart(2);
 
 /** Returns the ISO 8601 year and week. A week belongs to the year that contains its Thursday. */

@@ -1,6 +1,8 @@
 /** dd of coreutils 9.1. */
+
 import { UsageError } from "../../util/errors.ts";
 import { bytewise, joinedText } from "../../util/utf8.ts";
+import { helpError } from "../command/options.ts";
 import { output, type Utility, writeError } from "./utility.ts";
 
 const UNITS: Record<string, number> = {
@@ -26,7 +28,7 @@ export const dd: Utility = (argv, context) => {
   const operands = new Map(argv.map((word) => [word.replace(/=.*/s, ""), word.replace(/^[^=]*=?/s, "")]));
   for (const key of operands.keys())
     if (!["if", "of", "bs", "ibs", "obs", "count", "skip", "status", "conv", "iflag", "oflag"].includes(key))
-      throw new UsageError(`dd: unrecognized operand ‘${key}’\nTry 'dd --help' for more information.`, 1);
+      throw helpError("dd", `unrecognized operand ‘${key}’`);
   const block = size(operands.get("bs") ?? operands.get("ibs") ?? "512");
   const from = size(operands.get("skip") ?? "0") * block;
   const source = bytewise(operands.has("if") ? context.read(operands.get("if")!) : context.stdin);

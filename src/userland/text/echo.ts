@@ -1,6 +1,8 @@
 /** Utilities that generate text from their arguments: echo, seq and yes. */
+
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { CountError } from "../command/limits.ts";
+import { helpError } from "../command/options.ts";
 import { formatOnce, unescapeText, untilStop } from "./printf.ts";
 import { getopt, lastValue, output, type Utility } from "./utility.ts";
 
@@ -28,10 +30,7 @@ export const MAX_NUMBERS = 1_000_000;
 const decimals = (word: string): number => /\.(\d+)$/.exec(word)?.[1].length ?? 0;
 
 const badNumber = (word: string): UsageError =>
-  new UsageError(
-    `seq: invalid floating point argument: ‘${word}’\nTry 'seq --help' for more information.`,
-    1,
-  );
+  helpError("seq", `invalid floating point argument: ‘${word}’`);
 
 export const seq: Utility = (argv) => {
   // A negative number is not an option.
@@ -43,8 +42,7 @@ export const seq: Utility = (argv) => {
     "--format": "f",
   });
   const words = from < 0 ? [] : argv.slice(from);
-  if (words.length === 0)
-    throw new UsageError("seq: missing operand\nTry 'seq --help' for more information.", 1);
+  if (words.length === 0) throw helpError("seq", "missing operand");
   const bad = words.find((word) => !/\S$/.test(word) || Number.isNaN(Number(word)));
   if (bad !== undefined) throw badNumber(bad);
   const first = words.length > 1 ? words[0] : "1";

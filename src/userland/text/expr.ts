@@ -1,5 +1,7 @@
 /** expr of coreutils 9.1. */
+
 import { UsageError } from "../../util/errors.ts";
+import { helpError } from "../command/options.ts";
 import { PosixRegExp } from "./posix-regexp.ts";
 import { posixRegex } from "./regex.ts";
 import { output, type Utility } from "./utility.ts";
@@ -133,8 +135,7 @@ function matched(text: string, pattern: string): string {
 }
 
 export const expr: Utility = (argv) => {
-  if (argv.length === 0)
-    throw new UsageError("expr: missing operand\nTry 'expr --help' for more information.", 2);
+  if (argv.length === 0) throw helpError("expr", "missing operand", 2);
   const value = new Expr(argv).whole();
   return output(`${value}\n`, isNull(value) ? 1 : 0);
 };

@@ -1,17 +1,19 @@
 /** join of coreutils 9.1: joins the lines of two sorted files on a common field. */
-import { NotModelledError, UsageError } from "../../util/errors.ts";
+
+import { NotModelledError } from "../../util/errors.ts";
+import { helpError } from "../command/options.ts";
 import { getopt, joinLines, lastValue, linesOf, output, type Utility, wholeText } from "./utility.ts";
 
 type Row = readonly string[];
-
-const usageError = (what: string): UsageError =>
-  new UsageError(`join: ${what}\nTry 'join --help' for more information.`, 1);
 
 export const join: Utility = (argv, context) => {
   const options = getopt("join", argv, "iz", "t12avejo", { "--ignore-case": "i" });
   const { operands, values, flags } = options;
   if (operands.length < 2)
-    throw usageError(operands.length === 0 ? "missing operand" : `missing operand after ‘${operands[0]}’`);
+    throw helpError(
+      "join",
+      operands.length === 0 ? "missing operand" : `missing operand after ‘${operands[0]}’`,
+    );
   const separator = lastValue(options, "t");
   const empty = lastValue(options, "e") ?? "";
   const both = lastValue(options, "j") ?? 1;

@@ -1,5 +1,5 @@
 /** basename and dirname of coreutils 9.1. */
-import { UsageError } from "../../util/errors.ts";
+import { helpError } from "../command/options.ts";
 import { getopt, lastValue, output, type Utility } from "./utility.ts";
 
 export const basename: Utility = (argv) => {
@@ -7,11 +7,7 @@ export const basename: Utility = (argv) => {
   const { flags, operands } = options;
   const suffix = lastValue(options, "s");
   const isList = flags.has("a") || suffix !== undefined;
-  if (!isList && operands.length > 2)
-    throw new UsageError(
-      `basename: extra operand ‘${operands[2]}’\nTry 'basename --help' for more information.`,
-      1,
-    );
+  if (!isList && operands.length > 2) throw helpError("basename", `extra operand ‘${operands[2]}’`);
   const [names, end] = isList ? [operands, suffix] : [operands.slice(0, 1), operands[1]];
   const last = (name: string): string => {
     const plain = name.replace(/(?!^)\/+$/, "").replace(/^.*\/(?=.)/s, "");

@@ -1,7 +1,9 @@
 /** tr of coreutils 9.1, implemented as a byte translation table. */
+
 import { CONTROL_ESCAPES } from "../../util/control-escapes.ts";
 import { UsageError } from "../../util/errors.ts";
 import { byteText, utf8Encode } from "../../util/utf8.ts";
+import { helpError } from "../command/options.ts";
 import { getopt, output, type Utility } from "./utility.ts";
 
 /** Further repeats of `[c*N]` would matter only if both sets were this long. */
@@ -25,7 +27,6 @@ const CLASSES: Readonly<Record<string, readonly number[]>> = {
 };
 
 const trError = (what: string): UsageError => new UsageError(`tr: ${what}`, 1);
-const usageError = (what: string): UsageError => trError(`${what}\nTry 'tr --help' for more information.`);
 
 /** Matches a class, `[=c=]`, `[c*n]`, a range or a single character. */
 const ITEM =
@@ -88,19 +89,19 @@ function checkOperands(operands: readonly string[], deletes: boolean, squeezes: 
   const [first, second] = operands;
   const max = deletes && !squeezes ? 1 : 2;
   const min = deletes === squeezes ? 2 : 1;
-  if (first === undefined) throw usageError("missing operand");
+  if (first === undefined) throw helpError("tr", "missing operand");
   if (operands.length < min) {
     const why = deletes
       ? "Two strings must be given when both deleting and squeezing repeats."
       : "Two strings must be given when translating.";
-    throw usageError(`missing operand after ‘${first}’\n${why}`);
+    throw helpError("tr", `missing operand after ‘${first}’\n${why}`);
   }
   if (operands.length <= max) return;
   const why =
     max === 1 && operands.length === 2
       ? "\nOnly one string may be given when deleting without squeezing repeats."
       : "";
-  throw usageError(`extra operand ‘${max === 1 ? second : operands[2]}’${why}`);
+  throw helpError("tr", `extra operand ‘${max === 1 ? second : operands[2]}’${why}`);
 }
 
 /** Builds the translation table. It is the identity if there is no second set. */

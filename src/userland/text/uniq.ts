@@ -1,5 +1,5 @@
 /** uniq of coreutils 9.1. */
-import { UsageError } from "../../util/errors.ts";
+import { helpError } from "../command/options.ts";
 import { countOf } from "./head-tail.ts";
 import { getopt, lastValue, output, recordsOf, textsOf, type Utility } from "./utility.ts";
 
@@ -18,8 +18,7 @@ export const uniq: Utility = (argv, context) => {
   });
   const { flags, operands } = options;
   const [from, to, other] = operands;
-  if (other !== undefined)
-    throw new UsageError(`uniq: extra operand ‘${other}’\nTry 'uniq --help' for more information.`, 1);
+  if (other !== undefined) throw helpError("uniq", `extra operand ‘${other}’`);
   const { texts, errors } = textsOf("uniq", from === undefined ? [] : [from], context);
   if (errors !== "") return output("", 1, errors);
   const [fields, skipped, width] = ["f", "s", "w"].map((letter) => lastValue(options, letter));

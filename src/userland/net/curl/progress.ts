@@ -1,7 +1,9 @@
 /**
  * curl's progress meter, shown unless the body goes to a terminal (lib/progress.c, tool_cb_prg.c of 7.88.1).
  */
+
 import { SEC } from "../../../engine/sim/sim.ts";
+import { two } from "../../../engine/sim/wall-clock.ts";
 
 /** The default table, the `-#` bar, or no meter. */
 export type ProgressKind = "table" | "bar" | "none";
@@ -36,7 +38,6 @@ function amount(bytes: number): string {
 /** Formats a duration in eight characters (time2str). */
 function clock(seconds: number): string {
   if (seconds <= 0) return "--:--:--";
-  const two = (value: number): string => String(value).padStart(2, "0");
   const hours = Math.floor(seconds / 3600);
   return `${String(hours).padStart(2)}:${two(Math.floor(seconds / 60) % 60)}:${two(seconds % 60)}`;
 }

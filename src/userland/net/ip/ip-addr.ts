@@ -16,7 +16,7 @@ import { prefixToMask } from "../../../engine/wire/address.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
-import { deviceNamed, InetReader, isCommand, parseNumberArg, spelledOut } from "./args.ts";
+import { deviceNamed, garbage, InetReader, isCommand, parseNumberArg, spelledOut } from "./args.ts";
 import { withNetnsNames } from "./ip-netns.ts";
 import { flushOutput, type IpOptions, ipOutput } from "./ip-options.ts";
 import {
@@ -259,7 +259,7 @@ function parseRequest(reader: InetReader): { dev: string; spec: AddressSpec; any
     else {
       const text = arg === "local" ? reader.next() : arg;
       const { addr, prefixLen } = prefix(reader, text);
-      if (seen) throw new UsageError(`Error: either "local" is duplicate, or "${arg}" is a garbage.`, 255);
+      if (seen) throw garbage("local", arg);
       seen = true;
       anyLength = spec.peer === undefined && reader.family === 4 && !text.includes("/");
       spec.local = addr;

@@ -24,6 +24,7 @@ import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts"
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
 import {
   deviceNamed,
+  garbage,
   InetReader,
   invarg,
   isCommand,
@@ -261,9 +262,7 @@ export function parseRoute(
   while (!reader.done) {
     const arg = spelledOut(reader.next(), ROUTE_KEYWORDS);
     if (parseRouteOption(spec, arg, reader, ns, tables)) continue;
-    if (hasDestination && arg !== "to") {
-      throw new UsageError(`Error: either "to" is duplicate, or "${arg}" is a garbage.`, 255);
-    }
+    if (hasDestination && arg !== "to") throw garbage("to", arg);
     hasDestination = parseDestination(spec, reader, arg === "to" ? reader.next() : arg);
   }
   if (!hasDestination && argv.length === 0) throw new UsageError(ROUTE_USAGE, 255);

@@ -20,10 +20,10 @@ import type { Cidr } from "../../../engine/wire/address.ts";
 import { type IpFamily, ipInPrefix } from "../../../engine/wire/ip-address.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { fnmatch } from "../../../util/fnmatch.ts";
-import { InetReader, invarg, isCommand, SCOPES } from "./args.ts";
+import { garbage, InetReader, invarg, isCommand, SCOPES } from "./args.ts";
 import { parseGroup } from "./link-args.ts";
 
-export class LinkFilter {
+class LinkFilter {
   family: IpFamily | 0 = 0;
   dev: NetDevice | null = null;
   up: boolean = false;
@@ -87,8 +87,7 @@ export function parseLinkFilter(argv: readonly string[], ns: NetNs, family: IpFa
     const arg = reader.next();
     if (parseFilterOption(arg, reader, filter, ns)) continue;
     const name = arg === "dev" ? reader.next() : arg;
-    if (dev !== null)
-      throw new UsageError(`Error: either "dev" is duplicate, or "${name}" is a garbage.`, 255);
+    if (dev !== null) throw garbage("dev", name);
     dev = name;
   }
   if (dev === null) return filter;

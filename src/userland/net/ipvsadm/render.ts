@@ -4,6 +4,7 @@
 
 import type { ConnInfo, DestInfo, Forward, ServiceInfo } from "../../../engine/ctl/ipvs.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
+import { two } from "../../../engine/sim/wall-clock.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import { type IpAddr, ip6Word, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP } from "../../../engine/wire/ipv4.ts";
@@ -43,7 +44,7 @@ export function renderConns(
   ];
   for (const conn of conns) {
     const seconds = Math.floor(conn.expiresNs / SEC);
-    const expire = `${pad2(Math.floor(seconds / 60))}:${pad2(seconds % 60)}`;
+    const expire = `${two(Math.floor(seconds / 60))}:${two(seconds % 60)}`;
     const protocol = conn.protocol === 0 ? "IP" : conn.protocol === IPPROTO_TCP ? "TCP" : "UDP";
     const source = endpoint(conn.caddr, conn.cport, conn.protocol).padEnd(18);
     const virtual = endpoint(conn.vaddr, conn.vport, conn.protocol).padEnd(18);
@@ -185,8 +186,4 @@ export function byAddress(a: DestInfo, b: DestInfo): number {
 function difference(a: IpAddr, b: IpAddr): number {
   if (!isIp6(a)) return (a - b) | 0;
   return [0, 1, 2, 3].map((i) => (ip6Word(a, i) - ip6Word(b, i)) | 0).find(Boolean) ?? 0;
-}
-
-function pad2(value: number): string {
-  return String(value).padStart(2, "0");
 }

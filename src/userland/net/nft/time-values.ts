@@ -2,7 +2,7 @@
  * Parses and formats nft(8) times and tc class IDs: `1h30m`, `"17:00"`, `"2019-06-21 17:00:00"`, `1:10`
  * (src/datatype.c, src/meta.c).
  */
-import { daysFromCivil, formatDateTime, wallTimeOf } from "../../../engine/sim/wall-clock.ts";
+import { daysFromCivil, formatDateTime, two, wallTimeOf } from "../../../engine/sim/wall-clock.ts";
 import { type Cursor, NftTextError, type Token } from "./tokens.ts";
 
 /** `root`, `none`, `1:10` */
@@ -19,8 +19,6 @@ export function classText(value: number): string {
   if (value === 0) return "none";
   return `${(value >>> 16).toString(16)}:${(value & 0xffff).toString(16)}`;
 }
-
-const two = (value: number): string => String(value).padStart(2, "0");
 
 /** Parses `17:00` or `17:00:01` as seconds since midnight. */
 export function readHour(token: Token): number {

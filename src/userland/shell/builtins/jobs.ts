@@ -7,7 +7,7 @@ import { TIME_UNITS } from "../../../engine/sim/time-units.ts";
 import { type Coroutine, type Process, sleep } from "../../../host/process.ts";
 import { parseSignal, SIGNALS } from "../../../host/signals.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
-import { readOptions, type Syntax, tryHelp } from "../../command/options.ts";
+import { helpError, readOptions, type Syntax, tryHelp } from "../../command/options.ts";
 import { getopt } from "../../text/utility.ts";
 import { execProgram } from "../programs/wrappers.ts";
 import { during } from "../runtime/activity.ts";
@@ -22,17 +22,12 @@ import { sleepers } from "../runtime/upcoming.ts";
 function duration(name: string, text: string, status: number): number {
   if (/^inf(inity)?$/i.test(text)) return Number.POSITIVE_INFINITY;
   const found = /^(\d+\.?\d*|\.\d+)(ms|[smhd])?$/.exec(text);
-  if (found === null)
-    throw new UsageError(
-      `${name}: invalid time interval ‘${text}’\nTry '${name} --help' for more information.`,
-      status,
-    );
+  if (found === null) throw helpError(name, `invalid time interval ‘${text}’`, status);
   return Math.round(Number(found[1]) * TIME_UNITS[found[2] ?? "s"]);
 }
 
 const sleepCommand: Builtin = ({ process, state }, argv) => {
-  if (argv.length === 0)
-    throw new UsageError("sleep: missing operand\nTry 'sleep --help' for more information.", 1);
+  if (argv.length === 0) throw helpError("sleep", "missing operand");
   let total = 0;
   for (const word of argv) total += duration("sleep", word, 1);
   const activity = { kind: "sleep", passage: state.position.command, durationNs: total } as const;
@@ -181,11 +176,7 @@ const jobs = syncBuiltin((shell, argv, io) => {
 
 function timeoutSignal(text: string): number {
   const number = parseSignal(text);
-  if (number === null)
-    throw new UsageError(
-      `timeout: ‘${text}’: invalid signal\nTry 'timeout --help' for more information.`,
-      125,
-    );
+  if (number === null) throw helpError("timeout", `‘${text}’: invalid signal`, 125);
   return number;
 }
 
@@ -207,7 +198,7 @@ const timeout: Builtin = function* (shell, argv, io) {
   const given = new Map(options.map(({ option, value }) => [option, value]));
   const signal = timeoutSignal(given.get("s") ?? "TERM");
   const killAfter = given.get("k");
-  if (words.length < 2) throw new UsageError("Try 'timeout --help' for more information.", 125);
+  if (words.length < 2) throw new UsageError(tryHelp("timeout"), 125);
   const limit = duration("timeout", words.shift()!, 125);
   const child = shell.spawn("timeout", shell.context.ns, shell.state.fork(), (inner) =>
     execProgram(inner, "timeout", words, io),

@@ -1,7 +1,7 @@
 /** chmod of coreutils 9.1, with octal modes and symbolic modes such as `u+x,go-w`. */
 
 import { hasNoMode, ownerOf } from "../../../host/fs/file-owners.ts";
-import { UsageError } from "../../../util/errors.ts";
+import { helpError } from "../../command/options.ts";
 import { getopt } from "../../text/utility.ts";
 import { syncBuiltin } from "../runtime/builtin.ts";
 import type { RunningShell } from "../runtime/context.ts";
@@ -77,12 +77,8 @@ export const chmod = syncBuiltin((shell, argv, io) => {
   );
   const [mode, ...paths] = removal === undefined ? operands : [removal, ...operands];
   if (mode === undefined || paths.length === 0)
-    throw new UsageError(
-      `chmod: missing operand${mode === undefined ? "" : ` after ‘${mode}’`}\nTry 'chmod --help' for more information.`,
-      1,
-    );
-  if (applyMode(mode, 0, false, 0) === null)
-    throw new UsageError(`chmod: invalid mode: ‘${mode}’\nTry 'chmod --help' for more information.`, 1);
+    throw helpError("chmod", `missing operand${mode === undefined ? "" : ` after ‘${mode}’`}`);
+  if (applyMode(mode, 0, false, 0) === null) throw helpError("chmod", `invalid mode: ‘${mode}’`);
   const isRecursive = flags.has("R");
   let status = 0;
   for (const path of paths.flatMap((one) => (isRecursive ? walk(shell, one) : [one]))) {

@@ -3,6 +3,7 @@
 import { DEFAULT_OWNER, ownerOf } from "../../../host/fs/file-owners.ts";
 import { canonicalPath } from "../../../host/fs/paths.ts";
 import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { helpError } from "../../command/options.ts";
 import { getopt, lastValue, type Options } from "../../text/utility.ts";
 import { type Builtin, syncBuiltin } from "../runtime/builtin.ts";
 import type { RunningShell } from "../runtime/context.ts";
@@ -53,13 +54,11 @@ function parse(command: "cp" | "mv", argv: readonly string[], shell: RunningShel
   const isMove = command === "mv";
   const options = getopt(command, argv, isMove ? "finuvT" : "afiprRnuvTdLPHx", "t", LONG);
   const from = [...options.operands];
-  const usageError = (what: string): UsageError =>
-    new UsageError(`${command}: ${what}\nTry '${command} --help' for more information.`, 1);
-  if (from.length === 0) throw usageError("missing file operand");
+  if (from.length === 0) throw helpError(command, "missing file operand");
   const dir = lastValue(options, "t");
   const [only] = from;
   const to = dir ?? (from.length > 1 ? from.pop()! : undefined);
-  if (to === undefined) throw usageError(`missing destination file operand after '${only}'`);
+  if (to === undefined) throw helpError(command, `missing destination file operand after '${only}'`);
   const isDirectory = shell.fileView.kind(to) === "directory";
   if (from.length > 1 && !isDirectory) {
     const why = shell.fileView.kind(to) === null ? ": No such file or directory" : " is not a directory";

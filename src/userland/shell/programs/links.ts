@@ -1,7 +1,8 @@
 /** Link commands: ln, readlink and realpath (coreutils 9.1), and bind mounts of network namespaces. */
 
 import { absolutePath, canonicalPath } from "../../../host/fs/paths.ts";
-import { NotModelledError, UsageError } from "../../../util/errors.ts";
+import { NotModelledError } from "../../../util/errors.ts";
+import { helpError } from "../../command/options.ts";
 import { namespaceOfFile } from "../../net/netns-files.ts";
 import { getopt } from "../../text/utility.ts";
 import { attempt, type Builtin, syncBuiltin } from "../runtime/builtin.ts";
@@ -28,8 +29,7 @@ const ln = syncBuiltin((shell, argv, io) => {
   );
   if (unsupported !== undefined) throw new NotModelledError(`ln ${unsupported}`);
   const [target, given] = argv.filter((word) => !isOption(word));
-  if (target === undefined)
-    throw new UsageError("ln: missing file operand\nTry 'ln --help' for more information.", 1);
+  if (target === undefined) throw helpError("ln", "missing file operand");
   const symbolic = letters.includes("s") || argv.includes("--symbolic");
   const kind = symbolic ? "symbolic link" : "hard link";
   const { files } = shell.context;

@@ -4,7 +4,7 @@
  */
 
 import { MS, SEC } from "../../../engine/sim/sim.ts";
-import { formatCtime, MONTHS, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
+import { formatCtime, MONTHS, two, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { userName } from "../../../host/fs/accounts.ts";
 import { sleep } from "../../../host/process.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
@@ -14,7 +14,6 @@ import { isBusybox, type RunningShell } from "../runtime/context.ts";
 import { type ProcessRow, processRows } from "../runtime/process-rows.ts";
 import type { Io } from "../runtime/streams.ts";
 
-const two = (n: number): string => String(n).padStart(2, "0");
 const seconds = (ns: number): number => Math.floor(ns / SEC);
 const clock = (total: number): string =>
   `${two(Math.floor(total / 3600))}:${two(Math.floor(total / 60) % 60)}:${two(total % 60)}`;

@@ -3,7 +3,8 @@
 import { SEC } from "../../../engine/sim/sim.ts";
 import { EPOCH_SECONDS, formatRfc3339, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { formatMode, nameOfId, ownerOf } from "../../../host/fs/file-owners.ts";
-import { NotModelledError, UsageError } from "../../../util/errors.ts";
+import { NotModelledError } from "../../../util/errors.ts";
+import { helpError } from "../../command/options.ts";
 import { syncBuiltin } from "../runtime/builtin.ts";
 import { inodeAt, typeAt } from "../runtime/file-types.ts";
 
@@ -27,8 +28,7 @@ export const stat = syncBuiltin((shell, argv, io) => {
     else if (!word.startsWith("-")) paths.push(word);
     else if (word !== "-L" && word !== "--dereference") throw new NotModelledError(`stat ${word}`);
   }
-  if (paths.length === 0)
-    throw new UsageError("stat: missing operand\nTry 'stat --help' for more information.", 1);
+  if (paths.length === 0) throw helpError("stat", "missing operand");
   if (format === null) throw new NotModelledError("stat without -c");
   let status = 0;
   for (const path of paths) {

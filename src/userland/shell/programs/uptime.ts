@@ -1,10 +1,8 @@
 /** uptime of procps 4.0.2. */
-import { formatClock, formatDateTime, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
+import { formatClock, formatDateTime, two, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { uptimeNs } from "../../procfs/kernel-files.ts";
 import { syncBuiltin } from "../runtime/builtin.ts";
-
-const two = (n: number): string => String(n).padStart(2, "0");
 
 /** Formats `3 days, 2 hours, 1 minute`, omitting zero parts. */
 function prettyTime(seconds: number): string {

@@ -3,8 +3,7 @@
  * (util-linux 2.38). They cannot run shell functions or shell-only builtins.
  */
 import type { Coroutine } from "../../../host/process.ts";
-import { UsageError } from "../../../util/errors.ts";
-import { readOptions, type Syntax, tryHelp } from "../../command/options.ts";
+import { helpError, readOptions, type Syntax, tryHelp } from "../../command/options.ts";
 import type { Builtin } from "../runtime/builtin.ts";
 import type { RunningShell } from "../runtime/context.ts";
 import type { Io } from "../runtime/streams.ts";
@@ -92,7 +91,7 @@ function wrapperLine(
     usage: tryHelp(name),
   });
   const fail = (message: string): never => {
-    throw new UsageError(`${name}: ${message}\n${tryHelp(name)}`, status);
+    throw helpError(name, message, status);
   };
   return { options, operands, fail };
 }

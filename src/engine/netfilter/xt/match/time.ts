@@ -2,7 +2,7 @@
 
 import { leadingNumber } from "../../../libxtables/names.ts";
 import { parameterProblem } from "../../../libxtables/options.ts";
-import { daysFromCivil, unixSeconds, wallTimeOf } from "../../../sim/wall-clock.ts";
+import { daysFromCivil, two, unixSeconds, wallTimeOf } from "../../../sim/wall-clock.ts";
 import { matchIf, type XtMatch } from "../extension.ts";
 
 export interface TimeMatch {
@@ -108,8 +108,6 @@ function matches(spec: TimeMatch, now: number): boolean {
   if ((spec.weekDays & (1 << (((day + 3) % 7) + 1))) === 0) return false;
   return spec.monthDays === ALL_MONTH_DAYS || (spec.monthDays & (1 << wallTimeOf(stamp).day)) !== 0;
 }
-
-const two = (value: number): string => String(value).padStart(2, "0");
 
 function clockText(seconds: number): string {
   return `${two(Math.floor(seconds / 3600))}:${two(Math.floor(seconds / 60) % 60)}:${two(seconds % 60)}`;

@@ -1,6 +1,6 @@
 /** Selects and excludes archive members by name, and formats them for a verbose listing. */
 
-import { wallTimeOf } from "../../../../engine/sim/wall-clock.ts";
+import { two, wallTimeOf } from "../../../../engine/sim/wall-clock.ts";
 import { formatMode } from "../../../../host/fs/file-owners.ts";
 import { patternMatches } from "../../../text/pattern.ts";
 import type { Entry } from "../../../text/tar-archive.ts";
@@ -26,7 +26,6 @@ export function isExcluded(name: string, patterns: readonly string[]): boolean {
 const TYPES = { file: "-", directory: "d", link: "l" } as const;
 /** Combined width of owner, group and size (ugswidth). */
 const OWNER_AND_SIZE = 19;
-const two = (value: number): string => String(value).padStart(2, "0");
 
 /** `-rw-r--r-- root/root      123 2026-11-21 04:00 etc/motd` */
 export function listLine({ name, kind, mode, user, group, data, seconds, target }: Entry): string {
