@@ -22,19 +22,15 @@ function* runPhases(tool: Tool, argv: readonly string[], context: ToolContext): 
     const result = typeof started === "object" && "next" in started ? yield* started : started;
     return typeof result === "string" ? { stdout: result, stderr: "", status: 0 } : result;
   } catch (error) {
-    const isExpected = error instanceof SysError || error instanceof UsageError;
-    if (!isExpected) throw error;
-    const output = tool.failure?.(error, args) ?? defaultFailure(tool.name, error);
-    return error instanceof UsageError ? { ...output, usageError: error.message } : output;
+    if (error instanceof SysError) return tool.failure?.(error, args) ?? defaultFailure(tool.name, error);
+    if (!(error instanceof UsageError)) throw error;
+    return { ...(tool.usageFailure?.(error, args) ?? usageOutput(error)), usageError: error.message };
   }
 }
 
-function defaultFailure(name: string, error: SysError | UsageError): ToolOutput {
-  if (error instanceof SysError) {
-    const what = error instanceof PathError ? `${error.detail}: ` : "";
-    return { stdout: "", stderr: `${name}: ${what}${strerror(error.code)}\n`, status: 1 };
-  }
-  return usageOutput(error);
+function defaultFailure(name: string, error: SysError): ToolOutput {
+  const what = error instanceof PathError ? `${error.detail}: ` : "";
+  return { stdout: "", stderr: `${name}: ${what}${strerror(error.code)}\n`, status: 1 };
 }
 
 /** Returns the output for a usage error. */

@@ -13,6 +13,7 @@ import type { FileSystem, Files } from "../../host/fs/file-system.ts";
 import type { Machine } from "../../host/machine.ts";
 import type { PidNs } from "../../host/pid-ns.ts";
 import type { Coroutine, Process } from "../../host/process.ts";
+import type { SysError, UsageError } from "../../util/errors.ts";
 import type { Launcher } from "./launcher.ts";
 import type { Buffering } from "./stdio.ts";
 
@@ -130,8 +131,10 @@ export interface Tool<Args = unknown, Result extends ToolOutput | string = ToolO
   parse(argv: readonly string[], context: ToolContext): Args;
   /** Runs the command and throws SysError on failure. Returns a coroutine if it consumes virtual time. */
   run(args: Args, context: ToolContext): Result | Coroutine<Result>;
-  /** Formats an error as the real command does. The default is `NAME: strerror`. */
-  failure?(error: Error, args: Args | null): ToolOutput | null;
+  /** Formats a system error as the real command does. The default, and that for null, is `NAME: strerror`. */
+  failure?(error: SysError, args: Args | null): ToolOutput | null;
+  /** Formats a usage error that is more than its message. */
+  usageFailure?(error: UsageError, args: Args | null): ToolOutput | null;
 }
 
 /** Returns the host name that a command sees: its container's, or its machine's. */

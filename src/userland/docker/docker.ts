@@ -81,7 +81,7 @@ export const dockerTool: Tool<DockerArgs, ToolOutput> = {
     return isNewer(tool) ? { ...result, stderr: toDocker28Stderr(result.stderr) } : result;
   },
 
-  failure: (error) => (error instanceof HelpRequested ? ok(error.message) : null),
+  usageFailure: (error) => (error instanceof HelpRequested ? ok(error.message) : null),
 };
 
 function* runCommand({ command, flags }: DockerArgs, tool: ToolContext): Coroutine<ToolOutput> {

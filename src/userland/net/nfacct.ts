@@ -3,7 +3,7 @@
 import { nfacctAdd, nfacctDelete, nfacctFlush, nfacctObjects } from "../../engine/ctl/nfacct.ts";
 import { parseNumber } from "../../engine/libxtables/names.ts";
 import type { AccountingObject, Quota } from "../../engine/netfilter/accounting.ts";
-import { NotModelledError, SysError, strerror, UsageError } from "../../util/errors.ts";
+import { NotModelledError, strerror, UsageError } from "../../util/errors.ts";
 import type { Tool, ToolContext } from "../command/tool.ts";
 import { formatUsage } from "./usage.ts";
 
@@ -83,8 +83,5 @@ export const nfacct: Tool<readonly string[], string> = {
     return argv;
   },
   run: perform,
-  failure: (error) =>
-    error instanceof SysError
-      ? { stdout: "", stderr: `${VERSION}: error: ${strerror(error.code)}\n`, status: 1 }
-      : null,
+  failure: ({ code }) => ({ stdout: "", stderr: `${VERSION}: error: ${strerror(code)}\n`, status: 1 }),
 };

@@ -67,8 +67,8 @@ export const nsenter: Tool<NsenterArgs, ToolOutput> = {
   name: "nsenter",
   parse,
   run,
-  failure(error, args): ToolOutput | null {
-    if (!(error instanceof SysError) || args?.path == null) return null;
+  failure(_error, args): ToolOutput | null {
+    if (args?.path == null) return null;
     return {
       stdout: "",
       stderr: `nsenter: cannot open ${args.path}: No such file or directory\n`,

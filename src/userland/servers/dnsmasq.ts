@@ -32,7 +32,7 @@ import { Ip6Error, KEY_HINT, rejectIp6 } from "../../host/ipv6.ts";
 import { servedDatagram } from "../../host/observer.ts";
 import type { Coroutine, Process } from "../../host/process.ts";
 import { closeSocket, listenTcp, openUdp, recvUdp, sendTcp } from "../../host/socket.ts";
-import { NotModelledError, SysError, strerror, UsageError } from "../../util/errors.ts";
+import { NotModelledError, strerror, UsageError } from "../../util/errors.ts";
 import { readOptions } from "../command/options.ts";
 import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
 import { CHILD_LIFETIME_NS, Forwarder, reply } from "./dnsmasq-forwarder.ts";
@@ -259,7 +259,6 @@ export const dnsmasq: Tool<DnsmasqArgs, ToolOutput> = {
   parse,
   run,
   failure(error, args): ToolOutput | null {
-    if (!(error instanceof SysError)) return null;
     const why = `failed to create listening socket for port ${args?.port}: ${strerror(error.code)}`;
     return { stdout: "", stderr: `\ndnsmasq: ${why}\n`, status: 2 };
   },

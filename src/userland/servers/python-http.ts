@@ -12,7 +12,7 @@ import { formatHead, type Header, MEDIA_TYPES } from "../../host/http/http-messa
 import { type HttpHandler, serveHttp } from "../../host/http/http-server.ts";
 import { type Coroutine, untilInterrupted, yieldCpu } from "../../host/process.ts";
 import { listenTcp } from "../../host/socket.ts";
-import { NotModelledError, SysError, strerror, UsageError } from "../../util/errors.ts";
+import { NotModelledError, strerror, UsageError } from "../../util/errors.ts";
 import { byteCharacter, joinedText } from "../../util/utf8.ts";
 import { readOptions } from "../command/options.ts";
 import type { Tool, ToolContext } from "../command/tool.ts";
@@ -146,8 +146,5 @@ export const pythonHttpServer: Tool<ServerArgs, string> = {
   name: "python3",
   parse,
   run,
-  failure: (error) =>
-    error instanceof SysError
-      ? { stdout: "", stderr: `OSError: ${strerror(error.code)}\n`, status: 1 }
-      : null,
+  failure: ({ code }) => ({ stdout: "", stderr: `OSError: ${strerror(code)}\n`, status: 1 }),
 };

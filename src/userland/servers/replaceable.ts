@@ -1,7 +1,7 @@
 /** Lets the platform run a real proxy in place of its model. Nothing in a lab can request that. */
 import type { Sim } from "../../engine/sim/sim.ts";
 import type { Coroutine } from "../../host/process.ts";
-import { NotModelledError } from "../../util/errors.ts";
+import { NotModelledError, type SysError } from "../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
 
 /** Returns a routine that gives the exit status, or null if the model must run. */
@@ -25,7 +25,7 @@ export const realRemedy = (name: string): string =>
 
 interface Model<Args> extends Pick<Tool<Args>, "name" | "parse"> {
   run(args: Args, context: ToolContext): Coroutine<ToolOutput>;
-  failure?(error: Error): ToolOutput | null;
+  failure?(error: SysError): ToolOutput;
 }
 
 export function replaceable<Args>(model: Model<Args>): Tool<readonly string[], ToolOutput> {

@@ -7,7 +7,8 @@
 import { type AccountFiles, userName } from "../../host/fs/accounts.ts";
 import type { Coroutine } from "../../host/process.ts";
 import { whoami as server } from "../../host/whoami.ts";
-import { SysError, strerror, UsageError } from "../../util/errors.ts";
+import { strerror } from "../../util/errors.ts";
+import { helpError } from "../command/options.ts";
 import { hostnameIn, type Tool, type ToolOutput } from "../command/tool.ts";
 
 interface WhoamiArgs {
@@ -33,7 +34,7 @@ function parse(argv: readonly string[]): WhoamiArgs {
 function portOf(text: string): number {
   const port = Number(text);
   if (!Number.isInteger(port) || port < 1 || port > 65535)
-    throw new UsageError(`whoami: extra operand '${text}'\nTry 'whoami --help' for more information.`, 1);
+    throw helpError("whoami", `extra operand '${text}'`);
   return port;
 }
 
@@ -55,8 +56,5 @@ export const whoami: Tool<WhoamiArgs, ToolOutput> = {
       status: yield* server({ hostname: hostnameIn(context), ...args })(process),
     };
   },
-  failure(error): ToolOutput | null {
-    if (!(error instanceof SysError)) return null;
-    return { stdout: "", stderr: `bind: ${strerror(error.code)}\n`, status: 1 };
-  },
+  failure: ({ code }) => ({ stdout: "", stderr: `bind: ${strerror(code)}\n`, status: 1 }),
 };

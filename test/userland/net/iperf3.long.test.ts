@@ -32,6 +32,12 @@ test("-u sends MTU-sized datagrams at the requested rate without loss", () => {
   expect(lines[8]).toMatch(/Mbits\/sec {2}\d\.\d{3} ms {2}0\/172\d \(0%\) {2}receiver$/);
 });
 
+test("a name that does not resolve is an error of the command", () => {
+  expect(a("iperf3 -c nosuch; echo $?")).toBe(
+    "1\niperf3: error - unable to connect to server: Temporary failure in name resolution\n",
+  );
+});
+
 test("the sender's own link slows it down without loss", () => {
   expect(a("iperf3 -u -c 192.168.200.2 -t 1 -b 40M")).toMatch(
     / 1[89]\.\d Mbits\/sec .* 0\/\d+ \(0%\) {2}receiver/,

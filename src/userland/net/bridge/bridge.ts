@@ -5,7 +5,7 @@ import { FDB_FLAGS, type FdbDumpEntry, fdbDump } from "../../../engine/ctl/fdb.t
 import { SEC } from "../../../engine/sim/sim.ts";
 import { formatMac } from "../../../engine/wire/address.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
-import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { contextIn, type Tool, type ToolContext, type ToolOutput } from "../../command/tool.ts";
 import { invarg, isCommand } from "../ip/args.ts";
 import { namedNetns } from "../ip/ip-netns.ts";
@@ -43,8 +43,7 @@ export const bridge: Tool<BridgeArgs, ToolOutput> = {
     const result = RUNNERS[args.object](args, context);
     return args.json && args.pretty ? { ...result, stdout: prettyLines(result.stdout) } : result;
   },
-  failure: (error, args) =>
-    error instanceof SysError ? rtnetlinkFailure(error, isFdbGet(args) ? GET_FAILED : FAILED) : null,
+  failure: (error, args) => rtnetlinkFailure(error, isFdbGet(args) ? GET_FAILED : FAILED),
 };
 
 const FDB_USAGE = formatUsage("bridge fdb [COMMAND] [MAC] [dev DEV] [OPTION]...", {

@@ -4,7 +4,7 @@ import { IFF_BROADCAST, IFF_LOOPBACK, type NetDevice } from "../../../engine/cor
 import { addresses6Of, addressesOf } from "../../../engine/ctl/address.ts";
 import { formatIp4, formatMac, parseIp4, prefixToMask } from "../../../engine/wire/address.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
-import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, strerror, UsageError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
 import type { Tool, ToolContext } from "../../command/tool.ts";
 import { statsJson } from "../ip/link-stats.ts";
@@ -69,10 +69,7 @@ export const busyboxIfconfig: Tool<readonly string[]> = {
       );
     return shown.map(interfaceText).join("");
   },
-  failure: (error) =>
-    error instanceof SysError
-      ? { stdout: "", stderr: `ifconfig: SIOCSIFADDR: ${strerror(error.code)}\n`, status: 1 }
-      : null,
+  failure: ({ code }) => ({ stdout: "", stderr: `ifconfig: SIOCSIFADDR: ${strerror(code)}\n`, status: 1 }),
 };
 
 /** Reports usage errors as not modelled, because busybox words them differently from net-tools. */
@@ -96,7 +93,7 @@ export const busyboxRoute: Tool<RouteArgs> = {
     return "";
   },
   failure(error, args) {
-    if (!(error instanceof SysError) || args === null) return null;
+    if (args === null) return null;
     const call = args.kind === "del" ? "SIOCDELRT" : "SIOCADDRT";
     return { stdout: "", stderr: `route: ${call}: ${strerror(error.code)}\n`, status: 1 };
   },

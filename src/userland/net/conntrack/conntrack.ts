@@ -233,7 +233,7 @@ export const conntrack: Tool<ConntrackArgs, ToolOutput> = {
     return { stdout: text, stderr, status: needsMatch && entries.length === 0 ? 1 : 0 };
   },
   failure(error, args): ToolOutput | null {
-    const message = error instanceof SysError ? ERROR_MESSAGES[error.code] : undefined;
+    const message = ERROR_MESSAGES[error.code];
     if (message === undefined) return null;
     const line = `Operation failed: ${message}\n`;
     // With -U, both the failed request and the command print the error.

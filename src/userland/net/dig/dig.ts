@@ -4,7 +4,6 @@ import { MS, type Sim } from "../../../engine/sim/sim.ts";
 import { formatCtime, wallTime } from "../../../engine/sim/wall-clock.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import type { Coroutine } from "../../../host/process.ts";
-import { UsageError } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { type DigArgs, parseDig } from "./dig-args.ts";
 import { digBanner, digMessage } from "./dig-text.ts";
@@ -37,8 +36,4 @@ export const dig: Tool<DigArgs, ToolOutput> = {
   name: "dig",
   parse: (argv) => parseDig(argv),
   run: runDig,
-  failure(error): ToolOutput | null {
-    if (!(error instanceof UsageError)) return null;
-    return { stdout: "", stderr: `${error.message}\n`, status: error.status };
-  },
 };

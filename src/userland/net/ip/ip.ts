@@ -6,7 +6,7 @@ import type { Coroutine } from "../../../host/process.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
 import { usageOutput } from "../../command/run-tool.ts";
 import { contextIn, type Tool, type ToolContext, type ToolOutput } from "../../command/tool.ts";
-import { invarg } from "./args.ts";
+import { ArgReader, invarg } from "./args.ts";
 import { runBatch } from "./batch.ts";
 import { ipAddr } from "./ip-addr.ts";
 import { ipLink } from "./ip-link.ts";
@@ -88,31 +88,24 @@ function parse(argv: readonly string[], context: ToolContext): IpArgs {
   let version = false;
   let batch = "";
   let force = false;
-  let at = 0;
-  for (; at < argv.length && argv[at].startsWith("-"); at++) {
-    if (argv[at] === "--") {
-      at++;
-      break;
-    }
-    const arg = argv[at].startsWith("--") ? argv[at].slice(1) : argv[at];
-    if (arg === "-n" || abbreviates(arg, "-netns", 4)) {
-      if (at + 1 >= argv.length) throw new UsageError('Command line is not complete. Try option "help"', 255);
-      netns = argv[++at];
-    } else if (abbreviates(arg, "-family", 2)) {
-      if (at + 1 >= argv.length) throw new UsageError('Command line is not complete. Try option "help"', 255);
-      options.family = parseFamily(argv[++at]);
-    } else if (abbreviates(arg, "-batch", 2)) {
-      if (at + 1 >= argv.length) throw new UsageError('Command line is not complete. Try option "help"', 255);
-      batch = argv[++at];
-    } else if (abbreviates(arg, "-loops", 2) || abbreviates(arg, "-rcvbuf", 3)) at++;
+  const reader = new ArgReader(argv);
+  while (reader.peek().startsWith("-")) {
+    const typed = reader.next();
+    if (typed === "--") break;
+    const arg = typed.startsWith("--") ? typed.slice(1) : typed;
+    if (arg === "-n" || abbreviates(arg, "-netns", 4)) netns = reader.next();
+    else if (abbreviates(arg, "-family", 2)) options.family = parseFamily(reader.next());
+    else if (abbreviates(arg, "-batch", 2)) batch = reader.next();
+    else if (abbreviates(arg, "-loops", 2) || abbreviates(arg, "-rcvbuf", 3)) reader.at++;
     else if (abbreviates(arg, "-force", 3)) force = true;
     else if (abbreviates(arg, "-Version", 2)) version = true;
     else if (arg === "-echo") throw new NotModelledError("ip -echo");
     else if (!parseFlag(options, arg))
-      throw new UsageError(`Option "${argv[at]}" is unknown, try "ip -help".`, 255);
+      throw new UsageError(`Option "${typed}" is unknown, try "ip -help".`, 255);
   }
-  if (at >= argv.length && !version && batch === "") throw new NotModelledError("ip help");
-  return { options, object: argv[at] ?? "", argv: argv.slice(at + 1), netns, version, batch, force };
+  if (reader.done && !version && batch === "") throw new NotModelledError("ip help");
+  const [object = "", ...rest] = reader.rest();
+  return { options, object, argv: rest, netns, version, batch, force };
 }
 
 function parseFamily(name: string): IpOptions["family"] {
@@ -162,9 +155,8 @@ function run(args: IpArgs, context: ToolContext): ToolOutput | Coroutine<ToolOut
       return runObject(object, argv, args.options, target);
     } catch (error) {
       if (error instanceof UsageError) return usageOutput(error);
-      const output = failure(error as Error);
-      if (output === null) throw error;
-      return output;
+      if (!(error instanceof SysError)) throw error;
+      return failure(error);
     }
   });
 }
@@ -183,8 +175,8 @@ function runObject(
 }
 
 /** Formats a kernel error, which makes `ip` exit with status 2. */
-function failure(error: Error): ToolOutput | null {
-  return error instanceof SysError ? rtnetlinkFailure(error, 2) : null;
+function failure(error: SysError): ToolOutput {
+  return rtnetlinkFailure(error, 2);
 }
 
 export const ip: Tool<IpArgs, ToolOutput> = {

@@ -2,7 +2,7 @@
 
 import { ResolveError } from "../../../host/dns/resolver.ts";
 import type { Coroutine } from "../../../host/process.ts";
-import { SysError, strerror } from "../../../util/errors.ts";
+import { type SysError, strerror } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { formatDate } from "../../text/date-text.ts";
 import { type IperfArgs, NO_CONGESTION, parseIperf } from "./args.ts";
@@ -23,7 +23,12 @@ function withPrefix({ json, timestamps, title }: IperfArgs, context: ToolContext
 function* run(args: IperfArgs, plain: ToolContext): Coroutine<ToolOutput> {
   if (args.version) return { stdout: VERSION, stderr: "", status: 0 };
   const context = withPrefix(args, plain);
-  if (args.host !== "") return yield* runClient(args, context);
+  try {
+    if (args.host !== "") return yield* runClient(args, context);
+  } catch (error) {
+    if (!(error instanceof ResolveError)) throw error;
+    return errorOutput(`unable to connect to server: ${error.reason}`, args);
+  }
   if (!args.daemon) return yield* serve(args, context);
   const { machine, ns } = context;
   machine.spawn("iperf3", ns, function* (process) {
@@ -32,8 +37,7 @@ function* run(args: IperfArgs, plain: ToolContext): Coroutine<ToolOutput> {
   return { stdout: "", stderr: "", status: 0 };
 }
 
-function reasonOf(error: SysError | ResolveError, args: IperfArgs | null): string {
-  if (error instanceof ResolveError) return "unable to connect to server: Name or service not known";
+function reasonOf(error: SysError, args: IperfArgs | null): string {
   if (args === null || args.host === "")
     return "unable to start listener for connections: Address already in use";
   if (error.code === "ENOBUFS") return "socket buffer size not set correctly";
@@ -43,18 +47,15 @@ function reasonOf(error: SysError | ResolveError, args: IperfArgs | null): strin
   return `unable to connect to server - server may have stopped running or use a different port, firewall issue, etc.: ${strerror(error.code)}`;
 }
 
+function errorOutput(reason: string, args: IperfArgs | null): ToolOutput {
+  if (args?.json !== true) return { stdout: "", stderr: `iperf3: error - ${reason}\n`, status: 1 };
+  const report = { start: { connected: [] }, intervals: [], end: {}, error: `error - ${reason}` };
+  return { stdout: `${cJson(report)}\n`, stderr: "", status: 1 };
+}
+
 export const iperf3: Tool<IperfArgs, ToolOutput> = {
   name: "iperf3",
   parse: (argv) => parseIperf(argv),
   run,
-  failure(error, args): ToolOutput | null {
-    if (!(error instanceof SysError) && !(error instanceof ResolveError)) return null;
-    const reason = reasonOf(error, args);
-    if (args?.json !== true) return { stdout: "", stderr: `iperf3: error - ${reason}\n`, status: 1 };
-    return {
-      stdout: `${cJson({ start: { connected: [] }, intervals: [], end: {}, error: `error - ${reason}` })}\n`,
-      stderr: "",
-      status: 1,
-    };
-  },
+  failure: (error, args) => errorOutput(reasonOf(error, args), args),
 };

@@ -180,14 +180,11 @@ export const ipset: Tool<IpsetArgs, ToolOutput> = {
     return parseIpset(argv);
   },
   run: perform,
-  failure: (error, args) => {
-    const quiet = args?.quiet === true;
-    const output = (text: string, status: number): ToolOutput => ({
-      stdout: "",
-      stderr: quiet ? "" : `${VERSION}: ${text}\n`,
-      status,
-    });
-    if (error instanceof IpsetError) return output(errorText(error, args), 1);
-    return error instanceof UsageError ? output(error.message, error.status) : null;
-  },
+  failure: (error, args) =>
+    error instanceof IpsetError ? errorOutput(errorText(error, args), 1, args) : null,
+  usageFailure: ({ message, status }, args) => errorOutput(message, status, args),
 };
+
+function errorOutput(text: string, status: number, args: IpsetArgs | null): ToolOutput {
+  return { stdout: "", stderr: args?.quiet === true ? "" : `${VERSION}: ${text}\n`, status };
+}

@@ -54,6 +54,7 @@ const toolOf = (family: Family): Tool<IptablesCommand, ToolOutput> => ({
   parse: (argv, { ns }) => parseCommand(ns, argv, family),
   run,
   failure: (error, args) => failure(error, programOf(family), args?.warnings ?? ""),
+  usageFailure: (error, args) => failure(error, programOf(family), args?.warnings ?? ""),
 });
 
 export const iptablesTool = toolOf("ip");

@@ -80,7 +80,7 @@ const toolOf = (family: Family): Tool<RestoreArgs, ToolOutput> => ({
     const stdout = restorer.run();
     return { stdout, stderr: args.warnings + restorer.warnings.join(""), status: 0 };
   },
-  failure: (error, args): ToolOutput | null =>
+  usageFailure: (error, args): ToolOutput | null =>
     error instanceof RestoreError
       ? { stdout: error.stdout, stderr: (args?.warnings ?? "") + error.message, status: error.status }
       : null,

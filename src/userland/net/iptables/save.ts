@@ -8,7 +8,7 @@ import { type Family, programOf } from "../../../engine/libxtables/options.ts";
 import { type TableKey, tableKey } from "../../../engine/netfilter/x-tables.ts";
 import { formatCtime, wallTime } from "../../../engine/sim/wall-clock.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
-import type { Tool, ToolOutput } from "../../command/tool.ts";
+import type { Tool } from "../../command/tool.ts";
 
 interface SaveArgs {
   readonly counters: boolean;
@@ -77,17 +77,12 @@ const toolOf = (family: Family): Tool<SaveArgs, string> => ({
     const program = `${programOf(family)}-save v${machine.versions.iptables.version}`;
     return keys.map((key) => saveTable(ns, key, counters, program)).join("");
   },
-  failure: (error) => saveFailure(error, `${programOf(family)}-save`),
+  failure(error) {
+    if (!(error instanceof NoTableError)) return null;
+    const text = "Cannot initialize: Table does not exist (do you need to insmod?)";
+    return { stdout: "", stderr: `${programOf(family)}-save v1.8.9 (legacy): ${text}\n`, status: 1 };
+  },
 });
 
 export const iptablesSaveTool = toolOf("ip");
 export const ip6tablesSaveTool = toolOf("ip6");
-
-function saveFailure(error: Error, program: string): ToolOutput | null {
-  if (error instanceof NoTableError) {
-    const text = "Cannot initialize: Table does not exist (do you need to insmod?)";
-    return { stdout: "", stderr: `${program} v1.8.9 (legacy): ${text}\n`, status: 1 };
-  }
-  if (error instanceof UsageError) return { stdout: "", stderr: `${error.message}\n`, status: error.status };
-  return null;
-}

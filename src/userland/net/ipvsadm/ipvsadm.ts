@@ -57,9 +57,8 @@ export const ipvsadm: Tool<IpvsadmArgs, string> = {
   failure,
 };
 
-function failure(error: Error, args: IpvsadmArgs | null): ToolOutput | null {
-  if (error instanceof UsageError) return { stdout: "", stderr: `${error.message}\n`, status: error.status };
-  if (!(error instanceof SysError) || args === null) return null;
+function failure(error: SysError, args: IpvsadmArgs | null): ToolOutput | null {
+  if (args === null) return null;
   return { stdout: "", stderr: `${messageOf(error, args)}\n`, status: 255 };
 }
 

@@ -128,7 +128,7 @@ export function scan(argv: readonly string[]): CommandLine {
     if (option instanceof UsageError) throw option;
     const { name, value } = option;
     if (name in COMMANDS) throw usage(`invalid option \`${getopt.lastArg}'`);
-    if (name === "ipv6" && !options.has("fwmark-service")) throw usage("-6 used before -f\n");
+    if (name === "ipv6" && !options.has("fwmark-service")) throw usage("-6 used before -f\n\n");
     const isRepeated = [...options.keys()].some((other) => labelOf(other) === labelOf(name));
     if (isRepeated && name !== "ipv6" && name !== "sort")
       throw usage(`multiple '${labelOf(name)}' options specified`);

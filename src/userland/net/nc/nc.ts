@@ -26,7 +26,7 @@ import {
 } from "../../../host/socket.ts";
 import { SysError, strerror, UsageError, withSysError } from "../../../util/errors.ts";
 import { byteText, utf8Encode } from "../../../util/utf8.ts";
-import type { StandardInput, Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { StandardInput, Tool, ToolContext } from "../../command/tool.ts";
 import { type NcArgs, parseNc } from "./nc-args.ts";
 
 /** The accumulated output and exit status. */
@@ -315,8 +315,4 @@ export const nc: Tool<NcArgs, NcOutput> = {
   name: "nc",
   parse: parseNc,
   run: runNc,
-  failure(error): ToolOutput | null {
-    if (!(error instanceof SysError)) return null;
-    return { stdout: "", stderr: `nc: ${strerror(error.code)}\n`, status: 1 };
-  },
 };

@@ -187,7 +187,7 @@ export const ncat: Tool<NcatArgs> = {
   parse,
   run,
   failure(error, args) {
-    if (!(error instanceof SysError) || args === null) return null;
+    if (args === null) return null;
     const reason = error.code === "ETIMEDOUT" ? "TIMEOUT" : strerror(error.code);
     if (!args.listen)
       return { stdout: "", stderr: args.scan && !args.verbose ? "" : `Ncat: ${reason}.\n`, status: 1 };

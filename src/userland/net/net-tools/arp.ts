@@ -148,7 +148,6 @@ export const arp: Tool<ArpArgs> = {
   parse: parseArp,
   run: (args, context) => (args.verb === "show" ? show(args, context) : changeArp(args, context)),
   failure(error, args) {
-    if (!(error instanceof SysError)) return null;
     const call = args?.verb === "delete" ? "SIOCDARP" : "SIOCSARP";
     const where = args?.verb === "delete" ? `${call}(dontpub)` : call;
     return { stdout: "", stderr: `${where}: ${strerror(error.code)}\n`, status: FAILED };

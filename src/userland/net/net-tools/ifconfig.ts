@@ -106,8 +106,5 @@ export const ifconfig: Tool<readonly string[], string> = {
   name: "ifconfig",
   parse: (argv) => argv,
   run: perform,
-  failure: (error) =>
-    error instanceof SysError
-      ? { stdout: "", stderr: `SIOCSIFADDR: ${strerror(error.code)}\n`, status: 255 }
-      : null,
+  failure: ({ code }) => ({ stdout: "", stderr: `SIOCSIFADDR: ${strerror(code)}\n`, status: 255 }),
 };

@@ -157,7 +157,7 @@ export const route: Tool<Args, string> = {
     return "";
   },
   failure(error, args) {
-    if (!(error instanceof SysError) || args === null) return null;
+    if (args === null) return null;
     const call = args.kind === "del" ? "SIOCDELRT" : "SIOCADDRT";
     return { stdout: "", stderr: `${call}: ${strerror(error.code)}\n`, status: FAILED };
   },

@@ -347,7 +347,6 @@ export const ping: Tool<PingArgs, ToolOutput> = {
   parse: (argv) => parsePing(argv),
   run: runPing,
   failure(error, args): ToolOutput | null {
-    if (!(error instanceof SysError)) return null;
     const text =
       error.code === "EACCES" && args?.family !== 6 && !args?.host.includes(":")
         ? BROADCAST_HINT

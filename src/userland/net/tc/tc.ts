@@ -16,8 +16,9 @@ import { classDelete, classSet, filterAdd, filterDelete } from "../../../engine/
 import { Htb } from "../../../engine/sched/htb.ts";
 import { PRIOMAP, Prio } from "../../../engine/sched/prio.ts";
 import { majorOf, ROOT } from "../../../engine/sched/qdisc.ts";
-import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
 import type { Tool, ToolContext } from "../../command/tool.ts";
+import { rtnetlinkFailure } from "../ip/ip-options.ts";
 import { namedNamespace } from "../netns-files.ts";
 import { formatUsage } from "../usage.ts";
 import { fqCodelOptions, fqOptions } from "./fair.ts";
@@ -262,11 +263,8 @@ export const tc: Tool<TcArgs, string> = {
   parse: parseTc,
   run: (args, context) => OBJECTS[args.object](args, namespaceOf(args, context)),
   failure(error, args) {
-    if (!(error instanceof SysError)) return null;
-    const operands = error.detail.startsWith("Error: ")
-      ? error.detail
-      : `RTNETLINK answers: ${strerror(error.code)}`;
+    const output = rtnetlinkFailure(error, 2);
     const more = args?.object === "filter" ? "We have an error talking to the kernel\n" : "";
-    return { stdout: "", stderr: `${operands}\n${more}`, status: 2 };
+    return { ...output, stderr: output.stderr + more };
   },
 };

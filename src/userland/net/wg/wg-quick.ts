@@ -384,6 +384,5 @@ export const wgQuick: Tool<readonly string[], ToolOutput> = {
     }
     return { stdout: "", stderr: "", status: 0 };
   },
-  failure: (error) =>
-    error instanceof UsageError ? { stdout: "", stderr: `${error.message}\n`, status: 1 } : null,
+  usageFailure: ({ message }) => ({ stdout: "", stderr: `${message}\n`, status: 1 }),
 };

@@ -6,7 +6,7 @@ import { clampKey, KEY_LEN, publicKeyOf } from "../../../engine/drivers/wireguar
 import type { KeyRing } from "../../../engine/sim/key-ring.ts";
 import { sockOf } from "../../../engine/socket/sock.ts";
 import type { Coroutine } from "../../../host/process.ts";
-import { SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { strerror, UsageError } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { formatUsage } from "../usage.ts";
 import { parseConfigFile, parseSetArgs, type Warn } from "./config.ts";
@@ -193,10 +193,5 @@ export const wg: Tool<readonly string[], ToolOutput> = {
     const { stdout, stderr, status } = "next" in result ? yield* result : result;
     return output(stdout, warnings + stderr, status);
   },
-  failure(error) {
-    if (error instanceof UsageError) return output("", `${error.message}\n`, 1);
-    return error instanceof SysError
-      ? output("", `Unable to modify interface: ${strerror(error.code)}\n`, 1)
-      : null;
-  },
+  failure: ({ code }) => output("", `Unable to modify interface: ${strerror(code)}\n`, 1),
 };

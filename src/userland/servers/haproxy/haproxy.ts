@@ -3,7 +3,7 @@
 import { passFd } from "../../../host/fd-table.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { SIGNALS } from "../../../host/signals.ts";
-import { NotModelledError, PathError, SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, PathError, strerror, UsageError } from "../../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
 import { replaceable } from "../replaceable.ts";
 import { poolOf } from "./backend.ts";
@@ -133,7 +133,6 @@ export const haproxy = replaceable<HaproxyArgs>({
   },
   run,
   failure(error) {
-    if (!(error instanceof SysError)) return null;
     const what =
       error instanceof PathError
         ? `Cannot create pidfile ${error.detail}`
