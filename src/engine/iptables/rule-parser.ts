@@ -54,10 +54,15 @@ export const RULE_LONG: readonly LongOption[] = [
 
 const MAX_TARGET_NAME = 28;
 
-interface LoadedExtension {
-  readonly open: ExtensionParser<MatchSpec> | ExtensionParser<TargetSpec>;
-  readonly long: readonly LongOption[];
+type OpenExtension = ExtensionParser<MatchSpec> | ExtensionParser<TargetSpec>;
+
+/** A long option of a match or target. */
+interface ExtensionOption extends LongOption {
+  readonly extension: OpenExtension["extension"];
+  readonly def: OptionDef;
 }
+
+const extensionOptions = new Map<OpenExtension["extension"], ExtensionOption[]>();
 
 /** The parse result: one rule for each pair of source and destination address. */
 export interface ParsedRule {
@@ -86,7 +91,7 @@ export class RuleParser {
   private invert = 0;
   private readonly matches: ExtensionParser<MatchSpec>[] = [];
   private target: ExtensionParser<TargetSpec> | null = null;
-  private readonly loaded: LoadedExtension[] = [];
+  private readonly loaded: OpenExtension[] = [];
   private protoLoaded = false;
   private long: readonly LongOption[];
   private readonly baseLong: readonly LongOption[];
@@ -110,7 +115,7 @@ export class RuleParser {
   /** Handles one option. Returns false if it is not a rule option. */
   parseOption(opt: Opt & { kind: "option" }, invert: boolean, getopt: Getopt): boolean {
     if (opt.key.includes(":")) {
-      this.extensionOption(opt, invert, getopt);
+      this.extensionOption(opt.long as ExtensionOption, opt.value ?? "", invert, getopt);
       return true;
     }
     const value = opt.value ?? "";
@@ -151,7 +156,7 @@ export class RuleParser {
     );
     if (extension === undefined) return false;
     this.protoLoaded = true;
-    this.openMatch(extension.name);
+    this.loadMatch(extension.name);
     return true;
   }
 
@@ -165,40 +170,32 @@ export class RuleParser {
 
   /** Builds one rule for each address pair. */
   build(extensions: { matches: MatchSpec[]; target: TargetSpec | null }): ParsedRule {
-    const addresses = this.addresses();
-    if (addresses.length > 1 && (this.invert & (IPT_INV_SRCIP | IPT_INV_DSTIP)) !== 0)
+    const headers = this.headers();
+    if (headers.length > 1 && (this.invert & (IPT_INV_SRCIP | IPT_INV_DSTIP)) !== 0)
       parameterProblem("! not allowed with multiple source or destination IP addresses");
     const target = extensions.target ?? this.namedTarget();
-    const specs = addresses.map((pair): RuleSpec => {
-      const ip: IpSpec = { ...this.baseSpec(), ...pair };
-      return { ip, matches: extensions.matches, target };
-    });
-    return { specs, counters: this.counters };
+    return {
+      specs: headers.map((ip) => ({ ip, matches: extensions.matches, target })),
+      counters: this.counters,
+    };
   }
 
-  /** Returns every combination of source and destination. */
-  private addresses(): Partial<IpSpec>[] {
+  /** Returns the conditions on the IP header for every combination of source and destination. */
+  private headers(): IpSpec[] {
+    const { inIface, outIface, proto, invert } = this;
+    const base: IpSpec = { ...ANY_IP, inIface, outIface, proto, fragment: this.fragment, invert };
     if (this.family === "ip6")
       return pairs(this.source, this.destination, host6Net, ANY_IP6).map(([src, dst]) => ({
+        ...base,
         hosts6: { src, dst },
       }));
     return pairs(this.source, this.destination, hostMask, [0, 0]).map(([[src, srcMask], [dst, dstMask]]) => ({
+      ...base,
       src,
       srcMask,
       dst,
       dstMask,
     }));
-  }
-
-  private baseSpec(): IpSpec {
-    return {
-      ...ANY_IP,
-      inIface: this.inIface,
-      outIface: this.outIface,
-      proto: this.proto,
-      fragment: this.fragment,
-      invert: this.invert,
-    };
   }
 
   private namedTarget(): TargetSpec | null {
@@ -246,49 +243,43 @@ export class RuleParser {
     if (this.isGoto) return;
     const extension = findTarget(value, this.family);
     if (extension === undefined) return;
-    const open = new ExtensionParser<TargetSpec>(extension, this.family);
-    this.target = open;
-    this.loaded.push({ open, long: this.extensionLong(extension.options) });
-    this.mergeLongOptions();
+    this.target = new ExtensionParser<TargetSpec>(extension, this.family);
+    this.load(this.target);
   }
 
   private loadMatch(name: string): void {
-    if (findMatch(name, this.family) === undefined)
+    const extension =
+      findMatch(name, this.family) ??
       parameterProblem(`Couldn't load match \`${name}':No such file or directory\n`);
-    this.openMatch(name);
-  }
-
-  private openMatch(name: string): void {
-    const extension = findMatch(name, this.family)!;
     const open = new ExtensionParser<MatchSpec>(extension, this.family);
     this.matches.push(open);
-    this.loaded.push({ open, long: this.extensionLong(extension.options) });
-    this.mergeLongOptions();
+    this.load(open);
   }
 
-  private extensionLong(options: readonly OptionDef[]): LongOption[] {
-    return options.map(({ name, arg }) => ({
-      name,
-      arg: arg ? "required" : "none",
-      key: `${this.loaded.length}:${name}`,
-    }));
+  private load(open: OpenExtension): void {
+    const { extension } = open;
+    const options =
+      extensionOptions.get(extension) ??
+      extension.options.map((def): ExtensionOption => {
+        const key = `${extension.name}:${def.name}`;
+        return { name: def.name, arg: def.arg ? "required" : "none", key, extension, def };
+      });
+    extensionOptions.set(extension, options);
+    this.loaded.push(open);
+    this.long = this.long.toSpliced(this.baseLong.length, 0, ...options);
   }
 
-  private mergeLongOptions(): void {
-    const newest = new Map<unknown, LoadedExtension>();
-    for (const entry of this.loaded) newest.set(entry.open.extension, entry);
+  private extensionOption(
+    { extension, def }: ExtensionOption,
+    value: string,
+    invert: boolean,
+    getopt: Getopt,
+  ): void {
     // If a match is loaded twice, its options go to the second instance.
-    const live = this.loaded.filter((entry) => newest.get(entry.open.extension) === entry);
-    this.long = [...this.baseLong, ...live.reverse().flatMap((entry) => entry.long)];
-  }
-
-  private extensionOption(opt: Opt & { kind: "option" }, invert: boolean, getopt: Getopt): void {
-    const colon = opt.key.indexOf(":");
-    const { open } = this.loaded[Number(opt.key.slice(0, colon))];
-    const name = opt.key.slice(colon + 1);
+    const open = this.loaded.findLast((one) => one.extension === extension)!;
     const parsed: ParsedOption = {
-      name,
-      value: opt.value ?? "",
+      name: def.name,
+      value,
       invert,
       proto: this.proto,
       family: this.family,
@@ -297,7 +288,7 @@ export class RuleParser {
       warn: this.warn,
       setFamily: (set) => ipSetsOf(this.ns).find(set)?.set.options.family ?? null,
     };
-    open.parse(open.extension.options.find((def) => def.name === name)!, parsed);
+    open.parse(def, parsed);
   }
 }
 

@@ -73,6 +73,7 @@ export function leadingNumber(text: string): { value: number; rest: string } | n
 
 /** Parses text that consists of one number. Returns null otherwise. */
 export function parseNumber(text: string): number | null {
+  if (/^(?:0|[1-9]\d{0,14})$/.test(text)) return Number(text);
   const found = leadingNumber(text);
   return found === null || found.rest !== "" ? null : found.value;
 }

@@ -113,7 +113,7 @@ export class ExtensionParser<S> {
     for (const def of this.extension.options) {
       const opt = this.seen.has(this.canonical(def).name);
       if (def.mandatory && !opt) parameterProblem(`${name}: option "--${def.name}" must be specified\n`);
-      if (opt) this.checkDependencies(def);
+      if (opt && (def.needs ?? def.excludes) !== undefined) this.checkDependencies(def);
     }
     return spec;
   }
