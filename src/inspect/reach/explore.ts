@@ -14,6 +14,7 @@ import {
   type Ranges,
   rangesOf,
   remainder,
+  SOURCE,
   SOURCE_PORT,
   single,
   sizeOf,
@@ -84,8 +85,13 @@ const asDialled = (box: Box, { dialled }: Task): Box =>
  * Returns the boxes that remain of a task after one of its classes. A reply passes the rules of every published port, so
  * to try each open port from all source ports would take quadratic work.
  */
-function remainderOf({ box, fallbackPorts = [] }: Task, found: Box, { outcomes }: Probed): Box[] {
-  const boxes = remainder(box, found);
+function remainderOf(
+  { box, fallbackPorts = [] }: Task,
+  found: Box,
+  { outcomes }: Probed,
+  cutsSourceFirst: boolean,
+): Box[] {
+  const boxes = remainder(box, found, cutsSourceFirst);
   if (!outcomes.some(reachesSocket) || subtract(found[SOURCE_PORT], fallbackPorts).length === 0) return boxes;
   return boxes.flatMap((rest) => {
     if (overlaps(rest[SOURCE_PORT], found[SOURCE_PORT])) return [rest];
@@ -149,9 +155,11 @@ export function explore(
     const first = send(box, start);
     const { box: found, facts, isServed, fold } = folded(first, exact, send) ?? first;
     classes.push({ protocol, box: asDialled(found, next), facts, isServed, ...(fold && { fold }) });
-    const isCrowded = first.packets.failures > CROWDED && sizeOf(found[PORT]) === 1;
-    for (const rest of remainderOf(next, found, facts))
-      for (const part of isCrowded && rest[PORT] !== found[PORT] ? halves(rest) : [rest])
+    const isCrowded = first.packets.failures > CROWDED;
+    const isHalved = isCrowded && sizeOf(found[PORT]) === 1;
+    // If the ports were cut first, each of them would probe the sources of the earlier rules again.
+    for (const rest of remainderOf(next, found, facts, isCrowded && first.packets.firstCut === SOURCE))
+      for (const part of isHalved && rest[PORT] !== found[PORT] ? halves(rest) : [rest])
         postpone({ ...next, box: part });
   }
   const pending = stacks.flat().map(({ task }) => task);

@@ -69,6 +69,8 @@ export class PacketClass {
   readonly box: Ranges[];
   /** The largest prefix around the probe's destination whose host bits NETMAP has kept; empty without NETMAP. */
   block: Ranges = [];
+  /** After `finish`, the variable by which the earliest rule has divided the class. */
+  firstCut: number | undefined;
   /** The probe's value of each variable. */
   private readonly values: IpNumber[];
   /** For each variable, the one of the box from which it derives. */
@@ -229,6 +231,7 @@ export class PacketClass {
       const failures = term
         .map(({ set }, i) => ({ field: variableAt(code, i), set }))
         .filter(({ field, set }) => field !== CONSTANT && !has(set, this.values[field]));
+      if (failures.length === 1) this.firstCut ??= failures[0].field;
       if (failures.length === 1) excluded[failures[0].field].push(failures[0].set);
       else ambiguous.push([index, failures]);
     }

@@ -216,14 +216,16 @@ export const sizeOf = (set: Ranges): number =>
   pairsOf(set).reduce((size, [first, last]) => size + distance(first, last) + 1, 0);
 
 /** Returns the packets of `box` that are not in its subset `part`, as disjoint boxes. */
-export function remainder(box: Box, part: Box): Box[] {
-  return [DESTINATION, PORT, SOURCE, SOURCE_PORT].flatMap((index, step, order) => {
-    const rest = box[index] === part[index] ? [] : subtract(box[index], part[index]);
-    const before = order.slice(0, step);
-    return rest.length === 0
-      ? []
-      : [box.map((set, i) => (i === index ? rest : before.includes(i) ? part[i] : set))];
-  });
+export function remainder(box: Box, part: Box, cutsSourceFirst = false): Box[] {
+  return [DESTINATION, ...(cutsSourceFirst ? [SOURCE, PORT] : [PORT, SOURCE]), SOURCE_PORT].flatMap(
+    (index, step, order) => {
+      const rest = box[index] === part[index] ? [] : subtract(box[index], part[index]);
+      const before = order.slice(0, step);
+      return rest.length === 0
+        ? []
+        : [box.map((set, i) => (i === index ? rest : before.includes(i) ? part[i] : set))];
+    },
+  );
 }
 
 /** Divides a box at the middle of its ports. */

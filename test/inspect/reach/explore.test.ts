@@ -89,3 +89,19 @@ test("a search that is stopped at its first report lists the rest under the dial
     },
   ]);
 });
+
+test("the rules for sources are probed once, and not for each later port", () => {
+  const { lab: banning } = startLab(
+    "segments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { a: { lan: 10.0.0.1 }, b: { lan: 10.0.0.2 } }",
+    "b$ for i in $(seq 101 170); do iptables -A INPUT -s 10.0.0.$i -j DROP; done",
+    "b$ for port in $(seq 10); do iptables -A INPUT -p tcp --dport $port -j DROP; done",
+  );
+  const { classes } = inSandbox(banning, () => {
+    const sender = new Sender(banning, hostOf(banning, "a"));
+    const prober = new Prober(banning, sender, new Dumps(banning), new Watcher(false));
+    const packets = box("10.0.0.2", "1-10", "10.0.0.100-10.0.0.170", "99");
+    return explore(prober, [task(packets, { entries: [sender] })], undefined, [], []);
+  });
+  // A box is halved at most once.
+  expect(classes.length).toBeLessThanOrEqual(2 * 70 + 10);
+});
