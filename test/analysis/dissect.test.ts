@@ -1,4 +1,5 @@
 /** Compares the dissectors with golden files recorded from tcpdump 4.99.3 with TZ=UTC. */
+
 import { readdirSync, readFileSync } from "node:fs";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -6,11 +7,11 @@ import {
   type DissectOptions,
   Dissector,
   PLAIN,
-  pcapText,
   readingFromText,
 } from "../../src/analysis/dissect/dissect.ts";
 import type { StampStyle } from "../../src/analysis/dissect/time-stamp.ts";
 import { readCapture } from "../../src/engine/pcap/read-capture.ts";
+import { pcapText } from "../support/pcap-text.ts";
 
 const FIXTURES = new URL("./fixtures/", import.meta.url);
 

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { pcapText } from "../../src/analysis/dissect/dissect.ts";
+import { pcapText } from "../support/pcap-text.ts";
 import { requires } from "../support/requires.ts";
 import { CAPTURES_DIR, LABS, runShipped, shippedFiles } from "./shipped.ts";
 

@@ -1,10 +1,10 @@
 /** Fuzzes file parsing: a corrupted lab file or capture is either read or rejected with a one-line error. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { pcapText } from "../../src/analysis/dissect/dissect.ts";
 import { CaptureError } from "../../src/engine/pcap/capture-error.ts";
 import { createLab, ScenarioError } from "../../src/index.ts";
 import { Prng } from "../../src/util/prng.ts";
+import { pcapText } from "../support/pcap-text.ts";
 
 const shipped = (name: string) => readFileSync(new URL(`../../captures/${name}`, import.meta.url));
 

@@ -1,5 +1,5 @@
 /** A full ingress lab that accepts injected frames at any device, and the invariants to check afterwards. */
-import { pcapText } from "../../src/analysis/dissect/dissect.ts";
+
 import { countRx, devQueueXmit, ethTypeTrans } from "../../src/engine/core/dev.ts";
 import { IFF_LOOPBACK, type NetDevice } from "../../src/engine/core/net-device.ts";
 import { conntrackList } from "../../src/engine/ctl/conntrack.ts";
@@ -10,6 +10,7 @@ import { conntrackOf } from "../../src/engine/netfilter/conntrack/conntrack.ts";
 import { loadLabFile } from "../../src/lab/file/load.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
+import { pcapText } from "../support/pcap-text.ts";
 import { type Corpus, type Mutation, mutate } from "./frame.ts";
 
 /** One injection: the seed frame, its mutations and the target device. */

@@ -125,9 +125,9 @@ export function putTruncated(ctx: DissectContext): void {
   ctx.put(` [|${ctx.protocol}]${ctx.listEnd}`);
 }
 
-export function hex4(value: number): string {
-  return value.toString(16).padStart(4, "0");
-}
+export const hexDigits = (value: number, count: number): string => value.toString(16).padStart(count, "0");
+
+export const hex4 = (value: number): string => hexDigits(value, 4);
 
 /** Joins the names of the bits set in `value`, or returns `none` if no bit is set (bittok2str). */
 export function bitNames(
@@ -136,14 +136,16 @@ export function bitNames(
   none: string,
   separator: string,
 ): string {
-  const set = names.filter(([bit]) => (value & bit) !== 0).map(([, name]) => name);
-  return set.length === 0 ? none : set.join(separator);
+  let text = "";
+  for (const entry of names)
+    if ((value & entry[0]) !== 0) text += text === "" ? entry[1] : separator + entry[1];
+  return text === "" ? none : text;
 }
 
 /** Formats bytes as hexadecimal without separators. */
 export function hexBytes(bytes: Uint8Array): string {
   let text = "";
-  for (const byte of bytes) text += byte.toString(16).padStart(2, "0");
+  for (const byte of bytes) text += hexDigits(byte, 2);
   return text;
 }
 

@@ -6,7 +6,6 @@
 import { CaptureError } from "../../engine/pcap/capture-error.ts";
 import { type CapturedFrame, DEFAULT_SNAPLEN } from "../../engine/pcap/frame.ts";
 import { LINKTYPE_ETHERNET, linkTypeText } from "../../engine/pcap/link-type.ts";
-import { readCapture } from "../../engine/pcap/read-capture.ts";
 import { DissectContext, type DissectOptions, putTruncated, TruncatedFrame } from "./context.ts";
 import { printEther } from "./ether.ts";
 import { printEthertype } from "./ethertype.ts";
@@ -76,18 +75,4 @@ export function checkLinkType(linkType: number, file: string): void {
   if (linkPrinter(linkType) !== undefined) return;
   const what = `unsupported link type ${linkTypeText(linkType)}; try tcpdump or tshark`;
   throw new CaptureError(file, 0, what);
-}
-
-/**
- * Returns the lines that `tcpdump -nn -e -r` prints for a capture file, with times in UTC. Throws a
- * CaptureError that cites the file as `name`.
- */
-export function pcapText(bytes: Uint8Array, name: string): string[] {
-  const dissector = new Dissector({ ...PLAIN, link: true });
-  const { frames, interfaces } = readCapture(bytes, name);
-  return frames.flatMap((frame) => {
-    const { linkType } = interfaces[frame.interfaceId];
-    checkLinkType(linkType, name);
-    return dissector.text(frame, linkType).split("\n");
-  });
 }

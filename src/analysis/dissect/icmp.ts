@@ -21,7 +21,7 @@ import {
   icmpIsError,
 } from "../../engine/wire/icmp.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
-import { correctChecksum, type DissectContext } from "./context.ts";
+import { correctChecksum, type DissectContext, hexDigits } from "./context.ts";
 
 /**
  * In a long error, tcpdump looks for an RFC 4884 extension after 128 quoted bytes. Linux sends none, but the
@@ -112,10 +112,7 @@ function messageText(ctx: DissectContext, off: number, type: number, code: numbe
     case ICMP_ADDRESS:
       return "address mask request";
     case ICMP_ADDRESSREPLY:
-      return `address mask is 0x${ctx
-        .u32(off + 8)
-        .toString(16)
-        .padStart(8, "0")}`;
+      return `address mask is 0x${hexDigits(ctx.u32(off + 8), 8)}`;
     case ICMP_TIMESTAMP:
       return `time stamp query id ${ctx.u16(off + 4)} seq ${ctx.u16(off + 6)}`;
     case ICMP_TIMESTAMPREPLY:

@@ -12,7 +12,7 @@ import {
   IPPROTO_TCP,
   IPPROTO_UDP,
 } from "../../engine/wire/ipv4.ts";
-import { type DissectContext, hexBytes } from "./context.ts";
+import { type DissectContext, hexBytes, hexDigits } from "./context.ts";
 import { printDccp } from "./dccp.ts";
 import { printGre } from "./gre.ts";
 import { printIcmp } from "./icmp.ts";
@@ -108,12 +108,7 @@ function printOther(
       return;
     case IPPROTO_IPCOMP:
       ctx.protocol = "ipcomp";
-      ctx.put(
-        `IPComp(cpi=0x${ctx
-          .u16(off + 2)
-          .toString(16)
-          .padStart(4, "0")})`,
-      );
+      ctx.put(`IPComp(cpi=0x${hexDigits(ctx.u16(off + 2), 4)})`);
       return;
     case IPPROTO_SCTP:
       printSctp(ctx, ipOff, off, lenBytes);
@@ -151,12 +146,7 @@ function printAh(ctx: DissectContext, off: number): number {
   const headerLen = (ctx.u8(off + 1) + 2) * 4;
   const reserved = ctx.u16(off + 2);
   if (reserved !== 0) ctx.put(`reserved=0x${reserved.toString(16)}[MustBeZero],`);
-  ctx.put(
-    `spi=0x${ctx
-      .u32(off + 4)
-      .toString(16)
-      .padStart(8, "0")},seq=0x${ctx.u32(off + 8).toString(16)},`,
-  );
+  ctx.put(`spi=0x${hexDigits(ctx.u32(off + 4), 8)},seq=0x${ctx.u32(off + 8).toString(16)},`);
   ctx.need(off, headerLen);
   ctx.put(`icv=0x${hexBytes(ctx.bytes.subarray(off + 12, off + headerLen))}): `);
   return headerLen;

@@ -3,7 +3,7 @@
  * print-ip6opts.c, print-frag6.c and print-rt6.c.
  */
 import { formatIp6 } from "../../engine/wire/address.ts";
-import { type DissectContext, putInvalid } from "./context.ts";
+import { type DissectContext, hexDigits, putInvalid } from "./context.ts";
 import { PROTOCOL_NAMES } from "./ip.ts";
 import { type IpPayload, printIpPayload, WITH_PORTS } from "./ip-demux.ts";
 
@@ -95,11 +95,7 @@ function optionText(ctx: DissectContext, off: number, end: number): string {
     const length = kind === OPT_PAD1 ? 1 : 2 + ctx.u8(at + 1);
     if (kind === OPT_PAD1) text += "(pad1)";
     else if (kind === OPT_PADN) text += "(padn)";
-    else if (kind === OPT_ROUTER_ALERT)
-      text += `(rtalert: 0x${ctx
-        .u16(at + 2)
-        .toString(16)
-        .padStart(4, "0")}) `;
+    else if (kind === OPT_ROUTER_ALERT) text += `(rtalert: 0x${hexDigits(ctx.u16(at + 2), 4)}) `;
     else text += `(opt_type 0x${kind.toString(16).padStart(2, "0")}: len=${length - 2})`;
     at += length;
   }
@@ -110,13 +106,7 @@ function optionText(ctx: DissectContext, off: number, end: number): string {
 function printFragment(ctx: DissectContext, off: number, end: number): number {
   ctx.protocol = "frag6";
   const offset = ctx.u16(off + 2) & 0xfff8;
-  const ident =
-    ctx.options.verbose > 0
-      ? `0x${ctx
-          .u32(off + 4)
-          .toString(16)
-          .padStart(8, "0")}:`
-      : "";
+  const ident = ctx.options.verbose > 0 ? `0x${hexDigits(ctx.u32(off + 4), 8)}:` : "";
   ctx.put(`frag (${ident}${offset}|${end - off - FRAGMENT_HLEN})`);
   if (offset !== 0) return -1;
   ctx.put(" ");

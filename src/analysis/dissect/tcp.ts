@@ -21,7 +21,7 @@ import {
   TCPOPT_TIMESTAMP,
   TCPOPT_WINDOW,
 } from "../../engine/wire/tcp-options.ts";
-import { bitNames, correctChecksum, type DissectContext, hexBytes, type Printer } from "./context.ts";
+import { bitNames, correctChecksum, type DissectContext, hex4, hexBytes, type Printer } from "./context.ts";
 import { printDomain } from "./dns.ts";
 import { ipEnds, portsText, pseudoSumOf } from "./ip-ends.ts";
 import { printResp, printTelnet } from "./telnet-redis.ts";
@@ -72,6 +72,8 @@ const OPTION_NAMES: ReadonlyMap<number, string> = new Map([
   [254, "exp"],
 ]);
 
+/** How the options of nearly every segment start. They are printed in one piece. */
+const NOP_NOP_TIMESTAMP = 0x0101080a;
 const MAX_RESET_TEXT = 30;
 
 /** Prints the TCP segment at `off`. The IP header is at `ipOff`. */
@@ -160,13 +162,16 @@ function printChecksum(ctx: DissectContext, ipOff: number, off: number, lenBytes
   const field = ctx.u16(off + 16);
   const pseudo = pseudoSumOf(ctx, ipOff, IPPROTO_TCP, lenBytes);
   const sum = inetChecksum(ctx.view, off, lenBytes, pseudo);
-  const hex = (value: number): string => `0x${value.toString(16).padStart(4, "0")}`;
-  ctx.put(`, cksum ${hex(field)}`);
-  ctx.put(sum === 0 ? " (correct)" : ` (incorrect -> ${hex(correctChecksum(field, sum))})`);
+  ctx.put(`, cksum 0x${hex4(field)}`);
+  ctx.put(sum === 0 ? " (correct)" : ` (incorrect -> 0x${hex4(correctChecksum(field, sum))})`);
 }
 
 /** Prints the options. Returns false if they are malformed, which ends the line. */
 function printOptions(ctx: DissectContext, from: number, end: number, dataEnd: number): boolean {
+  if (end === from + 12 && ctx.has(from, 12) && ctx.u32(from) === NOP_NOP_TIMESTAMP) {
+    ctx.put(`, options [nop,nop,TS val ${ctx.u32(from + 4)} ecr ${ctx.u32(from + 8)}]`);
+    return true;
+  }
   ctx.put(", options [");
   for (let at = from; at < end; ) {
     if (at > from) ctx.put(",");
@@ -281,7 +286,7 @@ function printPayload(
     printResetText(ctx, off, lenBytes);
     return;
   }
-  const application = APPLICATIONS.find(([port]) => port === sport || port === dport);
+  const application = APPLICATIONS.find((entry) => entry[0] === sport || entry[0] === dport);
   application?.[1](ctx, off, lenBytes);
 }
 

@@ -3,6 +3,7 @@
  * (util-print.c), print-http.c, print-smtp.c, print-ftp.c, print-rtsp.c, print-sip.c and print-whois.c. Also
  * prints the SSH banner (print-ssh.c) and labels BGP (print-bgp.c).
  */
+import { utf8Decode } from "../../util/utf8.ts";
 import { type DissectContext, type Printer, putTruncated } from "./context.ts";
 
 const HTTP_METHODS: ReadonlySet<string> = new Set(
@@ -36,7 +37,7 @@ function token(ctx: DissectContext, off: number, end: number): Token | null {
     if (!isPrintable(c) || at - off === MAX_TOKEN) return null;
   }
   if (at === off) return null;
-  const word = String.fromCharCode(...ctx.bytes.subarray(off, at));
+  const word = utf8Decode(ctx.bytes.subarray(off, at));
   while (at < end && ctx.has(at, 1) && isBlank(ctx.bytes[at])) at++;
   return { word, next: at };
 }
@@ -49,21 +50,27 @@ function isFirstLine(ctx: DissectContext, off: number, end: number, methods: Rea
   return /^[0-9]{3}$/.test(token(ctx, first.next, end)?.word ?? "");
 }
 
+/** Returns the offset of the line ending or the unprintable byte that follows `off`, or `end`. */
+function textEnd(ctx: DissectContext, off: number, end: number, mayHaveTabs: boolean): number {
+  let at = off;
+  while (at < end && (isPrintable(ctx.u8(at)) || (mayHaveTabs && ctx.u8(at) === 9))) at++;
+  return at;
+}
+
+/** Returns the length of the line ending at `at`, or 0 if there is none. */
+function endingBytes(ctx: DissectContext, at: number, end: number): number {
+  if (ctx.u8(at) === LF) return 1;
+  return ctx.u8(at) === CR && at + 1 < end && ctx.u8(at + 1) === LF ? 2 : 0;
+}
+
 /** Prints `prefix` and the line at `off`. Returns the offset of the next line, or 0 to stop. */
 function printLine(ctx: DissectContext, prefix: string, off: number, end: number): number {
-  let line = "";
-  for (let at = off; at < end; at++) {
-    const c = ctx.u8(at);
-    if (c === LF || (c === CR && at + 1 < end && ctx.u8(at + 1) === LF)) {
-      ctx.put(prefix + line);
-      return at + (c === CR ? 2 : 1);
-    }
-    if (!isPrintable(c) && c !== 9) return 0;
-    line += String.fromCharCode(c);
-  }
-  ctx.put(prefix + line);
-  putTruncated(ctx);
-  return 0;
+  const at = textEnd(ctx, off, end, true);
+  const ending = at < end ? endingBytes(ctx, at, end) : 0;
+  if (at < end && ending === 0) return 0;
+  ctx.put(prefix + utf8Decode(ctx.bytes.subarray(off, at)));
+  if (ending === 0) putTruncated(ctx);
+  return ending === 0 ? 0 : at + ending;
 }
 
 /** Prints a line-based payload. If `methods` is null, any text is accepted as a first line. */
@@ -127,14 +134,7 @@ export function printBgp(ctx: DissectContext): void {
 export function printSsh(ctx: DissectContext, off: number, lenBytes: number): void {
   ctx.protocol = "ssh";
   for (let i = 0; i < 4; i++) if (ctx.u8(off + i) !== "SSH-".charCodeAt(i)) return;
-  let line = "SSH-";
-  for (let at = off + 4; at < off + lenBytes; at++) {
-    const c = ctx.u8(at);
-    if (c === LF || (c === CR && at + 1 < off + lenBytes && ctx.u8(at + 1) === LF)) {
-      ctx.put(`: SSH: ${line}`);
-      return;
-    }
-    if (!isPrintable(c)) return;
-    line += String.fromCharCode(c);
-  }
+  const end = off + lenBytes;
+  const at = textEnd(ctx, off + 4, end, false);
+  if (at < end && endingBytes(ctx, at, end) > 0) ctx.put(`: SSH: ${utf8Decode(ctx.bytes.subarray(off, at))}`);
 }

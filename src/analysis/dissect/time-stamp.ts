@@ -21,11 +21,10 @@ function dateText(sec: number): string {
 const MAX_SECONDS = 0x7fffffff;
 const OUT_OF_RANGE = "[Error converting time]";
 
-/** Formats a time as `hh:mm:ss.uuuuuu` in UTC. */
-function clockText(sec: number, usec: number): string {
+/** Formats a time of day as `hh:mm:ss.`. Joined, it is a flat string, which each line can copy at once. */
+function clockOf(sec: number): string {
   const day = sec % 86400;
-  const time = `${two(Math.floor(day / 3600))}:${two(Math.floor(day / 60) % 60)}:${two(day % 60)}`;
-  return `${time}.${String(usec).padStart(6, "0")}`;
+  return [two(Math.floor(day / 3600)), two(Math.floor(day / 60) % 60), `${two(day % 60)}.`].join(":");
 }
 
 export class TimeStamps {
@@ -33,6 +32,8 @@ export class TimeStamps {
   /** Timestamp of the reference frame for relative times. */
   private fromSec = -1;
   private fromUsec = 0;
+  private clockSec = 0;
+  private clock = clockOf(0);
 
   constructor(style: StampStyle) {
     this.style = style;
@@ -45,16 +46,23 @@ export class TimeStamps {
       return `${OUT_OF_RANGE} `;
     switch (this.style) {
       case 0:
-        return `${clockText(sec, usec)} `;
+        return `${this.clockText(sec, usec)} `;
       case 1:
         return "";
       case 2:
         return `${sec}.${String(usec).padStart(6, "0")} `;
       case 4:
-        return `${dateText(sec)} ${clockText(sec, usec)} `;
+        return `${dateText(sec)} ${this.clockText(sec, usec)} `;
       default:
         return this.since(sec, usec);
     }
+  }
+
+  /** Formats a time as `hh:mm:ss.uuuuuu` in UTC. */
+  private clockText(sec: number, usec: number): string {
+    if (sec !== this.clockSec) this.clock = clockOf(sec);
+    this.clockSec = sec;
+    return this.clock + String(usec).padStart(6, "0");
   }
 
   private since(sec: number, usec: number): string {
@@ -62,7 +70,7 @@ export class TimeStamps {
     const elapsed = (sec - this.fromSec) * 1e6 + usec - this.fromUsec;
     if (this.style === 3) this.setReference(sec, usec);
     const length = Math.abs(elapsed);
-    return `${elapsed < 0 ? "-" : " "}${clockText(Math.floor(length / 1e6), length % 1e6)} `;
+    return `${elapsed < 0 ? "-" : " "}${this.clockText(Math.floor(length / 1e6), length % 1e6)} `;
   }
 
   private setReference(sec: number, usec: number): void {

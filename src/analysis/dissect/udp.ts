@@ -3,7 +3,7 @@ import { inetChecksum } from "../../engine/wire/checksum.ts";
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
 import { VXLAN_PORT } from "../../engine/wire/vxlan.ts";
-import { correctChecksum, type DissectContext, type Printer } from "./context.ts";
+import { correctChecksum, type DissectContext, hex4, type Printer } from "./context.ts";
 import { printDomain } from "./dns.ts";
 import { ipEnds, portsText, pseudoSumOf } from "./ip-ends.ts";
 import { printMpls } from "./mpls.ts";
@@ -109,7 +109,7 @@ function printService(
   dport: number,
   ipOff: number,
 ): boolean {
-  const service = SERVICES.find(([port]) => port === sport || port === dport);
+  const service = SERVICES.find((entry) => entry[0] === sport || entry[0] === dport);
   if (service !== undefined) service[1](ctx, off, lenBytes);
   else if (IKE_PORTS.some((port) => port === sport || port === dport)) printIke(ctx, off, ipOff);
   else if (sport === NAT_TRAVERSAL_PORT || dport === NAT_TRAVERSAL_PORT)
@@ -129,7 +129,6 @@ function printChecksum(ctx: DissectContext, ipOff: number, off: number, lenBytes
   if (!ctx.has(off, lenBytes)) return;
   const pseudo = pseudoSumOf(ctx, ipOff, IPPROTO_UDP, lenBytes);
   const sum = inetChecksum(ctx.view, off, lenBytes, pseudo);
-  const hex = (value: number): string => `0x${value.toString(16).padStart(4, "0")}`;
   if (sum === 0) ctx.put("[udp sum ok] ");
-  else ctx.put(`[bad udp cksum ${hex(field)} -> ${hex(correctChecksum(field, sum))}!] `);
+  else ctx.put(`[bad udp cksum 0x${hex4(field)} -> 0x${hex4(correctChecksum(field, sum))}!] `);
 }

@@ -84,13 +84,19 @@ export function parseMac(text: string): Mac | null {
   };
 }
 
-function hex2(byte: number): string {
-  return (byte & 0xff).toString(16).padStart(2, "0");
-}
+const hex2 = (byte: number): string => (byte & 0xff).toString(16).padStart(2, "0");
+
+/** Recent results of {@link formatMac}. A capture has the same few addresses in every frame. */
+const formattedMacs = new Array<{ hi: number; lo: number; text: string } | null>(256).fill(null);
 
 /** Formats a MAC address as `02:42:0a:00:00:07`. */
 export function formatMac(hi: number, lo: number): string {
-  return [hi >>> 8, hi, lo >>> 24, lo >>> 16, lo >>> 8, lo].map(hex2).join(":");
+  const slot = (lo ^ (lo >>> 8) ^ (lo >>> 16)) & 0xff;
+  const known = formattedMacs[slot];
+  if (known !== null && known.hi === hi && known.lo === lo) return known.text;
+  const text = [hi >>> 8, hi, lo >>> 24, lo >>> 16, lo >>> 8, lo].map(hex2).join(":");
+  formattedMacs[slot] = { hi, lo, text };
+  return text;
 }
 
 /**

@@ -2,7 +2,6 @@
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { pcapText } from "../../../src/analysis/dissect/dissect.ts";
 import { ByteRange } from "../../../src/engine/pcap/byte-range.ts";
 import { CaptureError } from "../../../src/engine/pcap/capture-error.ts";
 import { CommentEncoder } from "../../../src/engine/pcap/comment-encoder.ts";
@@ -11,6 +10,7 @@ import { PcapWriter } from "../../../src/engine/pcap/pcap.ts";
 import { PcapngWriter } from "../../../src/engine/pcap/pcapng.ts";
 import { CaptureStream, readCapture } from "../../../src/engine/pcap/read-capture.ts";
 import { utf8Decode, utf8Encode } from "../../../src/util/utf8.ts";
+import { pcapText } from "../../support/pcap-text.ts";
 
 const frames = fc.array(
   fc.record({
