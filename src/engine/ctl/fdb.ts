@@ -16,6 +16,7 @@ import { BRIDGE_OPTIONS } from "../bridge/bridge-options.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import { noteMade } from "../core/provenance.ts";
+import { rtnlNotify } from "../core/rtnl-notify.ts";
 import { NUD_NOARP, NUD_PERMANENT, NUD_REACHABLE } from "../inet/neighbour.ts";
 import { inDevOf } from "../ipv4/in-device.ts";
 import { in6DevOf } from "../ipv6/inet6-device.ts";
@@ -97,6 +98,7 @@ export function fdbDel(dev: NetDevice, spec: FdbSpec): void {
   const { kernel } = dev.ns;
   const vxlan = vxlanOf(dev);
   kernel.invalidateFlows();
+  rtnlNotify(dev.ns, "other", true, dev);
   if (spec.master !== true && vxlan !== null) {
     vxlanFdbDelete(vxlan, spec, kernel.sim.now);
     return;
@@ -134,6 +136,7 @@ export function fdbDump(ns: NetNs, filter: { dev?: NetDevice; br?: NetDevice } =
 
 function fdbChange(dev: NetDevice, spec: FdbSpec, mode: Mode): void {
   dev.ns.kernel.invalidateFlows();
+  rtnlNotify(dev.ns, "other", false, dev);
   const vxlan = vxlanOf(dev);
   if (spec.master !== true && vxlan !== null) vxlanFdbUpdate(vxlan, spec, mode);
   else bridgeFdbUpdate(dev, spec, mode);

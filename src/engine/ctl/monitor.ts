@@ -23,12 +23,14 @@ interface Subjects {
 }
 
 /** One handler for each notification type. */
-export type MonitorHandlers = { readonly [T in RtnlTopic]: (subject: Subjects[T], deleted: boolean) => void };
+export type MonitorHandlers = {
+  readonly [T in RtnlTopic]: (subject: Subjects[T], deleted: boolean) => void;
+};
 
 /** Subscribes to a namespace's notifications. Returns a function that unsubscribes. */
 export function monitorNamespace(ns: NetNs, handlers: MonitorHandlers): () => void {
   const listener: RtnlListener = (topic, deleted, subject) =>
-    (handlers[topic] as (subject: unknown, deleted: boolean) => void)(subject, deleted);
+    topic !== "other" && (handlers[topic] as (subject: unknown, deleted: boolean) => void)(subject, deleted);
   ns.rtnlListeners.push(listener);
   return () => {
     ns.rtnlListeners.splice(ns.rtnlListeners.indexOf(listener), 1);

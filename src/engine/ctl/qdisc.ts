@@ -2,9 +2,11 @@
  * Creates, changes and deletes qdiscs by the rules of RTM_NEWQDISC (net/sched/sch_api.c). Errors carry the
  * kernel's messages.
  */
+
 import { NotModelledError, SysError } from "../../util/errors.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
+import { rtnlNotify } from "../core/rtnl-notify.ts";
 import { isQueueingDefault } from "../core/sysctl-support.ts";
 import { DeviceQueue } from "../sched/device-queue.ts";
 import { Fifo } from "../sched/fifo.ts";
@@ -170,6 +172,7 @@ export function qdiscSet(dev: NetDevice, mode: Mode, { parent, handle }: QdiscPl
 
 function graft(dev: NetDevice, made: Qdisc): void {
   dev.ns.kernel.invalidateFlows();
+  rtnlNotify(dev.ns, "other", false, dev);
   if (made.parent !== ROOT) {
     const owner = qdiscByHandle(dev, made.parent)!;
     if (!owner.graft(minorOf(made.parent), made)) throw new SysError("ENOENT", "");
@@ -189,6 +192,7 @@ export function qdiscDelete(dev: NetDevice, { parent, handle }: QdiscPlace, kind
   if (found === null) reject("ENOENT", "Cannot delete qdisc with handle of zero");
   if (kind !== null && kind !== found.kind) reject("EINVAL", "Invalid qdisc name");
   dev.ns.kernel.invalidateFlows();
+  rtnlNotify(dev.ns, "other", true, dev);
   if (found.parent !== ROOT) {
     const owner = qdiscByHandle(dev, found.parent)!;
     if (owner.removeChild !== undefined) owner.removeChild();

@@ -3,6 +3,7 @@
 import { SysError } from "../../util/errors.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import { noteMade } from "../core/provenance.ts";
+import { rtnlNotify } from "../core/rtnl-notify.ts";
 import type { AllowedIp } from "../drivers/wireguard/allowed-ips.ts";
 import { type WgDevice, wgOf } from "../drivers/wireguard/device.ts";
 import { clampKey } from "../drivers/wireguard/noise.ts";
@@ -60,6 +61,7 @@ export function wgSet(dev: NetDevice, change: WgChange): void {
   const wg = wgGet(dev);
   const { kernel } = dev.ns;
   kernel.invalidateFlows();
+  rtnlNotify(dev.ns, "other", false, dev);
   if (change.hasGivenKeys !== true) addGeneratedKeys(kernel.sim.keys, change);
   kernel.enter();
   try {
