@@ -6,7 +6,7 @@ import { defeatsFailover } from "../inspect/fix/floating.ts";
 import { type Step, stepsKey } from "../inspect/fix/remedy.ts";
 import type { WrittenRules } from "../inspect/state/missing-rules.ts";
 import type { CauseCode } from "../inspect/types.ts";
-import { contains, isInvented, namespaceOf, ownerOf, underlayOf } from "../lab/network/underlay.ts";
+import { isInvented, namespaceOf, ownerOf } from "../lab/network/underlay.ts";
 import { everyRule, type RuleView, specText } from "../lab/rules/view.ts";
 import { distinct } from "../util/group-by.ts";
 import { COSTS } from "./corrections/correction.ts";
@@ -17,6 +17,7 @@ import { isForKernel, type Testbed } from "./exchange/testbed.ts";
 import { type Edit, RANKS, type Rank, stepsOfEdits } from "./listers/edit.ts";
 import { Listing, MAX_PEERS, sampleOf } from "./listers/listing.ts";
 import { isDrop, removalOf } from "./listers/rules.ts";
+import { Vicinity } from "./settings/vicinity.ts";
 
 /** The most faults that hide each other on the path of one exchange. */
 const MAX_DEPTH = 5;
@@ -264,16 +265,14 @@ export class CauseSearch<E extends Exchange> {
         ? !isDrop(one) || rule === undefined || isDropping(one)
         : matched.has(one.origin.rule!));
     const isDropping = (one: RuleView | undefined): boolean => isSameRule(one, rule);
-    // ARP and a tunnel's handshake go to machines that no packet of the connection names.
-    const addresses = [
-      ...loss.addresses,
-      ...underlayOf(this.testbed.lab, exchange.address).map(({ addr }) => addr),
-    ];
-    const isOnRoute = ({ prefix }: Edit): boolean =>
-      !prefix?.prefixLen || addresses.some((one) => contains(prefix, one));
+    const { lab } = this.testbed;
+    const passed = [loss.place, ...loss.request].map(({ machine, netns }) =>
+      namespaceOf(lab, machine, netns),
+    );
+    const vicinity = new Vicinity(lab, [exchange.from, ...passed], loss.addresses);
     const objects = machines
-      .flatMap((name) => this.editsOn(name))
-      .filter((one) => mayBeMet(one) && isOnRoute(one));
+      .flatMap((name) => this.editsOn(name, vicinity))
+      .filter((one) => mayBeMet(one) && vicinity.has(one));
     const isIntended = suspicion.isFromCluster === true && suspicion.drop === undefined;
     const all = [
       ...objects.filter((one) => isDropping(one.rule)),
@@ -302,10 +301,12 @@ export class CauseSearch<E extends Exchange> {
     );
   }
 
-  private editsOn(machine: string): readonly Edit[] {
-    if (this.listed.has(machine)) return this.listed.get(machine)!;
+  private editsOn(machine: string, vicinity: Vicinity): readonly Edit[] {
+    const met = this.testbed.lab.machine(machine).kernel.namespaces.filter((ns) => vicinity.has({ ns }));
+    const key = `${machine} ${met.map(({ name }) => name)}`;
+    if (this.listed.has(key)) return this.listed.get(key)!;
     this.testbed.reset();
-    this.listed.set(machine, this.listing.editsOn(machine, this.options.writtenOn?.(machine) ?? []));
-    return this.listed.get(machine)!;
+    this.listed.set(key, this.listing.editsIn(met, this.options.writtenOn?.(machine) ?? []));
+    return this.listed.get(key)!;
   }
 }

@@ -68,17 +68,21 @@ function open(lab: Lab, { at, table, chain: name, rule, spec }: ReachRule): void
 const jumpsToRefusal = ({ action, clauses }: RuleView): boolean =>
   discards(action) && clauses.some(({ roles }) => roles.includes("chain"));
 
-/** Runs `work` in a sandbox in which the sender translates no source, so that a NAT router can stand for its neighbours. */
+const ownNat = (lab: Lab, from: string): RuleView[] => everyRule(namespaceAt(lab, from)!).filter(isSourceNat);
+
+/** Runs a search while the sender translates no source, so that a NAT router can stand for its neighbours. */
 export function withoutOwnNat<T>(lab: Lab, { from }: Pick<SourceRequest, "from">, work: () => T): T {
+  if (ownNat(lab, from).length === 0) return work();
   return inSandbox(lab, () => {
-    for (const rule of everyRule(namespaceAt(lab, from)!).filter(isSourceNat)) setAction(rule, null);
+    for (const rule of ownNat(lab, from)) setAction(rule, null);
     return work();
   });
 }
 
 /** Returns the fates of all sources without the rules that drop the client's request or its reply. Leaves the lab as it was. */
 export function openedFates(lab: Lab, request: SourceRequest): SourceFate[] {
-  return withoutOwnNat(lab, request, () => {
+  return inSandbox(lab, () => {
+    for (const rule of ownNat(lab, request.from)) setAction(rule, null);
     // Bans often share the chain that logs and drops with the firewall's default.
     for (const rule of namespacesOf(lab).flatMap(everyRule).filter(jumpsToRefusal)) setAction(rule, "DROP");
     for (let count = 0; ; count++) {

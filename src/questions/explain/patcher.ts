@@ -10,12 +10,12 @@ import type { Lab } from "../../lab/lab.ts";
 import { programsOf } from "../../lab/live/terminal.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { withRealNic } from "../../lab/uplink-names.ts";
-import { type Baseline, type Failing, settledTrial } from "../../repair/gate/baseline.ts";
+import type { Baseline, Failing } from "../../repair/gate/baseline.ts";
 import { lineChanges } from "../../repair/lines/line-changes.ts";
 import { candidateEdits, isListingOf, listedIn, makersOfFault } from "../../repair/lines/source-line.ts";
 import { atomsOf } from "../../repair/lines/word-edits.ts";
 import type { Tried } from "../../repair/search.ts";
-import { type Effects, type Move, stepsOf } from "../../repair/trial/goal.ts";
+import type { Effects } from "../../repair/trial/goal.ts";
 import { settle } from "../../repair/trial/settle.ts";
 import { Trial } from "../../repair/trial/trial.ts";
 import type { Listed } from "../../search/settings/setting.ts";
@@ -58,6 +58,10 @@ function isSameAsCommands({ correction }: Fault, { edits: [edit], changes }: Pat
   );
   return changes.length === 1 && isOwn && listing === correction!.working;
 }
+
+/** Reports whether a line does nothing but write a rule. If its edit leaves the rules of a fix, those have passed the gate already. */
+const isOneRule = ({ old }: LineEdit): boolean =>
+  /^(\S+[$#] )?\s*(sudo )?(ip6?tables|nft) [^;&|`$]*$/.test(old);
 
 const openedKey = ({ opens }: Pick<Effects, "opens">): string =>
   JSON.stringify(
@@ -120,8 +124,11 @@ export class Patcher {
     for (const patch of this.patches(fault, this.editsFor(fault)))
       if ((moves.length === 1 && isSameAsCommands(fault, patch)) || passes(patch))
         return { edits: [...patch.edits], cause: patch.edits[0] };
-    for (const patch of this.equivalents(moves))
-      if (passes(patch))
+    for (const patch of this.equivalents(fix))
+      if (
+        (fault.object.kind === "rule" && moves.length === 1 && patch.edits.every(isOneRule)) ||
+        passes(patch)
+      )
         return { edits: patch.edits.toSorted((a, b) => b.line - a.line), cause: patch.edits[0] };
     const added = this.addition([...fix.applied.values()]);
     const patch = added && this.run([added], fault);
@@ -129,21 +136,19 @@ export class Patcher {
   }
 
   /** Yields the edits that leave exactly the objects that the commands do. The gate would not miss a ban of an absent client. */
-  private *equivalents(moves: readonly Move[]): Generator<Patch> {
+  private *equivalents({ moves, found }: Tried<Attempt>): Generator<Patch> {
     const { loaded, lab } = this.failing;
     const [{ fault, remedy }] = moves;
     // An exception leaves the lines as they are, and the fresh runs of a cluster cost too much.
     if (!this.isEditable || remedy.effect === "admits" || lab.orchestrators.nodes().length > 0) return;
     if (makersOfFault(lab, fault).length === 0) return;
-    const trial = settledTrial(loaded);
-    trial.apply(stepsOf(moves));
     const listingOf = (one: Lab): string =>
       namespacesOf(one)
         .flatMap((ns) => listedIn(one, ns, fault).map(({ text }) => text))
         .join("\n");
-    for (const edits of lineChanges(loaded, lab, trial.lab, fault).slice(0, MAX_EDITS)) {
+    for (const edits of lineChanges(loaded, lab, found.lab, fault).slice(0, MAX_EDITS)) {
       const patch = this.run(edits, fault);
-      if (patch !== null && listingOf(patch.trial.lab) === listingOf(trial.lab)) yield patch;
+      if (patch !== null && listingOf(patch.trial.lab) === listingOf(found.lab)) yield patch;
     }
   }
 

@@ -70,6 +70,7 @@ import {
 import { accessEffects } from "./access.ts";
 import { blockedPath, correctionHarm, isGuess, rangeText } from "./correction-gate.ts";
 import type { Candidate } from "./gate.ts";
+import { withoutLookAlikes } from "./look-alikes.ts";
 import { lostPing } from "./pings.ts";
 import { type RouterTraffic, routerNotes, routerTraffic } from "./routers.ts";
 import { isFiltered } from "./ssh-probes.ts";
@@ -295,14 +296,16 @@ function viewpointsOf(before: Lab, after: Lab, moves: readonly Move[], client: s
     [before, after].every((lab) => lab.machine(name.split("/")[0]).isOn);
   const outsiders = outsidersOf(after, from).filter(isOn);
   const limit = senderLimit(after, outsiders.length);
-  const senders = [...(from === null ? [] : [from]), ...outsiders.slice(0, limit)];
+  const isCrowded = outsiders.length > MAX_OUTSIDERS;
+  const chosen = (isCrowded ? withoutLookAlikes(outsiders, [before, after]) : outsiders).slice(0, limit);
+  const senders = [...(from === null ? [] : [from]), ...chosen];
   const rerouted = steps.filter((one) => isKind(one, "route", "interface")).map((one) => one.machine);
   // The cluster's own checks have covered the paths from its nodes.
   const others = rerouted.filter((name) => (client !== null ? isOn(name) : outsiders.includes(name)));
   const clients = [...new Set([...senders, ...others])];
   const skipped = [
     ...(client !== null && origin === null ? ["the client's container, which has exited"] : []),
-    ...outsiders.slice(limit),
+    ...outsiders.filter((one) => !chosen.includes(one)),
   ];
   return { origin, from, senders, rerouted, clients, skipped };
 }

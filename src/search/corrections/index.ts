@@ -13,7 +13,8 @@ import { isRouter, namespaceOf } from "../../lab/network/underlay.ts";
 import { hasUnread, maySelectClients, tests } from "../../lab/rules/conditions.ts";
 import { baseChainsBeside, everyRule, type RuleView } from "../../lab/rules/view.ts";
 import { hasInventedAddress, inventedNic } from "../../lab/uplink.ts";
-import { distinct } from "../../util/group-by.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
+import { editDistance } from "../../util/suggestion.ts";
 import type { Edit } from "../listers/edit.ts";
 import { flowRenewal } from "../listers/old-entries.ts";
 import { isDefaultDeny, isInterception } from "../listers/rules.ts";
@@ -21,7 +22,7 @@ import { Configuration } from "../settings/configuration.ts";
 import { isManaged } from "../settings/managed-rules.ts";
 import { confusions } from "./confusions.ts";
 import { copies, withCopies } from "./copies.ts";
-import type { Scene } from "./correction.ts";
+import { isTypo, type Scene } from "./correction.ts";
 import { lostOptions } from "./lost-options.ts";
 import { misplaced, misplacedDenials } from "./misplaced.ts";
 import { closestRules, nearMisses } from "./near-misses.ts";
@@ -149,6 +150,35 @@ function withEntryRemoval({ packets }: Scene, edit: Edit): Edit[] {
   ];
 }
 
+/** The most objects of one kind that are given the same value, unless theirs is a typo of it. */
+const MAX_CROWD = 8;
+
+/** Each of 400 other services would match with the request's address. So of such a crowd, only the most alike are kept. */
+function withoutCrowds(sorted: readonly Edit[]): Edit[] {
+  const changes = sorted.map((edit) => {
+    const { object, correction } = edit.fault;
+    const [present, working] = [correction!.present ?? "", correction!.working].map((text) =>
+      text.split(" "),
+    );
+    const old = present.filter((word) => !working.includes(word)).join(" ");
+    const now = working.filter((word) => !present.includes(word)).join(" ");
+    const key = `${object.machine} ${object.kind} ${now}`;
+    return { edit, key, distance: isTypo(old, now) ? 0 : editDistance(old, now) };
+  });
+  const crowds = groupBy(changes, ({ key }) => key).filter(({ length }) => length > MAX_CROWD);
+  const ranks = new Map(
+    crowds.flatMap((crowd) =>
+      crowd
+        .sort((a, b) => a.edit.cost! - b.edit.cost! || a.distance - b.distance)
+        .map(({ edit }, i) => [edit, i]),
+    ),
+  );
+  return changes.flatMap(({ edit, distance }) => {
+    if (distance === 0 || !ranks.has(edit)) return edit;
+    return ranks.get(edit)! < MAX_CROWD ? { ...edit, isOneOfMany: true } : [];
+  });
+}
+
 /** Returns the corrections for a fault, the likeliest first. The lab must be as it was at the failure. */
 export function correctionsOf(lab: Lab, found: Fault): Edit[] {
   const scene = sceneOf(lab, found);
@@ -180,9 +210,11 @@ export function correctionsOf(lab: Lab, found: Fault): Edit[] {
   // An address that nobody answers for has this code, whichever object names it.
   const codeOf = ({ code, machine }: Fault): Fault["code"] =>
     machine === found.machine && found.code === "no-neighbour" ? found.code : code;
-  const sorted = distinct(
-    all.sort((a, b) => a.cost! - b.cost!),
-    ({ steps }) => stepsKey(...steps),
+  const sorted = withoutCrowds(
+    distinct(
+      all.sort((a, b) => a.cost! - b.cost!),
+      ({ steps }) => stepsKey(...steps),
+    ),
   );
   return [...sorted, ...sorted.flatMap((one) => withEntryRemoval(scene, one))].map((one) => ({
     ...one,

@@ -18,6 +18,7 @@ import { dropRule, type RuleView, rulesAt, tableFamilyOf } from "../../lab/rules
 import { type MarkChange, markChanges, type Visit, visitsOf } from "../../lab/rules/visits.ts";
 import { distinct } from "../../util/group-by.ts";
 import { type Field, fieldsOf, type ListedSetting, type PlacedClause } from "../settings/setting.ts";
+import { Vicinity } from "../settings/vicinity.ts";
 
 export interface SeenPacket {
   readonly ns: NetNs;
@@ -182,6 +183,19 @@ export function packetsOf(lab: Lab, { trails = [], object, unrouted }: Fault): S
   const headers =
     unrouted === undefined ? reversed(last!.after) : { dst: formatIp(unrouted), daddr: unrouted };
   return [...sent, { ...unsent, before: headers, after: headers }];
+}
+
+/** Returns null without a packet. */
+export function vicinityOf(lab: Lab, packets: readonly SeenPacket[]): Vicinity | null {
+  const headers = packets.flatMap(({ before, after }) => [before, after]);
+  const addresses = headers.flatMap(({ saddr, daddr }) => [saddr ?? [], daddr ?? []].flat());
+  return packets.length === 0
+    ? null
+    : new Vicinity(
+        lab,
+        packets.map(({ ns }) => ns),
+        addresses,
+      );
 }
 
 /** Reports whether a setting sees a packet before its destination is translated. */

@@ -59,7 +59,7 @@ import {
 import { bitsOf, isLoose, passesMark } from "./marks.ts";
 import { concerns } from "./near-misses.ts";
 import { overwriteEdit } from "./overwritten-marks.ts";
-import { missedClauses, type SeenPacket } from "./packets.ts";
+import { missedClauses, type SeenPacket, vicinityOf } from "./packets.ts";
 
 /** The most values that are proposed for one field, the most alike first. */
 const NEAREST = 3;
@@ -442,8 +442,9 @@ function method({ config, setting, field }: Doubted): DeadEnd | null {
       problem: "direct routing cannot cross the router in front of that server",
       values: ["-i", "-m"],
     };
-  const values = config.in(setting.ns).flatMap((one) => (one === setting ? [] : valuesOf(one, "method")));
-  return values.includes(field.value) ? null : { problem: "the other real servers have another", values };
+  const all = config.in(setting.ns);
+  if (all.some((one) => one !== setting && valuesOf(one, "method").includes(field.value))) return null;
+  return { problem: "the other real servers have another", values: valuesIn(config, setting.ns, "method") };
 }
 
 /** The role in which another object must have the same name, and what it means if none has. */
@@ -605,8 +606,13 @@ function tunnelHops({ config, setting, field }: Doubted): Edit[] {
 }
 
 /** The other end of a tunnel, or a machine without its address, has seen no packet, but may have the mistake. */
-export const wrongValues = (scene: Scene): Edit[] =>
-  scene.config.settings.flatMap((setting) => {
+export function wrongValues(scene: Scene): Edit[] {
+  const vicinity = vicinityOf(scene.config.lab, scene.packets);
+  // Any address may be a typo of the called one.
+  const near = scene.config.settings.filter(
+    (one) => one.address !== undefined || (vicinity?.has(one) ?? true),
+  );
+  return near.flatMap((setting) => {
     const all = setting.clauses
       .flatMap(({ choices }) => choices.flat())
       .filter(({ role }) => role in FINDERS)
@@ -616,3 +622,4 @@ export const wrongValues = (scene: Scene): Edit[] =>
       ? [...all.flatMap(editsOf), ...all.flatMap(tunnelHops)]
       : [];
   });
+}

@@ -39,6 +39,8 @@ export interface Edit {
   readonly device?: string;
   /** Present for a correction: how unlikely its mistake is. */
   readonly cost?: number;
+  /** Many other objects are as likely to be the mistyped one, so it is not worth a fresh run. */
+  readonly isOneOfMany?: true;
   /** The steps that remove the corrected object. If they cure too, the correction has only put a harmful object out of the way. */
   readonly control?: readonly Step[];
   /** It comes from a diagnosis, and not from a lister. */

@@ -84,31 +84,33 @@ export class Listing {
     );
   }
 
-  /** Returns the edits of all namespaces of a machine. */
-  editsOn(machine: string, written: readonly WrittenRules[]): Edit[] {
-    const sites = this.sitesOf(({ kernel }) => kernel.name === machine, written);
+  /** Returns the edits of some namespaces of one machine. */
+  editsIn(namespaces: readonly NetNs[], written: readonly WrittenRules[]): Edit[] {
+    const sites = this.sitesOf(namespaces, written);
     return LISTERS.flatMap((list) => sites.flatMap(list));
   }
 
   /** Returns the edits of a namespace that a packet can rank. */
   packetEditsIn(ns: NetNs): Edit[] {
-    const sites = this.sitesOf((one) => one === ns, []);
+    const sites = this.sitesOf([ns], []);
     return PACKET_LISTERS.flatMap((list) => sites.flatMap(list));
   }
 
-  private sitesOf(selects: (ns: NetNs) => boolean, written: readonly WrittenRules[]): Site[] {
+  private sitesOf(namespaces: readonly NetNs[], written: readonly WrittenRules[]): Site[] {
     const { lab } = this;
     return [...this.roles.values()].flatMap((group) =>
-      group.filter(selects).map((ns): Site => {
-        const others = group.filter((other) => other !== ns);
-        return {
-          lab,
-          ns,
-          peers: sampleOf(others, MAX_PEERS),
-          written: ns.name === "host" ? written : [],
-          fresh: this.fresh,
-        };
-      }),
+      group
+        .filter((ns) => namespaces.includes(ns))
+        .map((ns): Site => {
+          const others = group.filter((other) => other !== ns);
+          return {
+            lab,
+            ns,
+            peers: sampleOf(others, MAX_PEERS),
+            written: ns.name === "host" ? written : [],
+            fresh: this.fresh,
+          };
+        }),
     );
   }
 

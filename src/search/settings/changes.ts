@@ -3,15 +3,16 @@
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
-import { routeDump } from "../../engine/ctl/route.ts";
 import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import { formatMac } from "../../engine/wire/address.ts";
-import { formatIp, formatIpPrefix, ipFamily, ipNetwork } from "../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPrefix, ipNetwork } from "../../engine/wire/ip-address.ts";
 import { objectAt, parameterObject } from "../../inspect/failure/object.ts";
 import { parameterCode } from "../../inspect/fix/parameters.ts";
 import { ipLink, ipRoute, qdiscRemoval, type Step, step, sysctl } from "../../inspect/fix/remedy.ts";
+import { routesOf } from "../../inspect/reach/watch/routes.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import { addressesIn, subnetText } from "../../lab/network/underlay.ts";
+import { indexBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import {
   addedRoutes,
@@ -20,7 +21,7 @@ import {
   listedPolicyRule,
   listedRoute,
 } from "./network-settings.ts";
-import type { Setting } from "./setting.ts";
+import { macNumber, type Setting } from "./setting.ts";
 import { addedFdbEntries, FALLBACK_DEVICES, fdbSetting, peerSetting } from "./tunnel-settings.ts";
 
 /** A setting at two times. At least one is present. */
@@ -57,15 +58,20 @@ export const parameterSetting = (ns: NetNs, key: string, value: string): Setting
   set: sysctl(ns, key, value),
 });
 
-const described = new WeakMap<object, Map<string, Setting[]>>();
+const described = new WeakMap<object, Map<unknown, { state: readonly unknown[]; settings: Setting[] }>>();
 
-/** Every line lists all settings of its machine, so each object is described only once in each `state`. */
-function once(object: object, state: readonly unknown[], describe: () => Setting[]): Setting[] {
+/** Every change lists all settings of its namespace, so a `part` of an object is described again only in another `state`. */
+function once(
+  object: object,
+  part: unknown,
+  state: readonly unknown[],
+  describe: () => Setting[],
+): Setting[] {
   if (!described.has(object)) described.set(object, new Map());
-  const byState = described.get(object)!;
-  const key = state.join();
-  if (!byState.has(key)) byState.set(key, describe());
-  return byState.get(key)!;
+  const parts = described.get(object)!;
+  if (!parts.get(part)?.state.every((value, i) => value === state[i]))
+    parts.set(part, { state, settings: describe() });
+  return parts.get(part)!.settings;
 }
 
 /** Describes a setting that has no value, so that its phrase is its key. */
@@ -78,11 +84,11 @@ export const named = (phrase: string, rest: Omit<Setting, "key" | "phrase">): Se
 function deviceSettings(dev: NetDevice): Setting[] {
   const qdisc = qdiscsOf(dev).find(({ handle }) => handle !== 0)?.kind;
   const state = [dev.ns.id, dev.name, dev.mtu, dev.addrHi, dev.addrLo, dev.master?.name, dev.isUp, qdisc];
-  return once(dev, state, () => describeDevice(dev, qdisc));
+  return once(dev, "link", state, () => describeDevice(dev, qdisc));
 }
 
 function describeDevice(dev: NetDevice, qdisc: string | undefined): Setting[] {
-  const { ns, name, mtu, master } = dev;
+  const { ns, name, mtu, master, addrHi, addrLo } = dev;
   const attribute = (code: CauseCode, option: string, noun: string, value: string | number): Setting => ({
     key: `${name} ${option}`,
     object: objectAt(ns, code === "mtu" ? "mtu" : "interface", name),
@@ -96,7 +102,10 @@ function describeDevice(dev: NetDevice, qdisc: string | undefined): Setting[] {
   const isDown = !dev.isUp && !FALLBACK_DEVICES.test(name);
   return [
     attribute("mtu", "mtu", "MTU", mtu),
-    attribute("no-neighbour", "address", "MAC address", formatMac(dev.addrHi, dev.addrLo)),
+    {
+      ...attribute("no-neighbour", "address", "MAC address", formatMac(addrHi, addrLo)),
+      mac: macNumber(addrHi, addrLo),
+    },
     master && attribute("link-down", "master", "master", master.name),
     isDown && named(`the interface ${name} down`, { object: link, code: "link-down", unset: up }),
     qdisc && named(`a ${qdisc} queueing discipline on ${name}`, { object: queue, code: "loss", unset }),
@@ -104,21 +113,27 @@ function describeDevice(dev: NetDevice, qdisc: string | undefined): Setting[] {
 }
 
 /** An address brings its connected route, so that route is a setting of its own only while it is missing. */
-const addresses = (ns: NetNs): Setting[] =>
-  addressesIn(ns).flatMap((own): Setting[] => {
+function addresses(ns: NetNs): Setting[] {
+  const routes = indexBy(routesOf(ns), ({ dst }) => dst);
+  return addressesIn(ns).flatMap((own) => {
     const { dev, addr, prefixLen } = own;
-    const [cidr, subnet] = [formatIpPrefix(addr, prefixLen), subnetText(own)];
-    // To lose an address is to lose its routes.
-    const [address] = once(dev, [ns.id, dev.name, cidr], () => [{ ...listedAddress(own), code: "no-route" }]);
-    const network = ipNetwork(addr, prefixLen);
-    const isRouted = routeDump(ns, ipFamily(addr)).some(
-      (route) => route.dev === dev && route.prefixLen === prefixLen && route.dst === network,
-    );
-    if (isRouted || !dev.isUp || cidr === formatIpPrefix(addr)) return [address];
-    const unset = ipRoute(ns, "add", subnet, `dev ${dev.name} src ${formatIp(addr)}`);
-    const phrase = `no route to the subnet ${subnet} of ${dev.name}`;
-    return [address, named(phrase, { object: objectAt(ns, "route", subnet), code: "no-route", unset, dev })];
+    const isRouted =
+      !dev.isUp ||
+      routes.get(ipNetwork(addr, prefixLen))?.some((one) => one.dev === dev && one.prefixLen === prefixLen);
+    return once(dev, `${addr}/${prefixLen}`, [ns, dev.name, isRouted], () => {
+      // To lose an address is to lose its routes.
+      const address: Setting = { ...listedAddress(own), code: "no-route" };
+      if (isRouted || formatIpPrefix(addr, prefixLen) === formatIpPrefix(addr)) return [address];
+      const subnet = subnetText(own);
+      const unset = ipRoute(ns, "add", subnet, `dev ${dev.name} src ${formatIp(addr)}`);
+      const phrase = `no route to the subnet ${subnet} of ${dev.name}`;
+      return [
+        address,
+        named(phrase, { object: objectAt(ns, "route", subnet), code: "no-route", unset, dev }),
+      ];
+    });
   });
+}
 
 /** Returns the entries of a machine's /etc/hosts. */
 export const hostEntries = (ns: NetNs, file: string = ""): Setting[] =>
@@ -132,11 +147,15 @@ export const hostEntries = (ns: NetNs, file: string = ""): Setting[] =>
 export const settingsOf = (ns: NetNs): Setting[] => [
   ...ns.devices().flatMap(deviceSettings),
   ...addresses(ns),
-  ...addedFdbEntries(ns).map(fdbSetting),
-  ...ns.devices().flatMap((dev) => wgOf(dev)?.peers.map(peerSetting) ?? []),
-  ...addedRoutes(ns).flatMap((route) => {
-    const devices = [route, ...route.paths].map(({ dev }) => dev?.name);
-    return once(route, devices, () => [listedRoute(ns, route)]);
+  ...addedFdbEntries(ns).map((entry) => {
+    const { dev, macHi, macLo, dst, port, vni, via, state } = entry;
+    const values = [ns, dev.name, macHi, macLo, dst, port, vni, via?.name, state];
+    return once(dev, macLo ^ (dst ?? 0), values, () => [fdbSetting(entry)])[0];
   }),
-  ...allPolicyRules(ns).flatMap((rule) => once(rule, [], () => [listedPolicyRule(ns, rule)])),
+  ...ns.devices().flatMap((dev) => wgOf(dev)?.peers.map(peerSetting) ?? []),
+  ...addedRoutes(ns).map((route) => {
+    const devices = [route, ...route.paths].map(({ dev }) => dev?.name);
+    return once(route, "", devices, () => [listedRoute(ns, route)])[0];
+  }),
+  ...allPolicyRules(ns).flatMap((rule) => once(rule, "", [], () => [listedPolicyRule(ns, rule)])),
 ];

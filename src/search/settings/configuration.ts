@@ -76,6 +76,7 @@ export class Configuration {
   readonly isPartial: boolean;
   private readonly byNs: ReadonlyMap<NetNs, readonly ListedSetting[]>;
   private readonly byValue: ReadonlyMap<string, readonly Field[]>;
+  private readonly members = new Map<string, readonly Attachment[]>();
   private readonly jumps = new Map<NetNs, ReadonlyMap<string, readonly { readonly rule: RuleView }[]>>();
 
   /** Reads the namespaces of some machines, and the addresses of all. */
@@ -122,8 +123,15 @@ export class Configuration {
   }
 
   /** Returns the interfaces with an address in a prefix. */
-  within(prefix: string): Attachment[] {
-    return this.addresses.filter(({ addr }) => covers(prefix, addr));
+  within(prefix: string): readonly Attachment[] {
+    if (!this.members.has(prefix)) {
+      const parsed = parseIpPrefix(prefix);
+      this.members.set(
+        prefix,
+        this.addresses.filter(({ addr }) => parsed?.family === ipFamily(addr) && contains(parsed, addr)),
+      );
+    }
+    return this.members.get(prefix)!;
   }
 
   /** Reports whether a namespace has a server, a tunnel or a virtual service on a port. */

@@ -81,9 +81,13 @@ export interface Setting extends Partial<Listed> {
   readonly rule?: RuleView;
   /** The destinations of a route. */
   readonly prefix?: Cidr;
+  /** The only MAC address whose frames it concerns, as {@link macNumber} gives it. */
+  readonly mac?: number | undefined;
   /** Present if the setting is an address of an interface. */
   readonly address?: Attachment;
 }
+
+export const macNumber = (hi: number, lo: number): number => hi * 2 ** 32 + (lo >>> 0);
 
 /** A setting with the place of each value in its listing. */
 export type ListedSetting = Setting & Listed & { readonly clauses: readonly PlacedClause[] };

@@ -25,7 +25,7 @@ import { type Clause, clauseOf, option, type Role } from "../../lab/rules/clause
 import { deviceArguments } from "../../userland/net/ip/link-args.ts";
 import { settingOf } from "./clauses.ts";
 import { addedRoutes } from "./network-settings.ts";
-import { type ListedSetting, quoted, type Setting } from "./setting.ts";
+import { type ListedSetting, macNumber, quoted, type Setting } from "./setting.ts";
 
 /** The devices that a tunnel module creates when it loads. They stay down. */
 export const FALLBACK_DEVICES = /^(tunl|gre|gretap|erspan)0$/;
@@ -117,6 +117,8 @@ export function fdbSetting(entry: FdbDumpEntry): Setting {
   return {
     isAdditive: true,
     dev,
+    // The default entry, and those of groups, take the frames for many addresses.
+    mac: (macHi & 0x100) === 0 ? macNumber(macHi, macLo) || undefined : undefined,
     key: `fdb ${formatMac(macHi, macLo)} dev ${dev.name} ${dst === null}`,
     object: objectAt(dev.ns, "fdb", text),
     code: "no-neighbour",

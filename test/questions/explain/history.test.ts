@@ -6,7 +6,6 @@ import { attempt } from "../../../src/questions/explain/attempt.ts";
 import { History } from "../../../src/questions/explain/history/history.ts";
 import { settingsOf } from "../../../src/search/settings/changes.ts";
 import { fixesOf, hostOf, load, ROUTED } from "../../check/labs.ts";
-import { addressed } from "../../support/headers.ts";
 
 const PAIR =
   "ipv6: true\nsegments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { a: { lan: 10.0.0.1 }, b: { lan: 10.0.0.2 } }";
@@ -212,13 +211,10 @@ test("the latest changes on the path come first, and those that cannot matter ar
   const [{ line: first }] = lab.labFile.commands;
   expect(routed.reverts(faults).map(({ line, parts, doubt }) => [line - first, parts.length, doubt])).toEqual(
     [
-      [6, 0, undefined],
       [5, 0, "the fault may be with the machine that answers the request without this address"],
       [4, 0, undefined],
       [3, 0, later],
       [8, 0, undefined],
-      [2, 0, later],
-      [0, expect.any(Number), undefined],
     ],
   );
 });
@@ -232,31 +228,41 @@ test.each([
   expect(new History(load(PAIR, ...commands.map((one) => `a$ ${one}`))).reverts([])).toEqual([]);
 });
 
-test("a namespace is a bystander only if it is a leaf that no packet has passed or called", () => {
-  const names = ["idle", "sender", "called", "forked", "dummy"];
-  const lab = load(
-    PAIR,
-    `a$ for n in ${names.join(" ")}; do ip netns add $n; done; ip -n dummy link add v0 type dummy`,
-    "a$ for n in idle sender called forked; do ip link add $n type veth peer name v0 netns $n; done; ip -n forked link add v1 type dummy",
-    ...names.map((name, i) => `a$ ip -n ${name} addr add 10.6.0.${i + 1} dev v0`),
-    "a$ ip -n idle link set v0 mtu 1400",
-    "a$ ip route add 10.77.0.0/24 dev eth0",
-    "a$ ip route add 10.88.0.0/24 dev eth0",
-    "a$ ip route add default dev eth0 table 7",
-  );
-  const hops = [
-    {
-      machine: "a",
-      netns: "sender",
-      before: addressed({ dst: "10.6.0.3" }),
-      after: addressed({ dst: "10.77.0.1" }),
-    },
+test("only the lines whose objects the packets could have met are reverted", () => {
+  const leaf = (name: string) =>
+    `ip netns add ${name}; ip link add ${name} up type veth peer name v0 netns ${name}; ip -n ${name} link set v0 up`;
+  const setUp = [
+    ...["idle", "called", "forked", "robbed"].map(leaf),
+    "ip -n forked link add v1 up type dummy; ip -n robbed addr add 10.0.0.9 dev v0",
+    "ip link add vx up type vxlan id 1 dstport 4789; ip link add d0 up type dummy",
+    `ip neigh add 10.0.0.9 lladdr ${MAC} dev eth0; ip neigh add 10.0.0.77 lladdr 02:00:00:00:00:77 dev eth0`,
   ];
-  const fault = { machine: "a", trails: [{ connection: {}, request: { hops } }] };
-  const [{ line: first }] = lab.labFile.commands;
-  expect(new History(lab).reverts([fault as never]).map(({ line }) => line - first)).toEqual([
-    10, 8, 7, 6, 5, 4, 3, 1, 0,
-  ]);
+  const met = [
+    "ip -n called addr add 10.0.0.9 dev v0",
+    "ip -n robbed addr flush dev v0",
+    "ip -n forked link set v0 mtu 1400",
+    `ip -n idle link set v0 address ${MAC}`,
+    `bridge fdb add ${MAC} dev vx dst 10.0.0.3`,
+    "bridge fdb add 00:00:00:00:00:00 dev vx dst 10.0.0.3",
+    "ip route add 10.0.0.0/28 dev eth0",
+    "ip route add default dev eth0 table 7",
+    "ip addr add 10.0.5.1/16 dev d0",
+  ];
+  const aside = [
+    "ip netns add empty",
+    "ip -n idle addr add 10.0.0.50/24 dev v0",
+    "ip -n idle link set v0 mtu 1400",
+    "ip link set idle down",
+    "bridge fdb add 02:00:00:00:00:77 dev vx dst 10.0.0.3",
+    "ip route add 10.0.0.50 dev eth0",
+    "ip addr add 10.96.0.1/32 dev lo",
+    "ip addr add 10.0.0.60/24 dev eth0",
+  ];
+  const lab = load(PAIR, ...[...setUp, ...met, ...aside].map((one) => `a$ ${one}`));
+  const own = new History(lab);
+  const { faults } = attempt(own.trial, { machine: "a", command: "nc -z -w 1 10.0.0.9 80" });
+  const lines = own.reverts(faults).map(({ line }) => lab.labFile.source.lines[line - 1].slice("a$ ".length));
+  expect(lines.filter((one) => !setUp.includes(one)).reverse()).toEqual(met);
 });
 
 test("a parameter goes back to its value before the line, and an address follows its interface's new name", () => {

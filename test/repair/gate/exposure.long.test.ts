@@ -21,6 +21,7 @@ import {
   newlyAdmitted,
   senderLimit,
 } from "../../../src/repair/gate/exposure.ts";
+import { withoutLookAlikes } from "../../../src/repair/gate/look-alikes.ts";
 import { strangerRefusal } from "../../../src/repair/gate/strangers.ts";
 import { type Move, note, textsOf } from "../../../src/repair/trial/goal.ts";
 import { openedLines } from "../../../src/repair/trial/opened-text.ts";
@@ -337,6 +338,20 @@ test("both labs have the new quota of a gateway, but only during a comparison", 
 test("a larger lab has fewer senders, which bounds the pairs", () => {
   const { lab } = startLab(ROUTED);
   expect([0, 64, 200, 2000].map((count) => senderLimit(lab, count))).toEqual([32, 32, 10, 4]);
+});
+
+test("in a crowd of namespaces, one of each kind is a sender", () => {
+  const crowd = `r1$ ip link add br0 up type bridge; ip addr add 10.3.0.254/24 dev br0; for i in $(seq 40); do ip netns add h$i; ip link add v$i up master br0 type veth peer name eth0 netns h$i; ip -n h$i addr add 10.3.0.$i/24 dev eth0; ip -n h$i link set eth0 up; done`;
+  const { lab } = startLab(
+    ROUTED,
+    crowd,
+    "r1$ iptables -A FORWARD -s 10.3.0.33 -j DROP; iptables -A FORWARD -m physdev --physdev-in v34 -j DROP",
+    "r1$ ipset create bad hash:ip; ipset add bad 10.3.0.35; iptables -A FORWARD -m set --match-set bad src -j DROP",
+    "r1$ ip route add blackhole 10.3.0.36; ip rule add from 10.3.0.37 prohibit",
+    "r1$ ip -n h38 route add default via 10.3.0.254; ip netns exec h39 iptables -P OUTPUT DROP",
+  );
+  const places = Array.from({ length: 40 }, (_, i) => `r1/h${i + 1}`);
+  expect(withoutLookAlikes(places, [lab])).toEqual([1, 33, 34, 35, 36, 37, 38, 39].map((i) => `r1/h${i}`));
 });
 
 test("a search stops at 2000 classes of packets", () => {

@@ -76,7 +76,7 @@ ${lines.join("\n")}
   const [machine, command] = request.split("$ ");
   const { lab, suspects } = attemptAfter(loadLabFile("lab.md", source), { machine, command });
   const listed = new Listing(lab)
-    .editsOn("h", [])
+    .editsIn(lab.machine("h").kernel.namespaces, [])
     .filter(
       ({ rankAt, steps: [step] }) => step.netns === null && (rankAt || /send_redirects/.test(step.line)),
     )

@@ -7,10 +7,10 @@ import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { type Fault, fault } from "../../../inspect/failure/failure.ts";
 import type { Trail } from "../../../inspect/failure/trail.ts";
 import { remedy } from "../../../inspect/fix/remedy.ts";
-import { ownAddresses, routesOf } from "../../../inspect/reach/watch/routes.ts";
 import type { LabFileCommand } from "../../../lab/file/parse.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { addressesIn, contains, interfacesWith, namespaceOf } from "../../../lab/network/underlay.ts";
+import { packetsOf, vicinityOf } from "../../../search/corrections/packets.ts";
 import {
   type Change,
   changeText,
@@ -27,7 +27,6 @@ import type { Suspect } from "../../../search/suspects/visit.ts";
 const CONFIGURES =
   /(?<![\w-])(ip|sysctl|tc|bridge|brctl|wg|ifconfig|route|ip6?tables\S*|nft|ufw)\s|\/proc\/sys\/|\/etc\/hosts|\.sh\b/;
 
-import { namespacesOf } from "../../../inspect/sandbox/sandbox.ts";
 import type { LoadedLabFile } from "../../../lab/file/load.ts";
 import { type Recorder, Trial } from "../../../repair/trial/trial.ts";
 
@@ -51,8 +50,8 @@ export class History {
   /** The changes of each namespace, by the key of their setting. */
   private readonly changes = new Map<NetNs, Map<string, LineChange>>();
   private readonly lastLines = new Map<string, number>();
-  /** The settings after the previous command, if it was recorded. */
-  private latest: { machine: string; settings: ReturnType<typeof snapshotOf> } | null = null;
+  /** The settings of each namespace; null once it has reported a change. */
+  private readonly listings = new WeakMap<NetNs, Setting[] | null>();
   private readonly isScript: boolean;
   readonly trial: Trial;
 
@@ -66,19 +65,17 @@ export class History {
 
   /** Runs a command with `execute`, and records what it changes on its machine. */
   private record(lab: Lab, { machine, text, line, call }: LabFileCommand, execute: () => void): void {
-    const { latest } = this;
-    this.latest = null;
     if (!CONFIGURES.test(text)) {
       execute();
       return;
     }
-    const earlier = latest?.machine === machine ? latest.settings : snapshotOf(lab, machine);
+    const earlier = this.snapshotOf(lab, machine);
     const written = parametersBeforeWrites([...earlier.keys()], execute);
     const inFile = this.isScript ? "the script has run" : `line ${line} of the lab file`;
     const place = call === undefined ? inFile : "a call of `shell`";
     this.lastLines.set(machine, line);
-    this.latest = { machine, settings: snapshotOf(lab, machine) };
-    for (const [ns, settings] of this.latest.settings) {
+    for (const [ns, settings] of this.snapshotOf(lab, machine)) {
+      if (settings === earlier.get(ns) && !written.has(ns)) continue;
       const changes = this.changes.get(ns) ?? new Map<string, LineChange>();
       this.changes.set(ns, changes);
       const all = [
@@ -90,6 +87,21 @@ export class History {
         changes.set(key, { ns, line, place, old: old ?? changes.get(key)?.old, now });
       }
     }
+  }
+
+  private snapshotOf(lab: Lab, name: string): Map<NetNs, Setting[]> {
+    const machine = lab.machines.get(name);
+    return new Map(
+      (machine?.isOn ? machine.kernel.namespaces : []).map((ns) => {
+        if (!this.listings.has(ns)) ns.rtnlListeners.push(() => this.listings.set(ns, null));
+        const settings = this.listings.get(ns) ?? settingsOf(ns);
+        this.listings.set(ns, settings);
+        return [
+          ns,
+          ns.name === "host" ? settings.concat(hostEntries(ns, machine!.files.get("/etc/hosts"))) : settings,
+        ];
+      }),
+    );
   }
 
   /** Returns the last line that configures a machine; 0 if there is none. */
@@ -118,54 +130,31 @@ export class History {
       return { ...faultOf(lab, changes), trails, doubt, isUnusual: false, line, parts };
     };
     const rank = ({ machine }: Revert) => Number(passed.includes(machine));
-    const inPackets = hops.flatMap(({ before, after }) => [
-      before.saddr,
-      before.daddr,
-      after.saddr,
-      after.daddr,
-    ]);
-    const addresses = [
-      ...namespacesOf(lab)
-        .flatMap(addressesIn)
-        .map(({ addr }) => addr),
-      ...inPackets,
-    ];
-    const bystanders = bystandersOf(lab, hops, inPackets);
-    // A route that covers no address of the lab or its packets is not worth a fresh run. Nor is the set-up of a bystander.
-    const mayMatter = ({ ns, old, now }: LineChange): boolean => {
-      if (hops.length === 0) return true;
-      if (old === undefined && bystanders.has(ns)) return false;
-      const { prefix } = (now ?? old)!;
-      return !prefix?.prefixLen || addresses.some((one) => contains(prefix, one));
-    };
+    const vicinity = vicinityOf(
+      lab,
+      faults.flatMap((found) => packetsOf(lab, found)),
+    );
+    const mayMatter = ({ ns, old, now }: LineChange): boolean =>
+      [old, now].some((one) => one && (vicinity?.has({ ...one, ns }) ?? true));
     return [...new Set(all.filter(mayMatter).map(({ line }) => line))]
       .map((line) => revertOf(all.filter((change) => change.line === line)))
       .sort((a, b) => rank(b) - rank(a) || b.line - a.line);
   }
 }
 
-/** Returns the namespaces at the end of one veth pair that no packet has passed or called, and that are nobody's router. */
-function bystandersOf(lab: Lab, hops: Trail["request"]["hops"], inPackets: readonly number[]): Set<NetNs> {
-  const passed = new Set(hops.map(({ machine, netns }) => namespaceOf(lab, machine, netns)));
-  const routes = namespacesOf(lab)
-    .flatMap(routesOf)
-    .flatMap((route) => [route, ...route.paths]);
-  const wanted = new Set([...inPackets, ...routes.map(({ gateway }) => gateway)]);
-  const isLeaf = (ns: NetNs): boolean => {
-    const devices = ns.devices().filter(({ name }) => name !== "lo");
-    return devices.length === 1 && devices[0].ops.kind === "veth";
-  };
-  return new Set(
-    namespacesOf(lab).filter(
-      (ns) => isLeaf(ns) && !passed.has(ns) && !ownAddresses(ns).some((one) => wanted.has(one)),
-    ),
-  );
-}
-
 function differences(before: readonly Setting[], after: readonly Setting[]): Change[] {
-  if (before.length === after.length && before.every((one, i) => one === after[i])) return [];
-  const [old, now] = [before, after].map((all) => new Map(all.map((setting) => [setting.key, setting])));
-  return [...new Set([...old.keys(), ...now.keys()])]
+  // A line changes few of the settings, and the others stay the same objects.
+  let [start, end] = [0, 0];
+  const shared = Math.min(before.length, after.length);
+  while (start < shared && before[start] === after[start]) start++;
+  while (start + end < shared && before.at(-1 - end) === after.at(-1 - end)) end++;
+  const keys = new Set(
+    [before, after].flatMap((all) => all.slice(start, all.length - end)).map(({ key }) => key),
+  );
+  const [old, now] = [before, after].map(
+    (all) => new Map(all.filter(({ key }) => keys.has(key)).map((setting) => [setting.key, setting])),
+  );
+  return [...keys]
     .filter((key) => old.get(key)?.phrase !== now.get(key)?.phrase)
     .map((key) => ({ old: old.get(key), now: now.get(key) }));
 }
@@ -193,16 +182,6 @@ function parameterDifferences(ns: NetNs, earlier: ReadonlyMap<string, string> | 
       old: parameterSetting(ns, key, earlier.get(key)!),
       now: parameterSetting(ns, key, value),
     }));
-}
-
-function snapshotOf(lab: Lab, name: string): Map<NetNs, Setting[]> {
-  const machine = lab.machines.get(name);
-  return new Map(
-    (machine?.isOn ? machine.kernel.namespaces : []).map((ns) => {
-      const hosts = ns.name === "host" ? hostEntries(ns, machine!.files.get("/etc/hosts")) : [];
-      return [ns, [...settingsOf(ns), ...hosts]];
-    }),
-  );
 }
 
 /** Returns another host that has an address. Container bridges do not count, because every host has the same ones. */
