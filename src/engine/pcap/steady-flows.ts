@@ -11,7 +11,7 @@ import type { IndexedPacket } from "./packet-index.ts";
 import type { Model, Repeater } from "./steady-packet.ts";
 
 /** A shorter flow gets no model, which costs as much as a few packets. */
-const LONG_PACKETS = 64;
+const LONG_PACKETS = 6;
 /** After the sinks have declined a model, they are asked again at least this often, in packets. */
 const RETRY_PACKETS = 128;
 /** With more flows, all are forgotten. The long ones soon return. */
@@ -74,7 +74,7 @@ export class SteadyFlows {
 
   /**
    * Returns the flow of the frame `view[off, end)`. Only whole UDP datagrams have one, and TCP segments that neither open
-   * nor close a connection.
+   * nor close a connection. A SYN ends the flow of an earlier connection with its ports.
    */
   of(interfaceId: number, linkType: number, view: DataView, off: number, end: number): Flow | null {
     const headers = this.headers;
@@ -83,13 +83,15 @@ export class SteadyFlows {
     headers.read(view, etherTypeOf(link, view, off), off + link.length, end);
     const { ip, name, last } = headers;
     const isTcp = name === "tcp";
-    if (isTcp ? (tcpFlags(view, last) & (TCP_SYN | TCP_FIN | TCP_RST)) !== 0 : name !== "udp") return null;
-    if (ipIsFragment(view, ip)) return null;
+    if ((!isTcp && name !== "udp") || ipIsFragment(view, ip)) return null;
     const place = 2 * interfaceId + Number(isTcp);
     const saddr = ipSaddr(view, ip);
     const daddr = ipDaddr(view, ip);
     const ports = l4Ports(view, last);
     const hash = mixed(mixed(mixed(place, saddr), daddr), ports) >> 2;
+    const flags = isTcp ? tcpFlags(view, last) : 0;
+    if ((flags & TCP_SYN) !== 0) this.flows.delete(hash);
+    if ((flags & (TCP_SYN | TCP_FIN | TCP_RST)) !== 0) return null;
     const known = this.flows.get(hash);
     if (known?.place === place && known.saddr === saddr && known.daddr === daddr && known.ports === ports)
       return known;

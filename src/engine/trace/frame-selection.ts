@@ -6,8 +6,9 @@
 import { type PacketTrace, TRACE_RETRANSMIT, type TraceRecord } from "../core/trace.ts";
 import { viewOf } from "../packet/decode.ts";
 import { FRAME_OVERHEAD_BYTES, type FrameSink } from "../pcap/frame-feed.ts";
-import type { IndexedFrame, IndexedPacket } from "../pcap/packet-index.ts";
+import type { IndexedFrame, IndexedPacket, Sighting } from "../pcap/packet-index.ts";
 import type { Recorder } from "../pcap/recorder.ts";
+import { JoinedFrames } from "../pcap/split-frame.ts";
 import { IGNORE, type Repeater } from "../pcap/steady-packet.ts";
 import { TCP_ACK, TCP_FIN, TCP_RST, TCP_SYN } from "../wire/tcp.ts";
 import { isHarmless } from "./drop-text.ts";
@@ -42,6 +43,7 @@ export class FrameSelection implements FrameSink {
   readonly packetIds = new Map<PacketTrace, number>();
   private readonly recorder: Recorder;
   private readonly isWritten: (frame: IndexedFrame) => boolean;
+  private readonly joined = new JoinedFrames();
   private heldBytes = 0;
   /** The admitted conversations, under the endpoints that they have before and after each NAT. */
   private readonly conversations = new Map<string, Conversation>();
@@ -59,20 +61,44 @@ export class FrameSelection implements FrameSink {
         packet.isSelected = true;
         if (packet.frames.some(this.isWritten)) this.packetIds.set(frame.sighting.trace!.origin, packet.id);
       }
-      if (!packet.isSelected) continue;
-      this.recorder.log!.addSighting(frame.sighting);
-      this.heldBytes += frame.sighting.data.length + FRAME_OVERHEAD_BYTES;
-      if (this.heldBytes > ADMIT_BYTES) this.fullNs ??= frame.sighting.timeNs;
+      if (packet.isSelected) this.hold(frame.sighting);
     }
   }
 
   /** After one uneventful packet of a conversation was not selected, no later one is. */
-  repeaterOf({ isSelected }: IndexedPacket): Repeater | null {
-    return isSelected ? null : IGNORE;
+  repeaterOf({ isSelected, frames }: IndexedPacket): Repeater | null {
+    if (!isSelected) return IGNORE;
+    const key = this.headersOf(frames[0])?.key;
+    if (key === undefined) return null;
+    let firstOmitted = Number.POSITIVE_INFINITY;
+    return ({ index, log, number, packetId }) => {
+      if (packetId >= firstOmitted) return;
+      if (index === 0) {
+        const conversation = this.conversations.get(key);
+        if (this.heldBytes > MAX_BYTES || conversation === undefined || !this.countsToHead(conversation)) {
+          firstOmitted = packetId;
+          return;
+        }
+        this.packetIds.set(log.trace(number).origin, packetId);
+      }
+      this.joined.startBatch();
+      this.hold(log.sighting(number, this.joined));
+    };
   }
 
   end(writeRest: () => void): void {
     writeRest();
+  }
+
+  private hold(sighting: Sighting): void {
+    this.recorder.log!.addSighting(sighting);
+    this.heldBytes += sighting.data.length + FRAME_OVERHEAD_BYTES;
+    if (this.heldBytes > ADMIT_BYTES) this.fullNs ??= sighting.timeNs;
+  }
+
+  /** Counts a packet, and reports whether it belongs to the start of its conversation. */
+  private countsToHead(conversation: Conversation): boolean {
+    return ++conversation.packets <= (this.heldBytes <= SMALL_BYTES ? HEAD_PACKETS_IF_SMALL : HEAD_PACKETS);
   }
 
   private selects(packet: IndexedPacket): boolean {
@@ -83,7 +109,7 @@ export class FrameSelection implements FrameSink {
     const conversation = isSyn ? undefined : this.conversations.get(headers.key);
     if (conversation === undefined) return this.admit(packet);
     return (
-      ++conversation.packets <= (this.heldBytes <= SMALL_BYTES ? HEAD_PACKETS_IF_SMALL : HEAD_PACKETS) ||
+      this.countsToHead(conversation) ||
       (headers.flags & (TCP_SYN | TCP_FIN | TCP_RST)) !== 0 ||
       hasLoss(packet)
     );

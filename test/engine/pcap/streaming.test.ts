@@ -97,3 +97,29 @@ test("a later batch names a device by its new name", () => {
   expect(parts[0]).toContain("route dev eth1");
   expect(parts[1]).toContain("route dev wan");
 });
+
+test("most packets of short downloads repeat a model, and the summary still has them all", () => {
+  const lines = [
+    "r$ sysctl -qw net.ipv4.ip_forward=1",
+    "a$ ip route replace default via 10.1.0.1",
+    "b$ ip route replace default via 10.2.0.1",
+    "b$ whoami --port 80 &",
+    // The later connections reuse the ports of the first.
+    "a$ sysctl -qw net.ipv4.tcp_tw_reuse=1 net.ipv4.ip_local_port_range='40000 40000'",
+    "a$ for i in 1 2 3; do curl -s -o /dev/null '10.2.0.2/data?size=70000'; sleep 2; done",
+  ];
+  const source = `${LAB.slice(0, LAB.indexOf("```"))}~~~console\n${lines.join("\n")}\n~~~\n`;
+  const run = new LabFileRun(loadLabFile("lab.md", source), { traces: true, recordRun: false });
+  const [held, streamed] = ["held", "streamed"].map(
+    (name) => new NetworkCapture(run.live.lab, name, { promiscuous: false, traces: true }),
+  );
+  streamed.streamAndSelect();
+  streamed.queue!.batchBytes = 20_000;
+  run.run();
+  held.stop();
+  streamed.stop();
+  expect(held.packetIds().size).toBeGreaterThan(150);
+  expect(streamed.queue!.feed.repeated).toBeGreaterThan(held.packetIds().size / 2);
+  expect([...streamed.packetIds().values()]).toEqual([...held.packetIds().values()]);
+  expect(Buffer.from(streamed.pcapng()).equals(held.pcapng())).toBe(true);
+});
