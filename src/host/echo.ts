@@ -38,14 +38,11 @@ export interface EchoError {
   readonly from: number;
 }
 
-/**
- * Returns the offset of the echo header in the packet that an ICMP error quotes, or -1 if its identifier is
- * not `ident`.
- */
-function quotedEcho(quoted: Uint8Array, ident: number): number {
+/** Returns the sequence number of the request that an ICMP error quotes, or -1 if its identifier is not `ident`. */
+function quotedSeq(quoted: Uint8Array, ident: number): number {
   const view = new DataView(quoted.buffer, quoted.byteOffset, quoted.length);
   const head = ipHeaderLen(view, 0);
-  return quoted.length >= head + 8 && view.getUint16(head + 4) === ident ? head : -1;
+  return quoted.length >= head + 8 && view.getUint16(head + 4) === ident ? view.getUint16(head + 6) : -1;
 }
 
 export class EchoSocket {
@@ -96,17 +93,9 @@ export class EchoSocket {
     this.sk.err = null;
     for (let error = this.sk.errors.shift(); error !== undefined; error = this.sk.errors.shift()) {
       if (error.offender === 0) continue;
-      const { quoted, type, code, info } = error;
-      const head = quotedEcho(quoted, this.ident);
-      if (head < 0) continue;
-      return {
-        kind: "error",
-        seq: (quoted[head + 6] << 8) | quoted[head + 7],
-        type,
-        code,
-        info,
-        from: error.offender,
-      };
+      const { quoted, type, code, info, offender: from } = error;
+      const seq = quotedSeq(quoted, this.ident);
+      if (seq >= 0) return { kind: "error", seq, type, code, info, from };
     }
     return this.packet();
   }
@@ -118,8 +107,9 @@ export class EchoSocket {
       const head = ipHeaderLen(view, 0);
       const is6 = this.sk.family === 6;
       if (!is6 && packet[head] === ICMP_REDIRECT) {
-        const redirect = this.redirect(packet.subarray(head), view.getInt32(12), view.getInt32(head + 4));
-        if (redirect !== null) return redirect;
+        const seq = quotedSeq(packet.subarray(head + ICMP_HLEN), this.ident);
+        const [code, info, from] = [packet[head + 1], view.getInt32(head + 4), view.getInt32(12)];
+        if (seq >= 0) return { kind: "error", seq, type: ICMP_REDIRECT, code, info, from };
       }
       if (
         packet[head] !== (is6 ? ICMPV6_ECHO_REPLY : ICMP_ECHOREPLY) ||
@@ -139,14 +129,6 @@ export class EchoSocket {
       };
     }
     return null;
-  }
-
-  private redirect(icmp: Uint8Array, from: number, gateway: number): EchoError | null {
-    const quoted = icmp.subarray(ICMP_HLEN);
-    const head = quotedEcho(quoted, this.ident);
-    if (head < 0) return null;
-    const seq = (quoted[head + 6] << 8) | quoted[head + 7];
-    return { kind: "error", seq, type: ICMP_REDIRECT, code: icmp[1], info: gateway, from };
   }
 }
 

@@ -33,32 +33,18 @@ export interface MachinePinLists {
   readonly encryptions?: ByMachine<number>;
 }
 
-export class MachinePins {
-  readonly queryIds: Pinned<number>;
-  readonly cookies: Pinned<string>;
-  readonly queryPorts: Pinned<number>;
-  readonly questions: Pinned<string>;
-  readonly replies: Pinned<string>;
-  readonly natPorts: Pinned<number>;
-  readonly clock: Pinned<number>;
-  readonly work: Pinned<number>;
-  /** Null if not pinned. */
-  readonly pauses: Pinned<number> | null;
-  /** Null if not pinned. */
-  readonly encryptions: Pinned<number> | null;
-
-  constructor(lists: MachinePinLists = {}, machine = "") {
-    this.queryIds = new Pinned(lists.queryIds?.[machine]);
-    this.cookies = new Pinned(lists.cookies?.[machine]);
-    this.queryPorts = new Pinned(lists.queryPorts?.[machine]);
-    this.questions = new Pinned(lists.questions?.[machine]);
-    this.replies = new Pinned(lists.replies?.[machine]);
-    this.natPorts = new Pinned(lists.natPorts?.[machine]);
-    this.clock = new Pinned(lists.clock?.[machine]);
-    this.work = new Pinned(lists.work?.[machine]);
-    const pauses = lists.pauses?.[machine];
-    this.pauses = pauses === undefined ? null : new Pinned(pauses);
-    const encryptions = lists.encryptions?.[machine];
-    this.encryptions = encryptions === undefined ? null : new Pinned(encryptions);
-  }
+export function machinePins(lists: MachinePinLists = {}, machine = "") {
+  const pinned = <T>(list: ByMachine<T> | undefined): Pinned<T> => new Pinned(list?.[machine]);
+  return {
+    queryIds: pinned(lists.queryIds),
+    cookies: pinned(lists.cookies),
+    queryPorts: pinned(lists.queryPorts),
+    questions: pinned(lists.questions),
+    replies: pinned(lists.replies),
+    natPorts: pinned(lists.natPorts),
+    clock: pinned(lists.clock),
+    work: pinned(lists.work),
+    pauses: lists.pauses?.[machine] ? pinned(lists.pauses) : null,
+    encryptions: lists.encryptions?.[machine] ? pinned(lists.encryptions) : null,
+  } as const;
 }

@@ -17,7 +17,7 @@ import { FileSystem } from "./fs/file-system.ts";
 import { absolutePath, alternativeOf, canonicalPath } from "./fs/paths.ts";
 import { followSymlinks } from "./fs/symlinks.ts";
 import { Journal } from "./journal.ts";
-import { MachinePins } from "./machine-pins.ts";
+import { machinePins } from "./machine-pins.ts";
 import { moduleBlock } from "./modprobe-config.ts";
 import type { MachineObserver } from "./observer.ts";
 import { Process, type Program } from "./process.ts";
@@ -116,7 +116,7 @@ export class Machine {
   hasBooted = false;
   unitWatcher: UnitWatcher | null = null;
   /** The values that the lab file pins for this machine. */
-  pins = new MachinePins();
+  pins = machinePins();
   /** The Docker daemon, or null if there is none. Its type belongs to a higher layer; use `dockerdOf`. */
   dockerd: unknown = null;
   /** Looks up the lab machine that owns an address, for ssh. The result's type belongs to the shell. */

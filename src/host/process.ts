@@ -62,6 +62,11 @@ export function* sleep(ns: number): Coroutine<void> {
   yield { timeoutNs: ns };
 }
 
+/** Blocks until the process is killed. */
+export function* forever(): Coroutine<never> {
+  for (;;) yield {};
+}
+
 /** Consumes `ns` of CPU time. */
 export function* work(ns: number): Coroutine<void> {
   yield { workNs: ns };

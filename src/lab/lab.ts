@@ -22,7 +22,7 @@ import { formatIp, type IpAddr, ipInPrefix } from "../engine/wire/ip-address.ts"
 import { xfrmPinPauses } from "../engine/xfrm/xfrm-output.ts";
 import type { FileSystem } from "../host/fs/file-system.ts";
 import { Machine, type ProgramVersions } from "../host/machine.ts";
-import { type MachinePinLists, MachinePins } from "../host/machine-pins.ts";
+import { type MachinePinLists, machinePins } from "../host/machine-pins.ts";
 import type { Process } from "../host/process.ts";
 import { Pki } from "../host/tls/pki.ts";
 import { type Errno, InvariantError, SysError, strerror, UsageError } from "../util/errors.ts";
@@ -387,7 +387,7 @@ export class Lab extends EmulatedNetwork {
   private build(spec: MachineSpec): Machine {
     const uptimeNs = this.pins.nodes?.[spec.name]?.uptimeNs;
     const machine = new Machine(spec.name, this.addKernel(spec.name, uptimeNs), this.pki);
-    machine.pins = new MachinePins(this.pins, spec.name);
+    machine.pins = machinePins(this.pins, spec.name);
     if (uptimeNs !== undefined) machine.kernel.upSinceNs = machine.kernel.wheel.bootedNs;
     if (this.spec.profile !== undefined) machine.versions = this.spec.profile.programs;
     machine.kernel.natPorts = machine.pins.natPorts;

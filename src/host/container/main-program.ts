@@ -3,7 +3,6 @@
  */
 
 import { TIME_UNITS } from "../../engine/sim/time-units.ts";
-import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import { NotModelledError, SysError, strerror } from "../../util/errors.ts";
 import type { Files } from "../fs/file-system.ts";
 import { backlogOf } from "../images/backlog.ts";
@@ -19,7 +18,7 @@ import {
   startsServer,
 } from "../images/image-spec.ts";
 import { idleOptionsOf } from "../images/keepalive.ts";
-import { type Program, sleep, waitFor } from "../process.ts";
+import { forever, type Program, sleep } from "../process.ts";
 import { udpEcho } from "../udp-echo.ts";
 import { type WhoamiOptions, whoami, whoamiFlags } from "../whoami.ts";
 import { accessLogOf } from "./access-log.ts";
@@ -186,11 +185,6 @@ function sleepProgram(text: string): Program {
     return 0;
   };
 }
-
-const forever: Program = function* () {
-  const never = new WaitQueue();
-  for (;;) yield* waitFor(never);
-};
 
 /** Exits immediately, like a shell that reads EOF from stdin. */
 function* exitImmediately(code = 0) {

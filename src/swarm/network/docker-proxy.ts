@@ -5,12 +5,11 @@
  */
 
 import { SEC } from "../../engine/sim/sim.ts";
-import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import { UdpSock } from "../../engine/socket/udp-sock.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
-import { type Coroutine, type Process, type Program, waitFor } from "../../host/process.ts";
+import { type Coroutine, forever, type Process, type Program, waitFor } from "../../host/process.ts";
 import { acceptHop } from "../../host/proxy-hops.ts";
 import {
   acceptTcp,
@@ -146,12 +145,6 @@ function proxyCommand(port: PortConfig, hostIp: string, ip: number): string[] {
   const host = `-host-ip ${hostIp} -host-port ${publishedPort}`;
   const container = `-container-ip ${formatIp(ip)} -container-port ${targetPort}`;
   return `/usr/sbin/docker-proxy -proto ${protocol} ${host} ${container}`.split(" ");
-}
-
-/** Blocks forever, so that a socket only reserves its port. */
-function* forever(): Coroutine<number> {
-  const never = new WaitQueue();
-  for (;;) yield* waitFor(never);
 }
 
 function* serve(

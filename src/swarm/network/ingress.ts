@@ -4,9 +4,8 @@
  */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import type { Machine } from "../../host/machine.ts";
-import { type Process, waitFor } from "../../host/process.ts";
+import { forever, type Process } from "../../host/process.ts";
 import { GO_BACKLOG, listenTcp, openUdp } from "../../host/socket.ts";
 import { SysError } from "../../util/errors.ts";
 import type { PortConfig } from "../api/objects.ts";
@@ -96,10 +95,7 @@ export class IngressPorts implements MeshPorts {
 
   private hold(key: string, port: PortConfig): void {
     if (port.protocol === "sctp") return;
-    const forever = new WaitQueue();
-    const process = this.machine.spawn("dockerd", this.machine.hostNs, function* () {
-      for (;;) yield* waitFor(forever);
-    });
+    const process = this.machine.spawn("dockerd", this.machine.hostNs, forever);
     this.holders.set(key, joinDaemon(process));
     try {
       const sk =

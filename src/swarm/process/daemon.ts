@@ -3,11 +3,10 @@
  * concurrently, like goroutines.
  */
 
-import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import { formatRfc3339, wallTimeAt } from "../../engine/sim/wall-clock.ts";
 import { asBackground } from "../../host/background.ts";
 import type { Machine } from "../../host/machine.ts";
-import { type Coroutine, Process, waitFor } from "../../host/process.ts";
+import { type Coroutine, forever, Process } from "../../host/process.ts";
 import { after } from "../../host/timers.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Configuration, DaemonConfig } from "./daemon-config.ts";
@@ -47,10 +46,7 @@ export class Daemon {
     this.unsupported = unsupported;
     this.ignored = ignored;
     this.routine = new RoutineClock(machine.kernel.sim);
-    const forever = new WaitQueue();
-    this.process = machine.spawn(COMM, machine.hostNs, function* () {
-      for (;;) yield* waitFor(forever);
-    });
+    this.process = machine.spawn(COMM, machine.hostNs, forever);
     asBackground(this.process);
   }
 
