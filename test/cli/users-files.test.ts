@@ -24,6 +24,9 @@ test.each([
   ["--json", "a lab file", "ip netns add red\n"],
   ["--json", "a rule file", "*filter\n:INPUT DROP [0:0]\nCOMMIT\n"],
   ["--report", "a rule file", "table inet filter {\n}\n"],
+  ["--report", "a configuration file", "# Ours\napiVersion: v1\nkind: Secret\n"],
+  ["--json", "a configuration file", '{ "apiVersion": "v1", "kind": "Secret" }'],
+  ["--json", "a configuration file", "services:\n  web: { image: nginx }\n"],
   ["--json", "a capture", PCAPNG],
   ["--json", "a binary file", "\xfd7zXZ\0"],
   ["--stream", "a capture of another program", PCAP],
@@ -33,6 +36,11 @@ test.each([
   const { status, stderr } = await run(option, "mine");
   expect([status, stderr]).toEqual([2, expect.stringContaining(`mine: the output would replace ${kind}`)]);
   expect(readFileSync(join(directory, "mine"))).toEqual(Buffer.from(content));
+});
+
+test.each([".env", "nginx.conf", "Dockerfile"])("no output replaces %s", async (name) => {
+  writeFileSync(join(directory, name), "mine\n");
+  expect((await run("--json", name)).stderr).toContain("would replace a configuration file");
 });
 
 test("a table of results is replaced, even if it quotes a script", async () => {
