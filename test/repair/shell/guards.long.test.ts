@@ -9,12 +9,13 @@ import { deploymentOf } from "../../../src/repair/trial/trial.ts";
 import { startCluster } from "../../support/cluster.ts";
 
 /** A swarm whose plan joins n2 again at another address, and replaces its networks. */
-function start() {
+function start(...commands: string[]) {
   const live = startCluster({
     commands: [
       "n2$ ip addr add 192.168.1.22/24 dev eth0; ip route add 192.168.1.11 dev eth0 src 192.168.1.22",
       "n1$ docker network create -d overlay x",
       "n1$ docker service create -d --name db --mount src=data,dst=/d -p 81:80 whoami; sleep 5",
+      ...commands,
     ],
   });
   const deployment = deploymentOf(live.lab, [])!;
@@ -97,6 +98,20 @@ describe("the comparison", () => {
     const results = paste(changes.slice(0, 1));
     expect(results.map(({ stderr }) => stderr).join("")).toContain(`Only ${difference}\n`);
     expect(results.at(-1)).toMatchObject({ status: 1, stdout: "" });
+  });
+
+  test.each(["volume-opt=type=nfs", "volume-driver=rexray"])("stops if a volume lacks %s", (option) => {
+    const create = (more: string) =>
+      `n1$ docker service create -d --name files --replicas 0 --mount src=store,dst=/s${more} whoami`;
+    const { sh, paste, changes } = start(create(`,${option}`));
+    const errors = () =>
+      paste(changes.slice(0, 1))
+        .map(({ stderr }) => stderr)
+        .join("");
+    expect(errors()).toBe("");
+    sh("n1$ docker service rm files");
+    sh(create(""));
+    expect(errors()).toContain("Only the lab has a remote volume at /s of files\n");
   });
 
   test("stops on a machine with another name", () => {

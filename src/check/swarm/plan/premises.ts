@@ -4,7 +4,13 @@ import { formatCidr } from "../../../engine/wire/address.ts";
 import { isKind } from "../../../inspect/fix/remedy.ts";
 import { shellFunction } from "../../../inspect/fix/shell-function.ts";
 import { command, outputOf, pipeline } from "../../../inspect/fix/shell-line.ts";
-import { dataPlaces, hasLocalData, isSingleTask, taskNodes } from "../../../inspect/swarm/local-data.ts";
+import {
+  dataPlaces,
+  hasLocalData,
+  isLocal,
+  isSingleTask,
+  taskNodes,
+} from "../../../inspect/swarm/local-data.ts";
 import {
   converges,
   isScalable,
@@ -158,6 +164,20 @@ function serviceFacts(swarm: SwarmState): Facts[] {
       "sed '/^the tmpfs /d'",
     ),
   ];
+}
+
+/** The plan holds no service on its node for a remote volume, so the real one must be remote too. */
+function remoteVolumeFacts(swarm: SwarmState): Facts[] {
+  const lines = ofServices(swarm, ({ spec }) =>
+    (spec.task.mounts ?? [])
+      .filter((one) => one.type === "volume" && one.source !== "" && !isLocal(one))
+      .map(({ target }) => `a remote volume at ${target} of`),
+  );
+  const driver = `{{with .VolumeOptions}}{{with .DriverConfig}}{{.Name}}:{{index .Options "type"}}{{end}}{{end}}`;
+  const mount = `${driver} a remote volume at {{.Target}} of ${NAME}`;
+  const query = each("service", lineFor(".Spec.TaskTemplate.ContainerSpec.Mounts", mount));
+  const filter = "sed -En -e 's/^[^ ]*(nfs|cifs)[^ ]* //p' -e '/^(local)?:/d' -e 's/^[^ ]+:[^ ]* //p'";
+  return lines.length === 0 ? [] : [{ query, filter, lines, relation: "includes" }];
 }
 
 const modeText = ({ replicas, job }: ServiceObject["spec"]): string =>
@@ -405,6 +425,7 @@ export function premisesOf(
       facts: [
         ...nodeFacts(swarm, rejoins),
         ...serviceFacts(swarm).map(neverGrowing),
+        ...remoteVolumeFacts(swarm),
         ...constraintFacts(swarm),
         ...dataFacts(swarm),
         ...(replaces ? [...attachmentFacts(swarm).map(neverGrowing), ...networkFacts(touched, isNew)] : []),
