@@ -247,6 +247,7 @@ export function scriptText(script: Script): string {
   const writer = new Writer(items);
   const warning = (): string[] => [
     saying(paragraph(`This plan is disruptive. ${disruptionText(disruptions)}`)),
+    saying(paragraph("A task that restarts gets a new container, and loses the files outside its mounts.")),
     "confirm 'Press Enter to start, or Ctrl-C to stop. '",
   ];
   const sections = [
