@@ -33,6 +33,7 @@ const WORKLOADS = new Map<string, readonly string[]>([
   ["captured", ["run", join(LABS, "captured.md"), "--captures", "out"]],
   ["captured-download", CAPTURED_DOWNLOAD],
   ["outages", ["load", join(LABS, "start.md"), ...OUTAGES.split(" ")]],
+  ["bystanders", ["explain", join(LABS, "bystanders.md"), "--from", "client", "curl -s -m 3 203.0.113.9"]],
   ["busy-gateway", BUSY_GATEWAY],
   ["busy-full-cone", [...BUSY_GATEWAY, "--set", "filtering=any"]],
   ["comparison", ["bench", join(ROOT, "captures/paths.md"), ...COMPARISON.split(" ")]],
@@ -75,7 +76,11 @@ async function cpuSeconds(checkout: string, args: readonly string[], scratch: st
       env: { ...process.env, TMPDIR: scratch, NODE_COMPILE_CACHE: undefined },
       maxBuffer: Number.POSITIVE_INFINITY,
     },
-  );
+  ).catch((error) => {
+    // `explain` has found the failure that it was asked about.
+    if (args[0] === "explain" && error.code === 1) return error;
+    throw error;
+  });
   // Captures take gigabytes.
   rmSync(cwd, { recursive: true });
   return Number(stderr.slice(stderr.lastIndexOf("\n"))) / 1e6;
