@@ -124,11 +124,9 @@ export class Patcher {
     for (const patch of this.patches(fault, this.editsFor(fault)))
       if ((moves.length === 1 && isSameAsCommands(fault, patch)) || passes(patch))
         return { edits: [...patch.edits], cause: patch.edits[0] };
+    const isOfRules = fault.object.kind === "rule" && moves.length === 1 && this.failing.checks.length === 0;
     for (const patch of this.equivalents(fix))
-      if (
-        (fault.object.kind === "rule" && moves.length === 1 && patch.edits.every(isOneRule)) ||
-        passes(patch)
-      )
+      if ((isOfRules && patch.edits.every(isOneRule)) || passes(patch))
         return { edits: patch.edits.toSorted((a, b) => b.line - a.line), cause: patch.edits[0] };
     const added = this.addition([...fix.applied.values()]);
     const patch = added && this.run([added], fault);

@@ -43,20 +43,22 @@ function editsFor({ script = DROP, fault, remedy, later = [], added = [], checks
   });
   const commands = [...commandsOf(first.remedy), { machine: "lab", command: "wait 1s" }];
   const spec = isDumped ? { machines: [{}, { imported: {} }] } : loaded.spec;
-  const patcher = new Patcher({ loaded: { ...loaded, spec }, lab } as never, REQUEST, results);
   const checked = load(
     "segments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { host: { lan: 10.1.0.2 } }",
     ...checks,
   );
-  const baseline = new Baseline(
-    { loaded, lab, checks: checkedCommands(checked), deployment: () => null },
-    { client: "host", isSymptom: () => false, clusterFaults: () => ({ added, remaining: [] }) },
-  );
+  const failing = { loaded, lab, checks: checkedCommands(checked), deployment: () => null };
+  const patcher = new Patcher({ ...failing, loaded: { ...loaded, spec } } as never, REQUEST, results);
+  const baseline = new Baseline(failing, {
+    client: "host",
+    isSymptom: () => false,
+    clusterFaults: () => ({ added, remaining: [] }),
+  });
   const fixed = settledTrial(loaded);
   fixed.apply(first.remedy.steps);
   const { opens } = exposureOf(lab, fixed.lab, [first], "host");
   const patch = patcher.editFor(
-    { ...trial(first, ...later), opens, applied: new Map(commands.entries()) } as never,
+    { ...trial(first, ...later), found: fixed, opens, applied: new Map(commands.entries()) } as never,
     baseline,
   );
   return patch && [patch.cause?.line, ...patch.edits.map(({ line, text }) => `${line}: ${text}`)];
