@@ -160,7 +160,9 @@ function withoutCrowds(sorted: readonly Edit[]): Edit[] {
     const [present, working] = [correction!.present ?? "", correction!.working].map((text) =>
       text.split(" "),
     );
-    const old = present.filter((word) => !working.includes(word)).join(" ");
+    // An addition keeps the old object, whose key has its address.
+    const old =
+      correction!.present === null ? object.key : present.filter((word) => !working.includes(word)).join(" ");
     const now = working.filter((word) => !present.includes(word)).join(" ");
     const key = `${object.machine} ${object.kind} ${now}`;
     return { edit, key, distance: isTypo(old, now) ? 0 : editDistance(old, now) };
