@@ -6,6 +6,8 @@ import type { DumpNetns, NodeDump } from "./import/dump.ts";
 import { rowsOf } from "./import/state/sections.ts";
 import type { Lab } from "./lab.ts";
 
+export const hasDumps = ({ spec }: Lab): boolean => spec.machines.some(({ imported }) => imported);
+
 /** Returns the dump that a machine was imported from. */
 export const dumpOf = (lab: Lab, name: string): NodeDump | undefined =>
   lab.spec.machines.find((machine) => machine.name === name)?.imported?.dump;

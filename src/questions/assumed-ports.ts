@@ -2,6 +2,7 @@
 
 import { xfrmStateDump } from "../engine/ctl/xfrm.ts";
 import { shortList } from "../inspect/reach/wording.ts";
+import { hasDumps } from "../lab/dumped-netns.ts";
 import type { Lab } from "../lab/lab.ts";
 import { startPorts } from "../lab/tunnel-spec.ts";
 import { wireguardFlows } from "../repair/design/tunnels.ts";
@@ -10,8 +11,6 @@ import { wrap } from "../util/wrap.ts";
 
 /** More would not fit into three lines. */
 const MAX_PORTS = 7;
-
-export const hasDumps = ({ spec }: Lab): boolean => spec.machines.some(({ imported }) => imported);
 
 /**
  * Returns the ports that the nodes and their tunnels need, such as `4789/udp`. There are none for a single node, or if the

@@ -10,6 +10,7 @@ import { isBackground } from "../../engine/trace/conversations.ts";
 import { ip6IsLinkLocal, parseIp } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ICMPV6 } from "../../engine/wire/ipv4.ts";
 import { mayListenOn, portGuesses } from "../../host/images/guessed-ports.ts";
+import { hasDumps } from "../../lab/dumped-netns.ts";
 import { BusyError, WaitBudget } from "../../lab/experiment-wait.ts";
 import { DumpEvidence } from "../../lab/import/evidence.ts";
 import type { Surroundings } from "../../lab/import/surroundings.ts";
@@ -17,7 +18,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { isInvented, namespaceOf } from "../../lab/network/underlay.ts";
 import { mayMatch, tests } from "../../lab/rules/conditions.ts";
 import { type RuleView, rulesOf } from "../../lab/rules/view.ts";
-import type { Doubt } from "../../lab/verdict.ts";
+import { type Doubt, guessed } from "../../lab/verdict.ts";
 import { absentNicDoubt, absentNicDoubts } from "../causes/absent-nic.ts";
 import { DNS_PORT } from "../causes/dns.ts";
 import { repeatLostCalls } from "../causes/tunnel-call.ts";
@@ -28,8 +29,7 @@ import { isOneWayUdp } from "../diagnosis/udp-replies.ts";
 import type { Connection } from "../failure/connections.ts";
 import { type Fault, type FinishedCommand, failedSetUp, fault, isKnown } from "../failure/failure.ts";
 import { objectAt } from "../failure/object.ts";
-import type { Trail } from "../failure/trail.ts";
-import { isTunnelMessage } from "../failure/trail.ts";
+import { isTunnelMessage, type Trail } from "../failure/trail.ts";
 import { probeControlPorts } from "../probe/probe.ts";
 import { commandConnections, commandFaults, misdirectionFaults, serverErrorFaults } from "./faults.ts";
 
@@ -81,9 +81,8 @@ const withoutLinkLocal = (all: Surroundings): Surroundings => ({
 });
 
 function evidenceIn(lab: Lab): DumpEvidence | null {
-  const { machines, surroundings } = lab.spec;
-  if (!machines.some(({ imported }) => imported)) return null;
-  return new DumpEvidence(lab, surroundings && withoutLinkLocal(surroundings));
+  const { surroundings } = lab.spec;
+  return hasDumps(lab) ? new DumpEvidence(lab, surroundings && withoutLinkLocal(surroundings)) : null;
 }
 
 /** A packet that waits for neighbour discovery is lost where a firewall drops that, and not on the link. */
@@ -112,11 +111,10 @@ function guessedPortDoubt(lab: Lab, { code, trails }: Fault): Doubt | null {
     return guess !== undefined && mayListenOn(guess, dport);
   });
   if (server === undefined) return null;
-  return {
-    kind: "guessed",
-    what: `the defaults of its image do not show whether ${server.comm} on ${machine} listens on port ${dport}`,
-    remedy: "declare the image's ports under `images:` in the lab file",
-  };
+  return guessed(
+    `the defaults of its image do not show whether ${server.comm} on ${machine} listens on port ${dport}`,
+    "declare the image's ports under `images:` in the lab file",
+  );
 }
 
 /** Returns a doubt if nothing listens, and a program that is not modelled may have been the server. */

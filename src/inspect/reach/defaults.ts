@@ -1,7 +1,7 @@
 /** From a lab's machine, the search covers every address and source port. This selects what the answer is about. */
 
 import type { Lab } from "../../lab/lab.ts";
-import { DESTINATION, overlaps, type Ranges, rangesOf, SOURCE_PORT, single } from "../../lab/rules/ranges.ts";
+import { DESTINATION, overlaps, type Ranges, SOURCE_PORT, setOf } from "../../lab/rules/ranges.ts";
 import { INTERNET } from "../../lab/uplink.ts";
 import { namespacesOf } from "../sandbox/sandbox.ts";
 import { NEUTRAL } from "./doubts.ts";
@@ -13,15 +13,10 @@ import { ownAddresses } from "./watch/routes.ts";
 import { isUnknown, RATE_LIMITS, reachesSocket } from "./wording.ts";
 
 /** Returns the addresses of a lab's interfaces and services. */
-export const labAddresses = (lab: Lab): Ranges =>
-  rangesOf(
-    [
-      ...namespacesOf(lab)
-        .filter(({ kernel }) => kernel.name !== INTERNET)
-        .flatMap(ownAddresses),
-      ...lab.orchestrators.virtualAddresses(),
-    ].map(single),
-  );
+export function labAddresses(lab: Lab): Ranges {
+  const inside = namespacesOf(lab).filter(({ kernel }) => kernel.name !== INTERNET);
+  return setOf([...inside.flatMap(ownAddresses), ...lab.orchestrators.virtualAddresses()]);
+}
 
 /** Reports whether something in the lab serves a class, or may do so. The others only leave the lab, or end on their way. */
 export const mayBeServed = ({
@@ -48,11 +43,10 @@ export function holesIn<T extends Row<unknown>>(
   usual: readonly Row<unknown>[] = [],
 ): T[] {
   const others = rows.filter(({ box }) => !overlaps(box[SOURCE_PORT], sourcePorts));
-  return within(others, SOURCE_PORT, otherSourcePorts).flatMap((row) =>
-    usual
+  return within(others, SOURCE_PORT, otherSourcePorts).flatMap((row) => {
+    const known = usual
       .filter(({ protocol }) => protocol === row.protocol)
-      .map(({ box }) => box.with(SOURCE_PORT, otherSourcePorts))
-      .reduce((rest, known) => rest.flatMap((box) => without(box, known)), [row.box])
-      .map((box) => ({ ...row, box })),
-  );
+      .map(({ box }) => box.with(SOURCE_PORT, otherSourcePorts));
+    return without(row.box, known).map((box) => ({ ...row, box }));
+  });
 }

@@ -23,7 +23,7 @@ import {
   union,
 } from "../../lab/rules/ranges.ts";
 import { everyRule } from "../../lab/rules/view.ts";
-import { type Doubt, hasDoubt, judge } from "../../lab/verdict.ts";
+import { type Doubt, guessed, hasDoubt, judge } from "../../lab/verdict.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { holesIn, mayBeServed, withoutStrays } from "./defaults.ts";
 import { causesOf, NEUTRAL, rowDoubts } from "./doubts.ts";
@@ -176,13 +176,7 @@ function sourceDoubts(before: Lab, after: Lab, scope: Scope, options: DiffOption
   );
   if (changes.length === 0)
     return ruleHostOf(after) !== undefined || wide.notes.includes(INCOMPLETE_NOTE) ? wide.doubts : [];
-  return [
-    {
-      kind: "guessed",
-      what: `${portsText(changes)} changed for sources that the rules name`,
-      remedy: "add --source any",
-    },
-  ];
+  return [guessed(`${portsText(changes)} changed for sources that the rules name`, "add --source any")];
 }
 
 export interface ChangedRow extends Row<Omit<ReachChange, keyof ReachRanges>> {

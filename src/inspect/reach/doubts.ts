@@ -1,11 +1,10 @@
 /** Turns what an exploration left open into the doubts of a verdict. */
 
 import type { Lab } from "../../lab/lab.ts";
-import { DESTINATION, overlaps, type Ranges, rangesOf, single } from "../../lab/rules/ranges.ts";
-import type { Doubt } from "../../lab/verdict.ts";
+import { DESTINATION, overlaps, type Ranges, setOf } from "../../lab/rules/ranges.ts";
+import { type Doubt, skipped } from "../../lab/verdict.ts";
 import { UNEXPLORED } from "./explore.ts";
-import type { Cause, Facts } from "./listeners.ts";
-import { GUESSED_PORTS, NO_TASK } from "./listeners.ts";
+import { type Cause, type Facts, GUESSED_PORTS, NO_TASK } from "./listeners.ts";
 import { mergeServices, type Row } from "./rows.ts";
 import { ownAddresses } from "./watch/routes.ts";
 import { RATE_LIMITS, reachesSocket, serviceText } from "./wording.ts";
@@ -20,8 +19,7 @@ export const NEUTRAL: readonly string[] = [
   "multipath",
 ];
 
-function causeNamed(name: string): Cause {
-  const skipped = (what: string, remedy: string): Cause => ({ name, kind: "skipped", what, remedy });
+function doubtNamed(name: string): Doubt {
   if (name === UNEXPLORED)
     return skipped("the search stopped at its limit", "narrow it with --to, --source or --ports");
   if (name === "starting")
@@ -30,19 +28,11 @@ function causeNamed(name: string): Cause {
     return skipped("the request goes to a node without a dump", "add that node's dump");
   if (name.startsWith("missing "))
     return skipped("the dump is incomplete", "collect it again as root, with all tools installed");
-  if (name === "-m set")
-    return {
-      name,
-      kind: "not-modelled",
-      what: "the members of an ipset are unknown",
-      remedy: "use a dump that includes the set, or leave these ports out with --ports",
-    };
-  return {
-    name,
-    kind: "not-modelled",
-    what: "the outcome depends on more than addresses and ports",
-    remedy: "test the rules without that condition, or leave these ports out with --ports",
-  };
+  const [what, remedy] =
+    name === "-m set"
+      ? ["the members of an ipset are unknown", "use a dump that includes the set"]
+      : ["the outcome depends on more than addresses and ports", "test the rules without that condition"];
+  return { kind: "not-modelled", what, remedy: `${remedy}, or leave these ports out with --ports` };
 }
 
 /** Returns the reasons why a row's outcomes may be wrong. */
@@ -52,7 +42,7 @@ export const causesOf = ({ approximate, causes = [], matches = [] }: Facts): Cau
     .filter((name) => !RATE_LIMITS.includes(name) && !causes.some((cause) => cause.name === name))
     .map((name) => {
       const match = matches.find((one) => one.name === name);
-      return { ...causeNamed(name), ...(match && { located: `${match.what} is not modelled` }) };
+      return { name, ...doubtNamed(name), ...(match && { located: `${match.what} is not modelled` }) };
     }),
 ];
 
@@ -77,14 +67,15 @@ export function forwardedAway(lab: Lab, rows: readonly Row<Facts>[], named: Rang
       if (verdict !== "leaves" || machine === undefined || causesOf(row.facts).length > 0) return [];
       return translated === true ||
         overlaps(row.box[DESTINATION], named) ||
-        overlaps(row.box[DESTINATION], rangesOf(ownAddresses(machine.hostNs).map(single)))
+        overlaps(row.box[DESTINATION], setOf(ownAddresses(machine.hostNs)))
         ? [{ ...row, facts: at }]
         : [];
     }),
   );
-  return mergeServices(found).map((row) => ({
-    kind: "skipped",
-    what: `${row.facts} forwards ${serviceText(row)} to a machine that is not in the lab`,
-    remedy: "add that machine, or list the port in --only-open of `reach`",
-  }));
+  return mergeServices(found).map((row) =>
+    skipped(
+      `${row.facts} forwards ${serviceText(row)} to a machine that is not in the lab`,
+      "add that machine, or list the port in --only-open of `reach`",
+    ),
+  );
 }

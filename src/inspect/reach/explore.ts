@@ -12,11 +12,10 @@ import {
   overlaps,
   PORT,
   type Ranges,
-  rangesOf,
   remainder,
   SOURCE,
   SOURCE_PORT,
-  single,
+  setOf,
   sizeOf,
   subtract,
 } from "../../lab/rules/ranges.ts";
@@ -75,7 +74,7 @@ export function usedPorts(lab: Lab): Ranges {
   }
   for (const { table } of lab.gateways.values())
     for (const { ends } of table.all()) ports.add(ends.insidePort).add(ends.publicPort).add(ends.remotePort);
-  return rangesOf([...ports].map(single));
+  return setOf([...ports]);
 }
 
 const asDialled = (box: Box, { dialled }: Task): Box =>

@@ -3,19 +3,13 @@
 import { DROP, type DropReason } from "../../engine/core/drop-reason.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import type { Skb } from "../../engine/core/skb.ts";
 import type { PacketTrace } from "../../engine/core/trace.ts";
 import type { Sock } from "../../engine/socket/sock.ts";
 import type { IpNumber } from "../../engine/wire/ip-number.ts";
-import { DESTINATION, PORT, SOURCE, SOURCE_PORT } from "../../lab/rules/ranges.ts";
 import type { ReachRule } from "./types.ts";
-import { fieldOf } from "./watch/watcher.ts";
 
 /** The drops of the spare copies of a flooded frame. */
 export const STRAY: readonly DropReason[] = [DROP.OTHERHOST, DROP.BRIDGE_NO_EGRESS, DROP.BRIDGE_NO_PORT];
-
-export const headerOf = (skb: Skb): IpNumber[] =>
-  [SOURCE, DESTINATION, SOURCE_PORT, PORT].map((field) => fieldOf(skb, field));
 
 /** A copy of the packet that reached TCP or UDP. */
 export interface Delivery {

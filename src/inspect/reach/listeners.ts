@@ -13,9 +13,8 @@ import {
   overlaps,
   PORT,
   type Ranges,
-  rangesOf,
   remainder,
-  single,
+  setOf,
   sizeOf,
   subtract,
   union,
@@ -68,7 +67,6 @@ interface Mark {
 }
 
 const ALL_PORTS: Ranges = [1, MAX_PORT];
-const setOf = (values: readonly number[]): Ranges => rangesOf(values.map(single));
 
 function guessMarks(lab: Lab): Mark[] {
   const virtual = setOf(lab.orchestrators.virtualAddresses());

@@ -1,9 +1,10 @@
 /** Doubts an answer about destinations at which no probe arrived. */
 
 import { FAMILIES } from "../../engine/wire/ip-number.ts";
+import { hasDumps } from "../../lab/dumped-netns.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { DESTINATION, overlaps, union } from "../../lab/rules/ranges.ts";
-import type { Doubt } from "../../lab/verdict.ts";
+import { type Doubt, skipped } from "../../lab/verdict.ts";
 import { namespacesOf } from "../sandbox/sandbox.ts";
 import { labAddresses } from "./defaults.ts";
 import { translatedAddresses } from "./hosts/translated.ts";
@@ -32,8 +33,8 @@ export function missedTargets(
     verdict === "leaves" ||
     (verdict === "dropped" && reason !== "NETFILTER_DROP" && !(at === from && at.includes("/")));
   // In a lab of dumps, the sender's routes are invented, so their gaps protect nothing.
-  const hasDumps = lab.spec.machines.some(({ imported }) => imported !== undefined);
-  return (to ?? "any").split(",").flatMap((word): Doubt[] => {
+  const isDumped = hasDumps(lab);
+  return (to ?? "any").split(",").flatMap((word): Doubt | [] => {
     const addresses = parseAddresses(word, "--to", labs, from);
     const outcomes = rows.flatMap(({ box, facts }) =>
       overlaps(box[DESTINATION], addresses) ? facts.outcomes : [],
@@ -42,31 +43,22 @@ export function missedTargets(
       ({ machine }) => machine !== from.split("/")[0] && outcomes.some(({ at }) => at === machine),
     );
     if (twin !== undefined)
-      return [
-        {
-          kind: "skipped",
-          what: `probes for ${word.trim()} arrived at ${twin.machine}, which has the same address`,
-          remedy: "give --to an address that is unique",
-        },
-      ];
+      return skipped(
+        `probes for ${word.trim()} arrived at ${twin.machine}, which has the same address`,
+        "give --to an address that is unique",
+      );
     if (!outcomes.some(isMiss)) return [];
     if (!overlaps(addresses, known))
-      return [
-        {
-          kind: "skipped",
-          what: `no running machine of the lab has the address ${word.trim()}`,
-          remedy: "correct --to, or add the machine to the lab",
-        },
-      ];
-    const isUnrouted = hasDumps && outcomes.every((outcome) => isMiss(outcome) && outcome.at === from);
+      return skipped(
+        `no running machine of the lab has the address ${word.trim()}`,
+        "correct --to, or add the machine to the lab",
+      );
+    const isUnrouted = isDumped && outcomes.every((outcome) => isMiss(outcome) && outcome.at === from);
     const isBypassed = lab.machines.has(word.trim()) && outcomes.every(({ verdict }) => verdict === "leaves");
     if (!isUnrouted && !isBypassed) return [];
-    return [
-      {
-        kind: "skipped",
-        what: `no probe from ${from} arrived at ${to === undefined ? "another machine" : word.trim()}`,
-        remedy: "send from a machine that has a route there, or give --to its gateway",
-      },
-    ];
+    return skipped(
+      `no probe from ${from} arrived at ${to === undefined ? "another machine" : word.trim()}`,
+      "send from a machine that has a route there, or give --to its gateway",
+    );
   });
 }

@@ -5,6 +5,7 @@ import { FTP_DATA_PORT } from "../../engine/ipvs/service.ts";
 import { xtOf } from "../../engine/netfilter/x-tables.ts";
 import { TCP_LISTEN } from "../../engine/socket/sock.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
+import { hasDumps } from "../../lab/dumped-netns.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
   DESTINATION,
@@ -13,10 +14,9 @@ import {
   intersect,
   overlaps,
   PORT,
-  rangesOf,
   SOURCE,
   SOURCE_PORT,
-  single,
+  setOf,
   subtract,
   union,
 } from "../../lab/rules/ranges.ts";
@@ -81,8 +81,7 @@ const partlyAnswered =
   (lab: Lab): Describe =>
   ({ facts }) => {
     // A backend on a node without a dump may well answer.
-    const hasDumps = lab.spec.machines.some(({ imported }) => imported !== undefined);
-    const outcomes = facts.outcomes.filter(({ verdict }) => !hasDumps || verdict !== "leaves");
+    const outcomes = facts.outcomes.filter(({ verdict }) => verdict !== "leaves" || !hasDumps(lab));
     const failing = outcomes.filter((outcome) => !isOpen(outcome));
     if (facts.isAmbiguous === true || failing.length === 0 || failing.length === outcomes.length) return null;
     const places = new Set(failing.map((outcome) => `${outcome.verdict} at ${endText(outcome)}`));
@@ -103,7 +102,7 @@ export function unfilteredIpv6Notes(
   const remote = (sources === null && hosts?.surfaces.get(lab)?.remote) || [];
   const isExposed = ({ facts }: Row<Facts>): boolean => facts.outcomes.some(reachesSocket);
   const found = (lab.hasIpv6 ? namespacesOf(lab) : []).flatMap((ns) => {
-    const own = rangesOf(ownAddresses(ns).map(single));
+    const own = setOf(ownAddresses(ns));
     const usual = rows.filter(
       ({ box }) => overlaps(box[DESTINATION], own) && overlaps(box[SOURCE_PORT], EPHEMERAL),
     );

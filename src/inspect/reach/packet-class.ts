@@ -19,9 +19,9 @@ import {
   pairsOf,
   type Range,
   type Ranges,
-  rangesOf,
   SOURCE,
   SOURCE_PORT,
+  setOf,
   single,
   sizeOf,
   subtract,
@@ -151,7 +151,7 @@ export class PacketClass {
     this.addImage(
       this.roots[origin],
       value,
-      rangesOf(portsIn(this.box[origin]).map((port) => single(ports.get(port)!))),
+      setOf(portsIn(this.box[origin]).map((port) => ports.get(port)!)),
     );
   }
 
@@ -247,7 +247,7 @@ export class PacketClass {
     }
     for (const { image, origin, ports } of this.mappedPorts) {
       const kept = portsIn(this.box[origin]).filter((port) => has(this.box[image], ports.get(port)!));
-      this.box[origin] = rangesOf(kept.map(single));
+      this.box[origin] = setOf(kept);
     }
     const found = this.box.slice(0, CONSTANT);
     for (let image = FIRST_IMAGE; image < this.roots.length; image++) {

@@ -30,11 +30,12 @@ import { IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../../en
 import { familiesOf } from "../../lab/import/families.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { DESTINATION, familyOf, Partition, PORT, SOURCE } from "../../lab/rules/ranges.ts";
+import { distinct } from "../../util/group-by.ts";
 import { namespacesOf, settle } from "../sandbox/sandbox.ts";
 import { spareBystanders } from "./bystanders.ts";
 import { discoveryCause, discoveryRuleOf, forget, solicit } from "./discovery.ts";
 import { type Entry, nicsBelow, type Sender } from "./entry.ts";
-import { type Delivery, type Drop, Flight, headerOf, STRAY } from "./flight.ts";
+import { type Delivery, type Drop, Flight, STRAY } from "./flight.ts";
 import type { Dumps } from "./hosts/dumps.ts";
 import type { Cause, Facts } from "./listeners.ts";
 import type { PacketClass } from "./packet-class.ts";
@@ -46,7 +47,7 @@ import { branchesOf, type Variant, weigh } from "./variants.ts";
 import { NamespaceWatch, registerHooks } from "./watch/namespace.ts";
 import { resolvedAddresses } from "./watch/routes.ts";
 import { bindDumpedSockets, listenerFor, splitByListeners } from "./watch/sockets.ts";
-import { fieldOf, MAX_ALTERNATIVES, type Watcher } from "./watch/watcher.ts";
+import { fieldOf, headerOf, MAX_ALTERNATIVES, type Watcher } from "./watch/watcher.ts";
 import { isOpen, reachesSocket } from "./wording.ts";
 
 const MISSING_NODE = "missing node";
@@ -254,18 +255,13 @@ export class Prober {
       if (isTunnelled && this.dumps.namespaces.has(exit.ns)) approximations.add(MISSING_NODE);
       const isTranslated =
         this.entry.dev !== null && !isTunnelled && request.sent[DESTINATION] !== point[DESTINATION];
-      return [
-        [
-          exit.ns,
-          {
-            verdict: "leaves",
-            ...outcome,
-            at: placeOf(exit.ns),
-            interface: exit.name,
-            ...(isTranslated && { translated: true }),
-          },
-        ],
-      ];
+      const leaving: ReachOutcome = {
+        verdict: "leaves",
+        ...outcome,
+        at: placeOf(exit.ns),
+        interface: exit.name,
+      };
+      return [[exit.ns, isTranslated ? { ...leaving, translated: true } : leaving]];
     }
     if (drop.reason === DROP.NEIGH_FAILED) this.doubtDiscovery(request.discoveryRule);
     const verdict = this.watcher.attempt.rejected.has(trace) ? "rejected" : "dropped";
@@ -578,28 +574,28 @@ function labelled(result: Probed, { label }: Entry): Probed {
 
 /** Joins the results of one class at several entrances, or for several of its addresses. */
 export function combined(results: readonly Probed[]): Probed {
-  const distinct = <T>(of: (result: Probed) => readonly T[] | undefined): T[] => [
-    ...new Map(
-      results.flatMap((result) => of(result) ?? []).map((item) => [JSON.stringify(item), item]),
-    ).values(),
-  ];
-  const approximate = distinct((result) => result.approximate).sort();
+  const joined = <T>(of: (result: Probed) => readonly T[] | undefined): T[] =>
+    distinct(
+      results.flatMap((result) => of(result) ?? []),
+      (item) => JSON.stringify(item),
+    );
+  const approximate = joined((result) => result.approximate).sort();
   const inAll = (of: (result: Probed) => readonly string[] | undefined): string[] =>
     approximate.filter((cause) =>
       results.every((result) => !result.approximate.includes(cause) || of(result)?.includes(cause)),
     );
   return {
-    outcomes: distinct(({ outcomes }) => outcomes),
+    outcomes: joined(({ outcomes }) => outcomes),
     approximate,
     harmless: inAll(({ harmless }) => harmless),
     branches: {
       key: results.map(({ branches }) => branches?.key).join(),
       causes: inAll(({ branches }) => branches?.causes),
     },
-    causes: distinct(({ causes }) => causes),
-    discovery: distinct(({ discovery }) => discovery),
+    causes: joined(({ causes }) => causes),
+    discovery: joined(({ discovery }) => discovery),
     bypassed: results.find(({ bypassed }) => bypassed !== null)?.bypassed ?? null,
-    matches: distinct(({ matches }) => matches),
+    matches: joined(({ matches }) => matches),
     isAmbiguous: true,
   };
 }

@@ -9,6 +9,7 @@ import {
   overlaps,
   type Ranges,
   rangesOf,
+  setOf,
   single,
   spansOf,
   subtract,
@@ -40,10 +41,7 @@ function usualFamilies(query: ReachQuery, labs: readonly Lab[]): readonly IpFami
   if (labs.length > 1 && labs.some((lab) => hostsWithoutIpv6State(lab).length > 0)) return [4];
   if (isFromOutside(query, labs))
     return ruleHostOf(labs[0])?.families ?? (labs.some(({ hasIpv6 }) => hasIpv6) ? FAMILIES : [4]);
-  const own = subtract(
-    rangesOf(labs.flatMap((lab) => ownAddresses(senderOf(lab, query.from)).map(single))),
-    UNROUTED,
-  );
+  const own = subtract(setOf(labs.flatMap((lab) => ownAddresses(senderOf(lab, query.from)))), UNROUTED);
   return own.length === 0 ? [4] : FAMILIES.filter((family) => overlaps(own, ALL_ADDRESSES[family]));
 }
 

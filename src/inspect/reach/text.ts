@@ -287,9 +287,7 @@ function groupLines(
       common ? "" : conditions[i],
     );
   });
-  const causesOf = (rows: readonly ReachRow[]): string[] => [
-    ...new Set(rows.flatMap((row) => row.approximate)),
-  ];
+  const causesOf = (rows: readonly ReachRow[]): string[] => distinct(rows.flatMap((row) => row.approximate));
   const causes = causesOf(listed);
   // A row that is not listed may hide an open port too.
   const hidden = group.rows.filter((row) => !listed.includes(row) && isDoubtful(row));

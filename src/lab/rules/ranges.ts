@@ -4,7 +4,6 @@ import { blake2s } from "@noble/hashes/blake2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 import type { FibAlias } from "../../engine/inet/fib.ts";
 import type { IpAddr, IpFamily } from "../../engine/wire/ip-address.ts";
-import type { IpSpan } from "../../engine/wire/ip-number.ts";
 import {
   ALL_ADDRESSES,
   compareNumbers,
@@ -13,6 +12,7 @@ import {
   familyOfNumber,
   formatIpNumber,
   type IpNumber,
+  type IpSpan,
   ipNumber,
   parseIpSpan,
   plus,
@@ -40,6 +40,8 @@ export function single(value: IpNumber): Range {
   const own = typeof value === "number" ? ipNumber(value) : value;
   return [own, own];
 }
+
+export const setOf = (values: readonly IpNumber[]): Ranges => rangesOf(values.map(single));
 
 export const isSingle = (set: Ranges): boolean => set[0] === set[set.length - 1];
 

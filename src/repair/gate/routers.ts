@@ -9,7 +9,7 @@ import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { actsAsHost, actsAsRouter } from "../../lab/network/named-hosts.ts";
 import { addressesIn, forwardingName } from "../../lab/network/underlay.ts";
-import { rangesOf, single, subtract } from "../../lab/rules/ranges.ts";
+import { setOf, subtract } from "../../lab/rules/ranges.ts";
 import { type Move, type Note, note, stepsOf } from "../trial/goal.ts";
 import { destinationsOf } from "./absent-access.ts";
 
@@ -34,7 +34,7 @@ export function routerTraffic(lab: Lab, moves: readonly Move[], client: string |
     .filter((ns) => !steps.some((one) => runsIn(one, ns)));
   const places: (string | null)[] = routers.map(placeOf);
   const addresses = routers.flatMap(addressesIn).map(({ addr }) => addr);
-  const own = rangesOf(addresses.map(single));
+  const own = setOf(addresses);
   return {
     hasPacket: (from, address) => places.includes(from) || addresses.includes(address),
     hasConnection: (from, change) =>

@@ -221,11 +221,10 @@ const silentGateways = (surface: Surface): Doubt[] =>
   surface.exposed.flatMap(({ ns, uplinks }) => {
     const [dump, route] = [surface.dumps.namespaces.get(ns), uplinks[0]?.routes.find(isDefault)];
     return dump && route && unansweredOf(dump).includes(route.gateway)
-      ? {
-          kind: "skipped",
-          what: `${ns.kernel.name} got no answer from its default gateway ${formatIp(route.gateway)}`,
-          remedy: "correct the route or the gateway, and collect the dump again",
-        }
+      ? skipped(
+          `${ns.kernel.name} got no answer from its default gateway ${formatIp(route.gateway)}`,
+          "correct the route or the gateway, and collect the dump again",
+        )
       : [];
   });
 
@@ -259,22 +258,15 @@ export function coverageDoubts(
     ...entrances,
     ...(open === undefined || source === undefined ? [] : [...surfaces.values()].flatMap(silentGateways)),
     ...(boxes.length === 0 && entrances.length === 0
-      ? [
-          {
-            kind: "skipped",
-            what: "no probe was sent",
-            remedy: "name the addresses with --to and --source",
-          } as const,
-        ]
+      ? [skipped("no probe was sent", "name the addresses with --to and --source")]
       : []),
     ...missed
       .filter((word) => word !== "any")
-      .map(
-        (word): Doubt => ({
-          kind: "skipped",
-          what: `no host has the address ${word.trim()}`,
-          remedy: "correct --to, or give the address of a 1:1 NAT with --public-address",
-        }),
+      .map((word) =>
+        skipped(
+          `no host has the address ${word.trim()}`,
+          "correct --to, or give the address of a 1:1 NAT with --public-address",
+        ),
       ),
   ];
 }

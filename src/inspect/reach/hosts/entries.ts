@@ -20,11 +20,11 @@ import { OTHER_INTERFACE, type RuleHost } from "../../../lab/import/rule-file/ty
 import { matchingRoutes, routeTo } from "../../../lab/network/underlay.ts";
 import { DESTINATION, has, PORT, SOURCE } from "../../../lab/rules/ranges.ts";
 import type { Entry, Header, Sender } from "../entry.ts";
-import { type Flight, headerOf, STRAY } from "../flight.ts";
+import { type Flight, STRAY } from "../flight.ts";
 import type { Cause } from "../listeners.ts";
 import { receiveProbe, routeProbe } from "../probe-packet.ts";
 import type { ReachOutcome } from "../types.ts";
-import { fieldOf } from "../watch/watcher.ts";
+import { fieldOf, headerOf } from "../watch/watcher.ts";
 import { DIALLED_PORT, isOpen } from "../wording.ts";
 import type { Dumps } from "./dumps.ts";
 import { rivalCause, routeCause, SAME_INTERFACE, UNKNOWN_ROUTE } from "./rule-host.ts";

@@ -13,6 +13,7 @@ import {
   overlaps,
   type Ranges,
   remainder,
+  setOf,
   single,
   subtract,
   union,
@@ -21,7 +22,7 @@ import { suggestion } from "../../../util/suggestion.ts";
 import { fail, type Scope, wordsOf } from "../query.ts";
 import type { ReachQuery } from "../types.ts";
 import { onlyImpliesIpv6 } from "./rule-host.ts";
-import { type Approach, Surface, setOf } from "./surface.ts";
+import { type Approach, Surface } from "./surface.ts";
 
 /** Linux's default range of source ports. */
 export const EPHEMERAL: Ranges = [32768, 60999];
@@ -50,16 +51,17 @@ export const isFromOutside = ({ from }: ReachQuery, labs: readonly Lab[]): boole
 export const shared = (a: Box, b: Box): Box[] =>
   a.every((set, i) => overlaps(set, b[i])) ? [a.map((set, i) => intersect(set, b[i]))] : [];
 
-/** Returns the packets of `box` that `other` lacks. */
-export const without = (box: Box, other: Box): Box[] =>
-  shared(box, other).map((part) => remainder(box, part))[0] ?? [box];
+/** Returns the packets of `box` that all `others` lack. */
+export const without = (box: Box, others: readonly Box[]): Box[] =>
+  others.reduce(
+    (rest, other) =>
+      rest.flatMap((one) => shared(one, other).map((part) => remainder(one, part))[0] ?? [one]),
+    [box],
+  );
 
 export function disjoint(boxes: readonly Box[]): Box[] {
   const found: Box[] = [];
-  for (const box of boxes.flatMap(byFamily))
-    found.push(
-      ...found.reduce<Box[]>((parts, other) => parts.flatMap((part) => without(part, other)), [box]),
-    );
+  for (const box of boxes.flatMap(byFamily)) found.push(...without(box, found));
   return found;
 }
 

@@ -43,7 +43,7 @@ export function bySocket(rows: readonly ReachRow[]): ReachRow[] {
         const byRules = inside.flatMap(({ row, box }) => {
           const wide = box.with(SOURCE_PORT, whole.box[SOURCE_PORT]);
           const own = rest.flatMap((one) => shared(one, wide));
-          rest = rest.flatMap((one) => without(one, wide));
+          rest = rest.flatMap((one) => without(one, [wide]));
           return own.map((part) => ({ ...whole, box: part, facts: row.outcomes }));
         });
         return mergeRows(byRules).map((part) => {

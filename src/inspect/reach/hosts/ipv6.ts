@@ -143,13 +143,6 @@ export function ipv6ChangeDoubts(labs: readonly Lab[], scope: Scope, query: Reac
       .replace(/^table ip \S+ \{\n[\s\S]*?^\}|^#.*|\[\d+:\d+\]|packets \d+ bytes \d+|expires \w+/gm, "");
     return JSON.stringify([rows, hostsWithoutIpv6State(lab)]) + rules.replace(/\s+/g, " ");
   });
-  return before === after
-    ? []
-    : [
-        {
-          kind: "not-modelled",
-          what: "the IPv6 listeners or rules differ, and are not evaluated",
-          remedy: REMEDY,
-        },
-      ];
+  const what = "the IPv6 listeners or rules differ, and are not evaluated";
+  return before === after ? [] : [{ kind: "not-modelled", what, remedy: REMEDY }];
 }

@@ -15,7 +15,7 @@ import {
   UNROUTED,
   union,
 } from "../../../lab/rules/ranges.ts";
-import type { Doubt } from "../../../lab/verdict.ts";
+import { type Doubt, guessed } from "../../../lab/verdict.ts";
 import { causesOf, mayBeOpen } from "../doubts.ts";
 import type { Task } from "../explore.ts";
 import { type Facts, markListeners } from "../listeners.ts";
@@ -82,10 +82,11 @@ export function restrictedPorts(
     notes: [...new Set(found.map(textOf))]
       .filter((text) => !unlisted.includes(text))
       .map((text) => `${text}.`),
-    doubts: [...new Set(unlisted)].map((text) => ({
-      kind: "guessed",
-      what: `--only-open: ${text}, which may be the host's neighbours`,
-      remedy: `list the port, use a dump, or test only a remote client with --source ${client}`,
-    })),
+    doubts: [...new Set(unlisted)].map((text) =>
+      guessed(
+        `--only-open: ${text}, which may be the host's neighbours`,
+        `list the port, use a dump, or test only a remote client with --source ${client}`,
+      ),
+    ),
   };
 }

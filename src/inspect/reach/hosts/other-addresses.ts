@@ -27,14 +27,15 @@ function servedElsewhere(lab: Lab, scope: Scope, query: ReachOptions, others: re
     query,
     scope.hosts!.boxes.map((box) => box.with(PORT, ports)),
   );
-  return found.flatMap(({ protocol, box, facts }) =>
-    known
-      .filter(
-        (one) => one.protocol === protocol && essenceOf(one.facts.outcomes) === essenceOf(facts.outcomes),
-      )
-      .map((one) => one.box.with(DESTINATION, box[DESTINATION]))
-      .reduce((rest, listed) => rest.flatMap((part) => without(part, listed)), [box]),
-  );
+  return found.flatMap(({ protocol, box, facts }) => {
+    const alike = known.filter(
+      (one) => one.protocol === protocol && essenceOf(one.facts.outcomes) === essenceOf(facts.outcomes),
+    );
+    return without(
+      box,
+      alike.map((one) => one.box.with(DESTINATION, box[DESTINATION])),
+    );
+  });
 }
 
 /** Adds those addresses to the default destinations of a query from `outside`. */
@@ -50,7 +51,7 @@ export function withOtherAddresses(scope: Scope, query: ReachOptions, labs: read
   );
   const remote = union(surfaces.map((one) => one.remote));
   const others = hostScopeOf(query, labs, { ...scope, to }).boxes.flatMap((box) =>
-    without(box, box.with(SOURCE, remote).with(DESTINATION, PRIVATE)),
+    without(box, [box.with(SOURCE, remote).with(DESTINATION, PRIVATE)]),
   );
   const served = labs.flatMap((lab) => servedElsewhere(lab, scope, query, others));
   return { ...scope, hosts: { ...hosts, boxes: [...hosts.boxes, ...disjoint(served)] } };

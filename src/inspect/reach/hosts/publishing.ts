@@ -28,6 +28,7 @@ import {
   overlaps,
   PORT,
   type Ranges,
+  setOf,
   subtract,
   UNROUTED,
 } from "../../../lab/rules/ranges.ts";
@@ -36,7 +37,7 @@ import { CT_ORIGINAL } from "../packet-class.ts";
 import { termsOf } from "../watch/matches.ts";
 import { programOf } from "../watch/nftables.ts";
 import { ownAddresses } from "../watch/routes.ts";
-import { PRIVATE, setOf } from "./surface.ts";
+import { PRIVATE } from "./surface.ts";
 import { exprDestinations, ruleDestinations } from "./translated.ts";
 
 const familyName = (family: IpFamily) => (family === 6 ? "ip6" : "ip");

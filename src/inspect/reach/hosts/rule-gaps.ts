@@ -5,7 +5,7 @@ import type { RuleHost } from "../../../lab/import/rule-file/types.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import type { Publishing } from "../../../lab/orchestrator.ts";
 import { familyOf, ofFamilies, PORT, type Ranges, subtract, union } from "../../../lab/rules/ranges.ts";
-import type { Doubt } from "../../../lab/verdict.ts";
+import { type Doubt, skipped } from "../../../lab/verdict.ts";
 import { mayBeOpen } from "../doubts.ts";
 import type { Task } from "../explore.ts";
 import { parseAddresses, parseServices, type Scope } from "../query.ts";
@@ -70,16 +70,13 @@ function admittedServices(
 }
 
 function unknownPublishedPorts(claim: Claim, { file }: RuleHost, engine: Publishing): Doubt[] {
-  return claim.scope.families.flatMap((family): Doubt[] => {
+  return claim.scope.families.flatMap((family): Doubt | [] => {
     const services = admittedServices(claim, family, engine);
     if (services.length === 0) return [];
-    return [
-      {
-        kind: "skipped",
-        what: `${file} lacks the NAT rules of ${engine.owner}, and ${engine.userChain} may admit ${shortList(services, 8)} to a container${family === 6 ? " over IPv6" : ""}`,
-        remedy: `list these ports, select the uplink with --entrance, or use the output of \`sudo ${family === 6 ? "ip6tables" : "iptables"}-save\` while ${engine.owner} runs`,
-      },
-    ];
+    return skipped(
+      `${file} lacks the NAT rules of ${engine.owner}, and ${engine.userChain} may admit ${shortList(services, 8)} to a container${family === 6 ? " over IPv6" : ""}`,
+      `list these ports, select the uplink with --entrance, or use the output of \`sudo ${family === 6 ? "ip6tables" : "iptables"}-save\` while ${engine.owner} runs`,
+    );
   });
 }
 

@@ -39,7 +39,7 @@ import {
   rangesOf,
   routeRange,
   SOURCE,
-  single,
+  setOf,
   sizeOf,
   spansOf,
   subtract,
@@ -71,7 +71,6 @@ export const PRIVATE = rangesOf([
 const PLAIN_TUNNELS = tunnelKinds(({ isEncrypted, hasFlowPorts }) => !isEncrypted && !hasFlowPorts);
 export const TUNNELS = [...TUNNEL_KINDS.keys(), "opaque"];
 
-export const setOf = (values: readonly IpNumber[]): Ranges => rangesOf(values.map(single));
 const prefixesOf = (routes: readonly FibAlias[]): Ranges => rangesOf(routes.map(routeRange));
 const deviceAddresses = (dev: NetDevice, family: IpFamily): Ranges =>
   setOf(routableAddresses(dev, family).map(({ local }) => local));

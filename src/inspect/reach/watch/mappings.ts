@@ -4,26 +4,17 @@ import type { Skb } from "../../../engine/core/skb.ts";
 import type { Session } from "../../../engine/nat-gateway/session.ts";
 import type { SessionTable } from "../../../engine/nat-gateway/session-table.ts";
 import { type IpNumber, ipNumber } from "../../../engine/wire/ip-number.ts";
-import {
-  DESTINATION,
-  PORT,
-  type Ranges,
-  rangesOf,
-  SOURCE,
-  SOURCE_PORT,
-  single,
-} from "../../../lab/rules/ranges.ts";
+import { DESTINATION, PORT, SOURCE, SOURCE_PORT, setOf, single } from "../../../lab/rules/ranges.ts";
 import { groupBy, indexBy } from "../../../util/group-by.ts";
 import type { PortMap, Term } from "../packet-class.ts";
 import { fieldOf, type Watcher } from "./watcher.ts";
 
-const portsOf = (sessions: readonly Session[]): Ranges =>
-  rangesOf(sessions.map(({ ends }) => single(ends.publicPort)));
-
-const atPorts = (sessions: readonly Session[]): Term => [{ field: PORT, set: portsOf(sessions) }];
+const atPorts = (sessions: readonly Session[]): Term => [
+  { field: PORT, set: setOf(sessions.map(({ ends }) => ends.publicPort)) },
+];
 
 const fromRemotes = (sessions: readonly Session[]): Term => [
-  { field: SOURCE, set: rangesOf(sessions.map(({ ends }) => single(ends.remoteAddr))) },
+  { field: SOURCE, set: setOf(sessions.map(({ ends }) => ends.remoteAddr)) },
 ];
 
 const byPort = (sessions: readonly Session[]): Session[][] => [

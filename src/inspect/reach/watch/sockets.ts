@@ -16,7 +16,7 @@ import { DESTINATION, PORT, SOURCE, SOURCE_PORT, single } from "../../../lab/rul
 import type { Condition } from "../../../lab/rules/tuple-conditions.ts";
 import { tcpSockets, udpSockets } from "../../../userland/net/socket-table.ts";
 import type { Term } from "../packet-class.ts";
-import { fieldOf, type Watcher } from "./watcher.ts";
+import { headerOf, type Watcher } from "./watcher.ts";
 
 /** Binds a socket without a program for each listener in the output of `ss`. Only for the sandbox. */
 export function bindDumpedSockets(ns: NetNs, text: string): void {
@@ -73,9 +73,7 @@ export function splitByListeners(watcher: Watcher, ns: NetNs, skb: Skb): void {
 
 /** Returns the socket for the first packet of a connection. `data` is at the IP header. */
 export function listenerFor(ns: NetNs, skb: Skb): Sock | null {
-  const [saddr, daddr, sport, dport] = [SOURCE, DESTINATION, SOURCE_PORT, PORT].map((field) =>
-    ipOfNumber(fieldOf(skb, field)),
-  );
+  const [saddr, daddr, sport, dport] = headerOf(skb).map(ipOfNumber);
   return ipProtocol(skb.view, skb.data) === IPPROTO_TCP
     ? tcpOf(ns).lookupListener(saddr, sport, daddr, dport, inetInputDev(skb))
     : udpOf(ns).lookup(saddr, sport, daddr, dport, inetInputDev(skb));

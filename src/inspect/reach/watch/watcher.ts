@@ -43,6 +43,9 @@ export function fieldOf(skb: Skb, field: number): IpNumber {
   return conn === null ? -1 : ipNumber(conn[TUPLE_KEYS[field - CT_ORIGINAL]], family);
 }
 
+export const headerOf = (skb: Skb): IpNumber[] =>
+  [SOURCE, DESTINATION, SOURCE_PORT, PORT].map((field) => fieldOf(skb, field));
+
 /** A rule that `--shadowed` keeps track of. */
 export interface WatchedRule {
   readonly term: Term;
