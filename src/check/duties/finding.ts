@@ -48,3 +48,6 @@ export const quorumAt = (machine: string): FaultObject => objectAt(machine, "nod
 
 export const isOfQuorum = ({ cause: { object } }: Finding): boolean =>
   isSameObject(object, quorumAt(object.machine));
+
+/** Some of the lists that a check fills. */
+export type CheckLists<Key extends keyof CheckResult> = Required<Pick<CheckResult, Key>>;

@@ -10,7 +10,7 @@ import { addressesIn, contains, isPrivate, underlayOf } from "../../lab/network/
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { type Doubt, guessed } from "../../lab/verdict.ts";
 import { placeText } from "../../util/place-text.ts";
-import type { CheckResult, Finding } from "../duties/finding.ts";
+import type { CheckLists, Finding } from "../duties/finding.ts";
 import { REMOTE6 } from "./tunnel-leaks.ts";
 
 type Host = Pick<ClusterNode, "name" | "machine">;
@@ -41,7 +41,7 @@ export function checkHostRules(
   machines: readonly Machine[],
   referencesOf: References,
   family?: IpFamily,
-): Pick<CheckResult, "findings" | "doubts"> {
+): CheckLists<"findings" | "doubts"> {
   const hosts = machines.map((machine) => ({ name: machine.name, machine }));
   const findings = checkLostRules(lab, hosts, referencesOf, family);
   const comparisons = remotesOf(family).map(

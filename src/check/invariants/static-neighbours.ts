@@ -12,7 +12,7 @@ import { dumpedNetns } from "../../lab/dumped-netns.ts";
 import { learnedMacOf } from "../../lab/import/import-routes.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { isInvented, segmentOf, underlayOf } from "../../lab/network/underlay.ts";
-import type { CheckResult, Finding } from "../duties/finding.ts";
+import type { CheckLists, Finding } from "../duties/finding.ts";
 
 /** Returns the fault of an entry, null if it is right, or undefined if nothing shows the neighbour's MAC address. */
 function entryFault(lab: Lab, { dev, ip, haHi, haLo }: Neighbour): Fault | null | undefined {
@@ -35,7 +35,7 @@ function entryFault(lab: Lab, { dev, ip, haHi, haLo }: Neighbour): Fault | null 
   return fault("no-neighbour", objectAt(dev.ns, "neighbour", address), message, [removal]);
 }
 
-export function checkStaticNeighbours(lab: Lab): Required<Pick<CheckResult, "findings" | "warnings">> {
+export function checkStaticNeighbours(lab: Lab): CheckLists<"findings" | "warnings"> {
   const findings: Finding[] = [];
   const warnings: string[] = [];
   for (const { name, machine } of lab.orchestrators.nodes())

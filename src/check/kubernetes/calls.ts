@@ -218,7 +218,7 @@ export class ClusterCalls {
   }
 
   private targetsAt(node: NodeState, kind: Frontend["kind"]): (PublishedPort & Pick<Call, "duty">)[] {
-    if (unprogrammedFault(this.cluster, node) !== null) return [];
+    if (unprogrammedFault(node) !== null) return [];
     return this.frontends.flatMap(([any]) => {
       const own = node.frontendAt.get(placeOf(any));
       const { address, port, service, endpoints } = own ?? any;
@@ -345,7 +345,7 @@ export class ClusterCalls {
     return this.externalFrontends().flatMap((frontend) => {
       const client = spareSourceIn(cluster, sourceRangesOf(cluster, frontend));
       return this.nodes.flatMap((node) =>
-        entrancesFor(cluster, hosts, node, frontend.address).map((entrance) => ({
+        entrancesFor(hosts, node, frontend.address).map((entrance) => ({
           ...this.externalPort(frontend, node),
           entrance,
           client,
@@ -360,7 +360,7 @@ export class ClusterCalls {
     const outsiders = hosts.filter(({ machine }) => cluster.node(machine) === undefined);
     return this.externalFrontends().flatMap((frontend) => {
       const ranges = sourceRangesOf(cluster, frontend);
-      const entrances = this.nodes.flatMap((node) => entrancesFor(cluster, hosts, node, frontend.address));
+      const entrances = this.nodes.flatMap((node) => entrancesFor(hosts, node, frontend.address));
       return outsiders
         .flatMap((host): Call | [] => {
           const route = matchingRoute(host.dev.ns, frontend.address);

@@ -62,8 +62,8 @@ function listed(cluster: ClusterState, findings: readonly Finding[]): Finding[] 
 
 function* inspectNodes(cluster: ClusterState, nodes: readonly NodeState[]): Generator<Evidence> {
   for (const node of nodes) {
-    yield* inspectNode(cluster, node);
-    yield* checkSubnets(cluster, node);
+    yield* inspectNode(node);
+    yield* checkSubnets(node);
     if (node.bridge?.dev.isUp === false) {
       yield* faultOn("overlay", node.name, "no pod can send or receive", downLinkFault(node.bridge.dev));
       yield* leftOpen(PROBED);

@@ -8,14 +8,9 @@ import type { Frontend } from "../../lab/kubernetes/proxy-rules.ts";
 import { type Attachment, contains, interfacesWith, matchingRoute } from "../../lab/network/underlay.ts";
 
 /** Returns the node's interfaces that can win ARP for an int32 address, or to which a machine routes it. `hosts` is the underlay. */
-export function entrancesFor(
-  cluster: ClusterState,
-  hosts: readonly Attachment[],
-  node: NodeState,
-  address: number,
-): Attachment[] {
+export function entrancesFor(hosts: readonly Attachment[], node: NodeState, address: number): Attachment[] {
   const gateways = hosts
-    .filter(({ machine }) => cluster.node(machine) === undefined)
+    .filter(({ machine }) => node.cluster.node(machine) === undefined)
     .map(({ dev }) => matchingRoute(dev.ns, address)?.gateway);
   return hosts.filter(
     (own) => own.machine === node.name && (contains(own, address) || gateways.includes(own.addr)),

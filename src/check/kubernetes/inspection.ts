@@ -45,14 +45,9 @@ const showsDaemons = ({ lab, nodes }: ClusterState): boolean =>
   );
 
 /** Returns the fault of the server at an endpoint, which may be a pod or a machine, or why the lab cannot tell. */
-function serverFault(
-  cluster: ClusterState,
-
-  node: NodeState,
-  frontend: Frontend,
-  endpoint: Endpoint,
-): Fault | Doubt | null {
-  const found = endpointFault(cluster, node, frontend, endpoint);
+function serverFault(node: NodeState, frontend: Frontend, endpoint: Endpoint): Fault | Doubt | null {
+  const { cluster } = node;
+  const found = endpointFault(node, frontend, endpoint);
   const owner = cluster.podWith(endpoint.address) ?? ownerOf(cluster.lab, endpoint.address);
   if (owner === undefined || !isProbed(frontend)) return found;
   if (isApi(frontend) && !(cluster.node(owner.machine)?.dump && showsDaemons(cluster))) return found;
@@ -79,13 +74,14 @@ export function* inspectNodePorts(frontends: readonly Frontend[]): Generator<Evi
 }
 
 /** Reads what probes would find only by chance, because a Service picks its endpoint at random. */
-export function* inspectNode(cluster: ClusterState, node: NodeState): Generator<Evidence> {
+export function* inspectNode(node: NodeState): Generator<Evidence> {
   yield* faultOn("services", node.name, "kube-proxy needs bridge netfilter", bridgeNetfilterFault(node));
-  const unprogrammed = unprogrammedFault(cluster, node);
+  const unprogrammed = unprogrammedFault(node);
   yield* faultOn("services", node.name, "no Service works", unprogrammed);
   if (unprogrammed !== null) yield* leftOpen(["tables", "api", "published-ports"]);
   const absent = routeDump(node.ns).filter(
-    ({ dev, dst, gateway }) => dev === node.tunnel && gateway !== 0 && cluster.nodeWith(dst) === undefined,
+    ({ dev, dst, gateway }) =>
+      dev === node.tunnel && gateway !== 0 && node.cluster.nodeWith(dst) === undefined,
   );
   // The lab knows that a node of its own is powered off.
   for (const { dst, prefixLen } of node.dump === undefined ? [] : absent)
@@ -98,10 +94,10 @@ export function* inspectNode(cluster: ClusterState, node: NodeState): Generator<
     );
   for (const pod of node.pods)
     yield* faultOn("full-size", node.name, `large packets of ${podText(pod)}`, portMtuFault(pod));
-  for (const found of misledEntryFaults(cluster, node))
+  for (const found of misledEntryFaults(node))
     yield* faultOn("tables", node.name, "flannel's entries", found);
-  yield* faultOn("subnets", node.name, "the routes to other nodes' pods", divertedPodsFault(cluster, node));
-  yield* inspectFlows(cluster, node);
+  yield* faultOn("subnets", node.name, "the routes to other nodes' pods", divertedPodsFault(node));
+  yield* inspectFlows(node);
   for (const lost of node.lostFrontends)
     yield* faultOn(
       "tables",
@@ -111,14 +107,14 @@ export function* inspectNode(cluster: ClusterState, node: NodeState): Generator<
     );
   for (const frontend of node.frontends) {
     if (frontend.endpoints.length === 0) {
-      const found = emptyFault(cluster, node, frontend);
+      const found = emptyFault(node, frontend);
       if (found.warning === undefined)
         yield* faultOn("services", node.name, `${frontendText(frontend)} has no endpoints`, found);
       else yield warningOn("services", found.warning);
     }
     for (const endpoint of frontend.kind === "cluster-ip" ? frontend.endpoints : []) {
       const target = `${frontendText(frontend)} leads to ${formatIp4(endpoint.address)}:${endpoint.port}`;
-      const found = serverFault(cluster, node, frontend, endpoint);
+      const found = serverFault(node, frontend, endpoint);
       yield* found !== null && "remedy" in found
         ? leftOpen(["services"], found)
         : faultOn("workloads", node.name, target, found);
@@ -129,7 +125,8 @@ export function* inspectNode(cluster: ClusterState, node: NodeState): Generator<
 }
 
 /** Finds UDP flows that conntrack sends to a former endpoint. */
-function* inspectFlows({ lab }: ClusterState, node: NodeState): Generator<Evidence> {
+function* inspectFlows(node: NodeState): Generator<Evidence> {
+  const { lab } = node.cluster;
   const frontends = node.frontends.filter(
     ({ protocol, endpoints }) => protocol === IPPROTO_UDP && endpoints.length > 0,
   );

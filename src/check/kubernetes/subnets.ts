@@ -6,14 +6,14 @@ import { formatIp4, parseCidr } from "../../engine/wire/address.ts";
 import { type Fault, fault } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { ipRoute, remedy } from "../../inspect/fix/remedy.ts";
-import { type ClusterState, type NodeState, podText } from "../../inspect/kubernetes/causes/cluster-state.ts";
+import { type NodeState, podText } from "../../inspect/kubernetes/causes/cluster-state.ts";
 import { takenAddresses, takenFault, takenText } from "../../inspect/kubernetes/causes/taken-address.ts";
 import { CONVENTIONS } from "../../lab/kubernetes/conventions.ts";
 import { attachmentsIn, contains, matchingRoute, routeTo, subnetText } from "../../lab/network/underlay.ts";
 import { type Evidence, faultOn, warningOn } from "../duties/duties.ts";
 
 /** Returns the routes for parts of the pod network that do not lead to flannel, the pods' bridge, a pod or a node. */
-function foreignRoutes(cluster: ClusterState, { ns, tunnel, bridge }: NodeState) {
+function foreignRoutes({ cluster, ns, tunnel, bridge }: NodeState) {
   const networks = cluster.podNetworks().map((text) => parseCidr(text)!);
   return routeDump(ns).filter(
     ({ dst, prefixLen, table, dev, gateway }) =>
@@ -28,12 +28,12 @@ function foreignRoutes(cluster: ClusterState, { ns, tunnel, bridge }: NodeState)
 }
 
 /** Probes call only some addresses of a subnet, so they can miss a route for a part of it. */
-function* checkPodRoutes(cluster: ClusterState, node: NodeState): Generator<Evidence> {
+function* checkPodRoutes(node: NodeState): Generator<Evidence> {
   // Without flannel's VXLAN, the routers may carry the pods' addresses.
   if (node.tunnel === undefined) return;
-  for (const route of foreignRoutes(cluster, node)) {
+  for (const route of foreignRoutes(node)) {
     const range = { addr: route.dst, prefixLen: route.prefixLen };
-    const { pods = [], subnet, name } = cluster.nodeWith(route.dst) ?? {};
+    const { pods = [], subnet, name } = node.cluster.nodeWith(route.dst) ?? {};
     const subject = `route of ${node.name} for ${subnetText(range)}`;
     if (subnet !== undefined && route.prefixLen <= subnet.prefixLen) continue;
     const pod = pods.find(({ addr }) => matchingRoute(node.ns, addr) === route);
@@ -53,7 +53,8 @@ function* checkPodRoutes(cluster: ClusterState, node: NodeState): Generator<Evid
 }
 
 /** kube-proxy translates a node's own request only after the kernel has found a route for the cluster IP. */
-function unroutedServicesFault({ nodes }: ClusterState, node: NodeState, address: number): Fault | null {
+function unroutedServicesFault(node: NodeState, address: number): Fault | null {
+  const { nodes } = node.cluster;
   if (node.dump === undefined || matchingRoute(node.ns, address) || routeTo(node.ns, address)) return null;
   const other = nodes.find(({ ns }) => matchingRoute(ns, address)?.prefixLen === 0);
   if (other === undefined) return null;
@@ -65,30 +66,30 @@ function unroutedServicesFault({ nodes }: ClusterState, node: NodeState, address
 }
 
 /** The nodes may never need to reach another machine at that address, such as a load balancer at its public one. */
-function* checkTakenAddresses(cluster: ClusterState, node: NodeState): Generator<Evidence> {
-  for (const taken of takenAddresses(cluster, node)) {
+function* checkTakenAddresses(node: NodeState): Generator<Evidence> {
+  for (const taken of takenAddresses(node)) {
     const { address } = taken.frontend;
     const isNeeded =
-      cluster.nodes.some((peer) => peer !== node && peer.member.dataPath === address) ||
+      node.cluster.nodes.some((peer) => peer !== node && peer.member.dataPath === address) ||
       routeDump(node.ns).some(({ gateway }) => gateway === address);
     if (isNeeded)
       yield* faultOn(
         "subnets",
         node.name,
         `${formatIp4(address)} is a local address`,
-        takenFault(cluster, taken),
+        takenFault(node.cluster, taken),
       );
     else yield warningOn("subnets", `the ${takenText(taken)}`);
   }
 }
 
-export function* checkSubnets(cluster: ClusterState, node: NodeState): Generator<Evidence> {
-  yield* checkPodRoutes(cluster, node);
-  yield* checkTakenAddresses(cluster, node);
+export function* checkSubnets(node: NodeState): Generator<Evidence> {
+  yield* checkPodRoutes(node);
+  yield* checkTakenAddresses(node);
   const addresses = node.frontends.flatMap(({ kind, address }) => (kind === "cluster-ip" ? address : []));
   if (addresses.length === 0) return;
   const problem = `no route leads to ${formatIp4(addresses[0])}`;
-  yield* faultOn("services", node.name, problem, unroutedServicesFault(cluster, node, addresses[0]));
+  yield* faultOn("services", node.name, problem, unroutedServicesFault(node, addresses[0]));
   for (const link of attachmentsIn(node.ns))
     if (!CONVENTIONS.internalDevices?.test(link.dev.name) && addresses.some((one) => contains(link, one)))
       yield warningOn(

@@ -20,7 +20,7 @@ import {
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { type Doubt, guessed } from "../../lab/verdict.ts";
 import { distinct } from "../../util/group-by.ts";
-import type { Finding } from "../duties/finding.ts";
+import type { CheckLists, Finding } from "../duties/finding.ts";
 import { observedIn } from "./compare.ts";
 import { decidedNodes } from "./coverage.ts";
 import { dumpedMembers } from "./dumped-members.ts";
@@ -174,10 +174,7 @@ function privateAddresses(lab: Lab, nodes: readonly ClusterNode[], decided: read
   });
 }
 
-interface Gateways {
-  readonly findings: readonly Finding[];
-  readonly doubts: readonly Doubt[];
-}
+type Gateways = CheckLists<"findings" | "doubts">;
 
 /**
  * Checks the addresses by which the dumped ones of a cluster's nodes know each other. `unprobed` names the nodes behind unseen gateways.

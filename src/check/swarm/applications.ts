@@ -13,10 +13,10 @@ import { userlandOf } from "../../userland/docker/userland.ts";
 import { environmentOf } from "../../userland/net/image-userland.ts";
 import type { Applications, RunningContainer } from "../calls/applications.ts";
 
-function tasksIn(lab: Lab, swarm: SwarmState): RunningContainer[] {
-  const running = [...lab.machines.values()].filter(({ isOn, isFrozen }) => isOn && !isFrozen);
+function tasksIn(swarm: SwarmState): RunningContainer[] {
+  const running = [...swarm.lab.machines.values()].filter(({ isOn, isFrozen }) => isOn && !isFrozen);
   return running.flatMap((machine) =>
-    containersOn(lab, machine.name).flatMap((container): RunningContainer | [] => {
+    containersOn(swarm.lab, machine.name).flatMap((container): RunningContainer | [] => {
       const { ns, options, state, hostname } = container;
       const service = serviceOfContainer(swarm, container);
       if (service === undefined || ns === null || state !== "running") return [];
@@ -37,9 +37,8 @@ export function swarmApplications(lab: Lab): Applications | null {
   const swarm = swarmStateOf(lab);
   if (swarm === null) return null;
   return {
-    containers: () => tasksIn(lab, swarm),
-    failedStarts: () =>
-      [...swarm.replica.services.values()].flatMap((one) => failedStart(lab, swarm, one) ?? []),
+    containers: () => tasksIn(swarm),
+    failedStarts: () => [...swarm.replica.services.values()].flatMap((one) => failedStart(swarm, one) ?? []),
     servicesCalled: (host) => servicesCalled(swarm, host).map(({ spec }) => spec.name),
     frontendAt(address) {
       const service = [...swarm.replica.services.values()].find(({ vips }) =>
@@ -47,9 +46,7 @@ export function swarmApplications(lab: Lab): Applications | null {
       );
       return (
         service && {
-          servers: tasksIn(lab, swarm).flatMap(({ workload, ns }) =>
-            workload === service.spec.name ? ns : [],
-          ),
+          servers: tasksIn(swarm).flatMap(({ workload, ns }) => (workload === service.spec.name ? ns : [])),
         }
       );
     },

@@ -28,7 +28,8 @@ import {
 } from "../calls/calls.ts";
 import { singledOutIn, withOwnRules } from "../calls/singled-out.ts";
 import type { Finding } from "../duties/finding.ts";
-import { type Focus, involves } from "../duties/focus.ts";
+import { involves } from "../duties/focus.ts";
+import type { SwarmCheck } from "./networks.ts";
 
 /** Up to this many pairs of a container and a port, each container calls each port. Beyond, a node's containers take turns. */
 const MAX_PAIRS = 150;
@@ -36,12 +37,7 @@ const MAX_PAIRS = 150;
 type Target = Omit<Call, "from" | "to">;
 
 /** `known` are the findings of single packets between the nodes. */
-export function controlCalls(
-  lab: Lab,
-  all: readonly ClusterNode[],
-  known: readonly Finding[],
-  focus: Focus,
-): Call[] {
+export function controlCalls({ lab, nodes: all, focus }: SwarmCheck, known: readonly Finding[]): Call[] {
   const nodes = all.filter(({ isTranslated }) => !isTranslated);
   const failed = known.flatMap(({ link }) => link ?? []);
   const ports = [

@@ -12,8 +12,7 @@ import { GOSSIP_PORT } from "../../swarm/gossip/packets.ts";
 import { ENCRYPTION_OVERHEAD } from "../../swarm/network/overlay-driver.ts";
 import { distinct } from "../../util/group-by.ts";
 import type { Finding } from "../duties/finding.ts";
-import type { Focus } from "../duties/focus.ts";
-import type { UsableNetwork } from "./networks.ts";
+import type { SwarmCheck, UsableNetwork } from "./networks.ts";
 import { type NodeProbe, probeNodes } from "./probes.ts";
 import { atText, pairsOf } from "./reach.ts";
 
@@ -59,11 +58,8 @@ function viaGossip(lab: Lab, probes: readonly SizeProbe[]): SizeProbe[] {
 
 /** Sends the largest plain packet and the largest encrypted one. `reach` are the findings about small packets. */
 export function checkFullSize(
-  lab: Lab,
-  nodes: readonly ClusterNode[],
-  networks: readonly UsableNetwork[],
+  { lab, nodes, networks, focus }: SwarmCheck,
   reach: readonly Finding[],
-  focus: Focus,
 ): Finding[] {
   const sorted = networks.filter(({ mtu }) => mtu > 0).sort((a, b) => b.mtu - a.mtu);
   const users = sorted.map((network) => ({ network, nodes: new Set(network.nodes) }));

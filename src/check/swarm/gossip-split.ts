@@ -23,6 +23,7 @@ import { GOSSIP_PORT } from "../../swarm/gossip/packets.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Finding } from "../duties/finding.ts";
 import { publicPeerOf } from "../observed/unseen-gateways.ts";
+import type { SwarmCheck } from "./networks.ts";
 
 /** `node` lacks endpoints of `peer`. */
 interface Split {
@@ -159,12 +160,7 @@ function displacedNodes(lab: Lab, dumped: readonly ClusterNode[]): Finding[] {
  * Replaces the findings about the tables of dumped nodes that have lost each other with one cause. That cause is itself
  * stale state, so any finding that blocks control traffic takes its place. `nodes` have complete tables in their dumps.
  */
-export function withGossipSplit(
-  lab: Lab,
-  nodes: readonly ClusterNode[],
-  overlays: readonly Overlay[],
-  tables: readonly Finding[],
-): Finding[] {
+export function withGossipSplit({ lab, nodes, overlays }: SwarmCheck, tables: readonly Finding[]): Finding[] {
   const dumped = nodes.filter(({ name }) => dumpOf(lab, name) !== undefined);
   const found = silentDaemons(lab, dumped);
   const displaced = displacedNodes(lab, dumped);

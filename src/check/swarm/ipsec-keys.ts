@@ -7,12 +7,9 @@ import { dumpOf } from "../../lab/dumped-netns.ts";
 import { dumpedSpis, overlayPoliciesOf } from "../../lab/import/import-ipsec.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
-import type { CheckResult, Finding } from "../duties/finding.ts";
+import type { CheckLists, Finding } from "../duties/finding.ts";
 
-export function checkIpsecKeys(
-  lab: Lab,
-  nodes: readonly ClusterNode[],
-): Required<Pick<CheckResult, "findings" | "warnings">> {
+export function checkIpsecKeys(lab: Lab, nodes: readonly ClusterNode[]): CheckLists<"findings" | "warnings"> {
   const hosts = nodes.flatMap((node) => {
     const host = dumpOf(lab, node.name)?.namespaces[0];
     return host === undefined ? [] : { ...node, host };

@@ -1,5 +1,6 @@
 /** The overlay networks of a swarm with the nodes that may use them, also while those have no task there. */
 
+import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import type { Overlay } from "../../inspect/swarm/intent/overlays.ts";
 import { encryptsVni } from "../../inspect/swarm/ipsec-rules.ts";
 import { MTU_OPTION, type SwarmState, swarmNetworks, swarmStateOf } from "../../inspect/swarm/state.ts";
@@ -9,6 +10,7 @@ import type { NetworkObject } from "../../swarm/api/objects.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import { fitsConstraints } from "../../swarm/manager/scheduler/constraint.ts";
 import { containerMtu } from "../../swarm/network/overlay-driver.ts";
+import type { Focus } from "../duties/focus.ts";
 
 export interface UsableNetwork {
   readonly vni: number;
@@ -69,4 +71,14 @@ export function usableNetworks(
       }),
     );
   return [...present, ...idle];
+}
+
+/** A swarm as a check has found it before its first probe, and what the check is limited to. */
+export interface SwarmCheck {
+  readonly lab: Lab;
+  readonly nodes: readonly ClusterNode[];
+  readonly overlays: readonly Overlay[];
+  readonly networks: readonly UsableNetwork[];
+  readonly family?: IpFamily | undefined;
+  readonly focus: Focus;
 }

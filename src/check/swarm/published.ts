@@ -27,6 +27,7 @@ import { groupBy } from "../../util/group-by.ts";
 import { type Call, type PublishedPort, portText } from "../calls/calls.ts";
 import { listenersFor, listensOn } from "../invariants/servers.ts";
 import { possibleTasks } from "./calls.ts";
+import type { SwarmCheck } from "./networks.ts";
 
 type Port = Pick<PublishedPort, "protocol" | "port">;
 type MeshDoor = Omit<PublishedPort, "to" | "address">;
@@ -57,11 +58,7 @@ export function ip4Of({ address, machine: { hostNs } }: ClusterNode): number | u
 const hasTask = ({ tasks }: MapService): boolean => tasks.some(({ state }) => /^running/i.test(state));
 
 /** Returns the ports of the routing mesh that a running service publishes, or that a node has a DNAT rule for. */
-function meshPorts(
-  lab: Lab,
-  nodes: readonly ClusterNode[],
-  ingress: IntendedNetwork | undefined,
-): MeshDoor[] {
+function meshPorts({ lab, nodes }: SwarmCheck, ingress: IntendedNetwork | undefined): MeshDoor[] {
   const intended = (ingress?.services ?? [])
     .filter(({ name, tasks }) => name === "" || tasks.length > 0)
     .flatMap(({ name, tasks, ports }) => {
@@ -183,13 +180,12 @@ function unservedDoubts(lab: Lab, ingress: IntendedNetwork | undefined): Doubt[]
 
 /** Returns the published ports of the `targets`. */
 export function publishedOn(
-  lab: Lab,
-  nodes: readonly ClusterNode[],
+  swarm: SwarmCheck,
   targets: readonly ClusterNode[],
   ingress: IntendedNetwork | undefined,
-  family?: IpFamily,
 ): Published & { doubts: Doubt[] } {
-  const mesh = meshPorts(lab, nodes, ingress);
+  const { lab, family } = swarm;
+  const mesh = meshPorts(swarm, ingress);
   const all = [
     ...(family === 6 ? [] : targets.map((node) => overIp4(lab, node, mesh))),
     ...(family === 4 ? [] : targets.map((node) => overIp6(lab, node, mesh))),

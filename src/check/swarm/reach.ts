@@ -9,7 +9,6 @@ import { IPPROTO_ESP, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts
 import { forgetEsp, type ProbeLoss } from "../../inspect/probe/probe.ts";
 import type { Overlay } from "../../inspect/swarm/intent/overlays.ts";
 import { onlyNetworks } from "../../inspect/swarm/state.ts";
-import type { Lab } from "../../lab/lab.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { controlPortsOf } from "../../lab/swarm/nodes.ts";
 import { GOSSIP_PORT } from "../../swarm/gossip/packets.ts";
@@ -17,7 +16,7 @@ import { MANAGER_PORT } from "../../swarm/manager/manager-port.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Finding } from "../duties/finding.ts";
 import { type Focus, involves } from "../duties/focus.ts";
-import type { UsableNetwork } from "./networks.ts";
+import type { SwarmCheck, UsableNetwork } from "./networks.ts";
 import { type NodeProbe, probeNodes } from "./probes.ts";
 
 interface PortCheck extends NodeProbe {
@@ -92,13 +91,7 @@ function withoutRepeats(failed: readonly FailedCheck[]): FailedCheck[] {
   );
 }
 
-export function checkReach(
-  lab: Lab,
-  nodes: readonly ClusterNode[],
-  overlays: readonly Overlay[],
-  networks: readonly UsableNetwork[],
-  focus: Focus,
-): Finding[] {
+export function checkReach({ lab, nodes, overlays, networks, focus }: SwarmCheck): Finding[] {
   // Probe every VNI: the sender's IPsec policy encrypts those of encrypted overlays.
   const encrypted = nodes.some(hasIpsec) ? overlays : [];
   const secured = networks.filter(({ isEncrypted }) => isEncrypted);

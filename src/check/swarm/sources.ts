@@ -14,7 +14,7 @@ import { CONVENTIONS } from "../../lab/swarm/conventions.ts";
 import { skipped } from "../../lab/verdict.ts";
 import { isDrop } from "../../search/listers/rules.ts";
 import { GW_BRIDGE } from "../../swarm/network/ingress.ts";
-import type { CheckResult } from "../duties/finding.ts";
+import type { CheckLists } from "../duties/finding.ts";
 
 interface Selection {
   readonly node: string;
@@ -62,10 +62,7 @@ function admitsOnlyNodes(rule: RuleView, nodes: readonly ClusterNode[]): boolean
 }
 
 /** A selection is usually intended. It is in doubt if it leaves only the nodes as clients, and other nodes have none. */
-export function checkSources(
-  lab: Lab,
-  nodes: readonly ClusterNode[],
-): Required<Pick<CheckResult, "doubts" | "warnings">> {
+export function checkSources(lab: Lab, nodes: readonly ClusterNode[]): CheckLists<"doubts" | "warnings"> {
   const selections = nodes.flatMap((node) => selectionOn(lab, node));
   const odd = selections.filter(
     ({ rule }) => selections.length < nodes.length && admitsOnlyNodes(rule, nodes),

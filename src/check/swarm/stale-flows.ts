@@ -15,7 +15,7 @@ import { type RuleView, rulesOf } from "../../lab/rules/view.ts";
 import { skipped } from "../../lab/verdict.ts";
 import { COMM as PROXY } from "../../swarm/network/docker-proxy.ts";
 import { distinct } from "../../util/group-by.ts";
-import type { CheckResult, Finding } from "../duties/finding.ts";
+import type { CheckLists, Finding } from "../duties/finding.ts";
 import { listenersFor } from "../invariants/servers.ts";
 import {
   conntrackFlows,
@@ -28,7 +28,7 @@ import {
 const flowText = ({ address, port, server }: UdpFlow): string =>
   `a UDP flow for ${formatIpPort(address, port)} still leads to ${formatIp(server)}`;
 
-type Flows = Required<Pick<CheckResult, "findings" | "doubts" | "warnings">>;
+type Flows = CheckLists<"findings" | "doubts" | "warnings">;
 
 /** Every update of a UDP service leaves such entries for five minutes. They matter only if their clients still send. */
 function checkBalancer(lab: Lab, { endpoint: { ns, node }, services }: Balancer): Partial<Flows> {

@@ -24,8 +24,8 @@ import {
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { CONVENTIONS } from "../../lab/swarm/conventions.ts";
 import { distinct } from "../../util/group-by.ts";
-import type { CheckResult, Finding } from "../duties/finding.ts";
-import type { UsableNetwork } from "./networks.ts";
+import type { CheckLists, Finding } from "../duties/finding.ts";
+import type { SwarmCheck, UsableNetwork } from "./networks.ts";
 
 interface Named {
   readonly name: string;
@@ -88,11 +88,11 @@ function checkExhaustion(overlay: Overlay): Finding[] {
  * Compares the overlays with the networks behind the nodes' routers. A route within an overlay's subnet names hosts that
  * cannot be served. A wider one may have none there.
  */
-export function checkRoutedNetworks(
-  lab: Lab,
-  nodes: readonly ClusterNode[],
-  networks: readonly UsableNetwork[],
-): Required<Pick<CheckResult, "findings" | "warnings">> {
+export function checkRoutedNetworks({
+  lab,
+  nodes,
+  networks,
+}: SwarmCheck): CheckLists<"findings" | "warnings"> {
   const routes = nodes.flatMap(({ name, machine }) =>
     routedNetworks(machine.hostNs).map((route) => ({ ...route, name })),
   );
@@ -126,12 +126,7 @@ export function checkRoutedNetworks(
   };
 }
 
-export function checkSubnets(
-  lab: Lab,
-  nodes: readonly ClusterNode[],
-  overlays: readonly Overlay[],
-  networks: readonly UsableNetwork[],
-): Finding[] {
+export function checkSubnets({ lab, nodes, overlays, networks }: SwarmCheck): Finding[] {
   const own = [...subnetsOf(networks), ...nodes.flatMap(bridgesOf)];
   const underlay = underlayNetworks(lab, nodes);
   const found = own.flatMap((subnet) =>

@@ -9,7 +9,7 @@ import { NO_TRAFFIC } from "../../lab/claims.ts";
 import { OUTSIDE } from "../../lab/import/outside.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { judge } from "../../lab/verdict.ts";
-import type { CheckResult, Finding } from "../duties/finding.ts";
+import type { CheckLists, Finding } from "../duties/finding.ts";
 import { checkHostRules } from "../invariants/host-rules.ts";
 import { checkDumpedState } from "../observed/dumped-state.ts";
 import { checksOf } from "../registry.ts";
@@ -21,7 +21,7 @@ export const familyOf = ({ family }: Pick<ReachQuery, "family">): IpFamily | und
 export function checkHosts(
   lab: Lab,
   family: IpFamily | undefined,
-): Required<Pick<CheckResult, "findings" | "doubts" | "warnings">> & { readonly isProven: boolean } {
+): CheckLists<"findings" | "doubts" | "warnings"> & { readonly isProven: boolean } {
   const hosts = lab.spec.machines.flatMap(({ name, imported }) => (imported ? lab.machine(name) : []));
   const rules = lab.orchestrators.all
     .map(checksOf)

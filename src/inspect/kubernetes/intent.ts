@@ -84,7 +84,6 @@ function intendedFor(
 
 /** An address that no pod has is the subject of another check. */
 function findingOf(
-  cluster: ClusterState,
   node: NodeState,
   frontend: Frontend,
   { required, allowed }: IntendedEndpoints,
@@ -92,7 +91,7 @@ function findingOf(
   const actual = addressesOf(frontend);
   const pods = (addresses: readonly number[]): string =>
     addresses
-      .flatMap((address) => cluster.podWith(address) ?? [])
+      .flatMap((address) => node.cluster.podWith(address) ?? [])
       .map(podText)
       .join(", ");
   const wrong = pods(actual.filter((address) => !allowed.includes(address)));
@@ -130,7 +129,7 @@ export function strangerFault(
       (!mustMeet || address === hop.after.daddr) &&
       servesOther(node, frontend, address);
     if (addressesOf(frontend).some(isStranger))
-      return findingOf(cluster, node, frontend, intended).at(0)?.cause ?? null;
+      return findingOf(node, frontend, intended).at(0)?.cause ?? null;
   }
   return null;
 }
@@ -149,7 +148,7 @@ export function checkEndpoints(
       if (intended === "split") {
         const what = `the nodes disagree about the endpoints of the ${serviceText(frontend)}`;
         doubts.set(what, skipped(what, "compare their rules with `kubectl get endpointslices`"));
-      } else if (intended !== null) findings.push(...findingOf(cluster, node, frontend, intended));
+      } else if (intended !== null) findings.push(...findingOf(node, frontend, intended));
     }
   return {
     findings: distinct(findings, causeKey),
@@ -158,7 +157,8 @@ export function checkEndpoints(
 }
 
 /** Finds a dumped node without any of the Services that others have. */
-export function unprogrammedFault({ nodes }: ClusterState, node: NodeState): Fault | null {
+export function unprogrammedFault(node: NodeState): Fault | null {
+  const { nodes } = node.cluster;
   if (node.dump === undefined || node.frontends.length > 0) return null;
   const other = nodes.find(({ frontends }) => frontends.length > 0);
   return other ? outdated(node, `${node.name} has no rules for the Services that ${other.name} has`) : null;

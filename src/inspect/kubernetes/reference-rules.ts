@@ -27,7 +27,8 @@ function isShared(rule: RuleView): boolean {
 }
 
 /** A dump has no Services. It is compared with the fixed rules, and with the node that has the most Services. */
-function dumpedProxy({ nodes }: ClusterState, node: NodeState): Reference[] {
+function dumpedProxy(node: NodeState): Reference[] {
+  const { nodes } = node.cluster;
   const mode = proxyModeOf(node.ns);
   const peers = nodes
     .filter((other) => other !== node && proxyModeOf(other.ns) === mode)
@@ -55,7 +56,7 @@ export function kubernetesReferences(cluster: ClusterState, name: string): Refer
           restart: node.restart("kube-proxy"),
         },
       ]
-    : dumpedProxy(cluster, node);
+    : dumpedProxy(node);
   if (
     (tunnel === undefined && built?.settings.flannel !== "wireguard") ||
     subnet === undefined ||

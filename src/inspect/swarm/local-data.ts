@@ -1,6 +1,5 @@
 /** Finds the tasks whose data is on their node's disk. Swarm places a new task without regard to that. */
 
-import type { Lab } from "../../lab/lab.ts";
 import {
   isWanted,
   type Mount,
@@ -49,20 +48,16 @@ export function pathInRelease(image: string, declared: string): string {
 }
 
 /** Returns the paths at which the task's image gets an anonymous volume. */
-export function imageVolumes(
-  lab: Lab,
-  swarm: SwarmState,
-  { image, mounts = [] }: TaskObject["spec"],
-): string[] {
-  const declared = dockerdOf(lab.machine(swarm.manager))!.findImage(image)?.volume;
+export function imageVolumes(swarm: SwarmState, { image, mounts = [] }: TaskObject["spec"]): string[] {
+  const declared = dockerdOf(swarm.lab.machine(swarm.manager))!.findImage(image)?.volume;
   if (declared === undefined) return [];
   const path = pathInRelease(image, declared);
   return mounts.some(({ target }) => `${target}/`.startsWith(`${path}/`)) ? [] : [path];
 }
 
 /** Reports whether a restart loses data of a service, because each new task gets a new anonymous volume. */
-export const hasFleetingData = (lab: Lab, swarm: SwarmState, { spec: { task } }: ServiceObject): boolean =>
-  imageVolumes(lab, swarm, task).length > 0 ||
+export const hasFleetingData = (swarm: SwarmState, { spec: { task } }: ServiceObject): boolean =>
+  imageVolumes(swarm, task).length > 0 ||
   (task.mounts ?? []).some(({ type, source }) => type === "volume" && source === "");
 
 export const isSingleTask = (places: readonly DataPlace[]): boolean =>

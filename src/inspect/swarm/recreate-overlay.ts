@@ -276,18 +276,13 @@ const AWAIT_RELEASE = waiting(
  * A node that is told to delete a network while a task uses it keeps the network, and then cannot create the new one.
  * The end of a rolling update proves that the old tasks are gone, unless they stop after the new ones start, or their node is down.
  */
-function releases(
-  lab: Lab,
-  swarm: SwarmState,
-  network: NetworkObject,
-  stopped: readonly ServiceObject[],
-): Step[] {
+function releases(swarm: SwarmState, network: NetworkObject, stopped: readonly ServiceObject[]): Step[] {
   const isProven = usersOf(swarm, [network]).every(
     (one) => !stopped.includes(one) && converges(swarm, one) && one.spec.update.order === "stop-first",
   );
   const records = [...swarm.replica.nodes.values()];
   const isReleased = { line: releaseTest(network.name), failure: usedText(network.name) };
-  const waits = swarmNodes(lab)
+  const waits = swarmNodes(swarm.lab)
     .filter(
       ({ machine }) =>
         !isProven ||
@@ -342,6 +337,13 @@ const ATTACHMENTS = shellFunction(
 const update = (swarm: SwarmState, { spec }: ServiceObject, ...words: Word[]): Step[] =>
   runUpdate(swarm, spec.name, ...words).map((one) => ({ ...one, isSlow: !words.includes("-d") }));
 
+/** A service that uses some of the networks which are replaced. */
+interface User {
+  readonly swarm: SwarmState;
+  readonly service: ServiceObject;
+  readonly networks: readonly NetworkObject[];
+}
+
 /** `docker service update` also succeeds if the service has rolled back. */
 function attaching({ spec: { name, task }, ports }: ServiceObject, steps: readonly Step[]): Step[] {
   const done = {
@@ -353,12 +355,7 @@ function attaching({ spec: { name, task }, ports }: ServiceObject, steps: readon
 }
 
 /** Docker rejects an update that adds a network twice. If a service has lost only a part, a further run adds each alone. */
-function inParts(
-  swarm: SwarmState,
-  service: ServiceObject,
-  networks: readonly NetworkObject[],
-  [whole]: readonly Step[],
-): Step[] {
+function inParts({ swarm, service, networks }: User, [whole]: readonly Step[]): Step[] {
   const parts = networks
     .map((network) => serviceOptions(service, network).attach)
     .filter(({ length }) => length > 0)
@@ -368,22 +365,18 @@ function inParts(
 }
 
 /** The operator may attach the service again, or a part of it, while the plan is stopped. */
-function detaching(
-  { spec: { name, task }, ports }: ServiceObject,
-  networks: readonly NetworkObject[],
-  [one]: readonly Step[],
-): Step[] {
-  const keptNetworks = task.networks.filter((id) => !networks.some((network) => network.id === id));
+function detaching({ service: { spec, ports }, networks }: User, [one]: readonly Step[]): Step[] {
+  const keptNetworks = spec.task.networks.filter((id) => !networks.some((network) => network.id === id));
   const keptPorts = ports.filter(
     ({ mode }) => mode !== "ingress" || !networks.some(({ ingress }) => ingress),
   );
-  const present = command(ATTACHMENTS.name, name, keptNetworks.length, keptPorts.length);
-  return altering(serviceSpec(name), [
+  const present = command(ATTACHMENTS.name, spec.name, keptNetworks.length, keptPorts.length);
+  return altering(serviceSpec(spec.name), [
     { ...one, present, code: { statements: [one.line], uses: [ATTACHMENTS] } },
   ]);
 }
 
-const optionsFor = (service: ServiceObject, networks: readonly NetworkObject[]): Reattachment<string> => ({
+const optionsFor = ({ service, networks }: User): Reattachment<string> => ({
   detach: networks.flatMap((network) => serviceOptions(service, network).detach),
   attach: networks.flatMap((network) => serviceOptions(service, network).attach),
 });
@@ -393,18 +386,14 @@ const forgetDetached = (swarm: SwarmState, service: ServiceObject): Step[] =>
   service.spec.job === undefined ? update(swarm, service, "-d") : [];
 
 /** A service that loses only its published ports keeps running, and its tasks restart twice. */
-function rolling(
-  swarm: SwarmState,
-  service: ServiceObject,
-  networks: readonly NetworkObject[],
-): Reattachment {
-  const { detach, attach } = optionsFor(service, networks);
+function rolling(user: User): Reattachment {
+  const { swarm, service } = user;
+  const { detach, attach } = optionsFor(user);
   const mode = converges(swarm, service) ? "-q" : "-d";
   return {
     // After a new constraint that its node meets, Swarm keeps a task although its ports change.
     detach: detaching(
-      service,
-      networks,
+      user,
       update(swarm, service, mode, ...(hasLocalData(service) ? ["--force"] : []), ...detach),
     ),
     attach: [
@@ -428,14 +417,10 @@ export const replicasBinding = ({ spec }: ServiceObject): string => `replicas-${
  * One update stops a service and detaches it, and one attaches and starts it, so no task runs without its networks.
  * Neither is a rolling update, which would pause or roll back if a program exits because its database starts later.
  */
-function stopping(
-  swarm: SwarmState,
-  service: ServiceObject,
-  networks: readonly NetworkObject[],
-  { asksCluster }: NetworkChange,
-): Reattachment<PlanStep> {
+function stopping(user: User, { asksCluster }: NetworkChange): Reattachment<PlanStep> {
+  const { swarm, service } = user;
   const { name, replicas } = service.spec;
-  const { detach, attach } = optionsFor(service, networks);
+  const { detach, attach } = optionsFor(user);
   const binds = replicasBinding(service);
   const format = "{{.Spec.Mode.Replicated.Replicas}}";
   const query = run("condition", swarm.manager, name, "docker", "service", "inspect", "-f", format, name);
@@ -455,13 +440,10 @@ function stopping(
   return {
     detach: [
       ...(asksCluster && isScalable(service) ? [{ ...query[0], binds }] : []),
-      ...detaching(service, networks, update(swarm, service, "-d", ...stop, ...detach)),
+      ...detaching(user, update(swarm, service, "-d", ...stop, ...detach)),
     ],
     attach: [
-      ...attaching(
-        service,
-        inParts(swarm, service, networks, update(swarm, service, "-d", ...start, ...attach)),
-      ),
+      ...attaching(service, inParts(user, update(swarm, service, "-d", ...start, ...attach))),
       ...(asksCluster && isScalable(service) ? lastingUntil([serviceSpec(name)], restart) : []),
       ...forgetDetached(swarm, service),
     ],
@@ -491,25 +473,28 @@ function awaitTasks(
 
 /** Each service is detached once and attached once, however many of the networks it uses. */
 export function recreation(
-  lab: Lab,
   swarm: SwarmState,
   networks: readonly NetworkObject[],
   change: NetworkChange,
 ): Recreation {
-  const containers = networks.flatMap((one) => containerReattachments(lab, one, change.subnet === undefined));
+  const containers = networks.flatMap((one) =>
+    containerReattachments(swarm.lab, one, change.subnet === undefined),
+  );
   const users = usersOf(swarm, networks);
   const stopped = users.filter((one) => mustStop(one, networks));
-  const stops = stopped.map((one) => stopping(swarm, one, networks, change));
-  const rolls = users.filter((one) => !stopped.includes(one)).map((one) => rolling(swarm, one, networks));
+  const stops = stopped.map((service) => stopping({ swarm, service, networks }, change));
+  const rolls = users
+    .filter((one) => !stopped.includes(one))
+    .map((service) => rolling({ swarm, service, networks }));
   const activation = setPaused(swarm, users, "active");
   // A rolling update needs the services that its tasks call, so it runs only while none is stopped.
   return {
     detach: [
       ...activation,
       ...[...rolls, ...containers, ...stops].flatMap(({ detach }) => detach),
-      ...networks.flatMap((one) => releases(lab, swarm, one, stopped)),
+      ...networks.flatMap((one) => releases(swarm, one, stopped)),
     ],
-    replace: networks.flatMap((network) => replacement(lab, swarm.manager, network, change)),
+    replace: networks.flatMap((network) => replacement(swarm.lab, swarm.manager, network, change)),
     attach: [
       // The containers come first, so that no task takes one of their fixed addresses.
       ...[...containers, ...stops].flatMap(({ attach }) => attach),
@@ -541,7 +526,7 @@ export function recreateOverlay(lab: Lab, vni: number, change: NetworkChange): R
   const swarm = swarmStateOf(lab);
   const network = swarmNetworks(lab).find((one) => one.vni === vni);
   if (swarm === null || network === undefined) return [];
-  const { detach, replace, attach, disruption, notes } = recreation(lab, swarm, [network], change);
+  const { detach, replace, attach, disruption, notes } = recreation(swarm, [network], change);
   const pins = usersOf(swarm, [network]).flatMap((service) => pinSteps(swarm, service));
   const pinned = shortList(pins.map(({ object }) => object));
   const effect = pins.length === 0 ? "" : `, and keeps ${pinned} on the nodes with the data from now on`;

@@ -226,7 +226,7 @@ function restartOf(lab: Lab, machine: string): Pick<Reference, "restart" | "lose
     restart: dockerRestart(lab, machine).map((one) => ({ ...one, steps: [...one.steps, ...start] })),
     losesData: running.some((container) => {
       const service = swarm && serviceOfContainer(swarm, container);
-      return service ? hasFleetingData(lab, swarm, service) : container.options.autoRemove;
+      return service ? hasFleetingData(swarm, service) : container.options.autoRemove;
     }),
   };
 }

@@ -30,6 +30,7 @@ const TASK_UPDATE_S = 10;
 
 /** The state of the swarm as one manager has it. */
 export interface SwarmState {
+  readonly lab: Lab;
   readonly manager: string;
   readonly replica: Replica;
 }
@@ -38,7 +39,7 @@ export interface SwarmState {
 export function swarmStateOf(lab: Lab): SwarmState | null {
   for (const machine of lab.machines.values()) {
     const manager = machine.isOn && !machine.isFrozen ? dockerdOf(machine)?.membership?.manager : null;
-    if (manager != null) return { manager: machine.name, replica: manager.replica };
+    if (manager != null) return { lab, manager: machine.name, replica: manager.replica };
   }
   return null;
 }

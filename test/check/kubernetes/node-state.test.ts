@@ -86,7 +86,7 @@ describe("the routes", () => {
   const subnets = (lines: string[], n2: Fields) =>
     changed(lab, lines, () => {
       const cluster = stateOf(lab, { n2 });
-      return combine([...checkSubnets(cluster, cluster.nodes[1])]);
+      return combine([...checkSubnets(cluster.nodes[1])]);
     });
 
   test.each([

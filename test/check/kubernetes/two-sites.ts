@@ -32,11 +32,7 @@ export const remarks = ({ findings, doubts, warnings = [] }: Omit<CheckResult, "
 
 export function inspectionOf(cluster: ClusterState) {
   const node = cluster.node("n2")!;
-  return combine([
-    ...inspectNode(cluster, node),
-    ...checkSubnets(cluster, node),
-    ...inspectNodePorts(node.frontends),
-  ]);
+  return combine([...inspectNode(node), ...checkSubnets(node), ...inspectNodePorts(node.frontends)]);
 }
 
 export const inspection = (one: Lab) => inspectionOf(stateOf(one));

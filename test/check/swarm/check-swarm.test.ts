@@ -26,6 +26,7 @@ import { dockerdOf } from "../../../src/swarm/dockerd/dockerd.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { placeName, routeOfCall } from "../calls/call-text.ts";
 import { changed, findingText, ip, paused, withFields } from "../labs.ts";
+import { swarmCheck } from "./swarm-check.ts";
 
 const { lab } = paused(
   startCluster({
@@ -102,7 +103,9 @@ test.each([
   ],
   ["router$ iptables -t nat -A POSTROUTING -p udp --dport 7946 -j MASQUERADE", []],
 ])("single packets after `%s`", (line, expected) => {
-  const findings = changed(lab, line, () => checkReach(lab, nodes, overlays, networks(), null));
+  const findings = changed(lab, line, () =>
+    checkReach(swarmCheck({ lab, nodes, overlays, networks: networks() })),
+  );
   expect(findings.map((one) => `${one.duty} ${findingText(one)}`)).toEqual(matching(expected));
   for (const {
     ends: [from, to],
@@ -130,7 +133,9 @@ test.each([
   [drop("-p udp"), ["overlay"], []],
 ])("full-size packets after `%s`, if small ones fail for %j", (line, duties, expected) => {
   const known = duties.map((duty) => ({ ends: ["n1", "n2"], duty }));
-  const findings = changed(lab, line, () => checkFullSize(lab, nodes, networks(), known as never, null));
+  const findings = changed(lab, line, () =>
+    checkFullSize(swarmCheck({ lab, nodes, networks: networks() }), known as never),
+  );
   expect(findings.map((one) => `${one.link!.state} ${findingText(one)}`)).toEqual(matching(expected));
 });
 
@@ -155,8 +160,8 @@ test.each([
   ["n2$ ip route add 10.7.0.0/23 via 192.168.2.1", [/to 10.7.0.0\/23; hosts there/]],
 ])("the subnets after `%s`", (line, expected) => {
   changed(lab, line, () => {
-    const { findings, warnings } = checkRoutedNetworks(lab, nodes, networks());
-    const all = [...checkSubnets(lab, nodes, overlays, networks()), ...findings];
+    const { findings, warnings } = checkRoutedNetworks(swarmCheck({ lab, nodes, networks: networks() }));
+    const all = [...checkSubnets(swarmCheck({ lab, nodes, overlays, networks: networks() })), ...findings];
     expect([...all.map((one) => findingText(one) + one.advice), ...warnings]).toEqual(matching(expected));
   });
 });
@@ -165,10 +170,14 @@ test("an overlay must have free addresses", () => {
   // The ingress network has two sandboxes, two tasks and a VIP.
   const found = (prefixLen: number) =>
     checkSubnets(
-      lab,
-      nodes,
-      [{ ...overlays[0], endpoints: overlays[0].endpoints.map((one) => ({ ...one, prefixLen })) }],
-      [],
+      swarmCheck({
+        lab,
+        nodes,
+        overlays: [
+          { ...overlays[0], endpoints: overlays[0].endpoints.map((one) => ({ ...one, prefixLen })) },
+        ],
+        networks: [],
+      }),
     ).map(findingText);
   expect(found(28)).toEqual([]);
   expect(found(29)).toEqual([
@@ -311,7 +320,7 @@ test("only the ports of all tasks are called, and UDP gets fragments", () => {
 
 test("docker-proxy serves a port without a DNAT rule, and a mesh port needs no ingress network to be listed", () => {
   const { publishedPorts, ...rest } = changed(lab, "n2$ iptables -t nat -F", () =>
-    publishedOn(lab, nodes.slice(1), nodes.slice(1), undefined),
+    publishedOn(swarmCheck({ lab, nodes: nodes.slice(1) }), nodes.slice(1), undefined),
   );
   expect(publishedPorts.map((one) => [portText(one), ...one.servers.map(placeName)])).toEqual([
     ["30080/tcp"],
@@ -354,7 +363,9 @@ test.each([
   [drop("-p tcp --dport 7946"), ["n1 n2"]],
 ])("if dumps do not show the roles, `%s` breaks the pairs %j", (line, expected) => {
   const unknown = nodes.map((node) => ({ ...node, isManager: null }));
-  const findings = changed(lab, line, () => checkReach(lab, unknown, [], [], null));
+  const findings = changed(lab, line, () =>
+    checkReach(swarmCheck({ lab, nodes: unknown, overlays: [], networks: [] })),
+  );
   expect(findings.map(({ ends }) => ends.join(" "))).toEqual(expected);
 });
 
@@ -422,8 +433,8 @@ test("a network of one node needs neither ESP nor large packets", () => {
   const local = networks().map((one) => ({ ...one, nodes: nodes.slice(0, 1) }));
   const parts = overlays.map((one) => ({ ...one, parts: one.parts.slice(0, 1) }));
   changed(lab, ["router$ iptables -A FORWARD -p esp -j DROP"], () => {
-    expect(checkReach(lab, nodes, parts, local, null)).toEqual([]);
-    expect(checkFullSize(lab, nodes, local, [], null)).toEqual([]);
+    expect(checkReach(swarmCheck({ lab, nodes, overlays: parts, networks: local }))).toEqual([]);
+    expect(checkFullSize(swarmCheck({ lab, nodes, networks: local }), [])).toEqual([]);
   });
 });
 
@@ -436,8 +447,8 @@ test("an overlay without endpoints has no subnet or MTU to check", () => {
   ]);
   changed(lab, drop(""), () => {
     expect([
-      ...checkSubnets(lab, nodes, empty, found),
-      ...checkFullSize(lab, nodes, found, [], null),
+      ...checkSubnets(swarmCheck({ lab, nodes, overlays: empty, networks: found })),
+      ...checkFullSize(swarmCheck({ lab, nodes, networks: found }), []),
     ]).toEqual([]);
   });
 });
@@ -490,7 +501,11 @@ test.each<[string, number, string[]]>([
 test("a reply must come from the address that was called", () => {
   const line =
     "router$ nft 'add table ip t; add chain ip t c { type filter hook forward priority 0; }; add rule ip t c ip saddr 192.168.2.12 tcp sport 7946 ip saddr set 192.168.2.99'";
-  expect(changed(lab, line, () => checkReach(lab, nodes, [], [], null)).map(findingText)).toEqual(
+  expect(
+    changed(lab, line, () => checkReach(swarmCheck({ lab, nodes, overlays: [], networks: [] }))).map(
+      findingText,
+    ),
+  ).toEqual(
     matching(["^n1 -> n2: 7946/tcp .*source address is 192.168.2.99, but the request went to 192.168.2.12"]),
   );
 });
@@ -537,8 +552,8 @@ test("DNAT breaks ESP too", () => {
   const moved = [nodes[0], { ...nodes[1], dataPath: ip("203.0.113.2") }];
   const line = "router$ iptables -t nat -A PREROUTING -d 203.0.113.2 -j DNAT --to 192.168.2.12";
   expect(
-    changed(lab, line, () => checkReach(lab, moved, [], usableNetworks(lab, moved, []), null)).map(
-      findingText,
-    ),
+    changed(lab, line, () =>
+      checkReach(swarmCheck({ lab, nodes: moved, overlays: [], networks: usableNetworks(lab, moved, []) })),
+    ).map(findingText),
   ).toContainEqual(expect.stringMatching(/^n1 -> n2: ESP .*router has translated it/));
 });

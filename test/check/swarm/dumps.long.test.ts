@@ -38,6 +38,7 @@ import {
   stepsFrom,
   withFields,
 } from "../labs.ts";
+import { swarmCheck } from "./swarm-check.ts";
 
 const live = startCluster({ overlay: "--opt encrypted" });
 const { lab } = paused(startDumps(dumpsOf(live, "n1", "n2")));
@@ -107,7 +108,7 @@ describe("gossip", () => {
     changed(
       lab,
       networks.map((one) => forget(one)),
-      () => withGossipSplit(lab, nodes, overlaysOf(nodes), TABLES),
+      () => withGossipSplit(swarmCheck({ lab, nodes, overlays: overlaysOf(nodes) }), TABLES),
     );
 
   test.each([
@@ -139,7 +140,9 @@ describe("gossip", () => {
       overlaysOf(nodes)
         .slice(1)
         .map((one) => ({ ...one, endpoints: one.endpoints.filter(({ ns }) => ns.name.startsWith("ctr-")) }));
-    const findings = changed(lab, lines, () => withGossipSplit(lab, nodes, single(), [staleOn("n3")]));
+    const findings = changed(lab, lines, () =>
+      withGossipSplit(swarmCheck({ lab, nodes, overlays: single() }), [staleOn("n3")]),
+    );
     expect(findings.filter(({ link }) => link)).toHaveLength(count);
   });
 
@@ -151,7 +154,7 @@ describe("gossip", () => {
       "n2$ ip addr flush dev eth0; ip addr add 203.0.113.2/24 dev eth0; ip route add default via 203.0.113.1",
     ];
     const [{ cause }] = changed(lab, lines, () =>
-      withGossipSplit(lab, apart, overlaysOf(apart), [staleOn("n1")]),
+      withGossipSplit(swarmCheck({ lab, nodes: apart, overlays: overlaysOf(apart) }), [staleOn("n1")]),
     );
     expect(cause).toMatchObject({
       code: "node-address",
@@ -163,8 +166,10 @@ describe("gossip", () => {
   test("has not split without stale tables, or for a network that n1 does not use", () => {
     changed(lab, [forget("ovl-app"), forget("ovl-ingress")], () => {
       const unused = overlaysOf(nodes).map((one) => ({ ...one, parts: one.parts.slice(1) }));
-      expect(withGossipSplit(lab, nodes, overlaysOf(nodes), [TABLES[2]])).toEqual([TABLES[2]]);
-      expect(withGossipSplit(lab, nodes, unused, TABLES)).toEqual(TABLES);
+      expect(withGossipSplit(swarmCheck({ lab, nodes, overlays: overlaysOf(nodes) }), [TABLES[2]])).toEqual([
+        TABLES[2],
+      ]);
+      expect(withGossipSplit(swarmCheck({ lab, nodes, overlays: unused }), TABLES)).toEqual(TABLES);
     });
   });
 
@@ -178,7 +183,7 @@ describe("gossip", () => {
     ];
     const [{ cause, advice }] = changed(lab, lines, () =>
       withFields(lab.spec.machines[0], { forward: true }, () =>
-        withGossipSplit(lab, apart, overlaysOf(apart), TABLES),
+        withGossipSplit(swarmCheck({ lab, nodes: apart, overlays: overlaysOf(apart) }), TABLES),
       ),
     );
     expect([`${cause.code} on ${cause.machine}: ${cause.message}`, advice]).toEqual(
@@ -195,10 +200,9 @@ describe("gossip", () => {
 
   test("needs its socket, if the dump lists any", () => {
     const found = (text: string | null) =>
-      withText(n2, "sockets", text, () => withGossipSplit(lab, nodes, [], [])).map((one) => [
-        findingText(one),
-        one.blocksControl,
-      ]);
+      withText(n2, "sockets", text, () => withGossipSplit(swarmCheck({ lab, nodes, overlays: [] }), [])).map(
+        (one) => [findingText(one), one.blocksControl],
+      );
     expect(found(dumpedNetns(lab, n2)!.sections.get("sockets")!.text.replaceAll("7946", "7947"))).toEqual([
       ["n2: it takes no part in gossip [no-listener on n2]", true],
     ]);
@@ -340,7 +344,7 @@ test.each([
   }));
   const findings = changed(lab, forget("ovl-app"), () => {
     lab.addStandIn("router");
-    return withGossipSplit(lab, apart, overlaysOf(apart), [staleOn("n1")]);
+    return withGossipSplit(swarmCheck({ lab, nodes: apart, overlays: overlaysOf(apart) }), [staleOn("n1")]);
   });
   expect(findings.map(({ cause }) => cause.message)).toEqual([
     expect.stringMatching(`^Gossip between ${lost} and`),

@@ -16,6 +16,7 @@ import { groupBy } from "../../../src/util/group-by.ts";
 import { startCluster } from "../../support/cluster.ts";
 import { placeName, routeOfCall } from "../calls/call-text.ts";
 import { changed, hostOf, ip, paused } from "../labs.ts";
+import { swarmCheck } from "./swarm-check.ts";
 
 const { lab } = paused(
   startCluster({
@@ -36,11 +37,9 @@ const nodes = lab.orchestrators.nodes();
 const networks = () => intendedNetworks(lab, overlaysOf(nodes));
 const published = (family: IpFamily, node = nodes[0]) =>
   publishedOn(
-    lab,
-    nodes,
+    swarmCheck({ lab, nodes, family }),
     [node],
     networks().find(({ isIngress }) => isIngress),
-    family,
   );
 
 test("docker-proxy serves the host-mode ports over IPv6, and a service without a task is a doubt", () => {
@@ -133,11 +132,12 @@ test.each<[IpFamily, string, string]>([
   const web = ingress.services.find(({ name }) => name === "web")!;
   const services = [{ ...web, ports: [{ ...web.ports[0], port: 81 }] }];
   const { publishedPorts, relays } = changed(lab, line, () =>
-    publishedOn(lab, nodes, nodes, { ...ingress, services }, family),
+    publishedOn(swarmCheck({ lab, nodes, family }), nodes, { ...ingress, services }),
   );
   const cut = [line, "n1$ ip addr flush dev docker_gwbridge"];
   expect(
-    changed(lab, cut, () => publishedOn(lab, nodes, nodes, { ...ingress, services }, family)).relays.length,
+    changed(lab, cut, () => publishedOn(swarmCheck({ lab, nodes, family }), nodes, { ...ingress, services }))
+      .relays.length,
   ).toBe(0);
   expect(
     publishedPorts.filter(({ port }) => port === 81).map((one) => [one.what, placeName(one.servers[0])]),
@@ -201,7 +201,7 @@ test.each([
   const web = ingress.services.find((one) => one.name === "web")!;
   const services = [{ ...web, name, tasks: [], ports: [{ ...web.ports[0], port: 99 }] }];
   expect(
-    publishedOn(lab, nodes, nodes, { ...ingress, services }, 4).publishedPorts.some(
+    publishedOn(swarmCheck({ lab, nodes, family: 4 }), nodes, { ...ingress, services }).publishedPorts.some(
       ({ port }) => port === 99,
     ),
   ).toBe(expected);

@@ -82,13 +82,13 @@ const frontend = (name: string, kind = "cluster-ip") =>
   n1.frontends.find((one) => one.service.endsWith(`/${name}`) && one.kind === kind)!;
 
 test.for(EMPTY)("the Service %s has no endpoints", ([name, isIntended]) => {
-  const found = emptyFault(state, n1, frontend(name));
+  const found = emptyFault(n1, frontend(name));
   expectFaults(found, "no-backend on n1");
   expect(found.warning?.startsWith(`the Service default/${name} has no `) ?? false).toBe(isIntended);
 });
 
 test.each(["cluster-ip", "node-port"])("a Service with a pod elsewhere has an empty %s", (kind) => {
-  expectFaults(emptyFault(state, n1, frontend("web", kind)), "no-backend on n1");
+  expectFaults(emptyFault(n1, frontend("web", kind)), "no-backend on n1");
 });
 
 test.each([
@@ -101,7 +101,7 @@ test.each([
   ["192.168.1.77", 80, 6, ""],
 ])("the endpoint %s:%d with protocol %d", (address, port, protocol, cause) => {
   expectFaults(
-    endpointFault(state, n1, { ...frontend("web", "node-port"), protocol }, { address: ip(address), port }),
+    endpointFault(n1, { ...frontend("web", "node-port"), protocol }, { address: ip(address), port }),
     cause,
   );
 });
@@ -121,7 +121,7 @@ test.each([
     `-n kube-system patch service kube-dns -p '{"spec":{"loadBalancerSourceRanges":["192.168.1.2/32"]}}'`,
   ],
 ])("a client is added to the source ranges of %s", (name, args) => {
-  expect(linesOf(manifestOf(state, n1, frontend(name))!.admit("192.168.1.2")[0].steps)).toEqual([
+  expect(linesOf(manifestOf(n1, frontend(name))!.admit("192.168.1.2")[0].steps)).toEqual([
     `n1$ kubectl ${args}`,
   ]);
 });
@@ -163,7 +163,7 @@ const labelled = (name: string, labels?: Record<string, string>) =>
   set(podOf(name).object.metadata, { labels });
 const selecting = (selector?: Record<string, string>) => set(specOf("unready"), { selector });
 
-testFault("a selector", () => emptyFault(state, n1, frontend("unready")), [
+testFault("a selector", () => emptyFault(n1, frontend("unready")), [
   ["is absent", /it has no selector/, selecting()],
   ["matches a lost pod", /none of its pods is ready; sick is lost$/, LEAVING],
   [
@@ -185,7 +185,7 @@ testFault("a selector", () => emptyFault(state, n1, frontend("unready")), [
 
 const [named] = specOf("port-name").ports!;
 
-testFault("a named target port", () => emptyFault(state, n1, frontend("port-name")), [
+testFault("a named target port", () => emptyFault(n1, frontend("port-name")), [
   ["exists", /has endpoints, but none in the rules/, set(named, { targetPort: "http" })],
   ["belongs to another port", /has endpoints, but none in the rules/, set(named, { port: 81 })],
   ["belongs to another protocol", /has endpoints, but none in the rules/, set(named, { protocol: "UDP" })],
@@ -209,7 +209,7 @@ testFault("a named target port", () => emptyFault(state, n1, frontend("port-name
 ]);
 
 test("a port that the Service lacks gets no new target", () => {
-  expect(manifestOf(state, n1, frontend("web"))!.retarget({ ...frontend("web"), port: 81 }, 80)).toEqual([]);
+  expect(manifestOf(n1, frontend("web"))!.retarget({ ...frontend("web"), port: 81 }, 80)).toEqual([]);
 });
 
 const NOT_A_MEMBER = /^(?!.*headless).*down\.set/;

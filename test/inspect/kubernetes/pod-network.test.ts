@@ -133,7 +133,7 @@ testDetector("flannel", (failure) => flannelFault(state, failure), [
 
 testFault(
   "a VTEP in the peer's subnet",
-  () => given([...DUMPS, ...vtep("192.168.1.77")], () => misledEntryFaults(state, n1)),
+  () => given([...DUMPS, ...vtep("192.168.1.77")], () => misledEntryFaults(n1)),
   [
     ["is stale", /stale forwarding/],
     ["is the peer's second address", "", "n2$ ip addr add 192.168.1.77/32 dev eth0"],
@@ -148,7 +148,7 @@ testFault(
 const policy = (route: string) => [`n1$ ip route add ${route} table 7`, "n1$ ip rule add lookup 7"];
 const DIVERSION = policy("10.0.0.0/8 via 192.168.1.1");
 
-testFault("a policy rule", () => divertedPodsFault(state, n1), [
+testFault("a policy rule", () => divertedPodsFault(n1), [
   ["takes the pods of one peer", /selects table 7/, ...DIVERSION, without(n2, "subnet")],
   ["rejects the packets", "", ...policy("unreachable 10.0.0.0/8")],
   ["is on a node without a tunnel", "", ...DIVERSION, without(n1, "tunnel")],
@@ -291,7 +291,7 @@ testValue("the pod network", () => state.podNetworks(), [
 ]);
 
 testValue("a node's tunnel, prefix length and address", () => {
-  const { tunnel, subnet, address } = new NodeState(lab, n2.member);
+  const { tunnel, subnet, address } = new NodeState(state, n2.member);
   return [tunnel?.name, subnet?.prefixLen, formatIp(address)];
 }, [
   [
@@ -306,7 +306,7 @@ testValue("a node's tunnel, prefix length and address", () => {
 test("a pod on the host's network, or without a namespace, has no address of its own", () => {
   const [first] = lab.orchestrators.containers(n2.member.machine);
   const containers = () => [first, { ...first, ns: n2.ns }, { ...first, ns: null }];
-  const { pods } = given([set(lab.orchestrators, { containers })], () => new NodeState(lab, n2.member));
+  const { pods } = given([set(lab.orchestrators, { containers })], () => new NodeState(state, n2.member));
   expect(pods.map(podText)).toEqual(["n2/pod-web"]);
 });
 

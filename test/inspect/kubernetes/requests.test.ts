@@ -210,14 +210,14 @@ describe.each([
     ["203.0.113.7", ""],
   ])("have the VTEP %s", (address, cause) => {
     expectFaults(
-      readAfter(vtep(address), (state) => misledEntryFaults(state, state.nodes[0])),
+      readAfter(vtep(address), (state) => misledEntryFaults(state.nodes[0])),
       cause,
     );
   });
 
   test("have no Service on one node", () => {
     const faults = readAfter("n3$ iptables -t nat -F", (state) =>
-      state.nodes.flatMap((node) => unprogrammedFault(state, node) ?? []),
+      state.nodes.flatMap((node) => unprogrammedFault(node) ?? []),
     );
     expectFaults(faults, inDumps("no-backend on n3"));
   });

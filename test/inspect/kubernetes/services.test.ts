@@ -166,8 +166,7 @@ const own = webOn(n1);
 
 testFault(
   "a frontend is empty",
-  () =>
-    given([set(own, { endpoints: [], lacks: own.lacks ?? "endpoints" })], () => emptyFault(state, n1, own)),
+  () => given([set(own, { endpoints: [], lacks: own.lacks ?? "endpoints" })], () => emptyFault(n1, own)),
   [
     ["on one node with IPVS", "no-backend on n1", ...IPVS, ...NAMELESS, ...DUMPS],
     ["on all nodes with IPVS", "no-backend on n1", ...IPVS, ...NAMELESS, ...DUMPS, noRules(n2)],
@@ -178,27 +177,23 @@ testFault(
 
 const listening = (address: string) => dumped("n2", { sockets: `tcp LISTEN 0 128 ${address}:81 0.0.0.0:*` });
 
-testFault(
-  "the pod of an endpoint",
-  () => endpointFault(state, n1, own, { address: ip("10.244.1.2"), port: 81 }),
+testFault("the pod of an endpoint", () => endpointFault(n1, own, { address: ip("10.244.1.2"), port: 81 }), [
+  ["has unknown sockets", "", dumped("n2")],
+  ["listens on its address", "", listening("10.244.1.2")],
+  ["listens on localhost", /listens only on 127.0.0.1:81\/tcp, 80\/tcp$/, listening("127.0.0.1")],
+  ["has no manifest to patch", /listens on 80\/tcp$/, ...DUMPS],
+  ["is terminating", "no-listener on n2", set(web, { isTerminating: true })],
   [
-    ["has unknown sockets", "", dumped("n2")],
-    ["listens on its address", "", listening("10.244.1.2")],
-    ["listens on localhost", /listens only on 127.0.0.1:81\/tcp, 80\/tcp$/, listening("127.0.0.1")],
-    ["has no manifest to patch", /listens on 80\/tcp$/, ...DUMPS],
-    ["is terminating", "no-listener on n2", set(web, { isTerminating: true })],
-    [
-      "redirects only its own requests",
-      /listens on 80/,
-      `${inside(lab, "n2", "pod-web")} iptables -t nat -A OUTPUT -p tcp -j REDIRECT --to-ports 80`,
-    ],
-    [
-      "redirects to the same port",
-      /listens on 80/,
-      `${inside(lab, "n2", "pod-web")} iptables -t nat -A PREROUTING -p tcp -j REDIRECT`,
-    ],
+    "redirects only its own requests",
+    /listens on 80/,
+    `${inside(lab, "n2", "pod-web")} iptables -t nat -A OUTPUT -p tcp -j REDIRECT --to-ports 80`,
   ],
-);
+  [
+    "redirects to the same port",
+    /listens on 80/,
+    `${inside(lab, "n2", "pod-web")} iptables -t nat -A PREROUTING -p tcp -j REDIRECT`,
+  ],
+]);
 
 const leadsTo = (...hosts: number[]) =>
   set(own, { endpoints: hosts.map((host) => ({ ...own.endpoints[0], address: ip(`10.244.1.${host}`) })) });
@@ -238,14 +233,10 @@ testDetector("a pod of another Service", (failure) => strangerFault(state, failu
   ["has half of the votes", "", AT_DB, leadsTo(2, 3), UNLABELLED, ...DUMPS],
 ]);
 
-testFault(
-  "a dump has no Services",
-  () => given([...DUMPS, noRules(n1)], () => unprogrammedFault(state, n1)),
-  [
-    ["unlike its peer", /that n2 has/],
-    ["like its peer", "", noRules(n2)],
-  ],
-);
+testFault("a dump has no Services", () => given([...DUMPS, noRules(n1)], () => unprogrammedFault(n1)), [
+  ["unlike its peer", /that n2 has/],
+  ["like its peer", "", noRules(n2)],
+]);
 
 testValue(
   "a node needs modules",

@@ -74,7 +74,7 @@ function stepText({
 }
 
 test("each user leaves all networks at once, and returns with its options", () => {
-  const { detach, replace, attach, ...effects } = recreation(lab, swarm, overlays, {
+  const { detach, replace, attach, ...effects } = recreation(swarm, overlays, {
     mtu: 1400,
     asksCluster: true,
   });
@@ -234,7 +234,7 @@ testValue("a limit for each node", () => [isPinned(swarm, limited), canBeHeld(sw
 ]);
 
 test("plain commands omit the guards of a script", () => {
-  const { replace, attach } = recreation(lab, swarm, [app], { asksCluster: true });
+  const { replace, attach } = recreation(swarm, [app], { asksCluster: true });
   expect(replace[0].done?.plain).toBe("! docker network inspect app >/dev/null 2>&1");
   expect(attach.filter(({ plain }) => plain === null).map(({ present }) => present)).toEqual([
     expect.stringMatching(/ api \| grep -qvx 0$/),

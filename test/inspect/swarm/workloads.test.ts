@@ -81,7 +81,7 @@ test.each([
   ["apart", "db"],
 ])("the proxy %s exits because of %s", (workload, host) => {
   const swarm = swarmStateOf(lab)!;
-  const found = failedStart(lab, swarm, servicesCalled(swarm, workload)[0])!;
+  const found = failedStart(swarm, servicesCalled(swarm, workload)[0])!;
   expect(found).toMatchObject({
     workload,
     host,
@@ -168,7 +168,7 @@ const [apart, db] = ["apart", "db"].map((name) => servicesCalled(state, name)[0]
 const containerOf = (prefix: string) => containersOn(lab, "n1").find(({ name }) => name.startsWith(prefix))!;
 const AS_TASK = set(containerOf("box").options, { labels: containerOf("apart").options.labels });
 
-testFault("a proxy has exited", () => failedStart(lab, state, apart)?.cause ?? null, [
+testFault("a proxy has exited", () => failedStart(state, apart)?.cause ?? null, [
   ["and is scaled to 0", "", set(apart.spec, { replicas: 0 })],
   [
     "and now shares a network",

@@ -82,10 +82,10 @@ function standaloneContainers(lab: Lab): Entry[] {
 const hostsKey = ({ spec }: ServiceObject): string => `the set of nodes with a volume of ${spec.name}`;
 
 /** A task that has run elsewhere for a moment leaves an empty volume there. */
-const volumeHosts = (lab: Lab, swarm: SwarmState): Entry[] =>
+const volumeHosts = (swarm: SwarmState): Entry[] =>
   [...swarm.replica.services.values()].flatMap((service): Entry[] => {
     const places = dataPlaces(swarm, service);
-    const hosts = [...lab.machines.values()].filter((machine) =>
+    const hosts = [...swarm.lab.machines.values()].filter((machine) =>
       places.some(
         ({ hostname, sources }) =>
           hostname === machine.hostname || sources.some((name) => dockerdOf(machine)?.volumes.find(name)),
@@ -94,7 +94,7 @@ const volumeHosts = (lab: Lab, swarm: SwarmState): Entry[] =>
     return places.length === 0 ? [] : [[hostsKey(service), hosts.map(({ name }) => name).join()]];
   });
 
-export function contentsOf(lab: Lab, swarm: SwarmState): Map<string, string> {
+export function contentsOf(swarm: SwarmState): Map<string, string> {
   const { cluster, nodes, networks, services, secrets, configs } = swarm.replica;
   const describe = describer(swarm);
   const { id, settings, pools, unlockKey } = cluster!;
@@ -125,9 +125,9 @@ export function contentsOf(lab: Lab, swarm: SwarmState): Map<string, string> {
       [`the service ${one.spec.name}`, describe(serviceSettings(swarm, one))],
       ...dataPlaces(swarm, one).map((place): Entry => [placeKey(one, place), place.slots.join()]),
     ]),
-    ...taskData(lab, swarm).map(({ key, identity }): Entry => [key, identity]),
-    ...standaloneContainers(lab),
-    ...volumeHosts(lab, swarm),
+    ...taskData(swarm).map(({ key, identity }): Entry => [key, identity]),
+    ...standaloneContainers(swarm.lab),
+    ...volumeHosts(swarm),
   ]);
 }
 

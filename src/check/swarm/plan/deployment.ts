@@ -76,14 +76,13 @@ function stackAdvice({ name, labels }: NetworkObject, mtu: number): string[] {
 
 /** `ready` waits for the nodes, which must stop their old tasks. */
 function fitNetworks(
-  lab: Lab,
   swarm: SwarmState,
   networks: readonly NetworkObject[],
   mtu: number,
   ready: readonly Step[],
 ): Change[] {
   if (networks.length === 0) return [];
-  const { detach, replace, attach, disruption, outages, unproven, notes } = recreation(lab, swarm, networks, {
+  const { detach, replace, attach, disruption, outages, unproven, notes } = recreation(swarm, networks, {
     mtu,
     asksCluster: true,
   });
@@ -121,9 +120,9 @@ function cancelJoins(absent: readonly Member[]): Change[] {
 }
 
 /** The constraints stay, because the next reboot could separate a task from its data just as well. */
-function pinTasks(lab: Lab, swarm: SwarmState, absent: readonly Member[]): Change[] {
+function pinTasks(swarm: SwarmState, absent: readonly Member[]): Change[] {
   const newcomers = absent.map(({ name, isManager }) => ({
-    hostname: lab.machine(name).hostname,
+    hostname: swarm.lab.machine(name).hostname,
     role: isManager ? ("manager" as const) : ("worker" as const),
   }));
   return [...swarm.replica.services.values()].flatMap((service): Change | [] => {
@@ -164,7 +163,7 @@ class SwarmDeployment implements Deployment {
     this.lab = lab;
     this.swarm = swarm;
     const joins = stoppedJoins(history);
-    this.members = membersOf(lab, swarm, joins);
+    this.members = membersOf(swarm, joins);
     this.stoppedJoins = joins
       .filter(({ isWithdrawn, machine }) => !isWithdrawn || this.members.some(({ name }) => name === machine))
       .map(({ line }) => line);
@@ -179,16 +178,16 @@ class SwarmDeployment implements Deployment {
     const { manager } = dockerdOf(lab.machine(swarm.manager))!.membership!;
     this.hasLeader = manager!.hasJoinedRaft && manager!.group.leader !== null;
     const absent = this.members.filter(({ state }) => state === "absent");
-    this.pins = pinTasks(lab, swarm, absent);
+    this.pins = pinTasks(swarm, absent);
     this.prelude = [...cancelJoins(absent), ...(this.hasLeader ? this.pins : [])];
   }
 
   contents(): ReadonlyMap<string, string> {
-    return contentsOf(this.lab, this.swarm);
+    return contentsOf(this.swarm);
   }
 
   premises(changes: readonly Change[]): Premises {
-    return { ...premisesOf(this.lab, this.swarm, this.members, changes), isLate: !this.hasLeader };
+    return { ...premisesOf(this.swarm, this.members, changes), isLate: !this.hasLeader };
   }
 
   awaitServices(): Step[] {
@@ -211,15 +210,15 @@ class SwarmDeployment implements Deployment {
   }
 
   unpinned(): string[] {
-    return [...unpinnedPlaces(this.swarm), ...taskData(this.lab, this.swarm).map(({ key }) => key)];
+    return [...unpinnedPlaces(this.swarm), ...taskData(this.swarm).map(({ key }) => key)];
   }
 
   fleeting(): string[] {
-    return taskData(this.lab, this.swarm).flatMap(({ key, endsWith }) => (endsWith === null ? [] : key));
+    return taskData(this.swarm).flatMap(({ key, endsWith }) => (endsWith === null ? [] : key));
   }
 
   safeguards(changes: readonly Change[]): Change[] {
-    return safeguards(this.lab, this.swarm, this.members, changes);
+    return safeguards(this.swarm, this.members, changes);
   }
 
   flows(layout: Layout): Flow[] {
@@ -238,8 +237,8 @@ class SwarmDeployment implements Deployment {
   }
 
   move(layout: Layout, passes: (flow: Flow) => boolean): Change[] {
-    const { lab, swarm, members, creations } = this;
-    if (this.isNewSwarm(layout)) return newSwarm(lab, swarm, members, layout, creations!);
+    const { swarm, members, creations } = this;
+    if (this.isNewSwarm(layout)) return newSwarm(swarm, members, layout, creations!);
     const pins = this.hasLeader ? [] : this.pins;
     const move = this.moveTo(layout);
     if (move.nodes.length > 0) return move.changes(pins, passes);
@@ -258,7 +257,7 @@ class SwarmDeployment implements Deployment {
       connects(name, lead, layout.addresses.get(lead.name)!.address),
     );
     const oversized = this.overlays.filter((one) => outerMtuOf(one) > pathMtu);
-    const changes = fitNetworks(lab, swarm, oversized, pathMtu, [...paths, ...this.awaitMembers()]);
+    const changes = fitNetworks(swarm, oversized, pathMtu, [...paths, ...this.awaitMembers()]);
     return changes.map((one) => ({ ...one, part: "overlays", isStatic: true }));
   }
 

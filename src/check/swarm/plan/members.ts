@@ -37,13 +37,13 @@ export function stoppedJoins(history: readonly PastCommand[]): StoppedJoin[] {
 }
 
 /** Returns the managers' records of a machine, the latest last. Each join makes a new one. */
-export const recordsOf = (lab: Lab, { replica }: SwarmState, name: string): NodeObject[] =>
+export const recordsOf = ({ lab, replica }: SwarmState, name: string): NodeObject[] =>
   [...replica.nodes.values()].filter(({ hostname }) => hostname === lab.machine(name).hostname);
 
 /** Returns the int32 address at which the other nodes call a manager; undefined for any other machine. */
-export function raftAddressOf(lab: Lab, swarm: SwarmState, name: string): number | undefined {
-  const { nodeId = "" } = dockerdOf(lab.machine(name))?.membership ?? {};
-  const { manager } = dockerdOf(lab.machine(swarm.manager))!.membership!;
+export function raftAddressOf(swarm: SwarmState, name: string): number | undefined {
+  const { nodeId = "" } = dockerdOf(swarm.lab.machine(name))?.membership ?? {};
+  const { manager } = dockerdOf(swarm.lab.machine(swarm.manager))!.membership!;
   const record = manager!.hasJoinedRaft ? manager!.group.memberOf(nodeId) : null;
   return record === null ? undefined : managerAt(record.addr).addr;
 }
@@ -52,13 +52,13 @@ export function raftAddressOf(lab: Lab, swarm: SwarmState, name: string): number
 export const listenAddressOf = (lab: Lab, name: string): number =>
   dockerdOf(lab.machine(name))?.membership?.listen.addr ?? 0;
 
-function misfitOf(lab: Lab, swarm: SwarmState, name: string, address: number): string | undefined {
+function misfitOf(swarm: SwarmState, name: string, address: number): string | undefined {
   const advertises = `${name} advertises ${formatIp(address)}`;
-  const raft = raftAddressOf(lab, swarm, name) ?? address;
+  const raft = raftAddressOf(swarm, name) ?? address;
   if (raft !== address)
     return `${advertises}, but the other nodes call ${formatIp(raft)}, its address in Raft`;
-  const listen = listenAddressOf(lab, name) || address;
-  const isOwn = attachmentsIn(lab.machine(name).hostNs).some(({ addr }) => addr === address);
+  const listen = listenAddressOf(swarm.lab, name) || address;
+  const isOwn = attachmentsIn(swarm.lab.machine(name).hostNs).some(({ addr }) => addr === address);
   return isOwn && listen !== address ? `${advertises}, but listens only on ${formatIp(listen)}` : undefined;
 }
 
@@ -67,7 +67,7 @@ function flagValue(argv: readonly string[], flag: string): string | undefined {
   return words.includes(flag) ? words[words.indexOf(flag) + 1] : undefined;
 }
 
-function absentMember(lab: Lab, { replica }: SwarmState, join: StoppedJoin, manager: number): Member {
+function absentMember({ lab, replica }: SwarmState, join: StoppedJoin, manager: number): Member {
   const { hostNs } = lab.machine(join.machine);
   const own = attachmentsIn(hostNs);
   const addressOf = (flag: string): number | undefined => {
@@ -85,9 +85,9 @@ function absentMember(lab: Lab, { replica }: SwarmState, join: StoppedJoin, mana
 }
 
 /** Returns the members in the order of the lab file, except that the manager of `swarm` comes first. */
-export function membersOf(lab: Lab, swarm: SwarmState, joins: readonly StoppedJoin[]): Member[] {
-  const joined = swarmNodes(lab).map(({ name, address, dataPath, isManager }): Member => {
-    const isReady = recordsOf(lab, swarm, name).some(({ state }) => state === "ready");
+export function membersOf(swarm: SwarmState, joins: readonly StoppedJoin[]): Member[] {
+  const joined = swarmNodes(swarm.lab).map(({ name, address, dataPath, isManager }): Member => {
+    const isReady = recordsOf(swarm, name).some(({ state }) => state === "ready");
     const state = isReady ? "ready" : "lost";
     return {
       name,
@@ -95,16 +95,16 @@ export function membersOf(lab: Lab, swarm: SwarmState, joins: readonly StoppedJo
       dataPath,
       isManager: isManager === true,
       state,
-      misfit: misfitOf(lab, swarm, name, address),
+      misfit: misfitOf(swarm, name, address),
     };
   });
   const lead = joined.find(({ name }) => name === swarm.manager)!;
-  const others = [...lab.machines.values()].flatMap((machine): Member | [] => {
+  const others = [...swarm.lab.machines.values()].flatMap((machine): Member | [] => {
     const known = joined.find(({ name }) => name === machine.name);
     if (known !== undefined) return known === lead ? [] : known;
     const join = joins.findLast((one) => one.machine === machine.name);
     if (join === undefined || join.isWithdrawn || !machine.isOn || dockerdOf(machine) === null) return [];
-    return absentMember(lab, swarm, join, lead.address);
+    return absentMember(swarm, join, lead.address);
   });
   return [lead, ...others];
 }

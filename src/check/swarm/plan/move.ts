@@ -136,7 +136,7 @@ export class Move {
   }
 
   private raftAddressOf({ name, address }: Member): number {
-    return raftAddressOf(this.lab, this.swarm, name) ?? address;
+    return raftAddressOf(this.swarm, name) ?? address;
   }
 
   private isMoved({ name, state, misfit, address, dataPath }: Member): boolean {
@@ -248,8 +248,8 @@ export class Move {
 
   /** A node gets a new ID when it joins again. */
   private byHostname(): Change[] {
-    const { lab, swarm } = this;
-    const records = this.nodes.flatMap(({ name }) => recordsOf(lab, swarm, name));
+    const { swarm } = this;
+    const records = this.nodes.flatMap(({ name }) => recordsOf(swarm, name));
     const steps = [...swarm.replica.services.values()].flatMap(({ spec: { name, task } }) =>
       task.constraints.flatMap((text): Step[] => {
         const parsed = parseConstraint(text);

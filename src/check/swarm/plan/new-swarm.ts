@@ -6,7 +6,6 @@ import { run, type Step, step } from "../../../inspect/fix/remedy.ts";
 import { printed } from "../../../inspect/fix/shell-line.ts";
 import { isPinned } from "../../../inspect/swarm/local-data.ts";
 import { docker, type SwarmState } from "../../../inspect/swarm/state.ts";
-import type { Lab } from "../../../lab/lab.ts";
 import type { ClusterObject } from "../../../swarm/api/objects.ts";
 import { DEFAULT_SETTINGS } from "../../../swarm/manager/cluster-object.ts";
 import type { Change, Layout, Member, PastCommand } from "../../deployment/deployment.ts";
@@ -72,12 +71,12 @@ function clusterFlags({ pools, subnetSize, settings }: ClusterObject): string[] 
 
 /** `creations` restore the swarm's objects. */
 export function newSwarm(
-  lab: Lab,
   swarm: SwarmState,
   members: readonly Member[],
   layout: Layout,
   creations: readonly Step[],
 ): Change[] {
+  const { lab } = swarm;
   const [lead, ...others] = members;
   const { port } = layout.transport;
   const steps = new NodeSteps(lab, swarm, layout);

@@ -262,7 +262,7 @@ export class NodeSteps {
   }
 
   availabilityOf({ name }: Member): Availability {
-    return recordsOf(this.lab, this.swarm, name).at(-1)?.availability ?? "active";
+    return recordsOf(this.swarm, name).at(-1)?.availability ?? "active";
   }
 
   /** Returns the flags of `swarm init` and `swarm join`. */
@@ -383,7 +383,7 @@ export class NodeSteps {
   }
 
   relabel(node: Member, via: Member): Step[] {
-    const old = recordsOf(this.lab, this.swarm, node.name).at(-1);
+    const old = recordsOf(this.swarm, node.name).at(-1);
     const flags = [...(old?.labels ?? [])].flatMap(([key, value]) => ["--label-add", `${key}=${value}`]);
     return flags.length === 0 ? [] : this.onRecords(via, node, "update", ...flags);
   }
@@ -411,7 +411,7 @@ export class NodeSteps {
   /** Runs `docker node` on a member's records. */
   private onRecords(via: Member, node: Member, ...words: string[]): Step[] {
     const { hostname } = this.lab.machine(node.name);
-    const count = this.joined.has(node) ? 1 : recordsOf(this.lab, this.swarm, node.name).length;
+    const count = this.joined.has(node) ? 1 : recordsOf(this.swarm, node.name).length;
 
     if (count === 0 && node.state === "absent") return [];
     const line = command(FOR_NODE.name, hostname, "docker", "node", ...words);

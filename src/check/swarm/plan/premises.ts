@@ -320,12 +320,7 @@ function stuckTasks(swarm: SwarmState): Facts {
 }
 
 /** A stopped container cannot start once its network is replaced. A worker does not list an overlay that only such containers use. */
-function containerFacts(
-  lab: Lab,
-  swarm: SwarmState,
-  machine: string,
-  touched: readonly NetworkObject[],
-): Facts {
+function containerFacts(swarm: SwarmState, machine: string, touched: readonly NetworkObject[]): Facts {
   const list = (networks: string, flags: string): string =>
     `for net in ${networks}; do docker ps ${flags} "network=$net" --format "{{if not (.Label \\"${SERVICE_LABEL}\\")}}the container {{.Names}} on $net{{end}}" || exit; done`;
   const names = touched.filter(({ ingress }) => !ingress).map(({ name }) => name);
@@ -333,7 +328,7 @@ function containerFacts(
     list("$(docker network ls -f driver=overlay --format '{{.Name}}')", "-f"),
     ...(names.length === 0 ? [] : [list(command(...names), "-a -f")]),
   ];
-  const lines = containersOn(lab, machine)
+  const lines = containersOn(swarm.lab, machine)
     .filter((one) => !isTaskContainer(one))
     .flatMap(({ name, requests, state }) =>
       overlaysOf(swarm)
@@ -355,10 +350,10 @@ function membershipTest(lab: Lab, { name, state }: Member): string {
     : 'ne .Swarm.LocalNodeState "inactive"';
 }
 
-function localFacts(lab: Lab, swarm: SwarmState, member: Member): Facts[] {
+function localFacts(swarm: SwarmState, member: Member): Facts[] {
   const { state } = member;
   const membership = same(
-    `docker info -f '{{if ${membershipTest(lab, member)}}}this machine in the swarm{{end}}'`,
+    `docker info -f '{{if ${membershipTest(swarm.lab, member)}}}this machine in the swarm{{end}}'`,
     state === "absent" ? [] : ["this machine in the swarm"],
   );
   const volume = `{{.Name}} {{.Destination}} of {{index $.Config.Labels "${SERVICE_LABEL}"}}`;
@@ -366,7 +361,7 @@ function localFacts(lab: Lab, swarm: SwarmState, member: Member): Facts[] {
     query: `docker ps -q -f label=${SERVICE_LABEL} | xargs -r ${command("docker", "inspect", "-f", outputOf(command("printf", "%s", ...partsOf(lineFor(".Mounts", `{{if eq .Type "volume"}}${volume}{{end}}`)))))}`,
     filter: "sed -En 's/^[0-9a-f]{64} /an anonymous volume at /p'",
     lines: ofServices(swarm, (one) =>
-      anonymousPaths(lab, swarm, one).map((path) => `an anonymous volume at ${path} of`),
+      anonymousPaths(swarm, one).map((path) => `an anonymous volume at ${path} of`),
     ),
     relation: "within",
   };
@@ -374,7 +369,6 @@ function localFacts(lab: Lab, swarm: SwarmState, member: Member): Facts[] {
 }
 
 export function premisesOf(
-  lab: Lab,
   swarm: SwarmState,
   members: readonly Member[],
   changes: readonly Change[],
@@ -403,13 +397,13 @@ export function premisesOf(
   const isSteady = "! tasks '{{.CurrentState}}' | grep -qv -e ^Running -e ^Pending";
   return {
     nodes: members
-      .filter(({ name }) => dockerdOf(lab.machine(name))?.isDown === false)
+      .filter(({ name }) => dockerdOf(swarm.lab.machine(name))?.isDown === false)
       .map((one) => ({
         machine: one.name,
         setUp: one.state === "ready" ? AWAIT_MANAGER : [],
         facts: [
-          ...localFacts(lab, swarm, one),
-          ...(rejoins || replaces ? [containerFacts(lab, swarm, one.name, touched)] : []),
+          ...localFacts(swarm, one),
+          ...(rejoins || replaces ? [containerFacts(swarm, one.name, touched)] : []),
         ],
       })),
     cluster: {

@@ -12,7 +12,6 @@ import {
 } from "../../../inspect/swarm/local-data.ts";
 import type { SwarmState } from "../../../inspect/swarm/state.ts";
 import { membership, serviceSpec } from "../../../inspect/swarm/subjects.ts";
-import type { Lab } from "../../../lab/lab.ts";
 import { isWanted, type ServiceObject, type TaskObject } from "../../../swarm/api/objects.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { TemplateError } from "../../../swarm/go-template/errors.ts";
@@ -38,8 +37,8 @@ export interface TaskData {
 }
 
 /** Returns the paths at which a service may have anonymous volumes that a plan saves. The lab's images have no releases. */
-export function anonymousPaths(lab: Lab, swarm: SwarmState, { spec: { task } }: ServiceObject): string[] {
-  const declared = dockerdOf(lab.machine(swarm.manager))!.findImage(task.image)?.volume;
+export function anonymousPaths(swarm: SwarmState, { spec: { task } }: ServiceObject): string[] {
+  const declared = dockerdOf(swarm.lab.machine(swarm.manager))!.findImage(task.image)?.volume;
   const own = (task.mounts ?? []).filter(({ type, source }) => type === "volume" && source === "");
   const above = declared === undefined ? [] : [declared, pathInRelease(task.image, declared)];
   return [...own.map(({ target }) => target), ...above];
@@ -62,7 +61,7 @@ function endOf(source: string): TaskData["endsWith"] {
 }
 
 /** Jobs are left out, because their tasks end by themselves. */
-export function taskData(lab: Lab, swarm: SwarmState): TaskData[] {
+export function taskData(swarm: SwarmState): TaskData[] {
   const { tasks, services, nodes } = swarm.replica;
   return [...tasks.values()].flatMap((task) => {
     const service = services.get(task.serviceId);
@@ -85,7 +84,7 @@ export function taskData(lab: Lab, swarm: SwarmState): TaskData[] {
       const holdsData = isLocal(mount) || (mount.type === "volume" && endsWith !== null);
       return holdsData ? data(mount.target, source, endsWith) : [];
     });
-    return [...own, ...imageVolumes(lab, swarm, task.spec).map((path) => data(path, "", "task"))];
+    return [...own, ...imageVolumes(swarm, task.spec).map((path) => data(path, "", "task"))];
   });
 }
 
@@ -148,7 +147,6 @@ function placeRecord(swarm: SwarmState, service: ServiceObject, hosts: readonly 
 
 /** Returns the changes that name the data which `changes` endanger, and save what they lose. */
 export function safeguards(
-  lab: Lab,
   swarm: SwarmState,
   members: readonly Member[],
   changes: readonly Change[],
@@ -171,15 +169,15 @@ export function safeguards(
   const hostsOf = ({ service: { spec }, hostname }: TaskData): string[] =>
     members
       .map(({ name }) => name)
-      .filter((name) => lab.machine(name).isOn)
+      .filter((name) => swarm.lab.machine(name).isOn)
       .filter((name) =>
-        recordsOf(lab, swarm, name).some(
+        recordsOf(swarm, name).some(
           (node) =>
             node.hostname === hostname || (spec.replicas !== null && fitsConstraints(spec.task, node)),
         ),
       );
   const isReplaced = (one: TaskData): boolean => isUpdated(one.service) || hostsOf(one).some(stopsTasks);
-  const all = taskData(lab, swarm);
+  const all = taskData(swarm);
   const lost = all.filter((one) =>
     one.endsWith === "node"
       ? hostsOf(one).some(leaves)

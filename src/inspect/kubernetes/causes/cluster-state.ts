@@ -28,6 +28,7 @@ import { type Remedy, restoration, step } from "../../fix/remedy.ts";
 const NODE_PREFIX_LEN = 24;
 
 export class NodeState {
+  readonly cluster: ClusterState;
   readonly name: string;
   readonly member: ClusterNode;
   readonly ns: NetNs;
@@ -49,10 +50,12 @@ export class NodeState {
   /** The virtual servers that kube-proxy has made on a built node, and that another program has deleted. */
   readonly lostFrontends: readonly Frontend[];
 
-  constructor(lab: Lab, member: ClusterNode) {
+  constructor(cluster: ClusterState, member: ClusterNode) {
+    const { lab } = cluster;
     const { name, machine } = member;
     const spec = lab.spec.machines.find((other) => other.name === name)!;
     const own = attachmentsIn(machine.hostNs);
+    this.cluster = cluster;
     this.name = name;
     this.member = member;
     this.ns = machine.hostNs;
@@ -71,9 +74,9 @@ export class NodeState {
     const fallback = this.dump === undefined ? member.address : (spec.nics[0]?.address ?? 0);
     this.address = (this.tunnel && vxlanOf(this.tunnel)!.cfg.local) || fallback;
     // IPVS stores no names or traffic policies, so a built node's kube-proxy provides them.
-    const cluster = clusterOf(machine);
+    const built = clusterOf(machine);
     const planned = plannedFrontends(
-      cluster?.settings.proxy === "ipvs" ? cluster.nodeOf(name)!.proxy.lastPorts : [],
+      built?.settings.proxy === "ipvs" ? built.nodeOf(name)!.proxy.lastPorts : [],
     );
     this.frontends = frontendsOf(this.ns).map((found) => {
       const known = planned.get(placeOf(found));
@@ -117,7 +120,7 @@ export class ClusterState {
 
   constructor(lab: Lab, members: readonly ClusterNode[]) {
     this.lab = lab;
-    this.nodes = members.map((member) => new NodeState(lab, member));
+    this.nodes = members.map((member) => new NodeState(this, member));
     this.podsByAddress = indexBy(
       this.nodes.flatMap(({ pods }) => pods),
       ({ addr }) => addr,

@@ -77,7 +77,8 @@ export function readdressing(node: NodeState, peer: NodeState): Step[] {
   return [...neighbour, ...fdb];
 }
 
-function deviceFault({ nodes }: ClusterState, node: NodeState): Fault | null {
+function deviceFault(node: NodeState): Fault | null {
+  const { nodes } = node.cluster;
   const { name, tunnel } = node;
   if (tunnel === undefined) {
     const message = `${name} has no VXLAN device of flannel; flanneld creates it when it starts (from 0.27.4 also after a deletion, which is not modelled)`;
@@ -96,7 +97,8 @@ function deviceFault({ nodes }: ClusterState, node: NodeState): Fault | null {
 }
 
 /** Finds that flannel on a node has another subnet than its bridge and pods. Its peers then route only flannel's. */
-function leaseFault({ nodes }: ClusterState, node: NodeState): Fault | null {
+function leaseFault(node: NodeState): Fault | null {
+  const { nodes } = node.cluster;
   const { name, bridge, tunnel } = node;
   const addresses = attachmentsIn(node.ns).filter(({ dev }) => dev === tunnel);
   if (bridge === undefined || addresses.length === 0 || addresses.some(({ addr }) => contains(bridge, addr)))
@@ -152,7 +154,8 @@ function wrongEntries(node: NodeState, peer: NodeState, problem: string, ...part
   return fault("overlay-state", objectAt(node.name, "fdb", peer.name), message, restore(node, ...parts));
 }
 
-function entryFault({ lab }: ClusterState, node: NodeState, peer: NodeState): Fault | null {
+function entryFault(node: NodeState, peer: NodeState): Fault | null {
+  const { lab } = node.cluster;
   const [mac, remote] = [knownMac(node, peer), remoteOf(node, peer)];
   // A router's address is that of a NAT gateway in front of the peer.
   const owner = remote === null ? undefined : ownerOf(lab, remote)?.machine;
@@ -172,7 +175,8 @@ function entryFault({ lab }: ClusterState, node: NodeState, peer: NodeState): Fa
 }
 
 /** Finds the FDB entries of a dumped node that lead to another address of a peer's own subnet, which no NAT explains. */
-export function misledEntryFaults({ nodes }: ClusterState, node: NodeState): Fault[] {
+export function misledEntryFaults(node: NodeState): Fault[] {
+  const { nodes } = node.cluster;
   if (node.dump === undefined || node.tunnel === undefined) return [];
   return nodes.flatMap((peer) => {
     if (peer === node || peer.tunnel === undefined || peer.subnet === undefined) return [];
@@ -184,7 +188,8 @@ export function misledEntryFaults({ nodes }: ClusterState, node: NodeState): Fau
 }
 
 /** Finds a policy rule that takes the pods of other nodes along with a wider range, as a VPN's subnet route can. */
-export function divertedPodsFault(cluster: ClusterState, node: NodeState): Fault | null {
+export function divertedPodsFault(node: NodeState): Fault | null {
+  const { cluster } = node;
   const [network, ...others] = cluster.podNetworks();
   if (node.tunnel === undefined || network === undefined || others.length > 0) return null;
   for (const { subnet } of cluster.nodes.filter((peer) => peer !== node)) {
@@ -235,17 +240,17 @@ export function flannelFault(cluster: ClusterState, { journey, reason }: Failure
     return wireguardRouteFault(node, destination) ?? wireguardRouteFault(peer, node.subnet?.addr ?? source);
   // The other backends have no VXLAN device on any node.
   if ((node.tunnel ?? peer.tunnel) === undefined) return null;
-  const device = deviceFault(cluster, node) ?? deviceFault(cluster, peer);
+  const device = deviceFault(node) ?? deviceFault(peer);
   if (device !== null) return device;
   const missingRoute = (from: NodeState, to: NodeState, address: number): Fault | null => {
     const found = routeFault(from, to, address);
-    return found && (leaseFault(cluster, to) ?? found);
+    return found && (leaseFault(to) ?? found);
   };
   const hasArrived = visits.slice(entry).some((visit) => visit.node === peer) && reason !== "OTHERHOST";
   // The reverse path filter and a server's reply both need the route back.
   if (hasArrived) return cluster.nodeWith(source) === node ? missingRoute(peer, node, source) : null;
   const isTunnelled = hop.decisions.some((step) => step.kind === "route" && step.dev === node.tunnel!.name);
-  return missingRoute(node, peer, destination) ?? (isTunnelled ? entryFault(cluster, node, peer) : null);
+  return missingRoute(node, peer, destination) ?? (isTunnelled ? entryFault(node, peer) : null);
 }
 
 /** Finds that a node's firewall does not forward the traffic of pods, whatever its ports. */

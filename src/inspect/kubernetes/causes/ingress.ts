@@ -90,7 +90,7 @@ export function ingressFault(cluster: ClusterState, { request }: Failure): Fault
   const ingress = `the Ingress ${labName(route.ingress)}`;
   if (problem !== undefined) return because(`it skips the rule of ${ingress}: ${problem}`);
   const frontend = frontendOf(store, node, route);
-  const why = frontend && manifestOf(cluster, node, frontend)?.whyEmpty(frontend);
+  const why = frontend && manifestOf(node, frontend)?.whyEmpty(frontend);
   const reason = `${ingress} leads to the Service ${route.backend.service!.name}, which has no ready endpoint${why ? `: ${why.reason}` : ""}`;
   return because(reason, why?.remedies);
 }
@@ -108,5 +108,5 @@ export function ingressTargetFault(cluster: ClusterState, { connection, reason }
   const frontend = ingressRoutes(built.store.list("Ingress"))
     .map((route) => frontendOf(built.store, node, route))
     .find((one) => one?.endpoints.some((endpoint) => endpoint.address === address && endpoint.port === port));
-  return frontend === undefined ? null : endpointFault(cluster, node, frontend, { address, port });
+  return frontend === undefined ? null : endpointFault(node, frontend, { address, port });
 }

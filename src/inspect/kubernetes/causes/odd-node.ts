@@ -27,7 +27,7 @@ function policyFault(cluster: ClusterState, { journey }: Failure): Fault | null 
     if (isTunnelled || route.dev === "lo" || matchingRoute(ns, address)?.dev !== tunnel) continue;
     if (hop.interfaces.at(-1) !== route.dev) continue;
     // That names the table and its route, if the rule takes all packets.
-    const diverted = divertedPodsFault(cluster, node);
+    const diverted = divertedPodsFault(node);
     if (diverted !== null) return diverted;
     const networks = cluster.podNetworks();
     const message = `A policy rule of ${name} sends packets for the pods of other nodes to ${route.dev} instead of ${tunnel.name}`;
@@ -61,7 +61,8 @@ function settingsOf({ tunnel }: NodeState): string | undefined {
 }
 
 /** Finds that a node's VXLAN device is not the one that all others expect. */
-function tunnelFault({ nodes }: ClusterState, node: NodeState): Fault | null {
+function tunnelFault(node: NodeState): Fault | null {
+  const { nodes } = node.cluster;
   const { name, tunnel, dump } = node;
   if (dump === undefined || tunnel === undefined) return null;
   const peers = nodes.filter((peer) => peer !== node && peer.tunnel !== undefined);
@@ -86,7 +87,7 @@ function tunnelEndFault(cluster: ClusterState, { journey, reason }: Failure): Fa
     .find(({ hop }) => hop.decisions.some((one) => one.kind === "tunnel" && one.action === "encap"));
   const peer = entry && cluster.nodeWith(entry.hop.after.daddr);
   if (entry === undefined || peer === undefined || reason === "NETFILTER_DROP") return null;
-  return tunnelFault(cluster, peer) ?? tunnelFault(cluster, entry.node);
+  return tunnelFault(peer) ?? tunnelFault(entry.node);
 }
 
 export const oddNodeFault = (cluster: ClusterState, failure: Failure): Fault | null =>

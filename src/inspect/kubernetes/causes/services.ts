@@ -60,11 +60,8 @@ export function missingServiceFault(node: NodeState): Fault {
 }
 
 /** Returns the Service of a frontend, if the lab was built from manifests. */
-export function manifestOf(
-  { lab }: ClusterState,
-  node: NodeState,
-  frontend: Frontend,
-): ServiceManifest | undefined {
+export function manifestOf(node: NodeState, frontend: Frontend): ServiceManifest | undefined {
+  const { lab } = node.cluster;
   const cluster = node.dump === undefined ? builtCluster(lab) : null;
   const [namespace, name] = frontend.service.split("/");
   const service = cluster?.store.get("Service", namespace, name);
@@ -72,13 +69,13 @@ export function manifestOf(
 }
 
 /** Explains a frontend for which a node has no endpoints. */
-export function emptyFault(cluster: ClusterState, node: NodeState, frontend: Frontend): ServiceFault {
+export function emptyFault(node: NodeState, frontend: Frontend): ServiceFault {
   const subject = `The ${serviceText(frontend)}`;
   const place = placeOf(frontend);
-  const serving = cluster.nodes
+  const serving = node.cluster.nodes
     .filter((other) => other.frontendAt.get(place)?.lacks === null && staleness(other) === null)
     .map(({ name }) => name);
-  const manifest = manifestOf(cluster, node, frontend);
+  const manifest = manifestOf(node, frontend);
   const service = objectAt(node.name, "service", frontend.service || frontend.port);
   // A dump in IPVS mode does not tell the two apart.
   const isLocal = frontend.lacks === "local-endpoints" || (frontend.service === "" && serving.length > 0);
@@ -122,11 +119,11 @@ export function servedPort({ dev: { ns }, addr }: Attachment, protocol: number, 
 
 /** Finds that no pod has the address of an endpoint, or that the pod does not listen on its port. */
 export function endpointFault(
-  cluster: ClusterState,
   node: NodeState,
   frontend: Frontend,
   { address, port }: Endpoint,
 ): Fault | null {
+  const { cluster } = node;
   const pod = cluster.podWith(address);
   if (pod === undefined) {
     const owner = cluster.nodeWith(address);
@@ -162,21 +159,13 @@ export function endpointFault(
     "no-listener",
     object,
     `The ${serviceText(frontend)} has the targetPort ${port}/${protocol}, but ${podText(pod)} ${open.length === 0 ? "does not listen on it" : `listens ${isMisbound ? "only " : ""}on ${open.join(", ")}`}`,
-    isMisbound
-      ? []
-      : ports.flatMap((target) => manifestOf(cluster, node, frontend)?.retarget(frontend, target) ?? []),
+    isMisbound ? [] : ports.flatMap((target) => manifestOf(node, frontend)?.retarget(frontend, target) ?? []),
   );
 }
 
-function sourceRangeFault(
-  cluster: ClusterState,
-  failure: Failure,
-  node: NodeState,
-  frontend: Frontend,
-  client: string,
-): Fault {
+function sourceRangeFault(failure: Failure, node: NodeState, frontend: Frontend, client: string): Fault {
   const message = `The loadBalancerSourceRanges of the ${serviceText(frontend)} do not include the client ${client}, so kube-proxy drops its requests for ${frontendText(frontend)}`;
-  return fault("firewall", dropObject(failure), message, manifestOf(cluster, node, frontend)?.admit(client));
+  return fault("firewall", dropObject(failure), message, manifestOf(node, frontend)?.admit(client));
 }
 
 /** Explains a request for a Service that a node did not translate, although its rules have endpoints. */
@@ -185,7 +174,7 @@ function bypassFault(cluster: ClusterState, failure: Failure, hop: Hop, frontend
   const { table = "", chain = "", machine } = failure.request.fate;
   const { src, dst, daddr } = hop.before;
   if (frontend.kind === "external" && /^KUBE-.*FIREWALL$|^firewall-/.test(chain))
-    return sourceRangeFault(cluster, failure, node, frontend, src);
+    return sourceRangeFault(failure, node, frontend, src);
   if (chain === "KUBE-IPVS-FILTER")
     return outdated(node, `The IP sets of ${node.name} lack the ${serviceText(frontend)}`);
   const mode = proxyModeOf(node.ns);
@@ -253,12 +242,8 @@ export function staleEntryFault(machine: string, frontend: Frontend, target: str
 }
 
 /** Explains a request for which a node has no frontend, if it was meant for a Service. */
-function unknownServiceFault(
-  cluster: ClusterState,
-  node: NodeState,
-  hop: Hop,
-  protocol: string,
-): Fault | null {
+function unknownServiceFault(node: NodeState, hop: Hop, protocol: string): Fault | null {
+  const { cluster } = node;
   const { dst, dport, daddr: address } = hop.before;
   const wanted = node.owns(address) ? 0 : address;
   const here = [...cluster.nodes.flatMap(({ frontends }) => frontends), ...node.lostFrontends].filter(
@@ -313,12 +298,8 @@ function invalidReplyFault({ connection, packet, packets }: Failure, { name }: N
 }
 
 /** Finds an outside client's request that IPVS sent to another node without SNAT, so that the reply bypasses it. */
-function unmaskedFault(
-  cluster: ClusterState,
-  node: NodeState,
-  { before, after, decisions }: Hop,
-): Fault | null {
-  const [client, server] = [cluster.nodeWith(after.saddr), cluster.nodeWith(after.daddr)];
+function unmaskedFault(node: NodeState, { before, after, decisions }: Hop): Fault | null {
+  const [client, server] = [node.cluster.nodeWith(after.saddr), node.cluster.nodeWith(after.daddr)];
   if (before.src !== after.src || client !== undefined || server === node) return null;
   if (!node.ns.device(IPVS_DEVICE) || !decisions.some(({ kind }) => kind === "ipvs")) return null;
   const masquerade = rulesOf(node.ns, "nat").findLast(
@@ -336,7 +317,7 @@ export function serviceFault(cluster: ClusterState, failure: Failure): Fault | n
     if (frontend === undefined) continue;
     if (!changesDestination(hop))
       return frontend.endpoints.length === 0
-        ? emptyFault(cluster, node, frontend)
+        ? emptyFault(node, frontend)
         : bypassFault(cluster, failure, hop, frontend);
     const endpoint = { address: hop.after.daddr, port: hop.after.dport! };
     // A pod of ServiceLB passes the request on to the cluster IP, which a later hop looks up.
@@ -345,14 +326,14 @@ export function serviceFault(cluster: ClusterState, failure: Failure): Fault | n
     const isUnclaimed = !packet.isReply && !wire.isTunnel && AT_DESTINATION.test(reason);
     return (
       staleFlowFault(failure, hop, frontend) ??
-      unmaskedFault(cluster, node, hop) ??
+      unmaskedFault(node, hop) ??
       invalidReplyFault(failure, node) ??
-      (isUnclaimed ? endpointFault(cluster, node, frontend, endpoint) : null)
+      (isUnclaimed ? endpointFault(node, frontend, endpoint) : null)
     );
   }
   if (visits.length === 0 || visits.some(({ hop }) => changesDestination(hop))) return null;
   const { hop, node } = visits.find(({ hop, node }) => node.owns(hop.before.daddr)) ?? visits[0];
-  return unknownServiceFault(cluster, node, hop, connection.protocol);
+  return unknownServiceFault(node, hop, connection.protocol);
 }
 
 /** Describes the other drops by the rules of Kubernetes. It would overwrite an exception, so none is proposed. */
@@ -365,7 +346,7 @@ export function managedRuleFault(cluster: ClusterState, failure: Failure): Fault
   // In IPVS mode, a node calls a load balancer from that balancer's address.
   const called =
     chain === "KUBE-IPVS-OUT-FILTER" && node.frontends.find(({ address }) => address === wire.saddr);
-  if (called) return sourceRangeFault(cluster, failure, node, called, formatIp4(node.member.address));
+  if (called) return sourceRangeFault(failure, node, called, formatIp4(node.member.address));
   return fault(
     "firewall",
     objectAt(machine, "rule", chain),

@@ -18,7 +18,8 @@ export interface TakenAddress {
 }
 
 /** Returns the addresses of other machines that a node has on kube-ipvs0. */
-export function takenAddresses({ lab }: ClusterState, node: NodeState): TakenAddress[] {
+export function takenAddresses(node: NodeState): TakenAddress[] {
+  const { lab } = node.cluster;
   const dev = node.ns.device(IPVS_DEVICE);
   if (dev === undefined) return [];
   const external = node.frontends.filter(({ kind }) => kind === "external");
@@ -41,7 +42,7 @@ export function takenFault(cluster: ClusterState, taken: TakenAddress): Fault {
     "subnet-overlap",
     objectAt(node.name, "service", frontend.service || frontend.port),
     `The ${takenText(taken)}. Give the Service an unused address, or use a node port`,
-    manifestOf(cluster, operator, frontend)?.withdraw(formatIp4(frontend.address)),
+    manifestOf(operator, frontend)?.withdraw(formatIp4(frontend.address)),
   );
 }
 
@@ -51,9 +52,7 @@ function takenTunnelEnd(cluster: ClusterState, { journey }: Failure): TakenAddre
     .visits(journey)
     .flatMap(({ hop, node }) => {
       const peer = cluster.nodeWith(hop.after.daddr);
-      return takenAddresses(cluster, node).filter(
-        ({ frontend }) => frontend.address === peer?.member.dataPath,
-      );
+      return takenAddresses(node).filter(({ frontend }) => frontend.address === peer?.member.dataPath);
     })
     .at(0);
 }
@@ -70,7 +69,7 @@ function takenArpSender(
       : cluster.nodes.find(
           (one) => one.owns(nextHop) || one.frontends.some(({ address }) => address === nextHop),
         );
-  return node && takenAddresses(cluster, node).find(({ owner }) => owner === machine);
+  return node && takenAddresses(node).find(({ owner }) => owner === machine);
 }
 
 /** Returns the source or destination of a packet that ended at a node which takes that address for its own. */
@@ -81,7 +80,7 @@ function takenEnd(
   const node = cluster.node(machine);
   if (node === undefined || hops.length === 0) return undefined;
   const isServed = !wire.isTunnel && frontendOf(node, hops.at(-1)!, connection.protocol) !== undefined;
-  return takenAddresses(cluster, node).find(
+  return takenAddresses(node).find(
     ({ frontend: { address } }) =>
       (address === wire.saddr && hops[0].machine !== machine) || (address === wire.daddr && !isServed),
   );

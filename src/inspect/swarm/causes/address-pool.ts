@@ -17,7 +17,6 @@ const DEFAULT_PREFIX_LEN = 24;
 
 /** Describes a network whose free addresses are at most those that its nodes take, one each. */
 function poolFault(
-  lab: Lab,
   swarm: SwarmState,
   network: NetworkObject,
   machine: string,
@@ -31,23 +30,18 @@ function poolFault(
   const { name, subnet, prefixLen, vni } = network;
   const capacity = 2 ** (32 - prefixLen) - RESERVED_ADDRESSES;
   if (vni === 0 || used + nodes.size < capacity) return null;
-  const larger = spareSubnet(lab, Math.min(DEFAULT_PREFIX_LEN, prefixLen - 2));
+  const larger = spareSubnet(swarm.lab, Math.min(DEFAULT_PREFIX_LEN, prefixLen - 2));
   const message = `The overlay network ${name} (${formatCidr(subnet, prefixLen)}) has no free address for ${waiting}: each task, service and node on it takes one of its ${capacity}`;
   return fault(
     "no-backend",
     objectAt(machine, "network", vni),
     message,
-    recreateOverlay(lab, vni, { subnet: larger }),
+    recreateOverlay(swarm.lab, vni, { subnet: larger }),
   );
 }
 
 /** Finds that tasks of a service wait for an address. `machine` is the one that got the request. */
-export function waitingTasksFault(
-  lab: Lab,
-  swarm: SwarmState,
-  service: ServiceObject,
-  machine: string,
-): Fault | null {
+export function waitingTasksFault(swarm: SwarmState, service: ServiceObject, machine: string): Fault | null {
   const waiting = tasksOf(swarm, service).filter((task) => !isRunning(task));
   const isRejected = [...swarm.replica.tasks.values()].some(
     ({ serviceId, status }) => serviceId === service.id && status.err.includes("addresses may be exhausted"),
@@ -58,7 +52,7 @@ export function waitingTasksFault(
   const networks = [...swarm.replica.networks.values()].filter(({ id, ingress }) =>
     ingress ? isPublished : service.spec.task.networks.includes(id),
   );
-  return firstResult(networks, (network) => poolFault(lab, swarm, network, machine, what));
+  return firstResult(networks, (network) => poolFault(swarm, network, machine, what));
 }
 
 /** Explains a Docker command that failed to attach a container, or that looks at services whose tasks have no address. */
@@ -72,9 +66,7 @@ export function dockerCommandFault(lab: Lab, { machine, text, result }: Finished
   const services = /\bdocker (service|stack)\b/.test(text) ? (named.length > 0 ? named : all) : [];
   const networks = result.text.includes("attaching to network failed") ? swarmNetworks(lab) : [];
   return (
-    firstResult(services, (service) => waitingTasksFault(lab, swarm, service, machine)) ??
-    firstResult(networks.filter(isNamed), (network) =>
-      poolFault(lab, swarm, network, machine, "the container"),
-    )
+    firstResult(services, (service) => waitingTasksFault(swarm, service, machine)) ??
+    firstResult(networks.filter(isNamed), (network) => poolFault(swarm, network, machine, "the container"))
   );
 }

@@ -89,8 +89,8 @@ const containersOf = (lab: Lab, { id }: ServiceObject): { machine: string; conta
 const UNRESOLVED = /(?:host not found in upstream "|could not resolve address ')((?:tasks\.)?[\w-]+)[:"']/;
 
 /** Finds that a service's proxy exits because of a name that no restart will resolve. */
-export function failedStart(lab: Lab, swarm: SwarmState, service: ServiceObject): FailedStart | null {
-  const all = containersOf(lab, service);
+export function failedStart(swarm: SwarmState, service: ServiceObject): FailedStart | null {
+  const all = containersOf(swarm.lab, service);
   const last = all.findLast(({ container }) => container.state === "exited");
   const line = last?.container.log.lines.findLast(({ text }) => UNRESOLVED.test(text))?.text.trim();
   if (last === undefined || line === undefined || service.spec.replicas === 0) return null;
@@ -100,7 +100,7 @@ export function failedStart(lab: Lab, swarm: SwarmState, service: ServiceObject)
   const isServing = ({ container: { ns, state } }: (typeof all)[number]): boolean =>
     state === "running" &&
     ns !== null &&
-    listenersOf(lab, ns).some(({ addr, program }) => program !== "" && addr >>> 24 !== 127);
+    listenersOf(swarm.lab, ns).some(({ addr, program }) => program !== "" && addr >>> 24 !== 127);
   if (
     all.some(isServing) ||
     named.some(({ spec }) => spec.task.networks.some((id) => task.networks.includes(id)))
@@ -131,8 +131,8 @@ export function noTaskFault(
   const found = (state: string, remedies: Remedy[]): Fault =>
     fault("no-backend", objectAt(machine, "service", name), `The service ${name} has ${state}`, remedies);
   if (replicas === 0) return found("no tasks: it is scaled to 0", [remedy(scaling(swarm, name, 1))]);
-  const exhausted = waitingTasksFault(context.lab, swarm, service, machine);
-  const known = exhausted ?? failedStart(context.lab, swarm, service)?.cause;
+  const exhausted = waitingTasksFault(swarm, service, machine);
+  const known = exhausted ?? failedStart(swarm, service)?.cause;
   if (known !== undefined) return known;
   const all = [...swarm.replica.tasks.values()].filter(({ serviceId }) => serviceId === service.id);
   const error = (
@@ -228,9 +228,9 @@ function publishes({ lab, machine, connection }: Failure): boolean {
 }
 
 /** Finds that all tasks of a service ran on nodes that have stopped. Managers list them as running for a while. */
-function lostTasksFault(lab: Lab, swarm: SwarmState, service: ServiceObject): Fault | null {
+function lostTasksFault(swarm: SwarmState, service: ServiceObject): Fault | null {
   const faults = hostsOfTasks(swarm, service).map((name) =>
-    lab.machines.has(name) ? stoppedMachineFault(lab, name) : null,
+    swarm.lab.machines.has(name) ? stoppedMachineFault(swarm.lab, name) : null,
   );
   const [first] = faults;
   if (!first || faults.includes(null)) return null;
@@ -259,7 +259,7 @@ function unbalancedFault(failure: Failure): Fault | null {
   const { name } = service.spec;
   const known = noTaskFault(failure, swarm, service, machine);
   if (known !== null) return known;
-  const lost = lostTasksFault(lab, swarm, service);
+  const lost = lostTasksFault(swarm, service);
   if (lost !== null) return lost;
   // A node knows its own tasks without gossip, unless gossip has dropped it.
   const isLocal = hostsOfTasks(swarm, service).includes(machine);
@@ -337,7 +337,7 @@ function exitingTaskFault({ lab, reason, request: { fate } }: Failure): Fault | 
   if (swarm === null) return null;
   const container = containerAt(lab, fate);
   const service = container && serviceOfContainer(swarm, container);
-  return service === undefined ? null : (failedStart(lab, swarm, service)?.cause ?? null);
+  return service === undefined ? null : (failedStart(swarm, service)?.cause ?? null);
 }
 
 export function backendFault(failure: Failure): Fault | null {

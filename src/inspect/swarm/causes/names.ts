@@ -47,7 +47,7 @@ function sharingRemedies(
     ...(own.length > 0 && { note: `Every container on ${name} then reaches ${service.spec.name}.` }),
   }));
   const caller = client && serviceOfContainer(swarm, client);
-  const losesData = (one: ServiceObject | undefined) => one !== undefined && hasFleetingData(lab, swarm, one);
+  const losesData = (one: ServiceObject | undefined) => one !== undefined && hasFleetingData(swarm, one);
   return losesData(caller) && !losesData(service) ? [...moves, ...joins] : [...joins, ...moves];
 }
 

@@ -90,7 +90,7 @@ export function intendedNetworks(lab: Lab, overlays: readonly Overlay[]): Intend
   // A manager without a quorum may be out of date.
   const [leader] = [...lab.machines.values()].flatMap((machine): SwarmState | [] => {
     const manager = machine.isOn ? dockerdOf(machine)?.membership?.manager : null;
-    return manager?.leading ? { manager: machine.name, replica: manager.replica } : [];
+    return manager?.leading ? { lab, manager: machine.name, replica: manager.replica } : [];
   });
   return overlays.map((overlay) => {
     const members = membersOf(lab, overlay);

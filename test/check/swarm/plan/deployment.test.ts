@@ -459,7 +459,7 @@ describe("the data of tasks", () => {
   });
 
   test("ends with its task, with its node, or never", () => {
-    expect(taskData(lab, swarm).map(({ key, endsWith }) => [key, endsWith])).toEqual([
+    expect(taskData(swarm).map(({ key, endsWith }) => [key, endsWith])).toEqual([
       [ANONYMOUS, "task"],
       ["the mount of data on n1 by the service files", null],
       [OF_NODE, "node"],
@@ -510,8 +510,7 @@ describe("the data of tasks", () => {
 });
 
 describe("the premises", () => {
-  const premises = (changes: Change[]) =>
-    premisesOf(lab, swarm, deploymentAfter(AS_MANAGER).members, changes);
+  const premises = (changes: Change[]) => premisesOf(swarm, deploymentAfter(AS_MANAGER).members, changes);
   const linesIn = ({ facts }: Assumed) => distinct(facts.flatMap(({ lines }) => lines));
 
   test("grow with what a plan changes", () => {
@@ -543,7 +542,7 @@ describe("the premises", () => {
     const changes = deployment.fit(layoutOf(deployment), 1499);
     const outline = (state: Member["state"]) => {
       const members = deployment.members.map((one) => (one.name === "n2" ? { ...one, state } : one));
-      const { nodes, cluster } = premisesOf(lab, swarm, members, changes);
+      const { nodes, cluster } = premisesOf(swarm, members, changes);
       const [{ query, lines }] = nodes[1].facts;
       return [
         nodes[1].facts.length,
@@ -779,7 +778,7 @@ describe("a member", () => {
 
   test("without a hostname is neither kept nor compared", () => {
     withFields(record2, { hostname: "" }, () => {
-      expect([...contentsOf(lab, swarm).keys()].filter((key) => key.startsWith("the node"))).toEqual([
+      expect([...contentsOf(swarm).keys()].filter((key) => key.startsWith("the node"))).toEqual([
         "the node n1",
       ]);
       expect(deploymentAfter().premises([]).cluster.facts[0].lines).toEqual(["the manager n1 (active)"]);
@@ -912,13 +911,13 @@ test.each([
   const service = serviceNamed("db");
   const task = [...swarm.replica.tasks.values()].find(({ serviceId }) => serviceId === service.id)!;
   const mounts = [{ ...serviceNamed("files").spec.task.mounts![0], source, target }];
-  const data = withFields(task.spec, { image, mounts }, () => taskData(lab, swarm));
+  const data = withFields(task.spec, { image, mounts }, () => taskData(swarm));
   expect(data.filter((one) => one.service === service).map(({ endsWith }) => endsWith)).toEqual(expected);
 });
 
 test("the data of a job is not kept", () => {
   expect(
-    withFields(serviceNamed("files").spec, { job: {} as never }, () => taskData(lab, swarm)).map(
+    withFields(serviceNamed("files").spec, { job: {} as never }, () => taskData(swarm)).map(
       ({ service }) => service.spec.name,
     ),
   ).toEqual(["db"]);
@@ -938,7 +937,7 @@ test("a machine without a route to the manager would join with its first address
       formatIp(deploymentAfter(AS_MANAGER).members[2].address),
     ),
   ).toBe("10.2.0.3");
-  expect(raftAddressOf(lab, swarm, "n3")).toBeUndefined();
+  expect(raftAddressOf(swarm, "n3")).toBeUndefined();
 });
 
 test("behind NAT, a node with one NIC or with --listen-addr needs no further flag", () => {
@@ -965,7 +964,7 @@ test("behind NAT, a node with one NIC or with --listen-addr needs no further fla
 });
 
 test("a network may get another VNI", () => {
-  const text = () => contentsOf(lab, swarm).get("the network app");
+  const text = () => contentsOf(swarm).get("the network app");
   expect(
     withFields(
       app,
@@ -978,8 +977,9 @@ test("a network may get another VNI", () => {
 // This test changes the swarm, so it comes last.
 test("the contents show each change, except a constraint to a node", () => {
   const changesOf = (line: string) => {
-    const before = contentsOf(lab, swarm);
-    const after = contentsOf(type(live, line).lab, swarm);
+    const before = contentsOf(swarm);
+    type(live, line);
+    const after = contentsOf(swarm);
     return [...before.keys()].filter((key) => before.get(key) !== after.get(key));
   };
   expect(changesOf("n1$ docker service update -d --constraint-add node.hostname==n1 files")).toEqual([]);

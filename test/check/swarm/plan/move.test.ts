@@ -202,7 +202,7 @@ test("an unused network is replaced in one item, and only its settings are compa
 test("a new swarm gets the settings and the managers of the old one", () => {
   const { deployment, layout } = planFor();
   const other = { ...layout, transport: deployment.transports[2] };
-  const [, cluster, ...rest] = newSwarm(lab, swarm, deployment.members, other, []);
+  const [, cluster, ...rest] = newSwarm(swarm, deployment.members, other, []);
   expect(statementsOf(cluster).filter((one) => /echo|swarm (init|join)/.test(one))).toEqual([
     "n1$ echo saved",
     "n1$ docker swarm init --advertise-addr 10.1.0.1 --listen-addr 10.1.0.1 --data-path-port 24789 --default-addr-pool 10.64.0.0/16 --default-addr-pool-mask-length 25 --dispatcher-heartbeat 7s --cert-expiry 172800s",
@@ -228,8 +228,6 @@ test("the other manager stays while the leader moves, and has no rule to remove 
 test("before a new swarm, a reset is enough from a manager that does not yet listen at its address", () => {
   const { deployment, layout } = planFor("n1");
   expect(
-    statementsOf(newSwarm(lab, swarm, deployment.members, layout, [])[0]).filter((one) =>
-      one.includes("await"),
-    ),
+    statementsOf(newSwarm(swarm, deployment.members, layout, [])[0]).filter((one) => one.includes("await")),
   ).toEqual(["n2$ await_answer 10.2.0.1 2377", "n1$ await_answer 10.1.0.2 2377"]);
 });
