@@ -257,14 +257,7 @@ test("labels of Traefik 1 get a Traefik of that version", () => {
 });
 
 test("a lab that is only undecided has status 2, even with --update", () => {
-  const options = {
-    seed: null,
-    parameters: {},
-    captures: null,
-    report: null,
-    quiet: true,
-    flowCache: true,
-  };
+  const options = { quiet: true, flowCache: true };
   const statusOf = (services: object, update: boolean) =>
     runLabFile(labFor({ services }).lab, { ...options, update }, { ...terminal, err() {} });
   const proxy = { image: "caddy", ports: ["80:80"] };

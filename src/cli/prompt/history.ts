@@ -16,11 +16,7 @@ export function historyFile(env: NodeJS.ProcessEnv, platform: NodeJS.Platform, h
   if (named !== undefined) return named;
   if (platform === "win32") return join(local ?? join(home, "AppData", "Local"), "meshwire", "history");
   if (platform === "darwin") return join(home, "Library", "Application Support", "meshwire", "history");
-  return join(
-    state !== undefined && state !== "" ? state : join(home, ".local", "state"),
-    "meshwire",
-    "history",
-  );
+  return join(state || join(home, ".local", "state"), "meshwire", "history");
 }
 
 /** Ignores errors of the file, because the prompt works without it. */

@@ -1,4 +1,6 @@
 /** `meshwire web`: serves or exports the site that runs labs in a browser. */
+
+import { printNote } from "../../questions/output.ts";
 import { FileError } from "../../util/file-error.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
@@ -39,13 +41,10 @@ export async function runWeb(
   options: WebOptions,
   terminal: Terminal,
 ): Promise<number> {
-  const own =
-    file === undefined
-      ? []
-      : [ownLab(file, (text) => terminal.err(`${wrap(`note: ${text}`)}\n`), options.whole)];
+  const own = file === undefined ? [] : [ownLab(file, (text) => printNote(text, terminal), options.whole)];
   const exposure = own[0]?.exposure ?? null;
   if (exposure !== null && options.export !== undefined) throw new FileError(exposure);
-  if (exposure !== null) terminal.err(`${wrap(`note: ${exposure}`)}\n`);
+  if (exposure !== null) printNote(exposure, terminal);
   const files = siteFiles({ labs: [...own, ...galleryLabs()], home: own[0]?.id ?? null });
   for (const lab of own) terminal.out(contentsText(lab));
   if (options.export !== undefined) {

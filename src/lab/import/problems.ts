@@ -75,17 +75,15 @@ export class Problems {
     if (!this.notes.includes(text)) this.notes.push(text);
   }
 
-  /** Runs `work` and records a kernel or parser error as an error about `what` at `line`. Reports success. */
-  attempt(line: number, what: string, work: () => void): boolean {
+  /** Runs `work` and records a kernel or parser error as an error about `what` at `line`. */
+  attempt(line: number, what: string, work: () => void): void {
     try {
       work();
-      return true;
     } catch (error) {
       if (error instanceof NotModelledError) this.error(line, error.message.replace(/^meshwire: /, ""));
       else if (error instanceof SysError || error instanceof UsageError)
         this.error(line, `${what}: ${error.message.split("\n")[0].replace(/^Error: /, "")}`);
       else throw error;
-      return false;
     }
   }
 

@@ -120,6 +120,11 @@ interface Token {
   readonly offset: number;
 }
 
+function knownWord({ text, offset }: Token, what: string, known: readonly string[]): string {
+  if (known.includes(text)) return text;
+  throw new LabCommandError(`unknown ${what} \`${text}\`${suggestion(text, known)}`, offset);
+}
+
 class ArgumentReader {
   private readonly tokens: readonly Token[];
   private index = 0;
@@ -149,13 +154,7 @@ class ArgumentReader {
   }
 
   oneOf(what: string, known: readonly string[]): string {
-    const token = this.next(what);
-    if (!known.includes(token.text))
-      throw new LabCommandError(
-        `unknown ${what} \`${token.text}\`${suggestion(token.text, known)}`,
-        token.offset,
-      );
-    return token.text;
+    return knownWord(this.next(what), what, known);
   }
 
   finish(): void {
@@ -253,9 +252,7 @@ function parseInterfaces(reader: ArgumentReader, machines: readonly string[]): I
   while (reader.rest.length > 0) {
     const { text, offset } = reader.next("interface");
     const name = parseInterfaceName(text);
-    const { machine } = name;
-    if (!machines.includes(machine))
-      throw new LabCommandError(`unknown machine \`${machine}\`${suggestion(machine, machines)}`, offset);
+    knownWord({ text: name.machine, offset }, "machine", machines);
     found.push(name);
   }
   return found;
@@ -335,11 +332,8 @@ function parsePartition(reader: ArgumentReader, machines: readonly string[]): La
     const token = reader.next("group");
     if (token.text === "|") groups.push([]);
     else
-      for (const name of token.text.split(",").filter((part) => part !== "")) {
-        if (!machines.includes(name))
-          throw new LabCommandError(`unknown machine \`${name}\`${suggestion(name, machines)}`, token.offset);
-        groups.at(-1)!.push(name);
-      }
+      for (const text of token.text.split(",").filter((part) => part !== ""))
+        groups.at(-1)!.push(knownWord({ ...token, text }, "machine", machines));
   }
   if (groups.length < 2 || groups.some((group) => group.length === 0))
     throw reader.usageError("expected at least two groups of machines, such as `a,b | c`", offset);
