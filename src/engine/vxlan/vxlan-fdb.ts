@@ -54,7 +54,8 @@ export class VxlanFdbEntry {
   addedByUser = false;
   updatedNs = 0;
   usedNs = 0;
-  /** The creation order, used to sort dumps. */
+  /** The hash bucket and the creation order, used to sort dumps. */
+  readonly bucket: number;
   readonly serial: number;
 
   constructor(addrHi: number, addrLo: number, rdst: VxlanRdst, state: number, nowNs: number, serial: number) {
@@ -64,6 +65,7 @@ export class VxlanFdbEntry {
     this.state = state;
     this.updatedNs = nowNs;
     this.usedNs = nowNs;
+    this.bucket = ethHash(this);
     this.serial = serial;
   }
 
@@ -158,7 +160,7 @@ export class VxlanFdb {
   /** Returns the live entries in the kernel's dump order: by hash bucket, then newest first. */
   list(nowNs: number): VxlanFdbEntry[] {
     this.expire(nowNs);
-    return [...this.entries].sort((a, b) => ethHash(a) - ethHash(b) || b.serial - a.serial);
+    return [...this.entries].sort((a, b) => a.bucket - b.bucket || b.serial - a.serial);
   }
 
   liveCount(nowNs: number): number {

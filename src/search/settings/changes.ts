@@ -150,7 +150,7 @@ export const settingsOf = (ns: NetNs): Setting[] => [
   ...addedFdbEntries(ns).map((entry) => {
     const { dev, macHi, macLo, dst, port, vni, via, state } = entry;
     const values = [ns, dev.name, macHi, macLo, dst, port, vni, via?.name, state];
-    return once(dev, macLo ^ (dst ?? 0), values, () => [fdbSetting(entry)])[0];
+    return once(dev, macLo * 2 ** 20 + (dst ?? 0), values, () => [fdbSetting(entry)])[0];
   }),
   ...ns.devices().flatMap((dev) => wgOf(dev)?.peers.map(peerSetting) ?? []),
   ...addedRoutes(ns).map((route) => {
