@@ -94,7 +94,7 @@ test("kinds that change no packet are accepted, and the others get a note", () =
     pod(
       "b",
       "affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: {} } }, securityContext: { sysctls: [{ name: a, value: b }] }",
-      "image: app, envFrom: [{ secretRef: { name: a } }], lifecycle: { preStop: {} }, resources: {}",
+      "image: app, env: [{ name: A, valueFrom: { fieldRef: { fieldPath: status.podIP } } }], lifecycle: { preStop: {} }, resources: {}",
     ),
   );
   expect(output.match(/ created$/gm)).toHaveLength(7);
@@ -104,7 +104,7 @@ test("kinds that change no packet are accepted, and the others get a note", () =
     "not modelled: the controller of the Service a",
     "not modelled: the SCTP ports of the Service sig",
     "not modelled: the lifecycle hooks of the Pod b",
-    "not modelled: the variables from other objects of the Pod b",
+    "not modelled: the variables from fields and Services of the Pod b",
     "not modelled: the affinity of the Pod b",
     "not modelled: the sysctls of the Pod b",
   ]);
@@ -292,4 +292,18 @@ describe("the lab file", () => {
     expect(stdout).toMatch(/ 10\.1\.0\.11\/24 *\n2\n$/);
     expect(stderr).toContain("was refused");
   });
+});
+
+test("a container gets the variables of ConfigMaps and Secrets, and a missing one is named", () => {
+  const cluster = new ClusterLab();
+  const port = "{ name: WHOAMI_PORT_NUMBER, valueFrom: { configMapKeyRef: { name: c, key: port } } }";
+  const sources = ["s", "lost", "other, optional: true"].map((name) => `{ secretRef: { name: ${name} } }`);
+  cluster.apply(
+    "{ apiVersion: v1, kind: ConfigMap, metadata: { name: c }, data: { port: '8081' } }",
+    "{ apiVersion: v1, kind: Secret, metadata: { name: s }, stringData: { WHOAMI_NAME: blue } }",
+    pod("web", "", `image: traefik/whoami, env: [${port}], envFrom: [${sources}]`),
+  );
+  expect(cluster.run(`sleep 5`)).toBe("");
+  expect(cluster.run(`curl -sS ${cluster.pods("status.podIP")}:8081`)).toContain("Name: blue");
+  expect(cluster.lab.notes).toEqual([expect.stringContaining("the lab lacks the Secret lost")]);
 });

@@ -2,47 +2,14 @@
 
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { labName } from "../../kube/api/kinds.ts";
-import { isMapping } from "../../kube/api/manifest.ts";
-import type { ContainerSpec, Service } from "../../kube/api/schema.ts";
+import type { Service } from "../../kube/api/schema.ts";
 import type { Store } from "../../kube/api/store.ts";
 import type { Cluster } from "../../kube/cluster.ts";
-import { expand, secretData } from "../../kube/node/environment.ts";
+import { declaredVariables } from "../../kube/node/environment.ts";
 import { builtCluster, selects } from "../../lab/kubernetes/built.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { podUserland } from "../../userland/kubectl/userland.ts";
 import type { Applications, RunningContainer } from "../calls/applications.ts";
-
-const field = (value: unknown, key: string): unknown => (isMapping(value) ? value[key] : undefined);
-
-/** Returns a container's variables, with those from ConfigMaps and, if wanted, Secrets. An unknown value is `$NAME`. */
-export function declaredVariables(
-  store: Store,
-  namespace: string | undefined,
-  container: ContainerSpec,
-  withSecrets: boolean,
-): Map<string, string> {
-  const dataOf = (configMap: unknown, secret: unknown): Record<string, string> => {
-    const hidden = withSecrets ? store.get("Secret", namespace, String(field(secret, "name"))) : undefined;
-    return hidden
-      ? secretData(hidden)
-      : (store.get("ConfigMap", namespace, String(field(configMap, "name")))?.data ?? {});
-  };
-  const variables = new Map<string, string>();
-  for (const source of [field(container, "envFrom") ?? []].flat())
-    for (const [key, value] of Object.entries(
-      dataOf(field(source, "configMapRef"), field(source, "secretRef")),
-    ))
-      variables.set(`${field(source, "prefix") ?? ""}${key}`, value);
-  for (const entry of container.env ?? []) {
-    const [configMap, secret] = ["configMapKeyRef", "secretKeyRef"].map((key) =>
-      field(field(entry, "valueFrom"), key),
-    );
-    const selected: unknown = dataOf(configMap, secret)[String(field(configMap ?? secret, "key"))];
-    const value = typeof selected === "string" ? selected : `$${entry.name}`;
-    variables.set(entry.name, field(entry, "valueFrom") ? value : expand(entry.value ?? "", variables));
-  }
-  return variables;
-}
 
 /** Returns the Services of any namespace that `[POD.]SERVICE[.NAMESPACE[.svc...]]` can stand for. */
 export function servicesCalled(store: Store, host: string): Service[] {

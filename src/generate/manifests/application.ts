@@ -2,12 +2,13 @@
 
 import { dirname } from "node:path";
 import { stringify } from "yaml";
-import { declaredVariables, servicesCalled } from "../../check/kubernetes/applications.ts";
+import { servicesCalled } from "../../check/kubernetes/applications.ts";
 import { kindOf, WORKLOAD_KINDS } from "../../kube/api/kinds.ts";
 import { FieldError, isMapping, type Manifest, parseManifests, sortedJson } from "../../kube/api/manifest.ts";
 import type { ContainerSpec, KubeObject, PodSpec, Service } from "../../kube/api/schema.ts";
 import { type Labels, matches } from "../../kube/api/selector.ts";
 import { Store } from "../../kube/api/store.ts";
+import { declaredVariables } from "../../kube/node/environment.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 import { withFileErrors } from "../../util/file-error.ts";
 import type { BuiltImage } from "../build/image.ts";

@@ -5,7 +5,7 @@ import { builtInImage, type ImageDecl, imageKey } from "../../host/images/images
 import { isLoopback } from "../../host/images/start-script.ts";
 import { containersOf } from "../../kube/api/pod.ts";
 import type { ContainerSpec } from "../../kube/api/schema.ts";
-import { variablesOf, volumeFiles } from "../../kube/node/environment.ts";
+import { volumeFiles } from "../../kube/node/environment.ts";
 import type { Endpoint } from "../../lab/declared/settings.ts";
 import { upstreamsOf } from "../../lab/declared/upstreams.ts";
 import { builtImage, type Use } from "../build/image.ts";
@@ -85,7 +85,7 @@ export function proxyStandIns(app: Application): Record<string, ImageDecl> {
     const start = startOf(app, pod, container);
     const ownStart = entrypointObstacle(proxy, start, [...files.keys()]);
     if (ownStart !== undefined) app.doubts.push(startDoubt(titleOf(pod.owner), ownStart));
-    const outside = upstreamsOf(proxy, files, variablesOf(container)).find(
+    const outside = upstreamsOf(proxy, files, app.variablesOf(pod, container)).find(
       (server) =>
         !isLoopback(server) &&
         reach(app, pod, server) === "elsewhere" &&

@@ -14,7 +14,6 @@ import {
 } from "../../host/images/start-script.ts";
 import { containersOf } from "../../kube/api/pod.ts";
 import type { ContainerSpec } from "../../kube/api/schema.ts";
-import { variablesOf } from "../../kube/node/environment.ts";
 import { dictOf, textsOf } from "../../userland/docker/stack/normalise.ts";
 import { deadlockDoubt, isStockNginx, missingPageDoubts } from "../images.ts";
 import type { Section } from "../plan.ts";
@@ -84,15 +83,15 @@ const isStock = ({ image, volumeMounts, command, args, workingDir, lifecycle }: 
 
 /** The stand-in of a stock nginx answers every path. */
 export function doubtPages(app: Application): void {
-  for (const { owner, spec } of app.templates)
-    for (const container of containersOf(spec).filter(isStock)) {
+  for (const pod of app.templates)
+    for (const container of containersOf(pod.spec).filter(isStock)) {
       const pages = probesOf(container).flatMap((probe) => {
-        if (!probe?.httpGet) return pagesNeededBy(execLineOf(probe), variablesOf(container));
+        if (!probe?.httpGet) return pagesNeededBy(execLineOf(probe), app.variablesOf(pod, container));
         const { port, path = "/" } = probe.httpGet;
         const named = container.ports?.find(({ name }) => name === port);
         return { port: named?.containerPort ?? Number(port), path };
       });
-      app.doubts.push(...missingPageDoubts(`a probe of ${titleOf(owner)}`, container.image, pages));
+      app.doubts.push(...missingPageDoubts(`a probe of ${titleOf(pod.owner)}`, container.image, pages));
     }
 }
 
@@ -113,7 +112,7 @@ export function doubtProbes(app: Application, images: Readonly<Record<string, Im
       isLoopback(call) &&
       (call.port === null || !namesPorts || new RegExp(`\\b${call.port}\\b`).test(settings));
     const calls = containers.flatMap((one) =>
-      probesOf(one).flatMap((probe) => callsIn(execLineOf(probe), variablesOf(one))),
+      probesOf(one).flatMap((probe) => callsIn(execLineOf(probe), app.variablesOf(pod, one))),
     );
     for (const server of new Set(calls.filter((call) => !isOwn(call)).map(callText)))
       app.doubt(

@@ -56,8 +56,8 @@ const POD_FIELDS: readonly (readonly [RegExp, ...Note])[] = [
   ],
   [/"kubernetes.io\/(?:in|e)gress-bandwidth":/, "the bandwidth limits", "flannel alone applies none", "none"],
   [
-    /"(?:valueFrom|envFrom)":|_SERVICE_(?:HOST|PORT)\b/,
-    "the variables from other objects",
+    /"(?:fieldRef|resourceFieldRef)":|_SERVICE_(?:HOST|PORT)\b/,
+    "the variables from fields and Services",
     "they are unset",
     "none",
   ],

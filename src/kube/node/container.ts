@@ -28,7 +28,7 @@ import { NotModelledError } from "../../util/errors.ts";
 import { type ContainerStatus, preStopOf } from "../api/pod.ts";
 import type { ContainerSpec } from "../api/schema.ts";
 import { GRACE_SEC } from "../api/settings.ts";
-import { expand, filesOf, hostnameOf, type Placement, variablesOf } from "./environment.ts";
+import { declaredVariables, expand, filesOf, hostnameOf, type Placement } from "./environment.ts";
 import { Prober } from "./prober.ts";
 
 const FIRST_RESTART_NS = SEC;
@@ -102,7 +102,12 @@ export class PodContainer implements ContainerStatus {
     const { spec, host } = this;
     const image = this.image;
     if (image === null) return;
-    const variables = variablesOf(spec);
+    const declared = declaredVariables(host.store, host.pod.namespace, spec, true, (object) =>
+      host.machine.kernel.notes.add(
+        `the lab lacks the ${object}, without which the real ${host.pod.workloadName} does not start`,
+      ),
+    );
+    const variables = new Map([...declared].filter(([name, value]) => value !== `$${name}`));
     const expanded = (words: readonly string[]) => words.map((word) => expand(word, variables));
     // The command of an unknown image needs programs that the lab lacks.
     const { command = [], args = [] } = image.isAssumed ? {} : spec;

@@ -10,6 +10,7 @@ import {
 } from "../../host/dns/resolver-files.ts";
 import type { Machine } from "../../host/machine.ts";
 import { fromBase64 } from "../../util/base64.ts";
+import { isMapping } from "../api/manifest.ts";
 import type { Pod } from "../api/pod.ts";
 import type { ContainerSpec, Objects, PodSpec } from "../api/schema.ts";
 import { DOMAIN } from "../api/settings.ts";
@@ -52,10 +53,37 @@ export const expand = (text: string, env: ReadonlyMap<string, string>): string =
     name === undefined ? "$" : (env.get(name) ?? whole),
   );
 
-/** Returns the variables that have a literal value. */
-export function variablesOf({ env = [] }: ContainerSpec): Map<string, string> {
+const field = (value: unknown, key: string): unknown => (isMapping(value) ? value[key] : undefined);
+
+/** Returns a container's variables, with those from ConfigMaps and, if wanted, Secrets. An unknown value is `$NAME`. */
+export function declaredVariables(
+  store: Store,
+  namespace: string | undefined,
+  container: ContainerSpec,
+  withSecrets: boolean,
+  onMissing?: (object: string) => void,
+): Map<string, string> {
+  const entriesOf = (configMap: unknown, secret: unknown): Record<string, string> => {
+    const [kind, reference] = secret ? (["Secret", secret] as const) : (["ConfigMap", configMap] as const);
+    const name = String(field(reference, "name"));
+    if (reference && !field(reference, "optional") && !store.get(kind, namespace, name))
+      onMissing?.(`${kind} ${name}`);
+    return kind === "Secret" && !withSecrets ? {} : dataOf(store, namespace, kind, name);
+  };
   const variables = new Map<string, string>();
-  for (const { name, value } of env) if (value !== undefined) variables.set(name, expand(value, variables));
+  for (const source of [field(container, "envFrom") ?? []].flat())
+    for (const [key, value] of Object.entries(
+      entriesOf(field(source, "configMapRef"), field(source, "secretRef")),
+    ))
+      variables.set(`${field(source, "prefix") ?? ""}${key}`, value);
+  for (const entry of container.env ?? []) {
+    const [configMap, secret] = ["configMapKeyRef", "secretKeyRef"].map((key) =>
+      field(field(entry, "valueFrom"), key),
+    );
+    const selected: unknown = entriesOf(configMap, secret)[String(field(configMap ?? secret, "key"))];
+    const value = typeof selected === "string" ? selected : `$${entry.name}`;
+    variables.set(entry.name, field(entry, "valueFrom") ? value : expand(entry.value ?? "", variables));
+  }
   return variables;
 }
 

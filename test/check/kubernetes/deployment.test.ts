@@ -2,15 +2,12 @@
 
 import { describe, expect, test } from "vitest";
 import type { Change, Deployment, Layout } from "../../../src/check/deployment/deployment.ts";
-import {
-  declaredVariables,
-  kubernetesApplications,
-  servicesCalled,
-} from "../../../src/check/kubernetes/applications.ts";
+import { kubernetesApplications, servicesCalled } from "../../../src/check/kubernetes/applications.ts";
 import { contentsOf, workloadsOf } from "../../../src/check/kubernetes/contents.ts";
 import { k3sDeployment } from "../../../src/check/kubernetes/deployment.ts";
 import { addressOptions } from "../../../src/check/kubernetes/k3s-options.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
+import { declaredVariables } from "../../../src/kube/node/environment.ts";
 import { builtCluster } from "../../../src/lab/kubernetes/built.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
 import { listen } from "../../../src/search/exchange/exchange.ts";
