@@ -30,6 +30,13 @@ const RESOLUTION = 1.03;
 const SLOWEST = 1 / MAX_TRIAL_SEC;
 const FASTEST = 1000;
 
+/** The handshake, the request and the close each take one. */
+const ROUND_TRIPS = 3;
+
+/** Reports whether the connections that are under way can reach the path's limit, so that its latency matters. */
+export const canFillWhileOpen = (holding: Holding | null, rttNs: number, asserted: number = 0): boolean =>
+  (holding?.limit?.count ?? Infinity) * SEC < Math.max(FASTEST, asserted) * ROUND_TRIPS * rttNs;
+
 const rounded = (perSecond: number): number =>
   perSecond >= 100 ? Math.floor(perSecond) : Number(perSecond.toPrecision(3));
 

@@ -3,14 +3,14 @@
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { BusyError } from "../../lab/experiment-wait.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
-import { instantLink, withLinks } from "../../search/exchange/conditions.ts";
+import { fastLink, instantLink, withLinks } from "../../search/exchange/conditions.ts";
 import { flagOf } from "../options.ts";
 import { type Holding, holdConnections } from "./connections.ts";
 import { type Discovery, DRAIN_NS } from "./discovery.ts";
 import { EXAMINED_SEC, IdleSearch, type Silence } from "./idle.ts";
 import type { PathPlan } from "./plan.ts";
 import { type Prober, Unfinished } from "./prober.ts";
-import { RateSearch } from "./rate.ts";
+import { canFillWhileOpen, RateSearch } from "./rate.ts";
 import { backendNames, entriesOn, isRelay, onEachRoute } from "./routes.ts";
 import { shareSilence } from "./shared-silence.ts";
 import { passTime } from "./silence.ts";
@@ -87,7 +87,7 @@ export class Survey {
       halfClosed: prober.isUdp ? null : this.timeLimit("halfClosed"),
       stateLoss: this.row("stateLoss", () => checkStateLoss(prober, routes)) ?? [],
       // Full tables can disturb the cluster, so these experiments come last.
-      ...withLinks(prober.lab, instantLink, () => this.capacities()),
+      ...this.capacities(),
       undecided: this.undecided,
     };
   }
@@ -161,6 +161,16 @@ export class Survey {
   }
 
   private capacities(): Pick<PathLimits, "connections" | "rate"> {
+    const { prober, plan } = this;
+    const { lab, rttNs } = prober;
+    const holding = withLinks(lab, instantLink, () => this.openConnections());
+    if (!canFillWhileOpen(holding, rttNs, plan.minRate))
+      return withLinks(lab, instantLink, () => this.withRate(holding));
+    prober.rttNs = rttNs;
+    return withLinks(lab, fastLink, () => this.withRate(holding));
+  }
+
+  private openConnections(): Holding | null {
     const { minConnections = 0 } = this.plan;
     const holding = this.row("connections", () => this.hold());
     if (minConnections > 0)
@@ -172,7 +182,7 @@ export class Survey {
           "assert fewer connections, or test with `meshwire load`",
         );
       });
-    return this.withRate(holding);
+    return holding;
   }
 
   private withRate(holding: Holding | null): Pick<PathLimits, "connections" | "rate"> {

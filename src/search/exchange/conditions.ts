@@ -16,6 +16,8 @@ export const steadyLink = ({ loss }: SegmentOptions): Partial<SegmentOptions> =>
 /** Thousands of connections can then be opened one by one before the first entry expires. */
 export const instantLink = (): Partial<SegmentOptions> => ({ latencyNs: 0, bitsPerSecond: 0 });
 
+export const fastLink = (): Partial<SegmentOptions> => ({ bitsPerSecond: 0 });
+
 export function withLinks<T>(
   lab: Lab,
   change: (options: SegmentOptions) => Partial<SegmentOptions>,

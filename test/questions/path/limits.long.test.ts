@@ -22,6 +22,15 @@ test("a rate limit is neither a fault nor a limit on open connections", () => {
   expect(path!.rate!.perSecond).toBeCloseTo(5 / 30, 1);
 });
 
+test("a connection holds its NAT port for three round trips, even if a closed one holds none", () => {
+  const rule = "r1$ iptables -t nat -A POSTROUTING -o eth1 -p tcp -j SNAT --to 10.2.0.2:20000-20039";
+  const { verdict, path } = check(chain([rule]).replace("---", "---\nprofile: docker-29"), { minRate: 450 });
+  expect(verdict).toBe("false");
+  expect(path!.rate).toMatchObject({ machine: "r1", measured: true });
+  expect(path!.rate!.perSecond).toBeLessThan(450);
+  expect(path!.rate!.perSecond).toBeGreaterThan(40 / (6 * 0.02));
+});
+
 test("finds a backend that fails and gets few of the connections", () => {
   const rule =
     "r1$ iptables -t nat -A PREROUTING -m statistic --mode random --probability 0.02 -j DNAT --to 10.3.0.81";
