@@ -393,3 +393,12 @@ test("the default clients avoid the sources that a rule accepts", () => {
   const lab = labOf(dump([ETH0], { iptables: table("filter", ...rules, "INPUT -j DROP") }));
   expect(reach(lab, { from, to: "n", protocol: "tcp", onlyOpen: "none" }).verdict).toBe("true");
 });
+
+test("a host that no probe enters is not covered, and keeps its address", () => {
+  const lab = labOf(dump([TUN], { route: [] }));
+  const [scope, options] = scoped(lab, { to: "10.8.0.1" });
+  expect(coverageOf(scope, options).coverage!.omitted[0]).toMatch(/^all ports of n, /);
+  expect(coverageDoubts(scope.hosts!, options).map(({ what }) => what)).toEqual([
+    "no NIC of n leads to an IPv4 address",
+  ]);
+});

@@ -92,7 +92,14 @@ export function coverageOf(
   const assumptions = [
     ...new Set(surfaces.flatMap(({ rules }) => (rules === undefined ? [] : assumptionsOf(rules)))),
   ];
+  const unentered = surfaces.flatMap((surface) =>
+    surface
+      .hosts()
+      .flatMap((ns) => (surface.entrances().some(({ dev }) => dev.ns === ns) ? [] : ns.kernel.name)),
+  );
   const omitted = [
+    unentered.length > 0 &&
+      `all ports of ${shortList(distinct(unentered))}, where no probe entered (--entrance)`,
     sources === null ? "sources that rules name (--source any)" : query.source !== "any" && "other sources",
     sources === null &&
       query.open !== undefined &&
@@ -261,7 +268,8 @@ export function coverageDoubts(
       ? [skipped("no probe was sent", "name the addresses with --to and --source")]
       : []),
     ...missed
-      .filter((word) => word !== "any")
+      // The addresses of a host are known from its entrances.
+      .filter((word) => word !== "any" && entrances.length === 0)
       .map((word) =>
         skipped(
           `no host has the address ${word.trim()}`,
