@@ -298,6 +298,14 @@ test.each([
   ["HAProxy with one of two backends", haproxy("server s 10.8.0.10:99 check|server t 10.8.0.10:80"), ""],
   ["HAProxy that only redirects", haproxy("mode http|http-request redirect scheme https"), ""],
   ["nginx with a backend", SITES, ""],
+  [
+    "HAProxy with a black hole behind it",
+    [
+      "b$ iptables -A INPUT -s 10.8.0.10 -m length --length 1400:65535 -j DROP",
+      ...haproxy("server s 10.8.0.10:80"),
+    ],
+    "and its backend 10.8.0.10:80 stalls",
+  ],
   ["nginx with a dead one", nginx("stream { server { listen 81; proxy_pass 10.8.0.10:99; } }"), "none of"],
   ["socat with a dead one", ["b$ socat TCP-LISTEN:81,fork TCP:10.8.0.10:99 &"], "none of"],
 ])("the path to %s", (_, lines, doubt) => {

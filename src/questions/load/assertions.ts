@@ -1,7 +1,7 @@
 /** Judges the figures of a load by `maxOutage`, `maxFailed` and `maxP99`. */
 
 import type { UnknownReaction } from "../../check/orchestrator.ts";
-import { MS } from "../../engine/sim/sim.ts";
+import { MS, SEC } from "../../engine/sim/sim.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Doubt, hasDoubt, judge } from "../../lab/verdict.ts";
@@ -59,6 +59,13 @@ function splitDoubts(
       ];
   }
   return [];
+}
+
+/** An outage can fit between two requests. Below a second, that is the resolution of every load. */
+function gapDoubts({ commands, rate, maxOutageNs = Infinity }: LoadPlan): Doubt[] {
+  if (commands.length === 0 || SEC / rate <= Math.max(maxOutageNs, SEC)) return [];
+  const what = `a request starts only every ${secondsText(SEC / rate / MS)}, which is longer than the limit for an outage`;
+  return [{ kind: "skipped", what, remedy: "use a higher rate" }];
 }
 
 const lacksOnlyServer = ({ causes }: Outage): boolean =>
@@ -148,7 +155,7 @@ export function judgeLoad(
         `${subject} lasted ${secondsText(lengthMs(outage))}, and the limit is ${secondsText(maxOutageNs / MS)}`,
       );
   }
-  if (violations.length === 0) doubts.push(...splitDoubts(outages, plan));
+  if (violations.length === 0) doubts.push(...splitDoubts(outages, plan), ...gapDoubts(plan));
   else if (hasPassed)
     return judgeLoad(lab, plan, figures, schedule, earlier, since, uncovered, unknown, false);
   const judgement = judge(violations.length > 0, doubts);

@@ -12,6 +12,7 @@ import { hasShrunk, type RuleAllowance, readAllowances } from "../../inspect/sta
 import type { Lab } from "../../lab/lab.ts";
 import { RATES, tests } from "../../lab/rules/conditions.ts";
 import { everyRule, type RuleView, tableFamilyOf } from "../../lab/rules/view.ts";
+import { skipped } from "../../lab/verdict.ts";
 
 /** A limit can be in any table, also on a DNAT rule or on a device. kube-proxy only remembers clients, for their affinity. */
 const filtersOf = (ns: NetNs, family: IpFamily): RuleView[] =>
@@ -49,13 +50,18 @@ export class BurstWatch {
     this.nextBytes = 2 * Math.max(0, ...buckets.map(({ options }) => options.burst));
   }
 
-  /** Reports whether a burst has shrunk since the last call. After too many bytes, it adds a note and reports false. */
+  /** Reports whether a burst has shrunk since the last call. After too many bytes, it adds a doubt and reports false. */
   shrinks(sentBytes: number): boolean {
     const { earlier } = this;
     this.earlier = this.read();
     const shrinks = this.earlier.some((one) => hasShrunk(one, earlier));
     if (!shrinks || sentBytes < MAX_EXTRA_BYTES) return shrinks;
-    this.lab.notes.add("the burst of a rate limit outlasted the warm-up, so the long-term goodput is lower");
+    this.lab.notes.doubt(
+      skipped(
+        "the burst of a rate limit outlasted the warm-up, so the long-term goodput is lower",
+        "give that limit a smaller burst in the lab",
+      ),
+    );
     return false;
   }
 

@@ -10,10 +10,15 @@ import { withSharedSnapshots } from "../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Doubt, skipped } from "../../lab/verdict.ts";
 import { distinct } from "../../util/group-by.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import { outcomesOf, type Target } from "../ends.ts";
 import { flagOf } from "../options.ts";
 import { pausedServers, processOf } from "../sockets.ts";
+import { inEachFamily } from "./diagnosis.ts";
+import { discover } from "./discovery.ts";
+import { Unfinished } from "./prober.ts";
 import { backendName, forwards, isRelay, type Route } from "./routes.ts";
+import { checkTransfers } from "./transfers.ts";
 import type { PathAssertion } from "./types.ts";
 
 /** Returns one warning for each program that passes the connection on. */
@@ -22,7 +27,7 @@ export function proxyWarnings(lab: Lab, routes: readonly Route[]): string[] {
   return distinct(proxies, ({ owner }) => owner!.comm).map((proxy) =>
     isRelay(lab, proxy)
       ? `the path ends at ${proxy.owner!.comm}, which sees the address above and calls the container from its own; to check the rest, call the container directly`
-      : `the path ends at ${proxy.owner!.comm}; its own timeouts and the path to its backends were not checked; check that path with --from ${placeOf(proxy.ns)}`,
+      : `the path ends at ${proxy.owner!.comm}; its own timeouts and the limits of the path to its backends were not checked; check that path with --from ${placeOf(proxy.ns)}`,
   );
 }
 
@@ -63,6 +68,28 @@ function deadServers(
         !outcomesOf({ lab, from: proxy.ns, target: { addr, port, protocol } }).some(mayAnswer),
     )
     .map(({ addr, port }) => formatIpPort(addr, port));
+}
+
+/** Returns a doubt for each backend of a proxy that answers, but with which a large transfer stalls. */
+export function stallDoubts(lab: Lab, routes: readonly Route[]): Doubt[] {
+  return distinct(routes.map(({ backend }) => backend)).flatMap((proxy) => {
+    const pools = processOf(lab, proxy)?.backends?.(proxy.sport) ?? [];
+    const servers = pools.flatMap((pool) => pool.servers);
+    const stalls = ({ addr, port }: (typeof servers)[number]): boolean =>
+      inEachFamily(lab, proxy.ns, [{ addr, port, protocol: "tcp" }], (prober) => {
+        const { routes: behind } = discover(prober);
+        return behind.length > 0 && unlessThrown(Unfinished, () => checkTransfers(prober, behind).faults[0]);
+      }).some(Boolean);
+    return distinct(servers, ({ addr, port }) => formatIpPort(addr, port))
+      .filter(stalls)
+      .map(
+        ({ addr, port }): Doubt => ({
+          kind: "failed",
+          what: `a large transfer between ${proxy.owner!.comm} at ${backendName(proxy)} and its backend ${formatIpPort(addr, port)} stalls`,
+          remedy: `find the cause with --from ${placeOf(proxy.ns)} --to ${formatIpPort(addr, port)}`,
+        }),
+      );
+  });
 }
 
 /**

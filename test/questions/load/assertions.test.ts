@@ -55,6 +55,8 @@ test.each<[string, string, Given, Outage[], Setting]>([
   ["a failed set-up", "undecided", {}, [], { earlier: [{ ...DOUBT, kind: "failed" }] }],
   ["a failed command", "undecided", {}, [], { failed: [DOUBT] }],
   ["an unfinished command", "undecided", LIMIT, [], { unfinished: [DOUBT] }],
+  ["too few requests", "undecided", { ...LIMIT, rate: 0.1, at: ["1s pc$ true"] }, [], {}],
+  ["just enough requests", "true", { ...LIMIT, rate: 0.2, at: ["1s pc$ true"] }, [], {}],
   ["unknown timers", "undecided", LIMIT, LONG, { effect: "failover" }],
   ["an unproven failure", "undecided", LIMIT, LONG, { effect: "any" }],
   ["an ignored setting", "false", LIMIT, LONG, IGNORED],

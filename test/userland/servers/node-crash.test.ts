@@ -31,7 +31,7 @@ test.each([
   expect(lab.notes.omissions().some(({ effect }) => effect === "failover")).toBe(isUndecided);
 });
 
-test("TLS checks pass on the API server's port, and `balance source` gets a note", () => {
+test("TLS checks pass on the API server's port, and `balance source` leaves a failover undecided", () => {
   const servers = ["a", "b"].map((name) => `  server ${name} ${name}:6443 check ssl verify none`);
   const h = [HAPROXY, "  balance source", ...servers].join("\n");
   const commands = `a$ whoami --port 6443 &
@@ -39,5 +39,6 @@ test("TLS checks pass on the API server's port, and `balance source` gets a note
     client$ sleep 5; curl -s lb | grep Hostname`;
   const { lab, outputs } = runLab(directory, { commands, files: { h } });
   expect(outputs).toEqual(["Hostname: a"]);
-  expect(lab.notes.lines.join()).toContain("`balance source`");
+  expect(lab.doubts("timely", 0)).toMatchObject([{ what: expect.stringContaining("`balance source`") }]);
+  expect(lab.doubts("delivered", 0)).toEqual([]);
 });

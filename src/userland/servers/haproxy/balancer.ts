@@ -13,9 +13,6 @@ import type { Listener, ProxiedServer, ServerPool } from "./proxies.ts";
 import { ServerState } from "./server-state.ts";
 import { runSession } from "./session.ts";
 
-const SOURCE_NOTE =
-  "HAProxy's `balance source` keeps each client on one server, so a server's failure affects other clients differently";
-
 export class Balancer {
   /** The number of open client connections. */
   connections = 0;
@@ -169,7 +166,12 @@ export class Balancer {
           source: "HAProxy",
           subject: `${pool.name}/${server.name}`,
         });
-        if (!isUp && pool.balance === "source") process.machine.kernel.notes.add(SOURCE_NOTE);
+        if (!isUp && pool.balance === "source" && pool.servers.length > 1)
+          process.machine.kernel.noteMet(
+            "the hash of HAProxy's `balance source`",
+            "the real one may keep a client on another server",
+            "failover",
+          );
         state.streak = 0;
         const left = pool.servers.filter((one) => this.isUp(one)).length;
         const reason = isUp ? `UP, reason: Layer${layer} check passed` : `DOWN, reason: ${failure}`;
