@@ -2,7 +2,7 @@
 
 import type { Role } from "../../lab/rules/clause.ts";
 import type { RuleView } from "../../lab/rules/view.ts";
-import { type Configuration, valuesIn } from "../settings/configuration.ts";
+import type { Configuration } from "../settings/configuration.ts";
 import type { Field, ListedSetting } from "../settings/setting.ts";
 
 /** Both are int32. */
@@ -44,10 +44,7 @@ const computesMark = ({ origin, action }: RuleView): boolean =>
 function isLooseMark(config: Configuration, field: Field): boolean {
   const { mark, mask } = bitsOf(field);
   const settings = config.in(field.owner.ns);
-  const counterparts = settings
-    .flatMap(({ clauses }) => clauses.flatMap(({ choices }) => choices.flat()))
-    .filter(({ role }) => role === (field.role === "mark" ? "new-mark" : "mark"))
-    .map(bitsOf);
+  const counterparts = config.fields(field.owner.ns, field.role === "mark" ? "new-mark" : "mark").map(bitsOf);
   const agreeing = counterparts.filter((other) => ((other.mark ^ mark) & other.mask & mask) === 0);
   const shared = agreeing.reduce((bits, other) => bits | (other.mark & mark), 0);
   if (field.role === "new-mark") return mark !== 0 && shared === 0;
@@ -58,4 +55,5 @@ function isLooseMark(config: Configuration, field: Field): boolean {
 export const isLoose = (config: Configuration, field: Field, other: Role): boolean =>
   other === "mark" || other === "new-mark"
     ? isLooseMark(config, field)
-    : !["main", ...valuesIn(config, field.owner.ns, other)].includes(field.value);
+    : field.value !== "main" &&
+      !config.fields(field.owner.ns, other).some(({ value }) => value === field.value);

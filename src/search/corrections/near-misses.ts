@@ -17,6 +17,7 @@ import { contains, isPrivate, subnetText } from "../../lab/network/underlay.ts";
 import { isMatchRole, type MatchRole, type Role } from "../../lab/rules/clause.ts";
 import { mayMatch, onlyValue, tests, testsOnly } from "../../lab/rules/conditions.ts";
 import { isSourceNat, type RuleView } from "../../lab/rules/view.ts";
+import { placeText } from "../../util/place-text.ts";
 import type { Edit } from "../listers/edit.ts";
 import { isDefaultDeny, isDrop } from "../listers/rules.ts";
 import { bare, type Configuration, covers, isHost, isUplink, valuesIn } from "../settings/configuration.ts";
@@ -28,6 +29,7 @@ import {
   valuesOf,
 } from "../settings/setting.ts";
 import {
+  addition,
   atPackets,
   atSettings,
   COSTS,
@@ -114,6 +116,19 @@ function widened({ config, setting, field, seen }: Miss, members: readonly Attac
 /** A longer IPv4 prefix holds too few hosts to be a range of clients. */
 const LONGEST_RANGE = 28;
 
+/** Reports whether another unused address is as like the wanted one. At most one of them is the slip, so both must stay. */
+const hasLookAlike = ({ config, setting, field }: Miss, wanted: string): boolean =>
+  config
+    .in(setting.ns)
+    .flatMap((one) => (one.object.kind === setting.object.kind ? valuesOf(one, field.role) : []))
+    .some(
+      (one) =>
+        one !== field.value &&
+        config.within(one).length === 0 &&
+        bare(field.role, one) !== bare(field.role, wanted) &&
+        isTypo(bare(field.role, one), bare(field.role, wanted)),
+    );
+
 function addresses(miss: Miss): Proposal[] {
   const { config, setting, field, seen } = miss;
   const [prefix, address] = [parseIpPrefix(field.value), parseIp(seen)!];
@@ -151,7 +166,9 @@ function addresses(miss: Miss): Proposal[] {
 
   const isAlike = isTypo(bare(field.role, field.value), bare(field.role, moved));
   if (isUnused && isAlike)
-    return [[moved, isContradictory(config, setting) ? { ...purpose, cost: COSTS.useless } : purpose]];
+    return isContradictory(config, setting)
+      ? [[moved, { ...purpose, cost: COSTS.useless }]]
+      : [[moved, purpose, hasLookAlike(miss, moved)]];
   const isBeside =
     !isHost(prefix) && config.addresses.some((one) => contains(one, address) && contains(one, prefix.addr));
   if (isUnused && isBeside) return [[moved, purpose, true]];
@@ -357,7 +374,7 @@ function fieldEdits(
     const isPublic = !isNegated && needsPublicPort(miss);
     const isLate = role.startsWith("d") && !packet.isReply && !field.isOriginal && isUntranslated(miss);
     const predicate = `${isNegated ? "exempts" : "wants"} ${NOUNS[role]} ${bare(role, protocolNamed(field.value))}, but the ${nounOf(packet)} had ${seen}${isLate ? " after DNAT" : ""}`;
-    return PROPOSERS[role](miss).map(([value, likelihood, isUnlike]) => {
+    return PROPOSERS[role](miss).flatMap(([value, likelihood, isUnlike]) => {
       const weight = weighed(config, field, value, likelihood);
       const working = isPublic ? withPublicPort(miss, value) : withValue(field, value);
       const isListed = choices.length > 1 && choice.length === 1 && /^(src|dst)$/.test(role);
@@ -368,9 +385,15 @@ function fieldEdits(
         const list = withValue(field, [field.value, value].join(role === "peer" ? "," : ", "));
         return corrected(field.owner, list, predicate, kept(field, weight));
       }
-      return field.owner.object.kind === "set" || (isUnlike && !isNegated)
-        ? extended(field, working, predicate, weight)
-        : corrected(field.owner, working, predicate, weight);
+      if (field.owner.object.kind === "set" || (isUnlike && !isNegated))
+        return extended(field, working, predicate, weight);
+      const correction = corrected(field.owner, working, predicate, weight);
+      // A route or a port that is in use must stay. A copy of any other object would lead to another's servers.
+      const isRepeatable = setting.object.kind === (role === "dport" ? "ipvs" : "route");
+      if (!isRepeatable || !setting.extend) return correction;
+      const reason = `${placeText(setting.object)} has \`${setting.text}\`, but nothing like it for ${NOUNS[role]} ${value}`;
+      const omitted = { cost: weight.cost + COSTS.agreement, doubt: "the block may be intended" };
+      return [correction, addition(setting, reason, setting.extend(working), omitted)];
     });
   });
 }

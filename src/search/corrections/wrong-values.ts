@@ -469,7 +469,7 @@ const selectsAll = (setting: ListedSetting): boolean =>
   valuesOf(setting, "src", "dst", "mark", "in").every((one) => one === "all");
 
 /** A mark or a table connects two objects. A name that only one side has is a loose end. */
-function reference({ config, packets, setting, field }: Doubted): DeadEnd | null {
+function reference({ config, packets, setting, field }: Doubted): DeadEnd | DeadEnd[] | null {
   const role = field.role as keyof typeof COUNTERPARTS;
   const [other, lack] = COUNTERPARTS[role];
   const namesOf = (wanted: Role): string[] => config.in(setting.ns).flatMap((one) => valuesOf(one, wanted));
@@ -495,26 +495,24 @@ function reference({ config, packets, setting, field }: Doubted): DeadEnd | null
     .in(setting.ns)
     .flatMap((one) => fieldsOf(one, other))
     .filter(({ value }) => value !== "main");
-  const free = all.filter((one) => isLoose(config, one, role));
-  const names = isUnpaired ? all : free;
-  if (names.length === 0) return null;
-  const values = names.flatMap((one) =>
-    role === "mark" || role === "new-mark" ? markLike(field, one) : one.value,
-  );
-  const [shown = names[0]] = free;
-  const problem = `${isUnpaired ? `${lack}, and ` : ""}${titleOf(shown)} has ${shown.value.split("/")[0]}`;
   // A line that was copied without a change leaves a name on the other side unused.
   const isCopy = namesOf(role).filter((one) => one === field.value).length > 1;
   // With a name that is taken, a test of a mark or a route would get the traffic of another.
   const isInUse = isUnpaired ? role === "mark" || role === "in-table" : !isCopy;
-  return {
-    problem,
-    values,
-    likelihood:
-      isUnpaired && free.length > 0
-        ? USELESS
-        : { ...doubtful("other traffic"), isInUse, ...(isCopy && !isUnpaired && { cost: COSTS.useless }) },
+  const shared = {
+    ...doubtful("other traffic"),
+    isInUse,
+    ...(isCopy && !isUnpaired && { cost: COSTS.useless }),
   };
+  return all.flatMap((one) => {
+    const isFree = isLoose(config, one, role);
+    if (!isUnpaired && !isFree) return [];
+    return {
+      problem: `${isUnpaired ? `${lack}, and ` : ""}${titleOf(one)} has ${one.value.split("/")[0]}`,
+      values: role === "mark" || role === "new-mark" ? markLike(field, one) : [one.value],
+      likelihood: isUnpaired && isFree ? USELESS : shared,
+    };
+  });
 }
 
 /** IPv6 has its own ICMP, without which neighbour discovery fails. No request reaches such a rule. */
@@ -536,7 +534,7 @@ export const icmpOfIpv4 = ({ config }: Scene): Edit[] =>
       );
   });
 
-const FINDERS: Partial<Record<Role, (doubted: Doubted) => DeadEnd | null>> = {
+const FINDERS: Partial<Record<Role, (doubted: Doubted) => DeadEnd | DeadEnd[] | null>> = {
   server,
   "server-port": serverPort,
   method,
@@ -557,21 +555,26 @@ const FINDERS: Partial<Record<Role, (doubted: Doubted) => DeadEnd | null>> = {
 
 function editsOf(doubted: Doubted): Edit[] {
   const { config, field } = doubted;
-  const { problem, values = [], likelihood = USELESS } = FINDERS[field.role]?.(doubted) ?? {};
-  const predicate = `has ${NOUNS[field.role]} ${field.value.replace("/0xffffffff", "")}, but ${problem}`;
-  // These roles say whom an object serves, so another value makes another object.
-  const mayServeOthers =
-    field.role === "address" ||
-    (likelihood.doubt !== undefined && /^(remote|mark|in-table)$/.test(field.role));
-  return distinct(values)
+  const proposals = [FINDERS[field.role]?.(doubted) ?? []]
+    .flat()
+    .flatMap(({ problem, values, likelihood = USELESS }) =>
+      values.map((value) => ({ problem, value, likelihood })),
+    );
+  return distinct(proposals, ({ value }) => value)
     .filter(
-      (value) =>
+      ({ value }) =>
         !valuesOf(doubted.setting, field.role).includes(value) ||
         (value !== field.value && doubted.setting.rule !== undefined),
     )
-    .sort((a, b) => editDistance(a, field.value) - editDistance(b, field.value))
+    .map((one) => ({ ...one, distance: editDistance(one.value, field.value) }))
+    .sort((a, b) => a.likelihood.cost - b.likelihood.cost || a.distance - b.distance)
     .slice(0, NEAREST)
-    .map((value) => {
+    .map(({ problem, value, likelihood }) => {
+      const predicate = `has ${NOUNS[field.role]} ${field.value.replace("/0xffffffff", "")}, but ${problem}`;
+      // These roles say whom an object serves, so another value makes another object.
+      const mayServeOthers =
+        field.role === "address" ||
+        (likelihood.doubt !== undefined && /^(remote|mark|in-table)$/.test(field.role));
       const isSlip = isTypo(bare(field.role, field.value), bare(field.role, value));
       const working = rewritten(field.owner.text, [[field, value]]);
       const weight = weighed(config, field, value, likelihood);

@@ -76,6 +76,7 @@ export class Configuration {
   readonly isPartial: boolean;
   private readonly byNs: ReadonlyMap<NetNs, readonly ListedSetting[]>;
   private readonly byValue: ReadonlyMap<string, readonly Field[]>;
+  private readonly byRole: ReadonlyMap<NetNs, ReadonlyMap<Role, readonly Field[]>>;
   private readonly members = new Map<string, readonly Attachment[]>();
   private readonly jumps = new Map<NetNs, ReadonlyMap<string, readonly { readonly rule: RuleView }[]>>();
 
@@ -93,10 +94,21 @@ export class Configuration {
     this.isPartial = lab.spec.machines.some(({ imported }) => imported !== undefined);
     const fields = this.settings.flatMap(({ clauses }) => clauses.flatMap(({ choices }) => choices.flat()));
     this.byValue = indexBy(fields, ({ role, value }) => bare(role, value));
+    this.byRole = new Map(
+      [...indexBy(fields, ({ owner }) => owner.ns)].map(([ns, own]) => [
+        ns,
+        indexBy(own, ({ role }) => role),
+      ]),
+    );
   }
 
   in(ns: NetNs): readonly ListedSetting[] {
     return this.byNs.get(ns) ?? [];
+  }
+
+  /** Returns the fields with a role among the objects of a namespace. */
+  fields(ns: NetNs, role: Role): readonly Field[] {
+    return this.byRole.get(ns)?.get(role) ?? [];
   }
 
   /** Returns all rules that jump to a chain of this name. The settings lack those that no edit may change. */

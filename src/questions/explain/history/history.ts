@@ -120,22 +120,22 @@ export class History {
       .flatMap(([, changes]) => [...changes.values()])
       .filter((change) => change.old?.phrase !== change.now?.phrase && undoOf(change).length > 0)
       .filter((change) => !hasMoved(lab, change));
-    const revertOf = (changes: readonly LineChange[]): Revert => {
-      const [{ line, ns }] = changes;
-      const later = passed.find((machine) => machine !== ns.kernel.name && this.lastLineOn(machine) > line);
-      // Parameters that one line sets usually belong together.
-      const isWhole = changes.length === 1 || changes.every(({ now }) => now?.set?.[0].kind === "sysctl");
-      const parts = isWhole ? [] : changes.map((change) => revertOf([change]));
-      const doubt = doubtOf(changes[0], trails[0], later);
-      return { ...faultOf(lab, changes), trails, doubt, isUnusual: false, line, parts };
-    };
-    const rank = ({ machine }: Revert) => Number(passed.includes(machine));
     const vicinity = vicinityOf(
       lab,
       faults.flatMap((found) => packetsOf(lab, found)),
     );
     const mayMatter = ({ ns, old, now }: LineChange): boolean =>
       [old, now].some((one) => one && (vicinity?.has({ ...one, ns }) ?? true));
+    const revertOf = (changes: readonly LineChange[]): Revert => {
+      const [{ line, ns }] = changes;
+      const later = passed.find((machine) => machine !== ns.kernel.name && this.lastLineOn(machine) > line);
+      // Parameters that one line sets usually belong together.
+      const isWhole = changes.length === 1 || changes.every(({ now }) => now?.set?.[0].kind === "sysctl");
+      const parts = isWhole ? [] : changes.filter(mayMatter).map((change) => revertOf([change]));
+      const doubt = doubtOf(changes[0], trails[0], later);
+      return { ...faultOf(lab, changes), trails, doubt, isUnusual: false, line, parts };
+    };
+    const rank = ({ machine }: Revert) => Number(passed.includes(machine));
     return [...new Set(all.filter(mayMatter).map(({ line }) => line))]
       .map((line) => revertOf(all.filter((change) => change.line === line)))
       .sort((a, b) => rank(b) - rank(a) || b.line - a.line);
