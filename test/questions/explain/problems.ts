@@ -110,7 +110,8 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
     "n2$ while sleep 1; do nsenter -t $(docker inspect -f '{{.State.Pid}}' $(docker ps -q)) -n sh stray.sh; done &",
   ],
   "stateful-firewall": ["client", curl("10.1.0.10:8080"), "firewall on fw, fixed"],
-  "tunnel-masqueraded-twice": ["n1", curl("10.96.0.10"), "firewall on n1, fixed"],
+  // The mark on n1 is right, so no fix may delete it.
+  "tunnel-masqueraded-twice": ["n1", curl("10.96.0.10"), "firewall on n2, fixed"],
   "two-clouds": ["client", curl("203.0.113.10:8080"), null],
   "two-clouds-encrypted": ["n1", "docker run --rm --network app alpine wget -qO- -T 3 http://web/", null],
   "two-nodes-one-address": ["client", loop(3, curl("n2")), "overlay-state on n2, fixed"],
