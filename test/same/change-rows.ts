@@ -10,6 +10,7 @@ import {
 } from "../../src/engine/ctl/iptables.ts";
 import { nftChain, nftSetRules, nftTransaction } from "../../src/engine/ctl/nft.ts";
 import { forgetLearned } from "../../src/engine/forget.ts";
+import { formatJourney, ip, udp } from "../../src/engine/index.ts";
 import { ipv4Of } from "../../src/engine/ipv4/ipv4-net.ts";
 import { xtOf } from "../../src/engine/netfilter/x-tables.ts";
 import { Recorder } from "../../src/engine/pcap/recorder.ts";
@@ -336,6 +337,12 @@ export const CALLERS: Readonly<Record<string, string | Readonly<Record<string, R
     "an SA reaches its packet limit": encrypted("", `ip xfrm state add ${sa(257)} limit packet-hard 13`),
   },
   "engine/inet/neighbour.ts": "neighbourChange",
+  "engine/network-capture.ts": {
+    "a packet of the library follows a cached flow": overlay((run) => {
+      const journey = run.net.at("a").send(ip({ dst: "172.16.0.2" }, udp({ sport: 5000, dport: 7 }, "x")));
+      run.log.push(formatJourney(journey));
+    }),
+  },
   "engine/socket/raw-sock.ts": {
     "a raw socket opens": router((run) => {
       const socket = new RawSock(run.host, IPPROTO_UDP);
