@@ -3,6 +3,7 @@
 import type { Change, Flow } from "../../check/deployment/deployment.ts";
 import { sourceTexts } from "../../engine/nat-gateway/sources.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
+import { flowRemoval } from "../../inspect/causes/conntrack.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { newNatRule } from "../../inspect/fix/new-nat-rule.ts";
 import { type Remedy, type Step, type StepKind, setGateway } from "../../inspect/fix/remedy.ts";
@@ -55,7 +56,13 @@ function forwardSteps(lab: Lab, needs: readonly Of<"forward">[]): Step[] {
         destinations: [formatIp(crossing.outside)],
         ...serviceMatch(protocol, port),
       };
-      return newNatRule(lab, machine, { traffic, action: "dnat", to: formatIp(crossing.inside) });
+      return [
+        ...newNatRule(lab, machine, { traffic, action: "dnat", to: formatIp(crossing.inside) }),
+        // The nodes keep sending, so an entry from before the rule would never expire.
+        ...(protocol === "udp"
+          ? flowRemoval(lab.machine(machine).hostNs, port, formatIp(crossing.outside))
+          : []),
+      ];
     });
   });
 }
