@@ -204,7 +204,11 @@ const EXCEPTIONS: Partial<Record<keyof typeof EXAMPLES, Cells>> = {
     bench: { both: [0, /the path ends at traefik; use `load`/] },
     "check --to": { both: [0, /path ends at traefik/] },
   },
-  NAT: { check: { both: [2, /no machine is part of a swarm .* --to /] } },
+  NAT: {
+    check: { both: [2, /no machine is part of a swarm .* --to /] },
+    // A thousand connections in a row use up the few ports that Cloud NAT gives a client.
+    bench: { healthy: [1, /of 1000 idle requests failed/] },
+  },
   // The prompt of the browser shows the lab as it is.
   "starting stack": { browser: null },
   // The server is no node of the swarm.
