@@ -97,6 +97,7 @@ test.each<[string, Setup, Flow[], string[]]>([
       "nat-no-mapping gw: gw does not forward 4789/udp (VXLAN), 80/tcp (published port) to b",
       `On gw, forward 4789/udp, 80/tcp to ${B}, from the other nodes only`,
       `gw$ iptables -t nat -I PREROUTING -s ${A} -d ${GATEWAY} -p udp --dport 4789 -j DNAT --to-destination ${B}`,
+      `gw$ conntrack -D -p udp --orig-port-dst 4789 --reply-src ${GATEWAY} || true`,
       `gw$ iptables -t nat -I PREROUTING -d ${GATEWAY} -p tcp --dport 80 -j DNAT --to-destination ${B}`,
     ],
   ],

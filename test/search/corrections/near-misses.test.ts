@@ -136,7 +136,15 @@ test.each<Row>([
     dropped(INBOUND),
     [],
   ],
-  ["a mistyped route", ROUTE, to("172.16.2.9"), ["3 doubted +control: 172.16.2.0/24 via 10.2.0.30 dev eth2"]],
+  [
+    "a mistyped route",
+    ROUTE,
+    to("172.16.2.9"),
+    [
+      "3 doubted +control: 172.16.2.0/24 via 10.2.0.30 dev eth2",
+      "3.25 doubted +control: ip route add 172.16.2.0/24 via 10.2.0.30 dev eth2",
+    ],
+  ],
   [
     "a route that differs in one number",
     ROUTE,
@@ -148,7 +156,10 @@ test.each<Row>([
     "a route to the prefix that NETMAP hides",
     `${ROUTE}; db$ -t nat -A POSTROUTING -s 172.16.1.0/24 -j NETMAP --to 172.20.77.0/24`,
     to("172.20.77.9"),
-    ["4.5 doubted +control: 172.20.77.0/24 via 10.2.0.30 dev eth2"],
+    [
+      "4.5 doubted +control: 172.20.77.0/24 via 10.2.0.30 dev eth2",
+      "4.75 doubted +control: ip route add 172.20.77.0/24 via 10.2.0.30 dev eth2",
+    ],
   ],
   [
     "a route to a prefix that is mapped elsewhere",

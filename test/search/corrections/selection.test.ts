@@ -155,7 +155,10 @@ test("the DNAT rule of a transparent proxy stays as it is", () => {
 
 test("a client that has sent nothing gets the correction of its route", () => {
   const lines = ["app$ ip route del default; ip route add 10.2.1.0/24 via 10.1.0.1"];
-  expect(afterCall(lines, DB, workingLines)).toEqual(["10.2.0.0/24 via 10.1.0.1 dev eth0"]);
+  expect(afterCall(lines, DB, workingLines)).toEqual([
+    "10.2.0.0/24 via 10.1.0.1 dev eth0",
+    "ip route add 10.2.0.0/24 via 10.1.0.1 dev eth0",
+  ]);
 });
 
 test.each([
