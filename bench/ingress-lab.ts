@@ -138,7 +138,7 @@ export class IngressLab {
     for (const sink of this.sinks) sink.close();
     const server = this.task.openUdp({ port: UDP_PORTS[0] });
     let replies = 0;
-    for (let sent = 0; sent < count; ) {
+    for (let sent = 0; sent < count;) {
       for (let i = 0; i < BATCH && sent < count; i++, sent++) clients[sent % clients.length].send(payload);
       this.net.wait(MS);
       for (let got = server.receive(); got !== null; got = server.receive()) server.send(got.data, got);

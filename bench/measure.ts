@@ -48,7 +48,7 @@ const CALL_SAMPLES = 5;
 const CALLS = 200;
 
 export function warmUpFor(durationNs: number, work: () => void): void {
-  for (const until = cpuNs() + durationNs; cpuNs() < until; ) work();
+  for (const until = cpuNs() + durationNs; cpuNs() < until;) work();
 }
 
 /** Returns benchmark.js's mean CPU time of `work` in ns. */

@@ -41,7 +41,7 @@ function heapLimit() {
   const given = Number([...options.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1]);
   if (given > 0) return given * MB;
   const total = getHeapStatistics().heap_size_limit;
-  return total - Math.min(total / 10, (Number.parseInt(process.versions.v8, 10) < 13 ? 48 : 192) * MB);
+  return total - Math.min(total / 10, 96 * MB);
 }
 
 /** Returns the message for a full heap, without a final newline. */

@@ -3,18 +3,18 @@
  * time.
  */
 
-import * as crypto from "node:crypto";
 import {
   type CipherGCMTypes,
   createCipheriv,
   createDecipheriv,
   createECDH,
-  createHash,
   createPrivateKey,
   createPublicKey,
   createSecretKey,
   diffieHellman,
   type ECDH,
+  getCipherInfo,
+  hash,
   type KeyObject,
   verify,
 } from "node:crypto";
@@ -29,24 +29,14 @@ const HASH_BYTES = 32;
 const HASH_BLOCK_BYTES = 64;
 const TAG_BYTES = 16;
 const MAX_SCRATCH_BYTES = 448;
-/** The PKCS #8 prefix of a 32-byte X25519 private key (RFC 8410, section 7). */
-const PKCS8_PREFIX = Buffer.from("302e020100300506032b656e04220420", "hex");
 
 /** Views a Buffer as a Uint8Array, because `Buffer.slice` does not copy. */
 const asUint8Array = ({ buffer, byteOffset, length }: Buffer): Uint8Array =>
   new Uint8Array(buffer, byteOffset, length);
 
-/**
- * Returns a SHA-256 digest as a binary string, which costs less than a third of a Buffer. `crypto.hash`
- * (Node.js 20.12 and later) is twice as fast as `createHash`.
- */
-const digest =
-  crypto.hash === undefined
-    ? (bytes: Uint8Array): string => createHash("sha256").update(bytes).digest("binary")
-    : (bytes: Uint8Array): string => crypto.hash("sha256", bytes, "binary");
-
 function hashInto(target: Uint8Array, at: number, bytes: Uint8Array): Uint8Array {
-  const text = digest(bytes);
+  // A binary string costs less than a third of a Buffer.
+  const text = hash("sha256", bytes, "binary");
   for (let i = 0; i < HASH_BYTES; i++) target[at + i] = text.charCodeAt(i);
   return target;
 }
@@ -74,44 +64,11 @@ function hmac(key: Uint8Array, text: Uint8Array): Uint8Array {
 
 const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
 
-/**
- * Creates a KeyObject with stack traces disabled. Node.js 24.21 detects other key types by throwing and
- * catching errors, and their stack traces cost more than the cryptography. All keys are therefore converted
- * here before use.
- */
-function keyOf<T>(create: (given: T) => KeyObject, given: T): KeyObject {
-  const { stackTraceLimit } = Error;
-  // An assignment would throw under --frozen-intrinsics.
-  Reflect.set(Error, "stackTraceLimit", 0);
-  try {
-    return create(given);
-  } finally {
-    Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
-  }
-}
-
-/** Before Node.js 26, a private JWK may have any public part, because it is recomputed. */
-const ANY_PUBLIC_PART =
-  Number.parseInt(process.versions.node, 10) < 26 ? base64url(new Uint8Array(32)) : null;
-
-/**
- * Imports a private key, as JWK if possible. With PEM or DER, Node.js 20 spends a millisecond detecting the
- * key type.
- */
-function privateX25519(secret: Uint8Array): KeyObject {
-  if (ANY_PUBLIC_PART !== null) {
-    const key = { kty: "OKP", crv: "X25519", d: base64url(secret), x: ANY_PUBLIC_PART };
-    return keyOf(createPrivateKey, { key, format: "jwk" });
-  }
-  return keyOf(createPrivateKey, {
-    key: Buffer.concat([PKCS8_PREFIX, secret]),
-    format: "der",
-    type: "pkcs8",
-  });
-}
+const privateX25519 = (secret: Uint8Array): KeyObject =>
+  createPrivateKey({ key: secret, format: "raw-private", asymmetricKeyType: "x25519" });
 
 const publicX25519 = (key: Uint8Array): KeyObject =>
-  keyOf(createPublicKey, { key: { kty: "OKP", crv: "X25519", x: base64url(key) }, format: "jwk" });
+  createPublicKey({ key: { kty: "OKP", crv: "X25519", x: base64url(key) }, format: "jwk" });
 
 /**
  * The size of the cache of verification keys. A few keys, those of the root CA and the managers, are used
@@ -124,7 +81,7 @@ function publicP256(key: Uint8Array): KeyObject {
   return publicKeys(textOf(key), () => {
     const x = base64url(key.subarray(1, 1 + COORDINATE_BYTES));
     const y = base64url(key.subarray(1 + COORDINATE_BYTES));
-    return keyOf(createPublicKey, { key: { kty: "EC", crv: "P-256", x, y }, format: "jwk" });
+    return createPublicKey({ key: { kty: "EC", crv: "P-256", x, y }, format: "jwk" });
   });
 }
 
@@ -217,6 +174,6 @@ export function useNativeCrypto(): void {
   usePlatformCurve({ getPublicKey: (secret) => bytesOf(publicOf(secret)), getSharedSecret: sharedSecretOf });
   usePlatformCiphers((key) => aead(NAMES[key.length as keyof typeof NAMES], key));
   // Builds with BoringSSL or in FIPS mode lack this cipher.
-  if (crypto.getCipherInfo("chacha20-poly1305") !== undefined)
+  if (getCipherInfo("chacha20-poly1305") !== undefined)
     usePlatformChaCha((key) => aead("chacha20-poly1305", key));
 }

@@ -13,7 +13,7 @@ const WRITE_MARGIN_BYTES = 1 << 17;
 
 function* recordsOf(tls: TlsSession, pattern: Uint8Array, size: number): Generator<Uint8Array, void> {
   const source = repeated(pattern, Math.min(size, PIECE_BYTES) + pattern.length);
-  for (let at = 0; at < size; ) {
+  for (let at = 0; at < size;) {
     const from = at % pattern.length;
     const piece = source.subarray(from, from + Math.min(size - at, tls.connection.maxPayloadSize));
     at += piece.length;
@@ -34,7 +34,7 @@ function* sendPieces(sk: TcpSock, pieces: Iterator<Uint8Array, void>): Coroutine
   let buffer = new Uint8Array(0);
   let sent = 0;
   let end = 0;
-  for (let next = pieces.next(); !next.done || sent < end; ) {
+  for (let next = pieces.next(); !next.done || sent < end;) {
     // The kernel must not see the end of the data early, because it would push a short segment.
     for (; !next.done && end - sent < sk.sndBuf + WRITE_MARGIN_BYTES; next = pieces.next()) {
       const piece = next.value;

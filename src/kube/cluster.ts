@@ -11,7 +11,7 @@ import type { ImageTable } from "../host/images/images.ts";
 import type { Machine } from "../host/machine.ts";
 import type { ProgramEvent } from "../host/program-event.ts";
 import { NotModelledError, UsageError } from "../util/errors.ts";
-import { addToGroup, indexBy } from "../util/group-by.ts";
+import { addToGroup } from "../util/group-by.ts";
 import type { Prng } from "../util/prng.ts";
 import { Feed } from "./api/feed.ts";
 import { KINDS, kindOf, labName, WORKLOAD_KINDS } from "./api/kinds.ts";
@@ -497,7 +497,7 @@ export class Cluster implements NodeContext, PlaneContext {
   }
 
   private syncPods(): void {
-    const byNode = indexBy(this.pods, ({ nodeName }) => nodeName);
+    const byNode = Map.groupBy(this.pods, ({ nodeName }) => nodeName);
     const starting = this.pods.filter(({ ns, owner }) => ns === null && owner !== "");
     for (const node of this.nodes) {
       node.assignments.publish((byNode.get(node.name) ?? []).map((pod) => ({ pod, graceNs: pod.graceNs })));
@@ -571,12 +571,12 @@ export class Cluster implements NodeContext, PlaneContext {
       };
     });
     this.evict(nodes);
-    const byOwner = indexBy(this.pods, ({ owner }) => owner);
+    const byOwner = Map.groupBy(this.pods, ({ owner }) => owner);
     for (const workload of this.store.list().filter(isWorkload)) {
       const own = podsOf(workload, byOwner.get(ownerName(workload)) ?? []);
       this.rollouts.get(workload)!.run(workload, own, nodes);
     }
-    const byNode = indexBy(this.pods, ({ nodeName }) => nodeName);
+    const byNode = Map.groupBy(this.pods, ({ nodeName }) => nodeName);
     for (const pod of this.pods) {
       if (pod.nodeName === null) {
         const pins = this.volumes.pinsOf(pod);

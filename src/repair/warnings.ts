@@ -22,7 +22,7 @@ import {
   routeTo,
 } from "../lab/network/underlay.ts";
 import { has, overlaps, prefixRange, subtract, union } from "../lab/rules/ranges.ts";
-import { distinct, groupBy, indexBy } from "../util/group-by.ts";
+import { distinct, groupBy } from "../util/group-by.ts";
 import { listText } from "../util/list-text.ts";
 import { placeText } from "../util/place-text.ts";
 import { hostOf, isGain } from "./gate/absent-access.ts";
@@ -109,7 +109,7 @@ function servicesText(all: readonly Opening[]): string {
     name: group[0].server,
     ports: listText(distinct(group.map(({ port }) => port)), MAX_NAMES),
   }));
-  const phrases = [...indexBy(servers, ({ ports }) => ports)].map(([ports, group]) => {
+  const phrases = [...Map.groupBy(servers, ({ ports }) => ports)].map(([ports, group]) => {
     const names = group.map(({ name }) => name);
     return `${ports} of ${listText(names, MAX_NAMES)}`;
   });

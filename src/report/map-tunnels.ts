@@ -7,7 +7,6 @@ import { wgOf } from "../engine/drivers/wireguard/device.ts";
 import { xfrmiOf } from "../engine/drivers/xfrm-interface.ts";
 import type { Lab } from "../lab/lab.ts";
 import { underlayOf } from "../lab/network/underlay.ts";
-import { indexBy } from "../util/group-by.ts";
 import type { MapTunnel } from "./model.ts";
 
 /** Pairs each WireGuard device with the devices whose public keys it has as peers. */
@@ -49,7 +48,7 @@ function ipsecEnds(devices: readonly NetDevice[]): number[][] {
     const states = xi === null ? [] : xfrmStateDump(xi.net).filter(({ ifId }) => ifId === xi.ifId);
     return states.map(({ spec }) => ({ id: `${spec.spi} ${spec.key.join()}`, index }));
   });
-  return [...indexBy(uses, ({ id }) => id).values()]
+  return [...Map.groupBy(uses, ({ id }) => id).values()]
     .map((group) => [...new Set(group.map(({ index }) => index))])
     .filter((ends) => ends.length === 2);
 }

@@ -10,7 +10,7 @@ import type { Traffic } from "../inspect/fix/traffic.ts";
 import { precedes } from "../inspect/state/rule-aim.ts";
 import { lists, SELECTORS, tests, testsOnly } from "../lab/rules/conditions.ts";
 import { everyRule, type RuleView, specText } from "../lab/rules/view.ts";
-import { distinct, indexBy } from "../util/group-by.ts";
+import { distinct } from "../util/group-by.ts";
 import { plural } from "../util/plural.ts";
 import { branchesText } from "./exchange/branches.ts";
 import type { Exchange } from "./exchange/exchange.ts";
@@ -249,7 +249,7 @@ function withConsequences(edits: readonly Edit[]): Edit[] {
     step.netns === link.netns &&
     step.operands?.includes(device ?? link.object) === true;
   const rootOf = (edit: Edit): Edit => edits.find((other) => other === edit || follows(edit, other))!;
-  return [...indexBy(edits, rootOf)].map(([root, group]) => {
+  return [...Map.groupBy(edits, rootOf)].map(([root, group]) => {
     const steps = stepsOfEdits(group);
     return group.length === 1 ? root : { ...root, steps, fault: { ...root.fault, remedies: [{ steps }] } };
   });

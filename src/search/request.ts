@@ -9,7 +9,6 @@ import { isReserved } from "../lab/listeners.ts";
 import { addressesIn, namespaceOf } from "../lab/network/underlay.ts";
 import { replacesAddress } from "../lab/rules/action.ts";
 import { takesSamples } from "../lab/samples.ts";
-import { indexBy } from "../util/group-by.ts";
 import { type ProvenCause, provenCauses } from "./cause.ts";
 import { branchesText } from "./exchange/branches.ts";
 import {
@@ -128,7 +127,7 @@ export const lossesOfRequest = <T>(
   inTestbed(lab, isWarm ? { isWarm } : {}, (testbed) => {
     const all = exchangesFor(testbed, wanted);
     testbed.save();
-    const branches = indexBy(testbed.failing(all), ({ branch }) => branch);
+    const branches = Map.groupBy(testbed.failing(all), ({ branch }) => branch);
     return [...branches.values()].flatMap((failed) => lossesOf(testbed, failed, [], false).map(read));
   });
 

@@ -9,7 +9,7 @@ export function fnmatch(pattern: string, text: string): boolean {
     return isNegated !== [...ranges].some(([, first, last = first]) => first <= c && c <= last);
   };
   let [at, star, mark] = [0, -1, 0];
-  for (let i = 0; i < text.length; ) {
+  for (let i = 0; i < text.length;) {
     if (parts[at] === "*") {
       star = at++;
       mark = i;

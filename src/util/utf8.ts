@@ -101,7 +101,7 @@ const MIN_CODE_POINT = [0, 0x80, 0x800, 0x10000];
 
 function decodeLong(bytes: Uint8Array, otherwise: (byte: number) => string): string {
   let text = "";
-  for (let i = 0; i < bytes.length; ) {
+  for (let i = 0; i < bytes.length;) {
     const more = continuation(bytes[i]);
     let code = more === 0 ? bytes[i] : bytes[i] & (0x3f >> more);
     let good = more >= 0 && i + more < bytes.length;

@@ -1,7 +1,7 @@
 /** Compares the dissectors with golden files recorded from tcpdump 4.99.3 with TZ=UTC. */
 
 import { readdirSync, readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   type DissectOptions,
@@ -65,7 +65,7 @@ function frameLike(type: number, head: readonly number[], rest: Uint8Array): Uin
 
 const IP_HEADS = [1, 2, 4, 6, 17, 50].map((proto) => [0x45, 0, 1, 0, 0, 1, 0, 0, 64, proto, 0, 0]);
 
-test("never throws on arbitrary bytes", () => {
+test("never throws on arbitrary bytes", async () => {
   const bytes = fc.uint8Array({ maxLength: 120 });
   const frame = fc.oneof(
     bytes,
@@ -78,7 +78,7 @@ test("never throws on arbitrary bytes", () => {
   );
   for (const flags of ["", "e", "vv", "q"]) {
     const dissector = new Dissector(optionsOf(flags));
-    fc.assert(
+    await fc.assert(
       fc.property(frame, fc.nat(200), (one, extra) => {
         expect(dissector.frameText(one, one.length + extra)).toBeTypeOf("string");
       }),

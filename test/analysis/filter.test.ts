@@ -1,6 +1,6 @@
 /** Compares filter expressions with the results recorded from tcpdump on the same captures. */
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { compileFilter, FilterError, UnknownHostError } from "../../src/analysis/filter/filter.ts";
 import { LINKTYPE_IPV4, LINKTYPE_IPV6, LINKTYPE_RAW } from "../../src/engine/pcap/link-type.ts";
@@ -111,7 +111,7 @@ test("an empty expression matches every frame", () => {
   expect(compileFilter("  ")(new Uint8Array(0), new DataView(new ArrayBuffer(0)), 0, 0)).toBe(true);
 });
 
-test("compilation throws only FilterError, and predicates accept arbitrary bytes", () => {
+test("compilation throws only FilterError, and predicates accept arbitrary bytes", async () => {
   const tokens = [
     "tcp",
     "udp",
@@ -130,7 +130,7 @@ test("compilation throws only FilterError, and predicates accept arbitrary bytes
     "&",
     "src",
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.constantFrom(...tokens), { maxLength: 8 }),
       fc.uint8Array({ maxLength: 80 }),

@@ -29,13 +29,14 @@ test("both pcap writers write all frames", async () => {
   expect((await pcapFileRows()).map(({ name }) => name.split(", ")[1])).toEqual(["meshwire", "pcap-writer"]);
 });
 
-test.each(
-  Object.keys(LIBRARY_TASKS) as (keyof typeof LIBRARY_TASKS)[],
-)("each task of %s does its work at two sizes", (group) => {
-  expect(libraryRows(group, 0.01).map(({ name }) => name)).toEqual(
-    Object.keys(LIBRARY_TASKS[group]).flatMap((name) => [name, name]),
-  );
-});
+test.each(Object.keys(LIBRARY_TASKS) as (keyof typeof LIBRARY_TASKS)[])(
+  "each task of %s does its work at two sizes",
+  (group) => {
+    expect(libraryRows(group, 0.01).map(({ name }) => name)).toEqual(
+      Object.keys(LIBRARY_TASKS[group]).flatMap((name) => [name, name]),
+    );
+  },
+);
 
 test("--list names every benchmark in 80 columns", () => {
   const { stdout } = bench("--list");

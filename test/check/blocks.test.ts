@@ -22,29 +22,35 @@ test.each<[boolean, Block["option"], string, Block["at"], Block["packet"], Block
   [false, "visit", "host", "router", "first", "default", "all nodes"],
   [true, "visit", "stand-in", "router", "first", "default", "one node"],
   [false, "visit", "stand-in", "router", "first", "port", "one node"],
-])("%s: %s with a %s, at a %s, %s packet, by %s, for %s", (expected, option, end, at, packet, rule, nodes) => {
-  const block = {
-    option,
-    at,
-    packet,
-    rule,
-    isStandIn: end === "stand-in",
-    worksElsewhere: nodes === "one node",
-  };
-  expect(isIntended(block)).toBe(expected);
-});
+])(
+  "%s: %s with a %s, at a %s, %s packet, by %s, for %s",
+  (expected, option, end, at, packet, rule, nodes) => {
+    const block = {
+      option,
+      at,
+      packet,
+      rule,
+      isStandIn: end === "stand-in",
+      worksElsewhere: nodes === "one node",
+    };
+    expect(isIntended(block)).toBe(expected);
+  },
+);
 
 test.each([
   [true, "other", false],
   [false, "other", true],
   [true, "source", true],
-] as const)("%s: every node stops a host by %s, and a gateway forwards the port: %s", (expected, rule, isEntrance) => {
-  const block = {
-    option: "visit",
-    at: "node",
-    packet: "first",
-    isStandIn: false,
-    worksElsewhere: false,
-  } as const;
-  expect(isIntended({ ...block, rule, isEntrance })).toBe(expected);
-});
+] as const)(
+  "%s: every node stops a host by %s, and a gateway forwards the port: %s",
+  (expected, rule, isEntrance) => {
+    const block = {
+      option: "visit",
+      at: "node",
+      packet: "first",
+      isStandIn: false,
+      worksElsewhere: false,
+    } as const;
+    expect(isIntended({ ...block, rule, isEntrance })).toBe(expected);
+  },
+);

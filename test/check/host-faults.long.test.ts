@@ -134,7 +134,8 @@ test.each([
   "iptables -I FORWARD -s 10.244.1.0/24 -p udp -j DROP",
   "nft 'add table inet f; add chain inet f c { type filter hook forward priority 0; }; add rule inet f c ip saddr 10.244.0.0/16 ip daddr 10.244.0.0/16 meta l4proto udp drop'",
 ])("pods cannot send UDP after `%s`", (change) =>
-  expectRepair(cluster("kubernetes", `n3$ ${change}`), "The firewall of n3"));
+  expectRepair(cluster("kubernetes", `n3$ ${change}`), "The firewall of n3"),
+);
 
 test("a table for the packets from the uplink lacks the route to the containers", () => {
   const table = "ip route add default via 10.1.0.1 table 100; ip route add 10.1.0.0/24 dev eth0 table 100";

@@ -1,6 +1,6 @@
 /** If `check` passes a connection, the request of a real client passes too. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
 import { PATH_CHECK } from "../../src/questions/path/check-path.ts";
@@ -37,7 +37,7 @@ const CHANGES = [
   "router$ iptables -t nat -A POSTROUTING -o eth1 -j MASQUERADE",
 ];
 
-test("a path passes exactly if the server's own client gets its reply", () => {
+test("a path passes exactly if the server's own client gets its reply", async () => {
   const outcomes = new Set<boolean>();
   const scenes = fc.record({
     server: fc.constantFrom(...SERVERS),
@@ -53,7 +53,7 @@ test("a path passes exactly if the server's own client gets its reply", () => {
     outcomes.add(works);
     expect(verdict === "true").toBe(works);
   });
-  fc.assert(agrees, { seed: 1, numRuns: 30, endOnFailure: true });
+  await fc.assert(agrees, { seed: 1, numRuns: 30, endOnFailure: true });
   expect(outcomes.size).toBe(2);
 });
 

@@ -62,13 +62,12 @@ test("connections whose data is dropped get no rate", async () => {
   expect(stderr).toMatch(/^Undecided: .*(stalled|broke)/);
 });
 
-test.each([
-  "--kernel",
-  "--baseline old.json",
-  "--captures out",
-])("%s needs the other phases", async (option) => {
-  expect(await bench(option)).toMatchObject({
-    status: 2,
-    stderr: expect.stringContaining("cannot be used with"),
-  });
-});
+test.each(["--kernel", "--baseline old.json", "--captures out"])(
+  "%s needs the other phases",
+  async (option) => {
+    expect(await bench(option)).toMatchObject({
+      status: 2,
+      stderr: expect.stringContaining("cannot be used with"),
+    });
+  },
+);

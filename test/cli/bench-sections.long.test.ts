@@ -38,21 +38,21 @@ ${commands}
   return { stdout: stdout.join(""), stderr: stderr.join(""), error };
 }
 
-test.each([
-  {},
-  { set: { seed: "1,2" } },
-])("the figures come first, and a later failure marks them (%j)", async (flags) => {
-  const { stdout, ...rest } = await untilTiming("", flags);
-  expect(rest).toEqual({ stderr: "", error: "timing" });
-  expect(stdout.match(/^[A-Z][a-z ]+(?=:| \()/gm)).toEqual([
-    "Limits",
-    "Network",
-    "Under load",
-    "Path",
-    "Incomplete",
-  ]);
-  expect(stdout).toMatch(/Goodput.*\nIncomplete: [^\n]*\n$/s);
-});
+test.each([{}, { set: { seed: "1,2" } }])(
+  "the figures come first, and a later failure marks them (%j)",
+  async (flags) => {
+    const { stdout, ...rest } = await untilTiming("", flags);
+    expect(rest).toEqual({ stderr: "", error: "timing" });
+    expect(stdout.match(/^[A-Z][a-z ]+(?=:| \()/gm)).toEqual([
+      "Limits",
+      "Network",
+      "Under load",
+      "Path",
+      "Incomplete",
+    ]);
+    expect(stdout).toMatch(/Goodput.*\nIncomplete: [^\n]*\n$/s);
+  },
+);
 
 test.each([
   ["a$ echo one\ntwo", "A command of the lab file failed"],

@@ -100,19 +100,23 @@ if (!require("node:worker_threads").isMainThread)
 );
 
 if (runsAll())
-  test.each(
-    sampled(NODES, 2),
-  )("the threads of a sweep start from bytecode, with or without a cache file (%s)", (node) => {
-    const cache = mkdtempSync(join(directory, "cache-"));
-    const unwritable = join(LAB_FILE, "cache");
-    for (const NODE_COMPILE_CACHE of [cache, cache, unwritable]) {
-      const out = mkdtempSync(join(directory, "sweep-"));
-      const args = ["-r", SPY, BIN, "sweep", LAB_FILE, "--set", "seed=1,2", "--jobs", "2", "--out", out];
-      const result = spawnSync(node, args, { encoding: "utf8", env: { ...process.env, NODE_COMPILE_CACHE } });
-      expect(result).toMatchObject({ status: 0, stderr: expect.stringMatching(/^(cached;)+$/) });
-      expect(readFileSync(cacheFile(cache)).length).toBeGreaterThan(500_000);
-    }
-  });
+  test.each(sampled(NODES, 2))(
+    "the threads of a sweep start from bytecode, with or without a cache file (%s)",
+    (node) => {
+      const cache = mkdtempSync(join(directory, "cache-"));
+      const unwritable = join(LAB_FILE, "cache");
+      for (const NODE_COMPILE_CACHE of [cache, cache, unwritable]) {
+        const out = mkdtempSync(join(directory, "sweep-"));
+        const args = ["-r", SPY, BIN, "sweep", LAB_FILE, "--set", "seed=1,2", "--jobs", "2", "--out", out];
+        const result = spawnSync(node, args, {
+          encoding: "utf8",
+          env: { ...process.env, NODE_COMPILE_CACHE },
+        });
+        expect(result).toMatchObject({ status: 0, stderr: expect.stringMatching(/^(cached;)+$/) });
+        expect(readFileSync(cacheFile(cache)).length).toBeGreaterThan(500_000);
+      }
+    },
+  );
 
 test.each(sampled(NODES, 2))("the build's cache serves a run with other V8 flags (%s)", (node) => {
   const cache = mkdtempSync(join(directory, "cache-"));

@@ -62,7 +62,8 @@ async function expectAgreement(lab: string, from: string, setting: RegExp, to = 
 }
 
 test.each(["gcp-nat", "{ like: azure-lb, quota: 64 }"])("the quota of %s", (nat) =>
-  expectAgreement(labWith([], `nat: ${nat}`), "app", /quota/));
+  expectAgreement(labWith([], `nat: ${nat}`), "app", /quota/),
+);
 
 test.each(
   withFurther(

@@ -270,20 +270,17 @@ describe.each(Object.keys(EXAMPLES) as (keyof typeof EXAMPLES)[])("%s", (kind) =
 describe("a name with two addresses, given to --to without --from", () => {
   const labs = [false, true].map((isBroken) => write("lab.md", labText(TWO_ADDRESSES, isBroken)));
 
-  test.each([
-    "check",
-    "reach",
-    "explain",
-    "load --duration 1s",
-    "bench --set seed=1,2 --jobs 1 --streams 0",
-  ])("%s fails if one is dead", async (line) => {
-    const [name, ...flags] = line.split(" ");
-    for (const [status, lab] of labs.entries()) {
-      const answer = await meshwire(name, lab, "--to", "db:80", ...flags);
-      expect(answer.status, answer.text).toBe(status);
-      if (status === 1) expect(answer.text).toMatch(/DOCKER-USER|10.1.0.2 is dropped at n2/);
-    }
-  });
+  test.each(["check", "reach", "explain", "load --duration 1s", "bench --set seed=1,2 --jobs 1 --streams 0"])(
+    "%s fails if one is dead",
+    async (line) => {
+      const [name, ...flags] = line.split(" ");
+      for (const [status, lab] of labs.entries()) {
+        const answer = await meshwire(name, lab, "--to", "db:80", ...flags);
+        expect(answer.status, answer.text).toBe(status);
+        if (status === 1) expect(answer.text).toMatch(/DOCKER-USER|10.1.0.2 is dropped at n2/);
+      }
+    },
+  );
 });
 
 describe.each(sampled(Object.entries(PROXIES), 2))("--real %s", (program, example) => {

@@ -22,16 +22,16 @@ test.each([
   expect([status, /Quote the command, as in (.*)/.exec(stderr)?.[1]]).toEqual([2, expected]);
 });
 
-test.each([
-  "10ms",
-  "a: b",
-])("an undeclared parameter with the value %s gets lines that declare it", async (value) => {
-  const { stderr } = await runInProcess(directory, ["run", "lab.md", "--set", `word=${value}`]);
-  const lines = /^ {2}parameters:\n.*\n/m.exec(stderr)![0].replace(/^ {2}/gm, "");
-  const commands = `~~~console\na$ echo <word>\n${value}\n~~~\n`;
-  writeFileSync(join(directory, "declared.md"), LAB.replace("segments", `${lines}segments`) + commands);
-  expect(await runInProcess(directory, ["run", "declared.md"])).toMatchObject({ status: 0 });
-});
+test.each(["10ms", "a: b"])(
+  "an undeclared parameter with the value %s gets lines that declare it",
+  async (value) => {
+    const { stderr } = await runInProcess(directory, ["run", "lab.md", "--set", `word=${value}`]);
+    const lines = /^ {2}parameters:\n.*\n/m.exec(stderr)![0].replace(/^ {2}/gm, "");
+    const commands = `~~~console\na$ echo <word>\n${value}\n~~~\n`;
+    writeFileSync(join(directory, "declared.md"), LAB.replace("segments", `${lines}segments`) + commands);
+    expect(await runInProcess(directory, ["run", "declared.md"])).toMatchObject({ status: 0 });
+  },
+);
 
 test("wireshark lists the captures of a directory, the merged ones first", async () => {
   const out = join(directory, "out");

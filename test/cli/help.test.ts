@@ -9,19 +9,20 @@ import { shellWords } from "../../src/userland/docker/opts/shell-words.ts";
 const context = { terminal: processTerminal(), status: 0, seed: null };
 const program = buildProgram(context);
 
-test.each(
-  [program, ...program.commands].map((command) => [command.name(), command] as const),
-)("the help of %s describes every argument and option within 80 columns", (_name, command) => {
-  command.configureOutput({ getOutHelpWidth: () => 80 });
-  const descriptions = [...command.registeredArguments, ...command.options].map((one) => one.description);
-  expect([command.description(), ...descriptions]).not.toContain("");
-  expect(
-    command
-      .helpInformation()
-      .split("\n")
-      .filter((line) => line.length > 80),
-  ).toEqual([]);
-});
+test.each([program, ...program.commands].map((command) => [command.name(), command] as const))(
+  "the help of %s describes every argument and option within 80 columns",
+  (_name, command) => {
+    command.configureOutput({ getOutHelpWidth: () => 80 });
+    const descriptions = [...command.registeredArguments, ...command.options].map((one) => one.description);
+    expect([command.description(), ...descriptions]).not.toContain("");
+    expect(
+      command
+        .helpInformation()
+        .split("\n")
+        .filter((line) => line.length > 80),
+    ).toEqual([]);
+  },
+);
 
 test("the rare commands share one line of the help", () => {
   const lines = program.helpInformation().split("\n");
@@ -45,16 +46,17 @@ test("every command that runs a lab file has --seed and --set", () => {
   ]);
 });
 
-test.each(
-  program.commands.map((command) => command.name()),
-)("the help of %s has an example that it accepts", async (name) => {
-  const own = buildProgram(context);
-  const command = own.commands.find((one) => one.name() === name)!;
-  let help = "";
-  let isAccepted = false;
-  command.configureOutput({ writeOut: (text) => (help += text) }).action(() => void (isAccepted = true));
-  command.outputHelp();
-  const [, example] = /^Example:\n(.{1,80})$/m.exec(help)!;
-  await own.parseAsync(shellWords(example.split("|")[0]).slice(1), { from: "user" });
-  expect(isAccepted).toBe(true);
-});
+test.each(program.commands.map((command) => command.name()))(
+  "the help of %s has an example that it accepts",
+  async (name) => {
+    const own = buildProgram(context);
+    const command = own.commands.find((one) => one.name() === name)!;
+    let help = "";
+    let isAccepted = false;
+    command.configureOutput({ writeOut: (text) => (help += text) }).action(() => void (isAccepted = true));
+    command.outputHelp();
+    const [, example] = /^Example:\n(.{1,80})$/m.exec(help)!;
+    await own.parseAsync(shellWords(example.split("|")[0]).slice(1), { from: "user" });
+    expect(isAccepted).toBe(true);
+  },
+);

@@ -170,19 +170,22 @@ test("the advice to enable a unit first removes its copy", async () => {
 test.each([
   ["10.1.0.50", 2],
   ["10.1.0.10", 0],
-])("with vrrp_strict, requests for %s end with status %i, and a tracked script may fail", async (host, code) => {
-  const config = String.raw`global_defs {\nvrrp_strict\n}\nvrrp_script s {\nscript "killall -0 haproxy"\nweight 2\n}
+])(
+  "with vrrp_strict, requests for %s end with status %i, and a tracked script may fail",
+  async (host, code) => {
+    const config = String.raw`global_defs {\nvrrp_strict\n}\nvrrp_script s {\nscript "killall -0 haproxy"\nweight 2\n}
 vrrp_instance a {\ninterface eth0\nvirtual_router_id 7\ntrack_script {\ns\n}\nvirtual_ipaddress {\n10.1.0.50\n}\n}`;
-  const lab = pair(
-    "",
-    SERVER,
-    "srv$ printf 'listen a\\nbind :81\\nserver s 127.0.0.1:80\\n' >/etc/haproxy/haproxy.cfg",
-    `srv$ printf '${config.replace("\n", "\\n")}' >/etc/keepalived/keepalived.conf`,
-    `srv$ systemctl ${ENABLE} haproxy keepalived`,
-  );
-  const { status, stderr } = await load({ ...lab, request: `http://${host}/` });
-  expect([status, stderr.includes("has failed")]).toEqual([code, false]);
-});
+    const lab = pair(
+      "",
+      SERVER,
+      "srv$ printf 'listen a\\nbind :81\\nserver s 127.0.0.1:80\\n' >/etc/haproxy/haproxy.cfg",
+      `srv$ printf '${config.replace("\n", "\\n")}' >/etc/keepalived/keepalived.conf`,
+      `srv$ systemctl ${ENABLE} haproxy keepalived`,
+    );
+    const { status, stderr } = await load({ ...lab, request: `http://${host}/` });
+    expect([status, stderr.includes("has failed")]).toEqual([code, false]);
+  },
+);
 
 test.each([
   ["without end", "undecided", "while sleep 24"],

@@ -129,23 +129,23 @@ test.each([
   ]);
 });
 
-test.each([
-  "cut lan old",
-  "partition old | client,srv",
-])("the lab's own `%s` outlasts each row", async (command) => {
-  const probe = "60s client$ ! ping -c 1 -W 1 10.1.0.9";
-  const { status, runs } = await loadIn(
-    directory,
-    withSpare(`lab$ ${command}`),
-    "--for",
-    "10s",
-    "--site",
-    "dc=srv",
-    "--at",
-    probe,
-  );
-  expect([status, notBack(runs)]).toEqual([0, {}]);
-});
+test.each(["cut lan old", "partition old | client,srv"])(
+  "the lab's own `%s` outlasts each row",
+  async (command) => {
+    const probe = "60s client$ ! ping -c 1 -W 1 10.1.0.9";
+    const { status, runs } = await loadIn(
+      directory,
+      withSpare(`lab$ ${command}`),
+      "--for",
+      "10s",
+      "--site",
+      "dc=srv",
+      "--at",
+      probe,
+    );
+    expect([status, notBack(runs)]).toEqual([0, {}]);
+  },
+);
 
 test("the conditions list each segment once", async () => {
   const lab = office("forward: true", [`gw$ ${MASQUERADE}`]);

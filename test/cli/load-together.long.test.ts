@@ -58,12 +58,15 @@ if (runsAll())
 it.each([
   ["docker", "docker service scale -d web=2"],
   ["kubernetes", "kubectl scale deployment web --replicas 2"],
-] as const)("halves a group of %s nodes if a task of the path starts during its failure", async (kind, scale) => {
-  const web = { name: "web", replicas: 1, publishes: "ingress" } as const;
-  const lab = clusterLab(kind, 4, [web], [`n1$ (sleep 13; ${scale}) >/dev/null &`]);
-  const { runs } = await load(directory, lab, ["n1:30080", "--duration=25s", "--together"]);
-  expect(crashesOf(runs)).toEqual(["n1", "n2", "n3", "n4"]);
-});
+] as const)(
+  "halves a group of %s nodes if a task of the path starts during its failure",
+  async (kind, scale) => {
+    const web = { name: "web", replicas: 1, publishes: "ingress" } as const;
+    const lab = clusterLab(kind, 4, [web], [`n1$ (sleep 13; ${scale}) >/dev/null &`]);
+    const { runs } = await load(directory, lab, ["n1:30080", "--duration=25s", "--together"]);
+    expect(crashesOf(runs)).toEqual(["n1", "n2", "n3", "n4"]);
+  },
+);
 
 it("keeps the row of an idle task that has a host port of the path", async () => {
   const lab = clusterLab("kubernetes", 4, [WEB, { ...WEB, name: "other", node: 3 }]);

@@ -51,16 +51,15 @@ describe.each([
   });
 });
 
-test.each([
-  "check",
-  "reach",
-  "explain",
-])("%s skips an IP family that refuses, but not one that drops", async (name) => {
-  const server = "n1$ docker run -d -p 0.0.0.0:80:80 whoami";
-  expect(await meshwire(name, lab(server), "--to", "n1:80")).toMatchObject({ status: 0 });
-  const dropping = lab(server, "n1$ ip6tables -I INPUT -p tcp -j DROP");
-  expect(await meshwire(name, dropping, "--to", "n1:80")).toMatchObject({ status: 1 });
-});
+test.each(["check", "reach", "explain"])(
+  "%s skips an IP family that refuses, but not one that drops",
+  async (name) => {
+    const server = "n1$ docker run -d -p 0.0.0.0:80:80 whoami";
+    expect(await meshwire(name, lab(server), "--to", "n1:80")).toMatchObject({ status: 0 });
+    const dropping = lab(server, "n1$ ip6tables -I INPUT -p tcp -j DROP");
+    expect(await meshwire(name, dropping, "--to", "n1:80")).toMatchObject({ status: 1 });
+  },
+);
 
 test("load is undecided about a server of --to that does not speak HTTP", async () => {
   const { status, text } = await meshwire("load", lab(), "--to", "10.1.0.1:2377", "--duration", "1s");
@@ -74,17 +73,18 @@ test("load, like curl, tries the next address of a name if the first refuses", a
   expect(await meshwire("load", path, ...args)).toMatchObject({ status: 0 });
 });
 
-test.each(
-  QUESTIONS,
-)("%s fails for a service that never gets healthy, by address and by name", async (name) => {
-  const sick = "docker service create -d --health-cmd false --health-interval 2s --network app";
-  const path = lab(
-    "n1$ docker network create -d overlay --attachable app; docker run -d --name cc --network app nicolaka/netshoot sleep 1d",
-    `n1$ ${sick} --name a -p 8080:80 whoami; ${sick} --name b --endpoint-mode dnsrr whoami`,
-  );
-  expect(await meshwire(name, path, "--to", "10.1.0.1:8080")).toMatchObject({ status: 1 });
-  expect(await meshwire(name, path, "--from", "n1/cc", "--to", "b:80")).toMatchObject({ status: 1 });
-});
+test.each(QUESTIONS)(
+  "%s fails for a service that never gets healthy, by address and by name",
+  async (name) => {
+    const sick = "docker service create -d --health-cmd false --health-interval 2s --network app";
+    const path = lab(
+      "n1$ docker network create -d overlay --attachable app; docker run -d --name cc --network app nicolaka/netshoot sleep 1d",
+      `n1$ ${sick} --name a -p 8080:80 whoami; ${sick} --name b --endpoint-mode dnsrr whoami`,
+    );
+    expect(await meshwire(name, path, "--to", "10.1.0.1:8080")).toMatchObject({ status: 1 });
+    expect(await meshwire(name, path, "--from", "n1/cc", "--to", "b:80")).toMatchObject({ status: 1 });
+  },
+);
 
 test("a node that the last command boots gets time to start its tasks", async () => {
   const path = lab(MESH, "lab$ crash n1", "lab$ boot n1");
@@ -116,18 +116,15 @@ test("--set with several values asks once for each, and prints equal answers onc
   });
 });
 
-test.each([
-  "run",
-  "trace --to 10.1.0.1:8080",
-  "check",
-  "diff --run n1$true",
-  "sweep --set mode=a --jobs 1",
-])("%s --json - writes only JSON to standard output", (line) => {
-  const [name, ...flags] = line.split(" ");
-  const path = lab(MESH, "n1$ echo ok", "ok");
-  const { status, stdout } = spawn(directory, [name, path, ...flags, "--json", "-"]);
-  expect([status, JSON.parse(stdout)]).toMatchObject([0, { ...COMMON, ok: true, verdict: "true" }]);
-});
+test.each(["run", "trace --to 10.1.0.1:8080", "check", "diff --run n1$true", "sweep --set mode=a --jobs 1"])(
+  "%s --json - writes only JSON to standard output",
+  (line) => {
+    const [name, ...flags] = line.split(" ");
+    const path = lab(MESH, "n1$ echo ok", "ok");
+    const { status, stdout } = spawn(directory, [name, path, ...flags, "--json", "-"]);
+    expect([status, JSON.parse(stdout)]).toMatchObject([0, { ...COMMON, ok: true, verdict: "true" }]);
+  },
+);
 
 test("the library has the same default client and --to", () => {
   const handle = createLab({ source: source(MESH.replace("create", "create -d")) });

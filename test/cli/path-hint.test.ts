@@ -20,11 +20,14 @@ test.each([
   ["-d 198.51.100.1 -p udp --dport 99 -j DNAT --to 192.168.1.10", "path fails", "198.51.100.1:99/udp"],
   ["-i eth1 -p tcp --dport 8080 -j ACCEPT", "path fails", "192.168.1.10:80"],
   ["-i eth1 -j DNAT --to 192.168.1.11", "path fails", "192.168.1.10:80"],
-])("with %s, the path starts outside, although the router and the server would connect", (rule, purpose, to) => {
-  expect(hint(SITE, `gw$ iptables -t nat -A PREROUTING ${rule}`)).toMatch(
-    new RegExp(`${purpose}, run:\n  check --from far --to ${to}$`),
-  );
-});
+])(
+  "with %s, the path starts outside, although the router and the server would connect",
+  (rule, purpose, to) => {
+    expect(hint(SITE, `gw$ iptables -t nat -A PREROUTING ${rule}`)).toMatch(
+      new RegExp(`${purpose}, run:\n  check --from far --to ${to}$`),
+    );
+  },
+);
 
 test("a router is the client if there is no other", () => {
   expect(hint(SITE.replace(/.*far.*\n/, ""))).toContain("--from gw --to 192.168.1.10:80");

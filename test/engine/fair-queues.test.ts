@@ -13,22 +13,24 @@ function datagram(port: number) {
   return skb;
 }
 
-test.each([
-  100, 200,
-])("CoDel's nth pause between drops approaches its interval of %i ms divided by √n", (intervalMs) => {
-  const clock = { now: 0 };
-  const qdisc = new FqCodel(1514, 1, clock);
-  qdisc.change({ intervalNs: intervalMs * 1e6 });
-  for (let i = 0; i < 1500; i++) qdisc.enqueue(datagram(1));
-  const dropsMs: number[] = [];
-  for (let ms = 0; ms < 7 * intervalMs; ms++) {
-    clock.now = ms * 1e6;
-    qdisc.dequeue(clock.now);
-    if (qdisc.dropped > dropsMs.length) dropsMs.push(ms);
-  }
-  expect(dropsMs.slice(0, 2)).toEqual([6 + intervalMs, 6 + 2 * intervalMs]);
-  for (const n of [4, 9]) expect((dropsMs[n] - dropsMs[n - 1]) / intervalMs).toBeCloseTo(1 / Math.sqrt(n), 1);
-});
+test.each([100, 200])(
+  "CoDel's nth pause between drops approaches its interval of %i ms divided by √n",
+  (intervalMs) => {
+    const clock = { now: 0 };
+    const qdisc = new FqCodel(1514, 1, clock);
+    qdisc.change({ intervalNs: intervalMs * 1e6 });
+    for (let i = 0; i < 1500; i++) qdisc.enqueue(datagram(1));
+    const dropsMs: number[] = [];
+    for (let ms = 0; ms < 7 * intervalMs; ms++) {
+      clock.now = ms * 1e6;
+      qdisc.dequeue(clock.now);
+      if (qdisc.dropped > dropsMs.length) dropsMs.push(ms);
+    }
+    expect(dropsMs.slice(0, 2)).toEqual([6 + intervalMs, 6 + 2 * intervalMs]);
+    for (const n of [4, 9])
+      expect((dropsMs[n] - dropsMs[n - 1]) / intervalMs).toBeCloseTo(1 / Math.sqrt(n), 1);
+  },
+);
 
 test("a full sfq drops from its longest flow, and admits a new one", () => {
   const qdisc = new Sfq({ quantum: 1514, perturbSec: 0 }, 1, { now: 0 });

@@ -5,20 +5,19 @@ import { createLab } from "../../src/index.ts";
 const SOURCE =
   "---\nsegments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }\n---\n";
 
-test.each([
-  "pfifo",
-  "fq_codel",
-  "netem delay 1ms",
-])("a deleted %s takes its packets out of the backlog above it", (child) => {
-  const { stdout } = createLab({ source: SOURCE }).shell(
-    "a",
-    `tc qdisc add dev eth0 root handle 1: tbf rate 10kbit burst 2k limit 100k
+test.each(["pfifo", "fq_codel", "netem delay 1ms"])(
+  "a deleted %s takes its packets out of the backlog above it",
+  (child) => {
+    const { stdout } = createLab({ source: SOURCE }).shell(
+      "a",
+      `tc qdisc add dev eth0 root handle 1: tbf rate 10kbit burst 2k limit 100k
     tc qdisc add dev eth0 parent 1:1 ${child}
     ping -q -c 9 -i 0.01 -s 1400 10.1.0.2 >/dev/null & sleep 0.5
     tc -s qdisc show dev eth0 | grep -m 1 backlog; tc qdisc del dev eth0 parent 1:1; tc -s qdisc show dev eth0`,
-  );
-  expect(stdout.match(/backlog \S+ \S+/g)).toEqual(["backlog 11536b 8p", "backlog 0b 0p"]);
-});
+    );
+    expect(stdout.match(/backlog \S+ \S+/g)).toEqual(["backlog 11536b 8p", "backlog 0b 0p"]);
+  },
+);
 
 test("the drops of fq_codel leave the backlog of the htb above it", () => {
   const lab = createLab({ source: SOURCE });

@@ -1,14 +1,14 @@
 /** Injects malformed frames at every device of an ingress lab. `npm run fuzz` runs more cases. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { sampleSize } from "../support/sample.ts";
 import { mutate } from "./frame.ts";
 import { fuzzCases, runFuzzCase } from "./property.ts";
 import { World } from "./world.ts";
 
-test("no frame at any device causes an exception, a buffer leak or a stuck connection", () => {
-  fc.assert(
+test("no frame at any device causes an exception, a buffer leak or a stuck connection", async () => {
+  await fc.assert(
     fc.property(fuzzCases(40), (fuzzCase) => {
       expect(runFuzzCase(fuzzCase)).toBe("");
     }),

@@ -6,7 +6,7 @@
  * runs input at each documented limit and past it.
  */
 import { parseArgs } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Prng } from "../../src/util/prng.ts";
 import { shrinkList } from "../oracle/shrink.ts";
 import { runCommands } from "./commands-lab.ts";
@@ -57,14 +57,17 @@ const PROGRESS_EVERY_LABS = 10;
 const seed = Number(values.seed);
 
 /** Returns whether all labs passed. */
-function fuzzFrames(numRuns: number): boolean {
+async function fuzzFrames(numRuns: number): Promise<boolean> {
   const started = performance.now();
   let labs = 0;
   const property = fc.property(fuzzCases(Number(values.frames)), (fuzzCase) => {
     if (++labs % PROGRESS_EVERY_LABS === 0) console.error(`lab ${labs}/${numRuns}`);
     return failureOf(fuzzCase) === "";
   });
-  const { counterexample } = fc.check(property, { seed, numRuns, endOnFailure: true });
+  const { promise, resolve } = Promise.withResolvers<fc.RunDetails<[FuzzCase]>>();
+  const plugins = [() => ({ onAllRunsComplete: resolve })];
+  await fc.assert(property, { seed, numRuns, endOnFailure: true, noDefaultPlugins: true, plugins });
+  const { counterexample } = await promise;
   if (counterexample === null) {
     const seconds = ((performance.now() - started) / 1000).toFixed(1);
     console.log(`seed ${seed}: ${numRuns} labs, no violations (${seconds} s)`);
@@ -120,7 +123,7 @@ async function results(): Promise<boolean[]> {
   if (values.parsers) return selected(Object.keys(TARGETS)).map(fuzzParser);
   if (values.limits) return checkLimits(selected(LIMIT_CASES.map(({ name }) => name)));
   if (values.commands) return [fuzzCommands(Number(values.count ?? 2000))];
-  return [fuzzFrames(Number(values.count ?? 100))];
+  return [await fuzzFrames(Number(values.count ?? 100))];
 }
 
 process.exitCode = (await results()).includes(false) ? 1 : 0;

@@ -1,5 +1,5 @@
 /** The fuzzing property: no sequence of frames causes an exception, a leak or inconsistent counters. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MUTATION_KINDS } from "./frame.ts";
 import { type Step, World } from "./world.ts";
 

@@ -54,38 +54,38 @@ describe.each(["swarm", "k3s"] as const)("%s", (cluster) => {
     expect(run.results.at(-1)!.result.text).toContain("timed out");
   });
 
-  test.each([
-    "direct",
-    "wireguard",
-  ] as const)("is a valid and narrow file %s, for every gateway", (connect) => {
-    for (const kind of [...PRESET_NAMES, "azure-vm", "public"]) {
-      const text = sitesLab("lab", { site: [`${kind}:25`, kind], cluster, connect });
-      // A rule's list of sources cannot be broken.
-      expect(text.replaceAll(/-s \S+/g, "")).not.toMatch(/.{81}/);
-      expect(() => loadLabFile("lab.md", text, null)).not.toThrow();
-    }
-  });
+  test.each(["direct", "wireguard"] as const)(
+    "is a valid and narrow file %s, for every gateway",
+    (connect) => {
+      for (const kind of [...PRESET_NAMES, "azure-vm", "public"]) {
+        const text = sitesLab("lab", { site: [`${kind}:25`, kind], cluster, connect });
+        // A rule's list of sources cannot be broken.
+        expect(text.replaceAll(/-s \S+/g, "")).not.toMatch(/.{81}/);
+        expect(() => loadLabFile("lab.md", text, null)).not.toThrow();
+      }
+    },
+  );
 });
 
-test.each([
-  "direct",
-  "wireguard",
-] as const)("a stranger reaches only the published port, %s and after a reboot", (connect) => {
-  const { live } = play({ site: ["aws-sg,pfsense,public"], cluster: "swarm", connect });
-  for (const command of ["crash c1", "boot c1", "wait 60s"]) live.shell("lab", command);
-  const counted = "iptables -t security -I INPUT -s 203.0.113.250";
-  const targets = { a1: "203.0.113.11", b1: "203.0.113.3", c1: "203.0.113.13" };
-  for (const [node, address] of Object.entries(targets)) {
-    live.shell(node, counted);
-    live.shell("client", `nc -z -w 1 ${address} ${node === "a1" ? 2377 : 7946}`);
-    for (const port of connect === "direct" ? [4789, 7946] : [4789, 7946, 51820])
-      live.shell("client", `echo x | nc -u -w 1 ${address} ${port}`);
-    expect(live.shell(node, "iptables-save -c -t security").stdout).toContain(
-      "[0:0] -A INPUT -s 203.0.113.250",
-    );
-    expect(live.shell("client", `curl -sS -m 5 ${address}:8080`).stdout).toContain("Hostname: ");
-  }
-});
+test.each(["direct", "wireguard"] as const)(
+  "a stranger reaches only the published port, %s and after a reboot",
+  (connect) => {
+    const { live } = play({ site: ["aws-sg,pfsense,public"], cluster: "swarm", connect });
+    for (const command of ["crash c1", "boot c1", "wait 60s"]) live.shell("lab", command);
+    const counted = "iptables -t security -I INPUT -s 203.0.113.250";
+    const targets = { a1: "203.0.113.11", b1: "203.0.113.3", c1: "203.0.113.13" };
+    for (const [node, address] of Object.entries(targets)) {
+      live.shell(node, counted);
+      live.shell("client", `nc -z -w 1 ${address} ${node === "a1" ? 2377 : 7946}`);
+      for (const port of connect === "direct" ? [4789, 7946] : [4789, 7946, 51820])
+        live.shell("client", `echo x | nc -u -w 1 ${address} ${port}`);
+      expect(live.shell(node, "iptables-save -c -t security").stdout).toContain(
+        "[0:0] -A INPUT -s 203.0.113.250",
+      );
+      expect(live.shell("client", `curl -sS -m 5 ${address}:8080`).stdout).toContain("Hostname: ");
+    }
+  },
+);
 
 test("each file is one guarded here-document, also that of a hub with many peers", () => {
   const text = sitesLab("lab", { site: ["public,cgnat:125"], cluster: "k3s", connect: "wireguard" });
@@ -142,19 +142,18 @@ const DESIGNS = [
   "ipsec --site gcp-firewall,aws-nat",
 ].flatMap((design) => ["k3s", "swarm"].map((cluster) => `--cluster ${cluster} --connect ${design}`));
 
-test.each([
-  "--template swarm",
-  "--template sites",
-  ...sampled(DESIGNS, 3),
-])("the lab of `new %s` passes the advised command, and `check`", async (options) => {
-  const file = `${options.replaceAll(/\W+/g, "_")}.md`;
-  const made = await meshwire(directory, ["new", file, ...options.split(" ")]);
-  const advised = /npx meshwire (.*)\n$/.exec(made.stdout)![1];
-  for (const command of new Set([advised, `check ${file}`])) {
-    const { status, stdout } = await meshwire(directory, command.split(" "));
-    expect(status, stdout).toBe(0);
-  }
-});
+test.each(["--template swarm", "--template sites", ...sampled(DESIGNS, 3)])(
+  "the lab of `new %s` passes the advised command, and `check`",
+  async (options) => {
+    const file = `${options.replaceAll(/\W+/g, "_")}.md`;
+    const made = await meshwire(directory, ["new", file, ...options.split(" ")]);
+    const advised = /npx meshwire (.*)\n$/.exec(made.stdout)![1];
+    for (const command of new Set([advised, `check ${file}`])) {
+      const { status, stdout } = await meshwire(directory, command.split(" "));
+      expect(status, stdout).toBe(0);
+    }
+  },
+);
 
 test("a lab with a tunnel runs the engine of its profile", () => {
   const { live } = play({ site: ["aws-sg,home"], cluster: "swarm", connect: "wireguard" });

@@ -66,7 +66,8 @@ describe("a wrong manifest", () => {
     ["kind: Pod\n\tspec: 1", "2: invalid YAML: Tabs are not allowed as indentation"],
     ["just text", '1: expected an object with apiVersion and kind, found "just text"'],
   ])("%#: is reported with its line", (manifest, message) =>
-    expect(cluster.apply(manifest)).toBe(`error: STDIN:${message}`));
+    expect(cluster.apply(manifest)).toBe(`error: STDIN:${message}`),
+  );
 
   test("does not keep the other objects from being applied", () => {
     const { stdout, status } = cluster.lab.shell(
@@ -164,7 +165,8 @@ describe("kubectl", () => {
     "get pods -o jsonpath='{range .items[*]}{end}'",
     "get pod cli -o jsonpath='{.status.qosClass}'",
   ])("reports %s as not modelled", (command) =>
-    expect(() => lines(command)).toThrow(/^meshwire: not modelled: /));
+    expect(() => lines(command)).toThrow(/^meshwire: not modelled: /),
+  );
 
   test("accepts its own output, and a patch that takes fields out of use", () => {
     expect(lines("get pod/web-a svc/web -o json | kubectl apply -f -")).toEqual([

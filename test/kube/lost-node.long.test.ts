@@ -47,11 +47,11 @@ test.each([
   expect(pods()).toBe("pod/db-0\npod/db-1\n");
 });
 
-test.each([
-  "db-0.db",
-  "db-0.db.default.svc.cluster.local",
-])("explain names the lost node behind %s", (name) => {
-  const lab = createLab({ source: withLostMember("OrderedReady"), run: false });
-  const [cause] = lab.explain("n1", `kubectl exec deployment/web -- curl -sS ${name}:8080`).causes;
-  expect(cause.message).toContain("The pod db-0 is on n3, and n3 is not running");
-});
+test.each(["db-0.db", "db-0.db.default.svc.cluster.local"])(
+  "explain names the lost node behind %s",
+  (name) => {
+    const lab = createLab({ source: withLostMember("OrderedReady"), run: false });
+    const [cause] = lab.explain("n1", `kubectl exec deployment/web -- curl -sS ${name}:8080`).causes;
+    expect(cause.message).toContain("The pod db-0 is on n3, and n3 is not running");
+  },
+);

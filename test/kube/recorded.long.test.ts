@@ -91,79 +91,79 @@ const RECORDINGS = ["../truth/kubernetes/", "policies-"].flatMap((start) =>
   (["iptables", "nftables"] as const).map((mode) => [`${start}${mode}.json.br`, mode] as const),
 );
 
-describe.each([
-  ...RECORDINGS,
-  ["../truth/kubernetes/ipvs.json.br", "ipvs"] as const,
-])("a cluster built from %s", (file, mode) => {
-  const recording = readRecording(join(import.meta.dirname, file));
-  const lab = build(recording, mode);
-  const netnsOf = (pod: string) => `pod-${pod}${namespaceOf(recording, pod) === "shop" ? ".shop" : ""}`;
-  const replay = new Replay(lab, recording, netnsOf);
+describe.each([...RECORDINGS, ["../truth/kubernetes/ipvs.json.br", "ipvs"] as const])(
+  "a cluster built from %s",
+  (file, mode) => {
+    const recording = readRecording(join(import.meta.dirname, file));
+    const lab = build(recording, mode);
+    const netnsOf = (pod: string) => `pod-${pod}${namespaceOf(recording, pod) === "shop" ? ".shop" : ""}`;
+    const replay = new Replay(lab, recording, netnsOf);
 
-  const expectRules = (subdirectory: string) => {
-    for (const [node, { listings }] of Object.entries(recording.nodes)) {
-      const list = (command: string) => lab.shell(node, command).stdout;
-      expect(iptablesRules(list("iptables-save"))).toEqual(
-        iptablesRules(listings[`${subdirectory}iptables-save.txt`]),
-      );
-      if (mode === "ipvs") {
-        expect(ipvsLines(list("ipvsadm -Sn"))).toEqual(ipvsLines(listings[`${subdirectory}ipvsadm.txt`]));
-        // kube-proxy was still creating the IPv6 sets of node1.
-        const sets = (text: string) =>
-          ipvsLines(text).filter((line) => node !== "node1" || !line.includes("KUBE-6-"));
-        expect(sets(list("ipset save"))).toEqual(sets(listings[`${subdirectory}ipset.txt`]));
-      }
-      if (mode === "nftables")
-        expect(nftRules(list("nft list table ip kube-proxy"))).toEqual(
-          nftRules(listings[`${subdirectory}nft-kube-proxy.txt`]),
+    const expectRules = (subdirectory: string) => {
+      for (const [node, { listings }] of Object.entries(recording.nodes)) {
+        const list = (command: string) => lab.shell(node, command).stdout;
+        expect(iptablesRules(list("iptables-save"))).toEqual(
+          iptablesRules(listings[`${subdirectory}iptables-save.txt`]),
         );
-    }
-  };
+        if (mode === "ipvs") {
+          expect(ipvsLines(list("ipvsadm -Sn"))).toEqual(ipvsLines(listings[`${subdirectory}ipvsadm.txt`]));
+          // kube-proxy was still creating the IPv6 sets of node1.
+          const sets = (text: string) =>
+            ipvsLines(text).filter((line) => node !== "node1" || !line.includes("KUBE-6-"));
+          expect(sets(list("ipset save"))).toEqual(sets(listings[`${subdirectory}ipset.txt`]));
+        }
+        if (mode === "nftables")
+          expect(nftRules(list("nft list table ip kube-proxy"))).toEqual(
+            nftRules(listings[`${subdirectory}nft-kube-proxy.txt`]),
+          );
+      }
+    };
 
-  test("has the recorded rules", () => expectRules(""));
+    test("has the recorded rules", () => expectRules(""));
 
-  /** Replaces the recorded names of veth devices and the recorded MAC address of node2's tunnel. */
-  const inLab = (commands: RecordedCase["setup"] = []) =>
-    commands.map(([machine, command]) => {
-      const pod = Object.entries(recording.pods).find(([, { veth }]) => command.includes(veth));
-      const portOf = (name: string) => {
-        const index = /eth0@if(\d+)/.exec(lab.shell(machine, `kubectl exec ${name} -- ip link`).stdout)![1];
-        return new RegExp(`^${index}: (\\w+)`, "m").exec(lab.shell(machine, "ip link").stdout)![1];
-      };
-      const mac = lab.shell("node2", "cat /sys/class/net/flannel.1/address").stdout.trim();
-      return [
-        machine,
-        (pod ? command.replace(pod[1].veth, portOf(pod[0])) : command).replace("6a:10:00:00:00:02", mac),
-      ] as const;
+    /** Replaces the recorded names of veth devices and the recorded MAC address of node2's tunnel. */
+    const inLab = (commands: RecordedCase["setup"] = []) =>
+      commands.map(([machine, command]) => {
+        const pod = Object.entries(recording.pods).find(([, { veth }]) => command.includes(veth));
+        const portOf = (name: string) => {
+          const index = /eth0@if(\d+)/.exec(lab.shell(machine, `kubectl exec ${name} -- ip link`).stdout)![1];
+          return new RegExp(`^${index}: (\\w+)`, "m").exec(lab.shell(machine, "ip link").stdout)![1];
+        };
+        const mac = lab.shell("node2", "cat /sys/class/net/flannel.1/address").stdout.trim();
+        return [
+          machine,
+          (pod ? command.replace(pod[1].veth, portOf(pod[0])) : command).replace("6a:10:00:00:00:02", mac),
+        ] as const;
+      });
+    const isHealthCheck = ({ run }: RecordedCase) => run.includes("/healthz");
+    testRecording(
+      {
+        ...recording,
+        requests: recording.requests.filter((request) => !isHealthCheck(request)),
+        // The recorded eth0 is a veth device, which drops frames above its MTU. The NICs of a lab accept them.
+        faults: recording.faults
+          .filter(({ id }) => id !== "underlay-mtu")
+          .map((fault) => ({
+            ...fault,
+            setup: inLab(fault.setup),
+            undo: inLab(fault.undo),
+          })),
+      },
+      replay,
+    );
+
+    test.each(recording.requests.filter(isHealthCheck))("$run: same response", (recorded) => {
+      const withoutDate = (text: string) => text.replaceAll("\r", "").replace(/^Date: .*/m, "");
+      expect(withoutDate(replay.outcome(recorded))).toBe(withoutDate(recorded.outcome));
     });
-  const isHealthCheck = ({ run }: RecordedCase) => run.includes("/healthz");
-  testRecording(
-    {
-      ...recording,
-      requests: recording.requests.filter((request) => !isHealthCheck(request)),
-      // The recorded eth0 is a veth device, which drops frames above its MTU. The NICs of a lab accept them.
-      faults: recording.faults
-        .filter(({ id }) => id !== "underlay-mtu")
-        .map((fault) => ({
-          ...fault,
-          setup: inLab(fault.setup),
-          undo: inLab(fault.undo),
-        })),
-    },
-    replay,
-  );
 
-  test.each(recording.requests.filter(isHealthCheck))("$run: same response", (recorded) => {
-    const withoutDate = (text: string) => text.replaceAll("\r", "").replace(/^Date: .*/m, "");
-    expect(withoutDate(replay.outcome(recorded))).toBe(withoutDate(recorded.outcome));
-  });
-
-  test.each(recording.changes)("change $id: same rules and outcome", (recorded) => {
-    const request = { ...recorded, stdout: "", frames: {} };
-    const anyWebPod = (outcome: string) => outcome.replace(/^web-\w/, "web");
-    expect(anyWebPod(replay.outcome(request))).toBe(anyWebPod(recorded.before));
-    change(lab, recording, recorded);
-    expectRules(`after-${recorded.id}/`);
-    expect(replay.outcome(request)).toBe(recorded.outcome);
-  });
-});
+    test.each(recording.changes)("change $id: same rules and outcome", (recorded) => {
+      const request = { ...recorded, stdout: "", frames: {} };
+      const anyWebPod = (outcome: string) => outcome.replace(/^web-\w/, "web");
+      expect(anyWebPod(replay.outcome(request))).toBe(anyWebPod(recorded.before));
+      change(lab, recording, recorded);
+      expectRules(`after-${recorded.id}/`);
+      expect(replay.outcome(request)).toBe(recorded.outcome);
+    });
+  },
+);

@@ -124,13 +124,13 @@ test.each([
   expect(load({ keys: "" }, [command]).verdict).toBe(verdict);
 });
 
-test.each([
-  "delete pod -l app=web",
-  "drain n3",
-])("`kubectl %s` loses requests until the replacement runs", (verb) => {
-  const [outage] = load({ pods: "n3" }, [`5s n1$ kubectl ${verb}`], { duration: "15s", rate: 10 }).outages;
-  expectBetween(outage.endMs, 1, 2);
-});
+test.each(["delete pod -l app=web", "drain n3"])(
+  "`kubectl %s` loses requests until the replacement runs",
+  (verb) => {
+    const [outage] = load({ pods: "n3" }, [`5s n1$ kubectl ${verb}`], { duration: "15s", rate: 10 }).outages;
+    expectBetween(outage.endMs, 1, 2);
+  },
+);
 
 test("spread constraints over zones leave a load undecided", () => {
   const podSpec = "topologySpreadConstraints: [{ maxSkew: 1, topologyKey: topology.kubernetes.io/zone }]";

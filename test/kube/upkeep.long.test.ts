@@ -36,15 +36,15 @@ test.for([
   expect([worksAfter(c, 3590), worksAfter(c, 20)]).toEqual([false, true]);
 });
 
-test.for([
-  "iptables",
-  "nftables",
-] as const)("in %s mode, another program's rule starts no repair", (proxy) => {
-  const c = served(proxy);
-  c.run("iptables -A INPUT -p tcp --dport 22 -j ACCEPT; nft add table ip other");
-  c.lab.reach({ from: "client" });
-  expect(c.lab.notes.join()).not.toContain("restores");
-});
+test.for(["iptables", "nftables"] as const)(
+  "in %s mode, another program's rule starts no repair",
+  (proxy) => {
+    const c = served(proxy);
+    c.run("iptables -A INPUT -p tcp --dport 22 -j ACCEPT; nft add table ip other");
+    c.lab.reach({ from: "client" });
+    expect(c.lab.notes.join()).not.toContain("restores");
+  },
+);
 
 test("a daemon that is stopped repairs nothing", () => {
   const c = served();

@@ -16,23 +16,21 @@ function busyLab(job: string) {
   return live;
 }
 
-test.each([
-  "",
-  "-R",
-  "-P 8",
-  "-u -b 100M",
-])("iperf3 -t %s outlasts a long wait, resumes, and ends on time", (flags) => {
-  const live = busyLab(`iperf3 -c b -t 700 ${flags}`);
-  const { lab } = live;
-  const nic = lab.machine(flags === "-R" ? "a" : "b").hostNs.device("eth0")!;
-  experimentWait(lab, 630 * SEC, "a test");
-  const before = nic.rxBytes;
-  lab.wait(SEC / 5);
-  const bitsPerSecond = (nic.rxBytes - before) * 40;
-  expect(bitsPerSecond / (flags.includes("-u") ? 100e6 : 200e6)).toBeCloseTo(1, 0);
-  experimentWait(lab, 75 * SEC, "a test");
-  expect(live.shell("a", "pgrep iperf3").stdout).toBe("");
-});
+test.each(["", "-R", "-P 8", "-u -b 100M"])(
+  "iperf3 -t %s outlasts a long wait, resumes, and ends on time",
+  (flags) => {
+    const live = busyLab(`iperf3 -c b -t 700 ${flags}`);
+    const { lab } = live;
+    const nic = lab.machine(flags === "-R" ? "a" : "b").hostNs.device("eth0")!;
+    experimentWait(lab, 630 * SEC, "a test");
+    const before = nic.rxBytes;
+    lab.wait(SEC / 5);
+    const bitsPerSecond = (nic.rxBytes - before) * 40;
+    expect(bitsPerSecond / (flags.includes("-u") ? 100e6 : 200e6)).toBeCloseTo(1, 0);
+    experimentWait(lab, 75 * SEC, "a test");
+    expect(live.shell("a", "pgrep iperf3").stdout).toBe("");
+  },
+);
 
 test.each([
   ["iperf3 -c b -n 100G", "iperf3 on b"],
@@ -47,14 +45,14 @@ test.each([
   expect(lab.sim.checkpoint).toBeNull();
 });
 
-test.each([
-  "iperf3 -c b -t 5",
-  "iperf3 -s -D; iperf3 -c 127.0.0.1 -t 5",
-])("fresh runs with `%s` stop, and name it", (job) => {
-  const budget = new RunBudget(10_000);
-  const { lab: quiet } = busyLab("true");
-  for (let i = 0; i < 3; i++) budget.spend(quiet, () => quiet.wait(10 * SEC));
-  const { lab } = busyLab(job);
-  budget.spend(lab, () => lab.wait(SEC));
-  expect(() => budget.spend(quiet, () => {})).toThrow(/too much other traffic \(.*iperf3 on [ab]/);
-});
+test.each(["iperf3 -c b -t 5", "iperf3 -s -D; iperf3 -c 127.0.0.1 -t 5"])(
+  "fresh runs with `%s` stop, and name it",
+  (job) => {
+    const budget = new RunBudget(10_000);
+    const { lab: quiet } = busyLab("true");
+    for (let i = 0; i < 3; i++) budget.spend(quiet, () => quiet.wait(10 * SEC));
+    const { lab } = busyLab(job);
+    budget.spend(lab, () => lab.wait(SEC));
+    expect(() => budget.spend(quiet, () => {})).toThrow(/too much other traffic \(.*iperf3 on [ab]/);
+  },
+);

@@ -54,15 +54,14 @@ function overlay(sh: ReturnType<typeof start>["sh"], ends: string[], isEncrypted
 const LAN6 = ["2001:db8:1::10", "2001:db8:1::11"];
 
 describe("a gateway", () => {
-  test.each([
-    "linux",
-    "aws-nat",
-    "aws-sg",
-  ])("%s admits only replies, and says that this is assumed", (nat) => {
-    const { lab, pings } = start({ nat });
-    expect([pings("n1", "-s 3000 2001:db8::9"), pings("vps", LAN6[0])]).toEqual([true, false]);
-    expect(lab.notes.join()).toContain("gw: the gateway is assumed to route IPv6 untranslated");
-  });
+  test.each(["linux", "aws-nat", "aws-sg"])(
+    "%s admits only replies, and says that this is assumed",
+    (nat) => {
+      const { lab, pings } = start({ nat });
+      expect([pings("n1", "-s 3000 2001:db8::9"), pings("vps", LAN6[0])]).toEqual([true, false]);
+      expect(lab.notes.join()).toContain("gw: the gateway is assumed to route IPv6 untranslated");
+    },
+  );
 
   test("opens the inside port of a named machine, and only the family of an address", () => {
     const { lab, sh, pings } = start({

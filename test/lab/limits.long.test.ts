@@ -34,13 +34,14 @@ test.each([
   expect(() => run(`a$ ${command}`)).toThrow(new RegExp(`^lab.md:6:4: .*${limit}`));
 });
 
-test.each(
-  withFurther(["wait"], ["skip"]),
-)("%s is refused early if periodic work would make it slow", (verb) => {
-  expect(() => run(`a$ ping -q -i 0.01 127.0.0.1 &\nlab$ ${verb} 99d`)).toThrow(
-    /^lab.md:7:6: .*100 million events: wait for at most \d+d/,
-  );
-});
+test.each(withFurther(["wait"], ["skip"]))(
+  "%s is refused early if periodic work would make it slow",
+  (verb) => {
+    expect(() => run(`a$ ping -q -i 0.01 127.0.0.1 &\nlab$ ${verb} 99d`)).toThrow(
+      /^lab.md:7:6: .*100 million events: wait for at most \d+d/,
+    );
+  },
+);
 
 test("the handshakes of a tunnel count as work", () => {
   const source = `---

@@ -9,30 +9,30 @@ const topology = {
 };
 const syn = (sport: number) => ip({ dst: "10.9.0.10" }, tcp({ sport, dport: 8080, flags: "S" }));
 
-test.each([
-  "docker-20.10",
-  "docker-28",
-])("a SYN crosses the ingress path, and a rule can stop it (%s)", (profile) => {
-  const lab = createLab({ seed: 1, topology, profile });
-  lab.shell("n1", "docker swarm init");
-  lab.shell("n1", "docker service create --name web -p 8080:80 whoami");
-  const journey = lab.at("client").send(syn(40000));
-  expect(journey.hops.map(({ netns }) => netns)).toEqual([
-    "host",
-    "host",
-    "ingress_sbox",
-    "ovl-ingress",
-    "ctr-web.1",
-  ]);
-  expect(journey).toArriveAt("n1/ctr-web.1", { dport: 80 });
-  expect(journey.hops[1].after.dst).toBe("172.18.0.2");
-  expect(journey.replies[0]).toArriveAt("client", { src: "10.9.0.10", sport: 8080 });
-  expect(lab.at("n1").conntrack({ dport: 8080 })).toHaveLength(1);
+test.each(["docker-20.10", "docker-28"])(
+  "a SYN crosses the ingress path, and a rule can stop it (%s)",
+  (profile) => {
+    const lab = createLab({ seed: 1, topology, profile });
+    lab.shell("n1", "docker swarm init");
+    lab.shell("n1", "docker service create --name web -p 8080:80 whoami");
+    const journey = lab.at("client").send(syn(40000));
+    expect(journey.hops.map(({ netns }) => netns)).toEqual([
+      "host",
+      "host",
+      "ingress_sbox",
+      "ovl-ingress",
+      "ctr-web.1",
+    ]);
+    expect(journey).toArriveAt("n1/ctr-web.1", { dport: 80 });
+    expect(journey.hops[1].after.dst).toBe("172.18.0.2");
+    expect(journey.replies[0]).toArriveAt("client", { src: "10.9.0.10", sport: 8080 });
+    expect(lab.at("n1").conntrack({ dport: 8080 })).toHaveLength(1);
 
-  lab.at("n1").iptables.insert("DOCKER-USER", "-p tcp --dport 8080 -j DROP");
-  expect(lab.at("client").send(syn(40001))).toBeDropped({ chain: "DOCKER-USER", rule: 1 });
-  expect(lab.shell("n1", "iptables -S DOCKER-USER").stdout).toContain("--dport 8080 -j DROP");
-});
+    lab.at("n1").iptables.insert("DOCKER-USER", "-p tcp --dport 8080 -j DROP");
+    expect(lab.at("client").send(syn(40001))).toBeDropped({ chain: "DOCKER-USER", rule: 1 });
+    expect(lab.shell("n1", "iptables -S DOCKER-USER").stdout).toContain("--dport 8080 -j DROP");
+  },
+);
 
 test("the matchers know the marks and chains of nftables", () => {
   const lab = createLab({ topology });

@@ -49,9 +49,9 @@ describe("captures/ingress.md", () => {
   });
 });
 
-test.each([
-  "test/truth/docker-20.10/S01-ingress.md",
-  "test/truth/docker-20.10/S02-udp.md",
-])("%s matches the output of real machines", (path) => {
-  expect(differences(runLabFile(path))).toEqual([]);
-});
+test.each(["test/truth/docker-20.10/S01-ingress.md", "test/truth/docker-20.10/S02-udp.md"])(
+  "%s matches the output of real machines",
+  (path) => {
+    expect(differences(runLabFile(path))).toEqual([]);
+  },
+);

@@ -20,17 +20,16 @@ describe.each(["ipsec", "wireguard"])("%s", (type) => {
     expect(call(lab, 2, 3)).toBe("10.2.0.200");
   });
 
-  test.each([
-    ["crash g1", "boot g1"],
-    ["crash g2", "boot g2"],
-    ["nat g2 flush"],
-  ])("it returns after %s", (...commands) => {
-    const lab = start({ type, others: "pfsense" });
-    expectJoined(lab);
-    for (const command of commands) lab.shell("lab", command);
-    lab.wait("3m");
-    expectJoined(lab);
-  });
+  test.each([["crash g1", "boot g1"], ["crash g2", "boot g2"], ["nat g2 flush"]])(
+    "it returns after %s",
+    (...commands) => {
+      const lab = start({ type, others: "pfsense" });
+      expectJoined(lab);
+      for (const command of commands) lab.shell("lab", command);
+      lab.wait("3m");
+      expectJoined(lab);
+    },
+  );
 
   test("the map joins the hub with each spoke", () => {
     const { lab } = new LabFileRun(loadLabFile("lab.md", page({ type })), { traces: false, recordRun: false })

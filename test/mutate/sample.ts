@@ -1,7 +1,6 @@
 /** Draws a random sample of one-line mutants, which measures the strength of the tests. */
 
 import { relative } from "node:path";
-import { indexBy } from "../../src/util/group-by.ts";
 import { Prng } from "../../src/util/prng.ts";
 import type { TextFile } from "./selection.ts";
 
@@ -53,7 +52,7 @@ export function randomMutants<M extends Mutant>(mutants: readonly M[], { share, 
   const random = new Prng(seed, "mutants");
   const sorted = mutants.toSorted((a, b) => Number(a.id) - Number(b.id));
   // A checker gets line numbers from 0, and a report from 1.
-  const byLine = indexBy(sorted, (mutant) => lineOf(mutant, 0));
+  const byLine = Map.groupBy(sorted, (mutant) => lineOf(mutant, 0));
   return groups.flatMap((lines) =>
     lines
       .filter((line) => byLine.has(line))

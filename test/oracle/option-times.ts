@@ -18,7 +18,7 @@ export interface OptionTime {
 export function optionTimes(bytes: Bytes, off: number, headerLength: number): OptionTime[] {
   const times: OptionTime[] = [];
   const end = off + headerLength;
-  for (let at = off + 20; at + 1 < end; ) {
+  for (let at = off + 20; at + 1 < end;) {
     if (bytes[at] === IPOPT_END) break;
     if (bytes[at] === IPOPT_NOOP) {
       at++;

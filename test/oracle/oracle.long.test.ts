@@ -68,17 +68,17 @@ describe("the real kernel and meshwire agree", requires(...REQUIREMENTS, "ipset"
     ["TCP to an anycast address", 212],
     ["an error to an anycast address", 372],
   ] as const)("on IPv6 with %s", ([, seed], context) =>
-    expectAgreement(context, generateCase(seed, undefined, true)));
+    expectAgreement(context, generateCase(seed, undefined, true)),
+  );
 
-  it.for([
-    "unacknowledged=20",
-    "unacknowledged=1000",
-    "close=40",
-  ])("after an inexact RST, with the timeout %s", (setting, context) => {
-    const base = readCase("an-inexact-reset-shortens-the-timeout.json");
-    const run = `sysctl -qw net.netfilter.nf_conntrack_tcp_timeout_${setting}`;
-    return expectAgreement(context, { ...base, rules: [...base.rules, { ns: "r", run }] });
-  });
+  it.for(["unacknowledged=20", "unacknowledged=1000", "close=40"])(
+    "after an inexact RST, with the timeout %s",
+    (setting, context) => {
+      const base = readCase("an-inexact-reset-shortens-the-timeout.json");
+      const run = `sysctl -qw net.netfilter.nf_conntrack_tcp_timeout_${setting}`;
+      return expectAgreement(context, { ...base, rules: [...base.rules, { ns: "r", run }] });
+    },
+  );
 
   if (IS_CI)
     it("in nearly all cases", () => {

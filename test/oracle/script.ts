@@ -16,7 +16,7 @@ const IPTABLES = /^iptables (?:-t (\w+) )?(?:-N (\S+)|-P (\S+ \S+)|(-A .*))$/;
 /** Groups commands into scripts. `expand` resolves references to other namespaces. */
 export function scripts(commands: readonly Command[], expand: (line: string) => string): Script[] {
   const made: Script[] = [];
-  for (let i = 0; i < commands.length; ) {
+  for (let i = 0; i < commands.length;) {
     const { ns } = commands[i];
     const lines: string[] = [];
     while (i < commands.length && commands[i].ns === ns) lines.push(expand(commands[i++].run));
@@ -27,7 +27,7 @@ export function scripts(commands: readonly Command[], expand: (line: string) => 
 
 function scriptOf(lines: readonly string[]): string {
   const parts: string[] = [];
-  for (let i = 0; i < lines.length; ) {
+  for (let i = 0; i < lines.length;) {
     const kind = kindOf(lines[i]);
     const first = i;
     while (i < lines.length && kindOf(lines[i]) === kind) i++;

@@ -4,7 +4,7 @@ import type { Case } from "./case.ts";
 /** Returns the smallest case found for which `differs` is true. */
 export function shrink(testCase: Case, differs: (candidate: Case) => boolean): Case {
   let shrunk = testCase;
-  for (let before = -1; before !== size(shrunk); ) {
+  for (let before = -1; before !== size(shrunk);) {
     before = size(shrunk);
     shrunk = { ...shrunk, steps: shrinkList(shrunk.steps, (steps) => differs({ ...shrunk, steps })) };
     shrunk = { ...shrunk, rules: shrinkList(shrunk.rules, (rules) => differs({ ...shrunk, rules })) };

@@ -8,7 +8,6 @@ import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createProjectSync, ts } from "@ts-morph/bootstrap";
-import { transformSync } from "esbuild";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { programPath, requires } from "../support/requires.ts";
 import { runsAll } from "../support/sample.ts";
@@ -49,15 +48,6 @@ const digests = (captures: readonly (readonly [string, Uint8Array])[]) =>
 function copyExample(name: string): string {
   installed.write(name, readFileSync(join(installed.packageRoot, "src/docs/examples", name), "utf8"));
   return name;
-}
-
-/** The oldest Node.js cannot run TypeScript. */
-function compileExample(name: string): string {
-  installed.write(
-    `${name}.js`,
-    transformSync(packedText(`src/docs/examples/${name}.ts`), { loader: "ts" }).code,
-  );
-  return `${name}.js`;
 }
 
 /** Every kind of file that the package has. */
@@ -154,7 +144,7 @@ console.log(captures(readFileSync("ingress.md", "utf8")).map(([name, bytes]) => 
 
 describe("the examples in the manual", () => {
   test("ingress.ts balances over two tasks", () => {
-    const { stdout, stderr } = installed.node(compileExample("ingress"));
+    const { stdout, stderr } = installed.node(copyExample("ingress.ts"));
     expect(stderr).toBe("");
     expect(stdout.match(/arrived at \S+/g)!.map((line) => line.slice(11))).toEqual([
       "node2/web.2",
@@ -165,7 +155,7 @@ describe("the examples in the manual", () => {
   });
 
   test("tcpdump reads the capture of ingress.ts", requires("tcpdump"), () => {
-    installed.node(compileExample("ingress"));
+    installed.node(copyExample("ingress.ts"));
     const frames = spawnSync("tcpdump", ["-nr", "-"], {
       input: readFileSync(join(installed.directory, "ingress.pcap")),
       encoding: "utf8",
@@ -174,12 +164,12 @@ describe("the examples in the manual", () => {
   });
 
   test("benchmark.ts loses no packets", () => {
-    const run = installed.withPackage("benchmark", () => installed.node(compileExample("benchmark")));
+    const run = installed.withPackage("benchmark", () => installed.node(copyExample("benchmark.ts")));
     expect(run.stdout).toMatch(/^[\d,]+ packets\/s\n(\d+) of \1 packets arrived\n$/);
   });
 
   test("pcap-writer.ts writes a ping", () => {
-    const run = installed.withPackage("pcap-writer", () => installed.node(compileExample("pcap-writer")));
+    const run = installed.withPackage("pcap-writer", () => installed.node(copyExample("pcap-writer.ts")));
     expect(run).toMatchObject({ stdout: "4 frames in ping.pcap\n", stderr: "" });
     expect(installed.meshwire("pcap", "ping.pcap").stdout).toMatch(/echo request.*\n.*echo reply/);
   });

@@ -180,19 +180,18 @@ a$ tracepath -n 10.2.0.10 >/dev/null
   });
 });
 
-test.each([
-  WIREGUARD,
-  IPSEC,
-  `${IPSEC}, keepalive: off`,
-])("a tunnel with %s gets its retry before a question", async (tunnel) => {
-  const lab = sitesText(tunnel, ["r$ sysctl -qw net.ipv4.ip_forward=1"]).replace(
-    "198.51.100.1, forward: true",
-    "198.51.100.1",
-  );
-  expect(await ask(1, lab, "reach", ["--from", "a", "--to", "b", "--only-open", "none"])).toContain(
-    "80/tcp of 10.2.0.10 is open",
-  );
-});
+test.each([WIREGUARD, IPSEC, `${IPSEC}, keepalive: off`])(
+  "a tunnel with %s gets its retry before a question",
+  async (tunnel) => {
+    const lab = sitesText(tunnel, ["r$ sysctl -qw net.ipv4.ip_forward=1"]).replace(
+      "198.51.100.1, forward: true",
+      "198.51.100.1",
+    );
+    expect(await ask(1, lab, "reach", ["--from", "a", "--to", "b", "--only-open", "none"])).toContain(
+      "80/tcp of 10.2.0.10 is open",
+    );
+  },
+);
 
 test("IPsec gets its retry after the called peer has booted", async () => {
   await ask(0, sitesText(IPSEC, ["lab$ crash gw", "lab$ boot gw"]), "reach");
@@ -236,16 +235,17 @@ describe("a swarm", () => {
     );
   });
 
-  test.each(
-    SELECTS,
-  )("with IPsec by %s gets a plan that opens both ports of IKE on a preset", async (select) => {
-    const lab = swarm(`${IPSEC}, select: ${select}`, []).replace(
-      "1, forward: true, gateway: 203",
-      "1, nat: { like: home, outside: wan1 }, gateway: 203",
-    );
-    const text = await ask(1, lab, "check", ["-v"]);
-    for (const port of [500, 4500]) expect(text).toMatch(new RegExp(`set gw [^$]*\\b${port}/udp`));
-  });
+  test.each(SELECTS)(
+    "with IPsec by %s gets a plan that opens both ports of IKE on a preset",
+    async (select) => {
+      const lab = swarm(`${IPSEC}, select: ${select}`, []).replace(
+        "1, forward: true, gateway: 203",
+        "1, nat: { like: home, outside: wan1 }, gateway: 203",
+      );
+      const text = await ask(1, lab, "check", ["-v"]);
+      for (const port of [500, 4500]) expect(text).toMatch(new RegExp(`set gw [^$]*\\b${port}/udp`));
+    },
+  );
 });
 
 describe.each(SELECTS)("IPsec by %s, beside strongSwan,", (select) => {

@@ -25,18 +25,19 @@ test("explain confirms a blocked tunnel in one trial", () => {
   });
 });
 
-test.each(
-  withFurther(["kubernetes"] as const, ["swarm"] as const),
-)("the plan for one pair of %s nodes survives the restarts", (kind) => {
-  const source = brokenLab(kind).replace("-I INPUT", "-I INPUT -s 10.1.0.13");
-  const { mesh, plan } = createLab({ source }).check();
-  expect(mesh.links.flat().filter((state) => state !== "ok").length).toBeLessThanOrEqual(2);
-  expect(plan).toMatchObject({ status: "verified", disruptions: [], breaks: [] });
-  expect(plan.commands[0]).toEqual({
-    machine: "n9",
-    command: expect.stringMatching(/^iptables -I INPUT .*ACCEPT$/),
-  });
-});
+test.each(withFurther(["kubernetes"] as const, ["swarm"] as const))(
+  "the plan for one pair of %s nodes survives the restarts",
+  (kind) => {
+    const source = brokenLab(kind).replace("-I INPUT", "-I INPUT -s 10.1.0.13");
+    const { mesh, plan } = createLab({ source }).check();
+    expect(mesh.links.flat().filter((state) => state !== "ok").length).toBeLessThanOrEqual(2);
+    expect(plan).toMatchObject({ status: "verified", disruptions: [], breaks: [] });
+    expect(plan.commands[0]).toEqual({
+      machine: "n9",
+      command: expect.stringMatching(/^iptables -I INPUT .*ACCEPT$/),
+    });
+  },
+);
 
 // The plan takes several seconds.
 if (runsAll())

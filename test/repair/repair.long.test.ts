@@ -22,17 +22,18 @@ import { block, dropVxlan, PRIVATE, PUBLIC, routedSwarm } from "./labs.ts";
 const changesRouter = (commands: readonly FixCommand[]) =>
   commands.some(({ machine }) => machine === "router");
 
-test.each(
-  withFurther([[PRIVATE, "", true]], [[PRIVATE, ", owner: provider", false]]),
-)("check and explain agree on a router in %s%s", (subnets, keys, isMine) => {
-  const lab = createLab({ source: routedSwarm(subnets, [dropVxlan("router", "FORWARD")], keys) });
-  const { plan } = lab.check();
-  const { fix, causes } = lab.explain("client", `curl -sS -m 3 ${subnets[0]}.11:8080`);
-  expect([plan.status, fix?.verified]).toEqual(["verified", true]);
-  expect([plan.commands, fix!.commands].map(changesRouter)).toEqual([isMine, isMine]);
-  expect([plan.disruptions, fix!.disruptions].map(({ length }) => length === 0)).toEqual([isMine, isMine]);
-  expect(causes[0]).toMatchObject({ code: "firewall", machine: "router" });
-});
+test.each(withFurther([[PRIVATE, "", true]], [[PRIVATE, ", owner: provider", false]]))(
+  "check and explain agree on a router in %s%s",
+  (subnets, keys, isMine) => {
+    const lab = createLab({ source: routedSwarm(subnets, [dropVxlan("router", "FORWARD")], keys) });
+    const { plan } = lab.check();
+    const { fix, causes } = lab.explain("client", `curl -sS -m 3 ${subnets[0]}.11:8080`);
+    expect([plan.status, fix?.verified]).toEqual(["verified", true]);
+    expect([plan.commands, fix!.commands].map(changesRouter)).toEqual([isMine, isMine]);
+    expect([plan.disruptions, fix!.disruptions].map(({ length }) => length === 0)).toEqual([isMine, isMine]);
+    expect(causes[0]).toMatchObject({ code: "firewall", machine: "router" });
+  },
+);
 
 if (runsAll())
   test("explain leaves the other faults of the cluster to check", () => {

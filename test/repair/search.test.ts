@@ -343,20 +343,23 @@ test.each([
   [20, true, "net.ipv4.conf.eth0.accept_local", 2],
   [20, false, "net.ipv4.conf.all.accept_local", 2],
   [1, true, "net.ipv4.conf.all.accept_local", 1],
-])("with %i tries, a fix for all interfaces gives way to a narrower one that works (%s)", (maxTries, works, name, tries) => {
-  const trails = () =>
-    [{ request: { hops: [{ machine: "app", netns: "host", interfaces: ["eth0"] }] } }] as never;
-  const { search } = run({
-    faults: [""],
-    designs: [[moveOf(sysctl("app", "net.ipv4.conf.all.accept_local", 1))]],
-    goal: {
-      maxTries,
-      examine: (_, moves) => ({ ...examined(works || namesOf(moves).includes("all") ? [] : [""]), trails }),
-    },
-  });
-  // The gate refuses the setting for all interfaces, so it is only the best outcome.
-  expect([namesOf(bestOf(search.outcomes)!.moves), search.tries]).toEqual([name, tries]);
-});
+])(
+  "with %i tries, a fix for all interfaces gives way to a narrower one that works (%s)",
+  (maxTries, works, name, tries) => {
+    const trails = () =>
+      [{ request: { hops: [{ machine: "app", netns: "host", interfaces: ["eth0"] }] } }] as never;
+    const { search } = run({
+      faults: [""],
+      designs: [[moveOf(sysctl("app", "net.ipv4.conf.all.accept_local", 1))]],
+      goal: {
+        maxTries,
+        examine: (_, moves) => ({ ...examined(works || namesOf(moves).includes("all") ? [] : [""]), trails }),
+      },
+    });
+    // The gate refuses the setting for all interfaces, so it is only the best outcome.
+    expect([namesOf(bestOf(search.outcomes)!.moves), search.tries]).toEqual([name, tries]);
+  },
+);
 
 test("a route through an absent gateway proves nothing", () => {
   const move = moveOf(step("route", "app", "r", "ip route add 10.8.0.0/24 via 10.1.0.77"));

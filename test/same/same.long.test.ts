@@ -13,13 +13,14 @@ const SEEDS = withFurther(
   [4, 6, 7, 8, 9, 10, 11, 12, 13, 15, 19, 20, 23, 27, 29, 37, 47, 88],
 );
 
-test.each(
-  SEEDS,
-)("seed %i: frames, times, drops and tool output are the same without the flow cache", (seed) => {
-  const { difference, replayed, shared } = compareScenario(seed);
-  expect(difference).toBe("");
-  expect(shared).toBeGreaterThanOrEqual([2, 4].includes(seed % 10) ? 1000 : 0);
-  expect(replayed).toBeGreaterThanOrEqual(
-    seed % 5 === 0 || seed % 5 === 4 || [3, 7].includes(seed % 10) ? 300 : 0,
-  );
-});
+test.each(SEEDS)(
+  "seed %i: frames, times, drops and tool output are the same without the flow cache",
+  (seed) => {
+    const { difference, replayed, shared } = compareScenario(seed);
+    expect(difference).toBe("");
+    expect(shared).toBeGreaterThanOrEqual([2, 4].includes(seed % 10) ? 1000 : 0);
+    expect(replayed).toBeGreaterThanOrEqual(
+      seed % 5 === 0 || seed % 5 === 4 || [3, 7].includes(seed % 10) ? 300 : 0,
+    );
+  },
+);

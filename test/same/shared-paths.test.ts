@@ -68,29 +68,32 @@ test.each([
 test.each([
   ["docker-20.10", false],
   ["docker-28", true],
-])("%s: a shared path treats the NAT ports of closed connections as the slow path does", (profile, evicts) => {
-  const PORTS = 16;
-  const [cached, plain] = [true, false].map((enabled) => {
-    const { live, connect } = balancer(
-      `${DNAT} -j DNAT --to ${SERVERS[0]}; iptables -t nat -A POSTROUTING -p tcp -j MASQUERADE --to-ports 2001-${2000 + PORTS}`,
-      profile,
-    );
-    live.lab.machine("r").kernel.flowCache.enabled = enabled;
-    // The entries of each round of the warm-up expire before the next.
-    for (let round = 0; round < 20; round++) {
-      connect(4);
-      live.shell("r", "sleep 130");
-    }
-    expect(connect(PORTS) > 0).toBe(enabled);
-    const before = live.shell("r", "conntrack -L").stdout;
-    connect(PORTS);
-    const after = live.shell("r", "conntrack -L; conntrack -S").stdout;
-    const clients = before.match(/sport=\d+ dport=80 /g)!;
-    expect(clients.filter((client) => after.includes(client)).length < PORTS).toBe(evicts);
-    return after;
-  });
-  expect(cached).toBe(plain);
-});
+])(
+  "%s: a shared path treats the NAT ports of closed connections as the slow path does",
+  (profile, evicts) => {
+    const PORTS = 16;
+    const [cached, plain] = [true, false].map((enabled) => {
+      const { live, connect } = balancer(
+        `${DNAT} -j DNAT --to ${SERVERS[0]}; iptables -t nat -A POSTROUTING -p tcp -j MASQUERADE --to-ports 2001-${2000 + PORTS}`,
+        profile,
+      );
+      live.lab.machine("r").kernel.flowCache.enabled = enabled;
+      // The entries of each round of the warm-up expire before the next.
+      for (let round = 0; round < 20; round++) {
+        connect(4);
+        live.shell("r", "sleep 130");
+      }
+      expect(connect(PORTS) > 0).toBe(enabled);
+      const before = live.shell("r", "conntrack -L").stdout;
+      connect(PORTS);
+      const after = live.shell("r", "conntrack -L; conntrack -S").stdout;
+      const clients = before.match(/sport=\d+ dport=80 /g)!;
+      expect(clients.filter((client) => after.includes(client)).length < PORTS).toBe(evicts);
+      return after;
+    });
+    expect(cached).toBe(plain);
+  },
+);
 
 test("a restored snapshot forgets the paths of a later configuration", () => {
   const [restored, plain] = [true, false].map((isRestored) => {

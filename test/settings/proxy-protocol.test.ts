@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseProxyHeader, proxyHeader } from "../../src/host/http/proxy-protocol.ts";
 
@@ -12,7 +12,7 @@ test("headers are those that HAProxy 2.6.12 sent", () => {
   expect(proxyHeader(2, null)).toBe(`${V2} \x00\x00\x00`);
 });
 
-test("a header parses to its addresses, and no part of it parses", () => {
+test("a header parses to its addresses, and no part of it parses", async () => {
   const port = fc.nat(0xffff);
   const ends = fc.option(fc.record({ daddr: fc.integer(), saddr: fc.integer(), dport: port, sport: port }));
   const property = fc.property(fc.constantFrom(1, 2), ends, fc.string(), (version, given, rest) => {
@@ -20,7 +20,7 @@ test("a header parses to its addresses, and no part of it parses", () => {
     expect(parseProxyHeader(header + rest)).toEqual({ ends: given, rest });
     for (let i = 0; i < header.length; i++) expect(parseProxyHeader(header.slice(0, i))).toBe("incomplete");
   });
-  fc.assert(property, { seed: 1, numRuns: 50 });
+  await fc.assert(property, { seed: 1, numRuns: 50 });
 });
 
 test.each([

@@ -12,11 +12,12 @@ const idles = (seed: number): boolean => runsAll() || [115, 35131, 80204].includ
 // 1224086: a task restarts while an update replaces its slot.
 // 7400064: a worker is promoted after the manager that it joined through was demoted.
 // 65000042: an abandoned certificate request arrives after the next one.
-it.each(
-  withFurther([115, 777011, 1224086, 7400064, 65000042], [6]),
-)("swarm %i keeps its invariants and recovers", (seed) => {
-  expect(simulate(seed, "calm", idles(seed)).violations).toEqual([]);
-});
+it.each(withFurther([115, 777011, 1224086, 7400064, 65000042], [6]))(
+  "swarm %i keeps its invariants and recovers",
+  (seed) => {
+    expect(simulate(seed, "calm", idles(seed)).violations).toEqual([]);
+  },
+);
 
 // 36: a node leaves while a service binding is being enabled.
 // 210, 477: a container that a user restarted is removed.
@@ -33,11 +34,12 @@ it.each([36, 210, 477])("swarm %i survives commands without pauses", (seed) => {
 // 50187: a restarted container receives the address from its earlier request.
 // 82162: the first manager is demoted and the other restarts.
 // 91086: containers become healthy before their tasks wait for it.
-it.each([
-  25011, 25154, 35131, 40025, 40121, 41139, 50187, 82162, 91086,
-])("swarm %i recovers from commands with short pauses", (seed) => {
-  expect(simulate(seed, "restless", idles(seed)).violations).toEqual([]);
-});
+it.each([25011, 25154, 35131, 40025, 40121, 41139, 50187, 82162, 91086])(
+  "swarm %i recovers from commands with short pauses",
+  (seed) => {
+    expect(simulate(seed, "restless", idles(seed)).violations).toEqual([]);
+  },
+);
 
 // 80047: a node cannot change its load balancer address.
 // 80083: systemd stops restarting a daemon.

@@ -1,5 +1,5 @@
 /** Allocation of addresses, ports and pools: sequential, without immediate reuse, and always unique. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { formatIp4, parseIp4 } from "../../src/engine/wire/address.ts";
 import type { PortConfig } from "../../src/swarm/api/objects.ts";
@@ -16,9 +16,9 @@ describe("an ordinal set", () => {
     ]);
   });
 
-  it("never allocates an ordinal twice", () => {
+  it("never allocates an ordinal twice", async () => {
     const step = fc.record({ serial: fc.boolean(), release: fc.boolean(), pick: fc.nat(30) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const set = new OrdinalSet(1, 20);
         const held = new Set<number>();

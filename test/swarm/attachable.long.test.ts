@@ -209,15 +209,16 @@ describe("docker network connect and disconnect", () => {
   });
 });
 
-it.each([
-  0.1, 0.3, 0.4, 0.5,
-])("killing dockerd %s s into an attachment leaves the network removable", (seconds) => {
-  const { lab, m, w } = swarm();
-  w(`docker run -d --network back whoami >/dev/null & sleep ${seconds}; pkill -9 dockerd`);
-  lab.shell("lab", "wait 20s");
-  expect(w("docker ps -q; docker network ls -qf name=back").stdout).toBe("");
-  expect(m("docker network rm back")).toMatchObject({ stdout: "back\n", stderr: "" });
-});
+it.each([0.1, 0.3, 0.4, 0.5])(
+  "killing dockerd %s s into an attachment leaves the network removable",
+  (seconds) => {
+    const { lab, m, w } = swarm();
+    w(`docker run -d --network back whoami >/dev/null & sleep ${seconds}; pkill -9 dockerd`);
+    lab.shell("lab", "wait 20s");
+    expect(w("docker ps -q; docker network ls -qf name=back").stdout).toBe("");
+    expect(m("docker network rm back")).toMatchObject({ stdout: "back\n", stderr: "" });
+  },
+);
 
 it("the network of a container that exits while no manager is reachable is removed later", () => {
   const { w } = swarm();

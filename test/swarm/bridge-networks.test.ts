@@ -32,15 +32,16 @@ const KINDS = [28, 29].flatMap((release) =>
     .map(([options, ...lines]) => [`docker-${release}`, options.slice(3), lines] as const),
 );
 
-test.each(
-  KINDS,
-)("%s: docker network create %s has the recorded rules and ports", (profile, options, lines) => {
-  const { node, rules, before } = nodeWith(options, profile);
-  const ports = node("docker port t1").trim().split("\n").filter(Boolean);
-  expect([...rules().filter((rule) => !before.includes(rule)), ...ports]).toEqual(lines);
-  node("docker rm -f t1; docker network rm tbr");
-  expect(rules()).toEqual(before);
-});
+test.each(KINDS)(
+  "%s: docker network create %s has the recorded rules and ports",
+  (profile, options, lines) => {
+    const { node, rules, before } = nodeWith(options, profile);
+    const ports = node("docker port t1").trim().split("\n").filter(Boolean);
+    expect([...rules().filter((rule) => !before.includes(rule)), ...ports]).toEqual(lines);
+    node("docker rm -f t1; docker network rm tbr");
+    expect(rules()).toEqual(before);
+  },
+);
 
 test.each([
   ["", { published: true, direct: false }],

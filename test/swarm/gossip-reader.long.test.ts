@@ -1,7 +1,7 @@
 /** Decodes gossip on port 7946 into readable text. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { readCapture } from "../../src/engine/pcap/read-capture.ts";
 import { parseIp4 } from "../../src/engine/wire/address.ts";
@@ -53,8 +53,8 @@ describe("a memberlist message", () => {
     ]);
   });
 
-  it("throws RangeError if it is malformed", () => {
-    fc.assert(
+  it("throws RangeError if it is malformed", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         try {
           lines(bytes);

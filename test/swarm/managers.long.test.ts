@@ -20,30 +20,31 @@ describe("fault tolerance", () => {
     (size) => [size, Math.ceil(size / 2) - 1] as const,
   );
 
-  it.each(
-    rows,
-  )("%i managers tolerate the loss of %i, including the leader, but not one more", (size, spare) => {
-    const lab = managerLab(size);
-    const client = `m${size}`;
-    const create = (name: string) => sh(lab, client, `docker network create -d overlay ${name}`);
-    for (let i = 1; i <= spare; i++) lab.shell("lab", `cut lan m${i}`);
-    wait(lab, 40);
-    expect(create("first")).toMatch(CREATED);
-    if (size === 1) return;
-    lab.shell("lab", `cut lan m${spare + 1}`);
-    wait(lab, 40);
-    expect(create("second")).toBe(NO_LEADER);
-    for (let i = 1; i <= spare + 1; i++) lab.shell("lab", `heal lan m${i}`);
-    // A manager with a stale log loses elections until another one becomes a candidate.
-    let third = "";
-    for (let i = 0; i < 10 && !CREATED.test(third); i++) {
-      wait(lab, 20);
-      third = create("third");
-    }
-    expect(third).toMatch(CREATED);
-    for (let i = 0; i < 10 && nodesOf(lab, "m1") === null; i++) wait(lab, 20);
-    expect(sh(lab, "m1", "docker network ls -qf name=third")).not.toBe("");
-  });
+  it.each(rows)(
+    "%i managers tolerate the loss of %i, including the leader, but not one more",
+    (size, spare) => {
+      const lab = managerLab(size);
+      const client = `m${size}`;
+      const create = (name: string) => sh(lab, client, `docker network create -d overlay ${name}`);
+      for (let i = 1; i <= spare; i++) lab.shell("lab", `cut lan m${i}`);
+      wait(lab, 40);
+      expect(create("first")).toMatch(CREATED);
+      if (size === 1) return;
+      lab.shell("lab", `cut lan m${spare + 1}`);
+      wait(lab, 40);
+      expect(create("second")).toBe(NO_LEADER);
+      for (let i = 1; i <= spare + 1; i++) lab.shell("lab", `heal lan m${i}`);
+      // A manager with a stale log loses elections until another one becomes a candidate.
+      let third = "";
+      for (let i = 0; i < 10 && !CREATED.test(third); i++) {
+        wait(lab, 20);
+        third = create("third");
+      }
+      expect(third).toMatch(CREATED);
+      for (let i = 0; i < 10 && nodesOf(lab, "m1") === null; i++) wait(lab, 20);
+      expect(sh(lab, "m1", "docker network ls -qf name=third")).not.toBe("");
+    },
+  );
 });
 
 describe("a failed leader", () => {

@@ -29,11 +29,14 @@ it("a slot that is being updated when the update pauses still loses its old task
 it.each([
   ["pause", "paused"],
   ["continue", "updating"],
-])("a new task that never runs leaves the old one running (--update-failure-action %s)", (action, expected) => {
-  const { m1, state, running } = service();
-  const old = running();
-  m1(`docker service update -d --update-failure-action ${action} --health-cmd false web; sleep 40`);
-  expect(state()).toBe(expected);
-  expect(running()).toEqual(old);
-  expect(old).toHaveLength(2);
-});
+])(
+  "a new task that never runs leaves the old one running (--update-failure-action %s)",
+  (action, expected) => {
+    const { m1, state, running } = service();
+    const old = running();
+    m1(`docker service update -d --update-failure-action ${action} --health-cmd false web; sleep 40`);
+    expect(state()).toBe(expected);
+    expect(running()).toEqual(old);
+    expect(old).toHaveLength(2);
+  },
+);

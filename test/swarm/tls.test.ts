@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { Duplex } from "node:stream";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import { p256 } from "@noble/curves/nist.js";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { fromPem, pem, readCertificate } from "../../src/host/tls/certificate.ts";
 import { TlsConnection, type TlsHost } from "../../src/host/tls/connection.ts";
@@ -176,9 +176,9 @@ it("the stack trace limit is restored after a key is rejected", () => {
   expect(Error.stackTraceLimit).toBe(stackTraceLimit);
 });
 
-it("modular inverses of all lengths match @noble/curves", () => {
+it("modular inverses of all lengths match @noble/curves", async () => {
   const { Fn } = p256.Point;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.bigInt(1n, Fn.ORDER - 1n), fc.bigInt(0n, 255n), (long, shift) => {
       const number = long >> shift || 1n;
       for (const one of [number, Fn.ORDER - number]) expect(inverse(one, Fn.ORDER)).toBe(Fn.inv(one));

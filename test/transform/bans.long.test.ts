@@ -99,13 +99,18 @@ test.each([
 test.each([
   [1, 2],
   [2, 1],
-])("the router has the address %i and its host the gateway %i: the address stays, and neither is confirmed", (own, gateway) => {
-  const source = `${NETWORK}ip addr flush dev web\nip addr add 10.1.0.${own}/24 dev web
+])(
+  "the router has the address %i and its host the gateway %i: the address stays, and neither is confirmed",
+  (own, gateway) => {
+    const source = `${NETWORK}ip addr flush dev web\nip addr add 10.1.0.${own}/24 dev web
 ip -n web route replace default via 10.1.0.${gateway}\n`;
-  const { causes, fix } = createLab({ file: "up.sh", source }).explain("host", CONNECT, { netns: "client" });
-  expect(causes.map(({ certainty }) => certainty)).toEqual(["suspected", "suspected"]);
-  expect(fix!.commands.at(-1)!.command).toContain(`via 10.1.0.${own}`);
-});
+    const { causes, fix } = createLab({ file: "up.sh", source }).explain("host", CONNECT, {
+      netns: "client",
+    });
+    expect(causes.map(({ certainty }) => certainty)).toEqual(["suspected", "suspected"]);
+    expect(fix!.commands.at(-1)!.command).toContain(`via 10.1.0.${own}`);
+  },
+);
 
 const OUTBOUND = "iptables -t nat -A POSTROUTING -o client";
 

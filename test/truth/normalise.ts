@@ -361,7 +361,7 @@ function mac(hi: number, lo: number): string {
 
 function optionKinds(view: DataView, start: number, end: number): string {
   const out: string[] = [];
-  for (let off = start; off < end; ) {
+  for (let off = start; off < end;) {
     const kind = view.getUint8(off);
     if (kind === 0) break;
     const length = kind === 1 ? 1 : Math.max(2, view.getUint8(off + 1));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { HashIndex } from "../../src/util/hash-index.ts";
 
@@ -9,9 +9,9 @@ function idsOf(index: HashIndex, hash: number): number[] {
 }
 
 describe("HashIndex", () => {
-  it("behaves like a map of sets through growth, collisions and deletions", () => {
+  it("behaves like a map of sets through growth, collisions and deletions", async () => {
     const step = fc.record({ add: fc.boolean(), hash: fc.integer({ min: -4, max: 12 }), id: fc.nat(40) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
         const index = new HashIndex(1);
         const model = new Map<number, Set<number>>();

@@ -130,25 +130,26 @@ describe("the site in a browser", requires("chromium"), () => {
     await see("main", "nc -zv -w 1 10.0.0.3 80");
   });
 
-  test.each(
-    withFurther(["paste"], ["drop"]),
-  )("a rule file from a %s gives its ports and their paths", async (kind) => {
-    await open();
-    await see(".host-input", "Nothing leaves your browser");
-    const text = JSON.stringify(
-      "-P INPUT DROP\n-A INPUT -i a0 -j DROP\n-A INPUT -i ens3 -p tcp --dport 3306 -j ACCEPT",
-    );
-    await page.evaluate(`{
+  test.each(withFurther(["paste"], ["drop"]))(
+    "a rule file from a %s gives its ports and their paths",
+    async (kind) => {
+      await open();
+      await see(".host-input", "Nothing leaves your browser");
+      const text = JSON.stringify(
+        "-P INPUT DROP\n-A INPUT -i a0 -j DROP\n-A INPUT -i ens3 -p tcp --dport 3306 -j ACCEPT",
+      );
+      await page.evaluate(`{
       const data = new DataTransfer();
       data.items.add(${kind === "drop" ? `new File([${text}], "rules.txt")` : `${text}, "text/plain"`});
       document.dispatchEvent(Object.assign(new Event("${kind}"), { clipboardData: data, dataTransfer: data }));
     }`);
-    await see(".ports", "Open on ens3: 3306/tcp");
-    await page.getByRole("button", { name: "3306/tcp", exact: true }).click();
-    await see(".requests", "--dport 3306 -j ACCEPT");
-    expect(await page.evaluate("localStorage.length")).toBe(0);
-    expect(await accessibilityViolations()).toEqual([]);
-  });
+      await see(".ports", "Open on ens3: 3306/tcp");
+      await page.getByRole("button", { name: "3306/tcp", exact: true }).click();
+      await see(".requests", "--dport 3306 -j ACCEPT");
+      expect(await page.evaluate("localStorage.length")).toBe(0);
+      expect(await accessibilityViolations()).toEqual([]);
+    },
+  );
 
   test("the first command that needs a large library downloads it", async () => {
     await open(

@@ -67,45 +67,46 @@ describe("overlapping commands", () => {
     return lines[random.below(lines.length)];
   }
 
-  test.each(
-    Array.from({ length: Number(process.env["SEEDS"] ?? 12) }, (_, seed) => seed),
-  )("give the same transcripts and captures after a replay, and outputs in the lab file, seed %i", async (seed) => {
-    const random = new Prng(seed, "keys");
-    const user = new User(lab);
-    const machines = ["a", "b", "c"];
-    for (let i = 0; i < 25; i++) {
-      const machine = machines[random.below(3)];
-      const isBusy = commandsOf(user.last("journal")?.journal ?? []).some(
-        (one) => one.endIndex === null && one.terminal === machine,
-      );
-      const keys = isBusy && random.below(3) > 0 ? "\x03" : `${randomLine(random)}\r`;
-      await user.type(machine, keys, [0, 10, 600, 1500][random.below(4)]);
-    }
-    await user.type("a", "", 100);
-    // Neither Ctrl-C at a prompt nor a line for a busy machine is a command.
-    const unrecorded = /^\w\$ (?:\^C|.*\n\w+ is running a command.*)\n/gm;
-    const screens = (one: User) => machines.map((name) => one.screen(name).replace(unrecorded, ""));
-    const capture = (one: User) =>
-      Buffer.from(download(one, { kind: "save-capture", name: "whole session" }));
-    user.session.handle({ kind: "run", commands: [{ machine: "lab", command: "wait 0s" }] });
-    user.session.handle({ kind: "pause", isPaused: true });
-    await user.type("a", "", 0);
-    const again = new User(user.stored(lab));
-    await again.type("a", "", 0);
-    expect(screens(again)).toEqual(screens(user));
-    expect(capture(again).equals(capture(user))).toBe(true);
-    expect(again.status.requests).toEqual(user.status.requests);
-    const text = download(user, { kind: "save-commands" }) as string;
-    const copy = new LabFileRun(loadLabFile("commands.md", text), { traces: false, recordRun: false });
-    const printed = machines.map(() => "");
-    for (const [i, name] of machines.entries())
-      copy.live.watchTerminal(name, (output) => (printed[i] += output));
-    copy.run();
-    expect(printed.map(resultsIn), text).toEqual(screens(user).map(resultsIn));
-    // A replay may notice earlier that a command has ended, and then stores its own journal.
-    if (again.last("journal") !== undefined)
-      expect(screens(new User(again.stored(lab)))).toEqual(screens(user));
-  });
+  test.each(Array.from({ length: Number(process.env["SEEDS"] ?? 12) }, (_, seed) => seed))(
+    "give the same transcripts and captures after a replay, and outputs in the lab file, seed %i",
+    async (seed) => {
+      const random = new Prng(seed, "keys");
+      const user = new User(lab);
+      const machines = ["a", "b", "c"];
+      for (let i = 0; i < 25; i++) {
+        const machine = machines[random.below(3)];
+        const isBusy = commandsOf(user.last("journal")?.journal ?? []).some(
+          (one) => one.endIndex === null && one.terminal === machine,
+        );
+        const keys = isBusy && random.below(3) > 0 ? "\x03" : `${randomLine(random)}\r`;
+        await user.type(machine, keys, [0, 10, 600, 1500][random.below(4)]);
+      }
+      await user.type("a", "", 100);
+      // Neither Ctrl-C at a prompt nor a line for a busy machine is a command.
+      const unrecorded = /^\w\$ (?:\^C|.*\n\w+ is running a command.*)\n/gm;
+      const screens = (one: User) => machines.map((name) => one.screen(name).replace(unrecorded, ""));
+      const capture = (one: User) =>
+        Buffer.from(download(one, { kind: "save-capture", name: "whole session" }));
+      user.session.handle({ kind: "run", commands: [{ machine: "lab", command: "wait 0s" }] });
+      user.session.handle({ kind: "pause", isPaused: true });
+      await user.type("a", "", 0);
+      const again = new User(user.stored(lab));
+      await again.type("a", "", 0);
+      expect(screens(again)).toEqual(screens(user));
+      expect(capture(again).equals(capture(user))).toBe(true);
+      expect(again.status.requests).toEqual(user.status.requests);
+      const text = download(user, { kind: "save-commands" }) as string;
+      const copy = new LabFileRun(loadLabFile("commands.md", text), { traces: false, recordRun: false });
+      const printed = machines.map(() => "");
+      for (const [i, name] of machines.entries())
+        copy.live.watchTerminal(name, (output) => (printed[i] += output));
+      copy.run();
+      expect(printed.map(resultsIn), text).toEqual(screens(user).map(resultsIn));
+      // A replay may notice earlier that a command has ended, and then stores its own journal.
+      if (again.last("journal") !== undefined)
+        expect(screens(new User(again.stored(lab)))).toEqual(screens(user));
+    },
+  );
 });
 
 describe.each([
@@ -121,15 +122,15 @@ describe.each([
     return user;
   }
 
-  test.each([
-    "whoami --port 9000",
-    "cd /tmp && whoami --port $port | cat # a comment",
-  ])("answers in a reload and in the lab file: %s", async (server) => {
-    const user = await session("port=9000", server);
-    const statuses = ["status=0", keys === "" ? "status=0" : "status=7"];
-    for (const text of [user.screen("a"), new User(user.stored()).screen("a"), outputOfCommands(user)])
-      expect(text.match(/status=\d+/g)).toEqual(statuses);
-  });
+  test.each(["whoami --port 9000", "cd /tmp && whoami --port $port | cat # a comment"])(
+    "answers in a reload and in the lab file: %s",
+    async (server) => {
+      const user = await session("port=9000", server);
+      const statuses = ["status=0", keys === "" ? "status=0" : "status=7"];
+      for (const text of [user.screen("a"), new User(user.stored()).screen("a"), outputOfCommands(user)])
+        expect(text.match(/status=\d+/g)).toEqual(statuses);
+    },
+  );
 
   test("listens in the search for a fix", async () => {
     const user = await session(DROP);

@@ -113,20 +113,16 @@ test("the site has the notices of its libraries and of jq", () => {
   expect(files.get("web/page.js")).toMatch(/^preact\n\nThe MIT License/m);
 });
 
-test.each([
-  "index.html",
-  "site.json",
-  "licences.txt",
-  "web/worker.js",
-  "web/style.css",
-  "web/export.json",
-])("an export does not replace a user's %s, even in an earlier export", (name) => {
-  const site = join(directory, `own-${basename(name)}`);
-  exportSite(site, files);
-  writeFileSync(join(site, name), "mine");
-  expect(() => exportSite(site, files)).toThrow(`${join(site, name)} is not part of an earlier export`);
-  expect(readFileSync(join(site, name), "utf8")).toBe("mine");
-});
+test.each(["index.html", "site.json", "licences.txt", "web/worker.js", "web/style.css", "web/export.json"])(
+  "an export does not replace a user's %s, even in an earlier export",
+  (name) => {
+    const site = join(directory, `own-${basename(name)}`);
+    exportSite(site, files);
+    writeFileSync(join(site, name), "mine");
+    expect(() => exportSite(site, files)).toThrow(`${join(site, name)} is not part of an earlier export`);
+    expect(readFileSync(join(site, name), "utf8")).toBe("mine");
+  },
+);
 
 test("an export replaces only the files of its manifest", () => {
   const site = join(directory, "first");

@@ -79,20 +79,27 @@ test.each([
     "a",
     "None of 12 tries",
   ],
-])("a retry looks for the path that failed at %s$ %s, after %s", async (machine, fault, command, server, note) => {
-  const user = new User(newWork({ name: "t.md", text: BALANCED, files: {} }, 3));
-  const typed = "clear; curl -s 10.1.0.1";
-  await user.type(machine, `${fault}\r`);
-  await user.type("client", `${typed}\r`, 500);
-  await user.type("client", "\x03");
-  user.session.handle({ kind: "repeat", request: user.status.requests![0].id, fix: [{ machine, command }] });
-  expect(user.status.requests).toMatchObject([
-    { command: typed, state: "failed" },
-    { command: typed, state: "ok", note: expect.stringContaining(note) },
-  ]);
-  expect(user.last("output").text).toContain(`Hostname: ${server}`);
-  expect(user.last("journal").journal.at(-1)).toMatchObject({ text: typed, endIndex: expect.any(Number) });
-});
+])(
+  "a retry looks for the path that failed at %s$ %s, after %s",
+  async (machine, fault, command, server, note) => {
+    const user = new User(newWork({ name: "t.md", text: BALANCED, files: {} }, 3));
+    const typed = "clear; curl -s 10.1.0.1";
+    await user.type(machine, `${fault}\r`);
+    await user.type("client", `${typed}\r`, 500);
+    await user.type("client", "\x03");
+    user.session.handle({
+      kind: "repeat",
+      request: user.status.requests![0].id,
+      fix: [{ machine, command }],
+    });
+    expect(user.status.requests).toMatchObject([
+      { command: typed, state: "failed" },
+      { command: typed, state: "ok", note: expect.stringContaining(note) },
+    ]);
+    expect(user.last("output").text).toContain(`Hostname: ${server}`);
+    expect(user.last("journal").journal.at(-1)).toMatchObject({ text: typed, endIndex: expect.any(Number) });
+  },
+);
 
 test("a repeat of an endless request is interrupted, and keeps its command", async () => {
   const user = new User();

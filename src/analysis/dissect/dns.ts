@@ -143,7 +143,7 @@ function printRecord(ctx: DissectContext, off: number, base: number, mdns: boole
 /** Prints the options of an OPT record (RFC 6891 6.1.2), with their values in hexadecimal. */
 function printEdnsOptions(ctx: DissectContext, off: number, end: number): void {
   const options: string[] = [];
-  for (let at = off; at + 4 <= end; ) {
+  for (let at = off; at + 4 <= end;) {
     const code = ctx.u16(at);
     const lenBytes = Math.min(ctx.u16(at + 2), end - at - 4);
     const value = lenBytes === 0 ? "" : ` ${hexBytes(ctx.bytes.subarray(at + 4, at + 4 + lenBytes))}`;
@@ -226,7 +226,7 @@ function printSoa(ctx: DissectContext, off: number, base: number): boolean {
 }
 
 function printTexts(ctx: DissectContext, off: number, end: number): boolean {
-  for (let at = off; at < end; ) {
+  for (let at = off; at < end;) {
     const length = ctx.bytes[at];
     ctx.put(' "');
     for (let i = at + 1; i <= at + length; i++) {

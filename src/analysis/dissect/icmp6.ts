@@ -180,7 +180,7 @@ function printChecksum(ctx: DissectContext, ipOff: number, off: number, lenBytes
 
 /** Prints Neighbor Discovery options (RFC 4861 4.6). */
 function printLinkOptions(ctx: DissectContext, off: number, end: number): void {
-  for (let at = off; at + 8 <= end; ) {
+  for (let at = off; at + 8 <= end;) {
     const kind = ctx.u8(at);
     const lenBytes = ctx.u8(at + 1) * 8;
     if (lenBytes === 0) return;

@@ -38,7 +38,7 @@ const TS_NAMES: ReadonlyMap<number, string> = new Map([
 /** Prints the options between `from` and `end`. Returns false if one is truncated. */
 export function printIp4Options(ctx: DissectContext, from: number, end: number): boolean {
   ctx.put(", options (");
-  for (let at = from; at < end; ) {
+  for (let at = from; at < end;) {
     if (at > from) ctx.put(",");
     const kind = ctx.u8(at);
     ctx.put(NAMES.get(kind) ?? `unknown ${kind}`);
@@ -121,7 +121,7 @@ function printTimestamps(ctx: DissectContext, at: number, length: number): void 
  */
 export function finalDestination(ctx: DissectContext, ip: number): number {
   const end = ip + ipHeaderLen(ctx.view, ip);
-  for (let at = ip + 20; at < end; ) {
+  for (let at = ip + 20; at < end;) {
     const kind = ctx.u8(at);
     if (kind === IPOPT_END) break;
     const length = kind === IPOPT_NOOP ? 1 : ctx.u8(at + 1);

@@ -59,7 +59,7 @@ function printHeaders(ctx: DissectContext, off: number, payload: number, first: 
   const end = off + IP6_HLEN + payload;
   let fragmented = false;
   let next = first;
-  for (let at = off + IP6_HLEN; ; ) {
+  for (let at = off + IP6_HLEN; ;) {
     let headerLen = 0;
     if (next === NEXTHDR_HOP || next === NEXTHDR_DEST) headerLen = printOptions(ctx, next, at);
     else if (next === NEXTHDR_ROUTING) headerLen = printRouting(ctx, at);
@@ -90,7 +90,7 @@ function printOptions(ctx: DissectContext, kind: number, off: number): number {
 
 function optionText(ctx: DissectContext, off: number, end: number): string {
   let text = "";
-  for (let at = off; at < end; ) {
+  for (let at = off; at < end;) {
     const kind = ctx.u8(at);
     const length = kind === OPT_PAD1 ? 1 : 2 + ctx.u8(at + 1);
     if (kind === OPT_PAD1) text += "(pad1)";

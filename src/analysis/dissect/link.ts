@@ -69,7 +69,7 @@ function printNflog(ctx: DissectContext, off: number, lenBytes: number): void {
   const header = `version ${ctx.u8(off + 1)}, resource ID ${ctx.u16(off + 2)}, family ${name} (${family})`;
   if (ctx.options.link) ctx.put(`${header}, length ${lenBytes}: `);
   const end = off + lenBytes;
-  for (let at = off + NFLOG_HLEN; at < end; ) {
+  for (let at = off + NFLOG_HLEN; at < end;) {
     ctx.need(at, 4);
     const length = ctx.view.getUint16(at, true);
     if (ctx.view.getUint16(at + 2, true) === NFULA_PAYLOAD) {

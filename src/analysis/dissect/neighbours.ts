@@ -32,7 +32,7 @@ export function printLldp(ctx: DissectContext, off: number, lenBytes: number): v
   ctx.protocol = "lldp";
   ctx.put(`LLDP, length ${lenBytes}`);
   const end = off + lenBytes;
-  for (let at = off; end - at >= 2; ) {
+  for (let at = off; end - at >= 2;) {
     const header = ctx.u16(at);
     const type = header >> 9;
     const length = header & 0x1ff;
@@ -54,7 +54,7 @@ export function printCdp(ctx: DissectContext, off: number, lenBytes: number): vo
   }
   ctx.put(`CDPv${ctx.u8(off)}, ttl: ${ctx.u8(off + 1)}s`);
   const end = off + lenBytes;
-  for (let at = off + 4; at < end; ) {
+  for (let at = off + 4; at < end;) {
     const left = end - at;
     if (left < 4) ctx.put(` (remaining packet length ${left} < 4)`);
     const length = left < 4 ? 0 : ctx.u16(at + 2);

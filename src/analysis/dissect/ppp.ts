@@ -172,7 +172,7 @@ export function printPppoe(ctx: DissectContext, off: number, lenBytes: number): 
 }
 
 function printTags(ctx: DissectContext, off: number, end: number): void {
-  for (let at = off; at < end; ) {
+  for (let at = off; at < end;) {
     const type = ctx.u16(at);
     const length = ctx.u16(at + 2);
     at += 4;

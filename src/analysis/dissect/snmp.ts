@@ -136,7 +136,7 @@ function printPdu(ctx: DissectContext, pdu: Element): void {
 /** Prints the variable bindings. Get requests show only the OIDs. */
 function printBindings(ctx: DissectContext, list: Element, kind: number): void {
   const isGet = kind === GET_REQUEST || kind === GET_NEXT || kind === GET_BULK;
-  for (let at = list.off; at < list.next; ) {
+  for (let at = list.off; at < list.next;) {
     const binding = elementAt(ctx, at);
     if (binding.next <= at || binding.next > list.next) {
       putTruncated(ctx);

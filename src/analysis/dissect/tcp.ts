@@ -173,7 +173,7 @@ function printOptions(ctx: DissectContext, from: number, end: number, dataEnd: n
     return true;
   }
   ctx.put(", options [");
-  for (let at = from; at < end; ) {
+  for (let at = from; at < end;) {
     if (at > from) ctx.put(",");
     const kind = ctx.u8(at);
     const single = kind === TCPOPT_EOL || kind === TCPOPT_NOP;

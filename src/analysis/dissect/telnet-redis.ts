@@ -24,7 +24,7 @@ export function printTelnet(ctx: DissectContext, off: number, lenBytes: number):
   ctx.protocol = "telnet";
   const end = off + lenBytes;
   const commands: string[] = [];
-  for (let at = off; at < end && ctx.u8(at) === IAC; ) {
+  for (let at = off; at < end && ctx.u8(at) === IAC;) {
     const command = telnetCommand(ctx, at, end);
     if (command === null) break;
     commands.push(command.text);

@@ -90,7 +90,7 @@ function printLines(
     return;
   }
   ctx.put(`, length: ${lenBytes}`);
-  for (let at = off; at < end; ) {
+  for (let at = off; at < end;) {
     at = printLine(ctx, "\n\t", at, end);
     if (at === 0) return;
   }

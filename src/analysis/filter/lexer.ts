@@ -69,7 +69,7 @@ function tokenAt(rest: string): FilterToken {
 /** Tokenizes an expression. Throws FilterError for an invalid character. */
 export function lexFilter(text: string): FilterToken[] {
   const tokens: FilterToken[] = [];
-  for (let at = SPACE.exec(text)?.[0].length ?? 0; at < text.length; ) {
+  for (let at = SPACE.exec(text)?.[0].length ?? 0; at < text.length;) {
     const token = tokenAt(text.slice(at));
     const isEscaped = token.text.startsWith("\\");
     tokens.push(isEscaped ? { ...token, text: token.text.slice(1) } : token);

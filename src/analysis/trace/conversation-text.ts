@@ -63,7 +63,7 @@ function laterLines({ packets }: Conversation, shown: ReadonlySet<PacketPath>, s
   const rest = packets.filter(({ path: way }) => !shown.has(way));
   const kind = ({ path: way, isReply: back }: (typeof rest)[number]) =>
     `${back} ${dataBytes(way) > 0 ? "data" : textOf(way)} ${way.end?.reason}`;
-  for (let i = 0; i < rest.length; ) {
+  for (let i = 0; i < rest.length;) {
     const { path: way, isReply: back } = rest[i];
     let next = i + 1;
     while (next < rest.length && kind(rest[next]) === kind(rest[i])) next++;

@@ -2,7 +2,7 @@
 
 import type { Lab } from "../../lab/lab.ts";
 import type { ColdExchange } from "../../search/exchange/cold-trial.ts";
-import { distinct, indexBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import { isLarge } from "../duties/focus.ts";
 import type { Call } from "./calls.ts";
 
@@ -35,7 +35,7 @@ export function coldCalls(lab: Lab, calls: readonly Call[]): ColdExchange[] {
   const required = calls.filter(
     (one) => one.option === undefined && !one.isOptional && receiversOf(one).length > 0,
   );
-  return [...indexBy(required, ({ branch }) => branch).values()]
+  return [...Map.groupBy(required, ({ branch }) => branch).values()]
     .flatMap((own) => distinct(own, (one) => `${one.duty} ${senderOf(one)} ${receiversOf(one)}`))
     .map((one) => ({ ...one, turn: turnOf(one), hasFragments: false, needsOnlyStart: true }));
 }

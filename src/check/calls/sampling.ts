@@ -1,7 +1,7 @@
 /** Keeps the calls of a large cluster linear in its size. Nodes with the same configuration share the work. */
 
 import type { Lab } from "../../lab/lab.ts";
-import { groupBy, indexBy } from "../../util/group-by.ts";
+import { groupBy } from "../../util/group-by.ts";
 import { isLarge } from "../duties/focus.ts";
 import { configurationOf } from "../invariants/node-state.ts";
 import type { Call } from "./calls.ts";
@@ -32,7 +32,7 @@ export function thinned(lab: Lab, calls: Call[]): Call[] {
     purpose === undefined &&
     !servers.includes(from);
   const skipped = new Set(
-    [...indexBy(calls.filter(isRoutine), ({ from }) => from).values()].flatMap((own, turn) => {
+    [...Map.groupBy(calls.filter(isRoutine), ({ from }) => from).values()].flatMap((own, turn) => {
       const stride = Math.ceil(own.length / SAMPLED_SERVICES);
       return own.filter((_, i) => (i + turn) % stride !== 0);
     }),

@@ -41,14 +41,7 @@ export interface Layout {
 
 /** The purpose of a flow. */
 export type FlowUse =
-  | "management"
-  | "gossip"
-  | "VXLAN"
-  | "encrypted overlays"
-  | "WireGuard"
-  | "IKE"
-  | "IPsec"
-  | "published port";
+  "management" | "gossip" | "VXLAN" | "encrypted overlays" | "WireGuard" | "IKE" | "IPsec" | "published port";
 
 /** Traffic that one machine must be able to send to another. */
 export interface Flow {

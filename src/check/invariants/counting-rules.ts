@@ -19,7 +19,6 @@ import type { Lab } from "../../lab/lab.ts";
 import { COUNTS, conditionsOn, tests } from "../../lab/rules/conditions.ts";
 import { DESTINATION, has, prefixRange, type Ranges, rangesOf, SOURCE } from "../../lab/rules/ranges.ts";
 import { everyRule, positionText, type RuleView } from "../../lab/rules/view.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { filterStateOf } from "./node-state.ts";
 
 /** Time for a packet to cross the world. */
@@ -73,7 +72,7 @@ function sendTraced<T extends Probe>(
   onSent: (trace: PacketTrace, probe: T) => void,
 ): void {
   lab.pool.tracers++;
-  for (const [ns, own] of indexBy(probes, ({ from }) => from)) {
+  for (const [ns, own] of Map.groupBy(probes, ({ from }) => from)) {
     let current = own[0];
     const fn: HookFn = (_, skb) => {
       onSent(skb.trace!.origin, current);

@@ -13,7 +13,6 @@ import { lists } from "../../lab/rules/conditions.ts";
 import { everyRule } from "../../lab/rules/view.ts";
 import { onBranch } from "../../search/exchange/branches.ts";
 import { inTestbed } from "../../search/exchange/testbed.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { counts } from "../invariants/counting-rules.ts";
 import { type Answer, type OuterPacket, type Probe, type Replay, replay } from "./replay.ts";
 
@@ -71,7 +70,7 @@ interface Host extends ImportSpec, Membership {
 
 /** Returns a function that finds the dumped machine which advertises or has an address. */
 function ownerLookup(lab: Lab, hosts: readonly Host[]): (address: IpAddr) => Host | undefined {
-  const owners = indexBy(
+  const owners = Map.groupBy(
     lab.devices().flatMap((dev) => routableAddresses(dev, 4, 6).map(({ local }) => ({ local, dev }))),
     ({ local }) => local,
   );

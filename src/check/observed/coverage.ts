@@ -1,6 +1,5 @@
 /** Finds what real probes have left untested between the nodes. */
 
-import { indexBy } from "../../util/group-by.ts";
 import { type Comparison, type Observed, pairOf } from "./compare.ts";
 import type { Untested } from "./types.ts";
 
@@ -43,7 +42,7 @@ export function untestedBetween(
   { runs, comparisons, skipped }: Observed,
   names: readonly string[],
 ): Untested[] {
-  const [compared, left] = [indexBy(comparisons, pairOf), indexBy(skipped, pairOf)];
+  const [compared, left] = [Map.groupBy(comparisons, pairOf), Map.groupBy(skipped, pairOf)];
   return names.flatMap((from, i) =>
     names.slice(i + 1).flatMap((to) => {
       const [pair, nodes] = [pairOf({ from, to }), [from, to] as const];

@@ -49,7 +49,7 @@ export const commonEnd = (pairs: readonly Pick<PathLoss, "from" | "to">[]): stri
 /** Such as `from a1, a2 to b1`, or `between b1 and a1, a2`. */
 function pairsText(pairs: readonly Pick<PathLoss, "from" | "to" | "isDirected">[]): string {
   const clauses: string[] = [];
-  for (let left = pairs; left.length > 0; ) {
+  for (let left = pairs; left.length > 0;) {
     const hub = commonEnd(left);
     const own = left.filter(({ from, to }) => from === hub || to === hub);
     const views = groupBy(own, ({ from, to }) => (from === hub ? to : from)).map((group) => {

@@ -167,7 +167,7 @@ export function withGossipSplit({ lab, nodes, overlays }: SwarmCheck, tables: re
   if (displaced.length > 0) return [...found, ...displaced];
   const splits = tables.some(({ isStaleState }) => isStaleState) ? splitsOf(lab, dumped, overlays) : [];
   const involves = (one: ClusterNode) => (split: Split) => split.node === one || split.peer === one;
-  for (let left = splits; left.length > 0; ) {
+  for (let left = splits; left.length > 0;) {
     // The node that has lost the most is the one that is cut off; among equals, a worker.
     const ends = left.flatMap(({ node, peer }) => [peer, node]);
     const [[lost]] = groupBy(ends, ({ name }) => name).sort(

@@ -76,7 +76,7 @@ function timePart(lab: Lab, traffic: Traffic, captures: boolean): number {
  * first.
  */
 export function warmUpFlows(round: () => readonly number[], minParts: number, untilNs: number): boolean {
-  for (let [parts, bestNs] = [0, Infinity]; cpuNs() < untilNs; ) {
+  for (let [parts, bestNs] = [0, Infinity]; cpuNs() < untilNs;) {
     const partsNs = round();
     parts += partsNs.length;
     if (parts >= minParts && median(partsNs) >= STILL_RISING * bestNs) return true;

@@ -315,7 +315,7 @@ export function measure(
   // path.
   progress("measuring by namespace and table");
   const timed = (): void => {
-    for (const until = cpuNs() + roundNs; cpuNs() < until; ) traffic.sendBatch();
+    for (const until = cpuNs() + roundNs; cpuNs() < until;) traffic.sendBatch();
   };
   const shares = hasProfile ? timePlaces(lab, endpoints.from, timed, whole.nsPerPacket) : [];
   return {

@@ -2,7 +2,6 @@
 
 import { type DropCount, lossText } from "../../questions/bench/delivery.ts";
 import type { Protocol } from "../../questions/ends.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import { sum } from "../../util/sum.ts";
 import { wrap } from "../../util/wrap.ts";
@@ -19,7 +18,7 @@ const percent = (part: number, total: number): string => `${((100 * part) / tota
 
 function profileLines(shares: readonly PlaceTime[]): string[] {
   const total = sum(shares, ({ ns }) => ns);
-  const namespaces = [...indexBy(shares, ({ namespace }) => namespace)].map(([namespace, parts]) => ({
+  const namespaces = [...Map.groupBy(shares, ({ namespace }) => namespace)].map(([namespace, parts]) => ({
     namespace,
     parts,
     ns: sum(parts, ({ ns }) => ns),

@@ -38,7 +38,7 @@ export class TcpTraffic extends Traffic<TcpSock> {
     const listeners = tcpListeners(this.endpoints.lab).filter(
       ({ sport }) => traced || this.receivers.some((known) => known.sport === sport),
     );
-    for (let left = flows; left > 0; ) {
+    for (let left = flows; left > 0;) {
       const count = Math.min(left, BATCH);
       const known = this.receivers.length;
       const { attempts, drops } = this.connect(count, listeners, traced);

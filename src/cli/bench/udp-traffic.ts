@@ -27,7 +27,7 @@ export class UdpTraffic extends Traffic<UdpSock> {
     }
     const receivers = new Set<Sock>();
     const losses: DropCount[] = [];
-    for (this.next = first; this.next < first + flows; ) {
+    for (this.next = first; this.next < first + flows;) {
       const until = Math.min(first + flows, this.next + BATCH);
       const send = () => {
         while (this.next < until) this.send(this.clients[this.next++]);

@@ -1,7 +1,4 @@
-/**
- * Bundles the library, the HTML report and the command into `dist`, dependencies included. Plain JavaScript, so that the
- * build runs on Node.js 20.
- */
+/** Bundles the library, the HTML report and the command into `dist`, dependencies included. */
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -20,7 +17,7 @@ const COMMON = {
   platform: "neutral",
   mainFields: ["module", "main"],
   external: ["node:*", "vitest", "koffi", "bullmq", "ioredis"],
-  target: "es2023",
+  target: "es2024",
   // Assigns class fields in the constructor. V8 defines them in a separate function, which makes the slow path 6 % slower.
   tsconfigRaw: { compilerOptions: { useDefineForClassFields: false, verbatimModuleSyntax: true } },
   // Identifiers are not minified, so that stack traces and profiles show the packet path.

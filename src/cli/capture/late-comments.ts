@@ -28,7 +28,7 @@ const EPOCH_NS = BigInt(EPOCH_SECONDS) * BigInt(SEC);
 function* blocksOf(path: string): Generator<Buffer> {
   const fd = openSync(path, "r");
   try {
-    for (let rest = Buffer.alloc(0); ; ) {
+    for (let rest = Buffer.alloc(0); ;) {
       const chunk = Buffer.allocUnsafe(READ_BYTES);
       const count = readSync(fd, chunk);
       if (count === 0) return;

@@ -63,7 +63,7 @@ export class PipeOutput implements StreamOutput {
 
   write(bytes: Uint8Array, frameCount: number): void {
     if (this.isAbandoned || bytes.length === 0) return;
-    for (let at = 0; at < bytes.length; )
+    for (let at = 0; at < bytes.length;)
       at += writeSync(this.backlog, bytes, at, bytes.length - at, this.writtenBytes + at);
     this.writtenBytes += bytes.length;
     this.batches.push({ end: this.writtenBytes, frameCount });

@@ -1,6 +1,6 @@
 /**
  * Loads the command's bundle with the bytecode that V8 compiled in earlier runs. The compile cache of Node.js is no substitute:
- * Node.js 20 has none, and in later versions it omits the functions that are compiled lazily after the file has loaded.
+ * it omits the functions that are compiled lazily after the file has loaded.
  */
 import {
   closeSync,
@@ -18,7 +18,7 @@ import { dirname, join } from "node:path";
 import { cachedDataVersionTag } from "node:v8";
 import { Script } from "node:vm";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
-import * as zlib from "node:zlib";
+import { crc32 } from "node:zlib";
 import { temporaryPath } from "../temporary-files.js";
 
 // A cache file starts with the hash of the bundle, the CPU time of the run that wrote the file, and a CRC-32 of the
@@ -118,13 +118,12 @@ function withCurrentFlags(bytecode) {
  */
 function cacheFile(path) {
   const { NODE_COMPILE_CACHE, NODE_DISABLE_COMPILE_CACHE } = process.env;
-  // zlib.crc32 requires Node.js 20.15 or 22.2.
-  if (NODE_DISABLE_COMPILE_CACHE || zlib.crc32 === undefined) return null;
+  if (NODE_DISABLE_COMPILE_CACHE) return null;
   const { version, arch, getuid } = process;
   return join(
     NODE_COMPILE_CACHE || join(tmpdir(), "node-compile-cache"),
     [version, arch, V8_TAG, getuid?.() ?? 0].join("-"),
-    `meshwire-${zlib.crc32(path).toString(16)}`,
+    `meshwire-${crc32(path).toString(16)}`,
   );
 }
 
@@ -139,7 +138,7 @@ function readWrapped(path) {
     const end = WRAPPER_START.length + fstatSync(fd).size;
     const bytes = Buffer.allocUnsafe(end + WRAPPER_END.length);
     bytes.write(WRAPPER_START, "latin1");
-    for (let at = WRAPPER_START.length; at < end; ) at += readSync(fd, bytes, at, end - at, null);
+    for (let at = WRAPPER_START.length; at < end;) at += readSync(fd, bytes, at, end - at, null);
     bytes.write(WRAPPER_END, end, "latin1");
     return { source: bytes.toString("latin1"), hash: bytes.toString("latin1", end - HASH_BYTES, end) };
   } finally {
@@ -161,8 +160,7 @@ function readCache(file, hash) {
     const bytes = readFileSync(fd);
     const bytecode = bytes.subarray(HEADER_BYTES);
     const isValid =
-      bytes.toString("latin1", 0, HASH_BYTES) === hash &&
-      bytes.readUInt32LE(CRC_OFFSET) === zlib.crc32(bytecode);
+      bytes.toString("latin1", 0, HASH_BYTES) === hash && bytes.readUInt32LE(CRC_OFFSET) === crc32(bytecode);
     return isValid ? { ms: bytes.readDoubleLE(HASH_BYTES), bytecode } : null;
   } catch {
     return null;
@@ -209,6 +207,6 @@ function withHeader(hash, ms, bytecode) {
   const header = Buffer.alloc(HEADER_BYTES);
   header.write(hash, "latin1");
   header.writeDoubleLE(ms, HASH_BYTES);
-  header.writeUInt32LE(zlib.crc32(bytecode), CRC_OFFSET);
+  header.writeUInt32LE(crc32(bytecode), CRC_OFFSET);
   return Buffer.concat([header, bytecode]);
 }

@@ -23,7 +23,7 @@ const [SIGNAL, STATUS] = [0, 1];
 const RUNNING = -1;
 /** A signal that comes this long after the first kills the program. `npx` repeats each signal at once. */
 const REPEAT_MS = 1000;
-/** By default, Node.js 24 lets the young generation grow to 192 MB, which saves no time. */
+/** By default, the young generation grows to 96 MB, which saves no time. */
 const LIMITS = { maxYoungGenerationSizeMb: 48 };
 const COLOURS = ["red", "green", "dim"] as const;
 /** Stands for the text in a colour's escape sequences. */

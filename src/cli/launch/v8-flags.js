@@ -25,17 +25,11 @@ flags.push("--initial-old-space-size=64");
 // A capture keeps its first packets. V8 would conclude that all traces are long-lived, and allocate them in the old generation.
 flags.push("--no-allocation-site-pretenuring");
 
-// The remaining flags depend on the version, because V8 prints an error for a flag that it does not know. The budget and
-// the invocation counts delay optimization: with the defaults, most labs end before it pays off.
-const { v8 } = process.versions;
-// Node.js 20.
-if (v8.startsWith("11.3.")) flags.push("--interrupt-budget=600000");
-// Node.js 22.
-if (v8.startsWith("12.4.")) flags.push("--invocation-count-for-turbofan=10000");
-// Node.js 24 to 26.
-export const HAS_MAGLEV = /^1[34]\./.test(v8);
+// The remaining flags depend on the version, because V8 prints an error for a flag that it does not know. The
+// invocation counts delay optimization: with the defaults, most labs end before it pays off.
+export const IS_KNOWN_V8 = process.versions.v8.startsWith("14.");
 export const TOP_TIER = "--invocation-count-for-turbofan=30000";
-if (HAS_MAGLEV)
+if (IS_KNOWN_V8)
   flags.push(
     "--invocation-count-for-maglev=1000",
     TOP_TIER,
@@ -55,6 +49,6 @@ const isWatched = getEnvironmentData("meshwire-watch") !== undefined;
 export const HEAP_GROWTH_PERCENT = isWatched ? 100 : IS_RECORDING ? 40 : 0;
 flags.push(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
 if (isWatched) flags.push("--no-flush-bytecode");
-else if (IS_RECORDING && HAS_MAGLEV) flags.push("--invocation-count-for-turbofan=300000");
+else if (IS_RECORDING && IS_KNOWN_V8) flags.push("--invocation-count-for-turbofan=300000");
 
 for (const flag of flags) setFlagsFromString(flag);

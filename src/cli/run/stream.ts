@@ -29,7 +29,7 @@ function open(path: string): number {
 
 /** Returns false if the reader has closed its end. Throws system errors. */
 function writeAll(fd: number, bytes: Uint8Array): boolean {
-  for (let at = 0; at < bytes.length; )
+  for (let at = 0; at < bytes.length;)
     try {
       at += writeSync(fd, bytes, at);
     } catch (error) {

@@ -113,7 +113,7 @@ export async function runWorker(
   const signal = stopSignal();
   const stopped = once(signal, "abort");
   terminal.out(`meshwire ${version} waits for jobs on ${redis.address} (threads: ${threads})\n`);
-  for (let pauseSec = 0; !signal.aborted; ) {
+  for (let pauseSec = 0; !signal.aborted;) {
     const before = completed;
     await takeJobs(redis, threads, runJob, stopped, terminal);
     pauseSec = Math.min(MAX_PAUSE_SEC, Math.max(MIN_PAUSE_SEC, completed > before ? 0 : 2 * pauseSec));

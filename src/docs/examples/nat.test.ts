@@ -118,31 +118,29 @@ test.each([
   { gateway: "home", idle: "10m", afterIdle: true, afterReboot: true },
   { gateway: "aws-nat", idle: "5m", afterIdle: true, afterReboot: false },
   { gateway: "aws-nat", idle: "10m", afterIdle: false, afterReboot: false },
-])("a connection through $gateway meets $idle of silence, and a reboot", ({
-  gateway,
-  idle,
-  afterIdle,
-  afterReboot,
-}) => {
-  const lab = createLab({ source, parameters: { gateway } });
-  const listener = lab.at("db").listenTcp(5432);
-  const client = lab.at("app").connectTcp("203.0.113.9", 5432);
-  lab.wait("1s"); // `send` takes nothing during the handshake.
-  const server = listener.accept()!;
-  // A silent drop leaves the state ESTABLISHED, so test whether data arrives.
-  const delivers = (): boolean => {
-    if (client.state !== "ESTABLISHED") return false;
-    client.send("query");
-    lab.wait("10s");
-    return server.state === "ESTABLISHED" && server.receive()?.length === 5;
-  };
-  expect(delivers()).toBe(true);
+])(
+  "a connection through $gateway meets $idle of silence, and a reboot",
+  ({ gateway, idle, afterIdle, afterReboot }) => {
+    const lab = createLab({ source, parameters: { gateway } });
+    const listener = lab.at("db").listenTcp(5432);
+    const client = lab.at("app").connectTcp("203.0.113.9", 5432);
+    lab.wait("1s"); // `send` takes nothing during the handshake.
+    const server = listener.accept()!;
+    // A silent drop leaves the state ESTABLISHED, so test whether data arrives.
+    const delivers = (): boolean => {
+      if (client.state !== "ESTABLISHED") return false;
+      client.send("query");
+      lab.wait("10s");
+      return server.state === "ESTABLISHED" && server.receive()?.length === 5;
+    };
+    expect(delivers()).toBe(true);
 
-  lab.wait(idle);
-  expect(delivers()).toBe(afterIdle);
+    lab.wait(idle);
+    expect(delivers()).toBe(afterIdle);
 
-  lab.shell("lab", "crash gw");
-  lab.shell("lab", "boot gw");
-  lab.wait("1m");
-  expect(delivers()).toBe(afterReboot);
-});
+    lab.shell("lab", "crash gw");
+    lab.shell("lab", "boot gw");
+    lab.wait("1m");
+    expect(delivers()).toBe(afterReboot);
+  },
+);

@@ -74,7 +74,7 @@ export class BridgeFdb<Port = unknown> {
   /** Returns the entries that have not expired at `nowNs`, newest first. */
   list(nowNs: number, ageingNs: number): FdbEntry<Port>[] {
     const entries: FdbEntry<Port>[] = [];
-    for (let entry = this.head; entry !== null; ) {
+    for (let entry = this.head; entry !== null;) {
       const next: FdbEntry<Port> | null = entry.next;
       if (entry.ages && entry.updatedNs + ageingNs <= nowNs) this.delete(entry);
       else entries.push(entry);

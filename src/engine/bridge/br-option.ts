@@ -8,17 +8,7 @@ import type { NetDevice } from "../core/net-device.ts";
  * ifindex, `mac` for a 48-bit number, and an `action` has no value.
  */
 export type OptionType =
-  | "bool"
-  | "switch"
-  | "u8"
-  | "u16"
-  | "u32"
-  | "mask"
-  | "protocol"
-  | "mac"
-  | "state"
-  | "device"
-  | "action";
+  "bool" | "switch" | "u8" | "u16" | "u32" | "mask" | "protocol" | "mac" | "state" | "device" | "action";
 
 export interface OptionOwner {
   readonly dev: NetDevice;

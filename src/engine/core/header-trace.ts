@@ -84,7 +84,7 @@ type Values = Map<HeaderField, number>;
 
 /** An option with more than two bytes of data gets the value 0, so that only its presence counts. */
 function readOptions(view: DataView, from: number, values: Values): void {
-  for (let at = from; at + 1 < view.byteLength && view.getUint8(at) !== TCPOPT_EOL; ) {
+  for (let at = from; at + 1 < view.byteLength && view.getUint8(at) !== TCPOPT_EOL;) {
     const kind = view.getUint8(at);
     const length = kind === TCPOPT_NOP ? 1 : view.getUint8(at + 1);
     if (length === 0 || at + length > view.byteLength) return;

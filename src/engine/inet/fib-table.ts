@@ -28,7 +28,7 @@ function comparePrefix(route: FibAlias | FibConfig, dst: IpAddr, prefixLen: numb
 /** Returns the index of the first route from `first` on that does not precede a prefix. */
 function seek(routes: readonly FibAlias[], dst: IpAddr, prefixLen: number, first: number = 0): number {
   let low = first;
-  for (let high = routes.length; low < high; ) {
+  for (let high = routes.length; low < high;) {
     const middle = (low + high) >> 1;
     if (comparePrefix(routes[middle], dst, prefixLen) < 0) low = middle + 1;
     else high = middle;

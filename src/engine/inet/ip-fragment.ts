@@ -220,7 +220,7 @@ function keyOf(skb: Skb, user: number): number {
 }
 
 function freeAll(q: FragmentQueue, reason: number): void {
-  for (let skb = q.head; skb !== null; ) {
+  for (let skb = q.head; skb !== null;) {
     const next = skb.next;
     skb.next = null;
     skb.drop(reason);
@@ -420,7 +420,7 @@ function adopt(q: FragmentQueue, first: Skb, skb: Skb, whole: Skb, off: number, 
   skb.netOff = off;
   skb.transOff = off + headerLen;
   whole.consume();
-  for (let part = q.head; part !== null; ) {
+  for (let part = q.head; part !== null;) {
     const next: Skb | null = part.next;
     part.next = null;
     if (part !== skb) part.consume();

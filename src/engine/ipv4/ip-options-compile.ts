@@ -40,7 +40,7 @@ export function ipOptionsCompile(
   skb: Skb | null,
 ): number {
   const end = iph + IP_HLEN + opt.optlen;
-  for (let at = iph + IP_HLEN; at < end; ) {
+  for (let at = iph + IP_HLEN; at < end;) {
     const kind = view.getUint8(at);
     if (kind === IPOPT_END) {
       clearAfterEnd(view, at + 1, end, opt);

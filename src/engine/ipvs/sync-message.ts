@@ -138,7 +138,7 @@ function readEntry(view: DataView, at: number, is6: boolean): SyncEntry {
 /** An entry is unusable if it needs an unknown option, or a persistence engine. */
 function checkOptions(view: DataView, start: number, end: number): "usable" | "unusable" | "malformed" {
   const seen = new Set<number>();
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const type = view.getUint8(at);
     const length = at + 2 > end ? 0 : view.getUint8(at + 1);
     at += 2 + length;

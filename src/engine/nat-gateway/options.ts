@@ -61,8 +61,7 @@ export interface NatBehaviour {
 
 /** `HOST[:PORT][@SOURCES]`, or hosts that admit the same source addresses and prefixes. */
 export type OpenTarget =
-  | string
-  | { readonly to: string | readonly string[]; readonly from: string | readonly string[] };
+  string | { readonly to: string | readonly string[]; readonly from: string | readonly string[] };
 
 /** A preset and the keys that override it. A host is an address or, in a lab, the name of a machine. */
 export interface NatOptions extends Partial<NatBehaviour> {

@@ -244,7 +244,7 @@ function completeHandshake(ns: NetNs, skb: Skb, conn: Conn, track: SynproxyTrack
 /** Translates timestamps between the proxy's clock and the server's (synproxy_tstamp_adjust). */
 function adjustTimestamp({ view }: Skb, off: number, dir: CtDir, { tsOffset }: SynproxyTrack): void {
   const end = off + tcpDoff(view, off);
-  for (let at = off + TCP_HLEN; at < end && view.getUint8(at) !== 0; ) {
+  for (let at = off + TCP_HLEN; at < end && view.getUint8(at) !== 0;) {
     const kind = view.getUint8(at);
     const length = kind === TCPOPT_NOP || at + 1 === end ? 1 : view.getUint8(at + 1);
     if (length === 0 || at + length > end) return;

@@ -228,7 +228,7 @@ export class Table {
   insertChain(chain: Chain): Chain {
     const { chains } = this;
     let at = TABLE_HOOKS[this.name].length;
-    for (let end = chains.length; at < end; ) {
+    for (let end = chains.length; at < end;) {
       const middle = (at + end) >> 1;
       if (chains[middle].name < chain.name) at = middle + 1;
       else end = middle;

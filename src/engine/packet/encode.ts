@@ -193,7 +193,7 @@ const encodeUdp: Encoder = (fields, payload, outer) => {
 /** Returns the value of the last MSS option that follows another TCP option, if there is one. */
 export function laterMss(options: Uint8Array): number | undefined {
   let mss: number | undefined;
-  for (let at = 0; at + TCPOLEN_MSS <= options.length && options[at] !== TCPOPT_EOL; ) {
+  for (let at = 0; at + TCPOLEN_MSS <= options.length && options[at] !== TCPOPT_EOL;) {
     const [kind, lenBytes, high, low] = options.subarray(at);
     if (kind !== TCPOPT_NOP && lenBytes < 2) break;
     if (at > 0 && kind === TCPOPT_MSS && lenBytes === TCPOLEN_MSS) mss = (high << 8) | low;

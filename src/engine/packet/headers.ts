@@ -24,17 +24,7 @@ import { UDP_HLEN, udpDport } from "../wire/udp.ts";
 import { VXLAN_HF_VNI, VXLAN_HLEN, vxlanFlags } from "../wire/vxlan.ts";
 
 export type HeaderName =
-  | "ethernet"
-  | "arp"
-  | "ip"
-  | "ip6"
-  | "icmp"
-  | "icmp6"
-  | "udp"
-  | "tcp"
-  | "vxlan"
-  | "gre"
-  | "esp";
+  "ethernet" | "arp" | "ip" | "ip6" | "icmp" | "icmp6" | "udp" | "tcp" | "vxlan" | "gre" | "esp";
 
 /** Captures of real networks also have headers that the emulator's own traces do not look into. */
 export type CapturedHeaderName = HeaderName | "vlan" | "geneve";

@@ -211,7 +211,7 @@ export class PcapngDecoder implements CaptureDecoder {
   }
 
   private options(at: number, end: number, use: (code: number, from: number, to: number) => void): void {
-    for (let p = at; p + 4 <= end; ) {
+    for (let p = at; p + 4 <= end;) {
       const code = this.view.getUint16(p, this.little);
       const lenBytes = this.view.getUint16(p + 2, this.little);
       if (code === OPT_END) return;

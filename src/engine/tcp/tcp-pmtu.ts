@@ -45,7 +45,7 @@ function resegmentLostBuffer(sk: TcpSock, index: number, mss: number): number {
  */
 export function tcpSimpleRetransmit(sk: TcpSock, mss: number): void {
   const { queue } = sk;
-  for (let index = queue.head; index < queue.sent; )
+  for (let index = queue.head; index < queue.sent;)
     index = queue.lengthOf(index) > mss ? resegmentLostBuffer(sk, index, mss) : index + 1;
   if (sk.lostOut === 0) return;
   if (sk.caState !== TCP_CA_LOSS) {

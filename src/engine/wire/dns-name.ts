@@ -36,7 +36,7 @@ export function readDnsName(cursor: DnsCursor): string {
   let after = -1;
   let total = 1;
   let text = "";
-  for (let jumps = 0; at < end; ) {
+  for (let jumps = 0; at < end;) {
     const length = bytes[at];
     if (length === 0) {
       cursor.at = after < 0 ? at + 1 : after;

@@ -13,7 +13,7 @@ export function frameDns(message: Uint8Array): Uint8Array {
 
 function* readExactly(sk: TcpSock, length: number, timeoutNs: number): Coroutine<Uint8Array | null> {
   const bytes = new Uint8Array(length);
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const more = yield* recvTcp(sk, length - at, timeoutNs);
     if (more === null || more.length === 0) return null;
     bytes.set(more, at);

@@ -28,7 +28,7 @@ export const untilFirstFin = (idleNs: number | undefined): RelayOptions => ({
 /** Sends all of `text`. Returns false if the socket accepts nothing for `idleNs`. Throws SysError. */
 export function* sendWithin(sk: TcpSock, text: Uint8Array, idleNs: number | undefined): Coroutine<boolean> {
   const data = upperLayers.get(sk)?.encode(text) ?? text;
-  for (let sent = 0; sent < data.length; ) {
+  for (let sent = 0; sent < data.length;) {
     const count = tcpSendmsg(sk, data, sent);
     sent += count;
     const isBlocked = sent < data.length && (count === 0 || sk.noSpace);

@@ -200,7 +200,7 @@ export class TlsConnection {
       return;
     }
     const records: Uint8Array[] = [];
-    for (let at = 0; at < text.length; ) {
+    for (let at = 0; at < text.length;) {
       const end = at + this.maxPayloadSize;
       this.recordsSent++;
       const record = this.seal(APPLICATION, text.subarray(at, end));

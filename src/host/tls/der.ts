@@ -64,7 +64,7 @@ export interface DerValue {
 /** Parses the consecutive values in `bytes`. */
 export function derValues(bytes: Uint8Array): DerValue[] {
   const found: DerValue[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const start = at;
     const tag = bytes[at++];
     let length = bytes[at++];

@@ -36,8 +36,10 @@ export const keyPairOf = (secret: Uint8Array): KeyPair => ({ secret, public: pri
 
 /** The order of the curve. */
 const ORDER = p256.Point.Fn.ORDER;
-const nonces = createHmacDrbg<Uint8Array>(SCALAR_BYTES, SCALAR_BYTES, (key, text) =>
-  primitives.hmac(key, text),
+const nonces = createHmacDrbg<Uint8Array>(
+  SCALAR_BYTES,
+  SCALAR_BYTES,
+  (key, text) => primitives.hmac(key, text) as Uint8Array<ArrayBuffer>,
 );
 
 /** Verifies a signature. The input is the signature's length, the key's length, the signature, the key and the message. */

@@ -1,6 +1,5 @@
 /** A difference between what a cluster should have or do, and what was observed. */
 
-import { indexBy } from "../../util/group-by.ts";
 import { type Fault, joinedCause } from "./failure.ts";
 import { objectId } from "./object.ts";
 
@@ -50,7 +49,7 @@ export const causeKey = ({ cause }: Pick<Mismatch, "cause">): string => objectId
 /** Gives the findings about one object one cause. */
 export function withJoinedCauses<T extends Mismatch>(findings: readonly T[]): T[] {
   const causes = new Map(
-    [...indexBy(findings, causeKey)].map(([key, group]) => [
+    [...Map.groupBy(findings, causeKey)].map(([key, group]) => [
       key,
       joinedCause(group.map(({ cause }) => cause)),
     ]),

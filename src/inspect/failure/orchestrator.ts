@@ -32,13 +32,7 @@ export interface ModuleNeed {
  *   answered: for the connections of a command that seems to have worked.
  */
 export type DetectorStage =
-  | "cluster"
-  | "networks"
-  | "rules"
-  | "backends"
-  | "listeners"
-  | "delivered"
-  | "answered";
+  "cluster" | "networks" | "rules" | "backends" | "listeners" | "delivered" | "answered";
 
 /** An orchestrator's causes of failure, and its remedies for the general ones. */
 export interface OrchestratorDiagnosis {

@@ -24,7 +24,6 @@ import {
 } from "../../lab/rules/ranges.ts";
 import { everyRule } from "../../lab/rules/view.ts";
 import { type Doubt, guessed, hasDoubt, judge } from "../../lab/verdict.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { holesIn, mayBeServed, withoutStrays } from "./defaults.ts";
 import { causesOf, NEUTRAL, rowDoubts } from "./doubts.ts";
 import { UNEXPLORED, usedPorts } from "./explore.ts";
@@ -207,7 +206,7 @@ function unfoldedRows(pair: readonly SideRow[], box: Box): SideRow[][] {
 /** Returns a function that lists, in their order, the rows that may have some destinations. Most rows have only one. */
 function byDestination(rows: readonly SideRow[]): (destinations: Ranges) => readonly SideRow[] {
   const keyOf = (set: Ranges): string => (isSingle(set) ? String(set[0]) : "");
-  const index = indexBy([...rows.keys()], (i) => keyOf(rows[i].box[DESTINATION]));
+  const index = Map.groupBy([...rows.keys()], (i) => keyOf(rows[i].box[DESTINATION]));
   return (set) =>
     isSingle(set)
       ? [keyOf(set), ""]

@@ -39,7 +39,7 @@ export function folded(
 ): ExploredClass | null {
   const { block } = first.packets;
   const parts: Fold["parts"][number][] = [];
-  for (let [probe, rest] = [first, block]; rest.length > 0; ) {
+  for (let [probe, rest] = [first, block]; rest.length > 0;) {
     const alike = subtract(probe.packets.box[DESTINATION], exact);
     const isFolded = sizeOf(alike) > MAX_FOLDED * sizeOf(block) && subtract(block, alike).length === 0;
     if (!isFolded || sizeOf(probe.packets.block) > sizeOf(block)) break;

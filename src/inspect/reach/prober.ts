@@ -160,7 +160,7 @@ export class Prober {
     let bypassed: ReachRule | null = null;
     let attempts = 0;
     watcher.begin(packets);
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       const { attempt } = watcher;
       for (const [end, outcome] of this.exchange(protocol)) {
         const rules = outcome.rules.map((rule) => watcher.withListEnd(rule));

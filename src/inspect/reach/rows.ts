@@ -40,7 +40,7 @@ export function mergeRows<Facts>(rows: readonly Row<Facts>[]): Row<Facts>[] {
 
 function mergeBoxes<Facts>(rows: readonly Row<Facts>[]): readonly Row<Facts>[] {
   let merged = rows;
-  for (let before = Number.POSITIVE_INFINITY; merged.length > 1 && merged.length < before; ) {
+  for (let before = Number.POSITIVE_INFINITY; merged.length > 1 && merged.length < before;) {
     before = merged.length;
     for (const variable of [PORT, SOURCE_PORT, SOURCE, DESTINATION]) {
       const groups = groupBy(merged, ({ box }) => box.toSpliced(variable, 1).map(keyOf).join(" "));

@@ -133,7 +133,7 @@ function isolateDevice(dev: NetDevice): void {
 
 /** Moves all packets until each has arrived, has been dropped, or waits for a timer. */
 export function settle(lab: Lab): void {
-  for (let isBusy = true; isBusy; ) {
+  for (let isBusy = true; isBusy;) {
     while (lab.sim.stepWithoutTimers());
     isBusy = false;
     for (const { kthreads } of lab.kernels.values())

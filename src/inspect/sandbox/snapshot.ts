@@ -79,7 +79,7 @@ export class Snapshot {
       for (const value of saved) set.add(value);
     }
     const { objects } = this;
-    for (let at = 0; at < objects.length; ) {
+    for (let at = 0; at < objects.length;) {
       const object = objects[at++] as Fields;
       const keys = objects[at++] as string[];
       // Reading all values at once is much faster than by their keys.

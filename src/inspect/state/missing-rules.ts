@@ -12,7 +12,6 @@ import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { tests } from "../../lab/rules/conditions.ts";
 import { type RuleView, rulesOf } from "../../lab/rules/view.ts";
 import { withOtherBackend } from "../../userland/net/iptables/backend.ts";
-import { indexBy } from "../../util/group-by.ts";
 
 export interface MissingRule {
   /** The rule as the program wrote it elsewhere, with the host as its namespace. */
@@ -113,7 +112,7 @@ export function missingRules(host: NetNs, reference: NetNs, family: IpFamily): M
   });
   const isIdle = ({ comment, action, conditions }: RuleView): boolean =>
     comment === PLACEHOLDER || (action === "RETURN" && conditions.length === 0);
-  return [...indexBy(intended, chainText).values()].flatMap((siblings) =>
+  return [...Map.groupBy(intended, chainText).values()].flatMap((siblings) =>
     siblings
       .filter((rule) => !isIdle(rule) && !tests(rule, "opaque") && !present.has(identityOf(rule)))
       .map((rule) => ({ rule: onHost(rule), siblings }))

@@ -18,7 +18,6 @@ import { tcpOf } from "../../engine/tcp/tcp-net.ts";
 import { compareIp } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { isSourceNat, positionText, type RuleView, rulesOf } from "../../lab/rules/view.ts";
-import { indexBy } from "../../util/group-by.ts";
 
 /** The timer wheel adds up to 4 s to this, depending on the moment of the close. */
 export const TIME_WAIT_SEC = 60;
@@ -61,7 +60,7 @@ function conntrackPools(ns: NetNs): Pool[] {
     freeNs: conns.map(({ timeoutNs }) => timeoutNs),
   };
   const translated = conns.filter(({ status }) => (status & IPS_SRC_NAT) !== 0);
-  const byFamily = [...indexBy(translated, ({ family }) => family).values()];
+  const byFamily = [...Map.groupBy(translated, ({ family }) => family).values()];
   return [table, ...byFamily.flatMap((group) => sourceNatPools(ns, group))];
 }
 
@@ -83,13 +82,13 @@ function sourceNatPools(ns: NetNs, conns: readonly Conn[]): Pool[] {
   rules.sort((a, b) => portCount(a) - portCount(b));
   const ruleOf = (own: readonly Conn[]): RuleView | undefined =>
     rules.find((rule) => own.every((conn) => isInRange(conn, rule)));
-  const byDestination = indexBy(
+  const byDestination = Map.groupBy(
     conns,
     (one) => `${one.proto} ${one.replDst} ${one.replSrc} ${one.replSport}`,
   );
   return [...byDestination].flatMap(([key, group]) => {
-    const clients = [...indexBy(group, ({ origSrc }) => origSrc).values()];
-    return [...indexBy(clients, ruleOf)].map(([rule, members]): Pool => {
+    const clients = [...Map.groupBy(group, ({ origSrc }) => origSrc).values()];
+    return [...Map.groupBy(clients, ruleOf)].map(([rule, members]): Pool => {
       const limit = rule === undefined ? DEFAULT_NAT_PORTS : portCount(rule);
       const reuses = ns.kernel.natReusesClosedPorts && limit >= MIN_REUSED_PORTS;
       const holders = members.flat().filter((conn) => !(reuses && nfNatMayKill(conn)));
@@ -123,7 +122,7 @@ function localPortPools(ns: NetNs): Pool[] {
     .filter(({ sport, dport }) => dport !== 0 && low <= sport && sport <= high);
   if (sockets.length === 0) return [];
   const limit = localPortCount(ns);
-  return [...indexBy(sockets, localPortsKey)].map(([key, group]) => ({
+  return [...Map.groupBy(sockets, localPortsKey)].map(([key, group]) => ({
     kind: "local-ports",
     ns,
     setting: "net.ipv4.ip_local_port_range",
@@ -152,7 +151,7 @@ function gatewayPools(ns: NetNs): Pool[] {
   const scopeOf = (session: Session): string =>
     sharesPorts(settings, session.ends.proto) ? destinationOf(session) : `${session.ends.proto}`;
   const pools = (name: PortLimit, limit: number, keyOf: (session: Session) => string): Pool[] =>
-    [...indexBy(sessions, keyOf)].map(([key, group]) => ({
+    [...Map.groupBy(sessions, keyOf)].map(([key, group]) => ({
       kind: "nat-ports",
       ns,
       setting: `\`${name}\` of ${settings.preset}`,

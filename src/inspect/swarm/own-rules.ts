@@ -14,14 +14,7 @@ const JUMP = /^(FORWARD|DOCKER(?!-USER)\S*) DOCKER(-|$)/;
 
 /** Why Docker has written a rule. `unpublished` protects the ports that a container does not publish, and `jump` leads to its filter chains. */
 export type Purpose =
-  | "encryption"
-  | "ingress"
-  | "isolation"
-  | "internal"
-  | "icc"
-  | "unpublished"
-  | "masquerade"
-  | "jump";
+  "encryption" | "ingress" | "isolation" | "internal" | "icc" | "unpublished" | "masquerade" | "jump";
 
 const fieldsOf = ({ conditions }: RuleView): string =>
   conditions

@@ -1,7 +1,6 @@
 /** Resolves the selectors and port names of NetworkPolicy objects into addresses and numbers (networking.k8s.io/v1). */
 
 import { type Cidr, parseCidr } from "../../engine/wire/address.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { containersOf, type Pod } from "../api/pod.ts";
 import type { Objects } from "../api/schema.ts";
 import { matches } from "../api/selector.ts";
@@ -73,7 +72,7 @@ function resolvePort({ protocol, port, endPort }: Port, destinations: readonly P
     containersOf(spec)
       .flatMap(({ ports = [] }) => ports)
       .find((own) => own.name === port && own.protocol === protocol)?.containerPort;
-  return [...indexBy(destinations, numberOn)].flatMap(([number, pods]) =>
+  return [...Map.groupBy(destinations, numberOn)].flatMap(([number, pods]) =>
     number === undefined ? [] : { protocol, port: number, on: addressesOf(pods) },
   );
 }
@@ -81,7 +80,7 @@ function resolvePort({ protocol, port, endPort }: Port, destinations: readonly P
 /** `pods` are the selectable ones. */
 export function resolvePolicies(store: Store, pods: readonly Pod[]): Policy[] {
   const byNamespace = new Map(
-    [...indexBy(pods, ({ namespace }) => namespace)].map(([name, own]) => [name, candidatePods(own)]),
+    [...Map.groupBy(pods, ({ namespace }) => namespace)].map(([name, own]) => [name, candidatePods(own)]),
   );
   const namespaces = store.list("Namespace").map(({ metadata }) => metadata);
   const select = ({ namespaceSelector, podSelector = {} }: Peer, own: string): Pod[] =>

@@ -1,7 +1,6 @@
 /** Taints the nodes whose leases have expired, and evicts their pods (pkg/controller: nodelifecycle, tainteviction). */
 
 import { SEC } from "../../engine/sim/sim.ts";
-import { indexBy } from "../../util/group-by.ts";
 import type { Pod } from "../api/pod.ts";
 import { ZONE_LABEL } from "./topology.ts";
 import { type NodeView, UNREACHABLE } from "./workloads.ts";
@@ -58,7 +57,7 @@ export class NodeLifecycle {
       this.tolerating.clear();
       return [];
     }
-    const zones = indexBy(nodes, ({ labels }) => `${labels[REGION_LABEL]}/${labels[ZONE_LABEL]}`);
+    const zones = Map.groupBy(nodes, ({ labels }) => `${labels[REGION_LABEL]}/${labels[ZONE_LABEL]}`);
     for (const [zone, members] of zones) this.taintZone(nowNs, zone, members);
     const affected = pods.filter((pod) => this.taints.has(pod.nodeName) && !pod.isTerminating);
     this.tolerating = new Map(affected.map((pod) => [pod, this.tolerating.get(pod) ?? nowNs]));

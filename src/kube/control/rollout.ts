@@ -1,7 +1,6 @@
 /** The controller of one workload: it keeps its pods, and replaces them as its strategy says (pkg/controller). */
 
 import { SEC, type Sim } from "../../engine/sim/sim.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { Prng } from "../../util/prng.ts";
 import { sortedJson } from "../api/manifest.ts";
 import { containersOf, Pod } from "../api/pod.ts";
@@ -177,7 +176,7 @@ export class Rollout {
     const { maxSurge = "25%", maxUnavailable = "25%" } = strategy?.rollingUpdate ?? {};
     const surge = scaled(maxSurge, wanted, Math.ceil);
     const unavailable = scaled(maxUnavailable, wanted, Math.floor) || Number(surge === 0);
-    const byHash = indexBy(own.filter(isLive), ({ object }) => object.metadata.labels?.[this.hashLabel]);
+    const byHash = Map.groupBy(own.filter(isLive), ({ object }) => object.metadata.labels?.[this.hashLabel]);
     const podsOf = ({ hash }: Revision): Pod[] => byHash.get(hash) ?? [];
     if (wanted !== this.desired) this.scale(wanted, surge);
     if (!paused && strategy?.type === "Recreate") {
@@ -222,7 +221,7 @@ export class Rollout {
     const surge = scaled(maxSurge, names.length, Math.ceil);
     let spare = surge || scaled(maxUnavailable, names.length, Math.ceil);
     for (const pod of own) if (!names.includes(pod.nodeName!)) this.remove(pod);
-    const byNode = indexBy(own, ({ nodeName }) => nodeName);
+    const byNode = Map.groupBy(own, ({ nodeName }) => nodeName);
     const waiting: Pod[] = [];
     for (const name of names) {
       const live = byNode.get(name)?.filter(isLive) ?? [];

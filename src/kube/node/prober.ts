@@ -136,7 +136,7 @@ export class Prober {
     const { sim, notes } = main.machine.kernel;
     const probe = this.target.isConfigured ? spec[kind]! : withoutSecrets(spec[kind]!, sim.keys.texts);
     let dueNs = main.startedNs + FIRST_PROBE_NS + (probe.initialDelaySeconds ?? 0) * SEC;
-    for (let streak = 0; ; ) {
+    for (let streak = 0; ;) {
       yield* sleep(Math.max(0, dueNs - sim.now));
       dueNs = sim.now + (probe.periodSeconds || 10) * SEC;
       const failure = yield* this.attempt(process, kind, probe);

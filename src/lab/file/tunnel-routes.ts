@@ -10,7 +10,6 @@ import {
   ipNetwork,
   parseIpPrefix,
 } from "../../engine/wire/ip-address.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import type { MachineSpec, SegmentSpec } from "../lab.ts";
 import type { YamlPlace } from "../orchestrator.ts";
@@ -85,7 +84,7 @@ export class RouteCheck {
     const entrances = machines.flatMap((router) =>
       router.nics.flatMap(({ segment }) => (segment === router.nat?.outside ? [] : { segment, router })),
     );
-    this.routersBySegment = indexBy(entrances, ({ segment }) => segment);
+    this.routersBySegment = Map.groupBy(entrances, ({ segment }) => segment);
   }
 
   /** Throws ScenarioError for the first route that cannot work. */

@@ -14,7 +14,6 @@ import { API_PORT, PEER_PORT } from "../../kube/plane/control-plane.ts";
 import type { ServiceState } from "../../kube/proxy/service-ports.ts";
 import { podUserland } from "../../userland/kubectl/userland.ts";
 import * as nftParser from "../../userland/net/nft/fragments.ts";
-import { indexBy } from "../../util/group-by.ts";
 import type { Prng } from "../../util/prng.ts";
 import type { IdleWorkload, MapService } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
@@ -230,7 +229,7 @@ export function buildCluster(
     },
     nodes: () => cluster.nodes.filter(({ machine }) => machine.isOn).map((node) => nodeOf(node, cluster)),
     services() {
-      const pods = indexBy(cluster.pods, ({ name }) => name);
+      const pods = Map.groupBy(cluster.pods, ({ name }) => name);
       return cluster.services
         .map((service) => serviceOf(service, pods))
         .sort((a, b) => (a.name < b.name ? -1 : 1));

@@ -285,7 +285,7 @@ export function piecesOf(ranges: readonly Range[], whole: Ranges): Pieces {
   const pieces: Pieces = { bounds: [], cells: [] };
   const byIntersection = new Map<string, IpNumber[]>();
   let open = [whole];
-  for (let first = whole[0]; open[0] === whole; ) {
+  for (let first = whole[0]; open[0] === whole;) {
     while (waiting.length > 0 && waiting.at(-1)![0] <= first) open.push(waiting.pop()!);
     const end = open.reduce((least, [, last]) => (last < least ? last : least), whole[1]);
     const next = waiting.at(-1)?.[0];

@@ -13,7 +13,7 @@ import { ipDaddr, ipHeaderLen, ipProtocol, ipSaddr } from "../../engine/wire/ine
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import { TCP_SYN, tcpFlags } from "../../engine/wire/tcp.ts";
-import { distinct, indexBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";
 import { everyRule, type RuleView, viewOf } from "./view.ts";
 
@@ -57,7 +57,7 @@ export function visitedRules(journey: Journey | null): (readonly [RuleView, Visi
   const path = journey && pathBehind(journey);
   const visits = path ? visitsOf(path.trace) : [];
   const rules = distinct(visits.map(({ ns }) => ns)).flatMap(everyRule);
-  const views = indexBy(rules, ({ origin }) => origin.rule);
+  const views = Map.groupBy(rules, ({ origin }) => origin.rule);
   return visits.flatMap((visit) => (views.get(visit.rule) ?? []).map((rule) => [rule, visit] as const));
 }
 

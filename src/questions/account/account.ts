@@ -4,7 +4,6 @@
  */
 
 import { MS, US } from "../../engine/sim/sim.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { numberText } from "../../util/number-text.ts";
 import { sum } from "../../util/sum.ts";
 import { deviceName, shortNamespaceName } from "../ends.ts";
@@ -74,7 +73,7 @@ function idleTimes(
   const waiting = senders
     .flatMap(({ activities }) => activities)
     .filter(({ wait }) => wait !== "application");
-  const byStep = indexBy(waiting, ({ step }) => step);
+  const byStep = Map.groupBy(waiting, ({ step }) => step);
   for (const step of steps) {
     const activities = byStep.get(step) ?? [];
     const busyNs = sum(activities, (one) => one.busyNs);

@@ -12,14 +12,7 @@
  * - `application`: for a program to write or to read.
  */
 export type TimeKind =
-  | "rate"
-  | "encryption"
-  | "queue"
-  | "receive-window"
-  | "send-buffer"
-  | "loss"
-  | "round-trips"
-  | "application";
+  "rate" | "encryption" | "queue" | "receive-window" | "send-buffer" | "loss" | "round-trips" | "application";
 
 export interface TimePart {
   readonly kind: TimeKind;

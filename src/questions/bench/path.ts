@@ -18,7 +18,6 @@ import { tcpDoff } from "../../engine/wire/tcp.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { steadyLink, withLinks } from "../../search/exchange/conditions.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { sum } from "../../util/sum.ts";
 import { type Resource, resourcesOf } from "../account/resources.ts";
 import { type Link, linksAt, linksOf } from "../conditions/links.ts";
@@ -85,7 +84,7 @@ function payloadRate(
   const headerBytes = l4 + (client.protocol === IPPROTO_TCP ? tcpDoff(view, l4) : UDP_HLEN);
   // If the full packets were lost, a shorter one shows the headers. The sender's own fragments are all in `frames`.
   const missingBytes = ipIsFragment(view, 0) ? 0 : packetBytes + headerBytes - ipTotLen(view, 0);
-  const sent = indexBy(
+  const sent = Map.groupBy(
     frames.filter((frame) => recorder.frameOutgoing(frame)),
     (frame) => interfaceLabel(recorder.interfaces[recorder.frameInterface(frame)]),
   );

@@ -2,7 +2,6 @@
 
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { endAt, type Focus } from "../../lab/samples.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { sum } from "../../util/sum.ts";
 import { backendName, type Connection, TcpConnection } from "./connection.ts";
 import { REQUEST_BYTES } from "./path.ts";
@@ -78,7 +77,7 @@ export const meanOf = (values: readonly number[]): number | null =>
 /** Returns the sorted times of each backend that answered, in the order of their names. */
 export function timesByBackend(requests: readonly RequestOutcome[]): { name: string; timesMs: number[] }[] {
   const answered = requests.filter(({ tookNs }) => tookNs !== null);
-  const backends = indexBy(answered, ({ backend }) => backend!);
+  const backends = Map.groupBy(answered, ({ backend }) => backend!);
   return [...backends.keys()].sort().map((name) => ({ name, timesMs: sortedTimesMs(backends.get(name)!) }));
 }
 

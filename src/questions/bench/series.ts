@@ -15,12 +15,7 @@ const RATE_POINTS = 50;
 const ALIKE = 1.05;
 
 export type CurveName =
-  | "upload"
-  | "download"
-  | "latency"
-  | "queue"
-  | "idleDistribution"
-  | "loadedDistribution";
+  "upload" | "download" | "latency" | "queue" | "idleDistribution" | "loadedDistribution";
 
 /** Backends with nearly the same idle latency. */
 interface BackendGroup {

@@ -21,7 +21,6 @@ import { Trial } from "../../repair/trial/trial.ts";
 import type { Listed } from "../../search/settings/setting.ts";
 import { fromBase64 } from "../../util/base64.ts";
 import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { unixText } from "../../util/plain-text.ts";
 import { lineAfter } from "./added-lines.ts";
 import { type Attempt, attemptAll } from "./attempt.ts";
@@ -203,7 +202,7 @@ export class Patcher {
       const changes = namespacesOf(lab).flatMap((ns) => {
         const twin = namespaceOf(trial.lab, ns.kernel.name, ns.name);
         const [before, after] = [listedIn(lab, ns, fault), twin ? listedIn(trial.lab, twin, fault) : []];
-        const added = indexBy(lacking(after, before), ({ title }) => title);
+        const added = Map.groupBy(lacking(after, before), ({ title }) => title);
         return lacking(before, after).map((one) => [one, added.get(one.title)?.shift()?.text] as const);
       });
       return { edits, trial, found, changes };

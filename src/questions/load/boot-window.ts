@@ -108,7 +108,7 @@ export class BootWindows {
       [...this.units.keys()].some((name) => lab.machine(name).isBooting) ||
       lab.sim.now - lastWindowNs < ROUND_NS;
     try {
-      for (const endNs = lab.sim.now + RETURN_NS; lab.sim.now < endNs; ) {
+      for (const endNs = lab.sim.now + RETURN_NS; lab.sim.now < endNs;) {
         const hasBooted = !isBooting();
         if (rounds.run().length === 0 && hasBooted) return undefined;
       }

@@ -238,7 +238,7 @@ function* skipResponse(reader: MessageReader): ReturnType<MessageReader["readHea
   for (;;) {
     const head = yield* reader.readHead("response", () => undefined);
     if (typeof head === "string") return head;
-    for (reader.startBody(responseFraming(head, "GET")); !reader.isBodyComplete; ) {
+    for (reader.startBody(responseFraming(head, "GET")); !reader.isBodyComplete;) {
       const part = yield* reader.readBody(undefined);
       if (typeof part === "string") return part;
     }

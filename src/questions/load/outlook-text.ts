@@ -1,7 +1,7 @@
 /** Prints what follows the end of a load, with one paragraph for the sentences that differ only in a few names. */
 import { type LoadRun, runName } from "../../questions/load/comparison.ts";
 import { outlookTexts } from "../../questions/load/wording.ts";
-import { addToGroup, indexBy } from "../../util/group-by.ts";
+import { addToGroup } from "../../util/group-by.ts";
 import { wrap } from "../../util/wrap.ts";
 
 /** The largest part of their words in which two similar sentences differ. */
@@ -20,7 +20,7 @@ function otherNames(text: string, first: string, failureWords: ReadonlySet<strin
 
 /** Names each set-up once, before its failures. */
 function runsText(runs: readonly LoadRun[]): string {
-  const texts = [...indexBy(runs, ({ setUp }) => setUp)].map(([setUp, own]) =>
+  const texts = [...Map.groupBy(runs, ({ setUp }) => setUp)].map(([setUp, own]) =>
     runName({ setUp, failure: own.flatMap(({ failure }) => failure ?? []).join(", ") }),
   );
   return texts.join("; ");

@@ -2,7 +2,6 @@
 
 import { type LoadRun, longestMs, runName, staysDown } from "../../questions/load/comparison.ts";
 import { secondsText } from "../../questions/load/wording.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { seedListText, setUpText, variedNames } from "../set-ups.ts";
 
 export const seedsOf = (runs: readonly LoadRun[]): number[] =>
@@ -28,7 +27,7 @@ function spreadText(runs: readonly LoadRun[]): string {
 /** Returns a line for each set-up and failure that ran with several seeds and lost requests. */
 export function seedRanges(runs: readonly LoadRun[]): string[] {
   const names = variedNames(runs).filter((name) => name !== "seed");
-  const groups = indexBy(runs, ({ parameters, failure }) =>
+  const groups = Map.groupBy(runs, ({ parameters, failure }) =>
     runName({ setUp: setUpText(parameters, names), failure }),
   );
   return [...groups]

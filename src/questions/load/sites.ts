@@ -2,7 +2,6 @@
 
 import type { LabSpec, MachineSpec } from "../../lab/lab.ts";
 import { badArgument } from "../../util/arguments.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { checkMachine, type Failure } from "./plan.ts";
 import { linkFaultCommands, NO_FAULTS, type StandingFaults } from "./standing-faults.ts";
 
@@ -35,7 +34,7 @@ export function sitesBySegment(spec: LabSpec, client: string): Site[] {
       "--sites",
       "all servers are on one segment; list the machines of each site, as in `--site west=n1,n2`",
     );
-  const members = indexBy(machines, (machine) => {
+  const members = Map.groupBy(machines, (machine) => {
     const nearest = nearestSegments(spec, machine);
     if (!isRouter(machine)) return nearest[0];
     const isHub = machine.nics.filter(({ segment }) => names.has(segment)).length > 2;

@@ -4,7 +4,6 @@ import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
 import { conntrackOf } from "../../engine/netfilter/conntrack/conntrack-net.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { localPortCount, type Pool, poolId, readPools, TIME_WAIT_SEC } from "../../inspect/state/pools.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { assumedValues, originIn } from "./origin.ts";
 import type { Probe } from "./probe.ts";
 import type { Prober } from "./prober.ts";
@@ -58,7 +57,7 @@ export function closeAndBudget(
 ): Budget[] {
   const { lab, from, isUdp } = prober;
   const open = poolsById(prober);
-  const tracked = indexBy(
+  const tracked = Map.groupBy(
     prober.footprint.follow(lab).filter(({ table }) => table === "conntrack"),
     ({ ns }) => ns,
   );

@@ -154,7 +154,7 @@ export class Footprint {
   follow(lab: Lab): Entry[] {
     const { sources, destinations } = this;
     let found: Entry[] = [];
-    for (let known = 0; known < sources.size + destinations.size; ) {
+    for (let known = 0; known < sources.size + destinations.size;) {
       known = sources.size + destinations.size;
       found = [];
       for (const nat of this.statelessNats) this.followStateless(nat);

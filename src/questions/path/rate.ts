@@ -165,7 +165,7 @@ export class RateSearch {
       return refusal;
     };
     try {
-      for (let started = 0; started < count || pending.length > 0; ) {
+      for (let started = 0; started < count || pending.length > 0;) {
         const nextNs = started < count ? firstNs + (started * SEC) / perSecond : Infinity;
         const dueNs = (pending[0]?.startNs ?? Infinity) + DEADLINE_NS + 2 * prober.flightNs;
         prober.run(Math.min(nextNs, dueNs) - sim.now);

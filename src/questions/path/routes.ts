@@ -17,7 +17,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { DISCARD_PORT } from "../../lab/network/wire-packet.ts";
 import { SysError } from "../../util/errors.ts";
-import { distinct, indexBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import { unlessThrown } from "../../util/unless-thrown.ts";
 import { processOf } from "../sockets.ts";
@@ -125,7 +125,7 @@ export function routeOf(prober: Prober, probe: Probe, packets: readonly PacketPa
 /** Returns the entries of tunnels' outer packets, whose source ports can vary. */
 function outerEntries({ lab }: Prober, routes: readonly Route[], outer: readonly Endpoints[]): Entry[] {
   const namespaces = new Set(namespacesOn(routes));
-  return [...indexBy(outer, ({ proto }) => proto)].flatMap(([proto, headers]) => {
+  return [...Map.groupBy(outer, ({ proto }) => proto)].flatMap(([proto, headers]) => {
     const destinations = new Set(headers.map(({ daddr, dport }) => endpoint(daddr, dport)));
     return [...entriesOf(lab, proto)].filter(({ ns, dst }) => namespaces.has(ns) && destinations.has(dst));
   });

@@ -36,7 +36,7 @@ function stalls(prober: Prober, probe: Probe, sender: Side): boolean {
   // A full queue on a slow link would make a cluster lose a node, and the check would blame the path.
   if (sk !== null) limitWindow(prober.lab, sk, prober.flightNs / 2, slowestRate(prober.lab));
   probe.send(sender, TRANSFER_BYTES);
-  for (let before = -1; before < received(); ) {
+  for (let before = -1; before < received();) {
     before = received();
     if (prober.run(PATIENCE_NS, () => received() >= total)) return false;
   }
@@ -130,7 +130,7 @@ function largestDatagram(
       passed = size;
       continue;
     }
-    for (let failed = size; failed - passed > 1; ) {
+    for (let failed = size; failed - passed > 1;) {
       const middle = (passed + failed) >> 1;
       const loss = lossOf(middle);
       if (loss === null) passed = middle;

@@ -1,7 +1,6 @@
 /** Finds the failures that another frame than the key packet explains: ARP in a tunnel, a later fragment, or a damaged copy. */
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { Packet } from "./connections.ts";
 import { type ArpMessage, DATAGRAM, type Frames, PONG, REJECTION, SEGMENT, withFragments } from "./frames.ts";
 import type { Exchange } from "./outcome.ts";
@@ -89,7 +88,7 @@ function lostFragment(frames: Frames, key: Packet, isUnfiltered: boolean): Culpr
   );
   later.sort((a, b) => rank(a) - rank(b) || a - b);
   // A router may have fragmented the packet again, so the fragment that got farthest is the one that is missing.
-  const path = [...indexBy(later, (frame) => frames.fragmentStarts.get(frame)!).values()]
+  const path = [...Map.groupBy(later, (frame) => frames.fragmentStarts.get(frame)!).values()]
     .filter((sightings) => rank(sightings.at(-1)!) < files.length - 1)
     .sort((a, b) => rank(b.at(-1)!) - rank(a.at(-1)!))[0];
   if (path === undefined) return null;

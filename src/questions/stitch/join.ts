@@ -1,7 +1,6 @@
 /** Divides a group of equal frames into packets. A second pass of one spot is a new packet. */
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { isIp6 } from "../../engine/wire/ip-address.ts";
-import { indexBy } from "../../util/group-by.ts";
 import type { Clocks } from "./clocks.ts";
 import { DATAGRAM, type Frames } from "./frames.ts";
 import { WordTable } from "./word-table.ts";
@@ -84,7 +83,7 @@ export class Joiner {
       frames.placeOf(frame).isMerged &&
       frames.timeNs[frame] - frames.timeNs[pass[0]] < COPY_NS &&
       (hasId || !limitsCopies || pass.length < this.copies[this.copyKey(pass[0])]);
-    return [...indexBy(group, (frame) => frames.spotOf(frame)).values()].map((atSpot) => {
+    return [...Map.groupBy(group, (frame) => frames.spotOf(frame)).values()].map((atSpot) => {
       const passes: Pass[] = [];
       for (const frame of atSpot) {
         const pass = passes.at(-1);

@@ -1,6 +1,5 @@
 /** Groups the frames that agree in everything that NAT and tunnels keep. */
 import { isIp6 } from "../../engine/wire/ip-address.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { CONTENT_WORDS, DATAGRAM, type Frames, IGNORED, REJECTION, SEGMENT } from "./frames.ts";
 import { WordTable } from "./word-table.ts";
 
@@ -52,7 +51,7 @@ function hasEcho(frames: Frames, group: readonly number[]): boolean {
 /** Separates the two directions. Where NAT has changed both endpoints, the higher port counts as the client's. */
 function splitEcho(frames: Frames, group: readonly number[]): number[][] {
   const isClient = new Map<number, boolean>();
-  const sides = indexBy(group, (frame) => {
+  const sides = Map.groupBy(group, (frame) => {
     const { src, dst, sport, dport } = frames.formOf(frame);
     const isRequest = isClient.get(src) ?? !(isClient.get(dst) ?? dport > sport);
     isClient.set(src, isRequest).set(dst, !isRequest);

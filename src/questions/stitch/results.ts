@@ -1,6 +1,6 @@
 /** Converts the analysis to the types of the JSON output. */
 import { IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
-import { groupBy, indexBy } from "../../util/group-by.ts";
+import { groupBy } from "../../util/group-by.ts";
 import type { Clocks } from "./clocks.ts";
 import { isSignal, type Packet } from "./connections.ts";
 import { dstText, type Form, type Frames, REJECTION, srcText, withFragments } from "./frames.ts";
@@ -148,7 +148,7 @@ export function connectionResult(
 
 export function* packetResults(frames: Frames, exchanges: readonly Exchange[]): Generator<PacketResult> {
   for (const [connection, { packets }] of exchanges.entries())
-    for (const parts of indexBy(packets, ({ id }) => id).values()) {
+    for (const parts of Map.groupBy(packets, ({ id }) => id).values()) {
       const all = withFragments(frames, [...new Set(parts.flatMap(({ path }) => path))]);
       const named = all.map(
         (frame) => [frames.fileName(frames.fileOf(frame)), frames.numberOf(frame)] as const,

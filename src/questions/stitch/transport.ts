@@ -76,7 +76,7 @@ export function readContent(
 
 /** Returns the offset of the timestamp option, or -1. */
 function timestampOption(view: DataView, tcp: number, end: number): number {
-  for (let off = tcp + TCP_HLEN; off + TCPOLEN_TIMESTAMP <= end; ) {
+  for (let off = tcp + TCP_HLEN; off + TCPOLEN_TIMESTAMP <= end;) {
     const option = view.getUint8(off);
     if (option === TCPOPT_TIMESTAMP) return off;
     if (option === TCPOPT_EOL) break;

@@ -3,14 +3,7 @@ import type { Fate } from "../../engine/trace/journey.ts";
 import type { Direction, Form } from "./frames.ts";
 
 export type Outcome =
-  | "answered"
-  | "refused"
-  | "unanswered"
-  | "stalled"
-  | "reset"
-  | "abandoned"
-  | "aborted"
-  | "unknown";
+  "answered" | "refused" | "unanswered" | "stalled" | "reset" | "abandoned" | "aborted" | "unknown";
 
 export interface FileResult {
   readonly name: string;

@@ -1,5 +1,4 @@
 /** Recognises a parameter's value, or a measure, in a cell that a spreadsheet has reformatted. */
-import { indexBy } from "../../util/group-by.ts";
 
 const QUANTITY = /^([-+]?\.?\d[\d.,'\s]*(?:e[-+]?\d+)?)([^\d.]*)$/;
 const DECIMAL_POINT = /^[-+]?(?:[1-9]\d{0,2}(?:[,'\s]\d{3})+|\d*)(?:\.\d*)?(?:e[-+]?\d+)?$/;
@@ -32,7 +31,7 @@ export const numbersOf = (cell: string): number[] =>
 
 /** Returns a function that lists the values that a cell may stand for. An exact match excludes all others. */
 export function valueFinder(values: ReadonlySet<string>): (cell: string) => string[] {
-  const byMeaning = indexBy([...values], (value) => readings(value)[0]);
+  const byMeaning = Map.groupBy([...values], (value) => readings(value)[0]);
   return (cell) =>
     values.has(cell) ? [cell] : [...new Set(readings(cell).flatMap((key) => byMeaning.get(key) ?? []))];
 }

@@ -73,7 +73,7 @@ export function* shrinkSearch(plan: SweepPlan): Search<Shrunk> {
   const changed = ({ parameters }: SweepRun): [string, Value][] =>
     Object.entries(parameters).filter(([name, value]) => String(value) !== String(defaultOf(name)));
   // Resetting one parameter can make an earlier one unnecessary, so repeat until nothing changes.
-  for (let before: SweepResult | null = null; before !== failure; ) {
+  for (let before: SweepResult | null = null; before !== failure;) {
     before = failure;
     for (const [name] of changed(before)) {
       const { [name]: _, ...others }: SweepRun["parameters"] = failure.parameters;

@@ -37,7 +37,7 @@ import {
 } from "../../lab/rules/ranges.ts";
 import { dropRule, positionText, type RuleView } from "../../lab/rules/view.ts";
 import { firstResult } from "../../util/first-result.ts";
-import { distinct, indexBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import { type Move, type Refusal, refusal } from "../trial/goal.ts";
 import type { AbsentChange } from "./absent-access.ts";
@@ -99,7 +99,7 @@ function compare(
     (isDiverted || isRefused(own)) && ruleChangeAt(before, after, isDiverted ? diverter : own.at);
   if (!change) return null;
   const [served, refused] = [isServed, isRefused].map((test) => sourcesWith(old, test));
-  const accepted = indexBy(now.filter(isServed), ({ rules }) => rules);
+  const accepted = Map.groupBy(now.filter(isServed), ({ rules }) => rules);
   const apart = old
     .filter(({ rules }) => rules !== cured.rules)
     .flatMap(

@@ -20,7 +20,6 @@ import { ProgramLog, ProgramRecorder } from "../../userland/shell/runtime/progra
 import type { VolatileChange } from "../../userland/shell/runtime/volatile.ts";
 import { savedRules } from "../../userland/system/netfilter-persistent.ts";
 import { Units } from "../../userland/system/systemd/loader.ts";
-import { indexBy } from "../../util/group-by.ts";
 
 /** The name of the unit that plans and generated labs install. A further one gets a number. */
 export const BOOT_NAME = "meshwire";
@@ -206,7 +205,7 @@ function bootWithLines({ live }: LabFileRun, name: string, before: Configured, r
     const loaders = hasRules ? ruleLoaders(machine, log.changes) : [];
     if (late.length > 0) retyped.doubts.push(...unsavedDoubts(lab, name, before, loaders));
     for (const { line } of late) retyped.lines.add(line);
-    for (const [prompt, lines] of indexBy(late, (one) => one.prompt))
+    for (const [prompt, lines] of Map.groupBy(late, (one) => one.prompt))
       live.typeInNewTerminal(prompt, scriptOf(lines));
   };
   const hasStarted = (): boolean => starting.every(({ exitStatus }) => exitStatus !== null);

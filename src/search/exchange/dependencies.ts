@@ -1,6 +1,5 @@
 /** Finds what exchanges need from a real network. A row needs an exchange that works, but fails under a stress. */
 
-import { indexBy } from "../../util/group-by.ts";
 import { type Exchange, runExchanges } from "./exchange.ts";
 import { type Frame, filterFrames } from "./frames.ts";
 import { RP_FILTER, type Stress, stressesFor } from "./stresses.ts";
@@ -57,7 +56,7 @@ function firstBreaking(
 export function dependenciesOf(testbed: Testbed, exchanges: readonly Exchange[]): Dependency[] | null {
   const byKind: (Stress | undefined)[] = [];
   // The frames of one branch would hide the asymmetry of another.
-  for (const group of indexBy(exchanges, ({ branch }) => branch).values()) {
+  for (const group of Map.groupBy(exchanges, ({ branch }) => branch).values()) {
     const { working, frames } = runUnder(testbed, group, []);
     if (working.length === 0) continue;
     const breaks = (stresses: readonly Stress[]): boolean => {

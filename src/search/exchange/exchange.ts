@@ -347,7 +347,7 @@ function serve(listener: Socket, clients: readonly Client[]): void {
     watch(sk, () => {
       // Most connections end with a reset, and an exception for each would be slow.
       if (sk.state === TCP_CLOSE) return;
-      for (unsent = sendSome(sk, unsent); unsent.length === 0; ) {
+      for (unsent = sendSome(sk, unsent); unsent.length === 0;) {
         const data = tcpRecvmsg(sk, Infinity);
         if (data?.length === 0 && sk.state === TCP_CLOSE_WAIT && isAccepted) tcpClose(sk);
         if (!data?.length) return;

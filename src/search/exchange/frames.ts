@@ -27,7 +27,6 @@ import { placeOf } from "../../inspect/reach/traced-rules.ts";
 import { namespacesOf, override } from "../../inspect/sandbox/sandbox.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { actsAsHost } from "../../lab/network/named-hosts.ts";
-import { indexBy } from "../../util/group-by.ts";
 
 /** A unicast frame from one host to another, with its outermost IP header. */
 export interface Frame {
@@ -117,7 +116,7 @@ function frameOf(devices: DevicesByMac, skb: Skb, endsOf: EndsFinder): Frame | n
 /** Makes the segments, and the veth pairs between hosts, drop the frames that `passes` rejects. Call it in a trial: the testbed's snapshot undoes it. */
 export function filterFrames(lab: Lab, passes: (frame: Frame) => boolean): void {
   const all = namespacesOf(lab).flatMap((ns) => ns.devices());
-  const devices = indexBy(all, ({ addrHi, addrLo }) => macKey(addrHi, addrLo));
+  const devices = Map.groupBy(all, ({ addrHi, addrLo }) => macKey(addrHi, addrLo));
   const survives = (skb: Skb, endsOf: EndsFinder): boolean => {
     const frame = frameOf(devices, skb, endsOf);
     if (frame === null || passes(frame)) return true;

@@ -21,7 +21,6 @@ import {
   segmentOf,
   underlayOf,
 } from "../../lab/network/underlay.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { inKernel } from "./exchange.ts";
 
 /** VPN clients route the two halves of all addresses separately. Filters for reserved ranges match neither of these. */
@@ -57,7 +56,7 @@ export class Internet {
   constructor(lab: Lab, hosts: readonly NetNs[]) {
     this.lab = lab;
     this.hosts = hosts;
-    this.links = indexBy(underlayOf(lab), ({ dev }) => segmentOf(lab, dev));
+    this.links = Map.groupBy(underlayOf(lab), ({ dev }) => segmentOf(lab, dev));
   }
 
   /** Follows the default routes from a host. Returns null if they lead into a tunnel, or nowhere. */
@@ -65,7 +64,7 @@ export class Internet {
     const { lab } = this;
     const routers: string[] = [];
     const uplink = routeTo(host, INTERNET_ADDRESSES[0])?.dst.dev;
-    for (let ns = host; uplink !== undefined; ) {
+    for (let ns = host; uplink !== undefined;) {
       if (this.ends.has(ns)) return { ...this.ends.get(ns)!, uplink, routers };
       const hop = routeTo(ns, INTERNET_ADDRESSES[0])?.dst;
       if (hop === undefined || isInvented(lab, ns.kernel.name)) {

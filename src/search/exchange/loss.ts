@@ -20,7 +20,7 @@ import { routeTo } from "../../lab/network/underlay.ts";
 import { VXLAN_PORT, wirePacketOf } from "../../lab/network/wire-packet.ts";
 import { dropRule, type RuleView } from "../../lab/rules/view.ts";
 import { withVisits } from "../../lab/rules/visits.ts";
-import { distinct, indexBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import { type Exchange, type FailedConnection, runExchanges, tagOf } from "./exchange.ts";
 import { isInternet } from "./internet.ts";
@@ -150,7 +150,7 @@ function traced<E extends Exchange>(lab: Lab, exchanges: readonly E[], isProbe: 
   const chains = namespacesOf(lab).flatMap((ns) => xtOf(ns).tables.flatMap((table) => table.chains));
   const matched = new Set(chains.flatMap(({ rules }) => rules.filter(({ packets }) => packets > 0)));
   const diagnoser = new Diagnoser(lab, capture.recorder, { isProbe });
-  const connections = indexBy(diagnoser.observed, ({ packets: [{ path, summary }] }) =>
+  const connections = Map.groupBy(diagnoser.observed, ({ packets: [{ path, summary }] }) =>
     tagOf(path.bytes, summary.tcp?.seq),
   );
   const known = new Map<string, Fault>();

@@ -39,7 +39,6 @@ import { runQuietly } from "../../lab/live/quiet-shell.ts";
 import { familiesIn } from "../../lab/network/underlay.ts";
 import { skipped } from "../../lab/verdict.ts";
 import type { Doubt } from "../../util/doubt.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { type Branch, type BranchOptions, branchesIn, onBranch } from "./branches.ts";
 import { type Exchange, inKernel, listen, runExchanges, socketsIn } from "./exchange.ts";
 
@@ -166,10 +165,12 @@ export class Testbed {
     steps: readonly Step[],
     work: (group: readonly E[], isApplied: boolean) => readonly T[],
   ): T[] {
-    return [...indexBy(exchanges, ({ branch }) => branch ?? this.branches[0])].flatMap(([branch, group]) => {
-      const isApplied = this.reset(steps);
-      return onBranch(branch, () => work(group, isApplied));
-    });
+    return [...Map.groupBy(exchanges, ({ branch }) => branch ?? this.branches[0])].flatMap(
+      ([branch, group]) => {
+        const isApplied = this.reset(steps);
+        return onBranch(branch, () => work(group, isApplied));
+      },
+    );
   }
 
   /** Inside a trial, runs `work` for each group from the present state. */

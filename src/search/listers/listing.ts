@@ -5,7 +5,6 @@ import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import { type WrittenRules, writtenAfresh } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { attachmentsIn, isInvented, isRouter } from "../../lab/network/underlay.ts";
-import { indexBy } from "../../util/group-by.ts";
 import type { Edit, Site } from "./edit.ts";
 import { absentLocalRoutes, attachments, netmasks } from "./links.ts";
 import { oldEntries } from "./old-entries.ts";
@@ -78,7 +77,7 @@ export class Listing {
   constructor(lab: Lab) {
     this.lab = lab;
     this.nodes = lab.orchestrators.nodes().map(({ name }) => name);
-    this.roles = indexBy(
+    this.roles = Map.groupBy(
       namespacesOf(lab).filter((ns) => this.isEditable(ns)),
       (ns) => this.roleOf(ns),
     );

@@ -12,7 +12,6 @@ import { ipLink, ipRoute, qdiscRemoval, type Step, step, sysctl } from "../../in
 import { routesOf } from "../../inspect/reach/watch/routes.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import { addressesIn, subnetText } from "../../lab/network/underlay.ts";
-import { indexBy } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
 import {
   addedRoutes,
@@ -114,7 +113,7 @@ function describeDevice(dev: NetDevice, qdisc: string | undefined): Setting[] {
 
 /** An address brings its connected route, so that route is a setting of its own only while it is missing. */
 function addresses(ns: NetNs): Setting[] {
-  const routes = indexBy(routesOf(ns), ({ dst }) => dst);
+  const routes = Map.groupBy(routesOf(ns), ({ dst }) => dst);
   return addressesIn(ns).flatMap((own) => {
     const { dev, addr, prefixLen } = own;
     const isRouted =

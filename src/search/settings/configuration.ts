@@ -25,7 +25,7 @@ import {
 import { editsVirtualServer } from "../../lab/network/virtual-servers.ts";
 import { type Role, valuesWith } from "../../lab/rules/clause.ts";
 import { everyRule, type RuleView } from "../../lab/rules/view.ts";
-import { distinct, indexBy } from "../../util/group-by.ts";
+import { distinct } from "../../util/group-by.ts";
 import { isInternet } from "../exchange/internet.ts";
 import {
   addedPolicyRules,
@@ -93,11 +93,11 @@ export class Configuration {
       .filter(({ machine }) => !isInternet(machine));
     this.isPartial = lab.spec.machines.some(({ imported }) => imported !== undefined);
     const fields = this.settings.flatMap(({ clauses }) => clauses.flatMap(({ choices }) => choices.flat()));
-    this.byValue = indexBy(fields, ({ role, value }) => bare(role, value));
+    this.byValue = Map.groupBy(fields, ({ role, value }) => bare(role, value));
     this.byRole = new Map(
-      [...indexBy(fields, ({ owner }) => owner.ns)].map(([ns, own]) => [
+      [...Map.groupBy(fields, ({ owner }) => owner.ns)].map(([ns, own]) => [
         ns,
-        indexBy(own, ({ role }) => role),
+        Map.groupBy(own, ({ role }) => role),
       ]),
     );
   }
@@ -119,7 +119,7 @@ export class Configuration {
       );
       this.jumps.set(
         ns,
-        indexBy(all, ({ target }) => target),
+        Map.groupBy(all, ({ target }) => target),
       );
     }
     return (this.jumps.get(ns)!.get(chain) ?? []).map(({ rule }) => rule);

@@ -4,14 +4,7 @@ import type { NodeObject, ServiceObject } from "../api/objects.ts";
 import type { Kind, StoreAction, StoreObjects } from "../manager/replica.ts";
 
 export type EventType =
-  | "container"
-  | "image"
-  | "network"
-  | "volume"
-  | "service"
-  | "node"
-  | "secret"
-  | "config";
+  "container" | "image" | "network" | "volume" | "service" | "node" | "secret" | "config";
 
 export interface DaemonEvent {
   readonly atNs: number;

@@ -2,17 +2,7 @@
 import { TemplateError } from "./errors.ts";
 
 export type TokenKind =
-  | "text"
-  | "open"
-  | "close"
-  | "field"
-  | "variable"
-  | "word"
-  | "string"
-  | "char"
-  | "number"
-  | "space"
-  | "mark";
+  "text" | "open" | "close" | "field" | "variable" | "word" | "string" | "char" | "number" | "space" | "mark";
 
 export interface Token {
   readonly kind: TokenKind;

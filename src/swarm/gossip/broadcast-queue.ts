@@ -68,7 +68,7 @@ export class BroadcastQueue<M> {
     let front = 0;
     while (front < items.length && bytes + items[front].bytes <= limit) bytes += items[front++].bytes;
     const taken = this.remove(0, front);
-    for (let i = 0; i < items.length && bytes + this.minBytes <= limit; ) {
+    for (let i = 0; i < items.length && bytes + this.minBytes <= limit;) {
       const item = items[i];
       if (bytes + item.bytes > limit) i++;
       else {
@@ -121,7 +121,7 @@ export class BroadcastQueue<M> {
   private indexOfRank(rank: number): number {
     const { ranks } = this;
     let from = 0;
-    for (let to = ranks.length; from < to; ) {
+    for (let to = ranks.length; from < to;) {
       const middle = (from + to) >> 1;
       if (ranks[middle] < rank) from = middle + 1;
       else to = middle;

@@ -198,7 +198,7 @@ function putFieldHeader(bytes: Uint8Array, start: number, no: number, length: nu
 /** Decodes the envelopes in a compound message. Each is field 1 of its own wrapper message. */
 function readCompound(compound: Uint8Array, cache: CodecCache): DbMessage[] {
   const found: DbMessage[] = [];
-  for (let at = 0; at < compound.length; ) {
+  for (let at = 0; at < compound.length;) {
     let length = 0;
     for (let field = 0; field < 2; field++) {
       // Skip the tag.

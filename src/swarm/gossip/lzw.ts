@@ -111,7 +111,7 @@ export function lzwDecompress(bytes: Uint8Array): Uint8Array {
   let bitBuffer = 0;
   let bits = 0;
   let length = 0;
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     for (; bits < width; bits += 8) {
       if (at >= bytes.length) throw new RangeError("too short");
       bitBuffer |= bytes[at++] << bits;
@@ -130,7 +130,7 @@ export function lzwDecompress(bytes: Uint8Array): Uint8Array {
     const end = length + (code < CLEAR ? 1 : lengths[code]);
     if (end > out.length) out = growScratch(end);
     if (code < CLEAR) out[length++] = code;
-    else for (let from = starts[code]; length < end; ) out[length++] = out[from++];
+    else for (let from = starts[code]; length < end;) out[length++] = out[from++];
     // The next code is this string plus the first byte of the following one, which may be that same code.
     if (highest < MAX_CODE) {
       highest++;

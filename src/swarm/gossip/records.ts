@@ -71,7 +71,7 @@ export class Records {
 /** Returns the index at which the record with this ID is or would be inserted. */
 function indexOfId(entries: readonly Entry[], id: string): number {
   let from = 0;
-  for (let to = entries.length; from < to; ) {
+  for (let to = entries.length; from < to;) {
     const middle = (from + to) >> 1;
     if (entries[middle].record.id < id) from = middle + 1;
     else to = middle;

@@ -45,7 +45,7 @@ function translate(pattern: string, extended: boolean): string {
   let atom = 0;
   const groups: number[] = [];
   let before: Token["kind"] = "or";
-  for (let at = 0; at < pattern.length; ) {
+  for (let at = 0; at < pattern.length;) {
     let { kind, source, length } = tokenAt(pattern, at, extended);
     at += length;
     const isStart = before === "or" || before === "open" || before === "begin";

@@ -86,7 +86,7 @@ export function archiveBytes(entries: readonly Entry[]): Uint8Array {
 export function readArchive(bytes: Uint8Array): Entry[] {
   const entries: Entry[] = [];
   let longer = { name: "", target: "" };
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const header = bytes.subarray(at, at + BLOCK);
     if (header.every((byte) => byte === 0) && (at > 0 || bytes.length >= BLOCK)) return entries;
     const text = (from: number, length: number): string =>

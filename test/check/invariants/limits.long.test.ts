@@ -165,15 +165,14 @@ describe("a stream between the nodes", () => {
   });
 });
 
-test.each([
-  "recent --update",
-  "quota --quota 1000",
-  "hashlimit --hashlimit-above 5/s --hashlimit-name a",
-])("the match %s is a limit", (match) => {
-  expect(changed(lab, onRouter([`-A FORWARD -m ${match} -j DROP`]), () => limitWarnings(lab))).toHaveLength(
-    1,
-  );
-});
+test.each(["recent --update", "quota --quota 1000", "hashlimit --hashlimit-above 5/s --hashlimit-name a"])(
+  "the match %s is a limit",
+  (match) => {
+    expect(changed(lab, onRouter([`-A FORWARD -m ${match} -j DROP`]), () => limitWarnings(lab))).toHaveLength(
+      1,
+    );
+  },
+);
 
 test.each([
   [[22, 81], ["81/tcp"]],

@@ -92,18 +92,21 @@ test("a probe has the largest MTU of its node's pods", () => {
 test.each([
   [4, 8, 9],
   [3, 8, 0],
-])("a node port that the API lacks, and that %i of %i programmed nodes have, is called on %i", (having, programmed, count) => {
-  const frontends = [
-    frontend("0.0.0.0:30001", ["10.244.0.2:80"], { kind: "node-port", service: "default/gone" }),
-  ];
-  const state = stateOf(
-    lab,
-    Object.fromEntries([
-      ...members.slice(0, having).map(({ name }) => [name, { frontends }]),
-      ...members.slice(programmed).map(({ name }) => [name, { frontends: [] }]),
-    ]),
-  );
-  expect(
-    new ClusterCalls(state, state.nodes, []).publishedPorts().filter(({ port }) => port === 30001).length,
-  ).toBe(count);
-});
+])(
+  "a node port that the API lacks, and that %i of %i programmed nodes have, is called on %i",
+  (having, programmed, count) => {
+    const frontends = [
+      frontend("0.0.0.0:30001", ["10.244.0.2:80"], { kind: "node-port", service: "default/gone" }),
+    ];
+    const state = stateOf(
+      lab,
+      Object.fromEntries([
+        ...members.slice(0, having).map(({ name }) => [name, { frontends }]),
+        ...members.slice(programmed).map(({ name }) => [name, { frontends: [] }]),
+      ]),
+    );
+    expect(
+      new ClusterCalls(state, state.nodes, []).publishedPorts().filter(({ port }) => port === 30001).length,
+    ).toBe(count);
+  },
+);

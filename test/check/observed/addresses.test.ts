@@ -301,11 +301,14 @@ test.each([
   ["b", "ip route add 10.1.0.0/24 via 203.0.113.2", undefined],
   ["b", "ip route replace default dev eth0", undefined],
   ["b", "ip route del default", undefined],
-] as const)("the peer that sends the packets for %s to the internet, after `%s`, is %s", (name, line, expected) => {
-  expect(changed(lab, `far$ ${line}`, () => publicPeerOf(node(name), [node("a"), node("far")])?.name)).toBe(
-    expected,
-  );
-});
+] as const)(
+  "the peer that sends the packets for %s to the internet, after `%s`, is %s",
+  (name, line, expected) => {
+    expect(changed(lab, `far$ ${line}`, () => publicPeerOf(node(name), [node("a"), node("far")])?.name)).toBe(
+      expected,
+    );
+  },
+);
 
 test("only a finding about its own address makes a node misaddressed", () => {
   const findings = [

@@ -89,11 +89,14 @@ test.each<[string, Comparison[], string[]]>([
 test.each([
   ["gossip udp 7946 1 0", "on b, no real datagram came from 10.0.0.3:7946", false],
   [NO_TCP, "on a, real TCP handshakes with 10.0.0.3:9 got no reply", true],
-])("the finding for `%s` names the observer, and says if the direction is unknown", (row, start, isUnknown) => {
-  const [{ problem, advice }] = observed([probe(row)]).findings;
-  expect(problem).toBe(`${start}, although the lab delivers the same packets`);
-  expect(advice!.endsWith("The probes do not show the direction.")).toBe(isUnknown);
-});
+])(
+  "the finding for `%s` names the observer, and says if the direction is unknown",
+  (row, start, isUnknown) => {
+    const [{ problem, advice }] = observed([probe(row)]).findings;
+    expect(problem).toBe(`${start}, although the lab delivers the same packets`);
+    expect(advice!.endsWith("The probes do not show the direction.")).toBe(isUnknown);
+  },
+);
 
 test.each<[string, Finding, boolean]>([
   [NO_TCP, known("node-address", "b", { duty: "control" }), true],

@@ -121,15 +121,18 @@ describe("gossip", () => {
       /from 192.168.1.77, while n2 has the address 192.168.1.12/,
       /NodeAddr.* on n2. If it prints 192.168.1.77/,
     ],
-  ])("has split if n1 knows no endpoint of n2; with %s unresolved, the cause is %s", (address, code, message, advice) => {
-    const [first, ...rest] = withText(n1, "neigh", neighbour(address, "FAILED"), () =>
-      split("ovl-app", "ovl-ingress"),
-    );
-    expect(findingText(first)).toBe(`n1: it has not learned the endpoints of n2 [${code} on n2]`);
-    expect(first).toMatchObject({ isStaleState: true, link: { from: "n1", to: "n2", state: "fails" } });
-    expect([first.cause.message, first.advice]).toEqual(matching([message, advice]));
-    expect(rest).toEqual(TABLES.slice(2));
-  });
+  ])(
+    "has split if n1 knows no endpoint of n2; with %s unresolved, the cause is %s",
+    (address, code, message, advice) => {
+      const [first, ...rest] = withText(n1, "neigh", neighbour(address, "FAILED"), () =>
+        split("ovl-app", "ovl-ingress"),
+      );
+      expect(findingText(first)).toBe(`n1: it has not learned the endpoints of n2 [${code} on n2]`);
+      expect(first).toMatchObject({ isStaleState: true, link: { from: "n1", to: "n2", state: "fails" } });
+      expect([first.cause.message, first.advice]).toEqual(matching([message, advice]));
+      expect(rest).toEqual(TABLES.slice(2));
+    },
+  );
 
   test.each([
     ["both have lost their only endpoint", ["n1", "n2"], 2],
@@ -336,20 +339,23 @@ test.each([
 test.each([
   [[false, true], "n1"],
   [[true, false], "n2"],
-])("if n2 is behind an unseen router, one lost network shows a split; of the roles %j, the worker %s is cut off", (roles, lost) => {
-  const apart = nodes.map((node, i) => ({
-    ...node,
-    isManager: roles[i],
-    ...(i === 1 && { address: ip("203.0.113.2") }),
-  }));
-  const findings = changed(lab, forget("ovl-app"), () => {
-    lab.addStandIn("router");
-    return withGossipSplit(swarmCheck({ lab, nodes: apart, overlays: overlaysOf(apart) }), [staleOn("n1")]);
-  });
-  expect(findings.map(({ cause }) => cause.message)).toEqual([
-    expect.stringMatching(`^Gossip between ${lost} and`),
-  ]);
-});
+])(
+  "if n2 is behind an unseen router, one lost network shows a split; of the roles %j, the worker %s is cut off",
+  (roles, lost) => {
+    const apart = nodes.map((node, i) => ({
+      ...node,
+      isManager: roles[i],
+      ...(i === 1 && { address: ip("203.0.113.2") }),
+    }));
+    const findings = changed(lab, forget("ovl-app"), () => {
+      lab.addStandIn("router");
+      return withGossipSplit(swarmCheck({ lab, nodes: apart, overlays: overlaysOf(apart) }), [staleOn("n1")]);
+    });
+    expect(findings.map(({ cause }) => cause.message)).toEqual([
+      expect.stringMatching(`^Gossip between ${lost} and`),
+    ]);
+  },
+);
 
 test("the dumps show the networks in use, and which of them are encrypted", () => {
   expect(

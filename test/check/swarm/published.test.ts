@@ -62,21 +62,24 @@ test.each([
   ["fd01::11", "192.168.1.11", undefined],
   ["203.0.113.1", "192.168.1.11", undefined],
   ["10.9.0.1", "10.9.0.1", "192.168.1.11"],
-])("a node that advertises %s is called at %s, and its mesh from outside at %s", (advertised, called, outer) => {
-  const { publishedPorts } = changed(
-    lab,
-    "n1$ ip link add gre1 up type gre remote 192.168.1.2; ip addr add 10.9.0.1/24 dev gre1",
-    () => published(4, { ...nodes[0], address: ip(advertised) }),
-  );
-  const addresses = Object.fromEntries(
-    publishedPorts.map(({ port, address, outerAddress }) => [port, [address, outerAddress]]),
-  );
-  expect(addresses).toEqual({
-    30080: [ip(called), outer && ip(outer)],
-    81: [ip(called), undefined],
-    53: [ip(called), undefined],
-  });
-});
+])(
+  "a node that advertises %s is called at %s, and its mesh from outside at %s",
+  (advertised, called, outer) => {
+    const { publishedPorts } = changed(
+      lab,
+      "n1$ ip link add gre1 up type gre remote 192.168.1.2; ip addr add 10.9.0.1/24 dev gre1",
+      () => published(4, { ...nodes[0], address: ip(advertised) }),
+    );
+    const addresses = Object.fromEntries(
+      publishedPorts.map(({ port, address, outerAddress }) => [port, [address, outerAddress]]),
+    );
+    expect(addresses).toEqual({
+      30080: [ip(called), outer && ip(outer)],
+      81: [ip(called), undefined],
+      53: [ip(called), undefined],
+    });
+  },
+);
 
 test("the IPv4 address is that of the advertised interface", () => {
   expect(["fd01::11", "fd02::11", "10.9.0.1"].map((one) => ip4Of({ ...nodes[0], address: ip(one) }))).toEqual(

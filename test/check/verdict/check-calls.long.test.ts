@@ -245,17 +245,20 @@ test.each<[string, Partial<Finding>, Fault["code"], boolean]>([
     false,
   ],
   ["another fault of its machine", { cause: fault("mtu", objectAt("db", "mtu"), "") }, "no-route", false],
-])("%#: beside %s, a suspected fault of the cluster is a consequence or not", (_, keys, code, isConsequence) => {
-  const exemption = (loss: Loss<Call>) => {
-    override(loss, { suspicion: { ...fault(code, objectAt("db", "node"), ""), isFromCluster: true } });
-    return null;
-  };
-  const { findings } = checked([], [unserved({ protocol: "udp" })], {
-    known: [finding(keys)],
-    traffic: { exemption },
-  });
-  expect(findings).toHaveLength(isConsequence ? 1 : 2);
-});
+])(
+  "%#: beside %s, a suspected fault of the cluster is a consequence or not",
+  (_, keys, code, isConsequence) => {
+    const exemption = (loss: Loss<Call>) => {
+      override(loss, { suspicion: { ...fault(code, objectAt("db", "node"), ""), isFromCluster: true } });
+      return null;
+    };
+    const { findings } = checked([], [unserved({ protocol: "udp" })], {
+      known: [finding(keys)],
+      traffic: { exemption },
+    });
+    expect(findings).toHaveLength(isConsequence ? 1 : 2);
+  },
+);
 
 test("of more than 120 failed calls, those of later batches are traced too, and leave their duties open", () => {
   const calls = Array.from({ length: 121 }, (_, i) =>

@@ -74,12 +74,18 @@ test.each<[Finding[], string, number, string[]]>([
     1,
     ["unchecked", "fragments", "fragments"],
   ],
-])("%#: a finding in an invented router is a doubt, unless the other direction fragments too", (findings, verdict, notes, links) => {
-  const result = checked({ findings, cleared: { ...ALL, overlay: findings.length > 0 ? "part" : "whole" } });
-  expect(result).toMatchObject({ verdict, notes: { length: notes } });
-  expect(result.findings).toEqual(findings.filter(({ cause }) => cause.machine !== ROUTER));
-  expect(result.links.map(({ state }) => state)).toEqual(links);
-});
+])(
+  "%#: a finding in an invented router is a doubt, unless the other direction fragments too",
+  (findings, verdict, notes, links) => {
+    const result = checked({
+      findings,
+      cleared: { ...ALL, overlay: findings.length > 0 ? "part" : "whole" },
+    });
+    expect(result).toMatchObject({ verdict, notes: { length: notes } });
+    expect(result.findings).toEqual(findings.filter(({ cause }) => cause.machine !== ROUTER));
+    expect(result.links.map(({ state }) => state)).toEqual(links);
+  },
+);
 
 test("a duty that nothing has examined gets a doubt", () => {
   expect(checked({ cleared: { ...ALL, api: "part" } })).toMatchObject({

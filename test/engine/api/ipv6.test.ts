@@ -5,17 +5,16 @@ import { routedPair } from "../ipv6/static-network.ts";
 
 const [src, dst] = ["2001:db8:1::2", "2001:db8:2::2"];
 
-test.each([
-  icmp6({ seq: 3 }),
-  udp({ dport: 53 }),
-  tcp({ dport: 80 }),
-])("$layer over IPv6 survives decoding", (inner) => {
-  const packet = ip6({ src, dst, tos: 0xb8, flowLabel: 0xabcde, ttl: 9 }, inner);
-  const bytes = encode(packet);
-  expect(decode(bytes, "ip6")).toMatchObject(packet);
-  expect(encode(decode(bytes, "ip6"))).toEqual(bytes);
-  expect(() => decode(bytes, "ip")).toThrow("IPv4 header");
-});
+test.each([icmp6({ seq: 3 }), udp({ dport: 53 }), tcp({ dport: 80 })])(
+  "$layer over IPv6 survives decoding",
+  (inner) => {
+    const packet = ip6({ src, dst, tos: 0xb8, flowLabel: 0xabcde, ttl: 9 }, inner);
+    const bytes = encode(packet);
+    expect(decode(bytes, "ip6")).toMatchObject(packet);
+    expect(encode(decode(bytes, "ip6"))).toEqual(bytes);
+    expect(() => decode(bytes, "ip")).toThrow("IPv4 header");
+  },
+);
 
 test("crafted packets and sockets cross an IPv6 router", () => {
   const net = networkView(routedPair().network);

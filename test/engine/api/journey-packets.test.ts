@@ -40,23 +40,22 @@ test("a journey has the packet of each place", () => {
   expect(client.send(ip({ dst }, tcp({ sport: 1, dport: 80, options })))).toArriveAt("server", { mss: 1360 });
 });
 
-test.each([
-  udp({ dport: 53 }, "hi"),
-  tcp({ dport: 80 }, "hi"),
-  icmp({}, "hi"),
-])("$layer arrives with the changes after its last frame, also from the flow cache", (transport) => {
-  const { net, client, server } = routed();
-  server.openUdp({ port: 53 });
-  server.listenTcp(80);
-  server.iptables.run("-t mangle -A INPUT -j DSCP --set-dscp 46");
-  const capture = net.startCapture();
-  const sent = Array.from({ length: 6 }, () => client.send(ip({ dst }, transport)));
-  for (const journey of [...sent, ...capture.journeys()]) {
-    expect(journey).toPassThrough("router", { tos: 0 });
-    expect(journey).toPassThrough("server", { tos: 184, payload: "hi" });
-    expect(journey).not.toPassThrough("server", { payload: "ho" });
-  }
-});
+test.each([udp({ dport: 53 }, "hi"), tcp({ dport: 80 }, "hi"), icmp({}, "hi")])(
+  "$layer arrives with the changes after its last frame, also from the flow cache",
+  (transport) => {
+    const { net, client, server } = routed();
+    server.openUdp({ port: 53 });
+    server.listenTcp(80);
+    server.iptables.run("-t mangle -A INPUT -j DSCP --set-dscp 46");
+    const capture = net.startCapture();
+    const sent = Array.from({ length: 6 }, () => client.send(ip({ dst }, transport)));
+    for (const journey of [...sent, ...capture.journeys()]) {
+      expect(journey).toPassThrough("router", { tos: 0 });
+      expect(journey).toPassThrough("server", { tos: 184, payload: "hi" });
+      expect(journey).not.toPassThrough("server", { payload: "ho" });
+    }
+  },
+);
 
 test.each([
   ["client", "OUTPUT"],

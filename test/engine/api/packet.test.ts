@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   arp,
@@ -63,9 +63,9 @@ test("given lengths and checksums are kept", () => {
   expect(packet).toMatchObject({ length: 999, checksum: 1, payload: { length: 3, checksum: 0 } });
 });
 
-test("a damaged or truncated frame decodes to a packet that can be encoded", () => {
+test("a damaged or truncated frame decodes to a packet that can be encoded", async () => {
   const damage = fc.array(fc.tuple(fc.nat(120), fc.nat(255)), { maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...PACKETS),
       damage,

@@ -2,7 +2,7 @@
  * Sends random packets through random paths, and checks what every journey must satisfy. It needs a lab, because only
  * the shell creates IPIP, GRE, WireGuard and ESP tunnels.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createLab, formatJourney, icmp, ip, type Journey, MS, SEC, tcp, udp } from "../../../src/index.ts";
 
@@ -130,41 +130,44 @@ function checkTunnel(journey: Journey, path: Path): void {
 
 const PAYLOADS = { udp, tcp, icmp: (_: object, data: Uint8Array) => icmp({}, data) };
 
-test.each(Object.keys(PATHS) as Path[])("every packet on a %s path has a consistent journey", (path) => {
-  const fates = new Set<string>();
-  const property = fc.property(
-    fc.nat(),
-    aLink,
-    aLink,
-    fc.array(aProbe, { minLength: 2, maxLength: 4 }),
-    (seed, left, right, probes) => {
-      const { lab, counter, peer } = build(path, seed);
-      lab.segment("left").set(left);
-      lab.segment("right").set(right);
-      for (const [i, { protocol, target, dport, bytes, df, ttl, timeoutNs }] of probes.entries()) {
-        const dst = target === "peer" ? peer : target;
-        const payload = PAYLOADS[protocol]({ sport: 4000 + i, dport }, new Uint8Array(bytes));
-        const received = counter.packets;
-        const journey = lab.at("a").send(ip({ dst, df, ttl, id: i + 1 }, payload), { timeoutNs });
-        const { packet, hops, fate, replies } = journey;
-        const text = formatJourney(journey);
-        fates.add(fate.kind);
-        checkJourney(journey);
-        expect([packet.protocol, hops[0].machine, hops[0].before.dst], text).toEqual([protocol, "a", dst]);
-        for (const reply of replies) expect(reply.hops[0].before.dst, text).toBe(hops[0].before.src);
-        if (protocol === "udp")
-          expect(counter.packets - received, text).toBe(Number(fate.kind === "arrived"));
-        if (fate.kind === "arrived") expect([fate.machine, dst], text).toEqual(["b", peer]);
-        if (fate.kind === "arrived" && path !== "plain") checkTunnel(journey, path);
-        const isSafe = left.loss + right.loss === 0 && timeoutNs > SEC;
-        if (isSafe && bytes <= 100) expect(fate.kind, text).not.toBe("pending");
-        if (isSafe && dst === peer && dport === 9 && ttl > 1 && bytes <= 100)
-          expect([fate.kind, replies.length > 0], text).toEqual(["arrived", protocol !== "udp"]);
-        // What is still under way must not reach the counter during the next probe.
-        lab.wait(200 * SEC);
-      }
-    },
-  );
-  fc.assert(property, { seed: 1, numRuns: RUNS });
-  expect([...fates].sort()).toEqual(["arrived", "dropped", "pending"]);
-});
+test.each(Object.keys(PATHS) as Path[])(
+  "every packet on a %s path has a consistent journey",
+  async (path) => {
+    const fates = new Set<string>();
+    const property = fc.property(
+      fc.nat(),
+      aLink,
+      aLink,
+      fc.array(aProbe, { minLength: 2, maxLength: 4 }),
+      (seed, left, right, probes) => {
+        const { lab, counter, peer } = build(path, seed);
+        lab.segment("left").set(left);
+        lab.segment("right").set(right);
+        for (const [i, { protocol, target, dport, bytes, df, ttl, timeoutNs }] of probes.entries()) {
+          const dst = target === "peer" ? peer : target;
+          const payload = PAYLOADS[protocol]({ sport: 4000 + i, dport }, new Uint8Array(bytes));
+          const received = counter.packets;
+          const journey = lab.at("a").send(ip({ dst, df, ttl, id: i + 1 }, payload), { timeoutNs });
+          const { packet, hops, fate, replies } = journey;
+          const text = formatJourney(journey);
+          fates.add(fate.kind);
+          checkJourney(journey);
+          expect([packet.protocol, hops[0].machine, hops[0].before.dst], text).toEqual([protocol, "a", dst]);
+          for (const reply of replies) expect(reply.hops[0].before.dst, text).toBe(hops[0].before.src);
+          if (protocol === "udp")
+            expect(counter.packets - received, text).toBe(Number(fate.kind === "arrived"));
+          if (fate.kind === "arrived") expect([fate.machine, dst], text).toEqual(["b", peer]);
+          if (fate.kind === "arrived" && path !== "plain") checkTunnel(journey, path);
+          const isSafe = left.loss + right.loss === 0 && timeoutNs > SEC;
+          if (isSafe && bytes <= 100) expect(fate.kind, text).not.toBe("pending");
+          if (isSafe && dst === peer && dport === 9 && ttl > 1 && bytes <= 100)
+            expect([fate.kind, replies.length > 0], text).toEqual(["arrived", protocol !== "udp"]);
+          // What is still under way must not reach the counter during the next probe.
+          lab.wait(200 * SEC);
+        }
+      },
+    );
+    await fc.assert(property, { seed: 1, numRuns: RUNS });
+    expect([...fates].sort()).toEqual(["arrived", "dropped", "pending"]);
+  },
+);

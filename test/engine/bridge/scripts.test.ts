@@ -9,20 +9,17 @@ import { createLab } from "../../../src/index.ts";
 
 const read = (name: string): string => readFileSync(new URL(`scripts/${name}`, import.meta.url), "utf8");
 
-test.each([
-  "vlans",
-  "options",
-  "vxlan",
-  "vxlan-ipv6",
-  "device-chains",
-])("%s.sh prints what it does in Linux", (name) => {
-  const lab = createLab({
-    topology: {
-      profile: "docker-28",
-      ipv6: name.endsWith("ipv6"),
-      segments: { lan: { subnet: "172.31.0.0/24" } },
-      machines: { m: { lan: "172.31.0.1" } },
-    },
-  });
-  expect(lab.shell("m", read("prelude.sh") + read(`${name}.sh`)).text).toBe(read(`${name}.txt`));
-});
+test.each(["vlans", "options", "vxlan", "vxlan-ipv6", "device-chains"])(
+  "%s.sh prints what it does in Linux",
+  (name) => {
+    const lab = createLab({
+      topology: {
+        profile: "docker-28",
+        ipv6: name.endsWith("ipv6"),
+        segments: { lan: { subnet: "172.31.0.0/24" } },
+        machines: { m: { lan: "172.31.0.1" } },
+      },
+    });
+    expect(lab.shell("m", read("prelude.sh") + read(`${name}.sh`)).text).toBe(read(`${name}.txt`));
+  },
+);

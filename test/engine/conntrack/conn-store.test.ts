@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import type { Skb } from "../../../src/engine/core/skb.ts";
 import { SkbPool } from "../../../src/engine/core/skb-pool.ts";
@@ -10,8 +10,8 @@ import { Prng } from "../../../src/util/prng.ts";
 /** Enough connections to reuse freed records several times. */
 const CONNECTIONS = 6000;
 
-it("a record is reused only after no table, packet or pin refers to it", () => {
-  fc.assert(
+it("a record is reused only after no table, packet or pin refers to it", async () => {
+  await fc.assert(
     fc.property(fc.integer(), (seed) => {
       const prng = new Prng(seed, "conn-store");
       const pool = new SkbPool();

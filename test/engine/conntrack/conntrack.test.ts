@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
 import { NF_INET_PRE_ROUTING } from "../../../src/engine/core/hooks.ts";
 import {
@@ -57,9 +57,9 @@ describe("UDP", () => {
     expect([left(), conntrackList(lab.ns)[0].assured]).toEqual([120, true]);
   });
 
-  it("is collected within a second of its expiry, whatever the other entries do", () => {
+  it("is collected within a second of its expiry, whatever the other entries do", async () => {
     const step = fc.record({ port: fc.nat(20), timeout: fc.integer({ min: 1, max: 30 }), wait: fc.nat(3) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 60, maxLength: 80 }), (steps) => {
         lab = makeLab();
         const ct = lab.ct;
@@ -228,10 +228,10 @@ describe("connection tracking", () => {
   });
 });
 
-it("the hash table agrees with a Map under random inserts and removals", () => {
+it("the hash table agrees with a Map under random inserts and removals", async () => {
   const tuple = fc.record({ src: fc.integer({ min: 0, max: 9 }), sport: fc.integer({ min: 0, max: 9 }) });
   const step = fc.tuple(fc.boolean(), tuple);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer(), fc.array(step, { maxLength: 400 }), (key, steps) => {
       const store = new ConnStore(new SkbPool());
       const table = new ConnTable(key, store);

@@ -50,21 +50,24 @@ test.each([
   [99, "", "><>", 600, "generic_timeout", false],
   [33, "0001000105000000010000000000000100000000", ">", 240, "dccp_timeout_request", false],
   [132, "00010001000000070000000004000004", ">", 30, "sctp_timeout_heartbeat_sent", false],
-])("protocol %i with the header %s lives after %s for %i s, by %s", (protocol, header, steps, seconds, setting, isAssured) => {
-  const lab = makeLab();
-  for (const step of steps) {
-    const [src, dst] = step === ">" ? [A, B] : [B, A];
-    if (step === ".") lab.wait(1);
-    else track(lab, ipPacket(lab, protocol, src, dst, hex(header)), HOOKS);
-  }
-  const { status, timeoutNs } = oldest(lab)!;
-  expect([(timeoutNs - lab.sim.now) / SEC, (status & IPS_ASSURED) !== 0]).toEqual([seconds, isAssured]);
-  lab.wait(seconds);
-  expect(lab.ct.count).toBe(0);
-  expect(lab.ns.history.events()).toMatchObject([
-    { value: seconds, setting: `net.netfilter.nf_conntrack_${setting}` },
-  ]);
-});
+])(
+  "protocol %i with the header %s lives after %s for %i s, by %s",
+  (protocol, header, steps, seconds, setting, isAssured) => {
+    const lab = makeLab();
+    for (const step of steps) {
+      const [src, dst] = step === ">" ? [A, B] : [B, A];
+      if (step === ".") lab.wait(1);
+      else track(lab, ipPacket(lab, protocol, src, dst, hex(header)), HOOKS);
+    }
+    const { status, timeoutNs } = oldest(lab)!;
+    expect([(timeoutNs - lab.sim.now) / SEC, (status & IPS_ASSURED) !== 0]).toEqual([seconds, isAssured]);
+    lab.wait(seconds);
+    expect(lab.ct.count).toBe(0);
+    expect(lab.ns.history.events()).toMatchObject([
+      { value: seconds, setting: `net.netfilter.nf_conntrack_${setting}` },
+    ]);
+  },
+);
 
 test("an entry's own timeout ends it on time, and a fixed one is not renewed", () => {
   const lab = makeLab();

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
 import {
   type Hook,
@@ -251,8 +251,8 @@ describe("a translated packet", () => {
   const port = fc.integer({ min: 1, max: 65535 });
   const host = fc.integer({ min: 1, max: 250 });
 
-  it("has valid checksums, and its reply is translated back", () => {
-    fc.assert(
+  it("has valid checksums, and its reply is translated back", async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(6, 17, 1),
         host,

@@ -44,17 +44,20 @@ test.each([
   ["R", 1001, true],
   ["R", 1000, false],
   ["A", 1001, false],
-])("after %s, a SYN with the sequence number %i takes the port of that connection: %s", (flags, seq, takes) => {
-  const { send } = router(`${MASQUERADE} -p tcp -j MASQUERADE --to-ports 5-6`);
-  for (const sport of [5, 6]) {
-    send(request(4, tcp({ sport, dport: 80, seq: 1000 })));
-    send(reply(4, tcp({ sport: 80, dport: sport, flags: "SA", ack: 1001 }), { dst: "<2.1>" }));
-    send(request(4, tcp({ sport, dport: 80, flags: sport === 6 ? flags : "A", seq: 1001, ack: 1 })));
-  }
-  expect(send(request(4, tcp({ sport: 7, dport: 80, seq })))).toBe(
-    takes ? "w2 2.1:6>2.2:80" : "NETFILTER_DROP",
-  );
-});
+])(
+  "after %s, a SYN with the sequence number %i takes the port of that connection: %s",
+  (flags, seq, takes) => {
+    const { send } = router(`${MASQUERADE} -p tcp -j MASQUERADE --to-ports 5-6`);
+    for (const sport of [5, 6]) {
+      send(request(4, tcp({ sport, dport: 80, seq: 1000 })));
+      send(reply(4, tcp({ sport: 80, dport: sport, flags: "SA", ack: 1001 }), { dst: "<2.1>" }));
+      send(request(4, tcp({ sport, dport: 80, flags: sport === 6 ? flags : "A", seq: 1001, ack: 1 })));
+    }
+    expect(send(request(4, tcp({ sport: 7, dport: 80, seq })))).toBe(
+      takes ? "w2 2.1:6>2.2:80" : "NETFILTER_DROP",
+    );
+  },
+);
 
 test("MASQUERADE and REDIRECT drop packets on an interface without an address", () => {
   const { ns, shell, send } = router(`${MASQUERADE} -j MASQUERADE`);

@@ -61,11 +61,14 @@ test.each([
   [33, 11, NF_NAT_MANIP_SRC, 9, [1, 0, 9]],
   [136, 8, NF_NAT_MANIP_SRC, 9, [1, 0, 7]],
   [136, 8, NF_NAT_MANIP_DST, 2, [0, 1, 0xffff]],
-] as const)("NAT of protocol %i with %i bytes, at end %i, turns the checksum %i into ports and checksum %j", (proto, length, manip, checksum, expected) => {
-  const skb = packet(makeBox().pool, { proto, l4: new Uint8Array(length) });
-  skb.view.setUint16(skb.transOff + 6, checksum);
-  const to = new Tuple();
-  to.set(proto, ip("10.0.0.2"), ip("10.0.0.3"), 1, 1);
-  manipPacket(skb, skb.netOff, to, manip);
-  expect([0, 2, 6].map((at) => skb.view.getUint16(skb.transOff + at))).toEqual(expected);
-});
+] as const)(
+  "NAT of protocol %i with %i bytes, at end %i, turns the checksum %i into ports and checksum %j",
+  (proto, length, manip, checksum, expected) => {
+    const skb = packet(makeBox().pool, { proto, l4: new Uint8Array(length) });
+    skb.view.setUint16(skb.transOff + 6, checksum);
+    const to = new Tuple();
+    to.set(proto, ip("10.0.0.2"), ip("10.0.0.3"), 1, 1);
+    manipPacket(skb, skb.netOff, to, manip);
+    expect([0, 2, 6].map((at) => skb.view.getUint16(skb.transOff + at))).toEqual(expected);
+  },
+);

@@ -122,15 +122,18 @@ test.each([
   [true, TCP_CONNTRACK_TIME_WAIT, 100, 1, false],
   [true, TCP_CONNTRACK_TIME_WAIT, 101, FLOW.to, false],
   [false, TCP_CONNTRACK_TIME_WAIT, 101, 1, false],
-])("reuse %s, state %i, sequence number %i, old source %i: the port is taken over: %s", (reuses, state, seq, src, expected) => {
-  const { open } = gateway(reuses);
-  const old = open({ proto: 6, src, sport: 7, ports: [7] });
-  old.tcp!.state = state;
-  expect([open({ proto: 6, src: 2, seq, ports: [7] }).isConfirmed, old.isDying]).toEqual([
-    expected,
-    expected,
-  ]);
-});
+])(
+  "reuse %s, state %i, sequence number %i, old source %i: the port is taken over: %s",
+  (reuses, state, seq, src, expected) => {
+    const { open } = gateway(reuses);
+    const old = open({ proto: 6, src, sport: 7, ports: [7] });
+    old.tcp!.state = state;
+    expect([open({ proto: 6, src: 2, seq, ports: [7] }).isConfirmed, old.isDying]).toEqual([
+      expected,
+      expected,
+    ]);
+  },
+);
 
 test.each([
   [{}, NF_ACCEPT, 1],
@@ -138,13 +141,16 @@ test.each([
   [{ ports: [7] }, NF_ACCEPT, 2],
   [{ src: 2 }, NF_DROP, 1],
   [{ sport: 1, ports: [5000] }, NF_DROP, 1],
-])("a racing datagram with %j gets the verdict %i, and leaves %i entries for a second", (change, verdict, entries) => {
-  const { ct, sim, bind, confirm } = gateway();
-  expect([bind({}), bind(change)].map(confirm)).toEqual([NF_ACCEPT, verdict]);
-  expect([ct.count, ct.stats.clashResolve]).toEqual([entries, Number(verdict === NF_ACCEPT)]);
-  sim.runUntil(SEC);
-  expect(ct.count).toBe(1);
-});
+])(
+  "a racing datagram with %j gets the verdict %i, and leaves %i entries for a second",
+  (change, verdict, entries) => {
+    const { ct, sim, bind, confirm } = gateway();
+    expect([bind({}), bind(change)].map(confirm)).toEqual([NF_ACCEPT, verdict]);
+    expect([ct.count, ct.stats.clashResolve]).toEqual([entries, Number(verdict === NF_ACCEPT)]);
+    sim.runUntil(SEC);
+    expect(ct.count).toBe(1);
+  },
+);
 
 test("entries leave the table at their timeouts, also after these have changed", () => {
   const { ct, sim, open } = gateway();

@@ -1,5 +1,5 @@
 /** Tests the flow hash and the tunnel source port derived from it. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { skbGetHash, udpFlowSrcPort } from "../../../src/engine/core/flow-dissector.ts";
 import { SkbPool } from "../../../src/engine/core/skb-pool.ts";
@@ -42,9 +42,9 @@ const flow = fc.record({
   frag: fc.constantFrom(0, 0x4000),
 });
 
-test("both directions of a flow hash alike, and never to 0", () => {
+test("both directions of a flow hash alike, and never to 0", async () => {
   const pool = new SkbPool();
-  fc.assert(
+  await fc.assert(
     fc.property(flow, word, (there, key) => {
       const back = {
         ...there,
@@ -71,9 +71,9 @@ test("only unfragmented TCP and UDP packets hash on their ports", () => {
   expect(hashOf(pool, base, 9)).not.toBe(hashOf(pool, base, 10));
 });
 
-test("the source port is in range for any hash, and a socket's hash takes precedence", () => {
+test("the source port is in range for any hash, and a socket's hash takes precedence", async () => {
   const pool = new SkbPool();
-  fc.assert(
+  await fc.assert(
     fc.property(word, (hash) => {
       const skb = pool.from(new Uint8Array(64));
       skb.netOff = skb.data;

@@ -1,5 +1,5 @@
 /** Tests the MAC table and the bridge FDB against simple reference models. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { BridgeFdb } from "../../../src/engine/bridge/br-fdb.ts";
 import { MacTable } from "../../../src/engine/core/mac-table.ts";
@@ -8,8 +8,8 @@ import { MacTable } from "../../../src/engine/core/mac-table.ts";
 const key = fc.record({ hi: fc.integer({ min: 0, max: 3 }), lo: fc.integer({ min: -8, max: 8 }) });
 const step = fc.record({ op: fc.constantFrom("set", "delete", "get"), key, value: fc.integer() });
 
-test("the table behaves like a Map for any sequence of operations", () => {
-  fc.assert(
+test("the table behaves like a Map for any sequence of operations", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 400 }), (steps) => {
       const table = new MacTable<number>();
       const model = new Map<string, number>();
@@ -32,9 +32,9 @@ test("the table behaves like a Map for any sequence of operations", () => {
 
 const AGEING = 100;
 
-test("learned entries expire, local ones do not, and the list is newest first", () => {
+test("learned entries expire, local ones do not, and the list is newest first", async () => {
   const event = fc.record({ key, dt: fc.integer({ min: 0, max: 60 }), permanent: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 120 }), (events) => {
       const fdb = new BridgeFdb<number>();
       const model = new Map<string, { updated: number; permanent: boolean }>();

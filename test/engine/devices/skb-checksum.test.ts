@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   skbChecksumDecap,
@@ -56,9 +56,9 @@ it("a tunnel does not make an unverified inner checksum count as verified", () =
   expect(pool.alloc(10).csumLevel).toBe(0);
 });
 
-it("local checksum offload gives the same sum as reading the payload", () => {
+it("local checksum offload gives the same sum as reading the payload", async () => {
   const pool = new SkbPool();
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 60 }),
       fc.constantFrom(IPPROTO_TCP, IPPROTO_UDP),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Dst } from "../../../src/engine/core/dst.ts";
 import { FLOWI_FLAG_ANYSRC } from "../../../src/engine/core/flowi.ts";
@@ -27,8 +27,8 @@ function best(routes: TestRoute[], daddr: number): TestRoute | undefined {
     .sort((a, b) => b.len - a.len || a.metric - b.metric)[0];
 }
 
-test("selects the longest prefix, then the lowest metric, after any additions and deletions", () => {
-  fc.assert(
+test("selects the longest prefix, then the lowest metric, after any additions and deletions", async () => {
+  await fc.assert(
     fc.property(
       fc.array(arbitraryRoute, { maxLength: 40 }),
       fc.array(fc.integer({ min: 0, max: 0xffffff }), { minLength: 1, maxLength: 30 }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ethTypeTrans, netifReceiveSkb } from "../../../src/engine/core/dev.ts";
 import { DROP } from "../../../src/engine/core/drop-reason.ts";
@@ -53,8 +53,8 @@ describe("fragmentation", () => {
     expect(world.pool.outstanding).toBe(0);
   });
 
-  test("delivers any size intact in both directions over any MTU", () => {
-    fc.assert(
+  test("delivers any size intact in both directions over any MTU", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 9000 }), fc.integer({ min: 600, max: 1500 }), (size, mtu) => {
         const { world, a } = line(mtu);
         const got: number[] = [];
@@ -147,8 +147,8 @@ function deliver(world: World, dev: NetDevice, fragments: [number, number][], to
 }
 
 describe("reassembly", () => {
-  test("accepts fragments in any order and ignores duplicates", () => {
-    fc.assert(
+  test("accepts fragments in any order and ignores duplicates", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 0, max: 49 }), { maxLength: 60 }),
         fc.integer(),

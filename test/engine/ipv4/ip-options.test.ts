@@ -2,7 +2,7 @@
  * Tests IP options: the output of `ping -R` and `ping -T` (recorded with iputils 20221126 in three namespaces
  * of a real kernel), socket options, and the parsing of arbitrary option bytes.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { IpOptions, IpOptionsData } from "../../../src/engine/core/ip-options.ts";
 import { ipOptionsBuild, ipOptionsEcho } from "../../../src/engine/ipv4/ip-options.ts";
@@ -158,8 +158,8 @@ describe("arbitrary option bytes", () => {
       options.flatMap(([kind, length, pointer, rest]) => [kind, length, pointer, ...rest.slice(3, length)]),
     );
 
-  it("are parsed within the header and give a reply with a valid length and checksum", () => {
-    fc.assert(
+  it("are parsed within the header and give a reply with a valid length and checksum", async () => {
+    await fc.assert(
       fc.property(likely, bytes, (front, rest) => {
         const skb = ns.kernel.pool.alloc(60);
         const off = skb.put(60);

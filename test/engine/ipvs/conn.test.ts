@@ -146,15 +146,18 @@ test.each([
   [1, true, { protocol: 17 }, 8080, false],
   [1, true, { addr: CLIENT }, 8080, false],
   [1, true, { fwmark: 1 }, 8080, false],
-])("after %i s (in use: %s), the service %j with port %i gets the deleted server back: %s", (seconds, isUsed, change, port, expected) => {
-  const { kernel, net, dest, connect } = balancer();
-  if (isUsed) connect(1);
-  deleteDest(net, KEY, SERVER, 8080);
-  kernel.sim.runUntil(seconds * SEC);
-  const key = { ...KEY, ...change };
-  if (net.find(key) === null) addService(net, key, SERVICE);
-  expect(addDest(net, key, SERVER, port, DEST) === dest).toBe(expected);
-});
+])(
+  "after %i s (in use: %s), the service %j with port %i gets the deleted server back: %s",
+  (seconds, isUsed, change, port, expected) => {
+    const { kernel, net, dest, connect } = balancer();
+    if (isUsed) connect(1);
+    deleteDest(net, KEY, SERVER, 8080);
+    kernel.sim.runUntil(seconds * SEC);
+    const key = { ...KEY, ...change };
+    if (net.find(key) === null) addService(net, key, SERVICE);
+    expect(addDest(net, key, SERVER, port, DEST) === dest).toBe(expected);
+  },
+);
 
 test("expire_nodest_conn removes a server's connections with their template", () => {
   const { kernel, net, dest, connect } = balancer({ persistentSec: 99 });

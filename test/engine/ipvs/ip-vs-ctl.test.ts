@@ -110,15 +110,18 @@ test.each([
   [1, 2, "3 1 3"],
   [2, 2, "3 2 1 3"],
   [3, 1, "3 2 1 3 2"],
-])("after %i connections and the removal of server %i, round robin continues: %s", (count, removed, expected) => {
-  const { net, connect } = balancer();
-  for (const port of [1, 2, 3]) addDest(net, KEY, SERVER, port, DEST);
-  const chosen = Array.from({ length: count + 2 }, (_, i) => {
-    if (i === count) deleteDest(net, KEY, SERVER, removed);
-    return connect(100 + i)!.dport;
-  });
-  expect(chosen.join(" ")).toBe(expected);
-});
+])(
+  "after %i connections and the removal of server %i, round robin continues: %s",
+  (count, removed, expected) => {
+    const { net, connect } = balancer();
+    for (const port of [1, 2, 3]) addDest(net, KEY, SERVER, port, DEST);
+    const chosen = Array.from({ length: count + 2 }, (_, i) => {
+      if (i === count) deleteDest(net, KEY, SERVER, removed);
+      return connect(100 + i)!.dport;
+    });
+    expect(chosen.join(" ")).toBe(expected);
+  },
+);
 
 test.each([
   ["lc", [1, 9], [1, 1], 1],
@@ -132,12 +135,15 @@ test.each([
   ["fo", [1, 2], [0, 9], 2],
   ["ovf", [1, 2], [0, 2], 2],
   ["ovf", [1, 2], [0, 3], 1],
-] as const)("%s with the weights %j and the active connections %j selects server %i", (scheduler, weights, active, expected) => {
-  const { net, connect } = balancer({ scheduler });
-  for (const i of [1, 0])
-    addDest(net, KEY, SERVER, i + 1, { ...DEST, weight: weights[i] }).activeConns = active[i];
-  expect(connect(1)!.dport).toBe(expected);
-});
+] as const)(
+  "%s with the weights %j and the active connections %j selects server %i",
+  (scheduler, weights, active, expected) => {
+    const { net, connect } = balancer({ scheduler });
+    for (const i of [1, 0])
+      addDest(net, KEY, SERVER, i + 1, { ...DEST, weight: weights[i] }).activeConns = active[i];
+    expect(connect(1)!.dport).toBe(expected);
+  },
+);
 
 test("source hashing finds no fallback among drained servers, and no choice is predicted with persistence", () => {
   const { net, service, connect } = balancer({ scheduler: "sh", shFallback: true });

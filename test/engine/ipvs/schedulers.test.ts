@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { SchedulerName } from "../../../src/engine/core/ipvs-schedulers.ts";
 import { Kernel } from "../../../src/engine/core/kernel.ts";
@@ -73,12 +73,12 @@ describe("round robin", () => {
     expect(picks(service, 1)).toEqual([null]);
   });
 
-  it("selects each usable destination once per round after any changes", () => {
+  it("selects each usable destination once per round after any changes", async () => {
     const step = fc.record({
       kind: fc.constantFrom("add", "del", "zero", "one"),
       addr: fc.integer({ min: 1, max: 8 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const { net, service } = build("rr");
         for (const { kind, addr } of steps) {

@@ -59,17 +59,18 @@ test.each(limits(150))("%s (shared ports: %s) refuses exactly at its limit", (ke
   expect(refused).toBeGreaterThan(100);
 });
 
-test.each(
-  limits(3000),
-)("%s (shared ports: %s) does not scan its sessions for each SYN", (key, _, options) => {
-  const { kernel, table, open } = gateway(options);
-  for (let i = 0; i <= 3000; i++) open();
-  // Each reading of a session's timer calls this.
-  const refresh = vi.spyOn(kernel.flowCache, "refresh");
-  for (const session of table.all().slice(-100)) {
-    session.flush();
-    expect(open()).not.toBe(key);
-    expect(open()).toBe(key);
-  }
-  expect(refresh.mock.calls.length / 200).toBeLessThan(300);
-});
+test.each(limits(3000))(
+  "%s (shared ports: %s) does not scan its sessions for each SYN",
+  (key, _, options) => {
+    const { kernel, table, open } = gateway(options);
+    for (let i = 0; i <= 3000; i++) open();
+    // Each reading of a session's timer calls this.
+    const refresh = vi.spyOn(kernel.flowCache, "refresh");
+    for (const session of table.all().slice(-100)) {
+      session.flush();
+      expect(open()).not.toBe(key);
+      expect(open()).toBe(key);
+    }
+    expect(refresh.mock.calls.length / 200).toBeLessThan(300);
+  },
+);

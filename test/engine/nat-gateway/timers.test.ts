@@ -113,19 +113,19 @@ test.each([
   expect(seen(connect(5001).syn).sport).toBe(2000);
 });
 
-test.each<NatOptions["like"]>([
-  "linux",
-  "aws-nat",
-])("%s applies a new timeout to live mappings only", (like) => {
-  const { net, gw, out, back } = site({ like });
-  const flow = out();
-  gw.nat.set({ udp: "5s" });
-  net.wait(4 * SEC);
-  expect(outcome(back(flow))).toBe("a");
-  net.wait(6 * SEC);
-  gw.nat.set({ udp: "1h" });
-  expect(outcome(back(flow))).toBe("NAT_EXPIRED");
-});
+test.each<NatOptions["like"]>(["linux", "aws-nat"])(
+  "%s applies a new timeout to live mappings only",
+  (like) => {
+    const { net, gw, out, back } = site({ like });
+    const flow = out();
+    gw.nat.set({ udp: "5s" });
+    net.wait(4 * SEC);
+    expect(outcome(back(flow))).toBe("a");
+    net.wait(6 * SEC);
+    gw.nat.set({ udp: "1h" });
+    expect(outcome(back(flow))).toBe("NAT_EXPIRED");
+  },
+);
 
 test("the gateway's RST arrives, and closes a real socket", () => {
   const { net, a, server } = site({ like: "aws-nat", tcp: "5s" });

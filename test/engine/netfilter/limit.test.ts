@@ -41,13 +41,13 @@ test("every rate matches the same packets as on the real kernel", () => {
   expect(seen).toEqual(RECORDED.counts);
 });
 
-test.each([
-  "1/day",
-  "1/hour --limit-burst 47",
-])("rejects a burst whose cost overflows 32 bits: %s", (args) => {
-  const { ns } = makeBox();
-  expect(iptables(ns, `-A INPUT -m limit --limit ${args}`)).toMatchObject({
-    status: 1,
-    stderr: "iptables: Numerical result out of range.\n",
-  });
-});
+test.each(["1/day", "1/hour --limit-burst 47"])(
+  "rejects a burst whose cost overflows 32 bits: %s",
+  (args) => {
+    const { ns } = makeBox();
+    expect(iptables(ns, `-A INPUT -m limit --limit ${args}`)).toMatchObject({
+      status: 1,
+      stderr: "iptables: Numerical result out of range.\n",
+    });
+  },
+);

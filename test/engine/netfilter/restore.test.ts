@@ -68,15 +68,16 @@ const REJECTED: readonly (readonly [string, string, string, number])[] = [
   ["", "/nonexist", "Can't open /nonexist: No such file or directory\n", 1],
 ];
 
-test.each(
-  REJECTED,
-)("rejects %j with the real error message and changes nothing", (text, flags, stderr, status) => {
-  const { ns } = makeBox();
-  ok(ns, "-A FORWARD -s 9.9.9.9 -j DROP");
-  const before = save(ns).stdout;
-  expect(restore(ns, flags, text)).toMatchObject({ stdout: "", stderr, status });
-  expect(save(ns).stdout).toBe(before);
-});
+test.each(REJECTED)(
+  "rejects %j with the real error message and changes nothing",
+  (text, flags, stderr, status) => {
+    const { ns } = makeBox();
+    ok(ns, "-A FORWARD -s 9.9.9.9 -j DROP");
+    const before = save(ns).stdout;
+    expect(restore(ns, flags, text)).toMatchObject({ stdout: "", stderr, status });
+    expect(save(ns).stdout).toBe(before);
+  },
+);
 
 test("a committed table is kept when a later line fails", () => {
   const { ns } = makeBox();

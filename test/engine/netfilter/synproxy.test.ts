@@ -79,16 +79,19 @@ test.each([
   ],
   ["--mss 1400", "S", stamps(5, 0), PLAIN, PLAIN],
   ["--ecn", "SEC", MSS, { flags: "SA", mss: 0 }, { flags: "S", mss: 1460 }],
-])("with %s, the cookie for %s and the options %s keeps what both sides support", (offer, flags, options, toClient, toServer) => {
-  const { client } = proxy(offer);
-  const [synAck] = client({ flags, seq: 100 }, options);
-  expect(synAck).toMatchObject({ ...toClient, to: "client", ack: 101, window: 0 });
-  const echo = synAck.timestamps ? stamps(6, synAck.tsVal) : "";
-  expect(client({ flags: "A", seq: 101, ack: (synAck.seq ^ 0x800000) >>> 0 }, echo)).toEqual([]);
-  expect(client({ flags: "A", seq: 101, ack: synAck.seq + 1 }, echo)).toMatchObject([
-    { ...toServer, to: "server", seq: 100 },
-  ]);
-});
+])(
+  "with %s, the cookie for %s and the options %s keeps what both sides support",
+  (offer, flags, options, toClient, toServer) => {
+    const { client } = proxy(offer);
+    const [synAck] = client({ flags, seq: 100 }, options);
+    expect(synAck).toMatchObject({ ...toClient, to: "client", ack: 101, window: 0 });
+    const echo = synAck.timestamps ? stamps(6, synAck.tsVal) : "";
+    expect(client({ flags: "A", seq: 101, ack: (synAck.seq ^ 0x800000) >>> 0 }, echo)).toEqual([]);
+    expect(client({ flags: "A", seq: 101, ack: synAck.seq + 1 }, echo)).toMatchObject([
+      { ...toServer, to: "server", seq: 100 },
+    ]);
+  },
+);
 
 /** The SYN has no MSS: the lower sequence number of a probe selects the next MSS in the cookie, which must exist. */
 function halfOpen() {

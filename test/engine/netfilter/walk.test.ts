@@ -1,5 +1,5 @@
 /** Compares table evaluation with a simple reference interpreter. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   type Hook,
@@ -179,8 +179,8 @@ const packets = fc.array(
 );
 
 describe("iptDoTable", () => {
-  test("agrees with the reference interpreter on verdicts and counters", () => {
-    fc.assert(
+  test("agrees with the reference interpreter on verdicts and counters", async () => {
+    await fc.assert(
       fc.property(chainsOf, packets, fc.constantFrom("ACCEPT", "DROP"), (chains, sent, policy) => {
         const { ns, pool } = makeBox();
         for (const name of ["A", "B", "C"]) ok(ns, `-N ${name}`);

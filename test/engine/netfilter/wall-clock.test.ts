@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { EPOCH_SECONDS, formatCtime, wallTimeAt } from "../../../src/engine/sim/wall-clock.ts";
@@ -8,8 +8,8 @@ test("the wall clock starts on 21 November 2026 at 04:00 UTC", () => {
   expect(formatCtime(wallTimeAt(10 * 86400 * SEC))).toBe("Tue Dec  1 04:00:00 2026");
 });
 
-test("calendar fields agree with Date", () => {
-  fc.assert(
+test("calendar fields agree with Date", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 9_000_000 }), (seconds) => {
       const date = new Date((EPOCH_SECONDS + seconds) * 1000);
       const time = wallTimeAt(seconds * SEC + 5);

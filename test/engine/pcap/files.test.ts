@@ -1,6 +1,6 @@
 /** Tests capture files: round trips, byte orders and corruption. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ByteRange } from "../../../src/engine/pcap/byte-range.ts";
 import { CaptureError } from "../../../src/engine/pcap/capture-error.ts";
@@ -30,8 +30,8 @@ function classic(
   return writer.finish();
 }
 
-test("pcap round-trips", () => {
-  fc.assert(
+test("pcap round-trips", async () => {
+  await fc.assert(
     fc.property(frames, (list) => {
       const file = readCapture(classic(list), "x");
       expect(file.interfaces[0]).toMatchObject({ linkType: 1, snapLen: 262144 });
@@ -52,9 +52,9 @@ test("the file header follows pcap-savefile(5)", () => {
   expect([...classic([])]).toEqual(header);
 });
 
-test("pcapng round-trips interfaces, timestamps and comments", () => {
+test("pcapng round-trips interfaces, timestamps and comments", async () => {
   const comment = fc.string({ unit: "grapheme", maxLength: 20 });
-  fc.assert(
+  await fc.assert(
     fc.property(frames, comment, (list, text) => {
       const writer = new PcapngWriter();
       expect(writer.addInterface("n1/host/eth0", "first")).toBe(0);
@@ -149,7 +149,7 @@ describe("a corrupt file gives one error with the byte offset", () => {
     expect(error.message).toBe(message);
   });
 
-  test("any truncation or changed byte gives a CaptureError or a valid capture", () => {
+  test("any truncation or changed byte gives a CaptureError or a valid capture", async () => {
     const writer = new PcapngWriter();
     writer.addInterface("a", "b");
     writer.addFrame(0, 1, 2, ByteRange.of(Uint8Array.of(1, 2, 3)), {
@@ -157,7 +157,7 @@ describe("a corrupt file gives one error with the byte offset", () => {
       comments: new CommentEncoder().encode(["c"]),
     });
     for (const good of [whole, writer.finish()]) {
-      fc.assert(
+      await fc.assert(
         fc.property(fc.nat(good.length), fc.nat(good.length - 1), fc.nat(255), (end, at, value) => {
           const bad = good.slice(0, end);
           if (at < end) bad[at] = value;
@@ -187,9 +187,9 @@ describe("CaptureStream", () => {
   test.each([
     ["pcap", classic(classicFrames)],
     ["pcapng", pcapng.finish()],
-  ])("reads the same %s frames for any chunk boundaries", (_format, whole) => {
+  ])("reads the same %s frames for any chunk boundaries", async (_format, whole) => {
     const expected = readCapture(whole, "x").frames;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 90 }), { maxLength: 12 }), (sizes) => {
         const stream = new CaptureStream("x");
         const frames: CapturedFrame[] = [];
@@ -225,8 +225,8 @@ test("reports compressed files and unsupported link types", () => {
   );
 });
 
-test("the UTF-8 codec agrees with TextEncoder", () => {
-  fc.assert(
+test("the UTF-8 codec agrees with TextEncoder", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "binary" }), (text) => {
       expect([...utf8Encode(text)]).toEqual([...new TextEncoder().encode(text)]);
       expect(utf8Decode(utf8Encode(text))).toBe(text);

@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { FrameStore } from "../../../src/engine/pcap/frame-store.ts";
 
 describe("FrameStore", () => {
-  it("returns every frame unchanged after later additions", () => {
+  it("returns every frame unchanged after later additions", async () => {
     const frame = fc.tuple(fc.nat(6), fc.integer({ min: 0, max: 70_000 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(frame, { maxLength: 40 }), (frames) => {
         const store = new FrameStore();
         const kept = frames.map(([off, lenBytes], i) => {

@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createPcapWriter } from "pcap-writer";
 import { expect, test } from "vitest";
 import { ip, udp } from "../../../src/engine/index.ts";
@@ -24,23 +24,23 @@ async function peerFile(frames: readonly Pick<CapturedFrame, "bytes" | "sec" | "
   }
 }
 
-test.each([
-  LINKTYPE_ETHERNET,
-  LINKTYPE_RAW,
-])("a microsecond file of link type %i has the same bytes", async (linkType) => {
-  const frame = fc.record({
-    bytes: fc.uint8Array({ minLength: 1, maxLength: 300, size: "max" }),
-    sec: fc.nat(),
-    nsec: fc.nat(999_999_999),
-  });
-  const frames = fc.sample(frame, { seed: linkType, numRuns: 100 });
-  const writer = new PcapWriter(true, linkType);
-  for (const { bytes, sec, nsec } of frames)
-    writer.add(sec, nsec, bytes, 0, bytes.length, bytes.length, new DataView(bytes.buffer));
-  expect(Buffer.from(writer.finish()).toString("hex")).toBe(
-    (await peerFile(frames, linkType)).toString("hex"),
-  );
-});
+test.each([LINKTYPE_ETHERNET, LINKTYPE_RAW])(
+  "a microsecond file of link type %i has the same bytes",
+  async (linkType) => {
+    const frame = fc.record({
+      bytes: fc.uint8Array({ minLength: 1, maxLength: 300, size: "max" }),
+      sec: fc.nat(),
+      nsec: fc.nat(999_999_999),
+    });
+    const frames = await fc.sample(frame, { seed: linkType, numRuns: 100 });
+    const writer = new PcapWriter(true, linkType);
+    for (const { bytes, sec, nsec } of frames)
+      writer.add(sec, nsec, bytes, 0, bytes.length, bytes.length, new DataView(bytes.buffer));
+    expect(Buffer.from(writer.finish()).toString("hex")).toBe(
+      (await peerFile(frames, linkType)).toString("hex"),
+    );
+  },
+);
 
 test("the capture of an interface differs only by its nanoseconds", async () => {
   const { net, client } = routed();

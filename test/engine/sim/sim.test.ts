@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Lane, Sim } from "../../../src/engine/sim/sim.ts";
 import { Timer } from "../../../src/engine/sim/timer.ts";
@@ -7,8 +7,8 @@ import { Prng } from "../../../src/util/prng.ts";
 import { Ring } from "../../../src/util/ring.ts";
 
 describe("Sim", () => {
-  it("runs events in time order, and equal times in scheduling order", () => {
-    fc.assert(
+  it("runs events in time order, and equal times in scheduling order", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(20), { maxLength: 400 }), (times) => {
         const sim = new Sim();
         const ran: [number, number][] = [];
@@ -25,7 +25,7 @@ describe("Sim", () => {
     );
   });
 
-  it("runs a lane's events as if each were scheduled separately", () => {
+  it("runs a lane's events as if each were scheduled separately", async () => {
     const steps = fc.array(fc.tuple(fc.nat(3), fc.nat(2), fc.boolean()), { maxLength: 300 });
     const run = (script: readonly (readonly [number, number, boolean])[], lanes: boolean): string[] => {
       const sim = new Sim();
@@ -44,7 +44,7 @@ describe("Sim", () => {
       while (sim.step());
       return ran;
     };
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (script) => {
         expect(run(script, true)).toEqual(run(script, false));
       }),
@@ -68,9 +68,9 @@ describe("Sim", () => {
 });
 
 describe("Timer", () => {
-  it("fires once at its latest expiry time, for any sequence of moves and cancellations", () => {
+  it("fires once at its latest expiry time, for any sequence of moves and cancellations", async () => {
     const move = fc.record({ at: fc.nat(30), to: fc.option(fc.nat(30), { nil: null }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(move, { maxLength: 12 }), (moves) => {
         const sim = new Sim();
         const fired: number[] = [];
@@ -113,9 +113,9 @@ describe("Timer", () => {
 });
 
 describe("WaitQueue", () => {
-  it("wakes each waiter once in arrival order, despite duplicates and removals", () => {
+  it("wakes each waiter once in arrival order, despite duplicates and removals", async () => {
     const step = fc.tuple(fc.constantFrom("add", "add", "remove", "wake"), fc.nat(3));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40, size: "max" }), (steps) => {
         const queue = new WaitQueue();
         const woken: number[] = [];
@@ -162,8 +162,8 @@ describe("Prng", () => {
 });
 
 describe("Ring", () => {
-  it("behaves like a FIFO queue", () => {
-    fc.assert(
+  it("behaves like a FIFO queue", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.option(fc.nat(), { nil: null })), (steps) => {
         const ring = new Ring<number>(1);
         const model: number[] = [];

@@ -1,5 +1,5 @@
 /** Tests the expiry times of the timer wheel, including against a real kernel. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Sim } from "../../../src/engine/sim/sim.ts";
 import { NO_BUCKET, NO_ID, type Timed, TimerBuckets } from "../../../src/engine/sim/timer-buckets.ts";
@@ -71,13 +71,13 @@ class Entry implements Timed {
   }
 }
 
-test("bucketed timers expire on time, however often they are moved", () => {
+test("bucketed timers expire on time, however often they are moved", async () => {
   const step = fc.record({
     timer: fc.nat(9),
     delay: fc.option(fc.oneof(fc.nat(70), fc.nat(40_000))),
     pauseMs: fc.nat(60_000),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), fc.nat(10_000), (steps, bootedMs) => {
       const sim = new Sim();
       const wheel = new TimerWheel(-bootedMs * MS);

@@ -7,12 +7,15 @@ test.each([
   [4, 11, false, 4],
   [4, 11, true, 9],
   [12, 1, true, 12],
-])("after a peak of 9, a rate of %i in round %i (limited by the program: %s) gives %i", (rate, round, isAppLimited, expected) => {
-  const peak = new PeakRate();
-  peak.update({ rate: 9, isAppLimited: false } as never, 0);
-  peak.update({ rate, isAppLimited } as never, round);
-  expect(peak.rate).toBe(expected);
-});
+])(
+  "after a peak of 9, a rate of %i in round %i (limited by the program: %s) gives %i",
+  (rate, round, isAppLimited, expected) => {
+    const peak = new PeakRate();
+    peak.update({ rate: 9, isAppLimited: false } as never, 0);
+    peak.update({ rate, isAppLimited } as never, round);
+    expect(peak.rate).toBe(expected);
+  },
+);
 
 test.each([
   [[100, 110], 0.25, true],

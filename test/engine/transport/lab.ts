@@ -132,7 +132,7 @@ export class FrameRecorder implements Tap {
 
 function optionNames(bytes: Uint8Array): string {
   const names: string[] = [];
-  for (let i = 0; i < bytes.length; ) {
+  for (let i = 0; i < bytes.length;) {
     const kind = bytes[i];
     if (kind === 1) names.push("nop");
     if (kind === 2) names.push(`mss ${bytes[i + 2] * 256 + bytes[i + 3]}`);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type TcpNet, tcpOf } from "../../../src/engine/tcp/tcp-net.ts";
 import type { TcpSock } from "../../../src/engine/tcp/tcp-sock.ts";
@@ -98,8 +98,8 @@ function raiseRetryLimits(net: TcpNet): void {
   net.orphanRetries = 100;
 }
 
-test("both streams arrive intact under any loss, reordering and duplication", () => {
-  fc.assert(
+test("both streams arrive intact under any loss, reordering and duplication", async () => {
+  await fc.assert(
     fc.property(
       fc.integer(),
       fc.integer({ min: 0, max: 25 }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { RepeatedBytes, repeated } from "../../../src/engine/tcp/repeated-bytes.ts";
 import { TcpWriteQueue } from "../../../src/engine/tcp/tcp-queue.ts";
@@ -11,7 +11,7 @@ const write = fc.record({
   acked: fc.nat(5000),
 });
 
-test("the write queue returns its unacknowledged bytes, however zero blocks and data are mixed", () => {
+test("the write queue returns its unacknowledged bytes, however zero blocks and data are mixed", async () => {
   let unstored = 0;
   const property = fc.property(fc.integer(), fc.array(write, { minLength: 8 }), (origin, writes) => {
     const queue = new TcpWriteQueue();
@@ -30,11 +30,11 @@ test("the write queue returns its unacknowledged bytes, however zero blocks and 
       expected = expected.subarray(acked);
     }
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
   expect(unstored).toBeGreaterThan(100);
 });
 
-test("repeated data has the same bytes and sums as stored data, also between other writes", () => {
+test("repeated data has the same bytes and sums as stored data, also between other writes", async () => {
   const pattern = Uint8Array.of(7, 200, 31, 4, 99);
   const property = fc.property(fc.integer(), fc.array(write, { minLength: 8 }), (origin, writes) => {
     const [source, whole] = [new RepeatedBytes(pattern, 40_000), repeated(pattern, 40_000)];
@@ -61,5 +61,5 @@ test("repeated data has the same bytes and sums as stored data, also between oth
       expected = expected.subarray(acked);
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 40 });
+  await fc.assert(property, { seed: 1, numRuns: 40 });
 });

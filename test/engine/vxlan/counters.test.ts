@@ -50,13 +50,16 @@ test.each<[options: string, change: string, packet: Injection, result: string, c
   ["", "true", arriving(4, plain(B, A), {}, { vni: 8 }), "VXLAN_UNKNOWN_VNI", ""],
   ["", "true", arriving(4, plain(station(8), A)), "VXLAN_SOURCE_MAC", ""],
   ["", `bridge fdb add ${B} dev vx dst <2.3>`, arriving(4, plain(B, A)), "VXLAN_WRONG_VTEP", ""],
-])("with %j and after `%s`, packet %# gives its reason and counters", (options, change, injection, result, counted) => {
-  const { ns, send } = router(`${vtep(options)[0]}; ${change}`);
-  const dev = ns.device("vx")!;
-  expect(send(injection)).toContain(result);
-  const values = { ...dev, ...vxlanOf(dev)! };
-  expect(COUNTERS.flatMap((name) => Array(values[name]).fill(name)).join(" ")).toBe(counted);
-});
+])(
+  "with %j and after `%s`, packet %# gives its reason and counters",
+  (options, change, injection, result, counted) => {
+    const { ns, send } = router(`${vtep(options)[0]}; ${change}`);
+    const dev = ns.device("vx")!;
+    expect(send(injection)).toContain(result);
+    const values = { ...dev, ...vxlanOf(dev)! };
+    expect(COUNTERS.flatMap((name) => Array(values[name]).fill(name)).join(" ")).toBe(counted);
+  },
+);
 
 test("a station that moves is logged, and the trace names both ends of the tunnel", () => {
   const { ns, trace } = router(`${vtep("")[0]}`);

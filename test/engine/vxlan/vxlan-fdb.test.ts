@@ -11,19 +11,23 @@ test.each([
   [REACHABLE, 0, 99 * SEC, true],
   [NOARP, 5, 99 * SEC, true],
   [PERMANENT, 5, 99 * SEC, true],
-])("an entry in state %i with an ageing time of %i s, last used at 5 s, exists at %i ns: %s", (state, ageing, ns, exists) => {
-  const [fdb, sim] = [new VxlanFdb(ageing), new Sim()];
-  for (const lo of [1, 2]) fdb.create(2, lo, new VxlanRdst(1, 1, 1), state, SEC);
-  sim.runUntil(5 * SEC);
-  for (const lo of [1, 2]) expect(fdb.findMac(2, lo, sim)).toMatchObject({ updatedNs: SEC, usedNs: 5 * SEC });
-  sim.runUntil(ns);
-  expect([fdb.peek(2, 1, ns) !== null, fdb.findMac(2, 1, sim) !== null, fdb.size]).toEqual([
-    exists,
-    exists,
-    exists ? 2 : 1,
-  ]);
-  expect(fdb.list(ns)).toHaveLength(exists ? 2 : 0);
-});
+])(
+  "an entry in state %i with an ageing time of %i s, last used at 5 s, exists at %i ns: %s",
+  (state, ageing, ns, exists) => {
+    const [fdb, sim] = [new VxlanFdb(ageing), new Sim()];
+    for (const lo of [1, 2]) fdb.create(2, lo, new VxlanRdst(1, 1, 1), state, SEC);
+    sim.runUntil(5 * SEC);
+    for (const lo of [1, 2])
+      expect(fdb.findMac(2, lo, sim)).toMatchObject({ updatedNs: SEC, usedNs: 5 * SEC });
+    sim.runUntil(ns);
+    expect([fdb.peek(2, 1, ns) !== null, fdb.findMac(2, 1, sim) !== null, fdb.size]).toEqual([
+      exists,
+      exists,
+      exists ? 2 : 1,
+    ]);
+    expect(fdb.list(ns)).toHaveLength(exists ? 2 : 0);
+  },
+);
 
 /** hash_64() of the address in the upper 48 bits of a little-endian word, as in eth_hash(). */
 function bucketOf(hi: number, lo: number): number {

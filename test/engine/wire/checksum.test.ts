@@ -1,5 +1,5 @@
 /** Tests the Internet checksum: sums, incremental updates, and the headers that use it. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   csumPatch16,
@@ -36,8 +36,8 @@ function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-test("equals the definition for any bytes of any length", () => {
-  fc.assert(
+test("equals the definition for any bytes of any length", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       expect(inetChecksum(viewOf(bytes), 0, bytes.length)).toBe(slowChecksum(bytes));
     }),
@@ -53,11 +53,11 @@ test("matches the example in RFC 1071", () => {
   expect(inetChecksum(viewOf(Uint8Array.of(0, 1, 0xf2, 3, 0xf4, 0xf5, 0xf6, 0xf7)), 0, 8)).toBe(0x220d);
 });
 
-test("a patched checksum equals a recomputed one", () => {
+test("a patched checksum equals a recomputed one", async () => {
   const data = fc
     .uint8Array({ minLength: 12, maxLength: 40 })
     .map((bytes) => bytes.subarray(0, bytes.length & ~3));
-  fc.assert(
+  await fc.assert(
     fc.property(data, fc.nat(0xffff), fc.integer(), (bytes, to16, to32) => {
       const view = viewOf(bytes);
       view.setUint16(0, 0);
@@ -78,8 +78,8 @@ test("a patched checksum equals a recomputed one", () => {
   );
 });
 
-test("patching a value and patching it back restores the checksum", () => {
-  fc.assert(
+test("patching a value and patching it back restores the checksum", async () => {
+  await fc.assert(
     fc.property(fc.nat(0xfffe), fc.integer(), fc.integer(), (check, a, b) => {
       expect(csumPatch32(csumPatch32(check, a, b), b, a)).toBe(check);
       expect(csumPatch16(csumPatch16(check, a & 0xffff, b & 0xffff), b & 0xffff, a & 0xffff)).toBe(check);
@@ -100,10 +100,10 @@ function packet(protocol: number, payload: Uint8Array): { bytes: Uint8Array; vie
   return { bytes, view, total: 24 + payload.length };
 }
 
-test("header and transport checksums verify after they are set, and fail after a change", () => {
+test("header and transport checksums verify after they are set, and fail after a change", async () => {
   const payload = fc.uint8Array({ minLength: 20, maxLength: 33 });
   const protocol = fc.constantFrom(IPPROTO_TCP, IPPROTO_UDP, IPPROTO_ICMP);
-  fc.assert(
+  await fc.assert(
     fc.property(protocol, payload, fc.nat(19), (proto, body, at) => {
       const { bytes, view, total } = packet(proto, body);
       ipChecksumSet(view, 4);

@@ -1,6 +1,6 @@
 /** Tests DNS encoding and decoding against the dns-packet package. */
 import packet from "dns-packet";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { formatIp4, formatIp6Words } from "../../../src/engine/wire/address.ts";
 import {
@@ -114,8 +114,8 @@ function theirs(value: unknown): unknown {
 }
 
 describe("messages", () => {
-  test("dns-packet decodes our messages, with and without compression", () => {
-    fc.assert(
+  test("dns-packet decodes our messages, with and without compression", async () => {
+    await fc.assert(
       fc.property(message, fc.boolean(), (wanted, compress) => {
         const read = packet.decode(Buffer.from(encodeDns(wanted, compress)));
         expect(read.id).toBe(wanted.id);
@@ -134,16 +134,16 @@ describe("messages", () => {
     );
   });
 
-  test("messages round-trip, with and without compression", () => {
-    fc.assert(
+  test("messages round-trip, with and without compression", async () => {
+    await fc.assert(
       fc.property(message, fc.boolean(), (wanted, compress) => {
         expect(decodeDns(encodeDns(wanted, compress))).toEqual(wanted);
       }),
     );
   });
 
-  test("decodes messages from dns-packet", () => {
-    fc.assert(
+  test("decodes messages from dns-packet", async () => {
+    await fc.assert(
       fc.property(message, (wanted) => {
         const bytes = packet.encode({
           type: "response",
@@ -221,8 +221,8 @@ describe("messages", () => {
     expect([...encodeDns(read, true)]).toEqual([...bytes]);
   });
 
-  test("malformed input never throws", () => {
-    fc.assert(
+  test("malformed input never throws", async () => {
+    await fc.assert(
       fc.property(message, fc.nat(400), fc.nat(255), (wanted, at, value) => {
         const bytes = encodeDns(wanted, true);
         const bad = bytes.slice(0, Math.max(0, bytes.length - (at % 7)));

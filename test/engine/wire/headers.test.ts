@@ -1,5 +1,5 @@
 /** Tests address parsing and formatting, TCP options, and the ARP and VXLAN headers. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   formatCidr,
@@ -22,8 +22,8 @@ import {
 import { VXLAN_HF_VNI, vxlanFlags, vxlanVni, vxlanWrite } from "../../../src/engine/wire/vxlan.ts";
 
 describe("addresses", () => {
-  test("IPv4 addresses round-trip between text and integer", () => {
-    fc.assert(
+  test("IPv4 addresses round-trip between text and integer", async () => {
+    await fc.assert(
       fc.property(fc.integer(), (addr) => {
         expect(parseIp4(formatIp4(addr))).toBe(addr);
       }),
@@ -31,19 +31,12 @@ describe("addresses", () => {
     expect(parseIp4("192.168.0.1")).toBe(-1062731775);
   });
 
-  test.each([
-    "",
-    "1.2.3",
-    "1.2.3.4.5",
-    "256.0.0.1",
-    "01.2.3.4",
-    "1.2.3.4 ",
-    "a.b.c.d",
-    "1..2.3",
-    "-1.2.3.4",
-  ])("%j is not an IPv4 address", (text) => {
-    expect(parseIp4(text)).toBeNull();
-  });
+  test.each(["", "1.2.3", "1.2.3.4.5", "256.0.0.1", "01.2.3.4", "1.2.3.4 ", "a.b.c.d", "1..2.3", "-1.2.3.4"])(
+    "%j is not an IPv4 address",
+    (text) => {
+      expect(parseIp4(text)).toBeNull();
+    },
+  );
 
   test("masks convert to prefix lengths and back", () => {
     for (let length = 0; length <= 32; length++) expect(maskToPrefix(prefixToMask(length))).toBe(length);
@@ -60,11 +53,11 @@ describe("addresses", () => {
     expect(formatCidr(0x0a000000, 24)).toBe("10.0.0.0/24");
   });
 
-  test("MAC addresses round-trip between text and integers", () => {
+  test("MAC addresses round-trip between text and integers", async () => {
     expect(parseMac("02:42:0a:00:00:07")).toEqual({ hi: 0x0242, lo: 0x0a000007 });
     expect(formatMac(0xffff, -1)).toBe("ff:ff:ff:ff:ff:ff");
     expect(parseMac("02:42:0a:00:00")).toBeNull();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(0xffff), fc.integer(), (hi, lo) => {
         expect(parseMac(formatMac(hi, lo))).toEqual({ hi, lo });
       }),
@@ -103,7 +96,7 @@ describe("TCP options", () => {
     ]);
   });
 
-  test("options round-trip", () => {
+  test("options round-trip", async () => {
     const wanted = fc.record({
       mss: fc.nat(0xffff),
       wscale: fc.integer({ min: -1, max: 14 }),
@@ -113,7 +106,7 @@ describe("TCP options", () => {
       tsEcr: fc.integer(),
       sacks: fc.array(fc.tuple(fc.integer(), fc.integer()), { maxLength: 2 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(wanted, ({ sacks, ...fields }) => {
         const options = Object.assign(new TcpOptions(), fields);
         if (!fields.timestamps) Object.assign(options, { tsVal: 0, tsEcr: 0 });
@@ -151,8 +144,8 @@ describe("TCP options", () => {
     expect(out.wscale).toBe(14);
   });
 
-  test("parsing arbitrary bytes never throws", () => {
-    fc.assert(
+  test("parsing arbitrary bytes never throws", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 4, maxLength: 40 }), (bytes) => {
         const whole = bytes.subarray(0, bytes.length & ~3);
         parseTcpOptions(header([...whole]), 0, new TcpOptions());

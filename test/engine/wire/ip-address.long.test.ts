@@ -1,5 +1,5 @@
 /** Tests the representation of IP addresses, and the lifetime of IPv6 handles. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { EmulatedNetwork } from "../../../src/engine/network.ts";
 import { formatIp4, parseIp4 } from "../../../src/engine/wire/address.ts";
@@ -28,9 +28,9 @@ const texts = groups.map((rest) =>
   [0xfd00, ...rest].map((group) => group.toString(16).padStart(4, "0")).join(":"),
 );
 
-test("handles agree with 128-bit arithmetic and with the URL parser", () => {
+test("handles agree with 128-bit arithmetic and with the URL parser", async () => {
   const big = (text: string) => BigInt(`0x${text.replaceAll(":", "")}`);
-  fc.assert(
+  await fc.assert(
     fc.property(texts, texts, fc.nat(128), (x, y, length) => {
       const [a, b] = [parseIp(x)!, parseIp(y)!];
       const isInside = (big(x) ^ big(y)) >> BigInt(128 - length) === 0n;

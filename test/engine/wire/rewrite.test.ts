@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { inetChecksum, pseudoHeaderSum } from "../../../src/engine/wire/checksum.ts";
 import {
@@ -46,10 +46,10 @@ function checksumHolds(view: DataView, protocol: number): boolean {
 }
 
 describe("rewriting an address and port", () => {
-  it("keeps all checksums valid, for TCP and UDP, source and destination", () => {
+  it("keeps all checksums valid, for TCP and UDP, source and destination", async () => {
     const protocol = fc.constantFrom(IPPROTO_TCP, IPPROTO_UDP);
     const word = fc.integer();
-    fc.assert(
+    await fc.assert(
       fc.property(
         protocol,
         word,

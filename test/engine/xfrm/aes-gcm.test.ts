@@ -1,6 +1,6 @@
 /** Tests the AES-GCM implementation against that of Node.js. */
 import { createCipheriv } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { aesGcm, portableAesGcm } from "../../../src/engine/xfrm/aes-gcm.ts";
 
@@ -24,8 +24,8 @@ describe.each([
   ["built-in cipher", portableAesGcm],
   ["hybrid cipher", aesGcm],
 ])("%s", (_, cipherOf) => {
-  test("encrypts like Node.js for every key, text and tag length", () => {
-    fc.assert(
+  test("encrypts like Node.js for every key, text and tag length", async () => {
+    await fc.assert(
       fc.property(sealed, ({ key, nonce, aad, text, tagBytes }) => {
         const expected = sealedByNode(key, nonce, aad, text);
         const tag = new Uint8Array(tagBytes);
@@ -38,8 +38,8 @@ describe.each([
     );
   });
 
-  test("decrypts the output of Node.js, unless a bit of the nonce, header, text or tag has changed", () => {
-    fc.assert(
+  test("decrypts the output of Node.js, unless a bit of the nonce, header, text or tag has changed", async () => {
+    await fc.assert(
       fc.property(sealed, fc.nat(), ({ key, nonce, aad, text, tagBytes }, where) => {
         const cipher = cipherOf(key);
         const sent = sealedByNode(key, nonce, aad, text);

@@ -28,15 +28,15 @@ describe("the real cluster's encrypted network", () => {
     lab = createLab({ source: readFileSync(LAB_FILE, "utf8"), file: LAB_FILE });
   });
 
-  it.each([
-    "swarm-worker1",
-    "swarm-worker2",
-  ])("has the same states, policies and counters as the real %s", (node) => {
-    const real = readFileSync(join(import.meta.dirname, `fixtures/${node}.xfrm.txt`), "utf8");
-    const [, states, policies] = real.split(/^=== .*\n/m);
-    expect(masked(`${lab.shell(node, "ip -s xfrm state").stdout}\n`)).toBe(masked(states));
-    expect(masked(`${lab.shell(node, "ip xfrm policy").stdout}\n`)).toBe(masked(policies));
-  });
+  it.each(["swarm-worker1", "swarm-worker2"])(
+    "has the same states, policies and counters as the real %s",
+    (node) => {
+      const real = readFileSync(join(import.meta.dirname, `fixtures/${node}.xfrm.txt`), "utf8");
+      const [, states, policies] = real.split(/^=== .*\n/m);
+      expect(masked(`${lab.shell(node, "ip -s xfrm state").stdout}\n`)).toBe(masked(states));
+      expect(masked(`${lab.shell(node, "ip xfrm policy").stdout}\n`)).toBe(masked(policies));
+    },
+  );
 
   it("programs nothing on a node that has no task on the network", () => {
     expect(lab.shell("swarm-manager", "ip xfrm state; ip xfrm policy").stdout).toBe("");

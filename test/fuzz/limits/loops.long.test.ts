@@ -31,9 +31,13 @@ test.each([
   });
 });
 
-test.each(withFurther(["sh f; sh f"], ["sh f &"]))("the script f with `%s` is stopped", {
-  timeout: 120_000,
-}, (script) => {
-  const lab = labOf(`echo '${script}' > f`);
-  expect(() => lab.shell("a", "sh f; sleep 100")).toThrow("more than 8192");
-});
+test.each(withFurther(["sh f; sh f"], ["sh f &"]))(
+  "the script f with `%s` is stopped",
+  {
+    timeout: 120_000,
+  },
+  (script) => {
+    const lab = labOf(`echo '${script}' > f`);
+    expect(() => lab.shell("a", "sh f; sleep 100")).toThrow("more than 8192");
+  },
+);

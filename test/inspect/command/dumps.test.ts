@@ -16,19 +16,22 @@ test.each<[string, string, source?: string]>([
   ["-s fe80::/10 -j DROP", "firewall"],
   ["-s fe80::/10 -j ACCEPT", "unknown"],
   ["-s fe80::/10 -j ACCEPT", "firewall", "2001:db8::77"],
-])("a firewall that drops neighbour discovery after `%s` gives the cause %s", (rule, code, source = undefined) => {
-  const text = dualStack({ ip6tables: table("filter", `INPUT ${rule}`, "INPUT -j DROP") });
-  const run = new LabFileRun(
-    withSurroundings(loadDumps([{ name: "n.dump", text }], null), "outside", REQUEST, { source }),
-    UNRECORDED,
-  );
-  run.run();
-  const [found] = diagnosed(run.live, `outside$ ${REQUEST}`);
-  expect([found.code, found.message.startsWith("The dumps cannot decide: ")]).toEqual([
-    code,
-    code === "unknown",
-  ]);
-});
+])(
+  "a firewall that drops neighbour discovery after `%s` gives the cause %s",
+  (rule, code, source = undefined) => {
+    const text = dualStack({ ip6tables: table("filter", `INPUT ${rule}`, "INPUT -j DROP") });
+    const run = new LabFileRun(
+      withSurroundings(loadDumps([{ name: "n.dump", text }], null), "outside", REQUEST, { source }),
+      UNRECORDED,
+    );
+    run.run();
+    const [found] = diagnosed(run.live, `outside$ ${REQUEST}`);
+    expect([found.code, found.message.startsWith("The dumps cannot decide: ")]).toEqual([
+      code,
+      code === "unknown",
+    ]);
+  },
+);
 
 test.each([
   ["fe80::1-fe80::9", "firewall"],

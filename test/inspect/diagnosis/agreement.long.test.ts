@@ -97,14 +97,15 @@ test.each([
   expectAgreement(causesOf(swarmLab, setup, "pc", REQUEST), cause);
 });
 
-test.each([
-  20, 24, 28, 32, 36,
-])("finds the loss of large control packets, which small probes pass, after %i s", (seconds) => {
-  const large = "n2$ iptables -I INPUT -p tcp --sport 2377 -m length --length 1000:65535 -j DROP";
-  const lab = swarmLab([large, "n2$ systemctl restart docker", WEB, `lab$ wait ${seconds}s`]);
-  const { faults } = attemptAfter(loadLabFile("t.md", lab), { machine: "pc", command: REQUEST });
-  expect(faults[0]).toMatchObject({ machine: "n2", message: expect.stringContaining("-m length") });
-});
+test.each([20, 24, 28, 32, 36])(
+  "finds the loss of large control packets, which small probes pass, after %i s",
+  (seconds) => {
+    const large = "n2$ iptables -I INPUT -p tcp --sport 2377 -m length --length 1000:65535 -j DROP";
+    const lab = swarmLab([large, "n2$ systemctl restart docker", WEB, `lab$ wait ${seconds}s`]);
+    const { faults } = attemptAfter(loadLabFile("t.md", lab), { machine: "pc", command: REQUEST });
+    expect(faults[0]).toMatchObject({ machine: "n2", message: expect.stringContaining("-m length") });
+  },
+);
 
 test("the probes of a report leave the run and its capture unchanged", () => {
   const source = swarmLab([...NO_GOSSIP, WEB, "lab$ wait 3s", `pc$ ${REQUEST}`, "lab$ wait 1s"]);

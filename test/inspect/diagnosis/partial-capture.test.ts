@@ -112,11 +112,12 @@ test("a capture that starts after the SYN has left knows only the client's addre
   ]);
 });
 
-test.each([
-  20, 70, 120, 170, 220, 270, 320,
-])("a capture that starts %i ms into a connection shows no failure", (ms) => {
-  expect(captured(`${CURL} &`, `lab$ wait ${ms}ms`, "lab$ capture start c").headlines).toEqual([]);
-});
+test.each([20, 70, 120, 170, 220, 270, 320])(
+  "a capture that starts %i ms into a connection shows no failure",
+  (ms) => {
+    expect(captured(`${CURL} &`, `lab$ wait ${ms}ms`, "lab$ capture start c").headlines).toEqual([]);
+  },
+);
 
 test("a capture that stops before the retransmission shows a loss, and no stall", () => {
   const rule =
@@ -160,24 +161,25 @@ test("a capture that stops during an outage does not know the end of a job's req
   expect(summary[0]).toMatch(/unknown, no end captured; \d+ packets dropped at gw/);
 });
 
-test.each([
-  80, 8000,
-])("a capture that starts inside a download from port %i lists it once, from its client", (port) => {
-  for (const ms of [220, 270, 320, 370]) {
-    const download = `client$ curl -so /dev/null 'web:${port}/data?size=100000' &`;
-    const lines = [
-      "web$ whoami --port 8000 &",
-      "lab$ set wan bandwidth=1Mbit",
-      download,
-      `lab$ wait ${ms}ms`,
-    ];
-    const [{ connections, map }] = reported([...lines, "lab$ capture start c"], true).report.captures;
-    const tcp = connections.filter(({ protocol }) => protocol === "tcp");
-    expect(
-      tcp.map((one) => [map.machines[map.namespaces[one.namespace].machine].name, one.target, one.outcome]),
-    ).toEqual([["client", `10.2.0.9:${port}`, "answered"]]);
-  }
-});
+test.each([80, 8000])(
+  "a capture that starts inside a download from port %i lists it once, from its client",
+  (port) => {
+    for (const ms of [220, 270, 320, 370]) {
+      const download = `client$ curl -so /dev/null 'web:${port}/data?size=100000' &`;
+      const lines = [
+        "web$ whoami --port 8000 &",
+        "lab$ set wan bandwidth=1Mbit",
+        download,
+        `lab$ wait ${ms}ms`,
+      ];
+      const [{ connections, map }] = reported([...lines, "lab$ capture start c"], true).report.captures;
+      const tcp = connections.filter(({ protocol }) => protocol === "tcp");
+      expect(
+        tcp.map((one) => [map.machines[map.namespaces[one.namespace].machine].name, one.target, one.outcome]),
+      ).toEqual([["client", `10.2.0.9:${port}`, "answered"]]);
+    }
+  },
+);
 
 test("the retransmissions of an earlier failure are no failure of a later request", () => {
   const rule = "gw$ iptables -A FORWARD -p tcp --sport 81 -m length --length 1000: -j DROP";

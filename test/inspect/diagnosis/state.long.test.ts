@@ -15,21 +15,17 @@ describe.each(LAYOUTS)("$name", (layout) => {
     const shrinks = shrinksOf(layout, size, idleS);
     // The layouts without a cluster have every setting, so the two orchestrators take turns.
     const turn = [SWARM, KUBERNETES].indexOf(layout);
-    test.each(turn < 0 ? shrinks : sampled(shrinks, 2, turn))("names $setting", ({
-      setup,
-      command,
-      machine,
-      setting,
-      value,
-      hasFix,
-    }) => {
-      const lab = createLab({ source: sourceOf(layout, setup), seed, run: false });
-      const { causes, fix } = lab.explain("pc", command);
-      expect(causes[0]?.message).toContain(setting);
-      expect(causes[0].message).toMatch(new RegExp(`\\b${value}\\b`));
-      expect(causes[0].machine).toBe(machine);
-      if (hasFix) expect(fix?.verified).toBe(true);
-    });
+    test.each(turn < 0 ? shrinks : sampled(shrinks, 2, turn))(
+      "names $setting",
+      ({ setup, command, machine, setting, value, hasFix }) => {
+        const lab = createLab({ source: sourceOf(layout, setup), seed, run: false });
+        const { causes, fix } = lab.explain("pc", command);
+        expect(causes[0]?.message).toContain(setting);
+        expect(causes[0].message).toMatch(new RegExp(`\\b${value}\\b`));
+        expect(causes[0].machine).toBe(machine);
+        if (hasFix) expect(fix?.verified).toBe(true);
+      },
+    );
   });
 });
 

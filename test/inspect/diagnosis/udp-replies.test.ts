@@ -140,10 +140,13 @@ test.each([
   [-900, -99, false],
   [-200, -100, true],
   [-199, -100, false],
-])("a client that runs from %i to %i ms after its datagram is seen has waited: %s", (start, exit, expected) => {
-  expect(hasWaited(answered, { startNs: sentNs + start * MS, exitNs: sentNs + exit * MS })).toBe(expected);
-  expect(hasWaited(answered, { startNs: sentNs })).toBe(true);
-});
+])(
+  "a client that runs from %i to %i ms after its datagram is seen has waited: %s",
+  (start, exit, expected) => {
+    expect(hasWaited(answered, { startNs: sentNs + start * MS, exitNs: sentNs + exit * MS })).toBe(expected);
+    expect(hasWaited(answered, { startNs: sentNs })).toBe(true);
+  },
+);
 
 const underWay = { ...oneWay, packets: [vanished(request)] };
 const lostReply: Observed = { ...answered, outcome: "unanswered", keyPacket: 1 };

@@ -30,11 +30,14 @@ test.each<[string, boolean, gateway?: string, address?: string]>([
   ["b$ ip route add default via 203.0.113.1", false],
   ["b$ ip route add default via 203.0.113.9", true],
   ["b$ ip link add name d up type dummy; ip route add default via 203.0.113.1 dev d onlink", true],
-])("after `%s`, a new route of the router leaks: %s (%#)", (line, expected, gateway = "203.0.113.20", address = "10.7.0.1") => {
-  expect(
-    changed(lab, line, () => leaksPrivate(lab, ip(address), hostOf(lab, "r").device("eth1")!, ip(gateway))),
-  ).toBe(expected);
-});
+])(
+  "after `%s`, a new route of the router leaks: %s (%#)",
+  (line, expected, gateway = "203.0.113.20", address = "10.7.0.1") => {
+    expect(
+      changed(lab, line, () => leaksPrivate(lab, ip(address), hostOf(lab, "r").device("eth1")!, ip(gateway))),
+    ).toBe(expected);
+  },
+);
 
 test.each([
   ["dummy", true],

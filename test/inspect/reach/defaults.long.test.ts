@@ -59,28 +59,29 @@ test("a search that stops has examined the lab's own addresses, and supports no 
   expect(notes).toContain(INCOMPLETE_NOTE);
 });
 
-test.each([
-  1, 2, 3, 4, 5, 6,
-])("in the random lab %i, a packet lies in one row, and has one of its outcomes alone", (seed) => {
-  const { lab, from } = randomLab(seed);
-  const { rows } = lab.reach({ from, all: true });
-  const prng = new Prng(seed, "packets");
-  for (let i = 0; i < 12; i++) {
-    const { protocol, destinations, ports } = prng.pick(rows);
-    const [to, port] = [destinations, ports].map((ranges) => prng.pick(prng.pick(ranges).split("-")));
-    const own = rows.filter(
-      (row) =>
-        row.protocol === protocol &&
-        overlaps(parseAddresses(row.destinations.join(), ""), parseAddresses(to, "")) &&
-        has(parsePorts(row.ports.join(), ""), Number(port)) &&
-        has(parsePorts(row.sourcePorts.join(), ""), 50_000),
-    );
-    const [alone] = lab.reach({ from, to, ports: port, protocol, sourcePorts: "50000" }).rows;
-    expect(own).toHaveLength(1);
-    if (own[0].approximate.length === 0)
-      expect(essenceOf([...own[0].outcomes, ...alone.outcomes])).toBe(essenceOf(own[0].outcomes));
-  }
-});
+test.each([1, 2, 3, 4, 5, 6])(
+  "in the random lab %i, a packet lies in one row, and has one of its outcomes alone",
+  (seed) => {
+    const { lab, from } = randomLab(seed);
+    const { rows } = lab.reach({ from, all: true });
+    const prng = new Prng(seed, "packets");
+    for (let i = 0; i < 12; i++) {
+      const { protocol, destinations, ports } = prng.pick(rows);
+      const [to, port] = [destinations, ports].map((ranges) => prng.pick(prng.pick(ranges).split("-")));
+      const own = rows.filter(
+        (row) =>
+          row.protocol === protocol &&
+          overlaps(parseAddresses(row.destinations.join(), ""), parseAddresses(to, "")) &&
+          has(parsePorts(row.ports.join(), ""), Number(port)) &&
+          has(parsePorts(row.sourcePorts.join(), ""), 50_000),
+      );
+      const [alone] = lab.reach({ from, to, ports: port, protocol, sourcePorts: "50000" }).rows;
+      expect(own).toHaveLength(1);
+      if (own[0].approximate.length === 0)
+        expect(essenceOf([...own[0].outcomes, ...alone.outcomes])).toBe(essenceOf(own[0].outcomes));
+    }
+  },
+);
 
 test("reach follows NETMAP in IPv6", () => {
   const { lab } = startLab(
@@ -137,14 +138,17 @@ machines:
 test.each([
   ["172.16.0.8/30", "true"],
   ["172.17.0.8/30", "undecided"],
-])("an assertion for %s is %s, because it needs a machine or a NAT rule with those addresses", (to, verdict) => {
-  const { lab } = startLab(
-    ROUTED,
-    "db$ whoami --port 22 &",
-    `r1$ ${NETMAP}`,
-    "r1$ iptables -A FORWARD -d 10.2.0.8/29 -m iprange ! --dst-range 10.2.0.10-10.2.0.10 -j DROP",
-    "r1$ ip route add blackhole 10.2.0.11; ip route add blackhole 10.2.0.12",
-    "lab$ wait 1s",
-  );
-  expect(reach(lab, { from: "app", to, onlyOpen: "22/tcp" }).verdict).toBe(verdict);
-});
+])(
+  "an assertion for %s is %s, because it needs a machine or a NAT rule with those addresses",
+  (to, verdict) => {
+    const { lab } = startLab(
+      ROUTED,
+      "db$ whoami --port 22 &",
+      `r1$ ${NETMAP}`,
+      "r1$ iptables -A FORWARD -d 10.2.0.8/29 -m iprange ! --dst-range 10.2.0.10-10.2.0.10 -j DROP",
+      "r1$ ip route add blackhole 10.2.0.11; ip route add blackhole 10.2.0.12",
+      "lab$ wait 1s",
+    );
+    expect(reach(lab, { from: "app", to, onlyOpen: "22/tcp" }).verdict).toBe(verdict);
+  },
+);

@@ -325,11 +325,14 @@ test.each([
   ["leaves", "n", ["missing namespace"]],
   ["leaves", from, []],
   ["closed", "n", []],
-] as const)("beside a partly collected bridge, a request that ends as %s at %s depends on %j", (verdict, end, expected) => {
-  expect(
-    new Dumps(partial).approximations([hostOf(partial, "n")], hostOf(partial, end), outcome(verdict), 4),
-  ).toEqual(expected);
-});
+] as const)(
+  "beside a partly collected bridge, a request that ends as %s at %s depends on %j",
+  (verdict, end, expected) => {
+    expect(
+      new Dumps(partial).approximations([hostOf(partial, "n")], hostOf(partial, end), outcome(verdict), 4),
+    ).toEqual(expected);
+  },
+);
 
 test("a local default route makes no source a martian", () => {
   expect(coverageOf(...scoped(anyLocal)).coverage!.martians).toContain("203.0.113.10");

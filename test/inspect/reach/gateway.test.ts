@@ -101,18 +101,17 @@ test.each([
   expect(together.join()).toContain('"verdict":"open"');
 });
 
-test.each([
-  "port",
-  "address",
-  "any",
-])("with `filtering: %s`, 300 mappings need fewer than 64 probes", (filtering) => {
-  const lab = busy(`filtering: ${filtering}, ports: 1024-65535`, 300);
-  const { rows } = reach(lab, {
-    from: "api",
-    to: "203.0.113.1",
-    protocol: "udp",
-    sourcePorts: "40000",
-    onProgress: () => false,
-  });
-  expect(rows.flatMap(({ approximate }) => approximate)).toEqual([]);
-});
+test.each(["port", "address", "any"])(
+  "with `filtering: %s`, 300 mappings need fewer than 64 probes",
+  (filtering) => {
+    const lab = busy(`filtering: ${filtering}, ports: 1024-65535`, 300);
+    const { rows } = reach(lab, {
+      from: "api",
+      to: "203.0.113.1",
+      protocol: "udp",
+      sourcePorts: "40000",
+      onProgress: () => false,
+    });
+    expect(rows.flatMap(({ approximate }) => approximate)).toEqual([]);
+  },
+);

@@ -196,15 +196,15 @@ test("a public address stands for the private one", () => {
   );
 });
 
-test.each([
-  "TARPIT",
-  "TEE --gateway 203.0.113.10",
-])("-j %s leaves only its own packets undecided", (target) => {
-  const text = dump([ETH0], { iptables: table("filter", `INPUT -p tcp --dport 81 -j ${target}`) });
-  expect(["80", "80,81"].map((onlyOpen) => ask(text, { onlyOpen }).verdict)).toEqual(["undecided", "true"]);
-  expect(diffReach(start(text).lab, start(dump([ETH0])).lab, { from }).verdict).toBe("undecided");
-  expect(checkExposure(start(text).lab, {}).verdict).toBe("undecided");
-});
+test.each(["TARPIT", "TEE --gateway 203.0.113.10"])(
+  "-j %s leaves only its own packets undecided",
+  (target) => {
+    const text = dump([ETH0], { iptables: table("filter", `INPUT -p tcp --dport 81 -j ${target}`) });
+    expect(["80", "80,81"].map((onlyOpen) => ask(text, { onlyOpen }).verdict)).toEqual(["undecided", "true"]);
+    expect(diffReach(start(text).lab, start(dump([ETH0])).lab, { from }).verdict).toBe("undecided");
+    expect(checkExposure(start(text).lab, {}).verdict).toBe("undecided");
+  },
+);
 
 test("IPv6 listeners are unknown if the dump lacks the IPv6 routes", () => {
   const addr_info = [

@@ -82,10 +82,13 @@ test.each<[Partial<ReachOptions>, ReachProtocol, string[], string[]]>([
   [{ open: "95" }, "tcp", ["time"], []],
   [{ open: "95" }, "udp", [], []],
   [{ onlyOpen: "none" }, "tcp", [], ["--only-open: 95/tcp of 10.5.0.2 is open at db:95"]],
-])("%j for the port that dockerd reserves, over %s with the causes %j", (options, protocol, approximate, failed) => {
-  const query = { from: "app", ...options };
-  const check = assertionsOf(lab, scopeOf(query, [lab]), query, false)!;
-  expect(
-    check([{ protocol, box: box("10.5.0.2", "95"), facts: { ...open(95), approximate } }]).failed,
-  ).toEqual(failed);
-});
+])(
+  "%j for the port that dockerd reserves, over %s with the causes %j",
+  (options, protocol, approximate, failed) => {
+    const query = { from: "app", ...options };
+    const check = assertionsOf(lab, scopeOf(query, [lab]), query, false)!;
+    expect(
+      check([{ protocol, box: box("10.5.0.2", "95"), facts: { ...open(95), approximate } }]).failed,
+    ).toEqual(failed);
+  },
+);

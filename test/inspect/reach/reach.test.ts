@@ -227,18 +227,17 @@ docker service create -d --name web --network app -p 80:80 whoami`,
   });
 });
 
-test.each([
-  "REJECT --reject-with tcp-reset",
-  "CONNMARK --set-mark 1",
-  "NFQUEUE",
-])("-j %s in INPUT does not affect a published port", (target) => {
-  const lab = server(
-    `docker swarm init; docker service create -q --name web -p 9000:80 whoami
+test.each(["REJECT --reject-with tcp-reset", "CONNMARK --set-mark 1", "NFQUEUE"])(
+  "-j %s in INPUT does not affect a published port",
+  (target) => {
+    const lab = server(
+      `docker swarm init; docker service create -q --name web -p 9000:80 whoami
 iptables -A INPUT -i eth0 -p tcp -j ${target}; iptables -I FORWARD -m connmark --mark 1 -j DROP`,
-    { docker: true },
-  );
-  expect(tcpRows(lab, { ports: "9000" })).toEqual(["9000 open"]);
-});
+      { docker: true },
+    );
+    expect(tcpRows(lab, { ports: "9000" })).toEqual(["9000 open"]);
+  },
+);
 
 test("a multipath route has the outcome of each next hop", () => {
   const lab = server("ip addr add 10.5.0.1/32 dev lo");

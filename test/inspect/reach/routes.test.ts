@@ -66,13 +66,12 @@ test.each([
   expect(added(resolvedAddresses, line)).toEqual(parsed(list));
 });
 
-test.each([
-  "all.proxy_arp",
-  "eth0.proxy_arp",
-  "eth0.proxy_arp_pvlan",
-])("with %s, ARP follows the routes", (name) => {
-  expect(added(resolvedAddresses, `sysctl -w net.ipv4.conf.${name}=1`)).toContain("10.1.0.0-10.1.0.255");
-});
+test.each(["all.proxy_arp", "eth0.proxy_arp", "eth0.proxy_arp_pvlan"])(
+  "with %s, ARP follows the routes",
+  (name) => {
+    expect(added(resolvedAddresses, `sysctl -w net.ipv4.conf.${name}=1`)).toContain("10.1.0.0-10.1.0.255");
+  },
+);
 
 test("each range of ports in policy rules and selectors is listed once", () => {
   const lines = [

@@ -222,15 +222,15 @@ test("an arp table on one line leaves the answer in doubt", () => {
   expect(JSON.stringify(ask(text, { onlyOpen: undefined, open: "22/tcp" }))).toContain("table arp a on host");
 });
 
-test.each([
-  "delete",
-  "flush",
-])("`%s table` before the table exists leaves only the first load in doubt", (verb) => {
-  const { rows, doubts } = ask(`${verb} table inet old\n${nft("drop")}`);
-  expect(rows).toEqual(ask(`\n${nft("drop")}`).rows);
-  expect(doubts).toMatchObject([{ what: expect.stringContaining("put the line `table inet old` first") }]);
-  expect(ask(`table inet old\n${verb} table inet old\n${nft("drop")}`).doubts).toEqual([]);
-});
+test.each(["delete", "flush"])(
+  "`%s table` before the table exists leaves only the first load in doubt",
+  (verb) => {
+    const { rows, doubts } = ask(`${verb} table inet old\n${nft("drop")}`);
+    expect(rows).toEqual(ask(`\n${nft("drop")}`).rows);
+    expect(doubts).toMatchObject([{ what: expect.stringContaining("put the line `table inet old` first") }]);
+    expect(ask(`table inet old\n${verb} table inet old\n${nft("drop")}`).doubts).toEqual([]);
+  },
+);
 
 test("the result says that nft rejects carriage returns", () => {
   const assumed = (text: string) => ask(text).coverage?.assumptions?.join();
@@ -292,15 +292,15 @@ test("an unknown extension that no packet meets is no mistake", () => {
   expect(ask(filter("FORWARD -m geoip --src-cc XX -j TARPIT")).verdict).toBe("true");
 });
 
-test.each([
-  filter().replaceAll("\n", "\r\n"),
-  filter("INPUT -j DROP # all"),
-])("only a listing may have other line endings or comments: %j", (text) => {
-  const [loaded] = loadRuleFiles([{ name: "rules.v4", text }], null);
-  const { lab } = new LabFileRun(loaded, { traces: false, recordRun: false }).live;
-  expect(reach(lab, { from, onlyOpen: "none" }).verdict).toBe("undecided");
-  expect(ask(text).verdict).toBe("true");
-});
+test.each([filter().replaceAll("\n", "\r\n"), filter("INPUT -j DROP # all")])(
+  "only a listing may have other line endings or comments: %j",
+  (text) => {
+    const [loaded] = loadRuleFiles([{ name: "rules.v4", text }], null);
+    const { lab } = new LabFileRun(loaded, { traces: false, recordRun: false }).live;
+    expect(reach(lab, { from, onlyOpen: "none" }).verdict).toBe("undecided");
+    expect(ask(text).verdict).toBe("true");
+  },
+);
 
 test("diff sees a change in DOCKER-USER before Docker jumps to it", () => {
   const [before, after] = labs(filter("DOCKER-USER -j DROP"), filter("DOCKER-USER -j RETURN"));
@@ -468,11 +468,11 @@ test.each([
   expect(reach(lab, { from, to: "198.51.100.1", ports: "80", open: "80/tcp" }).verdict).toBe(verdict);
 });
 
-test.each([
-  "10.0.0.0/33",
-  "10.0.0.256",
-])("a `define` of %s is blamed, and not the rule that uses it", (value) => {
-  const { doubts } = ask(`define A = ${value}\n${nft("ip saddr $A accept")}`);
-  const blamed = doubts.flatMap(({ what }) => /r\.txt:(\d+) may keep/.exec(what)?.[1] ?? []);
-  expect(blamed).toEqual(["1"]);
-});
+test.each(["10.0.0.0/33", "10.0.0.256"])(
+  "a `define` of %s is blamed, and not the rule that uses it",
+  (value) => {
+    const { doubts } = ask(`define A = ${value}\n${nft("ip saddr $A accept")}`);
+    const blamed = doubts.flatMap(({ what }) => /r\.txt:(\d+) may keep/.exec(what)?.[1] ?? []);
+    expect(blamed).toEqual(["1"]);
+  },
+);

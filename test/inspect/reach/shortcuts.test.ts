@@ -1,5 +1,5 @@
 /** The searches end, and their shortcuts change no answer. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { skipSourceNat } from "../../../src/inspect/reach/hosts/shortcuts.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
@@ -7,10 +7,10 @@ import { has, Partition, type Range } from "../../../src/lab/rules/ranges.ts";
 import { everyRule } from "../../../src/lab/rules/view.ts";
 import { changed, hostOf, paused, ROUTED, startLab, type } from "../../check/labs.ts";
 
-test("two values share a cell if they lie in the same ranges", () => {
+test("two values share a cell if they lie in the same ranges", async () => {
   const range = fc.tuple(fc.nat(12), fc.nat(12));
   const values = Array.from({ length: 14 }, (_, i) => i);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(range), fc.nat(13), (ranges: Range[], value) => {
       const cell = new Partition(ranges).cellOf(value);
       expect(values.filter((other) => has(cell, other))).toEqual(

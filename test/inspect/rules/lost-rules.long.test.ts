@@ -18,22 +18,23 @@ const CASES = [
 describe.each(CASES)("%s, %#", (program, setup, rule, flush) => {
   // The programs take turns between a lab and its dumps.
   const turn = CASES.findIndex((one) => one[1] === setup);
-  test.each(
-    sampled(["lab", "dumps"], 2, turn),
-  )("a deletion and a flush are named and repaired: %s", (kind) => {
-    const healthy = start(setup, []);
-    const dumps = kind === "dumps" ? dumpsOf(healthy) : undefined;
-    const live = start(setup, [deletionsOf(healthy).find((command) => rule.test(command))!], dumps);
-    const message = expect.stringContaining(`n1 lacks a rule that ${program} writes`);
-    expect([...new Set(checkLab(live.lab).findings.map(({ cause }) => cause.message))]).toEqual([message]);
-    expect(judge(live, setup)).toEqual({ message, isRepaired: true });
-    // A dump without its DNAT rules does not show their ports.
-    const rest = { ...setup, requests: setup.requests.slice(dumps && program === "Docker" ? 3 : 0) };
-    expect(judge(start(setup, [flush], dumps), rest)).toEqual({
-      message: expect.stringMatching(/^n1 lacks \d+ rules/),
-      isRepaired: true,
-    });
-  });
+  test.each(sampled(["lab", "dumps"], 2, turn))(
+    "a deletion and a flush are named and repaired: %s",
+    (kind) => {
+      const healthy = start(setup, []);
+      const dumps = kind === "dumps" ? dumpsOf(healthy) : undefined;
+      const live = start(setup, [deletionsOf(healthy).find((command) => rule.test(command))!], dumps);
+      const message = expect.stringContaining(`n1 lacks a rule that ${program} writes`);
+      expect([...new Set(checkLab(live.lab).findings.map(({ cause }) => cause.message))]).toEqual([message]);
+      expect(judge(live, setup)).toEqual({ message, isRepaired: true });
+      // A dump without its DNAT rules does not show their ports.
+      const rest = { ...setup, requests: setup.requests.slice(dumps && program === "Docker" ? 3 : 0) };
+      expect(judge(start(setup, [flush], dumps), rest)).toEqual({
+        message: expect.stringMatching(/^n1 lacks \d+ rules/),
+        isRepaired: true,
+      });
+    },
+  );
 });
 
 const SETUP = docker("docker-28");

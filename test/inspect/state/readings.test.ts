@@ -143,13 +143,13 @@ test.each([
   expect(natPools(readPools(lab))).toEqual([]);
 });
 
-test.each([
-  "like: aws-sg",
-  "like: home, public: { a: 203.0.113.10 }",
-])("a gateway with `%s` uses no shared port", (keys) => {
-  const { lab } = startLab(edge(`nat: { ${keys} }`), serve("b"), hold("a", WEB));
-  expect([natPools(readPools(lab)), assumedPortNotes(lab, 0)]).toEqual([[], []]);
-});
+test.each(["like: aws-sg", "like: home, public: { a: 203.0.113.10 }"])(
+  "a gateway with `%s` uses no shared port",
+  (keys) => {
+    const { lab } = startLab(edge(`nat: { ${keys} }`), serve("b"), hold("a", WEB));
+    expect([natPools(readPools(lab)), assumedPortNotes(lab, 0)]).toEqual([[], []]);
+  },
+);
 
 test("an expired element of a set has no allowance", () => {
   const live = startLab(

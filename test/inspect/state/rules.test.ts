@@ -111,13 +111,16 @@ test("a chain is aimed if the jump to its caller is", () => {
 test.each([
   ["89", "12", true],
   ["1", "289", false],
-])("with %s in one backend and %s in the other, a lost rule returns to the other: %s", (own, other, isOtherBackend) => {
-  const live = startLab(PAIR, ...rules("a", own), ...rules("b", "123"));
-  const host = hostOf(live.lab, "a");
-  withOtherBackend(host, () => {
-    for (const port of other) iptAppend(host, "filter", "INPUT", `-p tcp --dport ${port}`);
-  });
-  for (const missing of missingRules(host, hostOf(live.lab, "b"), 4)) restore(missing);
-  const { origin } = rulesOf(host, "filter").find((rule) => specText(rule).includes("--dport 3"))!;
-  expect(origin.tool === "iptables" && origin.isOtherBackend === true).toBe(isOtherBackend);
-});
+])(
+  "with %s in one backend and %s in the other, a lost rule returns to the other: %s",
+  (own, other, isOtherBackend) => {
+    const live = startLab(PAIR, ...rules("a", own), ...rules("b", "123"));
+    const host = hostOf(live.lab, "a");
+    withOtherBackend(host, () => {
+      for (const port of other) iptAppend(host, "filter", "INPUT", `-p tcp --dport ${port}`);
+    });
+    for (const missing of missingRules(host, hostOf(live.lab, "b"), 4)) restore(missing);
+    const { origin } = rulesOf(host, "filter").find((rule) => specText(rule).includes("--dport 3"))!;
+    expect(origin.tool === "iptables" && origin.isOtherBackend === true).toBe(isOtherBackend);
+  },
+);

@@ -176,7 +176,8 @@ test.for<Row>([
     );
     for (const { ends, problem, link, isStaleState } of found)
       expect(JSON.stringify({ ends, problem, link, isStaleState })).toMatchSnapshot();
-  }));
+  }),
+);
 
 test("two endpoints must not share an address", () => {
   const { endpoints } = app.overlay;

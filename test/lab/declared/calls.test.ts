@@ -1,5 +1,5 @@
 /** Tests which settings declare calls, and what is known about their ports. `?` marks an optional call, and `~` a guessed port. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { builtInImage } from "../../../src/host/images/images.ts";
 import { callText } from "../../../src/host/images/start-script.ts";
@@ -97,11 +97,11 @@ test.each([
   );
 });
 
-test("no part of a password becomes the host", () => {
+test("no part of a password becomes the host", async () => {
   const password = fc
     .array(fc.constantFrom(..."a1@:/?#&=,; '$", "://", "12/", "?a="))
     .map((parts) => parts.join(""));
-  fc.assert(
+  await fc.assert(
     fc.property(password, (text) => {
       expect(found({ env: new Map([["URL", `postgres://user:${text}@db:5432/shop`]]) })).toMatch(
         /^(?:db)?:5432$/,

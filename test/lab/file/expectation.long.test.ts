@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
 import { align, diffLines, MAX_DIFF_LINES, updatedLines } from "../../../src/lab/file/alignment.ts";
@@ -81,10 +81,10 @@ describe("matching several lines", () => {
     ]);
   });
 
-  test("updated lines always match the actual output", () => {
+  test("updated lines always match the actual output", async () => {
     const line = fc.constantFrom("a", "b", "c d", "<w> d", "...", "");
     const real = fc.constantFrom("a", "b", "c d", "x d", "");
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(line, { maxLength: 8 }), fc.array(real, { maxLength: 8 }), (expected, actual) => {
         const steps = align(expected, actual, NO_BINDINGS);
         expect(
@@ -100,7 +100,7 @@ describe("matching several lines", () => {
 describe("the work of a comparison is bounded", () => {
   const numbers = (count: number) => Array.from({ length: count }, (_, i) => String(i));
 
-  test("wildcards find the same words as a regular expression", () => {
+  test("wildcards find the same words as a regular expression", async () => {
     const pieces = fc.array(fc.constantFrom("<a>", "<b>", "<c>", "x", ".", " "), { maxLength: 6 });
     const text = fc.string({ unit: fc.constantFrom("x", "y", ".", " "), maxLength: 8 });
     const property = fc.property(pieces, text, (parts, line) => {
@@ -112,7 +112,7 @@ describe("the work of a comparison is bounded", () => {
         found && bound({ ...found.groups }),
       );
     });
-    fc.assert(property, { seed: 1, numRuns: 2000 });
+    await fc.assert(property, { seed: 1, numRuns: 2000 });
   });
 
   test("many ... or wildcards do not multiply", () => {

@@ -76,10 +76,9 @@ test("a reboot restores the IPv6 keys, and forgets commands", () => {
   expect(lab.shell("b", `ping -c1 ${lan}`).status).toBe(0);
 });
 
-test.each([
-  "addr add fd00::1/64 dev eth0",
-  "route add default via fd00::1",
-  "-6 nexthop add blackhole",
-])("without IPv6, `ip %s` names the key", (command) => {
-  expect(() => host(false).shell("a", `ip ${command}`)).toThrow("the lab key `ipv6`");
-});
+test.each(["addr add fd00::1/64 dev eth0", "route add default via fd00::1", "-6 nexthop add blackhole"])(
+  "without IPv6, `ip %s` names the key",
+  (command) => {
+    expect(() => host(false).shell("a", `ip ${command}`)).toThrow("the lab key `ipv6`");
+  },
+);

@@ -20,19 +20,17 @@ ${commands}
 
 const SCRIPT = "printf 'ls -Z\\necho after\\n' > s.sh; chmod +x s.sh";
 
-test.each([
-  "sh s.sh",
-  "./s.sh",
-  "source s.sh 2>/dev/null",
-  "f() { ls -Z; echo after; }; f",
-])("`%s` continues, and leaves the run undecided", (command) => {
-  const { judgement, results } = ran(`a$ ${SCRIPT}; ${command}\na$ true`);
-  expect(results[0].result.stdout).toBe("after\n");
-  expect(judgement).toMatchObject({
-    verdict: "undecided",
-    doubts: [{ kind: "not-modelled", what: expect.stringMatching(/^x.md:6: .*\(ls -Z\)$/) }],
-  });
-});
+test.each(["sh s.sh", "./s.sh", "source s.sh 2>/dev/null", "f() { ls -Z; echo after; }; f"])(
+  "`%s` continues, and leaves the run undecided",
+  (command) => {
+    const { judgement, results } = ran(`a$ ${SCRIPT}; ${command}\na$ true`);
+    expect(results[0].result.stdout).toBe("after\n");
+    expect(judgement).toMatchObject({
+      verdict: "undecided",
+      doubts: [{ kind: "not-modelled", what: expect.stringMatching(/^x.md:6: .*\(ls -Z\)$/) }],
+    });
+  },
+);
 
 test("a lab file can expect the message of a script", () => {
   const run = ran(`a$ ${SCRIPT}\na$ ./s.sh\nmeshwire: not modelled: ls -Z\nafter`);

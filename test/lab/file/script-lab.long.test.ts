@@ -28,18 +28,18 @@ test.each([
   ).toBe(drops);
 });
 
-test.each([
-  "\ufeff. ./v\n",
-  ". ./v\r\n",
-])("the script %j is from Windows, and is converted with its files", (source) => {
-  const answer = labOf("", { source, files: { v: `${DROP}\r\n` } }).explain({
-    command: "ping -c1 -W1 127.0.0.1",
-  });
-  expect(answer).toMatchObject({
-    causes: [{ code: "firewall" }],
-    notes: [expect.stringContaining("bash would not")],
-  });
-});
+test.each(["\ufeff. ./v\n", ". ./v\r\n"])(
+  "the script %j is from Windows, and is converted with its files",
+  (source) => {
+    const answer = labOf("", { source, files: { v: `${DROP}\r\n` } }).explain({
+      command: "ping -c1 -W1 127.0.0.1",
+    });
+    expect(answer).toMatchObject({
+      causes: [{ code: "firewall" }],
+      notes: [expect.stringContaining("bash would not")],
+    });
+  },
+);
 
 test("with NAT, the stand-in answers, and `reach` lists it only on request", () => {
   const answer = ask(nat("eth0"), `${PING} && dig @1.1.1.1 example.org && curl https://example.com`);
@@ -116,13 +116,14 @@ test.each(["for ((i = 1; i > 0; i++)); do\n:\ndone"])("a limit stops %j at its l
   expect(() => labOf(`${script}\ntrue`)).toThrow(/^up.sh:2:1: .*stopped/);
 });
 
-test.each([
-  ["cat >/a", "cat >/b", "iptables-restore </a"],
-])("of two equal documents (%s, %s), `%s` cites the first", (first, second, load) => {
-  const document = "<<E\n*filter\n-A INPUT -j DROP\nCOMMIT\nE";
-  const { facts } = ask(`${first} ${document}\n${second} ${document}\n${load}`, "ping -c1 -W1 10.7.0.1");
-  expect(facts[0]).toContain("(up.sh:4)");
-});
+test.each([["cat >/a", "cat >/b", "iptables-restore </a"]])(
+  "of two equal documents (%s, %s), `%s` cites the first",
+  (first, second, load) => {
+    const document = "<<E\n*filter\n-A INPUT -j DROP\nCOMMIT\nE";
+    const { facts } = ask(`${first} ${document}\n${second} ${document}\n${load}`, "ping -c1 -W1 10.7.0.1");
+    expect(facts[0]).toContain("(up.sh:4)");
+  },
+);
 
 test("a tunnel's cause names the namespace and the outer address, and no correct line", () => {
   const lines = "route del default\nlink add t0 up type ipip remote 10.9.0.1\nroute add 10.8.0.0/24 dev t0";
@@ -154,16 +155,16 @@ test("`--to` takes a machine's name although the name server is silent", () => {
   expect(lab.explain({ from: "box", to: "host:80" }).verdict).toBe("true");
 });
 
-test.each([
-  "\n",
-  "\r\n",
-])("a script from Windows with a blank between a backslash and %j never passes", (end) => {
-  const v = `iptables -A INPUT \\ ${end}-j DROP${end}`;
-  for (const rule of [v, ". ./v"]) {
-    const lab = labOf("", { source: `\ufeff${BOX}${end}${SERVER}${end}${rule}`, files: { v } });
-    expect(lab.reach({ from: "box", onlyOpen: "none" }).verdict).toBe("undecided");
-  }
-});
+test.each(["\n", "\r\n"])(
+  "a script from Windows with a blank between a backslash and %j never passes",
+  (end) => {
+    const v = `iptables -A INPUT \\ ${end}-j DROP${end}`;
+    for (const rule of [v, ". ./v"]) {
+      const lab = labOf("", { source: `\ufeff${BOX}${end}${SERVER}${end}${rule}`, files: { v } });
+      expect(lab.reach({ from: "box", onlyOpen: "none" }).verdict).toBe("undecided");
+    }
+  },
+);
 
 test.each([
   ["", "80\n", true],

@@ -22,14 +22,12 @@ test.each([
   expect(loadLabFile("a.md", sourceOf(text)).labFile.commands.map((one) => one.text)).toEqual(commands);
 });
 
-test.each([
-  "> id",
-  "First:\nip netns add n",
-  "(a) # sudo reboot",
-  "ip netns add n\na$ id",
-])("%j is not skipped in silence", (text) => {
-  expect(loadLabFile("a.md", sourceOf(text).replace("prompt: a\n", "")).skipped).toHaveLength(1);
-});
+test.each(["> id", "First:\nip netns add n", "(a) # sudo reboot", "ip netns add n\na$ id"])(
+  "%j is not skipped in silence",
+  (text) => {
+    expect(loadLabFile("a.md", sourceOf(text).replace("prompt: a\n", "")).skipped).toHaveLength(1);
+  },
+);
 
 test.each([
   ["a$ iperf -s", "the nearest that works is `iperf3`"],

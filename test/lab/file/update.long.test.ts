@@ -1,5 +1,5 @@
 /** Tests that what `--update` writes passes the next run with the same commands. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
 
@@ -28,7 +28,7 @@ test.each([
   expect(updated(output)).toEqual(lines);
 });
 
-test("any mix of misleading lines passes, in every style of prompt", () => {
+test("any mix of misleading lines passes, in every style of prompt", async () => {
   const line = fc.constantFrom(
     ...["", "x", "[2]", "```", "a$ id", "$ id", "$ 5", "# id", "# note", "> y", "ip a", "^C", "...", "<w>"],
     ...["  1  ip a", "/ # ", "x\\", "\ty ", "a\rb"],
@@ -37,5 +37,5 @@ test("any mix of misleading lines passes, in every style of prompt", () => {
   const property = fc.property(fc.array(line, { maxLength: 5 }), prompt, (lines, mark) => {
     updated(`${lines.join("\n")}\n`, mark);
   });
-  fc.assert(property, { seed: 1, numRuns: 150 });
+  await fc.assert(property, { seed: 1, numRuns: 150 });
 });

@@ -60,16 +60,17 @@ const FAULTS: [string[], Partial<Shape>][] = [
   [["nat-no-mapping on gw-b", "nat-no-mapping on gw-b"], { forwards: ["udp 4789"] }],
 ];
 
-test.each(
-  oneOfEach(FAULTS, ([[first]]) => first.split(" ")[0]),
-)("%s gets a plan that repairs the lab: %j", (causes, shape) => {
-  const live = swarm(shape);
-  const { reasons, plan } = answerOfDumps(live);
-  expect(reasons!.map(({ code, machine }) => `${code} on ${machine}`)).toEqual(causes);
-  expect(plan!.status).toBe("verified");
-  for (const { machine, command } of plan!.commands) expect(live.shell(machine, command).status).toBe(0);
-  expect(summaryOf(live).verdict).toBe("true");
-});
+test.each(oneOfEach(FAULTS, ([[first]]) => first.split(" ")[0]))(
+  "%s gets a plan that repairs the lab: %j",
+  (causes, shape) => {
+    const live = swarm(shape);
+    const { reasons, plan } = answerOfDumps(live);
+    expect(reasons!.map(({ code, machine }) => `${code} on ${machine}`)).toEqual(causes);
+    expect(plan!.status).toBe("verified");
+    for (const { machine, command } of plan!.commands) expect(live.shell(machine, command).status).toBe(0);
+    expect(summaryOf(live).verdict).toBe("true");
+  },
+);
 
 test.each([
   "true",

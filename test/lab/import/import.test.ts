@@ -44,11 +44,12 @@ describe("the imported nodes of a real cluster", () => {
     lab.checkPins();
   });
 
-  it.each(
-    lab.captures.filter((name) => readdirSync(TRUTH).includes(name)),
-  )("send the same frames in %s", (name) => {
-    expect(compareCapture(join(TRUTH, name), captureFiles(lab, name))).toEqual([]);
-  });
+  it.each(lab.captures.filter((name) => readdirSync(TRUTH).includes(name)))(
+    "send the same frames in %s",
+    (name) => {
+      expect(compareCapture(join(TRUTH, name), captureFiles(lab, name))).toEqual([]);
+    },
+  );
 });
 
 describe("an imported node's state matches its dump", () => {

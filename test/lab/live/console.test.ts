@@ -12,13 +12,14 @@ const labWith = (mtu = 1500) =>
     },
   });
 
-test.each(
-  CONSOLE_COMMANDS.filter(({ name }) => name !== "help"),
-)("$name without arguments shows the usage $usage", ({ name, usage }) => {
-  const run = () => labWith().shell("lab", name);
-  expect(run).toThrow("; usage: `");
-  expect(run).toThrow(`\`${usage}\``);
-});
+test.each(CONSOLE_COMMANDS.filter(({ name }) => name !== "help"))(
+  "$name without arguments shows the usage $usage",
+  ({ name, usage }) => {
+    const run = () => labWith().shell("lab", name);
+    expect(run).toThrow("; usage: `");
+    expect(run).toThrow(`\`${usage}\``);
+  },
+);
 
 test.each([
   ["cut lan", "missing machine; usage: `cut SEGMENT MACHINE`"],

@@ -146,7 +146,7 @@ export function fragments(context: PacketContext): Bytes[] {
   const df = prng.pick([0, 0, 0, 0, 1, 2]);
   const uneven = prng.below(4) === 0;
   const pieces: Bytes[] = [];
-  for (let off = 0; off < bytes.length && pieces.length < 8; ) {
+  for (let off = 0; off < bytes.length && pieces.length < 8;) {
     const end = Math.min(off + (uneven ? 8 * (1 + prng.below(size / 4)) : size), bytes.length);
     const stretched = prng.below(25) === 0 ? Math.min(end + 8, bytes.length) : end;
     const flags =

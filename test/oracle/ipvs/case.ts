@@ -83,9 +83,7 @@ export interface Case {
 
 /** The result of a step: command output, frames by NIC, or null if the step was skipped. */
 export type StepResult =
-  | { readonly status: number; readonly out: string }
-  | readonly (readonly [number, string])[]
-  | null;
+  { readonly status: number; readonly out: string } | readonly (readonly [number, string])[] | null;
 
 /** The result and duration of a step on the real kernel. */
 export interface RecordedStep {

@@ -16,8 +16,9 @@ it.each(readdirSync(CASES).sort())("matches the real kernel: %s", (file) => {
   expect(differenceIn(kept.case, kept.real)).toBeNull();
 });
 
-it.each(
-  Object.entries(readRecording<RecordedCase>("ipvs").results),
-)("matches it in the random case %s", (_, kept) => {
-  expect(differenceIn(kept.case, kept.real)).toBeNull();
-});
+it.each(Object.entries(readRecording<RecordedCase>("ipvs").results))(
+  "matches it in the random case %s",
+  (_, kept) => {
+    expect(differenceIn(kept.case, kept.real)).toBeNull();
+  },
+);

@@ -8,7 +8,7 @@ import { differenceIn, realResults } from "./run-case.ts";
 /** Removes steps, rules and services from a case for as long as it still differs. */
 export function shrink(testCase: Case): Case {
   let shrunk = testCase;
-  for (let gap = Math.ceil(testCase.steps.length / 2); gap >= 1; ) {
+  for (let gap = Math.ceil(testCase.steps.length / 2); gap >= 1;) {
     const candidates = [...withoutSteps(shrunk, gap), ...(gap === 1 ? withoutRest(shrunk) : [])];
     const next = firstDiffering(candidates);
     if (next !== null) shrunk = next;

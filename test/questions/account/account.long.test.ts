@@ -74,10 +74,9 @@ test.each([
   expect(explain(upload, 10, "bandwidth=500kbit latency=50ms").time!.account[0].kind).toBe(kind);
 });
 
-test.each([
-  "curl -s b",
-  "curl -s b/wait?s=2",
-  "sleep 2; curl -s b",
-])("`%s` on a short path gets no account", (command) => {
-  expect(explain("", 0, "latency=1ms", command)).not.toHaveProperty("time");
-});
+test.each(["curl -s b", "curl -s b/wait?s=2", "sleep 2; curl -s b"])(
+  "`%s` on a short path gets no account",
+  (command) => {
+    expect(explain("", 0, "latency=1ms", command)).not.toHaveProperty("time");
+  },
+);

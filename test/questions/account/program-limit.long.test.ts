@@ -37,14 +37,14 @@ test.each([
   expect(lab.notes.filter((one) => !one.includes("certificate")).join()).toMatch(note);
 });
 
-test.each([
-  "iperf3 -c b -n 16M",
-  "curl -so /dev/null b/data?size=3000000",
-])("explain gives the time of `%s` to the limit", (command) => {
-  const [limit] = labOf("10Gbit").explain("a", command).time!.account;
-  expect(limit).toMatchObject({ machine: "a", cause: expect.stringContaining("built-in limit") });
-  expect(limit.share).toBeGreaterThan(0.7);
-});
+test.each(["iperf3 -c b -n 16M", "curl -so /dev/null b/data?size=3000000"])(
+  "explain gives the time of `%s` to the limit",
+  (command) => {
+    const [limit] = labOf("10Gbit").explain("a", command).time!.account;
+    expect(limit).toMatchObject({ machine: "a", cause: expect.stringContaining("built-in limit") });
+    expect(limit.share).toBeGreaterThan(0.7);
+  },
+);
 
 test("explain separates a short time at the limit from the program's other time", () => {
   expect(labOf("10Gbit").explain("a", "iperf3 -c b -n 512K").time!.account[0].cause).toMatch(

@@ -19,20 +19,23 @@ test.each<["tcp" | "udp", string, boolean, number | null, number, boolean?]>([
   ["tcp", `b$ ${dropping("-p tcp --syn")}`, true, 1020, 1020, true],
   ["tcp", "b$ iptables -A INPUT -p tcp -j REJECT --reject-with tcp-reset", true, null, 10, false],
   ["udp", "b$ iptables -A INPUT -j DROP", false, null, 10_000],
-])("a request over %s after `%s` (the server closes first: %s) takes %s ms", (protocol, line, closesServerFirst, tookMs, endMs, hasResent) => {
-  const { lab, connect } = pair(protocol, FAST, WARM, line);
-  const request = new Request(lab.sim.now, connect, closesServerFirst);
-  const { connection, startNs } = request;
-  while (request.advance(lab.sim.now))
-    if (!lab.runUntil(() => connection.isReady, 10 * SEC)) lab.wait(startNs + 10 * SEC - lab.sim.now);
-  // The kernel's timers may fire a few percent late.
-  const about = (ms: number) => expect.toSatisfy((ns) => ns >= ms * MS && ns < 1.05 * ms * MS);
-  expect([request.tookNs, lab.sim.now - startNs]).toEqual([tookMs && about(tookMs), about(endMs)]);
-  expect([request.backend, connection.serverBytes, connection.clientBytes]).toEqual(
-    tookMs ? ["b/host:80", 100, 100] : [null, 0, 0],
-  );
-  expect((connection as TcpConnection).hasResent).toBe(hasResent);
-});
+])(
+  "a request over %s after `%s` (the server closes first: %s) takes %s ms",
+  (protocol, line, closesServerFirst, tookMs, endMs, hasResent) => {
+    const { lab, connect } = pair(protocol, FAST, WARM, line);
+    const request = new Request(lab.sim.now, connect, closesServerFirst);
+    const { connection, startNs } = request;
+    while (request.advance(lab.sim.now))
+      if (!lab.runUntil(() => connection.isReady, 10 * SEC)) lab.wait(startNs + 10 * SEC - lab.sim.now);
+    // The kernel's timers may fire a few percent late.
+    const about = (ms: number) => expect.toSatisfy((ns) => ns >= ms * MS && ns < 1.05 * ms * MS);
+    expect([request.tookNs, lab.sim.now - startNs]).toEqual([tookMs && about(tookMs), about(endMs)]);
+    expect([request.backend, connection.serverBytes, connection.clientBytes]).toEqual(
+      tookMs ? ["b/host:80", 100, 100] : [null, 0, 0],
+    );
+    expect((connection as TcpConnection).hasResent).toBe(hasResent);
+  },
+);
 
 test.each([
   [false, "a"],
@@ -46,31 +49,31 @@ test.each([
   expect(live.shell(machine, "ss -tan").stdout).toContain("TIME-WAIT");
 });
 
-test.each([
-  false,
-  true,
-])("bytes behind a lost segment have arrived, but cannot be read (reversed: %s)", (isReversed) => {
-  const { lab, connect } = pair(
-    "tcp",
-    FAST,
-    `${isReversed ? "a" : "b"}$ ${dropping("-m length --length 1500")}`,
-  );
-  const connection = connect() as TcpConnection;
-  connection.send(7);
-  expect(pollUntil(lab, connection, () => connection.serverBytes > 0, SEC)).toBe(true);
-  const before = isReversed ? 0 : 7;
-  connection.isReversed = isReversed;
-  connection.send(3 * 1448);
-  pollUntil(lab, connection, () => false, 6 * MS);
-  const state = () => [
-    connection.hasGap,
-    connection.receivedBytes - before,
-    connection.arrivedBytes - before,
-  ];
-  expect(state()).toEqual([true, 0, 2 * 1448]);
-  pollUntil(lab, connection, () => false, SEC);
-  expect(state()).toEqual([false, 3 * 1448, 3 * 1448]);
-});
+test.each([false, true])(
+  "bytes behind a lost segment have arrived, but cannot be read (reversed: %s)",
+  (isReversed) => {
+    const { lab, connect } = pair(
+      "tcp",
+      FAST,
+      `${isReversed ? "a" : "b"}$ ${dropping("-m length --length 1500")}`,
+    );
+    const connection = connect() as TcpConnection;
+    connection.send(7);
+    expect(pollUntil(lab, connection, () => connection.serverBytes > 0, SEC)).toBe(true);
+    const before = isReversed ? 0 : 7;
+    connection.isReversed = isReversed;
+    connection.send(3 * 1448);
+    pollUntil(lab, connection, () => false, 6 * MS);
+    const state = () => [
+      connection.hasGap,
+      connection.receivedBytes - before,
+      connection.arrivedBytes - before,
+    ];
+    expect(state()).toEqual([true, 0, 2 * 1448]);
+    pollUntil(lab, connection, () => false, SEC);
+    expect(state()).toEqual([false, 3 * 1448, 3 * 1448]);
+  },
+);
 
 test("a stream writes blocks of 128 KiB at 5% over 1 Gbit/s, and its end resets the connection", () => {
   const { live, lab, connect } = pair("tcp", FAST, "a$ sysctl -w net.ipv4.tcp_wmem='4096 4000000 4000000'");
@@ -116,18 +119,18 @@ test("each UDP connection reads only its own datagrams, and a server can send to
   expect(connect().hasFailed).toBe(true);
 });
 
-test.each([
-  false,
-  true,
-])("a second small write does not wait for the ACK of the first (reversed: %s)", (isReversed) => {
-  const { lab, connect } = pair("tcp", FAST);
-  const connection = connect();
-  connection.send(1);
-  pollUntil(lab, connection, () => connection.serverBytes > 0, SEC);
-  connection.isReversed = isReversed;
-  const before = connection.receivedBytes;
-  connection.send(10);
-  connection.send(10);
-  pollUntil(lab, connection, () => false, 6 * MS);
-  expect(connection.receivedBytes - before).toBe(20);
-});
+test.each([false, true])(
+  "a second small write does not wait for the ACK of the first (reversed: %s)",
+  (isReversed) => {
+    const { lab, connect } = pair("tcp", FAST);
+    const connection = connect();
+    connection.send(1);
+    pollUntil(lab, connection, () => connection.serverBytes > 0, SEC);
+    connection.isReversed = isReversed;
+    const before = connection.receivedBytes;
+    connection.send(10);
+    connection.send(10);
+    pollUntil(lab, connection, () => false, 6 * MS);
+    expect(connection.receivedBytes - before).toBe(20);
+  },
+);

@@ -275,16 +275,16 @@ test.each([
   ]);
 });
 
-test.each([
-  "loaded.goodputBitsPerSecond",
-  "network.goodputBitsPerSecond",
-])("five seeds do not decide %s against one", (key) => {
-  const runs = [
-    ...runsOf("a", [100], { ...LOSSY, loaded: {} }),
-    ...runsOf("b", Array(5).fill(105), { loaded: {} }),
-  ];
-  expect(summarize(runs)[1].figures[key].differs).toBeNull();
-});
+test.each(["loaded.goodputBitsPerSecond", "network.goodputBitsPerSecond"])(
+  "five seeds do not decide %s against one",
+  (key) => {
+    const runs = [
+      ...runsOf("a", [100], { ...LOSSY, loaded: {} }),
+      ...runsOf("b", Array(5).fill(105), { loaded: {} }),
+    ];
+    expect(summarize(runs)[1].figures[key].differs).toBeNull();
+  },
+);
 
 test.each([
   [null, null, "20"],

@@ -68,14 +68,12 @@ test.each([
   expect(repeats(commands)).toBe(expected);
 });
 
-test.each([
-  { tookNs: 1.006e6 },
-  { tookNs: 0.994e6 },
-  { backend: "c" },
-  { tookNs: null, backend: null },
-])("not if one request has %j", (change) => {
-  expect(repeats("", change)).toBe(false);
-});
+test.each([{ tookNs: 1.006e6 }, { tookNs: 0.994e6 }, { backend: "c" }, { tookNs: null, backend: null }])(
+  "not if one request has %j",
+  (change) => {
+    expect(repeats("", change)).toBe(false);
+  },
+);
 
 test("a request may be half a percent slower", () => {
   expect(repeats("", { tookNs: 1.005e6 })).toBe(true);

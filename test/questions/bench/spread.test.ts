@@ -104,20 +104,23 @@ test.each<[number, number, object, number | undefined]>([
   [100, 50, { reductions: 2 }, undefined],
   [100, 50, { throttled: 2 }, undefined],
   [100, 50, { sk: { isCwndLimited: false } }, undefined],
-])("100 ms and then %d ms, beside a queue of %d ms and senders with %j, leave p%s unsettled", (lastMs, queueMs, change, percentile) => {
-  const sender = { sk: { isCwndLimited: true }, reductions: 1, throttled: 1, ...change };
-  const recording = {
-    stepsNs: [1, 1, 1, 1],
-    senders: [sender, sender],
-    queues: [{ meanNs: 1e6 * queueMs }],
-  } as never;
-  expect(
-    unsettledReason(
-      requestsOf((i) => (i < 20 ? 100 : lastMs), 30),
-      recording,
-    )?.percentile,
-  ).toBe(percentile);
-});
+])(
+  "100 ms and then %d ms, beside a queue of %d ms and senders with %j, leave p%s unsettled",
+  (lastMs, queueMs, change, percentile) => {
+    const sender = { sk: { isCwndLimited: true }, reductions: 1, throttled: 1, ...change };
+    const recording = {
+      stepsNs: [1, 1, 1, 1],
+      senders: [sender, sender],
+      queues: [{ meanNs: 1e6 * queueMs }],
+    } as never;
+    expect(
+      unsettledReason(
+        requestsOf((i) => (i < 20 ? 100 : lastMs), 30),
+        recording,
+      )?.percentile,
+    ).toBe(percentile);
+  },
+);
 
 test("a curve has at most 250 points, or 50 for a rate, and takes each backend in turn", () => {
   const waits = waitCurve(

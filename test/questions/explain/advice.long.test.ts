@@ -259,33 +259,33 @@ test("explain leaves the commands to check if several causes need a plan", async
   expect((await runInProcess(directory, [...question, "-v"])).stdout).toContain("router$ iptables");
 });
 
-test.each(
-  withFurther(["docker-20.10"], ["docker-28", "docker-29"]),
-)("%s runs the mesh on a docker_gwbridge whose device has another name", (profile) => {
-  const lines = [
-    "vm$ docker network create --subnet 10.210.0.0/16 docker_gwbridge",
-    "vm$ docker swarm init",
-    "vm$ docker service create --name web -p 8080:80 nginx",
-  ];
-  const source = host("172.18.0", lines, profile);
-  expect(start(source)!("alice", CALL).status).toBe(0);
-  expect(createLab({ source }).check().verdict).toBe("true");
-});
+test.each(withFurther(["docker-20.10"], ["docker-28", "docker-29"]))(
+  "%s runs the mesh on a docker_gwbridge whose device has another name",
+  (profile) => {
+    const lines = [
+      "vm$ docker network create --subnet 10.210.0.0/16 docker_gwbridge",
+      "vm$ docker swarm init",
+      "vm$ docker service create --name web -p 8080:80 nginx",
+    ];
+    const source = host("172.18.0", lines, profile);
+    expect(start(source)!("alice", CALL).status).toBe(0);
+    expect(createLab({ source }).check().verdict).toBe("true");
+  },
+);
 
-test.each([
-  "docker-20.10",
-  "docker-28",
-  "docker-29",
-])("%s gets no advice to publish a port of an internal network", (profile) => {
-  const lines = [
-    "vm$ docker network create --internal --subnet 10.30.0.0/24 back",
-    "vm$ docker run -d --network back --ip 10.30.0.9 nginx",
-    "gw$ ip route add 10.30.0.0/24 via 192.168.1.10",
-  ];
-  const [{ message }] = explain(host("10.9.0", lines, profile), "gw", "curl -m 3 10.30.0.9").causes;
-  expect(message).toContain("an --internal network");
-  expect(message).not.toContain("publish the port");
-});
+test.each(["docker-20.10", "docker-28", "docker-29"])(
+  "%s gets no advice to publish a port of an internal network",
+  (profile) => {
+    const lines = [
+      "vm$ docker network create --internal --subnet 10.30.0.0/24 back",
+      "vm$ docker run -d --network back --ip 10.30.0.9 nginx",
+      "gw$ ip route add 10.30.0.0/24 via 192.168.1.10",
+    ];
+    const [{ message }] = explain(host("10.9.0", lines, profile), "gw", "curl -m 3 10.30.0.9").causes;
+    expect(message).toContain("an --internal network");
+    expect(message).not.toContain("publish the port");
+  },
+);
 
 test("a user's own rule for Docker's bridge is still a cause", () => {
   const lines = ["vm$ docker run -d -p 8080:80 nginx", "vm$ iptables -I FORWARD -o docker0 -j DROP"];

@@ -133,12 +133,11 @@ test("a root replaces a fault of its own kind", () => {
   expect(causesOf(first, [trial(move(root, "root"))])).toEqual(["y. The result: x"]);
 });
 
-test.each([
-  "no-neighbour",
-  "link-down",
-  "subnet-overlap",
-] as const)("%s is no rival of its machine's route", (code) => {
-  expect(causesOf(X, [trial(move(route("s"))), trial(move({ ...route("r"), code }, "rival"))])).toEqual([
-    "s",
-  ]);
-});
+test.each(["no-neighbour", "link-down", "subnet-overlap"] as const)(
+  "%s is no rival of its machine's route",
+  (code) => {
+    expect(causesOf(X, [trial(move(route("s"))), trial(move({ ...route("r"), code }, "rival"))])).toEqual([
+      "s",
+    ]);
+  },
+);

@@ -6,14 +6,14 @@ import { NETWORK } from "./routed-script.ts";
 const labOf = (match: string) =>
   createLab({ file: "up.sh", source: `${NETWORK}iptables -A FORWARD -p tcp ${match} -j DROP\n` });
 
-test.each([
-  "-o web ! --syn",
-  "-i web -m length --length 100:",
-])("--to does not pass a drop of `%s`", (match) => {
-  const answer = labOf(match).explain({ from: "client", to: "10.1.0.10:80" });
-  expect(answer).toMatchObject({ verdict: "false", status: 0, causes: [{ code: "firewall" }] });
-  expect(answer.warnings).toBeUndefined();
-});
+test.each(["-o web ! --syn", "-i web -m length --length 100:"])(
+  "--to does not pass a drop of `%s`",
+  (match) => {
+    const answer = labOf(match).explain({ from: "client", to: "10.1.0.10:80" });
+    expect(answer).toMatchObject({ verdict: "false", status: 0, causes: [{ code: "firewall" }] });
+    expect(answer.warnings).toBeUndefined();
+  },
+);
 
 test("a datagram for port 53 is no failed lookup", () => {
   const source = `${NETWORK}ip netns exec web socat UDP-RECVFROM:53,fork PIPE &\nsleep 1\n`;

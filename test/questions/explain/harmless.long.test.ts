@@ -82,34 +82,35 @@ describe("a fix from dumps", () => {
     expect(createLab({ source: source + textOf(fix) }).shell("a", curl("172.17.0.2")).status).toBe(0);
   });
 
-  it.each(
-    withFurther(["docker-28"], ["docker-20.10"]),
-  )("restores only the options that a request needs after a flush, with %s", (profile) => {
-    const source = sourceOf(
-      "docker",
-      `profile: ${profile}`,
-      "a$ docker network create --subnet 172.30.0.0/24 -o com.docker.network.bridge.enable_icc=false -o com.docker.network.bridge.enable_ip_masquerade=false closed",
-      "a$ for name in p q; do docker run -d --name $name --network closed whoami; done",
-      "a$ docker run -d --name web --hostname web whoami",
-      "a$ iptables -P FORWARD DROP; iptables -F; iptables -t nat -F",
-    );
-    const withoutOptions = (text: string) => text.replace(/@section bridges\n[^@]*/, "");
-    const [known, guessed] = [undefined, withoutOptions].map((edit) =>
-      fromDumps(source, ["a", "gw", "x"], "a/ctr-web", curl("203.0.113.9"), edit),
-    );
-    expect([known, guessed].map(({ causes }) => causes[0].certainty)).toEqual(["confirmed", "suspected"]);
-    expect(guessed.causes[0].evidence.join()).toContain("enable_ip_masquerade");
-    for (const { fix } of [known, guessed]) {
-      const lab = createLab({ source: source + textOf(fix) });
-      const works = (name: string, target: string) =>
-        lab.shell("a", `docker exec ${name} ${curl(target)}`).status === 0;
-      expect([works("web", "203.0.113.9"), works("p", "203.0.113.9"), works("p", "172.30.0.3")]).toEqual([
-        true,
-        false,
-        false,
-      ]);
-    }
-  });
+  it.each(withFurther(["docker-28"], ["docker-20.10"]))(
+    "restores only the options that a request needs after a flush, with %s",
+    (profile) => {
+      const source = sourceOf(
+        "docker",
+        `profile: ${profile}`,
+        "a$ docker network create --subnet 172.30.0.0/24 -o com.docker.network.bridge.enable_icc=false -o com.docker.network.bridge.enable_ip_masquerade=false closed",
+        "a$ for name in p q; do docker run -d --name $name --network closed whoami; done",
+        "a$ docker run -d --name web --hostname web whoami",
+        "a$ iptables -P FORWARD DROP; iptables -F; iptables -t nat -F",
+      );
+      const withoutOptions = (text: string) => text.replace(/@section bridges\n[^@]*/, "");
+      const [known, guessed] = [undefined, withoutOptions].map((edit) =>
+        fromDumps(source, ["a", "gw", "x"], "a/ctr-web", curl("203.0.113.9"), edit),
+      );
+      expect([known, guessed].map(({ causes }) => causes[0].certainty)).toEqual(["confirmed", "suspected"]);
+      expect(guessed.causes[0].evidence.join()).toContain("enable_ip_masquerade");
+      for (const { fix } of [known, guessed]) {
+        const lab = createLab({ source: source + textOf(fix) });
+        const works = (name: string, target: string) =>
+          lab.shell("a", `docker exec ${name} ${curl(target)}`).status === 0;
+        expect([works("web", "203.0.113.9"), works("p", "203.0.113.9"), works("p", "172.30.0.3")]).toEqual([
+          true,
+          false,
+          false,
+        ]);
+      }
+    },
+  );
 });
 
 it("reports a cause for a background request only if the dump shows it", () => {

@@ -10,14 +10,14 @@ const inNamespace = (script: string, from = "client", to = "10.1.0.10:80") =>
     files: { "gw.sh": `${NETWORK}ip netns exec web whoami --port 22 &\n${script}\n` },
   }).explain({ from, to });
 
-test.each([
-  "iptables -P FORWARD DROP",
-  "iptables -A FORWARD -i client -p tcp --dport 80 -j REJECT",
-])("`%s` in a namespace is only suspected, and gets an exception", (block) => {
-  const { causes, fix } = inNamespace(block);
-  expect(causes[0].certainty).toBe("suspected");
-  expect(fix!.commands[0].command).toMatch(/-s 203.0.113.0\/24 .*--dport 80 -j ACCEPT/);
-});
+test.each(["iptables -P FORWARD DROP", "iptables -A FORWARD -i client -p tcp --dport 80 -j REJECT"])(
+  "`%s` in a namespace is only suspected, and gets an exception",
+  (block) => {
+    const { causes, fix } = inNamespace(block);
+    expect(causes[0].certainty).toBe("suspected");
+    expect(fix!.commands[0].command).toMatch(/-s 203.0.113.0\/24 .*--dport 80 -j ACCEPT/);
+  },
+);
 
 test.each([
   ["ip rule add to 10.1.0.10 prohibit", null],

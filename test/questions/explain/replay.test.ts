@@ -29,13 +29,16 @@ test.each<[number, string, number, boolean, Partial<CommandResult>?]>([
   [2, "refused", 15, false],
   // Its repetition shows no known cause.
   [2, "refused", 15, false, { result: results[0].result }],
-])("command %i, with a connection that is %s at %i ns, has failed: %s", (index, outcome, timeNs, hasFailed, fields) => {
-  const result = { ...results[index], atNs: 10, tookNs: 10, ...fields };
-  const connection = { outcome, packets: [{ path: { stops: [{ timeNs }] } }] };
-  expect(failedRequests(loaded, [result], [connection as never], () => {})).toMatchObject(
-    hasFailed ? [{ command: result.command, faults: [{ code: "no-listener" }] }] : [],
-  );
-});
+])(
+  "command %i, with a connection that is %s at %i ns, has failed: %s",
+  (index, outcome, timeNs, hasFailed, fields) => {
+    const result = { ...results[index], atNs: 10, tookNs: 10, ...fields };
+    const connection = { outcome, packets: [{ path: { stops: [{ timeNs }] } }] };
+    expect(failedRequests(loaded, [result], [connection as never], () => {})).toMatchObject(
+      hasFailed ? [{ command: result.command, faults: [{ code: "no-listener" }] }] : [],
+    );
+  },
+);
 
 test.each([
   [

@@ -140,27 +140,30 @@ test.each([
   ["to", { "status 404": 1 }, "no-backend", true],
   ["to", { reset: 1 }, "firewall", false],
   ["to", { closed: 1, refused: 1 }, "unknown", false],
-] as const)("a dead `%s` with %j and the cause %s may speak another protocol: %s", (key, kinds, code, isGuess) => {
-  const run = runOf([outage(0, 60, { kinds, causes: [cause("unknown"), cause(code)] })]);
-  expect(judgeDeadUrl(lab, planOf({ [key]: "web:81" }), run, 0)).toEqual(
-    isGuess
-      ? {
-          ok: false,
-          verdict: "undecided",
-          violations: [],
-          doubts: [
-            {
-              kind: "guessed",
-              what: expect.stringContaining("over HTTP"),
-              remedy: expect.stringContaining("give a URL"),
-            },
-          ],
-        }
-      : {
-          ok: false,
-          verdict: "false",
-          violations: [`http://web:81/ fails from the start (${Object.keys(kinds).join(", ")})`],
-          doubts: [],
-        },
-  );
-});
+] as const)(
+  "a dead `%s` with %j and the cause %s may speak another protocol: %s",
+  (key, kinds, code, isGuess) => {
+    const run = runOf([outage(0, 60, { kinds, causes: [cause("unknown"), cause(code)] })]);
+    expect(judgeDeadUrl(lab, planOf({ [key]: "web:81" }), run, 0)).toEqual(
+      isGuess
+        ? {
+            ok: false,
+            verdict: "undecided",
+            violations: [],
+            doubts: [
+              {
+                kind: "guessed",
+                what: expect.stringContaining("over HTTP"),
+                remedy: expect.stringContaining("give a URL"),
+              },
+            ],
+          }
+        : {
+            ok: false,
+            verdict: "false",
+            violations: [`http://web:81/ fails from the start (${Object.keys(kinds).join(", ")})`],
+            doubts: [],
+          },
+    );
+  },
+);

@@ -88,12 +88,12 @@ describe("the forecast", () => {
     expect(load(commands, { ...options, rate: 0.5 }).verdict).toBe("true");
   });
 
-  it.each([
-    `${syn} -m quota ! --quota 9600 -j DROP`,
-    `${nft} tcp flags syn quota over 9600 bytes drop`,
-  ])("counts the bytes of %s", (rule) => {
-    expect(load(`a$ ${rule}`, {}).exhaustions).toMatchObject([{ kind: "rule-bytes", atMs: 80_000 }]);
-  });
+  it.each([`${syn} -m quota ! --quota 9600 -j DROP`, `${nft} tcp flags syn quota over 9600 bytes drop`])(
+    "counts the bytes of %s",
+    (rule) => {
+      expect(load(`a$ ${rule}`, {}).exhaustions).toMatchObject([{ kind: "rule-bytes", atMs: 80_000 }]);
+    },
+  );
 
   it("ignores a limit on logging", () => {
     expect(load(`a$ ${syn} -m limit --limit 1/s --limit-burst 80 -j LOG`, {}).exhaustions).toEqual([]);

@@ -319,16 +319,16 @@ describe("failover", () => {
     expect(haproxy(slow, "").failed).toBeGreaterThan(haproxy("", "").failed);
   });
 
-  it.each([
-    "1s",
-    "20s",
-  ])("a health check that is not modelled leaves a limit of %s undecided", (maxOutage) => {
-    expect(haproxy("", "", { maxOutage }).verdict).not.toBe("undecided");
-    expect(haproxy("option ssl-hello-chk", "", { maxOutage })).toMatchObject({
-      verdict: "undecided",
-      doubts: [{ what: "`option ssl-hello-chk` of haproxy on lb is not modelled" }],
-    });
-  });
+  it.each(["1s", "20s"])(
+    "a health check that is not modelled leaves a limit of %s undecided",
+    (maxOutage) => {
+      expect(haproxy("", "", { maxOutage }).verdict).not.toBe("undecided");
+      expect(haproxy("option ssl-hello-chk", "", { maxOutage })).toMatchObject({
+        verdict: "undecided",
+        doubts: [{ what: "`option ssl-hello-chk` of haproxy on lb is not modelled" }],
+      });
+    },
+  );
 
   it.each([
     ["option httpchk GET /health\n http-check expect status 200", 11],

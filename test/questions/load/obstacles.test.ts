@@ -21,8 +21,11 @@ test.each([
   [["10.5.0.9", "10.5.0.11"], ["new"], 7],
   [["192.168.1.9", "10.5.0.11"], ["new"], 7],
   [["10.5.0.11"], ["new"], 7],
-])("a URL with the addresses %j has the obstacles %j, and its last eviction at %s", (texts, obstacles, evictionNs) => {
-  const addresses = texts.map(ip);
-  expect(obstaclesOf(lab, CLUSTERS, "the URL", addresses, ["old"], [])).toEqual(obstacles);
-  expect(lastEvictionNs(lab, CLUSTERS, addresses)).toBe(evictionNs);
-});
+])(
+  "a URL with the addresses %j has the obstacles %j, and its last eviction at %s",
+  (texts, obstacles, evictionNs) => {
+    const addresses = texts.map(ip);
+    expect(obstaclesOf(lab, CLUSTERS, "the URL", addresses, ["old"], [])).toEqual(obstacles);
+    expect(lastEvictionNs(lab, CLUSTERS, addresses)).toBe(evictionNs);
+  },
+);

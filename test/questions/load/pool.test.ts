@@ -28,16 +28,17 @@ function load(given: Given, port = 80) {
   return answer(LOAD, { live }, { from: "pc", to: `10.0.0.1:${port}`, duration: "6s", ...given });
 }
 
-test.each([
-  80, 443,
-])("a pool on port %i is older than the first command, and ignores a new backend", (port) => {
-  expect(load({ connections: 20, at: [`0 ${add(12, port)}`] }, port)).toMatchObject({
-    failed: 0,
-    connections: 20,
-    backends: [{ requests: 30 }, { requests: 30 }],
-    idleBackends: [`c:${port}`],
-  });
-});
+test.each([80, 443])(
+  "a pool on port %i is older than the first command, and ignores a new backend",
+  (port) => {
+    expect(load({ connections: 20, at: [`0 ${add(12, port)}`] }, port)).toMatchObject({
+      failed: 0,
+      connections: 20,
+      backends: [{ requests: 30 }, { requests: 30 }],
+      idleBackends: [`c:${port}`],
+    });
+  },
+);
 
 test("the connections that a server closes are replaced, and the others stay", () => {
   const at = [`1s ${add(12)}`, "2s lb$ ipvsadm -d -t 10.0.0.1:80 -r 10.1.0.10:80", "1950ms a$ pkill whoami"];

@@ -153,9 +153,12 @@ test("a server can be named by its machine, which the client cannot resolve", ()
 test.each([
   ["10.5.0.11/wait?s=5", [], undefined],
   ["10.5.0.11", [DROP], true],
-])("a request for %s after %j that is open at the first command fails from the start: %s", (url, lines, expected) => {
-  expect(load({ url, timeout: "2s", at: ["500ms pc$ true"] }, ...lines).failsFromStart).toBe(expected);
-});
+])(
+  "a request for %s after %j that is open at the first command fails from the start: %s",
+  (url, lines, expected) => {
+    expect(load({ url, timeout: "2s", at: ["500ms pc$ true"] }, ...lines).failsFromStart).toBe(expected);
+  },
+);
 
 test("a request that only waits for its server during a command has no cause", () => {
   const { failed, outages } = load({

@@ -64,11 +64,14 @@ test.each([
   [3, 6, true],
   [3, 5.9, false],
   [2, 6, false],
-])("if request 1 fails, and request %i at %d s, a further failure is expected: %s", (index, seconds, expected) => {
-  const sampler = new Sampler(lab, planOf());
-  sampler.examine(request(1, { startNs: lab.sim.now, failure: "reset" }));
-  lab.wait(seconds * 1e9 - 1e9);
-  sampler.examine(request(index, { startNs: lab.sim.now, failure: "reset" }));
-  sampler.release(Infinity);
-  expect(sampler.expectsFailure).toBe(expected);
-});
+])(
+  "if request 1 fails, and request %i at %d s, a further failure is expected: %s",
+  (index, seconds, expected) => {
+    const sampler = new Sampler(lab, planOf());
+    sampler.examine(request(1, { startNs: lab.sim.now, failure: "reset" }));
+    lab.wait(seconds * 1e9 - 1e9);
+    sampler.examine(request(index, { startNs: lab.sim.now, failure: "reset" }));
+    sampler.release(Infinity);
+    expect(sampler.expectsFailure).toBe(expected);
+  },
+);

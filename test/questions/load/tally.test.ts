@@ -91,10 +91,13 @@ test.each<[Partial<Request>[], string]>([
   [[{ cause: cause("unknown", "a") }, mtu("b")], "b"],
   [[{ ...mtu("a"), isSymptom: true }, mtu("b")], "a,b"],
   [[{ ...mtu("a"), isSymptom: true }, mtu("b"), { ...mtu("c"), isRoot: true }], "c,b"],
-])("an outage keeps the first and the latest cause of a kind, and roots for symptoms: %#", (requests, kept) => {
-  const [{ causes }] = tallyOf(requests.map((one) => ({ ...one, failure: "reset" }))).figures().outages;
-  expect(causes.map(({ message }) => message).join()).toBe(kept);
-});
+])(
+  "an outage keeps the first and the latest cause of a kind, and roots for symptoms: %#",
+  (requests, kept) => {
+    const [{ causes }] = tallyOf(requests.map((one) => ({ ...one, failure: "reset" }))).figures().outages;
+    expect(causes.map(({ message }) => message).join()).toBe(kept);
+  },
+);
 
 test("the main cause after a time is neither an earlier one nor a rare one", () => {
   const outagesOf = (...later: Partial<Request>[]) =>

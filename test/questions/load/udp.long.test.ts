@@ -83,23 +83,24 @@ const STALE: [string, Service, string[], string, RegExp][] = [
   ],
 ];
 
-test.each(
-  STALE,
-)("after %s, the advised command revives the old flows", (_, service, at, machine, message) => {
-  const stuck = load(service, { at, maxOutage: "1m" });
-  expect(stuck).toMatchObject({
-    verdict: "false",
-    outages: [{ recovered: false }],
-    oldFlowCause: { machine, message: expect.stringMatching(message) },
-  });
-  expect(stuck.outages[0].flows?.new?.endMs ?? 0).toBeLessThan(10_000);
-  const advice = stuck.oldFlowCause!.message.split(/To remove it|Then run/)[1];
-  const prompt = advice.endsWith("console") ? "lab" : machine;
-  const cure = [...advice.matchAll(/`(.*?)`/g)].map(([, command]) => `14s ${prompt}$ ${command}`);
-  const cured = load(service, { at: [...at, ...cure], maxOutage: "15s" });
-  expect(cured).toMatchObject({ verdict: "true", outages: [{ recovered: true }] });
-  expect(cured).not.toHaveProperty("oldFlowCause");
-});
+test.each(STALE)(
+  "after %s, the advised command revives the old flows",
+  (_, service, at, machine, message) => {
+    const stuck = load(service, { at, maxOutage: "1m" });
+    expect(stuck).toMatchObject({
+      verdict: "false",
+      outages: [{ recovered: false }],
+      oldFlowCause: { machine, message: expect.stringMatching(message) },
+    });
+    expect(stuck.outages[0].flows?.new?.endMs ?? 0).toBeLessThan(10_000);
+    const advice = stuck.oldFlowCause!.message.split(/To remove it|Then run/)[1];
+    const prompt = advice.endsWith("console") ? "lab" : machine;
+    const cure = [...advice.matchAll(/`(.*?)`/g)].map(([, command]) => `14s ${prompt}$ ${command}`);
+    const cured = load(service, { at: [...at, ...cure], maxOutage: "15s" });
+    expect(cured).toMatchObject({ verdict: "true", outages: [{ recovered: true }] });
+    expect(cured).not.toHaveProperty("oldFlowCause");
+  },
+);
 
 test("a drained real server gets no command, because its removal would last", () => {
   const { message } = load(IPVS, { at: DRAIN_A }).oldFlowCause!;
@@ -161,15 +162,15 @@ test("each fault is named once, and the text says which flows fail until the end
     expect(causes.map(({ code }) => code)).toEqual(["nat-no-mapping", "no-listener"]);
 });
 
-test.each([
-  [[]],
-  [["4s edge$ ip addr add 198.51.100.7/24 dev eth1"]],
-])("a reply in flight does not explain the later datagrams: %j", (more) => {
-  const at = ["2s edge$ ip route del default metric 20", "3s edge$ ip addr del 198.51.100.2/24 dev eth1"];
-  const [{ causeCounts, causes, failed }] = load(MASQUERADE, { at: [...at, ...more], rate: 10 }).outages;
-  expect(causes[0].code).toBe("no-route");
-  expect(causeCounts![0].failed).toBeGreaterThanOrEqual(failed - 1);
-});
+test.each([[[]], [["4s edge$ ip addr add 198.51.100.7/24 dev eth1"]]])(
+  "a reply in flight does not explain the later datagrams: %j",
+  (more) => {
+    const at = ["2s edge$ ip route del default metric 20", "3s edge$ ip addr del 198.51.100.2/24 dev eth1"];
+    const [{ causeCounts, causes, failed }] = load(MASQUERADE, { at: [...at, ...more], rate: 10 }).outages;
+    expect(causes[0].code).toBe("no-route");
+    expect(causeCounts![0].failed).toBeGreaterThanOrEqual(failed - 1);
+  },
+);
 
 test("MASQUERADE that moves to another uplink loses one datagram of each old flow, and no firewall is blamed", () => {
   const [{ causes }] = load(MASQUERADE, { at: [CUT] }).outages;

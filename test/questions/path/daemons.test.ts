@@ -28,18 +28,18 @@ test.each([
   expect(live.shell("srv", "cat seen").stdout).toBe(`${text}\n`);
 });
 
-test.each([
-  "wireguard, keepalive: off",
-  "ipsec",
-])("daemons cannot pause while a router tracks a tunnel of %s", (kind) => {
-  const topology = TUNNELLED.replace("nat: gcp-nat", "forward: true")
-    .replace("wireguard, keepalive: off", kind)
-    .replace("10.2.0.81", "$&, docker: true");
-  const live = startSite([`r$ ${MASQUERADE}`, "app$ ping -c 1 srv"], topology);
-  expect(canPause(live.lab, SEC)).toBe(false);
-  live.runConsole("crash r");
-  expect(canPause(live.lab, SEC)).toBe(true);
-});
+test.each(["wireguard, keepalive: off", "ipsec"])(
+  "daemons cannot pause while a router tracks a tunnel of %s",
+  (kind) => {
+    const topology = TUNNELLED.replace("nat: gcp-nat", "forward: true")
+      .replace("wireguard, keepalive: off", kind)
+      .replace("10.2.0.81", "$&, docker: true");
+    const live = startSite([`r$ ${MASQUERADE}`, "app$ ping -c 1 srv"], topology);
+    expect(canPause(live.lab, SEC)).toBe(false);
+    live.runConsole("crash r");
+    expect(canPause(live.lab, SEC)).toBe(true);
+  },
+);
 
 test("the pauses of a swarm add up, until its own connections would expire", () => {
   const { prober } = probed(

@@ -61,17 +61,20 @@ test.each([
 test.each([
   ["tcp", 80, 1, 30_000],
   ["udp", 53, 4, 568],
-] as const)("%s to port %i sends lost data %i times, and waits %i ms for a reply", (protocol, port, tries, ms) => {
-  const probe = aim(protocol, port).open();
-  expect([probe.receivedBytes, probe.client.usesPins]).toEqual([{ client: 16, server: 16 }, false]);
-  expect(millisecondsOf(() => prober.exchange([probe], "server"))).toBe(0);
-  expect(probe.receivedBytes).toEqual({ client: 32, server: 32 });
-  const send = vi.spyOn(probe, "send");
-  expect(millisecondsOf(() => prober.deliver([probe], "client", 600, SEC))).toBe(1000);
-  expect(send).toHaveBeenCalledTimes(tries);
-  type(live, `r$ iptables -A FORWARD -p ${protocol} --sport ${probe.client.sport} -j DROP`);
-  expect(millisecondsOf(() => prober.exchange([probe], "client"))).toBe(ms);
-});
+] as const)(
+  "%s to port %i sends lost data %i times, and waits %i ms for a reply",
+  (protocol, port, tries, ms) => {
+    const probe = aim(protocol, port).open();
+    expect([probe.receivedBytes, probe.client.usesPins]).toEqual([{ client: 16, server: 16 }, false]);
+    expect(millisecondsOf(() => prober.exchange([probe], "server"))).toBe(0);
+    expect(probe.receivedBytes).toEqual({ client: 32, server: 32 });
+    const send = vi.spyOn(probe, "send");
+    expect(millisecondsOf(() => prober.deliver([probe], "client", 600, SEC))).toBe(1000);
+    expect(send).toHaveBeenCalledTimes(tries);
+    type(live, `r$ iptables -A FORWARD -p ${protocol} --sport ${probe.client.sport} -j DROP`);
+    expect(millisecondsOf(() => prober.exchange([probe], "client"))).toBe(ms);
+  },
+);
 
 test("probes call the addresses in turn, without Nagle's algorithm or keepalives", () => {
   aim("tcp", 80, [80, 81]);

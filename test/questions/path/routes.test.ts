@@ -81,12 +81,15 @@ test.each([
   [true, "client", true, null, 1],
   [false, "server", true, null, 1],
   [false, "client", false, null, 1],
-] as const)("UDP %s, speaker %s, new port %s: the result %s takes %i trials", (isUdp, speaker, changesPort, result, count) => {
-  const trial = vi.fn(() => result);
-  const both = [false, changesPort].map((one) => ({ ...route, changesPort: one }));
-  expect(despiteLuck({ isUdp } as never, both, speaker, trial)).toBe(result);
-  expect(trial).toHaveBeenCalledTimes(count);
-});
+] as const)(
+  "UDP %s, speaker %s, new port %s: the result %s takes %i trials",
+  (isUdp, speaker, changesPort, result, count) => {
+    const trial = vi.fn(() => result);
+    const both = [false, changesPort].map((one) => ({ ...route, changesPort: one }));
+    expect(despiteLuck({ isUdp } as never, both, speaker, trial)).toBe(result);
+    expect(trial).toHaveBeenCalledTimes(count);
+  },
+);
 
 test.each([
   [{ comm: "dockerd" }, 80, true],

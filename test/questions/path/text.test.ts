@@ -210,15 +210,18 @@ test.each([
   [true, "harmless", {}],
   [true, "stalls 27 s", { stallSeconds: 27 }],
   [false, "breaks", { stallSeconds: 27 }],
-])("a column has its faults, and a loss of state that the server survives (%s) as %s", (serverFirst, brief, stall) => {
-  const result = resultOf(
-    { stateLoss: [{ machine: "gw", clientFirst: true, serverFirst, ...stall }] },
-    { faults: [{ ...FAULT, message: "Too large" }] },
-  );
-  const text = printed((output) => {
-    const { cells, details } = PATH_CHECK.column!(result, output)!;
-    expect(cells.get("Loss of state")).toBe(brief);
-    expect(details.at(-1)).toContain("Too large");
-  });
-  expect(text).toBe("");
-});
+])(
+  "a column has its faults, and a loss of state that the server survives (%s) as %s",
+  (serverFirst, brief, stall) => {
+    const result = resultOf(
+      { stateLoss: [{ machine: "gw", clientFirst: true, serverFirst, ...stall }] },
+      { faults: [{ ...FAULT, message: "Too large" }] },
+    );
+    const text = printed((output) => {
+      const { cells, details } = PATH_CHECK.column!(result, output)!;
+      expect(cells.get("Loss of state")).toBe(brief);
+      expect(details.at(-1)).toContain("Too large");
+    });
+    expect(text).toBe("");
+  },
+);

@@ -45,15 +45,15 @@ describe("a tunnel's keepalive", () => {
     expect(check(topology, [rule], inTunnel)).toMatchObject({ verdict: "true", warnings: [] });
   });
 
-  test.each([
-    "60s",
-    "off",
-  ])("that is %s limits TCP from the moment at which a quiet tunnel closes", (keepalive) => {
-    const topology = TUNNELLED.replace("keepalive: off", `keepalive: ${keepalive}`);
-    const { path, verdict } = check(topology, [], { to: "10.99.0.2:80", minIdle: "45s" });
-    expect(path?.idle.serverFirst?.seconds).toBeLessThanOrEqual(41);
-    expect(verdict).toBe("false");
-  });
+  test.each(["60s", "off"])(
+    "that is %s limits TCP from the moment at which a quiet tunnel closes",
+    (keepalive) => {
+      const topology = TUNNELLED.replace("keepalive: off", `keepalive: ${keepalive}`);
+      const { path, verdict } = check(topology, [], { to: "10.99.0.2:80", minIdle: "45s" });
+      expect(path?.idle.serverFirst?.seconds).toBeLessThanOrEqual(41);
+      expect(verdict).toBe("false");
+    },
+  );
 
   test.each([
     [25, []],

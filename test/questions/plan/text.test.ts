@@ -54,11 +54,14 @@ test.each([
   [2, "fragments", "false", ["mtu"], /are fragmented/],
   [2, "fragments", "false", ["mtu", "firewall"], /has a fault/],
   [2, "ok", "false", ["mtu"], /has a fault/],
-] as const)("the headline of %i nodes with a link that is %s, for %s and %j", (count, state, verdict, codes, text) => {
-  expect(headlineOf(meshOf(count, state), { verdict, findings: codes.map((code) => finding(code)) })).toMatch(
-    text,
-  );
-});
+] as const)(
+  "the headline of %i nodes with a link that is %s, for %s and %j",
+  (count, state, verdict, codes, text) => {
+    expect(
+      headlineOf(meshOf(count, state), { verdict, findings: codes.map((code) => finding(code)) }),
+    ).toMatch(text);
+  },
+);
 
 test("a table has a row for each of six nodes, and else counts the pairs of each site", () => {
   const linesOf = (count: number) =>
@@ -269,7 +272,8 @@ test.each([
   [[finding("unknown"), STALE], ["overlay-state"]],
   [[STALE, finding("firewall", "n0", { blocksControl: true })], ["firewall"]],
 ])("the roots of findings %#", (all, codes) =>
-  expect(rootFindings(all).map(({ cause }) => cause.code)).toEqual(codes));
+  expect(rootFindings(all).map(({ cause }) => cause.code)).toEqual(codes),
+);
 
 test.each([
   ["mtu", "c", 2],

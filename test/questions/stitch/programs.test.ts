@@ -17,16 +17,12 @@ function run(name: string, options = { filter: "", unfiltered: true }) {
   };
 }
 
-test.each([
-  "close-by-rst",
-  "head-and-304",
-  "tcp-syslog",
-  "iperf3",
-  "ssl-hello-chk",
-  "tls-probe",
-])("%s is healthy", (name) => {
-  expect(run(name)).toMatchObject({ failures: [], doubts: [] });
-});
+test.each(["close-by-rst", "head-and-304", "tcp-syslog", "iperf3", "ssl-hello-chk", "tls-probe"])(
+  "%s is healthy",
+  (name) => {
+    expect(run(name)).toMatchObject({ failures: [], doubts: [] });
+  },
+);
 
 test.each([
   ["http-503", "10.2.0.2:80", "HTTP 503"],

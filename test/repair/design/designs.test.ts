@@ -148,12 +148,15 @@ test.each<[Setup, string, RegExp]>([
     "address",
     /belongs to a server on c/,
   ],
-])("obstacle %# rules out the present addresses, and a refusal every other design", (setup, kind, message) => {
-  const { designer } = start({ ...setup, cluster: { ...setup.cluster, refusal: () => "No." } });
-  expect([...designer.designs()]).toEqual([]);
-  expect(designer.present[0]).toMatchObject({ kind, message: expect.stringMatching(message) });
-  expect(designer).toMatchObject({ unsafe: "No.", lacksHub: false });
-});
+])(
+  "obstacle %# rules out the present addresses, and a refusal every other design",
+  (setup, kind, message) => {
+    const { designer } = start({ ...setup, cluster: { ...setup.cluster, refusal: () => "No." } });
+    expect([...designer.designs()]).toEqual([]);
+    expect(designer.present[0]).toMatchObject({ kind, message: expect.stringMatching(message) });
+    expect(designer).toMatchObject({ unsafe: "No.", lacksHub: false });
+  },
+);
 
 test("a design opens the outer port of a present tunnel, and corrects its MTU", () => {
   const key = (name: string) => `echo ${name.repeat(42)}A=`;

@@ -45,22 +45,25 @@ test.each([
   // A wildcard may have another value, so only the status counts.
   [`${PING}; echo $? x`, "0 <any>", "icmp", false, false],
   [`${PING} && echo x`, "<any>", "icmp", false, true],
-])("the check `%s` expects %s, and a fix drops %s; symptom: %s, broken: %s", (command, result, protocol, isSymptom, isBroken) => {
-  const found = measured(
-    load(PAIR, `app$ ${command}`, result),
-    moveOf(onDb(`-A INPUT -p ${protocol} -j DROP`)),
-    { isSymptom: () => isSymptom },
-  );
-  expect(found).toEqual({
-    breaks: isBroken ? [{ machine: "app", command }] : [],
-    breaksRequest: isBroken,
-    opens: [],
-    disruptions: [],
-    notes: [],
-    added: [],
-    harm: protocol === "icmp" ? "it stops the pings from app to 10.1.0.20" : undefined,
-  });
-});
+])(
+  "the check `%s` expects %s, and a fix drops %s; symptom: %s, broken: %s",
+  (command, result, protocol, isSymptom, isBroken) => {
+    const found = measured(
+      load(PAIR, `app$ ${command}`, result),
+      moveOf(onDb(`-A INPUT -p ${protocol} -j DROP`)),
+      { isSymptom: () => isSymptom },
+    );
+    expect(found).toEqual({
+      breaks: isBroken ? [{ machine: "app", command }] : [],
+      breaksRequest: isBroken,
+      opens: [],
+      disruptions: [],
+      notes: [],
+      added: [],
+      harm: protocol === "icmp" ? "it stops the pings from app to 10.1.0.20" : undefined,
+    });
+  },
+);
 
 test("a new fault of the cluster is a harm, and an old one a note", () => {
   const added = [faultNamed("new")];

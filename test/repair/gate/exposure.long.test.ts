@@ -137,15 +137,18 @@ describe("for a request to port 80 of a server that also has 81 and 82", () => {
     ["firewall", "old", "it blocks 83/tcp of 10.1.0.20 from 10.1.0.10"],
     ["firewall", null, undefined],
     ["no-route", "old", undefined],
-  ] as const)("only a guess that rewrites a rule must keep a port without a server: %s, %s", (code, present, harm) => {
-    const fault = {
-      ...cause(),
-      code,
-      doubt: "it may be right",
-      correction: { reason: "", present, working: "new" },
-    };
-    expect(measured(CLOSE.replace("82", "83"), { effect: "corrects" }, { fault }).harm).toBe(harm);
-  });
+  ] as const)(
+    "only a guess that rewrites a rule must keep a port without a server: %s, %s",
+    (code, present, harm) => {
+      const fault = {
+        ...cause(),
+        code,
+        doubt: "it may be right",
+        correction: { reason: "", present, working: "new" },
+      };
+      expect(measured(CLOSE.replace("82", "83"), { effect: "corrects" }, { fault }).harm).toBe(harm);
+    },
+  );
 
   test.each([
     ["firewall", "it stops the pings from app to 10.1.0.20"],

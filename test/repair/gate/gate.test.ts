@@ -60,29 +60,37 @@ test.each([
   [["all"], [ON_ETH0], "eth1", ["eth0"]],
   [["all"], [{ ...ON_ETH0, reply: { hops: [hop("gw", "eth1")] } }], undefined, []],
   [["default"], [ON_ETH0], "new interfaces", []],
-])("a looser rp_filter on %j is confined to the interfaces of the request", (devices, trails, weakened, needed) => {
-  const move = moveOf(devices.flatMap(loosen));
-  expect(judged(overreach, move, trails)).toBe(weakened && `it also weakens rp_filter on ${weakened} of gw`);
-  expect(judged(narrowed, move, trails).map(({ remedy }) => remedy.steps)).toEqual(needed.map(loosen));
-});
+])(
+  "a looser rp_filter on %j is confined to the interfaces of the request",
+  (devices, trails, weakened, needed) => {
+    const move = moveOf(devices.flatMap(loosen));
+    expect(judged(overreach, move, trails)).toBe(
+      weakened && `it also weakens rp_filter on ${weakened} of gw`,
+    );
+    expect(judged(narrowed, move, trails).map(({ remedy }) => remedy.steps)).toEqual(needed.map(loosen));
+  },
+);
 
 test.each([
   ["gw", "IP_RPFILTER", "eth1"],
   ["gw", "NETFILTER_DROP", "eth0"],
   ["vpn", "IP_RPFILTER", "eth0"],
-])("after a drop on eth1 of %s with %s, a plan loosens only %s and keeps its other steps", (machine, reason, dev) => {
-  const trail = { ...ON_ETH0, lost: { fate: { machine, netns: "host", reason, interface: "eth1" } } };
-  const others = [
-    ...sysctl("gw", "net.ipv4.ip_default_ttl", 60),
-    ...sysctl("vpn", confName("eth0", "rp_filter"), 1),
-  ];
-  const [{ remedy, changes }] = judged(narrowed, {
-    ...itemOf([...loosen("all"), ...others]),
-    fault: { ...faultNamed("a"), trails: [trail as never] },
-  });
-  expect(remedy.steps).toEqual([...loosen(dev), ...others]);
-  expect(changes).toEqual([{ title: "Do it", steps: remedy.steps }]);
-});
+])(
+  "after a drop on eth1 of %s with %s, a plan loosens only %s and keeps its other steps",
+  (machine, reason, dev) => {
+    const trail = { ...ON_ETH0, lost: { fate: { machine, netns: "host", reason, interface: "eth1" } } };
+    const others = [
+      ...sysctl("gw", "net.ipv4.ip_default_ttl", 60),
+      ...sysctl("vpn", confName("eth0", "rp_filter"), 1),
+    ];
+    const [{ remedy, changes }] = judged(narrowed, {
+      ...itemOf([...loosen("all"), ...others]),
+      fault: { ...faultNamed("a"), trails: [trail as never] },
+    });
+    expect(remedy.steps).toEqual([...loosen(dev), ...others]);
+    expect(changes).toEqual([{ title: "Do it", steps: remedy.steps }]);
+  },
+);
 
 test("no fix changes a provider's machine", () => {
   expect(judged(overreach, moveOf(step("route", "isp", "", "true")))).toMatch(

@@ -168,23 +168,23 @@ machines:
   gw: { wan: 203.0.113.3, farm: 10.6.0.254, forward: true, gateway: 203.0.113.1 }
   web: { farm: 10.6.0.12, gateway: 10.6.0.254 }`;
 
-  test.each([
-    "ACCEPT",
-    "DROP",
-  ])("gets its director as the gateway, in place of one with the policy %s", (policy) => {
-    const lines = [
-      "web$ whoami --port 80 &",
-      `gw$ iptables -P FORWARD ${policy}; iptables -A FORWARD ${ESTABLISHED}`,
-      "gw$ iptables -A FORWARD -i eth1 -m conntrack --ctstate NEW -j ACCEPT",
-      ...["gw", "lb"].map(
-        (one) => `${one}$ iptables -t nat -A POSTROUTING -s 10.6.0.0/24 -o eth0 -j MASQUERADE`,
-      ),
-      "lb$ ipvsadm -A -t 203.0.113.2:80 -s rr; ipvsadm -a -t 203.0.113.2:80 -r 10.6.0.12 -m",
-    ];
-    expect(commandsOf(explained(farm, lines, "pc", "203.0.113.2 80"))).toBe(
-      "web$ ip route replace default via 10.6.0.1 dev eth0",
-    );
-  });
+  test.each(["ACCEPT", "DROP"])(
+    "gets its director as the gateway, in place of one with the policy %s",
+    (policy) => {
+      const lines = [
+        "web$ whoami --port 80 &",
+        `gw$ iptables -P FORWARD ${policy}; iptables -A FORWARD ${ESTABLISHED}`,
+        "gw$ iptables -A FORWARD -i eth1 -m conntrack --ctstate NEW -j ACCEPT",
+        ...["gw", "lb"].map(
+          (one) => `${one}$ iptables -t nat -A POSTROUTING -s 10.6.0.0/24 -o eth0 -j MASQUERADE`,
+        ),
+        "lb$ ipvsadm -A -t 203.0.113.2:80 -s rr; ipvsadm -a -t 203.0.113.2:80 -r 10.6.0.12 -m",
+      ];
+      expect(commandsOf(explained(farm, lines, "pc", "203.0.113.2 80"))).toBe(
+        "web$ ip route replace default via 10.6.0.1 dev eth0",
+      );
+    },
+  );
 
   test("gets its virtual IP in a script, and the director keeps its mark", () => {
     const source = `ip link add br0 up type bridge

@@ -116,20 +116,23 @@ test.each([
   ["interface", "master", "ip link set d0 nomaster", 2],
   ["address", "10.7.0.1", "ip addr del 10.7.0.1/24 dev br0", 3],
   ["route", "10.8.0.0", "ip route del 10.8.0.0/24", 4],
-] as const)("the line of the %s with %s is cited only for a correction, or for `%s`", (kind, word, removal, line) => {
-  const { loaded, lab } = LINKED;
-  const { object, text } = settingsIn(lab, lab.machine("host").hostNs).find(
-    (one) => one.object.kind === kind && one.text.includes(word),
-  )!;
-  const fixedBy = (...lines: string[]) =>
-    fault("no-route", object, "", [remedy(step("route", "host", "", ...lines))]);
-  const bare = fault("no-route", object, "");
-  const corrected = { ...bare, correction: { reason: "", present: text, working: `${text} up` } };
-  const faults = [corrected, fixedBy("true", removal), fixedBy("ip link set delta up"), bare];
-  expect(faults.map((one) => withSourceLine(loaded, lab, one).line)).toEqual([
-    line,
-    line,
-    undefined,
-    undefined,
-  ]);
-});
+] as const)(
+  "the line of the %s with %s is cited only for a correction, or for `%s`",
+  (kind, word, removal, line) => {
+    const { loaded, lab } = LINKED;
+    const { object, text } = settingsIn(lab, lab.machine("host").hostNs).find(
+      (one) => one.object.kind === kind && one.text.includes(word),
+    )!;
+    const fixedBy = (...lines: string[]) =>
+      fault("no-route", object, "", [remedy(step("route", "host", "", ...lines))]);
+    const bare = fault("no-route", object, "");
+    const corrected = { ...bare, correction: { reason: "", present: text, working: `${text} up` } };
+    const faults = [corrected, fixedBy("true", removal), fixedBy("ip link set delta up"), bare];
+    expect(faults.map((one) => withSourceLine(loaded, lab, one).line)).toEqual([
+      line,
+      line,
+      undefined,
+      undefined,
+    ]);
+  },
+);

@@ -167,21 +167,24 @@ test.each<[Lab, Remedy, boolean, string, boolean]>([
     false,
   ],
   [dumped, RESTART, false, "A fix that needs a daemon cannot be verified, because dumps have none.", true],
-])("without a plan, only a remedy that no trial can run is offered (%#)", (lab, remedy, hasManager, advice, isOffered) => {
-  const survey = surveyOf(
-    { findings: [curable({ steps: SETTING }, remedy)] },
-    { deployment: hasManager ? deployment : null },
-  );
-  const { plan, reasons } = withoutPlan(unsolved(), { lab }, survey);
-  expect(plan).toEqual({ ...NO_COMMANDS, status: "not-found", advice });
-  expect(reasons.map(({ fix }) => fix?.commands[0].command)).toEqual([
-    isOffered ? remedy.steps[0].line : undefined,
-  ]);
-  expect(withoutPlan(unsolved({ isUntried: true }), { lab }, survey).reasons[0].fix).toEqual({
-    commands: [COMMAND],
-    verified: false,
-  });
-});
+])(
+  "without a plan, only a remedy that no trial can run is offered (%#)",
+  (lab, remedy, hasManager, advice, isOffered) => {
+    const survey = surveyOf(
+      { findings: [curable({ steps: SETTING }, remedy)] },
+      { deployment: hasManager ? deployment : null },
+    );
+    const { plan, reasons } = withoutPlan(unsolved(), { lab }, survey);
+    expect(plan).toEqual({ ...NO_COMMANDS, status: "not-found", advice });
+    expect(reasons.map(({ fix }) => fix?.commands[0].command)).toEqual([
+      isOffered ? remedy.steps[0].line : undefined,
+    ]);
+    expect(withoutPlan(unsolved({ isUntried: true }), { lab }, survey).reasons[0].fix).toEqual({
+      commands: [COMMAND],
+      verified: false,
+    });
+  },
+);
 
 test("wrong addresses explain the findings between the nodes, and no others", () => {
   const findings = [

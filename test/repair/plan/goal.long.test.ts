@@ -38,14 +38,17 @@ test.each<[number, Remedy[], boolean, boolean]>([
   [9, [RULE], true, true],
 
   [9, [RULE, SETTING], false, true],
-])("%i nodes get time to recover, unless only rules and routes have changed (%#)", (count, remedies, blocksControl, waits) => {
-  const findings = [findingOf("mtu", "a"), findingOf("firewall", "a", {}, { blocksControl })];
-  const moves = remedies.map((remedy) => remedyMove(findings[0].cause, remedy));
-  const trial = trials.get(count)!;
-  const startNs = trial.lab.sim.now;
-  new ClusterGoal(lab, surveyOf({ findings }), null).examine(trial, moves);
-  expect(trial.lab.sim.now - startNs >= 120 * SEC).toBe(waits);
-});
+])(
+  "%i nodes get time to recover, unless only rules and routes have changed (%#)",
+  (count, remedies, blocksControl, waits) => {
+    const findings = [findingOf("mtu", "a"), findingOf("firewall", "a", {}, { blocksControl })];
+    const moves = remedies.map((remedy) => remedyMove(findings[0].cause, remedy));
+    const trial = trials.get(count)!;
+    const startNs = trial.lab.sim.now;
+    new ClusterGoal(lab, surveyOf({ findings }), null).examine(trial, moves);
+    expect(trial.lab.sim.now - startNs >= 120 * SEC).toBe(waits);
+  },
+);
 
 test.each<[number, Remedy[][], Deployment | null, string[][]]>([
   [8, [[SETTING, RULE]], null, [["sysctl", "nft"]]],
@@ -53,14 +56,21 @@ test.each<[number, Remedy[][], Deployment | null, string[][]]>([
   [9, [[SETTING, RULE, ROUTE], [ROUTE]], deployment, [["nft"], ["route"]]],
   [9, [[RULE], [SETTING]], deployment, []],
   [9, [[{ steps: [...RULE.steps, ...SETTING.steps] }]], deployment, []],
-])("among %i nodes, only a large cluster tries rules and routes before a design (%#)", (count, remedies, designed, expected) => {
-  const findings = remedies.map((all, i) => findingOf("firewall", "ab"[i], { remedies: all }, LINK));
-  const goal = new ClusterGoal(trials.get(count)!.lab, surveyOf({ findings, links: [LINK.link] }), designed);
-  expect(goal.choices(goal.initial, []).map((all) => all.map(({ remedy }) => remedy.steps[0].line))).toEqual(
-    expected,
-  );
-  expect(goal.initial.isInMesh).toBe(true);
-});
+])(
+  "among %i nodes, only a large cluster tries rules and routes before a design (%#)",
+  (count, remedies, designed, expected) => {
+    const findings = remedies.map((all, i) => findingOf("firewall", "ab"[i], { remedies: all }, LINK));
+    const goal = new ClusterGoal(
+      trials.get(count)!.lab,
+      surveyOf({ findings, links: [LINK.link] }),
+      designed,
+    );
+    expect(
+      goal.choices(goal.initial, []).map((all) => all.map(({ remedy }) => remedy.steps[0].line)),
+    ).toEqual(expected);
+    expect(goal.initial.isInMesh).toBe(true);
+  },
+);
 
 const earlierMove = (remedy: Remedy) => remedyMove(findingOf("mtu", "a").cause, remedy);
 

@@ -10,12 +10,13 @@ import { checkSource, failedRequest, judgeLab, subjectOfSource, withPlan } from 
 import { generateLab } from "./labs.ts";
 
 describe("a generated lab", () => {
-  test.each(
-    withFurther([21], [1, 7, 16]),
-  )("with the mistakes of seed %i gets a plan that repairs it", (seed) => {
-    const lab = generateLab(seed);
-    expect(judgeLab(lab)).toMatchObject({ status: "verified", error: null });
-  });
+  test.each(withFurther([21], [1, 7, 16]))(
+    "with the mistakes of seed %i gets a plan that repairs it",
+    (seed) => {
+      const lab = generateLab(seed);
+      expect(judgeLab(lab)).toMatchObject({ status: "verified", error: null });
+    },
+  );
 
   test.each([true, false])("without mistakes gets no plan (Swarm: %s)", (isSwarm) => {
     expect(judgeLab(generateLab(5, { mistakes: 0, isSwarm }))).toMatchObject({

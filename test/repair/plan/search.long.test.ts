@@ -126,15 +126,18 @@ test.each([
   [false, 1, "impossible", /^Obtain one\.$/],
   [false, 2, "not-found", /^Obtain one\. .* reached its limit/],
   [true, 1, "not-found", /reached its limit/],
-])("a search that has left out a candidate (%s) after %i of 2 tries is %s", (isAtLimit, tries, status, advice) => {
-  const search = { isAtLimit, tries, goal: { maxTries: 2 } };
-  expect(
-    withLimit({ status: "impossible", reason: null, advice: "Obtain one." }, {
-      ...search,
-      limitText,
-    } as never),
-  ).toMatchObject({ status, advice: expect.stringMatching(advice) });
-});
+])(
+  "a search that has left out a candidate (%s) after %i of 2 tries is %s",
+  (isAtLimit, tries, status, advice) => {
+    const search = { isAtLimit, tries, goal: { maxTries: 2 } };
+    expect(
+      withLimit({ status: "impossible", reason: null, advice: "Obtain one." }, {
+        ...search,
+        limitText,
+      } as never),
+    ).toMatchObject({ status, advice: expect.stringMatching(advice) });
+  },
+);
 
 test("the limit can be the only advice", () => {
   expect(

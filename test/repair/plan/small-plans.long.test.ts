@@ -195,14 +195,15 @@ ${block([
     expect(text).toContain("rule 1 of filter DOCKER-USER");
   });
 
-  test.each(
-    withFurther(["7946/tcp", "2377/tcp", "4789/udp"], ["7946/udp"]),
-  )("names a service that publishes %s", (label) => {
-    const service = `n1$ docker service create -d --name taker -p ${label.replace("/", ":80/")} whoami`;
-    const { reasons, text } = checked(oneSite("forward: true", [service]));
-    expect(reasons[0].message).toContain(`The service taker publishes ${label}`);
-    expect(text).not.toContain("advertises");
-  });
+  test.each(withFurther(["7946/tcp", "2377/tcp", "4789/udp"], ["7946/udp"]))(
+    "names a service that publishes %s",
+    (label) => {
+      const service = `n1$ docker service create -d --name taker -p ${label.replace("/", ":80/")} whoami`;
+      const { reasons, text } = checked(oneSite("forward: true", [service]));
+      expect(reasons[0].message).toContain(`The service taker publishes ${label}`);
+      expect(text).not.toContain("advertises");
+    },
+  );
 
   test("has a cause if a node listens at another address than it advertises", () => {
     // The search for a plan would try every design in vain.

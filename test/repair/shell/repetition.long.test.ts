@@ -151,20 +151,26 @@ test.each([
   expect(trial.apply(all)!.split("failed on h")[1]).toContain(error);
 });
 
-test.each([
-  1, 2, 3,
-])("rule %i of a group returns before an earlier test needs it, and none is doubled", (number) => {
-  const listing = "iptables -t mangle -S INPUT";
-  const peers = ["10.1.0.5", "10.1.0.9"].map((one) => parseIp4(one)!);
-  const { trial, sh, all } = start([
-    ...step("condition", "h", "peers", `! ${listing} | grep -q DROP || [ $(${listing} | grep -c /32) = 2 ]`),
-    ...onlyFrom("h", peers, [{ protocol: "udp", port: 51820 }]),
-  ]);
-  expect(trial.apply(all)).toBeNull();
-  sh(`iptables -t mangle -D INPUT ${number}`);
-  expect(trial.apply(all)).toBeNull();
-  expect(sh(listing).match(/-j \w+/g)).toEqual(["-j ACCEPT", "-j ACCEPT", "-j DROP"]);
-});
+test.each([1, 2, 3])(
+  "rule %i of a group returns before an earlier test needs it, and none is doubled",
+  (number) => {
+    const listing = "iptables -t mangle -S INPUT";
+    const peers = ["10.1.0.5", "10.1.0.9"].map((one) => parseIp4(one)!);
+    const { trial, sh, all } = start([
+      ...step(
+        "condition",
+        "h",
+        "peers",
+        `! ${listing} | grep -q DROP || [ $(${listing} | grep -c /32) = 2 ]`,
+      ),
+      ...onlyFrom("h", peers, [{ protocol: "udp", port: 51820 }]),
+    ]);
+    expect(trial.apply(all)).toBeNull();
+    sh(`iptables -t mangle -D INPUT ${number}`);
+    expect(trial.apply(all)).toBeNull();
+    expect(sh(listing).match(/-j \w+/g)).toEqual(["-j ACCEPT", "-j ACCEPT", "-j DROP"]);
+  },
+);
 
 test("a complete plan restarts nothing again, until the operator deletes its mark", () => {
   const { trial, sh, all, ending } = start(step("daemon", "h", "d", "echo restart >>log"), true);

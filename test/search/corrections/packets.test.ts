@@ -174,16 +174,19 @@ test("a carried tunnel keeps its own protocol, inside its carrier and after it",
 test.each([
   ["PREROUTING", "10.1.0.1"],
   ["FORWARD", "10.2.0.10"],
-])("a chain that %s calls sees the destination %s, and conntrack's tuple has the first", (chain, expected) => {
-  const lines = [
-    `r1$ iptables -t mangle -N c; iptables -t mangle -A c -d 10.7.0.7; iptables -t mangle -A ${chain} -j c`,
-    "r1$ iptables -t nat -A PREROUTING -j DNAT --to 10.2.0.10; iptables -P FORWARD DROP",
-  ];
-  afterCall(lines, "10.1.0.1", (found) => {
-    const [, packet] = packetsOf(lab, found);
-    const setting = settingsIn(lab, packet.ns).find(({ rule }) => rule?.chain === "c")!;
-    expect(seenValue(setting, packet, "dst")).toBe(expected);
-    expect(seenValue(setting, packet, "dst", true)).toBe("10.1.0.1");
-    expect(seenValue(setting, { ...packet, isReply: true }, "dst", true)).toBeUndefined();
-  });
-});
+])(
+  "a chain that %s calls sees the destination %s, and conntrack's tuple has the first",
+  (chain, expected) => {
+    const lines = [
+      `r1$ iptables -t mangle -N c; iptables -t mangle -A c -d 10.7.0.7; iptables -t mangle -A ${chain} -j c`,
+      "r1$ iptables -t nat -A PREROUTING -j DNAT --to 10.2.0.10; iptables -P FORWARD DROP",
+    ];
+    afterCall(lines, "10.1.0.1", (found) => {
+      const [, packet] = packetsOf(lab, found);
+      const setting = settingsIn(lab, packet.ns).find(({ rule }) => rule?.chain === "c")!;
+      expect(seenValue(setting, packet, "dst")).toBe(expected);
+      expect(seenValue(setting, packet, "dst", true)).toBe("10.1.0.1");
+      expect(seenValue(setting, { ...packet, isReply: true }, "dst", true)).toBeUndefined();
+    });
+  },
+);

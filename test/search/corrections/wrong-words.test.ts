@@ -404,10 +404,13 @@ test.each([
   ],
   ["-A FORWARD -i eth1 -j DROP", byRule(REPLY), "completes", expect.stringContaining("own requests")],
   [`${SNAT} 192.0.2.1`, { ...TO_DMZ, isOuter: true }, "corrects", undefined],
-])("the fix for `%s` may close connections only if the line is not in use", (commands, packet, effect, remainder) => {
-  const [{ remedies }] = inScene(commands, packet, lostOptions).map(({ fault }) => fault);
-  expect(remedies.map((one) => [one.effect, one.remainder])).toEqual([[effect, remainder]]);
-});
+])(
+  "the fix for `%s` may close connections only if the line is not in use",
+  (commands, packet, effect, remainder) => {
+    const [{ remedies }] = inScene(commands, packet, lostOptions).map(({ fault }) => fault);
+    expect(remedies.map((one) => [one.effect, one.remainder])).toEqual([[effect, remainder]]);
+  },
+);
 
 test("the key of a map gets no negation", () => {
   expect(

@@ -71,14 +71,17 @@ test.each([
   ["forwards", "", "sysctl -w net.ipv4.ip_forward=1", ["app", "peer"], ["pc"]],
   ["masquerades", "", "iptables -t nat -A POSTROUTING -j MASQUERADE", ["app", "peer"], ["pc"]],
   ["is declared as a router", "forward: true", "sysctl -w net.ipv4.ip_forward=0", ["app", "peer"], ["pc"]],
-])("whether it is behind a machine with the gateway's address and two NICs that %s", (_, keys, line, names, routers) => {
-  const { lab } = startLab(
-    topology(`pc: { lan: 10.1.0.1, ${WAN}, gateway: none, ${keys} }`, "peer: { wan: 203.0.113.3 }"),
-    `pc$ ${line}`,
-  );
-  const hosts = names.map((name) => hostOf(lab, name));
-  expect(new Internet(lab, hosts).exitOf(hosts[0])?.routers).toEqual(routers);
-});
+])(
+  "whether it is behind a machine with the gateway's address and two NICs that %s",
+  (_, keys, line, names, routers) => {
+    const { lab } = startLab(
+      topology(`pc: { lan: 10.1.0.1, ${WAN}, gateway: none, ${keys} }`, "peer: { wan: 203.0.113.3 }"),
+      `pc$ ${line}`,
+    );
+    const hosts = names.map((name) => hostOf(lab, name));
+    expect(new Internet(lab, hosts).exitOf(hosts[0])?.routers).toEqual(routers);
+  },
+);
 
 const TWO_ROUTERS = [router(`${WAN}, gateway: 203.0.113.9`), "isp: { wan: 203.0.113.9, forward: true }"];
 

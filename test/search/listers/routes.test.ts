@@ -200,16 +200,16 @@ test.each([
   ]);
 });
 
-test.each([
-  "wireguard",
-  "vxlan id 7 dstport 4789",
-])("a route into `%s` is meant even for a part of the own link", (kind) => {
-  const edits = listed(
-    presentRoutes,
-    `${NO_DEFAULT}; ip link add t0 up type ${kind}; ip route add 10.1.0.128/25 dev t0`,
-  );
-  expect(edits.map(({ rank }) => rank)).toEqual(["ordinary"]);
-});
+test.each(["wireguard", "vxlan id 7 dstport 4789"])(
+  "a route into `%s` is meant even for a part of the own link",
+  (kind) => {
+    const edits = listed(
+      presentRoutes,
+      `${NO_DEFAULT}; ip link add t0 up type ${kind}; ip route add 10.1.0.128/25 dev t0`,
+    );
+    expect(edits.map(({ rank }) => rank)).toEqual(["ordinary"]);
+  },
+);
 
 test("a route with an MTU has a cause of each kind, and hides one with a higher metric", () => {
   const edits = listed(

@@ -34,8 +34,11 @@ test.each([
   ["dst", "10.0.0.0-10.0.0.255", "10.0.0.0/24", "10.1.0.0-10.1.0.3"],
   ["dst", "10.0.0.1-10.0.0.9", "10.0.0.1-10.0.0.9", "10.1.0.0/30"],
   ["source", "10.0.0.0-10.0.0.255", "10.0.0.0-10.0.0.255", "10.1.0.0/30"],
-] as const)("the %s %s has the value %s, and a new prefix is written as %s", (role, range, value, written) => {
-  const text = `to ${range} accept`;
-  const [field] = fieldsOf(parsed(text, option("to", [role, range])), role);
-  expect([field.value, rewritten(text, [[field, "10.1.0.0/30"]])]).toEqual([value, `to ${written} accept`]);
-});
+] as const)(
+  "the %s %s has the value %s, and a new prefix is written as %s",
+  (role, range, value, written) => {
+    const text = `to ${range} accept`;
+    const [field] = fieldsOf(parsed(text, option("to", [role, range])), role);
+    expect([field.value, rewritten(text, [[field, "10.1.0.0/30"]])]).toEqual([value, `to ${written} accept`]);
+  },
+);

@@ -16,25 +16,24 @@ const FIREWALLS = ["one", "two"].map(
     `${name}$ nft 'add table inet f; add chain inet f through { type filter hook forward priority 0; policy drop; }; add rule inet f through ct state established accept; add rule inet f through ip saddr 10.4.0.0/24 tcp dport 3306 accept'`,
 );
 
-test.each([
-  "replace default",
-  "add 10.4.0.0/24",
-  "add 10.0.0.0/8",
-])("`ip route %s` through the standby firewall", (route) => {
-  const lines = [
-    ...FIREWALLS,
-    "ann$ whoami --port 22 &",
-    "db$ whoami --port 3306 &",
-    `db$ ip route ${route} via 10.5.0.2`,
-  ];
-  const { causes, fix, works } = explained(TWO_FIREWALLS, lines, "ann", "10.5.0.9 3306");
-  expect(causes[0]).toMatchObject({ code: "no-route", machine: "db" });
-  expect(causes[0].message).toContain("asymmetric routing");
-  expect(fix!.commands.map(({ machine }) => machine)).toEqual(["db"]);
-  // db still reaches each router at its near address.
-  expect(fix!.warnings.join()).not.toMatch(/such as a login|port 22/);
-  expect([works("ann"), works("bob")]).toEqual([true, true]);
-});
+test.each(["replace default", "add 10.4.0.0/24", "add 10.0.0.0/8"])(
+  "`ip route %s` through the standby firewall",
+  (route) => {
+    const lines = [
+      ...FIREWALLS,
+      "ann$ whoami --port 22 &",
+      "db$ whoami --port 3306 &",
+      `db$ ip route ${route} via 10.5.0.2`,
+    ];
+    const { causes, fix, works } = explained(TWO_FIREWALLS, lines, "ann", "10.5.0.9 3306");
+    expect(causes[0]).toMatchObject({ code: "no-route", machine: "db" });
+    expect(causes[0].message).toContain("asymmetric routing");
+    expect(fix!.commands.map(({ machine }) => machine)).toEqual(["db"]);
+    // db still reaches each router at its near address.
+    expect(fix!.warnings.join()).not.toMatch(/such as a login|port 22/);
+    expect([works("ann"), works("bob")]).toEqual([true, true]);
+  },
+);
 
 const TWO_UPLINKS = `
 segments:

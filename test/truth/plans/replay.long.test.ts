@@ -17,18 +17,18 @@ const comparable = ({ name, commands, faults, losses }: Phase) => ({
   losses,
 });
 
-test.each(RECORDINGS)("$file has the statuses and judgements of real Docker", async ({
-  labPath,
-  transcript,
-}) => {
-  const { entrances, phases } = transcript;
-  const lab = loadSwarmLab(labPath);
-  const plan = transcript.scripted ?? phases.find(({ name }) => name === "plan")!.commands;
-  const replayed = await new Rehearsal(
-    emulatedMachines(new LabFileRun(lab.loaded, UNRECORDED).live),
-    lab,
-    entrances,
-  ).run(plan, phases.at(-1)!.name);
-  const faults = replayed.flatMap(({ name, faults }) => faults.map((fault) => `${name}: ${fault}`));
-  expect(replayed.map(comparable), faults.join("\n")).toEqual(phases.map(comparable));
-});
+test.each(RECORDINGS)(
+  "$file has the statuses and judgements of real Docker",
+  async ({ labPath, transcript }) => {
+    const { entrances, phases } = transcript;
+    const lab = loadSwarmLab(labPath);
+    const plan = transcript.scripted ?? phases.find(({ name }) => name === "plan")!.commands;
+    const replayed = await new Rehearsal(
+      emulatedMachines(new LabFileRun(lab.loaded, UNRECORDED).live),
+      lab,
+      entrances,
+    ).run(plan, phases.at(-1)!.name);
+    const faults = replayed.flatMap(({ name, faults }) => faults.map((fault) => `${name}: ${fault}`));
+    expect(replayed.map(comparable), faults.join("\n")).toEqual(phases.map(comparable));
+  },
+);

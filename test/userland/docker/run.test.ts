@@ -178,16 +178,16 @@ test("containers that ignore the stop signal are stopped in parallel", () => {
   );
 });
 
-test.each([
-  "-v ./html:/x",
-  "--mount type=bind,src=./html,dst=/x",
-])("Docker 28 accepts a relative bind source: %s", (mount) => {
-  const source =
-    "---\nprofile: docker-28\nsegments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { m: { lan: 10.0.0.1, docker: true } }\n---\n";
-  const args = `mkdir -p /srv/html; cd /srv; echo hi > html/a; docker run --name aa ${mount} busybox cat /x/a`;
-  const shown = "docker inspect -f '{{range .Mounts}}{{.Type}} {{.Source}}{{end}}' aa";
-  expect(createLab({ source }).shell("m", `${args}; ${shown}`).stdout).toBe("hi\nbind /srv/html\n");
-});
+test.each(["-v ./html:/x", "--mount type=bind,src=./html,dst=/x"])(
+  "Docker 28 accepts a relative bind source: %s",
+  (mount) => {
+    const source =
+      "---\nprofile: docker-28\nsegments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { m: { lan: 10.0.0.1, docker: true } }\n---\n";
+    const args = `mkdir -p /srv/html; cd /srv; echo hi > html/a; docker run --name aa ${mount} busybox cat /x/a`;
+    const shown = "docker inspect -f '{{range .Mounts}}{{.Type}} {{.Source}}{{end}}' aa";
+    expect(createLab({ source }).shell("m", `${args}; ${shown}`).stdout).toBe("hi\nbind /srv/html\n");
+  },
+);
 
 test("docker stop with aa negative timeout never kills", () => {
   d.m("docker run -d --name aa busybox sleep 100");

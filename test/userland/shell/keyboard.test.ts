@@ -19,7 +19,7 @@ for (const command of ["seq 3 > f", "docker swarm init", "docker run -d --name a
 function outcomeOf(command: string): "ends" | "reads" | "waits" {
   const typed = live.type("m", command);
   const { sim } = live.lab;
-  for (const endNs = sim.now + 60 * SEC; !typed.isDone && !typed.wantsInput && sim.now < endNs; ) sim.step();
+  for (const endNs = sim.now + 60 * SEC; !typed.isDone && !typed.wantsInput && sim.now < endNs;) sim.step();
   const outcome = typed.isDone ? "ends" : typed.wantsInput ? "reads" : "waits";
   if (!typed.isDone) typed.interrupt();
   typed.finish();

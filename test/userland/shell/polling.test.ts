@@ -14,24 +14,27 @@ test.each([
   [": <<E # date\na\nE\n", false, false, null],
   ["true", true, false, 3001],
   ["true", true, true, null],
-])("a counting loop with the condition %j (in a script: %s, piped: %s) first pauses in iteration %s", (condition, isInScript, isPiped, expected) => {
-  const state = new ShellState([]);
-  state.position.isInScript = isInScript;
-  const shell = { state, context: { machine: { kernel: { sim: { now: 0 } } } } } as RunningShell;
-  const progress = new LoopProgress();
-  const io = { out: isPiped ? new Pipe() : {} } as Io;
-  const pause = pollingPause(shell, parseShell(condition), parseShell(":"), io, {
-    kind: "loop",
-    passage: null,
-    isInJob: false,
-    progress,
-    classify: () => "endless",
-  });
-  let first: number | null = null;
-  while (first === null && progress.iterations < 3100) {
-    progress.startIteration();
-    state.set("i", `${progress.iterations}`);
-    if (!pause().next().done) first = progress.iterations;
-  }
-  expect(first).toBe(expected);
-});
+])(
+  "a counting loop with the condition %j (in a script: %s, piped: %s) first pauses in iteration %s",
+  (condition, isInScript, isPiped, expected) => {
+    const state = new ShellState([]);
+    state.position.isInScript = isInScript;
+    const shell = { state, context: { machine: { kernel: { sim: { now: 0 } } } } } as RunningShell;
+    const progress = new LoopProgress();
+    const io = { out: isPiped ? new Pipe() : {} } as Io;
+    const pause = pollingPause(shell, parseShell(condition), parseShell(":"), io, {
+      kind: "loop",
+      passage: null,
+      isInJob: false,
+      progress,
+      classify: () => "endless",
+    });
+    let first: number | null = null;
+    while (first === null && progress.iterations < 3100) {
+      progress.startIteration();
+      state.set("i", `${progress.iterations}`);
+      if (!pause().next().done) first = progress.iterations;
+    }
+    expect(first).toBe(expected);
+  },
+);

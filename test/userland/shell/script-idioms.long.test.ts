@@ -32,15 +32,15 @@ test.each([
   expect(run(script)).toBe(output);
 });
 
-test.each([
-  "while ((i++ < 1500)); do :; done",
-  "while read x; do :; done < f",
-])("%s takes no time", (loop) => {
-  const [before, after] = run(
-    `yes | head -1500 > f; echo $EPOCHREALTIME; ${loop}; echo $EPOCHREALTIME`,
-  ).split("\n");
-  expect(after).toBe(before);
-});
+test.each(["while ((i++ < 1500)); do :; done", "while read x; do :; done < f"])(
+  "%s takes no time",
+  (loop) => {
+    const [before, after] = run(
+      `yes | head -1500 > f; echo $EPOCHREALTIME; ${loop}; echo $EPOCHREALTIME`,
+    ).split("\n");
+    expect(after).toBe(before);
+  },
+);
 
 test("socat gives up after connect-timeout", () => {
   expect(

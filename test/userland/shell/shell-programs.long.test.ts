@@ -40,15 +40,14 @@ const read = (name: string) => readFileSync(new URL(`fixtures/${name}`, import.m
 const programs: readonly Program[] = JSON.parse(read("shell-programs.json"));
 
 describe("programs print what bash prints", () => {
-  test.each(programs.map((one) => [one.program[0].slice(0, 60), one] as const))("%s", (_, {
-    program,
-    stdout,
-    status,
-  }) => {
-    const result = run(`${program.join("\n")}\n`);
-    expect(result.stdout).toBe(stdout);
-    expect(result.status).toBe(status);
-  });
+  test.each(programs.map((one) => [one.program[0].slice(0, 60), one] as const))(
+    "%s",
+    (_, { program, stdout, status }) => {
+      const result = run(`${program.join("\n")}\n`);
+      expect(result.stdout).toBe(stdout);
+      expect(result.status).toBe(status);
+    },
+  );
 });
 
 describe("network scripts print what they print on Linux 6.1", () => {

@@ -77,14 +77,14 @@ const { file, vectors }: Vectors = JSON.parse(
 );
 
 describe("command lines print what bash prints", () => {
-  test.each(vectors.map((vector) => [vector.command, vector] as const))("%s", (command, {
-    stdout,
-    status,
-  }) => {
-    const result = createShell({ s: file }).run(command);
-    expect(result.stdout).toBe(stdout);
-    expect(result.status).toBe(status);
-  });
+  test.each(vectors.map((vector) => [vector.command, vector] as const))(
+    "%s",
+    (command, { stdout, status }) => {
+      const result = createShell({ s: file }).run(command);
+      expect(result.stdout).toBe(stdout);
+      expect(result.status).toBe(status);
+    },
+  );
 });
 
 describe("processes", () => {

@@ -113,7 +113,7 @@ export class Flows {
     if (this.isTcp)
       for (let i = 0; i < count; i++) this.readSegment(this.servers[(first + i) % this.servers.length]);
     else
-      for (let left = count; left > 0; ) {
+      for (let left = count; left > 0;) {
         const arrived = this.readDatagrams(TIMEOUT_MS);
         if (arrived === 0) throw new TwinError(`${left} of ${count} datagrams did not arrive`);
         left -= arrived;
@@ -180,7 +180,7 @@ export class Flows {
   }
 
   private readSegment(server: number): void {
-    for (let left = this.spec.bytes; left > 0; ) {
+    for (let left = this.spec.bytes; left > 0;) {
       const length = this.receive(server, left);
       if (length > 0) left -= length;
       else if (length === 0 || errno() !== "EAGAIN" || this.readable([server], TIMEOUT_MS).length === 0)

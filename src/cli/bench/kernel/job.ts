@@ -119,7 +119,7 @@ class Contestant {
         bits: 8 * this.job.bytes * this.arrived,
       });
       const { ns, before, after } = this.time(count, () => {
-        for (const until = this.arrived + ROUND_MESSAGES; this.arrived < until; )
+        for (const until = this.arrived + ROUND_MESSAGES; this.arrived < until;)
           this.arrived += this.flows.sendBatch(Math.min(BATCH, until - this.arrived));
       });
       this.rounds.nsPerPacket.push(ns / (after.packets - before.packets));
@@ -167,7 +167,7 @@ class Contestant {
   /** Times `work`, and reads `count` before and after. A clock that ticks starts and stops just after a tick. */
   private time<T>(count: () => T, work: () => void): { ns: number; before: T; after: T } {
     const [clock, isEncrypted] = [this.clock, this.isEncrypted];
-    if (isEncrypted) for (const tick = clock(); clock() === tick; ) work();
+    if (isEncrypted) for (const tick = clock(); clock() === tick;) work();
     const before = count();
     const start = clock();
     do work();

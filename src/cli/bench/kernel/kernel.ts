@@ -14,7 +14,6 @@ import { FIRST_PORT, type Traffic } from "../../../questions/bench/traffic.ts";
 import type { Endpoints } from "../../../questions/ends.ts";
 import { deviceName, failUsage, namespaceName } from "../../../questions/ends.ts";
 import { NotModelledError } from "../../../util/errors.ts";
-import { indexBy } from "../../../util/group-by.ts";
 import { median } from "../../../util/median.ts";
 import { loadKoffi } from "../../io/koffi.ts";
 import {
@@ -146,7 +145,7 @@ function runChild([program, ...options]: readonly string[], copies: readonly Cop
 
 /** Returns one note for each text, with all its namespaces. */
 function gapNotes(gaps: readonly Gap[]): string[] {
-  return [...indexBy(gaps, ({ text }) => text)].map(
+  return [...Map.groupBy(gaps, ({ text }) => text)].map(
     ([text, same]) => `${same.map(({ namespace }) => namespace).join(", ")}: ${text}`,
   );
 }

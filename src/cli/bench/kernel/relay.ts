@@ -70,7 +70,7 @@ export class Relay {
 
   /** Carries frames until one of the sockets is readable, and returns those that are. */
   readable(sockets: readonly number[], timeoutMs: number): number[] {
-    for (const until = performance.now() + timeoutMs; ; ) {
+    for (const until = performance.now() + timeoutMs; ;) {
       this.carry();
       const ready = readable(sockets, 0);
       const leftMs = Math.ceil(until - performance.now());

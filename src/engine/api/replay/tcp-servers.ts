@@ -37,7 +37,7 @@ const dataBytes = (view: DataView, ip: number, tcp: number): number =>
 /** Returns the offsets of the sequence numbers in a segment's SACK option. */
 function sackEdges(view: DataView, tcp: number): number[] {
   const end = Math.min(tcp + tcpDoff(view, tcp), view.byteLength);
-  for (let off = tcp + TCP_HLEN; off + 2 <= end; ) {
+  for (let off = tcp + TCP_HLEN; off + 2 <= end;) {
     const lenBytes = view.getUint8(off) === TCPOPT_NOP ? 1 : Math.max(2, view.getUint8(off + 1));
     if (view.getUint8(off) === TCPOPT_SACK && off + lenBytes <= end)
       return Array.from({ length: (lenBytes - 2) >> 2 }, (_, i) => off + 2 + 4 * i);

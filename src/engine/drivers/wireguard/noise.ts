@@ -77,7 +77,7 @@ export function sharedSecret(privateKey: Uint8Array, publicKey: Uint8Array): Uin
 
 /** The chaining key and hash of the handshake so far. */
 class Transcript {
-  chainingKey = INITIAL_CHAINING_KEY;
+  chainingKey: Uint8Array = INITIAL_CHAINING_KEY;
   hash: Uint8Array;
 
   /** `responder` is the responder's static public key. */

@@ -35,7 +35,7 @@ export class ConnList {
 
   /** Iterates from oldest to newest. The current connection may be removed during iteration. */
   *[Symbol.iterator](): Generator<Conn> {
-    for (let id = this.first; id !== NO_CONN; ) {
+    for (let id = this.first; id !== NO_CONN;) {
       const next = this.next(id);
       yield this.store.conn(id);
       id = next;

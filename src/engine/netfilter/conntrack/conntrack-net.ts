@@ -365,7 +365,7 @@ export class Conntrack {
     this.horizonNs = this.now + GC_HORIZON_NS;
     expiring.length = 0;
     this.expiringNs.length = 0;
-    for (let id = list.first; id !== NO_CONN; ) {
+    for (let id = list.first; id !== NO_CONN;) {
       const next = list.next(id);
       const atNs = this.expiryNs(id);
       if (atNs <= this.now) this.expire(this.store.conn(id));

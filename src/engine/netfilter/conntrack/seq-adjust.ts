@@ -62,7 +62,7 @@ function adjustAck(view: DataView, off: number, at: number, offset: SeqOffset): 
 function adjustAcks(view: DataView, off: number, offset: SeqOffset): void {
   adjustAck(view, off, off + 8, offset);
   const end = off + tcpDoff(view, off);
-  for (let at = off + 20; at < end && view.getUint8(at) !== 0; ) {
+  for (let at = off + 20; at < end && view.getUint8(at) !== 0;) {
     const kind = view.getUint8(at);
     const length = kind === TCPOPT_NOP || at + 1 === end ? 1 : view.getUint8(at + 1);
     if (length === 0 || at + length > end) return;

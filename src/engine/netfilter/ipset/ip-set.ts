@@ -283,7 +283,7 @@ export class IpSet {
   private remove(entry: SetEntry): void {
     const hash = hashOf(entry);
     let kept: SetEntry | null = null;
-    for (let each = this.buckets.get(hash) ?? null; each !== null; ) {
+    for (let each = this.buckets.get(hash) ?? null; each !== null;) {
       const next: SetEntry | null = each.next;
       if (each !== entry) {
         each.next = kept;
@@ -302,7 +302,7 @@ export class IpSet {
   private makeRoom(): void {
     const old = this.size;
     for (const first of [...this.buckets.values()])
-      for (let entry: SetEntry | null = first; entry !== null; ) {
+      for (let entry: SetEntry | null = first; entry !== null;) {
         const next: SetEntry | null = entry.next;
         if (!this.isLive(entry)) this.remove(entry);
         entry = next;

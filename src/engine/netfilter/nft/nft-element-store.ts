@@ -79,7 +79,7 @@ export class NftElementStore {
   /** Returns the slot of the oldest live element that contains the fields of a packet, or -1. */
   find(fields: Uint32Array, now: number): number {
     let first = -1;
-    for (let i = this.size === 0 ? 0 : this.indexed().searchFields(fields); i-- > 0; )
+    for (let i = this.size === 0 ? 0 : this.indexed().searchFields(fields); i-- > 0;)
       if (this.survives(found[i], now) && (first < 0 || found[i] < first)) first = found[i];
     return first;
   }

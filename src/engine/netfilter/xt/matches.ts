@@ -114,8 +114,7 @@ export const MATCHES = [
 
 /** A parsed match: plain data, discriminated by `name`. */
 export type MatchSpec =
-  | ReturnType<ReturnType<(typeof MATCHES)[number]["open"]>["finish"]>
-  | OpaqueSpec<"opaque">;
+  ReturnType<ReturnType<(typeof MATCHES)[number]["open"]>["finish"]> | OpaqueSpec<"opaque">;
 
 /** Matches of iptables 1.8.9 that are not modelled. */
 export const UNMODELLED_MATCHES: ReadonlySet<string> = new Set(["unclean"]);

@@ -68,8 +68,7 @@ export const TARGETS = [
 
 /** A parsed target extension: plain data, discriminated by `name`. */
 export type ExtensionTarget =
-  | ReturnType<ReturnType<(typeof TARGETS)[number]["open"]>["finish"]>
-  | OpaqueSpec<"OPAQUE">;
+  ReturnType<ReturnType<(typeof TARGETS)[number]["open"]>["finish"]> | OpaqueSpec<"OPAQUE">;
 
 /** Targets of iptables 1.8.9 that are not modelled. */
 export const UNMODELLED_TARGETS: ReadonlySet<string> = new Set("QUEUE ULOG".split(" "));

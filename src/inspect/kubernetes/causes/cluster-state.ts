@@ -20,7 +20,6 @@ import {
 import type { Lab } from "../../../lab/lab.ts";
 import { type Attachment, attachmentsIn, contains, subnetText } from "../../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
-import { indexBy } from "../../../util/group-by.ts";
 import { placeText } from "../../../util/place-text.ts";
 import { type Remedy, restoration, step } from "../../fix/remedy.ts";
 
@@ -121,7 +120,7 @@ export class ClusterState {
   constructor(lab: Lab, members: readonly ClusterNode[]) {
     this.lab = lab;
     this.nodes = members.map((member) => new NodeState(this, member));
-    this.podsByAddress = indexBy(
+    this.podsByAddress = Map.groupBy(
       this.nodes.flatMap(({ pods }) => pods),
       ({ addr }) => addr,
     );

@@ -6,7 +6,6 @@
 import { compareNumbers } from "../../../engine/wire/ip-number.ts";
 import { DESTINATION, keyOf, overlaps, type Ranges, SOURCE, union } from "../../../lab/rules/ranges.ts";
 import type { Condition } from "../../../lab/rules/tuple-conditions.ts";
-import { indexBy } from "../../../util/group-by.ts";
 import type { Term } from "../packet-class.ts";
 
 const MIN_LIST = 8;
@@ -98,7 +97,7 @@ function listsOf(runs: readonly Member[][], spared: Ranges): AddressList[] {
   return runs.flatMap((run) => {
     const ordered = orderedRules(run);
     const movable = run.filter((member) => !ordered.has(member) && !overlaps(member.set, spared));
-    return [...indexBy(movable, ({ shape }) => shape).values()]
+    return [...Map.groupBy(movable, ({ shape }) => shape).values()]
       .filter(({ length }) => length >= MIN_LIST)
       .map((members) => ({
         field: members[0].field,

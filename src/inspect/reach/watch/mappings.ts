@@ -5,7 +5,7 @@ import type { Session } from "../../../engine/nat-gateway/session.ts";
 import type { SessionTable } from "../../../engine/nat-gateway/session-table.ts";
 import { type IpNumber, ipNumber } from "../../../engine/wire/ip-number.ts";
 import { DESTINATION, PORT, SOURCE, SOURCE_PORT, setOf, single } from "../../../lab/rules/ranges.ts";
-import { groupBy, indexBy } from "../../../util/group-by.ts";
+import { groupBy } from "../../../util/group-by.ts";
 import type { PortMap, Term } from "../packet-class.ts";
 import { fieldOf, type Watcher } from "./watcher.ts";
 
@@ -18,7 +18,7 @@ const fromRemotes = (sessions: readonly Session[]): Term => [
 ];
 
 const byPort = (sessions: readonly Session[]): Session[][] => [
-  ...indexBy(sessions, ({ ends }) => ends.publicPort).values(),
+  ...Map.groupBy(sessions, ({ ends }) => ends.publicPort).values(),
 ];
 
 /** Returns a lookup that summarises each group of sessions on its first use. */
@@ -27,7 +27,7 @@ function summaries<Key, Summary>(
   keyOf: (session: Session) => Key,
   summarise: (group: readonly Session[]) => Summary,
 ): (key: Key) => Summary {
-  const groups = indexBy(sessions, keyOf);
+  const groups = Map.groupBy(sessions, keyOf);
   const known = new Map<Key, Summary>();
   return (key) => known.get(key) ?? known.set(key, summarise(groups.get(key) ?? [])).get(key)!;
 }

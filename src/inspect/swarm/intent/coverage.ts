@@ -5,7 +5,6 @@ import { type Gap, gapsOf, gapText, type Section } from "../../../lab/import/gap
 import type { Lab } from "../../../lab/lab.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
 import { type Doubt, RECOLLECT, skipped } from "../../../lab/verdict.ts";
-import { indexBy } from "../../../util/group-by.ts";
 
 /** The sections that each check reads, and its name in notes. */
 const CHECKS = {
@@ -42,7 +41,7 @@ export class Coverage {
   /** Returns a doubt for each missing section: the nodes that lack it, and what was not checked. */
   doubts(): Doubt[] {
     const all = [...this.gaps].flatMap(([{ name }, gaps]) => gaps.map((gap) => ({ name, gap })));
-    return [...indexBy(all, ({ gap }) => gapText(gap))].map(([text, group]) => {
+    return [...Map.groupBy(all, ({ gap }) => gapText(gap))].map(([text, group]) => {
       const { section } = group[0].gap;
       const nodes = group.map(({ name }) => name);
       const checks = (Object.keys(CHECKS) as (keyof typeof CHECKS)[]).filter((check) =>

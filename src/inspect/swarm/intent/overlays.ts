@@ -9,7 +9,6 @@ import { formatIp4 } from "../../../engine/wire/address.ts";
 import { formatIp, formatIpPrefix, ipInPrefix } from "../../../engine/wire/ip-address.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
 import { DOCKER_MAC_HI } from "../../../swarm/network/types.ts";
-import { indexBy } from "../../../util/group-by.ts";
 import { placeText } from "../../../util/place-text.ts";
 import { fault } from "../../failure/failure.ts";
 import { localFinding, type Mismatch } from "../../failure/mismatch.ts";
@@ -69,7 +68,7 @@ function endpointsOf({ node, ns, tunnel }: OverlayNode): Endpoint[] {
 
 export function overlaysOf(nodes: readonly ClusterNode[]): Overlay[] {
   const all = nodes.flatMap(overlayNodesOf).sort((a, b) => a.vni - b.vni);
-  const groups = [...indexBy(all, ({ vni }) => vni)];
+  const groups = [...Map.groupBy(all, ({ vni }) => vni)];
   return groups.map(([vni, parts]) => ({ vni, parts, endpoints: parts.flatMap(endpointsOf) }));
 }
 

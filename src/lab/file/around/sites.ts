@@ -290,7 +290,7 @@ class Sites {
   /** Follows the default routes from a dumped machine to an edge. Returns nothing if they end inside the dumps. */
   private uplinksOf(from: Machine): { machine: Machine; nic: Nic }[] {
     const chain: { machine: Machine; nic: Nic }[] = [];
-    for (let machine = from; !chain.some((one) => one.machine === machine); ) {
+    for (let machine = from; !chain.some((one) => one.machine === machine);) {
       const hop = machine.dumped?.routes.find(({ prefixLen }) => prefixLen === 0)?.gateway;
       const nic = hop && machine.nics.find(({ segment }) => segment === this.segmentToward(machine, hop));
       if (!nic) break;

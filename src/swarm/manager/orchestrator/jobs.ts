@@ -2,7 +2,6 @@
  * The orchestrator for jobs (swarmkit manager/orchestrator/jobs). Their tasks run to completion, either a
  * fixed number or one per node. Updating the service runs the job again.
  */
-import { indexBy } from "../../../util/group-by.ts";
 import { isTerminal, type JobStatus, type ServiceObject, type TaskObject } from "../../api/objects.ts";
 import { fitsConstraints } from "../scheduler/constraint.ts";
 import { hasGivenUp, nodeKeepsTasks, restartIfNeeded } from "./restart.ts";
@@ -42,7 +41,7 @@ function fillNodes(context: OrchestratorContext, service: ServiceObject, tasks: 
 
 /** Creates tasks for a replicated job. Each required completion has its own slot, numbered from 0. */
 function fillSlots(context: OrchestratorContext, service: ServiceObject, tasks: readonly TaskObject[]): void {
-  const slots = indexBy(tasks, ({ slot }) => slot);
+  const slots = Map.groupBy(tasks, ({ slot }) => slot);
   let complete = 0;
   let active = 0;
   for (const [slot, list] of slots) {

@@ -2,7 +2,6 @@
  * The orchestrator for replicated services, which keeps one slot with a live task per replica (swarmkit
  * manager/orchestrator/replicated).
  */
-import { indexBy } from "../../../util/group-by.ts";
 import type { ServiceObject, TaskObject } from "../../api/objects.ts";
 import { hasGivenUp, restartIfNeeded } from "./restart.ts";
 import { isLive, newTask, type OrchestratorContext, setDesired } from "./tasks.ts";
@@ -31,7 +30,7 @@ export function trimSlots(context: OrchestratorContext, service: ServiceObject):
 
 /** Returns the slots that need no new task, with their tasks. */
 function liveSlots(context: OrchestratorContext, service: ServiceObject): Map<number, TaskObject[]> {
-  const all = indexBy(context.store.tasksOf(service.id), ({ slot }) => slot);
+  const all = Map.groupBy(context.store.tasksOf(service.id), ({ slot }) => slot);
   const slots = new Map<number, TaskObject[]>();
   for (const [slot, tasks] of all) {
     const live = tasks.filter(isLive);

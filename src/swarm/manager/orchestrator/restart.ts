@@ -3,7 +3,6 @@
  * shut down and replaced in its slot. The replacement is prepared immediately and started after the restart
  * delay.
  */
-import { indexBy } from "../../../util/group-by.ts";
 import { isTerminal, type NodeObject, type ServiceObject, type TaskObject } from "../../api/objects.ts";
 import { fitsConstraints } from "../scheduler/constraint.ts";
 import { isLive, newTask, type OrchestratorContext, setDesired } from "./tasks.ts";
@@ -83,7 +82,7 @@ export const slotKey = ({ spec }: ServiceObject, { slot, nodeId }: TaskObject): 
   spec.replicas === null ? nodeId : String(slot);
 
 export function groupBySlot(service: ServiceObject, tasks: readonly TaskObject[]): Map<string, TaskObject[]> {
-  return indexBy(tasks, (task) => slotKey(service, task));
+  return Map.groupBy(tasks, (task) => slotKey(service, task));
 }
 
 /**

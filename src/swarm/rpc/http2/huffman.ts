@@ -60,7 +60,7 @@ export function huffmanDecode(bytes: Uint8Array): string {
   const text: number[] = [];
   let bitBuffer = 0;
   let count = 0;
-  for (let i = 0; ; ) {
+  for (let i = 0; ;) {
     if (count < 8) {
       // Read ones past the end; they match no character.
       bitBuffer = ((bitBuffer & 0xff) << 8) | (i < bytes.length ? bytes[i++] : 0xff);

@@ -91,7 +91,7 @@ function setPort(args: readonly string[], context: ToolContext): void {
   const values: Record<string, number> = {};
   const targets = new Set<string>();
   let name: string | null = null;
-  for (const reader = new ArgReader(args); !reader.done; ) {
+  for (const reader = new ArgReader(args); !reader.done;) {
     const arg = reader.next();
     const row = OPTIONS.find((one) => one.name === arg);
     if (row !== undefined) values[arg] = parseValue(row, reader.next(), context);

@@ -34,7 +34,7 @@ export function runVlan(args: BridgeArgs, context: ToolContext): ToolOutput {
 
 function parseRequest(argv: readonly string[]): Request {
   const request: Request = { words: new Set() };
-  for (const reader = new ArgReader(argv); !reader.done; ) {
+  for (const reader = new ArgReader(argv); !reader.done;) {
     const arg = reader.next();
     if (arg === "dev" || arg === "vid") request[arg] = reader.next();
     else request.words.add(arg);

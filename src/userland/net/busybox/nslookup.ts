@@ -127,7 +127,7 @@ function* sendQueries(
     sk.connect(server, args.port);
     let slept = false;
     let retries = 0;
-    for (let next = sim.now; answered.length < queries.length && sim.now < end; ) {
+    for (let next = sim.now; answered.length < queries.length && sim.now < end;) {
       if (sim.now >= next) {
         next = sim.now + interval;
         retries = 2 * queries.length;

@@ -18,7 +18,7 @@ export function expandGlobs(pattern: string): Expansion[] {
   };
   const syntaxError = (what: string, position: number): CurlError =>
     new CurlError(3, `${what} in URL position ${position}:\n${pattern}\n${" ".repeat(position - 1)}^`);
-  for (let at = 0; at < pattern.length; ) {
+  for (let at = 0; at < pattern.length;) {
     const rest = pattern.slice(at);
     const plain = /^(?:\\[[\]{}]|[^[\]{}]|\[[0-9a-fA-F]*:[0-9a-fA-F:.]*(?:%[\w.-]+)?\])+/.exec(rest)?.[0];
     if (plain !== undefined) {

@@ -139,7 +139,7 @@ function optText(message: DnsMessage): string {
   const dnssecOk = (opt.ttl & 0x8000) !== 0 ? " do" : "";
   let text = `;; OPT PSEUDOSECTION:\n; EDNS: version: ${(opt.ttl >>> 16) & 255}, flags:${dnssecOk}; udp: ${opt.class}\n`;
   const bytes = opt.data.kind === "raw" ? opt.data.bytes : new Uint8Array(0);
-  for (let at = 0; at + 4 <= bytes.length; ) {
+  for (let at = 0; at + 4 <= bytes.length;) {
     const code = (bytes[at] << 8) | bytes[at + 1];
     const length = (bytes[at + 2] << 8) | bytes[at + 3];
     const value = bytes.subarray(at + 4, at + 4 + length);

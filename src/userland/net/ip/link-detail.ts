@@ -12,12 +12,7 @@ export class Fixed2 {
 }
 
 export type FieldValue =
-  | string
-  | number
-  | boolean
-  | Fixed2
-  | readonly string[]
-  | { readonly [key: string]: number };
+  string | number | boolean | Fixed2 | readonly string[] | { readonly [key: string]: number };
 
 export interface Field {
   /**

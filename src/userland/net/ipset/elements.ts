@@ -54,7 +54,7 @@ export function addressRange(text: string): readonly [number, number] {
 /** Splits a range into CIDR blocks in ascending order (ip_set_range_to_cidr). */
 function networks([from, to]: readonly [number, number]): (readonly [number, number])[] {
   const found: (readonly [number, number])[] = [];
-  for (let at = from; at <= to; ) {
+  for (let at = from; at <= to;) {
     let size = 1;
     while (size < 2 ** 32 && at % (size * 2) === 0 && at + size * 2 - 1 <= to) size *= 2;
     found.push([at | 0, 32 - Math.log2(size)]);

@@ -7,16 +7,7 @@ import type { ParsedRule } from "./parse/rule.ts";
 import type { SourceLocation } from "./tokens.ts";
 
 export type Verb =
-  | "add"
-  | "create"
-  | "insert"
-  | "delete"
-  | "flush"
-  | "list"
-  | "reset"
-  | "replace"
-  | "rename"
-  | "get";
+  "add" | "create" | "insert" | "delete" | "flush" | "list" | "reset" | "replace" | "rename" | "get";
 export type Noun =
   | "ruleset"
   | "tables"

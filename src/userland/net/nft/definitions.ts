@@ -31,7 +31,7 @@ export class Definitions {
 
   expand(tokens: readonly Token[], depth = 0): Token[] {
     const out: Token[] = [];
-    for (let i = 0; i < tokens.length; ) {
+    for (let i = 0; i < tokens.length;) {
       const token = tokens[i];
       const begins = out.length === 0 || endsLine(out.at(-1)!) || isSign(out.at(-1)!, "{");
       if (begins && token.kind === "word" && DEFINING.has(token.text)) i = this.define(tokens, i);

@@ -66,7 +66,7 @@ export class OptionsText {
 
   text(options: Uint8Array): string {
     let text = "";
-    for (let at = 0; at < options.length && options[at] !== IPOPT_END; ) {
+    for (let at = 0; at < options.length && options[at] !== IPOPT_END;) {
       if (options[at] === IPOPT_NOOP) {
         text += "\nNOP";
         at++;

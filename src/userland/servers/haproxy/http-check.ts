@@ -38,7 +38,7 @@ interface Send {
 function sendOf(words: readonly string[]): Send | null {
   const fields = new Map<string, string>();
   const headers: Header[] = [];
-  for (const rest = [...words]; rest.length > 0; ) {
+  for (const rest = [...words]; rest.length > 0;) {
     const [name, value = ""] = rest.splice(0, 2);
     if (name === "hdr") headers.push([value.toLowerCase(), rest.shift() ?? ""]);
     else if (["meth", "uri", "ver"].includes(name)) fields.set(name, value);

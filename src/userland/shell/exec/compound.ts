@@ -95,7 +95,7 @@ function* selectLoop(shell: Shell, command: Loop<"select">, io: Io): Coroutine<n
     .map((word, i) => `${String(i + 1).padStart(String(words.length).length)}) ${word}\n`)
     .join("");
   state.status = 0;
-  for (let isNew = true; ; ) {
+  for (let isNew = true; ;) {
     io.err.write((isNew ? menu : "") + (state.get("PS3") ?? "#? "));
     const line = yield* io.input.until("\n");
     if (line === null) {

@@ -157,7 +157,7 @@ export function parseDate(text: string, nowNs: number): number {
   const stamp = /^@(-?\d+)(?:\.\d*)?$/.exec(text.trim());
   if (stamp !== null) return (Number(stamp[1]) - EPOCH_SECONDS) * SEC;
   const parser = new DateParser(nowNs);
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     if (/[\s,]/.test(text[at])) {
       at++;
       continue;

@@ -19,7 +19,7 @@ export function* runLines(shell: RunningShell, { lists }: Script, io: Io, text =
     if (state.options.has("v")) io.err.write(text.slice(shownTo, to).replace(/[^\n]$/, "$&\n"));
     shownTo = to;
   };
-  for (let at = 0; at < lists.length; ) {
+  for (let at = 0; at < lists.length;) {
     let end = at + 1;
     while (end < lists.length && !lists[end - 1].endsLine) end++;
     // Errors of a compound command report the last line read (bash's line_number).

@@ -159,7 +159,7 @@ export class JsonReader {
   private endOf(from: number): number | null {
     const token = /"(?:[^"\\]|\\.)*"|[[{]|[\]}]|"/gsy;
     let depth = 0;
-    for (let i = from; i < this.text.length; ) {
+    for (let i = from; i < this.text.length;) {
       token.lastIndex = i;
       const found = token.exec(this.text)?.[0];
       if (found === '"') return null;

@@ -822,13 +822,16 @@ test("the file of a stack names a network without its prefix", () => {
 test.each([
   [0, [4789, 7789, 24789]],
   [7789, [7789, 24789]],
-])("a swarm with the data path port %i can use %j, and a new one needs no stand-in", (dataPathPort, ports) => {
-  const deployment = withFields(swarm.replica.cluster!, { dataPathPort }, deploymentAfter);
-  expect(deployment.transports).toEqual(ports.map((port) => ({ protocol: "vxlan", port })));
-  expect(deployment.flows(layoutOf(deployment, ["n1"], 1)).filter(({ isTemporary }) => isTemporary)).toEqual(
-    [],
-  );
-});
+])(
+  "a swarm with the data path port %i can use %j, and a new one needs no stand-in",
+  (dataPathPort, ports) => {
+    const deployment = withFields(swarm.replica.cluster!, { dataPathPort }, deploymentAfter);
+    expect(deployment.transports).toEqual(ports.map((port) => ({ protocol: "vxlan", port })));
+    expect(
+      deployment.flows(layoutOf(deployment, ["n1"], 1)).filter(({ isTemporary }) => isTemporary),
+    ).toEqual([]);
+  },
+);
 
 test("without an ingress network, the overlays are tested in their load balancers", () => {
   expect(

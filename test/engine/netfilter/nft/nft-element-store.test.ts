@@ -25,69 +25,70 @@ const overlap = (a: readonly NftKeyPart[], b: readonly NftKeyPart[]) =>
     return part[0] <= other[1] && other[0] <= part[1];
   });
 
-test.each([
-  [["ipv4"]],
-  [["ipv6"]],
-  [["name", "ipv4"]],
-  [["ipv6", "name", "ipv4"]],
-] as const)("a store of %j finds what a scan finds, after changes, expiries and rollbacks", (fields) => {
-  const prng = new Prng(1, String(fields));
-  const store = new NftElementStore();
-  let list: NftElement[] = [];
-  let rollback = () => {};
-  for (let now = 1; now < 800; now++) {
-    list = list.filter(({ life }) => life === undefined || life.expires > now);
-    store.beginChange(now);
-    expect(store.list().length).toBe(list.length);
-    const key = fields.map((field) => FIELDS[field](prng) as NftKeyPart);
-    const slots = store.overlapping(key, now);
-    const met = list.filter((one) => overlap(one.key, key));
-    expect(slots.map((slot) => store.at(slot).comment)).toEqual(met.map(({ comment }) => comment));
-    const choice = prng.below(100);
-    if (choice < 50) {
-      const life = choice < 10 ? new NftElementState(0, now + 50, []) : undefined;
-      list.push({ key, data: null, comment: String(now), life });
-      store.add(list.at(-1)!);
-    } else if (choice < 94) {
-      if (slots.length > 0) store.put(slots[0], null);
-      list = list.filter((one) => one !== met[0]);
-    } else if (choice < 97) {
-      const [undo, saved] = [store.checkpoint(), [...list]];
-      rollback = () => {
-        undo();
-        list = saved;
-      };
-    } else if (choice < 99) {
-      rollback();
-      rollback = () => {};
-    } else {
-      store.replaceAll([]);
-      list = [];
+test.each([[["ipv4"]], [["ipv6"]], [["name", "ipv4"]], [["ipv6", "name", "ipv4"]]] as const)(
+  "a store of %j finds what a scan finds, after changes, expiries and rollbacks",
+  (fields) => {
+    const prng = new Prng(1, String(fields));
+    const store = new NftElementStore();
+    let list: NftElement[] = [];
+    let rollback = () => {};
+    for (let now = 1; now < 800; now++) {
+      list = list.filter(({ life }) => life === undefined || life.expires > now);
+      store.beginChange(now);
+      expect(store.list().length).toBe(list.length);
+      const key = fields.map((field) => FIELDS[field](prng) as NftKeyPart);
+      const slots = store.overlapping(key, now);
+      const met = list.filter((one) => overlap(one.key, key));
+      expect(slots.map((slot) => store.at(slot).comment)).toEqual(met.map(({ comment }) => comment));
+      const choice = prng.below(100);
+      if (choice < 50) {
+        const life = choice < 10 ? new NftElementState(0, now + 50, []) : undefined;
+        list.push({ key, data: null, comment: String(now), life });
+        store.add(list.at(-1)!);
+      } else if (choice < 94) {
+        if (slots.length > 0) store.put(slots[0], null);
+        list = list.filter((one) => one !== met[0]);
+      } else if (choice < 97) {
+        const [undo, saved] = [store.checkpoint(), [...list]];
+        rollback = () => {
+          undo();
+          list = saved;
+        };
+      } else if (choice < 99) {
+        rollback();
+        rollback = () => {};
+      } else {
+        store.replaceAll([]);
+        list = [];
+      }
     }
-  }
-});
+  },
+);
 
 test.each([
   ["ascending", (i: number) => i],
   ["descending", (i: number) => 5000 - i],
   ["scattered", (i: number) => (i * 2003) % 5000],
-])("%s additions, with packets and deletions between them, read each element only a few times", (_, place) => {
-  const store = new NftElementStore();
-  let reads = 0;
-  const counted = (element: NftElement) =>
-    new Proxy(element, {
-      get: (target, name) => {
-        reads++;
-        return Reflect.get(target, name);
-      },
-    });
-  for (let i = 0; i < 5000; i++) {
-    const low = 16 * place(i);
-    store.beginChange(i);
-    store.add(counted({ key: [[low, low + 7]], data: null, comment: "" }));
-    const slot = store.find(Uint32Array.of(low + 7), i);
-    if (i % 2 === 0) store.put(slot, null);
-  }
-  expect(store.list()).toHaveLength(2500);
-  expect(reads).toBeLessThan(10 * 5000);
-});
+])(
+  "%s additions, with packets and deletions between them, read each element only a few times",
+  (_, place) => {
+    const store = new NftElementStore();
+    let reads = 0;
+    const counted = (element: NftElement) =>
+      new Proxy(element, {
+        get: (target, name) => {
+          reads++;
+          return Reflect.get(target, name);
+        },
+      });
+    for (let i = 0; i < 5000; i++) {
+      const low = 16 * place(i);
+      store.beginChange(i);
+      store.add(counted({ key: [[low, low + 7]], data: null, comment: "" }));
+      const slot = store.find(Uint32Array.of(low + 7), i);
+      if (i % 2 === 0) store.put(slot, null);
+    }
+    expect(store.list()).toHaveLength(2500);
+    expect(reads).toBeLessThan(10 * 5000);
+  },
+);

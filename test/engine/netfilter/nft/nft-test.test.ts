@@ -44,16 +44,19 @@ test.each([
   ["quota", new NftQuota(80, true, 80), "0", { unit: "bytes", size: 80, used: 80 }],
   ["connlimit", new NftConnLimit(0, true), "0 0", undefined],
   ["connlimit", new NftConnLimit(1, true), "!0 !0", undefined],
-])("%s %# predicts its first result, and knows its use half a second after the last", (name, limit, expected, allowance) => {
-  const { sim, ns, skb } = arrival();
-  const results = expected.replace(/!?(\d+)/g, (_, ms) => {
-    sim.runUntil(Number(ms) * MS);
-    return limit.matches(skb, ns) ? ms : `!${ms}`;
-  });
-  expect(results).toBe(expected);
-  expect(limit).toMatchObject({ name, reads: "history", whenQuiet: expected[0] !== "!" });
-  expect("allowance" in limit ? limit.allowance(sim.now + 500 * MS) : undefined).toEqual(allowance);
-});
+])(
+  "%s %# predicts its first result, and knows its use half a second after the last",
+  (name, limit, expected, allowance) => {
+    const { sim, ns, skb } = arrival();
+    const results = expected.replace(/!?(\d+)/g, (_, ms) => {
+      sim.runUntil(Number(ms) * MS);
+      return limit.matches(skb, ns) ? ms : `!${ms}`;
+    });
+    expect(results).toBe(expected);
+    expect(limit).toMatchObject({ name, reads: "history", whenQuiet: expected[0] !== "!" });
+    expect("allowance" in limit ? limit.allowance(sim.now + 500 * MS) : undefined).toEqual(allowance);
+  },
+);
 
 test("the clock counts days from Sunday, and the hour in seconds", () => {
   const { sim, skb, lo } = arrival();
@@ -83,13 +86,16 @@ test.each([
   [[0x12], false, 0, false],
   [[0x12], true, 0, true],
   [[0x12], true, 10, false],
-])("`tcp flags & syn` in %j (negated: %s), without the last %i bytes: %s", (values, negate, cut, expected) => {
-  const { skb, ns, lo } = arrival();
-  skb.trim(skb.length - cut);
-  expect(new NftMaskedSet(SELECTORS.get("tcp flags")!, 2, values, negate).matches(skb, ns, lo, null)).toBe(
-    expected,
-  );
-});
+])(
+  "`tcp flags & syn` in %j (negated: %s), without the last %i bytes: %s",
+  (values, negate, cut, expected) => {
+    const { skb, ns, lo } = arrival();
+    skb.trim(skb.length - cut);
+    expect(new NftMaskedSet(SELECTORS.get("tcp flags")!, 2, values, negate).matches(skb, ns, lo, null)).toBe(
+      expected,
+    );
+  },
+);
 
 test("a helper is assigned only to a new connection of its protocol", () => {
   const { skb, ns } = arrival();

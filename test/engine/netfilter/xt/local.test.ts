@@ -46,16 +46,19 @@ test.each([
   [{ mode: "packet", limit: 2 }, "1", true],
   [{ mode: "byte", limit: 84 }, "0", true],
   [{ mode: "byte", limit: 85 }, "0", false],
-] as const)("of three packets, nfacct with the quota %j matches %s, and is over it: %s", (quota, matched, overQuota) => {
-  const { ns, shell, send } = router("iptables -t mangle -S");
-  const object = new AccountingObject("a", quota);
-  accountingOf(ns).set("a", object);
-  shell(`${RULE} -m nfacct --nfacct-name a`);
-  for (const sport of [1, 2, 3]) send(datagram(sport, 9));
-  expect([counters(shell), object]).toMatchObject([matched, { packets: 3, bytes: 84, overQuota }]);
-  object.reset();
-  expect(object).toMatchObject({ packets: 0, bytes: 0, overQuota: false });
-});
+] as const)(
+  "of three packets, nfacct with the quota %j matches %s, and is over it: %s",
+  (quota, matched, overQuota) => {
+    const { ns, shell, send } = router("iptables -t mangle -S");
+    const object = new AccountingObject("a", quota);
+    accountingOf(ns).set("a", object);
+    shell(`${RULE} -m nfacct --nfacct-name a`);
+    for (const sport of [1, 2, 3]) send(datagram(sport, 9));
+    expect([counters(shell), object]).toMatchObject([matched, { packets: 3, bytes: 84, overQuota }]);
+    object.reset();
+    expect(object).toMatchObject({ packets: 0, bytes: 0, overQuota: false });
+  },
+);
 
 const cluster = (mode: string): string =>
   `ip address add <1.9>/24 dev eth1; iptables -A INPUT -d <1.9> -i eth1 -j CLUSTERIP --new --hashmode ${mode} ` +

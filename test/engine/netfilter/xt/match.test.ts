@@ -163,17 +163,20 @@ test.each([
   ["--gt --bps --pps --rateest2 idle", 1000, true],
   ["--delta --pps1 9 --eq --pps2 5 --rateest2 idle", 1000, true],
   ["--delta --bps1 9bps --eq --bps2 0bps --rateest2 idle", 1000, true],
-])("after 8 packets, with half the weight for each second, rateest %s at %i ms is %s", (options, ms, expected) => {
-  const box = makeBox();
-  for (const name of ["busy", "idle"])
-    ok(box.ns, `-A INPUT -j RATEEST --rateest-name ${name} --rateest-interval 1s --rateest-ewmalog 2s`);
-  for (let i = 0; i < 8; i++) findEstimator(box.ns, "busy")!.count(packet(box.pool, DATAGRAM), 0);
-  const { matchesAt } = matchFor(
-    `-m rateest --rateest1 busy ${options.replace(/--(?!rateest)/g, "--rateest-")}`,
-    box,
-  );
-  expect(matchesAt(ms)).toBe(expected);
-});
+])(
+  "after 8 packets, with half the weight for each second, rateest %s at %i ms is %s",
+  (options, ms, expected) => {
+    const box = makeBox();
+    for (const name of ["busy", "idle"])
+      ok(box.ns, `-A INPUT -j RATEEST --rateest-name ${name} --rateest-interval 1s --rateest-ewmalog 2s`);
+    for (let i = 0; i < 8; i++) findEstimator(box.ns, "busy")!.count(packet(box.pool, DATAGRAM), 0);
+    const { matchesAt } = matchFor(
+      `-m rateest --rateest1 busy ${options.replace(/--(?!rateest)/g, "--rateest-")}`,
+      box,
+    );
+    expect(matchesAt(ms)).toBe(expected);
+  },
+);
 
 test.each([
   ["bm", 6, true],

@@ -49,7 +49,8 @@ function compare(lab: Lab, { argv, status, out, err }: Recording): void {
 
 describe("conntrack matches the recorded output", () => {
   it.each(fixture("empty-table.jsonl"))("on an empty table: $argv", (recording) =>
-    compare(makeLab(), recording));
+    compare(makeLab(), recording),
+  );
 
   it("for entries created with -I", () => {
     const lab = makeLab();

@@ -62,14 +62,15 @@ function parseLine(line: string): Parameters<typeof conntrackLine>[0] {
 }
 
 describe("conntrack", () => {
-  it.each(
-    fixture("conntrack-lines.txt").trimEnd().split("\n"),
-  )("reproduces the recorded line: %s", (line) => {
-    expect(conntrackLine(parseLine(line), { extended: true, timestamp: false, id: false })).toBe(line);
-    expect(conntrackLine(parseLine(line), { extended: false, timestamp: false, id: false })).toBe(
-      line.slice("ipv4     2 ".length),
-    );
-  });
+  it.each(fixture("conntrack-lines.txt").trimEnd().split("\n"))(
+    "reproduces the recorded line: %s",
+    (line) => {
+      expect(conntrackLine(parseLine(line), { extended: true, timestamp: false, id: false })).toBe(line);
+      expect(conntrackLine(parseLine(line), { extended: false, timestamp: false, id: false })).toBe(
+        line.slice("ipv4     2 ".length),
+      );
+    },
+  );
 
   function busyLab(): Lab {
     const lab = makeLab();

@@ -88,25 +88,25 @@ describe("ip xfrm policy", () => {
 });
 
 describe("ip xfrm state", () => {
-  test.each([
-    "swarm-worker1",
-    "swarm-worker2",
-  ])("reproduces the states and policies recorded on %s", (node) => {
-    const text = readFileSync(
-      join(import.meta.dirname, `../../../engine/xfrm/fixtures/${node}.xfrm.txt`),
-      "utf8",
-    );
-    const real = blocks(text);
-    const a = ns();
-    for (const line of replay(real.get("ip -s xfrm state")!, real.get("ip xfrm policy")!)) ipText(a, line);
-    const used = (listing: string): string =>
-      listing
-        .replace(/oseq 0x[0-9a-f]+/g, "oseq N")
-        .replace(/\d+\(bytes\), \d+\(packets\)/g, "N")
-        .replace(/add .* use .*/g, "add T use T");
-    expect(`${used(ipText(a, "-s xfrm state"))}\n`).toBe(used(real.get("ip -s xfrm state")!));
-    expect(`${ipText(a, "xfrm policy")}\n`).toBe(real.get("ip xfrm policy"));
-  });
+  test.each(["swarm-worker1", "swarm-worker2"])(
+    "reproduces the states and policies recorded on %s",
+    (node) => {
+      const text = readFileSync(
+        join(import.meta.dirname, `../../../engine/xfrm/fixtures/${node}.xfrm.txt`),
+        "utf8",
+      );
+      const real = blocks(text);
+      const a = ns();
+      for (const line of replay(real.get("ip -s xfrm state")!, real.get("ip xfrm policy")!)) ipText(a, line);
+      const used = (listing: string): string =>
+        listing
+          .replace(/oseq 0x[0-9a-f]+/g, "oseq N")
+          .replace(/\d+\(bytes\), \d+\(packets\)/g, "N")
+          .replace(/add .* use .*/g, "add T use T");
+      expect(`${used(ipText(a, "-s xfrm state"))}\n`).toBe(used(real.get("ip -s xfrm state")!));
+      expect(`${ipText(a, "xfrm policy")}\n`).toBe(real.get("ip xfrm policy"));
+    },
+  );
 
   test("shows the mark, flags, replay window, selector and limits", () => {
     const a = ns();

@@ -7,11 +7,12 @@ import { describe, expect, test } from "vitest";
 import { runScenario, scenariosOf } from "./scenario.ts";
 
 describe.each(["haproxy", "nginx", "traefik"] as const)("%s", (program) => {
-  test.each(
-    scenariosOf(readFileSync(new URL(`${program}.txt`, import.meta.url), "utf8")),
-  )("$title", (scenario) => {
-    const { sent, notes } = runScenario(program, scenario);
-    expect(sent).toEqual(scenario.values("sent"));
-    expect(notes).toEqual([]);
-  });
+  test.each(scenariosOf(readFileSync(new URL(`${program}.txt`, import.meta.url), "utf8")))(
+    "$title",
+    (scenario) => {
+      const { sent, notes } = runScenario(program, scenario);
+      expect(sent).toEqual(scenario.values("sent"));
+      expect(notes).toEqual([]);
+    },
+  );
 });

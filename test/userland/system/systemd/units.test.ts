@@ -101,20 +101,19 @@ const PROXIES = {
   nginx: ["/etc/nginx/nginx.conf", "events {}|http { server { listen 80; } }", "nginx -c"],
 };
 
-test.each(Object.entries(PROXIES))("%s reloads, and stops only its own processes", (name, [
-  path,
-  text,
-  start,
-]) => {
-  const m = machine({ [path]: text, "/other.conf": text.replace("80", "90") });
-  const ports = (script: string): string =>
-    m.run(`${script}; sleep 1; ss -Hltn | grep -o ':[89][0-9]' | sort`).replaceAll("\n", "");
-  expect(ports(`systemctl start ${name}`)).toBe(":80");
-  expect(ports(`sed -i s/80/81/ ${path}; systemctl reload ${name}`)).toBe(":81");
-  expect(ports(`sed -i s/81/82/ ${path}; systemctl reload-or-restart ${name}`)).toBe(":82");
-  expect(ports(`${start} /other.conf; systemctl stop ${name}`)).toBe(":90");
-  expect(m.doubts()).toBe("");
-});
+test.each(Object.entries(PROXIES))(
+  "%s reloads, and stops only its own processes",
+  (name, [path, text, start]) => {
+    const m = machine({ [path]: text, "/other.conf": text.replace("80", "90") });
+    const ports = (script: string): string =>
+      m.run(`${script}; sleep 1; ss -Hltn | grep -o ':[89][0-9]' | sort`).replaceAll("\n", "");
+    expect(ports(`systemctl start ${name}`)).toBe(":80");
+    expect(ports(`sed -i s/80/81/ ${path}; systemctl reload ${name}`)).toBe(":81");
+    expect(ports(`sed -i s/81/82/ ${path}; systemctl reload-or-restart ${name}`)).toBe(":82");
+    expect(ports(`${start} /other.conf; systemctl stop ${name}`)).toBe(":90");
+    expect(m.doubts()).toBe("");
+  },
+);
 
 test("Docker follows the units that its drop-in names, and runs its added commands", () => {
   const dropIn = `[Unit]|Requires=a.service|After=a.service|[Service]|ExecStartPost=${log("post")}`;
@@ -128,13 +127,10 @@ test("Docker follows the units that its drop-in names, and runs its added comman
   ).toBe("inactive\n");
 });
 
-test.each([
-  "--user start a",
-  "enable --runtime a",
-  "edit a",
-  "enable a.timer",
-  "start ssh",
-])("systemctl %s is not modelled", (words) => {
-  const m = machine({ "a.service": logging("a"), "a.timer": "[Timer]|OnBootSec=1" });
-  expect(() => m.run(`systemctl ${words}`)).toThrow("not modelled");
-});
+test.each(["--user start a", "enable --runtime a", "edit a", "enable a.timer", "start ssh"])(
+  "systemctl %s is not modelled",
+  (words) => {
+    const m = machine({ "a.service": logging("a"), "a.timer": "[Timer]|OnBootSec=1" });
+    expect(() => m.run(`systemctl ${words}`)).toThrow("not modelled");
+  },
+);

@@ -55,7 +55,7 @@ function hasOption({ view, tail }: Skb, off: number, option: number): MatchResul
   const end = off + dccpDoff(view, off);
   const begin = off + dccpHeaderLength(view, off);
   if (end < begin || end > tail) return MATCH_HOTDROP;
-  for (let i = begin; i < end; ) {
+  for (let i = begin; i < end;) {
     const kind = view.getUint8(i);
     if (kind === option) return matchIf(true);
     i += kind < FIRST_LONG_OPTION || i + 1 >= end ? 1 : view.getUint8(i + 1) || 1;

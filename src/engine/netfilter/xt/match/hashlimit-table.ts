@@ -193,7 +193,7 @@ export class HashlimitTable {
     this.lastGc += Math.floor((now - this.lastGc) / this.gcInterval) * this.gcInterval;
     for (const [hash, first] of this.buckets) {
       let kept: Bucket | null = null;
-      for (let b: Bucket | null = first; b !== null; ) {
+      for (let b: Bucket | null = first; b !== null;) {
         const next: Bucket | null = b.next;
         if (b.expires > this.lastGc) {
           b.next = kept;

@@ -276,7 +276,7 @@ function readSet(ns: NetNs, cursor: Cursor, selector: Selector): NftRight {
 export function readBraced<T>(cursor: Cursor, read: () => T): T[] {
   cursor.expect("{");
   const elements: T[] = [];
-  for (let depth = 1; depth > 0; ) {
+  for (let depth = 1; depth > 0;) {
     skipNewlines(cursor);
     if (cursor.take("{")) {
       depth++;
