@@ -69,7 +69,10 @@ function offersOf({ packets, request, wire }: Failure, rules: readonly RuleView[
 
 /** A wider exception would get around a ban in a chain that the request has not entered. */
 const isSkippedBan = ({ packets }: Failure, rule: RuleView): boolean =>
-  discards(rule.action) && rule.hook === -1 && jumpsTo(packets[0].path, rule).length === 0;
+  discards(rule.action) &&
+  maySelectClients(rule) &&
+  rule.hook === -1 &&
+  jumpsTo(packets[0].path, rule).length === 0;
 
 /** Reports whether a forward, a published port or a virtual service has taken the request without asking for its source. */
 const isPublished = ({ request }: Failure): boolean =>
@@ -142,7 +145,7 @@ export function clientsLike(
     const prefix = isAccepted && sizeOf(own.range!) > 1 ? prefixOfSpan(own.range!) : undefined;
     return prefix === undefined ? undefined : [prefix];
   }
-  if (!isPrivate(client.addr) && listed.some(({ rule }) => isSkippedBan(failure, rule))) return undefined;
+  if (!isPrivate(client.addr) && rules.some((rule) => isSkippedBan(failure, rule))) return undefined;
   // An exception without a source would admit the clients of other interfaces too, which matters little for a public port.
   if (offered?.length === 0 && !isSelective && !(tests(offer, "in") && isPrivate(client.addr))) return [];
   if (isPrivate(client.addr) || !(kind === "translated" || isPublished(failure))) return [subnetText(client)];

@@ -3,6 +3,7 @@
 import { NF_INET_POST_ROUTING, NF_INET_PRE_ROUTING } from "../../engine/core/hooks.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { elementsOf } from "../../engine/netfilter/nft/nft-set.ts";
+import { transitOf } from "../../engine/trace/hops.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import { formatIp, formatIpPrefix, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -136,8 +137,8 @@ function bypassFault(failure: Failure): Fault | null {
   if (!packet.isReply && saddr === daddr && (reason === "IP_MARTIAN" || reason === "IP_RPFILTER"))
     return bypassed(failure, gateway, "the server receives a packet from its own address");
   if (!hasUnexpectedSource(connection, packet)) return null;
-  const back = journey.hops.find((hop) => placeText(hop) === placeText(gateway));
-  // A reply that only crosses a bridge of the gateway still bypasses its IP stack.
+  // A reply that crosses the gateway only in a tunnel or on a bridge still bypasses its translation.
+  const back = journey.hops.find((hop) => placeText(hop) === placeText(gateway) && !transitOf(hop));
   if (back === undefined || !hasDecision(back, "route"))
     return bypassed(failure, gateway, wrongSourceText(failure));
   const ns = namespaceOf(lab, gateway.machine, gateway.netns);

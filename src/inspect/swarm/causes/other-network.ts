@@ -4,14 +4,14 @@ import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import type { Machine } from "../../../host/machine.ts";
 import type { Lab } from "../../../lab/lab.ts";
-import { ownerOf } from "../../../lab/network/underlay.ts";
+import { addressesIn, ownerOf } from "../../../lab/network/underlay.ts";
 import { TASK_LABEL } from "../../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { placeText } from "../../../util/place-text.ts";
 import { lostAddressFault } from "../../causes/link.ts";
 import { type Failure, type Fault, fault } from "../../failure/failure.ts";
 import { objectAt } from "../../failure/object.ts";
-import { attachRemedies, containerAt } from "../state.ts";
+import { allContainers, attachRemedies, containerAt, swarmNetworks } from "../state.ts";
 
 /** Returns the networks of a machine's daemon in which a container or a service has an address. */
 const networksWith = (machine: Machine, address: number) =>
@@ -51,12 +51,19 @@ export function otherNetworkFault({ lab, connection: { at, address }, request }:
   )
     return null;
   const message = `${formatIp(address)} is in the network ${network.name}, and ${placeText(at)} is not attached to it`;
-  return fault(
-    "no-route",
-    objectAt(at, "network", network.name),
-    message,
-    attachRemedies(lab, at.machine, client, network.name),
-  );
+  const object = objectAt(at, "network", network.name);
+  // The author has joined the two elsewhere, so a further network would only expose its other members.
+  const shared = allContainers(lab)
+    .filter(({ container: { ns } }) => ns && addressesIn(ns).some(({ addr }) => addr === address))
+    .flatMap(({ container }) => container.networkNames)
+    .find(
+      (name) =>
+        client.networkNames.includes(name) &&
+        swarmNetworks(lab).some((one) => one.name === name && !one.ingress),
+    );
+  return shared === undefined
+    ? fault("no-route", object, message, attachRemedies(lab, at.machine, client, network.name))
+    : fault("no-route", object, `${message}. The server is also in ${shared}, which both have joined`);
 }
 
 /** Finds that a container has no default route, because all its networks are internal. */
