@@ -254,8 +254,8 @@ createLab({ source: "", seed: "7" });
   });
 
   // The compiler comes with ts-morph, because a second `typescript` package would take over the `tsc` command.
-  test("of all four entry points compile with TypeScript 5", () => {
-    expect(ts.versionMajorMinor).toMatch(/^5\./);
+  test("of all four entry points compile with TypeScript 6", () => {
+    expect(ts.versionMajorMinor).toMatch(/^6\./);
     installed.write("program.ts", program);
     writeConfig(["program.ts", copyExample("nat.test.ts")], { module: "nodenext", lib: ["esnext", "dom"] });
     const errors = installed.withPackage("vitest", () => {
