@@ -94,12 +94,14 @@ const DIFFERENCES: readonly HostDifference[] = [
   },
   {
     // Linux 6.18 agrees with meshwire, and 7.3 does not. No recording of 6.1 has this case.
-    text: "a bare RST directly after a SYN-ACK, because this kernel's conntrack can stay in SYN_RECV",
+    text: "a bare RST after a SYN-ACK, because this kernel's conntrack can stay in SYN_RECV",
     isPresent: () => / SYN_RECV /.test(observe(resetInHandshake(), "conntrack -L 2>/dev/null").output),
     without: (testCase) => ({
       ...testCase,
+      // The steps between the two may be dropped, so that the RST still answers the SYN-ACK.
       steps: testCase.steps.filter(
-        ({ answer }, i, steps) => answer?.flags !== "R" || steps[i - 1]?.answer?.flags !== "SA",
+        ({ answer }, i, steps) =>
+          answer?.flags !== "R" || !steps.slice(0, i).some((one) => one.answer?.flags === "SA"),
       ),
     }),
   },
