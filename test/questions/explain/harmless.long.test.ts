@@ -224,3 +224,23 @@ machines: { a: { lan: "fd00::a" }, c: { lan: "fd00::c" } }
   expect(ok).toBe(false);
   expect(JSON.stringify(causes)).not.toMatch(/\d+\.\d+\.\d+\.\d+/);
 });
+
+it("no fix routes a request for the internet around its NAT instance", () => {
+  const source = `---
+segments: { private: { subnet: 10.0.2.0/24 }, public: { subnet: 10.0.1.0/24 }, net: { subnet: 203.0.113.0/24 } }
+machines:
+  vpc: { private: 10.0.2.1, public: 10.0.1.1, net: 203.0.113.1, forward: true }
+  nat: { public: [10.0.1.10, 10.0.1.11], forward: true, gateway: 10.0.1.1 }
+  app: { private: 10.0.2.10 }
+  server: { net: 203.0.113.80 }
+---${block([
+    "server$ whoami --port 80 &",
+    "nat$ sysctl -qw net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.all.arp_ignore=1",
+    "nat$ iptables -t nat -A POSTROUTING -s 10.0.2.0/24 -j MASQUERADE",
+    "vpc$ ip neigh add 10.0.1.11 lladdr 52:54:00:01:00:0b dev eth1 nud permanent",
+    "vpc$ ip route add default via 10.0.1.11 table 9; ip rule add iif eth0 lookup 9",
+  ])}`;
+  const { causes, fix } = explain(source, "app", curl("203.0.113.80"));
+  expect(causes[0]).toMatchObject({ code: "rp-filter", machine: "nat" });
+  expect(fix?.commands.map(({ machine }) => machine)).toEqual(["nat"]);
+});
