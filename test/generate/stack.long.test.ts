@@ -414,3 +414,27 @@ test.each(["app/lab.md", "labs/lab.md"])("%s merges the files of a stack in thei
   expect(text).not.toContain("hunter2");
   expect(runLabFrom(join(directory, `${name}.md`), ...paths.toReversed()).failed.join()).toContain("5433");
 });
+
+test.each(["labs/lab.md", "app/lab.md"])("%s takes no part of a password for a variable", (name) => {
+  const { failed, text } = labFor(
+    {
+      services: {
+        web: {
+          image: "traefik/whoami:$TAG",
+          command: ["--port", "$WEB_PORT", "--token=one$HiddenA", "--key", "$HiddenB"],
+          ports: ["80:$WEB_PORT"],
+        },
+        cache: { image: "redis", command: "redis-server --requirepass two$HIDDEN_C" },
+        db: {
+          image: "postgres",
+          environment: { POSTGRES_PASSWORD: "three$HiddenHOST", URL: `postgres://u:\${REQUIRED?}@db/shop` },
+        },
+      },
+    },
+    {},
+    name,
+  );
+  expect(failed).toEqual([]);
+  expect(text).not.toMatch(/hidden/i);
+  expect(text.match(/(?<=export )\w+/g)).toEqual(["TAG", "WEB_PORT", "REQUIRED"]);
+});

@@ -78,6 +78,12 @@ export const stackFilter =
     return isAllowed ? state.keep(value) : state.hideLiteral(value);
   };
 
+/** Returns the variables that the filtered files of a stack still name. Another one may be the rest of a password after `$`. */
+export function namedVariables(written: readonly unknown[], state: Placeholders): Set<string> {
+  const copy = written.map((file) => filterData(file, stackFilter(file, state)));
+  return new Set(variablesIn(copy).map(({ name }) => name));
+}
+
 /**
  * Returns the allowed form of each variable that the files of a stack interpolate. A variable is absent if the allowlist would
  * replace its value wherever it is used. `state` has the needs of the stack's other files.

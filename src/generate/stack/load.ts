@@ -24,7 +24,7 @@ import { interpolated, variablesIn } from "../../userland/docker/stack/variables
 import { escapeRegex } from "../../util/escape-regex.ts";
 import { allowedFiles } from "../allowlist/files.ts";
 import { PLACEHOLDER, Placeholders } from "../allowlist/placeholders.ts";
-import { allowedInterpolation } from "../allowlist/stack.ts";
+import { allowedInterpolation, namedVariables } from "../allowlist/stack.ts";
 import type { BuiltImage } from "../build/image.ts";
 import type { Start } from "../build/start.ts";
 import type { InputFile, ReadText } from "../plan.ts";
@@ -219,9 +219,12 @@ export function loadStack(files: readonly InputFile[], readText: ReadText): Stac
     state,
   );
   const allowed = allowedInterpolation(documents, real.variables, state);
+  const needed = namedVariables(documents, state).union(allowed);
+  for (const { name, operator } of usesIn(sources)) if (operator === "?") needed.add(name);
   const variables = new Map(real.variables);
   for (const name of variables.keys())
     if (Object.hasOwn(given, name)) variables.set(name, allowed.get(name) ?? `${PLACEHOLDER}-${name}`);
+    else if (!needed.has(name)) variables.delete(name);
   return interpolate(sources, variables, declare, readText);
 }
 
