@@ -141,3 +141,20 @@ test("--export replaces an earlier export, but not another site", async () => {
   const refused = await meshwire(directory, ["web", "--export", "."]);
   expect([refused.status, readFileSync(join(directory, "index.html"), "utf8")]).toEqual([2, "mine"]);
 });
+
+test("--export refuses a directory that has the original of a filtered file", async () => {
+  const project = join(directory, "project");
+  mkdirSync(project);
+  writeFileSync(join(project, ".env"), "PASSWORD=swordfish\n");
+  writeFileSync(
+    join(project, "lab.md"),
+    "---\nsegments:\n  lan: { subnet: 10.1.0.0/24 }\nmachines:\n  host: { lan: 10.1.0.2, docker: true }\n---\n```console\nhost$ docker run -d --env-file .env nginx\n...\n```\n",
+  );
+  for (const target of [".", ".."]) {
+    const { status, stderr } = await meshwire(project, ["web", "lab.md", "--export", target]);
+    expect([status, stderr]).toEqual([2, expect.stringMatching(/unfiltered\s+\.env/)]);
+  }
+  expect(readdirSync(project).toSorted()).toEqual([".env", "lab.md"]);
+  mkdirSync(join(project, "site"));
+  expect((await meshwire(project, ["web", "lab.md", "--export", "site"])).status).toBe(0);
+});

@@ -1,10 +1,13 @@
 /** `meshwire web`: serves or exports the site that runs labs in a browser. */
 
+import { existsSync, realpathSync } from "node:fs";
+import { dirname, resolve } from "node:path";
 import { printNote } from "../../questions/output.ts";
 import { FileError } from "../../util/file-error.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
 import { OK } from "../failure.ts";
+import { isInside } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { waitForSignal } from "../live/foreground.ts";
 import { exportSite } from "./export.ts";
@@ -35,6 +38,18 @@ function contentsText({ work, redacted, rekeyed }: OwnLab): string {
   return lines.map((line) => `${wrap(line)}\n`).join("");
 }
 
+/** A web server publishes the whole directory, so an original in it would reveal what its filtered copy hides. */
+function rejectOriginalsIn(directory: string, file: string, { redacted, rekeyed }: OwnLab): void {
+  if (!existsSync(directory)) return;
+  const exposed = [...redacted, ...rekeyed].filter((name) =>
+    isInside(realpathSync(directory), resolve(realpathSync(dirname(file)), name)),
+  );
+  if (exposed.length > 0)
+    throw new FileError(
+      `--export ${directory}: a web server would also publish the unfiltered ${exposed.join(", ")}; give a new directory`,
+    );
+}
+
 /** Returns the exit status. */
 export async function runWeb(
   file: string | undefined,
@@ -45,6 +60,7 @@ export async function runWeb(
   const exposure = own[0]?.exposure ?? null;
   if (exposure !== null && options.export !== undefined) throw new FileError(exposure);
   if (exposure !== null) printNote(exposure, terminal);
+  if (file !== undefined && options.export !== undefined) rejectOriginalsIn(options.export, file, own[0]);
   const files = siteFiles({ labs: [...own, ...galleryLabs()], home: own[0]?.id ?? null });
   for (const lab of own) terminal.out(contentsText(lab));
   if (options.export !== undefined) {
