@@ -142,7 +142,7 @@ test("--export replaces an earlier export, but not another site", async () => {
   expect([refused.status, readFileSync(join(directory, "index.html"), "utf8")]).toEqual([2, "mine"]);
 });
 
-test("--export refuses a directory that has the original of a filtered file", async () => {
+test("--export refuses the directory of the lab file and its originals", async () => {
   const project = join(directory, "project");
   mkdirSync(project);
   writeFileSync(join(project, ".env"), "PASSWORD=swordfish\n");
@@ -152,8 +152,13 @@ test("--export refuses a directory that has the original of a filtered file", as
   );
   for (const target of [".", ".."]) {
     const { status, stderr } = await meshwire(project, ["web", "lab.md", "--export", target]);
-    expect([status, stderr]).toEqual([2, expect.stringMatching(/unfiltered\s+\.env/)]);
+    expect([status, stderr]).toEqual([2, expect.stringMatching(/publish \.env/)]);
   }
+  writeFileSync(
+    join(project, "lab.md"),
+    readFileSync(join(project, "lab.md"), "utf8").replace("--env-file .env ", ""),
+  );
+  expect((await meshwire(project, ["web", "lab.md", "--export", "."])).stderr).toContain("publish lab.md");
   expect(readdirSync(project).toSorted()).toEqual([".env", "lab.md"]);
   mkdirSync(join(project, "site"));
   expect((await meshwire(project, ["web", "lab.md", "--export", "site"])).status).toBe(0);

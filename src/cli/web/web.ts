@@ -1,7 +1,7 @@
 /** `meshwire web`: serves or exports the site that runs labs in a browser. */
 
 import { existsSync, realpathSync } from "node:fs";
-import { dirname, resolve } from "node:path";
+import { basename, dirname, resolve } from "node:path";
 import { printNote } from "../../questions/output.ts";
 import { FileError } from "../../util/file-error.ts";
 import { plural } from "../../util/plural.ts";
@@ -38,15 +38,15 @@ function contentsText({ work, redacted, rekeyed }: OwnLab): string {
   return lines.map((line) => `${wrap(line)}\n`).join("");
 }
 
-/** A web server publishes the whole directory, so an original in it would reveal what its filtered copy hides. */
+/** A web server publishes the whole directory. The lab file marks the user's project, which has secrets that no lab reads. */
 function rejectOriginalsIn(directory: string, file: string, { redacted, rekeyed }: OwnLab): void {
   if (!existsSync(directory)) return;
-  const exposed = [...redacted, ...rekeyed].filter((name) =>
+  const original = [...redacted, ...rekeyed, basename(file)].find((name) =>
     isInside(realpathSync(directory), resolve(realpathSync(dirname(file)), name)),
   );
-  if (exposed.length > 0)
+  if (original !== undefined)
     throw new FileError(
-      `--export ${directory}: a web server would also publish the unfiltered ${exposed.join(", ")}; give a new directory`,
+      `--export ${directory}: a web server would also publish ${original} and the files beside it, without placeholders; give a new directory`,
     );
 }
 
