@@ -10,6 +10,9 @@ import { privateCopies } from "../private-copies.ts";
 import type { Service } from "./load.ts";
 import type { Draft } from "./read.ts";
 
+/** A check that only sends a request. A server treats a placeholder in it as it treats the original. */
+const ONE_REQUEST = /^(?:CMD(?:-SHELL)? )?(?:curl|wget) (?:(?!&&)[^|;\n])*(?:\|\| *exit \d+)?\s*$/;
+
 const testOf = (healthcheck: unknown): readonly string[] => textsOf(dictOf(healthcheck).test);
 
 const hasCheck = ({ keys: { healthcheck } }: Service): boolean =>
@@ -43,7 +46,8 @@ export function assumedChecks(
       ...test,
       ...copies.flatMap((copy) => testOf(valueAt(copy, ["services", service.name, "healthcheck"]))),
     ];
+    const isChanged = words.some((word) => word.includes(PLACEHOLDER)) && !ONE_REQUEST.test(test.join(" "));
     // Without a test, the settings apply to the image's own check.
-    return test.length === 0 || isDeclared(service) || words.some((word) => word.includes(PLACEHOLDER));
+    return test.length === 0 || isDeclared(service) || isChanged;
   });
 }

@@ -25,16 +25,18 @@ import { traefikOptions } from "./routes.ts";
 
 const isWritten = ({ host }: Call): boolean => !host.includes(PLACEHOLDER);
 
+/** The lab has read the files of a proxy, but not those of another program. */
+const mayListen = ({ image, proxy, keys, env, files, missing }: Service, { port }: Call): boolean =>
+  port === null ||
+  !image?.tcp.length ||
+  image.tcp.includes(port) ||
+  (proxy === undefined ? keys.configs !== undefined : missing.length > 0) ||
+  JSON.stringify([keys, [...env], files.map(({ text }) => text)]).includes(String(port));
+
 /** Returns a doubt for each server that a replaced command waits for, unless the stack provides it. */
 export function waitDoubts(service: Service, { stack, name }: Draft): Doubt[] {
   const networks = networkNames(service.keys);
   const peers = stack.services.filter(({ keys }) => networkNames(keys).some((one) => networks.includes(one)));
-  const mayListen = (peer: Service, { port }: Call): boolean =>
-    port === null ||
-    !peer.image?.tcp.length ||
-    peer.image.tcp.includes(port) ||
-    peer.keys.configs !== undefined ||
-    JSON.stringify([peer.keys, [...peer.env]]).includes(String(port));
   const missing = awaitedIn(commandLineOf(service), service.env)
     .filter(isWritten)
     .filter((call) => !peers.some((peer) => hasName(peer, call.host, name) && mayListen(peer, call)));
@@ -90,6 +92,15 @@ export function checkDoubts(
           kind: "skipped",
           what: `${check}, but the lab lets it pass without that call`,
           remedy: "delete this entry if that server answers the task",
+        },
+      ];
+    const unchecked = { ...service, keys: { ...service.keys, healthcheck: null } };
+    if (ports === null && service.image?.closed === false && !mayListen(unchecked, call))
+      return [
+        {
+          kind: "skipped",
+          what: `${check}, but no other setting of that service has the port`,
+          remedy: "correct the port, or delete this entry if the task listens on it",
         },
       ];
     if (ports === null || call.port === null || ports.includes(call.port)) return [];
