@@ -68,6 +68,28 @@ test.each([
   expect(allowed({ "a.yml": text })).toBe(text);
 });
 
+test.each([
+  service("environment: { A: $$K7Q2, B: '$%{K7Q2}' }\n    labels: [a=$$K7Q2]"),
+  service("command: app --key $$K7Q2 -p $$K7Q2 --token=$$K7Q2"),
+  service(`command: [sh, -c, "app --key='$$K7Q2'; app -p '$$K7Q2'"]`),
+  service("healthcheck: { test: [CMD, redis-cli, -a, $$K7Q2, ping] }"),
+  "apiVersion: v1\nkind: Pod\nspec: { containers: [{ args: [--key, $K7Q2], env: [{ name: A, value: $K7Q2 }] }] }",
+])("a name that no program expands is a password in %j", (text) => {
+  expect(allowed({ "a.yml": text })).not.toContain("K7Q2");
+});
+
+test.each([
+  [service("command: app --key $KEY"), "$KEY"],
+  [service(`command: sh -c 'app --key "$$KEY"'`), "$$KEY"],
+  [service("command: app --port $port --key swordfish"), "--port $port"],
+  [service("image: traefik/whoami\n    command: --port=$port --name swordfish"), "--port=$port"],
+  [service("environment: { A: 'server { listen 81; return 200 swordfish; }' }"), "listen 81;"],
+])("the copy of %j keeps %s", (text, part) => {
+  const copy = allowed({ "a.yml": text });
+  expect(copy).toContain(part);
+  expect(copy).not.toContain("swordfish");
+});
+
 test("the variables of nginx keep the values that route requests", () => {
   const text = `map $http_upgrade $mode { default upgrade; '' close; }
 server { set $next api:81; location / { proxy_set_header Connection $mode; proxy_pass http://$next; } }`;

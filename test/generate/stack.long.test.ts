@@ -211,6 +211,10 @@ test.for([
   ['curl -fs -H "X-Api-Key: hunter2" localhost | grep -q "User-Agent: curl"', true],
   ['curl -fs localhost | grep -q "Welcome to nginx"', true],
   ['curl -fs localhost:81 | grep -q "Welcome to nginx"', false],
+  ["curl -f -u admin:hunter2 http://localhost/ || exit 1", true],
+  ["curl -f -u admin:hunter2 http://localhost:81/", false],
+  ["wget -qO- http://localhost:81/?token=hunter2", false],
+  ['curl -fs -H "X-Api-Key: hunter2" http://localhost:81/ | grep -q DOCTYPE', false],
 ] as const)("the health check `%s` of a stack beside the lab passes: %s", ([check, passes]) => {
   const web = { image: "nginx", ports: ["80:80"], healthcheck: { test: check, interval: "1s" } };
   expect(labFor({ services: { web } }, {}, "app/lab.md").failed.length === 0).toBe(passes);
@@ -427,14 +431,19 @@ test.each(["labs/lab.md", "app/lab.md"])("%s takes no part of a password for a v
         cache: { image: "redis", command: "redis-server --requirepass two$HIDDEN_C" },
         db: {
           image: "postgres",
-          environment: { POSTGRES_PASSWORD: "three$HiddenHOST", URL: `postgres://u:\${REQUIRED?}@db/shop` },
+          command: "postgres -c ssl_passphrase=$FROM_FILE",
+          environment: {
+            KEY: "$FROM_FILE",
+            POSTGRES_PASSWORD: "three$HiddenHOST",
+            URL: `postgres://u:\${REQUIRED?}@db/shop`,
+          },
         },
       },
     },
-    {},
+    { ".env": "FROM_FILE=$HIDDEN_D\n" },
     name,
   );
   expect(failed).toEqual([]);
   expect(text).not.toMatch(/hidden/i);
-  expect(text.match(/(?<=export )\w+/g)).toEqual(["TAG", "WEB_PORT", "REQUIRED"]);
+  expect(text.match(/(?<=export )\w+/g)).toEqual(["TAG", "WEB_PORT", "FROM_FILE", "REQUIRED"]);
 });

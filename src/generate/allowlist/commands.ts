@@ -62,6 +62,10 @@ const WORDED_OPTION =
 const SOCKET_OPTION = /^--?(?:p(?:\d{1,5})?$|[a-z.-]*(?:port|listen|bind|addr|host))/;
 const ASSIGNMENT = /^([a-z_-](?:[\w.[\]-]|\$\{[^}]*\})*)=(?!=*$)(.*)$/is;
 
+/** Requires a section or a block, because a connection string can look like a directive of nginx. */
+export const isProxyConfig = (text: string): boolean =>
+  isHaproxyConfig(text) || /^[ \t]*(?:server|http|stream|events) *\{/m.test(text);
+
 /** Filters the value of a variable that allowed text refers to. */
 export function allowedVariableValue(value: string, state: Placeholders): string {
   if (isNginxConfig(value) || isHaproxyConfig(value)) return allowedText(value, state);
@@ -72,6 +76,7 @@ export function allowedVariableValue(value: string, state: Placeholders): string
 
 export function allowedVariable(name: string, value: string, state: Placeholders): string {
   if (state.neededVariables.has(name) || name === "WHOAMI_NAME") return allowedVariableValue(value, state);
+  if (isProxyConfig(value)) return allowedText(value, state);
   if (name.startsWith("TRAEFIK_")) return allowedTraefik(name.split("_").slice(1).join("."), value, state);
   if (/^-.*(?:port|listen|bind|addr)/.test(value)) return allowedCommandLine(value, "", state);
   return state.assigned(name, value, allowedSetting(name, value, state));
@@ -230,8 +235,14 @@ function allowedAssignment(name: string, value: string, state: Placeholders): st
     : `${start}${allowedScript(script, state)})`;
 }
 
-export const allowedScript = (text: string, state: Placeholders): string =>
-  filterStatements(text, SCRIPT_TOKENS, state, (words) => allowedArguments(words, "", state));
+/** Matches the parts of a word in which a shell expands nothing, and captures those in double quotes. */
+const QUOTED = /("(?:\\.|[^"\\])*")|'[^']*'|\\\$+/gs;
+
+export function allowedScript(text: string, state: Placeholders): string {
+  for (const { groups } of text.matchAll(SCRIPT_TOKENS))
+    state.expand(groups!.word?.replace(QUOTED, "$1") ?? "");
+  return filterStatements(text, SCRIPT_TOKENS, state, (words) => allowedArguments(words, "", state));
+}
 
 /** Filters arguments that are written as one string, and follow the words of `entrypoint`. */
 export const allowedCommandLine = (

@@ -5,12 +5,12 @@
 import { posix } from "node:path";
 import { parse as parseToml, stringify as stringifyToml, TomlError } from "smol-toml";
 import { dictOf, isDict, listOf, textsOf } from "../../userland/docker/stack/normalise.ts";
-import { allowedEnvFile, allowedScript } from "./commands.ts";
+import { allowedEnvFile, allowedScript, isProxyConfig } from "./commands.ts";
 import { allowedHaproxy, isHaproxyConfig } from "./haproxy.ts";
 import { manifestFilter } from "./manifests.ts";
 import { allowedNginx, isNginxConfig } from "./nginx.ts";
 import { Placeholders } from "./placeholders.ts";
-import { notePrograms, stackFilter } from "./stack.ts";
+import { noteInterpolation, notePrograms, stackFilter } from "./stack.ts";
 import { allowedTraefik, TRAEFIK_OPTION } from "./traefik.ts";
 import { ADDRESS, PEM_BLOCK, withoutKeys } from "./values.ts";
 import { filterData, filterYaml, keysOf, readYaml, type ValueFilter, type YamlFile } from "./yaml.ts";
@@ -54,7 +54,9 @@ function documentFilter(root: unknown, state: Placeholders): ValueFilter {
       state,
       (name, text) => allowedConfig(name, text, yamlOf(name, text), state) ?? allowedOther(name, text, state),
     );
-  return isStack(root) ? stackFilter(root, state) : traefikFilter(state);
+  if (!isStack(root)) return traefikFilter(state);
+  noteInterpolation(root, state);
+  return stackFilter(root, state);
 }
 
 /** The replacement of an invalid file is invalid too, so that its program still fails. */
@@ -154,9 +156,7 @@ export function allowedFiles(
     const config = allowedConfig(name, text, yaml, state);
     if (config !== null) return config;
     const isMounted = mounts.some((mount) => `${path}/`.startsWith(`${mount}/`));
-    const isProxy =
-      !isScript(name, text) &&
-      (isHaproxyConfig(text) || /^[ \t]*(?:server|http|stream|events) *\{/m.test(text));
+    const isProxy = !isScript(name, text) && isProxyConfig(text);
     if (!isPartOfLab(name) || isMounted || isProxy) return allowedOther(name, text, state);
     if (isScript(name, text)) noteNeeds(text, state);
     else if (WG_QUICK_FILE.test(text)) return allowedWgQuick(text, state);

@@ -88,7 +88,7 @@ function allowedSetting(words: readonly string[], state: Placeholders): string[]
 }
 
 export const allowedHaproxy = (text: string, state: Placeholders): string =>
-  filterStatements(text, TOKENS, state, (words) => {
+  filterStatements(state.expand(text), TOKENS, state, (words) => {
     const found = words.findIndex((word) => word === "if" || word === "unless");
     const end = found < 0 ? words.length : found;
     return [...allowedSetting(words.slice(0, end), state), ...allowedCondition(words.slice(end), state)];

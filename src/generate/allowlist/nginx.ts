@@ -116,7 +116,7 @@ function allowedStatement(
 
 export function allowedNginx(text: string, state: Placeholders): string {
   const blocks: string[][] = [];
-  return filterStatements(text, TOKENS, state, (words, end) => {
+  return filterStatements(state.expand(text), TOKENS, state, (words, end) => {
     const allowed = words.length === 0 ? [] : allowedStatement(words, blocks.at(-1) ?? [], state);
     if (end === "{") blocks.push(words);
     else if (end === "}") blocks.pop();

@@ -8,6 +8,8 @@ const PLACEHOLDERS = new RegExp(String.raw`${PLACEHOLDER}\d+`, "g");
 const VARIABLE = /\$[{(]?([a-z_]\w*)/gi;
 /** A password can start with `$`, so a name without brackets must be in upper case. */
 const ONLY_VARIABLE = /^\$\$?(?:\{\w+\}|\(\w+\)|[A-Z_][A-Z_\d]*)$/;
+/** Captures the name in `$NAME`, or in the escaped forms `$$NAME` and `$${NAME}`. */
+const BARE_NAME = /^\$(?:\$\{?)?(\w+)\}?$/;
 const WITH_DEFAULT = /^(\$\$?\{\w+:?[-?])([^}]*)\}$/;
 /** Captures the scheme of an Authorization header and its credentials, also in a regular expression. */
 const WITH_SCHEME =
@@ -23,6 +25,8 @@ export class Placeholders {
   readonly replaced = new Map<string, string>();
   /** The variables to which allowed text refers. */
   readonly neededVariables = new Set<string>();
+  /** The variables that Docker, a shell or a proxy expands. */
+  private readonly expandedVariables = new Set<string>();
   /** The labels that Traefik's constraints select. */
   readonly neededLabels = new Set<string>();
   /** The image and entrypoint of each service, which can be in another file of its stack than its command. */
@@ -58,6 +62,18 @@ export class Placeholders {
     return text;
   }
 
+  /** Notes that a program expands the variables in `text`. */
+  expand(text: string): string {
+    for (const [, name] of text.matchAll(VARIABLE)) this.expandedVariables.add(name);
+    return text;
+  }
+
+  /** Reports whether a value only looks like a variable, as a password does that starts with `$`. */
+  isNeverExpanded(value: string): boolean {
+    const name = BARE_NAME.exec(value)?.[1];
+    return name !== undefined && !this.expandedVariables.has(name);
+  }
+
   /** Notes the paths in a route, or the name of a file. */
   route(text: string): string {
     for (const [segment] of text.matchAll(/(?<=\/)[\w.~-]+/g)) this.routedSegments.add(segment);
@@ -75,6 +91,7 @@ export class Placeholders {
 
   /** As {@link hide}, but the name of a variable stays, and so do a scheme and anchors around the value. */
   hideLiteral(value: string): string {
+    if (this.isNeverExpanded(value)) return this.hide(value);
     if (ONLY_VARIABLE.test(value) || ONLY_SCHEME.test(value)) return value;
     const [, before, inner, after] = WITH_SCHEME.exec(value) ?? ANCHORED.exec(value) ?? [];
     if (before !== undefined) return WILDCARDS.test(inner) ? value : before + this.hideLiteral(inner) + after;

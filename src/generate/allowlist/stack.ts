@@ -39,6 +39,11 @@ export function notePrograms(root: unknown, { programs }: Placeholders): void {
   }
 }
 
+/** Notes the variables that Docker interpolates in a stack file. */
+export function noteInterpolation(root: unknown, state: Placeholders): void {
+  for (const { name } of variablesIn(root)) state.expand(`$${name}`);
+}
+
 function allowedCommand(root: unknown, path: Path, value: string, state: Placeholders): string {
   const own = dictOf(valueAt(root, path.slice(0, 2)));
   const service = "image" in own ? own : { ...state.programs.get(String(path[1])), ...own };
@@ -80,6 +85,7 @@ export const stackFilter =
 
 /** Returns the variables that the filtered files of a stack still name. Another one may be the rest of a password after `$`. */
 export function namedVariables(written: readonly unknown[], state: Placeholders): Set<string> {
+  noteInterpolation(written, state);
   const copy = written.map((file) => filterData(file, stackFilter(file, state)));
   return new Set(variablesIn(copy).map(({ name }) => name));
 }

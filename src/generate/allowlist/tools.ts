@@ -67,6 +67,8 @@ function allowedParsed(program: string, args: readonly string[], state: Placehol
     const isRead =
       whole !== null && !isDeepStrictEqual(whole, parsed(program, args.with(i, option + PLACEHOLDER)));
     if (isRead) return allowedRoute(word, state);
+    if (/^--?port=?$/.test(option || args[i - 1]) && value.replace(VARIABLE, "") === "")
+      return state.keep(word);
     // A container may have BusyBox's version of the tool, which has other options.
     return /port|^-[a-z]*p$/.test(args[i - 1] ?? "") && /^\d+$/.test(shapeOf(value))
       ? state.keep(word)

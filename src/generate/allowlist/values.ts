@@ -27,7 +27,9 @@ export const shapeOf = (text: string): string =>
 
 /** Filters an option or variable of a program that a stand-in replaces. Only its sockets matter. */
 export function allowedSetting(name: string, value: string, state: Placeholders): string {
-  const shape = shapeOf(value);
+  if (state.isNeverExpanded(value)) return state.hide(value);
+  // `-p` also takes passwords, whose `$` may start a name in lower case.
+  const shape = shapeOf(name === "-p" ? value : value.replace(/\$\$?[a-z]\w*/g, "2"));
   const isAllowed =
     SWITCH.test(value) ||
     ADDRESS.test(shape) ||
