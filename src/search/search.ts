@@ -303,10 +303,9 @@ export class CauseSearch<E extends Exchange> {
 
   private editsOn(machine: string, vicinity: Vicinity): readonly Edit[] {
     const met = this.testbed.lab.machine(machine).kernel.namespaces.filter((ns) => vicinity.has({ ns }));
-    const key = `${machine} ${met.map(({ name }) => name)}`;
-    if (this.listed.has(key)) return this.listed.get(key)!;
-    this.testbed.reset();
-    this.listed.set(key, this.listing.editsIn(met, this.options.writtenOn?.(machine) ?? []));
-    return this.listed.get(key)!;
+    return this.listed.getOrInsertComputed(`${machine} ${met.map(({ name }) => name)}`, () => {
+      this.testbed.reset();
+      return this.listing.editsIn(met, this.options.writtenOn?.(machine) ?? []);
+    });
   }
 }

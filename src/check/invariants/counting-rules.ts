@@ -120,9 +120,7 @@ export function countedProbes<T extends Probe>(lab: Lab, probes: () => readonly 
     },
   );
   withRuleWatcher(visitor, () =>
-    sendTraced(lab, probes(), (trace, probe) =>
-      sent.set(trace, sent.get(trace) ?? { probe, kind: "", machines: "" }),
-    ),
+    sendTraced(lab, probes(), (trace, probe) => sent.getOrInsert(trace, { probe, kind: "", machines: "" })),
   );
   return [...sent.values()].filter(({ kind }) => kind !== "");
 }

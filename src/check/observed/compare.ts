@@ -183,16 +183,15 @@ const known = new WeakMap<object, Observed>();
 export function observedIn(lab: Lab): Observed {
   const { spec } = lab;
   const key = spec.machines.find(({ imported }) => imported)?.imported ?? spec;
-  if (!known.has(key)) {
+  return known.getOrInsertComputed(key, () => {
     const runs = new Map<string, ProbeRun>();
     for (const { name, imported } of spec.machines) {
       const run = imported && parseProbes(imported.dump);
       if (run) runs.set(name, run);
     }
-    const none = { runs, comparisons: [], skipped: [] };
-    known.set(key, runs.size === 0 ? none : compare(isDescribed(spec) ? lab : new Lab(spec), runs));
-  }
-  return known.get(key)!;
+    if (runs.size === 0) return { runs, comparisons: [], skipped: [] };
+    return compare(isDescribed(spec) ? lab : new Lab(spec), runs);
+  });
 }
 
 /** Identifies the two machines of a probe, in either order. */

@@ -23,12 +23,10 @@ export function isAimed(
 ): boolean {
   const all = rulesOf(rule.ns, rule.stage, family).filter((other) => isBeside(other, rule));
   const known = new Map<string, boolean>();
-  const isChainAimed = (chain: string): boolean => {
-    if (!known.has(chain)) {
+  const isChainAimed = (chain: string): boolean =>
+    known.getOrInsertComputed(chain, () => {
       const jumps = all.filter((other) => chainsOf(other)[1] === chain);
-      known.set(chain, jumps.length > 0 && jumps.every((one) => selects(one) || isChainAimed(one.chain)));
-    }
-    return known.get(chain)!;
-  };
+      return jumps.length > 0 && jumps.every((one) => selects(one) || isChainAimed(one.chain));
+    });
   return selects(rule) || isChainAimed(rule.chain);
 }

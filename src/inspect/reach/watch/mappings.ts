@@ -29,7 +29,7 @@ function summaries<Key, Summary>(
 ): (key: Key) => Summary {
   const groups = Map.groupBy(sessions, keyOf);
   const known = new Map<Key, Summary>();
-  return (key) => known.get(key) ?? known.set(key, summarise(groups.get(key) ?? [])).get(key)!;
+  return (key) => known.getOrInsertComputed(key, () => summarise(groups.get(key) ?? []));
 }
 
 /** The mappings that admit one sender. */
