@@ -6,10 +6,9 @@ import { bridgesOf, type References, RuleComparison } from "../../inspect/causes
 import { REMOTE } from "../../inspect/probe/probe.ts";
 import { chainText, keysIn } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { addressesIn, contains, isPrivate, underlayOf } from "../../lab/network/underlay.ts";
+import { addressesIn, contains, isPrivate, placeOf, underlayOf } from "../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
 import { type Doubt, guessed } from "../../lab/verdict.ts";
-import { placeText } from "../../util/place-text.ts";
 import type { CheckLists, Finding } from "../duties/finding.ts";
 import { REMOTE6 } from "./tunnel-leaks.ts";
 
@@ -88,7 +87,7 @@ function checkFamily(lab: Lab, nodes: readonly Host[], referencesOf: References,
           name,
           ...names,
         ]);
-        const problem = `${placeText({ machine: name, netns: ns.name })} does not reach ${formatIp(address)}`;
+        const problem = `${placeOf(ns)} does not reach ${formatIp(address)}`;
         if (cause !== null) return { ends: [name], problem, cause };
       }
     }

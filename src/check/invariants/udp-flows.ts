@@ -9,11 +9,10 @@ import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { dumpedFlows, dumpedNetns } from "../../lab/dumped-netns.ts";
 import { rowsOf } from "../../lab/import/state/sections.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { namespaceOf, namespacesOf, routeTo } from "../../lab/network/underlay.ts";
+import { namespaceOf, namespacesOf, placeOf, routeTo } from "../../lab/network/underlay.ts";
 import { mayMatch } from "../../lab/rules/conditions.ts";
 import { rulesOf } from "../../lab/rules/view.ts";
 import { udpSockets } from "../../userland/net/socket-table.ts";
-import { placeText } from "../../util/place-text.ts";
 
 /** Addresses are int32 values. */
 export interface UdpFlow {
@@ -93,7 +92,7 @@ export function oldFlowWarnings(lab: Lab, requests: readonly (readonly PathHop[]
     );
     return stale === undefined
       ? []
-      : `only new flows work: the flow from ${formatIpPort(stale.client!.address, stale.client!.port)} has a conntrack entry on ${placeText({ machine, netns })} that is older than the DNAT rule, and still leads to ${formatIp(stale.server)}; give \`meshwire explain\` a command that sends from that port`;
+      : `only new flows work: the flow from ${formatIpPort(stale.client!.address, stale.client!.port)} has a conntrack entry on ${placeOf(ns)} that is older than the DNAT rule, and still leads to ${formatIp(stale.server)}; give \`meshwire explain\` a command that sends from that port`;
   });
   return texts.slice(0, 1);
 }

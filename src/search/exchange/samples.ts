@@ -1,8 +1,8 @@
 /** Repeats exchanges for `--captures`. Each gets its own capture, because a testbed turns its clock back. */
 
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
+import { placeOf } from "../../lab/network/underlay.ts";
 import { type Caption, RANK, sampled, takesSamples } from "../../lab/samples.ts";
-import { placeText } from "../../util/place-text.ts";
 import { type Exchange, type FailedConnection, runExchanges } from "./exchange.ts";
 import { isInternet } from "./internet.ts";
 import type { Testbed } from "./testbed.ts";
@@ -11,8 +11,7 @@ import type { Testbed } from "./testbed.ts";
 const MAX_FAILURES = 8;
 
 export function endsText({ from, address, port, protocol }: Exchange): string {
-  const machine = from.kernel.name;
-  const client = isInternet(machine) ? "outside" : placeText({ machine, netns: from.name });
+  const client = isInternet(from.kernel.name) ? "outside" : placeOf(from);
   return `${client} -> ${formatIpPort(address, port)}/${protocol}`;
 }
 

@@ -7,11 +7,10 @@ import { formatIpPort } from "../../../engine/wire/ip-address.ts";
 import type { Machine } from "../../../host/machine.ts";
 import { dumpOf } from "../../../lab/dumped-netns.ts";
 import type { Lab } from "../../../lab/lab.ts";
-import { attachmentsIn, contains } from "../../../lab/network/underlay.ts";
+import { attachmentsIn, contains, placeOf } from "../../../lab/network/underlay.ts";
 import { onlyValue } from "../../../lab/rules/conditions.ts";
 import { positionText, type RuleView, ruleAt, rulesOf } from "../../../lab/rules/view.ts";
 import { dumpedHostPorts } from "../../../lab/swarm/dumps.ts";
-import { placeText } from "../../../util/place-text.ts";
 import { type Fault, fault } from "../../failure/failure.ts";
 import { ruleObject } from "../../failure/object.ts";
 import { restoration } from "../../fix/remedy.ts";
@@ -126,7 +125,6 @@ export function wrongDnatFault(lab: Lab, hop: Hop, protocol: string): Fault | nu
   const edit = rulesOf(machine.hostNs, "nat").some(isRight)
     ? deletion(rule)
     : natReplacement(rule, { minAddr: link.addr, maxAddr: link.addr, minPort: target, maxPort: target });
-  const place = placeText({ machine: machine.name, netns: intended.ns.name });
-  const message = `Rule ${positionText(rule)} on ${machine.name} sends the published port ${intended.port}/${protocol} to ${formatIpPort(...actual)}, but it belongs to ${place}, at ${formatIpPort(link.addr, target)}`;
+  const message = `Rule ${positionText(rule)} on ${machine.name} sends the published port ${intended.port}/${protocol} to ${formatIpPort(...actual)}, but it belongs to ${placeOf(intended.ns)}, at ${formatIpPort(link.addr, target)}`;
   return fault("firewall", ruleObject(rule), message, [restoration(edit)]);
 }

@@ -7,9 +7,9 @@ import { vethPeer } from "../../../engine/drivers/veth.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import { formatIp, formatIpPrefix, ipInPrefix } from "../../../engine/wire/ip-address.ts";
+import { placeOf } from "../../../lab/network/underlay.ts";
 import type { ClusterNode } from "../../../lab/orchestrator.ts";
 import { DOCKER_MAC_HI } from "../../../swarm/network/types.ts";
-import { placeText } from "../../../util/place-text.ts";
 import { fault } from "../../failure/failure.ts";
 import { localFinding, type Mismatch } from "../../failure/mismatch.ts";
 import { objectAt } from "../../failure/object.ts";
@@ -72,8 +72,7 @@ export function overlaysOf(nodes: readonly ClusterNode[]): Overlay[] {
   return groups.map(([vni, parts]) => ({ vni, parts, endpoints: parts.flatMap(endpointsOf) }));
 }
 
-export const endpointText = ({ ip, ns, node }: Endpoint): string =>
-  `${formatIp(ip)} (${placeText({ machine: node.name, netns: ns.name })})`;
+export const endpointText = ({ ip, ns }: Endpoint): string => `${formatIp(ip)} (${placeOf(ns)})`;
 
 export function checkDuplicates({ vni, endpoints }: Overlay): Mismatch[] {
   return endpoints.flatMap((one, i): Mismatch | Mismatch[] => {
