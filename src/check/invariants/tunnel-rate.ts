@@ -4,7 +4,7 @@ import { MS } from "../../engine/sim/sim.ts";
 import { IPPROTO_ESP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import type { Fault } from "../../inspect/failure/failure.ts";
 import { causeKey } from "../../inspect/failure/mismatch.ts";
-import { type Probe, type Sender, sendProbes, traceOnce } from "../../inspect/probe/probe.ts";
+import { type Probe, paced, type Sender, sendProbes, traceOnce } from "../../inspect/probe/probe.ts";
 import { sendProbe } from "../../inspect/probe/probe-packet.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ClusterNode } from "../../lab/orchestrator.ts";
@@ -36,11 +36,7 @@ function streamsTo(from: ClusterNode, to: ClusterNode, hasEsp: boolean, vni: num
   return hasEsp ? [udp, { ...stream, proto: IPPROTO_ESP, port: 0 }] : [udp];
 }
 
-const steadily: Sender = (lab, probes, firstId) =>
-  probes.map((probe, i) => {
-    if (i % PER_MS === 0) lab.wait(MS);
-    return sendProbe(probe, firstId + i);
-  });
+const steadily = paced(MS, PER_MS);
 
 /** Sends each probe many times, as one flow. */
 const asOneFlow: Sender = (lab, probes, firstId) =>

@@ -185,11 +185,13 @@ function sendAll(lab: Lab, probes: readonly Probe[], firstId: number): (SysError
   return errors;
 }
 
-function sendPaced(lab: Lab, probes: readonly Probe[], firstId: number): (SysError | null)[] {
-  return probes.map((probe, i) => {
-    lab.wait(PACE_NS);
-    return sendProbe(probe, firstId + i);
-  });
+/** Returns a sender that waits for `gapNs` before each `burst` of probes. */
+export function paced(gapNs: number, burst: number): Sender {
+  return (lab, probes, firstId) =>
+    probes.map((probe, i) => {
+      if (i % burst === 0) lab.wait(gapNs);
+      return sendProbe(probe, firstId + i);
+    });
 }
 
 /** A VXLAN device that does not learn takes the inner frame. Its fate says nothing about the way there. */
@@ -286,7 +288,7 @@ function traceBatch(lab: Lab, probes: readonly Probe[], fates: Fates): Traced[] 
   const crowded = [...results.keys()].filter((i) => QUEUE_DROPS.includes(results[i].loss?.cause ?? ""));
   if (crowded.length === 0) return results;
   const again = crowded.map((i) => probes[i]);
-  for (const [i, result] of traceOnce(lab, again, sendPaced).entries()) results[crowded[i]] = result;
+  for (const [i, result] of traceOnce(lab, again, paced(PACE_NS, 1)).entries()) results[crowded[i]] = result;
   return results;
 }
 
