@@ -32,6 +32,8 @@ export function xfrmOutput(skb: Skb, x: XfrmState): void {
   }
   // A replay counts its rules before it waits in the backlog, where another packet could use up the state.
   if (rec !== null && x.hasLimitAhead) rec.abort("an SA with a limit");
+  // The next lookup point needs a flow ID, which a shared path does not give.
+  rec?.shared?.abort("ESP");
   const { drops } = skb.pool;
   const loops = drops[DROP.LOOP];
   if (rec === null) transform(skb, x);

@@ -145,7 +145,7 @@ const privateKey = (id: number): string => Buffer.alloc(32, id).toString("base64
 export const wgPeer = (id: number): string => `wg set wg0 peer $(echo ${privateKey(id)} | wg pubkey)`;
 export const wgKey = (id: number): string => `echo ${privateKey(id)} > key; wg set wg0 private-key key`;
 
-const wgDevice = (id: number): string =>
+export const wgDevice = (id: number): string =>
   `ip link add wg0 type wireguard; ${wgKey(id)} listen-port 51820; ip addr add 10.8.0.${id}/24 dev wg0; ip link set wg0 up`;
 const spoke = (id: number): string =>
   `${wgDevice(id)}; ${wgPeer(1)} endpoint 10.0.2.1:51820 allowed-ips 0.0.0.0/0; ip route add 10.0.1.0/24 dev wg0`;

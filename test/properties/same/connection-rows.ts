@@ -1,13 +1,17 @@
 /** Settings of a router that treat some connections differently from others. `change-run.ts` draws the network. */
 import { Prng } from "../../../src/util/prng.ts";
 import { ChangeRun, type Row, type Topology } from "./change-run.ts";
+import { wgDevice, wgPeer } from "./change-topologies.ts";
 
-/** `a` connects to `b`, to `r` and through VXLAN to `b`. `c` is a second client of `b`, and a second server. */
+/** `a` connects to `b`, to `r`, and through VXLAN and WireGuard to `b`. `c` is a second client of `b`, and a second server. */
 const GATEWAY: Topology = {
   setup: `iptables -t nat -A PREROUTING -d 10.9.9.9 -j REDIRECT; nft add table t
     nft 'add chain t f { type filter hook forward priority 0; }; add chain t n { type nat hook prerouting priority -110; }'
     ip link add vx type vxlan id 1 remote 10.0.2.2 dstport 4789; ip addr add 172.16.0.1/24 dev vx; ip link set vx up
     ethtool -K eth1 tx off; ip addr add 10.0.1.9/24 dev eth0; sysctl -qw net.ipv4.conf.{all,eth1}.send_redirects=0
+    ${wgDevice(1)}; ${wgPeer(2)} endpoint 10.0.2.2:51820 allowed-ips 10.8.0.2/32
+    b$ ${wgDevice(2)}; ${wgPeer(1)} endpoint 10.0.2.1:51820 allowed-ips 0.0.0.0/0
+    b$ ip rule add from 10.8.0.2 table 6; ip route add default dev wg0 table 6
     b$ ip link add vx type vxlan id 1 remote 10.0.2.1 dstport 4789; ip addr add 172.16.0.2/24 dev vx; ip link set vx up
     b$ ip rule add from 172.16.0.2 table 5; ip route add default via 172.16.0.1 table 5`,
   flows: [
@@ -15,11 +19,12 @@ const GATEWAY: Topology = {
     ["c", "10.0.1.1"],
     ["a", "10.0.2.2"],
     ["a", "172.16.0.2"],
+    ["a", "10.8.0.2"],
     ["r", "10.0.2.2"],
   ],
   servers: ["r", "b", "c"],
   status: `iptables-save -c; nft list ruleset; ipset save; conntrack -L; conntrack -S; ip -s link; ip -s neigh; nstat -as
-    ipvsadm -Ln; ipvsadm -Ln --stats; ipvsadm -Lnc; dmesg`,
+    ipvsadm -Ln; ipvsadm -Ln --stats; ipvsadm -Lnc; wg show all dump; dmesg`,
 };
 
 const forward = (match: string): string => `iptables -I FORWARD ${match}`;
@@ -51,6 +56,8 @@ export const SHARED: Readonly<Record<string, string>> = {
   "an indexed chain": `for p in $(seq 20001 20020); do ${forward("-p tcp --sport $p")}; done`,
   "the ports of a tunnel":
     "iptables -I OUTPUT -p udp ! --sport 45000:; iptables -I INPUT -p udp --sport 45000:",
+  "VXLAN in WireGuard": `ip link set vx type vxlan remote 10.8.0.2
+    b$ ip link set vx type vxlan remote 10.8.0.1`,
   flags: `${forward("-p tcp --tcp-flags FIN FIN")}; ${forward("-p tcp --tcp-flags PSH NONE")}`,
   "nftables ports": `${nft("tcp sport > 45000")}; ${nft("tcp dport { 20001, 40000-50000 }")}`,
   "nftables flags and status": `${nft("tcp flags fin")}; ${nft("ct status seen-reply")}`,

@@ -20,3 +20,7 @@ test.each(Object.entries(SHARED))("%s: connections share paths, with the same re
 test.each(Object.entries(IRREGULAR))("%s: the results are the same", (_, setting) => {
   expect(compare(setting)).toBeGreaterThan(0);
 });
+
+test("paths are shared on both sides of a WireGuard device", () => {
+  expect(compare(SHARED["VXLAN in WireGuard"])).toBeGreaterThan(0.7);
+});

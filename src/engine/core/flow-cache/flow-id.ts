@@ -21,7 +21,7 @@ export const FLOW_NONE = 0;
 export const FLOW_WAITS_RECORDED = -1;
 /** The packet is in the backlog, and its replay continues when it leaves. */
 export const FLOW_WAITS_REPLAYED = -2;
-/** A shared path has taken the packet to the backlog, and another lookup follows when it leaves. */
+/** The packet is in the backlog, and looks for a shared path when it leaves. */
 export const FLOW_WAITS_SHARED = -3;
 
 /** Packs a flow ID. `serial` counts from 1. */

@@ -389,7 +389,6 @@ export class FlowRecorder {
    * carries the flow ID to the next lookup point. Recording continues after `end` returns.
    */
   replace<T>(end: FlowEnd<T>, target: T, skb: Skb): void {
-    this.shared?.abort("encryption");
     this.passOn(end, target, skb, this.outermost);
   }
 

@@ -112,7 +112,7 @@ export class SharedKey {
     const { words } = this;
     this.place = skb.dev ?? skb.dst;
     if (skb.dev === null) words[this.length++] = skb.nextHop;
-    else this.addWords(skb.view, skb.macOff, 3);
+    else if (skb.macOff < skb.data) this.addWords(skb.view, skb.macOff, 3);
     words[this.length++] = (skb.data << 16) | skb.csumStart;
     words[this.length++] = skb.priority;
     words[this.length++] =

@@ -2,7 +2,7 @@
 
 import { countRx } from "../../core/dev.ts";
 import { DROP, type DropReason } from "../../core/drop-reason.ts";
-import { FLOW_NONE } from "../../core/flow-cache/flow-id.ts";
+import { FLOW_NONE, FLOW_WAITS_SHARED } from "../../core/flow-cache/flow-id.ts";
 import { rec } from "../../core/flow-cache/recorder.ts";
 import type { Skb } from "../../core/skb.ts";
 import { skbScrubPacket } from "../../core/skb-scrub.ts";
@@ -147,7 +147,10 @@ function receiveData(wg: WgDevice, skb: Skb, off: number): void {
   if (lenBytes === MINIMUM_LEN) skb.consume();
   else {
     const { kernel } = wg.net;
-    if (!skb.hasFlowId) kernel.flowCache.missUpstream(skb);
+    if (!skb.hasFlowId) {
+      kernel.flowCache.missUpstream(skb);
+      skb.flow = FLOW_WAITS_SHARED;
+    }
     kernel.netifRx(skb);
   }
 }
