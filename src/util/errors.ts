@@ -9,55 +9,7 @@
  */
 
 /** The errno names that `engine/ctl` and the socket calls use (errno-base.h, errno.h). */
-export type Errno =
-  | "EPERM"
-  | "ENOENT"
-  | "ESRCH"
-  | "EINTR"
-  | "EIO"
-  | "ENXIO"
-  | "EBADF"
-  | "EAGAIN"
-  | "ENOMEM"
-  | "EACCES"
-  | "EBUSY"
-  | "EEXIST"
-  | "ENODEV"
-  | "ENOTDIR"
-  | "EISDIR"
-  | "EINVAL"
-  | "EPIPE"
-  | "ERANGE"
-  | "ENOPROTOOPT"
-  | "EPROTONOSUPPORT"
-  | "EOPNOTSUPP"
-  | "EADDRINUSE"
-  | "EADDRNOTAVAIL"
-  | "EAFNOSUPPORT"
-  | "ENOSPC"
-  | "ENETDOWN"
-  | "ENETUNREACH"
-  | "ECONNABORTED"
-  | "ECONNRESET"
-  | "ENOBUFS"
-  | "EISCONN"
-  | "ENOTCONN"
-  | "EMSGSIZE"
-  | "ETIMEDOUT"
-  | "ECONNREFUSED"
-  | "EHOSTDOWN"
-  | "EHOSTUNREACH"
-  | "ENONET"
-  | "EPROTO"
-  | "EALREADY"
-  | "EINPROGRESS"
-  | "EDESTADDRREQ"
-  | "ENOKEY"
-  | "ELOOP"
-  | "EMLINK"
-  | "ENFILE"
-  | "EXDEV"
-  | "EROFS";
+export type Errno = keyof typeof STRERROR;
 
 /** The numbers of the errors of sockets, which some logs show. */
 export const ERRNO_NUMBER: Readonly<Partial<Record<Errno, number>>> = {
@@ -74,7 +26,7 @@ export const ERRNO_NUMBER: Readonly<Partial<Record<Errno, number>>> = {
   EHOSTUNREACH: 113,
 };
 
-const STRERROR: Record<Errno, string> = {
+const STRERROR = {
   EROFS: "Read-only file system",
   EPERM: "Operation not permitted",
   ENOENT: "No such file or directory",

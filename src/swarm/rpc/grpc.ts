@@ -7,7 +7,7 @@ import type { TextSubstitutes } from "../../engine/core/key-ring.ts";
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import { concat, readUint } from "../../util/bytes.ts";
 import type { Prng } from "../../util/prng.ts";
-import { type RpcCode, RpcError } from "../errors/rpc-error.ts";
+import { RPC_CODES, type RpcCode, RpcError } from "../errors/rpc-error.ts";
 import {
   Http2Connection,
   type Http2Host,
@@ -29,23 +29,8 @@ import {
   type ServerCall,
 } from "./rpc.ts";
 
-const CODES: readonly (RpcCode | "")[] = [
-  "",
-  "Canceled",
-  "Unknown",
-  "InvalidArgument",
-  "DeadlineExceeded",
-  "NotFound",
-  "AlreadyExists",
-  "PermissionDenied",
-  "ResourceExhausted",
-  "FailedPrecondition",
-  "Aborted",
-  "Unknown",
-  "Unimplemented",
-  "Unknown",
-  "Unavailable",
-];
+const STATUS_OK = 0;
+const CODE_NAMES = new Map(Object.entries(RPC_CODES).map(([name, code]) => [code, name as RpcCode]));
 const CONTENT = ["content-type", "application/grpc"] as const;
 const RESPONSE_HEADERS: Headers = [[":status", "200"], CONTENT];
 const PREFIX_BYTES = 5;
@@ -86,21 +71,18 @@ class MessageReader {
 /** Percent-encodes text for a header field. */
 const escaped = (text: string): string => text.replace(/[^ -~]|%/gu, (char) => encodeURIComponent(char));
 
-function trailers(error: RpcError | null): Headers {
-  if (error === null)
-    return [
-      ["grpc-status", "0"],
-      ["grpc-message", ""],
-    ];
-  return [
-    ["grpc-status", String(CODES.indexOf(error.code))],
-    ["grpc-message", escaped(error.desc)],
-  ];
-}
+const trailers = (error: RpcError | null): Headers => [
+  ["grpc-status", String(error === null ? STATUS_OK : RPC_CODES[error.code])],
+  ["grpc-message", escaped(error?.desc ?? "")],
+];
 
 function parseStatus(fields: ReadonlyMap<string, string>): RpcError | null {
-  const code = CODES[Number(fields.get("grpc-status"))] ?? "Unknown";
-  return code === "" ? null : new RpcError(code, decodeURIComponent(fields.get("grpc-message") ?? ""));
+  const code = Number(fields.get("grpc-status"));
+  if (code === STATUS_OK) return null;
+  return new RpcError(
+    CODE_NAMES.get(code) ?? "Unknown",
+    decodeURIComponent(fields.get("grpc-message") ?? ""),
+  );
 }
 
 /** The client side of a gRPC connection. */
