@@ -13,6 +13,7 @@ import { privateLabels, privateText } from "../../rpc/private-text.ts";
 import {
   as,
   bool,
+  boxed,
   converted,
   type Kind,
   list,
@@ -69,11 +70,7 @@ export const settings: MessageKind<ClusterSettings> = converted(
 );
 
 /** A map entry without its value, which in SwarmKit is the certificate's expiry. */
-const removedNode = as(
-  message<{ nodeId: string }>({ nodeId: [1, text] }),
-  (nodeId: string) => ({ nodeId }),
-  ({ nodeId }) => nodeId,
-);
+const removedNode = boxed(text);
 
 const SHA256 = "sha256:";
 const rootHash: Kind<string> = as(

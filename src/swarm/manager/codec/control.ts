@@ -9,6 +9,7 @@ import { address, cidr, driver, duration, EXTENSION_FIELD, role, timestamp } fro
 import { privateLabels, privateText } from "../../rpc/private-text.ts";
 import {
   bool,
+  boxed,
   converted,
   type Kind,
   labels,
@@ -109,15 +110,6 @@ function args<A extends readonly unknown[]>(...kinds: Kinds<A>): MessageKind<A> 
   );
 }
 
-/** Returns a codec that encodes a result as field 1. */
-function result<T>(kind: Kind<T>): MessageKind<T> {
-  return converted<T, { value: T }>(
-    message<{ value: T }>({ value: [1, kind] }),
-    (value) => ({ value }),
-    ({ value }) => value,
-  );
-}
-
 const done = nothing as MessageKind<unknown> as MessageKind<void>;
 
 interface ControlFunction<K extends keyof ControlService> {
@@ -141,27 +133,27 @@ const changes = <K extends keyof ControlService>(
 
 const FUNCTIONS: { readonly [K in keyof ControlService]: ControlFunction<K> } = {
   info: reads("GetCluster", args(), clusterInfo),
-  rotateToken: changes("RotateToken", args(role), result(text)),
+  rotateToken: changes("RotateToken", args(role), boxed(text)),
   updateCluster: changes("UpdateCluster", args(changedSettings), done),
-  unlockKey: reads("GetUnlockKey", args(), result(text)),
+  unlockKey: reads("GetUnlockKey", args(), boxed(text)),
   rotateUnlockKey: changes("RotateUnlockKey", args(), done),
   rotateRoot: changes("RotateRootCA", args(text, privateText), done),
-  listNodes: reads("ListNodes", args(), result(list(node))),
-  getNode: reads("GetNode", args(text), result(node)),
+  listNodes: reads("ListNodes", args(), boxed(list(node))),
+  getNode: reads("GetNode", args(text), boxed(node)),
   updateNode: changes("UpdateNode", args(text, nodeChange), done),
   removeNode: changes("RemoveNode", args(text, bool), done),
-  listNetworks: reads("ListNetworks", args(), result(list(network))),
-  createNetwork: changes("CreateNetwork", args(networkSpec), result(network)),
+  listNetworks: reads("ListNetworks", args(), boxed(list(network))),
+  createNetwork: changes("CreateNetwork", args(networkSpec), boxed(network)),
   removeNetwork: changes("RemoveNetwork", args(text), done),
-  listServices: reads("ListServices", args(), result(list(service))),
-  getService: reads("GetService", args(text), result(service)),
-  createService: changes("CreateService", args(serviceSpec), result(service)),
+  listServices: reads("ListServices", args(), boxed(list(service))),
+  getService: reads("GetService", args(text), boxed(service)),
+  createService: changes("CreateService", args(serviceSpec), boxed(service)),
   updateService: changes("UpdateService", args(text, uint, serviceSpec), done),
   rollbackService: changes("RollbackService", args(text), done),
   removeService: changes("RemoveService", args(text), done),
-  listTasks: reads("ListTasks", args(), result(list(task))),
-  listFiles: reads("ListFiles", args(fileKind), result(list(file))),
-  createFile: changes("CreateFile", args(fileKind, fileSpec), result(file)),
+  listTasks: reads("ListTasks", args(), boxed(list(task))),
+  listFiles: reads("ListFiles", args(fileKind), boxed(list(file))),
+  createFile: changes("CreateFile", args(fileKind, fileSpec), boxed(file)),
   updateFile: changes("UpdateFile", args(fileKind, text, fileSpec), done),
   removeFile: changes("RemoveFile", args(fileKind, text), done),
 };

@@ -15,6 +15,7 @@ import {
 import { privateLabels } from "../../rpc/private-text.ts";
 import {
   always,
+  boxed,
   converted,
   float,
   type Kind,
@@ -66,7 +67,7 @@ const update = message<UpdateConfig>({
 
 /** The service mode. Exactly one field is set. */
 interface ModeOnWire {
-  readonly replicated?: { readonly replicas: number };
+  readonly replicated?: number;
   readonly global?: object;
   readonly replicatedJob?: { readonly maxConcurrent: number; readonly replicas: number };
   readonly globalJob?: object;
@@ -81,7 +82,7 @@ interface SpecOnWire extends ModeOnWire, Pick<ServiceSpec, "name" | "labels" | "
 const NOTHING = message<object>({});
 
 function modeOf({ replicas, job }: ServiceSpec): ModeOnWire {
-  if (job === undefined) return replicas === null ? { global: {} } : { replicated: { replicas } };
+  if (job === undefined) return replicas === null ? { global: {} } : { replicated: replicas };
   return replicas === null ? { globalJob: {} } : { replicatedJob: { ...job, replicas } };
 }
 
@@ -95,7 +96,7 @@ export const serviceSpec: MessageKind<ServiceSpec> = converted(
     name: [[1, 1], text],
     labels: [[1, 2], privateLabels],
     task: [2, taskSpec],
-    replicated: [3, optional(message<{ replicas: number }>({ replicas: [1, uint] }))],
+    replicated: [3, optional(boxed(uint))],
     global: [4, optional(NOTHING)],
     update: [6, optional(update)],
     endpoint: [8, endpointSpec],
@@ -120,7 +121,7 @@ export const serviceSpec: MessageKind<ServiceSpec> = converted(
   ({ endpoint, replicated, replicatedJob, globalJob, ...wire }) => ({
     name: wire.name,
     labels: wire.labels,
-    replicas: (replicated ?? replicatedJob)?.replicas ?? null,
+    replicas: replicated ?? replicatedJob?.replicas ?? null,
     ...(replicatedJob === undefined && globalJob === undefined
       ? {}
       : { job: { maxConcurrent: replicatedJob?.maxConcurrent ?? 0 } }),

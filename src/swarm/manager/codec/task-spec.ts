@@ -19,6 +19,7 @@ import {
   always,
   as,
   bool,
+  boxed,
   converted,
   type Fields,
   type Kind,
@@ -122,14 +123,6 @@ const ulimit = message<NonNullable<ContainerSettings["ulimits"]>[number]>({
   soft: [2, long],
   hard: [3, long],
 });
-
-/** Returns a codec that wraps a value in a single-field message. */
-const boxed = <T>(kind: Kind<T>): Kind<T> =>
-  as(
-    message<{ value: T }>({ value: [1, kind] }),
-    (value: T) => ({ value }),
-    ({ value }) => value,
-  );
 
 const SETTINGS: Fields<ContainerSettings> = {
   dir: [[1, 6], optional(text)],

@@ -2,7 +2,6 @@
 
 import { META, timestamp } from "../../api/kinds.ts";
 import {
-  type PortConfig,
   stateRank,
   TASK_STATES,
   type TaskObject,
@@ -11,6 +10,7 @@ import {
 } from "../../api/objects.ts";
 import { privateLabels, privateText } from "../../rpc/private-text.ts";
 import {
+  boxed,
   converted,
   type Fields,
   type Kind,
@@ -47,10 +47,9 @@ export const taskState: Kind<TaskState> = oneOf(
 );
 
 type ContainerStatus = Pick<TaskStatus, "containerId" | "pid" | "exitCode">;
-type StatusOnWire = Omit<TaskStatus, keyof ContainerStatus | "ports"> & {
+type StatusOnWire = Omit<TaskStatus, keyof ContainerStatus> & {
   /** `container` and `ports` are set only for tasks that have been started. */
   readonly container?: ContainerStatus;
-  readonly ports?: { readonly ports: readonly PortConfig[] };
 };
 
 export const taskStatus: MessageKind<TaskStatus> = converted(
@@ -64,18 +63,18 @@ export const taskStatus: MessageKind<TaskStatus> = converted(
       5,
       optional(message<ContainerStatus>({ containerId: [1, text], pid: [2, uint], exitCode: [3, long] })),
     ],
-    ports: [6, optional(message<{ ports: readonly PortConfig[] }>({ ports: [1, list(port)] }))],
+    ports: [6, optional(boxed(list(port)))],
     appliedBy: [7, text],
     appliedNs: [8, timestamp],
   }),
   ({ containerId, pid, exitCode, ports = [], ...rest }: TaskStatus) => ({
     ...rest,
     container: stateRank(rest.state) < STARTING ? undefined : { containerId, pid, exitCode },
-    ports: containerId === "" ? undefined : { ports: rest.state === "running" ? ports : [] },
+    ports: containerId === "" ? undefined : rest.state === "running" ? ports : [],
   }),
   ({ container = { containerId: "", pid: 0, exitCode: 0 }, ports, ...rest }) => ({
     ...rest,
-    ...(ports === undefined || ports.ports.length === 0 ? {} : { ports: ports.ports }),
+    ...(ports === undefined || ports.length === 0 ? {} : { ports }),
     ...container,
   }),
 );
