@@ -39,15 +39,11 @@ const ingressPort: MessageKind<PortConfig> = converted(
 /** First two bytes of an endpoint's MAC address. The other four are its IP address. */
 const MAC_HI = 0x0242;
 const NO_ADDRESS = "<nil>";
-const virtualIp: Kind<number> = {
-  ...as(
-    text,
-    (addr: number) => (addr === 0 ? NO_ADDRESS : formatIp(addr)),
-    (value) => (value === NO_ADDRESS ? 0 : (parseIp(value) ?? 0)),
-  ),
-  absent: () => 0,
-  isAbsent: () => false,
-};
+const virtualIp: Kind<number> = as(
+  text,
+  (addr: number) => (addr === 0 ? NO_ADDRESS : formatIp(addr)),
+  (value) => parseIp(value) ?? 0,
+);
 
 const endpointRecord = message<EndpointRecord>({
   name: [1, text],

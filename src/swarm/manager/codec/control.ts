@@ -40,7 +40,10 @@ import { node, tlsInfo } from "./node.ts";
 import { service, serviceSpec } from "./service.ts";
 import { task } from "./task.ts";
 
-type Arguments<K extends keyof ControlService> = Parameters<ControlService[K]>;
+type ControlFunction<K extends keyof ControlService> = ControlMethod<
+  Parameters<ControlService[K]>,
+  ReturnType<ControlService[K]>
+>;
 type Kinds<A extends readonly unknown[]> = { readonly [I in keyof A]: Kind<A[I]> };
 
 const changedSettings = message<Partial<ClusterSettings>>({
@@ -112,24 +115,16 @@ function args<A extends readonly unknown[]>(...kinds: Kinds<A>): MessageKind<A> 
 
 const done = nothing as MessageKind<unknown> as MessageKind<void>;
 
-interface ControlFunction<K extends keyof ControlService> {
-  readonly name: string;
+interface ControlMethod<Q, A> extends Method<Q, A> {
   /** Whether the function writes to the store. Its changes are committed before it responds. */
   readonly changes: boolean;
-  readonly args: MessageKind<Arguments<K>>;
-  readonly result: MessageKind<ReturnType<ControlService[K]>>;
 }
 
-const reads = <K extends keyof ControlService>(
-  name: string,
-  args: ControlFunction<K>["args"],
-  result: ControlFunction<K>["result"],
-): ControlFunction<K> => ({ name, changes: false, args, result });
-const changes = <K extends keyof ControlService>(
-  name: string,
-  args: ControlFunction<K>["args"],
-  result: ControlFunction<K>["result"],
-): ControlFunction<K> => ({ name, changes: true, args, result });
+function reads<Q, A>(name: string, request: MessageKind<Q>, response: MessageKind<A>): ControlMethod<Q, A> {
+  return { path: `/docker.swarmkit.v1.Control/${name}`, request, response, changes: false };
+}
+
+const changes: typeof reads = (...method) => ({ ...reads(...method), changes: true });
 
 const FUNCTIONS: { readonly [K in keyof ControlService]: ControlFunction<K> } = {
   info: reads("GetCluster", args(), clusterInfo),
@@ -158,23 +153,11 @@ const FUNCTIONS: { readonly [K in keyof ControlService]: ControlFunction<K> } = 
   removeFile: changes("RemoveFile", args(fileKind, text), done),
 };
 
-const CONTROL_FUNCTIONS = Object.keys(FUNCTIONS) as readonly (keyof ControlService)[];
-
 export const changesStore = (name: keyof ControlService): boolean => FUNCTIONS[name].changes;
 
 /** The RPC method of each function. */
 export const CONTROL_METHODS = new Map(
-  CONTROL_FUNCTIONS.map((name): [keyof ControlService, Method<readonly unknown[], unknown>] => {
-    const { name: path, args, result } = FUNCTIONS[name] as ControlFunction<never>;
-    return [
-      name,
-      {
-        path: `/docker.swarmkit.v1.Control/${path}`,
-        request: args as MessageKind<readonly unknown[]>,
-        response: result as MessageKind<unknown>,
-      },
-    ];
-  }),
+  Object.entries(FUNCTIONS) as [keyof ControlService, Method<readonly unknown[], unknown>][],
 );
 
 const byPath = new Map([...CONTROL_METHODS].map(([name, { path }]) => [path, name]));

@@ -37,6 +37,7 @@ import { file } from "./cluster.ts";
 import { network } from "./network.ts";
 import {
   balancerAt,
+  cpus,
   engine,
   type NodeOnWire,
   nodeFromWire,
@@ -52,19 +53,13 @@ const description: MessageKind<NodeDescription> = converted(
   message<NodeDescription & { platform: typeof PLATFORM }>({
     hostname: [1, text],
     platform: [2, platform],
-    cpus: [[3, 1], long],
+    cpus: [[3, 1], cpus],
     memoryBytes: [[3, 2], long],
     engine: [4, engine],
     tls: [5, tlsInfo],
   }),
-  (one: NodeDescription) => ({ ...one, cpus: one.cpus * 1e9, platform: PLATFORM }),
-  ({ hostname, cpus, memoryBytes, engine, tls }) => ({
-    hostname,
-    cpus: cpus / 1e9,
-    memoryBytes,
-    engine,
-    tls,
-  }),
+  (one: NodeDescription) => ({ ...one, platform: PLATFORM }),
+  ({ platform: _, ...rest }) => rest,
 );
 
 export const sessionRequest = message<SessionRequest>({

@@ -35,15 +35,10 @@ import {
 import { type EndpointSpec, endpointSpec, port, virtualIp } from "./service.ts";
 import { type TaskPurpose, taskPurpose } from "./task-spec.ts";
 
-const STATE_STEP = 64;
-/** Values of api.TaskState from `complete` onwards. */
-const LATE_STATES = [576, 640, 704, 768, 800, 832];
-
-export const taskState: Kind<TaskState> = oneOf(
+/** The numbers are the values of api.TaskState. */
+const taskState: Kind<TaskState> = oneOf(
   TASK_STATES,
-  TASK_STATES.map((_, i) =>
-    i === 0 ? 0 : i === 1 ? STATE_STEP : i < 8 ? STATE_STEP * (i + 1) : LATE_STATES[i - 8],
-  ),
+  [0, 64, 192, 256, 320, 384, 448, 512, 576, 640, 704, 768, 800, 832],
 );
 
 type ContainerStatus = Pick<TaskStatus, "containerId" | "pid" | "exitCode">;
