@@ -20,30 +20,29 @@ export function acceptsNewTask(service: ServiceObject, node: NodeObject | undefi
   return node?.availability === "active" && node.state !== "down" && fitsConstraints(service.spec.task, node);
 }
 
-/** Shuts down and replaces a task that has exited or lost its node. Returns true if it changed anything. */
+/** Shuts down and replaces a task that has exited or lost its node. */
 export function restartIfNeeded(
   context: OrchestratorContext,
   service: ServiceObject,
   task: TaskObject,
-): boolean {
-  if (!isLive(task)) return false;
+): void {
+  if (!isLive(task)) return;
   const isJob = task.jobIteration !== undefined;
-  if (isJob && task.status.state === "complete") return false;
+  if (isJob && task.status.state === "complete") return;
   const ended = isTerminal(task.status.state);
   const node = task.nodeId === "" ? undefined : context.store.nodes.get(task.nodeId);
   const lostNode = !isJob && task.nodeId !== "" && !nodeKeepsTasks(node);
-  if (!ended && !lostNode) return false;
+  if (!ended && !lostNode) return;
   // The task's own restart delay must elapse first. Otherwise a task that cannot start would be replaced in a
   // tight loop.
-  if (ended && task.desired === "ready") return false;
+  if (ended && task.desired === "ready") return;
   setDesired(context.store, task, "shutdown");
-  if (!shouldRestart(context, service, task)) return true;
-  if (service.spec.replicas === null && !isJob && !acceptsNewTask(service, node)) return true;
+  if (!shouldRestart(context, service, task)) return;
+  if (service.spec.replicas === null && !isJob && !acceptsNewTask(service, node)) return;
   const delayNs = node?.availability === "drain" ? 0 : task.spec.restart.delayNs;
   const nodeId = service.spec.replicas === null ? task.nodeId : "";
   const replacement = newTask(context, service, task.slot, nodeId, "ready");
   startAfter(context, replacement, delayNs, node === undefined || node.state === "down" ? null : task);
-  return true;
 }
 
 function shouldRestart(context: OrchestratorContext, service: ServiceObject, task: TaskObject): boolean {
