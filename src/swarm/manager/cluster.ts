@@ -9,7 +9,6 @@ import type { Sim } from "../../engine/sim/sim.ts";
 import type { Coroutine } from "../../host/process.ts";
 import { after, Debounce } from "../../host/timers.ts";
 import type { Prng } from "../../util/prng.ts";
-import type { ClusterSettings } from "../api/cluster-settings.ts";
 import type { Availability, ClusterObject, NodeObject, Role, ServiceObject } from "../api/objects.ts";
 import { RpcError } from "../errors/rpc-error.ts";
 import { globalPools } from "../network/ipam.ts";
@@ -23,7 +22,6 @@ import { Allocator } from "./allocator/allocator.ts";
 import { NetworkAllocator } from "./allocator/network.ts";
 import { PortAllocator } from "./allocator/port.ts";
 import type { NodeDescription } from "./api.ts";
-import { newToken, newUnlockKey } from "./cluster-object.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { KeyManager } from "./key-manager.ts";
 import { enforceConstraints } from "./orchestrator/constraint-enforcer.ts";
@@ -75,7 +73,7 @@ export class Cluster {
   readonly ids: Prng;
   /** True once the term has ended. */
   stopped = false;
-  private readonly host: LeaderHost;
+  readonly host: LeaderHost;
   private readonly scheduler: Scheduler;
   private readonly context: OrchestratorContext;
   private readonly allocator: Allocator;
@@ -201,31 +199,6 @@ export class Cluster {
       const { successor } = raft;
       if (successor !== NONE) raft.transferLeadership(successor);
     });
-  }
-
-  /** Replaces a role's join token, which invalidates the old one. */
-  rotateToken(role: Role): string {
-    const { cluster } = this.store;
-    const token = newToken(this.host.random, cluster.rootDigest);
-    cluster.joinTokens = { ...cluster.joinTokens, [role]: token };
-    this.store.mark(cluster);
-    return token;
-  }
-
-  /** Updates the cluster settings. */
-  configure(settings: Partial<ClusterSettings>): void {
-    const { cluster } = this.store;
-    cluster.settings = { ...cluster.settings, ...settings };
-    if (!cluster.settings.autolock) cluster.unlockKey = "";
-    else if (cluster.unlockKey === "") cluster.unlockKey = newUnlockKey(this.host.random);
-    this.store.touch(cluster);
-  }
-
-  rotateUnlockKey(): void {
-    const { cluster } = this.store;
-    if (!cluster.settings.autolock) return;
-    cluster.unlockKey = newUnlockKey(this.host.random);
-    this.store.touch(cluster);
   }
 
   /** Returns the role that a join token grants, or null if the token is invalid. */

@@ -2,7 +2,7 @@
  * Serves control API reads from a manager's replica (swarmkit manager/controlapi). It runs on the leader, and
  * on a former leader that other nodes still call.
  */
-import { formatIp4 } from "../../engine/wire/address.ts";
+import { formatCidr } from "../../engine/wire/address.ts";
 import type { FileObject, NetworkObject, NodeObject, ServiceObject, TaskObject } from "../api/objects.ts";
 import { RpcError } from "../errors/rpc-error.ts";
 import type { RaftId } from "../raft/messages.ts";
@@ -44,9 +44,6 @@ export function findService(services: ReadonlyMap<string, ServiceObject>, refere
   return found;
 }
 
-const poolText = (pool: { addr: number; prefixLen: number }): string =>
-  `${formatIp4(pool.addr)}/${pool.prefixLen}`;
-
 export class ControlReader implements ControlReads {
   private readonly host: ReaderHost;
 
@@ -70,7 +67,8 @@ export class ControlReader implements ControlReads {
       createdNs,
       updatedNs,
       root: rootInfo(cluster),
-      defaultAddrPool: pools.length === 0 ? ["10.0.0.0/8"] : pools.map(poolText),
+      defaultAddrPool:
+        pools.length === 0 ? ["10.0.0.0/8"] : pools.map((pool) => formatCidr(pool.addr, pool.prefixLen)),
       subnetSize,
       dataPathPort,
       workerToken: joinTokens.worker,

@@ -18,7 +18,7 @@ import {
 import { RpcError } from "../errors/rpc-error.ts";
 import { newId } from "../random/ids.ts";
 import type { Cluster } from "./cluster.ts";
-import { validateSettings } from "./cluster-object.ts";
+import { newToken, newUnlockKey, validateSettings } from "./cluster-object.ts";
 import { changesStore } from "./codec/control.ts";
 import type { ControlReads, ControlService, NetworkSpec, NodeChange } from "./control-api.ts";
 import { type ControlReader, findNode, findService } from "./control-reader.ts";
@@ -68,24 +68,37 @@ export class ControlServer implements Omit<ControlService, keyof (FileService & 
     return networks.get(id) ?? services.get(id) ?? secrets.get(id) ?? configs.get(id);
   }
 
+  /** Replaces a role's join token, which invalidates the old one. */
   rotateToken(role: Role): string {
-    return this.cluster.rotateToken(role);
+    const { store, host } = this.cluster;
+    const { cluster } = store;
+    cluster.joinTokens = { ...cluster.joinTokens, [role]: newToken(host.random, cluster.rootDigest) };
+    store.mark(cluster);
+    return cluster.joinTokens[role];
   }
 
   updateCluster(settings: Partial<ClusterSettings>): void {
     const error = validateSettings(settings);
     if (error !== null) throw error;
-    this.cluster.configure(settings);
+    const { store, host } = this.cluster;
+    const { cluster } = store;
+    cluster.settings = { ...cluster.settings, ...settings };
+    if (!cluster.settings.autolock) cluster.unlockKey = "";
+    else if (cluster.unlockKey === "") cluster.unlockKey = newUnlockKey(host.random);
+    store.touch(cluster);
   }
 
   rotateUnlockKey(): void {
-    this.cluster.rotateUnlockKey();
+    const { store, host } = this.cluster;
+    if (!store.cluster.settings.autolock) return;
+    store.cluster.unlockKey = newUnlockKey(host.random);
+    store.touch(store.cluster);
   }
 
   rotateRoot(certificate: string, key: string): void {
     const { forceRotate } = this.cluster.store.cluster.settings;
     this.cluster.roots.rotate(certificate, key);
-    if (certificate === "") this.cluster.configure({ forceRotate: forceRotate + 1 });
+    if (certificate === "") this.updateCluster({ forceRotate: forceRotate + 1 });
   }
 
   updateNode(id: string, change: NodeChange): void {
