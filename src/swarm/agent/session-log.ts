@@ -4,14 +4,8 @@ import { goDuration } from "../../engine/sim/time-units.ts";
 import type { SysError } from "../../util/errors.ts";
 import { callError } from "../errors/dial-errors.ts";
 import { RpcError } from "../errors/rpc-error.ts";
+import type { Peer } from "../manager/api.ts";
 import type { Daemon } from "../process/daemon.ts";
-
-export interface ManagerPeer {
-  /** Empty if only the address is known. */
-  readonly nodeId: string;
-  /** Address and port, such as `10.1.0.11:2377`. */
-  readonly addr: string;
-}
 
 export class SessionLog {
   private readonly daemon: Daemon;
@@ -23,7 +17,7 @@ export class SessionLog {
   }
 
   /** Logs the selected manager and the delay before the agent registers with it. */
-  selected({ nodeId, addr }: ManagerPeer, pauseNs: number): void {
+  selected({ nodeId, addr }: Peer, pauseNs: number): void {
     const message = `manager selected by agent for new session: {${nodeId} ${addr}}`;
     this.daemon.log("info", message, this.fields());
     this.daemon.log("info", `waiting ${goDuration(pauseNs)} before registering session`, this.fields());

@@ -9,30 +9,18 @@ import { type Coroutine, sleep } from "../../host/process.ts";
 import { after } from "../../host/timers.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
-import type { StatusReport } from "../api/objects.ts";
-import { isTerminal, type TaskStatus } from "../api/objects.ts";
+import { isTerminal, NO_STATUS, type StatusReport, type TaskStatus } from "../api/objects.ts";
 import { RpcError } from "../errors/rpc-error.ts";
 import * as api from "../manager/api.ts";
 import type { Daemon } from "../process/daemon.ts";
 import { type ClientCall, callRpc, type Reply, type RpcChannel } from "../rpc/rpc.ts";
-import { type ManagerPeer, SESSION_CLOSED, SessionLog, sessionError } from "./session-log.ts";
+import { SESSION_CLOSED, SessionLog, sessionError } from "./session-log.ts";
 
 const RPC_TIMEOUT_NS = 5_000_000_000;
 const INITIAL_BACKOFF_NS = 100_000_000;
 const MAX_BACKOFF_NS = 8_000_000_000;
 const SESSION_POLL_NS = 100_000_000;
 const NODE_UPDATE_NS = 20_000_000_000;
-const UNREPORTED: TaskStatus = {
-  state: "new",
-  message: "",
-  err: "",
-  atNs: -1,
-  containerId: "",
-  pid: 0,
-  exitCode: 0,
-  appliedBy: "",
-  appliedNs: -1,
-};
 
 /** The node that owns the session. */
 export interface SessionHost {
@@ -44,7 +32,7 @@ export interface SessionHost {
   connect(chosen: () => Coroutine<void>): Coroutine<RpcChannel>;
   /** This node's ID. `selected` is the manager of the latest connection. */
   readonly nodeId: string;
-  readonly selected: ManagerPeer;
+  readonly selected: api.Peer;
   /** Records that the latest connection failed or closed. */
   observeFailure(): void;
   describe(): api.NodeDescription;
@@ -120,7 +108,7 @@ export class DispatcherSession {
 
   /** Merges a status update into the task's status and queues it for the dispatcher. */
   report(taskId: string, update: StatusReport): void {
-    const { status, removed } = this.statuses.get(taskId) ?? { status: UNREPORTED, removed: false };
+    const { status, removed } = this.statuses.get(taskId) ?? { status: NO_STATUS, removed: false };
     const next: TaskStatus = { ...status, err: "", ...update };
     // Only a running task has open ports.
     if (next.state !== "running" || next.ports?.length === 0) delete next.ports;

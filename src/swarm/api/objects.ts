@@ -358,6 +358,19 @@ export interface TaskStatus {
   appliedNs: number;
 }
 
+/** The status of a task before any report. */
+export const NO_STATUS: Readonly<TaskStatus> = {
+  state: "new",
+  message: "",
+  err: "",
+  atNs: -1,
+  containerId: "",
+  pid: 0,
+  exitCode: 0,
+  appliedBy: "",
+  appliedNs: -1,
+};
+
 /** An update to a task's status. Omitted fields are unchanged. */
 export type StatusReport = Partial<TaskStatus> & Pick<TaskStatus, "state">;
 

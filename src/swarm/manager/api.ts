@@ -31,6 +31,7 @@ function method<Q, A>(name: string, request: MessageKind<Q>, response: MessageKi
 }
 
 export interface Peer {
+  /** Empty if only the address is known. */
   readonly nodeId: string;
   /** `address:port` */
   readonly addr: string;

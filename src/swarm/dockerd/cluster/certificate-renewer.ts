@@ -9,9 +9,10 @@ import { validity } from "../../../host/tls/certificate.ts";
 import type { TlsConfig } from "../../../host/tls/connection.ts";
 import { SysError } from "../../../util/errors.ts";
 import type { Prng } from "../../../util/prng.ts";
-import { type ManagerPeer, sessionError } from "../../agent/session-log.ts";
+import { sessionError } from "../../agent/session-log.ts";
 import type { Role } from "../../api/objects.ts";
 import { RpcError } from "../../errors/rpc-error.ts";
+import type { Peer } from "../../manager/api.ts";
 import type { Daemon } from "../../process/daemon.ts";
 import type { RpcChannel } from "../../rpc/rpc.ts";
 import { type Certificate, issue, withRetries } from "./join.ts";
@@ -39,7 +40,7 @@ export interface CertificateHolder {
   readonly certificate: Certificate;
   readonly isStopped: boolean;
   /** The manager that the node contacted last. */
-  readonly selected: ManagerPeer;
+  readonly selected: Peer;
   /**
    * Opens a channel to a manager that forwards requests to the leader. `isRemote` bypasses the node's own
    * manager, which may have been demoted.

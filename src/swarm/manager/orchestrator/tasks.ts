@@ -3,6 +3,7 @@ import type { Prng } from "../../../util/prng.ts";
 import {
   isTerminal,
   isWanted,
+  NO_STATUS,
   type NodeObject,
   type ServiceObject,
   stateRank,
@@ -18,23 +19,8 @@ import type { Store } from "../store.ts";
 export function unallocated(
   createdNs: number,
 ): Pick<TaskObject, "status" | "networks" | "ports" | "vips" | "allocated"> {
-  return {
-    status: {
-      state: "new",
-      message: "created",
-      err: "",
-      atNs: createdNs,
-      containerId: "",
-      pid: 0,
-      exitCode: 0,
-      appliedBy: "",
-      appliedNs: -1,
-    },
-    networks: [],
-    ports: [],
-    vips: [],
-    allocated: false,
-  };
+  const status = { ...NO_STATUS, message: "created", atNs: createdNs };
+  return { status, networks: [], ports: [], vips: [], allocated: false };
 }
 
 /** The state shared by the orchestrators. */
