@@ -17,6 +17,7 @@ import type { Message, RaftId, Storage } from "../raft/messages.ts";
 import type { PinBook } from "../random/pins.ts";
 import type { SwarmRandom } from "../random/streams.ts";
 import {
+  attempt,
   callRpc,
   type Identity,
   type Method,
@@ -191,13 +192,10 @@ export class Manager implements LeaderHost, ReaderHost, RaftHost, TransportHost,
    */
   private serveAsFormerLeader(call: ServerCall): void {
     const name = controlFunction(call.path)!;
-    try {
+    attempt(call, () => {
       if (changesStore(name)) throw new RpcError("Unknown", LOST_LEADERSHIP);
       call.reply(this.reader.handle(name, call.request as readonly unknown[]), true);
-    } catch (error) {
-      if (!(error instanceof RpcError)) throw error;
-      call.end(error);
-    }
+    });
   }
 
   send(message: Message): void {

@@ -48,17 +48,6 @@ export function managerAt(text: string): Target {
   return { ...parseHostPort(text)!, serverName: "swarm-manager" };
 }
 
-/** Runs a health check. Returns false on a timeout or error. */
-function* isHealthy(daemon: Daemon, channel: RpcChannel): Coroutine<boolean> {
-  try {
-    yield* callRpc(daemon, channel, HEALTH, { service: "Raft" }, SEND_TIMEOUT_NS);
-    return true;
-  } catch (error) {
-    if (!(error instanceof SysError) && !(error instanceof RpcError)) throw error;
-    return false;
-  }
-}
-
 class Peer {
   readonly member: RaftMember;
   channel: RpcChannel | null = null;
@@ -256,7 +245,14 @@ export class RaftTransport {
   /** Reports whether a member passes a health check. */
   *checkHealth(id: RaftId): Coroutine<boolean> {
     const channel = this.peers.get(id)?.channel ?? null;
-    return channel !== null && (yield* isHealthy(this.host.daemon, channel));
+    if (channel === null) return false;
+    try {
+      yield* callRpc(this.host.daemon, channel, HEALTH, { service: "Raft" }, SEND_TIMEOUT_NS);
+      return true;
+    } catch (error) {
+      if (!(error instanceof SysError) && !(error instanceof RpcError)) throw error;
+      return false;
+    }
   }
 
   isActive(id: RaftId): boolean {

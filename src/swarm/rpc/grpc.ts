@@ -105,8 +105,7 @@ export class GrpcClient {
   ) {
     this.prng = prng;
     this.texts = texts;
-    const opened = (): StreamListener => ({ headers: () => {}, data: () => {}, reset: () => {} });
-    this.http2 = new Http2Connection({ send, opened, later }, true);
+    this.http2 = new Http2Connection({ send, later });
     this.authority = authority;
   }
 
@@ -187,10 +186,8 @@ export const identityOf = (name: string, unit: string, remote: string): Identity
 });
 
 /** The server side of a gRPC connection. */
-export class GrpcServer implements Http2Host {
+export class GrpcServer {
   readonly http2: Http2Connection;
-  readonly send: (bytes: Uint8Array) => void;
-  readonly later: Http2Host["later"];
   private readonly service: RpcService;
   private readonly methods: Methods;
   private readonly caller: () => Identity;
@@ -207,12 +204,10 @@ export class GrpcServer implements Http2Host {
     texts: TextSubstitutes,
   ) {
     this.texts = texts;
-    this.send = send;
-    this.later = later;
     this.service = service;
     this.methods = methods;
     this.caller = caller;
-    this.http2 = new Http2Connection(this, false);
+    this.http2 = new Http2Connection({ send, later, opened: (stream) => this.opened(stream) });
   }
 
   /** Drops all calls after the connection has closed. */
@@ -220,7 +215,7 @@ export class GrpcServer implements Http2Host {
     for (const call of [...this.calls]) call.drop();
   }
 
-  opened(stream: Http2Stream): StreamListener {
+  private opened(stream: Http2Stream): StreamListener {
     const reader = new MessageReader();
     let fields: ReadonlyMap<string, string> = new Map();
     let call: GrpcCall | null = null;

@@ -192,6 +192,16 @@ export function* callRpc<Q, A>(
   return reply.message as A;
 }
 
+/** Runs `fn`, and ends the call with its RpcError. */
+export function attempt(call: ServerCall, fn: () => void): void {
+  try {
+    fn();
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error;
+    call.end(error);
+  }
+}
+
 /** A unary handler. It returns the response or a coroutine that produces it. */
 export type Handler<Q, A> = (request: Q, call: ServerCall) => A | Coroutine<A>;
 
@@ -208,7 +218,7 @@ export class RpcServer implements RpcService {
   unary<Q, A>({ path }: Method<Q, A>, handler: Handler<Q, A>): void {
     this.handlers.set(path, (call) => {
       const done = (message: A): void => call.reply(message, true);
-      this.attempt(call, () => {
+      attempt(call, () => {
         const result = handler(call.request as Q, call);
         if (isCoroutine(result)) this.finish(call, result, done);
         else done(result);
@@ -218,22 +228,13 @@ export class RpcServer implements RpcService {
 
   /** Registers a streaming method. The handler keeps the call and replies on it. */
   stream<Q, A>({ path }: Method<Q, A>, handler: (request: Q, call: ServerCall) => void): void {
-    this.handlers.set(path, (call) => this.attempt(call, () => handler(call.request as Q, call)));
+    this.handlers.set(path, (call) => attempt(call, () => handler(call.request as Q, call)));
   }
 
   serve(call: ServerCall): void {
     const handler = this.handlers.get(call.path);
     if (handler === undefined) call.end(new RpcError("Unimplemented", `unknown method ${call.path}`));
     else handler(call);
-  }
-
-  private attempt(call: ServerCall, fn: () => void): void {
-    try {
-      fn();
-    } catch (error) {
-      if (!(error instanceof RpcError)) throw error;
-      call.end(error);
-    }
   }
 
   /** Runs a coroutine synchronously up to its first wait, and the rest in the background. */
@@ -247,7 +248,7 @@ export class RpcServer implements RpcService {
     const { queues = [] } = first.value;
     const early = { isWoken: false, onWake: () => void (early.isWoken = true) };
     for (const queue of queues) queue.add(early);
-    const rest = function* (this: RpcServer): Coroutine<void> {
+    const rest = function* (): Coroutine<void> {
       for (const queue of queues) queue.remove(early);
       try {
         let step = (early.isWoken ? routine.next("woken") : first) as IteratorResult<typeof first.value, A>;
@@ -258,7 +259,7 @@ export class RpcServer implements RpcService {
         call.end(error);
       }
     };
-    this.daemon.go(() => rest.call(this));
+    this.daemon.go(rest);
   }
 }
 

@@ -105,11 +105,7 @@ function* dial(daemon: Daemon, tls: TlsConfig, target: Target): Coroutine<RpcCha
     if (!(error instanceof SysError)) throw error;
     if (error.code === "EHOSTUNREACH")
       daemon.go(function* () {
-        try {
-          yield* dialRpc(daemon, tls, target, RECONNECT_NS);
-        } catch (again) {
-          if (!(again instanceof SysError)) throw again;
-        }
+        yield* dialRpc(daemon, tls, target, RECONNECT_NS);
       });
     throw callError(error, addressOf(target), false);
   }

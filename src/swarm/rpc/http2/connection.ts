@@ -35,8 +35,8 @@ export interface StreamListener {
 
 export interface Http2Host {
   send(bytes: Uint8Array): void;
-  /** Called when the peer opens a stream. */
-  opened(stream: Http2Stream): StreamListener;
+  /** Called when the peer opens a stream. Only a server has it. */
+  opened?(stream: Http2Stream): StreamListener;
   /**
    * Schedules a flush for the end of the current event. Frames that only acknowledge the peer (`isAck`) may
    * wait for the next write.
@@ -115,10 +115,10 @@ export class Http2Connection {
   /** True once the peer's SETTINGS frame has arrived. */
   isReady = false;
 
-  constructor(host: Http2Host, isClient: boolean) {
+  constructor(host: Http2Host) {
     this.host = host;
-    this.isClient = isClient;
-    this.awaitsPreface = !isClient;
+    this.isClient = host.opened === undefined;
+    this.awaitsPreface = !this.isClient;
   }
 
   /** Sends the initial frames. grpc-go writes the client preface separately. */
@@ -272,7 +272,7 @@ export class Http2Connection {
   }
 
   private accept(id: number): Http2Stream | null {
-    if (this.isClient) return null;
+    if (this.host.opened === undefined) return null;
     const stream = new Http2Stream(this, id);
     this.streams.set(id, stream);
     stream.listener = this.host.opened(stream);
