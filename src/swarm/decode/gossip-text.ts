@@ -7,7 +7,7 @@ import { formatIp } from "../../engine/wire/ip-address.ts";
 import { type CodecCache, NO_CACHE } from "../../util/codec-cache.ts";
 import { type DbMessage, dbMessages, type NetworkEvent, type TableRecord } from "../gossip/db-messages.ts";
 import { bytesAt, type MsgpackMap, MsgpackReader, numberAt, textAt } from "../gossip/msgpack.ts";
-import { decompress, MESSAGE_TYPE as TYPE } from "../gossip/packets.ts";
+import { decodeUserStream, decompress, STATES, MESSAGE_TYPE as TYPE } from "../gossip/packets.ts";
 import type { EndpointRecord, PeerRecord } from "../network/network-db.ts";
 
 /** The description of a message and of the messages that it contains. */
@@ -24,7 +24,6 @@ const SHORT_ID = 12;
 /** Line width that fits an 80-column terminal after a tab. */
 const COLUMNS = 72;
 const HANGING_INDENT = "    ";
-const STATES = ["alive", "suspect", "dead", "left"] as const;
 
 const shortId = (id: string): string => id.slice(0, SHORT_ID);
 const plain = (text: string): Description => ({ text, parts: [] });
@@ -73,7 +72,7 @@ export function describeGossip(bytes: Uint8Array, isStream: boolean, cache = NO_
     case TYPE.pushPull:
       return describePushPull(body, cache);
     case TYPE.user:
-      return describeDbEnvelope(isStream ? skipMap(body) : body, cache);
+      return describeDbEnvelope(isStream ? decodeUserStream(body) : body, cache);
     default: {
       const describe = SINGLE[type];
       return plain(
@@ -81,12 +80,6 @@ export function describeGossip(bytes: Uint8Array, isStream: boolean, cache = NO_
       );
     }
   }
-}
-
-function skipMap(body: Uint8Array): Uint8Array {
-  const reader = new MsgpackReader(body);
-  reader.map();
-  return reader.rest();
 }
 
 /** Splits a compound message: a count, that many 16-bit lengths, then the parts. */

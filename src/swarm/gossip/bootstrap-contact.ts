@@ -6,6 +6,7 @@ import { type Coroutine, sleep } from "../../host/process.ts";
 import { after } from "../../host/timers.ts";
 import type { Daemon } from "../process/daemon.ts";
 import type { GossipDb } from "./gossip-db.ts";
+import { isAlive } from "./members.ts";
 
 const REJOIN_NS = 60_000_000_000;
 /** Duration of one rejoin attempt. The next constant is the delay between joins within it. */
@@ -18,9 +19,7 @@ export function scheduleRejoin(daemon: Daemon, db: GossipDb, seeds: () => readon
   after(sim, REJOIN_NS, () => {
     if (!db.members.isOpen) return;
     const addrs = seeds();
-    const alive = [...db.members.members.values()].filter(
-      ({ state }) => state === "alive" || state === "suspect",
-    );
+    const alive = [...db.members.members.values()].filter(isAlive);
     const missing = db.traits.rejoinsEachManager
       ? addrs.filter((addr) => !alive.some(({ ip }) => ip === addr))
       : addrs.filter(() => !alive.some(({ name, ip }) => name !== db.nodeName && addrs.includes(ip)));

@@ -32,7 +32,7 @@ import {
   type Value,
 } from "./db-messages.ts";
 import { GOSSIP_INTERVAL_NS, Memberlist, PACKET_BUDGET } from "./memberlist.ts";
-import type { Member, MemberDelegate } from "./members.ts";
+import { isAlive, type Member, type MemberDelegate } from "./members.ts";
 import { GossipNames } from "./names.ts";
 import { ClusterNodes, type NodesOwner } from "./nodes.ts";
 import { GossipKeys } from "./packets.ts";
@@ -187,8 +187,7 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
 
   peers(networkId: string): { readonly name: string; readonly ip: number }[] {
     return [...this.members.members.values()].filter(
-      ({ name, state }) =>
-        (state === "alive" || state === "suspect") && this.attachments.isAttached(name, networkId),
+      (member) => isAlive(member) && this.attachments.isAttached(member.name, networkId),
     );
   }
 

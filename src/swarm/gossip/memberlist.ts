@@ -19,6 +19,7 @@ import type { Daemon } from "../process/daemon.ts";
 import { RoutineTimer } from "../process/routine.ts";
 import { BroadcastQueue } from "./broadcast-queue.ts";
 import {
+  isAlive,
   type Member,
   type MemberDelegate,
   type MemberUpdate,
@@ -28,10 +29,10 @@ import {
   recentlyDead,
   suspicionTimeout,
 } from "./members.ts";
-import { MsgpackReader } from "./msgpack.ts";
 import {
   decodePacket,
   decodeState,
+  decodeUserStream,
   encodePacket,
   encodeProbe,
   encodeState,
@@ -186,7 +187,7 @@ export class Memberlist {
 
   private alive(): readonly Member[] {
     this.aliveCache ??= [...this.members.values()].filter(
-      (member) => member !== this.self && (member.state === "alive" || member.state === "suspect"),
+      (member) => member !== this.self && isAlive(member),
     );
     return this.aliveCache;
   }
@@ -242,9 +243,7 @@ export class Memberlist {
       return own;
     }
     if (message[0] === MESSAGE_TYPE.user) {
-      const reader = new MsgpackReader(body);
-      reader.map();
-      this.delegate.notifyMessage(reader.rest(), source);
+      this.delegate.notifyMessage(decodeUserStream(body), source);
       return null;
     }
     const [ping] = decodePacket(message, this.cache);
@@ -351,7 +350,7 @@ export class Memberlist {
       return;
     }
     if (known !== undefined && update.incarnation <= known.incarnation) return;
-    const wasAlive = known !== undefined && (known.state === "alive" || known.state === "suspect");
+    const wasAlive = known !== undefined && isAlive(known);
     const member = known ?? newMember(update.name, update.ip, update.incarnation);
     member.incarnation = update.incarnation;
     member.state = "alive";
@@ -376,7 +375,7 @@ export class Memberlist {
   }
 
   private suspect(member: Member, update: MemberUpdate): void {
-    if (member.state === "dead" || member.state === "left") return;
+    if (!isAlive(member)) return;
     const isNew = member.state === "alive";
     if (!isNew && member.accusers.includes(update.from)) return;
     const { sim } = this.daemon.machine.kernel;
@@ -398,7 +397,7 @@ export class Memberlist {
   }
 
   private markDead(member: Member, update: MemberUpdate): void {
-    if (member.state === "dead" || member.state === "left") return;
+    if (!isAlive(member)) return;
     member.state = update.kind === "left" ? "left" : "dead";
     this.changed();
     member.diedNs = this.daemon.machine.kernel.sim.now;

@@ -19,6 +19,9 @@ export interface Member {
   missedPings: number;
 }
 
+/** A suspect member still counts as alive. */
+export const isAlive = ({ state }: Member): boolean => state === "alive" || state === "suspect";
+
 /** An alive, suspect, dead or left message about a member. */
 export interface MemberUpdate {
   readonly kind: "alive" | "suspect" | "dead" | "left";

@@ -120,6 +120,13 @@ export function encodeUserStream(body: Uint8Array, cache: CodecCache): Uint8Arra
   return compress(concat([TYPE.user, encodeMap({ UserMsgLen: body.length }), body]), cache);
 }
 
+/** Returns the user message of a stream. `body` starts after the type byte. */
+export function decodeUserStream(body: Uint8Array): Uint8Array {
+  const reader = new MsgpackReader(body);
+  reader.map();
+  return reader.rest();
+}
+
 /** The AES key schedule. All nodes of a cluster have the same keys. */
 const CIPHER: Cacheable<AeadCipher> = { slots: 64, compute: (key) => aesGcm(key) };
 
@@ -289,7 +296,7 @@ function decodeMessage(type: number, body: Uint8Array): GossipMessage {
   }
 }
 
-const STATES = ["alive", "suspect", "dead", "left"] as const;
+export const STATES = ["alive", "suspect", "dead", "left"] as const;
 
 /** Encodes a push/pull message: the state of all members, followed by the user state. */
 export function encodeState(members: readonly MemberUpdate[], user: Uint8Array, isJoin: boolean): Uint8Array {

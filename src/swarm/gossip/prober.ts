@@ -13,7 +13,7 @@ import type { Prng } from "../../util/prng.ts";
 import { dialText } from "../errors/dial-errors.ts";
 import type { Daemon } from "../process/daemon.ts";
 import { RoutineTimer } from "../process/routine.ts";
-import { type Member, reapDead } from "./members.ts";
+import { isAlive, type Member, reapDead } from "./members.ts";
 import { encodeProbe, encodeUpdate, GOSSIP_PORT, type ProbeMessage } from "./packets.ts";
 
 const PROBE_INTERVAL_NS = 1_000_000_000;
@@ -175,7 +175,7 @@ export class Prober {
   private nextTarget(): Member | null {
     for (let round = 0; round < 2; round++) {
       for (let member = this.order.pop(); member !== undefined; member = this.order.pop())
-        if (member.state === "alive" || member.state === "suspect") return member;
+        if (isAlive(member)) return member;
       reapDead(this.host.members, this.host.daemon.machine.kernel.sim.now);
       this.order = this.prng.shuffle(this.host.others());
     }

@@ -7,6 +7,7 @@ import { closeSocket, listenTcp, openUdp } from "../../../host/socket.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
 import { scheduleRejoin } from "../../gossip/bootstrap-contact.ts";
 import { GossipDb } from "../../gossip/gossip-db.ts";
+import { isAlive } from "../../gossip/members.ts";
 import { GOSSIP_PORT } from "../../gossip/packets.ts";
 import type { TableWatcher } from "../../network/network-db.ts";
 import type { Daemon } from "../../process/daemon.ts";
@@ -65,7 +66,5 @@ export function startGossip(
 
 /** Reports whether another alive or suspect member has this node's address. */
 export function hasPredecessor({ members: { name, ip, members } }: GossipDb): boolean {
-  return [...members.values()].some(
-    (one) => one.ip === ip && one.name !== name && (one.state === "alive" || one.state === "suspect"),
-  );
+  return [...members.values()].some((one) => one.ip === ip && one.name !== name && isAlive(one));
 }
