@@ -103,8 +103,8 @@ export function poolsOf(config: DaemonConfig, reuses: boolean): PredefinedPools 
   return ranges.length === 0 ? localPools(reuses) : new PredefinedPools(ranges, reuses);
 }
 
-/** Returns the allocatable addresses of a network. */
-function subnetOf({ addr, prefixLen }: Pool, { range = "" }: NetworkExtras): Subnet {
+/** Returns the allocatable addresses of a network: its subnet, or its `--ip-range`. */
+export function subnetOf({ addr, prefixLen }: Pool, { range = "" }: NetworkExtras = {}): Subnet {
   const subnet = new Subnet(addr, prefixLen);
   const part = parseCidr(range);
   if (part !== null) subnet.limit(part);

@@ -19,7 +19,14 @@ import {
   stateRank,
   type TaskObject,
 } from "../../api/objects.ts";
-import { conflicts, OrdinalSet, type PoolRequest, type PredefinedPools, Subnet } from "../../network/ipam.ts";
+import {
+  conflicts,
+  OrdinalSet,
+  type PoolRequest,
+  type PredefinedPools,
+  type Subnet,
+} from "../../network/ipam.ts";
+import { subnetOf } from "../../network/local-pool.ts";
 import type { Daemon } from "../../process/daemon.ts";
 import type { NetworkPin, PinBook } from "../../random/pins.ts";
 import type { Store } from "../store.ts";
@@ -59,9 +66,8 @@ export class NetworkAllocator {
     const { networks, services, tasks, nodes } = this.store;
     for (const network of networks.values()) {
       if (network.prefixLen === 0) continue;
-      const subnet = new Subnet(network.subnet, network.prefixLen);
+      const subnet = subnetOf({ addr: network.subnet, prefixLen: network.prefixLen }, network.extras);
       this.subnets.set(network.id, subnet);
-      this.applyRange(subnet, network);
       subnet.allocateSpecific(network.gateway);
       this.vnis.allocateSpecific(network.vni);
     }
@@ -93,8 +99,7 @@ export class NetworkAllocator {
     const pinned = this.pinnedPool(pin);
     const pool = wantedSubnet ?? pinned ?? this.pools.allocate(this.takenPools());
     if (pool === null) return false;
-    const subnet = new Subnet(pool.addr, pool.prefixLen);
-    this.applyRange(subnet, network);
+    const subnet = subnetOf(pool, extras);
     const gateway = wantedGateway ?? subnet.allocate(true);
     if (gateway === null || (wantedGateway !== null && !subnet.allocateSpecific(gateway))) return false;
     const vni = this.allocateVni(network, pin);
@@ -112,12 +117,6 @@ export class NetworkAllocator {
     const error = `failed allocating pools and gateway IP for network ${id}: cannot find address pool for poolID:${pool}/invalid Prefix`;
     daemon.log("error", `Failed allocation for network ${id}`, { error, module: "node", "node.id": nodeId });
     return true;
-  }
-
-  /** Restricts the subnet to the network's `--ip-range`. */
-  private applyRange(subnet: Subnet, { extras }: NetworkObject): void {
-    const range = parseCidr(extras?.range ?? "");
-    if (range !== null) subnet.limit(range);
   }
 
   private pinnedPool(pin: NetworkPin | undefined): Pool | null {
