@@ -15,6 +15,8 @@ import {
   noChain,
   portArguments,
   portRules,
+  REPLIES,
+  SETUP_FAILED,
   unableTo,
 } from "./firewall-rules.ts";
 import {
@@ -59,23 +61,17 @@ export const FIREWALL_20_10: HostFirewall = {
     deleteIfExists(ns, "filter", "FORWARD", `-i ${bridge} -o ${bridge} -j ${icc ? "ACCEPT" : "DROP"}`);
     deleteIfExists(ns, "filter", "FORWARD", `-i ${bridge} ! -o ${bridge} -j ACCEPT`);
     deleteIfExists(ns, "filter", "FORWARD", `-o ${bridge} -j ${DOCKER}`);
-    deleteIfExists(
-      ns,
-      "filter",
-      "FORWARD",
-      `-o ${bridge} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT`,
-    );
+    deleteIfExists(ns, "filter", "FORWARD", `-o ${bridge} ${REPLIES}`);
     deleteIfExists(ns, "filter", ISOLATION_1, `-i ${bridge} ! -o ${bridge} -j ${ISOLATION_2}`);
     deleteIfExists(ns, "filter", ISOLATION_2, `-o ${bridge} -j DROP`);
   },
 
   bridgeError(ns, rules) {
     const { bridge, internal, masquerade } = rules;
-    const setup = "Failed to Setup IP tables: ";
     if (internal && !chainExists(ns, "filter", ISOLATION_1))
-      return setup + unableTo("DROP INCOMING", `-I ${ISOLATION_1} ${internalRules(rules)[0]}`);
+      return SETUP_FAILED + unableTo("DROP INCOMING", `-I ${ISOLATION_1} ${internalRules(rules)[0]}`);
     if (masquerade && !chainExists(ns, "nat", DOCKER))
-      return setup + unableTo("SKIP DNAT", `-t nat -I ${DOCKER} -i ${bridge} -j RETURN`);
+      return SETUP_FAILED + unableTo("SKIP DNAT", `-t nat -I ${DOCKER} -i ${bridge} -j RETURN`);
     if (chainExists(ns, "filter", DOCKER)) return MISSING_CHAIN_ERROR;
     return (
       `Failed to program FILTER chain: iptables failed: iptables --wait -I FORWARD -o ${bridge} -j ${DOCKER}: iptables v1.8.9 (legacy): ` +
@@ -137,7 +133,7 @@ function addBridge(ns: NetNs, rules: BridgeRules): void {
   insertOnce(ns, "filter", "FORWARD", `-i ${bridge} ! -o ${bridge} -j ACCEPT`);
   hookPublishedPorts(ns, hairpin);
   insertOnce(ns, "filter", "FORWARD", `-o ${bridge} -j ${DOCKER}`);
-  insertOnce(ns, "filter", "FORWARD", `-o ${bridge} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT`);
+  insertOnce(ns, "filter", "FORWARD", `-o ${bridge} ${REPLIES}`);
   ensureJumpRule(ns, "FORWARD", ISOLATION_1);
   insertOnce(ns, "filter", ISOLATION_1, `-i ${bridge} ! -o ${bridge} -j ${ISOLATION_2}`);
   insertOnce(ns, "filter", ISOLATION_2, `-o ${bridge} -j DROP`);

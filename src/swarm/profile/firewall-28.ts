@@ -18,6 +18,8 @@ import {
   masqueradeRule,
   portArguments,
   portRules,
+  REPLIES,
+  SETUP_FAILED,
   unableTo,
 } from "./firewall-rules.ts";
 import {
@@ -40,8 +42,6 @@ import type { BridgeRules, HostFirewall } from "./profile.ts";
 export const FORWARD = "DOCKER-FORWARD";
 const BRIDGE = "DOCKER-BRIDGE";
 const CT = "DOCKER-CT";
-const REPLIES = "-m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT";
-const SETUP_FAILED = "Failed to Setup IP tables: ";
 
 export const FIREWALL_28: HostFirewall = {
   gatewayModes: true,
@@ -56,12 +56,7 @@ export const FIREWALL_28: HostFirewall = {
 
   dropsForwarded: (wasForwarding) => !wasForwarding,
 
-  addBridge(ns, rules) {
-    filterBridgedPackets(ns, rules);
-    changeIsolatedBridge(ns, rules, appendOnce, insertOnce);
-  },
-
-  removeBridge: (ns, rules) => changeIsolatedBridge(ns, rules, deleteIfExists, deleteIfExists),
+  ...bridgeOperations(changeIsolatedBridge),
 
   bridgeError(ns, rules) {
     const { bridge, internal, masquerade } = rules;
@@ -143,9 +138,18 @@ export function startChains(ns: NetNs, internalChain: string, hairpin: boolean, 
   ensureJumpRule(ns, "FORWARD", USER, family);
 }
 
-/** Loads br_netfilter if the network needs it: for hairpin NAT, or to block traffic between containers. */
-export function filterBridgedPackets(ns: NetNs, { icc, hairpin }: BridgeRules): void {
-  if (!icc || hairpin) ns.kernel.bridgeNetfilter = true;
+/** Adds and removes a network's rules with one function. For removal, both of its operations delete. */
+export function bridgeOperations(
+  change: (ns: NetNs, rules: BridgeRules, append: RuleChange, insert: RuleChange) => void,
+): Pick<HostFirewall, "addBridge" | "removeBridge"> {
+  return {
+    addBridge(ns, rules) {
+      // br_netfilter is needed for hairpin NAT, and to block traffic between containers.
+      if (!rules.icc || rules.hairpin) ns.kernel.bridgeNetfilter = true;
+      change(ns, rules, appendOnce, insertOnce);
+    },
+    removeBridge: (ns, rules) => change(ns, rules, deleteIfExists, deleteIfExists),
+  };
 }
 
 /** Applies `insert`, or the delete operation, to the source NAT rules of a bridge network. */

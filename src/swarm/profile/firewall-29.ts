@@ -6,16 +6,15 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import {
   bridgeErrorIn,
+  bridgeOperations,
   changeFilterRules,
   changeSourceNat,
   encryptionWith,
   FIREWALL_28,
   FORWARD,
-  filterBridgedPackets,
   startChains,
 } from "./firewall-28.ts";
 import {
-  appendOnce,
   DOCKER,
   deleteIfExists,
   INGRESS,
@@ -28,6 +27,11 @@ import type { BridgeRules, HostFirewall } from "./profile.ts";
 
 const INTERNAL = "DOCKER-INTERNAL";
 
+function changeBridge(ns: NetNs, rules: BridgeRules, append: RuleChange, insert: RuleChange): void {
+  changeSourceNat(ns, rules, insert);
+  changeFilterRules(ns, rules, INTERNAL, append, insert);
+}
+
 export const FIREWALL_29: HostFirewall = {
   ...FIREWALL_28,
 
@@ -37,16 +41,7 @@ export const FIREWALL_29: HostFirewall = {
     if (family === 4) deleteIfExists(ns, "filter", FORWARD, `-j ${INGRESS}`);
   },
 
-  addBridge(ns, rules) {
-    filterBridgedPackets(ns, rules);
-    changeSourceNat(ns, rules, insertOnce);
-    changeFilterRules(ns, rules, INTERNAL, appendOnce, insertOnce);
-  },
-
-  removeBridge(ns, rules) {
-    changeSourceNat(ns, rules, deleteIfExists);
-    changeFilterRules(ns, rules, INTERNAL, deleteIfExists, deleteIfExists);
-  },
+  ...bridgeOperations(changeBridge),
 
   bridgeError: (ns, rules) => bridgeErrorIn(ns, rules, INTERNAL),
 
@@ -78,15 +73,10 @@ function changeNeighbourRules(
 export const FIREWALL_29_9: HostFirewall = {
   ...FIREWALL_29,
 
-  addBridge(ns, rules) {
-    FIREWALL_29.addBridge(ns, rules);
-    changeNeighbourRules(ns, rules, appendOnce);
-  },
-
-  removeBridge(ns, rules) {
-    FIREWALL_29.removeBridge(ns, rules);
-    changeNeighbourRules(ns, rules, deleteIfExists);
-  },
+  ...bridgeOperations((ns, rules, append, insert) => {
+    changeBridge(ns, rules, append, insert);
+    changeNeighbourRules(ns, rules, append);
+  }),
 
   programEncryption: encryptionWith(["-m", "owner", "!", "--socket-exists"]),
 

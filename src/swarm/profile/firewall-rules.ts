@@ -11,6 +11,8 @@ import type { BridgeRules } from "./profile.ts";
 
 /** The fwmark of packets to encrypt, which is also the reqid of all SAs. */
 export const ENCRYPTION_MARK = 0xd0c4e3;
+export const REPLIES = "-m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT";
+export const SETUP_FAILED = "Failed to Setup IP tables: ";
 
 /** Sends packets for local addresses through the chain of published ports. docker-proxy serves loopback. */
 export function hookPublishedPorts(ns: NetNs, hairpin: boolean, family: IpFamily = 4): void {
@@ -70,7 +72,7 @@ export const noChain = (args: string): string =>
   ` (iptables failed: iptables --wait ${args}: iptables: No chain/target/match by that name.\n (exit status 1))`;
 
 /** Fallback for cases in which no recording shows which rule dockerd names. */
-export const MISSING_CHAIN_ERROR = "Failed to Setup IP tables: iptables: No chain/target/match by that name.";
+export const MISSING_CHAIN_ERROR = `${SETUP_FAILED}iptables: No chain/target/match by that name.`;
 
 export const unableTo = (rule: string, args: string): string =>
   `Unable to enable ${rule} rule: ${noChain(args)}`;
