@@ -53,8 +53,7 @@ export class Store {
   put(object: KubeObject): void {
     this.release(object);
     for (const value of allocatedTo(object)) this.owners.set(value, object as Service);
-    const table = this.tables.get(tableOf(object)) ?? new Map<string, KubeObject>();
-    this.tables.set(tableOf(object), table.set(keyOf(object), object));
+    this.tables.getOrInsert(tableOf(object), new Map()).set(keyOf(object), object);
   }
 
   private release(object: KubeObject): void {

@@ -156,7 +156,7 @@ const MAX_REFUSALS = 256;
 export const refusals = new WeakMap<Store, Map<string, Refusal>>();
 
 export function recordRefusal(store: Store, client: string, refusal: Refusal): void {
-  const kept = refusals.get(store) ?? new Map<string, Refusal>();
+  const kept = refusals.getOrInsertComputed(store, () => new Map());
   if (kept.size === MAX_REFUSALS) kept.delete(kept.keys().next().value!);
-  refusals.set(store, kept.set(client, refusal));
+  kept.set(client, refusal);
 }

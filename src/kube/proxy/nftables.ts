@@ -354,15 +354,9 @@ export class NftablesProxy implements Proxier {
     }
     const specs = new Map<number, NftSetSpec>();
     const addAffinity = (name: string, timeoutSec: number): void => {
-      if (!specs.has(timeoutSec))
-        specs.set(
-          timeoutSec,
-          this.parser.parseSet(
-            `type ipv4_addr ; flags dynamic,timeout ; timeout ${timeoutSec}s ; size 65535`,
-            ns,
-          ),
-        );
-      nftAddSet(ns, TABLE, name, specs.get(timeoutSec)!, []);
+      const text = `type ipv4_addr ; flags dynamic,timeout ; timeout ${timeoutSec}s ; size 65535`;
+      const spec = specs.getOrInsertComputed(timeoutSec, () => this.parser.parseSet(text, ns));
+      nftAddSet(ns, TABLE, name, spec, []);
     };
     for (const [name, timeoutSec] of this.last.affinities) {
       if (affinities.get(name) === timeoutSec) continue;

@@ -17,19 +17,12 @@ import { type FramePayload, fragmentIn, framePayload } from "./frame-payload.ts"
 import { describeGossip, renderLines } from "./gossip-text.ts";
 
 const NONCE_END = 13;
-const HEX_BYTE = 16;
 /** Maximum number of decoded datagrams cached for other interfaces. */
 const MAX_CACHED = 1024;
 /** Maximum number of TCP streams that are followed. The oldest is forgotten first. */
 const MAX_STREAMS = 8192;
 /** Matches an AES-128, AES-192 or AES-256 key in a capture comment. */
 const KEY_LINE = /^gossip key ((?:[0-9a-f]{32}|[0-9a-f]{48}|[0-9a-f]{64}))$/gm;
-
-function keyFromHex(text: string): Uint8Array {
-  return Uint8Array.from({ length: text.length / 2 }, (_, i) =>
-    Number.parseInt(text.slice(2 * i, 2 * i + 2), HEX_BYTE),
-  );
-}
 
 /** Returns the hexadecimal gossip keys in the comment of a capture that meshwire wrote. */
 export function keysInComment(comment: string): string[] {
@@ -69,12 +62,11 @@ class TrialKeyring {
   }
 
   private keyringOf(key: string): GossipReadKeys {
-    const known = this.keyrings.get(key);
-    if (known !== undefined) return known;
-    const keyring = new GossipReadKeys();
-    keyring.set([keyFromHex(key)]);
-    this.keyrings.set(key, keyring);
-    return keyring;
+    return this.keyrings.getOrInsertComputed(key, () => {
+      const keyring = new GossipReadKeys();
+      keyring.set([Uint8Array.fromHex(key)]);
+      return keyring;
+    });
   }
 
   open(sealed: Uint8Array, aad?: Uint8Array): Uint8Array | null {
@@ -139,9 +131,7 @@ export class GossipReader implements FrameReader {
   private fragment(bytes: Uint8Array, interfaceId: number): readonly string[] {
     const { packet, receivedBytes, sizeBytes, hasFirstFragment } = this.fragments.add(bytes, interfaceId);
     if (sizeBytes > 0 && receivedBytes === sizeBytes) return this.lines(packet, LINKTYPE_RAW, interfaceId);
-    const payload = hasFirstFragment ? framePayload(packet, LINKTYPE_RAW) : null;
-    if (payload?.sport !== GOSSIP_PORT && payload?.dport !== GOSSIP_PORT) return [];
-    return ["gossip, IP fragment"];
+    return hasFirstFragment && gossipIn(packet, LINKTYPE_RAW) !== null ? ["gossip, IP fragment"] : [];
   }
 
   /** Describes a datagram, caching the result by nonce. */

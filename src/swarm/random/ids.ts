@@ -4,8 +4,6 @@
  */
 import type { Prng } from "../../util/prng.ts";
 
-const BASE36 = "0123456789abcdefghijklmnopqrstuvwxyz";
-
 /** Returns an ID for a node, service, swarm network, task or cluster. */
 export function newId(prng: Prng): string {
   return base36(prng, 4, 25);
@@ -20,9 +18,7 @@ export function newHexId(prng: Prng): string {
 export function base36(prng: Prng, words: number, width: number): string {
   let value = 0n;
   for (let i = 0; i < words; i++) value = (value << 32n) | BigInt(prng.u32());
-  let text = "";
-  for (let rest = value; rest > 0n; rest /= 36n) text = BASE36[Number(rest % 36n)] + text;
-  return text.padStart(width, "0");
+  return value.toString(36).padStart(width, "0");
 }
 
 /** Formats a join token: `SWMTKN-1-<digest of the root certificate>-<secret>`. */

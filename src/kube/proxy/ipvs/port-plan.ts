@@ -77,5 +77,4 @@ function derive(port: ServicePort): PortPlan {
 const plans = new WeakMap<ServicePort, PortPlan>();
 
 /** The nodes that share a port share its plan. */
-export const planOf = (port: ServicePort): PortPlan =>
-  plans.get(port) ?? plans.set(port, derive(port)).get(port)!;
+export const planOf = (port: ServicePort): PortPlan => plans.getOrInsertComputed(port, derive);
