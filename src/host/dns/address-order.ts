@@ -4,7 +4,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { skRouteOutput } from "../../engine/socket/sock-route.ts";
 import { UdpSock } from "../../engine/socket/udp-sock.ts";
 import { type IpAddr, ip6Scope, ipInPrefix, isIp6, parseIp6 } from "../../engine/wire/ip-address.ts";
-import { SysError } from "../../util/errors.ts";
+import { unlessSysError } from "../../util/errors.ts";
 
 /** Each row is a label. The first match applies. */
 const POLICIES = [
@@ -21,14 +21,8 @@ const policyOf = (addr: IpAddr): (typeof POLICIES)[number] =>
   POLICIES.find(({ prefix, length }) => ipInPrefix(addr, parseIp6(prefix)!, length))!;
 
 /** Returns 0 if the destination is unreachable. */
-function sourceFor(ns: NetNs, addr: IpAddr): IpAddr {
-  try {
-    return skRouteOutput(new UdpSock(ns), addr, false).source;
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    return 0;
-  }
-}
+const sourceFor = (ns: NetNs, addr: IpAddr): IpAddr =>
+  unlessSysError(() => skRouteOutput(new UdpSock(ns), addr, false).source) ?? 0;
 
 /** Returns the result of each rule: reachable, same scope, same label and precedence. Higher is better. */
 function rankOf(ns: NetNs, addr: IpAddr): number[] {

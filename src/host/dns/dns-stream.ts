@@ -1,15 +1,10 @@
 /** DNS over TCP: each message has a two-byte length prefix (RFC 1035 section 4.2.2). */
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
+import { concat } from "../../util/bytes.ts";
 import type { Coroutine } from "../process.ts";
 import { recvTcp } from "../socket.ts";
 
-export function frameDns(message: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(message.length + 2);
-  bytes[0] = message.length >>> 8;
-  bytes[1] = message.length & 0xff;
-  bytes.set(message, 2);
-  return bytes;
-}
+export const frameDns = (message: Uint8Array): Uint8Array => concat(["length16", message]);
 
 function* readExactly(sk: TcpSock, length: number, timeoutNs: number): Coroutine<Uint8Array | null> {
   const bytes = new Uint8Array(length);

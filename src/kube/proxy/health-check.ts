@@ -2,6 +2,7 @@
 
 import { SEC } from "../../engine/sim/sim.ts";
 import { formatRfc1123, wallTime } from "../../engine/sim/wall-clock.ts";
+import { formatHead } from "../../host/http/http-message.ts";
 import { type HttpHandler, serveHttp } from "../../host/http/http-server.ts";
 import { Workers } from "../../host/http/workers.ts";
 import type { Program } from "../../host/process.ts";
@@ -26,16 +27,15 @@ function handlerOf(portsOf: () => readonly ServicePort[]): HttpHandler {
         null,
         "\t",
       );
-      const lines = [
-        `HTTP/1.1 ${localEndpoints > 0 ? "200 OK" : "503 Service Unavailable"}`,
-        "Content-Type: application/json",
-        "X-Content-Type-Options: nosniff",
-        `X-Load-Balancing-Endpoint-Weight: ${localEndpoints}`,
-        ["Date", formatRfc1123(wallTime(machine.kernel.sim))].join(": "),
-        `Content-Length: ${body.length}`,
-        ...(keepAlive ? [] : ["Connection: close"]),
-      ];
-      return { head: `${lines.join("\r\n")}\r\n\r\n`, body };
+      const head = formatHead(`HTTP/1.1 ${localEndpoints > 0 ? "200 OK" : "503 Service Unavailable"}`, [
+        ["Content-Type", "application/json"],
+        ["X-Content-Type-Options", "nosniff"],
+        ["X-Load-Balancing-Endpoint-Weight", String(localEndpoints)],
+        ["Date", formatRfc1123(wallTime(machine.kernel.sim))],
+        ["Content-Length", String(body.length)],
+        ["Connection", keepAlive ? "" : "close"],
+      ]);
+      return { head, body };
     },
     reject: () =>
       "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n400 Bad Request",

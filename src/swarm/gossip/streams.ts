@@ -10,6 +10,7 @@ import { connectTcp } from "../../host/socket.ts";
 import { concat, readUint, u32 } from "../../util/bytes.ts";
 import type { CodecCache } from "../../util/codec-cache.ts";
 import { SysError } from "../../util/errors.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import type { Daemon } from "../process/daemon.ts";
 import { TcpPipe } from "../rpc/tcp-pipe.ts";
 import {
@@ -56,12 +57,7 @@ export class StreamReader {
     if (this.length < end) return null;
     const all = concat(this.parts);
     const text = this.keys.open(all.subarray(HEADER_BYTES, end), all.subarray(0, HEADER_BYTES));
-    try {
-      return text === null ? null : decompress(text, this.cache);
-    } catch (error) {
-      if (!(error instanceof RangeError)) throw error;
-      return null;
-    }
+    return text && unlessThrown(RangeError, () => decompress(text, this.cache), null);
   }
 }
 

@@ -7,8 +7,8 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Machine } from "../../host/machine.ts";
 import { forever, type Process } from "../../host/process.ts";
 import { GO_BACKLOG, listenTcp, openUdp } from "../../host/socket.ts";
-import { SysError } from "../../util/errors.ts";
 import type { PortConfig } from "../api/objects.ts";
+import { trySyscall } from "../errors/try-syscall.ts";
 import { joinDaemon } from "../process/daemon.ts";
 import type { HostFirewall } from "../profile/profile.ts";
 import { programIngressPort, setupIngressChains } from "./ingress-rules.ts";
@@ -97,16 +97,14 @@ export class IngressPorts implements MeshPorts {
     if (port.protocol === "sctp") return;
     const process = this.machine.spawn("dockerd", this.machine.hostNs, forever);
     this.holders.set(key, joinDaemon(process));
-    try {
+    // Docker only logs it if another process holds the port.
+    trySyscall(() => {
       const sk =
         port.protocol === "tcp"
           ? listenTcp(process, "dual-stack", port.publishedPort, GO_BACKLOG)
           : openUdp(process, "dual-stack", port.publishedPort);
       sk.dualStack = true;
-    } catch (error) {
-      // Another process holds the port. Docker only logs this.
-      if (!(error instanceof SysError)) throw error;
-    }
+    });
   }
 
   private release(key: string): void {

@@ -20,6 +20,7 @@ import type { KeyPair } from "../../host/tls/keys.ts";
 import { primitives } from "../../host/tls/primitives.ts";
 import { concat, u16 } from "../../util/bytes.ts";
 import { type Cacheable, NO_CACHE } from "../../util/codec-cache.ts";
+import { ignoringErrors } from "../../util/unless-thrown.ts";
 
 const PLAIN = "PRIVATE KEY";
 const ENCRYPTED = "ENCRYPTED PRIVATE KEY";
@@ -64,10 +65,6 @@ export function decrypted(file: string, password: Uint8Array): string | null {
   const [salt, iv, text] = [[0, 1, 0, 1, 0], [0, 1, 1, 1], [1]].map((path) => valueAt(bytes, ...path)?.body);
   if (salt?.length !== SALT_BYTES || iv === undefined || text === undefined) return null;
   const key = deriveKey(concat([salt, password]));
-  try {
-    return pem(PLAIN, cbc(key, iv).decrypt(text));
-  } catch {
-    // The library has no error class for bad padding or length.
-    return null;
-  }
+  // The library has no error class for bad padding or length.
+  return ignoringErrors(() => pem(PLAIN, cbc(key, iv).decrypt(text)), null);
 }

@@ -6,6 +6,7 @@
 import { MS } from "../../../engine/sim/sim.ts";
 import { type Coroutine, sleep } from "../../../host/process.ts";
 import { after } from "../../../host/timers.ts";
+import { firstResult } from "../../../util/first-result.ts";
 import type { Mount, StatusReport } from "../../api/objects.ts";
 import {
   isTerminal,
@@ -422,5 +423,4 @@ function validateMount({ type, source, target }: Mount): string | null {
  * Returns the error for the first mount that the managers accept but the agent rejects, or null. The check runs
  * before template expansion (daemon/cluster/executor/container/validate.go).
  */
-const validateMounts = (mounts: readonly Mount[]): string | null =>
-  mounts.map(validateMount).find((error) => error !== null) ?? null;
+const validateMounts = (mounts: readonly Mount[]): string | null => firstResult(mounts, validateMount);
