@@ -142,11 +142,11 @@ export function bitNames(
   return text === "" ? none : text;
 }
 
-/** Formats bytes as hexadecimal without separators. */
-export function hexBytes(bytes: Uint8Array): string {
-  let text = "";
-  for (const byte of bytes) text += hexDigits(byte, 2);
-  return text;
+/** Formats a byte, with a non-printable one written as `^M` or `M-a` (fn_print_char). */
+export function charText(byte: number): string {
+  const low = byte & 0x7f;
+  const text = low < 0x20 || low === 0x7f ? `^${String.fromCharCode(low ^ 0x40)}` : String.fromCharCode(low);
+  return byte >= 0x80 ? `M-${text}` : text;
 }
 
 /**
@@ -160,7 +160,7 @@ export function correctChecksum(field: number, sum: number): number {
 /** Formats bytes as hexadecimal in groups of two bytes. */
 function hexWords(bytes: Uint8Array): string {
   const words: string[] = [];
-  for (let i = 0; i < bytes.length; i += 2) words.push(hexBytes(bytes.subarray(i, i + 2)));
+  for (let i = 0; i < bytes.length; i += 2) words.push(bytes.subarray(i, i + 2).toHex());
   return words.join(" ");
 }
 

@@ -3,22 +3,13 @@
  * port 53 or 5353 produces the same output.
  */
 import { formatIp4, formatIp6 } from "../../engine/wire/address.ts";
-import { type DissectContext, hexBytes } from "./context.ts";
+import { charText, type DissectContext } from "./context.ts";
 import { CLASSES, EDNS_OPTIONS, OPCODES, RCODES, TYPES } from "./dns-names.ts";
 
 const IN = 1;
 const OPT = 41;
 /** Returned in place of an offset or length if the message is malformed or truncated. */
 const BAD = -1;
-
-/** Formats a byte, using caret and M- notation for non-printable characters. */
-function charText(byte: number): string {
-  const prefix = byte >= 0x80 ? "M-" : "";
-  const low = byte & 0x7f;
-  return low >= 0x20 && low < 0x7f
-    ? prefix + String.fromCharCode(low)
-    : `${prefix}^${String.fromCharCode(low ^ 0x40)}`;
-}
 
 /** Returns the offset after a name, or BAD if the name is truncated. */
 function skipName(ctx: DissectContext, off: number): number {
@@ -78,7 +69,8 @@ function printName(ctx: DissectContext, off: number, base: number): number {
       ctx.put(`<ELT ${lead & 0x3f}>`);
       return BAD;
     } else {
-      if (!printLabel(ctx, at + 1, length)) return BAD;
+      if (!printChars(ctx, at + 1, length)) return BAD;
+      ctx.put(".");
       at += 1 + length;
     }
     length = labelLength(ctx, at);
@@ -87,13 +79,12 @@ function printName(ctx: DissectContext, off: number, base: number): number {
   return after === BAD ? at + 1 : after;
 }
 
-/** Prints a label and its dot. Returns false if it is truncated. */
-function printLabel(ctx: DissectContext, off: number, length: number): boolean {
+/** Prints bytes as text. Returns false if they are truncated. */
+function printChars(ctx: DissectContext, off: number, length: number): boolean {
   for (let i = off; i < off + length; i++) {
     if (!ctx.has(i, 1)) return false;
     ctx.put(charText(ctx.bytes[i]));
   }
-  ctx.put(".");
   return true;
 }
 
@@ -146,15 +137,15 @@ function printEdnsOptions(ctx: DissectContext, off: number, end: number): void {
   for (let at = off; at + 4 <= end;) {
     const code = ctx.u16(at);
     const lenBytes = Math.min(ctx.u16(at + 2), end - at - 4);
-    const value = lenBytes === 0 ? "" : ` ${hexBytes(ctx.bytes.subarray(at + 4, at + 4 + lenBytes))}`;
+    const value = lenBytes === 0 ? "" : ` ${ctx.bytes.subarray(at + 4, at + 4 + lenBytes).toHex()}`;
     options.push(`${EDNS_OPTIONS.get(code) ?? `Opt${code}`}${value}`);
     at += 4 + lenBytes;
   }
   if (options.length > 0) ctx.put(` [${options.join(",")}]`);
 }
 
-/** Formats a duration in seconds, such as `1d2h3m4s`. */
-function relativeTime(seconds: number): string {
+/** Formats a duration in seconds, such as `1d2h3m4s` (unsigned_relts_print). */
+export function relativeTime(seconds: number): string {
   if (seconds === 0) return "0s";
   const units = [
     ["w", 604800],
@@ -207,8 +198,7 @@ function printData(ctx: DissectContext, type: number, off: number, end: number, 
     case 256:
       if (!ctx.has(off, 4) || !ctx.has(off, end - off)) return false;
       ctx.put(` ${ctx.u16(off)} ${ctx.u16(off + 2)} `);
-      for (let at = off + 4; at < end; at++) ctx.put(charText(ctx.bytes[at]));
-      return true;
+      return printChars(ctx, off + 4, end - off - 4);
     default:
       return true;
   }
@@ -229,10 +219,7 @@ function printTexts(ctx: DissectContext, off: number, end: number): boolean {
   for (let at = off; at < end;) {
     const length = ctx.bytes[at];
     ctx.put(' "');
-    for (let i = at + 1; i <= at + length; i++) {
-      if (!ctx.has(i, 1)) return false;
-      ctx.put(charText(ctx.bytes[i]));
-    }
+    if (!printChars(ctx, at + 1, length)) return false;
     ctx.put('"');
     at += 1 + length;
   }

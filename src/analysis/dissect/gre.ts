@@ -1,7 +1,7 @@
 /** Prints GRE (RFC 2784, RFC 2890, RFC 2637), following tcpdump 4.99 print-gre.c. */
 import { ETH_P_IP, ETH_P_IPV6 } from "../../engine/wire/ethernet.ts";
 import { ETH_P_TEB, GRE_CSUM, GRE_KEY, GRE_ROUTING, GRE_SEQ } from "../../engine/wire/gre.ts";
-import { type DissectContext, hex4, putTruncated } from "./context.ts";
+import { bitNames, type DissectContext, hex4, putTruncated } from "./context.ts";
 import { printMpls } from "./mpls.ts";
 import { printPpp } from "./ppp.ts";
 
@@ -39,10 +39,7 @@ export function printGre(ctx: DissectContext, off: number, lenBytes: number): vo
     ctx.put(" ERROR: unknown-version");
     return;
   }
-  if (ctx.options.verbose > 0) {
-    const names = FLAGS.flatMap(([bit, name]) => ((flags & bit) === 0 ? [] : [name]));
-    ctx.put(`, Flags [${names.join(", ") || "none"}]`);
-  }
+  if (ctx.options.verbose > 0) ctx.put(`, Flags [${bitNames(flags, FLAGS, "none", ", ")}]`);
   const type = ctx.u16(off + 2);
   const payload = version === 0 ? printFields(ctx, off + 4, flags) : printPptpFields(ctx, off + 4, flags);
   if (payload < 0) return;

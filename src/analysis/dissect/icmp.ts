@@ -1,4 +1,5 @@
 /** Prints ICMP queries and errors (RFC 792), following tcpdump 4.99 print-icmp.c. */
+import { two } from "../../engine/sim/wall-clock.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { inetChecksum } from "../../engine/wire/checksum.ts";
 import {
@@ -130,7 +131,6 @@ function timestampReply(ctx: DissectContext, off: number): string {
 
 /** Formats milliseconds since midnight as `hh:mm:ss.mmm`. */
 function clock(ms: number): string {
-  const two = (value: number): string => String(value).padStart(2, "0");
   const seconds = Math.floor(ms / 1000);
   const hours = Math.floor(seconds / 3600);
   return `${two(hours)}:${two(Math.floor(seconds / 60) % 60)}:${two(seconds % 60)}.${String(ms % 1000).padStart(3, "0")}`;

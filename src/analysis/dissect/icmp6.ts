@@ -3,6 +3,7 @@ import { formatIp6, formatMac } from "../../engine/wire/address.ts";
 import { inetChecksum } from "../../engine/wire/checksum.ts";
 import { IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { bitNames, correctChecksum, type DissectContext, hex4, printHex, putTruncated } from "./context.ts";
+import { RECORD_TYPES } from "./igmp.ts";
 import { pseudoSumOf } from "./ip-ends.ts";
 
 const UNREACHABLE = 1;
@@ -67,8 +68,6 @@ const ADVERT_FLAGS = [
   [0x40, "solicited"],
   [0x20, "override"],
 ] as const;
-
-const RECORD_TYPES = ["", "is_in", "is_ex", "to_in", "to_ex", "allow", "block"] as const;
 
 /** Prints the ICMPv6 message at `off`. The IPv6 header is at `ipOff`. */
 export function printIcmp6(

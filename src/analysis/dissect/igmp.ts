@@ -2,8 +2,10 @@
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { inetChecksum } from "../../engine/wire/checksum.ts";
 import type { DissectContext } from "./context.ts";
+import { relativeTime } from "./dns.ts";
 
-const RECORD_TYPES = ["", "is_in", "is_ex", "to_in", "to_ex", "allow", "block"] as const;
+/** The types of group records, which MLD shares. */
+export const RECORD_TYPES = ["", "is_in", "is_ex", "to_in", "to_ex", "allow", "block"] as const;
 
 export function printIgmp(ctx: DissectContext, off: number, lenBytes: number): void {
   ctx.protocol = "igmp";
@@ -48,15 +50,7 @@ function printQuery(ctx: DissectContext, off: number, lenBytes: number): void {
 function respText(code: number): string {
   if (code === 100) return "";
   const tenths = code < 128 ? code : ((code & 0x0f) | 0x10) << (((code & 0x70) >> 4) + 3);
-  return ` [max resp time ${tenths < 600 ? `${(tenths / 10).toFixed(1)}s` : durationText(Math.floor(tenths / 10))}]`;
-}
-
-/** Formats a duration in seconds, such as `51m12s` (unsigned_relts_print). */
-function durationText(seconds: number): string {
-  const hours = Math.floor(seconds / 3600);
-  const minutes = Math.floor(seconds / 60) % 60;
-  const parts = [hours > 0 ? `${hours}h` : "", minutes > 0 ? `${minutes}m` : ""];
-  return `${parts.join("")}${seconds % 60 > 0 ? `${seconds % 60}s` : ""}`;
+  return ` [max resp time ${tenths < 600 ? `${(tenths / 10).toFixed(1)}s` : relativeTime(Math.floor(tenths / 10))}]`;
 }
 
 function printReport(ctx: DissectContext, off: number, lenBytes: number): void {

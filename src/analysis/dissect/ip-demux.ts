@@ -12,7 +12,7 @@ import {
   IPPROTO_TCP,
   IPPROTO_UDP,
 } from "../../engine/wire/ipv4.ts";
-import { type DissectContext, hexBytes, hexDigits } from "./context.ts";
+import { type DissectContext, hexDigits } from "./context.ts";
 import { printDccp } from "./dccp.ts";
 import { printGre } from "./gre.ts";
 import { printIcmp } from "./icmp.ts";
@@ -148,6 +148,6 @@ function printAh(ctx: DissectContext, off: number): number {
   if (reserved !== 0) ctx.put(`reserved=0x${reserved.toString(16)}[MustBeZero],`);
   ctx.put(`spi=0x${hexDigits(ctx.u32(off + 4), 8)},seq=0x${ctx.u32(off + 8).toString(16)},`);
   ctx.need(off, headerLen);
-  ctx.put(`icv=0x${hexBytes(ctx.bytes.subarray(off + 12, off + headerLen))}): `);
+  ctx.put(`icv=0x${ctx.bytes.subarray(off + 12, off + headerLen).toHex()}): `);
   return headerLen;
 }

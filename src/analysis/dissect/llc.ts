@@ -1,5 +1,12 @@
 /** Prints IEEE 802.2 LLC and SNAP headers, following tcpdump 4.99 print-llc.c and oui.c. */
-import { type DissectContext, hex4, hexBytes, type Printer, printHexAscii, putTruncated } from "./context.ts";
+import {
+  type DissectContext,
+  hex4,
+  hexDigits,
+  type Printer,
+  printHexAscii,
+  putTruncated,
+} from "./context.ts";
 import { ETHERTYPES } from "./ethertype.ts";
 import { printCdp, printDtp, printUdld } from "./neighbours.ts";
 import { printStp } from "./stp.ts";
@@ -118,10 +125,10 @@ export function printLlc(ctx: DissectContext, off: number, lenBytes: number, end
 
 function headerText(dsap: number, ssap: number, control: number, unnumbered: boolean): string {
   const sap = (value: number): string =>
-    `${SAPS.get(value & 0xfe) ?? "Unknown"} (0x${hexBytes(Uint8Array.of(value & 0xfe))})`;
+    `${SAPS.get(value & 0xfe) ?? "Unknown"} (0x${hexDigits(value & 0xfe, 2)})`;
   const group = (dsap & 1) === 0 ? "Individual" : "Group";
   const kind = (ssap & 1) === 0 ? "Command" : "Response";
-  const digits = unnumbered ? hexBytes(Uint8Array.of(control)) : hex4(control);
+  const digits = unnumbered ? hexDigits(control, 2) : hex4(control);
   return `LLC, dsap ${sap(dsap)} ${group}, ssap ${sap(ssap)} ${kind}, ctrl 0x${digits}: `;
 }
 
@@ -153,7 +160,7 @@ function printUnnumbered(
   if (left === 0) return true;
   if (ctx.u8(off) !== 0x81) return false;
   ctx.put(
-    `: ${hexBytes(ctx.bytes.subarray(off + 1, off + 2))} ${hexBytes(ctx.bytes.subarray(off + 2, off + 3))}`,
+    `: ${ctx.bytes.subarray(off + 1, off + 2).toHex()} ${ctx.bytes.subarray(off + 2, off + 3).toHex()}`,
   );
   return true;
 }

@@ -2,24 +2,14 @@
  * Prints link-layer control protocols (LLDP, CDP, DTP, UDLD, LACP, EAPOL) without -v details, following
  * tcpdump 4.99 print-lldp.c, print-cdp.c, print-slow.c and print-eap.c.
  */
-import { bitNames, type DissectContext, printHex, putInvalid } from "./context.ts";
+import { bitNames, charText, type DissectContext, printHex, putInvalid } from "./context.ts";
 
 const LLDP_SYSTEM_NAME = 5;
 
 /** Formats bytes as text, with non-printable ones written as `^M` or `M-a` (fn_print_char). */
 function safeText(ctx: DissectContext, off: number, lenBytes: number): string {
   ctx.need(off, lenBytes);
-  let text = "";
-  for (const byte of ctx.bytes.subarray(off, off + lenBytes)) text += safeCharacter(byte);
-  return text;
-}
-
-export function safeCharacter(byte: number): string {
-  const low = byte & 0x7f;
-  const mark = byte >= 0x80 ? "M-" : "";
-  return low < 0x20 || low === 0x7f
-    ? `${mark}^${String.fromCharCode(low ^ 0x40)}`
-    : mark + String.fromCharCode(low);
+  return Array.from(ctx.bytes.subarray(off, off + lenBytes), charText).join("");
 }
 
 /** Formats a NUL-padded string, escaping non-printable bytes (nd_printjnp). */

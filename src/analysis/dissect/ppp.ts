@@ -2,7 +2,7 @@
  * Prints PPP and PPPoE (RFC 1661, RFC 2516) without -v details, following tcpdump 4.99 print-ppp.c and
  * print-pppoe.c.
  */
-import { type DissectContext, hex4, hexBytes, printHex, putInvalid, putTruncated } from "./context.ts";
+import { type DissectContext, hex4, hexDigits, printHex, putInvalid, putTruncated } from "./context.ts";
 import { printMpls } from "./mpls.ts";
 
 const PPP_IP = 0x0021;
@@ -117,7 +117,7 @@ function printControl(ctx: DissectContext, name: string, off: number, lenBytes: 
     return;
   }
   const code = ctx.u8(off);
-  const codeText = `${CODES[code] ?? "Unknown Opcode"} (0x${hexBytes(Uint8Array.of(code))})`;
+  const codeText = `${CODES[code] ?? "Unknown Opcode"} (0x${hexDigits(code, 2)})`;
   ctx.put(`${codeText}, id ${ctx.u8(off + 1)}, length ${lenBytes + 2}`);
 }
 
@@ -185,7 +185,7 @@ function printTags(ctx: DissectContext, off: number, end: number): void {
     else if (readable > shown.length - readable) {
       const text = shown.map((byte) => (byte >= 0x20 && byte < 0x7f ? String.fromCharCode(byte) : "."));
       ctx.put(` [${name} "${text.join("")}"]`);
-    } else ctx.put(` [${name} 0x${hexBytes(value).toUpperCase()}]`);
+    } else ctx.put(` [${name} 0x${value.toHex().toUpperCase()}]`);
     if (type === 0) return;
     at += length;
   }

@@ -4,7 +4,7 @@
  * print-isakmp.c and print-l2tp.c.
  */
 import { macAt } from "./arp.ts";
-import { type DissectContext, hexBytes, putInvalid, putTruncated } from "./context.ts";
+import { type DissectContext, hexDigits, putInvalid, putTruncated } from "./context.ts";
 import { ipEnds } from "./ip-ends.ts";
 import { paddedText } from "./neighbours.ts";
 import { printPpp } from "./ppp.ts";
@@ -16,7 +16,7 @@ export function printDhcp(ctx: DissectContext, off: number, lenBytes: number): v
   ctx.protocol = "bootp";
   const op = ctx.u8(off);
   const name = op === BOOT_REQUEST ? "Request" : op === BOOT_REPLY ? "Reply" : null;
-  ctx.put(`BOOTP/DHCP, ${name ?? `unknown (0x${hexBytes(Uint8Array.of(op))})`}`);
+  ctx.put(`BOOTP/DHCP, ${name ?? `unknown (0x${hexDigits(op, 2)})`}`);
   if (ctx.u8(off + 1) === 1 && ctx.u8(off + 2) === 6 && op === BOOT_REQUEST)
     ctx.put(` from ${macAt(ctx, off + 28)}`);
   ctx.put(`, length ${lenBytes}`);
@@ -111,7 +111,7 @@ export function printRadius(ctx: DissectContext, off: number, lenBytes: number):
     return;
   }
   const code = ctx.u8(off);
-  const id = hexBytes(Uint8Array.of(ctx.u8(off + 1)));
+  const id = hexDigits(ctx.u8(off + 1), 2);
   ctx.put(`RADIUS, ${RADIUS_CODES.get(code) ?? "Unknown Command"} (${code}), id: 0x${id}`);
   ctx.put(` length: ${Math.min(stated, lenBytes)}`);
 }
@@ -191,7 +191,7 @@ export function printIke(ctx: DissectContext, off: number, ipOff: number): void 
  * Returns "I" for the initiator, "R" for the responder, or "?" if the start of the exchange was not captured.
  */
 function ikeSide(ctx: DissectContext, off: number, ipOff: number): string {
-  const cookie = hexBytes(ctx.bytes.subarray(off, off + 8));
+  const cookie = ctx.bytes.subarray(off, off + 8).toHex();
   const { from, to } = ipEnds(ctx, ipOff);
   const known = ctx.keyExchanges.get(cookie);
   if (known !== undefined) {

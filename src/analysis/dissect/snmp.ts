@@ -1,6 +1,6 @@
 /** Prints SNMP v1 and v2c (RFC 1157, RFC 3416) with numeric OIDs, following tcpdump 4.99 print-snmp.c. */
 import { formatIp4 } from "../../engine/wire/address.ts";
-import { type DissectContext, hexBytes, putTruncated } from "./context.ts";
+import { type DissectContext, hexDigits, putTruncated } from "./context.ts";
 
 const TAG_INTEGER = 0x02;
 const TAG_STRING = 0x04;
@@ -69,7 +69,7 @@ function valueText(ctx: DissectContext, element: Element): string {
 function stringText(bytes: Uint8Array): string {
   const readable = bytes.every((byte) => (byte >= 0x20 && byte < 0x7f) || (byte >= 9 && byte <= 13));
   if (readable) return `"${String.fromCharCode(...bytes)}"`;
-  return Array.from(bytes, (byte) => hexBytes(Uint8Array.of(byte))).join("_");
+  return Array.from(bytes, (byte) => hexDigits(byte, 2)).join("_");
 }
 
 function oidText(bytes: Uint8Array): string {

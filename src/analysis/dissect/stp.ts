@@ -1,5 +1,5 @@
 /** Prints spanning tree BPDUs (IEEE 802.1D, 802.1w, 802.1s), following tcpdump 4.99 print-stp.c. */
-import { bitNames, type DissectContext, hex4, hexBytes, putInvalid } from "./context.ts";
+import { bitNames, type DissectContext, hex4, hexDigits, putInvalid } from "./context.ts";
 
 const PROTOCOLS: ReadonlyMap<number, string> = new Map([
   [0, "802.1d"],
@@ -26,8 +26,6 @@ const FLAGS = [
 const CONFIG_BYTES = 35;
 const MULTIPLE_BYTES = 102;
 
-const hex2 = (value: number): string => value.toString(16).padStart(2, "0");
-
 export function printStp(ctx: DissectContext, off: number, lenBytes: number): void {
   ctx.protocol = "stp";
   if (lenBytes < 4) {
@@ -40,10 +38,10 @@ export function printStp(ctx: DissectContext, off: number, lenBytes: number): vo
   }
   const version = ctx.u8(off + 2);
   const known = PROTOCOLS.get(version);
-  ctx.put(`STP ${known ?? `Unknown STP protocol (0x${hex2(version)})`}`);
+  ctx.put(`STP ${known ?? `Unknown STP protocol (0x${hexDigits(version, 2)})`}`);
   if (known === undefined) return;
   const type = ctx.u8(off + 3);
-  ctx.put(`, ${TYPES.get(type) ?? `Unknown BPDU Type (0x${hex2(type)})`}`);
+  ctx.put(`, ${TYPES.get(type) ?? `Unknown BPDU Type (0x${hexDigits(type, 2)})`}`);
   if (type === TYPE_CONFIG || (type === TYPE_RAPID && version === 2)) {
     printConfig(ctx, off, lenBytes, type === TYPE_CONFIG ? CONFIG_BYTES : CONFIG_BYTES + 1);
   } else if (type === TYPE_RAPID && version >= 3) {
@@ -59,7 +57,7 @@ function printConfig(ctx: DissectContext, off: number, lenBytes: number, minLeng
   }
   ctx.put(`, Flags [${bitNames(ctx.u8(off + 4), FLAGS, "none", ", ")}]`);
   ctx.need(off + 17, 10);
-  const bridge = Array.from(ctx.bytes.subarray(off + 19, off + 25), hex2).join(":");
-  const priority = hexBytes(ctx.bytes.subarray(off + 17, off + 19));
+  const bridge = Array.from(ctx.bytes.subarray(off + 19, off + 25), (byte) => hexDigits(byte, 2)).join(":");
+  const priority = ctx.bytes.subarray(off + 17, off + 19).toHex();
   ctx.put(`, bridge-id ${priority}.${bridge}.${hex4(ctx.u16(off + 25))}, length ${lenBytes}`);
 }

@@ -21,7 +21,7 @@ import {
   TCPOPT_TIMESTAMP,
   TCPOPT_WINDOW,
 } from "../../engine/wire/tcp-options.ts";
-import { bitNames, correctChecksum, type DissectContext, hex4, hexBytes, type Printer } from "./context.ts";
+import { bitNames, correctChecksum, type DissectContext, hex4, type Printer } from "./context.ts";
 import { printDomain } from "./dns.ts";
 import { ipEnds, portsText, pseudoSumOf } from "./ip-ends.ts";
 import { printResp, printTelnet } from "./telnet-redis.ts";
@@ -232,15 +232,13 @@ function printOption(ctx: DissectContext, kind: number, off: number, lenBytes: n
     case TCPOPT_SACK_PERM:
       return 0;
     case TCPOPT_FASTOPEN:
-      ctx.put(
-        lenBytes === 0 ? "  cookiereq" : `  cookie ${hexBytes(ctx.bytes.subarray(off, off + lenBytes))}`,
-      );
+      ctx.put(lenBytes === 0 ? "  cookiereq" : `  cookie ${ctx.bytes.subarray(off, off + lenBytes).toHex()}`);
       return lenBytes;
     case TCPOPT_MD5SIG:
-      ctx.put(` can't check - ${hexBytes(ctx.bytes.subarray(off, off + MD5_BYTES))}`);
+      ctx.put(` can't check - ${ctx.bytes.subarray(off, off + MD5_BYTES).toHex()}`);
       return MD5_BYTES;
     default:
-      if (lenBytes > 0) ctx.put(` 0x${hexBytes(ctx.bytes.subarray(off, off + lenBytes))}`);
+      if (lenBytes > 0) ctx.put(` 0x${ctx.bytes.subarray(off, off + lenBytes).toHex()}`);
       return lenBytes;
   }
 }

@@ -2,8 +2,7 @@
  * Prints Telnet commands (RFC 854) and the Redis protocol (RESP), following tcpdump 4.99 print-telnet.c and
  * print-resp.c.
  */
-import { type DissectContext, putTruncated } from "./context.ts";
-import { safeCharacter } from "./neighbours.ts";
+import { charText, type DissectContext, putTruncated } from "./context.ts";
 
 const IAC = 255;
 const SB = 250;
@@ -123,7 +122,7 @@ export function printResp(ctx: DissectContext, off: number, lenBytes: number): v
 
 /** Escapes non-printable characters. */
 function escaped(text: string): string {
-  return Array.from(text, (char) => safeCharacter(char.charCodeAt(0))).join("");
+  return Array.from(text, (char) => charText(char.charCodeAt(0))).join("");
 }
 
 function latin1(bytes: Uint8Array): string {

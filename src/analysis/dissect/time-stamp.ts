@@ -1,7 +1,7 @@
 /** Formats the timestamp of a frame in the style that -t selects (ts_print in tcpdump 4.99 util-print.c). */
 
 import type { CapturedFrame } from "../../engine/pcap/frame.ts";
-import { wallTimeOf } from "../../engine/sim/wall-clock.ts";
+import { two, wallTimeOf } from "../../engine/sim/wall-clock.ts";
 
 /**
  * Number of -t flags: 0 time of day, 1 none, 2 Unix time, 3 time since the previous frame, 4 date and time, 5
@@ -10,8 +10,6 @@ import { wallTimeOf } from "../../engine/sim/wall-clock.ts";
 export type StampStyle = 0 | 1 | 2 | 3 | 4 | 5;
 
 const micros = (nsec: number): number => Math.floor(nsec / 1000);
-
-const two = (value: number): string => String(value).padStart(2, "0");
 
 function dateText(sec: number): string {
   const { year, month, day } = wallTimeOf(sec);
