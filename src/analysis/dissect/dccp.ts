@@ -1,7 +1,7 @@
 /** Prints DCCP (RFC 4340) without -v details, following tcpdump 4.99 print-dccp.c. */
 import { IPPROTO_DCCP } from "../../engine/wire/ipv4.ts";
 import type { DissectContext } from "./context.ts";
-import { portsText } from "./ip-ends.ts";
+import { type IpPayload, portsText } from "./ip-ends.ts";
 
 const TYPES = "Request Response Data Ack DataAck CloseReq Close Reset Sync SyncAck".split(" ");
 const TYPE_REQUEST = 0;
@@ -16,7 +16,7 @@ const RESET_CODES = (
 const SHORT_HLEN = 12;
 const LONG_HLEN = 16;
 
-export function printDccp(ctx: DissectContext, ipOff: number, off: number, lenBytes: number): void {
+export function printDccp(ctx: DissectContext, off: number, lenBytes: number, { ipOff }: IpPayload): void {
   ctx.protocol = "dccp";
   ctx.need(off, SHORT_HLEN);
   const long = (ctx.u8(off + 8) & 1) === 1;

@@ -23,6 +23,7 @@ import {
 } from "../../engine/wire/icmp.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { correctChecksum, type DissectContext, hexDigits } from "./context.ts";
+import type { IpPayload } from "./ip-ends.ts";
 
 /**
  * In a long error, tcpdump looks for an RFC 4884 extension after 128 quoted bytes. Linux sends none, but the
@@ -55,14 +56,14 @@ const REDIRECTS = [
   "redirect-tos %s to host %s",
 ];
 
-export function printIcmp(ctx: DissectContext, off: number, lenBytes: number, fragmented: boolean): void {
+export function printIcmp(ctx: DissectContext, off: number, lenBytes: number, packet: IpPayload): void {
   ctx.protocol = "icmp";
   const type = ctx.u8(off);
   const code = ctx.u8(off + 1);
   ctx.u16(off + 2);
   ctx.put(`ICMP ${messageText(ctx, off, type, code)}, length ${lenBytes}`);
   if (ctx.options.verbose === 0) return;
-  if (!fragmented && ctx.has(off, lenBytes)) {
+  if (!packet.fragmented && ctx.has(off, lenBytes)) {
     const sum = inetChecksum(ctx.view, off, lenBytes);
     if (sum !== 0) {
       const field = ctx.u16(off + 2);

@@ -4,7 +4,7 @@ import { inetChecksum } from "../../engine/wire/checksum.ts";
 import { IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { bitNames, correctChecksum, type DissectContext, hex4, printHex, putTruncated } from "./context.ts";
 import { RECORD_TYPES } from "./igmp.ts";
-import { pseudoSumOf } from "./ip-ends.ts";
+import { type IpPayload, pseudoSumOf } from "./ip-ends.ts";
 
 const UNREACHABLE = 1;
 const TOO_BIG = 2;
@@ -69,14 +69,9 @@ const ADVERT_FLAGS = [
   [0x20, "override"],
 ] as const;
 
-/** Prints the ICMPv6 message at `off`. The IPv6 header is at `ipOff`. */
-export function printIcmp6(
-  ctx: DissectContext,
-  ipOff: number,
-  off: number,
-  lenBytes: number,
-  fragmented: boolean,
-): void {
+/** Prints the ICMPv6 message at `off`. */
+export function printIcmp6(ctx: DissectContext, off: number, lenBytes: number, packet: IpPayload): void {
+  const { ipOff, fragmented } = packet;
   ctx.protocol = "icmp6";
   if (lenBytes === 0) {
     ctx.put("ICMP6, length 0 (invalid)");

@@ -18,6 +18,7 @@ import { printGre } from "./gre.ts";
 import { printIcmp } from "./icmp.ts";
 import { printIcmp6 } from "./icmp6.ts";
 import { printIgmp } from "./igmp.ts";
+import type { IpPayload } from "./ip-ends.ts";
 import { printEigrp, printOspf, printPim, printVrrp } from "./routing.ts";
 import { printSctp } from "./sctp.ts";
 import { printEsp } from "./services.ts";
@@ -40,15 +41,36 @@ export const WITH_PORTS: ReadonlySet<number> = new Set([
   IPPROTO_DCCP,
 ]);
 
-/** Properties of the enclosing IP packet that payload printers need. */
-export interface IpPayload {
-  /** Offset of the IPv4 or IPv6 header. */
-  readonly ipOff: number;
-  readonly version: 4 | 6;
-  /** TTL or hop limit. */
-  readonly ttl: number;
-  readonly fragmented: boolean;
+type PayloadPrinter = (ctx: DissectContext, off: number, lenBytes: number, packet: IpPayload) => void;
+
+/** Restricts the printer of the protocol `name` to one version of IP. */
+function onlyOver(version: 4 | 6, name: string, print: PayloadPrinter): PayloadPrinter {
+  return (ctx, off, lenBytes, packet) => {
+    if (packet.version === version) print(ctx, off, lenBytes, packet);
+    else ctx.put(`[${name} requires IPv${version}] (invalid)`);
+  };
 }
+
+const PRINTERS = new Map<number, PayloadPrinter>([
+  [IPPROTO_TCP, printTcp],
+  [IPPROTO_UDP, printUdp],
+  [IPPROTO_ICMP, onlyOver(4, "ICMP", printIcmp)],
+  [IPPROTO_ICMPV6, onlyOver(6, "ICMPv6", printIcmp6)],
+  [IPPROTO_IGMP, onlyOver(4, "IGMP", printIgmp)],
+  [IPPROTO_IPIP, (ctx, off, lenBytes) => ctx.print.ip4(ctx, off, lenBytes)],
+  [IPPROTO_IPV6, (ctx, off, lenBytes) => ctx.print.ip6(ctx, off, lenBytes)],
+  [IPPROTO_AH, printAh],
+  [IPPROTO_ESP, printEsp],
+  [IPPROTO_IPCOMP, printIpComp],
+  [IPPROTO_SCTP, printSctp],
+  [IPPROTO_DCCP, printDccp],
+  [IPPROTO_GRE, printGre],
+  [IPPROTO_EIGRP, printEigrp],
+  [IPPROTO_OSPF, printOspf],
+  [IPPROTO_PIM, printPim],
+  [IPPROTO_VRRP, printVrrp],
+  [IPPROTO_NONE, (ctx) => ctx.put("no next header")],
+]);
 
 /** Prints the payload at `off` as the IP protocol `protocol`. */
 export function printIpPayload(
@@ -58,89 +80,19 @@ export function printIpPayload(
   off: number,
   lenBytes: number,
 ): void {
-  const { ipOff, version, fragmented } = packet;
-  switch (protocol) {
-    case IPPROTO_TCP:
-      printTcp(ctx, ipOff, off, lenBytes, fragmented);
-      return;
-    case IPPROTO_UDP:
-      printUdp(ctx, ipOff, off, lenBytes, fragmented);
-      return;
-    case IPPROTO_ICMP:
-      if (version === 4) printIcmp(ctx, off, lenBytes, fragmented);
-      else ctx.put("[ICMP requires IPv4] (invalid)");
-      return;
-    case IPPROTO_ICMPV6:
-      if (version === 6) printIcmp6(ctx, ipOff, off, lenBytes, fragmented);
-      else ctx.put("[ICMPv6 requires IPv6] (invalid)");
-      return;
-    case IPPROTO_IGMP:
-      if (version === 4) printIgmp(ctx, off, lenBytes);
-      else ctx.put("[IGMP requires IPv4] (invalid)");
-      return;
-    case IPPROTO_IPIP:
-      ctx.print.ip4(ctx, off, lenBytes);
-      return;
-    case IPPROTO_IPV6:
-      ctx.print.ip6(ctx, off, lenBytes);
-      return;
-    case IPPROTO_AH: {
-      const next = ctx.u8(off);
-      const headerLen = printAh(ctx, off);
-      printIpPayload(ctx, packet, next, off + headerLen, lenBytes - headerLen);
-      return;
-    }
-    default:
-      printOther(ctx, packet, protocol, off, lenBytes);
-  }
+  const print = PRINTERS.get(protocol);
+  if (print === undefined) ctx.put(` ip-proto-${protocol} ${lenBytes}`);
+  else print(ctx, off, lenBytes, packet);
 }
 
-function printOther(
-  ctx: DissectContext,
-  { ipOff, version, ttl }: IpPayload,
-  protocol: number,
-  off: number,
-  lenBytes: number,
-): void {
-  switch (protocol) {
-    case IPPROTO_ESP:
-      printEsp(ctx, off, lenBytes);
-      return;
-    case IPPROTO_IPCOMP:
-      ctx.protocol = "ipcomp";
-      ctx.put(`IPComp(cpi=0x${hexDigits(ctx.u16(off + 2), 4)})`);
-      return;
-    case IPPROTO_SCTP:
-      printSctp(ctx, ipOff, off, lenBytes);
-      return;
-    case IPPROTO_DCCP:
-      printDccp(ctx, ipOff, off, lenBytes);
-      return;
-    case IPPROTO_GRE:
-      printGre(ctx, off, lenBytes);
-      return;
-    case IPPROTO_EIGRP:
-      printEigrp(ctx, off, lenBytes);
-      return;
-    case IPPROTO_OSPF:
-      printOspf(ctx, off, lenBytes, version);
-      return;
-    case IPPROTO_PIM:
-      printPim(ctx, off, lenBytes);
-      return;
-    case IPPROTO_VRRP:
-      printVrrp(ctx, off, lenBytes, ttl);
-      return;
-    case IPPROTO_NONE:
-      ctx.put("no next header");
-      return;
-    default:
-      ctx.put(` ip-proto-${protocol} ${lenBytes}`);
-  }
+function printIpComp(ctx: DissectContext, off: number): void {
+  ctx.protocol = "ipcomp";
+  ctx.put(`IPComp(cpi=0x${hexDigits(ctx.u16(off + 2), 4)})`);
 }
 
-/** Prints an Authentication Header (RFC 4302) and returns its length. */
-function printAh(ctx: DissectContext, off: number): number {
+/** Prints an Authentication Header (RFC 4302) and the payload after it. */
+function printAh(ctx: DissectContext, off: number, lenBytes: number, packet: IpPayload): void {
+  const next = ctx.u8(off);
   ctx.protocol = "ah";
   ctx.put("AH(");
   const headerLen = (ctx.u8(off + 1) + 2) * 4;
@@ -149,5 +101,5 @@ function printAh(ctx: DissectContext, off: number): number {
   ctx.put(`spi=0x${hexDigits(ctx.u32(off + 4), 8)},seq=0x${ctx.u32(off + 8).toString(16)},`);
   ctx.need(off, headerLen);
   ctx.put(`icv=0x${ctx.bytes.subarray(off + 12, off + headerLen).toHex()}): `);
-  return headerLen;
+  printIpPayload(ctx, packet, next, off + headerLen, lenBytes - headerLen);
 }

@@ -4,6 +4,16 @@ import { csumPartial, pseudoHeaderSum } from "../../engine/wire/checksum.ts";
 import type { DissectContext } from "./context.ts";
 import { finalDestination } from "./ip-options.ts";
 
+/** Properties of the enclosing IP packet that payload printers need. */
+export interface IpPayload {
+  /** Offset of the IPv4 or IPv6 header. */
+  readonly ipOff: number;
+  readonly version: 4 | 6;
+  /** TTL or hop limit. */
+  readonly ttl: number;
+  readonly fragmented: boolean;
+}
+
 export interface IpEnds {
   readonly from: string;
   readonly to: string;

@@ -18,7 +18,8 @@ import {
   IPPROTO_UDP,
 } from "../../engine/wire/ipv4.ts";
 import { bitNames, correctChecksum, type DissectContext } from "./context.ts";
-import { type IpPayload, printIpPayload, WITH_PORTS } from "./ip-demux.ts";
+import { printIpPayload, WITH_PORTS } from "./ip-demux.ts";
+import type { IpPayload } from "./ip-ends.ts";
 import { printIp4Options } from "./ip-options.ts";
 
 const FLAG_NAMES = [

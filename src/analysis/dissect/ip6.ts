@@ -5,7 +5,8 @@
 import { formatIp6 } from "../../engine/wire/address.ts";
 import { type DissectContext, hexDigits, putInvalid } from "./context.ts";
 import { PROTOCOL_NAMES } from "./ip.ts";
-import { type IpPayload, printIpPayload, WITH_PORTS } from "./ip-demux.ts";
+import { printIpPayload, WITH_PORTS } from "./ip-demux.ts";
+import type { IpPayload } from "./ip-ends.ts";
 
 const IP6_HLEN = 40;
 const NEXTHDR_HOP = 0;

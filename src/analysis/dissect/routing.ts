@@ -5,10 +5,11 @@
  */
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { bitNames, type DissectContext, putTruncated } from "./context.ts";
+import type { IpPayload } from "./ip-ends.ts";
 
 const VRRP_AUTH = ["none", "simple", "ah"] as const;
 
-export function printVrrp(ctx: DissectContext, off: number, lenBytes: number, ttl: number): void {
+export function printVrrp(ctx: DissectContext, off: number, lenBytes: number, { ttl }: IpPayload): void {
   ctx.protocol = "vrrp";
   const version = ctx.u8(off) >> 4;
   const type = ctx.u8(off) & 15;
@@ -26,11 +27,11 @@ const OSPF_TYPES = ["", "Hello", "Database Description", "LS-Request", "LS-Updat
 const OSPF_AUTH_MD5 = 2;
 const OSPF_DIGEST_BYTES = 16;
 
-export function printOspf(ctx: DissectContext, off: number, lenBytes: number, ipVersion: 4 | 6): void {
-  ctx.protocol = ipVersion === 4 ? "ospf2" : "ospf3";
-  const digest = ipVersion === 4 && ctx.u16(off + 14) === OSPF_AUTH_MD5 ? OSPF_DIGEST_BYTES : 0;
+export function printOspf(ctx: DissectContext, off: number, lenBytes: number, { version }: IpPayload): void {
+  ctx.protocol = version === 4 ? "ospf2" : "ospf3";
+  const digest = version === 4 && ctx.u16(off + 14) === OSPF_AUTH_MD5 ? OSPF_DIGEST_BYTES : 0;
   const type = ctx.u8(off + 1);
-  const unknown = ipVersion === 4 ? `unknown LS-type ${type}` : `unknown packet type (${type})`;
+  const unknown = version === 4 ? `unknown LS-type ${type}` : `unknown packet type (${type})`;
   const name = type === 0 ? unknown : (OSPF_TYPES[type] ?? unknown);
   ctx.put(`OSPFv${ctx.u8(off)}, ${name}, length ${lenBytes - digest}`);
 }

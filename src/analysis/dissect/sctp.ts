@@ -1,6 +1,6 @@
 /** Prints SCTP (RFC 9260), following tcpdump 4.99 print-sctp.c. */
 import { bitNames, type DissectContext } from "./context.ts";
-import { ipEnds } from "./ip-ends.ts";
+import { type IpPayload, ipEnds } from "./ip-ends.ts";
 
 const SCTP_HLEN = 12;
 const CHUNKS: ReadonlyMap<number, string> = new Map([
@@ -40,8 +40,8 @@ const PAYLOADS = (
   "HNBAP,ForCES HP,ForCES MP,ForCES LP,SBc-AP,NBAP,0x1a,X2AP"
 ).split(",");
 
-/** Prints the SCTP packet at `off`. The IP header is at `ipOff`. */
-export function printSctp(ctx: DissectContext, ipOff: number, off: number, lenBytes: number): void {
+/** Prints the SCTP packet at `off`. */
+export function printSctp(ctx: DissectContext, off: number, lenBytes: number, { ipOff }: IpPayload): void {
   ctx.protocol = "sctp";
   if (lenBytes < SCTP_HLEN) {
     ctx.put(`truncated-sctp - ${SCTP_HLEN - lenBytes} bytes missing!`);

@@ -23,7 +23,7 @@ import {
 } from "../../engine/wire/tcp-options.ts";
 import { bitNames, correctChecksum, type DissectContext, hex4, type Printer } from "./context.ts";
 import { printDomain } from "./dns.ts";
-import { ipEnds, portsText, pseudoSumOf } from "./ip-ends.ts";
+import { type IpPayload, ipEnds, portsText, pseudoSumOf } from "./ip-ends.ts";
 import { printResp, printTelnet } from "./telnet-redis.ts";
 import {
   printBgp,
@@ -76,14 +76,9 @@ const OPTION_NAMES: ReadonlyMap<number, string> = new Map([
 const NOP_NOP_TIMESTAMP = 0x0101080a;
 const MAX_RESET_TEXT = 30;
 
-/** Prints the TCP segment at `off`. The IP header is at `ipOff`. */
-export function printTcp(
-  ctx: DissectContext,
-  ipOff: number,
-  off: number,
-  lenBytes: number,
-  fragmented: boolean,
-): void {
+/** Prints the TCP segment at `off`. */
+export function printTcp(ctx: DissectContext, off: number, lenBytes: number, packet: IpPayload): void {
+  const { ipOff, fragmented } = packet;
   ctx.protocol = "tcp";
   const { from, to } = ipEnds(ctx, ipOff);
   if (!ctx.has(off, 4)) {

@@ -5,7 +5,7 @@ import { UDP_HLEN } from "../../engine/wire/udp.ts";
 import { VXLAN_PORT } from "../../engine/wire/vxlan.ts";
 import { correctChecksum, type DissectContext, hex4, type Printer } from "./context.ts";
 import { printDomain } from "./dns.ts";
-import { ipEnds, portsText, pseudoSumOf } from "./ip-ends.ts";
+import { type IpPayload, ipEnds, portsText, pseudoSumOf } from "./ip-ends.ts";
 import { printMpls } from "./mpls.ts";
 import { BFD_PORTS, printBfd, printHsrp, printRip } from "./routing.ts";
 import {
@@ -23,14 +23,9 @@ import { printSnmp } from "./snmp.ts";
 import { printSip } from "./text-protocols.ts";
 import { printGeneve, printOtv, printVxlan, printVxlanGpe } from "./vxlan.ts";
 
-/** Prints the UDP datagram at `off`. The IP header is at `ipOff`. */
-export function printUdp(
-  ctx: DissectContext,
-  ipOff: number,
-  off: number,
-  lenBytes: number,
-  fragmented: boolean,
-): void {
+/** Prints the UDP datagram at `off`. */
+export function printUdp(ctx: DissectContext, off: number, lenBytes: number, packet: IpPayload): void {
+  const { ipOff, fragmented } = packet;
   ctx.protocol = "udp";
   const { from, to } = ipEnds(ctx, ipOff);
   if (!ctx.has(off, 4)) {
