@@ -1,28 +1,14 @@
 /**
  * Prints a device's frame as `tcpdump -i any` shows it, with link type LINUX_SLL2 (tcpdump 4.99 print-sll.c).
  */
-import {
-  PACKET_BROADCAST,
-  PACKET_MULTICAST,
-  PACKET_OTHERHOST,
-  PACKET_OUTGOING,
-  type PacketType,
-} from "../../engine/core/skb.ts";
-import { rawEtherType } from "../../engine/pcap/cooked-frame.ts";
+import type { PacketType } from "../../engine/core/skb.ts";
+import { rawEtherType, SLL2_HLEN } from "../../engine/pcap/cooked-frame.ts";
 import type { CapturedFrame } from "../../engine/pcap/frame.ts";
 import { LINKTYPE_RAW } from "../../engine/pcap/link-type.ts";
 import { formatMac } from "../../engine/wire/address.ts";
 import { ETH_HLEN, ETH_P_IPV6 } from "../../engine/wire/ethernet.ts";
 import type { Dissector } from "./dissect.ts";
-
-const SLL2_HLEN = 20;
-
-function typeText(type: PacketType): string {
-  if (type === PACKET_OUTGOING) return "Out";
-  if (type === PACKET_BROADCAST) return "B";
-  if (type === PACKET_MULTICAST) return "M";
-  return type === PACKET_OTHERHOST ? "P" : "In";
-}
+import { DIRECTIONS } from "./sll.ts";
 
 /**
  * Returns the line for a frame captured on the interface `name`. The interface and direction follow the
@@ -38,7 +24,7 @@ export function cookedText(
   linkType: number,
 ): string {
   const stamp = dissector.stampOf(frame);
-  const where = `${name.padEnd(5)} ${typeText(type).padEnd(3)} `;
+  const where = `${name.padEnd(5)} ${(DIRECTIONS[type] ?? "In").padEnd(3)} `;
   const text = dissector.frameText(frame.bytes, frame.origLen, linkType);
   if (link && linkType === LINKTYPE_RAW) {
     const length = frame.origLen + SLL2_HLEN;

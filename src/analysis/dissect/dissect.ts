@@ -11,7 +11,7 @@ import { printEther } from "./ether.ts";
 import { printEthertype } from "./ethertype.ts";
 import { printIp4 } from "./ip.ts";
 import { printIp6 } from "./ip6.ts";
-import { linkPrinter } from "./link.ts";
+import { LINK_PRINTERS } from "./link.ts";
 import { TimeStamps } from "./time-stamp.ts";
 
 export type { DissectOptions } from "./context.ts";
@@ -55,7 +55,7 @@ export class Dissector {
     const ctx = this.ctx;
     ctx.load(bytes);
     try {
-      linkPrinter(linkType)!(ctx, 0, origLen);
+      LINK_PRINTERS.get(linkType)!(ctx, 0, origLen);
     } catch (error) {
       if (!(error instanceof TruncatedFrame)) throw error;
       putTruncated(ctx);
@@ -72,7 +72,7 @@ export function readingFromText(name: string, snapLen: number, linkType = LINKTY
 
 /** Throws CaptureError unless frames of `linkType` can be printed. */
 export function checkLinkType(linkType: number, file: string): void {
-  if (linkPrinter(linkType) !== undefined) return;
+  if (LINK_PRINTERS.has(linkType)) return;
   const what = `unsupported link type ${linkTypeText(linkType)}; try tcpdump or tshark`;
   throw new CaptureError(file, 0, what);
 }

@@ -86,7 +86,7 @@ function printNflog(ctx: DissectContext, off: number, lenBytes: number): void {
   }
 }
 
-const PRINTERS: ReadonlyMap<number, Printer> = new Map([
+export const LINK_PRINTERS: ReadonlyMap<number, Printer> = new Map([
   [LINKTYPE_ETHERNET, printEther],
   [LINKTYPE_RAW, printRaw],
   [LINKTYPE_IPV4, printRaw],
@@ -98,8 +98,3 @@ const PRINTERS: ReadonlyMap<number, Printer> = new Map([
   [LINKTYPE_LINUX_SLL2, printSll2],
   [LINKTYPE_NFLOG, printNflog],
 ]);
-
-/** Returns the printer for a link type, or undefined if the type is not supported. */
-export function linkPrinter(linkType: number): Printer | undefined {
-  return PRINTERS.get(linkType);
-}

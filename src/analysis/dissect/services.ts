@@ -4,7 +4,7 @@
  * print-isakmp.c and print-l2tp.c.
  */
 import { macAt } from "./arp.ts";
-import { type DissectContext, hexDigits, putInvalid, putTruncated } from "./context.ts";
+import { bitNames, type DissectContext, hexDigits, putInvalid, putTruncated } from "./context.ts";
 import { ipEnds } from "./ip-ends.ts";
 import { paddedText } from "./neighbours.ts";
 import { printPpp } from "./ppp.ts";
@@ -240,7 +240,7 @@ export function printL2tp(ctx: DissectContext, off: number, lenBytes: number): v
     ctx.put((flags & 7) === 0 ? " l2f:" : " Unknown Version, neither L2F(1) nor L2TP(2)");
     return;
   }
-  ctx.put(` l2tp:[${L2TP_FLAGS.map(([bit, name]) => ((flags & bit) === 0 ? "" : name)).join("")}]`);
+  ctx.put(` l2tp:[${bitNames(flags, L2TP_FLAGS, "", "")}]`);
   let at = off + ((flags & 0x4000) === 0 ? 2 : 4);
   ctx.put(`(${ctx.u16(at)}/${ctx.u16(at + 2)})`);
   at += 4;

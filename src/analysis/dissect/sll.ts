@@ -12,7 +12,8 @@ const ETHERTYPE_VLAN = 0x8100;
 const P_802_3 = 1;
 const P_802_2 = 4;
 
-const DIRECTIONS = ["In", "B", "M", "P", "Out"] as const;
+/** The names of the packet types. */
+export const DIRECTIONS: readonly string[] = ["In", "B", "M", "P", "Out"];
 
 function typeText(ctx: DissectContext, type: number): string {
   if (type === P_802_3) return "802.3";

@@ -244,10 +244,9 @@ function printSacks(ctx: DissectContext, off: number, lenBytes: number): void {
     return;
   }
   const table = ctx.conversations;
-  const base = table.reverse ? table.seqBase : table.ackBase;
   ctx.put(` ${lenBytes / 8} `);
   for (let at = off; at < off + lenBytes; at += 8) {
-    ctx.put(`{${(ctx.i32(at) - base) >>> 0}:${(ctx.i32(at + 4) - base) >>> 0}}`);
+    ctx.put(`{${table.relativeAck(ctx.i32(at))}:${table.relativeAck(ctx.i32(at + 4))}}`);
   }
 }
 
