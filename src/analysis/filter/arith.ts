@@ -12,11 +12,10 @@ import {
   isFirstFragment,
   load,
   loadPacket,
+  type Test,
 } from "./fields.ts";
 import { ETHER_TYPES, LINK_WORDS, TRANSPORTS } from "./keywords.ts";
 import { FilterError, type FilterToken } from "./lexer.ts";
-
-type Test = (frame: FilterFrame) => boolean;
 
 /** An unsigned 32-bit expression over a frame. */
 interface Arith {

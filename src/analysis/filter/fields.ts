@@ -22,6 +22,8 @@ export interface FilterFrame {
   aborted: boolean;
 }
 
+export type Test = (frame: FilterFrame) => boolean;
+
 /** `src`, `dst`, `src or dst` (no qualifier), `src and dst`. */
 export type Direction = "src" | "dst" | "either" | "both";
 
@@ -69,10 +71,11 @@ export const isFirstFragment = (f: FilterFrame): boolean => (loadPacket(f, 6, 2)
 
 export const headerLen = (f: FilterFrame): number => (loadPacket(f, 0, 1) & 0x0f) * 4;
 
-function combine(direction: Direction, src: () => boolean, dst: () => boolean): boolean {
-  if (direction === "src") return src();
-  if (direction === "dst") return dst();
-  return direction === "either" ? src() || dst() : src() && dst();
+/** Tests the fields that `direction` selects, at the offsets `src` and `dst`. */
+function combine(direction: Direction, hit: (at: number) => boolean, src: number, dst: number): boolean {
+  if (direction === "src") return hit(src);
+  if (direction === "dst") return hit(dst);
+  return direction === "either" ? hit(src) || hit(dst) : hit(src) && hit(dst);
 }
 
 /**
@@ -94,11 +97,7 @@ export function matchAddress(
     const value = loadPacket(f, at, 4);
     return value >= 0 && (value & mask) === addr;
   };
-  return combine(
-    direction,
-    () => hit(isArp ? 14 : 12),
-    () => hit(isArp ? 24 : 16),
-  );
+  return combine(direction, hit, isArp ? 14 : 12, isArp ? 24 : 16);
 }
 
 /**
@@ -116,11 +115,7 @@ export function matchAddress6(
       const unused = Math.min(Math.max(16 * (i + 1) - prefixLen, 0), 16);
       return unused === 16 || loadPacket(f, at + 2 * i, 2) >>> unused === word >>> unused;
     });
-  return combine(
-    direction,
-    () => hit(8),
-    () => hit(24),
-  );
+  return combine(direction, hit, 8, 24);
 }
 
 /** Matches a TCP, UDP or SCTP port in `[low, high]`. A `protocol` of -1 accepts all three. */
@@ -141,18 +136,10 @@ export function matchPort(
     const port = loadPacket(f, from, 2);
     return port >= low && port <= high;
   };
-  return combine(
-    direction,
-    () => hit(at),
-    () => hit(at + 2),
-  );
+  return combine(direction, hit, at, at + 2);
 }
 
 export function matchMac(f: FilterFrame, hi: number, lo: number, direction: Direction): boolean {
   const hit = (at: number): boolean => load(f, at, 2) === hi && load(f, at + 2, 4) === lo >>> 0;
-  return combine(
-    direction,
-    () => hit(6),
-    () => hit(0),
-  );
+  return combine(direction, hit, 6, 0);
 }

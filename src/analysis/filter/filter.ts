@@ -22,8 +22,9 @@ import {
   load,
   loadPacket,
   matchMac,
+  type Test,
 } from "./fields.ts";
-import { type FilterEnv, idTest, maskTest, netTest, type Qualifiers, type Test } from "./ids.ts";
+import { type FilterEnv, idTest, maskTest, netTest, type Qualifiers } from "./ids.ts";
 import { ETHER_TYPES, LINK_WORDS, TRANSPORTS, TYPE_WORDS, UNMODELLED } from "./keywords.ts";
 import { FilterError, type FilterToken, lexFilter } from "./lexer.ts";
 
@@ -57,18 +58,17 @@ class FilterParser extends ArithmeticParser {
   }
 
   /** Parses `and` and `or`, which have equal precedence and associate to the left, as in libpcap. */
-  private expression(): Test {
-    let left = this.term();
-    for (;;) {
-      const first = left;
-      if (this.accept("and") || this.accept("&&")) {
-        const right = this.startsId() ? this.bareId() : this.term();
-        left = (f) => first(f) && right(f);
-      } else if (this.accept("or") || this.accept("||")) {
-        const right = this.startsId() ? this.bareId() : this.term();
-        left = (f) => first(f) || right(f);
-      } else return left;
+  private joined(start: Test, operand: () => Test): Test {
+    for (let test = start; ;) {
+      const isAnd = this.accept("and") || this.accept("&&");
+      if (!isAnd && !this.accept("or") && !this.accept("||")) return test;
+      const [left, right] = [test, operand()];
+      test = isAnd ? (f) => left(f) && right(f) : (f) => left(f) || right(f);
     }
+  }
+
+  private expression(): Test {
+    return this.joined(this.term(), () => (this.startsId() ? this.bareId() : this.term()));
   }
 
   private term(): Test {
@@ -199,15 +199,9 @@ class FilterParser extends ArithmeticParser {
       return (f) => !inner(f);
     }
     if (!this.accept("(")) return this.skipTags(this.single(q));
-    let left = this.id(q);
-    while (!this.accept(")")) {
-      const isAnd = this.accept("and") || this.accept("&&");
-      if (!isAnd && !this.accept("or") && !this.accept("||")) this.syntaxError();
-      const first = left;
-      const right = this.id(q);
-      left = isAnd ? (f) => first(f) && right(f) : (f) => first(f) || right(f);
-    }
-    return left;
+    const list = this.joined(this.id(q), () => this.id(q));
+    if (!this.accept(")")) this.syntaxError();
+    return list;
   }
 
   private single(q: Qualifiers): Test {

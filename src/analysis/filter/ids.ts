@@ -9,17 +9,15 @@ import { formatIp, type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
 import {
   type Direction,
   etherType,
-  type FilterFrame,
   hasTransport,
   matchAddress,
   matchAddress6,
   matchMac,
   matchPort,
+  type Test,
 } from "./fields.ts";
 import { ETHER_TYPES, LINK_WORDS, TRANSPORTS } from "./keywords.ts";
 import { FilterError, type FilterToken } from "./lexer.ts";
-
-export type Test = (frame: FilterFrame) => boolean;
 
 /** The qualifiers of an id, such as `tcp dst port`. Later ids in a list inherit them (`port 80 or 443`). */
 export interface Qualifiers {
