@@ -35,6 +35,8 @@ export const COMM = "docker-proxy";
 /** UDPConnTrackTimeout. */
 const UDP_IDLE_NS = 90 * SEC;
 
+type Target = { readonly addr: number; readonly port: number };
+
 export class DockerProxies {
   private readonly machine: Machine;
   private readonly publishing: PortPublishing;
@@ -84,7 +86,7 @@ export class DockerProxies {
       self.backends = () => [{ servers: [target], tries: 1 }];
       if (listener instanceof UdpSock)
         return yield* relayDatagrams(self, listener, UDP_IDLE_NS, () => target, proxyKeepsAddress);
-      return yield* serve(machine, self, listener, target.addr, target.port);
+      return yield* serve(self, listener, target);
     });
     try {
       if (port.protocol === "tcp") listener = listenTcp(process, hostIp, port.publishedPort, GO_BACKLOG);
@@ -124,18 +126,12 @@ export class DockerProxies {
 export const standaloneProxy =
   (
     front: { readonly protocol: "tcp" | "udp"; readonly addr: BindAddress; readonly port: number },
-    target: { readonly addr: number; readonly port: number },
+    target: Target,
   ): Program =>
   (self) =>
     front.protocol === "udp"
       ? relayDatagrams(self, openUdp(self, front.addr, front.port), UDP_IDLE_NS, () => target, true)
-      : serve(
-          self.machine,
-          self,
-          listenTcp(self, front.addr, front.port, GO_BACKLOG),
-          target.addr,
-          target.port,
-        );
+      : serve(self, listenTcp(self, front.addr, front.port, GO_BACKLOG), target);
 
 const proxyKey = ({ protocol, publishedPort, hostIp = 0 }: PortConfig): string =>
   `${protocol}/${hostIp}/${publishedPort}`;
@@ -147,18 +143,12 @@ function proxyCommand(port: PortConfig, hostIp: string, ip: number): string[] {
   return `/usr/sbin/docker-proxy -proto ${protocol} ${host} ${container}`.split(" ");
 }
 
-function* serve(
-  machine: Machine,
-  self: Process,
-  listener: TcpSock,
-  ip: number,
-  port: number,
-): Coroutine<number> {
+function* serve(self: Process, listener: TcpSock, target: Target): Coroutine<number> {
   const workers: Process[] = [];
   try {
     for (;;) {
       const front = yield* acceptTcp(self, listener);
-      workers.push(machine.spawn(COMM, self.ns, (worker) => relay(machine, worker, self, front, ip, port)));
+      workers.push(self.machine.spawn(COMM, self.ns, (worker) => relay(worker, self, front, target)));
       for (let i = workers.length - 1; i >= 0; i--) if (workers[i].exitStatus !== null) workers.splice(i, 1);
     }
   } finally {
@@ -167,19 +157,12 @@ function* serve(
 }
 
 /** Relays one connection until both directions have closed. */
-function* relay(
-  machine: Machine,
-  self: Process,
-  owner: Process,
-  front: TcpSock,
-  ip: number,
-  port: number,
-): Coroutine<number> {
+function* relay(self: Process, owner: Process, front: TcpSock, target: Target): Coroutine<number> {
   let replies: Process | null = null;
   try {
     if (!acceptHop(self, front)) return 1;
-    const back = yield* connectTcp(self, ip, port);
-    replies = machine.spawn(COMM, self.ns, () => pump(back, front));
+    const back = yield* connectTcp(self, target.addr, target.port);
+    replies = self.machine.spawn(COMM, self.ns, () => pump(back, front));
     yield* pump(front, back);
     if (replies.exitStatus === null) yield* waitFor(replies.exited);
     return 0;
