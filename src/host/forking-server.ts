@@ -3,10 +3,8 @@
 import type { TcpSock } from "../engine/tcp/tcp-sock.ts";
 import { SysError } from "../util/errors.ts";
 import { passFd } from "./fd-table.ts";
-import type { Coroutine, Process } from "./process.ts";
+import { type Coroutine, type Process, SIGKILL } from "./process.ts";
 import { acceptTcp } from "./socket.ts";
-
-const SIGKILL = 9;
 
 /** Runs `serve` in a child for each connection, until the process is killed. A socket error ends only that child. */
 export function* serveEach(

@@ -15,7 +15,7 @@ import type { Machine } from "./machine.ts";
 import type { ProxyHop } from "./proxy-hops.ts";
 
 const SIGINT = 2;
-const SIGKILL = 9;
+export const SIGKILL = 9;
 const SIGCONT = 18;
 const SIGSTOP = 19;
 /** Signals that do not terminate a process: SIGCHLD, SIGCONT, SIGSTOP, SIGTSTP, SIGURG and SIGWINCH. */

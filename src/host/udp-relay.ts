@@ -1,10 +1,8 @@
 /** Relays UDP datagrams for a proxy, with one upstream socket per client so that replies find their way back. */
 import type { Datagram, UdpSock } from "../engine/socket/udp-sock.ts";
 import { SysError } from "../util/errors.ts";
-import type { Coroutine, Process } from "./process.ts";
+import { type Coroutine, type Process, SIGKILL } from "./process.ts";
 import { closeSocket, openUdp, recvUdp } from "./socket.ts";
-
-const SIGKILL = 9;
 
 /** The server of one client. */
 export interface DatagramTarget {

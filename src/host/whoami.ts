@@ -14,7 +14,7 @@ import { passFd } from "./fd-table.ts";
 import { isRequestTarget } from "./http/http-message.ts";
 import type { ImageSpec } from "./images/image-spec.ts";
 import { CALL_HEADER, LOAD_HEADER } from "./observer.ts";
-import { type Coroutine, type Process, type Program, sleep, work } from "./process.ts";
+import { type Coroutine, type Process, type Program, SIGKILL, sleep, work } from "./process.ts";
 import { sendRepeated } from "./send-repeated.ts";
 import {
   acceptTcp,
@@ -80,7 +80,6 @@ export function whoamiFlags(argv: readonly string[]): { name?: string; port?: nu
 }
 
 const REQUEST_MAX = 16383;
-const SIGKILL = 9;
 /**
  * Median CPU times on the recorded machines: to fork for a connection and list the addresses, to generate a
  * large body, and from the last byte to the shutdown.

@@ -3,11 +3,9 @@ import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { SysError } from "../../util/errors.ts";
 import { resolverConfigOf } from "../dns/resolver.ts";
 import { passFd } from "../fd-table.ts";
-import { type Coroutine, type Process, type Program, waitFor } from "../process.ts";
+import { type Coroutine, type Process, type Program, SIGKILL, waitFor } from "../process.ts";
 import { acceptHop } from "../proxy-hops.ts";
 import { acceptTcp, closeSocket } from "../socket.ts";
-
-const SIGKILL = 9;
 
 /** Serves one connection. A SysError only ends that connection, and the socket is closed afterwards. */
 export type Serve = (process: Process, client: TcpSock) => Coroutine<void>;

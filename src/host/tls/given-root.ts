@@ -1,4 +1,5 @@
 /** Reads and writes a root certificate and its key in OpenSSL's PEM formats (RFC 5280, 5915, 5958). */
+import { equalBytes } from "@noble/ciphers/utils.js";
 import { concat } from "../../util/bytes.ts";
 import { allFromPem, type Credentials, EC_P256, fromPem, P256, pem } from "./certificate.ts";
 import { bitString, context, der, INTEGER, OCTET_STRING, SEQUENCE, valueAt } from "./der.ts";
@@ -6,14 +7,11 @@ import { type KeyPair, keyPairOf } from "./keys.ts";
 
 const SECRET_BYTES = 32;
 
-const isEqual = (a: Uint8Array, b: Uint8Array): boolean =>
-  a.length === b.length && a.every((byte, i) => byte === b[i]);
-
 /** Returns the first certificate in the text if it has an ECDSA P-256 key, or else null. */
 export function p256Certificate(text: string): Uint8Array | null {
   const [certificate = new Uint8Array(0)] = allFromPem(text);
   const kind = valueAt(certificate, 0, 6, 0);
-  return kind !== undefined && isEqual(kind.whole, EC_P256) ? certificate : null;
+  return kind !== undefined && equalBytes(kind.whole, EC_P256) ? certificate : null;
 }
 
 /**
@@ -63,5 +61,5 @@ export function parseUserRoot(certificateText: string, keyText: string): Credent
   const secret = parsePrivateKey(keyText);
   if (certificate === null || secret === null) return null;
   const key = keyPairOf(secret);
-  return isEqual(pointOf(certificate), key.public) ? { key, certificate } : null;
+  return equalBytes(pointOf(certificate), key.public) ? { key, certificate } : null;
 }

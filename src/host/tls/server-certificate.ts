@@ -1,4 +1,5 @@
 /** Loads the certificate that a server's configuration names, or a stand-in if the lab cannot use it. */
+import { ignoringErrors } from "../../util/unless-thrown.ts";
 import type { Machine } from "../machine.ts";
 import { allFromPem } from "./certificate.ts";
 import { derValues, INTEGER, SEQUENCE, valueAt } from "./der.ts";
@@ -31,12 +32,8 @@ export const labCertificate = ({ pki }: Machine, names: readonly string[]): Serv
 
 function keyIn(text = ""): KeyPair | null {
   const secret = parsePrivateKey(/-----BEGIN (?:EC )?PRIVATE KEY.*/s.exec(text)?.[0] ?? "");
-  try {
-    return secret === null ? null : keyPairOf(secret);
-  } catch {
-    // The libraries have no error class for a key that is out of range.
-    return null;
-  }
+  // The libraries have no error class for a key that is out of range.
+  return secret && ignoringErrors(() => keyPairOf(secret), null);
 }
 
 /** Returns the modulus in an RSA certificate. */

@@ -9,6 +9,7 @@ import { ipIsMulticast, ipNetwork, parseIpPrefix } from "../../engine/wire/ip-ad
 import type { Machine } from "../../host/machine.ts";
 import { NotModelledError } from "../../util/errors.ts";
 import { suggestion } from "../../util/suggestion.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import { DAEMON_SUPPORT, HOST_WIDE } from "./daemon-config-support.ts";
 
 export const CONFIG_FILE = "/etc/docker/daemon.json";
@@ -164,13 +165,8 @@ const OFF: readonly string[] = ["false", '""', "[]", "{}"];
 
 /** Parses the file. Returns null unless it holds a JSON object. */
 function parse(text: string): object | null {
-  try {
-    const file: unknown = JSON.parse(text);
-    return typeof file === "object" && !Array.isArray(file) ? file : null;
-  } catch (error) {
-    if (error instanceof SyntaxError) return null;
-    throw error;
-  }
+  const file: unknown = unlessThrown(SyntaxError, () => JSON.parse(text), null);
+  return typeof file === "object" && !Array.isArray(file) ? file : null;
 }
 
 /**

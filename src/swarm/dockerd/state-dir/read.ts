@@ -8,6 +8,7 @@ import type { Machine } from "../../../host/machine.ts";
 import { allFromPem, isReadable, readCertificate, validity } from "../../../host/tls/certificate.ts";
 import { p256Certificate, parsePrivateKey, parseUserRoot } from "../../../host/tls/given-root.ts";
 import { NotModelledError } from "../../../util/errors.ts";
+import { unlessThrown } from "../../../util/unless-thrown.ts";
 import { parseHostPort } from "../../api/host-port.ts";
 import type { RaftDisk } from "../../manager/manager.ts";
 import { decrypted, isEncrypted } from "../../rpc/key-file.ts";
@@ -129,12 +130,7 @@ function keyError(key: string): string {
 
 /** Parses a state file. Returns null if it is malformed. */
 function parseOrNull<T extends object>(text: string): T | null {
-  try {
-    return deserialize(text) as T;
-  } catch (error) {
-    if (error instanceof SyntaxError) return null;
-    throw error;
-  }
+  return unlessThrown(SyntaxError, () => deserialize(text) as T, null);
 }
 
 /**
