@@ -31,15 +31,19 @@ export interface Snapshot {
   readonly nodes: readonly RaftId[];
 }
 
-export type MessageType =
-  | "MsgApp"
-  | "MsgAppResp"
-  | "MsgVote"
-  | "MsgVoteResp"
-  | "MsgSnap"
-  | "MsgHeartbeat"
-  | "MsgHeartbeatResp"
-  | "MsgTimeoutNow";
+/** The number of each type of message in raftpb.MessageType. */
+export const MESSAGE_TYPES = {
+  MsgApp: 3,
+  MsgAppResp: 4,
+  MsgVote: 5,
+  MsgVoteResp: 6,
+  MsgSnap: 7,
+  MsgHeartbeat: 8,
+  MsgHeartbeatResp: 9,
+  MsgTimeoutNow: 14,
+};
+
+export type MessageType = keyof typeof MESSAGE_TYPES;
 
 export interface Message {
   readonly type: MessageType;

@@ -2,7 +2,14 @@
  * Codecs for Raft messages, log entries and snapshots (swarmkit api/raft.proto, etcd raft/raftpb/raft.proto).
  * Entries carry complete store objects.
  */
-import type { ConfChange, Entry, Message, Snapshot } from "../../raft/messages.ts";
+import {
+  type ConfChange,
+  type Entry,
+  MESSAGE_TYPES,
+  type Message,
+  type MessageType,
+  type Snapshot,
+} from "../../raft/messages.ts";
 import {
   always,
   blob,
@@ -193,24 +200,7 @@ const isEmpty = ({ data, index }: Snapshot): boolean => data === null && index =
 
 export const raftMessage: MessageKind<Message> = converted(
   message<Omit<Message, "snapshot"> & { snapshot: Snapshot }>({
-    type: [
-      1,
-      always(
-        oneOf(
-          [
-            "MsgApp",
-            "MsgAppResp",
-            "MsgVote",
-            "MsgVoteResp",
-            "MsgSnap",
-            "MsgHeartbeat",
-            "MsgHeartbeatResp",
-            "MsgTimeoutNow",
-          ],
-          [3, 4, 5, 6, 7, 8, 9, 14],
-        ),
-      ),
-    ],
+    type: [1, always(oneOf(Object.keys(MESSAGE_TYPES) as MessageType[], Object.values(MESSAGE_TYPES)))],
     to: [2, always(uint64)],
     from: [3, always(uint64)],
     term: [4, always(long)],
