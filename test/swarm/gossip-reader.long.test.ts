@@ -5,6 +5,7 @@ import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { readCapture } from "../../src/engine/pcap/read-capture.ts";
 import { parseIp4 } from "../../src/engine/wire/address.ts";
+import { parseIp } from "../../src/engine/wire/ip-address.ts";
 import { createLab } from "../../src/index.ts";
 import { describeGossip, renderLines } from "../../src/swarm/decode/gossip-text.ts";
 import { encodePacket, encodeProbe, encodeUpdate } from "../../src/swarm/gossip/packets.ts";
@@ -25,6 +26,10 @@ describe("a memberlist message", () => {
     [
       encodeProbe({ kind: "indirect", seq: 8, target: B, ip: parseIp4("192.168.200.11")!, source: ip }, A),
       `indirect ping 8 to ${B} at 192.168.200.11, for ${A} at 192.168.200.10`,
+    ],
+    [
+      encodeProbe({ kind: "ping", seq: 7, target: B, source: parseIp("fd00::10")! }, A),
+      `ping 7 to ${B} from ${A} at fd00::10`,
     ],
     [encodeProbe({ kind: "ack", seq: 7 }, A), "ack 7"],
     [encodeProbe({ kind: "nack", seq: 8 }, A), "nack 8: no ack from the target of the indirect ping"],

@@ -7,7 +7,13 @@ import { formatIp } from "../../engine/wire/ip-address.ts";
 import { type CodecCache, NO_CACHE } from "../../util/codec-cache.ts";
 import { type DbMessage, dbMessages, type NetworkEvent, type TableRecord } from "../gossip/db-messages.ts";
 import { bytesAt, type MsgpackMap, MsgpackReader, numberAt, textAt } from "../gossip/msgpack.ts";
-import { decodeUserStream, decompress, STATES, MESSAGE_TYPE as TYPE } from "../gossip/packets.ts";
+import {
+  addressOf,
+  decodeState,
+  decodeUserStream,
+  decompress,
+  MESSAGE_TYPE as TYPE,
+} from "../gossip/packets.ts";
 import type { EndpointRecord, PeerRecord } from "../network/network-db.ts";
 
 /** The description of a message and of the messages that it contains. */
@@ -29,7 +35,8 @@ const shortId = (id: string): string => id.slice(0, SHORT_ID);
 const plain = (text: string): Description => ({ text, parts: [] });
 
 function addressAt(map: MsgpackMap, key: string): string {
-  return [...bytesAt(map, key)].join(".");
+  const bytes = bytesAt(map, key);
+  return bytes.length === 0 ? "" : formatIp(addressOf(bytes));
 }
 
 const incarnation = (map: MsgpackMap): string => `incarnation ${numberAt(map, "Incarnation")}`;
@@ -94,16 +101,12 @@ function compoundParts(body: Uint8Array): Uint8Array[] {
 }
 
 function describePushPull(body: Uint8Array, cache: CodecCache): Description {
-  const reader = new MsgpackReader(body);
-  const head = reader.map();
-  const members = Array.from({ length: numberAt(head, "Nodes") }, () => {
-    const map = reader.map();
-    const state = STATES[numberAt(map, "State")];
-    return plain(`${state} ${textAt(map, "Name")} at ${addressAt(map, "Addr")}, ${incarnation(map)}`);
-  });
-  const purpose = head.get("Join") === true ? " (join)" : "";
-  const user = numberAt(head, "UserStateLen") > 0 ? [describeDbEnvelope(reader.rest(), cache)] : [];
-  return { text: `push/pull${purpose}, members: ${members.length}`, parts: [...members, ...user] };
+  const { isJoin, members, user } = decodeState(body);
+  const parts = members.map((one) =>
+    plain(`${one.kind} ${one.name} at ${formatIp(one.ip)}, incarnation ${one.incarnation}`),
+  );
+  if (user.length > 0) parts.push(describeDbEnvelope(user, cache));
+  return { text: `push/pull${isJoin ? " (join)" : ""}, members: ${members.length}`, parts };
 }
 
 /** Describes a NetworkDB message. */

@@ -67,7 +67,7 @@ function address(ip: IpAddr): Uint8Array {
 
 const firstWord = (bytes: Uint8Array): number =>
   (bytes[0] << 24) | (bytes[1] << 16) | (bytes[2] << 8) | bytes[3];
-const addressOf = (bytes: Uint8Array): IpAddr =>
+export const addressOf = (bytes: Uint8Array): IpAddr =>
   bytes.length === 16 ? unmapIp(readIp6(new DataView(bytes.buffer), bytes.byteOffset)) : firstWord(bytes);
 
 /** Encodes a probe message sent by the node named `from`. */
@@ -296,7 +296,7 @@ function decodeMessage(type: number, body: Uint8Array): GossipMessage {
   }
 }
 
-export const STATES = ["alive", "suspect", "dead", "left"] as const;
+const STATES = ["alive", "suspect", "dead", "left"] as const;
 
 /** Encodes a push/pull message: the state of all members, followed by the user state. */
 export function encodeState(members: readonly MemberUpdate[], user: Uint8Array, isJoin: boolean): Uint8Array {
