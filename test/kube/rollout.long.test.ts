@@ -171,4 +171,19 @@ describe("a probe", () => {
     expect(frames).toMatch(/GET \/up\?\*{8}0 HTTP\/1.1\r\nHost: shop\r\n.*X-Key: \*{6}0\r\n/s);
     expect(frames).not.toContain("hunter");
   });
+
+  test.each([
+    "curl -s -H X-Key:$KEY localhost:8080/up?t=$KEY",
+    "curl -s -u admin:$KEY -d key=$KEY localhost:8080",
+    "wget -qO- --header X-Key:$KEY localhost:8080/up?t=$KEY",
+  ])("`%s` sends no credential from a file beside the lab", (line) => {
+    const container = `image: ${execProbe("app", line)}, env: [{ name: KEY, value: hunter2 }]`;
+    const cluster = new ClusterLab("iptables", { "web.yaml": pod("web", "", container) });
+    const capture = cluster.lab.startCapture();
+    cluster.run("kubectl apply -f web.yaml");
+    expect(ready(cluster)).toBe("True");
+    const frames = Buffer.from(capture.pcapng()).toString("latin1");
+    expect(frames).toMatch(/\*{4}/);
+    expect(frames).not.toMatch(/hunter|YWRtaW46aHVudGVy/);
+  });
 });
