@@ -2,14 +2,16 @@
  * `bridge fdb get`: looks up the entry for one MAC address (iproute2 6.1 bridge/fdb.c fdb_get;
  * net/core/rtnetlink.c rtnl_fdb_get).
  */
+
 import { bridgePortOf } from "../../../engine/bridge/br-private.ts";
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import { type FdbDumpEntry, fdbDump } from "../../../engine/ctl/fdb.ts";
 import { parseMac } from "../../../engine/wire/address.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext } from "../../command/tool.ts";
+import { garbage } from "../ip/args.ts";
+import { FAILED } from "./bridge-args.ts";
 
-const FAILED = 255;
 const VLAN_IDS = 4095;
 
 interface Query {
@@ -58,8 +60,7 @@ function parseQuery(args: readonly string[], { ns }: ToolContext): Query {
     else if (arg === "vni" || arg === "dynamic") throw new NotModelledError(`bridge fdb get ${arg}`);
     else if (arg !== "master") {
       const text = arg === "to" ? (args[++i] ?? "") : arg;
-      if (query.mac !== null)
-        throw new UsageError(`Error: either "to" is duplicate, or "${text}" is a garbage.`, FAILED);
+      if (query.mac !== null) throw garbage("to", text);
       query.mac = parseMac(text);
       if (query.mac === null) throw new UsageError(`Invalid mac address ${text}`, FAILED);
     }

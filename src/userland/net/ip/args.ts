@@ -53,6 +53,13 @@ export class ArgReader {
     if (this.done) throw new UsageError('Command line is not complete. Try option "help"', 255);
     return this.argv[this.at++];
   }
+
+  /** Consumes the next argument if it is `word`, and reports whether it was. */
+  take(word: string): boolean {
+    if (this.peek() !== word) return false;
+    this.at++;
+    return true;
+  }
 }
 
 /** Looks up a device by name, ignoring an alias suffix such as `:1` (if_nametoindex, dev_ioctl). */
@@ -184,6 +191,13 @@ export function parseNumberArg(text: string, what: string, max = 0xffff_ffff): n
   const number = parseNumber(text);
   if (number === null || number > max) throw invarg(what, text);
   return number;
+}
+
+/** Returns the device that is the value of an option. `what` describes the error if there is none. */
+export function parseDeviceArg(ns: NetNs, name: string, what = "Device does not exist\n"): NetDevice {
+  const dev = devLoad(ns, name);
+  if (dev === undefined) throw invarg(what, name);
+  return dev;
 }
 
 /** Parses a TOS byte: hexadecimal even without `0x`, or a name from /etc/iproute2/rt_dsfield (rtnl_dsfield_a2n). */

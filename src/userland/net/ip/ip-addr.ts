@@ -16,7 +16,7 @@ import { prefixToMask } from "../../../engine/wire/address.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
-import { deviceNamed, garbage, InetReader, isCommand, parseNumberArg, spelledOut } from "./args.ts";
+import { deviceNamed, garbage, InetReader, isCommand, parseNumberArg, SCOPES, spelledOut } from "./args.ts";
 import { withNetnsNames } from "./ip-netns.ts";
 import { flushOutput, type IpOptions, ipOutput } from "./ip-options.ts";
 import {
@@ -29,14 +29,6 @@ import {
 import { briefHead, briefJson, linkJson, linkText, toJson } from "./link-format.ts";
 import { statsJson, statsText } from "./link-stats.ts";
 import { ADDRESS_USAGE } from "./usage.ts";
-
-const SCOPES: readonly (readonly [number, string])[] = [
-  [0, "global"],
-  [200, "site"],
-  [253, "link"],
-  [254, "host"],
-  [255, "nowhere"],
-];
 
 /** Runs `ip address` with the arguments that follow the object name. */
 export function ipAddr(argv: readonly string[], options: IpOptions, context: ToolContext): ToolOutput {
@@ -130,10 +122,6 @@ function lifetimeText(dev: NetDevice, ifa: AnyIfAddr): string {
 const INFINITE_LIFETIME = { valid: Number.POSITIVE_INFINITY, preferred: Number.POSITIVE_INFINITY };
 const FOREVER = 0xffffffff;
 
-function scopeName(scope: number): string {
-  return SCOPES.find(([number]) => number === scope)?.[1] ?? String(scope);
-}
-
 const familyName = (ifa: AnyIfAddr): string => ("label" in ifa ? "inet" : "inet6");
 const metricText = ({ metric }: AnyIfAddr): string => (metric === 0 ? "" : `metric ${metric} `);
 
@@ -150,7 +138,7 @@ function prefixJson({ local, address, prefixLen, metric }: AnyIfAddr): Record<st
 function ifaText(dev: NetDevice, ifa: AnyIfAddr): string {
   let text = `${familyName(ifa)} ${prefixText(ifa)} ${metricText(ifa)}`;
   if ("broadcast" in ifa && ifa.broadcast !== 0) text += `brd ${formatIp(ifa.broadcast)} `;
-  text += `scope ${scopeName(ifa.scope)} `;
+  text += `scope ${SCOPES.text(ifa.scope)} `;
   for (const flag of addressFlagNames(dev, ifa)) text += `${flag} `;
   return "label" in ifa ? text + ifa.label : text;
 }
@@ -164,7 +152,7 @@ function addrJson(
   const info = addresses.map((ifa) => {
     const out: Record<string, unknown> = { family: familyName(ifa), ...prefixJson(ifa) };
     if ("broadcast" in ifa && ifa.broadcast !== 0) out.broadcast = formatIp(ifa.broadcast);
-    out.scope = scopeName(ifa.scope);
+    out.scope = SCOPES.text(ifa.scope);
     for (const flag of addressFlagNames(dev, ifa)) out[flag] = true;
     const { valid, preferred } = addressLife(dev, ifa) ?? INFINITE_LIFETIME;
     return {
@@ -299,6 +287,6 @@ function parseBroadcast(reader: InetReader, text: string, spec: AddressSpec): nu
 }
 
 function parseScope(text: string): number {
-  const known = SCOPES.find(([, name]) => name === text);
-  return known?.[0] ?? parseNumberArg(text, "invalid scope value.", 255);
+  const isName = SCOPES.has(text) && text !== "universe";
+  return isName ? SCOPES.parse(text) : parseNumberArg(text, "invalid scope value.", 255);
 }

@@ -2,7 +2,6 @@
 
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { RtnlTopic } from "../../../engine/core/rtnl-notify.ts";
-import { devLoad } from "../../../engine/ctl/module.ts";
 import { monitorNamespace } from "../../../engine/ctl/monitor.ts";
 import { inDevOf } from "../../../engine/ipv4/in-device.ts";
 import { in6DevOf } from "../../../engine/ipv6/inet6-device.ts";
@@ -12,7 +11,7 @@ import { type IpFamily, ipFamily } from "../../../engine/wire/ip-address.ts";
 import { type Coroutine, waitFor } from "../../../host/process.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
-import { ArgReader, invarg, isCommand } from "./args.ts";
+import { ArgReader, isCommand, parseDeviceArg } from "./args.ts";
 import { addressLine } from "./ip-addr.ts";
 import { neighText } from "./ip-neigh.ts";
 import { withNetnsNames } from "./ip-netns.ts";
@@ -65,11 +64,8 @@ function parseMonitor(argv: readonly string[], { ns }: ToolContext): MonitorFilt
     if (arg === "all" || isCommand(arg, "label")) selection.labels = true;
     else if (object !== undefined) selection.topics.add(object[1]);
     else if (isCommand(arg, "help")) throw new UsageError(MONITOR_USAGE, 255);
-    else if (arg === "dev") {
-      const name = reader.next();
-      selection.dev = devLoad(ns, name) ?? null;
-      if (selection.dev === null) throw invarg("Device does not exist\n", name);
-    } else throw new UsageError(`Argument "${arg}" is unknown, try "ip monitor help".`, 255);
+    else if (arg === "dev") selection.dev = parseDeviceArg(ns, reader.next());
+    else throw new UsageError(`Argument "${arg}" is unknown, try "ip monitor help".`, 255);
   }
   return selection;
 }

@@ -24,7 +24,7 @@ import {
   NUD_REACHABLE,
   NUD_STALE,
 } from "../../../engine/inet/neighbour.ts";
-import { formatMac, parseMac } from "../../../engine/wire/address.ts";
+import { formatMac, type Mac, parseMac } from "../../../engine/wire/address.ts";
 import { formatIp, ipInPrefix } from "../../../engine/wire/ip-address.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
@@ -167,9 +167,7 @@ function neighJson(n: Neighbour, filter: NeighFilter, options: IpOptions): Recor
 interface Entry {
   readonly dev: NetDevice;
   readonly ip: number;
-  readonly macHi: number;
-  readonly macLo: number;
-  readonly hasMac: boolean;
+  readonly mac: Mac | null;
   readonly state: number;
   readonly flags: number;
 }
@@ -177,8 +175,7 @@ interface Entry {
 function parseEntry(reader: InetReader, ns: NetNs): Entry {
   let dev: NetDevice | null = null;
   let ip: number | null = null;
-  let mac = { hi: 0, lo: 0 };
-  let hasMac = false;
+  let mac: Mac | null = null;
   let state = NUD_PERMANENT;
   let flags = 0;
   while (!reader.done) {
@@ -186,10 +183,8 @@ function parseEntry(reader: InetReader, ns: NetNs): Entry {
     if (arg === "dev") dev = deviceNamed(ns, reader.next());
     else if (isCommand(arg, "lladdr")) {
       const text = reader.next();
-      const parsed = parseMac(text);
-      if (parsed === null) throw new UsageError(`"${text}" is invalid lladdr.`, 255);
-      mac = parsed;
-      hasMac = true;
+      mac = parseMac(text);
+      if (mac === null) throw new UsageError(`"${text}" is invalid lladdr.`, 255);
     } else if (arg === "nud") state = parseNudState(reader.next());
     else if (arg === "router") flags |= NTF_ROUTER;
     else if (["proxy", "extern_learn", "use", "managed", "proto"].includes(arg)) {
@@ -198,29 +193,17 @@ function parseEntry(reader: InetReader, ns: NetNs): Entry {
   }
   if (dev === null || ip === null)
     throw new UsageError("Device and destination are required arguments.", 255);
-  return { dev, ip, macHi: mac.hi, macLo: mac.lo, hasMac, state, flags };
+  return { dev, ip, mac, state, flags };
 }
 
-type Change = (
-  dev: NetDevice,
-  ip: number,
-  macHi: number,
-  macLo: number,
-  state: number,
-  flags: number,
-) => void;
-
-function change(reader: InetReader, ns: NetNs, apply: Change): ToolOutput {
-  const entry = parseEntry(reader, ns);
-  const { dev } = entry;
-  const needsMac = (entry.state & (NUD_FAILED | NUD_INCOMPLETE)) === 0 && !entry.hasMac;
-  if (needsMac && (dev.flags & IFF_NOARP) !== 0) {
-    // On a NOARP device, every neighbour has the device's own link-layer address.
-    apply(dev, entry.ip, dev.addrHi, dev.addrLo, entry.state, entry.flags);
-    return ipOutput("");
-  }
-  if (needsMac) throw new SysError("EINVAL", "Error: No link layer address given.");
-  apply(dev, entry.ip, entry.macHi, entry.macLo, entry.state, entry.flags);
+function change(reader: InetReader, ns: NetNs, apply: typeof neighbourAdd): ToolOutput {
+  const { dev, ip, mac, state, flags } = parseEntry(reader, ns);
+  const needsMac = (state & (NUD_FAILED | NUD_INCOMPLETE)) === 0 && mac === null;
+  if (needsMac && (dev.flags & IFF_NOARP) === 0)
+    throw new SysError("EINVAL", "Error: No link layer address given.");
+  // On a NOARP device, every neighbour has the device's own link-layer address.
+  if (needsMac) apply(dev, ip, dev.addrHi, dev.addrLo, state, flags);
+  else apply(dev, ip, mac?.hi ?? 0, mac?.lo ?? 0, state, flags);
   return ipOutput("");
 }
 

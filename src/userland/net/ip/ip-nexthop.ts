@@ -1,14 +1,13 @@
 /** `ip nexthop`: manages nexthop objects (iproute2 6.1 ip/ipnexthop.c). */
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
-import { devLoad } from "../../../engine/ctl/module.ts";
 import { type NexthopSpec, nexthopAdd, nexthopDel, nexthopDump } from "../../../engine/ctl/nexthop.ts";
 import type { Nexthop, NexthopMember } from "../../../engine/inet/nexthop.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import { requireIp6 } from "../../../host/ipv6.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
-import { deviceNamed, InetReader, invarg, isCommand, PROTOCOLS, parseNumberArg, SCOPES } from "./args.ts";
+import { InetReader, invarg, isCommand, PROTOCOLS, parseDeviceArg, parseNumberArg, SCOPES } from "./args.ts";
 import { type IpOptions, ipOutput } from "./ip-options.ts";
 import { toJson } from "./link-format.ts";
 
@@ -37,8 +36,7 @@ export function ipNexthop(argv: readonly string[], options: IpOptions, { ns }: T
 }
 
 function parseId(reader: InetReader): number {
-  if (reader.peek() !== "id") throw new NotModelledError(`ip nexthop: ${reader.peek()}`);
-  reader.next();
+  if (!reader.take("id")) throw new NotModelledError(`ip nexthop: ${reader.peek()}`);
   return parseNumberArg(reader.next(), "invalid id value");
 }
 
@@ -50,7 +48,7 @@ function parseSpec(reader: InetReader, ns: NetNs): NexthopSpec {
     const arg = reader.next();
     if (arg === "id") spec.id = parseNumberArg(reader.next(), "invalid id value");
     else if (arg === "via") spec.gateway = reader.gateway();
-    else if (arg === "dev") spec.dev = namedDevice(reader.next(), ns);
+    else if (arg === "dev") spec.dev = parseDeviceArg(ns, reader.next());
     else if (arg === "onlink") spec.onlink = true;
     else if (arg === "blackhole") spec.blackhole = true;
     else if (arg === "group") members = parseGroup(reader.next());
@@ -59,11 +57,6 @@ function parseSpec(reader: InetReader, ns: NetNs): NexthopSpec {
   }
   if (reader.family === 6) requireIp6(ns, "an IPv6 nexthop");
   return { ...spec, family: reader.family || 4, members, protocol };
-}
-
-function namedDevice(name: string, ns: NetNs): NetDevice {
-  if (devLoad(ns, name) === undefined) throw invarg("Device does not exist\n", name);
-  return deviceNamed(ns, name);
 }
 
 /** Parses group members in the form `ID[,WEIGHT]/ID[,WEIGHT]...`. */
@@ -89,7 +82,7 @@ function selectNexthops(reader: InetReader, ns: NetNs): readonly Nexthop[] {
       shown = shown.filter((one) => one.id === id);
       if (shown.length === 0) throw new SysError("ENOENT");
     } else if (arg === "dev") {
-      const dev = namedDevice(reader.next(), ns);
+      const dev = parseDeviceArg(ns, reader.next());
       shown = shown.filter((one) => one.kind === "hop" && one.path.dev === dev);
     } else if (arg === "groups") shown = shown.filter(({ kind }) => kind === "group");
     else throw new NotModelledError(`ip nexthop show ${arg}`);

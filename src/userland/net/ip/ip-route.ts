@@ -92,13 +92,7 @@ function showRoutes(argv: readonly string[], options: IpOptions, ns: NetNs): Too
   if (filter.families.length === 0) return ipOutput(options.json ? "[]\n" : "");
   if (filter.cache && options.family === 6) return ipOutput(formatDestinations6(cache6(filter), options));
   if (filter.cache) return ipOutput(cacheText(ns, options));
-  if (isTableMissing(filter, ns)) {
-    return {
-      stdout: "",
-      stderr: `Error: ipv${options.family || 4}: FIB table does not exist.\nDump terminated\n`,
-      status: 2,
-    };
-  }
+  if (isTableMissing(filter, ns)) return missingTable("Dump", options);
   const shown = selectRoutes(filter);
   if (options.json) return ipOutput(`${toJson(shown.map((alias) => routeJson(alias, filter, options)))}\n`);
   return ipOutput(shown.map((alias) => routeText(alias, filter, options)).join(""));
@@ -108,6 +102,11 @@ function showRoutes(argv: readonly string[], options: IpOptions, ns: NetNs): Too
 function isTableMissing({ table, families }: RouteFilter, ns: NetNs): boolean {
   const builtIn = table === 0 || (table >= 253 && table <= 255);
   return !builtIn && !routeHasTable(ns, table, families[0]);
+}
+
+function missingTable(request: "Dump" | "Flush", { family }: IpOptions): ToolOutput {
+  const stderr = `Error: ipv${family || 4}: FIB table does not exist.\n${request} terminated\n`;
+  return { stdout: "", stderr, status: 2 };
 }
 
 function selectRoutes(filter: RouteFilter): FibAlias[] {
@@ -236,12 +235,7 @@ function flushRoutes(argv: readonly string[], options: IpOptions, ns: NetNs): To
     routeFlushCache(ns);
     return ipOutput(options.stats ? "*** IPv4 routing cache is flushed.\n" : "");
   }
-  if (isTableMissing(filter, ns))
-    return {
-      stdout: "",
-      stderr: `Error: ipv${options.family || 4}: FIB table does not exist.\nFlush terminated\n`,
-      status: 2,
-    };
+  if (isTableMissing(filter, ns)) return missingTable("Flush", options);
   const lines = selectRoutes(filter).map((alias) => routeText(alias, filter, options));
   for (const family of filter.families) routeFlush(ns, (alias) => routeMatches(filter, alias), family);
   return flushOutput(lines, "entries", options);

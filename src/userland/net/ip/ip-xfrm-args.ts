@@ -2,7 +2,6 @@
 
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
-import { devLoad } from "../../../engine/ctl/module.ts";
 import {
   IPPROTO_ICMP,
   IPPROTO_ICMPV6,
@@ -21,6 +20,7 @@ import {
   invarg,
   isCommand,
   type Prefix,
+  parseDeviceArg,
   parseNumberArg,
 } from "./args.ts";
 import { UPPER_PROTOCOLS } from "./ip-xfrm-format.ts";
@@ -91,8 +91,7 @@ export function parseXfrmLink(
 /** Parses the value of `mark` and its optional `mask`. */
 export function parseMark(reader: ArgReader): XfrmMark {
   const value = parseNumberArg(reader.next(), 'Illegal "mark" value') | 0;
-  if (reader.peek() !== "mask") return { value, mask: -1 };
-  reader.next();
+  if (!reader.take("mask")) return { value, mask: -1 };
   return { value, mask: parseNumberArg(reader.next(), 'Illegal "mark" mask') | 0 };
 }
 
@@ -113,7 +112,8 @@ export function parseSelector(reader: InetReader, ns: NetNs): XfrmSelector {
     const arg = reader.next();
     const value = reader.next();
     if (arg === "src" || arg === "dst") setPrefix(sel, arg, reader.prefix(value));
-    else if (arg === "dev") sel.ifindex = parseDevice(value, ns);
+    else if (arg === "dev")
+      sel.ifindex = value === "none" ? 0 : parseDeviceArg(ns, value, '"DEV" is invalid').ifindex;
     else if (arg === "proto") sel.proto = value === "any" ? 0 : UPPER_PROTOCOLS.parse(value);
     else {
       const isType = arg === "type" || arg === "code";
@@ -129,13 +129,6 @@ export function parseSelector(reader: InetReader, ns: NetNs): XfrmSelector {
 function setPrefix(sel: MutableSelector, arg: string, { addr, len }: Prefix): void {
   if (arg === "src") [sel.saddr, sel.prefixLenS] = [addr, len];
   else [sel.daddr, sel.prefixLenD] = [addr, len];
-}
-
-function parseDevice(name: string, ns: NetNs): number {
-  if (name === "none") return 0;
-  const dev = devLoad(ns, name);
-  if (dev === undefined) throw invarg('"DEV" is invalid', name);
-  return dev.ifindex;
 }
 
 /** Parses a port or an ICMP type or code. Port 0 is a wildcard; type or code 0 matches only 0. */

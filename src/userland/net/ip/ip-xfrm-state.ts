@@ -144,8 +144,7 @@ function parseStateOption(
   } else if (arg === "limit") partial.limits = parseLimit(partial.limits ?? NO_LIMITS, reader);
   else if (arg === "encap") partial.encap = parseEncap(reader);
   else if (arg === "aead") parseAead(partial, reader);
-  else if (ALGO_TYPES.includes(arg)) throw new NotModelledError(`ip xfrm state: ${arg}`);
-  else if (/^(replay-|extra-flag|coa|ctx|offload|output-mark|tfcpad)/.test(arg))
+  else if (ALGO_TYPES.includes(arg) || /^(replay-|extra-flag|coa|ctx|offload|output-mark|tfcpad)/.test(arg))
     throw new NotModelledError(`ip xfrm state: ${arg}`);
   else throw invarg("unknown", arg);
 }
@@ -204,9 +203,7 @@ function keyOf(text: string): Uint8Array {
 function hexKey(text: string): Uint8Array {
   const digits = text.length % 2 === 0 ? text.slice(2) : `0${text.slice(2)}`;
   if (!/^[0-9a-fA-F]*$/.test(digits)) throw invarg("ALGO-KEYMAT value is invalid", text);
-  return Uint8Array.from({ length: digits.length / 2 }, (_, i) =>
-    Number.parseInt(digits.slice(2 * i, 2 * i + 2), 16),
-  );
+  return Uint8Array.fromHex(digits);
 }
 
 function ascii(text: string): Uint8Array {
@@ -215,14 +212,9 @@ function ascii(text: string): Uint8Array {
 
 function parseId(reader: InetReader): { daddr: number; spi: number; mark: number } {
   const { daddr = 0, spi = 0 } = parseXfrmId(reader);
-  let mark = 0;
-  if (reader.peek() === "mark") {
-    reader.next();
-    const given = parseMark(reader);
-    mark = given.value & given.mask;
-  }
+  const { value, mask } = reader.take("mark") ? parseMark(reader) : ANY_MARK;
   if (!reader.done) throw invarg("unknown", reader.peek());
-  return { daddr, spi, mark };
+  return { daddr, spi, mark: value & mask };
 }
 
 /** Parses the filter of `list` and `deleteall`. */

@@ -20,7 +20,7 @@ import type { Cidr } from "../../../engine/wire/address.ts";
 import { type IpFamily, ipInPrefix } from "../../../engine/wire/ip-address.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { fnmatch } from "../../../util/fnmatch.ts";
-import { garbage, InetReader, invarg, isCommand, SCOPES } from "./args.ts";
+import { garbage, InetReader, invarg, isCommand, parseDeviceArg, SCOPES } from "./args.ts";
 import { parseGroup } from "./link-args.ts";
 
 class LinkFilter {
@@ -101,11 +101,9 @@ function parseFilterOption(arg: string, reader: InetReader, filter: LinkFilter, 
   if (flag !== undefined) filter.flags.set(flag[0], flag[1] !== arg.startsWith("-"));
   else if (arg === "up") filter.up = true;
   else if (arg === "nomaster") filter.noMaster = true;
-  else if (arg === "master") filter.master = requireDevice(reader.next(), ns, "Device does not exist\n");
-  else if (arg === "vrf") {
-    const { name } = requireDevice(reader.next(), ns, NO_VRF);
-    throw invarg(NO_VRF, name);
-  } else if (arg === "group") filter.group = parseGroup(reader.next());
+  else if (arg === "master") filter.master = parseDeviceArg(ns, reader.next());
+  else if (arg === "vrf") throw invarg(NO_VRF, parseDeviceArg(ns, reader.next(), NO_VRF).name);
+  else if (arg === "group") filter.group = parseGroup(reader.next());
   else if (arg === "type") {
     const kind = reader.next();
     if (kind.endsWith("_slave")) filter.slaveKind = kind.slice(0, -6);
@@ -122,12 +120,6 @@ function parseFilterOption(arg: string, reader: InetReader, filter: LinkFilter, 
 }
 
 const NO_VRF = "Not a valid VRF name\n";
-
-function requireDevice(name: string, ns: NetNs, what: string): NetDevice {
-  const dev = devLoad(ns, name);
-  if (dev === undefined) throw invarg(what, name);
-  return dev;
-}
 
 function parseScope(text: string): number | null {
   return text === "all" ? null : SCOPES.parse(text, 'invalid "scope"\n');

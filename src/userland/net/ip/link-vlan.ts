@@ -1,8 +1,10 @@
 /** Parses and formats the options of VLAN devices (iproute2 6.1 ip/iplink_vlan.c). */
+
 import type { VlanParms, vlanDevOf } from "../../../engine/drivers/vlan-dev.ts";
 import { ETH_P_8021AD, ETH_P_8021Q } from "../../../engine/wire/ethernet.ts";
-import { NotModelledError, UsageError } from "../../../util/errors.ts";
+import { NotModelledError } from "../../../util/errors.ts";
 import { type ArgReader, invarg, parseNumberArg, spelledOut } from "./args.ts";
+import { parseOnOff } from "./link-args.ts";
 import type { Field } from "./link-detail.ts";
 
 export const VLAN_PROTOCOLS: ReadonlyMap<string, number> = new Map([
@@ -24,7 +26,7 @@ export function parseVlan(reader: ArgReader): VlanParms {
     const arg = spelledOut(reader.next(), ["protocol", "id", "loose_binding", ...Object.keys(FLAGS)]);
     if (arg === "id") parms.id = parseNumberArg(reader.next(), "id is invalid", 0xffff);
     else if (arg === "protocol") parms.protocol = parseProtocol(reader.next());
-    else if (arg === "loose_binding") parms.looseBinding = onOff(arg, reader.next());
+    else if (arg === "loose_binding") parms.looseBinding = parseOnOff(arg, reader.next(), 255);
     else if (FLAGS[arg] === undefined || reader.next() !== FLAGS[arg])
       throw new NotModelledError(`ip link add type vlan ${arg}`);
   }
@@ -35,11 +37,6 @@ function parseProtocol(text: string): number {
   const protocol = VLAN_PROTOCOLS.get(text.toLowerCase());
   if (protocol === undefined) throw invarg("protocol is invalid", text);
   return protocol;
-}
-
-function onOff(name: string, text: string): boolean {
-  if (text === "on" || text === "off") return text === "on";
-  throw new UsageError(`Error: argument of "${name}" must be "on" or "off", not "${text}"\n`, 255);
 }
 
 export function vlanFields(vlan: NonNullable<ReturnType<typeof vlanDevOf>>): Field[] {

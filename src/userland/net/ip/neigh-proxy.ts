@@ -50,20 +50,11 @@ export function showProxies(reader: InetReader, options: IpOptions, ns: NetNs): 
   const shown = familiesOf(ns, reader.family)
     .flatMap((family) => proxyDump(ns, family))
     .filter((entry) => (dev === null || entry.dev === dev) && (ip === null || entry.ip === ip));
-  if (options.json) {
-    const rows = shown.map((entry) => ({
-      dst: formatIp(entry.ip),
-      ...(dev === null && entry.dev !== null ? { dev: entry.dev.name } : {}),
-      proxy: null,
-    }));
-    return ipOutput(`${toJson(rows)}\n`);
-  }
-  return ipOutput(
-    shown
-      .map((entry) => {
-        const devField = dev === null && entry.dev !== null ? `dev ${entry.dev.name} ` : "";
-        return `${formatIp(entry.ip)} ${devField}proxy \n`;
-      })
-      .join(""),
-  );
+  const rows = shown.map((entry) => ({
+    dst: formatIp(entry.ip),
+    ...(dev === null && entry.dev !== null ? { dev: entry.dev.name } : {}),
+    proxy: null,
+  }));
+  if (options.json) return ipOutput(`${toJson(rows)}\n`);
+  return ipOutput(rows.map((row) => `${row.dst} ${row.dev ? `dev ${row.dev} ` : ""}proxy \n`).join(""));
 }

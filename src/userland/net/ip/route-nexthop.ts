@@ -26,20 +26,11 @@ export function parseNexthops(reader: InetReader, ns: NetNs): FibPathRequest[] {
 function parseNexthop(reader: InetReader, ns: NetNs): FibPathRequest {
   const path = { gateway: 0, dev: null as FibPathRequest["dev"], onlink: false, weight: 1 };
   while (!reader.done) {
-    const arg = reader.peek();
-    if (arg === "via") {
-      reader.next();
-      path.gateway = reader.gateway();
-    } else if (arg === "dev") {
-      reader.next();
-      path.dev = namedDevice(reader.next(), ns);
-    } else if (arg === "weight") {
-      reader.next();
-      path.weight = parseWeight(reader.next());
-    } else if (arg === "onlink") {
-      reader.next();
-      path.onlink = true;
-    } else if (UNMODELLED.has(arg)) throw new NotModelledError(`ip route: nexthop ${arg}`);
+    if (reader.take("via")) path.gateway = reader.gateway();
+    else if (reader.take("dev")) path.dev = namedDevice(reader.next(), ns);
+    else if (reader.take("weight")) path.weight = parseWeight(reader.next());
+    else if (reader.take("onlink")) path.onlink = true;
+    else if (UNMODELLED.has(reader.peek())) throw new NotModelledError(`ip route: nexthop ${reader.peek()}`);
     else break;
   }
   return path;

@@ -109,7 +109,7 @@ class NetemParser {
   private loss(): void {
     if (/^(?:state|gemodel)$/.test(this.reader.peek()))
       throw new NotModelledError(`tc netem loss ${this.reader.peek()}`);
-    if (this.reader.peek() === "random") this.reader.next();
+    this.reader.take("random");
     this.change.loss = parsePercent(this.reader.next(), "loss percent");
     if (!this.hasNumber()) return;
     this.isCorrelated = true;
