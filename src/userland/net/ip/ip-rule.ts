@@ -1,8 +1,10 @@
 /** `ip rule`: show, add, del and flush (iproute2 6.1 ip/iprule.c). */
+
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { ruleAdd, ruleDel, ruleDump } from "../../../engine/ctl/rule.ts";
 import { type FibRule, UID_MAX } from "../../../engine/inet/fib-rules.ts";
 import { protocolName } from "../../../engine/libxtables/names.ts";
+import { hex } from "../../../engine/libxtables/values.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
@@ -76,10 +78,6 @@ const hostLen = ({ family }: FibRule): number => (family === 6 ? 128 : 32);
 
 export function prefixText(rule: FibRule, addr: number, len: number): string {
   return len === hostLen(rule) ? formatIp(addr, rule.family) : `${formatIp(addr, rule.family)}/${len}`;
-}
-
-function hex(value: number): string {
-  return `0x${(value >>> 0).toString(16)}`;
 }
 
 /** Formats a range such as `1000-2000`, or a single number if both bounds are equal. */

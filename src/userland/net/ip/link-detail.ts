@@ -54,7 +54,7 @@ export function aliasedField(text: string, json: string, value: FieldValue): Fie
 
 /** Formats a number like printf's `%#x`. */
 export function hex(value: number): string {
-  return value === 0 ? "0" : `0x${value.toString(16)}`;
+  return value === 0 ? "0" : `0x${(value >>> 0).toString(16)}`;
 }
 
 const GSO_LEGACY_MAX_SIZE = 65536;

@@ -22,12 +22,21 @@ import { nicOf } from "../../../engine/drivers/nic.ts";
 import { vlanDevOf } from "../../../engine/drivers/vlan-dev.ts";
 import { xfrmiOf } from "../../../engine/drivers/xfrm-interface.ts";
 import { in6DevOf } from "../../../engine/ipv6/inet6-device.ts";
+import { hex } from "../../../engine/libxtables/values.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import { formatIp4, formatMac } from "../../../engine/wire/address.ts";
 import type { IpOptions } from "./ip-options.ts";
 import { ADDR_GEN_MODES } from "./link-args.ts";
 import { bridgeFields, bridgeSlaveFields } from "./link-bridge.ts";
-import { type Field, Fixed2, fieldsJson, fieldsText, tsoMaxSize } from "./link-detail.ts";
+import {
+  aliasedField,
+  type Field,
+  Fixed2,
+  field,
+  fieldsJson,
+  fieldsText,
+  tsoMaxSize,
+} from "./link-detail.ts";
 import { greFields } from "./link-gre.ts";
 import { ipTunnelFields } from "./link-iptnl.ts";
 import { statsJson, statsText } from "./link-stats.ts";
@@ -89,9 +98,9 @@ export function linkName(dev: NetDevice): string {
 }
 
 const MACVLAN_FIELDS: readonly Field[] = [
-  { text: "mode", json: "mode", value: "bridge" },
-  { text: "bcqueuelen", json: "bcqueuelen", value: 1000 },
-  { text: "usedbcqueuelen", json: "usedbcqueuelen", value: 1000 },
+  field("mode", "bridge"),
+  field("bcqueuelen", 1000),
+  field("usedbcqueuelen", 1000),
 ];
 
 function linkKind(dev: NetDevice): { kind: string; fields: readonly Field[] } | null {
@@ -105,10 +114,7 @@ function linkKind(dev: NetDevice): { kind: string; fields: readonly Field[] } | 
     return { kind, fields: kind === "ipip" ? ipTunnelFields(tunnel) : greFields(tunnel) };
   }
   const xfrm = xfrmiOf(dev);
-  if (xfrm !== null) {
-    const value = `0x${(xfrm.ifId >>> 0).toString(16)}`;
-    return { kind: "xfrm", fields: [{ text: "if_id", json: "if_id", value }] };
-  }
+  if (xfrm !== null) return { kind: "xfrm", fields: [field("if_id", hex(xfrm.ifId))] };
   const vlan = vlanDevOf(dev);
   if (vlan !== null) return { kind: "vlan", fields: vlanFields(vlan) };
   const { kind } = dev.ops;
@@ -118,23 +124,16 @@ function linkKind(dev: NetDevice): { kind: string; fields: readonly Field[] } | 
 
 /** Returns the fields for queue count, segmentation limits and parent device. */
 function limitFields(dev: NetDevice): Field[] {
-  const fields: [string, number][] = [
-    ["gso_max_size", 65536],
-    ["gso_max_segs", 65535],
-    ["tso_max_size", tsoMaxSize(dev)],
-    ["tso_max_segs", 65535],
-    ["gro_max_size", 65536],
-  ];
-  const nic = nicOf(dev);
-  const parents: Field[] = [];
-  if (nic !== null && nic.parentBus !== "")
-    parents.push({ text: "parentbus", json: "parentbus", value: nic.parentBus });
-  if (nic !== null && nic.parentDev !== "")
-    parents.push({ text: "parentdev", json: "parentdev", value: nic.parentDev });
+  const { parentBus = "", parentDev = "" } = nicOf(dev) ?? {};
   return [
-    { text: "numtxqueues", json: "num_tx_queues", value: 1 },
-    ...fields.map(([key, value]) => ({ text: key, json: key, value })),
-    ...parents,
+    aliasedField("numtxqueues", "num_tx_queues", 1),
+    field("gso_max_size", 65536),
+    field("gso_max_segs", 65535),
+    field("tso_max_size", tsoMaxSize(dev)),
+    field("tso_max_segs", 65535),
+    field("gro_max_size", 65536),
+    ...(parentBus === "" ? [] : [field("parentbus", parentBus)]),
+    ...(parentDev === "" ? [] : [field("parentdev", parentDev)]),
   ];
 }
 

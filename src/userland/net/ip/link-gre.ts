@@ -9,7 +9,7 @@ import { GRE_CSUM, GRE_KEY, GRE_SEQ } from "../../../engine/wire/gre.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import { type ArgReader, parseIp4Arg } from "./args.ts";
-import type { Field } from "./link-detail.ts";
+import { type Field, field } from "./link-detail.ts";
 import { type IpTunnelChanges, outerHeaderFields, parseIpTunnelOption } from "./link-iptnl.ts";
 import { GRE_USAGE } from "./usage.ts";
 
@@ -97,8 +97,8 @@ const flag = (text: string, json = text): Field => ({ text, json, value: true, s
 /** Fields of the fallback device erspan0. Other ERSPAN devices are not modelled. */
 const ERSPAN_FIELDS: readonly Field[] = [
   keyField("okey", 0),
-  { text: "erspan_index", json: "erspan_index", value: 0 },
-  { text: "erspan_ver", json: "erspan_ver", value: 1 },
+  field("erspan_index", 0),
+  field("erspan_ver", 1),
 ];
 
 /** The text and JSON descriptions of GRE flags in `ip tunnel` (ip/iptunnel.c print_tunnel). */

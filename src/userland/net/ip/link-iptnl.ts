@@ -8,7 +8,7 @@ import { IPPROTO_IPIP } from "../../../engine/wire/ipv4.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import { type ArgReader, deviceNamed, parseIp4Arg, parseNumberArg, parseTosArg } from "./args.ts";
-import type { Field } from "./link-detail.ts";
+import { type Field, field } from "./link-detail.ts";
 
 export type IpTunnelChanges = { -readonly [K in keyof IpTunnelParms]?: IpTunnelParms[K] };
 
@@ -84,7 +84,7 @@ export function ipTunnelLower({ dev, net, parms }: IpTunnel): string {
 /** Returns the outer header fields that all tunnel types show. */
 export function outerHeaderFields(tunnel: IpTunnel): Field[] {
   const { parms } = tunnel;
-  const fields: Field[] = [endpointField("remote", parms.remote), endpointField("local", parms.local)];
+  const fields = [field("remote", endpointText(parms.remote)), field("local", endpointText(parms.local))];
   if (parms.link !== 0) fields.push({ text: "dev", json: "link", value: ipTunnelLower(tunnel) });
   fields.push({ text: "ttl", json: "ttl", value: parms.ttl, show: orInherit(parms.ttl, 0) });
   if (parms.tos !== 0) {
@@ -102,10 +102,6 @@ export function ipTunnelFields(tunnel: IpTunnel): Field[] {
     ...outerHeaderFields(tunnel),
     { text: pmtudisc ? "pmtudisc" : "nopmtudisc", json: "pmtudisc", value: pmtudisc, show: "" },
   ];
-}
-
-function endpointField(key: "remote" | "local", addr: number): Field {
-  return { text: key, json: key, value: endpointText(addr) };
 }
 
 export function endpointText(addr: number): string {
