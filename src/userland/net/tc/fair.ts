@@ -3,6 +3,7 @@
 import { FQ_ORPHAN_FLOWS, type Fq, type FqOptions } from "../../../engine/sched/fq.ts";
 import type { FqCodel, FqCodelOptions } from "../../../engine/sched/fq-codel.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
+import { ArgReader } from "../ip/args.ts";
 import { formatUsage } from "../usage.ts";
 import { parseRate, parseSize, parseTime, rateText, sizeText, timeText } from "./units.ts";
 
@@ -11,7 +12,7 @@ type OptionTable<T> = Readonly<
   Record<string, ((text: string, name: string) => Partial<T>) | Partial<T> | null>
 >;
 
-function parseCount(text: string, name: string): number {
+function parseU32(text: string, name: string): number {
   if (!/^\d+$/.test(text) || Number(text) > 0xffffffff) throw new UsageError(`Illegal "${name}"`, 1);
   return Number(text);
 }
@@ -20,10 +21,10 @@ function parseCount(text: string, name: string): number {
 const parseNs = (text: string, name: string): number => Math.round(parseTime(text, name) / 1000) * 1000;
 
 const FQ_CODEL: OptionTable<FqCodelOptions> = {
-  limit: (text, name) => ({ limit: parseCount(text, name) }),
-  flows: (text, name) => ({ flows: parseCount(text, name) }),
-  quantum: (text, name) => ({ quantum: parseCount(text, name) }),
-  drop_batch: (text, name) => ({ dropBatch: parseCount(text, name) }),
+  limit: (text, name) => ({ limit: parseU32(text, name) }),
+  flows: (text, name) => ({ flows: parseU32(text, name) }),
+  quantum: (text, name) => ({ quantum: parseU32(text, name) }),
+  drop_batch: (text, name) => ({ dropBatch: parseU32(text, name) }),
   memory_limit: (text, name) => ({ memoryLimit: parseSize(text, name) }),
   target: (text, name) => ({ targetNs: parseNs(text, name) }),
   interval: (text, name) => ({ intervalNs: parseNs(text, name) }),
@@ -34,11 +35,11 @@ const FQ_CODEL: OptionTable<FqCodelOptions> = {
 };
 
 const FQ: OptionTable<FqOptions> = {
-  limit: (text, name) => ({ limit: parseCount(text, name) }),
-  flow_limit: (text, name) => ({ flowLimit: parseCount(text, name) }),
-  quantum: (text, name) => ({ quantum: parseCount(text, name) }),
-  initial_quantum: (text, name) => ({ initialQuantum: parseCount(text, name) }),
-  buckets: (text, name) => ({ buckets: 2 ** Math.ceil(Math.log2(parseCount(text, name))) }),
+  limit: (text, name) => ({ limit: parseU32(text, name) }),
+  flow_limit: (text, name) => ({ flowLimit: parseU32(text, name) }),
+  quantum: (text, name) => ({ quantum: parseU32(text, name) }),
+  initial_quantum: (text, name) => ({ initialQuantum: parseU32(text, name) }),
+  buckets: (text, name) => ({ buckets: 2 ** Math.ceil(Math.log2(parseU32(text, name))) }),
   maxrate: (text, name) => ({ maxRate: parseRate(text, name) }),
   refill_delay: (text, name) => ({ refillDelayNs: parseNs(text, name) }),
   pacing: { pacing: true },
@@ -55,8 +56,8 @@ const FQ: OptionTable<FqOptions> = {
 
 function parseOptions<T>(kind: string, table: OptionTable<T>, args: readonly string[]): Partial<T> {
   const options: Partial<T> = {};
-  for (let i = 0; i < args.length; i++) {
-    const name = args[i];
+  for (const reader = new ArgReader(args); !reader.done;) {
+    const name = reader.next();
     if (!Object.hasOwn(table, name)) {
       const usage = formatUsage(`... ${kind} [OPTION [VALUE]]...`, {
         Options: Object.keys(table).filter((one) => table[one] !== null),
@@ -65,9 +66,7 @@ function parseOptions<T>(kind: string, table: OptionTable<T>, args: readonly str
     }
     const option = table[name];
     if (option === null) throw new NotModelledError(`tc qdisc ${kind} ${name}`);
-    if (typeof option === "function" && i + 1 === args.length)
-      throw new UsageError('Command line is not complete. Try option "help"', 255);
-    Object.assign(options, typeof option === "function" ? option(args[++i], name) : option);
+    Object.assign(options, typeof option === "function" ? option(reader.next(), name) : option);
   }
   return options;
 }

@@ -1,6 +1,6 @@
 /** `tc filter`: the u32 (f_u32.c), fw (f_fw.c) and matchall classifiers. */
 import type { Filter, FilterList, U32Key } from "../../../engine/sched/filter.ts";
-import { parseIp4 } from "../../../engine/wire/address.ts";
+import { parseIp4, prefixToMask } from "../../../engine/wire/address.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { classIdText, illegal, parseClassId } from "./units.ts";
 
@@ -28,6 +28,11 @@ function numberOf(text: string | undefined): number {
   return /^(?:0x[0-9a-f]+|\d+)$/i.test(text ?? "") ? Number(text) : illegal("match");
 }
 
+function maskOf(text = ""): number {
+  const mask = Number.parseInt(text.replace(/^0x/i, ""), 16);
+  return Number.isNaN(mask) ? illegal("match") : mask;
+}
+
 /** Converts a value of `size` bytes at offset `off` to a key on the aligned 32-bit word that contains it. */
 function keyOf(value: number, mask: number, off: number, size: number): U32Key {
   const shift = 32 - 8 * (size + (off & 3));
@@ -38,7 +43,7 @@ function addressKey(text: string | undefined, off: number): U32Key {
   const [address, length = "32"] = (text ?? "").split("/");
   const value = parseIp4(address);
   if (value === null || !/^\d+$/.test(length) || Number(length) > 32) return illegal("match");
-  const mask = Number(length) === 0 ? 0 : (-1 << (32 - Number(length))) | 0;
+  const mask = prefixToMask(Number(length));
   return { value: value & mask, mask, off, hits: 0 };
 }
 
@@ -47,11 +52,8 @@ function parseMatch(args: string[]): U32Key {
   const family = args.shift() ?? "";
   const size = { u8: 1, u16: 2, u32: 4 }[family];
   if (size !== undefined) {
-    const [value, mask] = [
-      numberOf(args.shift()),
-      Number.parseInt((args.shift() ?? "").replace(/^0x/i, ""), 16),
-    ];
-    if (args.shift() !== "at" || Number.isNaN(mask)) return illegal("match");
+    const [value, mask] = [numberOf(args.shift()), maskOf(args.shift())];
+    if (args.shift() !== "at") return illegal("match");
     const at = args.shift() ?? "";
     if (at.startsWith("nexthdr")) throw new NotModelledError("tc u32 match … at nexthdr");
     return keyOf(value, mask, numberOf(at), size);
@@ -62,9 +64,7 @@ function parseMatch(args: string[]): U32Key {
   if (field === "dst") return addressKey(args.shift(), 16);
   const location = FIELDS[`ip ${field}`];
   if (location === undefined) return illegal("match");
-  const value = numberOf(args.shift());
-  const mask = Number.parseInt((args.shift() ?? "").replace(/^0x/i, ""), 16);
-  return Number.isNaN(mask) ? illegal("match") : keyOf(value, mask, ...location);
+  return keyOf(numberOf(args.shift()), maskOf(args.shift()), ...location);
 }
 
 /** Merges keys that test the same 32-bit word. */
@@ -161,25 +161,15 @@ const hex = (value: number): string => (value >>> 0).toString(16).padStart(8, "0
 export function filtersText(list: FilterList, location: string, withStats: boolean): string {
   let text = "";
   let last = -1;
-  for (const {
-    kind,
-    protocol,
-    priority,
-    classId,
-    keys,
-    mark,
-    table,
-    node,
-    examined: asked,
-    matched: taken,
-  } of list.filters) {
+  for (const filter of list.filters) {
+    const { kind, protocol, priority, classId, keys, mark, table, node, examined, matched } = filter;
     const name = Object.keys(PROTOCOLS).find((one) => PROTOCOLS[one] === protocol)!;
     const head = `filter ${location}protocol ${name} pref ${priority} ${kind} chain 0 `;
     if (priority !== last) text += `${head}\n`;
     if (kind === "u32") {
       const id = table.toString(16);
       if (priority !== last) text += `${head}fh ${id}: ht divisor 1 \n`;
-      text += `${head}fh ${id}::${node.toString(16)} order ${node} key ht ${id} bkt 0 *flowid ${classIdText(classId)} not_in_hw ${withStats ? `(rule hit ${asked} success ${taken})` : ""}\n`;
+      text += `${head}fh ${id}::${node.toString(16)} order ${node} key ht ${id} bkt 0 *flowid ${classIdText(classId)} not_in_hw ${withStats ? `(rule hit ${examined} success ${matched})` : ""}\n`;
       for (const { value, mask, off, hits } of keys)
         text += `  match ${hex(value)}/${hex(mask)} at ${off}${withStats ? ` (success ${hits} ) ` : ""}\n`;
     } else if (kind === "fw")

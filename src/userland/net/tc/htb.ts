@@ -1,31 +1,37 @@
 /** Parses and formats the HTB qdisc and its classes (q_htb.c). */
+
 import type { Htb, HtbClass, HtbOptions } from "../../../engine/sched/htb.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
-import { burstText, classIdText, illegal, parseRate, parseSize, rateText, ticksOf } from "./units.ts";
+import { ArgReader } from "../ip/args.ts";
+import {
+  burstText,
+  classIdText,
+  illegal,
+  parseCount,
+  parseRate,
+  parseSize,
+  rateText,
+  TICK_NS,
+  ticksOf,
+} from "./units.ts";
 
-const TICK_NS = 64;
 const MTU = 1600;
 const MIN_QUANTUM = 1000;
 const MAX_QUANTUM = 200_000;
-
-const requireNumber = (name: string, value: string | undefined): string => {
-  if (value === undefined) throw new UsageError('Command line is not complete. Try option "help"', 255);
-  return /^\d+$/.test(value) ? value : illegal(name);
-};
 
 /** Parses the qdisc's options. The default class is hexadecimal. */
 export function htbOptions(args: readonly string[]): { defaultClass: number; quantumRatio: number } {
   let defaultClass = 0;
   let quantumRatio = 10;
-  for (let i = 0; i < args.length; i += 2) {
-    const [name, value] = [args[i], args[i + 1]];
-    if (name === "default") {
-      defaultClass = /^(?:0x)?[0-9a-f]+$/i.test(value ?? "") ? Number.parseInt(value, 16) : illegal(name);
-    } else if (name === "r2q") quantumRatio = Number(requireNumber(name, value));
-    else
-      throw name === "direct_qlen" || name === "offload"
-        ? new NotModelledError(`tc htb ${name}`)
-        : new UsageError(`What is "${name}"?`, 1);
+  for (const reader = new ArgReader(args); !reader.done;) {
+    const name = reader.next();
+    if (name === "default")
+      defaultClass = /^(?:0x)?[0-9a-f]+$/i.test(reader.peek())
+        ? Number.parseInt(reader.next(), 16)
+        : illegal(name);
+    else if (name === "r2q") quantumRatio = parseCount(reader.next(), name);
+    else if (name === "direct_qlen" || name === "offload") throw new NotModelledError(`tc htb ${name}`);
+    else throw new UsageError(`What is "${name}"?`, 1);
   }
   return { defaultClass, quantumRatio };
 }
@@ -33,19 +39,18 @@ export function htbOptions(args: readonly string[]): { defaultClass: number; qua
 /** Parses a class's options. `quantumRatio` is the qdisc's r2q. */
 export function classOptions(args: readonly string[], quantumRatio: number): HtbOptions {
   const given = new Map<string, string>();
-  for (let i = 0; i < args.length; i += 2) {
-    if (/^(?:overhead|linklayer|mpu)$/.test(args[i])) throw new NotModelledError(`tc class htb ${args[i]}`);
-    if (!/^(?:rate|ceil|c?(?:burst|buffer|maxburst)|prio|quantum|mtu)$/.test(args[i]))
-      throw new UsageError(`What is "${args[i]}"?`, 1);
-    if (args[i + 1] === undefined)
-      throw new UsageError('Command line is not complete. Try option "help"', 255);
-    given.set(args[i].replace(/buffer|maxburst/, "burst"), args[i + 1]);
+  for (const reader = new ArgReader(args); !reader.done;) {
+    const name = reader.next();
+    if (/^(?:overhead|linklayer|mpu)$/.test(name)) throw new NotModelledError(`tc class htb ${name}`);
+    if (!/^(?:rate|ceil|c?(?:burst|buffer|maxburst)|prio|quantum|mtu)$/.test(name))
+      throw new UsageError(`What is "${name}"?`, 1);
+    given.set(name.replace(/buffer|maxburst/, "burst"), reader.next());
   }
   const rateArg = given.get("rate");
   if (rateArg === undefined) throw new UsageError('"rate" is required.', 1);
   const rate = parseRate(rateArg);
   const ceil = parseRate(given.get("ceil") ?? rateArg, "ceil");
-  const mtu = given.has("mtu") ? Number(requireNumber("mtu", given.get("mtu"))) : MTU;
+  const mtu = given.has("mtu") ? parseCount(given.get("mtu")!, "mtu") : MTU;
   const size = (name: string) => (given.has(name) ? parseSize(given.get(name)!, name) : mtu);
   const quantum = Math.min(MAX_QUANTUM, Math.max(MIN_QUANTUM, Math.trunc(rate / quantumRatio)));
   return {
@@ -53,8 +58,8 @@ export function classOptions(args: readonly string[], quantumRatio: number): Htb
     ceil,
     bufferNs: ticksOf(size("burst"), rate) * TICK_NS,
     ceilBufferNs: ticksOf(size("cburst"), ceil) * TICK_NS,
-    priority: given.has("prio") ? Number(requireNumber("prio", given.get("prio"))) : 0,
-    quantum: given.has("quantum") ? Number(requireNumber("quantum", given.get("quantum"))) : quantum,
+    priority: given.has("prio") ? parseCount(given.get("prio")!, "prio") : 0,
+    quantum: given.has("quantum") ? parseCount(given.get("quantum")!, "quantum") : quantum,
   };
 }
 

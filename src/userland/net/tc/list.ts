@@ -33,26 +33,19 @@ function optionsText(qdisc: Qdisc): string {
   return `limit ${SFQ_LIMIT}p quantum ${quantum}b depth ${SFQ_LIMIT} divisor ${SFQ_DIVISOR} ${perturb}`;
 }
 
-interface Counters {
-  readonly bytes: number;
-  readonly packets: number;
-  readonly dropped: number;
-  readonly overlimits: number;
-  readonly requeues: number;
-  readonly backlogBytes: number;
-  readonly backlogPackets: number;
-}
+const NO_COUNTS = {
+  bytes: 0,
+  packets: 0,
+  dropped: 0,
+  overlimits: 0,
+  requeues: 0,
+  backlogBytes: 0,
+  backlogPackets: 0,
+};
 
 /** Formats the counters that `-s` adds. */
-export function statistics({
-  bytes,
-  packets,
-  dropped,
-  overlimits,
-  requeues,
-  backlogBytes,
-  backlogPackets,
-}: Counters): string {
+export function statistics(counts: typeof NO_COUNTS): string {
+  const { bytes, packets, dropped, overlimits, requeues, backlogBytes, backlogPackets } = counts;
   return (
     ` Sent ${bytes} bytes ${packets} pkt (dropped ${dropped}, overlimits ${overlimits} requeues ${requeues}) \n` +
     ` backlog ${backlogBytes}b ${backlogPackets}p requeues ${requeues}\n`
@@ -63,15 +56,7 @@ export function statistics({
 function defaultQdiscText(dev: NetDevice, devField: string, withStats: boolean): string {
   const isQueue = dev.qdisc !== "noqueue";
   const options = isQueue ? `${bandsText(3, PRIOMAP)}` : "";
-  const counters = {
-    bytes: isQueue ? dev.txBytes : 0,
-    packets: isQueue ? dev.txPackets : 0,
-    dropped: 0,
-    overlimits: 0,
-    requeues: 0,
-    backlogBytes: 0,
-    backlogPackets: 0,
-  };
+  const counters = isQueue ? { ...NO_COUNTS, bytes: dev.txBytes, packets: dev.txPackets } : NO_COUNTS;
   return `qdisc ${dev.qdisc} 0: ${devField}root refcnt 2 ${options}\n${withStats ? statistics(counters) : ""}`;
 }
 

@@ -4,7 +4,7 @@ import type { Distribution, Netem, NetemChange } from "../../../engine/sched/net
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { ArgReader } from "../ip/args.ts";
 import { formatUsage } from "../usage.ts";
-import { parsePercent, parseRate, parseTime, percentText, rateText, timeText } from "./units.ts";
+import { parseCount, parsePercent, parseRate, parseTime, percentText, rateText, timeText } from "./units.ts";
 
 const USAGE = formatUsage("tc qdisc add dev DEV root netem [OPTION]...", {
   Options: [
@@ -56,8 +56,8 @@ class NetemParser {
 
   private option(arg: string): void {
     const { change, correlations } = this;
-    if (arg === "limit") change.limit = this.count("limit");
-    else if (arg === "gap") change.gap = this.count("gap");
+    if (arg === "limit") change.limit = parseCount(this.reader.next(), arg);
+    else if (arg === "gap") change.gap = parseCount(this.reader.next(), arg);
     else if (arg === "delay" || arg === "latency") this.delay();
     else if (arg === "loss" || arg === "drop") this.loss();
     else if (arg === "ecn") change.ecn = true;
@@ -77,12 +77,6 @@ class NetemParser {
 
   private hasNumber(): boolean {
     return /^[\d.]/.test(this.reader.peek());
-  }
-
-  private count(what: string): number {
-    const arg = this.reader.next();
-    if (!/^\d+$/.test(arg)) throw new UsageError(`Illegal "${what}"`, 1);
-    return Number(arg);
   }
 
   /**

@@ -2,6 +2,7 @@
 
 import type { TbfOptions } from "../../../engine/sched/tbf.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
+import { ArgReader } from "../ip/args.ts";
 import { formatUsage } from "../usage.ts";
 import { burstText, parseRate, parseSize, parseTime, rateText, timeText } from "./units.ts";
 
@@ -24,23 +25,19 @@ const USAGE = formatUsage("tc qdisc add dev DEV root tbf rate RATE burst SIZE li
 
 export function tbfOptions(args: readonly string[]): TbfOptions {
   const given = new Map<string, string>();
-  for (let i = 0; i < args.length; i += 2) {
-    const name = NAMES[args[i]];
-    if (/^(?:overhead|linklayer|mpu)$/.test(args[i])) throw new NotModelledError(`tc tbf ${args[i]}`);
-    if (name === undefined) throw new UsageError(`What is "${args[i]}"?\n${USAGE}`, 1);
-    if (args[i + 1] === undefined)
-      throw new UsageError('Command line is not complete. Try option "help"', 255);
-    given.set(name, args[i + 1]);
+  for (const reader = new ArgReader(args); !reader.done;) {
+    const arg = reader.next();
+    if (/^(?:overhead|linklayer|mpu)$/.test(arg)) throw new NotModelledError(`tc tbf ${arg}`);
+    if (NAMES[arg] === undefined) throw new UsageError(`What is "${arg}"?\n${USAGE}`, 1);
+    given.set(NAMES[arg], reader.next());
   }
-  const number = <T>(name: string, parse: (text: string) => T, absent: T): T => {
-    const text = given.get(name);
-    return text === undefined ? absent : parse(text);
-  };
-  const rate = number("rate", (text) => parseRate(text), 0);
-  const burst = number("burst", (text) => parseSize(text, "buffer"), 0);
-  const peakRate = number("peakrate", (text) => parseRate(text, "peakrate"), 0);
-  const peakBurst = number("mtu", (text) => parseSize(text, "mtu"), 0);
-  const latencyNs = number("latency", (text) => parseTime(text, "latency"), 0);
+  const number = (name: string, parse: typeof parseSize, what = name): number =>
+    given.has(name) ? parse(given.get(name)!, what) : 0;
+  const rate = number("rate", parseRate);
+  const burst = number("burst", parseSize, "buffer");
+  const peakRate = number("peakrate", parseRate);
+  const peakBurst = number("mtu", parseSize);
+  const latencyNs = number("latency", parseTime);
   const errors = [
     ...(rate === 0 ? ['tbf: the "rate" parameter is mandatory.'] : []),
     ...(burst === 0 ? ['tbf: the "burst" parameter is mandatory.'] : []),
@@ -59,7 +56,7 @@ export function tbfOptions(args: readonly string[]): TbfOptions {
     rate,
     burst,
     bufferNs: Math.trunc((burst * 1e9) / rate),
-    limit: number("limit", (text) => parseSize(text, "limit"), byLatency),
+    limit: given.has("limit") ? number("limit", parseSize) : byLatency,
     peakRate,
     peakBurst,
     peakNs: peakRate === 0 ? 0 : Math.trunc((peakBurst * 1e9) / peakRate),

@@ -27,7 +27,7 @@ import { classOptions, classStatistics, classText, htbOptions, inDumpOrder } fro
 import { qdiscText, statistics } from "./list.ts";
 import { netemOptions } from "./netem.ts";
 import { tbfOptions } from "./tbf.ts";
-import { classIdText, parseClassId, parseSize } from "./units.ts";
+import { classIdText, illegal, parseClassId, parseSize } from "./units.ts";
 
 const USAGE = formatUsage("tc [OPTION]... OBJECT [COMMAND] [ARGUMENT]...", {
   Objects: ["qdisc", "class", "filter"],
@@ -86,10 +86,6 @@ interface Location {
   readonly rest: readonly string[];
 }
 
-function idOf(text: string, what: string): number {
-  return parseClassId(text) ?? fail(`Illegal "${what}"`);
-}
-
 function fail(message: string): never {
   throw new UsageError(message, 1);
 }
@@ -101,9 +97,10 @@ function parseLocation({ operands, object }: TcArgs): Location {
     const arg = operands[i];
     if (arg === "dev") found.dev = operands[++i] ?? "";
     else if (arg === "root") found.parent = ROOT;
-    else if (arg === "parent") found.parent = idOf(operands[++i] ?? "", "parent");
+    else if (arg === "parent") found.parent = parseClassId(operands[++i] ?? "") ?? illegal(arg);
     else if ((arg === "handle" && object === "qdisc") || (arg === "classid" && object === "class"))
-      found.handle = idOf(/:/.test(operands[i + 1] ?? "") ? operands[++i] : `${operands[++i]}:`, arg);
+      found.handle =
+        parseClassId(/:/.test(operands[i + 1] ?? "") ? operands[++i] : `${operands[++i]}:`) ?? illegal(arg);
     else if (arg === "ingress" || arg === "clsact") throw new NotModelledError(`tc ${object} ${arg}`);
     else if (object === "filter" && /^(?:protocol|prio|pref|preference|handle)$/.test(arg))
       rest.push(arg, operands[++i] ?? "");

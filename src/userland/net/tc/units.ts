@@ -50,7 +50,7 @@ const NS: Readonly<Record<string, number>> = {
   nsecs: 1,
 };
 /** The length of a packet scheduler tick, and the number of ticks per microsecond. */
-const TICK_NS = 64;
+export const TICK_NS = 64;
 const TICKS = 1e3 / TICK_NS;
 const U32_MAX = 0xffffffff;
 
@@ -69,6 +69,9 @@ export const parseSize = (text: string, what: string): number => Math.trunc(pars
 /** Parses a time and returns nanoseconds, rounded down to whole ticks. The default unit is microseconds. */
 export const parseTime = (text: string, what: string): number =>
   Math.trunc(Math.round(parseWithUnit(text, NS, what) / 1e3) * TICKS) * TICK_NS;
+
+export const parseCount = (text: string, what: string): number =>
+  /^\d+$/.test(text) ? Number(text) : illegal(what);
 
 /** Parses a percentage and scales it to 2^32 - 1. */
 export function parsePercent(text: string, what: string): number {
