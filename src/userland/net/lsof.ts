@@ -8,21 +8,9 @@ import { formatIp, IP6_LOOPBACK, isIp6 } from "../../engine/wire/ip-address.ts";
 import { inNetwork } from "../../host/host-text.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import type { Tool } from "../command/tool.ts";
-import { socketInode, tcpSockets, udpSockets } from "./socket-table.ts";
+import { localAddress, STATE_NAMES, socketInode, tcpSockets, udpSockets } from "./socket-table.ts";
 
-const STATES: Readonly<Record<number, string>> = {
-  1: "ESTABLISHED",
-  2: "SYN_SENT",
-  3: "SYN_RCVD",
-  4: "FIN_WAIT1",
-  5: "FIN_WAIT2",
-  6: "TIME_WAIT",
-  7: "CLOSED",
-  8: "CLOSE_WAIT",
-  9: "LAST_ACK",
-  10: "LISTEN",
-  11: "CLOSING",
-};
+const STATES: typeof STATE_NAMES = { ...STATE_NAMES, 3: "SYN_RCVD", 7: "CLOSED" };
 
 type SockTest = (sk: Sock, proto: ServiceProto) => boolean;
 
@@ -36,8 +24,6 @@ interface LsofArgs {
   readonly pids: readonly number[];
   readonly command: string;
 }
-
-const localOf = (sk: Sock): number => (sk.daddr === 0 ? sk.rcvSaddr : sk.saddr);
 
 /** Parses the argument of -i: `[46][protocol][@host][:ports]`. */
 function socketTest(text: string): SockTest {
@@ -59,7 +45,7 @@ function socketTest(text: string): SockTest {
   return (sk, proto) =>
     (family === "" || (family === "6") === (sk.family === 6)) &&
     (protocol === "" || protocol.toLowerCase() === proto) &&
-    (address === null || localOf(sk) === address || sk.daddr === address) &&
+    (address === null || localAddress(sk) === address || sk.daddr === address) &&
     (ranges.length === 0 || inRange(sk.sport) || inRange(sk.dport));
 }
 
@@ -126,12 +112,10 @@ function nameOf({ sk, proto }: OpenSocket, args: LsofArgs): string {
     return `${host}:${args.numericPorts ? port : serviceName(port, proto)}`;
   };
   const peer = sk.daddr === 0 ? "" : `->${endpoint(sk.daddr, sk.dport)}`;
-  return `${endpoint(localOf(sk), sk.sport)}${peer} ${proto === "tcp" ? `(${STATES[sk.state]})` : ""}`;
+  return `${endpoint(localAddress(sk), sk.sport)}${peer} ${proto === "tcp" ? `(${STATES[sk.state]})` : ""}`;
 }
 
 const TITLES = ["COMMAND", "PID", "USER", "FD", "TYPE", "DEVICE", "SIZE/OFF", "NODE", "NAME"];
-/** Indexes of the left-aligned columns. */
-const LEFT_ALIGNED: ReadonlySet<number> = new Set([0, 8]);
 
 function render(found: readonly OpenSocket[], args: LsofArgs): string {
   if (args.terse) return [...new Set(found.map(({ sk }) => `${sk.owner!.pid}\n`))].join("");
@@ -159,7 +143,7 @@ function render(found: readonly OpenSocket[], args: LsofArgs): string {
       const cells = row.map((cell, i) => {
         if (i === 8) return cell;
         if (i === 3) return cell === "FD" ? "  FD  " : `${cell.padStart(5)} `;
-        return LEFT_ALIGNED.has(i) ? cell.padEnd(widths[i]) : cell.padStart(widths[i]);
+        return i === 0 ? cell.padEnd(widths[i]) : cell.padStart(widths[i]);
       });
       return `${cells.join(" ")}\n`;
     })

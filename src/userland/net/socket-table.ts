@@ -19,8 +19,26 @@ import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 
 const IPPROTO = { tcp: IPPROTO_TCP, udp: IPPROTO_UDP };
 
+/** The names of the TCP states in netstat. */
+export const STATE_NAMES: Readonly<Record<number, string>> = {
+  1: "ESTABLISHED",
+  2: "SYN_SENT",
+  3: "SYN_RECV",
+  4: "FIN_WAIT1",
+  5: "FIN_WAIT2",
+  6: "TIME_WAIT",
+  7: "CLOSE",
+  8: "CLOSE_WAIT",
+  9: "LAST_ACK",
+  10: "LISTEN",
+  11: "CLOSING",
+  12: "SYN_RECV",
+};
+
 /** Returns the state that the kernel reports. A timewait socket may still be in FIN_WAIT2 (tw_substate). */
 export const shownState = (sk: Sock): number => (sk instanceof TcpTimewaitSock ? sk.substate : sk.state);
+
+export const localAddress = (sk: Sock): number => (sk.daddr === 0 ? sk.rcvSaddr : sk.saddr);
 
 /** Returns the IPv6-only sockets of a protocol. */
 const ip6Sockets = (ns: NetNs, protocol: keyof typeof IPPROTO): Sock[] =>

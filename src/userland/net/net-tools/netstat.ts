@@ -11,25 +11,19 @@ import type { Coroutine } from "../../../host/process.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
 import type { Tool, ToolContext } from "../../command/tool.ts";
-import { shownState, socketInode, socketQueues, tcpSockets, udpSockets } from "../socket-table.ts";
+import {
+  localAddress,
+  STATE_NAMES,
+  shownState,
+  socketInode,
+  socketQueues,
+  tcpSockets,
+  udpSockets,
+} from "../socket-table.ts";
 import { interfaceTable } from "./interfaces.ts";
 import { routeTable } from "./route-table.ts";
 import { statisticsText } from "./statistics.ts";
 
-const STATES: Readonly<Record<number, string>> = {
-  1: "ESTABLISHED",
-  2: "SYN_SENT",
-  3: "SYN_RECV",
-  4: "FIN_WAIT1",
-  5: "FIN_WAIT2",
-  6: "TIME_WAIT",
-  7: "CLOSE",
-  8: "CLOSE_WAIT",
-  9: "LAST_ACK",
-  10: "LISTEN",
-  11: "CLOSING",
-  12: "SYN_RECV",
-};
 const LONGS = {
   tcp: "t",
   udp: "u",
@@ -79,13 +73,12 @@ const ownerCells = (sk: Sock): string =>
 
 function socketLine(sk: Sock, proto: string, letters: ReadonlySet<string>, isBusybox: boolean): string {
   const { received, unsent } = socketQueues(sk);
-  const local = sk.state === TCP_LISTEN || sk.daddr === 0 ? sk.rcvSaddr : sk.saddr;
-  const state = proto === "udp" && sk.state === TCP_CLOSE ? "" : STATES[shownState(sk)];
+  const state = proto === "udp" && sk.state === TCP_CLOSE ? "" : STATE_NAMES[shownState(sk)];
   const cells = [
     `${proto}${isIp6(sk) && !(isBusybox && sk.ns.ipv6 !== null) ? "6" : ""}`.padEnd(5),
     String(received).padStart(6),
     String(unsent).padStart(6),
-    endpoint(sk, local, sk.sport, letters.has("W"), isBusybox).padEnd(23),
+    endpoint(sk, localAddress(sk), sk.sport, letters.has("W"), isBusybox).padEnd(23),
     endpoint(sk, sk.daddr, sk.dport, letters.has("W"), isBusybox).padEnd(23),
     state.padEnd(11),
   ];

@@ -7,8 +7,9 @@ import type { Sock } from "../../../engine/socket/sock.ts";
 import { ipInPrefix, isIp6, parseIp, unmapIp } from "../../../engine/wire/ip-address.ts";
 import { bareHost } from "../../../host/host-text.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
+import { localAddress } from "../socket-table.ts";
 
-const ALL = 0x1ffe;
+export const ALL = 0x1ffe;
 const bit = (state: number): number => 1 << state;
 /** State names as bit masks. Bit 12 is TCP_NEW_SYN_RECV. */
 const STATES: Readonly<Record<string, number>> = {
@@ -62,8 +63,6 @@ function statesOf(token: string): number {
   if (states === undefined) throw new UsageError(`ss: wrong state name: ${token}`, 255);
   return states;
 }
-
-const localOf = (sk: Sock): number => (sk.daddr === 0 ? sk.rcvSaddr : sk.saddr);
 
 function portOf(text: string): number {
   const token = text.replace(/^.*:/, "");
@@ -158,7 +157,7 @@ class FilterParser {
     const bits = Number(length ?? (isIp6(address) ? 128 : 32));
     const wanted = port === undefined || port === "*" ? -1 : portOf(port);
     return (sk) => {
-      const [own, at] = field === "src" ? [localOf(sk), sk.sport] : [sk.daddr, sk.dport];
+      const [own, at] = field === "src" ? [localAddress(sk), sk.sport] : [sk.daddr, sk.dport];
       return (address === 0 || ipInPrefix(own, unmapIp(address), bits)) && (wanted < 0 || at === wanted);
     };
   }

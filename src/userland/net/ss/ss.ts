@@ -10,9 +10,9 @@ import { NotModelledError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
 import type { Tool } from "../../command/tool.ts";
 import { namedNetns } from "../ip/ip-netns.ts";
-import { shownState, socketQueues, tcpSockets, udpSockets } from "../socket-table.ts";
+import { localAddress, shownState, socketQueues, tcpSockets, udpSockets } from "../socket-table.ts";
 import { extendedText, infoText, timerText } from "./details.ts";
-import { CONNECTED, ESTABLISHED, LISTENING, readFilter, type SockTest } from "./filter.ts";
+import { ALL, CONNECTED, ESTABLISHED, LISTENING, readFilter, type SockTest } from "./filter.ts";
 
 interface SsArgs {
   readonly tcp: boolean;
@@ -88,7 +88,6 @@ const STATES: Record<number, string> = {
   11: "CLOSING",
   12: "SYN-RECV",
 };
-const ALL = 0x1ffe;
 
 const MODELLED = "nltupa46HoreisO";
 
@@ -157,14 +156,13 @@ function detailsText(sk: Sock, { details }: SsArgs): string {
 
 function row(sk: Sock, netid: ServiceProto, sendq: number, args: SsArgs): Row {
   const dev = sk.boundDev === null ? "" : `%${sk.boundDev.listedName}`;
-  const local = sk.state === TCP_LISTEN || sk.daddr === 0 ? sk.rcvSaddr : sk.saddr;
   const port = (number: number) => (args.numeric ? String(number) : serviceName(number, netid));
   return [
     netid,
     STATES[shownState(sk)],
     String(socketQueues(sk).received).padEnd(6),
     String(sendq).padEnd(6),
-    `${address(sk, local)}${dev}`,
+    `${address(sk, localAddress(sk))}${dev}`,
     port(sk.sport),
     address(sk, sk.daddr),
     sk.dport === 0 ? "*" : port(sk.dport),
