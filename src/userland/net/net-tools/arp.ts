@@ -97,8 +97,7 @@ function* show(args: ArpArgs, context: ToolContext): Coroutine<string> {
   if (args.device !== "" && shown.length === 0) return `arp: in ${all.length} entries no match found.\n`;
   const addrs = shown.map(({ ip }) => ip);
   const names = yield* addressTexts(addrs, args.numeric, context.process);
-  const numbers = yield* addressTexts(addrs, true, context.process);
-  if (args.bsd) return shown.map((n) => bsdLine(n, names.get(n.ip)!, numbers.get(n.ip)!)).join("");
+  if (args.bsd) return shown.map((n) => bsdLine(n, names.get(n.ip)!, formatIp4(n.ip))).join("");
   const lines = shown.map((n) => tableLine(n, names.get(n.ip)!)).join("");
   return lines === "" ? "" : HEAD + lines;
 }

@@ -18,29 +18,27 @@ const HEAD = "Kernel IP routing table\nDestination     Gateway         Genmask  
 function mainRoutes(ns: NetNs): FibAlias[] {
   const routes = routeDump(ns)
     .filter(({ table, type }) => table === RT_TABLE_MAIN && (type === RTN_UNICAST || type >= RTN_BLACKHOLE))
-    .map((alias, i) => ({ alias, i }))
-    .sort(
-      (a, b) =>
-        (a.alias.dst >>> 0) - (b.alias.dst >>> 0) || b.alias.prefixLen - a.alias.prefixLen || a.i - b.i,
-    )
-    .map(({ alias }) => alias);
+    .sort((a, b) => (a.dst >>> 0) - (b.dst >>> 0) || b.prefixLen - a.prefixLen);
   return routes.flatMap((alias) => (alias.paths.length > 0 ? alias.paths.slice(0, 1) : [alias]));
 }
 
 const isRejectRoute = ({ type }: FibAlias): boolean => type === RTN_UNREACHABLE || type === RTN_PROHIBIT;
 
+const hex = (value: number, width: number): string =>
+  (value >>> 0).toString(16).toUpperCase().padStart(width, "0");
+
+/** Formats an address as a little-endian machine prints its four bytes as one number. */
+export const littleEndianHex = (addr: number): string => hex(addr, 8).match(/../g)!.reverse().join("");
+
 /** Returns the contents of /proc/net/route. Addresses appear as little-endian hexadecimal numbers. */
 export function procNetRoute(ns: NetNs): string {
-  const hex = (value: number, width: number): string =>
-    (value >>> 0).toString(16).toUpperCase().padStart(width, "0");
-  const swapped = (addr: number): string => hex(addr, 8).match(/../g)!.reverse().join("");
   const head = "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT";
   const lines = mainRoutes(ns).map((alias) => {
     const { dst, prefixLen, gateway, metric, dev } = alias;
     const flags =
       1 + (gateway === 0 ? 0 : 2) + (prefixLen === 32 ? 4 : 0) + (isRejectRoute(alias) ? 0x200 : 0);
-    const mask = swapped(prefixToMask(prefixLen));
-    return `${dev?.name ?? "*"}\t${swapped(dst)}\t${swapped(gateway)}\t${hex(flags, 4)}\t0\t0\t${metric}\t${mask}\t0\t0\t0`;
+    const mask = littleEndianHex(prefixToMask(prefixLen));
+    return `${dev?.name ?? "*"}\t${littleEndianHex(dst)}\t${littleEndianHex(gateway)}\t${hex(flags, 4)}\t0\t0\t${metric}\t${mask}\t0\t0\t0`;
   });
   return [head, ...lines].map((line) => `${line.padEnd(127)}\n`).join("");
 }

@@ -12,7 +12,7 @@ import { NotModelledError, SysError, strerror, UsageError } from "../../../util/
 import { readOptions } from "../../command/options.ts";
 import type { Tool, ToolContext } from "../../command/tool.ts";
 import { formatUsage } from "../usage.ts";
-import { routeTable } from "./route-table.ts";
+import { littleEndianHex, routeTable } from "./route-table.ts";
 
 const USAGE = formatUsage("route add|del [-net|-host] TARGET [OPTION]...", {
   Options: ["netmask MASK", "gw ADDRESS", "metric N", "dev DEV", "reject"],
@@ -20,14 +20,12 @@ const USAGE = formatUsage("route add|del [-net|-host] TARGET [OPTION]...", {
 const USAGE_ERROR = 3;
 const FAILED = 7;
 
-type Args =
+export type RouteArgs =
   | { readonly kind: "show"; readonly numeric: boolean; readonly extended: boolean }
   | { readonly kind: "add" | "del"; readonly operands: readonly string[] };
 
-export type RouteArgs = Args;
-
 /** Parses the command line. BusyBox `route` uses this parser too. */
-export function parseRouteArgs(argv: readonly string[]): Args {
+export function parseRouteArgs(argv: readonly string[]): RouteArgs {
   const at = argv.findIndex((arg) => arg === "add" || arg === "del" || arg === "flush");
   if (at >= 0) {
     if (argv[at] === "flush") throw new NotModelledError("route flush");
@@ -39,23 +37,12 @@ export function parseRouteArgs(argv: readonly string[]): Args {
   // The real route exits with status 0 after an invalid option.
   const longs = { numeric: "n", extend: "e", verbose: "v", fib: "F" };
   const { options, operands } = readOptions("route", argv, { letters: "nevFN4", longs, status: 0 });
-  let numeric = false;
-  let extended = 0;
-  for (const { option } of options) {
-    if (option === "n") numeric = true;
-    else if (option === "e") extended++;
-    else if (option === "N") throw new NotModelledError("route -N");
-  }
+  const letters = options.map(({ option }) => option);
+  if (letters.includes("N")) throw new NotModelledError("route -N");
+  const extended = letters.filter((letter) => letter === "e").length;
   if (extended > 1) throw new NotModelledError("route -ee");
   if (operands.length > 0) throw new NotModelledError(`route ${operands.join(" ")}`);
-  return { kind: "show", numeric, extended: extended === 1 };
-}
-
-/** The mask as the error text shows it: the bytes of the wire as a number of this machine. */
-function maskText(mask: number): string {
-  const swapped =
-    ((mask & 0xff) << 24) | ((mask & 0xff00) << 8) | ((mask >>> 8) & 0xff00) | ((mask >>> 24) & 0xff);
-  return (swapped >>> 0).toString(16).padStart(8, "0");
+  return { kind: "show", numeric: letters.includes("n"), extended: extended === 1 };
 }
 
 function failUsage(text: string): never {
@@ -114,7 +101,9 @@ function parseSpec(given: readonly string[], { ns }: ToolContext): RouteSpec {
   }
   const { isNet, prefixLen } = target;
   if (!isNet && prefixLen !== null && prefixLen !== 32)
-    failUsage(`netmask ${maskText(prefixToMask(prefixLen))} doesn't make sense with host route`);
+    failUsage(
+      `netmask ${littleEndianHex(prefixToMask(prefixLen)).toLowerCase()} doesn't make sense with host route`,
+    );
   // Without a netmask, `route` sends one that does not fit the address, and the kernel rejects it.
   if (isNet && prefixLen === null) throw new SysError("EINVAL");
   spec.dstLen = prefixLen ?? 32;
@@ -148,7 +137,7 @@ export function changeRoute(kind: "add" | "del", operands: readonly string[], co
   }
 }
 
-export const route: Tool<Args, string> = {
+export const route: Tool<RouteArgs, string> = {
   name: "route",
   parse: parseRouteArgs,
   run(args, context) {

@@ -40,10 +40,9 @@ export class TcpdumpArgs {
   filter: string = "";
 }
 
-const WITH_VALUE = "BcCEFGijMQrsTVwWyzZ";
-const FLAGS = "AbdDefhHIJKlLnNOpqStuUvxX#";
 /** Options without effect: there is no name lookup, filter optimiser, capture buffer or other user. */
 const WITHOUT_EFFECT = "nNOBZ";
+const LETTERS = "B:c:C:E:F:G:i:j:M:Q:r:s:T:V:w:W:y:z:Z:AbdDefhHIJKlLnNOpqStuUvxX#";
 
 /** Maps long options to their short forms. */
 const LONGS = {
@@ -63,97 +62,55 @@ const LONGS = {
   "immediate-mode": "n",
 };
 
-function flag(args: TcpdumpArgs, letter: string): void {
-  switch (letter) {
-    case "e":
-      args.link = true;
-      return;
-    case "v":
-      args.verbose++;
-      return;
-    case "q":
-      args.quiet = true;
-      return;
-    case "S":
-      args.absoluteSeq = true;
-      return;
-    case "t":
-      if (args.stamp === 5)
-        throw new UsageError("tcpdump: only -t, -tt, -ttt, -tttt and -ttttt are supported", 1);
-      args.stamp++;
-      return;
-    case "p":
-      args.promiscuous = false;
-      return;
-    case "l":
-    case "U":
-      args.lineBuffered = true;
-      return;
-    case "A":
-    case "x":
-    case "X": {
-      const kind = letter === "A" ? "ascii" : letter === "x" ? "hex" : "both";
-      args.dump = { kind, withLink: args.dump.kind === kind && letter !== "A" };
-      return;
-    }
-    case "D":
-      args.listsDevices = true;
-      return;
-    case "K":
-      args.unchecked = true;
-      return;
-    case "#":
-      args.numbered = true;
-      return;
-    default:
-      if (!WITHOUT_EFFECT.includes(letter)) throw new NotModelledError(`tcpdump -${letter}`);
-  }
+function setOption(args: TcpdumpArgs, option: string, value: string): void {
+  if (option === "i") args.device = value;
+  else if (option === "c") args.count = parseCount(value);
+  else if (option === "w") args.writeFile = value;
+  else if (option === "r") args.readFile = value;
+  else if (option === "s") args.snapLen = parseSnapLen(value);
+  else if (option === "Q") args.direction = parseDirection(value);
+  else if (option === "e") args.link = true;
+  else if (option === "v") args.verbose++;
+  else if (option === "q") args.quiet = true;
+  else if (option === "S") args.absoluteSeq = true;
+  else if (option === "p") args.promiscuous = false;
+  else if (option === "l" || option === "U") args.lineBuffered = true;
+  else if (option === "D") args.listsDevices = true;
+  else if (option === "K") args.unchecked = true;
+  else if (option === "#") args.numbered = true;
+  else if (option === "count") args.countsOnly = true;
+  else if (option === "t") {
+    if (args.stamp === 5)
+      throw new UsageError("tcpdump: only -t, -tt, -ttt, -tttt and -ttttt are supported", 1);
+    args.stamp++;
+  } else if ("AxX".includes(option)) {
+    const kind = option === "A" ? "ascii" : option === "x" ? "hex" : "both";
+    args.dump = { kind, withLink: args.dump.kind === kind && option !== "A" };
+  } else if (!WITHOUT_EFFECT.includes(option)) throw new NotModelledError(`tcpdump -${option}`);
 }
 
-function value(args: TcpdumpArgs, letter: string, text: string): void {
-  switch (letter) {
-    case "i":
-      args.device = text;
-      return;
-    case "c":
-      if (!/^[0-9]+$/.test(text) || Number(text) === 0) {
-        throw new UsageError(`tcpdump: invalid packet count ${text}`, 1);
-      }
-      args.count = Number(text);
-      return;
-    case "w":
-      args.writeFile = text;
-      return;
-    case "r":
-      args.readFile = text;
-      return;
-    case "s":
-      if (!/^[0-9]+$/.test(text) || Number(text) > DEFAULT_SNAPLEN)
-        throw new UsageError(`tcpdump: invalid snaplen ${text} (must be >= 0 and <= ${DEFAULT_SNAPLEN})`, 1);
-      args.snapLen = Number(text) || DEFAULT_SNAPLEN;
-      return;
-    case "Q": {
-      const direction = text.toLowerCase();
-      if (direction !== "in" && direction !== "out" && direction !== "inout")
-        throw new UsageError(`tcpdump: unknown capture direction \`${text}'`, 1);
-      args.direction = direction === "inout" ? null : direction;
-      return;
-    }
-    default:
-      if (WITHOUT_EFFECT.includes(letter)) return;
-      throw new NotModelledError(`tcpdump -${letter}`);
-  }
+function parseCount(text: string): number {
+  if (/^[0-9]+$/.test(text) && Number(text) > 0) return Number(text);
+  throw new UsageError(`tcpdump: invalid packet count ${text}`, 1);
+}
+
+function parseSnapLen(text: string): number {
+  if (/^[0-9]+$/.test(text) && Number(text) <= DEFAULT_SNAPLEN) return Number(text) || DEFAULT_SNAPLEN;
+  throw new UsageError(`tcpdump: invalid snaplen ${text} (must be >= 0 and <= ${DEFAULT_SNAPLEN})`, 1);
+}
+
+function parseDirection(text: string): FrameDirection | null {
+  const direction = text.toLowerCase();
+  if (direction === "in" || direction === "out") return direction;
+  if (direction === "inout") return null;
+  throw new UsageError(`tcpdump: unknown capture direction \`${text}'`, 1);
 }
 
 /** Parses the command line. Throws a UsageError with tcpdump's message. */
 export function parseTcpdumpArgs(argv: readonly string[]): TcpdumpArgs {
   const args = new TcpdumpArgs();
-  const letters = WITH_VALUE.replace(/./g, "$&:") + FLAGS;
-  const { options, operands } = readOptions("tcpdump", argv, { letters, longs: LONGS });
-  for (const { option, value: text } of options)
-    if (option === "count") args.countsOnly = true;
-    else if (WITH_VALUE.includes(option)) value(args, option, text);
-    else flag(args, option);
+  const { options, operands } = readOptions("tcpdump", argv, { letters: LETTERS, longs: LONGS });
+  for (const { option, value } of options) setOption(args, option, value);
   args.filter = operands.join(" ");
   return args;
 }
