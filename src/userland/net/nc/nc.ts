@@ -26,33 +26,28 @@ import {
 } from "../../../host/socket.ts";
 import { SysError, strerror, UsageError, withSysError } from "../../../util/errors.ts";
 import { byteText, utf8Encode } from "../../../util/utf8.ts";
-import type { StandardInput, Tool, ToolContext } from "../../command/tool.ts";
+import type { StandardInput, Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { type NcArgs, parseNc } from "./nc-args.ts";
 
-/** The accumulated output and exit status. */
-interface NcOutput {
-  stdout: string;
-  stderr: string;
-  status: number;
+export function* runNc(args: NcArgs, context: ToolContext): Coroutine<ToolOutput> {
+  let hasConnected = false;
+  if (args.listen) yield* args.udp ? listenUdp(args, context) : listenStream(args, context);
+  else {
+    const addrs = yield* destinations(args, context);
+    for (const port of args.ports) if (yield* connectAny(args, addrs, port, context)) hasConnected = true;
+  }
+  return { stdout: "", stderr: "", status: args.listen || hasConnected ? 0 : 1 };
+}
+
+function* connectAny(args: NcArgs, addrs: IpAddr[], port: number, context: ToolContext): Coroutine<boolean> {
+  if (args.udp) return yield* connectDatagram(args, addrs[0], port, context);
+  for (const addr of addrs) if (yield* connectStream(args, addr, port, context)) return true;
+  return false;
 }
 
 /** Prints a -v message immediately, so that it appears even if the program is killed later. */
-function logVerbose(context: ToolContext, out: NcOutput, text: string): void {
-  if (context.printError === undefined) out.stderr += text;
-  else context.printError(text);
-}
-
-export function* runNc(args: NcArgs, context: ToolContext): Coroutine<NcOutput> {
-  const out: NcOutput = { stdout: "", stderr: "", status: 0 };
-  if (args.listen) yield* args.udp ? listenUdp(args, context, out) : listenStream(args, context, out);
-  else {
-    const addrs = yield* destinations(args, context);
-    out.status = 1;
-    for (const port of args.ports)
-      if (args.udp) yield* connectDatagram(args, addrs[0], port, context, out);
-      else for (const addr of addrs) if (yield* connectStream(args, addr, port, context, out)) break;
-  }
-  return out;
+function log({ verbose }: NcArgs, { print, printError = print }: ToolContext, text: string): void {
+  if (verbose) printError(text);
 }
 
 /** Resolves the listen address, which defaults to the wildcard. */
@@ -98,13 +93,7 @@ function checkBindError({ source, sourcePort }: NcArgs, { code }: SysError): voi
     throw new UsageError(`nc: bind failed: ${strerror(code)}`, 1);
 }
 
-function* connectStream(
-  args: NcArgs,
-  addr: number,
-  port: number,
-  context: ToolContext,
-  out: NcOutput,
-): Coroutine<boolean> {
+function* connectStream(args: NcArgs, addr: number, port: number, context: ToolContext): Coroutine<boolean> {
   const timeoutNs = args.waitSec > 0 ? args.waitSec * SEC : undefined;
   const { sim } = context.machine.kernel;
   const startNs = sim.now;
@@ -123,12 +112,10 @@ function* connectStream(
     checkBindError(args, error);
     const late = timeoutNs !== undefined && error.code === "ETIMEDOUT" && sim.now - startNs >= timeoutNs;
     const reason = late ? "timed out: Operation now in progress" : `failed: ${strerror(error.code)}`;
-    if (args.verbose)
-      logVerbose(context, out, `nc: connect to ${peerOf(args, addr)} port ${port} (tcp) ${reason}\n`);
+    log(args, context, `nc: connect to ${peerOf(args, addr)} port ${port} (tcp) ${reason}\n`);
     return false;
   }
-  if (args.verbose) logVerbose(context, out, succeeded(args, addr, port, "tcp"));
-  out.status = 0;
+  log(args, context, succeeded(args, addr, port, "tcp"));
   if (!args.scan) yield* pump(args, sk, context);
   closeSocket(context.process, sk);
   return true;
@@ -198,14 +185,12 @@ function waits({ waitSec }: NcArgs, queues: readonly WaitQueue[]): Wait {
   return waitSec > 0 ? { queues, timeoutNs: waitSec * SEC } : { queues };
 }
 
-function* listenStream(args: NcArgs, context: ToolContext, out: NcOutput): Coroutine<void> {
+function* listenStream(args: NcArgs, context: ToolContext): Coroutine<void> {
   const listener = listenTcp(context.process, yield* listenAddress(args, context), args.ports[0], 1, true);
-  if (args.verbose)
-    logVerbose(context, out, `Listening on ${args.host || formatIp(0, listener.family)} ${args.ports[0]}\n`);
+  log(args, context, `Listening on ${args.host || formatIp(0, listener.family)} ${args.ports[0]}\n`);
   do {
     const sk = yield* acceptTcp(context.process, listener);
-    if (args.verbose)
-      logVerbose(context, out, `Connection received on ${formatSocketIp(sk, sk.daddr)} ${sk.dport}\n`);
+    log(args, context, `Connection received on ${formatSocketIp(sk, sk.daddr)} ${sk.dport}\n`);
     yield* pump(args, sk, context);
     closeSocket(context.process, sk);
   } while (args.keep);
@@ -217,25 +202,24 @@ function* connectDatagram(
   addr: number,
   port: number,
   context: ToolContext,
-  out: NcOutput,
-): Coroutine<void> {
+): Coroutine<boolean> {
   const sk = bindUdp(args, context);
   sk.boundDev = zoneOf(context.ns, args.host) ?? null;
   sk.tos = args.tos;
   sk.ttl = args.ttl;
+  let hasConnected = false;
   try {
     sk.connect(addr, port);
-    if (args.verbose) {
-      yield* probeUdp(args, sk);
-      logVerbose(context, out, succeeded(args, addr, port, "udp"));
-    }
-    out.status = 0;
+    if (args.verbose) yield* probeUdp(args, sk);
+    log(args, context, succeeded(args, addr, port, "udp"));
+    hasConnected = true;
     if (!args.scan) yield* pumpDatagrams(args, sk, context);
   } catch (error) {
     if (!(error instanceof SysError)) throw error;
   } finally {
     closeSocket(context.process, sk);
   }
+  return hasConnected;
 }
 
 function bindUdp(args: NcArgs, { process }: ToolContext): UdpSock {
@@ -288,18 +272,16 @@ function* probeUdp({ waitSec }: NcArgs, sk: UdpSock): Coroutine<void> {
  * Listens on UDP and connects to the first sender. With -k the socket stays unconnected, so it receives from
  * everyone and cannot reply.
  */
-function* listenUdp(args: NcArgs, context: ToolContext, out: NcOutput): Coroutine<void> {
+function* listenUdp(args: NcArgs, context: ToolContext): Coroutine<void> {
   const sk = openUdp(context.process, yield* listenAddress(args, context), args.ports[0], true);
-  if (args.verbose)
-    logVerbose(context, out, `Bound on ${args.host || formatIp(0, sk.family)} ${args.ports[0]}\n`);
+  log(args, context, `Bound on ${args.host || formatIp(0, sk.family)} ${args.ports[0]}\n`);
   const timeoutNs = args.waitSec > 0 ? args.waitSec * SEC : undefined;
   let first = yield* recvUdp(sk, timeoutNs);
   for (; args.keep && first !== null; first = yield* recvUdp(sk, timeoutNs))
     context.print(byteText(first.data));
   if (first !== null) {
     connectToPeer(sk, first.saddr, first.sport);
-    if (args.verbose)
-      logVerbose(context, out, `Connection received on ${formatSocketIp(sk, first.saddr)} ${first.sport}\n`);
+    log(args, context, `Connection received on ${formatSocketIp(sk, first.saddr)} ${first.sport}\n`);
     context.print(byteText(first.data));
     yield* pumpDatagrams(args, sk, context);
   }
@@ -311,7 +293,7 @@ function connectToPeer(sk: UdpSock, addr: number, port: number): void {
   withSysError(() => sk.connect(addr, port), errorOf);
 }
 
-export const nc: Tool<NcArgs, NcOutput> = {
+export const nc: Tool<NcArgs, ToolOutput> = {
   name: "nc",
   parse: parseNc,
   run: runNc,

@@ -172,7 +172,7 @@ function* connect(
 function* run(args: NcatArgs, context: ToolContext): Coroutine<ToolOutput | string> {
   log(args, context, "Version 7.93 ( https://nmap.org/ncat )");
   // With -v, nc would send probes.
-  if (args.udp) return { ...(yield* runNc({ ...args, verbose: false }, context)), stdout: "", stderr: "" };
+  if (args.udp) return yield* runNc({ ...args, verbose: false }, context);
   if (args.listen) yield* listen(args, context);
   else {
     const sk = yield* connect(args, yield* destinations(args, context), context);
