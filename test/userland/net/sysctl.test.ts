@@ -68,3 +68,9 @@ test("--system applies files in name order, and the first directory wins for eac
       "vm.swappiness = 5\nvm.swappiness = 10\nnet.core.rmem_max = 16777216\n",
   );
 });
+
+test("a pattern may contain a set of characters", () => {
+  const lab = createLab({ source: SOURCE });
+  lab.shell("a", "echo 'net.ipv4.conf.eth[0-3].rp_filter = 1' > nics.conf");
+  expect(lab.shell("a", "sysctl -p nics.conf").stdout).toBe("net.ipv4.conf.eth0.rp_filter = 1\n");
+});

@@ -2,10 +2,12 @@
  * Parses the `name = value` settings in sysctl(8) files and arguments, including glob patterns (procps 4
  * ps_sysctl.c).
  */
+
 import { SysError } from "../../../util/errors.ts";
+import { fnmatch } from "../../../util/fnmatch.ts";
 
 export interface Setting {
-  /** The name in dotted form. It may contain the wildcards `*` and `?`. */
+  /** The name in dotted form. It may contain the wildcards `*`, `?` and `[...]`. */
   readonly name: string;
   readonly value: string;
 }
@@ -63,23 +65,9 @@ export function expandPattern(
   return all.filter((name) => {
     const parts = name.split(".");
     return (
-      !named.has(name) &&
-      parts.length === wanted.length &&
-      parts.every((part, i) => globMatches(wanted[i], part))
+      !named.has(name) && parts.length === wanted.length && parts.every((part, i) => fnmatch(wanted[i], part))
     );
   });
-}
-
-/** Matches one component of a name against a pattern with `*` and `?`. */
-function globMatches(pattern: string, part: string): boolean {
-  if (pattern === "") return part === "";
-  if (pattern[0] !== "*")
-    return (
-      part !== "" &&
-      (pattern[0] === "?" || pattern[0] === part[0]) &&
-      globMatches(pattern.slice(1), part.slice(1))
-    );
-  return globMatches(pattern.slice(1), part) || (part !== "" && globMatches(pattern, part.slice(1)));
 }
 
 /** Writes a value. Like the kernel, it ignores the text after the `count` numbers of the sysctl. */
