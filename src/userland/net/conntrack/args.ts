@@ -1,10 +1,10 @@
 /** Command-line parsing for conntrack(8) 1.4.7. */
-import type { ConntrackFilter, FlowKey, Masked, NewFlow } from "../../../engine/ctl/conntrack.ts";
+import type { ConntrackChange, ConntrackFilter, FlowKey, NewFlow } from "../../../engine/ctl/conntrack.ts";
 import type { ConntrackEventType } from "../../../engine/netfilter/conntrack/ecache.ts";
 import { protoHasPorts, protoIsIcmp } from "../../../engine/netfilter/conntrack/tuple.ts";
 import { IPPROTO_GRE } from "../../../engine/wire/ipv4.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
-import { COMMANDS, type ConntrackCommand, checkOptions, OPTION_NAMES } from "./options.ts";
+import { COMMANDS, type ConntrackCommand, checkOptions, missingOption, OPTION_NAMES } from "./options.ts";
 import { type OutputOptions, ParsedOptions, parseOption, setTable } from "./parse-option.ts";
 import { CREATE_ONLY, EVENT_TYPES, PROTOCOL_NAMES, STATES, usageError } from "./values.ts";
 
@@ -18,10 +18,8 @@ export interface ConntrackArgs {
   /** Event types that -E reports. */
   readonly events: readonly ConntrackEventType[];
   /** Values that -U sets. */
-  readonly setMark?: Masked;
-  readonly setTimeoutS?: number;
-  readonly setStatus?: number;
-  readonly setState?: number;
+  /** What an update changes. */
+  readonly changes: ConntrackChange;
   /** The entry that -I creates. */
   readonly create?: NewFlow;
   /** Warning lines for stderr. */
@@ -51,18 +49,12 @@ function checkTuple(command: ConntrackCommand, { filter, state, createOnly }: Pa
   if (!original && (replSrc === undefined || replDst === undefined))
     throw usageError("you have to specify `--src' and `--dst'");
   if (command === "create" && proto! in STATES && state === undefined)
-    throw usageError("You need to supply the `--state' option for this command");
+    throw usageError(missingOption("--state"));
   const missing = command === "create" && CREATE_ONLY[proto!]?.find((option) => !createOnly.has(option));
-  if (missing) throw usageError(`You need to supply the \`${missing}' option for this command`);
+  if (missing) throw usageError(missingOption(missing));
   if (protoIsIcmp(proto!)) {
-    if (filter.icmpType === undefined)
-      throw usageError(
-        `You need to supply the \`--${PROTOCOL_NAMES.get(proto!)}-type' option for this command`,
-      );
-    if (filter.icmpCode === undefined)
-      throw usageError(
-        `You need to supply the \`--${PROTOCOL_NAMES.get(proto!)}-code' option for this command`,
-      );
+    const part = filter.icmpType === undefined ? "type" : filter.icmpCode === undefined ? "code" : null;
+    if (part !== null) throw usageError(missingOption(`--${PROTOCOL_NAMES.get(proto!)}-${part}`));
     return;
   }
   const hasPorts = protoHasPorts(proto!);
@@ -144,8 +136,7 @@ function finish(parsed: ParsedOptions): ConntrackArgs {
   if (command === "get" || command === "create") checkTuple(command, parsed);
   const zero = given.has("zero");
   if (zero && given.size > 1) throw usageError("Can't use -z with filtering parameters");
-  const isUpdate = command === "update";
-  if (!isUpdate) {
+  if (command !== "update") {
     if (mark !== undefined) filter.mark = mark;
     if (status !== undefined) filter.status = status;
     if (parsed.state !== undefined) filter.state = parsed.state;
@@ -161,9 +152,7 @@ function finish(parsed: ParsedOptions): ConntrackArgs {
     zero,
     events: parsed.events ?? EVENT_TYPES.ALL,
     warnings: parsed.warnings + (given.has("buffer-size") ? bufferText(parsed.bufferBytes) : ""),
-    ...(isUpdate
-      ? { setMark: mark, setTimeoutS: parsed.timeoutS, setStatus: status, setState: parsed.state }
-      : {}),
+    changes: { mark, timeoutS: parsed.timeoutS, status, state: parsed.state },
     ...(command === "create" ? { create: newFlow(parsed) } : {}),
   };
 }

@@ -34,10 +34,9 @@ const SIGPIPE = 13;
 
 /** The entries that a command matched and its standard output. */
 interface ConntrackResult {
-  readonly entries: readonly ConntrackEntry[];
   readonly text: string;
-  /** Number of events that -E printed. */
-  readonly shown?: number;
+  /** The number of entries, expectations or events that the summary reports. */
+  readonly count?: number;
 }
 
 function statsText(context: ToolContext): string {
@@ -63,16 +62,15 @@ function getOne({ filter }: ConntrackArgs, context: ToolContext): ConntrackEntry
 
 /** Runs a command on the expect, dying or unconfirmed table. */
 function otherTable({ command, table }: ConntrackArgs, { ns }: ToolContext): ConntrackResult {
-  if (table === "none" && command === "list") return { entries: [], text: "" };
+  if (table === "none" && command === "list") return { text: "" };
   if (table === "none") throw new NotModelledError(`conntrack: ${command} on the dying or unconfirmed table`);
-  if (command === "stats")
-    return { entries: [], text: "cpu=0   \texpect_new=0 expect_create=0 expect_delete=0 \n" };
+  if (command === "stats") return { text: "cpu=0   \texpect_new=0 expect_create=0 expect_delete=0 \n" };
   const expectations = conntrackExpectations(ns);
-  if (command === "count") return { entries: [], text: `${expectations.length}\n` };
+  if (command === "count") return { text: `${expectations.length}\n` };
   if (command !== "list" && command !== "flush") throw new NotModelledError("conntrack expectations");
   if (command === "flush") conntrackFlushExpectations(ns);
   const text = expectations.map((each) => `${expectationLine(each, ns.kernel.sim.now)}\n`).join("");
-  return { entries: [], text: command === "flush" ? "" : text };
+  return { text: command === "flush" ? "" : text, count: expectations.length };
 }
 
 const NETLINK_PORTS_FROM = 2 ** 31;
@@ -89,20 +87,9 @@ function netlinkPort({ id, kernel }: NetNs): number {
 /**
  * Runs -U. Without an address or -f, conntrack omits the family from its request and the kernel rejects it.
  */
-function update(args: ConntrackArgs, { ns }: ToolContext): ConntrackEntry[] {
-  const { filter, setMark, setTimeoutS, setStatus, setState } = args;
+function update({ filter, changes }: ConntrackArgs, { ns }: ToolContext): ConntrackEntry[] {
   if (filter.family === undefined && conntrackList(ns, filter).length > 0) throw new SysError("EOPNOTSUPP");
-  return conntrackUpdate(
-    ns,
-    filter,
-    {
-      mark: setMark,
-      timeoutS: setTimeoutS,
-      status: setStatus,
-      state: setState,
-    },
-    netlinkPort(ns),
-  );
+  return conntrackUpdate(ns, filter, changes, netlinkPort(ns));
 }
 
 function perform(args: ConntrackArgs, context: ToolContext): ConntrackResult {
@@ -112,7 +99,7 @@ function perform(args: ConntrackArgs, context: ToolContext): ConntrackResult {
   switch (args.command) {
     case "list": {
       const entries = conntrackList(ns, filter);
-      const lines = { entries, text: linesOf(entries, args) };
+      const lines = listed(entries, args);
       if (args.zero) conntrackZero(entries);
       return lines;
     }
@@ -124,26 +111,25 @@ function perform(args: ConntrackArgs, context: ToolContext): ConntrackResult {
       return listed(update(args, context), args);
     case "create":
       conntrackCreate(ns, args.create!, context.process.pid);
-      return { entries: [], text: "" };
+      return { text: "" };
     case "event":
       throw new NotModelledError("conntrack -E on the expect table");
     case "flush":
       conntrackFlush(ns, context.process.pid);
-      return { entries: [], text: "" };
+      return { text: "" };
     case "count":
-      return { entries: [], text: `${conntrackCount(ns)}\n` };
+      return { text: `${conntrackCount(ns)}\n` };
     case "stats":
-      return { entries: [], text: statsText(context) };
+      return { text: statsText(context) };
     case "help":
       return {
-        entries: [],
         text: formatUsage("conntrack COMMAND [TABLE] [OPTION]...", {
           Commands: Object.keys(COMMANDS),
           Options: Object.keys(OPTION_NAMES),
         }),
       };
     case "version":
-      return { entries: [], text: `${CONNTRACK_VERSION}\n` };
+      return { text: `${CONNTRACK_VERSION}\n` };
   }
 }
 
@@ -179,18 +165,17 @@ function* listen(args: ConntrackArgs, context: ToolContext): Coroutine<Conntrack
     }
   } catch (error) {
     if (!(error instanceof KilledError) || error.signal === SIGPIPE) throw error;
-    return { entries: [], text: "", shown };
+    return { text: "", count: shown };
   } finally {
     stop();
   }
 }
 
-function linesOf(entries: readonly ConntrackEntry[], { output }: ConntrackArgs): string {
-  return entries.map((entry) => `${conntrackLine(entry, output)}\n`).join("");
-}
-
-function listed(entries: readonly ConntrackEntry[], args: ConntrackArgs): ConntrackResult {
-  return { entries, text: linesOf(entries, args) };
+function listed(entries: readonly ConntrackEntry[], { output }: ConntrackArgs): ConntrackResult {
+  return {
+    text: entries.map((entry) => `${conntrackLine(entry, output)}\n`).join(""),
+    count: entries.length,
+  };
 }
 
 const SUMMARY_VERBS: Readonly<Record<string, string>> = {
@@ -201,10 +186,11 @@ const SUMMARY_VERBS: Readonly<Record<string, string>> = {
 };
 
 /** Returns the summary line for stderr, or "" if the command prints none. */
-function summary({ command, table }: ConntrackArgs, count: number, text: string): string {
+function summary({ command, table }: ConntrackArgs, count: number): string {
+  if (command === "event") return `${CONNTRACK_VERSION}: ${count} flow events have been shown.\n`;
   if (command === "create") return `${CONNTRACK_VERSION}: 1 flow entries have been created.\n`;
   if (table === "expect" && command === "list")
-    return `${CONNTRACK_VERSION}: ${text.split("\n").length - 1} expectations have been shown.\n`;
+    return `${CONNTRACK_VERSION}: ${count} expectations have been shown.\n`;
   const emptied = table === "expect" ? "expectation" : "connection tracking";
   if (command === "flush") return `${CONNTRACK_VERSION}: ${emptied} table has been emptied.\n`;
   const done = SUMMARY_VERBS[command];
@@ -226,11 +212,10 @@ export const conntrack: Tool<ConntrackArgs, ToolOutput> = {
     if (args.filter.family === 6 && context.ns.ipv6 === null)
       throw new Ip6Error(`IPv6 in conntrack${KEY_HINT}`);
     const isListening = args.command === "event" && args.table === "conntrack";
-    const { entries, text, shown } = isListening ? yield* listen(args, context) : perform(args, context);
-    const events = `${CONNTRACK_VERSION}: ${shown} flow events have been shown.\n`;
-    const stderr = args.warnings + (shown === undefined ? summary(args, entries.length, text) : events);
+    const { text, count = 0 } = isListening ? yield* listen(args, context) : perform(args, context);
+    const stderr = args.warnings + summary(args, count);
     const needsMatch = ["get", "delete", "update"].includes(args.command);
-    return { stdout: text, stderr, status: needsMatch && entries.length === 0 ? 1 : 0 };
+    return { stdout: text, stderr, status: needsMatch && count === 0 ? 1 : 0 };
   },
   failure(error, args): ToolOutput | null {
     const message = ERROR_MESSAGES[error.code];

@@ -128,12 +128,14 @@ const RULES: Readonly<Record<ConntrackCommand, Rules>> = {
   version: NONE,
 };
 
+export const missingOption = (option: string): string =>
+  `You need to supply the \`${option}' option for this command`;
+
 /** Returns the error for a missing or illegal option, or null if there is none (generic_opt_check). */
 export function checkOptions(command: ConntrackCommand | null, given: ReadonlySet<string>): string | null {
   const { allowed, required } = command === null ? NONE : RULES[command];
   for (const name of ORDER) {
-    if (required.includes(name) && !given.has(name))
-      return `You need to supply the \`--${name}' option for this command`;
+    if (required.includes(name) && !given.has(name)) return missingOption(`--${name}`);
     if (given.has(name) && !allowed.has(name)) return `Illegal option \`--${name}' with this command`;
   }
   return null;
