@@ -33,7 +33,11 @@ function parse(
   let warnings = "";
   for (let opt = getopt.next(LONG); opt.kind !== "end"; opt = getopt.next(LONG)) {
     if (opt.kind === "word") files.push(opt.word);
-    else if (opt.kind !== "option") throw badOption(opt, program);
+    else if (opt.kind !== "option")
+      throw new RestoreError(
+        `${program}: ${getoptMessage(opt)}\nTry \`${program} -h' for more information.\n`,
+        1,
+      );
     else if (opt.key === "T") table = opt.value;
     else if (opt.key === "h" || opt.key === "V") throw new NotModelledError(`${program} -${opt.key}`);
     else if (opt.key === "w" || opt.key === "W")
@@ -62,14 +66,14 @@ function waitOption(letter: "w" | "W", value: string | null, program: string): s
   }
 }
 
-function badOption(opt: { kind: "missing" | "unknown"; text: string }, program: string): RestoreError {
+/** Returns the message of getopt_long(3) for an option that it rejects. */
+export function getoptMessage(opt: { kind: "missing" | "unknown"; text: string }): string {
   const long = opt.text.startsWith("--");
   const missing = long
     ? `option '${opt.text}' requires an argument`
     : `option requires an argument -- '${opt.text.slice(1)}'`;
   const unknown = long ? `unrecognized option '${opt.text}'` : `invalid option -- '${opt.text.slice(1)}'`;
-  const what = opt.kind === "missing" ? missing : unknown;
-  return new RestoreError(`${program}: ${what}\nTry \`${program} -h' for more information.\n`, 1);
+  return opt.kind === "missing" ? missing : unknown;
 }
 
 const toolOf = (family: Family): Tool<RestoreArgs, ToolOutput> => ({

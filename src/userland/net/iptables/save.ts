@@ -9,6 +9,7 @@ import { type TableKey, tableKey } from "../../../engine/netfilter/x-tables.ts";
 import { formatCtime, wallTime } from "../../../engine/sim/wall-clock.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { Tool } from "../../command/tool.ts";
+import { getoptMessage } from "./restore.ts";
 
 interface SaveArgs {
   readonly counters: boolean;
@@ -24,29 +25,21 @@ const LONG: readonly LongOption[] = [
   { name: "version", arg: "none", key: "V" },
 ];
 
-function parse(argv: readonly string[], family: Family): SaveArgs {
+function parse(argv: readonly string[], program: string): SaveArgs {
   const getopt = new Getopt(argv, "bcdt:M:f:V");
   let counters = false;
   let table: string | null = null;
   for (let opt = getopt.next(LONG); opt.kind !== "end"; opt = getopt.next(LONG)) {
     if (opt.kind === "word") throw new UsageError("Unknown arguments found on commandline");
-    if (opt.kind !== "option") throw badOption(opt, `${programOf(family)}-save`);
+    if (opt.kind !== "option")
+      throw new UsageError(
+        `${program}: ${getoptMessage(opt)}\nLook at manual page \`${program}.8' for more information.`,
+      );
     if (opt.key === "c") counters = true;
     else if (opt.key === "t") table = opt.value;
-    else if (opt.key !== "M") throw new NotModelledError(`${programOf(family)}-save -${opt.key}`);
+    else if (opt.key !== "M") throw new NotModelledError(`${program} -${opt.key}`);
   }
   return { counters, table };
-}
-
-function badOption(opt: { kind: "missing" | "unknown"; text: string }, program: string): UsageError {
-  const long = opt.text.startsWith("--");
-  const what =
-    opt.kind === "missing"
-      ? `option requires an argument -- '${opt.text.slice(1)}'`
-      : long
-        ? `unrecognized option '${opt.text}'`
-        : `invalid option -- '${opt.text.slice(1)}'`;
-  return new UsageError(`${program}: ${what}\nLook at manual page \`${program}.8' for more information.`);
 }
 
 /** Formats one table as input for iptables-restore. */
@@ -68,7 +61,7 @@ function saveTable(ns: NetNs, key: TableKey, counters: boolean, program: string)
 
 const toolOf = (family: Family): Tool<SaveArgs, string> => ({
   name: `${programOf(family)}-save`,
-  parse: (argv) => parse(argv, family),
+  parse: (argv) => parse(argv, `${programOf(family)}-save`),
   run: ({ table, counters }, { ns, machine }) => {
     const keys =
       table === null
