@@ -29,6 +29,7 @@ import { dnsQuery, type FamilyHint, reverseDomain } from "../../../host/dns/reso
 import { rejectIp6 } from "../../../host/ipv6.ts";
 import { type Coroutine, waitFor } from "../../../host/process.ts";
 import { closeSocket, openRaw, openUdp } from "../../../host/socket.ts";
+import { concat, u16 } from "../../../util/bytes.ts";
 import { SysError, strerror, UsageError, withSysError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
@@ -161,13 +162,8 @@ class Tracer {
   }
 
   private sendEcho(data: Uint8Array, seq: number, ttl: number): void {
-    const packet = new Uint8Array(8 + data.length);
-    packet[0] = isIp6(this.addr) ? ICMPV6_ECHO_REQUEST : ICMP_ECHO;
-    packet[4] = this.ident >> 8;
-    packet[5] = this.ident & 0xff;
-    packet[6] = seq >> 8;
-    packet[7] = seq & 0xff;
-    packet.set(data, 8);
+    const type = isIp6(this.addr) ? ICMPV6_ECHO_REQUEST : ICMP_ECHO;
+    const packet = concat([type, 0, u16(0), u16(this.ident), u16(seq), data]);
     this.receiver.ttl = ttl;
     this.receiver.send(packet, this.addr);
   }

@@ -5,6 +5,7 @@ import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { asciiBytes, asciiText } from "../../../host/ascii.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { recvTcp, sendTcp } from "../../../host/socket.ts";
+import { concat, u32 } from "../../../util/bytes.ts";
 import { SysError } from "../../../util/errors.ts";
 import type { Side } from "./meter.ts";
 import { type Stream, TcpStream } from "./stream.ts";
@@ -69,9 +70,7 @@ export function* expectState(sk: TcpSock, state: number): Coroutine<void> {
 
 export function* sendJson(sk: TcpSock, value: object): Coroutine<void> {
   const text = asciiBytes(JSON.stringify(value));
-  const size = new Uint8Array(4);
-  new DataView(size.buffer).setUint32(0, text.length);
-  yield* sendTcp(sk, size);
+  yield* sendTcp(sk, concat([u32(text.length)]));
   yield* sendTcp(sk, text);
 }
 

@@ -30,8 +30,9 @@ import {
 import { TCP_HLEN, TCP_SYN } from "../../../engine/wire/tcp.ts";
 import type { Process } from "../../../host/process.ts";
 import { closeSocket, openRaw, openUdp } from "../../../host/socket.ts";
+import { concat, u32 } from "../../../util/bytes.ts";
 import { unlessSysError } from "../../../util/errors.ts";
-import { readProbeReply } from "../probe-reply.ts";
+import { type IcmpReply, readProbeReply } from "../probe-reply.ts";
 import type { TracerouteArgs } from "./args.ts";
 
 const DEFAULT_PORT = 33434;
@@ -42,21 +43,11 @@ const UDP_HLEN = 8;
 const PROBE_LENGTH = 60;
 
 /** A reply to a probe. `type` is the ICMP error type, or -1 for a normal reply from the target. */
-export interface ProbeReply {
-  readonly from: number;
-  readonly type: number;
-  readonly code: number;
-  readonly info: number;
-  readonly atNs: number;
-}
+export type ProbeReply = Pick<IcmpReply, "from" | "type" | "code" | "info" | "atNs">;
 
 /** Builds a loose source route option (IPOPT_LSRR). The last address is the target. */
 function sourceRoute(hops: readonly number[]): Uint8Array {
-  const bytes = new Uint8Array(4 + 4 * hops.length);
-  bytes.set([IPOPT_NOOP, IPOPT_LSRR, bytes.length - 1, 4]);
-  const view = new DataView(bytes.buffer);
-  for (const [i, hop] of hops.entries()) view.setInt32(4 + 4 * i, hop);
-  return bytes;
+  return concat([IPOPT_NOOP, IPOPT_LSRR, 3 + 4 * hops.length, 4, hops.map(u32)]);
 }
 
 /** Sends the probes of one method and receives their replies. */
