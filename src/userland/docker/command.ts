@@ -6,6 +6,7 @@ import { type Dockerd, dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import { restartDocker } from "../../swarm/dockerd/service.ts";
 import { DockerError, NoSuchObjectError } from "../../swarm/errors/docker-error.ts";
 import { RpcError } from "../../swarm/errors/rpc-error.ts";
+import { keyValue } from "../command/key-value.ts";
 import type { ToolContext, ToolOutput } from "../command/tool.ts";
 import type { CommandSpec, Flags } from "./opts/flags.ts";
 import { rfc3339 } from "./time.ts";
@@ -126,12 +127,7 @@ export function* forEachNameBlocking(
 
 /** Parses `key=value` arguments into a map. */
 export function labelMap(args: readonly string[]): Map<string, string> {
-  return new Map(
-    args.map((arg) => {
-      const i = arg.indexOf("=");
-      return i < 0 ? [arg, ""] : [arg.slice(0, i), arg.slice(i + 1)];
-    }),
-  );
+  return new Map(args.map(keyValue).map(([key, value = ""]) => [key, value]));
 }
 
 /** Converts a map to an object with sorted keys, the order in which Go marshals maps. */

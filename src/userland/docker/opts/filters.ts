@@ -2,7 +2,9 @@
  * Evaluates `--filter KEY=VALUE` (cli/opts/opts.go FilterOpt, api/types/filters). The client validates the
  * syntax (flag-check.ts) and the daemon validates the key.
  */
+
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
+import { keyValue } from "../../command/key-value.ts";
 import { parseTimestamp } from "../time.ts";
 import type { Flags } from "./flags.ts";
 
@@ -16,9 +18,8 @@ function parsed(flags: Flags): Map<string, string[]> {
   const filters = new Map<string, string[]>();
   for (const text of flags.list("filter")) {
     if (text === "") continue;
-    const at = text.indexOf("=");
-    const key = text.slice(0, at).trim().toLowerCase();
-    filters.set(key, [...(filters.get(key) ?? []), text.slice(at + 1).trim()]);
+    const [key, value = ""] = keyValue(text);
+    filters.getOrInsert(key.trim().toLowerCase(), []).push(value.trim());
   }
   return filters;
 }
@@ -82,9 +83,8 @@ export function filterOf<T>(
 
 /** Reports whether `labels` match a `KEY` or `KEY=VALUE` filter. */
 export function hasLabel(labels: ReadonlyMap<string, string>, text: string): boolean {
-  const i = text.indexOf("=");
-  const value = labels.get(i < 0 ? text : text.slice(0, i));
-  return value !== undefined && (i < 0 || value === text.slice(i + 1));
+  const [key, wanted] = keyValue(text);
+  return labels.has(key) && (wanted === undefined || labels.get(key) === wanted);
 }
 
 /** Parses the value of a boolean filter. */

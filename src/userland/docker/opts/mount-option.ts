@@ -5,8 +5,10 @@ import { WorkingFiles } from "../../../host/fs/working-files.ts";
 import type { Mount, MountOptions } from "../../../swarm/api/objects.ts";
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
 import { quoted } from "../../../swarm/go-template/quote.ts";
+import { keyValue } from "../../command/key-value.ts";
 import type { DockerContext } from "../command.ts";
 import { badFlag } from "../usage-errors.ts";
+import { isOn } from "./filters.ts";
 import { csvFields, goInteger } from "./flag-values.ts";
 import type { Reject } from "./flags.ts";
 import { ramBytes } from "./resources.ts";
@@ -25,21 +27,21 @@ const VALUES: ReadonlySet<string> = new Set(
     "tmpfs-mode"
   ).split(" "),
 );
-const TRUE = /^(?:1|t|true)$/i;
 
 /** Groups the `KEY=VALUE` fields by canonical key, keeping the order of the values. */
 function fieldsOf(text: string, reject: Reject): Map<string, string[]> {
   const fields = new Map<string, string[]>();
   for (const field of csvFields(text, reject)) {
-    const at = field.indexOf("=");
-    const word = (at < 0 ? field : field.slice(0, at)).toLowerCase();
+    const [typed, given] = keyValue(field);
+    const word = typed.toLowerCase();
     const key = ALIASES[word] ?? word;
-    if (at < 0 && !SWITCHES.has(key)) throw reject(`invalid field '${field}' must be a key=value pair`);
+    if (given === undefined && !SWITCHES.has(key))
+      throw reject(`invalid field '${field}' must be a key=value pair`);
     if (!SWITCHES.has(key) && !VALUES.has(key)) throw reject(`unexpected key '${word}' in '${field}'`);
-    const value = at < 0 ? "true" : field.slice(at + 1);
+    const value = given ?? "true";
     if (SWITCHES.has(key) && !/^(?:[01tf]|true|false)$/i.test(value))
       throw reject(`invalid value for ${word}: ${value}`);
-    fields.set(key, [...(fields.get(key) ?? []), value]);
+    fields.getOrInsert(key, []).push(value);
   }
   return fields;
 }
@@ -58,8 +60,8 @@ function optionsOf(fields: ReadonlyMap<string, readonly string[]>, reject: Rejec
   const all: MountOptions = {
     consistency: last("consistency"),
     propagation: last("bind-propagation"),
-    nonRecursive: TRUE.test(last("bind-nonrecursive") ?? "") || undefined,
-    noCopy: TRUE.test(last("volume-nocopy") ?? "") || undefined,
+    nonRecursive: isOn(last("bind-nonrecursive") ?? "") || undefined,
+    noCopy: isOn(last("volume-nocopy") ?? "") || undefined,
     labels: fields.has("volume-label") ? pairsOf(fields.get("volume-label")!) : undefined,
     driver: driver
       ? { name: last("volume-driver") ?? "", options: pairsOf(fields.get("volume-opt") ?? []) }
@@ -109,7 +111,7 @@ export function parseMount(text: string, path: string, option = "mount"): Mount 
     type: type as Mount["type"],
     source: last("source", ""),
     target,
-    readOnly: TRUE.test(last("readonly", "false")),
+    readOnly: isOn(last("readonly", "false")),
     ...(options === undefined ? {} : { options }),
   };
 }
@@ -154,7 +156,7 @@ const MODES: ReadonlySet<string> = new Set([
   "delegated",
   "consistent",
 ]);
-const PROPAGATION = /^r?(?:private|shared|slave)$/;
+export const PROPAGATION = /^r?(?:private|shared|slave)$/;
 
 /**
  * Parses `NAME:/dir[:ro]`, `/dir:/dir` or `/dir`. See {@link mountBaseDir} for `baseDir`. Throws DockerError.

@@ -4,6 +4,7 @@ import { parseIp4 } from "../../../engine/wire/address.ts";
 import { rejectIp6 } from "../../../host/ipv6.ts";
 import type { PortConfig, Protocol } from "../../../swarm/api/objects.ts";
 import { UsageError } from "../../../util/errors.ts";
+import { keyValue } from "../../command/key-value.ts";
 import type { Reject } from "./flags.ts";
 
 const MAX_PORT = 65535;
@@ -96,28 +97,17 @@ function longPort(text: string, reject: Reject): PortConfig {
     mode: "ingress" as PortConfig["mode"],
   };
   for (const field of text.split(",")) {
-    const at = field.indexOf("=");
-    if (at < 0) throw reject(`invalid field ${field}`);
-    const key = field.slice(0, at).toLowerCase();
-    const value = field.slice(at + 1).toLowerCase();
-    switch (key) {
-      case "protocol":
-        if (!PROTOCOLS.includes(value)) throw reject(`invalid protocol value ${value}`);
-        port.protocol = value as Protocol;
-        break;
-      case "mode":
-        if (value !== "ingress" && value !== "host") throw reject(`invalid publish mode value ${value}`);
-        port.mode = value;
-        break;
-      case "target":
-        port.targetPort = port16(value, reject);
-        break;
-      case "published":
-        port.publishedPort = port16(value, reject);
-        break;
-      default:
-        throw reject(`invalid field key ${key}`);
-    }
+    const [key, value] = keyValue(field.toLowerCase());
+    if (value === undefined) throw reject(`invalid field ${field}`);
+    if (key === "protocol") {
+      if (!PROTOCOLS.includes(value)) throw reject(`invalid protocol value ${value}`);
+      port.protocol = value as Protocol;
+    } else if (key === "mode") {
+      if (value !== "ingress" && value !== "host") throw reject(`invalid publish mode value ${value}`);
+      port.mode = value;
+    } else if (key === "target") port.targetPort = port16(value, reject);
+    else if (key === "published") port.publishedPort = port16(value, reject);
+    else throw reject(`invalid field key ${key}`);
   }
   if (port.targetPort === 0) throw reject('missing mandatory field "target"');
   return port;

@@ -1,8 +1,10 @@
 /** Parses `--secret` and `--config` (cli/opts/secret.go, config.go; cli/command/service/parse.go). */
+
 import type { Coroutine } from "../../../host/process.ts";
 import type { FileReference } from "../../../swarm/api/container-settings.ts";
 import type { ControlApi, FileKind } from "../../../swarm/manager/control-api.ts";
 import { UsageError } from "../../../util/errors.ts";
+import { keyValue } from "../../command/key-value.ts";
 import { csvFields, goInteger } from "../opts/flag-values.ts";
 import type { Flags, Reject } from "../opts/flags.ts";
 
@@ -18,10 +20,9 @@ function parseReference(text: string, kind: FileKind, reject: Reject): Unresolve
     return { name: fields[0], target: fields[0], uid: "0", gid: "0", mode: MODE };
   const found = { source: "", target: "", uid: "0", gid: "0", mode: MODE };
   for (const field of fields) {
-    const at = field.indexOf("=");
-    if (at < 0) throw reject(`invalid field '${field}' must be a key=value pair`);
-    const key = field.slice(0, at).toLowerCase();
-    const value = field.slice(at + 1);
+    const [typed, value] = keyValue(field);
+    if (value === undefined) throw reject(`invalid field '${field}' must be a key=value pair`);
+    const key = typed.toLowerCase();
     if (key === "source" || key === "src") found.source = value;
     else if (key === "target" || key === "uid" || key === "gid") found[key] = value;
     else if (key !== "mode") throw reject(`invalid field in ${kind} request: ${key}`);

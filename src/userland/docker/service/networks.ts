@@ -4,6 +4,7 @@ import type { NetworkObject, TaskSpec } from "../../../swarm/api/objects.ts";
 import { NoSuchObjectError } from "../../../swarm/errors/docker-error.ts";
 import type { LocalNetwork } from "../../../swarm/network/types.ts";
 import { UsageError } from "../../../util/errors.ts";
+import { keyValue } from "../../command/key-value.ts";
 import { csvFields } from "../opts/flag-values.ts";
 
 /** Node-local networks that a service may use. */
@@ -20,12 +21,6 @@ export interface ResolvedNetwork {
   /** Driver options. */
   readonly options: ReadonlyMap<string, string>;
 }
-
-/** Splits `text` at its first `=`. */
-const splitPair = (text: string): [string, string] => {
-  const [name] = text.split("=", 1);
-  return [name, text.slice(name.length + 1)];
-};
 
 /** A parsed `--network` value. */
 interface NetworkOption {
@@ -44,11 +39,12 @@ export function parseNetworkOption(text: string, reject: (reason: string) => Usa
   const aliases: string[] = [];
   const options = new Map<string, string>();
   for (const field of csvFields(text, reject)) {
-    if (!field.includes("=")) throw reject(`invalid field ${field}`);
-    const [key, value] = splitPair(field).map((word) => word.trim().toLowerCase());
+    const [key = "", value] = keyValue(field).map((word) => word?.trim().toLowerCase());
+    if (value === undefined) throw reject(`invalid field ${field}`);
+    const [option, setting] = keyValue(value);
     if (key === "name") name = value;
     else if (key === "alias") aliases.push(value);
-    else if (key === "driver-opt" && value.includes("=")) options.set(...splitPair(value));
+    else if (key === "driver-opt" && setting !== undefined) options.set(option, setting);
     else if (key === "driver-opt") throw reject("invalid key value pair format in driver options");
     else if (!/^ip6?$/.test(key)) throw reject(`invalid field key ${key}`);
   }

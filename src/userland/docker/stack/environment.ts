@@ -2,6 +2,7 @@
  * Builds the environment of a stack service from `env_file` and `environment` (cli/compose/loader
  * resolveEnvironment).
  */
+import { keyValue } from "../../command/key-value.ts";
 import type { DockerContext } from "../command.ts";
 import { readFile, readLines } from "../local-files.ts";
 import type { ComposeFile } from "./compose-file.ts";
@@ -30,16 +31,14 @@ export function stackFile(
 export function environmentOf(service: Dict, file: ComposeFile, context: DockerContext): string[] {
   const { tool } = context;
   const result = new Map<string, string | null>();
-  const add = (name: string, value: string | null): void => {
+  const add = (name: string, value: string | null = null): void => {
     const own = value === null || value === "" ? tool.env?.get(name) : undefined;
     result.set(name, own ?? value);
   };
   for (const name of textsOf(service.env_file)) {
     if (stackFile(name, "its variables are not set", file, context) === null) continue;
-    for (const line of readLines(name.startsWith("/") ? name : file.dir + name, context)) {
-      const at = line.indexOf("=");
-      add(at < 0 ? line : line.slice(0, at), at < 0 ? null : line.slice(at + 1));
-    }
+    for (const line of readLines(name.startsWith("/") ? name : file.dir + name, context))
+      add(...keyValue(line));
   }
   for (const [name, value] of Object.entries(dictOf(service.environment))) add(name, value as string | null);
   return [...result]

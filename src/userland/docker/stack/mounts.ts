@@ -4,11 +4,10 @@ import { absolutePath } from "../../../host/fs/paths.ts";
 import type { Mount, MountOptions } from "../../../swarm/api/objects.ts";
 import type { DockerContext } from "../command.ts";
 import { NAMESPACE_LABEL } from "../inspect/task-spec-json.ts";
+import { PROPAGATION } from "../opts/mount-option.ts";
 import type { ComposeFile } from "./compose-file.ts";
 import { externalName } from "./networks.ts";
 import { type Dict, dictOf, fail, isDict, labelsOf, listOf } from "./normalise.ts";
-
-const PROPAGATION = /^r?(?:private|shared|slave)$/;
 
 /** Converts `SOURCE:TARGET[:OPTIONS]` to the long syntax. A source that looks like a path is a bind mount. */
 export function longForm(text: string): Dict {

@@ -1,7 +1,9 @@
 /**
  * Normalises values that have several spellings in a Compose file (cli/compose/loader transform functions).
  */
+
 import { UsageError } from "../../../util/errors.ts";
+import { keyValue } from "../../command/key-value.ts";
 import { parseDuration } from "../opts/flag-values.ts";
 import { ramBytes } from "../opts/resources.ts";
 import { shellWords } from "../opts/shell-words.ts";
@@ -22,21 +24,13 @@ type Pairs = Readonly<Record<string, string | null>>;
 
 /** Returns a parser for a mapping or a list of `KEY=VALUE`. A key without a value gets `bare`. */
 const pairs =
-  (separator: string, bare: string | null) =>
+  (bare: string | null) =>
   (value: unknown): Pairs => {
-    const entries = Array.isArray(value)
-      ? value.map((word): [string, string | null] => {
-          const at = String(word).indexOf(separator);
-          return at < 0 ? [String(word), bare] : [String(word).slice(0, at), String(word).slice(at + 1)];
-        })
-      : Object.entries(dictOf(value)).map(([key, one]): [string, string | null] => [
-          key,
-          one === null || one === undefined ? bare : String(one),
-        ]);
-    return Object.fromEntries(entries);
+    const entries = Array.isArray(value) ? value.map(String).map(keyValue) : Object.entries(dictOf(value));
+    return Object.fromEntries(entries.map(([key, one]) => [key, one == null ? bare : String(one)]));
   };
 
-const labels = pairs("=", "");
+const labels = pairs("");
 const command = (value: unknown): readonly string[] =>
   typeof value === "string" ? shellWords(value) : textsOf(value);
 /** Normalises secret or config references, each a name or a mapping. */
@@ -46,7 +40,7 @@ const references = (value: unknown): readonly Dict[] =>
 const KEYS: Readonly<Record<string, (value: unknown) => unknown>> = {
   command,
   entrypoint: command,
-  environment: pairs("=", null),
+  environment: pairs(null),
   env_file: textsOf,
   labels,
   sysctls: labels,

@@ -3,6 +3,7 @@
 import type { ExternalAuthority } from "../../../swarm/api/cluster-settings.ts";
 import { parseAuthorityUrl } from "../../../swarm/manager/external-authorities.ts";
 import { NotModelledError } from "../../../util/errors.ts";
+import { keyValue } from "../../command/key-value.ts";
 import type { DockerContext } from "../command.ts";
 import { readFile } from "../local-files.ts";
 import { csvFields } from "../opts/flag-values.ts";
@@ -23,9 +24,8 @@ function parseExternalCa(text: string, context: DockerContext, reject: Reject): 
   let url: string | null = null;
   let caCert = "";
   for (const field of csvFields(text, reject)) {
-    const at = field.indexOf("=");
-    if (at < 0) throw reject(`invalid field '${field}' must be a key=value pair`);
-    const [key, value] = [field.slice(0, at), field.slice(at + 1)];
+    const [key, value] = keyValue(field);
+    if (value === undefined) throw reject(`invalid field '${field}' must be a key=value pair`);
     if (key.toLowerCase() === "protocol") {
       if (value.toLowerCase() !== "cfssl") throw reject(`unrecognized external CA protocol ${value}`);
       protocol = value;

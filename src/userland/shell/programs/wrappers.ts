@@ -2,7 +2,9 @@
  * Programs that start another program: env, nohup, nice, stdbuf (coreutils 9.1), setsid, taskset and ionice
  * (util-linux 2.38). They cannot run shell functions or shell-only builtins.
  */
+
 import type { Coroutine } from "../../../host/process.ts";
+import { keyValue } from "../../command/key-value.ts";
 import { helpError, readOptions, type Syntax, tryHelp } from "../../command/options.ts";
 import type { Builtin } from "../runtime/builtin.ts";
 import type { RunningShell } from "../runtime/context.ts";
@@ -36,12 +38,6 @@ export function* execProgram(
   return 127;
 }
 
-/** Splits `NAME=VALUE`. */
-function pair(word: string): readonly [string, string] {
-  const at = word.indexOf("=");
-  return [word.slice(0, at), word.slice(at + 1)];
-}
-
 const ENV: Syntax = {
   letters: "+i0u:C:S:",
   longs: { "ignore-environment": "i", null: "0", unset: "u", chdir: "C", "split-string": "S" },
@@ -56,7 +52,7 @@ const env: Builtin = function* (shell, argv, io) {
     options.flatMap(({ option, value }) => (option === letter ? value : []));
   const isEmpty = (command[0] === "-" && command.shift() === "-") || valuesOf("i").length > 0;
   const set: (readonly [string, string])[] = [];
-  while (command[0]?.includes("=")) set.push(pair(command.shift()!));
+  while (command[0]?.includes("=")) set.push(keyValue(command.shift()!) as [string, string]);
   const end = valuesOf("0").length > 0 ? "\0" : "\n";
   const dir = valuesOf("C").at(-1);
   const { state } = shell;
