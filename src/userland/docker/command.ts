@@ -91,33 +91,17 @@ export function requireContainer(reference: string, { dockerd }: DockerContext):
  * Calls `action` for each name and prints its result as a line. A daemon error goes to stderr and sets the
  * exit status to 1, but does not stop the remaining names.
  */
-export function forEachName(names: readonly string[], action: (name: string) => string): ToolOutput {
-  let stdout = "";
-  let stderr = "";
-  for (const name of names) {
-    try {
-      stdout += `${action(name)}\n`;
-    } catch (error) {
-      stderr += `${daemonError(error)}\n`;
-    }
-  }
-  return { stdout, stderr, status: stderr === "" ? 0 : 1 };
-}
-
-/**
- * Runs like `forEachName`, for actions that block, such as requests to a manager. A null result prints
- * nothing.
- */
-export function* forEachNameBlocking(
+export function* forEachName(
   names: readonly string[],
-  action: (name: string) => Coroutine<string | null>,
+  action: (name: string) => string | Coroutine<string>,
 ): Coroutine<ToolOutput> {
   let stdout = "";
   let stderr = "";
   for (const name of names) {
     try {
-      const line = yield* action(name);
-      if (line !== null) stdout += `${line}\n`;
+      const started = action(name);
+      const line = typeof started === "string" ? started : yield* started;
+      stdout += `${line}\n`;
     } catch (error) {
       stderr += `${daemonError(error)}\n`;
     }

@@ -12,7 +12,6 @@ import {
   daemonError,
   failed,
   forEachName,
-  forEachNameBlocking,
   forEachNameUnbuffered,
   ok,
   requireContainer,
@@ -91,7 +90,7 @@ export const stop: DockerCommand = {
     const found = new Map(flags.args.map((name) => [name, context.dockerd.findContainer(name)]));
     const left = new Set([...found.values()].filter((container) => container !== null));
     yield* whileConnected(context, stopAll(left, flags, context));
-    return forEachName(flags.args, (name) => {
+    return yield* forEachName(flags.args, (name) => {
       const container = found.get(name) ?? requireContainer(name, context);
       if (left.has(container)) throw noResponseError(`containers/${name}/stop${stopQuery(flags)}`, context);
       return name;
@@ -104,7 +103,7 @@ export const restart: DockerCommand = {
   short: "Stop containers and start them again",
   flags: STOP_FLAGS,
   *run(flags, { tool }): Coroutine<ToolOutput> {
-    return yield* forEachNameBlocking(flags.args, function* (name) {
+    return yield* forEachName(flags.args, function* (name) {
       const path = `containers/${name}/restart${stopQuery(flags)}`;
       yield* request(path, tool, (context) => restartOne(name, flags, context));
       return name;
@@ -162,7 +161,7 @@ export const wait: DockerCommand = {
   flags: [],
   onDisconnect: () => STREAM_EOF,
   run(flags, context): Coroutine<ToolOutput> {
-    return forEachNameBlocking(flags.args, function* (name) {
+    return forEachName(flags.args, function* (name) {
       const container = requireContainer(name, context);
       while (container.state === "running") yield* waitFor(context.dockerd.events.changed);
       return String(container.exitCode);
@@ -174,7 +173,7 @@ export const pause: DockerCommand = {
   usage: "CONTAINER [CONTAINER...]",
   short: "Freeze the processes of containers",
   flags: [],
-  run(flags, context): ToolOutput {
+  run(flags, context): Coroutine<ToolOutput> {
     return forEachName(flags.args, (name) => {
       const container = requireContainer(name, context);
       if (container.state !== "running")
@@ -190,7 +189,7 @@ export const unpause: DockerCommand = {
   usage: "CONTAINER [CONTAINER...]",
   short: "Resume frozen containers",
   flags: [],
-  run(flags, context): ToolOutput {
+  run(flags, context): Coroutine<ToolOutput> {
     return forEachName(flags.args, (name) => {
       const container = requireContainer(name, context);
       if (!container.isPaused) throw new DockerError(`Container ${container.id} is not paused`);
@@ -204,7 +203,7 @@ export const kill: DockerCommand = {
   usage: "[OPTIONS] CONTAINER [CONTAINER...]",
   short: "Send a signal to containers (default: SIGKILL)",
   flags: ["signal,s="],
-  run(flags, context): ToolOutput {
+  run(flags, context): Coroutine<ToolOutput> {
     const signalName = flags.get("signal", "KILL");
     const signal = parseSignal(signalName);
     if (signal === null) throw new DockerError(`Invalid signal: ${signalName}`);

@@ -1,5 +1,6 @@
 /** docker rename and docker update (cli/command/container): change the settings of an existing container. */
 
+import type { Coroutine } from "../../../host/process.ts";
 import type { Container } from "../../../swarm/dockerd/container/container.ts";
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
 import { UsageError } from "../../../util/errors.ts";
@@ -46,7 +47,7 @@ export const update: DockerCommand = {
   usage: "[OPTIONS] CONTAINER [CONTAINER...]",
   short: "Change the restart policy or resource limits of containers",
   flags: ["restart=", ...LIMIT_FLAGS],
-  run(flags, context): ToolOutput {
+  run(flags, context): Coroutine<ToolOutput> {
     if (flags.names.length === 0)
       throw new UsageError("you must provide one or more flags when using this command", 1);
     const restart = restartRule(flags.get("restart"));

@@ -7,14 +7,7 @@ import { imagesWithSkippedChecks } from "../../../swarm/dockerd/container/health
 import { RpcError } from "../../../swarm/errors/rpc-error.ts";
 import { UsageError } from "../../../util/errors.ts";
 import type { ToolOutput } from "../../command/tool.ts";
-import {
-  type DockerCommand,
-  type DockerContext,
-  daemonError,
-  failed,
-  forEachNameBlocking,
-  ok,
-} from "../command.ts";
+import { type DockerCommand, type DockerContext, daemonError, failed, forEachName, ok } from "../command.ts";
 import { randomName } from "../names.ts";
 import { noteEndpointOptions } from "../network/endpoint-options.ts";
 import { environmentOf, withValues } from "../opts/environment.ts";
@@ -208,7 +201,7 @@ export const serviceRm: DockerCommand = {
   flags: [],
   run(flags, { dockerd }): Coroutine<ToolOutput> {
     const control = dockerd.control();
-    return forEachNameBlocking(flags.args, function* (name) {
+    return forEachName(flags.args, function* (name) {
       yield* control.removeService((yield* control.getService(name)).id);
       return name;
     });

@@ -12,7 +12,7 @@ import {
   type DockerContext,
   daemonError,
   failed,
-  forEachNameBlocking,
+  forEachName,
   labelMap,
   mapJson,
   metaJson,
@@ -271,7 +271,7 @@ export const nodeRm: DockerCommand = {
   short: "Delete nodes from the member list",
   flags: ["force,f"],
   run(flags, context): Coroutine<ToolOutput> {
-    return forEachNameBlocking(flags.args, function* (name) {
+    return forEachName(flags.args, function* (name) {
       const { id } = yield* context.dockerd.control().getNode(name);
       yield* context.dockerd.control().removeNode(id, flags.on("force"));
       return name;

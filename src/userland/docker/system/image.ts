@@ -155,8 +155,8 @@ export const rmi: DockerCommand = {
   usage: "[OPTIONS] IMAGE [IMAGE...]",
   short: "Delete image tags",
   flags: ["force,f", "no-prune", "+platform=!"],
-  run(flags, { dockerd }): ToolOutput {
-    const output = forEachName(flags.args, (name) => {
+  *run(flags, { dockerd }): Coroutine<ToolOutput> {
+    const output = yield* forEachName(flags.args, (name) => {
       const reference = withTag(name);
       const tagged = dockerd.tags.get(reference);
       if (tagged !== undefined) {

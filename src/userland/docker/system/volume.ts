@@ -1,5 +1,6 @@
 /** docker volume create, ls, inspect, rm (cli/command/volume). */
 
+import type { Coroutine } from "../../../host/process.ts";
 import type { Volume } from "../../../swarm/dockerd/container/volumes.ts";
 import { NoSuchObjectError } from "../../../swarm/errors/docker-error.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
@@ -126,7 +127,7 @@ export const volumeRm: DockerCommand = {
   usage: "[OPTIONS] VOLUME [VOLUME...]",
   short: "Delete volumes",
   flags: ["force,f"],
-  run(flags, { dockerd }): ToolOutput {
+  run(flags, { dockerd }): Coroutine<ToolOutput> {
     return forEachName(flags.args, (name) => {
       const volume = dockerd.volumes.find(name);
       if (volume !== null) dockerd.volumes.remove(volume, dockerd.containers);
