@@ -6,9 +6,9 @@ import type { NetworkObject, PortConfig, ServiceObject, UpdateConfig } from "../
 import { RpcError } from "../../../swarm/errors/rpc-error.ts";
 import { type DockerContext, mapJson, metaJson } from "../command.ts";
 import { rfc3339 } from "../time.ts";
-import { taskSpecJson } from "./task-spec-json.ts";
+import { omitEmpty, taskSpecJson } from "./task-spec-json.ts";
 
-function portJson(port: PortConfig) {
+export function portJson(port: PortConfig) {
   return {
     Protocol: port.protocol,
     TargetPort: port.targetPort,
@@ -77,43 +77,33 @@ export const iterationJson = (iteration: number) => (iteration === 0 ? {} : { In
 /** Returns the JSON of `docker service inspect`. */
 export function serviceJson(service: ServiceObject, networks: readonly NetworkObject[]) {
   const prefix = (id: string): number => networks.find((network) => network.id === id)?.prefixLen ?? 24;
-  const { updateStatus, jobStatus } = service;
+  const { previousSpec, updateStatus, jobStatus } = service;
+  const vips = service.vips.map(({ networkId, addr }) => ({
+    NetworkID: networkId,
+    Addr: formatCidr(addr, prefix(networkId)),
+  }));
   return {
     ...metaJson(service),
     Spec: specJson(service.spec),
-    ...(service.previousSpec === null
-      ? {}
-      : { PreviousSpec: withoutDefaults(specJson(service.previousSpec)) }),
+    ...(previousSpec && { PreviousSpec: withoutDefaults(specJson(previousSpec)) }),
     Endpoint: {
       Spec: endpointSpec(service.spec),
-      ...(service.ports.length === 0 ? {} : { Ports: service.ports.map(portJson) }),
-      ...(service.vips.length === 0
-        ? {}
-        : {
-            VirtualIPs: service.vips.map(({ networkId, addr }) => ({
-              NetworkID: networkId,
-              Addr: formatCidr(addr, prefix(networkId)),
-            })),
-          }),
+      ...omitEmpty({ Ports: service.ports.map(portJson), VirtualIPs: vips }),
     },
-    ...(updateStatus === null
-      ? {}
-      : {
-          UpdateStatus: {
-            State: updateStatus.state,
-            StartedAt: rfc3339(updateStatus.startedNs),
-            ...(updateStatus.completedNs < 0 ? {} : { CompletedAt: rfc3339(updateStatus.completedNs) }),
-            Message: updateStatus.message,
-          },
-        }),
-    ...(jobStatus === undefined
-      ? {}
-      : {
-          JobStatus: {
-            JobIteration: iterationJson(jobStatus.iteration),
-            LastExecution: rfc3339(jobStatus.startedNs),
-          },
-        }),
+    ...(updateStatus && {
+      UpdateStatus: {
+        State: updateStatus.state,
+        StartedAt: rfc3339(updateStatus.startedNs),
+        ...(updateStatus.completedNs < 0 ? {} : { CompletedAt: rfc3339(updateStatus.completedNs) }),
+        Message: updateStatus.message,
+      },
+    }),
+    ...(jobStatus && {
+      JobStatus: {
+        JobIteration: iterationJson(jobStatus.iteration),
+        LastExecution: rfc3339(jobStatus.startedNs),
+      },
+    }),
   };
 }
 

@@ -14,8 +14,8 @@ import {
 import { sameSpec } from "../../../swarm/manager/orchestrator/tasks.ts";
 import { mapJson, metaJson } from "../command.ts";
 import { rfc3339 } from "../time.ts";
-import { iterationJson } from "./service-json.ts";
-import { taskSpecJson } from "./task-spec-json.ts";
+import { iterationJson, portJson } from "./service-json.ts";
+import { driverJson, omitEmpty, taskSpecJson } from "./task-spec-json.ts";
 
 /** Finds a task by ID, full name or ID prefix. Returns null if there is no unique match. */
 export function findTask(reference: string, tasks: readonly TaskObject[]): TaskObject | null {
@@ -37,8 +37,7 @@ export function taskJson(task: TaskObject, networks: readonly NetworkObject[]) {
     Labels: {},
     Spec: givenSpecJson(task.spec),
     ServiceID: task.serviceId,
-    ...(task.slot > 0 ? { Slot: task.slot } : {}),
-    ...(task.nodeId === "" ? {} : { NodeID: task.nodeId }),
+    ...omitEmpty({ Slot: task.slot, NodeID: task.nodeId }),
     Status: statusJson(task),
     DesiredState: task.desired,
     ...(attachments.length === 0 ? {} : { NetworksAttachments: attachments }),
@@ -67,7 +66,6 @@ export const portStatus = ({ status }: TaskObject): readonly PortConfig[] =>
 
 function statusJson(task: TaskObject) {
   const { atNs, state, message, err, containerId, pid, exitCode } = task.status;
-  const host = portStatus(task);
   return {
     Timestamp: rfc3339(atNs),
     State: state,
@@ -76,17 +74,7 @@ function statusJson(task: TaskObject) {
     ...(containerId === ""
       ? {}
       : { ContainerStatus: { ContainerID: containerId, PID: pid, ExitCode: exitCode } }),
-    PortStatus:
-      host.length === 0
-        ? {}
-        : {
-            Ports: host.map((port) => ({
-              Protocol: port.protocol,
-              TargetPort: port.targetPort,
-              PublishedPort: port.publishedPort,
-              PublishMode: port.mode,
-            })),
-          },
+    PortStatus: omitEmpty({ Ports: portStatus(task).map(portJson) }),
   };
 }
 
@@ -95,18 +83,13 @@ function networkObjectJson(network: NetworkObject) {
     Subnet: formatCidr(network.subnet, network.prefixLen),
     Gateway: formatIp4(network.gateway),
   };
-  const options = mapJson(network.options);
   return {
     ...metaJson(network),
     Spec: {
       Name: network.name,
       Labels: mapJson(network.labels),
-      DriverConfiguration: {
-        Name: network.driver,
-        ...(network.options.size > 0 ? { Options: options } : {}),
-      },
-      ...(network.attachable ? { Attachable: true } : {}),
-      ...(network.ingress ? { Ingress: true } : {}),
+      DriverConfiguration: driverJson({ name: network.driver, options: network.options }),
+      ...omitEmpty({ Attachable: network.attachable, Ingress: network.ingress }),
       IPAMOptions: { Driver: { Name: "default" } },
       Scope: "swarm",
     },

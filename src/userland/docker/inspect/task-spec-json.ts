@@ -14,7 +14,7 @@ import type { Mount, MountOptions, ResourceReservations, TaskSpec } from "../../
 import { mapJson } from "../command.ts";
 
 /** Drops empty fields, like Go's `omitempty`. */
-function omitEmpty(fields: Readonly<Record<string, unknown>>): Record<string, unknown> {
+export function omitEmpty(fields: Readonly<Record<string, unknown>>): Record<string, unknown> {
   const isEmpty = (value: unknown): boolean =>
     value === undefined ||
     value === "" ||
