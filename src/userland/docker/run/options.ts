@@ -2,9 +2,11 @@
  * The flags of `docker run` and `docker create` (cli/command/container/opts.go). Flags that do not affect
  * packets only set the HostConfig and Config fields that `docker inspect` shows.
  */
+
 import { labelMap, mapJson } from "../command.ts";
 import type { Flags } from "../opts/flags.ts";
 import { nanoCpusOf, ramBytes } from "../opts/resources.ts";
+import { SETTING_FLAGS } from "../service/settings.ts";
 import { attachedStreams } from "./attached.ts";
 
 /** Resource limit flags, which `docker update` also accepts. */
@@ -27,8 +29,8 @@ export const LIMIT_FLAGS = [
 
 export const CREATE_FLAGS = [
   ...LIMIT_FLAGS,
+  ...SETTING_FLAGS,
   "interactive,i",
-  "tty,t",
   "rm",
   "name=",
   "publish,p=",
@@ -53,8 +55,6 @@ export const CREATE_FLAGS = [
   "mount=",
   "tmpfs=",
   "entrypoint=",
-  "workdir,w=",
-  "user,u=",
   "group-add=",
   "add-host=",
   "dns=",
@@ -62,22 +62,8 @@ export const CREATE_FLAGS = [
   "dns-opt=",
   "dns-search=",
   "sysctl=",
-  "init",
-  "read-only",
   "ulimit=",
-  "stop-signal=",
   "stop-timeout=",
-  "cap-add=",
-  "cap-drop=",
-  "log-driver=",
-  "log-opt=",
-  "health-cmd=",
-  "health-interval=",
-  "health-retries=",
-  "health-start-period=",
-  "+health-start-interval=",
-  "health-timeout=",
-  "no-healthcheck",
   "cidfile=",
   "memory-swappiness=",
   "blkio-weight-device=",
@@ -95,7 +81,6 @@ export const CREATE_FLAGS = [
   "cgroupns=",
   "cgroup-parent=",
   "runtime=",
-  "isolation=",
   "gpus=",
   "device=",
   "device-cgroup-rule=",

@@ -35,6 +35,7 @@ const SHARED_FLAGS = [
   "reserve-cpu=",
   "reserve-memory=",
   "credential-spec=!",
+  "+oom-score-adj=",
   ...SETTING_FLAGS,
 ] as const;
 

@@ -12,7 +12,7 @@ import type { Flags } from "../opts/flags.ts";
 const TEXTS = { dir: "workdir", user: "user", stopSignal: "stop-signal", isolation: "isolation" } as const;
 const SWITCHES = { tty: "tty", readOnly: "read-only", init: "init" } as const;
 
-/** Flags shared by create and update. */
+/** The flags that `service create` and `service update` share with `run`. */
 export const SETTING_FLAGS = [
   "workdir,w=",
   "user,u=",
@@ -32,7 +32,6 @@ export const SETTING_FLAGS = [
   "cap-drop=",
   "log-driver=",
   "log-opt=",
-  "+oom-score-adj=",
 ] as const;
 
 /** Default error builder. flag-check.ts has already validated flag values. */
