@@ -14,7 +14,8 @@ import { type ComposeFile, readCompose } from "./compose-file.ts";
 import { portsOf } from "./convert.ts";
 import { environmentOf } from "./environment.ts";
 import { longForm } from "./mounts.ts";
-import { bytesOf, type Dict, dictOf, isDict, listOf, textsOf } from "./normalise.ts";
+import { externalName } from "./networks.ts";
+import { bytesOf, type Dict, dictOf, isDict, isExternal, listOf, textsOf, variables } from "./normalise.ts";
 
 /**
  * Converts a value for output. In a Shape, `kept` marks a Go pointer field, which is printed even if it is 0
@@ -195,9 +196,7 @@ const SERVICE = shaped([
 const objectWriter =
   (dir: string) =>
   (name: string, config: Dict): unknown => {
-    const { external } = config;
-    const isExternal = external === true || isDict(external);
-    const own = isDict(external) ? external.name : undefined;
+    const external = isExternal(config);
     return shaped([
       ["name"],
       ["driver"],
@@ -208,7 +207,7 @@ const objectWriter =
       ...plain("internal", "attachable"),
       ["labels", pairs],
       ["template_driver"],
-    ])({ ...config, external: isExternal, ...(isExternal ? { name: own ?? config.name ?? name } : {}) });
+    ])({ ...config, external, ...(external ? { name: externalName(name, config) } : {}) });
   };
 
 /**
@@ -224,11 +223,7 @@ function expandService(service: Dict, composed: ComposeFile, context: DockerCont
       ? { ...volume, source: absolutePath(source.replace(/^~(?=\/|$)/, HOME), composed.dir) }
       : volume;
   });
-  const environment = environmentOf(service, composed, context).map((entry): [string, string | null] => {
-    const at = entry.indexOf("=");
-    return at < 0 ? [entry, null] : [entry.slice(0, at), entry.slice(at + 1)];
-  });
-  return { ...service, volumes, environment: Object.fromEntries(environment) };
+  return { ...service, volumes, environment: variables(environmentOf(service, composed, context)) };
 }
 
 /**

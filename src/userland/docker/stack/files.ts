@@ -1,4 +1,5 @@
 /** Secrets and configs of a stack (cli/compose/convert: Secrets, Configs; cli/command/stack/swarm). */
+
 import type { Coroutine } from "../../../host/process.ts";
 import type { FileReference } from "../../../swarm/api/container-settings.ts";
 import type { FileObject } from "../../../swarm/api/objects.ts";
@@ -9,17 +10,12 @@ import { NAMESPACE_LABEL } from "../inspect/task-spec-json.ts";
 import { attempt } from "./attempt.ts";
 import type { ComposeFile } from "./compose-file.ts";
 import { stackFile } from "./environment.ts";
-import { externalName } from "./networks.ts";
-import { type Dict, isDict, labelsOf, listOf } from "./normalise.ts";
+import { fullNameOf } from "./networks.ts";
+import { type Dict, isExternal, labelsOf, listOf } from "./normalise.ts";
 
 const MODE = 0o444;
 /** Placeholder content, because the swarm rejects empty secrets and configs. */
 const PLACEHOLDER = "\n";
-
-const isExternal = ({ external }: Dict): boolean => external === true || isDict(external);
-
-const fullNameOf = (stack: string, name: string, config: Dict): string =>
-  isExternal(config) ? externalName(name, config) : String(config.name ?? `${stack}_${name}`);
 
 /** Creates the declared secrets or configs, or updates the labels of existing ones. */
 export function* deployFiles(

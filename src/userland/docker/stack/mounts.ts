@@ -6,8 +6,8 @@ import type { DockerContext } from "../command.ts";
 import { NAMESPACE_LABEL } from "../inspect/task-spec-json.ts";
 import { PROPAGATION } from "../opts/mount-option.ts";
 import type { ComposeFile } from "./compose-file.ts";
-import { externalName } from "./networks.ts";
-import { type Dict, dictOf, fail, isDict, labelsOf, listOf } from "./normalise.ts";
+import { fullNameOf } from "./networks.ts";
+import { type Dict, dictOf, fail, isDict, isExternal, labelsOf, listOf } from "./normalise.ts";
 
 /** Converts `SOURCE:TARGET[:OPTIONS]` to the long syntax. A source that looks like a path is a bind mount. */
 export function longForm(text: string): Dict {
@@ -80,17 +80,11 @@ function volumeOf(given: Dict, stack: string, { volumes }: ComposeFile): [string
   const config = volumes.get(source);
   if (config === undefined) return fail(`undefined volume ${JSON.stringify(source)}`);
   const noCopy = dictOf(given.volume).nocopy === true ? { noCopy: true } : {};
-  if (config.external === true || isDict(config.external)) return [externalName(source, config), noCopy];
+  const name = fullNameOf(stack, source, config);
+  if (isExternal(config)) return [name, noCopy];
   const { driver, driver_opts: options } = config;
   const labels = new Map([...labelsOf(config.labels), [NAMESPACE_LABEL, stack] as [string, string]]);
-  return [
-    String(config.name ?? `${stack}_${source}`),
-    {
-      ...noCopy,
-      labels,
-      ...(driver === undefined && options === undefined
-        ? {}
-        : { driver: { name: String(driver ?? ""), options: new Map(labelsOf(options)) } }),
-    },
-  ];
+  if (driver === undefined && options === undefined) return [name, { ...noCopy, labels }];
+  const own = { name: String(driver ?? ""), options: new Map(labelsOf(options)) };
+  return [name, { ...noCopy, labels, driver: own }];
 }

@@ -13,7 +13,7 @@ import { NAMESPACE_LABEL } from "../inspect/task-spec-json.ts";
 import { createInSwarm } from "../network/network-create.ts";
 import { attempt } from "./attempt.ts";
 import type { ComposeFile } from "./compose-file.ts";
-import { type Dict, dictOf, isDict, labelsOf, listOf } from "./normalise.ts";
+import { type Dict, dictOf, isDict, isExternal, labelsOf, listOf } from "./normalise.ts";
 
 /** Networks that exist on every node and that a stack may use. */
 const PREDEFINED: ReadonlySet<string> = new Set(["host", "bridge", "none", "default"]);
@@ -36,9 +36,13 @@ export function externalName(name: string, { external, name: given }: Dict): str
   return String((isDict(external) ? external.name : undefined) ?? given ?? name);
 }
 
+/** Returns the daemon's name of a network, volume, secret or config. */
+export const fullNameOf = (stack: string, name: string, config: Dict): string =>
+  isExternal(config) ? externalName(name, config) : String(config.name ?? `${stack}_${name}`);
+
 function networkOf(stack: string, name: string, config: Dict): StackNetwork {
-  const external = config.external === true || isDict(config.external);
-  const fullName = external ? externalName(name, config) : String(config.name ?? `${stack}_${name}`);
+  const external = isExternal(config);
+  const fullName = fullNameOf(stack, name, config);
   const pools = listOf(dictOf(config.ipam).config).map(dictOf);
   const [pool, second] = pools.filter((one) => !String(one.subnet ?? "").includes(":"));
   if (second !== undefined) throw new NotModelledError(`multiple subnets in network ${name}`);

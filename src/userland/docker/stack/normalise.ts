@@ -31,6 +31,7 @@ const pairs =
   };
 
 const labels = pairs("");
+export const variables = pairs(null);
 const command = (value: unknown): readonly string[] =>
   typeof value === "string" ? shellWords(value) : textsOf(value);
 /** Normalises secret or config references, each a name or a mapping. */
@@ -40,7 +41,7 @@ const references = (value: unknown): readonly Dict[] =>
 const KEYS: Readonly<Record<string, (value: unknown) => unknown>> = {
   command,
   entrypoint: command,
-  environment: pairs(null),
+  environment: variables,
   env_file: textsOf,
   labels,
   sysctls: labels,
@@ -75,6 +76,9 @@ export const labelsOf = (value: unknown): [string, string][] =>
   Object.entries(labels(value))
     .map(([key, one]): [string, string] => [key, one ?? ""])
     .sort(([a], [b]) => (a < b ? -1 : 1));
+
+/** Reports whether a network, volume, secret or config exists outside the stack. */
+export const isExternal = ({ external }: Dict): boolean => external === true || isDict(external);
 
 /** Parses an optional duration into ns. */
 export const durationOf = (value: unknown): number | undefined =>

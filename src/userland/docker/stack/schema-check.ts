@@ -2,7 +2,9 @@
  * Validates a Compose file against its schema. Like the client, it reports only the most deeply nested error
  * (cli/compose/schema/schema.go, xeipuuv/gojsonschema validation.go).
  */
+
 import { UsageError } from "../../../util/errors.ts";
+import { unlessThrown } from "../../../util/unless-thrown.ts";
 import { parseDuration } from "../opts/flag-values.ts";
 import { exposedPorts, parseBinding } from "../opts/port-option.ts";
 
@@ -193,15 +195,8 @@ class Validator {
 /** Turns a parser that throws UsageError into a predicate. */
 const accepts =
   (read: (text: string) => unknown) =>
-  (text: string): boolean => {
-    try {
-      read(text);
-      return true;
-    } catch (error) {
-      if (!(error instanceof UsageError)) throw error;
-      return false;
-    }
-  };
+  (text: string): boolean =>
+    unlessThrown(UsageError, () => read(text)) !== undefined;
 
 const reject = (reason: string): UsageError => new UsageError(reason, 1);
 

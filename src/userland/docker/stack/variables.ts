@@ -3,7 +3,7 @@
  * (cli/compose/template, interpolation). Values come only from the command's environment, and unset variables
  * are empty. Results are cast where the schema expects a number or boolean.
  */
-import { UsageError } from "../../../util/errors.ts";
+import { fail } from "./normalise.ts";
 
 export type Environment = ReadonlyMap<string, string>;
 
@@ -53,12 +53,8 @@ const matches = (path: readonly string[], patterns: readonly string[]): boolean 
 
 /** Casts an interpolated string to the type expected at `path`. */
 function cast(text: string, path: readonly string[]): unknown {
-  const reject = (reason: string): never => {
-    throw new UsageError(
-      `error while interpolating ${path.join(".")}: failed to cast to expected type: ${reason}`,
-      1,
-    );
-  };
+  const reject = (reason: string): never =>
+    fail(`error while interpolating ${path.join(".")}: failed to cast to expected type: ${reason}`);
   if (matches(path, INTEGER))
     return /^[+-]?\d+$/.test(text)
       ? Number(text)
@@ -93,13 +89,10 @@ function replacement(substitution: string, env: Environment): string | { readonl
 }
 
 function substituted(text: string, path: readonly string[], env: Environment): unknown {
-  const reject = (template: string): never => {
-    const quoted = JSON.stringify(template);
-    throw new UsageError(
-      `invalid interpolation format for ${path.join(".")}: ${quoted}; you may need to escape any $ with another $`,
-      1,
+  const reject = (template: string): never =>
+    fail(
+      `invalid interpolation format for ${path.join(".")}: ${JSON.stringify(template)}; you may need to escape any $ with another $`,
     );
-  };
   const result = text.replace(VARIABLE, (_, escaped?: string, named?: string, braced?: string) => {
     if (escaped !== undefined) return "$";
     const substitution = named ?? braced ?? reject(text);
