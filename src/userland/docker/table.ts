@@ -16,14 +16,9 @@ function tabwriter(rows: readonly (readonly string[])[]): string {
   for (const row of rows)
     for (let i = 0; i < row.length - 1; i++)
       widths[i] = Math.max(widths[i] ?? MIN_WIDTH, [...row[i]].length + PADDING);
-  let text = "";
-  for (const row of rows) {
-    row.forEach((cell, i) => {
-      text += i < row.length - 1 ? cell + " ".repeat(widths[i] - [...cell].length) : cell;
-    });
-    text += "\n";
-  }
-  return text;
+  const padded = (cell: string, i: number, row: readonly string[]): string =>
+    i < row.length - 1 ? cell + " ".repeat(widths[i] - [...cell].length) : cell;
+  return rows.map((row) => `${row.map(padded).join("")}\n`).join("");
 }
 
 /** A table column. `field` is its name in `--format` templates. */

@@ -85,18 +85,14 @@ export function* taskTable(
   // Older tasks are indented only in table formats. A task that is listed twice uses the last name assigned
   // to it.
   const table = flags.get("format") === "" || flags.get("format").startsWith("table");
-  const names = new Map<string, string>();
-  chosen.forEach((task, i) => {
+  const rows = chosen.map((task, i): TaskRow => {
     const older = table && i > 0 && nameOf(chosen[i - 1]) === nameOf(task);
-    names.set(task.id, `${older ? " \\_ " : ""}${nameOf(task)}`);
-  });
-  const rows = chosen.map(
-    (task): TaskRow => ({
+    return {
       task,
-      name: names.get(task.id)!,
+      name: `${older ? " \\_ " : ""}${nameOf(task)}`,
       node: plain ? task.nodeId : hostname(task),
-    }),
-  );
+    };
+  });
   const shape = { columns: columns(noTrunc, context.now), shown: DEFAULT_COLUMNS, raw: RAW };
   return listing({ ...shape, struct: "task.taskContext" }, rows, flags);
 }

@@ -6,7 +6,7 @@ import type { RestartRule } from "../../../swarm/dockerd/container/container.ts"
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { durationFlag } from "./flag-values.ts";
-import type { Flags } from "./flags.ts";
+import type { Flags, Reject } from "./flags.ts";
 
 const ULIMITS: ReadonlySet<string> = new Set(
   "core cpu data fsize locks memlock msgqueue nice nofile nproc rss rtprio rttime sigpending stack".split(
@@ -18,7 +18,7 @@ const ULIMITS: ReadonlySet<string> = new Set(
  * Converts `NAME:ADDRESS` to an /etc/hosts line. With `isNewer`, it also accepts `NAME=ADDRESS` and an address in
  * brackets.
  */
-export function extraHost(text: string, reject: (reason: string) => UsageError, isNewer = true): string {
+export function extraHost(text: string, reject: Reject, isNewer = true): string {
   const at = text.indexOf(isNewer && text.includes("=") ? "=" : ":");
   if (at < 1) throw reject(`bad format for add-host: ${JSON.stringify(text)}`);
   const given = text.slice(at + 1);
@@ -29,7 +29,7 @@ export function extraHost(text: string, reject: (reason: string) => UsageError, 
 }
 
 /** Parses a ulimit such as `nofile=1024:2048`. */
-export function parseUlimit(text: string, reject: (reason: string) => UsageError): Ulimit {
+export function parseUlimit(text: string, reject: Reject): Ulimit {
   const found = /^([^=]+)=([^:]+)(?::([^:]+))?$/.exec(text);
   if (found === null) throw reject(`invalid ulimit argument: ${text}`);
   const [, name, soft, hard = soft] = found;

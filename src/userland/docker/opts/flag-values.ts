@@ -2,7 +2,7 @@
 
 import { TIME_UNITS } from "../../../engine/sim/time-units.ts";
 import { UsageError } from "../../../util/errors.ts";
-import type { Flags } from "./flags.ts";
+import type { Flags, Reject } from "./flags.ts";
 
 const POSITIVE: ReadonlySet<string> = new Set([
   "health-interval",
@@ -53,7 +53,7 @@ export function parseDuration(
  * Splits a CSV line, as used by flags such as `--mount` (encoding/csv reader.go). A quoted field such as
  * `"o=addr=10.0.0.1,rw"` may contain commas. `reject` builds the error.
  */
-export function csvFields(text: string, reject: (reason: string) => UsageError): string[] {
+export function csvFields(text: string, reject: Reject): string[] {
   if (text === "") throw reject("EOF");
   const parseError = (at: number, reason: string): UsageError =>
     reject(`parse error on line 1, column ${at + 1}: ${reason}`);

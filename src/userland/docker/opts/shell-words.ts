@@ -2,13 +2,12 @@
  * Splits a command string into shell words, for `--entrypoint`, `--args` and Compose's `command`
  * (mattn/go-shellwords).
  */
+
 import { UsageError } from "../../../util/errors.ts";
+import type { Reject } from "./flags.ts";
 
 /** Splits `text` and removes quotes and backslashes. It performs no expansion. */
-export function shellWords(
-  text: string,
-  reject: (reason: string) => UsageError = (reason) => new UsageError(reason),
-): string[] {
+export function shellWords(text: string, reject: Reject = (reason) => new UsageError(reason)): string[] {
   const words: string[] = [];
   let word: string | null = null;
   let quote = "";

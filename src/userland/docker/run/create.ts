@@ -17,7 +17,7 @@ import { readLines } from "../local-files.ts";
 import { randomName, unusedName } from "../names.ts";
 import { extraHost, restartRule } from "../opts/container-options.ts";
 import { environmentOf } from "../opts/environment.ts";
-import type { Flags } from "../opts/flags.ts";
+import type { Flags, Reject } from "../opts/flags.ts";
 import {
   checkMount,
   mountBaseDir,
@@ -79,7 +79,7 @@ function mountsOf(flags: Flags, verb: Verb, context: DockerContext): Mount[] {
   ];
 }
 
-function restartOf(flags: Flags, reject: (reason: string) => UsageError): RestartRule | undefined {
+function restartOf(flags: Flags, reject: Reject): RestartRule | undefined {
   const rule = restartRule(flags.get("restart"));
   if (rule !== undefined && rule.name !== "no" && flags.on("rm"))
     throw reject("Conflicting options: --restart and --rm");
@@ -156,7 +156,7 @@ export function createContainer(flags: Flags, context: DockerContext, verb: Verb
  * Validates the numbers that the client checks after it has parsed all flags (cli/command/container/opts.go
  * parse).
  */
-function checkNumbers(flags: Flags, reject: (reason: string) => UsageError): void {
+function checkNumbers(flags: Flags, reject: Reject): void {
   const swappiness = Number(flags.get("memory-swappiness", "-1"));
   if (swappiness < -1 || swappiness > 100)
     throw reject(`invalid value: ${swappiness}. Valid memory swappiness range is 0-100`);
@@ -225,7 +225,7 @@ function makeContainer(flags: Flags, context: DockerContext, verb: Verb): Contai
 }
 
 /** Creates the empty `--cidfile`, which the client does before it creates the container. */
-function makeIdFile(flags: Flags, reject: (reason: string) => UsageError, { tool }: DockerContext): void {
+function makeIdFile(flags: Flags, reject: Reject, { tool }: DockerContext): void {
   if (!flags.has("cidfile")) return;
   const name = flags.get("cidfile");
   if (tool.files.has(name))

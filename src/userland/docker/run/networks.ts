@@ -7,10 +7,9 @@ import type { NetworkMode, NetworkRequest } from "../../../swarm/dockerd/contain
 import { NO_OWN_ADDRESS } from "../../../swarm/dockerd/container/standalone-container.ts";
 import { isForwarding } from "../../../swarm/dockerd/dockerd.ts";
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
-import type { UsageError } from "../../../util/errors.ts";
 import { type DockerContext, requireContainer } from "../command.ts";
 import { networkRequest } from "../network/network-connect.ts";
-import type { Flags } from "../opts/flags.ts";
+import type { Flags, Reject } from "../opts/flags.ts";
 
 /** Returns the network mode. `host`, `none` and `container:NAME` do not attach the container to a network. */
 export function networkModeOf(target: string, context: DockerContext): NetworkMode {
@@ -24,11 +23,7 @@ export function networkModeOf(target: string, context: DockerContext): NetworkMo
  * Returns the requested attachments. Separate address and alias flags apply to the first network
  * (parseNetworkOpts).
  */
-export function requestsOf(
-  flags: Flags,
-  reject: (reason: string) => UsageError,
-  context: DockerContext,
-): NetworkRequest[] {
+export function requestsOf(flags: Flags, reject: Reject, context: DockerContext): NetworkRequest[] {
   const values = [...flags.list("network"), ...flags.list("net")];
   if (values.length < 2) return [networkRequest(flags, values[0] ?? "bridge", context)];
   if (!context.dockerd.fabric.profile.texts.severalNetworks)
@@ -59,7 +54,7 @@ const CONTAINER_MODE_CONFLICTS: readonly (readonly [option: string, what: string
 ];
 
 /** Throws if a flag conflicts with the network mode. */
-export function checkMode(flags: Flags, mode: NetworkMode, reject: (reason: string) => UsageError): void {
+export function checkMode(flags: Flags, mode: NetworkMode, reject: Reject): void {
   if (mode === "own") return;
   if (flags.has("network-alias") || flags.has("net-alias"))
     throw reject("network-scoped aliases are only supported for user-defined networks");

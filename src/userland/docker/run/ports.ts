@@ -2,7 +2,6 @@
 
 import type { ImageSpec } from "../../../host/images/image-spec.ts";
 import type { PortConfig, Protocol } from "../../../swarm/api/objects.ts";
-import type { UsageError } from "../../../util/errors.ts";
 import type { Flags, Reject } from "../opts/flags.ts";
 import { exposedPorts, parseBinding } from "../opts/port-option.ts";
 
@@ -47,7 +46,7 @@ export function publishAll(exposed: readonly string[], published: readonly PortC
   return [...published, ...chosen];
 }
 
-function shortForm(text: string, reject: (reason: string) => UsageError): string {
+function shortForm(text: string, reject: Reject): string {
   const values = new Map([["protocol", "tcp"]]);
   for (const field of text.split(",")) {
     const [key, value] = field.split("=");

@@ -6,6 +6,7 @@ import type { LocalNetwork } from "../../../swarm/network/types.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { keyValue } from "../../command/key-value.ts";
 import { csvFields } from "../opts/flag-values.ts";
+import type { Reject } from "../opts/flags.ts";
 
 /** Node-local networks that a service may use. */
 const PREDEFINED: readonly string[] = ["host", "bridge"];
@@ -33,7 +34,7 @@ interface NetworkOption {
  * Parses `NETWORK` or `name=NETWORK,alias=NAME,driver-opt=KEY=VALUE` (cli/opts/network.go). `reject` builds
  * the error.
  */
-export function parseNetworkOption(text: string, reject: (reason: string) => UsageError): NetworkOption {
+export function parseNetworkOption(text: string, reject: Reject): NetworkOption {
   if (!/\w=\w/.test(text)) return { name: text, aliases: [], options: new Map() };
   let name = "";
   const aliases: string[] = [];

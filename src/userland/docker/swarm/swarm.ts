@@ -145,10 +145,7 @@ function poolFlags(flags: Flags): { addr: number; prefixLen: number }[] {
     rejectIp6(text);
     const pool = parseCidr(text);
     if (pool === null)
-      throw new UsageError(
-        `invalid argument "${text}" for "--default-addr-pool" flag: invalid string being converted to CIDR: ${text}\nSee 'docker swarm init --help'.\n`,
-        125,
-      );
+      throw flags.rejecter("default-addr-pool", text)(`invalid string being converted to CIDR: ${text}`);
     return pool;
   });
 }
