@@ -152,13 +152,22 @@ export class InvariantError extends Error {
   }
 }
 
-/** Runs `action`, and replaces its SysError with the error that `errorOf` makes from the text of strerror. */
-export function withSysError<T>(action: () => T, errorOf: (reason: string) => Error): T {
+/** Runs `action`, and replaces an error of class `type` with the one that `errorOf` makes from it. */
+export function withError<T, E extends Error>(
+  type: abstract new (...args: never[]) => E,
+  action: () => T,
+  errorOf: (error: E) => Error,
+): T {
   try {
     return action();
   } catch (error) {
-    throw error instanceof SysError ? errorOf(strerror(error.code)) : error;
+    throw error instanceof type ? errorOf(error) : error;
   }
+}
+
+/** Runs `action`, and replaces its SysError with the error that `errorOf` makes from the text of strerror. */
+export function withSysError<T>(action: () => T, errorOf: (reason: string) => Error): T {
+  return withError(SysError, action, ({ code }) => errorOf(strerror(code)));
 }
 
 /** Runs `action`, and returns undefined if it throws SysError. */

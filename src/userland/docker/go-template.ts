@@ -8,7 +8,7 @@ import { goText, sortedEntries, typeName } from "../../swarm/go-template/format.
 import { BUILT_IN, type GoFunction } from "../../swarm/go-template/functions.ts";
 import { parseTemplate } from "../../swarm/go-template/parse.ts";
 import { executeTemplate } from "../../swarm/go-template/template.ts";
-import { UsageError } from "../../util/errors.ts";
+import { UsageError, withError } from "../../util/errors.ts";
 import { goObject, NIL_LIST, NIL_MAP } from "./go-value.ts";
 
 const asMap = (value: unknown): unknown =>
@@ -62,11 +62,8 @@ const templateError = (error: TemplateError): UsageError =>
 
 /** Throws UsageError if the template does not parse. Commands call this before they send any request. */
 export function checkTemplate(template: string): void {
-  try {
-    parseTemplate(template, (name) => Object.hasOwn(BUILT_IN, name) || Object.hasOwn(FUNCTIONS, name));
-  } catch (error) {
-    throw error instanceof TemplateError ? templateError(error) : error;
-  }
+  const isKnown = (name: string): boolean => Object.hasOwn(BUILT_IN, name) || Object.hasOwn(FUNCTIONS, name);
+  withError(TemplateError, () => parseTemplate(template, isKnown), templateError);
 }
 
 /** Validates a table template, even if the table has no rows. Errors exit with status 1. */
@@ -80,11 +77,11 @@ export function checkRowTemplate(template: string): void {
 
 /** Executes `template` on `data`. Throws UsageError with Docker's message on failure. */
 export function renderTemplate(template: string, data: unknown): string {
-  try {
-    return executeTemplate(template, data, { functions: FUNCTIONS });
-  } catch (error) {
-    throw error instanceof TemplateError ? templateError(error) : error;
-  }
+  return withError(
+    TemplateError,
+    () => executeTemplate(template, data, { functions: FUNCTIONS }),
+    templateError,
+  );
 }
 
 /**
@@ -103,11 +100,8 @@ export function renderObject(
     if (!(error instanceof UsageError) || !hasJson) throw error;
   }
   const seen = (value: unknown): unknown => (value === null ? undefined : asMap(value));
-  try {
-    return executeTemplate(template, asMap(json), { functions: FUNCTIONS, strict: true, convert: seen });
-  } catch (error) {
-    throw error instanceof TemplateError ? templateError(error) : error;
-  }
+  const options = { functions: FUNCTIONS, strict: true, convert: seen };
+  return withError(TemplateError, () => executeTemplate(template, asMap(json), options), templateError);
 }
 
 /** Escapes HTML characters, as json.Marshal does by default. */

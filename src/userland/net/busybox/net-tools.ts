@@ -4,7 +4,7 @@ import { IFF_BROADCAST, IFF_LOOPBACK, type NetDevice } from "../../../engine/cor
 import { addresses6Of, addressesOf } from "../../../engine/ctl/address.ts";
 import { formatIp4, formatMac, parseIp4, prefixToMask } from "../../../engine/wire/address.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
-import { NotModelledError, strerror, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, strerror, UsageError, withError } from "../../../util/errors.ts";
 import { readOptions } from "../../command/options.ts";
 import type { Tool, ToolContext } from "../../command/tool.ts";
 import { statsJson } from "../ip/link-stats.ts";
@@ -74,13 +74,8 @@ export const busyboxIfconfig: Tool<readonly string[]> = {
 
 /** Reports usage errors as not modelled, because busybox words them differently from net-tools. */
 function orNotModelled<T>(what: string, action: () => T): T {
-  try {
-    return action();
-  } catch (error) {
-    if (error instanceof UsageError)
-      throw new NotModelledError(`the error of busybox ${what} for these arguments`);
-    throw error;
-  }
+  const errorOf = () => new NotModelledError(`the error of busybox ${what} for these arguments`);
+  return withError(UsageError, action, errorOf);
 }
 
 export const busyboxRoute: Tool<RouteArgs> = {

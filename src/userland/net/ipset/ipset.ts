@@ -17,7 +17,7 @@ import {
 } from "../../../engine/ctl/ipset.ts";
 import { SET_YES } from "../../../engine/netfilter/ipset/ip-set.ts";
 import { IpsetError, type IpsetReason } from "../../../engine/netfilter/ipset/set-type.ts";
-import { UsageError } from "../../../util/errors.ts";
+import { UsageError, withError } from "../../../util/errors.ts";
 import { hashString } from "../../../util/hash.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { IPSET_USAGE, type IpsetArgs, parseIpset, splitLine } from "./args.ts";
@@ -148,11 +148,8 @@ export function restoreSavedLine(ns: NetNs, line: string): void {
   const args = parseIpset(splitLine(line));
   if (args.command !== "create" && args.command !== "add")
     throw usageError("expected the output of `ipset save`");
-  try {
-    CHANGES[args.command](ns, args);
-  } catch (error) {
-    throw error instanceof IpsetError ? new UsageError(errorText(error, args), 1) : error;
-  }
+  const errorOf = (error: IpsetError) => new UsageError(errorText(error, args), 1);
+  withError(IpsetError, () => CHANGES[args.command](ns, args), errorOf);
 }
 
 function perform(args: IpsetArgs, context: ToolContext): ToolOutput {

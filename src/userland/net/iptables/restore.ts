@@ -4,7 +4,7 @@ import { type RestoreArgs, RestoreError, Restorer } from "../../../engine/iptabl
 import { Getopt, type LongOption } from "../../../engine/libxtables/getopt.ts";
 import { type Family, programOf } from "../../../engine/libxtables/options.ts";
 import type { Files } from "../../../host/fs/file-system.ts";
-import { NotModelledError, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, UsageError, withError } from "../../../util/errors.ts";
 import type { Tool, ToolOutput } from "../../command/tool.ts";
 
 const LONG: readonly LongOption[] = [
@@ -58,12 +58,9 @@ function parse(
 
 /** Validates the value of -w or -W and returns any warning for stderr. */
 function waitOption(letter: "w" | "W", value: string | null, program: string): string {
-  try {
-    return waitWarning(letter, value);
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    throw new RestoreError(usageText(program, error.message, "Error occurred at line: 0\n"), 2);
-  }
+  const errorOf = ({ message }: UsageError) =>
+    new RestoreError(usageText(program, message, "Error occurred at line: 0\n"), 2);
+  return withError(UsageError, () => waitWarning(letter, value), errorOf);
 }
 
 /** Returns the message of getopt_long(3) for an option that it rejects. */

@@ -33,7 +33,7 @@ import {
 import { selectorsIn } from "../../../engine/netfilter/nft/nft-family.ts";
 import { NFT_EGRESS, type NftTable, nftOf } from "../../../engine/netfilter/nft/nft-table.ts";
 import { WorkingFiles } from "../../../host/fs/working-files.ts";
-import { NotModelledError, strerror, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, strerror, UsageError, withError } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { CHAIN_END, type NftCommand } from "./command.ts";
 import type { Includes } from "./definitions.ts";
@@ -242,12 +242,9 @@ class Rollback extends Error {}
 
 /** Runs `work` and attaches a source location to any kernel error. */
 function withLocation<T>(command: NftCommand, work: () => T): T {
-  try {
-    return work();
-  } catch (error) {
-    if (!(error instanceof NftError)) throw error;
-    throw new NftTextError(kernelErrorText(command, error), locationOf(command, error));
-  }
+  const errorOf = (error: NftError) =>
+    new NftTextError(kernelErrorText(command, error), locationOf(command, error));
+  return withError(NftError, work, errorOf);
 }
 
 /**

@@ -26,7 +26,7 @@ import { type FramePredicate, Recorder } from "../../../engine/pcap/recorder.ts"
 import { ETH_HLEN } from "../../../engine/wire/ethernet.ts";
 import { resolveHost, withResolveError } from "../../../host/dns/resolver.ts";
 import { type Coroutine, KilledError, waitFor } from "../../../host/process.ts";
-import { UsageError } from "../../../util/errors.ts";
+import { UsageError, withError } from "../../../util/errors.ts";
 import { byteText, utf8Encode } from "../../../util/utf8.ts";
 import { type Buffering, Stdio } from "../../command/stdio.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
@@ -216,12 +216,8 @@ function writeCapture(
 }
 
 function openCapture(text: string, name: string): CaptureFile {
-  try {
-    return readCapture(utf8Encode(text), name);
-  } catch (error) {
-    if (error instanceof CaptureError) throw new UsageError(`tcpdump: ${error.message}`, 1);
-    throw error;
-  }
+  const errorOf = ({ message }: CaptureError) => new UsageError(`tcpdump: ${message}`, 1);
+  return withError(CaptureError, () => readCapture(utf8Encode(text), name), errorOf);
 }
 
 function linkTypeOf({ interfaces }: CaptureFile, { interfaceId }: CapturedFrame): number {

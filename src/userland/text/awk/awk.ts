@@ -14,7 +14,7 @@ import {
 } from "../utility.ts";
 import { unquoteText } from "./expressions.ts";
 import { type Flow, Interpreter } from "./interpreter.ts";
-import { AwkState } from "./machine.ts";
+import { AwkState, cannotOpen } from "./machine.ts";
 import { parseAwk } from "./parser.ts";
 import { Records } from "./records.ts";
 import { AwkRegexes } from "./regexes.ts";
@@ -36,8 +36,7 @@ function awkOptions(argv: readonly string[]): Options {
 }
 
 function programOf(name: string, context: UtilityContext): string {
-  const errorOf = (reason: string) => new UsageError(`awk: cannot open ${name} (${reason})`, 2);
-  return withSysError(() => context.read(name), errorOf);
+  return withSysError(() => context.read(name), cannotOpen(name));
 }
 
 class AwkRun {
