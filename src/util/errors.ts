@@ -179,3 +179,14 @@ export function unlessSysError<T>(action: () => T): T | undefined {
     return undefined;
   }
 }
+
+/** Runs `action`, and returns the text of strerror if it throws SysError, or else null. */
+export function sysErrorText(action: () => unknown): string | null {
+  try {
+    action();
+    return null;
+  } catch (error) {
+    if (!(error instanceof SysError)) throw error;
+    return strerror(error.code);
+  }
+}

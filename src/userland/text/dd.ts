@@ -1,9 +1,9 @@
 /** dd of coreutils 9.1. */
 
-import { UsageError } from "../../util/errors.ts";
+import { sysErrorText, UsageError } from "../../util/errors.ts";
 import { bytewise, joinedText } from "../../util/utf8.ts";
 import { helpError } from "../command/options.ts";
-import { output, type Utility, writeError } from "./utility.ts";
+import { output, type Utility } from "./utility.ts";
 
 const UNITS: Record<string, number> = {
   "": 1,
@@ -39,7 +39,7 @@ export const dd: Utility = (argv, context) => {
   const text = joinedText(taken);
   const target = operands.get("of");
   if (target !== undefined) {
-    const failed = writeError(target, text, context);
+    const failed = sysErrorText(() => context.write(target, text));
     if (failed !== null) throw new UsageError(`dd: failed to open '${target}': ${failed}`, 1);
   }
   const [full, part] = [Math.floor(taken.length / block), Number(taken.length % block > 0)];

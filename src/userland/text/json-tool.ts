@@ -1,6 +1,8 @@
 /** `python3 -m json.tool`, which scripts use to pretty-print JSON. There is no interpreter. */
+
 import { NotModelledError, UsageError } from "../../util/errors.ts";
-import { dump, type Json, parseJson } from "./jq/json.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
+import { dump, parseJson } from "./jq/json.ts";
 import { output, type Utility } from "./utility.ts";
 
 export const python: Utility = (argv, context) => {
@@ -23,13 +25,7 @@ export const python: Utility = (argv, context) => {
     else operands.push(word);
   }
   const text = operands.length === 0 ? context.stdin : context.read(operands[0]);
-  let value: Json;
-  try {
-    if (text.trim() === "") throw new UsageError("", 1);
-    value = parseJson(text);
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    return output("", 1, "Expecting value: line 1 column 1 (char 0)\n");
-  }
+  const value = text.trim() === "" ? undefined : unlessThrown(UsageError, () => parseJson(text));
+  if (value === undefined) return output("", 1, "Expecting value: line 1 column 1 (char 0)\n");
   return output(`${dump(value, { indent, sorted: isSorted, ascii: isAscii })}\n`);
 };

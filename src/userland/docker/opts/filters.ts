@@ -4,6 +4,7 @@
  */
 
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
+import { ignoringErrors } from "../../../util/unless-thrown.ts";
 import { keyValue } from "../../command/key-value.ts";
 import { parseTimestamp } from "../time.ts";
 import type { Flags } from "./flags.ts";
@@ -51,12 +52,7 @@ export const booleanFilter =
  * only itself (filters.Args Match).
  */
 export function matchesPattern(text: string, value: string): boolean {
-  if (text === value) return true;
-  try {
-    return new RegExp(value).test(text);
-  } catch {
-    return false;
-  }
+  return text === value || ignoringErrors(() => new RegExp(value).test(text), false);
 }
 
 /**

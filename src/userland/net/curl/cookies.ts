@@ -4,7 +4,7 @@
  */
 import { EPOCH_SECONDS, parseRfc1123 } from "../../../engine/sim/wall-clock.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
-import { SysError } from "../../../util/errors.ts";
+import { sysErrorText } from "../../../util/errors.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import type { Url } from "./request.ts";
 
@@ -121,13 +121,8 @@ export class CookieJar {
    */
   save(name: string, { files }: ToolContext): { readonly stdout: string; readonly warning: string } {
     if (name === "-") return { stdout: this.text, warning: "" };
-    try {
-      files.set(name, this.text);
-      return { stdout: "", warning: "" };
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-      return { stdout: "", warning: `WARNING: failed to save cookies in ${name}: ${IO_ERROR}` };
-    }
+    const isSaved = sysErrorText(() => files.set(name, this.text)) === null;
+    return { stdout: "", warning: isSaved ? "" : `WARNING: failed to save cookies in ${name}: ${IO_ERROR}` };
   }
 }
 

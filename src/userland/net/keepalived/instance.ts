@@ -10,7 +10,7 @@ import { formatIp4 } from "../../../engine/wire/address.ts";
 import { ARPOP_REQUEST } from "../../../engine/wire/arp.ts";
 import { ipSaddr } from "../../../engine/wire/ipv4.ts";
 import type { ProgramEvent } from "../../../host/program-event.ts";
-import { SysError } from "../../../util/errors.ts";
+import { unlessSysError } from "../../../util/errors.ts";
 import { advertisement, priorityOf, VRRP_GROUP } from "./advertisement.ts";
 import { cloudWatch } from "./cloud-watch.ts";
 import type { InstanceConfig, VrrpState } from "./config.ts";
@@ -281,9 +281,7 @@ export class VrrpInstance {
     const { kernel } = this.sk.ns;
     kernel.enter();
     try {
-      call();
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
+      unlessSysError(call);
     } finally {
       kernel.leave();
     }

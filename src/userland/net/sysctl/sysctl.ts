@@ -2,6 +2,7 @@
 
 import type { SysctlTable } from "../../../engine/core/sysctl.ts";
 import { SysError, UsageError } from "../../../util/errors.ts";
+import { ignoringErrors } from "../../../util/unless-thrown.ts";
 import { readOptions, type Syntax } from "../../command/options.ts";
 import type { Tool, ToolContext } from "../../command/tool.ts";
 import { formatUsage } from "../usage.ts";
@@ -125,13 +126,7 @@ function parse(argv: readonly string[]): SysctlArgs {
 }
 
 /** Compiles the pattern of `-r`. An invalid one matches nothing (pattern_match in procps). */
-function patternOf(text: string): RegExp {
-  try {
-    return new RegExp(text);
-  } catch {
-    return /(?!)/;
-  }
-}
+const patternOf = (text: string): RegExp => ignoringErrors(() => new RegExp(text), /(?!)/);
 
 function procPath(name: string): string {
   return `/proc/sys/${name.replace(/[./]/g, (separator) => (separator === "." ? "/" : "."))}`;

@@ -3,6 +3,7 @@
 import type { Family } from "../../../engine/libxtables/options.ts";
 import type { Files } from "../../../host/fs/file-system.ts";
 import { NotModelledError } from "../../../util/errors.ts";
+import { ignoringErrors } from "../../../util/unless-thrown.ts";
 import type { Direction, Rule } from "./rule.ts";
 
 export type Policy = "ACCEPT" | "DROP" | "REJECT";
@@ -42,12 +43,8 @@ const policyVariable = (direction: Direction): string => `DEFAULT_${BUILT_IN_CHA
 
 /** Parses the rules file. Returns null if it was not written by {@link writeSettings}. */
 function parseRules(text: string): Rule[] | null {
-  try {
-    const rules = JSON.parse(`[${text.trim().split("\n").join()}]`) as Partial<Rule>[];
-    return rules.every((rule) => rule?.from && rule.to) ? (rules as Rule[]) : null;
-  } catch {
-    return null;
-  }
+  const rules = ignoringErrors((): Partial<Rule>[] => JSON.parse(`[${text.trim().split("\n").join()}]`));
+  return rules?.every((rule) => rule?.from && rule.to) ? (rules as Rule[]) : null;
 }
 
 export const isUfwEnabled = (files: Files): boolean => variable(files, CONF_FILE, "ENABLED") === "yes";

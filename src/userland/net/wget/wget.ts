@@ -13,7 +13,7 @@ import { DEFAULT_PORTS } from "../../../host/http/http-message.ts";
 import { type Coroutine, sleep, work } from "../../../host/process.ts";
 import { closeSocket, connectTcp, isConnected, sendTcp } from "../../../host/socket.ts";
 import { schemeOf } from "../../../host/tls/session.ts";
-import { SysError, strerror } from "../../../util/errors.ts";
+import { SysError, strerror, sysErrorText } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { keeperOf, requestBytes } from "../download.ts";
 import { noteLocalhost } from "../localhost-note.ts";
@@ -108,12 +108,8 @@ class Download {
     const { sim } = context.machine.kernel;
     const startNs = sim.now;
     const document = this.option("O", "-");
-    try {
-      if (!isStream(document)) context.files.set(document, "");
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-      return { stdout: "", stderr: `${document}: ${strerror(error.code)}\n`, status: 1 };
-    }
+    const reason = isStream(document) ? null : sysErrorText(() => context.files.set(document, ""));
+    if (reason !== null) return { stdout: "", stderr: `${document}: ${reason}\n`, status: 1 };
     let status = 0;
     for (const text of args.urls) status = Math.max(status, yield* this.get(parseUrl(text)));
     this.closeIdle();

@@ -6,6 +6,7 @@ import { formatDateTime, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { fromByteString } from "../../../host/ascii.ts";
 import { WorkingFiles } from "../../../host/fs/working-files.ts";
 import { ERRNO_NUMBER, PathError, strerror } from "../../../util/errors.ts";
+import { unlessThrown } from "../../../util/unless-thrown.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import type { Exchange } from "./exchange.ts";
 import type { Log } from "./proxy-pass.ts";
@@ -68,13 +69,8 @@ export class Logs {
     if (file === "off") return;
     if (this.isForeground && file === ACCESS) print(text);
     else if (file === "stderr" || (this.isForeground && file === ERRORS)) printError(text);
-    else
-      try {
-        files.set(file, (files.get(file) ?? "") + text);
-      } catch (error) {
-        // A log that fails after the start costs no request.
-        if (!(error instanceof PathError)) throw error;
-      }
+    // A log that fails after the start costs no request.
+    else unlessThrown(PathError, () => files.set(file, (files.get(file) ?? "") + text));
   }
 
   readonly error: Log = (level, text) => {

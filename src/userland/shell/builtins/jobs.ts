@@ -7,6 +7,7 @@ import { TIME_UNITS } from "../../../engine/sim/time-units.ts";
 import { type Coroutine, type Process, sleep } from "../../../host/process.ts";
 import { parseSignal, SIGNALS } from "../../../host/signals.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
+import { ignoringErrors } from "../../../util/unless-thrown.ts";
 import { helpError, readOptions, type Syntax, tryHelp } from "../../command/options.ts";
 import { getopt } from "../../text/utility.ts";
 import { execProgram } from "../programs/wrappers.ts";
@@ -246,10 +247,8 @@ const byName = (kills: boolean): Builtin =>
       return 2;
     }
     const [pattern = ""] = operands;
-    let regex: RegExp;
-    try {
-      regex = new RegExp(flags.has("x") ? `^(?:${pattern})$` : pattern);
-    } catch {
+    const regex = ignoringErrors(() => new RegExp(flags.has("x") ? `^(?:${pattern})$` : pattern));
+    if (regex === undefined) {
       io.err.write(`${name}: regex error: Invalid regular expression\n`);
       return 2;
     }

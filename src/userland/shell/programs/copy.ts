@@ -2,7 +2,7 @@
 
 import { DEFAULT_OWNER, ownerOf } from "../../../host/fs/file-owners.ts";
 import { canonicalPath } from "../../../host/fs/paths.ts";
-import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, SysError, strerror, sysErrorText, UsageError } from "../../../util/errors.ts";
 import { helpError } from "../../command/options.ts";
 import { getopt, lastValue, type Options } from "../../text/utility.ts";
 import { type Builtin, syncBuiltin } from "../runtime/builtin.ts";
@@ -143,13 +143,8 @@ function copyMode({ fileView, state }: RunningShell, from: string, to: string, p
 
 /** Calls `act` and returns the message for a system error, or null on success. */
 function errorOf(what: string, act: () => void): string | null {
-  try {
-    act();
-    return null;
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    return `${what}: ${strerror(error.code)}`;
-  }
+  const reason = sysErrorText(act);
+  return reason === null ? null : `${what}: ${reason}`;
 }
 
 export const copy = (command: "cp" | "mv"): Builtin =>

@@ -1,6 +1,6 @@
 /** The interface of a shell builtin, and bash's option parsing for builtins (bashgetopt.c). */
 import type { Coroutine } from "../../../host/process.ts";
-import { SysError, strerror, UsageError } from "../../../util/errors.ts";
+import { sysErrorText, UsageError } from "../../../util/errors.ts";
 import type { RunningShell } from "./context.ts";
 import type { Io } from "./streams.ts";
 
@@ -25,14 +25,9 @@ export const operandsOf = (argv: readonly string[]): string[] => argv.filter((wo
 
 /** Performs a file operation. On a system error, prints it with the prefix `what` and returns false. */
 export function attempt(io: Io, what: string, act: () => void): boolean {
-  try {
-    act();
-    return true;
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    io.err.write(`${what}: ${strerror(error.code)}\n`);
-    return false;
-  }
+  const reason = sysErrorText(act);
+  if (reason !== null) io.err.write(`${what}: ${reason}\n`);
+  return reason === null;
 }
 
 /** Bash's one-line synopsis of each builtin. */

@@ -1,6 +1,7 @@
 /** Reads from the syntax tree which programs a script names. It serves for commands that have not run. */
 
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
+import { unlessThrown } from "../../../util/unless-thrown.ts";
 import type { Script, Word } from "../syntax/ast.ts";
 import { commandWords } from "../syntax/command-words.ts";
 import { parseShell } from "../syntax/parser.ts";
@@ -113,10 +114,5 @@ export function withFunctionBodies(
 
 /** Like {@link plannedIn}. Text with a syntax error runs no program. */
 export function plannedInText(text: string): Invocation[] {
-  try {
-    return plannedIn(parseShell(text));
-  } catch (error) {
-    if (error instanceof UsageError || error instanceof NotModelledError) return [];
-    throw error;
-  }
+  return unlessThrown([UsageError, NotModelledError], () => plannedIn(parseShell(text)), []);
 }

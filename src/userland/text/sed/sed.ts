@@ -1,14 +1,6 @@
 /** GNU sed 4.9, on files, in place (-i) or on piped input. */
-import { SysError, strerror, UsageError, unlessSysError } from "../../../util/errors.ts";
-import {
-  ByLine,
-  getopt,
-  output,
-  type StreamUtility,
-  type Utility,
-  type UtilityContext,
-  writeError,
-} from "../utility.ts";
+import { SysError, strerror, sysErrorText, UsageError, unlessSysError } from "../../../util/errors.ts";
+import { ByLine, getopt, output, type StreamUtility, type Utility, type UtilityContext } from "../utility.ts";
 import { Editor, type FileAccess, type Line } from "./editor.ts";
 import { type Command, ScriptParser } from "./script.ts";
 
@@ -72,7 +64,7 @@ function fileAccess({ read, write }: UtilityContext): FileAccess & { finish(): v
     write: (file, text) => void written.set(file, (written.get(file) ?? "") + text),
     finish: () => {
       for (const [file, text] of written) {
-        const failed = writeError(file, text, { write });
+        const failed = sysErrorText(() => write(file, text));
         if (failed !== null) throw new UsageError(`sed: couldn't open file ${file}: ${failed}`, 4);
       }
     },

@@ -2,7 +2,7 @@
 
 import { EPOCH_SECONDS } from "../../../../engine/sim/wall-clock.ts";
 import { canonicalPath } from "../../../../host/fs/paths.ts";
-import { SysError, strerror } from "../../../../util/errors.ts";
+import { sysErrorText } from "../../../../util/errors.ts";
 import { byteText } from "../../../../util/utf8.ts";
 import type { Entry } from "../../../text/tar-archive.ts";
 import { lastValue, type Options } from "../../../text/utility.ts";
@@ -58,11 +58,7 @@ export function unpack(
     }
     const path = inner.replace(/\/+$/, "").split("/").slice(stripped).join("/");
     if (path === "" || path === ".") continue;
-    try {
-      put(shell, path.startsWith("/") ? path : dir + path, entry);
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-      diagnostics.fail(`${name}: Cannot open: ${strerror(error.code)}`);
-    }
+    const reason = sysErrorText(() => put(shell, path.startsWith("/") ? path : dir + path, entry));
+    if (reason !== null) diagnostics.fail(`${name}: Cannot open: ${reason}`);
   }
 }
