@@ -33,11 +33,8 @@ export function parseDaemon({ command, value, options }: CommandLine): DaemonArg
     throw usage(
       verb === "start" ? "illegal start-daemon parameter specified" : "illegal start_daemon specified",
     );
-  const number = (name: string, min: number, max: number): number | undefined => {
-    const found = options.has(name) ? wholeNumber(options.get(name)!, min, max) : undefined;
-    if (found === null) throw usage(`illegal ${name} specified`);
-    return found;
-  };
+  const number = (name: string, min: number, max: number): number | undefined =>
+    options.has(name) ? wholeNumber(options.get(name)!, min, max, `illegal ${name} specified`) : undefined;
   return {
     kind: "daemon",
     verb,

@@ -102,7 +102,7 @@ function perform(args: IpvsadmArgs, context: ToolContext): string {
     case "help":
       return VERSION + IPVSADM_USAGE;
     case "list":
-      return list(args, ns, args.format.numeric ? byNumber : byName(hostNames(context)));
+      return list(args, ns, args.format.has("numeric") ? byNumber : byName(hostNames(context)));
     case "save":
       return renderRules(serviceList(ns), args.numeric ? byNumber : byName(hostNames(context)));
     case "restore":
@@ -134,12 +134,12 @@ function list(
   ns: NetNs,
   formatEndpoint: EndpointFormatter,
 ): string {
-  if (format.timeouts) {
+  if (format.has("timeout")) {
     const { tcp, tcpFin, udp } = getTimeouts(ns);
     return `Timeout (tcp tcpfin udp): ${tcp} ${tcpFin} ${udp}\n`;
   }
-  if (format.daemon) return renderDaemons(ns);
-  if (format.conns) return renderConns(connList(ns), formatEndpoint, format);
+  if (format.has("daemon")) return renderDaemons(ns);
+  if (format.has("connection")) return renderConns(connList(ns), formatEndpoint, format);
   const services = serviceList(ns);
   if (key === null) return renderList(services, format, formatEndpoint);
   const one = services.filter((service) => JSON.stringify(service.key) === JSON.stringify(key));

@@ -183,7 +183,9 @@ function checkCombination({ command, options, rest }: CommandLine): void {
     throw usage("options conflicts in the list command");
 }
 
-export function wholeNumber(text: string, min: number, max: number): number | null {
+/** Parses a decimal number from `min` to `max`. Throws UsageError with the text `problem` for anything else. */
+export function wholeNumber(text: string, min: number, max: number, problem: string): number {
   const number = /^\+?\d+$/.test(text) ? Number(text) : Number.NaN;
-  return number >= min && number <= max ? number : null;
+  if (number >= min && number <= max) return number;
+  throw usage(problem);
 }

@@ -21,28 +21,14 @@ import { type DaemonArgs, parseDaemon } from "./daemon.ts";
 import { type HostNames, NO_NAMES, parseEndpoint } from "./names.ts";
 import { type CommandLine, scan, usage, wholeNumber } from "./options.ts";
 
-export interface ListFormat {
-  conns: boolean;
-  /** --daemon: list the connection sync daemons. */
-  daemon: boolean;
-  stats: boolean;
-  rate: boolean;
-  tunnels: boolean;
-  timeouts: boolean;
-  thresholds: boolean;
-  persistentConns: boolean;
-  numeric: boolean;
-  exact: boolean;
-  sort: boolean;
-}
+/** The long names of the options of a listing. */
+export type ListFormat = Pick<ReadonlySet<string>, "has">;
 
 export type IpvsadmArgs =
   | { readonly kind: "list"; readonly format: ListFormat; readonly key: ServiceKey | null }
   | { readonly kind: "save"; readonly numeric: boolean }
-  | { readonly kind: "help" | "version" }
-  | { readonly kind: "restore" }
+  | { readonly kind: "help" | "version" | "restore" | "clear" }
   | DaemonArgs
-  | { readonly kind: "clear" }
   | { readonly kind: "zero"; readonly key: ServiceKey | null }
   | { readonly kind: "set"; readonly seconds: readonly [number, number, number] }
   | {
@@ -66,7 +52,7 @@ export function parseIpvsadm(argv: readonly string[], hosts: HostNames = NO_NAME
   const { options } = line;
   switch (line.command) {
     case "list":
-      return { kind: "list", format: listFormat(options), key: serviceKey(options, hosts) };
+      return { kind: "list", format: options, key: serviceKey(options, hosts) };
     case "save":
       return { kind: "save", numeric: options.has("numeric") };
     case "start-daemon":
@@ -112,27 +98,10 @@ function checkService(key: ServiceKey, options: ServiceOptions): void {
     throw usage("One-Packet Scheduling is only for UDP virtual services");
 }
 
-function listFormat(options: Map<string, string>): ListFormat {
-  return {
-    conns: options.has("connection"),
-    daemon: options.has("daemon"),
-    stats: options.has("stats"),
-    rate: options.has("rate"),
-    tunnels: options.has("tun-info"),
-    timeouts: options.has("timeout"),
-    thresholds: options.has("thresholds"),
-    persistentConns: options.has("persistent-conn"),
-    numeric: options.has("numeric"),
-    exact: options.has("exact"),
-    sort: !options.has("nosort"),
-  };
-}
-
 function serviceKey(options: Map<string, string>, hosts: HostNames): ServiceKey | null {
   const mark = options.get("fwmark-service");
   if (mark !== undefined) {
-    const fwmark = wholeNumber(mark, 1, 0xffffffff);
-    if (fwmark === null) throw usage(`invalid fwmark value \`${mark}' specified`);
+    const fwmark = wholeNumber(mark, 1, 0xffffffff, `invalid fwmark value \`${mark}' specified`);
     return { ...fwmarkService(fwmark | 0), ...(options.has("ipv6") && { family: 6 }) };
   }
   const tcp = options.get("tcp-service");
@@ -185,8 +154,7 @@ function followsService(options: Map<string, string>, name: string): boolean {
 }
 
 function parsePrefixLen(text: string): number {
-  const length = wholeNumber(text, 1, 128);
-  if (length === null) throw usage("illegal ipv6 netmask specified");
+  const length = wholeNumber(text, 1, 128, "illegal ipv6 netmask specified");
   return length === 128 ? -1 : length;
 }
 
@@ -210,8 +178,7 @@ function destSpec(options: Map<string, string>, key: ServiceKey, verb: string, h
   checkTunnel(options);
   const endpoint = parseEndpoint(options.get("real-server")!, key.protocol, hosts);
   if (endpoint === null) throw usage("illegal real server address[:port] specified");
-  const weight = wholeNumber(options.get("weight") ?? "1", 0, 0x7fffffff);
-  if (weight === null) throw usage("illegal weight specified");
+  const weight = wholeNumber(options.get("weight") ?? "1", 0, 0x7fffffff, "illegal weight specified");
   const forward: Forward = options.has("masquerading") ? "Masq" : options.has("ipip") ? "Tunnel" : "Route";
   if (verb !== "delete" && forward !== "Tunnel" && isIp6(endpoint.addr) !== (key.family === 6))
     throw usage("Different address family is allowed only for tunneling servers");
@@ -224,9 +191,7 @@ function destSpec(options: Map<string, string>, key: ServiceKey, verb: string, h
 }
 
 function threshold(options: Map<string, string>, name: string): number {
-  const value = wholeNumber(options.get(name) ?? "0", 0, 0x7fffffff);
-  if (value === null) throw usage(`illegal ${name.replace("-", "_")} specified`);
-  return value;
+  return wholeNumber(options.get(name) ?? "0", 0, 0x7fffffff, `illegal ${name.replace("-", "_")} specified`);
 }
 
 function setSeconds(rest: readonly string[]): readonly [number, number, number] {
@@ -235,7 +200,5 @@ function setSeconds(rest: readonly string[]): readonly [number, number, number] 
 }
 
 function timeout(text: string, min: number): number {
-  const seconds = wholeNumber(text, min, 31 * 24 * 3600);
-  if (seconds === null) throw usage(`invalid timeout value \`${text}' specified`);
-  return seconds;
+  return wholeNumber(text, min, 31 * 24 * 3600, `invalid timeout value \`${text}' specified`);
 }

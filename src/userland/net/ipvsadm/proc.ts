@@ -14,6 +14,7 @@ import { SEC } from "../../../engine/sim/sim.ts";
 import { HZ } from "../../../engine/sim/timer-wheel.ts";
 import { type IpAddr, ip6Word, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP } from "../../../engine/wire/ipv4.ts";
+import { joinLines } from "../../text/utility.ts";
 
 const FILES: Readonly<Record<string, (ns: NetNs) => string>> = {
   ip_vs: services,
@@ -36,7 +37,7 @@ export function procNetIpvs(ns: NetNs, name: string): string | undefined {
 
 function services(ns: NetNs): string {
   const list = serviceList(ns);
-  return lines([
+  return joinLines([
     "IP Virtual Server version 1.2.1 (size=4096)",
     "Prot LocalAddress:Port Scheduler Flags",
     "  -> RemoteAddress:Port Forward Weight ActiveConn InActConn",
@@ -64,7 +65,7 @@ function destLine({ addr, port, forward, weight, activeConns, inactConns }: Dest
 
 function stats(ns: NetNs): string {
   const { stats: counters, rates } = totals(ns);
-  return lines([
+  return joinLines([
     "   Total Incoming Outgoing         Incoming         Outgoing",
     "   Conns  Packets  Packets            Bytes            Bytes",
     numbers(counters),
@@ -76,7 +77,7 @@ function stats(ns: NetNs): string {
 
 function statsPercpu(ns: NetNs): string {
   const { stats: counters, rates, live } = totals(ns);
-  return lines([
+  return joinLines([
     "       Total Incoming Outgoing         Incoming         Outgoing",
     "CPU    Conns  Packets  Packets            Bytes            Bytes",
     `  0 ${numbers(live)}`,
@@ -88,7 +89,7 @@ function statsPercpu(ns: NetNs): string {
 }
 
 function conns(ns: NetNs, title: string, tail: (conn: ConnInfo) => string): string {
-  return lines([
+  return joinLines([
     `Pro FromIP   FPrt ToIP     TPrt DestIP   DPrt State       ${title}`,
     ...connList(ns).map((conn) => `${connLine(conn)} ${tail(conn)}`),
   ]);
@@ -129,8 +130,4 @@ function hex(value: number, digits: number): string {
 
 function upper(value: number): string {
   return value.toString(16).toUpperCase();
-}
-
-function lines(list: readonly string[]): string {
-  return `${list.join("\n")}\n`;
 }

@@ -20,9 +20,9 @@ export function renderList(
   endpoint: EndpointFormatter,
 ): string {
   const lines = ["IP Virtual Server version 1.2.1 (size=4096)", ...title(format)];
-  for (const service of format.sort ? [...services].sort(byKey) : services) {
+  for (const service of format.has("nosort") ? services : services.toSorted(byKey)) {
     lines.push(serviceLine(service, format, endpoint));
-    const dests = format.sort ? [...service.dests].sort(byAddress) : service.dests;
+    const dests = format.has("nosort") ? service.dests : service.dests.toSorted(byAddress);
     for (const dest of dests)
       lines.push(destLine(dest, format, endpoint(dest.addr, dest.port, service.key.protocol)));
   }
@@ -36,11 +36,11 @@ const PE_COLUMNS = "        pe name          pe_data";
 export function renderConns(
   conns: readonly ConnInfo[],
   endpoint: EndpointFormatter,
-  { persistentConns }: ListFormat,
+  format: ListFormat,
 ): string {
   const lines = [
     "IPVS connection entries",
-    `pro expire state       source             virtual            destination${persistentConns ? PE_COLUMNS : ""}`,
+    `pro expire state       source             virtual            destination${format.has("persistent-conn") ? PE_COLUMNS : ""}`,
   ];
   for (const conn of conns) {
     const seconds = Math.floor(conn.expiresNs / SEC);
@@ -70,16 +70,19 @@ export function renderRules(services: readonly ServiceInfo[], endpoint: Endpoint
   return out;
 }
 
+/** The options that replace the columns of a listing, by precedence. */
+const COLUMNS: Readonly<Record<string, string>> = {
+  stats: "   Conns   InPkts  OutPkts  InBytes OutBytes",
+  rate: "     CPS    InPPS   OutPPS    InBPS   OutBPS",
+  thresholds: "Uthreshold Lthreshold ActiveConn InActConn ",
+  "persistent-conn": "Weight    PersistConn ActiveConn InActConn ",
+};
+
 function title(format: ListFormat): string[] {
-  const wide = "Prot LocalAddress:Port".padEnd(33);
-  if (format.stats)
-    return [`${wide}    Conns   InPkts  OutPkts  InBytes OutBytes`, "  -> RemoteAddress:Port"];
-  if (format.rate) return [`${wide}      CPS    InPPS   OutPPS    InBPS   OutBPS`, "  -> RemoteAddress:Port"];
-  if (format.thresholds)
-    return [`${wide} Uthreshold Lthreshold ActiveConn InActConn `, "  -> RemoteAddress:Port"];
-  if (format.persistentConns)
-    return [`${wide} Weight    PersistConn ActiveConn InActConn `, "  -> RemoteAddress:Port"];
-  const tunnel = format.tunnels ? " TunnelInfo   " : "";
+  const special = Object.keys(COLUMNS).find((option) => format.has(option));
+  if (special !== undefined)
+    return [`${"Prot LocalAddress:Port".padEnd(33)} ${COLUMNS[special]}`, "  -> RemoteAddress:Port"];
+  const tunnel = format.has("tun-info") ? " TunnelInfo   " : "";
   return [
     "Prot LocalAddress:Port Scheduler Flags",
     `  -> RemoteAddress:Port           Forward${tunnel} Weight ActiveConn InActConn`,
@@ -88,8 +91,8 @@ function title(format: ListFormat): string[] {
 
 function serviceLine(service: ServiceInfo, format: ListFormat, endpoint: EndpointFormatter): string {
   const name = serviceName(service, endpoint);
-  if (format.stats) return name.padEnd(33) + counters(service.stats, format.exact);
-  if (format.rate) return name.padEnd(33) + counters(service.rates, format.exact);
+  if (format.has("stats")) return name.padEnd(33) + counters(service.stats, format.has("exact"));
+  if (format.has("rate")) return name.padEnd(33) + counters(service.rates, format.has("exact"));
   const { options } = service;
   let line = `${name} ${options.scheduler}`;
   const flags = schedulerFlags(service);
@@ -104,14 +107,14 @@ function serviceLine(service: ServiceInfo, format: ListFormat, endpoint: Endpoin
 /** Formats a real server. An IPv4 address that is too long for its column is truncated. */
 function destLine(dest: DestInfo, format: ListFormat, endpoint: string): string {
   const name = `  -> ${(isIp6(dest.addr) ? endpoint : endpoint.slice(0, 28)).padEnd(28)}`;
-  if (format.stats) return name + counters(dest.stats, format.exact);
-  if (format.rate) return name + counters(dest.rates, format.exact);
+  if (format.has("stats")) return name + counters(dest.stats, format.has("exact"));
+  if (format.has("rate")) return name + counters(dest.rates, format.has("exact"));
   const conns = `${String(dest.activeConns).padEnd(10)} ${String(dest.inactConns).padEnd(10)}`;
-  if (format.thresholds)
+  if (format.has("thresholds"))
     return `${name} ${String(dest.upperThreshold).padEnd(10)} ${String(dest.lowerThreshold).padEnd(10)} ${conns}`;
-  if (format.persistentConns)
+  if (format.has("persistent-conn"))
     return `${name} ${String(dest.weight).padEnd(9)} ${String(dest.persistConns).padEnd(11)} ${conns}`;
-  const tunnel = format.tunnels ? ` ${(dest.forward === "Tunnel" ? "ipip" : "n/a").padEnd(13)}` : "";
+  const tunnel = format.has("tun-info") ? ` ${(dest.forward === "Tunnel" ? "ipip" : "n/a").padEnd(13)}` : "";
   return `${name} ${dest.forward.padEnd(7)}${tunnel} ${String(dest.weight).padEnd(6)} ${conns}`;
 }
 
