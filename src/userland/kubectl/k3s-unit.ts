@@ -4,15 +4,13 @@ import type { Machine } from "../../host/machine.ts";
 import { type Cluster, clusterOf } from "../../kube/cluster.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import type { ToolOutput } from "../command/tool.ts";
-import type { DaemonControl } from "../command/unit.ts";
-
-const SUCCESS: ToolOutput = { stdout: "", stderr: "", status: 0 };
+import { type DaemonControl, unitOutput } from "../command/unit.ts";
 
 function restart(cluster: Cluster, name: string, machine: Machine): ToolOutput {
   const [node, isAgentUnit] = [cluster.nodeOf(machine.name)!, name === "k3s-agent"];
   try {
     cluster.restartK3s(node, isAgentUnit);
-    return SUCCESS;
+    return unitOutput("");
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     if (node.startError === null) cluster.retryK3s(node, error.message, isAgentUnit);
@@ -34,7 +32,7 @@ export function k3sControl(name: string, machine: Machine): DaemonControl | unde
     *run(action) {
       if (action === "stop" || action === "reload")
         throw new NotModelledError(`systemctl ${action} ${name}; use restart, or \`lab$ crash\``);
-      return action === "start" && isActive() ? SUCCESS : restart(cluster, name, machine);
+      return action === "start" && isActive() ? unitOutput("") : restart(cluster, name, machine);
     },
   };
 }

@@ -6,6 +6,7 @@ import type { WgPeer } from "../../../engine/drivers/wireguard/peer.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
 import { EPOCH_SECONDS } from "../../../engine/sim/wall-clock.ts";
 import { formatIp, formatIpPort } from "../../../engine/wire/ip-address.ts";
+import { plural } from "../../../util/plural.ts";
 import { keyText } from "./keys.ts";
 
 const HIDDEN = "(hidden)";
@@ -71,7 +72,7 @@ function timeText(seconds: number): string {
   for (const [unit, size] of UNITS) {
     const count = Math.floor(left / size);
     left %= size;
-    if (count > 0) parts.push(`${count} ${unit}${count === 1 ? "" : "s"}`);
+    if (count > 0) parts.push(plural(count, unit));
   }
   return parts.join(", ");
 }

@@ -7,7 +7,7 @@ import { clampKey, KEY_LEN, publicKeyOf } from "../../../engine/drivers/wireguar
 import { sockOf } from "../../../engine/socket/sock.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { strerror, UsageError } from "../../../util/errors.ts";
-import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { Tool, ToolContext } from "../../command/tool.ts";
 import { formatUsage } from "../usage.ts";
 import { parseConfigFile, parseSetArgs, type Warn } from "./config.ts";
 import { decodeKey, keyText } from "./keys.ts";
@@ -27,8 +27,6 @@ const SET_USAGE = formatUsage("wg set INTERFACE [OPTION]... [peer KEY [PEER-OPTI
   ],
 }).trimEnd();
 
-const output = (stdout: string, stderr = "", status = 0): ToolOutput => ({ stdout, stderr, status });
-
 const usage = (text: string): UsageError => new UsageError(text, 1);
 
 function devicesOf({ ns }: ToolContext): WgDevice[] {
@@ -46,25 +44,24 @@ function deviceNamed(name: string, { ns }: ToolContext, verb: string): WgDevice 
   return wgGet(dev!);
 }
 
-function show(argv: readonly string[], context: ToolContext): ToolOutput {
+function show(argv: readonly string[], context: ToolContext): string {
   const [name = "all", property, ...more] = argv;
   if (more.length > 0 || (name === "interfaces" && property !== undefined)) throw usage(SHOW_USAGE);
   const all = devicesOf(context);
-  if (name === "interfaces")
-    return output(all.length === 0 ? "" : `${all.map(({ dev }) => dev.name).join(" ")}\n`);
+  if (name === "interfaces") return all.length === 0 ? "" : `${all.map(({ dev }) => dev.name).join(" ")}\n`;
   const devices = name === "all" ? all : [deviceNamed(name, context, "access")];
-  if (property === undefined) return output(devices.map(deviceText).join("\n"));
+  if (property === undefined) return devices.map(deviceText).join("\n");
   const texts = devices.map((wg) => {
     const lines = propertyLines(wg, property);
     if (lines === null) throw usage(`Invalid parameter: \`${property}'\n${SHOW_USAGE}`);
     return lines.map((line) => `${name === "all" ? `${wg.dev.name}\t` : ""}${line}\n`).join("");
   });
-  return output(texts.join(""));
+  return texts.join("");
 }
 
-function showconf([name, ...more]: readonly string[], context: ToolContext): ToolOutput {
+function showconf([name, ...more]: readonly string[], context: ToolContext): string {
   if (name === undefined || more.length > 0) throw usage("Usage: wg showconf <interface>");
-  return output(configText(deviceNamed(name, context, "access")));
+  return configText(deviceNamed(name, context, "access"));
 }
 
 /** A device shows its private key clamped, so that form needs a substitute too. */
@@ -89,11 +86,11 @@ function withOriginalKeys(change: WgChange, { ns }: ToolContext): WgChange {
   };
 }
 
-function* set([name, ...args]: readonly string[], context: ToolContext, warn: Warn): Coroutine<ToolOutput> {
+function* set([name, ...args]: readonly string[], context: ToolContext, warn: Warn): Coroutine<string> {
   if (name === undefined || args.length === 0) throw usage(SET_USAGE);
   const change = yield* parseSetArgs(args, context, warn);
   wgSet(deviceNamed(name, context, "modify").dev, withOriginalKeys(change, context));
-  return output("");
+  return "";
 }
 
 /**
@@ -101,11 +98,7 @@ function* set([name, ...args]: readonly string[], context: ToolContext, warn: Wa
  * keypairs of remaining peers.
  */
 const fromFile = (verb: "setconf" | "addconf" | "syncconf") =>
-  function* (
-    [name, file, ...more]: readonly string[],
-    context: ToolContext,
-    warn: Warn,
-  ): Coroutine<ToolOutput> {
+  function* ([name, file, ...more]: readonly string[], context: ToolContext, warn: Warn): Coroutine<string> {
     if (file === undefined || more.length > 0)
       throw usage(`Usage: wg ${verb} <interface> <configuration filename>`);
     const text = file === "/dev/stdin" ? context.stdin : context.files.get(file);
@@ -125,7 +118,7 @@ const fromFile = (verb: "setconf" | "addconf" | "syncconf") =>
       change = { ...change, replacesPeers: false, peers: [...removed, ...change.peers!] };
     }
     wgSet(dev, change);
-    return output("");
+    return "";
   };
 
 /** Generates a key from a PRNG stream that is specific to the process and the current time. */
@@ -134,7 +127,7 @@ function randomKey({ ns, process }: ToolContext): Uint8Array {
   return Uint8Array.from({ length: KEY_LEN }, () => prng.below(256));
 }
 
-function pubkey(argv: readonly string[], { stdin, ns }: ToolContext): ToolOutput {
+function pubkey(argv: readonly string[], { stdin, ns }: ToolContext): string {
   if (argv.length > 0) throw usage("Usage: wg pubkey");
   const key = decodeKey(stdin.slice(0, 44));
   if (key === null) throw usage("wg: Key is not the correct length or format");
@@ -143,22 +136,18 @@ function pubkey(argv: readonly string[], { stdin, ns }: ToolContext): ToolOutput
   const privateKey = clampKey(receivePrivateKey(ring, key));
   const publicKey = publicKeyOf(privateKey);
   if (ring.isGenerated(privateKey)) ring.addGenerated(publicKey);
-  return output(`${keyText(ring.substitutes.shown(publicKey))}\n`);
+  return `${keyText(ring.substitutes.shown(publicKey))}\n`;
 }
 
-function generated(name: string, argv: readonly string[], key: Uint8Array, { ns }: ToolContext): ToolOutput {
+function generated(name: string, argv: readonly string[], key: Uint8Array, { ns }: ToolContext): string {
   if (argv.length > 0) throw usage(`Usage: wg ${name}`);
   const ring = ns.kernel.keys;
   ring.addGenerated(key);
   ring.addGenerated(clampKey(key));
-  return output(`${keyText(ring.substitutes.shown(key))}\n`);
+  return `${keyText(ring.substitutes.shown(key))}\n`;
 }
 
-type Command = (
-  argv: readonly string[],
-  context: ToolContext,
-  warn: Warn,
-) => ToolOutput | Coroutine<ToolOutput>;
+type Command = (argv: readonly string[], context: ToolContext, warn: Warn) => string | Coroutine<string>;
 
 const COMMANDS: Readonly<Record<string, Command>> = {
   show,
@@ -177,21 +166,25 @@ const USAGE = formatUsage("wg [COMMAND] [ARGUMENT]...", {
 });
 const HELP_ARGS: readonly string[] = ["-h", "--help", "help"];
 
-export const wg: Tool<readonly string[], ToolOutput> = {
+export const wg: Tool<readonly string[]> = {
   name: "wg",
   parse: (argv) => argv,
   *run(argv, context) {
     const [name = "show", ...rest] = argv;
-    if (HELP_ARGS.includes(name)) return output(USAGE);
+    if (HELP_ARGS.includes(name)) return USAGE;
     if (name === "--version" || name === "-v")
-      return output("wireguard-tools v1.0.20210914 - https://git.zx2c4.com/wireguard-tools/\n");
+      return "wireguard-tools v1.0.20210914 - https://git.zx2c4.com/wireguard-tools/\n";
     if (!Object.hasOwn(COMMANDS, name)) throw usage(`Invalid subcommand: \`${name}'\n${USAGE}`.trimEnd());
     let warnings = "";
     const result = COMMANDS[name](rest, context, (text) => {
       warnings += text;
     });
-    const { stdout, stderr, status } = "next" in result ? yield* result : result;
-    return output(stdout, warnings + stderr, status);
+    const stdout = typeof result === "string" ? result : yield* result;
+    return { stdout, stderr: warnings, status: 0 };
   },
-  failure: ({ code }) => output("", `Unable to modify interface: ${strerror(code)}\n`, 1),
+  failure: ({ code }) => ({
+    stdout: "",
+    stderr: `Unable to modify interface: ${strerror(code)}\n`,
+    status: 1,
+  }),
 };
