@@ -14,6 +14,13 @@ const FAMILIES: readonly NftFamily[] = ["ip", "inet", "ip6", "arp", "bridge", "n
 /** Maximum number of errors reported for one input. */
 const MAX_ERRORS = 10;
 
+/** The fields of a command that name a chain, set or other member of a table. */
+export interface Member {
+  readonly ref: NftTableRef;
+  readonly name: string;
+  readonly at: { readonly table: Token; readonly name: Token };
+}
+
 export class CommandReader {
   protected readonly ns: NetNs;
   protected readonly cursor: Cursor;
@@ -90,6 +97,12 @@ export class CommandReader {
     const family = this.family() ?? "ip";
     const table = this.cursor.identifier();
     return { ref: { family, table: table.text }, table };
+  }
+
+  /** Parses the name of a member, after that of its table unless the table is given. */
+  protected member({ ref, table } = this.tableName()): Member {
+    const name = this.cursor.identifier();
+    return { ref, name: name.text, at: { table, name } };
   }
 
   /** `{ packets 5 bytes 70 }` */

@@ -19,11 +19,11 @@ import {
   type Verb,
 } from "../command.ts";
 import { NftTextError, span, type Token } from "../tokens.ts";
-import { CommandReader } from "./command-reader.ts";
+import { CommandReader, type Member } from "./command-reader.ts";
 import { readHook, readPolicy } from "./hook.ts";
 import { objectKind, readObject, takeKind } from "./object.ts";
 import { type ParsedRule, readRule } from "./rule.ts";
-import { type ParsedSet, readElements, readSetBlock } from "./set.ts";
+import { readElements, readSetBlock } from "./set.ts";
 import { updateFault } from "./set-faults.ts";
 import { checkUse, withNatFamily } from "./set-use.ts";
 
@@ -83,10 +83,9 @@ export class CommandParser extends CommandReader {
     const { cursor } = this;
     if (verb === "insert" || verb === "replace" || verb === "flush") cursor.unexpected();
     takeKind(cursor, object);
-    const { ref, table } = this.tableName();
-    const name = cursor.identifier();
+    const member = this.member();
     const work = verb === "add" || verb === "create" ? readObject(this.ns, cursor, object) : null;
-    this.push(verb, "object", first, { ref, name: name.text, object, work, at: { table, name } });
+    this.push(verb, "object", first, { ...member, object, work });
   }
 
   /** `list limits`, `reset quotas table inet filter` */
@@ -170,72 +169,58 @@ export class CommandParser extends CommandReader {
   private part(ref: NftTableRef, table: Token, { objects, sets, rules }: DeferredCommands): void {
     const { cursor } = this;
     const first = cursor.token;
+    const declared = (): CommandFields => {
+      const member = this.member({ ref, table });
+      return { ...member, at: { ...member.at, command: span(first, member.at.name) } };
+    };
     const object = objectKind(cursor);
     if (object !== null) {
       takeKind(cursor, object);
-      const name = cursor.identifier();
-      const work = readObject(this.ns, cursor, object);
-      const fields = { ref, name: name.text, object, work, at: { command: span(first, name), table, name } };
+      const fields = { ...declared(), object, work: readObject(this.ns, cursor, object) };
       (object === "flowtable" ? sets : objects).push(() => this.push("add", "object", first, fields));
       return;
     }
     if (!cursor.is("chain") && !cursor.is("counter") && !cursor.is("set") && !cursor.is("map"))
       cursor.unexpected();
     const { text } = cursor.next();
-    const name = cursor.identifier();
     if (text === "set" || text === "map") {
-      const read = this.setBlock(ref, name, text === "map");
-      sets.push(() => this.pushSet("add", text, first, { ref, table, name, read }));
-      return;
+      const fields = this.setBlock(this.member({ ref, table }), text === "map");
+      sets.push(() => this.push("add", text, first, fields));
+    } else if (text === "chain") this.chainBlock("add", first, this.member({ ref, table }), rules);
+    else {
+      const fields = { ...declared(), ...this.counterBody() };
+      objects.push(() => this.push("add", "counter", first, fields));
     }
-    if (text === "chain") {
-      this.chainBlock("add", first, ref, table, name, rules);
-      return;
-    }
-    const counted = this.counterBody();
-    const fields = { ref, name: name.text, ...counted, at: { command: span(first, name), table, name } };
-    objects.push(() => this.push("add", "counter", first, fields));
   }
 
   private chain(verb: Verb, first: Token): void {
     const { cursor } = this;
     if (verb === "delete" && cursor.is("handle")) throw new NotModelledError("nft delete chain handle");
-    const { ref, table } = this.tableName();
-    const name = cursor.identifier();
+    const member = this.member();
     const rules: (() => void)[] = [];
-    if (verb === "add" || verb === "create") this.chainBlock(verb, first, ref, table, name, rules);
-    else if (verb === "delete" || verb === "flush")
-      this.push(verb, "chain", first, { ref, name: name.text, at: { table, name } });
-    else if (verb === "rename") {
-      const to = cursor.name().text;
-      this.push(verb, "chain", first, { ref, name: name.text, to, at: { table, name } });
-    } else cursor.unexpected();
+    if (verb === "add" || verb === "create") this.chainBlock(verb, first, member, rules);
+    else if (verb === "delete" || verb === "flush") this.push(verb, "chain", first, member);
+    else if (verb === "rename") this.push(verb, "chain", first, { ...member, to: cursor.name().text });
+    else cursor.unexpected();
     for (const push of rules) push();
   }
 
-  private chainBlock(
-    verb: Verb,
-    first: Token,
-    ref: NftTableRef,
-    table: Token,
-    name: Token,
-    rules: (() => void)[],
-  ): void {
+  private chainBlock(verb: Verb, first: Token, member: Member, rules: (() => void)[]): void {
     const { cursor } = this;
     let base: NftBase | null = null;
     let drops: boolean | null = null;
     let comment = "";
     const part = (): void => {
       if (cursor.is("policy") && drops !== null) cursor.tolerate("you cannot set chain policy twice");
-      if (cursor.is("type")) base = readHook(this.ns, cursor, ref.family);
+      if (cursor.is("type")) base = readHook(this.ns, cursor, member.ref.family);
       else if (cursor.take("policy")) drops = readPolicy(cursor);
       else if (cursor.take("comment")) comment = cursor.comment();
       else if (cursor.is("flags")) throw new NotModelledError(`nft: ${cursor.token.text} of a chain`);
       else {
         const start = cursor.token;
-        const rule = this.ruleBody(ref);
-        const at = { command: rule.location, table, name };
-        rules.push(() => this.pushRule("add", start, { ref, name: name.text, rule, at }));
+        const rule = this.ruleBody(member.ref);
+        const at = { ...member.at, command: rule.location };
+        rules.push(() => this.pushRule("add", start, { ...member, rule, at }));
       }
       if (!cursor.atEnd && !cursor.is("}")) cursor.unexpected("end of file or newline or semicolon");
       cursor.endItem();
@@ -245,32 +230,30 @@ export class CommandParser extends CommandReader {
         if (cursor.token.kind === "end") cursor.unexpected();
         this.attempt(part);
       }
-    this.push(verb, "chain", first, { ref, name: name.text, comment, base, drops, at: { table, name } });
+    this.push(verb, "chain", first, { ...member, comment, base, drops });
   }
 
   private counter(verb: Verb, first: Token): void {
     if (verb === "insert" || verb === "flush") this.cursor.unexpected();
     if (verb === "delete" && this.cursor.is("handle"))
       throw new NotModelledError("nft delete counter handle");
-    const { ref, table } = this.tableName();
-    const name = this.cursor.identifier();
+    const member = this.member();
     const counted = verb === "add" || verb === "create" ? this.counterBody() : {};
-    this.push(verb, "counter", first, { ref, name: name.text, ...counted, at: { table, name } });
+    this.push(verb, "counter", first, { ...member, ...counted });
   }
 
   private rule(verb: Verb, first: Token): void {
     const { cursor } = this;
     if (verb !== "add" && verb !== "insert" && verb !== "delete" && verb !== "replace")
       throw new NotModelledError(`nft ${verb} rule`);
-    const { ref, table } = this.tableName();
-    const name = cursor.identifier();
+    const member = this.member();
     if ((verb === "delete" || verb === "replace") && !cursor.is("handle")) cursor.unexpected("handle");
     const word = ["handle", "position", "index"].find((one) => cursor.take(one)) ?? null;
     const handle = cursor.token;
     const number = word === null ? null : cursor.number();
-    const at = { table, name, handle };
+    const at = { ...member.at, handle };
     if (verb === "delete") {
-      this.push(verb, "rule", first, { ref, name: name.text, handle: number!, at });
+      this.push(verb, "rule", first, { ...member, handle: number!, at });
       return;
     }
     const byIndex = word === "index";
@@ -280,16 +263,10 @@ export class CommandParser extends CommandReader {
       index: byIndex ? number : null,
       replaces: verb === "replace",
     };
-    const rule = this.ruleBody(ref);
+    const rule = this.ruleBody(member.ref);
     // nft looks ahead for a comment after the rule, so the next token is part of the command's location.
     const command = span(first, cursor.token);
-    this.pushRule(verb, first, {
-      ref,
-      name: name.text,
-      rule,
-      rulePlace,
-      at: { ...at, command },
-    });
+    this.pushRule(verb, first, { ...member, rule, rulePlace, at: { ...at, command } });
   }
 
   protected ruleBody(ref: NftTableRef, isNested = false): ParsedRule {
@@ -333,54 +310,29 @@ export class CommandParser extends CommandReader {
     return { ...rule, statements, chains };
   }
 
-  protected setBlock(ref: NftTableRef, name: Token, isMap: boolean): ParsedSet {
-    const read = readSetBlock(this.ns, this.cursor, isMap);
-    this.sets.set(`${ref.family} ${ref.table} ${name.text}`, read.spec);
-    return read;
+  protected setBlock({ ref, name, at }: Member, isMap: boolean): CommandFields {
+    const { spec, elements, locations } = readSetBlock(this.ns, this.cursor, isMap);
+    this.sets.set(`${ref.family} ${ref.table} ${name}`, spec);
+    return { ref, name, spec, elements, at: { ...at, elements: locations } };
   }
 
   private set(verb: Verb, noun: "set" | "map", first: Token): void {
     if (verb === "insert" || verb === "reset") this.cursor.unexpected();
     if (verb === "delete" && this.cursor.is("handle"))
       throw new NotModelledError(`nft delete ${noun} handle`);
-    const { ref, table } = this.tableName();
-    const name = this.cursor.identifier();
-    if (verb === "add" || verb === "create") {
-      const read = this.setBlock(ref, name, noun === "map");
-      this.pushSet(verb, noun, first, { ref, table, name, read });
-    } else this.push(verb, noun, first, { ref, name: name.text, at: { table, name } });
-  }
-
-  private pushSet(
-    verb: Verb,
-    noun: "set" | "map",
-    first: Token,
-    { ref, table, name, read }: { ref: NftTableRef; table: Token; name: Token; read: ParsedSet },
-  ): void {
-    const { spec, elements, locations } = read;
-    this.push(verb, noun, first, {
-      ref,
-      name: name.text,
-      spec,
-      elements,
-      at: { table, name, elements: locations },
-    });
+    const member = this.member();
+    const hasBlock = verb === "add" || verb === "create";
+    this.push(verb, noun, first, hasBlock ? this.setBlock(member, noun === "map") : member);
   }
 
   private element(verb: Verb, first: Token): void {
     if (verb !== "add" && verb !== "create" && verb !== "delete" && verb !== "get") this.cursor.unexpected();
-    const { ref, table } = this.tableName();
-    const name = this.cursor.identifier();
-    const spec = this.specOf(ref, name.text);
+    const { ref, name, at } = this.member();
+    const spec = this.specOf(ref, name);
     if (spec === undefined)
-      throw new NftTextError("No such file or directory", this.tableExists(ref) ? name : table);
+      throw new NftTextError("No such file or directory", this.tableExists(ref) ? at.name : at.table);
     if (!this.cursor.is("{")) this.cursor.unexpected("'{' or '$'");
     const { elements, locations } = readElements(this.ns, this.cursor, spec);
-    this.push(verb, "element", first, {
-      ref,
-      name: name.text,
-      elements,
-      at: { table, name, elements: locations },
-    });
+    this.push(verb, "element", first, { ref, name, elements, at: { ...at, elements: locations } });
   }
 }
