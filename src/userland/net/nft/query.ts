@@ -20,49 +20,33 @@ import { setText } from "./list-set.ts";
 
 export function list(options: ListOptions, command: NftCommand): string {
   const { ns } = options;
-  const { noun, ref, name, family } = command;
-  const tables = nftTables(ns).filter((table) => family === null || table.family === family);
+  const { noun, ref, name } = command;
+  const tables = tablesOf(ns, command);
+  const inTable = (text: string): string => partText(options, nftTable(ns, ref), [text]);
   switch (noun) {
     case "ruleset":
       return tables.map((table) => listTable(options, table)).join("");
     case "tables":
       return tables.map((table) => `table ${table.family} ${table.name}\n`).join("");
-    case "chains":
-      return tables
-        .map((table) =>
-          tableText(
-            options,
-            table,
-            namedChains(table)
-              .map((chain) => chainText(options, chain, false))
-              .join(""),
-          ),
-        )
-        .join("");
+    case "chains": {
+      const chainsOf = (table: NftTable) =>
+        namedChains(table).map((chain) => chainText(options, chain, false));
+      return tables.map((table) => tableText(options, table, chainsOf(table).join(""))).join("");
+    }
     case "table":
       return listTable(options, nftTable(ns, ref));
-    case "chain": {
-      const chain = nftChain(ns, ref, name);
-      return tableText(withoutHandle(options), chain.table, chainText(options, chain));
-    }
-    case "counter": {
-      const counter = nftCounter(ns, ref, name);
-      return tableText(withoutHandle(options), nftTable(ns, ref), counterText(options, counter));
-    }
-    case "object": {
-      const text = objectText(options, nftObject(ns, ref, command.object!, name));
-      return tableText(withoutHandle(options), nftTable(ns, ref), text);
-    }
+    case "chain":
+      return inTable(chainText(options, nftChain(ns, ref, name)));
+    case "counter":
+      return inTable(counterText(options, nftCounter(ns, ref, name)));
+    case "object":
+      return inTable(objectText(options, nftObject(ns, ref, command.object!, name)));
     case "set":
-    case "map": {
-      const set = setText(options, setNamed(ns, command));
-      return tableText(withoutHandle(options), nftTable(ns, ref), set);
-    }
+    case "map":
+      return inTable(setText(options, setNamed(ns, command)));
     case "sets":
     case "maps":
-      return tables
-        .map((table) => tableText(withoutHandle(options), table, sets(options, table, noun)))
-        .join("");
+      return tables.map((table) => partText(options, table, sets(options, table, noun))).join("");
     case "counters":
       return counters(options, countedTables(ns, command));
     default:
@@ -71,21 +55,15 @@ export function list(options: ListOptions, command: NftCommand): string {
 }
 
 /** Lists all objects of one kind, such as limits or quotas, in the selected tables. */
-export function listObjects(options: ListOptions, { ref, family, object }: NftCommand): string {
+export function listObjects(options: ListOptions, command: NftCommand): string {
   const { ns } = options;
-  const tables =
-    ref.table === ""
-      ? nftTables(ns).filter((table) => family === null || table.family === family)
-      : [nftTable(ns, ref)];
-  return tables
-    .filter(({ objects }) => object === "flowtable" || objects.some(({ kind }) => kind === object))
-    .map((table) => {
-      const texts = table.objects
-        .filter(({ kind }) => kind === object)
-        .map((one) => objectText(options, one));
-      return tableText(withoutHandle(options), table, texts.join(""));
-    })
-    .join("");
+  const { ref, object } = command;
+  const tables = ref.table === "" ? tablesOf(ns, command) : [nftTable(ns, ref)];
+  const texts = tables.map((table) => {
+    const found = table.objects.filter(({ kind }) => kind === object).map((one) => objectText(options, one));
+    return found.length === 0 && object !== "flowtable" ? "" : partText(options, table, found);
+  });
+  return texts.join("");
 }
 
 /** Lists a set with only the elements that contain the requested keys. */
@@ -93,7 +71,7 @@ export function getElements(options: ListOptions, { ref, name, elements }: NftCo
   const { ns } = options;
   const set = nftSet(ns, ref, name);
   const found = new NftSet(set.name, set.handle, set.spec, nftGetElements(ns, ref, name, elements));
-  return tableText(withoutHandle(options), nftTable(ns, ref), setText(options, found));
+  return partText(options, nftTable(ns, ref), [setText(options, found)]);
 }
 
 /** Returns the named set or map. A set cannot be listed or flushed as a map, or a map as a set. */
@@ -103,35 +81,28 @@ export function setNamed(ns: NetNs, { noun, ref, name }: NftCommand): NftSet {
   return set;
 }
 
-function sets(options: ListOptions, table: NftTable, noun: "sets" | "maps"): string {
+function sets(options: ListOptions, table: NftTable, noun: "sets" | "maps"): string[] {
   return table.sets
     .filter(({ spec }) => (spec.data !== null) === (noun === "maps"))
-    .map((set) => setText(options, set))
-    .join("");
+    .map((set) => setText(options, set));
 }
 
 /** nft omits a table's handle when it lists only part of the table. */
-function withoutHandle(options: ListOptions): ListOptions {
-  return { ...options, handles: false };
+function partText(options: ListOptions, table: NftTable, members: readonly string[]): string {
+  return tableText({ ...options, handles: false }, table, members.join(""));
 }
 
-function countedTables(ns: NetNs, { ref, family }: NftCommand): readonly NftTable[] {
-  if (ref.table !== "") return [nftTable(ns, ref)];
-  return nftTables(ns).filter(
-    (table) => (family === null || table.family === family) && table.counters.length > 0,
-  );
+const tablesOf = (ns: NetNs, { family }: NftCommand): NftTable[] =>
+  nftTables(ns).filter((table) => family === null || table.family === family);
+
+function countedTables(ns: NetNs, command: NftCommand): readonly NftTable[] {
+  if (command.ref.table !== "") return [nftTable(ns, command.ref)];
+  return tablesOf(ns, command).filter(({ counters }) => counters.length > 0);
 }
 
 function counters(options: ListOptions, tables: readonly NftTable[]): string {
-  return tables
-    .map((table) =>
-      tableText(
-        withoutHandle(options),
-        table,
-        table.counters.map((counter) => counterText(options, counter)).join(""),
-      ),
-    )
-    .join("");
+  const textsOf = (table: NftTable) => table.counters.map((counter) => counterText(options, counter));
+  return tables.map((table) => partText(options, table, textsOf(table))).join("");
 }
 
 /** Lists the counters and then zeroes them. */
