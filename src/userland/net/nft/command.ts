@@ -6,22 +6,24 @@ import type { NftBase, NftFamily } from "../../../engine/netfilter/nft/nft-table
 import type { ParsedRule } from "./parse/rule.ts";
 import type { SourceLocation } from "./tokens.ts";
 
-export type Verb =
-  "add" | "create" | "insert" | "delete" | "flush" | "list" | "reset" | "replace" | "rename" | "get";
+export const VERBS = [
+  "add",
+  "create",
+  "insert",
+  "delete",
+  "flush",
+  "list",
+  "reset",
+  "replace",
+  "rename",
+  "get",
+] as const;
+export const PLURALS = ["ruleset", "tables", "chains", "counters", "sets", "maps"] as const;
+export const OBJECTS = [...PLURALS, "table", "chain", "rule", "counter", "set", "map", "element"] as const;
+
+export type Verb = (typeof VERBS)[number];
 export type Noun =
-  | "ruleset"
-  | "tables"
-  | "table"
-  | "chains"
-  | "chain"
-  | "rule"
-  | "counters"
-  | "counter"
-  | "sets"
-  | "set"
-  | "maps"
-  | "map"
-  | "element"
+  | (typeof OBJECTS)[number]
   /** A stateful object such as a limit, quota or helper. `NftCommand.object` holds its kind. */
   | "object"
   /** All objects of one kind. */
@@ -66,42 +68,7 @@ export interface NftCommand {
 
 export type CommandFields = Partial<NftCommand> & { at?: Partial<Locations> };
 
-export const VERBS: ReadonlySet<string> = new Set([
-  "add",
-  "create",
-  "insert",
-  "delete",
-  "flush",
-  "list",
-  "reset",
-  "replace",
-  "rename",
-  "get",
-]);
 export const OTHER_VERBS: ReadonlySet<string> = new Set("import export monitor describe destroy".split(" "));
-export const OBJECTS: ReadonlySet<string> = new Set([
-  "ruleset",
-  "tables",
-  "table",
-  "chains",
-  "chain",
-  "rule",
-  "counters",
-  "counter",
-  "sets",
-  "set",
-  "maps",
-  "map",
-  "element",
-]);
-export const PLURALS: ReadonlySet<string> = new Set([
-  "ruleset",
-  "tables",
-  "chains",
-  "counters",
-  "sets",
-  "maps",
-]);
 /** Keywords that list all objects of one kind. `ct helpers` is absent because it is two tokens. */
 export const OBJECT_PLURALS: Readonly<Record<string, NftObjectKind>> = {
   limits: "limit",

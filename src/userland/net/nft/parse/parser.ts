@@ -53,9 +53,8 @@ export class CommandParser extends CommandReader {
   protected command(first: Token): void {
     const { cursor } = this;
     if (OTHER_VERBS.has(first.text)) throw new NotModelledError(`nft ${first.text}`);
-    const isVerb = first.kind === "word" && VERBS.has(first.text);
-    if (isVerb) cursor.next();
-    const verb = isVerb ? (first.text as Verb) : "add";
+    const given = VERBS.find((word) => cursor.take(word));
+    const verb = given ?? "add";
     const kind = objectKind(cursor);
     if (kind !== null) {
       this.object(verb, kind, first);
@@ -65,9 +64,7 @@ export class CommandParser extends CommandReader {
     if (verb === "list" || verb === "reset") if (this.objects(verb, first)) return;
     if (object.kind === "word" && OTHER_OBJECTS.has(object.text))
       throw new NotModelledError(`nft ${verb} ${object.text}`);
-    if (object.kind !== "word" || !OBJECTS.has(object.text)) this.noObject(verb, isVerb);
-    cursor.next();
-    const noun = object.text as Noun;
+    const noun = OBJECTS.find((word) => cursor.take(word)) ?? this.noObject(verb, given !== undefined);
     if (verb === "list" || noun === "ruleset" || noun === "counters") this.list(verb, noun, first);
     else if (noun === "table") this.table(verb, first);
     else if (noun === "chain") this.chain(verb, first);
@@ -113,7 +110,7 @@ export class CommandParser extends CommandReader {
     if (verb === "flush" && noun !== "ruleset") throw new NotModelledError(`nft ${verb} ${noun}`);
     if (verb === "reset" && noun !== "counters") throw new NotModelledError(`nft ${verb} ${noun}`);
     const family = this.family();
-    const plural = PLURALS.has(noun);
+    const plural = PLURALS.some((word) => word === noun);
     if (plural && !(noun === "counters" && cursor.take("table"))) {
       this.push(verb, noun, first, { family });
       return;
