@@ -137,22 +137,23 @@ export class ExprParser {
     return { kind: "choice", test, yes, no: this.expr() };
   }
 
-  private or(): Expr {
-    let left = this.and();
-    while (this.take("||")) {
-      this.skipLines();
-      left = { kind: "binary", op: "||", left, right: this.and() };
+  /** Parses operands that are joined by left-associative operators. */
+  private chain(ops: readonly string[], operand: () => Expr): Expr {
+    let left = operand();
+    while (ops.some((op) => this.is(op))) {
+      const op = this.tokens[this.at++].text;
+      if (op === "||" || op === "&&") this.skipLines();
+      left = { kind: "binary", op, left, right: operand() };
     }
     return left;
   }
 
+  private or(): Expr {
+    return this.chain(["||"], () => this.and());
+  }
+
   private and(): Expr {
-    let left = this.membership();
-    while (this.take("&&")) {
-      this.skipLines();
-      left = { kind: "binary", op: "&&", left, right: this.membership() };
-    }
-    return left;
+    return this.chain(["&&"], () => this.membership());
   }
 
   private membership(): Expr {
@@ -162,12 +163,7 @@ export class ExprParser {
   }
 
   private matching(): Expr {
-    let left = this.comparison();
-    while (this.is("~") || this.is("!~")) {
-      const op = this.tokens[this.at++].text;
-      left = { kind: "binary", op, left, right: this.comparison() };
-    }
-    return left;
+    return this.chain(["~", "!~"], () => this.comparison());
   }
 
   private comparison(): Expr {
@@ -202,21 +198,11 @@ export class ExprParser {
   }
 
   private sum(): Expr {
-    let left = this.product();
-    while (this.is("+") || this.is("-")) {
-      const op = this.tokens[this.at++].text;
-      left = { kind: "binary", op, left, right: this.product() };
-    }
-    return left;
+    return this.chain(["+", "-"], () => this.product());
   }
 
   private product(): Expr {
-    let left = this.unary();
-    while (this.is("*") || this.is("/") || this.is("%")) {
-      const op = this.tokens[this.at++].text;
-      left = { kind: "binary", op, left, right: this.unary() };
-    }
-    return left;
+    return this.chain(["*", "/", "%"], () => this.unary());
   }
 
   private unary(): Expr {
