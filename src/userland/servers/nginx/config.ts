@@ -3,6 +3,7 @@
  */
 
 import type { Coroutine, Process } from "../../../host/process.ts";
+import { groupBy } from "../../../util/group-by.ts";
 import { checkDirectives } from "./check.ts";
 import { isDirective } from "./directive-names.ts";
 import type { Tables } from "./exchange.ts";
@@ -43,30 +44,18 @@ function boundOf(server: ServerBlock, hasIpv6: boolean): Bound[] {
   if (listens.length === 0) return [{ ...DEFAULT_LISTEN, server, isDefault: false }];
   return listens.flatMap((listen) => {
     const address = parseListen(listen, hasIpv6);
+    if (address === null) return [];
     const isDefault = listen.args.includes("default_server") || listen.args.includes("default");
-    return address === null
-      ? []
-      : [
-          {
-            ...address,
-            server,
-            isDefault,
-            isSecure: address.isSecure || settingOf(server.scope, "ssl", "off") === "on",
-          },
-        ];
+    const isSecure = address.isSecure || settingOf(server.scope, "ssl", "off") === "on";
+    return { ...address, server, isDefault, isSecure };
   });
 }
 
 /** Groups the servers by listen address. */
 function sitesOf(http: Scope, hasIpv6: boolean): (Listen & { site: Site })[] {
-  const groups = new Map<string, Bound[]>();
-  for (const bound of own(http, "server")
-    .map((one) => serverOf(http, one))
-    .flatMap((server) => boundOf(server, hasIpv6))) {
-    const key = addressText(bound);
-    groups.set(key, [...(groups.get(key) ?? []), bound]);
-  }
-  return [...groups.values()].map((group) => {
+  const servers = own(http, "server").map((one) => serverOf(http, one));
+  const bound = servers.flatMap((server) => boundOf(server, hasIpv6));
+  return groupBy(bound, addressText).map((group) => {
     const [{ server }] = group;
     const defaults = group.filter(({ isDefault }) => isDefault);
     if (new Set(defaults.map((one) => one.server)).size > 1)

@@ -16,7 +16,7 @@ import { NotModelledError } from "../../../util/errors.ts";
 import type { Prng } from "../../../util/prng.ts";
 import { realRemedy } from "../replaceable.ts";
 import { type Method, PeerGroup, type PeerSpec } from "./peers.ts";
-import { lifetimeOf, newScope, own, type Scope, settingOf, timeNs, timeOf } from "./scope.ts";
+import { lifetimeOf, nearest, newScope, own, type Scope, settingOf, timeNs, timeOf } from "./scope.ts";
 import { type Directive, emerg } from "./syntax.ts";
 
 const METHODS: Readonly<Record<string, Method>> = {
@@ -195,7 +195,7 @@ export class Upstreams {
     const { sim } = process.machine.kernel;
     const known = this.cache.get(host);
     if (known !== undefined && sim.now < known.untilNs) return known.addresses;
-    const args = settingOf(scope, "resolver", "") === "" ? [] : resolverArgs(scope);
+    const args = settingOf(scope, "resolver", "") === "" ? [] : nearest(scope, "resolver")[0].args;
     const servers = args.flatMap(
       (arg) => (process.ns.ipv6 === null ? parseIp4 : parseIp)(splitHostPort(arg)[0]) ?? [],
     );
@@ -214,12 +214,4 @@ export class Upstreams {
     this.cache.set(host, { addresses, untilNs: sim.now + ttlNs });
     return addresses;
   }
-}
-
-function resolverArgs(scope: Scope): readonly string[] {
-  for (let at: Scope | null = scope; at !== null; at = at.up) {
-    const [found] = own(at, "resolver");
-    if (found !== undefined) return found.args;
-  }
-  return [];
 }

@@ -26,6 +26,7 @@ import {
   notModelled,
   type PlainAnswer,
   type RequestState,
+  STATUS_TEXTS,
   setHeader,
   toScheme,
 } from "./middlewares.ts";
@@ -43,23 +44,6 @@ const HOP_BY_HOP =
   "connection keep-alive proxy-authenticate proxy-authorization te trailer transfer-encoding upgrade proxy-connection".split(
     " ",
   );
-const TEXTS: Readonly<Record<number, string>> = {
-  200: "OK",
-  301: "Moved Permanently",
-  302: "Found",
-  307: "Temporary Redirect",
-  308: "Permanent Redirect",
-  401: "Unauthorized",
-  403: "Forbidden",
-  404: "Not Found",
-  418: "I'm a teapot",
-  499: "status code 499",
-  500: "Internal Server Error",
-  501: "Not Implemented",
-  502: "Bad Gateway",
-  503: "Service Unavailable",
-  504: "Gateway Timeout",
-};
 
 /** Returns a response like that of Go's http.Error. */
 const plainError = (status: number, body: string): PlainAnswer => ({
@@ -300,7 +284,7 @@ export class Routing {
       }
       return {
         status,
-        body: status === CLIENT_CLOSED ? "Client Closed Request" : TEXTS[status],
+        body: status === CLIENT_CLOSED ? "Client Closed Request" : STATUS_TEXTS[status],
         headers: [],
       };
     }
@@ -375,7 +359,7 @@ function responseHead(
 function ownReply(process: Process, request: HttpRequest, { status, body, headers }: PlainAnswer): HttpReply {
   const isHead = request.startLine[0] === "HEAD";
   const all: Header[] = [...sorted(headers), dateOf(process), ["Content-Length", String(body.length)]];
-  const head = responseHead(request, `${status} ${TEXTS[status] ?? ""}`, all, request.keepAlive);
+  const head = responseHead(request, `${status} ${STATUS_TEXTS[status] ?? ""}`, all, request.keepAlive);
   return { head, body: isHead ? "" : body };
 }
 

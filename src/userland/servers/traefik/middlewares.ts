@@ -27,17 +27,28 @@ export interface PlainAnswer {
 
 type Step = (state: RequestState, config: Tree) => PlainAnswer | null;
 
-const TEXTS: Readonly<Record<number, string>> = {
+export const STATUS_TEXTS: Readonly<Record<number, string>> = {
+  200: "OK",
   301: "Moved Permanently",
   302: "Found",
   307: "Temporary Redirect",
   308: "Permanent Redirect",
+  401: "Unauthorized",
+  403: "Forbidden",
+  404: "Not Found",
+  418: "I'm a teapot",
+  499: "status code 499",
+  500: "Internal Server Error",
+  501: "Not Implemented",
+  502: "Bad Gateway",
+  503: "Service Unavailable",
+  504: "Gateway Timeout",
 };
 
 function redirect({ request }: RequestState, location: string, isPermanent: boolean): PlainAnswer {
   const isGet = request.startLine[0] === "GET";
   const status = isPermanent ? (isGet ? 301 : 308) : isGet ? 302 : 307;
-  return { status, body: TEXTS[status], headers: [["Location", location]] };
+  return { status, body: STATUS_TEXTS[status], headers: [["Location", location]] };
 }
 
 export function setHeader(headers: readonly Header[], name: string, value: string): Header[] {
