@@ -60,38 +60,20 @@ function namesIn(shell: RunningShell, path: string, has: (letter: string) => boo
 function rowOf(shell: RunningShell, dir: string, name: string): Row {
   const { files } = shell.context;
   const path = dir === "" || dir === "." ? name : `${dir.replace(/\/$/, "")}/${name}`;
-  const base = { path, name, links: 1, user: "root", group: "root" };
   const link = files.symlinks.get(canonicalPath(path)) ?? namespaceText(shell, path) ?? undefined;
   const mtimeNs = shell.fileView.mtimeNs(path) ?? 0;
-  if (link !== undefined)
-    return { ...base, kind: "l", target: link, mode: "rwxrwxrwx", size: link.length, mtimeNs };
+  const base = { path, name, target: link ?? "", links: 1, user: "root", group: "root", mtimeNs };
+  if (link !== undefined) return { ...base, kind: "l", mode: "rwxrwxrwx", size: link.length };
+  const mode = formatMode(shell.fileView.mode(path));
   if (shell.fileView.kind(path) === "directory") {
     const start = path === "." ? "" : `${path.replace(/\/$/, "")}/`;
     const inside = shell.fileView.glob(`${start}*`).filter((one) => shell.fileView.kind(one) === "directory");
     const links = 2 + (name === ".." ? 0 : inside.length);
-    return {
-      ...base,
-      kind: "d",
-      target: "",
-      mode: formatMode(shell.fileView.mode(path)),
-      links,
-      size: BLOCK_SIZE,
-      mtimeNs,
-    };
+    return { ...base, kind: "d", mode, links, size: BLOCK_SIZE };
   }
   const { uid, gid } = ownerOf(files, shell.fileView.resolve(path));
   const [user, group] = [nameOfId(uid), nameOfId(gid)];
-  const size = shell.fileView.size(path);
-  return {
-    ...base,
-    kind: "-",
-    target: "",
-    mode: formatMode(shell.fileView.mode(path)),
-    user,
-    group,
-    size,
-    mtimeNs,
-  };
+  return { ...base, kind: "-", mode, user, group, size: shell.fileView.size(path) };
 }
 
 function sorted(rows: readonly Row[], has: (letter: string) => boolean): Row[] {
