@@ -52,7 +52,7 @@ function textOf(path: string, read: Read): string {
   return unlessSysError(() => read(path)) ?? "";
 }
 
-const NUMBERS: Record<string, (a: bigint, b: bigint) => boolean> = {
+export const NUMBER_TESTS: Record<string, (a: bigint, b: bigint) => boolean> = {
   "-eq": (a, b) => a === b,
   "-ne": (a, b) => a !== b,
   "-lt": (a, b) => a < b,
@@ -81,7 +81,7 @@ export function compareFiles(op: string, a: string, b: string, mtimeNs: Files["m
   return op === "-ef" ? a === b && mtimeNs(a) !== null : BY_TIME[op](mtimeNs(a), mtimeNs(b));
 }
 const isBinary = (op: string) =>
-  op in NUMBERS || op in TEXTS || op in BY_TIME || op === "-ef" || op === "-a" || op === "-o";
+  op in NUMBER_TESTS || op in TEXTS || op in BY_TIME || op === "-ef" || op === "-a" || op === "-o";
 
 type Problem = "unary" | "binary" | "integer" | "argument" | "many" | "open";
 
@@ -215,7 +215,7 @@ class Test {
     if (op in TEXTS) return TEXTS[op](a, b);
     const [x, y] = [this.number(a), this.number(b)];
     this.context.onCompare?.(op, x - y);
-    return NUMBERS[op](x, y);
+    return NUMBER_TESTS[op](x, y);
   }
 
   private number(text: string): bigint {

@@ -4,7 +4,7 @@ import { UsageError } from "../../../util/errors.ts";
 import { escapeRegex } from "../../../util/escape-regex.ts";
 import { patternMatches } from "../../text/pattern.ts";
 import { posixRegex } from "../../text/regex.ts";
-import { compareFiles, fileTest } from "../../text/test.ts";
+import { compareFiles, fileTest, NUMBER_TESTS } from "../../text/test.ts";
 import { isSet } from "../runtime/state.ts";
 import { quotedWord } from "../runtime/tracing.ts";
 import type { Condition } from "../syntax/ast.ts";
@@ -60,22 +60,8 @@ function* compare(
     return compareFiles(op, a, b, (path) => shell.fileView.mtimeNs(path));
   const [x, y] = [state.number(a), state.number(b)];
   state.noteComparison(op, x - y);
-  switch (op) {
-    case "-eq":
-      return x === y;
-    case "-ne":
-      return x !== y;
-    case "-lt":
-      return x < y;
-    case "-le":
-      return x <= y;
-    case "-gt":
-      return x > y;
-    case "-ge":
-      return x >= y;
-    default:
-      throw new UsageError(`bash: [[: ${op}: not modelled`, 2);
-  }
+  if (!Object.hasOwn(NUMBER_TESTS, op)) throw new UsageError(`bash: [[: ${op}: not modelled`, 2);
+  return NUMBER_TESTS[op](x, y);
 }
 
 /** Evaluates `=~` and stores the groups in BASH_REMATCH. */
