@@ -186,6 +186,15 @@ export class Observation {
     if (capture === null) this.capture.streamAndSelect();
   }
 
+  /** Runs `work`, and then stops the capture. */
+  during<T>(work: (observation: Observation) => T): T {
+    try {
+      return work(this);
+    } finally {
+      this.stop();
+    }
+  }
+
   /** Lets time pass until the datagrams of a command have arrived or are lost. Their sender's status 0 shows neither. */
   followDatagrams(ended: EndedCommand): EndedCommand {
     const { sim } = this.lab;
@@ -312,7 +321,8 @@ export class Observation {
     return vetted(this.lab, misdirections.length > 0 ? misdirections : faults, command);
   }
 
-  private diagnoser(): Diagnoser {
+  /** Returns a diagnoser of the frames so far. */
+  diagnoser(): Diagnoser {
     const { recorder, queue } = this.capture;
     queue?.flush(Number.POSITIVE_INFINITY);
     return new Diagnoser(this.lab, recorder);
@@ -321,10 +331,5 @@ export class Observation {
 
 /** Runs a command with `execute` and diagnoses it, with probes if it needs them. Errors of `execute` pass through. */
 export function diagnoseCommand(lab: Lab, execute: () => EndedCommand): Diagnosis {
-  const observation = new Observation(lab);
-  try {
-    return observation.probe(observation.diagnose(execute()));
-  } finally {
-    observation.stop();
-  }
+  return new Observation(lab).during((observation) => observation.probe(observation.diagnose(execute())));
 }

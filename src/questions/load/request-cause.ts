@@ -136,9 +136,10 @@ export function requestFault(
   lab: Lab,
   plan: LoadPlan,
   request: Request,
-  { recorder }: NetworkCapture,
+  { recorder, queue }: NetworkCapture,
   nics: Nics,
 ): Fault | null {
+  queue?.flush(Number.POSITIVE_INFINITY);
   const diagnoser = new Diagnoser(lab, recorder, { nics });
   const { machine, netns, url } = plan;
   const client = callerOf(

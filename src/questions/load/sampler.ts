@@ -171,13 +171,10 @@ export class Sampler {
    */
   rootCause(resend: () => Request): Cause | null {
     if (this.symptom === null) return null;
-    const observation = new Observation(this.lab);
-    try {
+    return new Observation(this.lab).during(({ capture }) => {
       const request = resend();
       const diagnose = (): Fault[] => {
-        observation.capture.queue?.flush(Number.POSITIVE_INFINITY);
-        const found =
-          request.failure && requestFault(this.lab, this.plan, request, observation.capture, this.allNics());
+        const found = request.failure && requestFault(this.lab, this.plan, request, capture, this.allNics());
         return found ? [found] : [];
       };
       const first = diagnose();
@@ -185,9 +182,7 @@ export class Sampler {
         ? probedFaults(this.lab, first, diagnose)
         : first;
       return faults?.[0]?.isRoot ? causeOf(faults[0]) : null;
-    } finally {
-      observation.stop();
-    }
+    });
   }
 
   /** Discards the windows that no request needs, given the start of the oldest open one. */

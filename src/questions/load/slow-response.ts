@@ -32,16 +32,12 @@ type Resend = (timeoutNs: number) => Request;
 
 /** Returns the time until the response: null if none came, and `disturbed` if the request met a fault such as a loss. */
 function timedRequest(lab: Lab, plan: LoadPlan, resend: Resend): number | "disturbed" | null {
-  const observation = new Observation(lab);
-  try {
+  return new Observation(lab).during(({ capture }) => {
     const request = resend(plan.timeoutNs + PATIENCE_NS);
     if (request.failure !== null && !request.failure.startsWith("status")) return null;
-    observation.capture.queue?.flush(Number.POSITIVE_INFINITY);
-    const found = requestFault(lab, plan, request, observation.capture, nicsOf(lab));
+    const found = requestFault(lab, plan, request, capture, nicsOf(lab));
     return found === null || isKnown(found) ? "disturbed" : request.endNs! - request.startNs;
-  } finally {
-    observation.stop();
-  }
+  });
 }
 
 /** Returns the time of a response without any loss, in ms, if that exceeds the timeout. Virtual time passes. */

@@ -83,6 +83,9 @@ function exhaustionOf(lab: Lab, packets: readonly PacketPath[]): StateEvent | un
   return events.findLast(isExhaustion);
 }
 
+/** Ends whose source port stands for a set of failing `ports`. */
+type ChosenPorts = ChosenEnds & { readonly ports: Ranges };
+
 class Search {
   readonly routes = new Map<string, Route>();
   readonly seen = new Map<string, boolean>();
@@ -114,13 +117,7 @@ class Search {
     const known = (): number => this.routes.size + this.faults.size;
     for (let quiet = 0; !isDone(quiet) && this.failures < MAX_FAILURES; quiet++) {
       const before = known();
-      const faults = this.faults.size;
-      sampled(
-        this.prober.lab,
-        "connection",
-        () => this.connect(),
-        () => connectionCaption(this.faults.size > faults),
-      );
+      this.sampleConnection();
       if (known() > before) quiet = 0;
     }
     this.prober.clear();
@@ -141,43 +138,41 @@ class Search {
     for (const target of this.answering)
       for (const ports of failingPorts(prober, target).slice(0, MAX_FAILURES))
         for (const sport of new Set([ports[0], ports.at(-1)]))
-          if (this.faults.size === 0)
-            sampled(
-              prober.lab,
-              "connection",
-              () => this.connect({ target, sport: Number(sport), ports }),
-              () => connectionCaption(this.faults.size > 0),
-            );
+          if (this.faults.size === 0) this.sampleConnection({ target, sport: Number(sport), ports });
     prober.clear();
   }
 
-  private connect(chosen?: ChosenEnds & { readonly ports: Ranges }): void {
+  private sampleConnection(chosen?: ChosenPorts): void {
     const { prober } = this;
-    prober.run(prober.pauseNs);
-    const observation = observe(prober);
+    const faults = this.faults.size;
+    const connect = (): void => {
+      prober.run(prober.pauseNs);
+      observe(prober).during((observation) => this.connect(observation, chosen));
+    };
+    sampled(prober.lab, "connection", connect, () => connectionCaption(this.faults.size > faults));
+  }
+
+  private connect(observation: Observation, chosen?: ChosenPorts): void {
+    const { prober } = this;
     this.recent++;
-    try {
-      const probe = prober.open(undefined, chosen);
-      if (chosen && probe.errors.client === "EADDRINUSE") return void prober.discard(probe);
-      const packets = packetsOf(probe, observation.capture.recorder);
-      const refusal = exhaustionOf(prober.lab, packets);
-      if (refusal !== undefined) {
-        observation.stop();
-        this.drain(refusal);
-        return;
-      }
-      const request = packets.find(({ arrived }) => arrived);
-      if (probe.isAnswered && request !== undefined)
-        new Footprint(prober.statelessNats).add(probe.client).learn(prober.lab, hopsOf(request));
-      if (probe.isAnswered) this.answering.add(probe.target);
-      const isNew = probe.isAnswered && !this.routes.has(routeKey(prober, probe));
-      if (isNew) this.addRoute(probe, observation);
-      if (probe.isAnswered) this.seen.set(formatIp(probe.seenAddr), probe.seenAddr === probe.client.saddr);
-      else if (this.countsFailures) this.addFault(probe, observation, chosen?.ports);
-      if (!probe.isAnswered || !prober.keepsOthersOpen) prober.discard(probe);
-    } finally {
+    const probe = prober.open(undefined, chosen);
+    if (chosen && probe.errors.client === "EADDRINUSE") return void prober.discard(probe);
+    const packets = packetsOf(probe, observation.capture.recorder);
+    const refusal = exhaustionOf(prober.lab, packets);
+    if (refusal !== undefined) {
       observation.stop();
+      this.drain(refusal);
+      return;
     }
+    const request = packets.find(({ arrived }) => arrived);
+    if (probe.isAnswered && request !== undefined)
+      new Footprint(prober.statelessNats).add(probe.client).learn(prober.lab, hopsOf(request));
+    if (probe.isAnswered) this.answering.add(probe.target);
+    const isNew = probe.isAnswered && !this.routes.has(routeKey(prober, probe));
+    if (isNew) this.addRoute(probe, observation);
+    if (probe.isAnswered) this.seen.set(formatIp(probe.seenAddr), probe.seenAddr === probe.client.saddr);
+    else if (this.countsFailures) this.addFault(probe, observation, chosen?.ports);
+    if (!probe.isAnswered || !prober.keepsOthersOpen) prober.discard(probe);
   }
 
   /** A table that is full from the start is a fault. One that the search has filled, as with outer flows, is only a limit. */

@@ -60,16 +60,13 @@ function stallFault(prober: Prober, routes: readonly Route[], sender: Side): Fau
   if (route === undefined) return null;
   for (const ns of namespacesOn(routes)) forgetLearned(ns, ["routes"]);
   // Only a transfer that has stalled is repeated in a capture.
-  const observation = observe(prober);
-  try {
-    return onEachRoute(prober, [route], ([probe]) => {
+  return observe(prober).during((observation) =>
+    onEachRoute(prober, [route], ([probe]) => {
       stalls(prober, probe, sender);
       const what = `A large transfer ${sender === "client" ? "to" : "from"} ${backendName(route.backend)} stalls`;
       return faultOf(prober, observation, probe, what);
-    });
-  } finally {
-    observation.stop();
-  }
+    }),
+  );
 }
 
 /** Diagnoses the loss of a datagram of `bytes`, where larger ones arrive. */
@@ -80,18 +77,16 @@ function holeFault(
   bytes: number,
   patienceNs: number,
 ): Fault {
-  const observation = observe(prober);
-  try {
-    return onEachRoute(prober, routes, (probes) => {
-      const [lost = probes[0]] = prober.deliver(probes, sender, bytes, patienceNs);
-      const isOwn = ({ at, sport }: Connection): boolean =>
-        at.machine === prober.from.kernel.name && sport === lost.client.sport;
-      const what = `A datagram of ${bytes} bytes is lost, although larger ones arrive`;
-      return observation.connectionFault(isOwn, true) ?? faultOf(prober, observation, lost, what);
-    })!;
-  } finally {
-    observation.stop();
-  }
+  return observe(prober).during(
+    (observation) =>
+      onEachRoute(prober, routes, (probes) => {
+        const [lost = probes[0]] = prober.deliver(probes, sender, bytes, patienceNs);
+        const isOwn = ({ at, sport }: Connection): boolean =>
+          at.machine === prober.from.kernel.name && sport === lost.client.sport;
+        const what = `A datagram of ${bytes} bytes is lost, although larger ones arrive`;
+        return observation.connectionFault(isOwn, true) ?? faultOf(prober, observation, lost, what);
+      })!,
+  );
 }
 
 /** A black hole loses whole datagrams but passes fragments, so the sizes around each MTU are tried in order. */

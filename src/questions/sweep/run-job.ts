@@ -56,13 +56,10 @@ function requestsBefore(results: readonly CommandResult[], index: number): numbe
 function runNext(run: LabFileRun): { result: CommandResult; diagnosis: Diagnosis | null } {
   if (!isChecked(run.labFile.commands[run.results.length])) return { result: run.runNext(), diagnosis: null };
   const { lab } = run.live;
-  const observation = new Observation(lab, boundedCapture(lab, "sweep", MAX_TRACED_FRAMES));
-  try {
+  return new Observation(lab, boundedCapture(lab, "sweep", MAX_TRACED_FRAMES)).during((observation) => {
     const result = run.runNext();
     return { result, diagnosis: result.ok === false ? observation.diagnose(endedCommand(result)) : null };
-  } finally {
-    observation.stop();
-  }
+  });
 }
 
 const isKnown = (fault: Fault | undefined): boolean => fault !== undefined && fault.code !== "unknown";
