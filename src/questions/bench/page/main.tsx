@@ -2,9 +2,9 @@
 
 import { Fragment, type JSX, render } from "preact";
 import { useState } from "preact/hooks";
+import { paragraphs } from "../../../report/page/prose.tsx";
 import { Drawing } from "../../sweep/page/drawing.tsx";
 import { plotted } from "../../sweep/page/plots.ts";
-import { withCode } from "../../sweep/page/with-code.tsx";
 import { Bars } from "./bars.tsx";
 import { asBars, curveChart, DISTINCT_CURVES, haveBars, LINES_WIDTH, lineChart, strokeOf } from "./charts.ts";
 import type { BenchPageData, CurvePlot, Overview, PageSection } from "./data.ts";
@@ -43,11 +43,11 @@ function OverviewTable({ columns, remarks, limits }: Overview): JSX.Element {
           </tbody>
         </table>
       </div>
-      <Lines lines={remarks} />
+      {paragraphs(remarks)}
       {limits.length > 0 && (
         <details>
           <summary>The limits in full</summary>
-          <Lines lines={limits} />
+          {paragraphs(limits)}
         </details>
       )}
     </section>
@@ -95,16 +95,6 @@ function Curves({ title, legend, plots }: CurvesProps): JSX.Element {
         ))}
       </div>
     </section>
-  );
-}
-
-function Lines({ lines }: { lines: readonly string[] }): JSX.Element {
-  return (
-    <>
-      {lines.map((line) => (
-        <p key={line}>{withCode(line)}</p>
-      ))}
-    </>
   );
 }
 
@@ -189,7 +179,7 @@ function AllFigures({ columns, sections }: BenchPageData): JSX.Element {
           ))}
         </table>
       </div>
-      <Lines lines={sections.flatMap(({ remarks }) => remarks)} />
+      {paragraphs(sections.flatMap(({ remarks }) => remarks))}
     </details>
   );
 }
@@ -205,7 +195,7 @@ function Benchmark(data: BenchPageData): JSX.Element {
       <header>
         <h1>Benchmark of {file}</h1>
         <p class={`verdict ${data.verdict.verdict}`}>{data.verdict.headline}</p>
-        <Lines lines={data.verdict.reasons} />
+        {paragraphs(data.verdict.reasons)}
       </header>
       <main>
         <OverviewTable {...overview} remarks={[...overview.remarks, ...notes]} />
@@ -229,7 +219,7 @@ function Benchmark(data: BenchPageData): JSX.Element {
           {sections.length > 0 && <AllFigures {...data} />}
           <details>
             <summary>Conditions</summary>
-            <Lines lines={heading} />
+            {paragraphs(heading)}
           </details>
           <pre class="replay">{command}</pre>
         </section>

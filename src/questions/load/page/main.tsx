@@ -2,10 +2,10 @@
 
 import { type JSX, render } from "preact";
 import { useRef, useState } from "preact/hooks";
+import { paragraphs, withCode } from "../../../report/page/prose.tsx";
 import { useSize } from "../../../report/page/use-size.ts";
 import { Drawing } from "../../sweep/page/drawing.tsx";
 import { plotted } from "../../sweep/page/plots.ts";
-import { withCode } from "../../sweep/page/with-code.tsx";
 import { endsTooSoon } from "../chance.ts";
 import {
   hasTable,
@@ -172,11 +172,10 @@ function Runs({
 function Loss({ remains, lines }: Recovery): JSX.Element {
   return (
     <>
-      {remains.map((text) => (
-        <p key={text} class="bad">
-          Not back: {withCode(text)}.
-        </p>
-      ))}
+      {paragraphs(
+        remains.map((text) => `Not back: ${text}.`),
+        "bad",
+      )}
       {lines.length > 0 && (
         <>
           <p>
@@ -195,6 +194,7 @@ function Page(report: LoadPage): JSX.Element {
   const [run, show] = useState(worstFirst(runs)[0]);
   const box = useRef<HTMLDivElement>(null);
   const width = useSize(box).w;
+  const footnotes = [...notes.map((note) => `Note: ${note}`), ...assumptions, parameters, conditions];
   return (
     <>
       <header>
@@ -219,15 +219,12 @@ function Page(report: LoadPage): JSX.Element {
           <h2>{runName(run) || "Results"}</h2>
           <Figures run={run} />
           {run.together && <p>Tried together, and not one by one: {run.together.join(", ")}.</p>}
-          {run.violations.map((text) => (
-            <p key={text} class="bad">
-              Failed: {withCode(text)}.
-            </p>
-          ))}
+          {paragraphs(
+            run.violations.map((text) => `Failed: ${text}.`),
+            "bad",
+          )}
           {run.recovery?.state === "lost" && <Loss {...run.recovery} />}
-          {[...callTexts(run), ...outlookTexts(run)].map((text) => (
-            <p key={text}>{withCode(text)}</p>
-          ))}
+          {paragraphs([...callTexts(run), ...outlookTexts(run)])}
           {run.doubts.map(({ what, remedy }) => (
             <p key={what}>
               <strong>{run.ok ? "Caveat" : "Undecided"}:</strong> {withCode(`${what}. To decide, ${remedy}.`)}
@@ -242,13 +239,7 @@ function Page(report: LoadPage): JSX.Element {
         <h2>Events and outages</h2>
         <History run={run} width={width} />
       </aside>
-      <footer class="soft">
-        {[...notes.map((note) => `Note: ${note}`), ...assumptions, parameters, conditions]
-          .filter(Boolean)
-          .map((text) => (
-            <p key={text}>{withCode(text)}</p>
-          ))}
-      </footer>
+      <footer class="soft">{paragraphs(footnotes.filter(Boolean))}</footer>
     </>
   );
 }

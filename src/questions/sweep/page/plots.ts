@@ -52,8 +52,7 @@ export function heatMap(
   const textOf = (cell: Cell): string => symbolOf(cell) + tallyText(cell);
   const rows = y?.values ?? [""];
   const marginLeft = y === null ? 4 : widthOf(rows) + 40;
-  const plot = Plot.plot({
-    style: STYLE,
+  const plot = plotted({
     marginLeft,
     marginRight: 4,
     marginTop: 46,
@@ -98,7 +97,7 @@ export function heatMap(
       select(cells[i], element);
     });
   }
-  return withGroupRoles(plot);
+  return plot;
 }
 
 /** Returns at most seven characters, such as `2.5M`, `0.125` or `5e-6`, so that an axis label fits its margin. */
@@ -126,8 +125,7 @@ export function linePlot(
     y: group.reduce((sum, result) => sum + read(result)!, 0) / group.length,
   }));
   const lines = groupBy(points, (point) => point.series);
-  const plot = Plot.plot({
-    style: STYLE,
+  return plotted({
     width: Math.max(400, 70 + x.values.length * (widthOf(x.values) + 12)),
     height: 260,
     marginLeft: 64,
@@ -155,15 +153,12 @@ export function linePlot(
       }),
     ],
   });
-  return withGroupRoles(plot);
 }
 
 /** Draws a chart for a page. */
-export const plotted = (options: Plot.PlotOptions): Element =>
-  withGroupRoles(Plot.plot({ ...options, style: STYLE }));
-
-/** Plot labels its groups, but ARIA allows a label only on an element with a role. */
-function withGroupRoles(plot: Element): Element {
+export function plotted(options: Plot.PlotOptions): Element {
+  const plot = Plot.plot({ ...options, style: STYLE });
+  // Plot labels its groups, but ARIA allows a label only on an element with a role.
   for (const group of plot.querySelectorAll("g[aria-label]")) group.setAttribute("role", "group");
   return plot;
 }
