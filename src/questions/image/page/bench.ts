@@ -14,9 +14,8 @@ import {
 import type { BenchPageData, FigurePlot, Overview, Point } from "../../bench/page/data.ts";
 import { tickText } from "../../sweep/page/plots.ts";
 import { namedRows } from "./rows.ts";
-import { BOLD, columnWidth, type LegendEntry, Sheet, SOFT, textWidth } from "./sheet.ts";
+import { BOLD, type LegendEntry, PANEL_WIDTH, Sheet, SOFT, textWidth } from "./sheet.ts";
 
-const WIDTH = columnWidth(2);
 /** As in the table, a smaller spread is omitted. */
 const MIN_SPREAD = 0.01;
 /** A whisker runs below its bar, which leaves room for the value at the end of the bar. */
@@ -32,7 +31,7 @@ function barChart(plot: FigurePlot): Plot.PlotOptions {
     ...(group[0].series === "" ? [] : [{ ...group[0], name: group[0].series, isHeading: true }]),
     ...group.map((point) => ({ ...point, name: point.label, isHeading: false })),
   ]);
-  const { placed, frame, names } = namedRows(rows, WIDTH);
+  const { placed, frame, names } = namedRows(rows, PANEL_WIDTH);
   const bars = placed.filter(({ isHeading }) => !isHeading);
   const spreads = bars.filter(isSpread).map((bar) => {
     const y = bar.y + WHISKER.offset;
@@ -69,12 +68,9 @@ function addFigures(sheet: Sheet, plots: readonly FigurePlot[]): void {
   const lines = isBars ? [] : plots;
   const series = [...new Set(lines.flatMap(({ points }) => points.map((point) => point.series)))];
   const chartOf = (plot: FigurePlot): Plot.PlotOptions =>
-    isBars ? barChart(plot) : lineChart(plot, WIDTH, series);
+    isBars ? barChart(plot) : lineChart(plot, PANEL_WIDTH, series);
   sheet.legend(legendOf(series));
-  sheet.panels(
-    plots.map((plot) => ({ title: plot.title, chart: chartOf(plot) })),
-    2,
-  );
+  sheet.panels(plots.map((plot) => ({ title: plot.title, chart: chartOf(plot) })));
 }
 
 /** Returns the columns that have one value in all rows, and which therefore have no plot. */
@@ -99,8 +95,10 @@ export function benchImage(data: BenchPageData): string {
   else {
     sheet.legend(legendOf(legend));
     sheet.panels(
-      curvePlots.map((plot) => ({ title: plot.title, chart: curveChart(plot, [...legend.keys()], WIDTH) })),
-      2,
+      curvePlots.map((plot) => ({
+        title: plot.title,
+        chart: curveChart(plot, [...legend.keys()], PANEL_WIDTH),
+      })),
     );
   }
   sheet.gap();

@@ -32,8 +32,8 @@ const BAD: TextStyle = { fill: "var(--bad)" };
 /** A single failed request is visible with this fraction of a row's height. */
 const MIN_HEIGHT = 0.2;
 
-const moreText = ({ length }: readonly unknown[]): string =>
-  length > MAX_LISTED ? `and ${length - MAX_LISTED} more; the HTML report has all` : "";
+const moreText = ({ length }: readonly unknown[], shown = MAX_LISTED): string =>
+  length > shown ? `and ${length - shown} more; the HTML report has all` : "";
 
 const resultText = (run: LoadRun): string =>
   `${run.failed} failed, outage: ${longestOutageText(run)}, p50: ${latencyText(run, "p50")}, p99: ${latencyText(run, "p99")}${run.recovery ? `, back: ${returnText(run.recovery)}` : ""}`;
@@ -82,8 +82,7 @@ function addHistory(sheet: Sheet, run: LoadRun): void {
       );
     }
   }
-  if (listed.length < history.length)
-    sheet.text(`and ${history.length - listed.length} more; the HTML report has all`, SOFT);
+  sheet.text(moreText(history, listed.length), SOFT);
 }
 
 function addRun(sheet: Sheet, run: LoadRun): void {

@@ -64,8 +64,8 @@ function pieces(text: string, width: number, style: TextStyle): string[] {
   return parts;
 }
 
-/** Returns the width of each chart in rows of `columns`. */
-export const columnWidth = (columns: number): number => (SHEET_WIDTH - GAP * (columns - 1)) / columns;
+const PANELS_IN_ROW = 2;
+export const PANEL_WIDTH = (SHEET_WIDTH - GAP * (PANELS_IN_ROW - 1)) / PANELS_IN_ROW;
 
 export class Sheet {
   private readonly title: string;
@@ -103,13 +103,15 @@ export class Sheet {
     this.y += height;
   }
 
-  /** Adds charts side by side, below their titles. Each must have the {@link columnWidth} of `columns`. */
-  panels(panels: readonly Panel[], columns: number): void {
-    const width = columnWidth(columns);
-    for (let first = 0; first < panels.length; first += columns) {
-      const row = panels.slice(first, first + columns);
+  /** Adds charts side by side, below their titles. Each must have the {@link PANEL_WIDTH}. */
+  panels(panels: readonly Panel[]): void {
+    for (let first = 0; first < panels.length; first += PANELS_IN_ROW) {
+      const row = panels.slice(first, first + PANELS_IN_ROW);
       this.gap();
-      this.y += Math.max(...row.map(({ title }, i) => this.write(title, i * (width + GAP), width, BOLD)));
+      const heights = row.map(({ title }, i) =>
+        this.write(title, i * (PANEL_WIDTH + GAP), PANEL_WIDTH, BOLD),
+      );
+      this.y += Math.max(...heights);
       this.charts(row.map(({ chart }) => chart));
     }
   }
