@@ -51,21 +51,20 @@ const servicesQuery: Surroundings["servicesQuery"] = (dump) =>
 function clientSearch(loaded: LoadedLabFile): Surroundings["otherClients"] {
   const known = new Map<string, string[]>();
   return (protocol, source, to, port) => {
-    const key = `${protocol} ${to} ${port}`;
-    if (!known.has(key)) {
+    const ranges = known.getOrInsertComputed(`${protocol} ${to} ${port}`, () => {
       const { lab } = new LabFileRun(loaded, { traces: false, recordRun: false }).live;
       lab.wait(100 * MS);
       const query = { from: OUTSIDE, source: "any", sourcePorts: "32768-60999" };
       const admitted = reach(lab, { ...query, protocol, to, ports: `${port}` }).rows.filter(({ outcomes }) =>
         outcomes.some(({ verdict }) => ["open", "leaves", "unknown"].includes(verdict)),
       );
-      known.set(key, [...new Set(admitted.flatMap(({ sources }) => sources))]);
-    }
+      return [...new Set(admitted.flatMap(({ sources }) => sources))];
+    });
     const hasSource = (range: string): boolean => {
       const [own, first, last = first] = [source, ...range.split("-")].map((text) => parseIpNumber(text)!);
       return first <= own && own <= last;
     };
-    return known.get(key)!.some(hasSource) ? [] : known.get(key)!;
+    return ranges.some(hasSource) ? [] : ranges;
   };
 }
 

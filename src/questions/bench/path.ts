@@ -16,6 +16,7 @@ import { ipHeaderLen, ipIsFragment, ipTotLen } from "../../engine/wire/inet.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import { tcpDoff } from "../../engine/wire/tcp.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
+import { isIn } from "../../inspect/failure/object.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { steadyLink, withLinks } from "../../search/exchange/conditions.ts";
 import { sum } from "../../util/sum.ts";
@@ -112,17 +113,15 @@ function packetsOf(
   { client }: Connection,
   recorder: Recorder,
 ): { sent: PacketPath[]; received: PacketPath[] } {
-  const isAtClient = ({ machine, netns }: { machine: string; netns: string }): boolean =>
-    machine === client.ns.kernel.name && netns === client.ns.name;
   const packets = packetPaths(recorder).filter(({ stops }) => stops[0].ends.proto === client.protocol);
   return {
     sent: packets.filter((packet) => {
       const [hop] = hopsOf(packet);
-      return isAtClient(hop) && hop.before.sport === client.sport;
+      return isIn(hop, client.ns) && hop.before.sport === client.sport;
     }),
     received: packets.filter((packet) => {
       const hop = hopsOf(packet).at(-1)!;
-      return isAtClient(hop) && hop.after.dport === client.sport;
+      return isIn(hop, client.ns) && hop.after.dport === client.sport;
     }),
   };
 }

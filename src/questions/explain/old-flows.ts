@@ -1,6 +1,7 @@
 /** A NAT rule sees only the first datagram of a flow, so a sender that keeps its port does not meet a corrected forward. */
 
 import { flowRemoval } from "../../inspect/causes/conntrack.ts";
+import { isIn } from "../../inspect/failure/object.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { isSourceNat } from "../../lab/rules/view.ts";
@@ -14,9 +15,7 @@ export function withFlowRemoval(lab: Lab, trails: readonly Trail[], move: Move):
   const rule = trail && fault.object.kind === "rule" ? ruleOf(lab, fault.object) : undefined;
   if (rule?.stage !== "nat" || isSourceNat(rule) || remedy.steps.some(({ kind }) => kind === "entry"))
     return move;
-  const hop = trail!.request.hops.find(
-    ({ machine, netns }) => machine === rule.ns.kernel.name && netns === rule.ns.name,
-  );
+  const hop = trail!.request.hops.find((one) => isIn(one, rule.ns));
   if (hop === undefined) return move;
   const steps = [...remedy.steps, ...flowRemoval(rule.ns, hop.before.dport!, hop.after.dst)];
   return { ...move, remedy: { ...remedy, steps } };

@@ -4,14 +4,14 @@ import type { UnknownReaction } from "../../check/orchestrator.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import type { CauseCode } from "../../inspect/types.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { type Doubt, hasDoubt, judge } from "../../lab/verdict.ts";
+import { type Doubt, hasDoubt, judge, skipped } from "../../lab/verdict.ts";
 import { plural } from "../../util/plural.ts";
 import { linksOf } from "../conditions/links.ts";
 import { endsTooSoon, mayLastUntil } from "./chance.ts";
 import { judgeP99 } from "./latency-limit.ts";
 import { hasAssertion, type LoadPlan, serverText } from "./plan.ts";
 import type { Schedule } from "./schedule.ts";
-import type { Figures } from "./tally.ts";
+import { type Figures, failedOf } from "./tally.ts";
 import type { Exhaustion, LoadResult, Outage } from "./types.ts";
 import { lengthMs, poolText, secondsText, slowText } from "./wording.ts";
 
@@ -30,12 +30,15 @@ function missedByDumps(lab: Lab, outage: Outage): UnknownReaction | null {
 
 /** A detached command ends at once, but the rest of its update may still lose requests. */
 function updateDoubts({ orchestrators }: Lab): Doubt[] {
-  return [...new Set(orchestrators.collect((one) => one.updatingWorkloads?.()))].map((name) => ({
-    kind: "skipped",
-    what: `the update of ${name} was still running when the load ended`,
-    remedy: "use a longer duration",
-  }));
+  return [...new Set(orchestrators.collect((one) => one.updatingWorkloads?.()))].map((name) =>
+    skipped(`the update of ${name} was still running when the load ended`, "use a longer duration"),
+  );
 }
+
+const SPLIT_OUTAGE = skipped(
+  "several outages may be one that exceeds the limit, because the few requests between them may have succeeded by chance",
+  "use a higher rate",
+);
 
 /** Finds outages within the limit that would exceed it together, and that only a few lucky requests separate. */
 function splitDoubts(
@@ -49,14 +52,7 @@ function splitDoubts(
       ({ atNs }) => previous.endMs * MS < atNs && atNs <= next.startMs * MS + timeoutNs,
     );
     if (hasOwnCommand || !mayLastUntil(previous, next.startMs)) first = next;
-    else if ((next.endMs - first.startMs) * MS > maxOutageNs)
-      return [
-        {
-          kind: "skipped",
-          what: "several outages may be one that exceeds the limit, because the few requests between them may have succeeded by chance",
-          remedy: "use a higher rate",
-        },
-      ];
+    else if ((next.endMs - first.startMs) * MS > maxOutageNs) return [SPLIT_OUTAGE];
   }
   return [];
 }
@@ -65,7 +61,7 @@ function splitDoubts(
 function gapDoubts({ commands, rate, maxOutageNs = Infinity }: LoadPlan): Doubt[] {
   if (commands.length === 0 || SEC / rate <= Math.max(maxOutageNs, SEC)) return [];
   const what = `a request starts only every ${secondsText(SEC / rate / MS)}, which is longer than the limit for an outage`;
-  return [{ kind: "skipped", what, remedy: "use a higher rate" }];
+  return [skipped(what, "use a higher rate")];
 }
 
 const lacksOnlyServer = ({ causes }: Outage): boolean =>
@@ -126,17 +122,16 @@ export function judgeLoad(
   const doubts = [...schedule.failed, ...unfinished, ...ofLab];
   doubts.push(...uncovered, ...(outages.some(lacksOnlyPorts) ? [OWN_PORTS] : []));
   if (unknown !== null) doubts.push(unknown.doubt);
-  const failedIn = (some: readonly Outage[]): number => some.reduce((sum, one) => sum + one.failed, 0);
   const links = linksOf(lab).map(({ condition }) => condition);
   const { violations, doubts: ofChance } = judgeP99(
     plan,
     figures,
-    failedIn(outages) - failedIn(certain),
+    failedOf(outages) - failedOf(certain),
     links,
   );
   doubts.push(...ofChance);
   const lost = unproven.length === 0 ? (figures.lostAtRandom ?? 0) : 0;
-  if (maxFailed !== undefined && failedIn(certain) + lost > maxFailed)
+  if (maxFailed !== undefined && failedOf(certain) + lost > maxFailed)
     violations.push(`${plural(failed, "request")} failed, and the limit is ${maxFailed}`);
   for (const outage of certain) {
     const ofDumps = commands.some(({ machine }) => machine === "lab") ? missedByDumps(lab, outage) : null;

@@ -6,11 +6,11 @@ import { checksOf } from "../../check/registry.ts";
 import { callText } from "../../host/images/start-script.ts";
 import { hasFixedPorts } from "../../lab/declared/listeners.ts";
 import type { ListedCall } from "../../lab/lab.ts";
+import { placeOf } from "../../lab/network/underlay.ts";
 import { distinct } from "../../util/group-by.ts";
 import { shortList } from "../../util/list-text.ts";
 import { type CallRow, isMadeByLoad } from "./call-row.ts";
 import { applicationsOf, type Callers } from "./callers.ts";
-import { containerPlace } from "./idle-backends.ts";
 import { callName } from "./wording.ts";
 
 const ASSUMED_TIMES =
@@ -50,7 +50,7 @@ function idleNote({ initial }: Callers, { call, name, receivers }: CallRow): str
   const called = new Set(initial.flatMap(({ ns, workload }) => (receivers.has(ns) ? workload : [])));
   const idle = initial.filter(({ ns, workload }) => called.has(workload) && !receivers.has(ns));
   if (call.keepsAlive === false || idle.length === 0) return [];
-  const places = shortList(distinct(idle.map(({ ns }) => containerPlace(ns))));
+  const places = shortList(distinct(idle.map(({ ns }) => placeOf(ns))));
   return `${places} got no call of ${callName(name)}; a kept connection stays with one task, and another could give other figures`;
 }
 

@@ -52,10 +52,9 @@ export class DnsErrors {
   }
 
   private learn(rcode: number, request: Request): void {
-    const known = this.first.get(rcode) ?? { producers: new Set(), depth: Infinity };
+    const known = this.first.getOrInsert(rcode, { producers: new Set(), depth: Infinity });
     known.producers.add(request.receivers.at(-1)?.server);
     known.depth = Math.min(known.depth, depthOf(request));
-    this.first.set(rcode, known);
   }
 
   /** A standby or a new replica may take the place of the producer. A server before it may not. */

@@ -1,21 +1,17 @@
 /** Finds the backends that could have answered a load, and did not. */
-import type { NetNs } from "../../engine/core/net-ns.ts";
 import { ipvsOf } from "../../engine/ipvs/ip-vs.ts";
 import { TCP_LISTEN } from "../../engine/socket/sock.ts";
 import { formatIp, type IpAddr } from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { hasAddress } from "../../lab/network/underlay.ts";
+import { hasAddress, placeOf } from "../../lab/network/underlay.ts";
 import { tcpSockets, udpSockets } from "../../userland/net/socket-table.ts";
-import { placeText } from "../../util/place-text.ts";
 import { servicesAt } from "../conditions/watch.ts";
 import { processOf } from "../sockets.ts";
 
-export const containerPlace = (ns: NetNs): string => placeText({ machine: ns.kernel.name, netns: ns.name });
-
 /** Returns the places of the tasks and pods of some services. */
 const tasksOf = (lab: Lab, { kernel }: Machine, services: ReadonlySet<string>): string[] =>
-  kernel.namespaces.filter((ns) => servicesAt(lab, ns).some((one) => services.has(one))).map(containerPlace);
+  kernel.namespaces.filter((ns) => servicesAt(lab, ns).some((one) => services.has(one))).map(placeOf);
 
 /** Returns the servers of each IPVS service and proxy of a machine, as `MACHINE:PORT`. */
 function balancedBy(lab: Lab, { name, hostNs }: Machine): string[][] {

@@ -1,6 +1,8 @@
 /** Names what keeps the last outage of a load from ending. */
+
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { hasAddress } from "../../lab/network/underlay.ts";
 import type { Orchestrator } from "../../lab/orchestrator.ts";
 import { hasRealPrograms } from "../../userland/servers/replaceable.ts";
 import type { LoadEvent } from "./types.ts";
@@ -10,9 +12,7 @@ export const clusterObstacles = (clusters: readonly Orchestrator[]): string[] =>
 
 function ownerOfAll(lab: Lab, addresses: readonly IpAddr[]): string[] {
   const owners = lab.spec.machines.filter(({ nics }) =>
-    addresses.every((wanted) =>
-      nics.some(({ address, address6 }) => wanted === address || wanted === address6),
-    ),
+    addresses.every((wanted) => nics.some((nic) => hasAddress(nic, wanted))),
   );
   return owners.length === 1 ? [owners[0].name] : [];
 }

@@ -17,6 +17,7 @@ import type { Machine } from "../../host/machine.ts";
 import { routableAddresses } from "../../lab/import/families.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { listenersOf } from "../../lab/listeners.ts";
+import { servicesAt } from "../conditions/watch.ts";
 
 /** Every node sends these, whether or not it serves requests. */
 const ROUTINE_PROTOCOLS: readonly number[] = [IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_IGMP];
@@ -75,17 +76,13 @@ export class PathWatch {
     return [...this.used].filter((one) => typeof one === "string");
   }
 
-  private servicesAt(ns: NetNs): string[] {
-    return this.lab.orchestrators.collect((one) => one.servicesAt?.(ns));
-  }
-
   private resourcesOf(machine: Machine): Resource[] {
     const published = this.lab.orchestrators.containers(machine).flatMap((one) => one.published);
     const ports = new Set([
       ...published.map((text) => Number(/(\d+)->/.exec(text)?.[1])),
       ...listenersOf(this.lab, machine.hostNs).map(({ port }) => port),
     ]);
-    return [...machine.kernel.namespaces.flatMap((ns) => this.servicesAt(ns)), ...ports];
+    return [...machine.kernel.namespaces.flatMap((ns) => servicesAt(this.lab, ns)), ...ports];
   }
 
   private watchHost({ name, hostNs }: Machine): void {
@@ -110,7 +107,7 @@ export class PathWatch {
   }
 
   private watchTask(ns: NetNs): void {
-    const services = this.servicesAt(ns);
+    const services = servicesAt(this.lab, ns);
     if (services.length === 0) return;
     for (const dev of ns.devices())
       this.watch(dev, (_ends, _isTunnelled, daemon) => {

@@ -12,6 +12,7 @@ import { parseShell } from "../../userland/shell/syntax/parser.ts";
 import { aNumber, anInteger, aString, badArgument, parsed } from "../../util/arguments.ts";
 import { UsageError } from "../../util/errors.ts";
 import { suggestion } from "../../util/suggestion.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import { SURROUNDINGS } from "../dump-request.ts";
 import {
   clientOf,
@@ -106,14 +107,9 @@ function rejectOtherUdp(value: unknown, name: string): void {
 }
 
 /** Its errors name no option, unlike those of `--to`. */
-const aUdpServer = parsed("HOST:PORT/udp, with a port from 1 to 65535 and IPv6 in brackets", (text) => {
-  try {
-    return parseDestination(text);
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    return null;
-  }
-});
+const aUdpServer = parsed("HOST:PORT/udp, with a port from 1 to 65535 and IPv6 in brackets", (text) =>
+  unlessThrown(UsageError, () => parseDestination(text), null),
+);
 
 /** `HOST:PORT/tcp` and `HOST:PORT/udp` name a server, as they do for `--to`, and no path. */
 function aUrl(value: unknown, name: string): Url | Destination {

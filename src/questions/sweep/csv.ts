@@ -58,15 +58,14 @@ function columnFinder(header: readonly string[], file: string): (name: string) =
   const known = new Map<string, number | undefined>();
   const indexes = (matches: (title: string) => boolean): number[] =>
     header.flatMap((title, i) => (matches(title) ? [i] : []));
-  return (name) => {
-    if (known.has(name)) return known.get(name);
-    const exact = indexes((title) => title === name);
-    const found = exact.length > 0 ? exact : indexes((title) => columnKey(title) === columnKey(name));
-    if (found.length > 1)
-      throw badArgument(file, `${found.length} columns are named \`${name}\`; rename the others`);
-    known.set(name, found[0]);
-    return found[0];
-  };
+  return (name) =>
+    known.getOrInsertComputed(name, () => {
+      const exact = indexes((title) => title === name);
+      const found = exact.length > 0 ? exact : indexes((title) => columnKey(title) === columnKey(name));
+      if (found.length > 1)
+        throw badArgument(file, `${found.length} columns are named \`${name}\`; rename the others`);
+      return found[0];
+    });
 }
 
 function parseRecords(text: string, file: string): string[][] {

@@ -1,5 +1,6 @@
 /** Lays out the first table for the terminal. */
 
+import { aligned } from "../../../util/aligned.ts";
 import { COLUMNS, wrap } from "../../../util/wrap.ts";
 import type { Overview, OverviewColumn } from "../page/data.ts";
 
@@ -21,12 +22,7 @@ function columnLines({ kind, heading, cells }: OverviewColumn): string[] {
 
 function tableLines(columns: readonly OverviewColumn[]): string[] {
   const texts = columns.map(columnLines);
-  return texts[0].map((_, row) =>
-    texts
-      .map((column) => column[row])
-      .join("  ")
-      .trimEnd(),
-  );
+  return aligned(texts[0].map((_, row) => texts.map((column) => column[row])));
 }
 
 /** Columns that do not fit continue in a further table, which repeats the parameters. */
