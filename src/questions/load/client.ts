@@ -86,49 +86,57 @@ export const kindOf = ({ flow, failure, call }: Request): string =>
   `${flow} ${failure}${call === null ? "" : ` ${callName(call.row.name)} ${call.failure}`}`;
 
 /** Sends the requests of a load, and reports the end of each to the callback of its constructor. */
-export interface Client {
+export abstract class Client {
   /** The connections or sockets that it has opened for requests. */
-  readonly connections: number;
+  connections = 0;
   /** The latest addresses of the server. */
-  readonly addresses: readonly IpAddr[];
+  addresses: readonly IpAddr[] = [];
+  protected readonly lab: Lab;
+  protected readonly plan: LoadPlan;
+  protected readonly onEnd: (request: Request) => void;
+
+  constructor(lab: Lab, plan: LoadPlan, onEnd: (request: Request) => void) {
+    this.lab = lab;
+    this.plan = plan;
+    this.onEnd = onEnd;
+  }
+
   /** Opens what must be older than the load, and reports whether a server has replied. Virtual time may pass. */
-  start(): boolean;
-  send(request: Request): void;
+  abstract start(): boolean;
+  abstract send(request: Request): void;
   /** Ends a request whose time is up, and closes a socket that only it uses. */
-  expire(request: Request): void;
-  closeIdle(): void;
-  /** Reports whether a table could grow until this time, in ms, with the client's source ports at its rate. */
-  hasPortsUntil(ms: number): boolean;
-  /** Reports whether a pool is that of the client's own source ports. */
-  owns(pool: Pool): boolean;
+  abstract expire(request: Request): void;
+  abstract closeIdle(): void;
   /** Explains what limits the result, such as its use of source ports. */
-  notes(): string[];
+  abstract notes(): string[];
+  /** Reports whether a table could grow until this time, in ms. Absent if the client reuses the ports of closed connections. */
+  hasPortsUntil?(ms: number): boolean;
+  /** Reports whether a pool is that of the client's own source ports. Absent if a closed socket holds no port. */
+  owns?(pool: Pool): boolean;
   /** Returns why its successes may prove nothing. */
   doubts?(): Doubt[];
-}
 
-/** Starts a process of the client. Returns null if its machine is off, or its namespace is gone. */
-export function spawnClient(lab: Lab, plan: LoadPlan, program: Program): Process | null {
-  const machine = lab.machine(plan.machine);
-  const ns = machine.isOn ? findSenderNs(lab, machine, plan.netns) : undefined;
-  if (ns === undefined) return null;
-  const process = machine.spawn("load", ns, program);
-  process.resolver = resolverOf(lab, machine, ns);
-  return process;
-}
+  /** Starts a process of the client. Returns null if its machine is off, or its namespace is gone. */
+  protected spawn(program: Program): Process | null {
+    const { lab, plan } = this;
+    const machine = lab.machine(plan.machine);
+    const ns = machine.isOn ? findSenderNs(lab, machine, plan.netns) : undefined;
+    if (ns === undefined) return null;
+    const process = machine.spawn("load", ns, program);
+    process.resolver = resolverOf(lab, machine, ns);
+    return process;
+  }
 
-/** Returns the addresses of the server, and notes them in the request. Throws ResolveError. */
-export function* lookUpServer(
-  process: Process,
-  { url }: LoadPlan,
-  request: Request,
-): Coroutine<readonly IpAddr[]> {
-  request.failure = "dns";
-  const name = url.host.replace(/[[\]]/g, "");
-  request.addresses =
-    localhostAddresses(process.machine, process.ns, name) ??
-    (yield* getAddrInfo(process, name, process.ns.ipv6 === null ? 4 : 0));
-  return request.addresses;
+  /** Returns the addresses of the server, and notes them in the request. Throws ResolveError. */
+  protected *lookUpServer(process: Process, request: Request): Coroutine<readonly IpAddr[]> {
+    request.failure = "dns";
+    const name = this.plan.url.host.replace(/[[\]]/g, "");
+    request.addresses =
+      localhostAddresses(process.machine, process.ns, name) ??
+      (yield* getAddrInfo(process, name, process.ns.ipv6 === null ? 4 : 0));
+    this.addresses = request.addresses;
+    return request.addresses;
+  }
 }
 
 /** Returns null for an error that only says that the current step did not finish. */

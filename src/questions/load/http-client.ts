@@ -13,12 +13,10 @@ import { closeSocket, hasPeerClosed, readableTcp, sendTcp } from "../../host/soc
 import { connectStream, type StreamOptions } from "../../host/tls/client.ts";
 import { TlsError } from "../../host/tls/session.ts";
 import { localPortCount, localPortsKey, type Pool, TIME_WAIT_SEC } from "../../inspect/state/pools.ts";
-import type { Lab } from "../../lab/lab.ts";
 import { SysError } from "../../util/errors.ts";
 import { plural } from "../../util/plural.ts";
-import { type Client, failureOf, lookUpServer, Request, SIGKILL, spawnClient } from "./client.ts";
+import { Client, failureOf, Request, SIGKILL } from "./client.ts";
 import { OwnPorts } from "./own-ports.ts";
-import type { LoadPlan } from "./plan.ts";
 import { ConnectionPool } from "./pool.ts";
 import type { RequestFailure } from "./types.ts";
 
@@ -33,29 +31,19 @@ interface IdleConnection {
   request: Request | null;
 }
 
-export class HttpClient implements Client {
-  connections = 0;
-  addresses: readonly IpAddr[] = [];
+export class HttpClient extends Client {
   private latest: TcpSock | null = null;
   private readonly ports = new OwnPorts();
-  private readonly lab: Lab;
-  private readonly plan: LoadPlan;
-  private readonly onEnd: (request: Request) => void;
   private readonly idle: IdleConnection[] = [];
-  private readonly pool: ConnectionPool | null = null;
-
-  constructor(lab: Lab, plan: LoadPlan, onEnd: (request: Request) => void) {
-    this.lab = lab;
-    this.plan = plan;
-    this.onEnd = onEnd;
-    if (plan.connections === undefined) return;
-    this.pool = new ConnectionPool(plan.connections, (request, process) =>
-      this.sendOn(
-        this.idle.findIndex((one) => one.process === process),
-        request,
-      ),
-    );
-  }
+  private readonly pool =
+    this.plan.connections === undefined
+      ? null
+      : new ConnectionPool(this.plan.connections, (request, process) =>
+          this.sendOn(
+            this.idle.findIndex((one) => one.process === process),
+            request,
+          ),
+        );
 
   /** Opens the pool. A request that has already ended makes its process connect, and send nothing. */
   start(): boolean {
@@ -85,15 +73,10 @@ export class HttpClient implements Client {
       connection.assigned.wake();
       return;
     }
-    request.process = spawnClient(this.lab, this.plan, (process) => this.converse(process, request));
+    request.process = this.spawn((process) => this.converse(process, request));
   }
 
-  /** It reuses the port of a closed connection, and the forecast reads how long the entries last. */
-  hasPortsUntil(): boolean {
-    return true;
-  }
-
-  owns({ kind, ns, key }: Pool): boolean {
+  override owns({ kind, ns, key }: Pool): boolean {
     return kind === "local-ports" && ns === this.latest?.ns && key === localPortsKey(this.latest);
   }
 
@@ -157,8 +140,7 @@ export class HttpClient implements Client {
 
   private *connect(process: Process, request: Request): Coroutine<TcpSock> {
     const { url, host = url.host, insecure } = this.plan;
-    const addresses = yield* lookUpServer(process, this.plan, request);
-    this.addresses = addresses;
+    const addresses = yield* this.lookUpServer(process, request);
     request.failure = "connect timeout";
     const sk = yield* connectInTurn(process, addresses, url.port, {
       noDelay: true,
