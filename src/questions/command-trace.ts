@@ -2,9 +2,9 @@
 
 import { Dissector, PLAIN } from "../analysis/dissect/dissect.ts";
 import { conversationLines, tableLines } from "../analysis/trace/conversation-text.ts";
+import { payloadBytes } from "../analysis/trace/packet-text.ts";
 import { PacketTrace } from "../engine/core/trace.ts";
 import { NetworkCapture } from "../engine/network-capture.ts";
-import { viewOf } from "../engine/packet/decode.ts";
 import { SEC } from "../engine/sim/sim.ts";
 import { type Conversation, conversations, isBackground } from "../engine/trace/conversations.ts";
 import { conversationKey, PROTO_ARP } from "../engine/trace/inner-packet.ts";
@@ -13,9 +13,7 @@ import { journeyOf, journeysOf, liveTraces, pathBehind } from "../engine/trace/j
 import { frameComments } from "../engine/trace/merge.ts";
 import { interfaceLabel } from "../engine/trace/packet-fate.ts";
 import { type PacketPath, packetPaths } from "../engine/trace/packet-paths.ts";
-import { ipHeaderLen } from "../engine/wire/inet.ts";
 import { IPPROTO_TCP } from "../engine/wire/ipv4.ts";
-import { TCP_HLEN, tcpOffsetFlags } from "../engine/wire/tcp.ts";
 import { causeOf } from "../inspect/command/faults.ts";
 import { type EndedCommand, Observation } from "../inspect/command/observation.ts";
 import { isResolution } from "../inspect/failure/connections.ts";
@@ -38,12 +36,8 @@ export interface TraceFormat {
   readonly table?: boolean;
 }
 
-function hasTcpData({ stops, bytes }: PacketPath): boolean {
-  if (stops[0].ends.proto !== IPPROTO_TCP) return false;
-  const view = viewOf(bytes);
-  const tcp = ipHeaderLen(view, 0);
-  return bytes.length > tcp + TCP_HLEN && bytes.length > tcp + (tcpOffsetFlags(view, tcp) >> 12) * 4;
-}
+const hasTcpData = ({ stops, bytes }: PacketPath): boolean =>
+  stops[0].ends.proto === IPPROTO_TCP && payloadBytes(bytes) > 0;
 
 const EXPLAIN_HINT = "To find the cause and a fix, give the same arguments to `meshwire explain`.";
 

@@ -200,12 +200,10 @@ function isLostService(lab: Lab, from: NetNs, host: string): boolean {
   );
 }
 
-function lookupFault(live: LiveLab, from: NetNs, name: string): Fault | null {
-  const [machine, netns, text] = [from.kernel.name, from.name, `getent hosts -- ${name}`];
-  const { faults } = diagnoseCommand(live.lab, () => {
-    return { machine, netns, text, result: live.shell(machine, text, netns) };
-  });
-  return faults.find(isKnown) ?? null;
+/** Runs a command, and returns the first known cause of its failure. */
+export function knownFaultOf(live: LiveLab, machine: string, netns: string, text: string): Fault | undefined {
+  const run = () => ({ machine, netns, text, result: live.shell(machine, text, netns) });
+  return diagnoseCommand(live.lab, run).faults.find(isKnown);
 }
 
 /** Returns all addresses of a destination that clients use. Throws EndpointError for an unknown name. */
@@ -218,14 +216,14 @@ export function resolve(live: LiveLab, from: NetNs, { text, host, port, protocol
   const isUnanswered = !Array.isArray(found) && found.failed?.error != null;
   const isHost = lab.machines.has(host) || namedHost(lab, host) !== undefined;
   const isLost = (isUnanswered && !isHost) || (!Array.isArray(found) && isLostService(lab, from, host));
-  const fault = isLost ? lookupFault(live, from, host) : null;
-  if (fault !== null) return { targets: [], fault };
+  const fault = isLost && knownFaultOf(live, from.kernel.name, from.name, `getent hosts -- ${host}`);
+  if (fault) return { targets: [], fault };
   const targets = addressesIn(found, lab, from, host).map((addr) => ({ addr, port, protocol }));
   if (targets.length === 0)
     failEndpoint(
       `--to ${text}: ${namespaceName(from)} cannot resolve ${host}; use an address, a machine, or a sender on the service's network`,
     );
-  return { targets: usableTargets(lab, from, host, targets), fault };
+  return { targets: usableTargets(lab, from, host, targets), fault: null };
 }
 
 export const targetText = ({ addr, port, protocol }: Target): string =>

@@ -10,6 +10,7 @@ import { ipHeaderLen, ipProtocol } from "../../engine/wire/inet.ts";
 import { IP_HLEN, IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import { udpDport, udpSport } from "../../engine/wire/udp.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { groupBy } from "../../util/group-by.ts";
 import { traced } from "../path/origin.ts";
 
 /** The number of packets dropped at one place for one reason. */
@@ -71,14 +72,10 @@ export function traceDelivery(
 }
 
 function countLosses(ends: readonly (PacketDrop | null)[]): DropCount[] {
-  const losses: DropCount[] = [];
-  for (const end of ends) {
-    if (end === null) continue;
-    const known = losses.find((loss) => lossText(loss) === lossText(end));
-    if (known !== undefined) known.count++;
-    else losses.push({ place: end.place, reason: end.reason, count: 1 });
-  }
-  return losses.sort((a, b) => b.count - a.count);
+  const drops = ends.filter((end) => end !== null);
+  return groupBy(drops, lossText)
+    .map((same) => ({ place: same[0].place, reason: same[0].reason, count: same.length }))
+    .sort((a, b) => b.count - a.count);
 }
 
 /** Returns a count as the JSON output has it, where a place is `MACHINE/NETNS/DEVICE` or "". */

@@ -7,7 +7,7 @@ import type { LabCheck } from "../../check/verdict/check-lab.ts";
 import type { Assumption } from "../../lab/verdict.ts";
 import type { Entrance, LinkState, Mesh, Plan } from "../../repair/plan/types.ts";
 import { groupBy } from "../../util/group-by.ts";
-import { listText } from "../../util/list-text.ts";
+import { listText, shortList } from "../../util/list-text.ts";
 
 /** A table of more nodes has a row and a column for each site. */
 const MAX_NODES = 6;
@@ -138,11 +138,7 @@ export function entranceLines(
     return !failingNetworks && links.some((row, j) => row[i] === "fails" || links[i]?.[j] === "fails");
   };
   const byPort = groupBy(entrances, ({ port, isOpen }) => `${port} ${isOpen}`).map((group) => {
-    const addresses = group.map(({ address }) => address);
-    const listed =
-      addresses.length > 4
-        ? `${addresses.slice(0, 3).join(", ")} and ${addresses.length - 3} more`
-        : addresses.join(", ");
+    const listed = shortList(group.map(({ address }) => address));
     return { ...group[0], listed, isPartial: group.some(isCutOff) };
   });
   return groupBy(byPort, ({ listed, isOpen }) => `${listed} ${isOpen}`)
