@@ -32,4 +32,6 @@ export const tcpListeners = (lab: Lab): TcpSock[] =>
     .filter((sk) => sk instanceof TcpSock)
     .filter(({ state }) => state === TCP_LISTEN);
 
-export const udpServers = (lab: Lab): UdpSock[] => serverSockets(lab).filter((sk) => sk instanceof UdpSock);
+/** Returns the sockets that a new connection of a protocol can reach. */
+export const serversOf = (lab: Lab, protocol: "tcp" | "udp"): (TcpSock | UdpSock)[] =>
+  protocol === "tcp" ? tcpListeners(lab) : serverSockets(lab).filter((sk) => sk instanceof UdpSock);

@@ -15,7 +15,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { SysError } from "../../util/errors.ts";
 import { zeroBlock } from "../../util/zero-block.ts";
 import { type Endpoints, namespaceName, type Protocol } from "../ends.ts";
-import { tcpListeners, udpServers } from "../sockets.ts";
+import { serversOf } from "../sockets.ts";
 
 /** The payload of a full UDP datagram in bytes: the size that QUIC expects every path to carry. */
 const DATAGRAM_BYTES = 1200;
@@ -298,8 +298,7 @@ class UdpConnection extends Connection {
 export class Connector {
   private readonly lab: Lab;
   private readonly protocol: Protocol;
-  private listeners: readonly TcpSock[] = [];
-  private udpServers: readonly UdpSock[] = [];
+  servers: readonly Sock[] = [];
   private count = 0;
 
   constructor(lab: Lab, protocol: Protocol) {
@@ -308,19 +307,14 @@ export class Connector {
     this.refresh();
   }
 
-  get servers(): readonly Sock[] {
-    return this.protocol === "tcp" ? this.listeners : this.udpServers;
-  }
-
   refresh(): void {
-    if (this.protocol === "tcp") this.listeners = tcpListeners(this.lab);
-    else this.udpServers = udpServers(this.lab);
+    this.servers = serversOf(this.lab, this.protocol);
   }
 
   connect(endpoints: Endpoints): Connection {
     return this.protocol === "tcp"
-      ? new TcpConnection(endpoints, this.listeners)
-      : new UdpConnection(endpoints, this.udpServers, this.count++);
+      ? new TcpConnection(endpoints, this.servers as TcpSock[])
+      : new UdpConnection(endpoints, this.servers as UdpSock[], this.count++);
   }
 }
 

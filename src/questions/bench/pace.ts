@@ -5,11 +5,12 @@
 
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { readAllowances } from "../../inspect/state/allowances.ts";
-import { ipvsPools, poolId, readPools, realNamespaces } from "../../inspect/state/pools.ts";
+import { poolId } from "../../inspect/state/pools.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { positionText } from "../../lab/rules/view.ts";
 import { distinct } from "../../util/group-by.ts";
 import { shortNamespaceName } from "../ends.ts";
+import { poolsOf } from "../load/outlook.ts";
 
 /** Whatever one connection takes, it fits into the other half, or else it has caused a pause already. */
 const PAUSE_SHARE = 0.5;
@@ -36,7 +37,7 @@ type Usages = ReadonlyMap<unknown, Usage>;
 
 function readUsages(lab: Lab): Usages {
   const usages = new Map<unknown, Usage>();
-  for (const pool of [...readPools(lab), ...realNamespaces(lab).flatMap(ipvsPools)]) {
+  for (const pool of poolsOf(lab)) {
     const name = (): string => `${pool.setting} on ${shortNamespaceName(pool.ns)}`;
     usages.set(poolId(pool), { name, size: pool.limit, used: pool.freeNs.length, step: 1 });
   }

@@ -24,7 +24,7 @@ const PERIOD_REQUESTS = 20;
 /** A shorter period shows only how the load starts. */
 const MIN_PERIOD_NS = SEC / 2;
 
-const poolsOf = (lab: Lab): Pool[] => [...readPools(lab), ...realNamespaces(lab).flatMap(ipvsPools)];
+export const poolsOf = (lab: Lab): Pool[] => [...readPools(lab), ...realNamespaces(lab).flatMap(ipvsPools)];
 
 const hasRefused = ({ ns, kind, gatewayKey }: Pool, sinceNs: number): boolean =>
   ns.history

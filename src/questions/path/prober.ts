@@ -18,7 +18,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { QuietTime } from "../../lab/live/skip.ts";
 import { unsampled } from "../../lab/samples.ts";
 import type { Endpoints, Target } from "../ends.ts";
-import { tcpListeners, udpServers } from "../sockets.ts";
+import { serversOf } from "../sockets.ts";
 import { Footprint, type StatelessNat } from "./entries.ts";
 import {
   MAGIC,
@@ -203,9 +203,7 @@ export class Prober implements Endpoints {
   }
 
   private watchListeners(): void {
-    const { lab } = this;
-    const sockets = this.isUdp ? udpServers(lab) : tcpListeners(lab);
-    for (const sk of sockets) {
+    for (const sk of serversOf(this.lab, this.target.protocol)) {
       if (this.listeners.has(sk)) continue;
       const waiter: Waiter & Pollable = {
         onWake: () => this.woken.push(waiter),
