@@ -18,10 +18,10 @@ import type { Prng } from "../../util/prng.ts";
 import type { IdleWorkload, MapService } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import { containerCommand, hasProgram } from "../live/container-shell.ts";
-import type { ClusterNode, LabContainer, Orchestrator } from "../orchestrator.ts";
+import type { ClusterNode, LabContainer, Orchestrator, OrchestratorCaptures } from "../orchestrator.ts";
 import { CONTROL_PORTS, runsKubernetes } from "./conventions.ts";
-import type { Inventory } from "./inventory.ts";
 import type { ClusterSpec } from "./keys.ts";
+import { obstaclesOf, pendingEvictionsOf } from "./node-contact.ts";
 
 /** Returns the cluster that the lab has built, or null. */
 export function builtCluster(lab: Lab): Cluster | null {
@@ -96,17 +96,17 @@ export function selects({ service: { metadata, spec } }: Pick<ServiceState, "ser
   );
 }
 
+const servicesOf = ({ services }: Cluster, pod: Pod): string[] =>
+  services.filter((state) => selects(state, pod)).map(({ service }) => labName(service));
+
 /** Returns the Services that select the pod of a namespace. */
-export function servicesAt(lab: Lab, ns: Pod["ns"]): string[] {
-  const cluster = builtCluster(lab);
-  const pod = cluster?.pods.find((one) => one.ns === ns && !one.spec.hostNetwork);
-  if (pod === undefined) return [];
-  return cluster!.services.filter((state) => selects(state, pod)).map(({ service }) => labName(service));
+function servicesAt(cluster: Cluster, ns: Pod["ns"]): string[] {
+  const pod = cluster.pods.find((one) => one.ns === ns && !one.spec.hostNetwork);
+  return pod === undefined ? [] : servicesOf(cluster, pod);
 }
 
 /** Returns the pods that the Services with these names select, each with its node. */
-export function podNamesOf(lab: Lab, names: readonly string[]): string[] {
-  const { pods = [], services = [] } = builtCluster(lab) ?? {};
+function podNamesOf({ pods, services }: Cluster, names: readonly string[]): string[] {
   const named = services.filter(({ service }) => names.includes(labName(service)));
   return pods
     .filter((pod) => named.some((state) => selects(state, pod)))
@@ -126,9 +126,7 @@ const doubtfulProbes = ({ sandboxes }: KubeNode): Omission[] =>
       .map((what): Omission => ({ what, effect: "filters" })),
   );
 
-export function omissionsOf(lab: Lab): Omission[] {
-  const cluster = builtCluster(lab);
-  if (cluster === null) return [];
+function omissionsOf(cluster: Cluster): Omission[] {
   const pods = cluster.pods.filter(({ owner }) => owner === "").map(({ object }) => object);
   const objects = [...cluster.store.list(), ...pods];
   return [
@@ -153,9 +151,7 @@ function* nodeOmissions({ name, isUp, startError }: KubeNode): Generator<Omissio
     };
 }
 
-export function idlePods(lab: Lab): IdleWorkload[] {
-  const cluster = builtCluster(lab);
-  if (cluster === null) return [];
+function idlePods(cluster: Cluster): IdleWorkload[] {
   return cluster.pods
     .filter(({ condition }) => !["Running", "Completed", "Terminating"].includes(condition))
     .map((pod) => ({
@@ -163,9 +159,7 @@ export function idlePods(lab: Lab): IdleWorkload[] {
       machines: pod.nodeName === null ? cluster.nodes.map(({ name }) => name) : [pod.nodeName],
       published: publishedBy(pod.spec),
       usesHostNetwork: pod.spec.hostNetwork === true,
-      services: cluster.services
-        .filter((state) => selects(state, pod))
-        .map(({ service }) => labName(service)),
+      services: servicesOf(cluster, pod),
     }));
 }
 
@@ -184,9 +178,36 @@ function containersOf(node: KubeNode | undefined): LabContainer[] {
   }));
 }
 
-export interface Built
-  extends Inventory,
-    Pick<Orchestrator, "controlPorts" | "start" | "powerOff" | "connectShell"> {
+/** Returns the members that need an API server, which imported nodes lack. */
+function controlOf(lab: Lab, cluster: Cluster): Partial<Orchestrator> {
+  return {
+    servicesAt: (ns) => servicesAt(cluster, ns),
+    taskIdsOf: (names) => podNamesOf(cluster, names),
+    omissions: () => omissionsOf(cluster),
+    connect: () => cluster.connect((isDone, limitNs) => lab.runUntil(isDone, limitNs)),
+    lastExec() {
+      const { pod, timeNs } = cluster.lastExec ?? {};
+      return pod?.nodeName == null ? null : { machine: pod.nodeName, netns: pod.ns?.name, timeNs: timeNs! };
+    },
+    obstacles: () => obstaclesOf(cluster),
+    pendingEvictions(entrances) {
+      // A lost node does not learn of the new pods.
+      const isCutOff = entrances.some((name) => cluster.nodeOf(name)?.isReady === false);
+      return isCutOff ? [] : pendingEvictionsOf(cluster);
+    },
+    delaysReplacements: () => cluster.pods.some((pod) => cluster.lifecycle.isOverdue(lab.sim.now, pod)),
+    updatingWorkloads: () => cluster.inProgress(),
+    isStarting: () => cluster.inProgress().length > 0,
+    isUpdating: () => cluster.isRolling,
+    holdUpkeep(isHeld) {
+      for (const { upkeep } of cluster.nodes) upkeep.hold(isHeld);
+    },
+    pendingUpkeep: () => cluster.nodes.flatMap(({ upkeep }) => upkeep.pending()),
+    idleWorkloads: () => idlePods(cluster),
+  };
+}
+
+export interface Built extends Omit<Orchestrator, "kind">, Pick<OrchestratorCaptures, "hostName"> {
   /** Returns the address and name of each pod. A capture asks at its start, so it also names pods that end during it. */
   podNames(): (readonly [addr: number, name: string])[];
 }
@@ -207,6 +228,7 @@ export function buildCluster(
     nftParser,
   });
   return {
+    ...controlOf(lab, cluster),
     controlPorts: spec.settings.controlPlane === undefined ? [] : CONTROL_PORTS,
     start(machine, restarts) {
       if (restarts > 0) cluster.rejoin(cluster.nodeOf(machine.name)!);

@@ -12,10 +12,9 @@ import type { MapService, MapTask } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import { forwardedAddress, isUnmapped } from "../network/translation.ts";
 import { attachmentsIn, contains } from "../network/underlay.ts";
-import type { ClusterNode } from "../orchestrator.ts";
+import type { ClusterNode, Orchestrator, OrchestratorCaptures } from "../orchestrator.ts";
 import { CONVENTIONS } from "./conventions.ts";
 import { DUMPS, type DumpedPod, podsOf, shortName } from "./dumps.ts";
-import type { Inventory } from "./inventory.ts";
 import { type Frontend, frontendsOf } from "./proxy-rules.ts";
 
 /** The pods of each imported node, by the names of the machine and of the pod's network namespace. */
@@ -100,6 +99,9 @@ function serviceOf(frontends: readonly Frontend[], taskAt: (address: number) => 
     tasks: unique(frontends.flatMap(({ endpoints }) => endpoints.map(({ address }) => address))).map(taskAt),
   };
 }
+
+type Inventory = Pick<Orchestrator, "nodes" | "services" | "containers"> &
+  Pick<OrchestratorCaptures, "hostName">;
 
 export function importedInventory(lab: Lab): Inventory {
   let known: DumpedNodes | undefined;
