@@ -71,18 +71,8 @@ export function labSpec(
   readFile: FileReader = () => null,
 ): LabSpec {
   const segments = Object.entries(data.segments).map(([name, keys]) => segmentSpec(name, keys, root));
-  checkOverlap(
-    "subnet",
-    segments.filter((segment) => subnetText(segment) !== NO_SUBNET),
-    data.machines,
-    root,
-  );
-  checkOverlap(
-    "subnet6",
-    segments.flatMap((segment) => (segment.subnet6 === undefined ? [] : { ...segment, ...segment.subnet6 })),
-    data.machines,
-    root,
-  );
+  checkOverlap("subnet", segments, data.machines, root);
+  checkOverlap("subnet6", segments, data.machines, root);
   const plain = Object.entries(data.machines).map(([name, keys]) =>
     machineSpec(name, keys, segments, root, readFile),
   );
@@ -146,8 +136,8 @@ function encryptionCost({ "encryption-cost": cost }: FrontMatter, root: YamlPlac
 export function promptNames({ machines, prompt }: FrontMatter, root: YamlPlace): PromptNames {
   const names = Object.keys(machines);
   const aliases = new Map<string, string>();
-  for (const [name, { alias }] of Object.entries(machines)) {
-    for (const one of alias === undefined ? [] : Array.isArray(alias) ? alias : [alias]) {
+  for (const [name, { alias = [] }] of Object.entries(machines)) {
+    for (const one of [alias].flat()) {
       const place = root.at("machines", name, "alias");
       if (typeof one !== "string" || !NAME.test(one))
         throw place.error("`alias`: expected a host name, or a list of host names");
@@ -233,10 +223,14 @@ function addressIn(text: string, segment: SegmentSpec, place: YamlPlace): number
 /** Separate sites can use the same addresses, but a machine on both segments could reach only one. */
 function checkOverlap(
   key: "subnet" | "subnet6",
-  segments: readonly SegmentSpec[],
+  all: readonly SegmentSpec[],
   machines: FrontMatter["machines"],
   root: YamlPlace,
 ): void {
+  const segments = all.flatMap((segment) => {
+    const subnet = key === "subnet" ? segment : segment.subnet6;
+    return subnet === undefined || subnetText(subnet) === NO_SUBNET ? [] : { ...subnet, name: segment.name };
+  });
   segments.forEach((b, i) => {
     for (const a of segments.slice(0, i)) {
       if (!ipInPrefix(a.network, b.network, Math.min(a.prefixLen, b.prefixLen))) continue;
@@ -371,18 +365,12 @@ function nicSpec(value: unknown, segment: SegmentSpec, place: YamlPlace): NicSpe
   for (const key of Object.keys(fields))
     if (!NIC_KEYS.includes(key))
       throw place.at(key).keyError(`unknown key \`${key}\`${suggestion(key, NIC_KEYS)}`);
-  const address =
-    "address" in fields ? addressIn(String(fields["address"]), segment, place.at("address")) : 0;
-  const ipv6 =
-    "address6" in fields ? { address6: address6In(fields["address6"], segment, place.at("address6")) } : {};
-  const driver = driverOf(fields["driver"], place.at("driver"));
-  const named = "name" in fields ? { dev: deviceNameOf(fields["name"], place.at("name")) } : {};
   const nic = {
     segment: segment.name,
-    address,
-    ...ipv6,
-    ...named,
-    ...("driver" in fields ? { driver } : {}),
+    address: "address" in fields ? addressIn(String(fields["address"]), segment, place.at("address")) : 0,
+    ...("address6" in fields && { address6: address6In(fields["address6"], segment, place.at("address6")) }),
+    ...("driver" in fields && { driver: driverOf(fields["driver"], place.at("driver")) }),
+    ...("name" in fields && { dev: deviceNameOf(fields["name"], place.at("name")) }),
   };
   if (fields["mac"] === undefined) return { ...nic, mac: null };
   const mac = parseMac(String(fields["mac"]));
@@ -441,22 +429,16 @@ function sysctlOf(value: unknown, place: YamlPlace): (readonly [string, string])
 
 function checkDuplicates(machines: readonly MachineSpec[], root: YamlPlace): void {
   const owners = new Map<string, string>();
-  for (const machine of machines)
-    for (const nic of machine.nics) {
-      const mac = nic.mac === null ? null : `${nic.segment} ${formatMac(nic.mac.hi, nic.mac.lo)}`;
-      for (const [key, what] of [
-        ...[nic.address, nic.address6 ?? 0]
-          .filter((addr) => addr !== 0)
-          .map((addr) => [`${nic.segment} ${formatIp(addr)}`, formatIp(addr)]),
-        [mac, mac?.split(" ")[1]],
-      ]) {
-        if (key === null || key === undefined) continue;
-        const owner = owners.get(key);
+  for (const { name, nics } of machines)
+    for (const { segment, address, address6 = 0, mac } of nics) {
+      const ips = [address, address6].filter((addr) => addr !== 0).map((addr) => formatIp(addr));
+      for (const text of mac === null ? ips : [...ips, formatMac(mac.hi, mac.lo)]) {
+        const owner = owners.get(`${segment} ${text}`);
         if (owner !== undefined)
           throw root
-            .at("machines", machine.name, nic.segment)
-            .error(`${what} is already assigned to \`${owner}\`: use a unique address for each NIC`);
-        owners.set(key, machine.name);
+            .at("machines", name, segment)
+            .error(`${text} is already assigned to \`${owner}\`: use a unique address for each NIC`);
+        owners.set(`${segment} ${text}`, name);
       }
     }
 }
