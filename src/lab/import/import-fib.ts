@@ -4,7 +4,7 @@ import { rec } from "../../engine/core/flow-cache/recorder.ts";
 import { Flowi } from "../../engine/core/flowi.ts";
 import { type HookFn, NF_ACCEPT } from "../../engine/core/hooks.ts";
 import { type Opaque, opaqueVerdict } from "../../engine/core/opaque.ts";
-import { type RouteSpec, routeAdd, routeDel, routeDump } from "../../engine/ctl/route.ts";
+import { type RouteSpec, routeAdd, routeDump, routeFlush } from "../../engine/ctl/route.ts";
 import { ruleAdd, ruleDel, ruleDump } from "../../engine/ctl/rule.ts";
 import { type FibAlias, RT_TABLE_LOCAL, RT_TABLE_MAIN } from "../../engine/inet/fib.ts";
 import { fibLookup } from "../../engine/inet/fib-rules.ts";
@@ -61,24 +61,6 @@ function isSameRoute(alias: FibAlias, spec: RouteSpec): boolean {
   );
 }
 
-function routeOf(alias: FibAlias): RouteSpec {
-  const { dst, prefixLen, table, type, scope, protocol, prefSrc, metric, tos, gateway, dev } = alias;
-  return {
-    family: alias.family,
-    dst,
-    dstLen: prefixLen,
-    table,
-    type,
-    scope,
-    protocol,
-    prefSrc,
-    metric,
-    tos,
-    gateway,
-    ...(dev === null ? {} : { dev }),
-  };
-}
-
 /** Routes and rules that differ only in options without effect are duplicates here. */
 function unlessDuplicate(add: () => void): void {
   try {
@@ -116,8 +98,9 @@ export class FibImporter {
   private importRules(section: DumpSection): (() => void)[] {
     const { ns } = this.at;
     const standard = new Set(ruleDump(ns, this.family));
+    const specOf = (words: string[]) => parseRule(words, this.tables, this.family === 6);
     const add = (options: Options): void => {
-      const spec = parseRule(options.flat(), this.tables, this.family === 6);
+      const spec = specOf(options.flat());
       const isBare = options.every(
         ([key, value]) => ["priority", "table", "lookup", "proto"].includes(key) || value === "all",
       );
@@ -137,18 +120,7 @@ export class FibImporter {
       );
       const selectors = only(options, ["not"]).length > 0 ? [] : RULE_SELECTORS;
       const table = ["table", String(FIRST_OPAQUE_TABLE + i)];
-      if (
-        !succeeds(() =>
-          ruleAdd(
-            ns,
-            parseRule(
-              [...only(options, ["priority", ...selectors]), ...table],
-              this.tables,
-              this.family === 6,
-            ),
-          ),
-        )
-      )
+      if (!succeeds(() => ruleAdd(ns, specOf([...only(options, ["priority", ...selectors]), ...table]))))
         addOpaqueHooks(ns, opaque, [this.family]);
       return [() => void this.addOpaqueRoute([["to", "default"], table], opaque)];
     });
@@ -174,7 +146,7 @@ export class FibImporter {
         if (alias !== undefined) unmatched.delete(alias);
         return { options, spec, alias };
       });
-    for (const alias of unmatched) routeDel(ns, routeOf(alias));
+    routeFlush(ns, (alias) => unmatched.has(alias), this.family);
     // Add on-link routes first, because a gateway must be reachable.
     const rank = (spec?: RouteSpec): number => (spec === undefined ? 2 : spec.gateway || spec.paths ? 1 : 0);
     for (const route of routes.toSorted((a, b) => rank(a.spec) - rank(b.spec))) {
