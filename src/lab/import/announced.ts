@@ -7,7 +7,6 @@ import type { NodeDump } from "./dump.ts";
 import { ip4Addresses, linksOf } from "./link-json.ts";
 import { membershipOf } from "./membership.ts";
 import { rows } from "./names.ts";
-import { Problems } from "./problems.ts";
 import { entriesOf, macsOf } from "./shared-links.ts";
 
 export interface Announced {
@@ -18,7 +17,7 @@ export interface Announced {
 
 /** Returns the IPv4 addresses of a dump's host namespace. A host behind NAT may have its gateway's public one on `lo`, which is omitted. */
 export function dumpedAddresses({ namespaces: [host] }: NodeDump): number[] {
-  const links = linksOf(host, new Problems(""));
+  const links = linksOf(host);
   const [onLoopback, others] = [true, false].map((isLoopback) =>
     links
       .filter(({ ifname }) => (ifname === "lo") === isLoopback)

@@ -20,7 +20,6 @@ import { gapsOf, gapText, ipv6Gaps, reasonOfGap } from "./gaps.ts";
 import { isObserved } from "./guesses.ts";
 import { isUnresolved } from "./import-routes.ts";
 import { kindOf, linksOf } from "./link-json.ts";
-import { Problems } from "./problems.ts";
 import { macsOf, neighboursOf } from "./shared-links.ts";
 import { dumpedListeners, dumpedSockets } from "./sockets.ts";
 import { strayOf } from "./stray-frame.ts";
@@ -321,7 +320,7 @@ export class DumpEvidence {
     const bridge = vethPeer(dev)?.master ?? dev;
     const place = { machine: fate.machine, netns: bridge.ns.name };
     const netns = this.dumped.dumpAt(place);
-    const port = (netns === undefined ? [] : linksOf(netns, new Problems(""))).find(
+    const port = (netns === undefined ? [] : linksOf(netns)).find(
       (link) => link.master === bridge.name && (kindOf(link) === null || !bridge.ns.device(link.ifname)),
     );
     if (port === undefined) return null;

@@ -6,6 +6,7 @@ import { linkGet } from "../../engine/ctl/link.ts";
 import { neighbourReplace } from "../../engine/ctl/neighbour.ts";
 import { opaqueOf } from "../../engine/drivers/opaque.ts";
 import { NUD_NOARP, NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
+import { IFA_F_NOPREFIXROUTE } from "../../engine/ipv4/in-device.ts";
 import { IFA_F_NODAD } from "../../engine/ipv6/inet6-device.ts";
 import { registerOpaqueFilter } from "../../engine/netfilter/nft/nft-device-chain.ts";
 import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
@@ -26,8 +27,6 @@ import {
 } from "./link-json.ts";
 import { type Problems, succeeds } from "./problems.ts";
 import { entriesOf } from "./shared-links.ts";
-
-const IFA_F_NOPREFIXROUTE = 0x200;
 
 /** Parses an address of a family. Throws NotModelledError for anything else. */
 function ip(text: string, family: IpFamily = 4): number {
@@ -113,12 +112,8 @@ export function importNeighbours(at: ImportedNs, problems: Problems, family: IpF
   });
 }
 
-function dumpedNeighbour({ sections }: DumpNetns, dev: string, address: string): Values | undefined {
-  const section = sections.get("neigh");
-  // The import has validated the section.
-  const entries: Values[] = section?.text && isJson(section) ? JSON.parse(section.text) : [];
-  return entries.find((one) => one.dev === dev && one.dst === address);
-}
+const dumpedNeighbour = (dump: DumpNetns, dev: string, address: string): Values | undefined =>
+  entriesOf(dump).find((one) => one.dev === dev && one.dst === address);
 
 /** Reports whether the real node had asked for an IPv4 address by ARP, and got no reply. */
 export const isUnresolved = (dump: DumpNetns, dev: string, address: string): boolean =>

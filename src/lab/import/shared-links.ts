@@ -49,7 +49,7 @@ export const answeredOf = (netns: DumpNetns): number[] =>
 
 /** Returns the MAC addresses of a namespace. Linux can answer ARP for one interface with that of another. */
 export const macsOf = (netns: DumpNetns): string[] =>
-  linksOf(netns, new Problems("")).flatMap((link) => {
+  linksOf(netns).flatMap((link) => {
     const mac = macOf(link);
     return mac === null || (mac.hi === 0 && mac.lo === 0) ? [] : formatMac(mac.hi, mac.lo);
   });

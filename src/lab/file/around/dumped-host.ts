@@ -8,7 +8,6 @@ import { type DumpedNic, nicsOf } from "../../import/import-machine.ts";
 import { ip4Addresses, ip6Addresses, linksOf } from "../../import/link-json.ts";
 import { nameNamespaces } from "../../import/names.ts";
 import { hopsOf } from "../../import/node-links.ts";
-import { Problems } from "../../import/problems.ts";
 import { ORCHESTRATORS } from "../../registry.ts";
 
 export interface Namespace {
@@ -45,7 +44,7 @@ export class DumpedHost {
     this.namespaces = dump.namespaces.map((netns, i) => ({
       name: names[i].name,
       path: netns.path,
-      addresses: linksOf(netns, new Problems(dump.file))
+      addresses: linksOf(netns)
         .flatMap((link) => [...ip4Addresses(link), ...ip6Addresses(link)])
         .map(({ local, prefixlen }) => ({ addr: parseIp(local) ?? 0, prefixLen: prefixlen })),
     }));
