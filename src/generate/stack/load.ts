@@ -220,21 +220,8 @@ export function loadStack(files: readonly InputFile[], readText: ReadText): Stac
     named.has(name) || required.includes(name) || files.some(({ text }) => text.includes(`\${${name}`));
   for (const name of variables.keys())
     if (!Object.hasOwn(given, name) && !isVariable(name)) variables.delete(name);
-  return { ...interpolate(sources, variables, declarer(sources, given), readText), hidden };
-}
-
-function interpolate(
-  sources: readonly StackFile[],
-  variables: ReadonlyMap<string, string>,
-  declare: Declarer,
-  readText: ReadText,
-): Omit<Stack, "hidden"> {
-  const compose = loadCompose(
-    sources.map(({ written }) => written),
-    TEXTS_29.compose,
-    variables,
-    `${dirname(sources[0].path)}/`,
-  );
+  const declare = declarer(sources, given);
+  const compose = loadCompose(documents, TEXTS_29.compose, variables, `${dirname(files[0].path)}/`);
   const services = [...compose.services].map(([name, keys]): Service => {
     const image = builtInImage(String(keys.image));
     const proxy = proxyIn(image);
@@ -256,5 +243,5 @@ function interpolate(
     .flatMap(({ keys }) => textsOf(keys.env_file))
     .filter((file) => !existsSync(join(compose.dir, file)))
     .map((file) => `${file} was not found, so the lab makes no call for its variables`);
-  return { sources, compose, variables, services, warnings };
+  return { sources, compose, variables, hidden, services, warnings };
 }
