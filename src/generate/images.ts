@@ -5,7 +5,7 @@ import { builtInImage, repositoryOf } from "../host/images/images.ts";
 import type { Page } from "../host/images/start-script.ts";
 import type { ContainerSettings } from "../lab/declared/calls.ts";
 import { listening } from "../lab/declared/listeners.ts";
-import type { Doubt } from "../lab/verdict.ts";
+import { type Doubt, guessed } from "../lab/verdict.ts";
 import type { Stage } from "./build/dockerfile.ts";
 import type { BuiltImage } from "./build/image.ts";
 
@@ -54,9 +54,7 @@ export function unexposedDoubts(
   if (exposed.length === 0 || ports.length === 0 || ports.some((port) => listening(server, port) === "yes"))
     return [];
   const what = `${title} is called on port ${[...new Set(ports)].join(", ")}, but its Dockerfile exposes ${exposed.join(", ")}`;
-  return [
-    { kind: "guessed", what, remedy: "correct the port, or delete this entry if the program listens there" },
-  ];
+  return [guessed(what, "correct the port, or delete this entry if the program listens there")];
 }
 
 /** Returns the doubt about `names`, which wait in a circle. */

@@ -7,7 +7,7 @@ import { callText } from "../../host/images/start-script.ts";
 import type { Endpoint } from "../../lab/declared/settings.ts";
 import { flattened, nginxConfig, nginxView, upstreamsOf } from "../../lab/declared/upstreams.ts";
 import type { ImageTopology } from "../../lab/file/topology.ts";
-import type { Doubt } from "../../lab/verdict.ts";
+import { type Doubt, skipped } from "../../lab/verdict.ts";
 import { checkDirectives } from "../../userland/servers/nginx/check.ts";
 import { isDirective } from "../../userland/servers/nginx/directive-names.ts";
 import { PACKAGED, substituted, TEMPLATE } from "../../userland/servers/nginx/files.ts";
@@ -228,15 +228,8 @@ export function builtImage(project: Project, source: Source, use: Use): BuiltIma
   const stage = text === null ? null : readStage(text, source.target, source.args);
   if (stage === null) {
     const what = `the Dockerfile of ${use.image} ${text === null ? "is not in the project" : "lacks its stage"}, so a stand-in answers for whatever it builds`;
-    const doubt: Doubt = {
-      kind: "skipped",
-      what,
-      remedy: "correct `build`, or delete this entry if the image holds no proxy",
-    };
-    return {
-      assumption: `${use.image} holds no proxy. Its Dockerfile was not read.`,
-      doubts: [doubt],
-    };
+    const doubt = skipped(what, "correct `build`, or delete this entry if the image holds no proxy");
+    return { assumption: `${use.image} holds no proxy. Its Dockerfile was not read.`, doubts: [doubt] };
   }
   const path = project.nameOf(source.dockerfile);
   const assumption = `${use.image} is built from ${path}${source.isGuessed ? ", although no file says so" : ""}.`;
@@ -254,7 +247,7 @@ export function builtImage(project: Project, source: Source, use: Use): BuiltIma
   const what = `a stand-in answers for the proxy of ${path}, because ${proxy}`;
   const remedy =
     "correct that, or give the image its final configuration with `from` and `files` under `images`";
-  return { stage, assumption, doubts: [{ kind: "skipped", what, remedy }] };
+  return { stage, assumption, doubts: [skipped(what, remedy)] };
 }
 
 /** Returns the entries under `images` for the proxies. They keep their tags, by which a project can tell its images apart. Throws FileError. */

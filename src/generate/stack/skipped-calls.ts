@@ -10,7 +10,7 @@ import {
   prerequisitesIn,
 } from "../../host/images/start-script.ts";
 import type { ImageTopology } from "../../lab/file/topology.ts";
-import type { Doubt } from "../../lab/verdict.ts";
+import { type Doubt, guessed, skipped } from "../../lab/verdict.ts";
 import { networkNames } from "../../userland/docker/stack/convert.ts";
 import { staticOptions } from "../../userland/servers/traefik/options.ts";
 import { at, type Tree } from "../../userland/servers/traefik/tree.ts";
@@ -70,43 +70,31 @@ export function checkDoubts(
   const repository = repositoryOf(String(service.keys.image));
   const ports = Object.hasOwn(images, repository) ? [images[repository].http ?? []].flat() : null;
   const calls = new Map(checkCalls(service).map((call) => [callText(call), call]));
-  return [...calls].flatMap(([server, call]): Doubt[] => {
+  return [...calls].flatMap(([server, call]): Doubt | [] => {
     const check = `the health check of ${service.name} calls ${server}`;
     const isLocal =
       isLoopback(call) || (hasName(service, call.host, name) && isInHostsFile(service, call, name));
     if (!isLocal && hasName(service, call.host, name))
-      return [
-        {
-          kind: "skipped",
-          what: `${check}, but Swarm publishes that name only after a task is healthy`,
-          remedy: "call 127.0.0.1 in the health check",
-        },
-      ];
+      return skipped(
+        `${check}, but Swarm publishes that name only after a task is healthy`,
+        "call 127.0.0.1 in the health check",
+      );
     if (!isLocal)
-      return [
-        {
-          kind: "skipped",
-          what: `${check}, but the lab lets it pass without that call`,
-          remedy: "delete this entry if that server answers the task",
-        },
-      ];
+      return skipped(
+        `${check}, but the lab lets it pass without that call`,
+        "delete this entry if that server answers the task",
+      );
     const unchecked = { ...service, keys: { ...service.keys, healthcheck: null } };
     if (ports === null && service.image?.closed === false && !mayListen(unchecked, call))
-      return [
-        {
-          kind: "skipped",
-          what: `${check}, but no other setting of that service has the port`,
-          remedy: "correct the port, or delete this entry if the task listens on it",
-        },
-      ];
+      return skipped(
+        `${check}, but no other setting of that service has the port`,
+        "correct the port, or delete this entry if the task listens on it",
+      );
     if (ports === null || call.port === null || ports.includes(call.port)) return [];
-    return [
-      {
-        kind: "guessed",
-        what: `${check}, but ${repository} is assumed to listen on ${ports.join(", ") || "no TCP port"}`,
-        remedy: "correct the port, or delete this entry if the image listens on both",
-      },
-    ];
+    return guessed(
+      `${check}, but ${repository} is assumed to listen on ${ports.join(", ") || "no TCP port"}`,
+      "correct the port, or delete this entry if the image listens on both",
+    );
   });
 }
 

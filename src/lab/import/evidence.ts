@@ -13,8 +13,7 @@ import { ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
 import { firstResult } from "../../util/first-result.ts";
 import { placeText } from "../../util/place-text.ts";
-import type { Doubt } from "../verdict.ts";
-import { guessed } from "../verdict.ts";
+import { type Doubt, guessed, skipped } from "../verdict.ts";
 import { DumpedNetwork, type ImportedLab, isOnLink } from "./dumped-network.ts";
 import { gapsOf, gapText, ipv6Gaps, reasonOfGap } from "./gaps.ts";
 import { isObserved } from "./guesses.ts";
@@ -385,14 +384,12 @@ export class DumpEvidence {
           : section !== "tc-filter" && visited.some((netns) => reasonOfGap(netns, section) !== undefined),
       );
       if (gap === undefined) return null;
-      return {
-        kind: "skipped",
-        what: `the dump of ${machine} lacks its ${gapText(gap)}`,
-        remedy:
-          gap.section === "xfrm"
-            ? `run \`ip -s xfrm state\` on ${machine} before and after the request`
-            : `install the missing tools on ${machine}, and run the script of \`meshwire collect\` there as root`,
-      };
+      return skipped(
+        `the dump of ${machine} lacks its ${gapText(gap)}`,
+        gap.section === "xfrm"
+          ? `run \`ip -s xfrm state\` on ${machine} before and after the request`
+          : `install the missing tools on ${machine}, and run the script of \`meshwire collect\` there as root`,
+      );
     });
   }
 
@@ -401,11 +398,10 @@ export class DumpEvidence {
       const netns = this.dumped.dumpAt(hop);
       const [section] = netns === undefined ? [] : ipv6Gaps(netns, fate.reason);
       if (section === undefined) return null;
-      return {
-        kind: "skipped",
-        what: `the dump of ${placeText(hop)} lacks IPv6 state (${section})`,
-        remedy: `run the script of \`meshwire collect\` on ${hop.machine} again`,
-      };
+      return skipped(
+        `the dump of ${placeText(hop)} lacks IPv6 state (${section})`,
+        `run the script of \`meshwire collect\` on ${hop.machine} again`,
+      );
     });
   }
 
