@@ -1,5 +1,7 @@
 /** Replaces the values and comments of a YAML or JSON file, and keeps its keys, aliases and layout. */
+
 import {
+  type CST,
   type Document,
   isAlias,
   isMap,
@@ -10,6 +12,7 @@ import {
   type Scalar,
   visit,
 } from "yaml";
+import { ignoringErrors } from "../../util/unless-thrown.ts";
 import { aliasProblem, yamlLengthProblem } from "../../util/yaml-limits.ts";
 import { withDocumentMarkers, withIndentedContinuations } from "../../util/yaml-text.ts";
 import { PLACEHOLDER, type Placeholders } from "./placeholders.ts";
@@ -58,22 +61,15 @@ export function readYaml(source: string): YamlFile | null {
   const indented = withIndentedContinuations(text, documents.flatMap(({ errors }) => errors).at(0));
   if (indented !== null) return readYaml(indented);
   if (documents.some(({ errors }) => errors.length > 0) || aliasProblem(documents) !== null) return null;
-  try {
-    return { text, documents, roots: documents.map((document) => document.toJS({ maxAliasCount: -1 })) };
-  } catch {
-    // The library has no error class for an undefined alias or an invalid merge.
-    return null;
-  }
+  // The library has no error class for an undefined alias or an invalid merge.
+  const roots = ignoringErrors(() => documents.map((document) => document.toJS({ maxAliasCount: -1 })), null);
+  return roots && { text, documents, roots };
 }
 
 const KNOWN_TAG =
   /^!(?:reset|override|!(?:str|int|float|bool|null|map|seq|binary|merge|timestamp|set|omap))?$/;
 
-interface Token {
-  readonly type: string;
-  readonly offset: number;
-  readonly source: string;
-}
+type Token = CST.SourceToken | CST.FlowScalar;
 
 function markupIn(node: unknown): Token[] {
   if (typeof node !== "object" || node === null) return [];

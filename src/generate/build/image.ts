@@ -260,12 +260,9 @@ export function proxyImages(
   for (const [reference, { proxy } = { proxy: undefined }] of built) {
     if (proxy === undefined) continue;
     const name = imageKey(reference);
-    const sources = Object.entries(proxy.declaration.copy!);
-    const names = namesInPlace(
-      sources.map(([, file]) => file),
-      input,
-    );
-    const copy = Object.fromEntries(sources.map(([path], i) => [path, names[i]]));
+    const sources = proxy.declaration.copy!;
+    const names = namesInPlace(Object.values(sources), input);
+    const copy = Object.fromEntries(Object.keys(sources).map((path, i) => [path, names[i]]));
     const declaration = { ...proxy.declaration, copy };
     if (images.has(name) && JSON.stringify(images.get(name)) !== JSON.stringify(declaration))
       doubts.push({

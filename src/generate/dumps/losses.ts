@@ -185,14 +185,12 @@ export class Losses {
     const machine = network.named(hop.machine)!;
     const nic = this.entranceOf(machine, hop);
     if (machine.dumped === undefined || nic === undefined) return undefined;
-    if (!this.bridges.has(nic)) {
+    return this.bridges.getOrInsertComputed(nic, () => {
       const link = network.addLink();
       const nics = [nic.segment, link].map((segment) => ({ segment, address: network.freeAddress(segment) }));
-      const bridge = network.addMachine(`${machine.name}-filter`, nics, { isRouter: false, isBridge: true });
       nic.bridgedTo = link;
-      this.bridges.set(nic, bridge);
-    }
-    return this.bridges.get(nic);
+      return network.addMachine(`${machine.name}-filter`, nics, { isRouter: false, isBridge: true });
+    });
   }
 
   /** Moves a router's NIC to another router, and returns the link between the two. */

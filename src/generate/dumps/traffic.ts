@@ -177,9 +177,8 @@ export class Traffic implements Captured {
         if (forms[0].tunnel !== forms[1].tunnel) tunnelEnds.add(file);
         const isPassedOn = frames.spotOf(first) % 0x10000 !== frames.spotOf(last) % 0x10000;
         if (this.hosts.has(file) || !(isPassedOn || (i > 0 && last !== packet.last))) continue;
-        if (!this.routers.has(file)) this.routers.set(file, new Set());
-        for (const { outerSaddr, outerDaddr } of forms)
-          this.routers.get(file)!.add(outerSaddr).add(outerDaddr);
+        const addresses = this.routers.getOrInsert(file, new Set());
+        for (const { outerSaddr, outerDaddr } of forms) addresses.add(outerSaddr).add(outerDaddr);
       }
     for (const file of tunnelEnds) this.routers.delete(file);
   }

@@ -6,6 +6,8 @@ import { type Location, serverOf } from "../../userland/servers/nginx/locations.
 import { newScope, own, settingOf } from "../../userland/servers/nginx/scope.ts";
 import { type Directive, readConfig } from "../../userland/servers/nginx/syntax.ts";
 import { UsageError } from "../../util/errors.ts";
+import { distinct } from "../../util/group-by.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import type { Service } from "./load.ts";
 import { type Route, textsByTarget } from "./routes.ts";
 
@@ -55,15 +57,9 @@ const isHostName = (name: string): boolean =>
   /^[a-z\d][\w.-]*$/i.test(name) && !/^(?:localhost|[\d.]+)$/.test(name);
 
 function sitesIn(service: Service, { target, text }: Service["files"][number]): Site[] {
-  try {
-    if (service.proxy === "nginx")
-      return readConfig(target, nginxView(textsByTarget(service), service.env)).flatMap(nginxSites);
-    return sectionsOf(text, target, service.env).map(haproxySite);
-  } catch (error) {
-    // If the proxy reads this file, it reports the error when the lab runs.
-    if (error instanceof UsageError) return [];
-    throw error;
-  }
+  if (service.proxy === "nginx")
+    return readConfig(target, nginxView(textsByTarget(service), service.env)).flatMap(nginxSites);
+  return sectionsOf(text, target, service.env).map(haproxySite);
 }
 
 function* routesOf({ listeners, hosts, paths }: Site, name: string): Generator<Route> {
@@ -80,7 +76,8 @@ function* routesOf({ listeners, hosts, paths }: Site, name: string): Generator<R
 
 /** Returns each route once, although a file may be included and a port may have several addresses. */
 export function configRoutes(service: Service): Route[] {
-  const sites = service.files.flatMap((file) => sitesIn(service, file));
+  // If the proxy reads an invalid file, it reports the error when the lab runs.
+  const sites = service.files.flatMap((file) => unlessThrown(UsageError, () => sitesIn(service, file), []));
   const routes = sites.flatMap((site) => [...routesOf(site, service.name)]);
-  return [...new Map(routes.map((route) => [JSON.stringify(route), route])).values()];
+  return distinct(routes, JSON.stringify);
 }
