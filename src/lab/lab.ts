@@ -197,12 +197,14 @@ export interface ListedCall {
 export class ParameterError extends UsageError {
   readonly machine: string;
   readonly parameter: string;
+  readonly value: string;
   /** ENOENT if the sysctl does not exist. */
   readonly code: Errno;
-  constructor(machine: string, parameter: string, code: Errno) {
+  constructor(machine: string, parameter: string, value: string, code: Errno) {
     super(`${machine}: ${parameter}: ${strerror(code)}`, 2);
     this.machine = machine;
     this.parameter = parameter;
+    this.value = value;
     this.code = code;
   }
 }
@@ -214,7 +216,7 @@ function setParameter(machine: Machine, name: string, value: string): void {
     if (!(error instanceof SysError)) throw error;
     // The kernel also reports ENOENT for a value that names nothing, such as an unknown algorithm.
     const isBadValue = error.code === "ENOENT" && machine.hostNs.sysctl.names().includes(name);
-    throw new ParameterError(machine.name, name, isBadValue ? "EINVAL" : error.code);
+    throw new ParameterError(machine.name, name, value, isBadValue ? "EINVAL" : error.code);
   }
 }
 

@@ -130,7 +130,7 @@ export function parseLabFile(source: SourceText): LabFile {
     throw source.error(1, 1, whyNoLab(source));
   const labFile: LabFile = {
     source,
-    frontMatter: hasTopology ? [offsetOfLine(source.text, 1), offsetOfLine(source.text, end)] : [0, 0],
+    frontMatter: hasTopology ? [source.starts[1], source.starts[end]] : [0, 0],
     commands,
     ambiguousBlocks,
     isRead,
@@ -212,10 +212,4 @@ function checkConsole(
   const isPlain = commands[0]?.prompt.kind === "bare" && commands[0].prompt.mark === "";
   if (first >= 0 && (isPlain || commands.length === 0 || commands[0].line > from + first + 1))
     throw source.error(from + first + 1, 1, "a console block must start with a command: `MACHINE$ COMMAND`");
-}
-
-function offsetOfLine(text: string, index: number): number {
-  let offset = 0;
-  for (let i = 0; i < index; i++) offset = text.indexOf("\n", offset) + 1;
-  return offset;
 }

@@ -10,8 +10,9 @@ export class SourceText {
   readonly file: string;
   readonly text: string;
   readonly lines: readonly string[];
+  /** The offset in `text` of each line. */
+  readonly starts: number[] = [0];
   private readonly mark: string;
-  private readonly starts: number[] = [0];
 
   constructor(file: string, text: string) {
     this.file = file;
@@ -52,8 +53,7 @@ export class SourceText {
   }
 
   errorAt(offset: number, message: string): ScenarioError {
-    let line = this.starts.length;
-    while (line > 1 && this.starts[line - 1] > offset) line--;
-    return this.error(line, offset - this.starts[line - 1] + 1, message);
+    const index = this.starts.findLastIndex((start) => start <= offset);
+    return this.error(index + 1, offset - this.starts[index] + 1, message);
   }
 }
