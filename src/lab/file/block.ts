@@ -168,8 +168,7 @@ function withClosingLines(
  * earlier in the output.
  */
 function countTrailingComments(lines: readonly string[]): number {
-  let from = lines.length;
-  while (from > 0 && (lines[from - 1].trim() === "" || COMMENT.test(lines[from - 1]))) from--;
+  const from = lines.findLastIndex((line) => line.trim() !== "" && !COMMENT.test(line)) + 1;
   return lines.slice(0, from).some((line) => COMMENT.test(line)) ? 0 : lines.length - from;
 }
 
@@ -200,8 +199,5 @@ export function withoutRemarks({ prompt }: LabFileCommand, expected: readonly st
 }
 
 /** Removes trailing blank lines. */
-export function trimBlank(lines: readonly string[]): string[] {
-  let end = lines.length;
-  while (end > 0 && lines[end - 1].trim() === "") end--;
-  return lines.slice(0, end);
-}
+export const trimBlank = (lines: readonly string[]): string[] =>
+  lines.slice(0, lines.findLastIndex((line) => line.trim() !== "") + 1);

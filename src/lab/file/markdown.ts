@@ -105,6 +105,8 @@ const indentOf = (prefix: string): string => prefix.replace(/[^\s>]/g, " ");
  */
 export function codeBlocks(source: SourceText, bodyFrom: number, skipsComments: boolean): CodeBlock[] {
   const blocks: CodeBlock[] = [];
+  const addUnfenced = (lines: readonly string[], from: number, indent = "", info: string | null = null) =>
+    blocks.push({ lines, from, indent, info, isPlainFence: false });
   const tokens = tokensOf(
     source.lines.map((line, i) => (i < bodyFrom ? "" : line)),
     skipsComments,
@@ -121,21 +123,13 @@ export function codeBlocks(source: SourceText, bodyFrom: number, skipsComments: 
         throw source.error(from + 1, 1, `unterminated code block: add a closing ${markup} line`);
       blocks.push({ lines: lines.slice(0, -1), from: from + 1, indent, info, isPlainFence });
     } else if (type === "code_block") {
-      const indent = indentOf(first.slice(0, -lines[0].length));
-      blocks.push({ lines: lines.slice(0, -1), from, indent, info: null, isPlainFence: false });
+      addUnfenced(lines.slice(0, -1), from, indentOf(first.slice(0, -lines[0].length)));
     } else if (type === "comment") {
-      blocks.push({
-        lines: source.lines.slice(from, to),
-        from,
-        indent: "",
-        info: "text",
-        isPlainFence: false,
-      });
+      addUnfenced(source.lines.slice(from, to), from, "", "text");
     } else if (tokens[i - 1]?.type === "paragraph_open")
       for (const [n, line] of lines.entries()) {
         const span = SPAN.exec(line)?.[2] ?? "";
-        if (span.trim().includes(" "))
-          blocks.push({ lines: [span], from: from + n, indent: "", info: null, isPlainFence: false });
+        if (span.trim().includes(" ")) addUnfenced([span], from + n);
       }
   }
   return blocks;

@@ -49,14 +49,11 @@ function updateOf({ command, lines: actual, result, bindings }: CommandResult): 
 /** Returns the text with the updates, which must be in the order of their commands. */
 function updatedText(source: SourceText, updates: readonly Update[]): string {
   const changes = updates.map(({ command: { outputFrom: from, outputTo, indent }, lines, status }) => {
-    const blank = source.lines
-      .slice(from, outputTo)
-      .reverse()
-      .findIndex((line) => line.trim() !== indent.trim());
+    const last = source.lines.slice(from, outputTo).findLastIndex((line) => line.trim() !== indent.trim());
     const output = status === null ? lines : [...lines, `[${status}]`];
     return {
       from,
-      to: outputTo - Math.max(blank, 0),
+      to: last < 0 ? outputTo : from + last + 1,
       lines: output.map((line) => (line === "" ? indent.trimEnd() : indent + line)),
     };
   });
