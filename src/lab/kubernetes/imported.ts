@@ -7,7 +7,7 @@ import { protoName } from "../../engine/trace/comment.ts";
 import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { distinct, groupBy } from "../../util/group-by.ts";
 import type { MapService, MapTask } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import { forwardedAddress, isUnmapped } from "../network/translation.ts";
@@ -81,7 +81,6 @@ function serviceName({ service, address, port }: Frontend): string {
 }
 
 function serviceOf(frontends: readonly Frontend[], taskAt: (address: number) => MapTask): MapService {
-  const unique = <T>(list: readonly T[]): T[] => [...new Set(list)];
   const portText = ({ port, protocol, endpoints }: Frontend) =>
     `${port}${endpoints.length === 0 ? "" : `->${endpoints[0].port}`}/${protoName(protocol)}`;
   // A node without local endpoints does not show the target port.
@@ -93,10 +92,12 @@ function serviceOf(frontends: readonly Frontend[], taskAt: (address: number) => 
     image: "",
     ports: [...new Map(nodePorts.map((node) => [`${node.port} ${node.protocol}`, portText(node)])).values()],
     hostPorts: [],
-    vips: unique(
+    vips: distinct(
       vips.map(({ address, kind }) => `${formatIp4(address)} (${kind === "external" ? kind : "cluster IP"})`),
     ),
-    tasks: unique(frontends.flatMap(({ endpoints }) => endpoints.map(({ address }) => address))).map(taskAt),
+    tasks: distinct(frontends.flatMap(({ endpoints }) => endpoints.map(({ address }) => address))).map(
+      taskAt,
+    ),
   };
 }
 

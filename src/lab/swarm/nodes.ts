@@ -157,24 +157,14 @@ export function swarmNodes(lab: Lab): ClusterNode[] {
   const entries = dumped.length === 0 ? [] : machines.flatMap(fdbEntriesOf);
   return machines.flatMap((machine): ClusterNode[] => {
     const { name } = machine;
-    const dataPort = tunnelsOf(machine)[0]?.config.dstPort ?? VXLAN_PORT;
+    const known = { name, machine, dataPort: tunnelsOf(machine)[0]?.config.dstPort ?? VXLAN_PORT };
     const dockerd = dockerdOf(machine);
     if (dockerd !== null) {
       const node = dockerd.membership;
       if (node === null) return [];
       const { dataPath } = node.disk.addresses;
       const isManager = node.identity.role === "manager";
-      return [
-        nodeOf({
-          name,
-          machine,
-          address: node.advertise,
-          dataPath,
-          isTranslated: false,
-          isManager,
-          dataPort,
-        }),
-      ];
+      return [nodeOf({ ...known, address: node.advertise, dataPath, isTranslated: false, isManager })];
     }
     const dump = dumpOf(lab, name);
     if (dump === undefined || !dumped.includes(machine)) return [];
@@ -188,8 +178,7 @@ export function swarmNodes(lab: Lab): ClusterNode[] {
     if (dataPath === undefined) return [];
     const address = advertised ?? dataPath;
     const isTranslated = [address, dataPath].some((one) => isUnmapped(lab, name, one));
-    const isManager = isDumpedManager(dump);
-    return [nodeOf({ name, machine, address, dataPath, isTranslated, isManager, dataPort })];
+    return [nodeOf({ ...known, address, dataPath, isTranslated, isManager: isDumpedManager(dump) })];
   });
 }
 

@@ -115,21 +115,18 @@ const UPTIME: ValueType<number> = {
 export type CheckedPins = Pins & LabPins;
 
 /** Validates the pins against the machines. Throws ScenarioError for the first invalid pin. */
-export function checkPins(data: PinsData, machines: readonly MachineSpec[], root: YamlPlace): CheckedPins {
-  const docker = machines.filter(runsDocker);
-  const names = (list: readonly MachineSpec[]) => list.map(({ name }) => name);
-  return new PinValidator(root.at("pins"), names(machines), names(docker)).check(data);
-}
+export const checkPins = (data: PinsData, machines: readonly MachineSpec[], root: YamlPlace): CheckedPins =>
+  new PinValidator(root.at("pins"), machines).check(data);
 
 class PinValidator {
   private readonly pins: YamlPlace;
   private readonly machines: readonly string[];
   private readonly docker: readonly string[];
 
-  constructor(pins: YamlPlace, machines: readonly string[], docker: readonly string[]) {
+  constructor(pins: YamlPlace, machines: readonly MachineSpec[]) {
     this.pins = pins;
-    this.machines = machines;
-    this.docker = docker;
+    this.machines = machines.map(({ name }) => name);
+    this.docker = machines.filter(runsDocker).map(({ name }) => name);
   }
 
   check(data: PinsData): CheckedPins {

@@ -3,12 +3,12 @@
 import { SEC } from "../../engine/sim/sim.ts";
 import { mayRun, stateRank, type TaskObject } from "../../swarm/api/objects.ts";
 import { keepsFailing } from "../../swarm/dockerd/container/health.ts";
+import { TASK_LABEL } from "../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";
 import { dockerdsOf, managersOf } from "./map-state.ts";
 
-const TASK_LABEL = "com.docker.swarm.task.id";
 /** A node that has booted needs this long to rejoin its swarm and to replace its tasks. */
 const REJOIN_NS = 15 * SEC;
 

@@ -1,5 +1,5 @@
 /** The addresses and routes of a dumped machine, as far as they decide its place in a lab. Addresses are int32 values. */
-import { parseCidr, parseIp4 } from "../../../engine/wire/address.ts";
+import { type Cidr, parseCidr, parseIp4 } from "../../../engine/wire/address.ts";
 import { formatIpPrefix, ipInPrefix, ipNetwork, parseIp } from "../../../engine/wire/ip-address.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { groupBy } from "../../../util/group-by.ts";
@@ -13,12 +13,10 @@ import { ORCHESTRATORS } from "../../registry.ts";
 export interface Namespace {
   readonly name: string;
   readonly path: string;
-  readonly addresses: readonly { readonly addr: number; readonly prefixLen: number }[];
+  readonly addresses: readonly Cidr[];
 }
 
-interface Route {
-  readonly addr: number;
-  readonly prefixLen: number;
+interface Route extends Cidr {
   readonly gateway: number | null;
 }
 
@@ -51,7 +49,7 @@ export class DumpedHost {
     this.routes = hopsOf(dump)
       .flatMap(({ dst, isDefault, gateway = "" }) => {
         const next = parseIp4(gateway);
-        const prefix = parseCidr(isDefault ? "0.0.0.0/0" : dst.includes("/") ? dst : `${dst}/32`);
+        const prefix = parseCidr(isDefault ? "0.0.0.0/0" : dst);
         return prefix === null || (isDefault && next === null) ? [] : { ...prefix, gateway: next };
       })
       .sort((a, b) => b.prefixLen - a.prefixLen);
