@@ -278,19 +278,22 @@ function machineSpec(
   const onLink6 = nics.flatMap(({ segment, address6 }) =>
     address6 === undefined ? [] : segments.find((one) => one.name === segment)!.subnet6!,
   );
-  const gateway6 = segments.some((one) => one.name === "gateway6") ? undefined : keys["gateway6"];
+  // A segment takes precedence over a machine key with its name.
+  const settings = Object.fromEntries(
+    Object.entries(keys).filter(([key]) => !segments.some((one) => one.name === key)),
+  );
   return {
     name,
     nics,
-    ...orchestratorOf(keys, segments, place),
+    ...orchestratorOf(settings, place),
     forward: flag(keys, "forward", place),
-    offloads: !segments.some((segment) => segment.name === "offloads") && flag(keys, "offloads", place),
+    offloads: flag(settings, "offloads", place),
     gateway: gatewayOf(keys["gateway"], onLink, place.at("gateway")),
-    ...gateway6Of(gateway6, onLink6, place.at("gateway6")),
+    ...gateway6Of(settings["gateway6"], onLink6, place.at("gateway6")),
     nameservers: nameserversOf(keys["dns"], place.at("dns")),
     sysctl: sysctlOf(keys["sysctl"], place.at("sysctl")),
     ...("import" in keys ? importedMachine(keys, segments, place, readFile) : {}),
-    ...(segments.some((one) => one.name === "owner") ? {} : ownerOf(keys["owner"], place)),
+    ...ownerOf(settings["owner"], place),
   };
 }
 
@@ -301,14 +304,10 @@ function ownerOf(value: unknown, place: YamlPlace): Pick<MachineSpec, "owner"> {
   throw place.at("owner").error(`\`owner\`: expected me, provider or visitor, found \`${String(value)}\``);
 }
 
-function orchestratorOf(
-  keys: Record<string, unknown>,
-  segments: readonly SegmentSpec[],
-  place: YamlPlace,
-): Pick<MachineSpec, "orchestrator"> {
+function orchestratorOf(keys: Record<string, unknown>, place: YamlPlace): Pick<MachineSpec, "orchestrator"> {
   const [orchestrator, second] = ORCHESTRATORS.flatMap(({ syntax }) => {
     const key = syntax.machineKey;
-    if (keys[key] === undefined || segments.some(({ name }) => name === key)) return [];
+    if (keys[key] === undefined) return [];
     const problem = syntax.machineKeyProblem(keys[key]);
     if (problem !== null) throw place.at(key).error(`\`${key}\`: ${problem}`);
     return keys[key] === false ? [] : [key];

@@ -20,6 +20,8 @@ const DUMP_KEYS = [...ORCHESTRATORS.map(({ syntax }) => syntax.machineKey), "for
 const SERVERS = ["http", "udp-echo"];
 const MAX_PORT = 65535;
 
+export const NAMERS = ORCHESTRATORS.map(({ dumps }) => dumps.nameNamespace);
+
 /** The programs whose ports `check` binds itself. */
 export const PORT_HOLDERS = ORCHESTRATORS.flatMap(({ dumps }) => dumps.portHolders ?? []);
 
@@ -63,10 +65,7 @@ export function importedMachine(
   if (text === null)
     throw place.at("import").error(`dump file \`${file}\` not found: the path is relative to the lab file`);
   const dump = parseDump(file, text);
-  const namespaces = nameNamespaces(
-    dump,
-    ORCHESTRATORS.map(({ dumps }) => dumps.nameNamespace),
-  );
+  const namespaces = nameNamespaces(dump, NAMERS);
   // A namespace is also known by the name of its file, which a lab file may have used before the dump named it.
   const names = new Map([
     ...dump.namespaces.slice(1).map(({ path }, i) => [basename(path), namespaces[i + 1].name] as const),

@@ -1,4 +1,5 @@
 /** The addresses and routes of a dumped machine, as far as they decide its place in a lab. Addresses are int32 values. */
+
 import { type Cidr, parseCidr, parseIp4 } from "../../../engine/wire/address.ts";
 import { formatIpPrefix, ipInPrefix, ipNetwork, parseIp } from "../../../engine/wire/ip-address.ts";
 import { UsageError } from "../../../util/errors.ts";
@@ -8,7 +9,7 @@ import { type DumpedNic, nicsOf } from "../../import/import-machine.ts";
 import { ip4Addresses, ip6Addresses, linksOf } from "../../import/link-json.ts";
 import { nameNamespaces } from "../../import/names.ts";
 import { hopsOf } from "../../import/node-links.ts";
-import { ORCHESTRATORS } from "../../registry.ts";
+import { NAMERS } from "../machine-import.ts";
 
 export interface Namespace {
   readonly name: string;
@@ -35,10 +36,7 @@ export class DumpedHost {
     this.dump = dump;
     this.path = path;
     this.nics = nicsOf(dump);
-    const names = nameNamespaces(
-      dump,
-      ORCHESTRATORS.map(({ dumps }) => dumps.nameNamespace),
-    );
+    const names = nameNamespaces(dump, NAMERS);
     this.namespaces = dump.namespaces.map((netns, i) => ({
       name: names[i].name,
       path: netns.path,
