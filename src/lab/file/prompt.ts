@@ -2,10 +2,9 @@
  * Recognizes prompts: meshwire's own (`n1$ `), those of Debian and CentOS (`root@n1:~# `, `[root@n1 ~]# `),
  * container prompts (`/ # `) and bare prompts (`$ `, `# `).
  */
+
 import { TOOLS } from "../../userland/registry.ts";
-import { BUILTINS } from "../../userland/shell/builtins/index.ts";
-import { UNMODELLED } from "../../userland/shell/runtime/command-names.ts";
-import { UTILITIES } from "../../userland/text/table.ts";
+import { isKnownCommand } from "./check-commands.ts";
 
 export type Prompt =
   | { readonly kind: "machine"; readonly name: string }
@@ -92,9 +91,7 @@ export function startsCommand(text: string): boolean {
   if (LISTING.test(text)) return false;
   if (/^\(\w+ .*[;&|]/.test(text)) return startsCommand(text.slice(1));
   const word = /^[^\s;]+/.exec(text.trimStart())?.[0] ?? "";
-  if (/^[A-Za-z_]\w*=/.test(word) || KEYWORDS.has(word) || OWN_COMMAND.test(text)) return true;
-  const name = word.replace(/^.*\/(?=[^/]+$)/, "");
-  return TOOLS.has(name) || UTILITIES.has(name) || BUILTINS.has(name) || UNMODELLED.has(name);
+  return /^[A-Za-z_]\w*=/.test(word) || KEYWORDS.has(word) || OWN_COMMAND.test(text) || isKnownCommand(word);
 }
 
 /** Reports whether a line is certainly a command: a known tool with an option, `sudo`, or a change with `ip`. */
