@@ -80,9 +80,7 @@ export function strayLoopbackCalls(
     const { port, origin } = call;
     const meant = peers.find(
       ({ image }) =>
-        image !== null &&
-        hasFixedPorts(image) &&
-        (port === null ? DATABASE_SETTING.test(origin) : image.tcp.includes(port)),
+        hasFixedPorts(image) && (port === null ? DATABASE_SETTING.test(origin) : image!.tcp.includes(port)),
     );
     if (meant !== undefined)
       doubts.push({
@@ -102,9 +100,6 @@ export function strayLoopbackCalls(
   );
 }
 
-/** A database calls its peers in the background, and not for each query. */
-const isDatabase = (image: ImageSpec | null): boolean => image !== null && hasFixedPorts(image);
-
 /** Returns the lab file's key `calls`. `imageOf` returns the image of a caller, or null if it is unknown. */
 export const callsKey = <Call extends ListedCall>(
   calls: readonly Call[],
@@ -114,7 +109,8 @@ export const callsKey = <Call extends ListedCall>(
     from: call.from,
     to: `${callText(call)}${call.protocol === "udp" && call.port !== null ? "/udp" : ""}`,
     origin: call.origin,
-    ...(call.isOptional ? { optional: true } : isDatabase(imageOf(call)) && { times: 0 }),
+    // A database calls its peers in the background, and not for each query.
+    ...(call.isOptional ? { optional: true } : hasFixedPorts(imageOf(call)) && { times: 0 }),
   }));
 
 /** Returns the command that makes a call in a container. Without a port, it only resolves the name. */

@@ -112,8 +112,7 @@ function hasOtherNamespace({ store }: Application, host: string): boolean {
 
 function loopbackCalls(app: Application, pod: Template, named: readonly PodCall[]): PodCall[] {
   const [container, ...sidecars] = containersOf(pod.spec);
-  const image = builtInImage(container.image);
-  if (sidecars.length > 0 || pod.spec.hostNetwork || (image !== null && hasFixedPorts(image))) return [];
+  if (sidecars.length > 0 || pod.spec.hostNetwork || hasFixedPorts(builtInImage(container.image))) return [];
   const called = named
     .flatMap(({ host }) => servicesCalled(app.store, host))
     .flatMap((one) => app.selectedBy(one));

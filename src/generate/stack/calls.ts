@@ -159,10 +159,7 @@ function matchedCalls(caller: Service, draft: Draft): Matched[] {
     draft,
     { mayBeElsewhere: seesOthers(stack, caller) },
   );
-  if (
-    networkNames(caller.keys).some((key) => /host/.test(key)) ||
-    (caller.image !== null && hasFixedPorts(caller.image))
-  )
+  if (networkNames(caller.keys).some((key) => /host/.test(key)) || hasFixedPorts(caller.image))
     return matched;
   const peers = stack.services
     .filter((one) => one !== caller && !matched.some(({ server }) => server === one))

@@ -21,7 +21,7 @@ const FIXED_PORTS = /^(?:postgres|mysqld|mongod|redis-server|memcached)$/;
 const OWN_PORT = /^(?:(?:HTTP|SERVER|APP|LISTEN)_)?PORT$/;
 const PORT_SETTING = /PORT|LISTEN|BIND|ADDR|URLS|OPTS|ARGS|FLAGS|CONFIG/i;
 
-export const hasFixedPorts = ({ cmd }: ImageSpec): boolean => FIXED_PORTS.test(cmd[0] ?? "");
+export const hasFixedPorts = (image: ImageSpec | null): boolean => FIXED_PORTS.test(image?.cmd[0] ?? "");
 
 export function listening({ image, ports, env, argv, mounts }: Server, port: number): Listening {
   const number = new RegExp(String.raw`(?<![\d.])${port}(?![\d.])`);
