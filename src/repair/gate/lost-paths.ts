@@ -1,6 +1,5 @@
-/** Finds the losses that the comparison of working traffic cannot show: pings, single ports without a server, and absent clients. */
+/** Finds the losses that the comparison of working traffic cannot show: single ports without a server, and absent clients. */
 
-import type { IpAddr } from "../../engine/wire/ip-address.ts";
 import { diffReach } from "../../inspect/reach/diff.ts";
 import { reach } from "../../inspect/reach/reach.ts";
 import type { ReachRanges } from "../../inspect/reach/types.ts";
@@ -13,23 +12,9 @@ import { type AbsentChange, lostAbsentPing, onProgress } from "./absent-access.t
 import { blockedPath, isGuess, rangeText } from "./correction-gate.ts";
 import { Circumstances } from "./exemptions.ts";
 import { type Exposure, setsOf } from "./exposure.ts";
-import { lostPing } from "./pings.ts";
+import { stoppedPing } from "./pings.ts";
 import { STRANGER } from "./stand-ins.ts";
 import { isForPeers } from "./strangers.ts";
-
-/** Describes, as a clause, a ping that the moves stop: one among the traffic of `routers`, or else any other. */
-export function stoppedPing(
-  { before, after, moves, clients, routers }: Exposure,
-  isOfRouter: boolean,
-): string | undefined {
-  if (hasDesign(moves)) return undefined;
-  const called = failedTrails(moves).map(({ connection }) => connection.address);
-  // Without its NAT rule, a gateway answers for the public address of a server.
-  const forwarded = moves.some(({ fault }) => fault.code === "nat-no-mapping") ? called : [];
-  const hasRival = moves.some(({ fault }) => fault.rivals !== undefined);
-  const isTried = (from: string, address: IpAddr): boolean => routers.hasPacket(from, address) === isOfRouter;
-  return lostPing(before, after, clients, forwarded, hasRival, isTried);
-}
 
 const rewritesRule = (move: Move): boolean =>
   isGuess(move) && move.fault.correction!.present !== null && move.fault.code === "firewall";

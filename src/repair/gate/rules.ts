@@ -12,7 +12,7 @@ import { banLiftedByPlan, bypassText, liftedBan } from "./bans.ts";
 import { disputedOpening, isGuess, lostServer } from "./correction-gate.ts";
 import { comparing, type Exposure, exposureOf, newlyAdmitted } from "./exposure.ts";
 import { lossOf } from "./losses.ts";
-import { absentLoss, blockedPort, openedInstead, stoppedPing } from "./lost-paths.ts";
+import { absentLoss, blockedPort, openedInstead } from "./lost-paths.ts";
 import { lostProtection } from "./lost-steps.ts";
 import type { Measurement } from "./measurement.ts";
 import { addedOmission, startedRace } from "./new-doubts.ts";
@@ -25,6 +25,7 @@ import {
   ruleBesideAbsentNic,
   weakenedGuard,
 } from "./overreach.ts";
+import { stoppedPing } from "./pings.ts";
 import { liftedRoutingBan } from "./routing-bans.ts";
 import { isWidened } from "./second-client.ts";
 import { strangerRefusal } from "./strangers.ts";

@@ -2,7 +2,8 @@
 
 import { expect, test } from "vitest";
 import type { Fault } from "../../../src/inspect/failure/failure.ts";
-import { lostPing } from "../../../src/repair/gate/pings.ts";
+import { stoppedPing } from "../../../src/repair/gate/pings.ts";
+import { routerTraffic } from "../../../src/repair/gate/routers.ts";
 import { changed, ip, ROUTED, startLab, stepsFrom } from "../../support/labs.ts";
 import { faultNamed, moveOf } from "../moves.ts";
 import { connectionHarm, overreach } from "./harms.ts";
@@ -32,9 +33,12 @@ test.each([
   ["r2$ iptables -A INPUT -d 10.1.0.2 -j DROP", undefined],
   ["r1$ ip addr add 10.2.0.20 dev eth1; iptables -A INPUT -d 10.2.0.20 -j DROP", undefined],
 ])("`%s` stops the pings to %s", (line, address) => {
-  expect(changed(after, line, () => lostPing(before, after, ["app"], [ip("10.1.0.2")]))).toBe(
-    address && `it stops the pings from app to ${address}`,
-  );
+  const trails = [{ connection: { address: ip("10.1.0.2") } } as never];
+  const moves = [moveOf([], { fault: { ...faultNamed("a"), code: "nat-no-mapping", trails } })];
+  const routers = routerTraffic(before, moves, null);
+  expect(
+    changed(after, line, () => stoppedPing({ before, after, moves, clients: ["app"], routers }, false)),
+  ).toBe(address && `it stops the pings from app to ${address}`);
 });
 
 test.each([
