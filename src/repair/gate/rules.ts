@@ -3,12 +3,10 @@
 import { divertedNetwork, tunnelLeak } from "../../check/invariants/tunnel-leaks.ts";
 import { isKind, RULE_KINDS } from "../../inspect/fix/remedy.ts";
 import { emulatedMac } from "../../lab/network/emulated-mac.ts";
-import { placeOf } from "../../lab/network/underlay.ts";
-import { positionText } from "../../lab/rules/view.ts";
 import { firstResult } from "../../util/first-result.ts";
 import { failedTrails, hasDesign, type Move, note, type Refusal, stepsOf } from "../trial/goal.ts";
 import { balancerHarm } from "./balancers.ts";
-import { banLiftedByPlan, bypassText, liftedBan } from "./bans.ts";
+import { banLiftedByPlan, liftedBan } from "./bans.ts";
 import { disputedOpening, isGuess, lostServer } from "./correction-gate.ts";
 import { comparing, type Exposure, exposureOf, newlyAdmitted } from "./exposure.ts";
 import { lossOf } from "./losses.ts";
@@ -27,7 +25,6 @@ import {
 } from "./overreach.ts";
 import { stoppedPing } from "./pings.ts";
 import { liftedRoutingBan } from "./routing-bans.ts";
-import { isWidened } from "./second-client.ts";
 import { strangerRefusal } from "./strangers.ts";
 import { lostUdpReply } from "./udp-replies.ts";
 import { untranslatedBan } from "./untranslated-bans.ts";
@@ -54,20 +51,6 @@ const UNEXAMINED_BANS = note(
   "limit",
   "Some bans that the fix could lift were not examined. After the fix, repeat the request from a banned client.",
 );
-
-function bypassedLimit(m: Measurement): string | undefined {
-  const { harm, notes } = voidedLimit(m);
-  for (const one of notes) m.notes.add(one);
-  return harm;
-}
-
-function widenedPastBan(m: Measurement): string | undefined {
-  const ban = untranslatedBan(m);
-  if (ban === undefined) return undefined;
-  const text = `The fix also admits the sources that rule ${positionText(ban)} on ${placeOf(ban.ns)} bans: that rule names the address or port before DNAT.`;
-  m.notes.add(note("remark", text));
-  return m.moves.some(isWidened) ? bypassText(ban) : undefined;
-}
 
 /** A ban that also holds a node needs an exception for that node, and no other place. */
 const disabledBan: Finder = ({ before, after, moves, client }) =>
@@ -132,8 +115,8 @@ const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = 
   ["wide-rule", "change", excessOpening],
   ["virtual-ip", "change", balancerHarm],
   ["lost-protection", "change", (m) => lostProtection(m, m.gate.failing.trail)],
-  ["bypassed-limit", "change", ofRequest(bypassedLimit)],
-  ["ban-before-dnat", "change", ofRequest(widenedPastBan)],
+  ["bypassed-limit", "change", ofRequest(voidedLimit)],
+  ["ban-before-dnat", "change", ofRequest(untranslatedBan)],
   ["lost-data", "change", (m) => lossOf(m.gate.failing.deployment, m.trial, m.moves)],
   ["arp-race", "change", ofRequest((m) => startedRace(m, m.gate.failing.earlier))],
   ["not-modelled", "change", ofRequest((m) => addedOmission(m, m.gate.failing.earlier))],

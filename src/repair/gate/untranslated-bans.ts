@@ -8,12 +8,16 @@ import { changesDestination } from "../../inspect/causes/nat.ts";
 import type { Trail } from "../../inspect/failure/trail.ts";
 import { fateOfSource, sourceFates, sourcesWith } from "../../inspect/reach/source-fates.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { namespaceAt, namespaceOf } from "../../lab/network/underlay.ts";
+import { namespaceAt, namespaceOf, placeOf } from "../../lab/network/underlay.ts";
 import { mayMatch } from "../../lab/rules/conditions.ts";
 import { type Ranges, single, subtract } from "../../lab/rules/ranges.ts";
-import { type RuleView, rulesOf } from "../../lab/rules/view.ts";
+import { positionText, type RuleView, rulesOf } from "../../lab/rules/view.ts";
 import { screensClients } from "../../search/listers/rules.ts";
+import { note } from "../trial/goal.ts";
+import { bypassText } from "./bans.ts";
 import type { Candidate } from "./gate.ts";
+import type { Measurement } from "./measurement.ts";
+import { isWidened } from "./second-client.ts";
 import { firstRequestOf, sourcesOf } from "./written-bans.ts";
 
 /** Returns the filter rules that miss a forwarded request only because this hop has translated it. */
@@ -51,10 +55,12 @@ function missedBy({ before, after }: Candidate, trail: Trail): RuleView | undefi
   return bans.find((rule) => sourcesOf(rule, freed).length > 0);
 }
 
-/** Returns such a ban if the fix leads one of its sources, other than the client, to the server. */
-export const untranslatedBan = (candidate: Candidate): RuleView | undefined =>
-  candidate
-    .trails()
-    .filter(({ isCarrier }) => !isCarrier)
-    .flatMap((trail) => missedBy(candidate, trail) ?? [])
-    .at(0);
+/** Notes such a ban if the fix leads one of its sources, other than the client, to the server. That is a harm if the fix has a narrower form. */
+export function untranslatedBan(measurement: Measurement): string | undefined {
+  const { moves, trails, notes } = measurement;
+  const [ban] = trails().flatMap((trail) => (trail.isCarrier ? [] : (missedBy(measurement, trail) ?? [])));
+  if (ban === undefined) return undefined;
+  const text = `The fix also admits the sources that rule ${positionText(ban)} on ${placeOf(ban.ns)} bans: that rule names the address or port before DNAT.`;
+  notes.add(note("remark", text));
+  return moves.some(isWidened) ? bypassText(ban) : undefined;
+}
