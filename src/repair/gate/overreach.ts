@@ -35,9 +35,8 @@ import {
   routesOf,
   routeTo,
 } from "../../lab/network/underlay.ts";
-import { onlyValue } from "../../lab/rules/conditions.ts";
 import { everyRule, positionText, type RuleView } from "../../lab/rules/view.ts";
-import { isDrop, mayBeBan } from "../../search/listers/rules.ts";
+import { mayBeBan } from "../../search/listers/rules.ts";
 import { isMeshNamespace } from "../../search/settings/managed-rules.ts";
 import { failedTrails, type Move, stepsOf, withSteps } from "../trial/goal.ts";
 import { isDumped } from "../trial/trial.ts";
@@ -205,16 +204,6 @@ function deletedBans({ before, after }: Candidate, { old, now }: Changed): RuleV
   return bans.filter((rule) => !texts.has(identityOf(rule)));
 }
 
-/** Returns a DROP rule that a move deletes for a client, although an exception would pass it and it closes more than one port. */
-function openedDrop({ before, after }: Candidate, { fault, remedy }: Move): RuleView | undefined {
-  const isPassable = fault.drop !== undefined && fault.remedies.some(({ effect }) => effect === "admits");
-  if (!isPassable || remedy.effect !== undefined || fault.trails?.some(({ isCarrier }) => isCarrier))
-    return undefined;
-  const rule = ruleOf(before, fault.object);
-  if (rule === undefined || onlyValue(rule, "dport") !== undefined) return undefined;
-  return ruleOf(after, fault.object) === undefined && isDrop(rule) ? rule : undefined;
-}
-
 /** Returns, as a clause, how a fix departs from the rules or routes that Docker has written. */
 export function departure(candidate: Candidate): string | undefined {
   const { before, after, moves } = candidate;
@@ -266,11 +255,6 @@ export function foreignMachine({ before, moves }: Candidate): string | undefined
 export function deletedBan(candidate: Candidate): string | undefined {
   const [ban] = changedRules(candidate).flatMap((one) => deletedBans(candidate, one));
   return ban && `it deletes rule ${positionText(ban)} on ${placeOf(ban.ns)}, which may be a ban`;
-}
-
-export function deletedDrop(candidate: Candidate): string | undefined {
-  const [drop] = candidate.moves.flatMap((move) => openedDrop(candidate, move) ?? []);
-  return drop && `it opens all that rule ${positionText(drop)} on ${placeOf(drop.ns)} drops`;
 }
 
 export function weakenedGuard(candidate: Candidate): string | undefined {

@@ -16,7 +16,6 @@ import type { Measurement } from "./measurement.ts";
 import { addedOmission, startedRace } from "./new-doubts.ts";
 import {
   deletedBan,
-  deletedDrop,
   departure,
   excessOpening,
   foreignMachine,
@@ -107,7 +106,6 @@ function openedByReboot({
 const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = [
   ["third-party", "change", foreignMachine],
   ["deleted-ban", "change", deletedBan],
-  ["deleted-drop", "change", deletedDrop],
   ["weakened-interface", "change", weakenedGuard],
   ["managed-object", "change", departure],
   ["emulated-mac", "change", (m) => emulatedMac(m.before, stepsOf(m.moves))],
