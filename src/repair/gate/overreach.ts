@@ -20,8 +20,7 @@ import {
   ownValue,
   setOnlyOn,
 } from "../../inspect/fix/interface-guards.ts";
-import { isKind, RULE_KINDS, runsIn, type Step } from "../../inspect/fix/remedy.ts";
-import { purposeOf } from "../../inspect/registry.ts";
+import { RULE_KINDS, runsIn, type Step } from "../../inspect/fix/remedy.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
@@ -37,11 +36,9 @@ import {
 } from "../../lab/network/underlay.ts";
 import { everyRule, positionText, type RuleView } from "../../lab/rules/view.ts";
 import { mayBeBan } from "../../search/listers/rules.ts";
-import { isMeshNamespace } from "../../search/settings/managed-rules.ts";
 import { failedTrails, type Move, stepsOf, withSteps } from "../trial/goal.ts";
 import { isDumped } from "../trial/trial.ts";
 import type { Candidate } from "./gate.ts";
-import { ruleOf } from "./rule-change.ts";
 import { widerOpening } from "./scope.ts";
 
 /** One namespace without and with the fix. */
@@ -202,23 +199,6 @@ function deletedBans({ before, after }: Candidate, { old, now }: Changed): RuleV
   if (kept.length >= bans.length) return [];
   const texts = new Set(kept.map(identityOf));
   return bans.filter((rule) => !texts.has(identityOf(rule)));
-}
-
-/** Returns, as a clause, how a fix departs from the rules or routes that Docker has written. */
-export function departure(candidate: Candidate): string | undefined {
-  const { before, after, moves } = candidate;
-  for (const { fault, remedy } of moves) {
-    const isEdit = remedy.steps.some((one) => one.owner === "user" && isKind(one, ...RULE_KINDS));
-    const rule = isEdit ? ruleOf(before, fault.object) : undefined;
-    if (rule && purposeOf(before, rule) !== null && ruleOf(after, fault.object) === undefined)
-      return `it changes rule ${positionText(rule)} on ${rule.ns.kernel.name}, which Docker writes again`;
-  }
-  const isForeign = (route: FibAlias): boolean =>
-    route.prefixLen > 0 && hopsOf(route).some(({ gateway }) => gateway !== 0);
-  const ns = changedBy(candidate, "route").find(
-    ({ old, now }) => isMeshNamespace(after, now) && routesOnlyIn(now, old).some(isForeign),
-  )?.now;
-  return ns && `it adds a route to ${ns.name} on ${ns.kernel.name}, which Docker creates again without it`;
 }
 
 /** Returns, as a clause, what the new rules for a request admit besides its service. The checks of a cluster judge a plan. */

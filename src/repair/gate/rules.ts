@@ -16,7 +16,6 @@ import type { Measurement } from "./measurement.ts";
 import { addedOmission, startedRace } from "./new-doubts.ts";
 import {
   deletedBan,
-  departure,
   excessOpening,
   foreignMachine,
   ruleBesideAbsentNic,
@@ -107,7 +106,6 @@ const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = 
   ["third-party", "change", foreignMachine],
   ["deleted-ban", "change", deletedBan],
   ["weakened-interface", "change", weakenedGuard],
-  ["managed-object", "change", departure],
   ["emulated-mac", "change", (m) => emulatedMac(m.before, stepsOf(m.moves))],
   ["absent-nic", "change", ruleBesideAbsentNic],
   ["wide-rule", "change", excessOpening],
