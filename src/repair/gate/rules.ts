@@ -13,7 +13,7 @@ import { lossOf } from "./losses.ts";
 import { absentLoss, blockedPort, openedInstead } from "./lost-paths.ts";
 import { lostProtection } from "./lost-steps.ts";
 import type { Measurement } from "./measurement.ts";
-import { addedOmission, startedRace } from "./new-doubts.ts";
+import { startedRace } from "./new-doubts.ts";
 import {
   deletedBan,
   excessOpening,
@@ -115,7 +115,6 @@ const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = 
   ["ban-before-dnat", "change", ofRequest(untranslatedBan)],
   ["lost-data", "change", (m) => lossOf(m.gate.failing.deployment, m.trial, m.moves)],
   ["arp-race", "change", ofRequest((m) => startedRace(m, m.gate.failing.earlier))],
-  ["not-modelled", "change", ofRequest((m) => addedOmission(m, m.gate.failing.earlier))],
   ["other-service", "opening", (m) => m.exposure.exposed ?? openedInstead(m.exposure)],
   ["working-traffic", "loss", (m) => m.traffic.harm],
   ["other-server", "loss", lasting((e) => lostServer(e.moves, e.asked))],
