@@ -4,15 +4,14 @@
  */
 
 import type { Command } from "commander";
+import { CHECK } from "../../questions/check.ts";
 import { QUESTIONS } from "../../questions/index.ts";
 import type { Question } from "../../questions/question.ts";
 import { OK } from "../failure.ts";
 import { processTerminal } from "../io/terminal.ts";
 import { addBench } from "./bench.ts";
-import { addCheck } from "./check.ts";
 import { addCollect } from "./collect.ts";
-import type { CommandContext } from "./common.ts";
-import { addExplain } from "./explain.ts";
+import { type CommandContext, watchOption } from "./common.ts";
 import { addExtcap } from "./extcap.ts";
 import { addLive } from "./live.ts";
 import { addLoad } from "./load.ts";
@@ -25,15 +24,12 @@ import { addRun } from "./run.ts";
 import { addShell } from "./shell.ts";
 import { addStitch } from "./stitch.ts";
 import { addSweep, addWorker } from "./sweep.ts";
-import { addTrace } from "./trace.ts";
 import { addWeb } from "./web.ts";
 import { addWireshark } from "./wireshark.ts";
 
-/** The questions for which the program does more than start one lab: it reads rule files, writes a report, or uses threads. */
+/** The questions for which the program does more than start one lab: it watches its inputs, reads rule files, or uses threads. */
 const OWN_DEFINITIONS: Readonly<Record<string, Definition>> = {
-  trace: addTrace,
-  check: addCheck,
-  explain: addExplain,
+  check: (program, context) => addQuestion(CHECK, program, context).addOption(watchOption()),
   reach: addReach,
   bench: addBench,
   load: addLoad,

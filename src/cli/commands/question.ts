@@ -3,12 +3,23 @@
 import { type Command, Option } from "commander";
 import { flagOf, type Given, type Option as QuestionOption, valueOfTexts } from "../../questions/options.ts";
 import type { Question } from "../../questions/question.ts";
+import type { AnswerFiles } from "../ask/answer-files.ts";
 import type { LabFlags } from "../setup.ts";
 import { addCaptureOptions } from "./capture-options.ts";
 import { addLabCommand, type CommandContext, jsonOption, setUpOptions, withExample } from "./common.ts";
 import { withRepeats } from "./repeats.ts";
 
 const FILES_HELP = "one lab file, or node dumps made with `meshwire collect`";
+
+/** For each question, the options that write its answer to a file, with their help. */
+const FILE_OPTIONS: Readonly<Record<string, AnswerFiles | undefined>> = {
+  trace: { report: "write an HTML report with the path on the map" },
+  explain: { patch: "write the fix as a unified diff of the lab's files" },
+  check: {
+    report: "for a cluster, write an HTML report with the table and the plan on the map",
+    script: "for a cluster, write the plan as a shell script that applies it over ssh",
+  },
+};
 
 type Described = Pick<Question, "name" | "help" | "options" | "operand" | "hasSamples">;
 
@@ -53,13 +64,16 @@ export function addFiles(command: Command, { help, options, operand }: Described
     .argument(`<files-and-${operand}...>`, `one lab file or node dumps, then ${options[operand].help}`);
 }
 
-/** Adds a question that needs nothing from the program but its lab. */
-export function addQuestion(question: Question, program: Command, context: CommandContext): void {
-  setUpOptions(addFiles(describeQuestion(program, question), question)).action(
-    async (operands: string[], flags: LabFlags & Given) => {
-      context.seed = flags.seed ?? null;
-      const { askFiles } = await import("../ask/ask.ts");
-      context.status = askFiles(question, operands, flags, context.terminal);
-    },
-  );
+/** Adds a question that needs nothing from the program but its lab, and the files for its answer. */
+export function addQuestion(question: Question, program: Command, context: CommandContext): Command {
+  const command = setUpOptions(addFiles(describeQuestion(program, question), question));
+  const fileOptions = Object.entries(FILE_OPTIONS[question.name] ?? {});
+  for (const [key, help] of fileOptions) command.option(`--${key} <file>`, help);
+  return command.action(async (operands: string[], flags: LabFlags & Given) => {
+    context.seed = flags.seed ?? null;
+    const ask = fileOptions.some(([key]) => key in flags)
+      ? (await import("../ask/answer-files.ts")).askAndWrite
+      : (await import("../ask/ask.ts")).askFiles;
+    context.status = ask(question, operands, flags, context.terminal);
+  });
 }
