@@ -4,7 +4,6 @@ import { causeOf } from "../inspect/command/faults.ts";
 import { Observation } from "../inspect/command/observation.ts";
 import { clientsOf, isRequest } from "../inspect/diagnosis/command-line.ts";
 import type { Fault } from "../inspect/failure/failure.ts";
-import { commandsOf } from "../inspect/fix/remedy.ts";
 import type { CommandResult } from "../lab/file/command-result.ts";
 import { fillWildcards } from "../lab/file/expectation.ts";
 import type { LabFileRun } from "../lab/file/run.ts";
@@ -12,16 +11,11 @@ import { MAX_REPLAYED, replayFaults } from "../questions/explain/replay.ts";
 import { endedCommand } from "../repair/trial/ended-command.ts";
 import type { ReportCause } from "./model.ts";
 
-/** Returns the known causes among `faults`, each with its first remedy. */
+/** Returns the known causes among `faults`. */
 export const reportCauses = (faults: readonly Fault[]): ReportCause[] =>
   faults
     .filter(({ code }) => code !== "unknown")
-    .map((fault) => ({
-      ...causeOf(fault),
-      connection: fault.connection ?? null,
-      remedy:
-        fault.remedies.map((one) => ({ commands: commandsOf(one), disruption: one.disruption }))[0] ?? null,
-    }));
+    .map((fault) => ({ ...causeOf(fault), connection: fault.connection ?? null }));
 
 /** The causes of the requests of a run. */
 export class CommandCauses {

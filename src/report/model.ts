@@ -100,11 +100,6 @@ export interface ReportCommand {
 export interface ReportCause extends Cause {
   /** The connection that failed, as `tcp SOURCE -> TARGET`; null if the command opened none. */
   readonly connection: string | null;
-  /** The most likely fix, which has not been tried; null if there is none. */
-  readonly remedy: {
-    readonly commands: readonly FixCommand[];
-    readonly disruption?: string | undefined;
-  } | null;
 }
 
 /** A capture, with the network map at the time it stopped. */
@@ -207,12 +202,8 @@ export interface MapDevice {
   readonly mac: string;
   readonly mtu: number;
   readonly isUp: boolean;
-  /** It is down because of `ip link set`, whatever its cable does. */
+  /** It is down because of `ip link set`, whatever its link does. */
   readonly isDisabled?: true;
-  /** The other end of a veth pair. */
-  readonly peer: number;
-  /** The bridge of which it is a port. */
-  readonly bridge: number;
   readonly segment: number;
   /** The device was removed or renamed before the capture stopped. */
   readonly isRemoved: boolean;

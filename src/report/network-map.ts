@@ -2,7 +2,6 @@
 
 import type { NetDevice } from "../engine/core/net-device.ts";
 import type { NetNs } from "../engine/core/net-ns.ts";
-import { vethPeer } from "../engine/drivers/veth.ts";
 import { inDevOf } from "../engine/ipv4/in-device.ts";
 import { in6DevOf } from "../engine/ipv6/inet6-device.ts";
 import type { RecordedInterface } from "../engine/pcap/recorder.ts";
@@ -32,8 +31,6 @@ const NO_DEVICE: Omit<MapDevice, "namespace" | "name"> = {
   mac: "",
   mtu: 0,
   isUp: false,
-  peer: -1,
-  bridge: -1,
   segment: -1,
   isRemoved: false,
 };
@@ -58,9 +55,8 @@ export class MapBuilder {
     this.segments = [...lab.segments.keys()].map((name) => segmentOf(name, lab));
     const found: NetDevice[] = [];
     for (const machine of lab.machines.values()) this.addMachine(machine, found);
-    const indexes = new Map(found.map((dev, i) => [dev, i]));
     const segmentNames = [...lab.segments.keys()];
-    for (const dev of found) this.devices.push(this.deviceOf(dev, indexes, segmentNames));
+    for (const dev of found) this.devices.push(this.deviceOf(dev, segmentNames));
     for (const [i, { isOn }] of this.machines.entries()) if (!isOn) this.addPoweredOffNics(i, segmentNames);
     this.tunnels = tunnelsOf(lab, found);
     this.services = lab.orchestrators.collect((orchestrator) => orchestrator.services());
@@ -128,8 +124,7 @@ export class MapBuilder {
     }
   }
 
-  private deviceOf(dev: NetDevice, indexes: Map<NetDevice, number>, segments: readonly string[]): MapDevice {
-    const indexOf = (other: NetDevice | null) => (other === null ? -1 : (indexes.get(other) ?? -1));
+  private deviceOf(dev: NetDevice, segments: readonly string[]): MapDevice {
     return {
       namespace: this.namespaceOfDevice.get(dev)!,
       name: dev.name,
@@ -141,8 +136,6 @@ export class MapBuilder {
       mtu: dev.mtu,
       isUp: dev.isUp && dev.carrier,
       ...(!dev.isUp && { isDisabled: true }),
-      peer: indexOf(vethPeer(dev)),
-      bridge: indexOf(dev.master),
       segment: segments.findIndex((name) => this.lab.segments.get(name)!.portOf(dev) !== undefined),
       isRemoved: false,
     };

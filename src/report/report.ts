@@ -126,7 +126,7 @@ export function traceReport(
   const commands = [
     commandOf(
       result,
-      causes.map((cause) => ({ ...cause, connection: null, remedy: null })),
+      causes.map((cause) => ({ ...cause, connection: null })),
     ),
   ];
   const findings = findingsOf(captures, commands, () => clientsOf(shell));

@@ -25,7 +25,7 @@ function randomMap(prng: Prng): NetworkMap {
   const devices: MapDevice[] = [];
   const addDevice = (namespace: number, kind: string, segment: number) => {
     const addresses = [`10.${segment + 1}.0.${namespace}/24`];
-    const rest = { mac: "", mtu: 1500, isUp: true, peer: -1, bridge: -1, isRemoved: false };
+    const rest = { mac: "", mtu: 1500, isUp: true, isRemoved: false };
     return devices.push({ namespace, name: kind, kind, addresses, segment, ...rest }) - 1;
   };
   const machines = Array.from({ length: 1 + prng.below(30) }, (_, i): MapMachine => {

@@ -169,7 +169,7 @@ function Frames({ view, selection, onFrame }: Pick<ConnectionsProps, "view" | "s
                 <td class="time">{durationText(timeNs - start)}</td>
                 <td>
                   <button type="button" aria-pressed={isHere}>
-                    {view.placeText(device)} {view.place(device).device}
+                    {view.placeText(device)} {view.deviceName(device)}
                   </button>
                 </td>
                 <td class="text">{view.data.frames.text[frame]}</td>

@@ -67,7 +67,7 @@ function stateOf(packet: Packet, i: number, selected: number): string {
 }
 
 function deviceText(view: CaptureView, { hop, frame, device }: Step): string {
-  const { device: name } = view.place(device);
+  const name = view.deviceName(device);
   if (frame < 0) return hop === 0 ? "local output" : view.data.isPartial ? "not captured" : "tunnel output";
   return ["in", "out", "not sent on", "on"][view.data.frames.direction[frame]].concat(" ", name);
 }

@@ -88,8 +88,6 @@ export class CaptureMap {
         mac: UNKNOWN_MAC,
         mtu: 0,
         isUp: true,
-        peer: -1,
-        bridge: -1,
         segment,
         isRemoved: false,
       });
