@@ -21,11 +21,12 @@ import { isDuplicate, type MarkedPacket, markPackets, type Verdict } from "../in
 import { connectionSymptom } from "../inspect/failure/symptom.ts";
 import type { CommandResult } from "../lab/file/command-result.ts";
 import type { Lab } from "../lab/lab.ts";
+import { boundedCapture } from "../lab/live/bounded-capture.ts";
 import { groupBy } from "../util/group-by.ts";
 import { reportCauses } from "./causes.ts";
 import { frameTable, type KeptFrame } from "./frame-table.ts";
 import type { Connection, Packet, ReportCapture, ReportCause } from "./model.ts";
-import type { MapBuilder } from "./network-map.ts";
+import { MapBuilder } from "./network-map.ts";
 import { stepsOf } from "./packet-steps.ts";
 import { targetName } from "./target-name.ts";
 import { ARP_WAIT_NS, addressOf, type CapturedVerdict, capturedVerdicts, startOf } from "./verdict.ts";
@@ -51,18 +52,18 @@ interface Analysis {
 }
 
 /**
- * Returns the report data of a capture. `commands` are the commands that have run so far. If `isWanted` is given, only
- * the requests that it accepts are included, and background traffic is omitted.
+ * Returns the report data of a capture, on the map of the network as it is now. `commands` are the commands that
+ * have run so far. If `isWanted` is given, only the requests that it accepts are included, and background traffic is omitted.
  */
 export function reportCapture(
   lab: Lab,
   capture: NetworkCapture,
-  map: MapBuilder,
   commands: readonly CommandResult[],
   pcapng: string | null,
   isWanted: ((startNs: number, conversation: Conversation, hasFailed: boolean) => boolean) | null = null,
 ): ReportCapture {
   const { recorder } = capture;
+  const map = new MapBuilder(lab);
   const marked = connectionsWithin(capture).map((connection) => {
     const packets = markPackets(connection);
     return { connection, packets: recorder.omittedFrames > 0 ? withoutOmittedGaps(packets) : packets };
@@ -101,6 +102,13 @@ export function reportCapture(
     packets,
     connections,
   };
+}
+
+/** Returns a capture without packets, which shows the network as it is now. */
+export function mapOnly(lab: Lab, name: string): ReportCapture {
+  const empty = boundedCapture(lab, name, 0);
+  empty.stop();
+  return reportCapture(lab, empty, [], null);
 }
 
 /** A segment that was lost or late is among the held packets. Without one, the capture has only omitted some. */

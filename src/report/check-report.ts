@@ -2,9 +2,7 @@
 
 import { hasDumps } from "../lab/dumped-netns.ts";
 import type { LoadedLabFile } from "../lab/file/load.ts";
-import { headingOf } from "../lab/file/title.ts";
 import type { Lab } from "../lab/lab.ts";
-import { boundedCapture } from "../lab/live/bounded-capture.ts";
 import { formatDoubts } from "../lab/verdict.ts";
 import { assumedPorts, passText } from "../questions/assumed-ports.ts";
 import type { Checked } from "../questions/check.ts";
@@ -18,9 +16,9 @@ import {
 } from "../questions/plan/table.ts";
 import { FOR_READING, needsScript, omitsGuards, plainItems } from "../repair/plan/plain.ts";
 import type { Assessment, Mesh, Plan } from "../repair/plan/types.ts";
-import { reportCapture } from "./capture.ts";
-import { type Mark, REPORT_VERSION, type Report, type ReportCheck } from "./model.ts";
-import { MapBuilder } from "./network-map.ts";
+import { mapOnly } from "./capture.ts";
+import type { Mark, Report, ReportCheck } from "./model.ts";
+import { reportHead } from "./report.ts";
 
 /** A page has room for more nodes than a terminal. */
 const MAX_NODES = 10;
@@ -85,17 +83,13 @@ export function reportCheck(answer: Checked, lab: Lab): ReportCheck {
   };
 }
 
-export function checkReport({ labFile: { source } }: LoadedLabFile, lab: Lab, answer: Checked): Report {
-  const empty = boundedCapture(lab, "check", 0);
-  empty.stop();
+export function checkReport({ labFile }: LoadedLabFile, lab: Lab, answer: Checked): Report {
+  const check = reportCheck(answer, lab);
   return {
-    version: REPORT_VERSION,
-    title: headingOf(source.text) ?? source.file,
-    file: source.file,
-    seed: lab.seed,
+    ...reportHead(labFile, lab),
     commands: [],
-    captures: [reportCapture(lab, empty, new MapBuilder(lab), [], null)],
+    captures: [mapOnly(lab, "check")],
     findings: [],
-    check: reportCheck(answer, lab),
+    check,
   };
 }

@@ -8,9 +8,11 @@ import { Observation } from "../inspect/command/observation.ts";
 import { clientsOf } from "../inspect/diagnosis/command-line.ts";
 import { type Connection as Conversation, connectionId } from "../inspect/failure/connections.ts";
 import type { CommandResult } from "../lab/file/command-result.ts";
+import type { LabFile } from "../lab/file/parse.ts";
 import type { LabFileRun } from "../lab/file/run.ts";
 import { headingOf } from "../lab/file/title.ts";
 import { typedResult } from "../lab/file/typed-result.ts";
+import type { Lab } from "../lab/lab.ts";
 import { explainHint } from "../questions/explain/hint.ts";
 import type { Subject } from "../questions/question.ts";
 import type { Traced } from "../questions/trace.ts";
@@ -24,10 +26,14 @@ import {
   type ReportCause,
   type ReportCommand,
 } from "./model.ts";
-import { MapBuilder } from "./network-map.ts";
 
 const MAX_OUTPUT_CHARS = 4000;
 const UNCAPTURED = "outside the captures";
+
+/** Returns the keys that say which lab a report is about. */
+export function reportHead({ source: { text, file } }: LabFile, { seed }: Lab) {
+  return { version: REPORT_VERSION, title: headingOf(text) ?? file, file, seed };
+}
 
 export class ReportBuilder {
   private readonly run: LabFileRun;
@@ -67,8 +73,7 @@ export class ReportBuilder {
     this.causes.diagnoseLast(typed && new Observation(live.lab, typed));
     for (const capture of live.captures) {
       if (capture.stoppedNs === null || this.captures.has(capture)) continue;
-      const map = new MapBuilder(live.lab);
-      this.captures.set(capture, reportCapture(live.lab, capture, map, results, this.pcapngOf(capture.name)));
+      this.captures.set(capture, reportCapture(live.lab, capture, results, this.pcapngOf(capture.name)));
     }
   }
 
@@ -86,8 +91,7 @@ export class ReportBuilder {
           timeNs <= endNs &&
           !(isPartial && hasFailed && !ids[i].has(connectionId(conversation))),
       );
-    const map = new MapBuilder(run.live.lab);
-    const capture = reportCapture(run.live.lab, wholeRun, map, run.results, null, isOutside);
+    const capture = reportCapture(run.live.lab, wholeRun, run.results, null, isOutside);
     return capture.connections.some(({ isBackground }) => !isBackground) ? [capture] : [];
   }
 
@@ -104,10 +108,7 @@ export class ReportBuilder {
         : { ...command, hint: explainHint(labFile, result.command, results) };
     });
     return {
-      version: REPORT_VERSION,
-      title: headingOf(labFile.source.text) ?? labFile.source.file,
-      file: labFile.source.file,
-      seed: live.lab.seed,
+      ...reportHead(labFile, live.lab),
       commands,
       captures,
       findings: findingsOf(captures, commands, (i) => clientsOf(results[i].result)),
@@ -120,9 +121,8 @@ export function traceReport(
   { loaded, live: { lab } }: Subject,
   { machine, command, shell, causes, trace }: Traced,
 ): Report {
-  const { text, file } = loaded!.labFile.source;
   const result = typedResult(machine, command, shell, trace.capture.startedNs, trace.capture.stoppedNs!);
-  const captures = [reportCapture(lab, trace.capture, new MapBuilder(lab), [result], null)];
+  const captures = [reportCapture(lab, trace.capture, [result], null)];
   const commands = [
     commandOf(
       result,
@@ -130,15 +130,7 @@ export function traceReport(
     ),
   ];
   const findings = findingsOf(captures, commands, () => clientsOf(shell));
-  return {
-    version: REPORT_VERSION,
-    title: headingOf(text) ?? file,
-    file,
-    seed: lab.seed,
-    commands,
-    captures,
-    findings,
-  };
+  return { ...reportHead(loaded!.labFile, lab), commands, captures, findings };
 }
 
 function commandOf(

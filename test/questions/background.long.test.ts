@@ -8,7 +8,6 @@ import type { LiveLab } from "../../src/lab/live/live-lab.ts";
 import { answer } from "../../src/questions/question.ts";
 import { TRACE } from "../../src/questions/trace.ts";
 import { reportCapture } from "../../src/report/capture.ts";
-import { MapBuilder } from "../../src/report/network-map.ts";
 import { tcpConnections } from "../../src/report/summary.ts";
 import { startCluster } from "../support/cluster.ts";
 import { startLab } from "../support/labs.ts";
@@ -20,7 +19,7 @@ function viewsOf(live: LiveLab, client: string, command: string) {
   const capture = new NetworkCapture(lab, "c", { promiscuous: false, traces: true });
   const { trace } = answer(TRACE, { live, client }, { command });
   capture.stop();
-  const { connections } = reportCapture(lab, capture, new MapBuilder(lab), [], null);
+  const { connections } = reportCapture(lab, capture, [], null);
   return {
     trace: printed((output) => trace.print({}, [], output)),
     path: readCapture(capture.pathPcapng(), "c").frames.map(({ comment }) => comment.split("\n")[0]),

@@ -12,9 +12,8 @@ import { boundedCapture } from "../../lab/live/bounded-capture.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
 import { formatDoubts } from "../../lab/verdict.ts";
-import { reportCapture } from "../../report/capture.ts";
+import { mapOnly, reportCapture } from "../../report/capture.ts";
 import type { ReportCapture } from "../../report/model.ts";
-import { MapBuilder } from "../../report/network-map.ts";
 import type { LiveView, RequestSummary } from "../messages.ts";
 import type { JournalCommand, JournalEntry } from "../work.ts";
 
@@ -194,16 +193,11 @@ export class RequestLog {
   /** Returns the packets of a request, on the map of the network as it is now. */
   packetsOf(request: LoggedRequest | undefined): ReportCapture {
     const { lab } = this.live;
-    const map = new MapBuilder(lab);
-    if (request === undefined) {
-      const empty = boundedCapture(lab, "request", 0);
-      empty.stop();
-      return reportCapture(lab, empty, map, [], null);
-    }
+    if (request === undefined) return mapOnly(lab, "request");
     const { machine, text, capture, concurrent, end } = request;
     const isOwn = (_: number, connection: Connection) =>
       !isLeftover(connection) && !concurrent.has(connection.at.machine);
     const command = end?.result ?? typedResult(machine, text, NO_OUTPUT, capture.startedNs, lab.sim.now);
-    return reportCapture(lab, capture, map, [command], null, isOwn);
+    return reportCapture(lab, capture, [command], null, isOwn);
   }
 }
