@@ -69,14 +69,10 @@ export class MapBuilder {
 
   /** Returns the index of a captured interface, adding it to the map if it has been removed. */
   device({ machine, netns, name }: Omit<RecordedInterface, "linkType">): number {
-    const label = `${machine}/${netns}/${name}`;
-    const known = this.byLabel.get(label);
-    if (known !== undefined) return known;
-    const namespace = this.namespaceOf(machine, netns);
-    const index = this.devices.length;
-    this.byLabel.set(label, index);
-    this.devices.push({ ...NO_DEVICE, namespace, name, isRemoved: true });
-    return index;
+    return this.byLabel.getOrInsertComputed(`${machine}/${netns}/${name}`, () => {
+      const namespace = this.namespaceOf(machine, netns);
+      return this.devices.push({ ...NO_DEVICE, namespace, name, isRemoved: true }) - 1;
+    });
   }
 
   private addMachine(machine: Machine, found: NetDevice[]): void {

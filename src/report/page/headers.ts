@@ -23,16 +23,13 @@ import { tcpAckSeq, tcpDport, tcpFlags, tcpSeq, tcpSport, tcpWindow } from "../.
 import { udpDport, udpSport } from "../../engine/wire/udp.ts";
 import { vxlanVni } from "../../engine/wire/vxlan.ts";
 
-export interface Field {
-  readonly name: string;
-  readonly value: string;
-}
+/** The values of a header, by name. */
+type Fields = Readonly<Record<string, string | number>>;
 
 export interface Layer {
   readonly name: string;
   readonly off: number;
-  readonly length: number;
-  readonly fields: readonly Field[];
+  readonly fields: Fields;
 }
 
 const FLAG_NAMES = ["FIN", "SYN", "RST", "PSH", "ACK", "URG", "ECE", "CWR"];
@@ -47,7 +44,7 @@ function fragmentText(value: number): string {
   return [...flags, ...(offset > 0 ? [`offset ${offset}`] : [])].join(" ") || "none";
 }
 
-type FieldReader = (view: DataView, off: number) => Record<string, string | number>;
+type FieldReader = (view: DataView, off: number) => Fields;
 
 const icmpFields: FieldReader = (view, off) => ({
   "type/code": `${icmpType(view, off)}/${icmpCode(view, off)}`,
@@ -108,11 +105,7 @@ export function layersOf(bytes: Uint8Array, isRaw: boolean): Layer[] {
   const layers: Layer[] = [];
   for (const { name, off, length } of walkHeaders(view, isRaw ? "ip" : "ethernet")) {
     if (length === 0) break;
-    const fields = Object.entries(FIELDS[name](view, off)).map(([key, value]) => ({
-      name: key,
-      value: String(value),
-    }));
-    layers.push({ name: LABELS[name] ?? name.toUpperCase(), off, length, fields });
+    layers.push({ name: LABELS[name] ?? name.toUpperCase(), off, fields: FIELDS[name](view, off) });
     if (name === "icmp" || name === "icmp6") break;
   }
   return layers;
@@ -147,10 +140,9 @@ export function changesBetween(before: readonly Layer[], after: readonly Layer[]
   const old = innermost(before);
   for (const layer of innermost(after)) {
     const same = old.find(({ name }) => name === layer.name);
-    for (const { name, value } of same === undefined ? [] : layer.fields) {
-      const previous = same!.fields.find((field) => field.name === name)?.value ?? "";
-      if (previous !== value) changes.push({ text: `${layer.name} ${name}`, before: previous, after: value });
-    }
+    for (const [name, was] of Object.entries(same?.fields ?? {}))
+      if (was !== layer.fields[name])
+        changes.push({ text: `${layer.name} ${name}`, before: `${was}`, after: `${layer.fields[name]}` });
   }
   return changes;
 }

@@ -141,7 +141,10 @@ function Details({ view, packet, step }: { view: CaptureView; packet: Packet; st
         <summary>Headers and bytes</summary>
         {layers.map(({ name, fields, off }) => (
           <p key={off} class="layer">
-            <strong>{name}</strong> {fields.map((field) => `${field.name} ${field.value}`).join(", ")}
+            <strong>{name}</strong>{" "}
+            {Object.entries(fields)
+              .map((field) => field.join(" "))
+              .join(", ")}
           </p>
         ))}
         <pre class="bytes" tabIndex={0}>

@@ -77,21 +77,8 @@ export class CaptureMap {
   }
 
   private device(namespace: number, name: string, segment = -1): number {
-    const key = `${namespace} ${name}`;
-    if (!this.indexes.has(key)) {
-      this.indexes.set(key, this.devices.length);
-      this.devices.push({
-        namespace,
-        name,
-        kind: "nic",
-        addresses: [],
-        mac: UNKNOWN_MAC,
-        mtu: 0,
-        isUp: true,
-        segment,
-        isRemoved: false,
-      });
-    }
-    return this.indexes.get(key)!;
+    const nic = { kind: "nic", addresses: [], mac: UNKNOWN_MAC, mtu: 0, isUp: true, isRemoved: false };
+    const add = (): number => this.devices.push({ namespace, name, ...nic, segment }) - 1;
+    return this.indexes.getOrInsertComputed(`${namespace} ${name}`, add);
   }
 }
