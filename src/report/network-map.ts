@@ -43,15 +43,12 @@ export class MapBuilder {
   private readonly devices: MapDevice[] = [];
   private readonly services: MapService[];
   private readonly tunnels: MapTunnel[];
-  private readonly hasListings: boolean;
   private readonly byLabel = new Map<string, number>();
   private readonly namespaceOfDevice = new Map<NetDevice, number>();
   private readonly lab: Lab;
 
-  /** Without `hasListings`, the snapshot omits routes and rules, which are most of its cost. */
-  constructor(lab: Lab, hasListings = true) {
+  constructor(lab: Lab) {
     this.lab = lab;
-    this.hasListings = hasListings;
     this.segments = [...lab.segments.keys()].map((name) => segmentOf(name, lab));
     const found: NetDevice[] = [];
     for (const machine of lab.machines.values()) this.addMachine(machine, found);
@@ -88,7 +85,7 @@ export class MapBuilder {
         name: ns.name,
         role: this.lab.orchestrators.roleOf(ns.name),
         note: noteOf(this.lab, machine, ns),
-        listings: this.hasListings ? listingsOf(ns) : [],
+        listings: listingsOf(ns),
       });
       for (const dev of ns.devices()) {
         this.byLabel.set(`${name}/${ns.name}/${dev.name}`, found.length);
