@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import { closeSync, lstatSync, openSync, readdirSync, readFileSync, readSync } from "node:fs";
 import { join } from "node:path";
+import { succeeds } from "../io/system-errors.ts";
 
 export const MANIFEST = ".meshwire-files";
 /** A fingerprint covers the size of a file and this much of its start. */
@@ -38,15 +39,7 @@ export function manifestText(entries: readonly Entry[]): string {
 }
 
 /** Runs an action on a file, and returns false if it is refused. Windows refuses while another program has the file open. */
-export function unlessHeld(action: () => void): boolean {
-  try {
-    action();
-    return true;
-  } catch (error) {
-    if (["EBUSY", "EPERM"].includes((error as NodeJS.ErrnoException).code ?? "")) return false;
-    throw error;
-  }
-}
+export const unlessHeld = (action: () => void): boolean => succeeds(action, ["EBUSY", "EPERM"]);
 
 /** Returns meshwire's own files in a directory, and the listed ones that another program has locked against reading. */
 export function ownFiles(directory: string): { own: Entry[]; locked: Entry[] } {

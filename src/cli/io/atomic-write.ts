@@ -24,6 +24,7 @@ import { basename, dirname, isAbsolute, join, sep } from "node:path";
 import { SysError } from "../../util/errors.ts";
 import { temporaryPath } from "../temporary-files.js";
 import { openOutput, writeAll } from "./interruption.ts";
+import { succeeds } from "./system-errors.ts";
 
 type Chunk = string | Uint8Array;
 /** A function yields content that is too large to hold. It may reuse a chunk's bytes for the next. */
@@ -37,9 +38,9 @@ const MAX_SYMLINKS = 40;
 /** Matches the path of an open file descriptor of this process, and captures its number. */
 const DESCRIPTOR = new RegExp(`^/(?:dev|proc/${process.pid})/fd/(\\d+)$`);
 /** The errors of a directory that takes no new files, and of a file that is a mount point. */
-const CANNOT_RENAME = new Set(["EACCES", "EPERM", "EROFS", "EBUSY"]);
-
-const errorCode = (error: unknown): string => (error as NodeJS.ErrnoException).code ?? "";
+const CANNOT_RENAME = ["EACCES", "EPERM", "EROFS", "EBUSY"];
+/** Only root may give a file away, and some file systems have no owners or modes. */
+const CANNOT_CHANGE = ["EPERM", "EINVAL", "ENOTSUP"];
 
 const chunksOf = (content: Content): Iterable<Chunk> =>
   typeof content === "function" ? content() : [content];
@@ -96,13 +97,9 @@ export function replaceFile(path: string, content: Content, mode?: number): void
   else {
     // A rename needs no permission on the file, so it would replace a read-only file.
     accessSync(target, constants.W_OK);
-    try {
-      renameIntoPlace(target, content, old, mode);
-    } catch (error) {
-      if (!CANNOT_RENAME.has(errorCode(error))) throw error;
-      if (mode !== undefined) chmodSync(target, mode);
-      overwrite(target, content);
-    }
+    if (succeeds(() => renameIntoPlace(target, content, old, mode), CANNOT_RENAME)) return;
+    if (mode !== undefined) chmodSync(target, mode);
+    overwrite(target, content);
   }
 }
 
@@ -126,23 +123,14 @@ export function writeNewFile(path: string, content: Content, old: Stats | null =
   try {
     writeContent(fd, content);
     if (old === null) return;
-    ifPermitted(() => fchownSync(fd, old.uid, old.gid));
-    ifPermitted(() => fchmodSync(fd, mode ?? old.mode));
+    succeeds(() => fchownSync(fd, old.uid, old.gid), CANNOT_CHANGE);
+    succeeds(() => fchmodSync(fd, mode ?? old.mode), CANNOT_CHANGE);
     fsyncSync(fd);
   } catch (error) {
     rmSync(path, { force: true });
     throw error;
   } finally {
     closeSync(fd);
-  }
-}
-
-/** Ignores a refusal: only root may give a file away, and some file systems have no owners or modes. */
-function ifPermitted(change: () => void): void {
-  try {
-    change();
-  } catch (error) {
-    if (!["EPERM", "EINVAL", "ENOTSUP"].includes(errorCode(error))) throw error;
   }
 }
 

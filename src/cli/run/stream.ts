@@ -11,10 +11,13 @@ import { LiveCapture } from "../capture/live-capture.ts";
 import { assertReplaceable, failOnTerminal, finishFile, STDOUT } from "../capture/stream-output.ts";
 import { tryOutput } from "../io/failed-outputs.ts";
 import { openOutput, writeAll } from "../io/interruption.ts";
+import { succeeds } from "../io/system-errors.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { isWindowsPipe } from "../windows-pipe.js";
 
 const STDOUT_FD = 1;
+/** The errors of a write after the reader has closed its end. */
+const READER_LEFT = ["EPIPE", "EOF", "ECONNRESET"];
 
 /** For a FIFO, it waits for a reader. Throws FileError and UsageError. */
 function open(path: string): number {
@@ -22,18 +25,6 @@ function open(path: string): number {
   if (isWindowsPipe(path)) return withFileErrors(path, () => openSync(path, constants.O_WRONLY));
   assertReplaceable(path);
   return withFileErrors(path, () => openOutput(path, "w"));
-}
-
-/** Returns false if the reader has closed its end. Throws system errors. */
-function send(fd: number, bytes: Uint8Array): boolean {
-  try {
-    writeAll(fd, bytes);
-    return true;
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === "EPIPE" || code === "EOF" || code === "ECONNRESET") return false;
-    throw error;
-  }
 }
 
 /** libpcap stops at the first interface that has another link type than the first one. */
@@ -56,7 +47,7 @@ export function startStream(network: EmulatedNetwork, path: string, terminal: Te
   const capture = new LiveCapture(network, {
     isFull: false,
     write(bytes) {
-      if (hasReader) hasReader = send(fd, bytes);
+      if (hasReader) hasReader = succeeds(() => writeAll(fd, bytes), READER_LEFT);
     },
     send() {},
   });
