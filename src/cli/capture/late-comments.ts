@@ -1,12 +1,12 @@
 /** Adds comments to a finished pcapng file of our own writer, for facts that were unknown when their frames were written. */
 
-import { closeSync, openSync, readSync } from "node:fs";
 import { viewOf } from "../../engine/packet/decode.ts";
 import { CommentEncoder } from "../../engine/pcap/comment-encoder.ts";
 import { EPB_FIXED_BYTES, TRAILER_BYTES } from "../../engine/pcap/pcapng.ts";
 import { BLOCK_EPB, BLOCK_IDB } from "../../engine/pcap/pcapng-format.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { EPOCH_SECONDS } from "../../engine/sim/wall-clock.ts";
+import { chunksOf } from "../io/files.ts";
 
 export interface WrittenFrame {
   /** On the lab's clock. */
@@ -20,26 +20,19 @@ export interface WrittenFrame {
 /** Gets the frames of one file in their order, and returns the comments to add to each. */
 export type Commenter = (frame: WrittenFrame) => readonly string[];
 
-const READ_BYTES = 1 << 20;
+const WRITE_BYTES = 1 << 20;
 const BLOCK_HEADER_BYTES = 8;
 const EPOCH_NS = BigInt(EPOCH_SECONDS) * BigInt(SEC);
 
 /** Yields the blocks of a file. They stay valid. */
 function* blocksOf(path: string): Generator<Buffer> {
-  const fd = openSync(path, "r");
-  try {
-    for (let rest = Buffer.alloc(0); ;) {
-      const chunk = Buffer.allocUnsafe(READ_BYTES);
-      const count = readSync(fd, chunk);
-      if (count === 0) return;
-      rest = Buffer.concat([rest, chunk.subarray(0, count)]);
-      while (rest.length >= BLOCK_HEADER_BYTES && rest.length >= rest.readUInt32LE(4)) {
-        yield rest.subarray(0, rest.readUInt32LE(4));
-        rest = rest.subarray(rest.readUInt32LE(4));
-      }
+  let rest = Buffer.alloc(0);
+  for (const chunk of chunksOf(path)) {
+    rest = Buffer.concat([rest, chunk]);
+    while (rest.length >= BLOCK_HEADER_BYTES && rest.length >= rest.readUInt32LE(4)) {
+      yield rest.subarray(0, rest.readUInt32LE(4));
+      rest = rest.subarray(rest.readUInt32LE(4));
     }
-  } finally {
-    closeSync(fd);
   }
 }
 
@@ -51,7 +44,7 @@ function withComments(block: Buffer, comments: readonly string[], encoder: Comme
   return longer;
 }
 
-/** Passes a copy of the file with the further comments to `write`, in parts. Throws system errors. */
+/** Passes a copy of the file with the further comments to `write`, in parts. Throws FileError and system errors. */
 export function copyWithComments(
   path: string,
   commenter: Commenter,
@@ -81,7 +74,7 @@ export function copyWithComments(
     if (type === BLOCK_IDB) linkTypes.push(block.readUInt16LE(8));
     if (type === BLOCK_EPB) {
       comment(false);
-      if (heldBytes >= READ_BYTES) {
+      if (heldBytes >= WRITE_BYTES) {
         write(Buffer.concat(blocks));
         [blocks, heldBytes] = [[], 0];
       }

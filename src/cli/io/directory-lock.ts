@@ -20,7 +20,7 @@ const EXPIRY_MS = 30_000;
 const ATTEMPTS = 5;
 const MAX_DELAY_MS = 100;
 
-function isRunning(pid: number): boolean {
+export function isRunning(pid: number): boolean {
   try {
     return process.kill(pid, 0);
   } catch (error) {

@@ -20,7 +20,8 @@ export function throwIfInterrupted(): void {
   throwIfCancelled();
 }
 
-function retrying(code: string, call: () => number): number {
+/** Repeats a call while it fails with `code`. */
+export function retrying(code: string, call: () => number): number {
   for (;;)
     try {
       return call();
