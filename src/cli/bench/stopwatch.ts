@@ -80,20 +80,12 @@ class Stopwatch {
   }
 }
 
-class PlaceTap implements Tap {
-  readonly dev: NetDevice;
-  private readonly watch: Stopwatch;
-  private readonly place: number;
-
-  constructor(watch: Stopwatch, dev: NetDevice) {
-    this.watch = watch;
-    this.dev = dev;
-    this.place = watch.place(namespaceName(dev.ns), "");
-  }
-
-  frame(): void {
-    this.watch.enter(this.place);
-  }
+/** Reads the clock at each frame of a device. Returns a function that ends this. */
+function timeDevice(watch: Stopwatch, dev: NetDevice): () => void {
+  const place = watch.place(namespaceName(dev.ns), "");
+  const tap: Tap = { frame: () => watch.enter(place) };
+  addTap(dev, tap);
+  return () => removeTap(dev, tap);
 }
 
 /** Wraps each function of a hook in clock readings. Returns a function that restores the originals. */
@@ -137,14 +129,12 @@ export function withoutFlowCache<T>(lab: Lab, work: () => T): T {
  */
 export function timePlaces(lab: Lab, from: NetNs, work: () => void, wholeNs: number): PlaceTime[] {
   const watch = new Stopwatch();
-  const taps: PlaceTap[] = [];
   const undo: (() => void)[] = [];
   for (const { kernel } of lab.machines.values())
     for (const ns of kernel.namespaces) {
-      for (const dev of ns.devices()) taps.push(new PlaceTap(watch, dev));
+      for (const dev of ns.devices()) undo.push(timeDevice(watch, dev));
       for (let hook = 0; hook < NF_INET_NUMHOOKS; hook++) undo.push(timeHook(watch, ns, hook as Hook));
     }
-  for (const tap of taps) addTap(tap.dev, tap);
   withoutFlowCache(lab, () => {
     watch.enter(watch.place(namespaceName(from), ""));
     work();
@@ -152,7 +142,6 @@ export function timePlaces(lab: Lab, from: NetNs, work: () => void, wholeNs: num
     work();
     watch.enter(OUTSIDE);
   });
-  for (const tap of taps) removeTap(tap.dev, tap);
   for (const restore of undo) restore();
   return watch.sharesOf(wholeNs);
 }
