@@ -13,7 +13,6 @@ import {
   createSecretKey,
   diffieHellman,
   type ECDH,
-  getCipherInfo,
   hash,
   type KeyObject,
   verify,
@@ -24,7 +23,6 @@ import type { AeadCipher } from "../engine/xfrm/aead.ts";
 import { usePlatformCiphers } from "../engine/xfrm/aes-gcm.ts";
 import { type Primitives, usePrimitives } from "../host/tls/primitives.ts";
 
-const COORDINATE_BYTES = 32;
 const HASH_BYTES = 32;
 const HASH_BLOCK_BYTES = 64;
 const TAG_BYTES = 16;
@@ -62,13 +60,11 @@ function hmac(key: Uint8Array, text: Uint8Array): Uint8Array {
   return sha256(outer);
 }
 
-const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
-
 const privateX25519 = (secret: Uint8Array): KeyObject =>
   createPrivateKey({ key: secret, format: "raw-private", asymmetricKeyType: "x25519" });
 
 const publicX25519 = (key: Uint8Array): KeyObject =>
-  createPublicKey({ key: { kty: "OKP", crv: "X25519", x: base64url(key) }, format: "jwk" });
+  createPublicKey({ key, format: "raw-public", asymmetricKeyType: "x25519" });
 
 /**
  * The size of the cache of verification keys. A few keys, those of the root CA and the managers, are used
@@ -78,11 +74,9 @@ const MAX_CACHED_KEYS = 256;
 const publicKeys = boundedCache<KeyObject>(MAX_CACHED_KEYS);
 
 function publicP256(key: Uint8Array): KeyObject {
-  return publicKeys(textOf(key), () => {
-    const x = base64url(key.subarray(1, 1 + COORDINATE_BYTES));
-    const y = base64url(key.subarray(1 + COORDINATE_BYTES));
-    return createPublicKey({ key: { kty: "EC", crv: "P-256", x, y }, format: "jwk" });
-  });
+  return publicKeys(textOf(key), () =>
+    createPublicKey({ key, format: "raw-public", asymmetricKeyType: "ec", namedCurve: "prime256v1" }),
+  );
 }
 
 const NAMES = { 16: "aes-128-gcm", 24: "aes-192-gcm", 32: "aes-256-gcm" } as const;
@@ -143,11 +137,8 @@ const PRIMITIVES: Primitives = {
 function boundedCache<T>(limit: number): (key: string, compute: () => T) => T {
   const known = new Map<string, T>();
   return (key, compute) => {
-    if (!known.has(key)) {
-      if (known.size === limit) known.clear();
-      known.set(key, compute());
-    }
-    return known.get(key)!;
+    if (known.size === limit && !known.has(key)) known.clear();
+    return known.getOrInsertComputed(key, compute);
   };
 }
 
@@ -173,7 +164,5 @@ export function useNativeCrypto(): void {
   usePrimitives(PRIMITIVES);
   usePlatformCurve({ getPublicKey: (secret) => bytesOf(publicOf(secret)), getSharedSecret: sharedSecretOf });
   usePlatformCiphers((key) => aead(NAMES[key.length as keyof typeof NAMES], key));
-  // Builds with BoringSSL or in FIPS mode lack this cipher.
-  if (getCipherInfo("chacha20-poly1305") !== undefined)
-    usePlatformChaCha((key) => aead("chacha20-poly1305", key));
+  usePlatformChaCha((key) => aead("chacha20-poly1305", key));
 }
