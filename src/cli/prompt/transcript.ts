@@ -14,7 +14,7 @@ import { UsageError } from "../../util/errors.ts";
 import { FileError } from "../../util/file-error.ts";
 import { wrap } from "../../util/wrap.ts";
 import { assertNotUsersFile } from "../io/files.ts";
-import { writeReport } from "../run/report.ts";
+import { writeReport } from "../io/html-page.ts";
 
 export class Transcript implements CommandLog {
   readonly typed: TypedCommands;

@@ -1,13 +1,12 @@
 /** Writes the HTML report of a run: one file that a browser opens without a server. */
 
-import { dirname, join, relative, sep } from "node:path";
+import { join } from "node:path";
 import type { LabFileRun } from "../../lab/file/run.ts";
-import type { Report, RunAnswer } from "../../report/model.ts";
+import type { RunAnswer } from "../../report/model.ts";
 import { ReportBuilder } from "../../report/report.ts";
 import { tryOutput } from "../io/failed-outputs.ts";
 import { fileNames } from "../io/file-name.ts";
-import { writeFileWithParents } from "../io/files.ts";
-import { htmlPage } from "../io/html-page.ts";
+import { linkFrom, writeReport } from "../io/html-page.ts";
 
 export interface ReportFile {
   /** Must be called after each command. */
@@ -21,20 +20,13 @@ export interface ReportFile {
  * are written.
  */
 export function reportFile(path: string, run: LabFileRun, captures: string | null): ReportFile {
-  const pcapngOf = (capture: string) => {
-    if (captures === null) return "";
-    const file = join(captures, fileNames([capture], process.platform)[0], "all.pcapng");
-    return relative(dirname(path), file).split(sep).map(encodeURIComponent).join("/");
-  };
+  const pcapngOf = (capture: string) =>
+    captures === null
+      ? ""
+      : linkFrom(path, join(captures, fileNames([capture], process.platform)[0], "all.pcapng"));
   const builder = new ReportBuilder(run, pcapngOf);
   return {
     after: () => builder.after(),
     write: (answer) => tryOutput(() => writeReport(path, { ...builder.finish(), run: answer })),
   };
-}
-
-/** Writes a report as one HTML file, creating its parent directories. */
-export function writeReport(path: string, report: Report): void {
-  const fallback = "`meshwire trace` prints packet paths as text.";
-  writeFileWithParents(path, htmlPage({ name: "report", title: report.title, data: report, fallback }));
 }
