@@ -1,6 +1,7 @@
 /** The button that runs the commands of a fix or a plan in the lab. */
 import type { ComponentChildren, TargetedMouseEvent } from "preact";
 import type { FixCommand } from "../../inspect/types.ts";
+import { Button } from "./button.tsx";
 
 /** Returns a click handler that ignores the second click of a double click. */
 export const once =
@@ -21,8 +22,8 @@ export function ApplyButton({ commands, onClick, children }: ApplyButtonProps) {
       <p class="hint">To apply these commands, type them with the public keys that your machines print.</p>
     );
   return (
-    <button type="button" class="button primary" onClick={once(onClick)}>
+    <Button isPrimary onClick={once(onClick)}>
       {children}
-    </button>
+    </Button>
   );
 }

@@ -4,6 +4,7 @@ import { CheckAnswer } from "../../report/page/plan.tsx";
 import { paragraphs } from "../../report/page/prose.tsx";
 import { ApplyButton, once } from "./apply-button.tsx";
 import { Banner } from "./banner.tsx";
+import { Button } from "./button.tsx";
 import { RemainingCommands } from "./guide.tsx";
 import type { LabClient } from "./lab-client.ts";
 
@@ -27,11 +28,7 @@ function Result({ client }: { client: LabClient }) {
         <progress aria-label="Check" /> {check?.text ?? "Waiting for the running commands"}
       </p>
     );
-  const again = (
-    <button type="button" class="button" onClick={once(() => client.update({ check: null }))}>
-      Check again
-    </button>
-  );
+  const again = <Button onClick={once(() => client.update({ check: null }))}>Check again</Button>;
   const isOld = checkedRevision !== revision;
   const commands = check.kind === "checked" ? check.answer.commands : [];
   const apply = () => {

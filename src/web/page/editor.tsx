@@ -1,6 +1,7 @@
 /** The editor of the lab file. It marks the line of the first error while the user types. */
 import { useEffect, useRef } from "preact/hooks";
 import { commandsOf, type JournalCommand } from "../work.ts";
+import { Button } from "./button.tsx";
 import type { LabClient } from "./lab-client.ts";
 
 const VALIDATE_AFTER_MS = 300;
@@ -76,26 +77,16 @@ function Actions({ client, original, onApply }: EditorProps) {
   return (
     <p class="actions">
       {typed.length > 0 && (
-        <button
-          type="button"
-          class="button primary"
-          disabled={!canApply}
-          onClick={() => apply(homeless, true)}
-        >
+        <Button isPrimary disabled={!canApply} onClick={() => apply(homeless, true)}>
           Apply and repeat my commands
-        </button>
+        </Button>
       )}
-      <button
-        type="button"
-        class={typed.length > 0 ? "button" : "button primary"}
-        disabled={!canApply}
-        onClick={() => apply(typed, false)}
-      >
+      <Button isPrimary={typed.length === 0} disabled={!canApply} onClick={() => apply(typed, false)}>
         Start over with this file
-      </button>
-      <button type="button" class="button" disabled={!isEdited && draft === original} onClick={revert}>
+      </Button>
+      <Button disabled={!isEdited && draft === original} onClick={revert}>
         Revert
-      </button>
+      </Button>
       {isEdited && <em>Not applied</em>}
     </p>
   );

@@ -6,6 +6,7 @@ import type { Opened } from "../messages.ts";
 import { type GalleryLab, matchingLabs, type Site } from "../site.ts";
 import { commandsOf, titleOf } from "../work.ts";
 import { Banner } from "./banner.tsx";
+import { Button } from "./button.tsx";
 import { HostInput } from "./host-input.tsx";
 import { discardWork, draftAsWork, hrefOf, originalId, storedIds, storedWork } from "./storage.ts";
 
@@ -110,14 +111,9 @@ function StoredWork({ labs }: { labs: readonly GalleryLab[] }) {
                 {title}
                 <small>{size}</small>
               </a>
-              <button
-                type="button"
-                class="button"
-                aria-label={`Discard ${title}`}
-                onClick={() => discard(id, title)}
-              >
+              <Button aria-label={`Discard ${title}`} onClick={() => discard(id, title)}>
                 Discard
-              </button>
+              </Button>
             </li>
           );
         })}

@@ -4,6 +4,7 @@ import { useSize } from "../../report/page/use-size.ts";
 import { countText } from "../../report/page/view.ts";
 import { guideIndexes, nextGuideIndex } from "../work.ts";
 import { once } from "./apply-button.tsx";
+import { Button } from "./button.tsx";
 import { CommandText } from "./command-text.tsx";
 import type { LabClient } from "./lab-client.ts";
 import { renderMarkdown } from "./markdown.tsx";
@@ -18,9 +19,7 @@ export function RemainingCommands({ client }: { client: LabClient }) {
   return (
     <p class="remaining">
       The lab file has {countText(count, "command")} left to run.{" "}
-      <button type="button" class="button" onClick={runTo(client, guide.length)}>
-        Run all remaining commands
-      </button>
+      <Button onClick={runTo(client, guide.length)}>Run all remaining commands</Button>
     </p>
   );
 }

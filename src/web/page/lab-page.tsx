@@ -3,6 +3,7 @@ import { useEffect, useLayoutEffect, useMemo, useReducer, useState } from "preac
 import { Prose } from "../../report/page/prose.tsx";
 import { commandsOf, newWork, type Work, withoutRunning } from "../work.ts";
 import { Banner } from "./banner.tsx";
+import { Button } from "./button.tsx";
 import { CheckPanel } from "./check-panel.tsx";
 import { Editor } from "./editor.tsx";
 import { Guide } from "./guide.tsx";
@@ -81,22 +82,20 @@ export function LabPage({ open, original, startsInEditor = false }: LabPageProps
       <Toolbar client={client} onStartOver={() => restart(newWork(work, work.setup))} />
       {stopped !== "" && (
         <Banner text={stopped}>
-          <button type="button" class="button primary" onClick={() => restart(open.work)}>
+          <Button isPrimary onClick={() => restart(open.work)}>
             Resume
-          </button>
+          </Button>
           {commandsOf(work.journal).some(({ endIndex }) => endIndex === null) && (
-            <button type="button" class="button" onClick={() => restart(withoutRunning(open.work))}>
-              Kill the running commands
-            </button>
+            <Button onClick={() => restart(withoutRunning(open.work))}>Kill the running commands</Button>
           )}
         </Banner>
       )}
       {open.isUnsaved && <Banner text={UNSAVED} />}
       {open.isEdited && tab !== "edit" && (
         <Banner text={NOT_APPLIED}>
-          <button type="button" class="button primary" onClick={showEditor}>
+          <Button isPrimary onClick={showEditor}>
             Show the edit
-          </button>
+          </Button>
         </Banner>
       )}
       <main data-panel={panel}>
@@ -155,9 +154,7 @@ function Status({ client }: { client: LabClient }) {
       {notice !== "" && (
         <p>
           <Prose text={notice} />
-          <button type="button" class="button" onClick={() => client.update({ notice: "" })}>
-            Dismiss
-          </button>
+          <Button onClick={() => client.update({ notice: "" })}>Dismiss</Button>
         </p>
       )}
     </aside>

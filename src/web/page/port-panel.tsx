@@ -3,6 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 import { Prose, paragraphs } from "../../report/page/prose.tsx";
 import type { PortRow, PortTable } from "../messages.ts";
 import { once } from "./apply-button.tsx";
+import { Button } from "./button.tsx";
 import { RemainingCommands } from "./guide.tsx";
 import type { LabClient } from "./lab-client.ts";
 
@@ -10,9 +11,9 @@ function Row({ row, onOpen }: { row: PortRow; onOpen: () => void }) {
   return (
     <tr>
       <th scope="row">
-        <button type="button" class="button" title={`Run ${row.command}`} onClick={once(onOpen)}>
+        <Button title={`Run ${row.command}`} onClick={once(onOpen)}>
           {row.ports}
-        </button>
+        </Button>
       </th>
       <td>
         {row.outcomes.map(({ verdict, at, rule }, i) => (

@@ -7,6 +7,7 @@ import { type CaptureView, OUTCOME_LABELS } from "../../report/page/view.ts";
 import type { RequestSummary } from "../messages.ts";
 import { commandsOf, nextGuideIndex } from "../work.ts";
 import { once } from "./apply-button.tsx";
+import { Button } from "./button.tsx";
 import { unfolded } from "./command-text.tsx";
 import { FixPanel, inPageTerms } from "./fix-panel.tsx";
 import type { LabClient } from "./lab-client.ts";
@@ -119,13 +120,7 @@ function Outcome({ client, summary: { id, state } }: SummaryProps) {
   return (
     <div class="outcome">
       <h2 aria-live="polite">{HEADINGS[state]}</h2>
-      {hint !== undefined ? (
-        <p class="hint">{hint}</p>
-      ) : (
-        <button type="button" class="button" onClick={once(runAgain)}>
-          Run again
-        </button>
-      )}
+      {hint !== undefined ? <p class="hint">{hint}</p> : <Button onClick={once(runAgain)}>Run again</Button>}
     </div>
   );
 }
@@ -147,9 +142,9 @@ function MissingSetup({ client, summary }: SummaryProps) {
   return (
     <div class="fix">
       <p>The guide's commands that set up this lab have not run yet.</p>
-      <button type="button" class="button primary" onClick={once(run)}>
+      <Button isPrimary onClick={once(run)}>
         Run them and try again
-      </button>
+      </Button>
     </div>
   );
 }

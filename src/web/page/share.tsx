@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks";
 import { plural } from "../../util/plural.ts";
 import type { Work } from "../work.ts";
+import { Button } from "./button.tsx";
 import type { LabClient } from "./lab-client.ts";
 import { packWork } from "./share-link.ts";
 
@@ -46,13 +47,9 @@ export function Share({ client }: { client: LabClient }) {
     );
   return (
     <>
-      <button
-        type="button"
-        class="button"
-        onClick={client.open.hasUnfilteredFiles ? () => setShared({ work, link: null }) : share}
-      >
+      <Button onClick={client.open.hasUnfilteredFiles ? () => setShared({ work, link: null }) : share}>
         Share
-      </button>
+      </Button>
       {shared !== null && (
         <dialog
           aria-labelledby="share-title"
@@ -78,9 +75,7 @@ export function Share({ client }: { client: LabClient }) {
           <Contents work={shared.work} />
           <form method="dialog">
             {link === null ? (
-              <button type="button" class="button" onClick={share}>
-                Make a link with their secrets
-              </button>
+              <Button onClick={share}>Make a link with their secrets</Button>
             ) : (
               <>
                 <input
@@ -89,18 +84,12 @@ export function Share({ client }: { client: LabClient }) {
                   value={link}
                   onFocus={(event) => event.currentTarget.select()}
                 />
-                <button
-                  type="submit"
-                  class="button primary"
-                  onClick={() => navigator.clipboard?.writeText(link)}
-                >
+                <Button type="submit" isPrimary onClick={() => navigator.clipboard?.writeText(link)}>
                   Copy
-                </button>
+                </Button>
               </>
             )}
-            <button type="submit" class="button">
-              Close
-            </button>
+            <Button type="submit">Close</Button>
           </form>
         </dialog>
       )}

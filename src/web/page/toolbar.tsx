@@ -1,5 +1,6 @@
 /** The bar above a lab: the clock, downloads, the share link and Stop. */
 import { downloadsOf } from "../lab-files.ts";
+import { Button } from "./button.tsx";
 import { type LabClient, saveFile } from "./lab-client.ts";
 import { Menu, type MenuItem } from "./menu.tsx";
 import { Share } from "./share.tsx";
@@ -54,25 +55,22 @@ export function Toolbar({ client, onStartOver }: { client: LabClient; onStartOve
       <span class="clock">
         Lab time <b>{clockText(clock.nowNs)}</b>
       </span>
-      <button
-        type="button"
-        class={clock.isPaused ? "button primary" : "button"}
+      <Button
+        isPrimary={clock.isPaused}
         onClick={() => client.post({ kind: "pause", isPaused: !clock.isPaused })}
       >
         {clock.isPaused ? "Continue" : "Pause"}
-      </button>
+      </Button>
       <Menu items={forward}>Fast-forward</Menu>
       <Menu items={[...(stopped === "" ? fromWorker : []), ...labFiles]}>Download</Menu>
       <Share client={client} />
-      <button
-        type="button"
-        class="button"
+      <Button
         onClick={() =>
           confirm("Discard the commands that you have run, and start this lab again?") && onStartOver()
         }
       >
         Start over
-      </button>
+      </Button>
       <button type="button" class="button danger" onClick={() => client.stop("The lab is stopped.")}>
         Stop
       </button>
