@@ -222,18 +222,14 @@ class CaptureWriter {
 
   write(all: readonly Analysis[]): { packets: Packet[]; connections: Connection[]; frames: KeptFrame[] } {
     const included = all.filter((one) => this.selected.get(one)!.length > 0);
-    const entries = included.flatMap((one, connection) =>
-      this.selected.get(one)!.map((packet) => ({ packet, connection })),
+    const entries = included.flatMap((analysis) =>
+      this.selected.get(analysis)!.map((packet) => ({ packet, analysis })),
     );
     const frames = this.framesOf(entries.map(({ packet }) => packet));
     const keyOf = (frame: number, packet: number) => (frame < 0 ? `uncaptured ${packet}` : frame);
     const rows = new Map(frames.map(({ index, packet }, row) => [keyOf(index, packet), row]));
-    const packets = entries.map(({ packet, connection }, i) =>
-      this.packetOf(
-        asShown(packet, included[connection]),
-        connection,
-        (frame) => rows.get(keyOf(frame, i)) ?? -1,
-      ),
+    const packets = entries.map(({ packet, analysis }, i) =>
+      this.packetOf(asShown(packet, analysis), (frame) => rows.get(keyOf(frame, i)) ?? -1),
     );
     const indexes = new Map(entries.map(({ packet }, i) => [packet, i]));
     const isOmitted = ({ packets, verdict }: Analysis) => !indexes.has(packets[verdict.keyPacket]);
@@ -261,7 +257,7 @@ class CaptureWriter {
     return kept.sort((a, b) => timeOf(a) - timeOf(b) || a.index - b.index);
   }
 
-  private packetOf(packet: MarkedPacket, connection: number, frame: (recorded: number) => number): Packet {
+  private packetOf(packet: MarkedPacket, frame: (recorded: number) => number): Packet {
     const { map } = this;
     const { path, isReply, mark } = packet;
     const { frames } = path;
@@ -270,7 +266,6 @@ class CaptureWriter {
     const endDevice = map.device(name === undefined ? path.stops.at(-1)!.at : { machine, netns, name });
     return {
       id: this.ids.get(path.trace.origin),
-      connection,
       isReply,
       label: labelOf(this.recorder, packet),
       mark,

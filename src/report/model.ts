@@ -253,7 +253,6 @@ export interface Step {
 export interface Packet {
   /** Its `frame.packet_id`, if a pcapng file of a lab has it. */
   readonly id?: number;
-  readonly connection: number;
   /** The packet travels towards the client. */
   readonly isReply: boolean;
   /** `SYN`, `PSH ACK, 78 bytes`, `echo request` … */

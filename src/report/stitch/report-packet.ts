@@ -17,7 +17,6 @@ import type { CaptureMap } from "./report-map.ts";
 
 export interface ShownPacket {
   readonly packet: Packet;
-  readonly connection: number;
   /** Its path ends before its receiver, or it shows a failure. */
   readonly isLastSeen: boolean;
 }
@@ -61,7 +60,7 @@ export function reportPacket(
   frames: Frames,
   map: CaptureMap,
   shown: ShownFrames,
-  { packet, connection, isLastSeen }: ShownPacket,
+  { packet, isLastSeen }: ShownPacket,
 ): ReportPacket {
   const { path, first, last, isReply } = packet;
   const hops: Hop[] = [];
@@ -95,7 +94,6 @@ export function reportPacket(
   // The smallest frame of an offloaded segment shows the part itself.
   const smallest = path.reduce((best, frame) => (frames.detail[frame] < frames.detail[best] ? frame : best));
   return {
-    connection,
     isReply,
     label: labelOf(frames, smallest, shown.bytes[shown.rows.get(smallest)!]),
     mark: markOf(frames, packet),
