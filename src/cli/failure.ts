@@ -45,7 +45,6 @@ export function reportFailure(
   error: unknown,
   terminal: { err(text: string): void },
   argv: readonly string[],
-  seed: number | null = null,
 ): number {
   if (error instanceof InterruptedError) {
     terminal.err(`meshwire: ${error.message}\n`);
@@ -56,7 +55,7 @@ export function reportFailure(
   else {
     const message = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
     terminal.err(`meshwire: internal error: ${message}\n`);
-    terminal.err(`This is a bug in meshwire. ${reproductionText(argv, seed)}\n`);
+    terminal.err(`This is a bug in meshwire. ${reproductionText(argv)}\n`);
     if (process.env["MESHWIRE_DEBUG"] !== undefined && error instanceof Error)
       terminal.err(`${error.stack}\n`);
     return BUG;
@@ -65,10 +64,8 @@ export function reportFailure(
 }
 
 /** Tells how to repeat this run with stack traces enabled, without the password of a queue. */
-function reproductionText(argv: readonly string[], seed: number | null): string {
+function reproductionText(argv: readonly string[]): string {
   const words = argv.map((arg) => arg.replace(/(?<=rediss?:\/\/).*@/, ""));
-  if (seed !== null && !words.includes("--seed"))
-    words.splice(words.includes("--") ? words.indexOf("--") : words.length, 0, "--seed", `${seed}`);
   const line = [...launcherWords(), "meshwire", ...words].map(userWord).join(" ");
   // cmd.exe and PowerShell set a variable in different ways.
   return process.platform === "win32"

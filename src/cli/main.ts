@@ -45,7 +45,7 @@ export async function runOnce(argv: readonly string[], terminal: Terminal): Prom
 }
 
 async function runCommand(argv: readonly string[], terminal: Terminal): Promise<number> {
-  const context: CommandContext = { terminal, status: OK, seed: null };
+  const context: CommandContext = { terminal, status: OK };
   // The definitions of the questions load their code, which would slow a small lab down.
   const program =
     argv[0] === "run"
@@ -56,7 +56,7 @@ async function runCommand(argv: readonly string[], terminal: Terminal): Promise<
     return context.status;
   } catch (error) {
     if (error instanceof CommanderError && error.exitCode === 0) return OK;
-    const report = (failure: unknown): number => reportFailure(failure, context.terminal, argv, context.seed);
+    const report = (failure: unknown): number => reportFailure(failure, context.terminal, argv);
     const status = error instanceof CommanderError ? BAD_INPUT : report(error);
     if (status === BAD_INPUT) terminal.err(singleQuoteAdvice(argv));
     if (error instanceof EndpointError) await printExample(context).catch(report);

@@ -27,7 +27,7 @@ export async function answerOf(action: (terminal: Terminal) => number | Promise<
 
 export const meshwire = (...args: string[]): Promise<Answer> =>
   answerOf(async (terminal) => {
-    const context = { terminal, status: 0, seed: null };
+    const context = { terminal, status: 0 };
     await buildProgram(context).parseAsync(args, { from: "user" });
     return context.status;
   });

@@ -6,7 +6,7 @@ import { processTerminal } from "../../src/cli/io/terminal.ts";
 import { shellWords } from "../../src/userland/docker/opts/shell-words.ts";
 
 // Each terminal adds listeners to standard output, so all programs share one.
-const context = { terminal: processTerminal(), status: 0, seed: null };
+const context = { terminal: processTerminal(), status: 0 };
 const program = buildProgram(context);
 
 test.each([program, ...program.commands].map((command) => [command.name(), command] as const))(

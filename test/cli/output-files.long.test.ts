@@ -69,6 +69,12 @@ test("a FIFO and standard output are written as streams", requires("coreutils"),
   );
 });
 
+test("a lab file can be a pipe", requires("coreutils"), () => {
+  const args = ["-c", 'cat | "$@"', "sh", process.execPath, BIN, "run", "/dev/stdin"];
+  const { stdout } = spawnSync("sh", args, { input: lab("echo piped"), encoding: "utf8" });
+  expect(stdout).toContain("\npiped\n");
+});
+
 test.each(["--stream", "--report", "--json"])(
   "a full disk for %s costs neither the verdict nor another output",
   requires("coreutils"),

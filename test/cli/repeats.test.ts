@@ -9,7 +9,7 @@ async function parse(line: string) {
   const args = line.split(" ");
   let notes = "";
   const terminal = { ...base, err: (text: string) => (notes += text) };
-  const program = buildProgram({ terminal, status: 0, seed: null });
+  const program = buildProgram({ terminal, status: 0 });
   const command = program.commands.find((one) => one.name() === args[0])!;
   command.action(() => {}).configureOutput({ outputError() {} });
   await program.parseAsync(args, { from: "user" });

@@ -4,7 +4,6 @@ import { availableParallelism } from "node:os";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { parseValue } from "../../lab/file/value-range.ts";
-import { unixText } from "../../util/plain-text.ts";
 import type { StreamOutput } from "../capture/stream-output.ts";
 import type { Terminal } from "../io/terminal.ts";
 import type { TypedLine } from "../typed-line.ts";
@@ -15,8 +14,6 @@ export interface CommandContext {
   terminal: Terminal;
   /** The exit status. */
   status: number;
-  /** The lab's seed, once it is known. It is printed if the command fails with an internal error. */
-  seed: number | null;
   /** The command line, once it is parsed. */
   line?: TypedLine;
 }
@@ -45,9 +42,11 @@ export function streamOption(): Option {
   );
 }
 
-/** Opens the value of `--stream`, or returns null without one. Call it after the lab file has been read. */
-export async function streamOutput(path: string | undefined): Promise<StreamOutput | null> {
-  return path === undefined ? null : await (await import("../capture/stream-output.ts")).openStream(path);
+/** Opens the value of `--stream`, or returns null without one. That truncates a file, so the lab file must be readable first. */
+export async function streamOutput(path: string | undefined, labFile: string): Promise<StreamOutput | null> {
+  if (path === undefined) return null;
+  (await import("../io/files.ts")).readLabText(labFile);
+  return await (await import("../capture/stream-output.ts")).openStream(path);
 }
 
 const MAX_THREADS = 256;
@@ -107,13 +106,6 @@ export function parsePercent(text: string): number {
   if (!/^(\d+\.?\d*|\.\d+)%?$/.test(text))
     throw new InvalidArgumentError("Expected a percentage, such as 5.");
   return Number.parseFloat(text);
-}
-
-/** Returns the seed that a run will use: the value of `--seed`, or else the one in the lab file. */
-export async function effectiveSeed(file: string, given: number | undefined): Promise<number> {
-  const { readLabText } = await import("../io/files.ts");
-  const frontMatter = unixText(readLabText(file)).split(/^---\s*$/m)[1] ?? "";
-  return given ?? Number(/^seed:\s*(\d+)/m.exec(frontMatter)?.[1] ?? 1);
 }
 
 /** Adds `--seed`, and a `--set` whose lists of values each give a run. */

@@ -52,8 +52,6 @@ const COMMANDS: Readonly<Record<string, readonly Definition[]>> = {
 };
 
 /** Returns the program with all commands. A caller that only reads their definitions needs no context. */
-export function buildProgram(
-  context: CommandContext = { terminal: processTerminal(), status: OK, seed: null },
-): Command {
+export function buildProgram(context: CommandContext = { terminal: processTerminal(), status: OK }): Command {
   return programOf(COMMANDS, context);
 }

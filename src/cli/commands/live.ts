@@ -4,7 +4,6 @@ import type { LiveOptions } from "../live/live.ts";
 import {
   addLabCommand,
   type CommandContext,
-  effectiveSeed,
   LAB_FILE_HELP,
   realOption,
   seedOption,
@@ -59,13 +58,12 @@ export function addLive(program: Command, context: CommandContext): void {
     .addOption(setOption())
     .action(async (file: string, command: string[], flags: LiveFlags) => {
       const { runLive } = await import("../live/live.ts");
-      context.seed = await effectiveSeed(file, flags.seed);
       const options = {
         ...flags,
         command,
         forwards: forwards.map(({ text, origin }) => ({ text, from: origins.at(origin) ?? null })),
         taps: flags.tap ?? [],
-        stream: await streamOutput(flags.stream),
+        stream: await streamOutput(flags.stream, file),
       };
       context.status = await runLive(file, options, context.terminal);
     });

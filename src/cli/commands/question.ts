@@ -70,7 +70,6 @@ export function addQuestion(question: Question, program: Command, context: Comma
   const fileOptions = Object.entries(FILE_OPTIONS[question.name] ?? {});
   for (const [key, help] of fileOptions) command.option(`--${key} <file>`, help);
   return command.action(async (operands: string[], flags: LabFlags & Given) => {
-    context.seed = flags.seed ?? null;
     const ask = fileOptions.some(([key]) => key in flags)
       ? (await import("../ask/answer-files.ts")).askAndWrite
       : (await import("../ask/ask.ts")).askFiles;

@@ -6,7 +6,6 @@ import { addCaptureOptions, requirePayloadFile } from "./capture-options.ts";
 import {
   addLabCommand,
   type CommandContext,
-  effectiveSeed,
   LAB_FILE_HELP,
   seedOption,
   setOption,
@@ -31,8 +30,7 @@ export function addShell(program: Command, context: CommandContext): void {
   addCaptureOptions(command, requirePayloadFile).action(
     async (file: string, flags: Omit<ShellOptions, "stream"> & { readonly stream?: string }) => {
       const { openShell } = await import("../prompt/shell.ts");
-      context.seed = await effectiveSeed(file, flags.seed);
-      const options = { ...flags, stream: await streamOutput(flags.stream) };
+      const options = { ...flags, stream: await streamOutput(flags.stream, file) };
       context.status = await openShell(file, options, context.terminal);
     },
   );

@@ -1,14 +1,7 @@
 /** Defines `meshwire wireshark`. */
 import type { Command } from "commander";
 import type { LabChoice } from "../io/files.ts";
-import {
-  addLabCommand,
-  type CommandContext,
-  effectiveSeed,
-  seedOption,
-  setOption,
-  withExample,
-} from "./common.ts";
+import { addLabCommand, type CommandContext, seedOption, setOption, withExample } from "./common.ts";
 
 interface WiresharkFlags extends LabChoice {
   readonly tshark: boolean;
@@ -35,7 +28,6 @@ export function addWireshark(program: Command, context: CommandContext): void {
         return;
       }
       const { viewLab } = await import("../wireshark/view-lab.ts");
-      context.seed = await effectiveSeed(file, seed);
       const options = { seed, set, program: viewer, args, isTshark: tshark };
       context.status = await viewLab(file, options, context.terminal);
     });
