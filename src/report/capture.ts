@@ -78,12 +78,7 @@ export function reportCapture(
             isWanted(startOf(one.packets[0]), one.conversation, one.verdict.keyPacket >= 0),
         );
   diagnoseStrays(lab, recorder, all, commands);
-  const writer = new CaptureWriter(
-    recorder,
-    liveTraces(lab.pool),
-    map,
-    pcapng === null ? new Map() : capture.packetIds(),
-  );
+  const writer = new CaptureWriter(lab, capture, map, pcapng !== null);
   for (const one of byPriority(all)) writer.select(one);
   const { packets, connections, frames } = writer.write(all);
   return {
@@ -192,15 +187,11 @@ class CaptureWriter {
   private readonly selected = new Map<Analysis, readonly MarkedPacket[]>();
   private framesLeft = MAX_FRAMES;
 
-  constructor(
-    recorder: Recorder,
-    live: ReadonlySet<PacketTrace>,
-    map: MapBuilder,
-    ids: ReadonlyMap<PacketTrace, number>,
-  ) {
-    this.ids = ids;
-    this.recorder = recorder;
-    this.live = live;
+  /** Packets get their IDs only if the capture `hasFile`. */
+  constructor(lab: Lab, capture: NetworkCapture, map: MapBuilder, hasFile: boolean) {
+    this.recorder = capture.recorder;
+    this.live = liveTraces(lab.pool);
+    this.ids = hasFile ? capture.packetIds() : new Map();
     this.map = map;
   }
 
