@@ -28,8 +28,8 @@ export interface PipeOptions {
 
 export class PipeOutput implements StreamOutput {
   readonly isStdout: boolean;
-  readonly abandoned: Promise<void>;
-  private abandon = (): void => {};
+  private readonly abandonment = Promise.withResolvers<void>();
+  readonly abandoned: Promise<void> = this.abandonment.promise;
   private isAbandoned = false;
   private readonly connect: (writer: MergedWriter) => Writable;
   private readonly patienceMs: number;
@@ -49,13 +49,12 @@ export class PipeOutput implements StreamOutput {
     this.patienceMs = options.patienceMs ?? Number.POSITIVE_INFINITY;
     this.maxBacklogBytes = options.maxBacklogBytes ?? MAX_BACKLOG_BYTES;
     this.isStdout = options.isStdout ?? false;
-    this.abandoned = new Promise((resolve) => {
-      this.abandon = () => {
-        this.isAbandoned = true;
-        resolve();
-      };
-    });
   }
+
+  private readonly abandon = (): void => {
+    this.isAbandoned = true;
+    this.abandonment.resolve();
+  };
 
   get isFull(): boolean {
     return !this.isAbandoned && this.writtenBytes >= this.maxBacklogBytes;

@@ -21,11 +21,8 @@ export interface Foreground {
 
 /** Waits for Ctrl-C or a termination signal, which is a normal end. */
 export function waitForSignal(): Foreground {
-  let close = () => {};
-  const status = new Promise<number>((resolve) => {
-    close = handleSignals(() => resolve(OK));
-  });
-  return { status, close };
+  const { promise: status, resolve } = Promise.withResolvers<number>();
+  return { status, close: handleSignals(() => resolve(OK)) };
 }
 
 /** Starts a program with this process's standard streams, and passes signals on to it. If standard output is taken, the program writes to standard error instead. */

@@ -1,17 +1,16 @@
 /** Compares the rounds of two copies. Each round of one ran within milliseconds of the same round of the other. */
 import type { FigureSummary } from "../../../questions/bench/figures.ts";
 import { rangeOf } from "../../../questions/bench/summary.ts";
+import { Z_95 } from "../../../util/count-interval.ts";
 import { median } from "../../../util/median.ts";
 
 /** The interval does not cover what differs between two builds of one copy, such as their places in memory. */
 const MIN_DIFFERENCE = 0.05;
-/** The 97.5th percentile of the normal distribution. */
-const Z = 1.96;
 
 /** Returns the 95% confidence interval of a median, from the order statistics. It assumes no distribution. */
 function intervalOf(values: readonly number[]): [low: number, high: number] {
   const sorted = values.toSorted((a, b) => a - b);
-  const rank = Math.max(1, Math.floor((sorted.length - Z * Math.sqrt(sorted.length)) / 2));
+  const rank = Math.max(1, Math.floor((sorted.length - Z_95 * Math.sqrt(sorted.length)) / 2));
   return [sorted[rank - 1], sorted[sorted.length - rank]];
 }
 
