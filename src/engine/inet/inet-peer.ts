@@ -26,20 +26,11 @@ export class InetPeer {
   }
 
   /** Consumes a token if one is available. The bucket gains one every `timeoutNs` (inet_peer_xrlim_allow). */
-  allow(nowNs: number, timeoutNs: number): boolean {
-    this.rateTokensNs = Math.min(this.rateTokensNs + nowNs - this.rateLastNs, XRLIM_BURST_FACTOR * timeoutNs);
+  allow(nowNs: number, timeoutNs: number, burst = XRLIM_BURST_FACTOR): boolean {
+    this.rateTokensNs = Math.min(this.rateTokensNs + nowNs - this.rateLastNs, burst * timeoutNs);
     this.rateLastNs = nowNs;
     if (this.rateTokensNs < timeoutNs) return false;
     this.rateTokensNs -= timeoutNs;
-    return true;
-  }
-
-  /** Applies the rate limit of ip_error: cost 1 s, burst 5 s. */
-  allowError(nowNs: number): boolean {
-    this.rateTokensNs = Math.min(this.rateTokensNs + nowNs - this.rateLastNs, 5 * SEC);
-    this.rateLastNs = nowNs;
-    if (this.rateTokensNs < SEC) return false;
-    this.rateTokensNs -= SEC;
     return true;
   }
 }

@@ -30,13 +30,12 @@ import {
   ICMP_DEST_UNREACH,
   ICMP_FRAG_NEEDED,
   ICMP_HLEN,
-  ICMP_PARAMETERPROB,
   ICMP_REDIRECT,
-  ICMP_SOURCE_QUENCH,
-  ICMP_TIME_EXCEEDED,
+  icmpIsError,
   icmpType,
   NR_ICMP_TYPES,
   setIcmpCheck,
+  writeIcmp,
 } from "../wire/icmp.ts";
 import {
   IP_HLEN,
@@ -71,7 +70,7 @@ const IPTOS_TOS_MASK = 0x1e;
 const replyOptions = new IpOptionsData();
 
 /** The token bucket that all namespaces of a kernel share (icmp_global). */
-class IcmpGlobal {
+export class IcmpGlobal {
   credit = 0;
   stampNs = Number.NEGATIVE_INFINITY;
   /** True while a message is being sent (icmp_xmit_lock). Any ICMP message that it triggers is suppressed. */
@@ -84,16 +83,6 @@ class IcmpGlobal {
   }
 }
 
-/** Per-namespace ICMP state. */
-export interface IcmpState {
-  readonly global: IcmpGlobal;
-}
-
-export function icmpInit(prng: Prng, shared: IcmpState | null): IcmpState {
-  const global = shared === null ? new IcmpGlobal(prng) : shared.global;
-  return { global };
-}
-
 /** Reports whether this message type is exempt from rate limiting (icmpv4_mask_allow). */
 function isRateLimitExempt(net: Ipv4Net, type: number, code: number): boolean {
   if (type > NR_ICMP_TYPES || (type === ICMP_DEST_UNREACH && code === ICMP_FRAG_NEEDED)) return true;
@@ -102,7 +91,7 @@ function isRateLimitExempt(net: Ipv4Net, type: number, code: number): boolean {
 
 /** Applies the host-wide rate limit set by icmp_msgs_per_sec and icmp_msgs_burst (icmp_global_allow). */
 export function icmpGlobalAllow(net: Ipv4Net): boolean {
-  const global = net.icmp.global;
+  const global = net.icmpGlobal;
   const now = net.ns.kernel.sim.now;
   const elapsedNs = Math.min(now - global.stampNs, SEC);
   if (elapsedNs >= SEC / 50) {
@@ -199,7 +188,7 @@ export function icmpSendOptions(
   const exempt = isRateLimitExempt(net, type, code);
   const fromLo = skbIn.dev !== null && (skbIn.dev.flags & IFF_LOOPBACK) !== 0;
   if (!exempt && !fromLo && !icmpGlobalAllow(net)) return;
-  const { global } = net.icmp;
+  const global = net.icmpGlobal;
   if (global.sending) return;
   global.sending = true;
   sendError(net, skbIn, type, code, info, exempt, opt);
@@ -219,12 +208,7 @@ function sendError(
   const { ns } = net;
   const view = skbIn.view;
   const off = skbIn.netOff;
-  const isError =
-    type === ICMP_DEST_UNREACH ||
-    type === ICMP_SOURCE_QUENCH ||
-    type === ICMP_TIME_EXCEEDED ||
-    type === ICMP_PARAMETERPROB ||
-    type === ICMP_REDIRECT;
+  const isError = icmpIsError(type);
   const tosIn = ipTos(view, off);
   const tos = isError ? (tosIn & IPTOS_TOS_MASK) | IPTOS_PREC_INTERNETCONTROL : tosIn;
   const mark = net.sysctls.fwmarkReflect !== 0 ? skbIn.mark : 0;
@@ -247,9 +231,7 @@ function sendError(
   skb.data += IP_HLEN;
   skb.tail = skb.data;
   const at = skb.put(ICMP_HLEN + quoted);
-  skb.view.setUint16(at, (type << 8) | code);
-  setIcmpCheck(skb.view, at, 0);
-  skb.view.setInt32(at + 4, info);
+  writeIcmp(skb.view, at, type, code, info);
   skb.bytes.set(skbIn.bytes.subarray(off, off + quoted), at + ICMP_HLEN);
   skb.standInSum = skbIn.standInSum;
   if (type === ICMP_REDIRECT) skb.daemon = skbIn.daemon;
@@ -311,7 +293,7 @@ export function icmpReply(ns: NetNs, query: Skb, reply: Skb, type: number): void
   const tos = ipTos(query.view, query.netOff);
   reply.daemon = query.daemon;
   reply.mark = net.sysctls.fwmarkReflect !== 0 ? query.mark : 0;
-  const { global } = net.icmp;
+  const global = net.icmpGlobal;
   const allowed = (exempt || icmpGlobalAllow(net)) && !global.sending;
   const fl4 = net.fl4.initOutput(hop, source, 0, reply.mark, tos).setTransport(IPPROTO_ICMP, 0, 0);
   const dst = allowed ? ipRouteOutputKey(net, fl4) : null;

@@ -18,6 +18,7 @@ import { PACKET_BROADCAST, PACKET_HOST, PACKET_MULTICAST, PACKET_OTHERHOST, type
 import { MIB, snmpInc, snmpUpdPo } from "../core/snmp.ts";
 import type { NetProtocol } from "../inet/inet-net.ts";
 import { IP_DEFRAG_LOCAL_DELIVER, ipDefrag } from "../inet/ip-fragment.ts";
+import { SEC } from "../sim/sim.ts";
 import {
   ICMP_DEST_UNREACH,
   ICMP_EXC_FRAGTIME,
@@ -210,7 +211,8 @@ function ipError(skb: Skb): void {
   }
   if (dst === net.noRouteDst) snmpInc(ns, MIB.IpExtInNoRoutes);
   const now = ns.kernel.sim.now;
-  if (net.peers.get(ipSaddr(skb.view, skb.netOff), now).allowError(now)) {
+  // ip_rt_error_cost is 1 s, and ip_rt_error_burst is five times that.
+  if (net.peers.get(ipSaddr(skb.view, skb.netOff), now).allow(now, SEC, 5)) {
     const code = dst === net.noRouteDst ? ICMP_NET_UNREACH : ICMP_HOST_UNREACH;
     icmpSend(ns, skb, ICMP_DEST_UNREACH, dst.type === RTN_PROHIBIT ? ICMP_PKT_FILTERED : code, 0);
   }

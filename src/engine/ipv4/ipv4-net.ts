@@ -7,18 +7,18 @@ import { Flowi } from "../core/flowi.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import type { Skb } from "../core/skb.ts";
-import type { FibRules } from "../inet/fib-rules.ts";
+import { FibRules } from "../inet/fib-rules.ts";
 import type { InetNet, NetProtocol } from "../inet/inet-net.ts";
-import type { InetPeers } from "../inet/inet-peer.ts";
+import { InetPeers } from "../inet/inet-peer.ts";
 import type { FragmentQueues } from "../inet/ip-fragment.ts";
-import type { NeighParms } from "../inet/neigh-parms.ts";
+import { NeighParms } from "../inet/neigh-parms.ts";
 import type { NeighTable } from "../inet/neigh-table.ts";
 import { Nexthops } from "../inet/nexthop.ts";
 import { ProxyNeighbours } from "../inet/pneigh.ts";
-import type { RouteCache } from "../inet/route-cache.ts";
-import type { IcmpState } from "./icmp.ts";
+import { RouteCache } from "../inet/route-cache.ts";
+import type { IcmpGlobal } from "./icmp.ts";
 import type { IdentCounters } from "./ip-ident.ts";
-import type { Ipv4Devconf } from "./ipv4-conf.ts";
+import { Ipv4Devconf } from "./ipv4-conf.ts";
 
 /** The integer net.ipv4.* parameters that are not per device. */
 class Ipv4Sysctls {
@@ -55,23 +55,16 @@ class Ipv4Sysctls {
 /** Sends an ICMP error about a packet without consuming it (icmp_send). */
 export type IcmpSend = (ns: NetNs, skb: Skb, type: number, code: number, info: number) => void;
 
-/** The tables and callbacks that `ipv4Init` creates. They last as long as the namespace. */
-export interface Ipv4Parts {
-  readonly writtenDefaults: Set<string>;
-  readonly confAll: Ipv4Devconf;
-  readonly confDefault: Ipv4Devconf;
-  readonly neighDefault: NeighParms;
-  readonly rules: FibRules;
-  readonly routeCache: RouteCache;
+/** What `ipv4Init` supplies, because its code imports this module. */
+interface Ipv4Parts {
   readonly neighbours: NeighTable;
-  readonly peers: InetPeers;
   readonly fragments: FragmentQueues;
-  readonly icmp: IcmpState;
+  readonly icmpGlobal: IcmpGlobal;
   readonly ident: IdentCounters;
   readonly icmpSend: IcmpSend;
 }
 
-export class Ipv4Net implements Ipv4Parts, InetNet {
+export class Ipv4Net implements InetNet {
   readonly ns: NetNs;
   readonly mib: Float64Array;
   /** Transport handlers, indexed by IP protocol number. */
@@ -118,12 +111,12 @@ export class Ipv4Net implements Ipv4Parts, InetNet {
   readonly confAll: Ipv4Devconf;
   readonly confDefault: Ipv4Devconf;
   readonly neighDefault: NeighParms;
-  readonly rules: FibRules;
-  readonly routeCache: RouteCache;
+  readonly rules = new FibRules(4);
+  readonly routeCache = new RouteCache();
   readonly neighbours: NeighTable;
   readonly peers: InetPeers;
   readonly fragments: FragmentQueues;
-  readonly icmp: IcmpState;
+  readonly icmpGlobal: IcmpGlobal;
   /** IP ID counters, shared by all namespaces of a kernel. */
   readonly ident: IdentCounters;
   readonly icmpSend: IcmpSend;
@@ -137,19 +130,19 @@ export class Ipv4Net implements Ipv4Parts, InetNet {
   prohibitDst: Dst | null = null;
   blackholeDst: Dst | null = null;
 
-  constructor(ns: NetNs, parts: Ipv4Parts) {
+  /** `first` is the state of the initial namespace, or null for that one. */
+  constructor(ns: NetNs, first: Ipv4Net | null, parts: Ipv4Parts) {
     this.ns = ns;
     this.mib = ns.mib;
-    this.confAll = parts.confAll;
-    this.confDefault = parts.confDefault;
-    this.writtenDefaults = parts.writtenDefaults;
-    this.neighDefault = parts.neighDefault;
-    this.rules = parts.rules;
-    this.routeCache = parts.routeCache;
+    this.confAll = first?.confAll.copy() ?? new Ipv4Devconf();
+    this.confDefault = first?.confDefault.copy() ?? new Ipv4Devconf();
+    if (first === null) this.confDefault.acceptSourceRoute = 1;
+    this.writtenDefaults = new Set(first?.writtenDefaults);
+    this.neighDefault = first?.neighDefault ?? new NeighParms();
     this.neighbours = parts.neighbours;
-    this.peers = parts.peers;
+    this.peers = new InetPeers(ns.kernel);
     this.fragments = parts.fragments;
-    this.icmp = parts.icmp;
+    this.icmpGlobal = parts.icmpGlobal;
     this.ident = parts.ident;
     this.icmpSend = parts.icmpSend;
   }

@@ -92,7 +92,7 @@ function respond(net: Ipv6Net, cause: Skb, type: number, code: number, rest: num
   const { ns } = net;
   const { view, netOff, tail } = cause;
   const daddr = ipSaddr(view, netOff);
-  const { global } = ipv4Of(ns).icmp;
+  const global = ipv4Of(ns).icmpGlobal;
   if (daddr === 0 || ipIsMulticast(daddr) || global.sending6) return;
   const isLimited = net.icmpRatemask[type] !== 0;
   const isLooped = cause.dev !== null && (cause.dev.flags & IFF_LOOPBACK) !== 0;
