@@ -112,10 +112,7 @@ export class IntSysctls<T extends object> implements SysctlProvider {
   set(name: string, value: string): boolean {
     if (!Object.hasOwn(this.fields, name)) return false;
     const [field, min, max] = this.fields[name];
-    const number = Number(value.trim());
-    if (value.trim() === "" || !Number.isInteger(number) || number < min || number > max)
-      throw new SysError("EINVAL", `${name} = ${value}`);
-    (this.target[field] as number) = number;
+    (this.target[field] as number) = parseSysctlInt(name, value, min, max);
     return true;
   }
 }
@@ -163,10 +160,11 @@ export class StoredSysctls implements SysctlProvider {
   }
 }
 
-export function parseSysctlInt(name: string, value: string): number {
+/** Parses an integer from `min` to `max`. Throws EINVAL. */
+export function parseSysctlInt(name: string, value: string, min = -0x80000000, max = 0x7fffffff): number {
   const text = value.trim();
   const number = Number(text);
-  if (text === "" || !Number.isInteger(number) || number < -0x80000000 || number > 0x7fffffff) {
+  if (text === "" || !Number.isInteger(number) || number < min || number > max) {
     throw new SysError("EINVAL", `${name} = ${value}`);
   }
   return number;

@@ -4,8 +4,8 @@ import type { Prng } from "../../util/prng.ts";
 import { sysctlFields } from "../core/sysctl.ts";
 import { MS, SEC } from "../sim/sim.ts";
 
-/** Neighbour timers and limits of one device (struct neigh_parms). */
-export class NeighParms {
+/** The parameters that are sysctls. */
+class NeighSettings {
   anycastDelay = 100;
   appSolicit = 0;
   baseReachableTimeMs = 30000;
@@ -21,6 +21,10 @@ export class NeighParms {
   ucastSolicit = 3;
   unresQlen = 101;
   unresQlenBytes = 212992;
+}
+
+/** Neighbour timers and limits of one device (struct neigh_parms). */
+export class NeighParms extends NeighSettings {
   /** The fields that were set for this device. Writes to `default` skip them. */
   overridden: readonly string[] = [];
   /** Current reachable time: a random 0.5 to 1.5 times the base value, recomputed every 300 s. */
@@ -47,25 +51,6 @@ export class NeighParms {
   }
 }
 
-export type NeighField = Exclude<
-  keyof NeighParms,
-  "copy" | "overridden" | "reachableNs" | "resetReachableTime"
->;
+export type NeighField = keyof NeighSettings;
 
-export const NEIGH_FIELDS: ReadonlyMap<string, NeighField> = sysctlFields([
-  "anycastDelay",
-  "appSolicit",
-  "baseReachableTimeMs",
-  "delayFirstProbeTime",
-  "gcStaleTime",
-  "intervalProbeTimeMs",
-  "locktime",
-  "mcastResolicit",
-  "mcastSolicit",
-  "proxyDelay",
-  "proxyQlen",
-  "retransTimeMs",
-  "ucastSolicit",
-  "unresQlen",
-  "unresQlenBytes",
-] as const);
+export const NEIGH_FIELDS = sysctlFields(Object.keys(new NeighSettings()) as NeighField[]);

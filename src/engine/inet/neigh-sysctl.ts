@@ -1,7 +1,5 @@
 /** The sysctls under net.ipv4.neigh and net.ipv6.neigh (net/core/neighbour.c). */
 
-import { SysError } from "../../util/errors.ts";
-import type { NetNs } from "../core/net-ns.ts";
 import {
   IntSysctls,
   parseSysctlInt,
@@ -17,7 +15,7 @@ const INT_MAX = 0x7fffffff;
 export function neighSysctlInit(net: InetNet): void {
   const { ns } = net;
   const prefix = `net.ipv${net.rules.family}.neigh.`;
-  ns.sysctl.register(new NeighSysctls(ns, net, prefix));
+  ns.sysctl.register(new NeighSysctls(net, prefix));
   if (ns.id === 0) {
     ns.sysctl.register(
       new IntSysctls(net.neighbours.limits, {
@@ -32,39 +30,33 @@ export function neighSysctlInit(net: InetNet): void {
 
 /** `default` is visible only in the initial namespace. */
 class NeighSysctls implements SysctlProvider {
-  private readonly ns: NetNs;
   private readonly net: InetNet;
   private readonly prefix: string;
   private readonly isInit: boolean;
 
-  constructor(ns: NetNs, net: InetNet, prefix: string) {
+  constructor(net: InetNet, prefix: string) {
     this.prefix = prefix;
-    this.ns = ns;
     this.net = net;
-    this.isInit = ns.id === 0;
+    this.isInit = net.ns.id === 0;
   }
 
   names(): string[] {
-    const devices = this.ns.devices().filter((dev) => inetDevOf(dev, this.net.rules.family) !== null);
+    const devices = this.net.ns.devices().filter((dev) => inetDevOf(dev, this.net.rules.family) !== null);
     return [...(this.isInit ? ["default"] : []), ...devices.map(sysctlNameOf)].flatMap((dev) =>
       [...NEIGH_FIELDS.keys()].map((field) => `${this.prefix}${dev}.${field}`),
     );
   }
 
   get(name: string): string | undefined {
-    const parts = splitDeviceSysctl(name, this.prefix);
-    const field = parts === null ? undefined : NEIGH_FIELDS.get(parts[1]);
-    const parms = parts === null ? null : this.parmsOf(parts[0]);
-    return field === undefined || parms === null ? undefined : String(parms[field]);
+    const found = this.find(name);
+    return found === null ? undefined : String(found.parms[found.field]);
   }
 
   set(name: string, value: string): boolean {
-    const parts = splitDeviceSysctl(name, this.prefix);
-    const field = parts === null ? undefined : NEIGH_FIELDS.get(parts[1]);
-    const parms = parts === null ? null : this.parmsOf(parts[0]);
-    if (field === undefined || parms === null) return false;
-    const number = parseSysctlInt(name, value);
-    if (number < 0) throw new SysError("EINVAL", `${name} = ${value}`);
+    const found = this.find(name);
+    if (found === null) return false;
+    const { parms, field } = found;
+    const number = parseSysctlInt(name, value, 0);
     const isDefault = parms === this.net.neighDefault;
     if (!isDefault && !parms.overridden.includes(field)) parms.overridden = [...parms.overridden, field];
     for (const one of isDefault ? [parms, ...this.followers(field)] : [parms]) {
@@ -76,16 +68,20 @@ class NeighSysctls implements SysctlProvider {
 
   /** Returns the parameters of the devices that take a new default (neigh_copy_dflt_parms). */
   private followers(field: NeighField): NeighParms[] {
-    return this.ns.devices().flatMap((dev) => {
+    return this.net.ns.devices().flatMap((dev) => {
       const inet = inetDevOf(dev, this.net.rules.family);
-      if (inet === null || (inet.hadAddress && !this.ns.kernel.isBooting)) return [];
+      if (inet === null || (inet.hadAddress && !this.net.ns.kernel.isBooting)) return [];
       return inet.neighParms.overridden.includes(field) ? [] : [inet.neighParms];
     });
   }
 
-  private parmsOf(dev: string): NeighParms | null {
-    if (dev === "default") return this.isInit ? this.net.neighDefault : null;
-    const device = this.ns.device(dev);
-    return device === undefined ? null : (inetDevOf(device, this.net.rules.family)?.neighParms ?? null);
+  private find(name: string): { parms: NeighParms; field: NeighField } | null {
+    const [dev = "", key = ""] = splitDeviceSysctl(name, this.prefix) ?? [];
+    const field = NEIGH_FIELDS.get(key);
+    if (field === undefined) return null;
+    if (dev === "default") return this.isInit ? { parms: this.net.neighDefault, field } : null;
+    const device = this.net.ns.device(dev);
+    const parms = device && inetDevOf(device, this.net.rules.family)?.neighParms;
+    return parms === undefined ? null : { parms, field };
   }
 }

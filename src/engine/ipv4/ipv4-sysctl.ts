@@ -116,11 +116,8 @@ function fragmentThreshold(net: Ipv4Net, name: "ipfrag_high_thresh" | "ipfrag_lo
     full,
     () => String(isHigh ? sysctls.ipfragHighThresh : sysctls.ipfragLowThresh),
     (value) => {
-      const bytes = parseSysctlInt(full, value);
-      if (isHigh ? bytes < sysctls.ipfragLowThresh : bytes < 0 || bytes > sysctls.ipfragHighThresh)
-        throw new SysError("EINVAL", `${full} = ${value}`);
-      if (isHigh) sysctls.ipfragHighThresh = bytes;
-      else sysctls.ipfragLowThresh = bytes;
+      if (isHigh) sysctls.ipfragHighThresh = parseSysctlInt(full, value, sysctls.ipfragLowThresh);
+      else sysctls.ipfragLowThresh = parseSysctlInt(full, value, 0, sysctls.ipfragHighThresh);
     },
   );
 }

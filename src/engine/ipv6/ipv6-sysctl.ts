@@ -1,6 +1,5 @@
 /** The net.ipv6.* sysctls of a namespace (net/ipv6/sysctl_net_ipv6.c, addrconf.c, icmp.c and route.c). */
 
-import { SysError } from "../../util/errors.ts";
 import {
   type IntFields,
   IntSysctls,
@@ -98,7 +97,6 @@ function confSysctls(net: Ipv6Net): SysctlProvider {
       const found = find(name);
       if (found === null) return false;
       const { conf, field, in6 } = found;
-      const value = parseSysctlInt(name, text);
       const ranges: Partial<Record<ConfField, number[]>> = {
         acceptUntrackedNa: [0, 2],
         addrGenMode: [0, 3],
@@ -109,8 +107,8 @@ function confSysctls(net: Ipv6Net): SysctlProvider {
         raDefrtrMetric: [1, INT_MAX],
         routerSolicitations: [-1, INT_MAX],
       };
-      const [min, max] = ranges[field] ?? [value, value];
-      if (value < min || value > max) throw new SysError("EINVAL", `${name} = ${text}`);
+      const [min, max] = ranges[field] ?? [];
+      const value = parseSysctlInt(name, text, min, max);
       if (field === "acceptDad" && value > 1)
         net.ns.kernel.noteNotModelled(
           `sysctl ${name}=${value}`,
