@@ -43,18 +43,3 @@ export interface CaptureFile {
   /** The comment of a pcapng file, if it has one. */
   readonly comment?: string;
 }
-
-/** Decodes one capture format, record by record. */
-export interface CaptureDecoder {
-  readonly format: "pcap" | "pcapng";
-  readonly interfaces: readonly CaptureInterface[];
-  /** The file's comments that have been read so far. */
-  readonly comment: string;
-  readonly secrets: readonly CaptureSecrets[];
-  /**
-   * Reads the record at offset `at` and appends its frames to `out`; `base` is the file offset of `bytes[0]`.
-   * Returns the offset of the next record, or -1 if this one is incomplete. With `last`, an incomplete record
-   * is an error.
-   */
-  next(bytes: Uint8Array, at: number, base: number, last: boolean, out: CapturedFrame[]): number;
-}

@@ -1,7 +1,7 @@
 /** Classic pcap files (draft-ietf-opsawg-pcap, pcap-savefile(5)). The reader accepts every variant. */
 import { ByteWriter, copyShort, isShort } from "./byte-writer.ts";
-import { CaptureError } from "./capture-error.ts";
-import { type CaptureDecoder, type CapturedFrame, type CaptureInterface, DEFAULT_SNAPLEN } from "./frame.ts";
+import { CaptureDecoder } from "./capture-decoder.ts";
+import { type CaptureInterface, DEFAULT_SNAPLEN } from "./frame.ts";
 import { canonicalLinkType, LINKTYPE_ETHERNET } from "./link-type.ts";
 
 const MAGIC_US = 0xa1b2c3d4;
@@ -86,41 +86,21 @@ export function isPcap(bytes: Uint8Array): boolean {
 }
 
 /** Reads microsecond and nanosecond files in either byte order, and Kuznetsov's variant. */
-export class PcapDecoder implements CaptureDecoder {
+export class PcapDecoder extends CaptureDecoder {
   readonly format = "pcap";
   readonly interfaces: CaptureInterface[] = [];
-  readonly comment = "";
-  readonly secrets = [];
-  private bytes: Uint8Array = new Uint8Array(0);
-  private view: DataView = new DataView(this.bytes.buffer);
-  private readonly file: string;
-  private little = true;
   private nano = false;
   private recordBytes = RECORD_BYTES;
-  private frames = 0;
+  private frameCount = 0;
 
-  constructor(file: string) {
-    this.file = file;
+  next(at: number, last: boolean): number {
+    return this.interfaces.length === 0 ? this.header(at, last) : this.record(at, last);
   }
 
-  next(bytes: Uint8Array, at: number, base: number, last: boolean, out: CapturedFrame[]): number {
-    if (bytes !== this.bytes) {
-      this.bytes = bytes;
-      this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-    }
-    const view = this.view;
-    return this.interfaces.length === 0
-      ? this.header(view, at, base, last)
-      : this.record(bytes, view, at, base, last, out);
-  }
-
-  private fail(byteOffset: number, what: string): never {
-    throw new CaptureError(this.file, byteOffset, what);
-  }
-
-  private header(view: DataView, at: number, base: number, last: boolean): number {
+  private header(at: number, last: boolean): number {
+    const { view } = this;
     if (at + HEADER_BYTES > view.byteLength) {
-      if (last) this.fail(base + view.byteLength, "truncated: the file ends inside its header");
+      if (last) this.fail(view.byteLength, "truncated: the file ends inside its header");
       return -1;
     }
     this.little = MAGICS.includes(view.getUint32(at, true));
@@ -128,7 +108,7 @@ export class PcapDecoder implements CaptureDecoder {
     this.nano = magic === MAGIC_NS;
     if (magic === MAGIC_KUZNETSOV) this.recordBytes = RECORD_BYTES + 8;
     const major = view.getUint16(at + 4, this.little);
-    if (major !== 2) this.fail(base + at + 4, `pcap version ${major} is not known, only 2`);
+    if (major !== 2) this.fail(at + 4, `pcap version ${major} is not known, only 2`);
     const linkType = view.getUint32(at + 20, this.little) & 0x03ffffff;
     this.interfaces.push({
       name: "",
@@ -139,32 +119,26 @@ export class PcapDecoder implements CaptureDecoder {
     return at + HEADER_BYTES;
   }
 
-  private record(
-    bytes: Uint8Array,
-    view: DataView,
-    at: number,
-    base: number,
-    last: boolean,
-    out: CapturedFrame[],
-  ): number {
-    const number = this.frames + 1;
+  private record(at: number, last: boolean): number {
+    const { bytes, view } = this;
+    const number = this.frameCount + 1;
     const start = at + this.recordBytes;
     if (start > bytes.length) {
-      if (last) this.fail(base + at, `truncated: the file ends inside the header of frame ${number}`);
+      if (last) this.fail(at, `truncated: the file ends inside the header of frame ${number}`);
       return -1;
     }
     const fraction = view.getUint32(at + 4, this.little);
     const lenBytes = view.getUint32(at + 8, this.little);
     if (lenBytes > MAX_FRAME_BYTES) {
-      this.fail(base + at + 8, `damaged: frame ${number} has an impossible length of ${lenBytes} bytes`);
+      this.fail(at + 8, `damaged: frame ${number} has an impossible length of ${lenBytes} bytes`);
     }
     const missing = start + lenBytes - bytes.length;
     if (missing > 0) {
-      if (last) this.fail(base + start, `truncated: ${missing} bytes of frame ${number} are missing`);
+      if (last) this.fail(start, `truncated: ${missing} bytes of frame ${number} are missing`);
       return -1;
     }
-    this.frames++;
-    out.push({
+    this.frameCount++;
+    this.frames.push({
       sec: view.getUint32(at, this.little),
       nsec: this.nano ? fraction : fraction * 1000,
       bytes: bytes.subarray(start, start + lenBytes),

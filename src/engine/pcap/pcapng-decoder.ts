@@ -1,8 +1,8 @@
 /** Reads the pcapng blocks and options that libpcap reads (sf-pcapng.c), and names, comments and secrets. */
 
 import { utf8Decode } from "../../util/utf8.ts";
-import { CaptureError } from "./capture-error.ts";
-import type { CaptureDecoder, CapturedFrame, CaptureInterface, CaptureSecrets } from "./frame.ts";
+import { CaptureDecoder } from "./capture-decoder.ts";
+import type { CapturedFrame, CaptureInterface } from "./frame.ts";
 import { canonicalLinkType } from "./link-type.ts";
 import {
   BLOCK_DSB,
@@ -26,15 +26,12 @@ import {
   SHB_FIXED_BYTES,
 } from "./pcapng-format.ts";
 
-const TWO_32 = 0x1_0000_0000;
 /** A longer block indicates damage; libpcap has the same limit. */
 export const MAX_BLOCK_BYTES = 16 * 1024 * 1024;
 
 /** Reports whether the bytes start with a pcapng section header. */
 export function isPcapng(bytes: Uint8Array): boolean {
-  return (
-    bytes.length >= 4 && bytes[0] === 0x0a && bytes[1] === 0x0d && bytes[2] === 0x0d && bytes[3] === 0x0a
-  );
+  return bytes[0] === 0x0a && bytes[1] === 0x0d && bytes[2] === 0x0d && bytes[3] === 0x0a;
 }
 
 /** An interface with the resolution of its timestamps, and the seconds to add to them. */
@@ -44,40 +41,13 @@ interface ReadInterface extends CaptureInterface {
 }
 
 /** Reads blocks of either byte order. */
-export class PcapngDecoder implements CaptureDecoder {
+export class PcapngDecoder extends CaptureDecoder {
   readonly format = "pcapng";
   readonly interfaces: ReadInterface[] = [];
-  readonly secrets: CaptureSecrets[] = [];
-  comment = "";
-  private readonly file: string;
-  private bytes: Uint8Array = new Uint8Array(0);
-  private view: DataView = new DataView(this.bytes.buffer);
-  private frames: CapturedFrame[] = [];
-  /** File offset of `bytes[0]`. */
-  private base = 0;
-  private little = true;
   /** Index of the current section's first interface; interface numbers in blocks are relative to it. */
   private sectionBase = 0;
 
-  constructor(file: string) {
-    this.file = file;
-  }
-
-  next(bytes: Uint8Array, at: number, base: number, last: boolean, out: CapturedFrame[]): number {
-    if (bytes !== this.bytes) {
-      this.bytes = bytes;
-      this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-    }
-    this.base = base;
-    this.frames = out;
-    return this.block(at, last);
-  }
-
-  private fail(at: number, what: string): never {
-    throw new CaptureError(this.file, this.base + at, what);
-  }
-
-  private block(at: number, last: boolean): number {
+  next(at: number, last: boolean): number {
     if (at + 12 > this.bytes.length) {
       if (last) this.fail(at, "truncated: the file ends inside a block");
       return -1;
@@ -159,7 +129,7 @@ export class PcapngDecoder implements CaptureDecoder {
     const source = this.interfaces[interfaceId];
     if (source === undefined) this.fail(at, "damaged: a packet names an interface that is not there");
     const high = this.view.getUint32(at + 4, this.little);
-    const stamp = BigInt(high) * BigInt(TWO_32) + BigInt(this.view.getUint32(at + 8, this.little));
+    const stamp = (BigInt(high) << 32n) + BigInt(this.view.getUint32(at + 8, this.little));
     const lenBytes = this.view.getUint32(at + 12, this.little);
     const start = at + 20;
     if (start + lenBytes > end) this.fail(at + 12, "damaged: a packet is longer than its block");

@@ -1,13 +1,8 @@
 /** Reads a pcap or pcapng file, whole or in chunks. */
 import { someBytes } from "../../util/arguments.ts";
+import type { CaptureDecoder } from "./capture-decoder.ts";
 import { CaptureError } from "./capture-error.ts";
-import type {
-  CaptureDecoder,
-  CapturedFrame,
-  CaptureFile,
-  CaptureInterface,
-  CaptureSecrets,
-} from "./frame.ts";
+import type { CapturedFrame, CaptureFile, CaptureInterface, CaptureSecrets } from "./frame.ts";
 import { isPcap, PcapDecoder } from "./pcap.ts";
 import { isPcapng, PcapngDecoder } from "./pcapng-decoder.ts";
 
@@ -65,9 +60,10 @@ export class CaptureStream {
     const frames: CapturedFrame[] = [];
     let at = 0;
     if (this.decoder === null && (last || bytes.length >= LONGEST_MAGIC)) this.decoder = this.open(bytes);
+    this.decoder?.load(bytes, this.base, frames);
     try {
       while (this.decoder !== null && at < bytes.length) {
-        const next = this.decoder.next(bytes, at, this.base, last, frames);
+        const next = this.decoder.next(at, last);
         if (next < 0) break;
         at = next;
       }
