@@ -2,14 +2,7 @@
  * The carrier and operational state of devices (net/core/link_watch.c, RFC 2863). A device whose carrier
  * never changes, such as lo or vxlan, stays in state UNKNOWN.
  */
-import {
-  IFF_ALLMULTI,
-  IFF_LOWER_UP,
-  IFF_PROMISC,
-  IFF_UP,
-  type NetDevice,
-  type OperState,
-} from "./net-device.ts";
+import { IFF_LOWER_UP, IFF_UP, type NetDevice, type OperState } from "./net-device.ts";
 import { rtnlNotify } from "./rtnl-notify.ts";
 
 /** The device is up and operational. `ip link` shows NO-CARRIER for an up device without this flag. */
@@ -42,8 +35,7 @@ export function operStateOf(dev: NetDevice): OperState {
 
 /** Returns the flags as userland sees them (dev_get_flags). */
 export function devGetFlags(dev: NetDevice): number {
-  let flags = dev.flags & ~(IFF_PROMISC | IFF_ALLMULTI | IFF_LOWER_UP | IFF_RUNNING);
-  flags |= dev.flags & (IFF_PROMISC | IFF_ALLMULTI);
+  let flags = dev.flags & ~(IFF_LOWER_UP | IFF_RUNNING);
   if ((dev.flags & IFF_UP) === 0) return flags;
   if (dev.operState === "UP" || dev.operState === "UNKNOWN") flags |= IFF_RUNNING;
   if (dev.carrier) flags |= IFF_LOWER_UP;

@@ -392,15 +392,6 @@ export class Segment implements EventSink {
     nicSetCarrier(port.dev, true);
   }
 
-  /**
-   * Partitions the segment without changing any carrier. Ports in different groups cannot reach each other;
-   * unlisted ports form one more group.
-   */
-  partition(groups: readonly (readonly SegmentPort[])[]): void {
-    for (const port of this.ports) port.group = 0;
-    for (let i = 0; i < groups.length; i++) for (const port of groups[i]) port.group = i + 1;
-  }
-
   /** Sends a frame from the far end of port `from`. Consumes the packet. */
   transmit(from: SwitchPort, skb: Skb): void {
     const { options, sim } = this;

@@ -93,7 +93,7 @@ export class RawSock extends Sock {
   constructor(ns: NetNs, protocol: number) {
     super(ns, protocol);
     this.ip6Only = protocol === IPPROTO_ICMPV6 && ns.ipv6 !== null;
-    rawOf(ns).sockets.push(this);
+    rawSocketsOf(ns).push(this);
     this.changed();
   }
 
@@ -206,7 +206,7 @@ export class RawSock extends Sock {
     if (this.closed) return;
     this.closed = true;
     this.state = TCP_CLOSE;
-    const { sockets } = rawOf(this.ns);
+    const sockets = rawSocketsOf(this.ns);
     const i = sockets.indexOf(this);
     if (i >= 0) sockets.splice(i, 1);
     for (const [groups, group] of this.memberships) groups.splice(groups.indexOf(group), 1);
@@ -261,20 +261,16 @@ export class RawSock extends Sock {
   }
 }
 
-/** The raw sockets of a namespace, in creation order. */
-class RawNet {
-  readonly sockets: RawSock[] = [];
-}
-
-function rawOf(ns: NetNs): RawNet {
+/** Returns the raw sockets of a namespace, in creation order. */
+function rawSocketsOf(ns: NetNs): RawSock[] {
   const ipv4 = ipv4Of(ns);
-  if (ipv4.raw === null) ipv4.raw = new RawNet();
-  return ipv4.raw as RawNet;
+  ipv4.raw ??= [];
+  return ipv4.raw as RawSock[];
 }
 
 /** Delivers a copy to each matching raw socket and reports whether there was one (raw_local_deliver). */
 export function rawLocalDeliver(ns: NetNs, skb: Skb, protocol: number): boolean {
-  const { sockets } = rawOf(ns);
+  const sockets = rawSocketsOf(ns);
   let delivered = false;
   for (let i = 0; i < sockets.length; i++) {
     const sk = sockets[i];
@@ -304,7 +300,7 @@ function rawMatches(sk: RawSock, protocol: number, saddr: number, daddr: number)
 export function rawIcmpError(ns: NetNs, skb: Skb, type: number, code: number, info: number): void {
   const ip = skb.data;
   const view = skb.view;
-  for (const sk of rawOf(ns).sockets) {
+  for (const sk of rawSocketsOf(ns)) {
     if (!rawMatches(sk, ipProtocol(view, ip), ipDaddr(view, ip), ipSaddr(view, ip))) continue;
     if (isIcmpAdvice(skb, type)) {
       if (type === ICMP_REDIRECT) ipv4Redirect(ns, skb, code, info);

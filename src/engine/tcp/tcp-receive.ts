@@ -342,7 +342,7 @@ export function tcpDataQueue(sk: TcpSock, skb: Skb, seg: TcpSegment, fin: FinHan
 }
 
 /** Sends, delays or compresses a scheduled ACK (__tcp_ack_snd_check). */
-export function tcpAckSndCheck(sk: TcpSock, ofoPossible: boolean): void {
+export function tcpAckSndCheck(sk: TcpSock): void {
   if ((sk.ackPending & ACK_SCHED) === 0) return;
   const unacked = (sk.rcvNxt - sk.rcvWup) | 0;
   if (
@@ -353,7 +353,7 @@ export function tcpAckSndCheck(sk: TcpSock, ofoPossible: boolean): void {
     tcpSendAck(sk);
     return;
   }
-  if (!ofoPossible || sk.ofoHead === null) {
+  if (sk.ofoHead === null) {
     tcpSendDelayedAck(sk);
     return;
   }

@@ -11,9 +11,6 @@ const MAX_JUMPS = 126;
 /** A read position in a message. `failed` is set, and stays set, if the message is malformed. */
 export interface DnsCursor {
   readonly bytes: Uint8Array;
-  /** The offset of the message's first byte, and the offset one past its last. */
-  readonly start: number;
-  readonly end: number;
   at: number;
   failed: boolean;
 }
@@ -31,7 +28,8 @@ function labelText(bytes: Uint8Array, at: number, lenBytes: number): string {
 
 /** Reads a name and advances the cursor past it. For a malformed name, sets `failed` and returns ".". */
 export function readDnsName(cursor: DnsCursor): string {
-  const { bytes, start, end } = cursor;
+  const { bytes } = cursor;
+  const end = bytes.length;
   let at = cursor.at;
   let after = -1;
   let total = 1;
@@ -45,7 +43,7 @@ export function readDnsName(cursor: DnsCursor): string {
     if ((length & 0xc0) === 0xc0) {
       if (at + 1 >= end || ++jumps > MAX_JUMPS) break;
       if (after < 0) after = at + 2;
-      at = start + (((length & 0x3f) << 8) | bytes[at + 1]);
+      at = ((length & 0x3f) << 8) | bytes[at + 1];
       continue;
     }
     total += length + 1;

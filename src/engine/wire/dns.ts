@@ -115,7 +115,7 @@ export function dnsRcode(flags: number): number {
 }
 
 function u8(c: DnsCursor): number {
-  if (c.at + 1 > c.end) c.failed = true;
+  if (c.at + 1 > c.bytes.length) c.failed = true;
   return c.failed ? 0 : c.bytes[c.at++];
 }
 
@@ -180,7 +180,7 @@ function readRecords(c: DnsCursor, count: number): DnsRecord[] {
     const ttl = u32(c);
     const lenBytes = u16(c);
     const end = c.at + lenBytes;
-    if (c.failed || end > c.end) {
+    if (c.failed || end > c.bytes.length) {
       c.failed = true;
       break;
     }
@@ -191,11 +191,9 @@ function readRecords(c: DnsCursor, count: number): DnsRecord[] {
   return records;
 }
 
-/**
- * Decodes the message in `bytes[start, end)`, ignoring any trailing bytes. Returns null if it is malformed.
- */
-export function decodeDns(bytes: Uint8Array, start = 0, end = bytes.length): DnsMessage | null {
-  const c: DnsCursor = { bytes, start, end, at: start, failed: false };
+/** Decodes a message, ignoring any trailing bytes. Returns null if it is malformed. */
+export function decodeDns(bytes: Uint8Array): DnsMessage | null {
+  const c: DnsCursor = { bytes, at: 0, failed: false };
   const id = u16(c);
   const flags = u16(c);
   const counts = [u16(c), u16(c), u16(c), u16(c)];

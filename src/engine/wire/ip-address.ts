@@ -110,8 +110,8 @@ export function formatIp(addr: IpAddr, family: IpFamily = 4): string {
 }
 
 /** Formats `10.0.0.1:80` or `[2001:db8::1]:80`. */
-export function formatIpPort(addr: IpAddr, port: number | string, family: IpFamily = 4): string {
-  const text = formatIp(addr, family);
+export function formatIpPort(addr: IpAddr, port: number | string): string {
+  const text = formatIp(addr);
   return text.includes(":") ? `[${text}]:${port}` : `${text}:${port}`;
 }
 

@@ -27,11 +27,11 @@ export function tcpSeq(view: DataView, off: number): number {
   return view.getInt32(off + 4);
 }
 
-/** Returns the acknowledgment number as int32. */
 export function setTcpSeq(view: DataView, off: number, seq: number): void {
   view.setInt32(off + 4, seq);
 }
 
+/** Returns the acknowledgment number as int32. */
 export function tcpAckSeq(view: DataView, off: number): number {
   return view.getInt32(off + 8);
 }

@@ -219,16 +219,13 @@ test("a partition separates the groups without affecting carrier", () => {
   const ports = nics.map((dev) => segment.portOf(dev)!);
   for (const dev of nics) send(world, dev, frame(ALL, mac(dev)));
   world.run(1e9);
-  segment.partition([
-    [ports[0], ports[1]],
-    [ports[2], ports[3]],
-  ]);
+  for (const port of ports.slice(2)) port.group = 1;
   const before = nics.map((dev) => dev.rxPackets);
   send(world, nics[0], frame(ALL, mac(nics[0])));
   send(world, nics[0], frame(mac(nics[2]), mac(nics[0])));
   world.run(1e9);
   expect(nics.map((dev, i) => dev.rxPackets - before[i])).toEqual([0, 1, 0, 0]);
-  segment.partition([]);
+  for (const port of ports) port.group = 0;
   send(world, nics[0], frame(mac(nics[2]), mac(nics[0])));
   world.run(1e9);
   expect(nics[2].rxPackets - before[2]).toBe(1);
