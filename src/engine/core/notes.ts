@@ -147,8 +147,7 @@ export class Notes {
     const { what, effect, isOpaque, meetings } = omission;
     // A weaker entry must not hide a stronger one of the same name.
     const key = [what, effect, isOpaque, meetings === undefined].join();
-    if (!this.recorded.has(key)) this.recorded.set(key, omission);
-    return this.recorded.get(key)!;
+    return this.recorded.getOrInsert(key, omission);
   }
 
   /** Records an omission that counts only once the caller reports that traffic has met it. */

@@ -22,8 +22,7 @@ export class LinkFaults {
 
   /** Cuts a machine's link to a segment. */
   cut(segment: string, machine: string): void {
-    const cutLinks = this.cutLinks.get(segment) ?? new Set();
-    this.cutLinks.set(segment, cutLinks.add(machine));
+    this.cutLinks.getOrInsert(segment, new Set()).add(machine);
     this.apply();
   }
 

@@ -1,7 +1,7 @@
 /** Turns bytes into the objects that the builders return. A layer that is unknown or truncated stays bytes. */
 
 import { badArgument, oneOf, someBytes } from "../../util/arguments.ts";
-import { formatIp4, formatIp6Words, formatMac } from "../wire/address.ts";
+import { formatIp4, formatIp6, formatMac } from "../wire/address.ts";
 import { arpOp, arpShaHi, arpShaLo, arpSpa, arpThaHi, arpThaLo, arpTpa } from "../wire/arp.ts";
 import { ethDstHi, ethDstLo, ethSrcHi, ethSrcLo, ethType } from "../wire/ethernet.ts";
 import { icmpCheck, icmpCode, icmpId, icmpRest, icmpType } from "../wire/icmp.ts";
@@ -68,9 +68,6 @@ const icmpFields = (view: DataView): IcmpFields => ({
   checksum: icmpCheck(view, 0),
 });
 
-const ip6At = (view: DataView, off: number): string =>
-  formatIp6Words(Array.from({ length: 8 }, (_, i) => view.getUint16(off + 2 * i)));
-
 /** Each decoder gets exactly the bytes of its header. */
 const DECODERS: { readonly [Name in HeaderName]?: (view: DataView, bytes: Uint8Array) => Packet } = {
   ethernet: (view) => ({
@@ -106,8 +103,8 @@ const DECODERS: { readonly [Name in HeaderName]?: (view: DataView, bytes: Uint8A
   icmp6: (view) => ({ layer: "icmp6", ...icmpFields(view) }),
   ip6: (view) => ({
     layer: "ip6",
-    src: ip6At(view, IP6_SADDR),
-    dst: ip6At(view, IP6_DADDR),
+    src: formatIp6(view, IP6_SADDR),
+    dst: formatIp6(view, IP6_DADDR),
     ttl: view.getUint8(IP6_HOP_LIMIT),
     tos: ipTos(view, 0),
     flowLabel: ip6FlowLabel(view, 0),

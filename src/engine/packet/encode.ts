@@ -13,7 +13,7 @@ import {
   setEthSrc,
   setEthType,
 } from "../wire/ethernet.ts";
-import { ICMP_ECHO, ICMP_HLEN } from "../wire/icmp.ts";
+import { ICMP_ECHO, ICMP_HLEN, writeIcmp } from "../wire/icmp.ts";
 import { ICMPV6_ECHO_REQUEST } from "../wire/icmpv6.ts";
 import {
   IP_DF,
@@ -38,7 +38,7 @@ import {
 } from "../wire/ipv6.ts";
 import { TCP_HLEN, TCP_SYN } from "../wire/tcp.ts";
 import { TCPOPT_EOL, TCPOPT_MSS, TCPOPT_NOP } from "../wire/tcp-options.ts";
-import { UDP_HLEN } from "../wire/udp.ts";
+import { UDP_HLEN, writeUdp } from "../wire/udp.ts";
 import { VXLAN_HF_VNI, VXLAN_HLEN } from "../wire/vxlan.ts";
 import { aPacket, FIELDS, isPacket, someData } from "./fields.ts";
 import type { IpPacket, Packet, Payload } from "./packet.ts";
@@ -171,10 +171,7 @@ const encodeIcmp6: Encoder = (fields, payload, outer) => {
 const encodeIcmp: Encoder = (fields, payload, outer) => {
   const { type = ICMP_ECHO, code = 0, id = 0, seq = 0, checksum } = FIELDS.icmp(fields, "icmp");
   const view = withHeader(ICMP_HLEN, payload, outer);
-  view.setUint8(0, type);
-  view.setUint8(1, code);
-  view.setUint16(4, id);
-  view.setUint16(6, seq);
+  writeIcmp(view, 0, type, code, (id << 16) | seq);
   view.setUint16(2, checksum ?? inetChecksum(view, 0, view.byteLength));
   return view;
 };
@@ -182,9 +179,7 @@ const encodeIcmp: Encoder = (fields, payload, outer) => {
 const encodeUdp: Encoder = (fields, payload, outer) => {
   const { sport = DEFAULT_SPORT, dport, length, checksum } = FIELDS.udp(fields, "udp");
   const view = withHeader(UDP_HLEN, payload, outer);
-  view.setUint16(0, sport);
-  view.setUint16(2, dport);
-  view.setUint16(4, length ?? view.byteLength);
+  writeUdp(view, 0, sport, dport, length ?? view.byteLength);
   // RFC 768: a sum of 0 is sent as all ones, because 0 means "no checksum".
   view.setUint16(6, checksum ?? (transportChecksum(view, IPPROTO_UDP, outer) || 0xffff));
   return view;

@@ -19,7 +19,7 @@ export function tcpFlagsAt(view: DataView, ip: number): number {
   return tcp + TCP_HLEN <= view.byteLength ? tcpFlags(view, tcp) : 0;
 }
 
-function tcpDataBytesAt(view: DataView, ip: number): number {
+export function tcpDataBytesAt(view: DataView, ip: number): number {
   const headerBytes = ipHeaderLen(view, ip);
   return ipTotLen(view, ip) - headerBytes - tcpDoff(view, ip + headerBytes);
 }

@@ -7,13 +7,13 @@ import { LINKTYPE_RAW } from "../pcap/link-type.ts";
 import { type IndexedFrame, type IndexedPacket, recordsOf } from "../pcap/packet-index.ts";
 import type { RecordedInterface } from "../pcap/recorder.ts";
 import type { UnseenPacket } from "../pcap/recording.ts";
-import { ipHeaderLen, ipTotLen } from "../wire/inet.ts";
-import { TCP_ACK, TCP_FIN, TCP_SYN, tcpAckSeq, tcpDoff, tcpSeq } from "../wire/tcp.ts";
+import { ipHeaderLen } from "../wire/inet.ts";
+import { TCP_ACK, TCP_FIN, TCP_SYN, tcpAckSeq, tcpSeq } from "../wire/tcp.ts";
 import { traceLines } from "./comment.ts";
 import { lossOf } from "./comment-summary.ts";
 import { isHarmless } from "./drop-text.ts";
 import { eventOf, eventsOf, kindOf } from "./events.ts";
-import { tcpFlagsAt } from "./frame-fate.ts";
+import { tcpDataBytesAt, tcpFlagsAt } from "./frame-fate.ts";
 import { isMisaddressed } from "./frame-path.ts";
 import { type Endpoints, endpointsAt, innermostIp } from "./inner-packet.ts";
 import type { Place } from "./packet-fate.ts";
@@ -186,14 +186,12 @@ function segmentIn(bytes: Uint8Array, linkType: number): Segment | null {
   const ip = innermostIp(view, linkType);
   const flags = tcpFlagsAt(view, ip);
   if (flags === 0) return null;
-  const headerBytes = ipHeaderLen(view, ip);
-  const tcp = ip + headerBytes;
-  const dataBytes = ipTotLen(view, ip) - headerBytes - tcpDoff(view, tcp);
+  const tcp = ip + ipHeaderLen(view, ip);
   const seq = tcpSeq(view, tcp) | 0;
   return {
     ends: endpointsAt(view, ip),
     seq,
-    end: (seq + dataBytes + ((flags & (TCP_SYN | TCP_FIN)) === 0 ? 0 : 1)) | 0,
+    end: (seq + tcpDataBytesAt(view, ip) + ((flags & (TCP_SYN | TCP_FIN)) === 0 ? 0 : 1)) | 0,
     ack: (flags & TCP_ACK) === 0 ? null : tcpAckSeq(view, tcp),
   };
 }

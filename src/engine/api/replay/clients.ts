@@ -40,9 +40,7 @@ class Sides {
       const quoted = endpointsAt(view, quote);
       return this.clients.get(conversationKey(quoted)) !== flowOf(quoted);
     }
-    const key = conversationKey(ends);
-    if (!this.clients.has(key)) this.clients.set(key, flow);
-    return this.clients.get(key) === flow;
+    return this.clients.getOrInsert(conversationKey(ends), flow) === flow;
   }
 }
 

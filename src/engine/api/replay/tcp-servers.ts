@@ -102,8 +102,8 @@ function earlyAcks(packets: readonly Recorded[]): Set<Recorded> {
     const flow = flowOf(endpointsAt(view, ip));
     if ((tcpFlags(view, tcp) & TCP_SYN) !== 0) lastAcks.delete(flow);
     if ((tcpFlags(view, tcp) & TCP_ACK) === 0) continue;
-    if (!lastAcks.has(flow)) lastAcks.set(flow, tcpAckSeq(view, tcp));
-    if (lastAcks.get(flow) !== tcpAckSeq(view, tcp)) early.add(packet);
+    const ack = tcpAckSeq(view, tcp);
+    if (lastAcks.getOrInsert(flow, ack) !== ack) early.add(packet);
   }
   return early;
 }

@@ -9,6 +9,7 @@ import { blake2s } from "@noble/hashes/blake2.js";
 import { hmac } from "@noble/hashes/hmac.js";
 import { concat } from "../../../util/bytes.ts";
 import type { Prng } from "../../../util/prng.ts";
+import { ignoringErrors, unlessThrown } from "../../../util/unless-thrown.ts";
 import { utf8Encode } from "../../../util/utf8.ts";
 import {
   AUTHTAG_LEN,
@@ -68,11 +69,7 @@ export const publicKeyOf = (privateKey: Uint8Array): Uint8Array => curve.getPubl
 
 /** Returns the X25519 shared secret, or null if the public key is invalid. */
 export function sharedSecret(privateKey: Uint8Array, publicKey: Uint8Array): Uint8Array | null {
-  try {
-    return curve.getSharedSecret(privateKey, publicKey);
-  } catch {
-    return null;
-  }
+  return ignoringErrors(() => curve.getSharedSecret(privateKey, publicKey), null);
 }
 
 /** The chaining key and hash of the handshake so far. */
@@ -128,12 +125,7 @@ class BadMessage extends Error {}
 
 /** Runs a handshake step, and returns null if it throws {@link BadMessage}. */
 function attempt<T>(part: () => T): T | null {
-  try {
-    return part();
-  } catch (error) {
-    if (error instanceof BadMessage) return null;
-    throw error;
-  }
+  return unlessThrown(BadMessage, part, null);
 }
 
 /** The static key pair of a device. */

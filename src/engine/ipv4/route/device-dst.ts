@@ -9,17 +9,13 @@ import type { Ipv4Net } from "../ipv4-net.ts";
 
 /** Returns the input route for broadcasts. */
 export function broadcastDst(net: Ipv4Net, inDev: InDevice): Dst {
-  if (inDev.broadcastDst === null) {
-    inDev.broadcastDst = new Dst(RTN_BROADCAST, net.loopback(inDev.dev), 0, 0);
-  }
+  inDev.broadcastDst ??= new Dst(RTN_BROADCAST, net.loopback(inDev.dev), 0, 0);
   return inDev.broadcastDst;
 }
 
 /** Returns the input route for multicasts. */
 export function multicastDst(net: Ipv4Net, inDev: InDevice): Dst {
-  if (inDev.multicastDst === null) {
-    inDev.multicastDst = new Dst(RTN_MULTICAST, net.loopback(inDev.dev), 0, 0);
-  }
+  inDev.multicastDst ??= new Dst(RTN_MULTICAST, net.loopback(inDev.dev), 0, 0);
   return inDev.multicastDst;
 }
 
