@@ -55,19 +55,34 @@ export interface ParsedOption {
   setFamily(name: string): "inet" | "inet6" | "unspec" | null;
 }
 
-/** Parses the options of one extension in one rule. */
-export interface OptionParser<S> {
-  parse(opt: ParsedOption): void;
-  /** Runs the final checks and returns the result. */
-  finish(): S;
-}
+/** The options of an extension that a rule has given so far, in their order, by canonical name. */
+export type SeenOptions = ReadonlyMap<string, ParsedOption>;
 
-export interface Extension<S> {
+/** How an extension turns its options into a spec `S`. They are collected in a draft `D`, which is usually the spec itself. */
+export interface Extension<S, D = S> {
   readonly name: string;
   readonly options: readonly OptionDef[];
   /** The order in which conflicts are checked, if it differs from {@link options}. */
   readonly order?: readonly string[];
-  open(family: Family): OptionParser<S>;
+  /** The error for a rule that gives none of the options. */
+  readonly noOptionError?: string;
+  /** Returns a new draft with the defaults (init). */
+  init(family: Family): D;
+  /** Returns the fields that an option sets (x6_parse). `seen` has the earlier options. */
+  parse?(opt: ParsedOption, draft: D, seen: SeenOptions): Partial<D>;
+  /** Runs the final checks and returns the spec (x6_fcheck). Without it, the draft is the spec. */
+  finish?(draft: D, seen: SeenOptions): S;
+}
+
+/** The bit masks of the options that were given, and of those that were inverted. */
+interface OptionBits {
+  readonly flags: number;
+  readonly invert: number;
+}
+
+/** Returns the masks with the bit of a further option. */
+export function withOptionBit({ flags, invert }: OptionBits, bit: number, isInverted: boolean): OptionBits {
+  return { flags: flags | bit, invert: isInverted ? invert | bit : invert };
 }
 
 /** Throws a usage error with exit status 2 (xtables_error with PARAMETER_PROBLEM). */
@@ -81,14 +96,14 @@ export function badValue(extension: string, option: string, value: string): neve
 }
 
 /** An extension while its options are parsed. Applies the checks that all extensions share. */
-export class ExtensionParser<S> {
+export class ExtensionParser<S extends object> {
   readonly extension: Extension<S>;
-  private readonly parser: OptionParser<S>;
-  private readonly seen = new Set<string>();
+  private readonly draft: S;
+  private readonly seen = new Map<string, ParsedOption>();
 
   constructor(extension: Extension<S>, family: Family) {
     this.extension = extension;
-    this.parser = extension.open(family);
+    this.draft = extension.init(family);
   }
 
   parse(def: OptionDef, opt: ParsedOption): void {
@@ -98,18 +113,19 @@ export class ExtensionParser<S> {
       parameterProblem(`${name}: option "--${main.name}" can only be used once.\n`);
     if (opt.invert && !main.invert)
       parameterProblem(`${name}: option "--${main.name}" cannot be inverted.\n`);
-    this.seen.add(main.name);
     if (main.minLength !== undefined && opt.value.length < main.minLength)
       parameterProblem(`Argument must have a minimum length of ${main.minLength} characters\n`);
     if (main.maxLength !== undefined && opt.value.length > main.maxLength)
       parameterProblem(`Argument must have a maximum length of ${main.maxLength} characters\n`);
-    this.parser.parse({ ...opt, name: main.name });
+    Object.assign(this.draft, this.extension.parse?.({ ...opt, name: main.name }, this.draft, this.seen));
+    this.seen.set(main.name, opt);
   }
 
   finish(): S {
-    const { name } = this.extension;
+    const { name, noOptionError } = this.extension;
+    if (noOptionError !== undefined && this.seen.size === 0) parameterProblem(noOptionError);
     // The extension's own check runs first (xtables_option_mfcall).
-    const spec = this.parser.finish();
+    const spec = this.extension.finish?.(this.draft, this.seen) ?? this.draft;
     for (const def of this.extension.options) {
       const opt = this.seen.has(this.canonical(def).name);
       if (def.mandatory && !opt) parameterProblem(`${name}: option "--${def.name}" must be specified\n`);

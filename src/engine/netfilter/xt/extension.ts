@@ -72,7 +72,7 @@ export interface SharedReads {
 /** The `sharedReads` of an extension that reads no such value, or whose layer reports them to `rec.shared`. */
 export const pathOnly = (): SharedReads => ({});
 
-interface XtExtension<S> extends Extension<S> {
+interface XtExtension<S, D> extends Extension<S, D> {
   /**
    * The family that has this extension, or "both" if the options are identical. If omitted, the extension is
    * for IPv4, and the ip6tables extension of the same name is not modelled.
@@ -102,7 +102,7 @@ interface XtExtension<S> extends Extension<S> {
   reads?(spec: S): Reads | undefined;
 }
 
-export interface XtMatch<S> extends XtExtension<S> {
+export interface XtMatch<S, D = S> extends XtExtension<S, D> {
   /** Formats the match as `iptables -L` does, with a leading space. */
   print(spec: S, numeric: boolean, ip: IpSpec): string;
   /** Whether the match has no side effects and never drops a packet, so that it can be reordered. */
@@ -116,7 +116,7 @@ export interface XtMatch<S> extends XtExtension<S> {
   run(spec: S, ns: NetNs, getPrng: () => Prng): MatchFn | null;
 }
 
-export interface XtTarget<S> extends XtExtension<S> {
+export interface XtTarget<S, D = S> extends XtExtension<S, D> {
   print(spec: S, numeric: boolean): string;
   /** The name that `iptables -L` shows, if it differs. */
   readonly listedAs?: string;

@@ -113,8 +113,7 @@ export const MATCHES = [
 ] as const;
 
 /** A parsed match: plain data, discriminated by `name`. */
-export type MatchSpec =
-  ReturnType<ReturnType<(typeof MATCHES)[number]["open"]>["finish"]> | OpaqueSpec<"opaque">;
+export type MatchSpec = Parameters<(typeof MATCHES)[number]["save"]>[0] | OpaqueSpec<"opaque">;
 
 /** Matches of iptables 1.8.9 that are not modelled. */
 export const UNMODELLED_MATCHES: ReadonlySet<string> = new Set(["unclean"]);

@@ -23,15 +23,10 @@ function syntax<Name extends string>(name: Name): Omit<XtTarget<OpaqueSpec<Name>
       { name: "opaque-name", arg: true, mandatory: true },
       { name: "opaque-text", arg: true, mandatory: true },
     ],
-    open: () => {
-      const opaque = { name: "", what: "" };
-      return {
-        parse: (option) => {
-          opaque[option.name === "opaque-name" ? "name" : "what"] = option.value;
-        },
-        finish: () => ({ name, opaque }),
-      };
-    },
+    init: () => ({ name, opaque: { name: "", what: "" } }),
+    parse: (option, { opaque }) => ({
+      opaque: { ...opaque, [option.name === "opaque-name" ? "name" : "what"]: option.value },
+    }),
     save: ({ opaque }) => opaqueOptions(opaque),
     print: ({ opaque }) => ` not modelled: ${opaque.what}`,
   };

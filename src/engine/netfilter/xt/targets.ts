@@ -67,8 +67,7 @@ export const TARGETS = [
 ] as const;
 
 /** A parsed target extension: plain data, discriminated by `name`. */
-export type ExtensionTarget =
-  ReturnType<ReturnType<(typeof TARGETS)[number]["open"]>["finish"]> | OpaqueSpec<"OPAQUE">;
+export type ExtensionTarget = Parameters<(typeof TARGETS)[number]["save"]>[0] | OpaqueSpec<"OPAQUE">;
 
 /** Targets of iptables 1.8.9 that are not modelled. */
 export const UNMODELLED_TARGETS: ReadonlySet<string> = new Set("QUEUE ULOG".split(" "));

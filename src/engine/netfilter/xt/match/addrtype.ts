@@ -87,29 +87,24 @@ export const ADDRTYPE: XtMatch<AddrtypeMatch> = {
     { name: "limit-iface-in", arg: false, excludes: ["limit-iface-out"] },
     { name: "limit-iface-out", arg: false, excludes: ["limit-iface-in"] },
   ],
-  open: () => {
-    let spec: AddrtypeMatch = {
-      name: "addrtype",
-      source: 0,
-      dest: 0,
-      invertSource: false,
-      invertDest: false,
-      limitIfaceIn: false,
-      limitIfaceOut: false,
-    };
-    return {
-      parse: ({ name, value, invert }) => {
-        if (name === "src-type") spec = { ...spec, source: types(value), invertSource: invert };
-        else if (name === "dst-type") spec = { ...spec, dest: types(value), invertDest: invert };
-        else if (name === "limit-iface-in") spec = { ...spec, limitIfaceIn: true };
-        else spec = { ...spec, limitIfaceOut: true };
-      },
-      finish: () =>
-        (spec.source | spec.dest) === 0
-          ? parameterProblem("addrtype: you must specify --src-type or --dst-type")
-          : spec,
-    };
+  init: () => ({
+    name: "addrtype",
+    source: 0,
+    dest: 0,
+    invertSource: false,
+    invertDest: false,
+    limitIfaceIn: false,
+    limitIfaceOut: false,
+  }),
+  parse: ({ name, value, invert }) => {
+    if (name === "src-type") return { source: types(value), invertSource: invert };
+    if (name === "dst-type") return { dest: types(value), invertDest: invert };
+    return name === "limit-iface-in" ? { limitIfaceIn: true } : { limitIfaceOut: true };
   },
+  finish: (spec) =>
+    (spec.source | spec.dest) === 0
+      ? parameterProblem("addrtype: you must specify --src-type or --dst-type")
+      : spec,
   pure: true,
   cacheable: true,
   sharedReads: pathOnly,

@@ -55,20 +55,14 @@ export const BPF: XtMatch<BpfMatch> = {
     { name: "bytecode", arg: true },
     { name: "object-pinned", arg: true },
   ],
-  open: () => {
-    let program: readonly number[] | null = null;
-    return {
-      parse: ({ name, value }) => {
-        if (name === "object-pinned") parameterProblem("bpf: failed to get bpf object");
-        program = parseProgram(value);
-        const missing = bpfNotModelled(program);
-        if (missing >= 0) throw new NotModelledError(`iptables -m bpf: ancillary load ${missing}`);
-      },
-      finish: () =>
-        program === null
-          ? parameterProblem("bpf: one of --bytecode or --pinned is required")
-          : { name: "bpf", program },
-    };
+  noOptionError: "bpf: one of --bytecode or --pinned is required",
+  init: () => ({ name: "bpf", program: [] }),
+  parse: ({ name, value }) => {
+    if (name === "object-pinned") parameterProblem("bpf: failed to get bpf object");
+    const program = parseProgram(value);
+    const missing = bpfNotModelled(program);
+    if (missing >= 0) throw new NotModelledError(`iptables -m bpf: ancillary load ${missing}`);
+    return { program };
   },
   pure: true,
   cacheable: true,

@@ -31,17 +31,11 @@ export const CGROUP: XtMatch<CgroupMatch> = {
     { name: "path", arg: true, invert: true },
     { name: "cgroup", arg: true, invert: true },
   ],
-  open: () => {
-    let spec: CgroupMatch = { name: "cgroup", classId: null, path: null, invert: false };
-    return {
-      parse: (opt) => {
-        const { name, value, invert } = opt;
-        if (name === "path") spec = { ...spec, path: truncateBytes(value, MAX_PATH), invert };
-        else spec = { ...spec, classId: numberOption("cgroup", opt, 0, 0xffffffff), invert };
-      },
-      finish: () => spec,
-    };
-  },
+  init: () => ({ name: "cgroup", classId: null, path: null, invert: false }),
+  parse: (opt) =>
+    opt.name === "path"
+      ? { path: truncateBytes(opt.value, MAX_PATH), invert: opt.invert }
+      : { classId: numberOption("cgroup", opt, 0, 0xffffffff), invert: opt.invert },
   pure: true,
   cacheable: true,
   reads: () => "path",

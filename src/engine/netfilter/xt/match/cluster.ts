@@ -35,39 +35,25 @@ export const CLUSTER: XtMatch<ClusterMatch> = {
     { name: "cluster-local-nodemask", arg: true, invert: true, excludes: ["cluster-local-node"] },
     { name: "cluster-hash-seed", arg: true, mandatory: true },
   ],
-  open: () => {
-    let spec: ClusterMatch = { name: "cluster", nodes: 0, nodeMask: 0, seed: 0, invert: false };
-    const seen = new Set<string>();
-    return {
-      parse: (opt) => {
-        const name = opt.name.slice("cluster-".length);
-        seen.add(name);
-        if (name === "hash-seed") {
-          spec = { ...spec, seed: numberOption("cluster", opt, 0, 0xffffffff) };
-          return;
-        }
-        const value = numberOption("cluster", opt, 1, MAX_NODES);
-        if (name === "total-nodes") spec = { ...spec, nodes: value };
-        else
-          spec = {
-            ...spec,
-            nodeMask: name === "local-node" ? 2 ** (value - 1) : value,
-            invert: spec.invert || opt.invert,
-          };
-      },
-      finish: () => {
-        const local = seen.has("local-node") || seen.has("local-nodemask");
-        if (seen.has("total-nodes") && seen.has("hash-seed") && local && spec.nodeMask >= 2 ** spec.nodes)
-          parameterProblem(
-            seen.has("local-node")
-              ? "cluster match: `--cluster-local-node' must be <= `--cluster-total-nodes'"
-              : "cluster match: `--cluster-local-nodemask' too big for `--cluster-total-nodes'",
-          );
-        if (!local)
-          parameterProblem("cluster match: `--cluster-local-node' or`--cluster-local-nodemask' is missing");
-        return spec;
-      },
-    };
+  init: () => ({ name: "cluster", nodes: 0, nodeMask: 0, seed: 0, invert: false }),
+  parse: (opt, { invert }) => {
+    const name = opt.name.slice("cluster-".length);
+    if (name === "hash-seed") return { seed: numberOption("cluster", opt, 0, 0xffffffff) };
+    const value = numberOption("cluster", opt, 1, MAX_NODES);
+    if (name === "total-nodes") return { nodes: value };
+    return { nodeMask: name === "local-node" ? 2 ** (value - 1) : value, invert: invert || opt.invert };
+  },
+  finish: (spec, seen) => {
+    const has = (name: string): boolean => seen.has(`cluster-${name}`);
+    if (!has("local-node") && !has("local-nodemask"))
+      parameterProblem("cluster match: `--cluster-local-node' or`--cluster-local-nodemask' is missing");
+    if (has("total-nodes") && has("hash-seed") && spec.nodeMask >= 2 ** spec.nodes)
+      parameterProblem(
+        has("local-node")
+          ? "cluster match: `--cluster-local-node' must be <= `--cluster-total-nodes'"
+          : "cluster match: `--cluster-local-nodemask' too big for `--cluster-total-nodes'",
+      );
+    return spec;
   },
   save: ({ nodes, nodeMask, seed, invert }) =>
     `${invert ? " !" : ""} --cluster-local-nodemask ${hex8(nodeMask)} --cluster-total-nodes ${nodes} --cluster-hash-seed ${hex8(seed)}`,

@@ -13,15 +13,8 @@ export const COMMENT: XtMatch<CommentMatch> = {
   name: "comment",
   family: "both",
   options: [{ name: "comment", arg: true, mandatory: true }],
-  open: () => {
-    let text = "";
-    return {
-      parse: ({ value }) => {
-        text = value.slice(0, MAX_LENGTH);
-      },
-      finish: () => ({ name: "comment", text }),
-    };
-  },
+  init: () => ({ name: "comment", text: "" }),
+  parse: ({ value }) => ({ text: value.slice(0, MAX_LENGTH) }),
   pure: true,
   cacheable: true,
   reads: () => "path",

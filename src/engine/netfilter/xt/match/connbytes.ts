@@ -22,11 +22,11 @@ export interface ConnbytesMatch {
   readonly mode: Mode;
 }
 
-function range(opt: ParsedOption): readonly [number, number] {
+function range(opt: ParsedOption): { from: number; to: number } {
   const [from, high] = numberRangeOption("connbytes", opt, U64_MAX);
   const to = opt.value.includes(":") ? high : U64_MAX;
   if (to < from) parameterProblem(`${u64Text(from)} should be less than ${u64Text(to)}`);
-  return opt.invert ? [to, from] : [from, to];
+  return opt.invert ? { from: to, to: from } : { from, to };
 }
 
 /**
@@ -55,26 +55,15 @@ export const CONNBYTES: XtMatch<ConnbytesMatch> = {
     { name: "connbytes-dir", arg: true, mandatory: true },
     { name: "connbytes-mode", arg: true, mandatory: true },
   ],
-  open: () => {
-    let spec: ConnbytesMatch = { name: "connbytes", from: 0, to: 0, direction: "original", mode: "packets" };
-    return {
-      parse: (opt) => {
-        const { name, value } = opt;
-        if (name === "connbytes") {
-          const [from, to] = range(opt);
-          spec = { ...spec, from, to };
-        } else if (name === "connbytes-dir") {
-          if (value !== "original" && value !== "reply" && value !== "both")
-            parameterProblem(`Unknown --connbytes-dir \`${value}'`);
-          spec = { ...spec, direction: value };
-        } else {
-          if (value !== "packets" && value !== "bytes" && value !== "avgpkt")
-            parameterProblem(`Unknown --connbytes-mode \`${value}'`);
-          spec = { ...spec, mode: value };
-        }
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "connbytes", from: 0, to: 0, direction: "original", mode: "packets" }),
+  parse: (opt) => {
+    const { name, value } = opt;
+    if (name === "connbytes") return range(opt);
+    if (name === "connbytes-dir" && (value === "original" || value === "reply" || value === "both"))
+      return { direction: value };
+    if (name === "connbytes-mode" && (value === "packets" || value === "bytes" || value === "avgpkt"))
+      return { mode: value };
+    return parameterProblem(`Unknown --${name} \`${value}'`);
   },
   reads: () => "content",
   save: (spec) => `${rangeText(spec, "--")} --connbytes-mode ${spec.mode} --connbytes-dir ${spec.direction}`,

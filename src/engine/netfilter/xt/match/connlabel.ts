@@ -49,15 +49,9 @@ export const CONNLABEL: XtMatch<ConnlabelMatch> = {
     { name: "label", arg: true, invert: true, mandatory: true, minLength: 1 },
     { name: "set", arg: false },
   ],
-  open: () => {
-    let spec: ConnlabelMatch = { name: "connlabel", bit: 0, set: false, invert: false };
-    return {
-      parse: ({ name, value, invert, warn }) => {
-        spec = name === "set" ? { ...spec, set: true } : { ...spec, bit: labelBit(value, warn), invert };
-      },
-      finish: () => spec,
-    };
-  },
+  init: () => ({ name: "connlabel", bit: 0, set: false, invert: false }),
+  parse: ({ name, value, invert, warn }) =>
+    name === "set" ? { set: true } : { bit: labelBit(value, warn), invert },
   reads: ({ set }) => (set ? undefined : "path"),
   save: ({ bit, set, invert }) => `${not(invert)} --label "${bit}"${set ? " --set" : ""}`,
   print: ({ bit, set, invert }) => ` connlabel${not(invert)} ${bit}${set ? " set" : ""}`,

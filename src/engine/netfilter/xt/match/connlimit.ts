@@ -104,27 +104,23 @@ export const CONNLIMIT: XtMatch<ConnlimitMatch> = {
     { name: "connlimit-saddr", arg: false, excludes: ["connlimit-daddr"] },
     { name: "connlimit-daddr", arg: false, excludes: ["connlimit-saddr"] },
   ],
-  open: (family) => {
-    let limit: number | null = null;
-    let upto = false;
-    let bits = family === "ip" ? 32 : 128;
-    let side: ConnlimitMatch["side"] = "saddr";
-    return {
-      parse: (opt) => {
-        const option = opt.name.slice("connlimit-".length);
-        if (option === "mask") bits = maskLengthOption("connlimit", opt);
-        else if (option === "saddr" || option === "daddr") side = option;
-        else {
-          limit = numberOption("connlimit", opt, 0, 0xffffffff);
-          upto = (option === "upto") !== opt.invert;
-        }
-      },
-      finish: () =>
-        limit === null
-          ? parameterProblem('You must specify "--connlimit-above" or "--connlimit-upto".')
-          : { name: "connlimit", limit, upto, bits, side },
-    };
+  init: (family) => ({
+    name: "connlimit",
+    limit: 0,
+    upto: false,
+    bits: family === "ip" ? 32 : 128,
+    side: "saddr",
+  }),
+  parse: (opt) => {
+    const option = opt.name.slice("connlimit-".length);
+    if (option === "mask") return { bits: maskLengthOption("connlimit", opt) };
+    if (option === "saddr" || option === "daddr") return { side: option };
+    return { limit: numberOption("connlimit", opt, 0, 0xffffffff), upto: (option === "upto") !== opt.invert };
   },
+  finish: (spec, seen) =>
+    seen.has("connlimit-upto") || seen.has("connlimit-above")
+      ? spec
+      : parameterProblem('You must specify "--connlimit-above" or "--connlimit-upto".'),
   reads: () => "history",
   whenQuiet: ({ limit, upto }) => limit < 1 !== upto,
   save: ({ limit, upto, bits, side }) =>

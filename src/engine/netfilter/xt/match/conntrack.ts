@@ -11,7 +11,7 @@ import {
   ip6NetHandles,
 } from "../../../libxtables/ip6-hosts.ts";
 import { protocolNumber } from "../../../libxtables/names.ts";
-import { badValue, type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
+import { badValue, type ParsedOption, parameterProblem, withOptionBit } from "../../../libxtables/options.ts";
 import {
   bitList,
   bitNames,
@@ -246,30 +246,24 @@ export const CONNTRACK: XtMatch<ConntrackMatch> = {
     ...PORT_OPTIONS.map((entry) => entry[0]),
     "ctdir",
   ].map((name) => ({ name, arg: true, invert: name !== "ctdir" })),
-  open: (family) => {
-    let spec: ConntrackMatch = {
-      name: "conntrack",
-      flags: 0,
-      invert: 0,
-      states: 0,
-      status: 0,
-      proto: 0,
-      addrs: NO_PAIRS,
-      addrs6: family === "ip" ? null : Array(4).fill(ANY_IP6),
-      ports: NO_PAIRS,
-      expires: [0, 0],
-    };
-    return {
-      parse: (opt) => {
-        const [bit, change] = operandOf(spec, opt);
-        // As in the kernel, REPLY is stored as inverted ORIGINAL.
-        const inverted =
-          opt.invert || (bit === XT_CONNTRACK_DIRECTION && opt.value.toUpperCase() === "REPLY");
-        spec = { ...spec, ...change, flags: spec.flags | bit, invert: spec.invert | (inverted ? bit : 0) };
-      },
-      finish: () =>
-        spec.flags === 0 ? parameterProblem("conntrack: At least one option is required") : spec,
-    };
+  noOptionError: "conntrack: At least one option is required",
+  init: (family) => ({
+    name: "conntrack",
+    flags: 0,
+    invert: 0,
+    states: 0,
+    status: 0,
+    proto: 0,
+    addrs: NO_PAIRS,
+    addrs6: family === "ip" ? null : Array(4).fill(ANY_IP6),
+    ports: NO_PAIRS,
+    expires: [0, 0],
+  }),
+  parse: (opt, spec) => {
+    const [bit, change] = operandOf(spec, opt);
+    // As in the kernel, REPLY is stored as inverted ORIGINAL.
+    const inverted = opt.invert || (bit === XT_CONNTRACK_DIRECTION && opt.value.toUpperCase() === "REPLY");
+    return { ...change, ...withOptionBit(spec, bit, inverted) };
   },
   pure: true,
   cacheable: true,

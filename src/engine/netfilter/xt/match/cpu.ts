@@ -13,15 +13,8 @@ export const CPU: XtMatch<CpuMatch> = {
   name: "cpu",
   family: "both",
   options: [{ name: "cpu", arg: true, invert: true, mandatory: true }],
-  open: () => {
-    let spec: CpuMatch = { name: "cpu", cpu: 0, invert: false };
-    return {
-      parse: (opt) => {
-        spec = { name: "cpu", cpu: numberOption("cpu", opt, 0, 0xffffffff), invert: opt.invert };
-      },
-      finish: () => spec,
-    };
-  },
+  init: () => ({ name: "cpu", cpu: 0, invert: false }),
+  parse: (opt) => ({ cpu: numberOption("cpu", opt, 0, 0xffffffff), invert: opt.invert }),
   pure: true,
   cacheable: true,
   reads: () => "path",

@@ -1,7 +1,7 @@
 /** The dccp match (libxt_dccp.c, net/netfilter/xt_dccp.c) tests ports, packet types and options. */
 
 import type { Skb } from "../../../core/skb.ts";
-import { type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
+import { type ParsedOption, parameterProblem, withOptionBit } from "../../../libxtables/options.ts";
 import { numberOption, portRangeOption } from "../../../libxtables/values.ts";
 import { DCCP_HLEN, DCCP_PKT_INVALID, dccpDoff, dccpHeaderLength, dccpType } from "../../../wire/dccp.ts";
 import { IPPROTO_DCCP } from "../../../wire/ipv4.ts";
@@ -96,28 +96,18 @@ export const DCCP: XtMatch<DccpMatch> = {
     { name: "dccp-types", arg: true, invert: true },
     { name: "dccp-option", arg: true, invert: true },
   ],
-  open: () => {
-    let spec: DccpMatch = {
-      name: "dccp",
-      sports: ANY_PORT,
-      dports: ANY_PORT,
-      types: 0,
-      option: 0,
-      flags: 0,
-      invert: 0,
-    };
-    return {
-      parse: (opt) => {
-        const [bit, change] = operand(opt);
-        spec = {
-          ...spec,
-          ...change,
-          flags: spec.flags | bit,
-          invert: spec.invert | (opt.invert ? bit : 0),
-        };
-      },
-      finish: () => spec,
-    };
+  init: () => ({
+    name: "dccp",
+    sports: ANY_PORT,
+    dports: ANY_PORT,
+    types: 0,
+    option: 0,
+    flags: 0,
+    invert: 0,
+  }),
+  parse: (opt, spec) => {
+    const [bit, change] = operand(opt);
+    return { ...change, ...withOptionBit(spec, bit, opt.invert) };
   },
   pure: true,
   cacheable: true,

@@ -1,6 +1,6 @@
 /** The devgroup match (libxt_devgroup.c, net/netfilter/xt_devgroup.c). */
 import type { NetDevice } from "../../../core/net-device.ts";
-import { type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
+import type { ParsedOption } from "../../../libxtables/options.ts";
 import { namedMaskOption, namedMaskText } from "../../../libxtables/values.ts";
 import { IN, OUT, POST, PRE, rejectRule } from "../checks.ts";
 import { matchIf, pathOnly, type XtMatch } from "../extension.ts";
@@ -42,19 +42,9 @@ export const DEVGROUP: XtMatch<DevgroupMatch> = {
   name: "devgroup",
   family: "both",
   options: ["src-group", "dst-group"].map((name) => ({ name, arg: true, invert: true })),
-  open: () => {
-    let spec: DevgroupMatch = { name: "devgroup", src: null, dst: null };
-    return {
-      parse: (opt) => {
-        if (opt.name === "src-group") spec = { ...spec, src: parse(opt) };
-        else spec = { ...spec, dst: parse(opt) };
-      },
-      finish: () =>
-        spec.src === null && spec.dst === null
-          ? parameterProblem("devgroup match: You must specify either '--src-group' or '--dst-group'")
-          : spec,
-    };
-  },
+  noOptionError: "devgroup match: You must specify either '--src-group' or '--dst-group'",
+  init: () => ({ name: "devgroup", src: null, dst: null }),
+  parse: (opt) => (opt.name === "src-group" ? { src: parse(opt) } : { dst: parse(opt) }),
   pure: true,
   cacheable: true,
   sharedReads: pathOnly,

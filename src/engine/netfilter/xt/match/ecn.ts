@@ -1,7 +1,6 @@
 /** The ecn match (libxt_ecn.c, net/netfilter/xt_ecn.c) tests the ECN bits of the IP and TCP headers. */
 
 import type { Skb } from "../../../core/skb.ts";
-import { type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
 import { numberOption } from "../../../libxtables/values.ts";
 import { ipTos } from "../../../wire/inet.ts";
 import { IPPROTO_TCP } from "../../../wire/ipv4.ts";
@@ -36,20 +35,12 @@ export const ECN_MATCH: XtMatch<EcnMatch> = {
     { name: "ecn-tcp-ece", arg: false, invert: true },
     { name: "ecn-ip-ect", arg: true, invert: true },
   ],
-  open: () => {
-    let spec: EcnMatch = { name: "ecn", flags: 0, notFlags: 0, ect: null, notEct: false };
-    const flag = (bit: number, { invert }: ParsedOption): void => {
-      spec = { ...spec, flags: spec.flags | bit, notFlags: spec.notFlags | (invert ? bit : 0) };
-    };
-    return {
-      parse: (opt) => {
-        if (opt.name === "ecn-tcp-cwr") flag(TCP_CWR, opt);
-        else if (opt.name === "ecn-tcp-ece") flag(TCP_ECE, opt);
-        else spec = { ...spec, ect: numberOption("ecn", opt, 0, 3), notEct: opt.invert };
-      },
-      finish: () =>
-        spec.flags === 0 && spec.ect === null ? parameterProblem("ECN match: some option required") : spec,
-    };
+  noOptionError: "ECN match: some option required",
+  init: () => ({ name: "ecn", flags: 0, notFlags: 0, ect: null, notEct: false }),
+  parse: (opt, { flags, notFlags }) => {
+    if (opt.name === "ecn-ip-ect") return { ect: numberOption("ecn", opt, 0, 3), notEct: opt.invert };
+    const bit = opt.name === "ecn-tcp-cwr" ? TCP_CWR : TCP_ECE;
+    return { flags: flags | bit, notFlags: notFlags | (opt.invert ? bit : 0) };
   },
   pure: true,
   cacheable: true,

@@ -62,26 +62,19 @@ export const FRAG: XtMatch<FragMatch> = {
     { name: "fragmore", arg: false, excludes: ["fraglast"] },
     { name: "fraglast", arg: false, excludes: ["fragmore"] },
   ],
-  open: () => {
-    let spec: FragMatch = {
-      name: "frag",
-      ids: [0, UINT32_MAX],
-      invertIds: false,
-      length: null,
-      invertLength: false,
-      flags: [],
-    };
-    return {
-      parse: (opt) => {
-        const { name, invert } = opt;
-        if (name === "fragid")
-          spec = { ...spec, ids: numberRangeOption("frag", opt, UINT32_MAX), invertIds: invert };
-        else if (name === "fraglen")
-          spec = { ...spec, length: numberOption("frag", opt, 0, UINT32_MAX), invertLength: invert };
-        else spec = { ...spec, flags: [...spec.flags, name] };
-      },
-      finish: () => spec,
-    };
+  init: () => ({
+    name: "frag",
+    ids: [0, UINT32_MAX],
+    invertIds: false,
+    length: null,
+    invertLength: false,
+    flags: [],
+  }),
+  parse: (opt, { flags }) => {
+    const { name, invert } = opt;
+    if (name === "fragid") return { ids: numberRangeOption("frag", opt, UINT32_MAX), invertIds: invert };
+    if (name === "fraglen") return { length: numberOption("frag", opt, 0, UINT32_MAX), invertLength: invert };
+    return { flags: [...flags, name] };
   },
   save: (spec) =>
     (isAny(spec.ids) ? "" : `${not(spec.invertIds)} --fragid ${rangeText(spec.ids)}`) +

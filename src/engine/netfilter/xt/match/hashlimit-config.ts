@@ -1,7 +1,13 @@
 /** Parses and formats the options of the hashlimit match (struct hashlimit_cfg3). */
 import { maskLengthOption } from "../../../libxtables/ip6-hosts.ts";
-import { badValue, type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
-import { numberOption } from "../../../libxtables/values.ts";
+import {
+  badValue,
+  type Family,
+  type ParsedOption,
+  parameterProblem,
+  type SeenOptions,
+} from "../../../libxtables/options.ts";
+import { numberOption, truncateBytes } from "../../../libxtables/values.ts";
 
 /** Bits of {@link HashlimitConfig.mode} (XT_HASHLIMIT_HASH_*). */
 export const HASH_DIP = 1;
@@ -83,124 +89,118 @@ function bytesToCost(bytes: number): number {
 /** The kernel caps the table size at this value (HASHLIMIT_MAX_SIZE). */
 const MAX_SIZE = 1_048_576;
 
-export class HashlimitParser {
-  private readonly seen = new Set<string>();
-  private mode = 0;
-  private above = false;
-  private bytes = false;
-  private avg = 0;
+const MAX_NAME = 254;
+
+/** The options as they were given. The burst of a byte rate is still in bytes. */
+export interface HashlimitDraft extends HashlimitConfig {
+  readonly table: string;
   /** The rate's unit in seconds, which is also the default expiry time of an idle bucket. */
-  private unit = 1;
-  private burst = 5;
-  private srcMask: number;
-  private dstMask: number;
-  private readonly fullMask: number;
-  private interval = 0;
-  private readonly numbers: Record<string, number> = {
+  readonly unit: number;
+}
+
+export function initHashlimit(family: Family): HashlimitDraft {
+  const fullMask = family === "ip" ? 32 : 128;
+  return {
+    table: "",
+    unit: 1,
+    mode: 0,
+    above: false,
+    bytes: false,
+    rateMatch: false,
+    avg: 0,
+    burst: 5,
     size: 0,
     max: 0,
-    gcinterval: DEFAULT_GC_MS,
+    gcInterval: DEFAULT_GC_MS,
     expire: 0,
+    srcMask: fullMask,
+    dstMask: fullMask,
+    fullMask,
+    interval: 0,
   };
+}
 
-  constructor(fullMask: number) {
-    this.fullMask = fullMask;
-    this.srcMask = fullMask;
-    this.dstMask = fullMask;
+export function parseHashlimit(opt: ParsedOption): Partial<HashlimitDraft> {
+  const { value, invert } = opt;
+  const name = opt.name.slice("hashlimit-".length);
+  if (name === "upto" || name === "above") {
+    const rate = byteRate(value) ?? packetRate(value) ?? badValue("hashlimit", opt.name, value);
+    return { ...rate, above: (name === "above") !== invert };
   }
+  if (name === "name") return { table: truncateBytes(value, MAX_NAME) };
+  if (name === "burst") return { burst: burstValue(value) };
+  if (name === "srcmask") return { srcMask: maskLengthOption("hashlimit", opt) };
+  if (name === "dstmask") return { dstMask: maskLengthOption("hashlimit", opt) };
+  if (name === "mode") return { mode: modeBits(opt) };
+  if (name === "rate-match") return { rateMatch: true };
+  if (name === "rate-interval") {
+    const interval = atoll(value) | 0;
+    return interval > 0 ? { interval } : badValue("hashlimit", opt.name, value);
+  }
+  const number = numberOption("hashlimit", opt, 0, UINT32_MAX);
+  if (name === "htable-size") return { size: Math.min(number, MAX_SIZE) };
+  if (name === "htable-max") return { max: Math.min(number, MAX_SIZE) };
+  return name === "htable-expire" ? { expire: number } : { gcInterval: number };
+}
 
-  parse(opt: ParsedOption): void {
-    const { value, invert } = opt;
-    const name = opt.name.slice("hashlimit-".length);
-    this.seen.add(name);
-    if (name === "upto" || name === "above") {
-      this.above = (name === "above") !== invert;
-      if (!this.byteRate(value) && !this.packetRate(value)) badValue("hashlimit", opt.name, value);
-    } else if (name === "burst") this.burst = this.burstValue(value);
-    else if (name === "srcmask") this.srcMask = maskLengthOption("hashlimit", opt);
-    else if (name === "dstmask") this.dstMask = maskLengthOption("hashlimit", opt);
-    else if (name === "mode") this.modes(opt);
-    else if (name === "rate-interval") {
-      this.interval = Math.trunc(atoll(value)) | 0;
-      if (this.interval <= 0) badValue("hashlimit", opt.name, value);
-    } else if (name.startsWith("htable-"))
-      this.numbers[name.slice("htable-".length)] = numberOption("hashlimit", opt, 0, UINT32_MAX);
+export function finishHashlimit(draft: HashlimitDraft, seen: SeenOptions): HashlimitConfig {
+  const { table: _, unit, ...config } = draft;
+  if (!seen.has("hashlimit-upto") && !seen.has("hashlimit-above"))
+    parameterProblem("You have to specify --hashlimit");
+  const hasByteBurst = config.bytes && seen.has("hashlimit-burst");
+  if (config.bytes) config.burst = hasByteBurst ? refills(config) : 0;
+  if (!seen.has("hashlimit-htable-expire"))
+    config.expire = (hasByteBurst ? BYTE_EXPIRE_BURST_S : unit) * 1000;
+  if (config.rateMatch) {
+    const seconds = config.bytes ? 1 : unit;
+    config.avg = Math.floor(config.avg / seconds);
+    config.interval ||= seconds;
   }
+  return config;
+}
 
-  finish(): HashlimitConfig {
-    if (!this.seen.has("upto") && !this.seen.has("above"))
-      parameterProblem("You have to specify --hashlimit");
-    const expire = this.seen.has("htable-expire") ? this.numbers.expire : this.unit * 1000;
-    const rateMatch = this.seen.has("rate-match");
-    const unit = this.bytes ? 1 : this.unit;
-    return {
-      mode: this.mode,
-      above: this.above,
-      bytes: this.bytes,
-      rateMatch,
-      avg: rateMatch ? Math.floor(this.avg / unit) : this.avg,
-      ...(this.bytes ? this.byteBurst(expire) : { burst: this.burst, expire }),
-      size: Math.min(this.numbers.size, MAX_SIZE),
-      max: Math.min(this.numbers.max, MAX_SIZE),
-      gcInterval: this.numbers.gcinterval,
-      srcMask: this.srcMask,
-      dstMask: this.dstMask,
-      fullMask: this.fullMask,
-      interval: rateMatch && this.interval === 0 ? unit : this.interval,
-    };
-  }
+/** Parses a rate such as `512kb/s`. Returns null if it is not a byte rate. */
+function byteRate(text: string): Partial<HashlimitDraft> | null {
+  const at = text.indexOf("b/s");
+  const rate = atoll(text);
+  if (at <= 0 || rate === 0) return null;
+  const avg = bytesToCost(rate * byteFactor(text[at - 1]));
+  if (avg === 0) parameterProblem(`Rate too high "${text}"`);
+  return { avg, bytes: true, unit: BYTE_EXPIRE_S };
+}
 
-  /** Parses a rate such as `512kb/s`. Returns false if it is not a byte rate. */
-  private byteRate(text: string): boolean {
-    const at = text.indexOf("b/s");
-    const rate = atoll(text);
-    if (at <= 0 || rate === 0) return false;
-    this.avg = bytesToCost(rate * byteFactor(text[at - 1]));
-    if (this.avg === 0) parameterProblem(`Rate too high "${text}"`);
-    this.bytes = true;
-    this.unit = BYTE_EXPIRE_S;
-    return true;
-  }
+/** Parses a rate such as `5/min`. Returns null if it is invalid. */
+function packetRate(text: string): Partial<HashlimitDraft> | null {
+  const slash = text.indexOf("/");
+  const unit = slash < 0 ? "second" : text.slice(slash + 1).toLowerCase();
+  const seconds = unit === "" ? undefined : UNITS.find(([word]) => word.startsWith(unit))?.[1];
+  const rate = atoll(text);
+  if (seconds === undefined || rate === 0) return null;
+  const avg = rate < 0 ? 0 : Math.floor((SCALE * seconds) / rate);
+  if (avg === 0) parameterProblem(`Rate too fast "${text}"`);
+  return { avg, unit: seconds };
+}
 
-  /** Parses a rate such as `5/min`. Returns false if it is invalid. */
-  private packetRate(text: string): boolean {
-    const slash = text.indexOf("/");
-    const unit = slash < 0 ? "second" : text.slice(slash + 1).toLowerCase();
-    const seconds = unit === "" ? undefined : UNITS.find(([word]) => word.startsWith(unit))?.[1];
-    const rate = atoll(text);
-    if (seconds === undefined || rate === 0) return false;
-    this.unit = seconds;
-    this.avg = rate < 0 ? 0 : Math.floor((SCALE * seconds) / rate);
-    if (this.avg === 0) parameterProblem(`Rate too fast "${text}"`);
-    return true;
-  }
+function burstValue(text: string): number {
+  const found = /^\s*\+?([0-9]+)(.?)/s.exec(text);
+  const value = found === null ? 0 : Number(found[1]);
+  if (value < 1 || (found![2] === "" && value > BURST_MAX))
+    parameterProblem(`bad value for option "--hashlimit-burst", or out of range (1-${BURST_MAX}).`);
+  return value * byteFactor(found![2]);
+}
 
-  private burstValue(text: string): number {
-    const found = /^\s*\+?([0-9]+)(.?)/s.exec(text);
-    const value = found === null ? 0 : Number(found[1]);
-    if (value < 1 || (found![2] === "" && value > BURST_MAX))
-      parameterProblem(`bad value for option "--hashlimit-burst", or out of range (1-${BURST_MAX}).`);
-    return value * byteFactor(found![2]);
-  }
+function modeBits(opt: ParsedOption): number {
+  let bits = 0;
+  for (const word of opt.value.split(/[,|]/).filter((part) => part !== ""))
+    bits |= MODES.find(([name]) => name === word)?.[1] ?? badValue("hashlimit", opt.name, opt.value);
+  return bits;
+}
 
-  private modes(opt: ParsedOption): void {
-    for (const word of opt.value.split(/[,|]/).filter((part) => part !== "")) {
-      const mode = MODES.find(([name]) => name === word);
-      if (mode === undefined) badValue("hashlimit", opt.name, opt.value);
-      this.mode |= mode[1];
-    }
-  }
-
-  /** Converts a burst in bytes to the number of times that the bucket may be refilled. */
-  private byteBurst(expire: number): { burst: number; expire: number } {
-    if (!this.seen.has("burst")) return { burst: 0, expire };
-    const bytes = costToBytes(this.avg);
-    if (this.burst < bytes) parameterProblem(`burst cannot be smaller than ${bytes}b`);
-    return {
-      burst: Math.ceil(this.burst / bytes),
-      expire: this.seen.has("htable-expire") ? expire : BYTE_EXPIRE_BURST_S * 1000,
-    };
-  }
+/** Converts a burst in bytes to the number of times that the bucket may be refilled. */
+function refills({ avg, burst }: HashlimitConfig): number {
+  const bytes = costToBytes(avg);
+  if (burst < bytes) parameterProblem(`burst cannot be smaller than ${bytes}b`);
+  return Math.ceil(burst / bytes);
 }
 
 /** Returns a packet rate as text, and its default expiry time in ms. */

@@ -4,14 +4,22 @@
  */
 import { SysError } from "../../../../util/errors.ts";
 import type { NetNs } from "../../../core/net-ns.ts";
-import { truncateBytes } from "../../../libxtables/values.ts";
 import { ipDaddr, ipProtocol, ipSaddr } from "../../../wire/inet.ts";
 import { protoHasPorts } from "../../conntrack/tuple.ts";
 import { checkProcName, rejectRule } from "../checks.ts";
 import { MATCH_HOTDROP, type MatchFn, matchIf, type XtMatch } from "../extension.ts";
 import { transportOffset } from "../packet.ts";
 import { sharedOf } from "../shared-state.ts";
-import { configText, HASH_DPT, HASH_SPT, type HashlimitConfig, HashlimitParser } from "./hashlimit-config.ts";
+import {
+  configText,
+  finishHashlimit,
+  HASH_DPT,
+  HASH_SPT,
+  type HashlimitConfig,
+  type HashlimitDraft,
+  initHashlimit,
+  parseHashlimit,
+} from "./hashlimit-config.ts";
 import { byteCredits, HashlimitTable, packetCredits } from "./hashlimit-table.ts";
 
 export interface HashlimitMatch {
@@ -20,7 +28,6 @@ export interface HashlimitMatch {
   readonly table: string;
 }
 
-const MAX_NAME = 254;
 const UINT32_MAX = 0xffffffff;
 
 /** Each family has its own tables. */
@@ -69,7 +76,7 @@ function checkRate({ rateMatch, bytes, avg, burst, interval }: HashlimitConfig):
     throw new SysError("ERANGE", "hashlimit");
 }
 
-export const HASHLIMIT: XtMatch<HashlimitMatch> = {
+export const HASHLIMIT: XtMatch<HashlimitMatch, HashlimitDraft> = {
   name: "hashlimit",
   family: "both",
   options: [
@@ -88,17 +95,9 @@ export const HASHLIMIT: XtMatch<HashlimitMatch> = {
     { name: "hashlimit-rate-match", arg: false },
     { name: "hashlimit-rate-interval", arg: true },
   ],
-  open: (family) => {
-    const parser = new HashlimitParser(family === "ip" ? 32 : 128);
-    let table = "";
-    return {
-      parse: (opt) => {
-        if (opt.name === "hashlimit-name") table = truncateBytes(opt.value, MAX_NAME);
-        else parser.parse(opt);
-      },
-      finish: () => ({ name: "hashlimit", config: parser.finish(), table }),
-    };
-  },
+  init: initHashlimit,
+  parse: parseHashlimit,
+  finish: (draft, seen) => ({ name: "hashlimit", config: finishHashlimit(draft, seen), table: draft.table }),
   reads: () => "history",
   whenQuiet: ({ config }) => !config.above,
   save: ({ config, table }) =>

@@ -21,15 +21,8 @@ export const HELPER: XtMatch<HelperMatch> = {
   name: "helper",
   family: "both",
   options: [{ name: "helper", arg: true, invert: true, mandatory: true }],
-  open: () => {
-    let spec: HelperMatch = { name: "helper", helper: "", invert: false };
-    return {
-      parse: ({ value, invert }) => {
-        spec = { name: "helper", helper: truncateBytes(value, MAX_NAME), invert };
-      },
-      finish: () => spec,
-    };
-  },
+  init: () => ({ name: "helper", helper: "", invert: false }),
+  parse: ({ value, invert }) => ({ helper: truncateBytes(value, MAX_NAME), invert }),
   pure: true,
   reads: () => "path",
   save: ({ helper, invert }) => `${not(invert)} --helper ${quoteArg(helper)}`,

@@ -120,15 +120,8 @@ export const ICMP: XtMatch<IcmpMatch> = {
   name: "icmp",
   family: "ip",
   options: [{ name: "icmp-type", arg: true, invert: true, mandatory: true }],
-  open: () => {
-    let spec: IcmpMatch = { name: "icmp", type: ANY_TYPE, codes: [0, 255], invert: false };
-    return {
-      parse: (opt) => {
-        spec = { name: "icmp", ...icmpOperands(opt.value, ICMP_NAMES, "ICMP"), invert: opt.invert };
-      },
-      finish: () => spec,
-    };
-  },
+  init: () => ({ name: "icmp", type: ANY_TYPE, codes: [0, 255], invert: false }),
+  parse: ({ value, invert }) => ({ ...icmpOperands(value, ICMP_NAMES, "ICMP"), invert }),
   cacheable: true,
   reads: () => "path",
   save: (spec) => `${not(spec.invert)} --icmp-type ${typeText(spec)}`,

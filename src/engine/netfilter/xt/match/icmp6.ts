@@ -58,15 +58,8 @@ export const ICMP6: XtMatch<Icmp6Match> = {
   name: "icmp6",
   family: "ip6",
   options: [{ name: "icmpv6-type", arg: true, invert: true, mandatory: true }],
-  open: () => {
-    let spec: Icmp6Match = { name: "icmp6", type: 0, codes: [0, 255], invert: false };
-    return {
-      parse: ({ value, invert }) => {
-        spec = { name: "icmp6", ...icmpOperands(value, ICMP6_NAMES, "ICMPv6"), invert };
-      },
-      finish: () => spec,
-    };
-  },
+  init: () => ({ name: "icmp6", type: 0, codes: [0, 255], invert: false }),
+  parse: ({ value, invert }) => ({ ...icmpOperands(value, ICMP6_NAMES, "ICMPv6"), invert }),
   save: ({ type, codes: [low, high], invert }) =>
     `${not(invert)} --icmpv6-type ${type}${low === 0 && high === 255 ? "" : `/${low}`}`,
   print: (spec, numeric) => ` ipv6-icmp${listed(spec, numeric)}`,

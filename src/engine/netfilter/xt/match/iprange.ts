@@ -1,7 +1,7 @@
 /** The iprange match (libxt_iprange.c, net/netfilter/xt_iprange.c). */
 
 import { ip6Address, isIp6Above } from "../../../libxtables/ip6-hosts.ts";
-import { badValue, type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
+import { badValue, type ParsedOption } from "../../../libxtables/options.ts";
 import { looseIp4 } from "../../../libxtables/values.ts";
 import { formatIp4 } from "../../../wire/address.ts";
 import { ipDaddr, ipSaddr } from "../../../wire/inet.ts";
@@ -60,20 +60,12 @@ export const IPRANGE: XtMatch<IprangeMatch> = {
     { name: "src-range", arg: true, invert: true },
     { name: "dst-range", arg: true, invert: true },
   ],
-  open: () => {
-    let spec: IprangeMatch = { name: "iprange", src: null, dst: null, invertSrc: false, invertDst: false };
-    return {
-      parse: (opt) => {
-        const range = addressRange(opt);
-        if (opt.name === "src-range") spec = { ...spec, src: range, invertSrc: opt.invert };
-        else spec = { ...spec, dst: range, invertDst: opt.invert };
-      },
-      finish: () =>
-        spec.src === null && spec.dst === null
-          ? parameterProblem("iprange match: You must specify `--src-range' or `--dst-range'")
-          : spec,
-    };
-  },
+  noOptionError: "iprange match: You must specify `--src-range' or `--dst-range'",
+  init: () => ({ name: "iprange", src: null, dst: null, invertSrc: false, invertDst: false }),
+  parse: (opt) =>
+    opt.name === "src-range"
+      ? { src: addressRange(opt), invertSrc: opt.invert }
+      : { dst: addressRange(opt), invertDst: opt.invert },
   pure: true,
   cacheable: true,
   sharedReads: pathOnly,

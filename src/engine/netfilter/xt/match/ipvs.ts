@@ -7,7 +7,7 @@ import { SysError } from "../../../../util/errors.ts";
 import type { NetNs } from "../../../core/net-ns.ts";
 import { IP_CT_ESTABLISHED_REPLY, type Skb } from "../../../core/skb.ts";
 import { protocolNumber } from "../../../libxtables/names.ts";
-import { badValue, type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
+import { badValue, type ParsedOption, parameterProblem, withOptionBit } from "../../../libxtables/options.ts";
 import { hostMaskOption, hostName, portOption } from "../../../libxtables/values.ts";
 import { ipDaddr, ipProtocol, ipSaddr } from "../../../wire/inet.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../wire/ipv4.ts";
@@ -58,18 +58,6 @@ export interface IpvsMatch {
   readonly controlPort: number;
 }
 
-const DEFAULTS: IpvsMatch = {
-  name: "ipvs",
-  flags: 0,
-  invert: 0,
-  proto: 0,
-  addr: 0,
-  mask: 0,
-  port: 0,
-  method: 0,
-  controlPort: 0,
-};
-
 /** Parses one option and returns its flag bit and fields. */
 function operandOf(opt: ParsedOption): [number, Partial<IpvsMatch>] {
   const { name, value } = opt;
@@ -93,19 +81,7 @@ function operandOf(opt: ParsedOption): [number, Partial<IpvsMatch>] {
   return [METHOD, { method: METHODS.get(word) ?? badValue("ipvs", name, value) }];
 }
 
-function applyOption(spec: IpvsMatch, opt: ParsedOption): IpvsMatch {
-  const [bit, operand] = operandOf(opt);
-  const isInverted = bit === DIR ? opt.value.toUpperCase() === "REPLY" : opt.invert;
-  return {
-    ...spec,
-    ...operand,
-    flags: spec.flags | bit,
-    invert: isInverted ? spec.invert | bit : spec.invert,
-  };
-}
-
 function finished(spec: IpvsMatch): IpvsMatch {
-  if (spec.flags === 0) parameterProblem("IPVS: At least one option is required");
   if (spec.flags === PROPERTY) return spec;
   if ((spec.invert & PROPERTY) !== 0) parameterProblem("! --ipvs cannot be together with other options");
   return { ...spec, flags: spec.flags & ~PROPERTY };
@@ -183,15 +159,24 @@ export const IPVS: XtMatch<IpvsMatch> = {
     { name: "vmethod", arg: true, invert: true },
     { name: "vportctl", arg: true, invert: true },
   ],
-  open: () => {
-    let spec = DEFAULTS;
-    return {
-      parse: (opt) => {
-        spec = applyOption(spec, opt);
-      },
-      finish: () => finished(spec),
-    };
+  noOptionError: "IPVS: At least one option is required",
+  init: () => ({
+    name: "ipvs",
+    flags: 0,
+    invert: 0,
+    proto: 0,
+    addr: 0,
+    mask: 0,
+    port: 0,
+    method: 0,
+    controlPort: 0,
+  }),
+  parse: (opt, spec) => {
+    const [bit, operand] = operandOf(opt);
+    const isInverted = bit === DIR ? opt.value.toUpperCase() === "REPLY" : opt.invert;
+    return { ...operand, ...withOptionBit(spec, bit, isInverted) };
   },
+  finish: finished,
   check: (_, { ns }) => {
     if (!ns.kernel.modules.request("xt_ipvs")) throw new SysError("ENOENT");
   },

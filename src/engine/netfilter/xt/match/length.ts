@@ -15,15 +15,8 @@ export const LENGTH: XtMatch<LengthMatch> = {
   name: "length",
   family: "both",
   options: [{ name: "length", arg: true, invert: true, mandatory: true }],
-  open: () => {
-    let spec: LengthMatch = { name: "length", range: [0, 0xffff], invert: false };
-    return {
-      parse: (opt) => {
-        spec = { ...spec, range: numberRangeOption("length", opt, 0xffff), invert: opt.invert };
-      },
-      finish: () => spec,
-    };
-  },
+  init: () => ({ name: "length", range: [0, 0xffff], invert: false }),
+  parse: (opt) => ({ range: numberRangeOption("length", opt, 0xffff), invert: opt.invert }),
   pure: true,
   reads: () => "content",
   save: ({ range, invert }) => `${not(invert)} --length ${rangeText(range)}`,

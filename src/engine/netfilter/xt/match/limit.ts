@@ -135,17 +135,11 @@ export const LIMIT: XtMatch<LimitMatch> = {
     { name: "limit", arg: true },
     { name: "limit-burst", arg: true },
   ],
-  open: () => {
-    let avg = parseRate("3/hour");
-    let burst = DEFAULT_BURST;
-    return {
-      parse: (opt) => {
-        if (opt.name === "limit") avg = parseRate(opt.value);
-        else burst = numberOption("limit", opt, 0, MAX_BURST);
-      },
-      finish: () => ({ name: "limit", avg, burst }),
-    };
-  },
+  init: () => ({ name: "limit", avg: parseRate("3/hour"), burst: DEFAULT_BURST }),
+  parse: (opt) =>
+    opt.name === "limit"
+      ? { avg: parseRate(opt.value) }
+      : { burst: numberOption("limit", opt, 0, MAX_BURST) },
   reads: () => "history",
   whenQuiet: () => true,
   save: ({ avg, burst }) =>

@@ -18,16 +18,10 @@ export const MAC: XtMatch<MacMatch> = {
   name: "mac",
   family: "both",
   options: [{ name: "mac-source", arg: true, invert: true, mandatory: true }],
-  open: () => {
-    let spec: MacMatch = { name: "mac", hi: 0, lo: 0, invert: false };
-    return {
-      parse: ({ value, invert }) => {
-        const mac = parseMac(value);
-        if (mac === null) parameterProblem("Invalid MAC address specified.");
-        spec = { name: "mac", hi: mac.hi, lo: mac.lo, invert };
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "mac", hi: 0, lo: 0, invert: false }),
+  parse: ({ value, invert }) => {
+    const { hi, lo } = parseMac(value) ?? parameterProblem("Invalid MAC address specified.");
+    return { hi, lo, invert };
   },
   pure: true,
   reads: () => "client",

@@ -30,15 +30,10 @@ function markMatch<N extends "mark" | "connmark">(
     name,
     family: "both",
     options: [{ name: "mark", arg: true, invert: true, mandatory: true }],
-    open: () => {
-      let spec: MarkMatch<N> = { name, mark: 0, mask: -1, invert: false };
-      return {
-        parse: (opt) => {
-          const [mark, mask] = markOption(name, opt);
-          spec = { name, mark, mask, invert: opt.invert };
-        },
-        finish: () => spec,
-      };
+    init: () => ({ name, mark: 0, mask: -1, invert: false }),
+    parse: (opt) => {
+      const [mark, mask] = markOption(name, opt);
+      return { mark, mask, invert: opt.invert };
     },
     pure: true,
     cacheable: true,

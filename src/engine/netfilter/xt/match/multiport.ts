@@ -74,19 +74,15 @@ export const MULTIPORT: XtMatch<MultiportMatch> = {
     ...portsOption("destination-ports", ["source-ports", "ports"], "dports"),
     ...portsOption("ports", ["source-ports", "destination-ports"], null),
   ],
-  open: () => {
-    let spec: MultiportMatch | null = null;
-    return {
-      parse: ({ name, value, invert, proto, protoInverted }) => {
-        if (protoInverted || (proto !== 0 && !PROTOS.has(proto)))
-          parameterProblem("multiport only works with TCP, UDP, UDPLITE, SCTP and DCCP");
-        if (proto === 0)
-          parameterProblem("multiport needs `-p tcp', `-p udp', `-p udplite', `-p sctp' or `-p dccp'");
-        const which = name === "ports" ? "ports" : name === "source-ports" ? "sports" : "dports";
-        spec = { name: "multiport", which, ranges: portRanges(value, proto), invert };
-      },
-      finish: () => spec ?? parameterProblem("multiport expection an option"),
-    };
+  noOptionError: "multiport expection an option",
+  init: () => ({ name: "multiport", which: "ports", ranges: [], invert: false }),
+  parse: ({ name, value, invert, proto, protoInverted }) => {
+    if (protoInverted || (proto !== 0 && !PROTOS.has(proto)))
+      parameterProblem("multiport only works with TCP, UDP, UDPLITE, SCTP and DCCP");
+    if (proto === 0)
+      parameterProblem("multiport needs `-p tcp', `-p udp', `-p udplite', `-p sctp' or `-p dccp'");
+    const which = name === "ports" ? "ports" : name === "source-ports" ? "sports" : "dports";
+    return { which, ranges: portRanges(value, proto), invert };
   },
   cacheable: true,
   sharedReads: ({ which, ranges }) => ({

@@ -19,15 +19,10 @@ export const NFACCT: XtMatch<NfacctMatch> = {
   name: "nfacct",
   family: "both",
   options: [{ name: "nfacct-name", arg: true, mandatory: true, minLength: 1 }],
-  open: () => {
-    let object = "";
-    return {
-      parse: ({ value }) => {
-        if (value.includes("\n")) parameterProblem("Newlines not allowed in --nfacct-name");
-        object = truncateBytes(value, MAX_NAME);
-      },
-      finish: () => ({ name: "nfacct", object }),
-    };
+  init: () => ({ name: "nfacct", object: "" }),
+  parse: ({ value }) => {
+    if (value.includes("\n")) parameterProblem("Newlines not allowed in --nfacct-name");
+    return { object: truncateBytes(value, MAX_NAME) };
   },
   reads: () => "path",
   save: ({ object }) => ` --nfacct-name  ${quoteArg(object)}`,

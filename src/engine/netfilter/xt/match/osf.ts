@@ -27,17 +27,11 @@ export const OSF: XtMatch<OsfMatch> = {
     { name: "ttl", arg: true },
     { name: "log", arg: true },
   ],
-  open: () => {
-    let spec: OsfMatch = { name: "osf", genre: "", invert: false, ttl: null, log: null };
-    return {
-      parse: (opt) => {
-        const { name, value, invert } = opt;
-        if (name === "genre") spec = { ...spec, genre: truncateBytes(value, MAX_GENRE), invert };
-        else if (name === "ttl") spec = { ...spec, ttl: numberOption("osf", opt, 0, 2) };
-        else spec = { ...spec, log: numberOption("osf", opt, 0, 2) };
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "osf", genre: "", invert: false, ttl: null, log: null }),
+  parse: (opt) => {
+    if (opt.name === "genre") return { genre: truncateBytes(opt.value, MAX_GENRE), invert: opt.invert };
+    const level = numberOption("osf", opt, 0, 2);
+    return opt.name === "ttl" ? { ttl: level } : { log: level };
   },
   pure: true,
   cacheable: true,

@@ -1,7 +1,7 @@
 /** The owner match (libxt_owner.c, net/netfilter/xt_owner.c) tests the owner of the sending socket. */
 import type { Skb } from "../../../core/skb.ts";
 import { leadingNumber } from "../../../libxtables/names.ts";
-import { badValue, type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
+import { badValue, type ParsedOption, withOptionBit } from "../../../libxtables/options.ts";
 import { GROUPS, USERS } from "../../../libxtables/users.ts";
 import type { Sock } from "../../../socket/sock.ts";
 import { FWD, forbidHooks, IN, PRE } from "../checks.ts";
@@ -74,30 +74,15 @@ export const OWNER: XtMatch<OwnerMatch> = {
     { name: "socket-exists", arg: false, invert: true },
     { name: "suppl-groups", arg: false },
   ],
-  open: () => {
-    let spec: OwnerMatch = { name: "owner", flags: 0, invert: 0, uids: [0, 0], gids: [0, 0] };
-    const add = (bit: number, opt: ParsedOption, change: Partial<OwnerMatch> = {}): void => {
-      spec = {
-        ...spec,
-        ...change,
-        flags: spec.flags | bit,
-        invert: spec.invert | (opt.invert ? bit : 0),
-      };
-    };
-    return {
-      parse: (opt) => {
-        if (opt.name === "uid-owner") add(UID, opt, { uids: idRange(opt, USERS) });
-        else if (opt.name === "gid-owner") add(GID, opt, { gids: idRange(opt, GROUPS) });
-        else if (opt.name === "socket-exists") add(SOCKET, opt);
-        else if ((spec.flags & GID) === 0)
-          badValue("owner", "suppl-groups", "you need to use --gid-owner first");
-        else add(OTHER_GROUPS, opt);
-      },
-      finish: () =>
-        spec.flags === 0
-          ? parameterProblem("owner: At least one of --uid-owner, --gid-owner or --socket-exists is required")
-          : spec,
-    };
+  noOptionError: "owner: At least one of --uid-owner, --gid-owner or --socket-exists is required",
+  init: () => ({ name: "owner", flags: 0, invert: 0, uids: [0, 0], gids: [0, 0] }),
+  parse: (opt, spec) => {
+    const given = (bit: number) => withOptionBit(spec, bit, opt.invert);
+    if (opt.name === "uid-owner") return { uids: idRange(opt, USERS), ...given(UID) };
+    if (opt.name === "gid-owner") return { gids: idRange(opt, GROUPS), ...given(GID) };
+    if (opt.name === "socket-exists") return given(SOCKET);
+    if ((spec.flags & GID) === 0) badValue("owner", "suppl-groups", "you need to use --gid-owner first");
+    return given(OTHER_GROUPS);
   },
   pure: true,
   cacheable: true,

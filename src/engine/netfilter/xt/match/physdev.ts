@@ -3,7 +3,7 @@
 import { interfaceMatches } from "../../../core/interface-pattern.ts";
 import { nfBridgeOf } from "../../../core/nf-bridge.ts";
 import type { Skb } from "../../../core/skb.ts";
-import { parameterProblem } from "../../../libxtables/options.ts";
+import { withOptionBit } from "../../../libxtables/options.ts";
 import { interfaceName } from "../../../libxtables/values.ts";
 import { forbidHooks, OUT } from "../checks.ts";
 import { matchIf, pathOnly, type XtMatch } from "../extension.ts";
@@ -63,21 +63,15 @@ export const PHYSDEV: XtMatch<PhysdevMatch> = {
   name: "physdev",
   family: "both",
   options: OPTIONS.map(([name, bit]) => ({ name, arg: (bit & (OP_IN | OP_OUT)) !== 0, invert: true })),
-  open: () => {
-    let spec: PhysdevMatch = { name: "physdev", inDev: "", outDev: "", flags: 0, invert: 0 };
+  noOptionError: "PHYSDEV: no physdev option specified",
+  init: () => ({ name: "physdev", inDev: "", outDev: "", flags: 0, invert: 0 }),
+  parse: ({ name, value, invert, warn }, spec) => {
+    if (value !== "") interfaceName(value, warn);
+    const bit = OPTIONS.find((entry) => entry[0] === name)![1];
     return {
-      parse: ({ name, value, invert, warn }) => {
-        if (value !== "") interfaceName(value, warn);
-        const bit = OPTIONS.find((entry) => entry[0] === name)![1];
-        spec = {
-          ...spec,
-          flags: spec.flags | bit,
-          invert: spec.invert | (invert ? bit : 0),
-          inDev: bit === OP_IN ? value : spec.inDev,
-          outDev: bit === OP_OUT ? value : spec.outDev,
-        };
-      },
-      finish: () => (spec.flags === 0 ? parameterProblem("PHYSDEV: no physdev option specified") : spec),
+      ...withOptionBit(spec, bit, invert),
+      inDev: bit === OP_IN ? value : spec.inDev,
+      outDev: bit === OP_OUT ? value : spec.outDev,
     };
   },
   pure: true,

@@ -27,17 +27,12 @@ export const PKTTYPE: XtMatch<PkttypeMatch> = {
   name: "pkttype",
   family: "both",
   options: [{ name: "pkt-type", arg: true, invert: true, mandatory: true }],
-  open: () => {
-    let spec: PkttypeMatch = { name: "pkttype", type: 0, invert: false };
-    return {
-      parse: ({ value, invert }) => {
-        const word = value.toLowerCase();
-        const type = NAMES.indexOf(SHORT[word] ?? word);
-        if (type < 0) parameterProblem(`Bad packet type '${value}'`);
-        spec = { name: "pkttype", type, invert };
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "pkttype", type: 0, invert: false }),
+  parse: ({ value, invert }) => {
+    const word = value.toLowerCase();
+    const type = NAMES.indexOf(SHORT[word] ?? word);
+    if (type < 0) parameterProblem(`Bad packet type '${value}'`);
+    return { type, invert };
   },
   pure: true,
   cacheable: true,

@@ -6,7 +6,7 @@
 import { NotModelledError } from "../../../../util/errors.ts";
 import type { Skb } from "../../../core/skb.ts";
 import { protocolName, protocolNumber } from "../../../libxtables/names.ts";
-import { type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
+import { type ParsedOption, parameterProblem, type SeenOptions } from "../../../libxtables/options.ts";
 import { hex, hostMaskOption, maskSuffix, numberOption } from "../../../libxtables/values.ts";
 import { formatIp4 } from "../../../wire/address.ts";
 import { IPPROTO_ESP } from "../../../wire/ipv4.ts";
@@ -60,8 +60,9 @@ function operandOf(field: Field, opt: ParsedOption): [number, number] {
   return hostMaskOption("policy", opt);
 }
 
-function finished(spec: PolicyMatch): PolicyMatch {
+function finished(spec: PolicyMatch, seen: SeenOptions): PolicyMatch {
   const { pol, isStrict, tests } = spec;
+  if (!seen.has("dir")) parameterProblem("policy match: neither --dir in nor --dir out specified");
   if (pol === "none")
     return isStrict
       ? parameterProblem("policy match: policy none but --strict given")
@@ -131,36 +132,25 @@ export const POLICY: XtMatch<PolicyMatch> = {
     })),
     { name: "next", arg: false, multi: true },
   ],
-  open: () => {
-    let dir: "in" | "out" | "" = "";
-    let pol: "none" | "ipsec" = "ipsec";
-    let isStrict = false;
-    const tests: Test[] = [];
-    return {
-      parse: (opt) => {
-        const { name, value, invert } = opt;
-        const field = FIELDS.find((one) => one === name);
-        if (name === "dir") {
-          if (value !== "in" && value !== "out") parameterProblem(`policy_match: invalid dir "${value}"`);
-          dir = value;
-        } else if (name === "pol") {
-          if (value !== "none" && value !== "ipsec")
-            parameterProblem(`policy match: invalid policy "${value}"`);
-          pol = value;
-        } else if (field !== undefined) {
-          const [operand, mask] = operandOf(field, opt);
-          if (tests.some((one) => one.field === field))
-            parameterProblem(`policy match: double --${field} option`);
-          tests.push({ field, value: operand, mask, invert });
-        } else if (name === "strict") isStrict = true;
-        else throw new NotModelledError(`-m policy --${name}`);
-      },
-      finish: () =>
-        dir === ""
-          ? parameterProblem("policy match: neither --dir in nor --dir out specified")
-          : finished({ name: "policy", dir, pol, isStrict, tests }),
-    };
+  init: () => ({ name: "policy", dir: "in", pol: "ipsec", isStrict: false, tests: [] }),
+  parse: (opt, { tests }, seen) => {
+    const { name, value, invert } = opt;
+    if (name === "dir") {
+      if (value !== "in" && value !== "out") parameterProblem(`policy_match: invalid dir "${value}"`);
+      return { dir: value };
+    }
+    if (name === "pol") {
+      if (value !== "none" && value !== "ipsec") parameterProblem(`policy match: invalid policy "${value}"`);
+      return { pol: value };
+    }
+    if (name === "strict") return { isStrict: true };
+    const field = FIELDS.find((one) => one === name);
+    if (field === undefined) throw new NotModelledError(`-m policy --${name}`);
+    const [operand, mask] = operandOf(field, opt);
+    if (seen.has(field)) parameterProblem(`policy match: double --${field} option`);
+    return { tests: [...tests, { field, value: operand, mask, invert }] };
   },
+  finish: finished,
   pure: true,
   cacheable: true,
   sharedReads: pathOnly,

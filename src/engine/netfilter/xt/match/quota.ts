@@ -14,15 +14,8 @@ export const QUOTA: XtMatch<QuotaMatch> = {
   name: "quota",
   family: "both",
   options: [{ name: "quota", arg: true, invert: true, mandatory: true }],
-  open: () => {
-    let spec: QuotaMatch = { name: "quota", bytes: 0, invert: false };
-    return {
-      parse: (opt) => {
-        spec = { name: "quota", bytes: numberOption("quota", opt, 0, U64_MAX), invert: opt.invert };
-      },
-      finish: () => spec,
-    };
-  },
+  init: () => ({ name: "quota", bytes: 0, invert: false }),
+  parse: (opt) => ({ bytes: numberOption("quota", opt, 0, U64_MAX), invert: opt.invert }),
   reads: () => "history",
   whenQuiet: ({ bytes, invert }) => bytes > 0 !== invert,
   save: ({ bytes, invert }) => `${not(invert)} --quota ${u64Text(bytes)}`,

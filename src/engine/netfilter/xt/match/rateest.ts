@@ -5,7 +5,7 @@
 import { SysError } from "../../../../util/errors.ts";
 import type { NetNs } from "../../../core/net-ns.ts";
 import { parseNumber } from "../../../libxtables/names.ts";
-import { type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
+import { type ParsedOption, parameterProblem, type SeenOptions } from "../../../libxtables/options.ts";
 import { truncateBytes } from "../../../libxtables/values.ts";
 import { rejectRule } from "../checks.ts";
 import { matchIf, type XtMatch } from "../extension.ts";
@@ -65,53 +65,25 @@ function packetRate(text: string): number {
 
 const NO_SIDE: Side = { estimator: "", bps: 0, pps: 0 };
 
-class RateestParser {
-  private spec: RateestMatch = {
-    name: "rateest",
-    first: NO_SIDE,
-    second: NO_SIDE,
-    delta: false,
-    bytes: false,
-    packets: false,
-    mode: null,
-    invert: false,
-  };
-  private readonly seen = new Set<string>();
-
-  parse(opt: ParsedOption): void {
-    const { name, value, invert } = opt;
-    const option = name.slice("rateest-".length);
-    if (option === "lt" || option === "gt" || option === "eq") {
-      if (this.seen.has(option)) parameterProblem("rateest: can't specify lt/gt/eq twice");
-      this.seen.add(option);
-      this.spec = { ...this.spec, mode: option, invert: this.spec.invert || invert };
-      return;
-    }
-    const text = /^rateest[12]$/.test(name) ? "rateest" : name.replace(/[12]$/, "");
-    if (invert) parameterProblem(`rateest: ${text} can't be inverted`);
-    if (this.seen.has(name)) parameterProblem(`rateest: can't specify --${name} twice`);
-    this.seen.add(name);
-    if (name === "rateest-delta") this.spec = { ...this.spec, delta: true };
-    else if (text === "rateest") this.side(name, { estimator: truncateBytes(value, MAX_NAME) });
-    else this.rate(name, opt);
+function parse(opt: ParsedOption, spec: RateestMatch, seen: SeenOptions): Partial<RateestMatch> {
+  const { name, value, invert } = opt;
+  const option = name.slice("rateest-".length);
+  if (option === "lt" || option === "gt" || option === "eq") {
+    if (seen.has(name)) parameterProblem("rateest: can't specify lt/gt/eq twice");
+    return { mode: option, invert: spec.invert || invert };
   }
-
-  finish(): RateestMatch {
-    return this.spec;
-  }
-
-  private rate(name: string, opt: ParsedOption): void {
-    const isBytes = name.startsWith("rateest-bps");
-    this.spec = { ...this.spec, ...(isBytes ? { bytes: true } : { packets: true }) };
-    // The number is omitted when two estimators are compared.
-    const word = opt.nextArg();
-    if (word !== null) this.side(name, isBytes ? { bps: byteRate(word) } : { pps: packetRate(word) });
-  }
-
-  private side(name: string, change: Partial<Side>): void {
-    const side = name.endsWith("1") ? "first" : "second";
-    this.spec = { ...this.spec, [side]: { ...this.spec[side], ...change } };
-  }
+  const text = name.replace(/[12]$/, "");
+  if (invert) parameterProblem(`rateest: ${text} can't be inverted`);
+  if (seen.has(name)) parameterProblem(`rateest: can't specify --${name} twice`);
+  if (name === "rateest-delta") return { delta: true };
+  const side = name.endsWith("1") ? "first" : "second";
+  const withSide = (change: Partial<Side>) => ({ [side]: { ...spec[side], ...change } });
+  if (text === "rateest") return withSide({ estimator: truncateBytes(value, MAX_NAME) });
+  // The number is omitted when two estimators are compared.
+  const word = opt.nextArg();
+  return text === "rateest-bps"
+    ? { bytes: true, ...withSide(word === null ? {} : { bps: byteRate(word) }) }
+    : { packets: true, ...withSide(word === null ? {} : { pps: packetRate(word) }) };
 }
 
 function rateText(bytes: number): string {
@@ -211,7 +183,17 @@ export const RATEEST_MATCH: XtMatch<RateestMatch> = {
     { name: "rateest-bps", arg: false, invert: true, multi: true, alias: "rateest-bps2" },
     { name: "rateest-pps", arg: false, invert: true, multi: true, alias: "rateest-pps2" },
   ],
-  open: () => new RateestParser(),
+  init: () => ({
+    name: "rateest",
+    first: NO_SIDE,
+    second: NO_SIDE,
+    delta: false,
+    bytes: false,
+    packets: false,
+    mode: null,
+    invert: false,
+  }),
+  parse,
   reads: () => "history",
   save,
   print,

@@ -20,15 +20,10 @@ export const REALM: XtMatch<RealmMatch> = {
   name: "realm",
   family: "ip",
   options: [{ name: "realm", arg: true, invert: true, mandatory: true }],
-  open: () => {
-    let spec: RealmMatch = { name: "realm", realm: 0, mask: -1, invert: false };
-    return {
-      parse: (opt) => {
-        const [realm, mask] = namedMaskOption("realm", opt, NAMES);
-        spec = { name: "realm", realm, mask, invert: opt.invert };
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "realm", realm: 0, mask: -1, invert: false }),
+  parse: (opt) => {
+    const [realm, mask] = namedMaskOption("realm", opt, NAMES);
+    return { realm, mask, invert: opt.invert };
   },
   pure: true,
   cacheable: true,

@@ -7,7 +7,7 @@ import type { NetDevice } from "../../../core/net-device.ts";
 import type { NetNs } from "../../../core/net-ns.ts";
 import type { Skb } from "../../../core/skb.ts";
 import { host6Option } from "../../../libxtables/ip6-hosts.ts";
-import { type Family, type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
+import { type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
 import { hostOption, numberOption, truncateBytes } from "../../../libxtables/values.ts";
 import { SEC } from "../../../sim/sim.ts";
 import { HZ } from "../../../sim/timer-wheel.ts";
@@ -97,53 +97,20 @@ function allowanceOf({ seconds, hitCount }: RecentMatch, list: RecentList, { ker
   return { unit: "packets", size: hitCount, used, windowNs: windowSec * SEC };
 }
 
-const DEFAULTS: Omit<RecentMatch, "op" | "mask6"> = {
-  name: "recent",
-  invert: false,
-  seconds: 0,
-  reap: false,
-  hitCount: 0,
-  rttl: false,
-  list: "DEFAULT",
-  mask: -1,
-  side: "source",
-};
-
 function maskText({ mask, mask6 }: RecentMatch): string {
   return mask6 === "" ? formatIp4(mask) : mask6;
 }
 
-class RecentParser {
-  private op: RecentMatch["op"] | null = null;
-  private spec: Omit<RecentMatch, "op">;
-
-  constructor(family: Family) {
-    this.spec = { ...DEFAULTS, mask6: family === "ip" ? "" : Array(8).fill("ffff").join(":") };
-  }
-
-  parse(opt: ParsedOption): void {
-    const { name, value, invert } = opt;
-    if (OPS.includes(name)) {
-      this.op = name as RecentMatch["op"];
-      if (invert) this.spec = { ...this.spec, invert: true };
-    } else this.spec = { ...this.spec, ...this.operand(opt, name, value) };
-  }
-
-  finish(): RecentMatch {
-    if (this.op === null)
-      parameterProblem("recent: you must specify one of `--set', `--rcheck' `--update' or `--remove'");
-    return { ...this.spec, op: this.op };
-  }
-
-  private operand(opt: ParsedOption, name: string, value: string): Partial<RecentMatch> {
-    if (name === "seconds") return { seconds: numberOption("recent", opt, 1, 0xffffffff) };
-    if (name === "hitcount") return { hitCount: numberOption("recent", opt, 0, 0xffffffff) };
-    if (name === "name") return { list: truncateBytes(value, MAX_NAME) };
-    if (name === "mask")
-      return opt.family === "ip" ? { mask: hostOption(value) } : { mask6: host6Option(value) };
-    if (name === "reap") return { reap: true };
-    return name === "rttl" ? { rttl: true } : { side: name === "rdest" ? "dest" : "source" };
-  }
+function parse(opt: ParsedOption, { invert }: RecentMatch): Partial<RecentMatch> {
+  const { name, value } = opt;
+  if (OPS.includes(name)) return { op: name as RecentMatch["op"], invert: invert || opt.invert };
+  if (name === "seconds") return { seconds: numberOption("recent", opt, 1, 0xffffffff) };
+  if (name === "hitcount") return { hitCount: numberOption("recent", opt, 0, 0xffffffff) };
+  if (name === "name") return { list: truncateBytes(value, MAX_NAME) };
+  if (name === "mask")
+    return opt.family === "ip" ? { mask: hostOption(value) } : { mask6: host6Option(value) };
+  if (name === "reap") return { reap: true };
+  return name === "rttl" ? { rttl: true } : { side: name === "rdest" ? "dest" : "source" };
 }
 
 export const RECENT: XtMatch<RecentMatch> = {
@@ -165,7 +132,24 @@ export const RECENT: XtMatch<RecentMatch> = {
     { name: "rdest", arg: false },
     { name: "mask", arg: true },
   ],
-  open: (family) => new RecentParser(family),
+  init: (family) => ({
+    name: "recent",
+    op: "set",
+    invert: false,
+    seconds: 0,
+    reap: false,
+    hitCount: 0,
+    rttl: false,
+    list: "DEFAULT",
+    mask: -1,
+    mask6: family === "ip" ? "" : Array(8).fill("ffff").join(":"),
+    side: "source",
+  }),
+  parse,
+  finish: (spec, seen) =>
+    seen.has(spec.op)
+      ? spec
+      : parameterProblem("recent: you must specify one of `--set', `--rcheck' `--update' or `--remove'"),
   reads: () => "history",
   save: (spec) =>
     `${not(spec.invert)} --${spec.op}` +

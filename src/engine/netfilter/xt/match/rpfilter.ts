@@ -85,15 +85,8 @@ export const RPFILTER: XtMatch<RpfilterMatch> = {
   name: "rpfilter",
   family: "both",
   options: OPTIONS.map((name) => ({ name, arg: false })),
-  open: () => {
-    let flags = 0;
-    return {
-      parse: ({ name }) => {
-        flags |= 1 << OPTIONS.indexOf(name);
-      },
-      finish: () => ({ name: "rpfilter", flags }),
-    };
-  },
+  init: () => ({ name: "rpfilter", flags: 0 }),
+  parse: ({ name }, { flags }) => ({ flags: flags | (1 << OPTIONS.indexOf(name)) }),
   cacheable: true,
   sharedReads: pathOnly,
   pure: true,

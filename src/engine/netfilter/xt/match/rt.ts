@@ -23,15 +23,10 @@ export const RT: XtMatch<RtMatch> = {
     { name: "rt-0-addrs", arg: true },
     { name: "rt-0-not-strict", arg: false },
   ],
-  open: () => {
-    let spec: RtMatch = { name: "rt", type: null, invert: false };
-    return {
-      parse: (opt) => {
-        if (opt.name !== "rt-type") throw new NotModelledError(`ip6tables -m rt --${opt.name}`);
-        spec = { name: "rt", type: numberOption("rt", opt, 0, 0xffffffff), invert: opt.invert };
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "rt", type: null, invert: false }),
+  parse: (opt) => {
+    if (opt.name !== "rt-type") throw new NotModelledError(`ip6tables -m rt --${opt.name}`);
+    return { type: numberOption("rt", opt, 0, 0xffffffff), invert: opt.invert };
   },
   save: ({ type, invert }) => (type === null ? "" : `${not(invert)} --rt-type ${type}`),
   print: ({ type, invert }) => ` rt${type === null ? "" : ` type:${invert ? "!" : ""}${type}`}`,

@@ -1,7 +1,7 @@
 /** The sctp match (libxt_sctp.c, net/netfilter/xt_sctp.c) tests ports and chunk types. */
 
 import type { Skb } from "../../../core/skb.ts";
-import { type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
+import { parameterProblem, withOptionBit } from "../../../libxtables/options.ts";
 import { IPPROTO_SCTP } from "../../../wire/ipv4.ts";
 import { SCTP_HLEN, sctpChunkFlags, sctpChunkLength, sctpChunkType } from "../../../wire/sctp.ts";
 import { udpDport, udpSport } from "../../../wire/udp.ts";
@@ -73,45 +73,6 @@ function matches({ flags, invert, sports, dports, chunks }: SctpMatch, skb: Skb)
   return matchIf((result === MATCH_YES) !== ((invert & CHUNKS) !== 0));
 }
 
-class SctpParser {
-  private spec: SctpMatch = {
-    name: "sctp",
-    sports: ANY_PORT,
-    dports: ANY_PORT,
-    chunks: null,
-    flags: 0,
-    invert: 0,
-  };
-
-  parse(opt: ParsedOption): void {
-    if (opt.name === "chunk-types") {
-      if ((this.spec.flags & CHUNKS) !== 0) parameterProblem("Only one `--chunk-types' allowed");
-      const list = opt.nextArg();
-      if (list === null) parameterProblem("--chunk-types requires two args");
-      this.add(CHUNKS, opt, { chunks: parseChunks(opt.value, list) });
-      return;
-    }
-    const bit = opt.name === "source-port" ? SPORT : DPORT;
-    if ((this.spec.flags & bit) !== 0) parameterProblem(`Only one \`--${opt.name}' allowed`);
-    const ports = portRange(opt.value);
-    this.add(bit, opt, bit === SPORT ? { sports: ports } : { dports: ports });
-  }
-
-  finish(): SctpMatch {
-    return this.spec;
-  }
-
-  private add(bit: number, { invert }: ParsedOption, change: Partial<SctpMatch>): void {
-    const { spec } = this;
-    this.spec = {
-      ...spec,
-      ...change,
-      flags: spec.flags | bit,
-      invert: spec.invert | (invert ? bit : 0),
-    };
-  }
-}
-
 export const SCTP: XtMatch<SctpMatch> = {
   name: "sctp",
   family: "both",
@@ -119,7 +80,16 @@ export const SCTP: XtMatch<SctpMatch> = {
     ...option,
     multi: true,
   })),
-  open: () => new SctpParser(),
+  init: () => ({ name: "sctp", sports: ANY_PORT, dports: ANY_PORT, chunks: null, flags: 0, invert: 0 }),
+  parse: (opt, spec, seen) => {
+    const { name, value, invert } = opt;
+    if (seen.has(name)) parameterProblem(`Only one \`--${name}' allowed`);
+    if (name === "source-port") return { sports: portRange(value), ...withOptionBit(spec, SPORT, invert) };
+    if (name === "destination-port")
+      return { dports: portRange(value), ...withOptionBit(spec, DPORT, invert) };
+    const list = opt.nextArg() ?? parameterProblem("--chunk-types requires two args");
+    return { chunks: parseChunks(value, list), ...withOptionBit(spec, CHUNKS, invert) };
+  },
   pure: true,
   cacheable: true,
   reads: () => "path",

@@ -61,41 +61,19 @@ function formatOptions(spec: SetMatch, prefix: string): string {
   );
 }
 
-class SetMatchParser {
-  private spec: SetMatch | null = null;
-  private flags: Partial<SetMatch> = {};
-
-  parse(opt: ParsedOption): void {
-    const { name, invert } = opt;
-    if (name === "match-set" || name === "set") {
-      if (name === "set") opt.warn("--set option deprecated, please use --match-set");
-      if (this.spec !== null) parameterProblem("--match-set can be specified only once");
-      this.spec = {
-        name: "set",
-        ...parseSetReference({ ...opt, name: "match-set" }),
-        invert,
-        returnNomatch: false,
-        noUpdate: false,
-        noSubUpdate: false,
-        packets: null,
-        bytes: null,
-      };
-    } else if (name === "return-nomatch") {
-      if (invert) parameterProblem("--return-nomatch flag cannot be inverted");
-      this.flags = { ...this.flags, returnNomatch: true };
-    } else if (name === "update-counters") this.flags = { ...this.flags, noUpdate: invert };
-    else if (name === "update-subcounters") this.flags = { ...this.flags, noSubUpdate: invert };
-    else {
-      const what = name.startsWith("packets") ? "packets" : "bytes";
-      this.flags = { ...this.flags, [what]: counter(opt, this.flags[what] ?? null) };
-    }
+function parse(opt: ParsedOption, spec: SetMatch): Partial<SetMatch> {
+  const { name, invert } = opt;
+  if (name === "match-set" || name === "set") {
+    if (name === "set") opt.warn("--set option deprecated, please use --match-set");
+    if (spec.parts > 0) parameterProblem("--match-set can be specified only once");
+    return { ...parseSetReference({ ...opt, name: "match-set" }), invert };
   }
-
-  finish(): SetMatch {
-    return this.spec === null
-      ? parameterProblem("You must specify `--match-set' with proper arguments")
-      : { ...this.spec, ...this.flags };
-  }
+  if (name === "return-nomatch")
+    return invert ? parameterProblem("--return-nomatch flag cannot be inverted") : { returnNomatch: true };
+  if (name === "update-counters") return { noUpdate: invert };
+  if (name === "update-subcounters") return { noSubUpdate: invert };
+  const what = name.startsWith("packets") ? "packets" : "bytes";
+  return { [what]: counter(opt, spec[what]) };
 }
 
 export const SET_MATCH: XtMatch<SetMatch> = {
@@ -109,7 +87,21 @@ export const SET_MATCH: XtMatch<SetMatch> = {
     { name: "update-subcounters", arg: false, invert: true, multi: true },
     ...COUNTER_OPTIONS.map((name) => ({ name, arg: true, invert: true, multi: true })),
   ],
-  open: () => new SetMatchParser(),
+  init: () => ({
+    name: "set",
+    set: "",
+    parts: 0,
+    sources: 0,
+    invert: false,
+    returnNomatch: false,
+    noUpdate: false,
+    noSubUpdate: false,
+    packets: null,
+    bytes: null,
+  }),
+  parse,
+  finish: (spec) =>
+    spec.parts > 0 ? spec : parameterProblem("You must specify `--match-set' with proper arguments"),
   reads: ({ packets, bytes }) => (packets === null && bytes === null ? "tuple" : undefined),
   save: (spec) => formatOptions(spec, "--"),
   print: (spec) => formatOptions(spec, ""),

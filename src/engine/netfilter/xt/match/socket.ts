@@ -65,16 +65,10 @@ export const SOCKET: XtMatch<SocketMatch> = {
     { name: "nowildcard", arg: false },
     { name: "restore-skmark", arg: false },
   ],
-  open: () => {
-    let spec: SocketMatch = { name: "socket", transparent: false, noWildcard: false, restoreMark: false };
-    return {
-      parse: ({ name }) => {
-        if (name === "transparent") spec = { ...spec, transparent: true };
-        else if (name === "nowildcard") spec = { ...spec, noWildcard: true };
-        else spec = { ...spec, restoreMark: true };
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "socket", transparent: false, noWildcard: false, restoreMark: false }),
+  parse: ({ name }) => {
+    if (name === "transparent") return { transparent: true };
+    return name === "nowildcard" ? { noWildcard: true } : { restoreMark: true };
   },
   save: formatOptions,
   print: (spec) => ` socket${formatOptions(spec)}`,

@@ -46,18 +46,11 @@ function spiMatch<N extends "esp" | "ah" | "ipcomp">(
       { name: option, arg: true, invert: true },
       ...(name === "ipcomp" ? [{ name: "compres", arg: false }] : []),
     ],
-    open: () => {
-      let spec: SpiMatch<N> = { name, spis: usual, invert: false, reserved: false };
-      return {
-        parse: (opt) => {
-          spec =
-            opt.name === option
-              ? { ...spec, spis: numberRangeOption(name, opt, ANY[1]), invert: opt.invert }
-              : { ...spec, reserved: true };
-        },
-        finish: () => spec,
-      };
-    },
+    init: () => ({ name, spis: usual, invert: false, reserved: false }),
+    parse: (opt) =>
+      opt.name === option
+        ? { spis: numberRangeOption(name, opt, ANY[1]), invert: opt.invert }
+        : { reserved: true },
     pure: true,
     cacheable: true,
     reads: () => "path",

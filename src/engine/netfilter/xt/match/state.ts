@@ -29,15 +29,8 @@ export const STATE: XtMatch<StateMatch> = {
   name: "state",
   family: "both",
   options: [{ name: "state", arg: true, invert: true, mandatory: true }],
-  open: () => {
-    let spec: StateMatch = { name: "state", states: 0, invert: false };
-    return {
-      parse: ({ value, invert }) => {
-        spec = { name: "state", states: bitList(value, LOOKUP, badState), invert };
-      },
-      finish: () => spec,
-    };
-  },
+  init: () => ({ name: "state", states: 0, invert: false }),
+  parse: ({ value, invert }) => ({ states: bitList(value, LOOKUP, badState), invert }),
   pure: true,
   cacheable: true,
   sharedReads: pathOnly,

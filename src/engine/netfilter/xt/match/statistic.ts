@@ -60,32 +60,25 @@ export const STATISTIC: XtMatch<StatisticMatch> = {
     { name: "every", arg: true, invert: true, excludes: ["probability"], needs: "packet" },
     { name: "packet", arg: true, excludes: ["probability"], needs: "every" },
   ],
-  open: () => {
-    let mode: "random" | "nth" = "random";
-    let probability = -1;
-    let every = -1;
-    let packet = -1;
-    // Period and probability are a union in the kernel's struct, so --packet is checked against the later
-    // one.
-    let period = 0;
-    let invert = false;
-    return {
-      parse: (opt) => {
-        if (opt.name === "mode") mode = parseMode(opt.value);
-        else if (opt.name === "probability") period = probability = parseProbability(opt.value);
-        else if (opt.name === "every") period = every = numberOption("statistic", opt, 1, 0xffffffff) - 1;
-        else packet = numberOption("statistic", opt, 0, 0xffffffff);
-        if (opt.invert) invert = true;
-      },
-      finish: () => {
-        if (mode === "random" && probability < 0)
-          parameterProblem("--probability must be specified when using random mode");
-        if (mode === "nth" && every < 0 && packet < 0)
-          parameterProblem("--every and --packet must be specified when using nth mode");
-        if (packet > period) parameterProblem("the --packet p must be 0 <= p <= n-1");
-        return { name: "statistic", mode, probability, every, packet, invert };
-      },
-    };
+  init: () => ({ name: "statistic", mode: "random", probability: -1, every: -1, packet: -1, invert: false }),
+  parse: (opt, spec) => {
+    const invert = spec.invert || opt.invert;
+    if (opt.name === "mode") return { mode: parseMode(opt.value) };
+    if (opt.name === "probability") return { probability: parseProbability(opt.value), invert };
+    if (opt.name === "every") return { every: numberOption("statistic", opt, 1, 0xffffffff) - 1, invert };
+    return { packet: numberOption("statistic", opt, 0, 0xffffffff) };
+  },
+  finish: (spec, seen) => {
+    const { mode, probability, every, packet } = spec;
+    if (mode === "random" && probability < 0)
+      parameterProblem("--probability must be specified when using random mode");
+    if (mode === "nth" && every < 0 && packet < 0)
+      parameterProblem("--every and --packet must be specified when using nth mode");
+    // Period and probability are a union in the kernel's struct, so --packet is checked against the later one.
+    const later = [...seen.keys()].findLast((name) => name === "probability" || name === "every");
+    if (packet > (later === undefined ? 0 : spec[later]))
+      parameterProblem("the --packet p must be 0 <= p <= n-1");
+    return spec;
   },
   reads: () => "history",
   save: (spec) =>

@@ -8,7 +8,7 @@ import type { NetNs } from "../../../core/net-ns.ts";
 import type { Skb } from "../../../core/skb.ts";
 import { requireCiphertext } from "../../../core/stand-in-cipher.ts";
 import { dstMtu } from "../../../ipv4/route/route-exception.ts";
-import { type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
+import { parameterProblem } from "../../../libxtables/options.ts";
 import { numberOption, truncateBytes } from "../../../libxtables/values.ts";
 import { ipDaddr, ipHeaderLen, ipProtocol, isIp6Header } from "../../../wire/inet.ts";
 import { IPPROTO_TCP } from "../../../wire/ipv4.ts";
@@ -85,39 +85,6 @@ function found(
   return false;
 }
 
-class StringParser {
-  private spec: StringMatch = {
-    name: "string",
-    pattern: [],
-    algo: "",
-    from: 0,
-    to: MAX_OFFSET,
-    ignoreCase: false,
-    invert: false,
-  };
-  private hasPattern = false;
-
-  parse(hasPattern: ParsedOption): void {
-    const { name, value } = hasPattern;
-    if (name === "from")
-      this.spec = { ...this.spec, from: numberOption("string", hasPattern, 0, MAX_OFFSET) };
-    else if (name === "to")
-      this.spec = { ...this.spec, to: numberOption("string", hasPattern, 0, MAX_OFFSET) };
-    else if (name === "algo") this.spec = { ...this.spec, algo: truncateBytes(value, MAX_ALGO) };
-    else if (name === "icase") this.spec = { ...this.spec, ignoreCase: true };
-    else {
-      this.hasPattern = true;
-      const pattern = name === "string" ? textPattern(value) : hexPattern(value, MAX_PATTERN);
-      this.spec = { ...this.spec, pattern, invert: this.spec.invert || hasPattern.invert };
-    }
-  }
-
-  finish(): StringMatch {
-    if (!this.hasPattern) parameterProblem("STRING match: You must specify `--string' or `--hex-string'");
-    return this.spec;
-  }
-}
-
 export const STRING: XtMatch<StringMatch> = {
   name: "string",
   family: "both",
@@ -130,7 +97,27 @@ export const STRING: XtMatch<StringMatch> = {
     { name: "icase", arg: false },
   ],
   order: ["from", "to", "algo", "icase", "string", "hex-string"],
-  open: () => new StringParser(),
+  init: () => ({
+    name: "string",
+    pattern: [],
+    algo: "",
+    from: 0,
+    to: MAX_OFFSET,
+    ignoreCase: false,
+    invert: false,
+  }),
+  parse: (opt, { invert }) => {
+    const { name, value } = opt;
+    if (name === "from" || name === "to") return { [name]: numberOption("string", opt, 0, MAX_OFFSET) };
+    if (name === "algo") return { algo: truncateBytes(value, MAX_ALGO) };
+    if (name === "icase") return { ignoreCase: true };
+    const pattern = name === "string" ? textPattern(value) : hexPattern(value, MAX_PATTERN);
+    return { pattern, invert: invert || opt.invert };
+  },
+  finish: (spec, seen) =>
+    seen.has("string") || seen.has("hex-string")
+      ? spec
+      : parameterProblem("STRING match: You must specify `--string' or `--hex-string'"),
   pure: true,
   reads: () => "content",
   save: ({ pattern, algo, from, to, ignoreCase, invert }) => {

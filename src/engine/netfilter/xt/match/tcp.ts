@@ -3,7 +3,7 @@
 import { rec } from "../../../core/flow-cache/recorder.ts";
 import type { Skb } from "../../../core/skb.ts";
 import { parseNumber } from "../../../libxtables/names.ts";
-import { type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
+import { type ParsedOption, parameterProblem, type SeenOptions } from "../../../libxtables/options.ts";
 import { bitNames } from "../../../libxtables/values.ts";
 import { IPPROTO_TCP } from "../../../wire/ipv4.ts";
 import { TCP_PSH, tcpDoff, tcpDport, tcpFlags, tcpSport } from "../../../wire/tcp.ts";
@@ -69,41 +69,18 @@ function flagBits(text: string): number {
   return bits;
 }
 
-class TcpParser {
-  private spec: TcpMatch = {
-    name: "tcp",
-    sports: ANY_PORT,
-    dports: ANY_PORT,
-    option: 0,
-    flagMask: 0,
-    flagCmp: 0,
-    invert: 0,
-  };
-  private readonly seen = new Set<string>();
-
-  parse(opt: ParsedOption): void {
-    const what = opt.name === "syn" ? "tcp-flags" : opt.name;
-    if (this.seen.has(what))
-      parameterProblem(
-        what === "tcp-flags"
-          ? "Only one of `--syn' or `--tcp-flags'  allowed"
-          : `Only one \`--${what}' allowed`,
-      );
-    this.seen.add(what);
-    const { spec } = this;
-    const inverted = (bit: number): number => spec.invert | (opt.invert ? bit : 0);
-    if (what === "source-port")
-      this.spec = { ...spec, sports: portRange(opt.value), invert: inverted(INV_SPORT) };
-    else if (what === "destination-port")
-      this.spec = { ...spec, dports: portRange(opt.value), invert: inverted(INV_DPORT) };
-    else if (what === "tcp-option")
-      this.spec = { ...spec, option: optionNumber(opt.value), invert: inverted(INV_OPTION) };
-    else this.spec = { ...spec, ...flagOperands(opt), invert: inverted(INV_FLAGS) };
+function parse(opt: ParsedOption, { invert }: TcpMatch, seen: SeenOptions): Partial<TcpMatch> {
+  const { name, value } = opt;
+  const inverted = (bit: number): number => invert | (opt.invert ? bit : 0);
+  if (name === "syn" || name === "tcp-flags") {
+    if (seen.has("syn") || seen.has("tcp-flags"))
+      parameterProblem("Only one of `--syn' or `--tcp-flags'  allowed");
+    return { ...flagOperands(opt), invert: inverted(INV_FLAGS) };
   }
-
-  finish(): TcpMatch {
-    return this.spec;
-  }
+  if (seen.has(name)) parameterProblem(`Only one \`--${name}' allowed`);
+  if (name === "source-port") return { sports: portRange(value), invert: inverted(INV_SPORT) };
+  if (name === "destination-port") return { dports: portRange(value), invert: inverted(INV_DPORT) };
+  return { option: optionNumber(value), invert: inverted(INV_OPTION) };
 }
 
 function optionNumber(text: string): number {
@@ -155,7 +132,16 @@ export const TCP: XtMatch<TcpMatch> = {
     { name: "tcp-flags", arg: true, invert: true, multi: true },
     { name: "tcp-option", arg: true, invert: true, multi: true },
   ],
-  open: () => new TcpParser(),
+  init: () => ({
+    name: "tcp",
+    sports: ANY_PORT,
+    dports: ANY_PORT,
+    option: 0,
+    flagMask: 0,
+    flagCmp: 0,
+    invert: 0,
+  }),
+  parse,
   cacheable: true,
   sharedReads: ({ sports, dports, flagMask, option }) =>
     option === 0 ? { sports: [sports], dports: [dports], tcpFlags: flagMask } : undefined,

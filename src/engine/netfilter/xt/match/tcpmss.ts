@@ -36,16 +36,11 @@ export const TCPMSS_MATCH: XtMatch<TcpmssMatch> = {
   name: "tcpmss",
   family: "both",
   options: [{ name: "mss", arg: true, invert: true, mandatory: true }],
-  open: () => {
-    let spec: TcpmssMatch = { name: "tcpmss", range: [0, 0xffff], invert: false };
-    return {
-      parse: (opt) => {
-        const range = numberRangeOption("tcpmss", opt, 0xffff);
-        if (range[1] < range[0]) parameterProblem("tcpmss: invalid range given");
-        spec = { ...spec, range, invert: opt.invert };
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "tcpmss", range: [0, 0xffff], invert: false }),
+  parse: (opt) => {
+    const range = numberRangeOption("tcpmss", opt, 0xffff);
+    if (range[1] < range[0]) parameterProblem("tcpmss: invalid range given");
+    return { range, invert: opt.invert };
   },
   reads: () => "client",
   save: ({ range, invert }) => `${not(invert)} --mss ${rangeText(range)}`,

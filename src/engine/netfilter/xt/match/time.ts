@@ -134,18 +134,6 @@ function hasDayTime({ dayStart, dayStop }: TimeMatch): boolean {
   return dayStart !== 0 || dayStop !== DAY_SECONDS - 1;
 }
 
-const ANY_TIME: TimeMatch = {
-  name: "time",
-  dateStart: 0,
-  dateStop: NO_STOP,
-  dayStart: 0,
-  dayStop: DAY_SECONDS - 1,
-  monthDays: ALL_MONTH_DAYS,
-  weekDays: ALL_WEEK_DAYS,
-  kernelTz: false,
-  contiguous: false,
-};
-
 const OLD_ZONE_WARNING =
   'WARNING: --localtz is being replaced by --kerneltz, since "local" is ambiguous. Note the kernel timezone has caveats - ' +
   "see manpage for details.";
@@ -165,30 +153,32 @@ export const TIME: XtMatch<TimeMatch> = {
     { name: "utc", arg: false, excludes: ["localtz", "kerneltz"] },
     { name: "kerneltz", arg: false, excludes: ["utc"] },
   ],
-  open: () => {
-    let spec = ANY_TIME;
-    return {
-      parse: ({ name, value, invert, warn }) => {
-        if (name === "datestart") spec = { ...spec, dateStart: parseDate(value) };
-        else if (name === "datestop") spec = { ...spec, dateStop: parseDate(value) };
-        else if (name === "timestart") spec = { ...spec, dayStart: parseDayTime(value) };
-        else if (name === "timestop") spec = { ...spec, dayStop: parseDayTime(value) };
-        else if (name === "contiguous") spec = { ...spec, contiguous: true };
-        else if (name === "monthdays")
-          spec = { ...spec, monthDays: days(value, 2, monthDay) ^ (invert ? ALL_MONTH_DAYS : 0) };
-        else if (name === "weekdays")
-          spec = { ...spec, weekDays: days(value, 3, weekDay) ^ (invert ? ALL_WEEK_DAYS : 0) };
-        else if (name !== "utc") {
-          if (name === "localtz") warn(OLD_ZONE_WARNING);
-          spec = { ...spec, kernelTz: true };
-        }
-      },
-      finish: () =>
-        spec.contiguous && spec.dayStart < spec.dayStop
-          ? parameterProblem("time: --contiguous only makes sense when stoptime is smaller than starttime")
-          : spec,
-    };
+  init: () => ({
+    name: "time",
+    dateStart: 0,
+    dateStop: NO_STOP,
+    dayStart: 0,
+    dayStop: DAY_SECONDS - 1,
+    monthDays: ALL_MONTH_DAYS,
+    weekDays: ALL_WEEK_DAYS,
+    kernelTz: false,
+    contiguous: false,
+  }),
+  parse: ({ name, value, invert, warn }) => {
+    if (name === "datestart") return { dateStart: parseDate(value) };
+    if (name === "datestop") return { dateStop: parseDate(value) };
+    if (name === "timestart") return { dayStart: parseDayTime(value) };
+    if (name === "timestop") return { dayStop: parseDayTime(value) };
+    if (name === "contiguous") return { contiguous: true };
+    if (name === "monthdays") return { monthDays: days(value, 2, monthDay) ^ (invert ? ALL_MONTH_DAYS : 0) };
+    if (name === "weekdays") return { weekDays: days(value, 3, weekDay) ^ (invert ? ALL_WEEK_DAYS : 0) };
+    if (name === "localtz") warn(OLD_ZONE_WARNING);
+    return name === "utc" ? {} : { kernelTz: true };
   },
+  finish: (spec) =>
+    spec.contiguous && spec.dayStart < spec.dayStop
+      ? parameterProblem("time: --contiguous only makes sense when stoptime is smaller than starttime")
+      : spec,
   reads: () => "clock",
   save: (spec) =>
     (hasDayTime(spec)

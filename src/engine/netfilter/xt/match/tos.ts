@@ -1,6 +1,5 @@
 /** The tos and dscp matches (libxt_tos.c, libxt_dscp.c, net/netfilter/xt_dscp.c). */
 
-import { parameterProblem } from "../../../libxtables/options.ts";
 import { dscpClass, hexByte, tosName, tosOption } from "../../../libxtables/tos.ts";
 import { numberOption } from "../../../libxtables/values.ts";
 import { ipTos } from "../../../wire/inet.ts";
@@ -24,15 +23,10 @@ export const TOS_MATCH: XtMatch<TosMatch> = {
   name: "tos",
   family: "both",
   options: [{ name: "tos", arg: true, invert: true, mandatory: true }],
-  open: () => {
-    let spec: TosMatch = { name: "tos", tos: 0, mask: 0xff, invert: false };
-    return {
-      parse: (opt) => {
-        const [tos, mask] = tosOption(opt);
-        spec = { name: "tos", tos, mask, invert: opt.invert };
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "tos", tos: 0, mask: 0xff, invert: false }),
+  parse: (opt) => {
+    const [tos, mask] = tosOption(opt);
+    return { tos, mask, invert: opt.invert };
   },
   pure: true,
   cacheable: true,
@@ -56,16 +50,12 @@ export const DSCP_MATCH: XtMatch<DscpMatch> = {
     { name: "dscp", arg: true, invert: true, excludes: ["dscp-class"] },
     { name: "dscp-class", arg: true, invert: true, excludes: ["dscp"] },
   ],
-  open: () => {
-    let spec: DscpMatch | null = null;
-    return {
-      parse: (opt) => {
-        const dscp = opt.name === "dscp" ? numberOption("dscp", opt, 0, 63) : dscpClass(opt.value);
-        spec = { name: "dscp", dscp, invert: opt.invert };
-      },
-      finish: () => spec ?? parameterProblem("DSCP match: Parameter --dscp is required"),
-    };
-  },
+  noOptionError: "DSCP match: Parameter --dscp is required",
+  init: () => ({ name: "dscp", dscp: 0, invert: false }),
+  parse: (opt) => ({
+    dscp: opt.name === "dscp" ? numberOption("dscp", opt, 0, 63) : dscpClass(opt.value),
+    invert: opt.invert,
+  }),
   pure: true,
   cacheable: true,
   sharedReads: pathOnly,

@@ -1,6 +1,6 @@
 /** The ttl match and its ip6tables counterpart hl (libipt_ttl.c, libip6t_hl.c, net/netfilter/xt_hl.c). */
 
-import { type Family, parameterProblem } from "../../../libxtables/options.ts";
+import type { Family } from "../../../libxtables/options.ts";
 import { numberOption } from "../../../libxtables/values.ts";
 import { ipTtl } from "../../../wire/inet.ts";
 import { matchIf, pathOnly, type XtMatch } from "../extension.ts";
@@ -32,17 +32,12 @@ function hopsMatch<N extends "ttl" | "hl">(name: N, family: Family, missing: str
       { name, arg: true, alias: eq, excludes: [lt, gt] },
     ],
     order: [eq, lt, gt],
-    open: () => {
-      let spec: HopsMatch<N> | null = null;
-      return {
-        parse: (opt) => {
-          const hops = numberOption(name, opt, 0, 255);
-          const op = opt.name === lt ? "lt" : opt.name === gt ? "gt" : opt.invert ? "ne" : "eq";
-          spec = { name, op, hops };
-        },
-        finish: () => spec ?? parameterProblem(`${title} match: You must specify one of ${missing}`),
-      };
-    },
+    noOptionError: `${title} match: You must specify one of ${missing}`,
+    init: () => ({ name, op: "eq", hops: 0 }),
+    parse: (opt) => ({
+      op: opt.name === lt ? "lt" : opt.name === gt ? "gt" : opt.invert ? "ne" : "eq",
+      hops: numberOption(name, opt, 0, 255),
+    }),
     pure: true,
     cacheable: true,
     sharedReads: pathOnly,

@@ -62,15 +62,8 @@ export const U32: XtMatch<U32Match> = {
   name: "u32",
   family: "both",
   options: [{ name: "u32", arg: true, invert: true, mandatory: true }],
-  open: () => {
-    let spec: U32Match = { name: "u32", tests: [], invert: false };
-    return {
-      parse: ({ value, invert }) => {
-        spec = { name: "u32", tests: new U32Parser(value).tests(), invert };
-      },
-      finish: () => spec,
-    };
-  },
+  init: () => ({ name: "u32", tests: [], invert: false }),
+  parse: ({ value, invert }) => ({ tests: new U32Parser(value).tests(), invert }),
   pure: true,
   cacheable: true,
   sharedReads: pathOnly,

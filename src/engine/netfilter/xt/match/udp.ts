@@ -32,18 +32,11 @@ export const UDP: XtMatch<UdpMatch> = {
   name: "udp",
   family: "both",
   options: PORT_OPTIONS,
-  open: () => {
-    let spec: UdpMatch = { name: "udp", sports: ANY_PORT, dports: ANY_PORT, invert: 0 };
-    return {
-      parse: (opt) => {
-        const range = portRangeOption("udp", opt);
-        if (opt.name === "source-port")
-          spec = { ...spec, sports: range, invert: spec.invert | (opt.invert ? INV_SPORT : 0) };
-        else spec = { ...spec, dports: range, invert: spec.invert | (opt.invert ? INV_DPORT : 0) };
-      },
-      finish: () => spec,
-    };
-  },
+  init: () => ({ name: "udp", sports: ANY_PORT, dports: ANY_PORT, invert: 0 }),
+  parse: (opt, { invert }) =>
+    opt.name === "source-port"
+      ? { sports: portRangeOption("udp", opt), invert: invert | (opt.invert ? INV_SPORT : 0) }
+      : { dports: portRangeOption("udp", opt), invert: invert | (opt.invert ? INV_DPORT : 0) },
   cacheable: true,
   sharedReads: ({ sports, dports }) => ({ sports: [sports], dports: [dports] }),
   reads: () => "tuple",

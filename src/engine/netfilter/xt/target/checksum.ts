@@ -14,7 +14,7 @@ export const CHECKSUM: XtTarget<ChecksumTarget> = {
   name: "CHECKSUM",
   family: "both",
   options: [{ name: "checksum-fill", arg: false, mandatory: true }],
-  open: () => ({ parse: () => {}, finish: () => ({ name: "CHECKSUM" }) }),
+  init: () => ({ name: "CHECKSUM" }),
   cacheable: true,
   reads: () => "path",
   save: () => " --checksum-fill",

@@ -17,18 +17,13 @@ export const CLASSIFY: XtTarget<ClassifyTarget> = {
   name: "CLASSIFY",
   family: "both",
   options: [{ name: "set-class", arg: true, mandatory: true }],
-  open: () => {
-    let spec: ClassifyTarget = { name: "CLASSIFY", major: 0, minor: 0 };
-    return {
-      parse: ({ value }) => {
-        // Like sscanf("%x:%x"), ignore trailing text.
-        const found = /^\s*(?:0x)?([0-9a-f]+):\s*(?:0x)?([0-9a-f]+)/i.exec(value);
-        if (found === null) parameterProblem(`Bad class value "${value}"`);
-        const [major, minor] = found.slice(1).map((digits) => Number.parseInt(digits, 16) & 0xffff);
-        spec = { name: "CLASSIFY", major, minor };
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "CLASSIFY", major: 0, minor: 0 }),
+  parse: ({ value }) => {
+    // Like sscanf("%x:%x"), ignore trailing text.
+    const found = /^\s*(?:0x)?([0-9a-f]+):\s*(?:0x)?([0-9a-f]+)/i.exec(value);
+    if (found === null) parameterProblem(`Bad class value "${value}"`);
+    const [major, minor] = found.slice(1).map((digits) => Number.parseInt(digits, 16) & 0xffff);
+    return { major, minor };
   },
   cacheable: true,
   sharedReads: pathOnly,

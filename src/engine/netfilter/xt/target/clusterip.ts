@@ -113,48 +113,21 @@ function clusterip(ns: NetNs, skb: Skb): typeof NF_DROP | typeof XT_CONTINUE {
   return XT_CONTINUE;
 }
 
-class ClusteripParser {
-  private spec: ClusteripTarget = {
-    name: "CLUSTERIP",
-    isNew: false,
-    mode: null,
-    macHi: 0,
-    macLo: 0,
-    nodes: 0,
-    localNode: 0,
-    hashInit: 0,
-  };
-  private readonly seen = new Set<string>();
-
-  parse(opt: ParsedOption): void {
-    const { name, value } = opt;
-    this.seen.add(name);
-    this.spec = { ...this.spec, ...this.part(name, value, opt) };
+function parse(opt: ParsedOption): Partial<ClusteripTarget> {
+  const { name, value } = opt;
+  if (name === "new") return { isNew: true };
+  if (name === "hashmode")
+    return {
+      mode: MODES.find((known) => known === value) ?? parameterProblem(`Unknown hashmode "${value}"`),
+    };
+  if (name === "clustermac") {
+    const { hi, lo } = parseMac(value) ?? parameterProblem("Invalid MAC address specified.");
+    if ((hi & 0x100) === 0) parameterProblem("MAC has to be a multicast ethernet address");
+    return { macHi: hi, macLo: lo };
   }
-
-  finish(): ClusteripTarget {
-    const all = ["new", "hashmode", "clustermac", "total-nodes", "local-node"];
-    if (this.seen.size > 0 && !all.every((name) => this.seen.has(name)))
-      parameterProblem("CLUSTERIP target: Invalid parameter combination");
-    return this.spec;
-  }
-
-  private part(name: string, value: string, opt: ParsedOption): Partial<ClusteripTarget> {
-    if (name === "new") return { isNew: true };
-    if (name === "hashmode") {
-      const mode = MODES.find((known) => known === value);
-      return mode === undefined ? parameterProblem(`Unknown hashmode "${value}"`) : { mode };
-    }
-    if (name === "clustermac") {
-      const mac = parseMac(value);
-      if (mac === null) parameterProblem("Invalid MAC address specified.");
-      if ((mac.hi & 0x100) === 0) parameterProblem("MAC has to be a multicast ethernet address");
-      return { macHi: mac.hi, macLo: mac.lo };
-    }
-    if (name === "hash-init") return { hashInit: numberOption("CLUSTERIP", opt, 0, 0xffffffff) };
-    const number = numberOption("CLUSTERIP", opt, 0, MAX_NODES);
-    return name === "total-nodes" ? { nodes: number } : { localNode: number };
-  }
+  if (name === "hash-init") return { hashInit: numberOption("CLUSTERIP", opt, 0, 0xffffffff) };
+  const number = numberOption("CLUSTERIP", opt, 0, MAX_NODES);
+  return name === "total-nodes" ? { nodes: number } : { localNode: number };
 }
 
 const mac = ({ macHi, macLo }: ClusteripTarget): string => formatMac(macHi, macLo).toUpperCase();
@@ -170,7 +143,23 @@ export const CLUSTERIP: XtTarget<ClusteripTarget> = {
       needs: "new",
     })),
   ],
-  open: () => new ClusteripParser(),
+  init: () => ({
+    name: "CLUSTERIP",
+    isNew: false,
+    mode: null,
+    macHi: 0,
+    macLo: 0,
+    nodes: 0,
+    localNode: 0,
+    hashInit: 0,
+  }),
+  parse,
+  finish: (spec, seen) => {
+    const all = ["new", "hashmode", "clustermac", "total-nodes", "local-node"];
+    if (seen.size > 0 && !all.every((name) => seen.has(name)))
+      parameterProblem("CLUSTERIP target: Invalid parameter combination");
+    return spec;
+  },
   save: (spec) =>
     spec.isNew
       ? ` --new --hashmode ${spec.mode} --clustermac ${mac(spec)} --total-nodes ${spec.nodes}` +

@@ -3,7 +3,6 @@
  * packets and connections. It has no effect, because SELinux is not modelled.
  */
 
-import { parameterProblem } from "../../../libxtables/options.ts";
 import { HOLDS_CONNTRACK } from "../../conntrack/holds.ts";
 import { XT_CONTINUE, type XtTarget } from "../extension.ts";
 import { requireSecurityTable } from "./secmark.ts";
@@ -20,18 +19,9 @@ export const CONNSECMARK: XtTarget<ConnsecmarkTarget> = {
     { name: "save", arg: false, excludes: ["restore"] },
     { name: "restore", arg: false, excludes: ["save"] },
   ],
-  open: () => {
-    let mode: ConnsecmarkTarget["mode"] | null = null;
-    return {
-      parse: ({ name }) => {
-        mode = name === "save" ? "save" : "restore";
-      },
-      finish: () =>
-        mode === null
-          ? parameterProblem("CONNSECMARK target: parameter required")
-          : { name: "CONNSECMARK", mode },
-    };
-  },
+  noOptionError: "CONNSECMARK target: parameter required",
+  init: () => ({ name: "CONNSECMARK", mode: "save" }),
+  parse: ({ name }) => ({ mode: name === "save" ? "save" : "restore" }),
   cacheable: true,
   reads: () => "path",
   save: ({ mode }) => ` --${mode}`,

@@ -120,17 +120,6 @@ function formatOptions(spec: CtTarget, prefix: string): string {
   );
 }
 
-const DEFAULTS: CtTarget = {
-  name: "CT",
-  notrack: false,
-  zone: 0,
-  zoneFlags: 0,
-  helper: "",
-  timeout: "",
-  events: 0,
-  expectEvents: false,
-};
-
 export const CT: XtTarget<CtTarget> = {
   name: "CT",
   family: "both",
@@ -142,25 +131,25 @@ export const CT: XtTarget<CtTarget> = {
       arg: true,
     })),
   ],
-  open: () => {
-    let spec = DEFAULTS;
-    return {
-      parse: ({ name, value }) => {
-        if (name === "notrack") spec = { ...spec, notrack: true };
-        else if (name === "helper") spec = { ...spec, helper: truncateBytes(value, MAX_HELPER) };
-        else if (name === "timeout") spec = { ...spec, timeout: truncateBytes(value, MAX_TIMEOUT) };
-        else if (name === "ctevents") spec = { ...spec, events: eventBits(value, EVENTS) };
-        else if (name === "expevents") {
-          eventBits(value, new Map([["new", 1]]));
-          spec = { ...spec, expectEvents: true };
-        } else {
-          const isMark = value.toLowerCase() === "mark";
-          const zoneFlags = spec.zoneFlags | ZONES[name] | (isMark ? NF_CT_FLAG_MARK : 0);
-          spec = { ...spec, zoneFlags, zone: isMark ? 0 : zoneId(value) };
-        }
-      },
-      finish: () => spec,
-    };
+  init: () => ({
+    name: "CT",
+    notrack: false,
+    zone: 0,
+    zoneFlags: 0,
+    helper: "",
+    timeout: "",
+    events: 0,
+    expectEvents: false,
+  }),
+  parse: ({ name, value }, spec) => {
+    if (name === "notrack") return { notrack: true };
+    if (name === "helper") return { helper: truncateBytes(value, MAX_HELPER) };
+    if (name === "timeout") return { timeout: truncateBytes(value, MAX_TIMEOUT) };
+    if (name === "ctevents") return { events: eventBits(value, EVENTS) };
+    if (name === "expevents") return { expectEvents: eventBits(value, new Map([["new", 1]])) !== 0 };
+    const isMark = value.toLowerCase() === "mark";
+    const zoneFlags = spec.zoneFlags | ZONES[name] | (isMark ? NF_CT_FLAG_MARK : 0);
+    return { zoneFlags, zone: isMark ? 0 : zoneId(value) };
   },
   cacheable: true,
   sharedReads: pathOnly,
@@ -186,7 +175,7 @@ export const NOTRACK: XtTarget<NotrackTarget> = {
   name: "NOTRACK",
   family: "both",
   options: [],
-  open: () => ({ parse: () => {}, finish: () => ({ name: "NOTRACK" }) }),
+  init: () => ({ name: "NOTRACK" }),
   cacheable: true,
   sharedReads: pathOnly,
   reads: () => "path",

@@ -2,7 +2,6 @@
 
 import { NF_DROP } from "../../../core/hooks.ts";
 import type { Skb } from "../../../core/skb.ts";
-import { parameterProblem } from "../../../libxtables/options.ts";
 import { numberOption } from "../../../libxtables/values.ts";
 import { csumReplace2 } from "../../../wire/checksum.ts";
 import { IPPROTO_TCP, ipProtocol, ipTos } from "../../../wire/ipv4.ts";
@@ -45,22 +44,14 @@ export const ECN: XtTarget<EcnTarget> = {
     { name: "ecn-tcp-ece", arg: true, excludes: ["ecn-tcp-remove"] },
     { name: "ecn-ip-ect", arg: true },
   ],
-  open: () => {
-    let spec: EcnTarget = { name: "ECN", mask: 0, flags: 0, ect: null };
-    let hasOption = false;
-    return {
-      parse: (option) => {
-        hasOption = true;
-        if (option.name === "ecn-tcp-remove") spec = { ...spec, mask: BOTH, flags: 0 };
-        else if (option.name === "ecn-ip-ect") spec = { ...spec, ect: numberOption("ECN", option, 0, 3) };
-        else {
-          const bit = option.name === "ecn-tcp-ece" ? TCP_ECE : TCP_CWR;
-          const set = numberOption("ECN", option, 0, 1) === 1;
-          spec = { ...spec, mask: spec.mask | bit, flags: spec.flags | (set ? bit : 0) };
-        }
-      },
-      finish: () => (hasOption ? spec : parameterProblem("ECN target: An operation is required")),
-    };
+  noOptionError: "ECN target: An operation is required",
+  init: () => ({ name: "ECN", mask: 0, flags: 0, ect: null }),
+  parse: (option, { mask, flags }) => {
+    if (option.name === "ecn-tcp-remove") return { mask: BOTH, flags: 0 };
+    if (option.name === "ecn-ip-ect") return { ect: numberOption("ECN", option, 0, 3) };
+    const bit = option.name === "ecn-tcp-ece" ? TCP_ECE : TCP_CWR;
+    const set = numberOption("ECN", option, 0, 1) === 1;
+    return { mask: mask | bit, flags: flags | (set ? bit : 0) };
   },
   cacheable: true,
   reads: () => "path",

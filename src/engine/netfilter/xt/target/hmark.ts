@@ -55,60 +55,52 @@ const NUMBERS: Readonly<Record<string, number>> = {
 const MASKS = ["src-prefix", "dst-prefix", "spi-mask", "sport-mask", "dport-mask", "proto-mask"];
 const HASHED = [...MASKS, "sport", "dport", "spi", "ct"];
 
-class HmarkParser {
-  private readonly seen = new Set<string>();
-  private readonly values: Record<string, number> = {};
+/** The value of each option that was given, by its name without `hmark-`. */
+type Values = Record<string, number>;
 
-  parse(opt: ParsedOption): void {
-    const name = opt.name.slice("hmark-".length);
-    if (name === "tuple") {
-      this.tuple(opt.value);
-      return;
-    }
-    this.seen.add(name);
-    this.values[name] = name.endsWith("-prefix")
-      ? maskOption("HMARK", opt)
-      : numberOption("HMARK", opt, name === "mod" ? 1 : 0, NUMBERS[name]);
-  }
+function parse(opt: ParsedOption): Values {
+  const name = opt.name.slice("hmark-".length);
+  if (name === "tuple") return tupleValues(opt.value);
+  if (name.endsWith("-prefix")) return { [name]: maskOption("HMARK", opt) };
+  return { [name]: numberOption("HMARK", opt, name === "mod" ? 1 : 0, NUMBERS[name]) };
+}
 
-  finish(): HmarkTarget {
-    const { seen } = this;
-    if (!seen.has("mod")) parameterProblem("--hmark-mod is mandatory");
-    if (!seen.has("rnd")) parameterProblem("--hmark-rnd is mandatory");
-    if (seen.has("spi-mask") && (seen.has("sport-mask") || seen.has("dport-mask")))
-      parameterProblem("you cannot use --hmark-spi-mask and --hmark-?port-mask,at the same time");
-    if (!HASHED.some((name) => seen.has(name)))
-      parameterProblem("you have to specify --hmark-tuple at least");
-    const of = (name: string): number => this.values[name] ?? 0;
-    return {
-      name: "HMARK",
-      options: [...seen],
-      srcMask: of("src-prefix"),
-      dstMask: of("dst-prefix"),
-      portMask: (of("sport-mask") << 16) | of("dport-mask") | of("spi-mask"),
-      portSet: (of("sport") << 16) | of("dport") | of("spi"),
-      protoMask: of("proto-mask"),
-      rnd: of("rnd"),
-      mod: of("mod"),
-      offset: of("offset"),
-    };
-  }
+function finish(values: Values): HmarkTarget {
+  if (!("mod" in values)) parameterProblem("--hmark-mod is mandatory");
+  if (!("rnd" in values)) parameterProblem("--hmark-rnd is mandatory");
+  if ("spi-mask" in values && ("sport-mask" in values || "dport-mask" in values))
+    parameterProblem("you cannot use --hmark-spi-mask and --hmark-?port-mask,at the same time");
+  if (!HASHED.some((name) => name in values)) parameterProblem("you have to specify --hmark-tuple at least");
+  const of = (name: string): number => values[name] ?? 0;
+  return {
+    name: "HMARK",
+    options: Object.keys(values),
+    srcMask: of("src-prefix"),
+    dstMask: of("dst-prefix"),
+    portMask: (of("sport-mask") << 16) | of("dport-mask") | of("spi-mask"),
+    portSet: (of("sport") << 16) | of("dport") | of("spi"),
+    protoMask: of("proto-mask"),
+    rnd: of("rnd"),
+    mod: of("mod"),
+    offset: of("offset"),
+  };
+}
 
-  private tuple(text: string): void {
-    if (text === "" || text.endsWith(","))
-      parameterProblem(
-        '"--hmark-tuple" requires a list of types with no spaces, e.g. src,dst,sport,dport,proto',
-      );
-    let rest = text;
-    for (const word of text.split(",")) {
-      const known =
-        word === "" ? undefined : TUPLE_KEYWORDS.find(([name]) => name.startsWith(word.toLowerCase()));
-      if (known === undefined) parameterProblem(`Bad type "${rest}"`);
-      this.seen.add(known[1]);
-      this.values[known[1]] = known[1].endsWith("-prefix") ? -1 : (NUMBERS[known[1]] ?? 0);
-      rest = rest.slice(word.length + 1);
-    }
+function tupleValues(text: string): Values {
+  if (text === "" || text.endsWith(","))
+    parameterProblem(
+      '"--hmark-tuple" requires a list of types with no spaces, e.g. src,dst,sport,dport,proto',
+    );
+  const values: Values = {};
+  let rest = text;
+  for (const word of text.split(",")) {
+    const known =
+      word === "" ? undefined : TUPLE_KEYWORDS.find(([name]) => name.startsWith(word.toLowerCase()));
+    if (known === undefined) parameterProblem(`Bad type "${rest}"`);
+    values[known[1]] = known[1].endsWith("-prefix") ? -1 : (NUMBERS[known[1]] ?? 0);
+    rest = rest.slice(word.length + 1);
   }
+  return values;
 }
 
 /** Hashes both endpoints in sorted order, so that replies get the same mark. */
@@ -169,7 +161,7 @@ function parts(spec: HmarkTarget): readonly (readonly [string, number, number])[
   return all.filter(([name]) => spec.options.includes(name));
 }
 
-export const HMARK: XtTarget<HmarkTarget> = {
+export const HMARK: XtTarget<HmarkTarget, Values> = {
   name: "HMARK",
   options: [
     { name: "hmark-tuple", arg: true },
@@ -179,7 +171,9 @@ export const HMARK: XtTarget<HmarkTarget> = {
       mandatory: name === "mod",
     })),
   ],
-  open: () => new HmarkParser(),
+  init: () => ({}),
+  parse,
+  finish,
   save: (spec) => {
     const has = (name: string): boolean => spec.options.includes(name);
     return (

@@ -23,17 +23,10 @@ export const IDLETIMER: XtTarget<IdletimerTarget> = {
     { name: "label", arg: true, mandatory: true },
     { name: "alarm", arg: false },
   ],
-  open: () => {
-    let spec: IdletimerTarget = { name: "IDLETIMER", seconds: 0, label: "", alarm: false };
-    return {
-      parse: (opt) => {
-        if (opt.name === "timeout")
-          spec = { ...spec, seconds: numberOption("IDLETIMER", opt, 0, 0xffffffff) };
-        else if (opt.name === "label") spec = { ...spec, label: truncateBytes(opt.value, MAX_LABEL) };
-        else spec = { ...spec, alarm: true };
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "IDLETIMER", seconds: 0, label: "", alarm: false }),
+  parse: (opt) => {
+    if (opt.name === "timeout") return { seconds: numberOption("IDLETIMER", opt, 0, 0xffffffff) };
+    return opt.name === "label" ? { label: truncateBytes(opt.value, MAX_LABEL) } : { alarm: true };
   },
   cacheable: true,
   onlyLogs: true,

@@ -33,16 +33,10 @@ export const LED: XtTarget<LedTarget> = {
     { name: "led-delay", arg: true },
     { name: "led-always-blink", arg: false },
   ],
-  open: () => {
-    let spec: LedTarget = { name: "LED", trigger: "", delay: 0, alwaysBlink: false };
-    return {
-      parse: ({ name, value }) => {
-        if (name === "led-trigger-id") spec = { ...spec, trigger: value };
-        else if (name === "led-delay") spec = { ...spec, delay: delay(value) };
-        else spec = { ...spec, alwaysBlink: true };
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "LED", trigger: "", delay: 0, alwaysBlink: false }),
+  parse: ({ name, value }) => {
+    if (name === "led-trigger-id") return { trigger: value };
+    return name === "led-delay" ? { delay: delay(value) } : { alwaysBlink: true };
   },
   cacheable: true,
   onlyLogs: true,

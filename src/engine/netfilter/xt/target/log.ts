@@ -66,16 +66,11 @@ export const LOG: XtTarget<LogTarget> = {
     { name: "log-prefix", arg: true, minLength: 1 },
     ...FLAGS.map(([name]) => ({ name, arg: false })),
   ],
-  open: () => {
-    let spec: LogTarget = { name: "LOG", level: DEFAULT_LEVEL, prefix: "", flags: 0 };
-    return {
-      parse: ({ name, value }) => {
-        if (name === "log-level") spec = { ...spec, level: parseLevel(value) };
-        else if (name === "log-prefix") spec = { ...spec, prefix: parsePrefix(value) };
-        else spec = { ...spec, flags: spec.flags | FLAGS.find((entry) => entry[0] === name)![1] };
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "LOG", level: DEFAULT_LEVEL, prefix: "", flags: 0 }),
+  parse: ({ name, value }, { flags }) => {
+    if (name === "log-level") return { level: parseLevel(value) };
+    if (name === "log-prefix") return { prefix: parsePrefix(value) };
+    return { flags: flags | FLAGS.find((entry) => entry[0] === name)![1] };
   },
   onlyLogs: true,
   save: ({ level, prefix, flags }) =>

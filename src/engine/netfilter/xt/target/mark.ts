@@ -62,16 +62,9 @@ export const MARK: XtTarget<MarkTarget> = {
   family: "both",
   options: exclusive(MARK_OPTIONS),
   order: MARK_ORDER,
-  open: () => {
-    let spec: MarkTarget | null = null;
-    return {
-      parse: (opt) => {
-        spec = { name: "MARK", ...markOperands("MARK", opt) };
-      },
-      finish: () =>
-        spec ?? parameterProblem("MARK: One of the --set-xmark, --{and,or,xor,set}-mark options is required"),
-    };
-  },
+  noOptionError: "MARK: One of the --set-xmark, --{and,or,xor,set}-mark options is required",
+  init: () => ({ name: "MARK", mark: 0, mask: 0 }),
+  parse: (opt) => markOperands("MARK", opt),
   cacheable: true,
   sharedReads: pathOnly,
   reads: () => "path",
@@ -85,46 +78,21 @@ export const MARK: XtTarget<MarkTarget> = {
     },
 };
 
-class ConnmarkParser {
-  private mode: ConnmarkTarget["mode"] | null = null;
-  private mark = 0;
-  private ctMask = -1;
-  private nfMask = -1;
-  private shift = 0;
-
-  parse(opt: ParsedOption): void {
-    if (opt.name === "save-mark" || opt.name === "restore-mark")
-      this.mode = opt.name === "save-mark" ? "save" : "restore";
-    else if (MARK_OPTIONS.includes(opt.name)) {
-      this.mode = "set";
-      const { mark, mask } = markOperands("CONNMARK", opt);
-      this.mark = mark;
-      this.ctMask = mask;
-    } else this.parseMask(opt);
+function parseConnmark(opt: ParsedOption): Partial<ConnmarkTarget> {
+  const { name } = opt;
+  if (name === "save-mark" || name === "restore-mark")
+    return { mode: name === "save-mark" ? "save" : "restore" };
+  if (MARK_OPTIONS.includes(name)) {
+    const { mark, mask } = markOperands("CONNMARK", opt);
+    return { mode: "set", mark, ctMask: mask };
   }
-
-  finish(): ConnmarkTarget {
-    if (this.mode === null) parameterProblem("CONNMARK target: No operation specified");
-    return {
-      name: "CONNMARK",
-      mode: this.mode,
-      mark: this.mark,
-      ctMask: this.ctMask,
-      nfMask: this.nfMask,
-      shift: this.shift,
-    };
+  if (name.endsWith("-shift-mark")) {
+    const bits = numberOption("CONNMARK", opt, 0, MAX_SHIFT);
+    return { shift: name.startsWith("left") ? bits : -bits };
   }
-
-  private parseMask(opt: ParsedOption): void {
-    if (opt.name.endsWith("-shift-mark")) {
-      const bits = numberOption("CONNMARK", opt, 0, MAX_SHIFT);
-      this.shift = opt.name.startsWith("left") ? bits : -bits;
-      return;
-    }
-    const mask = numberOption("CONNMARK", opt, 0, 0xffffffff) | 0;
-    if (opt.name !== "nfmask") this.ctMask = mask;
-    if (opt.name !== "ctmask") this.nfMask = mask;
-  }
+  const mask = numberOption("CONNMARK", opt, 0, 0xffffffff) | 0;
+  if (name === "mask") return { ctMask: mask, nfMask: mask };
+  return name === "ctmask" ? { ctMask: mask } : { nfMask: mask };
 }
 
 const MAX_SHIFT = 32;
@@ -170,7 +138,12 @@ export const CONNMARK: XtTarget<ConnmarkTarget> = {
     { name: "mask", arg: true, excludes: ["ctmask", "nfmask"] },
   ],
   order: ["set-mark", "save-mark", "restore-mark", ...MARK_ORDER.slice(1), "ctmask", "nfmask", "mask"],
-  open: () => new ConnmarkParser(),
+  init: () => ({ name: "CONNMARK", mode: "set", mark: 0, ctMask: -1, nfMask: -1, shift: 0 }),
+  parse: parseConnmark,
+  finish: (spec, seen) =>
+    CONNMARK_MODES.some((name) => seen.has(name))
+      ? spec
+      : parameterProblem("CONNMARK target: No operation specified"),
   cacheable: true,
   sharedReads: pathOnly,
   reads: () => "path",

@@ -41,8 +41,6 @@ interface Operands extends Required<NatRange> {
   readonly addr6?: string;
 }
 
-const DEFAULTS: Operands = { flags: 0, minAddr: 0, maxAddr: 0, minPort: 0, maxPort: 0, basePort: 0 };
-
 const PORT_PROTOS: ReadonlySet<number> = new Set([1, 6, 17, 33, 132]);
 
 function notAPort(text: string): never {
@@ -162,19 +160,13 @@ function natTarget<N extends NatName>(
   return {
     name,
     options: [{ name: main, arg: true, mandatory }, ...flagNames.map((flag) => ({ name: flag, arg: false }))],
-    open: () => {
-      let spec = DEFAULTS;
-      return {
-        parse: (opt) => {
-          const flag = FLAG_OPTIONS[opt.name];
-          spec = flag === undefined ? read(spec, opt) : { ...spec, flags: spec.flags | flag };
-        },
-        finish: () =>
-          name !== "DNAT" && (spec.flags & NF_NAT_RANGE_PROTO_OFFSET) !== 0
-            ? parameterProblem("Shifted portmap ranges not supported with this kernel")
-            : { name, ...spec },
-      };
-    },
+    init: () => ({ name, flags: 0, minAddr: 0, maxAddr: 0, minPort: 0, maxPort: 0, basePort: 0 }),
+    parse: (opt, spec) =>
+      opt.name === main ? read(spec, opt) : { flags: spec.flags | FLAG_OPTIONS[opt.name] },
+    finish: (spec) =>
+      name !== "DNAT" && (spec.flags & NF_NAT_RANGE_PROTO_OFFSET) !== 0
+        ? parameterProblem("Shifted portmap ranges not supported with this kernel")
+        : spec,
     table: "nat",
     sharedReads: pathOnly,
     holds: () => HOLDS_CONNTRACK,

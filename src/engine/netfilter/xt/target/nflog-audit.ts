@@ -49,29 +49,20 @@ export const NFLOG: XtTarget<NflogTarget> = {
     { name: "nflog-size", arg: true, excludes: ["nflog-range"] },
     { name: "nflog-threshold", arg: true },
   ],
-  open: () => {
-    let spec: NflogTarget = { name: "NFLOG", group: 0, prefix: "", length: 0, copies: false, threshold: 0 };
-    let warning = (): void => {};
-    return {
-      parse: (opt) => {
-        const { name, value } = opt;
-        if (name === "nflog-prefix") {
-          if (value.includes("\n")) parameterProblem("Newlines not allowed in --log-prefix");
-          spec = { ...spec, prefix: truncateBytes(value, MAX_PREFIX) };
-        } else if (name === "nflog-group") spec = { ...spec, group: numberOption("NFLOG", opt, 0, 0xffff) };
-        else if (name === "nflog-threshold")
-          spec = { ...spec, threshold: numberOption("NFLOG", opt, 0, 0xffff) };
-        else {
-          const length = numberOption("NFLOG", opt, 0, 0xffffffff);
-          spec = { ...spec, length, copies: name === "nflog-size" };
-          if (name === "nflog-range") warning = () => opt.warn(RANGE_WARNING);
-        }
-      },
-      finish: () => {
-        warning();
-        return spec;
-      },
-    };
+  init: () => ({ name: "NFLOG", group: 0, prefix: "", length: 0, copies: false, threshold: 0 }),
+  parse: (opt) => {
+    const { name, value } = opt;
+    if (name === "nflog-prefix") {
+      if (value.includes("\n")) parameterProblem("Newlines not allowed in --log-prefix");
+      return { prefix: truncateBytes(value, MAX_PREFIX) };
+    }
+    if (name === "nflog-group") return { group: numberOption("NFLOG", opt, 0, 0xffff) };
+    if (name === "nflog-threshold") return { threshold: numberOption("NFLOG", opt, 0, 0xffff) };
+    return { length: numberOption("NFLOG", opt, 0, 0xffffffff), copies: name === "nflog-size" };
+  },
+  finish: (spec, seen) => {
+    seen.get("nflog-range")?.warn(RANGE_WARNING);
+    return spec;
   },
   cacheable: true,
   onlyLogs: true,
@@ -84,17 +75,12 @@ export const AUDIT: XtTarget<AuditTarget> = {
   name: "AUDIT",
   family: "both",
   options: [{ name: "type", arg: true, mandatory: true }],
-  open: () => {
-    let type: AuditTarget["type"] = "accept";
-    return {
-      parse: ({ value }) => {
-        const word = value.toLowerCase();
-        if (word !== "accept" && word !== "drop" && word !== "reject")
-          parameterProblem(`Bad action type value "${value}"`);
-        type = word;
-      },
-      finish: () => ({ name: "AUDIT", type }),
-    };
+  init: () => ({ name: "AUDIT", type: "accept" }),
+  parse: ({ value }) => {
+    const type = value.toLowerCase();
+    if (type !== "accept" && type !== "drop" && type !== "reject")
+      parameterProblem(`Bad action type value "${value}"`);
+    return { type };
   },
   cacheable: true,
   onlyLogs: true,

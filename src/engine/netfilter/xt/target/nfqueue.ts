@@ -34,22 +34,15 @@ export const NFQUEUE: XtTarget<NfqueueTarget> = {
     { name: "queue-bypass", arg: false },
     { name: "queue-cpu-fanout", arg: false, needs: "queue-balance" },
   ],
-  open: () => {
-    let spec: NfqueueTarget = { name: "NFQUEUE", queue: 0, count: 1, bypass: false, cpuFanout: false };
-    return {
-      parse: (opt) => {
-        if (opt.name === "queue-num")
-          spec = { ...spec, queue: numberOption("NFQUEUE", opt, 0, 0xffff), count: 1 };
-        else if (opt.name === "queue-balance") {
-          const [first, last] = numberRangeOption("NFQUEUE", opt, 0xffff);
-          if (!opt.value.includes(":")) parameterProblem(`Bad range "${opt.value}"`);
-          if (first >= last) parameterProblem(`${first} should be less than ${last}`);
-          spec = { ...spec, queue: first, count: last - first + 1 };
-        } else if (opt.name === "queue-bypass") spec = { ...spec, bypass: true };
-        else spec = { ...spec, cpuFanout: true };
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "NFQUEUE", queue: 0, count: 1, bypass: false, cpuFanout: false }),
+  parse: (opt) => {
+    if (opt.name === "queue-num") return { queue: numberOption("NFQUEUE", opt, 0, 0xffff), count: 1 };
+    if (opt.name === "queue-bypass") return { bypass: true };
+    if (opt.name === "queue-cpu-fanout") return { cpuFanout: true };
+    const [first, last] = numberRangeOption("NFQUEUE", opt, 0xffff);
+    if (!opt.value.includes(":")) parameterProblem(`Bad range "${opt.value}"`);
+    if (first >= last) parameterProblem(`${first} should be less than ${last}`);
+    return { queue: first, count: last - first + 1 };
   },
   cacheable: true,
   save: (spec) => formatOptions(spec, "--queue-"),

@@ -62,7 +62,14 @@ function formatOptions({ estimator, intervalLog, ewmaLog }: RateestTarget, prefi
   return ` ${prefix}name ${estimator} ${prefix}interval ${timeText(interval)} ${prefix}ewmalog ${average}`;
 }
 
-export const RATEEST: XtTarget<RateestTarget> = {
+/** The options as they were given. */
+interface Draft {
+  readonly estimator: string;
+  readonly intervalUs: number;
+  readonly averageUs: number;
+}
+
+export const RATEEST: XtTarget<RateestTarget, Draft> = {
   name: "RATEEST",
   family: "both",
   options: ["name", "interval", "ewmalog"].map((name) => ({
@@ -70,21 +77,15 @@ export const RATEEST: XtTarget<RateestTarget> = {
     arg: true,
     mandatory: true,
   })),
-  open: () => {
-    let estimator = "";
-    let intervalUs = 0;
-    let averageUs = 0;
-    return {
-      parse: ({ name, value }) => {
-        if (name === "rateest-name") estimator = truncateBytes(value, MAX_NAME);
-        else if (name === "rateest-interval") intervalUs = time(value, "interval");
-        else averageUs = time(value, "ewmalog");
-      },
-      finish: () => {
-        const intervalLog = intervalLogOf(intervalUs);
-        return { name: "RATEEST", estimator, intervalLog, ewmaLog: ewmaLogOf(intervalUs, averageUs) };
-      },
-    };
+  init: () => ({ estimator: "", intervalUs: 0, averageUs: 0 }),
+  parse: ({ name, value }) => {
+    if (name === "rateest-name") return { estimator: truncateBytes(value, MAX_NAME) };
+    if (name === "rateest-interval") return { intervalUs: time(value, "interval") };
+    return { averageUs: time(value, "ewmalog") };
+  },
+  finish: ({ estimator, intervalUs, averageUs }) => {
+    const intervalLog = intervalLogOf(intervalUs);
+    return { name: "RATEEST", estimator, intervalLog, ewmaLog: ewmaLogOf(intervalUs, averageUs) };
   },
   onlyLogs: true,
   save: (spec) => formatOptions(spec, "--rateest-"),

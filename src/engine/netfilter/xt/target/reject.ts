@@ -59,24 +59,19 @@ export const REJECT: XtTarget<RejectTarget> = {
   name: "REJECT",
   family: "both",
   options: [{ name: "reject-with", arg: true }],
-  open: (family) => {
-    const names: Names<RejectTarget["with"]> = family === "ip" ? NAMES : NAMES6;
-    let how: RejectTarget["with"] = family === "ip" ? "icmp-port-unreachable" : "icmp6-port-unreachable";
-    return {
-      parse: ({ value, warn }) => {
-        const word = value.toLowerCase();
-        const found = names.find((pair) => pair.some((name) => name.startsWith(word)));
-        if (
-          found === undefined &&
-          family === "ip" &&
-          ["echo-reply", "echoreply"].some((name) => name.startsWith(word))
-        )
-          warn("--reject-with echo-reply no longer supported");
-        if (found === undefined) parameterProblem(`unknown reject type "${value}"`);
-        how = found[0];
-      },
-      finish: () => ({ name: "REJECT", with: how }),
-    };
+  init: (family) => ({
+    name: "REJECT",
+    with: family === "ip" ? "icmp-port-unreachable" : "icmp6-port-unreachable",
+  }),
+  parse: ({ value, family, warn }) => {
+    const word = value.toLowerCase();
+    const found = (family === "ip" ? NAMES : NAMES6).find((pair) =>
+      pair.some((name) => name.startsWith(word)),
+    );
+    if (found !== undefined) return { with: found[0] };
+    if (family === "ip" && ["echo-reply", "echoreply"].some((name) => name.startsWith(word)))
+      warn("--reject-with echo-reply no longer supported");
+    return parameterProblem(`unknown reject type "${value}"`);
   },
   save: (spec) => ` --reject-with ${spec.with}`,
   print: (spec) => ` reject-with ${spec.with}`,

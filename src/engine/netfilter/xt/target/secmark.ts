@@ -23,15 +23,8 @@ export const SECMARK: XtTarget<SecmarkTarget> = {
   name: "SECMARK",
   family: "both",
   options: [{ name: "selctx", arg: true, mandatory: true }],
-  open: () => {
-    let context = "";
-    return {
-      parse: ({ value }) => {
-        context = truncateBytes(value, MAX_CONTEXT);
-      },
-      finish: () => ({ name: "SECMARK", context }),
-    };
-  },
+  init: () => ({ name: "SECMARK", context: "" }),
+  parse: ({ value }) => ({ context: truncateBytes(value, MAX_CONTEXT) }),
   cacheable: true,
   reads: () => "path",
   save: ({ context }) => ` --selctx ${context}`,

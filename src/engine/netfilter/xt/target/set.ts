@@ -34,51 +34,35 @@ const MAX_TIMEOUT = 0xfffffffe;
 
 const MAPPED = ["mark", "prio", "queue"] as const;
 
-class SetTargetParser {
-  private spec: SetTarget = {
-    name: "SET",
-    add: null,
-    del: null,
-    map: null,
-    mark: false,
-    prio: false,
-    queue: false,
-    exist: false,
-    timeout: null,
-  };
-
-  parse(opt: ParsedOption): void {
-    const { name, value } = opt;
-    const { spec } = this;
-    const mapped = MAPPED.find((what) => name === `map-${what}`);
-    if (mapped !== undefined) this.spec = { ...spec, [mapped]: true };
-    else if (name === "exist") this.spec = { ...spec, exist: true };
-    else if (name === "timeout") {
-      const timeout = parseNumber(value);
-      if (timeout === null || timeout > MAX_TIMEOUT)
-        parameterProblem(`Invalid value for option --timeout or out of range 0-${MAX_TIMEOUT}`);
-      this.spec = { ...spec, timeout };
-    } else {
-      const what = name.slice(0, 3) as "add" | "del" | "map";
-      if (spec[what] !== null) parameterProblem(`--${name} can be specified only once`);
-      this.spec = { ...spec, [what]: parseSetReference(opt) };
-    }
+function parse(opt: ParsedOption, spec: SetTarget): Partial<SetTarget> {
+  const { name, value } = opt;
+  const mapped = MAPPED.find((what) => name === `map-${what}`);
+  if (mapped !== undefined) return { [mapped]: true };
+  if (name === "exist") return { exist: true };
+  if (name === "timeout") {
+    const timeout = parseNumber(value);
+    if (timeout === null || timeout > MAX_TIMEOUT)
+      parameterProblem(`Invalid value for option --timeout or out of range 0-${MAX_TIMEOUT}`);
+    return { timeout };
   }
+  const what = name.slice(0, 3) as "add" | "del" | "map";
+  if (spec[what] !== null) parameterProblem(`--${name} can be specified only once`);
+  return { [what]: parseSetReference(opt) };
+}
 
-  finish(): SetTarget {
-    const { add, del, map, exist, timeout } = this.spec;
-    if (add === null && del === null && map === null)
-      parameterProblem("You must specify either `--add-set' or `--del-set' or `--map-set'");
-    if (add === null && exist) parameterProblem("Flag `--exist' can be used with `--add-set' only");
-    if (add === null && timeout !== null)
-      parameterProblem("Option `--timeout' can be used with `--add-set' only");
-    const mapped = MAPPED.filter((what) => this.spec[what]);
-    if (map === null && mapped.length > 0)
-      parameterProblem(`Flag \`--map-${mapped[0]}' can be used with \`--map-set' only`);
-    if (map !== null && mapped.length === 0)
-      parameterProblem("You must specify flags `--map-mark' or '--map-prio` or `--map-queue'");
-    return this.spec;
-  }
+function finish(spec: SetTarget): SetTarget {
+  const { add, del, map, exist, timeout } = spec;
+  if (add === null && del === null && map === null)
+    parameterProblem("You must specify either `--add-set' or `--del-set' or `--map-set'");
+  if (add === null && exist) parameterProblem("Flag `--exist' can be used with `--add-set' only");
+  if (add === null && timeout !== null)
+    parameterProblem("Option `--timeout' can be used with `--add-set' only");
+  const mapped = MAPPED.filter((what) => spec[what]);
+  if (map === null && mapped.length > 0)
+    parameterProblem(`Flag \`--map-${mapped[0]}' can be used with \`--map-set' only`);
+  if (map !== null && mapped.length === 0)
+    parameterProblem("You must specify flags `--map-mark' or '--map-prio` or `--map-queue'");
+  return spec;
 }
 
 function change(
@@ -159,7 +143,19 @@ export const SET: XtTarget<SetTarget> = {
       multi: true,
     })),
   ],
-  open: () => new SetTargetParser(),
+  init: () => ({
+    name: "SET",
+    add: null,
+    del: null,
+    map: null,
+    mark: false,
+    prio: false,
+    queue: false,
+    exist: false,
+    timeout: null,
+  }),
+  parse,
+  finish,
   save: (spec) => formatOptions(spec, "--"),
   print: (spec) => formatOptions(spec, ""),
   check: ({ map, prio, queue }, ctx) => {

@@ -38,26 +38,13 @@ export const SYNPROXY: XtTarget<SynproxyTarget> = {
     { name: "mss", arg: true },
     { name: "ecn", arg: false },
   ],
-  open: () => {
-    let spec: SynproxyTarget = {
-      name: "SYNPROXY",
-      sackPerm: false,
-      timestamp: false,
-      ecn: false,
-      wscale: null,
-      mss: null,
-    };
-    return {
-      parse: (opt) => {
-        if (opt.name === "sack-perm") spec = { ...spec, sackPerm: true };
-        else if (opt.name === "timestamp") spec = { ...spec, timestamp: true };
-        else if (opt.name === "ecn") spec = { ...spec, ecn: true };
-        else if (opt.name === "wscale")
-          spec = { ...spec, wscale: numberOption("SYNPROXY", opt, 0, MAX) & 0xff };
-        else spec = { ...spec, mss: numberOption("SYNPROXY", opt, 0, MAX) & 0xffff };
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "SYNPROXY", sackPerm: false, timestamp: false, ecn: false, wscale: null, mss: null }),
+  parse: (opt) => {
+    if (opt.name === "sack-perm") return { sackPerm: true };
+    if (opt.name === "timestamp") return { timestamp: true };
+    if (opt.name === "ecn") return { ecn: true };
+    const value = numberOption("SYNPROXY", opt, 0, MAX);
+    return opt.name === "wscale" ? { wscale: value & 0xff } : { mss: value & 0xffff };
   },
   save: (spec) =>
     optionList(spec)

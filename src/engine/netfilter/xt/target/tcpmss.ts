@@ -1,7 +1,6 @@
 /** The TCPMSS target (libxt_TCPMSS.c, net/netfilter/xt_TCPMSS.c). */
 
 import { NF_DROP } from "../../../core/hooks.ts";
-import { parameterProblem } from "../../../libxtables/options.ts";
 import { numberOption } from "../../../libxtables/values.ts";
 import { IPPROTO_TCP } from "../../../wire/ipv4.ts";
 import type { RuleSpec } from "../../rule-spec.ts";
@@ -36,18 +35,9 @@ export const TCPMSS: XtTarget<TcpmssTarget> = {
     { name: "set-mss", arg: true },
     { name: "clamp-mss-to-pmtu", arg: false },
   ],
-  open: () => {
-    let mss = -1;
-    return {
-      parse: (opt) => {
-        mss = opt.name === "set-mss" ? numberOption("TCPMSS", opt, 0, MAX_SET_MSS) : CLAMP;
-      },
-      finish: () =>
-        mss < 0
-          ? parameterProblem("TCPMSS target: At least one parameter is required")
-          : { name: "TCPMSS", mss },
-    };
-  },
+  noOptionError: "TCPMSS target: At least one parameter is required",
+  init: () => ({ name: "TCPMSS", mss: 0 }),
+  parse: (opt) => ({ mss: opt.name === "set-mss" ? numberOption("TCPMSS", opt, 0, MAX_SET_MSS) : CLAMP }),
   reads: () => "path",
   save: ({ mss }) => (mss === CLAMP ? " --clamp-mss-to-pmtu" : ` --set-mss ${mss}`),
   print: ({ mss }) => (mss === CLAMP ? " TCPMSS clamp to PMTU" : ` TCPMSS set ${mss}`),

@@ -30,8 +30,8 @@ const NAMES: ReadonlyMap<string, number> = new Map([
   ["md5", 19],
 ]);
 
-function optionList(text: string, known: readonly number[]): number[] {
-  const options = [...known];
+function optionList(text: string): number[] {
+  const options: number[] = [];
   for (const word of text.split(",")) {
     const option = NAMES.get(word) ?? parseNumber(word);
     if (option === null || option > 0xff) parameterProblem(`Bad TCP option value "${word}"`);
@@ -67,15 +67,8 @@ export const TCPOPTSTRIP: XtTarget<TcpoptstripTarget> = {
   name: "TCPOPTSTRIP",
   family: "both",
   options: [{ name: "strip-options", arg: true }],
-  open: () => {
-    let options: readonly number[] = [];
-    return {
-      parse: ({ value }) => {
-        options = optionList(value, options);
-      },
-      finish: () => ({ name: "TCPOPTSTRIP", options }),
-    };
-  },
+  init: () => ({ name: "TCPOPTSTRIP", options: [] }),
+  parse: ({ value }) => ({ options: optionList(value) }),
   reads: () => "path",
   save: ({ options }) => (options.length === 0 ? "" : ` --strip-options ${options.join(",")}`),
   print: ({ options }, numeric) => {

@@ -79,16 +79,9 @@ export const TEE: XtTarget<TeeTarget> = {
     { name: "gateway", arg: true, mandatory: true },
     { name: "oif", arg: true },
   ],
-  open: () => {
-    let spec: TeeTarget = { name: "TEE", gateway: 0, outIface: "" };
-    return {
-      parse: ({ name, value }) => {
-        if (name === "gateway") spec = { ...spec, gateway: hostOption(value) };
-        else spec = { ...spec, outIface: truncateBytes(value, MAX_IFACE) };
-      },
-      finish: () => spec,
-    };
-  },
+  init: () => ({ name: "TEE", gateway: 0, outIface: "" }),
+  parse: ({ name, value }) =>
+    name === "gateway" ? { gateway: hostOption(value) } : { outIface: truncateBytes(value, MAX_IFACE) },
   save: ({ gateway, outIface }) =>
     ` --gateway ${formatIp4(gateway)}${outIface === "" ? "" : ` --oif ${outIface}`}`,
   print: ({ gateway, outIface }, numeric) =>

@@ -1,7 +1,7 @@
 /** The TOS and DSCP targets (libxt_TOS.c, libxt_DSCP.c, net/netfilter/xt_DSCP.c). */
 
 import type { Skb } from "../../../core/skb.ts";
-import { type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
+import type { ParsedOption } from "../../../libxtables/options.ts";
 import { dscpClass, hexByte, tosName, tosOption } from "../../../libxtables/tos.ts";
 import { numberOption } from "../../../libxtables/values.ts";
 import { csumReplace2 } from "../../../wire/checksum.ts";
@@ -59,15 +59,11 @@ export const TOS: XtTarget<TosTarget> = {
     arg: true,
     excludes: TOS_OPTIONS.filter((other) => other !== name),
   })),
-  open: () => {
-    let spec: TosTarget | null = null;
-    return {
-      parse: (opt) => {
-        const [tos, mask] = tosOperands(opt);
-        spec = { name: "TOS", tos, mask };
-      },
-      finish: () => spec ?? parameterProblem("TOS: An action is required"),
-    };
+  noOptionError: "TOS: An action is required",
+  init: () => ({ name: "TOS", tos: 0, mask: 0 }),
+  parse: (opt) => {
+    const [tos, mask] = tosOperands(opt);
+    return { tos, mask };
   },
   cacheable: true,
   reads: () => "path",
@@ -89,16 +85,11 @@ export const DSCP: XtTarget<DscpTarget> = {
     { name: "set-dscp", arg: true, excludes: ["set-dscp-class"] },
     { name: "set-dscp-class", arg: true, excludes: ["set-dscp"] },
   ],
-  open: () => {
-    let spec: DscpTarget | null = null;
-    return {
-      parse: (opt) => {
-        const dscp = opt.name === "set-dscp" ? numberOption("DSCP", opt, 0, 63) : dscpClass(opt.value);
-        spec = { name: "DSCP", dscp };
-      },
-      finish: () => spec ?? parameterProblem("DSCP target: Parameter --set-dscp is required"),
-    };
-  },
+  noOptionError: "DSCP target: Parameter --set-dscp is required",
+  init: () => ({ name: "DSCP", dscp: 0 }),
+  parse: (opt) => ({
+    dscp: opt.name === "set-dscp" ? numberOption("DSCP", opt, 0, 63) : dscpClass(opt.value),
+  }),
   cacheable: true,
   reads: () => "path",
   save: ({ dscp }) => ` --set-dscp ${hexByte(dscp)}`,

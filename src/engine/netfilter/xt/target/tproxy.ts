@@ -26,19 +26,12 @@ export const TPROXY: XtTarget<TproxyTarget> = {
     { name: "on-ip", arg: true },
     { name: "tproxy-mark", arg: true },
   ],
-  open: () => {
-    let spec: TproxyTarget = { name: "TPROXY", port: 0, addr: 0, mark: 0, mask: 0 };
-    return {
-      parse: (opt) => {
-        if (opt.name === "on-port") spec = { ...spec, port: portOption(opt.value) };
-        else if (opt.name === "on-ip") spec = { ...spec, addr: hostOption(opt.value) };
-        else {
-          const [mark, mask] = markOption("TPROXY", opt);
-          spec = { ...spec, mark, mask };
-        }
-      },
-      finish: () => spec,
-    };
+  init: () => ({ name: "TPROXY", port: 0, addr: 0, mark: 0, mask: 0 }),
+  parse: (opt) => {
+    if (opt.name === "on-port") return { port: portOption(opt.value) };
+    if (opt.name === "on-ip") return { addr: hostOption(opt.value) };
+    const [mark, mask] = markOption("TPROXY", opt);
+    return { mark, mask };
   },
   cacheable: true,
   save: ({ port, addr, mark, mask }) =>

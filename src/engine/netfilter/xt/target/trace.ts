@@ -9,7 +9,7 @@ export const TRACE: XtTarget<TraceTarget> = {
   name: "TRACE",
   family: "both",
   options: [],
-  open: () => ({ parse: () => {}, finish: () => ({ name: "TRACE" }) }),
+  init: () => ({ name: "TRACE" }),
   onlyLogs: true,
   save: () => "",
   print: () => "",

@@ -1,7 +1,7 @@
 /** The TTL target and its ip6tables counterpart HL (libipt_TTL.c, libip6t_HL.c, net/netfilter/xt_HL.c). */
 
 import type { Skb } from "../../../core/skb.ts";
-import { type Family, parameterProblem } from "../../../libxtables/options.ts";
+import type { Family } from "../../../libxtables/options.ts";
 import { numberOption } from "../../../libxtables/values.ts";
 import { csumReplace2 } from "../../../wire/checksum.ts";
 import { ipTtl, isIp6Header } from "../../../wire/inet.ts";
@@ -42,15 +42,11 @@ function hopsTarget<N extends "TTL" | "HL">(name: N, family: Family): XtTarget<H
       excludes: options.filter((other) => other !== option),
     })),
     order: ["set", "inc", "dec"].map((mode) => prefix + mode),
-    open: () => {
-      let spec: HopsTarget<N> | null = null;
-      return {
-        parse: (opt) => {
-          const mode = opt.name.slice(prefix.length) as keyof typeof MODE_TEXTS;
-          spec = { name, mode, hops: numberOption(name, opt, mode === "set" ? 0 : 1, 255) };
-        },
-        finish: () => spec ?? parameterProblem(`${name}: You must specify an action`),
-      };
+    noOptionError: `${name}: You must specify an action`,
+    init: () => ({ name, mode: "set", hops: 0 }),
+    parse: (opt) => {
+      const mode = opt.name.slice(prefix.length) as keyof typeof MODE_TEXTS;
+      return { mode, hops: numberOption(name, opt, mode === "set" ? 0 : 1, 255) };
     },
     cacheable: true,
     sharedReads: pathOnly,
