@@ -36,6 +36,11 @@ export interface OptionDef {
   readonly maxLength?: number;
 }
 
+/** Defines options with an argument that each exclude the other options in `all`. */
+export function exclusiveOptions(names: readonly string[], all = names): OptionDef[] {
+  return names.map((name) => ({ name, arg: true, excludes: all.filter((other) => other !== name) }));
+}
+
 /** One option from the command line, with the context of its rule. */
 export interface ParsedOption {
   /** The canonical name, after resolving aliases. */

@@ -23,6 +23,16 @@ export function parsePort(text: string, proto: ServiceProto): number {
   return port;
 }
 
+/** Parses `PORT`, `LOW:HIGH`, `LOW:` or `:HIGH` for the tcp and sctp matches (parse_tcp_ports). */
+export function parsePortRange(text: string, proto: ServiceProto): Range {
+  const colon = text.indexOf(":");
+  if (colon < 0) return [parsePort(text, proto), parsePort(text, proto)];
+  const low = colon === 0 ? 0 : parsePort(text.slice(0, colon), proto);
+  const high = colon === text.length - 1 ? 0xffff : parsePort(text.slice(colon + 1), proto);
+  if (low > high) parameterProblem("invalid portrange (min > max)");
+  return [low, high];
+}
+
 export function portInRange(port: number, range: Range, inverted: boolean): boolean {
   return (port >= range[0] && port <= range[1]) !== inverted;
 }

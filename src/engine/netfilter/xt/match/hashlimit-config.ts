@@ -1,4 +1,5 @@
 /** Parses and formats the options of the hashlimit match (struct hashlimit_cfg3). */
+
 import { maskLengthOption } from "../../../libxtables/ip6-hosts.ts";
 import {
   badValue,
@@ -7,6 +8,7 @@ import {
   parameterProblem,
   type SeenOptions,
 } from "../../../libxtables/options.ts";
+import { atoll, rateText, rateUnit } from "../../../libxtables/rate.ts";
 import { numberOption, truncateBytes } from "../../../libxtables/values.ts";
 
 /** Bits of {@link HashlimitConfig.mode} (XT_HASHLIMIT_HASH_*). */
@@ -46,18 +48,6 @@ const DEFAULT_GC_MS = 1000;
 const BYTE_EXPIRE_S = 15;
 const BYTE_EXPIRE_BURST_S = 60;
 
-const UNITS: readonly (readonly [string, number])[] = [
-  ["second", 1],
-  ["minute", 60],
-  ["hour", 60 * 60],
-  ["day", 24 * 60 * 60],
-];
-const PRINTED_UNITS: readonly (readonly [string, number])[] = [
-  ["day", 24 * 60 * 60],
-  ["hour", 60 * 60],
-  ["min", 60],
-  ["sec", 1],
-];
 const BYTE_UNITS: readonly (readonly [string, number])[] = [
   ["m", 1024 * 1024],
   ["k", 1024],
@@ -71,8 +61,6 @@ const MODES: readonly (readonly [string, number])[] = [
   ["dstip", HASH_DIP],
   ["dstport", HASH_DPT],
 ];
-
-const atoll = (text: string): number => Number(/^\s*[+-]?[0-9]+/.exec(text)?.[0] ?? 0);
 
 function byteFactor(letter: string | undefined): number {
   return letter === "m" ? 1024 * 1024 : letter === "k" ? 1024 : 1;
@@ -171,9 +159,7 @@ function byteRate(text: string): Partial<HashlimitDraft> | null {
 
 /** Parses a rate such as `5/min`. Returns null if it is invalid. */
 function packetRate(text: string): Partial<HashlimitDraft> | null {
-  const slash = text.indexOf("/");
-  const unit = slash < 0 ? "second" : text.slice(slash + 1).toLowerCase();
-  const seconds = unit === "" ? undefined : UNITS.find(([word]) => word.startsWith(unit))?.[1];
+  const seconds = rateUnit(text);
   const rate = atoll(text);
   if (seconds === undefined || rate === 0) return null;
   const avg = rate < 0 ? 0 : Math.floor((SCALE * seconds) / rate);
@@ -203,28 +189,16 @@ function refills({ avg, burst }: HashlimitConfig): number {
   return Math.ceil(burst / bytes);
 }
 
-/** Returns a packet rate as text, and its default expiry time in ms. */
-function rateText(avg: number): [string, number] {
-  let unit = 0;
-  for (let i = 1; i < PRINTED_UNITS.length; i++) {
-    const mult = PRINTED_UNITS[i][1] * SCALE;
-    if (avg > mult || Math.floor(mult / avg) < mult % avg) break;
-    unit = i;
-  }
-  const [name, seconds] = PRINTED_UNITS[unit];
-  return [` ${Math.floor((seconds * SCALE) / avg)}/${name}`, seconds * 1000];
-}
-
-/** Returns a byte rate and burst as text, and their default expiry time in ms. */
+/** Returns a byte rate and burst as text, and their default expiry time in seconds. */
 function bytesText(avg: number, burst: number, prefix: string): [string, number] {
   const rate = costToBytes(avg);
   const [name, unit] =
     BYTE_UNITS.find(([, size]) => rate >= size && bytesToCost(rate - (rate % size)) === avg) ?? BYTE_UNITS[2];
-  const text = ` ${Math.floor(rate / unit)}${name}b/s`;
-  if (burst === 0) return [text, BYTE_EXPIRE_S * 1000];
+  const text = `${Math.floor(rate / unit)}${name}b/s`;
+  if (burst === 0) return [text, BYTE_EXPIRE_S];
   const all = rate * burst;
   const [burstName, burstUnit] = BYTE_UNITS.find(([, size]) => all >= size) ?? BYTE_UNITS[2];
-  return [`${text} ${prefix}burst ${Math.floor(all / burstUnit)}${burstName}b`, BYTE_EXPIRE_BURST_S * 1000];
+  return [`${text} ${prefix}burst ${Math.floor(all / burstUnit)}${burstName}b`, BYTE_EXPIRE_BURST_S];
 }
 
 /**
@@ -234,19 +208,19 @@ function bytesText(avg: number, burst: number, prefix: string): [string, number]
 export function configText(config: HashlimitConfig, prefix: string, list: string | null): string {
   const { bytes, burst, mode } = config;
   const period = list === null && config.interval !== 0 ? config.avg * config.interval : config.avg;
-  const [rate, quantum] = bytes ? bytesText(config.avg, burst, prefix) : rateText(period);
+  const [rate, expireSec] = bytes ? bytesText(config.avg, burst, prefix) : rateText(period, SCALE);
   const modes = MODES.filter(([, bit]) => (mode & bit) !== 0).map(([name]) => name);
   const number = (name: string, value: number, defaultValue: number): string =>
     value === defaultValue ? "" : ` ${prefix}${name} ${value}`;
   return [
-    rate,
+    ` ${rate}`,
     bytes ? "" : ` ${prefix}burst ${burst}`,
     modes.length === 0 ? "" : ` ${prefix}mode ${modes.join(list === null ? "-" : ",")}`,
     list === null ? "" : ` ${prefix}name ${list}`,
     number("htable-size", config.size, 0),
     number("htable-max", config.max, 0),
     number("htable-gcinterval", config.gcInterval, DEFAULT_GC_MS),
-    number("htable-expire", config.expire, quantum),
+    number("htable-expire", config.expire, expireSec * 1000),
     number("srcmask", config.srcMask, config.fullMask),
     number("dstmask", config.dstMask, config.fullMask),
     config.rateMatch ? ` ${prefix}rate-match` : "",

@@ -116,6 +116,18 @@ function typeText({ type, codes }: IcmpMatch): string {
   return codes[0] === 0 && codes[1] === 255 ? String(type) : `${type}/${codes[0]}`;
 }
 
+/** Formats the type for `iptables -L`, which prints no space before `type`. */
+export function icmpListing(
+  { type, codes: [low, high], invert }: Omit<IcmpMatch, "name">,
+  names: IcmpNames,
+  numeric: boolean,
+): string {
+  const known = names.find((entry) => entry[1] === type && entry[2] === low && entry[3] === high);
+  if (known !== undefined && !numeric) return ` ${invert ? "!" : ""}${known[0]}`;
+  const codes = low === high ? ` code ${low}` : low === 0 && high === 255 ? "" : ` codes ${low}-${high}`;
+  return `${not(invert)}type ${type}${codes}`;
+}
+
 export const ICMP: XtMatch<IcmpMatch> = {
   name: "icmp",
   family: "ip",
@@ -125,13 +137,7 @@ export const ICMP: XtMatch<IcmpMatch> = {
   cacheable: true,
   reads: () => "path",
   save: (spec) => `${not(spec.invert)} --icmp-type ${typeText(spec)}`,
-  print: ({ type, codes: [low, high], invert }, numeric) => {
-    const found = ICMP_NAMES.find((entry) => entry[1] === type && entry[2] === low && entry[3] === high);
-    if (!numeric && found !== undefined) return ` icmp ${invert ? "!" : ""}${found[0]}`;
-    const text = ` icmp${not(invert)}type ${type}`;
-    if (low === high) return `${text} code ${low}`;
-    return low === 0 && high === 255 ? text : `${text} codes ${low}-${high}`;
-  },
+  print: (spec, numeric) => ` icmp${icmpListing(spec, ICMP_NAMES, numeric)}`,
   check: (_, ctx) => requireProtocol(ctx, IPPROTO_ICMP, "icmp"),
   run: (spec) => (skb) => matches(spec, skb),
 };

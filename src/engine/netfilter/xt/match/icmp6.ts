@@ -6,7 +6,7 @@ import { requireProtocol } from "../checks.ts";
 import type { XtMatch } from "../extension.ts";
 import { MATCH_HOTDROP, MATCH_NO, matchIf } from "../extension.ts";
 import { fragmentOffset, not, type Range, transportOffset } from "../packet.ts";
-import { type IcmpNames, icmpOperands } from "./icmp.ts";
+import { type IcmpNames, icmpListing, icmpOperands } from "./icmp.ts";
 
 export interface Icmp6Match {
   readonly name: "icmp6";
@@ -46,14 +46,6 @@ export const ICMP6_NAMES: IcmpNames = [
   ["redirect", 137, 0, 255],
 ];
 
-/** Formats the type for `ip6tables -L`, which prints no space before `type`. */
-function listed({ type, codes: [low, high], invert }: Icmp6Match, numeric: boolean): string {
-  const known = ICMP6_NAMES.find((entry) => entry[1] === type && entry[2] === low && entry[3] === high);
-  if (known !== undefined && !numeric) return ` ${invert ? "!" : ""}${known[0]}`;
-  const codes = low === high ? ` code ${low}` : low === 0 && high === 255 ? "" : ` codes ${low}-${high}`;
-  return `${invert ? " !" : ""}type ${type}${codes}`;
-}
-
 export const ICMP6: XtMatch<Icmp6Match> = {
   name: "icmp6",
   family: "ip6",
@@ -62,7 +54,7 @@ export const ICMP6: XtMatch<Icmp6Match> = {
   parse: ({ value, invert }) => ({ ...icmpOperands(value, ICMP6_NAMES, "ICMPv6"), invert }),
   save: ({ type, codes: [low, high], invert }) =>
     `${not(invert)} --icmpv6-type ${type}${low === 0 && high === 255 ? "" : `/${low}`}`,
-  print: (spec, numeric) => ` ipv6-icmp${listed(spec, numeric)}`,
+  print: (spec, numeric) => ` ipv6-icmp${icmpListing(spec, ICMP6_NAMES, numeric)}`,
   check: (_, ctx) => requireProtocol(ctx, IPPROTO_ICMPV6, "icmp6"),
   reads: () => "path",
   run:

@@ -8,6 +8,7 @@ import type { TokenBucket } from "../../../core/flow-cache/actions.ts";
 import { rec } from "../../../core/flow-cache/recorder.ts";
 import type { NetNs } from "../../../core/net-ns.ts";
 import { parameterProblem } from "../../../libxtables/options.ts";
+import { atoll, rateText, rateUnit } from "../../../libxtables/rate.ts";
 import { numberOption } from "../../../libxtables/values.ts";
 import { HZ, JIFFY_NS } from "../../../sim/timer-wheel.ts";
 import type { Allowance } from "../../allowance.ts";
@@ -23,46 +24,17 @@ export interface LimitMatch {
 /** XT_LIMIT_SCALE */
 const SCALE = 10000;
 
-const UNITS: readonly (readonly [string, number])[] = [
-  ["second", SCALE],
-  ["minute", SCALE * 60],
-  ["hour", SCALE * 60 * 60],
-  ["day", SCALE * 24 * 60 * 60],
-];
-
-/** Units for printing, longest first. */
-const PRINTED_UNITS: readonly (readonly [string, number])[] = [
-  ["day", SCALE * 24 * 60 * 60],
-  ["hour", SCALE * 60 * 60],
-  ["min", SCALE * 60],
-  ["sec", SCALE],
-];
-
 const DEFAULT_BURST = 5;
 const MAX_BURST = 10000;
 
 function parseRate(text: string): number {
-  const bad = (): never => parameterProblem(`bad rate "${text}"'`);
-  const slash = text.indexOf("/");
-  const unit = slash < 0 ? "second" : text.slice(slash + 1);
-  const length = unit === "" ? undefined : UNITS.find(([word]) => word.startsWith(unit.toLowerCase()))?.[1];
-  // Parse like atoi(3), then convert to an unsigned 32-bit number.
-  const count = (Number(/^\s*[+-]?[0-9]+/.exec(text)?.[0] ?? 0) % 2 ** 32) >>> 0;
-  if (length === undefined || count === 0) return bad();
+  const length = (rateUnit(text) ?? 0) * SCALE;
+  // The count is an unsigned 32-bit number.
+  const count = atoll(text) >>> 0;
+  if (length === 0 || count === 0) parameterProblem(`bad rate "${text}"'`);
   // The interval cannot represent more than 10000 packets per second.
   if (count > length) parameterProblem(`Rate too fast "${text}"`);
   return Math.floor(length / count);
-}
-
-/** Formats a rate such as `3/hour` in the shortest unit that is precise enough, as iptables does. */
-function rateText(avg: number): string {
-  let unit = 0;
-  for (let i = 1; i < PRINTED_UNITS.length; i++) {
-    const length = PRINTED_UNITS[i][1];
-    if (avg > length || Math.floor(length / avg) < length % avg) break;
-    unit = i;
-  }
-  return `${Math.floor(PRINTED_UNITS[unit][1] / avg)}/${PRINTED_UNITS[unit][0]}`;
 }
 
 /** The largest power of two for which a day of jiffies fits 32 bits. */
@@ -143,8 +115,8 @@ export const LIMIT: XtMatch<LimitMatch> = {
   reads: () => "history",
   whenQuiet: () => true,
   save: ({ avg, burst }) =>
-    ` --limit ${rateText(avg)}${burst === DEFAULT_BURST ? "" : ` --limit-burst ${burst}`}`,
-  print: ({ avg, burst }) => ` limit: avg ${rateText(avg)} burst ${burst}`,
+    ` --limit ${rateText(avg, SCALE)[0]}${burst === DEFAULT_BURST ? "" : ` --limit-burst ${burst}`}`,
+  print: ({ avg, burst }) => ` limit: avg ${rateText(avg, SCALE)[0]} burst ${burst}`,
   check: (spec) => {
     // Reject a zero burst, and one whose cost overflows 32 bits.
     if (spec.burst === 0 || creditCap(spec) < userToCredits(spec.avg)) throw new SysError("ERANGE", "limit");

@@ -8,7 +8,7 @@ import { udpDport, udpSport } from "../../../wire/udp.ts";
 import { requireProtocol } from "../checks.ts";
 import { MATCH_HOTDROP, MATCH_NO, MATCH_YES, type MatchResult, matchIf, type XtMatch } from "../extension.ts";
 import { ANY_PORT, fragmentOffset, not, type Range, rangeText, transportOffset } from "../packet.ts";
-import { PORT_OPTIONS, parsePort, portInRange, printPorts } from "../ports.ts";
+import { PORT_OPTIONS, parsePortRange, portInRange, printPorts } from "../ports.ts";
 import { type ChunkTypes, chunkText, parseChunks } from "./sctp-chunks.ts";
 
 export interface SctpMatch {
@@ -24,19 +24,6 @@ export interface SctpMatch {
 const SPORT = 1;
 const DPORT = 2;
 const CHUNKS = 4;
-
-function portRange(text: string): Range {
-  const colon = text.indexOf(":");
-  if (colon < 0) {
-    const port = parsePort(text, "sctp");
-    return [port, port];
-  }
-  const [first, last] = [text.slice(0, colon), text.slice(colon + 1)];
-  const low = first === "" ? 0 : parsePort(first, "sctp");
-  const high = last === "" ? 0xffff : parsePort(last, "sctp");
-  if (low > high) parameterProblem("invalid portrange (min > max)");
-  return [low, high];
-}
 
 function flagsMatch({ flags }: ChunkTypes, type: number, value: number): boolean {
   const wanted = flags.get(type);
@@ -84,9 +71,10 @@ export const SCTP: XtMatch<SctpMatch> = {
   parse: (opt, spec, seen) => {
     const { name, value, invert } = opt;
     if (seen.has(name)) parameterProblem(`Only one \`--${name}' allowed`);
-    if (name === "source-port") return { sports: portRange(value), ...withOptionBit(spec, SPORT, invert) };
+    if (name === "source-port")
+      return { sports: parsePortRange(value, "sctp"), ...withOptionBit(spec, SPORT, invert) };
     if (name === "destination-port")
-      return { dports: portRange(value), ...withOptionBit(spec, DPORT, invert) };
+      return { dports: parsePortRange(value, "sctp"), ...withOptionBit(spec, DPORT, invert) };
     const list = opt.nextArg() ?? parameterProblem("--chunk-types requires two args");
     return { chunks: parseChunks(value, list), ...withOptionBit(spec, CHUNKS, invert) };
   },

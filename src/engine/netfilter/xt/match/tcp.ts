@@ -14,7 +14,7 @@ import {
   INV_DPORT,
   INV_SPORT,
   PORT_OPTIONS,
-  parsePort,
+  parsePortRange,
   portInRange,
   printPorts,
   savePorts,
@@ -45,19 +45,6 @@ const FLAG_NAMES: ReadonlyMap<string, number> = new Map([
   ["URG", 0x20],
 ]);
 
-function portRange(text: string): Range {
-  const colon = text.indexOf(":");
-  if (colon < 0) return [parsePort(text, "tcp"), parsePort(text, "tcp")];
-  const low = text.slice(0, colon);
-  const high = text.slice(colon + 1);
-  const range: Range = [
-    low === "" ? 0 : parsePort(low, "tcp"),
-    high === "" ? 0xffff : parsePort(high, "tcp"),
-  ];
-  if (range[0] > range[1]) parameterProblem("invalid portrange (min > max)");
-  return range;
-}
-
 function flagBits(text: string): number {
   let bits = 0;
   for (const word of text.split(",").filter((part) => part !== "")) {
@@ -78,8 +65,9 @@ function parse(opt: ParsedOption, { invert }: TcpMatch, seen: SeenOptions): Part
     return { ...flagOperands(opt), invert: inverted(INV_FLAGS) };
   }
   if (seen.has(name)) parameterProblem(`Only one \`--${name}' allowed`);
-  if (name === "source-port") return { sports: portRange(value), invert: inverted(INV_SPORT) };
-  if (name === "destination-port") return { dports: portRange(value), invert: inverted(INV_DPORT) };
+  if (name === "source-port") return { sports: parsePortRange(value, "tcp"), invert: inverted(INV_SPORT) };
+  if (name === "destination-port")
+    return { dports: parsePortRange(value, "tcp"), invert: inverted(INV_DPORT) };
   return { option: optionNumber(value), invert: inverted(INV_OPTION) };
 }
 

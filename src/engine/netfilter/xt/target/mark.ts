@@ -5,7 +5,7 @@
 
 import type { NetNs } from "../../../core/net-ns.ts";
 import type { Skb } from "../../../core/skb.ts";
-import { type OptionDef, type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
+import { exclusiveOptions, type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
 import { hex, markOption, numberOption } from "../../../libxtables/values.ts";
 import { setConnmark } from "../../conntrack/connmark.ts";
 import { ctOf } from "../../conntrack/conntrack.ts";
@@ -52,15 +52,10 @@ function markChange(mark: number, mask: number): string {
   return mask === -1 ? `set ${hex(mark)}` : `xset ${hex(mark)}/${hex(mask)}`;
 }
 
-/** Defines options that each exclude the other options in `all`. */
-function exclusive(names: readonly string[], all = names): OptionDef[] {
-  return names.map((name) => ({ name, arg: true, excludes: all.filter((other) => other !== name) }));
-}
-
 export const MARK: XtTarget<MarkTarget> = {
   name: "MARK",
   family: "both",
-  options: exclusive(MARK_OPTIONS),
+  options: exclusiveOptions(MARK_OPTIONS),
   order: MARK_ORDER,
   noOptionError: "MARK: One of the --set-xmark, --{and,or,xor,set}-mark options is required",
   init: () => ({ name: "MARK", mark: 0, mask: 0 }),
@@ -128,7 +123,7 @@ export const CONNMARK: XtTarget<ConnmarkTarget> = {
   name: "CONNMARK",
   family: "both",
   options: [
-    ...exclusive(MARK_OPTIONS, CONNMARK_MODES),
+    ...exclusiveOptions(MARK_OPTIONS, CONNMARK_MODES),
     { name: "save-mark", arg: false, excludes: CONNMARK_MODES.filter((name) => name !== "save-mark") },
     { name: "restore-mark", arg: false, excludes: CONNMARK_MODES.filter((name) => name !== "restore-mark") },
     { name: "left-shift-mark", arg: true },

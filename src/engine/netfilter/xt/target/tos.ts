@@ -1,7 +1,7 @@
 /** The TOS and DSCP targets (libxt_TOS.c, libxt_DSCP.c, net/netfilter/xt_DSCP.c). */
 
 import type { Skb } from "../../../core/skb.ts";
-import type { ParsedOption } from "../../../libxtables/options.ts";
+import { exclusiveOptions, type ParsedOption } from "../../../libxtables/options.ts";
 import { dscpClass, hexByte, tosName, tosOption } from "../../../libxtables/tos.ts";
 import { numberOption } from "../../../libxtables/values.ts";
 import { csumReplace2 } from "../../../wire/checksum.ts";
@@ -21,8 +21,6 @@ export interface DscpTarget {
   readonly name: "DSCP";
   readonly dscp: number;
 }
-
-const TOS_OPTIONS = ["set-tos", "and-tos", "or-tos", "xor-tos"];
 
 /** Writes the traffic class, or the TOS field and the header checksum (ipv4_change_dsfield). */
 export function changeTos({ view, data }: Skb, tos: number): void {
@@ -54,11 +52,7 @@ function tosText({ tos, mask }: TosTarget, numeric: boolean): string {
 export const TOS: XtTarget<TosTarget> = {
   name: "TOS",
   family: "both",
-  options: TOS_OPTIONS.map((name) => ({
-    name,
-    arg: true,
-    excludes: TOS_OPTIONS.filter((other) => other !== name),
-  })),
+  options: exclusiveOptions(["set-tos", "and-tos", "or-tos", "xor-tos"]),
   noOptionError: "TOS: An action is required",
   init: () => ({ name: "TOS", tos: 0, mask: 0 }),
   parse: (opt) => {
@@ -81,10 +75,7 @@ export const TOS: XtTarget<TosTarget> = {
 export const DSCP: XtTarget<DscpTarget> = {
   name: "DSCP",
   family: "both",
-  options: [
-    { name: "set-dscp", arg: true, excludes: ["set-dscp-class"] },
-    { name: "set-dscp-class", arg: true, excludes: ["set-dscp"] },
-  ],
+  options: exclusiveOptions(["set-dscp", "set-dscp-class"]),
   noOptionError: "DSCP target: Parameter --set-dscp is required",
   init: () => ({ name: "DSCP", dscp: 0 }),
   parse: (opt) => ({

@@ -1,7 +1,7 @@
 /** The TTL target and its ip6tables counterpart HL (libipt_TTL.c, libip6t_HL.c, net/netfilter/xt_HL.c). */
 
 import type { Skb } from "../../../core/skb.ts";
-import type { Family } from "../../../libxtables/options.ts";
+import { exclusiveOptions, type Family } from "../../../libxtables/options.ts";
 import { numberOption } from "../../../libxtables/values.ts";
 import { csumReplace2 } from "../../../wire/checksum.ts";
 import { ipTtl, isIp6Header } from "../../../wire/inet.ts";
@@ -32,15 +32,10 @@ function apply({ mode, hops }: HopsTarget<"TTL" | "HL">, { view, data }: Skb): v
 
 function hopsTarget<N extends "TTL" | "HL">(name: N, family: Family): XtTarget<HopsTarget<N>> {
   const prefix = `${name.toLowerCase()}-`;
-  const options = ["set", "dec", "inc"].map((mode) => prefix + mode);
   return {
     name,
     family,
-    options: options.map((option) => ({
-      name: option,
-      arg: true,
-      excludes: options.filter((other) => other !== option),
-    })),
+    options: exclusiveOptions(["set", "dec", "inc"].map((mode) => prefix + mode)),
     order: ["set", "inc", "dec"].map((mode) => prefix + mode),
     noOptionError: `${name}: You must specify an action`,
     init: () => ({ name, mode: "set", hops: 0 }),
