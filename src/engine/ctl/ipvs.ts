@@ -5,15 +5,7 @@ import type { NetNs } from "../core/net-ns.ts";
 import { ipvsOf } from "../ipvs/ip-vs.ts";
 import * as ctl from "../ipvs/ip-vs-ctl.ts";
 import { stateName } from "../ipvs/ip-vs-proto.ts";
-import {
-  type ForwardMethod,
-  IP_VS_CONN_F_DROUTE,
-  IP_VS_CONN_F_LOCALNODE,
-  IP_VS_CONN_F_MASQ,
-  IP_VS_CONN_F_TUNNEL,
-  type ServiceKey,
-  type ServiceOptions,
-} from "../ipvs/service.ts";
+import type { ForwardMethod, ServiceKey, ServiceOptions } from "../ipvs/service.ts";
 import type { StatsSnapshot } from "../ipvs/stats.ts";
 import { ipvsWheel } from "../ipvs/wheel.ts";
 import { JIFFY_NS } from "../sim/timer-wheel.ts";
@@ -25,12 +17,7 @@ export type { StatsSnapshot } from "../ipvs/stats.ts";
 /** The forwarding method, as `ipvsadm -Ln` prints it. */
 export type Forward = "Masq" | "Local" | "Tunnel" | "Route";
 
-const METHODS: Record<Forward, ForwardMethod> = {
-  Masq: IP_VS_CONN_F_MASQ,
-  Local: IP_VS_CONN_F_LOCALNODE,
-  Tunnel: IP_VS_CONN_F_TUNNEL,
-  Route: IP_VS_CONN_F_DROUTE,
-};
+/** Indexed by IP_VS_CONN_F_*. */
 const FORWARDS = ["Masq", "Local", "Tunnel", "Route"] as const;
 
 /** The settings of a destination (real server). */
@@ -221,7 +208,7 @@ export function getTimeouts(ns: NetNs): { tcp: number; tcpFin: number; udp: numb
 function destOptions(dest: DestSpec): ctl.DestOptions {
   return {
     weight: dest.weight,
-    method: METHODS[dest.forward],
+    method: FORWARDS.indexOf(dest.forward) as ForwardMethod,
     upperThreshold: dest.upperThreshold ?? 0,
     lowerThreshold: dest.lowerThreshold ?? 0,
   };

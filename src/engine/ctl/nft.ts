@@ -4,14 +4,7 @@
  */
 
 import { type Errno, SysError } from "../../util/errors.ts";
-import {
-  NF_INET_FORWARD,
-  NF_INET_LOCAL_IN,
-  NF_INET_LOCAL_OUT,
-  NF_INET_POST_ROUTING,
-  NF_INET_PRE_ROUTING,
-  NF_IP_PRI_CONNTRACK,
-} from "../core/hooks.ts";
+import { NF_INET_FORWARD, NF_IP_PRI_CONNTRACK } from "../core/hooks.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import { conntrackOf } from "../netfilter/conntrack/conntrack.ts";
 import { selectorsIn } from "../netfilter/nft/nft-family.ts";
@@ -30,6 +23,7 @@ import {
 } from "../netfilter/nft/nft-table.ts";
 import { NftFib } from "../netfilter/nft/nft-test.ts";
 import { synproxyEnable } from "../netfilter/synproxy.ts";
+import { FWD, IN, OUT, POST, PRE } from "../netfilter/xt/checks.ts";
 import { NFT_JUMP_STACK_SIZE } from "../netfilter/xt-check.ts";
 
 /** The part of a request that an error refers to. */
@@ -66,11 +60,6 @@ export interface NftTableRef {
   readonly table: string;
 }
 
-const PRE = 1 << NF_INET_PRE_ROUTING;
-const IN = 1 << NF_INET_LOCAL_IN;
-const FWD = 1 << NF_INET_FORWARD;
-const OUT = 1 << NF_INET_LOCAL_OUT;
-const POST = 1 << NF_INET_POST_ROUTING;
 const DYNAMIC_SIZE = 0xffff;
 
 /** The hooks at which each NAT statement is valid. */

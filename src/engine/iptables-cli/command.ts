@@ -27,11 +27,6 @@ export interface IptablesCommand {
   /** The new name for -E, or the policy for -P. */
   readonly second: string;
   readonly rule: ParsedRule;
-  readonly inIface: string;
-  readonly outIface: string;
-  /** The target of -j or -g. */
-  readonly jumpTo: string | null;
-  readonly isGoto: boolean;
   readonly verbose: boolean;
   readonly numeric: boolean;
   readonly exact: boolean;
@@ -177,7 +172,7 @@ class CommandParser {
   }
 
   private result(rule: ParsedRule): IptablesCommand {
-    const { seen, inIface, outIface, jumpTo, isGoto } = this.rule;
+    const { seen } = this.rule;
     return {
       family: this.family,
       letter: this.letter as CommandLetter | "V",
@@ -186,10 +181,6 @@ class CommandParser {
       ruleNumber: this.ruleNumber,
       second: this.second,
       rule,
-      inIface,
-      outIface,
-      jumpTo,
-      isGoto,
       verbose: this.verbose,
       numeric: seen.has("n"),
       exact: seen.has("x"),

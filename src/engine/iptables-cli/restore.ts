@@ -1,6 +1,7 @@
 /** Loads tables from the text that iptables-save writes (iptables/iptables-restore.c). Each table is applied atomically at its COMMIT. */
 
 import { UsageError } from "../../util/errors.ts";
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import { asStatement } from "../core/provenance.ts";
 import {
@@ -158,18 +159,8 @@ export class Restorer {
 
   private userChain(table: TableKey, name: string, exists: boolean): void {
     if (exists && this.args.noflush) iptFlush(this.ns, table, name);
-    else if (exists || !this.newChain(table, name))
+    else if (exists || !unlessThrown(IptcError, () => iptNewChain(this.ns, table, name)))
       parameterProblem(`error creating chain '${name}':File exists`);
-  }
-
-  private newChain(table: TableKey, name: string): boolean {
-    try {
-      iptNewChain(this.ns, table, name);
-      return true;
-    } catch (error) {
-      if (error instanceof IptcError) return false;
-      throw error;
-    }
   }
 
   private setPolicy(table: TableKey, name: string, policy: string, counters: string | undefined): void {

@@ -125,28 +125,28 @@ function runRules(ns: NetNs, table: TableKey, command: IptablesCommand, print: P
     return;
   }
   const { specs } = command.rule;
-  const run = (): void => {
-    let lastError: IptcError | null = null;
-    for (const spec of specs) {
+  const run = (): void =>
+    runAll(specs, (spec) => {
       if (command.verbose) print(changedLine(spec));
-      lastError = catchIptcError(() => runRule(ns, table, command, spec)) ?? lastError;
-    }
-    if (lastError !== null) throw lastError;
-  };
+      runRule(ns, table, command, spec);
+    });
   // A list of addresses expands to several rules, which are applied atomically.
   if (specs.length > 1 && !xtOf(ns).table(table).inTransaction) iptTransaction(ns, table, run);
   else run();
 }
 
-/** Runs one step of several and returns its error instead of throwing it. */
-function catchIptcError(step: () => void): IptcError | null {
-  try {
-    step();
-    return null;
-  } catch (error) {
-    if (error instanceof IptcError) return error;
-    throw error;
+/** Runs a step for every item, even if some fail, and then throws the last error. */
+function runAll<T>(items: readonly T[], step: (item: T) => void): void {
+  let lastError: IptcError | null = null;
+  for (const item of items) {
+    try {
+      step(item);
+    } catch (error) {
+      if (!(error instanceof IptcError)) throw error;
+      lastError = error;
+    }
   }
+  if (lastError !== null) throw lastError;
 }
 
 function runRule(ns: NetNs, table: TableKey, command: IptablesCommand, spec: RuleSpec): void {
@@ -236,16 +236,7 @@ function runOnChains(ns: NetNs, table: TableKey, command: IptablesCommand, print
     const users = iptChains(ns, table).filter((entry) => entry.hook === -1);
     const toDelete = chain === null ? users.map((user) => user.name) : [chain];
     if (verbose) for (const name of toDelete) print(`Deleting chain \`${name}'\n`);
-    deleteChains(ns, table, toDelete);
+    // Either all of the chains are deleted, or none.
+    iptTransaction(ns, table, () => runAll(toDelete, (name) => iptDeleteChain(ns, table, name)));
   }
-}
-
-/** Deletes all of the chains or none. If several cannot be deleted, the last error is reported. */
-function deleteChains(ns: NetNs, table: TableKey, toDelete: readonly string[]): void {
-  iptTransaction(ns, table, () => {
-    let lastError: IptcError | null = null;
-    for (const name of toDelete)
-      lastError = catchIptcError(() => iptDeleteChain(ns, table, name)) ?? lastError;
-    if (lastError !== null) throw lastError;
-  });
 }

@@ -74,20 +74,20 @@ export interface ParsedRule {
 export class RuleParser {
   /** The letters of the options seen so far. The caller checks them against the command. */
   readonly seen = new Set<string>();
-  inIface = "";
-  outIface = "";
   /** Warnings for stderr. */
   readonly warnings: string[] = [];
   /** The argument of -j or -g, or null. */
   jumpTo: string | null = null;
-  isGoto = false;
   /** Packet and byte counts from --set-counters. */
   counters: readonly [number, number] | null = null;
   private source: string | null = null;
   private destination: string | null = null;
+  private inIface = "";
+  private outIface = "";
   private proto = 0;
   private protoArg = "";
   private fragment = false;
+  private isGoto = false;
   private invert = 0;
   private readonly matches: ExtensionParser<MatchSpec>[] = [];
   private target: ExtensionParser<TargetSpec> | null = null;
@@ -258,13 +258,12 @@ export class RuleParser {
 
   private load(open: OpenExtension): void {
     const { extension } = open;
-    const options =
-      extensionOptions.get(extension) ??
+    const options = extensionOptions.getOrInsertComputed(extension, () =>
       extension.options.map((def): ExtensionOption => {
         const key = `${extension.name}:${def.name}`;
         return { name: def.name, arg: def.arg ? "required" : "none", key, extension, def };
-      });
-    extensionOptions.set(extension, options);
+      }),
+    );
     this.loaded.push(open);
     this.long = this.long.toSpliced(this.baseLong.length, 0, ...options);
   }

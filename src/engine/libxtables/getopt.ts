@@ -26,16 +26,12 @@ export type Opt =
 const shortOptionCache = new Map<string, ReadonlyMap<string, LongOption["arg"]>>();
 
 function shortOptions(short: string): ReadonlyMap<string, LongOption["arg"]> {
-  const found = shortOptionCache.get(short);
-  if (found !== undefined) return found;
-  const options = new Map<string, LongOption["arg"]>(
+  return new Map(
     [...short.matchAll(/([^:])(:{0,2})/g)].map(([, letter, colons]) => [
       letter,
       colons === "" ? "none" : colons === ":" ? "required" : "optional",
     ]),
   );
-  shortOptionCache.set(short, options);
-  return options;
 }
 
 export class Getopt {
@@ -57,7 +53,7 @@ export class Getopt {
   constructor(args: readonly string[], short: string, before = "") {
     this.args = args;
     this.before = before;
-    this.short = shortOptions(short);
+    this.short = shortOptionCache.getOrInsertComputed(short, shortOptions);
   }
 
   next(long: readonly LongOption[]): Opt {

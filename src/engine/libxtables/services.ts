@@ -60,10 +60,10 @@ for (const entry of SERVICES.trim().split(/,\s/)) {
   const port = Number.parseInt(where, 10);
   for (const letter of where.replace(/[0-9]/g, "")) {
     for (const word of words.split("|")) {
-      if (!ports.has(`${word}/${letter}`)) ports.set(`${word}/${letter}`, port);
-      if (!ports.has(word)) ports.set(word, port);
+      ports.getOrInsert(`${word}/${letter}`, port);
+      ports.getOrInsert(word, port);
     }
-    if (!names.has(`${port}/${letter}`)) names.set(`${port}/${letter}`, words.split("|")[0]);
+    names.getOrInsert(`${port}/${letter}`, words.split("|")[0]);
   }
 }
 

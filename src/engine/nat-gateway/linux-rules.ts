@@ -1,5 +1,6 @@
 /** The preset `linux` as iptables rules, and the conntrack entries that they create as sessions. */
 
+import { unlessThrown } from "../../util/unless-thrown.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import { conntrackDelete, conntrackList } from "../ctl/conntrack.ts";
@@ -60,12 +61,7 @@ export function replaceRules(
 ): void {
   // Appending first keeps conntrack in use, and its entries with it.
   for (const rule of after) edit(ns, family, "-A", rule);
-  for (const rule of before)
-    try {
-      edit(ns, family, "-D", rule);
-    } catch (error) {
-      if (!(error instanceof IptcError)) throw error;
-    }
+  for (const rule of before) unlessThrown(IptcError, () => edit(ns, family, "-D", rule));
 }
 
 /** Returns the translated conntrack entries of a namespace. */

@@ -323,8 +323,7 @@ export class NftTables {
       if (stops.size === 0) this.running.delete(chain);
     }
     for (const chain of chains) {
-      const stops = this.running.get(chain) ?? new Map<NetDevice | null, () => void>();
-      this.running.set(chain, stops);
+      const stops = this.running.getOrInsert(chain, new Map());
       for (const dev of placesOf(chain)) if (!stops.has(dev)) stops.set(dev, this.start(this.ns, chain, dev));
     }
   }
