@@ -1,5 +1,6 @@
 /** Builds the server pool of a `backend` or `listen` section. */
 
+import type { Kernel } from "../../../engine/core/kernel.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
 import { addressesIfAny, familyOption } from "../../../host/dns/resolver.ts";
@@ -12,7 +13,7 @@ import type { ToolContext } from "../../command/tool.ts";
 import { type ConfigLine, parametersOf, timeOf } from "./config.ts";
 import type { Gaps } from "./gaps.ts";
 import { httpCheckOf } from "./http-check.ts";
-import type { ProxiedServer, ServerPool } from "./proxies.ts";
+import type { CommonSettings, ProxiedServer, ServerPool } from "./proxies.ts";
 import type { ProxySettings } from "./proxy-settings.ts";
 import { httpRulesOf, rulesOf, tcpRulesOf } from "./rules.ts";
 import { type ServerTls, serverTlsOf } from "./ssl.ts";
@@ -137,6 +138,36 @@ function defaultsToRandom({ files }: ToolContext): boolean {
   return version === "latest" || major > 3 || (major === 3 && minor >= 3);
 }
 
+/** `side` is `cli` for a frontend, and `srv` for a backend. */
+export const commonSettings = (
+  settings: ProxySettings,
+  side: "cli" | "srv",
+  kernel: Kernel,
+): CommonSettings => ({
+  http: settings.value("mode") === "http",
+  timeout: settings.timeout,
+  keepAlive: settings.keepAlive(side),
+  forwardsFor: settings.hasOption("forwardfor"),
+  closing: settings.closing,
+  statsUri: settings.statsUri,
+  ...tcpRulesOf(settings, kernel),
+});
+
+/** Returns the pool of a section before it has servers. */
+export const emptyPoolOf = (settings: ProxySettings, kernel: Kernel): ServerPool => ({
+  name: settings.section.name,
+  servers: [],
+  gaps: [],
+  httpCheck: null,
+  checksHello: settings.checkOption[0] === "ssl-hello-chk",
+  balance: BALANCES[settings.value("balance") ?? ""] ?? "roundrobin",
+  retries: Number.parseInt(settings.value("retries") ?? RETRIES, 10) || 0,
+  redispatches: settings.hasOption("redispatch"),
+  httpRules: settings.section.kind === "listen" ? null : httpRulesOf(settings, kernel),
+  serverRules: rulesOf(settings, "use-server", kernel, ([name]) => name),
+  ...commonSettings(settings, "srv", kernel),
+});
+
 /** Throws UsageError if a server's name does not resolve. */
 export function* poolOf(
   settings: ProxySettings,
@@ -144,8 +175,6 @@ export function* poolOf(
   gaps: Gaps | null,
   context: ToolContext,
 ): Coroutine<ServerPool> {
-  const { kernel } = context.machine;
-  const balance = BALANCES[settings.value("balance") ?? ""] ?? "roundrobin";
   const servers: ProxiedServer[] = [];
   const unsupported: Use[] = [];
   for (const line of settings.section.lines)
@@ -155,24 +184,7 @@ export function* poolOf(
   if (hasChoice && settings.value("balance") === undefined && defaultsToRandom(context))
     unsupported.push(["the default balance of version 3.3 and later"]);
   const httpCheck = httpCheckOf(settings, unsupported);
-  return {
-    name: settings.section.name,
-    httpCheck,
-    checksHello: settings.checkOption[0] === "ssl-hello-chk",
-    http: settings.value("mode") === "http",
-    balance,
-    gaps:
-      gaps === null ? [] : [...gaps.of(settings), ...unsupported.flatMap((use) => gaps.note(use, settings))],
-    servers,
-    timeout: settings.timeout,
-    statsUri: settings.statsUri,
-    retries: Number.parseInt(settings.value("retries") ?? RETRIES, 10) || 0,
-    redispatches: settings.hasOption("redispatch"),
-    keepAlive: settings.keepAlive("srv"),
-    forwardsFor: settings.hasOption("forwardfor"),
-    closing: settings.closing,
-    httpRules: settings.section.kind === "listen" ? null : httpRulesOf(settings, kernel),
-    serverRules: rulesOf(settings, "use-server", kernel, ([name]) => name),
-    ...tcpRulesOf(settings, kernel),
-  };
+  const noted =
+    gaps === null ? [] : [...gaps.of(settings), ...unsupported.flatMap((use) => gaps.note(use, settings))];
+  return { ...emptyPoolOf(settings, context.machine.kernel), servers, httpCheck, gaps: noted };
 }

@@ -5,34 +5,14 @@ import type { Coroutine, Process } from "../../../host/process.ts";
 import { anyIp6, type BindAddress } from "../../../host/socket.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext } from "../../command/tool.ts";
-import { addressesOf } from "./backend.ts";
-import { parametersOf } from "./config.ts";
+import { addressesOf, commonSettings, emptyPoolOf } from "./backend.ts";
+import { parametersOf, type Section } from "./config.ts";
 import type { Listener, ServerPool } from "./proxies.ts";
-import type { ProxySettings } from "./proxy-settings.ts";
-import { firstAction, httpRulesOf, rulesOf, tcpRulesOf } from "./rules.ts";
+import { ProxySettings } from "./proxy-settings.ts";
+import { firstAction, httpRulesOf, rulesOf } from "./rules.ts";
 import { formatOf } from "./samples.ts";
 import { bindTlsOf } from "./ssl.ts";
 import { isBindable } from "./support.ts";
-
-const NO_POOL: Omit<ServerPool, "name"> = {
-  gaps: [],
-  http: false,
-  balance: "roundrobin",
-  checksHello: false,
-  httpCheck: null,
-  servers: [],
-  timeout: () => undefined,
-  statsUri: undefined,
-  retries: 0,
-  redispatches: false,
-  keepAlive: undefined,
-  forwardsFor: false,
-  closing: { client: false, server: false, isSilent: false },
-  httpRules: null,
-  serverRules: [],
-  inspectNs: 0,
-  admits: () => true,
-};
 
 const fallbackOf = (settings: ProxySettings): string =>
   settings.value("default_backend") ?? (settings.section.kind === "listen" ? settings.section.name : "");
@@ -40,11 +20,11 @@ const fallbackOf = (settings: ProxySettings): string =>
 /** Returns the function that applies the `use_backend` rules in order and then the default backend. */
 function routerOf(settings: ProxySettings, pools: readonly ServerPool[], kernel: Kernel): Listener["route"] {
   const rules = rulesOf(settings, "use_backend", kernel, ([name = ""]) => formatOf(name));
-  const otherwise = fallbackOf(settings);
+  const missing: Section = { kind: "backend", name: fallbackOf(settings), lines: [] };
   const named = (name: string | undefined): ServerPool | undefined =>
     pools.find((pool) => pool.name === name);
-  return (traffic) =>
-    named(firstAction(rules, traffic)?.(traffic)) ?? named(otherwise) ?? { ...NO_POOL, name: otherwise };
+  const fallback = named(missing.name) ?? emptyPoolOf(new ProxySettings(missing, [], []), kernel);
+  return (traffic) => named(firstAction(rules, traffic)?.(traffic)) ?? fallback;
 }
 
 function poolsOf(settings: ProxySettings, all: readonly ServerPool[]): Listener["pools"] {
@@ -80,16 +60,10 @@ export function* listenersOf(
   const { process } = context;
   const { kernel } = context.machine;
   const common = {
-    http: settings.value("mode") === "http",
-    timeout: settings.timeout,
-    keepAlive: settings.keepAlive("cli"),
-    forwardsFor: settings.hasOption("forwardfor"),
-    closing: settings.closing,
-    statsUri: settings.statsUri,
     route: routerOf(settings, pools, kernel),
     pools: poolsOf(settings, pools),
     httpRules: httpRulesOf(settings, kernel),
-    ...tcpRulesOf(settings, kernel),
+    ...commonSettings(settings, "cli", kernel),
     onServed,
     gaps,
     frontend: { connections: 0 },

@@ -49,51 +49,48 @@ export interface Closing {
 /** Returns the value of `timeout NAME` in ns, or undefined if there is no limit. */
 export type Timeouts = (name: string) => number | undefined;
 
-export interface ServerPool extends TcpRules {
+/** The settings that a frontend and a backend both have. */
+export interface CommonSettings extends TcpRules {
+  /** If true, the proxy reads the request head before it picks a server. */
+  readonly http: boolean;
+  readonly timeout: Timeouts;
+  readonly keepAlive: KeepAlive | undefined;
+  /** True if requests get an X-Forwarded-For header. */
+  readonly forwardsFor: boolean;
+  readonly closing: Closing;
+  /** The path of the statistics page, if there is one. */
+  readonly statsUri: string | undefined;
+}
+
+export interface ServerPool extends CommonSettings {
   readonly gaps: readonly Gap<Visit>[];
   readonly name: string;
-  readonly http: boolean;
   readonly balance: "roundrobin" | "leastconn" | "source" | "first";
   /** True for `option ssl-hello-chk`. */
   readonly checksHello: boolean;
   readonly httpCheck: HttpCheck | null;
   readonly servers: readonly ProxiedServer[];
-  readonly timeout: Timeouts;
-  /** The path of the statistics page, if there is one. */
-  readonly statsUri: string | undefined;
   /** The number of further attempts after a connection has failed. */
   readonly retries: number;
   /** True if those may go to another server. */
   readonly redispatches: boolean;
-  readonly keepAlive: KeepAlive | undefined;
-  /** True if requests get an X-Forwarded-For header. */
-  readonly forwardsFor: boolean;
-  readonly closing: Closing;
   /** Null in a `listen` section, whose listener applies them. */
   readonly httpRules: HttpRules | null;
   /** The `use-server` lines. */
   readonly serverRules: readonly Rule<string>[];
 }
 
-export interface Listener extends TcpRules {
+export interface Listener extends CommonSettings {
   readonly gaps: readonly Gap<Visit>[];
   /** Shared by the listeners of a section. */
   readonly frontend: { connections: number };
   readonly addr: BindAddress;
   readonly port: number;
   readonly backlog: number;
-  /** If true, the proxy reads the request head before it picks a server. */
-  readonly http: boolean;
   /** True if each connection must start with a PROXY header. */
   readonly acceptsProxy: boolean;
   /** TCP_MAXSEG, or 0 for none. */
   readonly mss: number;
-  readonly timeout: Timeouts;
-  readonly keepAlive: KeepAlive | undefined;
-  readonly forwardsFor: boolean;
-  readonly closing: Closing;
-  /** The path of the statistics page, if there is one. */
-  readonly statsUri: string | undefined;
   readonly tls: BindTls | null;
   readonly httpRules: HttpRules;
   /** All that `route` can return. Null if the listener has no servers, and may answer by itself. */
