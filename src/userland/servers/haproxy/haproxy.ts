@@ -55,7 +55,7 @@ function* balancerOf(
   }
   const listeners: Listener[] = [];
   for (const settings of frontends) {
-    const log = loggerOf(sections, settings.sections, context.print);
+    const log = loggerOf(settings, context.print);
     listeners.push(...(yield* listenersOf(settings, pools, log, gaps?.of(settings) ?? [], context)));
   }
   return new Balancer(listeners, pools, context.printError ?? context.print);

@@ -5,16 +5,13 @@
 
 import { formatRfc3339, formatSyslog, MONTHS, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { formatSocketIp } from "../../../host/host-text.ts";
-import type { ConfigLine, Section } from "./config.ts";
-import type { ServedConnection } from "./proxies.ts";
+import type { Listener, ServedConnection } from "./proxies.ts";
+import type { ProxySettings } from "./proxy-settings.ts";
 
 const OUTPUT = /^(?:stdout|stderr|fd@[12])$/;
 const INFO = 6;
 /** Syslog facility numbers (RFC 3164). */
 const FACILITIES: Readonly<Record<string, number>> = { kern: 0, user: 1, daemon: 3, syslog: 5 };
-
-const linesNamed = (sections: readonly Section[], name: string): ConfigLine[] =>
-  sections.flatMap(({ lines }) => lines.filter(({ tokens: words }) => words[0] === name));
 
 /** Formats a time as `21/Nov/2026:04:00:00.123`. */
 function formatTime(atNs: number): string {
@@ -54,33 +51,18 @@ function text(one: ServedConnection, frontend: string, format: string): string {
   return `Connect from ${from} to ${local} (${frontend}/${head === "" ? "TCP" : "HTTP"})`;
 }
 
-/**
- * Returns the logger of a frontend, or undefined unless it logs to stdout or stderr. `own` is the defaults
- * section followed by the frontend.
- */
-export function loggerOf(
-  all: readonly Section[],
-  own: readonly Section[],
-  print: (text: string) => void,
-): ((one: ServedConnection) => void) | undefined {
-  const wanted = linesNamed(own, "log").at(-1);
-  const target =
-    wanted?.tokens[1] === "global"
-      ? linesNamed(
-          all.filter(({ kind }) => kind === "global"),
-          "log",
-        )[0]
-      : wanted;
-  if (target === undefined || !OUTPUT.test(target.tokens[1] ?? "")) return undefined;
-  const { tokens: words } = target;
+/** Returns the logger of a frontend, or undefined unless it logs to stdout or stderr. */
+export function loggerOf(settings: ProxySettings, print: (text: string) => void): Listener["onServed"] {
+  const own = settings.lines("log").at(-1);
+  const global = settings.globals.flatMap(({ lines }) => lines).find(({ tokens }) => tokens[0] === "log");
+  const words = own?.[0] === "global" ? global?.tokens.slice(1) : own;
+  if (words === undefined || !OUTPUT.test(words[0] ?? "")) return undefined;
   const isRaw = words[words.indexOf("format") + 1] === "raw";
   const facility = words.find((token) => token in FACILITIES || /^local[0-7]$/.test(token)) ?? "local0";
   const number = FACILITIES[facility] ?? 16 + Number(facility.at(-1));
-  const format =
-    linesNamed(own, "option").findLast((line) => /^(?:http|tcp)log$/.test(line.tokens[1]))?.tokens[1] ?? "";
-  const frontend = own.at(-1)!.name;
+  const format = settings.lines("option").findLast(([name]) => /^(?:http|tcp)log$/.test(name))?.[0] ?? "";
   return (one) => {
     const before = isRaw ? "" : `<${number * 8 + INFO}>${formatSyslog(wallTimeAt(one.endNs))} haproxy[8]: `;
-    print(`${before}${text(one, frontend, format)}\n`);
+    print(`${before}${text(one, settings.section.name, format)}\n`);
   };
 }

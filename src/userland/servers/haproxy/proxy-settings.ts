@@ -11,7 +11,7 @@ export class ProxySettings {
   /** The defaults section, if there is one, and then the proxy's own. */
   readonly sections: readonly Section[];
   private readonly tokens: readonly (readonly string[])[];
-  private readonly globals: readonly Section[];
+  readonly globals: readonly Section[];
 
   constructor(section: Section, defaults: readonly Section[], globals: readonly Section[]) {
     this.globals = globals;
