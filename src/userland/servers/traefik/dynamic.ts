@@ -16,7 +16,7 @@ import {
   type Test,
   tcpRuleOf,
 } from "./rule.ts";
-import { at, entriesAt, listAt, namesAt, put, type Tree, textAt } from "./tree.ts";
+import { at, entriesAt, itemsAt, listAt, namesAt, put, type Tree, textAt } from "./tree.ts";
 
 export interface Router {
   /** `NAME@PROVIDER`, like all names in this file. */
@@ -201,13 +201,7 @@ function addRouter(
 function addService(dynamic: Dynamic, name: string, service: Tree, full: (name: string) => string): void {
   const balancer = at(service, "loadbalancer");
   const sticky = at(balancer, "sticky", "cookie");
-  const servers =
-    entriesAt(balancer, "servers").length > 0
-      ? entriesAt(balancer, "servers").map(([, one]) => one)
-      : at(balancer, "servers");
-  const own = (Array.isArray(servers) ? servers : []).map(
-    (one) => textAt(one, "url") || textAt(one, "address"),
-  );
+  const own = itemsAt(balancer, "servers").map((one) => textAt(one, "url") || textAt(one, "address"));
   const before = dynamic.services.get(name)?.servers ?? [];
   const weighted = at(service, "weighted", "services");
   dynamic.services.set(name, {

@@ -6,7 +6,7 @@ import type { HttpRequest } from "../../../host/http/http-server.ts";
 import { schemeOf } from "../../../host/tls/session.ts";
 import { fromBase64 } from "../../../util/base64.ts";
 import { notePlaceholderResponse } from "../placeholder-response.ts";
-import { comesFrom, goRegExp } from "./rule.ts";
+import { goRegExp, isFrom } from "./rule.ts";
 import { entriesAt, isOn, listAt, type Tree, textAt } from "./tree.ts";
 
 /** A request as the middlewares modify it. */
@@ -130,7 +130,7 @@ const STEPS: Readonly<Record<string, Step>> = {
     return null;
   },
   ipallowlist: (state, config) =>
-    comesFrom(state.request, listAt(config, "sourcerange"))
+    isFrom(listAt(config, "sourcerange"))(state.request.client.daddr)
       ? null
       : { status: 403, body: "Forbidden", headers: [] },
   basicauth: (state, config) => {

@@ -7,6 +7,7 @@ import { formatIp, parseIpPrefix } from "../../../engine/wire/ip-address.ts";
 import { inNetwork } from "../../../host/host-text.ts";
 import { headerOf } from "../../../host/http/http-message.ts";
 import type { HttpRequest } from "../../../host/http/http-server.ts";
+import { keyValue } from "../../command/key-value.ts";
 
 export type Test<T = HttpRequest> = (request: T) => boolean;
 
@@ -23,11 +24,7 @@ export const hostOf = ({ headers }: HttpRequest): string =>
   (headerOf(headers, "host") ?? "").replace(/:\d+$/, "").replace(/\.$/, "").toLowerCase();
 export const pathOf = ({ startLine }: HttpRequest): string => decodeURI(startLine[1].split("?")[0]);
 
-const queryOf = ({ startLine }: HttpRequest): string[][] =>
-  (startLine[1].split("?")[1] ?? "").split("&").map((pair) => {
-    const [name] = pair.split("=", 1);
-    return [name, pair.slice(name.length + 1)];
-  });
+const queryOf = ({ startLine }: HttpRequest) => (startLine[1].split("?")[1] ?? "").split("&").map(keyValue);
 
 /** Compiles a Go regular expression. Throws RuleError for what RE2 lacks, and SyntaxError. */
 export function goRegExp(text: string): RegExp {
@@ -125,7 +122,7 @@ const query =
   (compare: Comparison): Matcher =>
   ([name, wanted = ""]) => {
     const test = compare(wanted);
-    return (request) => queryOf(request).some(([own, value]) => own === name && test(value));
+    return (request) => queryOf(request).some(([own, value = ""]) => own === name && test(value));
   };
 
 const host = comparing(hostOf, (name) => {
@@ -352,5 +349,3 @@ export function oldRuleOf(text: string): Test {
 }
 
 export const clientText = ({ client }: HttpRequest): string => formatIp(client.daddr);
-export const comesFrom = (request: HttpRequest, ranges: readonly string[]): boolean =>
-  isFrom(ranges)(request.client.daddr);

@@ -181,11 +181,10 @@ class Traefik {
       upstreamOptions(options, this.workers),
       new TlsManager(options, context, (text) => this.logError(text)),
       (path) => this.internal(path),
-      ({ client, startLine, ...rest }, status, router, server) => {
+      (request, status, router, server) => {
         if (!logs) return;
-        const request = { client, startLine, ...rest };
         context.print(
-          `${clientText(request)} - - [-] "${startLine.join(" ")}" ${status} - "-" "-" - "${router}" "${server}" 0ms\n`,
+          `${clientText(request)} - - [-] "${request.startLine.join(" ")}" ${status} - "-" "-" - "${router}" "${server}" 0ms\n`,
         );
       },
     );
