@@ -1,6 +1,6 @@
 /** Alias expansion (bash(1), ALIASES). Bash enables it in interactive shells but not in scripts. */
 import type { Coroutine } from "../../../host/process.ts";
-import { type Builtin, syncBuiltin } from "../runtime/builtin.ts";
+import { type Builtin, eachOperand, syncBuiltin } from "../runtime/builtin.ts";
 import type { RunningShell } from "../runtime/context.ts";
 import type { ShellState } from "../runtime/state.ts";
 import type { Io } from "../runtime/streams.ts";
@@ -57,23 +57,19 @@ function* runExpansion(shell: RunningShell, name: string, script: Script, io: Io
 
 const alias = syncBuiltin((shell, argv, io) => {
   const { aliases } = shell.state;
-  let status = 0;
   const print = (name: string): void =>
     io.out.write(
       `${shell.state.dialect === "bash" ? "alias " : ""}${name}='${aliases.get(name)!.replaceAll("'", "'\\''")}'\n`,
     );
   const words = argv.filter((word) => word !== "-p");
   if (words.length === 0) for (const name of [...aliases.keys()].sort()) print(name);
-  for (const word of words) {
+  return eachOperand(io, words, (word) => {
     const [, name, text] = /^([^=]+)=([\s\S]*)$/.exec(word) ?? [];
     if (name !== undefined) aliases.set(name, text);
     else if (aliases.has(word)) print(word);
-    else {
-      io.err.write(`${shell.prefix()}alias: ${word}: not found\n`);
-      status = 1;
-    }
-  }
-  return status;
+    else return `${shell.prefix()}alias: ${word}: not found`;
+    return null;
+  });
 });
 
 const unalias = syncBuiltin((shell, argv, io) => {

@@ -1,6 +1,6 @@
 /** Builtins that declare variables and functions (bash(1)): declare, local, export, readonly, unset. */
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
-import { type Builtin, builtinOptions, syncBuiltin } from "../runtime/builtin.ts";
+import { type Builtin, builtinOptions, eachOperand, syncBuiltin } from "../runtime/builtin.ts";
 import type { RunningShell } from "../runtime/context.ts";
 import type { Io } from "../runtime/streams.ts";
 import { functionText } from "./lookup.ts";
@@ -30,14 +30,9 @@ const declare = (name: "local" | "declare" | "export" | "readonly"): Builtin =>
     if (on.has("f") || on.has("F")) return functions(shell, name, on, names, io);
     if (names.length === 0 || on.has("p")) return print(shell, name, on, names, io);
     if (on.has("n") && name !== "export") throw new NotModelledError(`${name} -n (a nameref)`);
-    let result = 0;
-    for (const word of names) {
+    return eachOperand(io, names, (word) => {
       const found = DECLARED.exec(word);
-      if (found === null) {
-        io.err.write(`${shell.prefix()}${name}: \`${word}': not a valid identifier\n`);
-        result = 1;
-        continue;
-      }
+      if (found === null) return `${shell.prefix()}${name}: \`${word}': not a valid identifier`;
       const [, variable, index, plus, value] = found;
       const scoped = (name === "local" || name === "declare") && state.inFunction && !on.has("g");
       if (scoped) state.makeLocal(variable);
@@ -53,8 +48,8 @@ const declare = (name: "local" | "declare" | "export" | "readonly"): Builtin =>
         else state.exported.add(variable);
       }
       if (name === "readonly" || on.has("r")) state.readonly.add(variable);
-    }
-    return result;
+      return null;
+    });
   });
 
 type Letters = ReadonlySet<string>;
@@ -85,22 +80,17 @@ function print(shell: RunningShell, name: string, on: Letters, names: readonly s
     !(on.has("A") && !state.associative.has(one)) &&
     !(on.has("a") && (typeof state.variables.get(one) !== "object" || state.associative.has(one)));
   const wanted = names.length > 0 ? names : [...state.variables.keys()].filter(matches).sort();
-  let result = 0;
-  for (const one of wanted) {
+  return eachOperand(io, wanted, (one) => {
     const value = state.variables.get(one) ?? shell.computed(one);
-    if (value === undefined) {
-      io.err.write(`${shell.prefix()}declare: ${one}: not found\n`);
-      result = 1;
-      continue;
-    }
+    if (value === undefined) return `${shell.prefix()}declare: ${one}: not found`;
     const flags = `${typeof value === "object" ? (state.associative.has(one) ? "A" : "a") : ""}${state.integers.has(one) ? "i" : ""}${state.readonly.has(one) ? "r" : ""}${state.exported.has(one) ? "x" : ""}`;
     const shown =
       typeof value === "string"
         ? doubleQuoted(value)
         : `(${formatElements(state.elements(one), state.associative.has(one))})`;
     io.out.write(`declare -${flags || "-"} ${one}=${shown}\n`);
-  }
-  return result;
+    return null;
+  });
 }
 
 const doubleQuoted = (text: string): string => `"${text.replace(/[$`"\\]/g, "\\$&")}"`;

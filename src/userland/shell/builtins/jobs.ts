@@ -12,7 +12,7 @@ import { helpError, readOptions, type Syntax, tryHelp } from "../../command/opti
 import { getopt } from "../../text/utility.ts";
 import { execProgram } from "../programs/wrappers.ts";
 import { during } from "../runtime/activity.ts";
-import { type Builtin, syncBuiltin } from "../runtime/builtin.ts";
+import { type Builtin, eachOperand, syncBuiltin } from "../runtime/builtin.ts";
 import { pidOf, processAt, processesAt, type RunningShell, waitChild } from "../runtime/context.ts";
 import { commOf, processRows } from "../runtime/process-rows.ts";
 import { signalTable } from "../runtime/signal-table.ts";
@@ -114,7 +114,6 @@ function send({ context }: RunningShell, process: Process, signal: number): void
 
 const signalTo = syncBuiltin((shell, argv, io) => {
   let signal = 15;
-  let status = 0;
   const targets = [...argv];
   if (targets[0] === "-l") {
     const number = targets[1] === undefined ? null : parseSignal(targets[1]);
@@ -130,25 +129,21 @@ const signalTo = syncBuiltin((shell, argv, io) => {
       "kill: usage: kill [-s sigspec | -n signum | -sigspec] pid | jobspec ... or kill -l [sigspec]",
       2,
     );
-  for (const target of targets) {
+  return eachOperand(io, targets, (target) => {
     const job = jobOf(shell, target);
     const pid = Math.abs(job === undefined ? Number(target) : pidOf(shell.context, job));
     if (Number.isNaN(pid)) {
       const problem = /^%\d+$/.test(target) ? "no such job" : "arguments must be process or job IDs";
-      io.err.write(`${shell.prefix()}kill: ${target}: ${problem}\n`);
-      status = 1;
-      continue;
+      return `${shell.prefix()}kill: ${target}: ${problem}`;
     }
     const isPrompt = pid === shell.state.pid && processAt(shell.context, pid) === undefined;
     // An interactive shell uses a new process for each line. Untrapped signals do not terminate it.
-    if (isPrompt && signal !== 9 && !shell.process.trapped.has(signal)) continue;
+    if (isPrompt && signal !== 9 && !shell.process.trapped.has(signal)) return null;
     const process = isPrompt ? shell.process : processAt(shell.context, pid);
-    if (process === undefined) {
-      io.err.write(`${shell.prefix()}kill: (${target}) - No such process\n`);
-      status = 1;
-    } else send(shell, process, signal);
-  }
-  return status;
+    if (process === undefined) return `${shell.prefix()}kill: (${target}) - No such process`;
+    send(shell, process, signal);
+    return null;
+  });
 });
 
 /** A process that signals itself handles the signal before it continues. */

@@ -3,7 +3,7 @@
 import { hasNoMode, ownerOf } from "../../../host/fs/file-owners.ts";
 import { helpError } from "../../command/options.ts";
 import { getopt } from "../../text/utility.ts";
-import { syncBuiltin } from "../runtime/builtin.ts";
+import { eachOperand, syncBuiltin } from "../runtime/builtin.ts";
 import type { RunningShell } from "../runtime/context.ts";
 
 const CLASSES: Record<string, number> = { u: 0o700, g: 0o070, o: 0o007, a: 0o777 };
@@ -79,16 +79,10 @@ export const chmod = syncBuiltin((shell, argv, io) => {
   if (mode === undefined || paths.length === 0)
     throw helpError("chmod", `missing operand${mode === undefined ? "" : ` after ‘${mode}’`}`);
   if (applyMode(mode, 0, false, 0) === null) throw helpError("chmod", `invalid mode: ‘${mode}’`);
-  const isRecursive = flags.has("R");
-  let status = 0;
-  for (const path of paths.flatMap((one) => (isRecursive ? walk(shell, one) : [one]))) {
-    const kind = shell.fileView.kind(path);
-    if (kind === null) {
-      io.err.write(`chmod: cannot access '${path}': No such file or directory\n`);
-      status = 1;
-      continue;
-    }
+  return eachOperand(io, flags.has("R") ? paths.flatMap((one) => walk(shell, one)) : paths, (path) => {
+    if (shell.fileView.kind(path) === null)
+      return `chmod: cannot access '${path}': No such file or directory`;
     changeMode(shell, path, mode);
-  }
-  return status;
+    return null;
+  });
 });

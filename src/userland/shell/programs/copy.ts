@@ -2,10 +2,10 @@
 
 import { DEFAULT_OWNER, ownerOf } from "../../../host/fs/file-owners.ts";
 import { canonicalPath } from "../../../host/fs/paths.ts";
-import { NotModelledError, SysError, strerror, sysErrorText, UsageError } from "../../../util/errors.ts";
+import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { helpError } from "../../command/options.ts";
 import { getopt, lastValue, type Options } from "../../text/utility.ts";
-import { type Builtin, syncBuiltin } from "../runtime/builtin.ts";
+import { type Builtin, eachOperand, errorOf, syncBuiltin } from "../runtime/builtin.ts";
 import type { RunningShell } from "../runtime/context.ts";
 import { isOwnInput, sinkNamed } from "../runtime/descriptor-files.ts";
 import type { Io } from "../runtime/streams.ts";
@@ -141,26 +141,17 @@ function copyMode({ fileView, state }: RunningShell, from: string, to: string, p
   });
 }
 
-/** Calls `act` and returns the message for a system error, or null on success. */
-function errorOf(what: string, act: () => void): string | null {
-  const reason = sysErrorText(act);
-  return reason === null ? null : `${what}: ${reason}`;
-}
-
 export const copy = (command: "cp" | "mv"): Builtin =>
   syncBuiltin((shell, argv, io: Io) => {
     const request = parse(command, argv, shell);
     const { from, to, intoDirectory, options } = request;
-    let status = 0;
-    for (const name of from) {
+    return eachOperand(io, from, (name) => {
       const last = name.replace(/\/$/, "").replace(/^.*\//, "");
       const target = intoDirectory && last !== "." ? `${to}/${last}`.replace(/\/+/g, "/") : to;
       const problem = copyOne(shell, name, target, request, io);
-      if (problem !== null) {
-        io.err.write(`${command}: ${problem}\n`);
-        status = 1;
-      } else if (options.flags.has("v"))
+      if (problem !== null) return `${command}: ${problem}`;
+      if (options.flags.has("v"))
         io.out.write(`${command === "mv" ? "renamed " : ""}'${name}' -> '${target}'\n`);
-    }
-    return status;
+      return null;
+    });
   });

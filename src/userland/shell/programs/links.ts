@@ -5,7 +5,7 @@ import { NotModelledError } from "../../../util/errors.ts";
 import { helpError } from "../../command/options.ts";
 import { namespaceOfFile } from "../../net/netns-files.ts";
 import { getopt } from "../../text/utility.ts";
-import { attempt, type Builtin, syncBuiltin } from "../runtime/builtin.ts";
+import { attempt, type Builtin, eachOperand, syncBuiltin } from "../runtime/builtin.ts";
 import type { RunningShell } from "../runtime/context.ts";
 import { namespaceText } from "../runtime/file-types.ts";
 
@@ -87,8 +87,7 @@ const realpath = syncBuiltin((shell, argv, io) => {
     "--no-symlinks": "s",
   });
   const mayMiss = flags.has("m");
-  let status = 0;
-  for (const path of operands) {
+  return eachOperand(io, operands, (path) => {
     const name = realName(shell, path);
     const dir = name.replace(/\/[^/]*$/, "") || "/";
     if (
@@ -96,12 +95,11 @@ const realpath = syncBuiltin((shell, argv, io) => {
       path.includes("/") &&
       shell.fileView.kind(path) === null &&
       shell.fileView.kind(dir) === null
-    ) {
-      io.err.write(`realpath: ${path}: No such file or directory\n`);
-      status = 1;
-    } else io.out.write(`${name}\n`);
-  }
-  return status;
+    )
+      return `realpath: ${path}: No such file or directory`;
+    io.out.write(`${name}\n`);
+    return null;
+  });
 });
 
 /** Only bind mounts of network namespaces are supported. No other mount affects packets. */

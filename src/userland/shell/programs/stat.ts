@@ -5,7 +5,7 @@ import { EPOCH_SECONDS, formatRfc3339, wallTimeAt } from "../../../engine/sim/wa
 import { formatMode, nameOfId, ownerOf } from "../../../host/fs/file-owners.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { helpError } from "../../command/options.ts";
-import { syncBuiltin } from "../runtime/builtin.ts";
+import { eachOperand, syncBuiltin } from "../runtime/builtin.ts";
 import { inodeAt, typeAt } from "../runtime/file-types.ts";
 
 const TYPES = { f: "regular file", d: "directory", l: "symbolic link", c: "character special file" } as const;
@@ -30,14 +30,9 @@ export const stat = syncBuiltin((shell, argv, io) => {
   }
   if (paths.length === 0) throw helpError("stat", "missing operand");
   if (format === null) throw new NotModelledError("stat without -c");
-  let status = 0;
-  for (const path of paths) {
+  return eachOperand(io, paths, (path) => {
     const type = typeAt(shell, path, isFollowed);
-    if (type === null) {
-      io.err.write(`stat: cannot statx '${path}': No such file or directory\n`);
-      status = 1;
-      continue;
-    }
+    if (type === null) return `stat: cannot statx '${path}': No such file or directory`;
     const owner = ownerOf(shell.context.files, shell.fileView.resolve(path));
     const mode = type === "f" || type === "d" ? shell.fileView.mode(path) : MODES[type];
     const mtimeNs = shell.fileView.mtimeNs(path) ?? 0;
@@ -65,6 +60,6 @@ export const stat = syncBuiltin((shell, argv, io) => {
       return fields[letter]();
     });
     io.out.write(`${text}\n`);
-  }
-  return status;
+    return null;
+  });
 });

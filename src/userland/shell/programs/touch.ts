@@ -3,7 +3,7 @@ import { SEC } from "../../../engine/sim/sim.ts";
 import { daysFromCivil, EPOCH_SECONDS, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { getopt, lastValue, type Options } from "../../text/utility.ts";
-import { attempt, syncBuiltin } from "../runtime/builtin.ts";
+import { eachOperand, errorOf, syncBuiltin } from "../runtime/builtin.ts";
 import type { RunningShell } from "../runtime/context.ts";
 import { parseDate } from "./parse-date.ts";
 
@@ -45,19 +45,14 @@ export const touch = syncBuiltin((shell, argv, io) => {
     "--no-dereference": "h",
   });
   const atNs = timeOf(options, shell);
-  let status = 0;
-  for (const name of options.operands) {
+  return eachOperand(io, options.operands, (name) => {
     const kind = fileView.kind(name);
-    if (kind === null && options.flags.has("c")) continue;
-    if (kind === null && name.endsWith("/")) {
-      io.err.write(`touch: setting times of '${name}': No such file or directory\n`);
-      status = 1;
-      continue;
-    }
-    const exists =
-      kind === "directory" || attempt(io, `touch: cannot touch '${name}'`, () => fileView.append(name, ""));
-    if (!exists) status = 1;
-    else if (atNs !== null) fileView.files.setMtime(fileView.resolve(name), atNs);
-  }
-  return status;
+    if (kind === null && options.flags.has("c")) return null;
+    if (kind === null && name.endsWith("/"))
+      return `touch: setting times of '${name}': No such file or directory`;
+    return errorOf(`touch: cannot touch '${name}'`, () => {
+      if (kind !== "directory") fileView.append(name, "");
+      if (atNs !== null) fileView.files.setMtime(fileView.resolve(name), atNs);
+    });
+  });
 });

@@ -23,11 +23,33 @@ export const syncBuiltin = (run: (shell: RunningShell, argv: readonly string[], 
 
 export const operandsOf = (argv: readonly string[]): string[] => argv.filter((word) => !/^-./.test(word));
 
-/** Performs a file operation. On a system error, prints it with the prefix `what` and returns false. */
-export function attempt(io: Io, what: string, act: () => void): boolean {
+/** Performs a file operation. Returns the message for a system error, with the prefix `what`, or null. */
+export function errorOf(what: string, act: () => void): string | null {
   const reason = sysErrorText(act);
-  if (reason !== null) io.err.write(`${what}: ${reason}\n`);
-  return reason === null;
+  return reason === null ? null : `${what}: ${reason}`;
+}
+
+/** Prints the message of {@link errorOf}, and returns false if there is one. */
+export function attempt(io: Io, what: string, act: () => void): boolean {
+  const message = errorOf(what, act);
+  if (message !== null) io.err.write(`${message}\n`);
+  return message === null;
+}
+
+/** Calls `act` for each operand, and prints the error message that it returns. The status is 1 after any. */
+export function eachOperand(
+  io: Io,
+  operands: readonly string[],
+  act: (operand: string) => string | null,
+): number {
+  let status = 0;
+  for (const operand of operands) {
+    const message = act(operand);
+    if (message === null) continue;
+    io.err.write(`${message}\n`);
+    status = 1;
+  }
+  return status;
 }
 
 /** Bash's one-line synopsis of each builtin. */
