@@ -3,7 +3,6 @@
  * programs and those that manage files.
  */
 
-import type { Coroutine } from "../../../host/process.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { getopt } from "../../text/utility.ts";
 import { chmod } from "../programs/chmod.ts";
@@ -16,7 +15,7 @@ import { modprobe } from "../programs/modprobe.ts";
 import { watch } from "../programs/watch.ts";
 import { WRAPPER_BUILTINS } from "../programs/wrappers.ts";
 import { xargs } from "../programs/xargs.ts";
-import { type Builtin, builtinOptions, syncBuiltin } from "../runtime/builtin.ts";
+import { type Builtin, builtinOptions, exitWith, syncBuiltin } from "../runtime/builtin.ts";
 import { ShellFlow } from "../runtime/context.ts";
 import { ulimit } from "../runtime/ulimit.ts";
 import { ALIAS_BUILTINS } from "./aliases.ts";
@@ -30,11 +29,6 @@ import { SSH_BUILTINS } from "./ssh.ts";
 import { umask } from "./umask.ts";
 import { VARIABLE_BUILTINS } from "./variables.ts";
 
-// biome-ignore lint/correctness/useYield: a builtin is a coroutine even if it never blocks
-function* succeed(): Coroutine<number> {
-  return 0;
-}
-
 /** With arguments, `exec` replaces the shell with that program. */
 const exec: Builtin = function* (shell, argv, io) {
   const { operands, values } = builtinOptions("exec", argv, "cl", "a");
@@ -46,9 +40,9 @@ const exec: Builtin = function* (shell, argv, io) {
   throw new ShellFlow("exit", 127);
 };
 
-const forward: Builtin = (shell, argv, io, run) => (argv.length === 0 ? succeed() : run(shell, argv, io));
+const forward: Builtin = (shell, argv, io, run) => (argv.length === 0 ? exitWith(0) : run(shell, argv, io));
 
-const ignored = succeed as Builtin;
+const ignored: Builtin = () => exitWith(0);
 
 const sync = syncBuiltin((_shell, argv) => {
   getopt("sync", argv, "df", "", { "--data": "d", "--file-system": "f" });

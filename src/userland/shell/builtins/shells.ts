@@ -9,6 +9,7 @@ import type { Coroutine } from "../../../host/process.ts";
 import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
 import type { Dialect } from "../../command/dialect.ts";
 import { checkShellLevel, LimitError } from "../../command/limits.ts";
+import { withVariables } from "../runtime/assignments.ts";
 import type { Builtin } from "../runtime/builtin.ts";
 import {
   type Child,
@@ -202,7 +203,7 @@ const sudo: Builtin = function* (shell, argv, io, run) {
     return 1;
   }
   const credentials = userOf(shell, user);
-  return yield* shell.withVariables([["USER", user]], function* (inner) {
+  return yield* withVariables(shell, [["USER", user]], function* (inner) {
     if (credentials.uid === inner.process.user.uid) return yield* run(inner, words, io);
     const start = (one: RunningShell): Coroutine<number> => run(one, words, io);
     const child = inner.spawn("sudo", inner.context.ns, inner.state.fork(), start, { user: credentials });

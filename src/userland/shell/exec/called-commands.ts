@@ -81,10 +81,6 @@ export class CalledCommands {
   contentsOf(path: string): string {
     // Appending to a sysctl replaces its value.
     if (this.shell.fileView.resolve(path).startsWith("/proc/sys/")) return "";
-    return this.once(() => this.read(path));
-  }
-
-  private read(path: string): string {
-    return unlessSysError(() => this.shell.fileView.read(path)) ?? "";
+    return this.once(() => unlessSysError(() => this.shell.fileView.read(path)) ?? "");
   }
 }

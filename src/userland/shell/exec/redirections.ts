@@ -19,13 +19,6 @@ export interface Redirected {
   readonly sinks: readonly FileSink[];
 }
 
-class RedirectError {
-  readonly text: string;
-  constructor(text: string) {
-    this.text = text;
-  }
-}
-
 /** Returns the command's descriptors, or the shell's error message if a file cannot be opened. */
 export function* applyRedirects(
   redirects: readonly Redirect[],
@@ -34,8 +27,7 @@ export function* applyRedirects(
   shell: RunningShell,
   processes: ProcessSubstitutions,
 ): Coroutine<Redirected | { readonly error: string; readonly isConnection: boolean }> {
-  const { dialect, options } = expander.state;
-  const opened = new Redirections(io, shell, dialect, options.has("C"));
+  const opened = new Redirections(io, shell);
   for (const redirect of redirects) {
     const { kind } = redirect;
     const fd = descriptorOf(redirect, opened.io, expander);
@@ -50,7 +42,7 @@ export function* applyRedirects(
       continue;
     }
     // In a container, `sh` may be bash, and health checks rely on that.
-    const hasSockets = dialect === "bash" || shell.context.userland !== undefined;
+    const hasSockets = shell.state.dialect === "bash" || shell.context.userland !== undefined;
     if (hasSockets && isNetworkFile(target) && kind !== "dup") {
       const connection = yield* processes.connection(target);
       if (typeof connection === "string") return { error: connection, isConnection: true };
@@ -58,7 +50,7 @@ export function* applyRedirects(
       continue;
     }
     const failure = opened.apply(fd, kind, target);
-    if (failure !== null) return { error: failure.text, isConnection: false };
+    if (failure !== null) return { error: failure, isConnection: false };
   }
   return { io: opened.io, sinks: opened.sinks };
 }
@@ -91,16 +83,17 @@ class Redirections {
   /** `set -C`: only `>|` overwrites an existing file. */
   private readonly noClobber: boolean;
 
-  constructor(outer: Io, shell: RunningShell, dialect: Dialect, noClobber: boolean) {
+  constructor(outer: Io, shell: RunningShell) {
     this.shell = shell;
-    this.noClobber = noClobber;
-    this.dialect = dialect;
+    this.noClobber = shell.state.options.has("C");
+    this.dialect = shell.state.dialect;
     this.outer = outer;
     this.io = { ...outer };
     this.files = shell.fileView;
   }
 
-  apply(fd: number, kind: Redirect["kind"], target: string): RedirectError | null {
+  /** Returns the shell's error message, or null. */
+  apply(fd: number, kind: Redirect["kind"], target: string): string | null {
     switch (kind) {
       case "close":
         this.close(fd);
@@ -130,16 +123,16 @@ class Redirections {
     else this.put(fd, fd === 0 ? new Input("") : NULL_SINK);
   }
 
-  private duplicate(fd: number, target: string): RedirectError | null {
+  private duplicate(fd: number, target: string): string | null {
     const from = Number(target.replace(/-$/, ""));
     const { io } = this;
     const stream = from === 0 ? io.input : from === 1 ? io.out : from === 2 ? io.err : io.more?.get(from);
-    if (stream === undefined) return new RedirectError(`${target}: Bad file descriptor\n`);
+    if (stream === undefined) return `${target}: Bad file descriptor\n`;
     this.put(fd, stream);
     return null;
   }
 
-  private read(fd: number, target: string): RedirectError | null {
+  private read(fd: number, target: string): string | null {
     if (isOwnInput(target)) this.put(fd, this.outer.input);
     else
       try {
@@ -157,15 +150,13 @@ class Redirections {
     return new Input(text, null, texts.originOf(text, state.position.command));
   }
 
-  private write(fd: number, kind: Redirect["kind"], target: string): RedirectError | null {
+  private write(fd: number, kind: Redirect["kind"], target: string): string | null {
     let sink: Sink;
     try {
       if (this.noClobber && (kind === "write" || kind === "both") && this.files.kind(target) === "file")
-        return new RedirectError(
-          this.dialect === "bash"
-            ? `${target}: cannot overwrite existing file\n`
-            : `${this.dialect === "dash" ? "cannot" : "can't"} create ${target}: File exists\n`,
-        );
+        return this.dialect === "bash"
+          ? `${target}: cannot overwrite existing file\n`
+          : `${this.dialect === "dash" ? "cannot" : "can't"} create ${target}: File exists\n`;
       sink =
         sinkNamed(target, this.io, this.shell) ??
         this.open(target, kind === "append" || kind === "bothAppend");
@@ -190,19 +181,17 @@ class Redirections {
     return sink;
   }
 
-  private failure(error: unknown, target: string, isWritten = false): RedirectError {
+  private failure(error: unknown, target: string, isWritten = false): string {
     if (!(error instanceof SysError)) throw error;
     const why = strerror(error.code);
-    if (this.dialect === "bash") return new RedirectError(`${target}: ${why}\n`);
+    if (this.dialect === "bash") return `${target}: ${why}\n`;
     const verb = isWritten ? "create" : "open";
     const [cannot, noDirectory, noFile] =
       this.dialect === "dash"
         ? ["cannot", "Directory nonexistent", "No such file"]
         : ["can't", "nonexistent directory", "no such file"];
     const missing = isWritten ? noDirectory : noFile;
-    return new RedirectError(
-      `${cannot} ${verb} ${target}: ${["ENOENT", "ENOTDIR"].includes(error.code) ? missing : why}\n`,
-    );
+    return `${cannot} ${verb} ${target}: ${["ENOENT", "ENOTDIR"].includes(error.code) ? missing : why}\n`;
   }
 }
 

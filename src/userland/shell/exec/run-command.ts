@@ -24,6 +24,7 @@ import { BUILTINS, ONLY_BUILTIN } from "../builtins/index.ts";
 import { follow, withoutFollowOptions } from "../programs/tail-follow.ts";
 import { during } from "../runtime/activity.ts";
 import { isTerminal, outputKindOf, requestedBuffering } from "../runtime/buffering.ts";
+import { exitWith } from "../runtime/builtin.ts";
 import { OPTIONAL_PROGRAMS, substituteFor, UNMODELLED } from "../runtime/command-names.ts";
 import {
   type Child,
@@ -195,11 +196,6 @@ function runFile(shell: RunningShell, words: readonly string[], io: Io): Corouti
   if (program === undefined) return BUILTINS.get("bash")!(shell, words, io, runWords);
   if (!isProgram(shell.context, program)) return fail("cannot execute: required file not found", 127);
   return runProgram(shell, [program, ...(option ? [option] : []), file, ...args], io);
-}
-
-// biome-ignore lint/correctness/useYield: a command is a coroutine even if it never blocks
-function* exitWith(status: number): Coroutine<number> {
-  return status;
 }
 
 /**

@@ -18,7 +18,6 @@ import { type Coroutine, KilledError, type Process } from "../../../host/process
 import { SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { ONLY_BUILTIN } from "../builtins/index.ts";
 import { applyUmask } from "../builtins/umask.ts";
-import { withVariables } from "../runtime/assignments.ts";
 import {
   type Child,
   pidOf,
@@ -224,13 +223,6 @@ export class Shell implements RunningShell, ParameterContext {
     const child = startChild(context, this.process.comm, context.ns, start, true);
     child.process.parent = this.process;
     return child;
-  }
-
-  *withVariables(
-    pairs: readonly (readonly [string, string])[],
-    program: (shell: RunningShell) => Coroutine<number>,
-  ): Coroutine<number> {
-    return yield* withVariables(this, pairs, program);
   }
 
   call(words: readonly string[], io: Io): Coroutine<number> | null {

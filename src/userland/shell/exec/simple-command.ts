@@ -3,7 +3,7 @@ import type { Coroutine } from "../../../host/process.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { LimitError } from "../../command/limits.ts";
 import { runAlias } from "../builtins/aliases.ts";
-import { assign, assignmentWord } from "../runtime/assignments.ts";
+import { assign, assignmentWord, withVariables } from "../runtime/assignments.ts";
 import { ExpansionError } from "../runtime/expand.ts";
 import type { Io } from "../runtime/streams.ts";
 import { quotedWord } from "../runtime/tracing.ts";
@@ -30,7 +30,7 @@ export function* runSimple(shell: Shell, command: SimpleCommand, io: Io): Corout
   for (const [name, value] of values) shell.trace(`${name}=${quotedWord(value)}`);
   shell.trace(words.map(quotedWord).join(" "));
   if (values.length === 0) return yield* runWords(shell, words, io);
-  return yield* shell.withVariables(values, () => runWords(shell, words, io));
+  return yield* withVariables(shell, values, () => runWords(shell, words, io));
 }
 
 /** Runs a command that has only assignments. Its status is that of the last command substitution. */

@@ -6,6 +6,7 @@
 import type { Coroutine } from "../../../host/process.ts";
 import { keyValue } from "../../command/key-value.ts";
 import { helpError, readOptions, type Syntax, tryHelp } from "../../command/options.ts";
+import { withVariables } from "../runtime/assignments.ts";
 import type { Builtin } from "../runtime/builtin.ts";
 import type { RunningShell } from "../runtime/context.ts";
 import type { Io } from "../runtime/streams.ts";
@@ -61,7 +62,7 @@ const env: Builtin = function* (shell, argv, io) {
   for (const name of isEmpty ? before : valuesOf("u")) state.exported.delete(name);
   if (dir !== undefined) state.cwd = shell.fileView.resolve(dir);
   try {
-    return yield* shell.withVariables(set, function* (inner) {
+    return yield* withVariables(shell, set, function* (inner) {
       if (command.length > 0) return yield* execProgram(inner, "env", command, io);
       for (const [name, value] of inner.state.environment()) io.out.write(`${name}=${value}${end}`);
       return 0;
@@ -109,7 +110,7 @@ const stdbuf: Builtin = (shell, argv, io) => {
   const { options, operands, fail } = wrapperLine("stdbuf", argv, "i:o:e:", longs, 125);
   if (operands.length === 0) fail("missing operand");
   const mode = options.findLast(({ option }) => option === "o")?.value ?? "";
-  return shell.withVariables([["_STDBUF_O", mode]], () => execProgram(shell, "stdbuf", operands, io));
+  return withVariables(shell, [["_STDBUF_O", mode]], () => execProgram(shell, "stdbuf", operands, io));
 };
 
 /** Priorities and CPUs are not modelled, so nice, ionice and taskset only start the program. */

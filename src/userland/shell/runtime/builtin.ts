@@ -21,6 +21,11 @@ export const syncBuiltin = (run: (shell: RunningShell, argv: readonly string[], 
     return run(shell, argv, io);
   };
 
+// biome-ignore lint/correctness/useYield: a command is a coroutine even if it never blocks
+export function* exitWith(status: number): Coroutine<number> {
+  return status;
+}
+
 export const operandsOf = (argv: readonly string[]): string[] => argv.filter((word) => !/^-./.test(word));
 
 /** Performs a file operation. Returns the message for a system error, with the prefix `what`, or null. */

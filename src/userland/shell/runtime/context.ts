@@ -119,11 +119,6 @@ export interface RunningShell {
   isProgram(word: string): boolean;
   /** Returns a special parameter, or undefined if `name` is not one. */
   computed(name: string): string | undefined;
-  /** Runs `program` with variables temporarily set and exported. */
-  withVariables(
-    pairs: readonly (readonly [string, string])[],
-    program: (shell: RunningShell) => Coroutine<number>,
-  ): Coroutine<number>;
   /** Starts a process with a new shell, optionally in another container or as another user. */
   spawn(
     comm: string,
