@@ -15,21 +15,16 @@ export function readCondition(reader: WordReader): Condition {
   return condition;
 }
 
-function either(reader: WordReader): Condition {
-  let left = both(reader);
-  for (;;) {
-    reader.skipBlank(true);
-    if (!reader.take("||")) return left;
-    left = { kind: "or", left, right: both(reader) };
-  }
-}
+const either = (reader: WordReader): Condition => chain(reader, "or", both);
+const both = (reader: WordReader): Condition => chain(reader, "and", primary);
 
-function both(reader: WordReader): Condition {
-  let left = primary(reader);
+/** Parses the operands of `||` or `&&`. */
+function chain(reader: WordReader, kind: "or" | "and", operand: typeof primary): Condition {
+  let left = operand(reader);
   for (;;) {
     reader.skipBlank(true);
-    if (!reader.take("&&")) return left;
-    left = { kind: "and", left, right: primary(reader) };
+    if (!reader.take(kind === "or" ? "||" : "&&")) return left;
+    left = { kind, left, right: operand(reader) };
   }
 }
 

@@ -158,10 +158,8 @@ class Parser {
 
   private anyCommand(): Command {
     this.reader.skipBlank(false);
-    if (this.reader.startsWith("((") && this.reader.supports("arithmetic commands")) {
-      const arithmetic = this.arithmetic();
-      if (arithmetic !== null) return arithmetic;
-    }
+    const text = this.reader.supports("arithmetic commands") ? this.reader.tryArithmetic() : null;
+    if (text !== null) return { kind: "arithmetic", text, redirects: this.redirects() };
     const token = this.peekToken();
     const feature = DIALECT_KEYWORDS[token];
     switch (feature !== undefined && !this.reader.supports(feature) ? "" : token) {
@@ -188,20 +186,6 @@ class Parser {
     }
   }
 
-  /** Parses `((…))`. Returns null if it turns out to be two nested subshells. */
-  private arithmetic(): Command | null {
-    const start = this.reader.offset;
-    this.reader.offset += 2;
-    try {
-      const text = this.reader.arithmeticUntil("))");
-      return { kind: "arithmetic", text, redirects: this.redirects() };
-    } catch (error) {
-      if (!(error instanceof ShellSyntaxError)) throw error;
-      this.reader.offset = start;
-      return null;
-    }
-  }
-
   private forCommand(kind: "for" | "select"): Command {
     const start = this.reader.offset;
     const line = this.reader.line();
@@ -215,7 +199,7 @@ class Parser {
     let end = this.reader.offset;
     if (this.peekToken() === "in") {
       this.takeToken("in");
-      words = this.words();
+      words = this.many(() => this.reader.word());
       end = this.reader.offset;
       this.separator();
     } else this.reader.take(";");
@@ -243,16 +227,6 @@ class Parser {
     this.reader.skipBlank(false);
     this.reader.take(";");
     return { kind: "cfor", source, start, test, step, body: this.loopBody(), redirects: this.redirects() };
-  }
-
-  private words(): Word[] {
-    const words: Word[] = [];
-    for (;;) {
-      this.reader.skipBlank(false);
-      const word = this.reader.word();
-      if (word === null) return words;
-      words.push(word);
-    }
   }
 
   private loopBody(): Script {
@@ -368,12 +342,17 @@ class Parser {
   }
 
   private redirects(): Redirect[] {
-    const found: Redirect[] = [];
+    return this.many(() => readRedirect(this.reader));
+  }
+
+  /** Parses items that blanks separate, until `read` finds none. */
+  private many<T>(read: () => T | null): T[] {
+    const found: T[] = [];
     for (;;) {
       this.reader.skipBlank(false);
-      const redirect = readRedirect(this.reader);
-      if (redirect === null) return found;
-      found.push(redirect);
+      const item = read();
+      if (item === null) return found;
+      found.push(item);
     }
   }
 

@@ -3,6 +3,7 @@
  * expanded when the command runs. `parameter-reader.ts` parses `${…}`, and `redirect-reader.ts` redirections.
  */
 
+import { unlessThrown } from "../../../util/unless-thrown.ts";
 import type { Dialect } from "../../command/dialect.ts";
 import { unescapeFormat } from "../../text/printf.ts";
 import type { Redirect, Script, Word, WordPart } from "./ast.ts";
@@ -264,13 +265,11 @@ export class WordReader extends TextReader {
       return;
     }
     this.offset++;
-    if (this.startsWith("((") && this.tryArithmetic(parts, quoted)) return;
     // `$[…]` is the obsolete form of `$((…))`.
-    if (this.supports("arithmetic commands") && this.take("[")) {
-      parts.push({ kind: "arithmetic", text: this.arithmeticUntil("]"), quoted });
-      return;
-    }
-    if (this.take("(")) {
+    const isObsolete = this.supports("arithmetic commands") && this.take("[");
+    const text = isObsolete ? this.arithmeticUntil("]") : this.tryArithmetic();
+    if (text !== null) parts.push({ kind: "arithmetic", text, quoted });
+    else if (this.take("(")) {
       parts.push({ kind: "command", script: this.inside(), quoted });
     } else if (this.take("{")) parts.push(this.nested(() => bracedParameter(this, quoted)));
     else {
@@ -290,18 +289,13 @@ export class WordReader extends TextReader {
     }
   }
 
-  /** Parses `$((…))`. Returns false if it turns out to be `$( (…) …)`. */
-  private tryArithmetic(parts: WordPart[], quoted: boolean): boolean {
+  /** Parses `((…))`. Returns null, and consumes nothing, if the parentheses are absent or open two subshells. */
+  tryArithmetic(): Word | null {
     const start = this.offset;
-    this.offset += 2;
-    try {
-      parts.push({ kind: "arithmetic", text: this.arithmeticUntil("))"), quoted });
-      return true;
-    } catch (error) {
-      if (!(error instanceof ShellSyntaxError)) throw error;
-      this.offset = start;
-      return false;
-    }
+    if (!this.take("((")) return null;
+    const text = unlessThrown(ShellSyntaxError, () => this.arithmeticUntil("))"), null);
+    if (text === null) this.offset = start;
+    return text;
   }
 
   private backquoted(parts: WordPart[], quoted: boolean, start: number): void {
