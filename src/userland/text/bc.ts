@@ -2,7 +2,9 @@
  * The expressions of bc 1.07.1: arbitrary precision, `scale`, variables, comparisons and `sqrt`, and with -l
  * also s, c, a, l and e.
  */
+
 import { NotModelledError } from "../../util/errors.ts";
+import { COMPARISONS } from "./comparisons.ts";
 import { getopt, output, type Utility, type UtilityContext } from "./utility.ts";
 import { Work } from "./work.ts";
 
@@ -241,9 +243,7 @@ class Calculator {
     if (op === "^") return this.raised(a, Number(atScale(b, 0).digits));
     if (op === "&&") return truth(x !== 0n && y !== 0n);
     if (op === "||") return truth(x !== 0n || y !== 0n);
-    if (op === "==") return truth(x === y);
-    if (op === "!=") return truth(x !== y);
-    return truth(op === "<" ? x < y : op === "<=" ? x <= y : op === ">" ? x > y : x >= y);
+    return truth(COMPARISONS[op](x - y));
   }
 
   private raised(a: Decimal, power: number): Decimal {

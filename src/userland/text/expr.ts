@@ -2,9 +2,13 @@
 
 import { UsageError } from "../../util/errors.ts";
 import { helpError } from "../command/options.ts";
+import { COMPARISONS } from "./comparisons.ts";
 import { PosixRegExp } from "./posix-regexp.ts";
 import { posixRegex } from "./regex.ts";
 import { output, type Utility } from "./utility.ts";
+
+/** The binary operators, from the lowest precedence to the highest. */
+const LEVELS = [["|"], ["&"], ["=", ...Object.keys(COMPARISONS)], ["+", "-"], ["*", "/", "%"], [":"]];
 
 /** Parses and evaluates the arguments of expr. */
 class Expr {
@@ -16,73 +20,16 @@ class Expr {
   }
 
   whole(): string {
-    const value = this.or();
+    const value = this.binary();
     if (this.at < this.operands.length) this.fail(`unexpected argument ‘${this.operands[this.at]}’`);
     return value;
   }
 
-  private or(): string {
-    let left = this.and();
-    while (this.take("|")) {
-      const right = this.and();
-      left = isNull(left) ? (isNull(right) ? "0" : right) : left;
-    }
-    return left;
-  }
-
-  private and(): string {
-    let left = this.comparison();
-    while (this.take("&")) left = isNull(this.comparison()) || isNull(left) ? "0" : left;
-    return left;
-  }
-
-  private comparison(): string {
-    let left = this.sum();
-    for (;;) {
-      const op = ["=", "==", "!=", "<", "<=", ">", ">="].find((word) => this.take(word));
-      if (op === undefined) return left;
-      const right = this.sum();
-      const numbers = isNumber(left) && isNumber(right);
-      const order = numbers ? Number(left) - Number(right) : left < right ? -1 : Number(left > right);
-      left = String(
-        Number(
-          {
-            "=": order === 0,
-            "==": order === 0,
-            "!=": order !== 0,
-            "<": order < 0,
-            "<=": order <= 0,
-            ">": order > 0,
-            ">=": order >= 0,
-          }[op],
-        ),
-      );
-    }
-  }
-
-  private sum(): string {
-    let left = this.product();
-    for (;;) {
-      if (this.take("+")) left = String(number(left) + number(this.product()));
-      else if (this.take("-")) left = String(number(left) - number(this.product()));
-      else return left;
-    }
-  }
-
-  private product(): string {
-    let left = this.match();
-    for (;;) {
-      const op = ["*", "/", "%"].find((word) => this.take(word));
-      if (op === undefined) return left;
-      const [a, b] = [number(left), number(this.match())];
-      if (op !== "*" && b === 0n) throw new UsageError("expr: division by zero", 2);
-      left = String(op === "*" ? a * b : op === "/" ? a / b : a % b);
-    }
-  }
-
-  private match(): string {
-    let left = this.primary();
-    while (this.take(":")) left = matched(left, this.primary());
+  private binary(level = 0): string {
+    if (level === LEVELS.length) return this.primary();
+    let left = this.binary(level + 1);
+    while (LEVELS[level].includes(this.operands[this.at]))
+      left = apply(this.operands[this.at++], left, this.binary(level + 1));
     return left;
   }
 
@@ -91,7 +38,7 @@ class Expr {
     if (word === undefined)
       throw new UsageError(`expr: syntax error: missing argument after ‘${this.operands.at(-1) ?? ""}’`, 2);
     if (word === "(") {
-      const value = this.or();
+      const value = this.binary();
       if (!this.take(")")) this.fail("expecting ‘)’");
       return value;
     }
@@ -126,6 +73,24 @@ const isNumber = (text: string) => /^-?\d+$/.test(text);
 function number(text: string): bigint {
   if (!isNumber(text)) throw new UsageError("expr: non-integer argument", 2);
   return BigInt(text);
+}
+
+function apply(op: string, left: string, right: string): string {
+  if (op === "|") return isNull(left) ? (isNull(right) ? "0" : right) : left;
+  if (op === "&") return isNull(left) || isNull(right) ? "0" : left;
+  if (op === ":") return matched(left, right);
+  if ("+-*/%".includes(op)) return String(arithmetic(op, number(left), number(right)));
+  const numbers = isNumber(left) && isNumber(right);
+  const order = numbers ? Number(left) - Number(right) : left < right ? -1 : Number(left > right);
+  return String(Number(COMPARISONS[op === "=" ? "==" : op](order)));
+}
+
+function arithmetic(op: string, a: bigint, b: bigint): bigint {
+  if (op === "+") return a + b;
+  if (op === "-") return a - b;
+  if (op === "*") return a * b;
+  if (b === 0n) throw new UsageError("expr: division by zero", 2);
+  return op === "/" ? a / b : a % b;
 }
 
 function matched(text: string, pattern: string): string {

@@ -2,8 +2,10 @@
  * Integer arithmetic for `$((…))`, `((…))` and array indices (POSIX XCU 2.6.4, bash's Shell Arithmetic): the
  * C operators on 64-bit integers, assignments, `**` and numbers in other bases.
  */
+
 import { UsageError } from "../../../util/errors.ts";
 import { LimitError, MAX_NESTING } from "../../command/limits.ts";
+import { COMPARISONS } from "../../text/comparisons.ts";
 
 /** Access to shell variables. `index` is null for a scalar. */
 export interface ArithmeticVariables {
@@ -30,7 +32,6 @@ const LEVELS: readonly (readonly string[])[] = [
   ["+", "-"],
   ["*", "/", "%"],
 ];
-const COMPARISON = /^(?:[<>]=?|[=!]=)$/;
 const ASSIGN: ReadonlySet<string> = new Set([
   "=",
   "+=",
@@ -157,25 +158,21 @@ class Evaluator {
     if (this.take("+")) return plain(this.unary().value);
     if (this.take("!")) return plain(this.unary().value === 0n ? 1n : 0n);
     if (this.take("~")) return plain(~this.unary().value);
-    for (const [op, by] of [
-      ["++", 1n],
-      ["--", -1n],
-    ] as const)
-      if (this.take(op)) {
-        const operand = this.unary();
-        return operand.name === null ? operand : this.store(operand, operand.value + by);
-      }
+    const before = this.increment();
+    if (before !== 0n) {
+      const operand = this.unary();
+      return operand.name === null ? operand : this.store(operand, operand.value + before);
+    }
     const operand = this.primary();
-    if (operand.name !== null)
-      for (const [op, by] of [
-        ["++", 1n],
-        ["--", -1n],
-      ] as const)
-        if (this.take(op)) {
-          this.store(operand, operand.value + by);
-          return plain(operand.value);
-        }
-    return operand;
+    const after = operand.name === null ? 0n : this.increment();
+    if (after === 0n) return operand;
+    this.store(operand, operand.value + after);
+    return plain(operand.value);
+  }
+
+  /** Consumes `++` or `--`, and returns its step. Returns 0 if neither follows. */
+  private increment(): bigint {
+    return this.take("++") ? 1n : this.take("--") ? -1n : 0n;
   }
 
   private primary(): Operand {
@@ -250,7 +247,7 @@ class Evaluator {
       if (this.skipDepth > 0) return 0n;
       this.fail("division by 0", this.tokens[this.at - 1]?.text ?? "0");
     }
-    if (COMPARISON.test(op)) this.variables.onCompare?.(op, a - b);
+    if (op in COMPARISONS) this.variables.onCompare?.(op, a - b);
     return BigInt.asIntN(64, binary(op, a, b));
   }
 
@@ -302,17 +299,7 @@ function binary(op: string, a: bigint, b: bigint): bigint {
       return truth(a !== 0n && b !== 0n);
     case "||":
       return truth(a !== 0n || b !== 0n);
-    case "==":
-      return truth(a === b);
-    case "!=":
-      return truth(a !== b);
-    case "<":
-      return truth(a < b);
-    case "<=":
-      return truth(a <= b);
-    case ">":
-      return truth(a > b);
     default:
-      return truth(a >= b);
+      return truth(COMPARISONS[op](a - b));
   }
 }

@@ -1,11 +1,12 @@
 /** Parses awk expressions, from `?:` down to `$`. */
+
 import { CONTROL_ESCAPES } from "../../../util/control-escapes.ts";
+import { COMPARISONS } from "../comparisons.ts";
 import { syntaxError, type Token } from "./lexer.ts";
 import type { AwkRegexes } from "./regexes.ts";
 import type { Expr } from "./syntax.ts";
 
 const ASSIGNMENTS = ["=", "+=", "-=", "*=", "/=", "%=", "^="];
-const COMPARISONS = ["<", "<=", "==", "!=", ">", ">="];
 const KEYWORDS: ReadonlySet<string> = new Set(
   "BEGIN END function func if else while for do break continue next nextfile exit return delete in getline print printf".split(
     " ",
@@ -169,7 +170,7 @@ export class ExprParser {
   private comparison(): Expr {
     const left = this.piped();
     const op = this.token.text;
-    if (this.token.kind !== "op" || !COMPARISONS.includes(op) || op === this.banned) return left;
+    if (this.token.kind !== "op" || !(op in COMPARISONS) || op === this.banned) return left;
     this.at++;
     return { kind: "binary", op, left, right: this.piped() };
   }

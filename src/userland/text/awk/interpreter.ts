@@ -1,5 +1,7 @@
 /** Runs the statements and expressions of an awk program. */
+
 import { UsageError } from "../../../util/errors.ts";
+import { COMPARISONS } from "../comparisons.ts";
 import { ALLOCATION_STEPS, type Work } from "../work.ts";
 import { AwkArray } from "./awk-array.ts";
 import { type Argument, callBuiltin, FUNCTIONS, formatted, substitute } from "./functions.ts";
@@ -162,11 +164,7 @@ export class Interpreter {
     const right = this.value(rightExpr);
     if (op === " ") return this.concatenated(this.textOf(left), this.textOf(right));
     if ("+-*/%^".includes(op)) return arithmetic(op, left, right);
-    const order = compare(left, right);
-    const holds = { "<": order < 0, "<=": order <= 0, "==": order === 0, "!=": order !== 0, ">": order > 0 }[
-      op
-    ];
-    return Number(holds ?? order >= 0);
+    return Number(COMPARISONS[op](compare(left, right)));
   }
 
   private concatenated(left: string, right: string): string {

@@ -2,7 +2,9 @@
  * Operations on jq values: indexing, copy-on-write updates and arithmetic (jv.c, jv_aux.c, the operators of
  * builtin.c).
  */
+
 import { LimitError, MAX_TEXT } from "../../command/limits.ts";
+import { COMPARISONS } from "../comparisons.ts";
 import { MAX_ELEMENTS } from "../work.ts";
 import { compare, dump, isArray, isObject, type Json, parseJson, sortedKeys, typeOf } from "./json.ts";
 
@@ -217,12 +219,9 @@ export const OPERATORS: Readonly<Record<string, (a: Json, b: Json) => Json>> = {
   "*": multiply,
   "/": divide,
   "%": remainder,
-  "==": (a, b) => compare(a, b) === 0,
-  "!=": (a, b) => compare(a, b) !== 0,
-  "<": (a, b) => compare(a, b) < 0,
-  "<=": (a, b) => compare(a, b) <= 0,
-  ">": (a, b) => compare(a, b) > 0,
-  ">=": (a, b) => compare(a, b) >= 0,
+  ...Object.fromEntries(
+    Object.entries(COMPARISONS).map(([sign, holds]) => [sign, (a: Json, b: Json) => holds(compare(a, b))]),
+  ),
 };
 
 export function contains(a: Json, b: Json): boolean {
