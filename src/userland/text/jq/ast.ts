@@ -21,18 +21,12 @@ export type Ast =
   | { readonly kind: "if"; readonly test: Ast; readonly then: Ast; readonly otherwise: Ast }
   | { readonly kind: "try"; readonly body: Ast; readonly handler: Ast | null }
   | {
-      readonly kind: "reduce";
+      readonly kind: "reduce" | "foreach";
       readonly source: Ast;
       readonly pattern: Pattern;
       readonly init: Ast;
       readonly update: Ast;
-    }
-  | {
-      readonly kind: "foreach";
-      readonly source: Ast;
-      readonly pattern: Pattern;
-      readonly init: Ast;
-      readonly update: Ast;
+      /** Only `foreach` uses it. */
       readonly extract: Ast;
     }
   | { readonly kind: "define"; readonly definition: Definition; readonly body: Ast }
@@ -42,10 +36,9 @@ export type Ast =
   | { readonly kind: "label"; readonly name: string; readonly body: Ast }
   | { readonly kind: "break"; readonly name: string };
 
-/** `$x`, `[$a, $b]`, `{a: $x, $y}`. */
+/** `$x`, `[$a, $b]`, `{a: $x, $y}`. The keys of an array pattern are its indices. */
 export type Pattern =
   | { readonly kind: "name"; readonly name: string }
-  | { readonly kind: "elements"; readonly elements: readonly Pattern[] }
   | {
       readonly kind: "members";
       /** If `name` is set, the whole member is also bound to it (`{$a: [$b]}`). */

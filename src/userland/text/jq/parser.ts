@@ -122,15 +122,19 @@ export class Parser {
 
   private pattern(): Pattern {
     const { tokens } = this;
+    const members: { key: Ast; name: string | null; pattern: Pattern | null }[] = [];
     if (tokens.skip("[")) {
-      const elements: Pattern[] = [];
-      do elements.push(this.pattern());
+      do
+        members.push({
+          key: { kind: "literal", value: members.length },
+          name: null,
+          pattern: this.pattern(),
+        });
       while (tokens.skip(","));
       tokens.expect("]");
-      return { kind: "elements", elements };
+      return { kind: "members", members };
     }
     if (!tokens.skip("{")) return { kind: "name", name: this.variableName() };
-    const members: { key: Ast; name: string | null; pattern: Pattern | null }[] = [];
     do {
       const name = tokens.skip("$") ? this.name() : null;
       const key: Ast = name === null ? this.objectKey() : { kind: "literal", value: name };
@@ -305,9 +309,7 @@ export class Parser {
       kind === "foreach" && tokens.skip(";") ? this.pipe() : IDENTITY,
     ]);
     tokens.expect(")");
-    return kind === "reduce"
-      ? { kind, source, pattern, init, update }
-      : { kind, source, pattern, init, update, extract };
+    return { kind, source, pattern, init, update, extract };
   }
 
   /** Parses an object key: a name, a string or a parenthesized expression. */

@@ -1,6 +1,6 @@
 /** Destructuring bindings: `. as [$a, {b: $c}] | …`. */
 import type { Ast, Pattern } from "./ast.ts";
-import { isArray, type Json } from "./json.ts";
+import type { Json } from "./json.ts";
 import type { Runner } from "./run.ts";
 import type { Result, Results, Scope } from "./scope.ts";
 import { get, JqError } from "./values.ts";
@@ -33,31 +33,7 @@ export function* matched(
   input: Result,
 ): Generator<Scope, void> {
   if (pattern.kind === "name") yield { name: `$${pattern.name}`, next: scope, value };
-  else if (pattern.kind === "elements") {
-    if (value !== null && !isArray(value)) get(value, 0);
-    yield* each(
-      run,
-      pattern.elements.map((inner, i) => [i, inner] as const),
-      0,
-      value,
-      scope,
-      input,
-    );
-  } else yield* members(run, pattern.members, 0, value, scope, input);
-}
-
-function* each(
-  run: Runner,
-  parts: readonly (readonly [key: Json, pattern: Pattern])[],
-  at: number,
-  value: Json,
-  scope: Scope,
-  input: Result,
-): Generator<Scope, void> {
-  if (at === parts.length) yield scope;
-  else
-    for (const inner of matched(run, parts[at][1], get(value, parts[at][0]), scope, input))
-      yield* each(run, parts, at + 1, value, inner, input);
+  else yield* members(run, pattern.members, 0, value, scope, input);
 }
 
 function* members(
@@ -84,7 +60,6 @@ function* members(
 /** Returns the variables that a pattern binds. */
 export function boundBy(pattern: Pattern): string[] {
   if (pattern.kind === "name") return [pattern.name];
-  if (pattern.kind === "elements") return pattern.elements.flatMap(boundBy);
   return pattern.members.flatMap(({ name, pattern: inner }) => [
     ...(name === null ? [] : [name]),
     ...(inner === null ? [] : boundBy(inner)),
