@@ -22,9 +22,9 @@ import {
   JqError,
   keysOf,
   lengthOf,
+  named,
   OPERATORS,
   setPath,
-  short,
   splitText,
   sum,
   textOf,
@@ -58,7 +58,7 @@ function stringOf(value: Json, what: string): string {
 }
 
 const listOf = (value: Json): readonly Json[] =>
-  isArray(value) ? value : fail(`${typeOf(value)} (${short(value)}) cannot be sorted, as it is not an array`);
+  isArray(value) ? value : fail(`${named(value)} cannot be sorted, as it is not an array`);
 
 const MATH =
   "floor sqrt ceil trunc log log2 log10 exp expm1 log1p sin cos tan asin acos atan sinh cosh tanh cbrt".split(
@@ -67,9 +67,7 @@ const MATH =
 
 function mathOf(call: (value: number, other: number) => number): Plain {
   return (_, a, b = 0) =>
-    typeof a === "number" && typeof b === "number"
-      ? call(a, b)
-      : fail(`${typeOf(a)} (${short(a)}) number required`);
+    typeof a === "number" && typeof b === "number" ? call(a, b) : fail(`${named(a)} number required`);
 }
 const ofInput = (call: (value: number) => number): Plain => {
   const one = mathOf(call);
@@ -152,8 +150,7 @@ const PLAIN: Readonly<Record<string, Plain>> = {
   "not/0": (input) => input === null || input === false,
   "length/0": lengthOf,
   "utf8bytelength/0": (input) =>
-    utf8Encode(stringOf(input, `${typeOf(input)} (${short(input)}) only strings have UTF-8 byte length`))
-      .length,
+    utf8Encode(stringOf(input, `${named(input)} only strings have UTF-8 byte length`)).length,
   "keys/0": (input) => keysOf(input),
   "keys_unsorted/0": (input) => keysOf(input, false),
   "type/0": typeOf,
@@ -177,8 +174,7 @@ const PLAIN: Readonly<Record<string, Plain>> = {
   "tostring/0": textOf,
   "tonumber/0": toNumber,
   "tojson/0": (input) => dump(input),
-  "fromjson/0": (input) =>
-    parsed(stringOf(input, `${typeOf(input)} (${short(input)}) cannot be parsed as JSON`)),
+  "fromjson/0": (input) => parsed(stringOf(input, `${named(input)} cannot be parsed as JSON`)),
   "has/1": (input, key) => {
     if (isObject(input) && typeof key === "string") return input.has(key);
     if (isArray(input) && typeof key === "number") return key >= 0 && key < input.length;
@@ -261,27 +257,25 @@ function parsed(text: string): Json {
   }
 }
 
-/** Returns the elements with their keys under `f`, sorted by key. */
-function byKey(run: Runner, f: Ast, scope: Scope, input: Result): { key: Json; value: Json }[] {
-  const list = isArray(input.value)
-    ? input.value
-    : fail(
-        `Cannot ${input.value === null ? "iterate over null (null)" : `index ${typeOf(input.value)} with number`}`,
-      );
-  const keyed = list.map((value) => ({
-    key: [...run.values(f, scope, { value, path: null })] as Json,
-    value,
-  }));
-  return keyed.sort((a, b) => compare(a.key, b.key));
-}
+type Keyed = readonly { readonly key: Json; readonly value: Json }[];
 
-function grouped(run: Runner, f: Ast, scope: Scope, input: Result): Json[][] {
+/** Makes a function such as `sort_by(f)`. `result` gets the elements with their keys under `f`, sorted by key. */
+const byKey = (result: (sorted: Keyed) => Json): Native =>
+  function* (run, [f], scope, input) {
+    const list = isArray(input.value)
+      ? input.value
+      : fail(
+          `Cannot ${input.value === null ? "iterate over null (null)" : `index ${typeOf(input.value)} with number`}`,
+        );
+    const keyed = list.map((value) => ({ key: [...run.values(f, scope, { value, path: null })], value }));
+    yield computed(result(keyed.sort((a, b) => compare(a.key, b.key))), input);
+  };
+
+function grouped(sorted: Keyed): Json[][] {
   const groups: Json[][] = [];
-  let last: Json = null;
-  for (const { key, value } of byKey(run, f, scope, input)) {
-    if (groups.length === 0 || compare(key, last) !== 0) groups.push([]);
+  for (const [i, { key, value }] of sorted.entries()) {
+    if (i === 0 || compare(key, sorted[i - 1].key) !== 0) groups.push([]);
     groups.at(-1)!.push(value);
-    last = key;
   }
   return groups;
 }
@@ -345,24 +339,10 @@ const LAZY: Readonly<Record<string, Native>> = {
           }
         }
   },
-  *"sort_by/1"(run, [f], scope, input) {
-    yield computed(
-      byKey(run, f, scope, input).map(({ value }) => value),
-      input,
-    );
-  },
-  *"group_by/1"(run, [f], scope, input) {
-    yield computed(grouped(run, f, scope, input), input);
-  },
-  *"unique_by/1"(run, [f], scope, input) {
-    yield computed(
-      grouped(run, f, scope, input).map(([first]) => first),
-      input,
-    );
-  },
-  *"max_by/1"(run, [f], scope, input) {
-    yield computed(byKey(run, f, scope, input).at(-1)?.value ?? null, input);
-  },
+  "sort_by/1": byKey((sorted) => sorted.map(({ value }) => value)),
+  "group_by/1": byKey(grouped),
+  "unique_by/1": byKey((sorted) => grouped(sorted).map(([first]) => first)),
+  "max_by/1": byKey((sorted) => sorted.at(-1)?.value ?? null),
   *"match/2"(run, [regex, flags], scope, input) {
     for (const how of run.values(flags, scope, input))
       for (const what of run.values(regex, scope, input))

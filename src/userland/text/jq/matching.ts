@@ -1,14 +1,12 @@
 /** Regular expressions in jq. It uses Oniguruma, whose syntax is almost the same as JavaScript's. */
 import { LinearRegExp } from "../linear-regex.ts";
-import { isArray, type Json, typeOf } from "./json.ts";
-import { fail, short } from "./values.ts";
+import { isArray, type Json } from "./json.ts";
+import { fail, named, short } from "./values.ts";
 
 function compile(input: Json, regex: Json, flags: Json): { text: string; expression: RegExp } {
   const [source, letters] = isArray(regex) ? [regex[0], regex[1] ?? null] : [regex, flags];
-  if (typeof input !== "string")
-    return fail(`${typeOf(input)} (${short(input)}) cannot be matched, as it is not a string`);
-  if (typeof source !== "string")
-    return fail(`${typeOf(source)} (${short(source)}) cannot be matched, as it is not a string`);
+  if (typeof input !== "string") return fail(`${named(input)} cannot be matched, as it is not a string`);
+  if (typeof source !== "string") return fail(`${named(source)} cannot be matched, as it is not a string`);
   if (letters !== null && typeof letters !== "string") return fail(`${short(letters)} is not a string`);
   const invalid = /[^gimnpslx]/.exec(letters ?? "");
   if (invalid !== null) fail(`${letters} is not a valid modifier string`);
@@ -92,10 +90,11 @@ export function substitute(
   let result = "";
   let from = 0;
   for (const { at, groups, names } of find(text, expression)) {
-    const named = names.flatMap((name, i) => (name === null ? [] : [[name, groups[i + 1] ?? null] as const]));
-    const [put] = replacement(new Map<string, Json>(named));
-    if (typeof put !== "string")
-      fail(`${typeOf(put ?? null)} (${short(put ?? null)}) cannot be added to a string`);
+    const captures = names.flatMap((name, i) =>
+      name === null ? [] : [[name, groups[i + 1] ?? null] as const],
+    );
+    const [put] = replacement(new Map<string, Json>(captures));
+    if (typeof put !== "string") fail(`${named(put ?? null)} cannot be added to a string`);
     result += text.slice(from, at) + (put as string);
     from = at + groups[0]!.length;
   }

@@ -41,6 +41,13 @@ export class Parser {
     return this.expression(1);
   }
 
+  /** Parses a pipeline, and the token that must follow it. */
+  private pipeThrough(end: string): Ast {
+    const ast = this.pipe();
+    this.tokens.expect(end);
+    return ast;
+  }
+
   private within<T>(names: readonly string[], read: () => T): T {
     const { scope } = this;
     this.scope = [...scope, ...names];
@@ -169,19 +176,12 @@ export class Parser {
   private bracket(of: Ast): Ast {
     const { tokens } = this;
     if (tokens.skip("]")) return { kind: "iterate", of };
-    if (tokens.skip(":")) {
-      const to = this.pipe();
-      tokens.expect("]");
-      return { kind: "slice", of, from: null, to };
-    }
+    if (tokens.skip(":")) return { kind: "slice", of, from: null, to: this.pipeThrough("]") };
     const key = this.pipe();
-    if (!tokens.skip(":")) {
-      tokens.expect("]");
-      return { kind: "index", of, key };
-    }
-    const to = tokens.peek().text === "]" ? null : this.pipe();
+    if (tokens.skip(":"))
+      return { kind: "slice", of, from: key, to: tokens.skip("]") ? null : this.pipeThrough("]") };
     tokens.expect("]");
-    return { kind: "slice", of, from: key, to };
+    return { kind: "index", of, key };
   }
 
   private primary(): Ast {
@@ -206,16 +206,8 @@ export class Parser {
       if (tokens.peek().kind === "quote") return { kind: "index", of: IDENTITY, key: this.text("") };
       return tokens.skip("[") ? this.bracket(IDENTITY) : IDENTITY;
     }
-    if (tokens.skip("(")) {
-      const inner = this.pipe();
-      tokens.expect(")");
-      return inner;
-    }
-    if (tokens.skip("[")) {
-      const of = tokens.peek().text === "]" ? null : this.pipe();
-      tokens.expect("]");
-      return { kind: "array", of };
-    }
+    if (tokens.skip("(")) return this.pipeThrough(")");
+    if (tokens.skip("[")) return { kind: "array", of: tokens.skip("]") ? null : this.pipeThrough("]") };
     if (tokens.skip("{")) return this.object();
     return tokens.peek().text === "$" ? this.variable() : tokens.unexpected();
   }
@@ -287,8 +279,7 @@ export class Parser {
 
   private conditional(): Ast {
     const { tokens } = this;
-    const test = this.pipe();
-    tokens.expect("then");
+    const test = this.pipeThrough("then");
     const then = this.pipe();
     if (tokens.skip("elif")) return { kind: "if", test, then, otherwise: this.conditional() };
     const otherwise = tokens.skip("else") ? this.pipe() : IDENTITY;
@@ -302,8 +293,7 @@ export class Parser {
     tokens.expect("as");
     const pattern = this.pattern();
     if (!tokens.skip("(")) tokens.unexpected("'('");
-    const init = this.pipe();
-    tokens.expect(";");
+    const init = this.pipeThrough(";");
     const [update, extract] = this.within(namesOf(pattern), () => [
       this.pipe(),
       kind === "foreach" && tokens.skip(";") ? this.pipe() : IDENTITY,
@@ -321,11 +311,7 @@ export class Parser {
       tokens.take();
       return this.text(text);
     }
-    if (tokens.skip("(")) {
-      const key = this.pipe();
-      tokens.expect(")");
-      return key;
-    }
+    if (tokens.skip("(")) return this.pipeThrough(")");
     if (kind !== "word" && kind !== "number") tokens.unexpected();
     tokens.take();
     return { kind: "literal", value: text };

@@ -23,7 +23,8 @@ export function short(value: Json, maxLength = 14): string {
   return text.length > maxLength ? `${text.slice(0, maxLength - 3)}...` : text;
 }
 
-const named = (value: Json): string => `${typeOf(value)} (${short(value)})`;
+/** Describes a value in an error message, such as `number (1)`. */
+export const named = (value: Json): string => `${typeOf(value)} (${short(value)})`;
 
 export const isTrue = (value: Json): boolean => value !== null && value !== false;
 
@@ -33,9 +34,7 @@ export function fail(message: string): never {
 
 export function elementsOf(value: Json): readonly Json[] {
   if (isArray(value)) return value;
-  return isObject(value)
-    ? [...value.values()]
-    : fail(`Cannot iterate over ${typeOf(value)}${value === null ? " (null)" : ` (${short(value)})`}`);
+  return isObject(value) ? [...value.values()] : fail(`Cannot iterate over ${named(value)}`);
 }
 
 export function keysOf(value: Json, sorted = true): Json[] {
