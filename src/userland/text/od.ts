@@ -1,4 +1,5 @@
 /** od of coreutils 9.1: dumps bytes in one or more formats. */
+import { CONTROL_ESCAPES } from "../../util/control-escapes.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { utf8Encode } from "../../util/utf8.ts";
 import { rowsOf } from "./dumps.ts";
@@ -14,19 +15,12 @@ interface DumpFormat {
   readonly withText: boolean;
 }
 
-const LETTERS: Readonly<Record<number, string>> = {
-  0: "\\0",
-  7: "\\a",
-  8: "\\b",
-  9: "\\t",
-  10: "\\n",
-  11: "\\v",
-  12: "\\f",
-  13: "\\r",
-};
+const LETTERS: ReadonlyMap<number, string> = new Map(
+  Object.entries({ ...CONTROL_ESCAPES, 0: "\0" }).map(([name, c]) => [c.charCodeAt(0), `\\${name}`]),
+);
 
 const letter = (byte: number): string =>
-  LETTERS[byte] ??
+  LETTERS.get(byte) ??
   (byte >= 0x20 && byte < 0x7f ? String.fromCharCode(byte) : byte.toString(8).padStart(3, "0"));
 
 /** Reads a little-endian integer. Bytes past the end are zero. */

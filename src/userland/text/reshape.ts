@@ -72,14 +72,14 @@ export const unexpand: Utility = (argv, context) => {
 };
 
 /** Returns the display width, with tab stops every eight columns. */
-const widthOf = (text: string): number =>
+export const columnsOf = (text: string): number =>
   [...text].reduce((at, c) => (c === "\t" ? nextStop(at, [8]) : at + 1), 0);
 
 export const fold: Utility = (argv, context) => {
   const words = argv.map((word) => (/^-\d+$/.test(word) ? `-w${word.slice(1)}` : word));
   const options = getopt("fold", words, "sb", "w", { "--width": "w", "--spaces": "s", "--bytes": "b" });
   const width = Number(lastValue(options, "w") ?? 80);
-  const measure = options.flags.has("b") ? (text: string) => text.length : widthOf;
+  const measure = options.flags.has("b") ? (text: string) => text.length : columnsOf;
   const cut = (line: string): string[] => {
     const parts: string[] = [];
     let part = "";

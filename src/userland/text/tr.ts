@@ -4,27 +4,12 @@ import { CONTROL_ESCAPES } from "../../util/control-escapes.ts";
 import { UsageError } from "../../util/errors.ts";
 import { byteText, utf8Encode } from "../../util/utf8.ts";
 import { helpError } from "../command/options.ts";
+import { CLASSES } from "./regex.ts";
 import { getopt, output, type Utility } from "./utility.ts";
 
 /** Further repeats of `[c*N]` would matter only if both sets were this long. */
 const MAX_REPEATS = 1 << 16;
 const BYTES = Array.from({ length: 256 }, (_, byte) => byte);
-const within = (pattern: RegExp): number[] =>
-  BYTES.filter((byte) => byte < 0x80 && pattern.test(String.fromCharCode(byte)));
-const CLASSES: Readonly<Record<string, readonly number[]>> = {
-  alnum: within(/[A-Za-z0-9]/),
-  alpha: within(/[A-Za-z]/),
-  blank: within(/[ \t]/),
-  cntrl: BYTES.filter((byte) => byte < 0x20 || byte === 0x7f),
-  digit: within(/\d/),
-  graph: within(/[!-~]/),
-  lower: within(/[a-z]/),
-  print: within(/[ -~]/),
-  punct: within(/[!-/:-@[-`{-~]/),
-  space: within(/\s/),
-  upper: within(/[A-Z]/),
-  xdigit: within(/[0-9A-Fa-f]/),
-};
 
 const trError = (what: string): UsageError => new UsageError(`tr: ${what}`, 1);
 
@@ -55,9 +40,10 @@ function setOf(word: string): ByteSet {
   let filler: ByteSet["filler"] = null;
   for (const [, name, equal, repeated, count, first, last] of text.matchAll(ITEM)) {
     if (name !== undefined) {
-      if (CLASSES[name] === undefined) throw trError(`invalid character class ‘${name}’`);
+      if (!Object.hasOwn(CLASSES, name)) throw trError(`invalid character class ‘${name}’`);
+      const pattern = new RegExp(`[${CLASSES[name]}]`);
       classes.push(name);
-      bytes.push(...CLASSES[name]);
+      bytes.push(...BYTES.filter((byte) => byte < 0x80 && pattern.test(String.fromCharCode(byte))));
     } else if (equal !== undefined) bytes.push(characterOf(equal));
     else if (repeated !== undefined) {
       const byte = characterOf(repeated);

@@ -1,10 +1,8 @@
 /** wc of coreutils 9.1. */
-import { utf8Encode } from "../../util/utf8.ts";
-import { getopt, joinLines, output, textsOf, type Utility, type UtilityContext } from "./utility.ts";
 
-/** Returns the display width, with tab stops every eight columns. */
-const columnsOf = (line: string): number =>
-  [...line].reduce((at, letter) => (letter === "\t" ? at + 8 - (at % 8) : at + 1), 0);
+import { utf8Encode } from "../../util/utf8.ts";
+import { columnsOf } from "./reshape.ts";
+import { getopt, joinLines, output, textsOf, type Utility, type UtilityContext } from "./utility.ts";
 
 /** Counts the matches of a global pattern without keeping them. */
 function occurrences(text: string, pattern: RegExp): number {

@@ -1,4 +1,5 @@
 /** Parses sed scripts, with the error messages of GNU sed 4.9. */
+import { CONTROL_ESCAPES } from "../../../util/control-escapes.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { PosixRegExp } from "../posix-regexp.ts";
 import { posixRegex } from "../regex.ts";
@@ -49,15 +50,8 @@ const WITH_FILE = "rRwW";
 const WITH_LABEL = "btT:";
 const WITH_STATUS = "qQl";
 
-/** Character escapes. */
-export const ESCAPES: Readonly<Record<string, string>> = {
-  n: "\n",
-  t: "\t",
-  r: "\r",
-  f: "\f",
-  v: "\v",
-  a: "\x07",
-};
+/** Character escapes. `\b` is none, because it matches the edge of a word. */
+export const ESCAPES: Readonly<Record<string, string | undefined>> = { ...CONTROL_ESCAPES, b: undefined };
 
 export class ScriptParser {
   private at = 0;
