@@ -158,7 +158,6 @@ export const diff: Utility = (argv, context) => {
 };
 
 function readOperand(context: UtilityContext, name: string, command: string): string {
-  if (name === "-") return context.stdin;
   const missing = () => new UsageError(`${command}: ${name}: No such file or directory`, 2);
   return withSysError(() => context.read(name), missing);
 }

@@ -167,9 +167,11 @@ export const grep: Utility = (argv, context) => {
   let stdout = "";
   let stderr = "";
   let any = false;
+  let hasFailed = false;
   for (const file of files) {
     const text = readable(file, context);
     if (typeof text !== "string") {
+      hasFailed = true;
       if (!options.flags.has("s")) stderr += `grep: ${file}: ${strerror(text.code)}\n`;
       continue;
     }
@@ -180,17 +182,12 @@ export const grep: Utility = (argv, context) => {
     else stdout += found.text;
   }
   const isQuiet = options.flags.has("q");
-  const hasFailed =
-    stderr !== "" || (options.flags.has("s") && files.some((file) => isMissing(file, context)));
   return output(isQuiet ? "" : stdout, hasFailed && !(isQuiet && any) ? 2 : any ? 0 : 1, warnings + stderr);
 };
 
-const isMissing = (file: string, context: UtilityContext): boolean =>
-  file !== "-" && typeof readable(file, context) !== "string";
-
 function readable(file: string, context: UtilityContext): string | SysError {
   try {
-    return file === "-" ? context.stdin : context.read(file);
+    return context.read(file);
   } catch (error) {
     if (!(error instanceof SysError)) throw error;
     return error;
