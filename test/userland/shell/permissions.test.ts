@@ -18,3 +18,11 @@ test("a script needs chmod +x to run by its path", () => {
   expect(lab.shell("m", "bash s.sh a; chmod +x s.sh; ./s.sh b; ./own.sh").stdout).toBe("ran a\nran b\nown\n");
   expect(lab.shell("m", "rm s.sh; echo true > s.sh; ./s.sh").status).toBe(126);
 });
+
+test("tar records the name of a file's group", () => {
+  const lab = createLab({
+    source: "---\nsegments:\n  lan: { subnet: 10.0.0.0/24 }\nmachines:\n  m: { lan: 10.0.0.1 }\n---\n",
+  });
+  lab.shell("m", "echo wheel:x:0: > /etc/group; touch f; tar -cf a.tar f");
+  expect(lab.shell("m", "tar -tvf a.tar").stdout).toContain(" root/wheel ");
+});

@@ -1,7 +1,7 @@
 /** Creates archive members from a machine's files. */
 
 import { EPOCH_SECONDS } from "../../../../engine/sim/wall-clock.ts";
-import { userName } from "../../../../host/fs/accounts.ts";
+import { groupName, userName } from "../../../../host/fs/accounts.ts";
 import { ownerOf } from "../../../../host/fs/file-owners.ts";
 import { SysError, strerror } from "../../../../util/errors.ts";
 import { utf8Encode } from "../../../../util/utf8.ts";
@@ -47,7 +47,7 @@ function entryOf({ fileView, context }: RunningShell, path: string, name: string
     uid: Number(uid),
     gid: Number(gid),
     user: userName(context.files, Number(uid)) ?? "",
-    group: userName(context.files, Number(gid)) ?? "",
+    group: groupName(context.files, Number(gid)) ?? "",
     seconds: EPOCH_SECONDS + Math.floor((fileView.mtimeNs(path) ?? 0) / 1e9),
     data: target !== null || isDirectory ? NOTHING : utf8Encode(fileView.read(path)),
     target: target ?? "",
