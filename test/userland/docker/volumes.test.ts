@@ -43,6 +43,11 @@ test("volumes can be created, listed, inspected and removed", () => {
   });
 });
 
+test("a volume label without a value is empty", () => {
+  text("docker run --mount type=volume,src=data,dst=/d,volume-label=foo busybox true");
+  expect(text("docker volume inspect -f '{{json .Labels}}' data")).toBe('{"foo":""}\n');
+});
+
 test("containers share a volume, and it outlives them", () => {
   text("docker run --rm -v data:/data busybox sh -c 'echo one > /data/a; echo own > /tmp/x'");
   expect(text("docker run --rm -v data:/srv busybox sh -c 'cat /srv/a; ls /srv'")).toBe("one\na\n");

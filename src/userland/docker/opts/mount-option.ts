@@ -6,7 +6,7 @@ import type { Mount, MountOptions } from "../../../swarm/api/objects.ts";
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
 import { quoted } from "../../../swarm/go-template/quote.ts";
 import { keyValue } from "../../command/key-value.ts";
-import type { DockerContext } from "../command.ts";
+import { type DockerContext, labelMap } from "../command.ts";
 import { badFlag } from "../usage-errors.ts";
 import { isOn } from "./filters.ts";
 import { csvFields, goInteger } from "./flag-values.ts";
@@ -46,9 +46,6 @@ function fieldsOf(text: string, reject: Reject): Map<string, string[]> {
   return fields;
 }
 
-const pairsOf = (entries: readonly string[]): Map<string, string> =>
-  new Map(entries.map((entry) => [entry.split("=")[0], entry.slice(entry.indexOf("=") + 1)]));
-
 function optionsOf(fields: ReadonlyMap<string, readonly string[]>, reject: Reject): MountOptions | undefined {
   const last = (name: string): string | undefined => fields.get(name)?.at(-1);
   const [size, mode] = [last("tmpfs-size"), last("tmpfs-mode")];
@@ -62,9 +59,9 @@ function optionsOf(fields: ReadonlyMap<string, readonly string[]>, reject: Rejec
     propagation: last("bind-propagation"),
     nonRecursive: isOn(last("bind-nonrecursive") ?? "") || undefined,
     noCopy: isOn(last("volume-nocopy") ?? "") || undefined,
-    labels: fields.has("volume-label") ? pairsOf(fields.get("volume-label")!) : undefined,
+    labels: fields.has("volume-label") ? labelMap(fields.get("volume-label")!) : undefined,
     driver: driver
-      ? { name: last("volume-driver") ?? "", options: pairsOf(fields.get("volume-opt") ?? []) }
+      ? { name: last("volume-driver") ?? "", options: labelMap(fields.get("volume-opt") ?? []) }
       : undefined,
     sizeBytes,
     mode: bits,
