@@ -13,7 +13,7 @@ import { findService, serviceJson } from "./inspect/service-json.ts";
 import { servicePretty } from "./inspect/service-pretty.ts";
 import { findTask, taskJson } from "./inspect/task-json.ts";
 import { nodeJson } from "./swarm/node.ts";
-import { fileJson, findFile } from "./swarm/secrets.ts";
+import { fetchFile, fileJson } from "./swarm/secrets.ts";
 import { imageJson } from "./system/image.ts";
 import { volumeJson } from "./system/volume.ts";
 
@@ -32,8 +32,8 @@ const container = localFinder((name, { dockerd }) => {
 });
 
 function fileFinder(kind: FileKind): Finder {
-  return function* (name, { dockerd }) {
-    const found = findFile(yield* dockerd.control().listFiles(kind), name);
+  return function* (name, context) {
+    const found = yield* fetchFile(kind, name, context);
     return found === null ? null : fileJson(kind, found);
   };
 }

@@ -14,7 +14,7 @@ import { containerColumns } from "../container/list.ts";
 import { renderRow } from "../go-template.ts";
 import { type Column, recordsOf, renderTable, rowSource, type TableShape } from "../table.ts";
 import { type ImageRow, imageColumns, imageRows } from "./image.ts";
-import { VOLUME_COLUMNS } from "./volume.ts";
+import { linksOf, VOLUME_COLUMNS } from "./volume.ts";
 
 interface Usage {
   readonly type: string;
@@ -38,9 +38,6 @@ const usersOf = ({ containers }: Dockerd, id: string): number =>
   containers.filter(({ options }) => options.spec.id === id).length;
 
 /** Counts the containers that mount a volume. */
-const linksOf = ({ containers }: Dockerd, name: string): number =>
-  containers.filter(({ options }) => options.mounts.some(({ source }) => source === name)).length;
-
 function summary(dockerd: Dockerd): readonly Usage[] {
   const { containers } = dockerd;
   const images = [...new Set(imageRows(dockerd).map(({ id }) => id))];

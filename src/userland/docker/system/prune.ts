@@ -9,6 +9,7 @@ import { pruneNetworks } from "../network/network.ts";
 import { pruneFilter } from "../opts/filters.ts";
 import type { Flags } from "../opts/flags.ts";
 import { Prompter } from "../prompt.ts";
+import { linksOf } from "./volume.ts";
 
 /** Always zero, because images have no contents and volumes no size in a lab. */
 const RECLAIMED = "Total reclaimed space: 0B\n";
@@ -23,10 +24,7 @@ function pruneContainers({ dockerd }: DockerContext, matches: (one: Container) =
 }
 
 function pruneVolumes({ dockerd }: DockerContext, matches: (one: Volume) => boolean): string[] {
-  const used = new Set(
-    dockerd.containers.flatMap(({ options }) => options.mounts.map(({ source }) => source)),
-  );
-  const unused = dockerd.volumes.list().filter((one) => !used.has(one.name) && matches(one));
+  const unused = dockerd.volumes.list().filter((one) => linksOf(dockerd, one.name) === 0 && matches(one));
   for (const volume of unused) dockerd.volumes.remove(volume, dockerd.containers);
   return unused.map(({ name }) => name);
 }

@@ -2,6 +2,7 @@
 
 import type { Coroutine } from "../../../host/process.ts";
 import type { Volume } from "../../../swarm/dockerd/container/volumes.ts";
+import type { Dockerd } from "../../../swarm/dockerd/dockerd.ts";
 import { NoSuchObjectError } from "../../../swarm/errors/docker-error.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolOutput } from "../../command/tool.ts";
@@ -15,7 +16,7 @@ import {
   isOn,
   matchesPattern,
 } from "../opts/filters.ts";
-import { type Column, labelsColumn, renderTable } from "../table.ts";
+import { type Column, labelsColumn, renderTable, type TableShape } from "../table.ts";
 import { rfc3339 } from "../time.ts";
 
 const mountpointOf = (name: string): string => `/var/lib/docker/volumes/${name}/_data`;
@@ -54,40 +55,34 @@ export const VOLUME_COLUMNS: readonly Column<Volume>[] = [
   { field: "Size", heading: "SIZE", cell: () => "N/A" },
 ];
 
-const RAW = "name: {{.Name}}\ndriver: {{.Driver}}\n";
+/** Returns the number of containers that mount a volume. */
+export const linksOf = ({ containers }: Dockerd, name: string): number =>
+  containers.filter(({ options }) => options.mounts.some(({ source }) => source === name)).length;
+
+const SHAPE: TableShape<Volume> = {
+  columns: VOLUME_COLUMNS,
+  shown: ["Driver", "Name"],
+  raw: "name: {{.Name}}\ndriver: {{.Driver}}\n",
+  struct: "formatter.volumeContext",
+  labelsOf: ({ labels }) => labels ?? new Map(),
+};
 
 export const volumeLs: DockerCommand = {
   usage: "[OPTIONS]",
   short: "Show the volumes on this machine",
   flags: ["filter,f=", "format=", "quiet,q", "+cluster!"],
   run(flags, { dockerd }): ToolOutput {
-    const used = new Set(
-      dockerd.containers.flatMap(({ options }) => options.mounts.map(({ source }) => source)),
-    );
     const matchers: FilterTable<Volume> = {
       name: ({ name }, value) => matchesPattern(name, value),
       driver: (_, value) => value === "local",
       label: ({ labels }, value) => hasLabel(labels ?? new Map(), value),
-      dangling: ({ name }, value) => used.has(name) !== isOn(value),
+      dangling: ({ name }, value) => (linksOf(dockerd, name) === 0) === isOn(value),
     };
     const filter = filterOf(flags, matchers, { dangling: booleanFilter("dangling", true) });
     const rows = dockerd.volumes.list().filter(filter);
     if (flags.on("quiet") && flags.get("format") === "")
       return ok(rows.map(({ name }) => `${name}\n`).join(""));
-    return ok(
-      renderTable(
-        {
-          columns: VOLUME_COLUMNS,
-          shown: ["Driver", "Name"],
-          raw: RAW,
-          struct: "formatter.volumeContext",
-          labelsOf: ({ labels }) => labels ?? new Map(),
-        },
-        rows,
-        flags.get("format"),
-        false,
-      ),
-    );
+    return ok(renderTable(SHAPE, rows, flags.get("format"), false));
   },
 };
 
