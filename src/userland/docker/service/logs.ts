@@ -55,34 +55,6 @@ function detailsOf(task: TaskObject, flags: Flags): string {
   return `${detailsText(details, flags.on("raw"))} `;
 }
 
-/** A cache of line prefixes by task ID. */
-class PrefixCache {
-  private readonly context: DockerContext;
-  private readonly flags: Flags;
-  private readonly maxLength: number;
-  private readonly known = new Map<string, string>();
-
-  constructor(context: DockerContext, flags: Flags, maxLength: number) {
-    this.context = context;
-    this.flags = flags;
-    this.maxLength = maxLength;
-  }
-
-  get(taskId: string): string {
-    return this.known.get(taskId) ?? "";
-  }
-
-  /** Fetches tasks and nodes from a manager if any message is from an unknown task. */
-  *refresh(messages: readonly LogMessage[]): Coroutine<void> {
-    if (messages.every(({ taskId }) => this.known.has(taskId))) return;
-    const { dockerd } = this.context;
-    const control = dockerd.control();
-    const nodes = yield* control.listNodes();
-    for (const task of yield* control.listTasks())
-      this.known.set(task.id, linePrefix(task, this.maxLength, this.flags, nodes));
-  }
-}
-
 export const serviceLogs: DockerCommand = {
   usage: "[OPTIONS] SERVICE|TASK",
   short: "Print the output of a service's tasks, or of one task",
@@ -100,7 +72,6 @@ export const serviceLogs: DockerCommand = {
     const spec = service?.spec.task ?? task!.spec;
     if (spec.settings?.tty === true && !flags.on("raw"))
       return failed("tty service logs only supported with --raw");
-    const prefixes = new PrefixCache(context, flags, digits(task?.slot ?? service!.spec.replicas ?? 0));
     const { sinceNs, tail } = logSelection(flags, context.now);
     const request: LogRequest = {
       selector: {
@@ -118,7 +89,7 @@ export const serviceLogs: DockerCommand = {
       context.tool.printError?.(
         unmodelledLogNotice({ spec: image, cmdline: taskCommandLine(spec), image: withTag(spec.image) }),
       );
-    const error = yield* read(request, flags, context, prefixes);
+    const error = yield* read(request, flags, context, digits(task?.slot ?? service!.spec.replicas ?? 0));
     return error === "" ? ok("") : failed(`error from daemon in stream: Error grabbing logs: ${error}\n\n`);
   },
 };
@@ -131,8 +102,10 @@ function* read(
   request: LogRequest,
   flags: Flags,
   context: DockerContext,
-  prefixes: PrefixCache,
+  slotWidth: number,
 ): Coroutine<string> {
+  /** Line prefixes by task ID. They are fetched from a manager when a message is from an unknown task. */
+  const prefixes = new Map<string, string>();
   const updated = new WaitQueue();
   let waiting: LogMessage[] = [];
   let error: string | null = null;
@@ -148,7 +121,12 @@ function* read(
       if (end() === null && !request.options.follow) continue;
       const messages = waiting;
       waiting = [];
-      yield* prefixes.refresh(messages);
+      if (messages.some(({ taskId }) => !prefixes.has(taskId))) {
+        const control = context.dockerd.control();
+        const nodes = yield* control.listNodes();
+        for (const task of yield* control.listTasks())
+          prefixes.set(task.id, linePrefix(task, slotWidth, flags, nodes));
+      }
       printLines(messages, flags, context, prefixes);
       if (end() !== null && waiting.length === 0) return end()!;
     }
@@ -161,11 +139,11 @@ function printLines(
   messages: readonly LogMessage[],
   flags: Flags,
   { tool }: DockerContext,
-  prefixes: PrefixCache,
+  prefixes: ReadonlyMap<string, string>,
 ): void {
   for (const { taskId, atNs, stream, data } of [...messages].sort((a, b) => a.atNs - b.atNs)) {
     const stamp = flags.on("timestamps") ? `${rfc3339Fixed(atNs)} ` : "";
-    const text = `${stamp}${prefixes.get(taskId)}${data}`;
+    const text = `${stamp}${prefixes.get(taskId) ?? ""}${data}`;
     if (stream === "stdout" || tool.printError === undefined) tool.print(text);
     else tool.printError(text);
   }
