@@ -39,20 +39,11 @@ interface SchemaError {
 }
 
 /**
- * The result of validating one value. For a `oneOf`, the errors of the alternative with the highest score are
- * reported.
- */
-interface ValidationResult {
-  readonly errors: SchemaError[];
-  score: number;
-}
-
-/**
  * Returns the message for the most specific error, or null if the file is valid. `minor` is the N of version
  * 3.N.
  */
 export function schemaError(schema: Schema, value: unknown, minor: number): string | null {
-  const { errors: faults } = new Validator(minor).check(schema, value, []);
+  const { errors: faults } = new Validation(schema, value, [], minor);
   if (faults.length === 0) return null;
   let at = 0;
   faults.forEach(({ path: place, kind }, i) => {
@@ -84,111 +75,92 @@ function typeOf(value: unknown): JsonType {
   return typeof value === "object" ? "object" : (typeof value as "string" | "boolean");
 }
 
-class Validator {
+/** Validates one value, at `path` in a file of version 3.`minor`. */
+class Validation {
+  readonly errors: SchemaError[] = [];
+  /** For a `oneOf`, the errors of the alternative with the highest score are reported. */
+  private score = 0;
   private readonly minor: number;
+  private readonly path: readonly string[];
 
-  constructor(minor: number) {
+  constructor(given: Schema, value: unknown, path: readonly string[], minor: number) {
     this.minor = minor;
-  }
-
-  check(given: Schema, value: unknown, path: readonly string[]): ValidationResult {
+    this.path = path;
     const { before } = given;
-    const schema = before !== undefined && this.minor < before.minor ? before.schema : given;
-    const found: ValidationResult = { errors: [], score: 0 };
+    const schema = before !== undefined && minor < before.minor ? before.schema : given;
     const type = typeOf(value);
-    const { types } = schema;
+    const { types, format } = schema;
     if (types.length > 0 && !types.includes(type) && !(type === "integer" && types.includes("number"))) {
-      found.errors.push({ path, kind: "type", text: `must be a ${typesText(types)}` });
-      found.score--;
-      return found;
+      this.fail(`must be a ${typesText(types)}`, "type");
+      this.score--;
+      return;
     }
-    if (schema.oneOf !== undefined) this.oneOf(schema.oneOf, value, path, found);
-    else if (type === "array") this.list(schema, value as readonly unknown[], path, found);
-    else if (type === "object") this.mapping(schema, value as Readonly<Record<string, unknown>>, path, found);
-    else if (type === "string") this.text(schema, value as string, path, found);
-    const { format } = schema;
+
+    if (schema.oneOf !== undefined) this.oneOf(schema.oneOf, value);
+    else if (type === "array") this.list(schema, value as readonly unknown[]);
+    else if (type === "object") this.mapping(schema, value as Readonly<Record<string, unknown>>);
+    else if (type === "string") this.text(schema, value as string);
     if (format !== undefined && !FORMATS[format](String(value)))
-      found.errors.push({
-        path,
-        kind: "other",
-        text: format === "size" ? "Must be greater than or equal to 0" : `Does not match format '${format}'`,
-      });
-    found.score++;
-    return found;
+      this.fail(
+        format === "size" ? "Must be greater than or equal to 0" : `Does not match format '${format}'`,
+      );
+    this.score++;
   }
 
-  private oneOf(
-    shapes: readonly Schema[],
-    value: unknown,
-    path: readonly string[],
-    found: ValidationResult,
-  ): void {
-    let best: ValidationResult | null = null;
+  private oneOf(shapes: readonly Schema[], value: unknown): void {
+    let best: Validation | null = null;
     for (const shape of shapes.filter(({ since = 0 }) => since <= this.minor)) {
-      const result = this.check(shape, value, path);
+      const result = new Validation(shape, value, this.path, this.minor);
       if (result.errors.length === 0) return;
       if (best === null || result.score > best.score) best = result;
     }
-    const text = "Must validate one and only one schema (oneOf)";
-    found.errors.push({ path, kind: "choice", text }, ...(best?.errors ?? []));
-    found.score += best?.score ?? 0;
+
+    this.fail("Must validate one and only one schema (oneOf)", "choice");
+    if (best !== null) this.add(best);
   }
 
-  private list(
-    { items, unique }: Schema,
-    values: readonly unknown[],
-    path: readonly string[],
-    found: ValidationResult,
-  ): void {
+  private list({ items, unique }: Schema, values: readonly unknown[]): void {
     if (items !== undefined)
-      values.forEach((value, i) => {
-        this.add(found, this.check(items, value, [...path, String(i)]));
-      });
+      for (const [i, value] of values.entries())
+        this.add(new Validation(items, value, [...this.path, String(i)], this.minor));
     if (unique !== true) return;
+
     const seen = new Map<string, number>();
     values.forEach((value, j) => {
       const key = JSON.stringify(value);
       const i = seen.get(key);
       if (i === undefined) seen.set(key, j);
-      else found.errors.push({ path, kind: "other", text: `array items[${i},${j}] must be unique` });
+      else this.fail(`array items[${i},${j}] must be unique`);
     });
   }
 
-  private mapping(
-    schema: Schema,
-    value: Readonly<Record<string, unknown>>,
-    path: readonly string[],
-    found: ValidationResult,
-  ): void {
+  private mapping(schema: Schema, value: Readonly<Record<string, unknown>>): void {
     const { keys = {}, others, named = /^/, required = [], extensions = Number.POSITIVE_INFINITY } = schema;
-    for (const name of required)
-      if (!Object.hasOwn(value, name))
-        found.errors.push({ path, kind: "other", text: `${name} is required` });
+    for (const name of required) if (!Object.hasOwn(value, name)) this.fail(`${name} is required`);
+
     for (const [name, inner] of Object.entries(value)) {
       const known = Object.hasOwn(keys, name) && (keys[name].since ?? 0) <= this.minor;
       const shape = known ? keys[name] : others !== undefined && named.test(name) ? others : null;
-      if (shape !== null) this.add(found, this.check(shape, inner, [...path, name]));
+      if (shape !== null) this.add(new Validation(shape, inner, [...this.path, name], this.minor));
       else if (!(name.startsWith("x-") && extensions <= this.minor))
-        found.errors.push({ path, kind: "other", text: `Additional property ${name} is not allowed` });
+        this.fail(`Additional property ${name} is not allowed`);
     }
   }
 
-  private text(
-    { enum: values }: Schema,
-    value: string,
-    path: readonly string[],
-    found: ValidationResult,
-  ): void {
+  private text({ enum: values }: Schema, value: string): void {
     if (values !== undefined && !values.includes(value)) {
       const allowed = values.map((one) => `"${one}"`).join(", ");
-      const text = `${fieldName(path)} must be one of the following: ${allowed}`;
-      found.errors.push({ path, kind: "other", text });
+      this.fail(`${fieldName(this.path)} must be one of the following: ${allowed}`);
     }
   }
 
-  private add(found: ValidationResult, { errors: faults, score }: ValidationResult): void {
-    found.errors.push(...faults);
-    found.score += score;
+  private fail(text: string, kind: SchemaError["kind"] = "other"): void {
+    this.errors.push({ path: this.path, kind, text });
+  }
+
+  private add({ errors, score }: Validation): void {
+    this.errors.push(...errors);
+    this.score += score;
   }
 }
 
