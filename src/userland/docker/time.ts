@@ -3,7 +3,13 @@
  * nanoseconds).
  */
 import { SEC } from "../../engine/sim/sim.ts";
-import { daysFromCivil, EPOCH_SECONDS, formatDateTime, wallTimeAt } from "../../engine/sim/wall-clock.ts";
+import {
+  daysFromCivil,
+  EPOCH_SECONDS,
+  formatDateTime,
+  formatRfc3339,
+  wallTimeAt,
+} from "../../engine/sim/wall-clock.ts";
 
 /** Formats a duration as `5 minutes`, `About an hour` or `Less than a second`. */
 export function humanDuration(ns: number): string {
@@ -25,11 +31,7 @@ export function humanDuration(ns: number): string {
 
 /** Formats a time as `2026-11-21T04:04:04.500864728Z`, without trailing zeros in the fraction. */
 export function rfc3339(atNs: number): string {
-  const t = wallTimeAt(atNs);
-  const fraction = String(atNs % SEC)
-    .padStart(9, "0")
-    .replace(/0+$/, "");
-  return `${formatDateTime(t, "T")}${fraction === "" ? "" : `.${fraction}`}Z`;
+  return rfc3339Fixed(atNs).replace(/\.?0*Z$/, "Z");
 }
 
 /** Formats a time as `2026-11-21 04:04:04 +0000 UTC`, as in table columns. */
@@ -39,8 +41,7 @@ export function goTime(atNs: number): string {
 
 /** Formats a time as RFC 3339 with all nine fractional digits, as in log lines. */
 export function rfc3339Fixed(atNs: number): string {
-  const [seconds, fraction = ""] = rfc3339(atNs).slice(0, -1).split(".");
-  return `${seconds}.${fraction.padEnd(9, "0")}Z`;
+  return formatRfc3339(wallTimeAt(atNs));
 }
 
 /**

@@ -17,6 +17,7 @@ import { isCurrent, isLive } from "../../../swarm/manager/orchestrator/tasks.ts"
 import { UsageError } from "../../../util/errors.ts";
 import { type DockerContext, dockerContext } from "../command.ts";
 import { isDisconnected } from "../disconnect.ts";
+import { ellipsis } from "../table.ts";
 import { type JobProgress, jobProgress } from "./job-progress.ts";
 
 const POLL_NS = 200_000_000;
@@ -69,10 +70,8 @@ class LineView implements View {
   }
 
   overall(progress: Progress): void {
-    const { rows } = progress;
     let text = `${overallLine(progress)}\n`;
-    const shown = rows.length > MAX_LINES ? [] : rows;
-    for (const row of shown) {
+    for (const row of shownOf(progress.rows)) {
       const reason = reasonOf(row.task);
       if (reason !== "" || this.first) text += `${row.label}: ${reason || " "}\n`;
     }
@@ -87,7 +86,7 @@ class LineView implements View {
   /** Omits the rows that a terminal shows as progress bars. */
   job(progress: JobProgress | null): void {
     const { active = null, rows = [] } = progress ?? {};
-    const shown = rows.length > MAX_LINES ? [] : rows;
+    const shown = shownOf(rows);
     const count = active === null ? "" : `active tasks: ${active}\n`;
     const places = this.first && active !== null ? shown.map(({ label }) => `${label}:  \n`).join("") : "";
     const reasons = shown.filter(({ task }) => reasonOf(task) !== "");
@@ -113,8 +112,7 @@ class TerminalView implements View {
 
   overall(progress: Progress): void {
     const { rows, isRollback } = progress;
-    const shown = rows.length > MAX_LINES ? [] : rows;
-    const lines = shown.map((row) => `${row.label}: ${this.stateOf(row, isRollback)}`);
+    const lines = shownOf(rows).map((row) => `${row.label}: ${this.stateOf(row, isRollback)}`);
     this.draw([overallLine(progress), ...lines, ...this.notes.values()]);
   }
 
@@ -130,11 +128,10 @@ class TerminalView implements View {
       return;
     }
     const { total, complete, active, rows } = progress;
-    const shown = rows.length > MAX_LINES ? [] : rows;
     this.draw([
       `job progress: ${String(complete).padStart(String(total).length)} out of ${total} complete${this.bar(complete, total)}`,
       ...(active === null ? [] : [`active tasks: ${active}`]),
-      ...shown.map((row) => `${row.label}: ${this.stateOf(row)}`),
+      ...shownOf(rows).map((row) => `${row.label}: ${this.stateOf(row)}`),
     ]);
   }
 
@@ -162,13 +159,14 @@ class TerminalView implements View {
   }
 }
 
+const shownOf = (rows: readonly Row[]): readonly Row[] => (rows.length > MAX_LINES ? [] : rows);
+
 const overallLine = ({ running, wanted, isRollback }: Progress): string =>
   `overall progress: ${isRollback ? "rolling back update: " : ""}${running} out of ${wanted} tasks`;
 
 /** Returns a task's error, truncated to fit a narrow terminal. */
 function reasonOf(task: TaskObject | undefined): string {
-  const text = (task?.status.err ?? "").replaceAll("\n", " ");
-  return text.length > ERROR_WIDTH ? `${text.slice(0, ERROR_WIDTH - 1)}…` : text;
+  return ellipsis((task?.status.err ?? "").replaceAll("\n", " "), ERROR_WIDTH);
 }
 
 /**
