@@ -14,11 +14,11 @@ import { positionText, type RuleView } from "../../lab/rules/view.ts";
 import { placeText } from "../../util/place-text.ts";
 import type { Edit } from "../listers/edit.ts";
 import type { Configuration } from "../settings/configuration.ts";
-import { fieldsOf, type ListedSetting, rewritten, valuesOf } from "../settings/setting.ts";
+import { type Change, fieldsOf, type ListedSetting, rewritten, valuesOf } from "../settings/setting.ts";
 import { addition, atPackets, atSettings, COSTS, type Likelihood, type Scene } from "./correction.ts";
 import { isUseless, siblingsOf } from "./flaws.ts";
 import { bitsOf } from "./marks.ts";
-import { isOfFamily, missedClauses, type SeenPacket } from "./packets.ts";
+import { isOfFamily, missedClauses, type SeenPacket, seenValue } from "./packets.ts";
 
 const setsMark = (setting: ListedSetting): boolean =>
   ["MARK", "CONNMARK"].includes(setting.rule!.action) || fieldsOf(setting, "new-mark").length > 0;
@@ -30,6 +30,16 @@ const ruleText = ({ rule, object }: ListedSetting): string =>
 function copyAfter(config: Configuration, rule: RuleView, listing: string): Step[] {
   const next = siblingsOf(config, rule).find((one) => one.rule!.number === rule.number + 1)?.rule;
   return duplication(rule, next ?? { ...rule, number: 0 }, listing);
+}
+
+/** Puts the packet's port in place of a rule's list or range of ports, so that a copy serves no other. */
+export function onlyPort(setting: ListedSetting, packet: SeenPacket): Change[] {
+  const { text } = setting;
+  const fields = fieldsOf(setting, "dport").filter(({ owner }) => owner.text === text);
+  if (fields.length === 0) return [];
+  const [first, last] = [fields[0], fields.at(-1)!];
+  const list = { at: first.at, value: text.slice(first.at, last.at + last.value.length) };
+  return [[list, seenValue(setting, packet, "dport")!]];
 }
 
 /** Adds a copy for each corrected match that may have a purpose. It gets its turn if the gate finds that purpose. */
@@ -119,13 +129,10 @@ const groupedPorts = atSettings(({ config }, setting, packet) => {
   const servers = (service?.dests ?? [])
     .filter((dest) => dest.forward !== "Masq" || dest.port === 0 || dest.port === port)
     .flatMap(({ addr }) => config.within(formatIp(addr)));
-  const fields = clause.choices.map(([field]) => field);
-  if (fields.length === 0 || !servers.some(({ dev }) => config.serves(dev.ns, protocol, port))) return [];
-  // The new port takes the place of the whole list.
-  const [first, last] = [fields[0], fields.at(-1)!];
-  const list = { at: first.at, value: text.slice(first.at, last.at + last.value.length) };
+  if (clause.choices.length === 0 || !servers.some(({ dev }) => config.serves(dev.ns, protocol, port)))
+    return [];
   const reason = `IPVS balances the mark ${service!.key.fwmark}, but ${ruleText(setting)} does not set it for ${port}/${protocol}`;
-  return addition(setting, reason, copyAfter(config, rule, rewritten(text, [[list, `${port}`]])), {
+  return addition(setting, reason, copyAfter(config, rule, rewritten(text, onlyPort(setting, packet))), {
     cost: COSTS.omitted - COSTS.unlike / 2,
     doubt: "the service may leave this port out on purpose",
   });

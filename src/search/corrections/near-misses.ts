@@ -22,12 +22,14 @@ import type { Edit } from "../listers/edit.ts";
 import { isDefaultDeny, isDrop } from "../listers/rules.ts";
 import { bare, type Configuration, covers, isHost, isUplink, valuesIn } from "../settings/configuration.ts";
 import {
+  type Change,
   type Field,
   type ListedSetting,
   type PlacedClause,
   rewritten,
   valuesOf,
 } from "../settings/setting.ts";
+import { onlyPort } from "./copies.ts";
 import {
   addition,
   atPackets,
@@ -229,6 +231,10 @@ function ports(miss: Miss): Proposal[] {
     : [];
 }
 
+/** The other ports of a list or a range may need the rule's protocol, whether or not the lab has their servers. */
+const hasSeveralPorts = (setting: ListedSetting): boolean =>
+  valuesOf(setting, "dport").some((one, i) => i > 0 || !/^\d+$/.test(one));
+
 function protocols(miss: Miss): Proposal[] {
   const { config, setting, packet, field, seen } = miss;
   const old = protocolNamed(field.value);
@@ -240,14 +246,11 @@ function protocols(miss: Miss): Proposal[] {
   }
   if (seen !== "tcp" && seen !== "udp") return [];
   if (isUseless(config, setting)) return [[value, USELESS]];
+  if (hasSeveralPorts(setting)) return [[value, doubtful(old), true]];
   const [port = `${packet.after.dport}`] = valuesOf(setting, "server-port");
-  // The other ports of a list may need the old protocol. DNS and QUIC use one port with both.
-  const [other] = valuesOf(setting, "dport").filter((one, _, all) => all.length > 1 && one !== port);
-  const likelihood = other || ["53", "443"].includes(port) ? doubtful(`${other ?? port}/${old}`) : USELESS;
-  const isInUse = [port, ...(other ? valuesOf(setting, "dport") : [])].some((one) =>
-    isServed(miss, old, one),
-  );
-  return setting.rule !== undefined && isInUse ? [] : [[value, likelihood, !setting.rule]];
+  // DNS and QUIC use one port with both protocols.
+  const likelihood = ["53", "443"].includes(port) ? doubtful(`${port}/${old}`) : USELESS;
+  return setting.rule !== undefined && isServed(miss, old, port) ? [] : [[value, likelihood, !setting.rule]];
 }
 
 /** Hardly anybody means to admit all that comes from the uplink. */
@@ -307,8 +310,8 @@ const PROPOSERS: Readonly<Record<MatchRole, (miss: Miss) => Proposal[]>> = {
 };
 
 /** iptables names the protocol again, as the module of its ports. */
-const withValue = ({ owner: { text }, ...field }: Field, value: string): string => {
-  const changed = rewritten(text, [[field, value]]);
+const withValue = ({ owner: { text }, ...field }: Field, value: string, ...more: Change[]): string => {
+  const changed = rewritten(text, [[field, value], ...more]);
   return field.role === "protocol" ? changed.replace(` -m ${field.value} `, ` -m ${value} `) : changed;
 };
 
@@ -380,7 +383,8 @@ function fieldEdits(
     const predicate = `${isNegated ? "exempts" : "wants"} ${NOUNS[role]} ${bare(role, protocolNamed(field.value))}, but the ${nounOf(packet)} had ${seen}${isLate ? " after DNAT" : ""}`;
     return PROPOSERS[role](miss).flatMap(([value, likelihood, isUnlike]) => {
       const weight = weighed(config, field, value, likelihood);
-      const working = isPublic ? withPublicPort(miss, value) : withValue(field, value);
+      const ports = role === "protocol" && isUnlike ? onlyPort(setting, packet) : [];
+      const working = isPublic ? withPublicPort(miss, value) : withValue(field, value, ...ports);
       const isListed = choices.length > 1 && choice.length === 1 && /^(src|dst)$/.test(role);
       const isWidened = covers(value, parseIpPrefix(field.value)?.addr ?? 0);
       if (weight.doubt === undefined || isWidened || isUntranslated(miss))

@@ -111,8 +111,10 @@ export function fieldsOf({ clauses }: ListedSetting, ...roles: Role[]): Field[] 
 export const valuesOf = (setting: ListedSetting, ...roles: Role[]): string[] =>
   fieldsOf(setting, ...roles).map(({ value }) => value);
 
+export type Change = readonly [old: Token, value: string];
+
 /** Returns a listing with other words in place of some. */
-export const rewritten = (text: string, changes: readonly (readonly [old: Token, value: string])[]): string =>
+export const rewritten = (text: string, changes: readonly Change[]): string =>
   changes
     .toSorted(([a], [b]) => b.at - a.at)
     .reduce(
