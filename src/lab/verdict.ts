@@ -12,7 +12,7 @@ export type { Doubt };
 export type Verdict = "true" | "false" | "undecided";
 
 export interface Judgement {
-  /** A string, so even "false" is truthy. Compare it with "true", or test the result's `ok`. */
+  /** A string, so even "false" is truthy. Compare it with "true". */
   readonly verdict: Verdict;
   /** The doubts that could change the answer. A true verdict has none. */
   readonly doubts: readonly Doubt[];

@@ -17,7 +17,7 @@ export function addWeb(program: Command, context: CommandContext): void {
     .argument("[lab]", LAB_FILE_HELP)
     .option("--port <n>", "port to listen on; 0 selects a free one (default: 8780)", parsePort)
     .addOption(new Option("--export <dir>", "write the site as static files and exit").conflicts("port"))
-    .option("--whole <file...>", "include these files with the values that may be secret, except for keys")
+    .option("--whole <file...>", "include these files unfiltered; only private keys are replaced")
     .action(async (file: string | undefined, flags: { port?: number; export?: string; whole?: string[] }) => {
       const { runWeb } = await import("../web/web.ts");
       context.status = await runWeb(file, flags, context.terminal);

@@ -39,7 +39,7 @@ const REWRITES = {
   // Docker keeps the other keys of the check, and so its timing.
   check: {
     what: "the health check's test",
-    instead: "it passes at the times that the stack sets",
+    instead: "the lab assumes that it passes",
     effect: "none",
     keys: { healthcheck: { test: "true" } },
   },

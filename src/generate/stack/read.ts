@@ -116,9 +116,7 @@ function deployWithStandIns(
     draft.files.set(OVERRIDES, overrides.text);
     draft.replaced.push(...overrides.replaced);
     files.push(OVERRIDES);
-    assumptions.push(
-      `The parts that the front matter lists under replaced work. ${OVERRIDES} replaces them.`,
-    );
+    assumptions.push(`The lab assumes that the parts under \`replaced\` work. ${OVERRIDES} replaces them.`);
   }
   addDeployment(draft, files, exportCommands(stack, input.nameInLab(dirname(input.path))));
 }

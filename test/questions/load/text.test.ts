@@ -211,7 +211,7 @@ test.each<[Partial<LoadRun>[], boolean, string]>([
     false,
     "measured: 6 of 600 requests failed (1.0%), all by the declared loss",
   ],
-  [[{ failed: 6 }, {}], false, "measured: requests failed in 1 of 2 runs"],
+  [[{ failed: 6 }, {}], false, "measured: 1 of 2 runs had failed requests"],
   [[BACK, BACK], false, "[works: everything returns by itself after each of the 2 failures, within 1.5 s]"],
   [[{ ...FAILED, violations: ["x", "y"] }], true, "<fails: x\n  y.>"],
   [[{ ...FAILED, failure: "a" }, OPEN], true, "<fails: 1 of 2 runs\n  a: x.>"],
