@@ -52,6 +52,19 @@ http { server { listen 80; location = /a { return 302 /b; } location / { return 
   expect(lab.shell("pc", "cat a").stdout).toBe("here\n");
 });
 
+test("reports a broken link with --spider", () => {
+  const lab = createLab({
+    source: "---\nsegments:\n  lan: { subnet: 10.0.0.0/24 }\nmachines:\n  m: { lan: 10.0.0.1 }\n---\n",
+  });
+  lab.shell(
+    "m",
+    "echo 'events {} http { server { listen 80; return 404; } }' > a.conf; nginx -c /root/a.conf",
+  );
+  const { stderr, status } = lab.shell("m", "wget --spider 10.0.0.1/x");
+  expect(stderr).toContain("Remote file does not exist -- broken link!!!\n");
+  expect(status).toBe(8);
+});
+
 test("saves files to the requested path without overwriting", () => {
   const lab = createLab({
     source: "---\nsegments:\n  lan: { subnet: 10.0.0.0/24 }\nmachines:\n  m: { lan: 10.0.0.1 }\n---\n",

@@ -330,7 +330,7 @@ class Download {
       return 0;
     }
     if (status >= 400) {
-      if (options.has("spider")) this.logVerbose("Remote file does not exist -- error link!!!\n\n");
+      if (options.has("spider")) this.logVerbose("Remote file does not exist -- broken link!!!\n\n");
       else {
         const isBrief = options.has("no-verbose");
         const end = isBrief ? "\n" : "\n\n";
