@@ -18,7 +18,6 @@ export interface ConntrackArgs {
   /** Event types that -E reports. */
   readonly events: readonly ConntrackEventType[];
   /** Values that -U sets. */
-  /** What an update changes. */
   readonly changes: ConntrackChange;
   /** The entry that -I creates. */
   readonly create?: NewFlow;

@@ -1,101 +1,60 @@
 /** The option names of conntrack(8) 1.4.7 and the options that each command accepts. */
 
-export type ConntrackCommand =
-  | "list"
-  | "delete"
-  | "update"
-  | "get"
-  | "create"
-  | "event"
-  | "flush"
-  | "count"
-  | "stats"
-  | "help"
-  | "version";
-
-export const COMMANDS: Readonly<Record<string, ConntrackCommand>> = {
-  "-L": "list",
-  "--dump": "list",
-  "-D": "delete",
-  "--delete": "delete",
-  "-U": "update",
-  "--update": "update",
-  "-G": "get",
-  "--get": "get",
-  "-I": "create",
-  "--create": "create",
-  "-E": "event",
-  "--event": "event",
-  "-F": "flush",
-  "--flush": "flush",
-  "-C": "count",
-  "--count": "count",
-  "--counter": "count",
-  "-S": "stats",
-  "--stats": "stats",
-  "-h": "help",
-  "--help": "help",
-  "-V": "version",
-  "--version": "version",
+const COMMAND_SPELLINGS = {
+  list: ["-L", "--dump"],
+  delete: ["-D", "--delete"],
+  update: ["-U", "--update"],
+  get: ["-G", "--get"],
+  create: ["-I", "--create"],
+  event: ["-E", "--event"],
+  flush: ["-F", "--flush"],
+  count: ["-C", "--count", "--counter"],
+  stats: ["-S", "--stats"],
+  help: ["-h", "--help"],
+  version: ["-V", "--version"],
 };
 
-/** Maps each spelling of an option to the canonical name used in error messages. */
-export const OPTION_NAMES: Readonly<Record<string, string>> = {
-  "-s": "src",
-  "--src": "src",
-  "--orig-src": "src",
-  "-d": "dst",
-  "--dst": "dst",
-  "--orig-dst": "dst",
-  "-r": "reply-src",
-  "--reply-src": "reply-src",
-  "-q": "reply-dst",
-  "--reply-dst": "reply-dst",
-  "-p": "protonum",
-  "--proto": "protonum",
-  "--protonum": "protonum",
-  "-t": "timeout",
-  "--timeout": "timeout",
-  "-u": "status",
-  "--status": "status",
-  "-z": "zero",
-  "--zero": "zero",
-  "-e": "event-mask",
-  "--event-mask": "event-mask",
-  "--tuple-src": "tuple-src",
-  "--tuple-dst": "tuple-dst",
-  "--mask-src": "mask-src",
-  "--mask-dst": "mask-dst",
-  "-m": "mark",
-  "--mark": "mark",
-  "-i": "id",
-  "--id": "id",
-  "-f": "family",
-  "--family": "family",
-  "-n": "src-nat",
-  "--src-nat": "src-nat",
-  "-g": "dst-nat",
-  "--dst-nat": "dst-nat",
-  "-o": "output",
-  "--output": "output",
-  "-c": "secmark",
-  "--secmark": "secmark",
-  "-b": "buffer-size",
-  "--buffer-size": "buffer-size",
-  "-j": "any-nat",
-  "--any-nat": "any-nat",
-  "-w": "zone",
-  "--zone": "zone",
-  "-l": "label",
-  "--label": "label",
-  "--label-add": "label-add",
-  "--label-del": "label-del",
-  "--orig-zone": "orig-zone",
-  "--reply-zone": "reply-zone",
+export type ConntrackCommand = keyof typeof COMMAND_SPELLINGS;
+
+/** The options by the names that error messages use, in the order in which conntrack checks them. */
+const OPTION_SPELLINGS = {
+  src: ["-s", "--src", "--orig-src"],
+  dst: ["-d", "--dst", "--orig-dst"],
+  "reply-src": ["-r", "--reply-src"],
+  "reply-dst": ["-q", "--reply-dst"],
+  protonum: ["-p", "--proto", "--protonum"],
+  timeout: ["-t", "--timeout"],
+  status: ["-u", "--status"],
+  zero: ["-z", "--zero"],
+  "event-mask": ["-e", "--event-mask"],
+  "tuple-src": ["--tuple-src"],
+  "tuple-dst": ["--tuple-dst"],
+  "mask-src": ["--mask-src"],
+  "mask-dst": ["--mask-dst"],
+  mark: ["-m", "--mark"],
+  id: ["-i", "--id"],
+  family: ["-f", "--family"],
+  "src-nat": ["-n", "--src-nat"],
+  "dst-nat": ["-g", "--dst-nat"],
+  output: ["-o", "--output"],
+  secmark: ["-c", "--secmark"],
+  "buffer-size": ["-b", "--buffer-size"],
+  "any-nat": ["-j", "--any-nat"],
+  zone: ["-w", "--zone"],
+  label: ["-l", "--label"],
+  "label-add": ["--label-add"],
+  "label-del": ["--label-del"],
+  "orig-zone": ["--orig-zone"],
+  "reply-zone": ["--reply-zone"],
 };
 
-/** Canonical option names in the order in which conntrack checks them. */
-const ORDER: readonly string[] = [...new Set(Object.values(OPTION_NAMES))];
+function bySpelling<Name extends string>(spellings: Record<Name, string[]>): Readonly<Record<string, Name>> {
+  const names = Object.keys(spellings) as Name[];
+  return Object.fromEntries(names.flatMap((name) => spellings[name].map((spelling) => [spelling, name])));
+}
+
+export const COMMANDS: Readonly<Record<string, ConntrackCommand>> = bySpelling(COMMAND_SPELLINGS);
+export const OPTION_NAMES: Readonly<Record<string, string>> = bySpelling(OPTION_SPELLINGS);
 
 const TUPLE = ["src", "dst", "reply-src", "reply-dst", "protonum"];
 const MASKED = [...TUPLE, "mask-src", "mask-dst", "mark", "family", "src-nat", "dst-nat", "output"];
@@ -134,7 +93,7 @@ export const missingOption = (option: string): string =>
 /** Returns the error for a missing or illegal option, or null if there is none (generic_opt_check). */
 export function checkOptions(command: ConntrackCommand | null, given: ReadonlySet<string>): string | null {
   const { allowed, required } = command === null ? NONE : RULES[command];
-  for (const name of ORDER) {
+  for (const name of Object.keys(OPTION_SPELLINGS)) {
     if (required.includes(name) && !given.has(name)) return missingOption(`--${name}`);
     if (given.has(name) && !allowed.has(name)) return `Illegal option \`--${name}' with this command`;
   }
