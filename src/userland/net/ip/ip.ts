@@ -28,45 +28,26 @@ type Handler = (
   context: ToolContext,
 ) => ToolOutput | Coroutine<ToolOutput>;
 
-function notModelled(name: string): Handler {
-  return () => {
-    throw new NotModelledError(`ip ${name}`);
-  };
-}
-
 /** Objects in the order in which abbreviations are matched. */
-const OBJECTS: readonly (readonly [string, Handler])[] = [
-  ["address", ipAddr],
-  ["addrlabel", notModelled("addrlabel")],
-  ["maddress", notModelled("maddress")],
-  ["route", ipRoute],
-  ["rule", ipRule],
-  ["neighbor", ipNeigh],
-  ["neighbour", ipNeigh],
-  ["ntable", notModelled("ntable")],
-  ["link", ipLink],
-  ["l2tp", notModelled("l2tp")],
-  ["fou", notModelled("fou")],
-  ["ila", notModelled("ila")],
-  ["macsec", notModelled("macsec")],
-  ["tunnel", ipTunnel],
-  ["tuntap", notModelled("tuntap")],
-  ["token", notModelled("token")],
-  ["tcp_metrics", notModelled("tcp_metrics")],
-  ["monitor", ipMonitor],
-  ["xfrm", ipXfrm],
-  ["mroute", notModelled("mroute")],
-  ["mrule", notModelled("mrule")],
-  ["netns", ipNetns],
-  ["netconf", notModelled("netconf")],
-  ["vrf", notModelled("vrf")],
-  ["sr", notModelled("sr")],
-  ["nexthop", ipNexthop],
-  ["mptcp", notModelled("mptcp")],
-  ["ioam", notModelled("ioam")],
-  ["stats", notModelled("stats")],
-  ["help", notModelled("help")],
-];
+const OBJECTS = (
+  "address addrlabel maddress route rule neighbor neighbour ntable link l2tp fou ila macsec tunnel " +
+  "tuntap token tcp_metrics monitor xfrm mroute mrule netns netconf vrf sr nexthop mptcp ioam stats help"
+).split(" ");
+
+/** The other objects are not modelled. */
+const HANDLERS: Readonly<Record<string, Handler | undefined>> = {
+  address: ipAddr,
+  route: ipRoute,
+  rule: ipRule,
+  neighbor: ipNeigh,
+  neighbour: ipNeigh,
+  link: ipLink,
+  tunnel: ipTunnel,
+  monitor: ipMonitor,
+  xfrm: ipXfrm,
+  netns: ipNetns,
+  nexthop: ipNexthop,
+};
 
 export interface IpArgs {
   readonly options: IpOptions;
@@ -167,11 +148,13 @@ function runObject(
   options: IpOptions,
   context: ToolContext,
 ): ToolOutput | Coroutine<ToolOutput> {
-  const found = OBJECTS.find(([name]) => name.startsWith(object));
+  const found = OBJECTS.find((name) => name.startsWith(object));
   if (found === undefined) throw new UsageError(`Object "${object}" is unknown, try "ip help".`, 1);
-  if (options.family === 6 && context.ns.ipv6 !== null && found[0] === "tunnel")
-    throw new NotModelledError(`ip -6 ${found[0]}`);
-  return found[1](argv, options, context);
+  if (options.family === 6 && context.ns.ipv6 !== null && found === "tunnel")
+    throw new NotModelledError("ip -6 tunnel");
+  const handler = HANDLERS[found];
+  if (handler === undefined) throw new NotModelledError(`ip ${found}`);
+  return handler(argv, options, context);
 }
 
 /** Formats a kernel error, which makes `ip` exit with status 2. */
