@@ -10,6 +10,15 @@ import { contextIn, type Tool, type ToolContext, type ToolOutput } from "../../c
 import { invarg, isCommand } from "../ip/args.ts";
 import { namedNetns } from "../ip/ip-netns.ts";
 import { ipOutput, rtnetlinkFailure } from "../ip/ip-options.ts";
+import {
+  aliasedField,
+  type Field,
+  field,
+  fieldsJson,
+  fieldsText,
+  listField,
+  wordField,
+} from "../ip/link-detail.ts";
 import { toJson } from "../ip/link-format.ts";
 import { prettyLines } from "../ip/pretty-json.ts";
 import { formatUsage } from "../usage.ts";
@@ -70,20 +79,15 @@ const FDB_VERBS = ["add", "append", "replace", "delete", "get", "show", "lst", "
 function runFdb(args: BridgeArgs, context: ToolContext): ToolOutput {
   const [command = "show", ...rest] = args.operands;
   const verb = FDB_VERBS.find((name) => command !== "" && name.startsWith(command));
-  if (verb === "show" || verb === "list" || verb === "lst") return ipOutput(showFdb(rest, args, context));
+  if (verb === "show" || verb === "list" || verb === "lst") return showFdb(rest, args, context);
   if (verb === undefined || !(verb in FDB_CHANGES)) {
     if (command === "help") return { stdout: "", stderr: FDB_USAGE, status: FAILED };
-    if (verb === "get") return formatFdbEntry(fdbGet(rest, context), args, context);
+    if (verb === "get") return formatEntries([fdbGet(rest, context)], true, args);
     if (verb === "flush") throw new NotModelledError(`bridge fdb ${command}`);
     throw new UsageError(`Command "${command}" is unknown, try "bridge fdb help".`, FAILED);
   }
   changeFdb(verb, rest, context);
   return ipOutput("");
-}
-
-function formatFdbEntry(entry: FdbDumpEntry, args: BridgeArgs, context: ToolContext): ToolOutput {
-  if (args.json) return ipOutput(`${toJson([fdbJson(entry, true)])}\n`);
-  return ipOutput(fdbText(entry, true, args.stats ? context.machine.kernel.sim.now : -1));
 }
 
 /**
@@ -98,7 +102,7 @@ function addStateFilter(arg: string, states: Set<string>): void {
   else throw invarg("invalid state", arg);
 }
 
-function showFdb(operands: readonly string[], args: BridgeArgs, context: ToolContext): string {
+function showFdb(operands: readonly string[], args: BridgeArgs, context: ToolContext): ToolOutput {
   const filter: { dev?: NetDevice; br?: NetDevice } = {};
   let vlan = 0;
   let dynamic = false;
@@ -118,51 +122,39 @@ function showFdb(operands: readonly string[], args: BridgeArgs, context: ToolCon
       (states.size === 0 || states.has(entry.state)) &&
       !(dynamic && entry.state === "permanent"),
   );
-  const withDev = filter.dev === undefined;
-  if (args.json) return `${toJson(entries.map((entry) => fdbJson(entry, withDev)))}\n`;
-  const { now } = context.machine.kernel.sim;
-  return entries.map((entry) => fdbText(entry, withDev, args.stats ? now : -1)).join("");
+  return formatEntries(entries, filter.dev === undefined, args);
 }
 
-/**
- * Formats one entry. If `now` is not negative, the line includes the seconds since the last use and update.
- */
-function fdbText(entry: FdbDumpEntry, withDev: boolean, now: number): string {
-  let text = `${formatMac(entry.macHi, entry.macLo)} `;
-  if (withDev) text += `dev ${entry.dev.name} `;
-  if (entry.dst !== null) text += `dst ${formatIp(entry.dst)} `;
-  if (entry.vlan !== 0) text += `vlan ${entry.vlan} `;
-  if (entry.port !== null) text += `port ${entry.port} `;
-  if (entry.vni !== null) text += `vni ${entry.vni} `;
-  if (entry.via !== null) text += `via ${entry.via.listedName} `;
-  if (entry.linkNetnsid >= 0) text += `link-netnsid ${entry.linkNetnsid} `;
-  if (now >= 0 && (entry.master !== null || entry.dst !== null))
-    text += `used ${seconds(now - entry.usedNs)}/${seconds(now - entry.updatedNs)} `;
-  for (const flag of flagsOf(entry)) text += `${flag} `;
-  if (entry.master !== null) text += `master ${entry.master.name} `;
-  return `${text}${entry.state}\n`;
+function formatEntries(
+  entries: readonly FdbDumpEntry[],
+  withDev: boolean,
+  { json, stats }: BridgeArgs,
+): ToolOutput {
+  const fieldsOf = (entry: FdbDumpEntry): Field[] => entryFields(entry, withDev, stats);
+  if (json) return ipOutput(`${toJson(entries.map(fieldsOf).map(fieldsJson))}\n`);
+  return ipOutput(entries.map((entry) => `${fieldsText(fieldsOf(entry))}${entry.state}\n`).join(""));
+}
+
+/** With `stats`, the text includes the seconds since the last use and update. */
+function entryFields(entry: FdbDumpEntry, withDev: boolean, stats: boolean): Field[] {
+  const mac = formatMac(entry.macHi, entry.macLo);
+  const age = (atNs: number): number => Math.floor((entry.dev.ns.kernel.sim.now - atNs) / SEC);
+  const fields = [wordField(mac, "mac", mac)];
+  if (withDev) fields.push(aliasedField("dev", "ifname", entry.dev.name));
+  if (entry.dst !== null) fields.push(field("dst", formatIp(entry.dst)));
+  if (entry.vlan !== 0) fields.push(field("vlan", entry.vlan));
+  if (entry.port !== null) fields.push(field("port", entry.port));
+  if (entry.vni !== null) fields.push(field("vni", entry.vni));
+  if (entry.via !== null) fields.push(aliasedField("via", "viaIf", entry.via.listedName));
+  if (entry.linkNetnsid >= 0) fields.push(aliasedField("link-netnsid", "linkNetNsId", entry.linkNetnsid));
+  if (stats && (entry.master !== null || entry.dst !== null))
+    fields.push(aliasedField("used", null, `${age(entry.usedNs)}/${age(entry.updatedNs)}`));
+  fields.push(listField("flags", flagsOf(entry)));
+  if (entry.master !== null) fields.push(field("master", entry.master.name));
+  return [...fields, aliasedField(null, "state", entry.state)];
 }
 
 function flagsOf({ master, flags }: FdbDumpEntry): string[] {
   const names = Object.entries(FDB_FLAGS).flatMap(([name, bit]) => ((flags & bit) === 0 ? [] : name));
   return master === null ? ["self", ...names] : names;
-}
-
-function seconds(ns: number): number {
-  return Math.floor(ns / SEC);
-}
-
-function fdbJson(entry: FdbDumpEntry, withDev: boolean): Record<string, unknown> {
-  const out: Record<string, unknown> = { mac: formatMac(entry.macHi, entry.macLo) };
-  if (withDev) out.ifname = entry.dev.name;
-  if (entry.dst !== null) out.dst = formatIp(entry.dst);
-  if (entry.vlan !== 0) out.vlan = entry.vlan;
-  if (entry.port !== null) out.port = entry.port;
-  if (entry.vni !== null) out.vni = entry.vni;
-  if (entry.via !== null) out.viaIf = entry.via.listedName;
-  if (entry.linkNetnsid >= 0) out.linkNetNsId = entry.linkNetnsid;
-  out.flags = flagsOf(entry);
-  if (entry.master !== null) out.master = entry.master.name;
-  out.state = entry.state;
-  return out;
 }

@@ -10,6 +10,7 @@ import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
 import { isCommand, PROTOCOLS } from "./args.ts";
 import { type IpOptions, ipOutput } from "./ip-options.ts";
+import { aliasedField, type Field, field, fieldsJson, fieldsText, wordField } from "./link-detail.ts";
 import { toJson } from "./link-format.ts";
 import { parseRule, ruleMatches } from "./rule-args.ts";
 import { RULE_USAGE } from "./usage.ts";
@@ -80,94 +81,71 @@ export function prefixText(rule: FibRule, addr: number, len: number): string {
   return len === hostLen(rule) ? formatIp(addr, rule.family) : `${formatIp(addr, rule.family)}/${len}`;
 }
 
-/** Formats a range such as `1000-2000`, or a single number if both bounds are equal. */
-function rangeText(low: number, high: number): string {
-  return low === high ? String(low) : `${low}-${high}`;
+/** JSON has a key of its own for the length of a prefix. */
+function prefixFields(rule: FibRule, text: string, json: string, addr: number, len: number): Field[] {
+  if (len === 0) return [aliasedField(text, json, "all")];
+  const prefix = { text, json, value: formatIp(addr, rule.family), show: prefixText(rule, addr, len) };
+  return len === hostLen(rule) ? [prefix] : [prefix, aliasedField(null, `${json}len`, len)];
 }
 
-function hasUids({ uidMin, uidMax }: FibRule): boolean {
-  return uidMin !== 0 || uidMax !== UID_MAX;
+function deviceFields(ns: NetNs, key: string, name: string): Field[] {
+  if (name === "") return [];
+  const detached = ns.device(name) === undefined ? [wordField("[detached]", `${key}_detached`)] : [];
+  return [field(key, name), ...detached];
 }
 
-function transportText({ ipProto, sportMin, sportMax, dportMin, dportMax }: FibRule): string {
-  let text = "";
-  if (ipProto !== 0) text += ` ipproto ${protocolName(ipProto)}`;
-  if (sportMin !== 0) text += ` sport ${rangeText(sportMin, sportMax)}`;
-  if (dportMin !== 0) text += ` dport ${rangeText(dportMin, dportMax)}`;
-  return text;
+/** JSON has a key for each end of a range. */
+const rangeFields = (text: string, json: string, low: number, high: number): Field[] => [
+  { text, json: `${json}_start`, value: low, show: `${low}-${high}` },
+  aliasedField(null, `${json}_end`, high),
+];
+
+function portFields(key: string, low: number, high: number): Field[] {
+  if (low === 0) return [];
+  return low === high ? [field(key, low)] : rangeFields(key, key, low, high);
 }
 
-function actionText(ns: NetNs, { family, action, target, table }: FibRule, { tables }: IpOptions): string {
-  if (action === "lookup") return ` lookup ${tables.text(table)}`;
-  if (action !== "goto") return ` ${action}`;
-  return ` goto ${target}${hasRule(ns, target, family) ? "" : " [unresolved]"}`;
+function markFields({ fwmark, fwmask }: FibRule): Field[] {
+  const mark = field("fwmark", hex(fwmark));
+  if (fwmask === -1) return [mark];
+  return [{ ...mark, show: `${hex(fwmark)}/${hex(fwmask)}` }, aliasedField(null, "fwmask", hex(fwmask))];
 }
 
-function hasRule(ns: NetNs, priority: number, family: FibRule["family"]): boolean {
-  return ruleDump(ns, family).some((rule) => rule.priority === priority);
+function actionFields(ns: NetNs, rule: FibRule, { tables }: IpOptions): Field[] {
+  const { action, target, suppressPrefixLen } = rule;
+  if (action === "nop") return [wordField(action)];
+  if (action === "goto") {
+    const isResolved = ruleDump(ns, rule.family).some(({ priority }) => priority === target);
+    return [field(action, target), ...(isResolved ? [] : [wordField("[unresolved]", "unresolved")])];
+  }
+  if (action !== "lookup") return [wordField(action, "action", action)];
+  const table = aliasedField(action, "table", tables.text(rule.table));
+  if (suppressPrefixLen < 0) return [table];
+  return [table, aliasedField("suppress_prefixlength", "suppress_prefixlen", suppressPrefixLen)];
+}
+
+function ruleFields(ns: NetNs, rule: FibRule, options: IpOptions): Field[] {
+  const { uidMin, uidMax, protocol } = rule;
+  const fields = rule.invert ? [wordField("not")] : [];
+  fields.push(...prefixFields(rule, "from", "src", rule.src, rule.srcLen));
+  if (rule.dstLen !== 0) fields.push(...prefixFields(rule, "to", "dst", rule.dst, rule.dstLen));
+  if (rule.tos !== 0) fields.push(field("tos", hex(rule.tos)));
+  if (rule.fwmask !== 0) fields.push(...markFields(rule));
+  fields.push(...deviceFields(ns, "iif", rule.iif), ...deviceFields(ns, "oif", rule.oif));
+  if (uidMin !== 0 || uidMax !== UID_MAX) fields.push(...rangeFields("uidrange", "uid", uidMin, uidMax));
+  if (rule.ipProto !== 0) fields.push(field("ipproto", protocolName(rule.ipProto)));
+  fields.push(...portFields("sport", rule.sportMin, rule.sportMax));
+  fields.push(...portFields("dport", rule.dportMin, rule.dportMax));
+  fields.push(...actionFields(ns, rule, options));
+  if (options.details || (protocol !== RTPROT_KERNEL && protocol !== 0))
+    fields.push(aliasedField("proto", "protocol", PROTOCOLS.text(protocol)));
+  return fields;
 }
 
 export function ruleText(ns: NetNs, rule: FibRule, options: IpOptions): string {
-  const detached = (name: string) => (ns.device(name) === undefined ? " [detached]" : "");
-  let text = `${rule.priority}:\t`;
-  if (rule.invert) text += "not ";
-  text += `from ${rule.srcLen === 0 ? "all" : prefixText(rule, rule.src, rule.srcLen)}`;
-  if (rule.dstLen !== 0) text += ` to ${prefixText(rule, rule.dst, rule.dstLen)}`;
-  if (rule.tos !== 0) text += ` tos ${hex(rule.tos)}`;
-  if (rule.fwmask !== 0) {
-    text += ` fwmark ${hex(rule.fwmark)}${rule.fwmask === -1 ? "" : `/${hex(rule.fwmask)}`}`;
-  }
-  if (rule.iif !== "") text += ` iif ${rule.iif}${detached(rule.iif)}`;
-  if (rule.oif !== "") text += ` oif ${rule.oif}${detached(rule.oif)}`;
-  if (hasUids(rule)) text += ` uidrange ${rule.uidMin}-${rule.uidMax}`;
-  text += transportText(rule) + actionText(ns, rule, options);
-  if (rule.action === "lookup" && rule.suppressPrefixLen >= 0)
-    text += ` suppress_prefixlength ${rule.suppressPrefixLen}`;
-  if (options.details || (rule.protocol !== RTPROT_KERNEL && rule.protocol !== 0)) {
-    text += ` proto ${PROTOCOLS.text(rule.protocol)}`;
-  }
-  return `${text}\n`;
-}
-
-function portJson(out: Record<string, unknown>, name: string, low: number, high: number): void {
-  if (low !== 0 && low === high) out[name] = low;
-  else if (low !== 0) {
-    out[`${name}_start`] = low;
-    out[`${name}_end`] = high;
-  }
+  return `${rule.priority}:\t${fieldsText(ruleFields(ns, rule, options)).trimEnd()}\n`;
 }
 
 function ruleJson(ns: NetNs, rule: FibRule, options: IpOptions): Record<string, unknown> {
-  const out: Record<string, unknown> = { priority: rule.priority };
-  if (rule.invert) out.not = null;
-  out.src = rule.srcLen === 0 ? "all" : formatIp(rule.src, rule.family);
-  if (rule.srcLen !== 0 && rule.srcLen !== hostLen(rule)) out.srclen = rule.srcLen;
-  if (rule.dstLen !== 0) out.dst = formatIp(rule.dst, rule.family);
-  if (rule.dstLen !== 0 && rule.dstLen !== hostLen(rule)) out.dstlen = rule.dstLen;
-  if (rule.tos !== 0) out.tos = hex(rule.tos);
-  if (rule.fwmask !== 0) out.fwmark = hex(rule.fwmark);
-  if (rule.fwmask !== 0 && rule.fwmask !== -1) out.fwmask = hex(rule.fwmask);
-  if (rule.iif !== "") out.iif = rule.iif;
-  if (rule.iif !== "" && ns.device(rule.iif) === undefined) out.iif_detached = null;
-  if (rule.oif !== "") out.oif = rule.oif;
-  if (rule.oif !== "" && ns.device(rule.oif) === undefined) out.oif_detached = null;
-  if (hasUids(rule)) {
-    out.uid_start = rule.uidMin;
-    out.uid_end = rule.uidMax;
-  }
-  if (rule.ipProto !== 0) out.ipproto = protocolName(rule.ipProto);
-  portJson(out, "sport", rule.sportMin, rule.sportMax);
-  portJson(out, "dport", rule.dportMin, rule.dportMax);
-  if (rule.action === "lookup") out.table = options.tables.text(rule.table);
-  else if (rule.action === "nop") out.nop = null;
-  else if (rule.action === "goto") {
-    out.goto = rule.target;
-    if (!hasRule(ns, rule.target, rule.family)) out.unresolved = null;
-  } else out.action = rule.action;
-  if (rule.action === "lookup" && rule.suppressPrefixLen >= 0)
-    out.suppress_prefixlen = rule.suppressPrefixLen;
-  if (options.details || (rule.protocol !== RTPROT_KERNEL && rule.protocol !== 0)) {
-    out.protocol = PROTOCOLS.text(rule.protocol);
-  }
-  return out;
+  return { priority: rule.priority, ...fieldsJson(ruleFields(ns, rule, options)) };
 }

@@ -1,4 +1,4 @@
-/** The type-specific details of `ip -d link`, as fields shared by the text and JSON formats. */
+/** The fields of a listing of iproute2, which its text and JSON formats share. */
 
 import { bridgeOf } from "../../../engine/bridge/br-private.ts";
 import type { NetDevice } from "../../../engine/core/net-device.ts";
@@ -12,7 +12,7 @@ export class Fixed2 {
 }
 
 export type FieldValue =
-  string | number | boolean | Fixed2 | readonly string[] | { readonly [key: string]: number };
+  string | number | boolean | null | Fixed2 | readonly string[] | { readonly [key: string]: number };
 
 export interface Field {
   /**
@@ -48,8 +48,18 @@ export function field(key: string, value: FieldValue): Field {
   return { text: key, json: key, value };
 }
 
-export function aliasedField(text: string, json: string, value: FieldValue): Field {
+export function aliasedField(text: string | null, json: string | null, value: FieldValue): Field {
   return { text, json, value };
+}
+
+/** Returns a field whose text is a word without a value. */
+export function wordField(text: string, json: string | null = text, value: FieldValue = null): Field {
+  return { text, json, value, show: "" };
+}
+
+/** Returns a field that is a list in JSON, and only the words of that list in text. */
+export function listField(json: string, words: readonly string[]): Field {
+  return { text: words.join(" ") || null, json, value: words, show: "" };
 }
 
 /** Formats a number like printf's `%#x`. */

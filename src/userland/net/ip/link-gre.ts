@@ -9,7 +9,7 @@ import { GRE_CSUM, GRE_KEY, GRE_SEQ } from "../../../engine/wire/gre.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import { type ArgReader, parseIp4Arg } from "./args.ts";
-import { type Field, field } from "./link-detail.ts";
+import { type Field, field, wordField } from "./link-detail.ts";
 import { type IpTunnelChanges, outerHeaderFields, parseIpTunnelOption } from "./link-iptnl.ts";
 import { GRE_USAGE } from "./usage.ts";
 
@@ -91,8 +91,8 @@ export function greFields(tunnel: IpTunnel): Field[] {
   return fields;
 }
 
-const keyField = (name: string, key: number): Field => ({ text: name, json: name, value: formatIp4(key) });
-const flag = (text: string, json = text): Field => ({ text, json, value: true, show: "" });
+const keyField = (name: string, key: number): Field => field(name, formatIp4(key));
+const flag = (text: string, json = text): Field => wordField(text, json, true);
 
 /** Fields of the fallback device erspan0. Other ERSPAN devices are not modelled. */
 const ERSPAN_FIELDS: readonly Field[] = [
