@@ -109,7 +109,6 @@ type EventListener = (topic: RtnlTopic, dev: NetDevice | null, deleted: boolean,
 function listen(options: IpOptions, context: ToolContext, emit: EventListener): () => void {
   const { ns } = context;
   const allRoutes = { ...parseRouteFilter([], ns, options.tables), table: 0 };
-  const allNeighbours = { dev: null, prefix: null, states: 0xffff, unused: false };
   const emitIn = (family: IpFamily, ...event: Parameters<EventListener>): void => {
     if (options.family === 0 || options.family === family) emit(...event);
   };
@@ -123,8 +122,7 @@ function listen(options: IpOptions, context: ToolContext, emit: EventListener): 
       emitIn(ipFamily(ifa.local), "address", dev, deleted, addressLine(dev, ifa, options)),
     route: (alias, deleted) =>
       emitIn(alias.family, "route", alias.dev, deleted, routeText(alias, allRoutes, options)),
-    neigh: (n, deleted) =>
-      emitIn(ipFamily(n.ip), "neigh", n.dev, deleted, neighText(n, allNeighbours, options)),
+    neigh: (n, deleted) => emitIn(ipFamily(n.ip), "neigh", n.dev, deleted, neighText(n, true, options)),
     rule: (rule, deleted) => emitIn(rule.family ?? 4, "rule", null, deleted, ruleText(ns, rule, options)),
     netconf(dev, deleted) {
       emitIn(4, "netconf", dev, deleted, `inet ${dev.name} ${deleted ? "" : settingsText(dev)}\n`);

@@ -78,19 +78,17 @@ interface NeighFilter {
   prefix: Prefix | null;
   /** Mask of the NUD_* states to show; 0 shows all except NUD_NONE and NUD_NOARP. */
   states: number;
-  unused: boolean;
 }
 
 function parseFilter(reader: InetReader, ns: NetNs): NeighFilter {
-  const filter: NeighFilter = { dev: null, prefix: null, states: 0, unused: false };
+  const filter: NeighFilter = { dev: null, prefix: null, states: 0 };
   while (!reader.done) {
     const arg = reader.next();
     if (arg === "dev") filter.dev = deviceNamed(ns, reader.next());
     else if (arg === "nud") filter.states |= parseNudState(reader.next());
-    else if (arg === "unused") filter.unused = true;
     else if (["proxy", "master", "vrf", "nomaster", "proto"].includes(arg)) {
       throw new NotModelledError(`ip neigh show ${arg}`);
-    } else filter.prefix = reader.prefix(arg === "to" ? reader.next() : arg);
+    } else if (arg !== "unused") filter.prefix = reader.prefix(arg === "to" ? reader.next() : arg);
   }
   return filter;
 }
@@ -120,8 +118,9 @@ function showNeighbours(reader: InetReader, options: IpOptions, ns: NetNs): Tool
   const shown = familiesOf(ns, reader.family)
     .flatMap((family) => neighbourDump(ns, family))
     .filter((n) => selected(filter, n));
-  if (options.json) return ipOutput(`${toJson(shown.map((n) => neighJson(n, filter, options)))}\n`);
-  return ipOutput(shown.map((n) => neighText(n, filter, options)).join(""));
+  const withDev = filter.dev === null;
+  if (options.json) return ipOutput(`${toJson(shown.map((n) => neighJson(n, withDev, options)))}\n`);
+  return ipOutput(shown.map((n) => neighText(n, withDev, options)).join(""));
 }
 
 function stateNames(n: Neighbour): string[] {
@@ -138,9 +137,9 @@ function ages(n: Neighbour): [number, number, number] {
 /** Reports whether the entry's timer is pending and therefore holds a reference. */
 const hasTimer = (n: Neighbour): boolean => (n.nudState & NUD_IN_TIMER) !== 0;
 
-export function neighText(n: Neighbour, filter: NeighFilter, options: IpOptions): string {
+export function neighText(n: Neighbour, withDev: boolean, options: IpOptions): string {
   let text = `${formatIp(n.ip)} `;
-  if (filter.dev === null) text += `dev ${n.dev.name} `;
+  if (withDev) text += `dev ${n.dev.name} `;
   if (neighbourHasAddress(n)) text += `lladdr ${formatMac(n.haHi, n.haLo)} `;
   if ((n.flags & NTF_ROUTER) !== 0) text += "router ";
   if (options.stats && hasTimer(n)) text += " ref 1";
@@ -150,9 +149,9 @@ export function neighText(n: Neighbour, filter: NeighFilter, options: IpOptions)
   return `${text}\n`;
 }
 
-function neighJson(n: Neighbour, filter: NeighFilter, options: IpOptions): Record<string, unknown> {
+function neighJson(n: Neighbour, withDev: boolean, options: IpOptions): Record<string, unknown> {
   const out: Record<string, unknown> = { dst: formatIp(n.ip) };
-  if (filter.dev === null) out.dev = n.dev.name;
+  if (withDev) out.dev = n.dev.name;
   if (neighbourHasAddress(n)) out.lladdr = formatMac(n.haHi, n.haLo);
   if ((n.flags & NTF_ROUTER) !== 0) out.router = null;
   if (options.stats) {
@@ -218,8 +217,7 @@ function getNeighbour(reader: InetReader, options: IpOptions, ns: NetNs): ToolOu
   if (dev === null || ip === null) throw new UsageError("Device and address are required arguments.", 1);
   const found = neighbourDump(ns, reader.family || 4).find((n) => n.dev === dev && n.ip === ip);
   if (found === undefined) throw new SysError("ENOENT", "Error: Neighbour entry not found.");
-  const filter: NeighFilter = { dev: null, prefix: null, states: 0xffff, unused: false };
-  return ipOutput(neighText(found, filter, options));
+  return ipOutput(neighText(found, true, options));
 }
 
 function flushNeighbours(reader: InetReader, options: IpOptions, ns: NetNs): ToolOutput {
@@ -229,7 +227,7 @@ function flushNeighbours(reader: InetReader, options: IpOptions, ns: NetNs): Too
   const lines: string[] = [];
   const shouldDelete = (n: Neighbour): boolean => {
     if ((filter.states === 0 && (n.nudState & keptStates) !== 0) || !selected(filter, n)) return false;
-    lines.push(neighText(n, filter, options));
+    lines.push(neighText(n, filter.dev === null, options));
     return true;
   };
   for (const family of familiesOf(ns, reader.family)) neighbourFlush(ns, shouldDelete, family);

@@ -173,7 +173,6 @@ export const ipset: Tool<IpsetArgs, ToolOutput> = {
   parse: (argv, { machine }) => {
     if (argv.some((arg) => /^--?r(?:esolve)?$/.test(arg)))
       machine.kernel.noteNotModelled("ipset -resolve", "addresses are listed as numbers", "none");
-    if (argv.length === 0) throw usageError("No command specified.");
     return parseIpset(argv);
   },
   run: perform,

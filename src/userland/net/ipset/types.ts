@@ -36,8 +36,6 @@ export function setType(name: string): SetType {
 }
 
 const FLAGS: ReadonlySet<string> = new Set(["counters", "comment", "skbinfo", "forceadd"]);
-/** Obsolete options, which are accepted and ignored. */
-const IGNORED: ReadonlySet<string> = new Set(["probes", "resize", "gc"]);
 const HASH_OPTIONS: ReadonlySet<string> = new Set(
   "family hashsize maxelem netmask markmask bucketsize initval probes resize".split(" "),
 );
@@ -57,6 +55,7 @@ function option(type: SetType, name: string, value: string, bits: number): Parti
   if (name === "bucketsize") return { bucketSize: parseNumberArg(value, 0, 255) };
   if (name === "initval") return { initval: parseNumberArg(value, 0, 0xffffffff) };
   if (name === "size") return { size: parseNumberArg(value, 0, 0xffffffff) };
+  // The obsolete options `probes` and `resize` are ignored.
   return name === "range" ? { range: setRange(type, value) } : {};
 }
 
@@ -108,7 +107,7 @@ export function createOptions(type: SetType, args: readonly string[], initval: n
     }
     const value = isFamily ? (args[i] === "-4" ? "inet" : "inet6") : args[++i];
     if (value === undefined) throw usageError(`Missing mandatory argument of option \`${name}'`);
-    if (!IGNORED.has(name)) options = { ...options, ...option(type, name, value, addressBits(options)) };
+    options = { ...options, ...option(type, name, value, addressBits(options)) };
   }
   if (type.kind === "bitmap" && !seen.has("range")) throw usageError("Mandatory option `range' is missing");
   return seen.has("netmask") ? options : { ...options, netmask: addressBits(options) };

@@ -60,6 +60,7 @@ export class PingArgs {
 
 const INT_MAX = 0x7fff_ffff;
 const PATTERN_BYTES = 16;
+const MAX_PRESPECIFIED_HOPS = 4;
 const NO_DESTINATION = "ping: usage error: Destination address required";
 
 const USAGE = formatUsage("ping [OPTION]... HOST", {
@@ -95,7 +96,7 @@ export function parsePing(argv: readonly string[]): PingArgs {
   // ping has already dropped its privileges when it sets the source route option, which requires them.
   if (args.hops.length > 0 && args.timestamp === null)
     throw new UsageError("ping: record route: Operation not permitted", 2);
-  if (args.hops.length > 0 && (args.recordRoute || args.hops.length > maxHops(args)))
+  if (args.hops.length > (args.timestamp === IPOPT_TS_PRESPEC ? MAX_PRESPECIFIED_HOPS : 0))
     throw new NotModelledError("ping with more intermediate hops than its IP options can hold");
   return args;
 }
@@ -149,12 +150,6 @@ function parsePattern(text: string): Uint8Array {
     throw new UsageError(`ping: patterns must be specified as hex digits: ${text}`, 2);
   const pairs = text.match(/..?/g) ?? [];
   return Uint8Array.from(pairs.slice(0, PATTERN_BYTES), (pair) => Number.parseInt(pair, 16));
-}
-
-/** Returns the number of intermediate hops that fit in the IP options. */
-function maxHops(args: PingArgs): number {
-  if (args.timestamp === null) return 9;
-  return args.timestamp === IPOPT_TS_PRESPEC ? 4 : 0;
 }
 
 function setRecord(args: PingArgs, option: string, value: string): void {

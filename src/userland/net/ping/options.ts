@@ -28,33 +28,24 @@ export const TIMESTAMP_KINDS: ReadonlyMap<string, number> = new Map([
   ["tsprespec", IPOPT_TS_PRESPEC],
 ]);
 
-/** The data that routers are asked to record. `kind` is the timestamp type, or null for no timestamps. */
-export interface PingRecord {
-  readonly route: boolean;
-  readonly kind: number | null;
-}
-
-/**
- * Builds the IP options of a request, or returns null if it needs none. The last address in `hops` is the
- * target.
- */
-export function requestOptions(record: PingRecord, hops: readonly number[]): Uint8Array | null {
+/** Builds the IP options of a request, or returns null if it needs none. `timestamp` is the value of -T. */
+export function requestOptions(
+  recordRoute: boolean,
+  timestamp: number | null,
+  hops: readonly number[],
+): Uint8Array | null {
   const bytes = new Uint8Array(IP_OPTIONS_MAX);
   const view = new DataView(bytes.buffer);
-  const route = hops.slice(0, -1);
-  if (record.route) {
+  if (recordRoute) {
     bytes.set([IPOPT_NOOP, IPOPT_RR, RR_BYTES, IPOPT_MINOFF]);
     return bytes;
   }
-  if (record.kind !== null) {
-    const prespec = record.kind === IPOPT_TS_PRESPEC;
-    const whole = record.kind === IPOPT_TS_TSONLY ? IP_OPTIONS_MAX : TS_ADDR_BYTES;
-    const length = prespec ? 4 + route.length * 8 : whole;
-    bytes.set([IPOPT_TIMESTAMP, length, TS_FIRST, record.kind]);
-    if (prespec) for (const [i, hop] of route.entries()) view.setInt32(4 + i * 8, hop);
-    return bytes.subarray(0, length);
-  }
-  return null;
+  if (timestamp === null) return null;
+  const whole = timestamp === IPOPT_TS_TSONLY ? IP_OPTIONS_MAX : TS_ADDR_BYTES;
+  const length = timestamp === IPOPT_TS_PRESPEC ? 4 + hops.length * 8 : whole;
+  bytes.set([IPOPT_TIMESTAMP, length, TS_FIRST, timestamp]);
+  for (const [i, hop] of hops.entries()) view.setInt32(4 + i * 8, hop);
+  return bytes.subarray(0, length);
 }
 
 /**

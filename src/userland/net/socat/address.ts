@@ -49,7 +49,6 @@ export type Address =
   | {
       readonly kind: "file";
       readonly path: string;
-      readonly append: boolean;
       readonly truncate: boolean;
       /** Maximum bytes to read, or -1 for all. */
       readonly readBytes: number;
@@ -142,16 +141,15 @@ export function parseAddress(text: string, ns: NetNs, preferred: IpFamily): Addr
 
 function fileAddress(path: string, options: readonly string[]): Address {
   let readBytes = -1;
-  let append = false;
   let truncate = false;
   for (const option of options) {
     const [name, value = ""] = option.split("=");
     if (name === "readbytes") readBytes = Number(value);
-    else if (name === "append") append = true;
     else if (name === "trunc") truncate = true;
-    else if (!IGNORED_OPTIONS.has(name)) throw new NotModelledError(`socat option ${option}`);
+    else if (name !== "append" && !IGNORED_OPTIONS.has(name))
+      throw new NotModelledError(`socat option ${option}`);
   }
-  return { kind: "file", path, append, truncate, readBytes };
+  return { kind: "file", path, truncate, readBytes };
 }
 
 /** SOL_UDP, UDP_ENCAP, and UDP_ENCAP_ESPINUDP as an integer or as its bytes. */
