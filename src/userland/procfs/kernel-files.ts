@@ -164,32 +164,17 @@ function deviceDirectory(ns: NetNs, name: string, subdir: string): readonly stri
   return subdir === "" ? [...Object.keys(ATTRIBUTES), ...bridging, "statistics"] : Object.keys(STATISTICS);
 }
 
+/** The widths of the counters in /proc/net/dev. */
+const DEV_WIDTHS = [7, 7, 4, 4, 4, 5, 10, 9, 8, 7, 4, 4, 4, 5, 7, 10];
+
 /** dev_seq_printf_stats */
 function procNetDev(ns: NetNs): string {
   const lines = ns.devices().map((dev) => {
     const { rx, tx } = statsJson(dev);
-    const cell = (value: number, width: number) => String(value).padStart(width);
-    const received = [
-      cell(rx.bytes, 7),
-      cell(rx.packets, 7),
-      cell(rx.errors, 4),
-      cell(rx.dropped, 4),
-      cell(0, 4),
-      cell(0, 5),
-      cell(0, 10),
-      cell(rx.multicast, 9),
-    ];
-    const sent = [
-      cell(tx.bytes, 8),
-      cell(tx.packets, 7),
-      cell(tx.errors, 4),
-      cell(tx.dropped, 4),
-      cell(0, 4),
-      cell(tx.collisions, 5),
-      cell(tx.carrier_errors, 7),
-      cell(0, 10),
-    ];
-    return `${dev.name.padStart(6)}: ${[...received, ...sent].join(" ")}\n`;
+    const received = [rx.bytes, rx.packets, rx.errors, rx.dropped, 0, 0, 0, rx.multicast];
+    const sent = [tx.bytes, tx.packets, tx.errors, tx.dropped, 0, tx.collisions, tx.carrier_errors, 0];
+    const cells = [...received, ...sent].map((value, i) => String(value).padStart(DEV_WIDTHS[i]));
+    return `${dev.name.padStart(6)}: ${cells.join(" ")}\n`;
   });
   return `Inter-|   Receive                                                |  Transmit\n face |bytes    packets errs drop fifo frame compressed multicast|bytes    packets errs drop fifo colls carrier compressed\n${lines.join("")}`;
 }

@@ -7,11 +7,8 @@ import { xfrmiOf } from "../../../engine/drivers/xfrm-interface.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import type { IpOptions } from "./ip-options.ts";
 
-/**
- * Counters in column order: bytes, packets, errors, dropped, missed (RX) or carrier (TX), multicast (RX) or
- * collisions (TX).
- */
-type Row = readonly [number, number, number, number, number, number];
+/** Counters by their JSON keys, in the order of the columns. */
+type Row = Record<string, number>;
 
 const WIDTHS: readonly number[] = ["*X errors:", "packets", "errors", "dropped", "heartbt", "overrun"].map(
   (heading) => heading.length,
@@ -25,10 +22,23 @@ function rows(dev: NetDevice): { rx: Row; tx: Row } {
   const ipTunnel = ipTunnelOf(dev);
   const tunnel = vxlanOf(dev) ?? wgOf(dev) ?? xfrmiOf(dev) ?? ipTunnel;
   const { rxErrors, txErrors, txCarrierErrors } = tunnel ?? { rxErrors: 0, txErrors: 0, txCarrierErrors: 0 };
-  const collisions = ipTunnel?.collisions ?? 0;
   return {
-    rx: [dev.rxBytes, dev.rxPackets, rxErrors, dev.rxDropped, 0, dev.rxMulticast],
-    tx: [dev.txBytes, dev.txPackets, txErrors, dev.txDropped, txCarrierErrors, collisions],
+    rx: {
+      bytes: dev.rxBytes,
+      packets: dev.rxPackets,
+      errors: rxErrors,
+      dropped: dev.rxDropped,
+      over_errors: 0,
+      multicast: dev.rxMulticast,
+    },
+    tx: {
+      bytes: dev.txBytes,
+      packets: dev.txPackets,
+      errors: txErrors,
+      dropped: dev.txDropped,
+      carrier_errors: txCarrierErrors,
+      collisions: ipTunnel?.collisions ?? 0,
+    },
   };
 }
 
@@ -57,13 +67,18 @@ function errors(dev: NetDevice): { rx: Errors; tx: Errors } {
 /** Formats four lines, or eight with -s -s, joined by `nl`. Columns widen to fit their numbers. */
 export function statsText(dev: NetDevice, nl: string, { moreStats: more, human, iec }: IpOptions): string {
   const base = iec ? 1024 : 1000;
-  const { rx, tx } = rows(dev);
+  const [rx, tx] = Object.values(rows(dev)).map((row) => Object.values(row));
   const byKind = errors(dev);
   const counts = more ? [byKind.rx, byKind.tx].map((all) => ["", ...all.map(([, , count]) => count)]) : [];
   const widths = WIDTHS.map((width, i) =>
     Math.max(width, ...[rx, tx, ...counts].map((row) => String(row[i] ?? "").length)),
   );
-  const section = (direction: string, headings: readonly string[], row: Row, kinds: Errors): string[] => {
+  const section = (
+    direction: string,
+    headings: readonly string[],
+    row: readonly number[],
+    kinds: Errors,
+  ): string[] => {
     const lines = [
       `    ${direction}: ${head(headings, widths)}`,
       `    ${numbers(row, widths, human ? base : 0)}`,
@@ -88,7 +103,7 @@ function head(headings: readonly string[], widths: readonly number[]): string {
   return `${cells.join(" ")} ${"".padStart(COMPRESSED_WIDTH)}`;
 }
 
-function numbers(row: Row, widths: readonly number[], base: number): string {
+function numbers(row: readonly number[], widths: readonly number[], base: number): string {
   return row.map((value, i) => `${countText(value, base).padStart(widths[i])} `).join("");
 }
 
@@ -107,24 +122,5 @@ export function statsJson(dev: NetDevice, more = false): Record<string, Record<s
   const byKind = errors(dev);
   const kinds = (all: Errors): Record<string, number> =>
     more ? Object.fromEntries(all.map(([, key, count]) => [key, count])) : {};
-  return {
-    rx: {
-      bytes: rx[0],
-      packets: rx[1],
-      errors: rx[2],
-      dropped: rx[3],
-      over_errors: 0,
-      multicast: rx[5],
-      ...kinds(byKind.rx),
-    },
-    tx: {
-      bytes: tx[0],
-      packets: tx[1],
-      errors: tx[2],
-      dropped: tx[3],
-      carrier_errors: tx[4],
-      collisions: tx[5],
-      ...kinds(byKind.tx),
-    },
-  };
+  return { rx: { ...rx, ...kinds(byKind.rx) }, tx: { ...tx, ...kinds(byKind.tx) } };
 }
