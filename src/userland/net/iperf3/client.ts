@@ -2,7 +2,6 @@
 
 import { SEC } from "../../../engine/sim/sim.ts";
 import { tcpSetCongestionControl } from "../../../engine/tcp/tcp-cong-select.ts";
-import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { asciiBytes } from "../../../host/ascii.ts";
 import { familyOption, getAddrInfo } from "../../../host/dns/resolver.ts";
 import { rejectIp6 } from "../../../host/ipv6.ts";
@@ -34,47 +33,30 @@ import { JsonReport, startJson } from "./json-report.ts";
 import { Meter, type Result } from "./meter.ts";
 import { type Stream, TcpStream, UdpStream } from "./stream.ts";
 import { TextReport } from "./text-report.ts";
-import { receive, type Test, transmit } from "./traffic.ts";
+import { receive, runTraffic, type Test } from "./traffic.ts";
 
 /** Timeout for the reply to a UDP stream's first datagram. */
 const HELLO_NS = 30 * SEC;
 const COOKIE = `${"meshwire".repeat(5).slice(0, COOKIE_SIZE - 1)}`;
 
-const parametersOf = (
-  {
-    udp,
-    reverse,
-    rate,
-    seconds,
-    streams,
-    omit,
-    bytes,
-    blocks,
-    window,
-    congestion,
-    noDelay,
-    title,
-    zerocopy,
-    serverCpu,
-  }: IperfArgs,
-  len: number,
-): Parameters => ({
-  ...(udp ? { udp: true } : { tcp: true }),
-  omit,
-  ...(serverCpu === undefined ? {} : { server_affinity: serverCpu }),
-  time: seconds,
-  num: bytes,
-  blockcount: blocks,
-  ...(noDelay ? { nodelay: true } : {}),
-  parallel: streams,
-  ...(reverse ? { reverse: true } : {}),
+/** JSON leaves out the parameters that are undefined. */
+const parametersOf = (args: IperfArgs, len: number): Parameters => ({
+  ...(args.udp ? { udp: true } : { tcp: true }),
+  omit: args.omit,
+  server_affinity: args.serverCpu,
+  time: args.seconds,
+  num: args.bytes,
+  blockcount: args.blocks,
+  nodelay: args.noDelay || undefined,
+  parallel: args.streams,
+  reverse: args.reverse || undefined,
   len,
-  ...(window > 0 ? { window } : {}),
-  ...(rate > 0 ? { bandwidth: rate } : {}),
+  window: args.window || undefined,
+  bandwidth: args.rate || undefined,
   pacing_timer: 1000,
-  ...(title === undefined ? {} : { title }),
-  ...(congestion === null ? {} : { congestion }),
-  ...(zerocopy ? { zerocopy: 1 } : {}),
+  title: args.title,
+  congestion: args.congestion ?? undefined,
+  zerocopy: args.zerocopy ? 1 : undefined,
   client_version: "3.12",
 });
 
@@ -109,10 +91,9 @@ function* connectStreams(args: IperfArgs, addr: number, size: number, process: P
   return streams;
 }
 
-/** Runs the test and exchanges results with the server. */
-function* measure(test: Test, { reverse, rate }: IperfArgs): Coroutine<Result[]> {
+/** Ends the test and exchanges results with the server. */
+function* finish(test: Test, reverse: boolean): Coroutine<Result[]> {
   const { streams, meter, control } = test;
-  yield* reverse ? receive(test) : transmit(test, rate);
   const endNs = Math.min(test.endNs, control.ns.kernel.sim.now);
   meter.finish(endNs);
   const own = streams.map((stream) => meter.sideOf(stream, endNs));
@@ -126,26 +107,6 @@ function* measure(test: Test, { reverse, rate }: IperfArgs): Coroutine<Result[]>
     sent: reverse ? theirs[i] : own[i],
     received: reverse ? own[i] : theirs[i],
   }));
-}
-
-/** Runs the omitted warm-up period, then starts the meter and returns the test's end conditions. */
-function* warmUp(
-  streams: readonly Stream[],
-  meter: Meter,
-  control: TcpSock,
-  { omit, reverse, rate, seconds, bytes, blocks }: IperfArgs,
-): Coroutine<Pick<Test, "endNs" | "maxBytes">> {
-  const { sim } = control.ns.kernel;
-  const maxBytes = bytes || blocks * streams[0].block.length || Number.POSITIVE_INFINITY;
-  if (omit > 0) {
-    const endNs = sim.now + omit * SEC;
-    meter.start(sim.now, true);
-    const test: Test = { streams, meter, control, endNs, maxBytes: Number.POSITIVE_INFINITY };
-    yield* reverse ? receive(test) : transmit(test, rate);
-    meter.finish(endNs);
-  }
-  meter.start(sim.now);
-  return { endNs: seconds > 0 ? sim.now + seconds * SEC : Number.POSITIVE_INFINITY, maxBytes };
 }
 
 /** Runs the client. Throws SysError if the server is unreachable or disconnects. */
@@ -177,8 +138,9 @@ export function* runClient(args: IperfArgs, context: ToolContext): Coroutine<Too
   const meter = new Meter(streams, report, args.interval);
   yield* expectState(control, START);
   yield* expectState(control, RUNNING);
-  const test: Test = { streams, meter, control, ...(yield* warmUp(streams, meter, control, args)) };
-  const results = yield* measure(test, args);
+  const limits = { seconds: args.seconds, bytes: args.bytes || args.blocks * size };
+  const test = yield* runTraffic({ streams, meter, control }, !reverse, parameters, limits);
+  const results = yield* finish(test, reverse);
   yield* expectState(control, DISPLAY);
   report.results(results);
   yield* sendState(control, DONE);

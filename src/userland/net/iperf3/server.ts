@@ -3,7 +3,6 @@
  * than a full cookie.
  */
 
-import { SEC } from "../../../engine/sim/sim.ts";
 import type { UdpSock } from "../../../engine/socket/udp-sock.ts";
 import { tcpCaFind } from "../../../engine/tcp/tcp-cong-names.ts";
 import { tcpSetCongestionControl } from "../../../engine/tcp/tcp-cong-select.ts";
@@ -45,7 +44,7 @@ import { JsonReport, startJson } from "./json-report.ts";
 import { Meter } from "./meter.ts";
 import { type Stream, TcpStream, UdpStream } from "./stream.ts";
 import { TextReport } from "./text-report.ts";
-import { receive, type Test, transmit } from "./traffic.ts";
+import { runTraffic } from "./traffic.ts";
 
 const RULE = "-----------------------------------------------------------\n";
 const NO_COOKIE = "iperf3: error - unable to receive cookie at server: \n";
@@ -105,30 +104,6 @@ function* acceptStreams(
   return streams;
 }
 
-/** Sends or receives until the client ends the test. */
-function* runTraffic(
-  streams: readonly Stream[],
-  meter: Meter,
-  control: TcpSock,
-  { reverse, bandwidth = 0, omit, num, blockcount, len }: Parameters,
-): Coroutine<void> {
-  const { sim } = control.ns.kernel;
-  const run = (endNs: number, maxBytes: number): Coroutine<void> => {
-    const test: Test = { streams, meter, control, endNs, maxBytes };
-    return reverse === true ? transmit(test, bandwidth) : receive(test);
-  };
-  if (omit > 0) {
-    const endNs = sim.now + omit * SEC;
-    meter.start(sim.now, true);
-    yield* run(endNs, Number.POSITIVE_INFINITY);
-    meter.finish(endNs);
-  }
-  meter.start(sim.now);
-  const maxBytes = reverse === true ? num || blockcount * len : 0;
-  yield* run(Number.POSITIVE_INFINITY, maxBytes || Number.POSITIVE_INFINITY);
-  yield* expectState(control, END);
-}
-
 function* serveOne(
   control: TcpSock,
   listener: TcpSock,
@@ -140,7 +115,7 @@ function* serveOne(
   const print = args.json ? () => {} : context.print;
   yield* sendState(control, PARAMETERS);
   const parameters = yield* readJson<Parameters>(control);
-  const { reverse = false } = parameters;
+  const { reverse = false, num, blockcount, len } = parameters;
   const [host, port] = [formatIp(control.daddr), control.dport];
   print(`Accepted connection from ${host}, port ${port}\n`);
   const streams = yield* acceptStreams(parameters, control, listener, process);
@@ -152,7 +127,10 @@ function* serveOne(
   yield* sendState(control, START);
   yield* sendState(control, RUNNING);
   try {
-    yield* runTraffic(streams, meter, control, parameters);
+    // The client ends the test, but a sender stops at the limit by itself.
+    const limits = { seconds: 0, bytes: reverse ? num || blockcount * len : 0 };
+    yield* runTraffic({ streams, meter, control }, reverse, parameters, limits);
+    yield* expectState(control, END);
   } finally {
     for (const stream of streams) stream.close(process);
   }

@@ -6,6 +6,7 @@ import type { Coroutine } from "../../../host/process.ts";
 import { ProgramLimit } from "../../../host/program-limit.ts";
 import { readableTcp } from "../../../host/socket.ts";
 import { TRICKLE_INTERVAL_NS, trickleOf } from "../../../host/trickle.ts";
+import type { Parameters } from "./control.ts";
 import type { Meter } from "./meter.ts";
 import { NS_PER_BYTE, type Stream } from "./stream.ts";
 
@@ -34,8 +35,28 @@ const isOver = (test: Test, fromBytes: number): boolean =>
   test.streams[0].sk.ns.kernel.sim.now >= test.endNs ||
   bytesOf(test) - fromBytes >= test.maxBytes;
 
+/** Runs the warm-up of one side, and then the test, which it returns. A limit of 0 means none. */
+export function* runTraffic(
+  parts: Pick<Test, "streams" | "meter" | "control">,
+  isSender: boolean,
+  { omit, bandwidth = 0 }: Parameters,
+  limits: { readonly seconds: number; readonly bytes: number },
+): Coroutine<Test> {
+  const { streams, meter, control } = parts;
+  const { sim } = control.ns.kernel;
+  function* run(seconds: number, bytes: number, isOmitted: boolean): Coroutine<Test> {
+    const endNs = sim.now + (seconds > 0 ? seconds * SEC : Number.POSITIVE_INFINITY);
+    const test = { streams, meter, control, endNs, maxBytes: bytes || Number.POSITIVE_INFINITY };
+    meter.start(sim.now, isOmitted);
+    yield* isSender ? transmit(test, bandwidth) : receive(test);
+    return test;
+  }
+  if (omit > 0) meter.finish((yield* run(omit, 0, true)).endNs);
+  return yield* run(limits.seconds, limits.bytes, false);
+}
+
 /** Sends blocks on the streams in turn, at up to `rate` bits per second each. 0 is unlimited. */
-export function* transmit(test: Test, rate: number): Coroutine<void> {
+function* transmit(test: Test, rate: number): Coroutine<void> {
   const { streams, meter } = test;
   const { sim } = streams[0].sk.ns.kernel;
   let startNs = sim.now;
