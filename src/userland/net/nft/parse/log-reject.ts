@@ -9,7 +9,6 @@ import { NotModelledError } from "../../../../util/errors.ts";
 import { familyOf, isDualStack, type RuleContext } from "../evaluate.ts";
 import { ICMP_CODES, ICMP6_CODES } from "../symbols.ts";
 import { type Cursor, NftTextError, type Token } from "../tokens.ts";
-import type { ParsedStatement } from "./rule.ts";
 
 const LEVELS: readonly string[] = ["emerg", "alert", "crit", "err", "warn", "notice", "info", "debug"];
 const LEVEL_WARNING = 4;
@@ -22,7 +21,7 @@ const SKUID = 8;
 const ETHER = 32;
 const ALL = 47;
 
-export function readLog(cursor: Cursor, first: Token): ParsedStatement {
+export function readLog(cursor: Cursor, first: Token): NftStatement {
   let prefix = "";
   let level = LEVEL_WARNING;
   let flags = 0;
@@ -39,10 +38,7 @@ export function readLog(cursor: Cursor, first: Token): ParsedStatement {
       nflog[text] = cursor.number();
     else break;
   }
-  if (nflog.group === undefined) {
-    const target: LogTarget = { name: "LOG", level, prefix, flags };
-    return { statement: { kind: "log", target }, location: first };
-  }
+  if (nflog.group === undefined) return { kind: "log", target: { name: "LOG", level, prefix, flags } };
   if (leveled) throw new NftTextError("level and group are mutually exclusive", first);
   if (flags !== 0) throw new NftTextError("flags and group are mutually exclusive", first);
   const { group, snaplen, "queue-threshold": threshold = 0 } = nflog;
@@ -57,13 +53,7 @@ export function readLog(cursor: Cursor, first: Token): ParsedStatement {
     copies: snaplen !== undefined,
     threshold,
   } as const;
-  const statement: NftStatement = {
-    kind: "target",
-    text: `log${prefixText(prefix)}${words.join("")}`,
-    target,
-    proto: "",
-  };
-  return { statement, location: first };
+  return { kind: "target", text: `log${prefixText(prefix)}${words.join("")}`, target, proto: "" };
 }
 
 function readLevel(cursor: Cursor): number {
@@ -149,12 +139,13 @@ const ICMPX_CODES: readonly (readonly [string, RejectWith])[] = [
   ["admin-prohibited", "icmp-admin-prohibited"],
 ];
 
-export function readReject(context: RuleContext, cursor: Cursor, first: Token): ParsedStatement {
+export function readReject(context: RuleContext, cursor: Cursor, first: Token): NftStatement {
   // In an inet table, a bare `reject` applies to both IP versions unless the rule already matches one.
   const withFamily = isDualStack(context.family) && (familyOf(context) !== null || cursor.is("with"));
-  const done = (rejectWith: RejectTarget["with"], shown = withFamily): ParsedStatement => ({
-    statement: { kind: "reject", target: { name: "REJECT", with: rejectWith }, withFamily: shown },
-    location: first,
+  const done = (rejectWith: RejectTarget["with"], shown = withFamily): NftStatement => ({
+    kind: "reject",
+    target: { name: "REJECT", with: rejectWith },
+    withFamily: shown,
   });
   if (!cursor.take("with"))
     return done(familyOf(context) === 6 ? "icmp6-port-unreachable" : "icmp-port-unreachable");
@@ -178,8 +169,7 @@ export function readReject(context: RuleContext, cursor: Cursor, first: Token): 
     if (found === undefined) throw new NftTextError("Could not parse icmpx code", token);
     if (found[0] === "port-unreachable") return done(found[1], false);
     const target = { name: "REJECT", with: found[1] } as const;
-    const words = `reject with icmpx ${found[0]}`;
-    return { statement: { kind: "target", text: words, target, proto: "" }, location: first };
+    return { kind: "target", text: `reject with icmpx ${found[0]}`, target, proto: "" };
   }
   const conflicts =
     kind === "icmp"

@@ -39,10 +39,9 @@ export function readNamed(ns: NetNs, context: RuleContext, cursor: Cursor): Pars
       location: span(first, name),
     };
   }
-  if (first.kind !== "word") return null;
-  if (cursor.take("synproxy")) return readSynproxy(cursor, first);
-  if (cursor.take("tproxy")) return readTproxy(context, cursor, first);
-  return cursor.take("dup") ? readDup(ns, cursor, first) : null;
+  if (cursor.take("synproxy")) return { statement: readSynproxy(cursor), location: first };
+  if (cursor.take("tproxy")) return { statement: readTproxy(context, cursor, first), location: first };
+  return cursor.take("dup") ? { statement: readDup(ns, cursor), location: first } : null;
 }
 
 function named(cursor: Cursor, object: NftObjectKind, words: string): ParsedStatement {
@@ -63,19 +62,16 @@ function named(cursor: Cursor, object: NftObjectKind, words: string): ParsedStat
   return { statement, location: name };
 }
 
-function readSynproxy(cursor: Cursor, first: Token): ParsedStatement {
+function readSynproxy(cursor: Cursor): NftStatement {
   const offer = readSynproxyOptions(cursor);
   const words = ["synproxy", ...synproxyLines(offer)].join(" ");
-  return {
-    statement: { kind: "target", text: words, target: { name: "SYNPROXY", ...offer }, proto: "tcp" },
-    location: first,
-  };
+  return { kind: "target", text: words, target: { name: "SYNPROXY", ...offer }, proto: "tcp" };
 }
 
 /**
  * Parses `tproxy`. Transparent sockets are not modelled, so rule evaluation stops at it (nft_tproxy_eval_v4).
  */
-function readTproxy({ family, transport }: RuleContext, cursor: Cursor, first: Token): ParsedStatement {
+function readTproxy({ family, transport }: RuleContext, cursor: Cursor, first: Token): NftStatement {
   const proto = cursor.take("ip") ? "ip" : cursor.take("ip6") ? "ip6" : "";
   cursor.expect("to");
   let addr = "";
@@ -94,19 +90,11 @@ function readTproxy({ family, transport }: RuleContext, cursor: Cursor, first: T
   if (addr !== "" && proto === "" && isDualStack(family))
     throw new NftTextError("ip or ip6 must be specified with address for inet tables.", all);
   const shown = isDualStack(family) && proto !== "" ? ` ${proto}` : "";
-  return {
-    statement: {
-      kind: "test",
-      text: `tproxy${shown} to ${addr}${port}`,
-      test: new NftConstant(false),
-      proto: "",
-    },
-    location: first,
-  };
+  return { kind: "test", text: `tproxy${shown} to ${addr}${port}`, test: new NftConstant(false), proto: "" };
 }
 
 /** `dup to 10.0.0.1 device "eth1"` */
-function readDup(ns: NetNs, cursor: Cursor, first: Token): ParsedStatement {
+function readDup(ns: NetNs, cursor: Cursor): NftStatement {
   cursor.expect("to");
   const token = cursor.next();
   const gateway = parseIp4(token.text);
@@ -114,8 +102,5 @@ function readDup(ns: NetNs, cursor: Cursor, first: Token): ParsedStatement {
   const outIface = cursor.take("device") ? cursor.name().text : "";
   const oif = outIface === "" ? 0 : readValue(ns, "iface_index", cursor.last);
   const words = `dup to ${token.text}${outIface === "" ? "" : ` device "${outIface}"`}`;
-  return {
-    statement: { kind: "target", text: words, target: { name: "TEE", gateway, outIface, oif }, proto: "" },
-    location: first,
-  };
+  return { kind: "target", text: words, target: { name: "TEE", gateway, outIface, oif }, proto: "" };
 }

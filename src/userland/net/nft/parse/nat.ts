@@ -10,6 +10,7 @@ import {
   NF_NAT_RANGE_PROTO_RANDOM_FULLY,
   NF_NAT_RANGE_PROTO_SPECIFIED,
 } from "../../../../engine/netfilter/nat/nat-range.ts";
+import type { NftStatement } from "../../../../engine/netfilter/nft/nft-rule.ts";
 import type { NftSetLookup } from "../../../../engine/netfilter/nft/nft-set.ts";
 import type { NatTarget } from "../../../../engine/netfilter/xt/target/nat.ts";
 import { parseIp4, prefixToMask } from "../../../../engine/wire/address.ts";
@@ -27,7 +28,6 @@ import {
 } from "../tokens.ts";
 import { readKeys, startsSelector } from "./match.ts";
 import { readVerbatim } from "./non-ip.ts";
-import type { ParsedStatement } from "./rule.ts";
 import { readUse } from "./set-use.ts";
 
 const TARGETS: Readonly<Record<string, NatTarget["name"]>> = {
@@ -51,12 +51,7 @@ interface Ports {
 }
 
 /** Parses the statement that starts with `first`, or returns null if it is not a NAT statement. */
-export function readNat(
-  ns: NetNs,
-  context: RuleContext,
-  cursor: Cursor,
-  first: Token,
-): ParsedStatement | null {
+export function readNat(ns: NetNs, context: RuleContext, cursor: Cursor, first: Token): NftStatement | null {
   const name = TARGETS[first.text];
   if (name === undefined) return null;
   const start = cursor.position;
@@ -69,7 +64,7 @@ export function readNat(
     cursor.position = start - 1;
     const text = readVerbatim(cursor);
     const target = { name: "OPAQUE", opaque: ipv6Opaque(`\`${text}\``) } as const;
-    return { statement: { kind: "target", text, target, proto: "ip6" }, location: first };
+    return { kind: "target", text, target, proto: "ip6" };
   }
 }
 
@@ -79,7 +74,7 @@ function readOperands(
   cursor: Cursor,
   first: Token,
   name: NatTarget["name"],
-): ParsedStatement {
+): NftStatement {
   const translates = name === "DNAT" || name === "SNAT";
   const named = translates ? readFamily(context, cursor, first) : null;
   const prefix = translates && cursor.take("prefix");
@@ -111,16 +106,13 @@ function readOperands(
   const flags = readFlags(cursor);
   const target = targetOf(name, flags | (hasAddr ? NF_NAT_RANGE_MAP_IPS : 0), addr, ports);
   return {
-    statement: {
-      kind: "nat",
-      target,
-      // In nft 1.0.6, the flags after the address overwrite the one that `prefix` sets.
-      isPrefix: prefix && flags === 0,
-      family,
-      withFamily: hasAddr && (isDualStack(context.family) || hasCompoundValues(map)),
-      map,
-    },
-    location: first,
+    kind: "nat",
+    target,
+    // In nft 1.0.6, the flags after the address overwrite the one that `prefix` sets.
+    isPrefix: prefix && flags === 0,
+    family,
+    withFamily: hasAddr && (isDualStack(context.family) || hasCompoundValues(map)),
+    map,
   };
 }
 

@@ -141,15 +141,15 @@ function readStatement(ns: NetNs, context: RuleContext, cursor: Cursor): ParsedS
   if (first.kind !== "word") cursor.unexpected();
   cursor.next();
   const nat = readNat(ns, context, cursor, first);
-  if (nat !== null) return nat;
+  if (nat !== null) return { statement: nat, location: first };
   if (VERDICTS.has(first.text)) return readVerdict(cursor, first);
   switch (first.text) {
     case "counter":
       return readCounter(ns, context, cursor, first);
     case "log":
-      return readLog(cursor, first);
+      return { statement: readLog(cursor, first), location: first };
     case "reject":
-      return readReject(context, cursor, first);
+      return { statement: readReject(context, cursor, first), location: first };
     case "opaque":
       return { statement: readOpaque(cursor), location: first };
     case "notrack":
