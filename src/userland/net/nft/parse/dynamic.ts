@@ -2,6 +2,7 @@
  * Statements that update sets: `add @set { ip saddr timeout 1m }` and `meter` (src/parser_bison.y set_stmt,
  * meter_stmt).
  */
+
 import type { NftStatefulExpr } from "../../../../engine/netfilter/nft/nft-dynamic-set.ts";
 import { NftSet, type NftSetLookup } from "../../../../engine/netfilter/nft/nft-set.ts";
 import { NotModelledError } from "../../../../util/errors.ts";
@@ -10,8 +11,9 @@ import { readTime, timeText } from "../quantities.ts";
 import { type Cursor, span, type Token } from "../tokens.ts";
 import { type ParsedKeys, readKeys } from "./match.ts";
 import type { ParsedStatement } from "./rule.ts";
+import { PLAIN_SET } from "./set.ts";
 import { updateFault } from "./set-faults.ts";
-import { readCounted, readState } from "./state.ts";
+import { readStates } from "./state.ts";
 
 const OPS = ["add", "update", "delete"] as const;
 const METER_SIZE = 0xffff;
@@ -51,24 +53,9 @@ function readMeter(context: RuleContext, cursor: Cursor, first: Token): ParsedSt
   const size = cursor.take("size") ? cursor.number() : METER_SIZE;
   const { keys, timeout, states, words } = readElement(cursor);
   context.sets++;
-  const set = new NftSet(
-    "",
-    0,
-    {
-      types: keys.keys.map(({ type }) => type),
-      typeofKey: "",
-      data: null,
-      typeofData: "",
-      constant: false,
-      interval: false,
-      autoMerge: false,
-      small: false,
-      size,
-      comment: "",
-      life: { dynamic: true, timeouts: timeout > 0, timeout: 0, gcInterval: 0, states: [] },
-    },
-    [],
-  );
+  const types = keys.keys.map(({ type }) => type);
+  const life = { dynamic: true, timeouts: timeout > 0, timeout: 0, gcInterval: 0, states: [] };
+  const set = new NftSet("", 0, { ...PLAIN_SET, types, size, life }, []);
   cursor.tolerate(updateFault(set.spec, { timeout, states }), first);
   return {
     statement: {
@@ -102,13 +89,4 @@ function readElement(cursor: Cursor): ParsedUpdate {
     ...states.map((state) => state.text),
   ];
   return { keys, timeout, states, words: `{ ${words.join(" ")} }` };
-}
-
-export function readStates(cursor: Cursor): readonly NftStatefulExpr[] {
-  const states: NftStatefulExpr[] = [];
-  for (;;) {
-    const state = cursor.take("counter") ? readCounted(cursor) : readState(cursor);
-    if (state === null) return states;
-    states.push(state);
-  }
 }

@@ -20,6 +20,7 @@ import { readNamed } from "./named.ts";
 import { readNat } from "./nat.ts";
 import { readForeign } from "./non-ip.ts";
 import { readOpaque } from "./opaque.ts";
+import { VERDICTS } from "./set.ts";
 import { type NamedUse, readUse } from "./set-use.ts";
 import { readState } from "./state.ts";
 
@@ -36,8 +37,6 @@ export interface ParsedRule {
   readonly chains: readonly { readonly verdict: NftStatement; readonly rules: readonly ParsedRule[] }[];
   readonly location: SourceLocation;
 }
-
-const VERDICTS: ReadonlySet<string> = new Set(["accept", "drop", "return", "jump", "goto", "continue"]);
 
 /** A parsed statement. */
 export interface ParsedStatement {

@@ -8,7 +8,7 @@ import type { RuleContext } from "../evaluate.ts";
 import { type Cursor, NftTextError, type SourceLocation, span } from "../tokens.ts";
 import { typeText } from "../values.ts";
 import type { ParsedKeys } from "./match.ts";
-import { readElements } from "./set.ts";
+import { PLAIN_SET, readElements } from "./set.ts";
 import { anonymousMapFault, type SetUpdate } from "./set-faults.ts";
 
 /** A reference to a named set, which must exist and have matching types. */
@@ -22,19 +22,7 @@ export interface NamedUse {
 }
 
 function specOf(keys: readonly Selector[], data: NftSetSpec["data"], interval: boolean): NftSetSpec {
-  return {
-    types: keys.map(({ type }) => type),
-    typeofKey: "",
-    data,
-    typeofData: "",
-    constant: true,
-    interval,
-    autoMerge: false,
-    small: false,
-    size: 0,
-    comment: "",
-    life: null,
-  };
+  return { ...PLAIN_SET, types: keys.map(({ type }) => type), data, constant: true, interval };
 }
 
 /** Parses `@name` or `{ … }`. */

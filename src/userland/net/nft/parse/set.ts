@@ -17,9 +17,9 @@ import { readTime } from "../quantities.ts";
 import { readText } from "../text-values.ts";
 import { type Cursor, NftTextError, type SourceLocation, span, type Token } from "../tokens.ts";
 import { readValue, typesText } from "../values.ts";
-import { readStates } from "./dynamic.ts";
 import { readBraced, readElement, readKeys, skipNewlines } from "./match.ts";
 import { definitionFault } from "./set-faults.ts";
+import { readStates } from "./state.ts";
 
 export interface ParsedElements {
   readonly elements: readonly NftElement[];
@@ -35,19 +35,34 @@ const OTHER_TYPES: ReadonlySet<string> = new Set(
   "arp_op cgroupsv2 icmpx_code ct_event ct_label fib_addrtype mh_type secmark string".split(" "),
 );
 const FLAGS: readonly string[] = ["constant", "interval", "dynamic", "timeout"];
-const VERDICTS: ReadonlySet<string> = new Set(["accept", "drop", "return", "jump", "goto", "continue"]);
+export const VERDICTS: ReadonlySet<string> = new Set([
+  "accept",
+  "drop",
+  "return",
+  "jump",
+  "goto",
+  "continue",
+]);
+
+/** A set without any option. */
+export const PLAIN_SET: NftSetSpec = {
+  types: [],
+  typeofKey: "",
+  data: null,
+  typeofData: "",
+  constant: false,
+  interval: false,
+  autoMerge: false,
+  small: false,
+  size: 0,
+  comment: "",
+  life: null,
+};
 
 class Draft {
-  types: readonly NftType[] = [];
-  typeWords: string = "";
-  data: NftSetSpec["data"] = null;
-  dataWords: string = "";
-  intervalData: boolean = false;
+  /** The options that the set keeps as they are written. */
+  readonly spec: { -readonly [K in keyof NftSetSpec]: NftSetSpec[K] } = { ...PLAIN_SET };
   flags: Set<string> = new Set();
-  autoMerge: boolean = false;
-  small: boolean = false;
-  size: number = 0;
-  comment: string = "";
   /** Default element timeout in nanoseconds. */
   timeout: number = 0;
   gcInterval: number = 0;
@@ -67,37 +82,23 @@ export function readSetBlock(ns: NetNs, cursor: Cursor, isMap: boolean): ParsedS
   }
   const location = span(first, cursor.last);
   cursor.expect("}");
-  if (draft.types.length === 0)
+  const spec = specOf(draft);
+  if (spec.types.length === 0)
     throw new NftTextError(`${isMap ? "map" : "set"} definition does not specify key`, location);
-  if (draft.types.includes("integer") && draft.typeWords === "")
+  if (spec.types.includes("integer") && spec.typeofKey === "")
     throw new NftTextError(
       `unqualified type integer specified in ${isMap ? "map" : "set"} definition. Try "typeof expression" instead of "type datatype".`,
       location,
     );
-  if (draft.autoMerge && !draft.flags.has("interval"))
+  if (spec.autoMerge && !spec.interval)
     throw new NftTextError("auto-merge only works with interval sets", location);
-  const spec = specOf(draft);
   cursor.tolerate(definitionFault(spec, draft.gcInterval), location);
   return { spec, ...draft.read };
 }
 
 function specOf(draft: Draft): NftSetSpec {
-  const { types, typeWords, data, dataWords, flags, autoMerge, small, size, comment } = draft;
-  const constant = flags.has("constant");
-  return {
-    types,
-    typeofKey: typeWords,
-    data,
-    typeofData: dataWords,
-    intervalData: draft.intervalData,
-    constant,
-    interval: flags.has("interval"),
-    autoMerge,
-    small,
-    size,
-    comment,
-    life: lifeOf(draft),
-  };
+  const { spec, flags } = draft;
+  return { ...spec, constant: flags.has("constant"), interval: flags.has("interval"), life: lifeOf(draft) };
 }
 
 function lifeOf({ flags, timeout, gcInterval, states }: Draft): NftSetSpec["life"] {
@@ -109,11 +110,11 @@ function lifeOf({ flags, timeout, gcInterval, states }: Draft): NftSetSpec["life
 
 function readOption(ns: NetNs, cursor: Cursor, draft: Draft, isMap: boolean): void {
   const { text } = cursor.token;
-  if (text === "type" || text === "typeof") readTypes(cursor, draft, isMap);
+  if (text === "type" || text === "typeof") readTypes(cursor, draft.spec, isMap);
   else if (cursor.take("flags")) readFlags(cursor, draft.flags);
-  else if (cursor.take("auto-merge")) draft.autoMerge = true;
-  else if (cursor.take("size")) draft.size = cursor.number();
-  else if (cursor.take("comment")) draft.comment = cursor.comment();
+  else if (cursor.take("auto-merge")) draft.spec.autoMerge = true;
+  else if (cursor.take("size")) draft.spec.size = cursor.number();
+  else if (cursor.take("comment")) draft.spec.comment = cursor.comment();
   else if (cursor.take("elements")) {
     cursor.expect("=");
     draft.read = readElements(ns, cursor, specOf(draft));
@@ -122,29 +123,29 @@ function readOption(ns: NetNs, cursor: Cursor, draft: Draft, isMap: boolean): vo
   else if (text === "counter" || text === "limit" || text === "quota" || text === "ct")
     draft.states = [...draft.states, ...readStates(cursor)];
   else if (cursor.take("policy")) {
-    draft.small = cursor.take("memory");
-    if (!draft.small) cursor.expect("performance");
+    draft.spec.small = cursor.take("memory");
+    if (!draft.spec.small) cursor.expect("performance");
   } else cursor.unexpected();
 }
 
-function readTypes(cursor: Cursor, draft: Draft, isMap: boolean): void {
+function readTypes(cursor: Cursor, spec: Draft["spec"], isMap: boolean): void {
   const isTypeof = cursor.next().text === "typeof";
   const key = isTypeof ? readTypeof(cursor) : { types: readTypeNames(cursor), words: "" };
-  draft.types = key.types;
-  draft.typeWords = key.words;
+  spec.types = key.types;
+  spec.typeofKey = key.words;
   if (!isMap) return;
   cursor.expect(":");
-  if (cursor.take("verdict")) draft.data = "verdict";
-  else if (cursor.take("counter")) draft.data = "counter";
+  if (cursor.take("verdict")) spec.data = "verdict";
+  else if (cursor.take("counter")) spec.data = "counter";
   else if (["quota", "limit", "synproxy"].includes(cursor.token.text))
     throw new NotModelledError(`nft: maps to ${cursor.token.text}`);
   else {
-    draft.intervalData = cursor.take("interval");
+    spec.intervalData = cursor.take("interval");
     const data = isTypeof ? readTypeof(cursor) : { types: readTypeNames(cursor), words: "" };
-    if (draft.intervalData && !/^ipv[46]_addr$/.test(String(data.types)))
+    if (spec.intervalData && !/^ipv[46]_addr$/.test(String(data.types)))
       throw new NotModelledError(`nft: maps to intervals of ${typesText(data.types)}`);
-    draft.data = data.types;
-    draft.dataWords = data.words;
+    spec.data = data.types;
+    spec.typeofData = data.words;
   }
 }
 

@@ -18,7 +18,7 @@ const DEFAULT_BURST = 5;
 /**
  * Parses `packets 5 bytes 70` after the `counter` keyword of a set element. Rules parse their own counters.
  */
-export function readCounted(cursor: Cursor): NftStatefulExpr {
+function readCounted(cursor: Cursor): NftStatefulExpr {
   const packets = cursor.take("packets") ? cursor.number() : 0;
   const bytes = cursor.take("bytes") ? cursor.number() : 0;
   return { text: "counter", make: () => new NftElementCounter(new NftCounter("", packets, bytes)) };
@@ -74,4 +74,13 @@ export function readQuotaBody(cursor: Cursor, first: SourceLocation): NftStatefu
   const bytes = readSize(cursor, first);
   const used = cursor.take("used") ? readSize(cursor) : 0;
   return { text: `${over ? "over " : ""}${sizeText(bytes)}`, make: () => new NftQuota(bytes, over, used) };
+}
+
+export function readStates(cursor: Cursor): readonly NftStatefulExpr[] {
+  const states: NftStatefulExpr[] = [];
+  for (;;) {
+    const state = cursor.take("counter") ? readCounted(cursor) : readState(cursor);
+    if (state === null) return states;
+    states.push(state);
+  }
 }
