@@ -18,9 +18,7 @@ export function ip6Value(token: Token): bigint {
 
 function readAddress(cursor: Cursor): bigint {
   const isBracketed = cursor.take("[");
-  const { kind } = cursor.token;
-  if (kind !== "word" && kind !== "quoted" && kind !== "number") cursor.unexpected();
-  const value = ip6Value(cursor.next());
+  const value = ip6Value(cursor.value());
   if (isBracketed) cursor.expect("]");
   return value;
 }

@@ -2,10 +2,9 @@
  * Durations, rates and sizes in nft(8) (src/datatype.c time_parse, src/statement.c get_rate,
  * src/parser_bison.y).
  */
+import { MS, SEC } from "../../../engine/sim/sim.ts";
 import { type Cursor, NftTextError, type SourceLocation, span, type Token } from "./tokens.ts";
 
-export const NS_PER_MS = 1_000_000;
-const NS_PER_S = 1_000_000_000;
 const TIMES: readonly (readonly [string, number])[] = [
   ["d", 86_400_000],
   ["h", 3_600_000],
@@ -28,14 +27,14 @@ export function readTime(cursor: Cursor): number {
 }
 
 export function timeOf(token: Token): number {
-  if (token.kind === "number") return Number(token.text) * NS_PER_S;
+  if (token.kind === "number") return Number(token.text) * SEC;
   const found = /^(?:(\d+)d)?(?:(\d+)h)?(?:(\d+)m(?!s))?(?:(\d+)s)?(?:(\d+)ms)?$/.exec(token.text);
   if (found === null || token.text === "") throw new NftTextError("Could not parse time", token);
-  return TIMES.reduce((sum, [, ms], i) => sum + Number(found[i + 1] ?? 0) * ms, 0) * NS_PER_MS;
+  return TIMES.reduce((sum, [, ms], i) => sum + Number(found[i + 1] ?? 0) * ms, 0) * MS;
 }
 
 export function timeText(ns: number): string {
-  let left = Math.floor(ns / NS_PER_MS);
+  let left = Math.floor(ns / MS);
   let text = "";
   for (const [unit, ms] of TIMES) {
     const count = Math.floor(left / ms);
@@ -94,7 +93,7 @@ export function readRate(cursor: Cursor): Rate {
   const seconds = UNITS.find(([word]) => word === unit)?.[1];
   if (seconds === undefined) throw new NftTextError(`syntax error, unexpected string`, at);
   const bytes = size >= 0;
-  return { rate: bytes ? count * 1024 ** size : count, bytes, unit, unitNs: seconds * NS_PER_S };
+  return { rate: bytes ? count * 1024 ** size : count, bytes, unit, unitNs: seconds * SEC };
 }
 
 export function rateText({ rate, bytes, unit }: Rate): string {

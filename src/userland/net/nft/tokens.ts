@@ -176,6 +176,13 @@ export class Cursor {
     return this.next();
   }
 
+  /** Consumes a word, a quoted string or a number. */
+  value(): Token {
+    const { kind } = this.token;
+    if (kind !== "word" && kind !== "quoted" && kind !== "number") this.unexpected();
+    return this.next();
+  }
+
   /** Consumes a name that the user chose, which must not be a keyword. */
   identifier(): Token {
     const { kind, text } = this.token;

@@ -7,10 +7,11 @@ import { servicePort } from "../../../engine/libxtables/services.ts";
 import { GROUPS, USERS } from "../../../engine/libxtables/users.ts";
 import type { NftRange } from "../../../engine/netfilter/nft/nft-rule.ts";
 import type { NftType } from "../../../engine/netfilter/nft/nft-selector.ts";
+import { MS } from "../../../engine/sim/sim.ts";
 import { formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import { ip6Handle, ip6Value } from "./ip6-values.ts";
-import { NS_PER_MS, timeOf, timeText } from "./quantities.ts";
+import { timeOf, timeText } from "./quantities.ts";
 import type { Symbols } from "./symbols.ts";
 import * as symbols from "./symbols.ts";
 import { classText, dateText, hourText, readClass, readDate, readHour } from "./time-values.ts";
@@ -130,7 +131,7 @@ export function typeText(types: readonly NftType[]): string {
 export function readValue(ns: NetNs, type: NftType, token: Token): number {
   const { text } = token;
   if (type === "ipv6_addr") return ip6Handle(ip6Value(token)) >>> 0;
-  if (type === "time") return timeOf(token) / NS_PER_MS;
+  if (type === "time") return timeOf(token) / MS;
   if (type === "hour") return readHour(token);
   if (type === "date") return readDate(token);
   if (type === "classid" && token.kind !== "number") return readClass(token);
@@ -184,7 +185,7 @@ export function formatValue(ns: NetNs, type: NftType, value: number, numeric: bo
   if (type === "ipv4_addr") return formatIp4(value | 0);
   if (type === "ipv6_addr") return formatIp(value | 0, 6);
   if (type === "mark") return hex32(value);
-  if (type === "time") return timeText(value * NS_PER_MS);
+  if (type === "time") return timeText(value * MS);
   if (type === "hour") return hourText(value);
   if (type === "date") return dateText(value);
   if (type === "classid") return classText(value);
@@ -206,10 +207,8 @@ export function formatValue(ns: NetNs, type: NftType, value: number, numeric: bo
 /** Formats a range. Bounds of protocol and duration ranges are printed as numbers. */
 export function rangeText(ns: NetNs, type: NftType, [low, high]: NftRange, numeric: boolean): string {
   if (type === "time") return `${low / 1000}s-${high / 1000}s`;
-  const plain = numeric || type === "inet_proto" || type === "day";
-  return plain && type !== "mark"
-    ? `${formatValue(ns, type, low, true)}-${formatValue(ns, type, high, true)}`
-    : `${formatValue(ns, type, low, false)}-${formatValue(ns, type, high, false)}`;
+  const plain = type !== "mark" && (numeric || type === "inet_proto" || type === "day");
+  return `${formatValue(ns, type, low, plain)}-${formatValue(ns, type, high, plain)}`;
 }
 
 /** Returns the names of the set bits, lowest first. Unnamed bits are printed in hexadecimal. */

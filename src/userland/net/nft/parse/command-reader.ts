@@ -39,24 +39,19 @@ export class CommandReader {
 
   /** Calls `read`. On a syntax error, records it and resumes parsing after the current line. */
   protected attempt(read: () => void): void {
-    const { cursor, errors } = this;
-    const { position } = cursor;
-    try {
-      read();
-    } catch (error) {
-      if (!(error instanceof NftTextError)) throw error;
-      if (errors.length < MAX_ERRORS) errors.push(error);
-      cursor.recover(position);
-    }
+    const { position } = this.cursor;
+    if (!this.recordErrors(read)) this.cursor.recover(position);
   }
 
-  /** Calls `work` and records any error. For deferred work on input that is already parsed. */
-  protected attemptLate(work: () => void): void {
+  /** Calls `work`, and records any error. Reports whether there was none. */
+  protected recordErrors(work: () => void): boolean {
     try {
       work();
+      return true;
     } catch (error) {
       if (!(error instanceof NftTextError)) throw error;
       if (this.errors.length < MAX_ERRORS) this.errors.push(error);
+      return false;
     }
   }
 

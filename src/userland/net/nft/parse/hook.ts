@@ -80,10 +80,8 @@ export function readHook(ns: NetNs, cursor: Cursor, family: NftFamily): NftBase 
   const number = HOOK_NAMES.indexOf(hook.text);
   if (number < 0) throw new NftTextError("unknown chain hook", hook);
   let devices: readonly NetDevice[] = [];
-  if (cursor.take("devices")) {
-    cursor.expect("=");
-    devices = readDevices(ns, cursor);
-  } else if (cursor.take("device")) devices = [readDevice(ns, cursor)];
+  if (cursor.take("devices")) devices = readDevices(ns, cursor);
+  else if (cursor.take("device")) devices = [readDevice(ns, cursor)];
   const start = cursor.expect("priority");
   return {
     type: type.text,
@@ -142,9 +140,10 @@ function readDevice(ns: NetNs, cursor: Cursor): NetDevice {
   return dev;
 }
 
-/** Parses `{ eth0, "eth1" }`. All devices must exist. */
+/** Parses `= { eth0, "eth1" }`. All devices must exist. */
 export function readDevices(ns: NetNs, cursor: Cursor): readonly NetDevice[] {
   const devices: NetDevice[] = [];
+  cursor.expect("=");
   cursor.expect("{");
   do {
     cursor.skipLines();

@@ -198,7 +198,7 @@ function readRight(ns: NetNs, cursor: Cursor, selector: Selector): NftRight {
   const within = cursor.take("(");
   let right = readElement(ns, cursor, selector.type);
   while (right.kind === "value" && (cursor.take("|") || cursor.take("or")))
-    right = { kind: "value", value: (right.value | readValue(ns, selector.type, valueToken(cursor))) >>> 0 };
+    right = { kind: "value", value: (right.value | readValue(ns, selector.type, cursor.value())) >>> 0 };
   if (within) cursor.expect(")");
   if (right.kind !== "value" || !(cursor.is(",") || cursor.is("/"))) return right;
   if (cursor.is("/")) {
@@ -209,14 +209,8 @@ function readRight(ns: NetNs, cursor: Cursor, selector: Selector): NftRight {
   if (!isFlags(selector))
     throw new NftTextError(`Basetype of type ${typesText([selector.type])} is not bitmask`, location);
   let { value } = right;
-  while (cursor.take(",") || cursor.take("|")) value |= readValue(ns, selector.type, valueToken(cursor));
+  while (cursor.take(",") || cursor.take("|")) value |= readValue(ns, selector.type, cursor.value());
   return { kind: "value", value };
-}
-
-function valueToken(cursor: Cursor): Token {
-  const { kind } = cursor.token;
-  if (kind !== "word" && kind !== "quoted" && kind !== "number") cursor.unexpected();
-  return cursor.next();
 }
 
 /** Parses a value, range or prefix. */
@@ -225,13 +219,13 @@ export function readElement(
   cursor: Cursor,
   type: NftType,
 ): Exclude<NftRight, { kind: "names" | "set" | "addresses" }> {
-  const readToken = type === "classid" ? classToken : valueToken;
-  const first = readToken(cursor);
+  const readToken = (): Token => (type === "classid" ? classToken(cursor) : cursor.value());
+  const first = readToken();
   const [lowText, highText] = type === "classid" ? first.text.split("-") : [];
   const low = readValue(ns, type, highText === undefined ? first : { ...first, text: lowText });
   if (type === "ipv4_addr" && cursor.take("/")) return readPrefix(cursor, low);
   if (highText === undefined && !cursor.take("-")) return { kind: "value", value: low };
-  const last = highText === undefined ? readToken(cursor) : { ...first, text: highText };
+  const last = highText === undefined ? readToken() : { ...first, text: highText };
   const high = readValue(ns, type, last);
   if (high < low && type === "hour") return { kind: "range", range: [high, low] };
   if (high < low) throw new NftTextError("Range has zero or negative size", span(first, last));

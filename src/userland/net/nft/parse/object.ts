@@ -117,11 +117,7 @@ function readFields(kind: string, cursor: Cursor): NftObjectBehaviour {
     }
     lines.push(words.join(" ").replaceAll(" ,", ","));
   }
-  return {
-    lines: () => lines,
-    test: new NftIgnored(`nft ${kind}`),
-    offer: null,
-  };
+  return plain(lines, new NftIgnored(`nft ${kind}`));
 }
 
 /** `hook ingress priority 0; devices = { eth0, eth1 }; flags offload; counter` */
@@ -134,10 +130,8 @@ function readFlowtable(ns: NetNs, cursor: Cursor): NftObjectBehaviour {
       cursor.expect("ingress");
       const start = cursor.expect("priority");
       hook = `hook ingress priority ${priorityText("netdev", NFT_INGRESS, readPriority(cursor, "netdev", NFT_INGRESS, start))}`;
-    } else if (cursor.take("devices")) {
-      cursor.expect("=");
-      devices = readDevices(ns, cursor);
-    } else if (cursor.take("counter")) more.push("counter");
+    } else if (cursor.take("devices")) devices = readDevices(ns, cursor);
+    else if (cursor.take("counter")) more.push("counter");
     else {
       cursor.expect("flags");
       cursor.expect("offload");

@@ -149,7 +149,7 @@ export class CommandParser extends CommandReader {
         cursor.endItem();
       });
     }
-    for (const push of [...parts.objects, ...parts.sets, ...parts.rules]) this.attemptLate(push);
+    for (const push of [...parts.objects, ...parts.sets, ...parts.rules]) this.recordErrors(push);
   }
 
   private tableFlags(): string {
