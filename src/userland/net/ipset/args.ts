@@ -7,19 +7,20 @@ import { NotModelledError } from "../../../util/errors.ts";
 import { formatUsage } from "../usage.ts";
 import { usageError } from "./errors.ts";
 
-export interface IpsetArgs {
-  readonly command: string;
+export class IpsetArgs {
+  command: string = "";
   /** The set name, or "" for all sets. */
-  readonly name: string;
+  name: string = "";
   /** The arguments after the set name. */
-  readonly operands: readonly string[];
-  readonly exist: boolean;
-  readonly quiet: boolean;
-  readonly sorted: boolean;
-  readonly terse: boolean;
-  readonly namesOnly: boolean;
-  readonly output: string;
-  readonly file: string;
+  operands: readonly string[] = [];
+  exist: boolean = false;
+  quiet: boolean = false;
+  sorted: boolean = false;
+  terse: boolean = false;
+  namesOnly: boolean = false;
+  resolve: boolean = false;
+  output: string = "";
+  file: string = "";
 }
 
 /** Each command's name, aliases and number of required arguments. */
@@ -41,7 +42,7 @@ const COMMANDS: readonly (readonly [string, readonly string[], number])[] = [
 const NAME_ONLY_COMMANDS: ReadonlySet<string> = new Set(["destroy", "list", "save", "flush"]);
 
 /** Maps options without a value to their field in IpsetArgs. */
-const SWITCHES: Readonly<Record<string, string>> = {
+const SWITCHES: Readonly<Record<string, "exist" | "quiet" | "sorted" | "terse" | "namesOnly" | "resolve">> = {
   "-!": "exist",
   "-exist": "exist",
   "-q": "quiet",
@@ -55,7 +56,7 @@ const SWITCHES: Readonly<Record<string, string>> = {
   "-r": "resolve",
   "-resolve": "resolve",
 };
-const WITH_VALUE: Readonly<Record<string, string>> = {
+const WITH_VALUE: Readonly<Record<string, "output" | "file">> = {
   "-o": "output",
   "-output": "output",
   "-f": "file",
@@ -81,7 +82,7 @@ function commandOf(arg: string): readonly [string, readonly string[], number] {
 
 export function parseIpset(argv: readonly string[]): IpsetArgs {
   const positional: string[] = [];
-  const given: Record<string, string | boolean> = {};
+  const given = new IpsetArgs();
   for (let i = 0; i < argv.length; i++) {
     const arg = argv[i].replace(/^--(?=.)/, "-");
     if (Object.hasOwn(SWITCHES, arg)) given[SWITCHES[arg]] = true;
@@ -99,18 +100,7 @@ export function parseIpset(argv: readonly string[]): IpsetArgs {
     throw usageError(`Missing second mandatory argument to command ${command}`);
   if (NAME_ONLY_COMMANDS.has(command) && positional.length > 2)
     throw usageError(`Unknown argument ${positional[2]}`);
-  return {
-    command,
-    name: positional[1] ?? "",
-    operands: positional.slice(2),
-    exist: given.exist === true,
-    quiet: given.quiet === true,
-    sorted: given.sorted === true,
-    terse: given.terse === true,
-    namesOnly: given.namesOnly === true,
-    output: String(given.output ?? ""),
-    file: String(given.file ?? ""),
-  };
+  return { ...given, command, name: positional[1] ?? "", operands: positional.slice(2) };
 }
 
 /** Splits a line of `ipset restore` into arguments. Double quotes protect spaces. */
