@@ -1,18 +1,16 @@
 /** /proc/net/tcp and /proc/net/udp (tcp_ipv4.c, udp.c): one line per socket, with hexadecimal numbers. */
+
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { type Sock, TCP_LISTEN, TCP_TIME_WAIT } from "../../engine/socket/sock.ts";
 import { TcpSock } from "../../engine/tcp/tcp-sock.ts";
+import { littleEndianHex } from "../net/net-tools/route-table.ts";
 import { shownState, socketInode, socketQueues, tcpSockets, udpSockets } from "../net/socket-table.ts";
 
 const hex = (value: number, width: number): string => value.toString(16).toUpperCase().padStart(width, "0");
 
 const isListed = ({ ns, family }: Sock): boolean => ns.ipv6 === null || family === 4;
 
-/** Formats an endpoint. The address is in little-endian host byte order. */
-function endpointText(address: number, port: number): string {
-  const bytes = [0, 8, 16, 24].map((shift) => hex((address >>> shift) & 255, 2));
-  return `${bytes.join("")}:${hex(port, 4)}`;
-}
+const endpointText = (address: number, port: number): string => `${littleEndianHex(address)}:${hex(port, 4)}`;
 
 /** Formats the leading columns that both files share. */
 function common(sk: Sock, slot: number, width: number): string {

@@ -140,10 +140,8 @@ function json(values: ReadonlyMap<string, Value>, version: string): string {
 /** Formats %{header_json}: lowercase header names, each with a list of values. */
 function headerJson(head: string): string {
   const found = new Map<string, string[]>();
-  for (const [, name, value] of head.matchAll(/^([^:\r\n]+):[ \t]*(.*?)\r$/gm)) {
-    const key = name.toLowerCase();
-    found.set(key, [...(found.get(key) ?? []), value]);
-  }
+  for (const [, name, value] of head.matchAll(/^([^:\r\n]+):[ \t]*(.*?)\r$/gm))
+    found.getOrInsert(name.toLowerCase(), []).push(value);
   return `{${[...found].map(([name, all]) => `"${name}":${JSON.stringify(all)}`).join(",\n")}\n}`;
 }
 

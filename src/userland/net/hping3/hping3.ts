@@ -2,6 +2,7 @@
 
 import { addressesOf } from "../../../engine/ctl/address.ts";
 import { devLoad } from "../../../engine/ctl/module.ts";
+import { findTcpOption } from "../../../engine/netfilter/xt/tcp-option.ts";
 import { pingGetPort } from "../../../engine/socket/ping.ts";
 import type { RawPacket, RawSock } from "../../../engine/socket/raw-sock.ts";
 import { sockOf } from "../../../engine/socket/sock.ts";
@@ -26,6 +27,7 @@ import { TCP_HLEN } from "../../../engine/wire/tcp.ts";
 import { resolveHost, reverseName, withResolveError } from "../../../host/dns/resolver.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { closeSocket, openRaw } from "../../../host/socket.ts";
+import { concat, u16 } from "../../../util/bytes.ts";
 import { SysError, strerror, UsageError } from "../../../util/errors.ts";
 import type { Prng } from "../../../util/prng.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
@@ -43,6 +45,7 @@ const UNREACHABLE = [
   "Fragmentation Needed/DF set",
   "Source Route failed",
 ];
+const TIMESTAMP_KIND = 8;
 const TIMESTAMP_BYTES = 12;
 /** Two NOPs, followed by the kind and length of the timestamp option. */
 const TIMESTAMP_HEAD = 0x0101080a;
@@ -60,14 +63,8 @@ function flagsText(flags: number): string {
 
 /** Returns the TSval of the TCP header at offset `head`, or null if it has no timestamp option. */
 function timestampOf(packet: Uint8Array, view: DataView, head: number): number | null {
-  const end = head + (packet[head + 12] >> 4) * 4;
-  for (
-    let at = head + TCP_HLEN;
-    at < end && packet[at] !== 0;
-    at += packet[at] === 1 ? 1 : packet[at + 1] || end
-  )
-    if (packet[at] === 8) return view.getUint32(at + 2);
-  return null;
+  const at = findTcpOption(view, head, (packet[head + 12] >> 4) * 4, TIMESTAMP_KIND);
+  return at < 0 ? null : view.getUint32(at + 2);
 }
 
 class HpingRun {
@@ -188,18 +185,13 @@ class HpingRun {
   }
 
   private udp(sport: number): Uint8Array {
-    const packet = new Uint8Array(8 + this.args.dataBytes).fill(FILL, 8);
-    const view = new DataView(packet.buffer);
-    view.setUint16(0, sport);
-    view.setUint16(2, this.args.dport);
-    view.setUint16(4, packet.length);
-    return packet;
+    const { dport, dataBytes } = this.args;
+    return concat([u16(sport), u16(dport), u16(8 + dataBytes), u16(0), new Uint8Array(dataBytes).fill(FILL)]);
   }
 
   private echo(number: number): Uint8Array {
-    const packet = new Uint8Array(8 + this.args.dataBytes).fill(FILL, 8);
-    packet.set([ICMP_ECHO, 0, 0, 0, this.ident >> 8, this.ident & 0xff, number >> 8, number & 0xff]);
-    return packet;
+    const data = new Uint8Array(this.args.dataBytes).fill(FILL);
+    return concat([ICMP_ECHO, 0, u16(0), u16(this.ident), u16(number), data]);
   }
 
   /** Processes all received packets. */

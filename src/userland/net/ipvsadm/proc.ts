@@ -10,9 +10,10 @@ import {
   serviceList,
   totals,
 } from "../../../engine/ctl/ipvs.ts";
+import { fullIp6Text } from "../../../engine/netfilter/nf-log.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
 import { HZ } from "../../../engine/sim/timer-wheel.ts";
-import { type IpAddr, ip6Word, isIp6 } from "../../../engine/wire/ip-address.ts";
+import { type IpAddr, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP } from "../../../engine/wire/ipv4.ts";
 import { joinLines } from "../../text/utility.ts";
 
@@ -116,8 +117,7 @@ function numbers(counters: StatsSnapshot): string {
 }
 
 function address(addr: IpAddr): string {
-  if (!isIp6(addr)) return hex(addr, 8);
-  return [0, 1, 2, 3].flatMap((i) => hex(ip6Word(addr, i), 8).toLowerCase().match(/..../g)).join(":");
+  return isIp6(addr) ? fullIp6Text(addr) : hex(addr, 8);
 }
 
 function endpoint(addr: IpAddr, port: number): string {
