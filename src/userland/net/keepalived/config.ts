@@ -9,6 +9,7 @@ import {
   addressOf,
   deviceOf,
   find,
+  findAll,
   firstOfEach,
   globalsOf,
   integerOf,
@@ -105,10 +106,7 @@ export const namedBlocks = (all: readonly Statement[], keyword: string): Stateme
 export function groupsOf(all: readonly Statement[]): GroupConfig[] {
   const free = new Set(namedBlocks(all, "vrrp_instance").map(({ args }) => args[0]));
   return namedBlocks(all, "vrrp_sync_group").map((block) => {
-    const [list] = firstOfEach(
-      block.block.filter(({ keyword }) => keyword === "group"),
-      () => "group",
-    );
+    const [list] = firstOfEach(findAll(block, "group"), () => "group");
     const members: string[] = [];
     for (const line of list?.block ?? [])
       for (const name of [line.keyword, ...line.args])

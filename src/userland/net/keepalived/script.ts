@@ -9,7 +9,7 @@ import { unixWord } from "../../../util/user-shell.ts";
 import { isInstalledAt } from "../../command/program-paths.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import { complain, type Statement } from "./blocks.ts";
-import { firstOfEach, globalsOf } from "./values.ts";
+import { findAll, firstOfEach, globalsOf } from "./values.ts";
 
 export interface Script {
   readonly argv: readonly string[];
@@ -69,11 +69,8 @@ function unsafePart(files: Files, path: string): string | undefined {
 }
 
 /** Returns the script of a keyword such as `notify_master` in a block. */
-export function notifyScript({ block }: Statement, keyword: string): Script | undefined {
-  const [first] = firstOfEach(
-    block.filter((one) => one.keyword === keyword),
-    () => keyword,
-  );
+export function notifyScript(owner: Statement, keyword: string): Script | undefined {
+  const [first] = firstOfEach(findAll(owner, keyword), () => keyword);
   return first && scriptOf(first);
 }
 

@@ -16,15 +16,17 @@ export const unmodelled = ({ keyword, args, where }: Statement): NotModelledErro
 export const find = ({ block }: Statement, ...keywords: string[]): Statement | undefined =>
   block.findLast((statement) => keywords.includes(statement.keyword));
 
+/** Returns the statements of a block that have the keyword. */
+export const findAll = ({ block }: Statement, keyword: string): Statement[] =>
+  block.filter((statement) => statement.keyword === keyword);
+
 /** Returns the lines of all inner blocks with the keyword, because repeated blocks add up. */
-export const itemsOf = ({ block }: Statement, keyword: string): Statement[] =>
-  block.flatMap((one) => (one.keyword === keyword ? one.block : []));
+export const itemsOf = (owner: Statement, keyword: string): Statement[] =>
+  findAll(owner, keyword).flatMap(({ block }) => block);
 
 /** Returns the statements of all `global_defs` blocks that have the keyword. */
 export const globalsOf = ({ statements }: ConfigFile, keyword: string): Statement[] =>
-  statements.flatMap((one) =>
-    one.keyword === "global_defs" ? one.block.filter((inner) => inner.keyword === keyword) : [],
-  );
+  statements.flatMap((one) => (one.keyword === "global_defs" ? findAll(one, keyword) : []));
 
 /** Keeps the first of the statements that have the same name, as keepalived does. */
 export function firstOfEach(all: readonly Statement[], nameOf: (one: Statement) => string): Statement[] {

@@ -21,6 +21,7 @@ import {
   addressOf,
   deviceOf,
   find,
+  findAll,
   firstOfEach,
   integerOf,
   required,
@@ -131,7 +132,7 @@ function destOf(server: Statement, virtual: Statement, key: ServiceKey): DestSpe
 
 function httpOf(scope: Scope, defaultHost: string): HttpCheck {
   const url = required(scope[0], "url");
-  if (scope[0].block.filter(({ keyword }) => keyword === "url").length > 1)
+  if (findAll(scope[0], "url").length > 1)
     throw unmodelled({ ...url, keyword: "HTTP_GET with more than one url" });
   const codes = find(url, "status_code");
   const statuses = (codes?.args ?? ["200-299"]).map((text) => {
@@ -187,10 +188,7 @@ export function virtualServerOf(virtual: Statement, ns: NetNs): VirtualServerCon
   if (key.fwmark === 0 && key.port === 0 && options.persistentSec === 0)
     throw configError(virtual, "a virtual_server without a port needs a persistence_timeout");
   const sorry = find(virtual, "sorry_server");
-  const reals = firstOfEach(
-    virtual.block.filter(({ keyword }) => keyword === "real_server"),
-    ({ args }) => `real_server ${args.join(" ")}`,
-  );
+  const reals = firstOfEach(findAll(virtual, "real_server"), ({ args }) => `real_server ${args.join(" ")}`);
   return {
     key,
     options,
