@@ -9,7 +9,7 @@ import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { contextIn, type Tool, type ToolContext, type ToolOutput } from "../../command/tool.ts";
 import { invarg, isCommand } from "../ip/args.ts";
 import { namedNetns } from "../ip/ip-netns.ts";
-import { ipOutput, rtnetlinkFailure } from "../ip/ip-options.ts";
+import { rtnetlinkFailure } from "../ip/ip-options.ts";
 import {
   aliasedField,
   type Field,
@@ -35,22 +35,15 @@ function isFdbGet(args: BridgeArgs | null): boolean {
   return args?.object === "fdb" && args.operands[0] === "get";
 }
 
-const RUNNERS: Readonly<
-  Record<BridgeArgs["object"], (args: BridgeArgs, context: ToolContext) => ToolOutput>
-> = {
-  fdb: runFdb,
-  link: runLink,
-  vlan: runVlan,
-  version: () => ipOutput("bridge utility, 6.1.0\n"),
-};
+const RUNNERS = { fdb: runFdb, link: runLink, vlan: runVlan, version: () => "bridge utility, 6.1.0\n" };
 
-export const bridge: Tool<BridgeArgs, ToolOutput> = {
+export const bridge: Tool<BridgeArgs> = {
   name: "bridge",
   parse: parseBridge,
   run(args, caller) {
     const context = args.netns === "" ? caller : contextIn(caller, namedNetns(caller, args.netns));
     const result = RUNNERS[args.object](args, context);
-    return args.json && args.pretty ? { ...result, stdout: prettyLines(result.stdout) } : result;
+    return args.json && args.pretty && typeof result === "string" ? prettyLines(result) : result;
   },
   failure: (error, args) => rtnetlinkFailure(error, isFdbGet(args) ? GET_FAILED : FAILED),
 };
@@ -76,7 +69,7 @@ const FDB_USAGE = formatUsage("bridge fdb [COMMAND] [MAC] [dev DEV] [OPTION]..."
 /** Subcommands in the order in which do_fdb matches abbreviations. */
 const FDB_VERBS = ["add", "append", "replace", "delete", "get", "show", "lst", "list", "flush"];
 
-function runFdb(args: BridgeArgs, context: ToolContext): ToolOutput {
+function runFdb(args: BridgeArgs, context: ToolContext): ToolOutput | string {
   const [command = "show", ...rest] = args.operands;
   const verb = FDB_VERBS.find((name) => command !== "" && name.startsWith(command));
   if (verb === "show" || verb === "list" || verb === "lst") return showFdb(rest, args, context);
@@ -87,7 +80,7 @@ function runFdb(args: BridgeArgs, context: ToolContext): ToolOutput {
     throw new UsageError(`Command "${command}" is unknown, try "bridge fdb help".`, FAILED);
   }
   changeFdb(verb, rest, context);
-  return ipOutput("");
+  return "";
 }
 
 /**
@@ -102,7 +95,7 @@ function addStateFilter(arg: string, states: Set<string>): void {
   else throw invarg("invalid state", arg);
 }
 
-function showFdb(operands: readonly string[], args: BridgeArgs, context: ToolContext): ToolOutput {
+function showFdb(operands: readonly string[], args: BridgeArgs, context: ToolContext): string {
   const filter: { dev?: NetDevice; br?: NetDevice } = {};
   let vlan = 0;
   let dynamic = false;
@@ -129,10 +122,10 @@ function formatEntries(
   entries: readonly FdbDumpEntry[],
   withDev: boolean,
   { json, stats }: BridgeArgs,
-): ToolOutput {
+): string {
   const fieldsOf = (entry: FdbDumpEntry): Field[] => entryFields(entry, withDev, stats);
-  if (json) return ipOutput(`${toJson(entries.map(fieldsOf).map(fieldsJson))}\n`);
-  return ipOutput(entries.map((entry) => `${fieldsText(fieldsOf(entry))}${entry.state}\n`).join(""));
+  if (json) return `${toJson(entries.map(fieldsOf).map(fieldsJson))}\n`;
+  return entries.map((entry) => `${fieldsText(fieldsOf(entry))}${entry.state}\n`).join("");
 }
 
 /** With `stats`, the text includes the seconds since the last use and update. */

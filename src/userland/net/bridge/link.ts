@@ -6,9 +6,8 @@ import { PORT_OPTIONS } from "../../../engine/bridge/port-options.ts";
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import { linkSetBrport } from "../../../engine/ctl/link-bridge.ts";
 import { SysError, UsageError } from "../../../util/errors.ts";
-import type { ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { ToolContext } from "../../command/tool.ts";
 import { ArgReader, isCommand } from "../ip/args.ts";
-import { ipOutput } from "../ip/ip-options.ts";
 import { parseSwitch } from "../ip/link-args.ts";
 import { bridgeSlaveFields, parseOptionValue } from "../ip/link-bridge.ts";
 import { type Field, fieldsJson, fieldsText } from "../ip/link-detail.ts";
@@ -16,18 +15,18 @@ import { linkFlags, linkJson, linkName, toJson } from "../ip/link-format.ts";
 import { formatUsage } from "../usage.ts";
 import { atoi, type BridgeArgs, FAILED, requireDevice } from "./bridge-args.ts";
 
-export function runLink(args: BridgeArgs, context: ToolContext): ToolOutput {
+export function runLink(args: BridgeArgs, context: ToolContext): string {
   const [command = "show", ...rest] = args.operands;
   if (isCommand(command, "set", "change")) {
     setPort(rest, context);
-    return ipOutput("");
+    return "";
   }
   if (!isCommand(command, "show", "list", "lst"))
     throw new UsageError(`Command "${command}" is unknown, try "bridge link help".`, FAILED);
   const only = rest[0] === "dev" ? requireDevice(rest[1], context) : null;
   const shown = context.ns.devices().filter((dev) => only === null || dev === only);
-  if (args.json) return ipOutput(`${toJson(shown.flatMap((dev) => portJson(dev, args.details)))}\n`);
-  return ipOutput(shown.map((dev) => portText(dev, args.details)).join(""));
+  if (args.json) return `${toJson(shown.flatMap((dev) => portJson(dev, args.details)))}\n`;
+  return shown.map((dev) => portText(dev, args.details)).join("");
 }
 
 const OPTIONS = PORT_OPTIONS.rows.filter(({ isIpOnly }) => !isIpOnly);

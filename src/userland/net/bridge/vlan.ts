@@ -4,9 +4,8 @@ import type { NetDevice } from "../../../engine/core/net-device.ts";
 import { VLAN_VID_MASK } from "../../../engine/core/vlan.ts";
 import { bridgeVlanAdd, bridgeVlanDel } from "../../../engine/ctl/link-bridge.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
-import type { ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { ToolContext } from "../../command/tool.ts";
 import { ArgReader, isCommand } from "../ip/args.ts";
-import { ipOutput } from "../ip/ip-options.ts";
 import { toJson } from "../ip/link-format.ts";
 import { atoi, type BridgeArgs, FAILED, requireDevice } from "./bridge-args.ts";
 
@@ -20,16 +19,15 @@ interface Request {
   readonly words: Set<string>;
 }
 
-export function runVlan(args: BridgeArgs, context: ToolContext): ToolOutput {
+export function runVlan(args: BridgeArgs, context: ToolContext): string {
   const [command = "show", ...rest] = args.operands;
   if (isCommand(command, "add")) change(bridgeVlanAdd, parseRequest(rest), context);
   else if (isCommand(command, "delete")) change(bridgeVlanDel, parseRequest(rest), context);
-  else if (isCommand(command, "show", "lst", "list"))
-    return ipOutput(show(parseRequest(rest), args, context));
+  else if (isCommand(command, "show", "lst", "list")) return show(parseRequest(rest), args, context);
   else if (isCommand(command, "set", "tunnelshow", "global", "help"))
     throw new NotModelledError(`bridge vlan ${command}`);
   else throw new UsageError(`Command "${command}" is unknown, try "bridge vlan help".`, FAILED);
-  return ipOutput("");
+  return "";
 }
 
 function parseRequest(argv: readonly string[]): Request {

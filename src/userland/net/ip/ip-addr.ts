@@ -18,7 +18,7 @@ import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts"
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
 import { deviceNamed, garbage, InetReader, isCommand, parseNumberArg, SCOPES, spelledOut } from "./args.ts";
 import { withNetnsNames } from "./ip-netns.ts";
-import { flushOutput, type IpOptions, ipOutput } from "./ip-options.ts";
+import { flushOutput, type IpOptions } from "./ip-options.ts";
 import {
   type AnyIfAddr,
   addressFlagNames,
@@ -31,9 +31,13 @@ import { statsJson, statsText } from "./link-stats.ts";
 import { ADDRESS_USAGE } from "./usage.ts";
 
 /** Runs `ip address` with the arguments that follow the object name. */
-export function ipAddr(argv: readonly string[], options: IpOptions, context: ToolContext): ToolOutput {
+export function ipAddr(
+  argv: readonly string[],
+  options: IpOptions,
+  context: ToolContext,
+): ToolOutput | string {
   const [command = "show", ...rest] = argv;
-  if (isCommand(command, "show", "list", "lst")) return ipOutput(showAddresses(rest, options, context));
+  if (isCommand(command, "show", "list", "lst")) return showAddresses(rest, options, context);
   if (isCommand(command, "add")) return changeAddress(rest, options, context, "add");
   if (isCommand(command, "replace", "change", "chg")) return changeAddress(rest, options, context, "replace");
   if (isCommand(command, "delete")) return changeAddress(rest, options, context, "del");
@@ -42,7 +46,7 @@ export function ipAddr(argv: readonly string[], options: IpOptions, context: Too
   throw new UsageError(`Command "${command}" is unknown, try "ip address help".`, 255);
 }
 
-function flushAddresses(argv: readonly string[], options: IpOptions, { ns }: ToolContext): ToolOutput {
+function flushAddresses(argv: readonly string[], options: IpOptions, { ns }: ToolContext): string {
   if (argv.length === 0) throw new UsageError("Flush requires arguments.", 1);
   const filter = parseLinkFilter(argv, ns, options.family);
   const found = linksOf(ns, filter).flatMap((dev) =>
@@ -177,7 +181,7 @@ function changeAddress(
   options: IpOptions,
   context: ToolContext,
   change: Change,
-): ToolOutput {
+): string {
   const reader = new InetReader(argv, context.ns, options.family);
   const request = parseRequest(reader);
   if (request.dev === "") throw new UsageError(`Not enough information: "dev" argument is required.`, 1);
@@ -195,11 +199,9 @@ function changeAddress(
     if (any === undefined && spec.label !== undefined && reader.family === 4)
       throw new SysError("EADDRNOTAVAIL");
     addressDel(dev, spec.local, any?.prefixLen ?? spec.prefixLen);
-    return ipOutput("");
-  }
-  if (change === "replace") addressReplace(dev, spec);
+  } else if (change === "replace") addressReplace(dev, spec);
   else addressAdd(dev, spec);
-  return ipOutput("");
+  return "";
 }
 
 /** The warning for `ip addr del` without a prefix length, which deletes the address whatever its length. */

@@ -1,10 +1,10 @@
 /** `ip link`: show, add, set and del (iproute2 6.1 ip/iplink.c). */
 import { linkDel } from "../../../engine/ctl/link.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
-import type { ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { ToolContext } from "../../command/tool.ts";
 import { ArgReader, deviceNamed, isCommand } from "./args.ts";
 import { withNetnsNames } from "./ip-netns.ts";
-import { type IpOptions, ipOutput } from "./ip-options.ts";
+import type { IpOptions } from "./ip-options.ts";
 import { addLink } from "./link-add.ts";
 import { parseLinkRequest } from "./link-args.ts";
 import { linksOf, parseLinkFilter } from "./link-filter.ts";
@@ -12,24 +12,16 @@ import { briefJson, linkBrief, linkJson, linkText, toJson } from "./link-format.
 import { linkSet } from "./link-set.ts";
 
 /** Runs `ip link` with the arguments that follow the object name. */
-export function ipLink(argv: readonly string[], options: IpOptions, context: ToolContext): ToolOutput {
+export function ipLink(argv: readonly string[], options: IpOptions, context: ToolContext): string {
   const [command = "show", ...rest] = argv;
-  if (isCommand(command, "add")) {
-    addLink(rest, options.family, context);
-    return ipOutput("");
-  }
-  if (isCommand(command, "set", "change")) {
-    linkSet(rest, context);
-    return ipOutput("");
-  }
-  if (isCommand(command, "show", "list", "lst")) return ipOutput(showLinks(rest, options, context));
-  if (isCommand(command, "delete")) {
-    deleteLinks(rest, context);
-    return ipOutput("");
-  }
-  if (isCommand(command, "replace", "help", "property", "xstats", "afstats"))
+  if (isCommand(command, "add")) addLink(rest, options.family, context);
+  else if (isCommand(command, "set", "change")) linkSet(rest, context);
+  else if (isCommand(command, "show", "list", "lst")) return showLinks(rest, options, context);
+  else if (isCommand(command, "delete")) deleteLinks(rest, context);
+  else if (isCommand(command, "replace", "help", "property", "xstats", "afstats"))
     throw new NotModelledError(`ip link ${command}`);
-  throw new UsageError(`Command "${command}" is unknown, try "ip link help".`, 255);
+  else throw new UsageError(`Command "${command}" is unknown, try "ip link help".`, 255);
+  return "";
 }
 
 /** iproute2 reads the options of `ip link set` here too, and the kernel ignores all but the name. */

@@ -29,7 +29,7 @@ import { formatIp, ipInPrefix } from "../../../engine/wire/ip-address.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
 import { deviceNamed, familiesOf, InetReader, invarg, isCommand, PROTOCOLS, type Prefix } from "./args.ts";
-import { flushOutput, type IpOptions, ipOutput } from "./ip-options.ts";
+import { flushOutput, type IpOptions } from "./ip-options.ts";
 import { toJson } from "./link-format.ts";
 import { changeProxy, getProxy, showProxies } from "./neigh-proxy.ts";
 import { NEIGH_USAGE } from "./usage.ts";
@@ -48,7 +48,11 @@ const STATES: readonly (readonly [string, number])[] = [
 ];
 
 /** Runs `ip neigh` with the arguments that follow the object name. */
-export function ipNeigh(argv: readonly string[], options: IpOptions, context: ToolContext): ToolOutput {
+export function ipNeigh(
+  argv: readonly string[],
+  options: IpOptions,
+  context: ToolContext,
+): ToolOutput | string {
   const [command = "show", ...rest] = argv;
   const { ns } = context;
   const reader = new InetReader(rest, ns, options.family);
@@ -65,7 +69,7 @@ export function ipNeigh(argv: readonly string[], options: IpOptions, context: To
   if (isCommand(command, "delete")) {
     const entry = parseEntry(reader, ns);
     neighbourDel(entry.dev, entry.ip);
-    return ipOutput("");
+    return "";
   }
   if (isCommand(command, "get")) return getNeighbour(reader, options, ns);
   if (isCommand(command, "flush")) return flushNeighbours(reader, options, ns);
@@ -113,14 +117,14 @@ function selected(filter: NeighFilter, n: Neighbour): boolean {
   return prefix === null || ipInPrefix(n.ip, prefix.addr, prefix.len);
 }
 
-function showNeighbours(reader: InetReader, options: IpOptions, ns: NetNs): ToolOutput {
+function showNeighbours(reader: InetReader, options: IpOptions, ns: NetNs): string {
   const filter = parseFilter(reader, ns);
   const shown = familiesOf(ns, reader.family)
     .flatMap((family) => neighbourDump(ns, family))
     .filter((n) => selected(filter, n));
   const withDev = filter.dev === null;
-  if (options.json) return ipOutput(`${toJson(shown.map((n) => neighJson(n, withDev, options)))}\n`);
-  return ipOutput(shown.map((n) => neighText(n, withDev, options)).join(""));
+  if (options.json) return `${toJson(shown.map((n) => neighJson(n, withDev, options)))}\n`;
+  return shown.map((n) => neighText(n, withDev, options)).join("");
 }
 
 function stateNames(n: Neighbour): string[] {
@@ -195,7 +199,7 @@ function parseEntry(reader: InetReader, ns: NetNs): Entry {
   return { dev, ip, mac, state, flags };
 }
 
-function change(reader: InetReader, ns: NetNs, apply: typeof neighbourAdd): ToolOutput {
+function change(reader: InetReader, ns: NetNs, apply: typeof neighbourAdd): string {
   const { dev, ip, mac, state, flags } = parseEntry(reader, ns);
   const needsMac = (state & (NUD_FAILED | NUD_INCOMPLETE)) === 0 && mac === null;
   if (needsMac && (dev.flags & IFF_NOARP) === 0)
@@ -203,10 +207,10 @@ function change(reader: InetReader, ns: NetNs, apply: typeof neighbourAdd): Tool
   // On a NOARP device, every neighbour has the device's own link-layer address.
   if (needsMac) apply(dev, ip, dev.addrHi, dev.addrLo, state, flags);
   else apply(dev, ip, mac?.hi ?? 0, mac?.lo ?? 0, state, flags);
-  return ipOutput("");
+  return "";
 }
 
-function getNeighbour(reader: InetReader, options: IpOptions, ns: NetNs): ToolOutput {
+function getNeighbour(reader: InetReader, options: IpOptions, ns: NetNs): string {
   let dev: NetDevice | null = null;
   let ip: number | null = null;
   while (!reader.done) {
@@ -217,10 +221,10 @@ function getNeighbour(reader: InetReader, options: IpOptions, ns: NetNs): ToolOu
   if (dev === null || ip === null) throw new UsageError("Device and address are required arguments.", 1);
   const found = neighbourDump(ns, reader.family || 4).find((n) => n.dev === dev && n.ip === ip);
   if (found === undefined) throw new SysError("ENOENT", "Error: Neighbour entry not found.");
-  return ipOutput(neighText(found, true, options));
+  return neighText(found, true, options);
 }
 
-function flushNeighbours(reader: InetReader, options: IpOptions, ns: NetNs): ToolOutput {
+function flushNeighbours(reader: InetReader, options: IpOptions, ns: NetNs): string {
   if (reader.done) throw new UsageError("Flush requires arguments.", 1);
   const filter = parseFilter(reader, ns);
   const keptStates = NUD_PERMANENT | NUD_NOARP;

@@ -8,7 +8,7 @@ import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
 import { namedNamespace, namedNamespaces, namespaceOfFile } from "../netns-files.ts";
 import { invarg, spelledOut } from "./args.ts";
-import { type IpOptions, ipOutput } from "./ip-options.ts";
+import type { IpOptions } from "./ip-options.ts";
 import { toJson } from "./link-format.ts";
 
 /** Returns the `ip netns` name of a namespace, or null if it has none. */
@@ -40,7 +40,7 @@ export function ipNetns(
   argv: readonly string[],
   options: IpOptions,
   context: ToolContext,
-): ToolOutput | Coroutine<ToolOutput> {
+): string | Coroutine<ToolOutput> {
   const [word = "list", ...rest] = argv;
   const command = spelledOut(word, COMMANDS);
   const { kernel } = context.machine;
@@ -53,12 +53,12 @@ export function ipNetns(
       throw new UsageError(`Cannot create namespace file "/run/netns/${name}": File exists`, 1);
     }
     kernel.createNs(name, `/run/netns/${name}`);
-    return ipOutput("");
+    return "";
   }
   if (command === "delete") {
     for (const name of options.all ? [...namedNamespaces(context).keys()] : [requireName(rest)])
       deleteNetns(name, context);
-    return ipOutput("");
+    return "";
   }
   if (command === "exec" && options.all) {
     if (rest.length === 0) throw new UsageError("No command specified", 255);
@@ -72,7 +72,7 @@ export function ipNetns(
   if (command === "pids") {
     const ns = namedNetns(context, requireName(rest));
     const pids = context.machine.processes.filter((process) => process.ns === ns).map(({ pid }) => pid);
-    return ipOutput(pids.map((pid) => `${pid}\n`).join(""));
+    return pids.map((pid) => `${pid}\n`).join("");
   }
   if (command === "identify") {
     const pid = rest[0] === undefined || rest[0] === "self" ? context.process.pid : Number(rest[0]);
@@ -80,7 +80,7 @@ export function ipNetns(
     if (process === undefined)
       throw new UsageError(`Cannot open network namespace: No such file or directory`, 1);
     const name = netnsName(process.ns, context);
-    return ipOutput(`${name ?? ""}\n`);
+    return `${name ?? ""}\n`;
   }
   if (command === "set") return setId(rest, context);
   if (["attach", "monitor", "list-id", "help"].includes(command)) {
@@ -121,20 +121,20 @@ function* execInAll(argv: readonly string[], context: ToolContext): Coroutine<To
     context.print(stdout);
     context.printError?.(stderr);
   }
-  return ipOutput("");
+  return { stdout: "", stderr: "", status: 0 };
 }
 
 /**
  * Assigns the ID by which the current namespace refers to another. `auto` picks the lowest free ID
  * (RTM_NEWNSID).
  */
-function setId(args: readonly string[], context: ToolContext): ToolOutput {
+function setId(args: readonly string[], context: ToolContext): string {
   const name = requireName(args);
   if (args.length === 1) throw new UsageError("No nsid specified", 1);
   const [, text] = args;
   if (text !== "auto" && !/^\d+$/.test(text)) throw invarg('Invalid "netnsid" value', text);
   netnsSetId(context.ns, namedNetns(context, name), text === "auto" ? null : Number(text));
-  return ipOutput("");
+  return "";
 }
 
 function requireName(args: readonly string[]): string {
@@ -143,14 +143,14 @@ function requireName(args: readonly string[]): string {
 }
 
 /** Lists the named namespaces, newest first, with their IDs in the current namespace. */
-function listNetns(options: IpOptions, context: ToolContext): ToolOutput {
+function listNetns(options: IpOptions, context: ToolContext): string {
   const rows = [...namedNamespaces(context)]
     .reverse()
     .map(([name, ns]) => ({ name, id: context.ns.peerNetns.indexOf(ns) }));
   if (options.json) {
-    return ipOutput(`${toJson(rows.map(({ name, id }) => (id < 0 ? { name } : { name, id })))}\n`);
+    return `${toJson(rows.map(({ name, id }) => (id < 0 ? { name } : { name, id })))}\n`;
   }
-  return ipOutput(rows.map(({ name, id }) => (id < 0 ? `${name}\n` : `${name} (id: ${id})\n`)).join(""));
+  return rows.map(({ name, id }) => (id < 0 ? `${name}\n` : `${name} (id: ${id})\n`)).join("");
 }
 
 /** In the order in which abbreviations match. */

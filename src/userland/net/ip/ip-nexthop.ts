@@ -6,22 +6,22 @@ import type { Nexthop, NexthopMember } from "../../../engine/inet/nexthop.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import { requireIp6 } from "../../../host/ipv6.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
-import type { ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { ToolContext } from "../../command/tool.ts";
 import { InetReader, invarg, isCommand, PROTOCOLS, parseDeviceArg, parseNumberArg, SCOPES } from "./args.ts";
-import { type IpOptions, ipOutput } from "./ip-options.ts";
+import type { IpOptions } from "./ip-options.ts";
 import { toJson } from "./link-format.ts";
 
 /** Runs `ip nexthop` with the arguments that follow the object name. */
-export function ipNexthop(argv: readonly string[], options: IpOptions, { ns }: ToolContext): ToolOutput {
+export function ipNexthop(argv: readonly string[], options: IpOptions, { ns }: ToolContext): string {
   const [command = "show", ...rest] = argv;
   const reader = new InetReader(rest, ns, options.family);
   if (isCommand(command, "add", "replace")) {
     nexthopAdd(ns, parseSpec(reader, ns), isCommand(command, "replace"));
-    return ipOutput("");
+    return "";
   }
   if (isCommand(command, "delete")) {
     nexthopDel(ns, parseId(reader));
-    return ipOutput("");
+    return "";
   }
   if (isCommand(command, "get")) {
     const id = parseId(reader);
@@ -90,19 +90,19 @@ function selectNexthops(reader: InetReader, ns: NetNs): readonly Nexthop[] {
   return shown;
 }
 
-function flush(reader: InetReader, ns: NetNs): ToolOutput {
+function flush(reader: InetReader, ns: NetNs): string {
   let count = 0;
   for (const { id } of selectNexthops(reader, ns)) {
     if (!nexthopDump(ns).some((one) => one.id === id)) continue;
     nexthopDel(ns, id);
     count++;
   }
-  return ipOutput(count === 0 ? "Nothing to flush\n" : `Flushed ${count} nexthops\n`);
+  return count === 0 ? "Nothing to flush\n" : `Flushed ${count} nexthops\n`;
 }
 
-function formatNexthops(nexthops: readonly Nexthop[], options: IpOptions): ToolOutput {
-  if (options.json) return ipOutput(`${toJson(nexthops.map(nexthopJson))}\n`);
-  return ipOutput(nexthops.map((one) => `${nexthopText(one, options.details)}\n`).join(""));
+function formatNexthops(nexthops: readonly Nexthop[], options: IpOptions): string {
+  if (options.json) return `${toJson(nexthops.map(nexthopJson))}\n`;
+  return nexthops.map((one) => `${nexthopText(one, options.details)}\n`).join("");
 }
 
 function nexthopText(nexthop: Nexthop, details: boolean): string {

@@ -34,19 +34,12 @@ export class IpOptions {
 /** The options of `ip` without flags, on a machine without table names of its own. */
 export const DEFAULT_IP_OPTIONS = new IpOptions();
 
-/** Returns the result of a successful command. */
-export function ipOutput(stdout: string): ToolOutput {
-  return { stdout, stderr: "", status: 0 };
-}
-
 /** Returns the output of a `flush` command: the count with -s, and also the deleted `lines` with -s -s. */
-export function flushOutput(lines: readonly string[], what: string, options: IpOptions): ToolOutput {
-  if (!options.stats) return ipOutput("");
-  if (lines.length === 0) return ipOutput("Nothing to flush.\n");
+export function flushOutput(lines: readonly string[], what: string, options: IpOptions): string {
+  if (!options.stats) return "";
+  if (lines.length === 0) return "Nothing to flush.\n";
   const listed = options.moreStats ? lines.join("") : "";
-  return ipOutput(
-    `${listed}\n*** Round 1, deleting ${lines.length} ${what} ***\n*** Flush is complete after 1 round ***\n`,
-  );
+  return `${listed}\n*** Round 1, deleting ${lines.length} ${what} ***\n*** Flush is complete after 1 round ***\n`;
 }
 
 /**

@@ -35,7 +35,7 @@ import {
   SCOPES,
   spelledOut,
 } from "./args.ts";
-import { flushOutput, type IpOptions, ipOutput } from "./ip-options.ts";
+import { flushOutput, type IpOptions } from "./ip-options.ts";
 import { toJson } from "./link-format.ts";
 import { parseRouteFilter, type RouteFilter, routeMatches } from "./route-filter.ts";
 import {
@@ -64,7 +64,11 @@ const MODES: readonly (readonly [string, FibInsertMode])[] = [
 ];
 
 /** Runs `ip route` with the arguments that follow the object name. */
-export function ipRoute(argv: readonly string[], options: IpOptions, context: ToolContext): ToolOutput {
+export function ipRoute(
+  argv: readonly string[],
+  options: IpOptions,
+  context: ToolContext,
+): ToolOutput | string {
   const [command = "show", ...rest] = argv;
   if (isCommand(command, "show", "list", "lst")) return showRoutes(rest, options, context.ns);
   if (options.family === 6 && !isCommand(command, "help")) requireIp6(context.ns, `ip -6 route ${command}`);
@@ -74,11 +78,11 @@ export function ipRoute(argv: readonly string[], options: IpOptions, context: To
     const route = parseRoute(rest, context.ns, options.tables, options.family);
     // Any `via` makes the default scope global.
     routeAdd(context.ns, route.gateway === 0 ? { scope: SCOPES.parse("global"), ...route } : route, mode);
-    return ipOutput("");
+    return "";
   }
   if (isCommand(command, "delete")) {
     routeDel(context.ns, parseRoute(rest, context.ns, options.tables, options.family));
-    return ipOutput("");
+    return "";
   }
   if (isCommand(command, "flush")) return flushRoutes(rest, options, context.ns);
   if (isCommand(command, "help")) return USAGE_OUTPUT;
@@ -87,15 +91,15 @@ export function ipRoute(argv: readonly string[], options: IpOptions, context: To
   throw new UsageError(`Command "${command}" is unknown, try "ip route help".`, 255);
 }
 
-function showRoutes(argv: readonly string[], options: IpOptions, ns: NetNs): ToolOutput {
+function showRoutes(argv: readonly string[], options: IpOptions, ns: NetNs): ToolOutput | string {
   const filter = parseRouteFilter(argv, ns, options.tables, options.family);
-  if (filter.families.length === 0) return ipOutput(options.json ? "[]\n" : "");
-  if (filter.cache && options.family === 6) return ipOutput(formatDestinations6(cache6(filter), options));
-  if (filter.cache) return ipOutput(cacheText(ns, options));
+  if (filter.families.length === 0) return options.json ? "[]\n" : "";
+  if (filter.cache && options.family === 6) return formatDestinations6(cache6(filter), options);
+  if (filter.cache) return cacheText(ns, options);
   if (isTableMissing(filter, ns)) return missingTable("Dump", options);
   const shown = selectRoutes(filter);
-  if (options.json) return ipOutput(`${toJson(shown.map((alias) => routeJson(alias, filter, options)))}\n`);
-  return ipOutput(shown.map((alias) => routeText(alias, filter, options)).join(""));
+  if (options.json) return `${toJson(shown.map((alias) => routeJson(alias, filter, options)))}\n`;
+  return shown.map((alias) => routeText(alias, filter, options)).join("");
 }
 
 /** Reports whether the filter names a table that does not exist. */
@@ -144,7 +148,7 @@ function cacheText(ns: NetNs, options: IpOptions): string {
 
 type MutableQuery = { -readonly [K in keyof RouteQuery]: RouteQuery[K] };
 
-function getRoute(argv: readonly string[], options: IpOptions, ns: NetNs): ToolOutput {
+function getRoute(argv: readonly string[], options: IpOptions, ns: NetNs): ToolOutput | string {
   if (argv[0] === "help") return USAGE_OUTPUT;
   const reader = new InetReader(argv, ns, options.family);
   const query: MutableQuery = { ...EMPTY_ROUTE_QUERY };
@@ -174,8 +178,8 @@ function getRoute(argv: readonly string[], options: IpOptions, ns: NetNs): ToolO
       ns,
       options.tables,
     );
-    if (options.json) return ipOutput(`${toJson([routeJson(found, filter, options)])}\n`);
-    return ipOutput(routeText(found, filter, options));
+    if (options.json) return `${toJson([routeJson(found, filter, options)])}\n`;
+    return routeText(found, filter, options);
   }
   const result = routeGet(ns, query);
   if (is6) {
@@ -191,11 +195,9 @@ function getRoute(argv: readonly string[], options: IpOptions, ns: NetNs): ToolO
       learnt,
       query,
     };
-    return ipOutput(formatDestinations6([found], options));
+    return formatDestinations6([found], options);
   }
-  return ipOutput(
-    options.json ? `${toJson([getJson(result, query, options)])}\n` : getText(result, query, options),
-  );
+  return options.json ? `${toJson([getJson(result, query, options)])}\n` : getText(result, query, options);
 }
 
 /** The protocols that `ip route get ipproto` accepts: ICMP, TCP and UDP. */
@@ -223,7 +225,7 @@ function parsePort(text: string, what: string): number {
   return port;
 }
 
-function flushRoutes(argv: readonly string[], options: IpOptions, ns: NetNs): ToolOutput {
+function flushRoutes(argv: readonly string[], options: IpOptions, ns: NetNs): ToolOutput | string {
   if (argv.length === 0) throw new UsageError('"ip route flush" requires arguments.', 255);
   const filter: RouteFilter = parseRouteFilter(argv, ns, options.tables, options.family);
   if (filter.cache && options.family === 6) {
@@ -233,7 +235,7 @@ function flushRoutes(argv: readonly string[], options: IpOptions, ns: NetNs): To
   }
   if (filter.cache) {
     routeFlushCache(ns);
-    return ipOutput(options.stats ? "*** IPv4 routing cache is flushed.\n" : "");
+    return options.stats ? "*** IPv4 routing cache is flushed.\n" : "";
   }
   if (isTableMissing(filter, ns)) return missingTable("Flush", options);
   const lines = selectRoutes(filter).map((alias) => routeText(alias, filter, options));

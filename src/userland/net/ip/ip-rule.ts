@@ -9,7 +9,7 @@ import { formatIp } from "../../../engine/wire/ip-address.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../../command/tool.ts";
 import { isCommand, PROTOCOLS } from "./args.ts";
-import { type IpOptions, ipOutput } from "./ip-options.ts";
+import type { IpOptions } from "./ip-options.ts";
 import { aliasedField, type Field, field, fieldsJson, fieldsText, wordField } from "./link-detail.ts";
 import { toJson } from "./link-format.ts";
 import { parseRule, ruleMatches } from "./rule-args.ts";
@@ -18,41 +18,37 @@ import { RULE_USAGE } from "./usage.ts";
 const RTPROT_KERNEL = 2;
 
 /** Runs `ip rule` with the arguments that follow the object name. */
-export function ipRule(argv: readonly string[], options: IpOptions, context: ToolContext): ToolOutput {
+export function ipRule(
+  argv: readonly string[],
+  options: IpOptions,
+  context: ToolContext,
+): ToolOutput | string {
   const [command = "show", ...rest] = argv;
   const { ns } = context;
   const is6 = options.family === 6 && ns.ipv6 !== null;
   const lacksFamily = options.family === 6 && !is6;
+  const parse = () => parseRule(rest, options.tables, is6);
   if (isCommand(command, "show", "list", "lst")) {
-    const selector = parseRule(rest, options.tables, is6);
+    const selector = parse();
     const rules = lacksFamily
       ? []
       : ruleDump(ns, selector.family).filter((rule) => ruleMatches(rule, selector));
-    if (options.json) return ipOutput(`${toJson(rules.map((rule) => ruleJson(ns, rule, options)))}\n`);
-    return ipOutput(rules.map((rule) => ruleText(ns, rule, options)).join(""));
+    if (options.json) return `${toJson(rules.map((rule) => ruleJson(ns, rule, options)))}\n`;
+    return rules.map((rule) => ruleText(ns, rule, options)).join("");
   }
   if (lacksFamily && !isCommand(command, "help"))
     throw new NotModelledError(`ip -6 rule ${command} without \`ipv6: true\``);
   if (isCommand(command, "add", "delete") && rest.length === 0)
     throw new UsageError(`"ip rule ${isCommand(command, "add") ? "add" : "del"}" requires arguments.`, 1);
   if (isCommand(command, "add")) {
-    const rule = parseRule(rest, options.tables, is6);
+    const rule = parse();
     ruleAdd(ns, { protocol: 0, ...rule });
     for (const name of [rule.iif, rule.oif]) ns.mentionDevice(name ?? "");
-    return ipOutput("");
+    return "";
   }
   if (isCommand(command, "delete")) {
     // The kernel finds the rule without regard to `not`, and to selectors that match everything.
-    const {
-      invert: _,
-      src,
-      srcLen,
-      dst,
-      dstLen,
-      fwmark,
-      fwmask,
-      ...others
-    } = parseRule(rest, options.tables, is6);
+    const { invert: _, src, srcLen, dst, dstLen, fwmark, fwmask, ...others } = parse();
     ruleDel(ns, {
       ...(others.table === undefined ? {} : { action: "lookup" }),
       ...others,
@@ -60,15 +56,15 @@ export function ipRule(argv: readonly string[], options: IpOptions, context: Too
       ...(dstLen ? { dst, dstLen } : {}),
       ...(fwmask ? { fwmark, fwmask } : {}),
     });
-    return ipOutput("");
+    return "";
   }
   if (isCommand(command, "flush")) {
-    const selector = parseRule(rest, options.tables, is6);
+    const selector = parse();
     for (const rule of ruleDump(ns, selector.family).filter(
       (each) => each.priority !== 0 && ruleMatches(each, selector),
     ))
       ruleDel(ns, rule);
-    return ipOutput("");
+    return "";
   }
   if (isCommand(command, "help")) return { stdout: "", stderr: RULE_USAGE, status: 255 };
   if (["save", "restore"].includes(command)) throw new NotModelledError(`ip rule ${command}`);

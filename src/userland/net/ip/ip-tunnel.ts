@@ -15,9 +15,9 @@ import { formatIp4 } from "../../../engine/wire/address.ts";
 import { GRE_KEY } from "../../../engine/wire/gre.ts";
 import { IPPROTO_GRE, IPPROTO_IPIP } from "../../../engine/wire/ipv4.ts";
 import { NotModelledError, SysError, UsageError, withSysError } from "../../../util/errors.ts";
-import type { ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { ToolContext } from "../../command/tool.ts";
 import { ArgReader, garbage, isCommand } from "./args.ts";
-import { type IpOptions, ipOutput } from "./ip-options.ts";
+import type { IpOptions } from "./ip-options.ts";
 import { freeName } from "./link-add.ts";
 import { toJson } from "./link-format.ts";
 import { greFlagDescriptions, greKeys, parseGreField } from "./link-gre.ts";
@@ -31,14 +31,15 @@ import {
 } from "./link-iptnl.ts";
 
 /** Runs `ip tunnel` with the arguments that follow the object name. */
-export function ipTunnel(argv: readonly string[], options: IpOptions, context: ToolContext): ToolOutput {
+export function ipTunnel(argv: readonly string[], options: IpOptions, context: ToolContext): string {
   const [command = "show", ...rest] = argv;
-  if (isCommand(command, "add")) return addTunnel(rest, context);
-  if (isCommand(command, "change")) return changeTunnel(rest, context);
-  if (isCommand(command, "delete")) return deleteTunnel(rest, context);
-  if (isCommand(command, "show", "lst", "list")) return ipOutput(showTunnels(rest, options, context));
-  if (["prl", "6rd", "help"].includes(command)) throw new NotModelledError(`ip tunnel ${command}`);
-  throw new UsageError(`Command "${command}" is unknown, try "ip tunnel help".`, 255);
+  if (isCommand(command, "add")) addTunnel(rest, context);
+  else if (isCommand(command, "change")) changeTunnel(rest, context);
+  else if (isCommand(command, "delete")) deleteTunnel(rest, context);
+  else if (isCommand(command, "show", "lst", "list")) return showTunnels(rest, options, context);
+  else if (["prl", "6rd", "help"].includes(command)) throw new NotModelledError(`ip tunnel ${command}`);
+  else throw new UsageError(`Command "${command}" is unknown, try "ip tunnel help".`, 255);
+  return "";
 }
 
 type TunnelKind = "ipip" | "gre";
@@ -117,12 +118,12 @@ function clearGreFlags(parms: IpTunnelChanges): void {
   parms.oFlags = 0;
 }
 
-function addTunnel(argv: readonly string[], context: ToolContext): ToolOutput {
+function addTunnel(argv: readonly string[], context: ToolContext): void {
   const { name, kind, parms } = parseTunnel(argv, context);
   const settings = ipTunnelSettings(null, parms, 1);
   if (kind === "") throw new UsageError("cannot determine tunnel mode (ipip, gre, vti or sit)", 1);
   moduleLoad(context.ns.kernel, MODULES[kind]);
-  return request("add", FALLBACKS[kind], () => {
+  withTunnelErrors("add", FALLBACKS[kind], () => {
     linkAddTunnel(context.ns, { ...settings, kind, name: name || freeName(kind, context.ns) });
   });
 }
@@ -142,7 +143,7 @@ function tunnelByEndpoints(kind: TunnelKind, parms: IpTunnelChanges, { ns }: Too
   return ipTunnelFind(net, { ...IP_TUNNEL_ANY, ...parms }) ?? net.fallback!;
 }
 
-function changeTunnel(argv: readonly string[], context: ToolContext): ToolOutput {
+function changeTunnel(argv: readonly string[], context: ToolContext): void {
   // Existing settings are kept only if the name comes first. Otherwise the arguments specify the whole
   // tunnel.
   const [first = ""] = argv;
@@ -151,15 +152,15 @@ function changeTunnel(argv: readonly string[], context: ToolContext): ToolOutput
   const old = isFirst ? withTunnelErrors("get", name, () => tunnelNamed(name, context)) : null;
   const line = parseTunnel(argv, context, old);
   const settings = ipTunnelSettings(old?.parms ?? null, line.parms, 1);
-  return request("add", line.name, () =>
+  withTunnelErrors("add", line.name, () =>
     linkSetIpTunnel(tunnelNamed(line.name, context).dev, line.kind, settings),
   );
 }
 
-function deleteTunnel(argv: readonly string[], context: ToolContext): ToolOutput {
+function deleteTunnel(argv: readonly string[], context: ToolContext): void {
   const { name, kind, parms } = parseTunnel(argv, context);
   const byEndpoints = name === "" && kind !== "";
-  return request("delete", byEndpoints ? FALLBACKS[kind] : name, () => {
+  withTunnelErrors("delete", byEndpoints ? FALLBACKS[kind] : name, () => {
     const { dev } = byEndpoints ? tunnelByEndpoints(kind, parms, context) : tunnelNamed(name, context);
     if (isFallbackTunnel(dev)) throw new SysError("EPERM", name);
     linkDel(dev);
@@ -169,11 +170,6 @@ function deleteTunnel(argv: readonly string[], context: ToolContext): ToolOutput
 /** Runs a tunnel request and converts a kernel error to the message that `ip` prints. */
 function withTunnelErrors<T>(verb: string, name: string, run: () => T): T {
   return withSysError(run, (reason) => new UsageError(`${verb} tunnel "${name}" failed: ${reason}`, 1));
-}
-
-function request(verb: string, name: string, run: () => void): ToolOutput {
-  withTunnelErrors(verb, name, run);
-  return ipOutput("");
 }
 
 /**

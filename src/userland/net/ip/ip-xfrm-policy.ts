@@ -9,16 +9,16 @@ import {
 import type { XfrmDir, XfrmPolicySpec } from "../../../engine/xfrm/xfrm-policy.ts";
 import { ANY_MARK, ANY_SELECTOR } from "../../../engine/xfrm/xfrm-selector.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
-import type { ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { ToolContext } from "../../command/tool.ts";
 import { InetReader, invarg, isCommand, parseNumberArg } from "./args.ts";
-import { type IpOptions, ipOutput } from "./ip-options.ts";
+import type { IpOptions } from "./ip-options.ts";
 import { isSelector, parseIfId, parseMark, parseSelector, parseTmpl } from "./ip-xfrm-args.ts";
 import { DIRECTIONS, policyText } from "./ip-xfrm-format.ts";
 
 type PartialPolicy = { -readonly [K in keyof XfrmPolicySpec]?: XfrmPolicySpec[K] };
 
 /** Runs `ip xfrm policy` with the arguments that follow the object name. */
-export function xfrmPolicy(argv: readonly string[], options: IpOptions, context: ToolContext): ToolOutput {
+export function xfrmPolicy(argv: readonly string[], options: IpOptions, context: ToolContext): string {
   const [command = "list", ...rest] = argv;
   const { ns } = context;
   const reader = new InetReader(rest, ns, options.family);
@@ -26,7 +26,7 @@ export function xfrmPolicy(argv: readonly string[], options: IpOptions, context:
   else if (isCommand(command, "update")) xfrmPolicyAdd(ns, parsePolicy(reader, context), true);
   else if (isCommand(command, "delete")) xfrmPolicyDel(ns, parsePolicy(reader, context));
   else if (isCommand(command, "get")) {
-    return ipOutput(policyText(xfrmPolicyGet(ns, parsePolicy(reader, context)), ns, options.stats));
+    return policyText(xfrmPolicyGet(ns, parsePolicy(reader, context)), ns, options.stats);
   } else if (isCommand(command, "list", "show", "lst")) return list(reader, options, context);
   else if (isCommand(command, "flush")) {
     if (!reader.done) throw new NotModelledError(`ip xfrm policy flush ${reader.peek()}`);
@@ -35,10 +35,10 @@ export function xfrmPolicy(argv: readonly string[], options: IpOptions, context:
   else if (isCommand(command, "deleteall", "set", "setdefault", "getdefault", "help"))
     throw new NotModelledError(`ip xfrm policy ${command}`);
   else throw new UsageError(`Command "${command}" is unknown, try "ip xfrm policy help".`, 255);
-  return ipOutput("");
+  return "";
 }
 
-function list(reader: InetReader, options: IpOptions, { ns }: ToolContext): ToolOutput {
+function list(reader: InetReader, options: IpOptions, { ns }: ToolContext): string {
   let dir: XfrmDir | null = null;
   while (!reader.done) {
     const arg = reader.next();
@@ -48,15 +48,15 @@ function list(reader: InetReader, options: IpOptions, { ns }: ToolContext): Tool
   const found = xfrmPolicyDump(ns).filter(
     ({ spec, family }) => (dir === null || spec.dir === dir) && family === (options.family || family),
   );
-  return ipOutput(found.map((policy) => policyText(policy, ns, options.stats)).join(""));
+  return found.map((policy) => policyText(policy, ns, options.stats)).join("");
 }
 
-function count(options: IpOptions, { ns }: ToolContext): ToolOutput {
+function count(options: IpOptions, { ns }: ToolContext): string {
   const counts = DIRECTIONS.map(
     ([, dir]) => xfrmPolicyDump(ns).filter(({ spec }) => spec.dir === dir).length,
   );
   const text = `\t SPD IN  ${counts[0]} OUT ${counts[1]} FWD ${counts[2]}`;
-  return ipOutput(`${text}${options.stats ? " (Sock: IN 0 OUT 0 FWD 0)" : ""}\n`);
+  return `${text}${options.stats ? " (Sock: IN 0 OUT 0 FWD 0)" : ""}\n`;
 }
 
 function parseDir(arg: string): XfrmDir {

@@ -19,9 +19,9 @@ import {
   type XfrmStateSpec,
 } from "../../../engine/xfrm/xfrm-state.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
-import type { ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { ToolContext } from "../../command/tool.ts";
 import { InetReader, invarg, isCommand, parseNumberArg } from "./args.ts";
-import { type IpOptions, ipOutput } from "./ip-options.ts";
+import type { IpOptions } from "./ip-options.ts";
 import {
   type IdArgs,
   isId,
@@ -44,7 +44,7 @@ const LIMITS: Readonly<Record<string, keyof XfrmLimits>> = {
 };
 
 /** Runs `ip xfrm state` with the arguments that follow the object name. */
-export function xfrmState(argv: readonly string[], options: IpOptions, context: ToolContext): ToolOutput {
+export function xfrmState(argv: readonly string[], options: IpOptions, context: ToolContext): string {
   const [command = "list", ...rest] = argv;
   const { ns } = context;
   const reader = new InetReader(rest, ns, options.family);
@@ -57,14 +57,14 @@ export function xfrmState(argv: readonly string[], options: IpOptions, context: 
       xfrmStateDel(ns, { ...spec, mark: spec.mark.value });
   } else if (isCommand(command, "list", "show", "lst")) {
     const found = xfrmStateDump(ns).filter(parseFilter(reader));
-    return ipOutput(found.map((x) => stateText(x, ns, options.stats)).join(""));
+    return found.map((x) => stateText(x, ns, options.stats)).join("");
   } else if (isCommand(command, "get")) {
-    return ipOutput(stateText(xfrmStateGet(ns, parseId(reader)), ns, options.stats));
+    return stateText(xfrmStateGet(ns, parseId(reader)), ns, options.stats);
   } else if (isCommand(command, "flush")) flush(reader, context);
   else if (isCommand(command, "count")) return count(xfrmStateDump(ns).length, options);
   else if (isCommand(command, "allocspi", "help")) throw new NotModelledError(`ip xfrm state ${command}`);
   else throw new UsageError(`Command "${command}" is unknown, try "ip xfrm state help".`, 255);
-  return ipOutput("");
+  return "";
 }
 
 /** Records the keys before parsing, because those of a command that fails are secret too. */
@@ -75,8 +75,8 @@ function receiveKeys(args: readonly string[], { ns }: ToolContext): void {
 }
 
 /** Formats `ip xfrm state count`. With -s, it reports the initial and maximum size of the hash table. */
-function count(states: number, options: IpOptions): ToolOutput {
-  return ipOutput(`\t SAD count ${states}${options.stats ? " (buckets count 8 Max 1048576)" : ""}\n`);
+function count(states: number, options: IpOptions): string {
+  return `\t SAD count ${states}${options.stats ? " (buckets count 8 Max 1048576)" : ""}\n`;
 }
 
 function flush(reader: InetReader, context: ToolContext): void {

@@ -9,7 +9,11 @@ import { xfrmState } from "./ip-xfrm-state.ts";
 import { XFRM_USAGE } from "./usage.ts";
 
 /** Runs `ip xfrm` with the arguments that follow the object name. */
-export function ipXfrm(argv: readonly string[], options: IpOptions, context: ToolContext): ToolOutput {
+export function ipXfrm(
+  argv: readonly string[],
+  options: IpOptions,
+  context: ToolContext,
+): ToolOutput | string {
   const [object = "", ...rest] = argv;
   if (options.json || options.oneline) throw new NotModelledError("ip -j or -o xfrm");
   if (isCommand(object, "state", "sa")) return xfrmState(rest, options, context);

@@ -14,7 +14,7 @@ import { ipMonitor } from "./ip-monitor.ts";
 import { ipNeigh } from "./ip-neigh.ts";
 import { ipNetns, namedNetns } from "./ip-netns.ts";
 import { ipNexthop } from "./ip-nexthop.ts";
-import { DEFAULT_IP_OPTIONS, type IpOptions, ipOutput, rtnetlinkFailure } from "./ip-options.ts";
+import { DEFAULT_IP_OPTIONS, type IpOptions, rtnetlinkFailure } from "./ip-options.ts";
 import { ipRoute } from "./ip-route.ts";
 import { ipRule } from "./ip-rule.ts";
 import { ipTunnel } from "./ip-tunnel.ts";
@@ -22,11 +22,13 @@ import { ipXfrm } from "./ip-xfrm.ts";
 import { prettyLines } from "./pretty-json.ts";
 import { tableNamesOf } from "./table-names.ts";
 
+const VERSION = "ip utility, iproute2-6.1.0, libbpf 1.1.2\n";
+
 type Handler = (
   argv: readonly string[],
   options: IpOptions,
   context: ToolContext,
-) => ToolOutput | Coroutine<ToolOutput>;
+) => ToolOutput | string | Coroutine<ToolOutput>;
 
 /** Objects in the order in which abbreviations are matched. */
 const OBJECTS = (
@@ -124,7 +126,7 @@ function parseFlag(options: MutableOptions, arg: string): boolean {
 }
 
 function run(args: IpArgs, context: ToolContext): ToolOutput | Coroutine<ToolOutput> {
-  if (args.version) return ipOutput("ip utility, iproute2-6.1.0, libbpf 1.1.2\n");
+  if (args.version) return { stdout: VERSION, stderr: "", status: 0 };
   const target = args.netns === "" ? context : contextIn(context, namedNetns(context, args.netns, 255));
   if (args.batch === "") {
     const result = runObject(args.object, args.argv, args.options, target);
@@ -154,7 +156,8 @@ function runObject(
     throw new NotModelledError("ip -6 tunnel");
   const handler = HANDLERS[found];
   if (handler === undefined) throw new NotModelledError(`ip ${found}`);
-  return handler(argv, options, context);
+  const result = handler(argv, options, context);
+  return typeof result === "string" ? { stdout: result, stderr: "", status: 0 } : result;
 }
 
 /** Formats a kernel error, which makes `ip` exit with status 2. */

@@ -4,9 +4,8 @@ import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { proxyAdd, proxyDel, proxyDump } from "../../../engine/ctl/neighbour.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
-import type { ToolOutput } from "../../command/tool.ts";
 import { deviceNamed, familiesOf, type InetReader } from "./args.ts";
-import { type IpOptions, ipOutput } from "./ip-options.ts";
+import type { IpOptions } from "./ip-options.ts";
 import { toJson } from "./link-format.ts";
 
 interface ProxySelector {
@@ -27,25 +26,25 @@ function parse(reader: InetReader, ns: NetNs): ProxySelector {
 }
 
 /** Adds or deletes a proxy entry. */
-export function changeProxy(reader: InetReader, ns: NetNs, add: boolean): ToolOutput {
+export function changeProxy(reader: InetReader, ns: NetNs, add: boolean): string {
   const { ip, dev } = parse(reader, ns);
   if (ip === null) throw new UsageError("Device and destination are required arguments.", 255);
   if (add) proxyAdd(ns, ip, dev);
   else proxyDel(ns, ip, dev);
-  return ipOutput("");
+  return "";
 }
 
-export function getProxy(reader: InetReader, ns: NetNs): ToolOutput {
+export function getProxy(reader: InetReader, ns: NetNs): string {
   const { ip, dev } = parse(reader, ns);
   if (ip === null || dev === null) throw new UsageError("Device and address are required arguments.", 255);
   const found = proxyDump(ns, reader.family || 4).some(
     (entry) => entry.ip === ip && (entry.dev === dev || entry.dev === null),
   );
   if (!found) throw new SysError("ENOENT", "Error: Proxy neighbour entry not found.");
-  return ipOutput(`${formatIp(ip)} dev ${dev.name} proxy \n`);
+  return `${formatIp(ip)} dev ${dev.name} proxy \n`;
 }
 
-export function showProxies(reader: InetReader, options: IpOptions, ns: NetNs): ToolOutput {
+export function showProxies(reader: InetReader, options: IpOptions, ns: NetNs): string {
   const { ip, dev } = parse(reader, ns);
   const shown = familiesOf(ns, reader.family)
     .flatMap((family) => proxyDump(ns, family))
@@ -55,6 +54,6 @@ export function showProxies(reader: InetReader, options: IpOptions, ns: NetNs): 
     ...(dev === null && entry.dev !== null ? { dev: entry.dev.name } : {}),
     proxy: null,
   }));
-  if (options.json) return ipOutput(`${toJson(rows)}\n`);
-  return ipOutput(rows.map((row) => `${row.dst} ${row.dev ? `dev ${row.dev} ` : ""}proxy \n`).join(""));
+  if (options.json) return `${toJson(rows)}\n`;
+  return rows.map((row) => `${row.dst} ${row.dev ? `dev ${row.dev} ` : ""}proxy \n`).join("");
 }

@@ -22,7 +22,7 @@ import { parseIp4, parseMac } from "../../../../src/engine/wire/address.ts";
 import { FileSystem } from "../../../../src/host/fs/file-system.ts";
 import { Machine } from "../../../../src/host/machine.ts";
 import type { Process } from "../../../../src/host/process.ts";
-import type { ToolContext, ToolOutput } from "../../../../src/userland/command/tool.ts";
+import type { ToolContext } from "../../../../src/userland/command/tool.ts";
 import { bridge as bridgeTool } from "../../../../src/userland/net/bridge/bridge.ts";
 import { ipAddr } from "../../../../src/userland/net/ip/ip-addr.ts";
 import { ipLink } from "../../../../src/userland/net/ip/ip-link.ts";
@@ -139,22 +139,22 @@ function addPort(host: NetNs, ovl: NetNs, name: string, address: string, sandbox
 
 test("ip -d addr matches the recording of an overlay namespace", () => {
   const { machine, ovl } = overlay();
-  const { stdout } = ipAddr([], DETAILS, context(machine, ovl));
+  const stdout = ipAddr([], DETAILS, context(machine, ovl)) as string;
   expect(masked(stdout)).toBe(golden("ovl-ingress.ip-d-addr.txt"));
 });
 
 test("ip -j -d addr and link match the recordings of an overlay namespace", () => {
   const { machine, ovl } = overlay();
   const options = { ...DETAILS, json: true };
-  const addr = ipAddr(["show"], options, context(machine, ovl)).stdout;
+  const addr = ipAddr(["show"], options, context(machine, ovl)) as string;
   expect(masked(addr)).toBe(golden("ovl-ingress.ip-j-d-addr.txt"));
-  const link = ipLink(["show"], options, context(machine, ovl)).stdout;
+  const link = ipLink(["show"], options, context(machine, ovl));
   expect(masked(link)).toBe(golden("ovl-ingress.ip-j-d-link.txt"));
 });
 
 function bridge(argv: readonly string[], ctx: ToolContext): string {
   const args = bridgeTool.parse(argv, ctx);
-  return (bridgeTool.run(args, ctx) as ToolOutput).stdout;
+  return bridgeTool.run(args, ctx) as string;
 }
 
 /** Adds the FDB entries that gossip creates for remote tasks, and the addresses learned on the ports. */
@@ -253,7 +253,7 @@ function withoutFillers(text: string): string {
 
 test("ip -d addr matches the recording of a host with Docker's bridges", () => {
   const { machine, ns } = host();
-  const { stdout } = ipAddr(["show"], DETAILS, context(machine, ns));
+  const stdout = ipAddr(["show"], DETAILS, context(machine, ns)) as string;
   expect(withoutFillers(masked(stdout))).toBe(golden("host.ip-d-addr.txt"));
 });
 
