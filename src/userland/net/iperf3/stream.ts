@@ -1,7 +1,6 @@
 /** The data streams of an iperf3 test and their counters (iperf_tcp.c, iperf_udp.c). */
 
 import { SEC } from "../../../engine/sim/sim.ts";
-import type { WaitQueue } from "../../../engine/sim/wait-queue.ts";
 import { UdpSendBuffer } from "../../../engine/socket/udp-send-buffer.ts";
 import type { UdpSock } from "../../../engine/socket/udp-sock.ts";
 import { tcpDiscard, tcpRecvmsg } from "../../../engine/tcp/tcp.ts";
@@ -50,8 +49,7 @@ export abstract class Stream {
   }
 
   abstract get retransmits(): number;
-  abstract get queue(): WaitQueue;
-  /** Reports whether the socket has room. If not, {@link queue} wakes when it may have. */
+  /** Reports whether the socket has room. If not, its wait queue wakes when it may have. */
   abstract isWritable(): boolean;
   /** With `isShort`, TCP writes one byte in place of a block. */
   abstract send(isShort: boolean): Coroutine<void>;
@@ -78,10 +76,6 @@ export class TcpStream extends Stream {
 
   get retransmits(): number {
     return this.sk.totalRetrans;
-  }
-
-  get queue(): WaitQueue {
-    return this.sk.wq;
   }
 
   isWritable(): boolean {
@@ -120,10 +114,6 @@ export class UdpStream extends Stream {
   constructor(index: number, blockSize: number, sk: UdpSock) {
     super(index, new Uint8Array(blockSize));
     this.sk = sk;
-  }
-
-  get queue(): WaitQueue {
-    return this.sk.wq;
   }
 
   isWritable(): boolean {

@@ -99,7 +99,7 @@ function* transmit(test: Test, rate: number): Coroutine<void> {
 
 /** Waits for an event on any socket of the test, but at most until `untilNs`. */
 function* waitUntil({ control, streams }: Test, untilNs: number): Coroutine<void> {
-  const queues = [control.wq, ...streams.map(({ queue }) => queue)];
+  const queues = [control.wq, ...streams.map(({ sk }) => sk.wq)];
   yield untilNs === Number.POSITIVE_INFINITY
     ? { queues }
     : { queues, timeoutNs: Math.max(untilNs - control.ns.kernel.sim.now, 1) };

@@ -20,8 +20,8 @@ export interface Endpoint {
    */
   read(max: number): Coroutine<Uint8Array | null>;
   write(data: Uint8Array): Coroutine<void>;
-  /** Signals that nothing more will be written. */
-  finish(): void;
+  /** Signals that nothing more will be written, if the endpoint can pass that on. */
+  finish?(): void;
   /** The socket that the endpoint owns, if any. */
   readonly socket?: TcpSock | UdpSock;
   /** The system call to name in an error message. */
@@ -59,8 +59,6 @@ export class Stdio implements Endpoint {
   *write(data: Uint8Array): Coroutine<void> {
     this.context.print(byteText(data));
   }
-
-  finish(): void {}
 }
 
 /** An endpoint that echoes what is written to it. */
@@ -114,8 +112,6 @@ export class FileEnd implements Endpoint {
   *write(data: Uint8Array): Coroutine<void> {
     this.files.set(this.path, (this.files.get(this.path) ?? "") + byteText(data));
   }
-
-  finish(): void {}
 }
 
 export class TcpEnd implements Endpoint {
@@ -182,8 +178,6 @@ export class UdpEnd implements Endpoint {
     this.call = `write(5, ..., ${data.length})`;
     this.socket.send(data, this.peer?.addr, this.peer?.port);
   }
-
-  finish(): void {}
 }
 
 /** One datagram of `UDP-RECVFROM`, followed by EOF. Writes go to its sender, from the listener's socket. */
@@ -211,6 +205,4 @@ export class DatagramEnd implements Endpoint {
     this.call = `write(5, ..., ${data.length})`;
     this.listener.send(data, this.datagram.saddr, this.datagram.sport);
   }
-
-  finish(): void {}
 }

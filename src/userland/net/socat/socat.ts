@@ -180,7 +180,7 @@ function* copy(directions: Direction[], args: SocatArgs, using: (end: Endpoint) 
       if (block.length > 0) yield* direction.to.write(block);
       else {
         direction.ended = true;
-        direction.to.finish();
+        direction.to.finish?.();
       }
     }
     const open = directions.filter(({ ended }) => !ended);
