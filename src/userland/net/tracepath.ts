@@ -18,6 +18,7 @@ import { closeSocket, openUdp } from "../../host/socket.ts";
 import { SysError, UsageError } from "../../util/errors.ts";
 import { readOptions } from "../command/options.ts";
 import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
+import { integer } from "./ping/args.ts";
 
 interface TracepathArgs {
   host: string;
@@ -39,25 +40,14 @@ function parseTracepath(argv: readonly string[]): TracepathArgs {
   const args: TracepathArgs = { host: "", family: 0, maxHops: 30, mtu: 0, basePort: 0 };
   const { options, operands } = readOptions("tracepath", argv, { letters: "46bl:m:np:" });
   for (const { option, value } of options) {
-    if (option === "l") args.mtu = number(value, OVERHEAD + 24, 65535);
+    if (option === "l") args.mtu = integer(value, OVERHEAD + 24, 65535, "tracepath");
     else if (option === "4" || option === "6") args.family = option === "4" ? 4 : 6;
-    else if (option === "m") args.maxHops = number(value, 1, 255);
-    else if (option === "p") args.basePort = number(value, 1, 65535);
+    else if (option === "m") args.maxHops = integer(value, 1, 255, "tracepath");
+    else if (option === "p") args.basePort = integer(value, 1, 65535, "tracepath");
   }
   if (operands.length !== 1) throw new UsageError("tracepath: usage error: Destination address required", 1);
   args.host = operands[0];
   return args;
-}
-
-function number(text: string, min: number, max: number): number {
-  const value = Number(text);
-  if (!Number.isInteger(value)) throw new UsageError(`tracepath: invalid argument: '${text}'`, 1);
-  if (value < min || value > max)
-    throw new UsageError(
-      `tracepath: invalid argument: '${text}': out of range: ${min} <= value <= ${max}`,
-      1,
-    );
-  return value;
 }
 
 /** The result of a probe: the trace is complete, a hop replied, or there was no reply. */

@@ -164,9 +164,10 @@ function setRecord(args: PingArgs, option: string, value: string): void {
   args.timestamp = kind;
 }
 
-function integer(text: string, min: number, max: number | bigint): number {
+/** Parses a number like every program of iputils (strtol_or_err). */
+export function integer(text: string, min: number, max: number | bigint, program = "ping"): number {
   const value = Number(text);
-  const message = `ping: invalid argument: '${text}'`;
+  const message = `${program}: invalid argument: '${text}'`;
   if (!/^[-+]?\d+$/.test(text)) throw new UsageError(message, 1);
   if (value < min || value > Number(max))
     throw new UsageError(`${message}: out of range: ${min} <= value <= ${max}`, 1);
