@@ -2,10 +2,11 @@
 
 import type { WaitQueue } from "../../../engine/sim/wait-queue.ts";
 import type { Datagram, UdpSock } from "../../../engine/socket/udp-sock.ts";
+import { tcpRecvmsg } from "../../../engine/tcp/tcp.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import type { Files } from "../../../host/fs/file-system.ts";
 import type { Coroutine } from "../../../host/process.ts";
-import { readableTcp, recvTcp, sendTcp, shutdownTcp } from "../../../host/socket.ts";
+import { readableTcp, sendTcp, shutdownTcp } from "../../../host/socket.ts";
 import { byteText, utf8Encode } from "../../../util/utf8.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import type { Address } from "./address.ts";
@@ -18,7 +19,7 @@ export interface Endpoint {
   /**
    * Reads up to `max` bytes, or one datagram. Returns null if nothing is ready, and an empty array at EOF.
    */
-  read(max: number): Coroutine<Uint8Array | null>;
+  read(max: number): Uint8Array | null;
   write(data: Uint8Array): Coroutine<void>;
   /** Signals that nothing more will be written, if the endpoint can pass that on. */
   finish?(): void;
@@ -43,8 +44,7 @@ export class Stdio implements Endpoint {
     return this.context.input?.readable ?? null;
   }
 
-  // biome-ignore lint/correctness/useYield: it never waits
-  *read(max: number): Coroutine<Uint8Array | null> {
+  read(max: number): Uint8Array | null {
     if (this.kept === "") {
       const text = this.context.input?.available() ?? null;
       if (text === "") return null;
@@ -68,8 +68,7 @@ export class Pipe implements Endpoint {
   private kept: Uint8Array[] = [];
   private ended = false;
 
-  // biome-ignore lint/correctness/useYield: it never waits
-  *read(): Coroutine<Uint8Array | null> {
+  read(): Uint8Array | null {
     return this.kept.shift() ?? (this.ended ? new Uint8Array(0) : null);
   }
 
@@ -101,8 +100,7 @@ export class FileEnd implements Endpoint {
     if (address.truncate) this.files.set(this.path, "");
   }
 
-  // biome-ignore lint/correctness/useYield: it never waits
-  *read(max: number): Coroutine<Uint8Array> {
+  read(max: number): Uint8Array {
     const block = this.left.slice(0, max);
     this.left = this.left.slice(max);
     return utf8Encode(block);
@@ -128,8 +126,8 @@ export class TcpEnd implements Endpoint {
     return this.socket.wq;
   }
 
-  *read(max: number): Coroutine<Uint8Array | null> {
-    return readableTcp(this.socket) ? yield* recvTcp(this.socket, max) : null;
+  read(max: number): Uint8Array | null {
+    return readableTcp(this.socket) ? tcpRecvmsg(this.socket, max) : null;
   }
 
   *write(data: Uint8Array): Coroutine<void> {
@@ -160,8 +158,7 @@ export class UdpEnd implements Endpoint {
     return this.socket.wq;
   }
 
-  // biome-ignore lint/correctness/useYield: it never waits
-  *read(max: number): Coroutine<Uint8Array | null> {
+  read(max: number): Uint8Array | null {
     const first = this.first;
     this.first = null;
     if (first !== null) return first;
@@ -193,8 +190,7 @@ export class DatagramEnd implements Endpoint {
     this.datagram = datagram;
   }
 
-  // biome-ignore lint/correctness/useYield: it never waits
-  *read(): Coroutine<Uint8Array> {
+  read(): Uint8Array {
     const data = this.isRead ? new Uint8Array(0) : this.datagram.data;
     this.isRead = true;
     return data;

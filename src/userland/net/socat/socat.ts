@@ -173,7 +173,7 @@ function* copy(directions: Direction[], args: SocatArgs, using: (end: Endpoint) 
     for (const direction of directions) {
       if (direction.ended) continue;
       using(direction.from);
-      const block = yield* direction.from.read(args.blockBytes);
+      const block = direction.from.read(args.blockBytes);
       if (block === null) continue;
       moved = true;
       using(direction.to);
