@@ -12,7 +12,7 @@ import type { BridgeDriver } from "./bridge-driver.ts";
 import type { ClusterAgent } from "./cluster-agent.ts";
 import type { DockerProxies } from "./docker-proxy.ts";
 import { freeAddress6 } from "./ipam6.ts";
-import type { LocalDrivers } from "./local-drivers.ts";
+import type { MacvlanDriver } from "./macvlan-driver.ts";
 import type { OverlayDriver } from "./overlay-driver.ts";
 import type { Sandbox } from "./sandbox.ts";
 import { nameEndpoint, type ServiceRecords } from "./service-records.ts";
@@ -23,7 +23,7 @@ export interface JoinHost {
   readonly prng: Prng;
   readonly profile: Profile;
   readonly bridge: BridgeDriver;
-  readonly local: LocalDrivers;
+  driverOf(network: LocalNetwork): BridgeDriver | MacvlanDriver;
   readonly overlay: OverlayDriver | null;
   readonly agent: ClusterAgent | null;
   records(networkId: string): ServiceRecords;
@@ -45,13 +45,13 @@ export class EndpointJoins {
    * and leaves the sandbox unchanged.
    */
   join(sandbox: Sandbox, endpoint: Endpoint): void {
-    const { local, overlay, agent } = this.host;
+    const { overlay, agent } = this.host;
     const { network } = endpoint;
     const before = sandbox.gatewayEndpoint();
     if (sandbox.acceptsIp6) this.assignAddress6(endpoint);
     const record = network.driver === "overlay" ? overlay!.join(endpoint) : null;
     if (record === null) {
-      local.createEndpoint(endpoint, sandbox.ns);
+      this.host.driverOf(network).createEndpoint(endpoint, sandbox.ns);
       if (network.scope === "local") this.name(endpoint, true);
     }
     network.endpoints.push(endpoint);
@@ -157,7 +157,7 @@ export class EndpointJoins {
   }
 
   private leave(sandbox: Sandbox, endpoint: Endpoint): void {
-    const { bridge, local, overlay, agent } = this.host;
+    const { bridge, overlay, agent } = this.host;
     const { network } = endpoint;
     const wasGateway = sandbox.gatewayEndpoint() === endpoint;
     agent?.withdraw(endpoint);
@@ -166,7 +166,7 @@ export class EndpointJoins {
       if (network.driver === "bridge" && (wasGateway || endpoint.portMappings.length > 0))
         bridge.revokeGateway(endpoint, this.proxies);
       if (network.scope === "local") this.name(endpoint, false);
-      local.deleteEndpoint(endpoint);
+      this.host.driverOf(network).deleteEndpoint(endpoint);
     } else overlay!.leave(endpoint);
     const i = network.endpoints.indexOf(endpoint);
     if (i >= 0) network.endpoints.splice(i, 1);

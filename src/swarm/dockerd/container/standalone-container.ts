@@ -250,7 +250,7 @@ function checkLocal(dockerd: Dockerd, network: LocalNetwork, request: NetworkReq
       `connecting a container to network ${network.name}; create it with \`--network ${network.name}\``,
     );
   checkRequest(network, request);
-  if (request.addr !== 0) dockerd.controller.local.poolOf(network).reserve(request.addr);
+  if (request.addr !== 0) dockerd.controller.driverOf(network).poolOf(network).reserve(request.addr);
 }
 
 /** Publishes the container's DNS names (ActivateContainerServiceBinding). */
