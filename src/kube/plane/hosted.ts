@@ -10,7 +10,7 @@ import { copyStates } from "../node/snapshots.ts";
 import { call } from "./channel.ts";
 import { ApiClient, apiServerOf } from "./clients.ts";
 import { type ClientName, type ControlPlane, NOT_READY_NS, type PlaneContext } from "./control-plane.ts";
-import { LISTEN_NS, Member, type Storage } from "./member.ts";
+import { LISTEN_NS, Member } from "./member.ts";
 
 const TICK_NS = SEC;
 /** node-monitor-period */
@@ -23,7 +23,7 @@ const REQUEST_NS = 10 * SEC;
 /** A snapshot that has not arrived after this time is not merely on its way. */
 export const PROPAGATION_NS = 3 * SEC;
 
-export class HostedPlane implements ControlPlane, Storage {
+export class HostedPlane implements ControlPlane {
   private readonly cluster: PlaneContext;
   private readonly names: readonly string[];
   private readonly prng: Prng;

@@ -9,6 +9,7 @@ import { SysError } from "../../util/errors.ts";
 import type { KubeNode } from "../node/node.ts";
 import { Channel, call } from "./channel.ts";
 import { API_PORT, PEER_PORT, type PlaneContext } from "./control-plane.ts";
+import type { HostedPlane } from "./hosted.ts";
 
 /** The time in which the servers of a member start to listen. */
 export const LISTEN_NS = 10 * MS;
@@ -19,10 +20,7 @@ const PEER_TIMEOUT_NS = 4 * SEC;
 const IDLE_NS = 90 * SEC;
 
 /** The storage that the members share. */
-export interface Storage {
-  renewLease(node: KubeNode): void;
-  storeStatus(node: KubeNode, number: number): void;
-}
+type Storage = Pick<HostedPlane, "renewLease" | "storeStatus">;
 
 export class Member {
   readonly node: KubeNode;

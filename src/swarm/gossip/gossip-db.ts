@@ -37,7 +37,7 @@ import { GossipNames } from "./names.ts";
 import { ClusterNodes, type NodesOwner } from "./nodes.ts";
 import { GossipKeys } from "./packets.ts";
 import { type Entry, Records } from "./records.ts";
-import { type TableOwner, TableSync } from "./table-sync.ts";
+import { TableSync } from "./table-sync.ts";
 
 /** Bytes that each event counts against the packet budget, which applies before compression. */
 const NETWORK_EVENT_BYTES = 55;
@@ -49,7 +49,7 @@ const GOSSIP_NODES = 3;
 const NODE_EVENT_NS = 5_000_000_000;
 const BULK_SYNC_NS = 30_000_000_000;
 
-export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwner {
+export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner {
   readonly nodeName: string;
   readonly members: Memberlist;
   readonly cache: CodecCache;
@@ -144,6 +144,7 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     return !this.keys.isEmpty;
   }
 
+  /** Waits until the node has gossip keys. */
   *ready(): Coroutine<void> {
     while (!this.hasKeys) yield* waitFor(this.keysReceived);
   }

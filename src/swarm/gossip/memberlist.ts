@@ -148,6 +148,7 @@ export class Memberlist {
     yield* this.streams.send(addr, text, TCP_TIMEOUT_NS);
   }
 
+  /** Pings a member over TCP and reports whether it responded. */
   *pingStream({ ip, name }: Member, seq: number, timeoutNs: number): Coroutine<boolean> {
     const ping = encodeProbe({ kind: "ping", seq, target: name, source: this.ip }, this.name);
     const reply = yield* this.streams.request(ip, ping, timeoutNs);
@@ -269,6 +270,7 @@ export class Memberlist {
     }
   }
 
+  /** Sends messages without piggybacked broadcasts. `isKnown` means that the receiver is a member. */
   send(addr: number, messages: readonly Uint8Array[], isKnown: boolean): void {
     if (this.udp !== null) this.transmit(addr, encodePacket(messages, isKnown, this.cache));
   }

@@ -11,8 +11,8 @@ import { after } from "../../host/timers.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
 import { dialText } from "../errors/dial-errors.ts";
-import type { Daemon } from "../process/daemon.ts";
 import { RoutineTimer } from "../process/routine.ts";
+import type { Memberlist } from "./memberlist.ts";
 import { isAlive, type Member, reapDead } from "./members.ts";
 import { encodeProbe, encodeUpdate, GOSSIP_PORT, type ProbeMessage } from "./packets.ts";
 
@@ -22,20 +22,10 @@ const INDIRECT_CHECKS = 3;
 const MAX_AWARENESS = 7;
 
 /** The part of memberlist that the prober uses. */
-export interface ProbeHost {
-  readonly name: string;
-  /** IPv4 address as an int32. */
-  readonly ip: number;
-  readonly members: Map<string, Member>;
-  readonly daemon: Daemon;
-  others(): Member[];
-  sendProbe(addr: number, message: ProbeMessage): void;
-  /** Sends messages without piggybacked broadcasts. `isKnown` means that the receiver is a member. */
-  send(addr: number, messages: readonly Uint8Array[], isKnown: boolean): void;
-  /** Pings a member over TCP and reports whether it responded. */
-  pingStream(member: Member, seq: number, timeoutNs: number): Coroutine<boolean>;
-  suspectNow(member: Member): void;
-}
+type ProbeHost = Pick<
+  Memberlist,
+  "name" | "ip" | "members" | "daemon" | "others" | "sendProbe" | "send" | "pingStream" | "suspectNow"
+>;
 
 interface Probe {
   readonly seq: number;

@@ -5,34 +5,23 @@
 
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import { type Coroutine, waitFor } from "../../host/process.ts";
-import type { CodecCache } from "../../util/codec-cache.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
 import type { Daemon } from "../process/daemon.ts";
-import type { GossipTraits } from "../profile/profile.ts";
-import type { Attachments } from "./attachments.ts";
 import type { ClusterLog } from "./cluster-log.ts";
 import { type BulkSync, encodeBulkSync, encodeCompound, encodeNetworkEvent } from "./db-messages.ts";
-import type { Memberlist } from "./memberlist.ts";
+import type { GossipDb } from "./gossip-db.ts";
 import type { Member } from "./members.ts";
 import { encodeUserStream } from "./packets.ts";
-import type { Records } from "./records.ts";
 
 /** Timeout for the peer's bulk sync reply. */
 const REPLY_TIMEOUT_NS = 30_000_000_000;
 
 /** The database whose tables are synchronised. */
-export interface TableOwner {
-  readonly nodeName: string;
-  readonly members: Memberlist;
-  readonly records: Records;
-  readonly cache: CodecCache;
-  readonly tableClock: number;
-  readonly attachments: Attachments;
-  readonly traits: GossipTraits;
-  /** Waits until the node has gossip keys. */
-  ready(): Coroutine<void>;
-}
+type TableOwner = Pick<
+  GossipDb,
+  "nodeName" | "members" | "records" | "cache" | "tableClock" | "attachments" | "traits" | "ready"
+>;
 
 export class TableSync {
   private readonly owner: TableOwner;

@@ -12,18 +12,16 @@ import type { Prng } from "../../util/prng.ts";
 import type { Availability, ClusterObject, NodeObject, Role, ServiceObject } from "../api/objects.ts";
 import { RpcError } from "../errors/rpc-error.ts";
 import { globalPools } from "../network/ipam.ts";
-import type { Daemon } from "../process/daemon.ts";
 import type { RoutineClock } from "../process/routine.ts";
 import { NONE, type RaftId } from "../raft/messages.ts";
 import { newId } from "../random/ids.ts";
-import type { PinBook } from "../random/pins.ts";
-import type { SwarmRandom } from "../random/streams.ts";
 import { Allocator } from "./allocator/allocator.ts";
 import { NetworkAllocator } from "./allocator/network.ts";
 import { PortAllocator } from "./allocator/port.ts";
 import type { NodeDescription } from "./api.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { KeyManager } from "./key-manager.ts";
+import type { Manager } from "./manager.ts";
 import { enforceConstraints } from "./orchestrator/constraint-enforcer.ts";
 import { reconcileGlobal } from "./orchestrator/global.ts";
 import { reconcileJob, startNextIteration } from "./orchestrator/jobs.ts";
@@ -44,21 +42,10 @@ const SCHEDULER_DEBOUNCE_NS = 50_000_000;
 const RETRY_NS = 100_000_000;
 
 /** The manager services that the leader's components depend on. */
-export interface LeaderHost {
-  readonly sim: Sim;
-  readonly daemon: Daemon;
-  readonly pins: PinBook;
-  readonly random: SwarmRandom;
-  readonly replica: Replica;
-  readonly group: RaftNode;
-  /** Node ID of the leader. */
-  readonly nodeId: string;
-  /** Whether the subnets of removed networks are reused immediately. */
-  readonly reusesPools: boolean;
-  readonly allocatesIp6Subnets: boolean;
-  /** Reports whether the last Raft message to a member was delivered. */
-  isActive(id: RaftId): boolean;
-}
+type LeaderHost = Pick<
+  Manager,
+  "sim" | "daemon" | "pins" | "profile" | "random" | "replica" | "group" | "nodeId" | "isActive"
+>;
 
 export class Cluster {
   readonly sim: Sim;
@@ -104,7 +91,7 @@ export class Cluster {
     const { pools, subnetSize, networkBootstrapKeys } = this.store.cluster;
     this.networks = new NetworkAllocator(
       this.store,
-      globalPools(pools, subnetSize, host.reusesPools),
+      globalPools(pools, subnetSize, host.profile.reusesPools),
       random.stream("allocator"),
       pins,
       host,

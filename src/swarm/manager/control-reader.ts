@@ -5,19 +5,12 @@
 import { formatCidr } from "../../engine/wire/address.ts";
 import type { FileObject, NetworkObject, NodeObject, ServiceObject, TaskObject } from "../api/objects.ts";
 import { RpcError } from "../errors/rpc-error.ts";
-import type { RaftId } from "../raft/messages.ts";
 import type { ClusterInfo, ControlReads, ControlService, FileKind } from "./control-api.ts";
-import type { RaftNode } from "./raft-node.ts";
-import type { Replica } from "./replica.ts";
+import type { Manager } from "./manager.ts";
 import { rootInfo } from "./root-manager.ts";
 
 /** The manager that owns the replica. */
-export interface ReaderHost {
-  readonly replica: Replica;
-  readonly group: RaftNode;
-  /** Reports whether the last Raft message to a member was delivered. */
-  isActive(id: RaftId): boolean;
-}
+type ReaderHost = Pick<Manager, "replica" | "group" | "isActive">;
 
 /** Finds a node by ID, hostname or ID prefix. Throws RpcError unless exactly one matches. */
 export function findNode(nodes: ReadonlyMap<string, NodeObject>, reference: string): NodeObject {

@@ -5,15 +5,12 @@
  */
 import type { Coroutine } from "../../host/process.ts";
 import { fromPem, pem } from "../../host/tls/certificate.ts";
-import type { TlsConfig } from "../../host/tls/connection.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
 import type { NodeObject } from "../api/objects.ts";
 import { callError } from "../errors/dial-errors.ts";
 import { RpcError } from "../errors/rpc-error.ts";
-import type { Daemon } from "../process/daemon.ts";
 import type { RaftId } from "../raft/messages.ts";
-import type { SwarmRandom } from "../random/streams.ts";
 import { issueCertificate, requestedKey } from "../rpc/certificates.ts";
 import { callRpc, RpcServer, type ServerCall } from "../rpc/rpc.ts";
 import { dialRpc } from "../rpc/secure-channel.ts";
@@ -21,10 +18,10 @@ import * as api from "./api.ts";
 import { wasRemoved } from "./authorization.ts";
 import type { Cluster } from "./cluster.ts";
 import { CONTROL_METHODS } from "./codec/control.ts";
-import type { ControlReader } from "./control-reader.ts";
 import { ControlServer } from "./control-server.ts";
 import { ExternalAuthorities } from "./external-authorities.ts";
 import { LogBroker } from "./log-broker.ts";
+import type { Manager } from "./manager.ts";
 import { LOST_LEADERSHIP, type Proposal } from "./raft-node.ts";
 import { managerAt } from "./raft-transport.ts";
 import { attachNetwork, detachNetwork } from "./resource-allocator.ts";
@@ -34,12 +31,7 @@ export const REQUEST_TIMEOUT_NS = 20_000_000_000;
 const HEALTH_TIMEOUT_NS = 5_000_000_000;
 const NO_TOKEN = "A valid join token is necessary to join this cluster";
 
-export interface LeaderServiceHost {
-  readonly daemon: Daemon;
-  readonly tls: TlsConfig;
-  readonly random: SwarmRandom;
-  readonly reader: ControlReader;
-}
+type LeaderServiceHost = Pick<Manager, "daemon" | "tls" | "random" | "reader">;
 
 export class LeaderService extends RpcServer {
   private readonly host: LeaderServiceHost;

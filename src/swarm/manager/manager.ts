@@ -29,9 +29,9 @@ import {
 } from "../rpc/rpc.ts";
 import { HEALTH, JOIN_RAFT, LEADER_METHODS, RAFT_MESSAGE, RESOLVE_ADDRESS } from "./api.ts";
 import { authorize } from "./authorization.ts";
-import { Cluster, type LeaderHost } from "./cluster.ts";
+import { Cluster } from "./cluster.ts";
 import { changesStore, controlFunction } from "./codec/control.ts";
-import { ControlReader, type ReaderHost } from "./control-reader.ts";
+import { ControlReader } from "./control-reader.ts";
 import { LeaderService, REQUEST_TIMEOUT_NS } from "./leader-service.ts";
 import { type ListenAddress, ManagerPort } from "./manager-port.ts";
 import { LOST_LEADERSHIP, LOST_QUORUM_TICKS, type RaftHost, RaftNode } from "./raft-node.ts";
@@ -70,7 +70,7 @@ export interface ManagerHost {
   managerRemoved(): void;
 }
 
-export class Manager implements LeaderHost, ReaderHost, RaftHost, TransportHost, RpcService {
+export class Manager implements RaftHost, TransportHost, RpcService {
   readonly daemon: Daemon;
   readonly sim: Sim;
   readonly pins: PinBook;
@@ -122,12 +122,8 @@ export class Manager implements LeaderHost, ReaderHost, RaftHost, TransportHost,
     return this.host.fabric.randomOf((this.fresh ?? this.replica.cluster)!.id);
   }
 
-  get allocatesIp6Subnets(): boolean {
-    return this.host.fabric.profile.allocatesIp6Subnets;
-  }
-
-  get reusesPools(): boolean {
-    return this.host.fabric.profile.reusesPools;
+  get profile(): Profile {
+    return this.host.fabric.profile;
   }
 
   /** Reports whether the manager has started its Raft node. */
@@ -249,6 +245,7 @@ export class Manager implements LeaderHost, ReaderHost, RaftHost, TransportHost,
     this.member?.act((raft) => raft.reportSnapshot(id, arrived));
   }
 
+  /** Reports whether the last Raft message to a member was delivered. */
   isActive(id: RaftId): boolean {
     return this.transport.isActive(id);
   }

@@ -3,33 +3,21 @@
  * other gateway to docker_gwbridge (default_gateway.go).
  */
 
-import type { Prng } from "../../util/prng.ts";
 import type { PortConfig } from "../api/objects.ts";
 import { DockerError } from "../errors/docker-error.ts";
-import type { Profile } from "../profile/profile.ts";
 import { newHexId } from "../random/ids.ts";
-import type { BridgeDriver } from "./bridge-driver.ts";
-import type { ClusterAgent } from "./cluster-agent.ts";
+import type { NetworkController } from "./controller.ts";
 import type { DockerProxies } from "./docker-proxy.ts";
 import { freeAddress6 } from "./ipam6.ts";
-import type { MacvlanDriver } from "./macvlan-driver.ts";
-import type { OverlayDriver } from "./overlay-driver.ts";
 import type { Sandbox } from "./sandbox.ts";
-import { nameEndpoint, type ServiceRecords } from "./service-records.ts";
-import { Endpoint, type LocalNetwork } from "./types.ts";
+import { nameEndpoint } from "./service-records.ts";
+import { Endpoint } from "./types.ts";
 
 /** The parts of the network controller that joins use. */
-export interface JoinHost {
-  readonly prng: Prng;
-  readonly profile: Profile;
-  readonly bridge: BridgeDriver;
-  driverOf(network: LocalNetwork): BridgeDriver | MacvlanDriver;
-  readonly overlay: OverlayDriver | null;
-  readonly agent: ClusterAgent | null;
-  records(networkId: string): ServiceRecords;
-  /** Returns docker_gwbridge, creating it on first use. Throws DockerError if no address pool is free. */
-  gatewayBridge(): LocalNetwork;
-}
+type JoinHost = Pick<
+  NetworkController,
+  "prng" | "profile" | "bridge" | "overlay" | "agent" | "driverOf" | "records" | "gatewayBridge"
+>;
 
 export class EndpointJoins {
   private readonly host: JoinHost;

@@ -45,10 +45,11 @@ import {
 } from "../../host/socket.ts";
 import { SysError } from "../../util/errors.ts";
 import { joinDaemon } from "../process/daemon.ts";
-import type { Profile, Upstream } from "../profile/profile.ts";
+import type { Upstream } from "../profile/profile.ts";
 import { addressesIn } from "../profile/resolver-traits.ts";
-import type { AnswerOrder } from "./answer-order.ts";
-import { type ResolverNetwork, resolveName, resolvePointer } from "./service-records.ts";
+import type { NetworkController } from "./controller.ts";
+import type { Sandbox } from "./sandbox.ts";
+import { resolveName, resolvePointer } from "./service-records.ts";
 
 const LOCALHOST = (127 << 24) | 11;
 const TTL = 600;
@@ -64,25 +65,10 @@ const MAX_SERVERS = 3;
 const IO_TIMEOUT_NS = 4_000_000_000;
 const CONNECT_TIMEOUT_NS = 3_000_000_000;
 
-export interface ResolverSandbox {
-  /** The nameservers that were configured for this container. */
-  readonly nameservers: readonly string[];
-  /**
-   * If true, unknown single-label names get an empty response, so that the container continues with its
-   * search list.
-   */
-  readonly searches: boolean;
-  /** Returns null if the container has only internal networks. */
-  gatewayEndpoint(): object | null;
-}
+type ResolverSandbox = Pick<Sandbox, "nameservers" | "searches" | "endpoints" | "gatewayEndpoint">;
 
 /** The parts of the network controller that the resolver uses. */
-export interface ResolverHost {
-  readonly profile: Profile;
-  /** Returns a sandbox's networks in lookup order. */
-  resolverNetworks(sandbox: unknown): readonly ResolverNetwork[];
-  readonly answers: AnswerOrder;
-}
+export type ResolverHost = Pick<NetworkController, "profile" | "resolverNetworks" | "answers">;
 
 export class EmbeddedResolver {
   readonly udpPort: number;

@@ -54,7 +54,7 @@ export class Sandbox {
   private via: Endpoint | null = null;
   /** The nameservers that were configured for this container. */
   nameservers: readonly string[] = [];
-  /** True if `ndots` was set explicitly, so that single-label names use the search list. */
+  /** True if `ndots` was set. Unknown single-label names then get an empty response, so that the search list applies. */
   searches = false;
   /** False if a sysctl of the container disables IPv6, so that its endpoints get no such address. */
   acceptsIp6 = true;

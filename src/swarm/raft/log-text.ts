@@ -1,21 +1,12 @@
 /** Formats Raft log messages as etcd's raft/raft.go does. */
 import type { Message, RaftId } from "./messages.ts";
+import type { Raft } from "./raft.ts";
 
 /** Writes a log line. A member must stop after a line at level "panic". */
 export type Logger = (text: string, level?: "warning" | "panic") => void;
 
 /** The member state that log messages show. */
-interface MemberView {
-  readonly config: { readonly id: RaftId };
-  readonly term: number;
-  readonly log: {
-    readonly committed: number;
-    readonly applied: number;
-    readonly lastIndex: number;
-    readonly lastTerm: number;
-    readonly storage: { readonly vote: RaftId };
-  };
-}
+type MemberView = Pick<Raft, "config" | "term" | "log">;
 
 const NO_LOG = { committed: 0, applied: 0, lastIndex: 0, lastTerm: 0 };
 

@@ -26,13 +26,13 @@ import type { Dockerd } from "../dockerd.ts";
 import { checkAssignedTasks, MAX_CONTAINERS } from "../limits.ts";
 import { LogPublisher } from "./log-publisher.ts";
 import { NetworkAttacher, unclaimedStatus } from "./network-attacher.ts";
-import { type RunnerHost, TaskRunner } from "./task-runner.ts";
+import { TaskRunner } from "./task-runner.ts";
 
 const END_POLL_NS = 50_000_000;
 /** Interval at which the agent checks the node description (nodeUpdatePeriod in agent.go). */
 const NODE_UPDATE_NS = 20_000_000_000;
 
-export class Agent implements RunnerHost {
+export class Agent {
   readonly engine: Dockerd;
   /** Networks that this node or one of its tasks is attached to. */
   readonly networks = new Map<string, NetworkObject>();
@@ -40,6 +40,7 @@ export class Agent implements RunnerHost {
   readonly files = new Map<string, FileObject>();
   readonly dispatcher: DispatcherSession;
   readonly logs: LogPublisher;
+  /** True once the node starts to leave the swarm. No new work starts after that. */
   isLeaving = false;
   private readonly runners = new Map<string, TaskRunner | NetworkAttacher>();
   /** Tasks whose containers were already stopping when this agent started. */
@@ -215,12 +216,8 @@ export class Agent implements RunnerHost {
    * undefined if the managers have not allocated one yet.
    */
   balancerAddr(networkId: string): number | undefined {
-    const network = this.network(networkId);
+    const network = this.networks.get(networkId);
     return network !== undefined && isNodeLocal(network) ? 0 : this.attachments.get(networkId);
-  }
-
-  network(networkId: string): NetworkObject | undefined {
-    return this.networks.get(networkId);
   }
 
   report(taskId: string, status: StatusReport): void {
@@ -228,6 +225,7 @@ export class Agent implements RunnerHost {
       this.dispatcher.report(taskId, { ...status, atNs: this.engine.sim.now });
   }
 
+  /** Sends the task's last status again. */
   resendStatus(taskId: string): void {
     if (!this.stopped && !this.isLeaving) this.dispatcher.resend(taskId);
   }

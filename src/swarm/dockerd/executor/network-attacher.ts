@@ -58,7 +58,7 @@ export class NetworkAttacher {
       }
       yield* sleep(POLL_NS);
     }
-    const network = host.network(networkId);
+    const network = host.networks.get(networkId);
     try {
       if (network !== undefined)
         yield* engine.controller.createOverlay(network, () => host.balancerAddr(networkId));

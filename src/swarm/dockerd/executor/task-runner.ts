@@ -12,14 +12,13 @@ import {
   isTerminal,
   isWanted,
   mayRun,
-  type NetworkObject,
   type PortConfig,
   type TaskObject,
   type TaskState,
 } from "../../api/objects.ts";
 import { DockerError } from "../../errors/docker-error.ts";
 import type { Container } from "../container/container.ts";
-import type { Dockerd } from "../dockerd.ts";
+import type { Agent } from "./agent.ts";
 import { type Delays, networkOrder, randomDelays, startDelayNs } from "./task-random.ts";
 
 const ATTACHMENT_WAIT_NS = 30_000_000_000;
@@ -40,20 +39,17 @@ const GOSSIP_CONVERGE_NS = 2_000_000_000;
 const EXIT_EVENT_NS = 100 * MS;
 
 /** The part of the agent that a runner uses. */
-export interface RunnerHost {
-  readonly engine: Dockerd;
-  /** True once the node starts to leave the swarm. No new work starts after that. */
-  readonly isLeaving: boolean;
-  /** Returns this node's load balancer address on a network, or undefined if none is allocated yet. */
-  balancerAddr(networkId: string): number | undefined;
-  network(networkId: string): NetworkObject | undefined;
-  report(taskId: string, status: StatusReport): void;
-  /** Sends the task's last status again. */
-  resendStatus(taskId: string): void;
-  removed(task: TaskObject): void;
-  /** Removes a finished task's networks from this node, unless they are still in use. */
-  removeNetworks(task: TaskObject): void;
-}
+export type RunnerHost = Pick<
+  Agent,
+  | "engine"
+  | "isLeaving"
+  | "networks"
+  | "balancerAddr"
+  | "report"
+  | "resendStatus"
+  | "removed"
+  | "removeNetworks"
+>;
 
 type Phase = "preparing" | "prepared" | "starting" | "running" | "stopping" | "ended";
 
@@ -145,9 +141,9 @@ export class TaskRunner {
   /** Creates the task's networks. Returns an error message, or null on success. */
   private *joinNetworks(): Coroutine<string | null> {
     try {
-      const nameOf = (id: string): string => this.host.network(id)?.name ?? "";
+      const nameOf = (id: string): string => this.host.networks.get(id)?.name ?? "";
       for (const networkId of networkOrder(this.host.engine, this.task, nameOf)) {
-        const network = this.host.network(networkId);
+        const network = this.host.networks.get(networkId);
         if (network !== undefined && !this.host.isLeaving)
           yield* this.host.engine.controller.createOverlay(network, () => this.host.balancerAddr(networkId));
       }
@@ -169,7 +165,7 @@ export class TaskRunner {
   private isNameHeld(): boolean {
     const { controller } = this.host.engine;
     return this.task.networks.some(({ networkId }) => {
-      const holder = controller.findNetwork(this.host.network(networkId)?.name ?? networkId);
+      const holder = controller.findNetwork(this.host.networks.get(networkId)?.name ?? networkId);
       return holder !== null && holder.id !== networkId;
     });
   }

@@ -27,19 +27,15 @@ import {
   type Subnet,
 } from "../../network/ipam.ts";
 import { subnetOf } from "../../network/local-pool.ts";
-import type { Daemon } from "../../process/daemon.ts";
 import type { NetworkPin, PinBook } from "../../random/pins.ts";
+import type { Manager } from "../manager.ts";
 import type { Store } from "../store.ts";
 
 const VNI_FIRST = 4096;
 const VNI_LAST = (1 << 24) - 1;
 
 /** The leader, whose log receives allocation failures. */
-export interface Leader {
-  readonly daemon: Daemon;
-  readonly nodeId: string;
-  readonly allocatesIp6Subnets: boolean;
-}
+export type Leader = Pick<Manager, "daemon" | "nodeId" | "profile">;
 
 export class NetworkAllocator {
   /** Number of addresses released so far. */
@@ -111,9 +107,9 @@ export class NetworkAllocator {
 
   /** Reports whether an IPv6 subnet keeps the network from being allocated, and logs it if so. */
   private failsOnIp6Subnet({ id, extras }: NetworkObject): boolean {
-    const { daemon, nodeId, allocatesIp6Subnets } = this.leader;
+    const { daemon, nodeId, profile } = this.leader;
     const [pool] = extras?.pools6?.keys() ?? [];
-    if (pool === undefined || allocatesIp6Subnets) return false;
+    if (pool === undefined || profile.allocatesIp6Subnets) return false;
     const error = `failed allocating pools and gateway IP for network ${id}: cannot find address pool for poolID:${pool}/invalid Prefix`;
     daemon.log("error", `Failed allocation for network ${id}`, { error, module: "node", "node.id": nodeId });
     return true;

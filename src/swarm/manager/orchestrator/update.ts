@@ -10,6 +10,7 @@ import {
   type TaskObject,
   type UpdateConfig,
 } from "../../api/objects.ts";
+import type { Cluster } from "../cluster.ts";
 import { trimSlots } from "./replicated.ts";
 import { acceptsNewTask, groupBySlot, hasGivenUp, slotKey, startAfter } from "./restart.ts";
 import { isCurrent, isLive, newTask, type OrchestratorContext, setDesired } from "./tasks.ts";
@@ -17,10 +18,7 @@ import { isCurrent, isLive, newTask, type OrchestratorContext, setDesired } from
 const POLL_NS = 100_000_000;
 
 /** The part of the leader that an update uses. */
-export interface UpdateHost {
-  startUpdate(service: ServiceObject, rollingBack: boolean): void;
-  rollBack(service: ServiceObject, message: string): void;
-}
+type UpdateHost = Pick<Cluster, "startUpdate" | "rollBack">;
 
 export class Updater {
   private readonly context: OrchestratorContext;
