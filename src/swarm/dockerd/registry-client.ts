@@ -5,18 +5,9 @@
  */
 
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
-import {
-  DNS_A,
-  DNS_AAAA,
-  DNS_CLASS_IN,
-  DNS_OPT,
-  DNS_RD,
-  type DnsRecord,
-  decodeDns,
-  encodeDns,
-} from "../../engine/wire/dns.ts";
+import { DNS_A, DNS_AAAA, DNS_OPT, type DnsRecord, decodeDns, encodeDns } from "../../engine/wire/dns.ts";
 import { callingDaemon } from "../../host/background.ts";
-import { openQuerySocket } from "../../host/dns/resolver.ts";
+import { openQuerySocket, queryMessage } from "../../host/dns/resolver.ts";
 import type { Coroutine } from "../../host/process.ts";
 import { closeSocket, recvUdp } from "../../host/socket.ts";
 import { SysError } from "../../util/errors.ts";
@@ -118,15 +109,5 @@ export class RegistryClient {
 function encodeQuery(id: number, name: string, type: number): Uint8Array {
   const data = { kind: "raw", bytes: new Uint8Array(0) } as const;
   const opt: DnsRecord = { name: ".", type: DNS_OPT, class: UDP_PAYLOAD, ttl: 0, data };
-  return encodeDns(
-    {
-      id,
-      flags: DNS_RD,
-      questions: [{ name, type, class: DNS_CLASS_IN }],
-      answers: [],
-      authorities: [],
-      additionals: [opt],
-    },
-    false,
-  );
+  return encodeDns({ ...queryMessage(id, name, type), additionals: [opt] }, false);
 }

@@ -10,12 +10,10 @@ import {
   DNS_A,
   DNS_AA,
   DNS_AAAA,
-  DNS_CLASS_IN,
   DNS_NS,
   DNS_PTR,
   DNS_QR,
   DNS_RCODES,
-  DNS_RD,
   DNS_SERVFAIL,
   DNS_TYPES,
   type DnsMessage,
@@ -25,7 +23,7 @@ import {
   encodeDns,
 } from "../../../engine/wire/dns.ts";
 import { formatIp, formatIpPort, parseIp } from "../../../engine/wire/ip-address.ts";
-import { nameServersFor, resolverConfigOf, reverseDomain } from "../../../host/dns/resolver.ts";
+import { nameServersFor, queryMessage, resolverConfigOf, reverseDomain } from "../../../host/dns/resolver.ts";
 import { type Coroutine, yieldCpu } from "../../../host/process.ts";
 import { closeSocket, openUdp, recvUdp } from "../../../host/socket.ts";
 import { SysError, strerror, UsageError } from "../../../util/errors.ts";
@@ -95,14 +93,7 @@ function queriesOf(args: NslookupArgs, context: ToolContext): Query[] {
   return types.flatMap((type) =>
     names.map((name) => ({
       name,
-      message: {
-        id: context.machine.queryId(prng),
-        flags: DNS_RD,
-        questions: [{ name: name.endsWith(".") ? name : `${name}.`, type, class: DNS_CLASS_IN }],
-        answers: [],
-        authorities: [],
-        additionals: [],
-      },
+      message: queryMessage(context.machine.queryId(prng), name.endsWith(".") ? name : `${name}.`, type),
       reply: null,
     })),
   );
