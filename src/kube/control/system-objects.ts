@@ -20,6 +20,13 @@ export const apiEndpoints = (addresses: readonly number[]): KubeObject =>
     ],
   });
 
+/** Returns a workload in kube-system, whose only container has its name. `pod` has further fields of the pod. */
+export function systemWorkload(kind: string, name: string, labels: object, container: object, pod = {}) {
+  const template = { metadata: { labels }, spec: { ...pod, containers: [{ name, ...container }] } };
+  const metadata = { name, namespace: "kube-system", labels };
+  return { apiVersion: "apps/v1", kind, metadata, spec: { selector: { matchLabels: labels }, template } };
+}
+
 /** The Service `kubernetes` leads to `apiAddress`, an int32. */
 export function systemObjects(
   { services, networkPolicy }: ClusterSettings,
@@ -54,18 +61,7 @@ export function systemObjects(
         ports,
       },
     },
-    {
-      apiVersion: "apps/v1",
-      kind: "Deployment",
-      metadata: { name: "coredns", namespace: "kube-system", labels },
-      spec: {
-        selector: { matchLabels: labels },
-        template: {
-          metadata: { labels },
-          spec: { dnsPolicy: "Default", containers: [{ name: "coredns", image: DNS_IMAGE, ...named }] },
-        },
-      },
-    },
+    systemWorkload("Deployment", "coredns", labels, { image: DNS_IMAGE, ...named }, { dnsPolicy: "Default" }),
   ];
   return objects.map((object) => schemaOf(object.kind).parse({ apiVersion: "v1", ...object }));
 }

@@ -7,6 +7,7 @@ import { formatIp4 } from "../../engine/wire/address.ts";
 import type { Pod } from "../api/pod.ts";
 import { type KubeObject, schemaOf } from "../api/schema.ts";
 import type { Store } from "../api/store.ts";
+import { systemWorkload } from "../control/system-objects.ts";
 import { OwnedChains } from "../proxy/chains.ts";
 
 const NAMESPACE = "kube-system";
@@ -16,12 +17,6 @@ const PORTS = [
   { name: "web", port: 80, containerPort: 8000 },
   { name: "websecure", port: 443, containerPort: 8443 },
 ];
-
-function workload(kind: string, name: string, labels: object, container: object) {
-  const template = { metadata: { labels }, spec: { containers: [{ name, ...container }] } };
-  const metadata = { name, namespace: NAMESPACE, labels };
-  return { apiVersion: "apps/v1", kind, metadata, spec: { selector: { matchLabels: labels }, template } };
-}
 
 /**
  * Returns the objects of the controller. `addresses` are those of the nodes, as int32 values. With `Proxy`, kube-proxy
@@ -33,7 +28,7 @@ export function ingressControllerObjects(
 ): KubeObject[] {
   const labels = { "app.kubernetes.io/name": NAME, "app.kubernetes.io/instance": `${NAME}-${NAMESPACE}` };
   return [
-    workload("Deployment", NAME, labels, {
+    systemWorkload("Deployment", NAME, labels, {
       image: "traefik:v3.1",
       args: [
         ...PORTS.map(({ name, containerPort }) => `--entrypoints.${name}.address=:${containerPort}`),
@@ -55,7 +50,7 @@ export function ingressControllerObjects(
         loadBalancer: { ingress: addresses.map((addr) => ({ ip: formatIp4(addr), ipMode })) },
       },
     },
-    workload(
+    systemWorkload(
       "DaemonSet",
       BALANCER,
       { app: BALANCER },
