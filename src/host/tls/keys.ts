@@ -4,12 +4,12 @@
  */
 
 import { p256 } from "@noble/curves/nist.js";
-import { createHmacDrbg } from "@noble/curves/utils.js";
+import { bytesToNumberBE, createHmacDrbg, numberToBytesBE } from "@noble/curves/utils.js";
 import { concat } from "../../util/bytes.ts";
 import { type Cacheable, NO_CACHE } from "../../util/codec-cache.ts";
 import type { Prng } from "../../util/prng.ts";
 import { der, integer, SEQUENCE } from "./der.ts";
-import { bytesOf, inverse, numberOf } from "./numbers.ts";
+import { inverse } from "./numbers.ts";
 import { primitives, type Share } from "./primitives.ts";
 
 const SEED_BYTES = 48;
@@ -36,6 +36,7 @@ export const keyPairOf = (secret: Uint8Array): KeyPair => ({ secret, public: pri
 
 /** The order of the curve. */
 const ORDER = p256.Point.Fn.ORDER;
+const bytesOf = (scalar: bigint): Uint8Array => numberToBytesBE(scalar, SCALAR_BYTES);
 const nonces = createHmacDrbg<Uint8Array>(
   SCALAR_BYTES,
   SCALAR_BYTES,
@@ -72,12 +73,12 @@ export const verify = (
  * nonces, so only the point multiplication is delegated to them.
  */
 export function sign(message: Uint8Array, { secret, public: point }: KeyPair, cache = NO_CACHE): Uint8Array {
-  const digest = numberOf(primitives.sha256(message)) % ORDER;
-  const key = numberOf(secret);
+  const digest = bytesToNumberBE(primitives.sha256(message)) % ORDER;
+  const key = bytesToNumberBE(secret);
   const signature = nonces(concat([secret, bytesOf(digest)]), (nonce) => {
-    const k = numberOf(nonce);
+    const k = bytesToNumberBE(nonce);
     if (k === 0n || k >= ORDER) return undefined;
-    const r = numberOf(primitives.p256Public(nonce).subarray(1)) % ORDER;
+    const r = bytesToNumberBE(primitives.p256Public(nonce).subarray(1, 1 + SCALAR_BYTES)) % ORDER;
     const s = (inverse(k, ORDER) * (digest + r * key)) % ORDER;
     if (r === 0n || s === 0n) return undefined;
     return concat([der(SEQUENCE, integer(bytesOf(r)), integer(bytesOf(s)))]);

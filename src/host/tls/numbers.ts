@@ -1,26 +1,4 @@
-/** 256-bit arithmetic for ECDSA signatures. */
-
-const WORD = 64n;
-const WORD_BYTES = 8;
-const WORDS = 4;
-
-/** Parses 32 big-endian bytes. */
-export function numberOf(bytes: Uint8Array): bigint {
-  const view = new DataView(bytes.buffer, bytes.byteOffset);
-  let number = 0n;
-  for (let i = 0; i < WORDS; i++) number = (number << WORD) | view.getBigUint64(i * WORD_BYTES);
-  return number;
-}
-
-export function bytesOf(number: bigint): Uint8Array {
-  const view = new DataView(new ArrayBuffer(WORDS * WORD_BYTES));
-  let rest = number;
-  for (let i = WORDS - 1; i >= 0; i--) {
-    view.setBigUint64(i * WORD_BYTES, rest);
-    rest >>= WORD;
-  }
-  return new Uint8Array(view.buffer);
-}
+/** The modular inverse, for ECDSA signatures. */
 
 /** Number of leading bits for which Euclid's steps stay exact in a double. */
 const LEADING_BITS = 48;
