@@ -6,6 +6,7 @@
 
 import type { Machine } from "../../host/machine.ts";
 import { type Coroutine, Process, sleep } from "../../host/process.ts";
+import { SIGNALS } from "../../host/signals.ts";
 import { NotModelledError } from "../../util/errors.ts";
 import { swarmConflict } from "../process/daemon-config.ts";
 import { Dockerd, dockerdOf, isTaskContainer } from "./dockerd.ts";
@@ -26,10 +27,6 @@ const POLL_NS = 50_000_000;
 export const START_NS = 2_000_000_000;
 /** RestartSec of docker.service. */
 const RESTART_DELAY_NS = 2_000_000_000;
-const SIGHUP = 1;
-const SIGINT = 2;
-const SIGTERM = 15;
-const SIGSTOP = 19;
 /**
  * SIGQUIT, SIGILL, SIGTRAP, SIGABRT, SIGBUS, SIGFPE, SIGKILL and SIGSEGV. Go programs ignore the other
  * signals.
@@ -215,15 +212,15 @@ function* cleanUp(dockerd: Dockerd): Coroutine<void> {
 
 /** Handles a signal to dockerd. Always returns true, because no default action applies. */
 function handleSignal(dockerd: Dockerd, signal: number): true {
-  if (signal === SIGSTOP)
+  if (signal === SIGNALS.STOP)
     throw new NotModelledError(
       "kill -STOP of dockerd; use `freeze NAME` on the lab console to pause the whole machine",
     );
-  if (signal === SIGHUP) dockerd.reload();
+  if (signal === SIGNALS.HUP) dockerd.reload();
   if (FATAL_SIGNALS.has(signal)) {
     dockerd.unit.result = "signal";
     die(dockerd);
-  } else if (signal !== SIGINT && signal !== SIGTERM) return true;
+  } else if (signal !== SIGNALS.INT && signal !== SIGNALS.TERM) return true;
   scheduleRestart(dockerd);
   return true;
 }

@@ -24,6 +24,7 @@ import type { ControlReads, ControlService, NetworkSpec, NodeChange } from "./co
 import { type ControlReader, findNode, findService } from "./control-reader.ts";
 import { FileServer, type FileService } from "./file-server.ts";
 import { startNextIteration } from "./orchestrator/jobs.ts";
+import { deleteTask } from "./orchestrator/task-reaper.ts";
 import { orphanTasks, sameSpec, setDesired } from "./orchestrator/tasks.ts";
 import { QUORUM_AT_RISK } from "./role-manager.ts";
 import { checkName, checkService, isSameName } from "./spec-check.ts";
@@ -143,8 +144,7 @@ export class ControlServer implements Omit<ControlService, keyof (FileService & 
     // Replicated services replace their tasks. Global tasks and tasks without a service are deleted.
     for (const task of [...store.tasksOn(node.id)]) {
       if ((store.services.get(task.serviceId)?.spec.replicas ?? null) !== null) continue;
-      networks.releaseTask(task);
-      store.tasks.delete(task.id);
+      deleteTask(store, networks, task);
     }
     store.changed();
   }

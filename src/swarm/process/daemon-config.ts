@@ -7,6 +7,7 @@ import type { Meetings } from "../../engine/core/notes.ts";
 import { parseCidr, parseIp4 } from "../../engine/wire/address.ts";
 import { ipIsMulticast, ipNetwork, parseIpPrefix } from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
+import { isObject } from "../../util/arguments.ts";
 import { NotModelledError } from "../../util/errors.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import { unlessThrown } from "../../util/unless-thrown.ts";
@@ -92,7 +93,7 @@ const listOf =
 const recordOf =
   (check: Check): Check =>
   (value) =>
-    typeof value === "object" && value !== null && !Array.isArray(value) && Object.values(value).every(check);
+    isObject(value) && Object.values(value).every(check);
 
 /** Log options that all supported drivers accept. */
 const LOG_OPTIONS: ReadonlySet<string> = new Set([
@@ -166,7 +167,7 @@ const OFF: readonly string[] = ["false", '""', "[]", "{}"];
 /** Parses the file. Returns null unless it holds a JSON object. */
 function parse(text: string): object | null {
   const file: unknown = unlessThrown(SyntaxError, () => JSON.parse(text), null);
-  return typeof file === "object" && !Array.isArray(file) ? file : null;
+  return isObject(file) ? file : null;
 }
 
 /**

@@ -5,7 +5,7 @@
  */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { iptAppend, iptDelete, iptHas, iptInsert } from "../../engine/ctl/iptables.ts";
+import { iptAppend, iptDelete, iptInsert } from "../../engine/ctl/iptables.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { formatIp, type IpFamily } from "../../engine/wire/ip-address.ts";
 import type { PortConfig } from "../api/objects.ts";
@@ -92,10 +92,7 @@ export const FIREWALL_28: HostFirewall = {
     if (isLocal && gatewayMode !== "routed") filterLoopbackPort(ns, port, add);
   },
 
-  hookIngress(ns) {
-    if (!iptHas(ns, "filter", FORWARD, `-j ${INGRESS}`)) iptInsert(ns, "filter", FORWARD, `-j ${INGRESS}`);
-  },
-
+  hookIngress: (ns) => insertOnce(ns, "filter", FORWARD, `-j ${INGRESS}`),
   placeIngressJump: insertOnce,
 
   ingressReply: ({ protocol, publishedPort }) =>
