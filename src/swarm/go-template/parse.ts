@@ -193,11 +193,7 @@ class Parser {
       const token = this.tokens[this.next++];
       if (command.length === 0)
         this.fail(
-          token?.kind === "close" && commands.length === 0 && variables.length === 0
-            ? `missing value for ${context}`
-            : commands.length > 0 && token?.kind === "close"
-              ? "missing value for command"
-              : `missing value for ${context}`,
+          `missing value for ${commands.length > 0 && token?.kind === "close" ? "command" : context}`,
           token?.at,
         );
       if (commands.length > 0 && command[0].kind !== "function" && command[0].fields.length === 0)
