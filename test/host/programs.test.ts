@@ -24,6 +24,7 @@ function command(
 ): ToolOutput {
   let output: ToolOutput | null = null;
   let printed = "";
+  let errors = "";
   const process = side.spawn((tool as Tool).name, side.hostNs, function* (self) {
     output = yield* runTool(tool as Tool, argv, {
       machine: side,
@@ -34,6 +35,9 @@ function command(
       print: (text) => {
         printed += text;
       },
+      printError: (text) => {
+        errors += text;
+      },
       exec: () => {
         throw new Error("no shell");
       },
@@ -43,7 +47,8 @@ function command(
   lab.run(seconds);
   if (process.exitStatus === null) process.kill(15);
   if (output === null) throw new Error("no output");
-  return { ...(output as ToolOutput), stdout: printed + (output as ToolOutput).stdout };
+  const result = output as ToolOutput;
+  return { ...result, stdout: printed + result.stdout, stderr: errors + result.stderr };
 }
 
 function web(seed = 1): Lab {
