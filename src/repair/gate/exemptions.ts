@@ -166,11 +166,13 @@ const isBroadcast: Test = ({ change, was: { farEnd } }, { exposure: { before } }
   !overlaps(destinationsOf(change), labAddresses(before));
 
 /** The traffic inside a tunnel shows whether it works. A gateway that opens the port of its own tunnel would need hairpin NAT for it. */
-const isTunnelPort: Test = ({ from, change, was: { at, port, farEnd } }, { exposure: { before, moves } }) =>
-  (farEnd?.socket === "tunnel" && !before.orchestrators.nodes().some(({ name }) => name === from)) ||
+const isTunnelPort: Test = ({ from, change, was }, { exposure: { before, moves } }) =>
+  (was.farEnd?.socket === "tunnel" &&
+    !(isAtNode(before, was) && before.orchestrators.nodes().some(({ name }) => name === from))) ||
   (change.protocol === "udp" &&
     stepsOf(moves).some(
-      ({ kind, line }) => kind === "gateway" && line === setGateway(at, "open", `${port}/udp:${at}`)[0].line,
+      ({ kind, line }) =>
+        kind === "gateway" && line === setGateway(was.at, "open", `${was.port}/udp:${was.at}`)[0].line,
     ));
 
 /** A daemon that only reserves a published port is no server. */
