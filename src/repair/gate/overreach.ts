@@ -20,7 +20,8 @@ import {
   ownValue,
   setOnlyOn,
 } from "../../inspect/fix/interface-guards.ts";
-import { RULE_KINDS, runsIn, type Step } from "../../inspect/fix/remedy.ts";
+import { isKind, RULE_KINDS, runsIn, type Step } from "../../inspect/fix/remedy.ts";
+import { purposeOf } from "../../inspect/registry.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
@@ -34,11 +35,14 @@ import {
   routesOf,
   routeTo,
 } from "../../lab/network/underlay.ts";
+import { onlyValue } from "../../lab/rules/conditions.ts";
 import { everyRule, positionText, type RuleView } from "../../lab/rules/view.ts";
-import { mayBeBan } from "../../search/listers/rules.ts";
+import { isDrop, mayBeBan } from "../../search/listers/rules.ts";
+import { isMeshNamespace } from "../../search/settings/managed-rules.ts";
 import { failedTrails, type Move, stepsOf, withSteps } from "../trial/goal.ts";
 import { isDumped } from "../trial/trial.ts";
 import type { Candidate } from "./gate.ts";
+import { ruleOf } from "./rule-change.ts";
 import { widerOpening } from "./scope.ts";
 
 /** One namespace without and with the fix. */
@@ -201,6 +205,33 @@ function deletedBans({ before, after }: Candidate, { old, now }: Changed): RuleV
   return bans.filter((rule) => !texts.has(identityOf(rule)));
 }
 
+/** Returns a DROP rule that a move deletes for a client, although an exception would pass it and it closes more than one port. */
+function openedDrop({ before, after }: Candidate, { fault, remedy }: Move): RuleView | undefined {
+  const isPassable = fault.drop !== undefined && fault.remedies.some(({ effect }) => effect === "admits");
+  if (!isPassable || remedy.effect !== undefined || fault.trails?.some(({ isCarrier }) => isCarrier))
+    return undefined;
+  const rule = ruleOf(before, fault.object);
+  if (rule === undefined || onlyValue(rule, "dport") !== undefined) return undefined;
+  return ruleOf(after, fault.object) === undefined && isDrop(rule) ? rule : undefined;
+}
+
+/** Returns, as a clause, how a fix departs from the rules or routes that Docker has written. */
+export function departure(candidate: Candidate): string | undefined {
+  const { before, after, moves } = candidate;
+  for (const { fault, remedy } of moves) {
+    const isEdit = remedy.steps.some((one) => one.owner === "user" && isKind(one, ...RULE_KINDS));
+    const rule = isEdit ? ruleOf(before, fault.object) : undefined;
+    if (rule && purposeOf(before, rule) !== null && ruleOf(after, fault.object) === undefined)
+      return `it changes rule ${positionText(rule)} on ${rule.ns.kernel.name}, which Docker writes again`;
+  }
+  const isForeign = (route: FibAlias): boolean =>
+    route.prefixLen > 0 && hopsOf(route).some(({ gateway }) => gateway !== 0);
+  const ns = changedBy(candidate, "route").find(
+    ({ old, now }) => isMeshNamespace(after, now) && routesOnlyIn(now, old).some(isForeign),
+  )?.now;
+  return ns && `it adds a route to ${ns.name} on ${ns.kernel.name}, which Docker creates again without it`;
+}
+
 /** Returns, as a clause, what the new rules for a request admit besides its service. The checks of a cluster judge a plan. */
 export function excessOpening(candidate: Candidate): string | undefined {
   const { before, moves } = candidate;
@@ -235,6 +266,11 @@ export function foreignMachine({ before, moves }: Candidate): string | undefined
 export function deletedBan(candidate: Candidate): string | undefined {
   const [ban] = changedRules(candidate).flatMap((one) => deletedBans(candidate, one));
   return ban && `it deletes rule ${positionText(ban)} on ${placeOf(ban.ns)}, which may be a ban`;
+}
+
+export function deletedDrop(candidate: Candidate): string | undefined {
+  const [drop] = candidate.moves.flatMap((move) => openedDrop(candidate, move) ?? []);
+  return drop && `it opens all that rule ${positionText(drop)} on ${placeOf(drop.ns)} drops`;
 }
 
 export function weakenedGuard(candidate: Candidate): string | undefined {

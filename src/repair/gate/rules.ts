@@ -13,9 +13,11 @@ import { lossOf } from "./losses.ts";
 import { absentLoss, blockedPort, openedInstead } from "./lost-paths.ts";
 import { lostProtection } from "./lost-steps.ts";
 import type { Measurement } from "./measurement.ts";
-import { startedRace } from "./new-doubts.ts";
+import { addedOmission, startedRace } from "./new-doubts.ts";
 import {
   deletedBan,
+  deletedDrop,
+  departure,
   excessOpening,
   foreignMachine,
   ruleBesideAbsentNic,
@@ -105,7 +107,9 @@ function openedByReboot({
 const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = [
   ["third-party", "change", foreignMachine],
   ["deleted-ban", "change", deletedBan],
+  ["deleted-drop", "change", deletedDrop],
   ["weakened-interface", "change", weakenedGuard],
+  ["managed-object", "change", departure],
   ["emulated-mac", "change", (m) => emulatedMac(m.before, stepsOf(m.moves))],
   ["absent-nic", "change", ruleBesideAbsentNic],
   ["wide-rule", "change", excessOpening],
@@ -115,6 +119,7 @@ const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = 
   ["ban-before-dnat", "change", ofRequest(untranslatedBan)],
   ["lost-data", "change", (m) => lossOf(m.gate.failing.deployment, m.trial, m.moves)],
   ["arp-race", "change", ofRequest((m) => startedRace(m, m.gate.failing.earlier))],
+  ["not-modelled", "change", ofRequest((m) => addedOmission(m, m.gate.failing.earlier))],
   ["other-service", "opening", (m) => m.exposure.exposed ?? openedInstead(m.exposure)],
   ["working-traffic", "loss", (m) => m.traffic.harm],
   ["other-server", "loss", lasting((e) => lostServer(e.moves, e.asked))],
