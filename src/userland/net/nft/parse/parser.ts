@@ -53,7 +53,8 @@ export class CommandParser extends CommandReader {
   protected command(first: Token): void {
     const { cursor } = this;
     if (OTHER_VERBS.has(first.text)) throw new NotModelledError(`nft ${first.text}`);
-    const given = VERBS.find((word) => cursor.take(word));
+    const given = VERBS.find((word) => first.kind === "word" && word === first.text);
+    if (given !== undefined) cursor.next();
     const verb = given ?? "add";
     const kind = objectKind(cursor);
     if (kind !== null) {
