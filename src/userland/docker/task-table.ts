@@ -86,7 +86,8 @@ export function* taskTable(
   // to it.
   const table = flags.get("format") === "" || flags.get("format").startsWith("table");
   const rows = chosen.map((task, i): TaskRow => {
-    const older = table && i > 0 && nameOf(chosen[i - 1]) === nameOf(task);
+    const isRepeated = chosen[i + 1]?.id === task.id;
+    const older = table && (isRepeated || (i > 0 && nameOf(chosen[i - 1]) === nameOf(task)));
     return {
       task,
       name: `${older ? " \\_ " : ""}${nameOf(task)}`,

@@ -37,7 +37,6 @@ const RAW =
 const usersOf = ({ containers }: Dockerd, id: string): number =>
   containers.filter(({ options }) => options.spec.id === id).length;
 
-/** Counts the containers that mount a volume. */
 function summary(dockerd: Dockerd): readonly Usage[] {
   const { containers } = dockerd;
   const images = [...new Set(imageRows(dockerd).map(({ id }) => id))];
