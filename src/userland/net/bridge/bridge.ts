@@ -43,7 +43,8 @@ export const bridge: Tool<BridgeArgs> = {
   run(args, caller) {
     const context = args.netns === "" ? caller : contextIn(caller, namedNetns(caller, args.netns));
     const result = RUNNERS[args.object](args, context);
-    return args.json && args.pretty && typeof result === "string" ? prettyLines(result) : result;
+    const isJson = args.json && args.object !== "version";
+    return isJson && args.pretty && typeof result === "string" ? prettyLines(result) : result;
   },
   failure: (error, args) => rtnetlinkFailure(error, isFdbGet(args) ? GET_FAILED : FAILED),
 };
