@@ -1,6 +1,7 @@
 /** The changes of working traffic that are no harm. README.md names a cure that needs each of them. */
 
 import { REMOTE6 } from "../../check/invariants/tunnel-leaks.ts";
+import type { Hop } from "../../engine/trace/journey.ts";
 import { parseIp } from "../../engine/wire/ip-address.ts";
 import { type IpNumber, ipNumber } from "../../engine/wire/ip-number.ts";
 import { directs } from "../../inspect/causes/address-owner.ts";
@@ -34,11 +35,13 @@ import {
   subtract,
   union,
 } from "../../lab/rules/ranges.ts";
+import { isSourceNat } from "../../lab/rules/view.ts";
 import { distinct } from "../../util/group-by.ts";
 import { placeText } from "../../util/place-text.ts";
-import { failedTrails, hasDesign, stepsOf } from "../trial/goal.ts";
+import { failedTrails, hasDesign, type Move, stepsOf } from "../trial/goal.ts";
 import { destinationsOf, machineOf } from "./absent-access.ts";
 import { besidesRequests, type Exposure, setsOf } from "./exposure.ts";
+import { ruleOf } from "./rule-change.ts";
 import { STRANGER } from "./stand-ins.ts";
 import { clusterPorts, isAtNode } from "./strangers.ts";
 
@@ -203,28 +206,27 @@ const wasDiverted: Test = ({ change }, { exposure: { before, moves } }) => {
   );
 };
 
-/** A source NAT rule that is too wide hid the sender, as it hid the client of the request. The server now sees the sender's own address. */
-const regainsSource: Test = ({ change, was, how, now }, { exposure: { moves } }) =>
+/** Reports whether a move is against a source NAT rule that is too wide, and gave the request the source `hidden`. */
+function narrowsSourceNat(lab: Lab, { basis, fault }: Move, hidden: string): boolean {
+  const rule = basis === "detector" ? ruleOf(lab, fault.object) : undefined;
+  // A detector has also seen the outer packets of a tunnel, which the trail lacks.
+  if (rule !== undefined) return isSourceNat(rule);
+  const hides = ({ machine, before, after }: Hop): boolean =>
+    machine === fault.machine && before.src !== after.src && after.src === hidden;
+  return basis === "unusual" && (fault.trails ?? []).some(({ request }) => request.hops.some(hides));
+}
+
+/** The faulty rule hid the sender, as it hid the client of the request. The server now sees the sender's own address. */
+const regainsSource: Test = ({ change, was, how, now }, { exposure: { before, moves } }) =>
   how === "source" &&
   isOpen(now!) &&
   (now!.farEnd?.source?.shift ?? "0") === "0" &&
-  moves.some(
-    ({ basis, fault: { machine, trails = [] } }) =>
-      basis === "unusual" &&
-      trails
-        .flatMap(({ request }) => request.hops)
-        .some(
-          (hop) =>
-            hop.machine === machine &&
-            hop.before.src !== hop.after.src &&
-            hop.after.src === sourceOf(change, was),
-        ),
-  );
+  moves.some((move) => narrowsSourceNat(before, move, sourceOf(change, was)));
 
 const isOfRenewedContainer: Test = ({ change }, { inner, moved, isDisruptive }) =>
   isWithin(destinationsOf(change), inner) && (isDisruptive || isWithin(destinationsOf(change), moved));
 
-/** A server keeps its clients, unless its address was a duplicate, or a mistake. */
+/** A server keeps its clients, unless its address was a duplicate, or a mistake. Its own calls to a duplicate were meant for the other owner. */
 const changesOwner: Test = (traffic, facts) => {
   const { change, was, how } = traffic;
   const {
@@ -249,7 +251,7 @@ const changesOwner: Test = (traffic, facts) => {
     !isServed(was) ||
     facts.isOfServer(traffic) ||
     facts.isCertain ||
-    (isDuplicate && facts.isDisruptive)
+    (isDuplicate && (facts.isDisruptive || traffic.from === was.at))
   );
 };
 

@@ -251,3 +251,52 @@ ${block([
   expect(text).toContain("1. The Service default/web has the external address 203.0.113.11");
   expect(text).not.toContain("No plan can work");
 });
+
+describe("a swarm in two routed sites", () => {
+  const routed = (before: string[], after: string[]) => `---
+segments: { one: { subnet: 10.1.0.0/24 }, two: { subnet: 10.2.0.0/24 }, wan: { subnet: 203.0.113.0/24 } }
+machines:
+  g1: { one: 10.1.0.1, wan: 203.0.113.1, forward: true, gateway: 203.0.113.2 }
+  g2: { two: 10.2.0.1, wan: 203.0.113.2, forward: true, gateway: 203.0.113.1 }
+  n1: { one: 10.1.0.11, docker: true }
+  n2: { two: 10.2.0.12, docker: true }
+  client: { one: 10.1.0.99 }
+---
+
+${block([
+  ...before,
+  "n1$ docker swarm init >/dev/null; docker swarm join-token -q worker",
+  "<token>",
+  "n2$ docker swarm join --token <token> 10.1.0.11:2377",
+  "n1$ docker service create -d --name web -p 8080:80 --mode global whoami",
+  "lab$ wait 20s",
+  ...after,
+])}`;
+  const ipsec = (own: number, other: number) => {
+    const [out, back] = [
+      `src 203.0.113.${own} dst 203.0.113.${other}`,
+      `src 203.0.113.${other} dst 203.0.113.${own}`,
+    ];
+    const key = `mode tunnel aead 'rfc4106(gcm(aes))' 0x${"5a".repeat(20)} 128`;
+    return [
+      `state add ${out} proto esp spi 0x10${own} ${key}`,
+      `state add ${back} proto esp spi 0x10${other} ${key}`,
+      `policy add src 10.${own}.0.0/24 dst 10.${other}.0.0/24 dir out tmpl ${out} proto esp mode tunnel`,
+      `policy add src 10.${other}.0.0/24 dst 10.${own}.0.0/24 dir fwd tmpl ${back} proto esp mode tunnel`,
+      `policy add src 10.${other}.0.0/24 dst 10.${own}.0.0/24 dir in tmpl ${back} proto esp mode tunnel`,
+    ].map((line) => `g${own}$ ip xfrm ${line}`);
+  };
+
+  test("gets an exception from a MASQUERADE before IPsec, although the client then shows its own address", () => {
+    const masquerade = "g1$ iptables -t nat -A POSTROUTING -o eth1 -j MASQUERADE";
+    const { plan } = checked(routed([...ipsec(1, 2), ...ipsec(2, 1), masquerade], []));
+    const commands = plan.commands.map(({ command }) => command).join("\n");
+    expect(commands).toContain("-s 10.1.0.0/24 -d 10.2.0.0/24 -j ACCEPT");
+    expect(commands).not.toContain("swarm leave");
+  });
+
+  test("loses the worker's address on the manager, which only the manager itself called", () => {
+    const { plan } = checked(routed([], ["n1$ ip addr add 10.2.0.12/32 dev lo"]));
+    expect(plan.commands[0]).toEqual({ machine: "n1", command: "ip addr del 10.2.0.12/32 dev lo" });
+  });
+});
