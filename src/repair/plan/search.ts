@@ -95,13 +95,15 @@ export function* designsOf(
 }
 
 /** Says why no design came as far as a trial. */
-function withoutDesign(designer: Designer, reason: Unsolved["reason"]): Unsolved {
+function withoutDesign(designer: Designer, reason: Unsolved["reason"], harm: string | undefined): Unsolved {
   const { present, last, lacksHub } = designer;
   if (!lacksHub || reason === null)
     return {
       status: "not-found",
       reason,
-      advice: `None of the changes that were tried removes this: ${(present[0] ?? last[0])?.message}.`,
+      advice: harm
+        ? `A change works, but ${harm}.`
+        : `None of the changes that were tried removes this: ${(present[0] ?? last[0])?.message}.`,
     };
   const provider = last.find(({ kind, flow }) => kind === "provider" && flow?.use === "WireGuard");
   const advice =
@@ -114,11 +116,15 @@ function withoutDesign(designer: Designer, reason: Unsolved["reason"]): Unsolved
 const failedAdvice = (failure: string): string => `The best plan failed in a fresh run: ${failure}.`;
 
 /** Says why the designs gave no plan. */
-export function withoutWorkingDesign(designer: Designer, tried: readonly TriedDesign[]): Unsolved {
+export function withoutWorkingDesign(
+  designer: Designer,
+  tried: readonly TriedDesign[],
+  harm?: string,
+): Unsolved {
   const reason = designer.present.some(({ kind }) => kind !== "other") ? designer.addressReason() : null;
   const [failure] = tried.flatMap((one) => one.failure ?? []);
   const advice = [failure && failedAdvice(failure), designer.unsafe].filter(Boolean).join(" ");
-  return advice === "" ? withoutDesign(designer, reason) : { status: "not-found", reason, advice };
+  return advice === "" ? withoutDesign(designer, reason, harm) : { status: "not-found", reason, advice };
 }
 
 /** Says why the remedies alone gave no plan. */
@@ -215,7 +221,11 @@ export function searchPlan(
       addsTunnel: layout?.newTunnel !== undefined || isSwitched,
     };
   }
-  const unsolved = designer === null ? withoutRemedy(search, survey) : withoutWorkingDesign(designer, tried);
+  const { rejected } = rejectionsOf(search.outcomes);
+  const unsolved =
+    designer === null
+      ? withoutRemedy(search, survey)
+      : withoutWorkingDesign(designer, tried, rejected?.[0].harm);
   const harmful = [...search.outcomes].flatMap(({ harm, moves }) =>
     harm ? moves.map(({ fault }) => fault) : [],
   );
