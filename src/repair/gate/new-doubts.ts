@@ -2,11 +2,9 @@
 
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { isKind } from "../../inspect/fix/remedy.ts";
-import { omissionDoubt, threatens } from "../../lab/claims.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { contestsIn, holdersText } from "../../lab/network/arp-races.ts";
 import { interfacesWith } from "../../lab/network/underlay.ts";
-import { hasDoubt } from "../../lab/verdict.ts";
 import { stepsOf } from "../trial/goal.ts";
 import type { Candidate } from "./gate.ts";
 
@@ -27,17 +25,4 @@ export function startedRace(
     return changed.some(isOwn) && (contested.includes(addr) || !former.includes(addr));
   });
   return holders && `it leaves an ARP race between ${holdersText(holders)} for ${formatIp(holders[0].addr)}`;
-}
-
-export function addedOmission(
-  { before, after, moves }: Candidate,
-  earlier: Lab | undefined,
-): string | undefined {
-  const changed = stepsOf(moves).map(({ machine }) => machine);
-  const known = [before, earlier].flatMap((lab) => lab?.omissions() ?? []).map(omissionDoubt);
-  const added = after
-    .omissions()
-    .filter((one) => changed.includes(one.machine ?? "") && !hasDoubt(known, omissionDoubt(one)))
-    .find((one) => threatens(one, "delivered"));
-  return added && `it relies on ${added.what}, which the lab does not model`;
 }

@@ -20,8 +20,7 @@ import {
   ownValue,
   setOnlyOn,
 } from "../../inspect/fix/interface-guards.ts";
-import { isKind, RULE_KINDS, runsIn, type Step } from "../../inspect/fix/remedy.ts";
-import { purposeOf } from "../../inspect/registry.ts";
+import { RULE_KINDS, runsIn, type Step } from "../../inspect/fix/remedy.ts";
 import { identityOf } from "../../inspect/state/missing-rules.ts";
 import type { Lab } from "../../lab/lab.ts";
 import {
@@ -38,7 +37,6 @@ import {
 import { onlyValue } from "../../lab/rules/conditions.ts";
 import { everyRule, positionText, type RuleView } from "../../lab/rules/view.ts";
 import { isDrop, mayBeBan } from "../../search/listers/rules.ts";
-import { isMeshNamespace } from "../../search/settings/managed-rules.ts";
 import { failedTrails, type Move, stepsOf, withSteps } from "../trial/goal.ts";
 import { isDumped } from "../trial/trial.ts";
 import type { Candidate } from "./gate.ts";
@@ -213,23 +211,6 @@ function openedDrop({ before, after }: Candidate, { fault, remedy }: Move): Rule
   const rule = ruleOf(before, fault.object);
   if (rule === undefined || onlyValue(rule, "dport") !== undefined) return undefined;
   return ruleOf(after, fault.object) === undefined && isDrop(rule) ? rule : undefined;
-}
-
-/** Returns, as a clause, how a fix departs from the rules or routes that Docker has written. */
-export function departure(candidate: Candidate): string | undefined {
-  const { before, after, moves } = candidate;
-  for (const { fault, remedy } of moves) {
-    const isEdit = remedy.steps.some((one) => one.owner === "user" && isKind(one, ...RULE_KINDS));
-    const rule = isEdit ? ruleOf(before, fault.object) : undefined;
-    if (rule && purposeOf(before, rule) !== null && ruleOf(after, fault.object) === undefined)
-      return `it changes rule ${positionText(rule)} on ${rule.ns.kernel.name}, which Docker writes again`;
-  }
-  const isForeign = (route: FibAlias): boolean =>
-    route.prefixLen > 0 && hopsOf(route).some(({ gateway }) => gateway !== 0);
-  const ns = changedBy(candidate, "route").find(
-    ({ old, now }) => isMeshNamespace(after, now) && routesOnlyIn(now, old).some(isForeign),
-  )?.now;
-  return ns && `it adds a route to ${ns.name} on ${ns.kernel.name}, which Docker creates again without it`;
 }
 
 /** Returns, as a clause, what the new rules for a request admit besides its service. The checks of a cluster judge a plan. */

@@ -2,7 +2,6 @@
 
 import { divertedNetwork, tunnelLeak } from "../../check/invariants/tunnel-leaks.ts";
 import { isKind, RULE_KINDS } from "../../inspect/fix/remedy.ts";
-import { emulatedMac } from "../../lab/network/emulated-mac.ts";
 import { firstResult } from "../../util/first-result.ts";
 import { failedTrails, hasDesign, type Move, note, type Refusal, stepsOf } from "../trial/goal.ts";
 import { balancerHarm } from "./balancers.ts";
@@ -13,11 +12,10 @@ import { lossOf } from "./losses.ts";
 import { absentLoss, blockedPort, openedInstead } from "./lost-paths.ts";
 import { lostProtection } from "./lost-steps.ts";
 import type { Measurement } from "./measurement.ts";
-import { addedOmission, startedRace } from "./new-doubts.ts";
+import { startedRace } from "./new-doubts.ts";
 import {
   deletedBan,
   deletedDrop,
-  departure,
   excessOpening,
   foreignMachine,
   ruleBesideAbsentNic,
@@ -109,8 +107,6 @@ const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = 
   ["deleted-ban", "change", deletedBan],
   ["deleted-drop", "change", deletedDrop],
   ["weakened-interface", "change", weakenedGuard],
-  ["managed-object", "change", departure],
-  ["emulated-mac", "change", (m) => emulatedMac(m.before, stepsOf(m.moves))],
   ["absent-nic", "change", ruleBesideAbsentNic],
   ["wide-rule", "change", excessOpening],
   ["virtual-ip", "change", balancerHarm],
@@ -119,7 +115,6 @@ const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = 
   ["ban-before-dnat", "change", ofRequest(untranslatedBan)],
   ["lost-data", "change", (m) => lossOf(m.gate.failing.deployment, m.trial, m.moves)],
   ["arp-race", "change", ofRequest((m) => startedRace(m, m.gate.failing.earlier))],
-  ["not-modelled", "change", ofRequest((m) => addedOmission(m, m.gate.failing.earlier))],
   ["other-service", "opening", (m) => m.exposure.exposed ?? openedInstead(m.exposure)],
   ["working-traffic", "loss", (m) => m.traffic.harm],
   ["other-server", "loss", lasting((e) => lostServer(e.moves, e.asked))],
@@ -151,7 +146,6 @@ const RULES: readonly (readonly [name: string, stage: Stage, find: Finder])[] = 
   ],
   ["restart", "cluster", undoneByRestart],
   ["opened-at-boot", "cluster", openedByReboot],
-  ["relapse", "cluster", (m) => m.restart && m.gate.goal.relapse?.(m.trial)],
 ];
 
 export interface Harm extends Refusal {

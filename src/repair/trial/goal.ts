@@ -64,8 +64,6 @@ export interface Goal<Found extends Examination> {
   repeat?(trial: Trial): Found | null;
   /** Returns the cluster's faults after a trial, and those among them that the repair must remove too. */
   clusterFaults?(trial: Trial, moves: readonly Move[]): { remaining: Fault[]; added: Fault[] };
-  /** Returns, as a clause, a reported fault that a restart has brought back, and that `checkLab` does not look for. */
-  relapse?(trial: Trial): string | undefined;
   /** Returns the moves that may remove each of the faults to repair next, the narrowest first. */
   choices(found: Found, moves: readonly Move[]): Move[][];
   /** Reports whether a checked command of the lab file only records the failure that is being repaired. */
