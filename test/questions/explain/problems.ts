@@ -65,7 +65,7 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
   "ingress-mtu": ["client", curl("-o /dev/null 10.1.0.10:8080/data?size=9000"), null],
   "ipv6-client-hidden": ["client", curl("n1:8080"), "works"],
   "kube-bridge-netfilter": ["n2", inPod("near", "dig kubernetes"), "bridge-netfilter on n1, fixed"],
-  "kube-local-traffic-policy": ["client", curl("192.168.1.11:30080"), "no-backend on n1, fixed"],
+  "kube-local-traffic-policy": ["client", curl("192.168.1.11:30080"), "no-backend on n1"],
   "kube-nodes-behind-nat": ["n1", inPod("client", curl("web")), "node-address on n2, fixed"],
   "kube-segment-out-of-window": [
     "n1",
